@@ -8,44 +8,39 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/understudy-kv/understudy/sim/library"
 	"github.com/understudy-kv/understudy/sim/mutants"
 )
 
-// Each rule names checks, scenarios and mutants that exist and belong together. A check may be a Go test.
+// Each rule names checks and mutants that exist and belong together. A check may be a Go test.
 func TestEachRuleNamesWhatChecksIt(t *testing.T) {
 	all, err := mutants.Open("..")
 	if err != nil {
 		t.Fatal(err)
 	}
 	checkNames, tests := read(t, "../sim/check/check.go")+clientSources(t, false), testNames(t)
-	table := strings.Split(strings.TrimSpace(section(t, "internals/checks.md", "| topic |", "\n\n")), "\n")[2:]
-	if len(table) < 80 {
-		t.Fatalf("the table has %d rows", len(table))
+	table := regexp.MustCompile(`(?m)^\| .*`).FindAllString(read(t, "internals/checks.md"), -1)
+	table = slices.DeleteFunc(table, func(row string) bool { return strings.HasPrefix(row, "| Rule |") || strings.HasPrefix(row, "| --- |") })
+	if len(table) < 200 {
+		t.Fatalf("the tables have %d rows", len(table))
 	}
 	for _, row := range table {
 		cells := strings.Split(strings.Trim(row, "|"), "|")
-		if len(cells) != 5 {
+		if len(cells) != 3 {
 			t.Fatalf("%q has %d cells", row, len(cells))
 		}
-		rule, checks, scenarios, ids := cells[1], inCode(cells[2]), inCode(cells[3]), inCode(cells[4])
+		rule, checks, ids := cells[0], inCode(cells[1]), inCode(cells[2])
 		for _, name := range checks {
 			if isTest := strings.HasPrefix(name, "Test"); (isTest && !tests[name]) || (!isTest && !strings.Contains(checkNames, `= "`+name+`"`)) {
 				t.Errorf("%s: there is no check or test %s", rule, name)
 			}
 		}
-		if len(checks) == 0 || len(scenarios) == 0 || len(ids) == 0 {
-			t.Errorf("%s: it needs a check, a scenario and a mutant", rule)
-		}
-		for _, name := range scenarios {
-			if _, err := library.Find(name); err != nil {
-				t.Errorf("%s: %v", rule, err)
-			}
+		if len(checks) == 0 || len(ids) == 0 {
+			t.Errorf("%s: it needs a check and a mutant", rule)
 		}
 		for _, id := range ids {
 			i := slices.IndexFunc(all, func(m mutants.Mutant) bool { return m.ID == id })
-			if i < 0 || !intersect(all[i].Checks, checks) || (len(all[i].Scenarios) > 0 && !intersect(all[i].Scenarios, scenarios)) {
-				t.Errorf("%s: the index has no mutant %s that one of %v notices in one of %v", rule, id, checks, scenarios)
+			if i < 0 || !intersect(all[i].Checks, checks) {
+				t.Errorf("%s: the index has no mutant %s that one of %v catches", rule, id, checks)
 			}
 		}
 	}
@@ -55,21 +50,34 @@ func TestEachRuleNamesWhatChecksIt(t *testing.T) {
 func TestEachClientCheckIsDocumentedAndTested(t *testing.T) {
 	declared := regexp.MustCompile(`(?m)^(?:\t|const )([A-Z]\w+) += "([a-z]+(?:-[a-z]+)+)"`).FindAllStringSubmatch(clientSources(t, false), -1)
 	tests := clientSources(t, true)
-	var documented []string
-	for _, row := range regexp.MustCompile("(?m)^\\| `([a-z-]+)` \\|").FindAllStringSubmatch(section(t, "client-checks.md", "| Check |", "\n\n"), -1) {
-		documented = append(documented, row[1])
-	}
+	_, documented := listedChecks(t)
 	for _, match := range declared {
 		if !slices.Contains(documented, match[2]) {
-			t.Errorf("client-checks.md has no row for %s", match[2])
+			t.Errorf("checks.md has no row for %s", match[2])
 		}
 		if !regexp.MustCompile(`\b` + match[1] + `\b`).MatchString(tests) {
 			t.Errorf("no test shows that %s can fail", match[2])
 		}
 	}
 	if len(declared) != len(documented) {
-		t.Errorf("the code has %d checks, but client-checks.md has %d", len(declared), len(documented))
+		t.Errorf("the code has %d checks, but checks.md has %d", len(declared), len(documented))
 	}
+}
+
+// listedChecks returns the names in the tables of checks.md. A check of the Redis clients is followed by its workload.
+func listedChecks(t *testing.T) (simulator, clients []string) {
+	tables, _, _ := strings.Cut(read(t, "checks.md"), "\n## Real processes\n")
+	name := regexp.MustCompile("`([a-z-]+)`( \\()?")
+	for _, row := range rows(tables) {
+		for _, match := range name.FindAllStringSubmatch(row[0], -1) {
+			if match[2] == "" {
+				simulator = append(simulator, match[1])
+			} else {
+				clients = append(clients, match[1])
+			}
+		}
+	}
+	return simulator, clients
 }
 
 // clientSources returns the text of package blackbox and its subpackages: either their tests, or everything else.

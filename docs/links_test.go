@@ -28,6 +28,16 @@ func TestLinksLeadSomewhere(t *testing.T) {
 	}
 }
 
+func TestIndexListsEveryPage(t *testing.T) {
+	listed := links(read(t, "README.md"))
+	for _, file := range pages(t) {
+		page, inManual := strings.CutPrefix(filepath.ToSlash(file), "../docs/")
+		if inManual && page != "README.md" && !slices.Contains(listed, page) {
+			t.Errorf("docs/README.md does not link to %s", page)
+		}
+	}
+}
+
 func TestLinksAndHeadingsAreFound(t *testing.T) {
 	text := "## One, two: `three-4`\n[a](b.md) [c](d.md#e) [f](https://example.com) [g](#h)\n```\n# i\n[i](j.md)\n```\n![k](l.svg)\n"
 	if got, want := links(text), []string{"b.md", "d.md#e", "#h", "l.svg"}; !slices.Equal(got, want) {

@@ -14,18 +14,13 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-const (
-	simulationPage = "simulation.md"
-	checksPage     = "simulation-checks.md"
-)
+const simulationPage = "simulation.md"
 
 // A check that was never seen to fail proves nothing, and one that is not in the table
 // helps no reader.
 func TestEachCheckIsListedAndCanFail(t *testing.T) {
-	var listed, names []string
-	for _, row := range rows(read(t, checksPage)) {
-		listed = append(listed, strings.Trim(row[0], "`"))
-	}
+	listed, _ := listedChecks(t)
+	var names []string
 	tests := testsBelow(t, "../sim")
 	for _, c := range regexp.MustCompile(`(?m)^\t([A-Z]\w*) += "([a-z-]+)"$`).FindAllStringSubmatch(read(t, "../sim/check/check.go"), -1) {
 		names = append(names, c[2])
