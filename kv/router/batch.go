@@ -142,8 +142,8 @@ func (b *batch) unblocks(c *Call) bool {
 	return b.write || !c.actor.isSessionRead(c) || c.partition.freshEnough(c)
 }
 
-// batchable reports whether c may share a command that writes, or one that reads. Calls without a stream stay
-// alone because they are often cancelled, and a write that leaves its batch cannot be known to have had no effect.
+// batchable reports whether c may share a command that writes, or one that reads. Calls without a stream join
+// no batch, because they are often cancelled, and a write that leaves its batch cannot be known to have had no effect.
 func (c *Call) batchable(write bool) bool {
 	if c.Stream == 0 || c.unbatched || c.keyless() {
 		return false

@@ -84,9 +84,9 @@ func (c *Client) Confirm(f *Confirmation) {
 
 // confirmations is the state of a partition's confirmations.
 type confirmations struct {
-	waiting []*Confirmation // for a read that has not been sent
-	pacer   pacer
-	newest  raft.Stamp // of all answered reads
+	waiting  []*Confirmation // for a read that has not been sent
+	gatherer gatherer
+	newest   raft.Stamp // of all answered reads
 }
 
 func (a *Actor) submitConfirmation(f *Confirmation) {
@@ -108,7 +108,11 @@ func (a *Actor) submitConfirmation(f *Confirmation) {
 // queueConfirmations queues one read for all confirmations that wait.
 func (p *partition) queueConfirmations() {
 	s := &p.confirmations
-	if len(s.waiting) == 0 || (!p.actor.closed && s.pacer.waits(p)) {
+	if len(s.waiting) == 0 {
+		return
+	}
+	if !p.actor.closed && s.gatherer.waits(p) {
+		p.actor.note(markConfirmationsGathered)
 		return
 	}
 	covered := s.waiting
@@ -121,6 +125,6 @@ func (p *partition) queueConfirmations() {
 		}
 	}}
 	p.adopt(c, confirmationRead)
-	s.pacer.sent(c)
+	s.gatherer.sent(c)
 	c.moveTo(queuedForReplica)
 }

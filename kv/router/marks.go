@@ -24,6 +24,9 @@ const (
 	markMisplaced        = "client/misplaced"
 	markWaiterMoved      = "client/waiter-moved"
 	markPremature        = "client/partition-below-level"
+
+	markWritesGathered        = "client/writes-gathered"
+	markConfirmationsGathered = "client/confirmations-gathered"
 )
 
 // Marks returns the marks of a client.
@@ -41,6 +44,8 @@ func Marks() []actors.Mark {
 		{Name: markWaiterMoved, Meaning: "a blocked client followed its keys to other partitions"},
 		{Name: markBlocked, Meaning: "a call was returned because it waited for a lock or for another partition"},
 		{Name: markPremature, Meaning: "a call was returned because its partition lacked a feature level that the map had"},
+		{Name: markWritesGathered, Meaning: "writes waited for more writes, to share a batch"},
+		{Name: markConfirmationsGathered, Meaning: "confirmations waited for the previous read at a follower, to share the next"},
 		{Name: markResent, Meaning: "a call was resent to a leader that was answering other calls"},
 		{Name: markElsewhere, Meaning: "pending calls were resent to another node that turned out to be the leader"},
 		{Name: markLeaderOutsideMap, Meaning: "a hint named a leader that has no replica according to the cluster map"},

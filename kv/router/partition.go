@@ -41,7 +41,7 @@ type partition struct {
 
 	followerPausedUntil time.Duration // until then, linearizable reads go to the leader
 	confirmations       confirmations
-	writePacer          writePacer
+	writeGatherer       writeGatherer
 	flow                flow
 
 	tickets tickets
@@ -150,7 +150,7 @@ func (p *partition) searchPatience() time.Duration {
 // noteAnswered resets the patience of searches if the leader has answered a call quickly, and notes the latency.
 func (p *partition) noteAnswered(c *Call) {
 	if c.write && c.sends == 1 {
-		p.writePacer.answered(c)
+		p.writeGatherer.answered(c)
 		p.writeTime = p.actor.now - c.leftAt
 		p.adaptWindow(c)
 	}

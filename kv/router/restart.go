@@ -80,8 +80,8 @@ func (a *Actor) restart(c *Call, why restartReason) {
 func (a *Actor) endRequest(c *Call) {
 	c.moveTo(routing)
 	if c.partition != nil {
-		c.partition.confirmations.pacer.ended(c)
-		c.partition.writePacer.ended(c)
+		c.partition.confirmations.gatherer.ended(c)
+		c.partition.writeGatherer.ended(c)
 	}
 	if c.request.id != 0 {
 		a.requests.remove(c.request.id)

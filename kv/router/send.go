@@ -91,7 +91,7 @@ func (p *partition) sendFrom(ctx actors.Context, s stage) {
 			return
 		}
 		if isNewWrite {
-			p.writePacer.sent(c)
+			p.writeGatherer.sent(c)
 		}
 		p.send(ctx, c)
 	}

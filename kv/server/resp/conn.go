@@ -270,8 +270,8 @@ func (c *conn) releaseIncoming(receiving int) {
 	if c.tx != nil {
 		keep += c.transactionBytes()
 	}
-	if spare := c.incomingBytes - keep; spare > 0 {
-		c.server.incoming.release(int64(spare))
+	if excess := c.incomingBytes - keep; excess > 0 {
+		c.server.incoming.release(int64(excess))
 		c.incomingBytes = keep
 	}
 }

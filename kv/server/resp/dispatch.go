@@ -122,7 +122,7 @@ func (c *conn) execute(spec *command, args [][]byte) {
 	r := newRequest(c, spec, args)
 	r.bytes = c.parser.CommandBytes + c.server.sizes.argumentsBytes(len(args))
 	r.unordered = c.runsAlone(spec, args)
-	r.alone = c.parser.UnparsedBytes() == 0
+	r.isLast = c.parser.UnparsedBytes() == 0
 	if problem := c.validate(r); problem != "" {
 		c.reject(r, problem)
 	} else if c.tx != nil && !spec.Is(direct) {

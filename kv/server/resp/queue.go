@@ -203,9 +203,9 @@ func (q *queue) answered(count, bytes int) {
 	defer q.mu.Unlock()
 	q.count -= count
 	q.bytes -= bytes
-	if spare := q.sharedBytes - q.needShared(); spare > 0 {
-		q.sharedBytes -= spare
-		q.shared.release(int64(spare))
+	if excess := q.sharedBytes - q.needShared(); excess > 0 {
+		q.sharedBytes -= excess
+		q.shared.release(int64(excess))
 	}
 	if q.count <= q.maxCount/2 && q.bytes <= q.maxBytes/2 {
 		q.room.Signal()

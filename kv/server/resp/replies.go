@@ -126,7 +126,7 @@ func (w *replyWriter) encodeReplies() (out output, more bool) {
 			break // it is sent by itself
 		}
 		w.next++
-		r.alone = r.alone && w.next == len(w.taken) && !w.mayBeFollowed(r)
+		r.isLast = r.isLast && w.next == len(w.taken) && !w.mayBeFollowed(r)
 		if r.series != nil {
 			w.encodeSeries(r)
 		} else if r.blocked != nil {

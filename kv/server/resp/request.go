@@ -43,7 +43,7 @@ type request struct {
 	resultBytes int  // the bytes that the throttle holds for it
 	slow        bool // its work grows with a collection
 	unordered   bool // its connection runs nothing else at the same time
-	alone       bool // no other command waits after it
+	isLast      bool // no other command waits after it
 	closeAfter  bool // the connection closes after the reply
 	noReply     bool // the client does not want the reply
 	// unsupported means that the reply is an error which Redis would not have returned.
@@ -267,7 +267,7 @@ func (r *request) explain(err error) string {
 		return kv.ErrorText(kv.DiskFull)
 	case errors.Is(err, router.ErrOverloaded):
 		return "OVERLOADED " + text
-	case errors.Is(err, router.ErrUnavailable) && r.alone:
+	case errors.Is(err, router.ErrUnavailable) && r.isLast:
 		return "CLUSTERDOWN " + text
 	case errors.Is(err, router.ErrUnavailable), errors.Is(err, router.ErrInvalid):
 		return "ERR " + text

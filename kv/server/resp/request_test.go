@@ -51,7 +51,7 @@ var retried = []string{"LOADING ", "READONLY ", "CLUSTERDOWN ", "TRYAGAIN ", "MA
 // Of an overloaded cluster it would ask for more of what it has too much of.
 func TestAnUnknownOutcomeAndAnOverloadAreNeverRetriable(t *testing.T) {
 	for i := range 4 {
-		r := request{alone: i%2 == 0}
+		r := request{isLast: i%2 == 0}
 		code := []router.Code{router.Unknown, router.Overloaded}[i/2]
 		text := r.explain(&router.Error{Code: code, Op: "put", Err: errors.New("timeout")})
 		for _, prefix := range retried {

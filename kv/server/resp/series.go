@@ -50,7 +50,7 @@ func (c *conn) extendSeries(cmd admitted) bool {
 	c.showToMonitors(cmd.spec, cmd.args)
 	c.noteCommand(cmd.spec)
 	r.call.Ops, r.call.Series = s.ops, true
-	r.alone = c.parser.UnparsedBytes() == 0
+	r.isLast = c.parser.UnparsedBytes() == 0
 	c.pipeline.grow(r, bytes)
 	return true
 }
@@ -129,24 +129,26 @@ func (s *series) recycle() {
 
 // encodeSeries encodes and counts the replies of a series, except for the last. The request then stands for that command.
 func (w *replyWriter) encodeSeries(r *request) {
-	s, results, lastIsAlone := r.series, r.call.Results, r.alone
+	s, results := r.series, r.call.Results
+	endsPipeline := r.isLast
 	uncounted := uint64(0) // earlier replies to the command r.spec
 	for i := range s.writes {
-		write, isLast := &s.writes[i], i == len(s.writes)-1
-		if isLast || write.spec != r.spec {
+		write := &s.writes[i]
+		endsSeries := i == len(s.writes)-1
+		if endsSeries || write.spec != r.spec {
 			w.server.stats.countCalls(r.spec, uncounted, r.took())
 			uncounted = 0
 		}
 		r.spec, r.translation = write.spec, write.translation
 		r.call.Ops = s.ops[i : i+1]
-		r.alone = isLast && lastIsAlone
+		r.isLast = endsSeries && endsPipeline
 		if r.call.Errs != nil {
 			r.call.Err = r.call.Errs[i]
 		}
 		if r.call.Err == nil {
 			r.call.Results = results[i : i+1]
 		}
-		if !isLast {
+		if !endsSeries {
 			w.encodeEarlierReply(r)
 			uncounted++
 		}

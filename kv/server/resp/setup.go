@@ -30,7 +30,7 @@ func (r *request) refuse(problem string) {
 // failLoading answers with a LOADING error. Libraries would then resend a whole pipeline, although its later commands may
 // run, so the code becomes ERR if more commands follow.
 func (r *request) failLoading(problem string) {
-	if !r.alone {
+	if !r.isLast {
 		problem = "ERR " + strings.TrimPrefix(problem, "LOADING ") + "; nothing happened, so it may be tried again"
 	}
 	r.fail(problem)

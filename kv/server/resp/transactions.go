@@ -382,7 +382,7 @@ func watchKeys(r *request) {
 	for _, call := range calls {
 		if call.Err != nil {
 			r.call.Ops = call.Ops
-			r.alone = r.alone && !c.receivesMore()
+			r.isLast = r.isLast && !c.receivesMore()
 			c.failWatch(r, r.explain(call.Err))
 			return
 		}

@@ -6,9 +6,9 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 )
 
-// A pacer lets work gather behind a request that is under way, because one larger request costs far less than many small
+// A gatherer lets work gather behind a request that is under way, because one larger request costs far less than many small
 // requests. The wait ends with the response, or after maxGatherTime if the leader is distant or slow.
-type pacer struct {
+type gatherer struct {
 	inFlight *Call // the newest request, or nil once it has ended
 	until    time.Duration
 	timer    timer
@@ -18,7 +18,7 @@ type pacer struct {
 const maxGatherTime = 8 * time.Millisecond
 
 // waits reports whether the next request should wait. The partition is then visited again in time.
-func (g *pacer) waits(p *partition) bool {
+func (g *gatherer) waits(p *partition) bool {
 	if g.inFlight == nil || p.actor.now >= g.until {
 		return false
 	}
@@ -28,9 +28,9 @@ func (g *pacer) waits(p *partition) bool {
 	return true
 }
 
-func (g *pacer) sent(c *Call) { g.inFlight, g.until = c, c.actor.now+maxGatherTime }
+func (g *gatherer) sent(c *Call) { g.inFlight, g.until = c, c.actor.now+maxGatherTime }
 
-func (g *pacer) ended(c *Call) {
+func (g *gatherer) ended(c *Call) {
 	if g.inFlight == c {
 		g.inFlight = nil
 		g.timer.remove()
@@ -42,10 +42,10 @@ type gatherTimer struct{ partition *partition }
 
 func (t gatherTimer) expire(actors.Context) { t.partition.markDirty() }
 
-// A writePacer gathers the writes of many Redis connections. Waiting pays only while the nodes are short of CPU or disk
+// A writeGatherer gathers the writes of many Redis connections. Waiting pays only while the nodes are short of CPU or disk
 // time, which shows in a latency well above the lowest that the leader has had.
-type writePacer struct {
-	pacer
+type writeGatherer struct {
+	gatherer
 	leader       actors.NodeID
 	last, lowest time.Duration // latencies at that leader
 }
@@ -53,7 +53,7 @@ type writePacer struct {
 // leastGathered is the number of calls in flight below which no write waits.
 const leastGathered = 4
 
-func (g *writePacer) answered(c *Call) {
+func (g *writeGatherer) answered(c *Call) {
 	g.last = c.actor.now - c.leftAt
 	if g.leader != c.sentTo || g.last < g.lowest {
 		g.leader, g.lowest = c.sentTo, g.last
@@ -63,7 +63,7 @@ func (g *writePacer) answered(c *Call) {
 // gathersWrites reports whether the queued writes should wait for more. They wait until they are as many as the calls
 // in flight. Clients that got their replies together thus stay in one batch, and two batches can overlap.
 func (p *partition) gathersWrites() bool {
-	g, queued, sent := &p.writePacer, p.queues[queuedWrite].count, 0
+	g, queued, sent := &p.writeGatherer, p.queues[queuedWrite].count, 0
 	// A reply may be held until a pop has run. The coordinator gathers calls itself.
 	if queued == 0 || p.tickets.pops > 0 || p == p.actor.coordinator || g.last <= g.lowest*3/2 {
 		return false
@@ -73,7 +73,11 @@ func (p *partition) gathersWrites() bool {
 			sent += c.streamCount()
 		}
 	}
-	return sent >= leastGathered && queued < sent && g.waits(p)
+	if sent < leastGathered || queued >= sent || !g.waits(p) {
+		return false
+	}
+	p.actor.note(markWritesGathered)
+	return true
 }
 
 // streamCount returns about how many streams have calls in c.
