@@ -1,0 +1,82 @@
+// Package resp lets Redis clients use the cluster. It is a server for versions 2 and 3 of the Redis protocol, which
+// passes their commands to a cluster client.
+//
+// # Any node answers any key
+//
+// Commands become calls of a client, which finds the leader of their keys and
+// retries where that is safe. So every Redis library works with the address of any
+// one node, and this package does no routing.
+//
+// A library that knows about Redis Cluster avoids the extra hop: CLUSTER SLOTS, SHARDS and NODES report which node
+// leads which slots. MOVED is sent only on a connection that has asked for one of these, or has declared CLIENT CAPA
+// redirect. On any other connection the command is forwarded. Cluster libraries ask on one connection and send their
+// commands on others. They are served correctly there as well, and learn of new leaders from the connections on which
+// they ask. READONLY turns off redirects for reads, and ASKING turns them off for the next command.
+//
+// # The replica port
+//
+// A connection that [Server.ServeReplica] accepts is a session of the client, so any replica
+// answers its reads. The cluster commands list these ports as replicas (see replica.go).
+//
+// # The standalone port
+//
+// A connection that [Server.ServeStandalone] accepts sees a single Redis server, which is also a Sentinel (see
+// standalone.go and sentinel.go). The port turns its clients away while the node cannot serve them (see service.go).
+//
+// # Pipelines
+//
+// A connection has two goroutines. The reader parses everything that has arrived, turns it into calls and submits them
+// together. The writer sends the replies in the order of the commands, with one write for all replies that are ready.
+// All calls of a connection are one stream of the client, and take effect in the order they were sent (order.go has the
+// exceptions). Consecutive short writes travel as one call (see series). Commands that do not name their keys (DBSIZE,
+// SCAN, FLUSHALL, INFO) wait for all earlier commands, and later commands wait for them.
+//
+// A short read skips all this if a replica of this node can answer it at once, and if no
+// earlier command of the connection that it must follow is in flight (see directReader).
+//
+// A connection's commands in flight are limited in number and in bytes. Beyond either limit the server stops reading,
+// so TCP slows the client down. If a client writes all its commands before it reads, its replies are buffered up to a
+// limit (see backlog). The total in flight for all connections is limited too, apart from a small allowance for each
+// connection. Beyond that limit connections wait for one another. The total size of partly received commands is also
+// limited. A connection asks for memory when an argument's length is announced. If it gets none in time, the command's
+// bytes are discarded and the reply is OVERLOADED. No memory is allocated for a length that is only announced.
+//
+// Commands count for more while their replies are long or their work is expensive (see throttle). A blocking command
+// delays only the later commands of its own connection (see blocking.go).
+//
+// A value that is too long for one reply of a store is read in parts by the connection's writer, which sends it only if
+// all parts have the same version. So a connection holds one such value in memory at a time, and the server limits the
+// total of all connections.
+//
+// Published messages, invalidations and the lines of MONITOR are pushes. They wait in a queue of their
+// own, which the writer merges with the replies (see pushQueue).
+//
+// # Errors
+//
+// Libraries act on the upper-case code at the start of an error. go-redis retries after LOADING, READONLY, CLUSTERDOWN,
+// TRYAGAIN, MASTERDOWN, NOREPLICAS and "ERR max number of clients reached". ioredis retries after MOVED, ASK, TRYAGAIN
+// and CLUSTERDOWN. So none of these codes is ever returned for a write that may have taken effect:
+//
+//	Router error        Code         Meaning
+//	router.Unavailable  CLUSTERDOWN  no effect; safe to retry
+//	router.Unavailable  ERR          no effect, but later commands are waiting, which libraries would also resend
+//	router.Overloaded   OVERLOADED   no effect; retry later at a lower rate (no library does so automatically)
+//	router.Unknown      UNKNOWN      may have taken effect; check before retrying
+//	router.Invalid      ERR          can never take effect
+//
+// docs/redis.md lists the commands and how they differ from Redis.
+//
+// # Files
+//
+// To follow a command, start with dispatch.go. docs/internals/request-path.md lists its routes.
+//
+//	Connections       server.go, conn.go, login.go, setup.go, limits.go, service.go, standalone.go, replica.go
+//	A command's way   dispatch.go, admission.go, request.go, pipeline.go, order.go, throttle.go, queue.go, replies.go, backlog.go
+//	Fast paths        series.go, direct.go, confirm.go
+//	Command table     commands.go, table.go, describe.go, keyflags.go
+//	Data commands     blocking*.go, transactions.go, scripts.go, as_script.go, keyspace*.go, databases.go, hyperloglog.go
+//	Pushes            pushes.go, hub.go, subscribe.go, notifications.go, tracking*.go, monitor.go
+//	Users             permissions.go, users.go, acl*.go
+//	Finding a node    cluster.go, replication.go, sentinel*.go
+//	Administration    clients.go, pause.go, settings.go, info.go, stats.go, failures.go, slowlog.go, sync.go
+package resp
