@@ -1,4 +1,4 @@
-# Everything a developer does has a target here; CI runs `make test` and nothing else.
+# Everything a developer does has a target here; CI runs `make test` and `make check`.
 GO     ?= go
 SEED   ?= 1
 SEEDS  ?= 2
@@ -28,16 +28,16 @@ STATICCHECK = $(TOOL) honnef.co/go/tools/cmd/staticcheck
 CI_TOOLCHAIN = go1.26.8
 GO_VERSION  := $(shell $(GO) env GOVERSION)
 ifeq ($(filter go1.26%,$(GO_VERSION)),)
-test static interop libraries apps: export GOTOOLCHAIN = $(CI_TOOLCHAIN)
+test check static interop libraries apps: export GOTOOLCHAIN = $(CI_TOOLCHAIN)
 endif
 ifeq ($(filter go1.26% go1.27%,$(GO_VERSION)),)
 frontend commands coverage mutants fastmutants: export GOTOOLCHAIN = $(CI_TOOLCHAIN)
 endif
 
-.PHONY: cross-check help build release dev test foreground background fmt vet static unit schemas interop race sim frontend commands coverage mutants fastmutants zoo fastzoo fuzz suite hosts libraries apps record bench chart
+.PHONY: cross-check help build release dev test check foreground background fmt vet static unit schemas interop race sim frontend commands coverage mutants fastmutants zoo fastzoo fuzz suite hosts libraries apps record bench chart
 
 help: ## list the targets
-	@awk -F ':.*## ' '/^[a-z]+:.*## / {printf "  %-11s %s\n", $$1, $$2}' Makefile
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-12s %s\n", $$1, $$2}' Makefile
 
 build: ## build bin/understudy
 	$(GO) build -o bin/understudy ./cmd/understudy
@@ -53,9 +53,14 @@ dev: build ## start NODES nodes in one process; applications connect to 6379 if 
 	bin/understudy dev --nodes $(NODES) --port $(PORT) --data-dir $(DATA) $(addprefix --standalone-port ,$(FREE_REDIS_PORT))
 
 # The tests have small heaps and make much garbage, so they too run faster with fewer collections.
-test: export GOGC = 400
-test: export GOFLAGS := $(shell $(GO) env GOFLAGS) $(TEST_GOFLAGS)
-test: fmt build ## everything CI checks
+test check: export GOGC = 400
+test check: export GOFLAGS := $(shell $(GO) env GOFLAGS) $(TEST_GOFLAGS)
+
+test: build ## the quick tests of every package, and a few seeds; needs only Go and make
+	$(GO) test -short -vet=off ./...
+	bin/understudy sim run calm leader-crash everything --seeds 2
+
+check: fmt build ## the rest of CI: linters, the longest tests, the race detector, the front end, mutants and other Raft libraries
 	@$(MAKE) --no-print-directory -j2 foreground background
 
 # Many tests wait for timers. The stages without deadlines use that idle time, at a low priority, and
@@ -82,7 +87,7 @@ static: ## run staticcheck
 # Unlike go test, gotestsum says which tests were skipped, and why. The vet target has its own run.
 TESTSUM = $(TOOL) gotest.tools/gotestsum --format pkgname --format-hide-empty-pkg -- -vet=off
 
-unit: ## all tests
+unit: ## all tests, including those that make test skips or shortens
 	$(TESTSUM) ./...
 
 schemas: ## check the Kubernetes manifests against the API types
