@@ -65,7 +65,6 @@ type Client struct {
 	notify  func(func()) // see On; may be nil
 	actor   actors.Ref
 	queue   submitQueue
-	lone    loneCalls
 	newest  atomic.Pointer[wire.ClusterMap]
 	mapped  chan struct{}            // closed once there is a map
 	close   func()                   // ends what New began
@@ -107,7 +106,6 @@ const attachedLimitBytes = 512 << 20
 // cluster map, and ignores the addresses in c. Close the client before stopping the host.
 func Attach(ctx context.Context, h Host, self actors.NodeID, c Config) (*Client, error) {
 	client := &Client{host: h}
-	client.lone.host, _ = h.(inlineHost)
 	config := ActorConfig{Contacts: []actors.NodeID{self}, Home: self, ReadsAt: self, Once: true, Timeout: c.Timeout, Zone: c.Zone}
 	config.LimitBytes = attachedLimitBytes
 	if h, ok := h.(advertisingHost); ok {
@@ -202,7 +200,7 @@ func (c *Client) Submit(calls []*Call) {
 			}
 		}
 	}
-	if c.enqueue(calls) {
+	if c.queue.submit(calls) {
 		return
 	}
 	for _, call := range calls {

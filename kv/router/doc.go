@@ -78,7 +78,7 @@
 //
 // # Files
 //
-//	Entry points          client.go, run.go, network.go, secret.go, lone.go
+//	Entry points          client.go, run.go, network.go, secret.go
 //	The actor             actor.go, timers.go, marks.go, list.go
 //	A call's life         call.go, kind.go, stage.go, finish.go, restart.go, errors.go
 //	Order and batches     order.go, ordered.go, batch.go, series.go, gather.go

@@ -306,9 +306,6 @@ func (r *nodeRouter) Spawn(name string, a actors.Actor) actors.Ref {
 	return r.actor
 }
 
-// RunInline lets a Redis connection run the actors for its command.
-func (r *nodeRouter) RunInline(post func()) { r.Visit(post) }
-
 // MapForClients gives the maps from other nodes the same addresses as the maps that this node sends.
 func (r *nodeRouter) MapForClients(m ring.Map) ring.Map { return r.mapForClients(m) }
 

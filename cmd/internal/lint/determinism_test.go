@@ -29,7 +29,7 @@ var deterministic = []string{
 // shells are the files of those packages that may use goroutines, locks and
 // clocks, because they wrap a deterministic actor for callers who do.
 var shells = []string{"kv/router/client.go", "kv/router/network.go", "kv/router/run.go", "kv/router/watermark.go",
-	"kv/router/lone.go", "kv/pubsub/announced.go",
+	"kv/pubsub/announced.go",
 	"kv/backup/write.go", "kv/backup/file.go", "kv/backup/file_linux.go", "sim/campaign/runner.go", "sim/shrink/runner.go"}
 
 // forbiddenImports lead to clocks, chance, scheduling or the outside.
