@@ -47,7 +47,6 @@ type readRoom struct {
 	commands []shortRead                                     // of read
 	args     [maxCombinedReads * parser.MaxPeekedArgs][]byte // of all commands but the first
 	out      reply.Writer
-	gaps     []valueGap // in out
 }
 
 var readRooms = sync.Pool{New: func() any { return new(readRoom) }}
@@ -60,13 +59,6 @@ type shortRead struct {
 
 // maxCombinedReads is how many reads of a pipeline share one visit to the replica, in which their cache misses overlap.
 const maxCombinedReads = 16
-
-// A valueGap is the position of a value that has not been copied into its reply yet. A value is rarely in the CPU's
-// cache. When the values of a pipeline are copied in one loop, the CPU waits for several of them at a time.
-type valueGap struct {
-	offset int
-	value  []byte // a store never changes these bytes
-}
 
 // A partitionSet may contain more partitions than were added, since partitions beyond 64 share bits.
 type partitionSet uint64
@@ -236,13 +228,9 @@ func (c *conn) renderShortRead(r *shortRead, results []kv.Result) {
 	c.showToMonitors(r.spec, r.args)
 	c.tracking.caching = false
 	d.out.RESP3 = c.options.resp3
-	if first := &results[0]; r.spec.Name == "get" && first.Code == kv.OK {
-		d.renderWithGap(first.Value)
-	} else {
-		begin := len(d.out.Buf)
-		r.translation.Render(&d.out, results)
-		c.server.stats.countError(r.spec, true, d.out.Buf[begin:])
-	}
+	begin := len(d.out.Buf)
+	r.translation.Render(&d.out, results)
+	c.server.stats.countError(r.spec, true, d.out.Buf[begin:])
 	hits := countHits(results)
 	d.count, d.hits, d.misses = d.count+1, d.hits+hits, d.misses+len(results)-hits
 	if r.spec != d.counting {
@@ -251,22 +239,6 @@ func (c *conn) renderShortRead(r *shortRead, results []kv.Result) {
 	}
 	d.calls++
 	c.noteCommand(r.spec)
-}
-
-// renderWithGap appends a bulk string whose bytes fillGaps copies later.
-func (d *directReader) renderWithGap(value []byte) {
-	d.out.Header('$', int64(len(value)))
-	offset := len(d.out.Buf)
-	d.out.Buf = append(slices.Grow(d.out.Buf, len(value)+2)[:offset+len(value)], '\r', '\n')
-	d.gaps = append(d.gaps, valueGap{offset, value})
-}
-
-func (d *directReader) fillGaps() {
-	for _, gap := range d.gaps {
-		copy(d.out.Buf[gap.offset:], gap.value)
-	}
-	clear(d.gaps)
-	d.gaps = d.gaps[:0]
 }
 
 // release gives up the room, whose replies have been taken. It may refer to the arguments and values of short reads
@@ -325,7 +297,6 @@ func (c *conn) addAnswered(replies []byte, count int) {
 // valid until the next direct read.
 func (c *conn) takeDirectReplies() (replies []byte, count int) {
 	d, s := &c.direct, c.server
-	d.fillGaps()
 	c.countDirectCalls()
 	replies, count = d.out.Buf, d.count
 	s.commands.Add(uint64(count))
