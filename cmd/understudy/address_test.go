@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/understudy-kv/understudy/ring"
+	"github.com/understudy-kv/understudy/cmd/internal/cli"
 )
 
 func TestBadAddresses(t *testing.T) {
@@ -58,39 +58,8 @@ func TestBadAddresses(t *testing.T) {
 		{[]string{"bench", "--addr", "localhost:redis"}, "such as 7000"},
 	} {
 		code, _, errs := understudy(t, c.args...)
-		if code != exitUsage || !strings.Contains(errs, c.want) {
+		if code != cli.ExitUsage || !strings.Contains(errs, c.want) {
 			t.Errorf("%q: exit code %d, %q; want 2 and %q", c.args, code, errs, c.want)
 		}
-	}
-}
-
-// Variables come from files, which have line ends.
-func TestMembersWithSpaces(t *testing.T) {
-	t.Setenv("UNDERSTUDY_MEMBERS", " 1=[fd00::1]:7100/[fd00::1]:7000,\n 2=db-2.example:7100/db_2:7000,\r\n")
-	cmd := newServe()
-	if err := fromEnvironment(cmd.Flags()); err != nil {
-		t.Fatal(err)
-	}
-	got, err := parseMembers(strings.Split(cmd.Flag("members").Value.String(), ","))
-	want := []ring.Member{
-		{ID: 1, Address: "[fd00::1]:7100", Redis: "[fd00::1]:7000"}, {ID: 2, Address: "db-2.example:7100", Redis: "db_2:7000"},
-	}
-	if err != nil || len(got) != 2 || got[0] != want[0] || got[1] != want[1] {
-		t.Errorf("read %+v, %v", got, err)
-	}
-}
-
-// Kubernetes sets variables that look like flags.
-func TestServiceLinks(t *testing.T) {
-	t.Setenv("UNDERSTUDY_PORT", "tcp://10.0.0.1:7000")
-	t.Setenv("UNDERSTUDY_PORT_7000_TCP", "tcp://10.0.0.1:7000")
-	t.Setenv("UNDERSTUDY_SERVICE_HOST", "10.0.0.1")
-	cmd := newDev()
-	if err := fromEnvironment(cmd.Flags()); err != nil || cmd.Flag("port").Value.String() != "7000" {
-		t.Errorf("port %s, %v", cmd.Flag("port").Value, err)
-	}
-	t.Setenv("UNDERSTUDY_PORT", "7200")
-	if err := fromEnvironment(cmd.Flags()); err != nil || cmd.Flag("port").Value.String() != "7200" {
-		t.Errorf("port %s, %v", cmd.Flag("port").Value, err)
 	}
 }

@@ -1,12 +1,17 @@
 package main
 
 import (
+	"fmt"
 	"os"
+	"runtime"
 	"strings"
 	"testing"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/understudy-kv/understudy/cmd/internal/cli"
+	"github.com/understudy-kv/understudy/cmd/internal/cli/clitest"
 )
 
 // withoutStart runs serve up to its first check after the environment, and returns what it printed.
@@ -20,14 +25,14 @@ func TestUnknownSecurityVariablesStopServers(t *testing.T) {
 		SECRET_PATH REQUIREPASS REDIS_PASSWORD AUTH AUTH_TOKEN TLS TLS_CERT_FILE TSL_CERT SSL_KEY CA_FILE KEY TLS_AUTH_CLIENT ACL_FILE
 		understudy_password_file UNDERSTDY_SECRET_FILE`) {
 		if !strings.HasPrefix(strings.ToUpper(name), "UNDERST") {
-			name = variablePrefix + name
+			name = cli.VariablePrefix + name
 		}
 		t.Run(name, func(t *testing.T) {
 			t.Setenv(name, "hunter2")
 			for _, args := range [][]string{{"serve"}, {"dev", "--nodes", "0"}, {"version"}} {
 				code, _, errs := understudy(t, args...)
 				warns := args[0] == "version"
-				if (code == exitOK) != warns || strings.Contains(errs, "warning") != warns || !strings.Contains(errs, name+" is not a setting; ") || strings.Contains(errs, "hunter2") {
+				if (code == cli.ExitOK) != warns || strings.Contains(errs, "warning") != warns || !strings.Contains(errs, name+" is not a setting; ") || strings.Contains(errs, "hunter2") {
 					t.Errorf("%s: exit code %d, %s", args[0], code, errs)
 				}
 			}
@@ -41,7 +46,7 @@ func TestOtherVariablesDoNotStopServers(t *testing.T) {
 		"KEYS":       "", "AGAINST_PASSWORD_FILE": "", "VERSION": "", "TLS_SERVICE_HOST": "", "AUTH_PORT_7000_TCP_ADDR": "",
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Setenv(variablePrefix+name, "1")
+			t.Setenv(cli.VariablePrefix+name, "1")
 			if errs, passed := withoutStart(t); !passed || !strings.Contains(errs, want) || (want == "" && strings.Contains(errs, name)) {
 				t.Error(errs)
 			}
@@ -51,7 +56,7 @@ func TestOtherVariablesDoNotStopServers(t *testing.T) {
 
 func TestPasswordVariableBesideItsFileOnlyWarns(t *testing.T) {
 	t.Setenv("UNDERSTUDY_PASSWORD", "hunter2")
-	t.Setenv("UNDERSTUDY_PASSWORD_FILE", secretFile(t, "hunter2"))
+	t.Setenv("UNDERSTUDY_PASSWORD_FILE", clitest.SecretFile(t, "hunter2"))
 	if errs, passed := withoutStart(t); !passed || !strings.Contains(errs, "warning: UNDERSTUDY_PASSWORD is not a setting") {
 		t.Error(errs)
 	}
@@ -65,10 +70,10 @@ func TestEmptyVariables(t *testing.T) {
 	everyCommand(newRoot(), func(cmd *cobra.Command) {
 		cmd.Flags().VisitAll(func(f *pflag.Flag) {
 			secures := strings.Contains(f.Name, "tls-") || strings.HasPrefix(f.Name, "secret-") || strings.HasSuffix(f.Name, "password-file")
-			for _, variable := range variablesOf(f) {
+			for _, variable := range cli.VariablesOf(f) {
 				for _, value := range []string{"", " "} {
 					t.Setenv(variable, value)
-					if err := fromEnvironment(cmd.Flags()); (err != nil) != secures || f.Changed {
+					if err := cli.FromEnvironment(cmd.Flags()); (err != nil) != secures || f.Changed {
 						t.Errorf("%s with %s=%q: %v; the flag is set: %v", cmd.CommandPath(), variable, value, err, f.Changed)
 					}
 					os.Unsetenv(variable)
@@ -77,18 +82,10 @@ func TestEmptyVariables(t *testing.T) {
 		})
 	})
 	for _, flag := range []string{"--secret-file", "--tls-cert", "--tls-key", "--tls-ca"} {
-		if code, _, errs := understudy(t, "serve", flag, ""); code != exitUsage || !strings.Contains(errs, "file name is empty") {
+		if code, _, errs := understudy(t, "serve", flag, ""); code != cli.ExitUsage || !strings.Contains(errs, "file name is empty") {
 			t.Errorf("%s '': exit code %d, %s", flag, code, errs)
 		}
 	}
-}
-
-func TestUnnamedClusterStillOpens(t *testing.T) {
-	m := newMachine(t)
-	flags := []string{"--node", "1", "--partitions", "1", "--members", "1=" + m.address + "/" + m.redis}
-	m.start(append(flags, "--cluster", "")...).says("node 1 of 1").stop()
-	t.Setenv("UNDERSTUDY_CLUSTER", "")
-	m.start(flags...).says("node 1 of 1")
 }
 
 func TestFamiliarNames(t *testing.T) {
@@ -98,7 +95,7 @@ func TestFamiliarNames(t *testing.T) {
 		}
 	})
 	for line, want := range map[string]string{
-		"--version":             versionLine(),
+		"--version":             fmt.Sprintf("understudy %s %s %s/%s\n", cli.Version(), runtime.Version(), runtime.GOOS, runtime.GOARCH),
 		"set --help":            "Set the value of a key",
 		"hget":                  "redis-cli",
 		"serve --password=x":    "use --password-file",
@@ -111,10 +108,10 @@ func TestFamiliarNames(t *testing.T) {
 	dir := t.TempDir()
 	t.Setenv("UNDERSTUDY_DATA_DIR", dir)
 	understudy(t, "init")
-	if code, _, errs := understudy(t, "dev", "--clock-drift", "1"); code != exitUsage || !strings.Contains(errs, "is the data directory of a node") {
+	if code, _, errs := understudy(t, "dev", "--clock-drift", "1"); code != cli.ExitUsage || !strings.Contains(errs, "is the data directory of a node") {
 		t.Errorf("dev on a node's directory: exit code %d, %s", code, errs)
 	}
-	if bench, _, _ := newRoot().Find([]string{"bench"}); fromEnvironment(bench.Flags()) != nil || bench.Flags().Changed("data-dir") {
+	if bench, _, _ := newRoot().Find([]string{"bench"}); cli.FromEnvironment(bench.Flags()) != nil || bench.Flags().Changed("data-dir") {
 		t.Error("bench would write to a node's directory")
 	}
 }

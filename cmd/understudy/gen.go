@@ -4,6 +4,8 @@ import (
 	"embed"
 
 	"github.com/spf13/cobra"
+
+	"github.com/understudy-kv/understudy/cmd/internal/cli"
 )
 
 //go:embed deploy
@@ -29,7 +31,7 @@ func newGen() *cobra.Command {
 		files = append(files, &cobra.Command{
 			Use:   g.name,
 			Short: "Print " + g.what,
-			Args:  exactly(0),
+			Args:  cli.Exactly(0),
 			RunE: func(cmd *cobra.Command, _ []string) error {
 				text, err := deployFiles.ReadFile("deploy/" + g.file)
 				if err == nil {
@@ -39,7 +41,7 @@ func newGen() *cobra.Command {
 			},
 		})
 	}
-	return group(&cobra.Command{
+	return cli.Group(&cobra.Command{
 		Use:   "gen",
 		Short: "Print a file for deploying or monitoring a cluster",
 		Long: `Print a file for deploying or monitoring a cluster. The files are built into this binary,

@@ -6,6 +6,9 @@ import (
 	"unicode/utf8"
 
 	"github.com/spf13/cobra"
+
+	"github.com/understudy-kv/understudy/cmd/internal/cli"
+	"github.com/understudy-kv/understudy/cmd/internal/cli/clitest"
 )
 
 // everyCommand calls f with each verb, those below other verbs included.
@@ -21,7 +24,7 @@ func TestHelpWidth(t *testing.T) {
 		_, out, _ := understudy(t, append(strings.Fields(cmd.CommandPath())[1:], "--help")...)
 		_, out, _ = strings.Cut(out, "\nFlags:\n")
 		for line := range strings.Lines(out) {
-			if n := utf8.RuneCountInString(strings.TrimSuffix(line, "\n")); n > helpWidth {
+			if n := utf8.RuneCountInString(strings.TrimSuffix(line, "\n")); n > cli.HelpWidth {
 				t.Errorf("%s: a line of %d characters: %s", cmd.CommandPath(), n, line)
 			}
 		}
@@ -42,7 +45,7 @@ func TestHelpExamples(t *testing.T) {
 				continue // sets a variable for the next
 			}
 			examples++
-			if err := parsed(words); err != nil {
+			if err := clitest.Parse(newRoot(), words); err != nil {
 				t.Errorf("%s: %q: %v", cmd.CommandPath(), line, err)
 			}
 		}
@@ -50,20 +53,7 @@ func TestHelpExamples(t *testing.T) {
 	if examples < 20 {
 		t.Errorf("there are only %d examples", examples)
 	}
-	if parsed(strings.Fields("understudy sim run 100 seeds --sedes")) == nil || parsed(strings.Fields("understudy sim replay a b")) == nil {
+	if clitest.Parse(newRoot(), strings.Fields("understudy sim run 100 seeds --sedes")) == nil || clitest.Parse(newRoot(), strings.Fields("understudy sim replay a b")) == nil {
 		t.Error("anything is understood")
 	}
-}
-
-// parsed returns what a verb has against its flags and the number of its arguments.
-func parsed(words []string) error {
-	root := newRoot()
-	cmd, args, err := root.Find(words[1:])
-	if err != nil {
-		return err
-	}
-	if err := cmd.ParseFlags(args); err != nil {
-		return err
-	}
-	return cmd.ValidateArgs(cmd.Flags().Args())
 }

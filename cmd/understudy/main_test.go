@@ -1,42 +1,24 @@
 package main
 
 import (
-	"bytes"
-	"context"
-	"encoding/json"
-	"errors"
-	"flag"
 	"os"
 	"path/filepath"
-	"regexp"
-	"slices"
-	"strconv"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/understudy-kv/understudy/sim/campaign"
-	"github.com/understudy-kv/understudy/sim/check"
-	"github.com/understudy-kv/understudy/sim/cluster"
+	"github.com/spf13/cobra"
+
+	"github.com/understudy-kv/understudy/cmd/internal/cli"
+	"github.com/understudy-kv/understudy/cmd/internal/cli/clitest"
+	"github.com/understudy-kv/understudy/cmd/internal/cli/root"
 )
 
-// TestMain lets this test binary be the program, for tests that need processes.
-func TestMain(m *testing.M) {
-	if os.Getenv("UNDERSTUDY_TEST_PROCESS") != "" {
-		main()
-	}
-	os.Setenv("UNDERSTUDY_TEST_PROCESS", "1") // for those that the program starts
-	os.Unsetenv("GOGC")                       // make test sets it, and nodes would then not pace their garbage collector
-	flag.Set("test.parallel", "6")            // whatever the cores: parallel tests mostly wait for a controller
-	os.Exit(m.Run())
-}
+func newRoot() *cobra.Command { return root.New(newGen()) }
 
-// understudy runs the program in this process.
+// understudy runs a command line in this process.
 func understudy(t *testing.T, args ...string) (code int, out, errs string) {
 	t.Helper()
-	var o, e bytes.Buffer
-	code = run(t.Context(), args, &o, &e)
-	return code, o.String(), e.String()
+	return clitest.Run(t, newRoot(), args...)
 }
 
 func TestWrongUse(t *testing.T) {
@@ -110,194 +92,8 @@ func TestWrongUse(t *testing.T) {
 	}
 	for _, c := range cases {
 		code, _, errs := understudy(t, c.args...)
-		if code != exitUsage || !strings.Contains(errs, c.want) {
+		if code != cli.ExitUsage || !strings.Contains(errs, c.want) {
 			t.Errorf("%q: exit code %d, %q; want 2 and %q", c.args, code, errs, c.want)
 		}
-	}
-}
-
-// scenarioFile writes a scenario and returns its path.
-func scenarioFile(t *testing.T, text string) string {
-	t.Helper()
-	path := filepath.Join(t.TempDir(), "scenario.yaml")
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return path
-}
-
-func TestFlagsFromEnvironment(t *testing.T) {
-	t.Setenv("UNDERSTUDY_SEEDS", "2")
-	path := scenarioFile(t, brief)
-	_, out, _ := understudy(t, "sim", "run", path)
-	if !strings.Contains(out, "2 pass") {
-		t.Errorf("UNDERSTUDY_SEEDS=2 ran:\n%s", out)
-	}
-	_, out, _ = understudy(t, "sim", "run", path, "--seeds", "1")
-	if !strings.Contains(out, "1 pass") {
-		t.Errorf("--seeds 1 lost against the environment:\n%s", out)
-	}
-	t.Setenv("UNDERSTUDY_SEEDS", "several")
-	code, _, errs := understudy(t, "sim", "run", path)
-	if code != exitUsage || !strings.Contains(errs, `UNDERSTUDY_SEEDS="several"`) {
-		t.Errorf("a bad variable: exit code %d, %q", code, errs)
-	}
-}
-
-// hopeless is a scenario whose messages take longer than any timeout.
-const hopeless = `
-name: hopeless
-claim: Nothing can be decided while every server is cut off.
-duration: 300ms
-cluster: {nodes: 3, partitions: 1, replication: 3}
-workload: {clients: 1, keys: 1, pause: 10ms, reads: 0.5}
-network: {latency: 10s}
-disk: {sync: 1ms}
-`
-
-func TestExitCodeOfVerdict(t *testing.T) {
-	path := scenarioFile(t, hopeless)
-	code, out, _ := understudy(t, "sim", "run", path, "--seeds", "1")
-	if code != exitFailure || !strings.Contains(out, "progress") {
-		t.Errorf("a cluster that never recovers: exit code %d\n%s", code, out)
-	}
-	if want := "understudy sim replay " + path + " --seed 1"; !strings.Contains(out, want) {
-		t.Errorf("the failure does not say %q:\n%s", want, out)
-	}
-	if code, _, _ := understudy(t, "sim", "replay", path, "--seed", "1"); code != exitFailure {
-		t.Errorf("the replay of a failure: exit code %d", code)
-	}
-}
-
-// vacuous is a scenario that promises loss and hardly ever has any.
-const vacuous = `
-name: vacuous
-claim: A run in which the faults it asked for did not happen is not a pass.
-duration: 300ms
-cluster: {nodes: 3, partitions: 1, replication: 3}
-workload: {clients: 1, keys: 1, pause: 10ms, reads: 0.5}
-network: {latency: 1ms, loss: 0.0000000001}
-disk: {sync: 1ms}
-`
-
-func TestVacuousRun(t *testing.T) {
-	path := scenarioFile(t, vacuous)
-	for _, verb := range [][]string{{"sim", "run", path, "--seeds", "1"}, {"sim", "replay", path}} {
-		code, out, _ := understudy(t, verb...)
-		if code != exitVacuous || !strings.Contains(out, "vacuous") || !strings.Contains(out, "loss") {
-			t.Errorf("%q: exit code %d\n%s", verb, code, out)
-		}
-	}
-}
-
-func TestExitCodeOfCampaign(t *testing.T) {
-	full := errors.New("no space left")
-	for _, c := range []struct {
-		end    campaign.End
-		worst  check.Verdict
-		failed error
-		want   int
-	}{
-		{campaign.Complete, check.Pass, nil, exitOK},
-		{campaign.TimeUp, check.Pass, nil, exitOK},
-		{campaign.Complete, check.Violated, nil, exitFailure},
-		{campaign.Complete, check.Inconclusive, nil, exitInconclusive},
-		{campaign.Complete, check.Vacuous, nil, exitVacuous},
-		{campaign.Enough, check.Vacuous, nil, exitVacuous},
-		{campaign.Interrupted, check.Pass, nil, exitInterrupted},
-		{campaign.Interrupted, check.Vacuous, nil, exitInterrupted},
-		{campaign.Interrupted, check.Violated, nil, exitFailure},
-		{campaign.Broken, check.Pass, full, exitInconclusive},
-		{campaign.Broken, check.Violated, full, exitFailure},
-		{campaign.Complete, check.Pass, full, exitUsage},
-		{campaign.Complete, check.Violated, full, exitFailure},
-	} {
-		sum := campaign.NewSummary(campaign.Work{Scenarios: make([]campaign.Scenario, 1)})
-		sum.Add(campaign.Outcome{Report: cluster.Report{
-			Verdict: c.worst, Missing: []string{"loss"}, Violations: make([]check.Violation, 1),
-		}})
-		sum.Finish(time.Second, c.end)
-		err := exitOf(sum, c.failed)
-		code := exitOK
-		if exit := new(exitError); errors.As(err, &exit) {
-			code = exit.code
-		}
-		if code != c.want || (c.failed != nil && !errors.Is(err, c.failed)) {
-			t.Errorf("%s, %v and %v end with %d, %v; want %d", c.end, c.worst, c.failed, code, err, c.want)
-		}
-	}
-}
-
-// exitCodes finds them in the help of sim, where they are listed.
-var exitCodes = regexp.MustCompile(`(?m)^ +(\d+)  `)
-
-func TestHelpListsExitCodes(t *testing.T) {
-	_, out, _ := understudy(t, "sim", "run", "--help")
-	var listed []int
-	for _, m := range exitCodes.FindAllStringSubmatch(out, -1) {
-		n, _ := strconv.Atoi(m[1])
-		listed = append(listed, n)
-	}
-	want := []int{exitOK, exitFailure, exitUsage, exitInconclusive, exitVacuous, exitInterrupted}
-	if !slices.Equal(listed, want) {
-		t.Errorf("the help lists %v, want %v:\n%s", listed, want, out)
-	}
-}
-
-func TestReplayRepeatsRun(t *testing.T) {
-	page, crashing := filepath.Join(t.TempDir(), "run.html"), scenarioFile(t, brief+"faults: [{kind: crash, target: any, every: 20ms, for: 10ms}]\n")
-	code, first, _ := understudy(t, "sim", "replay", crashing, "--seed", "3", "--html", page)
-	_, second, _ := understudy(t, "sim", "replay", crashing, "--seed", "3", "--trace")
-	if code != exitOK || hashLine(first) == "" || hashLine(first) != hashLine(second) {
-		t.Errorf("exit code %d, hashes %q and %q", code, hashLine(first), hashLine(second))
-	}
-	if _, other, _ := understudy(t, "sim", "replay", crashing, "--seed", "4"); hashLine(other) == hashLine(first) {
-		t.Error("two seeds gave one trace")
-	}
-	html, err := os.ReadFile(page)
-	if err != nil || !bytes.Contains(html, []byte("crash")) {
-		t.Errorf("the page does not show the crashes (%v)", err)
-	}
-}
-
-func TestInterruptRun(t *testing.T) {
-	long := scenarioFile(t, strings.Replace(brief, "duration: ", "duration: 1h # not ", 1))
-	for _, args := range [][]string{{"replay", long}, {"shrink", long}, {"run", long, "--repeat", "0"}, {"run", long, "calm"}} {
-		ctx, interrupt := context.WithCancel(t.Context())
-		time.AfterFunc(50*time.Millisecond, interrupt)
-		var out, errs bytes.Buffer
-		if code := run(ctx, append([]string{"sim"}, args...), &out, &errs); code != exitInterrupted || !strings.Contains(errs.String()+out.String(), "interrupted") {
-			t.Errorf("%v: exit code %d: %s%s", args, code, &errs, &out)
-		}
-	}
-}
-
-func hashLine(out string) string {
-	for _, line := range strings.Split(out, "\n") {
-		if hash, ok := strings.CutPrefix(line, "trace "); ok {
-			return hash
-		}
-	}
-	return ""
-}
-
-func TestSummaryAsJSON(t *testing.T) {
-	code, out, _ := understudy(t, "sim", "run", scenarioFile(t, brief), "--seeds", "3", "--json")
-	var s campaign.Summary
-	if err := json.Unmarshal([]byte(out), &s); err != nil {
-		t.Fatal(err)
-	}
-	if code != exitOK || s.Runs != 3 || s.Verdicts["pass"] != 3 || s.Answered == 0 || s.SpeedUp == 0 {
-		t.Errorf("exit code %d, summary %+v", code, s)
-	}
-}
-
-func TestInterruptCampaign(t *testing.T) {
-	ctx, cancel := context.WithCancel(t.Context())
-	cancel()
-	var out, errs bytes.Buffer
-	code := run(ctx, []string{"sim", "run", "calm", "--seeds", "1000000"}, &out, &errs)
-	if code != exitInterrupted || !strings.Contains(out.String(), " of 1000000 (interrupted)") {
-		t.Errorf("exit code %d, said %q %q", code, out.String(), errs.String())
 	}
 }

@@ -1,0 +1,121 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"regexp"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/understudy-kv/understudy/client"
+	"github.com/understudy-kv/understudy/cmd/internal/cli"
+	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/server/status"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+var masterNames = regexp.MustCompile(`^[\w.:-]+(,[\w.:-]+)*$`)
+
+func newSettings() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "settings",
+		Short: "Show or change the cluster-wide settings",
+		Long: `Show the cluster-wide settings, or change them with flags. After a change of the
+replication factor, the cluster adds or drops replicas in the background. It is safe to
+interrupt or repeat the command. Raise the factor before you add the nodes for it, so that
+the cluster does not spread its data over more partitions first.
+
+Only command-line flags change settings. Their environment variables are ignored here.`,
+		Example: `  understudy settings
+  understudy settings --replication-factor 5 --wait
+  understudy settings --grace 2h   # before long maintenance on a machine
+  understudy settings --sentinel-names mymaster,gitlab-redis`,
+	}
+	var s ring.Settings
+	flags := cmd.Flags()
+	flags.IntVar(&s.Replicas, "replication-factor", 0, "number of replicas of each partition; 3 tolerate one node failure, and 5 tolerate two")
+	flags.DurationVar(&s.Grace, "grace", 0, "time that a node may be down before its replicas are rebuilt on other nodes")
+	flags.StringVar(&s.SentinelNames, "sentinel-names", "", "master `names` under which Sentinel clients find the cluster, separated by commas")
+	cli.NotFromEnvironment(flags, "replication-factor", "grace", "sentinel-names")
+	return adminVerb{
+		until: "all replicas are on their assigned nodes",
+		validate: func() error {
+			switch {
+			case flags.Changed("replication-factor") && (s.Replicas < 1 || s.Replicas > ring.MaxVoters):
+				return fmt.Errorf("--replication-factor %d: choose 1 to %d", s.Replicas, ring.MaxVoters)
+			case flags.Changed("grace") && s.Grace < directory.MinGrace:
+				return fmt.Errorf("--grace %v: choose %v or more", s.Grace, directory.MinGrace)
+			case flags.Changed("sentinel-names") && (!masterNames.MatchString(s.SentinelNames) || len(s.SentinelNames) > ring.MaxTextBytes):
+				return fmt.Errorf("--sentinel-names %q: use letters, digits and the characters ._:- with commas between names, up to %d bytes",
+					s.SentinelNames, ring.MaxTextBytes)
+			}
+			return nil
+		},
+		do: func(ctx context.Context, r adminRun, _ []string) error {
+			if s == (ring.Settings{}) {
+				return r.showSettings(ctx)
+			}
+			if s.SentinelNames != "" {
+				if refusal := directory.SwitchMaster.CheckLevel(r.cluster.Map().Level); refusal != nil {
+					return refusal
+				}
+			}
+			if s.Replicas > len(r.cluster.Map().Members) { // the directory group refuses this until a new cluster has its level
+				if _, _, err := r.awaitLevel(ctx, directory.AvailabilityLevel); err != nil {
+					return err
+				}
+			}
+			return r.change(ctx, directory.Command{Kind: directory.Configure, Settings: s}, nil)
+		},
+	}.command(cmd)
+}
+
+func (r adminRun) showSettings(ctx context.Context) error {
+	v, err := r.await(ctx, clusterView.untilComplete)
+	if err == nil && !v.Elastic() {
+		return client.ErrNoDirectory
+	}
+	result := newMembership(v, v.untilComplete())
+	return r.report(ctx, err, result, func(out io.Writer) error {
+		_, err := fmt.Fprint(out, result.Settings)
+		return err
+	})
+}
+
+type SettingsStatus struct {
+	Name              string `json:"name"`
+	Partitions        int    `json:"partitions"`
+	ReplicationFactor int    `json:"replicationFactor"`
+	// InForce is less than the ReplicationFactor until the cluster has had as many nodes.
+	InForce int            `json:"replicationFactorInForce"`
+	Grace   status.Seconds `json:"graceSeconds"`
+
+	SentinelNames []string `json:"sentinelNames,omitempty"`
+}
+
+func NewSettingsStatus(m ring.Map) SettingsStatus {
+	if !m.Elastic() {
+		return SettingsStatus{}
+	}
+	return SettingsStatus{
+		m.Name, m.Partitions(), m.Settings.Replicas, m.Replicas, status.Seconds(m.Settings.Grace.Seconds()), m.Settings.MasterNames(),
+	}
+}
+
+// String has a line for each setting.
+func (s SettingsStatus) String() string {
+	factor := fmt.Sprint(s.ReplicationFactor)
+	if s.InForce < s.ReplicationFactor {
+		factor += fmt.Sprintf(", but %d until more nodes join", s.InForce)
+	}
+	switch {
+	case s.InForce == 1:
+		factor += " (a single disk failure loses data)"
+	case s.InForce%2 == 0:
+		factor += fmt.Sprintf(" (tolerates no more failures than %d)", s.InForce-1)
+	}
+	return fmt.Sprintf("cluster             %s\npartitions          %d\nreplication factor  %s\ngrace period        %v\nSentinel names      %s\n",
+		textCell(s.Name), s.Partitions, factor, s.Grace, textCell(strings.Join(s.SentinelNames, ",")))
+}

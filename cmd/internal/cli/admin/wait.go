@@ -1,0 +1,240 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/understudy-kv/understudy/cmd/internal/cli"
+	"github.com/understudy-kv/understudy/cmd/internal/terminal"
+	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/server/status"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// A waitLimit is a flag that says for how long to wait.
+type waitLimit time.Duration
+
+const forever waitLimit = math.MaxInt64
+
+// Set implements pflag.Value.
+func (w *waitLimit) Set(text string) error {
+	switch d, err := time.ParseDuration(text); {
+	case text == forever.String() || text == "true":
+		*w = forever
+	case text == "false" || (err == nil && d >= 0):
+		*w = waitLimit(d)
+	default:
+		return errors.New("choose a duration, such as 10m")
+	}
+	return nil
+}
+
+// String implements pflag.Value.
+func (w waitLimit) String() string {
+	switch w {
+	case 0:
+		return "0"
+	case forever:
+		return "forever"
+	}
+	return time.Duration(w).String()
+}
+
+// Type implements pflag.Value.
+func (waitLimit) Type() string { return "time" }
+
+// takeFrom returns the arguments without the 10m of "--wait 10m", which pflag takes for one because the
+// value is optional. No node has such a name.
+func (w *waitLimit) takeFrom(args []string) []string {
+	for i, arg := range args {
+		if d, _ := time.ParseDuration(arg); *w == forever && d > 0 {
+			*w = waitLimit(d)
+			return slices.Delete(slices.Clone(args), i, i+1)
+		}
+	}
+	return args
+}
+
+// A clusterView adds to a view what remains until a change is complete.
+type clusterView struct{ status.View }
+
+func observe(ctx context.Context, nodes status.Nodes) clusterView {
+	return clusterView{status.Examine(ctx, nodes)}
+}
+
+func (v clusterView) withMap(m ring.Map) clusterView { return clusterView{v.WithMap(m)} }
+
+// A backlog is what remains until the end that a verb waits for. The zero value is that end.
+type backlog struct {
+	replicas int    // that have to move
+	activity string // what goes on, or is waited for
+	// calledOff says that the end will not come, and activity why.
+	calledOff bool
+}
+
+const (
+	// observeEvery is the pause between two looks at a cluster. It is longer where a look takes longer.
+	observeEvery = 250 * time.Millisecond
+	// logEvery is the least time between two lines of progress that do not go to a terminal.
+	logEvery = 2 * time.Second
+)
+
+// await looks at the cluster until nothing remains or --wait is over, and returns what it saw last.
+func (r adminRun) await(ctx context.Context, remains func(clusterView) backlog) (clusterView, error) {
+	p := waitProgress{line: cli.NewStatusLine(r.errs)}
+	defer p.line.Clear()
+	for began := time.Now().Add(-r.waited); ; {
+		asked := time.Now()
+		v := observe(ctx, r.cluster)
+		b := remains(v)
+		switch {
+		case ctx.Err() != nil:
+			return v, &cli.ExitError{Code: cli.ExitInterrupted, Cause: errors.New("interrupted. The cluster continues in the background; repeat the command to " +
+				"keep waiting")}
+		case b == backlog{} || r.wait == 0 || r.dryRun:
+			return v, nil
+		case b.calledOff:
+			return v, errors.New(b.activity)
+		case time.Since(began) >= time.Duration(r.wait):
+			return v, fmt.Errorf("not done after %v: %s. The cluster continues in the background; "+
+				"repeat the command to keep waiting", r.wait, terminal.Printable(b.activity))
+		case len(v.Answers) == 0:
+			_, _ = r.cluster.Admin(ctx, directory.Command{}) // so that the client looks for other nodes
+		}
+		p.show(b, v.Obstacles())
+		cli.Sleep(ctx, max(observeEvery, time.Since(asked)/2))
+	}
+}
+
+// A waitProgress shows how a backlog shrinks.
+type waitProgress struct {
+	line    *cli.StatusLine
+	total   int // the most replicas that were to move
+	shown   string
+	shownAt time.Time
+	told    []string // reasons of obstacles
+}
+
+// show tells of each obstacle once, in a line that stays.
+func (p *waitProgress) show(b backlog, obstacles []status.Obstacle) {
+	for _, o := range obstacles {
+		if !slices.Contains(p.told, o.Reason) {
+			p.told = append(p.told, o.Reason)
+			p.line.Clear()
+			fmt.Fprintf(p.line.Out, "understudy: waiting: %s\n", terminal.Printable(o.String()))
+			p.shownAt = time.Now()
+		}
+	}
+	text := terminal.Printable(b.activity)
+	if p.total = max(p.total, b.replicas); p.total > 0 {
+		text = fmt.Sprintf("%d of %d replicas; %s", p.total-b.replicas, p.total, text)
+	}
+	if (text != p.shown && time.Since(p.shownAt) >= logEvery) || p.line.IsTerminal() {
+		p.line.Show(text, func(width int) string { return fmt.Sprintf("%.*s", width, text) })
+		p.shown, p.shownAt = text, time.Now()
+	}
+}
+
+// untilPlaced returns what remains until each group is where it belongs.
+func (v clusterView) untilPlaced() (b backlog) {
+	for p, owners := range v.Owners {
+		b.replicas += max(len(ring.Without(v.Goal.Owners[p], owners)), len(ring.Without(owners, v.Goal.Owners[p])))
+	}
+	misplaced := b.replicas > 0 || v.NoGoal != nil || !ring.SameNodes(v.DirectoryOwners, v.Goal.DirectoryOwners)
+	switch {
+	case !v.Bootstrapped():
+		b.activity = "the directory group has not started: see 'understudy upgrade'"
+	case v.Leader(ring.Directory) == 0:
+		b.activity = "the directory group has no leader"
+	case len(v.Moves) > 0:
+		b.activity = v.ActiveMoves()[0].String()
+	case misplaced && len(v.Obstacles()) > 0:
+		b.activity = v.Obstacles()[0].String()
+	case misplaced:
+		b.activity = "the next moves are about to begin"
+	}
+	return b
+}
+
+// untilVacated returns what remains until nodes that are draining hold nothing, or nodes that are being
+// removed are no members.
+func (v clusterView) untilVacated(nodes []ring.NodeID, state ring.State) (b backlog) {
+	held := v.Held()
+	for _, id := range nodes {
+		switch m, member := v.Member(id); {
+		case !member:
+		case m.State != state && m.State != ring.Removing:
+			return backlog{activity: fmt.Sprintf("canceled by another command: node %d is %v", id, m.State), calledOff: true}
+		case held[id] > 0 || state == ring.Removing:
+			b.replicas += len(v.PartitionsOf(id))
+			b.activity = cmp.Or(v.untilPlaced().activity, fmt.Sprintf("node %d is handing over its replicas", id))
+		}
+	}
+	return b
+}
+
+// untilReplicated returns what remains until no group is short of owners, and the affected groups have a
+// working replica on each owner. Shortness is checked for all groups, because a repeated command cannot
+// know any more which groups a removed node held.
+func (v clusterView) untilReplicated(affected func(p int) bool) (b backlog) {
+	short := v.GroupsWhere(func(p int) bool {
+		missing := len(v.Goal.OwnersOf(p)) - len(v.OwnersOf(p))
+		if p != ring.Directory {
+			missing = v.Replicas - len(v.Owners[p])
+			b.replicas += max(missing, 0)
+		}
+		return missing > 0
+	})
+	if len(short) > 0 {
+		b.activity = cmp.Or(v.untilPlaced().activity, status.GroupNames(short)+": replicas are missing")
+		return b
+	}
+	for _, m := range v.Members {
+		broken := v.GroupsWhere(func(p int) bool { return v.Owns(m.ID, p) && affected(p) && !v.Works(m.ID, p) })
+		if len(broken) > 0 {
+			b.activity = fmt.Sprintf("%s: the replica on node %d is down, damaged or behind", status.GroupNames(broken), m.ID)
+			break
+		}
+	}
+	return b
+}
+
+func anyGroup(int) bool { return true }
+
+// untilComplete returns what remains until each group is where it belongs, with all its replicas.
+func (v clusterView) untilComplete() backlog {
+	return cmp.Or(v.untilPlaced(), v.untilReplicated(anyGroup))
+}
+
+// untilSettled returns what remains until the controller has nothing to do, and so many nodes are up.
+func (v clusterView) untilSettled(expected int) backlog {
+	if b := cmp.Or(v.untilPlaced(), v.untilResized()); b != (backlog{}) {
+		return b
+	}
+	held, up := v.Held(), 0
+	for _, m := range v.Members {
+		switch n := v.Node(m); {
+		case m.State == ring.Joining, m.State == ring.Removing:
+			return backlog{activity: fmt.Sprintf("node %d: %s", m.ID, n.Describe())}
+		case n.State == "up" && !m.Down:
+			up++
+		case held[m.ID] > 0 || n.State != status.NoAnswer:
+			return backlog{activity: fmt.Sprintf("node %d: %s", m.ID, n.Describe())}
+		}
+	}
+	if hazards := v.Hazards(); len(hazards) > 0 {
+		return backlog{activity: hazards[0]}
+	}
+	if b := v.untilReplicated(anyGroup); b != (backlog{}) {
+		return b
+	}
+	if up < expected {
+		return backlog{activity: fmt.Sprintf("%d of %d nodes are up", up, expected)}
+	}
+	return v.withMap(v.Goal).untilLeadersPlaced(anyGroup)
+}

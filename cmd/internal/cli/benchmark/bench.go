@@ -1,0 +1,265 @@
+// Package benchmark implements the flags and help of bench and its subcommands. Package bench does the measuring.
+package benchmark
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/understudy-kv/understudy/cmd/internal/bench"
+	"github.com/understudy-kv/understudy/cmd/internal/cli"
+	"github.com/understudy-kv/understudy/kv/server/setup"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// Commands returns the subcommands of this package.
+func Commands() []*cobra.Command {
+	return []*cobra.Command{newBench()}
+}
+
+// benchFlags are the flags of bench itself.
+type benchFlags struct {
+	bench.Throughput
+	common                    clusterFlags
+	password, againstPassword cli.PasswordPath
+	given                     func(flag string) bool
+}
+
+func newBench() *cobra.Command {
+	var f benchFlags
+	f.common.Options = &f.Options
+	cmd := &cobra.Command{
+		Use:   "bench",
+		Short: "Measure throughput and latency, or compare with another server",
+		Long: `Measure the throughput and latency of servers that speak the Redis protocol. The load is a
+closed loop: each connection waits for its replies before it sends more commands. By
+default, the command starts its own cluster, with real disks under --data-dir. Use --addr
+to measure running servers instead.
+
+The benchmark overwrites key:0, key:1, ... on the servers at --addr and --against, and
+does not delete those keys afterwards. The mixes hset, lpush and xadd write and delete
+{key:0}:bench, and publish sends to a channel of that name. The mix script runs a rate
+limiter on {key:N}:limit, which expires after a minute. Three mixes span partitions: mset
+sets two keys, lmove moves from {key:0}:bench to key:N:moved, and job runs a job queue's
+script of 25 calls on key:job and key:job:*. The last two delete their keys. In the mix
+worker, each connection takes, reads and finishes the jobs of a queue at {key:0}:bench*. The
+mix fill writes --keys new keys in each turn, and empties the servers before and afterwards.
+
+Absolute figures depend on the machine, so the command can also compare servers. Use
+--against for a running server, --redis-server to start Redis, or give several values of
+--partitions, --replication-factor or --routing. The servers take turns (A B, B A, ...),
+and each finishes its background work before the next starts. The report shows ratios with
+their range, and lists what makes the comparison fair or unfair.
+
+By default, a comparison runs ten workloads in about three minutes: gets and puts with 64
+and 256 connections and with pipelines, pipelined HSET and LPUSH on one key, and puts of
+64 KiB and 1 MiB. Setting --mix, --connections, --pipeline or --value-bytes replaces these
+workloads.`,
+		Example: `  understudy bench
+  understudy bench --against 127.0.0.1:6379
+  understudy bench --redis-server redis-server --replication-factor 1,3,5
+  understudy bench --partitions 1,64 --mix put --connections 64
+  understudy bench --addr 127.0.0.1:7000 --mix get --pipeline 16 --json`,
+		Args: cli.Exactly(0),
+		RunE: f.common.run(f.validate, f.measure),
+	}
+	flags := cmd.Flags()
+	flags.Var(cli.List(&f.Addresses), "addr", "comma-separated Redis addresses to measure, instead of starting a cluster")
+	flags.Var(&f.password, "password-file", "file containing the password of the servers at --addr")
+	flags.StringVar(&f.Against, "against", "", "`host:port` of a server or cluster node to compare with")
+	flags.Var(&f.againstPassword, "against-password-file", "file containing the password of the server at --against")
+	flags.StringVar(&f.RedisServer, "redis-server", "", "Redis `binary` to start with appendfsync always and compare with")
+	flags.StringVar(&f.RedisBenchmark, "redis-benchmark", "", "redis-benchmark `binary` that generates the load instead, at one node of each server")
+	flags.IntSliceVar(&f.PartitionCounts, "partitions", []int{16}, "partition counts; one cluster is started for each")
+	flags.IntSliceVar(&f.Factors, "replication-factor", []int{3}, "replication factors; one cluster is started for each")
+	flags.IntVar(&f.Nodes, "nodes", 0, "number of nodes in each cluster (default: the replication factor)")
+	flags.StringSliceVar(&f.Routings, "routing", nil, "node that clients send commands to: any, the key's leader, a follower, or the replica port of "+
+		"any node (default: any; in a comparison any,leader,replica)")
+	flags.IntSliceVar(&f.Connections, "connections", []int{1, 16, 64, 256}, "connection counts; one workload is run for each")
+	flags.StringSliceVar(&f.Mixes, "mix", []string{"put", "get", "95/5"}, "operation mixes: put, get, hset, lpush, xadd, publish, script, mset, lmove, job, "+
+		"worker, fill, or percentages of gets and puts such as 95/5")
+	flags.IntVar(&f.Pipeline, "pipeline", 1, "number of commands that a connection sends before it waits for replies")
+	flags.IntVar(&f.Keys, "keys", 100_000, "number of keys; the default is reduced if the data would exceed 64 MiB")
+	flags.IntVar(&f.ValueBytes, "value-bytes", 256, "value size in bytes")
+	flags.DurationVar(&f.Duration, "duration", 5*time.Second, "measurement time for each row of the report")
+	flags.IntVar(&f.Rounds, "rounds", 4, "number of turns that a comparison divides --duration into")
+	flags.StringVar(&f.Chart, "chart", "", "SVG `file` to write a chart of a comparison to")
+	cli.NotFromEnvironment(flags, "chart", "against", "redis-server", "redis-benchmark", "nodes")
+	f.common.addProgram(cmd)
+	f.common.addCommon(cmd)
+	f.given = flags.Changed
+	cmd.AddCommand(newCatchUp(), newRestart(), newRolling(), newFailover(), newReclaim(), newWriteCost(), newMemory(), newLarge(), newKeyspace(),
+		newMigration(), newBenchPartitions())
+	return cmd
+}
+
+func (f *benchFlags) validate() error {
+	switch {
+	case f.Duration <= 0:
+		return errors.New("--duration must be greater than 0")
+	case len(f.Mixes) == 0:
+		return errors.New("--mix is empty: choose put, get, or two percentages such as 95/5")
+	case f.Against != "" && f.RedisServer != "":
+		return errors.New("--against and --redis-server cannot be used together: choose one")
+	case f.RedisServer != "" && len(f.common.tls.Arguments()) > 0:
+		return errors.New("--redis-server does not support TLS: start a Redis server with TLS yourself, and use --against")
+	case len(f.Addresses) > 0 && f.Clusters() > 1:
+		return errors.New("several values of --partitions or --replication-factor cannot be used with --addr: omit --addr")
+	case len(f.Addresses) > 0 && slices.Contains(f.Routings, bench.ReplicaPort):
+		return errors.New("--routing replica cannot be used with --addr: give the addresses of the replica ports in --addr instead")
+	case f.Chart != "" && !f.Compares():
+		return errors.New("--chart needs a comparison: add --redis-server or --against")
+	}
+	for _, mix := range f.Mixes {
+		if _, err := bench.ReadShare(mix); err != nil {
+			return err
+		}
+	}
+	for _, r := range f.Routings {
+		if r != bench.AnyNode && r != bench.LeaderKnown && r != bench.Follower && r != bench.ReplicaPort {
+			return fmt.Errorf("--routing %q: choose any, leader, follower or replica, or several of them", r)
+		}
+	}
+	if f.given("against") {
+		if err := setup.CheckAddresses("against", "6379", f.Against); err != nil {
+			return err
+		}
+	}
+	replicas := slices.Max(f.Factors)
+	return cmp.Or(
+		f.validateLoad(),
+		checkNumbers("pipeline", 1, unlimited, f.Pipeline),
+		checkNumbers("keys", 1, unlimited, f.Keys),
+		checkNumbers("value-bytes", 1, cli.MiB, f.ValueBytes),
+		checkNumbers("connections", 1, 10_000, f.Connections...),
+		checkNumbers("rounds", 1, 1000, f.Rounds),
+		checkNumbers("partitions", 1, ring.Slots, f.PartitionCounts...),
+		checkNumbers("replication-factor", 1, 9, f.Factors...),
+		checkNumbers("nodes", replicas, 9, cmp.Or(f.Nodes, replicas)),
+		setup.CheckAddresses("addr", setup.RedisPort, f.Addresses...),
+	)
+}
+
+// validateLoad rejects the loads that cannot run on the chosen servers or with the chosen generator.
+func (f *benchFlags) validateLoad() error {
+	running := len(f.Addresses) > 0 || f.Against != ""
+	unknown := func(mix string) bool { return bench.RedisBenchmarkTests[mix] == "" }
+	byKey := slices.Contains(f.Routings, bench.LeaderKnown) || slices.Contains(f.Routings, bench.Follower)
+	switch {
+	case running && slices.Contains(f.Mixes, bench.FillMix):
+		return errors.New("--mix fill deletes all keys, so it cannot be used with --addr or --against")
+	case running && slices.Contains(f.Routings, bench.Follower):
+		return errors.New("--routing follower cannot be used with --addr or --against: give a follower's address instead")
+	case f.RedisBenchmark == "":
+	case running || len(f.common.tls.Arguments()) > 0:
+		return errors.New("--redis-benchmark cannot be used with --addr, --against or TLS: run redis-benchmark yourself")
+	case f.given("mix") && slices.ContainsFunc(f.Mixes, unknown):
+		return errors.New("--redis-benchmark supports only the mixes get, put and fill")
+	case byKey && slices.Max(f.PartitionCounts) > 1:
+		return errors.New("--redis-benchmark drives one node, so --routing leader and follower need --partitions 1")
+	}
+	return nil
+}
+
+func (f *benchFlags) measure(ctx context.Context, out, progress io.Writer) (err error) {
+	if f.Against != "" {
+		f.AgainstPassword, err = f.againstPassword.Read()
+	}
+	if len(f.Addresses) > 0 && err == nil {
+		f.Password, err = f.password.Read()
+	}
+	if err != nil {
+		return cli.Usage(err)
+	}
+	f.LoadGiven = slices.ContainsFunc([]string{"mix", "connections", "pipeline", "value-bytes"}, f.given)
+	f.KeysGiven = f.given("keys")
+	return f.Measure(ctx, out, progress)
+}
+
+// unlimited is the upper bound of a flag that has none.
+const unlimited = math.MaxInt
+
+// checkNumbers returns an error for the first of a flag's values that is out of range.
+func checkNumbers(flag string, least, most int, numbers ...int) error {
+	for _, n := range numbers {
+		switch {
+		case n < least && most == unlimited:
+			return fmt.Errorf("--%s %d: choose %d or more", flag, n, least)
+		case n < least || n > most:
+			return fmt.Errorf("--%s %d: choose %d to %d", flag, n, least, most)
+		}
+	}
+	return nil
+}
+
+// clusterFlags are the flags that all benchmarks have.
+type clusterFlags struct {
+	*bench.Options
+	tls cli.TLSFlags
+}
+
+func (f *clusterFlags) add(cmd *cobra.Command) {
+	cmd.Flags().IntVar(&f.Partitions, "partitions", 16, "number of partitions in the benchmark's cluster")
+	f.addCommon(cmd)
+}
+
+func (f *clusterFlags) addProgram(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&f.Program, "program", "", "path of another understudy binary for the nodes to run")
+	cli.NotFromEnvironment(cmd.Flags(), "program")
+}
+
+func (f *clusterFlags) addCommon(cmd *cobra.Command) {
+	flags := cmd.Flags()
+	flags.StringVar(&f.Data, "data-dir", "", "directory for the data of the benchmark's cluster (default: a temporary directory)")
+	cli.SetVariables(flags, "data-dir", "UNDERSTUDY_DATA") // UNDERSTUDY_DATA_DIR may name the directory of a real node
+	flags.BoolVar(&f.JSON, "json", false, "print the results as JSON")
+	f.tls.Add(flags, "of the client and the benchmark's nodes")
+}
+
+// secure reads the TLS files. Servers that do not ask for a certificate need only --tls-ca.
+func (f *clusterFlags) secure() (err error) {
+	f.TLSFlags = f.tls.Arguments()
+	f.TLS, err = f.tls.LoadRedis()
+	return err
+}
+
+// run returns the action of a benchmark command.
+func (f *clusterFlags) run(validate func() error, measure func(ctx context.Context, out, progress io.Writer) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, _ []string) error {
+		if err := cmp.Or(validate(), f.secure()); err != nil {
+			return cli.Usage(err)
+		}
+		// However it ends, it has to end the nodes that it started: they ignore these signals.
+		ctx, stop := cli.UntilHangup(cmd.Context())
+		defer stop()
+		defer cli.IgnoreBrokenPipes()()
+		ctx, cancel := context.WithCancelCause(ctx)
+		defer cancel(nil)
+		if err := measure(ctx, cancelingWriter{cmd.OutOrStdout(), cancel}, cmd.ErrOrStderr()); err != nil {
+			return cmp.Or(context.Cause(ctx), err) // a signal closes connections, which is no news
+		}
+		return nil
+	}
+}
+
+// A cancelingWriter ends a context when a write fails. SIGPIPE cannot tell that nobody reads the
+// output any more: a write to a closed socket raises it too.
+type cancelingWriter struct {
+	io.Writer
+	cancel context.CancelCauseFunc
+}
+
+func (w cancelingWriter) Write(p []byte) (int, error) {
+	n, err := w.Writer.Write(p)
+	if err != nil {
+		w.cancel(err)
+	}
+	return n, err
+}

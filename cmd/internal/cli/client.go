@@ -1,0 +1,114 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"syscall"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"github.com/understudy-kv/understudy/client"
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/server/setup"
+)
+
+// ClientFlags say how to reach a cluster.
+type ClientFlags struct {
+	Addresses []string
+	Timeout   time.Duration
+	TLS       TLSFlags
+	Secret    SecretFlags
+	Database  int
+}
+
+func (f *ClientFlags) Add(flags *pflag.FlagSet) {
+	f.Addresses = []string{"127.0.0.1:7100"}
+	flags.Var(List(&f.Addresses), "addr", "comma-separated host:port addresses of one or more nodes")
+	flags.DurationVar(&f.Timeout, "timeout", 5*time.Second, "time limit for the operation, including retries")
+	f.TLS.Add(flags, "of this client")
+	f.Secret.Add(flags)
+}
+
+// AddForKeys adds the flags of a subcommand that works on keys.
+func (f *ClientFlags) AddForKeys(flags *pflag.FlagSet) {
+	f.Add(flags)
+	flags.IntVar(&f.Database, "db", 0, "number of the database, from 0 to 15")
+}
+
+func (f *ClientFlags) Validate() error {
+	switch {
+	case f.Timeout <= 0:
+		return errors.New("--timeout must be greater than 0")
+	case f.Database < 0 || f.Database >= kv.Databases:
+		return fmt.Errorf("--db is %d; it must be from 0 to %d", f.Database, kv.Databases-1)
+	case len(f.Addresses) == 0:
+		return errors.New("--addr is empty: specify a node, such as 127.0.0.1:" + setup.PeerPort)
+	}
+	return setup.CheckAddresses("addr", setup.PeerPort, f.Addresses...)
+}
+
+// Config validates the flags, and loads the credentials that they name.
+func (f *ClientFlags) Config(errs io.Writer) (client.Config, error) {
+	if err := f.Validate(); err != nil {
+		return client.Config{}, Usage(err)
+	}
+	log := slog.New(slog.NewTextHandler(errs, &slog.HandlerOptions{Level: slog.LevelError}))
+	secured, err := clientCredentials(f.Secret, f.TLS, log)
+	config := client.Config{
+		Addresses: f.Addresses, Timeout: f.Timeout, Database: f.Database,
+		TLS: secured.TLS, Secret: secured.Secret, SecretOptional: secured.SecretOptional, Log: log,
+	}
+	return config, Usage(err)
+}
+
+// ExplainConnect adds advice to the error of a connection attempt.
+func ExplainConnect(err error) error {
+	switch {
+	case errors.Is(err, client.ErrSecret):
+		return &ExitError{Code: ExitFailure, Cause: err} // final, even for subcommands that wait
+	case errors.Is(err, syscall.ECONNREFUSED):
+		return fmt.Errorf("%w\nCheck that the cluster is running, and that --addr is the peer address of a node", err)
+	}
+	return err
+}
+
+// With connects, does something, and disconnects.
+func (f *ClientFlags) With(ctx context.Context, errs io.Writer, do func(context.Context, *client.Client) error) error {
+	config, err := f.Config(errs)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, f.Timeout)
+	defer cancel()
+	c, err := client.New(ctx, config)
+	if err != nil {
+		return ExplainConnect(err)
+	}
+	defer c.Close()
+	return do(ctx, c)
+}
+
+// WithObserver is like with, for a subcommand that only asks nodes for their status. The node at --addr is asked at that
+// address, which may be a mapped port.
+func (f *ClientFlags) WithObserver(ctx context.Context, errs io.Writer, do func(context.Context, *router.Client) error) error {
+	config, err := f.Config(errs)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, f.Timeout)
+	defer cancel()
+	c, err := router.New(ctx, router.Config{
+		Addresses: config.Addresses, TLS: config.TLS, Secret: config.Secret, SecretOptional: config.SecretOptional,
+		Timeout: config.Timeout, Log: config.Log, KeepFirstAddress: true,
+	})
+	if err != nil {
+		return ExplainConnect(err)
+	}
+	defer c.Close()
+	return do(ctx, c)
+}

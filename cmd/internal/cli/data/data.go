@@ -1,0 +1,208 @@
+// Package data implements the subcommands that read and write single keys.
+package data
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strconv"
+
+	"github.com/spf13/cobra"
+
+	"github.com/understudy-kv/understudy/client"
+	"github.com/understudy-kv/understudy/cmd/internal/cli"
+)
+
+// Commands returns the subcommands of this package.
+func Commands() []*cobra.Command {
+	return []*cobra.Command{newGet(), newPut(), newDel(), newIncr(), newCas()}
+}
+
+// A verb is a command that does one thing with a client.
+type verb struct {
+	use, short, long string
+	args             cobra.PositionalArgs
+	do               func(ctx context.Context, c *client.Client, args []string, out io.Writer) error
+}
+
+func (v verb) command() *cobra.Command {
+	var f cli.ClientFlags
+	cmd := &cobra.Command{
+		Use: v.use, Short: v.short, Long: v.long, Args: v.args,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return f.With(cmd.Context(), cmd.ErrOrStderr(), func(ctx context.Context, c *client.Client) error {
+				return v.do(ctx, c, args, cmd.OutOrStdout())
+			})
+		},
+	}
+	f.AddForKeys(cmd.Flags())
+	return cmd
+}
+
+// errAbsent ends a verb that found no key.
+var errAbsent = errors.New("no such key")
+
+func newDel() *cobra.Command {
+	return verb{
+		use: "del KEY", short: "Delete a key (exit code 1 if it does not exist)", args: cli.Exactly(1),
+		do: func(ctx context.Context, c *client.Client, args []string, out io.Writer) error {
+			existed, err := c.Delete(ctx, args[0])
+			if err == nil && !existed {
+				err = errAbsent
+			}
+			return err
+		},
+	}.command()
+}
+
+func newIncr() *cobra.Command {
+	return verb{
+		use: "incr KEY [BY]", short: "Increment the integer at a key and print the result",
+		args: func(cmd *cobra.Command, args []string) error {
+			if len(args) == 2 {
+				if _, err := strconv.ParseInt(args[1], 10, 64); err != nil {
+					return cli.Usage(fmt.Errorf("the increment must be a 64-bit integer, not %q", args[1]))
+				}
+				return nil
+			}
+			return cli.Exactly(1)(cmd, args)
+		},
+		do: func(ctx context.Context, c *client.Client, args []string, out io.Writer) error {
+			by := int64(1)
+			if len(args) == 2 {
+				by, _ = strconv.ParseInt(args[1], 10, 64) // checked with the arguments
+			}
+			sum, err := c.Increment(ctx, args[0], by)
+			if err != nil {
+				return err
+			}
+			_, err = fmt.Fprintln(out, sum)
+			return err
+		},
+	}.command()
+}
+
+func newCas() *cobra.Command {
+	return verb{
+		use: "cas KEY EXPECTED VALUE", short: "Set a key if it has the expected value (exit code 1 otherwise)",
+		args: cli.Exactly(3),
+		do: func(ctx context.Context, c *client.Client, args []string, out io.Writer) error {
+			swapped, err := c.CompareAndSet(ctx, args[0], []byte(args[1]), []byte(args[2]))
+			if err == nil && !swapped {
+				err = fmt.Errorf("key %q does not have the expected value", args[0])
+			}
+			return err
+		},
+	}.command()
+}
+
+func newGet() *cobra.Command {
+	var f cli.ClientFlags
+	var file string
+	cmd := &cobra.Command{
+		Use:   "get KEY",
+		Short: "Print the value of a key (exit code 1 if it does not exist)",
+		Long: `Print the value of a key, followed by a newline. With --file, write the exact value to a
+file instead. Values of any size are supported, but large ones need a longer --timeout.
+
+On a terminal, control characters and invalid UTF-8 are shown as escapes such as \x1b. A
+pipe or file receives the exact bytes.`,
+		Args: cli.Exactly(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return f.With(cmd.Context(), cmd.ErrOrStderr(), func(ctx context.Context, c *client.Client) error {
+				if file != "" {
+					return getFile(ctx, c, args[0], file)
+				}
+				return get(ctx, c, args[0], cmd.OutOrStdout())
+			})
+		},
+	}
+	f.AddForKeys(cmd.Flags())
+	cmd.Flags().StringVar(&file, "file", "", "file to write the value to")
+	return cmd
+}
+
+func get(ctx context.Context, c *client.Client, key string, out io.Writer) error {
+	if err := download(ctx, c, key, out); err != nil {
+		return err
+	}
+	_, err := fmt.Fprintln(out)
+	return err
+}
+
+// getFile writes the whole value to a file, or leaves what is there as it is.
+func getFile(ctx context.Context, c *client.Client, key, path string) error {
+	part, err := os.Create(path + ".part")
+	if err != nil {
+		return err
+	}
+	err = errors.Join(download(ctx, c, key, part), part.Close())
+	if err != nil {
+		return errors.Join(err, os.Remove(part.Name()))
+	}
+	return os.Rename(part.Name(), path)
+}
+
+func download(ctx context.Context, c *client.Client, key string, out io.Writer) error {
+	_, found, err := c.Download(ctx, key, out)
+	if err == nil && !found {
+		err = errAbsent
+	}
+	return err
+}
+
+func newPut() *cobra.Command {
+	var f cli.ClientFlags
+	var file string
+	cmd := &cobra.Command{
+		Use:     "put KEY VALUE | put KEY --file FILE",
+		Aliases: []string{"set"},
+		Short:   "Set the value of a key",
+		Long: `Set the value of a key. With --file, read the value from a file of up to 512 MiB, or from
+standard input if the file name is -.
+
+A value larger than 4 MiB is written in chunks, so the write is not atomic: other clients
+can see a partial value, and an interrupted upload leaves one behind. Large values need a
+longer --timeout.`,
+		Args: func(cmd *cobra.Command, args []string) error {
+			if file != "" {
+				return cli.Exactly(1)(cmd, args)
+			}
+			return cli.Exactly(2)(cmd, args)
+		},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return f.With(cmd.Context(), cmd.ErrOrStderr(), func(ctx context.Context, c *client.Client) error {
+				switch file {
+				case "":
+					return c.Put(ctx, args[0], []byte(args[1]))
+				case "-":
+					return upload(ctx, c, args[0], cmd.InOrStdin())
+				}
+				return putFile(ctx, c, args[0], file)
+			})
+		},
+	}
+	f.AddForKeys(cmd.Flags())
+	cmd.Flags().StringVar(&file, "file", "", "file to read the value from, or - for standard input")
+	return cmd
+}
+
+func putFile(ctx context.Context, c *client.Client, key, path string) error {
+	in, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer in.Close()
+	return upload(ctx, c, key, in)
+}
+
+// upload says how far it came: so much of the value is there.
+func upload(ctx context.Context, c *client.Client, key string, in io.Reader) error {
+	size, err := c.Upload(ctx, key, in)
+	if err != nil && size > 0 {
+		err = fmt.Errorf("only the first %d bytes were written: %w", size, err)
+	}
+	return err
+}

@@ -1,0 +1,253 @@
+package migrate
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/understudy-kv/understudy/cmd/internal/cli"
+	"github.com/understudy-kv/understudy/cmd/internal/cli/admin"
+	"github.com/understudy-kv/understudy/kv/backup"
+	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/importer"
+	"github.com/understudy-kv/understudy/kv/router"
+)
+
+type backupFlags struct {
+	client       cli.ClientFlags
+	spool        string
+	metadata     string
+	keep         int
+	stallTimeout time.Duration
+	asJSON       bool
+}
+
+func newBackup() *cobra.Command {
+	var f backupFlags
+	cmd := &cobra.Command{
+		Use:   "backup FILE",
+		Short: "Save a consistent copy of a running cluster as a Redis RDB file",
+		Long: `Save all keys of the cluster as they were at one moment, while it continues to serve clients.
+The backup holds every write that was acknowledged before the command began, and no half of
+a transaction. Redis loads the file, and 'understudy import' restores it into a cluster of
+any size.
+
+FILE is replaced only when the new backup is complete. If FILE is a directory, the backup
+gets a name with its time. If FILE is -, the backup goes to standard output. The users are
+saved as FILE.acl, and the cluster's settings as FILE.json.
+
+--keep removes the oldest backups in a directory. It spares a backup that has more than twice
+the keys or bytes of every later one, as after a mistaken FLUSHALL, and prints a warning.
+
+The command needs memory for the largest partition, or only for the largest key if the cluster
+has one partition. Besides the file, it needs temporary disk space for up to twice the data.`,
+		Example: `  understudy backup understudy.rdb
+  understudy backup /var/backups/understudy --keep 14 --addr 10.0.0.1:7100
+  understudy backup - | gzip > understudy.rdb.gz`,
+		Args: cli.Exactly(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			err := f.run(cmd.Context(), args[0], cmd.OutOrStdout(), cmd.ErrOrStderr())
+			if err != nil && cmd.Context().Err() != nil {
+				return &cli.ExitError{Code: cli.ExitInterrupted, Cause: errors.New("interrupted; no file was replaced")}
+			}
+			return err
+		},
+	}
+	flags := cmd.Flags()
+	f.client.Add(flags)
+	flags.Lookup("timeout").Usage = "time limit for connecting, and for reading the users"
+	flags.StringVar(&f.spool, "spool", "", "`directory` for temporary data (default: FILE's directory, or the temporary directory for -)")
+	flags.StringVar(&f.metadata, "metadata", "", "`path` to which .acl and .json are appended, to save the users and settings (default: FILE)")
+	flags.IntVar(&f.keep, "keep", 0, "`number` of backups to keep if FILE is a directory; 0 keeps all")
+	flags.DurationVar(&f.stallTimeout, "stall-timeout", backup.DefaultStallTimeout, "time without progress after which the backup fails")
+	flags.BoolVar(&f.asJSON, "json", false, "print the result as JSON")
+	return cmd
+}
+
+// A backupReport is the JSON output, and the content of FILE.json.
+type backupReport struct {
+	File       string               `json:"file"`
+	Time       time.Time            `json:"time"`
+	Keys       int64                `json:"keys"`
+	Expiring   int64                `json:"expiringKeys"`
+	Bytes      int64                `json:"bytes"`
+	RDBVersion int                  `json:"rdbVersion"`
+	Seconds    float64              `json:"seconds"`
+	Users      int                  `json:"users"`
+	Version    string               `json:"version"`
+	Level      uint64               `json:"featureLevel"`
+	Nodes      int                  `json:"nodes"`
+	Settings   admin.SettingsStatus `json:"settings"`
+	Warnings   []string             `json:"warnings"`
+	Removed    []string             `json:"removed,omitempty"`
+
+	usersFile string // empty if no users were saved
+}
+
+func (r *backupReport) warn(format string, args ...any) {
+	r.Warnings = append(r.Warnings, fmt.Sprintf(format, args...))
+}
+
+func (f *backupFlags) run(ctx context.Context, name string, out, errs io.Writer) error {
+	began := time.Now()
+	switch {
+	case f.keep < 0:
+		return cli.Usage(fmt.Errorf("--keep %d: choose 0 or more", f.keep))
+	case f.stallTimeout <= 0:
+		return cli.Usage(errors.New("--stall-timeout must be greater than 0"))
+	}
+	target, err := newBackupTarget(name, out, errs, f)
+	if err != nil {
+		return cli.Usage(err)
+	}
+	defer target.discard()
+	if target.path == "" {
+		awaitNewName(ctx, target.dir)
+	}
+	cluster, secret, err := f.connect(ctx, errs)
+	if err != nil {
+		return err
+	}
+	defer cluster.Close()
+
+	line := cli.NewStatusLine(errs)
+	result, err := backup.Write(ctx, cluster, target.file, backup.Options{
+		SpoolDir: cmp.Or(f.spool, target.dir), StallTimeout: f.stallTimeout, Progress: showBackup(line),
+	})
+	line.Clear()
+	if err != nil {
+		return fmt.Errorf("the backup failed, and no file was replaced: %w", explainBackupSpace(err))
+	}
+	m := cluster.Map().Map
+	report := &backupReport{
+		File: target.name(result.Time), Time: result.Time, Keys: result.Keys, Expiring: result.Expiring, Bytes: result.Bytes,
+		RDBVersion: result.Version, Version: cli.Version(), Level: m.Level, Nodes: len(m.Members), Settings: admin.NewSettingsStatus(m), Warnings: []string{},
+	}
+	report.Settings.Partitions = result.Partitions
+	users, known := readUsers(ctx, cluster, secret, report)
+	if replaced := sizeOfBackup(report.File); target.real != "" && replaced.dwarfs(backupSize{report.Keys, report.Bytes}) {
+		report.warn("this backup has %s in %s, and replaces one with %s. To keep earlier backups, give a directory and --keep",
+			importer.Count(report.Keys, "key"), fileSize(report.Bytes), replaced)
+	}
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	if err := target.commit(ctx, report.File); err != nil {
+		return fmt.Errorf("cannot save the backup: %w", explainBackupSpace(err))
+	}
+	report.Seconds = time.Since(began).Round(time.Millisecond).Seconds()
+	if prefix := cmp.Or(f.metadata, target.metadata(report.File)); prefix != "" {
+		if err := saveMetadata(prefix, report, users, known); err != nil {
+			return &cli.ExitError{Code: cli.ExitFailure, Cause: fmt.Errorf("the data is saved in %s, but not the users and settings: %w", report.File, err)}
+		}
+		if len(users) > 0 {
+			report.usersFile = prefix + ".acl"
+		}
+	} else if report.Users > 0 {
+		report.warn("the users are not saved, because the backup is not a file; use --metadata")
+	}
+	f.record(ctx, cluster, report)
+	if f.keep > 0 {
+		if err := removeOldBackups(target.dir, f.keep, known, report); err != nil {
+			report.warn("cannot remove old backups: %v", err)
+		}
+	}
+	if target.isStandardOutput() {
+		out = errs
+	}
+	return report.print(out, errs, f.asJSON)
+}
+
+// explainBackupSpace adds advice to an error that is a lack of disk space.
+func explainBackupSpace(err error) error {
+	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
+		return fmt.Errorf("%w\nA backup needs free space for up to three times the data. Delete old backups, which --keep does only after "+
+			"a success, or put the temporary data on another volume with --spool", err)
+	}
+	return err
+}
+
+// connect returns a client for the backup, which the caller must close, and its secret, if any.
+func (f *backupFlags) connect(ctx context.Context, errs io.Writer) (*router.Client, *router.Secret, error) {
+	c, err := f.client.Config(errs)
+	if err != nil {
+		return nil, nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	r, err := backup.Connect(ctx, router.Config{
+		Addresses: c.Addresses, TLS: c.TLS, Secret: c.Secret, SecretOptional: c.SecretOptional, Timeout: c.Timeout, Log: c.Log,
+	})
+	return r, c.Secret, cli.ExplainConnect(err)
+}
+
+// readUsers returns the cluster's users as an ACL file. The data is worth saving even if they cannot be read.
+func readUsers(ctx context.Context, cluster *router.Client, secret *router.Secret, report *backupReport) (text []byte, known bool) {
+	file, err := backup.ReadUsers(ctx, cluster, secret)
+	if err != nil {
+		report.warn("the users are not saved: %v", err)
+		return nil, false
+	}
+	report.Users = file.Users
+	report.Warnings = append(report.Warnings, file.Warnings...)
+	return file.Text, true
+}
+
+// record tells the cluster of the backup, for its metric and its status page.
+func (f *backupFlags) record(ctx context.Context, cluster *router.Client, report *backupReport) {
+	if report.Level < directory.BackupLevel {
+		return
+	}
+	if _, err := cluster.Admin(ctx, directory.Command{Kind: directory.RecordBackup, Time: uint64(report.Time.Unix())}); err != nil {
+		report.warn("the cluster has not recorded the time of this backup: %v", err)
+	}
+}
+
+func (r *backupReport) print(out, errs io.Writer, asJSON bool) error {
+	if asJSON {
+		return json.NewEncoder(out).Encode(r)
+	}
+	for _, warning := range r.Warnings {
+		fmt.Fprintln(errs, "warning:", warning)
+	}
+	readers := map[int]string{9: "5", 10: "7.0", 12: "7.4"}[r.RDBVersion]
+	_, err := fmt.Fprintf(out, "saved %s to %s in %.1f s\ncomplete up to   %s\nformat           RDB %d, for Redis %s and later\nsize             %s\n",
+		importer.Count(r.Keys, "key"), describeTarget(r.File), r.Seconds, r.Time.Format("2006-01-02 15:04:05.000 MST"), r.RDBVersion, readers, fileSize(r.Bytes))
+	if r.usersFile != "" {
+		fmt.Fprintln(out, "users           ", r.usersFile)
+	}
+	for _, old := range r.Removed {
+		fmt.Fprintln(out, "removed         ", old)
+	}
+	return err
+}
+
+func fileSize(bytes int64) string {
+	if bytes < cli.MiB {
+		return fmt.Sprint(bytes, " bytes")
+	}
+	return fmt.Sprintf("%.1f MiB", float64(bytes)/cli.MiB)
+}
+
+// showBackup returns a function that shows a backup's progress. A short backup logs nothing.
+func showBackup(line *cli.StatusLine) func(backup.Progress) {
+	shown := time.Now()
+	return func(state backup.Progress) {
+		if time.Since(shown) < line.Every {
+			return
+		}
+		step := "step 1 of 2: copied"
+		shown = time.Now()
+		if state.Writing {
+			step = "step 2 of 2: wrote"
+		}
+		line.ShowText(fmt.Sprintf("%s %d of %d partitions, %s", step, state.Done, state.Partitions, fileSize(state.Bytes)))
+	}
+}

@@ -1,0 +1,120 @@
+package migrate
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/understudy-kv/understudy/kv/backup"
+	"github.com/understudy-kv/understudy/kv/importer"
+)
+
+// datedBackup is the layout of the names of backups in a directory. They sort by time.
+const datedBackup = "understudy-20060102T150405Z.rdb"
+
+func datedPath(dir string, t time.Time) string {
+	return filepath.Join(dir, t.UTC().Format(datedBackup))
+}
+
+// awaitNewName waits for the next second if a backup in dir has the name of this one, so that it is not replaced.
+func awaitNewName(ctx context.Context, dir string) {
+	now := time.Now()
+	if _, err := os.Lstat(datedPath(dir, now)); err != nil {
+		return
+	}
+	select {
+	case <-time.After(time.Second - time.Duration(now.Nanosecond())):
+	case <-ctx.Done():
+	}
+}
+
+// backupSize is how much a backup holds.
+type backupSize struct {
+	keys  int64 // zero if unknown
+	bytes int64
+}
+
+// sizeOfBackup returns the size of an earlier backup, or zero if there is none. The number of keys comes from its
+// FILE.json, if that still describes it.
+func sizeOfBackup(path string) backupSize {
+	info, err := os.Stat(path)
+	if err != nil || !info.Mode().IsRegular() {
+		return backupSize{}
+	}
+	size := backupSize{bytes: info.Size()}
+	var report backupReport
+	text, _ := os.ReadFile(path + ".json") // a missing file fails to decode
+	if json.Unmarshal(text, &report) == nil && report.Bytes == size.bytes {
+		size.keys = report.Keys
+	}
+	return size
+}
+
+// dwarfs reports whether so much less is in a later backup that data may have been deleted by mistake.
+func (s backupSize) dwarfs(later backupSize) bool {
+	return s.keys > 2*later.keys || s.bytes > 2*later.bytes
+}
+
+func (s backupSize) String() string {
+	if s.keys == 0 {
+		return fileSize(s.bytes)
+	}
+	return importer.Count(s.keys, "key") + " in " + fileSize(s.bytes)
+}
+
+// removeOldBackups removes the dated backups in a directory, except for the new one in the report and the newest
+// others, keep in all. It also spares a backup that dwarfs all later ones, and the newest one with users if the
+// users could not be read this time. It adds the removed files and the warnings to the report.
+func removeOldBackups(dir string, keep int, usersKnown bool, report *backupReport) error {
+	older, err := listOlderBackups(dir, report.File)
+	if err != nil {
+		return err
+	}
+	later := backupSize{report.Keys, report.Bytes} // the maximum of the later backups
+	for i, path := range older {
+		size := sizeOfBackup(path)
+		_, noUsers := os.Stat(path + ".acl")
+		lastUsers := !usersKnown && noUsers == nil
+		switch {
+		case size.dwarfs(later):
+			report.warn("this backup has %s in %s, but %s has %s. --keep will not remove that backup: restore it if data was "+
+				"deleted by mistake, or delete it yourself", importer.Count(report.Keys, "key"), fileSize(report.Bytes), path, size)
+		case i < keep-1:
+		case lastUsers:
+			report.warn("%s is not removed, because no later backup has the users", path)
+		default:
+			if err := removeBackup(path); err != nil {
+				return err
+			}
+			report.Removed = slices.Insert(report.Removed, 0, path)
+		}
+		later = backupSize{max(later.keys, size.keys), max(later.bytes, size.bytes)}
+		usersKnown = usersKnown || lastUsers
+	}
+	return nil
+}
+
+// listOlderBackups returns the paths of the dated backups other than fresh, the newest first.
+func listOlderBackups(dir, fresh string) (paths []string, err error) {
+	entries, err := os.ReadDir(dir) // sorted by name, and so by time
+	for _, e := range slices.Backward(entries) {
+		_, undated := time.Parse(datedBackup, e.Name())
+		fractional := strings.Count(e.Name(), ".") > 1 // Parse accepts fractions of a second
+		if undated == nil && !fractional && e.Type().IsRegular() && e.Name() != filepath.Base(fresh) {
+			paths = append(paths, filepath.Join(dir, e.Name()))
+		}
+	}
+	return paths, err
+}
+
+func removeBackup(path string) error {
+	if err := backup.Retire(path, func() error { return removeIfPresent(path) }); err != nil {
+		return err
+	}
+	return errors.Join(removeIfPresent(path+".acl"), removeIfPresent(path+".json"))
+}

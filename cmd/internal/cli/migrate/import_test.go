@@ -1,0 +1,110 @@
+package migrate
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/understudy-kv/understudy/cmd/internal/cli"
+	"github.com/understudy-kv/understudy/kv/importer"
+	"github.com/understudy-kv/understudy/kv/server"
+)
+
+func TestImportCommand(t *testing.T) {
+	t.Parallel()
+	nodes, err := server.StartLocal(t.Context(), server.LocalConfig{Nodes: 1, Partitions: 2})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer nodes.Shutdown(context.Background())
+	dir, addr := t.TempDir(), "--addr="+nodes.Addrs()[0]
+	const key, end = "\x00\x01a\x01b", "\xff\x00\x00\x00\x00\x00\x00\x00\x00"
+	for name, content := range map[string]string{
+		"good":     "REDIS0009" + key + end,
+		"good.acl": "user alice on nopass ~* +@read\n",
+		"partial":  "REDIS0009" + key + "\xfe\x11\x00\x02c\x1b\x01d" + end,
+		"other":    "REDIS0009\x00\x01x\x01y\xfe\x02" + key + end,
+		"shut.acl": "user default on ~* &* +@all\n",
+		"cut":      "REDIS0009" + key,
+	} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, c := range []struct {
+		args string
+		code int
+		want string
+	}{
+		{"import DIR/cut", cli.ExitFailure, "at offset 14: the data ends too early\nNothing was written"},
+		{"import --check DIR/good", cli.ExitOK, "add --users " + dir + "/good.acl"},
+		{"import --check DIR/partial", exitLeftOut, `"c\x1b" in database 17`},
+		{"restore DIR/good --users DIR/good.acl", cli.ExitOK, "Imported 1 key and 1 user in"},
+		{"import DIR/good", cli.ExitFailure, "already holds 1 key; add --replace"},
+		{"import DIR/partial --replace", exitLeftOut, "Left out 1 item"},
+		{"get a", cli.ExitOK, "b"},
+		{"import DIR/good DIR/other --replace", cli.ExitOK, "Imported 3 keys"},
+		{"import DIR/good DIR/partial --replace", cli.ExitFailure, "is in both"},
+		{"import DIR/other --db 2", cli.ExitFailure, "holds 1 key that --db and --match select"},
+		{"import DIR/other --db 3,4", cli.ExitOK, "The selection matches no key"},
+		{"import --check DIR/other --match x", cli.ExitOK, "Not selected: 1 key"},
+		{"import --check DIR/other", cli.ExitOK, "need about 1 KiB of --max-memory"},
+		{"import --check DIR/partial --db 0", cli.ExitOK, "would write 1 key"},
+		{"import --users DIR/good.acl", cli.ExitOK, "Imported 1 user. No key was changed."},
+		{"import", cli.ExitUsage, "nothing to import"},
+		{"import --users DIR/good.acl --db 1", cli.ExitUsage, "apply only to keys"},
+		{"import DIR/good --db 16", cli.ExitUsage, "there is no database 16"},
+		{"import DIR/good --db=", cli.ExitUsage, "--db is empty"},
+		{"import DIR/good --match=", cli.ExitUsage, "--match is empty"},
+		{"import DIR/good redis://127.0.0.1", cli.ExitUsage, "must be the only source"},
+		{"import DIR/good.acl", cli.ExitUsage, "give it to --users"},
+		{"import DIR/good --once", cli.ExitUsage, "apply only to a redis:// URL"},
+		{"import redis://:hunter2@" + nodes.RedisAddrs()[0], cli.ExitFailure, "is an Understudy node"},
+		{"import redis://:hunter2@" + nodes.RedisAddrs()[0] + "/2", cli.ExitUsage, "must not name a database"},
+		{"import --users DIR/shut.acl", cli.ExitOK, "No client can log in as the user default"},
+	} {
+		code, out, errs := understudy(t, append(strings.Fields(strings.ReplaceAll(c.args, "DIR", dir)), addr)...)
+		if code != c.code || !strings.Contains(out+errs, c.want) || strings.Contains(out+errs, "hunter2") {
+			t.Errorf("%s: exit code %d, want %d and %q in\n%s%s", c.args, code, c.code, c.want, out, errs)
+		}
+	}
+	var result importResult
+	_, out, _ := understudy(t, "import", dir+"/partial", "--replace", "--json", addr)
+	if err := json.Unmarshal([]byte(out), &result); err != nil || result.Complete || result.Written != 1 || len(result.LeftOut) != 1 {
+		t.Errorf("--json printed %s (%v)", out, err)
+	}
+}
+
+func TestImportFailsUnlessTheWritersHaveStopped(t *testing.T) {
+	report := importer.Report{Followed: &importer.Followed{CaughtUp: true, StillWritten: true}}
+	for _, once := range []bool{false, true} {
+		f := importFlags{once: once}
+		if err := f.judge(report, false); err == nil || errors.Is(err, importer.ErrInterrupted) == once {
+			t.Errorf("with --once=%v, got %v", once, err)
+		}
+	}
+	report.Followed.StillWritten = false
+	if err := new(importFlags).judge(report, true); !errors.Is(err, importer.ErrInterrupted) {
+		t.Errorf("after a hangup, got %v", err)
+	}
+}
+
+func TestImportNamesTheMaster(t *testing.T) {
+	report := importer.Report{Started: true, Masters: []string{"10.0.0.9:6379"}, Followed: &importer.Followed{}}
+	var f importFlags
+	for _, failure := range []error{nil, importer.ErrUnconfirmedMaster} {
+		var out strings.Builder
+		err := f.finish(&out, importResult{Report: report}, f.withOutcome(report, failure))
+		if !strings.Contains(out.String(), "from the master 10.0.0.9:6379") || strings.Contains(out.String(), "Everything") != (failure == nil) {
+			t.Errorf("after %v, the output is %q", failure, &out)
+		}
+		if failure != nil && !strings.Contains(fmt.Sprint(err), "If they wrote only to 10.0.0.9:6379") {
+			t.Errorf("got %v", err)
+		}
+	}
+}

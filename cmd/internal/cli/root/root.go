@@ -1,0 +1,92 @@
+// Package root assembles the subcommands into the understudy program. It is separate from package main so that tests
+// in other packages can run the program.
+package root
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"os"
+	"os/signal"
+	"runtime"
+	"slices"
+	"syscall"
+
+	"github.com/spf13/cobra"
+
+	"github.com/understudy-kv/understudy/cmd/internal/cli"
+	"github.com/understudy-kv/understudy/cmd/internal/cli/admin"
+	"github.com/understudy-kv/understudy/cmd/internal/cli/benchmark"
+	"github.com/understudy-kv/understudy/cmd/internal/cli/data"
+	"github.com/understudy-kv/understudy/cmd/internal/cli/migrate"
+	"github.com/understudy-kv/understudy/cmd/internal/cli/serve"
+	"github.com/understudy-kv/understudy/cmd/internal/cli/simulate"
+	"github.com/understudy-kv/understudy/cmd/internal/tuning"
+)
+
+// Main runs the program with the arguments and signals of this process, and exits. It passes extra to [New].
+func Main(extra ...*cobra.Command) {
+	cli.Program = os.Args[0]
+	if len(os.Args) > 1 {
+		tuneProcess(os.Args[1])
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	context.AfterFunc(ctx, stop) // a second signal ends the process at once
+	code := cli.Run(ctx, New(extra...), os.Args[1:], os.Stdout, os.Stderr)
+	stop()
+	os.Exit(code)
+}
+
+// tuneProcess prepares the process for a subcommand. The subcommands cannot do this themselves, because tests run them
+// inside their own process, which must not be re-executed or lose priority.
+func tuneProcess(subcommand string) {
+	switch subcommand {
+	case "serve", "dev":
+		tuning.RaiseTimerSlack()
+	case "backup":
+		tuning.LowerPriority()
+		tuning.TuneCollector(slog.New(slog.DiscardHandler)) // it holds a partition in memory, as a node does
+	}
+}
+
+// New returns the top-level command with the subcommands of all packages, and any extra subcommands.
+func New(extra ...*cobra.Command) *cobra.Command {
+	root := &cobra.Command{
+		Use:   "understudy",
+		Short: "A distributed key-value store that is tested in simulation",
+		Long: `Understudy is a sharded, replicated, linearizable key-value store that speaks the Redis
+protocol. This binary also contains the simulator that tests it.
+
+Flags can also be set through environment variables: --data-dir is UNDERSTUDY_DATA_DIR.
+The command line takes precedence. An empty variable counts as unset, except that an empty
+security setting is an error.
+
+The exit code is 0 on success, 1 on failure and 2 on a usage error. Simulations have
+additional exit codes; see 'understudy sim --help'.`,
+		Example: `  understudy dev                              # start a local cluster
+  understudy put greeting hello               # or use redis-cli -p 7000
+  understudy status                           # show nodes and partitions
+  understudy sim run everything --seeds 1000  # simulate failures`,
+		Version: cli.Version(),
+	}
+	root.SetVersionTemplate(versionLine())
+	root.Flags().BoolP("version", "v", false, "print the version")
+	cli.NotFromEnvironment(root.Flags(), "version")
+	return cli.Root(root, slices.Concat(serve.Commands(), admin.Commands(), migrate.Commands(), data.Commands(),
+		simulate.Commands(), benchmark.Commands(), extra, []*cobra.Command{newVersion()})...)
+}
+
+func newVersion() *cobra.Command {
+	return &cobra.Command{
+		Use:   "version",
+		Short: "Print the version",
+		Args:  cli.Exactly(0),
+		Run: func(cmd *cobra.Command, _ []string) {
+			fmt.Fprint(cmd.OutOrStdout(), versionLine())
+		},
+	}
+}
+
+func versionLine() string {
+	return fmt.Sprintf("understudy %s %s %s/%s\n", cli.Version(), runtime.Version(), runtime.GOOS, runtime.GOARCH)
+}

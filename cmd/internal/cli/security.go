@@ -1,0 +1,81 @@
+package cli
+
+import (
+	"errors"
+	"log/slog"
+	"os"
+
+	"github.com/spf13/pflag"
+
+	"github.com/understudy-kv/understudy/actors/tcp"
+	"github.com/understudy-kv/understudy/kv/server/setup"
+)
+
+// A SecurityPath is a flag that names a secret, password or certificate file. It cannot be empty: an
+// unset shell variable must not turn the protection off. Only [noFile] does that, and leaves the path empty.
+type SecurityPath string
+
+const NoFile = "off"
+
+func (p *SecurityPath) String() string { return string(*p) }
+
+func (p *SecurityPath) Type() string { return "file" }
+
+func (p *SecurityPath) Set(path string) error {
+	if path == "" {
+		return errors.New("the file name is empty; specify a file, or \"off\" to run without this protection")
+	}
+	if path == NoFile {
+		if info, err := os.Stat(path); err == nil && !info.IsDir() {
+			return errors.New("this value turns the protection off, but a file has the same name; write ./off to use the file")
+		}
+		path = ""
+	}
+	*p = SecurityPath(path)
+	return nil
+}
+
+// SecretFlags name the cluster's shared secret.
+type SecretFlags struct {
+	File     SecurityPath
+	Optional bool
+	Strict   bool
+}
+
+func (f *SecretFlags) Add(flags *pflag.FlagSet) {
+	flags.Var(&f.File, "secret-file", "file containing the cluster's shared secret, or two secrets during a rotation")
+	flags.BoolVar(&f.Optional, "secret-optional", false, "also accept nodes and clients without the secret; use this while adding a secret "+
+		"to a running cluster")
+	flags.BoolVar(&f.Strict, "secret-strict", false, "refuse the old proof of the secret, for which the secret's SHA-256 hash is enough; "+
+		"use this in a new cluster, or once all nodes and Go clients are upgraded")
+}
+
+// clientCredentials returns the credentials of a process that only dials.
+func clientCredentials(secret SecretFlags, files TLSFlags, log *slog.Logger) (c tcp.Credentials, err error) {
+	c, err = setup.LoadSecret(string(secret.File), secret.Optional, log)
+	if err == nil && secret.Strict {
+		c, err = setup.Strict(c)
+	}
+	if err == nil {
+		c.TLS, err = files.Load("", log)
+	}
+	return c, err
+}
+
+// A PasswordPath is a flag that names a file with a password for Redis clients. It cannot be
+// empty: a variable that is not set must not leave a node without a password.
+type PasswordPath string
+
+func (p *PasswordPath) String() string { return string(*p) }
+
+func (p *PasswordPath) Type() string { return "file" }
+
+func (p *PasswordPath) Set(path string) error { return (*SecurityPath)(p).Set(path) }
+
+// Read returns the password, or nil if there is no file.
+func (p PasswordPath) Read() ([]byte, error) {
+	if p == "" {
+		return nil, nil
+	}
+	return setup.ReadPassword(string(p))
+}

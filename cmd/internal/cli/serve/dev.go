@@ -1,0 +1,147 @@
+package serve
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/understudy-kv/understudy/cmd/internal/cli"
+	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/server"
+	"github.com/understudy-kv/understudy/kv/server/metrics"
+)
+
+// devFlags say what cluster to run on this machine.
+type devFlags struct {
+	nodes       int
+	port        int
+	standalone  int
+	data        string
+	partitions  int
+	replication int
+	http        httpFlags
+	settings    settings
+	tls         nodeTLSFlags
+	secret      cli.SecretFlags
+	log         logFlags
+
+	partitionsFlag *pflag.Flag
+}
+
+func newDev() *cobra.Command {
+	var f devFlags
+	cmd := &cobra.Command{
+		Use:   "dev",
+		Short: "Run a whole cluster in one process on this machine",
+		Long: `Run a cluster for development: several nodes in one process, on the loopback interface.
+The first node serves Redis clients on --port, and the others use the following ports.
+Each node's peer port, for Go clients and subcommands, is 100 above its Redis port.
+Its replica port, where Redis clients read from any replica, is 300 above its Redis port.
+Its standalone port, which looks like a single Redis server and answers Sentinel clients,
+is 400 above. If one of these two ports is taken, the node uses a free port instead.
+
+Press Ctrl-C to stop the cluster. Closing the terminal also stops it, unless you started
+it with nohup. The data is kept for the next start with the same --data-dir.
+
+With --tls-cert, --tls-key and --tls-ca, all nodes use TLS with the same certificate,
+which must be valid for 127.0.0.1.`,
+		Example: `  understudy dev
+  understudy dev --standalone-port 6379   # where applications look for Redis by default
+  understudy dev --nodes 5 --port 8000 --data-dir five-nodes`,
+		Args: cli.Exactly(0),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return asServer(cmd, func(ctx context.Context, out, errs io.Writer) error {
+				if !hasTerminal() {
+					defer ignoreHangup()()
+					return dev(ctx, f, out, errs)
+				}
+				ctx, stop := cli.UntilHangup(ctx)
+				defer stop()
+				return dev(ctx, f, out, errs)
+			})
+		},
+	}
+	flags := cmd.Flags()
+	flags.IntVar(&f.nodes, "nodes", 3, "number of nodes")
+	flags.IntVar(&f.port, "port", 7000, "Redis port of the first node")
+	flags.IntVar(&f.standalone, "standalone-port", 0, "standalone port of the first node (default: 400 above --port)")
+	flags.StringVar(&f.data, "data-dir", "understudy-data", "directory that holds the data of all nodes")
+	cli.SetVariables(flags, "data-dir", "UNDERSTUDY_DATA", "UNDERSTUDY_DATA_DIR")
+	f.http.add(flags, `listen address for the first node's status page, health checks and metrics, or "off"`)
+	flags.IntVar(&f.partitions, "partitions", 0, partitionsUsage)
+	f.partitionsFlag = flags.Lookup("partitions")
+	addReplicationFlag(flags, &f.replication)
+	f.settings.add(flags)
+	f.tls.add(flags)
+	f.secret.Add(flags)
+	f.log.add(flags, "error") // its nodes come up one by one, and warn of each other until they have
+	return cmd
+}
+
+// validate refuses what [server.StartLocal] would take for a default.
+func (f devFlags) validate() error {
+	switch {
+	case f.nodes == 0:
+		return errors.New("--nodes 0: choose 1 to 100")
+	case f.port == 0:
+		return errors.New("--port 0: choose a port between 1 and 65535")
+	case cli.Given(f.partitionsFlag) && f.partitions == 0:
+		return checkPartitions(f.partitions)
+	}
+	return cmp.Or(f.http.validate(), f.settings.validate())
+}
+
+func dev(ctx context.Context, f devFlags, out, errs io.Writer) error {
+	log, err := f.log.logger(errs)
+	if err := cmp.Or(f.validate(), err); err != nil {
+		return cli.Usage(err)
+	}
+	process := newProcess(out, f.http, log)
+	if !log.Enabled(ctx, slog.LevelWarn) { // the default level of dev would hide mistakes in security settings
+		process.Warnings, _ = logFlags{level: "warn", format: f.log.format}.logger(errs)
+	}
+	cluster, err := server.StartLocal(ctx, server.LocalConfig{
+		Nodes: f.nodes, Partitions: f.partitions, ReplicationFactor: f.replication, DataDir: cmp.Or(f.data, "."),
+		Port: f.port, HTTPAddr: f.http.value(), Metrics: metrics.New, MaxMemory: int64(f.settings.maxMemory),
+		PipelineOrder: f.settings.order, StandalonePort: f.standalone,
+		Security: securityOf(f.secret, f.settings.password, f.tls), Tuning: f.settings.tuning(), Logger: log, Process: process,
+	})
+	if err != nil {
+		return serverExit(err, errs)
+	}
+	printDev(out, f, cluster)
+	defer context.AfterFunc(ctx, func() { _ = cluster.Shutdown(ctx) })() // Wait returns the error
+	err = cluster.Wait()
+	fmt.Fprintln(out, "\nshutting down")
+	return serverExit(err, errs)
+}
+
+func printDev(out io.Writer, f devFlags, cluster *server.Cluster) {
+	fmt.Fprintf(out, "understudy %s: %d nodes, %s of %d replicas, data in %s\n\n",
+		cli.Version(), f.nodes, directory.CountName(cluster.Partitions()), cmp.Or(f.replication, min(directory.DefaultReplicas, f.nodes)), f.data)
+	var health []string
+	for i, address := range cluster.Addrs() {
+		fmt.Fprintf(out, "  node %d   redis-cli -p %d   understudy get KEY --addr %s\n", i+1, f.port+i, address)
+		if s := cluster.Node(i + 1); s != nil && s.HTTPAddr() != "" {
+			health = append(health, "http://"+s.HTTPAddr())
+		}
+	}
+	standalone := cluster.StandaloneAddrs()
+	fmt.Fprintf(out, "\nRedis address for applications: %s\n", standalone[0])
+	fmt.Fprintf(out, "standalone and Sentinel ports: %s\n", strings.Join(standalone, " "))
+	fmt.Fprintf(out, "replica reads: %s\n", strings.Join(cluster.ReplicaAddrs(), " "))
+	if len(health) > 0 {
+		fmt.Fprintf(out, "health and metrics: %s\n", strings.Join(health, " "))
+		fmt.Fprintf(out, "status page: %s/\n", health[0])
+	}
+	explainTLS(out, f.tls.TLSFlags)
+	explainSecret(out, f.secret)
+	fmt.Fprintf(out, "\nPress Ctrl-C to stop. The data is kept for the next start.\n")
+}

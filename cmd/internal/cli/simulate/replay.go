@@ -1,0 +1,181 @@
+package simulate
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/understudy-kv/understudy/cmd/internal/cli"
+	"github.com/understudy-kv/understudy/sim"
+	"github.com/understudy-kv/understudy/sim/campaign"
+	"github.com/understudy-kv/understudy/sim/cluster"
+	"github.com/understudy-kv/understudy/sim/plan"
+	"github.com/understudy-kv/understudy/sim/report"
+)
+
+// replayFlags say what to show of one run.
+type replayFlags struct {
+	planFlags
+	save  string
+	html  string
+	trace traceFlags
+	story bool
+
+	command string // that shows the run again
+}
+
+func newSimReplay() *cobra.Command {
+	var f replayFlags
+	cmd := &cobra.Command{
+		Use:   "replay SCENARIO --seed S | PLAN",
+		Short: "Replay one seed or plan and inspect the run",
+		Long: `Replay runs one seed exactly as 'sim run' did. It prints the verdict and a line
+'trace HEX' with a hash of all events. Runs with the same hash are identical.
+
+A seed generates a plan from a scenario: the cluster size, the workload, and the time
+and target of every fault. --save-plan writes the plan to a file, which you can edit and
+replay in place of a scenario and seed. A saved plan does not depend on later changes
+to its scenario.
+
+The exit codes are the same as for 'understudy sim run'.`,
+		Example: `  understudy sim replay everything --seed 81213
+  understudy sim replay everything --seed 81213 --html run.html
+  understudy sim replay everything --seed 81213 --trace | less
+  understudy sim replay everything --seed 81213 --trace --from 2s --until 3s --node 2 --kinds send,append
+  understudy sim replay everything --seed 81213 --step --partition 1
+  understudy sim replay everything --seed 81213 --story
+  understudy sim replay everything --seed 81213 --save-plan plan.yaml
+  understudy sim replay plan.yaml`,
+		Args:              oneScenario,
+		ValidArgsFunction: completeScenario,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			p, drawn, err := f.plan(cmd.Flags(), args[0])
+			if err != nil {
+				return cli.Usage(err)
+			}
+			f.command = f.replayCommand(args[0], drawn)
+			if err := f.trace.fits(p); err != nil {
+				return cli.Usage(err)
+			}
+			events, err := f.trace.printer(cmd)
+			if err != nil {
+				return cli.Usage(err)
+			}
+			return simReplay(cmd, p, f, events)
+		},
+	}
+	flags := cmd.Flags()
+	f.declare(cmd)
+	flags.StringVar(&f.save, "save-plan", "", "`file` to save the plan to, including the node that each fault hit")
+	flags.StringVar(&f.html, "html", "", "`file` to write an HTML page to, with a space-time diagram and the clients' operations")
+	f.trace.add(cmd)
+	flags.BoolVar(&f.story, "story", false, "print a summary of the run in sentences, up to the first violation")
+	return cmd
+}
+
+// simReplay carries out a plan and prints what the flags ask for. Events, unless nil, shows
+// them as they happen.
+func simReplay(cmd *cobra.Command, p plan.Plan, f replayFlags, events *show) error {
+	out, env := cmd.OutOrStdout(), environment.Until(cmd.Context())
+	lenses := f.lenses(out, events)
+	var observers []func(*sim.Event)
+	for _, v := range lenses {
+		if v.see != nil {
+			observers = append(observers, v.see)
+		}
+	}
+	report, _ := campaign.Await(cmd.Context(), func() cluster.Report { return env.Run(p, observers...) })
+	if env.Interrupted() {
+		return interrupted(report)
+	}
+	for _, v := range lenses {
+		if err := v.tell(report); err != nil {
+			return err
+		}
+	}
+	printReport(out, report)
+	return exitFor(report.Verdict)
+}
+
+// A lens is one way to look at a run.
+type lens struct {
+	see  func(*sim.Event) // as it happens; nil: the report is enough
+	tell func(cluster.Report) error
+}
+
+// lenses are those that the flags ask for, in the order in which they are told.
+func (f replayFlags) lenses(out io.Writer, events *show) (list []lens) {
+	if events != nil {
+		list = append(list, lens{events.see, func(r cluster.Report) error { events.end(r.Simulated); return nil }})
+	}
+	if f.story {
+		teller := report.NewStory()
+		list = append(list, lens{teller.Observe, func(r cluster.Report) error {
+			_, err := io.WriteString(out, teller.Tell(r))
+			return err
+		}})
+	}
+	if f.save != "" {
+		list = append(list, lens{nil, func(r cluster.Report) error {
+			return wrote(out, f.save, os.WriteFile(f.save, r.Plan.Encode(), 0o644))
+		}})
+	}
+	if f.html != "" {
+		recorder := report.NewRecorder()
+		list = append(list, lens{recorder.Observe, func(r cluster.Report) error { return wrote(out, f.html, writePage(f, recorder, r)) }})
+	}
+	return list
+}
+
+// wrote says that a file was written, unless it could not be.
+func wrote(out io.Writer, file string, err error) error {
+	if err != nil {
+		return cli.Usage(err)
+	}
+	_, err = fmt.Fprintf(out, "wrote %s\n", file)
+	return err
+}
+
+// writePage writes the page of a run that a recorder has seen.
+func writePage(f replayFlags, seen *report.Recorder, r cluster.Report) error {
+	file, err := os.Create(f.html)
+	if err != nil {
+		return err
+	}
+	if err := report.Write(file, seen, r, f.command); err != nil {
+		file.Close()
+		return fmt.Errorf("%s: %w", f.html, err)
+	}
+	return file.Close()
+}
+
+func printReport(out io.Writer, r cluster.Report) {
+	p := r.Plan
+	fmt.Fprintf(out, "plan: %d nodes, %d partitions with %d replicas each, %d clients, %d keys, leases %v\n",
+		p.Cluster.Nodes, p.Cluster.Partitions, p.Cluster.Replication, p.Work.Clients, p.Work.Keys, p.Cluster.Leases)
+	for _, f := range r.Faults {
+		fmt.Fprintf(out, "fault: %s %d\n", f.Name, f.Count)
+	}
+	fmt.Fprintf(out, "operations: %d answered, %d failed, %d unknown; %d entries committed in %d terms\n",
+		r.Answered, r.Failed, r.Unknown, r.Decided, r.Terms)
+	fmt.Fprintf(out, "longest pause: %v\n", r.Pauses)
+	for _, v := range r.Violations {
+		fmt.Fprintf(out, "violation: %v\n", v)
+	}
+	if m, found := r.Judgement.Unexplained(); found {
+		fmt.Fprintln(out, m)
+	}
+	for _, m := range r.Missing {
+		fmt.Fprintf(out, "missing: %s\n", m)
+	}
+	fmt.Fprintf(out, "verdict %v\n", r.Verdict)
+	fmt.Fprintf(out, "trace %016x\n", r.Hash)
+}
+
+// interrupted ends a command in the middle of a run.
+func interrupted(r cluster.Report) error {
+	return &cli.ExitError{Code: cli.ExitInterrupted, Cause: fmt.Errorf("interrupted after %v of simulated time", r.Simulated.Round(time.Millisecond))}
+}

@@ -1,0 +1,199 @@
+package simulate
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/understudy-kv/understudy/cmd/internal/cli"
+	"github.com/understudy-kv/understudy/sim/campaign"
+	"github.com/understudy-kv/understudy/sim/check"
+	"github.com/understudy-kv/understudy/sim/cluster"
+	"github.com/understudy-kv/understudy/sim/plan"
+	"github.com/understudy-kv/understudy/sim/report"
+	"github.com/understudy-kv/understudy/sim/shrink"
+)
+
+// shrinkFlags say what to make small, and for how long.
+type shrinkFlags struct {
+	planFlags
+	out     string
+	limit   time.Duration
+	workers int
+	json    bool
+}
+
+func newSimShrink() *cobra.Command {
+	var f shrinkFlags
+	cmd := &cobra.Command{
+		Use:   "shrink SCENARIO --seed S | PLAN",
+		Short: "Reduce a failing run to a minimal plan",
+		Long: `Shrink takes a run that fails a check and removes faults, operations, clients, nodes,
+conditions and time for as long as the same check fails in the same way. It describes
+the remaining run and saves it as a plan, with the description in comments at the top.
+You can pass that plan to 'understudy sim replay' or shrink it again. Shrink also tries
+smaller plans with other seeds, so the result may have a different seed.
+
+It stops when nothing more can be removed, when the --for limit is reached, or when it is
+interrupted. It always saves the smallest plan found so far.`,
+		Example: `  understudy sim shrink everything --seed 81213
+  understudy sim shrink failing.yaml --out minimal.yaml --for 5m`,
+		Args:              oneScenario,
+		ValidArgsFunction: completeScenario,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			p, drawn, err := f.plan(cmd.Flags(), args[0])
+			if err != nil {
+				return cli.Usage(err)
+			}
+			if f.out == "" {
+				f.out = minimalName(args[0], p, drawn)
+			}
+			if f.workers < 1 {
+				return cli.Usage(fmt.Errorf("--workers %d: must be at least 1", f.workers))
+			}
+			if f.limit < 0 {
+				return cli.Usage(fmt.Errorf("--for %v: must be positive, or 0 for no limit", f.limit))
+			}
+			return simShrink(cmd, p, f)
+		},
+	}
+	flags := cmd.Flags()
+	f.declare(cmd)
+	flags.StringVarP(&f.out, "out", "o", "", "`file` to save the smallest plan to (default SCENARIO-SEED-minimal.yaml or PLAN-minimal.yaml)")
+	flags.DurationVar(&f.limit, "for", 0, "time limit; 0 continues until nothing more can be removed")
+	flags.IntVar(&f.workers, "workers", runtime.GOMAXPROCS(0), "number of plans to try in parallel")
+	flags.BoolVar(&f.json, "json", false, "print the result as JSON")
+	return cmd
+}
+
+// minimalName returns the file for what is left of a plan: another one for each, so that
+// what was found before stays.
+func minimalName(arg string, p plan.Plan, drawn bool) string {
+	name := strings.TrimSuffix(filepath.Base(arg), filepath.Ext(arg))
+	if drawn {
+		name += fmt.Sprintf("-%d", p.Seed)
+	}
+	return name + "-minimal.yaml"
+}
+
+// A shrinkResult is what the command prints.
+type shrinkResult struct {
+	Signature string      `json:"signature"`
+	Violation string      `json:"violation"`
+	Original  shrink.Size `json:"original"`
+	Minimal   shrink.Size `json:"minimal"`
+	Runs      int         `json:"runs"`
+	Seconds   float64     `json:"seconds"`
+	Complete  bool        `json:"complete"` // nothing more could be left out
+	Plan      string      `json:"plan"`     // the file
+	Story     []string    `json:"story"`    // line by line
+}
+
+func simShrink(cmd *cobra.Command, p plan.Plan, f shrinkFlags) error {
+	ctx := cmd.Context()
+	first, _ := campaign.Await(ctx, func() cluster.Report { return environment.Until(ctx).RunUntilViolation(p) })
+	if ctx.Err() != nil {
+		return interrupted(first)
+	}
+	if first.Verdict != check.Violated {
+		return cli.Usage(fmt.Errorf("seed %d of %s fails no check (verdict: %v), so there is nothing to shrink", p.Seed, p.Scenario, first.Verdict))
+	}
+	if err := os.WriteFile(f.out, first.Plan.Encode(), 0o644); err != nil { // before the work, not after it
+		return cli.Usage(err)
+	}
+	if f.limit > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, f.limit)
+		defer cancel()
+	}
+	known, started := shrink.FailureOf(first), time.Now()
+	progress := newShrinkProgress(cmd.ErrOrStderr(), time.Now)
+	minimal := shrink.Runner{Environment: environment, Workers: f.workers}.Minimize(ctx, known, progress.update)
+	progress.Clear()
+	result := shrinkResult{
+		Signature: known.Signature, Violation: known.Signature,
+		Original: shrink.SizeOf(known.Plan), Minimal: shrink.SizeOf(minimal),
+		Runs: progress.runs, Seconds: time.Since(started).Seconds(), Complete: ctx.Err() == nil, Plan: f.out,
+	}
+	if err := result.write(cmd.Context(), p, minimal); err != nil {
+		return cli.Usage(err)
+	}
+	if f.json {
+		return json.NewEncoder(cmd.OutOrStdout()).Encode(result)
+	}
+	result.print(cmd.OutOrStdout())
+	return nil
+}
+
+// write writes what was left of a plan to the file, with its story. After an interrupt it
+// does not wait long for the story.
+func (r *shrinkResult) write(ctx context.Context, from, minimal plan.Plan) error {
+	story := report.NewStory()
+	last, told := campaign.Await(ctx, func() cluster.Report { return environment.RunUntilViolation(minimal, story.Observe) })
+	if !told {
+		return os.WriteFile(r.Plan, minimal.Encode(), 0o644)
+	}
+	text := fmt.Sprintf("Shrunk from seed %d of %s:\n", from.Seed, from.Scenario) + story.Tell(last)
+	r.Violation, r.Story = last.Violations[0].String(), strings.Split(strings.TrimSuffix(text, "\n"), "\n")
+	return os.WriteFile(r.Plan, append(comment(text), last.Plan.Encode()...), 0o644)
+}
+
+// comment makes comments of lines, which the reader of a plan leaves out. Times are
+// written as in the plan itself.
+func comment(text string) []byte {
+	var b []byte
+	for line := range strings.Lines(strings.ReplaceAll(text, "µ", "u")) {
+		b = append(append(b, "# "...), line...)
+	}
+	return b
+}
+
+func (r shrinkResult) print(out io.Writer) {
+	first, _, _ := strings.Cut(r.Violation, "\n") // the story tells the rest
+	fmt.Fprintf(out, "violation  %s\n", first)
+	fmt.Fprintf(out, "from       %v\n", r.Original)
+	fmt.Fprintf(out, "to         %v\n", r.Minimal)
+	fmt.Fprintf(out, "after      %d runs in %.1f s", r.Runs, r.Seconds)
+	if !r.Complete {
+		fmt.Fprint(out, "; further shrinking may be possible")
+	}
+	fmt.Fprint(out, "\n\n")
+	for _, line := range r.Story {
+		fmt.Fprintln(out, line)
+	}
+	fmt.Fprintf(out, "\nwrote      %s\n", r.Plan)
+	fmt.Fprintf(out, "replay     %s\n", campaign.Command(cli.Program, "replay", r.Plan, "--html", "run.html"))
+}
+
+// A shrinkProgress shows how far shrinking is.
+type shrinkProgress struct {
+	*cli.StatusLine
+	now   func() time.Time
+	began time.Time
+	shown time.Time // last
+	runs  int
+}
+
+func newShrinkProgress(out io.Writer, now func() time.Time) *shrinkProgress {
+	return &shrinkProgress{StatusLine: cli.NewStatusLine(out), now: now, began: now(), shown: now()}
+}
+
+// update says how far it is, unless that is too soon after the last time.
+func (p *shrinkProgress) update(to shrink.Progress) {
+	p.runs = to.Runs
+	now := p.now()
+	if now.Sub(p.shown) < p.Every {
+		return
+	}
+	p.shown = now
+	line := fmt.Sprintf("shrinking (%s pass), %d runs in %.0f s: %v", to.Pass, to.Runs, now.Sub(p.began).Seconds(), to.Size)
+	p.Show(line, func(width int) string { return line[:min(len(line), width)] })
+}

@@ -1,0 +1,239 @@
+// Package simulate implements the subcommands that run scenarios: sim in the simulator, and chaos on real processes.
+package simulate
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/actors/disk"
+	"github.com/understudy-kv/understudy/cmd/internal/cli"
+	"github.com/understudy-kv/understudy/sim"
+	"github.com/understudy-kv/understudy/sim/campaign"
+	"github.com/understudy-kv/understudy/sim/cluster"
+	"github.com/understudy-kv/understudy/sim/disk/realfiles"
+	"github.com/understudy-kv/understudy/sim/library"
+	"github.com/understudy-kv/understudy/sim/plan"
+)
+
+// Commands returns the subcommands of this package.
+func Commands() []*cobra.Command {
+	return []*cobra.Command{newSim(), newChaos()}
+}
+
+func newSim() *cobra.Command {
+	return cli.Group(&cobra.Command{
+		Use:   "sim",
+		Short: "Run clusters in a deterministic simulator",
+		Long: `Sim runs whole clusters in simulated time and injects faults such as lost messages,
+disk failures and crashes. A seed controls every random choice, so the same scenario
+and seed produce exactly the same run on every machine.
+
+` + simExitCodes,
+	}, newSimList(), newSimRun(), newSimReplay(), newSimShrink(), newSimMutants(), newSimRepeat())
+}
+
+// simExitCodes is what the help of every verb that judges runs says of them.
+const simExitCodes = `Exit codes (the worst run determines the code):
+    0  every run passed
+    1  a check failed, or a run was not deterministic
+    2  usage error: an invalid flag or name, or a file that cannot be read or written
+    3  inconclusive: a check timed out, or the simulator could not continue
+    4  vacuous: a run did too little to be checked, or nothing was run
+  130  interrupted before any check failed`
+
+func newSimList() *cobra.Command {
+	var names bool
+	cmd := &cobra.Command{
+		Use:   "list",
+		Short: "List the built-in scenarios",
+		Args:  cli.Exactly(0),
+		Run: func(cmd *cobra.Command, _ []string) {
+			w := tabwriter.NewWriter(cmd.OutOrStdout(), 0, 0, 2, ' ', 0)
+			defer w.Flush()
+			for _, s := range library.All() {
+				if names {
+					fmt.Fprintln(w, s.Name)
+				} else {
+					fmt.Fprintf(w, "%s\t%s\n", s.Name, strings.Join(folded(s.Claim, claimWidth), "\n\t"))
+				}
+			}
+		},
+	}
+	cmd.Flags().BoolVar(&names, "names", false, "print only the names")
+	return cmd
+}
+
+// claimWidth leaves room for the names of scenarios in a terminal of 80 columns.
+const claimWidth = 58
+
+// folded divides a text into lines of at most so many bytes, unless a word is longer.
+func folded(text string, width int) (lines []string) {
+	line := ""
+	for _, word := range strings.Fields(text) {
+		if line != "" && len(line)+1+len(word) > width {
+			lines, line = append(lines, line), ""
+		}
+		line = strings.TrimSpace(line + " " + word)
+	}
+	return append(lines, line)
+}
+
+// oneScenario wants the name or the file of a scenario as the only argument.
+func oneScenario(cmd *cobra.Command, args []string) error {
+	if len(args) != 1 {
+		return cli.Usage(fmt.Errorf("%s takes one scenario or plan, not %d; 'understudy sim list' lists the scenarios", cli.NameOf(cmd), len(args)))
+	}
+	return nil
+}
+
+// completeScenario completes the names of scenarios.
+func completeScenario(*cobra.Command, []string, string) (names []string, _ cobra.ShellCompDirective) {
+	for _, s := range library.All() {
+		names = append(names, s.Name+"\t"+s.Claim)
+	}
+	return names, cobra.ShellCompDirectiveDefault
+}
+
+// planFlags say which plan a scenario is to become.
+type planFlags struct {
+	seed uint64
+	variation
+}
+
+func (f *planFlags) declare(cmd *cobra.Command) {
+	cmd.Flags().Uint64Var(&f.seed, "seed", 1, "seed `number`")
+	f.variation.declare(cmd)
+}
+
+// plan draws the plan of a scenario, or reads a plan, in which case drawn is false.
+func (f planFlags) plan(flags *pflag.FlagSet, name string) (p plan.Plan, drawn bool, err error) {
+	vary, err := f.read()
+	if err != nil {
+		return p, false, err
+	}
+	if p, drawn, err = library.Load(name, sim.Seed(f.seed), vary); err != nil || drawn {
+		return p, drawn, err
+	}
+	for _, flag := range []string{"seed", "nodes", "without"} {
+		if flags.Changed(flag) {
+			return p, false, fmt.Errorf("%s is a plan, which already fixes the seed (%d), the cluster and the faults; edit the file, or omit --%s",
+				name, p.Seed, flag)
+		}
+	}
+	return p, false, nil
+}
+
+// replayCommand returns what shows a run again: of a scenario and a seed, or of a plan.
+func (f planFlags) replayCommand(name string, drawn bool) string {
+	return campaign.Command(cli.Program, "replay", f.arguments(name, drawn)...)
+}
+
+// arguments returns the arguments and flags that select the plan.
+func (f planFlags) arguments(name string, drawn bool) []string {
+	arguments := []string{name}
+	if drawn {
+		arguments = append(arguments, "--seed", fmt.Sprint(f.seed))
+	}
+	if f.nodes > 0 {
+		arguments = append(arguments, "--nodes", fmt.Sprint(f.nodes))
+	}
+	for _, family := range f.without {
+		arguments = append(arguments, "--without", family)
+	}
+	return arguments
+}
+
+// A variation is what shall be otherwise in every plan of a scenario.
+type variation struct {
+	nodes   int
+	without []string
+}
+
+func (v *variation) declare(cmd *cobra.Command) {
+	cmd.Flags().IntVar(&v.nodes, "nodes", 0, "`number` of nodes in every cluster; 0 uses the scenario's value")
+	declareWithout(cmd, &v.without)
+}
+
+// read checks the variation and returns what changes a scenario so.
+func (v variation) read() (vary func(*plan.Scenario), err error) {
+	if v.nodes < 0 || v.nodes > plan.MaxNodes {
+		return nil, fmt.Errorf("--nodes %d: must be 1 to %d, or 0 to use the scenario's value", v.nodes, plan.MaxNodes)
+	}
+	without, err := families(v.without)
+	if err != nil {
+		return nil, err
+	}
+	return func(s *plan.Scenario) {
+		s.NodesOverride = v.nodes
+		s.Without = append(s.Without, without...)
+	}, nil
+}
+
+// declareWithout adds the flag that leaves families of faults out.
+func declareWithout(cmd *cobra.Command, names *[]string) {
+	var all []string
+	for _, f := range plan.Families() {
+		all = append(all, string(f))
+	}
+	cmd.Flags().StringSliceVar(names, "without", nil,
+		"fault `family` to omit from every plan, leaving the rest unchanged: "+strings.Join(all, ", "))
+	complete(cmd, "without", all)
+}
+
+// families reads names of families.
+func families(names []string) (list []plan.Family, err error) {
+	for _, name := range names {
+		f, err := plan.ParseFamily(name)
+		if err != nil {
+			return nil, fmt.Errorf("--without: %w", err)
+		}
+		list = append(list, f)
+	}
+	return list, nil
+}
+
+// complete completes the values of a flag.
+func complete(cmd *cobra.Command, flag string, values []string) {
+	err := cmd.RegisterFlagCompletionFunc(flag, cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp))
+	if err != nil {
+		panic(err) // the flag was just declared
+	}
+}
+
+// newFiles makes the disk of a simulated server in a folder of its own.
+func newFiles(node actors.NodeID, segmentBytes int) (cluster.Files, error) {
+	dir, err := os.MkdirTemp(memory(), "understudy-sim-")
+	if err != nil {
+		return nil, err
+	}
+	if segmentBytes == 0 {
+		segmentBytes = productionSegment
+	}
+	r, err := realfiles.New(dir, disk.Identity{Cluster: 1, Node: node}, segmentBytes)
+	if err != nil {
+		return nil, errors.Join(err, os.RemoveAll(dir))
+	}
+	return r, nil
+}
+
+// productionSegment is the size of a segment of a log where a plan does not say another.
+const productionSegment = 8 << 20
+
+// memory returns where files cost least: nothing of them needs to outlive the process.
+func memory() string {
+	const shared = "/dev/shm"
+	if info, err := os.Stat(shared); err == nil && info.IsDir() && os.Getenv("TMPDIR") == "" {
+		return shared
+	}
+	return os.TempDir()
+}
+
+// environment is where runs take place: those whose disks are real files find them here.
+var environment = cluster.Environment{Files: newFiles}

@@ -1,0 +1,67 @@
+package systemtest
+
+import (
+	"encoding/json"
+	"os"
+	"os/exec"
+	"strconv"
+	"sync"
+	"testing"
+
+	"github.com/understudy-kv/understudy/sim/campaign"
+)
+
+// TestCampaignDeterminism runs a seed of every scenario, and more of those in
+// which most happens, in fresh processes with other numbers of threads and other garbage
+// collection, and compares every trace.
+func TestCampaignDeterminism(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs every scenario twice, in processes of one goroutine each")
+	}
+	const many = 5
+	var one, two []campaign.ScenarioSummary
+	var both sync.WaitGroup
+	both.Go(func() { one = simulatedWith(t, many, "GOMAXPROCS=1", "GOGC=300") })
+	both.Go(func() { two = simulatedWith(t, many, "GOMAXPROCS=4", "GOGC=700") })
+	both.Wait()
+	if len(one) == 0 || len(one) != len(two) {
+		t.Fatalf("%d and %d scenarios were run", len(one), len(two))
+	}
+	known := map[string]string{}
+	for i, part := range one {
+		if other := two[i].Fingerprint; part.Fingerprint != other {
+			t.Errorf("%s: fingerprints %s and %s; 'understudy sim run %[1]s --repeat 1' finds the event", part.Scenario, part.Fingerprint, other)
+		}
+		if twin, same := known[part.Fingerprint]; same {
+			t.Errorf("other runs have the same fingerprint: %s and %s", twin, part.Scenario)
+		}
+		known[part.Fingerprint] = part.Scenario
+	}
+}
+
+// simulatedWith returns what became of every scenario in processes with an environment.
+func simulatedWith(t *testing.T, many int, environment ...string) []campaign.ScenarioSummary {
+	all := campaignIn(t, environment, "--seeds", "1")
+	return append(all, campaignIn(t, environment, "everything", "real-files", "--seeds", strconv.Itoa(many))...)
+}
+
+// campaignIn runs a campaign in a process of its own.
+func campaignIn(t *testing.T, environment []string, args ...string) []campaign.ScenarioSummary {
+	program, err := os.Executable()
+	if err != nil {
+		t.Error(err)
+		return nil
+	}
+	cmd := exec.Command(program, append([]string{"sim", "run", "--repeat", "0", "--json"}, args...)...)
+	cmd.Env = append(os.Environ(), environment...)
+	out, err := cmd.Output()
+	if err != nil {
+		t.Errorf("%v: %v", cmd, err)
+		return nil
+	}
+	var s campaign.Summary
+	if err := json.Unmarshal(out, &s); err != nil {
+		t.Error(err)
+	}
+	return s.Scenarios
+}

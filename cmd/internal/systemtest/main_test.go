@@ -1,0 +1,63 @@
+package systemtest
+
+import (
+	"flag"
+	"os"
+	"os/exec"
+	"testing"
+	"time"
+
+	"github.com/understudy-kv/understudy/cmd/internal/cli/clitest"
+	"github.com/understudy-kv/understudy/cmd/internal/cli/root"
+)
+
+// understudy runs a command line in this process.
+func understudy(t *testing.T, args ...string) (code int, out, errs string) {
+	t.Helper()
+	return clitest.Run(t, root.New(), args...)
+}
+
+// TestMain lets this test binary be the program, for tests that need processes.
+func TestMain(m *testing.M) {
+	if os.Getenv("UNDERSTUDY_TEST_PROCESS") != "" {
+		root.Main()
+	}
+	os.Setenv("UNDERSTUDY_TEST_PROCESS", "1") // for those that the program starts
+	os.Unsetenv("GOGC")                       // make test sets it, and nodes would then not pace their garbage collector
+	flag.Set("test.parallel", "6")            // whatever the cores: parallel tests mostly wait for a controller
+	os.Exit(m.Run())
+}
+
+func installedProgram(t *testing.T, names ...string) string {
+	t.Helper()
+	if testing.Short() {
+		t.Skipf("short: starts %s", names[0])
+	}
+	for _, name := range names {
+		if path, err := exec.LookPath(name); err == nil {
+			return path
+		}
+	}
+	t.Skipf("%s is not installed", names[0])
+	return ""
+}
+
+func eventuallyNil(t *testing.T, check func() error) {
+	t.Helper()
+	for end := time.Now().Add(time.Minute); ; time.Sleep(200 * time.Millisecond) {
+		if err := check(); err == nil {
+			return
+		} else if time.Now().After(end) {
+			t.Fatal(err)
+		}
+	}
+}
+
+func eventually(t *testing.T, what string, is func() bool) {
+	t.Helper()
+	for end := time.Now().Add(time.Minute); !is(); time.Sleep(20 * time.Millisecond) {
+		if time.Now().After(end) {
+			t.Fatalf("waited in vain until %s", what)
+		}
+	}
+}

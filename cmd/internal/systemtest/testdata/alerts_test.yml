@@ -1,0 +1,374 @@
+# Unit tests of the alert rules. Run them with: promtool test rules alerts_test.yml
+rule_files: [../../../understudy/deploy/alerts.yml]
+evaluation_interval: 1m
+tests:
+  - name: a lost majority fires, and a short election or a starting node does not
+    interval: 1m
+    input_series:
+      - {series: 'understudy_partitions_unavailable{job="understudy", instance="a"}', values: 0 0 4 0 0 4x3 0x9}
+      - {series: 'understudy_warning{job="understudy", instance="b", code="no_leader"}', values: 0x11 1x3 0}
+      - {series: 'understudy_ready{job="understudy", instance="b"}', values: 1x16}
+      - {series: 'understudy_warning{job="understudy", instance="c", code="no_leader"}', values: 1x16}
+      - {series: 'understudy_ready{job="understudy", instance="c"}', values: 0x16}
+    alert_rule_test:
+      - {alertname: UnderstudyPartitionUnavailable, eval_time: 2m, exp_alerts: []}
+      - {alertname: UnderstudyPartitionUnavailable, eval_time: 3m, exp_alerts: []}
+      - alertname: UnderstudyPartitionUnavailable
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: understudy}
+            exp_annotations:
+              summary: Partitions have no leader or no majority.
+              description: "Reads and writes fail in some partitions of understudy. Run `understudy status` to see which nodes are missing."
+      - {alertname: UnderstudyPartitionUnavailable, eval_time: 10m, exp_alerts: []}
+      - alertname: UnderstudyPartitionUnavailable
+        eval_time: 13m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: understudy}
+            exp_annotations:
+              summary: Partitions have no leader or no majority.
+              description: "Reads and writes fail in some partitions of understudy. Run `understudy status` to see which nodes are missing."
+
+  - name: a node that stays down fires in any job, and other programs do not
+    interval: 1m
+    input_series:
+      - {series: 'up{job="understudy", instance="a"}', values: 1 0 0 1 0x9}
+      - {series: 'up{job="pods", instance="b"}', values: 1 1 1 1 0x9}
+      - {series: 'understudy_build_info{job="pods", instance="b", version="v1"}', values: 1 1 1 1 stale}
+      - {series: 'up{job="pods", instance="c"}', values: 0x13}
+    alert_rule_test:
+      - {alertname: UnderstudyNodeDown, eval_time: 2m, exp_alerts: []}
+      - {alertname: UnderstudyNodeDown, eval_time: 6m, exp_alerts: []}
+      - alertname: UnderstudyNodeDown
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: understudy, instance: a}
+            exp_annotations:
+              summary: A node is down.
+              description: "Prometheus cannot scrape a. Start the node, and restart no other node until it is back."
+          - exp_labels: {severity: warning, job: pods, instance: b}
+            exp_annotations:
+              summary: A node is down.
+              description: "Prometheus cannot scrape b. Start the node, and restart no other node until it is back."
+
+  - name: a member stays silent for its peers
+    interval: 1m
+    input_series:
+      - {series: 'understudy_peer_up{job="understudy", instance="a", node="3"}', values: 1 0x8}
+      - {series: 'understudy_peer_up{job="understudy", instance="b", node="3"}', values: 1 0x8}
+      - {series: 'understudy_peer_up{job="understudy", instance="a", node="2"}', values: 1x9}
+    alert_rule_test:
+      - {alertname: UnderstudyNodeUnreachable, eval_time: 5m, exp_alerts: []}
+      - alertname: UnderstudyNodeUnreachable
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: understudy, node: "3"}
+            exp_annotations:
+              summary: Other nodes cannot reach a member.
+              description: "Node 3 of understudy is silent for 2 of its peers. Start it, or repair the network."
+
+  - name: one link flaps, one is silent, and one fails briefly
+    interval: 1m
+    input_series:
+      - {series: 'understudy_peer_link_healthy{job="understudy", instance="a", node="2"}', values: 0 0 0 1 0 0 0 1 0}
+      - {series: 'understudy_peer_up{job="understudy", instance="a", node="2"}', values: 1x8}
+      - {series: 'understudy_peer_link_healthy{job="understudy", instance="a", node="3"}', values: 0x8}
+      - {series: 'understudy_peer_up{job="understudy", instance="a", node="3"}', values: 0x8}
+      - {series: 'understudy_peer_link_healthy{job="understudy", instance="a", node="4"}', values: 1 0 0 1x5}
+      - {series: 'understudy_peer_up{job="understudy", instance="a", node="4"}', values: 1x8}
+    alert_rule_test:
+      - {alertname: UnderstudyLinkFaulty, eval_time: 4m, exp_alerts: []}
+      - alertname: UnderstudyLinkFaulty
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: understudy, instance: a, node: "2"}
+            exp_annotations:
+              summary: The link between two running nodes is faulty.
+              description: "The link between a and node 2 is faulty. `understudy status` names the fault. Stop no node meanwhile."
+
+  - name: one node keeps lagging, and another catches up
+    interval: 1m
+    input_series:
+      - {series: 'understudy_node_lagging{job="understudy", instance="a", node="2"}', values: 1x8}
+      - {series: 'understudy_node_lagging{job="understudy", instance="b", node="2"}', values: 0x8}
+      - {series: 'understudy_node_lagging{job="understudy", instance="a", node="3"}', values: 1x3 0x4}
+    alert_rule_test:
+      - {alertname: UnderstudyNodeLagging, eval_time: 4m, exp_alerts: []}
+      - alertname: UnderstudyNodeLagging
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: understudy, node: "2"}
+            exp_annotations:
+              summary: A node does not keep up with its leaders.
+              description: "Node 2 of understudy is lagging. Check its links and its disk, and stop no other node meanwhile."
+
+  - name: a file is deleted, a renewal is rejected, and a CA expires
+    interval: 1m
+    input_series:
+      - {series: 'understudy_warning{job="understudy", instance="a", code="file_missing"}', values: 0 1x7}
+      - {series: 'understudy_warning{job="understudy", instance="b", code="credentials_rejected"}', values: 0 1x7}
+      - {series: 'understudy_warning{job="understudy", instance="a", code="ca_expiring"}', values: 1x8}
+      - {series: 'understudy_ca_expiry_timestamp_seconds{job="understudy", instance="a"}', values: 86760x8}
+      - {series: 'understudy_warning{job="understudy", instance="b", code="ca_expiring"}', values: 0x8}
+      - {series: 'understudy_ca_expiry_timestamp_seconds{job="understudy", instance="b"}', values: 86760x8}
+    alert_rule_test:
+      - {alertname: UnderstudyDataFileMissing, eval_time: 1m, exp_alerts: []}
+      - alertname: UnderstudyDataFileMissing
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: understudy, instance: a, code: file_missing}
+            exp_annotations:
+              summary: A file was deleted from a data directory.
+              description: "a could not restart with all its data. Take a backup now, and find out what deletes the files."
+      - {alertname: UnderstudyCredentialsRejected, eval_time: 1m, exp_alerts: []}
+      - alertname: UnderstudyCredentialsRejected
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: understudy, instance: b, code: credentials_rejected}
+            exp_annotations:
+              summary: A node cannot load its certificate, secret or password.
+              description: "b keeps its previous credentials, and could not restart. `understudy status` names the file."
+      - {alertname: UnderstudyCAExpiresSoon, eval_time: 4m, exp_alerts: []}
+      - alertname: UnderstudyCAExpiresSoon
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: understudy, instance: a}
+            exp_annotations:
+              summary: The CA of a certificate expires soon.
+              description: "The CA of a expires in 1d 0h 0m 0s. Add a new CA everywhere, and then renew the certificates."
+
+  - name: a node does not become ready
+    interval: 1m
+    input_series:
+      - {series: 'understudy_ready{job="understudy", instance="a"}', values: 0x20}
+      - {series: 'understudy_ready{job="understudy", instance="b"}', values: 0x10 1x10}
+    alert_rule_test:
+      - {alertname: UnderstudyNodeNotReady, eval_time: 14m, exp_alerts: []}
+      - alertname: UnderstudyNodeNotReady
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: understudy, instance: a}
+            exp_annotations:
+              summary: A node is running but not ready.
+              description: "The cluster cannot rely on a. Its path /readyz?verbose gives the reason."
+
+  - name: all metrics disappear
+    interval: 1m
+    input_series:
+      - {series: 'understudy_build_info{job="understudy", instance="a", version="v1"}', values: 1x6 stale}
+    alert_rule_test:
+      - {alertname: UnderstudyMetricsMissing, eval_time: 6m, exp_alerts: []}
+      - alertname: UnderstudyMetricsMissing
+        eval_time: 13m
+        exp_alerts:
+          - exp_labels: {severity: critical}
+            exp_annotations:
+              summary: No node reports metrics.
+              description: "Either all nodes are down or Prometheus no longer scrapes them."
+
+  - name: a warning of status lasts
+    interval: 1m
+    input_series:
+      - {series: 'understudy_status_warnings{job="understudy", instance="a"}', values: 0 2x12 0}
+      - {series: 'understudy_status_warnings{job="understudy", instance="b"}', values: 0 1x12 0}
+    alert_rule_test:
+      - {alertname: UnderstudyStatusWarning, eval_time: 10m, exp_alerts: []}
+      - alertname: UnderstudyStatusWarning
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: understudy}
+            exp_annotations:
+              summary: The cluster needs attention.
+              description: "`understudy status` reports warnings for understudy (2 now). The status page shows them too."
+      - {alertname: UnderstudyStatusWarning, eval_time: 14m, exp_alerts: []}
+
+  - name: a disk is stuck, or a replica stops
+    interval: 1m
+    input_series:
+      - {series: 'understudy_warning{job="understudy", instance="a", code="disk_stuck"}', values: 0 0 0 1x3}
+      - {series: 'understudy_warning{job="understudy", instance="b", code="stopped"}', values: 0 0 0 1x3}
+      - {series: 'understudy_warning{job="understudy", instance="a", code="node_down"}', values: 1x6}
+    alert_rule_test:
+      - {alertname: UnderstudyStorageFault, eval_time: 2m, exp_alerts: []}
+      - alertname: UnderstudyStorageFault
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: understudy, code: disk_stuck, instance: a}
+            exp_annotations:
+              summary: A disk is stuck or a replica has stopped.
+              description: "a reports disk_stuck. Read its log and check its disk."
+          - exp_labels: {severity: critical, job: understudy, code: stopped, instance: b}
+            exp_annotations:
+              summary: A disk is stuck or a replica has stopped.
+              description: "b reports stopped. Read its log and check its disk."
+
+  - name: a node is full
+    interval: 1m
+    input_series:
+      - {series: 'understudy_warning{job="understudy", instance="a", code="disk_full"}', values: 0 0 0 1x3}
+      - {series: 'understudy_warning{job="understudy", instance="b", code="memory_full"}', values: 0 0 0 1x3}
+      - {series: 'understudy_warning{job="understudy", instance="a", code="disk_low"}', values: 1x6}
+    alert_rule_test:
+      - {alertname: UnderstudyWritesRejected, eval_time: 2m, exp_alerts: []}
+      - alertname: UnderstudyWritesRejected
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: understudy, code: disk_full, instance: a}
+            exp_annotations:
+              summary: A full node rejects writes.
+              description: "a reports disk_full, so its partitions cannot grow. Delete keys, or add capacity."
+          - exp_labels: {severity: critical, job: understudy, code: memory_full, instance: b}
+            exp_annotations:
+              summary: A full node rejects writes.
+              description: "b reports memory_full, so its partitions cannot grow. Delete keys, or add capacity."
+
+  - name: a volume fills up, or lacks room for compaction
+    interval: 1m
+    input_series:
+      - {series: 'understudy_disk_free_bytes{job="understudy", instance="a"}', values: 21x6 10x6}
+      - {series: 'understudy_disk_size_bytes{job="understudy", instance="a"}', values: 100x13}
+      - {series: 'understudy_disk_free_bytes{job="understudy", instance="b"}', values: 55x13}
+      - {series: 'understudy_disk_size_bytes{job="understudy", instance="b"}', values: 100x13}
+      - {series: 'understudy_warning{job="understudy", instance="b", code="disk_low"}', values: 0x6 1x6}
+    alert_rule_test:
+      - {alertname: UnderstudyDiskNearlyFull, eval_time: 6m, exp_alerts: []}
+      - alertname: UnderstudyDiskNearlyFull
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: understudy, instance: a}
+            exp_annotations:
+              summary: A data volume is nearly full.
+              description: "The volume of a has 10% free. Enlarge it, add nodes, or delete keys."
+          - exp_labels: {severity: warning, job: understudy, instance: b}
+            exp_annotations:
+              summary: A data volume is nearly full.
+              description: "The volume of b has 55% free. Enlarge it, add nodes, or delete keys."
+
+  - name: data nears its limit, and a node without a limit does not fire
+    interval: 1m
+    input_series:
+      - {series: 'understudy_data_bytes{job="understudy", instance="a"}', values: 84x6 90x6}
+      - {series: 'understudy_max_memory_bytes{job="understudy", instance="a"}', values: 100x13}
+      - {series: 'understudy_data_bytes{job="understudy", instance="b"}', values: 90x13}
+      - {series: 'understudy_max_memory_bytes{job="understudy", instance="b"}', values: 0x13}
+    alert_rule_test:
+      - {alertname: UnderstudyMemoryNearlyFull, eval_time: 6m, exp_alerts: []}
+      - alertname: UnderstudyMemoryNearlyFull
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: understudy, instance: a}
+            exp_annotations:
+              summary: A node is close to its memory limit.
+              description: "The data on a takes 90% of --max-memory. Raise the limit, add nodes, or delete keys."
+
+  - name: a process nears the memory of its machine
+    interval: 1m
+    input_series:
+      - {series: 'process_resident_memory_bytes{job="understudy", instance="a"}', values: 79x6 90x6}
+      - {series: 'understudy_memory_capacity_bytes{job="understudy", instance="a"}', values: 100x13}
+    alert_rule_test:
+      - {alertname: UnderstudyProcessMemoryHigh, eval_time: 6m, exp_alerts: []}
+      - alertname: UnderstudyProcessMemoryHigh
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: understudy, instance: a}
+            exp_annotations:
+              summary: A node is close to running out of memory.
+              description: "a uses 90% of the memory of its machine or container. Add memory or nodes."
+
+  - name: one disk syncs slowly, one is fast and one is idle
+    interval: 1m
+    input_series:
+      - {series: 'understudy_disk_sync_duration_seconds_bucket{job="understudy", instance="a", le="0.1024"}', values: 0x15}
+      - {series: 'understudy_disk_sync_duration_seconds_bucket{job="understudy", instance="a", le="0.4096"}', values: 0+100x15}
+      - {series: 'understudy_disk_sync_duration_seconds_bucket{job="understudy", instance="a", le="+Inf"}', values: 0+100x15}
+      - {series: 'understudy_disk_sync_duration_seconds_bucket{job="understudy", instance="b", le="0.1024"}', values: 0+995x15}
+      - {series: 'understudy_disk_sync_duration_seconds_bucket{job="understudy", instance="b", le="0.4096"}', values: 0+1000x15}
+      - {series: 'understudy_disk_sync_duration_seconds_bucket{job="understudy", instance="b", le="+Inf"}', values: 0+1000x15}
+      - {series: 'understudy_disk_sync_duration_seconds_bucket{job="understudy", instance="c", le="0.1024"}', values: 0x15}
+      - {series: 'understudy_disk_sync_duration_seconds_bucket{job="understudy", instance="c", le="0.4096"}', values: 7x15}
+      - {series: 'understudy_disk_sync_duration_seconds_bucket{job="understudy", instance="c", le="+Inf"}', values: 7x15}
+    alert_rule_test:
+      - {alertname: UnderstudySlowSyncs, eval_time: 9m, exp_alerts: []}
+      - alertname: UnderstudySlowSyncs
+        eval_time: 14m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: understudy, instance: a}
+            exp_annotations:
+              summary: A disk syncs slowly.
+              description: "The 99th percentile of journal syncs on a is 406.5ms. Check the disk and its other users."
+
+  - name: lasting overload fires, and one burst does not
+    interval: 1m
+    input_series:
+      - {series: 'understudy_redis_errors_total{job="understudy", instance="a", code="OVERLOADED"}', values: 0+120x10}
+      - {series: 'understudy_redis_errors_total{job="understudy", instance="b", code="OVERLOADED"}', values: 0x5 900x4}
+      - {series: 'understudy_redis_errors_total{job="understudy", instance="b", code="LOADING"}', values: 0+120x10}
+    alert_rule_test:
+      - {alertname: UnderstudyOverloaded, eval_time: 4m, exp_alerts: []}
+      - alertname: UnderstudyOverloaded
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: understudy, code: OVERLOADED, instance: a}
+            exp_annotations:
+              summary: A node refuses commands because of load.
+              description: "a answers OVERLOADED 2 times a second. Reduce the load, or add nodes."
+
+  - name: a single unknown outcome fires for ten minutes
+    interval: 1m
+    input_series:
+      - {series: 'understudy_redis_errors_total{job="understudy", instance="a", code="UNKNOWN"}', values: 0x4 1x15}
+      - {series: 'understudy_redis_errors_total{job="understudy", instance="a", code="CLUSTERDOWN"}', values: 0+1x20}
+    alert_rule_test:
+      - {alertname: UnderstudyUnknownOutcomes, eval_time: 4m, exp_alerts: []}
+      - alertname: UnderstudyUnknownOutcomes
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: understudy, code: UNKNOWN, instance: a}
+            exp_annotations:
+              summary: Clients were told that a write may or may not have happened.
+              description: "a has answered UNKNOWN in the last 10 minutes. Find the cause, and check the affected writes."
+      - {alertname: UnderstudyUnknownOutcomes, eval_time: 17m, exp_alerts: []}
+
+  - name: locks are not released
+    interval: 1m
+    input_series:
+      - {series: 'understudy_lock_age_seconds{job="understudy", instance="a"}', values: 0 0 0 30 90}
+      - {series: 'understudy_lock_age_seconds{job="understudy", instance="b"}', values: 0.02x4}
+    alert_rule_test:
+      - {alertname: UnderstudyOldLocks, eval_time: 2m, exp_alerts: []}
+      - alertname: UnderstudyOldLocks
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: understudy, instance: a}
+            exp_annotations:
+              summary: Keys stay locked.
+              description: "Keys on a have been locked for 1m 30s. `understudy status` gives the cause."
+
+  - name: certificates expire in 15 days, 13 days and one day
+    interval: 1m
+    input_series:
+      - {series: 'understudy_certificate_expiry_timestamp_seconds{job="understudy", instance="a", file="node.pem"}', values: 1296000x6}
+      - {series: 'understudy_certificate_expiry_timestamp_seconds{job="understudy", instance="b", file="node.pem"}', values: 1123200x6}
+      - {series: 'understudy_certificate_expiry_timestamp_seconds{job="understudy", instance="c", file="node.pem"}', values: 86400x6}
+    alert_rule_test:
+      - {alertname: UnderstudyCertificateExpiresSoon, eval_time: 4m, exp_alerts: []}
+      - alertname: UnderstudyCertificateExpiresSoon
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: understudy, instance: b, file: node.pem}
+            exp_annotations:
+              summary: A certificate expires within 14 days.
+              description: "Renew node.pem on b. The node reloads it without a restart."
+          - exp_labels: {severity: warning, job: understudy, instance: c, file: node.pem}
+            exp_annotations:
+              summary: A certificate expires within 14 days.
+              description: "Renew node.pem on c. The node reloads it without a restart."
+      - {alertname: UnderstudyCertificateExpiresNow, eval_time: 4m, exp_alerts: []}
+      - alertname: UnderstudyCertificateExpiresNow
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: understudy, instance: c, file: node.pem}
+            exp_annotations:
+              summary: A certificate expires within two days, or has expired.
+              description: "Renew node.pem on c now. Nodes and clients refuse an expired certificate."
