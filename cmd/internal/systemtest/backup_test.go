@@ -66,6 +66,7 @@ func TestBackupKeepsDefaultUserClosed(t *testing.T) {
 }
 
 func TestImportExplainsAHangup(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	if signal.Ignored(syscall.SIGHUP) {
 		t.Skip("the import would inherit that SIGHUP is ignored")

@@ -19,10 +19,7 @@ import (
 // benchmark runs one in this process, with nodes in processes of their own.
 func benchmark(t *testing.T, args ...string) (out string) {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("short: starts processes and lets them write for some seconds")
-	}
-	t.Setenv("UNDERSTUDY_TEST_PROCESS", "1")
+	skipIfShort(t)
 	code, out, errs := understudy(t, append([]string{"bench"}, args...)...)
 	if code != cli.ExitOK {
 		t.Fatalf("exit code %d: %s", code, errs)
@@ -203,10 +200,7 @@ func TestBenchReclaim(t *testing.T) {
 
 // The benchmark stops at a wrong reply. At this size commands and replies travel in pieces.
 func TestBenchLarge(t *testing.T) {
-	if testing.Short() {
-		t.Skip("short: starts processes and lets them write for some seconds")
-	}
-	t.Setenv("UNDERSTUDY_TEST_PROCESS", "1")
+	skipIfShort(t)
 	// Tests that run beside this one can cause an election, which makes the exit code 1.
 	_, out, errs := understudy(t, "bench", "large", "--percent", "8", "--partitions", "4", "--json")
 	var rows []bench.LargeRow

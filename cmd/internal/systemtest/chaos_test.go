@@ -36,9 +36,7 @@ faults:` + faults
 // TestChaos injects faults into real processes, and kills one more process behind the command's back. That exit must be
 // the only violation.
 func TestChaos(t *testing.T) {
-	if testing.Short() {
-		t.Skip("short: starts processes and injects faults for some seconds")
-	}
+	skipIfShort(t)
 	t.Parallel()
 	data, plan := t.TempDir(), chaosPlan(t, "4s", `
   - {at: 500ms, for: 500ms, kind: crash, target: leader of 0}
@@ -85,9 +83,7 @@ func TestChaos(t *testing.T) {
 }
 
 func TestChaosInterrupted(t *testing.T) {
-	if testing.Short() {
-		t.Skip("short: starts processes")
-	}
+	skipIfShort(t)
 	t.Parallel()
 	data, plan := t.TempDir(), chaosPlan(t, "1m", " [{at: 1ms, for: 1m, kind: pause, target: 1}]")
 	ctx, interrupt := context.WithCancel(t.Context())

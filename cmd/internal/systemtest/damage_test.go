@@ -28,10 +28,7 @@ type loggedCluster struct {
 
 func startLoggedCluster(t *testing.T, flags ...string) loggedCluster {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("short: starts processes")
-	}
-	t.Setenv("UNDERSTUDY_TEST_PROCESS", "1")
+	skipIfShort(t)
 	log, err := os.Create(filepath.Join(t.TempDir(), "log"))
 	if err != nil {
 		t.Fatal(err)

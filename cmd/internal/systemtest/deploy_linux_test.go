@@ -54,6 +54,7 @@ func TestUnitDoesNotRestartRetiredNode(t *testing.T) {
 // The usual calls of the Go runtime and library are in systemd's group for services. This test checks the system calls
 // that a node makes by their numbers.
 func TestUnitAllowsDirectSystemCalls(t *testing.T) {
+	skipIfShort(t)
 	listing, err := exec.Command("systemd-analyze", "syscall-filter").Output()
 	if err != nil {
 		t.Skip("needs systemd-analyze:", err)

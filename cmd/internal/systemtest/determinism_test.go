@@ -15,9 +15,7 @@ import (
 // which most happens, in fresh processes with other numbers of threads and other garbage
 // collection, and compares every trace.
 func TestCampaignDeterminism(t *testing.T) {
-	if testing.Short() {
-		t.Skip("runs every scenario twice, in processes of one goroutine each")
-	}
+	skipIfShort(t)
 	const many = 5
 	var one, two []campaign.ScenarioSummary
 	var both sync.WaitGroup

@@ -74,6 +74,7 @@ func (f devOptions) run(ctx context.Context) error {
 // devClusterOf runs dev with these flags.
 func devClusterOf(t *testing.T, f devOptions, do func(c *client.Client, address string)) error {
 	t.Helper()
+	skipIfShort(t)
 	secured, err := f.tls.Load("", nil)
 	if err != nil {
 		t.Fatal(err)

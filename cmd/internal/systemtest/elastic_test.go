@@ -25,9 +25,7 @@ import (
 // TestElasticProcesses moves the data of the released program to wholly other processes while
 // clients of both kinds work. No call of the Go client may fail, and the Redis clients check their transactions.
 func TestElasticProcesses(t *testing.T) {
-	if testing.Short() {
-		t.Skip("short: starts processes and moves replicas for half a minute")
-	}
+	skipIfShort(t)
 	t.Parallel()
 	r := releasedCluster(t, 6)
 	r.command(1, "upgrade", "--wait", "1m")

@@ -24,6 +24,7 @@ func firstMatch(t *testing.T, file, pattern string) string {
 }
 
 func TestDocumentedSingleNodePassesCheck(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	const pattern = `understudy init --data-dir .*`
 	line := firstMatch(t, "docs/install.md", pattern)

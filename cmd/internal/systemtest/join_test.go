@@ -218,9 +218,6 @@ func TestWrongAdvertise(t *testing.T) {
 }
 
 func TestDevOutlivesRemovedNode(t *testing.T) {
-	if testing.Short() {
-		t.Skip("short: moves replicas for some seconds")
-	}
 	t.Parallel()
 	f := devOptions{nodes: 2, port: devPort(t), data: t.TempDir(), partitions: 2, replication: 1}
 	for _, start := range []string{"first", "second"} {

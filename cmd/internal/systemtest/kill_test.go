@@ -16,10 +16,7 @@ import (
 // other is killed with SIGKILL and started again, and then all at once; afterwards
 // every write that was acknowledged must be read back.
 func TestAcknowledgedWritesSurviveKill(t *testing.T) {
-	if testing.Short() {
-		t.Skip("short: starts processes and kills them for some seconds")
-	}
-	t.Setenv("UNDERSTUDY_TEST_PROCESS", "1")
+	skipIfShort(t)
 	p, err := startNodes(t.Context(), 3, t.TempDir(), "--partitions", "4")
 	if err != nil {
 		t.Fatal(err)

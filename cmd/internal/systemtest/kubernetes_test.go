@@ -95,9 +95,7 @@ type pod struct {
 // newPods returns pods that do not run yet. Loopback addresses stand for their names, and a list of
 // the first three for the name of the headless service.
 func newPods(t *testing.T, n int) (pods []*pod) {
-	if testing.Short() {
-		t.Skip("short: starts processes")
-	}
+	skipIfShort(t)
 	t.Parallel() // they mostly wait
 	c, service := readStatefulSet(t)
 	var records []string

@@ -15,10 +15,7 @@ import (
 // TestManyIdleClients has more clients connect than files may be open, and
 // then makes the journal begin new ones.
 func TestManyIdleClients(t *testing.T) {
-	if testing.Short() {
-		t.Skip("short: starts a process")
-	}
-	t.Setenv("UNDERSTUDY_TEST_PROCESS", "1")
+	skipIfShort(t)
 	program, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)

@@ -33,9 +33,7 @@ type testMachine struct {
 }
 
 func newMachine(t *testing.T) *testMachine {
-	if testing.Short() {
-		t.Skip("short: runs clusters for some seconds")
-	}
+	skipIfShort(t)
 	m := &testMachine{t: t, dir: t.TempDir()}
 	m.changePorts()
 	return m

@@ -4,12 +4,25 @@ import (
 	"flag"
 	"os"
 	"os/exec"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/cli/clitest"
 	"github.com/understudy-kv/understudy/cmd/internal/cli/root"
 )
+
+// smokeTests are the only tests that start nodes under -short. Together they must take less than 15 seconds.
+var smokeTests = []string{"TestAcknowledgedWritesSurviveKill", "TestDevRestart", "TestOpenReleasedData", "TestTLSCluster"}
+
+// skipIfShort skips a test under -short, unless it is a smoke test. Every test that starts a node or another program
+// calls it, usually through the helper that starts the node.
+func skipIfShort(t *testing.T) {
+	t.Helper()
+	if testing.Short() && !slices.Contains(smokeTests, t.Name()) {
+		t.Skip("short: starts nodes or other programs")
+	}
+}
 
 // understudy runs a command line in this process.
 func understudy(t *testing.T, args ...string) (code int, out, errs string) {
@@ -30,9 +43,7 @@ func TestMain(m *testing.M) {
 
 func installedProgram(t *testing.T, names ...string) string {
 	t.Helper()
-	if testing.Short() {
-		t.Skipf("short: starts %s", names[0])
-	}
+	skipIfShort(t)
 	for _, name := range names {
 		if path, err := exec.LookPath(name); err == nil {
 			return path

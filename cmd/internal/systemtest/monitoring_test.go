@@ -158,10 +158,7 @@ func TestAlertRulesPassPromtool(t *testing.T) {
 // startWatchedCluster starts three processes that serve HTTP, and puts a light load on node 1.
 func startWatchedCluster(t *testing.T, certificate cli.TLSFlags) *localCluster {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("short: starts processes")
-	}
-	t.Setenv("UNDERSTUDY_TEST_PROCESS", "1")
+	skipIfShort(t)
 	p := &localCluster{Data: t.TempDir(), Errors: os.Stderr, HTTPPorts: true, Flags: []string{"--partitions", "4", "--max-memory", "64MiB"}}
 	if certificate != (cli.TLSFlags{}) {
 		var err error

@@ -39,9 +39,7 @@ func fillKeys(t *testing.T, c *client.Client, n int) {
 }
 
 func TestPartitionCountChangesUnderLoad(t *testing.T) {
-	if testing.Short() {
-		t.Skip("short: runs a cluster for some seconds")
-	}
+	skipIfShort(t)
 	t.Parallel()
 	const keys, counters = 600, 4
 	config := server.LocalConfig{Partitions: 1, DataDir: t.TempDir()}

@@ -23,10 +23,7 @@ func askReady(t *testing.T, p *localCluster, i int, wait string) (code int, errs
 // TestRollingRestart is a rolling update under load: no command may
 // fail. Then two of three nodes are killed, and the third is as ready as before.
 func TestRollingRestart(t *testing.T) {
-	if testing.Short() {
-		t.Skip("short: starts processes")
-	}
-	t.Setenv("UNDERSTUDY_TEST_PROCESS", "1")
+	skipIfShort(t)
 	p, err := startNodes(t.Context(), 3, t.TempDir(), "--partitions", "8")
 	if err != nil {
 		t.Fatal(err)

@@ -211,9 +211,7 @@ func secretLoad(t *testing.T, cluster *localCluster, config client.Config, passw
 // This follows docs/security.md with real processes. UNDERSTUDY_TEST_RELEASED may name the binary of an
 // earlier release for the cluster to start with.
 func TestIntroduceAndRotateSecret(t *testing.T) {
-	if testing.Short() {
-		t.Skip("short: starts processes")
-	}
+	skipIfShort(t)
 	t.Parallel()
 	cluster := &localCluster{
 		Program: os.Getenv("UNDERSTUDY_TEST_RELEASED"), Data: t.TempDir(), Errors: os.Stderr,

@@ -14,10 +14,7 @@ import (
 // line counts all that it led, and the terms say that no election failed. The election
 // timeout is so long that a process without CPU for a second begins no election.
 func TestShutdownTransfersLeadership(t *testing.T) {
-	if testing.Short() {
-		t.Skip("short: starts processes")
-	}
-	t.Setenv("UNDERSTUDY_TEST_PROCESS", "1")
+	skipIfShort(t)
 	said := filepath.Join(t.TempDir(), "said")
 	output, err := os.Create(said)
 	if err != nil {
@@ -59,10 +56,7 @@ func TestShutdownTransfersLeadership(t *testing.T) {
 
 // A node whose output is not read any more must serve on, and end in order.
 func TestOutputClosed(t *testing.T) {
-	if testing.Short() {
-		t.Skip("short: starts processes")
-	}
-	t.Setenv("UNDERSTUDY_TEST_PROCESS", "1")
+	skipIfShort(t)
 	for name, spoil := range map[string]func(reader, writer *os.File) error{ // any order: each for itself
 		"gone":  func(reader, _ *os.File) error { return reader.Close() },
 		"stuck": func(_, writer *os.File) error { _, err := writer.Write(make([]byte, 64<<10)); return err },

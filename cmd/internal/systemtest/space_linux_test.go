@@ -22,9 +22,7 @@ import (
 // test runs again in such a process; then the result is nil here.
 func onSmallVolumes(t *testing.T, sizes ...int) *localCluster {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("short: starts processes and fills their volumes")
-	}
+	skipIfShort(t)
 	if os.Getenv("UNDERSTUDY_TEST_VOLUME") == "" {
 		t.Parallel()
 		if out, err := exec.Command("unshare", "-rm", "mount", "-t", "tmpfs", "tmpfs", t.TempDir()).CombinedOutput(); err != nil {
@@ -206,9 +204,7 @@ func TestOneFullVolumeOfThree(t *testing.T) {
 }
 
 func TestIdleNodesShrink(t *testing.T) {
-	if testing.Short() {
-		t.Skip("short: starts processes and waits until they are idle")
-	}
+	skipIfShort(t)
 	t.Parallel()
 	p := startForSpace(t, 2, t.TempDir())
 	const data = 60 * cli.MiB

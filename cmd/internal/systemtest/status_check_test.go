@@ -16,6 +16,7 @@ import (
 
 // Node 2 is behind a firewall that starts to refuse new connections. Heartbeats continue on the established ones.
 func TestStatusCheckFindsBlockedConnections(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	firewall, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -76,6 +77,7 @@ func forwardConnections(l net.Listener, address string) {
 
 // The node advertises an address at which nothing answers, and then loses a file.
 func TestMappedPortAndDeletedFile(t *testing.T) {
+	skipIfShort(t)
 	listen, advertised, dir := unusedAddress(t), unusedAddress(t), filepath.Join(t.TempDir(), "data")
 	if code, _, errs := understudy(t, "init", "--data-dir", dir, "--replication-factor", "1"); code != cli.ExitOK {
 		t.Fatal(errs)

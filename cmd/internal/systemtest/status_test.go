@@ -12,10 +12,7 @@ import (
 )
 
 func TestStatusNodeDown(t *testing.T) {
-	if testing.Short() {
-		t.Skip("short: starts processes")
-	}
-	t.Setenv("UNDERSTUDY_TEST_PROCESS", "1")
+	skipIfShort(t)
 	p, err := startNodes(t.Context(), 3, t.TempDir(), "--partitions", "4")
 	if err != nil {
 		t.Fatal(err)

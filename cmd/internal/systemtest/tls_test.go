@@ -92,6 +92,7 @@ func TestTLSWrongFlags(t *testing.T) {
 
 // The commands of the manual make certificates that nodes take, in the shell that pastes them.
 func TestManualCertificates(t *testing.T) {
+	skipIfShort(t)
 	manual, err := os.ReadFile("../../../docs/security.md")
 	if err != nil {
 		t.Fatal(err)

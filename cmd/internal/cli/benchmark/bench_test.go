@@ -24,6 +24,9 @@ func understudy(t *testing.T, args ...string) (code int, out, errs string) {
 const briefBench = "bench --mix put --connections 4 --keys 100 --duration 1ms --rounds 1 "
 
 func TestBenchCollectionsAndChart(t *testing.T) {
+	if testing.Short() {
+		t.Skip("short: waits between turns for some seconds")
+	}
 	var commands []string
 	address := benchtest.MockRedis(t, func(words []string) string {
 		if slices.Contains([]string{"SET", "HSET", "LPUSH", "XADD", "PUBLISH", "DEL"}, words[0]) {

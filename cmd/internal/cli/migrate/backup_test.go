@@ -30,6 +30,9 @@ func understudy(t *testing.T, args ...string) (code int, out, errs string) {
 }
 
 func TestBackup(t *testing.T) {
+	if testing.Short() {
+		t.Skip("short: runs a cluster for some seconds")
+	}
 	ctx := t.Context()
 	cluster, err := server.StartLocal(ctx, server.LocalConfig{Partitions: 4})
 	if err != nil {

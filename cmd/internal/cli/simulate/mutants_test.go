@@ -55,6 +55,9 @@ const (
 )
 
 func TestMutants(t *testing.T) {
+	if testing.Short() {
+		t.Skip("short: builds programs")
+	}
 	root := t.TempDir()
 	calm, err := library.Find("calm")
 	if err != nil {
