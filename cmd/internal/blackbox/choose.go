@@ -7,17 +7,18 @@ import (
 	"slices"
 	"time"
 
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
 // A workloadKind is a row in the table of workloads.
 type workloadKind struct {
 	name string
-	run  func(*workload)
+	run  func(*driver.Workload)
 	// wanted, unless nil, reports whether a plan is about this workload, which then always runs.
 	wanted func(plan.Plan) bool
 	// possible, unless nil, reports whether the workload can run under some conditions.
-	possible func(Conditions) bool
+	possible func(driver.Conditions) bool
 	// needs describes those conditions.
 	needs string
 	// allowsKeyOrder is set if the workload does not rely on the order of pipelined commands across keys.
@@ -25,7 +26,7 @@ type workloadKind struct {
 	// alone is set if the workload disturbs all others, for example by flushing their keys.
 	alone bool
 	// last, unless nil, runs after all workloads have finished.
-	last func(*workload)
+	last func(*driver.Workload)
 }
 
 // Workloads returns the names of all workloads.
@@ -38,13 +39,13 @@ func Workloads() (names []string) {
 
 // Choose draws the workloads for a plan. It returns those that the plan is about, and about half of the others. They
 // share the cost of the cluster, and different subsets load it in different ways.
-func Choose(p plan.Plan, conditions Conditions) (names []string) {
+func Choose(p plan.Plan, conditions driver.Conditions) (names []string) {
 	const aloneOdds = 12
 	others := 7
 	if p.Lasting.Enabled() { // these runs are long, and mainly for the applications
 		others = 3
 	}
-	r := rand.New(rand.NewPCG(SeedOf(p), hashOf("workloads")))
+	r := rand.New(rand.NewPCG(SeedOf(p), driver.HashOf("workloads")))
 	drawn := 0
 	for _, i := range r.Perm(len(workloads)) {
 		switch kind := workloads[i]; {
@@ -67,7 +68,7 @@ func Choose(p plan.Plan, conditions Conditions) (names []string) {
 
 // CheckChoice returns an error if the named workloads would report violations in a correct cluster, or could not work.
 // A name that is not in [Workloads] stands for other clients of the cluster.
-func CheckChoice(names []string, conditions Conditions) error {
+func CheckChoice(names []string, conditions driver.Conditions) error {
 	for _, kind := range workloads {
 		isOther := func(name string) bool { return name != kind.name }
 		switch {
@@ -83,13 +84,13 @@ func CheckChoice(names []string, conditions Conditions) error {
 
 // SeedOf returns the clients' seed for a plan. It depends on the scenario, so that one seed of every scenario tries many
 // different clients.
-func SeedOf(p plan.Plan) uint64 { return hashOf(p.Scenario) + uint64(p.Seed) }
+func SeedOf(p plan.Plan) uint64 { return driver.HashOf(p.Scenario) + uint64(p.Seed) }
 
 // ConditionsOf returns the conditions of a cluster that carries out all of a plan.
-func ConditionsOf(p plan.Plan) Conditions {
+func ConditionsOf(p plan.Plan) driver.Conditions {
 	const productionPieceBytes = 2 << 20
 	changesClock := func(s plan.Strike) bool { return s.Kind == plan.JumpClock || s.Kind == plan.DriftClock }
-	return Conditions{
+	return driver.Conditions{
 		MemoryBytes: p.Limits.Memory,
 		VolumeBytes: p.Volume(),
 		WrongClocks: len(p.Clocks) > 0 || slices.ContainsFunc(p.Strikes, changesClock),
@@ -104,7 +105,7 @@ func ConditionsOf(p plan.Plan) Conditions {
 // commands in flight.
 func BurstsOf(p plan.Plan) (bursts []time.Duration) {
 	const atFaults, atRandom = 8, 3
-	r := rand.New(rand.NewPCG(SeedOf(p), hashOf("bursts")))
+	r := rand.New(rand.NewPCG(SeedOf(p), driver.HashOf("bursts")))
 	for _, s := range p.Strikes {
 		bursts = append(bursts, s.At, s.At+s.For)
 	}

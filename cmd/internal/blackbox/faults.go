@@ -1,136 +1,110 @@
 package blackbox
 
 import (
-	"math"
 	"slices"
 	"time"
+
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
+	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// An Effect is what a fault does to the nodes of a cluster.
-type Effect uint8
+// formationTime is how long a cluster that begins with one node may take to replicate its partitions.
+const formationTime = 3 * time.Second
 
-// The effects.
-const (
-	// Election means that leadership moves, while all nodes stay healthy.
-	Election Effect = iota + 1
-	// Down means that a node has no process.
-	Down
-	// CutOff means that a node certainly cannot serve, because it is paused or cannot exchange packets with any other node.
-	CutOff
-	// Impaired means that a node may or may not be able to serve, for example because its disk is slow.
-	Impaired
-	// BrokenLink means that packets between two nodes are lost or delayed, in one direction or both.
-	BrokenLink
-	// Unbounded means that any number of nodes may be unable to serve.
-	Unbounded
-)
-
-// A Fault is a fault as it was injected.
-type Fault struct {
-	Period
-	Effect Effect
-	// Node is the [Node.Address] of the affected node. Peer is the other end of a broken link.
-	Node, Peer string
-	// Silent is set if the node may leave its clients without an answer, and without closing their connections.
-	Silent bool
+// FaultsOf describes what a plan has done to its cluster. Its strikes and absences must be those that were injected, with
+// their actual times and targets. The function address returns the [Node.Address] of a node.
+func FaultsOf(p plan.Plan, address func(node int) string) driver.Faults {
+	// The directory group has three replicas, or five in a cluster of at least five nodes.
+	const replicasForTwo = 5
+	faults := driver.Faults{Tolerated: (min(p.Cluster.Replication, replicasForTwo) - 1) / 2}
+	isEarly := func(s plan.Strike) bool { return s.At < formationTime }
+	isUnformed := p.Elastic.Start == plan.FromInit && slices.ContainsFunc(p.Strikes, isEarly)
+	if !isHealthy(p) || isUnformed || (!p.Elastic.Enabled() && hasOneWayFault(p)) {
+		faults.List = append(faults.List, driver.Fault{Period: driver.Period{From: 0, To: driver.Endless}, Effect: driver.Unbounded})
+	}
+	for _, s := range p.Strikes {
+		faults.List = append(faults.List, effectsOf(s, address)...)
+	}
+	for _, a := range p.Absent {
+		faults.List = append(faults.List, effectOfAbsence(a, address))
+	}
+	return faults
 }
 
-// Faults are what was done to a cluster during a run.
-type Faults struct {
-	// Tolerated is how many nodes can fail while every Raft group keeps a majority.
-	Tolerated int
-	List      []Fault
+// isHealthy reports whether the nodes and links of a plan work about as well as in production while no fault hits them.
+func isHealthy(p plan.Plan) bool {
+	const maxLoss, maxDelay, maxOpen = 0.01, 50 * time.Millisecond, 500 * time.Millisecond
+	limits := p.Limits // these limits make work more frequent, but do not hold it up
+	limits.Snapshot, limits.Trailing, limits.Generation, limits.Segment, limits.Scale, limits.Headroom = 0, 0, 0, 0, 0, 0
+	isDistant := func(l plan.SlowLink) bool { return l.Wait > maxDelay }
+	healthyLinks := p.Network.Loss <= maxLoss && p.Network.Latency <= maxDelay && !slices.ContainsFunc(p.SlowLinks, isDistant)
+	healthyNodes := p.Disk.Sync <= maxDelay && p.Disk.Open <= maxOpen && len(p.Machines) == 0
+	return healthyLinks && healthyNodes && limits == plan.Limits{}
 }
 
-// endless is the end of a period that outlasts the run.
-const endless time.Duration = math.MaxInt64
-
-func (p Period) length() time.Duration         { return p.To - p.From }
-func (p Period) contains(t time.Duration) bool { return p.From <= t && t < p.To }
-func (p Period) overlaps(q Period) bool        { return p.From <= q.To && q.From <= p.To }
-
-// within returns the part of p that lies in q. Its length is negative if they do not overlap.
-func (p Period) within(q Period) Period { return Period{max(p.From, q.From), min(p.To, q.To)} }
-
-// during returns the faults that overlap a period.
-func (f Faults) during(p Period) []Fault {
-	return slices.DeleteFunc(slices.Clone(f.List), func(one Fault) bool { return !one.overlaps(p) })
+// hasOneWayFault reports whether some link fails in only one direction. The sender cannot notice that in a static cluster,
+// whose heartbeats have the format of the first release. A real cluster is no longer static when it has Sentinels.
+func hasOneWayFault(p plan.Plan) bool {
+	isOneWay := func(s plan.Strike) bool { return s.Kind == plan.CutLink || s.Kind.Family() == plan.Clogs }
+	isDeafOrMute := func(a plan.Absence) bool { return a.Kind == plan.Deaf || a.Kind == plan.Mute }
+	return slices.ContainsFunc(p.Strikes, isOneWay) || slices.ContainsFunc(p.Absent, isDeafOrMute)
 }
 
-func (f Fault) hits(node string) bool { return f.Node == node || f.Peer == node }
-
-// of returns the faults of a node and of its links in a period.
-func (f Faults) of(node string, p Period) []Fault {
-	return slices.DeleteFunc(f.during(p), func(one Fault) bool { return !one.hits(node) })
+func effectsOf(s plan.Strike, address func(node int) string) []driver.Fault {
+	f := driver.Fault{Period: driver.Period{From: s.At, To: s.At + s.For}}
+	onNode := func(effect driver.Effect, silent bool) []driver.Fault {
+		f.Effect, f.Node, f.Silent = effect, address(s.Struck), silent
+		return []driver.Fault{f}
+	}
+	switch s.Kind {
+	case plan.Transfer, plan.ChangeUsers:
+		f.Effect, f.To = driver.Election, f.From
+	case plan.Crash, plan.Stop:
+		return onNode(driver.Down, false)
+	case plan.Pause, plan.Stall:
+		return onNode(driver.CutOff, true)
+	case plan.Isolate, plan.Clog:
+		return onNode(driver.CutOff, s.Clients)
+	case plan.SlowNode, plan.SlowDisk, plan.StickDisk:
+		return onNode(driver.Impaired, s.Kind == plan.SlowNode)
+	case plan.CutLink, plan.CutPair, plan.ClogLink:
+		f.Effect, f.Node, f.Peer = driver.BrokenLink, address(s.Struck), address(s.To)
+	case plan.Split:
+		return brokenLinksOf(s, address)
+	case plan.Swizzle, plan.CutClient, plan.CrashClient, plan.CloseClient:
+		f.Effect = driver.Unbounded
+	default: // a client cannot know when the cluster has repaired a replica or changed its members
+		f.Effect, f.To = driver.Unbounded, driver.Endless
+	}
+	return []driver.Fault{f}
 }
 
-// spare reports whether a node is healthy throughout a period, and has at most one broken link. Nodes relay around such a link.
-func (f Faults) spare(node string, p Period) bool {
-	own := f.of(node, p)
-	return len(own) == 0 || (len(own) == 1 && own[0].Effect == BrokenLink)
+func effectOfAbsence(a plan.Absence, address func(node int) string) driver.Fault {
+	f := driver.Fault{Period: driver.Period{From: a.From, To: a.To}, Effect: driver.CutOff, Node: address(a.Node)}
+	switch {
+	case a.Peer != 0:
+		f.Effect, f.Peer = driver.BrokenLink, address(a.Peer)
+	case a.Kind == plan.Down:
+		f.Effect = driver.Down
+	case a.Kind == plan.Silent || a.Kind == plan.Paused:
+		f.Silent = true
+	case a.Kind == plan.Distant || a.Kind == plan.SlowSyncs || a.Kind == plan.FrozenDisk:
+		f.Effect = driver.Impaired
+	}
+	return f
 }
 
-// beginnings counts the different times in a period at which faults begin.
-func (f Faults) beginnings(p Period) int {
-	times := map[time.Duration]bool{}
-	for _, one := range f.List {
-		if p.contains(one.From) {
-			times[one.From] = true
+// brokenLinksOf returns the links between the sides of a split.
+func brokenLinksOf(s plan.Strike, address func(node int) string) (faults []driver.Fault) {
+	period := driver.Period{From: s.At, To: s.At + s.For}
+	nodes := slices.Compact(slices.Sorted(slices.Values(slices.Concat(s.Sides...))))
+	for i, a := range nodes {
+		for _, b := range nodes[i+1:] {
+			hasBoth := func(side []int) bool { return slices.Contains(side, a) && slices.Contains(side, b) }
+			if !slices.ContainsFunc(s.Sides, hasBoth) {
+				faults = append(faults, driver.Fault{Period: period, Effect: driver.BrokenLink, Node: address(a), Peer: address(b)})
+			}
 		}
 	}
-	return len(times)
-}
-
-// keepMajority reports whether a healthy majority exists throughout a period.
-func (f Faults) keepMajority(p Period) bool {
-	losesMajority := func(one Fault) bool { return p.contains(one.From) && !f.leaveMajority(one.From) }
-	return f.leaveMajority(p.From) && !slices.ContainsFunc(f.List, losesMajority)
-}
-
-// leaveMajority reports whether every group has a majority of healthy replicas that can reach each other at some time.
-func (f Faults) leaveMajority(at time.Duration) bool {
-	isHarmless := func(one Fault) bool { return !one.contains(at) || one.Effect == Election }
-	return confined(slices.DeleteFunc(slices.Clone(f.List), isHarmless), f.Tolerated)
-}
-
-// confined reports whether there are at most n nodes without which no fault is left.
-func confined(faults []Fault, n int) bool {
-	if len(faults) == 0 {
-		return true
-	}
-	if n == 0 || faults[0].Effect == Unbounded {
-		return false
-	}
-	for _, node := range []string{faults[0].Node, faults[0].Peer} {
-		hits := func(one Fault) bool { return one.hits(node) }
-		if node != "" && confined(slices.DeleteFunc(slices.Clone(faults), hits), n-1) {
-			return true
-		}
-	}
-	return false
-}
-
-// stablePeriods returns the periods before end in which a healthy majority exists and no fault begins. The end of a fault
-// starts a new period only if it restores the majority.
-func (f Faults) stablePeriods(end time.Duration) (periods []Period) {
-	changes := []time.Duration{0}
-	for _, one := range f.List {
-		changes = append(changes, one.From, one.To)
-	}
-	slices.Sort(changes)
-	stable := false
-	for _, at := range slices.Compact(changes) {
-		begins := slices.ContainsFunc(f.List, func(one Fault) bool { return one.From == at })
-		if at >= end || (stable && !begins) {
-			continue
-		}
-		if stable {
-			periods[len(periods)-1].To = at
-		}
-		stable = f.leaveMajority(at)
-		if stable {
-			periods = append(periods, Period{at, end})
-		}
-	}
-	return periods
+	return faults
 }

@@ -1,36 +1,87 @@
 package blackbox
 
-import "github.com/understudy-kv/understudy/sim/plan"
+import (
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/appends"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/applications"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/backups"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/caches"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/connections"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/events"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/expiry"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/fills"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/keyspace"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/loads"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/longstrings"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/pubsub"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/queues"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/replicas"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/slots"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/streams"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/times"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/twins"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/users"
+	"github.com/understudy-kv/understudy/sim/plan"
+)
+
+// ApplicationsWorkload is the name of the workload that checks availability.
+const ApplicationsWorkload = applications.Name
 
 const newestLevel = "the newest feature level from the start"
 
 // workloads lists every workload, in the order of docs/client-checks.md.
 var workloads = []workloadKind{
-	{name: "appends", run: runAppends, allowsKeyOrder: true},
-	{name: "twins", run: runTwins},
-	{name: "keyspace", run: runKeyspace},
-	{name: "flushes", run: runFlushes, alone: true},
-	{name: "connections", run: runConnections},
+	{name: "appends", run: appends.Run, allowsKeyOrder: true},
+	{name: "twins", run: twins.Run},
+	{name: "keyspace", run: keyspace.Run},
+	{name: "flushes", run: keyspace.RunFlushes, alone: true},
+	{name: "connections", run: connections.Run},
 	{
-		name: "times", run: runTimes,
-		possible: func(c Conditions) bool { return hasRightClocks(c) && atNewestLevel(c) }, needs: "correct clocks and " + newestLevel,
+		name: "times", run: times.Run,
+		possible: func(c driver.Conditions) bool { return !c.WrongClocks && c.AtNewestLevel() }, needs: "correct clocks and " + newestLevel,
 	},
-	{name: "strings", run: runStrings},
-	{name: "loads", run: runLoads, allowsKeyOrder: true},
-	{name: "fills", run: runFills, wanted: planLimitsSpace, possible: limitsSpace, needs: "a memory or volume limit", last: emptyAndWrite},
-	{name: "pubsub", run: runPubSub, possible: atNewestLevel, needs: newestLevel, wanted: func(p plan.Plan) bool { return p.Work.Publishing >= 0.5 }},
-	{name: "events", run: runEvents, possible: atNewestLevel, needs: newestLevel, wanted: func(p plan.Plan) bool { return p.Work.Notifications >= 0.5 }},
-	{name: "caches", run: runCaches, possible: atNewestLevel, needs: newestLevel, wanted: func(p plan.Plan) bool { return p.Work.Tracking >= 0.5 }},
-	{name: "replicas", run: runReplicas, possible: atNewestLevel, needs: newestLevel, wanted: func(p plan.Plan) bool { return p.Work.Sessions >= 0.5 }},
-	{name: "users", run: runUsers, possible: mayHaveUsers, needs: "a directory group and " + newestLevel, wanted: func(plan.Plan) bool { return true }},
-	{name: "queues", run: runQueues, allowsKeyOrder: true, wanted: func(p plan.Plan) bool { return p.Work.Blocking+p.Work.Queues > 0 }},
-	{name: "backups", run: runBackups, wanted: func(p plan.Plan) bool { return p.Work.Backups > 0 }},
-	{name: "streams", run: runStreams, allowsKeyOrder: true, wanted: func(p plan.Plan) bool { return p.Work.Streams > 0 }},
-	{name: "expiry", run: runExpiry, allowsKeyOrder: true, wanted: func(p plan.Plan) bool { return p.Work.Expiring+p.Work.Extended > 0 }},
-	{name: "slots", run: runSlots, allowsKeyOrder: true},
+	{name: "strings", run: longstrings.Run},
+	{name: "loads", run: loads.Run, allowsKeyOrder: true},
 	{
-		name: ApplicationsWorkload, run: runApplications, allowsKeyOrder: true,
+		name: "fills", run: fills.Run, last: fills.EmptyAndWrite,
+		possible: driver.Conditions.LimitsSpace, needs: "a memory or volume limit",
+		wanted: planLimitsSpace,
+	},
+	{
+		name: "pubsub", run: pubsub.Run, possible: driver.Conditions.AtNewestLevel, needs: newestLevel,
+		wanted: func(p plan.Plan) bool { return p.Work.Publishing >= 0.5 },
+	},
+	{
+		name: "events", run: events.Run, possible: driver.Conditions.AtNewestLevel, needs: newestLevel,
+		wanted: func(p plan.Plan) bool { return p.Work.Notifications >= 0.5 },
+	},
+	{
+		name: "caches", run: caches.Run, possible: driver.Conditions.AtNewestLevel, needs: newestLevel,
+		wanted: func(p plan.Plan) bool { return p.Work.Tracking >= 0.5 },
+	},
+	{
+		name: "replicas", run: replicas.Run, possible: driver.Conditions.AtNewestLevel, needs: newestLevel,
+		wanted: func(p plan.Plan) bool { return p.Work.Sessions >= 0.5 },
+	},
+	{
+		name: "users", run: users.Run, possible: mayHaveUsers, needs: "a directory group and " + newestLevel,
+		wanted: func(plan.Plan) bool { return true },
+	},
+	{name: "queues", run: queues.Run, allowsKeyOrder: true, wanted: func(p plan.Plan) bool { return p.Work.Blocking+p.Work.Queues > 0 }},
+	{name: "backups", run: backups.Run, wanted: func(p plan.Plan) bool { return p.Work.Backups > 0 }},
+	{name: "streams", run: streams.Run, allowsKeyOrder: true, wanted: func(p plan.Plan) bool { return p.Work.Streams > 0 }},
+	{name: "expiry", run: expiry.Run, allowsKeyOrder: true, wanted: func(p plan.Plan) bool { return p.Work.Expiring+p.Work.Extended > 0 }},
+	{name: "slots", run: slots.Run, allowsKeyOrder: true},
+	{
+		name: ApplicationsWorkload, run: applications.Run, allowsKeyOrder: true,
 		possible: mayRunApplications, needs: "no memory or volume limit, and " + newestLevel,
 		wanted: func(p plan.Plan) bool { return p.Lasting.Enabled() },
 	},
 }
+
+func planLimitsSpace(p plan.Plan) bool { return ConditionsOf(p).LimitsSpace() }
+
+// mayHaveUsers is true for few plans, so the users workload runs in all of them.
+func mayHaveUsers(c driver.Conditions) bool { return c.AtNewestLevel() && !c.Static }
+
+func mayRunApplications(c driver.Conditions) bool { return c.AtNewestLevel() && !c.LimitsSpace() }

@@ -14,9 +14,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/understudy-kv/understudy/cmd/internal/blackbox"
-	"github.com/understudy-kv/understudy/cmd/internal/blackbox/listappend"
-	"github.com/understudy-kv/understudy/cmd/internal/blackbox/rdbfile"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/appends/listappend"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/backups"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/backups/rdbfile"
 	"github.com/understudy-kv/understudy/kv/backup"
 )
 
@@ -48,7 +48,7 @@ func (w *goWorkload) takeBackups(ctx context.Context) {
 		sleep(ctx, observeEvery)
 	}
 	if failure != nil {
-		w.violate(blackbox.BackupsSucceed, "no backup has succeeded after %v without faults: %v", backupLimit, failure)
+		w.violate(backups.BackupsSucceed, "no backup has succeeded after %v without faults: %v", backupLimit, failure)
 	}
 }
 
@@ -71,13 +71,13 @@ func (w *goWorkload) takeBackup(ctx context.Context, stall time.Duration) error 
 	switch {
 	case err != nil && ctx.Err() != nil:
 	case len(partial) > 0:
-		w.violate(blackbox.BackupsSucceed, "understudy backup has left the temporary file %q", partial[0])
+		w.violate(backups.BackupsSucceed, "understudy backup has left the temporary file %q", partial[0])
 	case err == nil:
 		w.addBackup(file, began, acknowledged)
 	case cmd.ProcessState.ExitCode() != exitFailure || !isDocumentedFailure(string(output)):
-		w.violate(blackbox.BackupsSucceed, "understudy backup failed for a reason that faults do not explain: %v", err)
+		w.violate(backups.BackupsSucceed, "understudy backup failed for a reason that faults do not explain: %v", err)
 	case !bytes.Equal(file, earlier):
-		w.violate(blackbox.BackupsSucceed, "understudy backup failed, but changed the earlier file: %v", err)
+		w.violate(backups.BackupsSucceed, "understudy backup failed, but changed the earlier file: %v", err)
 	}
 	summary, _, _ := strings.Cut(string(output), "\n")
 	w.logf("the backup that began at %.3fs has ended (%v): %s", began.Seconds(), cmd.ProcessState, summary)
@@ -95,7 +95,7 @@ func isDocumentedFailure(output string) bool {
 func (w *goWorkload) addBackup(file []byte, began time.Duration, acknowledged map[string]int) {
 	keys, err := rdbfile.Decode(file)
 	if err != nil {
-		w.violate(blackbox.BackupsAreCuts, "understudy backup wrote a file that is not valid: %v", err)
+		w.violate(backups.BackupsAreCuts, "understudy backup wrote a file that is not valid: %v", err)
 		return
 	}
 	t := listappend.Transaction{Name: "understudy backup", Began: began, Ended: w.now()}
@@ -107,6 +107,6 @@ func (w *goWorkload) addBackup(file []byte, began time.Duration, acknowledged ma
 		h.backups = append(h.backups, t)
 	})
 	if problem := findMissing(t, acknowledged); problem != "" {
-		w.violate(blackbox.BackupsAreCuts, "the file of understudy backup %s before the command began\n  %v", problem, t)
+		w.violate(backups.BackupsAreCuts, "the file of understudy backup %s before the command began\n  %v", problem, t)
 	}
 }

@@ -16,7 +16,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/understudy-kv/understudy/cmd/internal/blackbox"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim/check"
 	"github.com/understudy-kv/understudy/sim/plan"
@@ -70,8 +70,8 @@ type Result struct {
 	Unchecked []string
 	Faults    []*Fault
 	Workloads []string
-	Calls     map[blackbox.Outcome]int
-	Pauses    blackbox.Pauses
+	Calls     map[driver.Outcome]int
+	Pauses    driver.Pauses
 	// Healed is when all faults had been lifted, and Ended when the run ended, both since the clients started.
 	Healed, Ended time.Duration
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -160,8 +161,8 @@ func TestPage(t *testing.T) {
 		Faults:     []*Fault{{Strike: plan.Strike{Kind: plan.Isolate}, Outcome: Injected, Node: 2, Subject: text, Until: time.Second}},
 		timeline:   newTimeline(10 * time.Second),
 	}
-	r.timeline.add(blackbox.Call{Ended: 5 * time.Millisecond, Outcome: blackbox.Succeeded})
-	r.timeline.add(blackbox.Call{Ended: time.Second, Outcome: blackbox.Unknown, Error: text})
+	r.timeline.add(driver.Call{Ended: 5 * time.Millisecond, Outcome: driver.Succeeded})
+	r.timeline.add(driver.Call{Ended: time.Second, Outcome: driver.Unknown, Error: text})
 	var page strings.Builder
 	if err := r.WritePage(&page, text); err != nil {
 		t.Fatal(err)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim/plan"
@@ -47,7 +48,7 @@ func (a *access) Dial(ctx context.Context, address string) (net.Conn, error) {
 func Workloads() []string { return append(blackbox.Workloads(), goWorkloadName) }
 
 // conditions returns what the clients may expect of the cluster.
-func (c Config) conditions() blackbox.Conditions {
+func (c Config) conditions() driver.Conditions {
 	conditions := blackbox.ConditionsOf(c.carriedOut())
 	limitsFiles := func(s plan.Strike) bool { return s.Kind == plan.FailAppend || s.Kind == plan.ExhaustFiles }
 	conditions.FailingFiles = slices.ContainsFunc(c.Plan.Strikes, limitsFiles)
@@ -81,7 +82,7 @@ func (r *run) startClients(faults context.Context) (done func() bool) {
 	config := blackbox.Config{
 		Cluster: r.access, Seed: blackbox.SeedOf(p), Workloads: r.result.Workloads, Duration: p.Duration, Healed: goFinished,
 		Pause: p.Work.Pause, Bursts: blackbox.BurstsOf(p), Conditions: r.conditions(), Observe: r.result.timeline.add,
-		Faults: func() blackbox.Faults { return r.injected },
+		Faults: func() driver.Faults { return r.injected },
 	}
 	r.background.Go(func() {
 		defer close(goFinished)
@@ -103,7 +104,7 @@ func (r *run) startClients(faults context.Context) (done func() bool) {
 }
 
 // describeFaults returns the faults that were injected, for the checks of availability.
-func (r *run) describeFaults() blackbox.Faults {
+func (r *run) describeFaults() driver.Faults {
 	p := r.carriedOut()
 	p.Strikes, p.Absent = nil, nil
 	p.Elastic.Start = plan.FromMembers // a real cluster has a directory group, and is complete before the faults begin

@@ -11,8 +11,9 @@ import (
 
 	"github.com/understudy-kv/understudy/client"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox"
-	"github.com/understudy-kv/understudy/cmd/internal/blackbox/listappend"
-	"github.com/understudy-kv/understudy/cmd/internal/blackbox/session"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/appends/listappend"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/replicas/session"
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
@@ -27,7 +28,7 @@ type goWorkload struct {
 	faults    context.Context // ends when the cluster is healed
 	addresses []string
 	began     time.Time
-	observe   func(blackbox.Call)
+	observe   func(driver.Call)
 	logf      func(format string, args ...any)
 
 	mu      sync.Mutex
@@ -176,17 +177,17 @@ func (w *goWorkload) transact(c *client.Client, name string, timeout time.Durati
 
 // record adds a call to the timeline, and returns what its error means according to docs/guarantees.md.
 func (w *goWorkload) record(t listappend.Transaction, err error) listappend.Outcome {
-	call := blackbox.Call{Workload: goWorkloadName, Client: t.Name, Began: t.Began, Ended: t.Ended, Outcome: blackbox.Succeeded}
+	call := driver.Call{Workload: goWorkloadName, Client: t.Name, Began: t.Began, Ended: t.Ended, Outcome: driver.Succeeded}
 	outcome := listappend.Committed
 	switch {
 	case err == nil:
 	case errors.Is(err, client.ErrUnavailable):
-		outcome, call.Outcome, call.Error = listappend.Aborted, blackbox.Refused, "ErrUnavailable (Go)"
+		outcome, call.Outcome, call.Error = listappend.Aborted, driver.Refused, "ErrUnavailable (Go)"
 	case errors.Is(err, client.ErrUnknown) && t.Writes():
-		outcome, call.Outcome, call.Error = listappend.Unknown, blackbox.Unknown, "ErrUnknown (Go)"
+		outcome, call.Outcome, call.Error = listappend.Unknown, driver.Unknown, "ErrUnknown (Go)"
 	default:
-		outcome, call.Outcome = listappend.Unknown, blackbox.Rejected
-		w.violate(blackbox.ErrorsDocumented, "a valid call of a Go client failed with an error that it cannot have: %v", err)
+		outcome, call.Outcome = listappend.Unknown, driver.Rejected
+		w.violate(driver.ErrorsDocumented, "a valid call of a Go client failed with an error that it cannot have: %v", err)
 	}
 	w.observe(call)
 	return outcome
@@ -208,5 +209,5 @@ func (w *goWorkload) readAll() {
 			return
 		}
 	}
-	w.violate(blackbox.ServiceResumes, "a Go client could not read its lists after %v without faults", healLimit)
+	w.violate(driver.ServiceResumes, "a Go client could not read its lists after %v without faults", healLimit)
 }

@@ -11,9 +11,10 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/client"
-	"github.com/understudy-kv/understudy/cmd/internal/blackbox"
-	"github.com/understudy-kv/understudy/cmd/internal/blackbox/listappend"
-	"github.com/understudy-kv/understudy/cmd/internal/blackbox/session"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/appends/listappend"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/backups"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/replicas/session"
 	"github.com/understudy-kv/understudy/kv/backup"
 	"github.com/understudy-kv/understudy/sim/check"
 )
@@ -40,7 +41,7 @@ func TestGoHistory(t *testing.T) {
 		"a session lags":      {plain: at(2, newA), inSession: append(at(3, oldA), at(4, newB)...), backups: at(0, oldA, oldB)},
 		"a client lags":       {plain: at(2, oldA), want: listappend.NoCycles},
 		"a session goes back": {inSession: append(at(3, newA), at(4, oldB)...), want: session.Sequential},
-		"a backup has a half": {backups: at(0, newA, oldB), want: blackbox.BackupsAreCuts},
+		"a backup has a half": {backups: at(0, newA, oldB), want: backups.BackupsAreCuts},
 	} {
 		h := goHistory{backups: test.backups, final: at(9, newA, newB), users: []*session.Connection{
 			{Node: "writer", Transactions: appends},
@@ -63,10 +64,10 @@ func TestGoErrors(t *testing.T) {
 	}{
 		{write, client.Overloaded, ""},
 		{write, client.Unknown, ""},
-		{read, client.Unknown, blackbox.ErrorsDocumented},
-		{write, client.Invalid, blackbox.ErrorsDocumented},
+		{read, client.Unknown, driver.ErrorsDocumented},
+		{write, client.Invalid, driver.ErrorsDocumented},
 	} {
-		w := &goWorkload{ctx: t.Context(), observe: func(blackbox.Call) {}}
+		w := &goWorkload{ctx: t.Context(), observe: func(driver.Call) {}}
 		w.record(listappend.Transaction{Ops: test.ops}, &client.Error{Code: test.code, Err: os.ErrClosed})
 		if got := firstCheck(w.history.violations); got != test.want {
 			t.Errorf("%v for %v: got %q, want %q", test.code, test.ops, got, test.want)

@@ -8,8 +8,9 @@ import (
 	"strconv"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox"
-	"github.com/understudy-kv/understudy/cmd/internal/blackbox/listappend"
-	"github.com/understudy-kv/understudy/cmd/internal/blackbox/session"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/appends/listappend"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/backups"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/replicas/session"
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
@@ -137,7 +138,7 @@ func (h *goHistory) checkOrders() []check.Violation {
 	sequential.Connections = append(sequential.Connections, &session.Connection{Transactions: h.backups})
 	violations := session.Check(sequential)
 	for i := range violations {
-		violations[i].Check = blackbox.BackupsAreCuts
+		violations[i].Check = backups.BackupsAreCuts
 	}
 	return violations
 }

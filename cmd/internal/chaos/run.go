@@ -13,6 +13,7 @@ import (
 
 	"github.com/understudy-kv/understudy/client"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
 	"github.com/understudy-kv/understudy/cmd/internal/processes"
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim/check"
@@ -49,7 +50,7 @@ type run struct {
 	leaders  map[int]ring.NodeID // the last known leader of each group
 
 	// injected is written once, before the clients learn that the faults have ended.
-	injected blackbox.Faults
+	injected driver.Faults
 
 	faults    []*Fault
 	lifts     []func()

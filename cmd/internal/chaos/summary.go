@@ -10,7 +10,7 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/understudy-kv/understudy/cmd/internal/blackbox"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
 	"github.com/understudy-kv/understudy/sim/campaign"
 	"github.com/understudy-kv/understudy/sim/check"
 	"github.com/understudy-kv/understudy/sim/cluster"
@@ -28,7 +28,7 @@ type Summary struct {
 	Workloads map[string]int `json:"workloads"`
 	Kept      []Kept         `json:"kept"`
 
-	pauses  blackbox.Pauses
+	pauses  driver.Pauses
 	planned map[plan.FaultKind]bool
 }
 
@@ -65,7 +65,7 @@ func (s *Summary) Note(omissions []Omission) (added []Omission) {
 func (s *Summary) Add(run campaign.Run, r *Result, took time.Duration) {
 	report := cluster.Report{
 		Plan: r.Plan, Verdict: r.Verdict(), Violations: r.Violations, Missing: r.Missing, Simulated: r.Ended, Pauses: cluster.Pauses(r.Pauses),
-		Answered: r.Calls[blackbox.Succeeded] + r.Calls[blackbox.Rejected], Failed: r.Calls[blackbox.Refused], Unknown: r.Calls[blackbox.Unknown],
+		Answered: r.Calls[driver.Succeeded] + r.Calls[driver.Rejected], Failed: r.Calls[driver.Refused], Unknown: r.Calls[driver.Unknown],
 	}
 	for _, f := range r.Faults {
 		s.planned[f.Kind] = true

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/understudy-kv/understudy/cmd/internal/blackbox"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
 )
 
 // A timeline sums up the clients' calls by the interval in which they ended. Its method add is safe for concurrent use.
@@ -13,7 +13,7 @@ type timeline struct {
 	step time.Duration
 
 	mu        sync.Mutex
-	calls     map[blackbox.Outcome]int
+	calls     map[driver.Outcome]int
 	intervals []interval
 	errors    map[failedCall]int
 }
@@ -32,13 +32,13 @@ type failedCall struct {
 // newTimeline returns a timeline that divides a plan's duration into about 120 intervals.
 func newTimeline(duration time.Duration) *timeline {
 	const unit = 50 * time.Millisecond
-	return &timeline{step: max((duration / 120).Round(unit), unit), calls: map[blackbox.Outcome]int{}, errors: map[failedCall]int{}}
+	return &timeline{step: max((duration / 120).Round(unit), unit), calls: map[driver.Outcome]int{}, errors: map[failedCall]int{}}
 }
 
 // blocking are the commands whose latency is mostly the wait for data.
 var blocking = []string{"BLPOP", "BRPOP", "BLMOVE", "BRPOPLPUSH", "BLMPOP", "BZPOPMIN", "BZPOPMAX", "BZMPOP", "XREAD", "XREADGROUP"}
 
-func (t *timeline) add(c blackbox.Call) {
+func (t *timeline) add(c driver.Call) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.calls[c.Outcome]++
@@ -48,10 +48,10 @@ func (t *timeline) add(c blackbox.Call) {
 	}
 	in := &t.intervals[i]
 	switch c.Outcome {
-	case blackbox.Refused:
+	case driver.Refused:
 		in.refused++
 		t.errors[failedCall{Error: c.Error}]++
-	case blackbox.Unknown:
+	case driver.Unknown:
 		in.unknown++
 		t.errors[failedCall{Error: c.Error, Unknown: true}]++
 	default:

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
 	"github.com/understudy-kv/understudy/cmd/internal/processes"
 )
 
@@ -25,28 +26,28 @@ type outage struct {
 	// flags, unless empty, are for init. They also make the cluster have five nodes.
 	flags string
 	// inject begins the fault, and describes it. The first host is the Sentinel master.
-	inject func(c *cluster, master host, others []host) []blackbox.Fault
+	inject func(c *cluster, master host, others []host) []driver.Fault
 	// lift, unless nil, ends a fault that is not a rule of the firewall.
 	lift func(c *cluster, master host, others []host)
 	// harmless means that the cluster could tolerate another failure, so that 'status --check' may pass.
 	harmless bool
 }
 
-func fault(effect blackbox.Effect, h host) []blackbox.Fault {
-	return []blackbox.Fault{{Effect: effect, Node: h.address(redisPort)}}
+func fault(effect driver.Effect, h host) []driver.Fault {
+	return []driver.Fault{{Effect: effect, Node: h.address(redisPort)}}
 }
 
-func silence(h host) []blackbox.Fault {
-	return []blackbox.Fault{{Effect: blackbox.CutOff, Node: h.address(redisPort), Silent: true}}
+func silence(h host) []driver.Fault {
+	return []driver.Fault{{Effect: driver.CutOff, Node: h.address(redisPort), Silent: true}}
 }
 
-func isolateMaster(c *cluster, master host, others []host) []blackbox.Fault {
+func isolateMaster(c *cluster, master host, others []host) []driver.Fault {
 	c.cut(master, others...)
-	return fault(blackbox.CutOff, master)
+	return fault(driver.CutOff, master)
 }
 
 // losePackets describes no fault, because the applications must notice nothing.
-func losePackets(c *cluster, _ host, _ []host) []blackbox.Fault {
+func losePackets(c *cluster, _ host, _ []host) []driver.Fault {
 	for _, h := range append([]host{clientHost}, c.hosts...) {
 		c.drop(h, "numgen random mod 100 == 0")
 	}
@@ -56,48 +57,48 @@ func losePackets(c *cluster, _ host, _ []host) []blackbox.Fault {
 var outages = []outage{
 	{name: "isolated-master", inject: isolateMaster},
 	{name: "isolated-master-of-five", flags: "--partitions 16", inject: isolateMaster},
-	{name: "isolated-follower", inject: func(c *cluster, master host, others []host) []blackbox.Fault {
+	{name: "isolated-follower", inject: func(c *cluster, master host, others []host) []driver.Fault {
 		c.cut(others[0], master, others[1])
-		return fault(blackbox.CutOff, others[0])
+		return fault(driver.CutOff, others[0])
 	}},
-	{name: "silent-host", inject: func(c *cluster, master host, others []host) []blackbox.Fault {
+	{name: "silent-host", inject: func(c *cluster, master host, others []host) []driver.Fault {
 		c.cut(master, append(others, clientHost)...)
 		return silence(master)
 	}},
-	{name: "deaf-master", inject: func(c *cluster, master host, others []host) []blackbox.Fault {
+	{name: "deaf-master", inject: func(c *cluster, master host, others []host) []driver.Fault {
 		for _, other := range others {
 			c.cutOneWay(other, master)
 		}
-		return fault(blackbox.CutOff, master)
+		return fault(driver.CutOff, master)
 	}},
-	{name: "mute-master", inject: func(c *cluster, master host, others []host) []blackbox.Fault {
+	{name: "mute-master", inject: func(c *cluster, master host, others []host) []driver.Fault {
 		for _, other := range others {
 			c.cutOneWay(master, other)
 		}
-		return fault(blackbox.CutOff, master)
+		return fault(driver.CutOff, master)
 	}},
-	{name: "one-link", inject: func(c *cluster, master host, others []host) []blackbox.Fault {
+	{name: "one-link", inject: func(c *cluster, master host, others []host) []driver.Fault {
 		c.cut(master, others[0])
-		return []blackbox.Fault{{Effect: blackbox.BrokenLink, Node: master.address(redisPort), Peer: others[0].address(redisPort)}}
+		return []driver.Fault{{Effect: driver.BrokenLink, Node: master.address(redisPort), Peer: others[0].address(redisPort)}}
 	}},
-	{name: "large-packets-lost", inject: func(c *cluster, master host, others []host) []blackbox.Fault {
+	{name: "large-packets-lost", inject: func(c *cluster, master host, others []host) []driver.Fault {
 		for _, other := range others {
 			c.drop(other, "meta length > 1400 ip saddr "+master.ip())
 			c.drop(master, "meta length > 1400 ip saddr "+other.ip())
 		}
-		return fault(blackbox.Impaired, master)
+		return fault(driver.Impaired, master)
 	}},
-	{name: "long-write-stuck", inject: func(c *cluster, master host, others []host) []blackbox.Fault {
+	{name: "long-write-stuck", inject: func(c *cluster, master host, others []host) []driver.Fault {
 		for _, other := range others {
 			c.drop(other, "meta length > 1400 ip saddr "+master.ip())
 		}
 		writer := c.connect(master)
 		go writer.Do(processes.AppendCommand(nil, []byte("SET"), []byte("long"), make([]byte, 200_000)), 1) // it may fail
-		return fault(blackbox.Impaired, master)
+		return fault(driver.Impaired, master)
 	}},
 	{
 		name: "paused-master",
-		inject: func(c *cluster, master host, _ []host) []blackbox.Fault {
+		inject: func(c *cluster, master host, _ []host) []driver.Fault {
 			c.signal(master, syscall.SIGSTOP)
 			return silence(master)
 		},
@@ -105,16 +106,16 @@ var outages = []outage{
 	},
 	{
 		name: "stopped-follower",
-		inject: func(c *cluster, _ host, others []host) []blackbox.Fault {
+		inject: func(c *cluster, _ host, others []host) []driver.Fault {
 			c.stop(others[0])
-			return fault(blackbox.Down, others[0])
+			return fault(driver.Down, others[0])
 		},
 		lift: func(c *cluster, _ host, others []host) { c.start(others[0]) },
 	},
-	{name: "limited-follower", harmless: true, inject: func(c *cluster, _ host, others []host) []blackbox.Fault {
+	{name: "limited-follower", harmless: true, inject: func(c *cluster, _ host, others []host) []driver.Fault {
 		c.limit(others[0], 8)
 		c.delay(others[0], 100*time.Millisecond)
-		return fault(blackbox.Impaired, others[0])
+		return fault(driver.Impaired, others[0])
 	}},
 	{name: "packet-loss", harmless: true, inject: losePackets},
 	{name: "packet-loss-of-five", flags: "--partitions 16", harmless: true, inject: losePackets},
@@ -136,7 +137,7 @@ func (o outage) run(n *network) {
 	master, others := c.roles()
 	stopBalancedClient := c.startBalancedClient()
 
-	var faults []blackbox.Fault
+	var faults []driver.Fault
 	var report blackbox.Report
 	var clients sync.WaitGroup
 	began, healed := time.Now(), make(chan struct{})
@@ -144,8 +145,8 @@ func (o outage) run(n *network) {
 		report = blackbox.Run(t.Context(), blackbox.Config{
 			Cluster: c, Seed: *seed, Workloads: []string{blackbox.ApplicationsWorkload, "appends", "events", "pubsub", "queues"},
 			Duration: calmTime + faultTime + afterTime, Healed: healed, Pause: 200 * time.Millisecond,
-			Conditions: blackbox.Conditions{LargeBytes: 4 << 20},
-			Faults:     func() blackbox.Faults { return blackbox.Faults{Tolerated: 1, List: faults} },
+			Conditions: driver.Conditions{LargeBytes: 4 << 20},
+			Faults:     func() driver.Faults { return driver.Faults{Tolerated: 1, List: faults} },
 		})
 	})
 
@@ -161,7 +162,7 @@ func (o outage) run(n *network) {
 		o.lift(c, master, others)
 	}
 	for i := range faults {
-		faults[i].Period = blackbox.Period{From: from, To: time.Since(began)}
+		faults[i].Period = driver.Period{From: from, To: time.Since(began)}
 	}
 	time.Sleep(afterTime)
 	close(healed)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/cluster"
@@ -77,9 +78,9 @@ func runClients(t *testing.T, c *simtest.Cluster, p plan.Plan) {
 	config := blackbox.Config{
 		Cluster: simulated{c}, GoClient: c.Client, Seed: blackbox.SeedOf(p), Duration: p.Duration, Healed: healed,
 		Pause: max(p.Duration, time.Second) / operationsPerClient, Bursts: blackbox.BurstsOf(p), Conditions: blackbox.ConditionsOf(p),
-		WaiterMoves: c.WaiterMoves, Faults: func() blackbox.Faults { return faultsOf(c, p) },
-		Refusals: func() map[string][]blackbox.Period { return refusalsOf(c) },
-		Observe: func(call blackbox.Call) {
+		WaiterMoves: c.WaiterMoves, Faults: func() driver.Faults { return faultsOf(c, p) },
+		Refusals: func() map[string][]driver.Period { return refusalsOf(c) },
+		Observe: func(call driver.Call) {
 			fmt.Fprintln(trace, call.Client, call.Command, int64(call.Began), int64(call.Ended), uint8(call.Outcome))
 			if *callsFlag {
 				fmt.Fprintf(t.Output(), "%9.3fs  %s %s since %v: %v %s\n",
@@ -115,7 +116,7 @@ func runClients(t *testing.T, c *simtest.Cluster, p plan.Plan) {
 }
 
 // faultsOf returns what has been done to a cluster.
-func faultsOf(c *simtest.Cluster, p plan.Plan) blackbox.Faults {
+func faultsOf(c *simtest.Cluster, p plan.Plan) driver.Faults {
 	p.Limits.Load, p.Limits.Session = c.UnreadBytes(), 0 // simtest replaces these limits
 	p.Strikes, p.Absent = c.Injected()
 	return blackbox.FaultsOf(p, addressOf)
@@ -124,14 +125,14 @@ func faultsOf(c *simtest.Cluster, p plan.Plan) blackbox.Faults {
 func addressOf(node int) string { return cluster.RedisAddress(ring.NodeID(node)) }
 
 // refusalsOf returns the beginning of each network fault, when the simulator may report that its target refuses connections.
-func refusalsOf(c *simtest.Cluster) map[string][]blackbox.Period {
+func refusalsOf(c *simtest.Cluster) map[string][]driver.Period {
 	const maxHintDelay = 200 * time.Millisecond // as in package cluster
-	refusals := map[string][]blackbox.Period{}
+	refusals := map[string][]driver.Period{}
 	strikes, _ := c.Injected()
 	for _, s := range strikes {
 		if family := s.Kind.Family(); family == plan.Cuts || family == plan.Clogs {
 			node := addressOf(s.Struck)
-			refusals[node] = append(refusals[node], blackbox.Period{From: s.At, To: s.At + maxHintDelay})
+			refusals[node] = append(refusals[node], driver.Period{From: s.At, To: s.At + maxHintDelay})
 		}
 	}
 	return refusals

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/understudy-kv/understudy/cmd/internal/blackbox"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
 	"github.com/understudy-kv/understudy/sim/simtest"
 )
 
@@ -25,7 +25,7 @@ func (t *tally) gaps() (gaps []string) {
 		gaps = append(gaps, "these commands never succeeded: "+strings.Join(missing, ", "))
 	}
 	for _, condition := range conditions {
-		ways := slices.DeleteFunc(blackbox.Ways(), func(way string) bool { return t.met[condition][way] > 0 })
+		ways := slices.DeleteFunc(driver.Ways(), func(way string) bool { return t.met[condition][way] > 0 })
 		if len(ways) > 0 {
 			gaps = append(gaps, fmt.Sprintf("these ways to write never met %s: %s", condition, strings.Join(ways, ", ")))
 		}
@@ -79,7 +79,7 @@ func TestGapsAreNamed(t *testing.T) {
 		Rejected: map[string]int{"SET": 1, "SCRIPT KILL": 1}, Met: map[string]map[string]int{},
 	}
 	for _, condition := range conditions {
-		for _, way := range blackbox.Ways() {
+		for _, way := range driver.Ways() {
 			addMeeting(run.Met, condition, way, 1)
 		}
 	}

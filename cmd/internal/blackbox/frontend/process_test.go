@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
 	"github.com/understudy-kv/understudy/sim/campaign"
 	"github.com/understudy-kv/understudy/sim/check"
 )
@@ -31,7 +32,7 @@ type summary struct {
 	Rejected  map[string]int
 	Table     []string
 	Met       map[string]map[string]int // by condition and way
-	Pauses    blackbox.Pauses
+	Pauses    driver.Pauses
 	Trace     uint64           // a hash of all calls, with their times and outcomes
 	Violation *check.Violation // the first
 }

@@ -11,7 +11,7 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/understudy-kv/understudy/cmd/internal/blackbox"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
 	"github.com/understudy-kv/understudy/sim/campaign"
 )
 
@@ -27,7 +27,7 @@ type tally struct {
 	succeeded, rejected map[string]int
 	table               []string
 	met                 map[string]map[string]int
-	pauses              blackbox.Pauses
+	pauses              driver.Pauses
 	// paused is the run with the longest pause beside a healthy majority.
 	paused job
 }
@@ -142,7 +142,7 @@ func (t *tally) print(out io.Writer) {
 func (t *tally) printMeetings(out io.Writer) {
 	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', tabwriter.AlignRight)
 	defer table.Flush()
-	fmt.Fprintf(table, "\n\truns\tvacuous\t%s\t\n", strings.Join(blackbox.Ways(), "\t"))
+	fmt.Fprintf(table, "\n\truns\tvacuous\t%s\t\n", strings.Join(driver.Ways(), "\t"))
 	for _, condition := range append(slices.Sorted(maps.Keys(t.ran)), "OOM", "MISCONF") {
 		fmt.Fprintf(table, "%s\t", condition)
 		if runs, isWorkload := t.ran[condition]; isWorkload {
@@ -150,7 +150,7 @@ func (t *tally) printMeetings(out io.Writer) {
 		} else {
 			fmt.Fprint(table, "\t\t")
 		}
-		for _, way := range blackbox.Ways() {
+		for _, way := range driver.Ways() {
 			fmt.Fprintf(table, "%d\t", t.met[condition][way])
 		}
 		fmt.Fprintln(table)

@@ -1,0 +1,246 @@
+package applications
+
+import (
+	"slices"
+	"time"
+
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
+	"github.com/understudy-kv/understudy/sim/check"
+)
+
+// The checks of availability. The rules are in the section "Availability" of docs/guarantees.md.
+const (
+	// ApplicationsServed requires that every application is served again soon after a fault that leaves a healthy
+	// majority, and then keeps being served.
+	ApplicationsServed = "applications-served"
+	// ConnectionsKept requires that a healthy node closes no connection because of an election, one broken link or a
+	// fault of another node.
+	ConnectionsKept = "connections-kept"
+	// MasterKept requires that Sentinels keep naming a healthy master.
+	MasterKept = "master-kept"
+	// StaleWaitersDropped requires that a node that cannot serve disconnects its blocked clients, and never pops for them.
+	StaleWaitersDropped = "stale-waiters-dropped"
+)
+
+const (
+	// serviceTime is the guarantee: how soon after a fault every application is served again.
+	serviceTime = 10 * time.Second
+	// steadyPause is the longest pause of an application that keeps being served. It allows for two silent Sentinels.
+	steadyPause = 4 * time.Second
+	// staleTime is how long a node must have been cut off before it has certainly given up its blocked clients.
+	staleTime = 6 * time.Second
+	// startTime is how long a new cluster may take until its nodes know each other and their master.
+	startTime = 6 * time.Second
+	// parkTime is how long a node may take from reading a blocking command until it has found the queue empty.
+	parkTime = 500 * time.Millisecond
+)
+
+// A serviceHistory is what the applications of a run have seen, together with the faults.
+type serviceHistory struct {
+	faults driver.Faults
+	end    time.Duration
+	// shortTimeout, busy and static are as in [Conditions].
+	shortTimeout, busy, static bool
+
+	tracks  []*serviceTrack
+	breaks  []brokenConnection
+	answers []sentinelAnswer // in the order of their arrival
+	waits   []idleWait
+}
+
+// A serviceTrack is the history of one connection of an application.
+type serviceTrack struct {
+	name    string
+	timeout time.Duration
+	began   time.Duration
+	// served has the times at which a request succeeded, or a job or a message arrived.
+	served   []time.Duration
+	failures []serviceFailure
+}
+
+// A serviceFailure is a request that has failed.
+type serviceFailure struct {
+	driver.Period
+	text    string
+	isReply bool // the node has returned an error
+}
+
+// A brokenConnection is one that its client has not closed. Nodes are named by [Node.Address], here and below.
+type brokenConnection struct {
+	who, node  string
+	at         time.Duration
+	subscribes bool
+}
+
+// A sentinelAnswer names a master.
+type sentinelAnswer struct {
+	driver.Period
+	sentinel, master string
+}
+
+// An idleWait is a blocking command without a timeout, and the push of the only job for it.
+type idleWait struct {
+	node, text string
+	// arrived is when its node was seen to have the command and to serve, or zero.
+	arrived, ended time.Duration
+	push           driver.Timing
+	received       bool // its reply has the job
+	vanished       bool // the job was looked for at the end, and was not in its queue
+}
+
+func (h *serviceHistory) check() (violations []check.Violation) {
+	for _, period := range h.faults.StablePeriods(h.end) {
+		for _, track := range h.tracks {
+			violations = append(violations, h.checkServed(track, period)...)
+		}
+	}
+	return slices.Concat(violations, h.checkWaits(), h.checkBreaks(), h.checkMasters())
+}
+
+// pauses returns the periods in which a connection was not served.
+func (t *serviceTrack) pauses(end time.Duration) (pauses []driver.Period) {
+	last := t.began
+	for _, at := range append(slices.Clip(t.served), end) {
+		pauses, last = append(pauses, driver.Period{From: last, To: at}), at
+	}
+	return pauses
+}
+
+// checkServed returns the first violation of the guarantee for one connection in a stable period.
+func (h *serviceHistory) checkServed(t *serviceTrack, stable driver.Period) []check.Violation {
+	allowed, faults := serviceTime, h.faults.During(driver.Period{From: stable.From, To: stable.From})
+	if h.shortTimeout && slices.ContainsFunc(faults, func(f driver.Fault) bool { return f.Effect == driver.Impaired }) {
+		return nil // a slow node needs the default timeout
+	}
+	if slices.ContainsFunc(faults, func(f driver.Fault) bool { return f.Silent }) {
+		allowed += t.timeout
+	}
+	due, longest := stable.From+allowed, steadyPause
+	if h.busy {
+		longest = allowed
+	}
+	for _, pause := range t.pauses(h.end) {
+		if pause = pause.Within(stable); pause.To > due && pause.Length() > longest {
+			return []check.Violation{driver.NewViolation(ApplicationsServed, pause.To,
+				"%s was not served for %v, although a healthy majority existed and no fault had begun since %v%s",
+				t.name, rounded(pause.Length()), rounded(stable.From), t.lastFailure(pause))}
+		}
+	}
+	for _, f := range t.failures {
+		if f.From > due && f.To < stable.To && !h.busy && !(f.isReply && h.shortTimeout) {
+			return []check.Violation{driver.NewViolation(ApplicationsServed, f.To,
+				"a request of %s failed, although a healthy majority existed and no fault had begun since %v: %s",
+				t.name, rounded(stable.From), f.text)}
+		}
+	}
+	return nil
+}
+
+// lastFailure returns a clause about the last failure in a period, if there is one.
+func (t *serviceTrack) lastFailure(p driver.Period) string {
+	for _, f := range slices.Backward(t.failures) {
+		if p.Contains(f.To) {
+			return "; in the end, " + f.text
+		}
+	}
+	return ""
+}
+
+func rounded(d time.Duration) time.Duration { return d.Round(time.Millisecond) }
+
+// checkBreaks requires a reason for each connection that a node has closed. A subscriber may also be disconnected after
+// two faults in quick succession, because their elections add up.
+func (h *serviceHistory) checkBreaks() (violations []check.Violation) {
+	for _, b := range h.breaks {
+		recent := driver.Period{From: b.at - serviceTime, To: b.at}
+		isExcused := b.subscribes && h.faults.Beginnings(recent) > 1
+		if b.at > startTime && !isExcused && h.faults.LeaveHealthy(b.node, recent) && h.faults.KeepMajority(recent) {
+			violations = append(violations, driver.NewViolation(ConnectionsKept, b.at,
+				"%s closed the connection of %s, although that node and a majority were healthy", b.node, b.who))
+		}
+	}
+	return violations
+}
+
+// checkMasters requires a reason whenever a Sentinel changes its answer. A switch may become known some time after its
+// cause, and a Sentinel that was not healthy may have named an outdated master.
+func (h *serviceHistory) checkMasters() (violations []check.Violation) {
+	previous := map[string]sentinelAnswer{}
+	for _, next := range h.answers {
+		old, known := previous[next.sentinel]
+		if known && next.From < old.To { // concurrent answers have no order
+			continue
+		}
+		previous[next.sentinel] = next
+		if !known || old.master == next.master {
+			continue
+		}
+		before, whole := driver.Period{From: old.From - serviceTime, To: old.To}, driver.Period{From: old.From - serviceTime, To: next.To}
+		if h.static { // no directory group records the master, so a Sentinel that restarts chooses again
+			before = whole
+		}
+		wereHealthy := len(h.faults.Of(old.sentinel, before)) == 0 && h.faults.LeaveHealthy(old.master, whole)
+		if old.From > startTime && wereHealthy && h.faults.KeepMajority(whole) {
+			violations = append(violations, driver.NewViolation(MasterKept, next.To,
+				"the Sentinel %s replaced the master %s with %s, although that master and a majority were healthy",
+				next.sentinel, old.master, next.master))
+		}
+	}
+	return violations
+}
+
+// cutOff returns the faults that have kept the node of a wait from serving for at least staleTime, after it had parked.
+// Without a majority elsewhere, the node may keep its clients, who have nowhere to go.
+func (h *serviceHistory) cutOff(w idleWait) []driver.Fault {
+	return slices.DeleteFunc(slices.Clone(h.faults.List), func(f driver.Fault) bool {
+		isLongCut := f.Effect == driver.CutOff && f.Node == w.node && f.Length() >= staleTime && h.faults.LeaveMajority(f.From)
+		return !isLongCut || w.arrived == 0 || f.From < w.arrived+parkTime
+	})
+}
+
+// staleAfter returns when the node of a wait was cut off, if that was well before the job was pushed.
+func (h *serviceHistory) staleAfter(w idleWait) (cutAt time.Duration, isStale bool) {
+	for _, f := range h.cutOff(w) {
+		if w.push.MayHaveRun() && w.push.Began >= f.From+staleTime {
+			return f.From, true
+		}
+	}
+	return 0, false
+}
+
+func (h *serviceHistory) checkWaits() (violations []check.Violation) {
+	for _, w := range h.waits {
+		if cutAt, isStale := h.staleAfter(w); isStale && (w.received || w.vanished) {
+			violations = append(violations, driver.NewViolation(StaleWaitersDropped, w.push.Ended,
+				"a job that was pushed %v after %s had been cut off was popped for its earlier waiter %s",
+				rounded(w.push.Began-cutAt), w.node, w.text))
+			continue
+		}
+		for _, f := range h.cutOff(w) {
+			due := f.From + serviceTime
+			isSilent := func(other driver.Fault) bool { return other.Silent || other.Effect == driver.Unbounded }
+			if w.ended > due && f.To > due && !slices.ContainsFunc(h.faults.During(driver.Period{From: f.From, To: due}), isSilent) {
+				violations = append(violations, driver.NewViolation(StaleWaitersDropped, due,
+					"a client was still blocked %v after %s had been cut off, in %s", serviceTime, w.node, w.text))
+			}
+		}
+	}
+	return violations
+}
+
+func (h *serviceHistory) longestPauses() (longest driver.Pauses) {
+	stable := h.faults.StablePeriods(h.end)
+	for _, t := range h.tracks {
+		pauses := t.pauses(h.end)
+		if len(pauses) > 1 { // the wait for the first service includes the start of the cluster
+			pauses = pauses[1:]
+		}
+		for _, pause := range pauses {
+			longest.Longest = max(longest.Longest, pause.Length())
+			for _, period := range stable {
+				longest.WithMajority = max(longest.WithMajority, pause.Within(period).Length())
+			}
+		}
+	}
+	return longest
+}

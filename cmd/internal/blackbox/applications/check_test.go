@@ -1,0 +1,179 @@
+package applications
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver/drivertest"
+)
+
+func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
+
+func between(from, to float64) driver.Period {
+	return driver.Period{From: seconds(from), To: seconds(to)}
+}
+
+func faultOn(node string, effect driver.Effect, from, to float64) driver.Fault {
+	return driver.Fault{Period: between(from, to), Effect: effect, Node: node}
+}
+
+func silenced(f driver.Fault) driver.Fault {
+	f.Silent = true
+	return f
+}
+
+func brokenLink(a, b string, from, to float64) driver.Fault {
+	return driver.Fault{Period: between(from, to), Effect: driver.BrokenLink, Node: a, Peer: b}
+}
+
+// historyWith returns a minute in which three nodes suffer some faults.
+func historyWith(faults ...driver.Fault) *serviceHistory {
+	return &serviceHistory{faults: driver.Faults{Tolerated: 1, List: faults}, end: time.Minute}
+}
+
+func TestStablePeriods(t *testing.T) {
+	for _, test := range []struct {
+		name   string
+		faults []driver.Fault
+		want   []driver.Period
+	}{
+		{"no faults", nil, []driver.Period{between(0, 60)}},
+		{"the end of a fault excuses nothing", []driver.Fault{faultOn("a", driver.Down, 5, 20)}, []driver.Period{between(0, 5), between(5, 60)}},
+		{
+			"two nodes", []driver.Fault{faultOn("a", driver.Down, 5, 40), faultOn("b", driver.CutOff, 10, 20)},
+			[]driver.Period{between(0, 5), between(5, 10), between(20, 60)},
+		},
+		{"links of one node", []driver.Fault{brokenLink("a", "b", 0, 60), brokenLink("c", "b", 0, 60)}, []driver.Period{between(0, 60)}},
+		{"a link between the others", []driver.Fault{brokenLink("a", "b", 0, 60), faultOn("c", driver.Down, 0, 60)}, nil},
+		{"an election", []driver.Fault{faultOn("a", driver.Down, 0, 60), faultOn("", driver.Election, 9, 9)}, []driver.Period{between(0, 9), between(9, 60)}},
+		{"unbounded", []driver.Fault{faultOn("", driver.Unbounded, 5, 30)}, []driver.Period{between(0, 5), between(30, 60)}},
+	} {
+		if got := historyWith(test.faults...).faults.StablePeriods(time.Minute); !slices.Equal(got, test.want) {
+			t.Errorf("%s: got %v, want %v", test.name, got, test.want)
+		}
+	}
+}
+
+// trackWith returns a connection that is served twice in a second, except in a pause.
+func trackWith(pause driver.Period, failures ...serviceFailure) *serviceTrack {
+	track := &serviceTrack{timeout: 3 * time.Second, failures: failures}
+	for at := time.Duration(0); at < time.Minute; at += time.Second / 2 {
+		if at <= pause.From || at >= pause.To {
+			track.served = append(track.served, at)
+		}
+	}
+	return track
+}
+
+func TestApplicationsAreServed(t *testing.T) {
+	cut := faultOn("a", driver.CutOff, 20, 55)
+	failure := func(at float64) serviceFailure { return serviceFailure{Period: between(at, at+1), isReply: true} }
+	for _, test := range []struct {
+		name   string
+		faults []driver.Fault
+		track  *serviceTrack
+		want   string
+	}{
+		{"in time", []driver.Fault{cut}, trackWith(between(20, 30), failure(25)), ""},
+		{"late", []driver.Fault{cut}, trackWith(between(20, 30.5)), ApplicationsServed},
+		{"never again", []driver.Fault{cut}, trackWith(between(20, 99)), ApplicationsServed},
+		{"after its timeout", []driver.Fault{silenced(cut)}, trackWith(between(20, 33)), ""},
+		{"later than its timeout allows", []driver.Fault{silenced(cut)}, trackWith(between(20, 33.5)), ApplicationsServed},
+		{"a second outage", []driver.Fault{cut}, trackWith(between(40, 45)), ApplicationsServed},
+		{"an outage when the node returns", []driver.Fault{cut}, trackWith(between(55, 99)), ApplicationsServed},
+		{"a later error", []driver.Fault{cut}, trackWith(driver.Period{}, failure(40)), ApplicationsServed},
+		{"an error that meets the fault", []driver.Fault{cut}, trackWith(driver.Period{}, failure(19.5)), ""},
+		{"no majority", []driver.Fault{cut, faultOn("b", driver.Down, 21, 45)}, trackWith(between(20, 54)), ""},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			h := historyWith(test.faults...)
+			h.tracks = []*serviceTrack{test.track}
+			drivertest.ExpectOnly(t, test.want, h.check())
+		})
+	}
+}
+
+func TestLongestPauses(t *testing.T) {
+	h := historyWith(faultOn("a", driver.CutOff, 20, 55), faultOn("b", driver.Down, 21, 45))
+	h.tracks = []*serviceTrack{trackWith(between(20, 48)), trackWith(between(3, 5))}
+	if got, want := h.longestPauses(), (driver.Pauses{Longest: seconds(28), WithMajority: seconds(3)}); got != want {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+func TestHealthyNodesKeepConnectionsAndMaster(t *testing.T) {
+	for _, test := range []struct {
+		name             string
+		faults           []driver.Fault
+		closed, switched string // the violations
+	}{
+		{"no fault", nil, ConnectionsKept, MasterKept},
+		{"another node restarts", []driver.Fault{faultOn("c", driver.Down, 27, 29)}, ConnectionsKept, MasterKept},
+		{"an election", []driver.Fault{faultOn("", driver.Election, 29, 29)}, ConnectionsKept, MasterKept},
+		{"two elections", []driver.Fault{faultOn("c", driver.Down, 26, 27), faultOn("c", driver.Down, 28, 29)}, "", MasterKept},
+		{"the Sentinel is cut off", []driver.Fault{faultOn("b", driver.CutOff, 26, 29)}, ConnectionsKept, MasterKept},
+		{"the node is cut off", []driver.Fault{faultOn("a", driver.CutOff, 26, 50)}, "", ""},
+		{"the node has lost a link", []driver.Fault{brokenLink("c", "a", 26, 50)}, ConnectionsKept, MasterKept},
+		{"the node has lost both links", []driver.Fault{brokenLink("c", "a", 26, 50), brokenLink("a", "b", 26, 50)}, "", ""},
+		{"the node had a fault long ago", []driver.Fault{faultOn("a", driver.Down, 1, 5)}, ConnectionsKept, MasterKept},
+		{"no majority", []driver.Fault{faultOn("b", driver.Down, 26, 50), faultOn("c", driver.Down, 26, 50)}, "", ""},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			h := historyWith(test.faults...)
+			h.breaks = []brokenConnection{{node: "a", at: seconds(30), subscribes: true}}
+			drivertest.ExpectOnly(t, test.closed, h.check())
+			h.breaks = nil
+			h.answers = []sentinelAnswer{{between(25, 25), "b", "a"}, {between(30, 30), "b", "b"}}
+			drivertest.ExpectOnly(t, test.switched, h.check())
+		})
+	}
+}
+
+func TestStaleWaitersAreDropped(t *testing.T) {
+	cut := faultOn("a", driver.CutOff, 20, 40)
+	wait := func(arrived, pushed, ended float64) idleWait {
+		push := driver.Timing{Outcome: driver.Succeeded, Began: seconds(pushed), Ended: seconds(pushed)}
+		return idleWait{node: "a", arrived: seconds(arrived), ended: seconds(ended), push: push}
+	}
+	robbed := func(w idleWait) idleWait {
+		w.vanished = true
+		return w
+	}
+	for _, test := range []struct {
+		name  string
+		fault driver.Fault
+		wait  idleWait
+		want  string
+	}{
+		{"disconnected", cut, wait(19, 28, 24), ""},
+		{"stays blocked", cut, wait(19, 28, 41), StaleWaitersDropped},
+		{"cannot be told", silenced(cut), wait(19, 28, 41), ""},
+		{"takes a late job", silenced(cut), robbed(wait(19, 28, 41)), StaleWaitersDropped},
+		{"takes an early job", silenced(cut), robbed(wait(13, 22, 41)), ""},
+		{"arrives with the fault", silenced(cut), robbed(wait(19.9, 28, 41)), ""},
+		{"a short fault", faultOn("a", driver.CutOff, 20, 22), robbed(wait(19, 28, 28)), ""},
+		{"another node's fault", faultOn("b", driver.CutOff, 20, 40), robbed(wait(19, 28, 28)), ""},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			h := historyWith(test.fault)
+			h.waits = []idleWait{test.wait}
+			drivertest.ExpectOnly(t, test.want, h.check())
+		})
+	}
+}
+
+func TestConcurrentSentinelAnswersHaveNoOrder(t *testing.T) {
+	h := historyWith(faultOn("a", driver.Down, 28, 29))
+	h.answers = []sentinelAnswer{{between(28.6, 29.3), "b", "c"}, {between(28.4, 29.4), "b", "a"}, {between(30, 30), "b", "c"}}
+	drivertest.ExpectOnly(t, "", h.check())
+}
+
+func TestBusyClusterKeepsOnlyTheGuarantee(t *testing.T) {
+	for end, want := range map[float64]string{50: "", 50.5: ApplicationsServed} {
+		h := historyWith(faultOn("a", driver.CutOff, 20, 55))
+		h.busy, h.tracks = true, []*serviceTrack{trackWith(between(40, end), serviceFailure{Period: between(40, 44)})}
+		drivertest.ExpectOnly(t, want, h.check())
+	}
+}

@@ -1,0 +1,155 @@
+package driver
+
+import (
+	"context"
+	"net"
+	"time"
+
+	goclient "github.com/understudy-kv/understudy/client"
+	"github.com/understudy-kv/understudy/sim/check"
+)
+
+// A Cluster is the system under test, as its clients see it. Its methods are called concurrently.
+type Cluster interface {
+	// Nodes returns the nodes that belong to the cluster now, whether or not they are running.
+	Nodes() []Node
+	// Dial connects to an address of a node.
+	Dial(ctx context.Context, address string) (net.Conn, error)
+}
+
+// A Node has the addresses of one node's ports.
+type Node struct {
+	// Address is the Redis port, which also names the node.
+	Address, ReplicaAddress, StandaloneAddress string
+	// HealthAddress is the HTTP port. If it is empty, load balancers send PING to the standalone port instead.
+	HealthAddress string
+}
+
+// Config describes one run of the clients.
+type Config struct {
+	Cluster Cluster
+	// GoClient, unless nil, returns a new Go client when it has reached the cluster. The caller of [Run] closes it.
+	GoClient func() *goclient.Client
+	Seed     uint64
+	// Workloads names the workloads that run side by side. See [Choose].
+	Workloads []string
+	// Duration is how long the faults are expected to last.
+	Duration time.Duration
+	// Healed is closed when all faults have ended. The clients work a little longer, and then check the final state.
+	Healed <-chan struct{}
+	// Pause is the mean time that a client waits between two operations, except in a burst.
+	Pause time.Duration
+	// Bursts are the times, in ascending order, around which all clients work with almost no pause.
+	Bursts     []time.Duration
+	Conditions Conditions
+	// Faults, unless nil, returns what was done to the cluster. It is called after Healed is closed. Without it, the
+	// pauses of applications are measured but not checked.
+	Faults func() Faults
+	// Refusals, unless nil, returns the periods in which other nodes may have found their connections to a running node
+	// refused, by its [Node.Address]. It is called after Healed is closed.
+	Refusals func() map[string][]Period
+	// WaiterMoves, unless nil, returns the times at which a blocked command may have followed a key to another partition.
+	WaiterMoves func(key string) []time.Time
+	// Observe, unless nil, receives every call when it ends. It is not called concurrently, and must not block.
+	Observe func(Call)
+}
+
+// Conditions are the properties of a cluster that decide which replies are correct, and which sizes are interesting.
+type Conditions struct {
+	// MemoryBytes is the memory limit of a node, or zero. Without a limit, OOM is a violation.
+	MemoryBytes int
+	// VolumeBytes is the size of a node's volume, or zero. Without a size, MISCONF is a violation.
+	VolumeBytes int
+	// WrongClocks is set if the wall clock of a node may differ from the clients' clock.
+	WrongClocks bool
+	// FailingFiles is set if a fault may keep a node from creating or extending the temporary files of a backup.
+	FailingFiles bool
+	// OldLevel is set if the cluster may be below the newest feature level.
+	OldLevel bool
+	// Static is set if the cluster has no directory group, and so cannot have users.
+	Static bool
+	// KeyOrder is set if pipelined commands keep their order only if they share a key.
+	KeyOrder bool
+	// Calm is set if nothing fails or stalls. Only a simulation can guarantee that.
+	Calm bool
+	// SlowStart is set if the cluster may take seconds to serve its first commands, even if it is calm.
+	SlowStart bool
+	// ShortTimeout is set if nodes give up on a command so soon that a lost packet can cause an error.
+	ShortTimeout bool
+	// Busy is set if commands may take seconds without any fault, for example because the clients saturate the machine.
+	Busy bool
+	// LargeBytes is the size from which a command is sent to its partition in pieces.
+	LargeBytes int
+	// PartBytes is the length above which GET reads a string in parts, or zero if that is not known.
+	PartBytes int
+	// SnapshotPieceBytes is the size of the pieces in which snapshots travel, or zero for the default.
+	SnapshotPieceBytes int
+	// SnapshotRate is how many bytes of snapshots a node sends in a second, or zero for the default.
+	SnapshotRate int
+	// UnreadBytes is a node's limit for the unread replies of all clients, or zero for the default.
+	UnreadBytes int
+}
+
+// AtNewestLevel reports whether the cluster certainly has the feature level that the manual describes.
+func (c Conditions) AtNewestLevel() bool { return !c.OldLevel }
+
+// LimitsSpace reports whether writes may be refused because memory or a disk is full.
+func (c Conditions) LimitsSpace() bool { return c.MemoryBytes > 0 || c.VolumeBytes > 0 }
+
+// A Period is a span of time, relative to the start of the run.
+type Period struct{ From, To time.Duration }
+
+// A Call is one command as its client saw it. Times are relative to the start of the run.
+type Call struct {
+	Workload     string
+	Client       string
+	Command      string // the name, in upper case
+	Began, Ended time.Duration
+	Outcome      Outcome
+	// Error is the code of an error reply, such as CLUSTERDOWN, or describes a failure of the connection.
+	Error string
+}
+
+// A Report is the result of a run.
+type Report struct {
+	Violations []check.Violation
+	// Vacuous explains, for each workload that did too little to be checked, what was missing.
+	Vacuous []string
+	// Calls counts the commands by outcome.
+	Calls map[Outcome]int
+	// Succeeded counts the successful commands by name, including those in transactions and scripts.
+	Succeeded map[string]int
+	// Rejected counts, in the same way, the commands that caused an error themselves.
+	Rejected map[string]int
+	// Table names the commands that the cluster has, if a workload has asked for them.
+	Table []string
+	// Met counts how often a way to write met a workload or an error code.
+	Met map[Meeting]int
+	// Pauses are zero unless the workload [ApplicationsWorkload] has run.
+	Pauses Pauses
+}
+
+// A Meeting is a way to write, such as "script", together with the name of a workload or with an error code.
+type Meeting struct{ Way, Condition string }
+
+// Pauses are the longest times for which a connection of an application was not served.
+type Pauses struct {
+	Longest time.Duration
+	// WithMajority counts only the time in which the guarantee applied: a healthy majority existed, and no further fault began.
+	WithMajority time.Duration
+}
+
+// Max returns the longer pause of each kind.
+func (p Pauses) Max(other Pauses) Pauses {
+	return Pauses{max(p.Longest, other.Longest), max(p.WithMajority, other.WithMajority)}
+}
+
+// String describes the pauses for a summary.
+func (p Pauses) String() string {
+	const unit = 100 * time.Millisecond
+	text := p.Longest.Round(unit).String()
+	if p.WithMajority > 0 {
+		text += " (" + p.WithMajority.Round(unit).String() + " after one fault with a healthy majority)"
+	}
+	return text
+}

@@ -1,0 +1,136 @@
+package driver
+
+import (
+	"math"
+	"slices"
+	"time"
+)
+
+// An Effect is what a fault does to the nodes of a cluster.
+type Effect uint8
+
+// The effects.
+const (
+	// Election means that leadership moves, while all nodes stay healthy.
+	Election Effect = iota + 1
+	// Down means that a node has no process.
+	Down
+	// CutOff means that a node certainly cannot serve, because it is paused or cannot exchange packets with any other node.
+	CutOff
+	// Impaired means that a node may or may not be able to serve, for example because its disk is slow.
+	Impaired
+	// BrokenLink means that packets between two nodes are lost or delayed, in one direction or both.
+	BrokenLink
+	// Unbounded means that any number of nodes may be unable to serve.
+	Unbounded
+)
+
+// A Fault is a fault as it was injected.
+type Fault struct {
+	Period
+	Effect Effect
+	// Node is the [Node.Address] of the affected node. Peer is the other end of a broken link.
+	Node, Peer string
+	// Silent is set if the node may leave its clients without an answer, and without closing their connections.
+	Silent bool
+}
+
+// Faults are what was done to a cluster during a run.
+type Faults struct {
+	// Tolerated is how many nodes can fail while every Raft group keeps a majority.
+	Tolerated int
+	List      []Fault
+}
+
+// Endless is the end of a period that outlasts the run.
+const Endless time.Duration = math.MaxInt64
+
+func (p Period) Length() time.Duration         { return p.To - p.From }
+func (p Period) Contains(t time.Duration) bool { return p.From <= t && t < p.To }
+func (p Period) overlaps(q Period) bool        { return p.From <= q.To && q.From <= p.To }
+
+// Within returns the part of p that lies in q. Its length is negative if they do not overlap.
+func (p Period) Within(q Period) Period { return Period{max(p.From, q.From), min(p.To, q.To)} }
+
+// During returns the faults that overlap a period.
+func (f Faults) During(p Period) []Fault {
+	return slices.DeleteFunc(slices.Clone(f.List), func(one Fault) bool { return !one.overlaps(p) })
+}
+
+func (f Fault) hits(node string) bool { return f.Node == node || f.Peer == node }
+
+// Of returns the faults of a node and of its links in a period.
+func (f Faults) Of(node string, p Period) []Fault {
+	return slices.DeleteFunc(f.During(p), func(one Fault) bool { return !one.hits(node) })
+}
+
+// LeaveHealthy reports whether a node is healthy throughout a period, and has at most one broken link. Nodes relay around such a link.
+func (f Faults) LeaveHealthy(node string, p Period) bool {
+	own := f.Of(node, p)
+	return len(own) == 0 || (len(own) == 1 && own[0].Effect == BrokenLink)
+}
+
+// Beginnings counts the different times in a period at which faults begin.
+func (f Faults) Beginnings(p Period) int {
+	times := map[time.Duration]bool{}
+	for _, one := range f.List {
+		if p.Contains(one.From) {
+			times[one.From] = true
+		}
+	}
+	return len(times)
+}
+
+// KeepMajority reports whether a healthy majority exists throughout a period.
+func (f Faults) KeepMajority(p Period) bool {
+	losesMajority := func(one Fault) bool { return p.Contains(one.From) && !f.LeaveMajority(one.From) }
+	return f.LeaveMajority(p.From) && !slices.ContainsFunc(f.List, losesMajority)
+}
+
+// LeaveMajority reports whether every group has a majority of healthy replicas that can reach each other at some time.
+func (f Faults) LeaveMajority(at time.Duration) bool {
+	isHarmless := func(one Fault) bool { return !one.Contains(at) || one.Effect == Election }
+	return confined(slices.DeleteFunc(slices.Clone(f.List), isHarmless), f.Tolerated)
+}
+
+// confined reports whether there are at most n nodes without which no fault is left.
+func confined(faults []Fault, n int) bool {
+	if len(faults) == 0 {
+		return true
+	}
+	if n == 0 || faults[0].Effect == Unbounded {
+		return false
+	}
+	for _, node := range []string{faults[0].Node, faults[0].Peer} {
+		hits := func(one Fault) bool { return one.hits(node) }
+		if node != "" && confined(slices.DeleteFunc(slices.Clone(faults), hits), n-1) {
+			return true
+		}
+	}
+	return false
+}
+
+// StablePeriods returns the periods before end in which a healthy majority exists and no fault begins. The end of a fault
+// starts a new period only if it restores the majority.
+func (f Faults) StablePeriods(end time.Duration) (periods []Period) {
+	changes := []time.Duration{0}
+	for _, one := range f.List {
+		changes = append(changes, one.From, one.To)
+	}
+	slices.Sort(changes)
+	stable := false
+	for _, at := range slices.Compact(changes) {
+		begins := slices.ContainsFunc(f.List, func(one Fault) bool { return one.From == at })
+		if at >= end || (stable && !begins) {
+			continue
+		}
+		if stable {
+			periods[len(periods)-1].To = at
+		}
+		stable = f.LeaveMajority(at)
+		if stable {
+			periods = append(periods, Period{at, end})
+		}
+	}
+	return periods
+}

@@ -1,0 +1,48 @@
+package driver
+
+import (
+	"time"
+
+	"github.com/understudy-kv/understudy/kv/reply"
+)
+
+// Listen passes every reply and push that arrives to handle, until handle returns true, the time is over or the connection
+// ends. It reports whether handle returned true.
+func (c *Client) Listen(d time.Duration, handle func(reply.Value) (done bool)) bool {
+	for deadline := c.Now() + d; c.Conn != nil; {
+		// Clients that begin together keep their different deadlines, because Go fires equal timers in a random order.
+		v, err := c.receive(time.Until(c.Start.Add(deadline)))
+		if err != nil {
+			return false
+		}
+		if handle(v) {
+			return true
+		}
+	}
+	return false
+}
+
+// Converse sends commands whose replies may be pushes or may follow messages, and listens until handle returns true. It
+// reports whether that happened. Otherwise the client is disconnected.
+func (c *Client) Converse(handle func(reply.Value) (done bool), commands ...Command) bool {
+	began := c.Now()
+	if c.Conn == nil || !c.Transmit(Encode(commands)) {
+		return false
+	}
+	answered := c.Listen(c.Patience(0), handle)
+	if !answered && c.Conn != nil && c.Timeout == 0 {
+		c.Failf(RepliesArrive, "%s got no reply from %s, although the cluster is healed", commands[0], c.ConnectedTo)
+	}
+	for _, one := range commands {
+		call := Call{Workload: c.Workload.Name, Client: c.Name, Command: one.Name(), Began: began, Ended: c.Now(), Outcome: Succeeded}
+		if !answered {
+			call.Outcome, call.Error = Refused, ConnectionLost
+		}
+		c.Record(call)
+		c.Count(one, Result{Outcome: call.Outcome})
+	}
+	if !answered {
+		c.Disconnect()
+	}
+	return answered
+}

@@ -1,0 +1,92 @@
+package driver
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"github.com/understudy-kv/understudy/sim/check"
+)
+
+// A Workload is the context in which one kind of clients runs. Its keys and channels begin with its name, so that
+// workloads do not disturb each other.
+type Workload struct {
+	*run
+	Name    string
+	Rand    *rand.Rand
+	clients int // how many were created
+	Running sync.WaitGroup
+}
+
+func (r *run) newWorkload(name string) *Workload {
+	return &Workload{run: r, Name: name, Rand: r.generator(name)}
+}
+
+// Spawn runs f in a new goroutine with a new client, whose connection is closed when f returns.
+func (w *Workload) Spawn(o Options, f func(*Client)) {
+	c := w.NewClient(o)
+	w.GoIn(&w.Running, func() {
+		defer c.Disconnect()
+		f(c)
+	})
+}
+
+// Join waits until all goroutines that spawn has started have returned.
+func (w *Workload) Join() { w.Wait(w.Running.Wait) }
+
+// Keys returns n key names. In a third of the runs they share a hash tag, and so a partition.
+func (w *Workload) Keys(n int) []string {
+	format := "%s:%d"
+	if w.Rand.IntN(3) == 0 {
+		format = "%s:{tag}%d"
+	}
+	keys := make([]string, n)
+	for i := range keys {
+		keys[i] = fmt.Sprintf(format, w.Name, i)
+	}
+	return keys
+}
+
+// Fail reports violations. After a cancellation, histories are incomplete and nothing is reported.
+func (w *Workload) Fail(violations ...check.Violation) {
+	for _, v := range violations {
+		if len(w.Report.Violations) < maxViolations && !w.Canceled() {
+			w.Report.Violations = append(w.Report.Violations, v)
+		}
+	}
+}
+
+// Failf reports a violation that is seen now.
+func (w *Workload) Failf(rule, format string, args ...any) {
+	w.Fail(NewViolation(rule, w.Now(), format, args...))
+}
+
+// Require marks the workload as vacuous unless it did enough to be checked. The text describes what is missing.
+func (w *Workload) Require(enough bool, missing string) {
+	if !enough {
+		w.Report.Vacuous = append(w.Report.Vacuous, w.Name+": "+missing)
+	}
+}
+
+func NewViolation(rule string, at time.Duration, format string, args ...any) check.Violation {
+	return check.Violation{Check: rule, At: at, Text: fmt.Sprintf(format, args...)}
+}
+
+// Pick returns a random element.
+func Pick[T any](r *rand.Rand, from []T) T { return from[r.IntN(len(from))] }
+
+// A Deck deals all its elements in a random order before it repeats one.
+type Deck[T any] struct {
+	All  []T
+	left []int
+}
+
+func (d *Deck[T]) Deal(r *rand.Rand) T {
+	if len(d.left) == 0 {
+		d.left = r.Perm(len(d.All))
+	}
+	next := d.All[d.left[0]]
+	d.left = d.left[1:]
+	return next
+}

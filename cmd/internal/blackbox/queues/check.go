@@ -1,0 +1,273 @@
+package queues
+
+import (
+	"slices"
+	"time"
+
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
+	"github.com/understudy-kv/understudy/sim/check"
+)
+
+// The checks of blocking queues. The rules are in the section "Blocking" of docs/redis.md.
+const (
+	// QueuesDeliverOnce requires that each pushed element is popped once or stays in its queue.
+	QueuesDeliverOnce = "queues-deliver-once"
+	// QueuesKeepOrder requires that a pop takes the first elements of the first queue that has any.
+	QueuesKeepOrder = "queues-keep-order"
+	// WaitersServedInOrder requires that blocked clients are served in the order of their arrival.
+	WaitersServedInOrder = "waiters-served-in-order"
+)
+
+// A queueHistory has all pushes and pops on a few queues. The last pops take everything that is left.
+type queueHistory struct {
+	pushes []*queuePush
+	pops   []*queuePop
+	moved  []string // the final content of the list to which pops move elements
+	// crowded is set if commands wait on so many keys that the order of waiters is approximate.
+	crowded     bool
+	wrongClocks bool
+	calm        bool
+	slowStart   bool
+	refusals    map[string][]driver.Period // see [Config.Refusals]
+	waiterMoves map[string][]time.Duration // by the key that they waited for
+	healedAt    time.Duration
+}
+
+// A queueItem is a unique element and its queue.
+type queueItem struct{ key, element string }
+
+// A queuePush is the push of one element.
+type queuePush struct {
+	driver.Timing
+	queueItem
+	// priority is zero if the queue is first in, first out. Otherwise the lowest priority is popped first.
+	priority int
+}
+
+// A queuePop is a command that takes up to count elements of a key. It is rejected only by CLIENT UNBLOCK ERROR.
+type queuePop struct {
+	driver.Timing
+	text  string
+	keys  []string
+	count int
+	moves bool
+	taken []queueItem
+	// address is the port to which it was sent.
+	address string
+	// readsEachKey is set if it takes elements from all of its keys, and not only from the first that has any.
+	readsEachKey bool
+	// isFinal is set if it stands for the elements that were left at the end.
+	isFinal bool
+
+	waits   bool
+	timeout time.Duration // zero for none
+	driver.WaitControl
+}
+
+// A queueCheck is the state of one check of a history.
+type queueCheck struct {
+	*queueHistory
+	pushOf     map[queueItem]*queuePush
+	takerOf    map[queueItem]*queuePop
+	violations []check.Violation
+}
+
+func (h *queueHistory) check() []check.Violation {
+	c := &queueCheck{queueHistory: h, pushOf: map[queueItem]*queuePush{}, takerOf: map[queueItem]*queuePop{}}
+	for _, push := range h.pushes {
+		c.pushOf[push.queueItem] = push
+	}
+	for _, pop := range h.pops {
+		c.checkTaken(pop)
+	}
+	if len(c.violations) > 0 {
+		return c.violations
+	}
+	c.checkMoved()
+	c.checkLost()
+	if len(c.violations) > 0 {
+		return c.violations
+	}
+	for _, pop := range h.pops {
+		c.checkOrder(pop)
+		if pop.waits {
+			c.checkEnd(pop)
+			c.checkStuck(pop)
+			c.checkOvertaken(pop)
+		}
+	}
+	return c.violations
+}
+
+func (c *queueCheck) failf(rule string, at time.Duration, format string, args ...any) {
+	c.violations = append(c.violations, driver.NewViolation(rule, at, format, args...))
+}
+
+// checkTaken requires that each element of a reply was pushed before, and is in no other reply.
+func (c *queueCheck) checkTaken(pop *queuePop) {
+	perKey := map[string]int{}
+	for _, item := range pop.taken {
+		perKey[item.key]++
+		switch push, other := c.pushOf[item], c.takerOf[item]; {
+		case push == nil || !push.MayHaveRun() || pop.Precedes(push.Timing):
+			c.failf(QueuesDeliverOnce, pop.Ended, "%s returned %s from %s, to which it had not been pushed", pop.text, item.element, item.key)
+		case other != nil:
+			c.failf(QueuesDeliverOnce, pop.Ended, "both %s and %s returned %s", other.text, pop.text, item.element)
+		case perKey[item.key] > pop.count:
+			c.failf(QueuesDeliverOnce, pop.Ended, "%s returned more than %d elements", pop.text, pop.count)
+		}
+		c.takerOf[item] = pop
+	}
+}
+
+// releasedInTime reports whether the wait of a pop was ended before any element could have arrived in one of its queues.
+func (c *queueCheck) releasedInTime(pop *queuePop) bool {
+	arrivedEarlier := func(push *queuePush) bool {
+		return push.MayHaveRun() && push.Began < pop.ReleasedAt && slices.Contains(pop.keys, push.key)
+	}
+	return pop.ReleasedAt > 0 && !slices.ContainsFunc(c.pushes, arrivedEarlier)
+}
+
+// checkMoved requires that the destination has exactly the elements that were moved.
+func (c *queueCheck) checkMoved() {
+	for i, element := range c.moved {
+		isIt := func(push *queuePush) bool { return push.element == element && push.MayHaveRun() }
+		if !slices.ContainsFunc(c.pushes, isIt) || slices.Index(c.moved, element) < i {
+			c.failf(QueuesDeliverOnce, c.healedAt, "the destination has a copy of %s that was not pushed", element)
+		}
+	}
+	for _, push := range c.pushes {
+		taker, moved := c.takerOf[push.queueItem], slices.Contains(c.moved, push.element)
+		if taker != nil && taker.moves != moved {
+			c.failf(QueuesDeliverOnce, taker.Ended, "%s returned %s; the destination has it: %v", taker.text, push.element, moved)
+		}
+	}
+}
+
+// possibleTakers returns the pop that has taken an element, or else all that may have.
+func (c *queueCheck) possibleTakers(push *queuePush) []*queuePop {
+	if taker := c.takerOf[push.queueItem]; taker != nil {
+		return []*queuePop{taker}
+	}
+	return c.silentTakers(push)
+}
+
+// isAheadOf reports whether an element must be popped before another if their queue has both.
+func (push *queuePush) isAheadOf(other *queuePush) bool {
+	if push.priority != 0 {
+		return push.key == other.key && push.priority < other.priority
+	}
+	return push.key == other.key && push.Precedes(other.Timing)
+}
+
+// checkOrder requires that a pop has left no element that it should have taken. Only an element that was in its queue
+// throughout the pop counts, because a timeout need not have found all keys empty at one moment (docs/guarantees.md).
+func (c *queueCheck) checkOrder(pop *queuePop) {
+	for i, item := range pop.taken {
+		for _, later := range pop.taken[i+1:] {
+			if c.pushOf[later].isAheadOf(c.pushOf[item]) {
+				c.failf(QueuesKeepOrder, pop.Ended, "%s returned %s before %s", pop.text, item.element, later.element)
+			}
+		}
+	}
+	for _, push := range c.pushes {
+		mayTakeFirst := func(other *queuePop) bool { return !pop.Precedes(other.Timing) }
+		if !pop.OK() || !push.OK() || !slices.Contains(pop.keys, push.key) || slices.ContainsFunc(c.possibleTakers(push), mayTakeFirst) {
+			continue
+		}
+		if c.shouldHaveTaken(pop, push) {
+			c.failf(QueuesKeepOrder, pop.Ended, "%s returned %v, although %s was in %s", pop.text, pop.taken, push.element, push.key)
+		}
+	}
+}
+
+// shouldHaveTaken decides this for an element that was not popped before the end of the pop.
+func (c *queueCheck) shouldHaveTaken(pop *queuePop, push *queuePush) bool {
+	present, sameKey := push.Precedes(pop.Timing), 0
+	for _, item := range pop.taken {
+		if push.isAheadOf(c.pushOf[item]) && (present || push.priority == 0) {
+			return true
+		}
+		if item.key == push.key {
+			sameKey++
+		}
+	}
+	switch {
+	case !present:
+		return false
+	case len(pop.taken) == 0:
+		return true
+	case sameKey > 0:
+		return sameKey < pop.count
+	}
+	return slices.Index(pop.keys, push.key) < slices.Index(pop.keys, pop.taken[0].key)
+}
+
+// checkEnd requires a reason for the way in which a wait has ended.
+func (c *queueCheck) checkEnd(pop *queuePop) {
+	unblocked := pop.Unblock.MayHaveRun() && pop.Unblock.Began < pop.Ended
+	timedOut := pop.timeout > 0 && (c.wrongClocks || pop.Ended-pop.Began >= pop.timeout)
+	switch {
+	case pop.Outcome == driver.Rejected && !(unblocked && pop.UnblockWithError):
+		c.failf(driver.WaitsEnd, pop.Ended, "%s was unblocked with an error that nobody had asked for", pop.text)
+	case pop.OK() && len(pop.taken) == 0 && !timedOut && !(unblocked && !pop.UnblockWithError):
+		c.failf(driver.WaitsEnd, pop.Ended, "%s timed out after %v", pop.text, pop.Ended-pop.Began)
+	case len(pop.taken) > 0 && c.releasedInTime(pop):
+		c.failf(driver.WaitsEnd, pop.Ended, "%s returned %v, which was pushed after its wait had been ended", pop.text, pop.taken)
+	}
+}
+
+// checkStuck requires that a healed cluster leaves no client blocked beside an element.
+func (c *queueCheck) checkStuck(pop *queuePop) {
+	for _, push := range c.pushes {
+		until := pop.Ended
+		for _, taker := range c.possibleTakers(push) {
+			until = min(until, taker.Began)
+		}
+		since := max(pop.Began, push.Ended, c.healedAt)
+		if push.OK() && slices.Contains(pop.keys, push.key) && until-since > driver.RecoveryTime {
+			c.failf(driver.WaitsEnd, until, "%s stayed blocked for %v while %s was in %s", pop.text, until-since, push.element, push.key)
+		}
+	}
+}
+
+// strictOrderTime is a time within which no timeout after a fault ends the order of waiters. The shortest is that a new leader waits
+// 500 ms for blocked clients to return, by a clock that may be 20% fast.
+const strictOrderTime = 400 * time.Millisecond
+
+// checkOvertaken requires that no client that blocked after first was served while first was still waiting.
+func (c *queueCheck) checkOvertaken(first *queuePop) {
+	if first.ParkedAt == 0 || c.crowded || (first.Outcome != driver.Succeeded && first.Outcome != driver.Rejected) {
+		return
+	}
+	// The order across a move is best effort (docs/partitions.md).
+	for _, key := range first.keys {
+		if slices.ContainsFunc(c.waiterMoves[key], func(at time.Duration) bool { return first.Began < at && at < first.Ended }) {
+			return
+		}
+	}
+	waitedUntil := first.Unblock.Began
+	if len(first.taken) > 0 {
+		waitedUntil = c.pushOf[first.taken[0]].Began
+		if first.Unblock.MayHaveRun() {
+			waitedUntil = min(waitedUntil, first.Unblock.Began)
+		}
+	}
+	if !c.calm {
+		waitedUntil = min(waitedUntil, first.Began+strictOrderTime)
+	}
+	for _, pop := range c.pops {
+		if len(pop.taken) == 0 || pop.Began < first.ParkedAt || pop.Ended > waitedUntil {
+			continue
+		}
+		// A leader skips the clients of a node that seems to have exited (docs/redis.md, "Blocking").
+		duringWait := func(p driver.Period) bool { return p.From < pop.Ended && first.Began < p.To }
+		if slices.ContainsFunc(c.refusals[first.address], duringWait) {
+			continue
+		}
+		item := pop.taken[0]
+		if pop.ParkedAt > 0 && pop.ParkedAt < c.pushOf[item].Began && slices.Contains(first.keys, item.key) {
+			c.failf(WaitersServedInOrder, pop.Ended, "%s received %s, although %s had blocked earlier", pop.text, item.element, first.text)
+		}
+	}
+}

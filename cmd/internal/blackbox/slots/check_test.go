@@ -1,0 +1,89 @@
+package slots
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver/drivertest"
+)
+
+func TestSlotMapsAreChecked(t *testing.T) {
+	nodes := func(lines string) string { return fmt.Sprintf("$%d\n%s", len(lines)+strings.Count(lines, "\n"), lines) }
+	const first, second = "1 a:1@2 myself,master - 0 0 1 connected ", "\n2 b:1@2 master - 0 0 1 connected "
+	for _, test := range []struct{ name, subcommand, reply, want string }{
+		{"two masters", "NODES", nodes(first + "0 2-99" + second + "1 100-16383"), ""},
+		{"gap", "NODES", nodes(first + "0-99" + second + "101-16383"), SlotsCovered},
+		{"overlap", "NODES", nodes(first + "0-100" + second + "100-16383"), SlotsCovered},
+		{"failed master", "NODES", nodes("1 a:1@2 master,fail - 0 0 1 disconnected 0-16383"), SlotsCovered},
+		{"one range", "SLOTS", "*1;*3;:0;:16383;*2;+a;:1", ""},
+		{"no last slot", "SLOTS", "*1;*3;:0;:16382;*2;+a;:1", SlotsCovered},
+		{"no host", "SLOTS", "*1;*3;:0;:16383;*2;+;:1", SlotsCovered},
+		{"one shard", "SHARDS", "*1;*4;+slots;*2;:0;:16383;+nodes;*1;*6;+endpoint;+a;+port;:1;+role;+master", ""},
+		{"only a replica", "SHARDS", "*1;*4;+slots;*2;:0;:16383;+nodes;*1;*6;+endpoint;+a;+port;:1;+role;+replica", SlotsCovered},
+	} {
+		replies := drivertest.CannedCluster{"CLUSTER": strings.ReplaceAll(test.reply, ";", "\n")}
+		if failed := drivertest.AgainstCanned(t, replies, driver.Conditions{}, func(c *driver.Client) { readSlotMap(c, test.subcommand) }); failed != test.want {
+			t.Errorf("%s: the failed check is %q, want %q", test.name, failed, test.want)
+		}
+	}
+}
+
+func TestRedirectsAreChecked(t *testing.T) {
+	for _, test := range []struct{ reply, want string }{
+		{"-MOVED 12182 other:1", ""},
+		{"-EXECABORT Transaction discarded because of previous errors. The first: MOVED 12182 other:1", ""},
+		{"-MOVED 12183 other:1", RedirectsCorrect},
+		{"-MOVED 12182 self:1", RedirectsCorrect},
+		{"-MOVED 12182 :1", RedirectsCorrect},
+		{"-CROSSSLOT Keys in request don't hash to the same slot", RedirectsCorrect},
+	} {
+		failed := drivertest.AgainstCanned(t, drivertest.CannedCluster{"GET": test.reply}, driver.Conditions{}, func(c *driver.Client) {
+			one := driver.Read("GET", "foo").MayFail()
+			r := c.Do(one)
+			c.ConnectedTo = "self:1"
+			(&slots{}).redirectIn(c, one, r)
+		})
+		if failed != test.want {
+			t.Errorf("%s: the failed check is %q, want %q", test.reply, failed, test.want)
+		}
+	}
+}
+
+func TestSlotViewsAreChecked(t *testing.T) {
+	view := func(name string) slotView {
+		const info = "cluster_state:ok\r\ncluster_slots_pfail:0\r\n"
+		return slotView{
+			Node: driver.Node{Address: name + ":1", ReplicaAddress: name + ":2"},
+			maps: []slotMap{{{0, 16383, "a:1"}}}, replicas: [][]slotReplica{{{"a:1", "b:2"}}},
+			redirects: map[string][]string{"foo": {"a:1"}},
+			ports: []slotPort{
+				{"01 " + name + ":1@3 myself,master - 0", info, "01", "01"},
+				{"11 " + name + ":2@3 myself,slave 02 0", info, "11", "01"},
+			},
+		}
+	}
+	for _, test := range []struct {
+		name   string
+		change func(a, b *slotView)
+		want   string
+	}{
+		{"settled", func(_, _ *slotView) {}, ""},
+		{"dead master", func(a, b *slotView) { *a = *b }, SlotsConverge},
+		{"dead replica", func(a, b *slotView) { *b = *a }, SlotsConverge},
+		{"different masters", func(_, b *slotView) { b.maps[0][0].master = "b:1" }, SlotsConverge},
+		{"different replicas", func(_, b *slotView) { b.replicas[0] = nil }, SlotsConverge},
+		{"no redirect", func(_, b *slotView) { b.redirects["foo"][0] = "b:1" }, SlotsConverge},
+		{"failing slots", func(_, b *slotView) { b.ports[0].info = "cluster_state:fail" }, SlotsConverge},
+		{"another shard", func(_, b *slotView) { b.ports[1].shard = "11" }, SlotsConverge},
+		{"replica port with its node's ID", func(_, b *slotView) { b.ports[1].id = "01" }, SlotsConverge},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			a, b := view("a"), view("b")
+			test.change(&a, &b)
+			drivertest.ExpectOnly(t, test.want, checkSlotViews([]slotView{a, b}, []string{"foo"}, 0))
+		})
+	}
+	drivertest.ExpectOnly(t, SlotsConverge, checkSlotViews(nil, nil, 0))
+}

@@ -1,0 +1,286 @@
+package twins
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
+	"github.com/understudy-kv/understudy/kv/redis/draw"
+	"github.com/understudy-kv/understudy/kv/reply"
+	"github.com/understudy-kv/understudy/sim/check"
+)
+
+// The checks of the twins workload.
+const (
+	// TwinsReplyAlike requires that a command has the same reply however it is sent, and wherever its keys are.
+	TwinsReplyAlike = "twins-reply-alike"
+	// TwinsHoldAlike requires that the same commands leave the same data, and that the data stays.
+	TwinsHoldAlike = "twins-hold-alike"
+	// WatchSeesWrites requires that every command that changes a watched key fails the transaction.
+	WatchSeesWrites = "watch-sees-writes"
+)
+
+type twinHistory struct {
+	replies []twinReply
+	audits  []twinAudit
+	watches []twinWatch
+}
+
+// A twinReply holds the replies of both families to one command.
+type twinReply struct {
+	command                        twinCommand
+	way                            driver.Way
+	at                             time.Duration
+	subject, reference             reply.Value
+	subjectPrefix, referencePrefix string
+	// population lists the elements from which the command has chosen at random, if it does that.
+	population reply.Value
+}
+
+// A twinAudit holds readings of a family that gets no more commands. One of them must be allowed.
+type twinAudit struct {
+	prefix        string
+	at            time.Duration
+	allowed, seen []twinContents
+}
+
+// A twinWatch holds the state of a key at WATCH, and in a transaction that has run afterwards.
+type twinWatch struct {
+	key           string
+	commands      []driver.Command // that ran in between
+	at            time.Duration
+	before, after string
+}
+
+func (h *twinHistory) check() (violations []check.Violation) {
+	for _, r := range h.replies {
+		got, want := r.normalize(r.subject, r.subjectPrefix), r.normalize(r.reference, r.referencePrefix)
+		if got != want {
+			got, want = fromDifference(got, want)
+			violations = append(violations, driver.NewViolation(TwinsReplyAlike, r.at,
+				"%s returned %s when sent as %s, but %s on equal keys in one partition",
+				r.command.on(r.subjectPrefix), driver.Shorten(got), r.way, driver.Shorten(want)))
+			break // later differences may follow from this one
+		}
+	}
+	for _, a := range h.audits {
+		if problem := a.problem(); problem != "" {
+			violations = append(violations, driver.NewViolation(TwinsHoldAlike, a.at, "%s", problem))
+		}
+	}
+	for _, w := range h.watches {
+		if w.before != w.after {
+			violations = append(violations, driver.NewViolation(WatchSeesWrites, w.at,
+				"EXEC ran although the watched key %s was changed by %v", w.key, w.commands))
+		}
+	}
+	return violations
+}
+
+func (a twinAudit) problem() string {
+	for _, seen := range a.seen {
+		if slices.ContainsFunc(a.allowed, func(allowed twinContents) bool { return slices.Equal(seen, allowed) }) {
+			return ""
+		}
+	}
+	var differences []string
+	for _, allowed := range a.allowed {
+		got, want := append(slices.Clip(a.seen[0]), "no further key"), append(slices.Clip(allowed), "no further key")
+		for got[0] == want[0] {
+			got, want = got[1:], want[1:]
+		}
+		differences = append(differences, fmt.Sprintf("%s instead of %s", driver.Shorten(got[0]), driver.Shorten(want[0])))
+	}
+	return fmt.Sprintf("the keys %s* have %s", a.prefix, strings.Join(differences, ", or else "))
+}
+
+// fromDifference drops most of the common start of two long texts.
+func fromDifference(a, b string) (string, string) {
+	const context = 80
+	same := 0
+	for same < min(len(a), len(b)) && a[same] == b[same] {
+		same++
+	}
+	from := max(same-context, 0)
+	return a[from:], b[from:]
+}
+
+// normalize spells a reply without the parts that depend on clocks, on chance, or on the way in which it was sent.
+func (r twinReply) normalize(v reply.Value, prefix string) string {
+	switch name := r.command.row.Name; name {
+	case "ttl", "httl":
+		v = roughTTL(v, 1)
+	case "pttl", "hpttl":
+		v = roughTTL(v, 1000)
+	case "expiretime", "hexpiretime":
+		v = roughDeadline(v, 1)
+	case "pexpiretime", "hpexpiretime":
+		v = roughDeadline(v, 1000)
+	case "xinfo|stream", "xinfo|consumers":
+		v = withoutStreamTimes(v)
+	case "xpending":
+		if len(r.command.words) > 3 {
+			v = withoutDeliveryTimes(v)
+		}
+	case "spop", "srandmember", "hrandfield", "zrandmember":
+		v = r.withoutChoices(v)
+	case "dump":
+		if !v.IsError() && payloadHasTimes(v.Text) {
+			v.Text = nil
+		}
+	case "memory|usage": // an estimate (docs/redis.md)
+		if v.Kind == ':' {
+			v.Text = nil
+		}
+	}
+	if r.way == driver.Scripted || r.way == guessing {
+		v = driver.MapLeaves(v, asFromScript)
+	}
+	if r.way.Atomic() && r.command.row.is("blocking") && v.Null { // Redis has another null if a command may not wait
+		v.Kind = '_'
+	}
+	return strings.ReplaceAll(driver.Spell(v), prefix, twinPlaceholder)
+}
+
+// asFromScript removes what a value loses on its way through Lua, and the position that a raised error gains.
+func asFromScript(v reply.Value) reply.Value {
+	const exactInDoubles = 1 << 53
+	n := driver.Number(v)
+	switch {
+	case v.Null:
+		v.Kind = '_'
+	case v.IsError():
+		text, _, _ := strings.Cut(string(v.Text), " script: ")
+		v.Text = []byte(text)
+	case v.Kind == ':' && (n >= exactInDoubles || n <= -exactInDoubles):
+		v.Text = []byte("(large)")
+	}
+	return v
+}
+
+// Relative TTLs are one or two times twinLifetime, which is 50 years in seconds. That tells them apart from each other and
+// from the absolute deadlines, although a simulated clock can be wrong by ten years.
+const twinLifetime = 50 * 365 * 24 * 60 * 60
+
+// roughTTL rounds the positive numbers in a reply to lifetimes. A second has perSecond of their units.
+func roughTTL(v reply.Value, perSecond int64) reply.Value {
+	return driver.MapLeaves(v, func(leaf reply.Value) reply.Value {
+		if n := driver.Number(leaf); n > 0 {
+			leaf.Text = inLifetimes(n / perSecond)
+		}
+		return leaf
+	})
+}
+
+// roughDeadline is like roughTTL for Unix times. Deadlines that were drawn as such stay exact.
+func roughDeadline(v reply.Value, perSecond int64) reply.Value {
+	const now = 1_400_000_000 // within 15 years of both the simulated time and the real time
+	return driver.MapLeaves(v, func(leaf reply.Value) reply.Value {
+		n := driver.Number(leaf)
+		drawn := n/perSecond >= draw.FirstDeadline && n/perSecond <= draw.FirstDeadline+draw.DeadlineSpan
+		if n > 0 && !drawn {
+			leaf.Text = inLifetimes(n/perSecond - now)
+		}
+		return leaf
+	})
+}
+
+func inLifetimes(seconds int64) []byte {
+	return []byte(strconv.FormatInt(min((seconds/(twinLifetime/2)+1)/2, 3), 10) + " lifetimes")
+}
+
+// payloadHasTimes reports whether a reply of DUMP holds a stream, or a hash whose fields have TTLs.
+func payloadHasTimes(payload []byte) bool {
+	const firstStreamType = 15
+	return len(payload) > 0 && payload[0] >= firstStreamType
+}
+
+// withoutStreamTimes takes a reply of XINFO, or a part of one that is a map or a list of maps.
+func withoutStreamTimes(v reply.Value) reply.Value {
+	v.Items = slices.Clone(v.Items)
+	for i, item := range v.Items {
+		name := ""
+		if i%2 == 1 {
+			name = string(v.Items[i-1].Text)
+		}
+		switch name {
+		case "idle", "inactive", "seen-time", "active-time":
+			v.Items[i].Text = nil
+		case "pending":
+			v.Items[i] = withoutDeliveryTimes(item)
+		case "", "groups", "consumers":
+			v.Items[i] = withoutStreamTimes(item)
+		}
+	}
+	return v
+}
+
+// withoutDeliveryTimes takes a list of pending entries, each of which ends with a time and a count.
+func withoutDeliveryTimes(v reply.Value) reply.Value {
+	v.Items = slices.Clone(v.Items)
+	for i, entry := range v.Items {
+		if n := len(entry.Items); n >= 2 {
+			v.Items[i].Items = slices.Delete(slices.Clone(entry.Items), n-2, n-1)
+		}
+	}
+	return v
+}
+
+// population returns the command that lists the elements from which a command chooses at random, or nil.
+func (c twinCommand) population() *twinCommand {
+	if len(c.words) < 2 {
+		return nil
+	}
+	key := c.words[1]
+	switch c.row.Name {
+	case "spop", "srandmember":
+		return &twinCommand{words: []string{"SMEMBERS", key}}
+	case "hrandfield":
+		return &twinCommand{words: []string{"HGETALL", key}}
+	case "zrandmember":
+		return &twinCommand{words: []string{"ZRANGE", key, "0", "-1", "WITHSCORES"}}
+	}
+	return nil
+}
+
+// withoutChoices blanks the elements that the command may have chosen, and leaves those that it may not.
+func (r twinReply) withoutChoices(v reply.Value) reply.Value {
+	c, width := r.command, 1
+	if c.row.Group != "set" {
+		width = 2
+	}
+	available := map[string]string{}
+	for element := range slices.Chunk(driver.LeafTexts(r.population), width) {
+		available[element[0]] = element[len(element)-1]
+	}
+	repeats := len(c.words) > 2 && strings.HasPrefix(c.words[2], "-")
+	withValues := c.has("WITHVALUES") || c.has("WITHSCORES")
+	if v.Kind == '~' { // SPOP is compared with SRANDMEMBER, which returns an array
+		v.Kind = '*'
+	}
+	var value *string // of the previous element, if that value comes next
+	return driver.MapLeaves(v, func(leaf reply.Value) reply.Value {
+		text := string(leaf.Text)
+		next, valid := available[text]
+		switch {
+		case leaf.Null || leaf.IsError():
+			return leaf
+		case value != nil:
+			valid, value = text == *value, nil
+		case withValues:
+			value = &next
+			fallthrough
+		default:
+			if !repeats {
+				delete(available, text)
+			}
+		}
+		if valid {
+			leaf.Text = []byte("(any)")
+		}
+		return leaf
+	})
+}
