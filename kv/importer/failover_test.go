@@ -49,7 +49,7 @@ func startSentinel(t *testing.T, master *redisServer) *endpoint {
 	address, _ := servertest.StartRedis(t, servertest.RedisConfig{
 		Program: redisProgram, Port: servertest.FreePort(t), Sentinel: true, Settings: []string{"sentinel monitor main " + master.hostAndPort() + " 1"},
 	})
-	sentinel := &endpoint{t: t, address: address.String()}
+	sentinel := &endpoint{t: t, address: address}
 	await(t, "Sentinel to find the replica", func() bool {
 		replicas, _ := sentinel.db(0).Do(t.Context(), "SENTINEL", "SLAVES", "main").Result()
 		return strings.Contains(fmt.Sprint(replicas), "master-link-status ok")
@@ -434,16 +434,9 @@ func TestTheSourceIsNotHarmed(t *testing.T) {
 			l := follow(t, from.source(), to)
 			l.awaitSnapshot()
 			from.do("SET balance 0")
-			c, err := net.Dial("tcp", from.address)
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer c.Close()
-			_ = c.SetDeadline(time.Now().Add(time.Minute)) // without it, the test only fails later
-			_, _ = io.WriteString(c, "SHUTDOWN\r\n")       // the read reports a failure
-			if answer, err := io.ReadAll(c); err != nil {
-				t.Fatalf("the server has not exited: %q, %v", answer, err)
-			}
+			c := servertest.Dial(t, from.address)
+			c.Send("SHUTDOWN")
+			c.ReceiveRest() // returns when the server has exited
 			if to.do("GET balance") != "0" {
 				t.Error("the server has exited before the cluster had its last write")
 			}

@@ -95,7 +95,7 @@ func startRedisAt(t *testing.T, dir, port string, options ...string) *redisServe
 		settings = append(settings, "enable-debug-command yes")
 	}
 	address, stop := servertest.StartRedis(t, servertest.RedisConfig{Program: redisProgram, Dir: dir, Port: port, Settings: append(settings, options...)})
-	return &redisServer{&endpoint{t: t, address: address.String()}, dir, stop}
+	return &redisServer{&endpoint{t: t, address: address}, dir, stop}
 }
 
 func (r *redisServer) source() importer.Source { return importer.Source{Address: r.address} }

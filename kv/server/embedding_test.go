@@ -1,11 +1,9 @@
 package server
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"log/slog"
 	"net"
@@ -25,6 +23,7 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/internal/servertest"
 	"github.com/understudy-kv/understudy/kv/server/setup"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/ring"
@@ -98,51 +97,15 @@ func single(t *testing.T) *Server {
 	return s
 }
 
-// A redisConn sends commands and reads the first line of each reply.
-type redisConn struct {
-	net.Conn
-	replies *bufio.Reader
-}
-
-func dialRedis(t *testing.T, address string) redisConn {
-	c := must(net.Dial("tcp", address))
-	t.Cleanup(func() { c.Close() })
-	must(0, c.SetDeadline(time.Now().Add(time.Minute)))
-	return redisConn{c, bufio.NewReader(c)}
-}
-
-func (c redisConn) send(words ...string) {
-	b := fmt.Appendf(nil, "*%d\r\n", len(words))
-	for _, w := range words {
-		b = fmt.Appendf(b, "$%d\r\n%s\r\n", len(w), w)
-	}
-	must(c.Write(b))
-}
-
-func (c redisConn) expect(t *testing.T, command, want string) {
-	t.Helper()
-	c.send(strings.Fields(command)...)
-	if got, err := c.replies.ReadString('\n'); got != want+"\r\n" {
-		t.Fatalf("%s: %q, %v; want %q", command, got, err, want)
-	}
-}
-
 // block returns a client that waits in BLPOP.
-func block(t *testing.T, s *Server) redisConn {
+func block(t *testing.T, s *Server) *servertest.Conn {
 	before := s.redis.Stats().Commands
-	c := dialRedis(t, s.RedisAddr())
-	c.send("BLPOP", "empty", "0")
+	c := servertest.Dial(t, s.RedisAddr())
+	c.Send("BLPOP", "empty", "0")
 	for ctx := soon(t); s.redis.Stats().Commands == before && ctx.Err() == nil; {
 		time.Sleep(time.Millisecond)
 	}
 	return c
-}
-
-func (c redisConn) expectEnd(t *testing.T) {
-	t.Helper()
-	if _, err := io.Copy(io.Discard, c.replies); errors.Is(err, os.ErrDeadlineExceeded) {
-		t.Error("the connection stays open")
-	}
 }
 
 func TestClustersSideBySide(t *testing.T) {
@@ -159,7 +122,7 @@ func TestClustersSideBySide(t *testing.T) {
 	}
 	other := local(t, LocalConfig{Nodes: 1, Partitions: 2, HTTPAddr: "127.0.0.1:0"})
 	for i, address := range one.RedisAddrs() {
-		dialRedis(t, address).expect(t, "LPUSH list x", fmt.Sprint(":", i+1))
+		servertest.Dial(t, address).Expect("LPUSH list x", fmt.Sprintf(":%d\r\n", i+1))
 	}
 	if err := errors.Join(one.Shutdown(soon(t)), one.Shutdown(soon(t)), one.Wait()); err != nil {
 		t.Error(err)
@@ -167,7 +130,7 @@ func TestClustersSideBySide(t *testing.T) {
 	if err := one.Ready(soon(t)); err != ErrStopped || one.StartNode(soon(t), 1) != ErrStopped {
 		t.Errorf("after Shutdown: %v", err)
 	}
-	dialRedis(t, other.RedisAddrs()[0]).expect(t, "LLEN list", ":0")
+	servertest.Dial(t, other.RedisAddrs()[0]).Expect("LLEN list", ":0\r\n")
 	web := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 	for path, want := range map[string]int{"/readyz": 200, "/metrics": 404, "/debug/pprof/": 404} {
 		r := must(web.Get("http://" + other.Node(1).HTTPAddr() + path))
@@ -186,7 +149,7 @@ func TestStopAndStartNodes(t *testing.T) {
 		t.Error("a running or unknown node is accepted")
 	}
 	must(0, errors.Join(c.StopNode(1), c.StopNode(1), c.Ready(soon(t))))
-	dialRedis(t, c.RedisAddrs()[1]).expect(t, "INCR n", ":1")
+	servertest.Dial(t, c.RedisAddrs()[1]).Expect("INCR n", ":1\r\n")
 	must(0, errors.Join(c.StopNode(2), c.StopNode(3)))
 	brief, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 	defer cancel()
@@ -194,9 +157,9 @@ func TestStopAndStartNodes(t *testing.T) {
 		t.Errorf("without nodes: %v", err)
 	}
 	must(0, errors.Join(c.StartNode(soon(t), 1), c.StartNode(soon(t), 2), c.Ready(soon(t))))
-	dialRedis(t, c.RedisAddrs()[0]).expect(t, "INCR n", ":2")
+	servertest.Dial(t, c.RedisAddrs()[0]).Expect("INCR n", ":2\r\n")
 	must(0, c.Shutdown(soon(t)))
-	dialRedis(t, local(t, config).RedisAddrs()[2]).expect(t, "INCR n", ":3") // on other ports
+	servertest.Dial(t, local(t, config).RedisAddrs()[2]).Expect("INCR n", ":3\r\n") // on other ports
 }
 
 func TestLeaderWithoutMajorityIsNotReady(t *testing.T) {
@@ -214,10 +177,10 @@ func TestShutdownWithBlockedClients(t *testing.T) {
 			checkLeaks(t)
 			s := single(t)
 			ended := make(chan bool)
-			blocked, idle, unfinished := block(t, s), dialRedis(t, s.RedisAddr()), dialRedis(t, s.RedisAddr())
-			for _, c := range []redisConn{blocked, idle, unfinished} {
+			blocked, idle, unfinished := block(t, s), servertest.Dial(t, s.RedisAddr()), servertest.Dial(t, s.RedisAddr())
+			for _, c := range []*servertest.Conn{blocked, idle, unfinished} {
 				go func() { // as a client does; the server would wait a second for it
-					c.expectEnd(t)
+					c.AwaitClose()
 					c.Close()
 					ended <- true
 				}()
@@ -251,10 +214,10 @@ func TestShutdownDuringLargeCommand(t *testing.T) {
 	for i := range 200_000 {
 		words = append(words, strconv.Itoa(i*7919%100_003), strconv.Itoa(i))
 	}
-	redis := dialRedis(t, c.RedisAddrs()[0])
-	redis.send(words...)
-	if reply, err := redis.replies.ReadString('\n'); err == nil {
-		t.Errorf("the command was not interrupted: %q", reply)
+	redis := servertest.Dial(t, c.RedisAddrs()[0])
+	redis.Send(words...)
+	if reply, err := redis.TryReceive(); err == nil {
+		t.Errorf("the command was not interrupted: %q", reply.Text)
 	}
 	must(0, c.Shutdown(soon(t)))
 }
@@ -265,7 +228,7 @@ func (panicker) Receive(actors.Context, actors.Ref, actors.Message) { panic("a b
 
 func TestFailureStopsOneServer(t *testing.T) {
 	checkLeaks(t)
-	bystander := dialRedis(t, single(t).RedisAddr())
+	bystander := servertest.Dial(t, single(t).RedisAddr())
 	for i, c := range []struct {
 		name string
 		fail func(*testing.T, *Server)
@@ -287,9 +250,9 @@ func TestFailureStopsOneServer(t *testing.T) {
 			if !errors.Is(err, c.want) || s.Ready(soon(t)) != err || s.Shutdown(soon(t)) != err || strings.Contains(err.Error(), " --") {
 				t.Errorf("the node ended with %v", err)
 			}
-			blocked.expectEnd(t)
+			blocked.AwaitClose()
 		})
-		bystander.expect(t, fmt.Sprint("SADD s ", i), ":1")
+		bystander.Expect(fmt.Sprint("SADD s ", i), ":1\r\n")
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/understudy-kv/understudy/actors/disk"
 	"github.com/understudy-kv/understudy/actors/tcp/tcptest"
 	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/internal/servertest"
 	"github.com/understudy-kv/understudy/kv/node"
 	"github.com/understudy-kv/understudy/kv/server/setup"
 	"github.com/understudy-kv/understudy/ring"
@@ -94,7 +95,7 @@ func testOptionalPort(t *testing.T, option func(*Config) *string, address func(*
 			}
 		}
 		if step.want != "" {
-			dialRedis(t, step.want).expect(t, "SET k v", "+OK")
+			servertest.Dial(t, step.want).Expect("SET k v", "+OK\r\n")
 		}
 		must(0, s.Shutdown(ctx))
 	}
@@ -126,21 +127,20 @@ func TestOptionalPortsHaveTLSTheSecretAndTheUsers(t *testing.T) {
 		SecretFile: fileWith(t, secret), CertFile: files.Cert, KeyFile: files.Key, CAFile: files.CA,
 	}})
 	for _, address := range []string{c.ReplicaAddrs()[0], c.StandaloneAddrs()[0]} {
-		plain := dialRedis(t, address)
-		plain.send("AUTH", secret)
-		if got, _ := plain.replies.ReadString('\n'); !strings.Contains(got, "TLS") {
+		plain := servertest.Dial(t, address)
+		plain.Send("AUTH", secret)
+		if got := plain.ReceiveRaw(); !strings.Contains(got, "TLS") {
 			t.Errorf("without TLS: %q", got)
 		}
 		mine := must(setup.LoadTLS(files, nil))
-		secured := dialRedis(t, address)
-		secured.Conn = tls.Client(secured.Conn, &tls.Config{RootCAs: mine.RootCAs, Certificates: mine.Certificates, ServerName: "127.0.0.1"})
-		secured.replies.Reset(secured.Conn)
-		secured.expect(t, "GET k", "-NOAUTH Authentication required.")
-		secured.expect(t, "AUTH "+secret, "+OK")
-		secured.expect(t, "GET k", "$-1")
-		secured.expect(t, "ACL SETUSER reader on >password ~* +get", "+OK")
-		secured.expect(t, "AUTH reader password", "+OK")
-		secured.expect(t, "SET k v", "-NOPERM this user has no permissions to run the 'set' command")
+		config := &tls.Config{RootCAs: mine.RootCAs, Certificates: mine.Certificates, ServerName: "127.0.0.1"}
+		secured := servertest.NewConn(t, tls.Client(servertest.Dial(t, address), config))
+		secured.Expect("GET k", "-NOAUTH Authentication required.\r\n")
+		secured.Expect("AUTH "+secret, "+OK\r\n")
+		secured.Expect("GET k", "$-1\r\n")
+		secured.Expect("ACL SETUSER reader on >password ~* +get", "+OK\r\n")
+		secured.Expect("AUTH reader password", "+OK\r\n")
+		secured.Expect("SET k v", "-NOPERM this user has no permissions to run the 'set' command\r\n")
 	}
 }
 

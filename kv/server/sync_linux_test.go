@@ -5,6 +5,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/understudy-kv/understudy/kv/internal/servertest"
 )
 
 // failSync makes the node's open logs refer to /dev/null, which takes writes and cannot be synced, and writes a key.
@@ -16,9 +18,9 @@ func failSync(t *testing.T, s *Server) {
 			must(0, syscall.Dup3(int(null.Fd()), fd, syscall.O_CLOEXEC))
 		}
 	}
-	c := dialRedis(t, s.RedisAddr())
-	c.send("SET", "k", "v")
-	if reply, _ := c.replies.ReadString('\n'); reply == "+OK\r\n" {
+	c := servertest.Dial(t, s.RedisAddr())
+	c.Send("SET", "k", "v")
+	if reply, _ := c.TryReceive(); string(reply.Text) == "OK" {
 		t.Fatal("a write that was not synced is acknowledged")
 	}
 }

@@ -1,19 +1,16 @@
 package lua
 
 import (
-	"bufio"
-	"net"
 	"strings"
 	"testing"
 
 	"github.com/understudy-kv/understudy/kv/internal/servertest"
-	"github.com/understudy-kv/understudy/kv/reply"
 )
 
 // A reference is a real Redis, with a connection for each version of the protocol.
 type reference struct {
 	t       *testing.T
-	conns   map[bool]*bufio.ReadWriter
+	conns   map[bool]*servertest.Conn // the key is true for RESP3
 	machine Machine
 }
 
@@ -23,33 +20,14 @@ func startReference(t *testing.T) *reference {
 		t.Skipf("needs redis-server 7.0, and found %.1f", version)
 	}
 	address, _ := servertest.StartRedis(t, servertest.RedisConfig{})
-	r := &reference{t: t, conns: map[bool]*bufio.ReadWriter{}}
-	for _, resp3 := range []bool{false, true} {
-		conn, err := net.Dial(address.Network(), address.String())
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { conn.Close() })
-		r.conns[resp3] = bufio.NewReadWriter(bufio.NewReader(conn), bufio.NewWriter(conn))
-	}
+	r := &reference{t: t, conns: map[bool]*servertest.Conn{false: servertest.Dial(t, address), true: servertest.Dial(t, address)}}
 	r.do(true, "HELLO", "3")
 	return r
 }
 
 func (r *reference) do(resp3 bool, args ...string) []byte {
-	var request reply.Writer
-	request.Array(len(args))
-	for _, arg := range args {
-		request.Text(arg)
-	}
-	conn := r.conns[resp3]
-	_, _ = conn.Write(request.Buf) // a failure shows when reading
-	_ = conn.Flush()
-	encoded, err := reply.ReadEncoded(conn.Reader)
-	if err != nil {
-		r.t.Fatalf("%q: %v", args, err)
-	}
-	return encoded
+	r.conns[resp3].Send(args...)
+	return []byte(r.conns[resp3].ReceiveRaw())
 }
 
 // compare runs a script in Redis and here. Its commands go to Redis in both cases. It returns Redis's reply.

@@ -1,14 +1,12 @@
 package rdb
 
 import (
-	"bufio"
 	"bytes"
 	"cmp"
 	"flag"
 	"fmt"
 	"maps"
 	"math/rand/v2"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -88,8 +86,7 @@ func TestServerWithUnsupportedData(t *testing.T) {
 // A server is a real Redis or Valkey with one connection.
 type server struct {
 	t          *testing.T
-	conn       net.Conn
-	in         *bufio.Reader
+	conn       *servertest.Conn
 	name, file string
 	version    float64 // such as 7.2
 }
@@ -116,9 +113,7 @@ func startServerWith(t *testing.T, file []byte) *server {
 		settings = append(settings, "maxmemory-policy allkeys-lru")
 	}
 	address, _ := servertest.StartRedis(t, servertest.RedisConfig{Program: *serverBinary, Dir: dir, Settings: settings})
-	s.conn = must(net.Dial(address.Network(), address.String()))
-	s.in = bufio.NewReader(s.conn)
-	t.Cleanup(func() { s.conn.Close() })
+	s.conn = servertest.Dial(t, address)
 	return s
 }
 
@@ -134,18 +129,11 @@ func (s *server) loads() int {
 }
 
 func (s *server) try(args ...any) reply.Value {
-	out := fmt.Appendf(nil, "*%d\r\n", len(args))
+	var words []string
 	for _, arg := range args {
-		text := fmt.Sprint(arg)
-		out = fmt.Appendf(out, "$%d\r\n%s\r\n", len(text), text)
+		words = append(words, fmt.Sprint(arg))
 	}
-	_ = s.conn.SetDeadline(time.Now().Add(time.Minute))
-	must(s.conn.Write(out))
-	v, err := reply.Read(s.in)
-	if err != nil {
-		s.t.Fatalf("%.100q: %v", args, err)
-	}
-	return v
+	return s.conn.Do(words...)
 }
 
 func (s *server) do(args ...any) reply.Value {

@@ -1,17 +1,16 @@
 package servertest
 
 import (
-	"bufio"
+	"bytes"
 	"cmp"
 	"fmt"
-	"net"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
-	"time"
 )
 
 // RedisVersion returns the product, "redis" or "valkey", and the version of a server program, such as 7.2.
@@ -39,7 +38,7 @@ type RedisConfig struct {
 
 // StartRedis returns once the server has loaded its data. The server is killed when stop is called or the test ends,
 // and its log is shown if the test fails. StartRedis skips the test if the program is not installed.
-func StartRedis(t *testing.T, c RedisConfig) (address net.Addr, stop func()) {
+func StartRedis(t *testing.T, c RedisConfig) (address string, stop func()) {
 	t.Helper()
 	program, err := exec.LookPath(cmp.Or(c.Program, "redis-server"))
 	if err != nil {
@@ -49,11 +48,10 @@ func StartRedis(t *testing.T, c RedisConfig) (address net.Addr, stop func()) {
 	configFile, logFile := filepath.Join(dir, "redis.conf"), filepath.Join(dir, "log")
 	settings := []string{"loglevel warning", "bind 127.0.0.1", "port " + cmp.Or(c.Port, "0"), fmt.Sprintf("dir %q", cmp.Or(c.Dir, dir))}
 	if c.Port == "" {
-		address = &net.UnixAddr{Net: "unix", Name: filepath.Join(dir, "s")}
+		address = filepath.Join(dir, "s")
 		settings = append(settings, fmt.Sprintf("unixsocket %q", address))
 	} else {
-		address, err = net.ResolveTCPAddr("tcp", "127.0.0.1:"+c.Port)
-		check(t, err)
+		address = "127.0.0.1:" + c.Port
 	}
 	// The shell kills the server when its input is closed, which also happens if the test panics.
 	cmd := exec.Command("sh", "-c", `"$@" & read _; kill -9 $!; wait`, "sh", program, configFile)
@@ -82,19 +80,20 @@ func StartRedis(t *testing.T, c RedisConfig) (address net.Addr, stop func()) {
 			t.Logf("the log of Redis at %s:\n%.5000s", address, text)
 		}
 	})
-	Await(t, "Redis to start", func() bool { return hasLoaded(address) })
+	Await(t, "Redis to start", func() bool { return hasLoaded(t, address) })
 	return address, stop
 }
 
 // hasLoaded reports whether a server replies to PING with anything but LOADING. It may ask for a password.
-func hasLoaded(address net.Addr) bool {
-	conn, err := net.Dial(address.Network(), address.String())
+func hasLoaded(t *testing.T, address string) bool {
+	socket, err := dial(address)
 	if err != nil {
 		return false
 	}
-	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(patience))
-	_, _ = conn.Write([]byte("PING\r\n")) // a failure shows when reading
-	line, err := bufio.NewReader(conn).ReadString('\n')
-	return err == nil && !strings.HasPrefix(line, "-LOADING")
+	c := NewConn(t, socket)
+	defer c.Close()
+	c.extendDeadline()
+	_, _ = io.WriteString(c, "PING\r\n") // the read reports a failure
+	v, err := c.TryReceive()
+	return err == nil && !bytes.HasPrefix(v.Text, []byte("LOADING"))
 }

@@ -1,5 +1,6 @@
-// Package servertest runs real server processes for tests: Redis, and clusters of the understudy binary.
-// Every process listens only on this machine, and ends with the test that started it.
+// Package servertest provides a Redis client for tests, and runs real servers for them: Redis, and clusters of the
+// understudy binary.
+// Every process listens only on this machine, and exits with the test that started it.
 package servertest
 
 import (
@@ -38,7 +39,7 @@ func FreePort(t *testing.T) string {
 	return strconv.Itoa(listener.Addr().(*net.TCPAddr).Port)
 }
 
-func check(t *testing.T, err error) {
+func check(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)

@@ -4,16 +4,16 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/understudy-kv/understudy/kv/reply"
+	"github.com/understudy-kv/understudy/kv/internal/servertest"
 )
 
 // encodePipeline encodes commands that are separated by "|" as arrays, because the parser looks ahead only at those.
 func encodePipeline(commands string) string {
-	var w reply.Writer
+	var pipeline string
 	for command := range strings.SplitSeq(commands, "|") {
-		writeTexts(&w, strings.Fields(command)...)
+		pipeline += servertest.Encode(strings.Fields(command)...)
 	}
-	return string(w.Buf)
+	return pipeline
 }
 
 // Each denied command stands between permitted commands that take a fast path.
@@ -38,17 +38,17 @@ func TestFastPathsCheckEveryCommand(t *testing.T) {
 			store := newLeased(t, nil)
 			store.nodes.Owners = store.nodes.Owners[:1] // with one partition, reads are combined
 			_, address := startWithUsers(t, Config{Store: store, ReadDirect: store.readDirect})
-			setup := exchange(t, address, "SET my:a 1\nSET other 1\nACL SETUSER u on >pw +@all -del -strlen ~my:*\n")
+			setup := servertest.Exchange(t, address, "SET my:a 1\nSET other 1\nACL SETUSER u on >pw +@all -del -strlen ~my:*\n")
 			if setup != strings.Repeat(okReply, 3) {
 				t.Fatalf("the setup got %q", setup)
 			}
-			if got := exchange(t, address, encodePipeline("AUTH u pw|"+test.commands)); got != okReply+test.want {
+			if got := servertest.Exchange(t, address, encodePipeline("AUTH u pw|"+test.commands)); got != okReply+test.want {
 				t.Errorf("got %q, want %q", got, okReply+test.want)
 			}
 			if got := store.answered.Load(); got != test.direct {
 				t.Errorf("%d direct reads, want %d", got, test.direct)
 			}
-			if got := exchange(t, address, "GET other\n"); got != one {
+			if got := servertest.Exchange(t, address, "GET other\n"); got != one {
 				t.Errorf("the other key holds %q", got)
 			}
 		})

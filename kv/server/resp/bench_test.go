@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/internal/servertest"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/wire"
 )
@@ -34,15 +35,15 @@ func (s *instant) Submit(calls []*router.Call) {
 func BenchmarkPipeline(b *testing.B) {
 	value := strings.Repeat("v", 256)
 	for _, row := range []struct{ name, command, reply string }{
-		{"set", fmt.Sprintf("*3\r\n$3\r\nSET\r\n$8\r\nkey:0001\r\n$256\r\n%s\r\n", value), "+OK\r\n"},
-		{"get", "*2\r\n$3\r\nGET\r\n$8\r\nkey:0001\r\n", fmt.Sprintf("$256\r\n%s\r\n", value)},
-		{"ping", "*1\r\n$4\r\nPING\r\n", "+PONG\r\n"},
+		{"set", servertest.Encode("SET", "key:0001", value), "+OK\r\n"},
+		{"get", servertest.Encode("GET", "key:0001"), fmt.Sprintf("$256\r\n%s\r\n", value)},
+		{"ping", servertest.Encode("PING"), "+PONG\r\n"},
 	} {
 		for _, depth := range []int{1, 16, 256} {
 			b.Run(fmt.Sprintf("%s/%d", row.name, depth), func(b *testing.B) {
 				store := &instant{testMap(), slices.Repeat([]kv.Result{{Code: kv.OK, Value: []byte(value)}}, maxSeriesOps)}
 				_, address := start(b, Config{Store: store})
-				socket := dial(b, address)
+				socket := servertest.Dial(b, address)
 				request := []byte(strings.Repeat(row.command, depth))
 				reply := make([]byte, depth*len(row.reply))
 				b.ReportAllocs()

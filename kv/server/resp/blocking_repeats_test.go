@@ -1,11 +1,10 @@
 package resp_test
 
 import (
-	"io"
-	"net"
 	"strings"
 	"testing"
-	"time"
+
+	"github.com/understudy-kv/understudy/kv/internal/servertest"
 )
 
 func TestPipelinedPopsGetOneReplyEach(t *testing.T) {
@@ -16,13 +15,11 @@ func TestPipelinedPopsGetOneReplyEach(t *testing.T) {
 		popped      = "*2\r\n$1\r\nq\r\n$3\r\njob\r\n"
 		timedOut    = "*-1\r\n"
 	)
-	c := must(net.Dial("tcp", startNode(t, 1).String()))(t)
-	defer c.Close()
-	_ = c.SetDeadline(time.Now().Add(patience))
+	c := servertest.Dial(t, startNode(t, 1))
 	push := "RPUSH q" + strings.Repeat(" job", jobs) + "\r\n"
-	must(io.WriteString(c, awaitLeader+push+strings.Repeat(pop, jobs+2)+"RPUSH q job\r\nQUIT\r\n"))(t)
+	c.SendRaw(awaitLeader + push + strings.Repeat(pop, jobs+2) + "RPUSH q job\r\nQUIT\r\n")
 	want := timedOut + ":40\r\n" + strings.Repeat(popped, jobs) + timedOut + timedOut + ":1\r\n+OK\r\n"
-	if got := string(must(io.ReadAll(c))(t)); got != want {
+	if got := c.ReceiveRest(); got != want {
 		t.Errorf("the replies are %q, want %q", got, want)
 	}
 }

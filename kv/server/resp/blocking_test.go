@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/internal/servertest"
 	"github.com/understudy-kv/understudy/kv/router"
 )
 
@@ -21,13 +22,13 @@ func untilBlocked(t *testing.T, s *Server, count int64) {
 }
 
 // startBlocked returns a server and its first connection, which has sent the commands and is blocked.
-func startBlocked(t *testing.T, c Config, commands string) (s *Server, waiter, other *talk) {
+func startBlocked(t *testing.T, c Config, commands string) (s *Server, waiter, other *servertest.Conn) {
 	t.Helper()
 	s, address := start(t, c)
-	waiter = &talk{t: t, socket: dial(t, address)}
-	waiter.expect("CLIENT ID\r\n"+commands, ":1\r\n") // an earlier reply does not wait
+	waiter = servertest.Dial(t, address)
+	waiter.Expect("CLIENT ID\r\n"+commands, ":1\r\n") // an earlier reply does not wait
 	untilBlocked(t, s, 1)
-	return s, waiter, &talk{t: t, socket: dial(t, address)}
+	return s, waiter, servertest.Dial(t, address)
 }
 
 const popped = "*2\r\n$1\r\nq\r\n$3\r\njob\r\n"
@@ -43,13 +44,13 @@ func TestBlockingEnds(t *testing.T) {
 	} {
 		t.Run(command, func(t *testing.T) {
 			s, waiter, other := startBlocked(t, Config{}, "BLPOP q 0\r\nINCR n\r\nQUIT")
-			other.expect("EXISTS n", ":0\r\n")
-			if got := other.say("INFO clients") + other.say("CLIENT LIST ID 1"); !strings.Contains(got, "blocked_clients:1") ||
+			other.Expect("EXISTS n", ":0\r\n")
+			if got := other.DoInline("INFO clients") + other.DoInline("CLIENT LIST ID 1"); !strings.Contains(got, "blocked_clients:1") ||
 				!strings.Contains(got, "flags=b") {
 				t.Errorf("not shown as blocked: %s", got)
 			}
-			other.expect(command, ":1\r\n")
-			waiter.expectRest(want)
+			other.Expect(command, ":1\r\n")
+			waiter.ExpectRest(want)
 			untilBlocked(t, s, 0)
 		})
 	}
@@ -59,25 +60,25 @@ func TestBlockedConnection(t *testing.T) {
 	beyondBuffer := strings.Repeat("\r\nPING", ownBytes/4)
 	t.Run("hangs up", func(t *testing.T) {
 		s, waiter, other := startBlocked(t, Config{}, "BLPOP q 0\r\nBLPOP q 0")
-		waiter.socket.Close()
+		waiter.Close()
 		untilBlocked(t, s, 0)
-		other.expect("RPUSH q job", ":1\r\n")
-		other.expect("LLEN q", ":1\r\n")
+		other.Expect("RPUSH q job", ":1\r\n")
+		other.Expect("LLEN q", ":1\r\n")
 	})
 	t.Run("sends much", func(t *testing.T) {
 		_, waiter, other := startBlocked(t, Config{}, "BLPOP q 0"+beyondBuffer+"\r\nQUIT")
-		other.say("RPUSH q job")
-		waiter.expectRest(popped + strings.Repeat("+PONG\r\n", ownBytes/4) + "+OK\r\n")
+		other.DoInline("RPUSH q job")
+		waiter.ExpectRest(popped + strings.Repeat("+PONG\r\n", ownBytes/4) + "+OK\r\n")
 	})
 	t.Run("sends much and is given up", func(t *testing.T) {
 		s, waiter, _ := startBlocked(t, Config{WriteTimeout: 20 * time.Millisecond}, "BLPOP q 0")
-		_, _ = io.WriteString(waiter.socket, beyondBuffer+beyondBuffer) // it may be closed before the end
+		_, _ = io.WriteString(waiter, beyondBuffer+beyondBuffer) // it may be closed before the end
 		untilBlocked(t, s, 0)
 	})
 	t.Run("shutdown", func(t *testing.T) {
 		s, waiter, _ := startBlocked(t, Config{}, "BLPOP q 0\r\nPING")
 		go s.Shutdown(t.Context())
-		waiter.expectRest("")
+		waiter.ExpectRest("")
 		untilBlocked(t, s, 0)
 	})
 }
@@ -86,17 +87,17 @@ func TestBlockedIsNotIdle(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := New(Config{Store: newFake(), IdleTimeout: time.Second})
 		defer s.Close()
-		connect := func() *talk {
+		connect := func() *servertest.Conn {
 			near, far := net.Pipe()
 			s.accept(far, redisPort)
-			return &talk{t: t, socket: near}
+			return servertest.NewConn(t, near)
 		}
 		waiter := connect()
-		waiter.say("PING\r\nBLPOP q 0")
+		waiter.DoInline("PING\r\nBLPOP q 0")
 		time.Sleep(time.Hour)
-		connect().say("RPUSH q job")
+		connect().DoInline("RPUSH q job")
 		began := time.Now()
-		waiter.expectRest(popped)
+		waiter.ExpectRest(popped)
 		if idle := time.Since(began); idle != time.Second {
 			t.Errorf("closed %v after the reply", idle)
 		}
@@ -123,6 +124,6 @@ func TestFailedBlockingAheadOfOthers(t *testing.T) {
 	f := newFake()
 	f.verdict = failing(kv.Do, router.Unavailable)
 	_, address := start(t, Config{Store: f})
-	c := talk{t: t, socket: dial(t, address)}
-	c.expect("BLPOP q 0\r\nINCR n", "-ERR BLPOP \"q\": cause; nothing happened, so it may be tried again\r\n")
+	c := servertest.Dial(t, address)
+	c.Expect("BLPOP q 0\r\nINCR n", "-ERR BLPOP \"q\": cause; nothing happened, so it may be tried again\r\n")
 }

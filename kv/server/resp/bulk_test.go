@@ -10,6 +10,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/internal/servertest"
 )
 
 func TestCommandsWithVeryManyKeys(t *testing.T) {
@@ -52,7 +53,7 @@ func TestCommandsWithVeryManyKeys(t *testing.T) {
 
 func TestVeryManyKeysBeforeAnUpgrade(t *testing.T) {
 	_, address := start(t, Config{Store: newFakeAt(kv.TypesLevel)})
-	if got := exchange(t, address, "DEL"+manyKeys(kv.MaxOps+1)+"\r\n"); !strings.Contains(got, "the limit is 4096 until") {
+	if got := servertest.Exchange(t, address, "DEL"+manyKeys(kv.MaxOps+1)+"\r\n"); !strings.Contains(got, "the limit is 4096 until") {
 		t.Errorf("%q", got)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/understudy-kv/understudy/kv/internal/servertest"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -34,12 +35,12 @@ func TestMovedIsSaidOnlyToThoseWhoKnowTheCluster(t *testing.T) {
 		"other capability":   {"CLIENT CAPA other", "$-1\r\n"},
 	} {
 		_, address := start(t, Config{})
-		client := talk{t: t, socket: dial(t, address)}
-		client.say(row.first)
-		if got := client.say("GET " + key); got != row.want {
+		client := servertest.Dial(t, address)
+		client.DoInline(row.first)
+		if got := client.DoInline("GET " + key); got != row.want {
 			t.Errorf("%s: %q, want %q", name, got, row.want)
 		}
-		if got := client.say("GET " + keyOf(1)); got != "$-1\r\n" {
+		if got := client.DoInline("GET " + keyOf(1)); got != "$-1\r\n" {
 			t.Errorf("%s: %q for a key that this node leads", name, got)
 		}
 	}
@@ -74,7 +75,7 @@ func TestNobodyIsSentWhereNobodyCanGo(t *testing.T) {
 		f := newFake()
 		change(f)
 		_, address := start(t, Config{Store: f})
-		if got := exchange(t, address, "CLIENT CAPA redirect\r\nGET "+key+"\r\n"); got != "+OK\r\n$-1\r\n" {
+		if got := servertest.Exchange(t, address, "CLIENT CAPA redirect\r\nGET "+key+"\r\n"); got != "+OK\r\n$-1\r\n" {
 			t.Errorf("%s: %q", name, got)
 		}
 	}
@@ -89,7 +90,7 @@ func TestEachNodeHasOneRole(t *testing.T) {
 		return fmt.Sprintf("*4\r\n$8\r\n10.0.0.%d\r\n:7000\r\n$40\r\n%040x\r\n*0\r\n", id, id)
 	}
 	want := "*2\r\n*3\r\n:0\r\n:12287\r\n" + node(1) + "*3\r\n:12288\r\n:16383\r\n" + node(3)
-	if got := exchange(t, address, "CLUSTER SLOTS\r\n"); got != want {
+	if got := servertest.Exchange(t, address, "CLUSTER SLOTS\r\n"); got != want {
 		t.Errorf("got  %q\nwant %q", got, want)
 	}
 	f.mu.Lock()
@@ -102,7 +103,7 @@ func TestEachNodeHasOneRole(t *testing.T) {
 	}
 	want = "*3\r\n" + shard(1, "*4\r\n:0\r\n:4095\r\n:8192\r\n:12287\r\n") + shard(2, "*0\r\n") +
 		shard(3, "*4\r\n:4096\r\n:8191\r\n:12288\r\n:16383\r\n")
-	if got := exchange(t, address, "HELLO 3\r\nCLUSTER SHARDS\r\n"); !strings.HasSuffix(got, want) {
+	if got := servertest.Exchange(t, address, "HELLO 3\r\nCLUSTER SHARDS\r\n"); !strings.HasSuffix(got, want) {
 		t.Errorf("got  %q\nwant %q", got, want)
 	}
 }
@@ -114,17 +115,17 @@ func TestMovedNamesAnIPv6HostWithoutBrackets(t *testing.T) {
 	_, address := start(t, Config{Store: f})
 	key := keyOf(2)
 	want := fmt.Sprintf("+OK\r\n-MOVED %d 2001:db8::2:7000\r\n", ring.Slot([]byte(key)))
-	if got := exchange(t, address, "CLIENT CAPA redirect\r\nGET "+key+"\r\n"); got != want {
+	if got := servertest.Exchange(t, address, "CLIENT CAPA redirect\r\nGET "+key+"\r\n"); got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
-	if got := exchange(t, address, "CLUSTER NODES\r\n"); !strings.Contains(got, " 2001:db8::2:7000@17000 ") {
+	if got := servertest.Exchange(t, address, "CLUSTER NODES\r\n"); !strings.Contains(got, " 2001:db8::2:7000@17000 ") {
 		t.Errorf("CLUSTER NODES: %q", got)
 	}
 }
 
 func TestClusterCommands(t *testing.T) {
 	_, address := start(t, Config{})
-	nodes := exchange(t, address, "CLUSTER NODES\r\n")
+	nodes := servertest.Exchange(t, address, "CLUSTER NODES\r\n")
 	for _, line := range []string{
 		fmt.Sprintf("%040x 10.0.0.1:7000@17000 myself,master - 0 0 3 connected 0-8191\n", 1),
 		fmt.Sprintf("%040x 10.0.0.2:7000@17000 master - 0 0 3 connected 8192-12287\n", 2),
@@ -134,7 +135,7 @@ func TestClusterCommands(t *testing.T) {
 			t.Errorf("no %q in %q", line, nodes)
 		}
 	}
-	info := exchange(t, address, "CLUSTER INFO\r\n")
+	info := servertest.Exchange(t, address, "CLUSTER INFO\r\n")
 	for _, line := range []string{"cluster_state:ok\r\n", "cluster_slots_assigned:16384\r\n", "cluster_slots_ok:16384\r\n",
 		"cluster_known_nodes:3\r\n", "cluster_size:3\r\n", "cluster_current_epoch:3\r\n"} {
 		if !strings.Contains(info, line) {
@@ -154,7 +155,7 @@ func TestANodeThatListensEverywhereIsWhereTheClientFoundIt(t *testing.T) {
 	f.nodes.Members[1].Redis = ":7001"
 	f.nodes.Members[2].Redis = "nonsense"
 	_, address := start(t, Config{Store: f})
-	got := exchange(t, address, "CLUSTER NODES\r\n")
+	got := servertest.Exchange(t, address, "CLUSTER NODES\r\n")
 	for _, part := range []string{" 127.0.0.1:7000@17000 ", " :7001@17000 ", " nonsense:0@17000 "} {
 		if !strings.Contains(got, part) {
 			t.Errorf("no %q in %q", part, got)
@@ -188,7 +189,7 @@ func TestChangingMembers(t *testing.T) {
 		f := newFake()
 		c.change(f)
 		_, address := start(t, Config{Store: f})
-		if got := exchange(t, address, c.command+"\r\n"); !strings.Contains(got, c.want) {
+		if got := servertest.Exchange(t, address, c.command+"\r\n"); !strings.Contains(got, c.want) {
 			t.Errorf("%s: no %q in %q", c.name, c.want, got)
 		}
 	}
@@ -198,8 +199,8 @@ func TestChangingMembers(t *testing.T) {
 func TestMovedWaitsForNewLeader(t *testing.T) {
 	f := newFake()
 	_, address := start(t, Config{Store: f})
-	client := talk{t: t, socket: dial(t, address)}
-	client.say("CLIENT CAPA redirect")
+	client := servertest.Dial(t, address)
+	client.DoInline("CLIENT CAPA redirect")
 	for _, step := range []struct {
 		at     time.Duration
 		leader ring.NodeID
@@ -215,7 +216,7 @@ func TestMovedWaitsForNewLeader(t *testing.T) {
 		f.mu.Lock()
 		f.nodes.Stamp, f.nodes.Leaders = raft.Stamp(time.Hour+step.at), []ring.NodeID{step.leader, 1, 2, 3}
 		f.mu.Unlock()
-		if got := client.say("GET " + keyOf(0)); strings.HasPrefix(got, "-MOVED") != step.moved {
+		if got := client.DoInline("GET " + keyOf(0)); strings.HasPrefix(got, "-MOVED") != step.moved {
 			t.Errorf("%+v: %q", step, got)
 		}
 	}

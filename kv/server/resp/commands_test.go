@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/internal/servertest"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/server/resp/internal/parser"
@@ -29,17 +30,16 @@ func play(t *testing.T, rows []row) {
 
 func playOn(t *testing.T, address string, resp3 bool, rows []row) {
 	t.Helper()
-	socket := dial(t, address)
-	client := talk{t: t, socket: socket}
+	client := servertest.Dial(t, address)
 	if resp3 {
-		client.say("HELLO 3")
+		client.DoInline("HELLO 3")
 	}
 	for _, r := range rows {
 		want := r.two
 		if resp3 && r.three != "" {
 			want = r.three
 		}
-		if got := client.say(r.command); got != want {
+		if got := client.DoInline(r.command); got != want {
 			t.Errorf("resp3=%v: %s: %q, want %q", resp3, r.command, got, want)
 		}
 	}
@@ -163,16 +163,16 @@ func TestKeysOfSeveralSlots(t *testing.T) {
 
 func TestSeveralPartitionsBeforeAnUpgrade(t *testing.T) {
 	_, address := start(t, Config{Store: newFakeAt(kv.KeyspaceLevel - 1)})
-	c := &talk{t: t, socket: dial(t, address)}
-	c.expect("MSET a 1 x 2", "+OK\r\n")
-	c.expect("SET b 3", "+OK\r\n")
+	c := servertest.Dial(t, address)
+	c.Expect("MSET a 1 x 2", "+OK\r\n")
+	c.Expect("SET b 3", "+OK\r\n")
 	for _, command := range []string{"MSET a 1 b 2", "RENAME a b", "BLMOVE a b LEFT LEFT 0", "WATCH a b", "EVAL return 2 a b"} {
-		c.expect(command, "-"+crossPartition+"\r\n")
+		c.Expect(command, "-"+crossPartition+"\r\n")
 	}
-	c.expect("SWAPDB 0 1", "-"+swapNeedsUpgrade+"\r\n")
-	c.expect("MGET a b c", "*3\r\n$1\r\n1\r\n$1\r\n3\r\n$-1\r\n")
-	c.expect("DBSIZE", ":3\r\n")
-	c.expect("DEL a b c x", ":3\r\n")
+	c.Expect("SWAPDB 0 1", "-"+swapNeedsUpgrade+"\r\n")
+	c.Expect("MGET a b c", "*3\r\n$1\r\n1\r\n$1\r\n3\r\n$-1\r\n")
+	c.Expect("DBSIZE", ":3\r\n")
+	c.Expect("DEL a b c x", ":3\r\n")
 }
 
 func TestServerCommands(t *testing.T) {
@@ -366,7 +366,7 @@ func TestEveryCommandIsDescribedAndCanBeRun(t *testing.T) {
 			least = -least
 		}
 		request := c.Name + strings.Repeat(" 1", least-1) + "\r\nPING\r\n"
-		if got := exchange(t, address, request); !strings.HasSuffix(got, "+PONG\r\n") && c.Name != "quit" && c.Name != "multi" {
+		if got := servertest.Exchange(t, address, request); !strings.HasSuffix(got, "+PONG\r\n") && c.Name != "quit" && c.Name != "multi" {
 			t.Errorf("%q: %q", request, got)
 		}
 	}
@@ -385,23 +385,23 @@ func TestHelloTellsWhoIsThere(t *testing.T) {
 	body := "$6\r\nserver\r\n$5\r\nredis\r\n$7\r\nversion\r\n$5\r\n7.4.0\r\n$5\r\nproto\r\n:%d\r\n$2\r\nid\r\n:%d\r\n" +
 		"$4\r\nmode\r\n$7\r\ncluster\r\n$4\r\nrole\r\n$6\r\nmaster\r\n$7\r\nmodules\r\n*0\r\n"
 	want := fmt.Sprintf("*14\r\n"+body+"%%7\r\n"+body+"%%7\r\n"+body+"*14\r\n"+body, 2, 1, 3, 1, 3, 1, 2, 1)
-	if got := exchange(t, address, "HELLO\r\nHELLO 3 SETNAME x\r\nHELLO\r\nHELLO 2\r\n"); got != want {
+	if got := servertest.Exchange(t, address, "HELLO\r\nHELLO 3 SETNAME x\r\nHELLO\r\nHELLO 2\r\n"); got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
 
 func TestClientsAreListed(t *testing.T) {
 	_, address := start(t, Config{})
-	other := talk{t: t, socket: dial(t, address)}
-	other.say("HELLO 3 SETNAME other")
-	other.say("CLIENT SETINFO LIB-NAME lib")
-	got := exchange(t, address, "CLIENT LIST\r\n")
+	other := servertest.Dial(t, address)
+	other.DoInline("HELLO 3 SETNAME other")
+	other.DoInline("CLIENT SETINFO LIB-NAME lib")
+	got := servertest.Exchange(t, address, "CLIENT LIST\r\n")
 	for _, part := range []string{"id=1 addr=127.0.0.1:", "name=other ", "cmd=client|setinfo", "resp=3 lib-name=lib lib-ver=\n", "id=2 ", "cmd=client|list"} {
 		if !strings.Contains(got, part) {
 			t.Errorf("no %q in %q", part, got)
 		}
 	}
-	if got := exchange(t, address, "CLIENT LIST ID 1\r\n"); strings.Count(got, "id=") != 1 {
+	if got := servertest.Exchange(t, address, "CLIENT LIST ID 1\r\n"); strings.Count(got, "id=") != 1 {
 		t.Errorf("CLIENT LIST ID 1: %q", got)
 	}
 }
@@ -410,24 +410,24 @@ func TestClientReplySilencesACommandOrAll(t *testing.T) {
 	_, address := start(t, Config{})
 	request := "ECHO 1\nCLIENT REPLY SKIP\nSET a 2\nECHO 3\nCLIENT REPLY OFF\nECHO 4\nFOO\nCLIENT REPLY ON\nGET a\n"
 	want := "$1\r\n1\r\n$1\r\n3\r\n+OK\r\n$1\r\n2\r\n"
-	if got := exchange(t, address, request); got != want {
+	if got := servertest.Exchange(t, address, request); got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
 
 func TestInfoHasTheSectionsAskedFor(t *testing.T) {
 	_, address := start(t, Config{Version: "v9"})
-	all := exchange(t, address, "SET a 1\r\nINFO\r\n")
+	all := servertest.Exchange(t, address, "SET a 1\r\nINFO\r\n")
 	for _, part := range []string{"# Server\r\nredis_version:7.4.0\r\n", "understudy_version:v9\r\n", "\r\n\r\n# Clients\r\nconnected_clients:1\r\n",
 		"loading:0\r\n", "total_commands_processed:", "# Cluster\r\ncluster_enabled:1\r\n", "# Keyspace\r\ndb0:keys=1,expires=0,avg_ttl=0\r\n"} {
 		if !strings.Contains(all, part) {
 			t.Errorf("no %q in %q", part, all)
 		}
 	}
-	if got, want := exchange(t, address, "INFO cluster\r\n"), "$30\r\n# Cluster\r\ncluster_enabled:1\r\n\r\n"; got != want {
+	if got, want := servertest.Exchange(t, address, "INFO cluster\r\n"), "$30\r\n# Cluster\r\ncluster_enabled:1\r\n\r\n"; got != want {
 		t.Errorf("INFO cluster: %q, want %q", got, want)
 	}
-	if got, want := exchange(t, address, "INFO nothing\r\n"), "$0\r\n\r\n"; got != want {
+	if got, want := servertest.Exchange(t, address, "INFO nothing\r\n"), "$0\r\n\r\n"; got != want {
 		t.Errorf("INFO nothing: %q, want %q", got, want)
 	}
 }
@@ -436,7 +436,7 @@ func TestInfoLeavesOutWhatItCannotCount(t *testing.T) {
 	f := newFake()
 	f.verdict = failing(kv.Size, router.Unavailable)
 	_, address := start(t, Config{Store: f})
-	if got, want := exchange(t, address, "INFO keyspace\r\n"), "$12\r\n# Keyspace\r\n\r\n"; got != want {
+	if got, want := servertest.Exchange(t, address, "INFO keyspace\r\n"), "$12\r\n# Keyspace\r\n\r\n"; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
 }
@@ -444,11 +444,11 @@ func TestInfoLeavesOutWhatItCannotCount(t *testing.T) {
 // These are what redis-cli --stat, redis_exporter and dashboards look for.
 func TestInfoHasWhatMonitorsRead(t *testing.T) {
 	_, address := start(t, Config{})
-	client := talk{t: t, socket: dial(t, address)}
-	client.say("MSET {t}a 1 {t}b 2")
-	client.say("MGET {t}a {t}b {t}c")
-	client.say("GET none")
-	info := client.say("INFO")
+	client := servertest.Dial(t, address)
+	client.DoInline("MSET {t}a 1 {t}b 2")
+	client.DoInline("MGET {t}a {t}b {t}c")
+	client.DoInline("GET none")
+	info := client.DoInline("INFO")
 	for _, line := range []string{"\r\nused_memory:", "\r\nmaxmemory:0\r\n", "\r\nconnected_clients:1\r\n", "\r\nblocked_clients:0\r\n",
 		"\r\ntotal_connections_received:1\r\n", "\r\ntotal_commands_processed:3\r\n", "\r\nkeyspace_hits:2\r\n", "\r\nkeyspace_misses:2\r\n",
 		"\r\nevicted_keys:0\r\n", "\r\nused_cpu_user:", "\r\nuptime_in_seconds:", "\r\ndb0:keys=2,expires=0,"} {
@@ -459,7 +459,7 @@ func TestInfoHasWhatMonitorsRead(t *testing.T) {
 	if strings.Contains(info, "used_memory:0\r\n") || strings.Contains(info, "net_input_bytes:0\r\n") {
 		t.Errorf("nothing is used: %s", info)
 	}
-	if info := client.say("CONFIG RESETSTAT") + client.say("INFO stats"); !strings.Contains(info, "keyspace_hits:0") {
+	if info := client.DoInline("CONFIG RESETSTAT") + client.DoInline("INFO stats"); !strings.Contains(info, "keyspace_hits:0") {
 		t.Errorf("after a reset: %s", info)
 	}
 	for bytes, want := range map[uint64]string{1: "1B", 1536: "1.50K", 3 << 20: "3.00M", 5 << 40: "5.00T", 1 << 50: "1024.00T"} {

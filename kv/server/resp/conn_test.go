@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors/tcp"
+	"github.com/understudy-kv/understudy/kv/internal/servertest"
 	"github.com/understudy-kv/understudy/kv/router"
 )
 
@@ -40,7 +41,7 @@ func TestRepliesKeepTheOrderOfTheCommands(t *testing.T) {
 			fmt.Fprintf(&want, "-ERR unknown command 'FOO', with args beginning with: '%d' \r\n", i)
 		}
 	}
-	if got := exchange(t, address, request.String()); got != want.String() {
+	if got := servertest.Exchange(t, address, request.String()); got != want.String() {
 		t.Errorf("%d bytes of replies differ from the %d wanted", len(got), want.Len())
 	}
 }
@@ -57,7 +58,7 @@ func TestManyConnectionsShareNothing(t *testing.T) {
 				fmt.Fprintf(&request, "APPEND c%d %d,\r\nSTRLEN c%d\r\n", c, i%10, c)
 				fmt.Fprintf(&want, ":%d\r\n:%d\r\n", 2*i+2, 2*i+2)
 			}
-			if got := exchange(t, address, request.String()); got != want.String() {
+			if got := servertest.Exchange(t, address, request.String()); got != want.String() {
 				t.Errorf("connection %d got the replies of another", c)
 			}
 		})
@@ -68,7 +69,7 @@ func TestManyConnectionsShareNothing(t *testing.T) {
 func TestWhatArrivesTogetherIsSubmittedTogether(t *testing.T) {
 	f := newFake()
 	_, address := start(t, Config{Store: f})
-	exchange(t, address, strings.Repeat("SET k v\r\nPING\r\n", 20))
+	servertest.Exchange(t, address, strings.Repeat("SET k v\r\nPING\r\n", 20))
 	if len(f.batches) != 1 || f.batches[0] != 20 {
 		t.Errorf("batches of %v calls, want one of 20", f.batches)
 	}
@@ -79,10 +80,8 @@ func TestACommandOnAllKeysWaitsForThoseBeforeIt(t *testing.T) {
 	release := make(chan struct{})
 	f.late = holding(release)
 	_, address := start(t, Config{Store: f})
-	socket := dial(t, address)
-	if _, err := io.WriteString(socket, "SET a 1\r\nSET b 1\r\nSET c 1\r\nDBSIZE\r\nDEL a\r\n"); err != nil {
-		t.Fatal(err)
-	}
+	socket := servertest.Dial(t, address)
+	socket.SendRaw("SET a 1\r\nSET b 1\r\nSET c 1\r\nDBSIZE\r\nDEL a\r\n")
 	f.waitForBatches(t, 1)
 	if n := len(f.batchesSoFar()); n != 1 {
 		t.Fatalf("%d batches under way before the first is done", n)
@@ -102,8 +101,8 @@ func TestCallsOfAConnectionAreOneStream(t *testing.T) {
 		return nil
 	}
 	_, address := start(t, Config{Store: f})
-	exchange(t, address, "SET a 1\r\nGET a\r\n")
-	exchange(t, address, "GET a\r\n")
+	servertest.Exchange(t, address, "SET a 1\r\nGET a\r\n")
+	servertest.Exchange(t, address, "GET a\r\n")
 	if len(streams) != 2 || streams[1] != 2 || streams[2] != 1 || streams[0] != 0 {
 		t.Errorf("calls by stream: %v", streams)
 	}
@@ -121,7 +120,7 @@ func TestAConnectionInFlightIsNotReadBeyondItsLimit(t *testing.T) {
 			c.Store = f
 			_, address := start(t, c)
 			done := make(chan string)
-			go func() { done <- exchange(t, address, strings.Repeat("SET k v\r\n", 1000)) }()
+			go func() { done <- servertest.Exchange(t, address, strings.Repeat("SET k v\r\n", 1000)) }()
 			f.waitForBatches(t, 1)
 			if total := f.opsSoFar(); total > 10 {
 				t.Errorf("%d calls in flight", total)
@@ -148,8 +147,8 @@ func FuzzConversation(f *testing.F) {
 		}
 	}
 	f.Fuzz(func(t *testing.T, input []byte) {
-		exchange(t, address, string(input))
-		if got := exchange(t, address, "PING\r\n"); got != "+PONG\r\n" {
+		servertest.Exchange(t, address, string(input))
+		if got := servertest.Exchange(t, address, "PING\r\n"); got != "+PONG\r\n" {
 			t.Errorf("after %q: %q", input, got)
 		}
 	})
@@ -157,18 +156,18 @@ func FuzzConversation(f *testing.F) {
 
 func TestProtocolErrorsAreAnsweredAndEndTheConnection(t *testing.T) {
 	_, address := start(t, Config{})
-	got := exchange(t, address, "SET a 1\r\n*1\r\n:5\r\nSET a 2\r\n"+strings.Repeat("x", 1<<20))
+	got := servertest.Exchange(t, address, "SET a 1\r\n*1\r\n:5\r\nSET a 2\r\n"+strings.Repeat("x", 1<<20))
 	if want := "+OK\r\n-ERR Protocol error: expected '$', got ':'\r\n"; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
-	if got := exchange(t, address, "GET a\r\n"); got != "$1\r\n1\r\n" {
+	if got := servertest.Exchange(t, address, "GET a\r\n"); got != "$1\r\n1\r\n" {
 		t.Errorf("what came after a protocol error was done: %q", got)
 	}
 }
 
 func TestQuitEndsTheConnection(t *testing.T) {
 	_, address := start(t, Config{})
-	if got := exchange(t, address, "PING\r\nQUIT\r\nPING\r\n"); got != "+PONG\r\n+OK\r\n" {
+	if got := servertest.Exchange(t, address, "PING\r\nQUIT\r\nPING\r\n"); got != "+PONG\r\n+OK\r\n" {
 		t.Errorf("%q", got)
 	}
 }
@@ -176,7 +175,7 @@ func TestQuitEndsTheConnection(t *testing.T) {
 func TestBrowsersAreHungUpOn(t *testing.T) {
 	_, address := start(t, Config{})
 	for _, line := range []string{"POST / HTTP/1.1", "Host: localhost"} {
-		got := exchange(t, address, line+"\r\nSET a 1\r\n")
+		got := servertest.Exchange(t, address, line+"\r\nSET a 1\r\n")
 		if !strings.HasPrefix(got, "-ERR unknown command") || strings.Contains(got, "OK") {
 			t.Errorf("%s: %q", line, got)
 		}
@@ -235,7 +234,7 @@ func eventually(holds func() bool) bool {
 
 func TestAnIdleClientIsDisconnectedIfAskedTo(t *testing.T) {
 	s, address := start(t, Config{IdleTimeout: 20 * time.Millisecond})
-	dial(t, address)
+	servertest.Dial(t, address)
 	if !untilClosed(s) {
 		t.Error("it is still connected")
 	}
@@ -246,21 +245,16 @@ func TestWaitingForAReplyIsNotIdle(t *testing.T) {
 	release := make(chan struct{})
 	f.late = holding(release)
 	_, address := start(t, Config{Store: f, IdleTimeout: 10 * time.Millisecond})
-	client := dial(t, address)
-	if _, err := io.WriteString(client, "SET a 1\r\n"); err != nil {
-		t.Fatal(err)
-	}
+	client := servertest.Dial(t, address)
+	client.SendRaw("SET a 1\r\n")
 	time.Sleep(50 * time.Millisecond)
 	close(release)
-	reply, err := io.ReadAll(client)
-	if string(reply) != "+OK\r\n" || err != nil {
-		t.Errorf("%q, %v", reply, err)
-	}
+	client.ExpectRest("+OK\r\n")
 }
 
 func TestACommandInPiecesIsPutTogether(t *testing.T) {
 	_, address := start(t, Config{})
-	socket := dial(t, address)
+	socket := servertest.Dial(t, address)
 	for _, b := range []byte("*2\r\n$4\r\nECHO\r\n$2\r\nhi\r\n") {
 		if _, err := socket.Write([]byte{b}); err != nil {
 			t.Fatal(err)

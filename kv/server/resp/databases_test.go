@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/internal/servertest"
 )
 
 // The keys a and b are in different partitions.
@@ -48,7 +49,7 @@ func TestDatabasesOfSeveralPartitions(t *testing.T) {
 
 func TestClientInfoShowsDatabase(t *testing.T) {
 	_, address := start(t, Config{})
-	got := exchange(t, address, "SELECT 7\r\nCLIENT INFO\r\nRESET\r\nCLIENT INFO\r\n")
+	got := servertest.Exchange(t, address, "SELECT 7\r\nCLIENT INFO\r\nRESET\r\nCLIENT INFO\r\n")
 	if before, after, _ := strings.Cut(got, "+RESET"); !strings.Contains(before, " db=7 ") || !strings.Contains(after, " db=0 ") {
 		t.Error(got)
 	}
@@ -56,8 +57,8 @@ func TestClientInfoShowsDatabase(t *testing.T) {
 
 func TestDirectReadsUseSelectedDatabase(t *testing.T) {
 	s, address := startLeased(t, Config{}, nil)
-	exchange(t, address, "SET a 0\r\nSELECT 1\r\nSET a 1\r\n")
-	got := exchange(t, address, "GET a\r\nSELECT 1\r\nGET a\r\nSELECT 0\r\nGET a\r\n")
+	servertest.Exchange(t, address, "SET a 0\r\nSELECT 1\r\nSET a 1\r\n")
+	got := servertest.Exchange(t, address, "GET a\r\nSELECT 1\r\nGET a\r\nSELECT 0\r\nGET a\r\n")
 	if want := "$1\r\n0\r\n+OK\r\n$1\r\n1\r\n+OK\r\n$1\r\n0\r\n"; got != want || s.Stats().DirectReads != 3 {
 		t.Errorf("%q with %d direct reads, want %q with 3", got, s.Stats().DirectReads, want)
 	}
@@ -68,7 +69,7 @@ func TestLongValueInSelectedDatabase(t *testing.T) {
 		t.Skip("short: reads 70 MB")
 	}
 	_, address := start(t, Config{})
-	got := exchange(t, address, "SELECT 1\r\nSETRANGE a 70000000 x\r\nGETRANGE a 1 -1\r\n")
+	got := servertest.Exchange(t, address, "SELECT 1\r\nSETRANGE a 70000000 x\r\nGETRANGE a 1 -1\r\n")
 	if !strings.HasSuffix(got, "\x00x\r\n") || len(got) < 70000000 {
 		t.Errorf("%d bytes: %.200q", len(got), got)
 	}

@@ -1,7 +1,6 @@
 package resp_test
 
 import (
-	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -11,7 +10,7 @@ import (
 
 // recordEvents turns all keyspace notifications on. The function that it returns ends the recording, with the help of
 // another connection, and returns the events. Several partitions order only the events of each key, so byKey groups them.
-func recordEvents(t *testing.T, server net.Addr, s sequence) (finish func(other *endpoint, byKey bool) []observation) {
+func recordEvents(t *testing.T, server string, s sequence) (finish func(other *endpoint, byKey bool) []observation) {
 	// When Redis removes an expired key is open, and a flush may come first.
 	ignored := []string{"expired"}
 	if slices.ContainsFunc(s.steps, func(step drawnStep) bool { return strings.HasSuffix(step.row, inRedis70) }) {

@@ -1,15 +1,14 @@
 package resp_test
 
 import (
-	"bufio"
 	"fmt"
-	"net"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/understudy-kv/understudy/kv/internal/servertest"
 	"github.com/understudy-kv/understudy/kv/redis/draw"
 	"github.com/understudy-kv/understudy/kv/reply"
 )
@@ -22,7 +21,7 @@ type observation struct {
 
 // play empties a server, sends it a sequence, and reads all that it holds then. Consecutive steps of a
 // connection are one pipeline.
-func play(t *testing.T, server net.Addr, s sequence, eventsByKey bool) (seen []observation) {
+func play(t *testing.T, server string, s sequence, eventsByKey bool) (seen []observation) {
 	var conns [3]*endpoint // the last is never in a transaction
 	for i := range conns {
 		conns[i] = dialEndpoint(t, server)
@@ -213,18 +212,16 @@ func sortGroups(items []respValue, width int) []respValue {
 
 // An endpoint is a connection that keeps the types of replies apart, as libraries do not.
 type endpoint struct {
-	net.Conn
+	*servertest.Conn
 	t       *testing.T
-	in      *bufio.Reader
 	unsent  []drawnStep
 	inMulti bool
 	queued  []drawnStep // since MULTI
 	script  string      // unless empty, it calls the drawn commands
 }
 
-func dialEndpoint(t *testing.T, server net.Addr) *endpoint {
-	c := must(net.Dial(server.Network(), server.String()))(t)
-	return &endpoint{Conn: c, t: t, in: bufio.NewReader(c)}
+func dialEndpoint(t *testing.T, server string) *endpoint {
+	return &endpoint{Conn: servertest.Dial(t, server), t: t}
 }
 
 // do returns the reply to a command as it is. The pipeline must be empty.
@@ -233,6 +230,19 @@ func (e *endpoint) do(args ...string) respValue {
 	return e.drain()[0].reply
 }
 
+// expect sends each command, whose words are separated by spaces, and checks that its reply contains the next text.
+func (e *endpoint) expect(commandsAndReplies ...string) {
+	e.t.Helper()
+	for pair := range slices.Chunk(commandsAndReplies, 2) {
+		if got := e.do(strings.Fields(pair[0])...).String(); !strings.Contains(got, pair[1]) {
+			e.t.Errorf("%s: got %s, want %s", pair[0], got, pair[1])
+		}
+	}
+}
+
+// next returns the next reply or push message.
+func (e *endpoint) next() respValue { return respValueOf(e.Receive()) }
+
 func (e *endpoint) send(step drawnStep) { e.unsent = append(e.unsent, step) }
 
 // neverScripted are the rows that are sent directly even in a scripted sequence. Steps without a row are not drawn.
@@ -240,21 +250,18 @@ var neverScripted = []string{"", "multi", "exec", "discard", "watch", "unwatch",
 
 // drain writes the pipeline and reads its replies.
 func (e *endpoint) drain() (seen []observation) {
-	var out []byte
+	var pipeline strings.Builder
 	for _, step := range e.unsent {
 		args := step.args
 		if e.script != "" && !slices.Contains(neverScripted, step.row) {
 			args = append([]string{"EVAL", e.script, "0"}, args...)
 		}
-		out = fmt.Appendf(out, "*%d\r\n", len(args))
-		for _, arg := range args {
-			out = fmt.Appendf(out, "$%d\r\n%s\r\n", len(arg), arg)
-		}
+		pipeline.WriteString(servertest.Encode(args...))
 	}
-	_ = e.SetDeadline(time.Now().Add(patience))
-	must(e.Write(out))(e.t)
+	e.SendRaw(pipeline.String())
 	for _, step := range e.unsent {
-		v, err := readValue(e.in)
+		decoded, err := e.TryReceive()
+		v := respValueOf(decoded)
 		switch {
 		case err != nil:
 			e.t.Fatalf("%v did not answer %v: %v", e.RemoteAddr(), step, err)
@@ -294,11 +301,6 @@ type respValue struct {
 	text  string
 	items []respValue
 	unit  time.Duration // of a number that depends on a clock
-}
-
-func readValue(in *bufio.Reader) (respValue, error) {
-	v, err := reply.Read(in)
-	return respValueOf(v), err
 }
 
 func respValueOf(decoded reply.Value) respValue {

@@ -5,7 +5,6 @@ import (
 	"flag"
 	"fmt"
 	"maps"
-	"net"
 	"os"
 	"slices"
 	"strings"
@@ -127,7 +126,7 @@ func TestDifferentialRedis8(t *testing.T) {
 	}
 	redis, _ := servertest.StartRedis(t, servertest.RedisConfig{Program: program, Settings: comparableSettings})
 	pairs := pairWith(t, redis)
-	docs := dialAddress(t, pairs[0].ours.String()).do("COMMAND", "DOCS").fields()
+	docs := dialEndpoint(t, pairs[0].ours).do("COMMAND", "DOCS").fields()
 	var rows []draw.Row
 	for name := range strings.FieldsSeq("set delex msetex hsetex hgetex hgetdel hgetall hpersist") {
 		doc := docs[name].fields()
@@ -174,10 +173,10 @@ var comparableSettings = []string{
 }
 
 // startRedis runs Redis until the test ends, or skips the test. It accepts version 7.0, and others such as "7.4".
-func startRedis(t *testing.T, others ...string) net.Addr { return startRedisWith(t, nil, others...) }
+func startRedis(t *testing.T, others ...string) string { return startRedisWith(t, nil, others...) }
 
 // startRedisWith is startRedis with further settings.
-func startRedisWith(t *testing.T, settings []string, others ...string) net.Addr {
+func startRedisWith(t *testing.T, settings []string, others ...string) string {
 	if _, version := servertest.RedisVersion(t, "redis-server"); !slices.Contains(append(others, "7.0"), fmt.Sprintf("%.1f", version)) {
 		t.Skipf("needs redis-server 7.0, and found %.1f", version)
 	}
@@ -186,8 +185,8 @@ func startRedisWith(t *testing.T, settings []string, others ...string) net.Addr 
 }
 
 // startNode runs a cluster of one node.
-func startNode(t *testing.T, partitions int) net.Addr {
-	return must(net.ResolveTCPAddr("tcp", startLocal(t, 1, partitions).RedisAddrs()[0]))(t)
+func startNode(t *testing.T, partitions int) string {
+	return startLocal(t, 1, partitions).RedisAddrs()[0]
 }
 
 // readRows returns the rows in our reply to COMMAND DOCS that Redis has too.
@@ -232,7 +231,7 @@ func options(docs respValue) (words []string) {
 }
 
 type serverPair struct {
-	ours, redis net.Addr
+	ours, redis string
 	partitions  int
 }
 
@@ -245,7 +244,7 @@ func startPairs(t *testing.T, versions ...string) serverPairs {
 	return pairWith(t, startRedis(t, versions...))
 }
 
-func pairWith(t *testing.T, redis net.Addr) (pairs serverPairs) {
+func pairWith(t *testing.T, redis string) (pairs serverPairs) {
 	counts := []int{1, 16}
 	if *partitions != 0 {
 		counts = []int{*partitions}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/internal/servertest"
 	"github.com/understudy-kv/understudy/kv/router"
 )
 
@@ -84,9 +85,9 @@ func TestWhichReadsAreDirect(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			s, address := startLeased(t, Config{}, nil)
-			exchange(t, address, "SET a 1\r\nSET b 2\r\nHSET h f 3\r\nSET long "+long+"\r\n")
+			servertest.Exchange(t, address, "SET a 1\r\nSET b 2\r\nHSET h f 3\r\nSET long "+long+"\r\n")
 			lines := func(text string) string { return strings.ReplaceAll(text, "|", "\r\n") + "\r\n" }
-			if got := exchange(t, address, lines(test.commands)); got != lines(test.want) {
+			if got := servertest.Exchange(t, address, lines(test.commands)); got != lines(test.want) {
 				t.Errorf("got %.200q, want %.200q", got, lines(test.want))
 			}
 			if got := s.Stats().DirectReads; got != test.direct {
@@ -98,7 +99,7 @@ func TestWhichReadsAreDirect(t *testing.T) {
 
 func TestDirectReadsNeedALogin(t *testing.T) {
 	_, address := startLeased(t, Config{Password: func([]byte) bool { return false }}, nil)
-	if got := exchange(t, address, "GET a\r\n"); got != "-"+noLogin+"\r\n" {
+	if got := servertest.Exchange(t, address, "GET a\r\n"); got != "-"+noLogin+"\r\n" {
 		t.Errorf("got %q", got)
 	}
 }
@@ -106,7 +107,7 @@ func TestDirectReadsNeedALogin(t *testing.T) {
 // The lease ends and returns, or the replica is busy, at every position of a pipeline.
 func TestPipelineKeepsItsOrderWhenDirectReadsAreDeclined(t *testing.T) {
 	s, address := startLeased(t, Config{MaxInFlight: 8}, func(nth int64) bool { return nth%23 < 2 })
-	client := &talk{t: t, socket: dial(t, address)}
+	client := servertest.Dial(t, address)
 	var counts [8]int
 	sent := 0
 	for round := range 100 {
@@ -120,9 +121,9 @@ func TestPipelineKeepsItsOrderWhenDirectReadsAreDeclined(t *testing.T) {
 			value := fmt.Sprint(counts[key])
 			commands, want = append(commands, fmt.Sprint("GET k", key)), append(want, fmt.Sprintf("$%d\r\n%s\r\n", len(value), value))
 		}
-		got := []string{client.say(strings.Join(commands, "\r\n"))}
+		got := []string{client.DoInline(strings.Join(commands, "\r\n"))}
 		for len(got) < len(want) {
-			got = append(got, client.hear())
+			got = append(got, client.ReceiveRaw())
 		}
 		sent += len(commands)
 		if !slices.Equal(got, want) {
@@ -137,15 +138,15 @@ func TestPipelineKeepsItsOrderWhenDirectReadsAreDeclined(t *testing.T) {
 func TestDirectReadsAreCounted(t *testing.T) {
 	var timed atomic.Int64
 	_, address := startLeased(t, Config{OnDirectRead: func(time.Duration) { timed.Add(1) }}, nil)
-	exchange(t, address, "SET a 1\r\n")
-	client := &talk{t: t, socket: dial(t, address)}
-	client.expect("CONFIG RESETSTAT", "+OK\r\n")
-	client.expect("GET a\r\nMGET a {a}x {a}y", "$1\r\n1\r\n")
-	client.hear()
-	if list := exchange(t, address, "CLIENT LIST\r\n"); !strings.Contains(list, "cmd=mget") {
+	servertest.Exchange(t, address, "SET a 1\r\n")
+	client := servertest.Dial(t, address)
+	client.Expect("CONFIG RESETSTAT", "+OK\r\n")
+	client.Expect("GET a\r\nMGET a {a}x {a}y", "$1\r\n1\r\n")
+	client.ReceiveRaw()
+	if list := servertest.Exchange(t, address, "CLIENT LIST\r\n"); !strings.Contains(list, "cmd=mget") {
 		t.Errorf("CLIENT LIST lacks the last command: %q", list)
 	}
-	info := client.say("INFO stats")
+	info := client.DoInline("INFO stats")
 	for _, want := range []string{"total_direct_reads:2\r", "keyspace_hits:2\r", "keyspace_misses:2\r"} {
 		if !strings.Contains(info, want) {
 			t.Errorf("INFO lacks %q: %q", want, info)
@@ -166,11 +167,9 @@ func TestDirectReadsOfAClientThatReadsLate(t *testing.T) {
 		fmt.Fprintf(&want, "$%d\r\n%s\r\n", len(value)-i, value[i:])
 	}
 	s, address := startLeased(t, Config{}, nil)
-	exchange(t, address, "SET a "+value+"\r\n")
-	socket := dial(t, address)
-	if _, err := io.WriteString(socket, commands.String()); err != nil {
-		t.Fatal(err)
-	}
+	servertest.Exchange(t, address, "SET a "+value+"\r\n")
+	socket := servertest.Dial(t, address)
+	socket.SendRaw(commands.String())
 	for deadline := time.Now().Add(time.Minute); s.Stats().DirectReads < reads; time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatalf("only %d reads were answered", s.Stats().DirectReads)
@@ -184,11 +183,9 @@ func TestDirectReadsOfAClientThatReadsLate(t *testing.T) {
 
 func TestUnreadDirectRepliesAreLimited(t *testing.T) {
 	s, address := startLeased(t, Config{MaxUnreadBytes: 1 << 20, MemoryTimeout: 10 * time.Millisecond}, nil)
-	exchange(t, address, "SET a "+strings.Repeat("v", 8<<10)+"\r\n")
+	servertest.Exchange(t, address, "SET a "+strings.Repeat("v", 8<<10)+"\r\n")
 	const reads = 4 << 20 // their 28 MiB do not fit into the buffers of the sockets, so the server must drop them
-	if _, err := io.WriteString(dial(t, address), strings.Repeat("GET a\r\n", reads)); err != nil {
-		t.Fatal(err)
-	}
+	servertest.Dial(t, address).SendRaw(strings.Repeat("GET a\r\n", reads))
 	if n := s.Stats().DirectReads; n == 0 || n > 10_000 {
 		t.Errorf("%d reads were answered for a client that takes no replies", n)
 	}

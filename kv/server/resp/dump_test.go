@@ -42,7 +42,7 @@ func TestMigrateFromRedis(t *testing.T) {
 	node := startNode(t, 4)
 	ours := dialEndpoint(t, node)
 	defer ours.Close()
-	host, port, _ := net.SplitHostPort(node.String())
+	host, port, _ := net.SplitHostPort(node)
 	redis := dialEndpoint(t, startRedis(t))
 	defer redis.Close()
 	expect := func(e *endpoint, want, command string) {
@@ -128,8 +128,8 @@ func TestRestoreWakesAndInvalidates(t *testing.T) {
 	cache.do("HELLO", "3")
 	cache.do("CLIENT", "TRACKING", "ON")
 	cache.do("DUMP", "c")
-	must(fmt.Fprint(popper, "BLPOP c 0\r\n"))(t)
-	must(fmt.Fprint(reader, "XREAD BLOCK 0 STREAMS d 0\r\n"))(t)
+	popper.Send("BLPOP", "c", "0")
+	reader.Send("XREAD", "BLOCK", "0", "STREAMS", "d", "0")
 	for began := time.Now(); !strings.Contains(e.do("INFO", "clients").text, "blocked_clients:2"); time.Sleep(time.Millisecond) {
 		if time.Since(began) > patience {
 			t.Fatal("the clients do not block")
@@ -143,7 +143,7 @@ func TestRestoreWakesAndInvalidates(t *testing.T) {
 		t.Fatal(got)
 	}
 	for i, want := range []string{"job", "entry", "invalidate"} {
-		if got := must(readValue(conns[1+i].in))(t).String(); !strings.Contains(got, want) {
+		if got := conns[1+i].next().String(); !strings.Contains(got, want) {
 			t.Errorf("got %s, want %s", got, want)
 		}
 	}

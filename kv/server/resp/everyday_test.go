@@ -15,7 +15,7 @@ func onStandalonePorts(t *testing.T, test func(t *testing.T, a, b *endpoint)) {
 	for _, partitions := range []int{1, 16} {
 		t.Run(fmt.Sprint(partitions), func(t *testing.T) {
 			address := startLocal(t, 1, partitions).StandaloneAddrs()[0]
-			test(t, dialAddress(t, address), dialAddress(t, address))
+			test(t, dialEndpoint(t, address), dialEndpoint(t, address))
 		})
 	}
 }
@@ -107,7 +107,7 @@ func TestMonitorShowsTheCallsOfScripts(t *testing.T) {
 func TestClientPauseDelaysWrites(t *testing.T) {
 	onStandalonePorts(t, func(t *testing.T, e, writer *endpoint) {
 		e.expect("CLIENT PAUSE 600000 WRITE", "OK")
-		must(writer.Write([]byte("INCR n\r\n")))(t)
+		writer.Send("INCR", "n")
 		time.Sleep(50 * time.Millisecond)
 		e.expect("EXISTS n", "0", "CLIENT UNPAUSE", "OK")
 		writer.next()

@@ -1,8 +1,6 @@
 package resp
 
 import (
-	"bufio"
-	"io"
 	"math/rand/v2"
 	"net"
 	"slices"
@@ -11,7 +9,6 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/kv"
-	"github.com/understudy-kv/understudy/kv/reply"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/ring"
@@ -225,35 +222,6 @@ func start(t testing.TB, c Config) (*Server, string) {
 	return s, l.Addr().String()
 }
 
-func dial(t testing.TB, address string) *net.TCPConn {
-	t.Helper()
-	socket, err := net.Dial("tcp", address)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { socket.Close() })
-	if err := socket.SetDeadline(time.Now().Add(time.Minute)); err != nil {
-		t.Fatal(err)
-	}
-	return socket.(*net.TCPConn)
-}
-
-// exchange sends bytes on a connection of its own, says that there are no more, and
-// returns everything that comes back.
-func exchange(t testing.TB, address, request string) string {
-	t.Helper()
-	socket := dial(t, address)
-	go func() {
-		_, _ = io.WriteString(socket, request) // a server may hang up before the end
-		_ = socket.CloseWrite()
-	}()
-	reply, err := io.ReadAll(socket)
-	if err != nil {
-		t.Fatalf("after %q: %v", reply, err)
-	}
-	return string(reply)
-}
-
 func (f *fake) batchesSoFar() []int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -287,48 +255,4 @@ func holding(release chan struct{}) func([]*router.Call) {
 			finish(calls)
 		}()
 	}
-}
-
-// A talk is a connection on which one command is typed at a time.
-type talk struct {
-	t      *testing.T
-	socket net.Conn
-	input  *bufio.Reader
-}
-
-// say types a command and returns the whole reply.
-func (c *talk) say(command string) string {
-	c.t.Helper()
-	if c.input == nil {
-		c.input = bufio.NewReader(c.socket)
-	}
-	if _, err := io.WriteString(c.socket, command+"\r\n"); err != nil {
-		c.t.Fatalf("%s: %v", command, err)
-	}
-	return c.hear()
-}
-
-func (c *talk) expect(command, want string) {
-	c.t.Helper()
-	if got := c.say(command); got != want {
-		c.t.Errorf("%.60q: %q, want %q", command, got, want)
-	}
-}
-
-// expectRest reads until the connection ends.
-func (c *talk) expectRest(want string) {
-	c.t.Helper()
-	if got, err := io.ReadAll(c.input); string(got) != want || err != nil {
-		c.t.Errorf("%.200q, %v; want %.200q", got, err, want)
-	}
-}
-
-// hear returns the next reply, with all that belongs to it.
-func (c *talk) hear() string {
-	c.t.Helper()
-	encoded, err := reply.ReadEncoded(c.input)
-	if err != nil {
-		c.t.Fatalf("after %.200q: %v", encoded, err)
-	}
-	return string(encoded)
 }

@@ -4,15 +4,17 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/understudy-kv/understudy/kv/internal/servertest"
 )
 
 // walk scans to the end and returns how often each key came.
-func walk(t *testing.T, client *talk, options string) map[string]int {
+func walk(t *testing.T, client *servertest.Conn, options string) map[string]int {
 	t.Helper()
 	seen := map[string]int{}
 	cursor := "0"
 	for range 10_000 {
-		parts := strings.Split(client.say("SCAN "+cursor+options), "\r\n")
+		parts := strings.Split(client.DoInline("SCAN "+cursor+options), "\r\n")
 		cursor = parts[2]
 		for i := 5; i < len(parts); i += 2 {
 			seen[parts[i]]++
@@ -27,14 +29,14 @@ func walk(t *testing.T, client *talk, options string) map[string]int {
 
 func TestScanFindsEveryKeyOnce(t *testing.T) {
 	_, address := start(t, Config{})
-	client := talk{t: t, socket: dial(t, address)}
+	client := servertest.Dial(t, address)
 	for i := range 300 {
-		client.say(fmt.Sprintf("SET key%d x", i))
+		client.DoInline(fmt.Sprintf("SET key%d x", i))
 	}
 	for options, want := range map[string]int{
 		"": 300, " COUNT 1": 300, " COUNT 100000": 300, " MATCH key1?": 10, " TYPE string COUNT 50": 300, " TYPE list": 0,
 	} {
-		seen := walk(t, &client, options)
+		seen := walk(t, client, options)
 		if len(seen) != want {
 			t.Errorf("SCAN%s found %d keys, want %d", options, len(seen), want)
 		}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/internal/servertest"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -40,18 +41,18 @@ func TestScanContinuesAnywhere(t *testing.T) {
 	}{{"other nodes", false, false}, {"restarts", true, false}, {"deletions", false, true}, {"both", true, true}} {
 		t.Run(c.name, func(t *testing.T) {
 			f := newFake()
-			var nodes [2]talk
+			var nodes [2]*servertest.Conn
 			for i := range nodes {
 				_, address := start(t, Config{Store: f})
-				nodes[i] = talk{t: t, socket: dial(t, address)}
+				nodes[i] = servertest.Dial(t, address)
 			}
 			seen := map[string]int{}
 			for i := range keys {
-				nodes[0].say(fmt.Sprintf("SET key%d x", i))
+				nodes[0].DoInline(fmt.Sprintf("SET key%d x", i))
 				seen[fmt.Sprint("key", i)] = 0
 			}
 			for page, cursor := 0, "0"; page == 0 || cursor != "0"; page++ {
-				parts := strings.Split(nodes[page%2].say("SCAN "+cursor), "\r\n")
+				parts := strings.Split(nodes[page%2].DoInline("SCAN "+cursor), "\r\n")
 				cursor = parts[2]
 				n, err := strconv.ParseUint(cursor, 10, 53)
 				if err != nil || page > keys {
@@ -63,7 +64,7 @@ func TestScanContinuesAnywhere(t *testing.T) {
 				for key := range seen {
 					p := ring.Partition(ring.Slot([]byte(key)), len(f.stores))
 					if c.deletes && page%8 == 0 && kv.ScanCursor(p, len(f.stores), []byte(key)) == n {
-						nodes[0].expect("DEL "+key, ":1\r\n")
+						nodes[0].Expect("DEL "+key, ":1\r\n")
 						delete(seen, key)
 					}
 				}
@@ -88,11 +89,11 @@ func TestScanWithLeadersOfOlderRelease(t *testing.T) {
 	f.nodes.Level = kv.TypesLevel
 	f.verdict = func(c *router.Call) error { c.Ops[0].Cursor = 0; return nil }
 	_, address := start(t, Config{Store: f})
-	c := talk{t: t, socket: dial(t, address)}
+	c := servertest.Dial(t, address)
 	for i := range 100 {
-		c.say(fmt.Sprintf("SET key%d x", i))
+		c.DoInline(fmt.Sprintf("SET key%d x", i))
 	}
-	if seen := walk(t, &c, ""); len(seen) != 100 {
+	if seen := walk(t, c, ""); len(seen) != 100 {
 		t.Errorf("found %d keys", len(seen))
 	}
 }
@@ -120,7 +121,7 @@ func TestKeysPagesThroughPartitions(t *testing.T) {
 	for i := range keys {
 		fmt.Fprintf(&many, "SET key%d x\r\n", i)
 	}
-	_, got, _ := strings.Cut(exchange(t, address, many.String()+"KEYS *\r\n"), fmt.Sprintf("*%d\r\n", keys))
+	_, got, _ := strings.Cut(servertest.Exchange(t, address, many.String()+"KEYS *\r\n"), fmt.Sprintf("*%d\r\n", keys))
 	seen := map[string]bool{}
 	for word := range strings.FieldsSeq(got) {
 		if word[0] != '$' {
@@ -144,9 +145,9 @@ func TestKeysLimit(t *testing.T) {
 		finish(calls)
 	}
 	_, address := start(t, Config{Store: f})
-	c := talk{t: t, socket: dial(t, address)}
+	c := servertest.Dial(t, address)
 	for range 2 { // the first must return its memory
-		c.expect("KEYS *", "-ERR the reply of KEYS exceeds the limit of 512 MiB: use SCAN, or a narrower pattern\r\n")
+		c.Expect("KEYS *", "-ERR the reply of KEYS exceeds the limit of 512 MiB: use SCAN, or a narrower pattern\r\n")
 	}
-	c.expect("PING", "+PONG\r\n")
+	c.Expect("PING", "+PONG\r\n")
 }

@@ -1,7 +1,6 @@
 package resp
 
 import (
-	"bufio"
 	"fmt"
 	"io"
 	"strings"
@@ -11,6 +10,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/internal/servertest"
 	"github.com/understudy-kv/understudy/kv/router"
 )
 
@@ -23,7 +23,7 @@ func narrow(f *fake) Config {
 }
 
 func setHalf(key string) string {
-	return fmt.Sprintf("*3\r\n$3\r\nSET\r\n$%d\r\n%s\r\n$%d\r\n%s\r\n", len(key), key, len(half), half)
+	return servertest.Encode("SET", key, half)
 }
 
 // Connections are many, so what each may have in flight bounds nothing.
@@ -47,7 +47,7 @@ func TestWhatAllConnectionsHaveInFlightIsBounded(t *testing.T) {
 	for c := range 12 {
 		all.Go(func() {
 			request := strings.Repeat(setHalf(fmt.Sprint("key", c)), 4)
-			if got := exchange(t, address, request); got != strings.Repeat("+OK\r\n", 4) {
+			if got := servertest.Exchange(t, address, request); got != strings.Repeat("+OK\r\n", 4) {
 				t.Errorf("connection %d got %q", c, got)
 			}
 		})
@@ -66,13 +66,11 @@ func TestWhoWaitsForMemoryKeepsNoSmallCommandWaiting(t *testing.T) {
 	s, address := start(t, narrow(f))
 	var all sync.WaitGroup
 	for range 4 {
-		all.Go(func() { exchange(t, address, setHalf("large")) })
+		all.Go(func() { servertest.Exchange(t, address, setHalf("large")) })
 	}
 	f.waitForBatches(t, 2)
-	small := dial(t, address)
-	if _, err := io.WriteString(small, "SET small 1\r\n"); err != nil {
-		t.Fatal(err)
-	}
+	small := servertest.Dial(t, address)
+	small.SendRaw("SET small 1\r\n")
 	f.waitForBatches(t, 3) // it is under way although no memory is free
 	close(release)
 	all.Wait()
@@ -86,9 +84,7 @@ func TestConnectionsThatEndGiveTheirMemoryBack(t *testing.T) {
 	f.late = holding(release)
 	s, address := start(t, narrow(f))
 	for range 6 {
-		if _, err := io.WriteString(dial(t, address), setHalf("key")); err != nil {
-			t.Fatal(err)
-		}
+		servertest.Dial(t, address).SendRaw(setHalf("key"))
 	}
 	f.waitForBatches(t, 2)
 	defer close(release)
@@ -114,12 +110,10 @@ func mustRestore(t *testing.T, s *Server) {
 }
 
 // begin sends all of a command but its last byte.
-func begin(t *testing.T, address, command string) io.ReadWriteCloser {
+func begin(t *testing.T, address, command string) *servertest.Conn {
 	t.Helper()
-	c := dial(t, address)
-	if _, err := io.WriteString(c, command[:len(command)-1]); err != nil {
-		t.Fatal(err)
-	}
+	c := servertest.Dial(t, address)
+	c.SendRaw(command[:len(command)-1])
 	return c
 }
 
@@ -144,7 +138,7 @@ func TestWhatAllConnectionsHaveSentInPartIsBounded(t *testing.T) {
 		begin(t, address, setHalf(key))
 	}
 	waitForArrivals(s, 2*len(half))
-	got := exchange(t, address, "SET before 1\r\n"+setHalf("c")+"SET small 1\r\n")
+	got := servertest.Exchange(t, address, "SET before 1\r\n"+setHalf("c")+"SET small 1\r\n")
 	if want := "+OK\r\n-" + noMemory + "\r\n+OK\r\n"; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
@@ -155,11 +149,11 @@ func TestRoomForACommandIsGivenOnWhenItHasCome(t *testing.T) {
 	first, _ := begin(t, address, setHalf("a")), begin(t, address, setHalf("b"))
 	waitForArrivals(s, 2*len(half))
 	go func() { _, _ = io.WriteString(first, "\n") }()
-	if got := exchange(t, address, setHalf("c")); got != "+OK\r\n" {
+	if got := servertest.Exchange(t, address, setHalf("c")); got != "+OK\r\n" {
 		t.Errorf("%q", got)
 	}
-	if line, err := bufio.NewReader(first).ReadString('\n'); line != "+OK\r\n" {
-		t.Errorf("%q, %v", line, err)
+	if got := first.ReceiveRaw(); got != "+OK\r\n" {
+		t.Errorf("%q", got)
 	}
 	if err := s.Close(); err != nil {
 		t.Error(err)
@@ -177,11 +171,9 @@ func TestWhoKeepsRoomAndSendsNothingIsDisconnected(t *testing.T) {
 	if _, err := lazy.Read(make([]byte, 1)); err != io.EOF && !strings.Contains(err.Error(), "reset") {
 		t.Errorf("the lazy one reads %v", err)
 	}
-	if _, err := io.WriteString(idle, "\n"); err != nil {
-		t.Error(err)
-	}
-	if line, err := bufio.NewReader(idle).ReadString('\n'); line != "+PONG\r\n" {
-		t.Errorf("the idle one reads %q, %v", line, err)
+	idle.SendRaw("\n")
+	if got := idle.ReceiveRaw(); got != "+PONG\r\n" {
+		t.Errorf("the idle one reads %q", got)
 	}
 	idle.Close()
 	mustRestore(t, s)
@@ -230,7 +222,7 @@ func TestBytesAreRationedInOrder(t *testing.T) {
 
 func TestResultsThatWaitAreBounded(t *testing.T) {
 	s, address := start(t, Config{MaxResultBytes: 2 * ownResultBytes})
-	got := exchange(t, address, "SETRANGE k 999999 x\n"+strings.Repeat("GET k\n", 8)+"GETDEL k\n")
+	got := servertest.Exchange(t, address, "SETRANGE k 999999 x\n"+strings.Repeat("GET k\n", 8)+"GETDEL k\n")
 	for text, want := range map[string]int{"$1000000\r\n": 5, "-OVERLOADED GET ": 3, "-UNKNOWN GETDEL ": 1} {
 		if n := strings.Count(got, text); n != want {
 			t.Errorf("%d times %q, want %d", n, text, want)
@@ -249,14 +241,14 @@ func TestExpensiveCommandsRunOneByOne(t *testing.T) {
 	} {
 		f := newFake()
 		_, address := start(t, Config{Store: f, MaxInFlightBytes: 100_000})
-		c := talk{t: t, socket: dial(t, address)}
-		c.say("SETRANGE long 1000 x")
-		c.say("SETRANGE huge 100000 x")
+		c := servertest.Dial(t, address)
+		c.DoInline("SETRANGE long 1000 x")
+		c.DoInline("SETRANGE huge 100000 x")
 		for range 3 * want { // from which it learns
-			c.say(command)
+			c.DoInline(command)
 		}
 		before := len(f.batchesSoFar())
-		c.say(strings.Repeat(command+"\n", 2*want))
+		c.DoInline(strings.Repeat(command+"\n", 2*want))
 		if got := f.batchesSoFar()[before]; got < want-1 || got > want { // the last may still count
 			t.Errorf("%s: %d were submitted together, want %d", command, got, want)
 		}
@@ -267,13 +259,13 @@ func TestHeavyWritesTakeTurns(t *testing.T) {
 	const heavy, pool = "BITOP NOT {a}out {a}long", maxHeavyWrites + 2
 	f := newFake()
 	s, address := start(t, Config{Store: f})
-	modest := talk{t: t, socket: dial(t, address)}
-	modest.say("SETRANGE {a}long 3000000 x")
-	var greedy []talk
+	modest := servertest.Dial(t, address)
+	modest.DoInline("SETRANGE {a}long 3000000 x")
+	var greedy []*servertest.Conn
 	for i := range pool {
-		greedy = append(greedy, talk{t: t, socket: dial(t, address)})
-		greedy[i].say(heavy) // from which it learns
-		greedy[i].say("LREM {a}cheap 1 x")
+		greedy = append(greedy, servertest.Dial(t, address))
+		greedy[i].DoInline(heavy) // from which it learns
+		greedy[i].DoInline("LREM {a}cheap 1 x")
 	}
 	held := make(chan []*router.Call, pool)
 	f.mu.Lock()
@@ -286,7 +278,7 @@ func TestHeavyWritesTakeTurns(t *testing.T) {
 	}
 	f.mu.Unlock()
 	for _, c := range greedy {
-		fmt.Fprint(c.socket, heavy+"\r\n")
+		c.SendRaw(heavy + "\r\n")
 	}
 	turns := &s.heavyTurns[f.Map().Locate([]byte("a"))]
 	othersWait := func() bool {
@@ -297,7 +289,7 @@ func TestHeavyWritesTakeTurns(t *testing.T) {
 	if !eventually(othersWait) {
 		t.Errorf("%d heavy writes are under way", len(held))
 	}
-	modest.say("INCR {a}n")
+	modest.DoInline("INCR {a}n")
 	for range pool {
 		finish(<-held)
 	}
@@ -306,11 +298,11 @@ func TestHeavyWritesTakeTurns(t *testing.T) {
 func TestHeavyWriteWithoutTurn(t *testing.T) {
 	f := newFake()
 	s, address := start(t, Config{Store: f, TurnTimeout: time.Millisecond})
-	c := talk{t: t, socket: dial(t, address)}
-	c.say("SETRANGE {a}long 3000000 x")
-	c.say("BITOP NOT {a}out {a}long")
+	c := servertest.Dial(t, address)
+	c.DoInline("SETRANGE {a}long 3000000 x")
+	c.DoInline("BITOP NOT {a}out {a}long")
 	s.heavyTurns[f.Map().Locate([]byte("a"))].acquire(nil, maxHeavyWrites, forever)
-	if got := c.say("BITOP NOT {a}new {a}long") + c.say("EXISTS {a}new"); !strings.HasPrefix(got, "-OVERLOADED") || !strings.Contains(got, ":0") {
+	if got := c.DoInline("BITOP NOT {a}new {a}long") + c.DoInline("EXISTS {a}new"); !strings.HasPrefix(got, "-OVERLOADED") || !strings.Contains(got, ":0") {
 		t.Errorf("the replies are %q", got)
 	}
 }

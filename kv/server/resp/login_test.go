@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/understudy-kv/understudy/kv/internal/servertest"
 )
 
 func isSecret(password []byte) bool { return string(password) == "secret" }
@@ -51,7 +53,7 @@ func TestBeforeTheLoginNothingIsDone(t *testing.T) {
 	}
 	_, address := start(t, Config{Password: isSecret})
 	playOn(t, address, false, rows)
-	if got := exchange(t, address, "HELLO 3 SETNAME me AUTH default secret\r\nCLIENT GETNAME\r\n"); !strings.HasSuffix(got, "$2\r\nme\r\n") {
+	if got := servertest.Exchange(t, address, "HELLO 3 SETNAME me AUTH default secret\r\nCLIENT GETNAME\r\n"); !strings.HasSuffix(got, "$2\r\nme\r\n") {
 		t.Errorf("HELLO: %q", got)
 	}
 	c := redis.NewClient(&redis.Options{Addr: address, Password: "secret"})
@@ -70,46 +72,46 @@ func TestUnauthenticatedConnectionsCostLittle(t *testing.T) {
 		"AUTH secret\r\nSTRLEN " + long(20_000) + "\r\n": "+OK\r\n-ERR STRLEN \"" + long(64) +
 			"\"… (20000 bytes): kv: key of 20000 bytes exceeds the limit of 16384\r\n",
 	} {
-		if got := exchange(t, address, request); got != want {
+		if got := servertest.Exchange(t, address, request); got != want {
 			t.Errorf("%.40q: %q, want %q", request, got, want)
 		}
 	}
-	late := dial(t, address)
+	late := servertest.Dial(t, address)
 	if reply, err := io.ReadAll(late); string(reply) != "-"+loginTimedOut+"\r\n" || err != nil {
 		t.Errorf("silent: %q, %v", reply, err)
 	}
-	known := talk{t: t, socket: dial(t, address)}
-	known.say("AUTH secret")
+	known := servertest.Dial(t, address)
+	known.DoInline("AUTH secret")
 	time.Sleep(150 * time.Millisecond)
-	if got := known.say("PING"); got != "+PONG\r\n" {
+	if got := known.DoInline("PING"); got != "+PONG\r\n" {
 		t.Errorf("logged in: %q", got)
 	}
 }
 
 func TestTooManyLoginsEvictTheOldest(t *testing.T) {
 	s, address := start(t, Config{Password: isSecret, MaxConnections: loginShare * minLogins})
-	known := talk{t: t, socket: dial(t, address)}
-	known.say("AUTH secret")
-	var waiting []*net.TCPConn
+	known := servertest.Dial(t, address)
+	known.DoInline("AUTH secret")
+	var waiting []*servertest.Conn
 	for range minLogins {
-		waiting = append(waiting, dial(t, address))
+		waiting = append(waiting, servertest.Dial(t, address))
 		for s.loginsNow() < len(waiting) {
 			time.Sleep(time.Millisecond)
 		}
 	}
-	last := talk{t: t, socket: dial(t, address)}
-	if got := last.say("AUTH secret"); got != "+OK\r\n" {
+	last := servertest.Dial(t, address)
+	if got := last.DoInline("AUTH secret"); got != "+OK\r\n" {
 		t.Errorf("with the password: %q", got)
 	}
 	if reply, err := io.ReadAll(waiting[0]); string(reply) != "-"+tooManyLogins+"\r\n" || err != nil {
 		t.Errorf("the oldest: %q, %v", reply, err)
 	}
 	for i, socket := range waiting[1:] {
-		if got := (&talk{t: t, socket: socket}).say("AUTH secret"); got != "+OK\r\n" {
+		if got := socket.DoInline("AUTH secret"); got != "+OK\r\n" {
 			t.Errorf("connection %d: %q", i+1, got)
 		}
 	}
-	if got := known.say("PING"); got != "+PONG\r\n" || s.loginsNow() != 0 {
+	if got := known.DoInline("PING"); got != "+PONG\r\n" || s.loginsNow() != 0 {
 		t.Errorf("%q, and %d waiting", got, s.loginsNow())
 	}
 }
@@ -130,18 +132,17 @@ func TestATLSHandshakeIsWaitedForOnlySoLong(t *testing.T) {
 	s := New(Config{Store: newFake(), LoginTimeout: 200 * time.Millisecond})
 	defer s.Close()
 	go s.Serve(tls.NewListener(plain, &tls.Config{Certificates: []tls.Certificate{certificate}}))
-	silent := dial(t, plain.Addr().String())
+	silent := servertest.Dial(t, plain.Addr().String())
 	socket, err := tls.Dial("tcp", plain.Addr().String(), &tls.Config{InsecureSkipVerify: true}) // its own certificate
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer socket.Close()
-	client := talk{t: t, socket: socket}
-	client.say("PING")
+	client := servertest.NewConn(t, socket)
+	client.DoInline("PING")
 	if _, err := silent.Read(make([]byte, 1)); err == nil {
 		t.Error("a connection without a handshake is answered")
 	}
-	if got := client.say("PING"); got != "+PONG\r\n" {
+	if got := client.DoInline("PING"); got != "+PONG\r\n" {
 		t.Errorf("%q", got)
 	}
 }

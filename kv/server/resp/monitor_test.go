@@ -7,11 +7,13 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/understudy-kv/understudy/kv/internal/servertest"
 )
 
 func TestMonitor(t *testing.T) {
 	s, address := startLeased(t, Config{}, nil)
-	monitor, c := resp3(t, address, "MONITOR"), &talk{t: t, socket: dial(t, address)}
+	monitor, c := resp3(t, address, "MONITOR"), servertest.Dial(t, address)
 	prefix := regexp.MustCompile(`^\+\d{10}\.\d{6} \[0 127\.0\.0\.1:\d+\] `)
 	long := strings.Repeat("v", maxMonitoredBytes)
 	for _, test := range []struct{ command, shown string }{
@@ -26,11 +28,11 @@ func TestMonitor(t *testing.T) {
 		{"EXEC", `"EXEC"`},
 		{fmt.Sprintf("*4\r\n$5\r\nRPUSH\r\n$1\r\nl\r\n$%d\r\n%s\r\n$1\r\nx", len(long), long), `more bytes)" "... (1 more arguments)"`},
 	} {
-		c.say(test.command)
+		c.DoInline(test.command)
 		if test.shown == "" {
 			continue
 		}
-		got, _ := monitor.input.ReadString('\n')
+		got := monitor.ReceiveRaw()
 		if rest := prefix.ReplaceAllString(got, ""); rest == got || rest[max(len(rest)-len(test.shown)-2, 0):] != test.shown+"\r\n" {
 			t.Errorf("%.40q: %.200q", test.command, got)
 		}
@@ -38,8 +40,8 @@ func TestMonitor(t *testing.T) {
 	if s.Stats().DirectReads != 1 {
 		t.Error("the GET was not a direct read")
 	}
-	monitor.expect("GET b", "-ERR Replica can't interact with the keyspace\r\n")
-	if got := monitor.finish("RESET|PING"); !strings.HasSuffix(got, "+RESET|+PONG") || strings.Contains(got, `"RESET"`) {
+	monitor.Expect("GET b", "-ERR Replica can't interact with the keyspace\r\n")
+	if got := sendAndQuit(monitor, "RESET|PING"); !strings.HasSuffix(got, "+RESET|+PONG") || strings.Contains(got, `"RESET"`) {
 		t.Error(got)
 	}
 }
@@ -52,12 +54,12 @@ func TestASlowMonitorIsClosed(t *testing.T) {
 	monitor, c := resp3(t, address, "MONITOR"), resp3(t, address)
 	command := fmt.Sprintf("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$65536\r\n%s", make([]byte, 65536)) // shown as 256 KiB
 	for i := 0; s.Stats().Pushes.ClosedSlow == 0; i++ {
-		c.expect(command, "+OK\r\n")
+		c.Expect(command, "+OK\r\n")
 		if i > maxPushBytes/maxMonitoredBytes {
 			t.Fatal("the monitor is still connected")
 		}
 	}
-	_, _ = io.Copy(io.Discard, monitor.socket)
+	_, _ = io.Copy(io.Discard, monitor)
 	if !eventually(func() bool { return s.Stats().Pushes == PushStats{ClosedSlow: 1} }) {
 		t.Errorf("%+v", s.Stats())
 	}

@@ -16,7 +16,7 @@ import (
 
 func TestTheSettingOfNotificationsBelongsToTheCluster(t *testing.T) {
 	c := startLocal(t, 3, 4)
-	dialAddress(t, c.StandaloneAddrs()[0]).expect(
+	dialEndpoint(t, c.StandaloneAddrs()[0]).expect(
 		"CONFIG SET notify-keyspace-events Kq", "Invalid event class",
 		"CONFIG SET notify-keyspace-events Km", "not supported",
 		"CONFIG SET notify-keyspace-events KA hz fast", "integer",
@@ -29,7 +29,7 @@ func TestTheSettingOfNotificationsBelongsToTheCluster(t *testing.T) {
 		must(0, c.StartNode(t.Context(), id))(t)
 	}
 	must(0, c.Ready(t.Context()))(t)
-	subscriber, writer := dialAddress(t, c.ReplicaAddrs()[1]), dialAddress(t, c.RedisAddrs()[2])
+	subscriber, writer := dialEndpoint(t, c.ReplicaAddrs()[1]), dialEndpoint(t, c.RedisAddrs()[2])
 	subscriber.expect("PSUBSCRIBE __key*", "psubscribe")
 	writer.expect("SELECT 2", "OK", "CONFIG GET notify-keyspace-events", "ghxE")
 	key := strings.Repeat("k", kv.MaxKeyBytes)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/internal/servertest"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/ring"
@@ -27,7 +28,7 @@ func callsOf(t *testing.T, config Config, request string) (calls []string) {
 	}
 	config.Store = f
 	_, address := start(t, config)
-	exchange(t, address, request)
+	servertest.Exchange(t, address, request)
 	return calls
 }
 
@@ -85,7 +86,7 @@ func TestWhichCallsAreOrdered(t *testing.T) {
 			finish(calls)
 		}
 		_, address := start(t, Config{Store: row.store, KeyOrder: row.keyOrder})
-		exchange(t, address, strings.ReplaceAll(row.commands, "|", "\n")+"\n")
+		servertest.Exchange(t, address, strings.ReplaceAll(row.commands, "|", "\n")+"\n")
 		if got := fmt.Sprint(groups); got != row.want {
 			t.Errorf("%s: %s, want %s", name, got, row.want)
 		}
@@ -97,7 +98,7 @@ func TestSeriesIsNotTooLong(t *testing.T) {
 	if len(many) != 2 || strings.Count(many[0], "add") != maxSeriesOps {
 		t.Errorf("%d calls, the first of %d operations", len(many), strings.Count(many[0], "add"))
 	}
-	long := fmt.Sprintf("*3\r\n$3\r\nSET\r\n$1\r\na\r\n$%d\r\n%s\r\n", maxSeriesBytes*2/3, strings.Repeat("v", maxSeriesBytes*2/3))
+	long := servertest.Encode("SET", "a", strings.Repeat("v", maxSeriesBytes*2/3))
 	if got := fmt.Sprint(callsOf(t, Config{}, long+long)); got != "[put put]" {
 		t.Errorf("two long values: %s", got)
 	}
@@ -117,7 +118,7 @@ func TestWithoutAMapOnlyOneSlotSharesASeries(t *testing.T) {
 func TestWhatIsWrongWithOneCommandIsNotBlamedOnOthers(t *testing.T) {
 	_, address := start(t, Config{})
 	long := strings.Repeat("k", kv.MaxKeyBytes+1)
-	got := exchange(t, address, fmt.Sprintf("INCR {t}n\nINCR {t}%s\nSET {t}s x\nINCR {t}s\nINCR {t}n\n", long))
+	got := servertest.Exchange(t, address, fmt.Sprintf("INCR {t}n\nINCR {t}%s\nSET {t}s x\nINCR {t}s\nINCR {t}n\n", long))
 	parts := strings.Split(got, "\r\n")
 	if len(parts) != 6 || parts[0] != ":1" || !strings.Contains(parts[1], "16388 bytes") || parts[2] != "+OK" ||
 		parts[3] != "-"+redis.NotAnInteger || parts[4] != ":2" {
@@ -129,7 +130,7 @@ func TestAFailureTellsEveryCommandItsOwnKey(t *testing.T) {
 	f := newFake()
 	f.verdict = failing(kv.Put, router.Unknown)
 	_, address := start(t, Config{Store: f})
-	got := exchange(t, address, "SET {t}a 1\r\nINCR {t}b\r\n")
+	got := servertest.Exchange(t, address, "SET {t}a 1\r\nINCR {t}b\r\n")
 	want := "-UNKNOWN SET \"{t}a\": cause; it may or may not take effect, so check before retrying\r\n" +
 		"-UNKNOWN INCR \"{t}b\": cause; it may or may not take effect, so check before retrying\r\n"
 	if got != want {
@@ -139,7 +140,7 @@ func TestAFailureTellsEveryCommandItsOwnKey(t *testing.T) {
 
 func TestPlainWritesDoNotWaitForALevel(t *testing.T) {
 	_, address := start(t, Config{Store: newFakeAt(kv.FirstLevel)})
-	if got := exchange(t, address, "SET {k}a 1\nEXPIRE {k}b 10\n"); !strings.HasPrefix(got, "+OK\r\n-") {
+	if got := servertest.Exchange(t, address, "SET {k}a 1\nEXPIRE {k}b 10\n"); !strings.HasPrefix(got, "+OK\r\n-") {
 		t.Errorf("%q", got)
 	}
 }

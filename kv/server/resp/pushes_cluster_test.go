@@ -1,7 +1,6 @@
 package resp_test
 
 import (
-	"bufio"
 	"context"
 	"fmt"
 	"io"
@@ -14,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/understudy-kv/understudy/kv/internal/servertest"
 	"github.com/understudy-kv/understudy/kv/reply"
 )
 
@@ -80,31 +80,23 @@ func TestPushesAreThoseOfRedis(t *testing.T) {
 	redis := startRedis(t)
 	ours := startNode(t, 1)
 	for name, script := range pushScripts {
-		play := func(server net.Addr) (outputs []string) {
+		play := func(server string) (outputs []string) {
 			conns, id := []*endpoint{dialEndpoint(t, server), dialEndpoint(t, server)}, ""
-			for _, c := range conns {
-				defer c.Close()
-				must(0, c.SetDeadline(time.Now().Add(patience)))(t)
-			}
 			conns[1].do("FLUSHALL")
 			for _, step := range script {
 				c := conns[step.conn]
-				must(io.WriteString(c, strings.NewReplacer("|", "\r\n", "$id", id).Replace(step.commands+"|")))(t)
+				c.SendRaw(strings.NewReplacer("|", "\r\n", "$id", id).Replace(step.commands + "|"))
 				for i := range step.outputs {
-					output, err := reply.ReadEncoded(c.in)
-					if err != nil {
-						t.Fatalf("%s at %s: %v after %q", name, server, err, outputs)
-					}
+					output := c.ReceiveRaw()
 					if i == 0 && strings.HasPrefix(step.commands, "CLIENT ID") {
-						id, output = strings.Trim(string(output), ":\r\n"), nil
+						id, output = strings.Trim(output, ":\r\n"), ""
 					}
-					outputs = append(outputs, fmt.Sprintf("%s: %q", step.commands, aboutTheServer.ReplaceAll(output, nil)))
+					outputs = append(outputs, fmt.Sprintf("%s: %q", step.commands, aboutTheServer.ReplaceAllString(output, "")))
 				}
 			}
 			for _, c := range conns { // no subscription is left for the next script
 				_, _ = io.WriteString(c, "RESET\r\nQUIT\r\n")
-				rest, _ := io.ReadAll(c.in)
-				outputs = append(outputs, string(rest))
+				outputs = append(outputs, c.AwaitClose())
 			}
 			return outputs
 		}
@@ -121,14 +113,9 @@ func TestPushesAreThoseOfRedis(t *testing.T) {
 // they arrive before the reply to any later command.
 func TestInvalidationsPrecedeTheReplyAcrossPartitions(t *testing.T) {
 	addresses := startLocal(t, 3, 4).RedisAddrs()
-	connect := func(node int) *endpoint {
-		e := dialEndpoint(t, must(net.ResolveTCPAddr("tcp", addresses[node]))(t))
-		t.Cleanup(func() { e.Close() })
-		return e
-	}
-	writer := connect(0)
+	writer := dialEndpoint(t, addresses[0])
 	for node := range addresses {
-		cache := connect(node)
+		cache := dialEndpoint(t, addresses[node])
 		cache.do("HELLO", "3")
 		cache.do("CLIENT", "TRACKING", "ON")
 		for _, write := range []string{"MSET a 1 b 2", "RENAME b a", "EVAL redis.call('del',unpack(ARGV)) 0 a b"} {
@@ -139,30 +126,24 @@ func TestInvalidationsPrecedeTheReplyAcrossPartitions(t *testing.T) {
 			if first := cache.do("PING"); first.kind != '>' {
 				t.Fatalf("after %s, node %d sent %v before the invalidation", write, node+1, first)
 			}
-			must(readValue(cache.in))(t)
+			cache.next()
 		}
 	}
 }
 
-// A listener is a RESP3 connection that a test reads by hand.
-type listener struct {
-	net.Conn
-	in *bufio.Reader
-}
-
 // keepListening connects to an address again and again until ctx ends. It sends a command and passes each connection
 // that accepts it to use.
-func keepListening(ctx context.Context, address, command string, use func(listener)) {
+func keepListening(ctx context.Context, t *testing.T, address, command string, use func(*servertest.Conn)) {
 	for ; ctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
 		socket, err := net.Dial("tcp", address)
 		if err != nil {
 			continue
 		}
 		stop := context.AfterFunc(ctx, func() { socket.Close() })
-		l := listener{socket, bufio.NewReader(socket)}
+		l := servertest.NewConn(t, socket)
 		fmt.Fprintf(l, "HELLO 3\r\n%s\r\n", command)
-		_, _ = reply.Read(l.in)
-		if answer, err := reply.Read(l.in); err == nil && !answer.IsError() {
+		_, _ = l.TryReceive()
+		if answer, err := l.TryReceive(); err == nil && !answer.IsError() {
 			use(l)
 		}
 		stop()
@@ -191,10 +172,10 @@ func TestSubscribersAndCachesWhileLeadersChange(t *testing.T) {
 	var subscriptions [6]atomic.Int64
 	for i, address := range addresses {
 		workers.Go(func() {
-			keepListening(ctx, address, "SUBSCRIBE news", func(l listener) {
+			keepListening(ctx, t, address, "SUBSCRIBE news", func(l *servertest.Conn) {
 				subscriptions[i].Add(1)
 				for last := int64(0); ; {
-					m, err := reply.Read(l.in)
+					m, err := l.TryReceive()
 					if err != nil {
 						return
 					}
@@ -209,13 +190,13 @@ func TestSubscribersAndCachesWhileLeadersChange(t *testing.T) {
 		})
 		workers.Go(func() {
 			// Like rueidis, this cache ignores an invalidation while its read is pending.
-			keepListening(ctx, address, "CLIENT TRACKING ON", func(l listener) {
+			keepListening(ctx, t, address, "CLIENT TRACKING ON", func(l *servertest.Conn) {
 				for pending, valid, floor := false, false, int64(0); ; {
 					if !pending && !valid {
 						pending, floor = true, acknowledged.Load()
 						fmt.Fprint(l, "GET counter\r\n")
 					}
-					switch v, err := reply.Read(l.in); {
+					switch v, err := l.TryReceive(); {
 					case err != nil:
 						return
 					case v.Kind == '>':
@@ -236,7 +217,7 @@ func TestSubscribersAndCachesWhileLeadersChange(t *testing.T) {
 
 	// publish writes the next number. WATCH keeps it from being published twice after an unknown outcome.
 	publish := func(via int) {
-		e := dialEndpoint(t, must(net.ResolveTCPAddr("tcp", addresses[via]))(t))
+		e := dialEndpoint(t, addresses[via])
 		defer e.Close()
 		e.do("WATCH", "counter")
 		current := e.do("GET", "counter")
@@ -247,7 +228,7 @@ func TestSubscribersAndCachesWhileLeadersChange(t *testing.T) {
 		next := strconv.FormatInt(n+1, 10)
 		fmt.Fprintf(e, "MULTI\r\nSET counter %s\r\nPUBLISH news %s\r\nEXEC\r\n", next, next)
 		for range 4 {
-			if v := must(reply.Read(e.in))(t); len(v.Items) == 2 {
+			if v := e.Receive(); len(v.Items) == 2 {
 				acknowledged.Store(n + 1)
 			}
 		}

@@ -1,7 +1,6 @@
 package resp
 
 import (
-	"bufio"
 	"errors"
 	"io"
 	"slices"
@@ -13,8 +12,8 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/internal/servertest"
 	"github.com/understudy-kv/understudy/kv/pubsub"
-	"github.com/understudy-kv/understudy/kv/reply"
 	"github.com/understudy-kv/understudy/kv/router"
 )
 
@@ -99,29 +98,23 @@ func (c scriptedConn) Untrack(done func(error))               { done(nil) }
 func (c scriptedConn) Close()                                 {}
 
 // resp3 returns a connection that speaks RESP3 and has sent some commands.
-func resp3(t *testing.T, address string, commands ...string) *talk {
+func resp3(t *testing.T, address string, commands ...string) *servertest.Conn {
 	t.Helper()
-	c := &talk{t: t, socket: dial(t, address)}
-	c.say("HELLO 3")
+	c := servertest.Dial(t, address)
+	c.DoInline("HELLO 3")
 	for _, command := range commands {
-		if answer := c.say(command); answer[0] == '-' {
+		if answer := c.DoInline(command); answer[0] == '-' {
 			t.Fatalf("%s: %s", command, answer)
 		}
 	}
 	return c
 }
 
-// finish sends commands in one write, then QUIT, and returns the output before the reply to QUIT. Both use | for line ends.
-func (c *talk) finish(commands string) string {
-	c.t.Helper()
-	if _, err := io.WriteString(c.socket, strings.ReplaceAll(commands+"|QUIT|", "|", "\r\n")); err != nil {
-		c.t.Fatal(err)
-	}
-	output, err := io.ReadAll(c.input)
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	return strings.TrimSuffix(strings.ReplaceAll(string(output), "\r\n", "|"), "|+OK|")
+// sendAndQuit sends commands and QUIT in one write, and returns the output before the reply to QUIT. In the commands and
+// in the output, "|" stands for a line end.
+func sendAndQuit(c *servertest.Conn, commands string) string {
+	c.SendRaw(strings.ReplaceAll(commands+"|QUIT|", "|", "\r\n"))
+	return strings.TrimSuffix(strings.ReplaceAll(c.ReceiveRest(), "\r\n", "|"), "|+OK|")
 }
 
 func TestMessagesComeBetweenTheirConfirmations(t *testing.T) {
@@ -132,7 +125,7 @@ func TestMessagesComeBetweenTheirConfirmations(t *testing.T) {
 		"INCR a|GET b|SUBSCRIBE c|UNSUBSCRIBE|PING": subscribed + last + ">3|$11|unsubscribe|$1|c|:0|+PONG",
 		"INCR x|GET b|SUBSCRIBE c|RESET|PING":       subscribed + last + "+RESET|+PONG",
 	} {
-		if got := resp3(t, address).finish(commands); got != want {
+		if got := sendAndQuit(resp3(t, address), commands); got != want {
 			t.Errorf("%s:\n got %s\nwant %s", commands, got, want)
 		}
 	}
@@ -148,9 +141,9 @@ func TestAnInvalidationFollowsItsRead(t *testing.T) {
 			"MULTI|GET b|PING|EXEC": "+OK|+QUEUED|+QUEUED|*2|_|+PONG|",
 		} {
 			c := resp3(t, address, "CLIENT TRACKING ON")
-			got := c.say(strings.ReplaceAll(commands, "|", "\r\n"))
+			got := c.DoInline(strings.ReplaceAll(commands, "|", "\r\n"))
 			for range strings.Count(commands, "|") + 1 {
-				got += c.hear()
+				got += c.ReceiveRaw()
 			}
 			if got = strings.ReplaceAll(got, "\r\n", "|"); got != want+invalidation+"|" {
 				t.Errorf("%s, %s: %s", name, commands, got)
@@ -185,7 +178,7 @@ func TestWhichReadsAreTracked(t *testing.T) {
 		}
 		direct := &leased{fake: f}
 		_, replicaPort := startBothPorts(t, f, hub.serve(Config{ReadDirect: direct.readDirect}))
-		resp3(t, replicaPort, "CLIENT TRACKING ON "+test.mode).finish(test.commands)
+		sendAndQuit(resp3(t, replicaPort, "CLIENT TRACKING ON "+test.mode), test.commands)
 		f.mu.Lock()
 		slices.Sort(linearizable)
 		if hub.trackedKeys() != test.registered || strings.Join(linearizable, " ") != test.linearizable {
@@ -199,12 +192,10 @@ func TestPushesPassABlockedCommand(t *testing.T) {
 	hub := &scriptedHub{}
 	s, address := start(t, hub.serve(Config{}))
 	c := resp3(t, address, "SUBSCRIBE c")
-	if _, err := io.WriteString(c.socket, "BLPOP list 0\r\n"); err != nil {
-		t.Fatal(err)
-	}
+	c.SendRaw("BLPOP list 0\r\n")
 	untilBlocked(t, s, 1)
 	hub.receiver(0).Message(message("hello"))
-	if got := c.hear(); !strings.Contains(got, "hello") {
+	if got := c.ReceiveRaw(); !strings.Contains(got, "hello") {
 		t.Errorf("got %q", got)
 	}
 }
@@ -215,7 +206,7 @@ func TestAGapClosesASubscriberBehindItsMessages(t *testing.T) {
 	c := resp3(t, address, "SUBSCRIBE c")
 	hub.receiver(0).Message(message("1"))
 	hub.receiver(0).Lost(errors.New("gap"))
-	c.expectRest(">3\r\n$7\r\nmessage\r\n$1\r\nc\r\n$1\r\n1\r\n")
+	c.ExpectRest(">3\r\n$7\r\nmessage\r\n$1\r\nc\r\n$1\r\n1\r\n")
 	if !untilClosed(s) || s.Stats().Pushes != (PushStats{ClosedGap: 1}) {
 		t.Errorf("%+v", s.Stats())
 	}
@@ -243,17 +234,15 @@ func TestNoReplyFollowsADroppedConfirmation(t *testing.T) {
 	_, address := start(t, config)
 	for _, command := range []string{"SUBSCRIBE gap", "UNSUBSCRIBE c"} {
 		c := resp3(t, address, "SUBSCRIBE c")
-		if _, err := io.WriteString(c.socket, command+"\r\nPING\r\n"); err != nil {
-			t.Fatal(err)
-		}
-		c.expectRest("")
+		c.SendRaw(command + "\r\nPING\r\n")
+		c.ExpectRest("")
 	}
 }
 
 // Long names would keep the hub busy, or make a question too large for the other nodes.
 func TestNamesForTheHubAreLimited(t *testing.T) {
 	_, address := start(t, (&scriptedHub{}).serve(Config{}))
-	socket := dial(t, address)
+	socket := servertest.Dial(t, address)
 	for _, test := range []struct {
 		command string
 		limit   int
@@ -266,13 +255,9 @@ func TestNamesForTheHubAreLimited(t *testing.T) {
 		{"PUBSUB CHANNELS", 1 << 10, "-ERR pattern of 1025 bytes"},
 		{"PUBSUB NUMSUB a", 16<<20 - 1, "-ERR the channel names exceed a limit"},
 	} {
-		var command reply.Writer
-		writeTexts(&command, append(strings.Fields(test.command), strings.Repeat("x", test.limit+1))...)
-		if _, err := socket.Write(command.Buf); err != nil {
-			t.Fatal(err)
-		}
-		if got, err := bufio.NewReader(socket).ReadString('\n'); !strings.HasPrefix(got, test.want) {
-			t.Fatalf("%s: got %q, %v; want %q", test.command, got, err, test.want)
+		socket.Send(append(strings.Fields(test.command), strings.Repeat("x", test.limit+1))...)
+		if got := socket.ReceiveRaw(); !strings.HasPrefix(got, test.want) {
+			t.Fatalf("%s: got %q, want %q", test.command, got, test.want)
 		}
 	}
 }
@@ -285,7 +270,7 @@ func TestTrackingWaitsForTheLevelOfANewCluster(t *testing.T) {
 		defer f.mu.Unlock()
 		f.nodes.Level++
 	})
-	resp3(t, address).expect("CLIENT TRACKING ON", "+OK\r\n")
+	resp3(t, address).Expect("CLIENT TRACKING ON", "+OK\r\n")
 }
 
 // A subscriber that reads nothing is closed at the limit, also if its own commands move its output to the backlog.
@@ -307,12 +292,12 @@ func TestASlowSubscriberIsClosed(t *testing.T) {
 		for ; s.Stats().Pushes.ClosedSlow == 0 && sent <= test.most; sent++ {
 			hub.receiver(0).Message(m)
 			hub.receiver(1).Message(m)
-			if got := fast.hear(); len(got) < len(m.Payload) {
+			if got := fast.ReceiveRaw(); len(got) < len(m.Payload) {
 				t.Fatalf("%s: %q", name, got)
 			}
 			time.Sleep(time.Millisecond)
 			if sent == 16 {
-				_, _ = io.WriteString(slow.socket, test.sends)
+				_, _ = io.WriteString(slow, test.sends)
 				time.Sleep(11 * stuckTime)
 			}
 		}
@@ -330,9 +315,9 @@ func TestSubscribersAndMonitorsAreNotIdle(t *testing.T) {
 	subscriber := resp3(t, address, "SUBSCRIBE c")
 	former := resp3(t, address, "SUBSCRIBE c", "UNSUBSCRIBE")
 	resp3(t, address, "MONITOR")
-	former.expectRest("")
+	former.ExpectRest("")
 	time.Sleep(100 * time.Millisecond)
-	subscriber.expect("PING", "+PONG\r\n")
+	subscriber.Expect("PING", "+PONG\r\n")
 	if got := s.Stats().Pushes; got.Monitors != 1 {
 		t.Errorf("%+v", got)
 	}
@@ -342,13 +327,13 @@ func TestClientListAndKillKnowSubscribers(t *testing.T) {
 	_, address := start(t, (&scriptedHub{}).serve(Config{}))
 	subscriber := resp3(t, address, "CLIENT TRACKING ON BCAST", "SUBSCRIBE c", "PSUBSCRIBE p", "PSUBSCRIBE q", "SSUBSCRIBE s")
 	c := resp3(t, address)
-	list := c.say("CLIENT LIST TYPE pubsub")
+	list := c.DoInline("CLIENT LIST TYPE pubsub")
 	if strings.Count(list, "id=") != 1 || !strings.Contains(list, "flags=PtB db=0 sub=1 psub=2 ssub=1 ") || !strings.Contains(list, "redir=0") {
 		t.Error(list)
 	}
-	c.expect("CLIENT KILL TYPE normal", ":0\r\n")
-	c.expect("CLIENT KILL TYPE pubsub", ":1\r\n")
-	subscriber.expectRest("")
+	c.Expect("CLIENT KILL TYPE normal", ":0\r\n")
+	c.Expect("CLIENT KILL TYPE pubsub", ":1\r\n")
+	subscriber.ExpectRest("")
 }
 
 func TestAMessageWaitsForEarlierWrites(t *testing.T) {
@@ -372,7 +357,7 @@ func TestAMessageWaitsForEarlierWrites(t *testing.T) {
 			})
 		}
 		_, address := start(t, Config{Store: f})
-		resp3(t, address).finish(commands)
+		sendAndQuit(resp3(t, address), commands)
 		if got := f.batchesSoFar(); (len(got) == 2) != waits {
 			t.Errorf("%s: submitted as %v", commands, got)
 		}
@@ -386,7 +371,7 @@ func TestBroadcastsNameOnlyPermittedKeys(t *testing.T) {
 	c := resp3(t, address, "AUTH ann secret", "CLIENT TRACKING ON BCAST")
 	hub.receiver(0).Invalidate([][]byte{[]byte("theirs")})
 	hub.receiver(0).Invalidate([][]byte{[]byte("theirs"), []byte("mine")})
-	if got := c.finish("PING"); got != ">2|$10|invalidate|*1|$4|mine|+PONG" {
+	if got := sendAndQuit(c, "PING"); got != ">2|$10|invalidate|*1|$4|mine|+PONG" {
 		t.Error(got)
 	}
 }

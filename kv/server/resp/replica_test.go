@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/understudy-kv/understudy/kv/internal/servertest"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -69,7 +70,7 @@ func TestReplicaPortsInSlotsAndShards(t *testing.T) {
 			}
 			for _, address := range []string{redisPort, replicaPort} {
 				for command, want := range map[string]string{"SLOTS": c.slots, "SHARDS": c.shards} {
-					if got := layout(exchange(t, address, "CLUSTER "+command+"\r\n")); got != want {
+					if got := layout(servertest.Exchange(t, address, "CLUSTER "+command+"\r\n")); got != want {
 						t.Errorf("CLUSTER %s lists %s, want %s", command, got, want)
 					}
 				}
@@ -96,7 +97,7 @@ func TestEachPortIsAServerOfItsOwn(t *testing.T) {
 		{replicaPort, "INFO replication", "role:slave\r\nmaster_host:10.0.0.3\r\nmaster_port:7000\r\n"},
 		{replicaPort, "CLIENT CAPA redirect\r\nSET " + keyOf(2) + " v\r\nGET " + keyOf(2), "+OK\r\n+OK\r\n$1\r\nv\r\n"},
 	} {
-		if got := exchange(t, c.address, c.command+"\r\n"); !strings.Contains(got, c.want) {
+		if got := servertest.Exchange(t, c.address, c.command+"\r\n"); !strings.Contains(got, c.want) {
 			t.Errorf("%s: no %q in %q", c.command, c.want, got)
 		}
 	}
@@ -105,15 +106,15 @@ func TestEachPortIsAServerOfItsOwn(t *testing.T) {
 func TestPortsShareThePasswordAndTheConnectionLimit(t *testing.T) {
 	password := func(p []byte) bool { return string(p) == "open" }
 	redisPort, replicaPort := startBothPorts(t, newFake(), Config{MaxConnections: 1, Password: password})
-	client := talk{t: t, socket: dial(t, replicaPort)}
-	if got := client.say("GET k"); !strings.HasPrefix(got, "-NOAUTH") {
+	client := servertest.Dial(t, replicaPort)
+	if got := client.DoInline("GET k"); !strings.HasPrefix(got, "-NOAUTH") {
 		t.Errorf("without the password: %q", got)
 	}
-	if got := client.say("AUTH open") + client.say("GET k"); got != "+OK\r\n$-1\r\n" {
+	if got := client.DoInline("AUTH open") + client.DoInline("GET k"); got != "+OK\r\n$-1\r\n" {
 		t.Errorf("with the password: %q", got)
 	}
 	for _, address := range []string{redisPort, replicaPort} {
-		if got := exchange(t, address, ""); !strings.Contains(got, "max number of clients") {
+		if got := servertest.Exchange(t, address, ""); !strings.Contains(got, "max number of clients") {
 			t.Errorf("a second connection: %q", got)
 		}
 	}

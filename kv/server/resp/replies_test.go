@@ -14,24 +14,19 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/internal/servertest"
 	"github.com/understudy-kv/understudy/kv/router"
 )
 
 // untilRead writes everything before it reads anything, as many programs do.
 func untilRead(t *testing.T, address, request string) string {
 	t.Helper()
-	socket := dial(t, address)
-	if _, err := io.WriteString(socket, request); err != nil {
-		t.Errorf("the server does not take all commands: %v", err)
-	}
+	socket := servertest.Dial(t, address)
+	socket.SendRaw(request)
 	if err := socket.CloseWrite(); err != nil {
 		t.Error(err)
 	}
-	reply, err := io.ReadAll(socket)
-	if err != nil {
-		t.Errorf("after %d bytes: %v", len(reply), err)
-	}
-	return string(reply)
+	return socket.ReceiveRest()
 }
 
 // The commands alone are more than the sockets hold, and so are the replies.
@@ -41,7 +36,7 @@ func TestAPipelineIsAnsweredThatIsWrittenBeforeItIsRead(t *testing.T) {
 	s, address := start(t, Config{Store: f})
 	value := strings.Repeat("v", 2000)
 	const pairs = 5_000
-	set := fmt.Sprintf("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$%d\r\n%s\r\n", len(value), value)
+	set := servertest.Encode("SET", "k", value)
 	got := untilRead(t, address, strings.Repeat(set+"GET k\r\n", pairs)+"QUIT\r\n")
 	want := strings.Repeat("+OK\r\n$2000\r\n"+value+"\r\n", pairs) + "+OK\r\n"
 	if got != want {
@@ -55,7 +50,7 @@ func TestAPipelineIsAnsweredThatIsWrittenBeforeItIsRead(t *testing.T) {
 func TestLongValuesAndBarriersAreKeptToo(t *testing.T) {
 	_, address := start(t, Config{})
 	value := strings.Repeat("v", 8<<20)
-	append8 := fmt.Sprintf("*3\r\n$6\r\nAPPEND\r\n$1\r\nk\r\n$%d\r\n%s\r\n", len(value), value)
+	append8 := servertest.Encode("APPEND", "k", value)
 	got := untilRead(t, address, append8+append8+"GET k\r\nDBSIZE\r\n"+append8+"DEL k\r\nDBSIZE\r\n"+append8)
 	want := fmt.Sprintf(":%d\r\n:%d\r\n$%d\r\n%s\r\n:1\r\n:%d\r\n:1\r\n:0\r\n:%d\r\n",
 		len(value), 2*len(value), 2*len(value), value+value, 3*len(value), len(value))
@@ -68,15 +63,13 @@ func TestLongValuesAndBarriersAreKeptToo(t *testing.T) {
 func TestAClientMayReadLateAgainAndAgain(t *testing.T) {
 	_, address := start(t, Config{})
 	value := strings.Repeat("v", 100_000)
-	socket := dial(t, address)
-	request := fmt.Sprintf("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$%d\r\n%s\r\n", len(value), value) + "GET k\r\n"
+	socket := servertest.Dial(t, address)
+	request := servertest.Encode("SET", "k", value) + "GET k\r\n"
 	reply := []byte(fmt.Sprintf("+OK\r\n$%d\r\n%s\r\n", len(value), value))
 	got := make([]byte, len(reply))
 	for range 2 {
 		for range 120 {
-			if _, err := io.WriteString(socket, request); err != nil {
-				t.Fatal(err)
-			}
+			socket.SendRaw(request)
 		}
 		for i := range 120 {
 			if _, err := io.ReadFull(socket, got); err != nil || !bytes.Equal(got, reply) {
@@ -96,7 +89,7 @@ func TestTooManyUnreadRepliesEndAConnectionInWords(t *testing.T) {
 		c.Store = f
 		s, address := start(t, c)
 		value := strings.Repeat("v", 100_000)
-		set := fmt.Sprintf("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$%d\r\n%s\r\n", len(value), value)
+		set := servertest.Encode("SET", "k", value)
 		got := untilRead(t, address, strings.Repeat(set+"GET k\r\n", 300))
 		_, last, _ := strings.Cut(got, "\r\n-ERR ")
 		if !strings.HasPrefix(last, "closing the connection because too many replies are unread") || strings.Count(last, "\r\n") != 1 {
@@ -115,8 +108,8 @@ func TestTooManyUnreadRepliesEndAConnectionInWords(t *testing.T) {
 func TestASlowReaderIsNotAStuckOne(t *testing.T) {
 	_, address := start(t, Config{MaxUnreadBytes: 4 << 20})
 	value := strings.Repeat("v", 1_000_000)
-	socket := dial(t, address)
-	set := fmt.Sprintf("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$%d\r\n%s\r\n", len(value), value)
+	socket := servertest.Dial(t, address)
+	set := servertest.Encode("SET", "k", value)
 	go func() {
 		_, _ = io.WriteString(socket, set+strings.Repeat("GET k\r\n", 60)+"QUIT\r\n")
 	}()
@@ -143,7 +136,7 @@ func TestAClientThatReadsALongReplyIsNotAStuckOne(t *testing.T) {
 		s.accept(far, redisPort)
 		const gets = 5
 		value := strings.Repeat("v", 2<<20)
-		set := fmt.Sprintf("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$%d\r\n%s\r\n", len(value), value)
+		set := servertest.Encode("SET", "k", value)
 		go func() {
 			_, _ = io.WriteString(near, set+strings.Repeat("GET k\r\n", gets)+"QUIT\r\n")
 		}()
@@ -262,7 +255,7 @@ func TestALongValueThatChangesWhileItIsReadIsNotTold(t *testing.T) {
 		return nil
 	}
 	store.mu.Unlock()
-	got := exchange(t, address, "GET long\r\nPING\r\n")
+	got := servertest.Exchange(t, address, "GET long\r\nPING\r\n")
 	want := "-ERR GET \"long\": the value is read in parts because it is large, and it changed during the read; nothing happened, so it may be tried again\r\n+PONG\r\n"
 	if got != want {
 		t.Errorf("%.200q", got)
@@ -276,7 +269,7 @@ func TestAFailureInTheMiddleOfALongValueIsToldAsAnError(t *testing.T) {
 	store.mu.Lock()
 	store.verdict = failing(kv.Range, router.Unavailable)
 	store.mu.Unlock()
-	if got := exchange(t, address, "GET long\r\n"); !strings.HasPrefix(got, "-CLUSTERDOWN ") {
+	if got := servertest.Exchange(t, address, "GET long\r\n"); !strings.HasPrefix(got, "-CLUSTERDOWN ") {
 		t.Errorf("%.200q", got)
 	}
 }
@@ -286,7 +279,7 @@ func TestLongValuesInAPipeline(t *testing.T) {
 	_, address := start(t, Config{})
 	value := longValue(9 << 20)
 	grow(t.Context(), t, goRedis(t, address, 2), "long", value)
-	got := exchange(t, address, "SET a 1\r\nGET long\r\nGET a\r\nCLIENT REPLY SKIP\r\nGET long\r\nGETRANGE long 0 0\r\n")
+	got := servertest.Exchange(t, address, "SET a 1\r\nGET long\r\nGET a\r\nCLIENT REPLY SKIP\r\nGET long\r\nGETRANGE long 0 0\r\n")
 	want := fmt.Sprintf("+OK\r\n$%d\r\n%s\r\n$1\r\n1\r\n$1\r\n%s\r\n", len(value), value, value[:1])
 	if got != want {
 		t.Errorf("%d bytes, want %d", len(got), len(want))
@@ -298,10 +291,8 @@ func TestALongValueThatNobodyReadsHoldsNothingForEver(t *testing.T) {
 	_, patient := start(t, Config{Store: f}) // the short timeout would also apply to sending the value
 	grow(t.Context(), t, goRedis(t, patient, 2), "long", longValue(20<<20))
 	s, address := start(t, Config{Store: f, WriteTimeout: 50 * time.Millisecond})
-	socket := dial(t, address)
-	if _, err := io.WriteString(socket, "GET long\r\n"); err != nil {
-		t.Fatal(err)
-	}
+	socket := servertest.Dial(t, address)
+	socket.SendRaw("GET long\r\n")
 	if !untilClosed(s) {
 		t.Fatal("the connection stays")
 	}
@@ -314,10 +305,10 @@ func TestLongRepliesComeWhole(t *testing.T) {
 	f := newFake()
 	f.late = shuffled
 	_, address := start(t, Config{Store: f})
-	value := bytes.Repeat([]byte("v"), 3<<20)
-	request := fmt.Sprintf("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$%d\r\n%s\r\n", len(value), value) + strings.Repeat("GET k\r\n", 5)
+	value := strings.Repeat("v", 3<<20)
+	request := servertest.Encode("SET", "k", value) + strings.Repeat("GET k\r\n", 5)
 	want := "+OK\r\n" + strings.Repeat(fmt.Sprintf("$%d\r\n%s\r\n", len(value), value), 5)
-	if got := exchange(t, address, request); got != want {
+	if got := servertest.Exchange(t, address, request); got != want {
 		t.Errorf("%d bytes, want %d", len(got), len(want))
 	}
 }
@@ -325,9 +316,9 @@ func TestLongRepliesComeWhole(t *testing.T) {
 func TestAClientThatTakesNoRepliesIsDisconnected(t *testing.T) {
 	f := newFake()
 	_, patient := start(t, Config{Store: f}) // the short timeout would also apply to sending the value
-	exchange(t, patient, fmt.Sprintf("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1000000\r\n%s\r\n", strings.Repeat("v", 1000000)))
+	servertest.Exchange(t, patient, servertest.Encode("SET", "k", strings.Repeat("v", 1000000)))
 	s, address := start(t, Config{Store: f, WriteTimeout: 50 * time.Millisecond, MaxInFlight: 64})
-	socket := dial(t, address)
+	socket := servertest.Dial(t, address)
 	for range 1000 {
 		if _, err := io.WriteString(socket, "GET k\r\n"); err != nil {
 			break

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/internal/servertest"
 	"github.com/understudy-kv/understudy/kv/router"
 )
 
@@ -33,7 +34,7 @@ func TestErrorsSayWhatTheCallerMayDo(t *testing.T) {
 		f := newFake()
 		f.verdict = failing(kv.Put, row.code)
 		s, address := start(t, Config{Store: f})
-		if got := exchange(t, address, "SET k v\r\n"); got != row.want {
+		if got := servertest.Exchange(t, address, "SET k v\r\n"); got != row.want {
 			t.Errorf("%v: %q, want %q", row.code, got, row.want)
 		}
 		for code, n := range s.Stats().Failures.All() {
@@ -66,7 +67,7 @@ func TestAFailureAheadOfOtherCommandsIsNotRetriable(t *testing.T) {
 	f := newFake()
 	f.verdict = failing(kv.Put, router.Unavailable)
 	_, address := start(t, Config{Store: f})
-	got := exchange(t, address, "SET k v\r\nPING\r\n")
+	got := servertest.Exchange(t, address, "SET k v\r\nPING\r\n")
 	if want := "-ERR SET \"k\": cause; nothing happened, so it may be tried again\r\n+PONG\r\n"; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
@@ -78,14 +79,14 @@ func TestLimitsOfTheStoreCostAnErrorAndNotTheConnection(t *testing.T) {
 	}
 	_, address := start(t, Config{})
 	for name, row := range map[string]struct{ request, want string }{
-		"long key":     {"*2\r\n$3\r\nGET\r\n$16385\r\n" + strings.Repeat("k", 16385) + "\r\n", "key of 16385 bytes"},
-		"long value":   {"*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$67108865\r\n" + strings.Repeat("v", 67108865) + "\r\n", "the limit is 67108864 (64 MiB)"},
+		"long key":     {servertest.Encode("GET", strings.Repeat("k", 16385)), "key of 16385 bytes"},
+		"long value":   {servertest.Encode("SET", "k", strings.Repeat("v", 67108865)), "the limit is 67108864 (64 MiB)"},
 		"long pattern": {"SCAN 0 MATCH " + strings.Repeat("p", 1025) + "\r\n", "pattern of 1025 bytes"},
 		"gaps":         {"MULTI\r\nSETRANGE {k}a 300000000 x\r\nSETRANGE {k}b 300000000 x\r\nEXEC\r\n", "is limited to 512 MiB"},
 		"work":         {"SADD s a\r\nSRANDMEMBER s -2000000000\r\n", "exceeds the work limit of 1,073,741,824 steps"},
 		"reply":        {"SETBIT b 4294967295 1\r\nGETEX b\r\n", "the reply exceeds the limit of 512 MiB"},
 	} {
-		got := exchange(t, address, row.request+"PING\r\n")
+		got := servertest.Exchange(t, address, row.request+"PING\r\n")
 		if !strings.Contains(got, row.want) || !strings.HasSuffix(got, "+PONG\r\n") {
 			t.Errorf("%s: %.200q", name, got)
 		}
@@ -94,8 +95,8 @@ func TestLimitsOfTheStoreCostAnErrorAndNotTheConnection(t *testing.T) {
 
 func TestValuesThatDoNotFitOneReplyAreRefusedTogether(t *testing.T) {
 	_, address := start(t, Config{Store: newFakeAt(kv.TypesLevel)})
-	request := "*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$8388608\r\n" + strings.Repeat("v", 8388608) + "\r\nMGET k k k\r\n"
-	if got := exchange(t, address, request); !strings.HasPrefix(got, "+OK\r\n-ERR the reply exceeds the limit") {
+	request := servertest.Encode("SET", "k", strings.Repeat("v", 8388608)) + "MGET k k k\r\n"
+	if got := servertest.Exchange(t, address, request); !strings.HasPrefix(got, "+OK\r\n-ERR the reply exceeds the limit") {
 		t.Errorf("%.200q", got)
 	}
 }
@@ -105,14 +106,14 @@ func TestWithoutAMapNothingPretendsToKnowTheCluster(t *testing.T) {
 	f.nodes.Owners, f.nodes.Leaders, f.nodes.Members = nil, nil, nil
 	_, address := start(t, Config{Store: f})
 	for _, command := range []string{"DBSIZE", "SCAN 0", "KEYS *", "CLUSTER SLOTS", "CLUSTER SHARDS", "CLUSTER NODES"} {
-		if got := exchange(t, address, command+"\r\n"); got != "-"+noMap+"\r\n" {
+		if got := servertest.Exchange(t, address, command+"\r\n"); got != "-"+noMap+"\r\n" {
 			t.Errorf("%s: %q", command, got)
 		}
 	}
-	if got := exchange(t, address, "CLUSTER INFO\r\n"); !strings.Contains(got, "cluster_state:fail") {
+	if got := servertest.Exchange(t, address, "CLUSTER INFO\r\n"); !strings.Contains(got, "cluster_state:fail") {
 		t.Errorf("CLUSTER INFO: %q", got)
 	}
-	if got := exchange(t, address, "INFO keyspace\r\nWAIT 1 0\r\n"); got != "$12\r\n# Keyspace\r\n\r\n:0\r\n" {
+	if got := servertest.Exchange(t, address, "INFO keyspace\r\nWAIT 1 0\r\n"); got != "$12\r\n# Keyspace\r\n\r\n:0\r\n" {
 		t.Errorf("%q", got)
 	}
 }
@@ -129,7 +130,7 @@ func TestAWriteThatIsDoneInPartIsUnknown(t *testing.T) {
 	for command, want := range map[string]string{
 		"DEL b a": "-UNKNOWN ", "FLUSHALL": "-UNKNOWN ", "DEL b c": "-CLUSTERDOWN ", "MGET b a": "-CLUSTERDOWN ",
 	} {
-		if got := exchange(t, address, command+"\r\n"); !strings.HasPrefix(got, want) {
+		if got := servertest.Exchange(t, address, command+"\r\n"); !strings.HasPrefix(got, want) {
 			t.Errorf("%s: %q, want %q", command, got, want)
 		}
 	}
@@ -147,6 +148,6 @@ func TestFailureWhileTheConnectionDoesNotRead(t *testing.T) {
 		eventually(func() bool { return len(s.findClients(func(c *conn) bool { return c.queue.readerWaits.Load() })) > 0 })
 		finish(calls)
 	}()
-	c := talk{t: t, socket: dial(t, address)}
-	c.expect("SET k v", "-ERR SET \"k\": cause; nothing happened, so it may be tried again\r\n")
+	c := servertest.Dial(t, address)
+	c.Expect("SET k v", "-ERR SET \"k\": cause; nothing happened, so it may be tried again\r\n")
 }

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/understudy-kv/understudy/kv/reply"
+	"github.com/understudy-kv/understudy/kv/internal/servertest"
 )
 
 // Commands that share a request or a direct read must get the same replies, and be counted, as if they came one by one.
@@ -13,18 +13,15 @@ func TestCombinedCommandsAreAnsweredOneByOne(t *testing.T) {
 		"SET c 5 XX|SET a 6 GET|SET a 7|SET a 8 BOGUS|SET a|SET a 9|SET d 10|"+
 		"INCR d|DEL l|RPUSH l x y|INCR l|SETNX d 1|APPEND d 0|LPUSH l z|HSET d f v|DEL l|GET a|GET b|EXISTS c d", "|")
 	address := startLocal(t, 1, 1).StandaloneAddrs()[0]
-	single, piped := dialAddress(t, address), dialAddress(t, address)
+	single, piped := dialEndpoint(t, address), dialEndpoint(t, address)
 	single.expect("SELECT 1", "OK")
 	piped.expect("SELECT 2", "OK")
 	for range 2 {
-		var w reply.Writer
+		var pipeline string
 		for _, command := range commands {
-			w.Array(len(strings.Fields(command)))
-			for word := range strings.FieldsSeq(command) {
-				w.Text(word)
-			}
+			pipeline += servertest.Encode(strings.Fields(command)...)
 		}
-		must(piped.Write(w.Buf))(t)
+		piped.SendRaw(pipeline)
 		for _, command := range commands {
 			if got, want := piped.next().String(), single.do(strings.Fields(command)...).String(); got != want {
 				t.Errorf("%s: got %s, want %s", command, got, want)

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/understudy-kv/understudy/kv/internal/servertest"
 	"github.com/understudy-kv/understudy/kv/router"
 )
 
@@ -17,10 +18,8 @@ func TestShutdownAnswersWhatWasRead(t *testing.T) {
 	store, release := newFake(), make(chan struct{})
 	store.late = holding(release)
 	s, address := start(t, Config{Store: store})
-	idle, busy := dial(t, address), dial(t, address)
-	if _, err := io.WriteString(busy, "SET a 1\r\nGET a\r\n"); err != nil {
-		t.Fatal(err)
-	}
+	idle, busy := servertest.Dial(t, address), servertest.Dial(t, address)
+	busy.SendRaw("SET a 1\r\nGET a\r\n")
 	store.waitForBatches(t, 1)
 	ended := make(chan error, 1)
 	go func() { ended <- s.Shutdown(t.Context()) }()
@@ -32,9 +31,7 @@ func TestShutdownAnswersWhatWasRead(t *testing.T) {
 	}
 	s.Stats() // returns when all connections have been told
 	// No reason to lose the replies before it. It is read only by a reader that was about to.
-	if _, err := io.WriteString(busy, "SET a 2\r\n"); err != nil {
-		t.Fatal(err)
-	}
+	busy.SendRaw("SET a 2\r\n")
 	close(release)
 	const answers = "+OK\r\n$1\r\n1\r\n"
 	if reply, err := io.ReadAll(busy); err != nil || (string(reply) != answers && string(reply) != answers+"+OK\r\n") {
@@ -51,9 +48,7 @@ func TestShutdownWaitsNoLongerThanItIsTold(t *testing.T) {
 	defer close(release)
 	store.late = holding(release)
 	s, address := start(t, Config{Store: store})
-	if _, err := io.WriteString(dial(t, address), "SET a 1\r\n"); err != nil {
-		t.Fatal(err)
-	}
+	servertest.Dial(t, address).SendRaw("SET a 1\r\n")
 	store.waitForBatches(t, 1)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 	defer cancel()
@@ -64,8 +59,8 @@ func TestShutdownWaitsNoLongerThanItIsTold(t *testing.T) {
 
 func TestAConnectionThatIsLimitedInIdlenessRetiresToo(t *testing.T) {
 	s, address := start(t, Config{IdleTimeout: time.Hour})
-	socket := talk{t: t, socket: dial(t, address)}
-	socket.say("PING")
+	socket := servertest.Dial(t, address)
+	socket.DoInline("PING")
 	if err := s.Shutdown(t.Context()); err != nil {
 		t.Error(err)
 	}
@@ -73,21 +68,18 @@ func TestAConnectionThatIsLimitedInIdlenessRetiresToo(t *testing.T) {
 
 func TestTooManyConnectionsAreTurnedAway(t *testing.T) {
 	s, address := start(t, Config{MaxConnections: 2})
-	first, second := talk{t: t, socket: dial(t, address)}, talk{t: t, socket: dial(t, address)}
-	first.say("PING")
-	second.say("PING")
-	reply, err := io.ReadAll(dial(t, address))
-	if err != nil || string(reply) != "-ERR max number of clients reached\r\n" {
-		t.Errorf("%q, %v", reply, err)
-	}
+	first, second := servertest.Dial(t, address), servertest.Dial(t, address)
+	first.DoInline("PING")
+	second.DoInline("PING")
+	servertest.Dial(t, address).ExpectRest("-ERR max number of clients reached\r\n")
 	if stats := s.Stats(); stats.Rejected != 1 || stats.Connections != 2 || stats.Accepted != 2 {
 		t.Errorf("%+v", stats)
 	}
-	first.say("QUIT")
+	first.DoInline("QUIT")
 	for s.Stats().Connections > 1 {
 		time.Sleep(time.Millisecond)
 	}
-	if got := exchange(t, address, "PING\r\n"); got != "+PONG\r\n" {
+	if got := servertest.Exchange(t, address, "PING\r\n"); got != "+PONG\r\n" {
 		t.Errorf("after one has left: %q", got)
 	}
 }
@@ -100,12 +92,12 @@ func TestTheStandalonePortSharesTheLoginAndTheConnectionLimit(t *testing.T) {
 	}
 	go s.ServeStandalone(l) // until start's cleanup closes the server
 	for _, port := range []string{address, l.Addr().String()} {
-		c := talk{t: t, socket: dial(t, port)}
-		if got := c.say("SENTINEL MASTERS"); !strings.Contains(got, "NOAUTH") {
+		c := servertest.Dial(t, port)
+		if got := c.DoInline("SENTINEL MASTERS"); !strings.Contains(got, "NOAUTH") {
 			t.Errorf("without a login: %q", got)
 		}
 	}
-	if reply, err := io.ReadAll(dial(t, l.Addr().String())); string(reply) != "-ERR max number of clients reached\r\n" {
+	if reply, err := io.ReadAll(servertest.Dial(t, l.Addr().String())); string(reply) != "-ERR max number of clients reached\r\n" {
 		t.Errorf("%q, %v", reply, err)
 	}
 }
@@ -115,10 +107,8 @@ func TestCloseLeavesNobodyWaiting(t *testing.T) {
 	f.late = func([]*router.Call) {} // nothing is ever done
 	s, address := start(t, Config{Store: f, MaxInFlight: 4})
 	for i := range 4 {
-		socket := dial(t, address)
-		if _, err := io.WriteString(socket, strings.Repeat("SET k v\r\n", 3*i)); err != nil {
-			t.Fatal(err)
-		}
+		socket := servertest.Dial(t, address)
+		socket.SendRaw(strings.Repeat("SET k v\r\n", 3*i))
 	}
 	f.waitForBatches(t, 3)
 	if err := s.Close(); err != nil {
@@ -178,7 +168,7 @@ func TestConnectionAcceptedDuringShutdownIsOnlyClosed(t *testing.T) {
 	l := &lateListener{Listener: inner, accepted: make(chan struct{}), closed: make(chan struct{})}
 	s := New(Config{Store: newFake()})
 	go s.Serve(l)
-	socket := dial(t, l.Addr().String())
+	socket := servertest.Dial(t, l.Addr().String())
 	<-l.accepted
 	if err := s.Shutdown(t.Context()); err != nil {
 		t.Fatal(err)

@@ -1,13 +1,13 @@
 package resp
 
 import (
-	"io"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/internal/servertest"
 	"github.com/understudy-kv/understudy/kv/pubsub"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -15,15 +15,9 @@ import (
 // untilServerCloses sends commands, and returns all that arrives before the server closes the connection.
 func untilServerCloses(t *testing.T, address string, commands ...string) string {
 	t.Helper()
-	socket := dial(t, address)
-	if _, err := io.WriteString(socket, strings.Join(commands, "\r\n")+"\r\n"); err != nil {
-		t.Fatal(err)
-	}
-	output, err := io.ReadAll(socket)
-	if err != nil {
-		t.Fatalf("%q: %v after %q", commands, err, output)
-	}
-	return string(output)
+	socket := servertest.Dial(t, address)
+	socket.SendRaw(strings.Join(commands, "\r\n") + "\r\n")
+	return socket.ReceiveRest()
 }
 
 func TestSetupCommandsCloseTheConnectionInsteadOfFailing(t *testing.T) {
@@ -67,10 +61,10 @@ func TestSetupCommandsWaitForTheUsers(t *testing.T) {
 	users := NewUsers()
 	users.Set(directory.Users{}, directory.Refused)
 	_, address := start(t, Config{Users: users, levelTimeout: time.Minute})
-	c := talk{t: t, socket: dial(t, address)}
-	c.expect("GET k", "-"+usersUnconfirmed+"\r\n")
+	c := servertest.Dial(t, address)
+	c.Expect("GET k", "-"+usersUnconfirmed+"\r\n")
 	time.AfterFunc(50*time.Millisecond, func() { users.Set(directory.Users{}, directory.Admitted) })
-	c.expect("SELECT 1", okReply)
+	c.Expect("SELECT 1", okReply)
 }
 
 func TestAConnectionFromBeforeTheUsersNeedsNoLogin(t *testing.T) {
@@ -79,19 +73,19 @@ func TestAConnectionFromBeforeTheUsersNeedsNoLogin(t *testing.T) {
 	users := NewUsers()
 	users.Set(directory.Users{}, directory.Refused)
 	_, address := start(t, Config{Users: users, LoginTimeout: loginTimeout})
-	open := func() talk {
-		c := talk{t: t, socket: dial(t, address)}
-		c.expect("GET k", "-"+usersUnconfirmed+"\r\n")
+	open := func() *servertest.Conn {
+		c := servertest.Dial(t, address)
+		c.Expect("GET k", "-"+usersUnconfirmed+"\r\n")
 		return c
 	}
-	send := func(c talk, want string) {
+	send := func(c *servertest.Conn, want string) {
 		t.Helper()
-		io.WriteString(c.socket, long+keys)
-		if got := c.hear(); got != want {
+		c.SendRaw(long + keys)
+		if got := c.ReceiveRaw(); got != want {
 			t.Errorf("a long command got %q, want %q", got, want)
 		}
 	}
-	if got, _ := io.ReadAll(open().socket); len(got) > 0 {
+	if got := open().AwaitClose(); len(got) > 0 {
 		t.Errorf("an idle connection got %q, want to be closed without a reply", got)
 	}
 	send(open(), "-"+usersUnconfirmed+"\r\n")

@@ -1,7 +1,6 @@
 package resp_test
 
 import (
-	"bufio"
 	"fmt"
 	"net"
 	"slices"
@@ -9,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/understudy-kv/understudy/kv/internal/servertest"
 	"github.com/understudy-kv/understudy/sim/plan"
 	"github.com/understudy-kv/understudy/sim/simtest"
 )
@@ -20,15 +20,17 @@ const (
 
 // A probe is a connection to a simulated node that expects to be closed at any time.
 type probe struct {
-	net.Conn
-	t  *testing.T
-	in *bufio.Reader
+	*servertest.Conn
+	t *testing.T
 }
 
 func dialProbe(t *testing.T, c *simtest.Cluster, address string) *probe {
-	conn := must(c.Dial(t.Context(), "tcp", address))(t)
-	t.Cleanup(func() { conn.Close() })
-	return &probe{conn, t, bufio.NewReader(conn)}
+	return &probe{dialSimulatedConn(t, c, address), t}
+}
+
+// dialSimulatedConn connects to one port of a simulated node without a library.
+func dialSimulatedConn(t *testing.T, c *simtest.Cluster, address string) *servertest.Conn {
+	return servertest.NewConn(t, must(c.Dial(t.Context(), "tcp", address))(t))
 }
 
 // send writes an inline command. If that fails, so does the next read.
@@ -40,13 +42,13 @@ func (p *probe) send(command string) *probe {
 // read returns the next reply, or closed, or waiting if nothing happens in time.
 func (p *probe) read(within time.Duration) string {
 	_ = p.SetReadDeadline(time.Now().Add(within))
-	v, err := readValue(p.in)
+	v, err := p.TryReceive()
 	if failure, ok := err.(net.Error); ok && failure.Timeout() {
 		return waiting
 	} else if err != nil {
 		return closed
 	}
-	return v.String()
+	return respValueOf(v).String()
 }
 
 func (p *probe) expect(within time.Duration, want string) *probe {

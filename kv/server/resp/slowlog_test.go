@@ -2,24 +2,20 @@ package resp
 
 import (
 	"bytes"
-	"io"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/understudy-kv/understudy/kv/internal/servertest"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/reply"
 	"github.com/understudy-kv/understudy/kv/router"
 )
 
 // slowCommands returns the entries of the slow log, the oldest first, and their commands.
-func (c *talk) slowCommands() (entries []reply.Value, commands []string) {
-	c.t.Helper()
-	list, _, err := reply.Parse([]byte(c.say("SLOWLOG GET -1")))
-	if err != nil {
-		c.t.Fatal(err)
-	}
+func slowCommands(c *servertest.Conn) (entries []reply.Value, commands []string) {
+	list := c.Do("SLOWLOG", "GET", "-1")
 	slices.Reverse(list.Items)
 	for _, entry := range list.Items {
 		var args [][]byte
@@ -37,15 +33,15 @@ func TestSlowLogWithoutAThreshold(t *testing.T) {
 		"DEL"+strings.Repeat(" k", 32), "HELLO 3 AUTH default secret", "MULTI", "INCR n", "PING", "EXEC")
 	want := []string{"PING", "GET b", "SET b " + long(128) + "... (2 more bytes)", "DEL" + strings.Repeat(" k", 30) + " ... (2 more arguments)",
 		"HELLO 3 AUTH (redacted) (redacted)", "MULTI", "EXEC INCR PING"}
-	if _, got := c.slowCommands(); !slices.Equal(got, want) {
+	if _, got := slowCommands(c); !slices.Equal(got, want) {
 		t.Errorf("got %q", got)
 	}
-	c.expect("CONFIG SET slowlog-max-len 2 slowlog-log-slower-than -1", "+OK\r\n")
-	c.expect("SLOWLOG LEN", ":2\r\n")
-	c.expect("SLOWLOG RESET", "+OK\r\n")
-	c.expect("SLOWLOG GET", "*0\r\n")
-	c.expect("SLOWLOG GET -2", "-ERR count should be greater than or equal to -1\r\n")
-	c.expect("CONFIG SET slowlog-max-len -1",
+	c.Expect("CONFIG SET slowlog-max-len 2 slowlog-log-slower-than -1", "+OK\r\n")
+	c.Expect("SLOWLOG LEN", ":2\r\n")
+	c.Expect("SLOWLOG RESET", "+OK\r\n")
+	c.Expect("SLOWLOG GET", "*0\r\n")
+	c.Expect("SLOWLOG GET -2", "-ERR count should be greater than or equal to -1\r\n")
+	c.Expect("CONFIG SET slowlog-max-len -1",
 		"-ERR CONFIG SET failed (possibly related to argument 'slowlog-max-len') - argument must be between 0 and 100000 inclusive\r\n")
 }
 
@@ -63,13 +59,13 @@ func TestSlowLogMeasuresTheStore(t *testing.T) {
 	}
 	s, address := start(t, Config{Store: f})
 	blocked := resp3(t, address, "CONFIG SET slowlog-log-slower-than 290000")
-	_, _ = io.WriteString(blocked.socket, "BLPOP list 0\r\n")
+	blocked.SendRaw("BLPOP list 0\r\n")
 	untilBlocked(t, s, 1)
 	// LRANGE only waits for the replies before it, and the two writes wait together.
-	resp3(t, address, "CLIENT SETNAME me").finish("SET slow 1|SET slow 2|LRANGE list 0 -1")
+	sendAndQuit(resp3(t, address, "CLIENT SETNAME me"), "SET slow 1|SET slow 2|LRANGE list 0 -1")
 	c := resp3(t, address, "RPUSH list x")
-	blocked.hear()
-	entries, commands := c.slowCommands()
+	blocked.ReceiveRaw()
+	entries, commands := slowCommands(c)
 	if !slices.Equal(commands, []string{"SET slow 1"}) {
 		t.Fatalf("got %q", commands)
 	}

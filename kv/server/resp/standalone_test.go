@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/understudy-kv/understudy/client"
 	"github.com/understudy-kv/understudy/kv/directory"
@@ -13,31 +12,9 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-func dialAddress(t *testing.T, address string) *endpoint {
-	e := dialEndpoint(t, must(net.ResolveTCPAddr("tcp", address))(t))
-	t.Cleanup(func() { e.Close() })
-	return e
-}
-
-// expect sends each command, whose words are separated by spaces, and checks that its reply contains the next text.
-func (e *endpoint) expect(commandsAndReplies ...string) {
-	e.t.Helper()
-	for pair := range slices.Chunk(commandsAndReplies, 2) {
-		if got := e.do(strings.Fields(pair[0])...).String(); !strings.Contains(got, pair[1]) {
-			e.t.Errorf("%s: got %s, want %s", pair[0], got, pair[1])
-		}
-	}
-}
-
-// next returns the next push.
-func (e *endpoint) next() respValue {
-	_ = e.SetDeadline(time.Now().Add(patience))
-	return must(readValue(e.in))(e.t)
-}
-
 func TestOnlyTheStandalonePortHidesTheCluster(t *testing.T) {
 	c := startLocal(t, 3, 4)
-	standalone, clustered := dialAddress(t, c.StandaloneAddrs()[0]), dialAddress(t, c.RedisAddrs()[0])
+	standalone, clustered := dialEndpoint(t, c.StandaloneAddrs()[0]), dialEndpoint(t, c.RedisAddrs()[0])
 	const disabled = "cluster support disabled"
 	for _, probe := range [][3]string{
 		{"INFO server", "redis_mode:standalone", "redis_mode:cluster"},
@@ -67,7 +44,7 @@ func TestSentinelsAgreeOnAMasterUntilItStops(t *testing.T) {
 	defer admin.Close()
 	must(admin.Admin(t.Context(), directory.Command{Kind: directory.Configure, Settings: ring.Settings{SentinelNames: "jobs,cache"}}))(t)
 	masterAt := func(node int) int {
-		e := dialAddress(t, addresses[node])
+		e := dialEndpoint(t, addresses[node])
 		var reply respValue
 		servertest.Await(t, "a master", func() bool {
 			reply = e.do("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "cache")
@@ -83,7 +60,7 @@ func TestSentinelsAgreeOnAMasterUntilItStops(t *testing.T) {
 		if other := masterAt(witness); other != old {
 			t.Fatalf("the Sentinels name nodes %d and %d", old+1, other+1)
 		}
-		subscriber := dialAddress(t, addresses[witness])
+		subscriber := dialEndpoint(t, addresses[witness])
 		subscriber.expect("SUBSCRIBE +switch-master", "subscribe")
 		must(admin.Publish(t.Context(), "+switch-master", "from a client"))(t)
 		must(0, stop(old))(t)
@@ -103,13 +80,13 @@ func TestMasterSendsRedisPyToAnotherNode(t *testing.T) {
 	addresses := c.StandaloneAddrs()
 	var master int
 	servertest.Await(t, "a master", func() bool {
-		reply := dialAddress(t, addresses[0]).do("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster").items
+		reply := dialEndpoint(t, addresses[0]).do("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster").items
 		if len(reply) == 2 {
 			master = slices.Index(addresses, net.JoinHostPort(reply[0].text, reply[1].text))
 		}
 		return len(reply) == 2
 	})
-	e := dialAddress(t, addresses[master])
+	e := dialEndpoint(t, addresses[master])
 	e.expect("CLIENT SETINFO LIB-NAME redis-py", "OK")
 	namedTo := func(version string) int {
 		e.expect("CLIENT SETINFO LIB-VER "+version, "OK")

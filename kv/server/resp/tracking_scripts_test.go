@@ -1,27 +1,25 @@
 package resp_test
 
 import (
-	"bufio"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/understudy-kv/understudy/kv"
-	"github.com/understudy-kv/understudy/kv/reply"
+	"github.com/understudy-kv/understudy/kv/internal/servertest"
 	"github.com/understudy-kv/understudy/sim/simtest"
 )
 
 // invalidationsOf sends commands, separated by |, and returns the keys of the invalidations up to the reply to a PING
 // behind them. A star stands for all keys.
-func invalidationsOf(t *testing.T, e listener, commands string) string {
+func invalidationsOf(t *testing.T, e *servertest.Conn, commands string) string {
 	t.Helper()
-	must(io.WriteString(e, strings.ReplaceAll(commands+"|PING done|", "|", "\r\n")))(t)
+	e.SendRaw(strings.ReplaceAll(commands+"|PING done|", "|", "\r\n"))
 	var keys []string
 	for {
-		v := must(reply.Read(e.in))(t)
+		v := e.Receive()
 		switch {
 		case v.IsError():
 			t.Fatalf("%s: %s", commands, v.Text)
@@ -64,14 +62,10 @@ func TestScriptsTrackTheKeysThatTheyRead(t *testing.T) {
 		{"BCAST PREFIX c", "EVAL " + readsKey + " 1 a", "", "c"},
 	}
 	simtest.Run(t, simtest.Config{Scenario: "calm", Seeds: 1}, func(t *testing.T, c *simtest.Cluster) {
-		connect := func(address string) listener {
-			socket := must(c.Dial(t.Context(), "tcp", address))(t)
-			return listener{socket, bufio.NewReader(socket)}
-		}
-		writer := connect(c.Addresses()[0])
+		writer := dialSimulatedConn(t, c, c.Addresses()[0])
 		defer writer.Close()
 		for i, test := range tests {
-			cache := connect([]string{c.Addresses()[1], c.ReplicaAddresses()[2]}[i%2])
+			cache := dialSimulatedConn(t, c, []string{c.Addresses()[1], c.ReplicaAddresses()[2]}[i%2])
 			atOnce := invalidationsOf(t, cache, "HELLO 3|CLIENT TRACKING ON "+test.mode+"|"+test.commands)
 			time.Sleep(100 * time.Millisecond)
 			atOnce += invalidationsOf(t, cache, "PING")

@@ -3,13 +3,13 @@ package resp
 import (
 	"errors"
 	"fmt"
-	"io"
 	"strings"
 	"testing"
 
 	"github.com/redis/go-redis/v9"
 
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/internal/servertest"
 	"github.com/understudy-kv/understudy/kv/router"
 )
 
@@ -76,7 +76,7 @@ func TestErrorsThatAbortATransaction(t *testing.T) {
 		_, address := start(t, Config{Store: newFakeAt(kv.KeyspaceLevel - 1)})
 		request := "MULTI\r\nINCR {t}n\r\n" + command + "\r\nINCR {t}n\r\nEXEC\r\nEXISTS {t}n\r\n"
 		want := "+OK\r\n+QUEUED\r\n-" + reason + "\r\n+QUEUED\r\n-" + execAborted + reason + "\r\n:0\r\n"
-		if got := exchange(t, address, request); got != want {
+		if got := servertest.Exchange(t, address, request); got != want {
 			t.Errorf("%.40s: %q, want %q", command, got, want)
 		}
 	}
@@ -88,13 +88,13 @@ func manyKeys(n int) string { return strings.Repeat(" {t}b", n) }
 
 func TestATransactionWhoseConnectionEndsLeavesNothing(t *testing.T) {
 	_, address := start(t, Config{})
-	if got := exchange(t, address, "MULTI\r\nINCR n\r\n"); got != "+OK\r\n+QUEUED\r\n" {
+	if got := servertest.Exchange(t, address, "MULTI\r\nINCR n\r\n"); got != "+OK\r\n+QUEUED\r\n" {
 		t.Errorf("%q", got)
 	}
-	if got := exchange(t, address, "MULTI\r\nINCR n\r\nQUIT\r\nEXEC\r\n"); got != "+OK\r\n+QUEUED\r\n+OK\r\n" {
+	if got := servertest.Exchange(t, address, "MULTI\r\nINCR n\r\nQUIT\r\nEXEC\r\n"); got != "+OK\r\n+QUEUED\r\n+OK\r\n" {
 		t.Errorf("%q", got)
 	}
-	if got := exchange(t, address, "MULTI\r\nINCR n\r\nEXEC now\r\nEXEC\r\nEXISTS n\r\n"); got != "+OK\r\n+QUEUED\r\n"+
+	if got := servertest.Exchange(t, address, "MULTI\r\nINCR n\r\nEXEC now\r\nEXEC\r\nEXISTS n\r\n"); got != "+OK\r\n+QUEUED\r\n"+
 		"-EXECABORT Transaction discarded because of: wrong number of arguments for 'exec' command\r\n"+
 		"-ERR EXEC without MULTI\r\n:0\r\n" {
 		t.Errorf("%q", got)
@@ -112,7 +112,7 @@ func TestATransactionIsOneCall(t *testing.T) {
 		fmt.Fprintf(&want, ":%d\r\n+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n:%d\r\n$%d\r\n%d\r\n:%d\r\n",
 			i, i+1, len(fmt.Sprint(i+1)), i+1, i+2)
 	}
-	if got := exchange(t, address, request); got != want.String() {
+	if got := servertest.Exchange(t, address, request); got != want.String() {
 		t.Errorf("%q", got)
 	}
 }
@@ -139,22 +139,22 @@ func testWatch(t *testing.T, level uint64, twoWrites string) {
 		"refused":    {"WATCH k other", "", "SET k 2", "-" + execAborted + crossPartition + "\r\n"},
 	} {
 		_, address := start(t, Config{Store: newFakeAt(level)})
-		one, other := talk{t: t, socket: dial(t, address)}, talk{t: t, socket: dial(t, address)}
-		one.say("SET k 0")
+		one, other := servertest.Dial(t, address), servertest.Dial(t, address)
+		one.DoInline("SET k 0")
 		for _, command := range strings.Split(row.before, "\r\n") {
-			one.say(command)
+			one.DoInline(command)
 		}
 		if row.between != "" {
-			other.say(row.between)
+			other.DoInline(row.between)
 		}
-		one.say("MULTI")
+		one.DoInline("MULTI")
 		for _, command := range strings.Split(row.after, "\r\n") {
-			one.say(command)
+			one.DoInline(command)
 		}
-		if got := one.say("EXEC"); got != row.want {
+		if got := one.DoInline("EXEC"); got != row.want {
 			t.Errorf("%s: %q, want %q", name, got, row.want)
 		}
-		if got := one.say("MULTI") + one.say("SET k 3") + one.say("EXEC"); got != "+OK\r\n+QUEUED\r\n*1\r\n+OK\r\n" {
+		if got := one.DoInline("MULTI") + one.DoInline("SET k 3") + one.DoInline("EXEC"); got != "+OK\r\n+QUEUED\r\n*1\r\n+OK\r\n" {
 			t.Errorf("%s: the next transaction: %q", name, got)
 		}
 	}
@@ -164,7 +164,7 @@ func TestAFailureOfTheStoreIsThatOfTheWholeTransaction(t *testing.T) {
 	f := newFake()
 	f.verdict = failing(kv.Begin, router.Unknown)
 	_, address := start(t, Config{Store: f})
-	got := exchange(t, address, "MULTI\r\nSET k 1\r\nEXEC\r\n")
+	got := servertest.Exchange(t, address, "MULTI\r\nSET k 1\r\nEXEC\r\n")
 	if want := "+OK\r\n+QUEUED\r\n-UNKNOWN EXEC \"k\": cause; it may or may not take effect, so check before retrying\r\n"; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
@@ -173,26 +173,26 @@ func TestAFailureOfTheStoreIsThatOfTheWholeTransaction(t *testing.T) {
 // What waits for EXEC is memory that all connections share.
 func TestTransactionsThatAreNotCompleteAreRationed(t *testing.T) {
 	s, address := start(t, Config{MaxTotalInFlightBytes: 1 << 20, MemoryTimeout: 1})
-	one := talk{t: t, socket: dial(t, address)}
-	one.say("MULTI")
+	one := servertest.Dial(t, address)
+	one.DoInline("MULTI")
 	value := strings.Repeat("v", 60_000)
 	for range 18 {
-		if got := one.say("SET k " + value); got != "+QUEUED\r\n" {
+		if got := one.DoInline("SET k " + value); got != "+QUEUED\r\n" {
 			t.Fatalf("%q", got)
 		}
 	}
-	other := talk{t: t, socket: dial(t, address)}
-	other.say("MULTI")
-	other.say("SET k " + value)
-	if got := other.say("SET k "+value) + other.say("EXEC"); got != "-"+noMemory+"\r\n-"+execAborted+noMemory+"\r\n" {
+	other := servertest.Dial(t, address)
+	other.DoInline("MULTI")
+	other.DoInline("SET k " + value)
+	if got := other.DoInline("SET k "+value) + other.DoInline("EXEC"); got != "-"+noMemory+"\r\n-"+execAborted+noMemory+"\r\n" {
 		t.Errorf("beside another: %q", got)
 	}
-	one.say("DISCARD")
-	if got := other.say("MULTI") + other.say("SET k "+value) + other.say("SET k "+value) + other.say("EXEC"); !strings.HasSuffix(got, "*2\r\n+OK\r\n+OK\r\n") {
+	one.DoInline("DISCARD")
+	if got := other.DoInline("MULTI") + other.DoInline("SET k "+value) + other.DoInline("SET k "+value) + other.DoInline("EXEC"); !strings.HasSuffix(got, "*2\r\n+OK\r\n+OK\r\n") {
 		t.Errorf("after the other: %q", got)
 	}
-	one.socket.Close()
-	other.socket.Close()
+	one.Close()
+	other.Close()
 	untilClosed(s)
 	if s.incoming.free != 1<<20 || s.inFlight.free != 1<<20 {
 		t.Errorf("%d and %d bytes are free, of 1 MiB", s.incoming.free, s.inFlight.free)
@@ -239,13 +239,10 @@ func TestGoRedisRunsTransactions(t *testing.T) {
 
 func TestMovedAbortsATransaction(t *testing.T) {
 	_, address := start(t, Config{})
-	socket := dial(t, address)
-	if _, err := io.WriteString(socket, "CLIENT CAPA redirect\r\nMULTI\r\nINCR "+keyOf(2)+"\r\nEXEC\r\nQUIT\r\n"); err != nil {
-		t.Fatal(err)
-	}
-	got, err := io.ReadAll(socket)
-	if !strings.Contains(string(got), "\r\n-MOVED ") || !strings.Contains(string(got), "\r\n-EXECABORT ") || err != nil {
-		t.Errorf("%q, %v", got, err)
+	socket := servertest.Dial(t, address)
+	socket.SendRaw("CLIENT CAPA redirect\r\nMULTI\r\nINCR " + keyOf(2) + "\r\nEXEC\r\nQUIT\r\n")
+	if got := socket.ReceiveRest(); !strings.Contains(got, "\r\n-MOVED ") || !strings.Contains(got, "\r\n-EXECABORT ") {
+		t.Errorf("%q", got)
 	}
 }
 
@@ -254,7 +251,7 @@ func TestALongValueUndoesATransaction(t *testing.T) {
 	request := "SETRANGE k 67108863 x\r\nAPPEND k x\r\nMULTI\r\nINCR {k}n\r\nGET k\r\nSTRLEN k\r\nEXEC\r\nEXISTS {k}n\r\n"
 	want := ":67108864\r\n:67108865\r\n+OK\r\n+QUEUED\r\n+QUEUED\r\n+QUEUED\r\n-EXECABORT Transaction discarded because of: " +
 		strings.TrimPrefix(kv.ErrorText(kv.OnlyRanges), "ERR ") + "\r\n:0\r\n"
-	if got := exchange(t, address, request); got != want {
+	if got := servertest.Exchange(t, address, request); got != want {
 		t.Errorf("%.400q, want %q", got, want)
 	}
 }
@@ -276,7 +273,7 @@ func TestTransactionsOfOnePartitionHoldAllKeys(t *testing.T) {
 	f := newFake()
 	f.nodes.Owners = f.nodes.Owners[:1]
 	_, address := start(t, Config{Store: f})
-	got := exchange(t, address, "SET c 1\nMULTI\nFLUSHDB\nMSET a 1 b 2\nDBSIZE\nEXEC\n")
+	got := servertest.Exchange(t, address, "SET c 1\nMULTI\nFLUSHDB\nMSET a 1 b 2\nDBSIZE\nEXEC\n")
 	if !strings.HasSuffix(got, "*3\r\n+OK\r\n+OK\r\n:2\r\n") {
 		t.Errorf("%q", got)
 	}

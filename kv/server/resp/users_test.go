@@ -3,7 +3,6 @@ package resp
 import (
 	"context"
 	"fmt"
-	"io"
 	"strings"
 	"sync"
 	"testing"
@@ -12,6 +11,7 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/internal/servertest"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -81,33 +81,30 @@ func deniedCommand(name string) string {
 }
 
 // loggedIn creates a user, and returns its connection and the default user's connection.
-func loggedIn(t *testing.T, address, name, rules string) (user, admin *talk) {
+func loggedIn(t *testing.T, address, name, rules string) (user, admin *servertest.Conn) {
 	t.Helper()
-	user, admin = &talk{t: t, socket: dial(t, address)}, &talk{t: t, socket: dial(t, address)}
-	admin.expect("ACL SETUSER "+name+" on >pw "+rules, okReply)
-	user.expect("AUTH "+name+" pw", okReply)
+	user, admin = servertest.Dial(t, address), servertest.Dial(t, address)
+	admin.Expect("ACL SETUSER "+name+" on >pw "+rules, okReply)
+	user.Expect("AUTH "+name+" pw", okReply)
 	return user, admin
 }
 
-func (c *talk) expectClosed() {
-	c.t.Helper()
-	if rest, _ := io.ReadAll(c.input); len(rest) > 0 {
-		c.t.Errorf("%q before the connection closed", rest)
-	}
-	_ = c.socket.SetReadDeadline(time.Now().Add(time.Second))
-	if _, err := c.socket.Read(make([]byte, 1)); strings.Contains(fmt.Sprint(err), "timeout") {
-		c.t.Error("the connection is still open")
+// expectClosed checks that the server closes the connection without sending anything more.
+func expectClosed(t *testing.T, c *servertest.Conn) {
+	t.Helper()
+	if rest := c.AwaitClose(); rest != "" {
+		t.Errorf("got %q before the connection closed", rest)
 	}
 }
 
 func TestSetUserWaitsForTheLevelOfANewCluster(t *testing.T) {
-	startBelowLevel := func(timeout time.Duration) (*talk, *fake, *fakeDirectory) {
+	startBelowLevel := func(timeout time.Duration) (*servertest.Conn, *fake, *fakeDirectory) {
 		f := newFakeAt(directory.UsersLevel - 1)
 		d, address := startWithUsers(t, Config{Store: f, levelTimeout: timeout})
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		d.state.Map.Level = directory.UsersLevel - 1
-		return &talk{t: t, socket: dial(t, address)}, f, d
+		return servertest.Dial(t, address), f, d
 	}
 	c, f, d := startBelowLevel(time.Minute)
 	time.AfterFunc(50*time.Millisecond, func() {
@@ -118,10 +115,10 @@ func TestSetUserWaitsForTheLevelOfANewCluster(t *testing.T) {
 		f.nodes.Level++
 		f.mu.Unlock()
 	})
-	c.expect("ACL SETUSER u on", okReply)
+	c.Expect("ACL SETUSER u on", okReply)
 
 	c, _, _ = startBelowLevel(time.Millisecond)
-	if got := c.say("ACL SETUSER u on"); !strings.Contains(got, "users need feature level 6") {
+	if got := c.DoInline("ACL SETUSER u on"); !strings.Contains(got, "users need feature level 6") {
 		t.Errorf("a cluster that stays below the level answers %q", got)
 	}
 }
@@ -130,12 +127,12 @@ func TestExecChecksQueuedCommandsAgain(t *testing.T) {
 	_, address := startWithUsers(t, Config{})
 	user, admin := loggedIn(t, address, "u", "+@all ~* &*")
 	for _, command := range []string{"MULTI", "SET {t}a 1", "SET {t}b 2", "ECHO hello", "GET {t}b"} {
-		user.say(command)
+		user.DoInline(command)
 	}
-	admin.expect("ACL SETUSER u resetkeys ~{t}b -echo", okReply)
-	user.expect("EXEC", "*4\r\n-"+rulesChanged+"no permission to touch the specified keys\r\n+OK\r\n-"+
+	admin.Expect("ACL SETUSER u resetkeys ~{t}b -echo", okReply)
+	user.Expect("EXEC", "*4\r\n-"+rulesChanged+"no permission to touch the specified keys\r\n+OK\r\n-"+
 		rulesChanged+"no permission to execute the command or subcommand\r\n$1\r\n2\r\n")
-	admin.expect("GET {t}a", "$-1\r\n")
+	admin.Expect("GET {t}a", "$-1\r\n")
 }
 
 func TestRevocationClosesConnections(t *testing.T) {
@@ -143,18 +140,18 @@ func TestRevocationClosesConnections(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			_, address := startWithUsers(t, Config{})
 			user, admin := loggedIn(t, address, "u", "+@all ~q")
-			io.WriteString(user.socket, "BLPOP q 0\r\n")
-			if !eventually(func() bool { return strings.Contains(admin.say("CLIENT LIST"), "flags=b") }) {
+			user.SendRaw("BLPOP q 0\r\n")
+			if !eventually(func() bool { return strings.Contains(admin.DoInline("CLIENT LIST"), "flags=b") }) {
 				t.Fatal("the client does not block")
 			}
-			admin.expect("ACL SETUSER u +ping ~other", okReply)
-			if list := admin.say("CLIENT LIST"); !strings.Contains(list, "user=u ") {
+			admin.Expect("ACL SETUSER u +ping ~other", okReply)
+			if list := admin.DoInline("CLIENT LIST"); !strings.Contains(list, "user=u ") {
 				t.Errorf("a change that keeps the permission has closed the connection: %q", list)
 			}
-			admin.say(change)
-			admin.expect("RPUSH q x", ":1\r\n")
-			user.expectClosed()
-			admin.expect("LLEN q", ":1\r\n")
+			admin.DoInline(change)
+			admin.Expect("RPUSH q x", ":1\r\n")
+			expectClosed(t, user)
+			admin.Expect("LLEN q", ":1\r\n")
 		})
 	}
 }
@@ -162,8 +159,8 @@ func TestRevocationClosesConnections(t *testing.T) {
 func TestAUserMayDeleteItself(t *testing.T) {
 	_, address := startWithUsers(t, Config{})
 	user, _ := loggedIn(t, address, "u", "+@all")
-	user.expect("ACL DELUSER u\r\nPING", ":1\r\n")
-	user.expectClosed()
+	user.Expect("ACL DELUSER u\r\nPING", ":1\r\n")
+	expectClosed(t, user)
 }
 
 func TestANewUserDoesNotInheritConnections(t *testing.T) {
@@ -172,19 +169,19 @@ func TestANewUserDoesNotInheritConnections(t *testing.T) {
 	d.commit("u", "")
 	d.commit("u", "on +@all ~*")
 	d.node.Set(d.state.Users, directory.Admitted)
-	user.expectClosed()
+	expectClosed(t, user)
 }
 
 func TestAChangeIsComputedFromTheNewestUsers(t *testing.T) {
 	d, address := startWithUsers(t, Config{})
 	user, admin := loggedIn(t, address, "u", "+@all")
 	d.beforeChange = func() { d.commit("other", "on +get") }
-	admin.expect("ACL SETUSER other +set", okReply)
-	if list := admin.say("ACL LIST"); !strings.Contains(list, "user other on resetchannels -@all +get +set\r\n") {
+	admin.Expect("ACL SETUSER other +set", okReply)
+	if list := admin.DoInline("ACL LIST"); !strings.Contains(list, "user other on resetchannels -@all +get +set\r\n") {
 		t.Errorf("a concurrent change was lost: %q", list)
 	}
 	d.commit("u", "on -@all")
-	user.expect("ACL SETUSER u +@all", deniedCommand("acl|setuser"))
+	user.Expect("ACL SETUSER u +@all", deniedCommand("acl|setuser"))
 }
 
 func TestUsersWaitForTheirFeatureLevel(t *testing.T) {
@@ -201,9 +198,9 @@ func TestNoLoadingInsideAPipeline(t *testing.T) {
 	unconfirmed := NewUsers()
 	unconfirmed.Set(directory.Users{}, directory.Refused)
 	_, address := start(t, Config{Users: unconfirmed})
-	c := talk{t: t, socket: dial(t, address)}
+	c := servertest.Dial(t, address)
 	for _, pipeline := range []string{"INCR n\r\nINCR n", "PING\r\nINCR n"} {
-		first, last := c.say(pipeline), c.hear()
+		first, last := c.DoInline(pipeline), c.ReceiveRaw()
 		if !strings.HasPrefix(first, "-ERR ") || !strings.HasSuffix(first, "may be tried again\r\n") || last != "-"+usersUnconfirmed+"\r\n" {
 			t.Errorf("the replies to %q are %q and %q", pipeline, first, last)
 		}
@@ -213,28 +210,28 @@ func TestNoLoadingInsideAPipeline(t *testing.T) {
 func TestNothingRunsUntilTheUsersAreAdmitted(t *testing.T) {
 	users := NewUsers()
 	_, address := start(t, Config{Users: users})
-	early := talk{t: t, socket: dial(t, address)}
-	io.WriteString(early.socket, "SET a 1\r\n")
+	early := servertest.Dial(t, address)
+	early.SendRaw("SET a 1\r\n")
 	users.Set(directory.Users{}, directory.Refused)
-	if got := early.say("PING"); !strings.Contains(got, "waiting for the directory group") { // the reply to SET
+	if got := early.DoInline("PING"); !strings.Contains(got, "waiting for the directory group") { // the reply to SET
 		t.Errorf("SET got %q", got)
 	}
-	early.hear()
+	early.ReceiveRaw()
 	users.Set(directory.Users{Version: 1, List: []directory.User{{Name: "default", Rules: "on\n+@all\n~*"}}}, directory.Admitted)
-	early.expect("GET a", "-"+noLogin+"\r\n")
+	early.Expect("GET a", "-"+noLogin+"\r\n")
 }
 
 func TestTheNodesPasswordStillProtectsTheDefaultUser(t *testing.T) {
 	const wrong = "-" + wrongPassword + "\r\n"
 	_, address := startWithUsers(t, Config{Password: isSecret})
-	admin := talk{t: t, socket: dial(t, address)}
-	admin.expect("AUTH secret", okReply)
-	if got := admin.say("ACL SETUSER default nopass"); !strings.Contains(got, "--password-file") {
+	admin := servertest.Dial(t, address)
+	admin.Expect("AUTH secret", okReply)
+	if got := admin.DoInline("ACL SETUSER default nopass"); !strings.Contains(got, "--password-file") {
 		t.Errorf("nopass: %q", got)
 	}
-	admin.expect("ACL SETUSER default -flushall", okReply)
-	admin.expect("ACL LIST", "*1\r\n$37\r\nuser default on ~* &* +@all -flushall\r\n")
-	admin.expect("ACL SETUSER u on >pw +@all ~a", okReply)
+	admin.Expect("ACL SETUSER default -flushall", okReply)
+	admin.Expect("ACL LIST", "*1\r\n$37\r\nuser default on ~* &* +@all -flushall\r\n")
+	admin.Expect("ACL SETUSER u on >pw +@all ~a", okReply)
 	playOn(t, address, false, []row{
 		{"PING", "-" + noLogin + "\r\n", ""}, {"AUTH default any", wrong, ""}, {"AUTH u secret", wrong, ""},
 		{"AUTH u pw", okReply, ""}, {"GET b", deniedKey, ""}, {"RESET", "+RESET\r\n", ""}, {"GET a", "-" + noLogin + "\r\n", ""},
@@ -256,32 +253,32 @@ func TestRoleAndWaitAOF(t *testing.T) {
 
 func TestAFullDiskAllowsOnlyRevocations(t *testing.T) {
 	d, address := startWithUsers(t, Config{})
-	admin := &talk{t: t, socket: dial(t, address)}
-	admin.expect("ACL SETUSER app on >pw ~* +@all", okReply)
+	admin := servertest.Dial(t, address)
+	admin.Expect("ACL SETUSER app on >pw ~* +@all", okReply)
 	d.mu.Lock()
 	d.disk = wire.DiskFull
 	d.mu.Unlock()
 	const full = "-MISCONF the disk of node 1 is full, so users cannot be added or extended; nothing happened: " +
 		"delete keys, or free space on the node's volume\r\n"
-	admin.expect("ACL SETUSER other on", full)
-	admin.expect("ACL SETUSER app resetkeys ~"+strings.Repeat("k", 1000), full)
-	admin.expect("ACL SETUSER app off -flushall >second", okReply)
-	admin.expect("ACL DELUSER app other", ":1\r\n")
-	admin.expect("ACL SETUSER default >pw", okReply)
+	admin.Expect("ACL SETUSER other on", full)
+	admin.Expect("ACL SETUSER app resetkeys ~"+strings.Repeat("k", 1000), full)
+	admin.Expect("ACL SETUSER app off -flushall >second", okReply)
+	admin.Expect("ACL DELUSER app other", ":1\r\n")
+	admin.Expect("ACL SETUSER default >pw", okReply)
 }
 
 func TestAChangeBeyondTheLimitIsNotLogged(t *testing.T) {
 	d, address := startWithUsers(t, Config{})
-	admin := &talk{t: t, socket: dial(t, address)}
+	admin := servertest.Dial(t, address)
 	pattern := strings.Repeat("k", 20_000)
 	fitting := directory.MaxUsersBytes / len(pattern)
 	for i := range fitting {
-		admin.expect(fmt.Sprintf("ACL SETUSER u%d ~%s", i, pattern), okReply)
+		admin.Expect(fmt.Sprintf("ACL SETUSER u%d ~%s", i, pattern), okReply)
 	}
 	d.mu.Lock()
 	d.beforeChange = func() { t.Error("the change was sent to the directory group") }
 	d.mu.Unlock()
-	if got := exchange(t, address, "ACL SETUSER last ~"+pattern+"\r\n"); !strings.HasPrefix(got, "-ERR the users would take") {
+	if got := servertest.Exchange(t, address, "ACL SETUSER last ~"+pattern+"\r\n"); !strings.HasPrefix(got, "-ERR the users would take") {
 		t.Errorf("got %q", got)
 	}
 }
