@@ -22,7 +22,7 @@ type Batch struct {
 	client   *Client
 	commands []*command
 	atomic   bool  // it belongs to a transaction
-	err      error // the first mistake; nothing is sent
+	err      error // the first invalid command's error; if set, nothing is sent
 }
 
 // NewBatch returns an empty batch.
@@ -59,7 +59,7 @@ func (b *Batch) Exec(ctx context.Context) error {
 	}
 	var stream uint64
 	if len(commands) > 1 {
-		stream = 1<<63 | b.client.streams.Add(1) // far from the streams that users of Submit choose
+		stream = 1<<63 | b.client.streams.Add(1) // the top bit avoids the streams that users of Submit choose
 	}
 	for rest, reachable := commands, true; len(rest) > 0; {
 		n, bytes := 0, 0
@@ -151,7 +151,7 @@ func firstError(commands []*command) error {
 	return all.err()
 }
 
-// A command is one Redis command on its way to its result.
+// A command is one queued Redis command, with its operations and its outcome.
 type command struct {
 	batch       *Batch
 	name, key   string // for errors
@@ -169,7 +169,7 @@ type command struct {
 // queue adds a command, given as its name and arguments.
 func (b *Batch) queue(args ...string) *command { return b.queueUnless(nil, args...) }
 
-// queueUnless is like queue, but rejects the command if its caller has found a mistake.
+// queueUnless is like queue, but rejects the command if mistake is not nil.
 func (b *Batch) queueUnless(mistake error, args ...string) *command {
 	if isEval(args[0]) {
 		return b.add(newEvalCommand(mistake, args))
@@ -189,7 +189,7 @@ func (b *Batch) add(cmd *command) *command {
 	return cmd
 }
 
-// newCommand translates a command. If that fails, the command is done and has an error.
+// newCommand translates a Redis command into operations. If that fails, the command is marked as done, with an error.
 func newCommand(mistake error, args []string) (*command, *redis.Command) {
 	cmd := &command{name: "command"}
 	words := make([][]byte, len(args))
@@ -219,7 +219,7 @@ func newCommand(mistake error, args []string) (*command, *redis.Command) {
 	return cmd, row
 }
 
-// onlyIfValue makes the write of a string conditional on its value, which no Redis command here can express.
+// onlyIfValue makes the write of a string conditional on its current value.
 func (c *command) onlyIfValue(expected []byte) *command {
 	if !c.done {
 		c.translation.Ops[0].If, c.translation.Ops[0].Expected = kv.IfValue, expected

@@ -182,7 +182,8 @@ func TestWatchLosesNoUpdate(t *testing.T) {
 	}
 }
 
-// A transaction is refused whole, a batch that was partly applied does not invite a retry, and a lock is kept.
+// While memory is full, a transaction is refused as a whole, a partly applied batch does not report a retriable error,
+// and a lock can still be renewed.
 func TestFullMemory(t *testing.T) {
 	ctx := soon(t)
 	cluster := must(server.StartLocal(ctx, server.LocalConfig{Nodes: 1, Partitions: 1, MaxMemory: 1 << 20}))

@@ -11,7 +11,7 @@ import (
 // BLPop removes and returns the first element of the first list that has one. If all lists are empty, it waits until
 // an element arrives or ctx ends.
 //
-// Canceling ctx does not lose an element. If a pop is under way at that moment, BLPop waits for it and returns the
+// Canceling ctx does not lose an element. If a pop is in flight at that moment, BLPop waits for it and returns the
 // element without an error. Otherwise the error matches both [ErrUnavailable] and the context's error, and nothing was
 // removed. The error is [ErrUnknown] only if the client is closed during a pop, or if the partition is then unreachable
 // for five minutes, or for [Config.Timeout] after ctx has ended. [Client.BLMove] keeps the element even in those cases,

@@ -19,7 +19,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/wire"
 )
 
-// soon is the time a test may take.
+// soon returns a context with a generous timeout for one test.
 func soon(t *testing.T) context.Context {
 	ctx, cancel := context.WithTimeout(context.Background(), 60*time.Second)
 	t.Cleanup(cancel)
@@ -74,7 +74,7 @@ func TestErrorsOfValues(t *testing.T) {
 	ctx := soon(t)
 	for value, want := range map[string]error{
 		"x": client.ErrNotANumber, "9223372036854775807": client.ErrOverflow,
-	} { // any order: each stands for itself
+	} { // any order: the cases are independent
 		if err := c.Put(ctx, "k", []byte(value)); err != nil {
 			t.Fatal(err)
 		}
@@ -163,7 +163,7 @@ func TestContextEndsCall(t *testing.T) {
 	if err := c.Put(soon(t), "k", nil); err != nil {
 		t.Fatal(err)
 	}
-	cluster.StopNode(1) // from now on nobody answers
+	cluster.StopNode(1) // from now on, no node answers
 	ctx, cancel := context.WithTimeout(context.Background(), 50*time.Millisecond)
 	defer cancel()
 	err := c.Put(ctx, "k", nil)

@@ -6,13 +6,13 @@ import (
 	"github.com/understudy-kv/understudy/kv/server"
 )
 
-// A cluster is real nodes in this process: they talk over loopback and keep their data on disk.
+// A cluster consists of real nodes in this process, which communicate over loopback and keep their data on disk.
 type cluster struct {
 	*server.Cluster
 	addresses []string
 }
 
-// startCluster starts that many nodes, with four partitions.
+// startCluster starts a cluster with the given number of nodes and four partitions.
 func startCluster(nodes int) *cluster {
 	c := must(server.StartLocal(context.Background(), server.LocalConfig{Nodes: nodes, Partitions: 4}))
 	return &cluster{c, c.Addrs()}

@@ -47,7 +47,7 @@ func (b *Batch) Command(name string, args ...any) *Result[Reply] {
 	return result(b.queueUnless(mistake, words...), asReply)
 }
 
-// commandWords converts arguments to text. After a mistake it returns those before it.
+// commandWords converts arguments to text. If one is invalid, it returns the words before it and an error.
 func commandWords(name string, args []any) ([]string, error) {
 	words := append(make([]string, 0, 1+len(args)), name)
 	for i, arg := range args {
@@ -196,7 +196,8 @@ func runKeys(ctx context.Context, c *Client, args []string, w *reply.Writer) err
 	return nil
 }
 
-// runRandomKey lets each partition offer a key, whose chance is the partition's share of all keys.
+// runRandomKey gets a random key from each partition, and picks one with a probability proportional to its partition's
+// key count.
 func runRandomKey(ctx context.Context, c *Client, args []string, w *reply.Writer) error {
 	if len(args) > 0 {
 		return errArguments

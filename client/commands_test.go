@@ -20,7 +20,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/redis"
 )
 
-// A step calls the method of that name, on a Client or on a Batch.
+// A step is a call of a named method, which exists on both Client and Batch.
 type step struct {
 	method string
 	args   []any
@@ -190,7 +190,7 @@ func (s step) check(t *testing.T, results []reflect.Value) {
 	}
 }
 
-// queueScript returns a function that checks the results.
+// queueScript queues the steps of script in a batch, and returns a function that checks their results.
 func queueScript(t *testing.T, b *client.Batch) (check func()) {
 	var results []any
 	for _, s := range script {
@@ -362,7 +362,7 @@ func TestReplies(t *testing.T) {
 	}
 }
 
-// Every command of the Redis port is either a data command, or explains what to use instead.
+// For every command of the Redis port, Client.Command either runs it or returns an error that says what to use instead.
 func TestEveryRedisCommandIsKnown(t *testing.T) {
 	c, ctx := connect(), soon(t)
 	rdb := goredis.NewClient(&goredis.Options{Addr: shared.cluster.RedisAddrs()[0], ReadTimeout: time.Minute})

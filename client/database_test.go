@@ -27,7 +27,7 @@ func TestDatabase(t *testing.T) {
 	must(zero.Do(ctx, put...))
 	must(0, three.Watch(ctx, func(tx *client.Batch) error {
 		tx.Set("k", "three")
-		_, err := zero.Set(ctx, "k", "zero") // would repeat the transaction for ever, if it were the watched key
+		_, err := zero.Set(ctx, "k", "zero") // would abort every attempt if WATCH ignored the database
 		return err
 	}, "k"))
 	expect(zero, "zero", 1)

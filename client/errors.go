@@ -105,7 +105,7 @@ func (e *RedisError) code() Code {
 	return Invalid
 }
 
-// An outcome sums up calls or commands that succeed or fail separately.
+// An outcome combines the results of calls or commands that succeed or fail separately.
 type outcome struct {
 	first *Error // the first error, or the first that is Unknown
 	wrote bool   // a write has succeeded
@@ -120,7 +120,7 @@ func (o *outcome) add(err error, write bool) {
 	}
 }
 
-// err returns the error for the whole, which invites a retry only if no part had an effect.
+// err returns the combined error. It is retriable only if no part had an effect.
 func (o *outcome) err() error {
 	switch {
 	case o.first == nil:

@@ -272,7 +272,7 @@ func ExampleClient_Do() {
 	// Output: ok 1 mismatch
 }
 
-// Submit keeps many calls under way without a goroutine for each.
+// Submit keeps many calls in flight without a goroutine for each.
 func ExampleClient_Submit() {
 	c := connect()
 
@@ -281,7 +281,7 @@ func ExampleClient_Submit() {
 	for i := range 100 {
 		calls = append(calls, &client.Call{
 			Ops:    []kv.Op{{Kind: kv.Append, Key: []byte("log"), Value: fmt.Appendf(nil, "%d,", i)}},
-			Stream: 1, // one after the other
+			Stream: 1, // calls of one stream and key run in order
 			Done:   func(call *client.Call) { done <- call },
 		})
 	}

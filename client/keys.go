@@ -142,7 +142,7 @@ func (c *Client) FlushDB(ctx context.Context) error {
 	return err
 }
 
-// everywhere runs an operation on all partitions together, or below [kv.KeyspaceLevel] on each by itself.
+// everywhere runs an operation atomically on all partitions, or on each partition separately below [kv.KeyspaceLevel].
 func (c *Client) everywhere(ctx context.Context, name string, op kv.Op) ([]kv.Result, error) {
 	if c.Map().Level < kv.KeyspaceLevel {
 		return c.onEachPartition(ctx, name, op)

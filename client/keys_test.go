@@ -10,7 +10,7 @@ import (
 	"github.com/understudy-kv/understudy/kv"
 )
 
-// long is no repetition: a piece in the wrong place would show.
+// long returns bytes without a repeating pattern, so that a misplaced piece is detected.
 func long(size int) []byte {
 	b := make([]byte, size)
 	for i := range b {
@@ -45,7 +45,7 @@ func TestUploadAndDownload(t *testing.T) {
 	}
 }
 
-// meddler does something between two pieces.
+// A meddler is a reader and writer that calls meddle between two pieces of an upload or a download.
 type meddler struct {
 	io.Reader
 	io.Writer

@@ -125,7 +125,7 @@ func (l *Lock) acquire(ctx context.Context) (time.Time, error) {
 			code := err.(*Error).Code
 			if code == Unknown || condition == kv.IfValue {
 				l.abandon()
-				code = Unavailable // whatever becomes of the write, nobody will act as its owner
+				code = Unavailable // even if the write takes effect, nobody will act as the lock's owner
 			}
 			return sent, lockError(l.name, code, errors.Unwrap(err))
 		case result.Code == kv.Mismatch && condition == kv.IfAbsent:
@@ -134,8 +134,8 @@ func (l *Lock) acquire(ctx context.Context) (time.Time, error) {
 			condition = kv.IfAbsent
 			continue
 		case condition == kv.IfAbsent:
-			// A version is the stamp of a log entry. Stamps grow within a partition whatever happens to the key, and this
-			// write has an entry to itself.
+			// The version is the timestamp of the write's log entry. Timestamps only grow within a partition, even if
+			// the key is deleted, and this write shares its entry with no other write.
 			l.token = result.Version
 		}
 		if time.Since(sent) < l.validity()/2 {
@@ -164,7 +164,7 @@ func (l *Lock) abandon() {
 	l.client.Submit([]*Call{{Ops: []kv.Op{l.deletion()}, Done: func(*Call) {}}})
 }
 
-// keep renews the lock until it ends. The timer does not depend on a renewal that hangs.
+// keep renews the lock until it is lost or released. The expiry timer fires even if a renewal hangs.
 func (l *Lock) keep(sent time.Time) {
 	expiry := time.AfterFunc(time.Until(sent.Add(l.validity())), l.checkExpiry)
 	defer expiry.Stop()
@@ -224,7 +224,7 @@ func (l *Lock) Err() error { return context.Cause(l.Context()) }
 // lock in the background, and the lock is free at the latest when its TTL has passed.
 func (l *Lock) Unlock(ctx context.Context) error {
 	l.checkExpiry()
-	l.end(ErrUnlocked) // before anyone else can acquire it
+	l.end(ErrUnlocked) // the holder must stop before anyone else can acquire the lock
 	l.mu.Lock()
 	again := l.released
 	l.released = true

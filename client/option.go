@@ -85,8 +85,8 @@ func ExcludeMax() Option { return Option{name: "ExcludeMax"} }
 
 type options []Option
 
-// check returns an error unless every option is valid and belongs to one of the groups, and no group has two. A group
-// is a list of names, separated by spaces.
+// check returns an error unless every option is valid and belongs to one of the groups, with at most one option per
+// group. A group is a list of names, separated by spaces.
 func (given options) check(groups ...string) error {
 	chosen := make([]string, len(groups))
 	for _, o := range given {
@@ -121,7 +121,7 @@ func (given options) has(name string) bool {
 	return found
 }
 
-// after returns the given arguments, followed by those of the options.
+// after returns the given arguments, followed by the arguments of the options.
 func (given options) after(args ...string) []string {
 	for _, o := range given {
 		args = append(args, o.words...)

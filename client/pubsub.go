@@ -57,7 +57,7 @@ const maxUnreceivedBytes = 32 << 20
 type Subscription struct {
 	conn  *pubsub.Conn
 	inbox inbox
-	stop  func() bool // ends the wait for the client's Close
+	stop  func() bool // cancels the callback that ends the subscription when the client is closed
 }
 
 // Subscribe returns a subscription to channels, once it is certain to receive all later messages. The context limits
@@ -140,7 +140,7 @@ func (s *Subscription) request(
 	return &Error{Code: Unavailable, Op: op, Key: names[0], Err: clientCause(err)}
 }
 
-// clientCause translates the errors of package pubsub that this package has its own names for.
+// clientCause translates errors of package pubsub into this package's errors.
 func clientCause(err error) error {
 	switch {
 	case errors.Is(err, pubsub.ErrClosed):

@@ -54,7 +54,7 @@ func (c *Client) Scan(ctx context.Context, r Range) iter.Seq2[Entry, error] {
 	}
 }
 
-// A scanPosition is the first key that a scan has not passed.
+// A scanPosition is the first key that a scan has not visited yet.
 type scanPosition struct {
 	partition int
 	key       string
@@ -66,10 +66,11 @@ type scanEnd uint8
 const (
 	scanComplete scanEnd = iota
 	scanStopped          // by an error or by the caller
-	scanMoved            // the partition has another layout
+	scanMoved            // the partition count has changed
 )
 
-// scanPartition scans one partition, or all together. It returns the key at which a scan that has met a move would continue.
+// scanPartition scans one partition, or all partitions together. If keys have moved between partitions, it returns the
+// key from which the scan must continue.
 func (c *Client) scanPartition(ctx context.Context, r Range, partition int, assumes uint64, yield func(Entry, error) bool) (string, scanEnd) {
 	for next := []byte(r.From); next != nil; {
 		op := kv.Op{Kind: kv.Scan, Key: next, End: []byte(r.To), Match: []byte(r.Match), WithValues: r.Values}

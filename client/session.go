@@ -91,7 +91,7 @@ func (c *Client) runAll(ctx context.Context, calls []*Call) {
 // inSession directs a call to the session and the database of c.
 func (c *Client) inSession(call *Call) *Call {
 	if c.database != 0 {
-		call.Ops = slices.Clone(call.Ops) // they may be the caller's
+		call.Ops = slices.Clone(call.Ops) // the caller's operations must not be modified
 		kv.SetDB(call.Ops, c.database)
 	}
 	if c.session != nil {

@@ -289,8 +289,8 @@ type Claimed struct {
 	Next string
 }
 
-// XAutoClaim is like [Client.XClaim] for the pending entries from the ID start on. It takes up to 100 of them, or as
-// many as [Count] says.
+// XAutoClaim is like [Client.XClaim] for the pending entries from the ID start on. It takes up to 100 of them, or the
+// number given with [Count].
 func (c *Client) XAutoClaim(
 	ctx context.Context, key, group, consumer string, minIdle time.Duration, start string, opts ...Option,
 ) (Claimed, error) {

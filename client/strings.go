@@ -178,7 +178,7 @@ func withPairs(pairs map[string]string, args ...string) []string {
 	return args
 }
 
-// one runs a single operation. Result codes that no method returns become errors.
+// one runs a single operation, and converts unexpected result codes to errors.
 func (c *Client) one(ctx context.Context, op kv.Op) (kv.Result, error) {
 	call := &Call{Ops: []kv.Op{op}}
 	results, err := c.run(ctx, call)

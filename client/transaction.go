@@ -54,8 +54,8 @@ func (c *Client) Watch(ctx context.Context, update func(tx *Batch) error, keys .
 	})
 }
 
-// guards returns operations that abort a transaction if one of the keys changes from now on. Each partition is read by
-// itself, because a guard needs the stamp of its own partition.
+// guards returns operations that abort a transaction if one of the keys changes from now on. Each partition is read
+// separately, because a guard needs the stamp of its own partition.
 func (c *Client) guards(ctx context.Context, keys []string) ([]kv.Op, error) {
 	var reads []*Call
 	m, readOf := c.Map(), map[int]*Call{}
@@ -174,7 +174,7 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	return ctx.Err() == nil
 }
 
-// renamed returns an [*Error] as that of another operation.
+// renamed returns a copy of an [*Error] with another operation name and key.
 func renamed(err error, op, key string) error {
 	return &Error{Code: err.(*Error).Code, Op: op, Key: key, Err: err.(*Error).Err}
 }

@@ -42,7 +42,7 @@ func (c *Client) Download(ctx context.Context, key string, w io.Writer) (size in
 func (c *Client) Upload(ctx context.Context, key string, r io.Reader) (size int64, err error) {
 	op := kv.Op{Kind: kv.Put, Key: []byte(key)}
 	for {
-		// Each piece has memory of its own: a call that was given up may still hold it.
+		// Each piece needs its own buffer, because a canceled call may still refer to the previous one.
 		piece := make([]byte, c.scale.Bytes(pieceBytes))
 		n, err := io.ReadFull(r, piece)
 		last := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)

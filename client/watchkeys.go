@@ -24,7 +24,7 @@ type KeyEvent struct {
 // impossible, it ends with [ErrMessagesLost]. It is safe for concurrent use.
 type KeyWatcher struct {
 	subscription *Subscription
-	prefix       string // of the channels
+	prefix       string // the prefix of the notification channels, before the key
 }
 
 // notificationsCheckInterval is how often a watcher verifies that notifications are still on.

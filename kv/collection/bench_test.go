@@ -7,10 +7,10 @@ import (
 	"testing"
 )
 
-// nameOf returns 14 bytes.
+// nameOf returns a 14-byte element name for a number.
 func nameOf(i int) []byte { return strconv.AppendInt(make([]byte, 0, 14), 1e13+int64(i), 10) }
 
-// scatter returns a number below n that is far from that of i+1.
+// scatter maps i to a number below n, so that consecutive values of i land far apart.
 func scatter(i, n int) int { return int(uint64(i) * 0x9e3779b97f4a7c15 >> 20 % uint64(n)) }
 
 func add(c Collection, i int) { addNamed(c, i, nameOf(i)) }
@@ -65,7 +65,7 @@ func BenchmarkCollection(b *testing.B) {
 	}
 }
 
-// TestBytes holds the estimate against the heap.
+// TestBytes compares the size that Bytes estimates with the measured heap usage.
 func TestBytes(t *testing.T) {
 	heap := func() float64 {
 		var stats runtime.MemStats

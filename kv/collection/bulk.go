@@ -9,10 +9,11 @@ import (
 	"github.com/understudy-kv/understudy/raft/field"
 )
 
-// Collections that are built in order, page by page, cost a fraction of what single changes do.
+// This file builds collections from sorted elements, page by page, which is much faster than inserting the elements one
+// by one.
 
-// A Pacer builds collections, and is called with the number of elements that were passed or compared meanwhile.
-// It may be nil.
+// A Pacer is a callback through which a long job can yield. Its methods build collections, and regularly call it with
+// the number of elements processed since the last call. It may be nil.
 type Pacer func(elements int)
 
 func (p Pacer) step() {
@@ -24,7 +25,7 @@ func (p Pacer) step() {
 // CollectSet returns the set of members, which must be distinct.
 func CollectSet(members iter.Seq[string]) *Set { return Pacer(nil).CollectSet(members) }
 
-// CollectSet is the function [CollectSet] with calls of p.
+// CollectSet is like the function [CollectSet], but reports its progress to p.
 func (p Pacer) CollectSet(members iter.Seq[string]) *Set {
 	var elements []element
 	for member := range members {
@@ -38,7 +39,7 @@ func CollectSortedSet(members iter.Seq2[string, float64]) *SortedSet {
 	return Pacer(nil).CollectSortedSet(members)
 }
 
-// CollectSortedSet is the function [CollectSortedSet] with calls of p.
+// CollectSortedSet is like the function [CollectSortedSet], but reports its progress to p.
 func (p Pacer) CollectSortedSet(members iter.Seq2[string, float64]) *SortedSet {
 	var elements []element
 	for member, score := range members {
@@ -52,11 +53,11 @@ func (p Pacer) CollectSortedSet(members iter.Seq2[string, float64]) *SortedSet {
 	return z
 }
 
-// Without returns z without a range of ranks. Unlike [SortedSet.RemoveRange] it passes once over all members,
-// which is faster if more than a few hundredths of them go.
+// Without returns a copy of z without a range of ranks. It makes one pass over all members, which is faster than
+// [SortedSet.RemoveRange] if more than a few percent of them are removed.
 func (z *SortedSet) Without(from, to int) *SortedSet { return Pacer(nil).Without(z, from, to) }
 
-// Without is [SortedSet.Without] with calls of p.
+// Without is like [SortedSet.Without], but reports its progress to p.
 func (p Pacer) Without(z *SortedSet, from, to int) *SortedSet {
 	if from == to {
 		return z.Clone()
@@ -80,7 +81,7 @@ func (p Pacer) Without(z *SortedSet, from, to int) *SortedSet {
 	return rest
 }
 
-// compare is the order of sorted trees.
+// compare defines the order of elements in a sorted tree.
 func (e element) compare(other element) int {
 	if e.key != other.key {
 		return cmp.Compare(e.key, other.key)
@@ -108,12 +109,12 @@ func (p Pacer) buildSorted(b builder, elements []element) tree {
 	return b.finish()
 }
 
-// A builder makes a tree of elements in their order. All nodes but the last of each row are full.
+// A builder creates a tree from elements that arrive in order. On each level, all nodes but the last are full.
 type builder struct {
 	leaves []node
-	open   []byte // the next page
-	count  int    // of its elements
-	scored bool   // the keys follow from the values
+	open   []byte // the page that is being filled
+	count  int    // the number of elements in open
+	scored bool   // the keys are derived from the values, which are scores
 }
 
 func (b *builder) add(e element) { addElement(b, e.packedKey(), e.name, e.value) }

@@ -9,7 +9,7 @@
 //   - Methods copy the bytes they are given. The strings they return stay valid.
 //   - Positions count from 0, and a range excludes its end. Out of bounds is a panic.
 //   - A collection must not be changed while it is iterated; its clones may be.
-//   - Every result depends on the content alone, not on the changes that led to it, so a
+//   - Every result depends only on the content, not on the history of changes, so a
 //     replica that loaded a snapshot agrees with one that applied the log.
 package collection
 
@@ -18,10 +18,10 @@ import (
 	"iter"
 )
 
-// A Type tells the collections apart. Its numbers are part of the format of snapshots.
+// A Type identifies the data type of a collection. Its numbers are part of the snapshot format.
 type Type uint8
 
-// The types. None is that of anything but a collection.
+// The collection types. None is the type of a value that is not a collection.
 const (
 	None Type = iota
 	ListType
@@ -41,26 +41,26 @@ func (t Type) String() string {
 	return typeNames[t]
 }
 
-// A Collection is a *[List], *[Set], *[Hash], *[SortedSet] or *[Stream]: a sequence of elements, each a
-// name and a value. The value is that of a field in a hash, a [Score] in a sorted set, and
-// empty in a list or set. A stream encodes its parts as elements.
+// A Collection is a *[List], *[Set], *[Hash], *[SortedSet] or *[Stream]: a sequence of elements, each a name and a
+// value. The value is the field's value in a hash, a [Score] in a sorted set, and empty in a list or set. A stream
+// encodes its parts as elements.
 type Collection interface {
 	Type() Type
 	// Len returns the number of elements.
 	Len() int
 	// Bytes estimates the memory of the collection, in O(1).
 	Bytes() int
-	// Freeze keeps the content as it is for good: a later change panics, and no successor overwrites it. A clone
-	// is not frozen.
+	// Freeze makes the collection immutable: a later change panics, and no successor overwrites its memory. A clone is
+	// not frozen.
 	Freeze()
 	// Elements yields the names and values from a position on.
 	Elements(from int) iter.Seq2[string, string]
-	// Load appends the next of what Elements yielded. It reports false, and changes nothing,
-	// if the element is out of order, repeated or malformed.
+	// Load appends an element. Elements must be loaded in the order in which Elements yields them. Load reports false,
+	// and changes nothing, if the element is out of order, repeated or malformed.
 	Load(name, value []byte) bool
 }
 
-// New returns an empty collection, or nil if t is not the type of one.
+// New returns an empty collection, or nil if t is not a collection type.
 func New(t Type) Collection {
 	switch t {
 	case ListType:

@@ -14,7 +14,7 @@ import (
 	"testing"
 )
 
-// A sequence is what the four types have in common.
+// A sequence is the interface that lists, sets, hashes and sorted sets share.
 type sequence interface {
 	Collection
 	At(int) (string, string)
@@ -24,7 +24,7 @@ type sequence interface {
 
 var types = []Type{ListType, SetType, HashType, SortedSetType}
 
-// A model is the elements that a collection should have, in order.
+// A model lists the elements that a collection should have, in order.
 type model []pair
 
 type pair struct{ name, value string }
@@ -73,7 +73,7 @@ func expect[T comparable](t *testing.T, what string, got, want T) {
 	}
 }
 
-// A version is a collection beside its model.
+// A version pairs a collection with its model.
 type version struct {
 	c sequence
 	m model
@@ -251,12 +251,12 @@ func TestLoadRefuses(t *testing.T) {
 	}
 }
 
-// TestHashIsFormat fails if snapshots of a release would be out of order. The number is XXH64's.
+// TestHashIsFormat pins the hash function, XXH64, because it defines the order of elements in released snapshots.
 func TestHashIsFormat(t *testing.T) {
 	expect(t, "hash", hashOf([]byte("a")), 0xd24ec4f1a98c6e5b>>11)
 }
 
-// TestBytesAreReplicated fails if a replica would disagree with an earlier release about a size.
+// TestBytesAreReplicated pins the size estimates, because replicas of different releases must agree on them.
 func TestBytesAreReplicated(t *testing.T) {
 	for n, want := range map[int]int{1: 96, 10: 384, 32: 1328, 33: 2720, 1000: 79168} {
 		expect(t, fmt.Sprint("a sorted set of ", n), filled(SortedSetType, n).Bytes(), want)
@@ -279,7 +279,7 @@ func TestFrozen(t *testing.T) {
 	}
 }
 
-// TestScan changes a table between the steps of a scan. Every ten names have the same hash.
+// TestScan changes a table between the steps of a scan. The names collide in groups of ten.
 func TestScan(t *testing.T) {
 	const names = 2000
 	r := rand.New(rand.NewPCG(1, 2))
@@ -329,7 +329,7 @@ func TestSortedSetIndex(t *testing.T) {
 	}
 }
 
-// TestBulk builds collections at once, and goes on changing them.
+// TestBulk builds collections with the bulk constructors, and then changes them element by element.
 func TestBulk(t *testing.T) {
 	for seed := range uint64(24) {
 		r, padding := rand.New(rand.NewPCG(seed, 1)), []int{1, 40, 900}[seed%3]
@@ -360,7 +360,7 @@ func TestBulk(t *testing.T) {
 	}
 }
 
-// TestCopies bounds the bytes that one change allocates.
+// TestCopies limits the bytes that one change allocates.
 func TestCopies(t *testing.T) {
 	const n = 30_000
 	large, long := filled(ListType, n).(*List), new(List)
@@ -396,7 +396,7 @@ func TestCopies(t *testing.T) {
 	}
 }
 
-// checkShape checks the rules that keep a tree low.
+// checkShape checks the invariants that keep a tree's height logarithmic.
 func checkShape(t *testing.T, c Collection) {
 	c.(interface{ check(*testing.T) int }).check(t)
 	if z, ok := c.(*SortedSet); ok {

@@ -1,7 +1,7 @@
 package collection
 
-// EncodedBytes returns an upper bound for the length of the elements of [Encoded] in a snapshot, where each name and
-// each value follows its length. It takes constant time, and is within a byte per element of the true length.
+// EncodedBytes returns an upper bound for the size of a collection's elements in a snapshot, where each name and value
+// has a length prefix. It takes constant time, and overestimates by at most one byte per element.
 func EncodedBytes(c Collection) int {
 	const hashHeaderBytes, streamHeaderBytes = 10, 54
 	switch c := c.(type) {
@@ -27,7 +27,8 @@ func (p Packed) EncodedBytes() int { return encodedBytes(p.typ, int(p.count), le
 
 func (t *tree) encodedBytes(typ Type) int { return encodedBytes(typ, t.root.count, t.root.bytes) }
 
-// encodedBytes converts the size of pages. A page omits the length of an empty value, and a snapshot omits the keys.
+// encodedBytes derives the size in a snapshot from the size of the pages. A page omits the length of an empty value,
+// and a snapshot omits the keys.
 func encodedBytes(typ Type, count, pageBytes int) int {
 	switch typ {
 	case SetType, HashType:

@@ -55,14 +55,14 @@ func (h *Hash) Set(field, value []byte) (added bool) {
 	return h.Put(field, value, PutOptions{})
 }
 
-// Update is Set, but a field that is present keeps its deadline.
+// Update is like Set, but an existing field keeps its deadline.
 func (h *Hash) Update(field, value []byte) (added bool) {
 	return h.Put(field, value, PutOptions{KeepDeadline: true})
 }
 
 // PutOptions modify [Hash.Put].
 type PutOptions struct {
-	KeepDeadline bool // of a field that is present
+	KeepDeadline bool // an existing field keeps its deadline
 	// InOrder makes a new field the last of a small hash.
 	InOrder bool
 }
@@ -89,7 +89,7 @@ func (h *Hash) Delete(field []byte) bool {
 	return true
 }
 
-// Scan is like that of a [Set]. Hidden fields count, but are not visited.
+// Scan is like the Scan of a [Set]. Expired fields count towards count, but are not visited.
 func (h *Hash) Scan(cursor uint64, count int, visit func(field, value string)) (next uint64) {
 	if cursor == 0 && h.table.Len() <= min(count, MaxOrderedFields) {
 		for field, value := range h.Elements(0) {
@@ -109,7 +109,7 @@ func (h *Hash) Scan(cursor uint64, count int, visit func(field, value string)) (
 	})
 }
 
-// maxHiddenScan bounds the work of a scan that its caller may not see.
+// maxHiddenScan limits how many expired fields one scan skips, because the caller cannot see or charge for that work.
 const maxHiddenScan = 1024
 
 // Load implements [Collection].
@@ -120,7 +120,7 @@ func (h *Hash) Load(field, value []byte) bool {
 	return h.table.Len() < MaxOrderedFields && !h.table.Has(field) && h.putRanked(field, value, true)
 }
 
-// A Set holds distinct members. Its order is that of their hashes.
+// A Set holds distinct members, in the order of their hashes.
 type Set struct{ table }
 
 // Type returns [SetType].
@@ -138,8 +138,8 @@ func (s *Set) Add(member []byte) (added bool) {
 // Load implements [Collection].
 func (s *Set) Load(member, value []byte) bool { return len(value) == 0 && s.load(member, nil) }
 
-// A table is a sorted tree whose keys are the hashes of the names. A hash is thus a place in
-// the order that no change moves: a cursor that is valid on every replica.
+// A table is a sorted tree whose keys are the hashes of the element names. A hash identifies a position that is stable
+// under changes, so it can serve as a scan cursor on every replica.
 type table struct{ tree }
 
 // hashOf is part of the format of snapshots. It has 53 bits because some clients keep a
@@ -168,9 +168,9 @@ func (t *table) Delete(name []byte) bool {
 	return found
 }
 
-// Scan visits count elements from a cursor on, and any more that have the hash of the last. It
-// returns the cursor to go on from. A scan from 0 until it returns 0 visits no name twice, and
-// every name that was there all the time.
+// Scan visits count elements from a cursor on, plus any further elements with the same hash as the last one. It returns
+// the next cursor. A full scan, from 0 until 0 is returned, visits no name twice, and visits every name that was
+// present throughout.
 func (t *table) Scan(cursor uint64, count int, visit func(name, value string)) (next uint64) {
 	from, _, _ := t.find(cursor, nil)
 	t.root.ascend(from, func(e element) bool {
@@ -191,7 +191,7 @@ func (t *table) Scan(cursor uint64, count int, visit func(name, value string)) (
 func (t *tree) find(key uint64, name []byte) (position int, value string, found bool) {
 	n := &t.root
 	for n.branch != nil {
-		// The last child that does not begin after the element.
+		// Find the last child that does not begin after the element.
 		i := sort.Search(len(n.children)-1, func(i int) bool {
 			next := &n.children[i+1]
 			return next.key > key || (next.key == key && next.page.first().name > string(name))

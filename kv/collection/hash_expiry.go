@@ -12,8 +12,8 @@ type deadlines struct {
 	byName table // the values are the deadlines
 	byTime tree  // the keys are the deadlines
 
-	now     int64 // of a view
-	expired int   // the fields that a view hides, which are the first of byTime
+	now     int64 // the time of a view
+	expired int   // the number of fields that a view hides; they come first in byTime
 }
 
 const deadlineBytes = 8
@@ -24,7 +24,7 @@ func encodeNumber(n int64) []byte {
 
 func decodeNumber[S string | []byte](s S) int64 { return int64(binary.BigEndian.Uint64([]byte(s))) }
 
-// derive returns deadlines whose trees f makes from those of d, which may be nil.
+// derive returns new deadlines whose trees are the result of applying f to the trees of d. The receiver may be nil.
 func (d *deadlines) derive(f func(*tree) tree) *deadlines {
 	if d == nil {
 		return nil
@@ -122,7 +122,7 @@ func (h *Hash) SetDeadline(field []byte, at int64) {
 	h.deadlines.byTime.put(uint64(at), field, nil)
 }
 
-// removeDeadline reports whether the field was hidden.
+// removeDeadline removes a field's deadline, and reports whether the field had expired.
 func (h *Hash) removeDeadline(field []byte) (hidden bool) {
 	d := h.deadlines
 	if d == nil {
@@ -143,7 +143,7 @@ func (h *Hash) removeDeadline(field []byte) (hidden bool) {
 	return at < d.now
 }
 
-// WithoutExpired returns a copy of a view without up to limit of the fields that it hides, the oldest first.
+// WithoutExpired returns a copy of a view from which up to limit expired fields are removed, the oldest first.
 func (h *Hash) WithoutExpired(limit int) *Hash {
 	rest, n := h.Clone(), min(limit, h.Expired())
 	if n == 0 {
@@ -176,7 +176,7 @@ func (d *deadlines) first(n int) iter.Seq[[]byte] {
 // Unexpired returns the fields that a view shows, as a hash without deadlines. Its work is in proportion to the
 // number of hidden fields.
 func (p Pacer) Unexpired(view *Hash) *Hash {
-	const removalCost, lookupCost = 64, 8 // in the elements that a Pacer counts
+	const removalCost, lookupCost = 64, 8 // relative costs, in the unit that a Pacer counts
 	rest := &Hash{table: table{tree{root: view.root}}}
 	if view.Expired() == 0 {
 		return rest
@@ -238,7 +238,7 @@ func (h encodedHash) Elements(from int) iter.Seq2[string, string] {
 
 // A hashLoader rebuilds a hash from the elements of an encodedHash.
 type hashLoader struct {
-	missing int // fields; zero before the first element
+	missing int // the number of fields still to load; zero before the first element
 	fields  Loader
 	hash    *Hash // once all fields have arrived
 }

@@ -6,9 +6,9 @@ import (
 )
 
 // Redis returns the fields of a small hash in the order of their insertion, and programs rely on that. Here each such
-// field has a rank, in the bits of its key that the hash of its name leaves free, so the order takes no memory. Fields of
-// rank zero come first, in the order of the tree. Only the order is content: a snapshot lists the fields in that order,
-// and replicas may differ in their ranks.
+// field has a rank, in the bits of its key that the hash of its name leaves free, so the order takes no memory. Fields
+// of rank zero come first, in the order of the tree. Only the order is replicated state: a snapshot lists the fields in
+// that order, and replicas may differ in their ranks.
 
 // MaxOrderedFields is the size up to which a hash remembers the order of its fields. A larger hash has no ranks.
 const MaxOrderedFields = 512
@@ -75,7 +75,8 @@ func (h *Hash) putRanked(field, value []byte, inOrder bool) (added bool) {
 		h.ForgetOrder()
 	case inOrder:
 		e.rank = h.nextRank()
-	default: // where an unranked field went among ranked ones would depend on the ranks
+	// The position of an unranked field among ranked ones would depend on the ranks, which differ between replicas.
+	default:
 		h.ForgetOrder()
 	}
 	end := i
@@ -86,7 +87,8 @@ func (h *Hash) putRanked(field, value []byte, inOrder bool) (added bool) {
 	return !found
 }
 
-// nextRank returns a rank above all others. If there is none, it first closes the gaps that deleted fields have left.
+// nextRank returns a rank above all others. If the ranks are used up, it first renumbers the fields to close the gaps
+// that deletions have left.
 func (h *Hash) nextRank() uint16 {
 	if last := h.lastRank(); last < maxRank {
 		return last + 1

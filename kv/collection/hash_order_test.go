@@ -26,7 +26,8 @@ func reloadHash(h *Hash, further ...string) *Hash {
 	return loaded
 }
 
-// One replica runs out of ranks, and another is loaded from snapshots. Both begin with fields of an earlier release.
+// The test compares two copies of a hash. One uses up its ranks and has to renumber them, and the other is reloaded
+// from snapshots. Both start with unranked fields, as an earlier release stored them.
 func TestASmallHashKeepsItsOrder(t *testing.T) {
 	random, replicas := rand.New(rand.NewPCG(1, 1)), []*Hash{new(Hash), new(Hash)}
 	for i := range 40 {

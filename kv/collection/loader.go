@@ -8,10 +8,10 @@ type Loader struct {
 	typ     Type
 	hash    *hashLoader // does all the work for [ExpiringHashType]
 	builder builder
-	key     uint64  // of the last element
-	name    []byte  // of the last element
-	byName  table   // of a sorted set
-	stream  *Stream // without its tree; nil until its header has come
+	key     uint64  // the key of the last element
+	name    []byte  // the name of the last element
+	byName  table   // the index of a sorted set
+	stream  *Stream // a stream without its tree; nil until the header is loaded
 
 	// A small hash whose fields are not sorted has an order of insertion, and is built by unsorted.
 	isUnsorted bool

@@ -1,7 +1,7 @@
 package collection
 
-// A Packed is a collection of one page, in a third of the memory that the collection needs beside that page. A store
-// keeps small collections in this form. It never changes. The zero value has the type [None].
+// A Packed is an immutable collection that fits into one page. Its memory overhead is a third of a normal collection's,
+// so a store keeps small collections in this form. The zero value has the type [None].
 type Packed struct {
 	page  page
 	count uint8
@@ -10,7 +10,7 @@ type Packed struct {
 
 const _ = uint8(maxPageElements)
 
-// Pack returns the present content of c. It reports false if c is too large for that form.
+// Pack returns the current content of c in packed form. It reports false if c is too large.
 func Pack(c Collection) (p Packed, ok bool) {
 	var root *node
 	switch c := c.(type) {

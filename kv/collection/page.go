@@ -5,25 +5,25 @@ import (
 	"strings"
 )
 
-// An element is what a tree holds. The key is what a sorted tree is sorted by.
+// An element is one item of a tree. A sorted tree is ordered by key.
 type element struct {
 	key         uint64
 	name, value string
-	rank        uint16 // of a field in a small hash: see hash_order.go
+	rank        uint16 // the position of a field in a small hash; see hash_order.go
 }
 
-// A page is elements packed one after the other, each as:
+// A page is a sequence of packed elements. Each has this format:
 //
 //	uvarint  length of the name << 2 | hasValue | hasKey
 //	uvarint  length of the value, unless it is empty
 //	8 bytes  rank << keyBits | key, unless that is 0
 //	name, value
 //
-// In the order of a sorted set the key follows from the value, which is a score. Such an element has hasValue with a
-// length of 0, and no key.
+// In a sorted set's score tree, the key is derived from the value, which is a score. Such an element has hasValue with
+// a length of 0, and no key.
 //
-// It is a string, so names and values are handed out without a copy, and the garbage
-// collector does not look into it. It exists in memory only.
+// A page is a string, so names and values are returned without a copy, and the garbage collector does not scan it. The
+// format is used only in memory.
 type page string
 
 const (
@@ -58,7 +58,7 @@ func join(head, name, value []byte) page {
 	return page(b.String())
 }
 
-// appendHead appends what stands before the name of an element.
+// appendHead appends an element's header, which precedes its name.
 func appendHead(b []byte, key uint64, nameBytes, valueBytes int) []byte {
 	flags := len(b)
 	b = binary.AppendUvarint(b, uint64(nameBytes)<<flagBits)
@@ -77,7 +77,7 @@ func appendScoredHead(b []byte, nameBytes int) []byte {
 	return append(binary.AppendUvarint(b, uint64(nameBytes)<<flagBits|hasValue), 0)
 }
 
-// next decodes the first element into e and returns the others.
+// next decodes the first element into e and returns the rest of the page.
 func (p page) next(e *element) page {
 	head, at := p.uvarint(0)
 	valueBytes := 0

@@ -6,17 +6,17 @@ import (
 	"sort"
 )
 
-// A SortedSet holds distinct members, each with a score. Its order is that of the scores, and
-// of the members' bytes where scores are equal. A position is a rank.
+// A SortedSet holds distinct members, each with a score. Members are ordered by score, and by their bytes where scores
+// are equal. A member's position is its rank.
 type SortedSet struct {
-	tree          // in that order
-	byName *table // the same elements; nil while they are few
+	tree          // ordered by score
+	byName *table // an index of the same elements by name; nil for a small set
 }
 
 const (
 	scoreBytes = 8
-	// maxUnindexedBytes is up to which size a sorted set is searched from its start instead of held twice: about
-	// 30 members. It shows in Bytes and Scan, so changing it takes a new level.
+	// maxUnindexedBytes is the size, about 30 members, up to which a sorted set is searched linearly instead of through
+	// byName. It affects Bytes and Scan, so changing it needs a new feature level.
 	maxUnindexedBytes = 1024
 )
 
@@ -57,8 +57,8 @@ func (z *SortedSet) Bytes() int {
 	return n
 }
 
-// keyedBytes returns the size that pages in the order of scores would have if they held their keys. Replicas of all
-// releases must agree on the size of a sorted set, and they count it this way.
+// keyedBytes returns the size that the pages of the score tree would have if they stored their keys. Earlier releases
+// count the size this way, and all replicas must agree on it.
 func keyedBytes(count, pageBytes int) int { return pageBytes + count*keyBytes }
 
 func (t *tree) needsIndex() bool { return keyedBytes(t.root.count, t.root.bytes) > maxUnindexedBytes }
@@ -71,7 +71,7 @@ func (z *SortedSet) Freeze() {
 	}
 }
 
-// Has reports whether member is one.
+// Has reports whether the set contains member.
 func (z *SortedSet) Has(member []byte) bool {
 	_, found := z.value(member)
 	return found
@@ -107,9 +107,9 @@ func (z *SortedSet) Rank(member []byte) (rank int, found bool) {
 	return rank, found
 }
 
-// Search returns the first rank at which reached is true, or Len, as [sort.Search] does. It
-// bisects ranks and not the tree, so that the result depends on the content alone even if
-// reached is not monotonic: clients may ask for a range of names among unequal scores.
+// Search returns the first rank at which reached is true, or Len, as [sort.Search] does. It bisects ranks and not the
+// tree, so that the result does not depend on the tree's shape even if reached is not monotonic. That happens when a
+// client asks for a lexicographic range although the scores differ.
 func (z *SortedSet) Search(reached func(member string, score float64) bool) int {
 	return sort.Search(z.Len(), func(rank int) bool {
 		member, value := z.At(rank)
@@ -117,7 +117,7 @@ func (z *SortedSet) Search(reached func(member string, score float64) bool) int 
 	})
 }
 
-// Scan is like that of a [Hash], but visits all the rest of a small set at once, by rank.
+// Scan is like [Hash.Scan], but visits all remaining members of a small set at once, in the order of their ranks.
 func (z *SortedSet) Scan(cursor uint64, count int, visit func(member, value string)) (next uint64) {
 	if z.byName != nil {
 		return z.byName.Scan(cursor, count, visit)
@@ -130,8 +130,8 @@ func (z *SortedSet) Scan(cursor uint64, count int, visit func(member, value stri
 	return 0
 }
 
-// Set gives a member a score, which must be a number, and reports whether the member is new.
-// Negative zero becomes zero, as it does in the small sorted sets of Redis.
+// Set gives a member a score, which must not be NaN, and reports whether the member is new. Negative zero becomes zero,
+// as it does in the small sorted sets of Redis.
 func (z *SortedSet) Set(member []byte, score float64) (added bool) {
 	score = storedScore(score)
 	value := encodeScore(score)
@@ -158,7 +158,7 @@ func storedScore(score float64) float64 {
 	return score
 }
 
-// Delete removes a member and reports whether it was one.
+// Delete removes a member and reports whether it existed.
 func (z *SortedSet) Delete(member []byte) bool {
 	old, found := z.unindex(member)
 	if found {
@@ -188,7 +188,7 @@ func (z *SortedSet) Load(member, value []byte) bool {
 	return true
 }
 
-// index and unindex change byName, if there is one, and return the value that a member had.
+// index and unindex update byName, if it exists, and return the member's previous value.
 
 func (z *SortedSet) index(member, value []byte) (old string, found bool) {
 	if z.byName == nil {

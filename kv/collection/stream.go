@@ -50,7 +50,7 @@ func (id StreamID) String() string { return string(id.AppendTo(nil)) }
 
 const idBytes = 16
 
-// appendID appends id in a form that sorts as IDs do.
+// appendID appends id in an encoding whose byte order matches the order of IDs.
 func appendID(b []byte, id StreamID) []byte {
 	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, id.Time), id.Sequence)
 }
@@ -64,12 +64,12 @@ func appendID(b []byte, id StreamID) []byte {
 type Stream struct {
 	tree    tree
 	header  StreamHeader
-	length  int    // of entries
-	numbers uint64 // that groups and consumers have been given
+	length  int    // the number of entries
+	numbers uint64 // how many numbers have been assigned to groups and consumers
 	tail    tail
 }
 
-// A StreamHeader is what a stream remembers of entries that it may no longer have.
+// A StreamHeader holds the stream metadata that outlives deleted entries.
 type StreamHeader struct {
 	// LastID is at least the ID of the last entry. A new entry has a greater ID.
 	LastID StreamID
@@ -227,8 +227,8 @@ func (s *Stream) count(prefix []byte) int {
 	return to - from
 }
 
-// scan yields the elements from a name on whose names begin with its first prefixBytes, and leaves those bytes out.
-// It searches again after each page, so that the tree may change meanwhile.
+// scan yields the elements, starting at the name from, whose names share its first prefixBytes. It strips that prefix
+// from the names. It seeks again after each page, so the tree may change during the iteration.
 func (s *Stream) scan(from []byte, prefixBytes int) iter.Seq2[string, string] {
 	return func(yield func(name, value string) bool) {
 		prefix := string(from[:prefixBytes])
@@ -289,7 +289,7 @@ func (d *decoder) take(n uint64) (s string) {
 	return s
 }
 
-// sized reads a length and so many bytes.
+// sized reads a length-prefixed string.
 func (d *decoder) sized() string { return d.take(d.number()) }
 
 func (d *decoder) id() StreamID {

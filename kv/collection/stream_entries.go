@@ -8,9 +8,9 @@ import (
 	"strings"
 )
 
-// Consecutive entries of a stream share a block, which is one element. The block holds their field names once, and
-// their IDs as differences. Where a block ends is part of the content, so it is the same in all replicas and changing
-// these limits takes a new level. They are the defaults of Redis.
+// Consecutive entries of a stream share a block, which is one element. The block stores their field names once, and
+// their IDs as deltas. Block boundaries are replicated state, so changing these limits needs a new feature level. The
+// values are Redis's defaults.
 const (
 	// MaxBlockEntries is how many entries a block holds at most.
 	MaxBlockEntries = 100
@@ -21,7 +21,7 @@ const (
 // A StreamEntry is an ID with a list of fields. It stays valid when its stream changes.
 type StreamEntry struct {
 	ID            StreamID
-	names, values string // each with its length before it
+	names, values string // sequences of length-prefixed strings
 }
 
 // Len returns the number of fields.
@@ -39,7 +39,7 @@ func (e StreamEntry) Fields() iter.Seq2[string, string] {
 // HasNamesOf reports whether e has the same field names as other, in the same order.
 func (e StreamEntry) HasNamesOf(other StreamEntry) bool { return e.names == other.names }
 
-// countSized returns how many strings with lengths s consists of, or -1 if it is malformed.
+// countSized returns the number of length-prefixed strings in s, or -1 if s is malformed.
 func countSized(s string) (n int) {
 	d := decoder{rest: s}
 	for ; d.rest != ""; n++ {
@@ -53,9 +53,9 @@ func countSized(s string) (n int) {
 
 // A block is a decoded element of blockKind.
 type block struct {
-	base    StreamID // of the entry that began it, which may have been removed
+	base    StreamID // the ID of the block's first entry, which may have been removed since
 	count   int
-	names   string // of that entry
+	names   string // the field names of that entry
 	entries string
 }
 
@@ -100,7 +100,7 @@ func (b *block) next(d *decoder) StreamEntry {
 	return e
 }
 
-// seek returns how many entries of b come before id, and the encoding of the others.
+// seek returns how many entries of b come before id, and the encoding of the remaining entries.
 func (b *block) seek(id StreamID) (before int, rest string) {
 	for d := (decoder{rest: b.entries}); d.rest != ""; before++ {
 		rest = d.rest
@@ -123,7 +123,7 @@ func checkBlock(base StreamID, value string) (entries int, ok bool) {
 	return entries, ok && d.done() && entries == b.count && entries > 0 && entries <= MaxBlockEntries
 }
 
-// putBlock replaces the elements at a range of positions with b, whose entries are followed by more.
+// putBlock replaces the elements at a range of positions with b. It appends the encoded entries in more to the block.
 func (s *Stream) putBlock(from, to int, b block, more string) {
 	if from < to && s.inTail(to-1) {
 		s.tail = tail{}
@@ -145,10 +145,10 @@ func (s *Stream) putBlock(from, to int, b block, more string) {
 	s.tree.splice(from, to, page(p.String()))
 }
 
-// sizedBytes returns what n bytes take with their length.
+// sizedBytes returns the size of n bytes with their length prefix.
 func sizedBytes(n int) int { return (bits.Len(uint(n)|1)+6)/7 + n }
 
-// everyOtherBytes returns what list[0], list[2] and so on take with their lengths.
+// everyOtherBytes returns the total size of list[0], list[2] and so on, with their length prefixes.
 func everyOtherBytes(list [][]byte) (n int) {
 	for i := 0; i < len(list); i += 2 {
 		n += sizedBytes(len(list[i]))
@@ -168,13 +168,13 @@ func writeNumbers(w *strings.Builder, numbers ...uint64) {
 	w.Write(appendNumbers(buffer[:0], numbers...))
 }
 
-// StreamEntryBytes returns the most that a block takes for an entry with these names and values.
+// StreamEntryBytes returns an upper bound for the size in a block of an entry with these names and values.
 func StreamEntryBytes(fields [][]byte) int {
 	const framingBytes = 16
 	return framingBytes + everyOtherBytes(fields) + everyOtherBytes(fields[1:])
 }
 
-// hasNames reports whether the names among fields are those of b.
+// hasNames reports whether fields has the same field names as the block.
 func (b *block) hasNames(fields [][]byte) bool {
 	d := decoder{rest: b.names}
 	for i := 0; i < len(fields); i += 2 {
@@ -257,7 +257,7 @@ func (s *Stream) blocks(from StreamID) iter.Seq[block] {
 			if !yield(b) {
 				return
 			}
-			i += 1 + s.tree.Len() - elements // what the caller may add or remove lies before the next block
+			i += 1 + s.tree.Len() - elements // the caller may have added or removed elements before the next block
 		}
 	}
 }
@@ -377,7 +377,7 @@ func (s *Stream) Delete(id StreamID) bool {
 	return true
 }
 
-// A StreamTrim says which of the first entries of a stream to remove.
+// A StreamTrim selects which of a stream's oldest entries to remove.
 type StreamTrim struct {
 	// An entry is removed if more than MaxLength entries are left, or if its ID is less than MinID.
 	MaxLength int

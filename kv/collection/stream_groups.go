@@ -10,7 +10,7 @@ type Group struct {
 	// Read is the position of LastID among all entries that were ever added, or -1 if that is unknown.
 	Read int64
 
-	number uint64 // stands for the group in other elements
+	number uint64 // identifies the group in the names of other elements
 }
 
 // A Consumer is a member of a [Group]. It is a copy: [Stream.SetConsumer] stores changes.
@@ -46,7 +46,8 @@ func (d *decoder) pending(id StreamID) PendingEntry {
 	return PendingEntry{ID: id, owner: d.number(), DeliveredAt: int64(d.number()), Deliveries: int64(d.number())}
 }
 
-// prefix returns the beginning of the names of some elements, with room for an ID.
+// prefix returns the common name prefix of the elements with a kind and the given group and consumer numbers. Its
+// capacity has room for an ID.
 func prefix(kind byte, numbers ...uint64) []byte {
 	return appendNumbers(append(make([]byte, 0, 48), kind), numbers...)
 }

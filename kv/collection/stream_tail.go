@@ -2,15 +2,16 @@ package collection
 
 import "strings"
 
-// A tail holds the present entries of a stream's last block, while the tree keeps the block as it was earlier. Pages are
-// immutable, so adding each entry to the tree would copy the whole block each time. A tail exists in memory only, and
-// no result shows whether a stream has one. The zero value is no tail.
+// A tail holds the current entries of a stream's last block, while the tree keeps an older version of that block. Pages
+// are immutable, so adding each entry to the tree would copy the whole block each time. A tail exists only in memory,
+// and affects no result. The zero value means that there is no tail.
 type tail struct {
 	count   int
 	entries string
-	// buffer begins with entries. Earlier versions of the stream share it, so it is only appended to. It may be nil.
+	// buffer begins with the bytes of the field entries. Earlier versions of the stream share it, so it is only
+	// appended to. It may be nil.
 	buffer     *strings.Builder
-	addedBytes int // by which the block's page would be longer than it is in the tree
+	addedBytes int // how much the block's page will grow when the tail is stored
 }
 
 // minTailStreamBytes is the size from which a stream gets a tail. The buffer would be a large part of a smaller stream.

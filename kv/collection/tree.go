@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// Nodes are small because a command copies or saves the path to what it changes. No result depends on
-// these numbers.
+// Nodes are small because each change copies or saves the whole path from the root. No result depends on these
+// constants.
 const (
 	maxPageBytes    = 512 // a longer element has a page to itself, which its neighbours never copy
 	maxPageElements = 64
@@ -22,11 +22,11 @@ const (
 // is logarithmic.
 type tree struct {
 	root   node
-	owner  *owner // of the branches that no other tree shares; nil if there are none
+	owner  *owner // marks the branches that no other tree shares; nil if there are none
 	frozen bool
 }
 
-// An owner stands for a tree and its successors: see [Edit].
+// An owner is a token that identifies a tree and its successors, which may change its branches in place. See [Edit].
 type owner struct {
 	undo *Undo // nil until the first successor
 }
@@ -34,10 +34,10 @@ type owner struct {
 // A node is a leaf, or a branch with a summary of the leaves below it.
 type node struct {
 	*branch        // nil in a leaf
-	page    page   // of the first leaf
-	key     uint64 // of the first element, which spares a search the look into the page
-	count   int    // of elements
-	bytes   int    // of all pages
+	page    page   // the page of the first leaf
+	key     uint64 // the first element's key, so that a search need not decode the page
+	count   int    // the number of elements
+	bytes   int    // the total size of the pages
 }
 
 type branch struct {
@@ -49,8 +49,8 @@ type branch struct {
 // Len returns the number of elements.
 func (t *tree) Len() int { return t.root.count }
 
-// Bytes estimates the memory of the collection. It assumes the usual number of leaves, because the
-// real one depends on history. Replies in the log tell it, so changing it takes a new level.
+// Bytes estimates the memory of the collection. It assumes a typical number of leaves, because the real number depends
+// on the history of changes. Replies contain the estimate, so changing it needs a new feature level.
 func (t *tree) Bytes() int { return estimateBytes(t.root.count, t.root.bytes) }
 
 func estimateBytes(count, pageBytes int) int {
@@ -139,7 +139,7 @@ func (n *node) ascend(from int, yield func(element) bool) bool {
 	return true
 }
 
-// descend begins with the last element if from is beyond it.
+// descend yields the elements backward from a position. It begins with the last element if from is beyond the end.
 func (n *node) descend(from int, yield func(name, value string) bool) bool {
 	if n.branch == nil {
 		var buffer [maxPageElements]element
@@ -191,7 +191,7 @@ func (t *tree) splice(from, to int, add page) {
 func (t *tree) spliceChildren(row []node, from, to int, add page) []node {
 	i, within := locate(row, from)
 	from, to = within, within+to-from
-	others := len(row) - i - 1 // at the end of the row, and not touched
+	others := len(row) - i - 1 // the number of unaffected siblings at the end of the row
 	for beyond := to - row[i].count; beyond > 0; others-- {
 		n := min(beyond, row[i+1].count)
 		row, beyond = t.spliceChild(row, i+1, 0, n, ""), beyond-n
@@ -227,7 +227,7 @@ func (t *tree) spliceChild(row []node, i, from, to int, add page) []node {
 func spliceLeaf(row []node, i, from, to int, add page) []node {
 	p, kept := row[i].page, row[i].count-to
 	var rest page
-	if from < row[i].count { // else it is a push, which need not decode the page
+	if from < row[i].count { // otherwise the element is appended, and the page need not be decoded
 		rest = p.skip(from)
 	}
 	before, after := p[:len(p)-len(rest)], rest.skip(to-from)

@@ -2,11 +2,11 @@ package collection
 
 import "slices"
 
-// An Undo lets commands change collections in place, and takes such changes back. It saves each branch before a
-// command first changes it, in memory that is used again. The zero value is ready for use.
+// An Undo lets commands change collections in place, and can roll those changes back. It saves each branch before a
+// command first changes it, in memory that it reuses. The zero value is ready for use.
 //
-// A collection may be changed in place only while nothing else needs its content. Whoever keeps it beyond the next
-// command, as a snapshot or a copy at another key does, calls its Freeze method first.
+// A collection may be changed in place only while nothing else needs its content. Code that keeps it beyond the next
+// command, such as a snapshot or a copy at another key, must call its Freeze method first.
 type Undo struct {
 	edit  uint64 // counts the calls of Edit
 	saved []savedBranch
@@ -15,7 +15,7 @@ type Undo struct {
 
 type savedBranch struct {
 	branch   *branch
-	children []node // where its children were, and how many
+	children []node // the branch's original slice of children
 }
 
 // maxSavedBranches bounds an Undo. Further branches are copied before they are changed, as in a clone.
@@ -107,8 +107,9 @@ func (u *Undo) Rollback(mark int) {
 	}
 }
 
-// Merge gives up a mark: the changes since then can only be rolled back together with all earlier ones. It drops the
-// branches that were saved before the mark too, so that many commands on one collection do not use up the Undo.
+// Merge discards a mark, so that the changes since then can be rolled back only together with all earlier ones. If a
+// branch was saved both before and after the mark, it drops the later copy, so that many commands on one collection do
+// not fill the Undo.
 func (u *Undo) Merge(mark int) {
 	earlier, from := u.saved[:mark], len(u.nodes)
 	for _, s := range u.saved[mark:] {

@@ -21,7 +21,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/server"
 )
 
-// runTogether runs all cases at once, whatever the number of processors, because they mostly wait.
+// runTogether runs all cases concurrently, regardless of the number of CPUs, because they mostly wait.
 func runTogether(t *testing.T, cases map[string]func(*testing.T, *target)) {
 	t.Parallel()
 	var wait sync.WaitGroup
@@ -69,7 +69,8 @@ func (l *liveImport) end() error {
 	return l.err
 }
 
-// requireUnconfirmed interrupts the import, which must then have all data of a master but doubt its role.
+// requireUnconfirmed interrupts the import. It must have copied all data of the master, but must report that it could
+// not confirm that this server is still the master.
 func (l *liveImport) requireUnconfirmed(master *redisServer, reason string) {
 	l.t.Helper()
 	err := l.end()
@@ -197,7 +198,7 @@ func TestSuccessNeedsTheCurrentMaster(t *testing.T) {
 			l := follow(t, from.source(), to)
 			l.awaitSnapshot()
 			startSentinel(t, from)
-			silent := from.db(0).Subscribe(t.Context(), "__sentinel__:hello") // as a Sentinel behind a partition
+			silent := from.db(0).Subscribe(t.Context(), "__sentinel__:hello") // subscribes like a Sentinel that is cut off from the others
 			defer silent.Close()
 			await(t, "two subscribers", func() bool { return from.do("PUBSUB NUMSUB __sentinel__:hello") == "[__sentinel__:hello 2]" })
 			replica.stop()
@@ -205,7 +206,7 @@ func TestSuccessNeedsTheCurrentMaster(t *testing.T) {
 		},
 		"Sentinel knows the master by another address": func(t *testing.T, to *target) {
 			from := startRedis(t)
-			requireFailoverCommand(t, from) // as new as the field laddr of CLIENT LIST
+			requireFailoverCommand(t, from) // the same release added laddr to CLIENT LIST
 			startReplica(t, from)
 			startSentinel(t, from)
 			tunnel := startProxy(t, from.address, func(_, _ []byte, _ net.Conn) bool { return true })
@@ -359,7 +360,7 @@ func TestTheSourceIsNotHarmed(t *testing.T) {
 		"FAILOVER promotes a real replica": func(t *testing.T, to *target) {
 			from := startRedis(t)
 			requireFailoverCommand(t, from)
-			l := follow(t, from.source(), to) // first, so that FAILOVER considers it first
+			l := follow(t, from.source(), to) // connects first, so that FAILOVER considers the import first
 			l.awaitSnapshot()
 			replica := startReplica(t, from)
 			l.await("no lag", func(lag importer.Lag) bool { return lag.Bytes == 0 && lag.IdleSeconds > 0.5 })

@@ -32,7 +32,7 @@ func (r *redisServer) save() []byte {
 	return data
 }
 
-// onDisk returns data as a file that can be read twice.
+// onDisk writes data to a temporary file, which can be read twice, unlike a pipe.
 func onDisk(t *testing.T, data []byte) *os.File {
 	path := filepath.Join(t.TempDir(), "data")
 	if err := os.WriteFile(path, data, 0o600); err != nil {
@@ -156,7 +156,7 @@ func TestWhatIsNotAnRDBFileIsNamed(t *testing.T) {
 	_, err = importer.OpenFile(t.Context(), dir.Name(), dir)
 	requireError(t, err, "is an append-only directory")
 
-	mark := strings.Repeat("0f", 20) // as "redis-cli --rdb -" leaves it
+	mark := strings.Repeat("0f", 20) // the end mark that "redis-cli --rdb -" leaves in its output
 	if r := mustImport(t, zipped(append(valid, mark...)), importer.Options{}); r.Keys != 3 || len(r.Warnings) > 0 {
 		t.Errorf("a compressed file with a mark gave %+v", r)
 	}

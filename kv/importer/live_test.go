@@ -90,7 +90,7 @@ func (l *liveImport) hasSaid(part string) (said bool) {
 	return said
 }
 
-// switchOver interrupts the import, which must then report that it has everything.
+// switchOver interrupts the import, which must then report that it has copied all writes.
 func (l *liveImport) switchOver() importer.Followed {
 	l.t.Helper()
 	l.awaitSnapshot()
@@ -130,7 +130,7 @@ func TestFollowingRandomWrites(t *testing.T) {
 	}
 }
 
-// The import's map has an outdated count after each change.
+// After each change, the import's cluster map has an outdated partition count.
 func TestFollowingWhileThePartitionCountChanges(t *testing.T) {
 	t.Parallel()
 	from, to := startRedis(t), startTarget(t, server.LocalConfig{Partitions: 1})
@@ -268,7 +268,7 @@ func TestLosingThePositionInTheStream(t *testing.T) {
 	want := contents(t, []int{0}, from.endpoint)
 	requireSame(t, contents(t, []int{0}, to.endpoint), want)
 
-	// A source that returns without its data must not take the copy with it.
+	// If the source restarts without its data, the import must not erase the copy.
 	from.stop()
 	_, port, _ := net.SplitHostPort(from.address)
 	startRedisAt(t, t.TempDir(), port)
@@ -353,7 +353,7 @@ func TestFollowingARedisCluster(t *testing.T) {
 	w.templates, w.databases = append(slices.Clip(oneKeyWrites), "SORT {a}ids BY {a}w* STORE {a}sorted", "SADD {a}ids $d$d"), []int{0}
 	write := func(masters ...*redisServer) {
 		for _, m := range masters {
-			w.run(m.endpoint, 1000) // it redirects two thirds
+			w.run(m.endpoint, 1000) // the node redirects two thirds of the commands
 		}
 	}
 	write(nodes[:3]...)

@@ -49,7 +49,8 @@ func TestAMarkedSnapshotEndsAtItsMark(t *testing.T) {
 	}
 }
 
-// translations has commands as Redis 8.8 and Valkey 9.1 replicate them. A question mark stands for a failure.
+// translations maps commands, in the form in which Redis 8.8 and Valkey 9.1 replicate them, to the expected
+// translations. A question mark means that the translation fails.
 var translations = map[string]string{
 	"set a 2 ifeq nx get PXAT 5":                   "set a 2 PXAT 5",
 	"setex a 10 v":                                 "set a v ex 10",

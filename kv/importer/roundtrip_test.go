@@ -26,7 +26,7 @@ func TestRandomDataSurvivesTheRoundTrip(t *testing.T) {
 	first := startTarget(t, server.LocalConfig{Tuning: server.Tuning{SnapshotBytes: 1 << 20}})
 	newWorkload(t, 12).run(from.endpoint, 15_000)
 	fillWithLargeKeys(from)
-	// Whatever the seed, each encoding occurs.
+	// These keys ensure that every encoding occurs with every seed.
 	for _, command := range []string{
 		"SET e:int 7", "SET e:embstr text", "SADD e:intset 1 2", "SADD e:set a b", "SADD e:hashtable 1 2 3 4 5 6 7", "HSET e:hash a 1",
 		"ZADD e:zset 1 a", "RPUSH e:list a", "XGROUP CREATE e:stream group $ MKSTREAM",

@@ -16,7 +16,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/server"
 )
 
-// selected returns the part of the contents that a selection has.
+// selected returns the keys and values that match a selection.
 func selected(all map[string]string, s importer.Selection) map[string]string {
 	part := map[string]string{}
 	for name, value := range all {
@@ -41,7 +41,7 @@ func TestASelectionLeavesOtherKeysAlone(t *testing.T) {
 	check := func(s importer.Selection) func(*testing.T, *target) {
 		return func(t *testing.T, to *target) {
 			from, w := startRedis(t), newWorkload(t, 4)
-			to.do("MSET s0 other l0 other") // neither selection has these
+			to.do("MSET s0 other l0 other") // these keys match neither selection
 			others := contents(t, testDatabases, to.endpoint)
 			requireSelected := func() {
 				t.Helper()

@@ -23,11 +23,11 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	flag.Set("test.parallel", "4") // whatever the cores: the tests mostly wait for servers
+	flag.Set("test.parallel", "4") // regardless of the CPU count, because the tests mostly wait for servers
 	os.Exit(m.Run())
 }
 
-// An endpoint is the Redis port of a Redis or of a cluster.
+// An endpoint is a go-redis client for one Redis server or one Understudy node.
 type endpoint struct {
 	t       *testing.T
 	address string

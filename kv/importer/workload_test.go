@@ -15,7 +15,7 @@ import (
 
 var testDatabases = []int{0, 1, 15}
 
-// smallEncodings makes short collections leave their compact encodings, so that the tests meet both.
+// smallEncodings makes Redis abandon its compact encodings early, so that the tests cover both kinds of encoding.
 var smallEncodings = []string{
 	"hash-max-ziplist-entries 6", "zset-max-ziplist-entries 6", "set-max-intset-entries 6", "list-max-ziplist-size 4",
 	"list-compress-depth 1", "stream-node-max-entries 4",
@@ -51,7 +51,7 @@ type workload struct {
 	*rand.Rand
 	templates []string
 	databases []int
-	keys      int // of each kind
+	keys      int // the number of keys of each type
 	ids       int
 }
 

@@ -21,7 +21,7 @@ func TestDeletionsAreWritesAndExpiriesAreNot(t *testing.T) {
 			end
 			redis.pcall('HPEXPIRE', 'hash', 1, 'FIELDS', 1, 2000)`
 			from.db(0).Eval(t.Context(), script, nil)
-			// A client deletes something whenever the import asks for the offset.
+			// A client deletes something whenever the import asks for the replication offset.
 			var deleted atomic.Int64
 			client := from.db(0)
 			proxy := startProxy(t, from.address, func(_, request []byte, _ net.Conn) bool {

@@ -22,16 +22,17 @@ import (
 
 const grace = time.Minute
 
-// An elastic cluster has a directory. Its servers start as processes do: with the map on their disk.
+// An elastic is a cluster with a directory group, whose members can change. Like real processes, its servers start from
+// the cluster map on their disks.
 type elastic struct {
 	*cluster
 	network *network.Network
-	newest  ring.Map                 // that any server has adopted
-	old     map[actors.NodeID]bool   // start as a release without a directory
-	halts   map[actors.NodeID]string // why they halted
+	newest  ring.Map                 // the newest map that any server has adopted
+	old     map[actors.NodeID]bool   // servers that run a release without a directory group
+	halts   map[actors.NodeID]string // the reason for which each server has halted
 }
 
-// newElastic starts the founders 1 to n, of which some may be of an older release.
+// newElastic starts the initial members 1 to n. The members in old run an older release.
 func newElastic(t *testing.T, n int, old ...actors.NodeID) *elastic {
 	c := &elastic{old: map[actors.NodeID]bool{}}
 	c.network = network.New(func(purpose string, keys ...uint64) network.Stream { return sim.Seed(1).Stream(purpose, keys...) })
@@ -105,8 +106,8 @@ func (c *elastic) remove(nodes ...ring.NodeID) {
 	c.command(directory.Command{Kind: directory.Remove, Nodes: nodes})
 }
 
-// settle waits until the groups are where they belong, on exactly these nodes, and wants each
-// server that is up to have the replicas that the map gives it and no other.
+// settle gives the cluster time to move its replicas. It then checks that exactly the given nodes hold replicas, and
+// that each running server has exactly the replicas that the map assigns to it.
 func (c *elastic) settle(nodes ...ring.NodeID) {
 	c.t.Helper()
 	c.world.Run(grace * 3 / 4)

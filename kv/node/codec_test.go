@@ -19,8 +19,7 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// pinned holds every message that leaves a process, with its bytes. To change them breaks the
-// upgrade of a running cluster.
+// pinned lists every network message with its encoding. A change to these bytes would break rolling upgrades.
 var pinned = []struct {
 	message actors.Message
 	hex     string
@@ -247,7 +246,7 @@ func TestDecodePrefixes(t *testing.T) {
 }
 
 func TestUnknownFields(t *testing.T) {
-	const field = "fa070474657374" // number 127, four bytes
+	const field = "fa070474657374" // an unknown field: number 127, with four bytes
 	extra, _ := hex.DecodeString(field)
 	for _, c := range pinned {
 		b, _ := codec.Append(nil, c.message)
@@ -270,9 +269,9 @@ func TestUnknownMessages(t *testing.T) {
 	}
 }
 
-// A process that receives an unknown tag closes the connection, again and again. So programs with
-// different tags need different versions, which they compare in the handshake. The exception is a tag that is sent only
-// once the feature level shows that every node knows it.
+// A process that receives an unknown tag closes the connection each time. So releases with different tags need
+// different versions, which they compare in the handshake. The exception is a tag that is sent only once the feature
+// level shows that every node knows it.
 func TestNewTagsNeedNewVersion(t *testing.T) {
 	last := map[uint16]byte{1: 9, 2: 15, 3: 15}[tcp.Version] // in docs/internals/wire.md, too
 	if _, err := codec.Decode([]byte{last}); last == 0 || errors.Is(err, wire.ErrUnknown) {
@@ -294,12 +293,12 @@ func TestMalformedFields(t *testing.T) {
 		"05" + "188002",        // a role above 255
 		"07" + "0a00" + "1200", // a map without partitions
 		"07" + "12020001",      // leaders without a map
-		"09" + "1a02" + "1880", // a torn status within a status
+		"09" + "1a02" + "1880", // a truncated replica status inside a node status
 		"0a" + "0801",          // a heartbeat without a run id
 		"0a" + "1001",          // a heartbeat without a disk id
 		"29" + "620161",        // the name of an event before its kind
 		"2a" + "1803",          // an unknown kind of subscription
-		"02" + "07",            // a field number zero
+		"02" + "07",            // a field with the number zero
 	} {
 		b, _ := hex.DecodeString(text)
 		if m, err := codec.Decode(b); err == nil {

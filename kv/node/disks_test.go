@@ -11,7 +11,7 @@ import (
 )
 
 func TestDiskNoteEncoding(t *testing.T) {
-	for text, n := range map[string]diskNote{ // any order: each stands alone
+	for text, n := range map[string]diskNote{ // any order: the cases are independent
 		"0801" + "10ac02":          {Node: 1, ID: 300},
 		"0802" + "1007" + "1801":   {Node: 2, ID: 7, WasNew: true},
 		"0801" + "10ac02" + "2001": {Node: 1, ID: 300, Joined: true},
@@ -19,7 +19,7 @@ func TestDiskNoteEncoding(t *testing.T) {
 		if got := hex.EncodeToString(n.appendTo(nil)); got != text {
 			t.Errorf("%+v is encoded as %s, not as %s", n, got, text)
 		}
-		b, _ := hex.DecodeString(text + "fa010474657374") // and a field of the future
+		b, _ := hex.DecodeString(text + "fa010474657374") // appends an unknown field, as a later release might
 		if got, err := decodeDiskNote(b); err != nil || got != n {
 			t.Errorf("%s was decoded to %+v, error %v", text, got, err)
 		}
@@ -29,7 +29,7 @@ func TestDiskNoteEncoding(t *testing.T) {
 func TestLoadDisks(t *testing.T) {
 	own := diskNote{Node: 1, ID: 300}
 	other := diskNote{Node: 2, ID: 7}
-	for name, notes := range map[string][]diskNote{ // any order: each stands alone
+	for name, notes := range map[string][]diskNote{ // any order: the cases are independent
 		"it begins with another node":  {other},
 		"it begins with having joined": {{Node: 1, ID: 300, Joined: true}},
 		"the disk is given another id": {own, {Node: 1, ID: 301}},
@@ -71,7 +71,7 @@ func FuzzLoadDisks(f *testing.F) {
 func TestSalvageDisks(t *testing.T) {
 	own, joined := diskNote{Node: 1, ID: 300}, diskNote{Node: 1, ID: 300, Joined: true}
 	other := diskNote{Node: 2, ID: 7}
-	for name, notes := range map[string][]diskNote{ // any order: each stands alone
+	for name, notes := range map[string][]diskNote{ // any order: the cases are independent
 		"nothing is left":           {},
 		"its own id is not left":    {other},
 		"two ids of its own":        {own, {Node: 1, ID: 301, Joined: true}},
@@ -84,7 +84,7 @@ func TestSalvageDisks(t *testing.T) {
 			t.Errorf("%s: salvaged %+v", name, b)
 		}
 	}
-	for name, notes := range map[string][]diskNote{ // any order: each stands alone
+	for name, notes := range map[string][]diskNote{ // any order: the cases are independent
 		"its first note is lost":      {other, joined},
 		"it has not joined":           {own, other},
 		"everything can be read":      {own, other, joined},
@@ -103,7 +103,7 @@ func TestRunsEncoding(t *testing.T) {
 	if got := hex.EncodeToString(encodeRuns(record)); got != text {
 		t.Errorf("%v is encoded as %s, not as %s", record, got, text)
 	}
-	b, _ := hex.DecodeString(text + "fa010474657374") // and a field of the future
+	b, _ := hex.DecodeString(text + "fa010474657374") // appends an unknown field, as a later release might
 	if got, err := decodeRuns(b); err != nil || !reflect.DeepEqual(got, record) {
 		t.Errorf("%s was decoded to %v, error %v", text, got, err)
 	}

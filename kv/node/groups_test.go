@@ -9,7 +9,8 @@ import (
 	"github.com/understudy-kv/understudy/kv/directory"
 )
 
-// grow requests twelve partitions instead of eight, and checks that the new groups start.
+// grow raises the partition count from eight to twelve, and checks that the new groups start. It calls meanwhile after
+// the groups were added to the map.
 func (c *elastic) grow(meanwhile func()) {
 	c.t.Helper()
 	c.command(directory.Command{Kind: directory.Resize, Partitions: 12})

@@ -13,7 +13,8 @@ import (
 	"github.com/understudy-kv/understudy/sim"
 )
 
-// A departure is a cluster with an actor on node 1 that can tell that node to leave.
+// A departure is a cluster with a test actor on node 1, which can ask that node to hand over its leadership and shut
+// down.
 type departure struct {
 	*cluster
 	neighbour *inbox
@@ -32,7 +33,7 @@ func newDeparture(t *testing.T, n int, owners ...[]ring.NodeID) departure {
 	return d
 }
 
-// leave tells node 1 to leave and waits for the answer.
+// leave sends a Leave message to node 1 and waits for the answer.
 func (d departure) leave() (left node.Left, took time.Duration) {
 	d.t.Helper()
 	begun := d.world.Now()
@@ -98,7 +99,7 @@ func TestLeaveTimesOut(t *testing.T) {
 	}
 }
 
-// A node may be elected while it leaves, such as by an election that was under way.
+// A node may win an election that was already in progress when it began to leave.
 func TestElectedWhileLeaving(t *testing.T) {
 	d := newDeparture(t, 3, []ring.NodeID{1, 2, 3}, []ring.NodeID{2, 1, 3})
 	d.world.Pause(3) // so that the first group is led by node 2

@@ -12,7 +12,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/network"
 )
 
-// besideController returns the other servers than the one on which the controller runs.
+// besideController returns all servers except the one on which the controller runs.
 func (c *elastic) besideController() (others []actors.NodeID) {
 	for _, m := range c.newest.Members {
 		if id := actors.NodeID(m.ID); id != c.leader(ring.Directory) {

@@ -25,7 +25,7 @@ const (
 	election  = time.Second
 )
 
-// fullCluster is a cluster of n servers with one partition on all of them.
+// fullCluster returns a cluster of n servers with one partition, of which every server has a replica.
 func fullCluster(t *testing.T, n int) *cluster {
 	var owners []ring.NodeID
 	for id := range ring.NodeID(n) {
@@ -47,17 +47,17 @@ func (c *cluster) up(id actors.NodeID) bool {
 	return c.world.Up(id) && c.status(id).Recovered
 }
 
-// wipe ends the process of a node and empties its disk.
+// wipe crashes a node and erases its disk.
 func (c *cluster) wipe(id actors.NodeID) {
 	c.world.Crash(id)
 	c.disks[id].Wipe()
 }
 
-// A record counts and keeps what nodes do.
+// A record collects the messages and halts of the nodes.
 type record struct {
 	halts      map[actors.NodeID]string
-	sent       map[actors.NodeID]int // raft messages
-	contacts   []string              // what the peers of group 1 were told about other nodes
+	sent       map[actors.NodeID]int // the number of Raft messages from each node
+	contacts   []string              // the reports about other nodes that the replicas of group 1 have received
 	heartbeats map[string]int        // by sender and receiver
 }
 
@@ -154,7 +154,7 @@ func TestJoinedNodeStartsAlone(t *testing.T) {
 func TestEmptyDiskIsRefused(t *testing.T) {
 	cases := []struct {
 		name string
-		down []actors.NodeID // after the wipe
+		down []actors.NodeID // the nodes that are down after the wipe
 	}{
 		{"all others run", nil},
 		{"one of two others runs", []actors.NodeID{3}},
@@ -212,7 +212,7 @@ func TestEmptyDiskWaitsForOthers(t *testing.T) {
 	}
 }
 
-// Two nodes with empty disks take each other for new. The third node, which has met both, still
+// Two nodes with empty disks each consider the other a new member. The third node knows their earlier disks, and still
 // refuses them.
 func TestOneNodeRefusesTwoEmptyDisks(t *testing.T) {
 	c := fullCluster(t, 5)
@@ -248,7 +248,7 @@ func TestNewNodeDoesNotConfirmEmptyDisk(t *testing.T) {
 	}
 }
 
-// Other nodes rely on the ids after any crash of the sender.
+// Other nodes remember the disk IDs that they receive, so these IDs must survive any crash of the sender.
 func TestDiskIDsAreDurableBeforeSent(t *testing.T) {
 	c := fullCluster(t, 5)
 	holds := func(n actors.NodeID, b uint64) bool {
@@ -388,7 +388,7 @@ func TestFailedSyncOfDiskIDHalts(t *testing.T) {
 	}
 }
 
-// An echo delivers every packet at once, and again every few seconds for half a minute.
+// An echo is a network that delivers every packet immediately, and then repeats it every few seconds for half a minute.
 type echo struct{}
 
 // Judge implements [sim.Network].
@@ -399,8 +399,8 @@ func (echo) Judge(_ time.Duration, _, _ actors.NodeID, _ int, delays []time.Dura
 	return delays, ""
 }
 
-// If the groups are quiescent when the leader dies, only the heartbeats of its node tell that it
-// runs.
+// If the groups are quiescent when their leader dies, followers can notice that only from the node's heartbeats.
+// Duplicates of old heartbeats must not hide the failure.
 func TestRepeatedHeartbeatsAreNoContact(t *testing.T) {
 	for name, pause := range map[string]time.Duration{"quiescent": time.Minute, "active": time.Second} { // any order: each has its own cluster
 		t.Run(name, func(t *testing.T) {
@@ -426,7 +426,7 @@ func TestRepeatedHeartbeatsAreNoContact(t *testing.T) {
 	}
 }
 
-// Repeated heartbeats of former processes are no contact with a node.
+// Duplicated heartbeats from a node's earlier processes must not count as a sign that the node is alive.
 func TestHeartbeatsOfFormerProcesses(t *testing.T) {
 	all := []ring.NodeID{1, 2, 3}
 	c := newClusterOn(t, echo{}, 3, all)
@@ -450,8 +450,8 @@ func TestHeartbeatsOfFormerProcesses(t *testing.T) {
 	}
 }
 
-// Node 1, which has restarted, has never heard the former process of node 3. A late heartbeat of
-// that process must not replace the present one.
+// Node 1 has restarted, and has never received a heartbeat from the previous process of node 3. A delayed heartbeat
+// from that process must not replace the current process.
 func TestLateHeartbeatOfFormerProcess(t *testing.T) {
 	all := []ring.NodeID{1, 2, 3}
 	c := newClusterOn(t, echo{}, 3, all)
@@ -509,12 +509,12 @@ func TestStatusCountsLateHeartbeats(t *testing.T) {
 }
 
 func TestLostDiskNotes(t *testing.T) {
-	for lost := range 4 { // its own id, two others', and that it has joined
+	for lost := range 4 { // the four records: its own disk ID, the disk IDs of two others, and that it has joined
 		c := fullCluster(t, 3)
 		r := c.record()
 		c.run(1, 2, 3)
 		c.world.Run(time.Second)
-		for range 2 { // the damage stays
+		for range 2 { // the record is lost at two starts in a row
 			c.world.Crash(1)
 			c.disks[1].LoseRecord("births", lost)
 			c.world.Restart(1)
@@ -540,8 +540,8 @@ func TestLostDiskNotes(t *testing.T) {
 	}
 }
 
-// Node 1 loses the note that it has joined, and node 2 the note about node 1. So no node could let
-// node 1 join again; its journal shows that it has joined.
+// Node 1 loses its record of having joined, and node 2 loses its record of node 1's disk. The others can then not
+// confirm node 1 again, but its journal proves that it has joined.
 func TestNodeWithJournalHasJoined(t *testing.T) {
 	c := fullCluster(t, 3)
 	c.run(1, 2, 3)
@@ -563,8 +563,7 @@ func TestNodeWithJournalHasJoined(t *testing.T) {
 	}
 }
 
-// Heartbeats arrive while node 1, which has lost the note that it has joined, still looks for its
-// journal.
+// Node 1 has lost its record of having joined. Heartbeats arrive before it has checked whether it has a journal.
 func TestEarlyHeartbeatDoesNotJoin(t *testing.T) {
 	c := fullCluster(t, 3)
 	c.run(1, 2, 3)
@@ -587,8 +586,8 @@ func TestEarlyHeartbeatDoesNotJoin(t *testing.T) {
 	}
 }
 
-// Nodes 4 and 5 have never met node 3, node 2 is down, and node 1 has lost its note about node 3. If
-// node 1 noted the new disk of node 3, a majority would confirm it.
+// Nodes 4 and 5 have never met node 3, node 2 is down, and node 1 has lost its record of node 3's disk. If node 1
+// accepted the new, empty disk of node 3, a majority would confirm that disk.
 func TestForgottenMemberIsNotConfirmed(t *testing.T) {
 	c := fullCluster(t, 5)
 	c.run(1, 2, 3)
@@ -633,7 +632,7 @@ func TestLostDiskIDHalts(t *testing.T) {
 	}
 }
 
-// forgotten lists the members about whose disks a node has lost its notes, by its status.
+// forgotten returns the members whose disk IDs a node has lost, according to its status.
 func forgotten(s wire.NodeStatus) (list []actors.NodeID) {
 	for _, h := range s.Hearings {
 		if h.Forgotten {

@@ -13,7 +13,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/network"
 )
 
-// newIncomplete starts only the first members of a new cluster, and lets no time pass.
+// newIncomplete creates a cluster and starts only its first members. It does not advance the simulated time.
 func newIncomplete(t *testing.T, members int, started actors.NodeID, old ...actors.NodeID) *elastic {
 	c := &elastic{old: map[actors.NodeID]bool{}}
 	for _, id := range old {

@@ -27,7 +27,7 @@ func TestHeartbeatsMeasureRoundTrips(t *testing.T) {
 	c, n := newLinkedCluster(t)
 	for _, roundTrip := range []time.Duration{40 * time.Millisecond, 600 * time.Millisecond, 2 * time.Millisecond} {
 		lift := n.Add("distance", network.Slow{A: 1, B: 2, Wait: roundTrip / 2})
-		c.world.Crash(2) // its clock starts anew
+		c.world.Crash(2) // its clock restarts from zero
 		c.world.Restart(2)
 		c.world.Run(6 * time.Second)
 		h := c.hearing(2)
@@ -65,7 +65,7 @@ func TestRepeatedSilenceMakesALinkUnstable(t *testing.T) {
 	}
 }
 
-// dropsLarge loses the packets to a node that are longer than its heartbeats.
+// dropsLarge is a network that drops all packets to one node that are longer than a heartbeat.
 type dropsLarge struct{ to actors.NodeID }
 
 func (d dropsLarge) Judge(p network.Packet, _ network.Stream) network.Decision {

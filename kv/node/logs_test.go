@@ -14,12 +14,13 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// No log is long enough for a snapshot by itself. That of partition 0 stays short.
+// No single log is long enough to trigger a snapshot, so only the limit on all logs together can do that. The log of
+// partition 0 stays short.
 func TestLogsAreBoundedTogether(t *testing.T) {
 	const writes, plenty = 100, 1 << 30
 	for name, test := range map[string]struct {
 		limits      node.LogLimits
-		least, most int // entries
+		least, most int // the expected range for the number of log entries
 	}{
 		"no limits":  {node.LogLimits{}, 3 * writes, plenty},
 		"operations": {node.LogLimits{Operations: 60, Bytes: plenty}, 20, 100},
@@ -45,7 +46,7 @@ func TestLogsAreBoundedTogether(t *testing.T) {
 	}
 }
 
-// The limits are those of production, divided by 1024. The smaller state thus stands for 512 MiB.
+// The limits are the production defaults divided by 1024. The smaller state therefore corresponds to 512 MiB.
 func TestWriteCostDoesNotGrowWithState(t *testing.T) {
 	const valueBytes = 4 << 10
 	for _, test := range []struct{ partitions, busy, keys int }{{1, 1, 128}, {1, 1, 512}, {2, 2, 512}, {16, 16, 128}, {16, 16, 512}, {16, 1, 512}} {

@@ -12,7 +12,7 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// Node 3 has room for one key, follows in partition 0, and has no part in partition 1.
+// Node 3 has memory for one key. It is a follower in partition 0, and has no replica of partition 1.
 func TestFullFollower(t *testing.T) {
 	c := newCluster(t, 3, []ring.NodeID{1, 2, 3}, []ring.NodeID{1, 2})
 	c.boot(1, same)

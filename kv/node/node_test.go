@@ -20,7 +20,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/disk"
 )
 
-// A cluster is servers 1 to n and one client that sends what the test tells it to.
+// A cluster consists of the simulated servers 1 to n, and one client that sends the test's messages.
 type cluster struct {
 	t      *testing.T
 	world  *sim.World
@@ -32,7 +32,7 @@ type cluster struct {
 
 var me = actors.Ref{Node: actors.ClientBit | 1, Name: "client"}
 
-// An inbox sends what it is told to and keeps what comes back.
+// An inbox is the client's actor. It sends the test's messages and collects the replies.
 type inbox struct {
 	got []actors.Message
 }
@@ -52,12 +52,12 @@ func (i *inbox) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 	}
 }
 
-// newCluster has servers 1 to n, and one partition for each list of owners.
+// newCluster returns a cluster with servers 1 to n, and one partition for each list of owners.
 func newCluster(t *testing.T, n int, owners ...[]ring.NodeID) *cluster {
 	return newClusterOn(t, nil, n, owners...)
 }
 
-// newClusterOn is newCluster on a network. Nil delivers each message once.
+// newClusterOn is like newCluster, with a custom network. A nil network delivers each message once.
 func newClusterOn(t *testing.T, network sim.Network, n int, owners ...[]ring.NodeID) *cluster {
 	c := &cluster{t: t, inbox: &inbox{}, disks: map[actors.NodeID]*disk.Disk{}}
 	c.places = ring.Map{Cluster: 5, Epoch: 6, Owners: owners}
@@ -120,7 +120,7 @@ func (c *cluster) put(partition int, key string) message.Response {
 	return c.ask(to, request).(message.Response)
 }
 
-// put encodes a command that writes.
+// put encodes a command that writes one key.
 func put(born, serial uint64, key string) []byte {
 	return kv.Command{
 		Session: kv.Session{ID: 1, Born: born, Serial: serial, Acked: serial - 1},
@@ -158,7 +158,7 @@ func TestPreferredLeaders(t *testing.T) {
 	}
 	c.world.Run(time.Second)
 	m := c.clusterMap(1)
-	if !reflect.DeepEqual(m.Leaders, []ring.NodeID{1, 2, 0}) { // of the last it holds no replica
+	if !reflect.DeepEqual(m.Leaders, []ring.NodeID{1, 2, 0}) { // the node has no replica of the last partition
 		t.Errorf("node 1 believes in the leaders %v", m.Leaders)
 	}
 	if !reflect.DeepEqual(m.Map, c.places) || m.Stamp == 0 {
@@ -169,7 +169,7 @@ func TestPreferredLeaders(t *testing.T) {
 	}
 }
 
-// An actor of the same node is handed the answer itself, not a copy.
+// An actor on the same node receives the map without a copy, so the node must not modify a map that it has sent.
 func TestAnsweredMapDoesNotChange(t *testing.T) {
 	c := newCluster(t, 1, []ring.NodeID{1})
 	neighbour := &inbox{}
@@ -287,8 +287,8 @@ func TestJournalWithUnknownPartitionHalts(t *testing.T) {
 	}
 }
 
-// The first voters of a group count until its log or snapshot names others. If they were the owners of
-// the newest map, node 1 could be elected by nodes 4 and 5 here, which hold nothing.
+// A group's voters are its initial owners until its log or snapshot names others. If a replica took its voters from the
+// newest map instead, the empty nodes 4 and 5 could elect node 1 here.
 func TestFirstVotersAreFounders(t *testing.T) {
 	for _, voters := range [][]raft.ID{{1, 2, 3}, {1, 2}} {
 		t.Run(fmt.Sprint(voters), func(t *testing.T) {
@@ -366,8 +366,8 @@ func TestStatusRequestsShareSurvey(t *testing.T) {
 	}
 }
 
-// silence boots node 1 and stops one of its peers, which then never answers. Only an actor of the
-// node can stop it.
+// silence boots node 1 and stops its replica of a group, which then never answers. Only an actor on the same node can
+// stop a replica.
 func (c *cluster) silence(g raft.GroupID) {
 	c.world.AddNode(1, func(spawn func(string, actors.Actor) actors.Ref) {
 		spawn(wire.Name, node.New(node.Default(c.places)))
@@ -467,7 +467,7 @@ func (c *cluster) write(key string) {
 	}
 }
 
-// change asks the leader of group 1 for these voters.
+// change asks the leader of group 1 to change the group's voters.
 func (c *cluster) change(voters ...raft.ID) {
 	c.t.Helper()
 	leader := actors.NodeID(c.clusterMap(1).Leaders[0])
@@ -490,7 +490,7 @@ func (c *cluster) left(id actors.NodeID) bool {
 	return true
 }
 
-// holds reports how many keys the replica of group 1 on a node has.
+// holds returns the number of keys in a node's replica of group 1.
 func (c *cluster) holds(id actors.NodeID) int {
 	c.t.Helper()
 	for _, r := range c.status(id).Replicas {
@@ -645,7 +645,7 @@ func newClusterOfGroups(t *testing.T) (*cluster, *record) {
 	return c, r
 }
 
-// countMessages counts the raft messages that all nodes send in a time.
+// countMessages counts the Raft messages that all nodes send during d.
 func (c *cluster) countMessages(r *record, d time.Duration) (n int) {
 	clear(r.sent)
 	c.world.Run(d)
@@ -671,7 +671,7 @@ func TestIdleGroupsSendNothing(t *testing.T) {
 func TestQuiescentGroupsNoticeLostLeaders(t *testing.T) {
 	c, r := newClusterOfGroups(t)
 	c.world.Run(10 * time.Second)
-	victim := actors.NodeID(c.clusterMap(1).Leaders[0])%2 + 2 // 2 or 3: node 1 is asked
+	victim := actors.NodeID(c.clusterMap(1).Leaders[0])%2 + 2 // 2 or 3, because the test queries node 1
 	c.world.Crash(victim)
 	c.world.Run(5 * time.Second)
 	for p := range 8 {
@@ -728,7 +728,8 @@ func TestStatusTellsStuckDisk(t *testing.T) {
 	}
 }
 
-// A client begins its write sessions at the map's stamp. If the log were far ahead of it, they would be born expired.
+// A client stamps new write sessions with the map's timestamp. If the log were far ahead of that timestamp, the
+// sessions would be expired from the start.
 func TestMapIsNotStampedBelowTheLog(t *testing.T) {
 	c := newCluster(t, 3, []ring.NodeID{1, 2, 3})
 	for id := range actors.NodeID(3) {

@@ -11,13 +11,14 @@ import (
 	"github.com/understudy-kv/understudy/sim/network"
 )
 
-// Node 1 creates the cluster. It is copied when it has so many members, and restored when it has four.
+// Node 1 creates the cluster. Its disk is copied when the cluster has the given number of members, and restored from
+// that copy when the cluster has four.
 func TestCopiesOfEveryAge(t *testing.T) {
 	for _, test := range []struct {
 		name    string
 		members int
-		running bool // the copy is a snapshot of a process that goes on
-		forks   bool // the copy makes more maps than the cluster before it meets the others
+		running bool // the disk is copied while the process keeps running
+		forks   bool // the copy reaches a higher map epoch than the cluster before it contacts the others
 	}{
 		{"sole member", 1, false, false},
 		{"between joins", 2, false, false},

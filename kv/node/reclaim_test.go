@@ -79,7 +79,7 @@ func TestShortPauseReturnsOnlyTheMemoryOfDeletedData(t *testing.T) {
 	}
 }
 
-// The load is small in relation to the log, as any load is on a node that is large enough.
+// The load is small relative to the size of the log, which is true of any load on a large enough node.
 func TestSteadyLoadIsNotIdle(t *testing.T) {
 	c, write := newLoadedNode(t, nil)
 	for range 100 {

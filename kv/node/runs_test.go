@@ -24,13 +24,13 @@ func newArchive(t *testing.T) archive {
 	return archive{cluster: fullCluster(t, 3), copies: map[string]disk.Copy{}}
 }
 
-// keep ends a node and keeps a copy of its disk.
+// keep stops a node and saves a copy of its disk under a name.
 func (s archive) keep(id actors.NodeID, as string) {
 	s.world.Crash(id)
 	s.copies[as] = s.disks[id].Copy()
 }
 
-// use ends a node and starts it with a copy.
+// use stops a node and restarts it from a saved copy of a disk.
 func (s archive) use(id actors.NodeID, name string) {
 	s.world.Crash(id)
 	s.disks[id].Replace(s.copies[name])
@@ -49,9 +49,9 @@ func TestOutdatedDirectory(t *testing.T) {
 	all := []actors.NodeID{1, 2, 3}
 	for _, test := range []struct {
 		name string
-		// happens changes nodes that know each other, and starts node 1.
+		// happens runs the case on an established cluster, and ends by starting node 1.
 		happens func(s archive)
-		refused string // what node 1 halts with
+		refused string // part of the error with which node 1 must halt, or empty
 	}{
 		{"it restarts", func(s archive) { s.restart(1) }, ""},
 		{"an older copy", func(s archive) {
@@ -146,7 +146,7 @@ func TestOutdatedDirectory(t *testing.T) {
 			}
 		}, ""},
 		{"a damaged log of runs", func(s archive) {
-			for record := range 4 { // each in turn: a new log replaces the damaged one every time
+			for record := range 4 { // loses each record in turn; the node replaces the damaged log every time
 				s.world.Crash(1)
 				log := s.runLog(1)
 				if !s.disks[1].LoseRecord(log, record) {
@@ -178,7 +178,7 @@ func TestOutdatedDirectory(t *testing.T) {
 	}
 }
 
-// runLog is the name of the newest log of runs on a disk.
+// runLog returns the name of the newest log of run IDs on a node's disk.
 func (c *cluster) runLog(id actors.NodeID) (name string) {
 	for _, log := range c.disks[id].Logs() {
 		if strings.HasPrefix(log, "lives-") {
@@ -188,8 +188,8 @@ func (c *cluster) runLog(id actors.NodeID) (name string) {
 	return name
 }
 
-// A node on an older copy of its disk does not know what it promised. Its replicas must send
-// nothing, even while no message of the others reaches the node.
+// A node on an older copy of its disk has forgotten its votes and acknowledgements. Its replicas must send nothing,
+// even if no message from the other nodes reaches it.
 func TestOutdatedReplicasSendNothing(t *testing.T) {
 	isolated := &isolation{}
 	s := archive{cluster: newClusterOn(t, isolated, 3, []ring.NodeID{1, 2, 3}), copies: map[string]disk.Copy{}}
@@ -232,7 +232,7 @@ func TestForeignHistoryHaltsNoOther(t *testing.T) {
 	s := newArchive(t)
 	s.run(1, 2, 3)
 	s.world.Run(2 * election)
-	for id, name := range map[actors.NodeID]string{1: "1", 2: "2", 3: "3"} { // any order: copies
+	for id, name := range map[actors.NodeID]string{1: "1", 2: "2", 3: "3"} { // any order: the copies are independent
 		s.keep(id, name)
 	}
 	s.restart(1, 2, 3)
@@ -259,7 +259,7 @@ func TestForeignHistoryHaltsNoOther(t *testing.T) {
 	}
 }
 
-// A crash must not take away an id that another node knows.
+// A run ID that another node has received must survive a crash of the sender.
 func TestRunIDsAreDurableBeforeSent(t *testing.T) {
 	c := fullCluster(t, 3)
 	heartbeats := 0

@@ -35,7 +35,7 @@ func (c *elastic) mapFiles(id actors.NodeID) []string {
 	return slices.DeleteFunc(c.disks[id].Files(), func(name string) bool { return !strings.HasPrefix(name, "map-") })
 }
 
-// wantSavedUsers demands that a node would start with the newest users, which are so many.
+// wantSavedUsers checks that a node's disk holds the newest users, and that there are n of them.
 func (c *elastic) wantSavedUsers(id actors.NodeID, n int) {
 	c.t.Helper()
 	users, damaged := node.LoadUsers(c.disks[id].Offline())
@@ -91,7 +91,7 @@ func TestUsersInTwoFiles(t *testing.T) {
 	}
 }
 
-// A map's own fields must not be taken for a reference to another file.
+// No field of a cluster map may be mistaken for a map file's reference to another file.
 func TestMapFileWithEveryField(t *testing.T) {
 	c := newElastic(t, 1)
 	c.changeUsers(directory.UserChange{Set: manyUsers("old", 100)})

@@ -7,8 +7,8 @@ import (
 	"slices"
 )
 
-// ParseInt reads a decimal integer of 64 bits as Redis does: no plus, no space, no
-// leading zero, nothing that would be written in another way.
+// ParseInt parses a 64-bit decimal integer as Redis does. It accepts only the canonical form, without a plus sign,
+// spaces or leading zeros.
 func ParseInt[T string | []byte](b T) (n int64, ok bool) {
 	digits, negative := b, false
 	if len(b) > 0 && b[0] == '-' {
@@ -35,14 +35,14 @@ func ParseInt[T string | []byte](b T) (n int64, ok bool) {
 	return 0, false
 }
 
-// integer reads an argument that has to be one.
+// integer parses an integer argument, or fails the command.
 func (c *call) integer(arg []byte) int64 {
 	n, ok := ParseInt(arg)
 	c.require(ok, NotAnInteger)
 	return n
 }
 
-// EqualFold compares an argument with a word in lower case, as options are compared.
+// EqualFold reports whether an argument equals a lowercase word, ignoring case.
 func EqualFold(arg []byte, word string) bool {
 	if len(arg) != len(word) {
 		return false
@@ -62,14 +62,14 @@ func lower(b byte) byte {
 	return b
 }
 
-// atLeast reads a count. All that is wrong with it has the same error.
+// atLeast parses a count. It fails with the same error for a malformed number and for one below least.
 func (c *call) atLeast(arg []byte, least int64, problem string) int {
 	n, ok := ParseInt(arg)
 	c.require(ok && n >= least, problem)
 	return int(min(n, math.MaxInt))
 }
 
-// between reads an integer within bounds, which its error names.
+// between parses an integer within bounds. Its error names the bounds.
 func (c *call) between(arg []byte, least, most int64) int64 {
 	n := c.integer(arg)
 	if n < least || n > most {
@@ -78,7 +78,7 @@ func (c *call) between(arg []byte, least, most int64) int64 {
 	return n
 }
 
-// oneOf returns which of some words in lower case an argument is.
+// oneOf returns the lowercase word that matches an argument, or fails with problem.
 func (c *call) oneOf(arg []byte, problem string, words ...string) string {
 	i := slices.IndexFunc(words, func(word string) bool { return EqualFold(arg, word) })
 	c.require(i >= 0, problem)
@@ -90,21 +90,21 @@ func (c *call) either(arg []byte, first, second string) bool {
 	return c.oneOf(arg, SyntaxError, first, second) == second
 }
 
-// requireArity is for a rule on the number of arguments that [Command.Arity] cannot express.
+// requireArity fails with the arity error unless ok. It is for rules that [Command.Arity] cannot express.
 func (c *call) requireArity(ok bool) {
 	if !ok {
 		c.failWith(wrongArity, c.command.Name)
 	}
 }
 
-// cString returns what functions of C see of an argument: all before the first zero byte.
+// cString returns the part of an argument before its first zero byte, as a C function would see it.
 func cString(arg []byte) string {
 	text, _, _ := bytes.Cut(arg, []byte{0})
 	return string(text)
 }
 
-// span returns the positions [from, to) among n that start and stop stand for, as in LRANGE: both are
-// included, and negative ones count from the end. An empty range is [0, 0).
+// span converts start and stop to a range [from, to) of n elements. As in LRANGE, both are inclusive, and negative
+// values count from the end. An empty range is [0, 0).
 func span(start, stop int64, n int) (from, to int) {
 	start, stop = max(position(start, n), 0), min(position(stop, n), int64(n)-1)
 	if start > stop {
@@ -124,7 +124,7 @@ func position[N int | int64](index int64, n N) int64 {
 // options are the arguments that are still to be read.
 type options [][]byte
 
-// take reads the next argument if it is that word, and at least so many values follow it.
+// take consumes the next argument if it is the given word and at least the given number of values follow it.
 func (o *options) take(word string, values int) bool {
 	if len(*o) <= values || !EqualFold((*o)[0], word) {
 		return false

@@ -34,8 +34,8 @@ var bitmapCommands = []*Command{
 const (
 	// maxBitOffset is the last bit of the longest string.
 	maxBitOffset = 1<<32 - 1
-	// chunkBytes is the length of the parts in which a store keeps a string. To read within one copies
-	// nothing, and to change one copies it and the list of all.
+	// chunkBytes is the size of the chunks in which a store keeps a string. A read within one chunk copies nothing. A
+	// write copies the chunk and the list of chunks.
 	chunkBytes = 64 << 10
 )
 
@@ -45,7 +45,7 @@ type bitField struct {
 	signed        bool
 }
 
-// bitOffset reads an offset that counts units of so many bits.
+// bitOffset parses an offset that counts units of the given number of bits.
 func (c *call) bitOffset(arg []byte, unit int64) int64 {
 	n, ok := ParseInt(arg)
 	c.require(ok && 0 <= n && n <= maxBitOffset/unit, badBitOffset)
@@ -64,8 +64,8 @@ func (c *call) bitField(encoding, offset []byte) bitField {
 	return bitField{c.bitOffset(offset, 1), width, signed}
 }
 
-// load returns a copy of the bytes that hold the field, with zeros behind the end of the string, and the
-// length of the string.
+// load returns a copy of the bytes that hold the field, padded with zeros after the end of the string, and the length
+// of the string.
 func (f bitField) load(c *call) (window []byte, length int) {
 	from, to := int(f.offset/8), int((f.offset+f.width+7)/8)
 	window, length = make([]byte, to-from), c.findString(c.args[1]).Length
@@ -81,7 +81,7 @@ func (f bitField) get(c *call) (n int64) {
 	return f.wrap(n)
 }
 
-// set leaves the key alone if the string is long enough and has these bits already.
+// set writes the field. It does not modify the key if the string is long enough and already has these bits.
 func (f bitField) set(c *call, n int64) {
 	old, length := f.load(c)
 	window, at := bytes.Clone(old), int(f.offset/8)
@@ -104,7 +104,7 @@ func (f bitField) set(c *call, n int64) {
 	}
 }
 
-// wrap cuts n to the width of the field.
+// wrap truncates n to the width of the field.
 func (f bitField) wrap(n int64) int64 {
 	unused := 64 - f.width
 	if f.signed {
@@ -113,7 +113,7 @@ func (f bitField) wrap(n int64) int64 {
 	return n & (1<<f.width - 1)
 }
 
-// saturate returns n+increment, or the bound of the field that this is beyond.
+// saturate returns n+increment, clamped to the range of the field.
 func (f bitField) saturate(n, increment int64) (sum int64, overflows bool) {
 	var least, most int64 = 0, 1<<f.width - 1
 	if f.signed {
@@ -123,7 +123,7 @@ func (f bitField) saturate(n, increment int64) (sum int64, overflows bool) {
 	wrapped := (sum < n) != (increment < 0)
 	switch {
 	case !f.signed && n < 0, f.width < 64 && n <= math.MinInt64+most:
-		return most, true // the arithmetic of Redis takes these for large numbers
+		return most, true // Redis's arithmetic treats these values as large positive numbers
 	case wrapped && increment > 0, !wrapped && sum > most:
 		return most, true
 	case wrapped, sum < least:
@@ -190,7 +190,7 @@ func (op fieldOp) run(c *call) {
 	}
 	switch {
 	case overflows && op.overflow == "fail":
-		sum = old // the string grows all the same
+		sum = old // the string is extended even though the value stays
 		c.out.Null()
 	case op.action == "set":
 		c.out.Integer(old)
@@ -200,8 +200,8 @@ func (op fieldOp) run(c *call) {
 	op.set(c, sum)
 }
 
-// bitSpan returns the bits [from, to) that start and end stand for in a string of that length. Unlike with
-// [span], an end before the string stands for its first byte or bit.
+// bitSpan converts start and end to a range of bits [from, to) in a string of the given length. Unlike [span], it
+// clamps an end before the string to the first byte or bit.
 func bitSpan(start, end int64, inBits bool, length int) (from, to int64) {
 	unit := int64(8)
 	if inBits {
@@ -269,7 +269,7 @@ func bitpos(c *call) {
 	c.require(bit == 0 || bit == 1, badBitArgument)
 	v := c.findString(c.args[1])
 	if !v.Present {
-		c.out.Integer(-bit) // all its bits are zero
+		c.out.Integer(-bit) // all bits of a missing key are zero
 		return
 	}
 	c.require(len(c.args) <= 6, SyntaxError)
@@ -289,7 +289,7 @@ func bitpos(c *call) {
 		}
 	}
 	if bit == 0 && !hasEnd && from < to {
-		c.out.Integer(to) // zeros follow the string
+		c.out.Integer(to) // the string counts as padded with zeros
 	} else {
 		c.out.Integer(-1)
 	}

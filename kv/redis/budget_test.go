@@ -12,7 +12,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/redis"
 )
 
-// largeReplica has collections of n elements, a few long elements, and strings of up to so many MiB.
+// largeReplica returns a replica with collections of n elements, a few long elements, and strings of up to longMiB MiB.
 func largeReplica(t testing.TB, n, longMiB int) *replica {
 	r := newReplica(t)
 	must := func(args [][]byte) {
@@ -114,7 +114,7 @@ func TestStreamWorkIsCharged(t *testing.T) {
 	}
 }
 
-// A new collection can be filled with about as many arguments as the server takes.
+// One command can fill a new collection with about as many arguments as the server accepts.
 func TestBulkCommandsFitTheBudget(t *testing.T) {
 	r := newReplica(t)
 	for command, n := range map[string]int{"RPUSH list": 65534, "SADD set": 65534, "HSET hash": 65534, "ZADD zset": 60000} {
@@ -128,7 +128,7 @@ func TestBulkCommandsFitTheBudget(t *testing.T) {
 	}
 }
 
-// A sliding window that has fallen behind has no other way to catch up.
+// Removing a large range must fit the budget, or a sliding window that has grown too long could never be trimmed.
 func TestLargeRangesFitTheBudget(t *testing.T) {
 	r := largeReplica(t, 120_000, 0)
 	for _, step := range [][2]string{
@@ -141,8 +141,9 @@ func TestLargeRangesFitTheBudget(t *testing.T) {
 	}
 }
 
-// BenchmarkBudget measures how long one entry can hold a replica: a transaction repeats a command until the
-// budget ends or it has as many as are allowed, and is undone. Each % is another number below a million.
+// BenchmarkBudget measures how long one log entry can occupy a replica. A transaction repeats a command until it
+// exhausts the budget or reaches the limit on commands, and is then undone. Each % is replaced with a different number
+// below a million.
 func BenchmarkBudget(b *testing.B) {
 	const elements = 1_000_000
 	r, random := largeReplica(b, elements, 512), rand.New(rand.NewPCG(1, 1))

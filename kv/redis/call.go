@@ -23,17 +23,17 @@ type Keyspace interface {
 	Overwrite(key []byte, offset int, b []byte) bool
 	// SetExpiry sets [Value.ExpiresAt] of a key that is present.
 	SetExpiry(key []byte, at int64)
-	// Copy gives another key the value and the expiry of one that is present.
+	// Copy copies the value and the expiry of an existing key to another key.
 	Copy(from, to []byte)
 	Delete(key []byte)
 }
 
-// A Value describes what is at a key.
+// A Value describes the value of a key.
 type Value struct {
 	Present bool
 	// Collection is nil for a string. A command changes a clone or a successor of it, and stores that.
 	Collection collection.Collection
-	// Length is that of a string.
+	// Length is the length of a string.
 	Length int
 	// ExpiresAt is the last millisecond of Unix time in which the key is present, or zero.
 	ExpiresAt int64
@@ -41,61 +41,62 @@ type Value struct {
 	MemoryBytes int
 }
 
-// An Env is what the commands of one entry of the log, or of one read, run in.
+// An Env is the environment in which the commands of one log entry, or of one read, run.
 type Env struct {
 	Keyspace Keyspace
 	// Databases is nil where only database 0 exists.
 	Databases Databases
 	// Undo, unless nil, lets commands change collections in place. The caller rolls it back when it undoes a command.
 	Undo *collection.Undo
-	// Publisher takes the messages of PUBLISH and SPUBLISH.
+	// Publisher receives the messages of PUBLISH and SPUBLISH.
 	Publisher Publisher
-	// Notifier, unless nil, takes the keyspace notifications.
+	// Notifier, unless nil, receives the keyspace notifications.
 	Notifier Notifier
 	// Remote is nil unless the command's keys lie in several partitions.
 	Remote Remote
 	// AnyKey lets SORT read the keys that its patterns name, although it has not declared them.
 	AnyKey bool
-	// Level is the feature level of the store. An option that a command has gained is unknown below its level.
+	// Level is the feature level of the store. An option that a later level has added to a command is rejected as
+	// unknown.
 	Level uint64
 	// Now is the time in milliseconds of Unix time.
 	Now int64
-	// Random is the state of the random numbers.
+	// Random is the state of the random number generator.
 	Random uint64
-	// Steps and ReplyBytes are what is left of the budget. A command takes its steps itself.
+	// Steps and ReplyBytes are the remaining budget. A command deducts its own steps.
 	Steps, ReplyBytes int
-	// Crowded says that ReplyBytes is less than usual, for the time being.
+	// Crowded means that ReplyBytes is temporarily lower than usual.
 	Crowded bool
-	// Large says that the budget is that of a large command.
+	// Large means that the command has the budget of a large command.
 	Large bool
-	// Pace, unless nil, is told of steps while they are done. It may suspend the command.
+	// Pace, unless nil, is called with the number of steps as work proceeds. It may suspend the command.
 	Pace func(steps int)
-	// Sum is a hash of the data that commands have returned: numbers, scores and stored bytes, but not the way in
-	// which a reply spells them. It is complete only if Summing is set.
+	// Sum is a hash of the data that commands have returned: numbers, scores and stored bytes, but not their formatting
+	// in the reply. It is complete only if Summing is set.
 	Sum     uint64
 	Summing bool
 	// Resolved is set by an XREAD that would block at the ID $. It holds the IDs with which to repeat the command.
 	Resolved [][]byte
 
-	call call // to use again
+	call call // reused by each command
 }
 
-// MaxSteps is the budget of an entry. A step is about the work of passing one element.
+// MaxSteps is the budget of one log entry. A step is roughly the work of iterating over one element.
 const MaxSteps = 1 << 22
 
 // MaxLargeSteps is the budget of a large command, which runs in slices.
 const MaxLargeSteps = 1 << 30
 
-// What other work costs. BenchmarkBudget shows the time that results.
+// The cost of other work, in steps. BenchmarkBudget measures the resulting time.
 const (
 	lookupSteps  = 16 // to find an element
-	updateSteps  = 48 // to add, change or remove one
-	sortSteps    = 10 // to put one into its place in a new collection
-	filterSteps  = 2  // to copy one in its order
-	bytesPerStep = 64 // to copy, hash or compare
+	updateSteps  = 48 // to add, change or remove an element
+	sortSteps    = 10 // to sort an element into a new collection
+	filterSteps  = 2  // to copy an element without sorting
+	bytesPerStep = 64 // bytes that one step copies, hashes or compares
 
-	// A hash, set or sorted set of more elements does not fit the caches of a processor. Lookups and updates
-	// cost several times as much in a command that has found one.
+	// A hash, set or sorted set with more elements than this does not fit into the CPU caches. Once a command has
+	// accessed such a collection, its lookups and updates cost several times as much.
 	cachedElements = 100_000
 	uncachedFactor = 3
 )
@@ -103,21 +104,22 @@ const (
 // An Outcome says how a command ended.
 type Outcome uint8
 
-// The outcomes. From Failed on the reply is an error, and the caller undoes what the command has changed.
+// The outcomes. For Failed and all later outcomes, the reply is an error, and the caller undoes the command's changes.
 const (
 	Done Outcome = iota
-	// WouldBlock: a blocking command has found nothing. Its reply is that for a transaction.
+	// WouldBlock means that a blocking command has found nothing. Its reply is the one that it gives inside a
+	// transaction.
 	WouldBlock
-	// Failed: with an error of the command's own.
+	// Failed means that the command has returned one of its ordinary errors.
 	Failed
-	// OverBudget: it takes too much work, or its reply is too long.
+	// OverBudget means that the command takes too much work, or that its reply is too long.
 	OverBudget
-	// Panicked: the code of the command has a bug.
+	// Panicked means that the command's code has a bug.
 	Panicked
 )
 
-// Run evaluates a command that [Lookup] has found, and appends its reply to out. Clients are to get that reply
-// through [Reword]. The error describes a panic.
+// Run evaluates a command that [Lookup] has found, and appends its reply to out. The reply must pass through [Reword]
+// before it goes to a client. The error describes a panic.
 func (c *Command) Run(env *Env, args [][]byte, out *reply.Writer) (Outcome, error) {
 	start := len(out.Buf)
 	env.Resolved = nil
@@ -144,7 +146,7 @@ func (c *Command) Run(env *Env, args [][]byte, out *reply.Writer) (Outcome, erro
 // A call is one command being run.
 type call struct {
 	command *Command
-	args    [][]byte // the name first; valid while it runs
+	args    [][]byte // the name and the arguments; valid only while the command runs
 	env     *Env
 	keys    Keyspace
 	out     output
@@ -152,18 +154,18 @@ type call struct {
 	replyEnd   int  // the length that out may reach
 	uncached   bool // see cachedElements
 	wouldBlock bool // set by a blocking command that has found nothing
-	setBits    bool // it has changed a bitmap, which is announced only once
+	setBits    bool // the command has changed a bitmap, which sends only one notification
 }
 
-// An abort ends a call early. It travels as a panic, which has to be recovered for bugs anyway.
+// An abort ends a call early. It is thrown as a panic, because panics have to be recovered for bugs anyway.
 type abort struct {
 	outcome Outcome
-	text    string // one of errors.go
+	text    string // an error text from errors.go
 	detail  string
 	bug     error
 }
 
-// attempt runs f, and returns what has ended it, or the zero abort.
+// attempt runs f, and returns the abort that has ended it, or the zero abort.
 func attempt(c *call, f func(*call)) (end abort) {
 	defer func() {
 		switch v := recover().(type) {
@@ -179,7 +181,7 @@ func attempt(c *call, f func(*call)) (end abort) {
 	return abort{}
 }
 
-// fail ends the command with an error, and does not return. What it has changed or replied is undone.
+// fail ends the command with an error, and does not return. The command's changes and its partial reply are discarded.
 func (c *call) fail(text string) { panic(abort{outcome: Failed, text: text}) }
 
 // failWith is fail for an error that names a detail.
@@ -194,21 +196,21 @@ func (c *call) require(ok bool, text string) {
 	}
 }
 
-// charge takes steps from the budget, before the work is done. It ends the command if there are not as
-// many, or if the reply has become too long: so a loop that replies calls it for each element.
+// charge deducts steps from the budget, before the work is done. It ends the command if too few steps remain, or if the
+// reply has become too long. A loop that writes a reply must therefore call it for each element.
 func (c *call) charge(steps int) {
 	if steps < 0 || steps > c.env.Steps {
 		c.overBudget(TooMuchWork, largeWorkLimit)
 	}
 	if len(c.out.Buf) > c.replyEnd {
-		c.env.Steps = 0 // to write it was work, too
+		c.env.Steps = 0 // writing the oversized reply uses up the budget
 		c.refuseReply()
 	}
 	c.env.Steps -= steps
 	c.env.pace(steps)
 }
 
-// pace lets the command be suspended. Work that was charged in advance calls it as it goes.
+// pace lets the command be suspended. Work that was charged in advance calls it regularly.
 func (e *Env) pace(steps int) {
 	if e.Pace != nil {
 		e.Pace(steps)
@@ -236,7 +238,7 @@ func (c *call) refuseReply() {
 	c.overBudget(ReplyTooLong, largeReplyLimit)
 }
 
-// random returns a number in [0, n), by SplitMix64.
+// random returns a number in [0, n), using SplitMix64.
 func (c *call) random(n int) int {
 	c.env.Random += 0x9e3779b97f4a7c15
 	z := c.env.Random
@@ -246,8 +248,8 @@ func (c *call) random(n int) int {
 	return int(high)
 }
 
-// find returns the collection at key, as in find[collection.Hash](c, key). An absent key has an empty one;
-// a value of another type fails the command.
+// find returns the collection at key, as in find[collection.Hash](c, key). For a missing key it returns an empty
+// collection. A value of another type fails the command.
 func find[T any](c *call, key []byte) *T {
 	c.charge(lookupSteps)
 	v := c.keys.Lookup(key)

@@ -1,9 +1,9 @@
-// Package redis holds the table of all Redis data commands, and the code of those that replicas evaluate on a
+// Package redis holds the table of all Redis data commands, and implements the commands that replicas evaluate on a
 // [Keyspace]. The others are [Typed]: package kv translates them into typed operations.
 //
-// Reply, effect and cost of a command depend on nothing but its arguments, the keyspace and the [Env]. They
-// are part of the format of the log: to add a command, or to change any of the three, takes a new level of
-// the store. The wording of errors is the exception: see errors.go.
+// A command's reply, effect and cost depend only on its arguments, the keyspace and the [Env]. They are part of the log
+// format, so adding a command or changing any of the three needs a new feature level. The wording of errors is the
+// exception: see errors.go.
 package redis
 
 import (
@@ -15,13 +15,13 @@ import (
 	"github.com/understudy-kv/understudy/kv/reply"
 )
 
-// A Command is one row of the table. Its arguments are counted as Redis does: the name is the first.
+// A Command is one row of the command table. As in Redis, the command's name counts as its first argument.
 type Command struct {
-	// Name is in lower case; that of a subcommand is "object|encoding".
+	// Name is in lowercase. A subcommand's name has the form "object|encoding".
 	Name string
-	// Usage shows the arguments behind the name, as the manual of Redis does.
+	// Usage shows the arguments after the name, in the notation of the Redis manual.
 	Usage string
-	// Arity is how many arguments it has; a negative one is the least number.
+	// Arity is the number of arguments. A negative value -n means at least n.
 	Arity   int
 	Flags   Flags
 	Keys    KeySpec
@@ -33,7 +33,7 @@ type Command struct {
 	// never do. It differs from Level only for a [Typed] command.
 	DoLevel uint64
 
-	// optionLevel, unless zero, is the level from which the command accepts more than its least number of arguments.
+	// optionLevel, unless zero, is the feature level from which the command accepts optional arguments.
 	optionLevel uint64
 
 	run func(*call)
@@ -41,42 +41,43 @@ type Command struct {
 	wait func(*call) Wait
 }
 
-// Flags say what kind of command one is.
+// Flags are the properties of a command.
 type Flags uint
 
-// The flags. Those before Short are flags of Redis.
+// The flags. Those before Short also exist in Redis.
 const (
 	Write Flags = 1 << iota
 	ReadOnly
-	// DenyOOM commands may need more memory, and are refused when that is full.
+	// DenyOOM commands may need more memory, and are refused at the memory limit.
 	DenyOOM
 	Fast
 	NoScript
-	// Blocking commands try once here, as they do in a transaction. It is for the caller to wait.
+	// Blocking commands make only one attempt in this package, as they do in a transaction. The caller does the
+	// waiting.
 	Blocking
-	// Short commands have a reply of a few bytes for each argument, and work in proportion to their
-	// arguments. So they may share an entry of the log with those of other clients.
+	// Short commands have a reply of a few bytes per argument, and their work is proportional to their arguments. They
+	// may therefore share a log entry with the commands of other clients.
 	Short
 	// Typed commands are logged as typed operations, which kv.Translation makes from their arguments.
 	Typed
 	// Splittable commands may have keys in several partitions, each of which does its part.
 	Splittable
-	// Asking, a flag of Redis, says that a command is never redirected to another node.
+	// Asking commands are never redirected to another node. This flag also exists in Redis.
 	Asking
 )
 
 // A KeySpec says which arguments are keys.
 type KeySpec struct {
-	// Those from First to Last, of which every Step-th; a negative Last counts from the end. There are
-	// none of these if First is zero.
+	// Every Step-th argument from First to Last is a key. A negative Last counts from the end. If First is zero, there
+	// are no such keys.
 	First, Last, Step int
-	// CountAt, unless zero, is an argument that says how many keys follow it.
+	// CountAt, unless zero, is the index of an argument that gives the number of keys after it.
 	CountAt int
-	// Pairs says that a value follows each of those keys.
+	// Pairs means that a value follows each of those keys.
 	Pairs bool
-	// Store says that the option STORE of SORT or GEORADIUS may name one more.
+	// Store means that the STORE option of SORT or GEORADIUS may name one more key.
 	Store bool
-	// Streams says that the keys are the first half of what follows the option STREAMS.
+	// Streams means that the keys are the first half of the arguments after STREAMS.
 	Streams bool
 }
 
@@ -86,8 +87,8 @@ var (
 	allKeys = KeySpec{First: 1, Last: -1, Step: 1}
 )
 
-// In returns the keys among args, which fit the arity. A count that is wrong stands for no keys: the
-// command then fails without looking at any.
+// In returns the keys among args, which must fit the arity. If the key count is invalid, it returns none of the counted
+// keys, because the command then fails without accessing them.
 func (k KeySpec) In(args [][]byte) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		last := k.Last
@@ -176,7 +177,7 @@ var (
 	evaluated = slices.DeleteFunc(slices.Clone(table), func(c *Command) bool { return c.run == nil })
 )
 
-// fromLevel returns the rows, with the given level in those that do not name a higher one.
+// fromLevel concatenates groups of commands, and raises the feature level of each command to at least level.
 func fromLevel(level uint64, groups ...[]*Command) []*Command {
 	rows := slices.Concat(groups...)
 	for _, c := range rows {
@@ -200,7 +201,7 @@ func index(commands []*Command) *nameIndex {
 	return x
 }
 
-// place returns where the command with a name is, or would be. It ignores case.
+// place returns the slot that holds the command with a name, or the empty slot where it belongs. It ignores case.
 func (x *nameIndex) place(name []byte) **Command {
 	h := uint(0)
 	for _, b := range name {
@@ -257,12 +258,12 @@ func (c *Command) DoLevelFor(n int) uint64 {
 // Is reports whether the command has any of the flags. A nil command has none.
 func (c *Command) Is(f Flags) bool { return c != nil && c.Flags&f != 0 }
 
-// A Wait is what a blocking command waits for: an element in a collection of Type at one of Keys.
+// A Wait describes what a blocking command waits for: an element in a collection of Type at one of Keys.
 type Wait struct {
 	Keys    [][]byte
 	Type    collection.Type
-	Timeout time.Duration // zero: for ever
-	// Conditions, for streams, says for each key which entries count: see [Available].
+	Timeout time.Duration // zero means no timeout
+	// for streams, which entries satisfy the wait on each key; see [Available]
 	Conditions []string
 }
 
@@ -275,8 +276,8 @@ func (c *Command) Blocks(args [][]byte) bool {
 	return block
 }
 
-// Wait returns what a [Blocking] command waits for, or the error that its arguments are answered with. There are no
-// keys if the arguments say not to wait.
+// Wait returns what a [Blocking] command waits for, or the error reply for invalid arguments. The result has no keys if
+// the arguments do not ask to wait.
 func (c *Command) Wait(args [][]byte) (w Wait, problem string) {
 	env := &Env{Steps: MaxSteps}
 	parser := call{command: c, args: args, env: env, out: output{new(reply.Writer), env}}

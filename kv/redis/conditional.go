@@ -21,7 +21,7 @@ var conditionalCommands = []*Command{
 type multiSet struct {
 	pairs           [][]byte
 	nx, xx, keepTTL bool
-	at              int64 // or zero
+	at              int64 // the deadline, or zero
 }
 
 func parseMsetex(c *call) (m multiSet) {
@@ -93,7 +93,7 @@ func (m multiSet) set(c *call, key, value []byte) {
 	if !m.keepTTL {
 		c.charge(updateSteps)
 		c.keys.SetExpiry(key, m.at)
-		c.lookup(key) // a deadline in the past removes the key now, even if the store's clock is behind a round's
+		c.lookup(key) // removes a key whose deadline has passed, even if the store's clock is behind the round's clock
 	}
 }
 
@@ -111,7 +111,7 @@ func delex(c *call) {
 
 func delifeq(c *call) { c.deleteIf(c.hasValue(c.findString(c.args[1]), c.args[2])) }
 
-// hasValue compares the string at the command's key, which v describes.
+// hasValue reports whether the string at the command's key equals want. The value v describes that key.
 func (c *call) hasValue(v Value, want []byte) bool {
 	c.chargeLookup(len(want))
 	return v.Present && v.Length == len(want) && bytes.Equal(c.keys.Bytes(c.args[1], 0, v.Length), want)

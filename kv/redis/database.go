@@ -5,7 +5,7 @@ import "math"
 // DatabaseCount is the number of databases.
 const DatabaseCount = 16
 
-// Databases lets a command reach beyond the database that its [Keyspace] shows.
+// Databases lets a command access databases other than the one that its [Keyspace] shows.
 type Databases interface {
 	// Selected returns the database of the Keyspace.
 	Selected() uint8
@@ -34,7 +34,7 @@ func ParseDatabase(arg []byte) (db uint8, problem string) {
 	}
 }
 
-// database parses the number of a database. Only 0 is valid where there are no others.
+// database parses a database number. If [Env.Databases] is nil, only 0 is valid.
 func (c *call) database(arg []byte) uint8 {
 	n := c.between(arg, math.MinInt32, math.MaxInt32)
 	c.require(n == 0 || (n > 0 && n < DatabaseCount && c.env.Databases != nil), badDatabase)

@@ -26,7 +26,7 @@ func dump(c *call) {
 		return
 	}
 	if v.Length > c.env.ReplyBytes {
-		c.refuseReply() // before the work
+		c.refuseReply() // fails before the value is serialized
 	}
 	value := rdb.Value{Collection: v.Collection}
 	if v.Collection != nil {
@@ -132,9 +132,9 @@ const templateLevel = 12
 
 // readPayload decodes a payload within the budget.
 //
-// Compression, and field names that the entries of a stream share, let a short payload stand for a huge value. So
-// beyond a few times its own size, every byte that it yields costs a whole step. No entry can then make a replica
-// allocate much more than its arguments take plus one byte for each step.
+// Compression, and field names that the entries of a stream share, let a short payload expand to a huge value. So once
+// the output exceeds a few times the payload's size, every further byte costs a whole step. No log entry can then make
+// a replica allocate much more than its arguments take plus one byte for each step.
 func (c *call) readPayload(payload []byte) rdb.Value {
 	const usualGrowth = 4
 	allowance := usualGrowth * len(payload)

@@ -29,7 +29,7 @@ type realPayload struct {
 	payload     []byte
 }
 
-// realPayloads returns what real servers have returned for DUMP.
+// realPayloads returns the DUMP payloads that were recorded from real servers.
 var realPayloads = sync.OnceValue(func() (all []realPayload) {
 	files, _ := filepath.Glob("../internal/rdb/testdata/*.txt")
 	for _, file := range files {
@@ -49,7 +49,7 @@ func withChecksum(b []byte) []byte {
 	return binary.LittleEndian.AppendUint64(b, ^crc64.Update(^uint64(0), jones, b))
 }
 
-// payloadOf ends a value with version 12 and a checksum.
+// payloadOf returns a payload: the value, RDB version 12 and a checksum.
 func payloadOf(value ...[]byte) []byte { return withChecksum(append(slices.Concat(value...), 12, 0)) }
 
 func restoreOp(key string, payload []byte, options ...[]byte) kv.Op {
@@ -82,10 +82,10 @@ func TestRestoreAcceptsRealPayloads(t *testing.T) {
 			t.Errorf("%s of %s has changed", p.key, p.server)
 		}
 	}
-	restore(t, r.store, 4096) // a snapshot holds them all
+	restore(t, r.store, 4096) // checks that all values survive a snapshot
 }
 
-// The payloads and the steps of level 8 are part of the format of the log.
+// The payloads and step counts of feature level 8 are part of the log format.
 func TestLevel8ReplaysAsReleased(t *testing.T) {
 	r := newReplicaAt(t, kv.MigrationLevel)
 	for _, command := range []string{
@@ -135,7 +135,7 @@ func TestPayloadsOfRedis810NeedTheirLevel(t *testing.T) {
 func TestDumpAndRestoreLeaveOutExpiredFields(t *testing.T) {
 	r := newReplica(t)
 	fields, names := "", ""
-	for i := range 5000 { // more than an entry removes in the background
+	for i := range 5000 { // more fields than one log entry removes in the background
 		fields, names = fields+fmt.Sprint(" ", i, " v"), names+fmt.Sprint(" ", i)
 	}
 	r.do("HSET h stays v later v" + fields)
@@ -160,7 +160,7 @@ func TestDumpAndRestoreLeaveOutExpiredFields(t *testing.T) {
 
 func length32(n int) []byte { return binary.BigEndian.AppendUint32([]byte{0x80}, uint32(n)) }
 
-// compressedZeros returns a string of about n zeros, at the best ratio of LZF.
+// compressedZeros returns about n zeros as an RDB string, with the highest compression ratio that LZF allows.
 func compressedZeros(n int) []byte {
 	data := append([]byte{0, 0}, bytes.Repeat([]byte{0xe0, 0xff, 0}, n/264)...)
 	return slices.Concat([]byte{0xc3}, length32(len(data)), length32(1+n/264*264), data)

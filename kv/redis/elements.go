@@ -10,7 +10,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/collection"
 )
 
-// This file has what the commands of several types of collection share.
+// This file holds the code that commands on different collection types share.
 
 // An indexed is a pointer to any collection.
 type indexed[T any] interface {
@@ -27,22 +27,23 @@ type named[T any] interface {
 	Scan(cursor uint64, count int, visit func(name, value string)) (next uint64)
 }
 
-// A valueWriter writes the value of an element: that of a field, or a score. Sets have none.
+// A valueWriter writes the value of an element, which is a field's value or a score. Sets have no valueWriter.
 type valueWriter func(c *call, value string)
 
-// chargeEach charges for n times the same work, where the product may overflow.
+// chargeEach charges n times steps, and guards against an overflow of the product.
 func (c *call) chargeEach(n, steps int) {
 	c.charge(int(min(int64(min(n, math.MaxInt32))*int64(steps), MaxLargeSteps+1)))
 }
 
-// chargeLookup and chargeUpdate charge for one element of so many bytes.
+// chargeLookup and chargeUpdate charge for one element of the given size.
 func (c *call) chargeLookup(bytes int) { c.charge(c.scaled(lookupSteps) + bytes/bytesPerStep) }
 func (c *call) chargeUpdate(bytes int) { c.charge(c.scaled(updateSteps) + 2*bytes/bytesPerStep) }
 
-// collectSteps returns the cost of an element of so many bytes in a new collection.
+// collectSteps returns the cost of adding an element of the given size to a new collection.
 func collectSteps(bytes int) int { return sortSteps + 2*bytes/bytesPerStep }
 
-// scaled returns the cost of work at a random place of the collections that the command has found.
+// scaled returns the cost of a random access, which is higher if the command uses a collection that exceeds the CPU
+// caches.
 func (c *call) scaled(steps int) int {
 	if c.uncached {
 		return uncachedFactor * steps
@@ -50,16 +51,16 @@ func (c *call) scaled(steps int) int {
 	return steps
 }
 
-// replyElement writes one of the many strings of a reply.
+// replyElement writes one string of an array reply, and charges for it.
 func (c *call) replyElement(s string) {
 	c.charge(1)
 	c.out.Text(s)
 }
 
-// cardinality is LLEN, HLEN, SCARD and ZCARD.
+// cardinality implements LLEN, HLEN, SCARD and ZCARD.
 func cardinality[T any, P indexed[T]](c *call) { c.out.Count(P(find[T](c, c.args[1])).Len()) }
 
-// hasNames is HEXISTS and SISMEMBER. It replies once for each name.
+// hasNames implements HEXISTS and SISMEMBER. It replies once for each name.
 func hasNames[T any, P named[T]](c *call) {
 	found := P(find[T](c, c.args[1]))
 	for _, name := range c.args[2:] {
@@ -68,14 +69,14 @@ func hasNames[T any, P named[T]](c *call) {
 	}
 }
 
-// deleteNames is HDEL, SREM and ZREM.
+// deleteNames implements HDEL, SREM and ZREM.
 func deleteNames[T any, P named[T]](c *call) {
 	old := P(find[T](c, c.args[1]))
 	rest := P(collection.Edit(old, c.env.Undo))
 	for _, name := range c.args[2:] {
 		c.chargeUpdate(len(name))
 		if rest.Delete(name) && rest.Type() == collection.SortedSetType {
-			c.chargeUpdate(len(name)) // it was held by score, too
+			c.chargeUpdate(len(name)) // a sorted set also stores the member by score
 		}
 	}
 	if rest.Len() < old.Len() {
@@ -106,7 +107,7 @@ func (c *call) scansWhole(of collection.Collection) bool {
 	return of.Type() == collection.SetType && isSmallIntegerSet(of)
 }
 
-// scanElements returns HSCAN, SSCAN or ZSCAN.
+// scanElements returns the implementation of HSCAN, SSCAN or ZSCAN.
 func scanElements[T any, P named[T]](writeValue valueWriter) func(*call) {
 	return func(c *call) {
 		cursor, found := c.cursor(c.args[2]), P(find[T](c, c.args[1]))
@@ -157,7 +158,8 @@ func scanElements[T any, P named[T]](writeValue valueWriter) func(*call) {
 	}
 }
 
-// replyBefore inserts what write replies at an earlier offset. It is for a header whose count is known last.
+// replyBefore inserts the output of write at an earlier offset of the reply. It is for a header whose count is known
+// only at the end.
 func (c *call) replyBefore(offset int, write func()) {
 	end := len(c.out.Buf)
 	write()
@@ -171,7 +173,7 @@ func (c *call) replyBefore(offset int, write func()) {
 	copy(buf[offset:], inserted)
 }
 
-// cursor reads a number as strtoul of C does.
+// cursor parses a scan cursor as C's strtoul does.
 func (c *call) cursor(arg []byte) uint64 {
 	text := cString(arg)
 	digits, negative := strings.CutPrefix(text, "-")
@@ -189,7 +191,8 @@ func (c *call) cursor(arg []byte) uint64 {
 // maxMatchSteps limits the match of one element, which cannot be suspended.
 const maxMatchSteps = 8 * MaxSteps
 
-// matches charges for the worst case of [Match], in which all behind the first star is tried at each byte.
+// matches calls [Match] and charges for its worst case, in which the pattern after the first star is tried at each
+// byte.
 func (c *call) matches(pattern []byte, name string) bool {
 	const comparisonsPerStep = 4
 	if string(pattern) == "*" {
@@ -205,7 +208,8 @@ func (c *call) matches(pattern []byte, name string) bool {
 	return Match(pattern, name) && (name != "" || len(pattern) == 0) // in Redis, ** needs a byte
 }
 
-// randomElements returns HRANDFIELD, SRANDMEMBER or ZRANDMEMBER. The option asks for values, too.
+// randomElements returns the implementation of HRANDFIELD, SRANDMEMBER or ZRANDMEMBER. The given option, such as
+// WITHVALUES, adds the values to the reply.
 func randomElements[T any, P indexed[T]](option string, writeValue valueWriter) func(*call) {
 	return func(c *call) {
 		if len(c.args) == 2 {
@@ -245,8 +249,9 @@ func randomElements[T any, P indexed[T]](option string, writeValue valueWriter) 
 	}
 }
 
-// sample draws positions among n, and charges for looking them up: at most count distinct ones, or exactly
-// -count that may repeat. All n are returned in order.
+// sample draws random positions below n, and charges for looking them up. A positive count yields at most count
+// distinct positions, and a negative count yields exactly -count positions that may repeat. If all n are selected, they
+// are in order.
 func (c *call) sample(n int, count int64) []int {
 	if n == 0 {
 		return nil
@@ -270,7 +275,7 @@ func (c *call) sample(n int, count int64) []int {
 	return positions
 }
 
-// keysBeforeTimeout are those of BLPOP and its like.
+// keysBeforeTimeout is the KeySpec of BLPOP and similar commands.
 var keysBeforeTimeout = KeySpec{First: 1, Last: -2, Step: 1}
 
 // waitForAny returns the parser of "key [key ...] timeout".
@@ -281,14 +286,14 @@ func waitForAny(t collection.Type) func(*call) Wait {
 	}
 }
 
-// A multiPop is the arguments of LMPOP, ZMPOP, BLMPOP or BZMPOP.
+// A multiPop holds the arguments of LMPOP, ZMPOP, BLMPOP or BZMPOP.
 type multiPop struct {
 	Wait
 	fromBack bool // RIGHT or MAX
 	count    int
 }
 
-// multiPop reads them, given the words for the two ends of a collection of that type.
+// multiPop parses the arguments of such a command. The words front and back name the two ends of the collection.
 func (c *call) multiPop(t collection.Type, front, back string) multiPop {
 	o := options(c.args[c.command.Keys.CountAt:])
 	n := c.atLeast(o.next(), 1, noKeys)

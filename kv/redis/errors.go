@@ -120,7 +120,7 @@ const (
 	badPayload   = "ERR Bad data format"
 )
 
-// Errors of this store.
+// Errors that Redis does not have.
 const (
 	unsupportedPayload = "ERR Bad data format: the payload holds an unsupported value: %s"
 

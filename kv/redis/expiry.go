@@ -44,7 +44,7 @@ var (
 // expiryUsage lists the options that [options.takeExpiry] reads.
 const expiryUsage = "EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds"
 
-// takeExpiry reads the next option if it gives a time. The amount follows.
+// takeExpiry consumes the next option if it is EX, PX, EXAT or PXAT. The caller reads the number that follows.
 func (o *options) takeExpiry(format *timeFormat) bool {
 	switch {
 	case o.take("ex", 1):
@@ -68,7 +68,7 @@ func (f timeFormat) origin(c *call) int64 {
 	return 0
 }
 
-// parse reads a number of units that is not below least, and returns milliseconds of Unix time.
+// parse reads a time in this format, which must be at least least, and returns it in milliseconds of Unix time.
 func (f timeFormat) parse(c *call, arg []byte, least int64) int64 {
 	n := c.integer(arg)
 	if n < least || n > (math.MaxInt64-f.origin(c))/f.unit {
@@ -101,7 +101,7 @@ func (f timeFormat) expire(c *call) {
 	c.require(!(gt && lt), expiryGTConflict)
 
 	at, v := f.parse(c, c.args[2], math.MinInt64/f.unit), c.lookup(c.args[1])
-	refused := !v.Present || xx || gt // never is later than every time
+	refused := !v.Present || xx || gt // a key without a TTL counts as expiring last
 	if v.ExpiresAt != 0 {
 		refused = nx || (gt && at <= v.ExpiresAt) || (lt && at >= v.ExpiresAt)
 	}
@@ -135,7 +135,7 @@ func (f timeFormat) ttl(c *call) {
 
 func persist(c *call) { c.out.Boolean(c.removeExpiry(c.args[1])) }
 
-// removeExpiry reports whether the key had one.
+// removeExpiry removes a key's TTL, and reports whether it had one.
 func (c *call) removeExpiry(key []byte) bool {
 	if c.lookup(key).ExpiresAt == 0 {
 		return false

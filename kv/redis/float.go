@@ -9,21 +9,21 @@ import (
 	"time"
 )
 
-// Redis reads floats with strtod and strtold of C. INCRBYFLOAT and timeouts use the long double of x86, which
-// a big.Float of the same precision equals on every machine.
+// Redis parses floats with C's strtod and strtold. INCRBYFLOAT and timeouts use the x86 long double. A big.Float of the
+// same precision gives the same results on every machine.
 const (
 	longDoubleBits     = 64
-	longDoubleMaxExp   = 16384  // as big.Float.MantExp counts
+	longDoubleMaxExp   = 16384  // in the convention of big.Float.MantExp
 	longDoubleMinExp   = -16445 // anything smaller is rounded to zero
 	maxLongDoubleBytes = 5<<10 - 1
-	longDoubleSteps    = 128 // to read or write a short one
+	longDoubleSteps    = 128 // to parse or format a short number
 )
 
 // A numeral is a float in the syntax of C, other than NaN.
 type numeral struct {
 	mantissa, exponent string
 	value              float64
-	overflows          bool // a float64
+	overflows          bool // the value is too large for a float64
 }
 
 func (n numeral) isZero() bool { return strings.Trim(n.mantissa, "+-0.xX") == "" }
@@ -33,7 +33,7 @@ func (c *call) numeral(text, problem string) numeral {
 	n, marks := numeral{mantissa: text}, "eE"
 	if strings.ContainsAny(text, "xX") {
 		if marks = "pP"; !strings.ContainsAny(text, marks) {
-			text += "p0" // which Go insists on
+			text += "p0" // Go requires an exponent in a hexadecimal float
 		}
 	}
 	if i := strings.IndexAny(text, marks); i >= 0 {
@@ -43,7 +43,7 @@ func (c *call) numeral(text, problem string) numeral {
 	n.value, n.overflows = value, errors.Is(err, strconv.ErrRange)
 	c.require((err == nil || n.overflows) && !math.IsNaN(value) && !strings.Contains(text, "_"), problem)
 
-	// At worst, to round correctly takes time by the square of the binary exponent.
+	// In the worst case, the time for correct rounding grows with the square of the binary exponent.
 	_, exp := math.Frexp(value)
 	if n.overflows || (value == 0 && !n.isZero()) {
 		exp = 1024
@@ -74,7 +74,7 @@ func (c *call) lenientNumeral(arg []byte, problem string) numeral {
 	return c.numeral(strings.TrimLeft(text, " \t\n\v\f\r"), problem)
 }
 
-// longDouble is float for a long double.
+// longDouble is like float, but parses a long double.
 func (c *call) longDouble(text, problem string) *big.Float {
 	c.require(len(text) <= maxLongDoubleBytes, problem)
 	n, f := c.numeral(text, problem), new(big.Float).SetPrec(longDoubleBits)
@@ -109,7 +109,7 @@ func (c *call) addLongDoubles(a, b *big.Float) []byte {
 	return []byte(text)
 }
 
-// maxTimeout can be added to the time of day without an overflow.
+// maxTimeout can be added to the current time without an overflow.
 const maxTimeout = 100 * 365 * 24 * time.Hour
 
 // timeout reads the seconds of a blocking command, and rounds them up to milliseconds.
@@ -117,7 +117,7 @@ func (c *call) timeout(arg []byte) time.Duration {
 	f := c.longDouble(string(arg), badTimeout)
 	milliseconds, _ := f.Mul(f, big.NewFloat(1000)).Int64()
 	if f.Cmp(new(big.Float).SetInt64(milliseconds)) > 0 {
-		milliseconds++ // too many become negative, as they do in Redis
+		milliseconds++ // an overflow becomes negative, as it does in Redis
 	}
 	c.require(milliseconds >= 0, negativeTimeout)
 	return time.Duration(min(milliseconds, maxTimeout.Milliseconds())) * time.Millisecond

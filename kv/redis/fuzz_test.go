@@ -15,8 +15,8 @@ import (
 	"github.com/understudy-kv/understudy/kv/redis"
 )
 
-// FuzzCommands runs random commands of every row on a replica, and on a twin that is restored from a snapshot
-// now and then. The words are further arguments to choose from.
+// FuzzCommands runs random commands of every kind on two replicas, one of which is regularly restored from a snapshot.
+// The fuzzer's words are additional arguments to choose from.
 func FuzzCommands(f *testing.F) {
 	for seed := range uint64(4) {
 		f.Add(seed, "0x1.8p1 [^a-c]* #3")
@@ -51,7 +51,7 @@ func FuzzCommands(f *testing.F) {
 	})
 }
 
-// applyChecked applies a command, and holds it to what its row says.
+// applyChecked applies a command, and checks its behavior against its row in the command table.
 func applyChecked(r *replica, op kv.Op) (reply []byte, steps uint64) {
 	row := redis.Lookup(op.Args)
 	var probes []kv.Op
@@ -70,7 +70,7 @@ func applyChecked(r *replica, op kv.Op) (reply []byte, steps uint64) {
 		}
 	}
 	text := format(r.t, result.Value)
-	const argumentSteps = 1200 // the dearest argument is a float with an extreme exponent
+	const argumentSteps = 1200 // the most expensive argument is a float with an extreme exponent
 	if row.Is(redis.Short) && (len(result.Value) > 256 || steps > uint64(argumentSteps*len(op.Args)+op.Bytes())) {
 		r.t.Fatalf("%q is not short: %.200s in %d steps", op.Args, text, steps)
 	}
@@ -78,7 +78,7 @@ func applyChecked(r *replica, op kv.Op) (reply []byte, steps uint64) {
 	if (result.Code == kv.Absent) != (null && row.Blocks(op.Args)) {
 		r.t.Fatalf("%q ended %v with %s", op.Args, result.Code, text)
 	}
-	// Wait has no clock, so it may pass over a deadline that overflows, and find a later error.
+	// Wait has no clock, so it cannot detect a deadline that overflows, and may report a later error instead.
 	if row.Is(redis.Blocking) && text != "-ERR timeout is out of range" {
 		if _, problem := row.Wait(op.Args); problem != "" && text != "-"+problem {
 			r.t.Fatalf("%q: %s, but Wait says %s", op.Args, text, problem)
@@ -104,7 +104,7 @@ func restore(t *testing.T, s *kv.Store, pieceBytes int) *kv.Store {
 	return restored
 }
 
-// The fuzz target is of use only if its commands get past their parsers.
+// The fuzz target is useful only if its commands get past argument parsing.
 func TestGeneratorReachesEveryCommand(t *testing.T) {
 	g := newGenerator(1, "")
 rows:
@@ -122,7 +122,7 @@ rows:
 	}
 }
 
-// A generator makes arguments from the Usage of a row, and spoils some.
+// A generator builds random arguments from a command's Usage, and makes some of them invalid.
 type generator struct {
 	*rand.Rand
 	odd []string
@@ -139,7 +139,7 @@ var fuzzKeys = strings.Fields("string1 string2 list1 list2 hash1 hash2 set1 set2
 
 func (g generator) pick(words ...string) string { return words[g.IntN(len(words))] }
 
-// refill returns commands that give the keys their types back, and some of them several pages.
+// refill returns commands that restore each key to its original type, and make some collections several pages long.
 func (g generator) refill() (commands [][][]byte) {
 	for i, name := range []string{"MSET", "RPUSH", "HSET", "SADD", "ZADD"} {
 		key := fuzzKeys[2*i+g.IntN(2)]
@@ -171,7 +171,7 @@ func (g generator) command(row *redis.Command) [][]byte {
 		words := slices.Clone(name)
 		for _, part := range parts {
 			switch g.IntN(60) {
-			case 0: // left out
+			case 0: // omits the argument
 			case 1:
 				words = append(words, g.value(row, part, parts), g.value(row, g.pick(usage...), parts))
 			case 2, 3, 4, 5, 6, 7:
@@ -190,7 +190,7 @@ func (g generator) command(row *redis.Command) [][]byte {
 	}
 }
 
-// expand reads a usage up to a closing bracket, and makes its choices.
+// expand reads a usage string up to a closing bracket, and picks among its options at random.
 func (g generator) expand(tokens *[]string) (parts []string) {
 	choices, picks := [][]string{nil}, 1
 	for closed := false; !closed && len(*tokens) > 0; {
@@ -218,7 +218,7 @@ func (g generator) expand(tokens *[]string) (parts []string) {
 	return parts
 }
 
-// payload returns what a real server has returned for DUMP, often with a changed byte and a checksum that fits it.
+// payload returns a recorded DUMP payload, often with one changed byte and a recomputed checksum.
 func (g generator) payload() string {
 	all := realPayloads()
 	p := slices.Clone(all[g.IntN(len(all))].payload)

@@ -24,7 +24,7 @@ var geoCommands = []*Command{
 		Usage: "key member1 member2 [M | KM | FT | MI]", Summary: "Returns the distance between two members."},
 }
 
-// What work on points costs.
+// The cost of work on points, in steps.
 const (
 	pointSteps      = 4  // to decode a score and compare it with bounds
 	distanceSteps   = 96 // to compute a distance
@@ -41,7 +41,7 @@ func (c *call) point(longitude, latitude []byte) geo.Point {
 	return p
 }
 
-// unit reads a unit of length, and returns its meters.
+// unit parses a unit of length, and returns its size in meters.
 func (c *call) unit(arg []byte) float64 {
 	switch c.oneOf(arg, unsupportedUnit, "m", "km", "ft", "mi") {
 	case "km":

@@ -43,9 +43,9 @@ var geoSearchCommands = []*Command{
 		Summary: "Lists the members within a distance of a member."},
 }
 
-// geoDestination returns the key at which GEORADIUS or GEORADIUSBYMEMBER stores.
+// geoDestination returns the key in which GEORADIUS or GEORADIUSBYMEMBER stores its result.
 func geoDestination(args [][]byte) (key []byte, ok bool) {
-	const firstOption = 5 // GEORADIUS still has its unit there
+	const firstOption = 5 // for GEORADIUS, this argument is still the unit
 	for o := options(args[firstOption:]); len(o) > 0; {
 		if o.take("store", 1) || o.take("storedist", 1) {
 			key, ok = o[0], true
@@ -55,7 +55,7 @@ func geoDestination(args [][]byte) (key []byte, ok bool) {
 	return key, ok
 }
 
-// A geoSearch is the arguments of a search.
+// A geoSearch holds the arguments of a search.
 type geoSearch struct {
 	index                                  *collection.SortedSet
 	center                                 geo.Point
@@ -64,7 +64,7 @@ type geoSearch struct {
 	fromMember, fromPoint, byRadius, byBox bool
 
 	order int // by distance: 1 is ascending, -1 descending, and 0 unsorted
-	count int // zero: all
+	count int // zero means no limit
 	any   bool
 
 	withDistance, withScore, withPoint bool
@@ -88,7 +88,7 @@ func georadiusByMember(c *call) {
 	s.runRadius(c, c.args[5:])
 }
 
-// runRadius reads the options of the older commands, and searches.
+// runRadius parses the options of GEORADIUS or GEORADIUSBYMEMBER, and runs the search.
 func (s *geoSearch) runRadius(c *call, o options) {
 	for len(o) > 0 {
 		switch {

@@ -31,7 +31,7 @@ var hashExpiryCommands = []*Command{
 		Usage: "key" + fieldsUsage, Summary: "Removes the expiry of hash fields."},
 }
 
-// What the commands reply for a field.
+// The special replies for a field.
 const (
 	noSuchField     = -2
 	fieldHasNoTTL   = -1
@@ -127,7 +127,7 @@ func (c *call) fieldExpiryEvent(at int64) string {
 	return "hexpire"
 }
 
-// fieldTTLs rounds up, unlike the commands for keys.
+// fieldTTLs replies with the TTL or deadline of each field. Unlike the commands for keys, it rounds up.
 func (f timeFormat) fieldTTLs(c *call) {
 	hash := find[collection.Hash](c, c.args[1])
 	for _, field := range c.fields(c.args[2:], fieldCountNotPositive) {
@@ -155,8 +155,8 @@ func hpersist(c *call) {
 	}
 }
 
-// findWhole is [find] for a command that reads a collection by position, which would count the expired fields that
-// a hash still holds.
+// findWhole is like [find], but removes the expired fields from a hash. Commands that read by position need it, because
+// they would otherwise count those fields.
 func findWhole[T any](c *call, key []byte) *T {
 	found := find[T](c, key)
 	if hash, ok := any(found).(*collection.Hash); ok && hash.Expired() > 0 {

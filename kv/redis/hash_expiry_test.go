@@ -19,7 +19,7 @@ type hashModel map[string]map[string]modelField
 
 type modelField struct {
 	value    int
-	deadline uint64 // in milliseconds; zero: none
+	deadline uint64 // in milliseconds, or zero if the field does not expire
 }
 
 func (m hashModel) expire(now uint64) {
@@ -28,7 +28,7 @@ func (m hashModel) expire(now uint64) {
 	}
 }
 
-// draw returns a command with the reply that it must have, and applies it to the model.
+// draw returns a random command with its expected reply, and applies the command to the model.
 func (m hashModel) draw(g *rand.Rand, now uint64) (command, want string) {
 	key, other := "a", "b"
 	if g.IntN(2) == 0 {
@@ -107,8 +107,8 @@ func sortedReply(encoded []byte) string {
 	return formatValue(v)
 }
 
-// More fields expire at once than an entry removes, so most commands meet fields that are hidden. Transactions
-// are undone, and snapshots are written, while entries remove those.
+// More fields expire at once than one log entry removes, so most commands meet expired fields that are still stored.
+// The test also undoes transactions and writes snapshots while such fields are being removed.
 func TestFieldsExpireAsInAModel(t *testing.T) {
 	g, m, r := rand.New(rand.NewPCG(1, 1)), hashModel{"a": {}, "b": {}}, newReplica(t)
 	var snapshot *kv.Snapshot
@@ -156,7 +156,7 @@ func TestFieldsExpireAsInAModel(t *testing.T) {
 	}
 }
 
-// expiringHash returns a replica whose hash h has one lasting field, and n fields that live for a second.
+// expiringHash returns a replica whose hash h has one field without a TTL, and n fields with a TTL of one second.
 func expiringHash(t *testing.T, n int) *replica {
 	r := newReplica(t)
 	r.do("HSET h lasting 1")
@@ -186,7 +186,7 @@ func TestExpiredFieldsLeaveMemory(t *testing.T) {
 
 func TestWatchNoticesAFieldThatIsOnlyHidden(t *testing.T) {
 	r := expiringHash(t, 100)
-	r.do("COPY h a") // entries remove the fields of this key first
+	r.do("COPY h a") // log entries remove the expired fields of this key first
 	watch := []kv.Op{{Kind: kv.Begin, Key: []byte("h")}, {Kind: kv.Require, Key: []byte("h"), Version: r.version([]byte("h"))}}
 	if code := r.apply(watch...)[1].Code; code != kv.OK {
 		t.Errorf("before the fields expire: %v", code)

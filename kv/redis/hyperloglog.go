@@ -13,7 +13,7 @@ var hyperLogLogCommands = []*Command{
 		Usage: "<ENCODING | GETREG | TODENSE> key", Summary: "Returns the encoding or the registers of a HyperLogLog, or makes it dense."},
 }
 
-// What work on a HyperLogLog costs.
+// The cost of work on a HyperLogLog, in steps.
 const (
 	sketchSteps        = 256  // to clear a sketch, and to pass over its empty registers
 	estimateSteps      = 1024 // to count all registers

@@ -44,7 +44,7 @@ func rename(c *call) {
 
 func renamenx(c *call) { c.out.Boolean(c.moveValue(false)) }
 
-// moveValue is copyValue for a key that has to be present, and is deleted.
+// moveValue is like copyValue, but requires the source key to exist, and deletes it.
 func (c *call) moveValue(replace bool) bool {
 	c.require(c.lookup(c.args[1]).Present, NoSuchKey)
 	if bytes.Equal(c.args[1], c.args[2]) || !c.copyValue(c.selected(), c.args[2], replace) {
@@ -71,7 +71,8 @@ func copyKey(c *call) {
 	c.require(db != c.selected() || !bytes.Equal(c.args[1], c.args[2]), sameObject)
 	copied := c.copyValue(db, c.args[2], replace)
 	if copied {
-		// The copy shares its memory here, but a snapshot and a replica that loads one hold it in full.
+		// The copy shares memory with the original, but a snapshot stores both in full, and so does a replica that
+		// loads it.
 		c.charge(c.lookupIn(db, c.args[2]).MemoryBytes / bytesPerStep)
 		c.notifyIn(db, "copy_to", c.args[2])
 	}
@@ -93,7 +94,7 @@ func (c *call) copyValue(db uint8, to []byte, replace bool) bool {
 	return true
 }
 
-// inspect returns a subcommand that describes a value, or replies null.
+// inspect returns a subcommand that calls describe for the key's value, or replies null for a missing key.
 func inspect(describe func(*call, Value)) func(*call) {
 	return func(c *call) {
 		if v := c.lookup(c.args[2]); v.Present {
@@ -104,8 +105,8 @@ func inspect(describe func(*call, Value)) func(*call) {
 	}
 }
 
-// objectEncoding answers as a Redis with default settings that has just loaded the value. How a replica
-// really holds it depends on its history, which no reply may show.
+// objectEncoding reports the encoding that a Redis with default settings would use after loading the value. A replica's
+// real representation depends on its history, so no reply may reveal it.
 func objectEncoding(c *call, v Value) {
 	short := func(name, value string) bool { return max(len(name), len(value)) <= 64 }
 	integer := func(name, _ string) bool {
@@ -166,7 +167,7 @@ func objectFreq(c *call, _ Value) {
 
 func memoryUsage(c *call) {
 	for o := options(c.args[3:]); len(o) > 0; {
-		c.require(o.take("samples", 1) && c.integer(o.next()) >= 0, SyntaxError) // the estimate needs none
+		c.require(o.take("samples", 1) && c.integer(o.next()) >= 0, SyntaxError) // SAMPLES is checked but not used
 	}
 	inspect(func(c *call, v Value) { c.out.Count(v.MemoryBytes) })(c)
 }

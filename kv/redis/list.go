@@ -70,7 +70,7 @@ type side bool
 
 const left, right side = false, true
 
-// walk yields the positions and elements of a list from this side on.
+// walk yields the positions and elements of a list, starting at this side.
 func (s side) walk(list *collection.List) iter.Seq2[int, string] {
 	return func(yield func(int, string) bool) {
 		i, step, elements := 0, 1, list.Elements
@@ -123,7 +123,7 @@ func (s side) take(c *call, key []byte, list *collection.List, n int) {
 	c.update(key, rest, s.choose("lpop", "rpop"))
 }
 
-// takeArray is take for an array of up to count elements.
+// takeArray is like take, but replies with an array of up to count elements.
 func (s side) takeArray(c *call, key []byte, list *collection.List, count int) {
 	count = min(count, list.Len())
 	c.out.Array(count)
@@ -203,7 +203,7 @@ func lmove(c *call) {
 		c.out.Null()
 		return
 	}
-	// The push comes first, so that a list that is rotated never is empty and keeps its expiry.
+	// The push comes first, so that a rotated list is never empty and keeps its expiry.
 	element, _ := list.At(from.start(list, 1))
 	c.chargeLookup(len(element))
 	to.add(c, destination, []byte(element))
@@ -213,7 +213,7 @@ func lmove(c *call) {
 // listIndex reads a position, and reports whether the list has it.
 func (c *call) listIndex(arg []byte, list *collection.List) (int, bool) {
 	if list.Len() == 0 {
-		return 0, false // whatever the argument is
+		return 0, false // for a missing key, the argument is not even checked
 	}
 	i := position(c.integer(arg), list.Len())
 	return int(i), 0 <= i && i < int64(list.Len())
@@ -281,7 +281,7 @@ func ltrim(c *call) {
 	c.out.OK()
 }
 
-// search yields the positions of an element among the first limit from this side.
+// search yields the positions at which an element occurs. It examines at most limit elements, starting at this side.
 func (s side) search(c *call, list *collection.List, wanted []byte, limit int) iter.Seq[int] {
 	return func(yield func(int) bool) {
 		seen := 0

@@ -8,9 +8,9 @@ import (
 	"github.com/understudy-kv/understudy/kv/reply"
 )
 
-// loggedErrors gives the text that stands for each error inside a store. Replicas remember, count and hash these
-// bytes, so they are part of the format of the log and must never change. Clients get the wording of errors.go
-// from [Reword].
+// loggedErrors gives the fixed text that a store uses internally for each error. Replicas store, count and hash these
+// bytes, so they are part of the log format and must never change. [Reword] translates them to the wording in errors.go
+// for clients.
 var loggedErrors = []loggedError{
 	{SyntaxError, "ERR syntax error"},
 	{WrongType, "WRONGTYPE Operation against a key holding the wrong kind of value"},

@@ -16,7 +16,7 @@ import (
 )
 
 func TestLoggedErrorsNeverChange(t *testing.T) {
-	const released = 60 // rows of level 3; later ones are added behind them
+	const released = 60 // the rows of feature level 3; later rows are appended
 	var all []byte
 	for _, e := range loggedErrors[:released] {
 		all = fmt.Appendln(all, e.logged)
@@ -26,7 +26,7 @@ func TestLoggedErrorsNeverChange(t *testing.T) {
 	}
 }
 
-// An error without a row would bring its wording into the replicated state.
+// If an error had no row in loggedErrors, its wording would become part of the replicated state.
 func TestEveryErrorHasALoggedText(t *testing.T) {
 	files, _ := filepath.Glob("*.go")
 	isError := regexp.MustCompile(`^"(ERR|WRONGTYPE|INVALIDOBJ|OVERLOADED|OOM) `)
@@ -67,7 +67,7 @@ func TestEveryErrorHasALoggedText(t *testing.T) {
 
 func TestRewordingReachesClientsOnly(t *testing.T) {
 	defer func(saved []loggedError) { loggedErrors = saved }(loggedErrors)
-	// This release's wording stands for a later one.
+	// Pretend that the logged texts are older than this release's wording.
 	loggedErrors = []loggedError{{SyntaxError, "ERR old syntax"}, {invalidExpiry, "ERR old %s expiry"}}
 	for _, c := range []struct{ command, logged, shown string }{
 		{"spop k 1 2", "ERR old syntax", SyntaxError},

@@ -1,14 +1,13 @@
 package redis
 
-// Match reports whether key matches pattern as Redis matches them: * any bytes,
-// ? one byte, [a-z] one of a set, [^a-z] one not in it, \x the byte x. An unclosed set
-// ends with the pattern.
+// Match reports whether key matches a Redis glob pattern. * matches any bytes, ? one byte, [a-z] one byte in a set,
+// [^a-z] one byte outside it, and \x the byte x. An unclosed set ends with the pattern.
 //
-// A mismatch goes back to the last star only, since an earlier one cannot help; so the
-// work is at most the product of the lengths.
+// A mismatch backtracks only to the last star, because an earlier star cannot help. The work is therefore at most the
+// product of the two lengths.
 func Match(pattern []byte, key string) bool {
 	p, k := 0, 0
-	star, resume := -1, 0 // after the last star; where its rest is tried next
+	star, resume := -1, 0 // the pattern position after the last star, and the key position of the next attempt
 	for k < len(key) {
 		if p < len(pattern) && pattern[p] == '*' {
 			star, resume = p+1, k
@@ -33,8 +32,8 @@ func Match(pattern []byte, key string) bool {
 	return p == len(pattern)
 }
 
-// matchOne matches c with the element of pattern at p, which is no star, and returns
-// where the next element is.
+// matchOne matches c against the pattern element at p, which is not a star. It also returns the position of the next
+// element.
 func matchOne(pattern []byte, p int, c byte) (ok bool, next int) {
 	switch {
 	case pattern[p] == '?':

@@ -27,7 +27,7 @@ func TestMatches(t *testing.T) {
 	}
 }
 
-// matchesPlainly follows the definition: a star is tried with every length.
+// matchesPlainly is the naive reference for Match: it tries every length for each star.
 func matchesPlainly(pattern []byte, key string) bool {
 	if len(pattern) == 0 {
 		return key == ""
@@ -47,7 +47,7 @@ func FuzzMatches(f *testing.F) {
 	f.Add([]byte("[a"), "a")
 	f.Fuzz(func(t *testing.T, pattern []byte, key string) {
 		if len(pattern) > 12 || len(key) > 12 {
-			return // the plain way takes exponential time
+			return // the reference would take exponential time
 		}
 		want := matchesPlainly(pattern, key)
 		if got := Match(pattern, key); got != want {

@@ -2,13 +2,13 @@ package redis
 
 import "github.com/understudy-kv/understudy/kv/collection"
 
-// A Notifier takes the keyspace notifications of commands, and drops those of a command that is undone. The events and
-// their order are Redis's. They cost no steps, so a reply never depends on whether notifications are on.
+// A Notifier receives the keyspace notifications of commands, and drops those of a command that is undone. The events
+// and their order are Redis's. They cost no steps, so a reply never depends on whether notifications are on.
 type Notifier interface {
 	Notify(db uint8, event string, key []byte)
 }
 
-// notify announces an event of a key in the selected database.
+// notify sends a keyspace notification for a key in the selected database.
 func (c *call) notify(event string, key []byte) { c.notifyIn(c.selected(), event, key) }
 
 func (c *call) notifyIn(db uint8, event string, key []byte) {
@@ -17,7 +17,8 @@ func (c *call) notifyIn(db uint8, event string, key []byte) {
 	}
 }
 
-// update stores a collection that the command has changed, and announces the event. An empty collection deletes the key.
+// update stores a collection that the command has changed, and sends a notification. An empty collection deletes the
+// key.
 func (c *call) update(key []byte, changed collection.Collection, event string) {
 	c.keys.SetCollection(key, changed)
 	c.notify(event, key)
@@ -26,9 +27,9 @@ func (c *call) update(key []byte, changed collection.Collection, event string) {
 	}
 }
 
-// remove deletes a key, and announces that if it was present.
+// remove deletes a key, and sends a notification if it existed.
 func (c *call) remove(key []byte) {
-	// Across partitions, the key's own partition decides that, so its value need not be fetched.
+	// Across partitions, the key's own partition checks whether it exists, so its value need not be fetched.
 	present := c.env.Remote != nil || c.keys.Lookup(key).Present
 	c.keys.Delete(key)
 	if present {
@@ -36,7 +37,7 @@ func (c *call) remove(key []byte) {
 	}
 }
 
-// replace stores the result of a command such as SUNIONSTORE, without the expiry of what was there.
+// replace stores the result of a command such as SUNIONSTORE, and removes the destination's TTL.
 func (c *call) replace(key []byte, result collection.Collection, event string) {
 	if result.Len() == 0 {
 		c.remove(key)

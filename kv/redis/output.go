@@ -61,5 +61,5 @@ func writeString[S string | []byte](o output, s S, hash func(S) uint64) {
 	o.Buf = append(o.Buf, '\r', '\n')
 }
 
-// Label writes a bulk string whose spelling is wording and not data, such as the name of an encoding.
+// Label writes a bulk string that is not data, such as the name of an encoding, and leaves it out of [Env.Sum].
 func (o output) Label(s string) { o.Writer.Text(s) }

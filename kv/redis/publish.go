@@ -6,8 +6,8 @@ const (
 	MaxMessageBytes = 16 << 20
 )
 
-// A Publisher takes the messages of PUBLISH and SPUBLISH. It copies the bytes that it is given, and drops the messages
-// of a command that is undone.
+// A Publisher receives the messages of PUBLISH and SPUBLISH. It copies the bytes that it is given, and drops the
+// messages of a command that is undone.
 type Publisher interface {
 	Publish(shard bool, channel, payload []byte)
 }

@@ -51,7 +51,7 @@ func (c *call) ask(name string, args ...[]byte) reply.Value {
 	return v
 }
 
-// tell runs a smaller command of which only an error matters.
+// tell runs a smaller command whose reply matters only if it is an error.
 func (c *call) tell(name string, args ...[]byte) {
 	c.remote(false, append([][]byte{[]byte(name)}, args...)...)
 }
@@ -104,7 +104,7 @@ func remoteSmove(c *call) {
 		c.tell("sadd", destination, member)
 		c.tell("srem", source, member)
 	} else if !isZero(c.ask("scard", source)) {
-		c.tell("scard", destination) // its type counts even if nothing moves
+		c.tell("scard", destination) // a destination of the wrong type is an error even if nothing moves
 	}
 	c.out.Boolean(found)
 }
@@ -130,7 +130,7 @@ func remoteLmove(c *call) {
 	c.out.Bulk(element.Text)
 }
 
-// remotePop is BLPOP and its like.
+// remotePop implements BLPOP and similar commands.
 func remotePop(c *call) {
 	c.popFirstRemote(c.command.wait(c).Keys, c.args[:1], c.args[len(c.args)-1:])
 }
@@ -142,7 +142,7 @@ func remoteMultiPop(parse func(*call) multiPop) func(*call) {
 	}
 }
 
-// popFirstRemote runs the command for one key after the other, until it has taken something.
+// popFirstRemote runs the command on each key in turn, until it has popped something.
 func (c *call) popFirstRemote(keys, before, after [][]byte) {
 	for _, key := range keys {
 		if v, r := c.remote(true, slices.Concat(before, [][]byte{key}, after)...); !v.Null {
@@ -163,7 +163,7 @@ func remoteXread(c *call) {
 	for i := 0; i < len(r.keys) && r.grouped; i++ {
 		none := []byte("0-1")
 		if probe := c.env.Remote.Run([][]byte{[]byte("xpending"), r.keys[i], r.group, none, none, []byte("1")}, false); probe.Encoded[0] == '-' {
-			read(i) // it fails with the right error
+			read(i) // fails with the right error
 		}
 		c.checkGroupID(r.ids[i])
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// partitions commit each operation of a program at once, in a round of its own.
+// partitions simulates several partitions. It commits each operation of a program immediately, in a separate round.
 type partitions struct {
 	replicas []*replica
 	rounds   uint64
@@ -49,7 +49,8 @@ func runProgram(t *testing.T, partitions int, participants kv.Participants, op k
 	return reply.Results[0], outcome
 }
 
-// A firstAttempt guesses every result that is not needed, as a coordinator does, and changes nothing.
+// A firstAttempt imitates the first pass of a coordinator: it guesses every result that is not needed, and changes
+// nothing.
 type firstAttempt struct {
 	*partitions
 	steps map[int][]kv.Op
@@ -73,7 +74,8 @@ func newPartitions(t *testing.T, n int) *partitions {
 	return ps
 }
 
-// compare runs an operation in one partition and in many, there first with guesses. It compares the replies and the keys.
+// compare runs an operation with one partition and with many, and compares the replies and the keys. With many
+// partitions, a [firstAttempt] runs first.
 func compare(t *testing.T, one, many *partitions, op kv.Op, keys iter.Seq[[]byte]) {
 	runProgram(t, len(many.replicas), firstAttempt{many, map[int][]kv.Op{}}, op)
 	want, got := one.run(t, op), many.run(t, op)
@@ -116,7 +118,7 @@ func FuzzCommandsAcrossPartitions(f *testing.F) {
 	})
 }
 
-// callers run the command in their arguments. All but the last discard its reply.
+// callers are scripts that run the command in their arguments. All but the last discard its reply.
 var callers = []*kv.Script{
 	kv.NewScript([]byte("redis.call(unpack(ARGV)) return 1")),
 	kv.NewScript([]byte("redis.setresp(3) redis.pcall(unpack(ARGV)) return 1")),

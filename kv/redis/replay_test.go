@@ -6,7 +6,7 @@ import (
 	"github.com/understudy-kv/understudy/kv"
 )
 
-// popAfter returns what SPOP takes after some other commands, and the hash of the store.
+// popAfter runs some commands and then SPOP. It returns the popped member and the hash of the store.
 func popAfter(t *testing.T, level uint64, commands ...string) (popped string, hash uint64) {
 	r := &replica{t: t, store: kv.New(), stamp: startTime}
 	r.store.Apply(r.stamp, kv.RaiseCommand(level))

@@ -18,9 +18,9 @@ import (
 //
 //	COMMAND argument "in quotes" -> reply ; changes key ...
 //
-// where the keys are those for which WATCH notices the command. Replies are written as [format] does for
-// RESP3; besides, nil[] is a null array and (a b) a pair that is flat in RESP2. SLEEP 5ms lets time pass.
-// The replies are those of Redis 7.0.15 unless a comment says otherwise.
+// where the keys are those for which WATCH notices the command. Replies are written as [format] does for RESP3; in
+// addition, nil[] is a null array and (a b) a pair that is flat in RESP2. SLEEP 5ms lets time pass. The replies are
+// those of Redis 7.0.15 unless a comment says otherwise.
 func TestScripts(t *testing.T) {
 	files, _ := filepath.Glob("testdata/*.txt")
 	if len(files) == 0 {
@@ -85,7 +85,7 @@ func (r *replica) apply(ops ...kv.Op) []kv.Result {
 	return r.results(ops, r.store.Apply(r.stamp, kv.Command{Session: session, Ops: ops}.AppendTo(nil)))
 }
 
-// run runs an operation as a leader does: a read is answered beside the log.
+// run runs an operation as a leader does: a write goes through the log, and a read does not.
 func (r *replica) run(op kv.Op) kv.Result {
 	op.RESP3 = r.resp3
 	if op.IsWrite() {
@@ -143,8 +143,8 @@ func split(command string) (args [][]byte) {
 	return args
 }
 
-// format writes a reply in one line: bulk, +status, -error, :integer, ,double, nil, [array], ~[set], {map}.
-// It fails the test unless there is exactly one reply, which is well-formed.
+// format returns a reply as one line: bulk, +status, -error, :integer, ,double, nil, [array], ~[set], {map}. It fails
+// the test unless there is exactly one reply, which is well-formed.
 func format(t testing.TB, encoded []byte) string {
 	v, rest, err := reply.Parse(encoded)
 	if err != nil || len(rest) > 0 {

@@ -70,7 +70,7 @@ func smove(c *call) {
 	source, destination, member := c.args[1], c.args[2], c.args[3]
 	set := find[collection.Set](c, source).Clone()
 	if set.Len() > 0 {
-		find[collection.Set](c, destination) // its type counts even if nothing moves
+		find[collection.Set](c, destination) // a destination of the wrong type is an error even if nothing moves
 	}
 	c.chargeUpdate(len(member))
 	found := set.Delete(member)
@@ -185,12 +185,13 @@ func inFirstOnly(c *call, sets []*collection.Set) iter.Seq[string] {
 	return c.filterSet(sets[0], sets[1:], false)
 }
 
-// filterSet yields the members of a set that all others have, or that none has.
+// filterSet yields the members of a set that are in all others if shared is true, and otherwise those that are in none.
 func (c *call) filterSet(set *collection.Set, others []*collection.Set, shared bool) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		var name []byte
 		rulesOut := func(other *collection.Set) bool {
-			steps := lookupSteps // sets have one order, so in one of similar size each lookup is near the last
+			// All sets are ordered by hash, so consecutive lookups in a set of similar size hit the CPU caches.
+			steps := lookupSteps
 			if other.Len()/8 > set.Len() {
 				steps = c.scaled(steps)
 			}

@@ -56,8 +56,8 @@ func parseSort(c *call, anyKey bool) sortOptions {
 	return s
 }
 
-// sortDestination returns the key that a SORT stores at. One with wrong options has none. Neither has one with patterns,
-// which earlier releases have logged and refused.
+// sortDestination returns the key in which a SORT stores its result. It reports none if the options are invalid. It
+// also reports none if they include patterns, because earlier releases logged and then rejected such commands.
 func sortDestination(args [][]byte) (key []byte, ok bool) {
 	var s sortOptions
 	attempt(&call{command: new(Command), args: args}, func(c *call) { s = parseSort(c, false) })
@@ -120,7 +120,7 @@ func (c *call) lookupPattern(pattern []byte, element string) (value string, foun
 }
 
 type sortItem struct {
-	number float64 // with ALPHA, only a missing weight is not zero
+	number float64 // with ALPHA, this is zero unless the weight is missing
 	name   string
 	text   string // what ALPHA compares
 }
@@ -171,7 +171,7 @@ func (s sortOptions) order(c *call, source collection.Collection) []sortItem {
 	if s.unsorted && s.store && source.Type() == collection.SetType {
 		s.unsorted, s.alpha, s.by = false, true, nil // a set has no order to keep
 	}
-	// The charge is not by comparison, since their number may differ between releases of Go.
+	// The charge does not count actual comparisons, because their number may differ between Go releases.
 	c.chargeEach(source.Len()+source.Bytes()/bytesPerStep, 1+bits.Len(uint(source.Len())))
 	items := make([]sortItem, 0, source.Len())
 	for name := range c.names(source) {
@@ -204,7 +204,7 @@ func (s sortOptions) order(c *call, source collection.Collection) []sortItem {
 	return items
 }
 
-// sortNumber refuses what strtod reports as out of range, which includes subnormal numbers.
+// sortNumber parses a weight. It rejects values that strtod reports as out of range, which include subnormal numbers.
 func (c *call) sortNumber(name string) float64 {
 	n := c.lenientNumeral([]byte(name), sortNotANumber)
 	c.require(!n.overflows && (max(n.value, -n.value) >= 0x1p-1022 || n.isZero()), sortNotANumber)

@@ -69,7 +69,7 @@ func (c *call) replyScore(score float64) {
 
 func writeScore(c *call, value string) { c.replyScore(collection.Score(value)) }
 
-// writeScoreAsText is for ZSCAN, which in the small sorted sets of Redis writes integers without an exponent.
+// writeScoreAsText writes a score for ZSCAN. Like Redis for small sorted sets, it writes integers without an exponent.
 func writeScoreAsText(c *call, value string) {
 	c.charge(scoreSteps)
 	score := collection.Score(value)
@@ -92,7 +92,7 @@ func (c *call) setScore(z *collection.SortedSet, member []byte, score float64) {
 type zaddArgs struct {
 	nx, xx, gt, lt, ch, incr bool
 
-	pairs [][]byte // a score and a member each
+	pairs [][]byte // alternating scores and members
 }
 
 func parseZadd(c *call) zaddArgs {
@@ -225,7 +225,7 @@ func (d direction) rank(c *call) {
 
 // take removes up to count members from the sorted set at key, and returns them. It may overwrite z.
 func (d direction) take(c *call, key []byte, z *collection.SortedSet, count int) (n int, members iter.Seq[scored]) {
-	const few = 64 // as many members are cheaper to copy than the branches that lead to them
+	const few = 64 // up to this many members are cheaper to copy than the tree's branches
 	taken := window{z, 0, z.Len(), d}.slice(0, min(count, z.Len()))
 	members = taken.members
 	if taken.len() <= few {

@@ -50,7 +50,7 @@ func (op operator) reply(c *call) {
 	q := op.parse(c)
 	var members []scored
 	for m := range q.members {
-		c.chargeLookup(len(m.member)) // for its share of the sorting
+		c.chargeLookup(len(m.member)) // pays for sorting this member
 		members = field.Push(members, m, c.env.Pace)
 	}
 	slices.SortFunc(members, func(a, b scored) int {
@@ -112,14 +112,14 @@ func (op operator) parse(c *call) *combination {
 			c.fail(SyntaxError)
 		}
 	}
-	if op != difference { // in a union, too: the order of a sum shows in its rounding
+	if op != difference { // the order matters for a union too, because it affects the rounding of sums
 		slices.SortStableFunc(q.operands, func(a, b operand) int { return cmp.Compare(a.Len(), b.Len()) })
 	}
 	return q
 }
 
-// aggregate reads SUM, MIN or MAX. Unlike min and max of Go, those of Redis keep the first score if the
-// second is NaN or the other zero.
+// aggregate parses SUM, MIN or MAX. Unlike Go's min and max, Redis keeps the first score if the second is NaN or a zero
+// of the other sign.
 func (c *call) aggregate(arg []byte) func(a, b float64) float64 {
 	if EqualFold(arg, "sum") {
 		return addScores
@@ -210,7 +210,8 @@ func (o operand) members(yield func(scored) bool) {
 	}
 }
 
-// score returns NaN for zero times infinity, where members yields zero. So does Redis.
+// score returns a member's weighted score. For zero times infinity it returns NaN, whereas the method members yields
+// zero. Redis does the same.
 func (o operand) score(member []byte) (score float64, found bool) {
 	if set, isSet := o.Collection.(*collection.Set); isSet {
 		return o.weight, set.Has(member)

@@ -81,7 +81,7 @@ func (c *call) newSortedSet(parts ...iter.Seq[scored]) *collection.SortedSet {
 	})
 }
 
-// storeMembers replaces the value of the command's first key, and replies how many they are.
+// storeMembers stores the members at the command's first key, and replies with their number.
 func (c *call) storeMembers(members iter.Seq[scored]) {
 	z := c.newSortedSet(members)
 	c.replace(c.args[1], z, c.command.Name)
@@ -124,7 +124,7 @@ func (c *call) removeWindow(key []byte, w window, event string) {
 		return
 	}
 	n := w.set.Len()
-	memberBytes := w.set.Bytes() / 2 / n // on average: each is held twice
+	memberBytes := w.set.Bytes() / 2 / n // an average; Bytes counts each member twice
 	oneByOne, pass := w.len()*(c.scaled(updateSteps)+2*memberBytes/bytesPerStep), n*filterSteps+n*memberBytes/bytesPerStep
 	switch copying := (n - w.len()) * 2 * collectSteps(memberBytes); {
 	case copying < min(oneByOne, pass):
@@ -148,11 +148,11 @@ func (c *call) removeWindow(key []byte, w window, event string) {
 	}
 }
 
-// A rangeKind says what the ends of a range are.
+// A rangeKind says whether a range is given by rank, by score or by name.
 type rangeKind uint8
 
 const (
-	byOption rangeKind = iota // the options of the command say it, and the direction
+	byOption rangeKind = iota // the command's options select the kind and the direction
 	byRank
 	byScore
 	byLex // well defined only where all scores are equal
@@ -215,7 +215,7 @@ func (c *call) lexBound(arg []byte, upper bool) bound {
 	}
 }
 
-// A rangeQuery is what the name of a command such as ZREVRANGEBYLEX says.
+// A rangeQuery holds the options that are implied by the name of a command such as ZREVRANGEBYLEX.
 type rangeQuery struct {
 	by        rangeKind
 	direction direction

@@ -34,14 +34,14 @@ type (
 )
 
 const (
-	// seekSteps is the cost of finding an entry, which passes up to a block of others, and rewriteSteps that of
-	// changing a block.
+	// seekSteps is the cost of finding an entry, which may scan a whole block. rewriteSteps is the cost of changing a
+	// block.
 	seekSteps    = 64
 	rewriteSteps = updateSteps + collection.MaxBlockBytes/bytesPerStep
 	// trimSteps is the cost of dropping a block.
 	trimSteps = 2
 
-	// maxEntryBytes is the longest element of a snapshot.
+	// maxEntryBytes is the size of the largest element that a snapshot can hold.
 	maxEntryBytes = 64 << 20
 	// defaultTrimLimit is how many entries an approximate trim removes at most.
 	defaultTrimLimit = 100 * collection.MaxBlockEntries
@@ -69,13 +69,13 @@ func parseStreamID(arg []byte, sequence uint64) (id streamID, ok bool) {
 	return id, ok
 }
 
-// parseUnsigned accepts what strtoull of C does, except for negative numbers.
+// parseUnsigned accepts the same input as C's strtoull, except for negative numbers.
 func parseUnsigned(text string) (uint64, bool) {
 	n, err := strconv.ParseUint(strings.TrimPrefix(strings.TrimLeft(text, " \t\n\v\f\r"), "+"), 10, 64)
 	return n, err == nil
 }
 
-// streamID reads an argument that has to be an ID.
+// streamID parses an ID argument, or fails the command.
 func (c *call) streamID(arg []byte) streamID {
 	id, ok := parseStreamID(arg, 0)
 	c.require(ok, badStreamID)
@@ -126,7 +126,7 @@ func (c *call) intervalBound(arg []byte, sequence uint64, inward func(streamID) 
 	return id
 }
 
-// count reads a count that is zero if the argument is negative.
+// count parses a count, and treats a negative one as zero.
 func (c *call) count(arg []byte) int { return int(min(max(c.integer(arg), 0), math.MaxInt)) }
 
 func (c *call) replyID(id streamID) {
@@ -145,7 +145,8 @@ func (c *call) replyEntry(e collection.StreamEntry) {
 	}
 }
 
-// replyArray writes an array whose length is known last: write returns it.
+// replyArray writes an array whose length is not known in advance. The function write writes the items and returns
+// their number.
 func (c *call) replyArray(write func() int) {
 	start := len(c.out.Buf)
 	n := write()
@@ -285,7 +286,8 @@ func (c *call) newID(arg []byte) newID {
 	return newID{streamID: c.streamID(arg)}
 }
 
-// resolve returns the ID for an entry that follows last. A clock that is behind last leaves the time as it is.
+// resolve returns the ID for an entry that follows last. If the clock is behind last, the new ID keeps the time of
+// last.
 func (c *call) resolve(want newID, last streamID) streamID {
 	next, ok := last.Next()
 	c.require(ok, streamExhausted)

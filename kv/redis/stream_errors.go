@@ -1,7 +1,7 @@
 package redis
 
-// The errors of streams. Scripts can read these texts, so they are part of the format of the log as they stand here.
-// All but the last two are Redis's own.
+// The errors of stream commands. Scripts can read these texts, so their exact wording is part of the log format. All
+// but the last two come from Redis.
 const (
 	badStreamID        = "ERR Invalid stream ID specified as stream command argument"
 	badIntervalStart   = "ERR invalid start ID for the interval"

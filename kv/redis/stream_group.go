@@ -37,7 +37,7 @@ var streamGroupCommands = []*Command{
 const (
 	// maxGroupNameBytes limits the names of groups and consumers.
 	maxGroupNameBytes = 16 << 10
-	// pendingSteps is the cost of finding a pending entry, a group or a consumer, and ownSteps that of changing a
+	// pendingSteps is the cost of finding a pending entry, a group or a consumer. ownSteps is the cost of changing a
 	// pending entry in both of its indexes.
 	pendingSteps = 2 * lookupSteps
 	ownSteps     = 3 * updateSteps
@@ -69,7 +69,8 @@ func (c *call) failNaming(text, format string, args ...[]byte) {
 	c.failWith(text, detail)
 }
 
-// groupAt returns a group of the stream at a key, which may be nil. The error for a missing one ends with context.
+// groupAt returns a group of the stream s, which may be nil. If the group is missing, it fails with an error that names
+// the key and ends with context.
 func (c *call) groupAt(s *stream, key, name []byte, context string) collection.Group {
 	g, found := c.findGroup(s, name)
 	if !found {
@@ -87,7 +88,7 @@ func (c *call) namedGroup(s *stream) collection.Group {
 	return g
 }
 
-// requireSubcommandSyntax fails unless the arguments of a subcommand are in order.
+// requireSubcommandSyntax fails with the subcommand's syntax error unless ok.
 func (c *call) requireSubcommandSyntax(ok bool) {
 	if !ok {
 		container, _, _ := strings.Cut(c.command.Name, "|")
@@ -110,7 +111,7 @@ func (c *call) groupOptions(mayCreate bool) (create bool, read int64) {
 	return create, read
 }
 
-// editGroups returns the successor of the stream of an XGROUP subcommand.
+// editGroups returns an editable successor of the stream that an XGROUP subcommand names.
 func (c *call) editGroups(create bool) *stream {
 	s := c.findStream(c.args[2])
 	c.charge(updateSteps)
@@ -206,12 +207,12 @@ func xack(c *call) {
 type member struct {
 	*call
 	key      []byte
-	stream   *stream // a successor
+	stream   *stream // an editable successor of the stored stream
 	group    collection.Group
 	consumer collection.Consumer
 }
 
-// member returns a consumer that is seen now. It creates one that does not exist.
+// member returns a consumer and updates its last-seen time. It creates the consumer if necessary.
 func (c *call) member(key []byte, s *stream, g collection.Group, name []byte) *member {
 	c.require(len(name) <= maxGroupNameBytes, nameTooLong)
 	c.charge(2*updateSteps + 2*(len(g.Name)+len(name))/bytesPerStep)
@@ -227,28 +228,28 @@ func (c *call) member(key []byte, s *stream, g collection.Group, name []byte) *m
 	return m
 }
 
-// store ends the changes.
+// store saves the changed group, consumer and stream.
 func (m *member) store() {
 	m.stream.SetGroup(m.group)
 	m.stream.SetConsumer(m.group, &m.consumer)
 	m.keys.SetCollection(m.key, m.stream)
 }
 
-// own stores a pending entry as the member's.
+// own stores a pending entry and assigns it to this consumer.
 func (m *member) own(p collection.PendingEntry) {
 	m.charge(ownSteps)
 	m.stream.SetPending(m.group, m.consumer, p)
 }
 
-// A claim is what XCLAIM or XAUTOCLAIM asks for.
+// A claim holds the options of XCLAIM or XAUTOCLAIM.
 type claim struct {
 	minIdle     int64
 	deliveredAt int64
-	deliveries  int64 // negative to count one more, unless justID is set
+	deliveries  int64 // the new delivery count; if negative, the count is incremented unless justID is set
 	justID      bool
 }
 
-// entryOrDrop returns the entry with an ID. If it is gone, so is its pending entry afterwards.
+// entryOrDrop returns the entry with an ID. If that entry was deleted, it removes the pending entry too.
 func (m *member) entryOrDrop(id streamID) (e collection.StreamEntry, found bool) {
 	m.charge(seekSteps + pendingSteps)
 	if e, found = m.stream.Entry(id); !found {
@@ -258,7 +259,7 @@ func (m *member) entryOrDrop(id streamID) (e collection.StreamEntry, found bool)
 	return e, found
 }
 
-// take makes a pending entry the member's, and replies with it.
+// take assigns a pending entry to this consumer, and adds it to the reply.
 func (m *member) take(how claim, p collection.PendingEntry, e collection.StreamEntry) {
 	p.DeliveredAt = how.deliveredAt
 	if how.deliveries >= 0 {
@@ -275,7 +276,7 @@ func (m *member) take(how claim, p collection.PendingEntry, e collection.StreamE
 	}
 }
 
-// idle returns the milliseconds since a time, which is ahead if the clock has gone back.
+// idle returns the milliseconds since a time, or zero if the clock has gone back.
 func (c *call) idle(since int64) int64 { return max(c.env.Now-since, 0) }
 
 // claimArgument reads an integer of XCLAIM or XAUTOCLAIM.
@@ -408,7 +409,7 @@ func xpending(c *call) {
 	g := c.groupAt(s, c.args[1], c.args[2], "")
 	entries := s.PendingEntries(g, from)
 	if len(o) > 3 {
-		consumer, _ := c.findConsumer(s, g, o[3]) // one that is unknown has no entries
+		consumer, _ := c.findConsumer(s, g, o[3]) // an unknown consumer has no entries
 		entries = s.OwnedEntries(g, consumer, from)
 	}
 	c.replyArray(func() (n int) {

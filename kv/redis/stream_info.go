@@ -16,11 +16,11 @@ var streamInfoCommands = []*Command{
 		Usage: "key group", Summary: "Describes the consumers of a group."},
 }
 
-// unknownPosition is the [collection.Group.Read] of a group that cannot tell how many entries lie behind it.
+// unknownPosition is the [collection.Group.Read] of a group whose number of read entries is unknown.
 const unknownPosition = -1
 
-// A progress relates IDs to positions among all entries that were ever added to a stream. Deletions make that
-// impossible in some cases, which are those of Redis.
+// A progress maps IDs to positions among all entries that were ever added to a stream. Deletions make that impossible
+// in the same cases as in Redis.
 type progress struct {
 	collection.StreamHeader
 	length  int64
@@ -54,7 +54,7 @@ func (p progress) position(id streamID) int64 {
 	return unknownPosition
 }
 
-// canCount reports whether the group's own count of entries leads to the end of the stream.
+// canCount reports whether a group's lag can be computed from its count of read entries.
 func (p progress) canCount(g *collection.Group) bool {
 	return g.Read != unknownPosition && !g.LastID.Less(p.firstID) && !p.hasGapFrom(g.LastID)
 }
@@ -173,7 +173,8 @@ func xinfoStream(c *call) {
 		c.out.Map(10)
 	}
 	c.replyNumberField("length", p.length)
-	// There is no radix tree. Its keys are the blocks, and it would have at least one more node.
+	// Our streams have no radix tree. Report one key per block, and one more node than keys, which is the least that
+	// such a tree would have.
 	c.replyNumberField("radix-tree-keys", int64(s.Blocks()))
 	c.replyNumberField("radix-tree-nodes", int64(s.Blocks())+1)
 	c.replyIDField("last-generated-id", p.LastID)

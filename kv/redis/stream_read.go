@@ -40,7 +40,7 @@ func skimStreamRead(args [][]byte) (keys [][]byte, block bool) {
 	return nil, block
 }
 
-// A streamRead is the arguments of XREAD or XREADGROUP.
+// A streamRead holds the arguments of XREAD or XREADGROUP.
 type streamRead struct {
 	keys, ids       [][]byte
 	count           int
@@ -87,7 +87,7 @@ func (c *call) streamRead() (r streamRead) {
 	return r
 }
 
-// blockTimeout reads the milliseconds of BLOCK. A time that no duration can hold is as good as for ever.
+// blockTimeout parses the milliseconds of BLOCK. It clamps values that would overflow a duration.
 func (c *call) blockTimeout(arg []byte) time.Duration {
 	n, ok := ParseInt(arg)
 	c.require(ok, badBlockTimeout)
@@ -127,7 +127,7 @@ func (c *call) start(r *streamRead, key, id []byte) streamID {
 	return streamID{}
 }
 
-// xread is XREAD and XREADGROUP.
+// xread implements XREAD and XREADGROUP.
 func xread(c *call) {
 	r := c.streamRead()
 	after := make([]streamID, len(r.keys))
@@ -145,8 +145,8 @@ func xread(c *call) {
 	}
 }
 
-// endStreamRead completes a reply that begins at start and is about so many streams. It reports whether the command
-// would block.
+// endStreamRead completes a reply that begins at the offset start and has entries from served streams. It reports
+// whether the command would block.
 func (c *call) endStreamRead(r *streamRead, start, served int) bool {
 	switch {
 	case served == 0:
@@ -258,7 +258,7 @@ func (c *call) reportLastIDs(ids [][]byte, after []streamID) {
 	}
 }
 
-// requireRoom ends the command unless its reply may grow by so many bytes.
+// requireRoom ends the command unless its reply may grow by the given number of bytes.
 func (c *call) requireRoom(bytes int) {
 	if len(c.out.Buf)+bytes > c.replyEnd {
 		c.refuseReply()
@@ -288,7 +288,7 @@ func waitForEntries(c *call) Wait {
 	return w
 }
 
-// Unlimited is what [Available] returns if all waiters can go on, because none takes anything from the others.
+// Unlimited is what [Available] returns if all waiters can run, because none consumes entries that the others need.
 const Unlimited = math.MaxInt
 
 // Available returns how many waiters with one of [Wait.Conditions] should run their commands, given the collection at
@@ -302,7 +302,7 @@ func Available(c collection.Collection, condition string, limit int) int {
 			return Unlimited
 		}
 	case s == nil:
-		return Unlimited // to get their errors
+		return Unlimited // all waiters run, and receive an error
 	default:
 		if g, found := s.Group(condition[1:]); found {
 			return s.CountAfter(g.LastID, limit)
@@ -312,8 +312,8 @@ func Available(c collection.Collection, condition string, limit int) int {
 	return 0
 }
 
-// AfterWaiting returns the reply for a command that has waited for streams and then ended with the given reply. A
-// group that existed when the command began is reported as gone, whatever has become of its key.
+// AfterWaiting adjusts the reply of a command that has waited for streams. If its group existed when the command began
+// and is now missing, the error says that the group is gone, whether or not the key still exists.
 func (c *Command) AfterWaiting(encoded []byte) []byte {
 	v, _, err := reply.First(encoded)
 	if text := string(v.Text); err != nil || !v.IsError() || !c.Is(Write) || (text != WrongType && !isNoKeyOrGroup(text)) {

@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// The other commands of strings are in typedCommands.
+// The other string commands are in typedCommands.
 var stringCommands = []*Command{
 	{Name: "getex", Arity: -2, Flags: Write | Fast, Keys: oneKey, Group: "string", run: getex,
 		Usage:   "key [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | PERSIST]",
@@ -36,7 +36,7 @@ func (c *call) replyString(key []byte, length int) {
 	c.out.Bulk(c.substring(key, 0, length))
 }
 
-// replaceString stores a string without the expiry of what was there.
+// replaceString stores a string, and removes the key's TTL.
 func (c *call) replaceString(key, value []byte, event string) {
 	c.charge(updateSteps)
 	c.keys.Delete(key)
@@ -170,9 +170,11 @@ func lcs(c *call) {
 // A commonRun is a part of a common subsequence that has no gap in either string.
 type commonRun struct{ inA, inB, length int }
 
-// commonRuns returns a longest common subsequence, from its end to its start. Of several it is that of Redis.
+// commonRuns returns a longest common subsequence, from its end to its start. If there are several, it picks the same
+// one as Redis.
 func (c *call) commonRuns(a, b []byte) (runs []commonRun) {
-	// At i*width+j is the length for a[:i] and b[:j]. It fits: the budget bounds the shorter string.
+	// The cell i*width+j holds the length for a[:i] and b[:j]. It cannot overflow, because the budget limits the
+	// shorter string.
 	width := len(b) + 1
 	lengths := make([]uint16, (len(a)+1)*width)
 	for i := range a {

@@ -205,7 +205,7 @@ func (s *Server) assemble(c nodeConfig, peers net.Listener, limits tcp.Limits, u
 	return nil
 }
 
-// addLinkFault adds the result of the tests of a link to its hearing.
+// addLinkFault adds the result of the transport's link probes to the report about another node.
 func (s *Server) addLinkFault(h *wire.Hearing) {
 	if err := s.links.Fault(h.Node); errors.Is(err, tcp.ErrLargePacketsLost) {
 		h.LosesLargePackets = true
@@ -215,7 +215,7 @@ func (s *Server) addLinkFault(h *wire.Hearing) {
 }
 
 // mapForClients returns m with the addresses that clients should use. A local cluster knows them before the directory
-// group does. Another local cluster, which has the same id, may be at the ports that this one had before.
+// group does. Another local cluster, which has the same id, may now be listening on this cluster's previous ports.
 func (c nodeConfig) mapForClients(m ring.Map) ring.Map {
 	if !c.local {
 		return m
@@ -223,7 +223,7 @@ func (c nodeConfig) mapForClients(m ring.Map) ring.Map {
 	return withAddresses(m, c.shape.Listed)
 }
 
-// strayRedis is what a Redis client reads at the port for nodes.
+// strayRedis is the error that a Redis client receives if it connects to the peer port.
 const strayRedis = "-ERR this is the peer port, for nodes and Go clients: connect to the Redis port, such as 7000 when the peer port is 7100\n"
 
 // transportConfig adds the settings that the peer port has both before and after the process joins.
@@ -233,13 +233,14 @@ func (c nodeConfig) transportConfig(t tcp.Config) tcp.Config {
 	return t
 }
 
-// connect gives the engine its network.
+// connect creates the TCP transport and attaches it to the actor engine.
 func (s *Server) connect(c nodeConfig, peers net.Listener, limits tcp.Limits, old *oldClients) (err error) {
-	addresses := map[actors.NodeID]string{} // at once, since certificates are checked against them
+	// The transport needs the addresses from the start, because it checks certificates against them.
+	addresses := map[actors.NodeID]string{}
 	for _, m := range withAddresses(c.stored, c.shape.Listed).Members {
 		addresses[actors.NodeID(m.ID)] = m.Address
 	}
-	old.mu.Lock() // messages arrive before old has its network
+	old.mu.Lock() // messages may arrive before old.network is set
 	defer old.mu.Unlock()
 	s.transport, err = tcp.New(c.transportConfig(tcp.Config{
 		Node:        actors.NodeID(c.self.ID),
@@ -306,7 +307,7 @@ func (r *nodeRouter) Spawn(name string, a actors.Actor) actors.Ref {
 	return r.actor
 }
 
-// MapForClients gives the maps from other nodes the same addresses as the maps that this node sends.
+// MapForClients applies [nodeConfig.mapForClients] to the maps that arrive from other nodes.
 func (r *nodeRouter) MapForClients(m ring.Map) ring.Map { return r.mapForClients(m) }
 
 // submitAdmin sends a command to the directory group. Unlike [router.Client.Admin], it returns as soon as ctx ends,

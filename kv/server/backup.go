@@ -17,8 +17,8 @@ import (
 	"github.com/understudy-kv/understudy/kv/wire"
 )
 
-// takeBackup is the [resp.Backup] of a node. It uses a client of its own, so that the node's actors never wait for its
-// files. These are in the data directory, and have no names.
+// takeBackup implements [resp.Backup]. It uses a separate client, so that the node's actors never wait for its file
+// I/O. Its files are unlinked temporary files in the data directory.
 func (s *Server) takeBackup(ctx context.Context) (io.ReadCloser, int64, error) {
 	c := &s.config
 	if err := checkRoomForBackup(s.partitionSizes(ctx), s.monitor.State().Disk, spareMemory()); err != nil {
@@ -81,7 +81,8 @@ var availableMemory = regexp.MustCompile(`(?m)^MemAvailable: +(\d+) kB$`)
 // assumedSpareMemory applies where the system does not report its available memory, and the process has no limit.
 const assumedSpareMemory = 1 << 30
 
-// spareMemory returns how much more memory the process can use, by the system and by the garbage collector's limit.
+// spareMemory returns how much more memory the process can use, given the system's available memory and Go's memory
+// limit.
 func spareMemory() uint64 {
 	spare := uint64(math.MaxUint64)
 	info, _ := os.ReadFile("/proc/meminfo")

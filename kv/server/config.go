@@ -27,7 +27,8 @@ import (
 //
 // Addresses have the form host:port. Port 0 selects a free port, except in Join and Members.
 type Config struct {
-	// DataDir is the directory for the node's data. It is created if necessary, and belongs to this node alone.
+	// DataDir is the directory for the node's data. It is created if necessary, and must not be shared with another
+	// node.
 	DataDir string
 
 	// Addr is where other nodes and Go clients reach this node, such as "10.0.0.1:7100". The default is the
@@ -161,20 +162,20 @@ const (
 	keyOrder = "key"
 )
 
-// A nodeConfig is a valid configuration. What it leaves open, [nodeConfig.identify] fills in.
+// A nodeConfig is a validated configuration. [nodeConfig.identify] fills in the values that were not given.
 type nodeConfig struct {
 	shape         setup.Shape
-	tuning        Tuning // with the defaults of its times
-	electionGiven bool   // the election timeout counts even if the cluster map has another
+	tuning        Tuning // with default timeouts filled in
+	electionGiven bool   // the user has set the election timeout, which then overrides the cluster map's
 	maxMemory     int64
 	keyOrder      bool
 	self          ring.Member
 	seeds         []string
-	stored        ring.Map        // the newest on its disk, or the first
+	stored        ring.Map        // the newest map on the node's disk, or the initial map
 	users         directory.Users // saved with that map
 	usersDamaged  bool            // a newer map file is unreadable
 	dir           string
-	listen        string // for nodes and Go clients
+	listen        string // the listen address for nodes and Go clients
 	redis         string
 	replica       optionalPort
 	standalone    optionalPort
@@ -290,7 +291,7 @@ func (c *Config) choosePorts(reserved *reservedPorts) error {
 	return invalid(reserved.choose(&c.Addr, &c.RedisAddr, &c.ReplicaAddr, &c.StandaloneAddr, &c.HTTPAddr))
 }
 
-// shape returns what c says about the cluster. Without Members, no defaults apply.
+// shape returns the cluster settings in c. Without Members, no defaults apply.
 func (c Config) shape() (setup.Shape, error) {
 	s := setup.Shape{Name: c.ClusterName, Partitions: c.Partitions}
 	if len(c.Members) == 0 {
@@ -385,7 +386,7 @@ func checkAdvertised(flag, port, address string) error {
 	return nil
 }
 
-// withDefaults fills in the times and the clock drift.
+// withDefaults fills in the default timeouts and clock drift.
 func (t Tuning) withDefaults() Tuning {
 	d := node.Default(ring.Map{}).Raft
 	t.ElectionTimeout, t.Heartbeat = cmp.Or(t.ElectionTimeout, d.ElectionTimeout), cmp.Or(t.Heartbeat, d.HeartbeatInterval)

@@ -40,7 +40,7 @@ func TestDefaultTuning(t *testing.T) {
 	}
 }
 
-// A follower whose vote lease is shorter than its leader assumes would break reads.
+// If a follower's election timeout were shorter than its leader assumes, the leader's lease would allow stale reads.
 func TestElectionTimeoutsDiffer(t *testing.T) {
 	mine := nodeConfig{tuning: Tuning{}.withDefaults()}
 	other := mine

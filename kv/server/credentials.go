@@ -105,7 +105,8 @@ func (w *credentialWatch) checkExpiry(s *wire.Credentials, now time.Time) {
 	s.CAExpiry, s.CAExpiring = uint64(w.ca.NotAfter.Unix()), cutsShort || isLate(w.ca, now)
 }
 
-// isLate reports whether a certificate should have been renewed by now. One with a short life has until its last fifth.
+// isLate reports whether a certificate should have been renewed by now. A short-lived certificate is late only in the
+// last fifth of its validity.
 func isLate(c *x509.Certificate, now time.Time) bool {
 	return c.NotAfter.Sub(now) < min(expiryNotice, c.NotAfter.Sub(c.NotBefore)/5)
 }

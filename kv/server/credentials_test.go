@@ -66,7 +66,7 @@ func TestUnusableCredentialFilesAreReported(t *testing.T) {
 func TestExpiringCertificatesAreReported(t *testing.T) {
 	const day = 24 * time.Hour
 	for _, test := range []struct {
-		age, left       time.Duration // of the certificate
+		age, left       time.Duration // the certificate's age and remaining validity
 		certificate, ca bool
 	}{
 		{age: time.Hour, left: time.Hour},

@@ -14,7 +14,8 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// dispensablePause is the time between two checks of whether the cluster can do without a node that has lost its directory.
+// dispensablePause is the interval at which a node whose data directory was deleted checks whether the cluster still
+// needs it.
 const dispensablePause = time.Second
 
 // diskFailed stops the node, because its writes are no longer durable. If its data directory was deleted, its memory may

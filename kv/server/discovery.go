@@ -26,36 +26,35 @@ const discoveryName = "discovery"
 
 const (
 	maxSearchPause = 8 * time.Second
-	// forgetAfter is how long a node is still dialled after its removal, so that it gets the map that
-	// says so.
+	// forgetAfter is how long a removed node is still dialled, so that it receives the map that records its removal.
 	forgetAfter = 5 * time.Second
 	// patrolInterval is the time between two searches for a removed initial member.
 	patrolInterval = 5 * time.Second
 )
 
-// A discovery keeps the transport of a node supplied with the addresses of the others, and the
-// directory with its own. The map alone cannot do that: it changes only while a majority of the
-// directory reach one another.
+// A discovery supplies a node's transport with the addresses of the other nodes, and the directory group with the
+// node's own address. The cluster map is not enough for that, because it changes only while a majority of the directory
+// group is connected.
 //
 //  1. A member is first dialled at its address in --members, or else in the map.
 //  2. While members are missing, the node probes its seeds and all addresses it has heard for them.
 //     An address is replaced only by one at which that member of this cluster has answered.
-//  3. It also tells other nodes its address and asks for those they use. It does so as a client,
+//  3. It also sends its address to other nodes, and asks which addresses they use. It does so as a client,
 //     since they may be unable to dial it. A node that was removed learns of it this way.
-//  4. While the map differs from the node's own addresses or settings, it asks the directory for them.
+//  4. While the map differs from the node's own addresses or settings, it asks the directory group to update it.
 //  5. If the sole initial member was removed, the node keeps looking for it at its seeds and at that
 //     member's last address. An early copy of that member knows no other node that it could ask.
 type discovery struct {
 	config    nodeConfig
 	transport *tcp.Transport
-	wake      chan struct{} // holds a token when there is a new address to try
+	wake      chan struct{} // signals that there is a new address to try
 	// sendToNode delivers a message to the root actor of this node.
 	sendToNode func(actors.Message)
 
 	mu      sync.Mutex
 	current ring.Map
 	dialled map[ring.NodeID]string
-	hints   map[ring.NodeID]string // the other address that was last heard for a member
+	hints   map[ring.NodeID]string // the alternative address that was last reported for each member
 	warned  map[string]bool
 	// founderAddress is the last address of the sole initial member.
 	founderAddress string
@@ -70,7 +69,7 @@ func newDiscovery(c nodeConfig, transport *tcp.Transport, sendToNode func(actors
 	return d
 }
 
-// setMap takes each newer map of the node.
+// setMap is called with each newer map that the node adopts.
 func (d *discovery) setMap(m ring.Map) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -97,7 +96,7 @@ func (d *discovery) setMap(m ring.Map) {
 	}
 }
 
-// hint notes an address that a member is said to have. The caller holds the mutex.
+// hint records an unverified address for a member. The caller holds the mutex.
 func (d *discovery) hint(m ring.Member) {
 	if d.dialled[m.ID] == "" {
 		d.dial(m.ID, cmp.Or(d.config.shape.Listed(m.ID).Address, m.Address))
@@ -117,7 +116,7 @@ func (d *discovery) dial(id ring.NodeID, address string) {
 	d.transport.Learn(actors.NodeID(id), address)
 }
 
-// warnOnce logs a text the first time. The caller holds the mutex.
+// warnOnce logs a warning unless the same text was logged before. The caller holds the mutex.
 func (d *discovery) warnOnce(text string, args ...any) {
 	if !d.warned[text] {
 		d.warned[text] = true
@@ -131,8 +130,8 @@ func (d *discovery) newest() ring.Map {
 	return d.current
 }
 
-// watch searches for missing members, with backoff, until ctx ends. The first search is made in any
-// case, to find seeds of another cluster.
+// watch searches for missing members, with backoff, until ctx ends. It always searches once, in order to detect seeds
+// that belong to another cluster.
 func (d *discovery) watch(ctx context.Context, monitor *admin.Monitor) {
 	var before []ring.NodeID
 	d.search(ctx, nil)
@@ -159,7 +158,7 @@ func (d *discovery) watch(ctx context.Context, monitor *admin.Monitor) {
 	}
 }
 
-// patrol sends the map to the removed initial member whenever that runs, until ctx ends.
+// patrol looks for a running copy of the removed initial member and sends it the map, until ctx ends.
 func (d *discovery) patrol(ctx context.Context) {
 	for ; ctx.Err() == nil; sleep(ctx, patrolInterval) {
 		d.mu.Lock()
@@ -174,7 +173,7 @@ func (d *discovery) patrol(ctx context.Context) {
 		for _, a := range probeSeeds(ctx, addresses, d.config.security.peers).nodes {
 			if a.Cluster == d.config.network() && m.WasRemoved(ring.NodeID(a.Node)) {
 				d.config.log.Warn("a removed node is running on an old copy of its data: telling it to exit", "node", a.Node, "address", a.Address)
-				_, _ = askDiscovery(ctx, a, d.config.security.peers, directory.Command{Kind: directory.Announce, Map: m}) // repeated if it stays
+				_, _ = askDiscovery(ctx, a, d.config.security.peers, directory.Command{Kind: directory.Announce, Map: m}) // the next patrol retries
 			}
 		}
 	}
@@ -188,7 +187,7 @@ func (d *discovery) warnIfJoining() {
 	}
 }
 
-// missing returns the members that this node cannot dial, or does not hear.
+// missing returns the members that this node cannot dial, or from which it receives no heartbeats.
 func (d *discovery) missing(hearings []wire.Hearing) (missing []ring.NodeID) {
 	silent := map[actors.NodeID]bool{}
 	for _, h := range hearings {
@@ -264,7 +263,7 @@ func (d *discovery) accept(a tcp.Answer, missing bool) bool {
 	return true
 }
 
-// learnFrom takes the map of another node, with the addresses that it dials.
+// learnFrom processes another node's map, which contains the addresses that this other node dials.
 func (d *discovery) learnFrom(m ring.Map) {
 	if m.WasRemoved(d.config.self.ID) {
 		d.removed(m)
@@ -279,8 +278,8 @@ func (d *discovery) learnFrom(m ring.Map) {
 	}
 }
 
-// removed ends this node, which is no member in the map m. If m is newer than its own map, the node
-// records that on its disk first.
+// removed stops this node, because it is not a member in the map m. If m is newer than its own map, the node first
+// records the removal on its disk.
 func (d *discovery) removed(m ring.Map) {
 	if own := d.newest(); m.Cluster == own.Cluster && m.Epoch > own.Epoch {
 		d.sendToNode(m)
@@ -316,13 +315,13 @@ func (d *discovery) Receive(ctx actors.Context, from actors.Ref, m actors.Messag
 	ctx.Send(from, message.Response{ID: request.ID, Outcome: message.Done, Body: directory.Reply{Map: answer}.AppendTo(nil)})
 }
 
-// exchangeAddresses tells a node the address of self, and returns its map. If self is a member, that
-// has the addresses which the node dials.
+// exchangeAddresses sends the address of self to a node, and returns that node's map. If self is a member, the map
+// contains the addresses that the node currently dials.
 func exchangeAddresses(ctx context.Context, with tcp.Answer, secured tcp.Credentials, self ring.Member) (ring.Map, error) {
 	return askDiscovery(ctx, with, secured, directory.Command{Kind: directory.Announce, Member: self})
 }
 
-// askDiscovery sends a command to the discovery of a node, and returns the map in its answer.
+// askDiscovery sends a command to another node's discovery actor, and returns the map in its answer.
 func askDiscovery(ctx context.Context, with tcp.Answer, secured tcp.Credentials, command directory.Command) (ring.Map, error) {
 	ctx, cancel := context.WithTimeout(ctx, seedTimeout)
 	defer cancel()
@@ -353,8 +352,8 @@ func askDiscovery(ctx context.Context, with tcp.Answer, secured tcp.Credentials,
 	}
 }
 
-// announce keeps the map true to this node until ctx ends. It begins when the node has read its
-// journal: one that the others refuse for its disk changes nothing.
+// announce keeps this node's entry in the cluster map up to date until ctx ends. It starts only after the node has
+// loaded its journal, so that a node whose disk the others reject changes nothing.
 func (d *discovery) announce(ctx context.Context, cluster *nodeRouter, monitor *admin.Monitor) {
 	for pause := seedPause; ctx.Err() == nil; sleep(ctx, pause) {
 		command := d.config.correction(d.newest())
@@ -365,19 +364,19 @@ func (d *discovery) announce(ctx context.Context, cluster *nodeRouter, monitor *
 			d.config.log.Debug("the directory group did not accept a command; retrying", "command", command.Kind, "error", err)
 			continue
 		}
-		pause = min(2*pause, maxSearchPause) // two nodes that claim one address take it from each other
+		pause = min(2*pause, maxSearchPause) // backs off, because two nodes that claim one address would overwrite each other
 	}
 }
 
-// correction returns the command that brings m in line with this node: zero if it is. The election
-// timeout of a node that reaches the directory is that of the cluster, or they would not talk.
+// correction returns the command that updates m to match this node, or the zero command if m already matches. A node
+// that reaches the directory group has the cluster's election timeout, because the handshake would fail otherwise.
 func (c nodeConfig) correction(m ring.Map) directory.Command {
 	known, member := m.Member(c.self.ID)
 	switch {
 	case !m.Bootstrapped() || !member:
 	case m.Settings.ElectionTimeout != c.tuning.ElectionTimeout:
 		return directory.Command{Kind: directory.Configure, Settings: ring.Settings{ElectionTimeout: c.tuning.ElectionTimeout}}
-	case setup.IsUnspecified(c.self.Address): // in --members; it tells others nothing
+	case setup.IsUnspecified(c.self.Address): // a wildcard address from --members is useless to other nodes
 	case known.Address != c.self.Address || known.Redis != c.self.Redis || known.Zone != c.self.Zone,
 		known.Replica != c.self.Replica && m.Level >= directory.ReplicaPortLevel,
 		known.Standalone != c.self.Standalone && m.Level >= directory.StandaloneLevel:

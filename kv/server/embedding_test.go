@@ -38,27 +38,28 @@ func must[T any](v T, err error) T {
 
 var quiet = slog.New(slog.DiscardHandler)
 
-// soon limits what takes a moment on an idle machine.
+// soon returns a context whose timeout is generous even on a busy machine.
 func soon(t *testing.T) context.Context {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	t.Cleanup(cancel)
 	return ctx
 }
 
-// openFiles returns what the descriptors of this process refer to. It is empty where there is no /proc.
+// openFiles maps the file descriptors of this process to their targets. It is empty on systems without /proc.
 func openFiles() map[int]string {
 	files := map[int]string{}
 	entries, _ := os.ReadDir("/proc/self/fd")
 	for _, e := range entries {
-		if target, err := os.Readlink("/proc/self/fd/" + e.Name()); err == nil && !strings.HasPrefix(target, "anon_inode:[event") { // the poller stays
+		// The descriptors of the Go runtime's poller stay open.
+		if target, err := os.Readlink("/proc/self/fd/" + e.Name()); err == nil && !strings.HasPrefix(target, "anon_inode:[event") {
 			files[must(strconv.Atoi(e.Name()))] = target
 		}
 	}
 	return files
 }
 
-// checkLeaks fails the test if it ends with more goroutines or files, or leaves a temporary cluster directory.
-// The collector is off, so that no finalizer closes a forgotten file.
+// checkLeaks fails the test if it ends with more goroutines or files, or leaves a temporary cluster directory. The
+// garbage collector is off, so that no finalizer closes a forgotten file.
 func checkLeaks(t *testing.T) {
 	temporary := t.TempDir()
 	t.Setenv("TMPDIR", temporary)
@@ -83,7 +84,7 @@ func checkLeaks(t *testing.T) {
 
 func local(t *testing.T, config LocalConfig) *Cluster {
 	c := must(StartLocal(soon(t), config))
-	t.Cleanup(func() { _ = c.Shutdown(t.Context()) }) // that context has ended
+	t.Cleanup(func() { _ = c.Shutdown(t.Context()) }) // the context is already canceled, so this stops the nodes at once
 	return c
 }
 
@@ -179,7 +180,7 @@ func TestShutdownWithBlockedClients(t *testing.T) {
 			ended := make(chan bool)
 			blocked, idle, unfinished := block(t, s), servertest.Dial(t, s.RedisAddr()), servertest.Dial(t, s.RedisAddr())
 			for _, c := range []*servertest.Conn{blocked, idle, unfinished} {
-				go func() { // as a client does; the server would wait a second for it
+				go func() { // closes like a real client, or the server would wait for a second
 					c.AwaitClose()
 					c.Close()
 					ended <- true
@@ -206,7 +207,7 @@ func TestShutdownDuringLargeCommand(t *testing.T) {
 	var cluster atomic.Pointer[Cluster]
 	c := local(t, LocalConfig{Nodes: 1, Partitions: 1, Tuning: Tuning{RedisTimeout: time.Minute}, Process: &setup.Process{OnLongJob: func() {
 		cluster.Load().Node(1).stop()
-		time.Sleep(5 * time.Millisecond) // the job must not end before the engine does
+		time.Sleep(5 * time.Millisecond) // the engine must stop while the job is still running
 	}}})
 	cluster.Store(c)
 	must(0, c.Ready(soon(t)))

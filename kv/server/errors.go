@@ -85,7 +85,7 @@ func (f fieldNames) translate(message string) string {
 	})
 }
 
-// error returns err as the caller should read it.
+// error translates the flag names in err to field names, unless the caller is the understudy binary.
 func (f fieldNames) error(p *setup.Process, err error) error {
 	if err == nil || p != nil {
 		return err
@@ -96,7 +96,7 @@ func (f fieldNames) error(p *setup.Process, err error) error {
 	return err
 }
 
-// logger returns a logger whose messages the caller can act on.
+// logger returns a logger that translates flag names in the same way.
 func (f fieldNames) logger(p *setup.Process, log *slog.Logger) *slog.Logger {
 	if p != nil {
 		return log

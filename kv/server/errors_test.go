@@ -78,7 +78,7 @@ func TestEveryFlagHasAField(t *testing.T) {
 			t.Errorf("%s is translated to %s, which does not exist", flag, path)
 		}
 	}
-	foreign := map[string]bool{" --help": true, " --tls": true} // of another subcommand, and of redis-cli
+	foreign := map[string]bool{" --help": true, " --tls": true} // flags of another subcommand and of redis-cli
 	for _, pattern := range []string{"*.go", "setup/*.go", "../node/*.go", "../../actors/disk/*.go"} {
 		for _, file := range must(filepath.Glob(pattern)) {
 			if strings.HasSuffix(file, "_test.go") {

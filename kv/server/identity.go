@@ -20,9 +20,9 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// networkID stands for all that nodes must agree on to talk to one another. A leader relies on
-// vote leases of one election timeout: if that of its followers were shorter, it would answer
-// reads when another one may lead.
+// networkID combines the settings on which nodes must agree before they communicate. It includes the election timeout,
+// because a leader's lease assumes that followers refuse to vote for that long. If their timeout were shorter, the
+// leader could answer reads after another leader was elected.
 func networkID(cluster uint64, election time.Duration) uint64 {
 	h := fnv.New64a()
 	fmt.Fprintf(h, "%d/%d", cluster, election)
@@ -31,8 +31,7 @@ func networkID(cluster uint64, election time.Duration) uint64 {
 
 func (c nodeConfig) network() uint64 { return networkID(c.stored.Cluster, c.tuning.ElectionTimeout) }
 
-// identify completes c by what its data directory says: which node this is, of which cluster, and
-// at which addresses.
+// identify completes c from the data directory, which records the node's ID, its cluster and its addresses.
 func (c *nodeConfig) identify(ctx context.Context) (err error) {
 	if len(c.shape.Members) > 0 {
 		c.stored, err = c.founderMap()
@@ -53,7 +52,7 @@ func (c *nodeConfig) identify(ctx context.Context) (err error) {
 	return cmp.Or(c.adopt(c.stored), c.completeAddresses(c.lastAddresses(known)))
 }
 
-// founderMap returns the map of a node that is given all founders.
+// founderMap returns the cluster map for a node that was started with the list of initial members.
 func (c nodeConfig) founderMap() (ring.Map, error) {
 	first, err := directory.FirstMap(c.shape.ID(), c.shape.Name, c.shape.Members, c.shape.Partitions,
 		ring.Settings{Replicas: c.shape.Replication, ElectionTimeout: c.tuning.ElectionTimeout})
@@ -70,7 +69,7 @@ func (c nodeConfig) founderMap() (ring.Map, error) {
 	stored, unreadable := node.LoadMap(disk.Sealed(c.dir))
 	want := disk.Identity{Cluster: first.Cluster, Node: actors.NodeID(c.self.ID)}
 	if self, _ := stored.Member(c.self.ID); self.Nonce != 0 && stored.Name == c.shape.Name && stored.InitialPartitions() == c.shape.Partitions {
-		want.Cluster = stored.Cluster // recover has given the cluster a new id
+		want.Cluster = stored.Cluster // the recover subcommand has given the cluster a new ID
 	}
 	if err := id.Check(c.dir, want); err != nil {
 		return first, fmt.Errorf("%w. The cluster name, member IDs, partition count and replication factor must match the values that the "+
@@ -86,7 +85,7 @@ func (c nodeConfig) founderMap() (ring.Map, error) {
 	return stored, nil
 }
 
-// memberMap returns the id and the map of a node that has only its data directory to go by.
+// memberMap returns the ID and the cluster map for a node that was started without a member list.
 func (c nodeConfig) memberMap(ctx context.Context) (ring.NodeID, ring.Map, error) {
 	id, err := disk.Peek(c.dir)
 	if err == nil && c.self.ID != 0 {
@@ -105,7 +104,7 @@ func (c nodeConfig) memberMap(ctx context.Context) (ring.NodeID, ring.Map, error
 	return ring.NodeID(id.Node), m, err
 }
 
-// restoreMap waits until a seed tells the map of the cluster, and saves it.
+// restoreMap waits until a seed returns the cluster map, and saves it.
 func (c nodeConfig) restoreMap(ctx context.Context, id disk.Identity) (ring.Map, error) {
 	store, err := disk.Open(c.dir, id)
 	if err != nil {
@@ -144,8 +143,7 @@ func (c *nodeConfig) adopt(m ring.Map) error {
 	return nil
 }
 
-// completeAddresses fills in the addresses and the zone that were not given, from what is known of
-// the member.
+// completeAddresses fills in the addresses and the zone that were not given, from the member's known values.
 func (c *nodeConfig) completeAddresses(known ring.Member) error {
 	self := &c.self
 	self.Zone, self.Address = cmp.Or(self.Zone, known.Zone), cmp.Or(self.Address, known.Address)
@@ -167,7 +165,7 @@ func (c *nodeConfig) completeAddresses(known ring.Member) error {
 	if err := c.completeOptionalPorts(known); err != nil {
 		return invalid(err)
 	}
-	if err := c.security.loadCertificate(self.Address, c.log); err != nil { // the host is certain only now
+	if err := c.security.loadCertificate(self.Address, c.log); err != nil { // the host is known only now
 		return invalid(err)
 	}
 	c.listen, c.redis = cmp.Or(c.listen, setup.ListenAt(self.Address)), cmp.Or(c.redis, setup.ListenAt(self.Redis))
@@ -176,8 +174,8 @@ func (c *nodeConfig) completeAddresses(known ring.Member) error {
 	return invalid(c.http.checkUnused([]ring.Member{*self, bound}, 1))
 }
 
-// startMap returns the stored map with the addresses that the nodes of this process have now.
-// Clients need them before the directory can know them.
+// startMap returns the stored map with the current addresses of the nodes in this process. Clients need them before the
+// directory group has recorded them.
 func (c nodeConfig) startMap() ring.Map {
 	return withAddresses(c.stored, func(id ring.NodeID) ring.Member {
 		switch {
@@ -190,7 +188,8 @@ func (c nodeConfig) startMap() ring.Map {
 	})
 }
 
-// withAddresses returns m with other addresses, where these are not empty.
+// withAddresses returns a copy of m in which each member has the addresses that the function of returns, where these
+// are not empty.
 func withAddresses(m ring.Map, of func(ring.NodeID) ring.Member) ring.Map {
 	m.Members = slices.Clone(m.Members)
 	for i, old := range m.Members {
@@ -205,12 +204,11 @@ func withAddresses(m ring.Map, of func(ring.NodeID) ring.Member) ring.Map {
 // rivalTimeout is how long a start waits for a machine that may be gone.
 const rivalTimeout = time.Second
 
-// checkRivals refuses to start if this node runs already or was removed, or if another process has its
-// address. It is called before the node listens or dials: its first connection would displace those of
-// the original.
+// checkRivals refuses to start if this node is already running or was removed, or if another process has its address.
+// It is called before the node listens or dials: its first connection would displace those of the original.
 //
-// After machines have changed their addresses, stale DNS records can lead this node's name to another node.
-// That ends by itself, so the node waits. It passes liveness probes meanwhile.
+// After machines have changed their addresses, stale DNS records can lead this node's name to another node. That
+// resolves itself, so the node waits. It passes liveness probes meanwhile.
 func (c nodeConfig) checkRivals(ctx context.Context) error {
 	err := c.findRivals(ctx)
 	if !errors.As(err, new(notYet)) {
@@ -292,11 +290,11 @@ func (c nodeConfig) markRemoved() {
 	}
 }
 
-// mapOfOthers returns the map of the first node that answers, or zero. It says where a copy of this
-// node has gone since the stored map was written.
+// mapOfOthers returns the map of the first other node that answers, or the zero map. It reveals whether a copy of this
+// node has moved to another address since the stored map was written.
 func (c nodeConfig) mapOfOthers(ctx context.Context) ring.Map {
 	if !c.stored.Bootstrapped() {
-		return ring.Map{} // the others may be of a release that does not answer
+		return ring.Map{} // the others may run a release that does not answer this request
 	}
 	ctx, cancel := context.WithTimeout(ctx, rivalTimeout)
 	defer cancel()
@@ -314,7 +312,7 @@ func (c nodeConfig) mapOfOthers(ctx context.Context) ring.Map {
 	return ring.Map{}
 }
 
-// warnOfMembers names those that others cannot find.
+// warnOfMembers warns about members whose addresses other nodes cannot dial.
 func (c nodeConfig) warnOfMembers() {
 	for _, m := range c.shape.Members {
 		for _, address := range []string{m.Address, m.Redis} {

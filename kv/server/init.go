@@ -54,8 +54,8 @@ type InitConfig struct {
 	Process *setup.Process
 }
 
-// Init creates a cluster, and makes a data directory that of its node 1. It starts nothing: call [Start] with the
-// same directory. If the directory already belongs to a node, the error matches [io/fs.ErrExist].
+// Init creates a cluster, and prepares a data directory for its node 1. It starts nothing: call [Start] with the same
+// directory. If the directory already belongs to a node, the error matches [io/fs.ErrExist].
 //
 // Call Init once in the life of a cluster, never as part of each start. Otherwise a node that has lost its disk
 // creates a second, empty cluster.
@@ -115,8 +115,8 @@ func (c InitConfig) create(ctx context.Context) error {
 	return err
 }
 
-// reserveSeeds reserves all waiting processes for the new cluster. Each init takes them in the same
-// order, so that one of two rivals gets all, and not each a part.
+// reserveSeeds reserves all waiting processes for the new cluster. Every init reserves them in the same order, so that
+// one of two concurrent inits gets all of them.
 func (c InitConfig) reserveSeeds(ctx context.Context, secured tcp.Credentials, cluster uint64) error {
 	waiting, err := c.awaitSeeds(ctx, secured)
 	if err != nil {

@@ -23,15 +23,15 @@ import (
 
 const (
 	seedPause   = 250 * time.Millisecond // between two attempts
-	seedTimeout = 3 * time.Second        // of one probe or command
+	seedTimeout = 3 * time.Second        // for one probe or command
 )
 
-// A notYet is a reason to try again.
+// A notYet is a temporary error, after which joining is retried.
 type notYet struct{ error }
 
-// awaitIdentity returns once the data directory belongs to a node: because it did before, because
-// init has founded a cluster in it, or because this process has joined one. It never founds one
-// itself, since a machine that has lost its volume starts with the flags it always had.
+// awaitIdentity returns once the data directory belongs to a node. Either it already did, or init has created a cluster
+// in it, or this process has joined a cluster. It never creates a cluster itself, because a machine that has lost its
+// volume restarts with the same flags and would create a second cluster.
 func awaitIdentity(ctx context.Context, c nodeConfig) error {
 	_, err := disk.Peek(c.dir)
 	switch {
@@ -59,7 +59,7 @@ func awaitIdentity(ctx context.Context, c nodeConfig) error {
 		if _, err = disk.Peek(c.dir); errors.Is(err, disk.ErrBlank) {
 			err = c.join(ctx)
 		} else if err == nil {
-			err = disk.CheckUnused(c.dir) // init may not have ended
+			err = disk.CheckUnused(c.dir) // init may still be running
 		}
 		if !errors.As(err, new(notYet)) && !errors.Is(err, disk.ErrInUse) && !errors.Is(err, disk.ErrNotBlank) {
 			return err
@@ -69,8 +69,8 @@ func awaitIdentity(ctx context.Context, c nodeConfig) error {
 	return ctx.Err()
 }
 
-// answerAsWaiting tells init and health checks that this process lives and is no node yet. It
-// tries all ports, so that a process which could not serve does not become a member.
+// answerAsWaiting reports to init and to health checks that this process is alive but not yet a member. It binds all
+// ports, so that a process which could not serve does not become a member.
 func answerAsWaiting(c nodeConfig) (stop func(), err error) {
 	ports, err := c.openPorts()
 	if err != nil {
@@ -95,8 +95,8 @@ func answerAsWaiting(c nodeConfig) (stop func(), err error) {
 	}, nil
 }
 
-// join makes one attempt to become a member of the cluster of the seeds. All that can be wrong with
-// the flags or the data directory is found before the cluster is asked.
+// join makes one attempt to join the cluster of the seeds. It validates the flags and the data directory before it
+// contacts the cluster.
 func (c *nodeConfig) join(ctx context.Context) error {
 	found := probeSeeds(ctx, c.seeds, c.security.peers)
 	if len(found.nodes) == 0 {
@@ -149,7 +149,7 @@ func (c *nodeConfig) join(ctx context.Context) error {
 	})
 }
 
-// requestMembership asks the directory for an id. A request with the same nonce gets the same one.
+// requestMembership asks the directory group for a node ID. A repeated request with the same nonce gets the same ID.
 func requestMembership(ctx context.Context, cluster *router.Client, self ring.Member) (ring.Map, ring.Member, error) {
 	command := directory.JoinCommand(cluster.Map().Map, self)
 	m, err := cluster.Admin(ctx, command)
@@ -168,7 +168,7 @@ func requestMembership(ctx context.Context, cluster *router.Client, self ring.Me
 // probeResults are the answers at some addresses, by kind.
 type probeResults struct {
 	nodes   []tcp.Answer
-	waiting map[uint32]string // an address of each process that is no node yet, by its number
+	waiting map[uint32]string // the address of each process that is waiting to join, by its process number
 	failed  []tcp.Answer
 }
 
@@ -189,7 +189,7 @@ func probeSeeds(ctx context.Context, seeds []string, secured tcp.Credentials) pr
 	return found
 }
 
-// String says what each address answered.
+// String describes the answer from each address.
 func (r probeResults) String() string {
 	var parts []string
 	for _, a := range r.nodes {
@@ -205,10 +205,10 @@ func (r probeResults) String() string {
 	return cmp.Or(strings.Join(parts, "; "), "--join is not set")
 }
 
-// A waitLog says why a process waits: when the reason changes, and again each minute.
+// A waitLog logs why a process is waiting, whenever the reason changes and again each minute.
 type waitLog struct {
 	log    *slog.Logger
-	reason string // up to the first colon: the details differ from one attempt to the next
+	reason string // the text up to the first colon, because the details differ between attempts
 	at     time.Time
 }
 

@@ -8,7 +8,8 @@ import (
 
 // A node takes the addresses and the zone that it is not given from the cluster map. The map learns of a change only
 // through the directory group, and the node may stop before that. So a node that differs from its map also records its
-// addresses in a note. That note counts only for the next start, because an earlier release may have run in between.
+// addresses in a note in its data directory. The note is valid only for the next start, because an earlier release may
+// have run in between.
 const addressesNote = "addresses"
 
 // announcedFields returns the fields of a member that a node chooses itself, by their names in the note.
@@ -16,7 +17,8 @@ func announcedFields(m *ring.Member) map[string]*string {
 	return map[string]*string{"peer": &m.Address, "redis": &m.Redis, "replica": &m.Replica, "standalone": &m.Standalone, "zone": &m.Zone}
 }
 
-// lastAddresses returns this node as it was during its previous start, given what the map says.
+// lastAddresses returns this node's addresses and zone during its previous start. It falls back to known, the node's
+// entry in the map.
 func (c nodeConfig) lastAddresses(known ring.Member) ring.Member {
 	note, err := disk.ReadNote(c.dir, addressesNote)
 	if err != nil {

@@ -11,31 +11,30 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// A descriptors says how the file descriptors of a node are shared out, so that clients never
-// take those with which it writes its journal and talks to the other nodes.
+// A descriptors is the allocation of a node's file descriptors. It keeps clients from using up the descriptors that the
+// node needs for its journal and its connections to other nodes.
 type descriptors struct {
-	limit int // of the node, all together
-	redis int // Redis clients
-	http  int // clients of probes and metrics
+	limit int // the node's total
+	redis int // for Redis clients
+	http  int // for health checks and metrics
 	peers tcp.Limits
 }
 
 const (
 	maxRedisClients = 10_000 // as in Redis
-	// ownDescriptors are for the journal, snapshots that are read, listeners, and a few probes.
+	// ownDescriptors are reserved for the journal, snapshots that are being read, listeners, and a few probes.
 	ownDescriptors = 80
-	// linksOfPeer is how many connections there are with another node: two classes, and each
-	// side dials.
+	// linksOfPeer is the number of connections with each other node: two lanes, each dialled from both sides.
 	linksOfPeer = 4
-	// usualFree are for clients where the node may need all the rest, but hardly ever does. Of
-	// less than four times as many they get a quarter: a node without clients uses about 25.
+	// usualFree is how many descriptors clients get even if the node's worst-case reservation leaves fewer, up to a
+	// quarter of the limit. That worst case is rare: a node without clients uses about 25.
 	usualFree = 32
-	// leastDescriptors is with how many a node of a small cluster works well.
+	// leastDescriptors is the lowest limit with which a node of a small cluster works well.
 	leastDescriptors = 64
 )
 
-// shareDescriptors shares out what the process may open; each of so many nodes in it gets the
-// same. The runtime has already raised the soft limit to the hard one.
+// shareDescriptors divides the process's open file limit evenly among its nodes, and returns the allocation for one
+// node. The Go runtime has already raised the soft limit to the hard limit.
 func shareDescriptors(m ring.Map, nodes int) (descriptors, error) {
 	var limit syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
@@ -45,9 +44,9 @@ func shareDescriptors(m ring.Map, nodes int) (descriptors, error) {
 	return descriptorsOf(s, int(min(limit.Cur, 1<<30))/max(nodes, 1)), nil
 }
 
-// descriptorsOf shares out so many for one node.
+// descriptorsOf allocates the limit of one node.
 func descriptorsOf(s setup.Shape, limit int) descriptors {
-	snapshots := min(s.Partitions*s.Replication/len(s.Members)+1, limit/8) // that are being written
+	snapshots := min(s.Partitions*s.Replication/len(s.Members)+1, limit/8) // snapshots that are being written
 	free := max(limit-ownDescriptors-linksOfPeer*len(s.Members)-snapshots, min(usualFree, limit/4))
 	return descriptors{
 		limit: limit,
@@ -60,7 +59,7 @@ func descriptorsOf(s setup.Shape, limit int) descriptors {
 	}
 }
 
-// warn says so if there are fewer places for clients than usual.
+// warn logs a warning if the limit allows fewer clients than usual.
 func (d descriptors) warn(log *slog.Logger) {
 	switch {
 	case d.limit < leastDescriptors:

@@ -21,7 +21,8 @@ func TestShareDescriptors(t *testing.T) {
 	} {
 		s := setup.Shape{Partitions: c.partitions, Replication: min(3, c.members), Members: make([]ring.Member, c.members)}
 		d := descriptorsOf(s, c.limit)
-		if all := d.redis + d.peers.Handshakes + d.peers.Connections; d.redis != c.redis || all > c.limit-20 { // which a node has open without any connection
+		// A node has about 20 files open before it accepts any connection.
+		if all := d.redis + d.peers.Handshakes + d.peers.Connections; d.redis != c.redis || all > c.limit-20 {
 			t.Errorf("%+v: %+v, %d in all", c, d, all)
 		}
 	}

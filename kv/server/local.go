@@ -73,7 +73,7 @@ type Cluster struct {
 	configs   []nodeConfig
 	temporary string // the directory to remove
 
-	life    context.Context // ends when the cluster begins to stop; its cause says why
+	life    context.Context // canceled when the cluster begins to stop; its cause is the reason
 	end     context.CancelCauseFunc
 	stopped chan struct{}
 	err     error // set before stopped is closed
@@ -83,7 +83,7 @@ type Cluster struct {
 	watchers sync.WaitGroup
 
 	mu    sync.Mutex
-	nodes []*Server // the latest run of each; nil if it was removed before the start
+	nodes []*Server // the latest instance of each node; nil if it was removed before the start
 }
 
 // StartLocal runs a cluster on 127.0.0.1 until [Cluster.Shutdown], as "understudy dev" does. It returns when the
@@ -106,7 +106,7 @@ func StartLocal(ctx context.Context, config LocalConfig) (*Cluster, error) {
 		err = c.Ready(ctx)
 	}
 	if err != nil {
-		c.end(err) // an earlier cause explains err, and stays
+		c.end(err) // keeps an earlier cause, which would explain err
 		return nil, c.Wait()
 	}
 	return c, nil
@@ -185,7 +185,7 @@ func (c *Cluster) configure(l LocalConfig) (err error) {
 		if c.temporary, err = os.MkdirTemp("", "understudy-"); err != nil {
 			return err
 		}
-		// With a name of its own, the cluster refuses the clients of an earlier cluster that had the same ports.
+		// A unique name makes the cluster refuse the clients of an earlier cluster that had the same ports.
 		l.DataDir, shape.Name = c.temporary, "local-"+rand.Text()
 	}
 	for i, m := range shape.Members {
@@ -284,7 +284,7 @@ func (c *Cluster) supervise() {
 	}
 }
 
-// nodeStopped ends the cluster if a node has failed.
+// nodeStopped stops the cluster if a node has failed.
 func (c *Cluster) nodeStopped(n nodeConfig, err error) {
 	if errors.Is(err, ErrRemoved) {
 		n.report("node %d was removed from the cluster; the other nodes keep running", n.self.ID)
@@ -355,8 +355,8 @@ func (c *Cluster) newestMap() (newest ring.Map) {
 	return newest
 }
 
-// Node returns the latest run of a node, for example to stop it gracefully with [Server.Shutdown]. It returns nil if
-// the cluster has no such node.
+// Node returns the latest instance of a node, for example to stop it gracefully with [Server.Shutdown]. It returns nil
+// if the cluster has no such node.
 func (c *Cluster) Node(id int) *Server {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -28,7 +28,7 @@ type oldClients struct {
 	clients map[actors.NodeID]*oldClient
 }
 
-// A clientNetwork is what oldClients needs of a transport.
+// A clientNetwork is the part of the transport that oldClients uses.
 type clientNetwork interface {
 	Connected(client actors.NodeID) bool
 	Send(from, to actors.Ref, m actors.Message)
@@ -40,7 +40,8 @@ type oldClient struct {
 	warned bool
 }
 
-// A clientStage says whether an old client has started before this node has first seen it, under another count.
+// A clientStage says whether an old client is known to have started under another partition count, before this node
+// first saw it.
 type clientStage uint8
 
 const (
@@ -61,8 +62,8 @@ func newOldClients(m ring.Map, log *slog.Logger) *oldClients {
 	return o
 }
 
-// setMap takes the node's newest map. A forced change counts from its request, because the map with which keys begin to
-// move may arrive after the first move.
+// setMap is called with the node's newest map. A forced change counts as soon as it is requested, because the map that
+// starts the key moves may arrive after the first move.
 func (o *oldClients) setMap(m ring.Map) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -76,8 +77,8 @@ func (o *oldClients) setSurvey(survey func() map[ring.NodeID]wire.NodeStatus) {
 	o.survey = survey
 }
 
-// report returns the [wire.NodeStatus.OldClients] and [wire.NodeStatus.StaleClients]. Of too many stale clients, it
-// prefers the connected ones.
+// report returns the [wire.NodeStatus.OldClients] and [wire.NodeStatus.StaleClients]. If there are too many stale
+// clients, it lists the connected ones first.
 func (o *oldClients) report() (connected uint64, stale []uint64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -132,8 +133,8 @@ func needsCount(to actors.Ref, m actors.Message) bool {
 	return false
 }
 
-// judge notes a client. It returns Done if its message may be delivered, Refused if the client is stale, and Overloaded
-// while that is unknown.
+// judge records that a client has sent a message. It returns Done if the message may be delivered, Refused if the
+// client is stale, and Overloaded while that is unknown.
 func (o *oldClients) judge(id actors.NodeID, needsCount bool) message.Outcome {
 	o.mu.Lock()
 	defer o.mu.Unlock()

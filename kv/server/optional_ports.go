@@ -35,7 +35,7 @@ func (c *Config) optionalPorts() (replica, standalone optionalPort) {
 
 func (p optionalPort) flag(verb string) string { return "--" + verb + "-" + p.name }
 
-// open returns nil if the port is closed.
+// open binds the port. It returns nil if the port is disabled.
 func (p optionalPort) open() (net.Listener, error) {
 	if p.listen == "" {
 		return nil, nil

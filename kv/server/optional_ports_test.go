@@ -52,7 +52,8 @@ func TestReplicaAddressDefaults(t *testing.T) {
 	}
 }
 
-// Below its feature level the directory group drops the address, so announcing it would never end.
+// Below the required feature level, the directory group drops the replica address, so the node would announce it
+// forever.
 func TestReplicaAddressWaitsForItsLevel(t *testing.T) {
 	member := ring.Member{ID: 1, Address: "a:7100", Redis: "a:7000"}
 	m := must(directory.FirstMap(1, "", []ring.Member{member}, 1, ring.Settings{}))

@@ -24,14 +24,14 @@ func warnOfPassword(password []byte, path string, log *slog.Logger) {
 	}
 }
 
-// A passwordFile knows the password that its file has at the moment.
+// A passwordFile checks passwords against the current content of a file.
 type passwordFile struct {
 	path string // empty if the password never changes
 	log  *slog.Logger
 
 	mu      sync.Mutex
 	current [sha256.Size]byte
-	problem string // of the file as it is now, for which the last good password stands
+	problem string // why the file is unusable now; the last valid password still applies
 }
 
 // loadPassword returns the function that checks passwords, or nil if the path is empty.
@@ -51,7 +51,7 @@ func loadPassword(path string, log *slog.Logger) (func([]byte) bool, error) {
 	return f.isRight, nil
 }
 
-// isRight reads the file for each login, so that a new password needs no restart.
+// isRight checks a password. It reads the file for each login, so that a new password needs no restart.
 func (f *passwordFile) isRight(given []byte) bool {
 	right, sum := f.read(), sha256.Sum256(given)
 	return subtle.ConstantTimeCompare(right[:], sum[:]) == 1

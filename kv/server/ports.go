@@ -16,9 +16,9 @@ import (
 // ports are the listeners of a node.
 type ports struct {
 	peers, redis net.Listener
-	replica      net.Listener // nil for none
-	standalone   net.Listener // nil for none
-	health       net.Listener // nil for none
+	replica      net.Listener // nil if the port is disabled
+	standalone   net.Listener // nil if the port is disabled
+	health       net.Listener // nil if the port is disabled
 }
 
 func (c nodeConfig) openPorts() (p ports, err error) {
@@ -40,7 +40,7 @@ func (c nodeConfig) openPorts() (p ports, err error) {
 	return p, err
 }
 
-// close closes all listeners. To close one twice does no harm.
+// close closes all listeners. Closing a listener twice is harmless.
 func (p ports) close() { closeListeners(p.peers, p.redis, p.replica, p.standalone, p.health) }
 
 func closeListeners(listeners ...net.Listener) {
@@ -51,7 +51,7 @@ func closeListeners(listeners ...net.Listener) {
 	}
 }
 
-// listenOn binds the address that a flag gave, and says what to do when it cannot be had.
+// listenOn binds the address from a flag. If that fails, the error suggests a fix.
 func listenOn(flag, address string) (net.Listener, error) {
 	l, err := net.Listen("tcp", address)
 	switch {
@@ -103,14 +103,14 @@ func (r *reservedPorts) release() {
 	*r = nil
 }
 
-// An httpAddress is where a node serves health checks and metrics. The zero value is nowhere.
+// An httpAddress is where a node serves health checks and metrics. The zero value disables HTTP.
 type httpAddress struct {
 	address string
-	// optional marks the binary's default address, which yields to other uses of its port.
+	// optional marks the binary's default address, which is not used if its port is taken.
 	optional bool
 }
 
-// validate checks the address for so many nodes, whose ports count up from it.
+// validate checks the address for the given number of nodes, which use consecutive ports.
 func (f httpAddress) validate(nodes int) error {
 	if f.address == "" {
 		return nil
@@ -125,9 +125,8 @@ func (f httpAddress) validate(nodes int) error {
 	return nil
 }
 
-// checkUnused says which of the addresses, counted up for so many nodes, a member has for
-// something else. A port that is taken by this very cluster would look as if another process
-// had it.
+// checkUnused returns an error if the HTTP address of one of the nodes is also another address of a member. Without
+// this check, the conflict would look as if another process had the port.
 func (f httpAddress) checkUnused(members []ring.Member, nodes int) error {
 	if f.address == "" {
 		return nil
@@ -149,9 +148,8 @@ func (f httpAddress) checkUnused(members []ring.Member, nodes int) error {
 	return nil
 }
 
-// of is where the node so many behind the first tells how it is. The default port is moved
-// out of the way of the ports that the members of the cluster have: others may be about to
-// start on this machine.
+// of returns the HTTP address of the node with index i. The default port skips the ports of the cluster's members,
+// because they may be about to start on this machine.
 func (f httpAddress) of(members []ring.Member, i int) httpAddress {
 	host, text, err := net.SplitHostPort(f.address)
 	if err != nil {
@@ -177,8 +175,8 @@ func (f httpAddress) of(members []ring.Member, i int) httpAddress {
 	}
 }
 
-// listen binds the address. If the default one is taken, as when there are several nodes on
-// one machine, the node goes on without, and listen returns nil.
+// listen binds the address. If the default address is taken, as with several nodes on one machine, listen returns nil
+// and the node continues without HTTP.
 func (f httpAddress) listen(log *slog.Logger) (net.Listener, error) {
 	if f.address == "" {
 		return nil, nil

@@ -12,7 +12,7 @@ import (
 	"github.com/understudy-kv/understudy/actors/disk"
 )
 
-// The other member never starts, so the map cannot learn anything.
+// The other member never starts, so the new addresses cannot be committed to the cluster map.
 func TestAddressesAreRememberedBeforeTheMapHasThem(t *testing.T) {
 	var reserved reservedPorts
 	defer reserved.release()
@@ -35,12 +35,13 @@ func TestAddressesAreRememberedBeforeTheMapHasThem(t *testing.T) {
 	restart(Config{ReplicaAddr: "off"}, standalone, "", "a")
 	restart(Config{}, standalone, "", "a")
 
-	// An earlier release opens the directory, and may change the addresses in the map only.
+	// Open the directory as an earlier release does. Such a release may change the addresses in the map without
+	// updating the note.
 	must(0, must(disk.Open(dir, must(disk.Peek(dir)))).Close())
 	restart(Config{}, "", "", "")
 }
 
-// A lineWatcher is a log that calls seen for each line with some text.
+// A lineWatcher is a log writer that calls seen for each line that contains a given text.
 type lineWatcher struct {
 	text string
 	seen func()
@@ -68,7 +69,7 @@ func TestNodeWaitsWhileItsNameLeadsToAnotherNode(t *testing.T) {
 	_, port, _ := net.SplitHostPort(rival.Addr())
 	name := net.JoinHostPort("localhost", port)
 
-	// DNS cannot explain an IP address, or a port of this machine.
+	// A conflict at an IP address, or at a port of this machine, cannot be caused by stale DNS records.
 	for _, addresses := range [][2]string{{rival.Addr(), config.ListenAddr}, {name, ""}} {
 		c := config
 		c.Addr, c.ListenAddr = addresses[0], addresses[1]

@@ -12,7 +12,7 @@ import (
 type secretReuse struct {
 	secret *tcp.Secret // nil if the node has none
 	users  directory.Users
-	hashes []string // of the secret, when found was determined; nil after the users have changed
+	hashes []string // the secret's hashes when found was computed; nil after the users have changed
 	found  string
 }
 

@@ -17,11 +17,11 @@ import (
 	"github.com/understudy-kv/understudy/kv/server/setup"
 )
 
-// A security is how a node protects its connections. The zero value does not.
+// A security holds the credentials with which a node protects its connections. The zero value protects nothing.
 type security struct {
 	peers tcp.Credentials // for nodes and Go clients
 	files Security
-	host  string      // that the certificate must name
+	host  string      // the host that the certificate must name
 	redis *tls.Config // for Redis clients
 	auth  tls.ClientAuthType
 	// password checks the content of --password-file. It is nil without that flag.
@@ -112,7 +112,7 @@ func (c nodeConfig) warnOfRedisHost() {
 	}
 }
 
-// clientAuth is what --tls-auth-clients means, in the words of Redis.
+// clientAuth maps the values of --tls-auth-clients, which are the same as in Redis, to TLS policies.
 var clientAuth = map[string]tls.ClientAuthType{
 	"yes":      tls.RequireAndVerifyClientCert,
 	"optional": tls.VerifyClientCertIfGiven,
@@ -152,7 +152,7 @@ func (s security) certificate() *x509.Certificate {
 	return c.Certificates[0].Leaf
 }
 
-// expiry tells the metrics when the certificate in use ends; nil if there is none.
+// expiry returns a function that reports when the current certificate expires, or nil if there is no certificate.
 func (s security) expiry() func() time.Time {
 	if s.peers.TLS == nil {
 		return nil
@@ -160,10 +160,10 @@ func (s security) expiry() func() time.Time {
 	return func() time.Time { return s.certificate().NotAfter }
 }
 
-// plainRedis is what a Redis client reads that does not use TLS.
+// plainRedis is the error that a Redis client receives if it connects without TLS.
 const plainRedis = "-ERR this port requires TLS: connect with TLS, for example with redis-cli --tls\n"
 
-// listener protects the one for Redis clients.
+// listener wraps a listener for Redis clients in TLS, if the node uses TLS.
 func (s security) listener(l net.Listener, log *slog.Logger) net.Listener {
 	if s.redis == nil {
 		return l

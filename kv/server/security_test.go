@@ -19,7 +19,7 @@ import (
 
 const secret = "0123456789abcdef0123456789abcdef"
 
-// certified returns the files of a process that is dialled at 127.0.0.1.
+// certified creates certificate files for a process at 127.0.0.1.
 func certified(t *testing.T, a *tcptest.Authority) tcp.Files {
 	p := a.Issue(t.TempDir(), tcptest.Leaf{Hosts: []string{"127.0.0.1"}})
 	return tcp.Files{Cert: p.Cert, Key: p.Key, CA: p.CA}
@@ -45,7 +45,7 @@ func TestTLSAuthClients(t *testing.T) {
 	}
 	for _, test := range []struct {
 		clients                string
-		nothing, mine, foreign bool // certificates that are accepted
+		nothing, mine, foreign bool // whether a client with no certificate, ours or a foreign one is accepted
 	}{{"", false, true, false}, {"yes", false, true, false}, {"optional", true, true, false}, {"no", true, true, true}} {
 		f := certified(t, ca)
 		s, err := loadSecurity(Security{CertFile: f.Cert, KeyFile: f.Key, CAFile: f.CA, RedisClientCerts: test.clients}, "127.0.0.1:7100", nil)
@@ -64,7 +64,7 @@ func TestTLSAuthClients(t *testing.T) {
 		}{{nil, test.nothing}, {mine.Certificates, test.mine}, {stranger.Certificates, test.foreign}} {
 			conn, err := tls.Dial("tcp", below.Addr().String(), &tls.Config{RootCAs: mine.RootCAs, Certificates: c.shows})
 			if err == nil {
-				_, _ = conn.Write([]byte("PING\r\n")) // what becomes of it is read
+				_, _ = conn.Write([]byte("PING\r\n")) // the read reports a failure
 				_, err = conn.Read(make([]byte, 1))
 				conn.Close()
 			}

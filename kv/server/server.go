@@ -26,7 +26,7 @@ type Server struct {
 	config nodeConfig
 	fields fieldNames
 
-	life     context.Context // ends when the node begins to stop; its cause says why
+	life     context.Context // canceled when the node begins to stop; its cause is the reason
 	end      context.CancelCauseFunc
 	draining sync.Once
 	stopped  chan struct{}
@@ -42,7 +42,7 @@ type Server struct {
 	oldClients  *oldClients
 	router      *nodeRouter
 	redis       *resp.Server
-	counted     atomic.Pointer[resp.Server] // redis, for the node's actor and the transport, which start earlier
+	counted     atomic.Pointer[resp.Server] // the field redis, for the node's actor and the transport, which start before it is set
 	exporter    admin.Exporter              // may be nil
 	monitor     *admin.Monitor
 	http        *admin.Server
@@ -97,7 +97,7 @@ func start(ctx context.Context, c nodeConfig, fields fieldNames) (*Server, error
 		<-s.life.Done()
 	}
 	if err != nil || s.life.Err() != nil {
-		s.end(err) // an earlier cause explains err, and stays
+		s.end(err) // keeps an earlier cause, which would explain err
 		return nil, fields.error(c.process, cmp.Or(stopWithin(c.closeTimeout(), s.close), context.Cause(s.life)))
 	}
 	go s.supervise()
@@ -135,7 +135,7 @@ func (s *Server) StandaloneAddr() string { return s.config.self.Standalone }
 // HTTPAddr returns the address of the health checks, or "" if the node serves no HTTP.
 func (s *Server) HTTPAddr() string { return s.httpAddr }
 
-// readyPause is the time between two looks at a node that is not ready.
+// readyPause is the interval at which Ready polls a node.
 const readyPause = 5 * time.Millisecond
 
 // Ready waits until the cluster can rely on the node: each of its replicas has caught up with its leader. This is
@@ -193,8 +193,8 @@ func (s *Server) drain() {
 // timeouts.
 func (c nodeConfig) stepTimeout() time.Duration { return 3*c.tuning.ElectionTimeout + time.Second }
 
-// closeTimeout limits the last step. The binary exits when it is over. Another program continues, so it gains more
-// from waiting for a slow disk.
+// closeTimeout limits the last step of a shutdown. The binary exits after the timeout. A program that embeds a node
+// keeps running, so it waits longer for a slow disk.
 func (c nodeConfig) closeTimeout() time.Duration {
 	if c.embedded() {
 		return max(c.stepTimeout(), time.Minute)
@@ -202,11 +202,12 @@ func (c nodeConfig) closeTimeout() time.Duration {
 	return c.stepTimeout()
 }
 
-// redirectTime is how long a node continues after its leadership transfer, to name the new leaders to clients that
-// still ask it. Later clients have to notice its silence.
+// redirectTime is how long a node keeps running after its leadership transfer, in order to redirect clients to the new
+// leaders. After that, clients have to detect that it is gone.
 const redirectTime = 500 * time.Millisecond
 
-// transferLeadership hands over what the node leads while it still serves, so that no client waits for an election.
+// transferLeadership transfers the leadership of all groups while the node still serves, so that no client waits for an
+// election.
 func (s *Server) transferLeadership() {
 	if len(s.discovery.newest().Members) == 1 {
 		return
@@ -240,12 +241,12 @@ func describeTransfers(l node.Left) string {
 	return fmt.Sprintf("transferred leadership of %d partitions", l.Moved)
 }
 
-// A leaver waits until the node has left.
+// A transferClient is an actor that asks the node to transfer its leadership, and passes on the answer.
 type transferClient struct {
 	left chan node.Left
 }
 
-// Receive handles one message.
+// Receive implements [actors.Actor].
 func (l transferClient) Receive(ctx actors.Context, _ actors.Ref, m actors.Message) {
 	switch m := m.(type) {
 	case actors.Started:
@@ -258,9 +259,8 @@ func (l transferClient) Receive(ctx actors.Context, _ actors.Ref, m actors.Messa
 // errUnstopped is wrapped by the error of a node that could not be stopped in time.
 var errUnstopped = errors.New("the node did not stop")
 
-// stopWithin ends a node in order. Only a disk that does not answer can make that take
-// for ever: after the grace time the node is left to the end of the process, which is as
-// safe as a crash.
+// stopWithin calls stop, and returns an error if that takes longer than the grace period. Only a hung disk can cause
+// that. The node is then abandoned until the process exits, which is as safe as a crash.
 func stopWithin(grace time.Duration, stop func()) error {
 	stopped := make(chan struct{})
 	go func() {

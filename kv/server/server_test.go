@@ -23,7 +23,7 @@ func TestDescribeLeft(t *testing.T) {
 	}
 }
 
-// A node that hangs does not keep its process from ending.
+// A node that hangs must not prevent its process from exiting.
 func TestStopWithin(t *testing.T) {
 	thaw := make(chan struct{})
 	ended := make(chan struct{})

@@ -9,7 +9,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/internal/servertest"
 )
 
-// failSync makes the node's open logs refer to /dev/null, which takes writes and cannot be synced, and writes a key.
+// failSync redirects the node's open logs to /dev/null, which accepts writes but fails to sync. It then writes a key.
 func failSync(t *testing.T, s *Server) {
 	null := must(os.OpenFile(os.DevNull, os.O_WRONLY, 0))
 	defer null.Close()

@@ -37,7 +37,7 @@ var keyUses = byCommand(map[keyUse]string{
 	{ReadWrite, Write}: "rename renamenx smove lmove blmove rpoplpush brpoplpush",
 })
 
-// KeyAccess returns the access that a command needs to its first key, and to its other keys. The arguments fit the
+// KeyAccess returns the access that a command needs to its first key, and to its other keys. The arguments must fit the
 // command's arity.
 func KeyAccess(c *redis.Command, args [][]byte) (first, others Access) {
 	switch use, listed := keyUses[c.Name]; {

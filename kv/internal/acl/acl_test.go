@@ -9,7 +9,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/redis"
 )
 
-// The meaning of rules is compared with Redis in package resp.
+// The differential tests in kv/server/resp compare the meaning of the rules with Redis.
 
 func anyCommand(string) (exists, container bool) { return true, false }
 
@@ -50,7 +50,8 @@ func TestUsersAreLimitedInSize(t *testing.T) {
 	}
 }
 
-// Every replica decodes the rules of a script's user and bounds the work of its calls, and cannot be suspended meanwhile.
+// Every replica decodes the rules of a script's user, and estimates the cost of checking each call. It cannot yield
+// during either, so both must take linear time.
 func TestWorkOnRulesIsLinear(t *testing.T) {
 	measure := func(rule string, count, rounds int) time.Duration {
 		var text strings.Builder
@@ -78,7 +79,8 @@ func TestWorkOnRulesIsLinear(t *testing.T) {
 	}
 }
 
-// A user must mean the same after it was stored, or sent with a script.
+// A user must keep the same permissions after encoding and decoding, as happens when it is stored or sent with a
+// script.
 func FuzzUser(f *testing.F) {
 	f.Add("on,>a,+@all,-get,+get|k,%R~k*,&c,(+set ~k),(~a,+del)", "get,k")
 	f.Add("(~*),~),(&(,),%W~*,%R~*,+@write", "copy,a,b")

@@ -38,7 +38,8 @@ func (c Categories) Names() (names []string) {
 var (
 	read, write, blocking = Category("read"), Category("write"), Category("blocking")
 	fast, slow            = Category("fast"), Category("slow")
-	// keyless commands are neither reads nor writes for Redis, although they may go through a log here.
+	// Redis classifies the commands in the keyless categories as neither reads nor writes, although they may go through
+	// a log here.
 	keyless = Category("scripting") | Category("pubsub")
 )
 
@@ -70,7 +71,7 @@ var otherGroups = byCommand(map[Categories]string{
 	Category("connection"): "wait waitaof",
 })
 
-// byCommand turns lists of command names into a map from each name.
+// byCommand inverts a map whose values are lists of command names.
 func byCommand[V comparable](lists map[V]string) map[string]V {
 	values := map[string]V{}
 	for value, names := range lists { // any order: no name is listed twice

@@ -14,7 +14,7 @@ type Rules []Selector
 
 // A Selector is one set of permissions. The zero value permits nothing.
 type Selector struct {
-	allCommands bool          // decides about commands that no rule matches
+	allCommands bool          // the decision for commands that no rule matches
 	commands    []commandRule // the last match decides
 	keys        []keyPattern
 	channels    [][]byte
@@ -84,7 +84,7 @@ func (s *Selector) check(c *redis.Command, args [][]byte) (missing Reason, objec
 	if !s.allowsCommand(c, args) {
 		return Command, nil, 0
 	}
-	if c.Group == "pubsub" { // shard channels stand in the place of keys
+	if c.Group == "pubsub" { // the command table lists shard channels as keys
 		channels, patterns := channelsOf(c, args)
 		if i := slices.IndexFunc(channels, func(channel []byte) bool { return !s.allowsChannel(channel, patterns) }); i >= 0 {
 			return Channel, channels[i], i
@@ -161,7 +161,7 @@ func (r Rules) MatchWork(c *redis.Command, args [][]byte) (work int64) {
 	count := func(pattern []byte) {
 		star := bytes.IndexByte(pattern, '*')
 		perName += int64(1 + len(pattern))
-		if star >= 0 { // the rest may be tried at every byte of the name
+		if star >= 0 { // the pattern after the star may be tried at every byte of the name
 			perByte += int64(len(pattern) - star)
 		}
 	}
@@ -183,10 +183,10 @@ func (r Rules) MatchWork(c *redis.Command, args [][]byte) (work int64) {
 	return min(work, maxMatchWork)
 }
 
-// maxMatchWork is beyond every budget.
+// maxMatchWork caps the estimate, at a value that exceeds every budget.
 const maxMatchWork = 1 << 32
 
-// AllowsAnyKey reports whether a command may run with whatever keys it comes to use.
+// AllowsAnyKey reports whether a command is permitted for all keys, including keys that its arguments do not name.
 func (r Rules) AllowsAnyKey(c *redis.Command, args [][]byte) bool {
 	return slices.ContainsFunc(r, func(s Selector) bool { return s.allKeys && s.allowsCommand(c, args) })
 }

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Why a rule is refused, in the words of Redis.
+// The reasons for rejecting a rule. The texts are Redis's.
 const (
 	syntaxError      = "Syntax error"
 	unknownName      = "Unknown command or category name in ACL"
@@ -72,7 +72,7 @@ func (s *Selector) addKeys(rule string, merge bool) (problem string) {
 		i, s.keys = len(s.keys), append(s.keys, keyPattern{pattern: []byte(pattern)})
 	}
 	s.keys[i].access |= access
-	if pattern == "*" && s.keys[i].access == ReadWrite { // it is described as ~*, which replaces all other patterns
+	if pattern == "*" && s.keys[i].access == ReadWrite { // this is written as ~*, which replaces all other patterns
 		s.allKeys, s.keys = true, nil
 	}
 	return ""
@@ -110,7 +110,7 @@ func (s *Selector) addCommands(rule commandRule, catalog Catalog) (problem strin
 	return ""
 }
 
-// checkRule returns why a rule names no command. Only rules that allow may name a first argument.
+// checkRule returns an error text if a rule names no known command. Only rules that allow may name a first argument.
 func (c Catalog) checkRule(rule commandRule) (problem string) {
 	if exists, _ := c(rule.name); exists {
 		return ""

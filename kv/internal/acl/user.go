@@ -3,7 +3,7 @@
 //
 // Rules keep the names and categories that they were given, and are compared with a command's row when it runs. A rule
 // about a category therefore also covers the commands of later releases. Replicas check the calls of scripts with this
-// package, so changing the categories or the key access of a command that scripts can call takes a new feature level.
+// package, so changing the categories or the key access of a command that scripts can call needs a new feature level.
 package acl
 
 import (
@@ -27,7 +27,7 @@ const (
 	MaxBytes = 64 << 10
 )
 
-// A User is immutable.
+// A User holds the passwords and permissions of one Redis user. It is immutable.
 type User struct {
 	Enabled bool
 	// NoPassword accepts any password.
@@ -45,7 +45,7 @@ func Default() *User {
 	return &User{Enabled: true, NoPassword: true, Rules: Rules{{allCommands: true, allKeys: true, allChannels: true}}}
 }
 
-// CheckName returns an error if a user cannot have a name.
+// CheckName returns an error if a user name is invalid.
 func CheckName(name string) error {
 	switch {
 	case hasSpace(name):
@@ -137,7 +137,7 @@ func (u *User) applyAll(rules []string, catalog Catalog) error {
 
 func (u *User) apply(rule string, catalog Catalog) (problem string) {
 	switch toLower(rule) {
-	case "", "sanitize-payload", "skip-sanitize-payload": // the latter concern only RESTORE
+	case "", "sanitize-payload", "skip-sanitize-payload": // the last two concern only RESTORE
 	case "on":
 		u.Enabled = true
 	case "off":

@@ -75,7 +75,7 @@ func baseSetMetatable(c call) {
 	c.push(c.arg(1))
 }
 
-// iterator returns pairs or ipairs.
+// iterator returns the implementation of pairs or ipairs.
 func iterator(next, first value) func(call) {
 	return func(c call) {
 		c.tableArg(1)
@@ -132,8 +132,9 @@ func baseLoad(c call) {
 	c.load(text.text.String(), name)
 }
 
-// compiledBytes is the memory that is charged for compiling one byte. Constants that outlive their chunk are not
-// counted, but the steps for this memory keep all texts of a run below half of the limit.
+// compiledBytes is the memory that is charged for each byte of source text that a script compiles. Constants that
+// outlive their chunk are not measured. That is safe, because the step cost of this memory limits the total text of a
+// run to less than half of the memory limit.
 const compiledBytes = 64
 
 // load pushes the function that a text compiles to, or nil and a message.
@@ -188,7 +189,7 @@ func baseHandledCall(c call) {
 		return
 	}
 	c.stack[status] = boolean(false)
-	// An error in the handler goes to the handler again.
+	// If the error handler itself raises an error, the handler is called again with that error.
 	for i := 0; i < maxCallbacks && handler.typeName() == "function"; i++ {
 		c.push(handler)
 		c.push(c.raised.value)
@@ -269,7 +270,7 @@ func baseToString(c call) {
 }
 
 func baseType(c call) {
-	// Constants become values without allocation.
+	// Returning constant strings avoids an allocation.
 	switch c.anyArg(1).p.(type) {
 	case nil:
 		c.push(value{p: "nil"})

@@ -22,7 +22,8 @@ func bitLibrary() []member {
 	}
 }
 
-// bitsArg rounds a number and keeps its low 32 bits. The sum leaves them at the end of the mantissa.
+// bitsArg rounds a number and returns its low 32 bits. Adding a large constant moves them into the low bits of the
+// mantissa.
 func (c call) bitsArg(i int) uint32 { return uint32(doubleBits(c.numberArg(i) + (1<<52 + 1<<51))) }
 
 func (c call) pushBits(x uint32) { c.push(integer(int(int32(x)))) }

@@ -80,7 +80,8 @@ var hostile = []struct {
 	{"deep MessagePack", `return cmsgpack.unpack(('\145'):rep(1e6))`, ErrDepth},
 }
 
-// hostileBudget is enough to exhaust the memory first, where that is expected.
+// hostileBudget returns the step budget for a script. If the script should run out of memory, the budget is large
+// enough for that to happen first.
 func hostileBudget(want error) int {
 	if want == ErrSteps {
 		return 1 << 21
@@ -98,7 +99,7 @@ func TestBudgetsEndHostileScripts(t *testing.T) {
 		if !errors.Is(err, h.want) || got != "-"+h.want.Error()+"\r\n" {
 			t.Errorf("%s: got %.100q and %v, want %v", h.name, got, err, h.want)
 		}
-		// Doubling leaves garbage, which is not charged.
+		// Buffers grow by doubling, and the garbage that this leaves is not charged.
 		if bytes := after.TotalAlloc - before.TotalAlloc; bytes > 6*MaxMemoryBytes {
 			t.Errorf("%s: allocated %d MiB", h.name, bytes>>20)
 		}
@@ -153,7 +154,7 @@ func TestCompileLimits(t *testing.T) {
 	}
 }
 
-// Generated scripts meet no limit before those of Redis. The first edition keeps its own.
+// Long machine-generated scripts must compile if Redis accepts them. FirstEdition keeps its lower limits.
 func TestLongScriptsCompile(t *testing.T) {
 	const links, tooLong = 3 * maxRecursiveLinks, "more than 5000 operators"
 	const self = "local t = {n = 0} t.a = t function t:m() self.n = self.n + 1 return self end local function f() return f end "
@@ -183,7 +184,7 @@ func TestLongScriptsCompile(t *testing.T) {
 	}
 }
 
-// The host's panic may come at any charge, and neither pcall nor the parser may swallow it.
+// The host may panic in any call of Charge, and neither pcall nor the parser may swallow that panic.
 func TestPanicsOfTheHostPassThrough(t *testing.T) {
 	const script = `return pcall(xpcall, function() loadstring('return 1' .. (',1'):rep(200)) error() end,
 		function() for i = 1, 1000 do end return redis.pcall('echo', 'x') end)`

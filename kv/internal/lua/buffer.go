@@ -6,7 +6,7 @@ import "strings"
 // heartbeats, so the host must be able to suspend it.
 const pieceBytes = 32 << 10
 
-// write appends to a builder that has room.
+// write appends to a builder that already has enough capacity, in pieces between which the host may suspend the script.
 func (m *Machine) write(to *strings.Builder, s string) {
 	for ; len(s) > pieceBytes; s = s[pieceBytes:] {
 		to.WriteString(s[:pieceBytes])

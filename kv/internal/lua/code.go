@@ -10,7 +10,7 @@ import (
 type prototype struct {
 	chunk     *chunk
 	code      []instruction
-	lines     []int32 // of each instruction
+	lines     []int32 // the source line of each instruction
 	constants []value
 	functions []*prototype
 	captures  []capture
@@ -26,10 +26,11 @@ type prototype struct {
 // A chunk is the text that a function came from.
 type chunk struct {
 	name  string
-	label string // for messages
+	label string // the chunk's name in error messages
 
-	// These are set if the running script has loaded the chunk. Otherwise machines share it.
-	bytes int    // the memory that its code is charged
+	// The next two fields are set only if the running script has loaded the chunk. Other chunks are shared between
+	// machines.
+	bytes int    // the memory that is charged for its code
 	mark  uint32 // see [measurement]
 }
 
@@ -74,11 +75,11 @@ func (f *frame) origin(operand int) origin {
 	return f.closure.origins[i]
 }
 
-// An instruction has up to three operands. Below, R is a register, K a constant and U an upvalue. X is a register
-// if the operand is not negative, and otherwise the constant at its complement.
+// An instruction has up to three operands. Below, R is a register, K a constant and U an upvalue. X is a register if
+// the operand is not negative, and otherwise the constant whose index is the operand's bitwise complement.
 type instruction struct {
 	op      opcode
-	when    bool   // the outcome of a test on which it jumps
+	when    bool   // a test jumps if its result equals this value
 	live    uint16 // the number of registers that hold variables and operands
 	a, b, c int32
 }
@@ -95,7 +96,7 @@ const (
 	opMove       opcode = iota // R[a] = X[b]
 	opNil                      // b registers from R[a] = nil
 	opGlobal                   // R[a] = the global named X[b], which is not a library
-	opSetGlobal                // fails
+	opSetGlobal                // raises an error, because globals are read-only
 	opUpvalue                  // R[a] = U[b]
 	opSetUpvalue               // U[a] = X[b]
 	opIndex                    // R[a] = X[b][X[c]]
@@ -118,16 +119,16 @@ const (
 	opLength
 	opConcat // R[a] = R[b] .. ... .. R[c]
 
-	opJump      // to a
-	opTest      // to a depending on X[b]
-	opEqual     // to a depending on X[b] == X[c]
-	opLess      // to a depending on X[b] < X[c]
-	opLessEqual // to a depending on X[b] <= X[c]
+	opJump      // jumps to a
+	opTest      // jumps to a, depending on X[b]
+	opEqual     // jumps to a, depending on X[b] == X[c]
+	opLess      // jumps to a, depending on X[b] < X[c]
+	opLessEqual // jumps to a, depending on X[b] <= X[c]
 	opForStart  // checks the counter, limit and step from R[b], and jumps to a
 	opForNext   // advances the counter R[b]; unless it has passed the limit, copies it to R[b+3] and jumps to a
 	opIterate   // calls the iterator R[b] for c values from R[b+3], and jumps to a unless the first is nil
 
 	opCall     // c registers from R[a] = R[a](the b registers after it)
 	opTailCall // the same, in place of the running function if R[a] is a Lua function
-	opReturn   // b registers from R[a]
+	opReturn   // returns b registers from R[a]
 )

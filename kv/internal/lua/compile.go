@@ -8,13 +8,14 @@ import (
 	"github.com/yuin/gopher-lua/ast"
 )
 
-// The limits of one function, which are Lua's.
+// The limits of one function. They are the same as in Lua 5.1.
 const (
 	maxLocals   = 200
 	maxUpvalues = 60
 )
 
-// maxRegisters returns the limit of one function. Lua has only 250 registers, but needs fewer for some statements.
+// maxRegisters returns how many registers one function may use. It exceeds Lua's limit of 250, because this compiler
+// needs more registers for some statements.
 func (e Edition) maxRegisters() int {
 	if e == FirstEdition {
 		return 500
@@ -105,7 +106,7 @@ func (f *function) emit(op opcode, a, b, c int) int {
 	return len(f.code) - 1
 }
 
-// land makes jumps lead to the next instruction.
+// land patches jumps so that they target the next instruction.
 func (f *function) land(jumps ...int) { f.aim(jumps, len(f.code)) }
 
 func (f *function) aim(jumps []int, target int) {
@@ -124,7 +125,7 @@ func (f *function) take(n int) int {
 	return f.free - n
 }
 
-// declare names the register after the last local variable.
+// declare adds a local variable in the register after the last local variable.
 func (f *function) declare(name string) {
 	if f.locals = append(f.locals, local{name: name}); len(f.locals) > maxLocals {
 		f.fail("function has more than %d local variables", maxLocals)
@@ -254,7 +255,7 @@ func (f *function) statement(s ast.Stmt) {
 }
 
 func (f *function) localStatement(s *ast.LocalAssignStmt) {
-	// The tree does not distinguish "local function f", whose body sees f, from "local f = function".
+	// The syntax tree does not distinguish "local function f", whose body sees f, from "local f = function".
 	if f.tokens[s.Line()].text == "function" {
 		f.declare(f.name(s.Names[0]))
 		f.closure(s.Exprs[0].(*ast.FunctionExpr), false, f.take(1))
@@ -354,7 +355,7 @@ func (f *function) ifStatement(s *ast.IfStmt) {
 	f.land(exits...)
 }
 
-// inLoop compiles a loop and the place where its breaks land.
+// inLoop compiles a loop, and patches its break statements to jump past it.
 func (f *function) inLoop(compile func()) {
 	outer, first := f.loop, len(f.locals)
 	f.loop = new(loop)

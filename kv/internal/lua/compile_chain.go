@@ -29,7 +29,8 @@ type evaluated struct {
 }
 
 // unwindChain compiles the links to the left of e from the innermost one outwards, and replaces each with an
-// [evaluated]. Every link begins by putting its left operand into the first free register, so the order is the same.
+// [evaluated]. Every link begins by putting its left operand into the first free register, so the evaluation order is
+// the same as with recursion.
 func (f *function) unwindChain(e ast.Expr) {
 	var links []*ast.Expr
 	for left := leftOperand(e); left != nil && leftOperand(*left) != nil; left = leftOperand(*left) {
@@ -41,7 +42,7 @@ func (f *function) unwindChain(e ast.Expr) {
 	}
 }
 
-// leftOperand returns the place of the operand through which a chain continues, or nil if e is no link.
+// leftOperand returns a pointer to the operand through which a chain continues, or nil if e is not part of a chain.
 func leftOperand(e ast.Expr) *ast.Expr {
 	switch e := e.(type) {
 	case *ast.ArithmeticOpExpr:

@@ -71,7 +71,7 @@ func (f *function) push(e ast.Expr) int {
 	return f.take(1)
 }
 
-// pushSeveral compiles a call or "..." for so many values. It reports false for any other expression.
+// pushSeveral compiles a call or "..." that must produce count values. It reports false for any other expression.
 func (f *function) pushSeveral(e ast.Expr, count int) bool {
 	switch e := e.(type) {
 	case *ast.FuncCallExpr:
@@ -91,7 +91,8 @@ func (f *function) pushSeveral(e ast.Expr, count int) bool {
 	return true
 }
 
-// pushAll compiles a list into new registers, and returns the number of values or multiple.
+// pushAll compiles a list into new registers. It returns the number of values, or the constant multiple if that is
+// known only at run time.
 func (f *function) pushAll(list []ast.Expr) int {
 	for i, e := range list {
 		if i == len(list)-1 && f.pushSeveral(e, multiple) {
@@ -102,7 +103,7 @@ func (f *function) pushAll(list []ast.Expr) int {
 	return len(list)
 }
 
-// pushExactly compiles a list into at least so many new registers.
+// pushExactly compiles a list into at least count new registers.
 func (f *function) pushExactly(list []ast.Expr, count int) {
 	for i, e := range list {
 		if i == len(list)-1 && f.pushSeveral(e, max(count-i, 0)) {
@@ -117,7 +118,8 @@ func (f *function) pushExactly(list []ast.Expr, count int) {
 
 var arithmetic = map[string]opcode{"+": opAdd, "-": opSubtract, "*": opMultiply, "/": opDivide, "%": opModulo, "^": opPower}
 
-// into compiles an expression into a local variable or the first free register, which it does not take.
+// into compiles an expression into a local variable or into the first free register. It does not allocate that
+// register.
 func (f *function) into(e ast.Expr, to int) {
 	if f.descend() {
 		f.unwindChain(e)
@@ -162,7 +164,7 @@ func (f *function) direct(e ast.Expr, to int) bool {
 		} else {
 			f.emit(opGlobal, to, f.constant(f.literal(e.Value)), 0)
 		}
-	case *evaluated: // it is already in the first free register, which is to
+	case *evaluated: // the value is already in the target, which is the first free register
 	case *ast.Comma3Expr:
 		f.varargs(e, to, 1)
 	case *ast.FunctionExpr:
@@ -215,7 +217,7 @@ func (f *function) concatenation(e ast.Expr, to int) {
 	f.describe(f.emit(opConcat, to, first, f.free-1), parts...)
 }
 
-// call compiles a call whose results begin in the first free register, which it does not take.
+// call compiles a call whose results begin in the first free register. It does not allocate registers for them.
 func (f *function) call(e *ast.FuncCallExpr, op opcode, results int) {
 	at, implicit := f.free, 0
 	var callee origin
@@ -243,7 +245,7 @@ func (f *function) call(e *ast.FuncCallExpr, op opcode, results int) {
 	f.free, f.at = at, last
 }
 
-// itemsAtOnce is how many items of a constructor wait in registers.
+// itemsAtOnce is how many items of a table constructor are collected in registers before they are stored.
 const itemsAtOnce = 50
 
 func (f *function) constructor(e *ast.TableExpr) {
@@ -276,7 +278,7 @@ func (f *function) constructor(e *ast.TableExpr) {
 	f.code[create].b, f.code[create].c = int32(stored), int32(entries)
 }
 
-// jumpIf compiles a condition, and appends the jumps that are taken if its truth is the given one.
+// jumpIf compiles a condition, and appends the jumps that are taken if its truth value equals when.
 func (f *function) jumpIf(e ast.Expr, when bool, jumps []int) []int {
 	if f.descend() {
 		f.unwindChain(e)

@@ -30,7 +30,8 @@ func (r *reference) do(resp3 bool, args ...string) []byte {
 	return []byte(r.conns[resp3].ReceiveRaw())
 }
 
-// compare runs a script in Redis and here. Its commands go to Redis in both cases. It returns Redis's reply.
+// compare runs a script in Redis and in our interpreter, and compares the replies. The script's commands go to Redis in
+// both cases. It returns Redis's reply.
 func (r *reference) compare(script string, resp3 bool) string {
 	r.t.Helper()
 	flush := func() {

@@ -132,8 +132,8 @@ func operand(registers, constants []value, i int32) *value {
 
 // execute runs the Lua function on top until it returns. Calls among Lua functions do not recurse in Go.
 //
-// The inner loop handles the instructions that cannot move the stack, and leaves the others to [Machine.perform].
-// Steps are settled at jumps and calls, because the code between them is no longer than the text.
+// The inner loop handles the instructions that cannot move the stack, and leaves the others to [Machine.perform]. Steps
+// are charged only at jumps and calls, because the script's length bounds the work between them.
 func (m *Machine) execute() {
 	outside := m.depth - 1
 	for m.depth > outside {
@@ -309,7 +309,7 @@ func (m *Machine) perform(f *frame, in *instruction) {
 	m.stack[a] = result
 }
 
-// count resolves the number of values that begin at a slot.
+// count returns n, or the number of values from the slot first to the top of the stack if n is multiple.
 func (m *Machine) count(n int32, first int) int {
 	if n == multiple {
 		return m.top - first

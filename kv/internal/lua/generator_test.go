@@ -11,7 +11,7 @@ import (
 
 var seeds = flag.Int("seeds", 150, "number of generated scripts of each kind")
 
-// A generator writes random scripts that end, and that do not depend on what Lua leaves undefined.
+// A generator writes random scripts that terminate and do not depend on undefined behavior.
 type generator struct {
 	*rand.Rand
 	numbers, functions []string // the variables in scope
@@ -21,7 +21,7 @@ type generator struct {
 
 func (g *generator) pick(choices ...string) string { return choices[g.IntN(len(choices))] }
 
-// several joins up to so many picks.
+// several concatenates a random number of choices, limited by most.
 func (g *generator) several(most int, choices ...string) (s string) {
 	for range g.IntN(most + 1) {
 		s += g.pick(choices...)
@@ -32,7 +32,7 @@ func (g *generator) several(most int, choices ...string) (s string) {
 func (g *generator) name() string {
 	g.names++
 	if g.IntN(4) == 0 {
-		return g.pick("a", "b", "c") // shadows
+		return g.pick("a", "b", "c") // may shadow another variable
 	}
 	return fmt.Sprint("v", g.names)
 }
@@ -147,7 +147,8 @@ func (g *generator) program() string {
 	g.numbers, g.functions = []string{"a", "b", "c"}, []string{"id"}
 	return show + `local out, later, calls, a, b, c = {}, {}, 0, 1, 2, 3 ` +
 		`local function count() calls = calls + 1 return calls end local function spent() return count() > 60 end ` +
-		// Lua merges the constants 0 and -0, and names the variable in an error about (false or x).
+		// The script hides two known differences: Lua merges the constants 0 and -0, and names the variable in an error
+		// about (false or x).
 		`local function log(...) out[#out+1] = show(...):gsub('%-0%f[^%d.]', '0'):gsub("%a+ '%w+' %((a boolean value)%)", '%1') end ` +
 		`local function id(...) return ... end ` +
 		`local function int(n) return math.abs(math.floor(n) % 5) end ` +

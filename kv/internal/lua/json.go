@@ -10,7 +10,7 @@ import (
 type jsonSettings struct {
 	encodeDepth, decodeDepth, precision int
 	sparseRatio, sparseSafe             int
-	// These are positions in switchNames.
+	// These are indexes into switchNames.
 	convertSparse, keepBuffer, encodeInvalid, decodeInvalid int
 }
 
@@ -27,7 +27,7 @@ var defaultJSON = jsonSettings{
 	keepBuffer: switchOn, decodeInvalid: switchOn,
 }
 
-// jsonLibrary returns a library with its own settings, or with those of the run if own is nil.
+// jsonLibrary returns a cjson library that uses the settings in own, or the run's settings if own is nil.
 func jsonLibrary(own *jsonSettings) []member {
 	with := func(args int, f func(call, *jsonSettings)) func(call) {
 		return func(c call) {
@@ -85,7 +85,7 @@ func (c call) setting(arg int, setting *int, least, most int) {
 	c.push(integer(n))
 }
 
-// switchSetting is setting for a first argument that is a boolean or one of switchNames up to last.
+// switchSetting is like setting, for a first argument that is a boolean or one of switchNames up to the index last.
 func (c call) switchSetting(setting *int, last int) {
 	switch v := c.arg(1); {
 	case v.p == true:

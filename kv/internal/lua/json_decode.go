@@ -125,7 +125,7 @@ func (d *jsonDecoder) next() {
 	}
 }
 
-// isInvalidJSONNumber reports whether s begins in a way that only C allows for a number.
+// isInvalidJSONNumber reports whether s begins like a number that C accepts but JSON does not.
 func isInvalidJSONNumber(s string) bool {
 	if byteAt(s, 0) == '+' {
 		return true

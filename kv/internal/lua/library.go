@@ -10,7 +10,7 @@ type builtin struct {
 
 // A builtinState describes a library function that a script has created, such as the iterator of string.gmatch.
 type builtinState struct {
-	values []value // that the function refers to
+	values []value // the values that the function refers to
 	mark   uint32  // see [measurement]
 }
 
@@ -202,7 +202,7 @@ func optional[T any](c call, i int, convert func(call, int) T, otherwise T) T {
 // results returns the number of results that have been pushed.
 func (c call) results() int { return c.top - c.base - c.args }
 
-// returnArgs returns the arguments from the given one on.
+// returnArgs makes the arguments from first on the results of the call.
 func (c call) returnArgs(first int) {
 	for i := first; i <= c.args; i++ {
 		c.step(1)

@@ -9,8 +9,8 @@ import (
 	"github.com/understudy-kv/understudy/kv/reply"
 )
 
-// A Host is what a script runs in. Its methods may panic to end the run: a script cannot catch that, and the panic
-// passes through [Machine.Run].
+// A Host is the environment of a script. Its methods may panic to end the run. A script cannot catch such a panic,
+// which passes through [Machine.Run].
 type Host interface {
 	// Call runs a command and returns its encoded reply, which may be an error. The arguments are valid only during
 	// the call. The reply must stay valid until the next Call.
@@ -45,9 +45,9 @@ var (
 type Machine struct {
 	run
 
-	// The length of stack is what this run has paid for. Values beyond it are nil.
+	// The run has been charged for the length of stack. Values beyond that length are nil.
 	stack  []value
-	frames []*frame // the first depth are in use
+	frames []*frame // only frames[:depth] are in use
 	// open holds the captured variables that are still on the stack, in the order of the stack.
 	open []*upvalue
 
@@ -111,7 +111,7 @@ const (
 	raiseSteps     = 200
 )
 
-// Run runs a script and appends exactly one reply to out. It returns nil if the script returned, even with an error
+// Run executes a script and appends exactly one reply to out. It returns nil if the script returned, even with an error
 // reply. Otherwise it returns [ErrScript], [ErrSteps], [ErrMemory], [ErrAllocation] or [ErrDepth].
 func (m *Machine) Run(s *Script, host Host, keys, args [][]byte, out *reply.Writer) (err error) {
 	start := len(out.Buf)
@@ -141,7 +141,7 @@ func (m *Machine) Run(s *Script, host Host, keys, args [][]byte, out *reply.Writ
 func (m *Machine) reset() {
 	for _, f := range m.frames {
 		if f.base == 0 {
-			break // this run has not used it, or any after it
+			break // this run has not used this frame or any later one
 		}
 		*f = frame{}
 	}
@@ -196,13 +196,13 @@ func (m *Machine) recurse(depth int) {
 	}
 }
 
-// exhaust ends the run.
+// exhaust ends the run because a budget is used up.
 func (m *Machine) exhaust(budget error) {
 	m.exhausted = budget
 	panic(budget)
 }
 
-// reserve makes the stack at least so long. It may move the stack.
+// reserve grows the stack to at least the given number of slots. It may move the stack.
 func (m *Machine) reserve(slots int) {
 	if slots > len(m.stack) {
 		m.growStack(slots)
@@ -214,7 +214,7 @@ func (m *Machine) growStack(slots int) {
 	held := m.held
 	m.allocateEach(slots-len(m.stack), valueBytes)
 	m.held = held
-	if slots > cap(m.stack) { // always, if the copy is long enough to cost steps
+	if slots > cap(m.stack) { // always true if the copy is long enough to cost steps
 		m.stack = enlarged(m, m.stack, slots)
 	}
 	m.stack = m.stack[:slots]
@@ -255,7 +255,8 @@ func (m *Machine) failHere(format string, args ...any) {
 	m.raise(m.newString(m.position(0) + fmt.Sprintf(format, args...)))
 }
 
-// position returns the prefix of a message about the function that is so many calls below the running function.
+// position returns the source position that prefixes an error message, for the function that is level calls below the
+// running function.
 func (m *Machine) position(level int) string {
 	i := m.depth - 1
 	for ; level > 0 && i >= 0 && !m.frames[i].tail; level-- {
@@ -301,10 +302,11 @@ func (m *Machine) errorReply(s *Script) string {
 	return fmt.Sprintf("%s script: %s, on %s:%d.", clipped(text), s.hash, clipped(m.raised.source), m.raised.line)
 }
 
-// clipped cuts the text of a status or an error where Redis does, or where clients could no longer read the line.
+// clipped truncates the text of a status or an error at a zero byte, as Redis does, and at the longest line that
+// clients can read.
 func clipped(s string) string { return beforeZero(s[:min(len(s), reply.MaxLineBytes/4)]) }
 
-// beforeZero returns what C would see of a string.
+// beforeZero returns the part of s before its first zero byte, as a C function would see it.
 func beforeZero(s string) string {
 	s, _, _ = strings.Cut(s, "\x00")
 	return s

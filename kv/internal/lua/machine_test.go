@@ -15,7 +15,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/reply"
 )
 
-// These results are our own, where Redis's are unspecified or depend on its process.
+// In these cases Redis's result is unspecified or varies between processes, so the test pins our own result.
 func TestDifferencesFromRedis(t *testing.T) {
 	for script, want := range map[string]string{
 		`local r = '' for k in pairs{z = 1, 'x', a = 1, [9] = 1, m = 1} do r = r .. k end return r`: "$5\r\n1za9m\r\n",
@@ -133,7 +133,7 @@ func TestNoFusedInstructions(t *testing.T) {
 	}
 }
 
-// fuzzRun checks that a script ends with one readable reply, and that it does the same again.
+// fuzzRun checks that a script produces exactly one valid reply, and that a second run has the same outcome.
 func fuzzRun(t *testing.T, script string) string {
 	const budget = 200000
 	var m Machine

@@ -9,7 +9,8 @@ import (
 // functionSteps is the cost of a function of package portable.
 const functionSteps = 60
 
-// mathLibrary takes from package math only the functions whose results are exact.
+// mathLibrary returns Lua's math library. It uses Go's package math only for exact functions, because other results
+// vary between processors.
 func mathLibrary() []member {
 	const radiansPerDegree = float64(math.Pi) / 180
 	return []member{

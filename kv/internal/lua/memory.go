@@ -10,7 +10,7 @@ import (
 // counting from that size. Go's collector frees the rest. The measurement uses fixed sizes and no addresses, so all
 // replicas measure at the same instruction and get the same result.
 
-// The sizes that are charged for memory. They are those of a 64-bit processor on every processor.
+// The sizes that are charged for memory. They match a 64-bit processor, and are the same on every processor.
 const (
 	valueBytes   = 24
 	stringBytes  = 16
@@ -22,18 +22,18 @@ const (
 	identityBytes = 2 * entryBytes
 )
 
-// An account is the memory of one run.
+// An account tracks the memory of one run.
 type account struct {
 	// memory is the result of the last measurement, plus all that has been allocated since.
 	memory int
 	// threshold is the value of memory beyond which the next measurement is due.
 	threshold int
-	// held is what the library functions in progress have allocated, and the reply. Only Go variables may refer to
-	// it, so a measurement cannot find it.
+	// held is the memory of the reply and of the library functions in progress. It may be reachable only from Go
+	// variables, so a measurement cannot find it.
 	held int
 
 	measurements uint32
-	blocks       int // how many have been made
+	blocks       int // the number of blocks created so far
 }
 
 // A block identifies the bytes of a string, so that a measurement counts them once however many values share them. It
@@ -86,7 +86,8 @@ func (m *Machine) allocateEach(count, bytes int) {
 // Otherwise a script that is close to the limit would spend its budget on measurements.
 const slackPerStep = 4
 
-// reclaim makes room for an allocation by no longer counting garbage, or ends the run.
+// reclaim measures the memory in use, so that garbage no longer counts. It ends the run if the allocation still does
+// not fit.
 func (m *Machine) reclaim(bytes int64) {
 	if m.edition == FirstEdition || bytes > MaxMemoryBytes {
 		m.exhaustMemory()
@@ -106,7 +107,8 @@ func (m *Machine) exhaustMemory() {
 	m.exhaust(ErrMemory)
 }
 
-// A measurement adds up the objects that a script can reach. It marks each with its number.
+// A measurement adds up the sizes of the objects that a script can reach. It marks each visited object with the
+// measurement's serial number.
 type measurement struct {
 	m      *Machine
 	number uint32

@@ -43,7 +43,7 @@ func TestGarbageIsNotCounted(t *testing.T) {
 	}
 }
 
-// Each script keeps 100 strings of a megabyte, or more, in another way.
+// Each script uses a different way to keep at least 100 strings of one megabyte alive.
 func TestEverythingInUseIsCounted(t *testing.T) {
 	for name, keep := range map[string]string{
 		"item":       `t[i] = s`,
@@ -74,7 +74,7 @@ func TestEverythingInUseIsCounted(t *testing.T) {
 	}
 }
 
-// What a measurement does not count must be garbage for Go's collector too.
+// Memory that a measurement does not count must also be unreachable for Go's garbage collector.
 func TestGarbageIsFreed(t *testing.T) {
 	liveBytes := func() int64 {
 		var stats runtime.MemStats
@@ -107,7 +107,7 @@ func TestGarbageIsFreed(t *testing.T) {
 	}
 }
 
-// A measurement clears the registers that it takes for dead, so a mistake about them would change results.
+// A measurement clears the registers that it considers dead. If it cleared a live register, results would change.
 func TestMeasuringChangesNoResult(t *testing.T) {
 	scripts := append(readCorpus(t), `local function f(a, ...) return a, arg.n, arg[2] end return {f('x', 1, {2})}`)
 	for seed := range uint64(*seeds) {

@@ -13,8 +13,8 @@ func msgpackLibrary() []member {
 	}
 }
 
-// The first bytes of MessagePack values. Where a type has several sizes, the constant is that of the smallest, and
-// each following byte doubles the size.
+// The type bytes of MessagePack. If a type has several sizes, the constant is for the smallest, and each following byte
+// value doubles the size.
 const (
 	packShortMap    = 0x80
 	packShortArray  = 0x90
@@ -48,7 +48,7 @@ func msgpackPack(c call) {
 
 type packer struct{ buffer }
 
-// word appends a first byte and the given number of bytes of n.
+// word appends a type byte, followed by n in the given number of bytes.
 func (p *packer) word(first byte, n uint64, size int) {
 	bytes := [9]byte{first}
 	for i := range size {
@@ -130,7 +130,8 @@ func (p *packer) table(t *table, depth int) {
 	}
 }
 
-// shape returns the number of keys, and the greatest if all are positive integers, or else -1.
+// shape returns the number of keys in a table. It also returns the greatest key if all keys are positive integers, and
+// otherwise -1.
 func (m *Machine) shape(t *table) (count, greatest int) {
 	for key := range m.all(t) {
 		count++
@@ -225,7 +226,7 @@ func (u *unpacker) unpack(depth int) value {
 	return value{}
 }
 
-// announcedRoom is how many elements are allocated before they have been read.
+// announcedRoom limits how many elements are allocated on the basis of a length header, before they have been read.
 const announcedRoom = 16
 
 func (u *unpacker) items(count uint64, depth int) value {

@@ -7,8 +7,9 @@ import (
 	"strings"
 )
 
-// Processors disagree about the sign and payload of NaN, and about converting a number that no integer can hold.
-// The functions of this file hide both, and scripts see numbers as text, bytes or integers only through them.
+// Processors disagree about the sign and payload of NaN, and about converting a number that no integer can hold. The
+// functions of this file hide both differences. Every conversion of a number to text, bytes or an integer must go
+// through them.
 
 // toInt64 truncates n. Like an x86 processor, it returns the least integer if n is out of range.
 func toInt64(n float64) int64 {
@@ -111,11 +112,11 @@ func span(s string, in func(byte) bool, step func(int)) int {
 	return i
 }
 
-// longArithmeticSteps is the cost of a conversion between n and decimal digits that strconv may do with long
-// arithmetic. Its time grows with the square of the exponent.
+// longArithmeticSteps is the cost of converting between n and decimal digits, for which strconv may need
+// arbitrary-precision arithmetic. That time grows with the square of the exponent.
 func longArithmeticSteps(n float64) int {
 	_, exponent := math.Frexp(n)
-	if n == 0 || math.IsInf(n, 0) { // it may have been rounded to that
+	if n == 0 || math.IsInf(n, 0) { // an extreme exponent may have been rounded to zero or infinity
 		exponent = 1100
 	}
 	return 60 + exponent*exponent/200

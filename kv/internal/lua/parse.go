@@ -45,7 +45,8 @@ func parseTokens(tokens []token, pace func(int)) []ast.Stmt {
 	return block
 }
 
-// A pacedReader lets the host suspend the parser. The parser swallows panics, so the reader keeps the host's.
+// A pacedReader lets the host suspend the parser. The parser swallows panics, so the reader saves a panic of the host
+// in order to raise it again.
 type pacedReader struct {
 	text     []byte
 	pace     func(int)

@@ -1,6 +1,7 @@
 package lua
 
-// A matcher matches a Lua pattern by backtracking. Like Lua, it finds a mistake in the pattern only when it gets there.
+// A matcher matches a Lua pattern by backtracking. Like Lua, it reports a malformed pattern only when matching reaches
+// the malformed part.
 type matcher struct {
 	m                *Machine
 	subject, pattern string
@@ -8,7 +9,7 @@ type matcher struct {
 	captures         [32]struct{ start, end int32 }
 }
 
-// The ends of captures that hold no text.
+// Special end positions, for captures that hold no text.
 const (
 	unfinished   = -1
 	positionOnly = -2
@@ -27,7 +28,7 @@ func (p *matcher) matchAt(at int) int {
 	return p.match(at, 0, 0)
 }
 
-// match matches the subject from at against the pattern from item.
+// match matches the subject from the offset at against the pattern from the offset item.
 func (p *matcher) match(at, item, depth int) int {
 	p.m.recurse(depth)
 	for at != noMatch {
@@ -228,7 +229,7 @@ func (p *matcher) accepts(at, item, end int) bool {
 	}
 }
 
-// inSet takes a set without its brackets.
+// inSet reports whether c is in a set, which is given without its brackets.
 func (p *matcher) inSet(c byte, set string) bool {
 	positive := set[0] != '^'
 	if !positive {
@@ -253,7 +254,7 @@ func (p *matcher) inSet(c byte, set string) bool {
 	return !positive
 }
 
-// inClass takes the character after a %.
+// inClass reports whether c is in a class such as %d. The class is given as the character after the %.
 func inClass(c, class byte) bool {
 	var in bool
 	switch class | 0x20 {

@@ -19,7 +19,7 @@ func redisLibrary() []member {
 		// Every write is replicated, so these two have nothing to change.
 		{"set_repl", redisSetReplication},
 		{"replicate_commands", func(c call) { c.push(boolean(true)) }},
-		// These are what Redis does outside its debugger.
+		// These behave as they do in Redis outside its debugger.
 		{"breakpoint", func(c call) { c.push(boolean(false)) }},
 		{"debug", func(call) {}},
 		{"LOG_DEBUG", 0.0}, {"LOG_VERBOSE", 1.0}, {"LOG_NOTICE", 2.0}, {"LOG_WARNING", 3.0},
@@ -41,7 +41,7 @@ func (m *Machine) errorTable(text string) value { return m.wrap("err", m.newStri
 // reject raises an error of the redis library, which is a table.
 func (m *Machine) reject(text string) { m.raise(m.errorTable("ERR " + text)) }
 
-// command converts the arguments to those of a command, or describes what is wrong with them.
+// command converts the Lua arguments to command arguments, or describes what is wrong with them.
 func (c call) command() (args [][]byte, problem string) {
 	if c.args == 0 {
 		return nil, "Please specify at least one argument for this redis lib call"

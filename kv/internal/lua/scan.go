@@ -5,12 +5,12 @@ import (
 	"strings"
 )
 
-// A token is a word of a script.
+// A token is one lexical element of a script.
 type token struct {
 	kind  tokenKind
 	line  int32
-	text  string // as it is written
-	value value  // of a name or a literal
+	text  string // the source text
+	value value  // the value of a name or a literal
 }
 
 type tokenKind uint8
@@ -23,7 +23,7 @@ const (
 	endToken
 )
 
-// A syntaxError ends a compilation. It travels as a panic.
+// A syntaxError ends a compilation. It is thrown as a panic.
 type syntaxError struct {
 	line    int32
 	message string

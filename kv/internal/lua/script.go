@@ -1,8 +1,8 @@
 // Package lua runs the scripts of EVAL: Lua 5.1 with the libraries that Redis provides.
 //
 // Every replica runs a script, so its result, its calls and its cost depend only on the text, the arguments and the
-// answers of the [Host]. They do not depend on the processor, on addresses or on earlier runs. All work is counted
-// in steps and all memory in bytes, and a script cannot catch the end of either budget.
+// answers of the [Host]. They do not depend on the processor, on addresses or on earlier runs. All work is counted in
+// steps and all memory in bytes, and a script cannot catch the error when either budget runs out.
 //
 // A text passes through scan.go, the parser of gopher-lua and compile.go, and becomes the register code that
 // execute.go runs.
@@ -28,11 +28,12 @@ const (
 	maxNesting    = 200   // of blocks, brackets and right-associative operators in a text
 	maxCalls      = 20000 // functions in progress
 	maxCallbacks  = 200   // calls in progress that a library function or an operator has made
-	maxRecursion  = 2000  // within a codec or a pattern
-	maxLibResults = 8000  // of one library function
+	maxRecursion  = 2000  // recursion depth within a codec or a pattern
+	maxLibResults = 8000  // results of one library function
 )
 
-// An Edition is the set of limits of some feature levels. A logged script replays in the edition in which it first ran.
+// An Edition is a version of the interpreter's limits and behavior, which the feature level selects. A logged script
+// replays in the edition in which it first ran.
 type Edition uint8
 
 const (

@@ -79,7 +79,7 @@ func stringRepeat(c call) {
 	c.push(c.builtString(text.String()))
 }
 
-// pushGenerated pushes the string whose bytes a function returns.
+// pushGenerated pushes a string of the given length whose byte i is at(i).
 func (c call) pushGenerated(length int, at func(i int) byte) {
 	out := buffer{m: c.Machine}
 	out.grow(length)
@@ -105,7 +105,7 @@ func changeCase(c call, changes func(byte) bool) {
 	})
 }
 
-// search is string.find or string.match.
+// search implements string.find and string.match.
 func search(c call, find bool) {
 	s, pattern := c.stringArg(1), c.stringArg(2)
 	start := min(max(offset(optional(c, 3, call.longArg, 1), s)-1, 0), len(s))
@@ -195,7 +195,7 @@ func stringReplace(c call) {
 			} else {
 				out.add(p.lookUp(replacement, at, end))
 			}
-			c.held = held + out.text.Len() // the captures are garbage
+			c.held = held + out.text.Len() // the captures no longer count as held memory
 		}
 		at = max(end, at+1)
 	}

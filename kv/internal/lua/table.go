@@ -109,7 +109,7 @@ func (m *Machine) get(t *table, key value) value {
 
 func (m *Machine) item(t *table, i int) value { return m.get(t, integer(i)) }
 
-// field is get for a short name.
+// field is like get, for a short string key.
 func (m *Machine) field(t *table, name string) value {
 	m.steps++
 	return t.field(name)

@@ -157,7 +157,7 @@ func (s sorter) sort(low, high int) {
 	}
 }
 
-// partition takes the pivot from the next to last position, and returns its final position.
+// partition partitions a range around the pivot in its second-to-last position, and returns the pivot's final position.
 func (s sorter) partition(low, high int) int {
 	const invalid = "invalid order function for sorting"
 	pivot := s.at(high - 1)

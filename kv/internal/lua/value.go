@@ -28,7 +28,7 @@ type closure struct {
 
 // An upvalue is a captured variable. It lives in a slot of the stack until its scope ends.
 type upvalue struct {
-	slot   int // or -1
+	slot   int // the stack slot, or -1 after the scope has ended
 	closed value
 	mark   uint32
 }
@@ -79,9 +79,9 @@ func (m *Machine) builtString(s string) value {
 	return m.newBlock(len(s)).value(s)
 }
 
-// substring makes a value of a part of another string. A measurement counts only the part, but shared bytes would keep
-// the whole string alive. So parts are copied from the first measurement on. Until then, all strings together are
-// within the limit.
+// substring returns a value for a part of another string. A measurement counts only the part, but sharing its bytes
+// would keep the whole string alive. So after the first measurement, parts are copied. Before it, sharing is safe,
+// because all strings together are within the limit.
 func (m *Machine) substring(s string) value {
 	if m.measurements == 0 {
 		return m.builtString(s)
@@ -131,7 +131,7 @@ func (m *Machine) toString(v value) (string, bool) {
 	return "", false
 }
 
-// toNumber converts a number or a string that spells one.
+// toNumber converts a number or a numeric string.
 func (m *Machine) toNumber(v value) (float64, bool) {
 	switch p := v.p.(type) {
 	case numeric:

@@ -5,10 +5,12 @@ import (
 	"hash/crc64"
 )
 
-// polynomial is that of CRC-64/Jones, with its bits reversed. Redis inverts neither the initial nor the final value.
+// polynomial is the CRC-64/Jones polynomial, with its bits reversed. Redis inverts neither the initial nor the final
+// value.
 const polynomial = 0x95ac9329ac4bc9b5
 
-// checksumTables are for eight bytes at a time. For this polynomial, package crc64 would rebuild them in every call.
+// checksumTables process eight bytes at a time. For this polynomial, package crc64 would rebuild such tables in every
+// call.
 var checksumTables = func() (t [8]crc64.Table) {
 	t[0] = *crc64.MakeTable(polynomial)
 	for i := 1; i < len(t); i++ {
@@ -43,7 +45,8 @@ func checksumZeros(sum uint64, n int64) uint64 {
 	return sum
 }
 
-// multiply returns the product of two polynomials modulo the checksum's. The highest bit is the constant term.
+// multiply returns the product of two polynomials modulo the checksum's polynomial. The highest bit is the constant
+// term.
 func multiply(a, b uint64) (product uint64) {
 	for ; a != 0; a <<= 1 {
 		if a>>63 != 0 {

@@ -19,7 +19,8 @@ import (
 	"github.com/understudy-kv/understudy/kv/collection"
 )
 
-// A fixture is what a real server has said about the keys in one of its files. testdata/record.sh makes them.
+// A fixture lists the keys in one RDB file of a real server, as that server has described them. testdata/record.sh
+// records the fixtures.
 type fixture []fixtureKey
 
 type fixtureKey struct {
@@ -53,10 +54,10 @@ func shorten(description string) string {
 	return fmt.Sprintf("%.60s... %.12x", description, sha256.Sum256([]byte(description)))
 }
 
-// describe returns all that a key holds as text.
+// describe returns the complete content of a key as text.
 func describe(it *Item) string { return describeAs(it, NewestVersion, true) }
 
-// describeAs leaves out what a server that writes a version of the format cannot say about a stream.
+// describeAs is like describe, but omits the stream details that a server of the given RDB version cannot report.
 func describeAs(it *Item, version int, fullInfo bool) string {
 	typ, lines := "string", []string(nil)
 	switch c := it.Value.Collection.(type) {
@@ -201,7 +202,8 @@ func TestFixtures(t *testing.T) {
 		t.Run(filepath.Base(path), func(t *testing.T) {
 			keys := checkFixture(t, file, want)
 
-			// What we write holds the same. It is read in the smallest pieces, from a stream that continues.
+			// A file from our writer must hold the same data. It is read through a tiny buffer, and a command follows
+			// it, as in a replication stream.
 			const following = "*1\r\n$4\r\nPING\r\n"
 			stream := bufio.NewReaderSize(iotest.HalfReader(bytes.NewReader(append(writeFile(keys), following...))), 16)
 			again := onlyKeys(must(readAll(NewReader(stream))))
@@ -216,7 +218,7 @@ func TestFixtures(t *testing.T) {
 		})
 	}
 	slices.Sort(types)
-	// TestRareEncodings has the types that these servers no longer write.
+	// TestRareEncodings covers the types that these servers no longer write.
 	want := []byte{0, 2, 4, 5, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 24, 25, 26, 27}
 	if types = slices.Compact(types); !bytes.Equal(types, want) {
 		t.Errorf("the fixtures have the types %d, want %d", types, want)

@@ -4,9 +4,9 @@
 // to 15 (Redis 8.10) and of version 80 (Valkey 9). Redis gives each new encoding a new type number, so the data of a
 // later Redis is read too, up to the first unknown type.
 //
-// Replicas call [AppendPayload] and [ReadPayload] while they apply the log. The bytes that the first writes, the
-// payloads that the second accepts, and what both charge to a [Meter] are therefore part of the format of the log.
-// Changing any of them takes a new feature level.
+// Replicas call [AppendPayload] and [ReadPayload] while they apply the log. The bytes that AppendPayload writes, the
+// payloads that ReadPayload accepts, and what both charge to a [Meter] are therefore part of the log format. Changing
+// any of them needs a new feature level.
 package rdb
 
 import "github.com/understudy-kv/understudy/kv/collection"
@@ -84,9 +84,9 @@ const (
 	typeValkeyHashExpiry = 22
 )
 
-// The opcodes, which stand where a type may stand.
+// The opcodes. In a file, they appear in the place of a value's type byte.
 const (
-	opEnterpriseIdle   = 107 // of Redis Enterprise, like the next
+	opEnterpriseIdle   = 107 // this opcode and the next belong to Redis Enterprise
 	opEnterpriseSlot   = 121
 	opHashTemplate     = 242
 	opKeyMetadata      = 243
@@ -105,7 +105,7 @@ const (
 	opEnd              = 255
 )
 
-// The first byte of a length, unless it is below 0x80, and of the special encodings of a string.
+// The first bytes of lengths of 0x80 and above, and of the special string encodings.
 const (
 	length32    = 0x80
 	length64    = 0x81
@@ -123,8 +123,8 @@ const (
 
 // The limits of a store. A key that exceeds one is skipped.
 const (
-	maxValueBytes     = 512 << 20 // of a string
-	maxElementBytes   = 64 << 20  // of a name, a value or a stream entry; a snapshot could not hold more
+	maxValueBytes     = 512 << 20 // the longest string
+	maxElementBytes   = 64 << 20  // the longest name, value or stream entry that a snapshot can hold
 	maxEntryFields    = 1 << 21
 	maxGroupNameBytes = 16 << 10
 )
@@ -133,6 +133,6 @@ const (
 	// maxStoredDeadline is the latest deadline of a hash field that Redis loads.
 	maxStoredDeadline = 1<<48 - 1
 	// maxFieldDeadline, in the year 4199, is the latest that Redis or a store lets a client set. Valkey allows later
-	// deadlines, which become this one.
+	// deadlines, which are clamped to this value.
 	maxFieldDeadline = 1<<46 - 1
 )

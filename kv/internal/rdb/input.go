@@ -16,7 +16,7 @@ const MaxStringBytes = 1 << 30
 // ErrTruncated is the cause of an [Error] if the input ends too early.
 var ErrTruncated = errors.New("the data ends too early")
 
-// A failure ends decoding. It travels as a panic, so that the decoders need not check every byte they read.
+// A failure ends decoding. It is thrown as a panic, so that the decoders need not check every byte they read.
 type failure struct{ err error }
 
 func fail(format string, args ...any) { panic(failure{fmt.Errorf(format, args...)}) }
@@ -36,10 +36,10 @@ func catch(err *error) {
 // next call.
 type input struct {
 	from   *bufio.Reader // nil for a payload
-	window []byte        // the payload, or what from has buffered
-	used   int           // of window
-	start  int64         // the offset of window
-	sum    uint64        // of the bytes before window
+	window []byte        // the payload, or the bytes that from has buffered
+	used   int           // the bytes of window that were consumed
+	start  int64         // the offset of window in the input
+	sum    uint64        // the checksum of the bytes before window
 	meter  Meter
 
 	joined   []byte // for bytes that span windows

@@ -16,10 +16,10 @@ const (
 	unknownCount        = math.MaxUint16
 )
 
-// appendBackLength appends the size of an item, as the servers do that write the versions that we write.
+// appendBackLength appends the size of an item, in the form used by the servers whose RDB versions we write.
 //
-// For the sizes 2¹⁴-1, 2²¹-1 and 2²⁸-1, those servers put a needless zero first. Redis 8.8 and Valkey 9.1 leave it out,
-// and each generation refuses the form of the other. No encoding of such an item suits both.
+// For the sizes 2¹⁴-1, 2²¹-1 and 2²⁸-1, those servers add a redundant leading zero. Redis 8.8 and Valkey 9.1 omit it,
+// and each generation rejects the other's form. No encoding of such an item works for both.
 func appendBackLength(b []byte, size int) []byte {
 	width := 1
 	if size > 127 {

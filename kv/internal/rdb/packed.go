@@ -29,7 +29,7 @@ func (it item) bytes(buffer *digits) []byte {
 	return it.text
 }
 
-// mustNext returns an item that has to follow.
+// mustNext returns the next item, and fails if there is none.
 func mustNext(s sequence) item {
 	it, ok := s.next()
 	if !ok {
@@ -38,7 +38,7 @@ func mustNext(s sequence) item {
 	return it
 }
 
-// nextInteger returns an item that has to follow and to be an integer.
+// nextInteger returns the next item, and fails unless it is an integer.
 func nextInteger(s sequence) int64 {
 	it := mustNext(s)
 	if !it.isInteger {
@@ -47,7 +47,7 @@ func nextInteger(s sequence) int64 {
 	return it.number
 }
 
-// A cursor is what the packed formats have in common.
+// A cursor is the read position and item count, which all packed formats share.
 type cursor struct {
 	format   string
 	rest     []byte
@@ -90,7 +90,7 @@ func bigEndian(b []byte) (n uint64) {
 	return n
 }
 
-// expect notes the count in a header, unless that is the mark for a count that does not fit.
+// expect records the item count from a header, unless the header holds the marker for an unknown count.
 func (c *cursor) expect(count, unknown uint64) {
 	c.expected = int(count)
 	if count == unknown {

@@ -76,12 +76,12 @@ func AppendPayload(b []byte, v Value, m Meter) []byte {
 	return binary.LittleEndian.AppendUint64(e.buf, m.checksum(e.buf[len(b):]))
 }
 
-// ErrFooter says that a payload has an unknown version or a wrong checksum.
+// ErrFooter means that a payload has an unknown version or a wrong checksum.
 var ErrFooter = errors.New("the payload's version or checksum is wrong")
 
-// An UnsupportedError says that a valid payload holds a value that a store cannot hold.
+// An UnsupportedError means that a valid payload holds a value that a store cannot hold.
 type UnsupportedError struct {
-	// What is as [Item.What].
+	// What names the kind of value, like [Item.What].
 	What string
 }
 

@@ -30,8 +30,8 @@ type Item struct {
 	Offset int64
 	// DB is below [Databases] unless the item is skipped.
 	DB int
-	// Key is the name of a key, an auxiliary field, or a skipped function library or module. IsKey tells a skipped
-	// key from other skipped items.
+	// Key is the name of a key, an auxiliary field, or a skipped function library or module. IsKey distinguishes a
+	// skipped key from other skipped items.
 	Key   []byte
 	IsKey bool
 	// ExpiresAt is in milliseconds of Unix time, or zero for never. Keys and hash fields whose deadline has passed
@@ -191,7 +191,7 @@ func (r *Reader) next() (err error) {
 	}
 }
 
-// deadline converts a time in a file, where -1 means never and zero is long ago.
+// deadline converts an expiry time from a file, where -1 means never and zero means long ago.
 func deadline(at int64) int64 {
 	if at == -1 {
 		return 0
@@ -253,7 +253,7 @@ func (r *Reader) function(op byte) {
 	if op == opFunctionPreGA {
 		r.readName()
 		d.string()
-		if d.length() != 0 { // the engine, and whether there is a description
+		if d.length() != 0 { // skips the engine's name, and reads whether a description follows
 			d.string()
 		}
 		d.string()

@@ -19,7 +19,7 @@ import (
 
 const unsupportedFixture = "testdata/unsupported/redis-8.8.rdb"
 
-// summarize returns a sorted line for each item of a file but the auxiliary fields.
+// summarize returns one line for each item of a file, except for auxiliary fields. The lines are sorted.
 func summarize(file []byte, checkOnly bool) (lines []string, err error) {
 	r := NewReader(bufio.NewReaderSize(bytes.NewReader(file), 64))
 	r.CheckOnly = checkOnly
@@ -89,7 +89,8 @@ func rawID(time byte) string {
 	return string(append(make([]byte, 7, idBytes), time, 0, 0, 0, 0, 0, 0, 0, 0))
 }
 
-// The encodings that the servers of the fixtures do not write, or write only in special settings.
+// This test covers the encodings that are missing from the fixtures, because current servers write them rarely or
+// never.
 func TestRareEncodings(t *testing.T) {
 	for name, c := range map[string]struct{ header, body, want string }{
 		"linked list":     {"REDIS0006", "\x01" + key + "\x02\x01a\xc0\x07", `list until 0: "a", "7"`},
@@ -245,7 +246,8 @@ func TestDamageIsFound(t *testing.T) {
 	}
 }
 
-// FuzzReader checks that both modes agree, and that what was read survives the writer and a snapshot.
+// FuzzReader checks that the reader agrees with itself with and without CheckOnly, and that the data survives a round
+// trip through the writer and through a snapshot.
 func FuzzReader(f *testing.F) {
 	f.Add(must(os.ReadFile(unsupportedFixture)))
 	f.Add(fileOf("REDIS0013", "\xf3\x01name", moduleData, "\x0a", key, ziplistA7))
@@ -270,7 +272,7 @@ func FuzzReader(f *testing.F) {
 	})
 }
 
-// FuzzPayload gives each payload a correct checksum.
+// FuzzPayload gives each input a correct checksum, so that it reaches the decoder.
 func FuzzPayload(f *testing.F) {
 	forEachSeed(func(payload []byte) { f.Add(payload[:len(payload)-checksumBytes]) })
 	f.Fuzz(func(t *testing.T, b []byte) {

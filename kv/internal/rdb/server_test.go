@@ -24,8 +24,8 @@ var (
 	record       = flag.Bool("record", false, "make TestServer write the server's fixtures to testdata")
 )
 
-// TestServer exchanges files and payloads with a real server, in both directions. The server's own replies to
-// ordinary commands say what the data is.
+// TestServer exchanges files and payloads with a real server, in both directions. The server's own replies to ordinary
+// commands are the reference for the data.
 func TestServer(t *testing.T) {
 	s := startServer(t)
 	s.fill()
@@ -39,8 +39,8 @@ func TestServer(t *testing.T) {
 	}
 	keys := checkFixture(t, file, want)
 
-	// Valkey loads no version that Redis has introduced after 7.2, and Redis 6 none of our streams. For the
-	// boundary, see appendBackLength.
+	// Valkey cannot load the RDB versions that Redis has introduced after 7.2, and Redis 6 cannot load our streams. For
+	// the boundary, see appendBackLength.
 	keys = slices.DeleteFunc(keys, func(it Item) bool {
 		payload := Payload(it.Value)
 		return int(payload[len(payload)-footerBytes]) > s.loads() || (s.version >= 8.8 && string(it.Key) == "boundary")
@@ -162,10 +162,10 @@ func (s *server) run(commands string) {
 // later is a deadline in the year 2200.
 const later = 7258118400123
 
-// boundary is the length of a string whose item in a listpack has two forms. See appendBackLength.
+// boundary is a string length for which servers disagree about the listpack encoding. See appendBackLength.
 const boundary = 1<<14 - 1 - 5
 
-// fill stores data that takes every encoding of the server.
+// fill stores data in every encoding that the server has.
 func (s *server) fill() {
 	random := rand.New(rand.NewPCG(1, 1))
 	noise := make([]byte, 300)
@@ -228,7 +228,7 @@ func (s *server) fill() {
 	s.run(fmt.Sprintf("XTRIM blocks MAXLEN 245; SELECT 15; SET string1 other; PEXPIREAT string1 %d; SELECT 0", later+1))
 }
 
-// recordKeys returns what the server says about each key.
+// recordKeys returns the server's description of each key.
 func (s *server) recordKeys() (keys fixture) {
 	for db := range Databases {
 		s.do("SELECT", db)
@@ -277,7 +277,8 @@ func (s *server) deadline(key string) int64 {
 	}
 	ttl := must(strconv.ParseInt(s.text("PTTL", key), 10, 64))
 	for _, at := range []int64{later, later + 1, later + 1<<33} {
-		// Older servers report only what is left. Of two close deadlines, the later one is in database 15.
+		// Older servers report only the remaining TTL, so find the known deadline that matches it. Two deadlines are a
+		// millisecond apart, and the later one belongs to the only key in database 15.
 		if off := at - time.Now().UnixMilli() - ttl; ttl > 0 && max(off, -off) < 60_000 && (at == later+1) == (s.text("DBSIZE") == "1") {
 			return at
 		}
@@ -290,7 +291,7 @@ func (s *server) describeStream(key string) (lines []string) {
 		lines = append(lines, fmt.Sprintf("%s %s", entry.Items[0].Text, quoteAll(entry.Items[1])))
 	}
 	if s.version < 6 {
-		return lines // it has no XINFO STREAM FULL
+		return lines // this server lacks XINFO STREAM FULL
 	}
 	info := fieldsOf(s.do("XINFO", "STREAM", key, "FULL", "COUNT", 0))
 	lines = append(lines, fmt.Sprintf("last %s", info["last-generated-id"].Text))

@@ -71,7 +71,7 @@ func (d *decoder) skipArray() {
 
 // skipProducers skips what a stream remembers to detect the repeated entries of idempotent producers.
 func (d *decoder) skipProducers() {
-	d.skipLengths(2) // for how long it remembers entries, and how many
+	d.skipLengths(2) // the duration and the number of remembered entries
 	for producers := d.length(); producers > 0; producers-- {
 		d.meter.element(collection.None, 0)
 		d.string()

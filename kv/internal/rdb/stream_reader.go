@@ -22,11 +22,11 @@ type streamDecoder struct {
 	typ         byte
 	s           *collection.Stream
 	entries     uint64
-	first, last collection.StreamID // among the entries
+	first, last collection.StreamID // the IDs of the first and the last entry
 
-	names  []item   // of the node
-	fields [][]byte // of the entry
-	text   []byte   // the integers among fields
+	names  []item   // the field names of the current node
+	fields [][]byte // the fields of the current entry
+	text   []byte   // the decimal text of the fields that are integers
 }
 
 func (d *decoder) stream(typ byte) {
@@ -124,13 +124,14 @@ func (r *streamDecoder) add(id collection.StreamID) {
 }
 
 func (r *streamDecoder) header() {
-	// Real files exist whose length is slightly off, and Redis loads them. The entries decide.
+	// Real files exist whose length is slightly off, and Redis loads them. So the entries that were read determine the
+	// length.
 	if length := r.length(); length > 0 && r.entries == 0 {
 		fail("a stream claims %d entries but has none", length)
 	}
 	h := collection.StreamHeader{LastID: r.id(), Added: int64(r.entries)}
 	if r.typ >= typeStream2 {
-		r.id() // of the first entry
+		r.id() // the ID of the first entry
 		h.MaxDeletedID, h.Added = r.id(), int64(r.length())
 	}
 	if h.LastID.Less(r.last) {

@@ -16,12 +16,12 @@ type decoder struct {
 	version   int
 	checkOnly bool
 	item      Item
-	templates map[uint64]template // of a file, by ID
+	templates map[uint64]template // the templates of a file, by ID
 
 	chunk     [1][]byte
-	name      []byte // of the element whose value is being read
+	name      []byte // the name of the element whose value is being read
 	numbers   [2]digits
-	elements  int // of the collection so far
+	elements  int // the elements of the current collection so far
 	list      collection.Loader
 	unordered collection.Collector
 }
@@ -44,7 +44,7 @@ func (d *decoder) setString(s []byte) {
 	d.item.Value.Chunks, d.item.Longest = d.chunk[:], len(s)
 }
 
-// checkType fails for a type that cannot even be skipped, because values have no length.
+// checkType fails for an unknown type. Values have no length prefix, so such a value cannot even be skipped.
 func (d *decoder) checkType(typ byte) {
 	switch {
 	case typ == typeModulePreGA:

@@ -66,7 +66,7 @@ func (w *Writer) Close() (final []byte, err error) {
 	e.byte(opEnd)
 	e.flush()
 	final = header(e.version)
-	// The checksum is linear, so the effect of other bytes at the start does not depend on the bytes that follow.
+	// The checksum is linear, so it can be corrected for the changed header without reading the file again.
 	change := checksum(0, header(plainVersion)) ^ checksum(0, final)
 	e.fixed(e.sum ^ checksumZeros(change, e.flushed-headerBytes))
 	e.flush()
@@ -230,7 +230,7 @@ func (e *encoder) hash(key *string, h *collection.Hash) {
 		case at == 0:
 			e.length(0)
 		case at < first:
-			continue // the view hides it
+			continue // the field has expired
 		default:
 			e.length(uint64(at - first + 1))
 		}

@@ -15,7 +15,7 @@ type Node struct {
 	Peer       string // for other nodes and the command line
 	Address    string // for Redis clients
 	Replica    string // the replica port's address, if the cluster has replica ports
-	Standalone string // likewise
+	Standalone string // the standalone port's address, if the cluster has standalone ports
 }
 
 // A ClusterConfig describes a cluster of three processes.
@@ -26,7 +26,7 @@ type ClusterConfig struct {
 	Flags           []string // further flags of serve
 }
 
-// StartCluster returns once the cluster has settled.
+// StartCluster starts three processes, and returns once the cluster has settled.
 func StartCluster(t *testing.T, c ClusterConfig) []Node {
 	t.Helper()
 	freeAddress := func() string { return "127.0.0.1:" + FreePort(t) }

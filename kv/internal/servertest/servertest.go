@@ -23,8 +23,8 @@ func Await(t *testing.T, what string, condition func() bool) {
 	}
 }
 
-// FreePort returns a port of 127.0.0.1, and leaves a connection of that port in TIME_WAIT. For a minute, the kernel
-// then gives the port to nobody who asks for any free port, but a server that names the port can listen on it.
+// FreePort returns a free port of 127.0.0.1, and leaves a connection of that port in TIME_WAIT. For a minute, the
+// kernel then does not assign the port to listeners on port 0, but a server can still bind it explicitly.
 func FreePort(t *testing.T) string {
 	t.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")

@@ -9,7 +9,7 @@ import (
 // Absolute deadlines are drawn from FirstDeadline, the second that begins the year 2200, to DeadlineSpan seconds later.
 const FirstDeadline, DeadlineSpan = 7258118400, 3
 
-// Values at the edges of what Redis parses, and beyond them.
+// Boundary values that Redis just accepts or just rejects.
 var (
 	notNumbers  = []string{"", "x", " 1", "1 ", "1x", "-", "nan", "1,5"}
 	notIntegers = append(strings.Fields("1.5 +1 01 -0 1e2 0x10 9223372036854775808 -9223372036854775809"), notNumbers...)
@@ -68,7 +68,7 @@ func (g *Generator) argument(word string, words []string) string {
 		if g.row.Group == "sorted-set" {
 			return g.integer()
 		}
-		// The greatest that are valid would make values of 512 MiB.
+		// The largest valid offsets would create values of 512 MiB, so they are left out.
 		return g.Mostly(g.IntN(30+g.Size), OneOf(g, notIntegers...), "-1", "#1", "#3", "4294967296", "9223372036854775807")
 	case "encoding":
 		return g.Mostly(OneOf(g, "i", "u")+fmt.Sprint(OneOf(g, 1, 3, 8, 13, 32, 63, 64)), "i0", "i65", "I8", "u", "8")
@@ -100,7 +100,7 @@ func (g *Generator) argument(word string, words []string) string {
 	case "pattern":
 		return g.Mostly(OneOf(g, "*", "*1", "?", "m?", "[hm]*", "[^s]*[0-2]", "s*t*"), oddPatterns...)
 	case "by-pattern":
-		if slices.Contains(words, "ALPHA") { // Redis leaves the order of equal weights open
+		if slices.Contains(words, "ALPHA") { // Redis does not specify the order of equal weights
 			return "nosort"
 		}
 		return OneOf(g, "nosort", g.Prefix+"string*", g.Prefix+"hash*->0")
@@ -118,7 +118,7 @@ func (g *Generator) argument(word string, words []string) string {
 	panic(fmt.Sprintf("no values are known for %q in the usage of %s", word, g.row.Name))
 }
 
-// key is mostly one that was filled for the group of the command.
+// key returns a key, usually one that holds the data type of the command's group.
 func (g *Generator) key() string {
 	group := strings.Replace(g.row.Group, "bitmap", "string", 1)
 	if !slices.Contains(g.Groups, group) || g.OneIn(g.StrayOdds) {

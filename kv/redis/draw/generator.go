@@ -1,5 +1,5 @@
 // Package draw generates random Redis commands from the usage strings of the command table. Most commands are valid and
-// meet the data of earlier commands. The others have values at the edges of what Redis parses, or are damaged.
+// use the data of earlier commands. The others have values at the limits of what Redis parses, or are malformed.
 //
 // The differential tests send these commands to Understudy and to Redis. The black-box clients send them to two families
 // of keys in one cluster. The package is only for these tests, and its API may change. It cannot be internal, because they
@@ -31,7 +31,7 @@ type Generator struct {
 	Size int
 	// Groups are the groups of commands that have keys of their own. The keys are named after them, as in "list0".
 	Groups []string
-	// StrayOdds is how rarely a command names a key of any group instead of its own: once in so many times.
+	// StrayOdds makes one in StrayOdds keys come from a random group instead of the command's own group.
 	StrayOdds int
 	// Prefix is put before every key that a command may write. It must not contain spaces, brackets or bars.
 	Prefix string
@@ -49,7 +49,7 @@ type Generator struct {
 	// The state of the command that is being drawn.
 	row     Row
 	expires bool
-	numKeys int  // the number of keys or fields that it has announced, or 0
+	numKeys int  // the count of keys or fields that an earlier argument has declared, or 0
 	sloppy  bool // its options may repeat or contradict one another
 }
 
@@ -131,7 +131,7 @@ func (g *Generator) Fill(group string) []Command {
 	}
 	name := fillers[group]
 	args := []string{name, key}
-	scores := OneOf(g, 1, g.Size) // ranges by name need equal scores
+	scores := OneOf(g, 1, g.Size) // lexicographic ranges need equal scores
 	for range 1 + g.IntN(g.Size) {
 		switch group {
 		case "string":
@@ -158,7 +158,7 @@ var fillers = map[string]string{
 	"string": "set", "list": "rpush", "set": "sadd", "hash": "hset", "sorted-set": "zadd", "hyperloglog": "pfadd", "geo": "geoadd",
 }
 
-// Outline returns a command that fits the usage of a row, and whose keys and values are their positions.
+// Outline returns a command that fits the usage of a row. Each key and value is the number of its own position.
 func (g *Generator) Outline(row Row) []string {
 	g.numKeys, g.sloppy = 0, false
 	args := row.Words()

@@ -13,7 +13,7 @@ type Streams struct {
 	Redis70 bool
 	// Approximate makes commands trim only with ~, and keeps entries small.
 	Approximate bool
-	// MinIdle is an idle time in milliseconds that no entry reaches by waiting.
+	// MinIdle is an idle time in milliseconds that is too long for any entry to reach during a test.
 	MinIdle int64
 
 	time int // the first part of the newest ID so far

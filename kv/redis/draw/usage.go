@@ -55,7 +55,7 @@ func parseUsage(tokens []string) (term usageTerm, rest []string) {
 	return term, nil
 }
 
-// expand makes the choices of a term, and returns keywords and the names of arguments.
+// expand picks random alternatives in a term, and returns the resulting keywords and argument names.
 func (g *Generator) expand(term usageTerm) (words []string) {
 	if term.word == "numkeys" || term.word == "numfields" {
 		g.numKeys = 1 + g.IntN(3)

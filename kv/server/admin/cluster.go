@@ -30,7 +30,7 @@ const (
 	lifePerPartition   = 500 * time.Microsecond
 	// maxStaleness is for how long after its expiry an observation counts as recent.
 	maxStaleness = 5 * time.Second
-	// silentTimeout is how long a node may take to answer if it has already missed its heartbeats.
+	// silentTimeout is how long a node is given to answer if it has already missed its heartbeats.
 	silentTimeout = 200 * time.Millisecond
 )
 
@@ -93,7 +93,8 @@ func (m *Monitor) observeOnDemand(ctx context.Context, nodes Nodes, self actors.
 	}
 }
 
-// impatientNodes wait only briefly for a silent node, so that a dead node does not delay every observation.
+// impatientNodes wait only briefly for a node that has missed its heartbeats, so that a dead node does not delay every
+// observation.
 type impatientNodes struct {
 	Nodes
 	hearings []wire.Hearing

@@ -20,13 +20,13 @@ import (
 // A State is the health of a node.
 type State struct {
 	wire.NodeStatus
-	// Map is the newest map of the cluster that the node has told.
+	// Map is the newest cluster map that the node has reported.
 	Map ring.Map
 	// LastAnswer is when the node reported its status.
 	LastAnswer time.Time
-	// Problems are what keeps it from being ready.
+	// Problems are the reasons why the node is not ready.
 	Problems []string
-	// LeaderChanges counts how often a replica of the node was seen with another leader.
+	// LeaderChanges counts the leader changes that the monitor has seen at the node's replicas.
 	LeaderChanges uint64
 	// SessionReads is the sum over all replicas that the node has held since it started.
 	SessionReads message.SessionReads
@@ -43,8 +43,7 @@ func (s *State) Ready() bool { return len(s.Problems) == 0 }
 // Loading reports whether the node still reads its data from disk.
 func (s *State) Loading() bool { return !s.Recovered }
 
-// A Monitor polls the status of a node, so that a request by HTTP does not wait for it, and many
-// requests do not keep it busy.
+// A Monitor polls the status of a node, so that HTTP requests neither wait for the node nor add to its load.
 type Monitor struct {
 	newest      atomic.Pointer[State]
 	observation atomic.Pointer[Observation]
@@ -55,20 +54,19 @@ type Monitor struct {
 
 const (
 	pollInterval = time.Second
-	// pollShare limits the polls of a node with so many replicas that one takes long: together they
-	// take one part in so many of the time.
+	// pollShare limits polling to 1/pollShare of the time. This matters on a node with so many replicas that a poll is
+	// slow.
 	pollShare = 50
 	// maxPollInterval keeps probes current after a poll that was slow for another reason, such as a
 	// pause of the process.
 	maxPollInterval = 3 * time.Second
-	// minPollInterval is for a node that has just started.
+	// minPollInterval is the polling interval right after a node has started.
 	minPollInterval = 5 * time.Millisecond
 	// statusTimeout is how long one node may take to report its status.
 	statusTimeout = 2 * time.Second
 )
 
-// StartMonitor begins to poll the node self. It calls caughtUp when that is ready for the first
-// time.
+// StartMonitor begins to poll the node self. It calls caughtUp when the node is ready for the first time.
 func StartMonitor(nodes Nodes, self actors.NodeID, caughtUp func()) *Monitor {
 	m := &Monitor{wanted: make(chan struct{}, 1)}
 	m.observation.Store(&Observation{replaced: make(chan struct{})})
@@ -92,7 +90,7 @@ func (m *Monitor) run(ctx context.Context, r *Readiness, caughtUp func()) {
 			NodeStatus: status, Map: r.nodes.Map().Map, LastAnswer: time.Now(), Problems: problems, LeaderChanges: last.LeaderChanges,
 			SessionReads: last.SessionReads, LockWaits: last.LockWaits, LockTimeouts: last.LockTimeouts,
 		}
-		if err != nil { // its last status is the best that is known
+		if err != nil { // keeps the last known status
 			next.NodeStatus, next.LastAnswer = last.NodeStatus, last.LastAnswer
 		}
 		for _, s := range status.Replicas {
@@ -112,7 +110,8 @@ func (m *Monitor) run(ctx context.Context, r *Readiness, caughtUp func()) {
 		}
 		pause := min(max(pollInterval, pollShare*time.Since(began)), maxPollInterval)
 		if len(problems) > 0 {
-			pause = min(pause/10, max(time.Since(started)/20, minPollInterval)) // a deployment or a test may wait for it
+			// Poll more often while a deployment or a test may be waiting for the node to become ready.
+			pause = min(pause/10, max(time.Since(started)/20, minPollInterval))
 		}
 		select {
 		case <-ctx.Done():
@@ -131,7 +130,7 @@ func addSessionReads(sum *message.SessionReads, last, now message.SessionReads) 
 	sum.Redirected += now.Redirected - last.Redirected
 }
 
-// addLocks does the same for the waits for locks.
+// addLocks is like addSessionReads, for the counters of lock waits.
 func (s *State) addLocks(last, now message.Locks) {
 	if now.Waits < last.Waits || now.Timeouts < last.Timeouts {
 		last = message.Locks{}
@@ -143,30 +142,30 @@ func (s *State) addLocks(last, now message.Locks) {
 // State returns the newest state. It must not be changed.
 func (m *Monitor) State() *State { return m.newest.Load() }
 
-// Close ends the monitor.
+// Close stops the monitor.
 func (m *Monitor) Close() {
 	m.cancel()
 	m.ended.Wait()
 }
 
-// Nodes report their status; a *router.Client is one.
+// Nodes provides the status of each node. A *router.Client implements it.
 type Nodes = status.Nodes
 
-// A Readiness asks a node and the leaders of its replicas for their status, and applies the rules of
-// package [readiness]. It is for one goroutine.
+// A Readiness asks a node and the leaders of its replicas for their status, and applies the rules of package
+// [readiness]. It is not safe for concurrent use.
 type Readiness struct {
 	nodes   Nodes
 	self    actors.NodeID
 	tracker readiness.Tracker
 }
 
-// NewReadiness returns the readiness of the node self.
+// NewReadiness returns a readiness checker for the node self.
 func NewReadiness(nodes Nodes, self actors.NodeID) *Readiness {
 	return &Readiness{nodes: nodes, self: self}
 }
 
-// Check asks the node for its status, and the leaders with which it still has to catch up. It returns
-// that status and why the node is not ready: no problems if it is.
+// Check fetches the status of the node, and of the leaders with which it still has to catch up. It returns the node's
+// status and the reasons why it is not ready. There are no problems if it is ready.
 func (r *Readiness) Check(ctx context.Context) (s wire.NodeStatus, problems []string, err error) {
 	if s, err = r.status(ctx, r.self); err != nil {
 		return s, []string{"the node is not responding"}, err

@@ -18,8 +18,8 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// nodes are three that hold two partitions together, and a third that node 1 has alone. Nodes
-// that are missing do not answer.
+// nodes holds the status of each node in a cluster of three. Two partitions are on all nodes, and a third is only on
+// node 1. A node that is missing from the map does not answer.
 type nodes map[actors.NodeID]wire.NodeStatus
 
 func (nodes) Map() wire.ClusterMap {
@@ -34,15 +34,14 @@ func (n nodes) Status(_ context.Context, id actors.NodeID) (wire.NodeStatus, err
 	return s, nil
 }
 
-// replica is one of a partition that has applied as much, of what a leader has committed as
-// far as it knows.
+// replica returns the status of a replica that has saved, committed and applied its log up to the given index.
 func replica(partition int, role raft.Role, leader raft.ID, applied raft.Index) message.Status {
 	return message.Status{Group: wire.Group(partition), Raft: raft.Status{
 		Role: role, Leader: leader, Last: applied, Commit: applied, Delivered: applied, Durable: applied,
 	}}
 }
 
-// sound returns the nodes when all is well.
+// sound returns the nodes of a healthy cluster.
 func sound() nodes {
 	return nodes{
 		1: {ID: 1, Recovered: true, Replicas: []message.Status{
@@ -54,9 +53,9 @@ func sound() nodes {
 func TestWhatKeepsANodeFromBeingReady(t *testing.T) {
 	for _, c := range []struct {
 		name string
-		// first is how the nodes are when they are looked at first, and later how from then on.
+		// first changes the nodes before the first check, and later changes them before the second check.
 		first, later func(all nodes, self *wire.NodeStatus)
-		want         string // of the last look; empty: it is ready
+		want         string // the problems that the second check reports; empty if the node is ready
 	}{
 		{name: "nothing"},
 		{name: "silence", later: func(all nodes, _ *wire.NodeStatus) { delete(all, 1) }, want: "the node is not responding"},
@@ -102,7 +101,7 @@ func TestWhatKeepsANodeFromBeingReady(t *testing.T) {
 				}
 				s := all[1]
 				how(all, &s)
-				if len(all[1].Replicas) > 0 { // it was not taken away
+				if len(all[1].Replicas) > 0 { // unless the case has removed node 1
 					all[1] = s
 				}
 			}
@@ -118,7 +117,7 @@ func TestWhatKeepsANodeFromBeingReady(t *testing.T) {
 	}
 }
 
-// A node that was started again has to catch up again.
+// A restarted node is not ready until it has caught up again.
 func TestReadinessIsForOneLife(t *testing.T) {
 	all := sound()
 	r := admin.NewReadiness(all, 1)
@@ -132,7 +131,7 @@ func TestReadinessIsForOneLife(t *testing.T) {
 	}
 }
 
-// An elastic is the sound nodes with a directory, which node 2 leads.
+// An elastic is a healthy cluster with a directory group, which node 2 leads.
 type elastic struct {
 	nodes
 	m ring.Map
@@ -168,7 +167,7 @@ func TestReadinessWithDirectory(t *testing.T) {
 	for _, c := range []struct {
 		name  string
 		steps []step // each is followed by a check
-		want  string // of the last
+		want  string // the problems that the last check reports
 	}{
 		{"directory is behind", []step{func(_ *ring.Map, s *wire.NodeStatus) { s.Directory.Raft.Delivered = 9 }},
 			"the directory group: the replica has not caught up with its leader"},

@@ -18,7 +18,7 @@ import (
 const (
 	// MaxConnections is how many connections a [Server] keeps by default.
 	MaxConnections = 16
-	// livenessTimeout is how long ago the last answer of a node may be that counts as alive.
+	// livenessTimeout is how long a node counts as alive after its last answer.
 	livenessTimeout = 30 * time.Second
 )
 
@@ -66,7 +66,7 @@ type Node struct {
 	Expiry      func() time.Time
 }
 
-// A Server answers load balancers, Kubernetes, Prometheus and the like by HTTP.
+// A Server answers the HTTP requests of load balancers, Kubernetes, Prometheus and similar tools.
 type Server struct {
 	http  http.Server
 	ended chan struct{}
@@ -81,16 +81,16 @@ func (c Config) Serve(l net.Listener) *Server {
 		IdleTimeout:    time.Minute,
 		MaxHeaderBytes: 16 << 10,
 		ConnState:      newConnectionPool(cmp.Or(c.Connections, MaxConnections)).track,
-		ErrorLog:       slog.NewLogLogger(c.Log.Handler(), slog.LevelDebug), // about clients that are broken
+		ErrorLog:       slog.NewLogLogger(c.Log.Handler(), slog.LevelDebug), // these errors concern misbehaving clients
 	}}
 	go func() {
 		defer close(s.ended)
-		_ = s.http.Serve(l) // it was closed
+		_ = s.http.Serve(l) // returns when the server is closed
 	}()
 	return s
 }
 
-// Close ends the server and all connections.
+// Close stops the server and closes all connections.
 func (s *Server) Close() {
 	_ = s.http.Close()
 	<-s.ended
@@ -130,7 +130,7 @@ func (c Config) handler() http.Handler {
 	return mux
 }
 
-// writeReadiness answers like the components of Kubernetes: ok, or the problems.
+// writeReadiness responds in the style of Kubernetes components, with "ok" or a list of problems.
 func writeReadiness(w http.ResponseWriter, r *http.Request, s *State) {
 	if !s.Ready() {
 		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
@@ -148,7 +148,7 @@ func writeReadiness(w http.ResponseWriter, r *http.Request, s *State) {
 	}
 }
 
-// loopbackOnly refuses other machines: profiles show what a program does, and cost time.
+// loopbackOnly refuses requests from other machines, because profiles reveal internals and cost CPU time.
 func loopbackOnly(h http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		from, err := netip.ParseAddrPort(r.RemoteAddr)

@@ -23,7 +23,7 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// serve answers for node 1 of all, and returns the URL and what the metrics are read from.
+// serve starts the HTTP server of node 1, and returns its URL and the sources of its metrics.
 func serve(t *testing.T, all admin.Nodes) (url string, s metrics.Sources) {
 	t.Helper()
 	caughtUp := make(chan bool, 1)
@@ -51,7 +51,7 @@ func sourcesOf(t *testing.T, m *admin.Monitor) metrics.Sources {
 	}
 }
 
-// ask sends a request and returns what is answered.
+// ask sends an HTTP request and returns the response.
 func ask(t *testing.T, method, url string) (status int, body string) {
 	t.Helper()
 	request, err := http.NewRequestWithContext(t.Context(), method, url, nil)
@@ -168,7 +168,7 @@ func TestMetricsAreNamedAsPrometheusWants(t *testing.T) {
 	}
 }
 
-// A storeOf answers at once, and remembers the calls as resp uses them: again and again.
+// A storeOf is a store that finishes every call immediately.
 type storeOf struct{ resp.Store }
 
 func (storeOf) Submit(calls []*router.Call) {
@@ -210,7 +210,7 @@ func TestMetricsOfTheCluster(t *testing.T) {
 	e.nodes[1] = self
 	e.m.Members[2].Down, e.m.Members[2].Downtime = true, time.Minute
 	e.m.Owners[2], e.m.Moves = []ring.NodeID{2}, []ring.Move{{Partition: 2, To: []ring.NodeID{2, 1}}}
-	e.nodes[1].Replicas[2].Raft = raft.Status{} // it waits to be added
+	e.nodes[1].Replicas[2].Raft = raft.Status{} // the replica has not been added to its group yet
 	url, _ := serve(t, e)
 	_, body := ask(t, "GET", url+"/metrics")
 	for _, want := range []string{

@@ -78,7 +78,7 @@ type pageReplica struct {
 	State string      `json:"state"`
 	// Lag counts the entries that the leader has committed and this replica has not applied.
 	Lag    raft.Index `json:"lag,omitempty"`
-	Moving string     `json:"moving,omitempty"` // in or out
+	Moving string     `json:"moving,omitempty"` // "in" or "out"
 }
 
 func encodePage(o *Observation, self actors.NodeID) []byte {
@@ -120,7 +120,8 @@ func encodePage(o *Observation, self actors.NodeID) []byte {
 	return text
 }
 
-// moveNotes reports the partitions that are not on their assigned nodes. The matrix shows only the few that move right now.
+// moveNotes reports the partitions that are not on their assigned nodes. The matrix shows only the few that are moving
+// right now.
 func moveNotes(v status.View) []string {
 	misplaced := v.GroupsWhere(func(p int) bool { return p < v.Span() && !ring.SameNodes(v.Owners[p], v.Goal.Owners[p]) })
 	if len(misplaced) == 0 {

@@ -57,23 +57,24 @@ func Handler(r *prometheus.Registry) http.Handler {
 	return promhttp.HandlerFor(r, promhttp.HandlerOpts{Registry: r})
 }
 
-// Sources are what the metrics of a node are read from.
+// Sources are the objects from which a node's metrics are read.
 type Sources struct {
 	Version   string
-	Directory string // of its data
+	Directory string // the data directory
 	Monitor   *admin.Monitor
 	Redis     func() resp.Stats
 	Peers     func() tcp.Stats
 	Syncs     *SyncDurations
 	Commands  *TimedStore
-	// Certificate is the file of that of the node, and Expiry when it ends; nil if it has none.
+	// Certificate is the file of the node's certificate, and Expiry returns when it expires. Expiry is nil if there is
+	// no certificate.
 	Certificate string
 	Expiry      func() time.Time
 	// DeadLetters may be nil.
 	DeadLetters func() uint64
 }
 
-// SyncDurations are how long it took to make batches of the journal durable.
+// SyncDurations is a histogram of the time that it took to make each journal batch durable.
 type SyncDurations struct{ prometheus.Histogram }
 
 // NewSyncDurations returns an empty histogram.
@@ -88,8 +89,7 @@ func NewSyncDurations() *SyncDurations {
 // Record adds one batch.
 func (s *SyncDurations) Record(d time.Duration) { s.Observe(d.Seconds()) }
 
-// maxPartitions is how many partitions have metrics of their own: beyond that they would be
-// too many series.
+// maxPartitions is the most partitions for which per-partition metrics are exported. More would create too many series.
 const maxPartitions = 1024
 
 // A collector turns the state of a node into metrics.
@@ -241,7 +241,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	}
 }
 
-// collectReplicas tells of the replicas, and what needs attention.
+// collectReplicas reports the state of the node's replicas, including their faults.
 func (c collector) collectReplicas(s *admin.State, gauge func(*prometheus.Desc, float64, ...string)) {
 	states := map[string]int{"leader": 0, "follower": 0, "candidate": 0, "damaged": 0, "stopped": 0}
 	leaderless, lag, locked := 0, raft.Index(0), time.Duration(0)
@@ -280,7 +280,7 @@ func (c collector) collectReplicas(s *admin.State, gauge func(*prometheus.Desc, 
 	}
 }
 
-// collectCluster tells what the map says of the whole cluster.
+// collectCluster reports the state of the whole cluster according to the cluster map.
 func (c collector) collectCluster(s *admin.State, gauge func(*prometheus.Desc, float64, ...string)) {
 	m := s.Map
 	states := map[string]int{"active": 0, "joining": 0, "draining": 0, "removing": 0, "down": 0, "dead": 0}
@@ -300,7 +300,7 @@ func (c collector) collectCluster(s *admin.State, gauge func(*prometheus.Desc, f
 	for state, n := range states { // any order: the library sorts them
 		gauge(members, float64(n), state)
 	}
-	for _, h := range s.Hearings { // the map says nothing while the directory group has no majority
+	for _, h := range s.Hearings { // the map is not updated while the directory group has no majority
 		if h.Silent {
 			down = append(down, ring.NodeID(h.Node))
 		}
@@ -336,7 +336,7 @@ func (c collector) collectCluster(s *admin.State, gauge func(*prometheus.Desc, f
 	gauge(warning, boolValue(readiness.CountsOn(m, ring.Directory, s.NodeStatus) && s.Directory.Raft.Leader == raft.None), "directory_no_leader")
 }
 
-// hasFailed reports whether a replica has stopped for good, and is not just loading its snapshot.
+// hasFailed reports whether a replica has stopped permanently, and is not just loading its snapshot.
 func hasFailed(s message.Status) bool { return s.Stopped != "" && s.Stopped != message.Restoring }
 
 func stateOf(stopped bool, s raft.Status) string {
@@ -360,15 +360,15 @@ func boolValue(is bool) float64 {
 	return 0
 }
 
-// A TimedStore measures how long the commands of Redis clients take in a store: of the calls that
-// come together, as those of a pipeline do, the first. Blocking commands are left out.
+// A TimedStore measures the latency of Redis commands in a store. Of the calls that are submitted together, such as a
+// pipeline's, it measures only the first. It ignores blocking commands.
 type TimedStore struct {
 	resp.Store
 	vector        *prometheus.HistogramVec
 	reads, writes prometheus.Observer
 }
 
-// NewTimedStore measures store.
+// NewTimedStore returns a store that measures the calls to store.
 func NewTimedStore(store resp.Store) *TimedStore {
 	v := prometheus.NewHistogramVec(prometheus.HistogramOpts{
 		Name:    "understudy_command_duration_seconds",
@@ -386,7 +386,8 @@ func (d *TimedStore) Submit(calls []*router.Call) {
 	d.Store.Submit(calls)
 }
 
-// observe replaces the Done of a call until it is called, since the call may be used again.
+// observe wraps a call's Done function to record its latency. The wrapper restores the original, because the call may
+// be reused.
 func (d *TimedStore) observe(call *router.Call) {
 	to := d.reads
 	if (kv.Command{Ops: call.Ops}).IsWrite() {

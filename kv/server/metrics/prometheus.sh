@@ -1,7 +1,7 @@
 #!/bin/sh
-# Has Debian's Prometheus scrape three real nodes while one of them is killed, and asks it what
-# it saw. It installs nothing: the package is unpacked into a directory that is removed at the
-# end. Not part of CI: it needs apt-get, curl, redis-cli and a package of 30 MB or more.
+# Runs Debian's Prometheus against three real nodes, kills one node, and checks the scraped metrics.
+# The package is not installed, but unpacked into a temporary directory. CI does not run this script,
+# because it needs apt-get, curl, redis-cli and a download of 30 MB or more.
 #
 #   kv/server/metrics/prometheus.sh [FIRST-PORT]
 set -eu

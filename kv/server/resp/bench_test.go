@@ -13,7 +13,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/wire"
 )
 
-// An instant store answers everything at once and alike.
+// An instant is a store that answers every call immediately, with the same results.
 type instant struct {
 	nodes   wire.ClusterMap
 	results []kv.Result
@@ -30,8 +30,8 @@ func (s *instant) Submit(calls []*router.Call) {
 	}
 }
 
-// BenchmarkPipeline sends pipelines of several depths over loopback. An operation
-// is one command; the client costs about as much as the server.
+// BenchmarkPipeline sends pipelines of several depths over loopback. One benchmark operation is one command. The client
+// uses about as much CPU as the server.
 func BenchmarkPipeline(b *testing.B) {
 	value := strings.Repeat("v", 256)
 	for _, row := range []struct{ name, command, reply string }{

@@ -9,8 +9,8 @@ import (
 
 func TestPipelinedPopsGetOneReplyEach(t *testing.T) {
 	const (
-		jobs        = 40                // more than share one call
-		awaitLeader = "BLPOP q 0.6\r\n" // a new leader gives no turns at first
+		jobs        = 40                // more pops than fit into one call
+		awaitLeader = "BLPOP q 0.6\r\n" // waits until a new leader serves blocked clients
 		pop         = "*3\r\n$5\r\nBLPOP\r\n$1\r\nq\r\n$4\r\n0.01\r\n"
 		popped      = "*2\r\n$1\r\nq\r\n$3\r\njob\r\n"
 		timedOut    = "*-1\r\n"

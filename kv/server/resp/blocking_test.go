@@ -13,7 +13,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/router"
 )
 
-// untilBlocked returns when so many connections wait for an element.
+// untilBlocked waits until count connections are blocked.
 func untilBlocked(t *testing.T, s *Server, count int64) {
 	t.Helper()
 	if !eventually(func() bool { return s.blocked.Load() == count }) {
@@ -26,7 +26,7 @@ func startBlocked(t *testing.T, c Config, commands string) (s *Server, waiter, o
 	t.Helper()
 	s, address := start(t, c)
 	waiter = servertest.Dial(t, address)
-	waiter.Expect("CLIENT ID\r\n"+commands, ":1\r\n") // an earlier reply does not wait
+	waiter.Expect("CLIENT ID\r\n"+commands, ":1\r\n") // this reply is not delayed by the blocked command
 	untilBlocked(t, s, 1)
 	return s, waiter, servertest.Dial(t, address)
 }
@@ -119,7 +119,7 @@ func TestWhatDoesNotBlock(t *testing.T) {
 	})
 }
 
-// After CLUSTERDOWN a library would send the INCR again.
+// The error must not be CLUSTERDOWN, after which a library would resend the whole pipeline and repeat the INCR.
 func TestFailedBlockingAheadOfOthers(t *testing.T) {
 	f := newFake()
 	f.verdict = failing(kv.Do, router.Unavailable)

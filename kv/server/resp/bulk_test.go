@@ -30,7 +30,7 @@ func TestCommandsWithVeryManyKeys(t *testing.T) {
 			keys[i] = fmt.Sprintf(c.format, i)
 			switch i % 4 {
 			case 0:
-				want[i] = fmt.Sprint("$5\r\n", i) // it looks like a reply
+				want[i] = fmt.Sprint("$5\r\n", i) // a value that looks like RESP
 				fill.Set(ctx, keys[i], want[i], 0)
 			case 1:
 				want[i] = ""
@@ -39,7 +39,7 @@ func TestCommandsWithVeryManyKeys(t *testing.T) {
 				fill.SAdd(ctx, keys[i], "member")
 			}
 		}
-		// All of it is one pipeline, which keeps its order.
+		// The reads and the deletion are in the same pipeline as the writes, so they must run in this order.
 		values, present := fill.MGet(ctx, keys...), fill.Exists(ctx, append(keys, keys[0])...)
 		deleted, left := fill.Unlink(ctx, append(keys, keys[0])...), fill.Exists(ctx, keys[0])
 		if _, err := fill.Exec(ctx); err != nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// keyOf returns a key of a partition of the test map.
+// keyOf returns a key that belongs to the given partition of the test map.
 func keyOf(partition int) string {
 	m := testMap()
 	for i := 0; ; i++ {
@@ -81,10 +81,12 @@ func TestNobodyIsSentWhereNobodyCanGo(t *testing.T) {
 	}
 }
 
-// In Redis a node has one role: libraries that read from replicas keep one connection to it.
+// A Redis node is either a master or a replica. Libraries that read from replicas rely on that, and keep one connection
+// per node.
 func TestEachNodeHasOneRole(t *testing.T) {
 	f := newFake()
-	f.nodes.Leaders[2], f.nodes.Leaders[3] = 1, 0 // the first holder stands for a leader that is not known
+	// If a partition's leader is unknown, its first owner is listed instead.
+	f.nodes.Leaders[2], f.nodes.Leaders[3] = 1, 0
 	_, address := start(t, Config{Store: f})
 	node := func(id int) string {
 		return fmt.Sprintf("*4\r\n$8\r\n10.0.0.%d\r\n:7000\r\n$40\r\n%040x\r\n*0\r\n", id, id)
@@ -108,7 +110,7 @@ func TestEachNodeHasOneRole(t *testing.T) {
 	}
 }
 
-// Clients cut an address at its last colon, and take what is before it as it is.
+// Clients split an address at its last colon, and do not strip brackets from the host.
 func TestMovedNamesAnIPv6HostWithoutBrackets(t *testing.T) {
 	f := newFake()
 	f.nodes.Members[1].Redis = "[2001:db8::2]:7000"

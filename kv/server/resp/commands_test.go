@@ -15,11 +15,11 @@ import (
 	"github.com/understudy-kv/understudy/kv/server/resp/internal/parser"
 )
 
-// A row is a command typed by hand and its reply in both versions of the protocol;
-// three is empty where they are equal.
+// A row is an inline command with its expected replies in RESP2 and RESP3. The field three is empty if the replies are
+// equal.
 type row struct{ command, two, three string }
 
-// play types the commands on one connection in each version.
+// play sends the commands and checks their replies, once in RESP2 and once in RESP3, each time on a new server.
 func play(t *testing.T, rows []row) {
 	t.Helper()
 	for _, resp3 := range []bool{false, true} {
@@ -146,7 +146,7 @@ func TestOtherTypes(t *testing.T) {
 	})
 }
 
-// The keys a and x are of one partition, b and c of two others.
+// The keys a and x are in one partition, and b and c are in two other partitions.
 func TestKeysOfSeveralSlots(t *testing.T) {
 	play(t, []row{
 		{"MSET a 1 x 2", "+OK\r\n", ""},
@@ -441,7 +441,7 @@ func TestInfoLeavesOutWhatItCannotCount(t *testing.T) {
 	}
 }
 
-// These are what redis-cli --stat, redis_exporter and dashboards look for.
+// redis-cli --stat, redis_exporter and dashboards read these fields.
 func TestInfoHasWhatMonitorsRead(t *testing.T) {
 	_, address := start(t, Config{})
 	client := servertest.Dial(t, address)

@@ -133,8 +133,8 @@ func TestAConnectionInFlightIsNotReadBeyondItsLimit(t *testing.T) {
 	}
 }
 
-// FuzzConversation sends anything to a server whose calls end in any order, and
-// checks that it keeps serving others.
+// FuzzConversation sends arbitrary bytes to a server whose calls finish in random order, and checks that the server
+// still serves other connections.
 func FuzzConversation(f *testing.F) {
 	store := newFake()
 	store.late = shuffled
@@ -182,7 +182,7 @@ func TestBrowsersAreHungUpOn(t *testing.T) {
 	}
 }
 
-// lines is a log of which each line can be waited for.
+// lines is a log writer that sends each line to a channel, so that a test can wait for it.
 type lines chan string
 
 func (l lines) Write(b []byte) (int, error) {
@@ -190,7 +190,7 @@ func (l lines) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// A handshake may hold no line end, so who waits for one lets the client wait for ever.
+// A TLS handshake may contain no line end. If the server waited for one, the client would hang.
 func TestWhoBeginsWithTLSIsToldThatThereIsNone(t *testing.T) {
 	log := make(lines, 10)
 	_, address := start(t, Config{Log: slog.New(slog.NewTextHandler(log, nil))})
@@ -205,7 +205,7 @@ func TestWhoBeginsWithTLSIsToldThatThereIsNone(t *testing.T) {
 	}
 }
 
-// The hello of the peer protocol holds no line end, so its sender would wait in vain.
+// The handshake of the peer protocol contains no line end. If the server waited for one, the client would hang.
 func TestNodesAndGoClientsAreToldThatThePortIsNotTheirs(t *testing.T) {
 	_, address := start(t, Config{})
 	_, err := tcp.Probe(t.Context(), address, nil)

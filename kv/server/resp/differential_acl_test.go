@@ -8,7 +8,8 @@ import (
 	"testing"
 )
 
-// aclProbes are the users against which every command is tried. Together they reveal the access that it needs.
+// aclProbes are the rules of the users with which every command is tried. Together, their results reveal which key and
+// channel permissions a command needs.
 var aclProbes = []string{"%R~*", "%W~*", "%R~a ~[^a]*", "%W~a ~[^a]*", "~a %R~*", "~a %W~*", "~a", "~b", "&a", "resetkeys"}
 
 func TestDifferentialACL(t *testing.T) {
@@ -21,7 +22,7 @@ func TestDifferentialACL(t *testing.T) {
 		}
 		return want
 	}
-	var rows []string // that Redis 7.0 has too
+	var rows []string // the commands that Redis 7.0 also has
 	for _, row := range readRows(ours.do("COMMAND", "DOCS")) {
 		if redis.do("COMMAND", "INFO", row.Name).items[0].items != nil {
 			rows = append(rows, row.Name)
@@ -117,8 +118,8 @@ const aclConversation = `SET b secret; ACL SETUSER u >pw +@read +set +multi +exe
 	ACL GETUSER u; ACL DRYRUN u get a; ACL DRYRUN default nothing; ACL DRYRUN default get; ACL LOG x; ACL LOG -1; ACL CAT x; CLIENT KILL USER u;
 	ACL SETUSER default >pw; AUTH wrong; AUTH pw; ACL SETUSER default nopass; AUTH pw`
 
-// probeArguments returns calls of a command whose first key is "a" and whose other keys are "b". They need not make
-// sense otherwise.
+// probeArguments returns argument lists for a command, in which the first key is "a" and all other keys are "b". The
+// other arguments need not be valid.
 func probeArguments(redis *endpoint, name string) (calls [][]string) {
 	words := strings.Split(name, "|")
 	tails := []string{"a", "a b", "a b b", "a b b b", "a b b b b", "a b b b b b", "a b b b b b b", "2 a b", "2 a b b", "0 2 a b", "0 2 a b b", "a 1 b"}

@@ -10,12 +10,12 @@ import (
 	"github.com/understudy-kv/understudy/kv/redis/draw"
 )
 
-// A sequence is what two connections send to an empty server.
+// A sequence is a list of commands that two connections send to an empty server.
 type sequence struct {
 	protocol int
 	steps    []drawnStep
 	scripted bool // each data command is called by a script
-	anyError bool // errors are equal whatever their texts
+	anyError bool // the texts of errors are not compared
 }
 
 // A drawnStep is one command.
@@ -24,7 +24,7 @@ type drawnStep struct {
 	row     string
 	args    []string
 	fills   bool // its arguments are a key and any number of elements
-	expires bool // it gives a key one millisecond, which passes before the next step
+	expires bool // it sets a TTL of one millisecond, which passes before the next step
 }
 
 // String returns lines to paste into redis-cli.
@@ -51,7 +51,7 @@ func (s drawnStep) String() string {
 
 const stepsPerSequence = 200
 
-// A generator draws a sequence.
+// A generator builds a random sequence.
 type generator struct {
 	*draw.Generator
 	steps []drawnStep
@@ -63,7 +63,7 @@ func newGenerator(seed uint64) *generator {
 	return g
 }
 
-// drawSequence fills some keys, and then draws commands, half of them of one group.
+// drawSequence fills some keys and then draws random commands. Half of the commands come from one command group.
 func drawSequence(seed uint64, rows []draw.Row) sequence {
 	g := newGenerator(seed)
 	g.Size = draw.OneOf(g.Generator, 3, 3, 8, 8, 30, 700)
@@ -104,7 +104,7 @@ func drawSequence(seed uint64, rows []draw.Row) sequence {
 	return sequence{protocol: 2 + int(seed%2), steps: withoutWatchedSwaps(seed, g.steps)}
 }
 
-// fill adds to a key what belongs there, and may give it a TTL.
+// fill adds elements to a key of the group's data type, and sometimes gives the key a TTL.
 func (g *generator) fill(group string) {
 	for i, c := range g.Fill(group) {
 		g.steps = append(g.steps, drawnStep{row: c.Row, args: c.Args, fills: i == 0})

@@ -8,13 +8,15 @@ import (
 	"github.com/understudy-kv/understudy/kv/notify"
 )
 
-// recordEvents turns all keyspace notifications on. The function that it returns ends the recording, with the help of
-// another connection, and returns the events. Several partitions order only the events of each key, so byKey groups them.
+// recordEvents enables all keyspace notifications and subscribes to them. The returned function publishes an end marker
+// on another connection, and returns the events before it. With several partitions, only the events of each key are
+// ordered, so byKey sorts the events by key.
 func recordEvents(t *testing.T, server string, s sequence) (finish func(other *endpoint, byKey bool) []observation) {
-	// When Redis removes an expired key is open, and a flush may come first.
+	// Redis does not specify when it removes an expired key, and a flush may remove the key first.
 	ignored := []string{"expired"}
 	if slices.ContainsFunc(s.steps, func(step drawnStep) bool { return strings.HasSuffix(step.row, inRedis70) }) {
-		ignored = append(ignored, "createconsumer", "delconsumer") // Redis 7.0 waits until it has entries for the consumer
+		// Redis 7.0 creates a consumer only when it has entries for that consumer.
+		ignored = append(ignored, "createconsumer", "delconsumer")
 	}
 	e := dialEndpoint(t, server)
 	e.expect("CONFIG SET notify-keyspace-events KEAn", "OK", "PSUBSCRIBE *", "psubscribe")

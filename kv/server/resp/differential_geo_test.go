@@ -28,7 +28,7 @@ func TestDifferentialHyperLogLogsAndGeo(t *testing.T) {
 	}
 }
 
-// add appends a command, and sometimes replaces one of its arguments behind the key.
+// add appends a command, and sometimes replaces an argument after the key with an invalid value.
 func (g *generator) add(parts ...any) {
 	args := strings.Fields(fmt.Sprintln(parts...))
 	if len(args) > 2 && args[0] != "pfmerge" && g.OneIn(12) {
@@ -48,9 +48,10 @@ func (g *generator) drawHyperLogLogs() {
 		if g.OneIn(5) {
 			g.add("pfmerge", key(), key(), key())
 		}
-		g.add("pfcount", key(), key()) // with one key, Redis would change the header
+		g.add("pfcount", key(), key()) // with a single key, Redis would cache the count in the value
 	}
-	// Equal neighbours may be grouped into runs in several ways, so the dump must not see sparse strings.
+	// The sparse encoding can represent one HyperLogLog in several ways, so delete the keys before the final dump
+	// compares their bytes.
 	for i := range 4 {
 		name := fmt.Sprint("hll", i)
 		g.steps = append(g.steps, drawnStep{row: "pfcount", args: []string{"pfcount", name}}, drawnStep{row: "del", args: []string{"del", name}})

@@ -13,14 +13,14 @@ import (
 	"github.com/understudy-kv/understudy/kv/reply"
 )
 
-// An observation is the reply to a step, without what Redis leaves open.
+// An observation is the reply to a step, without the details that Redis leaves unspecified.
 type observation struct {
 	step  drawnStep
 	reply respValue
 }
 
-// play empties a server, sends it a sequence, and reads all that it holds then. Consecutive steps of a
-// connection are one pipeline.
+// play empties a server, sends it a sequence, and then reads all its data. Consecutive steps of one connection are sent
+// as one pipeline.
 func play(t *testing.T, server string, s sequence, eventsByKey bool) (seen []observation) {
 	var conns [3]*endpoint // the last is never in a transaction
 	for i := range conns {
@@ -49,7 +49,8 @@ func play(t *testing.T, server string, s sequence, eventsByKey bool) (seen []obs
 	return slices.Concat(seen, e.drain(), conns[2].dumpDatabases(), events(conns[2], eventsByKey))
 }
 
-// An observer carries out a step that takes further commands or a pause. Transactions go without these.
+// An observer runs a step whose reply can be compared only with the help of further commands or a pause. Such steps are
+// left out of transactions.
 type observer func(*endpoint, drawnStep) respValue
 
 func observerOf(step drawnStep) observer {
@@ -74,7 +75,8 @@ func (s drawnStep) has(option string) bool {
 	return slices.ContainsFunc(s.args, func(arg string) bool { return strings.EqualFold(arg, option) })
 }
 
-// observeScan follows the cursor to its end, because the pages are open, and so are repetitions.
+// observeScan follows the cursor to its end, because Redis specifies neither the page boundaries nor whether elements
+// repeat.
 func observeScan(e *endpoint, step drawnStep) respValue {
 	args, cursor, width := slices.Clone(step.args), 2, 1
 	switch step.row {
@@ -102,7 +104,8 @@ func observeScan(e *endpoint, step drawnStep) respValue {
 	}
 }
 
-// observeRandom blanks the elements that may have been chosen, and leaves those that may not.
+// observeRandom replaces each element that is a valid random choice with "(any)". An invalid element stays, and so
+// causes a difference.
 func observeRandom(e *endpoint, step drawnStep) respValue {
 	args := append(slices.Clone(step.args), "", "")
 	key, repeats := args[1], strings.HasPrefix(args[2], "-")
@@ -121,7 +124,8 @@ func observeRandom(e *endpoint, step drawnStep) respValue {
 	}
 	before, reply := e.do(list...), e.do(step.args...)
 	if step.row == "spop" && reply.succeeded() {
-		// What was popped and what is left make up what was there. What is left differs, so it goes.
+		// The popped and the remaining members must add up to the original set. The servers keep different members, so
+		// the key is deleted.
 		reply = respValue{kind: '*', items: []respValue{reply, e.do(list...), e.do("DEL", key)}}
 	}
 	available := map[string]bool{}
@@ -139,7 +143,7 @@ func observeRandom(e *endpoint, step drawnStep) respValue {
 	return reply
 }
 
-// observeLex leaves out a range by name unless all scores are equal: only then is it defined.
+// observeLex skips a lexicographic range unless all scores are equal, because the result is otherwise undefined.
 func observeLex(e *endpoint, step drawnStep) respValue {
 	for _, key := range step.args[1:min(3, len(step.args))] {
 		all := e.do("ZRANGE", key, "0", "-1", "WITHSCORES")
@@ -150,7 +154,7 @@ func observeLex(e *endpoint, step drawnStep) respValue {
 	return e.do(step.args...)
 }
 
-// observeSort leaves out a SORT that keeps the order of a set.
+// observeSort skips a SORT BY on a set, whose result may depend on the set's internal order.
 func observeSort(e *endpoint, step drawnStep) respValue {
 	e.do("SCAN", "0") // clears errno: Redis's SORT fails if any earlier command has left ERANGE there
 	if step.has("BY") && e.do("TYPE", step.args[1]).text == "set" {
@@ -159,7 +163,7 @@ func observeSort(e *endpoint, step drawnStep) respValue {
 	return e.do(step.args...)
 }
 
-// observeKeys scans first: Redis counts a key that has expired until something looks at it.
+// observeKeys scans first, because Redis counts an expired key until a command accesses it.
 func observeKeys(e *endpoint, step drawnStep) respValue {
 	e.do("SCAN", "0", "COUNT", "1000")
 	return normalize(step, e.do(step.args...))
@@ -170,7 +174,7 @@ func observeExpiry(e *endpoint, step drawnStep) respValue {
 	return e.do(step.args...)
 }
 
-// normalize removes from a reply what Redis leaves open.
+// normalize removes the details that Redis leaves unspecified from a reply.
 func normalize(step drawnStep, v respValue) respValue {
 	if strings.HasPrefix(step.row, "x") {
 		return normalizeStream(step, v)
@@ -179,7 +183,7 @@ func normalize(step drawnStep, v respValue) respValue {
 	case "keys", "smembers", "sinter", "sunion", "sdiff":
 		v.items = sortGroups(v.items, 1)
 	case "hkeys", "hvals":
-		if len(v.items) > 400 { // it may have been too large for an order
+		if len(v.items) > 400 { // a hash of this size may have lost its insertion order
 			v.items = sortGroups(v.items, 1)
 		}
 	case "hgetall": // a script returns a map in any order
@@ -190,7 +194,7 @@ func normalize(step drawnStep, v respValue) respValue {
 		if v.kind == '%' { // a script returns a map in any order
 			v.items = sortGroups(v.items, 2)
 		}
-	case "exec": // we go on to say which error it was
+	case "exec": // our error also names the first failed command
 		v.text, _, _ = strings.Cut(v.text, " The first: ")
 	case "ttl", "expiretime":
 		v.unit = time.Second
@@ -204,33 +208,35 @@ func normalize(step drawnStep, v respValue) respValue {
 	return v
 }
 
-// sortGroups sorts a list whose elements are width items each.
+// sortGroups sorts items in groups of the given width, such as pairs of a field and a value.
 func sortGroups(items []respValue, width int) []respValue {
 	byText := func(a, b []respValue) int { return strings.Compare(a[0].text, b[0].text) }
 	return slices.Concat(slices.SortedFunc(slices.Chunk(items, width), byText)...)
 }
 
-// An endpoint is a connection that keeps the types of replies apart, as libraries do not.
+// An endpoint is a connection to one of the compared servers. It collects steps into a pipeline, and tracks
+// transactions in order to normalize the replies inside EXEC.
 type endpoint struct {
 	*servertest.Conn
 	t       *testing.T
 	unsent  []drawnStep
 	inMulti bool
 	queued  []drawnStep // since MULTI
-	script  string      // unless empty, it calls the drawn commands
+	script  string      // if set, drawn commands are called through this script
 }
 
 func dialEndpoint(t *testing.T, server string) *endpoint {
 	return &endpoint{Conn: servertest.Dial(t, server), t: t}
 }
 
-// do returns the reply to a command as it is. The pipeline must be empty.
+// do sends a command and returns its reply without normalizing it. The pipeline must be empty.
 func (e *endpoint) do(args ...string) respValue {
 	e.send(drawnStep{args: args})
 	return e.drain()[0].reply
 }
 
-// expect sends each command, whose words are separated by spaces, and checks that its reply contains the next text.
+// expect takes pairs of a command and a text. It sends each command, split at spaces, and checks that the formatted
+// reply contains the text.
 func (e *endpoint) expect(commandsAndReplies ...string) {
 	e.t.Helper()
 	for pair := range slices.Chunk(commandsAndReplies, 2) {
@@ -245,7 +251,8 @@ func (e *endpoint) next() respValue { return respValueOf(e.Receive()) }
 
 func (e *endpoint) send(step drawnStep) { e.unsent = append(e.unsent, step) }
 
-// neverScripted are the rows that are sent directly even in a scripted sequence. Steps without a row are not drawn.
+// neverScripted are the commands that are sent directly even in a scripted sequence. The empty name stands for steps
+// that the test adds itself.
 var neverScripted = []string{"", "multi", "exec", "discard", "watch", "unwatch", "randomkey", "swapdb", "memory|purge"}
 
 // drain writes the pipeline and reads its replies.
@@ -281,7 +288,7 @@ func (e *endpoint) drain() (seen []observation) {
 	return seen
 }
 
-// dump reads every key as every type.
+// dump reads every key with the read command of every data type.
 func (e *endpoint) dump() []observation {
 	e.send(drawnStep{row: "keys", args: []string{"keys", "*"}})
 	keys := e.drain()
@@ -296,11 +303,11 @@ func (e *endpoint) dump() []observation {
 
 // A respValue is a reply, or a part of one.
 type respValue struct {
-	kind  byte // its first byte
+	kind  byte // the RESP type byte
 	null  bool
 	text  string
 	items []respValue
-	unit  time.Duration // of a number that depends on a clock
+	unit  time.Duration // set if the number is a time that depends on the server's clock
 }
 
 func respValueOf(decoded reply.Value) respValue {
@@ -321,8 +328,8 @@ func (v respValue) String() string {
 	return fmt.Sprintf("%c%q", v.kind, v.text)
 }
 
-// equal compares replies that were given up to elapsed apart. Times may differ by so much, except for
-// deadlines that were given as such.
+// equal compares two replies that were received at most elapsed apart. Times may differ by that much, but absolute
+// deadlines from the generator must match exactly.
 func (v respValue) equal(want respValue, elapsed time.Duration) bool {
 	if v.unit != 0 && v.kind == ':' && want.kind == ':' {
 		a, _ := strconv.ParseInt(v.text, 10, 64)
@@ -341,7 +348,7 @@ func (v respValue) succeeded() bool {
 	return len(v.items) > 0 || (v.kind == '$' && !v.null) || (v.kind != '-' && v.text != "" && v.text != "QUEUED")
 }
 
-// fields returns the items as names and their values.
+// fields interprets the items as alternating names and values.
 func (v respValue) fields() map[string]respValue {
 	fields := map[string]respValue{}
 	for pair := range slices.Chunk(v.items, 2) {

@@ -39,7 +39,7 @@ func TestDifferentialStreams(t *testing.T) {
 	}
 }
 
-// inRedis70 ends the row of a step whose reply is compared with that of Redis 7.0.
+// inRedis70 is appended to the row name of a step whose reply is compared with a reply from Redis 7.0.
 const inRedis70 = " (7.0)"
 
 var streamKeyTemplates = []string{
@@ -49,7 +49,8 @@ var streamKeyTemplates = []string{
 func drawStreamSequence(seed uint64, old bool) sequence {
 	g := newGenerator(seed)
 	g.Streams.Redis70 = old
-	// Approximate sequences delete nothing, because Redis counts deleted entries towards a block.
+	// Sequences that trim approximately contain no XDEL, because Redis counts deleted entries towards the size of a
+	// block.
 	g.Size, g.Streams.Approximate = draw.OneOf(g.Generator, 4, 10, 10, 350), g.OneIn(4)
 	g.addStream(0, g.Template("set string 1"))
 	for _, key := range []string{"stream0", "stream1"} {
@@ -105,7 +106,8 @@ func normalizeStream(step drawnStep, v respValue) respValue {
 	return v
 }
 
-// roughly marks milliseconds that depend on when a command ran. Only positive numbers may differ.
+// roughly marks a number of milliseconds that depends on when a command ran. It turns 0 into 1, because
+// [respValue.equal] tolerates differences only between positive numbers.
 func roughly(v respValue) respValue {
 	if v.text == "0" {
 		v.text = "1"
@@ -114,7 +116,7 @@ func roughly(v respValue) respValue {
 	return v
 }
 
-// normalizeStreamInfo takes a reply of XINFO, or a part of one that is a map or a list of maps.
+// normalizeStreamInfo normalizes a reply to XINFO, or a nested map or list of maps in such a reply.
 func normalizeStreamInfo(v respValue, old bool) respValue {
 	if len(v.items) == 0 || v.items[0].kind != '$' {
 		for i := range v.items {

@@ -37,7 +37,7 @@ var notDrawn = strings.Fields(`acl asking auth client cluster command config fun
 	memory|stats object|freq object|idletime quit readonly readwrite reset role slowlog time wait lastsave module lolwut memory|malloc-stats
 	replconf sync monitor publish spublish pubsub subscribe psubscribe ssubscribe unsubscribe punsubscribe sunsubscribe`)
 
-// notInRedis are the rows that Redis 7.0 does not have.
+// notInRedis are the commands that Redis 7.0 does not have.
 var notInRedis = strings.Fields(`cas client|capa client|no-touch client|setinfo cluster|myshardid waitaof
 	sentinel|get-master-addr-by-name sentinel|master sentinel|masters sentinel|replicas sentinel|sentinels sentinel|slaves
 	hexpire hexpireat hexpiretime hpersist hpexpire hpexpireat hpexpiretime hpttl httl delex delifeq hgetdel hgetex hsetex msetex`)
@@ -45,7 +45,7 @@ var notInRedis = strings.Fields(`cas client|capa client|no-touch client|setinfo 
 // withoutNewerOptions removes from a usage the options that Redis 7.0 does not have.
 var withoutNewerOptions = strings.NewReplacer(" [WITHSCORE]", "", " [NOVALUES]", "", " | IFEQ value", "")
 
-// otherInfo are the rows that are described differently on purpose.
+// otherInfo are the commands whose COMMAND INFO deliberately differs from Redis's.
 var otherInfo = []string{
 	"command|getkeys",         // takes a command without arguments
 	"command|getkeysandflags", // likewise
@@ -137,11 +137,11 @@ func TestDifferentialRedis8(t *testing.T) {
 		s, servers := drawSequence(seed, rows), pairs.of(seed)
 		s.anyError = true
 		s.steps = slices.DeleteFunc(s.steps, func(step drawnStep) bool {
-			// For a deadline in the past, SET announces the events of Redis 7.4, which we report. Redis 8.8 omits most of them.
+			// For a deadline in the past, our SET sends the keyspace events of Redis 7.4. Redis 8.8 omits most of them.
 			if step.row == "set" && (step.has("EXAT") || step.has("PXAT")) {
 				return true
 			}
-			// Like Valkey, we refuse two conditions in any order.
+			// Like Valkey, we reject a SET with two conditions, whatever their order.
 			return step.expires || (step.has("IFEQ") && (step.has("NX") || step.has("XX")))
 		})
 		same, d := servers.compare(t, s)
@@ -189,7 +189,7 @@ func startNode(t *testing.T, partitions int) string {
 	return startLocal(t, 1, partitions).RedisAddrs()[0]
 }
 
-// readRows returns the rows in our reply to COMMAND DOCS that Redis has too.
+// readRows parses our reply to COMMAND DOCS, and returns the commands that Redis also has.
 func readRows(docs respValue) (rows []draw.Row) {
 	commands := docs.fields()
 	for _, name := range slices.Sorted(maps.Keys(commands)) {
@@ -207,7 +207,7 @@ func readRows(docs respValue) (rows []draw.Row) {
 	return rows
 }
 
-// routingFlags are the flags by which libraries decide where to send a command, and whether again.
+// routingFlags are the flags by which libraries decide where to send a command, and whether to retry it.
 var routingFlags = []string{"write", "readonly", "denyoom", "fast", "blocking", "movablekeys"}
 
 func commandInfo(e *endpoint, name string) string {
@@ -239,7 +239,7 @@ type serverPair struct {
 // tag, so nearly all pipelines, transactions and commands with several keys span the partitions of the second node.
 type serverPairs []serverPair
 
-// startPairs accepts the versions that [startRedis] does.
+// startPairs starts Redis and the nodes. The versions are passed to [startRedis].
 func startPairs(t *testing.T, versions ...string) serverPairs {
 	return pairWith(t, startRedis(t, versions...))
 }
@@ -255,7 +255,8 @@ func pairWith(t *testing.T, redis string) (pairs serverPairs) {
 	return pairs
 }
 
-// of returns the last pair for two seeds in seven. That period is independent of the other choices that a seed makes.
+// of selects the pair for a seed. Two seeds in seven get the last pair. Seven is coprime to the periods of the other
+// choices that depend on the seed.
 func (p serverPairs) of(seed uint64) serverPair {
 	if seed%7 == 1 || seed%7 == 5 {
 		return p[len(p)-1]
@@ -275,7 +276,7 @@ func (p serverPair) compare(t *testing.T, s sequence) ([]observation, *differenc
 	began := time.Now()
 	ours, redis := play(t, p.ours, s, p.partitions > 1), play(t, p.redis, s, p.partitions > 1)
 	elapsed := time.Since(began)
-	for i := range redis { // the lengths differ only after the replies to KEYS have
+	for i := range redis { // if the lengths differ, an earlier reply to KEYS differs too
 		if s.anyError {
 			ours[i].reply, redis[i].reply = withoutErrorTexts(ours[i].reply), withoutErrorTexts(redis[i].reply)
 		}
@@ -296,7 +297,8 @@ func withoutErrorTexts(v respValue) respValue {
 	return v
 }
 
-// shrink removes steps, then elements that fill a collection, for as long as the servers differ.
+// shrink minimizes a sequence on which the servers differ. It first removes steps, and then elements from the commands
+// that fill collections.
 func (p serverPair) shrink(t *testing.T, s sequence, d *difference) (sequence, *difference) {
 	t.Logf("shrinking a sequence that differs\n%v", d)
 	differs := func(steps []drawnStep) bool {
@@ -320,8 +322,8 @@ func (p serverPair) shrink(t *testing.T, s sequence, d *difference) (sequence, *
 	return s, d
 }
 
-// removeRuns offers a list without ever shorter runs of it, and goes on from each that is accepted.
-// The lengths are powers of two, so that pairs stay together.
+// removeRuns tries to remove ever shorter ranges from a list, and keeps each removal for which accept returns true. The
+// range lengths are powers of two, so that field-value pairs stay together.
 func removeRuns[T any](list []T, accept func([]T) bool) {
 	for n := 256; n > 0; n /= 2 {
 		for end := len(list); end >= n; end -= n {

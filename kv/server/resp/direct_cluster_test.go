@@ -17,7 +17,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/simtest"
 )
 
-// directReads returns how many reads a node has answered directly, or zero if it does not say.
+// directReads returns how many reads a node has answered directly, or zero if INFO fails.
 func directReads(ctx context.Context, rdb *redis.Client) int {
 	n, _ := strconv.Atoi(rdb.InfoMap(ctx, "stats").Item("Stats", "total_direct_reads"))
 	return n

@@ -14,13 +14,13 @@ import (
 	"github.com/understudy-kv/understudy/kv/router"
 )
 
-// A leased store is a fake that answers direct reads. It runs other calls in order but late, so a direct read that
-// does not wait for them overtakes them.
+// A leased is a fake store that also answers direct reads. It runs other calls in order but with a delay, so a direct
+// read that failed to wait for them would overtake them.
 type leased struct {
 	*fake
 	submitted chan []*router.Call
 	asked     atomic.Int64
-	answered  atomic.Uint64        // operations
+	answered  atomic.Uint64        // the number of operations that were read directly
 	declines  func(nth int64) bool // may be nil
 }
 
@@ -104,7 +104,7 @@ func TestDirectReadsNeedALogin(t *testing.T) {
 	}
 }
 
-// The lease ends and returns, or the replica is busy, at every position of a pipeline.
+// The store declines direct reads at every position of a pipeline, as it does when it is busy or has no lease.
 func TestPipelineKeepsItsOrderWhenDirectReadsAreDeclined(t *testing.T) {
 	s, address := startLeased(t, Config{MaxInFlight: 8}, func(nth int64) bool { return nth%23 < 2 })
 	client := servertest.Dial(t, address)
@@ -157,7 +157,7 @@ func TestDirectReadsAreCounted(t *testing.T) {
 	}
 }
 
-// The socket takes only a part of the replies, so the rest passes through the writer and its backlog.
+// The replies do not fit into the socket buffer, so the rest goes through the connection's writer and its backlog.
 func TestDirectReadsOfAClientThatReadsLate(t *testing.T) {
 	const reads = 3000
 	value := strings.Repeat("v", 8<<10)
@@ -184,7 +184,8 @@ func TestDirectReadsOfAClientThatReadsLate(t *testing.T) {
 func TestUnreadDirectRepliesAreLimited(t *testing.T) {
 	s, address := startLeased(t, Config{MaxUnreadBytes: 1 << 20, MemoryTimeout: 10 * time.Millisecond}, nil)
 	servertest.Exchange(t, address, "SET a "+strings.Repeat("v", 8<<10)+"\r\n")
-	const reads = 4 << 20 // their 28 MiB do not fit into the buffers of the sockets, so the server must drop them
+	// These 28 MiB of commands exceed the socket buffers, so the write ends only if the server discards them.
+	const reads = 4 << 20
 	servertest.Dial(t, address).SendRaw(strings.Repeat("GET a\r\n", reads))
 	if n := s.Stats().DirectReads; n == 0 || n > 10_000 {
 		t.Errorf("%d reads were answered for a client that takes no replies", n)

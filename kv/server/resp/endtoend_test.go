@@ -21,9 +21,8 @@ type machine struct {
 	stop  func()
 }
 
-// patience is how long an operation may take. These tests are about what is answered, and
-// three servers that sync megabytes on a busy machine may need longer than the five seconds
-// of production.
+// patience is how long an operation may take. These tests check replies and not speed, and three servers that sync
+// megabytes on a busy machine may need longer than the default of five seconds.
 const patience = 30 * time.Second
 
 // startLocal runs a cluster until the test ends.
@@ -56,13 +55,14 @@ func must[T any](v T, err error) func(*testing.T) T {
 	}
 }
 
-// single connects to one node, cluster to all. Neither repeats anything by itself.
+// single returns a client of one node, which never retries a command.
 func single(t *testing.T, m *machine) *redis.Client {
 	c := redis.NewClient(&redis.Options{Addr: m.redis, MaxRetries: -1, ReadTimeout: 2 * patience})
 	t.Cleanup(func() { c.Close() })
 	return c
 }
 
+// cluster returns a Redis Cluster client of all nodes.
 func cluster(t *testing.T, machines []*machine) *redis.ClusterClient {
 	options := redis.ClusterOptions{ReadTimeout: 2 * patience}
 	for _, m := range machines {
@@ -91,7 +91,7 @@ func TestARealClusterAnswersEveryKindOfClient(t *testing.T) {
 	}
 }
 
-// fill sets a hundred keys in one pipeline and counts each of them up.
+// fill sets a hundred keys and increments each of them, in one pipeline.
 func fill(ctx context.Context, t *testing.T, c redis.Cmdable, round int) {
 	t.Helper()
 	commands, err := c.Pipelined(ctx, func(p redis.Pipeliner) error {
@@ -128,12 +128,12 @@ func TestNoAcknowledgedWriteIsLostOrDoneTwiceWhenANodeStops(t *testing.T) {
 	stopped := make(chan struct{})
 	var workers sync.WaitGroup
 	for w := range 8 {
-		c := single(t, machines[w%2]) // the third is to be stopped
+		c := single(t, machines[w%2]) // the third node will be stopped
 		workers.Go(func() {
 			for ended := false; !ended; {
 				select {
 				case <-stopped:
-					ended = true // after one more
+					ended = true // after one more pipeline
 				default:
 				}
 				count(c, &done, &unsure)
@@ -167,7 +167,7 @@ func count(c *redis.Client, done, unsure *atomic.Int64) {
 		case err == nil:
 			done.Add(1)
 		case errors.As(err, &answer) && !strings.HasPrefix(err.Error(), "UNKNOWN "):
-			// Nothing happened.
+			// The error guarantees that the command had no effect.
 		default:
 			unsure.Add(1)
 		}
@@ -196,7 +196,7 @@ func TestClusterClientsLearnOfANewLeader(t *testing.T) {
 	t.Cleanup(func() { c.Close() })
 	for k := range 20 {
 		var err error
-		for range 20 { // a few seconds
+		for range 20 { // retries for a few seconds
 			if err = c.Set(t.Context(), fmt.Sprint("k", k), k, 0).Err(); err == nil {
 				break
 			}

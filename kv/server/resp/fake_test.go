@@ -14,17 +14,18 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// A fake is a whole cluster in memory: real stores, run in the order of the calls.
+// A fake is an in-memory cluster. It has a real store for each partition, and runs calls in the order of their
+// submission.
 type fake struct {
 	mu     sync.Mutex
 	nodes  wire.ClusterMap
 	stores []*kv.Store
 	stamp  uint64
-	parked []*router.Call // blocking calls that have found nothing; their time is never up
+	parked []*router.Call // blocked calls, which never time out
 
-	// verdict, if set, decides which calls fail instead.
+	// verdict, if set, is called before each call runs. If it returns an error, the call fails with that error.
 	verdict func(*router.Call) error
-	// late, if set, gets the calls that would be done, and finishes them at will.
+	// late, if set, receives the calls that have run. It must call their Done functions, and may delay or reorder them.
 	late func(done []*router.Call)
 	// batches counts the operations of each Submit.
 	batches []int
@@ -84,7 +85,7 @@ func (f *fake) Submit(calls []*router.Call) {
 	finish(calls)
 }
 
-// park keeps the calls that have to wait, tries those again that do, and returns all that are done.
+// park retries the blocked calls, adds the new calls that have to block, and returns all calls that have finished.
 func (f *fake) park(calls []*router.Call) (done []*router.Call) {
 	waits := func(c *router.Call) bool { return c.Block && c.Err == nil && c.Results[0].Code == kv.Absent }
 	f.parked = slices.DeleteFunc(f.parked, func(c *router.Call) bool {
@@ -120,7 +121,7 @@ func finish(calls []*router.Call) {
 	}
 }
 
-// run does what a cluster would do about a call.
+// run executes a call as a cluster would, and sets its results or its error.
 func (f *fake) run(c *router.Call) {
 	c.Results, c.Err = nil, nil
 	if f.verdict != nil {
@@ -188,7 +189,7 @@ func (f *fake) Run(partition int, o *kv.Op, _ kv.Need) kv.Result {
 	return reply.Results[0]
 }
 
-// shuffled finishes calls in any order, some of them later than others.
+// shuffled finishes calls in random order, on another goroutine.
 func shuffled(calls []*router.Call) {
 	go func() {
 		for _, i := range rand.Perm(len(calls)) {
@@ -235,7 +236,7 @@ func (f *fake) opsSoFar() (total int) {
 	return total
 }
 
-// waitForBatches returns once so many batches were submitted.
+// waitForBatches waits until count batches have been submitted.
 func (f *fake) waitForBatches(t *testing.T, count int) {
 	t.Helper()
 	for range 10_000 {
@@ -247,7 +248,7 @@ func (f *fake) waitForBatches(t *testing.T, count int) {
 	t.Fatalf("only %d batches", len(f.batchesSoFar()))
 }
 
-// holding finishes calls once release is closed.
+// holding returns a function for fake.late that delays all calls until release is closed.
 func holding(release chan struct{}) func([]*router.Call) {
 	return func(calls []*router.Call) {
 		go func() {

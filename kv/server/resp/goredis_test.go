@@ -29,7 +29,7 @@ func TestGoRedisFeelsAtHome(t *testing.T) {
 	}
 }
 
-// useSingle works with keys as programs do.
+// useSingle runs the everyday commands of an application.
 func useSingle(ctx context.Context, t *testing.T, c redis.Cmdable) {
 	t.Helper()
 	if err := c.Set(ctx, "a", "1", 0).Err(); err != nil {
@@ -75,7 +75,7 @@ func useSingle(ctx context.Context, t *testing.T, c redis.Cmdable) {
 	}
 }
 
-// useServer asks what tools ask.
+// useServer runs the commands with which tools inspect a server.
 func useServer(ctx context.Context, t *testing.T, c *redis.Client) {
 	t.Helper()
 	if n, err := c.DBSize(ctx).Result(); n != 102 || err != nil {
@@ -97,13 +97,13 @@ func useServer(ctx context.Context, t *testing.T, c *redis.Client) {
 	}
 }
 
-// TestGoRedisRepeatsNothingThatMayHaveHappened counts what reaches the store.
+// The test counts the calls that reach the store, in order to see which errors go-redis retries.
 func TestGoRedisRepeatsNothingThatMayHaveHappened(t *testing.T) {
 	for _, row := range []struct {
 		code router.Code
 		want int // calls
 	}{
-		{router.Unavailable, 4}, // once, and three times again
+		{router.Unavailable, 4}, // one attempt and three retries
 		{router.Unknown, 1},
 		{router.Invalid, 1},
 	} {

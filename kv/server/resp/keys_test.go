@@ -8,7 +8,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/internal/servertest"
 )
 
-// walk scans to the end and returns how often each key came.
+// walk runs a full SCAN and counts how often each key was returned.
 func walk(t *testing.T, client *servertest.Conn, options string) map[string]int {
 	t.Helper()
 	seen := map[string]int{}
@@ -59,8 +59,7 @@ func TestScanRefusesWhatItCannotFollow(t *testing.T) {
 	})
 }
 
-// A script that deletes what "$PREFIX" matches must not delete everything when the variable
-// is not set.
+// A shell script that deletes the keys matching "$PREFIX" must not delete everything when the variable is unset.
 func TestAnEmptyPatternMatchesOnlyTheEmptyName(t *testing.T) {
 	play(t, []row{
 		{"MSET {t}a 1 {t}b 2", "+OK\r\n", ""},

@@ -37,7 +37,7 @@ func TestScanContinuesAnywhere(t *testing.T) {
 	const keys = 300
 	for _, c := range []struct {
 		name             string
-		reloads, deletes bool // after each page; it deletes the key at which the scan is to continue
+		reloads, deletes bool // after each page, reload the stores or delete the key at the cursor
 	}{{"other nodes", false, false}, {"restarts", true, false}, {"deletions", false, true}, {"both", true, true}} {
 		t.Run(c.name, func(t *testing.T) {
 			f := newFake()
@@ -135,7 +135,7 @@ func TestKeysPagesThroughPartitions(t *testing.T) {
 
 func TestKeysLimit(t *testing.T) {
 	f, key := newFake(), make([]byte, kv.MaxKeyBytes)
-	f.late = func(calls []*router.Call) { // partitions without an end
+	f.late = func(calls []*router.Call) { // makes each partition return keys forever
 		for _, c := range calls {
 			c.Results[0].Next = key
 			for range 64 {
@@ -146,7 +146,7 @@ func TestKeysLimit(t *testing.T) {
 	}
 	_, address := start(t, Config{Store: f})
 	c := servertest.Dial(t, address)
-	for range 2 { // the first must return its memory
+	for range 2 { // the first KEYS must release its memory
 		c.Expect("KEYS *", "-ERR the reply of KEYS exceeds the limit of 512 MiB: use SCAN, or a narrower pattern\r\n")
 	}
 	c.Expect("PING", "+PONG\r\n")

@@ -14,10 +14,10 @@ import (
 	"github.com/understudy-kv/understudy/kv/router"
 )
 
-// half is a value of which two fill the memory of the servers below.
+// half is a value that takes half of the memory budget of [narrow].
 var half = strings.Repeat("x", 512<<10)
 
-// narrow lets two commands with such a value be in flight.
+// narrow returns a configuration whose memory budget fits two commands with the value [half].
 func narrow(f *fake) Config {
 	return Config{Store: f, MaxInFlightBytes: len(half), MaxTotalInFlightBytes: 2 * len(half)}
 }
@@ -26,7 +26,7 @@ func setHalf(key string) string {
 	return servertest.Encode("SET", key, half)
 }
 
-// Connections are many, so what each may have in flight bounds nothing.
+// A limit per connection does not bound memory, because there may be many connections.
 func TestWhatAllConnectionsHaveInFlightIsBounded(t *testing.T) {
 	var inFlight, most atomic.Int64
 	f := newFake()
@@ -35,13 +35,13 @@ func TestWhatAllConnectionsHaveInFlightIsBounded(t *testing.T) {
 			most.Store(n)
 		}
 		go func() {
-			time.Sleep(5 * time.Millisecond) // others want to come in
+			time.Sleep(5 * time.Millisecond) // keeps the memory while other connections wait for it
 			inFlight.Add(-int64(len(calls)))
 			finish(calls)
 		}()
 	}
 	config := narrow(f)
-	config.MemoryTimeout = time.Minute // all get their turn
+	config.MemoryTimeout = time.Minute // no command times out while it waits for memory
 	s, address := start(t, config)
 	var all sync.WaitGroup
 	for c := range 12 {
@@ -71,7 +71,7 @@ func TestWhoWaitsForMemoryKeepsNoSmallCommandWaiting(t *testing.T) {
 	f.waitForBatches(t, 2)
 	small := servertest.Dial(t, address)
 	small.SendRaw("SET small 1\r\n")
-	f.waitForBatches(t, 3) // it is under way although no memory is free
+	f.waitForBatches(t, 3) // the small command is submitted although no memory is free
 	close(release)
 	all.Wait()
 	small.Close()
@@ -88,13 +88,13 @@ func TestConnectionsThatEndGiveTheirMemoryBack(t *testing.T) {
 	}
 	f.waitForBatches(t, 2)
 	defer close(release)
-	if err := s.Close(); err != nil { // some have memory, and some wait for it
+	if err := s.Close(); err != nil { // some connections hold memory, and others wait for it
 		t.Error(err)
 	}
 	mustRestore(t, s)
 }
 
-// mustRestore waits for the end of all connections.
+// mustRestore waits until all connections are closed, and checks that they have released all their memory.
 func mustRestore(t *testing.T, s *Server) {
 	t.Helper()
 	for s.Stats().Connections > 0 {
@@ -117,7 +117,7 @@ func begin(t *testing.T, address, command string) *servertest.Conn {
 	return c
 }
 
-// waitForArrivals waits until so many bytes are reserved.
+// waitForArrivals waits until the server has reserved the given number of bytes for partly received commands.
 func waitForArrivals(s *Server, bytes int) {
 	for {
 		s.incoming.mu.Lock()
@@ -130,8 +130,8 @@ func waitForArrivals(s *Server, bytes int) {
 	}
 }
 
-// Connections are many, so what each may have sent of one command bounds nothing. One
-// that gets no memory is told so, and goes on.
+// Partly received commands share one memory budget. A command that gets no memory fails with an error, and its
+// connection continues.
 func TestWhatAllConnectionsHaveSentInPartIsBounded(t *testing.T) {
 	s, address := start(t, narrow(newFake()))
 	for _, key := range []string{"a", "b"} {
@@ -161,12 +161,12 @@ func TestRoomForACommandIsGivenOnWhenItHasCome(t *testing.T) {
 	mustRestore(t, s)
 }
 
-// A connection that holds memory for a command and does not send it is closed.
+// A connection that has reserved memory for a command and does not send the rest is closed.
 func TestWhoKeepsRoomAndSendsNothingIsDisconnected(t *testing.T) {
 	config := narrow(newFake())
 	config.WriteTimeout = 20 * time.Millisecond
 	s, address := start(t, config)
-	idle := begin(t, address, "*1\r\n$4\r\nPING\r\n") // has been given none
+	idle := begin(t, address, "*1\r\n$4\r\nPING\r\n") // too short to reserve memory
 	lazy := begin(t, address, setHalf("a"))
 	if _, err := lazy.Read(make([]byte, 1)); err != io.EOF && !strings.Contains(err.Error(), "reset") {
 		t.Errorf("the lazy one reads %v", err)
@@ -194,7 +194,7 @@ func TestBytesAreRationedInOrder(t *testing.T) {
 				order <- n
 			}
 		}()
-		for { // until it waits
+		for { // until the goroutine is queued
 			r.mu.Lock()
 			waiting := len(r.waiting)
 			r.mu.Unlock()
@@ -244,12 +244,12 @@ func TestExpensiveCommandsRunOneByOne(t *testing.T) {
 		c := servertest.Dial(t, address)
 		c.DoInline("SETRANGE long 1000 x")
 		c.DoInline("SETRANGE huge 100000 x")
-		for range 3 * want { // from which it learns
+		for range 3 * want { // teaches the connection what the command costs
 			c.DoInline(command)
 		}
 		before := len(f.batchesSoFar())
 		c.DoInline(strings.Repeat(command+"\n", 2*want))
-		if got := f.batchesSoFar()[before]; got < want-1 || got > want { // the last may still count
+		if got := f.batchesSoFar()[before]; got < want-1 || got > want { // the previous command may still be counted
 			t.Errorf("%s: %d were submitted together, want %d", command, got, want)
 		}
 	}
@@ -264,7 +264,7 @@ func TestHeavyWritesTakeTurns(t *testing.T) {
 	var greedy []*servertest.Conn
 	for i := range pool {
 		greedy = append(greedy, servertest.Dial(t, address))
-		greedy[i].DoInline(heavy) // from which it learns
+		greedy[i].DoInline(heavy) // teaches the connection that the command is heavy
 		greedy[i].DoInline("LREM {a}cheap 1 x")
 	}
 	held := make(chan []*router.Call, pool)

@@ -122,7 +122,7 @@ func (s *Server) loginsNow() int {
 	return s.unauthenticated.Len()
 }
 
-// The handshake is limited with a password and without.
+// The login timeout also limits the TLS handshake on a server without a password.
 func TestATLSHandshakeIsWaitedForOnlySoLong(t *testing.T) {
 	certificate := selfSigned(t)
 	plain, err := net.Listen("tcp", "127.0.0.1:0")
@@ -133,7 +133,7 @@ func TestATLSHandshakeIsWaitedForOnlySoLong(t *testing.T) {
 	defer s.Close()
 	go s.Serve(tls.NewListener(plain, &tls.Config{Certificates: []tls.Certificate{certificate}}))
 	silent := servertest.Dial(t, plain.Addr().String())
-	socket, err := tls.Dial("tcp", plain.Addr().String(), &tls.Config{InsecureSkipVerify: true}) // its own certificate
+	socket, err := tls.Dial("tcp", plain.Addr().String(), &tls.Config{InsecureSkipVerify: true}) // the certificate is self-signed
 	if err != nil {
 		t.Fatal(err)
 	}

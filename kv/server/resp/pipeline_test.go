@@ -13,8 +13,8 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// callsOf runs commands that arrive together and returns the calls that came of
-// them, as the kinds of their operations.
+// callsOf sends a pipeline and returns the resulting calls to the store. Each call is shown as the kinds of its
+// operations.
 func callsOf(t *testing.T, config Config, request string) (calls []string) {
 	t.Helper()
 	f := newFake()

@@ -73,7 +73,7 @@ var pushScripts = map[string][]struct {
 	},
 }
 
-// aboutTheServer matches the replies to HELLO and CLIENT ID, and IDs in pushes.
+// aboutTheServer matches the output that differs between servers: the reply to HELLO, and the client IDs in pushes.
 var aboutTheServer = regexp.MustCompile(`(?s)^.\d+\r\n\$6\r\nserver\r\n.*|redir-broken\r\n:\d+`)
 
 func TestPushesAreThoseOfRedis(t *testing.T) {
@@ -131,8 +131,8 @@ func TestInvalidationsPrecedeTheReplyAcrossPartitions(t *testing.T) {
 	}
 }
 
-// keepListening connects to an address again and again until ctx ends. It sends a command and passes each connection
-// that accepts it to use.
+// keepListening reconnects to an address until ctx ends. On each connection it selects RESP3 and sends the command. If
+// the command succeeds, it calls use.
 func keepListening(ctx context.Context, t *testing.T, address, command string, use func(*servertest.Conn)) {
 	for ; ctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
 		socket, err := net.Dial("tcp", address)

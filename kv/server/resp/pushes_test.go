@@ -17,12 +17,12 @@ import (
 	"github.com/understudy-kv/understudy/kv/router"
 )
 
-// A scriptedHub grants every request at once. The test decides what its receivers get.
+// A scriptedHub is a pub/sub hub that answers every request immediately. The test decides what its receivers get.
 type scriptedHub struct {
 	mu        sync.Mutex
 	receivers []pubsub.Receiver
 	tracked   []string
-	refusal   error // of Track, Broadcast and Subscribe
+	refusal   error // the error with which Track, Broadcast and Subscribe fail
 	// eager sends a message or an invalidation at the first and the last moment at which a real hub could.
 	eager bool
 }
@@ -79,7 +79,7 @@ func (c scriptedConn) Track(keys []string, done func(error)) {
 	c.mu.Unlock()
 	if c.eager {
 		c.Invalidate([][]byte{[]byte(keys[0])})
-		time.Sleep(5 * time.Millisecond) // for the writer to send it too early
+		time.Sleep(5 * time.Millisecond) // gives the writer a chance to send the invalidation too early
 	}
 	done(c.refusal)
 }
@@ -227,7 +227,7 @@ func (h hubWithGap) Unsubscribe(_ pubsub.Kind, _ []string, done func(error)) {
 	done(nil)
 }
 
-// The client would take the reply to PING for the confirmation.
+// If the server dropped the confirmation and continued, the client would mistake the reply to PING for it.
 func TestNoReplyFollowsADroppedConfirmation(t *testing.T) {
 	config := (&scriptedHub{}).serve(Config{})
 	config.openHub = func(r pubsub.Receiver) hubConn { return hubWithGap{scriptedConn{Receiver: r}} }
@@ -239,7 +239,7 @@ func TestNoReplyFollowsADroppedConfirmation(t *testing.T) {
 	}
 }
 
-// Long names would keep the hub busy, or make a question too large for the other nodes.
+// Long names would keep the hub busy, or make its requests to other nodes too large.
 func TestNamesForTheHubAreLimited(t *testing.T) {
 	_, address := start(t, (&scriptedHub{}).serve(Config{}))
 	socket := servertest.Dial(t, address)
@@ -279,7 +279,7 @@ func TestASlowSubscriberIsClosed(t *testing.T) {
 	for name, test := range map[string]struct {
 		config      Config
 		sends       string
-		least, most int // MiB; the sockets hold some more than the limit
+		least, most int // in MiB, including what the socket buffers hold
 	}{
 		"silent":       {Config{}, "", 31, 48},
 		"sending":      {Config{}, "SUBSCRIBE d\r\n", 31, 48},

@@ -18,7 +18,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/router"
 )
 
-// untilRead writes everything before it reads anything, as many programs do.
+// untilRead writes the whole request before it reads any reply, as many programs do.
 func untilRead(t *testing.T, address, request string) string {
 	t.Helper()
 	socket := servertest.Dial(t, address)
@@ -29,7 +29,7 @@ func untilRead(t *testing.T, address, request string) string {
 	return socket.ReceiveRest()
 }
 
-// The commands alone are more than the sockets hold, and so are the replies.
+// Both the commands and the replies exceed the socket buffers.
 func TestAPipelineIsAnsweredThatIsWrittenBeforeItIsRead(t *testing.T) {
 	f := newFake()
 	f.late = shuffled
@@ -59,7 +59,7 @@ func TestLongValuesAndBarriersAreKeptToo(t *testing.T) {
 	}
 }
 
-// A connection that was stuck once is like any other afterwards.
+// After a client has caught up with its unread replies, its connection works normally and may fall behind again.
 func TestAClientMayReadLateAgainAndAgain(t *testing.T) {
 	_, address := start(t, Config{})
 	value := strings.Repeat("v", 100_000)
@@ -79,7 +79,7 @@ func TestAClientMayReadLateAgainAndAgain(t *testing.T) {
 	}
 }
 
-// A client that never reads is told so, behind the replies that there was room for.
+// A client that does not read gets the replies that fit into the limit, and then an error that explains the disconnect.
 func TestTooManyUnreadRepliesEndAConnectionInWords(t *testing.T) {
 	for name, c := range map[string]Config{
 		"of one": {MaxInFlightBytes: 4 << 20, MaxUnreadBytes: 8 << 20, MemoryTimeout: 100 * time.Millisecond},
@@ -104,7 +104,7 @@ func TestTooManyUnreadRepliesEndAConnectionInWords(t *testing.T) {
 	}
 }
 
-// A client that reads, but slowly, waits as it did before.
+// A client that reads slowly gets backpressure and is not disconnected.
 func TestASlowReaderIsNotAStuckOne(t *testing.T) {
 	_, address := start(t, Config{MaxUnreadBytes: 4 << 20})
 	value := strings.Repeat("v", 1_000_000)
@@ -127,7 +127,7 @@ func TestASlowReaderIsNotAStuckOne(t *testing.T) {
 	}
 }
 
-// Each reply takes much longer than the server waits for memory.
+// Reading each reply takes much longer than the server's memory timeout.
 func TestAClientThatReadsALongReplyIsNotAStuckOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := New(Config{Store: newFake(), MaxInFlight: 1, MaxUnreadBytes: 1 << 20})
@@ -151,7 +151,7 @@ func TestAClientThatReadsALongReplyIsNotAStuckOne(t *testing.T) {
 	})
 }
 
-// longValue is no repetition: a part in the wrong place would show.
+// longValue returns bytes without a repeating pattern, so that a misplaced part is detected.
 func longValue(size int) []byte {
 	var block []byte // formatting every byte of the value would take seconds under the race detector
 	for i := range 256 {
@@ -176,7 +176,7 @@ func grow(ctx context.Context, t *testing.T, c redis.Cmdable, key string, value 
 	}
 }
 
-// useLong builds a long value and reads it in all ways.
+// useLong builds a long value and reads it with every command that returns a string.
 func useLong(ctx context.Context, t *testing.T, c redis.Cmdable) {
 	t.Helper()
 	want := longValue(20 << 20)
@@ -236,7 +236,7 @@ func TestLongValuesAreReadWhole(t *testing.T) {
 	}
 }
 
-// Whoever reads a value in parts may see two moments of it; this reader must not.
+// At this feature level the server reads a long value in parts. It must not return parts of two different versions.
 func TestALongValueThatChangesWhileItIsReadIsNotTold(t *testing.T) {
 	store := newFakeAt(kv.TypesLevel)
 	_, address := start(t, Config{Store: store})
@@ -274,7 +274,7 @@ func TestAFailureInTheMiddleOfALongValueIsToldAsAnError(t *testing.T) {
 	}
 }
 
-// Replies stay in order, and what comes behind a long one is not lost.
+// Replies stay in order, and the replies after a long value are not lost.
 func TestLongValuesInAPipeline(t *testing.T) {
 	_, address := start(t, Config{})
 	value := longValue(9 << 20)

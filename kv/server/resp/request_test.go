@@ -11,7 +11,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/router"
 )
 
-// failing returns a verdict that fails the calls that begin with an operation.
+// failing returns a function for fake.verdict that fails each call whose first operation has the given kind.
 func failing(kind kv.Kind, code router.Code) func(*router.Call) error {
 	return func(c *router.Call) error {
 		if c.Ops[0].Kind != kind {
@@ -45,11 +45,11 @@ func TestErrorsSayWhatTheCallerMayDo(t *testing.T) {
 	}
 }
 
-// retried are the beginnings of the errors after which libraries try again.
+// retried are the prefixes of the errors after which libraries retry a command.
 var retried = []string{"LOADING ", "READONLY ", "CLUSTERDOWN ", "TRYAGAIN ", "MASTERDOWN ", "NOREPLICAS ",
 	"MOVED ", "ASK ", "ERR max number of clients reached", "BUSY", "NOSCRIPT"}
 
-// Of an overloaded cluster it would ask for more of what it has too much of.
+// A retry could repeat a write whose outcome is unknown, or add to the load of an overloaded cluster.
 func TestAnUnknownOutcomeAndAnOverloadAreNeverRetriable(t *testing.T) {
 	for i := range 4 {
 		r := request{isLast: i%2 == 0}
@@ -121,7 +121,7 @@ func TestWithoutAMapNothingPretendsToKnowTheCluster(t *testing.T) {
 func TestAWriteThatIsDoneInPartIsUnknown(t *testing.T) {
 	f := newFakeAt(kv.KeyspaceLevel - 1)
 	f.verdict = func(c *router.Call) error {
-		if c.Partition == 3 { // that of the key a
+		if c.Partition == 3 { // the partition of the key a
 			return nil
 		}
 		return &router.Error{Code: router.Unavailable, Err: errors.New("cause")}
@@ -136,8 +136,8 @@ func TestAWriteThatIsDoneInPartIsUnknown(t *testing.T) {
 	}
 }
 
-// A connection at its limit does not read, so the rest of a pipeline may be in the socket. After CLUSTERDOWN, a library
-// would send that again.
+// A connection at its in-flight limit does not read, so the rest of a pipeline may still be in the socket. The error
+// must not be CLUSTERDOWN, after which a library would resend that pipeline.
 func TestFailureWhileTheConnectionDoesNotRead(t *testing.T) {
 	f, submitted := newFake(), make(chan []*router.Call, 1)
 	f.verdict = failing(kv.Put, router.Unavailable)

@@ -28,7 +28,7 @@ func TestScriptsAreKnownToAllNodes(t *testing.T) {
 			t.Errorf("after SCRIPT FLUSH: %v", err)
 		}
 	}
-	// The second node still has the text, and gives it to the partition again.
+	// The second node has cached the script's text, and sends it to the partition again.
 	if n, err := loaded.EvalSha(ctx, second, []string{"{a}1"}).Int(); n != 2 || err != nil {
 		t.Errorf("got %d, %v", n, err)
 	}
@@ -53,7 +53,8 @@ func TestScriptsWakeBlockedClients(t *testing.T) {
 	}
 }
 
-// A script uses a key that shares only its partition with the declared one. Every text is new to the store.
+// Each script uses an undeclared key in the partition of its declared key. The texts differ, so the store has not
+// cached any of them.
 func TestSimulatedScriptsKeepTheirPlace(t *testing.T) {
 	underFaults(t, func(t *testing.T, c *simtest.Cluster, prefix string) bool {
 		var e exchange
@@ -74,8 +75,8 @@ func TestSimulatedScriptsKeepTheirPlace(t *testing.T) {
 	})
 }
 
-// TestScriptCommandsAsInRedis compares the commands around scripts. TestDifferential runs the data commands inside
-// scripts, and package lua compares the language.
+// TestScriptCommandsAsInRedis compares the commands that load and run scripts. TestDifferential runs the data commands
+// inside scripts, and package lua compares the language.
 func TestScriptCommandsAsInRedis(t *testing.T) {
 	pairs := startPairs(t)
 	hash := func(text string) string { return redis.NewScript(text).Hash() }

@@ -9,14 +9,14 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// Node 1 judges, and node 2 is the master.
+// Node 2 is the master, and node 1 decides from the reports of other nodes whether the master is lost.
 func TestVerdictOnAnUnreachableMaster(t *testing.T) {
 	type nodes = []ring.NodeID
 	three, five := nodes{1, 2, 3}, nodes{1, 2, 3, 4, 5}
 	for _, test := range []struct {
 		name           string
 		owners, silent nodes
-		unreachable    map[ring.NodeID]nodes // by each witness that answers
+		unreachable    map[ring.NodeID]nodes // for each witness that answers, the nodes that it cannot reach
 		want           verdict
 	}{
 		{"the master is dead", three, nodes{2}, map[ring.NodeID]nodes{3: {2}}, masterLost},

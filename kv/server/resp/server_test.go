@@ -29,8 +29,9 @@ func TestShutdownAnswersWhatWasRead(t *testing.T) {
 	if _, err := net.Dial("tcp", address); err == nil {
 		t.Error("a server that shuts down takes another client")
 	}
-	s.Stats() // returns when all connections have been told
-	// No reason to lose the replies before it. It is read only by a reader that was about to.
+	s.Stats() // takes the lock, and so waits until Shutdown has notified all connections
+	// A command that arrives during the shutdown must not cause the earlier replies to be lost. The server runs it only
+	// if a read was already in progress.
 	busy.SendRaw("SET a 2\r\n")
 	close(release)
 	const answers = "+OK\r\n$1\r\n1\r\n"
@@ -104,7 +105,7 @@ func TestTheStandalonePortSharesTheLoginAndTheConnectionLimit(t *testing.T) {
 
 func TestCloseLeavesNobodyWaiting(t *testing.T) {
 	f := newFake()
-	f.late = func([]*router.Call) {} // nothing is ever done
+	f.late = func([]*router.Call) {} // no call ever finishes
 	s, address := start(t, Config{Store: f, MaxInFlight: 4})
 	for i := range 4 {
 		socket := servertest.Dial(t, address)
@@ -139,7 +140,7 @@ func TestServeEndsWithItsListener(t *testing.T) {
 	}
 }
 
-// lateListener hands over its one connection only after it has been closed, as a real listener may.
+// lateListener returns its one connection from Accept only after Close, which can also happen with a real listener.
 type lateListener struct {
 	net.Listener
 	accepted, closed chan struct{}

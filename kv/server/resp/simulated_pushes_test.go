@@ -57,7 +57,7 @@ func TestSimulatedReplicaPortReadsWhatAMessageAnnounces(t *testing.T) {
 		ctx, writer := t.Context(), dialAt(t, c, c.Addresses()[0])
 		for _, address := range c.ReplicaAddresses()[1:] {
 			sub, reader := subscribeAt(t, c, address, "c"), dialAt(t, c, address)
-			for i, key := range []string{"a", "b", "a", "b"} { // of two partitions
+			for i, key := range []string{"a", "b", "a", "b"} { // keys of two partitions
 				value, written := fmt.Sprint(address, i), make(chan error)
 				go func() {
 					_, err := writer.Pipelined(ctx, func(p redis.Pipeliner) error {

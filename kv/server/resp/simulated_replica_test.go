@@ -24,7 +24,8 @@ func dialAt(t *testing.T, c *simtest.Cluster, address string) *redis.Conn {
 	return rdb.Conn()
 }
 
-// atEachNode plays a round at every node. One node is enough to judge it, because another may be down.
+// atEachNode plays a round at every node. It reports whether any of them was conclusive, because some nodes may be
+// down.
 func atEachNode(c *simtest.Cluster, play func(node int) bool) (judged bool) {
 	for node := range c.ReplicaAddresses() {
 		judged = play(node) || judged

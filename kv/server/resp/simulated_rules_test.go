@@ -16,7 +16,8 @@ import (
 // These tests check the rules of the Redis front end on a simulated cluster whose leaders crash. The mutants in
 // scenarios/mutants name them.
 
-// A round plays one exchange with keys of its own. It reports false if a fault has left its outcome open.
+// A round sends commands on keys with the given prefix, and checks the replies. It reports false if a fault has made
+// the round inconclusive.
 type round func(t *testing.T, c *simtest.Cluster, prefix string) (judged bool)
 
 // underFaults plays rounds while leaders crash, and a last one on the healed cluster.
@@ -40,7 +41,7 @@ func underFaults(t *testing.T, play round) {
 
 const lastRound = "healed:"
 
-// dialSimulated returns a client with one connection, which repeats no command and waits without a limit.
+// dialSimulated returns a client with one connection, no retries and no read timeout.
 func dialSimulated(c *simtest.Cluster) *redis.Client {
 	return redis.NewClient(&redis.Options{
 		Addr: c.Address(), Dialer: c.Dial, PoolSize: 1, MaxRetries: -1, ReadTimeout: -1,
@@ -64,7 +65,7 @@ func sendPipeline(t *testing.T, rdb *redis.Client, commands ...[]any) (replies [
 	return replies
 }
 
-// An exchange is commands with the replies that they must get.
+// An exchange is a list of commands with their expected replies.
 type exchange struct {
 	commands [][]any
 	want     []string
@@ -117,7 +118,8 @@ func TestSimulatedCommandsOfAKeyKeepTheirOrder(t *testing.T) {
 	})
 }
 
-// The pipeline counts up a and b in turns, which lie in two partitions. A reader never sees a more than 1 ahead.
+// The pipeline increments a and b alternately. The keys are in two partitions. A reader must never see a more than 1
+// ahead of b.
 func TestSimulatedPipelinesKeepTheirOrderAcrossPartitions(t *testing.T) {
 	underFaults(t, func(t *testing.T, c *simtest.Cluster, prefix string) bool {
 		a, b := "{a}"+prefix, "{b}"+prefix
@@ -167,7 +169,8 @@ func TestSimulatedCommandsOnAllKeysKeepTheirPlace(t *testing.T) {
 	})
 }
 
-// All writes of a log entry have one version. WATCH must still tell the writes before it from those behind it.
+// All writes of a log entry have the same version. WATCH must still distinguish the writes before it from those after
+// it.
 func TestSimulatedWatchKeepsItsPlace(t *testing.T) {
 	underFaults(t, func(t *testing.T, c *simtest.Cluster, prefix string) bool {
 		var e exchange

@@ -39,7 +39,7 @@ func (p *probe) send(command string) *probe {
 	return p
 }
 
-// read returns the next reply, or closed, or waiting if nothing happens in time.
+// read returns the next reply. It returns closed if the connection has ended, and waiting if nothing arrives in time.
 func (p *probe) read(within time.Duration) string {
 	_ = p.SetReadDeadline(time.Now().Add(within))
 	v, err := p.TryReceive()
@@ -192,7 +192,7 @@ func TestSimulatedMildFaultsCloseNothing(t *testing.T) {
 	}
 }
 
-// One of the two links of each node leads to the leader, whichever node that is.
+// The test cuts each link in turn, so every follower loses its link to the leader once.
 func TestSimulatedSubscribersSurviveOneCutLink(t *testing.T) {
 	runThreeNodes(t, func(t *testing.T, c *simtest.Cluster, master, _, _ int) {
 		var subscribers []*probe

@@ -80,7 +80,7 @@ func TestSimulatedDeniedWritesNeverApply(t *testing.T) {
 			round(address, 10+i)
 		}
 
-		// The first node sleeps through a revocation, and clients keep trying it while it starts.
+		// The first node is down during a revocation, and clients keep trying to write through it while it restarts.
 		until("admin", "ACL SETUSER app ~{k}slept")
 		c.Strike(plan.Strike{Kind: plan.Crash, Target: plan.On(1), For: 20 * time.Second})
 		back := time.Now().Add(20 * time.Second)

@@ -12,8 +12,8 @@ import (
 	"github.com/understudy-kv/understudy/sim/simtest"
 )
 
-// invalidationsOf sends commands, separated by |, and returns the keys of the invalidations up to the reply to a PING
-// behind them. A star stands for all keys.
+// invalidationsOf sends commands, separated by "|", and then a PING. It returns the keys that are invalidated before
+// the reply to that PING. A star stands for all keys.
 func invalidationsOf(t *testing.T, e *servertest.Conn, commands string) string {
 	t.Helper()
 	e.SendRaw(strings.ReplaceAll(commands+"|PING done|", "|", "\r\n"))

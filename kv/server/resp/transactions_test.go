@@ -58,7 +58,7 @@ func TestTransactions(t *testing.T) {
 	})
 }
 
-// Each of these commands makes the whole transaction around it come to nothing, in a cluster without rounds.
+// Each of these commands aborts its whole transaction, at a feature level without transactions across partitions.
 func TestErrorsThatAbortATransaction(t *testing.T) {
 	for command, reason := range map[string]string{
 		"FOO x":                 "ERR unknown command 'FOO', with args beginning with: 'x' ",
@@ -101,7 +101,7 @@ func TestATransactionWhoseConnectionEndsLeavesNothing(t *testing.T) {
 	}
 }
 
-// A transaction is one call of the store, in order with what stands around it.
+// A transaction is one call to the store, and keeps its order relative to the surrounding commands.
 func TestATransactionIsOneCall(t *testing.T) {
 	f := newFake()
 	f.late = shuffled
@@ -170,7 +170,7 @@ func TestAFailureOfTheStoreIsThatOfTheWholeTransaction(t *testing.T) {
 	}
 }
 
-// What waits for EXEC is memory that all connections share.
+// Commands that are queued for EXEC count against a memory budget that all connections share.
 func TestTransactionsThatAreNotCompleteAreRationed(t *testing.T) {
 	s, address := start(t, Config{MaxTotalInFlightBytes: 1 << 20, MemoryTimeout: 1})
 	one := servertest.Dial(t, address)
@@ -220,7 +220,7 @@ func TestGoRedisRunsTransactions(t *testing.T) {
 	}
 	add := func(tx *redis.Tx) error {
 		n, err := tx.Get(ctx, "k").Int()
-		if err == nil && n == 2 { // another client is faster once
+		if err == nil && n == 2 { // another client changes the key during the first attempt
 			err = c.Set(ctx, "k", "10", 0).Err()
 		}
 		if err != nil {
@@ -279,7 +279,7 @@ func TestTransactionsOfOnePartitionHoldAllKeys(t *testing.T) {
 	}
 }
 
-// One more would leave no room for the operation that makes it all or nothing.
+// The limit reserves room for the one extra operation that makes the transaction atomic.
 func TestLongestTransaction(t *testing.T) {
 	s, _ := start(t, Config{})
 	for queued, want := range map[int]string{maxTransactionOps - 1: "", maxTransactionOps: transactionTooLarge} {

@@ -21,7 +21,7 @@ type fakeDirectory struct {
 	mu    sync.Mutex
 	state directory.State
 	node  *Users
-	disk  wire.DiskState // of every node
+	disk  wire.DiskState // the disk state that every node reports
 	// beforeChange, unless nil, runs once before the next change is applied.
 	beforeChange func()
 }
@@ -56,7 +56,7 @@ func (d *fakeDirectory) apply(c directory.UserChange) (refusal *directory.Refusa
 	return refusal
 }
 
-// commit makes a change that the node does not hear of yet. Empty rules delete the user.
+// commit changes a user without notifying the node. Empty rules delete the user.
 func (d *fakeDirectory) commit(name, rules string) {
 	c := directory.UserChange{ID: d.state.Users.Version + 1, Base: d.state.Users.Version, Delete: []string{name}}
 	if rules != "" {

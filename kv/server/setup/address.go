@@ -13,7 +13,7 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// The ports that addresses have in examples.
+// The ports that error messages use in example addresses.
 const (
 	PeerPort       = "7100"
 	RedisPort      = "7000"
@@ -21,7 +21,7 @@ const (
 	StandalonePort = "6379"
 )
 
-// schemes are what URLs have before an address.
+// schemes matches URL schemes such as "redis://".
 var schemes = regexp.MustCompile(`[A-Za-z][A-Za-z0-9+.-]*://`)
 
 const memberForm = "ID=ADDRESS/REDIS, such as 1=10.0.0.1:7100/10.0.0.1:7000"
@@ -82,7 +82,7 @@ func CheckMembers(members []ring.Member) error {
 	return nil
 }
 
-// Canonical is one spelling for all that mean the same address.
+// Canonical normalizes an address, so that different spellings of one address compare equal.
 func Canonical(address string) string {
 	host, port, _ := net.SplitHostPort(address)
 	if ip, err := netip.ParseAddr(host); err == nil {
@@ -92,7 +92,7 @@ func Canonical(address string) string {
 	return strings.ToLower(strings.TrimSuffix(host, ".")) + " " + strconv.Itoa(number)
 }
 
-// CheckAddresses says what is wrong with the addresses that a flag holds.
+// CheckAddresses returns an error if one of the addresses from a flag is invalid.
 func CheckAddresses(flag, port string, addresses ...string) error {
 	for _, address := range addresses {
 		if err := CheckAddress(address, port); err != nil {
@@ -102,7 +102,7 @@ func CheckAddresses(flag, port string, addresses ...string) error {
 	return nil
 }
 
-// checkReachable is CheckAddress for one that others dial, which needs a host.
+// checkReachable is like CheckAddress, but also requires a host, because other machines dial the address.
 func checkReachable(address, port string) error {
 	if err := CheckAddress(address, port); err != nil {
 		return err
@@ -113,14 +113,14 @@ func checkReachable(address, port string) error {
 	return nil
 }
 
-// CheckAddress says why a text is not host:port, and what was probably meant. The port is
-// for an example.
+// CheckAddress returns an error if text is not host:port. The error suggests what was probably meant, and uses port in
+// its example.
 func CheckAddress(text, port string) error {
 	if err := checkText(text); err != nil {
 		return err
 	}
 	if fixed := schemes.ReplaceAllString(text, ""); fixed != text {
-		fixed, _, _ = strings.Cut(fixed[strings.LastIndexByte(fixed, '@')+1:], "/") // user:password@, /database
+		fixed, _, _ = strings.Cut(fixed[strings.LastIndexByte(fixed, '@')+1:], "/") // strips user:password@ and /database
 		return fmt.Errorf("%q is a URL: write only %s", text, withPort(fixed, port))
 	}
 	if i := strings.IndexFunc(text, isSeparator); i >= 0 {
@@ -143,7 +143,7 @@ func CheckAddress(text, port string) error {
 	return checkHost(text, host)
 }
 
-// checkHost says why what stands before the port is neither an address nor a name.
+// checkHost returns an error if host is neither an IP address nor a valid host name.
 func checkHost(text, host string) error {
 	if isIP(host) {
 		return nil
@@ -164,20 +164,21 @@ func isHostRune(r rune) bool {
 	return (r >= 'a' && r <= 'z') || (r >= 'A' && r <= 'Z') || (r >= '0' && r <= '9') || r == '-' || r == '.' || r == '_'
 }
 
-// isSeparator reports whether people put r between addresses.
+// isSeparator reports whether r is a character that people commonly use to separate addresses.
 func isSeparator(r rune) bool { return unicode.IsSpace(r) || r == ';' || r == '|' }
 
-// withPort makes host:port of what has no port, or an IPv6 address without brackets.
+// withPort returns the likely host:port form of an address that lacks a port, or of an IPv6 address that lacks
+// brackets.
 func withPort(text, port string) string {
 	if _, number, err := net.SplitHostPort(text); err == nil && number != "" {
 		return text
 	}
 	i := strings.LastIndexByte(text, ':')
 	if i > 0 && isIP(text[:i]) && isNumber(text[i+1:]) {
-		return net.JoinHostPort(text[:i], text[i+1:]) // ::1:7100 is an address too, but hardly meant
+		return net.JoinHostPort(text[:i], text[i+1:]) // ::1:7100 is a valid IP address, but probably means [::1]:7100
 	}
 	if i == 1 && text[0] == ':' && len(text) > len("::99") {
-		return net.JoinHostPort("::", text[2:]) // the same of all interfaces
+		return net.JoinHostPort("::", text[2:]) // ::7100 probably means [::]:7100
 	}
 	if ip := strings.Trim(text, "[]"); isIP(ip) {
 		return net.JoinHostPort(ip, port)
@@ -193,8 +194,8 @@ func isIP(s string) bool {
 
 func isNumber(s string) bool { return s != "" && strings.Trim(s, "0123456789") == "" }
 
-// checkText refuses what looks like plain text but is not, as word processors, chats and
-// input methods leave it, and says how to write it.
+// checkText rejects the invisible and look-alike characters that word processors, chat programs and input methods
+// insert. The error shows the plain spelling.
 func checkText(text string) error {
 	fixed := strings.Map(toASCII, text)
 	if fixed == text {
@@ -215,8 +216,8 @@ func checkText(text string) error {
 	return nil
 }
 
-// toASCII returns the character that was meant, -1 for none, or the replacement character
-// if that is unclear.
+// toASCII returns the ASCII character that r probably stands for. It returns -1 if r should be dropped, and the
+// replacement character if the meaning is unclear.
 func toASCII(r rune) rune {
 	switch {
 	case r == '"' || r == '\'' || r == '`':
@@ -241,10 +242,9 @@ func toASCII(r rune) rune {
 	return unicode.ReplacementChar
 }
 
-// ListenAt returns where a member listens whose address others know. An IP address is that
-// of one interface. What a name stands for on the machine that bears it tells nothing about
-// how others reach it: often it is a loopback address, as in Debian's /etc/hosts, or none
-// yet, as in Kubernetes. So the port of a name is open on all interfaces.
+// ListenAt returns the address to bind for an advertised address. An IP address is bound as it is. For a host name, the
+// port is bound on all interfaces, because the name may resolve differently on its own machine: often to a loopback
+// address, as in Debian's /etc/hosts, or not yet at all, as in Kubernetes.
 func ListenAt(address string) string {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil {
@@ -256,14 +256,14 @@ func ListenAt(address string) string {
 	return net.JoinHostPort("", port)
 }
 
-// IsUnspecified reports whether an address names no machine, as that of all interfaces does.
+// IsUnspecified reports whether an address has no host or a wildcard host, such as 0.0.0.0.
 func IsUnspecified(address string) bool {
 	host, _, _ := net.SplitHostPort(address)
 	ip, err := netip.ParseAddr(host)
 	return host == "" || (err == nil && ip.IsUnspecified())
 }
 
-// Shown is how people know an address to listen at.
+// Shown formats a listen address for messages.
 func Shown(address string) string {
 	if strings.HasPrefix(address, ":") {
 		return "*" + address
@@ -271,7 +271,7 @@ func Shown(address string) string {
 	return address
 }
 
-// isLocalhost reports whether a name means this machine wherever it is said.
+// isLocalhost reports whether a host name always refers to the local machine.
 func isLocalhost(host string) bool {
 	host = strings.ToLower(strings.TrimSuffix(host, "."))
 	switch host {

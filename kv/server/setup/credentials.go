@@ -15,8 +15,7 @@ import (
 	"github.com/understudy-kv/understudy/actors/tcp"
 )
 
-// LoadTLS returns the TLS configuration in three PEM files, or nil if none is named. The host is where others dial
-// this process. It is empty if they do not.
+// LoadTLS loads a TLS configuration from three PEM files, or returns nil if no file is named.
 func LoadTLS(f tcp.Files, log *slog.Logger) (*tls.Config, error) {
 	if f.Cert+f.Key+f.CA == "" {
 		return nil, nil
@@ -75,8 +74,7 @@ const MaxPasswordBytes = 16 << 10
 // maxPasswordFileBytes leaves room for blank lines around the longest password.
 const maxPasswordFileBytes = 2 * MaxPasswordBytes
 
-// ReadPassword returns the only line of a file that is not blank, without its line end and without the mark that
-// Windows puts at the beginning.
+// ReadPassword returns the only non-blank line of a file, without its line end and without a byte order mark.
 func ReadPassword(path string) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {

@@ -27,8 +27,8 @@ type Process struct {
 	Out io.Writer
 	// Warnings, unless nil, receives a local cluster's warnings about its security settings.
 	Warnings *slog.Logger
-	// DefaultHTTP says that the user did not choose the HTTP address. The node then avoids the ports of other
-	// members, and runs without HTTP if the port is taken.
+	// DefaultHTTP means that the user did not choose the HTTP address. The node then avoids the ports of other members,
+	// and runs without HTTP if the port is taken.
 	DefaultHTTP bool
 	// Profiles, unless nil, serves /debug/pprof/ at the HTTP address.
 	Profiles http.Handler

@@ -9,7 +9,7 @@ import (
 
 // A member listens on its own address if that is an IP address, and on all interfaces otherwise.
 func TestListenAddress(t *testing.T) {
-	for address, want := range map[string]string{ // any order: each stands alone
+	for address, want := range map[string]string{ // any order: the cases are independent
 		"10.0.0.1:7100":       "10.0.0.1:7100",
 		"[fd00::1%eth0]:7100": "[fd00::1%eth0]:7100",
 		"127.0.0.1:7100":      "127.0.0.1:7100",

@@ -13,18 +13,18 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// A Cluster is what all nodes said of themselves.
+// A Cluster summarizes the status reports of all nodes.
 type Cluster struct {
 	Cluster    uint64      `json:"cluster"`
 	Epoch      uint64      `json:"epoch"`
 	Warnings   []string    `json:"warnings"`
 	Nodes      []Node      `json:"nodes"`
 	Partitions []Partition `json:"partitions"`
-	Directory  *Directory  `json:"directory,omitempty"` // once it has started
+	Directory  *Directory  `json:"directory,omitempty"` // nil until the directory group has started
 	Moves      []Move      `json:"moves"`
 	Level      Level       `json:"featureLevel"`
 	Rounds     *Rounds     `json:"rounds,omitempty"`
-	// Resize is the change of the partition count that is under way. Partitions then lists all groups that take part.
+	// Resize is the change of the partition count that is in progress. Partitions then lists all groups that take part.
 	Resize          *Resize `json:"partitionChange,omitempty"`
 	AutomaticGrowth bool    `json:"automaticGrowth"`
 	// GrowthCost describes the work across partitions if automatic growth has made it heavy.
@@ -44,7 +44,7 @@ type Directory struct {
 	Replicas []Replica `json:"replicas"`
 }
 
-// Groups returns the partitions, and the directory as if it were one more.
+// Groups returns the partitions and the directory group, which is described like a partition.
 func (s Cluster) Groups() []Partition {
 	d := s.Directory
 	if d == nil {
@@ -87,26 +87,26 @@ type Node struct {
 	Credentials Credentials `json:"credentials,omitzero"`
 	// OpenPorts accept clients without any credentials: peer, redis, or both.
 	OpenPorts []string `json:"openPorts,omitempty"`
-	// UsersBypassed says that the cluster has Redis users while the node's peer port is open.
+	// UsersBypassed reports that the cluster has Redis users while the node's peer port is open.
 	UsersBypassed bool `json:"usersBypassed,omitempty"`
 	// SecretUser names a Redis user whose password is the node's secret.
 	SecretUser string `json:"secretUser,omitempty"`
-	// UsersUnconfirmed says that the node refuses Redis clients, because its users may be outdated.
+	// UsersUnconfirmed reports that the node refuses Redis clients, because its users may be outdated.
 	UsersUnconfirmed bool `json:"usersUnconfirmed,omitempty"`
-	// Damaged says that the journal had lost something when the node started.
+	// Damaged reports that the node's journal was missing data when the node started.
 	Damaged bool `json:"damaged,omitempty"`
-	// Stuck says that the disk of the node does not answer.
+	// Stuck reports that the node's disk does not respond.
 	Stuck bool `json:"stuck,omitempty"`
-	// Full says that it has reached --max-memory.
+	// Full reports that the node has reached --max-memory.
 	Full bool `json:"full,omitempty"`
 	// Disk describes its volume.
 	Disk *Disk `json:"disk,omitempty"`
-	// Forgetful says that its notes of the disks of the others are damaged, Forgotten
-	// whose it has lost.
+	// Forgetful reports that the node's records of the other members' disk IDs are damaged. Forgotten lists the members
+	// whose records it has lost.
 	Forgetful bool     `json:"forgetful,omitempty"`
 	Forgotten []uint64 `json:"forgotten,omitempty"`
 
-	// The other fields are what the map says of the node.
+	// The other fields come from the cluster map.
 
 	Zone       string  `json:"zone,omitempty"`
 	Membership string  `json:"membership"` // active, joining, draining or removing
@@ -131,7 +131,7 @@ type Partition struct {
 	leaderUnknown bool // all its running replicas are unreachable
 }
 
-// A Replica is what one replica said of itself.
+// A Replica is the status that one replica has reported.
 type Replica struct {
 	Node    uint64 `json:"node"`
 	Role    string `json:"role"`
@@ -144,21 +144,20 @@ type Replica struct {
 	// because the nodes answer at different moments. Lagging reports that the replica does not keep up.
 	Lag     uint64 `json:"lag,omitempty"`
 	Lagging bool   `json:"lagging,omitempty"`
-	// Snapshot is the index of the newest, zero if there is none; LogBytes is what the
-	// log weighs that is kept in memory.
+	// Snapshot is the log index of the newest snapshot, or zero. LogBytes is the size of the log in memory.
 	Snapshot uint64 `json:"snapshot"`
 	LogBytes int    `json:"logBytes"`
-	// Members are those that the replica has, if they are not those of the map.
+	// Members describes the replica's Raft configuration, if that differs from the cluster map.
 	Members string `json:"members,omitempty"`
-	// Damaged says that it has lost something, and does not vote until the others have
-	// repaired it; Stopped, why it takes no part in its group.
+	// Damaged reports that the replica has lost data, and does not vote until the others have repaired it. Stopped is
+	// the reason why it does not take part in its group.
 	Damaged bool   `json:"damaged,omitempty"`
 	Stopped string `json:"stopped,omitempty"`
-	// Alone says that the map names no other replica.
+	// Alone reports that the map names no other replica.
 	Alone bool `json:"alone,omitempty"`
-	// HandingOver is the node that shall lead in place of this leader.
+	// HandingOver is the node to which this leader is transferring its leadership.
 	HandingOver uint64 `json:"handingOver,omitempty"`
-	// LockAge is for how long it has held locks.
+	// LockAge is how long the replica has held locks.
 	LockAge Seconds `json:"lockAgeSeconds,omitempty"`
 }
 
@@ -195,7 +194,7 @@ func Summarize(v View) Cluster {
 	return s
 }
 
-// NoAnswer is the state of a node that gave none.
+// NoAnswer is the state of a node that did not answer.
 const NoAnswer = "no answer"
 
 // Node describes one member.
@@ -234,7 +233,7 @@ func (v View) Node(m ring.Member) Node {
 	return n
 }
 
-// Describe says how a node is, and what is to become of it.
+// Describe returns the node's state, and any pending change of its membership.
 func (n Node) Describe() string {
 	parts := []string{n.State}
 	if n.Unreachable {
@@ -294,7 +293,8 @@ func roleOf(s message.Status) string {
 	return s.Raft.Role.String()
 }
 
-// strangers describes a configuration, unless it is simply that the owners vote.
+// strangers describes a Raft configuration. It returns "" in the normal case, in which the voters are exactly the
+// owners.
 func strangers(c raft.Configuration, owners []ring.NodeID) string {
 	settled := len(c.Outgoing)+len(c.Learners)+len(c.Target) == 0
 	same := func(a raft.ID, b ring.NodeID) bool { return uint64(a) == b }
@@ -304,8 +304,8 @@ func strangers(c raft.Configuration, owners []ring.NodeID) string {
 	return c.String()
 }
 
-// newPartitionStatus finds the leader: of those that say so, the one of the newest
-// term.
+// newPartitionStatus describes a partition. If several replicas claim to lead, the one with the highest term is the
+// leader.
 func (v View) newPartitionStatus(p int, first, last uint16, replicas []Replica) Partition {
 	s := Partition{Partition: p, FirstSlot: first, LastSlot: last, Replicas: replicas}
 	for _, r := range replicas {
@@ -319,7 +319,7 @@ func (v View) newPartitionStatus(p int, first, last uint16, replicas []Replica) 
 	return s
 }
 
-// Seconds are a length of time that is a number in JSON.
+// Seconds is a duration that is encoded as a number in JSON.
 type Seconds float64
 
 // String formats s like a [time.Duration].

@@ -15,7 +15,7 @@ func TestStatusHealthy(t *testing.T) {
 	}
 }
 
-// Members are printed only where they are not those of the map.
+// A replica's members are shown only if they differ from the owners in the cluster map.
 func TestStatusMembers(t *testing.T) {
 	owners := []ring.NodeID{3, 1, 2}
 	for _, c := range []struct {

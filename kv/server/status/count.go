@@ -7,7 +7,8 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// countAdvice describes a partition count that does not suit the nodes, with the remedy. It returns "" for any other.
+// countAdvice describes a partition count that does not suit the nodes, with the remedy. It returns "" if the count is
+// suitable.
 func (v View) countAdvice() string {
 	if !v.Elastic() || v.Level < directory.ResizeLevel || v.Resizing() {
 		return ""

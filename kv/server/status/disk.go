@@ -27,7 +27,7 @@ func newDiskStatus(s wire.DiskStatus) *Disk {
 	return &Disk{State: s.State.String(), Size: s.Capacity, Free: s.Free, Room: s.Room, state: s.State}
 }
 
-// warning returns what needs attention, or nothing.
+// warning describes a disk state that needs attention, or returns "".
 func (d *Disk) warning() string {
 	if d == nil || d.state == wire.DiskOK {
 		return ""

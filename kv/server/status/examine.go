@@ -136,7 +136,7 @@ func (v View) isUnreachable(id ring.NodeID) bool {
 	if _, answered := v.Answers[id]; answered {
 		return false
 	}
-	for _, answer := range v.Answers { // any order: any witness will do
+	for _, answer := range v.Answers { // any order: one node that hears it is enough
 		if h, known := hearingOf(answer, id); known && !h.Silent && !h.Overdue {
 			return true
 		}
@@ -152,7 +152,7 @@ func (v View) unreachable() []ring.NodeID {
 // maxAddresses is how many unreachable addresses a warning lists.
 const maxAddresses = 4
 
-// reachWarning describes the members whose state is unknown only because of where the observer is, or returns "".
+// reachWarning describes the members that are running but cannot be reached from this machine, or returns "".
 func (v View) reachWarning() string {
 	ids := v.unreachable()
 	if len(v.Answers) == 0 {

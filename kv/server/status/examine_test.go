@@ -16,14 +16,16 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// A scene is the answer of one node at one time. It begins as that of a healthy cluster in which node 1 leads.
+// A scene is one node's answer at one moment. It starts as the answer in a healthy cluster that node 1 leads, and a
+// test script changes it.
 type scene struct {
 	wire.NodeStatus
 	elapsed time.Duration
 	silent  bool // the node does not answer
 }
 
-// hearing returns what the node at reports about another node. For other scenes, it returns a value without effect.
+// hearing returns what the node at reports about another node. If the scene belongs to a different node, it returns a
+// dummy that the script can change without effect.
 func (s *scene) hearing(at, of actors.NodeID) *wire.Hearing {
 	if s.ID != at {
 		return new(wire.Hearing)
@@ -41,7 +43,7 @@ func (s *scene) hold(at actors.NodeID, i raft.Index) {
 	}
 }
 
-// scripted are three nodes with one partition, whose answers a script changes.
+// scripted is a cluster of three nodes with one partition, whose answers a test script changes.
 type scripted struct {
 	began  time.Time
 	script func(*scene)
@@ -79,7 +81,7 @@ func TestExamine(t *testing.T) {
 	for _, test := range []struct {
 		name     string
 		script   func(*scene)
-		warnings []string // their beginnings
+		warnings []string // the prefixes of the expected warnings
 		note     string
 		unready  []ring.NodeID
 	}{

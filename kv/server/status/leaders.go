@@ -9,8 +9,8 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// CheckLeader returns why the answers show that a member cannot take over as leader and Sentinel master, or nil. The
-// sender of a [directory.Lead] calls it first, because the directory group knows only what the map records.
+// CheckLeader returns an error if the nodes' reports show that a member cannot take over as leader and Sentinel master.
+// The sender of a [directory.Lead] calls it first, because the directory group knows only what the map records.
 func (v View) CheckLeader(id ring.NodeID) error {
 	refuse := func(format string, args ...any) error {
 		return fmt.Errorf("node %d cannot lead, because %s", id, fmt.Sprintf(format, args...))
@@ -44,7 +44,7 @@ func (v View) CheckLeader(id ring.NodeID) error {
 	return nil
 }
 
-// misses reports whether a node says that its heartbeats with another node fail in either direction.
+// misses reports whether a node reports that its heartbeats with another node fail in either direction.
 func (v View) misses(id, other ring.NodeID) bool {
 	return slices.ContainsFunc(v.Answers[id].Hearings, func(h wire.Hearing) bool { return ring.NodeID(h.Node) == other && (h.Silent || h.Deaf) })
 }

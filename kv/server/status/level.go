@@ -91,7 +91,7 @@ func (v View) levelWarnings() (list []string) {
 	return list
 }
 
-// Below returns the members whose programs do not know a level, and those that do not answer.
+// Below returns the members whose release does not support a feature level, and the members that do not answer.
 func (v View) Below(level uint64) (old, silent []ring.NodeID) {
 	for _, m := range v.Members {
 		if s, answered := v.Answers[m.ID]; !answered {

@@ -52,7 +52,7 @@ func (l Link) Directed() bool {
 	return l.State == LinkOneWay || l.State == LinkBlocked || l.State == LinkMTU
 }
 
-// linkFaults has the warning for each faulty state. Its operands name the nodes of From and To.
+// linkFaults has the warning for each faulty state. The format's arguments name the nodes of From and To.
 var linkFaults = map[LinkState]string{
 	LinkCut:      "%s and %s cannot hear each other",
 	LinkOneWay:   "%[2]s cannot hear %[1]s, although the other direction works",
@@ -190,7 +190,7 @@ func (v View) link(a, b ring.NodeID) Link {
 	return l
 }
 
-// shortest returns the shorter of two round trips, of which zero is unknown.
+// shortest returns the shorter of two round trips, ignoring a zero, which means unknown.
 func shortest(a, b time.Duration) time.Duration { return cmp.Or(min(a, b), a, b) }
 
 // linkWarnings describes the faulty links. Links with the same fault and a node in common share a warning.
@@ -255,8 +255,8 @@ func (s *Cluster) addLinks(links []Link) {
 // maxSlowNotes is how many distant nodes and slow links get a note of their own.
 const maxSlowNotes = 5
 
-// LinkNotes names the distant nodes and the other slow links. They are not warnings, because a cluster may span regions on
-// purpose, and tolerates a failure all the same.
+// LinkNotes names the distant nodes and the other slow links. They are not warnings, because a cluster may span regions
+// on purpose, and tolerates a failure anyway.
 func (s Cluster) LinkNotes() (notes []string) {
 	distant, nearest := map[uint64]bool{}, map[uint64]Seconds{}
 	for _, n := range s.Nodes {

@@ -22,7 +22,7 @@ const (
 	ResizePaused = "paused"
 )
 
-// A Resize is a change of the partition count that is under way.
+// A Resize is a change of the partition count that is in progress.
 type Resize struct {
 	From  int    `json:"from"`
 	To    int    `json:"to"`
@@ -41,7 +41,7 @@ type Resize struct {
 	Left          Seconds `json:"secondsLeft,omitempty"`
 }
 
-// ActiveResize returns the change of the partition count that is under way, or nil.
+// ActiveResize returns the change of the partition count that is in progress, or nil.
 func (v View) ActiveResize() *Resize {
 	if !v.Resizing() {
 		return nil
@@ -68,8 +68,8 @@ func (v View) ActiveResize() *Resize {
 	return z
 }
 
-// countKeys returns the number of all keys, and of the keys that are not yet placed by the count goal. It reads each
-// partition's most advanced replica, so that it needs no leaders.
+// countKeys returns the number of all keys, and how many are not yet placed according to the target partition count
+// goal. It reads each partition's most advanced replica, so that it needs no leaders.
 func (v View) countKeys(goal int) (keys, left uint64) {
 	var placed uint64
 	for p := range v.Span() {
@@ -100,7 +100,8 @@ func (v View) newestLayout() ring.Layout {
 	return newest
 }
 
-// keysLeft returns how many of all keys the layout l does not place by the count goal, if its range holds passed keys.
+// keysLeft returns how many keys the layout l does not yet place according to the partition count goal. The argument
+// passed is the number of keys in the range that the change has already covered.
 func keysLeft(l ring.Layout, goal int, keys, passed uint64) uint64 {
 	switch goal {
 	case l.Next:
@@ -132,7 +133,7 @@ func (v View) whyResizePauses() string {
 	return v.Answers[v.Leader(0)].Coordinator.Paused
 }
 
-// resizeObstacle describes a change that is waiting or paused, with the way out. It returns "" for any other.
+// resizeObstacle describes a change that is waiting or paused, with the remedy. Otherwise it returns "".
 func (v View) resizeObstacle() string {
 	z := v.ActiveResize()
 	switch {

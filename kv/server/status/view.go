@@ -27,12 +27,13 @@ type Nodes interface {
 	Status(ctx context.Context, id actors.NodeID) (wire.NodeStatus, error)
 }
 
-// A View is the newest map that any node has, and what the members say of themselves. It
-// needs no majority of any group.
+// A View holds the newest cluster map that any node has, and the status reports of the members. Building it needs no
+// majority of any group.
 type View struct {
 	ring.Map
-	Answers map[ring.NodeID]wire.NodeStatus // of the members that gave one
-	// Goal is where the groups belong. It is where they are if NoGoal says why there is none.
+	Answers map[ring.NodeID]wire.NodeStatus // the reports of the members that answered
+	// Goal is the target placement of the groups. If there is none, NoGoal gives the reason, and Goal is the current
+	// placement.
 	Goal   ring.Map
 	NoGoal error
 
@@ -40,12 +41,13 @@ type View struct {
 	lagging map[ring.NodeID][]int
 }
 
-// Observe asks the members, and then those that it has learnt of by their answers.
+// Observe asks all members for their status, including the members that it discovers through their answers.
 func Observe(ctx context.Context, nodes Nodes) View {
 	first, answers := nodes.Map().Map, map[ring.NodeID]wire.NodeStatus{}
 	Ask(ctx, nodes, MemberIDs(first), answers)
 	for _, id := range MemberIDs(first) {
-		if answers[id].Epoch > nodes.Map().Epoch { // the client has asked for that map: it comes before the next answer
+		// The client has requested the newer map, which arrives before this node's next answer.
+		if answers[id].Epoch > nodes.Map().Epoch {
 			Ask(ctx, nodes, []ring.NodeID{id}, answers)
 		}
 	}
@@ -54,7 +56,7 @@ func Observe(ctx context.Context, nodes Nodes) View {
 	return View{Answers: answers}.WithMap(m)
 }
 
-// Ask asks all at once: a node that is down must not use up the time of the others.
+// Ask queries the nodes concurrently, so that a node that is down does not use up the others' timeout.
 func Ask(ctx context.Context, nodes Nodes, ids []ring.NodeID, answers map[ring.NodeID]wire.NodeStatus) {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
@@ -80,7 +82,7 @@ func MemberIDs(m ring.Map) (ids []ring.NodeID) {
 	return ids
 }
 
-// WithMap returns the same answers under another map.
+// WithMap returns a view with the same answers and another map.
 func (v View) WithMap(m ring.Map) View {
 	v.Map, v.Goal, v.NoGoal = m, m, nil
 	if m.Bootstrapped() {
@@ -89,12 +91,12 @@ func (v View) WithMap(m ring.Map) View {
 	return v
 }
 
-// absent returns those of the nodes that are not known to be running, or have no replicas running yet.
+// absent returns the nodes that are not known to be running, or have not started their replicas yet.
 func (v View) absent(nodes []ring.NodeID) []ring.NodeID {
 	return slices.DeleteFunc(slices.Clone(nodes), func(id ring.NodeID) bool { return v.Answers[id].Recovered || v.isUnreachable(id) })
 }
 
-// Leader returns the holder that leads the group p in the newest term, or zero.
+// Leader returns the node that leads the group p in the newest term, or zero.
 func (v View) Leader(p int) (leader ring.NodeID) {
 	var term raft.Term
 	for _, id := range v.Holders(p) {
@@ -105,8 +107,9 @@ func (v View) Leader(p int) (leader ring.NodeID) {
 	return leader
 }
 
-// LacksMajority reports whether the group p cannot work without nodes that are absent. A leader of a
-// group that has quiesced may not have noticed; that of one that moves knows more than the map.
+// LacksMajority reports whether absent nodes leave the group p without a majority. It ignores whether the group has a
+// leader, because a quiescent leader may not have noticed the loss. During a move it trusts a leader, which knows the
+// current voters better than the map does.
 func (v View) LacksMajority(p int) bool {
 	lacks := func(voters []ring.NodeID) bool { return 2*len(v.absent(voters)) >= len(voters) }
 	if move, moves := v.Move(p); moves {
@@ -118,8 +121,8 @@ func (v View) LacksMajority(p int) bool {
 // Unavailable reports whether the group p has no leader or no majority, so that it cannot serve requests.
 func (v View) Unavailable(p int) bool { return v.lacksLeader(p) || v.LacksMajority(p) }
 
-// maxLag is how many entries a working replica may seem to be behind its leader, whose status is of
-// another moment. It applies only to a view that is not from [Examine].
+// maxLag is how many entries a healthy replica may seem to be behind its leader, because the two report at different
+// moments. It applies only to a view that is not from [Examine].
 const maxLag = 1024
 
 // Works reports whether the replica of the group p on a node is intact and close behind its leader.
@@ -133,7 +136,7 @@ func (v View) Works(id ring.NodeID, p int) bool {
 	return running && led && near && !s.Raft.Damaged && s.Stopped == "" && !v.Answers[id].Stuck
 }
 
-// GroupsWhere returns the running groups of which something is true.
+// GroupsWhere returns the running groups that satisfy a predicate.
 func (v View) GroupsWhere(is func(p int) bool) (groups []int) {
 	for p := range v.Groups() {
 		if (p != ring.Directory || v.Bootstrapped()) && is(p) {
@@ -143,12 +146,12 @@ func (v View) GroupsWhere(is func(p int) bool) (groups []int) {
 	return groups
 }
 
-// waits returns what the controller says.
+// waits returns what the controller reports that it is waiting for.
 func (v View) waits() []wire.Wait { return v.Answers[v.Leader(ring.Directory)].Waits }
 
 // An Obstacle keeps groups from working, or from moving to where they belong.
 type Obstacle struct {
-	groups []int // none: it concerns the whole cluster
+	groups []int // empty if the obstacle concerns the whole cluster
 	Reason string
 }
 
@@ -252,16 +255,16 @@ func (v View) copyWarnings() (list []string) {
 	return list
 }
 
-// A Move is a move that is under way.
+// A Move describes a replica move that is in progress.
 type Move struct {
-	Partition int      `json:"partition"` // 16384: the directory
+	Partition int      `json:"partition"` // 16384 stands for the directory group
 	From      []uint64 `json:"from"`
 	To        []uint64 `json:"to"`
-	// Waits is what the controller waits for, if it has said so.
+	// Waits is what the controller is waiting for, if it has reported anything.
 	Waits string `json:"waits,omitempty"`
 }
 
-// ActiveMoves lists the moves that are under way.
+// ActiveMoves lists the moves that are in progress.
 func (v View) ActiveMoves() []Move {
 	list, waits := []Move{}, v.waits()
 	for _, move := range v.Moves {
@@ -274,7 +277,7 @@ func (v View) ActiveMoves() []Move {
 	return list
 }
 
-// String says in one line which replicas come and go.
+// String describes in one line which replicas are added and removed.
 func (m Move) String() string {
 	from, to := ring.Without(m.From, m.To), ring.Without(m.To, m.From)
 	text := ring.GroupName(m.Partition)

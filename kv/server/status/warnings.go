@@ -9,8 +9,7 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// A warning is something about replicas of one node that needs attention. It is told
-// once for all of them.
+// A warning describes a problem with replicas of one node. It is reported once for all affected replicas.
 type warning struct {
 	node uint64
 	text string
@@ -20,7 +19,7 @@ type warning struct {
 func (s Cluster) warnings() []string {
 	list := []string{}
 	for _, n := range s.Nodes {
-		n.Full = n.Full && s.Level.Level >= kv.TypesLevel // below that, levelWarnings says that it refuses nothing
+		n.Full = n.Full && s.Level.Level >= kv.TypesLevel // below that level, levelWarnings reports that the limit is not enforced
 		list = append(list, n.warnings()...)
 	}
 	concerns := map[warning][]int{}
@@ -43,7 +42,7 @@ func (s Cluster) warnings() []string {
 	return list
 }
 
-// warnings lists what of a node itself needs attention.
+// warnings lists the problems of the node itself, as opposed to its replicas.
 func (n Node) warnings() (list []string) {
 	say := func(format string, args ...any) {
 		list = append(list, fmt.Sprintf("node %d"+format, append([]any{n.ID}, args...)...))
@@ -112,7 +111,7 @@ func (c warning) describe(partitions []int) string {
 	return fmt.Sprintf("node %d, %s: %s", c.node, where, c.text)
 }
 
-// Numbered names things of one kind by their numbers, which grow.
+// Numbered formats a noun with a list of ascending numbers, as in "partitions 0-3,5".
 func Numbered[N int | uint64](kind string, numbers []N) string {
 	if len(numbers) > 1 {
 		kind += "s"
@@ -120,7 +119,7 @@ func Numbered[N int | uint64](kind string, numbers []N) string {
 	return kind + " " + Ranges(numbers)
 }
 
-// Ranges prints numbers that grow as 0-3,5.
+// Ranges formats ascending numbers as ranges, such as 0-3,5.
 func Ranges[N int | uint64](numbers []N) string {
 	var parts []string
 	for i := 0; i < len(numbers); {

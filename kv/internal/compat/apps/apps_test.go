@@ -27,9 +27,10 @@ var (
 const (
 	// steps is how many steps an application completes before the leader is killed, and again afterwards.
 	steps = 30
-	// changes is how many changes of the partition count must also end in each of those halves, if the count changes.
+	// changes is how many changes of the partition count must complete before the kill, and again afterwards. It
+	// applies only to runs in which the count changes.
 	changes = 3
-	// patience limits each run.
+	// patience is the time limit of each run.
 	patience = 3 * time.Minute
 )
 
@@ -58,7 +59,7 @@ var drivers = []struct {
 // atStandalonePort are the applications that use the standalone port. The others show that the Redis port serves them too.
 var atStandalonePort = []string{"traefik", "exporter", "bee-queue"}
 
-// built returns the path of something that make apps has put into bin.
+// built returns the path of a binary or directory that make apps has created in bin.
 func built(name string) string { return filepath.Join("../../../../bin", name) }
 
 func TestApps(t *testing.T) {

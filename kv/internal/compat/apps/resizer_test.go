@@ -14,14 +14,14 @@ import (
 	"github.com/understudy-kv/understudy/kv/internal/servertest"
 )
 
-// changing, in place of a partition count, lets the count go up and down during the whole run.
+// changing can be given instead of a partition count. The count then goes up and down during the whole run.
 const changing = "changing"
 
 // counts are requested in turn. The highest comes first, because groups cannot be added after a node has been killed.
 var counts = []string{"16", "1", "5", "2", "16", "3", "1"}
 
-// An application has so little data that a change would take a single move. Ballast keys, each as large as a move, make
-// the change stop between the application's keys. They are in a database that no application uses.
+// An application has so little data that all of it would move in one batch. Ballast keys, each as large as a batch,
+// spread the application's keys over many batches. They are in a database that no application uses.
 const (
 	ballastDatabase = 15
 	ballastBytes    = 2 << 20
@@ -36,7 +36,7 @@ type resizer struct {
 	running sync.WaitGroup
 }
 
-// startResizer works through a node that must stay up.
+// startResizer starts a resizer that sends its requests to a node. That node must not be killed.
 func startResizer(t *testing.T, node servertest.Node) *resizer {
 	ctx, cancel := context.WithCancel(t.Context())
 	r := &resizer{node: node, cancel: cancel}

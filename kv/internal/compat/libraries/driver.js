@@ -1,10 +1,10 @@
-// Does the tasks of libraries_test.go with a library of Node.js: prints "connected", then reads lines
+// Runs the tasks of libraries_test.go with a Node.js library. It prints "connected", then reads lines of the form
 // "task key id", and answers each with a number or "failed: reason".
 import { createInterface } from "node:readline";
 
 const [library, url, cluster, lifetime] = process.argv.slice(2);
 
-// Both libraries report a lost connection as an event, beside failing its commands.
+// Both libraries report a lost connection as an event, in addition to failing its commands.
 const ignore = () => {};
 
 const libraries = {

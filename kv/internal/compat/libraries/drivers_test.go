@@ -98,7 +98,7 @@ func rueidisClient(t *testing.T, address string, cluster bool) driver {
 	check(t, err)
 	t.Cleanup(c.Close)
 	ctx, b := t.Context(), c.B()
-	// pipeline returns the first reply that is an error, or else the last.
+	// pipeline sends commands together. It returns the first error reply, or else the last reply.
 	pipeline := func(commands ...rueidis.Completed) (reply rueidis.RedisResult) {
 		for _, reply = range c.DoMulti(ctx, commands...) {
 			if reply.Error() != nil {
@@ -140,7 +140,7 @@ func rueidisClient(t *testing.T, address string, cluster bool) driver {
 	}
 }
 
-// nodeLibrary is a library of Node.js, which driver.js runs.
+// nodeLibrary returns a Node.js library, which runs in driver.js.
 func nodeLibrary(name string) library {
 	return func(t *testing.T, address string, cluster bool) driver {
 		cmd := exec.CommandContext(t.Context(), "node", "driver.js",
@@ -166,7 +166,7 @@ func nodeLibrary(name string) library {
 	}
 }
 
-// number returns the first of the errors, or else a value as an integer.
+// number converts a value to an integer, or returns the first non-nil error.
 func number(value any, errs ...error) (int, error) {
 	if err := cmp.Or(errs...); err != nil {
 		return 0, err

@@ -1,5 +1,5 @@
-// Package libraries_test lets client libraries work on three processes while the leader is killed.
-// It is a module of its own so that the product does not depend on them. Run it with make libraries.
+// Package libraries_test runs Redis client libraries against three server processes while the leader is killed. It is a
+// separate module so that the product does not depend on the libraries. Run it with make libraries.
 package libraries_test
 
 import (
@@ -17,15 +17,15 @@ import (
 
 const (
 	program  = "../../../../bin/understudy"
-	tag      = "{app}" // of all keys, so that they have one leader
+	tag      = "{app}" // the hash tag of all keys, so that they have one leader
 	rounds   = 20      // how often each task succeeds before the kill, and again after it
 	lifetime = 5 * time.Second
 	patience = 30 * time.Second
-	// clockSlack is how far the time of day of a new leader may be from that of the old one.
+	// clockSlack is how far the wall clocks of the old and the new leader may differ.
 	clockSlack = 50 * time.Millisecond
 )
 
-// A driver does a task with one library, on a key of that task. No id is given twice.
+// A driver runs one task with one library. Each task has its own key, and each call has a unique id.
 //
 //	string       INCR, GET                     returns the value
 //	hash         HINCRBY, HGETALL              the value of the field
@@ -34,9 +34,9 @@ const (
 //	zset         ZINCRBY, ZRANGE WITHSCORES    the score
 //	transaction  MULTI, INCRBY 1000, DECRBY 999, EXEC    the last reply
 //	pop          BLPOP without a timeout       the element; the test pushes 1, 2, 3 and so on
-//	expiry       SET key+id for lifetime, PTTL    the milliseconds
+//	expiry       SET key+id with a TTL, PTTL    the milliseconds
 //
-// So all but the last count up by one.
+// The result of every task except expiry therefore grows by one with each call.
 type driver func(task, key, id string) (int, error)
 
 var tasks = []string{"string", "hash", "list", "set", "zset", "transaction", "pop", "expiry"}
@@ -57,8 +57,9 @@ func TestLibraries(t *testing.T) {
 	}
 }
 
-// killLeaderUnder runs all tasks at once, each on a client of its own that is given a follower's address.
-// A cluster client goes to the leader and loses its connection; any other must not see an error.
+// killLeaderUnder runs all tasks concurrently and kills the leader. Each task has its own client, which is given a
+// follower's address. A cluster client connects to the leader, and so loses its connection. Any other client must not
+// see an error.
 func killLeaderUnder(t *testing.T, connect library, cluster bool) {
 	nodes := startNodes(t)
 	leader, follower := roles(t, nodes)
@@ -100,7 +101,7 @@ type worker struct {
 
 func (w *worker) run(ctx context.Context, t *testing.T) {
 	last := 0
-	var failures []error // since then; each may have taken effect
+	var failures []error // failures since the last success; each may have taken effect
 	for id := 0; ; id++ {
 		began := time.Now()
 		got, err := w.do(w.task, tag+w.task, strconv.Itoa(id))
@@ -129,7 +130,7 @@ func (w *worker) run(ctx context.Context, t *testing.T) {
 	}
 }
 
-// produce pushes so slowly that the consumer mostly waits.
+// produce pushes elements for the pop task, so slowly that the task is usually blocked.
 func produce(ctx context.Context, t *testing.T, c *redis.Client) {
 	for n := 1; ctx.Err() == nil; n++ {
 		if err := c.RPush(ctx, tag+"pop", n).Err(); err != nil && ctx.Err() == nil {

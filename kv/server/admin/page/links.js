@@ -12,7 +12,7 @@ import { el, find, svg, update } from './dom.js'
 
 /** The drawing of more nodes would have too many crossing lines. */
 const MAX_DRAWN = 5
-/** Of a larger cluster, the server sends only the links that need attention. */
+/** For a larger cluster, the server sends only the links that need attention. */
 const MAX_COMPLETE = 64
 const MAX_LISTED = 6
 /** The geometry of the drawing. */

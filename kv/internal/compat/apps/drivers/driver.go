@@ -21,7 +21,8 @@ import (
 
 var ctx = context.Background()
 
-// An app connects, and returns its step and the final verification of a number of steps.
+// An app connects to a server. It returns one function that runs a step, and one that verifies the effects of all steps
+// at the end.
 type app func(address string) (step func(i int), verify func(steps int))
 
 var apps = map[string]app{

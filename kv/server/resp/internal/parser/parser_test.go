@@ -10,13 +10,13 @@ import (
 	"github.com/understudy-kv/understudy/kv/reply"
 )
 
-// feed gives a parser its input in pieces and returns the commands, printed, and
-// the error that ended them.
+// feed passes input to a parser in pieces of the given size. It returns the formatted commands, and the error that
+// stopped the parser.
 func feed(p *Parser, input []byte, piece int) (commands []string, err error) {
 	return feedWith(p, input, piece, func(int) bool { return true })
 }
 
-// feedWith grants memory as it is told.
+// feedWith is like feed, but calls grant to decide whether the parser gets the memory that it asks for.
 func feedWith(p *Parser, input []byte, piece int, grant func(bytes int) bool) (commands []string, err error) {
 	for len(input) > 0 {
 		room := p.Buffer()
@@ -97,7 +97,7 @@ func TestCommandsBeyondALimitAreDropped(t *testing.T) {
 	long := func(n int) string { return fmt.Sprintf("$%d\r\n%s\r\n", n, strings.Repeat("a", n)) }
 	for _, c := range []struct {
 		input string
-		begun int // bytes of arguments that stand for earlier ones
+		begun int // bytes that the parser treats as already received for this command
 		want  string
 	}{
 		{"*4\r\n" + long(1) + long(MaxBulkBytes+1) + long(maxChunkBytes) + long(2), 0, "has 67108865 bytes; the limit is 67108864"},
@@ -121,7 +121,7 @@ func TestCommandsBeyondALimitAreDropped(t *testing.T) {
 	}
 }
 
-// A client that got no memory for one argument may send more of them, of any length.
+// After the parser was refused memory for one argument, the client may still send further arguments of any length.
 func TestArgumentsWithoutMemoryAreDropped(t *testing.T) {
 	p := New(0)
 	argument := func(n int) string { return fmt.Sprintf("$%d\r\n%s\r\n", n, strings.Repeat("a", n)) }
@@ -221,7 +221,7 @@ func FuzzParser(f *testing.F) {
 	})
 }
 
-// FuzzCommands checks that what is encoded as an array is read as it was meant.
+// FuzzCommands checks that a command encoded as an array is parsed into the same arguments.
 func FuzzCommands(f *testing.F) {
 	f.Add([]byte("GET\x00key"))
 	f.Fuzz(func(t *testing.T, joined []byte) {
