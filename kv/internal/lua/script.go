@@ -1,11 +1,3 @@
-// Package lua runs the scripts of EVAL: Lua 5.1 with the libraries that Redis provides.
-//
-// Every replica runs a script, so its result, its calls and its cost depend only on the text, the arguments and the
-// answers of the [Host]. They do not depend on the processor, on addresses or on earlier runs. All work is counted in
-// steps and all memory in bytes, and a script cannot catch the error when either budget runs out.
-//
-// A text passes through scan.go, the parser of gopher-lua and compile.go, and becomes the register code that
-// execute.go runs.
 package lua
 
 import (
