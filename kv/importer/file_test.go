@@ -125,7 +125,7 @@ func fillWithLargeKeys(r *redisServer) {
 	}
 }
 
-func TestWhatIsNotAnRDBFileIsNamed(t *testing.T) {
+func TestOtherFileFormatsAreNamedInTheError(t *testing.T) {
 	valid := manyStrings(t, 3)
 	for want, data := range map[string][]byte{
 		"is empty":                      nil,
@@ -223,7 +223,7 @@ func TestDamagedAndInterruptedImports(t *testing.T) {
 	}
 }
 
-func TestWhatCannotBeHeldIsCountedAndNamed(t *testing.T) {
+func TestUnsupportedDataIsCountedAndNamed(t *testing.T) {
 	t.Parallel()
 	from, to := startRedis(t, "databases 32"), startTarget(t, server.LocalConfig{})
 	from.do("SET kept yes")

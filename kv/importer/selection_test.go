@@ -37,7 +37,7 @@ func selected(all map[string]string, s importer.Selection) map[string]string {
 	return part
 }
 
-func TestASelectionLeavesOtherKeysAlone(t *testing.T) {
+func TestSelectionDoesNotTouchOtherKeys(t *testing.T) {
 	check := func(s importer.Selection) func(*testing.T, *target) {
 		return func(t *testing.T, to *target) {
 			from, w := startRedis(t), newWorkload(t, 4)

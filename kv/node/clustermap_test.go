@@ -173,7 +173,7 @@ func TestGrowAndShrink(t *testing.T) {
 	c.wantHalt(1, "was removed from the cluster")
 }
 
-func TestReplicaLeavesWhenAllItKnewAreGone(t *testing.T) {
+func TestReplicaLeavesWhenAllItsKnownPeersAreGone(t *testing.T) {
 	c := newElastic(t, 3)
 	c.world.Crash(3)
 	c.world.Run(5 * time.Second)

@@ -226,9 +226,9 @@ func TestDecode(t *testing.T) {
 
 func TestAppendKeepsBuffer(t *testing.T) {
 	for _, c := range pinned {
-		alone, _ := codec.Append(nil, c.message)
+		encoded, _ := codec.Append(nil, c.message)
 		after, _ := codec.Append([]byte("before"), c.message)
-		if !bytes.Equal(after, append([]byte("before"), alone...)) {
+		if !bytes.Equal(after, append([]byte("before"), encoded...)) {
 			t.Errorf("%T appended to a buffer gives %q", c.message, after)
 		}
 	}

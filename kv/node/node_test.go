@@ -289,7 +289,7 @@ func TestJournalWithUnknownPartitionHalts(t *testing.T) {
 
 // A group's voters are its initial owners until its log or snapshot names others. If a replica took its voters from the
 // newest map instead, the empty nodes 4 and 5 could elect node 1 here.
-func TestFirstVotersAreFounders(t *testing.T) {
+func TestFirstVotersAreTheInitialOwners(t *testing.T) {
 	for _, voters := range [][]raft.ID{{1, 2, 3}, {1, 2}} {
 		t.Run(fmt.Sprint(voters), func(t *testing.T) {
 			c := newCluster(t, 5, []ring.NodeID{1, 2, 3}, []ring.NodeID{1, 2, 3})

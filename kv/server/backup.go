@@ -21,7 +21,7 @@ import (
 // I/O. Its files are unlinked temporary files in the data directory.
 func (s *Server) takeBackup(ctx context.Context) (io.ReadCloser, int64, error) {
 	c := &s.config
-	if err := checkRoomForBackup(s.partitionSizes(ctx), s.monitor.State().Disk, spareMemory()); err != nil {
+	if err := checkRoomForBackup(s.partitionSizes(ctx), s.monitor.State().Disk, freeMemory()); err != nil {
 		return nil, 0, err
 	}
 	config := router.Config{TLS: c.security.peers.TLS, Secret: c.security.peers.Secret, SecretOptional: c.security.peers.SecretOptional, Log: c.log}
@@ -61,15 +61,15 @@ func (s *Server) partitionSizes(ctx context.Context) []uint64 {
 
 // checkRoomForBackup keeps a backup from endangering the node. A backup takes memory for one partition and its garbage,
 // and disk space for the snapshots, the logs and the result. It gets at most half of what is free.
-func checkRoomForBackup(sizes []uint64, disk wire.DiskStatus, spareMemory uint64) error {
+func checkRoomForBackup(sizes []uint64, disk wire.DiskStatus, freeMemory uint64) error {
 	var largest, total uint64
 	for _, size := range sizes {
 		largest, total = max(largest, size), total+size
 	}
 	const advice = "run 'understudy backup' on another machine"
 	switch memory, space := 2*largest, 3*total; {
-	case memory > spareMemory/2:
-		return fmt.Errorf("a backup needs about %d MiB of memory, but this node can spare only %d MiB; %s", memory>>20+1, spareMemory/2>>20, advice)
+	case memory > freeMemory/2:
+		return fmt.Errorf("a backup needs about %d MiB of memory, but this node can spare only %d MiB; %s", memory>>20+1, freeMemory/2>>20, advice)
 	case disk.Capacity > 0 && space > disk.Free/2:
 		return fmt.Errorf("a backup needs about %d MiB of disk space, but this node can spare only %d MiB; %s", space>>20+1, disk.Free/2>>20, advice)
 	}
@@ -78,25 +78,25 @@ func checkRoomForBackup(sizes []uint64, disk wire.DiskStatus, spareMemory uint64
 
 var availableMemory = regexp.MustCompile(`(?m)^MemAvailable: +(\d+) kB$`)
 
-// assumedSpareMemory applies where the system does not report its available memory, and the process has no limit.
-const assumedSpareMemory = 1 << 30
+// assumedFreeMemory applies where the system does not report its available memory, and the process has no limit.
+const assumedFreeMemory = 1 << 30
 
-// spareMemory returns how much more memory the process can use, given the system's available memory and Go's memory
+// freeMemory returns how much more memory the process can use, given the system's available memory and Go's memory
 // limit.
-func spareMemory() uint64 {
-	spare := uint64(math.MaxUint64)
+func freeMemory() uint64 {
+	free := uint64(math.MaxUint64)
 	info, _ := os.ReadFile("/proc/meminfo")
 	if match := availableMemory.FindSubmatch(info); match != nil {
 		kib, _ := strconv.ParseUint(string(match[1]), 10, 54)
-		spare = kib << 10
+		free = kib << 10
 	}
 	if limit := uint64(debug.SetMemoryLimit(-1)); limit < math.MaxInt64 {
 		live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
 		metrics.Read(live)
-		spare = min(spare, limit-min(limit, live[0].Value.Uint64()))
+		free = min(free, limit-min(limit, live[0].Value.Uint64()))
 	}
-	if spare == math.MaxUint64 {
-		return assumedSpareMemory
+	if free == math.MaxUint64 {
+		return assumedFreeMemory
 	}
-	return spare
+	return free
 }

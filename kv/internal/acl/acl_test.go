@@ -31,7 +31,7 @@ func TestDescriptions(t *testing.T) {
 	}
 }
 
-func TestAFailedChangeLeavesTheUserAlone(t *testing.T) {
+func TestFailedChangeDoesNotModifyTheUser(t *testing.T) {
 	u, _ := New().With(strings.Fields("on >a %R~a +get +set (+ping)"), anyCommand)
 	before := u.Encode()
 	if _, err := u.With(strings.Fields("<a %W~a -get clearselectors (+echo) nonsense"), anyCommand); err == nil || u.Encode() != before {

@@ -118,7 +118,7 @@ func TestWhatKeepsANodeFromBeingReady(t *testing.T) {
 }
 
 // A restarted node is not ready until it has caught up again.
-func TestReadinessIsForOneLife(t *testing.T) {
+func TestReadinessResetsAtRestart(t *testing.T) {
 	all := sound()
 	r := admin.NewReadiness(all, 1)
 	r.Check(t.Context())

@@ -151,7 +151,7 @@ func TestStalledClientsDoNotDelayProbes(t *testing.T) {
 	}
 }
 
-func TestMetricsAreNamedAsPrometheusWants(t *testing.T) {
+func TestMetricsFollowPrometheusConventions(t *testing.T) {
 	_, s := serve(t, sound())
 	s.Expiry = time.Now
 	problems, err := testutil.GatherAndLint(metrics.Metrics(s))

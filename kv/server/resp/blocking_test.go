@@ -104,7 +104,7 @@ func TestBlockedIsNotIdle(t *testing.T) {
 	})
 }
 
-func TestWhatDoesNotBlock(t *testing.T) {
+func TestBlockingCommandsThatReturnImmediately(t *testing.T) {
 	play(t, []row{
 		{"BLPOP a b -1", "-ERR timeout is negative\r\n", ""},
 		{"*102\r\n$5\r\nBLPOP\r\n" + strings.Repeat("$11000\r\n"+strings.Repeat("q", 11000)+"\r\n", 100) + "$1\r\n0",

@@ -21,7 +21,7 @@ func keyOf(partition int) string {
 	}
 }
 
-func TestMovedIsSaidOnlyToThoseWhoKnowTheCluster(t *testing.T) {
+func TestOnlyClusterClientsGetMoved(t *testing.T) {
 	key := keyOf(2)
 	slot := ring.Slot([]byte(key))
 	moved := fmt.Sprintf("-MOVED %d 10.0.0.2:7000\r\n", slot)
@@ -46,7 +46,7 @@ func TestMovedIsSaidOnlyToThoseWhoKnowTheCluster(t *testing.T) {
 	}
 }
 
-func TestReadonlyAndAskingKeepCommandsHere(t *testing.T) {
+func TestReadonlyAndAskingPreventRedirection(t *testing.T) {
 	key := keyOf(2)
 	moved := fmt.Sprintf("-MOVED %d 10.0.0.2:7000\r\n", ring.Slot([]byte(key)))
 	play(t, []row{
@@ -64,7 +64,7 @@ func TestReadonlyAndAskingKeepCommandsHere(t *testing.T) {
 	})
 }
 
-func TestNobodyIsSentWhereNobodyCanGo(t *testing.T) {
+func TestNoRedirectionWithoutAReachableLeader(t *testing.T) {
 	key := keyOf(2)
 	for name, change := range map[string]func(*fake){
 		"no leader":      func(f *fake) { f.nodes.Leaders[2] = 0 },
@@ -151,7 +151,7 @@ func TestClusterCommands(t *testing.T) {
 	})
 }
 
-func TestANodeThatListensEverywhereIsWhereTheClientFoundIt(t *testing.T) {
+func TestWildcardHostIsReplacedWithTheConnectedAddress(t *testing.T) {
 	f := newFake()
 	f.nodes.Members[0].Redis = "0.0.0.0:7000"
 	f.nodes.Members[1].Redis = ":7001"

@@ -286,7 +286,7 @@ func TestConnectionCommands(t *testing.T) {
 	})
 }
 
-func TestUnknownCommandsAndWrongAritiesAreToldInTheWordsOfRedis(t *testing.T) {
+func TestUnknownCommandAndArityErrorsMatchRedis(t *testing.T) {
 	play(t, []row{
 		{"FOO", "-ERR unknown command 'FOO', with args beginning with: \r\n", ""},
 		{"FOO bar 'b z'", "-ERR unknown command 'FOO', with args beginning with: 'bar' 'b z' \r\n", ""},
@@ -372,7 +372,7 @@ func TestEveryCommandIsDescribedAndCanBeRun(t *testing.T) {
 	}
 }
 
-func TestConfigGetAnswersWhatToolsAsk(t *testing.T) {
+func TestConfigGetReturnsTheSettingsThatToolsRead(t *testing.T) {
 	play(t, []row{
 		{"CONFIG GET save", "*2\r\n$4\r\nsave\r\n$0\r\n\r\n", "%1\r\n$4\r\nsave\r\n$0\r\n\r\n"},
 		{"CONFIG GET append* nothing [", "*4\r\n$10\r\nappendonly\r\n$3\r\nyes\r\n$11\r\nappendfsync\r\n$6\r\nalways\r\n",
@@ -380,7 +380,7 @@ func TestConfigGetAnswersWhatToolsAsk(t *testing.T) {
 	})
 }
 
-func TestHelloTellsWhoIsThere(t *testing.T) {
+func TestHelloDescribesTheServer(t *testing.T) {
 	_, address := start(t, Config{})
 	body := "$6\r\nserver\r\n$5\r\nredis\r\n$7\r\nversion\r\n$5\r\n7.4.0\r\n$5\r\nproto\r\n:%d\r\n$2\r\nid\r\n:%d\r\n" +
 		"$4\r\nmode\r\n$7\r\ncluster\r\n$4\r\nrole\r\n$6\r\nmaster\r\n$7\r\nmodules\r\n*0\r\n"
@@ -415,7 +415,7 @@ func TestClientReplySilencesACommandOrAll(t *testing.T) {
 	}
 }
 
-func TestInfoHasTheSectionsAskedFor(t *testing.T) {
+func TestInfoReturnsTheRequestedSections(t *testing.T) {
 	_, address := start(t, Config{Version: "v9"})
 	all := servertest.Exchange(t, address, "SET a 1\r\nINFO\r\n")
 	for _, part := range []string{"# Server\r\nredis_version:7.4.0\r\n", "understudy_version:v9\r\n", "\r\n\r\n# Clients\r\nconnected_clients:1\r\n",
@@ -432,7 +432,7 @@ func TestInfoHasTheSectionsAskedFor(t *testing.T) {
 	}
 }
 
-func TestInfoLeavesOutWhatItCannotCount(t *testing.T) {
+func TestInfoOmitsUnavailableKeyCounts(t *testing.T) {
 	f := newFake()
 	f.verdict = failing(kv.Size, router.Unavailable)
 	_, address := start(t, Config{Store: f})
@@ -442,7 +442,7 @@ func TestInfoLeavesOutWhatItCannotCount(t *testing.T) {
 }
 
 // redis-cli --stat, redis_exporter and dashboards read these fields.
-func TestInfoHasWhatMonitorsRead(t *testing.T) {
+func TestInfoHasTheFieldsOfMonitoringTools(t *testing.T) {
 	_, address := start(t, Config{})
 	client := servertest.Dial(t, address)
 	client.DoInline("MSET {t}a 1 {t}b 2")

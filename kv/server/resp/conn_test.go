@@ -66,7 +66,7 @@ func TestManyConnectionsShareNothing(t *testing.T) {
 	all.Wait()
 }
 
-func TestWhatArrivesTogetherIsSubmittedTogether(t *testing.T) {
+func TestPipelineIsSubmittedAsOneBatch(t *testing.T) {
 	f := newFake()
 	_, address := start(t, Config{Store: f})
 	servertest.Exchange(t, address, strings.Repeat("SET k v\r\nPING\r\n", 20))
@@ -108,7 +108,7 @@ func TestCallsOfAConnectionAreOneStream(t *testing.T) {
 	}
 }
 
-func TestAConnectionInFlightIsNotReadBeyondItsLimit(t *testing.T) {
+func TestConnectionStopsReadingAtItsInFlightLimit(t *testing.T) {
 	for name, c := range map[string]Config{
 		"by number": {MaxInFlight: 10},
 		"by bytes":  {MaxInFlightBytes: 10 * 3 * argumentBytes},
@@ -172,7 +172,7 @@ func TestQuitEndsTheConnection(t *testing.T) {
 	}
 }
 
-func TestBrowsersAreHungUpOn(t *testing.T) {
+func TestHTTPRequestsCloseTheConnection(t *testing.T) {
 	_, address := start(t, Config{})
 	for _, line := range []string{"POST / HTTP/1.1", "Host: localhost"} {
 		got := servertest.Exchange(t, address, line+"\r\nSET a 1\r\n")
@@ -191,7 +191,7 @@ func (l lines) Write(b []byte) (int, error) {
 }
 
 // A TLS handshake may contain no line end. If the server waited for one, the client would hang.
-func TestWhoBeginsWithTLSIsToldThatThereIsNone(t *testing.T) {
+func TestTLSClientAtAPlainPortGetsAnError(t *testing.T) {
 	log := make(lines, 10)
 	_, address := start(t, Config{Log: slog.New(slog.NewTextHandler(log, nil))})
 	for range 3 {
@@ -206,7 +206,7 @@ func TestWhoBeginsWithTLSIsToldThatThereIsNone(t *testing.T) {
 }
 
 // The handshake of the peer protocol contains no line end. If the server waited for one, the client would hang.
-func TestNodesAndGoClientsAreToldThatThePortIsNotTheirs(t *testing.T) {
+func TestPeerProtocolAtTheRedisPortGetsAnError(t *testing.T) {
 	_, address := start(t, Config{})
 	_, err := tcp.Probe(t.Context(), address, nil)
 	if err == nil || !strings.Contains(err.Error(), "this address is a Redis port") {
@@ -232,7 +232,7 @@ func eventually(holds func() bool) bool {
 	return false
 }
 
-func TestAnIdleClientIsDisconnectedIfAskedTo(t *testing.T) {
+func TestIdleTimeoutDisconnectsAClient(t *testing.T) {
 	s, address := start(t, Config{IdleTimeout: 20 * time.Millisecond})
 	servertest.Dial(t, address)
 	if !untilClosed(s) {
@@ -252,7 +252,7 @@ func TestWaitingForAReplyIsNotIdle(t *testing.T) {
 	client.ExpectRest("+OK\r\n")
 }
 
-func TestACommandInPiecesIsPutTogether(t *testing.T) {
+func TestCommandMayArriveByteByByte(t *testing.T) {
 	_, address := start(t, Config{})
 	socket := servertest.Dial(t, address)
 	for _, b := range []byte("*2\r\n$4\r\nECHO\r\n$2\r\nhi\r\n") {

@@ -122,7 +122,7 @@ func check(ctx context.Context, t *testing.T, c redis.Cmdable, round, reader int
 	}
 }
 
-func TestNoAcknowledgedWriteIsLostOrDoneTwiceWhenANodeStops(t *testing.T) {
+func TestAcknowledgedWritesApplyOnceWhenANodeStops(t *testing.T) {
 	machines := startCluster(t)
 	var done, unsure atomic.Int64
 	stopped := make(chan struct{})

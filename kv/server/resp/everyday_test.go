@@ -35,9 +35,9 @@ func TestScanFillsItsCount(t *testing.T) {
 	onStandalonePorts(t, func(t *testing.T, e, _ *endpoint) {
 		e.do("EVAL", "for i = 1, 100 do redis.call('set', i, i) end", "0")
 		for count, want := range map[string]int{"30": 30, "1000": 100} {
-			alone := e.do("SCAN", "0", "COUNT", count)
+			plain := e.do("SCAN", "0", "COUNT", count)
 			e.expect("MULTI", "OK", "SCAN 0 COUNT "+count, "QUEUED")
-			for _, page := range []respValue{alone, e.do("EXEC").items[0]} {
+			for _, page := range []respValue{plain, e.do("EXEC").items[0]} {
 				if cursor, keys := page.items[0].text, len(page.items[1].items); keys != want || (cursor == "0") != (want == 100) {
 					t.Errorf("COUNT %s returned %d keys and the cursor %s", count, keys, cursor)
 				}

@@ -18,7 +18,7 @@ func goRedis(t *testing.T, address string, protocol int) *redis.Client {
 	return c
 }
 
-func TestGoRedisFeelsAtHome(t *testing.T) {
+func TestGoRedisRunsCommonCommands(t *testing.T) {
 	for _, protocol := range []int{2, 3} {
 		t.Run(fmt.Sprint("protocol ", protocol), func(t *testing.T) {
 			_, address := start(t, Config{})

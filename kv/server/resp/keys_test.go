@@ -48,7 +48,7 @@ func TestScanFindsEveryKeyOnce(t *testing.T) {
 	}
 }
 
-func TestScanRefusesWhatItCannotFollow(t *testing.T) {
+func TestScanRejectsInvalidArguments(t *testing.T) {
 	play(t, []row{
 		{"SCAN x", "-ERR invalid cursor\r\n", ""},
 		{"SCAN -1", "-ERR invalid cursor\r\n", ""},

@@ -27,7 +27,7 @@ func setHalf(key string) string {
 }
 
 // A limit per connection does not bound memory, because there may be many connections.
-func TestWhatAllConnectionsHaveInFlightIsBounded(t *testing.T) {
+func TestTotalInFlightBytesAreBounded(t *testing.T) {
 	var inFlight, most atomic.Int64
 	f := newFake()
 	f.late = func(calls []*router.Call) {
@@ -59,7 +59,7 @@ func TestWhatAllConnectionsHaveInFlightIsBounded(t *testing.T) {
 	mustRestore(t, s)
 }
 
-func TestWhoWaitsForMemoryKeepsNoSmallCommandWaiting(t *testing.T) {
+func TestSmallCommandsDoNotWaitForMemory(t *testing.T) {
 	f := newFake()
 	release := make(chan struct{})
 	f.late = holding(release)
@@ -78,7 +78,7 @@ func TestWhoWaitsForMemoryKeepsNoSmallCommandWaiting(t *testing.T) {
 	mustRestore(t, s)
 }
 
-func TestConnectionsThatEndGiveTheirMemoryBack(t *testing.T) {
+func TestClosedConnectionsReleaseTheirMemory(t *testing.T) {
 	f := newFake()
 	release := make(chan struct{})
 	f.late = holding(release)
@@ -132,7 +132,7 @@ func waitForArrivals(s *Server, bytes int) {
 
 // Partly received commands share one memory budget. A command that gets no memory fails with an error, and its
 // connection continues.
-func TestWhatAllConnectionsHaveSentInPartIsBounded(t *testing.T) {
+func TestMemoryOfPartialCommandsIsBounded(t *testing.T) {
 	s, address := start(t, narrow(newFake()))
 	for _, key := range []string{"a", "b"} {
 		begin(t, address, setHalf(key))
@@ -144,7 +144,7 @@ func TestWhatAllConnectionsHaveSentInPartIsBounded(t *testing.T) {
 	}
 }
 
-func TestRoomForACommandIsGivenOnWhenItHasCome(t *testing.T) {
+func TestCompletedCommandReleasesItsReservation(t *testing.T) {
 	s, address := start(t, narrow(newFake()))
 	first, _ := begin(t, address, setHalf("a")), begin(t, address, setHalf("b"))
 	waitForArrivals(s, 2*len(half))
@@ -162,7 +162,7 @@ func TestRoomForACommandIsGivenOnWhenItHasCome(t *testing.T) {
 }
 
 // A connection that has reserved memory for a command and does not send the rest is closed.
-func TestWhoKeepsRoomAndSendsNothingIsDisconnected(t *testing.T) {
+func TestStalledClientWithAReservationIsDisconnected(t *testing.T) {
 	config := narrow(newFake())
 	config.WriteTimeout = 20 * time.Millisecond
 	s, address := start(t, config)
@@ -179,7 +179,7 @@ func TestWhoKeepsRoomAndSendsNothingIsDisconnected(t *testing.T) {
 	mustRestore(t, s)
 }
 
-func TestBytesAreRationedInOrder(t *testing.T) {
+func TestBudgetServesWaitersInOrder(t *testing.T) {
 	r := budget{free: 10}
 	if !r.acquire(nil, 10, time.Minute) {
 		t.Fatal("nothing was free")

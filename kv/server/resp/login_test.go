@@ -20,7 +20,7 @@ import (
 
 func isSecret(password []byte) bool { return string(password) == "secret" }
 
-func TestBeforeTheLoginNothingIsDone(t *testing.T) {
+func TestCommandsAreRefusedBeforeLogin(t *testing.T) {
 	const denied = "-" + noLogin + "\r\n"
 	rows := []row{
 		{"PING", denied, ""},
@@ -123,7 +123,7 @@ func (s *Server) loginsNow() int {
 }
 
 // The login timeout also limits the TLS handshake on a server without a password.
-func TestATLSHandshakeIsWaitedForOnlySoLong(t *testing.T) {
+func TestTLSHandshakeTimesOut(t *testing.T) {
 	certificate := selfSigned(t)
 	plain, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

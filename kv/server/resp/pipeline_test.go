@@ -115,7 +115,7 @@ func TestWithoutAMapOnlyOneSlotSharesASeries(t *testing.T) {
 	}
 }
 
-func TestWhatIsWrongWithOneCommandIsNotBlamedOnOthers(t *testing.T) {
+func TestInvalidCommandDoesNotFailItsSeries(t *testing.T) {
 	_, address := start(t, Config{})
 	long := strings.Repeat("k", kv.MaxKeyBytes+1)
 	got := servertest.Exchange(t, address, fmt.Sprintf("INCR {t}n\nINCR {t}%s\nSET {t}s x\nINCR {t}s\nINCR {t}n\n", long))
@@ -126,7 +126,7 @@ func TestWhatIsWrongWithOneCommandIsNotBlamedOnOthers(t *testing.T) {
 	}
 }
 
-func TestAFailureTellsEveryCommandItsOwnKey(t *testing.T) {
+func TestFailedSeriesNamesTheKeyOfEachCommand(t *testing.T) {
 	f := newFake()
 	f.verdict = failing(kv.Put, router.Unknown)
 	_, address := start(t, Config{Store: f})

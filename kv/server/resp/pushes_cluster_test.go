@@ -76,7 +76,7 @@ var pushScripts = map[string][]struct {
 // aboutTheServer matches the output that differs between servers: the reply to HELLO, and the client IDs in pushes.
 var aboutTheServer = regexp.MustCompile(`(?s)^.\d+\r\n\$6\r\nserver\r\n.*|redir-broken\r\n:\d+`)
 
-func TestPushesAreThoseOfRedis(t *testing.T) {
+func TestPushesMatchRedis(t *testing.T) {
 	redis := startRedis(t)
 	ours := startNode(t, 1)
 	for name, script := range pushScripts {

@@ -30,7 +30,7 @@ func untilRead(t *testing.T, address, request string) string {
 }
 
 // Both the commands and the replies exceed the socket buffers.
-func TestAPipelineIsAnsweredThatIsWrittenBeforeItIsRead(t *testing.T) {
+func TestClientMayWriteAWholePipelineBeforeReading(t *testing.T) {
 	f := newFake()
 	f.late = shuffled
 	s, address := start(t, Config{Store: f})
@@ -47,7 +47,7 @@ func TestAPipelineIsAnsweredThatIsWrittenBeforeItIsRead(t *testing.T) {
 	}
 }
 
-func TestLongValuesAndBarriersAreKeptToo(t *testing.T) {
+func TestLongValuesAndBarriersWorkWithUnreadReplies(t *testing.T) {
 	_, address := start(t, Config{})
 	value := strings.Repeat("v", 8<<20)
 	append8 := servertest.Encode("APPEND", "k", value)
@@ -60,7 +60,7 @@ func TestLongValuesAndBarriersAreKeptToo(t *testing.T) {
 }
 
 // After a client has caught up with its unread replies, its connection works normally and may fall behind again.
-func TestAClientMayReadLateAgainAndAgain(t *testing.T) {
+func TestClientMayFallBehindRepeatedly(t *testing.T) {
 	_, address := start(t, Config{})
 	value := strings.Repeat("v", 100_000)
 	socket := servertest.Dial(t, address)
@@ -80,7 +80,7 @@ func TestAClientMayReadLateAgainAndAgain(t *testing.T) {
 }
 
 // A client that does not read gets the replies that fit into the limit, and then an error that explains the disconnect.
-func TestTooManyUnreadRepliesEndAConnectionInWords(t *testing.T) {
+func TestTooManyUnreadRepliesCloseTheConnectionWithAnError(t *testing.T) {
 	for name, c := range map[string]Config{
 		"of one": {MaxInFlightBytes: 4 << 20, MaxUnreadBytes: 8 << 20, MemoryTimeout: 100 * time.Millisecond},
 		"of all": {MaxInFlightBytes: 4 << 20, MaxTotalUnreadBytes: 8 << 20, MemoryTimeout: 100 * time.Millisecond},
@@ -105,7 +105,7 @@ func TestTooManyUnreadRepliesEndAConnectionInWords(t *testing.T) {
 }
 
 // A client that reads slowly gets backpressure and is not disconnected.
-func TestASlowReaderIsNotAStuckOne(t *testing.T) {
+func TestSlowReaderIsNotDisconnected(t *testing.T) {
 	_, address := start(t, Config{MaxUnreadBytes: 4 << 20})
 	value := strings.Repeat("v", 1_000_000)
 	socket := servertest.Dial(t, address)
@@ -128,7 +128,7 @@ func TestASlowReaderIsNotAStuckOne(t *testing.T) {
 }
 
 // Reading each reply takes much longer than the server's memory timeout.
-func TestAClientThatReadsALongReplyIsNotAStuckOne(t *testing.T) {
+func TestSlowReaderOfALongReplyIsNotDisconnected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := New(Config{Store: newFake(), MaxInFlight: 1, MaxUnreadBytes: 1 << 20})
 		defer s.Close()
@@ -237,7 +237,7 @@ func TestLongValuesAreReadWhole(t *testing.T) {
 }
 
 // At this feature level the server reads a long value in parts. It must not return parts of two different versions.
-func TestALongValueThatChangesWhileItIsReadIsNotTold(t *testing.T) {
+func TestReadOfALongValueFailsIfTheValueChanges(t *testing.T) {
 	store := newFakeAt(kv.TypesLevel)
 	_, address := start(t, Config{Store: store})
 	c := goRedis(t, address, 2)
@@ -262,7 +262,7 @@ func TestALongValueThatChangesWhileItIsReadIsNotTold(t *testing.T) {
 	}
 }
 
-func TestAFailureInTheMiddleOfALongValueIsToldAsAnError(t *testing.T) {
+func TestFailureInTheMiddleOfALongValueReturnsAnError(t *testing.T) {
 	store := newFakeAt(kv.TypesLevel)
 	_, address := start(t, Config{Store: store})
 	grow(t.Context(), t, goRedis(t, address, 2), "long", longValue(9<<20))
@@ -286,7 +286,7 @@ func TestLongValuesInAPipeline(t *testing.T) {
 	}
 }
 
-func TestALongValueThatNobodyReadsHoldsNothingForEver(t *testing.T) {
+func TestUnreadLongValueReleasesItsMemory(t *testing.T) {
 	f := newFake()
 	_, patient := start(t, Config{Store: f}) // the short timeout would also apply to sending the value
 	grow(t.Context(), t, goRedis(t, patient, 2), "long", longValue(20<<20))
@@ -301,7 +301,7 @@ func TestALongValueThatNobodyReadsHoldsNothingForEver(t *testing.T) {
 	}
 }
 
-func TestLongRepliesComeWhole(t *testing.T) {
+func TestLongRepliesArriveComplete(t *testing.T) {
 	f := newFake()
 	f.late = shuffled
 	_, address := start(t, Config{Store: f})
@@ -313,7 +313,7 @@ func TestLongRepliesComeWhole(t *testing.T) {
 	}
 }
 
-func TestAClientThatTakesNoRepliesIsDisconnected(t *testing.T) {
+func TestClientThatReadsNoRepliesIsDisconnected(t *testing.T) {
 	f := newFake()
 	_, patient := start(t, Config{Store: f}) // the short timeout would also apply to sending the value
 	servertest.Exchange(t, patient, servertest.Encode("SET", "k", strings.Repeat("v", 1000000)))

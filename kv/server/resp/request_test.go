@@ -21,7 +21,7 @@ func failing(kind kv.Kind, code router.Code) func(*router.Call) error {
 	}
 }
 
-func TestErrorsSayWhatTheCallerMayDo(t *testing.T) {
+func TestErrorsStateWhetherToRetry(t *testing.T) {
 	for _, row := range []struct {
 		code router.Code
 		want string
@@ -73,7 +73,7 @@ func TestAFailureAheadOfOtherCommandsIsNotRetriable(t *testing.T) {
 	}
 }
 
-func TestLimitsOfTheStoreCostAnErrorAndNotTheConnection(t *testing.T) {
+func TestStoreLimitsFailTheCommandButKeepTheConnection(t *testing.T) {
 	if testing.Short() {
 		t.Skip("short: sends more than 64 MiB")
 	}
@@ -101,7 +101,7 @@ func TestValuesThatDoNotFitOneReplyAreRefusedTogether(t *testing.T) {
 	}
 }
 
-func TestWithoutAMapNothingPretendsToKnowTheCluster(t *testing.T) {
+func TestClusterWideCommandsFailWithoutAMap(t *testing.T) {
 	f := newFakeAt(0)
 	f.nodes.Owners, f.nodes.Leaders, f.nodes.Members = nil, nil, nil
 	_, address := start(t, Config{Store: f})
@@ -118,7 +118,7 @@ func TestWithoutAMapNothingPretendsToKnowTheCluster(t *testing.T) {
 	}
 }
 
-func TestAWriteThatIsDoneInPartIsUnknown(t *testing.T) {
+func TestPartlyAppliedWriteHasAnUnknownOutcome(t *testing.T) {
 	f := newFakeAt(kv.KeyspaceLevel - 1)
 	f.verdict = func(c *router.Call) error {
 		if c.Partition == 3 { // the partition of the key a

@@ -44,7 +44,7 @@ func TestShutdownAnswersWhatWasRead(t *testing.T) {
 	}
 }
 
-func TestShutdownWaitsNoLongerThanItIsTold(t *testing.T) {
+func TestShutdownRespectsItsDeadline(t *testing.T) {
 	store, release := newFake(), make(chan struct{})
 	defer close(release)
 	store.late = holding(release)
@@ -58,7 +58,7 @@ func TestShutdownWaitsNoLongerThanItIsTold(t *testing.T) {
 	}
 }
 
-func TestAConnectionThatIsLimitedInIdlenessRetiresToo(t *testing.T) {
+func TestShutdownClosesConnectionsWithAnIdleTimeout(t *testing.T) {
 	s, address := start(t, Config{IdleTimeout: time.Hour})
 	socket := servertest.Dial(t, address)
 	socket.DoInline("PING")
@@ -67,7 +67,7 @@ func TestAConnectionThatIsLimitedInIdlenessRetiresToo(t *testing.T) {
 	}
 }
 
-func TestTooManyConnectionsAreTurnedAway(t *testing.T) {
+func TestConnectionsBeyondTheLimitAreRejected(t *testing.T) {
 	s, address := start(t, Config{MaxConnections: 2})
 	first, second := servertest.Dial(t, address), servertest.Dial(t, address)
 	first.DoInline("PING")
@@ -103,7 +103,7 @@ func TestTheStandalonePortSharesTheLoginAndTheConnectionLimit(t *testing.T) {
 	}
 }
 
-func TestCloseLeavesNobodyWaiting(t *testing.T) {
+func TestCloseEndsConnectionsWithPendingCalls(t *testing.T) {
 	f := newFake()
 	f.late = func([]*router.Call) {} // no call ever finishes
 	s, address := start(t, Config{Store: f, MaxInFlight: 4})

@@ -160,7 +160,7 @@ func testWatch(t *testing.T, level uint64, twoWrites string) {
 	}
 }
 
-func TestAFailureOfTheStoreIsThatOfTheWholeTransaction(t *testing.T) {
+func TestStoreFailureFailsTheWholeTransaction(t *testing.T) {
 	f := newFake()
 	f.verdict = failing(kv.Begin, router.Unknown)
 	_, address := start(t, Config{Store: f})
@@ -171,7 +171,7 @@ func TestAFailureOfTheStoreIsThatOfTheWholeTransaction(t *testing.T) {
 }
 
 // Commands that are queued for EXEC count against a memory budget that all connections share.
-func TestTransactionsThatAreNotCompleteAreRationed(t *testing.T) {
+func TestOpenTransactionsShareAMemoryBudget(t *testing.T) {
 	s, address := start(t, Config{MaxTotalInFlightBytes: 1 << 20, MemoryTimeout: 1})
 	one := servertest.Dial(t, address)
 	one.DoInline("MULTI")

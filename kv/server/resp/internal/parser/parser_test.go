@@ -41,7 +41,7 @@ func feedWith(p *Parser, input []byte, piece int, grant func(bytes int) bool) (c
 	return commands, nil
 }
 
-func TestCommandsAreCutTheSameHoweverTheyArrive(t *testing.T) {
+func TestParsingDoesNotDependOnReadSizes(t *testing.T) {
 	if testing.Short() {
 		t.Skip("short: parses long input byte by byte")
 	}
@@ -65,7 +65,7 @@ func TestCommandsAreCutTheSameHoweverTheyArrive(t *testing.T) {
 	}
 }
 
-func TestWhatIsNotTheProtocolIsRefusedAsRedisDoes(t *testing.T) {
+func TestProtocolErrorsMatchRedis(t *testing.T) {
 	for input, want := range map[string]string{
 		"*x\r\n":                            "invalid multibulk length",
 		"*01\r\n":                           "invalid multibulk length",
@@ -170,7 +170,7 @@ func TestLongArgumentIsReadIntoItsPlace(t *testing.T) {
 	}
 }
 
-func TestArgumentsStayWhatTheyAre(t *testing.T) {
+func TestLaterReadsDoNotOverwriteArguments(t *testing.T) {
 	p := New(0)
 	var kept [][]byte
 	for i := range 10_000 {
@@ -241,7 +241,7 @@ func FuzzCommands(f *testing.F) {
 	})
 }
 
-func TestWordsAreCutAsRedisCutsThem(t *testing.T) {
+func TestInlineCommandsAreSplitAsInRedis(t *testing.T) {
 	for line, want := range map[string]string{
 		"":                        `[]`,
 		"  a\t b ":                `["a" "b"]`,
@@ -264,7 +264,7 @@ func TestWordsAreCutAsRedisCutsThem(t *testing.T) {
 	}
 }
 
-func TestParserReusesOnlyWhatWasGivenBack(t *testing.T) {
+func TestParserReusesOnlyReleasedMemory(t *testing.T) {
 	p := New(0)
 	receive := func(text string) [][]byte {
 		p.Received(copy(p.Buffer(), text))
