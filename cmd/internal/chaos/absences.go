@@ -13,7 +13,7 @@ import (
 const absence plan.FaultKind = "absence"
 
 // spareTime is how long a lasting fault waits for the nodes to recover from the faults that have just ended.
-const spareTime = 3 * time.Second
+const recoveryWait = 3 * time.Second
 
 // injectLastingFaults schedules the plan's absences for its lasting period.
 func (r *run) injectLastingFaults() {
@@ -21,7 +21,7 @@ func (r *run) injectLastingFaults() {
 	r.after(period.From-r.now(), func() {
 		since := time.Now()
 		isSettled := func() bool { return r.view.asked.After(since) && r.findUnsettled() == nil }
-		r.when(isSettled, spareTime, func() {
+		r.when(isSettled, recoveryWait, func() {
 			if r.now() < period.To && !r.healing {
 				r.liftAfter(period.To-r.now(), r.keepAway())
 			}
@@ -41,7 +41,7 @@ func (r *run) keepAway() (back func()) {
 			continue
 		}
 		n := r.nodeOf(ring.NodeID(a.Node))
-		if n == nil || n.process == nil || n.held || !r.canSpare(append(away, n.id)) {
+		if n == nil || n.process == nil || n.held || !r.toleratesAbsence(append(away, n.id)) {
 			continue
 		}
 		away = append(away, n.id)
@@ -61,7 +61,7 @@ func needsSimulatedDisk(a plan.Absence) bool {
 }
 
 // canSpare reports whether every group has a working majority without some nodes, and no membership change is pending.
-func (r *run) canSpare(away []ring.NodeID) bool {
+func (r *run) toleratesAbsence(away []ring.NodeID) bool {
 	v := r.view
 	for p := range v.Groups() {
 		staying := slices.DeleteFunc(ring.Without(v.OwnersOf(p), away), func(id ring.NodeID) bool { return !v.Works(id, p) })

@@ -120,7 +120,7 @@ func (r *run) changeUsers(f *Fault, _ *node) func() {
 }
 
 // takeSpare reserves one of the nodes that the plan allows faults to add, and reports whether there was one.
-func (r *run) takeSpare() bool {
+func (r *run) takeExtraNode() bool {
 	if r.added == r.Plan.Elastic.Spare {
 		return false
 	}
@@ -155,7 +155,7 @@ func (r *run) join(f *Fault, _ *node) func() {
 }
 
 func (r *run) replace(f *Fault, n *node) func() {
-	if !r.takeSpare() {
+	if !r.takeExtraNode() {
 		return nil
 	}
 	r.startJoining(r.unusedMachine(), n).removable = true
@@ -195,7 +195,7 @@ func (r *run) followUp(kind plan.FaultKind, n *node) {
 
 // loseVolume loses a node, and later starts a new node at its addresses.
 func (r *run) loseVolume(_ *Fault, n *node) func() {
-	if !r.canLose(n) || !r.takeSpare() {
+	if !r.canLose(n) || !r.takeExtraNode() {
 		return nil
 	}
 	r.lose(n)

@@ -26,7 +26,7 @@ type caches struct {
 }
 
 // The workload has databases of its own, so that it can flush them.
-const cacheDatabase, spareCacheDatabase = 11, 12
+const cacheDatabase, otherCacheDatabase = 11, 12
 
 func selectCacheDatabase() []driver.Command {
 	return []driver.Command{driver.Read("SELECT", cacheDatabase)}
@@ -93,7 +93,7 @@ func Run(w *driver.Workload) {
 func (s *caches) flush(c *driver.Client) {
 	for range 2 {
 		c.SleepUnless(time.Duration(c.Rand.Int64N(int64(c.Duration/2+1))), c.Stopped)
-		flush := driver.Pick(c.Rand, []driver.Command{driver.Write("FLUSHDB"), driver.Write("SWAPDB", cacheDatabase, spareCacheDatabase)})
+		flush := driver.Pick(c.Rand, []driver.Command{driver.Write("FLUSHDB"), driver.Write("SWAPDB", cacheDatabase, otherCacheDatabase)})
 		c.Send(driver.Pick(c.Rand, []driver.Way{driver.Plain, driver.Transaction}), flush)
 	}
 }
@@ -138,7 +138,7 @@ func (s *caches) changeAgain(c *driver.Client, pair cachePair) {
 	first, second := pair.keys[0], pair.keys[1]
 	changes := []driver.Command{
 		pair.addTo(c, first), driver.Write("DEL", first), driver.Write("UNLINK", first, second), driver.Write("COPY", second, first, "REPLACE"),
-		driver.Write("RENAME", first, second).MayFail(), driver.Write("MOVE", first, spareCacheDatabase), driver.Write("PEXPIREAT", first, 1),
+		driver.Write("RENAME", first, second).MayFail(), driver.Write("MOVE", first, otherCacheDatabase), driver.Write("PEXPIREAT", first, 1),
 	}
 	switch pair.cacheType {
 	case cacheStrings:

@@ -58,7 +58,7 @@ func (o *operator) targetAnswers() bool {
 }
 
 // tell sends commands from the target, and reports whether they have all run.
-func (o *operator) tell(commands ...driver.Command) bool {
+func (o *operator) sendFromTarget(commands ...driver.Command) bool {
 	return !slices.ContainsFunc(o.target.Exchange(commands...), func(r driver.Result) bool { return r.Outcome == driver.Refused })
 }
 
@@ -71,10 +71,10 @@ func (o *operator) listAndKill() {
 	line := fmt.Sprintf("id=%s addr=%s … name=%s … flags=N db=2 …\n", id, address, o.label)
 	o.ask("$"+line, "CLIENT", "LIST", "ID", id)
 	o.ask("$…"+line+"…", "CLIENT", "LIST", driver.Pick(o.Rand, [][]string{nil, {"TYPE", "normal"}}))
-	sparing := [][]string{{"TYPE", "pubsub"}, {"ADDR", "nowhere:1"}, {"LADDR", "nowhere:1"}, {"MAXAGE", "1000000"}}
-	spared := o.Exchange(driver.Read("CLIENT", "KILL", "ID", id, driver.Pick(o.Rand, sparing)))[0]
-	if spared.OK() {
-		o.note("CLIENT KILL with a filter that does not match", driver.Spell(spared.Value), ":0")
+	notMatching := [][]string{{"TYPE", "pubsub"}, {"ADDR", "nowhere:1"}, {"LADDR", "nowhere:1"}, {"MAXAGE", "1000000"}}
+	missed := o.Exchange(driver.Read("CLIENT", "KILL", "ID", id, driver.Pick(o.Rand, notMatching)))[0]
+	if missed.OK() {
+		o.note("CLIENT KILL with a filter that does not match", driver.Spell(missed.Value), ":0")
 	}
 	matching := [][]string{{address}, {"ID", id}, {"ADDR", address, "LADDR", local}, {"ID", id, "USER", "default", "TYPE", "normal"}}
 	kill := driver.Read("CLIENT", "KILL", driver.Pick(o.Rand, matching)).MayFail()
@@ -88,9 +88,9 @@ func (o *operator) monitor() {
 	if !o.Exchange(driver.Read("MONITOR"))[0].OK() {
 		return
 	}
-	told := o.tell(driver.Read("ECHO", o.label), driver.Read("SELECT", 3), driver.Read("GET", o.label), driver.Read("AUTH", o.label, "password").MayFail(),
+	sent := o.sendFromTarget(driver.Read("ECHO", o.label), driver.Read("SELECT", 3), driver.Read("GET", o.label), driver.Read("AUTH", o.label, "password").MayFail(),
 		driver.Read("SLOWLOG", "GET", 0, o.label).MayFail(), driver.Read("MULTI"), driver.Read("ECHO", o.label+"\n\x00\""), driver.Read("EXEC"))
-	if !told || !o.Transmit(driver.Encode([]driver.Command{driver.Read("RESET")})) {
+	if !sent || !o.Transmit(driver.Encode([]driver.Command{driver.Read("RESET")})) {
 		return
 	}
 	var lines []string
@@ -110,7 +110,7 @@ func (o *operator) monitor() {
 	}
 	want := `[0] "ECHO" "%[1]s"; [3] "GET" "%[1]s"; [3] "ECHO" "%[1]s\n\x00\""`
 	o.note("MONITOR", strings.Join(lines, "; "), fmt.Sprintf(want, o.label))
-	o.tell(driver.Read("ECHO", "unmonitored"))
+	o.sendFromTarget(driver.Read("ECHO", "unmonitored"))
 	o.ask("$"+o.label, "ECHO", o.label)
 }
 
@@ -133,7 +133,7 @@ func (o *operator) slowLog() {
 		return
 	}
 	o.ask("*[$slowlog-log-slower-than $0]", "CONFIG", "GET", "slowlog-log-*")
-	if o.tell(driver.Read("ECHO", "logged"), driver.Read("ECHO", "logged"+strings.Repeat("d", 130))) {
+	if o.sendFromTarget(driver.Read("ECHO", "logged"), driver.Read("ECHO", "logged"+strings.Repeat("d", 130))) {
 		if text, ok := entries(); ok {
 			o.note("SLOWLOG GET", text, "*[$ECHO $logged]*[$ECHO $logged…d... (8 more bytes)]")
 		}

@@ -17,13 +17,13 @@ import (
 // they write a few keys while they count, list, flush and swap all keys.
 type keyspace struct {
 	// databases are the numbers of the three databases. No other workload may use them.
-	databases [keyspaceDatabases]string
-	keys      []string
-	alone     bool // FLUSHALL is allowed
-	value     int  // the newest value
-	clients   int
-	history   []keyspaceGroup
-	unknown   int // the groups whose outcome is unknown
+	databases  [keyspaceDatabases]string
+	keys       []string
+	flushesAll bool // FLUSHALL is allowed
+	value      int  // the newest value
+	clients    int
+	history    []keyspaceGroup
+	unknown    int // the groups whose outcome is unknown
 	// writes announces the database of each write that is about to be sent, unless the observer is busy.
 	writes chan int
 }
@@ -38,7 +38,7 @@ func Run(w *driver.Workload) {
 
 // RunFlushes is runKeyspace with FLUSHALL, and with database 0, whose keys are stored without their database.
 func RunFlushes(w *driver.Workload) {
-	(&keyspace{databases: [...]string{"0", "1", "15"}, alone: true}).run(w)
+	(&keyspace{databases: [...]string{"0", "1", "15"}, flushesAll: true}).run(w)
 }
 
 func (k *keyspace) run(w *driver.Workload) {
@@ -177,7 +177,7 @@ func (c *keyspaceClient) drawStep(db int, w driver.Way) (keyspaceStep, driver.Co
 	} else {
 		names = append(names, "SWAPDB")
 	}
-	if c.alone {
+	if c.flushesAll {
 		names = append(names, "FLUSHALL")
 	}
 	c.value++

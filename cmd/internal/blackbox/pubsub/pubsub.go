@@ -161,7 +161,7 @@ func (p *pubsub) publishSeries(c *driver.Client, w driver.Way) {
 			commands = slices.Concat(commands, []driver.Command{driver.Read("MULTI")}, one.steps, []driver.Command{driver.Write("EXEC")})
 		default:
 			one = p.newPublication(c, nil, driver.Pick(c.Rand, p.targets))
-			one.Alone = true
+			one.Single = true
 			commands = append(commands, one.steps...)
 		}
 		series, last = append(series, one), append(last, len(commands)-1)
@@ -169,7 +169,7 @@ func (p *pubsub) publishSeries(c *driver.Client, w driver.Way) {
 	results := c.Send(w, commands...)
 	for i, one := range series {
 		r := results[last[i]]
-		if one.Alone {
+		if one.Single {
 			one.countReceivers([]driver.Result{r})
 		}
 		p.record(c, fmt.Sprint(w, " ", commands[last[i]].Name()), one, r)

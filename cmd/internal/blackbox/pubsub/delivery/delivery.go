@@ -88,7 +88,7 @@ type Command struct {
 	// Keys are the lists to which the command appends the ID of its first message.
 	Keys []string
 	// Alone is set for a single PUBLISH or SPUBLISH, whose partition follows from its channel.
-	Alone bool
+	Single bool
 }
 
 // A Subscription has four moments, of which those that never came are zero.

@@ -67,7 +67,7 @@ func TestCheck(t *testing.T) {
 		}},
 		{"order of a log", InOrder, func(h *History, s *Subscriber) {
 			receive(s, 1, 3, 2)
-			h.Commands[1].Alone, h.Commands[2].Alone = true, true
+			h.Commands[1].Single, h.Commands[2].Single = true, true
 		}},
 		{"order within an unknown command", InOrder, func(h *History, s *Subscriber) {
 			receive(s, 1, 2, 4, 3)

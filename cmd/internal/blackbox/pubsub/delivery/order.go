@@ -62,7 +62,7 @@ func (c *checker) checkLogs(in *inbox) {
 	newest := map[Topic]published{} // of the messages that have arrived, the one that was sent last
 	for _, d := range in.Deliveries {
 		later, known := c.messages[d.ID]
-		if !known || !later.command.Alone {
+		if !known || !later.command.Single {
 			continue
 		}
 		log := logOf(later)
@@ -72,7 +72,7 @@ func (c *checker) checkLogs(in *inbox) {
 		}
 		newest[log] = later
 		for _, command := range c.Commands {
-			precedes := command.Alone && command.Outcome == Committed && command.Ended < later.command.Began
+			precedes := command.Single && command.Outcome == Committed && command.Ended < later.command.Began
 			if !precedes || (previous != nil && command.Ended < previous.Began) {
 				continue
 			}
