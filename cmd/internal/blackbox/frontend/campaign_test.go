@@ -6,7 +6,6 @@ import (
 	"flag"
 	"fmt"
 	"iter"
-	"math"
 	"os"
 	"os/signal"
 	"runtime"
@@ -19,6 +18,7 @@ import (
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox"
 	"github.com/understudy-kv/understudy/sim"
+	"github.com/understudy-kv/understudy/sim/campaign"
 	"github.com/understudy-kv/understudy/sim/library"
 	"github.com/understudy-kv/understudy/sim/plan"
 	"github.com/understudy-kv/understudy/sim/simtest"
@@ -28,7 +28,7 @@ import (
 var (
 	campaignFlag  = flag.Bool("campaign", false, "run many seeds of the scenarios that the arguments name, or of all")
 	seedFlag      = flag.Uint64("seed", 1, "`number` of the first seed")
-	seedsFlag     = flag.Uint64("seeds", 0, "`number` of seeds per scenario; the default is 1, or unlimited with -for")
+	seedsFlag     = flag.Int("seeds", 0, "`number` of seeds per scenario; the default is 1, or unlimited with -for")
 	forFlag       = flag.Duration("for", 0, "`time` after which no new run starts")
 	workersFlag   = flag.Int("workers", runtime.GOMAXPROCS(0), "`number` of runs in parallel")
 	repeatFlag    = flag.Float64("repeat", 0.05, "`fraction` of runs to repeat as a determinism check")
@@ -89,6 +89,9 @@ func validate(scenarios []string) error {
 	if !simtest.Strict {
 		return errors.New("a campaign needs the strict build of simtest; run 'make frontend'")
 	}
+	if *seedsFlag < 0 {
+		return fmt.Errorf("-seeds must be at least 0, not %d", *seedsFlag)
+	}
 	if *workersFlag < 1 {
 		return fmt.Errorf("-workers must be at least 1, not %d", *workersFlag)
 	}
@@ -105,29 +108,21 @@ func validate(scenarios []string) error {
 	return nil
 }
 
-// jobs yields the runs of the campaign. The scenarios take turns.
+// jobs yields the runs of the campaign, in the same order and with the same repetitions as 'understudy sim run'.
 func jobs(scenarios []string) iter.Seq[job] {
-	seeds, end := *seedsFlag, time.Now().Add(*forFlag)
-	switch {
-	case seeds == 0 && *forFlag > 0:
-		seeds = math.MaxUint64
-	case seeds == 0:
-		seeds = 1
+	work := campaign.Work{First: sim.Seed(*seedFlag), Seeds: *seedsFlag, Shard: campaign.Shard{Of: 1}}
+	if work.Endless() && *forFlag <= 0 {
+		work.Seeds = 1
 	}
+	work.Scenarios = make([]campaign.Scenario, len(scenarios)) // each run's process loads its own scenario
+	end := time.Now().Add(*forFlag)
 	return func(yield func(job) bool) {
-		due := 0.0 // the repetitions that are due; the first run is repeated unless none is
-		for i := range seeds {
-			for _, scenario := range scenarios {
-				j := job{scenario: scenario, seed: *seedFlag + i}
-				due += *repeatFlag
-				if due > 0 {
-					j.repeated = true
-					due--
-				}
-				expired := *forFlag > 0 && time.Now().After(end)
-				if expired || !yield(j) {
-					return
-				}
+		for i := range work.Len() {
+			run := work.At(i)
+			j := job{scenario: scenarios[run.Scenario], seed: uint64(run.Seed), repeated: campaign.Repeats(i, *repeatFlag)}
+			expired := *forFlag > 0 && time.Now().After(end)
+			if expired || !yield(j) {
+				return
 			}
 		}
 	}
