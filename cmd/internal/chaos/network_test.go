@@ -88,6 +88,9 @@ func expect(t *testing.T, c net.Conn, want string) {
 }
 
 func TestLinkFaults(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits in real time to confirm that each blocked link stays silent")
+	}
 	node1, node2, node3 := &node{id: 1}, &node{id: 2, machine: &machine{}}, &node{id: 3}
 	for _, test := range []struct {
 		kind          plan.FaultKind
