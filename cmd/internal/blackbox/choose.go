@@ -15,11 +15,11 @@ import (
 type workloadKind struct {
 	name string
 	run  func(*driver.Workload)
-	// wanted, unless nil, reports whether a plan is about this workload, which then always runs.
+	// wanted, unless nil, reports whether a plan tests this workload's feature. The workload then always runs.
 	wanted func(plan.Plan) bool
-	// possible, unless nil, reports whether the workload can run under some conditions.
+	// possible, unless nil, reports whether the workload can run under the given conditions.
 	possible func(driver.Conditions) bool
-	// needs describes those conditions.
+	// needs describes the required conditions, for error messages.
 	needs string
 	// allowsKeyOrder is set if the workload does not rely on the order of pipelined commands across keys.
 	allowsKeyOrder bool
@@ -37,8 +37,8 @@ func Workloads() (names []string) {
 	return names
 }
 
-// Choose draws the workloads for a plan. It returns those that the plan is about, and about half of the others. They
-// share the cost of the cluster, and different subsets load it in different ways.
+// Choose draws the workloads for a plan. It returns all workloads whose features the plan tests, and about half of the
+// others. Running several together shares the cost of the cluster, and different subsets load it in different ways.
 func Choose(p plan.Plan, conditions driver.Conditions) (names []string) {
 	const aloneOdds = 12
 	others := 7
@@ -82,11 +82,11 @@ func CheckChoice(names []string, conditions driver.Conditions) error {
 	return nil
 }
 
-// SeedOf returns the clients' seed for a plan. It depends on the scenario, so that one seed of every scenario tries many
-// different clients.
+// SeedOf returns the clients' seed for a plan. It includes the scenario's name, so that scenarios with the same seed
+// still run different clients.
 func SeedOf(p plan.Plan) uint64 { return driver.HashOf(p.Scenario) + uint64(p.Seed) }
 
-// ConditionsOf returns the conditions of a cluster that carries out all of a plan.
+// ConditionsOf returns the conditions of a cluster on which every part of a plan is carried out.
 func ConditionsOf(p plan.Plan) driver.Conditions {
 	const productionPieceBytes = 2 << 20
 	changesClock := func(s plan.Strike) bool { return s.Kind == plan.JumpClock || s.Kind == plan.DriftClock }
@@ -101,8 +101,8 @@ func ConditionsOf(p plan.Plan) driver.Conditions {
 	}
 }
 
-// BurstsOf draws the bursts for a plan. Most are at the start or the end of a fault, so that the fault meets many
-// commands in flight.
+// BurstsOf draws the bursts for a plan. Most are at the start or the end of a fault, so that many commands are in
+// flight at that moment.
 func BurstsOf(p plan.Plan) (bursts []time.Duration) {
 	const atFaults, atRandom = 8, 3
 	r := rand.New(rand.NewPCG(SeedOf(p), driver.HashOf("bursts")))

@@ -12,7 +12,7 @@ import (
 const formationTime = 3 * time.Second
 
 // FaultsOf describes what a plan has done to its cluster. Its strikes and absences must be those that were injected, with
-// their actual times and targets. The function address returns the [Node.Address] of a node.
+// their actual times and targets. The function address returns the [driver.Node.Address] of a node.
 func FaultsOf(p plan.Plan, address func(node int) string) driver.Faults {
 	// The directory group has three replicas, or five in a cluster of at least five nodes.
 	const replicasForTwo = 5
@@ -42,8 +42,9 @@ func isHealthy(p plan.Plan) bool {
 	return healthyLinks && healthyNodes && limits == plan.Limits{}
 }
 
-// hasOneWayFault reports whether some link fails in only one direction. The sender cannot notice that in a static cluster,
-// whose heartbeats have the format of the first release. A real cluster is no longer static when it has Sentinels.
+// hasOneWayFault reports whether some link fails in only one direction. In a static cluster the sender cannot notice
+// that, because its heartbeats have the format of the first release. Only simulations combine Sentinels with a static
+// cluster.
 func hasOneWayFault(p plan.Plan) bool {
 	isOneWay := func(s plan.Strike) bool { return s.Kind == plan.CutLink || s.Kind.Family() == plan.Clogs }
 	isDeafOrMute := func(a plan.Absence) bool { return a.Kind == plan.Deaf || a.Kind == plan.Mute }

@@ -29,7 +29,7 @@ const ApplicationsWorkload = applications.Name
 
 const newestLevel = "the newest feature level from the start"
 
-// workloads lists every workload, in the order of docs/client-checks.md.
+// workloads lists every workload, in the order of docs/checks.md.
 var workloads = []workloadKind{
 	{name: "appends", run: appends.Run, allowsKeyOrder: true},
 	{name: "twins", run: twins.Run},

@@ -14,7 +14,7 @@ import (
 )
 
 // Lists is the state of the list-append workload, whose transactions append unique numbers to lists and read whole
-// lists. Package listappend checks the history.
+// lists. The replicas and slots workloads also use it.
 type Lists struct {
 	Active  []*Key
 	all     []*Key
@@ -23,7 +23,7 @@ type Lists struct {
 	nulls   []nullExec
 }
 
-// An Key holds a list, or a string that is used as one.
+// A Key holds a list, or a string to which elements of a fixed width are appended.
 type Key struct {
 	Name     string
 	isString bool
@@ -58,19 +58,21 @@ func Run(w *driver.Workload) {
 	w.Require(slices.ContainsFunc(a.History, committed), "no append was acknowledged")
 }
 
+// NewKey adds a key to those that ReadAll reads. It does not make the key active.
 func (a *Lists) NewKey(name string, isString bool) *Key {
 	k := &Key{Name: name, isString: isString}
 	a.all = append(a.all, k)
 	return k
 }
 
-// An Step is a command, together with the operations that it performs.
+// A Step is a command, together with the operations that it performs.
 type Step struct {
 	driver.Command
 	Keys    []*Key
 	Element int // zero for a read
 }
 
+// DrawAppend returns an append of a new element to a random active key.
 func (a *Lists) DrawAppend(c *driver.Client) Step { return a.appendTo(c.Rand.IntN(len(a.Active))) }
 
 // appendTo returns an append to the active key with an index.
@@ -92,6 +94,7 @@ func (a *Lists) appendTo(i int) Step {
 // elementDigits is the width of an element in a string.
 const elementDigits = 8
 
+// ReadOf returns a read of all elements of a key.
 func ReadOf(k *Key) Step {
 	if k.isString {
 		return Step{Command: driver.Read("GET", k.Name), Keys: []*Key{k}}
@@ -126,7 +129,7 @@ func (a *Lists) drawSteps(c *driver.Client, most int, readShare float64) []Step 
 	return steps
 }
 
-// Operate runs one group of commands.
+// Operate runs one random group of commands, and records it.
 func (a *Lists) Operate(c *driver.Client) {
 	readShare := driver.Pick(c.Rand, []float64{0, 0.5, 0.5, 1})
 	if c.Rand.IntN(5) == 0 {
@@ -154,8 +157,9 @@ func (a *Lists) Operate(c *driver.Client) {
 	}
 }
 
-// race has one client append to the keys in turn, while another reads them backwards in pipelines. Neither pauses. A
-// pipeline that sees an append must also see the append before it, although another replica answers that read.
+// race runs one of two racing clients, neither of which pauses. The writer appends to the keys in turn, while the
+// reader reads them backwards in pipelines. A pipeline that sees an append must also see the previous append, even if
+// another replica answers that read.
 func (a *Lists) race(c *driver.Client, writes bool) {
 	const turns = 40
 	for i := 0; i < turns && c.Working(); i++ {
@@ -171,8 +175,8 @@ func (a *Lists) race(c *driver.Client, writes bool) {
 	}
 }
 
-// mixInPipeline sends single commands, transactions and scripts at once. They must take effect in that order.
-// Only parts that conflict can show another order, so most begin with one hot key.
+// mixInPipeline sends single commands, transactions and scripts in one pipeline. They must take effect in order.
+// Reordering is visible only between parts that share a key, so most parts begin with the same hot key.
 func (a *Lists) mixInPipeline(c *driver.Client, readShare float64) {
 	type part struct {
 		way   driver.Way
@@ -180,7 +184,8 @@ func (a *Lists) mixInPipeline(c *driver.Client, readShare float64) {
 		sent  []driver.Command
 	}
 	ways := []driver.Way{driver.Plain, driver.Plain, driver.Transaction, driver.Scripted}
-	// Scripts end write batches, so some pipelines have none. Key order ignores the keys that a script has not declared.
+	// A script ends a batch of writes, so some pipelines have no scripts. With key order there are never any, because
+	// it ignores the keys that a script has not declared.
 	if c.Conditions.KeyOrder || c.Rand.IntN(2) == 0 {
 		ways = ways[:3]
 	}
@@ -233,7 +238,7 @@ func (a *Lists) abandon(c *driver.Client, steps []Step) {
 		all[last] = driver.Read("EXEC").MayFail()
 		all = slices.Insert(all, 1+c.Rand.IntN(last), driver.Pick(c.Rand, []driver.Command{driver.Read("GET"), driver.Read("NOSUCHCOMMAND")}).MayFail())
 	}
-	if c.Rand.IntN(2) == 0 { // either ending also ends a watch
+	if c.Rand.IntN(2) == 0 { // both DISCARD and a failed EXEC also end a watch
 		all = slices.Insert(all, 0, driver.Read("WATCH", driver.Pick(c.Rand, a.Active).Name))
 	}
 	replies := c.Pipeline(all...)
@@ -245,6 +250,7 @@ func (a *Lists) abandon(c *driver.Client, steps []Step) {
 	a.Record(c, "abandoned transaction", steps, slices.Repeat([]driver.Result{end}, len(steps)))
 }
 
+// CommandsOf returns the commands of some steps.
 func CommandsOf(steps []Step) (commands []driver.Command) {
 	for _, s := range steps {
 		commands = append(commands, s.Command)
@@ -252,7 +258,8 @@ func CommandsOf(steps []Step) (commands []driver.Command) {
 	return commands
 }
 
-// blindScript discards the replies of its commands, which lets the coordinator send them without waiting.
+// blindScript discards the replies of its commands, which lets the coordinator send them without waiting for each
+// reply.
 const blindScript = `for i, key in ipairs(KEYS) do redis.call(ARGV[2 * i - 1], key, ARGV[2 * i]) end return 1`
 
 func (a *Lists) appendBlindly(c *driver.Client, steps []Step) {

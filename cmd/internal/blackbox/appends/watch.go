@@ -19,7 +19,8 @@ const (
 	WatchSeesChange = "watch-sees-change"
 )
 
-// watch watches and reads some keys, and then runs a transaction. If that commits, the reads are a part of it.
+// watch watches and reads some keys, and then runs a transaction. If the transaction commits, the reads are recorded as
+// a part of it.
 func (a *Lists) watch(c *driver.Client, steps []Step) {
 	var reads []Step
 	var keys []string
@@ -56,8 +57,8 @@ func (a *Lists) watch(c *driver.Client, steps []Step) {
 	a.Record(c, "WATCH", steps, results)
 }
 
-// spoilWatches runs transactions whose watched key has certainly changed. They include the changes that appends do not
-// make, such as creating a key and deleting it again.
+// spoilWatches runs transactions whose watched key has certainly changed. It covers kinds of change that appends do
+// not, such as creating a key and deleting it again.
 func spoilWatches(c *driver.Client) {
 	other := c.NewClient(driver.Options{})
 	defer other.Disconnect()
@@ -104,7 +105,7 @@ func spoilWatch(c, other *driver.Client, key string) {
 	other.Do(remove)
 }
 
-// runSpoiled runs a transaction that must have no effect, also not on the name of the connection.
+// runSpoiled runs a transaction that must have no effect. It must not change the name of the connection either.
 func runSpoiled(c *driver.Client, key, cause string, commands ...driver.Command) {
 	exec := c.Transact(commands...)[0]
 	name := c.Exchange(driver.Read("CLIENT", "GETNAME"))[0]
@@ -122,7 +123,7 @@ type nullExec struct {
 	began, ended time.Duration // from WATCH to the reply
 }
 
-// noteNull records a transaction if a watch has stopped it. The result belongs to any of its commands.
+// noteNull records a transaction if its EXEC returned null. The result may be that of any command in the transaction.
 func (a *Lists) noteNull(watched []string, began time.Duration, r driver.Result) {
 	if r.Outcome == driver.Refused && r.Null {
 		a.nulls = append(a.nulls, nullExec{watched, began, r.Ended})

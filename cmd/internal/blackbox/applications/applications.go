@@ -15,17 +15,12 @@ import (
 	"github.com/understudy-kv/understudy/kv/reply"
 )
 
-// applications is the state of the workload that checks availability. Each application writes, takes jobs from a queue and
-// listens to a channel, on one connection each. Like a library, it keeps a connection until that breaks or times out,
-// whatever errors it returns. Only then does it ask a Sentinel or its load balancer for a node.
-//
-// The ways to find a node are in applications_discovery.go, the workers that wait for a long time in applications_idle.go,
-// and the checks in applications_check.go.
+// applications is the state that all applications share.
 type applications struct {
 	serviceHistory
 	// counters are the keys that all applications increment. They are spread over the partitions.
 	counters []string
-	// over is set when the clients must stop. That can be later than in other workloads.
+	// over is set when the clients must stop, which can be later than in other workloads.
 	over bool
 }
 
@@ -48,8 +43,9 @@ const (
 	requestPause = 250 * time.Millisecond
 	// pollTime is how long a worker blocks, and how long a subscriber listens before it sends PING.
 	pollTime = time.Second
-	// An impatient application leaves a node that has no leader. A patient one outlasts the node's own timeout, receives an
-	// error and stays. Both let TCP repeat the first packet of a connection twice.
+	// These are the timeouts of applications. An impatient application times out at a node that has no leader, and
+	// leaves it. A patient application outlasts the node's own timeout, receives an error and stays. Both timeouts let
+	// TCP retransmit the first packet of a connection twice.
 	impatient, patient = 3500 * time.Millisecond, 6 * time.Second
 	// returnTime is how long the applications watch a node that has returned at the end of the faults.
 	returnTime = 4 * time.Second
@@ -79,7 +75,7 @@ func Run(w *driver.Workload) {
 }
 
 // deploy starts the applications. Any node may have been the master when an application started, so each node gets an
-// application of its own, also if it joins later. A fault of any node then meets some application.
+// application of its own, even if it joins later. A fault of any node then affects some application.
 func (a *applications) deploy(c *driver.Client) {
 	const maxNodes = 7
 	w, b := c.Workload, &balancer{}
@@ -111,7 +107,8 @@ func (a *applications) start(w *driver.Workload, app *application) {
 	}
 }
 
-// awaitEnd stops the clients when the faults have ended, and the nodes that were cut off have had time to do harm.
+// awaitEnd stops the clients after the faults have ended. It first waits returnTime for nodes that were cut off,
+// because their return may disturb the applications.
 func (a *applications) awaitEnd(w *driver.Workload) {
 	w.Wait(func() { <-w.Stopped })
 	a.faults = driver.Faults{List: []driver.Fault{{Period: driver.Period{From: 0, To: driver.Endless}, Effect: driver.Unbounded}}}
@@ -174,7 +171,8 @@ func (a *applications) noteBreak(c *driver.Client, b brokenConnection) {
 func (app *application) queue() string   { return Name + ":jobs:" + app.name }
 func (app *application) channel() string { return Name + ":news:" + app.name }
 
-// write sends one request, which also feeds the application's worker and subscriber.
+// write sends one request. Unless the application reconnects for each request, it also pushes a job for the worker and
+// publishes a message for the subscriber.
 func (r *role) write() {
 	commands := []driver.Command{driver.Read("GET", driver.Pick(r.Rand, r.app.counters)), driver.Write("INCR", driver.Pick(r.Rand, r.app.counters))}
 	if !r.app.reconnects {

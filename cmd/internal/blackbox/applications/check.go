@@ -27,7 +27,7 @@ const (
 	serviceTime = 10 * time.Second
 	// steadyPause is the longest pause of an application that keeps being served. It allows for two silent Sentinels.
 	steadyPause = 4 * time.Second
-	// staleTime is how long a node must have been cut off before it has certainly given up its blocked clients.
+	// staleTime is how long a node must have been cut off before it has certainly dropped its blocked clients.
 	staleTime = 6 * time.Second
 	// startTime is how long a new cluster may take until its nodes know each other and their master.
 	startTime = 6 * time.Second
@@ -39,7 +39,7 @@ const (
 type serviceHistory struct {
 	faults driver.Faults
 	end    time.Duration
-	// shortTimeout, busy and static are as in [Conditions].
+	// shortTimeout, busy and static are as in [driver.Conditions].
 	shortTimeout, busy, static bool
 
 	tracks  []*serviceTrack
@@ -65,14 +65,15 @@ type serviceFailure struct {
 	isReply bool // the node has returned an error
 }
 
-// A brokenConnection is one that its client has not closed. Nodes are named by [Node.Address], here and below.
+// A brokenConnection is a connection that the node closed. Here and in the following types, nodes are identified by
+// their [driver.Node.Address].
 type brokenConnection struct {
 	who, node  string
 	at         time.Duration
 	subscribes bool
 }
 
-// A sentinelAnswer names a master.
+// A sentinelAnswer records which master a Sentinel named.
 type sentinelAnswer struct {
 	driver.Period
 	sentinel, master string
@@ -81,11 +82,12 @@ type sentinelAnswer struct {
 // An idleWait is a blocking command without a timeout, and the push of the only job for it.
 type idleWait struct {
 	node, text string
-	// arrived is when its node was seen to have the command and to serve, or zero.
+	// arrived is a time at which the node was serving and had received the command, or zero if that was never
+	// confirmed.
 	arrived, ended time.Duration
 	push           driver.Timing
 	received       bool // its reply has the job
-	vanished       bool // the job was looked for at the end, and was not in its queue
+	vanished       bool // the final read did not find the job in its queue
 }
 
 func (h *serviceHistory) check() (violations []check.Violation) {
@@ -189,8 +191,8 @@ func (h *serviceHistory) checkMasters() (violations []check.Violation) {
 	return violations
 }
 
-// cutOff returns the faults that have kept the node of a wait from serving for at least staleTime, after it had parked.
-// Without a majority elsewhere, the node may keep its clients, who have nowhere to go.
+// cutOff returns the faults that kept the node of a wait from serving for at least staleTime, after the command had
+// blocked. It omits faults that leave no majority elsewhere, because the node may then keep its clients.
 func (h *serviceHistory) cutOff(w idleWait) []driver.Fault {
 	return slices.DeleteFunc(slices.Clone(h.faults.List), func(f driver.Fault) bool {
 		isLongCut := f.Effect == driver.CutOff && f.Node == w.node && f.Length() >= staleTime && h.faults.LeaveMajority(f.From)
@@ -198,7 +200,8 @@ func (h *serviceHistory) cutOff(w idleWait) []driver.Fault {
 	})
 }
 
-// staleAfter returns when the node of a wait was cut off, if that was well before the job was pushed.
+// staleAfter returns when the node of a wait was cut off, provided that this was at least staleTime before the job was
+// pushed.
 func (h *serviceHistory) staleAfter(w idleWait) (cutAt time.Duration, isStale bool) {
 	for _, f := range h.cutOff(w) {
 		if w.push.MayHaveRun() && w.push.Began >= f.From+staleTime {

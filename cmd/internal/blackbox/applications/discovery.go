@@ -14,7 +14,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/reply"
 )
 
-// A sentinelStyle is the way in which a library asks its Sentinels.
+// A sentinelStyle is the way in which a client library queries its Sentinels.
 type sentinelStyle uint8
 
 const (
@@ -110,7 +110,7 @@ type balancer struct {
 const (
 	healthPath     = "/servez"
 	healthInterval = time.Second
-	// healthStreak is how many checks in a row must agree before the balancer changes its mind about a node.
+	// healthStreak is how many consecutive checks must agree before the balancer changes the state of a node.
 	healthStreak = 2
 )
 

@@ -8,9 +8,9 @@ import (
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/queues"
 )
 
-// idleWorkers are the clients of the applications workload that block without a timeout, with any blocking command and at
-// any port. Each has a queue of its own, which receives one job after idleTime. A real worker would have left a node that
-// stopped serving meanwhile. These workers stay connected, as a worker seems to be whose last packets were lost.
+// idleWorkers are the clients that block without a timeout, with any blocking command and at any port. Each has its own
+// queue, which receives one job after idleTime. A real worker would have left a node that stopped serving meanwhile.
+// These workers stay connected, which is how a worker looks to the node if its last packets were lost.
 type idleWorkers struct {
 	*applications
 	jobs queues.Jobs
@@ -49,7 +49,7 @@ func (all *idleWorkers) employ(c *driver.Client) {
 	}
 }
 
-// block sends the blocking command of a worker, and has its job pushed later.
+// block sends the blocking command of a worker, and schedules the push of its job.
 func (all *idleWorkers) block(w *idleWorker) {
 	w.Timeout = impatient
 	if !w.Connect() {
@@ -77,7 +77,7 @@ func (all *idleWorkers) block(w *idleWorker) {
 	w.ended, w.received = results[1].Ended, results[1].OK() && !results[1].Null
 }
 
-// push sends the job of a worker through another node, until it may have arrived.
+// push sends the job of a worker through another node. It retries until the push succeeds or has an unknown outcome.
 func (all *idleWorkers) push(c *driver.Client, w *idleWorker, key string) {
 	c.Timeout = impatient
 	c.Address = func() string {

@@ -20,13 +20,15 @@ import (
 	"github.com/understudy-kv/understudy/kv/reply"
 )
 
-// The history keeps the bank of every backup, so a run takes only so many, spread over its duration.
+// The history keeps the content of every backup, so a run takes only backupsPerRun of them, spread over its duration.
+// It may be up to backupsInAdvance ahead of that schedule.
 const backupsPerRun, backupsInAdvance = 50, 10
 
-// abandonWithin is about as long as the shortest backups take.
+// abandonWithin is the time within which a client abandons a backup. It is about the duration of the shortest backups.
 const abandonWithin = 20 * time.Millisecond
 
-// Run runs the workload and checks its history.
+// Run runs the workload and checks its history. The tellers work faster during each backup, so that writes are in
+// flight when the backup takes its cut.
 func Run(w *driver.Workload) {
 	c := w.NewClient(driver.Options{Steady: true, Protocol: 2})
 	defer c.Disconnect()
@@ -69,7 +71,8 @@ func Run(w *driver.Workload) {
 	w.Require(len(b.backups) > 1 && len(final.journals[0]) > 0, "no backup was taken while money was transferred")
 }
 
-// takeOrAbandonBackup takes a backup, unless the client leaves or is killed first. Only a kill ends the node's work at once.
+// takeOrAbandonBackup takes a backup, unless the client leaves or is killed first. Only CLIENT KILL stops the node's
+// work at once.
 func (b *bank) takeOrAbandonBackup(copier *driver.Waiter) {
 	defer copier.Close()
 	if !copier.Identify() {
@@ -87,7 +90,8 @@ func (b *bank) takeOrAbandonBackup(copier *driver.Waiter) {
 	copier.Wait(killing.Wait)
 }
 
-// takeLastBackups requires a backup from the healed cluster, and from each running node that has claimed to be busy.
+// takeLastBackups requires a backup from the healed cluster, and one from each running node that has refused a backup
+// because it was busy.
 func (b *bank) takeLastBackups(c *driver.Client) {
 	if !c.Eventually(func() bool { return b.takeBackup(c, false) }) {
 		c.Failf(BackupsSucceed, "the healed cluster delivers no backup")
@@ -103,7 +107,8 @@ func (b *bank) takeLastBackups(c *driver.Client) {
 	}
 }
 
-// hurry starts one operation, and a few more for as long as a condition holds, unless the teller is still busy.
+// hurry runs one operation in the background, and a few more while a condition holds. It does nothing if the teller is
+// still busy.
 func (t *teller) hurry(condition func() bool) {
 	const maxOperations = 4
 	if t.busy {
@@ -120,7 +125,7 @@ func (t *teller) hurry(condition func() bool) {
 }
 
 // takeBackup asks a node for a backup, and adds it to the history. An impatient client leaves early. It reports whether
-// the node has sent a file, or has given a reason that a later attempt would get too.
+// the node sent a file or refused for lack of space, which a retry would not change.
 func (b *bank) takeBackup(c *driver.Client, impatient bool) bool {
 	defer c.Disconnect()
 	if !c.Do(driver.Read("REPLCONF", "rdb-only", 1)).OK() {
@@ -168,7 +173,7 @@ func (b *bank) takeBackup(c *driver.Client, impatient bool) bool {
 	return true
 }
 
-// copyTime returns how much longer a backup may take because snapshots travel in small pieces or at a low rate. A backup
+// copyTime returns the extra time that a backup may take if snapshots travel in small pieces or at a low rate. A backup
 // has no time limit while it makes progress (docs/backup.md), and the workloads store a few hundred KiB.
 func copyTime(conditions driver.Conditions) (extra time.Duration) {
 	const dataBytes, timePerPiece = 512 << 10, 50 * time.Millisecond
@@ -210,9 +215,9 @@ const (
 	disconnectedBackup = "client: no node"  // the node cannot reach its own peer port, or has no map yet
 )
 
-// isBackupRefusal reports whether docs/backup.md allows an error after some time.
+// isBackupRefusal reports whether docs/backup.md allows an error that arrives after the given time.
 func isBackupRefusal(text string, after time.Duration) bool {
-	const shortestStall = 45 * time.Second // a minute, by a fast clock
+	const shortestStall = 45 * time.Second // the stall timeout of a minute, measured by a fast clock
 	for _, allowed := range []string{busyWithBackup, noRoomForBackup, stoppedBackup, disconnectedBackup, "LOADING"} {
 		if strings.Contains(text, allowed) {
 			return true

@@ -9,27 +9,28 @@ import (
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
 )
 
-// A bank is the data of the backup workload. Tellers transfer money between accounts, and append each transfer to a ledger
-// in the same transaction. They also write notes that depend on each other, move jobs between two lists, and audit the
-// totals. The checks are in bank_check.go.
+// A bank is the data of the workload. Tellers transfer money between accounts, and append each transfer to a ledger in
+// the same transaction. They also write notes that depend on each other, move jobs between two lists, and audit the
+// totals.
 type bank struct {
 	bankHistory
 	accounts      []string
 	journals      []string // lists of unique lines; the first is the ledger
 	waiting, done string   // lists of jobs
-	busyNodes     []string // have refused a backup because they were sending another
+	busyNodes     []string // the nodes that refused a backup because they were sending another
 }
 
 const (
 	bankAccounts   = 6
 	openingBalance = 100
 	bankJobs       = 200
-	// distantDeadline, in milliseconds of Unix time, is beyond the reach of wrong clocks.
+	// distantDeadline, in milliseconds of Unix time, is so far ahead that even a wrong clock does not reach it.
 	distantDeadline uint64 = 1 << 45
 )
 
 const (
-	// openingScript runs once, however often it is sent. It also writes keys of other types, which never change.
+	// openingScript creates the accounts and jobs. It is idempotent. It also writes keys of other types, which never
+	// change.
 	openingScript = `
 if redis.call('EXISTS', KEYS[2]) == 1 then return end
 local jobs = {}
@@ -42,7 +43,7 @@ for i = 3, #ARGV do
 	for word in ARGV[i]:gmatch('%S+') do words[#words + 1] = word end
 	redis.call(unpack(words))
 end`
-	// transferScript does not declare the ledger.
+	// transferScript transfers money unless that would overdraw the account. It does not declare the ledger as a key.
 	transferScript = `
 local from, to = redis.call('GET', KEYS[1]) - ARGV[1], redis.call('GET', KEYS[2]) + ARGV[1]
 if from < 0 then return end
@@ -72,7 +73,7 @@ var bankFixtures = []struct {
 	},
 }
 
-// openBank creates the accounts and jobs. It returns nil if that fails for as long as the clients work.
+// openBank creates the accounts and jobs. It retries until the clients must stop, and then returns nil.
 func openBank(c *driver.Client) *bank {
 	b := &bank{waiting: c.Workload.Name + ":waiting", done: c.Workload.Name + ":done"}
 	for i := range bankAccounts {
@@ -103,9 +104,11 @@ type teller struct {
 	*driver.Client
 	bank *bank
 	busy bool
-	// known has the lines that the connection has written or read since its last write, and that write.
+	// known has the last line that the connection wrote, and the lines that it has read since. Its next write depends
+	// on them.
 	known []string
-	// sawBank is set once the connection has read the bank's keys. Before that, a session may miss the opening.
+	// sawBank is set once the connection has read the bank's keys. Before that, a session may see a state in which they
+	// do not exist yet.
 	sawBank bool
 }
 
@@ -175,7 +178,8 @@ func (t *teller) transferOnCredit() {
 		driver.Write("DECRBY", from, line.amount), driver.Write("INCRBY", to, line.amount), driver.Write("RPUSH", t.bank.journals[0], line.text))[2])
 }
 
-// writeNotes appends lines to the other journals. Each depends on the one before, whichever way they are sent.
+// writeNotes appends lines to the journals other than the ledger. Each line depends on the previous line, whichever way
+// they are sent.
 func (t *teller) writeNotes() {
 	var lines []*bankLine
 	var commands []driver.Command

@@ -53,11 +53,12 @@ type bankAudit struct {
 	at    time.Duration
 	parts []int
 	want  int
-	// mayBeEarly is set if a session may have read a state from before the opening (docs/guarantees.md#sessions).
+	// mayBeEarly is set if a session may have read a state from before the bank was created
+	// (docs/guarantees.md#sessions).
 	mayBeEarly bool
 }
 
-// bankBooks are a state of the bank, at some moment within their timing.
+// bankBooks are the complete state of the bank at some moment within their timing.
 type bankBooks struct {
 	driver.Timing
 	name          string
@@ -104,7 +105,7 @@ func (h *bankHistory) problemOfBackup(backup bankBooks) string {
 	return ""
 }
 
-// problemOf completes a sentence about what is wrong with some books, or returns the empty string.
+// problemOf returns what is wrong with some books, as a predicate such as "lacks ...", or the empty string.
 func (h *bankHistory) problemOf(books bankBooks) string {
 	lineOf, present := map[string]*bankLine{}, map[string]bool{}
 	for _, line := range h.lines {

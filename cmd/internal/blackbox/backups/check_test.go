@@ -8,7 +8,8 @@ import (
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver/drivertest"
 )
 
-// soundBank returns a history whose backup lies between the first transfer, note and move, and the second ones.
+// soundBank returns a correct history with two transfers, two notes and two moves. Its backup contains only the first
+// of each.
 func soundBank() *bankHistory {
 	early, late := drivertest.During(1, 2, driver.Succeeded), drivertest.During(15, 16, driver.Succeeded)
 	books := func(at driver.Timing, steps int, balances ...int) bankBooks {

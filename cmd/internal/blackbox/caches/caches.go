@@ -11,14 +11,14 @@ import (
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
 )
 
-// caches is the state of the workload for client-side caching. Writers change fresh keys a few times each, and offer them
-// to the trackers before every change, so that reads and writes race. Package coherence checks the history.
+// caches is the state of the workload. Writers change fresh keys a few times each. Before a change they offer the keys
+// to the trackers to read, so that reads and writes race.
 type caches struct {
 	trackers []*tracker
 	keys     int // how many were created
 	history  coherence.History
-	// eagerness is the chance that a pair is offered before a change. An invalidation makes its node's replicas catch up,
-	// which hides stale reads, so some runs have few.
+	// eagerness is the probability that a pair is offered before a change. An invalidation makes the replicas on its
+	// node catch up, which hides stale reads, so some runs have few invalidations.
 	eagerness float64
 	// reading counts the trackers that still read, and finished is closed when the final replies are known.
 	reading  int
@@ -32,9 +32,10 @@ func selectCacheDatabase() []driver.Command {
 	return []driver.Command{driver.Read("SELECT", cacheDatabase)}
 }
 
-// A cacheType has the commands for the keys of one type. They lack the key, which is their first argument.
+// A cacheType has the commands for the keys of one type. The commands omit the key, which is inserted as their first
+// argument.
 type cacheType struct {
-	add     []string   // changes the key when it is followed by a new element
+	add     []string   // adds the element that is appended to it
 	pop     string     // a blocking command that takes an element, if there is one
 	queries [][]string // reads with the same reply in RESP2, in RESP3 and in a script
 }
@@ -68,7 +69,7 @@ func Run(w *driver.Workload) {
 	for range 3 + w.Rand.IntN(2) {
 		s.spawnTracker(w, false)
 	}
-	if !w.Conditions.Calm && w.Rand.IntN(2) == 0 { // their nodes follow all partitions, which hides races with the first read
+	if !w.Conditions.Calm && w.Rand.IntN(2) == 0 { // passive trackers make their nodes follow all partitions, which hides races with the first read
 		for range 3 {
 			s.spawnTracker(w, true)
 		}
@@ -184,7 +185,7 @@ func (s *caches) serveWaiter(c *driver.Client, pair cachePair) {
 	c.Send(c.DrawWay(), pair.addTo(c, source))
 }
 
-// expire gives a key or its field a TTL. Trackers read it while it lasts, and nobody touches it afterwards.
+// expire gives a key or its field a TTL. Trackers read the key before it expires, and nobody touches it afterwards.
 func (s *caches) expire(c *driver.Client, pair cachePair) {
 	const removalTime = time.Second // how long a leader may take to remove an expired key that nobody reads
 	key, ttl := pair.keys[0], time.Duration(1+c.Rand.IntN(300))*time.Millisecond

@@ -22,7 +22,7 @@ type tracker struct {
 	target *driver.Client
 	// writer changes the tracker's own keys, at any node.
 	writer *driver.Client
-	// passive makes the client only listen in BCAST mode, so that its cache lasts as long as its connection.
+	// passive makes the client use BCAST mode and never read, so that its cache lasts as long as its connection.
 	passive bool
 
 	cache *coherence.Cache // nil while tracking is off
@@ -119,7 +119,8 @@ func (t *tracker) start() bool {
 	if t.target != nil {
 		t.closeAll()
 	}
-	// The target connects second. If the node restarts in between, its ID therefore cannot name a stranger.
+	// The target connects second. Even if the node restarts in between, the target's ID then cannot belong to an
+	// unrelated client.
 	if !t.Connect() {
 		return false
 	}
@@ -171,8 +172,8 @@ func (t *tracker) start() bool {
 	return t.cache != nil
 }
 
-// hasLostTarget reports whether a redirect was rejected because the node has closed the target's connection. It does that
-// to a subscriber while it cannot reach a leader (docs/pubsub.md).
+// hasLostTarget reports whether a redirect was rejected because the node has closed the target's connection. A node
+// disconnects subscribers while it cannot reach a leader (docs/pubsub.md).
 func (t *tracker) hasLostTarget(rejected driver.Result) bool {
 	if !strings.Contains(string(rejected.Text), "redirect to does not exist") {
 		return false
@@ -181,7 +182,7 @@ func (t *tracker) hasLostTarget(rejected driver.Result) bool {
 	return t.target.Conn == nil
 }
 
-// consider reacts to an offer.
+// consider handles an offered pair of keys. It usually reads them, and sometimes does something else instead.
 func (t *tracker) consider(pair cachePair) {
 	if t.cache == nil && t.start() && !t.passive {
 		// The first read in each partition makes the node follow that partition's changes.
@@ -327,7 +328,7 @@ func noteProbe(cache *coherence.Cache, r driver.Result) {
 }
 
 // changeOwnKey reads a fresh key and changes it once, as early as possible. The change follows in the same pipeline, or
-// comes from another connection. The tracker looks for the invalidation as soon as it is acknowledged.
+// comes from another connection. The tracker probes for the invalidation as soon as the change is acknowledged.
 func (t *tracker) changeOwnKey() {
 	cache := t.cache
 	if cache == nil {
@@ -372,7 +373,7 @@ func (t *tracker) keep(cache *coherence.Cache, step cacheStep, r driver.Result) 
 	}
 }
 
-// settle waits for the invalidations that the cache is owed, and then makes sure that the connections are still open.
+// settle waits for the outstanding invalidations, and then confirms that the connections are still open.
 func (t *tracker) settle() {
 	const poll = 200 * time.Millisecond
 	receiver := t.receiver()

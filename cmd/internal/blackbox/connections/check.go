@@ -17,7 +17,8 @@ type dialogue struct {
 	replies  []heardReply
 }
 
-// An expectation is a pattern for the result of [spell], in which … stands for any text.
+// An expectation is a command and a pattern for its reply, in the notation of [driver.Spell]. In a pattern, … matches
+// any text.
 type expectation struct{ line, pattern string }
 
 type heardReply struct {
@@ -134,7 +135,7 @@ func (m *connectionModel) run(line string) string {
 	return inRESP3.Replace(pattern)
 }
 
-// rejected marks the replies of commands that abort a transaction.
+// rejected marks the replies of commands that abort a transaction when they are queued.
 const rejected = "<rejected>"
 
 var (

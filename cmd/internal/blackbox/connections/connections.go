@@ -42,7 +42,7 @@ func Run(w *driver.Workload) {
 	w.Require(answered, "no command was answered")
 }
 
-// converse sends a few pipelines on a new connection.
+// converse sends a few pipelines on a new connection, and returns the expected and the actual replies.
 func converse(c *driver.Client, key string, stored bool, fixed, store *driver.Deck[expectation]) (d dialogue) {
 	model := connectionModel{protocol: 2}
 	for range 1 + c.Rand.IntN(4) {
@@ -93,7 +93,7 @@ func drawLine(c *driver.Client) string {
 	})
 }
 
-// encodeLine encodes a command as libraries do, or as people type it.
+// encodeLine encodes a command either as an array, as libraries do, or as an inline command, as people type it.
 func encodeLine(c *driver.Client, line string) string {
 	words := strings.Fields(line)
 	if c.Rand.IntN(2) == 0 {

@@ -8,13 +8,13 @@ import (
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
 )
 
-// An operator is a client of the connections workload that inspects and changes nodes.
-// For each inspection, the operator
-// connects first, and then a target connects to the same address. As long as both are answered, they share a process.
+// An operator is a client that inspects and reconfigures nodes. For each inspection, the operator connects first, and
+// then a second client, the target, connects to the same address. As long as both receive replies, they are connected
+// to the same process.
 type operator struct {
 	*driver.Client
 	target *driver.Client
-	// label is the name of the target's connection, and makes the inspection's other words unique.
+	// label is the name of the target's connection. It also makes the keys and arguments of each inspection unique.
 	label       string
 	inspections int
 	seen        dialogue
@@ -57,7 +57,7 @@ func (o *operator) targetAnswers() bool {
 	return o.target.Exchange(driver.Read("ECHO", "alive"))[0].Kind != 0
 }
 
-// tell sends commands from the target, and reports whether they have all run.
+// sendFromTarget sends commands on the target's connection, and reports whether they have all run.
 func (o *operator) sendFromTarget(commands ...driver.Command) bool {
 	return !slices.ContainsFunc(o.target.Exchange(commands...), func(r driver.Result) bool { return r.Outcome == driver.Refused })
 }
@@ -114,7 +114,7 @@ func (o *operator) monitor() {
 	o.ask("$"+o.label, "ECHO", o.label)
 }
 
-// slowLog checks that an exhaustive slow log has every command of the target, and obeys its limit.
+// slowLog checks that a slow log with a threshold of zero has every command of the target, and obeys its length limit.
 func (o *operator) slowLog() {
 	configure := func(microseconds, entries int) bool {
 		return o.Exchange(driver.Read("CONFIG", "SET", "slowlog-log-slower-than", microseconds, "slowlog-max-len", entries))[0].OK()
@@ -221,7 +221,7 @@ func (o *operator) scanAndDelete() {
 	}
 }
 
-// pfSelfTest runs about once in a run, because it adds a million elements.
+// pfSelfTest sends PFSELFTEST only about once per run, because that command adds a million elements.
 func (o *operator) pfSelfTest() {
 	if o.Rand.IntN(5) == 0 {
 		o.ask("+OK", "PFSELFTEST")

@@ -123,7 +123,8 @@ var fixedReplies = []expectation{
 	{"SCAN", rejected + "-ERR wrong number of arguments for 'scan' command"},
 }
 
-// storeReplies are like fixedReplies, but are not sent in transactions, which they would make depend on the partitions.
+// storeReplies are like fixedReplies, but are never sent in transactions, because the transaction would then depend on
+// the partitions.
 var storeReplies = []expectation{
 	{"BLPOP queue -1", "-ERR timeout is negative"},
 	{"REPLCONF capa", "-ERR syntax error"},

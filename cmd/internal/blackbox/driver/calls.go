@@ -22,7 +22,7 @@ func (c *Client) Pipeline(commands ...Command) []Result {
 	return c.Exchange(commands...)
 }
 
-// Exchange is like pipeline, but never connects. Use it for commands that depend on the state of the connection.
+// Exchange is like Pipeline, but never connects. Use it for commands that depend on the state of the connection.
 func (c *Client) Exchange(commands ...Command) []Result {
 	// If a pipeline arrives in parts, the node cannot know that further commands follow the first.
 	const segmentBytes = 1400
@@ -89,7 +89,8 @@ func (c *Client) AwaitReply(one Command) (v reply.Value, arrived bool) {
 	return reply.Value{}, false
 }
 
-// Judge returns the outcome of a command, and reports an error that the manual does not allow.
+// Judge returns the outcome that a reply implies. It reports a violation if the reply is an error that the manual does
+// not allow.
 func (c *Client) Judge(one Command, v reply.Value) Outcome {
 	outcome, problem := judge(one, v, c.Conditions)
 	if problem != "" {
@@ -98,6 +99,7 @@ func (c *Client) Judge(one Command, v reply.Value) Outcome {
 	return outcome
 }
 
+// Record adds a call to the report, and passes it to [Config.Observe].
 func (r *run) Record(call Call) {
 	r.Report.Calls[call.Outcome]++
 	if r.Observe != nil {
@@ -105,7 +107,7 @@ func (r *run) Record(call Call) {
 	}
 }
 
-// Count notes a command that has run.
+// Count adds a command that succeeded or was rejected to the report's statistics.
 func (r *run) Count(one Command, of Result) {
 	if of.OK() && string(of.Text) != "QUEUED" {
 		r.Report.Succeeded[one.FullName()]++
@@ -115,8 +117,8 @@ func (r *run) Count(one Command, of Result) {
 }
 
 // Insist repeats a pipeline on the healed cluster until no command is refused or has an unknown outcome. The commands
-// must be safe to repeat. After OVERLOADED, they are sent one by one. If the cluster does not recover in time,
-// Insist reports a violation and returns false.
+// must be safe to repeat. After OVERLOADED, they are sent one by one. If the cluster does not recover in time, Insist
+// reports a violation and returns false.
 func (c *Client) Insist(commands ...Command) ([]Result, bool) {
 	const retryPause = 200 * time.Millisecond
 	undecided := func(r Result) bool { return r.Outcome == Refused || r.Outcome == Unknown }
@@ -141,7 +143,7 @@ func (c *Client) Insist(commands ...Command) ([]Result, bool) {
 	return nil, false
 }
 
-// InsistAtOnce is like insist for reads that must see one state.
+// InsistAtOnce is like Insist, but runs the reads in one transaction, so that they see the same state.
 func (c *Client) InsistAtOnce(reads ...Command) ([]Result, bool) {
 	results, ok := c.Insist(slices.Concat([]Command{Read("MULTI")}, reads, []Command{Read("EXEC")})...)
 	if !ok {

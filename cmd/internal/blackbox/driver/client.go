@@ -29,7 +29,8 @@ type Options struct {
 	// Setup, unless nil, returns the commands that begin each connection. The client uses a connection only if they all
 	// succeed.
 	Setup func() []Command
-	// Steady keeps the client from giving up or replacing a connection that works.
+	// Steady keeps the client from timing out and from dropping a working connection. It also sends each pipeline in
+	// one piece.
 	Steady bool
 	// OnPush, unless nil, receives the RESP3 push messages that arrive while the client waits for a reply.
 	OnPush func(reply.Value)
@@ -55,13 +56,15 @@ type Client struct {
 
 	Conn        net.Conn // nil between connections
 	In          *bufio.Reader
-	unwatch     func() bool // stops closing conn when the run is canceled
+	unwatch     func() bool // stops the watcher that closes Conn when the run is canceled
 	ConnectedTo string
 	RESP3       bool
 	Connections int // counts the connections, so that a workload can notice a new one
 	Failures    int // consecutive failed attempts to connect
 }
 
+// NewClient returns a client that is not connected yet. Unless the client is steady, its timeout and the way it
+// splits its pipelines are drawn at random.
 func (w *Workload) NewClient(o Options) *Client {
 	w.clients++
 	c := &Client{Workload: w, Options: o, Name: fmt.Sprintf("%s/%d", w.Name, w.clients)}
@@ -171,7 +174,7 @@ func (c *Client) Transmit(bytes []byte) bool {
 	return err == nil
 }
 
-// abandon disconnects the client after an error of its connection, unless another goroutine has done so.
+// abandon disconnects the client after a connection error, unless another goroutine has done so.
 func (c *Client) abandon(err error) {
 	if c.OnBreak != nil && c.Conn != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
 		c.OnBreak()
@@ -230,8 +233,9 @@ func (c *Client) receive(timeout time.Duration) (v reply.Value, err error) {
 	if errors.Is(err, reply.ErrMalformed) {
 		c.Failf(RepliesWellFormed, "client %s received a %v", c.Name, err)
 	}
-	// With a small limit, the replies of one client can exhaust it while the network delays those of another client.
-	// The node then closes that connection, and the outcome of its commands is unknown (docs/redis.md).
+	// If the limit for unread replies is small, one client can exhaust it while the network delays the replies of
+	// another client. The node then closes the delayed connection, and the outcome of its commands is unknown
+	// (docs/redis.md).
 	if err == nil && c.Conditions.UnreadBytes > 0 && v.IsError() && bytes.Contains(v.Text, []byte(tooManyUnread)) {
 		err = net.ErrClosed
 	}
@@ -257,8 +261,8 @@ func readReply(in *bufio.Reader) (reply.Value, error) {
 	return reply.Value{Kind: '+', Text: text}, nil
 }
 
-// Patience returns how long the client waits for the reply to a command that may block for some time. Without a
-// timeout, it waits until the cluster must have answered.
+// Patience returns how long the client waits for the reply to a command that may block for the given time. A client
+// without a timeout waits until well after the end of the faults.
 func (c *Client) Patience(blocks time.Duration) time.Duration {
 	if c.Timeout > 0 {
 		return c.Timeout + blocks
@@ -266,7 +270,7 @@ func (c *Client) Patience(blocks time.Duration) time.Duration {
 	return max(c.Duration-c.Now(), 0) + blocks + 2*RecoveryTime
 }
 
-// NodeOf returns the node that has an address. For a node that has left the cluster, it knows only that address.
+// NodeOf returns the node that has an address. If no current node has it, the result contains only that address.
 func (c *Client) NodeOf(address string) Node {
 	for _, n := range c.Nodes() {
 		if n.Address == address || n.ReplicaAddress == address || n.StandaloneAddress == address {

@@ -15,7 +15,7 @@ type Command struct {
 	Words []string
 	// ReadOnly is set if the command changes no data, so that its outcome cannot be unknown.
 	ReadOnly bool
-	// ExpectsErrors is set if the workload itself judges errors that the state of the cluster did not cause.
+	// ExpectsErrors is set if the command itself may cause an error. The workload must then check that error.
 	ExpectsErrors bool
 	// Blocks is how long the command may wait by design.
 	Blocks time.Duration
@@ -44,16 +44,19 @@ func Read(words ...any) Command {
 	return c
 }
 
+// MayFail returns c with ExpectsErrors set.
 func (c Command) MayFail() Command {
 	c.ExpectsErrors = true
 	return c
 }
 
+// Blocking returns c as a command that may block for d.
 func (c Command) Blocking(d time.Duration) Command {
 	c.Blocks = d
 	return c
 }
 
+// Name returns the command's name in upper case.
 func (c Command) Name() string { return strings.ToUpper(c.Words[0]) }
 
 // containers are the commands that have subcommands.
@@ -71,6 +74,7 @@ func (c Command) FullName() string {
 // String returns the start of the command, for the text of a violation.
 func (c Command) String() string { return Shorten(strings.Join(c.Words, " ")) }
 
+// Shorten quotes a text for a violation, and truncates it if it is long.
 func Shorten(text string) string {
 	const shown = 200
 	if len(text) > shown {
@@ -79,6 +83,7 @@ func Shorten(text string) string {
 	return strconv.Quote(text)
 }
 
+// Encode returns commands in the Redis protocol.
 func Encode(commands []Command) []byte {
 	var w reply.Writer
 	for _, c := range commands {
@@ -111,14 +116,15 @@ func (o Outcome) String() string {
 	return [...]string{"none", "succeeded", "rejected", "refused", "unknown"}[o]
 }
 
-// A Result is the reply to a command and its meaning. The command took effect after began. Unless the outcome is
-// unknown, it took effect before ended.
+// A Result is the reply to a command and its meaning. The command took effect after Began. Unless the outcome is
+// unknown, it took effect before Ended.
 type Result struct {
 	reply.Value  // the zero value if no reply arrived
 	Outcome      Outcome
 	Began, Ended time.Duration
 }
 
+// OK reports whether the command succeeded.
 func (r Result) OK() bool { return r.Outcome == Succeeded }
 
 // MayHaveRun reports whether the command took effect or may still do so.

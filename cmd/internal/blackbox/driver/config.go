@@ -31,7 +31,7 @@ type Config struct {
 	// GoClient, unless nil, returns a new Go client when it has reached the cluster. The caller of [Run] closes it.
 	GoClient func() *goclient.Client
 	Seed     uint64
-	// Workloads names the workloads that run side by side. See [Choose].
+	// Workloads names the workloads that run concurrently.
 	Workloads []string
 	// Duration is how long the faults are expected to last.
 	Duration time.Duration
@@ -45,8 +45,8 @@ type Config struct {
 	// Faults, unless nil, returns what was done to the cluster. It is called after Healed is closed. Without it, the
 	// pauses of applications are measured but not checked.
 	Faults func() Faults
-	// Refusals, unless nil, returns the periods in which other nodes may have found their connections to a running node
-	// refused, by its [Node.Address]. It is called after Healed is closed.
+	// Refusals, unless nil, returns the periods in which a running node may have appeared to refuse connections from
+	// other nodes. The key is the [Node.Address]. It is called after Healed is closed.
 	Refusals func() map[string][]Period
 	// WaiterMoves, unless nil, returns the times at which a blocked command may have followed a key to another partition.
 	WaiterMoves func(key string) []time.Time
@@ -70,7 +70,7 @@ type Conditions struct {
 	Static bool
 	// KeyOrder is set if pipelined commands keep their order only if they share a key.
 	KeyOrder bool
-	// Calm is set if nothing fails or stalls. Only a simulation can guarantee that.
+	// Calm is set if the run has no faults and no stalls. Only a simulation can guarantee that.
 	Calm bool
 	// SlowStart is set if the cluster may take seconds to serve its first commands, even if it is calm.
 	SlowStart bool
@@ -119,17 +119,18 @@ type Report struct {
 	Calls map[Outcome]int
 	// Succeeded counts the successful commands by name, including those in transactions and scripts.
 	Succeeded map[string]int
-	// Rejected counts, in the same way, the commands that caused an error themselves.
+	// Rejected counts the commands with the outcome [Rejected] by name, including those in transactions and scripts.
 	Rejected map[string]int
-	// Table names the commands that the cluster has, if a workload has asked for them.
+	// Table lists all commands that the cluster supports, if a workload has asked for them.
 	Table []string
-	// Met counts how often a way to write met a workload or an error code.
+	// Met counts the writes by way and condition. It shows which combinations of features a run has exercised.
 	Met map[Meeting]int
-	// Pauses are zero unless the workload [ApplicationsWorkload] has run.
+	// Pauses are zero unless the applications workload has run.
 	Pauses Pauses
 }
 
-// A Meeting is a way to write, such as "script", together with the name of a workload or with an error code.
+// A Meeting is a combination of a [Way] to write, such as "script", and a condition. The condition is the workload's
+// name for a successful write, and the error code otherwise.
 type Meeting struct{ Way, Condition string }
 
 // Pauses are the longest times for which a connection of an application was not served.

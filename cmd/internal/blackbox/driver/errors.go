@@ -72,8 +72,8 @@ func judge(c Command, v reply.Value, conditions Conditions) (outcome Outcome, pr
 	return outcome, problem
 }
 
-// resentTwice returns a problem if a library would repeat a write of a pipeline. Libraries resend a whole pipeline when
-// its first reply is CLUSTERDOWN or LOADING.
+// resentTwice returns a problem if a client library would apply a write of a pipeline twice. Libraries resend a whole
+// pipeline when its first reply is CLUSTERDOWN or LOADING.
 func resentTwice(commands []Command, results []Result) (problem string) {
 	first := results[0].Value
 	if !first.IsError() || (ErrorCode(first) != "CLUSTERDOWN" && ErrorCode(first) != "LOADING") {

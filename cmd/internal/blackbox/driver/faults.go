@@ -35,7 +35,7 @@ type Fault struct {
 	Silent bool
 }
 
-// Faults are what was done to a cluster during a run.
+// Faults lists the faults that were injected into a cluster during a run.
 type Faults struct {
 	// Tolerated is how many nodes can fail while every Raft group keeps a majority.
 	Tolerated int
@@ -45,7 +45,10 @@ type Faults struct {
 // Endless is the end of a period that outlasts the run.
 const Endless time.Duration = math.MaxInt64
 
-func (p Period) Length() time.Duration         { return p.To - p.From }
+// Length returns the duration of p.
+func (p Period) Length() time.Duration { return p.To - p.From }
+
+// Contains reports whether t lies in p, which excludes its end.
 func (p Period) Contains(t time.Duration) bool { return p.From <= t && t < p.To }
 func (p Period) overlaps(q Period) bool        { return p.From <= q.To && q.From <= p.To }
 
@@ -64,13 +67,14 @@ func (f Faults) Of(node string, p Period) []Fault {
 	return slices.DeleteFunc(f.During(p), func(one Fault) bool { return !one.hits(node) })
 }
 
-// LeaveHealthy reports whether a node is healthy throughout a period, and has at most one broken link. Nodes relay around such a link.
+// LeaveHealthy reports whether a node is healthy throughout a period. One broken link is allowed, because nodes relay
+// around it.
 func (f Faults) LeaveHealthy(node string, p Period) bool {
 	own := f.Of(node, p)
 	return len(own) == 0 || (len(own) == 1 && own[0].Effect == BrokenLink)
 }
 
-// Beginnings counts the different times in a period at which faults begin.
+// Beginnings counts the distinct times in a period at which faults begin.
 func (f Faults) Beginnings(p Period) int {
 	times := map[time.Duration]bool{}
 	for _, one := range f.List {
@@ -87,13 +91,14 @@ func (f Faults) KeepMajority(p Period) bool {
 	return f.LeaveMajority(p.From) && !slices.ContainsFunc(f.List, losesMajority)
 }
 
-// LeaveMajority reports whether every group has a majority of healthy replicas that can reach each other at some time.
+// LeaveMajority reports whether, at a given time, every group has a majority of healthy replicas that can reach each
+// other.
 func (f Faults) LeaveMajority(at time.Duration) bool {
 	isHarmless := func(one Fault) bool { return !one.Contains(at) || one.Effect == Election }
 	return confined(slices.DeleteFunc(slices.Clone(f.List), isHarmless), f.Tolerated)
 }
 
-// confined reports whether there are at most n nodes without which no fault is left.
+// confined reports whether removing at most n nodes would remove all faults.
 func confined(faults []Fault, n int) bool {
 	if len(faults) == 0 {
 		return true

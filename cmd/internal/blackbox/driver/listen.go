@@ -6,11 +6,11 @@ import (
 	"github.com/understudy-kv/understudy/kv/reply"
 )
 
-// Listen passes every reply and push that arrives to handle, until handle returns true, the time is over or the connection
-// ends. It reports whether handle returned true.
+// Listen passes every reply and push message to handle, until handle returns true, d has passed or the connection ends.
+// It reports whether handle returned true.
 func (c *Client) Listen(d time.Duration, handle func(reply.Value) (done bool)) bool {
 	for deadline := c.Now() + d; c.Conn != nil; {
-		// Clients that begin together keep their different deadlines, because Go fires equal timers in a random order.
+		// The deadline is based on Now, which is unique for each client. Go would fire equal timers in a random order.
 		v, err := c.receive(time.Until(c.Start.Add(deadline)))
 		if err != nil {
 			return false
@@ -22,8 +22,8 @@ func (c *Client) Listen(d time.Duration, handle func(reply.Value) (done bool)) b
 	return false
 }
 
-// Converse sends commands whose replies may be pushes or may follow messages, and listens until handle returns true. It
-// reports whether that happened. Otherwise the client is disconnected.
+// Converse sends commands whose replies may be push messages, or may arrive behind other messages. It then listens
+// until handle returns true, and reports whether that happened. Otherwise it disconnects the client.
 func (c *Client) Converse(handle func(reply.Value) (done bool), commands ...Command) bool {
 	began := c.Now()
 	if c.Conn == nil || !c.Transmit(Encode(commands)) {

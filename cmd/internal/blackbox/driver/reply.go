@@ -23,7 +23,8 @@ func Texts(v reply.Value) []string {
 	return list
 }
 
-// NumbersIn converts words to numbers. Any other word, and so an absent key, becomes zero.
+// NumbersIn converts words to numbers. A word that is not a number, such as the empty text of a missing key, becomes
+// zero.
 func NumbersIn(words []string) (numbers []int) {
 	for _, word := range words {
 		n, _ := strconv.Atoi(word)
@@ -90,7 +91,7 @@ func Show(v reply.Value) string {
 	return "[" + strings.Join(items, " ") + "]"
 }
 
-// Spell returns a whole reply as text that shows its types, such as *[$a :1 _]. A null of RESP2 is $-1 or *-1.
+// Spell formats a whole reply as text that shows its types, such as *[$a :1 _]. A RESP2 null is $-1 or *-1.
 func Spell(v reply.Value) string {
 	var b strings.Builder
 	spellInto(&b, v)

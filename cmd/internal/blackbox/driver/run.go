@@ -27,7 +27,7 @@ type run struct {
 
 	// turn is held by the goroutine that is executing. It protects the other fields, and all state of the workloads.
 	turn     sync.Mutex
-	last     time.Duration // the newest result of now
+	last     time.Duration // the newest result of Now
 	HealedAt time.Duration // zero during the faults
 	Stopped  chan struct{} // closed when the clients must stop working
 	Report   Report
@@ -81,11 +81,12 @@ func newRun(ctx context.Context, config Config) *run {
 	}
 }
 
-// generator returns the random numbers for one purpose, which do not depend on what is drawn for other purposes.
+// generator returns a random generator for one purpose. Its numbers do not depend on what is drawn for other purposes.
 func (r *run) generator(purpose string) *rand.Rand {
 	return rand.New(rand.NewPCG(r.Seed, HashOf(purpose)))
 }
 
+// HashOf returns a hash of a text, from which seeds are derived.
 func HashOf(text string) uint64 {
 	h := fnv.New64a()
 	h.Write([]byte(text))
@@ -99,7 +100,7 @@ func (r *run) Now() time.Duration {
 	return r.last
 }
 
-// GoIn starts a goroutine that takes turns with the others.
+// GoIn runs f in a new goroutine of a group. The goroutine takes turns with all others of the run.
 func (r *run) GoIn(group *sync.WaitGroup, f func()) {
 	group.Go(func() {
 		r.turn.Lock()
@@ -118,6 +119,7 @@ func (r *run) Wait(f func()) {
 // Sleep waits for d, or until the run is canceled.
 func (r *run) Sleep(d time.Duration) { r.SleepUnless(d, nil) }
 
+// SleepUnless is like Sleep, but also returns when interrupt is closed.
 func (r *run) SleepUnless(d time.Duration, interrupt <-chan struct{}) {
 	r.Wait(func() {
 		timer := time.NewTimer(d)
@@ -140,10 +142,13 @@ func (r *run) Working() bool {
 	}
 }
 
-func (r *run) healed() bool   { return r.HealedAt > 0 }
+func (r *run) healed() bool { return r.HealedAt > 0 }
+
+// Canceled reports whether the run's context has ended.
 func (r *run) Canceled() bool { return r.Ctx.Err() != nil }
 
-// Eventually polls a condition, and reports whether it became true before a healed cluster has had time to recover.
+// Eventually polls a condition until it is true. It returns false if the condition is still false [RecoveryTime] after
+// the faults have ended, or if the run is canceled.
 func (r *run) Eventually(condition func() bool) bool {
 	const firstPause, maxPause = time.Millisecond, time.Second
 	began := r.Now()

@@ -11,11 +11,12 @@ import (
 // WaitsEnd requires that a wait ends at an element, a timeout, CLIENT UNBLOCK or a closed connection, and only then.
 const WaitsEnd = "waits-end"
 
-// A Waiter is a client whose blocking commands another goroutine watches and ends.
+// A Waiter is a client that sends blocking commands. Another goroutine observes and ends them through a second
+// connection.
 type Waiter struct {
 	*Client
-	// Control is connected to the same node, because client IDs are local to a node. It was connected before id was read, and
-	// only identify reconnects it. So the ID never means a client of a restarted node.
+	// Control is connected to the same node, because client IDs are local to a node. It connects before ID is read, and
+	// only Identify reconnects it. ID therefore never refers to another client of a restarted node.
 	Control *Client
 	ID      int64
 
@@ -25,23 +26,25 @@ type Waiter struct {
 	behind  []Command // the ECHO commands that were sent while it was blocked
 }
 
-// A WaitControl is what a control connection has seen of a blocking command, and has done to it.
+// A WaitControl records what the control connection observed about a blocking command, and how it ended the wait.
 type WaitControl struct {
 	// ParkedAt is zero, or a time by which the node had listed the client as blocked.
 	ParkedAt time.Duration
 	// ReleasedAt is zero, or a later time by which the node had confirmed CLIENT UNBLOCK or the end of the connection.
 	ReleasedAt time.Duration
-	// Unblock is the CLIENT UNBLOCK that was sent, if any. It is rejected if it found no blocked client.
+	// Unblock is the CLIENT UNBLOCK that was sent, if any. Its outcome is [Rejected] if it found no blocked client.
 	Unblock          Timing
 	UnblockWithError bool
 }
 
+// NewWaiter returns a waiter that is not connected yet. Call Identify before each blocking command.
 func (w *Workload) NewWaiter(o Options) *Waiter {
 	control := w.NewClient(Options{Steady: true})
 	o.Steady, o.Address = true, func() string { return control.ConnectedTo }
 	return &Waiter{Client: w.NewClient(o), Control: control}
 }
 
+// Close closes both connections.
 func (w *Waiter) Close() {
 	w.Disconnect()
 	w.Control.Disconnect()
@@ -66,8 +69,8 @@ func (w *Waiter) Identify() bool {
 	return r.OK()
 }
 
-// Block sends a blocking command from a new goroutine of a group. The function done receives the result, and must judge
-// it if it is rejected.
+// Block sends a blocking command from a new goroutine of a group. The function done receives the result, and must check
+// the error if the command was rejected.
 func (w *Waiter) Block(group *sync.WaitGroup, one Command, seen *WaitControl, done func(Result)) {
 	w.Blocked, w.Seen, w.behind = true, seen, nil
 	w.GoIn(group, func() {
@@ -105,7 +108,8 @@ func (w *Waiter) AwaitParked() {
 	}
 }
 
-// SendBehind sends a command that must wait for the blocking command. Some exceed what the node reads meanwhile.
+// SendBehind pipelines an ECHO behind the blocking command. Some of these commands are longer than the node's
+// read-ahead buffer.
 func (w *Waiter) SendBehind() {
 	const readAheadBytes = 64 << 10
 	if !w.Blocked || w.Seen.ParkedAt == 0 || w.Conn == nil {
@@ -116,7 +120,7 @@ func (w *Waiter) SendBehind() {
 	w.Transmit(Encode([]Command{echo}))
 }
 
-// Release ends a wait in any way.
+// Release ends a wait with CLIENT UNBLOCK, with CLIENT KILL or by closing the connection, chosen at random.
 func (w *Waiter) Release() {
 	if !w.Blocked {
 		return

@@ -12,6 +12,7 @@ import (
 // A Way is a way to send a group of commands.
 type Way string
 
+// The ways to send commands.
 const (
 	Plain       Way = "plain"       // each command waits for the previous reply
 	Pipelined   Way = "pipeline"    // the commands are sent at once
@@ -20,7 +21,8 @@ const (
 	Large       Way = "large"       // a transaction that is padded until it travels in pieces
 )
 
-// Two further ways to write follow from the commands and their keys, and are only counted.
+// These two further ways follow from the commands and their keys. They cannot be chosen, and appear only in
+// [Report.Met].
 const (
 	spanning = "round"    // an atomic group with several hash tags, which the coordinator runs if their partitions differ
 	blocked  = "blocking" // a command that can block
@@ -37,7 +39,8 @@ func (w Way) Atomic() bool { return w != Plain && w != Pipelined }
 // CheapLargeBytes is the size up to which a workload may send large commands often.
 const CheapLargeBytes = 64 << 10
 
-// DrawWay returns any way. Large commands are expensive at their production size, and so are rare there.
+// DrawWay returns a random way. It draws [Large] less often the larger [Conditions.LargeBytes] is, because such
+// commands are expensive.
 func (c *Client) DrawWay() Way {
 	const bytesPerOperation = 4 << 10
 	if c.Rand.IntN(max(10, c.Conditions.LargeBytes/bytesPerOperation)) == 0 {
@@ -55,8 +58,9 @@ func (c *Client) DrawAtomicWay() Way {
 	}
 }
 
-// Send runs commands in some way, and returns one result for each. In an atomic way, they all share their times, and
-// either all or none are refused or unknown. In the other ways, they take effect in order unless an outcome is unknown.
+// Send runs commands in the given way, and returns one result for each. In an atomic way, all results have the same
+// times, and either all or none are refused or unknown. In the other ways, the commands take effect in order unless an
+// outcome is unknown.
 func (c *Client) Send(w Way, commands ...Command) []Result {
 	results := c.sendUncounted(w, commands)
 	c.CountWays(w, commands, results)
@@ -87,7 +91,7 @@ func (c *Client) sendUncounted(w Way, commands []Command) (results []Result) {
 // FirstKey returns the first argument, which is the key of most commands.
 func FirstKey(one Command) string { return one.Words[min(1, len(one.Words)-1)] }
 
-// CountWays notes which ways to write this workload has used, and which errors they met.
+// CountWays adds the writes among the commands to [Report.Met].
 func (c *Client) CountWays(w Way, commands []Command, results []Result) {
 	tag := func(one Command) string { return string(ring.Tag([]byte(FirstKey(one)))) }
 	spans := w.Atomic() && slices.ContainsFunc(commands, func(one Command) bool { return tag(one) != tag(commands[0]) })
@@ -111,7 +115,8 @@ func (c *Client) CountWays(w Way, commands []Command, results []Result) {
 	}
 }
 
-// Together returns a command that stands for an atomic group.
+// Together returns a command with the given words that represents an atomic group. It is read-only if all commands are,
+// and expects errors if any command does.
 func Together(commands []Command, words ...any) Command {
 	all := Read(words...)
 	for _, one := range commands {
@@ -136,7 +141,8 @@ func (c *Client) Transact(commands ...Command) []Result {
 	return c.UnpackTransaction(all, replies)
 }
 
-// TransactWithLongReply pads the reply of a transaction. It then exceeds the limits on results that are batched or kept.
+// TransactWithLongReply runs a transaction with a padded reply, which exceeds the size limits for batched and retained
+// results.
 func (c *Client) TransactWithLongReply(commands []Command) []Result {
 	const maxPadding = 256 << 10
 	padding := Read("EVAL_RO", "return string.rep('p', ARGV[1])", 1, FirstKey(commands[0]), min(2*c.Conditions.LargeBytes, maxPadding))
@@ -206,8 +212,9 @@ func (c *Client) Unpack(commands []Command, whole Result) []Result {
 	return results
 }
 
-// GroupScript calls the commands in ARGV, each of which follows its number of words. A full store refuses commands
-// only until the script's first write (docs/scripts.md), so the script has no effect if it stops there.
+// GroupScript calls the commands in ARGV. Each command is preceded by its number of words. A full store refuses
+// commands only until the script's first write (docs/scripts.md), so a script that stops at such a refusal has no
+// effect.
 const GroupScript = `
 local replies, i = {}, 1
 while i <= #ARGV do
@@ -226,7 +233,8 @@ func (c *Client) callFromScript(commands []Command) []Result {
 	return c.Unpack(commands, c.Eval(GroupScript, c.GroupArguments(commands)))
 }
 
-// GroupArguments returns the arguments of groupScript, which may or may not declare the first key.
+// GroupArguments returns the arguments of [GroupScript]. It declares the first key in most calls, and no key in the
+// others.
 func (c *Client) GroupArguments(commands []Command) Command {
 	var keys []string
 	if c.Rand.IntN(4) > 0 {
@@ -235,7 +243,8 @@ func (c *Client) GroupArguments(commands []Command) Command {
 	return ScriptArguments(keys, commands)
 }
 
-// ScriptArguments returns the number of declared keys, those keys, and the commands as groupScript expects them.
+// ScriptArguments returns the number of declared keys, those keys, and the commands in the form that [GroupScript]
+// expects.
 func ScriptArguments(declared []string, commands []Command) Command {
 	arguments := Together(commands, len(declared), declared)
 	for _, one := range commands {
@@ -244,7 +253,7 @@ func ScriptArguments(declared []string, commands []Command) Command {
 	return arguments
 }
 
-// AsScript returns one command that runs others with groupScript, for use inside a pipeline or a transaction.
+// AsScript returns one command that runs others with [GroupScript], for use inside a pipeline or a transaction.
 func AsScript(declared []string, commands ...Command) Command {
 	script := ScriptArguments(declared, commands)
 	name := "EVAL"
@@ -255,8 +264,8 @@ func AsScript(declared []string, commands ...Command) Command {
 	return script
 }
 
-// Eval runs a script on the open connection. The words of arguments begin with the number of keys. Like a library, eval
-// may try the script's hash first.
+// Eval runs a script on the open connection. The words of arguments begin with the number of keys. Like a client
+// library, Eval may try EVALSHA first.
 func (c *Client) Eval(script string, arguments Command) Result {
 	suffix := ""
 	if arguments.ReadOnly {

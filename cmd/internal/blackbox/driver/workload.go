@@ -9,8 +9,8 @@ import (
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
-// A Workload is the context in which one kind of clients runs. Its keys and channels begin with its name, so that
-// workloads do not disturb each other.
+// A Workload is the context in which the clients of one [Program] run. Their keys and channels begin with its name, so
+// that workloads do not disturb each other.
 type Workload struct {
 	*run
 	Name    string
@@ -32,7 +32,7 @@ func (w *Workload) Spawn(o Options, f func(*Client)) {
 	})
 }
 
-// Join waits until all goroutines that spawn has started have returned.
+// Join waits until all goroutines that Spawn has started have returned.
 func (w *Workload) Join() { w.Wait(w.Running.Wait) }
 
 // Keys returns n key names. In a third of the runs they share a hash tag, and so a partition.
@@ -69,6 +69,7 @@ func (w *Workload) Require(enough bool, missing string) {
 	}
 }
 
+// NewViolation returns a violation of a check with a formatted text.
 func NewViolation(rule string, at time.Duration, format string, args ...any) check.Violation {
 	return check.Violation{Check: rule, At: at, Text: fmt.Sprintf(format, args...)}
 }
@@ -82,6 +83,7 @@ type Deck[T any] struct {
 	left []int
 }
 
+// Deal returns the next element.
 func (d *Deck[T]) Deal(r *rand.Rand) T {
 	if len(d.left) == 0 {
 		d.left = r.Perm(len(d.All))

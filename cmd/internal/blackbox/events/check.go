@@ -10,8 +10,8 @@ import (
 
 // The checks of keyspace notifications. The rules are in docs/notifications.md.
 const (
-	// EventsExact requires that the events of a key are those of its committed changes that the setting selects, once and
-	// in order.
+	// EventsExact requires that a key gets only the events of its committed changes that the setting selects, each once
+	// and in order.
 	EventsExact = "events-exact"
 	// EventsComplete requires that a subscriber misses no event unless it is disconnected.
 	EventsComplete = "events-complete"
@@ -23,10 +23,11 @@ type eventHistory struct {
 	watches  []*eventWatch
 }
 
-// An eventSource is a key as one kind of channel reports it.
+// An eventSource is a key and a kind of channel, which is "keyspace" or "keyevent".
 type eventSource struct{ kind, key string }
 
-// expectedEvents are all events of a key, if its commands took effect. Their outcome is unknown only if they are atomic.
+// expectedEvents are the events that a key must get if its commands took effect. The outcome can be unknown only if the
+// commands are atomic.
 type expectedEvents struct {
 	driver.Timing
 	eventSource

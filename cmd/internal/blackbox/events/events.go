@@ -14,18 +14,17 @@ import (
 	"github.com/understudy-kv/understudy/kv/reply"
 )
 
-// events is the state of the workload for keyspace notifications. It turns them on for the whole cluster, and so for all
-// other workloads. Writers take fresh keys through short lives, whose events are known in advance, while subscribers listen
-// to both kinds of channel. The check is in events_check.go.
+// events is the state of the workload.
 type events struct {
 	eventHistory
 	database int
 	setting  string
 	keys     int
-	writers  int // that have not finished
+	writers  int // the number of writers that are still working
 }
 
-// An eventLife is a series of commands on the keys A and B. Each event of a key is the letter of its class and its name.
+// An eventLife is a sequence of commands on the keys A and B, with the events that each key must get. An event is
+// written as the letter of its class, a colon and its name.
 type eventLife struct {
 	commands, ofA, ofB string
 	blocks, expires    bool

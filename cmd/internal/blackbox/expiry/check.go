@@ -16,7 +16,7 @@ const (
 	ExpiryIsPunctual = "expiry-is-punctual"
 )
 
-// never is a deadline to which a tolerance can still be added.
+// never is an unreachable deadline. It is small enough that adding a tolerance does not overflow.
 const never = time.Duration(math.MaxInt64 / 2)
 
 // An expiryDeadline bounds a deadline, in the time of the run.
@@ -28,8 +28,8 @@ type expiryHistory struct {
 	deadline expiryDeadline
 	// createdInSteps is set if the subject existed without a TTL at first, which a session may still see.
 	createdInSteps bool
-	// extension is the command that has tried to replace the deadline with extended, if there was one. It is rejected if it
-	// came too late.
+	// extension is the command that tried to change the deadline to extended, if there was one. Its outcome is Rejected
+	// if the subject had already expired.
 	extension driver.Timing
 	extended  expiryDeadline
 	sightings []expirySighting

@@ -12,8 +12,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/reply"
 )
 
-// expiry is the state of the expiry workload. Owners create keys and hash fields with TTLs. Close to the deadline they
-// extend the TTL, or end a WATCH. Observers look at them in all ways, on all nodes. The check is in expiry_check.go.
+// expiry is the state of the workload.
 type expiry struct {
 	subjects []*expirySubject
 	created  int
@@ -32,8 +31,8 @@ type expiryKind uint8
 const (
 	expiringString expiryKind = iota
 	expiringList
-	expiringOnlyField // the key goes with it
-	expiringField     // beside a permanent field
+	expiringOnlyField // the only field of a hash, so the key expires with it
+	expiringField     // a field of a hash that also has a permanent field
 )
 
 func (s *expirySubject) isField() bool { return s.kind >= expiringOnlyField }
@@ -74,7 +73,7 @@ func drawTTL(c *driver.Client, atLeast time.Duration) ttl {
 	return t
 }
 
-// words returns the word for the form of the TTL, and the number.
+// words returns the command or option that fits the form of the TTL, and its argument.
 func (t ttl) words(relative, absolute string) (string, int64) {
 	if t.at.IsZero() {
 		return relative, t.length.Milliseconds()
@@ -82,7 +81,7 @@ func (t ttl) words(relative, absolute string) (string, int64) {
 	return absolute, t.at.UnixMilli()
 }
 
-// deadline returns when something expires to which a command has given the TTL.
+// deadline returns the bounds of the deadline that a command with this TTL and this result has set.
 func (t ttl) deadline(c *driver.Client, r driver.Result) expiryDeadline {
 	if t.at.IsZero() {
 		return expiryDeadline{r.Began + t.length, r.Ended + t.length}
@@ -118,7 +117,8 @@ func (s *expirySubject) creation(c *driver.Client, key string, t ttl) []driver.C
 	})
 }
 
-// own creates a subject, and does something with it around its deadline.
+// own creates a subject. Close to its deadline, it may extend the TTL or run a watched transaction, and it always
+// probes the subject.
 func (e *expiry) own(c *driver.Client) {
 	e.created++
 	keys := c.Keys(4)
@@ -256,7 +256,7 @@ func (p expiryProbe) record(c *driver.Client, r driver.Result, position int) boo
 	return sighting.present
 }
 
-// probeExpiry looks at subjects in some way.
+// probeExpiry probes some subjects in a random way, and records what it finds.
 func probeExpiry(c *driver.Client, subjects ...*expirySubject) {
 	var probes []expiryProbe
 	var commands []driver.Command
@@ -273,7 +273,7 @@ func probeExpiry(c *driver.Client, subjects ...*expirySubject) {
 	}
 }
 
-// observe looks at some of the newest subjects, at the deadline of the first.
+// observe probes some of the newest subjects, close to the deadline of the first.
 func (e *expiry) observe(c *driver.Client) {
 	recent := e.subjects[max(len(e.subjects)-4, 0):]
 	if len(recent) == 0 {

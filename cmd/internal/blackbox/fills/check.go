@@ -14,7 +14,7 @@ const (
 	RefusalsHaveNoEffect = "refusals-have-no-effect"
 	// FullStoreServes requires that reads, deletions and pops never return OOM or MISCONF.
 	FullStoreServes = "full-store-serves"
-	// MemoryLimitHolds requires that a partition stops growing when its data alone exceeds the memory limit.
+	// MemoryLimitHolds requires that a partition stops growing once its own data exceeds the memory limit.
 	MemoryLimitHolds = "memory-limit-holds"
 )
 

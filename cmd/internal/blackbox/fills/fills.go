@@ -12,8 +12,7 @@ import (
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
 )
 
-// fills is the state of the workload that fills memory or disks and frees them again, so that the other workloads meet
-// OOM and MISCONF in the middle of their work. Every write creates a key of its own.
+// fills is the state of the workload. Every write creates a new key.
 type fills struct {
 	*driver.Client
 	capacity int // of a node, in bytes
@@ -98,7 +97,7 @@ func (f *fills) writeUntilFull(form fillForm) bool {
 		if keys[0].write.OK() {
 			written += len(keys) * keys[0].bytes
 		}
-		if written > 2*f.capacity*len(f.tags) { // all nodes should know by now, or will know soon
+		if written > 2*f.capacity*len(f.tags) { // the store must be full by now, although some nodes may not have noticed yet
 			f.Sleep(fullnessDelay)
 			return slices.ContainsFunc(f.write(form), refused)
 		}
@@ -222,8 +221,8 @@ func (f *fills) readAll() {
 	}
 }
 
-// EmptyAndWrite checks that writes resume when space is freed. It deletes the data of all workloads, because that alone
-// may fill a small store.
+// EmptyAndWrite checks that writes resume when space is freed. It deletes the data of all workloads, because their data
+// may fill a small store by itself. It must therefore run after they have finished.
 func EmptyAndWrite(w *driver.Workload) {
 	w.Spawn(driver.Options{}, func(c *driver.Client) {
 		if _, ok := c.Insist(driver.Write("FLUSHALL"), driver.Write("SCRIPT", "FLUSH")); !ok {

@@ -51,7 +51,7 @@ func TestClients(t *testing.T) {
 }
 
 func runScenario(t *testing.T, scenario string) {
-	// With more than one seed, simtest does not fail a single run whose faults found nothing to strike.
+	// With more than one seed, simtest does not fail a single run in which no fault found a target.
 	config := simtest.Config{Scenario: scenario, Seeds: 2, Scaled: true, Tuner: tuner{}}
 	simtest.Run(t, config, func(t *testing.T, c *simtest.Cluster) {
 		_, digits, _ := strings.Cut(t.Name(), "/seed=")
@@ -89,8 +89,8 @@ func runClients(t *testing.T, c *simtest.Cluster, p plan.Plan) {
 		},
 	}
 	config.Conditions.Calm = isCalm(p)
-	// Unlike TCP, the simulated network leaves a lost message to its sender, which may wait a second. Pipelines, and the
-	// replies that are held for a feed, add up several such waits.
+	// Unlike TCP, the simulated network does not retransmit a lost message, and the sender may wait a second before it
+	// retries. Pipelines, and replies that wait for a feed, can add up several such waits.
 	config.Conditions.Busy = p.Network.Loss > 0
 	settings := tuner{}.Settings(p)
 	config.Conditions.KeyOrder, config.Conditions.PartBytes = settings.KeyOrder, settings.LongValueBytes
@@ -124,7 +124,8 @@ func faultsOf(c *simtest.Cluster, p plan.Plan) driver.Faults {
 
 func addressOf(node int) string { return cluster.RedisAddress(ring.NodeID(node)) }
 
-// refusalsOf returns the beginning of each network fault, when the simulator may report that its target refuses connections.
+// refusalsOf returns the first moments of each network fault. During them, the simulator may report that the fault's
+// target refuses connections.
 func refusalsOf(c *simtest.Cluster) map[string][]driver.Period {
 	const maxHintDelay = 200 * time.Millisecond // as in package cluster
 	refusals := map[string][]driver.Period{}
@@ -140,8 +141,8 @@ func refusalsOf(c *simtest.Cluster) map[string][]driver.Period {
 
 type tuner struct{}
 
-// Settings gives some runs the weaker pipeline order. In half of the runs on a fast network, commands time out
-// before a failover ends, so that the clients meet every kind of error.
+// Settings gives some runs the weaker pipeline order. In half of the runs on a fast network, commands time out before a
+// failover ends, so that the clients see every kind of error.
 func (tuner) Settings(p plan.Plan) (s simtest.Settings) {
 	r := p.Seed.Stream("settings of " + p.Scenario)
 	s.KeyOrder = r.IntN(12) == 0 && *workloadsFlag == ""

@@ -10,7 +10,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/simtest"
 )
 
-// conditions are the workloads and errors that every way to write must meet.
+// conditions are the workloads and errors with which a complete campaign must combine every way to write.
 var conditions = []string{"pubsub", "events", "caches", "expiry", "replicas", "users", "OOM", "MISCONF"}
 
 // alwaysRejected are the commands that have no successful reply at the Redis port (docs/redis.md).

@@ -51,7 +51,7 @@ func kindOf(p plan.Plan) planKind {
 }
 
 // mixedScenarios returns the built-in scenarios in an order in which the kinds of plans take turns, so that even a
-// short campaign meets every workload and check. The order within a kind depends on the seed.
+// short campaign covers every workload and check. The order within a kind depends on the seed.
 func mixedScenarios(seed sim.Seed) (names []string) {
 	all := slices.DeleteFunc(library.All(), func(s plan.Scenario) bool { return s.Name == library.Large })
 	queues := map[planKind][]string{}

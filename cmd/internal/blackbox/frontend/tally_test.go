@@ -28,7 +28,7 @@ type tally struct {
 	table               []string
 	met                 map[string]map[string]int
 	pauses              driver.Pauses
-	// paused is the run with the longest pause beside a healthy majority.
+	// paused is the run with the longest pause while a majority was healthy.
 	paused job
 }
 
@@ -100,7 +100,7 @@ func (t *tally) addFailure(o outcome) {
 }
 
 // isVacuous reports whether nothing ran, or some workload never did enough to be checked. A single run under harsh
-// faults may achieve nothing, so a workload is judged only after several.
+// faults may achieve nothing, so a workload counts as vacuous only after several runs.
 func (t *tally) isVacuous() bool {
 	const enoughRuns = 3
 	for name, runs := range t.ran {
@@ -138,7 +138,7 @@ func (t *tally) print(out io.Writer) {
 	}
 }
 
-// printMeetings prints how often each way to write succeeded in each workload, and how often it met a full store.
+// printMeetings prints how often each way to write succeeded in each workload, and how often a full store refused it.
 func (t *tally) printMeetings(out io.Writer) {
 	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', tabwriter.AlignRight)
 	defer table.Flush()
@@ -157,7 +157,7 @@ func (t *tally) printMeetings(out io.Writer) {
 	}
 }
 
-// printJSON uses the field names of 'understudy sim run --json', so that the hunt for mutants can read both.
+// printJSON uses the field names of 'understudy sim run --json', so that 'understudy sim mutants' can read both.
 func (t *tally) printJSON(out io.Writer) {
 	failures := []campaign.Failure{}
 	for _, f := range t.failures {

@@ -187,7 +187,7 @@ func checkKeyspace(history []keyspaceGroup) (violations []check.Violation, decid
 		"no order of the commands explains that %s", strings.Join(steps, ", then "))}, true
 }
 
-// explains reports whether the groups from next on can follow a state.
+// explains reports whether some order of the groups from index next on explains their replies, starting from a state.
 func (s *keyspaceSearch) explains(next int, state keyspaceState) bool {
 	for next < s.acknowledged && s.placed[next] {
 		next++
@@ -211,7 +211,7 @@ func (s *keyspaceSearch) explains(next int, state keyspaceState) bool {
 	}
 	s.tried[position] = true
 
-	// A read that fits now can go first in every order that would place it later.
+	// If a read fits now, placing it first loses no solution, so the search need not branch.
 	fittingRead := func(i int) bool {
 		if !s.groups[i].onlyReads() {
 			return false

@@ -13,8 +13,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/reply"
 )
 
-// keyspace is the state of the workload for commands about whole databases. Its clients own three databases, in which
-// they write a few keys while they count, list, flush and swap all keys.
+// keyspace is the state of the workload.
 type keyspace struct {
 	// databases are the numbers of the three databases. No other workload may use them.
 	databases  [keyspaceDatabases]string
@@ -28,7 +27,8 @@ type keyspace struct {
 	writes chan int
 }
 
-// maxUnknownGroups ends the writes, because each unknown outcome can double the time of the check.
+// maxUnknownGroups is the number of unknown outcomes after which the clients stop writing. Each of them can double the
+// time of the check.
 const maxUnknownGroups = 6
 
 // Run runs the workload and checks its history.
@@ -36,7 +36,8 @@ func Run(w *driver.Workload) {
 	(&keyspace{databases: [...]string{"13", "14", "15"}}).run(w)
 }
 
-// RunFlushes is runKeyspace with FLUSHALL, and with database 0, whose keys are stored without their database.
+// RunFlushes is like [Run], but also sends FLUSHALL, so no other workload may run with it. It also uses database 0,
+// whose keys are stored without a database number.
 func RunFlushes(w *driver.Workload) {
 	(&keyspace{databases: [...]string{"0", "1", "15"}, flushesAll: true}).run(w)
 }
@@ -61,7 +62,8 @@ func (k *keyspace) run(w *driver.Workload) {
 	w.Require(len(k.history) > k.unknown, "no command was answered")
 }
 
-// observe reads a whole database while another client writes to it. Clients that pause independently rarely meet.
+// observe reads a whole database while another client writes to it. Clients that pause independently would rarely
+// overlap.
 func (k *keyspace) observe(c *driver.Client) {
 	observer := driver.NewSelector(c, k.databases[0])
 	for c.Working() {
@@ -142,7 +144,7 @@ func (c *keyspaceClient) operate() {
 	}
 }
 
-// scanningScript is like groupScript, but answers KEYS by following the cursor of SCAN, which must see the script's writes.
+// scanningScript is like [driver.GroupScript], but implements KEYS with SCAN, which must see the script's own writes.
 var scanningScript = `
 local function call(name, ...)
 	if name ~= 'KEYS' then
@@ -166,7 +168,7 @@ func (c *keyspaceClient) callScanning(commands []driver.Command) []driver.Result
 	return c.Unpack(commands, c.Eval(scanningScript, driver.ScriptArguments(nil, commands)))
 }
 
-// drawStep returns a command that may be sent in a way, for a connection that is in a database.
+// drawStep returns a random command that can be sent in the way w, on a connection that has selected the database db.
 func (c *keyspaceClient) drawStep(db int, w driver.Way) (keyspaceStep, driver.Command) {
 	names := []string{"SET", "SET", "SET", "MSET", "MSET", "DEL", "GET", "MGET", "MOVE", "COPY", "DBSIZE", "DBSIZE", "FLUSHDB"}
 	if w.Atomic() { // otherwise a lost reply would leave the database of later commands unknown
@@ -251,8 +253,8 @@ func (c *keyspaceClient) add(steps []keyspaceStep, r driver.Result) {
 	c.history = append(c.history, g)
 }
 
-// list runs a command that reads each partition at a different moment (docs/guarantees.md). What the reply says about
-// each key is therefore a read of its own.
+// list runs a command that reads each partition at a different moment (docs/guarantees.md). It therefore records the
+// presence of each key as a separate read.
 func (c *keyspaceClient) list() {
 	began := c.Now()
 	found, complete := driver.Pick(c.Rand, []func() ([]string, bool){c.listKeys, c.scan, c.scan, c.randomKey})()

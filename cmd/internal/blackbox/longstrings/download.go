@@ -11,8 +11,8 @@ import (
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
 )
 
-// A downloader reads the long strings with the Go client, which also fetches them in parts. It uses a session only in
-// the ways in which a session must be fresh (docs/go.md), so the check of the strings applies to all its reads.
+// A downloader reads the long strings with the Go client, which also fetches them in parts. It uses sessions only where
+// they guarantee fresh reads (docs/go.md), so the same check applies to all its reads.
 type downloader struct {
 	// The Go clients are separate, because a router remembers the newest write that any of its sessions has seen.
 	reader, tokenSource *goclient.Client

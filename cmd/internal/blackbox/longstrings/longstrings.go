@@ -45,9 +45,10 @@ type stringRead struct {
 // Run runs the workload and checks its history.
 func Run(w *driver.Workload) {
 	const writesPerKey, readers = 8, 2
-	// The size is above the threshold of a simulation that scales it down, and sometimes above a chunk of the store.
+	// The size is above the threshold for reading in parts when a simulation scales that down. Sometimes it also
+	// exceeds a chunk of the store.
 	size := driver.Pick(w.Rand, []int{200, 2000, 20_000, 140_000})
-	if large := w.Conditions.LargeBytes; w.GoClient != nil && large < driver.CheapLargeBytes { // a download then has several parts
+	if large := w.Conditions.LargeBytes; w.GoClient != nil && large < driver.CheapLargeBytes { // so that a download has several parts
 		size = max(size, 2*large)
 	}
 	if w.Conditions.LimitsSpace() {
@@ -68,7 +69,7 @@ func Run(w *driver.Workload) {
 	}
 	w.Spawn(driver.Options{}, func(c *driver.Client) {
 		for c.TakePause() {
-			// The readers start with the write, so that they meet it.
+			// The readers start together with the write, so that they overlap with it.
 			s := current
 			for range c.Rand.IntN(readers + 1) {
 				w.Spawn(driver.Options{}, func(c *driver.Client) {
@@ -83,7 +84,7 @@ func Run(w *driver.Workload) {
 			if !s.write(c, size) || len(s.versions) > writesPerKey {
 				current = begin()
 			}
-			if d.isConnected() { // followers have yet to learn that the write is committed
+			if d.isConnected() { // read at once, before followers learn that the write is committed
 				w.Spawn(driver.Options{}, func(c *driver.Client) { d.read(c, s) })
 			}
 		}

@@ -12,9 +12,8 @@ import (
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/pubsub/delivery"
 )
 
-// pubsub is the state of the workload that publishes and subscribes. A command that publishes may also append its first
-// message's ID to some lists, which then show whether and in which order such commands took effect. Package delivery
-// checks the history.
+// pubsub is the state of the workload. A command that publishes may also append its first message's ID to some lists.
+// The lists then show whether and in which order such commands took effect.
 type pubsub struct {
 	targets []delivery.Topic // where messages are published
 	topics  []delivery.Topic // what subscribers choose from
@@ -73,7 +72,8 @@ func (p *pubsub) newPublication(c *driver.Client, lists []string, targets ...del
 		one.Messages = append(one.Messages, delivery.Message{ID: p.lastID, Target: target})
 		one.steps = append(one.steps, driver.Write(subscriptionVerbs[target.Kind].publish, target.Name, payload))
 	}
-	// A script that publishes before a refused write has sent its message, so there the writes come first.
+	// If a script publishes and its next write is refused, the message is still sent. So the writes come first when the
+	// store can be full.
 	for _, key := range lists {
 		at := c.Rand.IntN(len(one.steps) + 1)
 		if c.Conditions.LimitsSpace() {
@@ -109,7 +109,8 @@ func (p *pubsub) record(c *driver.Client, how string, one publication, r driver.
 	p.history.Commands = append(p.history.Commands, one.Command)
 }
 
-// countReceivers takes the replies of the steps of a publication. Inside a script, they are always zero.
+// countReceivers records how many receivers each message had, from the results of the steps. It does not apply to
+// scripts, in which the count is always zero.
 func (one publication) countReceivers(results []driver.Result) {
 	messages := one.Messages
 	for i, step := range one.steps {
@@ -138,7 +139,7 @@ func (p *pubsub) operate(c *driver.Client) {
 	}
 }
 
-// publishSeries sends single messages, scripts, transactions and other writes behind each other.
+// publishSeries sends a sequence of single messages, scripts, transactions and other writes.
 func (p *pubsub) publishSeries(c *driver.Client, w driver.Way) {
 	var commands []driver.Command
 	var series []publication

@@ -100,7 +100,7 @@ func (s *subscriber) act() {
 		s.leave()
 	case n == 1:
 		s.request(s.reset())
-	case n < 6 && s.RESP3: // it may send any command, whose reply then competes with the messages
+	case n < 6 && s.RESP3: // a RESP3 subscriber may send any command, whose reply is then mixed with the messages
 		s.publishSeries(s.Client, driver.Pipelined)
 	case n == 6 && s.RESP3:
 		s.countOwnPatterns()
@@ -222,7 +222,7 @@ func (s *subscriber) isRefusedPing(v reply.Value) bool {
 	return awaitsPing && v.IsError() && driver.Mentions(v, "is loading the dataset")
 }
 
-// handle takes a message, a confirmation or another reply. It reports whether no further reply is expected.
+// handle processes a message, a confirmation or another reply. It reports whether no further reply is expected.
 func (s *subscriber) handle(v reply.Value) (done bool) {
 	words := driver.Texts(v)
 	if !v.IsAggregate() {
@@ -292,8 +292,8 @@ func (s *subscriber) confirm(words []string) bool {
 	return true
 }
 
-// settle publishes to every target of the healed cluster, and waits for all messages that the subscriber is owed. If the
-// node closes the connection, it starts again.
+// settle publishes to every target of the healed cluster, and waits for all messages that the subscriber must receive.
+// If the node closes the connection, it starts again.
 func (s *subscriber) settle() {
 	const poll = 200 * time.Millisecond
 	publisher := s.NewClient(driver.Options{Steady: true})

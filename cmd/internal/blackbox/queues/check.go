@@ -28,8 +28,8 @@ type queueHistory struct {
 	wrongClocks bool
 	calm        bool
 	slowStart   bool
-	refusals    map[string][]driver.Period // see [Config.Refusals]
-	waiterMoves map[string][]time.Duration // by the key that they waited for
+	refusals    map[string][]driver.Period // see [driver.Config.Refusals]
+	waiterMoves map[string][]time.Duration // see [driver.Config.WaiterMoves]
 	healedAt    time.Duration
 }
 
@@ -44,7 +44,8 @@ type queuePush struct {
 	priority int
 }
 
-// A queuePop is a command that takes up to count elements of a key. It is rejected only by CLIENT UNBLOCK ERROR.
+// A queuePop is a command that takes up to count elements of a key. Its outcome is Rejected only after CLIENT UNBLOCK
+// ERROR.
 type queuePop struct {
 	driver.Timing
 	text  string
@@ -181,7 +182,8 @@ func (c *queueCheck) checkOrder(pop *queuePop) {
 	}
 }
 
-// shouldHaveTaken decides this for an element that was not popped before the end of the pop.
+// shouldHaveTaken reports whether a pop must have returned an element, given that no other command took the element
+// before the pop ended.
 func (c *queueCheck) shouldHaveTaken(pop *queuePop, push *queuePush) bool {
 	present, sameKey := push.Precedes(pop.Timing), 0
 	for _, item := range pop.taken {
@@ -217,7 +219,7 @@ func (c *queueCheck) checkEnd(pop *queuePop) {
 	}
 }
 
-// checkStuck requires that a healed cluster leaves no client blocked beside an element.
+// checkStuck requires that a healed cluster leaves no client blocked while one of its queues has an element.
 func (c *queueCheck) checkStuck(pop *queuePop) {
 	for _, push := range c.pushes {
 		until := pop.Ended
@@ -231,8 +233,8 @@ func (c *queueCheck) checkStuck(pop *queuePop) {
 	}
 }
 
-// strictOrderTime is a time within which no timeout after a fault ends the order of waiters. The shortest is that a new leader waits
-// 500 ms for blocked clients to return, by a clock that may be 20% fast.
+// strictOrderTime is how long waiters certainly keep their order, even after a fault. The shortest relevant timeout is
+// the 500 ms that a new leader waits for blocked clients to return, and its clock may be 20% fast.
 const strictOrderTime = 400 * time.Millisecond
 
 // checkOvertaken requires that no client that blocked after first was served while first was still waiting.

@@ -7,9 +7,9 @@ import (
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
 )
 
-// checkLost requires that an element leaves its queue unseen only through a pop whose outcome is unknown. The manual says
-// that "an element is lost if the client or its node dies between the pop and the reply", unless the pop moves it. Each lost
-// element needs a pop that can have taken it, and that has room for it.
+// checkLost requires that an element disappears from its queue only through a pop whose outcome is unknown. The manual
+// says that "an element is lost if the client or its node dies between the pop and the reply", unless the pop moves it.
+// Each lost element must be matched with a pop that can have taken it, and no pop with more elements than its count.
 func (c *queueCheck) checkLost() {
 	m := lossMatching{queueCheck: c, blamed: map[popRoom][]*queuePush{}}
 	for _, push := range c.pushes {
@@ -27,13 +27,15 @@ type lossMatching struct {
 	blamed map[popRoom][]*queuePush
 }
 
-// A popRoom holds as many elements as its pop may take. The key is empty unless the pop reads each of its keys.
+// A popRoom is the capacity of a pop to explain lost elements. A pop that reads each of its keys has one room per key.
+// Other pops have one room, whose key is empty.
 type popRoom struct {
 	pop *queuePop
 	key string
 }
 
-// blame finds a pop for an element, and may give other elements to other pops for that. It tries each room only once.
+// blame assigns a lost element to a pop, and reports whether that was possible. It searches for an augmenting path, so
+// it may reassign other elements. It tries each room only once.
 func (m lossMatching) blame(push *queuePush, tried map[popRoom]bool) bool {
 	for _, pop := range m.silentTakers(push) {
 		room := popRoom{pop: pop}

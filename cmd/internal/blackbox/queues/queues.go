@@ -14,15 +14,14 @@ import (
 	"github.com/understudy-kv/understudy/kv/reply"
 )
 
-// queues is the state of the workload of blocking queues. Producers and consumers push and pop unique elements at random.
-// Beside them, queues_waiters.go puts blocked clients through a script. The check is in queues_check.go.
+// queues is the state of the workload.
 type queues struct {
 	database int
 	busy     *queueSet // the set that the producers and consumers use, or nil
 	all      []*queueSet
 	created  int // sets, including those that could not be prepared
 	elements int
-	// pushTime is about how long the director's last push took. The pop of a waiter runs within that time.
+	// pushTime is about how long the director's last push took. A waiter's pop runs within that time.
 	pushTime time.Duration
 }
 
@@ -35,7 +34,8 @@ const (
 	streamQueue // read by one group, without acknowledgements
 )
 
-// A queueSet is a few queues of one kind. Sets are replaced often, so that an unknown outcome excuses little.
+// A queueSet is a few queues of one kind. Sets are replaced often, so that a command with an unknown outcome can
+// explain only a few lost elements.
 type queueSet struct {
 	queueHistory
 	kind queueKind
@@ -98,7 +98,7 @@ func (q *queues) newSet(c *driver.Client) *queueSet {
 	return s
 }
 
-// either returns the word for the direction of the set.
+// either returns forward or reversed, according to the direction of the set.
 func (s *queueSet) either(forward, reversed string) string {
 	if s.reversed {
 		return reversed

@@ -9,8 +9,9 @@ import (
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
 )
 
-// A director blocks a few clients without a timeout on empty queues. It then ends the wait of some, and pushes elements
-// for the others. Nobody else uses these queues, so a missed wakeup leaves a client blocked for good.
+// The director is a client that blocks a few waiters on empty queues, without a timeout. It then ends the wait of some,
+// and pushes elements for the others. Nobody else uses these queues, so a missed wakeup leaves a waiter blocked
+// forever.
 
 // A waiterRound is one pass through the director's script.
 type waiterRound struct {
@@ -77,7 +78,8 @@ func (r *waiterRound) play(candidates []*driver.Waiter) {
 
 // block sends a blocking command that includes the round's key.
 func (r *waiterRound) block(w *driver.Waiter) {
-	// A node sends stand-ins for the waiters of a key when it has more than 32 of them, and many in total.
+	// A node with many waiters sends a single stand-in for the waiters of a key that has more than 32. Repeating the
+	// keys triggers that.
 	const crowd = 40
 	keys := r.set.drawKeys(w.Client)
 	if !slices.Contains(keys, r.key) {

@@ -16,8 +16,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/reply"
 )
 
-// replicas is the state of the workload that runs list-append transactions at replica ports. Some appends are announced
-// by a message or an invalidation, to which listeners react with a read. Package session checks the history.
+// replicas is the state of the workload.
 type replicas struct {
 	lists   appends.Lists
 	notes   []replicaNote
@@ -168,13 +167,14 @@ func (c *replicaClient) readSome() {
 	c.run(driver.Pick(c.Rand, []driver.Way{driver.Plain, driver.Plain, driver.Pipelined, driver.Transaction, driver.Scripted}), steps...)
 }
 
-// companion returns a client of the replica port at the node to which c is connected.
+// companion returns a client for the replica port of the node to which c is connected.
 func (c *replicaClient) companion() *replicaClient {
 	o := driver.Options{ReplicaPort: true, Steady: true, Address: func() string { return c.connection.Node }}
 	return &replicaClient{Client: c.NewClient(o), replicas: c.replicas}
 }
 
-// writeAndRead uses its node as a pool does. It writes at the Redis port, and at once reads on another connection.
+// writeAndRead imitates a connection pool. It writes at the Redis port, and at once reads on another connection to the
+// same node.
 func (c *replicaClient) writeAndRead() {
 	reader := c.companion()
 	defer reader.Disconnect()
@@ -203,7 +203,7 @@ func (c *replicaClient) announce() {
 		publish := driver.Write(driver.Pick(c.Rand, []string{"PUBLISH", "PUBLISH", "SPUBLISH"}), replicaNotes, index)
 		note := []driver.Command{driver.Pick(c.Rand, []driver.Command{publish, publish, driver.Write("SET", fmt.Sprint(replicaNotes, index), 1)})}
 		var before []driver.Command
-		if c.isClusterConnection() { // even there, a message waits for the earlier writes (docs/pubsub.md)
+		if c.isClusterConnection() { // even on a cluster connection, a message waits for the earlier writes (docs/pubsub.md)
 			if w == driver.Large || (c.Conditions.LargeBytes < driver.CheapLargeBytes && c.Rand.IntN(2) == 0) { // this delays the append
 				before = []driver.Command{driver.Write("LREM", step.Keys[0].Name, 0, strings.Repeat("p", c.Conditions.LargeBytes+1)).MayFail()}
 			}
@@ -217,7 +217,7 @@ func (c *replicaClient) announce() {
 	}
 }
 
-// A replicaHearing is the arrival of a note, or the confirmation of a subscription if note is negative.
+// A replicaHearing records the arrival of a note, or the confirmation of a subscription if note is negative.
 type replicaHearing struct {
 	session.Announcement
 	note int
@@ -235,7 +235,7 @@ func (h replicaHearing) announcement(notes []replicaNote) session.Announcement {
 	return h.Announcement
 }
 
-// react listens on a second connection to its node, and reads whatever is announced there.
+// react listens on a second connection to its node, and reads each key whose append is announced there.
 func (c *replicaClient) react() (heard []replicaHearing) {
 	hear := func(note int, caused time.Duration) {
 		heard = append(heard, replicaHearing{session.Announcement{Node: c.connection.Node, Caused: caused, Received: c.Now()}, note})

@@ -95,7 +95,7 @@ func rangesOfNode(words []string) (ranges []slotRange) {
 	return ranges
 }
 
-// problem completes a sentence about the map, or returns the empty string.
+// problem returns what is wrong with the map, as a predicate such as "ends before slot 9", or the empty string.
 func (m slotMap) problem() string {
 	next := 0
 	for _, r := range m {
@@ -153,7 +153,8 @@ type slotView struct {
 	// replicas has the listed replica ports, once for each reply of CLUSTER SLOTS and SHARDS.
 	replicas [][]slotReplica
 	ports    []slotPort // the Redis port and the replica port
-	// redirects has for each key the nodes to which some commands were sent. That is the node itself if it has run them.
+	// redirects has, for each key, the nodes to which some commands were redirected. A command that was not redirected
+	// is recorded with the node's own address.
 	redirects map[string][]string
 }
 

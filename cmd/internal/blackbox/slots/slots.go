@@ -16,10 +16,9 @@ import (
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
-// slots is the state of the workload of cluster connections. Its clients behave like cluster libraries. They append to lists
-// as in appends.go, where a redirected append counts as refused. The other checks are in slots_check.go.
+// slots is the state of the workload.
 type slots struct {
-	tags       []*appends.Lists // the keys of each share a hash tag
+	tags       []*appends.Lists // each has keys with one hash tag
 	redirected bool
 }
 
@@ -59,7 +58,8 @@ func Run(w *driver.Workload) {
 	w.Join()
 }
 
-// connectionTo returns the library's client for an address. Each of its connections becomes a cluster connection in some way.
+// connectionTo returns the library's client for an address. Each new connection sends a random one of the commands that
+// make it a cluster connection.
 func (l *slotLibrary) connectionTo(address string) *driver.Client {
 	if l.clients[address] == nil {
 		l.clients[address] = l.NewClient(driver.Options{Address: func() string { return address }, Setup: func() []driver.Command {

@@ -66,7 +66,8 @@ type streamAdd struct {
 	streamEntry
 }
 
-// A streamRemoval removes only one entry, or all entries below an ID. An approximate removal may leave some.
+// A streamRemoval is an XDEL of the entry only, or a trim of all entries below an ID. An approximate trim may leave
+// some of them.
 type streamRemoval struct {
 	driver.Timing
 	only, below streamID
@@ -83,17 +84,18 @@ type streamRead struct {
 	after    streamID
 	onlyNew  bool
 	consumer string
-	parkedAt time.Duration // as in [waitControl]
+	parkedAt time.Duration // as in [driver.WaitControl]
 }
 
-// A streamAck is an XACK, which has found the entry pending or not.
+// A streamAck is an XACK. The field found is set if the entry was pending.
 type streamAck struct {
 	driver.Timing
 	id    streamID
 	found bool
 }
 
-// A streamClaim asks for only one pending entry, or for any if that is zero. It has received ids.
+// A streamClaim is an XCLAIM of the entry only, or an XAUTOCLAIM if only is zero. The field ids has the entries that it
+// claimed.
 type streamClaim struct {
 	driver.Timing
 	consumer string
@@ -202,7 +204,8 @@ func (c *streamCheck) deliveries(id streamID) []*streamRead {
 	return slices.DeleteFunc(slices.Clone(c.reads), func(r *streamRead) bool { return r.consumer == "" || r.Outcome != driver.Unknown })
 }
 
-// checkRead requires that a read has returned an entry if it had to, and has not if the entry was gone.
+// checkRead requires that a read returns an entry that was in its range, and does not return an entry that had been
+// removed.
 func (c *streamCheck) checkRead(r *streamRead, add *streamAdd) {
 	mayBeRemoved, isRemoved := c.removed(add, r.Timing)
 	if slices.Contains(r.entries, add.streamEntry) {
@@ -268,7 +271,7 @@ type streamGrant struct {
 	consumer string
 }
 
-// grants returns those for an entry that may have taken effect before a command.
+// grants returns the deliveries and claims of an entry that may have taken effect before a command.
 func (c *streamCheck) grants(id streamID, before driver.Timing) (grants []streamGrant) {
 	for _, r := range c.deliveries(id) {
 		grants = append(grants, streamGrant{r.Timing, r.consumer})
@@ -282,7 +285,7 @@ func (c *streamCheck) grants(id streamID, before driver.Timing) (grants []stream
 	return slices.DeleteFunc(grants, func(g streamGrant) bool { return before.Precedes(g.Timing) })
 }
 
-// checkPending checks that a command could find an entry pending, and with some owner unless that is empty.
+// checkPending checks a command that found an entry pending. Unless owner is empty, it also checks the entry's owner.
 func (c *streamCheck) checkPending(at driver.Timing, id streamID, owner string) {
 	mayBeEarlier := func(r *streamRead) bool { return !at.Precedes(r.Timing) }
 	isAcknowledged := func(ack streamAck) bool { return ack.id == id && ack.found && ack.Precedes(at) }
@@ -301,8 +304,8 @@ func (c *streamCheck) checkPending(at driver.Timing, id streamID, owner string) 
 	}
 }
 
-// checkNotPending checks that a command could miss an entry among those pending for a consumer, or for all consumers if
-// that is empty. An entry is pending once the group has passed it, even if the reply to its delivery was lost.
+// checkNotPending checks a command that did not find an entry pending for a consumer, or for any consumer if that is
+// empty. An entry is pending once the group has passed it, even if the reply to its delivery was lost.
 func (c *streamCheck) checkNotPending(at driver.Timing, id streamID, consumer string) {
 	add := c.addOf[id]
 	hasPassed := func(r *streamRead) bool {

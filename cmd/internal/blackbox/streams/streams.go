@@ -13,8 +13,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/reply"
 )
 
-// streams is the state of the stream workload. Clients add unique entries, follow the streams, and consume them in a group,
-// with acknowledgements and claims. Some also remove entries. The check is in streams_check.go.
+// streams is the state of the workload.
 type streams struct {
 	busy    []*streamHistory // the streams that all clients use, which are replaced often
 	all     []*streamHistory

@@ -27,7 +27,7 @@ return 1`
 
 // Run runs the workload and checks its history.
 func Run(w *driver.Workload) {
-	const leadOdds, leadMicroseconds = 100, 20_000 // longer than a round, and rare because it is expensive
+	const leadOdds, leadMicroseconds = 100, 20_000 // the lead outlasts a coordinator round, and is rare because it is expensive
 	keys := w.Keys(3)
 	for range 2 {
 		w.Spawn(driver.Options{}, func(c *driver.Client) {

@@ -40,7 +40,8 @@ type twinReply struct {
 	population reply.Value
 }
 
-// A twinAudit holds readings of a family that gets no more commands. One of them must be allowed.
+// A twinAudit holds readings of a family that gets no more commands. At least one reading must equal one of the allowed
+// contents.
 type twinAudit struct {
 	prefix        string
 	at            time.Duration
@@ -108,7 +109,8 @@ func fromDifference(a, b string) (string, string) {
 	return a[from:], b[from:]
 }
 
-// normalize spells a reply without the parts that depend on clocks, on chance, or on the way in which it was sent.
+// normalize formats a reply without the parts that depend on clocks, on chance, or on the way in which the command was
+// sent.
 func (r twinReply) normalize(v reply.Value, prefix string) string {
 	switch name := r.command.row.Name; name {
 	case "ttl", "httl":
@@ -139,13 +141,14 @@ func (r twinReply) normalize(v reply.Value, prefix string) string {
 	if r.way == driver.Scripted || r.way == guessing {
 		v = driver.MapLeaves(v, asFromScript)
 	}
-	if r.way.Atomic() && r.command.row.is("blocking") && v.Null { // Redis has another null if a command may not wait
+	if r.way.Atomic() && r.command.row.is("blocking") && v.Null { // Redis returns a different kind of null when a blocking command cannot block
 		v.Kind = '_'
 	}
 	return strings.ReplaceAll(driver.Spell(v), prefix, twinPlaceholder)
 }
 
-// asFromScript removes what a value loses on its way through Lua, and the position that a raised error gains.
+// asFromScript removes the details that a value loses when it passes through Lua, and the script position that Lua adds
+// to an error.
 func asFromScript(v reply.Value) reply.Value {
 	const exactInDoubles = 1 << 53
 	n := driver.Number(v)
@@ -161,11 +164,12 @@ func asFromScript(v reply.Value) reply.Value {
 	return v
 }
 
-// Relative TTLs are one or two times twinLifetime, which is 50 years in seconds. That tells them apart from each other and
-// from the absolute deadlines, although a simulated clock can be wrong by ten years.
+// twinLifetime is 50 years in seconds. Relative TTLs are one or two times this value. That distinguishes them from each
+// other and from the absolute deadlines, although a simulated clock can be wrong by ten years.
 const twinLifetime = 50 * 365 * 24 * 60 * 60
 
-// roughTTL rounds the positive numbers in a reply to lifetimes. A second has perSecond of their units.
+// roughTTL rounds the positive numbers in a reply to multiples of twinLifetime. The numbers are in units of which a
+// second has perSecond.
 func roughTTL(v reply.Value, perSecond int64) reply.Value {
 	return driver.MapLeaves(v, func(leaf reply.Value) reply.Value {
 		if n := driver.Number(leaf); n > 0 {
@@ -175,7 +179,7 @@ func roughTTL(v reply.Value, perSecond int64) reply.Value {
 	})
 }
 
-// roughDeadline is like roughTTL for Unix times. Deadlines that were drawn as such stay exact.
+// roughDeadline is like roughTTL for Unix times. Deadlines that a command gave as absolute times stay exact.
 func roughDeadline(v reply.Value, perSecond int64) reply.Value {
 	const now = 1_400_000_000 // within 15 years of both the simulated time and the real time
 	return driver.MapLeaves(v, func(leaf reply.Value) reply.Value {
@@ -198,7 +202,7 @@ func payloadHasTimes(payload []byte) bool {
 	return len(payload) > 0 && payload[0] >= firstStreamType
 }
 
-// withoutStreamTimes takes a reply of XINFO, or a part of one that is a map or a list of maps.
+// withoutStreamTimes removes the times from a reply of XINFO, or from a part of it that is a map or a list of maps.
 func withoutStreamTimes(v reply.Value) reply.Value {
 	v.Items = slices.Clone(v.Items)
 	for i, item := range v.Items {
@@ -218,7 +222,7 @@ func withoutStreamTimes(v reply.Value) reply.Value {
 	return v
 }
 
-// withoutDeliveryTimes takes a list of pending entries, each of which ends with a time and a count.
+// withoutDeliveryTimes removes the times from a list of pending entries, each of which ends with a time and a count.
 func withoutDeliveryTimes(v reply.Value) reply.Value {
 	v.Items = slices.Clone(v.Items)
 	for i, entry := range v.Items {
@@ -246,7 +250,8 @@ func (c twinCommand) population() *twinCommand {
 	return nil
 }
 
-// withoutChoices blanks the elements that the command may have chosen, and leaves those that it may not.
+// withoutChoices replaces each valid random choice in a reply with a placeholder. Invalid choices stay, and so cause a
+// difference.
 func (r twinReply) withoutChoices(v reply.Value) reply.Value {
 	c, width := r.command, 1
 	if c.row.Group != "set" {
@@ -261,7 +266,7 @@ func (r twinReply) withoutChoices(v reply.Value) reply.Value {
 	if v.Kind == '~' { // SPOP is compared with SRANDMEMBER, which returns an array
 		v.Kind = '*'
 	}
-	var value *string // of the previous element, if that value comes next
+	var value *string // the value that must follow the previous element, if any
 	return driver.MapLeaves(v, func(leaf reply.Value) reply.Value {
 		text := string(leaf.Text)
 		next, valid := available[text]

@@ -16,10 +16,10 @@ type scriptCall int
 const (
 	usedCall    scriptCall = iota // the reply is returned
 	raisingCall                   // the reply is discarded, and an error ends the script
-	ignoredCall                   // the reply is discarded, also if it is an error
+	ignoredCall                   // the reply is discarded, even if it is an error
 )
 
-// twinScript calls the commands in ARGV, each of which follows its scriptCall and its number of words.
+// twinScript calls the commands in ARGV. Each command is preceded by its scriptCall and its number of words.
 const twinScript = `
 local replies, i = {}, 1
 while i <= #ARGV do

@@ -17,12 +17,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/reply"
 )
 
-// twins is one client of the workload that draws from the whole table of data commands. It owns two families of keys,
-// and sends every command to both. The subject family gets the commands first, in any way, and usually spans the
-// partitions. The reference family has one hash tag, and gets the commands that have run, one by one. The replies and
-// the contents of the two families must be equal.
-//
-// Plain commands in one partition can serve as the reference because the differential tests compare them with Redis.
+// twins is one client of the workload. It owns two families of keys at a time, the subject and the reference.
 type twins struct {
 	subject, reference *driver.Selector
 	// watcher watches one key of the subject while a group of commands runs.
@@ -37,7 +32,7 @@ type twins struct {
 	payloads []string // for RESTORE
 }
 
-// A twinFamily describes one pair of families.
+// A twinFamily describes one pair of a subject family and a reference family.
 type twinFamily struct {
 	// The two prefixes have the same length. Drawn commands have twinPlaceholder instead.
 	subjectPrefix, referencePrefix string
@@ -104,7 +99,8 @@ func (t *twins) continues() bool {
 	return t.subject.Working() || (t.groups < minTwinGroups && !t.subject.Canceled())
 }
 
-// beginFamily chooses new keys, and a few types for them so that the commands meet each other's data.
+// beginFamily chooses new keys. It limits them to a few data types, so that commands often operate on each other's
+// data.
 func (t *twins) beginFamily() {
 	c := t.subject
 	t.families++
@@ -128,8 +124,8 @@ func (t *twins) beginFamily() {
 		referencePrefix: name + fmt.Sprintf("{%05dr}", g.IntN(1000)),
 		generator:       g,
 	}
-	// Commands with several keys have the most code of their own across partitions, much of it for errors. Half of the
-	// families concentrate on them.
+	// Commands with several keys have the most special code for running across partitions, much of it for errors. Half
+	// of the families concentrate on them.
 	emphasis := 3
 	if g.OneIn(2) {
 		emphasis, g.StrayOdds = 24, 2
@@ -183,7 +179,8 @@ func (c twinCommand) has(option string) bool {
 	return slices.ContainsFunc(c.words, func(word string) bool { return strings.EqualFold(word, option) })
 }
 
-// The widened commands sometimes repeat their arguments, because a command with more than wideKeys keys takes another path.
+// The commands in widened sometimes repeat their arguments, because a command with more than wideKeys keys takes
+// another path.
 var widened = []string{"mget", "mset", "del", "unlink", "exists", "touch"}
 
 const wideKeys = 4096
@@ -286,11 +283,12 @@ func (t *twins) runGroup(commands []twinCommand) bool {
 	return t.replay(w, commands, results)
 }
 
-// mayBeSent reports whether a command has the same reply in a way as it has plainly, apart from the types of the reply.
+// mayBeSent reports whether sending a command in the way w gives the same reply as sending it plainly, apart from the
+// reply's types.
 func (c twinCommand) mayBeSent(w driver.Way) bool {
 	const maxUnpacked = 8000 // docs/scripts.md
 	switch {
-	case w == guessing && c.row.Name == "spop": // the reference needs its reply, which an error of the script would hide
+	case w == guessing && c.row.Name == "spop": // the reference needs to know the popped members, and a script error would hide them
 		return false
 	case w == driver.Scripted || w == guessing:
 		return c.row.accepts(c.words) && !c.row.is("noscript") && !c.has("BLOCK") && len(c.words) < maxUnpacked
@@ -305,7 +303,7 @@ func twinCommandsOn(commands []twinCommand, prefix string) (list []driver.Comman
 	return list
 }
 
-// speak switches a client to a version of the protocol.
+// speak switches a client to RESP2 or RESP3.
 func speak(c *driver.Client, protocol int) {
 	if c.Protocol == protocol {
 		return
@@ -316,7 +314,7 @@ func speak(c *driver.Client, protocol int) {
 	}
 }
 
-// replay sends the reference those commands that have run on the subject, and records both replies.
+// replay repeats on the reference the commands that have run on the subject, and records both replies.
 func (t *twins) replay(w driver.Way, commands []twinCommand, results []driver.Result) bool {
 	malformed := func(c twinCommand) bool { return !c.row.accepts(c.words) }
 	if w.Atomic() && slices.ContainsFunc(commands, malformed) {
@@ -358,7 +356,8 @@ func (t *twins) record(r twinReply, w driver.Way, subject driver.Result) {
 	t.history.replies = append(t.history.replies, r)
 }
 
-// allowBothOutcomes allows the contents before and after commands whose outcome is unknown, if they are atomic together.
+// allowBothOutcomes handles an unknown outcome. If the commands are atomic, the subject may have the contents from
+// before or after them, and both are recorded as allowed.
 func (t *twins) allowBothOutcomes(w driver.Way, commands []twinCommand, results []driver.Result) {
 	t.subject.Disconnect() // its database is unknown
 	if !w.Atomic() {

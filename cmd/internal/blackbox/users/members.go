@@ -121,8 +121,8 @@ func (m *member) try(account *account, area string) {
 	m.recordSteps(w, began, steps, m.Send(w, commands...))
 }
 
-// survey reads from every area and then writes to every area, beginning with a given one. A node may answer such short reads
-// on a path of their own, several at a time, and may handle consecutive SET commands as one request.
+// survey reads from every area and then writes to every area, beginning with a given one. It covers the node's fast
+// paths, which answer short reads directly and merge consecutive writes into one request.
 func (m *member) survey(account *account, first string) {
 	if !m.logIn(account) {
 		return
@@ -136,7 +136,8 @@ func (m *member) survey(account *account, first string) {
 			Command: driver.Write("SET", fresh, 1), area: area, needs: permission.Rights{mayRun("other"), mayWrite(area)}, effect: fresh,
 		})
 	}
-	// A denied read sends those behind it down the normal path, so the reads are also sent alone.
+	// After a denied read, the following reads of a pipeline take the normal path. Each read is therefore also sent
+	// separately.
 	for _, steps := range append([][]userStep{reads, writes}, slices.Collect(slices.Chunk(reads, 1))...) {
 		var commands []driver.Command
 		for _, step := range steps {
@@ -146,7 +147,8 @@ func (m *member) survey(account *account, first string) {
 	}
 }
 
-// accompany keeps using an administrator's user at any node. A second connection finds out which version that node has.
+// accompany keeps sending commands as an administrator's user, at any node. A second connection finds out which version
+// of the user that node has.
 func (m *member) accompany(a *administrator) {
 	observer := m.NewClient(driver.Options{Steady: true, Address: func() string { return m.ConnectedTo }})
 	defer observer.Disconnect()
@@ -217,11 +219,12 @@ func (m *member) recordSteps(w driver.Way, began time.Duration, steps []userStep
 	}
 }
 
-// A userWait is a command that outlasts a change of its user, and later reveals what another client does.
+// A userWait is a long-lived command, such as SUBSCRIBE or BLPOP. It outlasts a change of its user, and can later
+// reveal what another client does.
 type userWait struct {
-	userStep                    // what begins it
-	continues permission.Rights // what it needs from then on
-	trigger   driver.Command    // makes it reveal the token
+	userStep                    // the command that begins the wait
+	continues permission.Rights // the rights that the wait needs to continue
+	trigger   driver.Command    // the command that makes the wait receive the token
 	closes    bool              // its connection is closed if it may not continue
 }
 
@@ -246,7 +249,7 @@ func drawWait(c *driver.Client, area, token string) userWait {
 	})
 }
 
-// changeDuringWait begins a wait, changes its user, and tries whether the wait continues.
+// changeDuringWait begins a wait, changes its user, and records whether the wait continues.
 func (a *administrator) changeDuringWait(area string) {
 	const revealTime = 200 * time.Millisecond
 	m, account, token := a.newMember(3), a.account, a.token()

@@ -10,10 +10,11 @@ import (
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/users/permission"
 )
 
-// The keys and channels of the users workload lie in areas, and a user's rules decide about each area separately.
+// userAreas are the prefixes of the workload's keys and channels. A user's rules grant access to each area separately.
 var userAreas = []string{"users:x:", "users:y:", "users:z:"}
 
-// userCommands are the commands that rules deny and allow by name. Each entry stands for all its names.
+// userCommands are the commands that rules deny and allow by name. Each entry lists the commands that are denied
+// together.
 var userCommands = map[string][]string{
 	"get": {"get"}, "rpush": {"rpush"}, "mset": {"mset"}, "publish": {"publish"}, "blpop": {"blpop"}, "monitor": {"monitor"},
 	"eval": {"eval", "evalsha", "eval_ro", "evalsha_ro"},
@@ -84,8 +85,8 @@ func userMarker(version int) string { return fmt.Sprintf("%064d", version) }
 
 func userPassword(version int) string { return fmt.Sprint("password", version) }
 
-// next returns the version after u, which is changed by an edit, and the command that creates it. The command names only
-// what differs, so the node must apply it to the right version.
+// next returns the version that results from applying an edit to u, and the command that creates it. The command names
+// only the differences, so the node must apply it to the right version.
 func (u userRules) next(name string, edit func(*userRules)) (userRules, driver.Command) {
 	n := u
 	n.keys, n.channels, n.denied = maps.Clone(u.keys), maps.Clone(u.channels), maps.Clone(u.denied)

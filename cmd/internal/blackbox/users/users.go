@@ -13,8 +13,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/reply"
 )
 
-// users is the state of the workload for restricted users. Each administrator keeps changing one user, while clients
-// that are logged in as that user try what they may and may not do. Package permission checks the history.
+// users is the state of the workload.
 type users struct {
 	accounts []*account
 	// Every write goes to a fresh key and every message is unique, so that their effects can be found.
@@ -84,7 +83,7 @@ func (u *users) newAccount() *account {
 	return a
 }
 
-// token returns a text that is unique in the run, and is no part of another token.
+// token returns a text that is unique in the run, and is not a substring of another token.
 func (u *users) token() string {
 	u.tokens++
 	return fmt.Sprintf("t%d.", u.tokens)
@@ -151,7 +150,7 @@ func (a *administrator) change(area, command string) {
 	account, h := a.account, &a.account.history
 	rules, one := account.rules.next(account.name, func(u *userRules) {
 		switch {
-		case u.incarnation != 0 && a.outage && a.Rand.IntN(2) == 0: // that node may see only the next user of this name
+		case u.incarnation != 0 && a.outage && a.Rand.IntN(2) == 0: // delete the user, so that a node that missed the last change may see only its successor
 			u.incarnation = 0
 		case u.incarnation != 0 && command != "" && a.Rand.IntN(2) == 0:
 			u.revoke(area, driver.Pick(a.Rand, []string{command, "", ""}))
@@ -183,7 +182,7 @@ func (a *administrator) change(area, command string) {
 	}
 }
 
-// sight asks a node which version of a user it has, and returns -1 if it does not answer.
+// sight asks a node which version of a user it has, and records the answer. It returns -1 if the node does not answer.
 func (account *account) sight(c *driver.Client) int {
 	r := c.Do(driver.Read("ACL", "GETUSER", account.name))
 	if !r.OK() {
@@ -199,8 +198,8 @@ func (account *account) sight(c *driver.Client) int {
 	return 0
 }
 
-// inspect asks the administrator's node about the user, if it has the last version, and has it judge a command without
-// running it.
+// inspect checks the informational ACL commands and ACL DRYRUN at the administrator's node, provided that the node has
+// the user's last version.
 func (a *administrator) inspect(area string) {
 	account := a.account
 	if account.sight(a.Client) != account.rules.version {
@@ -247,7 +246,7 @@ func verdictOf(r driver.Result) permission.Verdict {
 	return permission.Refused
 }
 
-// overhear notes which messages of the restricted users were published.
+// overhear subscribes to the users' channels, and records which of their messages were published.
 func (u *users) overhear(c *driver.Client) {
 	handle := func(v reply.Value) bool {
 		if len(v.Items) == 4 {
@@ -284,7 +283,7 @@ func (u *users) findEffects(c *driver.Client) {
 	}
 }
 
-// awaitSpread waits until a node shows the last version of every user. It does not judge a node that is not running.
+// awaitSpread waits until a node shows the last version of every user. It skips a node that is not running.
 func (u *users) awaitSpread(c *driver.Client) {
 	deadline := c.Now() + driver.RecoveryTime
 	for _, account := range u.accounts {

@@ -53,9 +53,10 @@ type Transaction struct {
 	Began, Ended time.Duration
 	Outcome      Outcome
 	Ops          []Op
-	// Follows is set if the transaction was sent behind the previous one in the history, on the same connection.
+	// Follows is set if the transaction was pipelined behind the previous transaction in the history, on the same
+	// connection.
 	Follows bool
-	// ByKey is set if the connection keeps the order only of transactions that share a key.
+	// ByKey is set if the connection orders only transactions that share a key.
 	ByKey bool
 }
 
@@ -82,7 +83,7 @@ func (t Transaction) String() string {
 type list struct {
 	// order is the longest read, of which every other read must be a prefix.
 	order []int
-	// longest is the transaction with that read, and latest is the transaction that began to read the key last.
+	// longest is the transaction that made the longest read. latest is the last transaction that began to read the key.
 	longest, latest int
 	isRead          bool
 }
@@ -185,7 +186,7 @@ func (c *checker) checkElements() {
 	}
 }
 
-// checkLosses finds acknowledged appends that no read has, although a read began after them. It also compares the
+// checkLosses finds acknowledged appends that no read has seen, although a read began after them. It also compares the
 // lengths that appends returned with the positions of their elements.
 func (c *checker) checkLosses() {
 	for t, op := range c.operations {
@@ -204,7 +205,8 @@ func (c *checker) checkLosses() {
 	}
 }
 
-// checkAtomicity follows the length of each list through each transaction. Nothing may come between its operations.
+// checkAtomicity tracks the length of each list through each transaction. No other append may come between the
+// transaction's operations.
 func (c *checker) checkAtomicity() {
 	for t, transaction := range c.history {
 		lengths := map[string]int{}
@@ -231,7 +233,8 @@ func (c *checker) checkAtomicity() {
 	}
 }
 
-// isBeyondReads reports whether op is an append that no read has seen, to a list that was as long as any read.
+// isBeyondReads reports whether op appends an element that no read has seen, to a list that was already as long as its
+// longest read.
 func (c *checker) isBeyondReads(op Op, length int) bool {
 	return op.Append != 0 && c.elements[op.Append].position == 0 && length >= len(c.lists[op.Key].order)
 }

@@ -1,5 +1,5 @@
-// Package rdbfile decodes the RDB files of backups, for the checks of package blackbox. It shares no code with the store's
-// reader and writer, and knows only the plain encodings that a backup uses.
+// Package rdbfile decodes the RDB files of backups for the black-box checks. It shares no code with the store's reader
+// and writer, and supports only the plain encodings that a backup uses.
 package rdbfile
 
 import (
@@ -52,10 +52,11 @@ const (
 
 var jones = crc64.MakeTable(0x95ac9329ac4bc9b5)
 
-// checksum returns the checksum with which a file of these bytes ends.
+// checksum returns the CRC-64 that ends an RDB file with the content b.
 func checksum(b []byte) uint64 { return ^crc64.Update(math.MaxUint64, jones, b) }
 
-// Decode returns the keys of a file. The file must have the lowest version that holds its data, as docs/backup.md says.
+// Decode returns the keys of a file. The file must have the lowest RDB version that can represent its data, as
+// docs/backup.md specifies.
 func Decode(file []byte) (map[Key]Value, error) {
 	end := len(file) - checksumBytes
 	if end < headerBytes || binary.LittleEndian.Uint64(file[end:]) != checksum(file[:end]) {
@@ -93,7 +94,7 @@ func Decode(file []byte) (map[Key]Value, error) {
 // A decoder returns zeros after its first error.
 type decoder struct {
 	rest    []byte
-	version int // the lowest that holds the values so far
+	version int // the lowest RDB version that can represent the values so far
 	err     error
 }
 
@@ -131,7 +132,7 @@ func (d *decoder) length() uint64 {
 	}
 }
 
-// count reads the number of the parts that follow, each of which has at least one byte.
+// count reads the number of elements that follow. Each element takes at least one byte, which bounds the number.
 func (d *decoder) count() int {
 	n := d.length()
 	if n > uint64(len(d.rest)) {

@@ -1,7 +1,7 @@
 // Package coherence checks a history of client-side caches against the guarantees of docs/caching.md.
 //
-// A later invalidation hides a lost one, so the clients change each key only a few times. An entry that missed its last
-// invalidation then stays in the cache until the end, where it differs from the store.
+// A later invalidation would hide a lost invalidation, so the clients change each key only a few times. An entry that
+// missed its last invalidation then stays in the cache until the end, when it differs from the store.
 package coherence
 
 import (
@@ -19,7 +19,7 @@ const (
 	Invalidated = "caches-invalidated"
 	// Prompt requires that, without faults, an invalidation is queued before its write is acknowledged.
 	Prompt = "invalidations-prompt"
-	// Requested requires that an invalidation names only keys that the client tracks, and each once per read.
+	// Requested requires that invalidations name only keys that the client tracks, and each key at most once per read.
 	Requested = "invalidations-requested"
 )
 
@@ -40,7 +40,7 @@ type Invalidation struct {
 // A Probe is any answered command on the connection that receives the invalidations.
 type Probe struct{ Began, Ended time.Duration }
 
-// A Cache lasts from CLIENT TRACKING ON until tracking or a connection ends. Its lists are in the order of time.
+// A Cache lasts from CLIENT TRACKING ON until tracking or a connection ends. Its lists are in chronological order.
 type Cache struct {
 	Name    string
 	Started time.Duration // when tracking was confirmed
@@ -69,7 +69,7 @@ type Change struct {
 type History struct {
 	Caches  []*Cache
 	Changes []Change
-	// Final has the replies to the queries of the remaining entries, from after the last tracked read.
+	// Final maps the query of each remaining entry to the reply that it got after the last tracked read.
 	Final map[string]string
 	// Calm is set if the run had no faults.
 	Calm bool
@@ -124,7 +124,7 @@ func (c *Cache) Entries() []Read {
 	return slices.DeleteFunc(slices.Clone(c.Reads), func(r Read) bool { return r.Query == "" || c.evictedAt(r) != 0 })
 }
 
-// Awaits reports whether a cache has yet to receive an invalidation.
+// Awaits reports whether a cache is still missing an invalidation.
 func (h *History) Awaits(c *Cache) bool { return len(h.stale(c))+len(h.unreported(c)) > 0 }
 
 // unreported returns the changes that a cache in BCAST mode was not notified of, whether or not it has read their keys.

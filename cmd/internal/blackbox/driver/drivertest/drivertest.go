@@ -21,10 +21,12 @@ import (
 // connection if the reply is "close".
 type CannedCluster map[string]string
 
+// Nodes implements [driver.Cluster].
 func (CannedCluster) Nodes() []driver.Node {
 	return []driver.Node{{Address: "node", ReplicaAddress: "replica"}}
 }
 
+// Dial implements [driver.Cluster].
 func (replies CannedCluster) Dial(context.Context, string) (net.Conn, error) {
 	near, far := net.Pipe()
 	pending := make(chan string, 100) // a pipe has no buffer of its own
@@ -91,7 +93,7 @@ func ExpectOnly(t *testing.T, name string, violations []check.Violation) {
 	}
 }
 
-// During returns a timing in milliseconds.
+// During returns a timing. The arguments began and ended are numbers of milliseconds.
 func During(began, ended time.Duration, outcome driver.Outcome) driver.Timing {
 	return driver.Timing{Outcome: outcome, Began: began * time.Millisecond, Ended: ended * time.Millisecond}
 }

@@ -87,11 +87,12 @@ type Command struct {
 	Messages     []Message
 	// Keys are the lists to which the command appends the ID of its first message.
 	Keys []string
-	// Alone is set for a single PUBLISH or SPUBLISH, whose partition follows from its channel.
+	// Single is set for a single PUBLISH or SPUBLISH, whose partition follows from its channel.
 	Single bool
 }
 
-// A Subscription has four moments, of which those that never came are zero.
+// A Subscription records when a client subscribed to a topic and unsubscribed from it. The time of a step that never
+// happened is zero.
 type Subscription struct {
 	Topic
 	Requested, Confirmed time.Duration
@@ -124,7 +125,7 @@ type Count struct {
 	Topic
 	Began, Ended time.Duration
 	Subscribers  int
-	// AtMostOne is set if the answer only lists the channel or omits it.
+	// AtMostOne is set for PUBSUB CHANNELS and SHARDCHANNELS, which show only whether the channel has any subscriber.
 	AtMostOne bool
 }
 
@@ -133,7 +134,7 @@ type History struct {
 	Commands    []*Command
 	Subscribers []*Subscriber
 	Counts      []Count
-	// Lists holds the keys of the commands, as they were after all subscribers had closed.
+	// Lists holds the final content of each list in [Command.Keys], read after all subscribers had closed.
 	Lists map[string][]int
 	// Calm is set if the run had no faults.
 	Calm bool

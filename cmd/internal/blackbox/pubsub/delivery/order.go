@@ -50,8 +50,8 @@ func (c *checker) checkChain(in *inbox, one chain) {
 	}
 }
 
-// checkLogs orders single commands that pass through the log of one partition. If one is acknowledged before the other
-// is sent, it comes first in that log.
+// checkLogs checks the order of single commands that pass through the log of the same partition. A command that is
+// acknowledged before another is sent must be delivered first.
 func (c *checker) checkLogs(in *inbox) {
 	logOf := func(p published) Topic {
 		if p.Target.Kind == Shard {
@@ -83,7 +83,8 @@ func (c *checker) checkLogs(in *inbox) {
 	}
 }
 
-// checkPair reports whether a subscriber that has received a later message was not owed an earlier one at that moment.
+// checkPair is called for a subscriber that has received the later message. It checks that the subscriber was not still
+// missing the earlier message at that moment, and returns false after a violation.
 func (c *checker) checkPair(in *inbox, earlier, later published, shared string) bool {
 	at := in.arrivals[later.ID]
 	// A subscription may receive an older message that was still on its way when it began (docs/pubsub.md).

@@ -1,7 +1,7 @@
 // Package session checks a list-append history from replica ports against the guarantees of docs/replica-reads.md.
 //
-// Sequential consistency is strict serializability without the order in real time, so package listappend checks it.
-// This package adds the cases in which a read must still be fresh.
+// Sequential consistency is strict serializability without the real-time order, so package listappend checks it. This
+// package adds the cases in which a read must still be fresh.
 package session
 
 import (
@@ -25,7 +25,7 @@ const (
 	Recent = "replica-reads-recent"
 )
 
-// maxStaleness is ten times the heartbeat interval by which a replica normally lags at most.
+// maxStaleness is ten heartbeat intervals. A replica normally lags by at most one interval.
 const maxStaleness = time.Second
 
 // A Connection lists the transactions of one connection in the order in which they were sent.
@@ -134,8 +134,8 @@ func (h *History) runningSince() []time.Duration {
 	return since
 }
 
-// whyVisible returns the check that requires a read to include a write, if any does. The read began at a given time, at
-// a node that forgets nothing from the time since which it is running.
+// whyVisible returns the check that requires a read to include a write, if there is one. The read began at the time
+// began, on a node that has not restarted since the time running.
 func (h *History) whyVisible(w write, node string, running, began time.Duration) (rule, reason string) {
 	acknowledgedBefore := func(at time.Duration) bool { return w.Outcome == listappend.Committed && w.Ended < at }
 	if w.node == node && running < w.Began && acknowledgedBefore(began) {

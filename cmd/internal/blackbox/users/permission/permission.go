@@ -1,8 +1,8 @@
 // Package permission checks the history of one restricted user against the guarantees of docs/users.md.
 //
-// A node that is cut off keeps its old rules, so a command may be judged by any of several versions of the user. The
-// oldest is the newest version that its node was known to enforce when the command was sent. The newest is the last
-// version that had been sent when the reply arrived. At least one of these versions must explain the reply.
+// A node that is cut off keeps its old rules, so any of several versions of the user may apply to a command. The
+// candidates begin with the newest version that the node was known to enforce when the command was sent. They end with
+// the last version that had been sent when the reply arrived. At least one candidate must explain the reply.
 package permission
 
 import (
@@ -50,7 +50,7 @@ type Verdict uint8
 const (
 	Allowed Verdict = iota
 	Denied
-	Refused // it has no effect, for another reason than the rules
+	Refused // it has no effect, for a reason other than the user's rules
 	Unknown // it may run at any later time
 )
 
@@ -59,21 +59,21 @@ type Attempt struct {
 	Text         string
 	Node         string
 	Began, Ended time.Duration
-	// Needs has one set of rights for each command, all of which must come from one selector.
+	// Needs has one set of rights for each command. A single selector must grant all rights of a set.
 	Needs   []Rights
 	Verdict Verdict
 	// TookEffect is set if another client has seen a key or a message of the attempt.
 	TookEffect bool
 }
 
-// A History is the life of one user name. Its first version is the user that does not exist yet, and each version took
-// effect after the previous one, if at all.
+// A History has all versions of one user name, and the attempts to use it. In the first version, the user does not
+// exist yet. The versions took effect in order, if at all.
 type History struct {
 	Versions  []Version
 	Sightings []Sighting
 	Attempts  []*Attempt
-	// Final has what each node showed after the faults, once it had had time to catch up. Its version is zero if the node
-	// did not have the user. It is empty if the outcome of the last change is unknown.
+	// Final has the version that each node reported after the faults, once it had time to catch up. The version is zero
+	// if the node did not have the user. Final is empty if the outcome of the last change is unknown.
 	Final []Sighting
 }
 
@@ -118,7 +118,7 @@ func (h *History) Last() int {
 	return 0
 }
 
-// candidates returns the versions by which an attempt may have been judged.
+// candidates returns the versions of the user that may have applied to an attempt.
 func (h *History) candidates(a *Attempt) []Version {
 	oldest, end := 0, len(h.Versions)
 	for _, s := range h.Sightings {
