@@ -12,7 +12,7 @@ import (
 // absence is the kind of [Fault] that stands for a node in [plan.Plan.Absent].
 const absence plan.FaultKind = "absence"
 
-// spareTime is how long a lasting fault waits for the nodes to recover from the faults that have just ended.
+// recoveryWait is how long a lasting fault waits for the nodes to recover from the faults that have just ended.
 const recoveryWait = 3 * time.Second
 
 // injectLastingFaults schedules the plan's absences for its lasting period.
@@ -60,7 +60,8 @@ func needsSimulatedDisk(a plan.Absence) bool {
 	return a.Kind == plan.SlowSyncs || a.Kind == plan.FrozenDisk
 }
 
-// canSpare reports whether every group has a working majority without some nodes, and no membership change is pending.
+// toleratesAbsence reports whether every group has a working majority without some nodes, and no membership change is
+// pending.
 func (r *run) toleratesAbsence(away []ring.NodeID) bool {
 	v := r.view
 	for p := range v.Groups() {

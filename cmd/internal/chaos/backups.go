@@ -52,7 +52,7 @@ func (w *goWorkload) takeBackups(ctx context.Context) {
 	}
 }
 
-// takeBackup runs 'understudy backup', and checks what it leaves behind. It returns why the command failed.
+// takeBackup runs 'understudy backup' and checks the files that it writes. It returns the command's error.
 func (w *goWorkload) takeBackup(ctx context.Context, stall time.Duration) error {
 	path := filepath.Join(w.Dir, backupFile)
 	earlier, _ := os.ReadFile(path) // the first backup has none

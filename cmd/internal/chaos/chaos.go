@@ -35,7 +35,7 @@ type Config struct {
 	Progress func(activity string)
 }
 
-// An Outcome says whether a fault was injected.
+// An Outcome records whether a fault was injected.
 type Outcome string
 
 // The outcomes of a fault.
@@ -53,7 +53,7 @@ type Fault struct {
 	Node        ring.NodeID   // zero unless it hit one node
 	Subject     string        // what it hit, such as "node 2"
 
-	absence plan.Absence // if that is its kind
+	absence plan.Absence // set only for a fault of the kind absence
 }
 
 func (f *Fault) String() string { return fmt.Sprintf("%s %s", f.Kind, f.Subject) }
@@ -64,9 +64,9 @@ type Result struct {
 	// Complete is false if the run was interrupted or could not continue.
 	Complete   bool
 	Violations []check.Violation
-	// Missing lists what the run needed to prove anything, but did not happen.
+	// Missing lists the events that the run needed for a meaningful result, but that did not happen.
 	Missing []string
-	// Unchecked says which workloads did too little to be checked, as "workload: reason".
+	// Unchecked lists the workloads that did too little to be checked, as "workload: reason".
 	Unchecked []string
 	Faults    []*Fault
 	Workloads []string
@@ -98,7 +98,7 @@ func (r *Result) checkedWorkloads() []string {
 	})
 }
 
-// Files in [Config.Dir], beside a numbered data directory and log for each node.
+// The files in [Config.Dir]. It also has a numbered data directory and a log for each node.
 const (
 	PlanFile = "plan.yaml"
 	LogFile  = "chaos.log"
@@ -179,7 +179,7 @@ func (r *run) injectFaults() {
 	r.until(never, r.Plan.Duration-r.now())
 }
 
-// missingFaults makes a run vacuous if its plan has faults or a drill, and none of them happened.
+// missingFaults returns an entry for [Result.Missing] if the plan has faults or a drill, but none was injected.
 func (r *run) missingFaults() []string {
 	lasts := r.Plan.Lasting.Enabled()
 	for _, f := range withOutcome(r.faults, Injected) {

@@ -172,7 +172,7 @@ func TestPage(t *testing.T) {
 			t.Errorf("the page lacks %q", want)
 		}
 	}
-	for _, unwanted := range []string{"<script", "ZgotmplZ"} { // html/template writes the latter for a value that it rejects
+	for _, unwanted := range []string{"<script", "ZgotmplZ"} { // html/template writes ZgotmplZ for a value that it rejects
 		if strings.Contains(page.String(), unwanted) {
 			t.Errorf("the page has %q", unwanted)
 		}

@@ -72,12 +72,12 @@ func (c Config) workloads() []string {
 	return slices.Compact(slices.Sorted(slices.Values(names)))
 }
 
-// startClients runs the clients in the background. They finish some time after faults has ended, which the returned
-// function reports.
+// startClients runs the clients in the background. They stop some time after the context faults is canceled. The
+// returned function reports whether they have finished.
 func (r *run) startClients(faults context.Context) (done func() bool) {
 	p := r.carriedOut()
 	r.result.Workloads = r.workloads()
-	// The Redis clients finish last, because the workload fills ends with FLUSHALL.
+	// The Redis clients must finish last, because the fills workload ends with FLUSHALL.
 	goFinished := make(chan struct{})
 	config := blackbox.Config{
 		Cluster: r.access, Seed: blackbox.SeedOf(p), Workloads: r.result.Workloads, Duration: p.Duration, Healed: goFinished,

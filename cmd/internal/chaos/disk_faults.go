@@ -17,7 +17,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// exhaustFiles lets a node open no more files or connections. It must keep running.
+// exhaustFiles prevents a node from opening further files or connections. The node must keep running.
 func (r *run) exhaustFiles(_ *Fault, n *node) func() {
 	if !r.answers(n) {
 		return nil
@@ -48,7 +48,7 @@ func (r *run) failAppend(f *Fault, n *node) func() {
 	release := r.hold(n)
 	return func() {
 		if n.process != nil {
-			f.Outcome = NoTarget // it may have written nothing
+			f.Outcome = NoTarget // the node is still running, so it may not have tried to write
 		}
 		r.kill(n)
 		release()
@@ -119,7 +119,7 @@ func (r *run) fileToDamage(f *Fault, n *node) string {
 const sectorBytes = 512
 
 // damage changes a file in place, or removes it. Changes stay in the first half of the data, because damage to the last
-// records of a log cannot be told from a write that a crash has interrupted.
+// records of a log is indistinguishable from a write that a crash has interrupted.
 func damage(kind plan.FaultKind, pick uint64, path string) error {
 	if kind == plan.LoseSnapshot {
 		return os.Remove(path)
@@ -131,7 +131,7 @@ func damage(kind plan.FaultKind, pick uint64, path string) error {
 	if err != nil {
 		return err
 	}
-	half := len(bytes.TrimRight(data, "\x00")) / 2 // a log ends with zeros that were written ahead
+	half := len(bytes.TrimRight(data, "\x00")) / 2 // a log ends with preallocated zeros
 	if half == 0 {
 		return nil
 	}
@@ -168,9 +168,9 @@ func (r *run) wipe(_ *Fault, n *node) func() {
 	return func() { r.startOnWrongDisk(n, "an empty disk", func() {}) }
 }
 
-// startOnWrongDisk starts a well-known node on a data directory that it must refuse, and calls done when it has exited.
-// The node can notice only when it meets a node that knew it, so faults may delay its exit. See "Failures that are not
-// tolerated" in docs/guarantees.md.
+// startOnWrongDisk starts a node on a data directory that it must refuse, and calls done when it has exited. The node
+// must satisfy isWellKnown. It can notice the wrong disk only when it reaches a node that knew it, so faults may delay
+// its exit. See "Failures that are not tolerated" in docs/guarantees.md.
 func (r *run) startOnWrongDisk(n *node, disk string, done func()) {
 	r.logf("%v switches to %s", n, disk)
 	if err := r.launch(n); err != nil {
@@ -195,8 +195,8 @@ func (r *run) startOnWrongDisk(n *node, disk string, done func()) {
 	})
 }
 
-// staleDisk stops a node, copies its disk and restarts it. In the second half of the fault, the node runs on the copy,
-// which it must refuse. It returns to its newest disk when it has done so and the fault is over.
+// staleDisk stops a node, copies its disk and restarts it. In the second half of the fault, the node is started on the
+// old copy, which it must refuse. Once it has exited and the fault is over, it returns to its newest disk.
 func (r *run) staleDisk(f *Fault, n *node) func() {
 	if !r.canLose(n) {
 		return nil

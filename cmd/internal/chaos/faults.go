@@ -10,8 +10,8 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// An injector injects a fault into a node. It returns the function that lifts the fault, or nil if it finds nothing to
-// do. The faults mean what they mean in sim/cluster.
+// An injector injects a fault into a node. It returns the function that lifts the fault, or nil if the fault does not
+// apply. Each kind of fault has the same meaning as in sim/cluster.
 type injector func(r *run, f *Fault, n *node) (lift func())
 
 var injectors = map[plan.FaultKind]injector{
@@ -55,7 +55,7 @@ var injectors = map[plan.FaultKind]injector{
 	plan.RollBack:         (*run).rollBack,
 }
 
-// inject carries out one fault of the plan, and records what became of it.
+// inject injects one fault of the plan, and records its outcome.
 func (r *run) inject(s plan.Strike) {
 	f := &Fault{Strike: s, Outcome: NoTarget, From: r.now(), Until: r.now()}
 	r.faults = append(r.faults, f)
@@ -80,8 +80,8 @@ func (r *run) inject(s plan.Strike) {
 	f.Node, f.Subject = 0, ""
 }
 
-// targets returns the candidates for a fault, of which the first that it affects is hit. If the target is down, or
-// another fault controls it, the next node takes its place. Membership changes also apply to such nodes.
+// targets returns the nodes on which a fault is tried, in order. If the plan's target is down, or another fault
+// controls it, the next node takes its place. Membership changes and client faults do not skip such nodes.
 func (r *run) targets(s plan.Strike) (candidates []*node) {
 	members := r.members()
 	if len(members) == 0 {
@@ -236,7 +236,7 @@ func (r *run) split(f *Fault, _ *node) func() {
 	return nil
 }
 
-// otherEnd returns the ID of the node at the other end of the link that a fault hits, or zero if n is alone.
+// otherEnd returns the ID of the node at the other end of the link that a fault hits, or zero if n is the only member.
 func (r *run) otherEnd(f *Fault, n *node) ring.NodeID {
 	members := r.members()
 	if len(members) < 2 {
@@ -275,7 +275,7 @@ func (r *run) cutClient(f *Fault, _ *node) func() {
 	return r.network.cut(func(l link) bool { return l == hit })
 }
 
-// swizzle cuts nodes off one after another in the first half of its time, and lets them back in another order.
+// swizzle isolates nodes one after another in the first half of the fault, and reconnects them in another order.
 func (r *run) swizzle(f *Fault, _ *node) func() {
 	cuts, heals := f.Sides[0], f.Sides[1]
 	step := f.For / time.Duration(2*len(cuts))

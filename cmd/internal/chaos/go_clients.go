@@ -38,7 +38,7 @@ type goWorkload struct {
 const (
 	// maxStaleness is the [client.SessionConfig.MaxStaleness] of one of the sessions.
 	maxStaleness = 200 * time.Millisecond
-	// minGoPause keeps the Go clients from taking the machine away from the nodes.
+	// minGoPause keeps the Go clients from using so much CPU that the nodes starve.
 	minGoPause = 20 * time.Millisecond
 )
 
@@ -70,7 +70,7 @@ func (w *goWorkload) update(f func(h *goHistory)) {
 	f(&w.history)
 }
 
-// violate reports a violation, unless the end of the run may have caused it.
+// violate reports a violation, unless the run was canceled, which may have caused it.
 func (w *goWorkload) violate(rule, format string, args ...any) {
 	if w.ctx.Err() == nil {
 		v := check.Violation{Check: rule, At: w.now(), Text: fmt.Sprintf(format, args...)}
@@ -78,8 +78,8 @@ func (w *goWorkload) violate(rule, format string, args ...any) {
 	}
 }
 
-// work is one user, who uses a session unless config is nil. Each user has its own client, because a client that has
-// seen a write may send the reads of all its sessions to the leader.
+// work runs one user, with a session unless config is nil. Each user has its own client, because a client that has seen
+// a write may send the reads of all its sessions to the leader.
 func (w *goWorkload) work(number int, config *client.SessionConfig) {
 	c := dial(w.faults, w.addresses)
 	if c == nil {

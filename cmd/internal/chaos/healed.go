@@ -38,7 +38,8 @@ func (r *run) heal() {
 	}
 }
 
-// require waits until a problem is gone, and reports a violation if it stays.
+// require waits until problem returns nil. If that takes longer than healLimit, it reports a violation and returns
+// false.
 func (r *run) require(rule string, problem func() error) bool {
 	err := r.await(problem, healLimit)
 	if err != nil && r.ctx.Err() == nil {
@@ -85,8 +86,8 @@ func (r *run) findUnfinishedResize() error {
 	return nil
 }
 
-// checkProgressWithoutAbsent checks that every partition accepts a write. The plan's absent nodes are away meanwhile,
-// unless they have had their lasting period.
+// checkProgressWithoutAbsent checks that every partition accepts a write. The plan's absences are injected during this
+// check, unless they were already injected as lasting faults.
 func (r *run) checkProgressWithoutAbsent() {
 	if !r.Plan.Lasting.Enabled() && len(r.Plan.Absent) > 0 {
 		back := r.keepAway()
@@ -102,8 +103,8 @@ func (r *run) checkProgressWithoutAbsent() {
 	}
 }
 
-// probe writes to a partition in the background. The returned function has an error until a write has succeeded. The
-// write is a deletion, which even a full node accepts.
+// probe writes to a partition in the background. The returned function returns an error until a write has succeeded.
+// The write is a deletion, which even a full node accepts.
 func (r *run) probe(partition int) (problem func() error) {
 	key := keyIn(r.view.Map, partition)
 	unwritten := fmt.Errorf("partition %d accepts no write", partition)
@@ -118,8 +119,8 @@ func (r *run) probe(partition int) (problem func() error) {
 	return func() error { return unwritten }
 }
 
-// keyIn returns a key of a partition that never exists. It ignores a change of the partition count that is under way,
-// during which a partition may own no such key. Numbers beyond the present count wrap around.
+// keyIn returns an unused key that belongs to a partition. It ignores a change of the partition count that is under
+// way, during which a partition may own no such key. Partition numbers beyond the current count wrap around.
 func keyIn(m ring.Map, partition int) []byte {
 	for i := 0; ; i++ {
 		if key := fmt.Appendf(nil, "chaos-probe-%d", i); m.Partition(ring.Slot(key)) == partition%m.Partitions() {
@@ -144,7 +145,7 @@ func (r *run) checkConvergence() {
 	})
 }
 
-// checkShutdown stops all nodes gracefully. They must exit although no node stays to take over their leaderships.
+// checkShutdown stops all nodes gracefully. They must exit even though no node remains to take over as leader.
 func (r *run) checkShutdown() {
 	if r.ctx.Err() != nil {
 		return

@@ -61,7 +61,7 @@ func (r *run) remove(f *Fault, n *node) func() {
 	return r.request(f, directory.Command{Kind: directory.Remove, Nodes: []ring.NodeID{n.id}, Lost: n.fate == lost})
 }
 
-// keep does nothing to a node that is not being drained or removed.
+// keep cancels the draining or removal of a node. It does not apply to other nodes.
 func (r *run) keep(f *Fault, n *node) func() {
 	if m, _ := r.view.Member(n.id); m.State != ring.Draining && m.State != ring.Removing {
 		return nil
@@ -81,8 +81,8 @@ func (r *run) avoid(f *Fault, n *node) func() {
 	return func() { r.request(&Fault{}, directory.Command{Kind: directory.Allow, Nodes: []ring.NodeID{n.id}}) }
 }
 
-// changeFactor requests an unsafe factor only if the controller knows of every loss. It might otherwise keep only the
-// replicas that are gone.
+// changeFactor changes the replication factor. It requests a factor below safeFactor only if the cluster has recovered
+// from every loss. The controller might otherwise keep only the replicas that are lost.
 func (r *run) changeFactor(f *Fault, _ *node) func() {
 	if f.Factor < safeFactor && !r.isWhole() {
 		return nil
@@ -92,7 +92,8 @@ func (r *run) changeFactor(f *Fault, _ *node) func() {
 	return r.request(f, directory.Command{Kind: directory.Configure, Settings: ring.Settings{Replicas: f.Factor}})
 }
 
-// changePartitions asks for another partition count, and perhaps later for the present count again.
+// changePartitions requests another partition count. If the fault reverts, lifting it requests the previous count
+// again.
 func (r *run) changePartitions(f *Fault, _ *node) func() {
 	before := r.view.Partitions()
 	if f.Partitions == cmp.Or(r.view.Resize.Partitions, before) {
@@ -119,7 +120,7 @@ func (r *run) changeUsers(f *Fault, _ *node) func() {
 	return r.request(f, directory.Command{Kind: directory.ChangeUsers, Users: change})
 }
 
-// takeSpare reserves one of the nodes that the plan allows faults to add, and reports whether there was one.
+// takeExtraNode reserves one of the nodes that the plan allows faults to add. It returns false if none is left.
 func (r *run) takeExtraNode() bool {
 	if r.added == r.Plan.Elastic.Spare {
 		return false

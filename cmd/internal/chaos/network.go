@@ -10,8 +10,9 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// A link is the way from one node to another, or between a client and a machine in both directions. A connection between
-// two nodes belongs to the dialer's link, and its frames in the other direction use the reversed link.
+// A link is the path from one node to another, or the path between a client and a machine in both directions. A
+// connection between two nodes belongs to the dialer's link, and its frames in the other direction use the reversed
+// link.
 type link struct {
 	from, to ring.NodeID // zero on a client's link
 
@@ -27,7 +28,8 @@ func (l link) reversed() link {
 // A blockage stops the traffic on some links.
 type blockage struct {
 	covers func(link) bool
-	// cuts means that the blocked data is lost, together with its connection. Otherwise it is delivered afterwards.
+	// cuts is set if the blocked data is lost, together with its connection. Otherwise the data is delivered when the
+	// blockage is lifted.
 	cuts   bool
 	lifted chan struct{}
 }
@@ -40,7 +42,7 @@ type network struct {
 	ctx     context.Context // ends all connections
 	plan    plan.Plan
 	running sync.WaitGroup
-	// impaired lasts until heal is called. Until then, packets are delayed and lost as the plan says.
+	// impaired is canceled by heal. Until then, packets are delayed and lost as the plan specifies.
 	impaired context.Context
 	heal     context.CancelFunc
 
@@ -57,7 +59,7 @@ func newNetwork(ctx context.Context, p plan.Plan) *network {
 	return n
 }
 
-// cut loses the traffic on some links until lift is called.
+// cut drops the traffic on some links until lift is called.
 func (n *network) cut(covers func(link) bool) (lift func()) {
 	return n.block(&blockage{covers: covers, cuts: true})
 }
@@ -80,7 +82,7 @@ func (n *network) block(b *blockage) (lift func()) {
 	}
 }
 
-// lengthen makes some links distant until lift is called.
+// lengthen gives some links the delay and bandwidth of a distant node until lift is called.
 func (n *network) lengthen(covers func(link) bool) (lift func()) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -104,7 +106,7 @@ func (n *network) isDistant(l link) bool {
 	return false
 }
 
-// pass waits until a link is open, and reports whether the waiting data has survived.
+// pass waits until a link is open. It returns false if a cut has dropped the waiting data, or if ctx has ended.
 func (n *network) pass(ctx context.Context, l link) bool {
 	survived := true
 	for b := n.blockageOf(l); b != nil; b = n.blockageOf(l) {
@@ -151,7 +153,8 @@ func (n *network) nextClient() int {
 	return 1 + n.dialed%max(n.plan.Work.Clients, 1)
 }
 
-// tailFactor is how many times longer than usual a packet in the tail takes, as in the simulator.
+// tailFactor is the extra delay of the rare slow packets, as a multiple of the mean latency. The simulator uses the
+// same factor.
 const tailFactor = 100
 
 // delay draws the time that one packet needs on a link.

@@ -43,7 +43,7 @@ func echoNode(t *testing.T, p plan.Plan) (n *network, direct, proxied string) {
 	return n, server.Addr().String(), proxy.Addr().String()
 }
 
-// greet connects to node 2 as a sender.
+// greet connects to node 2 and sends the handshake of the given sender.
 func greet(t *testing.T, address string, sender uint64) net.Conn {
 	c, err := net.Dial("tcp", address)
 	if err != nil {
@@ -68,7 +68,8 @@ const (
 	closed  = "closed"
 )
 
-// expect checks what becomes of a frame that was sent.
+// expect reads the echo of a frame, and checks whether it arrives, the connection stays silent, or the connection is
+// closed.
 func expect(t *testing.T, c net.Conn, want string) {
 	t.Helper()
 	patience := 10 * time.Second
@@ -96,7 +97,7 @@ func TestLinkFaults(t *testing.T) {
 		kind          plan.FaultKind
 		target        *node
 		strike        plan.Strike
-		from1, from3  string // what becomes of their frames to node 2 and back after the fault, or "" if it spares them
+		from1, from3  string // the fate of the frames from nodes 1 and 3 when the fault is lifted, or "" if it does not affect them
 		fromTheClient string
 	}{
 		{kind: plan.CutLink, target: node1, strike: plan.Strike{To: 2}, from1: closed},

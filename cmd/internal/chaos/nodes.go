@@ -18,7 +18,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
-// A machine holds the addresses of a node. A node that takes over from a lost volume has its predecessor's machine.
+// A machine holds the addresses of a node. A node that replaces a lost volume reuses its predecessor's machine.
 type machine struct {
 	peer                               string // advertised, and served by a proxy
 	redis, replica, standalone, health string
@@ -52,13 +52,14 @@ type node struct {
 	*machine
 	slot    int         // its index in the [processes.Cluster]
 	id      ring.NodeID // zero until it is known to have joined
-	member  []string    // the flags that say which member it is
+	member  []string    // the flags that identify it as a member
 	program string
 	process *process // nil while it is down
 
 	held bool // a fault is in control of its process
-	// removable means that the operator has asked to remove or replace it, or that a fault has added it. The controller
-	// removes a new node that is down for the grace period before it has taken over. See docs/cluster.md.
+	// removable is set if the operator has asked to remove or replace the node, or if a fault has added it. The
+	// controller removes a new node that stays down for the grace period before it holds any replica. See
+	// docs/cluster.md.
 	removable  bool
 	exitReason string // why its last process exited
 	fate       fate
@@ -67,7 +68,7 @@ type node struct {
 	rotten    string // a damaged file that the node may not have read yet
 }
 
-// A fate says whether a node can run again.
+// A fate records whether a node can run again.
 type fate int
 
 const (
@@ -205,7 +206,7 @@ func (r *run) requireExit(n *node, p *process, when string) {
 	}
 }
 
-// hangUp sends SIGHUP, which nodes must ignore. It spares processes that may be starting or exiting, because they do not
+// hangUp sends SIGHUP, which nodes must ignore. It skips processes that may be starting or exiting, because they do not
 // handle the signal.
 func (r *run) hangUp() {
 	for _, n := range r.members() {

@@ -23,7 +23,7 @@ var errNoAnswer = errors.New("no node answers")
 // A view is what the nodes have reported.
 type view struct {
 	status.View
-	asked time.Time // no answer is older
+	asked time.Time // when the requests were sent
 }
 
 // peerAddresses returns the advertised peer addresses of all machines, including those without a node.
@@ -64,7 +64,7 @@ func (r *run) connect() error {
 	})
 }
 
-// observe posts new views until the run ends.
+// observe polls the status of the nodes, and posts each view to the run's goroutine until the run ends.
 func (r *run) observe(c *client.Client) {
 	for ; r.ctx.Err() == nil; sleep(r.ctx, observeEvery) {
 		v := view{asked: time.Now()}
@@ -82,7 +82,7 @@ func (c impatient) Status(ctx context.Context, id actors.NodeID) (wire.NodeStatu
 	return c.Client.Status(ctx, id)
 }
 
-// adopt learns the leaders, the IDs of new nodes, and which damage has been repaired.
+// adopt makes v the current view. It updates the leaders, the IDs of new nodes, and which damage has been repaired.
 func (r *run) adopt(v view) {
 	r.view = v
 	for p := range v.Groups() {

@@ -31,7 +31,8 @@ func (r *Result) WritePage(out io.Writer, replay string) error {
 	return template.Must(template.New("page").Funcs(functions).Parse(pageTemplate)).Execute(out, p)
 }
 
-// A page lays a result out. Positions are percentages of a chart's width or height, so the page needs no script.
+// A page computes the layout of a result. Positions are percentages of a chart's width or height, so the page needs no
+// script.
 type page struct {
 	*Result
 	Replay string

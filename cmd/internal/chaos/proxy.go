@@ -13,7 +13,7 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 )
 
-// What a proxy must know of the protocol between nodes. See docs/internals/wire.md.
+// The parts of the protocol between nodes that a proxy needs. See docs/internals/wire.md.
 const (
 	helloBytes       = 48
 	helloSender      = 16 // offset of the dialer's ID
@@ -68,7 +68,7 @@ func (n *network) forward(near net.Conn, address string) {
 		}
 		return
 	}
-	// Probes and Go clients act for the operator, whom no fault cuts off.
+	// Connections from probes and Go clients belong to the operator, so network faults do not apply to them.
 	n.running.Go(func() {
 		_, _ = io.Copy(far, near) // any error ends the connection
 		far.Close()
@@ -118,11 +118,11 @@ func (n *network) carry(l link, near, far net.Conn, read func(io.Reader) source)
 	n.mu.Unlock()
 }
 
-// A packet is data on its way.
+// A packet is data in transit.
 type packet struct {
 	data []byte
 	due  time.Time
-	// impaired is set if the packet was sent before the network was healed, which then ends its delay.
+	// impaired is set if the packet was sent before the network was healed. Healing cuts its delay short.
 	impaired bool
 }
 
@@ -180,7 +180,7 @@ func chunks(r io.Reader) source {
 	}
 }
 
-// frames returns whole frames, except for those that the plan's network loses.
+// frames returns whole frames. It drops frames at the plan's loss rate until the network is healed.
 func (n *network) frames(conn io.Reader) source {
 	r := bufio.NewReader(conn)
 	return func() ([]byte, error) {

@@ -110,7 +110,7 @@ func (r *run) now() time.Duration {
 	return time.Since(r.began)
 }
 
-// post has the run's goroutine call f, unless the run ends first.
+// post makes the run's goroutine call f, unless the run ends first.
 func (r *run) post(f func()) {
 	select {
 	case r.events <- f:
@@ -118,10 +118,10 @@ func (r *run) post(f func()) {
 	}
 }
 
-// after has the run's goroutine call f after d.
+// after makes the run's goroutine call f after d.
 func (r *run) after(d time.Duration, f func()) { time.AfterFunc(d, func() { r.post(f) }) }
 
-// when has the run's goroutine call f once done returns true, or after the limit.
+// when makes the run's goroutine call f once done returns true, or when the limit has passed.
 func (r *run) when(done func() bool, limit time.Duration, f func()) {
 	const pollEvery = 20 * time.Millisecond
 	if done() || limit <= 0 {

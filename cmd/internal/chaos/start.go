@@ -89,7 +89,7 @@ func (r *run) startFromInit() error {
 	return err
 }
 
-// awaitStart waits for one step of the start, but not for a node that has exited.
+// awaitStart waits for one step of the cluster's start. It returns an error at once if a node has exited.
 func (r *run) awaitStart(problem func() error) error {
 	err := r.await(func() error {
 		if len(r.result.Violations) > 0 {

@@ -17,8 +17,8 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// A Summary is the summary of 'sim run', with what runs on real processes add to it. Counts that only the simulator
-// knows, such as events and marks, are zero or empty.
+// A Summary extends the summary of 'sim run' for runs on real processes. Counts that only the simulator knows, such as
+// events and marks, are zero or empty.
 type Summary struct {
 	*campaign.Summary
 	NotInjected []Omission `json:"notInjected"`
@@ -32,7 +32,7 @@ type Summary struct {
 	planned map[plan.FaultKind]bool
 }
 
-// Kept says where the files of a run are.
+// Kept describes where the files of a run were kept.
 type Kept struct {
 	Scenario  string `json:"scenario"`
 	Seed      uint64 `json:"seed"`
@@ -102,7 +102,7 @@ func (s *Summary) Finish(took time.Duration, end campaign.End) {
 	}
 }
 
-// Print writes the summary for people.
+// Print writes the summary as text.
 func (s *Summary) Print(out io.Writer) {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	defer w.Flush()

@@ -7,8 +7,8 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// newBinary is the kind of [Fault] that restarts a node on the new binary during a run with [Config.From]. Plans do not
-// have it: their upgrade turns a static cluster into an elastic cluster.
+// newBinary is the kind of [Fault] that restarts a node on the new binary during a run with [Config.From]. Plans never
+// contain it. It is unrelated to [plan.Upgrade], which turns a static cluster into an elastic cluster.
 const newBinary plan.FaultKind = "new-binary"
 
 // returnLimit is how long an upgrade waits for a restarted node, before it continues with the next node.

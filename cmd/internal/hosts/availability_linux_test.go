@@ -46,7 +46,7 @@ func isolateMaster(c *cluster, master host, others []host) []driver.Fault {
 	return fault(driver.CutOff, master)
 }
 
-// losePackets describes no fault, because the applications must notice nothing.
+// losePackets drops 1% of all packets. It returns no fault, because the applications must not be affected.
 func losePackets(c *cluster, _ host, _ []host) []driver.Fault {
 	for _, h := range append([]host{clientHost}, c.hosts...) {
 		c.drop(h, "numgen random mod 100 == 0")
@@ -184,12 +184,13 @@ func (o outage) run(n *network) {
 	}
 }
 
-// The node sends the pop into a link that has just failed. TCP would deliver it after the repair.
+// A follower forwards a pop over a link that has just failed. TCP would deliver the pop after the repair, when its
+// client has already left.
 func TestUnsentPopTakesNoJob(t *testing.T) {
 	isolate(t, func(n *network) {
 		c := startCluster(n, 3, "")
 		master, others := c.roles()
-		for i, h := range others { // one of them sends on a connection that the master has opened, unless the master's ID is the highest
+		for i, h := range others { // one follower uses a connection that the master opened, unless the master has the highest ID
 			worker := c.connect(h)
 			c.ask(h, "DEL jobs")
 			c.cut(h, master, others[1-i])

@@ -66,7 +66,7 @@ func (l link) check(c *cluster, receiver host, took time.Duration) {
 	}
 }
 
-// Both followers have limited links, so the burst can only be as fast as they are.
+// Both followers have limited links, which therefore bound the speed of the burst.
 func TestBurst(t *testing.T) {
 	for _, l := range links {
 		t.Run(l.String(), func(t *testing.T) {

@@ -40,7 +40,7 @@ type network struct {
 	hosts []host
 }
 
-// workDir holds all files. A private file system covers it, so nothing reaches the disk.
+// workDir holds all files. A private tmpfs is mounted on it, so nothing is written to disk.
 const workDir = "/run"
 
 func newNetwork(t *testing.T) *network {
@@ -84,10 +84,10 @@ func (n *network) drop(h host, match string) {
 		"add rule ip faults input iif != lo %s drop", match)
 }
 
-// cutOneWay loses the packets from one host to another.
+// cutOneWay drops the packets from one host to another.
 func (n *network) cutOneWay(from, to host) { n.drop(to, "ip saddr "+from.ip()) }
 
-// cut loses the packets between one host and some others.
+// cut drops the packets between one host and some others, in both directions.
 func (n *network) cut(h host, others ...host) {
 	for _, other := range others {
 		n.cutOneWay(h, other)
