@@ -9,9 +9,8 @@ import (
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
-// WriteJUnit writes the summary as JUnit XML, the form that CI systems show: a suite for
-// each scenario, in it a failed case for each way to fail, or a case that passed if there
-// is none. A run that proves nothing is an error there, and not a failure.
+// WriteJUnit writes the summary as JUnit XML for CI systems. Each scenario is a suite with one failed case per failure
+// signature, or with a single passed case. Vacuous and inconclusive runs are reported as errors, not as failures.
 func (s *Summary) WriteJUnit(out io.Writer) error {
 	suites := junitSuites{Name: "understudy sim run", Time: fmt.Sprintf("%.3f", s.Real)}
 	for i := range s.Scenarios {
@@ -74,7 +73,7 @@ type junitProblem struct {
 	Text    string `xml:",chardata"`
 }
 
-// suite reports on one scenario.
+// suite returns the test suite for one scenario.
 func (s *Summary) suite(scenario int) junitSuite {
 	part := &s.Scenarios[scenario]
 	suite := junitSuite{
@@ -112,8 +111,8 @@ func (s *junitSuite) add(c junitCase) {
 	s.Cases = append(s.Cases, c)
 }
 
-// passedCase stands for all runs of a scenario in which none failed. If there was no
-// time for any, it is skipped.
+// passedCase returns the test case for a scenario without failures. The case is marked as skipped if no run was
+// started.
 func passedCase(p *ScenarioSummary) junitCase {
 	c := junitCase{Name: "every run passes", Class: p.Scenario, Time: fmt.Sprintf("%.3f", p.Took)}
 	if p.Runs == 0 {
@@ -122,8 +121,8 @@ func passedCase(p *ScenarioSummary) junitCase {
 	return c
 }
 
-// failedCase tells of one way to fail, with the cheapest run of this scenario. Its name
-// is the signature, which stays the same from campaign to campaign.
+// failedCase returns the test case for one failure, with the scenario's shortest failing run as the example. The case
+// is named after the signature, which is stable across campaigns.
 func (s *Summary) failedCase(f Failure, share Share) junitCase {
 	e := share.Example
 	var text strings.Builder

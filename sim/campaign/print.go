@@ -13,8 +13,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/cluster"
 )
 
-// Print writes the summary for people: a line for each scenario, what happened in all
-// of them, and a paragraph for each way to fail.
+// Print writes the summary as text: a line for each scenario, the totals, and a paragraph for each failure.
 func (s *Summary) Print(out io.Writer) {
 	if len(s.Scenarios) > 1 {
 		s.printScenarios(out)
@@ -44,7 +43,7 @@ func (s *Summary) printScenarios(out io.Writer) {
 	fmt.Fprintln(out)
 }
 
-// kinds returns those that occurred, and always that of a pass.
+// kinds returns the kinds of outcome that occurred. It always includes "pass".
 func (s *Summary) kinds() (list []string) {
 	for _, k := range Kinds() {
 		if k == check.Pass.String() || s.Verdicts[k] > 0 {
@@ -62,7 +61,7 @@ func (s *Summary) printTotals(out io.Writer) {
 	}
 	fmt.Fprintf(w, "runs\t%d%s\n", s.Runs, s.unfinished())
 	if s.Runs == 0 {
-		return // of nothing there is nothing to tell
+		return // all other totals are zero
 	}
 	fmt.Fprintf(w, "verdicts\t%s\n", s.verdicts())
 	if s.Repeated > 0 {
@@ -90,7 +89,8 @@ func (s *Summary) longestPause() string {
 	return text
 }
 
-// unfinished says how much was not run, and why.
+// unfinished returns a suffix with the planned number of runs and the reason for stopping, or "" for a complete
+// campaign.
 func (s *Summary) unfinished() string {
 	switch {
 	case s.End == Complete:
@@ -119,7 +119,7 @@ func (t *Totals) agreement() string {
 	return "all with the same trace"
 }
 
-// seconds rounds a number of seconds for reading.
+// seconds converts a number of seconds to a duration, rounded for display.
 func seconds(s float64) time.Duration {
 	return time.Duration(s * float64(time.Second)).Round(time.Second)
 }
@@ -132,8 +132,8 @@ func (t *Totals) faults() string {
 	return orNone(parts)
 }
 
-// fewMarks is how many marks that were not reached are named: a campaign that misses more
-// is not about them.
+// fewMarks is the most unreached marks that the summary lists. A campaign that misses more is probably not aiming for
+// full coverage.
 const fewMarks = 20
 
 func (s *Summary) printReached(out io.Writer) {
@@ -149,11 +149,10 @@ func (s *Summary) printReached(out io.Writer) {
 	}
 }
 
-// listWidth is how long a line of a list may become, beside the name of the list: so that
-// both have room in a terminal of 80 columns.
+// listWidth is the longest line of a list. It lets the list and its label fit into a terminal of 80 columns.
 const listWidth = 64
 
-// orNone joins the parts of a list, in as many lines as it takes.
+// orNone joins the parts of a list and wraps it at listWidth. It returns "none" for an empty list.
 func orNone[T ~string](parts []T) string {
 	if len(parts) == 0 {
 		return "none"
@@ -169,7 +168,7 @@ func orNone[T ~string](parts []T) string {
 	return list
 }
 
-// print writes one paragraph: how often, what, an example, and what to do next.
+// print writes a paragraph with the number of runs, the problems, an example, and the commands to investigate it.
 func (f Failure) print(out io.Writer) {
 	fmt.Fprintf(out, "\n%s in %s\n", strings.ToUpper(f.Kind), f.times())
 	for _, c := range groupProblems(f.Example.Problems()) {
@@ -185,7 +184,7 @@ func (f Failure) print(out io.Writer) {
 	}
 }
 
-// times says in how many runs of which scenarios it happened.
+// times describes how many runs of each scenario had the failure.
 func (f Failure) times() string {
 	var parts []string
 	for _, s := range f.Scenarios {
@@ -198,14 +197,14 @@ func (f Failure) times() string {
 	return fmt.Sprintf("%d %s (%s)", f.Runs, noun, strings.Join(parts, ", "))
 }
 
-// A problem stands for all of a run that have one signature: once a promise is broken it
-// often is again and again.
+// A problem groups the violations of one run that have the same signature. Once a guarantee is broken, the violation
+// often repeats.
 type problem struct {
 	first check.Violation
 	times int
 }
 
-// groupProblems takes those together that have one signature, in the order of the first of each.
+// groupProblems groups violations by signature, in the order of their first occurrence.
 func groupProblems(complaints []check.Violation) (list []problem) {
 	place := map[string]int{}
 	for _, c := range complaints {
@@ -220,7 +219,7 @@ func groupProblems(complaints []check.Violation) (list []problem) {
 	return list
 }
 
-// others says how many more there are, if any.
+// others returns a suffix with the number of further violations in the group, or "".
 func (c problem) others() string {
 	if c.times == 1 {
 		return ""
@@ -228,12 +227,11 @@ func (c problem) others() string {
 	return fmt.Sprintf(" (and %d more like it)", c.times-1)
 }
 
-// maxText is how much of a complaint is printed: enough to tell it from others.
-// Replaying the run shows all.
+// maxText limits the printed length of a violation. That is enough to identify it, and a replay shows the full text.
 const maxText = 400
 
-// OneLine prints a complaint in one line that is not too long, and that no terminal takes for
-// anything but text.
+// OneLine returns the first line of a violation, truncated if it is long. It replaces control characters, so the result
+// is safe to print on a terminal.
 func OneLine(c check.Violation) string {
 	text, _, _ := strings.Cut(c.String(), "\n")
 	text = strings.Map(func(r rune) rune {

@@ -10,7 +10,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// marked returns the summary of two runs, of which one reached some marks often.
+// marked returns the summary of two runs. The first run reaches each named mark several times.
 func marked(names ...string) *Summary {
 	s := NewSummary(Work{Scenarios: []Scenario{{Name: "a", Scenario: plan.Scenario{Name: "a"}}}, Seeds: 2})
 	var report cluster.Report

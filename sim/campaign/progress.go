@@ -9,15 +9,15 @@ import (
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
-// A Progress is how far a campaign is at one time.
+// A Progress is a snapshot of a running campaign.
 type Progress struct {
 	Summary  *Summary
 	Elapsed  time.Duration
 	Limit    time.Duration // as in [Runner]
-	Stopping bool          // runs that were begun are being finished
+	Stopping bool          // no new runs start, and the current runs are finishing
 }
 
-// String tells in one line what is known, first what matters most.
+// String describes the progress in one line, with the most important facts first.
 func (p Progress) String() string { return strings.Join(p.words(), "; ") }
 
 func (p Progress) words() []string {
@@ -33,7 +33,7 @@ func (p Progress) words() []string {
 	}
 }
 
-// failures counts what did not pass, by verdict.
+// failures describes the number of failed runs, by verdict.
 func (p Progress) failures() string {
 	var parts []string
 	for _, kind := range Kinds() {
@@ -47,7 +47,7 @@ func (p Progress) failures() string {
 	return strings.Join(parts, ", ")
 }
 
-// left says how much longer it takes if it goes on like this.
+// left estimates the remaining time at the current speed.
 func (p Progress) left() string {
 	if p.Stopping {
 		return "stopping"
@@ -60,8 +60,7 @@ func (p Progress) left() string {
 	return fmt.Sprintf("%v left", left.Round(time.Second))
 }
 
-// done returns which share of the campaign is over: of its runs or of its time, whichever
-// ends it first.
+// done returns the completed fraction of the campaign, by runs or by time, whichever is greater.
 func (p Progress) done() float64 {
 	share := float64(p.Summary.Runs) / float64(p.Summary.work.Len())
 	if p.Limit > 0 {
@@ -76,8 +75,7 @@ const (
 	maxBar = 30
 )
 
-// Bar draws the progress into one line of at most width characters: a bar, and as many
-// words as there is room for.
+// Bar formats the progress as one line of at most width characters: a bar, followed by as many facts as fit.
 func (p Progress) Bar(width int) string {
 	head := fmt.Sprintf("%3.0f%% ", 100*p.done())
 	room := width - len(head) - minBar
@@ -91,7 +89,7 @@ func (p Progress) Bar(width int) string {
 	return head + bar(p.done(), min(maxBar, width-len(head)-len(tail))) + tail
 }
 
-// bar draws a share in eighths of a character.
+// bar draws a fraction with a resolution of an eighth of a character.
 func bar(share float64, width int) string {
 	eighths := int(share * float64(8*width))
 	full := strings.Repeat("█", eighths/8)

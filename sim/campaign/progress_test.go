@@ -7,7 +7,7 @@ import (
 	"unicode/utf8"
 )
 
-// halfway is a progress of a campaign that has done 3 of 6 runs in a minute.
+// halfway returns the progress of a campaign that has finished 3 of 6 runs in a minute.
 func halfway() Progress {
 	sum := NewSummary(Work{Scenarios: make([]Scenario, 1), Seeds: 6, Shard: Shard{Of: 1}})
 	sum.Runs, sum.Simulated, sum.Answered = 3, 6000, 123456
@@ -45,7 +45,7 @@ func TestProgressTimeLeft(t *testing.T) {
 		{6, 10 * time.Minute, "1m0s left"},
 		{6, 90 * time.Second, "30s left"},
 		{0, 90 * time.Second, "30s left"},
-		{6, 30 * time.Second, "0s left"}, // what was begun is finished
+		{6, 30 * time.Second, "0s left"}, // the current runs finish after the limit
 	} {
 		g.Summary.work.Seeds, g.Limit = c.seeds, c.limit
 		if got := g.left(); got != c.want {

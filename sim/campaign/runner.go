@@ -13,31 +13,32 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// A Runner carries out the work of a campaign, many worlds at a time. How many, and how
-// fast they are, changes nothing in the summary of what ran.
+// A Runner executes the runs of a campaign in parallel. Neither the number of workers nor their speed affects the
+// results of the runs that finish.
 type Runner struct {
 	Work        Work
 	Workers     int
 	Environment cluster.Environment
-	Limit       time.Duration // of real time, after which no run is begun; 0: none
-	StopAfter   int           // runs that fail, after which no more are wanted; 0: run all
-	Repeat      float64       // share of the runs that are repeated
+	Limit       time.Duration // real time after which no new run starts; 0 means no limit
+	StopAfter   int           // number of failed runs after which to stop; 0 means no limit
+	Repeat      float64       // fraction of runs to repeat as a determinism check
 	Repeater    Repeater
 }
 
-// A Repeater carries plans out somewhere else, where what must not matter is different.
+// A Repeater runs plans a second time, usually in another process. Anything that differs there, such as memory
+// addresses, must not affect the trace.
 type Repeater interface {
 	// Hash returns the hash of the trace of a plan.
 	Hash(context.Context, plan.Plan) (uint64, error)
-	// Trace hands the trace of a plan to read, as [WriteTrace] writes it.
+	// Trace runs a plan and passes its trace to read, in the format of [WriteTrace].
 	Trace(ctx context.Context, p plan.Plan, read func(io.Reader) error) error
 }
 
-// InterruptTimeout is how long an interrupt waits for what cannot be told to end, such as
-// Porcupine.
+// InterruptTimeout is how long an interrupted campaign waits for work that cannot be canceled, such as the
+// linearizability check.
 const InterruptTimeout = 500 * time.Millisecond
 
-// Await returns what work comes to, or false if it does not end soon after ctx is over.
+// Await returns the result of work. It returns false if work is still running [InterruptTimeout] after ctx has ended.
 func Await[T any](ctx context.Context, work func() T) (result T, ended bool) {
 	done := make(chan T, 1)
 	go func() { done <- work() }()
@@ -54,20 +55,18 @@ func Await[T any](ctx context.Context, work func() T) (result T, ended bool) {
 	}
 }
 
-// maxAhead is how many runs may be done before their turn to be counted, while a slow
-// one is waited for.
+// maxAhead limits the number of later runs that may start while an earlier, slow run has not been counted yet.
 const maxAhead = 4096
 
-// Why a campaign stops early.
+// The reasons for which a campaign stops early.
 var (
 	errTimeUp = errors.New("the time limit was reached")
 	errEnough = errors.New("enough runs failed")
 )
 
-// Run carries out everything, and returns what it amounts to, with an error if the
-// campaign is [Broken]. It calls failed for each run that fails in a way that none did
-// before, and tick every so often, one at a time. Outcomes are counted in the order of the
-// work.
+// Run executes the campaign and returns its summary. It also returns an error if the campaign is [Broken]. Outcomes are
+// counted in the order of the work. Run calls failed for the first run with each failure signature, and calls tick at
+// the interval every. The callbacks never run concurrently.
 func (r Runner) Run(ctx context.Context, failed func(Outcome), every time.Duration, tick func(*Summary)) (*Summary, error) {
 	working, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
@@ -80,7 +79,7 @@ func (r Runner) Run(ctx context.Context, failed func(Outcome), every time.Durati
 	done := r.startWorkers(ctx, working, stop, turns)
 	ticker := time.NewTicker(every)
 	defer ticker.Stop()
-	next, early := 0, map[Run]Outcome{} // outcomes that came before their turn
+	next, early := 0, map[Run]Outcome{} // outcomes that wait for earlier runs to finish
 	interrupted, late := ctx.Done(), (<-chan time.Time)(nil)
 	for more := true; more; {
 		select {
@@ -102,7 +101,7 @@ func (r Runner) Run(ctx context.Context, failed func(Outcome), every time.Durati
 				delete(early, o.Run)
 				<-turns
 				if r.StopAfter > 0 && sum.Failing() >= r.StopAfter {
-					continue // that it was run at all depends on the machine
+					continue // whether this run was started depends on the machine's speed
 				}
 				if sum.Add(o) {
 					failed(o)
@@ -118,7 +117,7 @@ func (r Runner) Run(ctx context.Context, failed func(Outcome), every time.Durati
 	return sum, err
 }
 
-// end says why the work ended after so many runs.
+// end returns why the campaign ended, given the number of finished runs.
 func (r Runner) end(working context.Context, done int) (End, error) {
 	switch cause := context.Cause(working); {
 	case errors.Is(cause, errEnough):
@@ -134,9 +133,9 @@ func (r Runner) end(working context.Context, done int) (End, error) {
 	}
 }
 
-// startWorkers starts the workers. The reader of the outcomes takes one from turns for
-// each that it has counted. What was begun is finished, unless ctx is over: then nothing
-// more comes.
+// startWorkers starts the workers and returns their outcomes. It puts a token into turns for each run that it starts,
+// and the caller must remove one for each outcome that it counts. When working ends, no new run starts. When ctx ends,
+// the outcomes of unfinished runs are dropped as well.
 func (r Runner) startWorkers(ctx, working context.Context, stop context.CancelCauseFunc, turns chan<- struct{}) <-chan Outcome {
 	next := make(chan int)
 	done := make(chan Outcome)
@@ -173,7 +172,7 @@ func (r Runner) startWorkers(ctx, working context.Context, stop context.CancelCa
 	return done
 }
 
-// runOne does one run, and repeats it elsewhere if it is among those to be repeated.
+// runOne executes run i, and repeats it with the [Repeater] if [Repeats] selects it.
 func (r Runner) runOne(ctx context.Context, i int) (Outcome, error) {
 	run := r.Work.At(i)
 	defer func() {
@@ -196,12 +195,12 @@ func (r Runner) runOne(ctx context.Context, i int) (Outcome, error) {
 	return o, nil
 }
 
-// maxComparisons is how often the event is sought at which two runs part. Those that
-// differ only now and then may be equal when they are looked at.
+// maxComparisons limits the attempts to find the first event at which two runs differ. If nondeterminism is rare, the
+// two runs of one attempt may be identical.
 const maxComparisons = 4
 
-// repeat carries a plan out again and says how that differs from a run here whose trace
-// had that hash.
+// repeat runs a plan again with the Repeater. If the trace does not have the given hash, it returns a violation that
+// describes the difference.
 func repeat(ctx context.Context, env cluster.Environment, other Repeater, p plan.Plan, hash uint64) (*check.Violation, error) {
 	again, err := other.Hash(ctx, p)
 	if err != nil || again == hash {

@@ -16,7 +16,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// brief is a scenario that passes and is soon over.
+// brief is a short scenario that passes.
 const brief = `
 name: brief
 claim: Campaigns need runs to count.
@@ -27,7 +27,7 @@ network: {latency: 1ms}
 disk: {sync: 1ms}
 `
 
-// vacuous promises loss and hardly ever has any.
+// vacuous requests message loss at such a low rate that none occurs.
 const vacuous = `
 name: vacuous
 claim: A run in which the faults it asked for did not happen is not a pass.
@@ -38,7 +38,7 @@ network: {latency: 1ms, loss: 0.0000000001}
 disk: {sync: 1ms}
 `
 
-// briefCampaign has so many seeds of brief and of one that never passes.
+// briefCampaign returns a runner for some seeds of the scenarios brief and vacuous.
 func briefCampaign(t *testing.T, seeds int) Runner {
 	t.Helper()
 	work := Work{First: 1, Seeds: seeds, Shard: Shard{Of: 1}}
@@ -52,7 +52,7 @@ func briefCampaign(t *testing.T, seeds int) Runner {
 	return Runner{Work: work, Workers: 2, Repeater: honest{}}
 }
 
-// runAll returns the summary without the times, which differ.
+// runAll runs a campaign to its end, and returns the summary.
 func runAll(t *testing.T, r Runner) *Summary {
 	t.Helper()
 	sum, err := r.Run(t.Context(), func(Outcome) {}, time.Hour, func(*Summary) {})
@@ -74,7 +74,7 @@ func TestAnyNumberOfWorkers(t *testing.T) {
 	}
 	for _, enough := range []int{0, 3} {
 		if one, many := text(1, enough), text(7, enough); one != many {
-			t.Errorf("one worker says\n%s\nseven say\n%s", one, many)
+			t.Errorf("one worker printed\n%s\nseven workers printed\n%s", one, many)
 		}
 	}
 }
@@ -96,7 +96,7 @@ func TestLimit(t *testing.T) {
 	}
 }
 
-// honest is a repeater in this process.
+// honest repeats plans unchanged, in this process.
 type honest struct{}
 
 func (honest) Hash(_ context.Context, p plan.Plan) (uint64, error) {
@@ -111,7 +111,7 @@ func (honest) Trace(_ context.Context, p plan.Plan, read func(io.Reader) error) 
 	return read(&trace)
 }
 
-// restless is a repeater in which something else happens in plans of one seed.
+// restless changes the plans of one seed before it repeats them.
 type restless struct {
 	honest
 	seed sim.Seed
@@ -138,26 +138,26 @@ func TestRepeatDiffers(t *testing.T) {
 	r.Repeat, r.Repeater = 1, restless{seed: 2}
 	sum := runAll(t, r)
 	if sum.Repeated != 3 || sum.Verdict() != check.Violated || len(sum.Failures) != 1 {
-		t.Fatalf("%d runs were repeated, the verdict is %v, %d ways to fail", sum.Repeated, sum.Verdict(), len(sum.Failures))
+		t.Fatalf("%d runs were repeated, the verdict is %v, %d distinct failures", sum.Repeated, sum.Verdict(), len(sum.Failures))
 	}
 	f := sum.Failures[0]
 	if f.Kind != Nondeterminism || f.Seed != 2 || !strings.Contains(f.Texts[0], "two runs of the same plan diverge at event ") {
-		t.Errorf("it is told as %+v", f)
+		t.Errorf("the failure is reported as %+v", f)
 	}
 }
 
-// moody is a repeater that differs once and never again.
+// moody returns a wrong hash, but a correct trace. It imitates a difference that does not occur again.
 type moody struct{ honest }
 
 func (moody) Hash(context.Context, plan.Plan) (uint64, error) { return 7, nil }
 
-// A difference that is not seen again is reported all the same.
+// A difference is reported even if it cannot be reproduced.
 func TestRepeatDiffersOnce(t *testing.T) {
 	r := briefCampaign(t, 1)
 	r.Repeat, r.Repeater = 0.01, moody{}
 	sum := runAll(t, r)
 	if len(sum.Failures) != 2 || !strings.Contains(sum.Failures[0].Texts[0], "had the traces") {
-		t.Errorf("it is told as %+v", sum.Failures)
+		t.Errorf("the failure is reported as %+v", sum.Failures)
 	}
 }
 
@@ -183,7 +183,7 @@ func TestPanicNamesRun(t *testing.T) {
 	defer func() {
 		const want = "understudy sim replay brief --seed 1: "
 		if broken := fmt.Sprint(recover()); !strings.HasPrefix(broken, want) {
-			t.Errorf("it says %q, want %q", broken, want)
+			t.Errorf("the panic is %q, want %q", broken, want)
 		}
 	}()
 	_, _ = r.runOne(t.Context(), 0)

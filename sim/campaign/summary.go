@@ -14,18 +14,18 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// A Summary is what a campaign amounts to.
+// A Summary is the result of a campaign.
 type Summary struct {
 	End   End    `json:"end"`
-	Worst string `json:"verdict"` // what [Summary.Verdict] says in the end
+	Worst string `json:"verdict"` // the final result of [Summary.Verdict]
 	First uint64 `json:"firstSeed"`
 	Seeds int    `json:"seeds"` // as in [Work]
 	Shard string `json:"shard"`
 	Totals
 	Real    float64 `json:"realSeconds"`
 	SpeedUp float64 `json:"speedUp"` // simulated seconds per second
-	// NeverStruck are the kinds of fault that the scenarios ask for and that no run had: a
-	// campaign says nothing of them.
+	// NeverStruck lists the fault kinds that the scenarios request but that no run injected. The campaign has not
+	// tested them.
 	NeverStruck []plan.FaultKind  `json:"neverStruck"`
 	Scenarios   []ScenarioSummary `json:"scenarios"`
 	Failures    []Failure         `json:"failures"`
@@ -38,26 +38,25 @@ type Summary struct {
 // An End says why a campaign ended.
 type End string
 
-// The ends of a campaign.
+// The reasons for the end of a campaign.
 const (
-	Complete    End = "complete"        // everything was run
-	TimeUp      End = "time is up"      // so there is no telling how much would be run elsewhere
-	Enough      End = "enough failures" // as many runs failed as were asked for
-	Interrupted End = "interrupted"     // by the user or the machine
-	Broken      End = "could not go on" // for a reason that lies outside of the simulator
+	Complete    End = "complete"        // all runs were executed
+	TimeUp      End = "time is up"      // the number of runs then depends on the machine
+	Enough      End = "enough failures" // [Runner.StopAfter] was reached
+	Interrupted End = "interrupted"     // by a signal or a canceled context
+	Broken      End = "could not go on" // an error outside the simulator
 )
 
-// A ScenarioSummary is the share of one scenario in a campaign.
+// A ScenarioSummary has the totals of one scenario.
 type ScenarioSummary struct {
 	Scenario string `json:"scenario"`
 	Totals
-	Took float64 `json:"runSeconds"` // of one core, as far as it was not shared
+	Took float64 `json:"runSeconds"` // the sum of the real time of its runs
 }
 
-// Totals count what happened in runs.
+// Totals are statistics over a set of runs.
 type Totals struct {
-	// Fingerprint stands for the traces of all runs, in their order: equal fingerprints
-	// are equal runs.
+	// Fingerprint is a hash of the traces of all runs, in order. Equal fingerprints mean identical runs.
 	Fingerprint string         `json:"fingerprint"`
 	Runs        int            `json:"runs"`
 	Repeated    int            `json:"repeated"` // in another process
@@ -77,7 +76,7 @@ type Totals struct {
 	faultNames               []string       // in the order first seen
 	traces                   hash.Hash64
 	pauses                   cluster.Pauses
-	paused                   Run // the run with the longest pause beside a healthy majority
+	paused                   Run // the run with the longest pause while a majority was healthy
 }
 
 func newTotals() Totals {
@@ -119,13 +118,13 @@ func (t *Totals) addPauses(o Outcome) {
 	t.LongestPause, t.LongestPauseWithMajority = t.pauses.Longest.Seconds(), t.pauses.WithMajority.Seconds()
 }
 
-// Operations returns how many operations of clients ended.
+// Operations returns the number of client operations that have ended.
 func (t *Totals) Operations() int { return t.Answered + t.Failed + t.Unknown }
 
 // Failing returns how many runs did not pass.
 func (t *Totals) Failing() int { return t.Runs - t.Verdicts[check.Pass.String()] }
 
-// NewSummary returns the summary of work of which nothing has been done.
+// NewSummary returns an empty summary for some work.
 func NewSummary(w Work) *Summary {
 	s := &Summary{
 		First: uint64(w.First), Seeds: w.Seeds, Shard: w.Shard.String(),
@@ -137,8 +136,8 @@ func NewSummary(w Work) *Summary {
 	return s
 }
 
-// Add counts an outcome. Outcomes must come in the order of the work. It reports
-// whether the run failed in a way that none did before.
+// Add counts an outcome. Outcomes must be added in the order of the work. It reports whether the run failed with a new
+// signature.
 func (s *Summary) Add(o Outcome) (news bool) {
 	s.Totals.add(o)
 	part := &s.Scenarios[o.Scenario]
@@ -148,10 +147,10 @@ func (s *Summary) Add(o Outcome) (news bool) {
 	return !o.Passed() && s.failures.add(o, part.Scenario)
 }
 
-// Signatures returns in how many ways runs failed.
+// Signatures returns the number of distinct failure signatures.
 func (s *Summary) Signatures() int { return len(s.failures) }
 
-// Finish completes the summary of what took so long and ended so.
+// Finish completes the summary with the campaign's duration and the reason for its end.
 func (s *Summary) Finish(took time.Duration, end End) {
 	s.End = end
 	s.Real = took.Seconds()
@@ -161,8 +160,7 @@ func (s *Summary) Finish(took time.Duration, end End) {
 	s.Worst = s.Verdict().String()
 }
 
-// neverStruck returns the kinds of fault that were asked for in vain, in the order in which
-// they are explained.
+// neverStruck returns the fault kinds that were requested but never injected, in the order of [plan.Kinds].
 func (s *Summary) neverStruck() []plan.FaultKind {
 	asked := map[plan.FaultKind]bool{}
 	for _, scenario := range s.work.Scenarios {
@@ -173,8 +171,8 @@ func (s *Summary) neverStruck() []plan.FaultKind {
 	return slices.DeleteFunc(plan.Kinds(), func(k plan.FaultKind) bool { return !asked[k] || s.Faults[string(k)] > 0 })
 }
 
-// Verdict returns what the campaign is worth: as much as its worst run. One that was
-// kept from doing what it was asked for proves at most that something is wrong.
+// Verdict returns the worst verdict of any run. It is at best vacuous if nothing ran, and at best inconclusive if the
+// campaign was interrupted or broken.
 func (s *Summary) Verdict() check.Verdict {
 	switch {
 	case s.Runs == 0:
@@ -185,8 +183,8 @@ func (s *Summary) Verdict() check.Verdict {
 	return s.worst
 }
 
-// Marks counts the runs that reached each mark. All marks are in it, so that those at
-// zero show what the runs have not tested.
+// Marks counts the runs that reached each mark. It has an entry for every mark, so a zero shows what the runs have not
+// tested.
 type Marks map[string]int
 
 func newMarks() Marks {
@@ -213,42 +211,41 @@ func (m Marks) Unreached() (names []string) {
 	return names
 }
 
-// Nondeterminism is what is wrong with a run that was another one when it was repeated.
-// The checks judge one run at a time and cannot see it.
+// Nondeterminism is the kind of failure of a run whose repetition had a different trace. The other checks see only one
+// run, so they cannot detect it.
 const Nondeterminism = "nondeterminism"
 
-// An Outcome is what became of a run.
+// An Outcome is the result of a run.
 type Outcome struct {
 	Run
 	Report     cluster.Report
-	Took       time.Duration    // of real time
-	Repeated   bool             // the run was done again, in another process
-	Difference *check.Violation // how that one differed, if it did
+	Took       time.Duration    // in real time
+	Repeated   bool             // the run was repeated in another process
+	Difference *check.Violation // how the repetition differed, or nil
 }
 
-// NewOutcome returns the outcome of a run without those parts of its report that are
-// large and that no summary needs.
+// NewOutcome returns the outcome of a run. It drops the large parts of the report, which summaries do not need.
 func NewOutcome(r Run, report cluster.Report, took time.Duration) Outcome {
 	report.Judgement = check.HistoryResult{Verdict: report.Judgement.Verdict, Key: report.Judgement.Key}
 	report.Bands = nil
 	return Outcome{Run: r, Report: report, Took: took}
 }
 
-// Kinds lists what an outcome can be, from best to worst.
+// Kinds returns the kinds of outcome, from best to worst.
 func Kinds() []string {
 	return []string{check.Pass.String(), check.Vacuous.String(), check.Inconclusive.String(),
 		check.Violated.String(), Nondeterminism}
 }
 
-// FormatCount says how many runs are of a kind.
+// FormatCount formats a number of runs with their kind, as in "2 violations".
 func FormatCount(n int, kind string) string {
 	if kind == check.Violated.String() && n != 1 {
-		kind += "s" // the others are no nouns, or are not counted
+		kind += "s" // the other kinds have no plural
 	}
 	return fmt.Sprintf("%d %s", n, kind)
 }
 
-// Kind returns which of the [Kinds] the outcome is.
+// Kind returns the kind of the outcome, which is one of [Kinds].
 func (o Outcome) Kind() string {
 	if o.Difference != nil {
 		return Nondeterminism
@@ -256,7 +253,7 @@ func (o Outcome) Kind() string {
 	return o.Report.Verdict.String()
 }
 
-// Verdict returns what the run is worth.
+// Verdict returns the run's verdict. Nondeterminism counts as a violation.
 func (o Outcome) Verdict() check.Verdict {
 	if o.Difference != nil {
 		return check.Violated
@@ -264,11 +261,11 @@ func (o Outcome) Verdict() check.Verdict {
 	return o.Report.Verdict
 }
 
-// Passed reports whether nothing is wrong.
+// Passed reports whether the run passed.
 func (o Outcome) Passed() bool { return o.Verdict() == check.Pass }
 
-// Problems says what is wrong, first what matters most. Reasons for which a run would
-// prove nothing are in it like violations, under the name of the verdict.
+// Problems returns the reasons for which the run did not pass, the most important first. The reasons for a vacuous or
+// inconclusive verdict are included as violations, with the verdict as the name of the check.
 func (o Outcome) Problems() (list []check.Violation) {
 	if o.Difference != nil {
 		list = append(list, *o.Difference)
@@ -283,17 +280,16 @@ func (o Outcome) Problems() (list []check.Violation) {
 	return list
 }
 
-// problem is a reason for which the run would prove nothing.
+// problem formats the reason for a vacuous or inconclusive verdict as a violation.
 func (o Outcome) problem(v check.Verdict, text string) check.Violation {
 	return check.Violation{Check: v.String(), At: o.Report.Simulated, Text: text}
 }
 
-// Signature returns what an outcome that did not pass has in common with others that
-// probably have the same cause.
+// Signature returns a key that groups failed outcomes with probably the same cause. The outcome must not have passed.
 func (o Outcome) Signature() string { return o.Problems()[0].Signature() }
 
-// cheaper reports whether o is the better example of what is wrong: it has fewer events
-// or, for want of a difference, comes first.
+// cheaper reports whether o is the better example of a failure. It prefers fewer events, then the earlier scenario,
+// then the lower seed.
 func (o Outcome) cheaper(than Outcome) bool {
 	x, y := o.Report.Stats.Events, than.Report.Stats.Events
 	if x != y {
@@ -305,35 +301,34 @@ func (o Outcome) cheaper(than Outcome) bool {
 	return o.Seed < than.Seed
 }
 
-// A Failure is all runs that failed in the same way. Its example is the cheapest of
-// them: the one with the fewest events, and of these the one of the first scenario and
-// the lowest seed.
+// A Failure groups all runs that failed with the same signature. Its example is the run with the fewest events. Ties go
+// to the earlier scenario, and then to the lower seed.
 type Failure struct {
 	Signature string   `json:"signature"`
 	Kind      string   `json:"kind"` // one of [Kinds]
 	Runs      int      `json:"runs"`
 	Scenarios []Share  `json:"scenarios"`
-	Scenario  string   `json:"scenario"` // of the example, and so the following
+	Scenario  string   `json:"scenario"` // this and the following fields describe the example
 	Seed      uint64   `json:"seed"`
 	Events    uint64   `json:"events"`
 	Texts     []string `json:"texts"`
-	Replay    string   `json:"replay"`           // command that shows it again
-	Shrink    string   `json:"shrink,omitempty"` // command that finds out what it needs
+	Replay    string   `json:"replay"`           // the command that reproduces it
+	Shrink    string   `json:"shrink,omitempty"` // the command that minimizes its plan
 	Plan      string   `json:"plan,omitempty"`   // file that holds its plan, if one was written
 	Example   Outcome  `json:"-"`
 }
 
-// A Share says how many of the runs that failed were of one scenario.
+// A Share is the part of a [Failure] that belongs to one scenario.
 type Share struct {
 	Scenario string  `json:"scenario"`
 	Runs     int     `json:"runs"`
-	Example  Outcome `json:"-"` // the cheapest of them
+	Example  Outcome `json:"-"` // the run with the fewest events
 }
 
-// failures collects what failed, by signature and by scenario.
+// failures groups the failed runs by signature, and then by scenario.
 type failures map[string]map[int]*Share
 
-// add reports whether the signature is a new one.
+// add records a failed outcome, and reports whether its signature is new.
 func (f failures) add(o Outcome, scenario string) (first bool) {
 	signature := o.Signature()
 	shares := f[signature]
@@ -356,7 +351,7 @@ func (f failures) add(o Outcome, scenario string) (first bool) {
 // list returns the failures: the worst kind first, then the most frequent.
 func (f failures) list(w Work) []Failure {
 	list := make([]Failure, 0, len(f))
-	for signature, shares := range f { // any order: sorted below
+	for signature, shares := range f { // the order does not matter, because the list is sorted below
 		list = append(list, newFailure(w, signature, shares))
 	}
 	kinds := Kinds()
@@ -371,7 +366,7 @@ func (f failures) list(w Work) []Failure {
 
 func newFailure(w Work, signature string, shares map[int]*Share) Failure {
 	f := Failure{Signature: signature}
-	for _, s := range shares { // any order: sorted below, and the cheapest is one
+	for _, s := range shares { // the order does not matter: the shares are sorted below, and cheaper is a total order
 		f.Runs += s.Runs
 		f.Scenarios = append(f.Scenarios, *s)
 		if f.Example.Report.Stats.Events == 0 || s.Example.cheaper(f.Example) {
@@ -392,7 +387,7 @@ func newFailure(w Work, signature string, shares map[int]*Share) Failure {
 	return f
 }
 
-// SetPlanFile notes in which file the plan of the example of a failure is.
+// SetPlanFile records the path of the file with the plan of a failure's example.
 func (s *Summary) SetPlanFile(f *Failure, path string) {
 	f.Plan = path
 	if f.Shrink != "" {
@@ -400,8 +395,8 @@ func (s *Summary) SetPlanFile(f *Failure, path string) {
 	}
 }
 
-// FileName returns a name for the file that holds the plan of the example. It begins
-// with the check, and no other failure of the campaign has it.
+// FileName returns a file name for the plan of the example. It consists of the check's name and a hash of the
+// signature, so that each failure has its own file.
 func (f Failure) FileName() string {
 	rule, _, _ := strings.Cut(f.Signature, ":")
 	sum := fnv.New32a()

@@ -28,7 +28,7 @@ var twoScenarios = campaign.Work{
 	First: 1, Seeds: 4, Shard: campaign.Shard{Of: 1},
 }
 
-// outcome makes one of a run with so many events.
+// outcome returns the outcome of a run with the given number of events.
 func outcome(scenario int, seed sim.Seed, events uint64, v check.Verdict) campaign.Outcome {
 	return campaign.NewOutcome(campaign.Run{Scenario: scenario, Seed: seed}, cluster.Report{
 		Verdict: v, Hash: uint64(seed), Simulated: 10 * time.Second, Answered: 5, Stats: sim.Stats{Events: events},
@@ -47,7 +47,7 @@ func violation(scenario int, seed sim.Seed, events uint64, text string) campaign
 	return o
 }
 
-// mixed is a summary with something of everything.
+// mixed returns a summary with every kind of outcome.
 func mixed(t *testing.T) *campaign.Summary {
 	t.Helper()
 	s := campaign.NewSummary(twoScenarios)
@@ -73,12 +73,12 @@ func mixed(t *testing.T) *campaign.Summary {
 	}
 	s.Finish(4*time.Second, campaign.Complete)
 	if news != len(s.Failures) || news != s.Signatures() {
-		t.Errorf("%d failures were news, %d are listed", news, len(s.Failures))
+		t.Errorf("%d failures were reported as new, %d are listed", news, len(s.Failures))
 	}
 	return s
 }
 
-// Runs that fail in the same way are told once, with the cheapest of them.
+// Runs with the same signature are reported once, with the shortest run as the example.
 func TestCheapestExample(t *testing.T) {
 	s := mixed(t)
 	type line struct {
@@ -88,14 +88,14 @@ func TestCheapestExample(t *testing.T) {
 	}
 	want := []line{
 		{"nondeterminism", 1, "understudy sim run ./mine.yaml --seed 3 --seeds 1 --repeat 1"},
-		// Two runs are equally cheap: the one of the first scenario is shown.
+		// Two runs have the same number of events, so the run of the first scenario is shown.
 		{"violation", 3, "understudy sim replay calm --seed 2"},
 		{"violation", 1, "understudy sim replay calm --seed 3"},
 		{"inconclusive", 1, "understudy sim replay ./mine.yaml --seed 4"},
 		{"vacuous", 1, "understudy sim replay ./mine.yaml --seed 2"},
 	}
 	if len(s.Failures) != len(want) {
-		t.Fatalf("%d ways to fail, want %d: %+v", len(s.Failures), len(want), s.Failures)
+		t.Fatalf("%d distinct failures, want %d: %+v", len(s.Failures), len(want), s.Failures)
 	}
 	files := map[string]bool{}
 	for i, f := range s.Failures {
@@ -108,7 +108,7 @@ func TestCheapestExample(t *testing.T) {
 		t.Errorf("two failures have one file: %v", files)
 	}
 	if shares := s.Failures[1].Scenarios; len(shares) != 2 || shares[0].Runs != 2 || shares[1].Runs != 1 {
-		t.Errorf("3 runs of two scenarios are told as %+v", shares)
+		t.Errorf("3 runs of two scenarios are reported as %+v", shares)
 	}
 }
 
@@ -132,11 +132,11 @@ func TestVerdict(t *testing.T) {
 		}
 		s.Finish(time.Second, c.end)
 		if s.Verdict() != c.want {
-			t.Errorf("case %d is worth %v, want %v", i, s.Verdict(), c.want)
+			t.Errorf("case %d has the verdict %v, want %v", i, s.Verdict(), c.want)
 		}
 	}
 	if v := mixed(t).Verdict(); v != check.Violated {
-		t.Errorf("runs that differ when repeated are worth %v", v)
+		t.Errorf("runs that differ when repeated have the verdict %v", v)
 	}
 }
 
@@ -152,15 +152,15 @@ func TestFingerprint(t *testing.T) {
 		t.Error("two campaigns have one fingerprint")
 	}
 	if part := mixed(t).Scenarios[0]; part.Fingerprint != fingerprint(1, 2, 3, 4) {
-		t.Error("a scenario has another fingerprint in company than alone")
+		t.Error("a scenario's fingerprint depends on the other scenarios")
 	}
 }
 
-var rewrite = flag.Bool("rewrite", false, "write the golden files anew")
+var rewrite = flag.Bool("rewrite", false, "rewrite the golden files")
 
 func TestFaultsNeverSeen(t *testing.T) {
 	if got, want := mixed(t).NeverStruck, []plan.FaultKind{plan.RotSnapshot, plan.Wipe}; !slices.Equal(got, want) {
-		t.Errorf("only crashes struck, and never struck are said to have %v, want %v", got, want)
+		t.Errorf("the faults that were never injected are %v, want %v", got, want)
 	}
 	without := twoScenarios
 	without.Scenarios = slices.Clone(without.Scenarios)
@@ -169,11 +169,11 @@ func TestFaultsNeverSeen(t *testing.T) {
 	s.Add(outcome(0, 1, 1, check.Pass))
 	s.Finish(time.Second, campaign.Complete)
 	if slices.Contains(s.NeverStruck, plan.Wipe) {
-		t.Errorf("what was left out is said not to have struck: %v", s.NeverStruck)
+		t.Errorf("an excluded fault is reported as never injected: %v", s.NeverStruck)
 	}
 }
 
-// The golden files are what people, scripts and CI systems are shown.
+// The golden files hold the summary as text, as JSON and as JUnit XML.
 func TestSummaryForms(t *testing.T) {
 	s := mixed(t)
 	for _, tally := range []*campaign.Totals{&s.Totals, &s.Scenarios[0].Totals, &s.Scenarios[1].Totals} {
@@ -225,8 +225,8 @@ func TestJUnit(t *testing.T) {
 	if err := xml.Unmarshal(out.Bytes(), &got); err != nil {
 		t.Fatal(err)
 	}
-	// The first scenario has two violations; the other one of them, too, and a run that
-	// differs, besides one that is vacuous and one that is inconclusive.
+	// The first scenario has two violations. The second has one violation, a nondeterministic run, a vacuous run and an
+	// inconclusive run.
 	if got.Tests != 6 || got.Failures != 4 || got.Errors != 2 || len(got.Suites) != 2 {
 		t.Errorf("JUnit has %+v", got)
 	}

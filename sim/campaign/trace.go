@@ -14,15 +14,15 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// WriteTrace carries a plan out and writes each event in a line that [CompareTrace] reads: the
-// hash of the trace so far, in 16 hexadecimal digits, and the event in words.
+// WriteTrace runs a plan and writes one line per event, for [CompareTrace]. A line has the hash of the trace so far, in
+// 16 hexadecimal digits, followed by the text of the event.
 func WriteTrace(w io.Writer, stage cluster.Environment, p plan.Plan) error {
 	out := bufio.NewWriter(w)
 	stage.Run(p, hashedOnly(func(e *sim.Event) { fmt.Fprintf(out, "%016x %s\n", e.Hash, oneLine(e)) }))
 	return out.Flush()
 }
 
-// hashedOnly returns an observer that sees only what the hash of the trace covers.
+// hashedOnly returns an observer that receives only the events that the trace hash covers.
 func hashedOnly(f func(*sim.Event)) func(*sim.Event) {
 	return func(e *sim.Event) {
 		if e.Kind != sim.Shown {
@@ -31,12 +31,11 @@ func hashedOnly(f func(*sim.Event)) func(*sim.Event) {
 	}
 }
 
-// oneLine prints an event without the line breaks that a panic may have.
+// oneLine formats an event as one line. The text of a panic may contain line breaks.
 func oneLine(e *sim.Event) string { return strings.ReplaceAll(e.String(), "\n", " ") }
 
-// CompareTrace carries a plan out while it reads the trace of another run of it, and says
-// where they part. It returns nil if they are equal. The traces are compared as they
-// come; neither is held in memory.
+// CompareTrace runs a plan and compares its events with the trace of another run of that plan. It returns the first
+// difference, or nil if the traces are equal. Both traces are streamed, so neither is held in memory.
 func CompareTrace(stage cluster.Environment, p plan.Plan, other io.Reader) (*check.Violation, error) {
 	c := comparison{other: bufio.NewScanner(other)}
 	c.other.Buffer(nil, maxLineBytes)
@@ -51,13 +50,13 @@ func CompareTrace(stage cluster.Environment, p plan.Plan, other io.Reader) (*che
 	return c.found, nil
 }
 
-// maxLineBytes is more than any event has.
+// maxLineBytes is longer than the text of any event.
 const maxLineBytes = 64 << 20
 
-// A comparison reads the trace of another run along with this one.
+// A comparison reads the trace of another run in step with the current run.
 type comparison struct {
 	other *bufio.Scanner
-	seq   uint64 // of the event that is compared
+	seq   uint64 // the sequence number of the current event
 	found *check.Violation
 }
 
@@ -76,8 +75,7 @@ func (c *comparison) event(e *sim.Event) {
 	}
 }
 
-// diverge notes the first difference: an event of ours, and the line of the other trace
-// that should have been the same.
+// diverge records the first difference, given the current run's event and the corresponding line of the other trace.
 func (c *comparison) diverge(at time.Duration, ours, line string) {
 	_, theirs, _ := strings.Cut(line, " ")
 	if theirs == "" {
@@ -90,10 +88,10 @@ func (c *comparison) diverge(at time.Duration, ours, line string) {
 	c.found = &check.Violation{Check: Nondeterminism, At: at, Text: fmt.Sprintf("two runs of the same plan diverge at event %d: %s", c.seq, how)}
 }
 
-// theEnd stands for an event in a trace that has no more of them.
+// theEnd is shown in place of an event when one trace has ended before the other.
 const theEnd = "the end"
 
-// kindOf returns the kind of a printed event: what two events of one cause share.
+// kindOf extracts the kind from the text of an event. Differences with the same cause usually have the same kinds.
 func kindOf(event string) string {
 	if fields := strings.Fields(event); len(fields) > 3 {
 		return fields[3]

@@ -48,7 +48,7 @@ func traceOf(t *testing.T, p plan.Plan) *bytes.Buffer {
 func TestTracesEqual(t *testing.T) {
 	p := smallPlan(t)
 	if found, err := campaign.CompareTrace(cluster.Environment{}, p, traceOf(t, p)); found != nil || err != nil {
-		t.Errorf("a run parts from itself: %v, %v", found, err)
+		t.Errorf("a run diverges from its own trace: %v, %v", found, err)
 	}
 }
 
@@ -57,7 +57,7 @@ func TestTracesDiffer(t *testing.T) {
 	later := p
 	later.Strikes = append([]plan.Strike(nil), p.Strikes...)
 	later.Strikes[0].At += time.Millisecond
-	var first *sim.Event // that only p has
+	var first *sim.Event // the first event in which the plans differ
 	cluster.Run(p, func(e *sim.Event) {
 		if first == nil && e.Kind == sim.Paused {
 			copied := *e
@@ -69,14 +69,14 @@ func TestTracesDiffer(t *testing.T) {
 		t.Fatalf("a strike that comes later makes no difference: %v", err)
 	}
 	if found.At > p.Strikes[0].At+time.Millisecond || found.At < p.Strikes[0].At-time.Millisecond {
-		t.Errorf("they part at %v, the strike is at %v", found.At, p.Strikes[0].At)
+		t.Errorf("the traces diverge at %v, the strike is at %v", found.At, p.Strikes[0].At)
 	}
 	if number := fmt.Sprintf("diverge at event %d: ", first.Seq); !strings.Contains(found.Text, number) {
-		t.Errorf("it says %q, want %q: %v", found.Text, number, first)
+		t.Errorf("the text is %q, want %q: %v", found.Text, number, first)
 	}
 }
 
-// What an actor writes is in the hash of the trace, and not in its words.
+// The bytes that an actor writes are covered by the trace hash, but do not appear in the text of the event.
 func TestTracesDifferInHash(t *testing.T) {
 	p := smallPlan(t)
 	lines := strings.SplitAfter(traceOf(t, p).String(), "\n")

@@ -1,9 +1,9 @@
-// Package campaign is about many runs of the simulator: which ones, in which order, and
-// what they amount to.
+// Package campaign runs many simulations: it decides which runs to execute and in which order, and summarizes the
+// results.
 //
-// Results do not depend on the machine. A [Runner] uses as many cores as there are, and
-// hands the outcomes to a [Summary] in the order of the [Work], so that equal work makes an
-// equal summary, and the failure that is shown is the same one everywhere.
+// Results do not depend on the machine. A [Runner] executes runs in parallel, but passes the outcomes to a [Summary] in
+// the order of the [Work]. The same work therefore always produces the same summary, with the same example for each
+// failure.
 package campaign
 
 import (
@@ -18,35 +18,34 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// A Scenario is one of those that a campaign runs.
+// A Scenario is a scenario together with its name and weight in a campaign.
 type Scenario struct {
-	Name string // as its user calls it: a name or a path
+	Name string // the name or path that the user gave
 	plan.Scenario
-	// Weight is how many seeds it has for each one of others. Zero: one.
+	// Weight is how many runs the scenario gets for each seed of the campaign. Zero means one.
 	Weight int
 }
 
-// Work says which runs a campaign consists of. They take turns: the first seed of every
-// scenario, then the second of every scenario, so that a campaign that is cut short has
-// run each of them equally.
+// Work describes the runs of a campaign. The scenarios take turns: first seed 1 of every scenario, then seed 2, and so
+// on. A campaign that stops early has therefore covered all scenarios equally.
 type Work struct {
 	Scenarios []Scenario
 	First     sim.Seed
-	Seeds     int // of each scenario, those of other shards included; 0 has no end
+	Seeds     int // seeds per scenario, over all shards; 0 means unlimited
 	Shard     Shard
-	Program   string // how its user calls it, for commands to be pasted
+	Program   string // the binary as the user invoked it, for the commands in reports
 }
 
 // A Run is one seed of one scenario.
 type Run struct {
-	Scenario int // its place in [Work.Scenarios]
+	Scenario int // an index into [Work.Scenarios]
 	Seed     sim.Seed
 }
 
-// Endless reports whether the work has no end of its own.
+// Endless reports whether the number of seeds is unlimited.
 func (w Work) Endless() bool { return w.Seeds == 0 }
 
-// Len returns how many runs there are, which is a very large number if they are endless.
+// Len returns the number of runs, or math.MaxInt if the work is endless.
 func (w Work) Len() int {
 	if w.Endless() {
 		return math.MaxInt
@@ -54,7 +53,7 @@ func (w Work) Len() int {
 	return w.runsPerSeed() * ((w.Seeds - w.Shard.Index + w.Shard.Of - 1) / w.Shard.Of)
 }
 
-// runsPerSeed returns how many runs there are for each seed of a scenario without a weight.
+// runsPerSeed returns the number of runs in one turn of all scenarios.
 func (w Work) runsPerSeed() (runs int) {
 	for _, s := range w.Scenarios {
 		runs += max(s.Weight, 1)
@@ -62,7 +61,7 @@ func (w Work) runsPerSeed() (runs int) {
 	return runs
 }
 
-// At returns a run, counted from 0.
+// At returns the run with index i, counting from 0.
 func (w Work) At(i int) Run {
 	turn, i := i/w.runsPerSeed(), i%w.runsPerSeed()
 	seed := w.First + sim.Seed(w.Shard.Index+turn*w.Shard.Of)
@@ -76,27 +75,26 @@ func (w Work) At(i int) Run {
 	panic("the run index exceeds the number of runs in a turn")
 }
 
-// Plan returns what a run shall be.
+// Plan draws the plan for a run.
 func (w Work) Plan(r Run) plan.Plan { return plan.Draw(w.Scenarios[r.Scenario].Scenario, r.Seed) }
 
-// Repeats reports whether run i is among the share of runs that are done twice. These
-// are spread evenly, and the first run is always one of them unless the share is 0.
+// Repeats reports whether run i is executed twice, given the fraction of runs to repeat. Repeated runs are spread
+// evenly. The first run is always repeated unless the fraction is 0.
 func Repeats(i int, share float64) bool {
 	return share > 0 && (i == 0 || math.Floor(float64(i)*share) != math.Floor(float64(i-1)*share))
 }
 
-// A Shard is a part of a campaign: of every Of seeds, the one at Index. The shards of
-// one campaign have no seed in common and leave none out.
+// A Shard is a part of a campaign. Of each group of Of consecutive seeds, it runs the seed at Index. Together, the
+// shards run every seed exactly once.
 type Shard struct{ Index, Of int }
 
-// String prints s as [ParseShard] reads it.
+// String formats s in the form that [ParseShard] accepts.
 func (s Shard) String() string { return fmt.Sprintf("%d/%d", s.Index, s.Of) }
 
-// maxShards is more than there are machines for.
+// maxShards is far above any realistic number of machines.
 const maxShards = 1 << 20
 
-// ParseShard reads a shard such as 3/16. They are counted from 0, as the machines do
-// that number the jobs.
+// ParseShard parses a shard such as 3/16. Shards are numbered from 0, like the parallel jobs of CI systems.
 func ParseShard(text string) (Shard, error) {
 	index, of, _ := strings.Cut(text, "/")
 	s := Shard{}
@@ -114,8 +112,8 @@ func ParseShard(text string) (Shard, error) {
 	return s, nil
 }
 
-// Command returns a command of the simulator as a shell reads it. Program is how its user
-// calls it; if that is not known, it has its name.
+// Command returns a subcommand of 'understudy sim', quoted for a shell. Program is the binary as the user invoked it.
+// If it is empty, "understudy" is used.
 func Command(program, verb string, arguments ...string) string {
 	return ShellCommand(append([]string{cmp.Or(program, "understudy"), "sim", verb}, arguments...)...)
 }
@@ -129,11 +127,11 @@ func ShellCommand(words ...string) string {
 	return strings.Join(quoted, " ")
 }
 
-// Replay returns the command that shows a run again.
+// Replay returns the command that replays a run.
 func (w Work) Replay(r Run) string { return Command(w.Program, "replay", w.arguments(r)...) }
 
-// Reproduce returns the command that shows again what is wrong with an outcome. That a run is
-// not always the same one shows only where it is repeated.
+// Reproduce returns the command that reproduces the failure of an outcome. Nondeterminism shows only when a run is
+// repeated, so it needs 'sim run' instead of 'sim replay'.
 func (w Work) Reproduce(o Outcome) string {
 	if o.Difference != nil {
 		return Command(w.Program, "run", append(w.arguments(o.Run), "--seeds", "1", "--repeat", "1")...)
@@ -141,7 +139,7 @@ func (w Work) Reproduce(o Outcome) string {
 	return w.Replay(o.Run)
 }
 
-// Shrink returns the command that finds out what a failing run needs.
+// Shrink returns the command that minimizes the plan of a failing run.
 func (w Work) Shrink(r Run) string { return Command(w.Program, "shrink", w.arguments(r)...) }
 
 func (w Work) arguments(r Run) []string {
@@ -156,7 +154,7 @@ func (w Work) arguments(r Run) []string {
 	return list
 }
 
-// shellQuote returns a word as a shell reads it.
+// shellQuote quotes a word for a shell, if necessary.
 func shellQuote(word string) string {
 	plain := func(r rune) bool {
 		return r > 127 || (r >= '0' && r <= '9') || (r >= 'a' && r <= 'z') || (r >= 'A' && r <= 'Z') || strings.ContainsRune("-_./+:@%=,", r)

@@ -44,8 +44,7 @@ func TestWorkOrder(t *testing.T) {
 	}
 }
 
-// However often a scenario is run, campaigns that follow one another do not repeat
-// each other's runs.
+// Campaigns with consecutive ranges of seeds share no run, whatever the weights of their scenarios.
 func TestWeight(t *testing.T) {
 	seen := map[campaign.Run]bool{}
 	for _, first := range []sim.Seed{1, 4} {
