@@ -162,7 +162,7 @@ func (s *Store) refuseCaller(ops []Op) {
 }
 
 func diskFullResult(o *Op) Result {
-	result := Result{Code: OutOfMemory, Number: onDisk}
+	result := refusedResult(DiskFull)
 	if o.IsScript() {
 		var w reply.Writer
 		w.Error(refusalTexts[DiskFull])

@@ -67,6 +67,9 @@ func (c Command) IsWrite() bool {
 
 // An Op is one operation on one key, or on the keys of a store. Its Kind determines which fields are used. The other
 // fields are ignored.
+//
+// The comment of a field gives its own meaning. The encoding of operations is fixed, so some kinds store other data in
+// these fields. The comment of such a [Kind] names its constructor and accessors. Use those instead of the fields.
 type Op struct {
 	Kind Kind
 	If   Condition // for writes
@@ -99,8 +102,8 @@ type Op struct {
 	Refusal Code
 
 	Key   []byte
-	Value []byte
-	Args  [][]byte // for Do and scripts
+	Value []byte   // the bytes that the operation stores
+	Args  [][]byte // for Do: the name and the arguments of a Redis command
 	// Script is not encoded. It lets the router supply a text that a store lacks.
 	Script *Script
 	// Rules are the ACL rules of a script's user, one per line. Without them the script may call anything.
@@ -110,24 +113,23 @@ type Op struct {
 	Writer uint64
 
 	Delta  int64 // for Add
-	Offset int64 // for Range and Overwrite
-	Until  int64 // for Range
+	Offset int64 // for Range and Overwrite: the position in the value at which they begin
+	Until  int64 // for Range: the position in the value before which it ends
 	// TTL and ExpiresAt are for PutExpiring, in milliseconds. Exactly one of them is positive.
 	TTL, ExpiresAt int64
 
-	Expected []byte // for IfValue, and for scripts: see [Op.SetCensus]
-	Version  uint64 // for IfVersion and Require
-	Since    uint64 // for Require
+	Expected []byte // for IfValue: the value that the key must have
+	Version  uint64 // for IfVersion and Require: the version that the key must have
+	Since    uint64 // for Require: the stamp since which an absent key must have been absent
 
-	Limit int // for Scan; zero means MaxScanKeys, which is also the maximum
-	End   []byte
-	Match []byte
+	Limit int    // for Scan: the most keys to return; zero means MaxScanKeys, which is also the maximum
+	End   []byte // for Scan: the key before which it ends
+	Match []byte // for Scan: the pattern that keys must match
 	// Type, unless empty, limits a Scan to the keys that have this [TypeName]. Releases without [TypesLevel] ignore it.
-	// In a Delete or an Import, it is the event of the keyspace notification.
 	Type string
 	// Cursor, unless zero, makes a Scan begin at the key that it stands for, if that is later than Key and the store
 	// can find it: see [Cursor]. Older releases and commands in the log ignore it. From [LayoutLevel] on, the result
-	// has that key as its Value.
+	// reports that key: see [LocatedKey].
 	Cursor uint64
 }
 
@@ -177,8 +179,8 @@ const (
 	PutExpiring
 	// Do runs Args, a command of package redis: see [DoOp]. Value is its reply in the Redis protocol, in version 3 if
 	// RESP3 is set. The reply is an error if the code is [Failed], [TooLarge] or [Internal], and missing if it is
-	// [Aborted] or [OutOfMemory]. A blocking command that has found nothing is [Absent]. For a read-only command,
-	// Version is the version of its first key.
+	// [Aborted] or [OutOfMemory]. A blocking command that has found nothing is [Absent]: see
+	// [Result.ResolvedIDs]. For a read-only command, Version is the version of its first key.
 	Do
 	// Begin, as the first operation, makes a command a transaction. Its Key is any key of the others. If a Require
 	// fails, a reply does not fit, or an operation is over the budget, Internal or OutOfMemory, then that operation
@@ -197,8 +199,8 @@ const (
 	withheld
 
 	// Piece holds a part of an encoded command as Value, and Join runs that command and returns its results: see
-	// pieces.go. Each is the only operation of its command. Clients create them as needed. They need [LargeLevel]. The
-	// Limit of a Piece is the level that its command needs, if that is higher.
+	// pieces.go. Each is the only operation of its command. Clients create them as needed, with [PieceOp]. They need
+	// [LargeLevel].
 	Piece
 	Join
 
@@ -206,73 +208,70 @@ const (
 	// kind and the following ones need [ApplicationLevel].
 	Swap
 
-	// Eval runs the script whose hash is Value: see [Script.Op]. The first Limit of its Args are keys. Unless it is in
-	// a transaction, it is the only operation of its caller. The result's Value is the reply, as for a Do, and may be
-	// an error even if the code is OK. This kind and the following ones need [ApplicationLevel].
+	// Eval runs a script: see [Script.Op], [Op.ScriptHash], [Op.ScriptKeys], [Op.ScriptArgs] and [Op.SetCensus]. Unless
+	// it is in a transaction, it is the only operation of its caller. The result's Value is the reply, as for a Do, and
+	// may be an error even if the code is OK. The result also has [Result.DeniedCall], [Result.ListedReads] and
+	// [Result.ListedCalls]. This kind and the following ones need [ApplicationLevel].
 	Eval
 	// EvalReadOnly is an Eval of a script that must not write.
 	EvalReadOnly
-	// LoadScript keeps the text in Value, and FlushScripts drops all texts. FindScript returns as Value the text whose
-	// hash is Value, or [Absent]. Each is the only operation of its command.
+	// LoadScript keeps the text in Value, and FlushScripts drops all texts. FindScript returns a text as Value, or
+	// [Absent]: see [FindScriptOp]. Each is the only operation of its command.
 	LoadScript
 	FlushScripts
 	FindScript
 
-	// OpenEpoch begins the epoch of a new coordinator, at partition 0. Version is the term in which the coordinator's
-	// node leads that partition. It returns the epoch as Version, the [Result.CommittedSteps] and the
-	// [Result.Layout]; or [Mismatch] if a later term has opened one.
-	// This kind and the following ones need [KeyspaceLevel], and only the coordinator uses
-	// them.
+	// OpenEpoch begins the epoch of a new coordinator, at partition 0: see [OpenEpochOp]. It returns [Result.Epoch],
+	// [Result.CommittedSteps] and [Result.Layout], or [Mismatch] if a later term has opened an epoch. This kind and the
+	// following ones need [KeyspaceLevel], and only the coordinator uses them.
 	OpenEpoch
 	// Decide commits a round, at partition 0: see [Decision]. It is [Mismatch] if a later epoch is open. It is
-	// [Aborted] if some calls of the round must not run, and Values then holds the replies that they get instead.
+	// [Aborted] if some calls of the round must not run: see [Result.Objections].
 	Decide
 	// Step, as the first operation, locks the keys of the other operations and returns their results without changing
 	// anything: see [StepHeader]. The first step of a later round makes the changes if they are committed, and unlocks
-	// the keys. A step without other operations is a release, and does only that. A Step is [Mismatch] if the store has
-	// seen a later one, and [Aborted] if it has only acted as a release and has to be sent again as a later attempt.
+	// the keys: see [Result.Receivers]. A step without other operations is a release, and does only that. A Step is
+	// [Mismatch] if the store has seen a later one, and [Aborted] if it has only acted as a release and has to be sent
+	// again as a later attempt.
 	Step
-	// Try, as the first operation of a read, guesses the results that the other operations would have in a Step, after
-	// the Offset operations that were tried before. It is [Mismatch] if the replica has not tried exactly those. It
-	// returns the time in milliseconds of Unix time as Number. Without other operations, it also returns the [Result.Fence],
-	// the [Result.Layout], and as Version the number of [Store.CommittedSteps].
+	// Try, as the first operation of a read, guesses the results that the other operations would have in a Step: see
+	// [StepHeader.TryOp]. It is [Mismatch] if the replica has not tried exactly the operations that precede them. It
+	// returns [Result.Time]. Without other operations, it also returns [Result.Fence], [Result.Layout],
+	// [Result.HasPendingLayout] and [Result.CommittedPartitions].
 	Try
-	// Export returns as Value the whole content of Key, or [Absent]. Import stores such a content, which is divided
-	// among its Args.
+	// Export returns as Value the whole content of Key, or [Absent]. Import stores such a content. A [Program] creates
+	// both.
 	Export
 	Import
 
-	// OrderMessages follows the other operations of a Step whose round publishes: see [MessageOrder.Op]. It returns the
-	// stamp of its entry as Number. This kind and the following ones need [CorrectionLevel], and only the coordinator
-	// uses them. Their Key is a lock, and holds no value.
+	// OrderMessages follows the other operations of a Step whose round publishes: see [MessageOrder.Op] and
+	// [Result.MessageStamp]. This kind and the following ones need [CorrectionLevel], and only the coordinator uses
+	// them. Their Key is a lock, and holds no value.
 	OrderMessages
-	// ReserveTime makes Offset the last result of TIME in the partition, and returns the one before as Number.
+	// ReserveTime sets the last result of TIME in the partition: see [ReserveTimeOp] and [Result.LastTime].
 	ReserveTime
 
-	// ExportRange locks a range of keys for its round: see [KeyRange.Op]. It returns the [MovedKeys] that have to leave
-	// the partition as Value, and the number of all keys in the range as Number. If they exceed its limit, Next is the key
-	// before which it has stopped. Version is as for [GetNotifications].
-	// This kind and the following ones need [LayoutLevel], and only the coordinator uses them.
+	// ExportRange locks a range of keys for its round, and returns the keys that have to leave the partition: see
+	// [KeyRange.Op] and [Result.RangeExport]. This kind and the following ones need [LayoutLevel], and only the
+	// coordinator uses them.
 	ExportRange
 	// ImportKeys adds moved keys: see [ImportKeysOp]. It is [Mismatch] if the copy of a long value is incomplete.
 	ImportKeys
-	// SetLayout replaces the layout, and drops the keys of a range that have left: see [KeyRange.SetLayoutOp].
-	// Its Version, unless zero, is one more than the flags of the keyspace notifications.
+	// SetLayout replaces the layout, and drops the keys of a range that have left: see [KeyRange.SetLayoutOp] and
+	// [Op.WithNotifications].
 	SetLayout
-	// MeasureRange is a read that returns the Next which an ExportRange would have. Each byte of its Value is a database in
-	// which the first key of the range has a long value that has to leave. Number is one more than the number of keys in
-	// the whole range, and Version is their memory. The operation's Since, unless zero, is the running total of the bytes
-	// that clients may add to the range: see [Store.Admit]. This kind and the following ones run outside rounds, ignore
-	// locks, and are each the only operation of their command.
+	// MeasureRange is a read that finds out how far an ExportRange would get: see [KeyRange.MeasureOp] and
+	// [Result.RangeMeasurement]. This kind and the following ones run outside rounds, ignore locks, and are each the only
+	// operation of their command.
 	MeasureRange
-	// ExportPiece is a read that returns about Limit bytes of the encoded value of Key, from the position Offset on. Number
-	// is the position of the next piece, or zero after the last.
+	// ExportPiece is a read that returns a part of a long value: see [ExportPieceOp] and [Result.ValuePiece].
 	ExportPiece
 	// KeepPiece adds such a piece to an invisible copy: see [KeepPieceOp]. It is [Mismatch] unless the piece is the next.
 	KeepPiece
 
-	// SetNotifications makes Version the flags of the keyspace notifications, and GetNotifications returns them as Version.
-	// Each is the only operation of its caller. They need [StandaloneLevel].
+	// SetNotifications replaces the setting of keyspace notifications, and GetNotifications returns it: see
+	// [SetNotificationsOp] and [Result.Notifications]. Each is the only operation of its caller. They need
+	// [StandaloneLevel].
 	SetNotifications
 	GetNotifications
 )
@@ -315,7 +314,7 @@ func (o *Op) eachKey(yield func([]byte) bool) {
 			c.Keys.In(o.Args)(yield)
 		}
 	} else if o.IsScript() {
-		slices.Values(o.declaredKeys())(yield)
+		slices.Values(o.ScriptKeys())(yield)
 	} else if !o.Keyless() {
 		yield(o.Key)
 	}
@@ -445,23 +444,27 @@ const (
 	Misplaced
 )
 
-// A Result answers one operation.
+// A Result answers one operation. As in an [Op], the comment of a field gives its own meaning. A [Kind] that stores other
+// data in these fields names the accessors to use instead.
 type Result struct {
 	Code    Code
-	Type    collection.Type // for Exists: zero for a string
-	Steps   int32           // for Do: the work that it took
-	Number  int64
-	Version uint64 // the stamp of the key's last write; zero when it is absent
-	// Value is nil if there is no value. An empty value is not nil.
+	Type    collection.Type // for Exists: the type of the key; zero for a string
+	Steps   int32           // for Do and scripts: the work that it took
+	Number  int64           // the count, length or sum that the operation returns
+	Version uint64          // the stamp of the key's last write; zero when it is absent
+	// Value holds the bytes that the operation returns. It is nil if there is no value. An empty value is not nil.
 	Value  []byte
-	Keys   [][]byte // for Scan; for a Do that is Absent, [redis.Env.Resolved]; for a script, see [Op.ListReads]
+	Keys   [][]byte // for Scan: the keys found
 	Values [][]byte // for Scan with WithValues: one for each of Keys
-	// Next is the key at which a Scan continues, or nil at the end. For a script it reports the first call that its
-	// Rules denied: one byte for the reason, and then the name of the command, key or channel.
-	Next []byte
+	Next   []byte   // for Scan: the key at which it continues, or nil at the end
 
-	Expiring int64 // for Size
+	Expiring int64 // for Size: the number of keys that expire
 }
+
+func (r *Result) setResolvedIDs(ids [][]byte) { r.Keys = ids }
+
+// ResolvedIDs returns the [redis.Env.Resolved] of a [Do] that is [Absent]: the stream IDs with which to repeat an XREAD.
+func (r *Result) ResolvedIDs() [][]byte { return r.Keys }
 
 // A Code is the outcome of one operation. It is data, never an error: all replicas agree on it.
 type Code uint8

@@ -427,7 +427,7 @@ func decodeResult(outer *field.Reader) (result Result) {
 			result.Steps = int32(r.Int(math.MaxInt32))
 		}
 	}
-	result.nameRefusal()
+	result.decodeRefusal()
 	if result.Code == Failed || result.Code == TooLarge || result.Code == Internal {
 		result.Value = redis.Reword(result.Value)
 	}

@@ -62,7 +62,7 @@ type Events struct {
 
 // WithReceivers returns the encoded reply to a command, in which each PUBLISH and SPUBLISH reports how many subscribers
 // have received its message. There is one count for each of the command's messages. A release returns those replies as
-// the Values of its result.
+// [Result.Receivers].
 func WithReceivers(encoded []byte, messages []Event, counts []uint64) []byte {
 	if !slices.ContainsFunc(counts, func(n uint64) bool { return n > 0 }) || !slices.ContainsFunc(messages, Event.IsOrdered) {
 		return encoded
@@ -75,9 +75,9 @@ func WithReceivers(encoded []byte, messages []Event, counts []uint64) []byte {
 	for i, m := range messages {
 		start := len(w.Buf)
 		switch {
-		case m.countFor == inRound && len(r.Results) > 0 && len(r.Results[0].Values) < MaxScanKeys:
+		case m.countFor == inRound && len(r.Results) > 0:
 			w.Integer(int64(counts[i]))
-			r.Results[0].Values = append(r.Results[0].Values, w.Buf[start:])
+			r.Results[0].addReceivers(w.Buf[start:])
 		case counts[i] > 0 && m.countFor > 0 && m.countFor <= len(r.Results):
 			w.Integer(int64(counts[i]))
 			r.Results[m.countFor-1].Value = w.Buf[start:]

@@ -47,6 +47,9 @@ func (m *MessageOrder) Op(ranks []uint64) Op {
 	return Op{Kind: OrderMessages, Key: messageLock, Value: field.AppendUints(m.AppendTo(nil), ranksField, ranks)}
 }
 
+// messageOrder is the inverse of [MessageOrder.Op].
+func (o *Op) messageOrder() (m *MessageOrder, ranks []uint64, err error) { return decodeOrder(o.Value) }
+
 // ranksField follows the fields of a [MessageOrder] in the value of an [OrderMessages].
 const ranksField = 5
 
@@ -165,7 +168,7 @@ func (s *Store) mustWaitToPublish() bool {
 
 // orderMessages runs an [OrderMessages].
 func (s *Store) orderMessages(o *Op) Result {
-	order, ranks, err := decodeOrder(o.Value)
+	order, ranks, err := o.messageOrder()
 	if err != nil {
 		return Result{Code: Failed}
 	}
@@ -181,16 +184,8 @@ func (s *Store) orderMessages(o *Op) Result {
 	}
 	end := Event{Kind: OrderEnd, Order: order, Rank: lastRank}
 	s.events.Messages = field.Push(messages, end, s.pacer)
-	return Result{Code: OK, Number: int64(s.stamp)}
+	return messageStampResult(s.stamp)
 }
 
 // lastRank is the [Event.Rank] of an [OrderEnd].
 const lastRank = math.MaxUint32
-
-// Fence decodes the result of a [Try] without operations. All rounds before that step are over in the partition.
-func (r *Result) Fence() (step StepID) {
-	if len(r.Value) == stepIDBytes {
-		step = stepIDAt(r.Value)
-	}
-	return step
-}

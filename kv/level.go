@@ -105,8 +105,8 @@ func (c Command) Level() uint64 {
 		if c.Ops[i].ListReads {
 			level = max(level, CorrectionLevel)
 		}
-		if c.Ops[i].Kind == Piece && c.Ops[i].Limit > 0 {
-			level = max(level, uint64(min(c.Ops[i].Limit, Level)))
+		if c.Ops[i].Kind == Piece {
+			level = max(level, c.Ops[i].pieceLevel())
 		}
 		if c.Ops[i].Kind != Do {
 			continue

@@ -113,7 +113,7 @@ func (s *Store) lock(ops []Op, time int64) {
 			s.removeAllExpired()
 		}
 		if ops[i].Kind == ExportRange {
-			s.locks.keyRange = new(ops[i].keyRange())
+			s.locks.keyRange = new(ops[i].KeyRange())
 			s.removeAllExpired()
 		}
 		for key := range ops[i].Keys() {

@@ -10,7 +10,7 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// While the partition count changes, each round of the coordinator moves one range of keys. This file holds the
+// While the partition count changes, each round of the coordinator moves one range of keys. This file runs the
 // operations of such a round. docs/internals/partitions.md explains the protocol.
 
 // A KeyRange holds the keys from From (inclusive) to Until (exclusive), in all databases. An empty Until means no end.
@@ -19,34 +19,6 @@ type KeyRange struct{ From, Until string }
 // Holds reports whether a key lies in the range.
 func (k KeyRange) Holds(key []byte) bool {
 	return string(key) >= k.From && (k.Until == "" || string(key) < k.Until)
-}
-
-func (k KeyRange) args() [][]byte { return [][]byte{[]byte(k.From), []byte(k.Until)} }
-
-// Op returns the [MeasureRange] or [ExportRange] for placing the range by a partition count. Bytes limits the memory of
-// the keys that leave each database.
-func (k KeyRange) Op(kind Kind, partitions, bytes int) Op {
-	return Op{Kind: kind, Args: k.args(), Offset: int64(partitions), Limit: bytes}
-}
-
-// SetLayoutOp returns the [SetLayout] that completes the move of the range.
-func (k KeyRange) SetLayoutOp(l ring.Layout) Op {
-	return Op{Kind: SetLayout, Args: k.args(), Value: l.AppendTo(nil)}
-}
-
-// keyRange returns the range of a valid operation that has one.
-func (o *Op) keyRange() KeyRange { return KeyRange{string(o.Args[0]), string(o.Args[1])} }
-
-// hasValidRange checks a [MeasureRange], [ExportRange] or [SetLayout].
-func (o *Op) hasValidRange() bool {
-	if len(o.Args) != 2 || max(len(o.Args[0]), len(o.Args[1])) > MaxKeyBytes {
-		return false
-	}
-	if o.Kind == SetLayout {
-		l, ok := ring.DecodeLayout(o.Value)
-		return ok && l.Number > 0
-	}
-	return o.Offset >= 1 && o.Offset <= ring.Slots
 }
 
 const (
@@ -68,7 +40,7 @@ func (s *Store) isLong(r *record) bool { return r.memoryBytes() > s.scale.Bytes(
 // limitRange returns the records of an operation's range. If they exceed its limit, it returns only the first ones, and
 // the key that follows them. The first key of the range always fits, and no other key has a long value that leaves.
 func (s *Store) limitRange(o *Op) (records []dbRecord, next []byte) {
-	keys, after := o.keyRange(), ring.Layout{Count: int(o.Offset)}
+	keys, after := o.KeyRange(), ring.Layout{Count: o.nextPartitions()}
 	for db, t := range &s.tables {
 		if t == nil {
 			continue
@@ -85,7 +57,7 @@ func (s *Store) limitRange(o *Op) (records []dbRecord, next []byte) {
 			if leaves {
 				bytes += r.memoryBytes()
 			}
-			fits := bytes <= o.Limit && !(leaves && s.isLong(r))
+			fits := bytes <= o.byteLimit() && !(leaves && s.isLong(r))
 			if !fits && r.key != keys.From {
 				keys.Until = r.key
 				next = []byte(r.key)
@@ -101,25 +73,23 @@ func (s *Store) limitRange(o *Op) (records []dbRecord, next []byte) {
 // measureRange runs a [MeasureRange].
 func (s *Store) measureRange(o *Op) Result {
 	records, next := s.limitRange(o)
-	keys, bytes := s.measureRest(o.keyRange())
-	result := Result{Code: OK, Next: next, Number: 1 + int64(keys), Version: uint64(bytes)}
-	if o.Since != 0 && s.throttle.credit <= 0 {
-		result.Values = [][]byte{{1}}
-	}
-	s.throttle.grant(o.keyRange(), o.Since)
+	keys, bytes := s.measureRest(o.KeyRange())
+	m := RangeMeasurement{Next: next, Keys: keys, Bytes: bytes, Counted: true}
+	m.UsedAllowance = o.allowance() != 0 && s.throttle.credit <= 0
+	s.throttle.grant(o.KeyRange(), o.allowance())
 	for _, r := range records {
 		if r.leaves && s.isLong(r.record) {
-			result.Value = append(result.Value, r.db)
+			m.LongIn = append(m.LongIn, r.db)
 		}
 	}
-	return result
+	return m.result()
 }
 
 // exportRange runs an [ExportRange].
 func (s *Store) exportRange(o *Op) Result {
 	records, next := s.limitRange(o)
-	result := Result{Code: OK, Next: next, Number: int64(len(records)), Version: uint64(s.events.flags)}
-	result.Value = field.GrowLong(result.Value, s.estimateExport(records), nil)
+	export := RangeExport{Next: next, Keys: len(records), Notifications: s.events.flags}
+	export.Moved = field.GrowLong(export.Moved, s.estimateExport(records), nil)
 	var buffer []byte
 	for _, r := range records {
 		if !r.leaves {
@@ -132,8 +102,9 @@ func (s *Store) exportRange(o *Op) Result {
 			moved.Value = buffer
 		}
 		s.copied(8*bytesPerStep + len(moved.Value))
-		result.Value = moved.AppendTo(result.Value)
+		export.Moved = moved.AppendTo(export.Moved)
 	}
+	result := export.result()
 	if result.bytes() > s.env.ReplyBytes {
 		return Result{Code: TooLarge}
 	}
@@ -169,7 +140,7 @@ func appendSized(b, content []byte) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(content))), content...)
 }
 
-// MovedKeys yields the keys in the Value of an [ExportRange]. They alias it. Malformed bytes end the sequence.
+// MovedKeys yields the keys in a [RangeExport.Moved]. They alias its bytes. Malformed bytes end the sequence.
 func MovedKeys(encoded []byte) iter.Seq[MovedKey] {
 	return func(yield func(MovedKey) bool) {
 		for r := (stateReader{rest: encoded}); len(r.rest) > 0; {
@@ -181,22 +152,9 @@ func MovedKeys(encoded []byte) iter.Seq[MovedKey] {
 	}
 }
 
-// ImportKeysOp returns the [ImportKeys] of a series of encoded [MovedKey]s.
-func ImportKeysOp(encoded []byte) Op { return Op{Kind: ImportKeys, Args: chunksOf(encoded)} }
-
-func chunksOf(b []byte) [][]byte { return slices.Collect(slices.Chunk(b, MaxValueBytes)) }
-
-// joinArgs is the inverse of chunksOf. The result may alias the operation.
-func (s *Store) joinArgs(o *Op) []byte {
-	if len(o.Args) == 1 {
-		return o.Args[0]
-	}
-	return joinChunks(o.Args, s.pacer)
-}
-
 // importKeys runs an [ImportKeys]. A move is not a write, so it keeps the versions and records no change.
 func (s *Store) importKeys(o *Op) Result {
-	for m := range MovedKeys(s.joinArgs(o)) {
+	for m := range MovedKeys(o.imported(s.pacer)) {
 		s.pace(stepsPerOperation)
 		isStaged := len(m.Value) == 0
 		if isStaged && !s.staged.isComplete(m) {
@@ -229,24 +187,24 @@ func (s *Store) setLayout(o *Op) Result {
 	if s.dry {
 		return Result{Code: OK}
 	}
-	s.place.layout, _ = ring.DecodeLayout(o.Value)
+	s.place.layout = o.Layout()
 	s.place.changedAt = s.stamp
 	s.staged = staging{}
 	s.throttle.renewed = true
 	if !s.place.layout.Changing() {
 		s.throttle = throttle{}
 	}
-	if o.Version != 0 {
-		s.setNotifications(o.Version - 1)
+	if flags, ok := o.copiedNotifications(); ok {
+		s.setNotifications(flags)
 	}
 	for _, t := range &s.tables {
 		if t != nil {
-			s.dropForeign(t, o.keyRange())
+			s.dropForeign(t, o.KeyRange())
 		}
 	}
 	s.advanceTallies()
 	if s.events.recording {
-		s.events.Changes = append(s.events.Changes, Event{Kind: Moved, Payload: slices.Clone(o.Value)})
+		s.events.Changes = append(s.events.Changes, o.movedEvent())
 	}
 	if s.observeAll != nil {
 		s.observeAll()
@@ -299,8 +257,7 @@ func (s *Store) PendingLayout() ring.Layout {
 	c, _ := DecodeCommand(s.participant.pending)
 	for i := range c.Ops {
 		if c.Ops[i].Kind == SetLayout {
-			l, _ := ring.DecodeLayout(c.Ops[i].Value)
-			return l
+			return c.Ops[i].Layout()
 		}
 	}
 	return ring.Layout{}

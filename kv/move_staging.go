@@ -58,11 +58,11 @@ func (s *Store) exportPiece(o *Op) Result {
 	if c != nil {
 		kind, length = c.Type(), c.Len()
 	}
-	if o.Offset < 0 || o.Offset > int64(length) {
+	if position := o.piecePosition(); position < 0 || position > int64(length) {
 		return Result{Code: Mismatch}
 	}
 	var piece []byte
-	at, limit := int(o.Offset), min(max(o.Limit, 1), MaxValueBytes)
+	at, limit := int(o.piecePosition()), min(max(o.byteLimit(), 1), MaxValueBytes)
 	if at == 0 {
 		piece = append(binary.AppendUvarint(nil, uint64(r.expires)), byte(kind))
 	}
@@ -84,34 +84,26 @@ func (s *Store) exportPiece(o *Op) Result {
 	if len(piece) > s.env.ReplyBytes {
 		return Result{Code: TooLarge}
 	}
-	result := Result{Code: OK, Value: piece, Version: s.versionOf(r)}
+	exported := ValuePiece{Bytes: piece, Version: s.versionOf(r)}
 	if at < length {
-		result.Number = int64(at)
+		exported.Next = int64(at)
 	}
-	return result
-}
-
-// KeepPieceOp returns the [KeepPiece] for the result of an [ExportPiece] that was read under a layout.
-func KeepPieceOp(export *Op, result *Result, layoutNumber uint64) Op {
-	return Op{
-		Kind: KeepPiece, DB: export.DB, Key: export.Key, Offset: export.Offset,
-		Args: chunksOf(result.Value), Until: result.Number, Version: result.Version, Since: layoutNumber,
-	}
+	return exported.result()
 }
 
 // stagePiece runs a [KeepPiece]. A late piece must neither change what a pending step relies on, nor stay for ever
 // because its key has moved.
 func (s *Store) stagePiece(o *Op) Result {
-	v := &s.staged.values[o.DB]
-	continues := s.staged.key == string(o.Key) && v.version == o.Version && v.next == o.Offset
+	v, piece := &s.staged.values[o.DB], o.keptPiece()
+	continues := s.staged.key == string(o.Key) && v.version == piece.version && v.next == piece.position
 	isMoving := s.locks.keyRange != nil && s.participant.pending != nil
-	if isMoving || o.Since < s.place.layout.Number || o.Until < 0 || (o.Offset != 0 && !continues) {
+	if isMoving || piece.layoutNumber < s.place.layout.Number || piece.next < 0 || (piece.position != 0 && !continues) {
 		return Result{Code: Mismatch}
 	}
-	if o.Offset == 0 {
+	if piece.position == 0 {
 		s.staged.begin(o.DB, o.Key)
 	}
-	s.staged.add(o.DB, o.Version, o.Until, joinChunks(o.Args, s.pacer))
+	s.staged.add(o.DB, piece.version, piece.next, joinChunks(piece.chunks, s.pacer))
 	return Result{Code: OK}
 }
 

@@ -34,9 +34,9 @@ func TestStoresCountWhatAChangeHasYetToPass(t *testing.T) {
 
 func checkRest(t *testing.T, c *client, rest KeyRange) {
 	t.Helper()
-	got := c.decode(c.store.Read(Command{Ops: []Op{rest.Op(MeasureRange, 2, 0)}}.AppendTo(nil))).Results[0]
-	if keys, bytes := countRange(c.store, rest); got.Number != 1+int64(keys) || got.Version != uint64(bytes) {
-		t.Fatalf("%q has %d keys and %d bytes, but the store counts %d and %d", rest, keys, bytes, got.Number-1, got.Version)
+	got := c.decode(c.store.Read(Command{Ops: []Op{rest.Op(MeasureRange, 2, 0)}}.AppendTo(nil))).Results[0].RangeMeasurement()
+	if keys, bytes := countRange(c.store, rest); !got.Counted || got.Keys != keys || got.Bytes != bytes {
+		t.Fatalf("%q has %d keys and %d bytes, but the store counts %d and %d", rest, keys, bytes, got.Keys, got.Bytes)
 	}
 }
 

@@ -49,7 +49,7 @@ func (p *pair) prepare(keys KeyRange) Code {
 	if keys.Until == "" {
 		p.layout = ring.Layout{Number: p.layout.Number, Count: 2}
 	}
-	exported := p.step(0, 1, keys.Op(ExportRange, 2, 1<<20))[0].Value
+	exported := p.step(0, 1, keys.Op(ExportRange, 2, 1<<20))[0].RangeExport().Moved
 	p.step(1, 1, keys.Op(ExportRange, 2, 1<<20))
 	p.step(0, 2, keys.SetLayoutOp(p.layout))
 	return p.step(1, 2, ImportKeysOp(exported), keys.SetLayoutOp(p.layout))[0].Code
@@ -68,7 +68,7 @@ func (p *pair) release(commit bool) {
 }
 
 func (c *client) exported(key string) Result {
-	return c.decode(c.store.Read(Command{Ops: []Op{{Kind: ExportPiece, Key: []byte(key), Limit: MaxValueBytes}}}.AppendTo(nil))).Results[0]
+	return c.decode(c.store.Read(Command{Ops: []Op{ExportPieceOp(0, []byte(key), 0, MaxValueBytes)}}.AppendTo(nil))).Results[0]
 }
 
 func TestAMoveKeepsValueDeadlineAndVersion(t *testing.T) {
@@ -177,11 +177,11 @@ func TestALongValueMovesOnlyWithACurrentCopy(t *testing.T) {
 			p := newPair(t, lines...)
 			source, destination := p.stores[0], p.stores[1]
 			want := source.exported(leavingKey)
-			export := Op{Kind: ExportPiece, Key: []byte(leavingKey), Limit: 1 << 20}
-			for more := true; more; more = export.Offset != 0 {
+			for position, more := int64(0), true; more; more = position != 0 {
+				export := ExportPieceOp(0, []byte(leavingKey), position, 1<<20)
 				piece := source.decode(source.store.Read(Command{Ops: []Op{export}}.AppendTo(nil))).Results[0]
 				destination.logs("ok", KeepPieceOp(&export, &piece, 0))
-				export.Offset = piece.Number
+				position = piece.ValuePiece().Next
 			}
 			if destination.store.Len() != 0 || destination.store.MemoryBytes() < len(long) {
 				t.Fatalf("the copy shows as %d keys of %d bytes", destination.store.Len(), destination.store.MemoryBytes())
@@ -218,8 +218,8 @@ func TestARangeEndsAtItsLimit(t *testing.T) {
 		{from: "e", limit: 0},
 	} {
 		query := Command{Ops: []Op{KeyRange{From: test.from}.Op(MeasureRange, 2, test.limit)}}
-		got := c.decode(c.store.Read(query.AppendTo(nil))).Results[0]
-		if string(got.Next) != test.next || string(got.Value) != test.long {
+		got := c.decode(c.store.Read(query.AppendTo(nil))).Results[0].RangeMeasurement()
+		if string(got.Next) != test.next || string(got.LongIn) != test.long {
 			t.Errorf("%+v: got %v", test, got)
 		}
 	}

@@ -22,7 +22,7 @@ const (
 // A throttle limits what clients add to the keys that a change has yet to pass.
 type throttle struct {
 	keys    KeyRange
-	granted uint64 // the Since of the last MeasureRange; zero if nothing is limited
+	granted uint64 // the allowance of the last MeasureRange; zero if nothing is limited
 	credit  int    // the bytes that are left; negative after a long command
 
 	renewed bool // the change has made progress since until was set
@@ -41,9 +41,6 @@ func (t *throttle) grant(keys KeyRange, total uint64) {
 	}
 	t.keys, t.granted = keys, total
 }
-
-// HasUsedAllowance reports whether the store that answered a [MeasureRange] had no allowance left before it.
-func (r *Result) HasUsedAllowance() bool { return len(r.Values) > 0 }
 
 // Throttles reports whether clients have used up their allowance during a change of the partition count. Now is the
 // caller's monotonic time.

@@ -10,8 +10,7 @@ import (
 func newThrottled(t *testing.T) (c *client, grant func(total uint64)) {
 	c = newPair(t).stores[0]
 	grant = func(total uint64) {
-		o := KeyRange{From: "m"}.Op(MeasureRange, 2, 0)
-		o.Since = total
+		o := KeyRange{From: "m"}.MeasureOp(2, 0, total)
 		c.store.Read(Command{Ops: []Op{o}}.AppendTo(nil))
 	}
 	grant(1)

@@ -15,6 +15,29 @@ import (
 //
 // A notification never waits for another partition: the marks of a move already order the events of each key.
 
+// SetNotificationsOp returns the [SetNotifications] that replaces the setting.
+func SetNotificationsOp(flags notify.Flags) Op {
+	return Op{Kind: SetNotifications, Version: uint64(flags)}
+}
+
+// notifications is the inverse of [SetNotificationsOp].
+func (o *Op) notifications() notify.Flags { return notify.Flags(o.Version) }
+
+// notificationsResult returns the result of a [GetNotifications].
+func notificationsResult(flags notify.Flags) Result { return Result{Code: OK, Version: uint64(flags)} }
+
+// Notifications decodes the result of a [GetNotifications].
+func (r *Result) Notifications() notify.Flags { return notify.Flags(r.Version) }
+
+// withEvent returns a [Delete] or an [Import] that publishes the given event, because it does the work of another command.
+func (o Op) withEvent(event string) Op {
+	o.Type = event
+	return o
+}
+
+// event is the inverse of [Op.withEvent].
+func (o *Op) event() string { return o.Type }
+
 // notify publishes an event of a key in the selected database.
 func (k *keyspace) notify(event string, key []byte) {
 	if k.events.flags != 0 {
@@ -62,7 +85,7 @@ func (k *keyspace) notifyWrite(o *Op) {
 		k.notify("set", o.Key)
 		k.notify("expire", o.Key)
 	case Delete:
-		k.notify(cmp.Or(o.Type, "del"), o.Key)
+		k.notify(cmp.Or(o.event(), "del"), o.Key)
 	case Add:
 		k.notify("incrby", o.Key)
 	case Append:
@@ -96,9 +119,9 @@ func (k redisKeyspace) Notify(db uint8, event string, key []byte) {
 }
 
 // setNotifications runs a [SetNotifications]. It cannot fail, so a dry run does nothing.
-func (s *Store) setNotifications(flags uint64) Result {
+func (s *Store) setNotifications(flags notify.Flags) Result {
 	if !s.dry {
-		s.events.flags = notify.Flags(flags) & notify.All
+		s.events.flags = flags & notify.All
 	}
 	return Result{Code: OK}
 }

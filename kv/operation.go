@@ -228,9 +228,9 @@ func (s *Store) runOne(o *Op) Result {
 	case KeepPiece:
 		return s.stagePiece(o)
 	case SetNotifications:
-		return s.setNotifications(o.Version)
+		return s.setNotifications(o.notifications())
 	case GetNotifications:
-		return Result{Code: OK, Version: uint64(s.events.flags)}
+		return notificationsResult(s.events.flags)
 	}
 	switch old := s.find(o.Key); {
 	case o.Kind == PutExpiring && o.TTL > math.MaxInt64-s.clock:
@@ -285,7 +285,7 @@ func (s *Store) evaluate(command *redis.Command, o *Op) Result {
 	}
 	result := Result{Code: outcomeCodes[outcome], Value: s.replies.Buf[start:], Steps: int32(steps - s.env.Steps)}
 	if outcome == redis.WouldBlock {
-		result.Keys = s.env.Resolved
+		result.setResolvedIDs(s.env.Resolved)
 	}
 	if len(s.replies.Buf) > chunkBytes {
 		s.replies.Buf = nil // the results refer to the buffer; growing it would copy them needlessly

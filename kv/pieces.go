@@ -11,6 +11,18 @@ package kv
 // A piece needs the level of the whole command. Otherwise a store below that level would accept the pieces and
 // reject the Join as invalid, where the client should wait.
 
+// PieceOp returns the [Piece] for a part of an encoded command that needs the given feature level.
+func PieceOp(part []byte, level uint64) Op {
+	o := Op{Kind: Piece, Value: part}
+	if level > LargeLevel {
+		o.Limit = int(level)
+	}
+	return o
+}
+
+// pieceLevel returns the feature level that the whole command of a [Piece] needs.
+func (o *Op) pieceLevel() uint64 { return uint64(min(max(o.Limit, LargeLevel), Level)) }
+
 // pieceMark is the first byte of a piece that a session holds. No encoded reply begins with it.
 const pieceMark = 0
 

@@ -87,25 +87,6 @@ func (s *Store) isMisplaced(c *Command) bool {
 	return false
 }
 
-// encodedLayout returns the Next of a result that reports a layout.
-func encodedLayout(l ring.Layout) []byte {
-	if l.Number == 0 {
-		return nil
-	}
-	return l.AppendTo(nil)
-}
-
-// Layout decodes the result of an [OpenEpoch], or of a [Try] without operations. It is zero if no key has ever moved.
-func (r *Result) Layout() ring.Layout {
-	if l, ok := ring.DecodeLayout(r.Next); ok {
-		return l
-	}
-	return ring.Layout{}
-}
-
-// HasPendingLayout reports whether the store that answered a [Try] without operations has a [Store.PendingLayout].
-func (r *Result) HasPendingLayout() bool { return len(r.Values) > 0 }
-
 // layoutParts returns the items of the layout and staging sections of a snapshot.
 func (s *Store) layoutParts() [][]byte {
 	locked := s.locks.keyRange

@@ -153,7 +153,7 @@ func (p *Program) RunPart(ops []Op) PartOutcome {
 // fail undoes the current part, and gives its operations the code of the cause.
 func (p *Program) fail(ops []Op, results []Result, cause Result) {
 	for i := range results {
-		results[i] = Result{Code: cause.Code, Number: cause.Number}
+		results[i] = cause.failure()
 	}
 	p.undone = true
 	if len(ops) > 1 && ops[0].Kind == Begin {
@@ -227,9 +227,7 @@ func (p *Program) send(partition int, o *Op, need Need) Result {
 	if o.Kind == Do && bytes.Equal(result.Value, guessedReply) {
 		p.guessed = true
 	}
-	if result.Code == DiskFull { // restore the form that a store produces before the reply is decoded
-		result.Code, result.Number = OutOfMemory, onDisk
-	}
+	result.encodeRefusal() // the program treats results as a store produces them
 	p.refused = p.refused || result.Code == OutOfMemory
 	if (result.Code == OK || result.Code == Absent) && isWrite(o.Kind, o.Args) {
 		p.writes++

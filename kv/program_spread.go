@@ -19,7 +19,7 @@ type spreadCommand struct {
 	scratch       *Store
 	known         map[string]bool // qualified keys that need not be fetched; true if they have changed
 	changed       []string
-	events        map[string]string // of the changed keys, as in [Op.Type]
+	events        map[string]string // the keyspace event of each changed key
 	stop          Result            // has a code if an operation has met a limit, or was refused
 }
 
@@ -94,16 +94,14 @@ func (c *spreadCommand) writeBack() Result {
 		db, key := SplitKey(qualified)
 		r := c.peek(qualified)
 		if r == nil {
-			deletions = append(deletions, Op{Kind: Delete, DB: db, Key: []byte(key), Type: c.events[qualified]})
+			deletions = append(deletions, Op{Kind: Delete, DB: db, Key: []byte(key)}.withEvent(c.events[qualified]))
 			continue
 		}
 		encoded, fits := encodeValue(r, MaxLargeCommandBytes, c.pacer)
 		if !fits {
 			return Result{Code: TooLarge}
 		}
-		op := importOp(db, []byte(key), encoded)
-		op.Type = c.events[qualified]
-		ops = append(ops, op)
+		ops = append(ops, importOp(db, []byte(key), encoded).withEvent(c.events[qualified]))
 	}
 	for _, o := range append(ops, deletions...) {
 		if result := c.program.send(c.program.partitionOf(o.Key), &o, Unneeded); result.Code != OK {
@@ -117,7 +115,7 @@ func (c *spreadCommand) writeBack() Result {
 func (c *spreadCommand) send(o *Op, need Need) Result {
 	result := c.program.send(c.program.partitionOf(o.Key), o, need)
 	if code := result.Code; code == TooLarge || code == OutOfMemory || code == Internal {
-		c.stop = Result{Code: code, Number: result.Number}
+		c.stop = result.failure()
 		panic(errStopped)
 	}
 	return result
@@ -222,7 +220,7 @@ func (c *spreadCommand) Run(args [][]byte, needed bool) redis.RemoteReply {
 	if v, _, _ := reply.First(w.Buf); v.Null && !redis.EqualFold(args[0], "xreadgroup") {
 		p.writes = writes // a pop has found nothing
 	}
-	return redis.RemoteReply{Encoded: w.Buf, Resolved: slices.Clone(results[0].Keys)}
+	return redis.RemoteReply{Encoded: w.Buf, Resolved: slices.Clone(results[0].ResolvedIDs())}
 }
 
 // ReplyNeeded implements [redis.Remote].

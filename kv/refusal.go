@@ -138,16 +138,41 @@ func markFor(why Code) Op {
 	return Op{Kind: withheld}
 }
 
-// refusalOf returns the result of an operation that was withheld.
-func (s *Store) refusalOf(o *Op) Result {
-	if s.level >= LargeLevel && o.Offset == onDisk {
-		return Result{Code: OutOfMemory, Number: onDisk}
+// withheldFor is the inverse of markFor.
+func (o *Op) withheldFor() Code {
+	if o.Offset == onDisk {
+		return DiskFull
 	}
-	return Result{Code: OutOfMemory}
+	return OutOfMemory
 }
 
-// nameRefusal sets the code of a decoded result to the actual cause of its refusal.
-func (r *Result) nameRefusal() {
+// refusalOf returns the result of an operation that was withheld.
+func (s *Store) refusalOf(o *Op) Result {
+	if s.level < LargeLevel {
+		return refusedResult(OutOfMemory)
+	}
+	return refusedResult(o.withheldFor())
+}
+
+// refusedResult returns the result with which a store refuses an operation, for [OutOfMemory] or [DiskFull].
+func refusedResult(why Code) Result {
+	r := Result{Code: why}
+	r.encodeRefusal()
+	return r
+}
+
+// encodeRefusal gives a [DiskFull] result the form in which it travels. It does not change other results.
+func (r *Result) encodeRefusal() {
+	if r.Code == DiskFull {
+		r.Code, r.Number = OutOfMemory, onDisk
+	}
+}
+
+// failure returns a result that has only the code of r, and for a refusal its cause.
+func (r *Result) failure() Result { return Result{Code: r.Code, Number: r.Number} }
+
+// decodeRefusal is the inverse of encodeRefusal.
+func (r *Result) decodeRefusal() {
 	if r.Code == OutOfMemory && r.Number == onDisk {
 		r.Code, r.Number = DiskFull, 0
 	}

@@ -36,6 +36,21 @@ func (id StepID) appendTo(b []byte) []byte { return appendWords(b, id.Epoch, id.
 
 func stepIDAt(b []byte) StepID { return StepID{word(b, 0), word(b, 1), word(b, 2)} }
 
+func appendStepIDs(b []byte, ids []StepID) []byte {
+	for _, id := range ids {
+		b = id.appendTo(b)
+	}
+	return b
+}
+
+// stepIDsIn is the inverse of appendStepIDs.
+func stepIDsIn(b []byte) (ids []StepID) {
+	for ; len(b) >= stepIDBytes; b = b[stepIDBytes:] {
+		ids = append(ids, stepIDAt(b))
+	}
+	return ids
+}
+
 func appendWords(b []byte, words ...uint64) []byte {
 	for _, w := range words {
 		b = binary.LittleEndian.AppendUint64(b, w)
@@ -44,6 +59,12 @@ func appendWords(b []byte, words ...uint64) []byte {
 }
 
 func word(b []byte, i int) uint64 { return binary.LittleEndian.Uint64(b[8*i:]) }
+
+// OpenEpochOp returns the [OpenEpoch] of a coordinator whose node leads partition 0 in the given Raft term.
+func OpenEpochOp(term uint64) Op { return Op{Kind: OpenEpoch, Version: term} }
+
+// Term returns the term of an [OpenEpoch].
+func (o *Op) Term() uint64 { return o.Version }
 
 // A StepHeader is the content of a [Step] or a [Try].
 type StepHeader struct {
@@ -71,13 +92,15 @@ func (o *Op) StepHeader() (h StepHeader, ok bool) {
 	return StepHeader{stepIDAt(o.Value), stepIDAt(o.Value[stepIDBytes:]), int64(word(o.Value, 6)), word(o.Value, 7)}, true
 }
 
-// CommittedSteps decodes the result of an [OpenEpoch]: the last committed step of each partition, up to the last that has one.
-func (r *Result) CommittedSteps() (steps []StepID) {
-	for b := r.Value; len(b) >= stepIDBytes; b = b[stepIDBytes:] {
-		steps = append(steps, stepIDAt(b))
-	}
-	return steps
+// TryOp returns the [Try] that continues after the given number of operations, which earlier tries have run.
+func (h StepHeader) TryOp(tried int) Op {
+	o := h.Op(Try)
+	o.Offset = int64(tried)
+	return o
 }
+
+// tried returns the number of operations that precede a [Try].
+func (o *Op) tried() int64 { return o.Offset }
 
 // A Decision is the content of a [Decide].
 type Decision struct {
@@ -213,7 +236,7 @@ func (c *Command) validateRound() error {
 func (s *Store) runRound(c *Command) {
 	switch first := &c.Ops[0]; first.Kind {
 	case OpenEpoch:
-		s.results = append(s.results, s.openEpoch(first.Version))
+		s.results = append(s.results, s.openEpoch(first.Term()))
 	case Decide:
 		s.results = append(s.results, s.decide(first))
 	case Step:

@@ -21,19 +21,12 @@ func (s *Store) openEpoch(term uint64) Result {
 	if pending := s.PendingLayout(); pending.Number > 0 && len(d.committed) > 0 && d.committed[0] == s.participant.fence {
 		layout = pending
 	}
-	return Result{Code: OK, Version: d.epoch, Value: d.appendCommitted(nil), Next: encodedLayout(layout)}
+	return epochResult(d.epoch, d.committed, layout)
 }
 
 // ResetTerm is for a store whose state starts a new Raft group, as in a recovery. The terms of that group start at one,
 // so the store must forget in which term the last epoch was opened.
 func (s *Store) ResetTerm() { s.decisions.term = 0 }
-
-func (d *decisions) appendCommitted(b []byte) []byte {
-	for _, id := range d.committed {
-		b = id.appendTo(b)
-	}
-	return b
-}
 
 // decide commits a round, unless its coordinator has been replaced or one of its calls must not run.
 func (s *Store) decide(o *Op) Result {
@@ -46,7 +39,7 @@ func (s *Store) decide(o *Op) Result {
 	}
 	sessions, objections := s.admitAnswers(d.Answers)
 	if objections != nil {
-		return Result{Code: Aborted, Values: objections}
+		return objectionsResult(objections)
 	}
 	for i, a := range d.Answers {
 		s.sessions.remember(sessions[i], a.Session.Serial, a.Reply, MaxLargeReplyBytes, s.level)

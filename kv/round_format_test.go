@@ -27,7 +27,7 @@ func TestEncodingOfRounds(t *testing.T) {
 		op   Op
 		want [][]byte
 	}{
-		{Op{Kind: OpenEpoch, Version: 2}, [][]byte{{1 << 3, 27, 7<<3 | 1}, eightBytes(2)}},
+		{OpenEpochOp(2), [][]byte{{1 << 3, 27, 7<<3 | 1}, eightBytes(2)}},
 		{decision.Op(), [][]byte{
 			{1 << 3, 28},
 			{0x82, 1, 40}, eightBytes(6, 7, 9, 8, 1), {0x82, 1, 2, 8, 1}, // args: a session, and one part of its reply
@@ -72,7 +72,7 @@ func TestEncodingOfExportedValues(t *testing.T) {
 func TestStateEncodingOfRounds(t *testing.T) {
 	c := newClient(t)
 	c.raise(KeyspaceLevel)
-	c.do(Op{Kind: OpenEpoch, Version: 9})
+	c.do(OpenEpochOp(9))
 	epoch := c.stamp
 	c.do(Decision{Epoch: epoch, Steps: []CommittedStep{{1, StepID{4, 5, 6}}}}.Op())
 	step, put := StepHeader{ID: StepID{1, 2, 3}}.Op(Step), op(Put, "k", "v")

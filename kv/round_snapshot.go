@@ -16,7 +16,7 @@ func (s *Store) roundState() [][]byte {
 		return nil
 	}
 	b := appendWords(p.fence.appendTo([]byte{roundSection}), d.term, d.epoch)
-	b = d.appendCommitted(binary.AppendUvarint(b, uint64(len(d.committed))))
+	b = appendStepIDs(binary.AppendUvarint(b, uint64(len(d.committed))), d.committed)
 	b = append(b, 0)
 	if s.locks.all {
 		b[len(b)-1] = 1
@@ -45,7 +45,7 @@ const maxLocks = 1 << 27
 
 func (l *Loader) takeRound(r *stateReader) {
 	fence, term, epoch := r.bytes(stepIDBytes), r.fixed64(), r.fixed64()
-	committed := Result{Value: r.bytes(int(r.uvarint(ring.Slots)) * stepIDBytes)}
+	committed := r.bytes(int(r.uvarint(ring.Slots)) * stepIDBytes)
 	all := r.uvarint(1) == 1
 	hashes := r.bytes(int(r.uvarint(maxLocks)) * 8)
 	pending := r.sized(MaxLargeCommandBytes)
@@ -61,7 +61,7 @@ func (l *Loader) takeRound(r *stateReader) {
 		return
 	}
 	s.participant.fence, s.locks.all = stepIDAt(fence), all
-	s.decisions = decisions{term, epoch, committed.CommittedSteps()}
+	s.decisions = decisions{term, epoch, stepIDsIn(committed)}
 	if len(pending) > 0 {
 		s.participant.pending = bytes.Clone(pending)
 	}

@@ -210,7 +210,7 @@ func TestLockingRemovesExpiredKeys(t *testing.T) {
 
 func TestSnapshotKeepsAPendingStep(t *testing.T) {
 	c := newParticipant(t)
-	epoch := c.logAt(roundTime, Op{Kind: OpenEpoch, Version: 5}).Results[0].Version
+	epoch := c.logAt(roundTime, OpenEpochOp(5)).Results[0].Epoch()
 	c.logs(":8", lineOp("sadd s a b c d e f g h"))
 	c.logs("ok absent", stepOps(stepID(1, 1), StepID{}, "get earlier")...)
 	dry := c.logAt(roundTime, stepOps(stepID(1, 2), StepID{}, "srandmember s", "spop s 7")...)
@@ -219,8 +219,8 @@ func TestSnapshotKeepsAPendingStep(t *testing.T) {
 
 	c.reads("locked", "get earlier")
 	c.logs("mismatch", stepOps(stepID(1, 1), StepID{})...)
-	c.logs("mismatch", Op{Kind: OpenEpoch, Version: 4})
-	opened := c.logAt(roundTime, Op{Kind: OpenEpoch, Version: 5}).Results[0]
+	c.logs("mismatch", OpenEpochOp(4))
+	opened := c.logAt(roundTime, OpenEpochOp(5)).Results[0]
 	if got := opened.CommittedSteps(); !slices.Equal(got, []StepID{{}, stepID(1, 2)}) {
 		t.Errorf("the committed steps are %v", got)
 	}
@@ -249,7 +249,7 @@ func TestPendingStepRunsAtTheLevelOfItsDryRun(t *testing.T) {
 
 func TestDecide(t *testing.T) {
 	c := newParticipant(t)
-	open := func(term uint64) Result { return c.logAt(roundTime, Op{Kind: OpenEpoch, Version: term}).Results[0] }
+	open := func(term uint64) *Result { return &c.logAt(roundTime, OpenEpochOp(term)).Results[0] }
 	answer := func(serial uint64, value string) Answer {
 		reply := Reply{Verdict: Applied, Results: []Result{{Code: OK, Value: []byte(value)}}}
 		return Answer{Session{ID: 2, Born: 1, Serial: serial}, reply.AppendTo(nil)}
@@ -258,13 +258,13 @@ func TestDecide(t *testing.T) {
 		return Decision{epoch, []CommittedStep{{0, stepID(round, 1)}}, answers}.Op()
 	}
 	c.logs("mismatch", decide(0, 1))
-	old, epoch := open(1).Version, open(2).Version
+	old, epoch := open(1).Epoch(), open(2).Epoch()
 	c.logs("mismatch", decide(old, 1, answer(1, "old")))
 	c.logs("ok", decide(epoch, 2, answer(1, "first")))
 
 	refusal := c.logAt(roundTime, decide(epoch, 3, answer(2, "new"), answer(1, "again"))).Results[0]
-	if want := [][]byte{nil, answer(1, "first").Reply}; refusal.Code != Aborted || !slices.EqualFunc(refusal.Values, want, bytes.Equal) {
-		t.Errorf("a decision with a repeated call gave %v with %q", refusal, refusal.Values)
+	if want := [][]byte{nil, answer(1, "first").Reply}; refusal.Code != Aborted || !slices.EqualFunc(refusal.Objections(), want, bytes.Equal) {
+		t.Errorf("a decision with a repeated call gave %v with %q", refusal, refusal.Objections())
 	}
 	if opened := open(2); !slices.Equal(opened.CommittedSteps(), []StepID{stepID(2, 1)}) {
 		t.Errorf("the committed steps are %v", opened.CommittedSteps())
@@ -281,10 +281,9 @@ func TestTryChangesNothing(t *testing.T) {
 	c.logAt(roundTime, lineOp("append k abc"), lineOp("rpush l a"))
 	c.logs("ok :2", stepOps(stepID(1, 1), StepID{}, "rpush l b")...)
 	before := c.store.Digest()
-	try := func(want string, committed StepID, tried int64, line string) {
+	try := func(want string, committed StepID, tried int, line string) {
 		t.Helper()
-		header := StepHeader{ID: stepID(2, 1), Committed: committed, Time: roundTime}.Op(Try)
-		header.Offset = tried
+		header := StepHeader{ID: stepID(2, 1), Committed: committed, Time: roundTime}.TryOp(tried)
 		if got := brief(c.decode(c.store.Read(Command{Ops: []Op{header, lineOp(line)}, Large: true}.AppendTo(nil)))); got != want {
 			t.Errorf("%s after %d operations gave %s, want %s", line, tried, got, want)
 		}
@@ -389,7 +388,7 @@ func FuzzRound(f *testing.F) {
 	f.Add(d.Value, d.Args[0], d.Args[1], []byte{0, byte(collection.StreamType)}) // without elements
 	f.Fuzz(func(t *testing.T, steps, header, reply, value []byte) {
 		c := newParticipant(t)
-		epoch := c.logAt(roundTime, Op{Kind: OpenEpoch, Version: 1}).Results[0].Version
+		epoch := c.logAt(roundTime, OpenEpochOp(1)).Results[0].Epoch()
 		decide := Op{Kind: Decide, Version: epoch, Value: steps, Args: [][]byte{header, reply}}
 		if d, ok := decide.Decision(); ok {
 			if again := d.Op(); !again.Equal(&decide) {

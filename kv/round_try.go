@@ -29,7 +29,7 @@ const (
 // try runs a [Try].
 func (s *Store) try(c *Command) {
 	h, _ := c.Ops[0].StepHeader()
-	tried, ops := c.Ops[0].Offset, c.Ops[1:]
+	tried, ops := c.Ops[0].tried(), c.Ops[1:]
 	if tried == 0 && len(ops) > 0 {
 		s.trial = s.newTrial(h)
 	}
@@ -38,16 +38,15 @@ func (s *Store) try(c *Command) {
 		s.refuseAll(c, Mismatch)
 		return
 	}
-	s.results = append(s.results, Result{Code: OK, Number: s.env.Now})
 	if len(ops) == 0 {
-		result := &s.results[0]
-		result.Value, result.Next = s.participant.fence.appendTo(nil), encodedLayout(s.place.layout)
-		result.Version = uint64(len(s.decisions.committed))
-		if pending := encodedLayout(s.PendingLayout()); pending != nil {
-			result.Values = [][]byte{pending}
+		status := roundStatus{
+			time: s.env.Now, fence: s.participant.fence, layout: s.place.layout, pendingLayout: s.PendingLayout(),
+			committedPartitions: len(s.decisions.committed),
 		}
+		s.results = append(s.results, status.result())
 		return
 	}
+	s.results = append(s.results, tryResult(s.env.Now))
 	steps := s.scale.Count(trySteps)
 	t.scratch.setBudget(c, steps, s.scale.Bytes(MaxTryBytes))
 	t.scratch.replies.Buf = t.scratch.replies.Buf[:0]

@@ -64,6 +64,18 @@ func (s *Script) Op(args [][]byte, keys int, readOnly bool) Op {
 	return o
 }
 
+// FindScriptOp returns the [FindScript] for the hash of a script.
+func FindScriptOp(hash []byte) Op { return Op{Kind: FindScript, Value: hash} }
+
+// ScriptHash returns the hash of the script that an operation runs or finds.
+func (o *Op) ScriptHash() []byte { return o.Value }
+
+// ScriptKeys returns the KEYS of an operation that runs a script.
+func (o *Op) ScriptKeys() [][]byte { return o.Args[:min(max(o.Limit, 0), len(o.Args))] }
+
+// ScriptArgs returns the ARGV of an operation that runs a script.
+func (o *Op) ScriptArgs() [][]byte { return o.Args[len(o.ScriptKeys()):] }
+
 // TranslateScript is [Translation.Translate] for EVAL and its variants. The arguments begin with the number of keys.
 func (t *Translation) TranslateScript(s *Script, args [][]byte, readOnly, resp3 bool) (problem string) {
 	*t = Translation{Ops: t.Ops[:0]}
@@ -102,9 +114,6 @@ func HasScript(ops []Op) bool {
 func UsesOtherPartition(results []Result) bool {
 	return slices.ContainsFunc(results, func(r Result) bool { return r.Code == Elsewhere })
 }
-
-// declaredKeys returns the KEYS of a script.
-func (o *Op) declaredKeys() [][]byte { return o.Args[:min(max(o.Limit, 0), len(o.Args))] }
 
 // ScriptTexts returns the [Command.Scripts] for some operations. The texts of read-only scripts are always included,
 // because a read cannot add a text to a store. The others are included if all is set.

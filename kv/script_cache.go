@@ -101,12 +101,12 @@ func (s *Store) lacksScript(ops []Op) bool {
 			continue
 		}
 		s.pace(1)
-		if _, found := s.scriptText(ops[i].Value); !found {
+		if _, found := s.scriptText(ops[i].ScriptHash()); !found {
 			return true
 		}
 		if !s.reading.active {
-			s.scripts.loaded.Use(ops[i].Value)
-			s.scripts.attached.Use(ops[i].Value)
+			s.scripts.loaded.Use(ops[i].ScriptHash())
+			s.scripts.attached.Use(ops[i].ScriptHash())
 		}
 	}
 	return false
@@ -159,7 +159,7 @@ func (s *Store) manageScripts(o *Op) Result {
 		st.attached.Trim(0)
 		st.compiled.Trim(0)
 	case FindScript:
-		text, found := s.scriptText(o.Value)
+		text, found := s.scriptText(o.ScriptHash())
 		if !found {
 			return Result{Code: Absent}
 		}

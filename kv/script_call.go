@@ -198,7 +198,7 @@ func (r *scriptRun) runOps(ops []Op) (problem string) {
 		case result.Code == Internal:
 			panic(scriptAbort{Internal, redis.InternalError})
 		case result.Code == OutOfMemory: // only in a round, where the leaders of its keys decide
-			result.nameRefusal()
+			result.decodeRefusal()
 			panic(scriptAbort{result.Code, refusalTexts[result.Code]})
 		case aborts(o, result.Code) || (s.running.shared && result.Code == TooLarge):
 			panic(scriptAbort{TooLarge, scriptCallTooLarge})

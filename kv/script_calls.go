@@ -38,13 +38,16 @@ func (s *Store) evalListingCalls(o *Op) Result {
 	}
 	s.listedCalls = &callList{room: s.scale.Bytes(maxListedCallBytes)}
 	result := s.evalListingReads(o)
-	result.Values, s.listedCalls = s.listedCalls.calls, nil
+	result.setListedCalls(s.listedCalls.calls)
+	s.listedCalls = nil
 	undone := result.Code != OK && result.Code != Failed
 	if undone || result.bytes() > s.env.ReplyBytes/2 { // the replies of later operations matter more
-		result.Values = nil
+		result.setListedCalls(nil)
 	}
 	return result
 }
+
+func (r *Result) setListedCalls(calls [][]byte) { r.Values = calls }
 
 // ListedCalls returns the database and the arguments of the first commands that a script with [Op.ListCalls] has called.
 func (r *Result) ListedCalls() iter.Seq2[uint8, [][]byte] {

@@ -31,9 +31,12 @@ func (o *Op) SetCensus(channels []string, counts []int) {
 	o.Expected = b
 }
 
+// census returns the encoded counts of [Op.SetCensus], or nothing.
+func (o *Op) census() []byte { return o.Expected }
+
 // pubsub answers PUBSUB NUMSUB.
 func (r *scriptRun) pubsub(args [][]byte, w *reply.Writer) {
-	census := r.op.Expected
+	census := r.op.census()
 	switch {
 	case !redis.EqualFold(args[1], "numsub"):
 		w.Error("ERR This Redis command is not allowed from script")

@@ -45,15 +45,22 @@ func (s *Store) evalListingReads(o *Op) Result {
 	switch {
 	case result.Code != OK && result.Code != Failed: // it was undone
 	case reads.overflow || result.bytes()+reads.bytes > s.env.ReplyBytes:
-		result.Number = readsNotListed
+		result.setListedReads(nil, false)
 	default:
-		result.Keys = reads.keys
+		result.setListedReads(reads.keys, true)
 	}
 	return result
 }
 
 // readsNotListed is the Number of a script's result if its keys did not fit.
 const readsNotListed = -1
+
+func (r *Result) setListedReads(keys [][]byte, complete bool) {
+	r.Keys = keys
+	if !complete {
+		r.Number = readsNotListed
+	}
+}
 
 // ListedReads returns the keys that a script with [Op.ListReads] has read. It reports false if they were too many.
 func (r *Result) ListedReads() (keys [][]byte, complete bool) {

@@ -48,8 +48,24 @@ func (r *scriptRun) denial(row *redis.Command, args [][]byte) acl.Denial {
 // denied returns the error if the script's user may not run a command, and records the first such call.
 func (r *scriptRun) denied(row *redis.Command, args [][]byte) (problem string) {
 	d := r.denial(row, args)
-	if d.Reason != 0 && r.firstDenial == nil {
-		r.firstDenial = append([]byte{byte(d.Reason)}, d.Object[:min(len(d.Object), maxDeniedBytes)]...)
+	if r.firstDenial.Reason == 0 {
+		r.firstDenial = d
 	}
 	return deniedTexts[d.Reason]
+}
+
+// setDeniedCall records a denial in the result of a script, unless the denial is zero.
+func (r *Result) setDeniedCall(d acl.Denial) {
+	if d.Reason != 0 {
+		r.Next = append([]byte{byte(d.Reason)}, d.Object[:min(len(d.Object), maxDeniedBytes)]...)
+	}
+}
+
+// DeniedCall returns the first call of a script that its [Op.Rules] denied. The reason is "command", "key" or "channel",
+// as in ACL LOG, and the object is the name of that command, key or channel.
+func (r *Result) DeniedCall() (reason, object string, denied bool) {
+	if len(r.Next) == 0 {
+		return "", "", false
+	}
+	return acl.Reason(r.Next[0]).String(), string(r.Next[1:]), true
 }

@@ -3,6 +3,7 @@ package kv
 import (
 	"fmt"
 
+	"github.com/understudy-kv/understudy/kv/internal/acl"
 	"github.com/understudy-kv/understudy/kv/internal/lua"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/reply"
@@ -30,7 +31,7 @@ type scriptRun struct {
 	flags    lua.Flags
 	refusal  Code // the code that refuses commands which need more space, until the first write; or zero
 
-	firstDenial []byte // see [Result.Next]
+	firstDenial acl.Denial // see [Result.DeniedCall]
 }
 
 // A scriptRoom is memory that successive scripts reuse.
@@ -85,17 +86,16 @@ func (s *Store) eval(o *Op) Result {
 		out.Buf = out.Buf[:start]
 		out.Error(end.text)
 	}
-	result := Result{Code: end.code, Value: out.Buf[start:], Next: r.firstDenial, Steps: int32(used)}
+	result := Result{Code: end.code, Value: out.Buf[start:], Steps: int32(used)}
+	result.setDeniedCall(r.firstDenial)
 	s.replies = out
 	if len(out.Buf) > chunkBytes {
 		s.replies.Buf = nil // the result keeps it
 	}
-	if o.Kind == EvalReadOnly && o.Limit > 0 {
-		result.Version = s.versionOf(s.find(o.Args[0]))
+	if keys := o.ScriptKeys(); o.Kind == EvalReadOnly && len(keys) > 0 {
+		result.Version = s.versionOf(s.find(keys[0]))
 	}
-	if end.code == DiskFull {
-		result.Code, result.Number = OutOfMemory, onDisk
-	}
+	result.encodeRefusal()
 	return result
 }
 
@@ -108,10 +108,10 @@ func (r *scriptRun) run(out *reply.Writer) (end scriptAbort) {
 		case scriptAbort:
 			end = v
 		default:
-			end, s.bug = scriptAbort{Internal, redis.InternalError}, fmt.Errorf("script %s: %v", o.Value, v)
+			end, s.bug = scriptAbort{Internal, redis.InternalError}, fmt.Errorf("script %s: %v", o.ScriptHash(), v)
 		}
 	}()
-	program, err := s.compile(o.Value)
+	program, err := s.compile(o.ScriptHash())
 	if err != nil {
 		out.Error(err.Error())
 		return scriptAbort{code: Failed}
@@ -120,7 +120,7 @@ func (r *scriptRun) run(out *reply.Writer) (end scriptAbort) {
 		out.Error(problem)
 		return scriptAbort{code: Failed}
 	}
-	switch err := r.room.machine.Run(program, r.host(), o.Args[:o.Limit], o.Args[o.Limit:], out); err {
+	switch err := r.room.machine.Run(program, r.host(), o.ScriptKeys(), o.ScriptArgs(), out); err {
 	case nil:
 		return scriptAbort{code: OK}
 	case lua.ErrScript:

@@ -14,11 +14,20 @@ const MaxTimeLead = 1_000_000
 // ReserveTimeOp returns the [ReserveTime] of a round whose last TIME result was last, in microseconds of Unix time.
 func ReserveTimeOp(last int64) Op { return Op{Kind: ReserveTime, Key: timeLock, Offset: last} }
 
+// reservedTime is the inverse of [ReserveTimeOp].
+func (o *Op) reservedTime() int64 { return o.Offset }
+
+// lastTimeResult returns the result of a [ReserveTime].
+func lastTimeResult(last int64) Result { return Result{Code: OK, Number: last} }
+
+// LastTime decodes the result of a [ReserveTime]: the partition's last result of TIME before the reservation.
+func (r *Result) LastTime() int64 { return r.Number }
+
 // reserveTime runs a [ReserveTime].
 func (s *Store) reserveTime(o *Op) Result {
-	result := Result{Code: OK, Number: s.scripts.lastTime}
+	result := lastTimeResult(s.scripts.lastTime)
 	if !s.dry {
-		s.scripts.lastTime = o.Offset
+		s.scripts.lastTime = o.reservedTime()
 	}
 	return result
 }

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/understudy-kv/understudy/kv/collection"
-	"github.com/understudy-kv/understudy/ring"
 )
 
 var kindNames = [...]string{
@@ -99,12 +98,11 @@ func (o Op) String() string {
 	case ExportRange, MeasureRange:
 		o.stringArgs(&b)
 	case SetLayout:
-		l, _ := ring.DecodeLayout(o.Value)
-		fmt.Fprintf(&b, " %v", l)
+		fmt.Fprintf(&b, " %v", o.Layout())
 	case ExportPiece, KeepPiece:
-		fmt.Fprintf(&b, " %s [%d:]", cut(o.Key), o.Offset)
+		fmt.Fprintf(&b, " %s [%d:]", cut(o.Key), o.piecePosition())
 	case OpenEpoch:
-		fmt.Fprintf(&b, " term=%d", o.Version)
+		fmt.Fprintf(&b, " term=%d", o.Term())
 	case Decide:
 		d, _ := o.Decision()
 		fmt.Fprintf(&b, " epoch=%d steps=%v answers=%d", d.Epoch, d.Steps, len(d.Answers))

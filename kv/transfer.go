@@ -65,15 +65,15 @@ func importOp(db uint8, key, encoded []byte) Op {
 
 // importValue runs an [Import] on the record at its key, which may be nil.
 func (s *Store) importValue(o *Op, old *record) Result {
-	v, expires, ok := decodeValue(s.joinArgs(o), s.pacer)
+	v, expires, ok := decodeValue(o.imported(s.pacer), s.pacer)
 	if !ok {
 		return Result{Code: Internal}
 	}
 	s.set(o.Key, old, v, expires)
-	if old != nil && (o.Type == "rename_to" || o.Type == "copy_to") { // as in [redisKeyspace.CopyTo]
+	if old != nil && (o.event() == "rename_to" || o.event() == "copy_to") { // as in [redisKeyspace.CopyTo]
 		s.notify("new", o.Key)
 	}
-	s.notify(o.Type, o.Key)
+	s.notify(o.event(), o.Key)
 	return Result{Code: OK, Version: s.stamp}
 }
 

@@ -434,7 +434,7 @@ func (a *Actor) needsNewerMap(answer []byte) bool {
 	if reply.Verdict == kv.Locked || reply.Verdict == kv.Misplaced {
 		return true
 	}
-	return !a.single && len(reply.Results) == 1 && reply.Results[0].Version > uint64(len(a.parts))
+	return !a.single && len(reply.Results) == 1 && reply.Results[0].CommittedPartitions() > len(a.parts)
 }
 
 // spool appends data, and returns where it is.

@@ -195,14 +195,14 @@ func (a *Actor) advance() bool {
 
 // openEpoch fences off all earlier coordinators, learns what they have committed, and releases every partition.
 func (a *Actor) openEpoch() {
-	open := a.submit(0, kv.Op{Kind: kv.OpenEpoch, Version: uint64(a.leadership.Term)})
+	open := a.submit(0, kv.OpenEpochOp(uint64(a.leadership.Term)))
 	a.await(open.isDone)
 	if open.Err != nil || open.Results[0].Code != kv.OK {
 		a.openAfter = a.ctx.Now() + tickInterval
 		return
 	}
 	a.ctx.Mark(markOpened)
-	a.epoch, a.rounds = open.Results[0].Version, 0
+	a.epoch, a.rounds = open.Results[0].Epoch(), 0
 	a.layout = open.Results[0].Layout()
 	a.layout.Count = cmp.Or(a.layout.Count, a.initial)
 	committed := open.Results[0].CommittedSteps()

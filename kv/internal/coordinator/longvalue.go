@@ -65,27 +65,28 @@ func (a *Actor) restartCopy(db uint8) {
 func (a *Actor) copyPiece(m move, db uint8) error {
 	c, key := &a.mover.long, []byte(m.keys.From)
 	v := &c.values[db]
-	export := kv.Op{Kind: kv.ExportPiece, DB: db, Key: key, Offset: v.next, Limit: a.scale.Bytes(moveBytes)}
+	export := kv.ExportPieceOp(db, key, v.next, a.scale.Bytes(moveBytes))
 	read := a.submit(a.layout.Locate(key), export)
 	a.awaitOrGiveUp(read)
 	if read.Err != nil {
 		return read.failure()
 	}
-	piece := &read.Results[0]
-	if piece.Code != kv.OK || (v.next != 0 && piece.Version != v.version) {
+	result := &read.Results[0]
+	piece := result.ValuePiece()
+	if result.Code != kv.OK || (v.next != 0 && piece.Version != v.version) {
 		a.restartCopy(db)
 		return read.failure()
 	}
 	destination := ring.Layout{Count: m.count}
-	write := a.submit(destination.Locate(key), m.force(kv.KeepPieceOp(&export, piece, a.layout.Number)))
+	write := a.submit(destination.Locate(key), m.force(kv.KeepPieceOp(&export, result, a.layout.Number)))
 	a.awaitOrGiveUp(write)
 	if err := write.failure(); err != nil {
 		*v = copiedValue{}
 		return err
 	}
 	a.noteProgress()
-	a.mover.pace.earn(len(piece.Value))
-	*v = copiedValue{version: piece.Version, next: piece.Number, bytes: v.bytes + len(piece.Value), complete: piece.Number == 0}
+	a.mover.pace.earn(len(piece.Bytes))
+	*v = copiedValue{version: piece.Version, next: piece.Next, bytes: v.bytes + len(piece.Bytes), complete: piece.Next == 0}
 	return nil
 }
 

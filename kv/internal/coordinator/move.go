@@ -163,9 +163,8 @@ func (a *Actor) measure(m *move) (long []byte, err error) {
 	}
 	allowances := a.mover.pace.shareAllowance(m.span)
 	for p := range requests {
-		query := m.backlog.Op(kv.MeasureRange, m.count, a.mover.limit)
-		query.Since = uint64(allowances[p].total)
-		requests[p] = a.submit(p, query)
+		allowance := uint64(allowances[p].total)
+		requests[p] = a.submit(p, m.backlog.MeasureOp(m.count, a.mover.limit, allowance))
 	}
 	a.awaitOrGiveUp(requests...)
 	var left backlog
@@ -174,14 +173,13 @@ func (a *Actor) measure(m *move) (long []byte, err error) {
 		if err := q.failure(); err != nil {
 			return nil, err
 		}
-		result := &q.Results[0]
-		allowances[q.Partition].used = result.HasUsedAllowance()
-		m.endBefore(result.Next)
-		long = append(long, result.Value...)
-		keys := int(result.Number) - 1
-		counted = counted && keys >= 0
-		left.keys += keys
-		left.work += a.workOf(keys, int(result.Version))
+		measured := q.Results[0].RangeMeasurement()
+		allowances[q.Partition].used = measured.UsedAllowance
+		m.endBefore(measured.Next)
+		long = append(long, measured.LongIn...)
+		counted = counted && measured.Counted
+		left.keys += measured.Keys
+		left.work += a.workOf(measured.Keys, measured.Bytes)
 	}
 	if counted {
 		a.mover.pace.noteBacklog(a.ctx.Now(), left)
@@ -223,9 +221,10 @@ func (r *round) move(m move, goal ring.Resize) error {
 	var passed uint64
 	work := 0
 	for _, s := range r.used {
-		m.endBefore(s.results[1].Next) // the range has grown since it was measured
-		passed += uint64(s.results[1].Number)
-		work += r.workOf(int(s.results[1].Number), len(s.results[1].Value))
+		exported := s.exported()
+		m.endBefore(exported.Next) // the range has grown since it was measured
+		passed += uint64(exported.Keys)
+		work += r.workOf(exported.Keys, len(exported.Moved))
 	}
 	imports, err := r.distribute(m)
 	if err != nil {
@@ -236,8 +235,8 @@ func (r *round) move(m move, goal ring.Resize) error {
 	for p := range m.span {
 		order.Partitions = append(order.Partitions, p)
 	}
-	completion := []kv.Op{m.keys.SetLayoutOp(layout), order.Op(nil)}
-	completion[0].Version = 1 + r.stepOf(0).results[1].Version // a spare or new group lacks the setting of the notifications
+	notifications := r.stepOf(0).exported().Notifications // an unused or new group lacks this setting
+	completion := []kv.Op{m.keys.SetLayoutOp(layout).WithNotifications(notifications), order.Op(nil)}
 	err = r.runEverywhere(m.span, func(p int) []kv.Op {
 		if len(imports[p]) == 0 {
 			return completion
@@ -251,13 +250,16 @@ func (r *round) move(m move, goal ring.Resize) error {
 	return r.commitLayout(layout, work)
 }
 
+// exported returns what the first step of a move has read. Its [kv.ExportRange] follows the header.
+func (s *step) exported() kv.RangeExport { return s.results[1].RangeExport() }
+
 // distribute returns the encoded keys that each partition gains. It adjusts the size of the next range.
 func (r *round) distribute(m move) (imports [][]byte, err error) {
 	imports = make([][]byte, m.span)
 	destination, bytes := ring.Layout{Count: m.count}, 0
 	exported := 0
 	for _, s := range r.used {
-		exported += len(s.results[1].Value)
+		exported += len(s.exported().Moved)
 	}
 	for p := range m.count {
 		imports[p] = field.MakeLong(exported / m.count)
@@ -266,8 +268,8 @@ func (r *round) distribute(m move) (imports [][]byte, err error) {
 	budget := min(grown, maxMoveBytes)
 	perKey := r.scale.Bytes(keyBytes) * budget / grown
 	for _, s := range r.used {
-		bytes += max(len(s.results[1].Value), perKey*int(s.results[1].Number))
-		for moved := range kv.MovedKeys(s.results[1].Value) {
+		bytes += max(len(s.exported().Moved), perKey*s.exported().Keys)
+		for moved := range kv.MovedKeys(s.exported().Moved) {
 			if !m.keys.Holds(moved.Key) {
 				continue
 			}

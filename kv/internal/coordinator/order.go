@@ -15,7 +15,7 @@ func (r *round) continueTime() int64 {
 	now := r.time*1000 + (r.ctx.Now() - r.began).Microseconds()
 	for _, s := range r.used {
 		for i := max(len(s.results)-2, 0); i < len(s.results); i++ {
-			if last := s.results[i].Number; s.ops[i].Kind == kv.ReserveTime && last-now < kv.MaxTimeLead {
+			if last := s.results[i].LastTime(); s.ops[i].Kind == kv.ReserveTime && last-now < kv.MaxTimeLead {
 				r.timeFloor = max(r.timeFloor, last)
 			}
 		}
@@ -68,7 +68,7 @@ func (r *round) notePublished() {
 	var positions []kv.MessagePosition
 	for i, m := range r.messages {
 		s := r.steps[m.partition]
-		positions = append(positions, kv.MessagePosition{Partition: m.partition, Stamp: uint64(s.results[s.count-1].Number)})
+		positions = append(positions, kv.MessagePosition{Partition: m.partition, Stamp: s.results[s.count-1].MessageStamp()})
 		if i+1 == len(r.messages) || r.messages[i+1].call != m.call {
 			m.call.reply = kv.WithPublished(m.call.reply, kv.MergePositions(positions))
 			positions = positions[:0]

@@ -50,7 +50,7 @@ func (a *Actor) sendRelease(number int, r *release) {
 		case c.Results[0].Code == kv.Mismatch && r.nextStep != nil && !r.nextStep.done:
 			r.overtaken = true
 		default:
-			a.stopHolding(number, r, c.Results[0].Values)
+			a.stopHolding(number, r, c.Results[0].Receivers())
 		}
 		if p.release == r && c.Err == nil {
 			p.release = nil
@@ -83,7 +83,7 @@ func (a *Actor) submitStep(number int, ops []kv.Op) *request {
 		q.Done = func(c *router.Call) {
 			q.done = true
 			if c.Err == nil && c.Results[0].Code == kv.Aborted { // it has settled the committed step
-				a.stopHolding(number, r, c.Results[0].Values)
+				a.stopHolding(number, r, c.Results[0].Receivers())
 			} else if r.overtaken {
 				a.stopHolding(number, r, nil)
 			}

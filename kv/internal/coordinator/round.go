@@ -106,7 +106,7 @@ func (r *round) readTime() bool {
 	if q.Err != nil {
 		return false
 	}
-	r.time = q.Results[0].Number
+	r.time = q.Results[0].Time()
 	return true
 }
 
@@ -212,7 +212,7 @@ func (r *round) decide() {
 		r.end(answers)
 	case kv.Aborted:
 		r.ctx.Mark(markRepeated)
-		for i, instead := range result.Values {
+		for i, instead := range result.Objections() {
 			if len(instead) > 0 {
 				r.remove(remembered[i])
 				r.answer(remembered[i], message.Response{Outcome: message.Done, Body: instead, Stamp: raft.Stamp(q.Stamp)})

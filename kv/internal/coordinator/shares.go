@@ -28,7 +28,7 @@ func shapeOf(ops []kv.Op) shape {
 		var name []byte
 		switch {
 		case o.IsScript():
-			name = o.Value
+			name = o.ScriptHash()
 		case o.Kind == kv.Do:
 			name = o.Args[0]
 		}

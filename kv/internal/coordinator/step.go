@@ -212,8 +212,7 @@ func (r *round) isTooLongToTry(o *kv.Op) bool { return o.Bytes() > r.scale.Bytes
 
 // untried returns the next [kv.Try] of a step.
 func (r *round) untried(s *step) []kv.Op {
-	header := r.header(s.partition).Op(kv.Try)
-	header.Offset = int64(s.tried - 1)
+	header := r.header(s.partition).TryOp(s.tried - 1)
 	rest := s.ops[s.tried:min(s.count, s.tried+r.scale.Count(maxTryOps))]
 	ops, bytes := append(r.tryRequest.Ops[:0], header), 0
 	for i := 0; i < len(rest) && bytes < r.scale.Bytes(kv.MaxTryBytes); i++ {
