@@ -115,7 +115,7 @@ func TestStepUnderCeilingMeetsExpiredKey(t *testing.T) {
 		s.clock = c.clock
 		step := StepHeader{ID: StepID{1, 1, 1}, Time: c.stepTime}.Op(Step)
 		got := s.capped(s.encode(Command{Large: true, Ops: []Op{step, c.op}}), 0, false)
-		if present := s.tables[0].get([]byte("key")) != nil; got != c.want || present != c.present {
+		if present := s.tables[0].Get([]byte("key")) != nil; got != c.want || present != c.present {
 			t.Errorf("%s: got %q, want %q; the key is stored: %v", c.name, got, c.want, present)
 		}
 	}

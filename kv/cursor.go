@@ -4,6 +4,8 @@ import (
 	"math/bits"
 	"slices"
 
+	"github.com/understudy-kv/understudy/kv/internal/mix"
+	"github.com/understudy-kv/understudy/kv/internal/table"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -14,7 +16,7 @@ import (
 
 // Cursor returns the [Op.Cursor] of a key, using hashBits bits of its hash (32 to 63). Nodes of different releases
 // exchange cursors, so the hash must not change.
-func Cursor(key []byte, hashBits int) uint64 { return cursorOf(mixBytes(0, key), hashBits) }
+func Cursor(key []byte, hashBits int) uint64 { return cursorOf(mix.Bytes(0, key), hashBits) }
 
 func cursorOf(hash uint64, hashBits int) uint64 { return 1<<hashBits | hash&(1<<hashBits-1) }
 
@@ -70,7 +72,7 @@ func layoutCursor(l ring.Layout, partition int, key []byte, short bool) uint64 {
 	}
 	var hash uint64
 	if len(key) > 0 {
-		hash = mixBytes(0, key)
+		hash = mix.Bytes(0, key)
 	}
 	partitionBits := bits.Len(uint(l.Count - 1))
 	switch {
@@ -138,9 +140,9 @@ func ParseScanCursor(cursor uint64, partitions int) (partition int, position uin
 
 // mayResumeAt reports whether a script's cursor for a record leads back to it. It does not if the record is about to be
 // removed, or if a lower key has the same cursor, from which the scan could reach the record again and again.
-func (s *Store) mayResumeAt(r *record) bool {
-	_, position := ParseLayoutCursor(scriptCursor(s.Layout(), 0, r.key), s.Layout())
-	return !s.expired(r) && s.findCursor(position) == r.key
+func (s *Store) mayResumeAt(r *table.Record) bool {
+	_, position := ParseLayoutCursor(scriptCursor(s.Layout(), 0, r.Key), s.Layout())
+	return !s.expired(r) && s.findCursor(position) == r.Key
 }
 
 // maxScanEnds is how many scans of a partition can continue at a key that has been deleted.
@@ -159,7 +161,7 @@ func (s *Store) rememberScanEnd(key []byte) {
 	if len(s.scanEnds) == s.scale.Count(maxScanEnds) {
 		s.scanEnds = slices.Delete(s.scanEnds, 0, len(s.scanEnds)/4)
 	}
-	s.scanEnds = append(s.scanEnds, scanEnd{mixBytes(0, key), string(key), s.db, s.stamp})
+	s.scanEnds = append(s.scanEnds, scanEnd{mix.Bytes(0, key), string(key), s.db, s.stamp})
 }
 
 // resolveCursor returns the key that a cursor stands for, or the empty key, which is the first, if that is not
@@ -199,11 +201,6 @@ func (s *Store) findCursor(cursor uint64) (key string) {
 			key, found = candidate, true
 		}
 	}
-	if id, indexed := s.records.byHash[uint32(cursor)]; indexed {
-		consider(s.records.at(id).key)
-	}
-	for candidate := range s.records.collided { // any order: the lowest counts
-		consider(candidate)
-	}
+	s.records.VisitCandidates(uint32(cursor), consider) // their order does not matter, because the lowest counts
 	return key
 }

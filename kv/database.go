@@ -3,6 +3,9 @@ package kv
 import (
 	"strings"
 
+	"github.com/understudy-kv/understudy/kv/collection"
+	"github.com/understudy-kv/understudy/kv/internal/mix"
+	"github.com/understudy-kv/understudy/kv/internal/table"
 	"github.com/understudy-kv/understudy/kv/redis"
 )
 
@@ -19,20 +22,16 @@ func SetDB(ops []Op, db uint8) {
 // databases are the tables of a store. Operations work on the selected table, which is database 0's table between
 // commands.
 type databases struct {
-	records *table // tables[db]
+	records *table.Table // tables[db]
 	db      uint8
-	highest uint8             // no later database has a table
-	tables  [Databases]*table // nil until first used
+	highest uint8                   // no later database has a table
+	tables  [Databases]*table.Table // nil until first used
 	// swapped holds the stamp of each database's last Swap, which counts as a write to all its keys.
 	swapped [Databases]uint64
-	placing KeyRange // the range of each table's tally
+	placing table.Range // the range that each table tracks: see move_tally.go
 }
 
-func (d *databases) emptyTable() *table {
-	t := newTable()
-	t.placed.keys = d.placing
-	return t
-}
+func (d *databases) emptyTable() *table.Table { return table.New(d.placing) }
 
 // use selects a database.
 func (d *databases) use(db uint8) {
@@ -43,7 +42,7 @@ func (d *databases) use(db uint8) {
 }
 
 // setTable makes t the table of a database.
-func (d *databases) setTable(db uint8, t *table) {
+func (d *databases) setTable(db uint8, t *table.Table) {
 	d.tables[db], d.highest = t, max(d.highest, db)
 	if db == d.db {
 		d.use(db)
@@ -52,14 +51,14 @@ func (d *databases) setTable(db uint8, t *table) {
 
 // isUsed reports whether a database has any state. Replicas differ in which empty tables they have created.
 func (d *databases) isUsed(db uint8) bool {
-	return d.swapped[db] != 0 || (d.tables[db] != nil && d.tables[db].len() > 0)
+	return d.swapped[db] != 0 || (d.tables[db] != nil && d.tables[db].Len() > 0)
 }
 
 // totals returns the number of keys in all databases, and the memory that they take.
 func (d *databases) totals() (keys, bytes int) {
 	for _, t := range d.tables[:d.highest+1] {
 		if t != nil {
-			keys, bytes = keys+t.len(), bytes+t.bytes
+			keys, bytes = keys+t.Len(), bytes+t.MemoryBytes()
 		}
 	}
 	return keys, bytes
@@ -67,11 +66,11 @@ func (d *databases) totals() (keys, bytes int) {
 
 // versionOf returns the version that clients see for a record of the selected database, which is nil for an absent
 // key. Two databases may hold different values with one version, so a Swap has to raise it.
-func (d *databases) versionOf(r *record) uint64 {
+func (d *databases) versionOf(r *table.Record) uint64 {
 	if r == nil {
 		return 0
 	}
-	return max(r.version, d.swapped[d.db])
+	return max(r.Version, d.swapped[d.db])
 }
 
 // digest folds the keys of all databases into h.
@@ -81,10 +80,10 @@ func (d *databases) digest(h uint64) uint64 {
 			continue
 		}
 		if db != 0 || d.swapped[db] != 0 {
-			h = mix(mix(h, uint64(db)), d.swapped[db])
+			h = mix.Word(mix.Word(h, uint64(db)), d.swapped[db])
 		}
-		d.tables[db].ascend("", func(r *record) bool {
-			h = r.value.digest(mixBytes(mix(h+uint64(r.expires), r.version), []byte(r.key)))
+		d.tables[db].Ascend("", func(r *table.Record) bool {
+			h = digestValue(mix.Bytes(mix.Word(h+uint64(r.Expires), r.Version), []byte(r.Key)), &r.Value)
 			return true
 		})
 	}
@@ -98,7 +97,7 @@ func (k *keyspace) size(db uint8) Result {
 	}
 	k.use(db)
 	k.noteDue()
-	return Result{Code: OK, Number: int64(k.records.len()), Expiring: int64(k.records.expiring)}
+	return Result{Code: OK, Number: int64(k.records.Len()), Expiring: int64(k.records.Expiring())}
 }
 
 // clear runs a Clear in constant time. A snapshot in progress continues with the old tables.
@@ -124,16 +123,16 @@ func (k *keyspace) swap(other uint8) {
 	k.use(selected)
 }
 
-func (k *keyspace) swapIn(db uint8, t *table) {
+func (k *keyspace) swapIn(db uint8, t *table.Table) {
 	if k.undoable {
-		k.changes = append(k.changes, change{db: db, table: k.tables[db], was: record{version: k.swapped[db]}})
+		k.changes = append(k.changes, change{db: db, table: k.tables[db], was: table.Record{Version: k.swapped[db]}})
 	}
 	k.swapped[db] = k.stamp
 	k.replaceTable(db, t)
 }
 
 // replaceTable changes all keys of a database at once.
-func (k *keyspace) replaceTable(db uint8, t *table) {
+func (k *keyspace) replaceTable(db uint8, t *table.Table) {
 	k.mustWrite()
 	k.setTable(db, t)
 	k.noteChange(Flushed, "", 0)
@@ -146,7 +145,7 @@ func (k *keyspace) replaceTable(db uint8, t *table) {
 func (k *keyspace) restoreTable(c *change) {
 	k.setTable(c.db, c.table)
 	if !c.removed {
-		k.swapped[c.db] = c.was.version
+		k.swapped[c.db] = c.was.Version
 	}
 }
 
@@ -181,10 +180,10 @@ func (k *keyspace) observe(key string) {
 func (s *Store) ObserveAll(f func()) { s.observeAll = f }
 
 // peek returns the record at a qualified key, or nil. It changes nothing.
-func (k *keyspace) peek(qualified string) *record {
+func (k *keyspace) peek(qualified string) *table.Record {
 	db, key := SplitKey(qualified)
 	if t := k.tables[db]; t != nil {
-		if r := t.get([]byte(key)); r != nil && !k.expired(r) {
+		if r := t.Get([]byte(key)); r != nil && !k.expired(r) {
 			return r
 		}
 	}
@@ -204,7 +203,7 @@ func (k redisKeyspace) LookupIn(db uint8, key []byte) redis.Value {
 // CopyTo implements [redis.Databases].
 func (k redisKeyspace) CopyTo(from []byte, db uint8, to []byte) {
 	source := k.find(from)
-	v, expires := source.value.clone(), source.expires
+	v, expires := source.Value.Clone(), source.Expires
 	defer k.use(k.db)
 	k.use(db)
 	old := k.find(to)
@@ -212,4 +211,18 @@ func (k redisKeyspace) CopyTo(from []byte, db uint8, to []byte) {
 		k.notify("new", to) // Redis deletes the key first
 	}
 	k.set(to, old, v, expires)
+}
+
+// digestValue folds v into h.
+func digestValue(h uint64, v *table.Value) uint64 {
+	if c := collection.Encoded(v.Collection()); c != nil {
+		for name, value := range c.Elements(0) {
+			h = mix.Bytes(mix.Bytes(h, []byte(name)), []byte(value))
+		}
+		return mix.Word(h, uint64(c.Type()))
+	}
+	for i := range v.ChunkCount() + 1 {
+		h = mix.Bytes(h, v.Chunk(i))
+	}
+	return h
 }

@@ -7,7 +7,7 @@ func (s *Store) SnapshotBytes() int {
 	bytes := s.storedBytes() + s.scripts.attached.Bytes() + bucketBytes*s.removals.used
 	for _, t := range s.tables[:s.highest+1] {
 		if t != nil {
-			bytes += expiryBytes * t.expiring
+			bytes += expiryBytes * t.Expiring()
 		}
 	}
 	sessions := s.sessions.bytes + sessionBytes*len(s.sessions.byKey)
@@ -24,21 +24,8 @@ func (s *Store) storedBytes() int {
 	bytes := s.scripts.loaded.Bytes() + s.staged.bytes
 	for _, t := range s.tables[:s.highest+1] {
 		if t != nil {
-			bytes += t.bytes - t.unstoredBytes
+			bytes += t.StoredBytes()
 		}
 	}
 	return bytes
-}
-
-// unstoredBytes returns the part of [record.memoryBytes] that [Store.storedBytes] leaves out.
-func (r *record) unstoredBytes() int {
-	const storedRecordBytes = 16
-	n := recordBytes - storedRecordBytes
-	if r.due() != 0 {
-		n += deadlineBytes
-	}
-	if r.value.isCollection() {
-		n += bodyBytes + r.value.collectionBytes() - r.value.encodedCollectionBytes()
-	}
-	return n
 }

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/understudy-kv/understudy/kv/internal/table"
 )
 
 // collectionWrites are all kinds of writes to collections. K and O are keys of the command's type, M is a member,
@@ -73,7 +75,7 @@ func TestEditsInPlace(t *testing.T) {
 				}
 				// The observer runs between the commands of a transaction, too.
 				twin.store.Observe(func(key string) {
-					twin.store.records.get([]byte(key)).value.freezeCollection()
+					twin.store.records.Get([]byte(key)).Value.FreezeCollection()
 					panicIf(failing)
 				})
 				c.store.Observe(func(string) { panicIf(failing) })
@@ -136,8 +138,8 @@ func TestScratchStoreIsIndependent(t *testing.T) {
 	writes := func(text string) []Op { return []Op{op(Append, "s", text), redisOp("lset l 500 " + text)} }
 	real, scratch := newTypedClient(t), newTypedClient(t)
 	real.do(fill...)
-	real.store.records.ascend("", func(r *record) bool {
-		scratch.store.set([]byte(r.key), nil, r.value.clone(), 0)
+	real.store.records.Ascend("", func(r *table.Record) bool {
+		scratch.store.set([]byte(r.Key), nil, r.Value.Clone(), 0)
 		return true
 	})
 	scratch.do(writes("a")...)

@@ -176,6 +176,7 @@ func (c *entry) decodePaced(b []byte, p pacer) error {
 //
 //go:noinline
 func prefetchAll(b []byte) (sum byte) {
+	const cacheLineBytes = 64
 	for i := 0; i < len(b); i += cacheLineBytes {
 		sum += b[i]
 	}

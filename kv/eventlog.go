@@ -99,7 +99,7 @@ func (k *keyspace) noteChanged(c *change) {
 	if c.table != nil {
 		k.noteChange(Flushed, "", 0)
 	} else {
-		k.noteChange(KeyChanged, c.was.key, c.writer)
+		k.noteChange(KeyChanged, c.was.Key, c.writer)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/understudy-kv/understudy/kv/internal/table"
 	"github.com/understudy-kv/understudy/raft/field"
 )
 
@@ -48,22 +49,22 @@ func (s *Store) Due() uint64 {
 	switch first, _, some := s.firstDeadline(); {
 	case !some:
 		return 0
-	case first.at < s.clock && s.locksStopExpiry() && s.locks.holds([]byte(first.record.key)): // no entry can remove it yet
+	case first.At < s.clock && s.locksStopExpiry() && s.locks.holds([]byte(first.Record.Key)): // no entry can remove it yet
 		return uint64(min(s.clock, maxClock-1)+1) * millisecond
-	case first.at < s.clock:
+	case first.At < s.clock:
 		return 1
 	default:
-		return uint64(min(first.at, maxClock-1)+1) * millisecond
+		return uint64(min(first.At, maxClock-1)+1) * millisecond
 	}
 }
 
 // firstDeadline returns the earliest deadline and its database. The lowest database wins a tie.
-func (d *databases) firstDeadline() (first deadline, db uint8, some bool) {
+func (d *databases) firstDeadline() (first table.Deadline, db uint8, some bool) {
 	for i, t := range d.tables[:d.highest+1] {
 		if t == nil {
 			continue
 		}
-		if next, ok := t.deadlines.Min(); ok && (!some || next.at < first.at) {
+		if next, ok := t.FirstDeadline(); ok && (!some || next.At < first.At) {
 			first, db, some = next, uint8(i), true
 		}
 	}
@@ -80,13 +81,13 @@ func (s *Store) advanceClock(e *entry) {
 	}
 	for limit > 0 {
 		first, db, some := s.firstDeadline()
-		if !some || first.at >= s.clock {
+		if !some || first.At >= s.clock {
 			if len(s.locks.overdue) == 0 {
 				s.clock = now
 			}
 			return
 		}
-		if s.locks.any() && s.locks.holds([]byte(first.record.key)) {
+		if s.locks.any() && s.locks.holds([]byte(first.Record.Key)) {
 			if s.locksStopExpiry() {
 				return
 			}
@@ -94,7 +95,7 @@ func (s *Store) advanceClock(e *entry) {
 			continue
 		}
 		s.use(db)
-		done := s.removeDue(first.record, limit)
+		done := s.removeDue(first.Record, limit)
 		s.use(0)
 		limit -= done
 		s.steps += uint64(done) * stepsPerOperation
@@ -109,8 +110,8 @@ type reading struct {
 }
 
 // expired reports whether the log says that the key of r is absent.
-func (k *keyspace) expired(r *record) bool {
-	return (r.expires != 0 || r.value.body != nil) && k.passed(r.lastPresent())
+func (k *keyspace) expired(r *table.Record) bool {
+	return (r.Expires != 0 || !r.Value.IsShort()) && k.passed(r.LastPresent())
 }
 
 // passed reports whether the log's time is past a deadline. Zero means never.
@@ -126,7 +127,7 @@ func (k *keyspace) passed(deadline int64) bool {
 
 // noteDue applies the expiry check to the selected database's earliest deadline, for a read that depends on all keys.
 func (k *keyspace) noteDue() {
-	if first, some := k.records.deadlines.Min(); some {
-		k.passed(first.at)
+	if first, some := k.records.FirstDeadline(); some {
+		k.passed(first.At)
 	}
 }

@@ -70,7 +70,7 @@ func TestWritesAndExpiry(t *testing.T) {
 		c := newTypedClient(t)
 		c.at(100, expiring("k", 10))
 		c.at(105, write.op)
-		if got := c.store.records.get([]byte("k")).expires; got != write.expires {
+		if got := c.store.records.Get([]byte("k")).Expires; got != write.expires {
 			t.Errorf("after %v it expires at %d, want %d", write.op, got, write.expires)
 		}
 		loaded(t, c.store, all(c.store.Snapshot(), 7))

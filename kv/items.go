@@ -4,6 +4,7 @@ import (
 	"iter"
 
 	"github.com/understudy-kv/understudy/kv/collection"
+	"github.com/understudy-kv/understudy/kv/internal/table"
 )
 
 // An Item is a key with its value. It refers to the store's memory, and must not be changed.
@@ -26,7 +27,7 @@ func (s *Store) Items() iter.Seq[*Item] {
 			if s.tables[db] == nil {
 				continue
 			}
-			s.tables[db].ascend("", func(r *record) bool {
+			s.tables[db].Ascend("", func(r *table.Record) bool {
 				if s.expired(r) {
 					return true
 				}
@@ -39,9 +40,9 @@ func (s *Store) Items() iter.Seq[*Item] {
 }
 
 // describe overwrites an item with a record of a database.
-func (s *Store) describe(item *Item, db uint8, r *record) {
-	*item = Item{DB: db, Key: r.key, ExpiresAt: r.expires, Collection: s.visibleCollection(r), Chunks: item.Chunks[:0]}
-	for i := 0; item.Collection == nil && i <= r.value.chunkCount(); i++ {
-		item.Chunks = append(item.Chunks, r.value.chunk(i))
+func (s *Store) describe(item *Item, db uint8, r *table.Record) {
+	*item = Item{DB: db, Key: r.Key, ExpiresAt: r.Expires, Collection: s.visibleCollection(r), Chunks: item.Chunks[:0]}
+	if item.Collection == nil {
+		item.Chunks = r.Value.AppendChunks(item.Chunks)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/understudy-kv/understudy/kv/collection"
+	"github.com/understudy-kv/understudy/kv/internal/table"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/raft/field"
 )
@@ -34,28 +35,28 @@ type keyspace struct {
 	bulk       bool   // the current command has at least bulkOps operations
 	undoable   bool   // changes are recorded for undo
 	changes    []change
-	edits      collection.Undo // the undo log of the collections in changes
-	trimmed    map[*body]bool  // the hashes from which its entry has removed expired fields before it ran
+	edits      collection.Undo         // the undo log of the collections in changes
+	trimmed    map[table.Identity]bool // the hashes from which its entry has removed expired fields before it ran
 }
 
 // A change is an undo record.
 type change struct {
-	was     record // the previous record; its version is zero if the key was absent
-	table   *table // the previous table, if the database was cleared or swapped; was.version then holds the previous swap
+	was     table.Record // the previous record; its version is zero if the key was absent
+	table   *table.Table // the previous table, if the database was cleared or swapped; was.version then holds the previous swap
 	db      uint8
 	removed bool
 	writer  uint64 // see [Op.Writer]
 }
 
 // find returns the record of a key, or nil. A command of the log removes one that has expired.
-func (k *keyspace) find(key []byte) *record {
-	r := k.records.get(key)
-	if r != nil && k.snapshot != nil && r.version <= k.snapshot.stamp {
-		r.value.freezeCollection() // the snapshot may not have written all of it yet
+func (k *keyspace) find(key []byte) *table.Record {
+	r := k.records.Get(key)
+	if r != nil && k.snapshot != nil && r.Version <= k.snapshot.stamp {
+		r.Value.FreezeCollection() // the snapshot may not have written all of it yet
 	}
 	if r != nil && !k.expired(r) {
 		k.observed = max(k.observed, k.versionOf(r))
-		if r.value.body != nil {
+		if !r.Value.IsShort() {
 			k.meetFields(r)
 		}
 		return r
@@ -68,29 +69,43 @@ func (k *keyspace) find(key []byte) *record {
 	return nil
 }
 
-// insert returns an empty record for a key that is absent.
-func (k *keyspace) insert(key []byte) *record {
-	if k.bulk {
-		return k.records.insertInBulk(key)
+// prefetch loads what the first of some operations will read into the CPU's cache.
+func (k *keyspace) prefetch(ops []Op) {
+	hashes := make([]uint32, 0, table.PrefetchKeys)
+	for i := range ops[:min(len(ops), table.PrefetchKeys)] {
+		if key := ops[i].Key; len(key) > 0 {
+			hashes = append(hashes, table.Hash(key))
+		}
 	}
-	return k.records.insert(key)
+	k.records.Prefetch(hashes, ops[0].Kind == Get)
+}
+
+// bulkOps is the number of operations from which a command counts as part of a bulk load.
+const bulkOps = 96
+
+// insert returns an empty record for a key that is absent.
+func (k *keyspace) insert(key []byte) *table.Record {
+	if k.bulk {
+		return k.records.InsertInBulk(key)
+	}
+	return k.records.Insert(key)
 }
 
 // writable returns the record that the current command may change. That is old, after its content has been saved for
 // the snapshot and for undo as needed, or a new record if old is nil.
-func (k *keyspace) writable(key []byte, old *record) *record {
+func (k *keyspace) writable(key []byte, old *table.Record) *table.Record {
 	k.mustWrite()
 	if old == nil {
 		old = k.insert(key)
 		k.notifyCreated(key)
-	} else if k.records.snapshot != nil {
-		k.records.snapshot.keep(old)
+	} else {
+		k.records.Preserve(old)
 	}
 	if k.undoable {
 		k.changes = field.Push(k.changes, change{was: *old, db: k.db, writer: k.writer}, k.pacer)
 	}
-	k.noteChange(KeyChanged, old.key, k.writer)
-	old.version = k.stamp
+	k.noteChange(KeyChanged, old.Key, k.writer)
+	old.Version = k.stamp
 	return old
 }
 
@@ -102,19 +117,19 @@ func (k *keyspace) mustWrite() {
 }
 
 // set sets a key's value and expiry. old is the key's record, or nil.
-func (k *keyspace) set(key []byte, old *record, v value, expires int64) {
+func (k *keyspace) set(key []byte, old *table.Record, v table.Value, expires int64) {
 	r := k.writable(key, old)
-	wasStream := r.value.isStream()
-	k.records.update(r, v, expires)
-	if v.isCollection() || wasStream {
-		k.observe(r.key)
+	wasStream := r.Value.IsStream()
+	k.records.Update(r, v, expires)
+	if v.IsCollection() || wasStream {
+		k.observe(r.Key)
 	}
 }
 
 // overwrite writes b at an offset of a string, and returns the string's new length. It reports false if the string
 // would be longer than limit, or needs more padding than the command has left.
-func (k *keyspace) overwrite(key []byte, old *record, offset int64, b []byte, limit int) (size int, ok bool) {
-	before := old.size()
+func (k *keyspace) overwrite(key []byte, old *table.Record, offset int64, b []byte, limit int) (size int, ok bool) {
+	before := old.Size()
 	padding := max(offset-int64(before), 0)
 	size = max(before, int(offset)+len(b))
 	if padding > int64(k.padding) || size > limit {
@@ -122,26 +137,21 @@ func (k *keyspace) overwrite(key []byte, old *record, offset int64, b []byte, li
 	}
 	k.padding -= int(padding)
 	r := k.writable(key, old)
-	v := &r.value
 	if k.undoable {
-		v.detach(int(offset))
+		r.Value.Detach(int(offset))
 	}
-	v.overwrite(int(offset), b)
-	k.records.bytes += size - before
-	if k.records.placed.covers(r) {
-		k.records.placed.bytes += size - before
-	}
+	k.records.Overwrite(r, int(offset), b)
 	return size, true
 }
 
-func (k *keyspace) remove(r *record) {
+func (k *keyspace) remove(r *table.Record) {
 	k.mustWrite()
-	if r.value.isStream() {
-		k.observe(r.key)
+	if r.Value.IsStream() {
+		k.observe(r.Key)
 	}
 	k.noteRemoval(change{was: *r, db: k.db, removed: true, writer: k.writer})
-	k.noteChange(KeyChanged, r.key, k.writer)
-	k.records.delete([]byte(r.key))
+	k.noteChange(KeyChanged, r.Key, k.writer)
+	k.records.Delete([]byte(r.Key))
 }
 
 // noteRemoval keeps a removal for undo while that is possible, and then for WATCH.
@@ -158,8 +168,8 @@ func (k *keyspace) noteRemoval(c change) {
 
 // cameAndWent reports whether a key that is absent may have been written after a stamp.
 func (k *keyspace) cameAndWent(key []byte, since uint64) bool {
-	expired := k.records.get(key) // a read does not remove an expired record
-	return max(k.removals.newest(k.db, key), expired.lastWrite(), k.swapped[k.db]) > since || (k.dry && k.removedInDryRun(key, since))
+	expired := k.records.Get(key) // a read does not remove an expired record
+	return max(k.removals.newest(k.db, key), expired.LastWrite(), k.swapped[k.db]) > since || (k.dry && k.removedInDryRun(key, since))
 }
 
 // removedInDryRun is cameAndWent for the earlier calls of a round, whose removals are not committed.
@@ -168,7 +178,7 @@ func (k *keyspace) removedInDryRun(key []byte, since uint64) bool {
 		k.pace(1)
 		switch c := &k.changes[i]; {
 		case !c.removed || c.db != k.db:
-		case c.table != nil && c.table.get(key).lastWrite() > since, c.was.key == string(key) && c.was.version > since:
+		case c.table != nil && c.table.Get(key).LastWrite() > since, c.was.Key == string(key) && c.was.Version > since:
 			return true
 		}
 	}
@@ -190,19 +200,19 @@ func (k *keyspace) undo(to savepoint) {
 	for _, c := range slices.Backward(k.changes[to.changes:]) {
 		k.pace(stepsPerOperation)
 		k.use(c.db)
-		key := []byte(c.was.key)
+		key := []byte(c.was.Key)
 		switch {
 		case c.table != nil:
 			k.restoreTable(&c)
-		case c.was.version == 0:
-			k.records.delete(key)
+		case c.was.Version == 0:
+			k.records.Delete(key)
 		default:
-			r := k.records.get(key)
+			r := k.records.Get(key)
 			if r == nil {
-				r, c.was = k.records.insert(key), c.was.frozen() // a snapshot may still read the deleted record
+				r, c.was = k.records.Insert(key), c.was.Frozen() // a snapshot may still read the deleted record
 			}
-			r.version = c.was.version
-			k.records.update(r, c.was.value, c.was.expires)
+			r.Version = c.was.Version
+			k.records.Update(r, c.was.Value, c.was.Expires)
 		}
 	}
 	k.changes = slices.Delete(k.changes, to.changes, len(k.changes))
@@ -213,7 +223,7 @@ func (k *keyspace) undo(to savepoint) {
 // transaction would keep every version of its collections.
 func (k *keyspace) forgetIntermediate(n int) {
 	kept := slices.DeleteFunc(k.changes[n:], func(c change) bool {
-		return !c.removed && c.table == nil && c.was.version == k.stamp && !k.trimmed[c.was.value.body]
+		return !c.removed && c.table == nil && c.was.Version == k.stamp && !k.trimmed[c.was.Value.Identity()]
 	})
 	k.changes = k.changes[:n+len(kept)]
 }
@@ -242,7 +252,7 @@ func (s *Store) Observe(f func(key string)) { s.observer = f }
 // Peek reports whether a [QualifiedKey] is present, and returns its collection: nil for a string.
 func (s *Store) Peek(key []byte) (c collection.Collection, present bool) {
 	if r := s.peek(string(key)); r != nil {
-		return r.value.collection(), true
+		return r.Value.Collection(), true
 	}
 	return nil, false
 }
@@ -262,8 +272,8 @@ func (k redisKeyspace) Lookup(key []byte) redis.Value {
 		return redis.Value{}
 	}
 	return redis.Value{
-		Present: true, Collection: k.visibleCollection(r), Length: r.value.len(),
-		ExpiresAt: r.expires, MemoryBytes: r.memoryBytes(),
+		Present: true, Collection: k.visibleCollection(r), Length: r.Value.Len(),
+		ExpiresAt: r.Expires, MemoryBytes: r.MemoryBytes(),
 	}
 }
 
@@ -271,12 +281,12 @@ func (k redisKeyspace) Bytes(key []byte, from, to int) []byte {
 	if from == to {
 		return []byte{}
 	}
-	return k.find(key).value.slice(from, to, k.pacer)
+	return k.find(key).Value.Slice(from, to, k.copied)
 }
 
 func (k redisKeyspace) SetString(key, b []byte) {
 	old := k.find(key)
-	k.set(key, old, newValue(b, k.pacer), old.expiry())
+	k.set(key, old, table.NewValue(b, k.copied), old.Expiry())
 }
 
 func (k redisKeyspace) SetCollection(key []byte, c collection.Collection) {
@@ -285,7 +295,7 @@ func (k redisKeyspace) SetCollection(key []byte, c collection.Collection) {
 		return
 	}
 	old := k.find(key)
-	k.set(key, old, collectionValue(c), old.expiry())
+	k.set(key, old, table.CollectionValue(c), old.Expiry())
 }
 
 func (k redisKeyspace) Overwrite(key []byte, offset int, b []byte) bool {
@@ -295,7 +305,7 @@ func (k redisKeyspace) Overwrite(key []byte, offset int, b []byte) bool {
 
 func (k redisKeyspace) SetExpiry(key []byte, at int64) {
 	r := k.find(key)
-	k.set(key, r, r.value, at)
+	k.set(key, r, r.Value, at)
 }
 
 func (k redisKeyspace) Copy(from, to []byte) { k.CopyTo(from, k.db, to) }

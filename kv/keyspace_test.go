@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/understudy-kv/understudy/kv/internal/table"
 )
 
 func newTypedClient(t *testing.T) *client {
@@ -157,7 +159,7 @@ func randomOps(r *rand.Rand) (ops []Op) {
 		a, b, text := fmt.Sprint(r.IntN(6)), fmt.Sprint(r.IntN(6)), fmt.Sprint(r.Uint32())
 		choices := []Op{
 			op(Put, a, text), op(Delete, a, ""), op(Append, a, text), op(Overwrite, a, text), expiring(a, 3),
-			{Kind: Overwrite, Key: []byte(a), Offset: chunkBytes - 3, Value: []byte(text)},
+			{Kind: Overwrite, Key: []byte(a), Offset: table.ChunkBytes - 3, Value: []byte(text)},
 			redisOp("rpush " + a + strings.Repeat(" "+text, 100)), redisOp("lpop " + a + " 50"), redisOp("pexpire " + a + " 5"),
 			redisOp("rename " + a + " " + b), redisOp("copy " + a + " " + b + " replace"), redisOp("hset " + a + " " + b + " " + text),
 		}

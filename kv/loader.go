@@ -5,10 +5,10 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
-	"maps"
 	"math"
 
 	"github.com/understudy-kv/understudy/kv/collection"
+	"github.com/understudy-kv/understudy/kv/internal/table"
 	"github.com/understudy-kv/understudy/raft/field"
 )
 
@@ -17,7 +17,7 @@ import (
 // Memory is allocated as bytes arrive, regardless of the lengths and counts that they declare.
 type Loader struct {
 	store *Store
-	fill  filler // adds the records to the store
+	fill  table.Filler // adds the records to the store
 	step  loadStep
 	rest  []byte // the beginning of an item whose end has not arrived
 	sum   uint32 // the checksum of all items so far
@@ -25,10 +25,10 @@ type Loader struct {
 
 	sessions, replies, records uint64 // how many of each are still to arrive
 	session                    *session
-	serial                     uint64  // the serial of session's last reply
-	record                     *record // the last one; nil before the first
-	missing                    int     // bytes or elements of its value that have not arrived
-	inCollection               bool    // the value is a collection
+	serial                     uint64        // the serial of session's last reply
+	record                     *table.Record // the last one; nil before the first
+	missing                    int           // bytes or elements of its value that have not arrived
+	inCollection               bool          // the value is a collection
 	elements                   collection.Loader
 
 	inSections bool   // the end of the sections has not arrived
@@ -59,7 +59,7 @@ func NewLoader() *Loader { return New().Loader() }
 func (s *Store) Loader() *Loader {
 	store := NewWithTTL(s.sessions.ttl)
 	store.scale = s.scale
-	return &Loader{store: store, fill: filler{table: store.records}}
+	return &Loader{store: store, fill: store.records.Filler()}
 }
 
 // Add consumes the next piece, and does not retain it. Once the pieces are known to be invalid, this call and all later
@@ -262,16 +262,16 @@ func (l *Loader) takeRecord(r *stateReader) {
 		return
 	case kind != collection.None && size == 0:
 		l.fail("the %v at key %s is empty", kind, cut(key))
-	case l.record != nil && string(key) <= l.record.key:
-		l.fail("key %s comes after key %s", cut(key), cut([]byte(l.record.key)))
+	case l.record != nil && string(key) <= l.record.Key:
+		l.fail("key %s comes after key %s", cut(key), cut([]byte(l.record.Key)))
 	case version == 0 || version > l.store.stamp:
 		l.fail("key %s was written at %d, but the state's timestamp is %d", cut(key), version, l.store.stamp)
 	default:
 		l.maybePresize()
 		l.records--
 		l.record, l.missing = l.addRecord(key), int(size)
-		l.record.version = version
-		l.store.records.update(l.record, value{}, expires)
+		l.record.Version = version
+		l.store.records.Update(l.record, table.Value{}, expires)
 		if l.inCollection = kind != collection.None; l.inCollection {
 			l.elements.Begin(kind)
 		}
@@ -284,7 +284,7 @@ func (l *Loader) takeElement(r *stateReader) {
 	switch {
 	case !r.whole():
 	case !l.elements.Add(name, value):
-		l.fail("element %s at key %s is out of order or malformed", cut(name), cut([]byte(l.record.key)))
+		l.fail("element %s at key %s is out of order or malformed", cut(name), cut([]byte(l.record.Key)))
 	default:
 		if l.missing--; l.missing == 0 {
 			l.endCollection()
@@ -295,10 +295,10 @@ func (l *Loader) takeElement(r *stateReader) {
 func (l *Loader) endCollection() {
 	c := l.elements.End()
 	if c == nil {
-		l.fail("the collection at key %s is incomplete", cut([]byte(l.record.key)))
+		l.fail("the collection at key %s is incomplete", cut([]byte(l.record.Key)))
 		return
 	}
-	l.store.records.update(l.record, collectionValue(c), l.record.expires)
+	l.store.records.Update(l.record, table.CollectionValue(c), l.record.Expires)
 	l.inCollection = false
 }
 
@@ -311,21 +311,17 @@ const (
 )
 
 func (l *Loader) maybePresize() {
-	arrived := uint64(l.store.records.last)
+	arrived := uint64(l.fill.Len())
 	isTooSmall := arrived == fewProven || (arrived == manyProven && arrived+l.records > trustFactor*fewProven)
-	if !isTooSmall {
-		return
+	if isTooSmall {
+		l.fill.Reserve(int(min(arrived+l.records, trustFactor*arrived)))
 	}
-	byHash := make(map[uint32]recordID, min(arrived+l.records, trustFactor*arrived))
-	maps.Copy(byHash, l.store.records.byHash)
-	l.store.records.byHash = byHash
 }
 
 func (l *Loader) takeValue(b []byte) int {
 	n := min(len(b), l.missing)
 	l.missing -= n
-	l.record.value.append(b[:n], l.missing)
-	l.store.records.bytes += n
+	l.store.records.Append(l.record, b[:n], l.missing)
 	return n
 }
 
@@ -333,7 +329,7 @@ func (l *Loader) takeSum(b []byte) int {
 	if len(b) < stateSumBytes {
 		return 0
 	}
-	l.fill.flush()
+	l.fill.Flush()
 	l.store.use(0)
 	l.store.tallyLoaded()
 	if sum := binary.LittleEndian.Uint32(b); sum != l.sum {
@@ -346,7 +342,7 @@ func (l *Loader) takeSum(b []byte) int {
 func (l *Loader) fail(format string, args ...any) {
 	if l.err == nil {
 		l.err = fmt.Errorf("%w: "+format, append([]any{ErrState}, args...)...)
-		l.store, l.fill = nil, filler{}
+		l.store, l.fill = nil, table.Filler{}
 	}
 }
 

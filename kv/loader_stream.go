@@ -1,5 +1,7 @@
 package kv
 
+import "github.com/understudy-kv/understudy/kv/internal/table"
+
 // Stream makes the loader pass each key to yield instead of storing it, so that it needs memory only for the largest
 // value. It must be called before the first piece. The items are as from [Store.Items], but they come before the
 // snapshot's checksum is verified. The loaded store has no keys, and is good only for [Store.HasPendingStep].
@@ -8,18 +10,18 @@ func (l *Loader) Stream(yield func(*Item)) { l.stream = &itemStream{yield: yield
 // An itemStream is the state of [Loader.Stream].
 type itemStream struct {
 	yield  func(*Item)
-	record record // that is being read; it is in no index
-	open   bool   // the record has not been yielded
+	record table.Record // that is being read; it is in no index
+	open   bool         // the record has not been yielded
 	item   Item
 }
 
 // addRecord returns an empty record for the next key.
-func (l *Loader) addRecord(key []byte) *record {
+func (l *Loader) addRecord(key []byte) *table.Record {
 	if s := l.stream; s != nil && l.section <= databaseSection {
-		s.record, s.open = record{key: string(key)}, true
+		s.record, s.open = table.Record{Key: string(key)}, true
 		return &s.record
 	}
-	return l.fill.add(key)
+	return l.fill.Add(key)
 }
 
 // yieldRecord passes the current record to the stream once its value is complete.
@@ -33,7 +35,7 @@ func (l *Loader) yieldRecord() {
 		l.store.describe(&s.item, l.store.db, &s.record)
 		s.yield(&s.item)
 	}
-	l.store.records.update(&s.record, value{}, 0) // removes its deadline from the index
+	l.store.records.Update(&s.record, table.Value{}, 0) // removes its deadline from the index
 }
 
 // HasPendingStep reports whether the store holds a step of a round that [Store.Settle] might run.

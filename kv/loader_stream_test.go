@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/understudy-kv/understudy/kv/internal/table"
 	"github.com/understudy-kv/understudy/kv/redis"
 )
 
@@ -64,14 +65,14 @@ func storeAfter(commands ...string) *Store {
 
 func TestStreamYieldsTheItemsOfTheStore(t *testing.T) {
 	s := storeAfter(
-		"0 SET empty ", "0 SET long "+strings.Repeat("x", 2*chunkBytes+1), "0 SET expiring v PX 100000", "0 RPUSH list a b c",
+		"0 SET empty ", "0 SET long "+strings.Repeat("x", 2*table.ChunkBytes+1), "0 SET expiring v PX 100000", "0 RPUSH list a b c",
 		"0 HSET hash f 1 g 2", "0 HPEXPIRE hash 100000 FIELDS 1 f", "3 ZADD sorted 1 a 2 b", "3 XADD stream 1-1 f v",
 		"7 SADD set a b", "7 SET last v PX 100000",
 	)
 	if s.Len() != 9 {
 		t.Fatalf("the store has %d keys", s.Len())
 	}
-	s.tables[0].update(s.tables[0].get([]byte("expiring")), value{}, 1) // it has expired, and is not removed yet
+	s.tables[0].Update(s.tables[0].Get([]byte("expiring")), table.Value{}, 1) // it has expired, and is not removed yet
 	want := printItems(s.Items())
 	for _, pieceBytes := range []int{1, 7, 1 << 20} {
 		if got := printItems(streamed(t, s, pieceBytes)); len(got) != 8 || !slices.Equal(got, want) {

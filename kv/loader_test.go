@@ -212,7 +212,7 @@ func TestLoadInvalid(t *testing.T) {
 // With so many records, the loader presizes its hash table and indexes several batches.
 func TestLoadManyRecords(t *testing.T) {
 	c := newClient(t)
-	const keys = 2*fillBatch + 3
+	const keys = 1<<16 + 3 // a filler indexes 1<<15 keys at a time
 	ops := make([]Op, 0, MaxOps)
 	for i := range keys {
 		ops = append(ops, op(Put, fmt.Sprint(i), "v"))
@@ -223,7 +223,7 @@ func TestLoadManyRecords(t *testing.T) {
 	}
 	got := loaded(t, c.store, all(c.store.Snapshot(), 1<<24))
 	for i := range keys {
-		if got.records.get([]byte(fmt.Sprint(i))) == nil {
+		if got.records.Get([]byte(fmt.Sprint(i))) == nil {
 			t.Fatalf("key %d is in the order only", i)
 		}
 	}

@@ -1,6 +1,11 @@
 package kv
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+
+	"github.com/understudy-kv/understudy/kv/internal/mix"
+	"github.com/understudy-kv/understudy/kv/internal/table"
+)
 
 // locks are the keys that a round has read or written. Until the round is released, nothing else reads them, changes
 // them or lets them expire. A lock covers its key in all databases. Keys are identified by a hash, so a collision only
@@ -26,7 +31,7 @@ func (l *locks) holds(key []byte) bool {
 	if len(l.list) == 0 {
 		return l.all
 	}
-	_, held := l.hashes[mixBytes(0, key)]
+	_, held := l.hashes[mix.Bytes(0, key)]
 	return held || l.all
 }
 
@@ -118,7 +123,7 @@ func (s *Store) lock(ops []Op, time int64) {
 		}
 		for key := range ops[i].Keys() {
 			s.pace(stepsPerOperation / 4)
-			if s.locks.add(mixBytes(0, key)) {
+			if s.locks.add(mix.Bytes(0, key)) {
 				s.removeIfExpired(key)
 			}
 		}
@@ -143,10 +148,10 @@ func (s *Store) expireAsLocking(ops []Op, h StepHeader) {
 func (s *Store) locksStopExpiry() bool { return s.locks.all || s.level < CorrectionLevel }
 
 // suspendDeadline lets expiry pass a locked key, without looking at it again in every entry.
-func (s *Store) suspendDeadline(db uint8, d deadline) {
+func (s *Store) suspendDeadline(db uint8, d table.Deadline) {
 	s.pace(stepsPerOperation)
-	s.tables[db].deadlines.Delete(d)
-	s.locks.overdue = append(s.locks.overdue, QualifiedKey(db, d.record.key))
+	s.tables[db].SuspendDeadline(d)
+	s.locks.overdue = append(s.locks.overdue, QualifiedKey(db, d.Record.Key))
 }
 
 // resumeDeadlines undoes suspendDeadline. It must precede every change to a locked key.
@@ -154,30 +159,30 @@ func (s *Store) resumeDeadlines() {
 	for _, qualified := range s.locks.overdue {
 		s.pace(stepsPerOperation)
 		db, key := SplitKey(qualified)
-		r := s.tables[db].get([]byte(key))
-		s.tables[db].deadlines.ReplaceOrInsert(deadline{r.due(), r})
+		r := s.tables[db].Get([]byte(key))
+		s.tables[db].ResumeDeadline(r)
 	}
 	s.locks.overdue = nil
 }
 
 func (s *Store) removeAllExpired() {
-	for first, db, some := s.firstDeadline(); some && first.at < s.clock; first, db, some = s.firstDeadline() {
-		s.removeDueIn(db, first.record)
+	for first, db, some := s.firstDeadline(); some && first.At < s.clock; first, db, some = s.firstDeadline() {
+		s.removeDueIn(db, first.Record)
 	}
 }
 
 func (s *Store) removeIfExpired(key []byte) {
 	for db, t := range &s.tables {
-		if t == nil || t.deadlines.Len() == 0 {
+		if t == nil || !t.HasDeadlines() {
 			continue
 		}
-		for r := t.get(key); r != nil && r.due() != 0 && r.due() < s.clock; r = t.get(key) {
+		for r := t.Get(key); r != nil && r.Due() != 0 && r.Due() < s.clock; r = t.Get(key) {
 			s.removeDueIn(uint8(db), r)
 		}
 	}
 }
 
-func (s *Store) removeDueIn(db uint8, r *record) {
+func (s *Store) removeDueIn(db uint8, r *table.Record) {
 	s.use(db)
 	done := s.removeDue(r, s.scale.Count(expiredPerEntry))
 	s.use(0)

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/understudy-kv/understudy/kv/internal/table"
 	"github.com/understudy-kv/understudy/kv/redis"
 )
 
@@ -320,18 +321,18 @@ func checkState(t *testing.T, s, twin *Store, m *model) {
 		t.Fatal("two stores that applied the same differ")
 	}
 	var keys []string
-	s.records.ascend("", func(i *record) bool {
-		if s.records.get([]byte(i.key)) != i {
-			t.Fatalf("%q has two records", i.key)
+	s.records.Ascend("", func(i *table.Record) bool {
+		if s.records.Get([]byte(i.Key)) != i {
+			t.Fatalf("%q has two records", i.Key)
 		}
-		keys = append(keys, i.key)
+		keys = append(keys, i.Key)
 		return true
 	})
-	if want := slices.Sorted(maps.Keys(m.keys)); !slices.Equal(keys, want) || s.records.indexed() != len(want) {
-		t.Fatalf("keys %q and %d records, want %q", keys, s.records.indexed(), want)
+	if want := slices.Sorted(maps.Keys(m.keys)); !slices.Equal(keys, want) || s.records.Len() != len(want) {
+		t.Fatalf("keys %q and %d records, want %q", keys, s.records.Len(), want)
 	}
 	for key, want := range m.keys {
-		if r := s.records.get([]byte(key)); string(r.value.bytes()) != want.value || r.version != want.version {
+		if r := s.records.Get([]byte(key)); string(r.Value.Bytes()) != want.value || r.Version != want.version {
 			t.Fatalf("%q is %v, want %v", key, r, want)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/understudy-kv/understudy/kv/internal/table"
 	"github.com/understudy-kv/understudy/raft/field"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -30,12 +31,12 @@ const (
 
 // A dbRecord is a record with its database.
 type dbRecord struct {
-	*record
+	*table.Record
 	db     uint8
 	leaves bool
 }
 
-func (s *Store) isLong(r *record) bool { return r.memoryBytes() > s.scale.Bytes(longValueBytes) }
+func (s *Store) isLong(r *table.Record) bool { return r.MemoryBytes() > s.scale.Bytes(longValueBytes) }
 
 // limitRange returns the records of an operation's range. If they exceed its limit, it returns only the first ones, and
 // the key that follows them. The first key of the range always fits, and no other key has a long value that leaves.
@@ -46,8 +47,8 @@ func (s *Store) limitRange(o *Op) (records []dbRecord, next []byte) {
 			continue
 		}
 		bytes := 0
-		t.ascend(keys.From, func(r *record) bool {
-			key := []byte(r.key)
+		t.Ascend(keys.From, func(r *table.Record) bool {
+			key := []byte(r.Key)
 			if !keys.Holds(key) {
 				return false
 			}
@@ -55,19 +56,19 @@ func (s *Store) limitRange(o *Op) (records []dbRecord, next []byte) {
 			leaves := after.Locate(key) != s.place.partition
 			bytes += visitBytes
 			if leaves {
-				bytes += r.memoryBytes()
+				bytes += r.MemoryBytes()
 			}
 			fits := bytes <= o.byteLimit() && !(leaves && s.isLong(r))
-			if !fits && r.key != keys.From {
-				keys.Until = r.key
-				next = []byte(r.key)
+			if !fits && r.Key != keys.From {
+				keys.Until = r.Key
+				next = []byte(r.Key)
 				return false
 			}
 			records = append(records, dbRecord{r, uint8(db), leaves})
 			return true
 		})
 	}
-	return slices.DeleteFunc(records, func(r dbRecord) bool { return next != nil && r.key >= keys.Until }), next
+	return slices.DeleteFunc(records, func(r dbRecord) bool { return next != nil && r.Key >= keys.Until }), next
 }
 
 // measureRange runs a [MeasureRange].
@@ -78,7 +79,7 @@ func (s *Store) measureRange(o *Op) Result {
 	m.UsedAllowance = o.allowance() != 0 && s.throttle.credit <= 0
 	s.throttle.grant(o.KeyRange(), o.allowance())
 	for _, r := range records {
-		if r.leaves && s.isLong(r.record) {
+		if r.leaves && s.isLong(r.Record) {
 			m.LongIn = append(m.LongIn, r.db)
 		}
 	}
@@ -96,9 +97,9 @@ func (s *Store) exportRange(o *Op) Result {
 			continue
 		}
 		s.use(r.db)
-		moved := MovedKey{DB: r.db, Key: []byte(r.key), Version: s.versionOf(r.record)}
-		if !s.isLong(r.record) {
-			buffer, _ = encodeValueIn(buffer, r.record, math.MaxInt, s.pacer)
+		moved := MovedKey{DB: r.db, Key: []byte(r.Key), Version: s.versionOf(r.Record)}
+		if !s.isLong(r.Record) {
+			buffer, _ = encodeValueIn(buffer, r.Record, math.MaxInt, s.pacer)
 			moved.Value = buffer
 		}
 		s.copied(8*bytesPerStep + len(moved.Value))
@@ -114,8 +115,8 @@ func (s *Store) exportRange(o *Op) Result {
 // estimateExport returns about how long the encoding of the records that leave will be.
 func (s *Store) estimateExport(records []dbRecord) (bytes int) {
 	for _, r := range records {
-		if r.leaves && !s.isLong(r.record) {
-			bytes += r.memoryBytes()
+		if r.leaves && !s.isLong(r.Record) {
+			bytes += r.MemoryBytes()
 		}
 	}
 	return bytes
@@ -169,15 +170,15 @@ func (s *Store) importKeys(o *Op) Result {
 		}
 		s.use(m.DB)
 		v, expires, ok := decodeValue(m.Value, s.pacer)
-		if !ok || s.records.get(m.Key) != nil {
+		if !ok || s.records.Get(m.Key) != nil {
 			return Result{Code: Internal}
 		}
-		r := s.records.insert(m.Key)
+		r := s.records.Insert(m.Key)
 		if s.undoable {
 			s.changes = field.Push(s.changes, change{was: *r, db: m.DB}, s.pacer)
 		}
-		r.version = min(max(m.Version, 1), s.stamp)
-		s.records.update(r, v, expires)
+		r.Version = min(max(m.Version, 1), s.stamp)
+		s.records.Update(r, v, expires)
 	}
 	return Result{Code: OK}
 }
@@ -230,10 +231,10 @@ func (s *Store) AdoptLayout(l ring.Layout) {
 }
 
 // dropForeign removes the keys of a range that the store no longer owns.
-func (s *Store) dropForeign(t *table, keys KeyRange) {
+func (s *Store) dropForeign(t *table.Table, keys KeyRange) {
 	var foreign [][]byte
-	t.ascend(keys.From, func(r *record) bool {
-		key := []byte(r.key)
+	t.Ascend(keys.From, func(r *table.Record) bool {
+		key := []byte(r.Key)
 		if !keys.Holds(key) {
 			return false
 		}
@@ -245,7 +246,7 @@ func (s *Store) dropForeign(t *table, keys KeyRange) {
 	})
 	for _, key := range foreign {
 		s.pace(stepsPerOperation)
-		t.delete(key)
+		t.Delete(key)
 	}
 }
 

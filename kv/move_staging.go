@@ -49,12 +49,12 @@ func (st *staging) begin(db uint8, key []byte) {
 
 // exportPiece runs an [ExportPiece]. Positions count the bytes of a string, or the elements of a collection.
 func (s *Store) exportPiece(o *Op) Result {
-	r := s.records.get(o.Key)
+	r := s.records.Get(o.Key)
 	if r == nil {
 		return Result{Code: Absent}
 	}
-	c := collection.Encoded(r.value.collection())
-	kind, length := collection.None, r.value.len()
+	c := collection.Encoded(r.Value.Collection())
+	kind, length := collection.None, r.Value.Len()
 	if c != nil {
 		kind, length = c.Type(), c.Len()
 	}
@@ -64,11 +64,11 @@ func (s *Store) exportPiece(o *Op) Result {
 	var piece []byte
 	at, limit := int(o.piecePosition()), min(max(o.byteLimit(), 1), MaxValueBytes)
 	if at == 0 {
-		piece = append(binary.AppendUvarint(nil, uint64(r.expires)), byte(kind))
+		piece = append(binary.AppendUvarint(nil, uint64(r.Expires)), byte(kind))
 	}
 	if c == nil {
 		end := min(at+limit, length)
-		piece = append(piece, r.value.slice(at, end, s.pacer)...)
+		piece = append(piece, r.Value.Slice(at, end, s.copied)...)
 		at = end
 	} else {
 		for name, value := range c.Elements(at) {

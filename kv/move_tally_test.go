@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+
+	"github.com/understudy-kv/understudy/kv/internal/table"
 )
 
 // Clients write on both sides of a change, also through tables that are replaced, and the stores restart at each move.
@@ -45,9 +47,9 @@ func countRange(s *Store, keys KeyRange) (records, bytes int) {
 		if t == nil {
 			continue
 		}
-		t.ascend("", func(r *record) bool {
-			if keys.Holds([]byte(r.key)) {
-				records, bytes = records+1, bytes+r.memoryBytes()
+		t.Ascend("", func(r *table.Record) bool {
+			if keys.Holds([]byte(r.Key)) {
+				records, bytes = records+1, bytes+r.MemoryBytes()
 			}
 			return true
 		})

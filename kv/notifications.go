@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"encoding/binary"
 
+	"github.com/understudy-kv/understudy/kv/internal/table"
 	"github.com/understudy-kv/understudy/kv/notify"
 	"github.com/understudy-kv/understudy/raft/field"
 )
@@ -96,9 +97,9 @@ func (k *keyspace) notifyWrite(o *Op) {
 }
 
 // removeExpired removes a key whose deadline has passed, or whose last fields have expired.
-func (k *keyspace) removeExpired(r *record) {
-	key := []byte(r.key)
-	if r.expires == r.lastPresent() {
+func (k *keyspace) removeExpired(r *table.Record) {
+	key := []byte(r.Key)
+	if r.Expires == r.LastPresent() {
 		k.notify("expired", key)
 		k.events.expired++
 	} else {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/understudy-kv/understudy/kv/internal/table"
 	"github.com/understudy-kv/understudy/kv/redis"
 )
 
@@ -117,8 +118,8 @@ func (s *Store) runOps(ops []Op, undoable bool) {
 		return
 	}
 	for i := range ops {
-		if i%prefetchKeys == 0 && i+1 < len(ops) {
-			s.records.prefetch(ops[i:])
+		if i%table.PrefetchKeys == 0 && i+1 < len(ops) {
+			s.prefetch(ops[i:])
 		}
 		s.undoable = undoable || transaction || ops[i].Kind == Do || s.ceiling.bytes > 0
 		s.pace(stepsPerOperation)
@@ -235,7 +236,7 @@ func (s *Store) runOne(o *Op) Result {
 	switch old := s.find(o.Key); {
 	case o.Kind == PutExpiring && o.TTL > math.MaxInt64-s.clock:
 		return Result{Code: Overflow, Version: s.versionOf(old)}
-	case old != nil && old.value.isCollection() && o.needsString():
+	case old != nil && old.Value.IsCollection() && o.needsString():
 		return Result{Code: WrongType, Version: s.versionOf(old)}
 	case o.IsWrite():
 		return s.write(o, old)
@@ -287,14 +288,14 @@ func (s *Store) evaluate(command *redis.Command, o *Op) Result {
 	if outcome == redis.WouldBlock {
 		result.setResolvedIDs(s.env.Resolved)
 	}
-	if len(s.replies.Buf) > chunkBytes {
+	if len(s.replies.Buf) > table.ChunkBytes {
 		s.replies.Buf = nil // the results refer to the buffer; growing it would copy them needlessly
 	}
 	return result
 }
 
 // read runs o on the record at its key, which is nil if the key is absent.
-func (s *Store) read(o *Op, r *record) Result {
+func (s *Store) read(o *Op, r *table.Record) Result {
 	switch {
 	case o.Kind == Require && s.changedSinceWatch(o, r):
 		return Result{Code: Mismatch, Version: s.versionOf(r)}
@@ -311,16 +312,16 @@ func (s *Store) read(o *Op, r *record) Result {
 	case Range:
 		return s.readRange(r, o)
 	case Length:
-		return Result{Code: OK, Number: int64(r.value.len()), Version: s.versionOf(r)}
+		return Result{Code: OK, Number: int64(r.Value.Len()), Version: s.versionOf(r)}
 	case Exists, Require:
-		return Result{Code: OK, Number: 1, Version: s.versionOf(r), Type: r.value.kind()}
+		return Result{Code: OK, Number: 1, Version: s.versionOf(r), Type: r.Value.Type()}
 	}
 	panic("kv: a read of kind " + o.Kind.String()) // Validate rejects other kinds
 }
 
 // changedSinceWatch reports whether the key of a [Require] may have been written since its version was read. The
 // record at that key is r, or nil.
-func (s *Store) changedSinceWatch(o *Op, r *record) bool {
+func (s *Store) changedSinceWatch(o *Op, r *table.Record) bool {
 	if s.versionOf(r) != o.Version {
 		return true
 	}
@@ -329,19 +330,19 @@ func (s *Store) changedSinceWatch(o *Op, r *record) bool {
 }
 
 // readValue returns the value of r if it is within the value limit and still fits in the reply.
-func (s *Store) readValue(r *record) Result {
-	size := r.value.len()
+func (s *Store) readValue(r *table.Record) Result {
+	size := r.Value.Len()
 	switch {
 	case size > s.valueBytes:
 		return Result{Code: OnlyRanges, Number: int64(size), Version: s.versionOf(r)}
 	case size > s.env.ReplyBytes:
 		return Result{Code: TooLarge, Version: s.versionOf(r)}
 	}
-	return Result{Code: OK, Value: r.value.slice(0, size, s.pacer), Version: s.versionOf(r)}
+	return Result{Code: OK, Value: r.Value.Slice(0, size, s.copied), Version: s.versionOf(r)}
 }
 
-func (s *Store) readRange(r *record, o *Op) Result {
-	size := int64(r.value.len())
+func (s *Store) readRange(r *table.Record, o *Op) Result {
+	size := int64(r.Value.Len())
 	from, to := position(o.Offset, size), size
 	if o.Until != 0 {
 		to = max(from, position(o.Until, size))
@@ -351,7 +352,7 @@ func (s *Store) readRange(r *record, o *Op) Result {
 		result.Code = TooLarge
 		return result
 	}
-	result.Value = r.value.slice(int(from), int(to), s.pacer)
+	result.Value = r.Value.Slice(int(from), int(to), s.copied)
 	return result
 }
 
@@ -365,7 +366,7 @@ func position(at, size int64) int64 {
 
 // write runs o if its condition holds and its result fits. The record at its key is
 // old, or nil.
-func (s *Store) write(o *Op, old *record) Result {
+func (s *Store) write(o *Op, old *table.Record) Result {
 	was := Result{Version: s.versionOf(old)} // the result if nothing changes
 	if old != nil && o.ReturnOld {
 		was = s.readValue(old)
@@ -386,7 +387,7 @@ func (s *Store) write(o *Op, old *record) Result {
 	case Add:
 		result = s.add(o, old)
 	case Append:
-		result = s.writeAt(o, old, int64(old.size()))
+		result = s.writeAt(o, old, int64(old.Size()))
 	case Overwrite:
 		result = s.writeAt(o, old, o.Offset)
 	default:
@@ -402,36 +403,36 @@ func (s *Store) write(o *Op, old *record) Result {
 }
 
 // holds reports whether o's condition is met.
-func (s *Store) holds(o *Op, old *record) bool {
+func (s *Store) holds(o *Op, old *table.Record) bool {
 	switch o.If {
 	case IfAbsent:
 		return old == nil
 	case IfPresent:
 		return old != nil
 	case IfValue:
-		return old != nil && old.value.equal(o.Expected)
+		return old != nil && old.Value.Equal(o.Expected)
 	case IfVersion:
 		return s.versionOf(old) == o.Version
 	}
 	return true
 }
 
-func (s *Store) put(o *Op, old *record) Result {
+func (s *Store) put(o *Op, old *table.Record) Result {
 	var expires int64
 	switch {
 	case o.Kind == Put && o.KeepTTL:
-		expires = old.expiry()
+		expires = old.Expiry()
 	case o.Kind == Put:
 	case o.ExpiresAt > 0:
 		expires = o.ExpiresAt
 	default:
 		expires = s.clock + o.TTL
 	}
-	s.set(o.Key, old, newValue(o.Value, s.pacer), expires)
+	s.set(o.Key, old, table.NewValue(o.Value, s.copied), expires)
 	return Result{Code: OK, Version: s.stamp}
 }
 
-func (s *Store) delete(o *Op, old *record) Result {
+func (s *Store) delete(o *Op, old *table.Record) Result {
 	if old == nil {
 		return Result{Code: OK}
 	}
@@ -439,10 +440,10 @@ func (s *Store) delete(o *Op, old *record) Result {
 	return Result{Code: OK, Number: 1}
 }
 
-func (s *Store) add(o *Op, old *record) Result {
+func (s *Store) add(o *Op, old *table.Record) Result {
 	before := int64(0)
 	if old != nil {
-		n, ok := redis.ParseInt(old.value.slice(0, min(old.value.len(), maxIntegerBytes+1), nil))
+		n, ok := redis.ParseInt(old.Value.Slice(0, min(old.Value.Len(), maxIntegerBytes+1), nil))
 		if !ok {
 			return Result{Code: NotANumber}
 		}
@@ -452,12 +453,12 @@ func (s *Store) add(o *Op, old *record) Result {
 	if (sum > before) != (o.Delta > 0) && o.Delta != 0 {
 		return Result{Code: Overflow}
 	}
-	s.set(o.Key, old, chunkValue(formatInteger(sum)), old.expiry())
+	s.set(o.Key, old, table.ChunkValue(formatInteger(sum)), old.Expiry())
 	return Result{Code: OK, Number: sum, Version: s.stamp}
 }
 
 // writeAt runs an Append or an Overwrite.
-func (s *Store) writeAt(o *Op, old *record, offset int64) Result {
+func (s *Store) writeAt(o *Op, old *table.Record, offset int64) Result {
 	size, ok := s.overwrite(o.Key, old, offset, o.Value, o.maxValueBytes())
 	if !ok {
 		return Result{Code: TooLarge}
@@ -471,30 +472,6 @@ func (o *Op) maxValueBytes() int {
 		return MaxLongBytes
 	}
 	return MaxValueBytes
-}
-
-// size returns the length of r's value. A nil record stands for an absent key.
-func (r *record) size() int {
-	if r == nil {
-		return 0
-	}
-	return r.value.len()
-}
-
-// lastWrite returns the version of r; nil stands for an absent key.
-func (r *record) lastWrite() uint64 {
-	if r == nil {
-		return 0
-	}
-	return r.version
-}
-
-// expiry returns when r expires; nil stands for an absent key.
-func (r *record) expiry() int64 {
-	if r == nil {
-		return 0
-	}
-	return r.expires
 }
 
 // maxIntegerBytes is the length of the longest integer.

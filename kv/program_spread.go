@@ -132,9 +132,9 @@ func (c *spreadCommand) fetch(db uint8, key []byte) {
 	if v, expires, ok := decodeValue(result.Value, c.pacer); ok {
 		defer c.use(c.db)
 		c.use(db)
-		r := c.records.insert(key)
-		r.version = c.stamp
-		c.records.update(r, v, expires)
+		r := c.records.Insert(key)
+		r.Version = c.stamp
+		c.records.Update(r, v, expires)
 	}
 }
 

@@ -1,6 +1,11 @@
 package kv
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+
+	"github.com/understudy-kv/understudy/kv/internal/mix"
+	"github.com/understudy-kv/understudy/kv/internal/table"
+)
 
 // removals record whether an absent key has been present since a given stamp. WATCH needs this, because its client may
 // have read the key in the meantime. Keys are hashed into buckets, and each bucket holds the newest version that any of
@@ -14,12 +19,12 @@ type removals struct {
 const removalBuckets = 1 << 12
 
 // note records the permanent removal of a record.
-func (rs *removals) note(db uint8, r *record) { rs.raise(bucketOf(db, []byte(r.key)), r.version) }
+func (rs *removals) note(db uint8, r *table.Record) { rs.raise(bucketOf(db, []byte(r.Key)), r.Version) }
 
 // noteAll records the removal of a whole table at a stamp, in bounded time.
-func (rs *removals) noteAll(db uint8, t *table, stamp uint64) {
-	if t.len() <= removalBuckets {
-		t.ascend("", func(r *record) bool {
+func (rs *removals) noteAll(db uint8, t *table.Table, stamp uint64) {
+	if t.Len() <= removalBuckets {
+		t.Ascend("", func(r *table.Record) bool {
 			rs.note(db, r)
 			return true
 		})
@@ -49,7 +54,9 @@ func (rs *removals) newest(db uint8, key []byte) uint64 {
 }
 
 // bucketOf gives a name a different bucket in each database.
-func bucketOf(db uint8, key []byte) int { return int((hashKey(key) + uint32(db)) % removalBuckets) }
+func bucketOf(db uint8, key []byte) int {
+	return int((uint32(mix.Bytes(0, key)) + uint32(db)) % removalBuckets)
+}
 
 // appendTo writes the buckets that are in use, each preceded by its distance from the previous one, and then a zero.
 func (rs *removals) appendTo(b []byte) []byte {

@@ -18,7 +18,7 @@ func (s *Store) isBriefStep(stamp uint64, command []byte) bool {
 	h, _ := c.Ops[0].StepHeader()
 	// Locking a hash removes all its expired fields.
 	first, _, expiring := s.firstDeadline()
-	if expiring && first.at <= max(s.clock, h.Time, milliseconds(max(stamp, c.time))) {
+	if expiring && first.At <= max(s.clock, h.Time, milliseconds(max(stamp, c.time))) {
 		return false
 	}
 	return c.Ops[0].Kind == Step && s.areBrief(c.Ops[1:])

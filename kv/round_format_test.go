@@ -63,7 +63,7 @@ func TestEncodingOfExportedValues(t *testing.T) {
 		"s": {0xac, 2, 0, 't', 'e', 'x', 't'},
 		"l": {0, 1, 1, 'a', 0, 2, 'b', 'c', 0},
 	} {
-		if got, _ := encodeValue(c.store.tables[0].get([]byte(key)), 100, nil); !bytes.Equal(got, want) {
+		if got, _ := encodeValue(c.store.tables[0].Get([]byte(key)), 100, nil); !bytes.Equal(got, want) {
 			t.Errorf("%s is exported as %v, want %v", key, got, want)
 		}
 	}

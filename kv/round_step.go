@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/understudy-kv/understudy/kv/internal/mix"
+	"github.com/understudy-kv/understudy/kv/internal/table"
 	"github.com/understudy-kv/understudy/raft/field"
 )
 
@@ -87,10 +89,10 @@ type seeder struct{ seed, reads, writes uint64 }
 func (n *seeder) next(o *Op) uint64 {
 	if isWrite(o.Kind, o.Args) {
 		n.writes++
-		return mix(n.seed, n.writes)
+		return mix.Word(n.seed, n.writes)
 	}
 	n.reads++
-	return mix(^n.seed, n.reads)
+	return mix.Word(^n.seed, n.reads)
 }
 
 // setTime makes operations run at the time of a step. The result restores the store's own time.
@@ -188,8 +190,8 @@ func (s *Store) runForReal(pending []byte) (steps uint64) {
 	s.env.Level = cmp.Or(e.dryRunLevel, s.level)
 	seeds := seeder{seed: h.Seed}
 	for i := 1; i < len(e.Ops); i++ {
-		if i%prefetchKeys == 1 {
-			s.records.prefetch(e.Ops[i:])
+		if i%table.PrefetchKeys == 1 {
+			s.prefetch(e.Ops[i:])
 		}
 		o := &e.Ops[i]
 		s.pace(stepsPerOperation)

@@ -1,5 +1,7 @@
 package kv
 
+import "github.com/understudy-kv/understudy/kv/internal/table"
+
 // A trial is a scratch store in which a replica tries the operations of a step before that is logged. It is not
 // replicated, and its results are only guesses: the coordinator trusts nothing but the results of a [Step].
 type trial struct {
@@ -134,26 +136,26 @@ func (s *Store) copyToTrial(key []byte) {
 	}
 	t.copied[string(key)] = true
 	for db := range uint8(Databases) {
-		table := s.sourceTable(db)
-		if table == nil {
+		source := s.sourceTable(db)
+		if source == nil {
 			continue
 		}
-		r := table.get(key)
+		r := source.Get(key)
 		if r == nil {
 			continue
 		}
 		t.sources[db].copied++
 		if s.survivesLocking(r, s.clock) {
 			t.scratch.use(db)
-			copied := t.scratch.records.insert(key)
-			copied.version = max(r.version, s.swapped[db])
-			t.scratch.records.update(copied, r.value.clone(), r.expires)
+			copied := t.scratch.records.Insert(key)
+			copied.Version = max(r.Version, s.swapped[db])
+			t.scratch.records.Update(copied, r.Value.Clone(), r.Expires)
 		}
 	}
 }
 
 // sourceTable returns the table of the real store that lies behind a database of the trial, or nil.
-func (s *Store) sourceTable(db uint8) *table {
+func (s *Store) sourceTable(db uint8) *table.Table {
 	source := s.trial.sources[db]
 	if source.cleared {
 		return nil
@@ -162,16 +164,16 @@ func (s *Store) sourceTable(db uint8) *table {
 }
 
 // survivesLocking reports whether a step would find a record, if the keys that it locks expire by the given time.
-func (s *Store) survivesLocking(r *record, time int64) bool {
-	return r.lastPresent() == 0 || r.lastPresent() >= time || s.locks.holds([]byte(r.key))
+func (s *Store) survivesLocking(r *table.Record, time int64) bool {
+	return r.LastPresent() == 0 || r.LastPresent() >= time || s.locks.holds([]byte(r.Key))
 }
 
 // trySize counts the keys of the scratch store, and the real store's keys that it has not copied.
 func (s *Store) trySize(db uint8) Result {
 	t := s.trial
 	result := t.scratch.size(db)
-	if table := s.sourceTable(db); table != nil {
-		result.Number += int64(max(table.len()-t.sources[db].copied, 0))
+	if source := s.sourceTable(db); source != nil {
+		result.Number += int64(max(source.Len()-t.sources[db].copied, 0))
 	}
 	return result
 }
@@ -181,18 +183,18 @@ func (s *Store) tryScan(o *Op) Result {
 	t, source := s.trial, s.sourceTable(o.DB)
 	t.scratch.use(o.DB)
 	s.use(o.DB) // for the cursor
-	return s.scanRecords(o, &t.scratch.keyspace, func(from string, visit func(*record) bool) {
+	return s.scanRecords(o, &t.scratch.keyspace, func(from string, visit func(*table.Record) bool) {
 		own, more := firstRecord(t.scratch.records, from), true
 		visitOwn := func() {
 			more = visit(own)
-			own = firstRecord(t.scratch.records, own.key+"\x00")
+			own = firstRecord(t.scratch.records, own.Key+"\x00")
 		}
 		if source != nil {
-			source.ascend(from, func(r *record) bool {
-				for more && own != nil && own.key < r.key {
+			source.Ascend(from, func(r *table.Record) bool {
+				for more && own != nil && own.Key < r.Key {
 					visitOwn()
 				}
-				if more && !t.copied[r.key] && s.survivesLocking(r, max(s.clock, t.scratch.clock)) {
+				if more && !t.copied[r.Key] && s.survivesLocking(r, max(s.clock, t.scratch.clock)) {
 					more = visit(r)
 				}
 				return more
@@ -205,8 +207,8 @@ func (s *Store) tryScan(o *Op) Result {
 }
 
 // firstRecord returns the first record of a table from a key on, or nil.
-func firstRecord(t *table, from string) (first *record) {
-	t.ascend(from, func(r *record) bool {
+func firstRecord(t *table.Table, from string) (first *table.Record) {
+	t.Ascend(from, func(r *table.Record) bool {
 		first = r
 		return false
 	})

@@ -3,16 +3,18 @@ package kv
 import (
 	"strings"
 
+	"github.com/understudy-kv/understudy/kv/internal/mix"
+	"github.com/understudy-kv/understudy/kv/internal/table"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/raft/scale"
 )
 
 // scan runs a Scan.
-func (s *Store) scan(o *Op) Result { return s.scanRecords(o, &s.keyspace, s.records.ascend) }
+func (s *Store) scan(o *Op) Result { return s.scanRecords(o, &s.keyspace, s.records.Ascend) }
 
 // scanRecords runs a Scan on the records that ascend visits, using keys to decide which have expired. A pattern that
 // begins with literal bytes looks only at the keys that begin with them.
-func (s *Store) scanRecords(o *Op, keys *keyspace, ascend func(from string, visit func(*record) bool)) Result {
+func (s *Store) scanRecords(o *Op, keys *keyspace, ascend func(from string, visit func(*table.Record) bool)) Result {
 	w := scanner{
 		op:     o,
 		keys:   keys,
@@ -45,9 +47,9 @@ func (s *Store) scanRecords(o *Op, keys *keyspace, ascend func(from string, visi
 // randomKey runs a RandomKey. The chosen key depends on the table's memory layout.
 func (s *Store) randomKey() Result {
 	const tries = 100
-	for i := uint64(0); i < tries && s.records.len() > 0; i++ {
-		if r := s.records.pick(mix(s.env.Random, i)); !s.expired(r) {
-			return Result{Code: OK, Value: []byte(r.key), Number: int64(s.records.len())}
+	for i := uint64(0); i < tries && s.records.Len() > 0; i++ {
+		if r := s.records.Pick(mix.Word(s.env.Random, i)); !s.expired(r) {
+			return Result{Code: OK, Value: []byte(r.Key), Number: int64(s.records.Len())}
 		}
 	}
 	return Result{Code: Absent}
@@ -66,8 +68,8 @@ type scanner struct {
 }
 
 // visit looks at the next key and reports whether to continue.
-func (w *scanner) visit(r *record) bool {
-	key := r.key
+func (w *scanner) visit(r *table.Record) bool {
+	key := r.Key
 	if !strings.HasPrefix(key, w.prefix) || (len(w.op.End) > 0 && key >= string(w.op.End)) {
 		return false
 	}
@@ -80,10 +82,10 @@ func (w *scanner) visit(r *record) bool {
 	if len(w.op.Match) > 0 && !redis.Match(w.op.Match, key) {
 		return true
 	}
-	if w.keys.expired(r) || (w.op.Type != "" && w.op.Type != TypeName(r.value.kind())) {
+	if w.keys.expired(r) || (w.op.Type != "" && w.op.Type != TypeName(r.Value.Type())) {
 		return true
 	}
-	if w.op.WithValues && r.value.len() > MaxValueBytes {
+	if w.op.WithValues && r.Value.Len() > MaxValueBytes {
 		return w.takeLong(r)
 	}
 	w.take(r)
@@ -98,20 +100,20 @@ func (w *scanner) isFull() bool {
 
 // takeLong handles a key whose value is too long to return. It leaves the key to the next Scan, or returns only the key
 // if it is the first. It reports whether to continue.
-func (w *scanner) takeLong(r *record) bool {
+func (w *scanner) takeLong(r *table.Record) bool {
 	if len(w.result.Keys) > 0 {
-		w.result.Next = []byte(r.key)
+		w.result.Next = []byte(r.Key)
 		return false
 	}
-	w.result = Result{Code: OnlyRanges, Keys: [][]byte{[]byte(r.key)}, Number: int64(r.value.len())}
+	w.result = Result{Code: OnlyRanges, Keys: [][]byte{[]byte(r.Key)}, Number: int64(r.Value.Len())}
 	return true
 }
 
-func (w *scanner) take(r *record) {
-	w.result.Keys = append(w.result.Keys, []byte(r.key))
-	w.bytes += len(r.key)
+func (w *scanner) take(r *table.Record) {
+	w.result.Keys = append(w.result.Keys, []byte(r.Key))
+	w.bytes += len(r.Key)
 	if w.op.WithValues {
-		w.result.Values = append(w.result.Values, r.value.bytes())
-		w.bytes += r.value.len()
+		w.result.Values = append(w.result.Values, r.Value.Bytes())
+		w.bytes += r.Value.Len()
 	}
 }

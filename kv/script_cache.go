@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"github.com/understudy-kv/understudy/kv/internal/lua"
+	"github.com/understudy-kv/understudy/kv/internal/mix"
 	"github.com/understudy-kv/understudy/kv/internal/scriptcache"
 )
 
@@ -39,11 +40,11 @@ type compiledScript struct {
 func (st *scriptState) digest(h uint64) uint64 {
 	for _, texts := range []*scriptcache.Cache[[]byte]{&st.loaded, &st.attached} {
 		for _, text := range texts.All() {
-			h = mixBytes(h, text)
+			h = mix.Bytes(h, text)
 		}
-		h = mix(h, uint64(texts.Len()))
+		h = mix.Word(h, uint64(texts.Len()))
 	}
-	return mix(h, uint64(st.lastTime))
+	return mix.Word(h, uint64(st.lastTime))
 }
 
 // A commandScripts is what the scripts of the current command share.

@@ -228,7 +228,7 @@ func (r *scriptRun) runOp(o *Op) Result {
 		created = s.MemoryBytes() - before
 		for i := earlier; i < len(s.changes); i++ {
 			if c := &s.changes[i]; c.removed && c.table == nil {
-				created += c.was.memoryBytes()
+				created += c.was.MemoryBytes()
 			}
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/understudy-kv/understudy/kv/internal/table"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/reply"
 	"github.com/understudy-kv/understudy/ring"
@@ -222,23 +223,23 @@ func (r *scriptRun) matchingKeys(f keyFilter, from string) (keys []string, next 
 	s, prefix, bytes := r.store, redis.MatchPrefix(f.pattern), 0
 	s.use(r.db)
 	s.observed = s.stamp
-	s.records.ascend(max(from, prefix), func(record *record) bool {
-		if !strings.HasPrefix(record.key, prefix) {
+	s.records.Ascend(max(from, prefix), func(found *table.Record) bool {
+		if !strings.HasPrefix(found.Key, prefix) {
 			return false
 		}
-		if len(keys) >= f.limit && (s.level < CorrectionLevel || s.mayResumeAt(record)) {
-			next = record.key
+		if len(keys) >= f.limit && (s.level < CorrectionLevel || s.mayResumeAt(found)) {
+			next = found.Key
 			return false
 		}
-		r.chargeMatch(f.pattern, len(record.key))
-		if !redis.Match(f.pattern, record.key) || s.expired(record) ||
-			(f.kind != nil && !redis.EqualFold(f.kind, TypeName(record.value.kind()))) {
+		r.chargeMatch(f.pattern, len(found.Key))
+		if !redis.Match(f.pattern, found.Key) || s.expired(found) ||
+			(f.kind != nil && !redis.EqualFold(f.kind, TypeName(found.Value.Type()))) {
 			return true
 		}
-		if bytes += len(record.key) + 32; bytes > maxScriptReplyBytes {
+		if bytes += len(found.Key) + 32; bytes > maxScriptReplyBytes {
 			panic(scriptAbort{TooLarge, scriptCallTooLarge})
 		}
-		keys = append(keys, record.key)
+		keys = append(keys, found.Key)
 		return true
 	})
 	return keys, next

@@ -5,6 +5,8 @@ import (
 
 	"github.com/understudy-kv/understudy/kv/internal/acl"
 	"github.com/understudy-kv/understudy/kv/internal/lua"
+	"github.com/understudy-kv/understudy/kv/internal/mix"
+	"github.com/understudy-kv/understudy/kv/internal/table"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/reply"
 )
@@ -89,7 +91,7 @@ func (s *Store) eval(o *Op) Result {
 	result := Result{Code: end.code, Value: out.Buf[start:], Steps: int32(used)}
 	result.setDeniedCall(r.firstDenial)
 	s.replies = out
-	if len(out.Buf) > chunkBytes {
+	if len(out.Buf) > table.ChunkBytes {
 		s.replies.Buf = nil // the result keeps it
 	}
 	if keys := o.ScriptKeys(); o.Kind == EvalReadOnly && len(keys) > 0 {
@@ -192,7 +194,7 @@ func (r *scriptRun) charge(steps int) {
 // Random implements [lua.Host].
 func (r *scriptRun) Random() uint64 {
 	env := &r.store.env
-	env.Random = mix(env.Random, 1)
+	env.Random = mix.Word(env.Random, 1)
 	return env.Random
 }
 

@@ -97,7 +97,7 @@ func (s *Store) databaseSections() (items []section) {
 			header = append(header, 0)
 			items = append(items, &header)
 		case db != 0 && s.isUsed(db):
-			header = binary.AppendUvarint(header, uint64(s.tables[db].len()))
+			header = binary.AppendUvarint(header, uint64(s.tables[db].Len()))
 			items = append(items, &header, s.freezeTable(db))
 		}
 	}
@@ -116,9 +116,10 @@ func (l *Loader) takeDatabase(r *stateReader) {
 	case (swapped == 0 && records == 0) || (db == 0 && records != 0):
 		l.fail("the section of database %d has %d records", db, records)
 	default:
-		l.fill.flush()
+		l.fill.Flush()
 		l.store.use(db)
 		l.store.swapped[db] = swapped
-		l.fill.table, l.record, l.records = l.store.records, nil, records
+		l.fill = l.store.records.Filler()
+		l.record, l.records = nil, records
 	}
 }

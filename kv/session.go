@@ -3,6 +3,8 @@ package kv
 import (
 	"container/list"
 	"maps"
+
+	"github.com/understudy-kv/understudy/kv/internal/mix"
 )
 
 // sessions is what a store remembers of its clients.
@@ -165,14 +167,14 @@ var forgotten = Reply{Verdict: Forgotten}.AppendTo(nil)
 
 // digest folds all sessions into h, with the byte count that determines which replies are remembered.
 func (ss *sessions) digest(h uint64) uint64 {
-	h = mix(h, uint64(ss.bytes))
+	h = mix.Word(h, uint64(ss.bytes))
 	for place := ss.lru.Front(); place != nil; place = place.Next() {
 		s := place.Value.(*session)
-		h = mix(mix(mix(mix(h, s.key.id), s.key.born), s.used), s.acked)
+		h = mix.Word(mix.Word(mix.Word(mix.Word(h, s.key.id), s.key.born), s.used), s.acked)
 		left := len(s.replies)
 		for serial := s.acked + 1; left > 0; serial++ {
 			if reply, known := s.replies[serial]; known {
-				h = mixBytes(mix(h, serial), reply)
+				h = mix.Bytes(mix.Word(h, serial), reply)
 				left--
 			}
 		}

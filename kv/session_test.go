@@ -21,7 +21,7 @@ func (c *client) verdict(want Verdict, command Command) {
 
 func (c *client) counted(want string) {
 	c.t.Helper()
-	if got := string(c.store.records.get([]byte("n")).value.bytes()); got != want {
+	if got := string(c.store.records.Get([]byte("n")).Value.Bytes()); got != want {
 		c.t.Errorf("counted %s, want %s", got, want)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/understudy-kv/understudy/kv/collection"
+	"github.com/understudy-kv/understudy/kv/internal/table"
 )
 
 // The parts of an encoded state that [Snapshot] and [Loader] must agree about. The
@@ -32,9 +33,9 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 type Snapshot struct {
 	store    *Store // nil when nothing more is to be read from it
 	sessions sessionSnapshot
-	records  *recordSnapshot   // the records of database 0
-	sections []section         // the sections that are not complete yet
-	tables   [Databases]*table // as they were numbered when it began
+	records  *recordSnapshot         // the records of database 0
+	sections []section               // the sections that are not complete yet
+	tables   [Databases]*table.Table // as they were numbered when it began
 
 	buffer  []byte // encoded and not yet returned
 	sum     uint32 // the checksum of everything written
@@ -59,10 +60,7 @@ func (s *Store) Snapshot() *Snapshot {
 
 // freezeTable begins the snapshot of a database's records.
 func (s *Store) freezeTable(db uint8) *recordSnapshot {
-	t := s.tables[db]
-	t.freeze()
-	t.snapshot = &recordSnapshot{stamp: s.stamp, typed: s.level >= TypesLevel, table: t, kept: make(map[*record]record)}
-	return t.snapshot
+	return &recordSnapshot{stamp: s.stamp, typed: s.level >= TypesLevel, source: s.tables[db].Freeze(s.stamp)}
 }
 
 func (c *Snapshot) header() {
@@ -72,7 +70,7 @@ func (c *Snapshot) header() {
 	b = binary.LittleEndian.AppendUint64(b, c.store.stamp)
 	b = binary.LittleEndian.AppendUint64(b, c.store.hash)
 	b = binary.LittleEndian.AppendUint64(b, uint64(len(c.sessions.left)))
-	b = binary.LittleEndian.AppendUint64(b, uint64(c.records.table.len()))
+	b = binary.LittleEndian.AppendUint64(b, uint64(c.tables[0].Len()))
 	if c.records.typed {
 		b = binary.LittleEndian.AppendUint64(b, uint64(c.store.clock))
 		b = c.store.removals.appendTo(b)
@@ -111,12 +109,12 @@ func (c *Snapshot) release() {
 	}
 	for _, t := range &c.tables {
 		if t != nil {
-			t.thaw()
+			t.Thaw()
 		}
 	}
 	c.store.snapshot, c.store.sessions.snapshot = nil, nil
 	c.store, c.sessions, c.records = nil, sessionSnapshot{}, nil
-	c.sections, c.tables = nil, [Databases]*table{}
+	c.sections, c.tables = nil, [Databases]*table.Table{}
 }
 
 // fill encodes until the buffer has limit bytes or the state ends. It may exceed the limit by one chunk, element or
@@ -140,71 +138,51 @@ func (c *Snapshot) fill(limit int) {
 // A recordSnapshot is the part of a [Snapshot] that holds a database's records.
 type recordSnapshot struct {
 	stamp  uint64 // the stamp of the last command in the state
-	table  *table // frozen
-	typed  bool   // records have a type and an expiry
-	next   string // all records before this key have been written
-	passed bool   // all records have been written
-	// kept holds the original content of records that were changed before they were written.
-	kept map[*record]record
-	rest [][]byte // the unwritten chunks of the last value
+	source *table.Snapshot
+	typed  bool     // records have a type and an expiry
+	rest   [][]byte // the unwritten chunks of the last value
 	// elements is the last value if it is a collection, and written is the number of its elements written so far.
 	elements collection.Collection
 	written  int
 }
 
-// keep must be called before a record is changed. A record that was deleted is not changed, and the snapshot's ordered
-// index still refers to it.
-func (c *recordSnapshot) keep(r *record) {
-	if r.version <= c.stamp && r.key >= c.next && !c.passed {
-		c.kept[r] = r.frozen()
-	}
-}
-
 // appendTo writes records until b has limit bytes.
 func (c *recordSnapshot) appendTo(b []byte, limit int) []byte {
 	b = c.appendRest(b, limit)
-	if len(b) >= limit || c.passed {
+	if len(b) >= limit {
 		return b
 	}
-	c.passed = true
-	c.table.ascendFrozen(c.next, func(r *record) bool {
+	c.source.Continue(func(r table.Record) bool {
 		if len(b) >= limit {
-			c.next, c.passed = r.key, false
 			return false
 		}
-		b = c.appendRest(c.appendRecord(b, r), limit)
+		b = c.appendRest(c.appendRecord(b, &r), limit)
 		return true
 	})
 	return b
 }
 
-// appendRecord writes a record as it was at the snapshot. A collection, or a value of several chunks, is left for
-// appendRest.
-func (c *recordSnapshot) appendRecord(b []byte, now *record) []byte {
-	r := *now
-	if r.version > c.stamp {
-		r = c.kept[now]
-		delete(c.kept, now)
-	}
-	b = binary.AppendUvarint(b, uint64(len(r.key)))
-	b = append(b, r.key...)
-	b = binary.LittleEndian.AppendUint64(b, r.version)
+// appendRecord writes a record. A collection, or a value of several chunks, is left for appendRest.
+func (c *recordSnapshot) appendRecord(b []byte, r *table.Record) []byte {
+	b = binary.AppendUvarint(b, uint64(len(r.Key)))
+	b = append(b, r.Key...)
+	b = binary.LittleEndian.AppendUint64(b, r.Version)
 	kind := collection.None
-	c.elements, c.written = collection.Encoded(r.value.collection()), 0
+	c.elements, c.written = collection.Encoded(r.Value.Collection()), 0
 	if c.elements != nil {
 		kind = c.elements.Type()
 	}
 	if c.typed {
-		b = append(binary.AppendUvarint(b, uint64(r.expires)), byte(kind))
+		b = append(binary.AppendUvarint(b, uint64(r.Expires)), byte(kind))
 	}
 	if c.elements != nil {
 		return binary.AppendUvarint(b, uint64(c.elements.Len()))
 	}
-	b = binary.AppendUvarint(b, uint64(r.value.len()))
-	if r.value.body == nil {
-		return append(b, r.value.last.Slice()...)
+	b = binary.AppendUvarint(b, uint64(r.Value.Len()))
+	if r.Value.IsShort() {
+		return append(b, r.Value.LastChunk()...)
 	}
-	c.rest = append(slices.Clone(r.value.body.full), r.value.last.Slice())
+	c.rest = r.Value.AppendChunks(nil)
 	return b
 }
 

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+
+	"github.com/understudy-kv/understudy/kv/internal/table"
 )
 
 // all reads c to its end in pieces of limit bytes.
@@ -49,9 +51,9 @@ func checkEqual(t *testing.T, s, want *Store) {
 		t.Fatalf("%d bytes, due at %d, want %d and %d", s.MemoryBytes(), s.Due(), want.MemoryBytes(), want.Due())
 	}
 	indexed := 0
-	for _, table := range s.tables {
-		if table != nil {
-			indexed += table.indexed()
+	for _, records := range s.tables {
+		if records != nil {
+			indexed += countIndexed(records)
 		}
 	}
 	if s.Len() != want.Len() || indexed != want.Len() || s.sessions.bytes != want.sessions.bytes {
@@ -76,8 +78,8 @@ func (c *couple) apply() {
 	command := c.command()
 	for i := range command.Ops {
 		if o := &command.Ops[i]; c.IntN(100) == 0 && (o.Kind == Put || o.Kind == Append || o.Kind == Overwrite) {
-			o.Value = bytes.Repeat([]byte{byte(c.Uint32())}, c.IntN(3*chunkBytes))
-			o.Offset = c.Int64N(2 * chunkBytes)
+			o.Value = bytes.Repeat([]byte{byte(c.Uint32())}, c.IntN(3*table.ChunkBytes))
+			o.Offset = c.Int64N(2 * table.ChunkBytes)
 		}
 	}
 	encoded, stamp := command.AppendTo(nil), c.wait()
@@ -140,11 +142,11 @@ func TestSnapshotCopiesOnlyWhatIsNotEncoded(t *testing.T) {
 		c.do(op(Put, key, "y"), op(Put, key, "z"), op(Delete, key, ""), op(Put, key, "w"))
 	}
 	c.do(op(Put, "new", ""), op(Put, "0new", ""))
-	if kept := len(snapshot.records.kept); kept < 40 || kept > 55 {
+	if kept := snapshot.records.source.Preserved(); kept < 40 || kept > 55 {
 		t.Errorf("%d records are kept, of 100 changed ones", kept)
 	}
 	snapshot.Next(30 * 65)
-	if kept := len(snapshot.records.kept); kept < 10 || kept > 25 {
+	if kept := snapshot.records.source.Preserved(); kept < 10 || kept > 25 {
 		t.Errorf("%d records are kept after most were handed out", kept)
 	}
 	all(snapshot, 100)
@@ -156,17 +158,17 @@ func TestSnapshotCopiesOnlyWhatIsNotEncoded(t *testing.T) {
 // The one record is on its way out: its chunks are held, whatever happens to the record.
 func TestSnapshotOfChangingValue(t *testing.T) {
 	c := newClient(t)
-	long := strings.Repeat("0123456789", chunkBytes*6/10) // 5 chunks and more: their list has room
+	long := strings.Repeat("0123456789", table.ChunkBytes*6/10) // 5 chunks and more: their list has room
 	c.do(op(Put, "k", long))
 	want := all(c.store.Snapshot(), 1<<20)
-	for _, before := range []int{stateHeaderBytes, 2 * chunkBytes} { // nothing of it is out, some is
+	for _, before := range []int{stateHeaderBytes, 2 * table.ChunkBytes} { // nothing of it is out, some is
 		snapshot := c.store.Snapshot()
 		got, _ := snapshot.Next(before)
 		for i := range 5 {
-			c.do(op(Append, "k", strings.Repeat("x", chunkBytes)))
-			c.do(Op{Kind: Overwrite, Key: []byte("k"), Offset: int64(i+1) * chunkBytes, Value: []byte("y")})
+			c.do(op(Append, "k", strings.Repeat("x", table.ChunkBytes)))
+			c.do(Op{Kind: Overwrite, Key: []byte("k"), Offset: int64(i+1) * table.ChunkBytes, Value: []byte("y")})
 		}
-		if kept := len(snapshot.records.kept); kept > 0 && before > chunkBytes {
+		if kept := snapshot.records.source.Preserved(); kept > 0 && before > table.ChunkBytes {
 			t.Error("a record that is on its way out is kept as well")
 		}
 		if got = append(got, all(snapshot, 1000)...); !bytes.Equal(got, want) {
@@ -384,4 +386,15 @@ func BenchmarkLoader(b *testing.B) {
 			b.Fatal(err)
 		}
 	}
+}
+
+// countIndexed returns how many of the ordered keys of a table can also be looked up.
+func countIndexed(t *table.Table) (indexed int) {
+	t.Ascend("", func(r *table.Record) bool {
+		if t.Get([]byte(r.Key)) == r {
+			indexed++
+		}
+		return true
+	})
+	return indexed
 }

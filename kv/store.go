@@ -11,11 +11,11 @@
 package kv
 
 import (
-	"encoding/binary"
 	"fmt"
-	"math/bits"
 	"slices"
 
+	"github.com/understudy-kv/understudy/kv/internal/mix"
+	"github.com/understudy-kv/understudy/kv/internal/table"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/reply"
 	"github.com/understudy-kv/understudy/raft/field"
@@ -117,21 +117,21 @@ func (s *Store) Bug() (err error) {
 // sessions. It is equal in all replicas at the same position of the log. It looks at
 // everything, so it is for tests and the simulator.
 func (s *Store) Digest() uint64 {
-	h := mix(s.level-FirstLevel, s.stamp)
+	h := mix.Word(s.level-FirstLevel, s.stamp)
 	if s.level >= TypesLevel {
-		h = mixBytes(mix(h, uint64(s.clock)), s.removals.appendTo(nil))
+		h = mix.Bytes(mix.Word(h, uint64(s.clock)), s.removals.appendTo(nil))
 	}
 	if s.events.lastPublished != 0 {
-		h = mix(h, s.events.lastPublished)
+		h = mix.Word(h, s.events.lastPublished)
 	}
 	if s.events.flags != 0 {
-		h = mix(h, uint64(s.events.flags))
+		h = mix.Word(h, uint64(s.events.flags))
 	}
 	if s.level >= ApplicationLevel {
-		h = s.scripts.digest(mix(h, s.place.number()))
+		h = s.scripts.digest(mix.Word(h, s.place.number()))
 	}
 	for _, part := range append(s.roundState(), s.layoutParts()...) {
-		h = mixBytes(h, part)
+		h = mix.Bytes(h, part)
 	}
 	return s.sessions.digest(s.databases.digest(h))
 }
@@ -152,12 +152,12 @@ func (s *Store) Apply(stamp uint64, command []byte) []byte {
 	steps := s.steps
 	s.results, s.env.Sum = s.results[:0], 0
 	// Hashing comes first, because it loads the command into the CPU's cache faster than decoding does.
-	hash := mixBytes(mix(s.hash, stamp), command)
+	hash := mix.Bytes(mix.Word(s.hash, stamp), command)
 	reply := s.execute(command)
 	s.work += uint64(len(s.command.Ops)) + (s.steps-steps)/stepsPerOperation
 	s.hash = hash
 	if s.level < LargeLevel {
-		s.hash = mixBytes(s.hash, reply)
+		s.hash = mix.Bytes(s.hash, reply)
 	} else {
 		s.hashResults()
 	}
@@ -167,14 +167,14 @@ func (s *Store) Apply(stamp uint64, command []byte) []byte {
 
 // hashResults folds the results of the current command into the hash, without the spelling of Redis replies.
 func (s *Store) hashResults() {
-	h := mix(mix(s.hash, s.env.Sum), uint64(s.sessions.lru.Len()))
+	h := mix.Word(mix.Word(s.hash, s.env.Sum), uint64(s.sessions.lru.Len()))
 	for i := range s.results {
 		r := &s.results[i]
-		h = mix(mix(mix(h, uint64(r.Code)), uint64(r.Number)), r.Version)
+		h = mix.Word(mix.Word(mix.Word(h, uint64(r.Code)), uint64(r.Number)), r.Version)
 		if s.command.Ops[i].Kind != Do {
-			for chunk := range slices.Chunk(r.Value, chunkBytes) {
+			for chunk := range slices.Chunk(r.Value, table.ChunkBytes) {
 				s.copied(len(chunk))
-				h = mixBytes(h, chunk)
+				h = mix.Bytes(h, chunk)
 			}
 		}
 	}
@@ -192,9 +192,9 @@ func (s *Store) execute(command []byte) []byte {
 	}
 	s.setCeiling(c.ceiling)
 	s.bulk = len(c.Ops) >= s.scale.Count(bulkOps)
-	s.env.Now, s.env.Random, s.env.Summing = s.clock, mix(s.hash, s.stamp), s.level >= LargeLevel
+	s.env.Now, s.env.Random, s.env.Summing = s.clock, mix.Word(s.hash, s.stamp), s.level >= LargeLevel
 	if s.level >= LargeLevel {
-		s.env.Random = mix(c.Session.ID, s.stamp)
+		s.env.Random = mix.Word(c.Session.ID, s.stamp)
 	}
 	if c.Session.ID == 0 {
 		return s.encode(s.run(&c.Command, MaxLargeReplyBytes))
@@ -295,7 +295,7 @@ func (s *Store) ReadAt(query []byte, now uint64) (reply []byte, ok bool) {
 func (s *Store) beginRead(now uint64) {
 	s.reads++
 	s.observed, s.reading = 0, reading{active: true, now: milliseconds(now)}
-	s.env.Now, s.env.Random, s.env.Summing = max(s.reading.now, s.clock), mix(s.stamp, s.reads), false
+	s.env.Now, s.env.Random, s.env.Summing = max(s.reading.now, s.clock), mix.Word(s.stamp, s.reads), false
 }
 
 // endRead reports false if the read has to wait for the log to expire a key.
@@ -367,25 +367,4 @@ func (s *Store) encode(r Reply) []byte {
 	}
 	s.buffer = r.AppendTo(s.buffer[:0])
 	return append(make([]byte, 0, len(s.buffer)), s.buffer...)
-}
-
-// mix folds v into h. The constants come from wyhash.
-func mix(h, v uint64) uint64 {
-	high, low := bits.Mul64(h^0xa0761d6478bd642f, v^0xe7037ed1a0b428db)
-	return high ^ low ^ bits.RotateLeft64(h, 23) ^ v
-}
-
-// mixBytes folds b, and its length, into h.
-func mixBytes(h uint64, b []byte) uint64 {
-	h = mix(h, uint64(len(b)))
-	for len(b) >= 8 {
-		h = mix(h, binary.LittleEndian.Uint64(b))
-		b = b[8:]
-	}
-	if len(b) > 0 {
-		var tail [8]byte
-		copy(tail[:], b)
-		h = mix(h, binary.LittleEndian.Uint64(tail[:]))
-	}
-	return h
 }

@@ -351,7 +351,7 @@ func TestCommandBytesMayBeReused(t *testing.T) {
 	s.Apply(2, command)
 	digest := s.Digest()
 	clear(command)
-	if s.Digest() != digest || s.records.get([]byte("key")) == nil || string(s.records.get([]byte("log")).value.bytes()) != "entry" {
+	if s.Digest() != digest || s.records.Get([]byte("key")) == nil || string(s.records.Get([]byte("log")).Value.Bytes()) != "entry" {
 		t.Error("the store changed with the bytes of a command it had applied")
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"math"
 
 	"github.com/understudy-kv/understudy/kv/collection"
+	"github.com/understudy-kv/understudy/kv/internal/table"
 	"github.com/understudy-kv/understudy/raft/field"
 )
 
@@ -12,7 +13,7 @@ import (
 // of a collection. Numbers, types and elements are encoded as in a snapshot.
 
 // export runs an [Export] on the record at its key, which may be nil.
-func (s *Store) export(r *record) Result {
+func (s *Store) export(r *table.Record) Result {
 	if r == nil {
 		return Result{Code: Absent}
 	}
@@ -24,21 +25,21 @@ func (s *Store) export(r *record) Result {
 }
 
 // encodeValue returns the value of r with its expiry, unless that takes more than limit bytes.
-func encodeValue(r *record, limit int, p pacer) (b []byte, fits bool) {
+func encodeValue(r *table.Record, limit int, p pacer) (b []byte, fits bool) {
 	return encodeValueIn(nil, r, limit, p)
 }
 
 // encodeValueIn is encodeValue, but reuses the memory of a buffer.
-func encodeValueIn(buffer []byte, r *record, limit int, p pacer) (b []byte, fits bool) {
-	b = binary.AppendUvarint(buffer[:0], uint64(r.expires))
-	c := collection.Encoded(r.value.collection())
+func encodeValueIn(buffer []byte, r *table.Record, limit int, p pacer) (b []byte, fits bool) {
+	b = binary.AppendUvarint(buffer[:0], uint64(r.Expires))
+	c := collection.Encoded(r.Value.Collection())
 	if c == nil {
-		if len(b)+1+r.value.len() > limit {
+		if len(b)+1+r.Value.Len() > limit {
 			return nil, false
 		}
-		b = field.GrowLong(append(b, byte(collection.None)), r.value.len(), nil)
-		for i := range r.value.chunkCount() + 1 {
-			b = field.AppendLong(b, r.value.chunk(i), p.copied)
+		b = field.GrowLong(append(b, byte(collection.None)), r.Value.Len(), nil)
+		for i := range r.Value.ChunkCount() + 1 {
+			b = field.AppendLong(b, r.Value.Chunk(i), p.copied)
 		}
 		return b, true
 	}
@@ -64,7 +65,7 @@ func importOp(db uint8, key, encoded []byte) Op {
 }
 
 // importValue runs an [Import] on the record at its key, which may be nil.
-func (s *Store) importValue(o *Op, old *record) Result {
+func (s *Store) importValue(o *Op, old *table.Record) Result {
 	v, expires, ok := decodeValue(o.imported(s.pacer), s.pacer)
 	if !ok {
 		return Result{Code: Internal}
@@ -78,14 +79,14 @@ func (s *Store) importValue(o *Op, old *record) Result {
 }
 
 // decodeValue is the inverse of encodeValue. It keeps nothing of b.
-func decodeValue(b []byte, p pacer) (v value, expires int64, ok bool) {
+func decodeValue(b []byte, p pacer) (v table.Value, expires int64, ok bool) {
 	r := stateReader{rest: b}
 	expires, kind := int64(r.uvarint(math.MaxInt64)), collection.Type(r.uvarint(uint64(lastType(Level))))
 	if !r.whole() || (kind != collection.None && len(r.rest) == 0) {
 		return v, 0, false
 	}
 	if kind == collection.None {
-		return newValue(r.rest, p), expires, true
+		return table.NewValue(r.rest, p.copied), expires, true
 	}
 	var elements collection.Loader
 	for elements.Begin(kind); len(r.rest) > 0; {
@@ -99,5 +100,5 @@ func decodeValue(b []byte, p pacer) (v value, expires int64, ok bool) {
 	if c == nil {
 		return v, 0, false
 	}
-	return collectionValue(c), expires, true
+	return table.CollectionValue(c), expires, true
 }

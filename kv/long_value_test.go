@@ -3,102 +3,11 @@ package kv
 import (
 	"bytes"
 	"math"
-	"math/rand/v2"
 	"strings"
 	"testing"
+
+	"github.com/understudy-kv/understudy/kv/internal/table"
 )
-
-// A value against bytes that are copied at every step; frozen ones must never change.
-func TestValueMatchesBytes(t *testing.T) {
-	type copied struct {
-		read func() []byte
-		want []byte
-	}
-	for seed := range uint64(20) {
-		chance := rand.New(rand.NewPCG(seed, 2))
-		size := func() int { return []int{0, 1, 7, chunkBytes - 1, chunkBytes, chunkBytes + 1}[chance.IntN(6)] }
-		var v value
-		var want []byte
-		var kept []copied
-		for range 30 {
-			b := bytes.Repeat([]byte{byte(chance.Uint32())}, size())
-			at := min(len(want), chance.IntN(3)*chunkBytes+chance.IntN(2)) + size()*chance.IntN(2)
-			switch chance.IntN(4) {
-			case 0:
-				v.append(b, chance.IntN(2)*chance.IntN(chunkBytes))
-				want = append(bytes.Clone(want), b...)
-			case 1:
-				v.overwrite(at, b)
-				want = append(bytes.Clone(want), make([]byte, max(at+len(b)-len(want), 0))...)
-				copy(want[at:], b)
-			case 2:
-				frozen := v.frozen()
-				kept = append(kept, copied{frozen.bytes, bytes.Clone(want)})
-			case 3:
-				from := chance.IntN(len(want) + 1)
-				to := from + chance.IntN(len(want)-from+1)
-				part := v.slice(from, to, nil)
-				if part == nil || !bytes.Equal(part, want[from:to]) {
-					t.Fatalf("seed %d: [%d:%d] of %d bytes is wrong", seed, from, to, len(want))
-				}
-				kept = append(kept, copied{func() []byte { return part }, bytes.Clone(part)})
-			}
-			checkValue(t, &v, want)
-		}
-		for _, k := range kept {
-			if !bytes.Equal(k.read(), k.want) {
-				t.Fatalf("seed %d: a change reached what was read before", seed)
-			}
-		}
-	}
-}
-
-// checkValue also holds v to its form, on which its digest rests.
-func checkValue(t *testing.T, v *value, want []byte) {
-	t.Helper()
-	if v.len() != len(want) || !v.equal(want) {
-		t.Fatalf("%d bytes, want %d others", v.len(), len(want))
-	}
-	if len(want) > 0 {
-		other := bytes.Clone(want)
-		other[len(other)/2]++
-		if v.equal(other) || v.equal(want[1:]) {
-			t.Fatal("equal to other bytes")
-		}
-	}
-	whole := newValue(want, nil)
-	if whole.digest(1) != v.digest(1) {
-		t.Fatal("the digest depends on how the value came about")
-	}
-	if v.last.Len() == 0 && len(want) > 0 {
-		t.Fatal("the last chunk is empty")
-	}
-	for i := range v.chunkCount() {
-		if len(v.chunk(i)) != chunkBytes {
-			t.Fatalf("chunk %d has %d bytes", i, len(v.chunk(i)))
-		}
-	}
-}
-
-// A batch of single bytes must not cost a copy of the value each.
-func TestAppendByteByByte(t *testing.T) {
-	before := allocated()
-	var v value
-	for range 4 * chunkBytes {
-		v.append([]byte("x"), 0)
-	}
-	if got := allocated() - before; got > 16*chunkBytes {
-		t.Errorf("%d bytes for a value of %d", got, v.len())
-	}
-}
-
-func TestPutAllocatesItsValue(t *testing.T) {
-	for _, size := range []int{0, 1, 100, chunkBytes, chunkBytes + 1} {
-		if v := newValue(make([]byte, size), nil); cap(v.last.Slice()) > max(v.last.Len(), 1) {
-			t.Errorf("%d bytes in room for %d", v.last.Len(), cap(v.last.Slice()))
-		}
-	}
-}
 
 // long appends to "k" until its value is longer than a command or a reply can be.
 func long(t *testing.T) (c *client, size int64) {
@@ -156,13 +65,8 @@ func TestLongIsOptIn(t *testing.T) {
 func TestMaxLongBytes(t *testing.T) {
 	c := newClient(t)
 	c.do(op(Put, "k", ""))
-	r := c.store.records.get([]byte("k"))
-	r.value.body = chunksBody(nil)
-	chunk := make([]byte, chunkBytes)
-	for range MaxLongBytes/chunkBytes - 1 {
-		r.value.body.full = append(r.value.body.full, chunk) // the same: half a GiB in 64 KiB
-	}
-	r.value.last = chunkValue(chunk[: chunkBytes-1 : chunkBytes-1]).last
+	r := c.store.records.Get([]byte("k"))
+	c.store.records.Overwrite(r, MaxLongBytes-1, nil) // the padding takes almost no memory, because its chunks are shared
 	at := func(offset int64, value string) Op {
 		return Op{Kind: Overwrite, Key: []byte("k"), Offset: offset, Value: []byte(value), Long: true}
 	}
@@ -172,10 +76,8 @@ func TestMaxLongBytes(t *testing.T) {
 	c.expect("too-large v1004; too-large v1004; too-large v1004",
 		at(MaxLongBytes-1, "xx"), at(MaxLongBytes+1, ""), at(math.MaxInt64, "x"))
 	c.expect(`ok "\x00y" 536870912 v1004`, Op{Kind: Range, Key: []byte("k"), Offset: -2})
-	r.value.body.full[0] = nil
-	if chunk[0] != 0 {
-		t.Error("a chunk was changed")
-	}
+	c.expect("ok 536870912 v1007", at(0, "x"))
+	c.expect(`ok "\x00" 536870912 v1007`, Op{Kind: Range, Key: []byte("k"), Offset: table.ChunkBytes, Until: table.ChunkBytes + 1})
 }
 
 func TestMaxPaddingBytes(t *testing.T) {

@@ -1,4 +1,4 @@
-package kv
+package table
 
 import (
 	"cmp"
@@ -8,12 +8,8 @@ import (
 // Inserting a key into the ordered index of a large table misses the processor's cache at every level of the tree. A bulk
 // load therefore collects its new keys, and inserts them in their order. Anything that uses the index completes it first.
 
-const (
-	// bulkOps is the number of operations from which a command counts as part of a bulk load.
-	bulkOps = 96
-	// maxUnordered is how many keys are inserted at once, which takes about ten milliseconds.
-	maxUnordered = 8192
-)
+// maxUnordered is how many keys are inserted at once, which takes about ten milliseconds.
+const maxUnordered = 8192
 
 // A newKey is a record that has yet to enter the ordered index.
 type newKey struct {
@@ -21,10 +17,10 @@ type newKey struct {
 	extensible bool // its prefix may become a stem
 }
 
-// insertInBulk is [table.insert] for a bulk load.
-func (t *table) insertInBulk(key []byte) *record {
+// InsertInBulk is [Table.Insert] for a bulk load.
+func (t *Table) InsertInBulk(key []byte) *Record {
 	id, r := t.create(key)
-	t.index(id, hashKey(key))
+	t.index(id, Hash(key))
 	t.unordered = append(t.unordered, t.newKey(id))
 	if len(t.unordered) > min(t.order.Len()/4, maxUnordered) {
 		t.completeOrder()
@@ -33,7 +29,7 @@ func (t *table) insertInBulk(key []byte) *record {
 }
 
 // completeOrder adds the keys of a bulk load to the ordered index.
-func (t *table) completeOrder() {
+func (t *Table) completeOrder() {
 	if len(t.unordered) == 0 {
 		return
 	}

@@ -1,4 +1,4 @@
-package kv
+package table
 
 import (
 	"fmt"
@@ -8,13 +8,15 @@ import (
 	"testing"
 
 	"github.com/google/btree"
+
+	"github.com/understudy-kv/understudy/kv/internal/mix"
 )
 
 // keyShapes are ways in which applications name their keys.
 var keyShapes = map[string]func(i int) string{
 	"numbered": func(i int) string { return fmt.Sprint("key:", i) },
 	"padded":   func(i int) string { return fmt.Sprintf("key:%012d", i) },
-	"hashed":   func(i int) string { return fmt.Sprintf("shop:production:cache:%016x", mix(1, uint64(i))) },
+	"hashed":   func(i int) string { return fmt.Sprintf("shop:production:cache:%016x", mix.Word(1, uint64(i))) },
 	"mixed":    func(i int) string { return fmt.Sprint([]string{"session:", "user:profile:", ""}[i%3], i, ":name") },
 }
 
@@ -27,25 +29,25 @@ func shuffledKeys(n int, name func(int) string) []string {
 }
 
 // fillSorted adds keys to a new table in the way of a loader.
-func fillSorted(t *table, keys []string) {
-	fill := filler{table: t}
+func fillSorted(t *Table, keys []string) {
+	fill := t.Filler()
 	for _, key := range slices.Sorted(slices.Values(keys)) {
-		fill.add([]byte(key))
+		fill.Add([]byte(key))
 	}
-	fill.flush()
+	fill.Flush()
 }
 
-func insertAll(t *table, keys []string) {
+func insertAll(t *Table, keys []string) {
 	for _, key := range keys {
-		t.insert([]byte(key))
+		t.Insert([]byte(key))
 	}
 }
 
 func TestInsertReadsFewOtherKeys(t *testing.T) {
 	const old, added = 8000, 1000
 	for shape, name := range keyShapes {
-		for way, fill := range map[string]func(*table, []string){"inserted": insertAll, "bulk": insertAllInBulk, "loaded": fillSorted} {
-			table, read := newTable(), map[recordID]bool{}
+		for way, fill := range map[string]func(*Table, []string){"inserted": insertAll, "bulk": insertAllInBulk, "loaded": fillSorted} {
+			table, read := New(Range{}), map[recordID]bool{}
 			table.order = btree.NewG(degree, func(a, b orderItem) bool {
 				if p, q := table.stems.align(a.prefix(), b.prefix()); p == q {
 					read[min(a.id, b.id)] = true // the other record is being inserted
@@ -64,7 +66,7 @@ func TestInsertReadsFewOtherKeys(t *testing.T) {
 }
 
 func TestPrefixesSpareTheRecords(t *testing.T) {
-	table := newTable()
+	table := New(Range{})
 	insertAll(table, []string{"a", "b"})
 	a, b := table.item(1), table.item(2)
 	table.pages = nil // reading a record would panic
@@ -89,41 +91,41 @@ func TestOrderSurvivesNewStems(t *testing.T) {
 	}
 	slices.Sort(keys)
 	keys = slices.Compact(keys)
-	table := newTable()
+	table := New(Range{})
 	fillSorted(table, keys)
 	loadedStems := len(table.stems.prefixes)
 	for step := range 10_000 {
 		key := draw()
 		place, present := slices.BinarySearch(keys, key)
 		var got []string
-		table.ascend(key, func(r *record) bool {
-			got = append(got, r.key)
+		table.Ascend(key, func(r *Record) bool {
+			got = append(got, r.Key)
 			return len(got) < 3
 		})
 		if want := keys[place:min(place+3, len(keys))]; !slices.Equal(got, want) {
 			t.Fatalf("step %d: the keys from %q on are %q, want %q", step, key, got, want)
 		}
 		if present {
-			table.delete([]byte(key))
+			table.Delete([]byte(key))
 			keys = slices.Delete(keys, place, place+1)
 		} else {
-			table.insert([]byte(key))
+			table.Insert([]byte(key))
 			keys = slices.Insert(keys, place, key)
 		}
 	}
-	if stems := len(table.stems.prefixes); table.len() != len(keys) || loadedStems == 0 || stems == loadedStems {
-		t.Errorf("%d of %d keys, %d stems after loading and %d in the end", table.len(), len(keys), loadedStems, stems)
+	if stems := len(table.stems.prefixes); table.Len() != len(keys) || loadedStems == 0 || stems == loadedStems {
+		t.Errorf("%d of %d keys, %d stems after loading and %d in the end", table.Len(), len(keys), loadedStems, stems)
 	}
 }
 
 func TestStemsOfPassingKeysAreBounded(t *testing.T) {
 	const live = 200
-	table := newTable()
+	table := New(Range{})
 	name := func(i int) []byte { return fmt.Appendf(nil, "%06d:%d", i/100, i%100) }
 	for i := range 50 * live {
-		table.insert(name(i))
+		table.Insert(name(i))
 		if i >= live {
-			table.delete(name(i - live))
+			table.Delete(name(i - live))
 		}
 	}
 	if stems := len(table.stems.prefixes); stems == 0 || stems > live/keysPerStem {
@@ -140,14 +142,14 @@ func BenchmarkInsert(b *testing.B) {
 				keys := shuffledKeys(n, keyShapes[shape])
 				all := strings.Join(keys, " ") // in one piece, so that reading a key does not miss the cache
 				for b.Loop() {
-					var tables [16]*table
+					var tables [16]*Table
 					for i := range tables {
-						tables[i] = newTable()
+						tables[i] = New(Range{})
 					}
 					i := 0
 					for name := range strings.SplitSeq(all, " ") {
 						key = append(key[:0], name...)
-						tables[i/64%len(tables)].insert(key)
+						tables[i/64%len(tables)].Insert(key)
 						i++
 					}
 				}

@@ -1,0 +1,26 @@
+package table
+
+// A Deadline is a record's entry in the expiry index.
+type Deadline struct {
+	At     int64 // see [Record.Due]
+	Record *Record
+}
+
+func (d Deadline) before(e Deadline) bool {
+	return d.At < e.At || (d.At == e.At && d.Record.Key < e.Record.Key)
+}
+
+// FirstDeadline returns the earliest deadline. The lowest key wins a tie. It reports false if the index is empty.
+func (t *Table) FirstDeadline() (Deadline, bool) { return t.deadlines.Min() }
+
+// HasDeadlines reports whether [Table.FirstDeadline] would find a deadline.
+func (t *Table) HasDeadlines() bool { return t.deadlines.Len() > 0 }
+
+// Expiring returns the number of keys that have an expiry. Deadlines of hash fields do not count.
+func (t *Table) Expiring() int { return t.expiring }
+
+// SuspendDeadline hides a deadline from [Table.FirstDeadline]. Its record must not change until [Table.ResumeDeadline].
+func (t *Table) SuspendDeadline(d Deadline) { t.deadlines.Delete(d) }
+
+// ResumeDeadline undoes [Table.SuspendDeadline].
+func (t *Table) ResumeDeadline(r *Record) { t.deadlines.ReplaceOrInsert(Deadline{r.Due(), r}) }

@@ -1,0 +1,303 @@
+package table
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/understudy-kv/understudy/kv/collection"
+	"github.com/understudy-kv/understudy/kv/internal/compact"
+	"github.com/understudy-kv/understudy/raft/field"
+)
+
+// ChunkBytes is the size of the chunks in which a long value is kept. Changing a long value at any position copies
+// about this much.
+const ChunkBytes = 64 << 10
+
+// A Value is a string, kept in chunks, or a collection. Bytes that were written are never changed: a change replaces
+// chunks or appends to them. So a chunk can still be read up to the length it had, for example by a snapshot.
+type Value struct {
+	body *body         // nil for a string of one chunk
+	last compact.Bytes // the last chunk, empty only if the string is; it may have room for more
+}
+
+// zeros is the chunk that all gaps share.
+var zeros [ChunkBytes]byte
+
+// A body holds the fields that most values do not need.
+type body struct {
+	packed collection.Packed // a small collection
+	*large                   // nil in that case
+}
+
+// A large is a string of several chunks, or a collection that cannot be packed.
+type large struct {
+	full       [][]byte              // all chunks but the last, ChunkBytes each
+	collection collection.Collection // sealed; nil for a string
+	fields     fieldDeadlines        // for a hash
+}
+
+func chunksBody(full [][]byte) *body { return &body{large: &large{full: full}} }
+
+// ChunkValue returns the string of one chunk, which it keeps.
+func ChunkValue(chunk []byte) Value { return Value{last: compact.Of(chunk)} }
+
+// CollectionValue seals c and returns it as a value.
+func CollectionValue(c collection.Collection) Value {
+	collection.Seal(c)
+	if packed, ok := collection.Pack(c); ok {
+		return Value{body: &body{packed: packed}}
+	}
+	if hash, ok := c.(*collection.Hash); ok {
+		return hashValue(hash)
+	}
+	return Value{body: &body{large: &large{collection: c}}}
+}
+
+// fieldDeadlines summarizes a hash. Unlike the hash, it stays valid while a command overwrites the hash.
+type fieldDeadlines struct {
+	first int64 // zero: no field expires
+	final int64 // zero: some field never expires
+}
+
+// hashValue returns the value of a hash that is not packed. The hash may be a view.
+func hashValue(h *collection.Hash) Value {
+	return Value{body: &body{large: &large{collection: h.AsOf(0), fields: fieldDeadlines{h.FirstDeadline(), h.FinalDeadline()}}}}
+}
+
+func (v *Value) fieldDeadlines() fieldDeadlines {
+	if v.body == nil || v.body.large == nil {
+		return fieldDeadlines{}
+	}
+	return v.body.fields
+}
+
+// FirstFieldDeadline returns the earliest deadline of a field if v is a hash that has one, and otherwise zero.
+func (v *Value) FirstFieldDeadline() int64 { return v.fieldDeadlines().first }
+
+// ExpiringHash returns the hash of a value that has a [Value.FirstFieldDeadline].
+func (v *Value) ExpiringHash() *collection.Hash { return v.body.collection.(*collection.Hash) }
+
+// An Identity is equal for the values that come from one call of [CollectionValue].
+type Identity struct{ body *body }
+
+// Identity returns the identity of a collection's value.
+func (v *Value) Identity() Identity { return Identity{v.body} }
+
+// IsShort reports whether v is a string of one chunk. It is faster than the other tests of a value's type.
+func (v *Value) IsShort() bool { return v.body == nil }
+
+// Collection returns the collection, or nil for a string.
+func (v *Value) Collection() collection.Collection {
+	switch {
+	case v.body == nil:
+		return nil
+	case v.body.large == nil:
+		return v.body.packed.Unpack()
+	}
+	return v.body.collection
+}
+
+// Type returns the type of the collection, or [collection.None] for a string.
+func (v *Value) Type() collection.Type {
+	switch {
+	case v.body == nil:
+		return collection.None
+	case v.body.large == nil || v.body.collection == nil:
+		return v.body.packed.Type()
+	}
+	return v.body.collection.Type()
+}
+
+// IsCollection reports whether v is not a string.
+func (v *Value) IsCollection() bool { return v.Type() != collection.None }
+
+// IsStream reports whether v is a stream.
+func (v *Value) IsStream() bool { return v.Type() == collection.StreamType }
+
+// collectionBytes returns the [collection.Collection.Bytes] of a collection.
+func (v *Value) collectionBytes() int {
+	if v.body.large == nil {
+		return v.body.packed.Bytes()
+	}
+	return v.body.collection.Bytes()
+}
+
+// encodedCollectionBytes returns the [collection.EncodedBytes] of a collection.
+func (v *Value) encodedCollectionBytes() int {
+	if v.body.large == nil {
+		return v.body.packed.EncodedBytes()
+	}
+	return collection.EncodedBytes(v.body.collection)
+}
+
+// NewValue returns a value that holds a copy of b. It calls copied for each full chunk.
+func NewValue(b []byte, copied func(bytes int)) (v Value) {
+	for ; len(b) > ChunkBytes; b = b[ChunkBytes:] {
+		if copied != nil {
+			copied(ChunkBytes)
+		}
+		v.last = compact.Of(bytes.Clone(b[:ChunkBytes]))
+		v.seal()
+	}
+	if len(b) > 0 {
+		v.last = compact.Of(slices.Clip(bytes.Clone(b))) // unlike make, this does not clear the memory first
+	}
+	return v
+}
+
+// Len returns the length of the string, or zero for a collection.
+func (v *Value) Len() int { return v.ChunkCount()*ChunkBytes + v.last.Len() }
+
+// ChunkCount returns how many chunks there are before the last.
+func (v *Value) ChunkCount() int {
+	if v.body == nil || v.body.large == nil {
+		return 0
+	}
+	return len(v.body.full)
+}
+
+// Chunk returns chunk i. The last chunk has the index [Value.ChunkCount].
+func (v *Value) Chunk(i int) []byte {
+	if i < v.ChunkCount() {
+		return v.body.full[i]
+	}
+	return v.last.Slice()
+}
+
+// LastChunk returns the last chunk, which is the whole string if [Value.IsShort].
+func (v *Value) LastChunk() []byte { return v.last.Slice() }
+
+// AppendChunks appends all chunks of a string to a list. They stay valid while v changes.
+func (v *Value) AppendChunks(list [][]byte) [][]byte {
+	if v.ChunkCount() > 0 {
+		list = append(list, v.body.full...)
+	}
+	return append(list, v.last.Slice())
+}
+
+// append appends a copy of b, and reserves space in the last chunk for the bytes expected to follow (more). The
+// last chunk's capacity doubles as it grows, so that it is not copied on every append.
+func (v *Value) append(b []byte, more int) {
+	for len(b) > 0 {
+		if v.last.Len() == ChunkBytes {
+			v.seal()
+		}
+		last := v.last.Slice()
+		n := min(len(b), ChunkBytes-len(last))
+		if len(last)+n > cap(last) {
+			room := max(len(last)+len(b)+more, 2*cap(last))
+			last = append(make([]byte, 0, min(room, ChunkBytes)), last...)
+		}
+		v.last = compact.Of(append(last, b[:n]...))
+		b = b[n:]
+	}
+}
+
+// overwrite writes a copy of b at a position. A value that is too short grows, and is padded with zeros up to that
+// position. Existing chunks are replaced by copies rather than changed.
+func (v *Value) overwrite(at int, b []byte) {
+	for gap := at - v.Len(); gap > 0; gap = at - v.Len() {
+		if v.last.Len() == ChunkBytes {
+			v.seal()
+		}
+		if v.last.Len() == 0 && gap >= ChunkBytes {
+			v.last = compact.Of(zeros[:])
+		} else {
+			n := min(gap, ChunkBytes-v.last.Len())
+			v.append(zeros[:n], gap-n+len(b))
+		}
+	}
+	for at < v.Len() && len(b) > 0 {
+		i, start := at/ChunkBytes, at%ChunkBytes
+		chunk := bytes.Clone(v.Chunk(i))
+		n := copy(chunk[start:], b)
+		if i < v.ChunkCount() {
+			v.body.full[i] = chunk
+		} else {
+			v.last = compact.Of(chunk)
+		}
+		at, b = at+n, b[n:]
+	}
+	v.append(b, 0)
+}
+
+// seal begins a new last chunk.
+func (v *Value) seal() {
+	if v.body == nil {
+		v.body = chunksBody(nil)
+	}
+	v.body.full = append(v.body.full, v.last.Slice())
+	v.last = compact.Bytes{}
+}
+
+// frozen returns a copy of v that later changes to v do not affect.
+func (v *Value) frozen() Value {
+	v.FreezeCollection()
+	if v.ChunkCount() == 0 {
+		return *v
+	}
+	return Value{chunksBody(slices.Clone(v.body.full)), v.last}
+}
+
+// Clone returns a value for another key or another store. Both values share their memory until one is changed.
+func (v *Value) Clone() Value {
+	c := v.frozen()
+	c.last = compact.Of(slices.Clip(c.last.Slice())) // the spare capacity belongs to the original
+	return c
+}
+
+// Detach lets v be overwritten from a position on without affecting its shallow copies. Unlike a full copy, it takes
+// constant time if only the last chunk is affected.
+func (v *Value) Detach(at int) {
+	if at < v.ChunkCount()*ChunkBytes {
+		*v = v.frozen()
+	} else if v.body != nil {
+		v.body = chunksBody(v.body.full)
+	}
+}
+
+// Slice returns the bytes from one position to another, never nil. The caller must not change them. It calls
+// copied for each chunk that it has to copy.
+func (v *Value) Slice(from, to int, copied func(bytes int)) []byte {
+	if from == to {
+		return []byte{}
+	}
+	first, last := from/ChunkBytes, (to-1)/ChunkBytes
+	if first == last {
+		start := first * ChunkBytes
+		return v.Chunk(first)[from-start : to-start : to-start]
+	}
+	b := field.MakeLong(to - from)
+	for i := first; i <= last; i++ {
+		if copied != nil {
+			copied(ChunkBytes)
+		}
+		start := i * ChunkBytes
+		b = append(b, v.Chunk(i)[max(from-start, 0):min(to-start, ChunkBytes)]...)
+	}
+	return b
+}
+
+// Bytes returns all of v, as [Value.Slice] does.
+func (v *Value) Bytes() []byte { return v.Slice(0, v.Len(), nil) }
+
+// Equal reports whether the string consists of the given bytes.
+func (v *Value) Equal(b []byte) bool {
+	if v.Len() != len(b) {
+		return false
+	}
+	for i := range v.ChunkCount() {
+		if !bytes.Equal(v.Chunk(i), b[:ChunkBytes]) {
+			return false
+		}
+		b = b[ChunkBytes:]
+	}
+	return bytes.Equal(v.last.Slice(), b)
+}
+
+// FreezeCollection keeps later commands from changing the collection of v in place, if it has one.
+func (v *Value) FreezeCollection() {
+	if v.IsCollection() && v.body.large != nil {
+		v.body.collection.Freeze()
+	}
+}
