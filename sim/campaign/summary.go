@@ -351,7 +351,7 @@ func (f failures) add(o Outcome, scenario string) (first bool) {
 // list returns the failures: the worst kind first, then the most frequent.
 func (f failures) list(w Work) []Failure {
 	list := make([]Failure, 0, len(f))
-	for signature, shares := range f { // the order does not matter, because the list is sorted below
+	for signature, shares := range f { // any order: the list is sorted below
 		list = append(list, newFailure(w, signature, shares))
 	}
 	kinds := Kinds()
@@ -366,7 +366,7 @@ func (f failures) list(w Work) []Failure {
 
 func newFailure(w Work, signature string, shares map[int]*Share) Failure {
 	f := Failure{Signature: signature}
-	for _, s := range shares { // the order does not matter: the shares are sorted below, and cheaper is a total order
+	for _, s := range shares { // any order: the shares are sorted below, and cheaper is a total order
 		f.Runs += s.Runs
 		f.Scenarios = append(f.Scenarios, *s)
 		if f.Example.Report.Stats.Events == 0 || s.Example.cheaper(f.Example) {
