@@ -58,8 +58,7 @@ type node struct {
 
 	held bool // a fault is in control of its process
 	// removable is set if the operator has asked to remove or replace the node, or if a fault has added it. The
-	// controller removes a new node that stays down for the grace period before it holds any replica. See
-	// docs/cluster.md.
+	// controller removes a new node that does not start serving within the grace period. See docs/cluster.md.
 	removable  bool
 	exitReason string // why its last process exited
 	fate       fate
