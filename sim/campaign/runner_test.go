@@ -63,6 +63,9 @@ func runAll(t *testing.T, r Runner) *Summary {
 }
 
 func TestAnyNumberOfWorkers(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs four campaigns")
+	}
 	text := func(workers, enough int) string {
 		r := briefCampaign(t, 12)
 		r.Workers, r.StopAfter, r.Repeat = workers, enough, 0.2

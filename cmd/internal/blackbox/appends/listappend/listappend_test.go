@@ -132,6 +132,9 @@ func TestHistories(t *testing.T) {
 // TestAgreesWithSearch compares the check with a search for a serial order, on small histories of which about half
 // are damaged.
 func TestAgreesWithSearch(t *testing.T) {
+	if testing.Short() {
+		t.Skip("searches for a serial order in 20,000 histories")
+	}
 	verdicts := map[bool]int{}
 	for seed := range uint64(20_000) {
 		history := randomHistory(rand.New(rand.NewPCG(seed, 0)))
