@@ -9,7 +9,6 @@ import (
 	"os"
 	"os/signal"
 	"runtime"
-	"slices"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -24,15 +23,15 @@ import (
 	"github.com/understudy-kv/understudy/cmd/internal/tuning"
 )
 
-// Main runs the program with the arguments and signals of this process, and exits. It passes extra to [New].
-func Main(extra ...*cobra.Command) {
+// Main runs the program with the arguments and signals of this process, and exits. It passes deployment to [New].
+func Main(deployment ...*cobra.Command) {
 	cli.Program = os.Args[0]
 	if len(os.Args) > 1 {
 		tuneProcess(os.Args[1])
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop) // a second signal ends the process at once
-	code := cli.Run(ctx, New(extra...), os.Args[1:], os.Stdout, os.Stderr)
+	code := cli.Run(ctx, New(deployment...), os.Args[1:], os.Stdout, os.Stderr)
 	stop()
 	os.Exit(code)
 }
@@ -49,8 +48,9 @@ func tuneProcess(subcommand string) {
 	}
 }
 
-// New returns the top-level command with the subcommands of all packages, and any extra subcommands.
-func New(extra ...*cobra.Command) *cobra.Command {
+// New returns the top-level command with the subcommands of all packages. The caller may add subcommands for
+// deployment, which the help lists next to serve.
+func New(deployment ...*cobra.Command) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "understudy",
 		Short: "A distributed key-value store that is tested in simulation",
@@ -72,8 +72,20 @@ additional exit codes; see 'understudy sim --help'.`,
 	root.SetVersionTemplate(versionLine())
 	root.Flags().BoolP("version", "v", false, "print the version")
 	cli.NotFromEnvironment(root.Flags(), "version")
-	return cli.Root(root, slices.Concat(serve.Commands(), admin.Commands(), migrate.Commands(), data.Commands(),
-		simulate.Commands(), benchmark.Commands(), extra, []*cobra.Command{newVersion()})...)
+	var subcommands []*cobra.Command
+	addGroup := func(title string, commands []*cobra.Command) {
+		root.AddGroup(&cobra.Group{ID: title, Title: title})
+		for _, cmd := range commands {
+			cmd.GroupID = title
+		}
+		subcommands = append(subcommands, commands...)
+	}
+	addGroup("Run a cluster:", append(serve.Commands(), deployment...))
+	addGroup("Read and write keys:", data.Commands())
+	addGroup("Inspect and manage a cluster:", admin.Commands())
+	addGroup("Back up and import data:", migrate.Commands())
+	addGroup("Test and measure:", append(simulate.Commands(), benchmark.Commands()...))
+	return cli.Root(root, append(subcommands, newVersion())...)
 }
 
 func newVersion() *cobra.Command {

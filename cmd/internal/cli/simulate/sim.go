@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"strings"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -47,43 +46,6 @@ const simExitCodes = `Exit codes (the worst run determines the code):
     3  inconclusive: a check timed out, or the simulator could not continue
     4  vacuous: a run did too little to be checked, or nothing was run
   130  interrupted before any check failed`
-
-func newSimList() *cobra.Command {
-	var names bool
-	cmd := &cobra.Command{
-		Use:   "list",
-		Short: "List the built-in scenarios",
-		Args:  cli.Exactly(0),
-		Run: func(cmd *cobra.Command, _ []string) {
-			w := tabwriter.NewWriter(cmd.OutOrStdout(), 0, 0, 2, ' ', 0)
-			defer w.Flush()
-			for _, s := range library.All() {
-				if names {
-					fmt.Fprintln(w, s.Name)
-				} else {
-					fmt.Fprintf(w, "%s\t%s\n", s.Name, strings.Join(folded(s.Claim, claimWidth), "\n\t"))
-				}
-			}
-		},
-	}
-	cmd.Flags().BoolVar(&names, "names", false, "print only the names")
-	return cmd
-}
-
-// claimWidth leaves room for the names of scenarios in a terminal of 80 columns.
-const claimWidth = 58
-
-// folded divides a text into lines of at most so many bytes, unless a word is longer.
-func folded(text string, width int) (lines []string) {
-	line := ""
-	for _, word := range strings.Fields(text) {
-		if line != "" && len(line)+1+len(word) > width {
-			lines, line = append(lines, line), ""
-		}
-		line = strings.TrimSpace(line + " " + word)
-	}
-	return append(lines, line)
-}
 
 // oneScenario wants the name or the file of a scenario as the only argument.
 func oneScenario(cmd *cobra.Command, args []string) error {
