@@ -65,6 +65,7 @@ host:port for Redis clients.
 
 With --advertise-standalone, the node opens a port that looks like a single Redis server
 and also answers Sentinel clients. Use it for applications that do not expect a cluster.
+The secret, the password, the users and TLS protect it as they do the Redis port.
 
 With --advertise-replica, the node opens another port for Redis clients. Reads at that
 port are answered by any replica, even without a leader. A connection reads its own writes

@@ -67,7 +67,7 @@ func (s *settings) add(flags *pflag.FlagSet) {
 	flags.StringVar(&s.order, "pipeline-order", "connection", "which commands of a Redis pipeline keep their order: connection (all) or "+
 		"key (only those that share a key or hash tag, which is faster)")
 	flags.Var(&s.password, "password-file", "file containing the password that Redis clients use instead of the secret; protects only the "+
-		"Redis port")
+		"Redis, standalone and replica ports")
 }
 
 // A memorySize is a flag in bytes, written as for Redis, Docker or Kubernetes. Units are powers of 1024, and a
