@@ -164,12 +164,12 @@ func (b *benchRun) conditions() Conditions {
 	for _, t := range b.targets {
 		c.Servers = append(c.Servers, t.facts)
 	}
-	c.judge()
+	c.assessFairness()
 	return c
 }
 
 // judge fills in Fair and Caveats.
-func (c *Conditions) judge() {
+func (c *Conditions) assessFairness() {
 	caveat := func(format string, args ...any) { c.Caveats = append(c.Caveats, fmt.Sprintf(format, args...)) }
 	some := func(is func(facts) bool) bool { return slices.ContainsFunc(c.Servers, is) }
 	c.Fair = []string{"All servers get the same keys, random values and number of connections, in alternating turns."}

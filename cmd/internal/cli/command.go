@@ -84,28 +84,28 @@ var valuesOf = map[string]string{
 
 // Group makes a command that only holds others: alone it prints its help, and an
 // unknown verb under it is wrong use.
-func Group(cmd *cobra.Command, verbs ...*cobra.Command) *cobra.Command {
+func Group(cmd *cobra.Command, subcommands ...*cobra.Command) *cobra.Command {
 	cmd.Args = cobra.ArbitraryArgs
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) > 0 {
-			return UsageWithHelp(cmd, fmt.Errorf("unknown command %q%s", args[0], suggestVerb(cmd, args[0], verbs)))
+			return UsageWithHelp(cmd, fmt.Errorf("unknown command %q%s", args[0], suggestCommand(cmd, args[0], subcommands)))
 		}
 		return cmd.Help()
 	}
-	cmd.AddCommand(verbs...)
+	cmd.AddCommand(subcommands...)
 	return cmd
 }
 
-func suggestVerb(parent *cobra.Command, word string, verbs []*cobra.Command) string {
+func suggestCommand(parent *cobra.Command, word string, subcommands []*cobra.Command) string {
 	isRedis := func(c *redis.Command) bool { return strings.EqualFold(c.Name, word) }
 	if !parent.HasParent() && slices.ContainsFunc(redis.Table(), isRedis) {
 		return "; send Redis commands with a Redis client, such as redis-cli -p 7000"
 	}
-	return plan.Suggest(word, verbNames(verbs))
+	return plan.Suggest(word, commandNames(subcommands))
 }
 
-func verbNames(verbs []*cobra.Command) (names []string) {
-	for _, v := range verbs {
+func commandNames(subcommands []*cobra.Command) (names []string) {
+	for _, v := range subcommands {
 		names = append(append(names, v.Name()), v.Aliases...)
 	}
 	return names

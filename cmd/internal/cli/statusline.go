@@ -14,7 +14,7 @@ import (
 // How often progress is shown.
 const (
 	DrawEvery = 200 * time.Millisecond // on a terminal
-	sayEvery  = 10 * time.Second       // elsewhere, where each update is a line of a log
+	logEvery  = 10 * time.Second       // elsewhere, where each update is a line of a log
 )
 
 const clearLine = "\r\x1b[K"
@@ -32,7 +32,7 @@ func NewStatusLine(out io.Writer) *StatusLine {
 	if file := terminal.File(out); file != nil {
 		return &StatusLine{Out: out, terminal: file, Every: DrawEvery}
 	}
-	return &StatusLine{Out: out, Every: sayEvery}
+	return &StatusLine{Out: out, Every: logEvery}
 }
 
 // IsTerminal reports whether the line is drawn on a terminal.

@@ -22,12 +22,12 @@ import (
 func TestBackupKeepsDefaultUserClosed(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
-	m.tls = []string{"--secret-file", clitest.SecretFile(t, oldSecret)}
-	m.found()
+	m.security = []string{"--secret-file", clitest.SecretFile(t, oldSecret)}
+	m.createCluster()
 	file := filepath.Join(t.TempDir(), "b.rdb")
 	for _, change := range []string{"app on >pw +@all", "default -flushall", "app >" + oldSecret} {
 		m.answers("+OK +OK", "AUTH "+oldSecret, "ACL SETUSER "+change)
-		code, _, errs := understudy(t, append([]string{"backup", file, "--addr", m.address}, m.tls...)...)
+		code, _, errs := understudy(t, append([]string{"backup", file, "--addr", m.address}, m.security...)...)
 		text, err := os.ReadFile(file + ".acl")
 		if code != cli.ExitOK || err != nil {
 			t.Fatal(errs, err)

@@ -46,7 +46,7 @@ func waitUntil(t *testing.T, p *localCluster, what string, is func(clusterStatus
 			return s
 		}
 	}
-	t.Fatalf("waited in vain until %s: %+v", what, s)
+	t.Fatalf("timed out waiting until %s: %+v", what, s)
 	return s
 }
 

@@ -42,7 +42,7 @@ func startLoggedCluster(t *testing.T, flags ...string) loggedCluster {
 }
 
 // said fails the test unless some node has logged each of these.
-func (p loggedCluster) said(t *testing.T, texts ...string) {
+func (p loggedCluster) mustHaveLogged(t *testing.T, texts ...string) {
 	t.Helper()
 	log, err := os.ReadFile(p.log)
 	for _, text := range texts {
@@ -110,7 +110,7 @@ func TestRepairJournal(t *testing.T) {
 	if !s.Nodes[1].Damaged || len(s.Warnings) != 1 || !strings.HasPrefix(s.Warnings[0], "node 2 started with a damaged journal") {
 		t.Errorf("status is %+v", s)
 	}
-	p.said(t, "the journal is damaged", "is damaged although it had been synced", "replica data on disk is corrupt or missing",
+	p.mustHaveLogged(t, "the journal is damaged", "is damaged although it had been synced", "replica data on disk is corrupt or missing",
 		"replica has been repaired")
 	w.readBack(t)
 }
@@ -131,7 +131,7 @@ func TestRepairSnapshot(t *testing.T) {
 	w.waitFor(t, 50)
 	w.stop()
 	waitUntil(t, p.localCluster, "node 2 is repaired", whole)
-	p.said(t, "a snapshot is damaged", "the replica's snapshot is corrupt or missing", "replica has been repaired")
+	p.mustHaveLogged(t, "a snapshot is damaged", "the replica's snapshot is corrupt or missing", "replica has been repaired")
 	w.readBack(t)
 }
 
@@ -185,7 +185,7 @@ func TestWrongDirectory(t *testing.T) {
 					t.Errorf("exit code %d", code)
 				}
 			}
-			p.said(t, test.said, "data directory "+p.Dir(1))
+			p.mustHaveLogged(t, test.said, "data directory "+p.Dir(1))
 			w.waitFor(t, 20)
 			swap(t, p.Dir(1), p.Dir(1)+".kept")
 			if err := p.Start(1); err != nil {

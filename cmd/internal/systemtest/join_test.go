@@ -67,7 +67,7 @@ func TestInitRace(t *testing.T) {
 
 func TestJoinRefusals(t *testing.T) {
 	t.Parallel()
-	ours, theirs := newMachine(t).found(), newMachine(t).found()
+	ours, theirs := newMachine(t).createCluster(), newMachine(t).createCluster()
 	for want, flags := range map[string][]string{
 		`is named "understudy", not "staging"`: {"--cluster", "staging"},
 		"includes nodes of two clusters":       {"--join", theirs.address},
@@ -190,28 +190,28 @@ func TestDamagedMap(t *testing.T) {
 	m.stop()
 	m.damageMap()
 	m.start().fails("Start the node with --join")
-	m.start("--join", newMachine(t).found().address).says("no node in --join has the map").stop()
+	m.start("--join", newMachine(t).createCluster().address).says("no node in --join has the map").stop()
 	m.start("--join", all[0].address).says("node 2 of 2").ask("", "put", "k", "by both")
 	m.settles(1, 2)
 }
 
 func TestMembersGrow(t *testing.T) {
 	t.Parallel()
-	founder := newMachine(t)
-	flags := []string{"--node", "1", "--partitions", "2", "--members", "1=" + founder.address + "/" + founder.redis}
-	founder.start(flags...)
-	newMachine(t).serve("--join", founder.address).settles(1, 2)
-	founder.says("no longer match --members").stop()
-	founder.start(flags...).says("node 1 of 2").ask("", "put", "k", "by both")
-	founder.stop()
-	founder.damageMap()
-	founder.start(flags...).says("the cluster map is damaged").settles(1, 2)
-	founder.ask("by both", "get", "k")
+	initial := newMachine(t)
+	flags := []string{"--node", "1", "--partitions", "2", "--members", "1=" + initial.address + "/" + initial.redis}
+	initial.start(flags...)
+	newMachine(t).serve("--join", initial.address).settles(1, 2)
+	initial.says("no longer match --members").stop()
+	initial.start(flags...).says("node 1 of 2").ask("", "put", "k", "by both")
+	initial.stop()
+	initial.damageMap()
+	initial.start(flags...).says("the cluster map is damaged").settles(1, 2)
+	initial.ask("by both", "get", "k")
 }
 
 func TestWrongAdvertise(t *testing.T) {
 	t.Parallel()
-	first, second := newMachine(t).found(), newMachine(t)
+	first, second := newMachine(t).createCluster(), newMachine(t)
 	second.serve("--join", first.address, "--listen", second.address, "--advertise", unusedAddress(t))
 	second.says("other nodes cannot reach it").stop()
 	second.serve().settles(1, 2)

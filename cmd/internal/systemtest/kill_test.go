@@ -116,7 +116,7 @@ func (w *writers) waitFor(t *testing.T, n int) {
 	goal := w.count() + n
 	for end := time.Now().Add(time.Minute); w.count() < goal; time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatalf("%d writes were acknowledged; waited in vain for %d", w.count(), goal)
+			t.Fatalf("%d writes were acknowledged; timed out waiting for %d", w.count(), goal)
 		}
 	}
 }

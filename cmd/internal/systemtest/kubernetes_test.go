@@ -192,7 +192,7 @@ func settlePods(pods ...*pod) {
 }
 
 // foundPods is the first start.
-func foundPods(pods []*pod, flags ...string) {
+func createPodCluster(pods []*pod, flags ...string) {
 	startPods(pods...)
 	for _, p := range pods {
 		p.probe(p.Liveness, http.StatusOK)
@@ -214,7 +214,7 @@ func TestKubernetesEvents(t *testing.T) {
 		}
 		t.Log(event, time.Since(began))
 	}
-	foundPods(pods[:3], "--partitions", "2")
+	createPodCluster(pods[:3], "--partitions", "2")
 	after("first start", pods[:3]...)
 
 	startPods(pods[3])

@@ -24,7 +24,7 @@ type testMachine struct {
 	t              *testing.T
 	dir            string
 	address, redis string
-	tls            []string // flags of all its commands
+	security       []string // flags of all its commands
 
 	log    string // the file with the output of the last start
 	cancel context.CancelFunc
@@ -65,7 +65,7 @@ func (m *testMachine) start(flags ...string) *testMachine {
 	ctx, cancel := context.WithCancel(m.t.Context())
 	ended := make(chan struct{})
 	m.cancel, m.ended = cancel, ended
-	args := slices.Concat([]string{"serve", "--data-dir", m.dir, "--http", "off"}, m.tls, flags)
+	args := slices.Concat([]string{"serve", "--data-dir", m.dir, "--http", "off"}, m.security, flags)
 	go func() {
 		defer close(ended)
 		defer out.Close()
@@ -82,12 +82,12 @@ func (m *testMachine) stop() {
 
 func (m *testMachine) init(flags ...string) (code int, errs string) {
 	code, _, errs = understudy(m.t, slices.Concat(
-		[]string{"init", "--data-dir", m.dir, "--partitions", "2", "--election-timeout", "500ms"}, m.tls, flags)...)
+		[]string{"init", "--data-dir", m.dir, "--partitions", "2", "--election-timeout", "500ms"}, m.security, flags)...)
 	return code, errs
 }
 
 // found starts the first node of a cluster.
-func (m *testMachine) found() *testMachine {
+func (m *testMachine) createCluster() *testMachine {
 	m.t.Helper()
 	if code, errs := m.init(); code != cli.ExitOK {
 		m.t.Fatal(errs)
@@ -104,7 +104,7 @@ func (m *testMachine) await(what string, done func() bool) {
 	m.t.Helper()
 	for end := time.Now().Add(time.Minute); !done(); time.Sleep(20 * time.Millisecond) {
 		if time.Now().After(end) {
-			m.t.Fatalf("waited in vain for %s; the map is %+v, the output\n%s", what, m.storedMap(), m.output())
+			m.t.Fatalf("timed out waiting for %s; the map is %+v, the output\n%s", what, m.storedMap(), m.output())
 		}
 	}
 }
@@ -159,21 +159,21 @@ func isSettled(m ring.Map, members []ring.NodeID) bool {
 // ask runs a verb against the node, and demands that its output holds a text.
 func (m *testMachine) ask(want string, args ...string) {
 	m.t.Helper()
-	code, out, errs := understudy(m.t, slices.Concat(args, m.tls, []string{"--addr", m.address, "--timeout", "30s"})...)
+	code, out, errs := understudy(m.t, slices.Concat(args, m.security, []string{"--addr", m.address, "--timeout", "30s"})...)
 	if code != cli.ExitOK || !strings.Contains(out, want) {
 		m.t.Fatalf("%q: exit code %d, want %q: %s%s", args, code, want, out, errs)
 	}
 }
 
 // growCluster returns a cluster of so many nodes that holds one key.
-func growCluster(t *testing.T, nodes int, tls ...string) (all []*testMachine) {
+func growCluster(t *testing.T, nodes int, security ...string) (all []*testMachine) {
 	t.Helper()
 	var ids []ring.NodeID
 	for i := range nodes {
 		m := newMachine(t)
-		m.tls = tls
+		m.security = security
 		if i == 0 {
-			m.found().ask("", "put", "k", "kept")
+			m.createCluster().ask("", "put", "k", "kept")
 		} else {
 			m.serve("--join", all[i-1].address).says(fmt.Sprintf("node %d of", i+1))
 		}

@@ -85,7 +85,7 @@ func (p *pod) setsAcrossPartitions() {
 // Three of five nodes are lost, and with them the majority of the directory.
 func TestKubernetesRecovery(t *testing.T) {
 	pods := newPods(t, 5)
-	foundPods(pods, "--partitions", "8")
+	createPodCluster(pods, "--partitions", "8")
 	c, values := pods[0].dial(), map[string][]byte{}
 	for i := range 64 {
 		key := fmt.Sprint("key", i)

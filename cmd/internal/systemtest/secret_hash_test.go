@@ -50,10 +50,10 @@ func TestSecretThatIsAlsoAPassword(t *testing.T) {
 	t.Parallel()
 	secret := clitest.SecretFile(t, oldSecret)
 	m := newMachine(t)
-	m.tls = []string{"--secret-file", secret, "--secret-strict"}
-	m.found()
+	m.security = []string{"--secret-file", secret, "--secret-strict"}
+	m.createCluster()
 	warns := func() bool {
-		code, out, errs := understudy(t, slices.Concat([]string{"status", "--addr", m.address}, m.tls)...)
+		code, out, errs := understudy(t, slices.Concat([]string{"status", "--addr", m.address}, m.security)...)
 		if code != cli.ExitOK {
 			t.Fatal(errs)
 		}

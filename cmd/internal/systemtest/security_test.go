@@ -48,7 +48,7 @@ func TestSecretProtectsEveryPort(t *testing.T) {
 	t.Parallel()
 	right, wrong, health := clitest.SecretFile(t, oldSecret), clitest.SecretFile(t, newSecret), unusedAddress(t)
 	first, second := newMachine(t), newMachine(t)
-	first.tls, second.tls = []string{"--secret-file", right}, []string{"--secret-file", right}
+	first.security, second.security = []string{"--secret-file", right}, []string{"--secret-file", right}
 	first.serve("--http", health, "--join", second.address).says("waiting for a cluster")
 	second.serve("--join", first.address, "--password-file", clitest.SecretFile(t, "for Redis")).says("waiting for a cluster")
 	seeds := []string{"--join", first.address + "," + second.address, "--expect", "2"}
@@ -104,13 +104,13 @@ func TestDevWithSecretAndTLS(t *testing.T) {
 	t.Parallel()
 	m, port := newMachine(t), devPort(t)
 	certificates := certified(t, tcptest.NewAuthority(t)).Arguments()
-	m.address, m.tls = processes.Loopback(port+peerPortOffset), append([]string{"--secret-file", clitest.SecretFile(t, oldSecret)}, certificates...)
+	m.address, m.security = processes.Loopback(port+peerPortOffset), append([]string{"--secret-file", clitest.SecretFile(t, oldSecret)}, certificates...)
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	defer running.Wait()
 	defer cancel()
 	running.Go(func() {
-		cli.Run(ctx, root.New(), append([]string{"dev", "--data", m.dir, "--port", fmt.Sprint(port), "--partitions", "1", "--http", "off"}, m.tls...), io.Discard, io.Discard)
+		cli.Run(ctx, root.New(), append([]string{"dev", "--data", m.dir, "--port", fmt.Sprint(port), "--partitions", "1", "--http", "off"}, m.security...), io.Discard, io.Discard)
 	})
 	m.ask("ready", "ready", "--wait", "1m")
 	m.ask("1", "incr", "n")
@@ -148,7 +148,7 @@ func TestCertificateMustNameImplicitAddress(t *testing.T) {
 	t.Parallel()
 	p := tcptest.NewAuthority(t).Issue(t.TempDir(), tcptest.Leaf{Hosts: []string{"other.test"}})
 	flags := cli.TLSFlags{Cert: p.Cert, Key: p.Key, CA: p.CA}.Arguments()
-	restarted := newMachine(t).found()
+	restarted := newMachine(t).createCluster()
 	restarted.await("the address in the map", func() bool { return restarted.storedMap().Members[0].Address != "" })
 	restarted.stop()
 	restarted.start(flags...).fails("is not valid for this node's advertised host 127.0.0.1")

@@ -40,7 +40,7 @@ func onTerminal(t *testing.T, write func(*os.File)) string {
 func TestTerminalOutputIsEscaped(t *testing.T) {
 	t.Parallel()
 	const value, escaped = "é😀\t\x1b]0;title\a\r\u009b\u202e\x7f\xff\n\xe2\x82", `é😀	\x1b]0;title\x07\x0d\u009b\u202e\u007f\xff` + "\n" + `\xe2\x82` + "\n"
-	m := newMachine(t).found()
+	m := newMachine(t).createCluster()
 	m.ask("", "put", "k", value)
 	m.ask(value+"\n", "get", "k") // not a terminal
 	for want, args := range map[string][]string{

@@ -42,7 +42,7 @@ type adminRun struct {
 }
 
 // An adminVerb describes such a verb.
-type adminVerb struct {
+type adminCommand struct {
 	until      string // what --wait waits for
 	readOnly   bool   // it has no --dry-run
 	takesNodes bool
@@ -52,7 +52,7 @@ type adminVerb struct {
 }
 
 // command gives cmd the flags and arguments that these verbs share.
-func (v adminVerb) command(cmd *cobra.Command) *cobra.Command {
+func (v adminCommand) command(cmd *cobra.Command) *cobra.Command {
 	var f adminFlags
 	var nodes []string
 	flags := cmd.Flags()
@@ -85,7 +85,7 @@ func (v adminVerb) command(cmd *cobra.Command) *cobra.Command {
 }
 
 // run connects and runs the verb. With --wait, it first waits for a node that has started but not joined its cluster.
-func (v adminVerb) run(ctx context.Context, r adminRun, nodes []string) error {
+func (v adminCommand) run(ctx context.Context, r adminRun, nodes []string) error {
 	for began, first := time.Now(), true; ; first = false {
 		err := r.With(ctx, r.errs, func(_ context.Context, c *client.Client) error {
 			r.cluster, r.waited = c, time.Since(began)

@@ -33,7 +33,7 @@ To add a node, start it with 'understudy serve --join'. To replace a node, add -
 
 func newNodeList() *cobra.Command {
 	var expected int
-	cmd := adminVerb{
+	cmd := adminCommand{
 		until: "the cluster has settled", readOnly: true,
 		validate: func() error {
 			if expected < 0 || expected > ring.MaxMembers {
@@ -102,7 +102,7 @@ share of replicas again. A removal that has completed cannot be canceled.`,
 
 // changesNodes makes cmd send c for the nodes that its arguments name.
 func changesNodes(c *directory.Command, until string, cmd *cobra.Command) *cobra.Command {
-	return adminVerb{until: until, takesNodes: true, do: func(ctx context.Context, r adminRun, nodes []string) error {
+	return adminCommand{until: until, takesNodes: true, do: func(ctx context.Context, r adminRun, nodes []string) error {
 		return r.change(ctx, *c, nodes)
 	}}.command(cmd)
 }

@@ -111,7 +111,7 @@ func endOfRoleChange(next ring.Map, c directory.Command) (remains func(clusterVi
 func (v clusterView) untilLedBy(id ring.NodeID) backlog {
 	switch {
 	case v.SentinelMaster != id:
-		return backlog{activity: fmt.Sprintf("canceled by a failover or another command, which chose node %d", v.SentinelMaster), calledOff: true}
+		return backlog{activity: fmt.Sprintf("canceled by a failover or another command, which chose node %d", v.SentinelMaster), canceled: true}
 	case v.Leader(0) == id:
 		return backlog{}
 	}

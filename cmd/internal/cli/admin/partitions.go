@@ -47,7 +47,7 @@ A change waits while Go clients of a release without this command are connected.
 	}
 	cmd.Flags().BoolVar(&c.Force, "force", false, "start the change even if Go clients of an earlier release are connected")
 	cli.NotFromEnvironment(cmd.Flags(), "force")
-	return adminVerb{
+	return adminCommand{
 		until: "the change is complete",
 		parse: func(args []string) (err error) {
 			c.Automatic = len(args) == 1 && strings.EqualFold(args[0], "auto")
@@ -240,7 +240,7 @@ func (v clusterView) untilCount(count int) backlog {
 		goal = v.Resize.Partitions
 	}
 	if goal != count {
-		return backlog{activity: "canceled by another command, which has requested " + directory.CountName(goal), calledOff: true}
+		return backlog{activity: "canceled by another command, which has requested " + directory.CountName(goal), canceled: true}
 	}
 	return v.untilResized()
 }

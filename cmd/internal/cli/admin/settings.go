@@ -39,7 +39,7 @@ Only command-line flags change settings. Their environment variables are ignored
 	flags.DurationVar(&s.Grace, "grace", 0, "time that a node may be down before its replicas are rebuilt on other nodes")
 	flags.StringVar(&s.SentinelNames, "sentinel-names", "", "master `names` under which Sentinel clients find the cluster, separated by commas")
 	cli.NotFromEnvironment(flags, "replication-factor", "grace", "sentinel-names")
-	return adminVerb{
+	return adminCommand{
 		until: "all replicas are on their assigned nodes",
 		validate: func() error {
 			switch {

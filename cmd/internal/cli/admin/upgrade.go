@@ -19,7 +19,7 @@ import (
 
 func newUpgrade() *cobra.Command {
 	var without []string
-	cmd := adminVerb{
+	cmd := adminCommand{
 		until:    "the upgrade is complete",
 		validate: func() error { return checkNodeNames(without) },
 		do:       func(ctx context.Context, r adminRun, _ []string) error { return r.upgrade(ctx, without) },

@@ -74,7 +74,7 @@ type backlog struct {
 	replicas int    // that have to move
 	activity string // what goes on, or is waited for
 	// calledOff says that the end will not come, and activity why.
-	calledOff bool
+	canceled bool
 }
 
 const (
@@ -98,7 +98,7 @@ func (r adminRun) await(ctx context.Context, remains func(clusterView) backlog) 
 				"keep waiting")}
 		case b == backlog{} || r.wait == 0 || r.dryRun:
 			return v, nil
-		case b.calledOff:
+		case b.canceled:
 			return v, errors.New(b.activity)
 		case time.Since(began) >= time.Duration(r.wait):
 			return v, fmt.Errorf("not done after %v: %s. The cluster continues in the background; "+
@@ -117,14 +117,14 @@ type waitProgress struct {
 	total   int // the most replicas that were to move
 	shown   string
 	shownAt time.Time
-	told    []string // reasons of obstacles
+	printed []string // reasons of obstacles
 }
 
 // show tells of each obstacle once, in a line that stays.
 func (p *waitProgress) show(b backlog, obstacles []status.Obstacle) {
 	for _, o := range obstacles {
-		if !slices.Contains(p.told, o.Reason) {
-			p.told = append(p.told, o.Reason)
+		if !slices.Contains(p.printed, o.Reason) {
+			p.printed = append(p.printed, o.Reason)
 			p.line.Clear()
 			fmt.Fprintf(p.line.Out, "understudy: waiting: %s\n", terminal.Printable(o.String()))
 			p.shownAt = time.Now()
@@ -169,7 +169,7 @@ func (v clusterView) untilVacated(nodes []ring.NodeID, state ring.State) (b back
 		switch m, member := v.Member(id); {
 		case !member:
 		case m.State != state && m.State != ring.Removing:
-			return backlog{activity: fmt.Sprintf("canceled by another command: node %d is %v", id, m.State), calledOff: true}
+			return backlog{activity: fmt.Sprintf("canceled by another command: node %d is %v", id, m.State), canceled: true}
 		case held[id] > 0 || state == ring.Removing:
 			b.replicas += len(v.PartitionsOf(id))
 			b.activity = cmp.Or(v.untilPlaced().activity, fmt.Sprintf("node %d is handing over its replicas", id))

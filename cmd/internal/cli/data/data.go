@@ -21,13 +21,13 @@ func Commands() []*cobra.Command {
 }
 
 // A verb is a command that does one thing with a client.
-type verb struct {
+type keyCommand struct {
 	use, short, long string
 	args             cobra.PositionalArgs
 	do               func(ctx context.Context, c *client.Client, args []string, out io.Writer) error
 }
 
-func (v verb) command() *cobra.Command {
+func (v keyCommand) command() *cobra.Command {
 	var f cli.ClientFlags
 	cmd := &cobra.Command{
 		Use: v.use, Short: v.short, Long: v.long, Args: v.args,
@@ -45,7 +45,7 @@ func (v verb) command() *cobra.Command {
 var errAbsent = errors.New("no such key")
 
 func newDel() *cobra.Command {
-	return verb{
+	return keyCommand{
 		use: "del KEY", short: "Delete a key (exit code 1 if it does not exist)", args: cli.Exactly(1),
 		do: func(ctx context.Context, c *client.Client, args []string, out io.Writer) error {
 			existed, err := c.Delete(ctx, args[0])
@@ -58,7 +58,7 @@ func newDel() *cobra.Command {
 }
 
 func newIncr() *cobra.Command {
-	return verb{
+	return keyCommand{
 		use: "incr KEY [BY]", short: "Increment the integer at a key and print the result",
 		args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 2 {
@@ -85,7 +85,7 @@ func newIncr() *cobra.Command {
 }
 
 func newCas() *cobra.Command {
-	return verb{
+	return keyCommand{
 		use: "cas KEY EXPECTED VALUE", short: "Set a key if it has the expected value (exit code 1 otherwise)",
 		args: cli.Exactly(3),
 		do: func(ctx context.Context, c *client.Client, args []string, out io.Writer) error {

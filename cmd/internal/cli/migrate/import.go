@@ -139,7 +139,7 @@ func (f *importFlags) work(ctx context.Context, cmd *cobra.Command, c *client.Cl
 	stop()
 	result := importResult{Report: report, Check: f.check, usersOnly: plan.usersOnly, selective: f.isSelective()}
 	hungUp := ctx.Err() != nil && cmd.Context().Err() == nil
-	err = f.withOutcome(report, cmp.Or(err, f.judge(report, hungUp)))
+	err = f.withOutcome(report, cmp.Or(err, f.checkFollowed(report, hungUp)))
 	if err == nil && f.users != "" {
 		err = f.importUsers(context.WithoutCancel(ctx), im, c, plan.users, &result)
 	} else if errors.Is(err, importer.ErrUnconfirmedMaster) && f.users != "" {
@@ -228,7 +228,7 @@ func (f *importFlags) selection(cmd *cobra.Command) (s importer.Selection, err e
 }
 
 // judge returns an error if an import has stopped following a source too early.
-func (f *importFlags) judge(r importer.Report, hungUp bool) error {
+func (f *importFlags) checkFollowed(r importer.Report, hungUp bool) error {
 	switch {
 	case r.Followed == nil:
 		return nil

@@ -84,12 +84,12 @@ func TestImportFailsUnlessTheWritersHaveStopped(t *testing.T) {
 	report := importer.Report{Followed: &importer.Followed{CaughtUp: true, StillWritten: true}}
 	for _, once := range []bool{false, true} {
 		f := importFlags{once: once}
-		if err := f.judge(report, false); err == nil || errors.Is(err, importer.ErrInterrupted) == once {
+		if err := f.checkFollowed(report, false); err == nil || errors.Is(err, importer.ErrInterrupted) == once {
 			t.Errorf("with --once=%v, got %v", once, err)
 		}
 	}
 	report.Followed.StillWritten = false
-	if err := new(importFlags).judge(report, true); !errors.Is(err, importer.ErrInterrupted) {
+	if err := new(importFlags).checkFollowed(report, true); !errors.Is(err, importer.ErrInterrupted) {
 		t.Errorf("after a hangup, got %v", err)
 	}
 }

@@ -125,7 +125,7 @@ func checkShards(t *testing.T, n int, command func(index int) []string) {
 		t.Fatalf("%d shards", n)
 	}
 	for index := range n {
-		shard, err := understood(command(index))
+		shard, err := parseShard(command(index))
 		if want := (campaign.Shard{Index: index, Of: n}); err != nil || shard != want {
 			t.Errorf("%q is shard %v, want %v: %v", command(index), shard, want, err)
 		}
@@ -133,7 +133,7 @@ func checkShards(t *testing.T, n int, command func(index int) []string) {
 }
 
 // understood returns the shard of a command line, or what the program says against it.
-func understood(line []string) (campaign.Shard, error) {
+func parseShard(line []string) (campaign.Shard, error) {
 	root := clitest.Root(Commands()...)
 	cmd, _, err := root.Find(line[1:])
 	if err != nil {
@@ -157,7 +157,7 @@ func understood(line []string) (campaign.Shard, error) {
 
 func TestExampleUnknownFlag(t *testing.T) {
 	for _, bad := range []string{"understudy sim run --sharp 1/2", "understudy sim run --shard 2/2", "understudy sim walk", "understudy sim run --for soon"} {
-		if _, err := understood(strings.Fields(bad)); err == nil {
+		if _, err := parseShard(strings.Fields(bad)); err == nil {
 			t.Errorf("%q is understood", bad)
 		}
 	}

@@ -119,7 +119,7 @@ func simMutants(cmd *cobra.Command, ids []string, f mutantFlags) (err error) {
 		}
 		if !f.json {
 			_ = bar.Clear()
-			tellMutant(cmd.OutOrStdout(), m, find, right)
+			printMutant(cmd.OutOrStdout(), m, find, right)
 		}
 		_ = bar.Add(1)
 	})
@@ -149,7 +149,7 @@ func simMutants(cmd *cobra.Command, ids []string, f mutantFlags) (err error) {
 }
 
 // tellMutant prints what became of a mutant.
-func tellMutant(out io.Writer, m mutants.Mutant, f mutants.Find, right bool) {
+func printMutant(out io.Writer, m mutants.Mutant, f mutants.Find, right bool) {
 	fate := "ESCAPED"
 	switch {
 	case !f.Caught && right:

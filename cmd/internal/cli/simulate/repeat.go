@@ -43,11 +43,11 @@ func (p process) Hash(ctx context.Context, of plan.Plan) (hash uint64, err error
 	if err != nil {
 		return 0, err
 	}
-	var complaint bytes.Buffer
-	cmd.Stdin, cmd.Stderr = bytes.NewReader(of.Encode()), &complaint
+	var stderr bytes.Buffer
+	cmd.Stdin, cmd.Stderr = bytes.NewReader(of.Encode()), &stderr
 	out, err := cmd.Output()
 	if err != nil {
-		return 0, failureOf(err, complaint.String())
+		return 0, failureOf(err, stderr.String())
 	}
 	if _, err := fmt.Sscanf(string(out), "%x", &hash); err != nil {
 		return 0, fmt.Errorf("unexpected output %q", out)
@@ -61,8 +61,8 @@ func (p process) Trace(ctx context.Context, of plan.Plan, read func(io.Reader) e
 	if err != nil {
 		return err
 	}
-	var complaint bytes.Buffer
-	cmd.Stdin, cmd.Stderr = bytes.NewReader(of.Encode()), &complaint
+	var stderr bytes.Buffer
+	cmd.Stdin, cmd.Stderr = bytes.NewReader(of.Encode()), &stderr
 	out, err := cmd.StdoutPipe()
 	if err != nil {
 		return err
@@ -73,7 +73,7 @@ func (p process) Trace(ctx context.Context, of plan.Plan, read func(io.Reader) e
 	failed := read(out)
 	_, drained := io.Copy(io.Discard, out)
 	if err := cmd.Wait(); err != nil {
-		return failureOf(err, complaint.String())
+		return failureOf(err, stderr.String())
 	}
 	if failed != nil {
 		return failed
@@ -82,8 +82,8 @@ func (p process) Trace(ctx context.Context, of plan.Plan, read func(io.Reader) e
 }
 
 // failureOf adds the last line of what a process complained about.
-func failureOf(err error, complaint string) error {
-	lines := strings.Split(strings.TrimSpace(complaint), "\n")
+func failureOf(err error, stderr string) error {
+	lines := strings.Split(strings.TrimSpace(stderr), "\n")
 	return fmt.Errorf("%w: %s", err, lines[len(lines)-1])
 }
 

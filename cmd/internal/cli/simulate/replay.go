@@ -78,21 +78,21 @@ The exit codes are the same as for 'understudy sim run'.`,
 
 // simReplay carries out a plan and prints what the flags ask for. Events, unless nil, shows
 // them as they happen.
-func simReplay(cmd *cobra.Command, p plan.Plan, f replayFlags, events *show) error {
+func simReplay(cmd *cobra.Command, p plan.Plan, f replayFlags, events *eventPrinter) error {
 	out, env := cmd.OutOrStdout(), environment.Until(cmd.Context())
-	lenses := f.lenses(out, events)
+	outputs := f.outputs(out, events)
 	var observers []func(*sim.Event)
-	for _, v := range lenses {
-		if v.see != nil {
-			observers = append(observers, v.see)
+	for _, v := range outputs {
+		if v.observe != nil {
+			observers = append(observers, v.observe)
 		}
 	}
 	report, _ := campaign.Await(cmd.Context(), func() cluster.Report { return env.Run(p, observers...) })
 	if env.Interrupted() {
 		return interrupted(report)
 	}
-	for _, v := range lenses {
-		if err := v.tell(report); err != nil {
+	for _, v := range outputs {
+		if err := v.finish(report); err != nil {
 			return err
 		}
 	}
@@ -101,31 +101,31 @@ func simReplay(cmd *cobra.Command, p plan.Plan, f replayFlags, events *show) err
 }
 
 // A lens is one way to look at a run.
-type lens struct {
-	see  func(*sim.Event) // as it happens; nil: the report is enough
-	tell func(cluster.Report) error
+type replayOutput struct {
+	observe func(*sim.Event) // as it happens; nil: the report is enough
+	finish  func(cluster.Report) error
 }
 
 // lenses are those that the flags ask for, in the order in which they are told.
-func (f replayFlags) lenses(out io.Writer, events *show) (list []lens) {
+func (f replayFlags) outputs(out io.Writer, events *eventPrinter) (list []replayOutput) {
 	if events != nil {
-		list = append(list, lens{events.see, func(r cluster.Report) error { events.end(r.Simulated); return nil }})
+		list = append(list, replayOutput{events.observe, func(r cluster.Report) error { events.end(r.Simulated); return nil }})
 	}
 	if f.story {
 		teller := report.NewStory()
-		list = append(list, lens{teller.Observe, func(r cluster.Report) error {
+		list = append(list, replayOutput{teller.Observe, func(r cluster.Report) error {
 			_, err := io.WriteString(out, teller.Tell(r))
 			return err
 		}})
 	}
 	if f.save != "" {
-		list = append(list, lens{nil, func(r cluster.Report) error {
+		list = append(list, replayOutput{nil, func(r cluster.Report) error {
 			return wrote(out, f.save, os.WriteFile(f.save, r.Plan.Encode(), 0o644))
 		}})
 	}
 	if f.html != "" {
 		recorder := report.NewRecorder()
-		list = append(list, lens{recorder.Observe, func(r cluster.Report) error { return wrote(out, f.html, writePage(f, recorder, r)) }})
+		list = append(list, replayOutput{recorder.Observe, func(r cluster.Report) error { return wrote(out, f.html, writePage(f, recorder, r)) }})
 	}
 	return list
 }

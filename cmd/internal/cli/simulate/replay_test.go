@@ -129,9 +129,9 @@ func TestStepper(t *testing.T) {
 		"":                         "1",
 	} {
 		var out bytes.Buffer
-		s := &stepper{typed: typed(strings.NewReader(answers)), out: &out}
+		s := &stepper{typed: readLines(strings.NewReader(answers)), out: &out}
 		for i := range uint64(all) {
-			s.see(&sim.Event{Seq: i + 1, At: time.Duration(i+1) * time.Second, Node: actors.NodeID(i%2 + 1), Kind: sim.Crashed})
+			s.observe(&sim.Event{Seq: i + 1, At: time.Duration(i+1) * time.Second, Node: actors.NodeID(i%2 + 1), Kind: sim.Crashed})
 		}
 		s.end()
 		text := strings.NewReplacer(stepHelp, "help ", "end of the trace", "end ", "> ", "", "\n", " ").Replace(out.String())
@@ -150,7 +150,7 @@ func TestStepperInterrupted(t *testing.T) {
 	close(done)
 	s := &stepper{typed: make(chan string), done: done, out: &out}
 	for i := range uint64(3) {
-		s.see(&sim.Event{Seq: i + 1, Node: 1, Kind: sim.Crashed})
+		s.observe(&sim.Event{Seq: i + 1, Node: 1, Kind: sim.Crashed})
 	}
 	s.end()
 	if n := strings.Count(out.String(), "crash"); n != 1 || strings.Contains(out.String(), "end of the trace") {

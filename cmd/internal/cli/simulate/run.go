@@ -194,11 +194,11 @@ func simRun(cmd *cobra.Command, names []string, f runFlags) error {
 		debug.SetGCPercent(collectorPercent)
 		defer runtime.KeepAlive(make([]byte, ballastBytes))
 	}
-	var told io.Writer = cmd.OutOrStdout()
+	var failures io.Writer = cmd.OutOrStdout()
 	if f.json {
-		told = io.Discard
+		failures = io.Discard
 	}
-	sum, failed := runCampaign(cmd.Context(), r, told, cmd.ErrOrStderr())
+	sum, failed := runCampaign(cmd.Context(), r, failures, cmd.ErrOrStderr())
 	return exitOf(sum, errors.Join(failed, f.write(sum, cmd.OutOrStdout(), junit)))
 }
 

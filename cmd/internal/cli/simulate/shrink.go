@@ -137,8 +137,8 @@ func simShrink(cmd *cobra.Command, p plan.Plan, f shrinkFlags) error {
 // does not wait long for the story.
 func (r *shrinkResult) write(ctx context.Context, from, minimal plan.Plan) error {
 	story := report.NewStory()
-	last, told := campaign.Await(ctx, func() cluster.Report { return environment.RunUntilViolation(minimal, story.Observe) })
-	if !told {
+	last, finished := campaign.Await(ctx, func() cluster.Report { return environment.RunUntilViolation(minimal, story.Observe) })
+	if !finished {
 		return os.WriteFile(r.Plan, minimal.Encode(), 0o644)
 	}
 	text := fmt.Sprintf("Shrunk from seed %d of %s:\n", from.Seed, from.Scenario) + story.Tell(last)

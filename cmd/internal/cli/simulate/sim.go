@@ -171,7 +171,7 @@ func complete(cmd *cobra.Command, flag string, values []string) {
 
 // newFiles makes the disk of a simulated server in a folder of its own.
 func newFiles(node actors.NodeID, segmentBytes int) (cluster.Files, error) {
-	dir, err := os.MkdirTemp(memory(), "understudy-sim-")
+	dir, err := os.MkdirTemp(scratchDir(), "understudy-sim-")
 	if err != nil {
 		return nil, err
 	}
@@ -189,7 +189,7 @@ func newFiles(node actors.NodeID, segmentBytes int) (cluster.Files, error) {
 const productionSegment = 8 << 20
 
 // memory returns where files cost least: nothing of them needs to outlive the process.
-func memory() string {
+func scratchDir() string {
 	const shared = "/dev/shm"
 	if info, err := os.Stat(shared); err == nil && info.IsDir() && os.Getenv("TMPDIR") == "" {
 		return shared

@@ -43,12 +43,12 @@ func newStepper(ctx context.Context, in io.Reader, out io.Writer) (*stepper, err
 		return nil, errNoTerminal
 	}
 	fmt.Fprintln(out, stepHelp)
-	return &stepper{typed: typed(in), done: ctx.Done(), out: out}, nil
+	return &stepper{typed: readLines(in), done: ctx.Done(), out: out}, nil
 }
 
 // typed hands out the lines of in. A read from a terminal cannot be interrupted, so this goes
 // on until the process ends.
-func typed(in io.Reader) <-chan string {
+func readLines(in io.Reader) <-chan string {
 	lines := make(chan string)
 	go func() {
 		defer close(lines)
@@ -60,7 +60,7 @@ func typed(in io.Reader) <-chan string {
 }
 
 // see takes the next event.
-func (s *stepper) see(e *sim.Event) {
+func (s *stepper) observe(e *sim.Event) {
 	if s.over || (s.node != 0 && e.Node != s.node) || e.At < s.at {
 		return
 	}
@@ -85,7 +85,7 @@ func (s *stepper) ask(e *sim.Event) bool {
 	select {
 	case answer, more := <-s.typed:
 		if more {
-			return s.take(strings.TrimSpace(answer), e)
+			return s.apply(strings.TrimSpace(answer), e)
 		}
 	case <-s.done:
 	}
@@ -95,7 +95,7 @@ func (s *stepper) ask(e *sim.Event) bool {
 }
 
 // take goes on as the answer says, and reports whether it understood it.
-func (s *stepper) take(answer string, e *sim.Event) bool {
+func (s *stepper) apply(answer string, e *sim.Event) bool {
 	if text, is := strings.CutPrefix(answer, "/"); is && text != "" {
 		s.text = text
 		return true

@@ -44,25 +44,25 @@ func (f *traceFlags) add(cmd *cobra.Command) {
 }
 
 // printer returns what shows the events that the flags choose, or nil if they choose none.
-func (f *traceFlags) printer(cmd *cobra.Command) (*show, error) {
+func (f *traceFlags) printer(cmd *cobra.Command) (*eventPrinter, error) {
 	chosen, err := f.filter(cmd)
 	if err != nil || (!f.all && !f.step) {
 		return nil, err
 	}
 	out := cmd.OutOrStdout()
 	if !f.step {
-		return &show{chosen: chosen, errs: cmd.ErrOrStderr(), each: func(e *sim.Event) { fmt.Fprintln(out, e) }}, nil
+		return &eventPrinter{chosen: chosen, errs: cmd.ErrOrStderr(), each: func(e *sim.Event) { fmt.Fprintln(out, e) }}, nil
 	}
 	s, err := newStepper(cmd.Context(), cmd.InOrStdin(), out)
 	if err != nil {
 		return nil, err
 	}
-	return &show{chosen: chosen, errs: cmd.ErrOrStderr(), each: s.see, last: s.end}, nil
+	return &eventPrinter{chosen: chosen, errs: cmd.ErrOrStderr(), each: s.observe, last: s.end}, nil
 }
 
 // A show shows events of a run.
-type show struct {
-	chosen chooses
+type eventPrinter struct {
+	chosen eventFilter
 	each   func(*sim.Event)
 	last   func() // called at the end, unless it is nil
 	errs   io.Writer
@@ -70,7 +70,7 @@ type show struct {
 }
 
 // see takes the next event of the run.
-func (s *show) see(e *sim.Event) {
+func (s *eventPrinter) observe(e *sim.Event) {
 	if s.chosen(e) {
 		s.count++
 		s.each(e)
@@ -78,7 +78,7 @@ func (s *show) see(e *sim.Event) {
 }
 
 // end is told how long the run took. That nothing was shown may be a mistake.
-func (s *show) end(took time.Duration) {
+func (s *eventPrinter) end(took time.Duration) {
 	if s.count == 0 {
 		fmt.Fprintf(s.errs, "understudy: no event matches the filters; the run ended at %v\n", took)
 	} else if s.last != nil {
@@ -108,17 +108,17 @@ func (f *traceFlags) fits(p plan.Plan) error {
 }
 
 // chooses reports whether an event is to be printed.
-type chooses func(*sim.Event) bool
+type eventFilter func(*sim.Event) bool
 
 // filter returns what the flags choose, or what is wrong with them.
-func (f *traceFlags) filter(cmd *cobra.Command) (chooses, error) {
+func (f *traceFlags) filter(cmd *cobra.Command) (eventFilter, error) {
 	for _, name := range []string{"from", "until", "node", "partition", "kinds"} {
 		if cmd.Flags().Changed(name) && !f.all && !f.step {
 			return nil, fmt.Errorf("--%s filters the trace; add --trace or --step", name)
 		}
 	}
-	var tests []chooses
-	for _, part := range []func(*cobra.Command) (chooses, error){f.inTime, f.onNode, f.ofPartition, f.ofKinds} {
+	var tests []eventFilter
+	for _, part := range []func(*cobra.Command) (eventFilter, error){f.inTime, f.onNode, f.ofPartition, f.ofKinds} {
 		test, err := part(cmd)
 		if err != nil {
 			return nil, err
@@ -128,12 +128,12 @@ func (f *traceFlags) filter(cmd *cobra.Command) (chooses, error) {
 		}
 	}
 	return func(e *sim.Event) bool {
-		return !slices.ContainsFunc(tests, func(test chooses) bool { return !test(e) })
+		return !slices.ContainsFunc(tests, func(test eventFilter) bool { return !test(e) })
 	}, nil
 }
 
 // inTime and those after it return what one flag chooses, or nil if it is not given.
-func (f *traceFlags) inTime(*cobra.Command) (chooses, error) {
+func (f *traceFlags) inTime(*cobra.Command) (eventFilter, error) {
 	if f.from < 0 || f.until < 0 {
 		return nil, fmt.Errorf("--from %v --until %v: times must not be negative", f.from, f.until)
 	}
@@ -143,7 +143,7 @@ func (f *traceFlags) inTime(*cobra.Command) (chooses, error) {
 	return func(e *sim.Event) bool { return e.At >= f.from && (f.until == 0 || e.At <= f.until) }, nil
 }
 
-func (f *traceFlags) onNode(*cobra.Command) (chooses, error) {
+func (f *traceFlags) onNode(*cobra.Command) (eventFilter, error) {
 	if f.node == "" {
 		return nil, nil
 	}
@@ -151,7 +151,7 @@ func (f *traceFlags) onNode(*cobra.Command) (chooses, error) {
 	return func(e *sim.Event) bool { return concernsNode(e, n) }, err
 }
 
-func (f *traceFlags) ofPartition(cmd *cobra.Command) (chooses, error) {
+func (f *traceFlags) ofPartition(cmd *cobra.Command) (eventFilter, error) {
 	if !cmd.Flags().Changed("partition") {
 		return nil, nil
 	}
@@ -161,7 +161,7 @@ func (f *traceFlags) ofPartition(cmd *cobra.Command) (chooses, error) {
 	return func(e *sim.Event) bool { return concernsPartition(e, f.partition) }, nil
 }
 
-func (f *traceFlags) ofKinds(*cobra.Command) (chooses, error) {
+func (f *traceFlags) ofKinds(*cobra.Command) (eventFilter, error) {
 	if len(f.kinds) == 0 {
 		return nil, nil
 	}
@@ -202,7 +202,7 @@ func concernsNode(e *sim.Event, n actors.NodeID) bool {
 
 // shared are the events of actors that serve all partitions of a node which concern them
 // all: the disk, and the end of the node.
-var shared = sim.KindsOf(sim.SyncAsked, sim.SyncDone, sim.OpenAsked, sim.OpenDone, sim.DiskAsked, sim.DiskDone, sim.Halted, sim.Panicked)
+var nodeWideKinds = sim.KindsOf(sim.SyncAsked, sim.SyncDone, sim.OpenAsked, sim.OpenDone, sim.DiskAsked, sim.DiskDone, sim.Halted, sim.Panicked)
 
 // concernsPartition reports whether a replica of a partition takes part in an event, or
 // has something in the record that is appended. What happens to nodes, and what the
@@ -217,14 +217,14 @@ func concernsPartition(e *sim.Event, partition int) bool {
 	case sends || takes:
 		return (sends && from == g) || (takes && to == g)
 	case e.Kind == sim.Appended:
-		return records(e.Record, g)
+		return mayHoldGroup(e.Record, g)
 	}
-	return shared.Has(e.Kind) || (e.From.Name == "" && e.To.Name == "")
+	return nodeWideKinds.Has(e.Kind) || (e.From.Name == "" && e.To.Name == "")
 }
 
 // records reports whether a record may hold something of a group: if it is of no journal,
 // it concerns all.
-func records(record []byte, g raft.GroupID) bool {
+func mayHoldGroup(record []byte, g raft.GroupID) bool {
 	changes, err := journal.DecodeBatch(record)
 	return err != nil || slices.ContainsFunc(changes, func(c journal.Change) bool { return c.Group == g })
 }
