@@ -14,7 +14,8 @@ import (
 	"github.com/understudy-kv/understudy/cmd/internal/cli/clitest"
 )
 
-// withoutStart runs serve up to its first check after the environment, and returns what it printed.
+// withoutStart runs serve without --data-dir, so that it exits right after it has checked the environment. It returns
+// the error output, and whether that check has passed.
 func withoutStart(t *testing.T) (errs string, passed bool) {
 	_, _, errs = understudy(t, "serve")
 	return errs, strings.Contains(errs, "--data-dir is missing")

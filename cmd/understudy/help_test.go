@@ -11,7 +11,7 @@ import (
 	"github.com/understudy-kv/understudy/cmd/internal/cli/clitest"
 )
 
-// everyCommand calls f with each verb, those below other verbs included.
+// everyCommand calls f for cmd and, recursively, for all its subcommands.
 func everyCommand(cmd *cobra.Command, f func(*cobra.Command)) {
 	f(cmd)
 	for _, verb := range cmd.Commands() {
@@ -42,7 +42,7 @@ func TestHelpExamples(t *testing.T) {
 				continue
 			}
 			if strings.Contains(words[0], "=") {
-				continue // sets a variable for the next
+				continue // sets a variable for the next line
 			}
 			examples++
 			if err := clitest.Parse(newRoot(), words); err != nil {

@@ -10,8 +10,7 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// The manual has every flag of servers and of the commands that ask them, with its
-// default, and no other.
+// The manual must list exactly the flags of the server and client subcommands, with their defaults.
 func TestManualListsFlags(t *testing.T) {
 	manual, err := os.ReadFile("../../docs/configuration.md")
 	if err != nil {

@@ -33,7 +33,7 @@ type Options struct {
 	replicaPorts bool
 }
 
-// start starts a cluster of so many processes, with flags for them.
+// start starts a cluster of the given size, and passes the flags in serve to every node.
 func (f Options) start(ctx context.Context, nodes int, serve ...string) (*processes.Cluster, error) {
 	flags := slices.Concat([]string{"--partitions", strconv.Itoa(f.Partitions)}, f.TLSFlags, serve)
 	p := &processes.Cluster{Program: f.Program, Data: f.Data, Flags: flags, TLS: f.TLS, Errors: os.Stderr, Commands: make([]*exec.Cmd, nodes)}
@@ -41,7 +41,7 @@ func (f Options) start(ctx context.Context, nodes int, serve ...string) (*proces
 	return p, p.Begin(ctx)
 }
 
-// with starts a cluster, hands it over with a client of it, and ends both.
+// with starts a cluster and connects a client, calls do, and then stops both.
 func (f Options) with(ctx context.Context, nodes int, serve []string, do func(*processes.Cluster, *client.Client) error) error {
 	cluster, err := f.start(ctx, nodes, serve...)
 	if err != nil {
@@ -80,7 +80,7 @@ func sleep(ctx context.Context, d time.Duration) {
 	}
 }
 
-// tempDirIn makes a new directory in parent, or among the temporary files if that is empty.
+// tempDirIn creates a new directory in parent, or in the system's temporary directory if parent is empty.
 func tempDirIn(parent string) (string, error) {
 	if err := os.MkdirAll(cmp.Or(parent, os.TempDir()), 0o700); err != nil {
 		return "", err

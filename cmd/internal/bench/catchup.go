@@ -15,7 +15,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/wire"
 )
 
-// CatchUp says what a node shall catch up with.
+// CatchUp measures client latency while a node fetches a large partition. Its fields are the flags of "bench catch-up".
 type CatchUp struct {
 	Size     ByteSize
 	Value    ByteSize
@@ -34,22 +34,22 @@ type CatchUpReport struct {
 	LongBytes  int64   `json:"longBytes,omitempty"`
 	Partitions int     `json:"partitions"`
 	Phases     []phase `json:"phases"`
-	// Filled is how fast the partition was filled, in bytes a second.
+	// Filled is the rate at which the partition was filled, in bytes per second.
 	Filled float64 `json:"filledPerSecond"`
-	// Snapshot is the size of the state on disk, and Captured how long it took to write it
-	// there. All times are in seconds.
+	// Snapshot is the size of the partition's snapshot, and Captured is the time that writing it took. All times are in
+	// seconds.
 	Snapshot int64   `json:"snapshotBytes"`
 	Captured float64 `json:"capturedSeconds"`
-	// Restarted is the time from the start of the process until its replica of the
-	// partition fetched the state; Fetched how long that took to arrive on its disk, and
-	// Restored how long it took from there until the replica was as far as its leader.
+	// Restarted is the time from the start of the process until it began to fetch the snapshot. Fetched is the duration
+	// of the transfer. Restored is the time from the end of the transfer until the replica had caught up.
 	Restarted float64 `json:"restartedSeconds"`
 	Fetched   float64 `json:"fetchedSeconds"`
 	Restored  float64 `json:"restoredSeconds"`
-	// CaughtUp is the time from the start of the process until then.
+	// CaughtUp is the time from the start of the process until the replica had caught up.
 	CaughtUp float64 `json:"caughtUpSeconds"`
 }
 
+// Measure runs the benchmark and prints its report to out.
 func (f *CatchUp) Measure(ctx context.Context, out, progress io.Writer) error {
 	return f.with(ctx, 3, f.Serve, func(cluster *processes.Cluster, c *client.Client) error {
 		r := newCatchUpRun(*f, cluster, c, progress)
@@ -88,8 +88,7 @@ func (r CatchUpReport) print(out io.Writer) error {
 	return err
 }
 
-// gap is the longest time between two heartbeats of a node, in heartbeats, as far as it was
-// counted.
+// gap formats a bound for the longest gap between two heartbeats of a node, as a multiple of the heartbeat interval.
 func (p phase) gap() string {
 	for i, n := range p.Late {
 		if n == 0 {
@@ -99,17 +98,17 @@ func (p phase) gap() string {
 	return fmt.Sprintf(">=%d", wire.Lateness[len(p.Late)-1])
 }
 
-// columns are the cells of a table.
+// columns formats the median, p99 and maximum as table cells.
 func (l latency) columns() string { return fmt.Sprintf("%.1f\t%s", l.P50, l.tail()) }
 
 func (l latency) tail() string { return fmt.Sprintf("%.1f\t%.1f\t", l.P99, l.Max) }
 
-// bulkTag is what the keys of the large partition have in common.
+// bulkTag is the hash tag of all keys in the large partition.
 const bulkTag = "{bulk}"
 
-// How many connections of the steady load read, and how many write, in the partitions
-// that are left alone; how many keys it has, and how often one is sent to the large
-// partition.
+// The steady load has SteadyConnections readers and as many writers, which use steadyKeys keys outside the large
+// partition. The large partition has sameConnections readers and as many writers, which each send a command every
+// sameInterval.
 const (
 	SteadyConnections = 32
 	steadyKeys        = 1000
@@ -117,15 +116,15 @@ const (
 	sameInterval      = 200 * time.Millisecond
 )
 
-// A catchUpRun is the benchmark under way.
+// A catchUpRun is the state of a running [CatchUp] benchmark.
 type catchUpRun struct {
 	CatchUp
 	observer
 	bulk      bulkWriter
-	partition int // that is filled
+	partition int // the large partition
 	group     uint64
-	leads     int    // the node that leads it
-	victim    int    // the one that is stopped
+	leads     int    // the index of the node that leads it
+	victim    int    // the index of the node that is stopped
 	had       uint64 // the last entry that the stopped node may hold
 	started   time.Time
 	report    CatchUpReport
@@ -141,7 +140,7 @@ func newCatchUpRun(f CatchUp, p *processes.Cluster, c *client.Client, progress i
 	}
 }
 
-// run goes through the phases.
+// run runs all phases under the steady load.
 func (r *catchUpRun) run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -202,14 +201,14 @@ func (r *catchUpRun) step(ctx context.Context, name string, do func(context.Cont
 	return nil
 }
 
-// add reports a phase.
+// add appends a phase to the report, and prints its duration.
 func (r *catchUpRun) add(name string, begin, end moment) {
 	p := r.phase(name, begin, end)
 	fmt.Fprintf(r.progress, "%-10s %6.1f s\n", name, p.Seconds)
 	r.report.Phases = append(r.report.Phases, p)
 }
 
-// prepare finds the leader of the partition, chooses the node to stop, and makes the loads.
+// prepare finds the large partition's leader, chooses the node to stop, and sets up the loads.
 func (r *catchUpRun) prepare(ctx context.Context) error {
 	places := r.client.Map()
 	r.partition = places.Locate([]byte(bulkTag))
@@ -246,7 +245,7 @@ func (r *catchUpRun) prepare(ctx context.Context) error {
 	return r.same.settle(ctx)
 }
 
-// victimOf returns a node that follows.
+// victimOf returns the index of a follower.
 func (r *catchUpRun) victimOf(leader int) int { return (leader + 1) % len(r.cluster.Commands) }
 
 func (r *catchUpRun) quietly(ctx context.Context) error {
@@ -265,10 +264,9 @@ func (r *catchUpRun) fill(ctx context.Context) error {
 	return err
 }
 
-// stop stops the node that shall fetch the state, and waits until others lead what it
-// led.
+// stop stops the victim, and waits until other nodes have taken over its partitions.
 func (r *catchUpRun) stop(ctx context.Context) error {
-	_ = r.change(func() error { r.cluster.End(r.victim, os.Interrupt); return nil }) // nothing fails
+	_ = r.change(func() error { r.cluster.End(r.victim, os.Interrupt); return nil }) // the function returns no error
 	if err := r.led(ctx, r.Partitions); err != nil {
 		return err
 	}
@@ -280,7 +278,7 @@ func (r *catchUpRun) stop(ctx context.Context) error {
 	return nil
 }
 
-// rewrite writes until the leader captures a state that it did not capture before.
+// rewrite writes until the leader starts a new snapshot.
 func (r *catchUpRun) rewrite(ctx context.Context) error {
 	bar := terminal.NewBytesBar(r.progress, -1, "rewriting")
 	defer bar.Finish()
@@ -315,7 +313,7 @@ func (r *catchUpRun) outOfReach(ctx context.Context) bool {
 	return found && uint64(s.Raft.First) > r.had+1
 }
 
-// capture waits until the leader has written its state.
+// capture waits until the leader has finished its snapshot.
 func (r *catchUpRun) capture(ctx context.Context) error {
 	bar := terminal.NewBytesBar(r.progress, int64(r.Size), "capturing")
 	defer bar.Finish()
@@ -326,13 +324,13 @@ func (r *catchUpRun) capture(ctx context.Context) error {
 			continue
 		}
 		r.report.Captured = time.Since(began).Seconds()
-		sleep(ctx, time.Second) // the log is dropped when the journal has it
+		sleep(ctx, time.Second) // the log is truncated only after the journal has recorded the snapshot
 		return ctx.Err()
 	}
 	return context.Cause(ctx)
 }
 
-// catchUp starts the node and waits until it is as far as its leader.
+// catchUp restarts the victim, and waits until it has caught up with the leader.
 func (r *catchUpRun) catchUp(ctx context.Context) error {
 	r.takeResident()
 	begin := r.look(ctx)
@@ -355,8 +353,8 @@ func (r *catchUpRun) catchUp(ctx context.Context) error {
 	return nil
 }
 
-// restart starts the node and waits until it fetches the state. It returns when the node was last
-// seen not to do so: a small state may have arrived before anybody looks again.
+// restart starts the victim, and waits until it begins to fetch the snapshot. It returns the time of the last poll
+// before that, because a small snapshot may arrive completely between two polls.
 func (r *catchUpRun) restart(ctx context.Context) (last time.Time, err error) {
 	bar := terminal.NewBytesBar(r.progress, -1, "restarting")
 	defer bar.Finish()
@@ -376,8 +374,8 @@ func (r *catchUpRun) restart(ctx context.Context) (last time.Time, err error) {
 	return last, context.Cause(ctx)
 }
 
-// fetched returns the snapshot that the node fetches, or has fetched, or nil. Those that it wrote
-// itself reach no farther than its log did.
+// fetched returns the snapshot that the victim is fetching or has fetched, or nil. The victim's own snapshots are told
+// apart by their index, which is never beyond its old log.
 func (r *catchUpRun) fetched() (found *snapshotFile) {
 	for _, f := range snapshotsOf(r.cluster.Dir(r.victim), r.group) {
 		if f.index > r.had && (found == nil || f.complete) {
@@ -387,8 +385,7 @@ func (r *catchUpRun) fetched() (found *snapshotFile) {
 	return found
 }
 
-// stream waits until the node, which has fetched the state since it began to, is as far as its
-// leader.
+// stream waits until the victim has caught up with the leader. The transfer started at the time began.
 func (r *catchUpRun) stream(ctx context.Context, began time.Time) error {
 	bar := terminal.NewBytesBar(r.progress, int64(r.Size), "streaming")
 	defer bar.Finish()
@@ -411,8 +408,7 @@ func (r *catchUpRun) stream(ctx context.Context, began time.Time) error {
 	return context.Cause(ctx)
 }
 
-// caughtUp reports whether the node has applied all that its leader knew to be decided
-// just before.
+// caughtUp reports whether the victim has applied every entry that the leader had committed a moment earlier.
 func (r *catchUpRun) caughtUp(ctx context.Context) bool {
 	leader, leads := r.replica(ctx, r.leads, r.partition)
 	follower, follows := r.replica(ctx, r.victim, r.partition)

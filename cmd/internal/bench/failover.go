@@ -18,7 +18,8 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// Failover says how leaders are lost, and under what load.
+// Failover measures how long keys are unavailable after their leader fails. Its fields are the flags of "bench
+// failover".
 type Failover struct {
 	Nodes    int
 	Rounds   int
@@ -29,7 +30,8 @@ type Failover struct {
 	Options
 }
 
-// A FailoverReport is the result of all rounds. Median and Max are those of [failoverRound.All].
+// A FailoverReport is the result of all rounds. Median and Max summarize the rounds' times until all partitions were
+// available.
 type FailoverReport struct {
 	Rounds   []failoverRound `json:"rounds,omitempty"`
 	Median   float64         `json:"medianSeconds,omitempty"`
@@ -37,15 +39,15 @@ type FailoverReport struct {
 	FullLoad []fullLoadRow   `json:"fullLoad,omitempty"`
 }
 
-// A failoverRound is the loss of one node.
+// A failoverRound is the result of one node failure.
 type failoverRound struct {
 	Node       int `json:"node"`
-	Partitions int `json:"partitions"` // that it led
-	// First and All are the times from the signal until one of these took a write, and all.
+	Partitions int `json:"partitions"` // the number of partitions that it led
+	// First and All are the times from the signal until the first and the last of those partitions accepted a write.
 	First     float64 `json:"firstSeconds"`
 	All       float64 `json:"allSeconds"`
 	Elections int     `json:"elections"`
-	// Longest and Failed are of the operations of the other clients.
+	// Longest is the highest latency of the background clients, and Failed counts their failed operations.
 	Longest float64 `json:"longestSeconds"`
 	Failed  int     `json:"failed"`
 }
@@ -58,7 +60,7 @@ type fullLoadRow struct {
 	Elections int     `json:"elections"`
 }
 
-// A failoverRun is the benchmark on its cluster.
+// A failoverRun is the state of a running [Failover] benchmark.
 type failoverRun struct {
 	Failover
 	observer
@@ -69,6 +71,7 @@ type failoverRun struct {
 // failoverTimeout bounds the wait for new leaders.
 const failoverTimeout = time.Minute
 
+// Measure runs the benchmark and prints its report to out.
 func (f *Failover) Measure(ctx context.Context, out, progress io.Writer) error {
 	return f.with(ctx, f.Nodes, nil, func(cluster *processes.Cluster, c *client.Client) error {
 		r := failoverRun{Failover: *f, observer: observer{cluster: cluster, client: c}, table: out}
@@ -110,7 +113,8 @@ func (r *failoverRun) loseLeaders(ctx context.Context, progress io.Writer) error
 	return nil
 }
 
-// round takes away a node, or the next one that leads a partition, and starts it again.
+// round kills or freezes a node, measures the failover, and restarts the node. If the given node leads no partition, it
+// takes the next node that does.
 func (r *failoverRun) round(ctx context.Context, node int) (failoverRound, error) {
 	if err := awaitLeaders(ctx, r.cluster); err != nil {
 		return failoverRound{}, err
@@ -168,7 +172,8 @@ func keysLedBy(node int, v views, m ring.Map) (keys [][]byte) {
 	return keys
 }
 
-// probe writes all keys at once through a node, and returns when each succeeded, in seconds.
+// probe writes all keys concurrently through a node. For each key, it returns the seconds from began until the write
+// succeeded.
 func (r *failoverRun) probe(ctx context.Context, node int, keys [][]byte, began time.Time) ([]float64, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, failoverTimeout, fmt.Errorf("a partition accepted no write within %v", failoverTimeout))
 	defer cancel()
@@ -197,7 +202,7 @@ func (r *failoverRun) countElections(ctx context.Context, progress io.Writer) er
 	if r.FullLoad == 0 {
 		return nil
 	}
-	if err := awaitLeaders(ctx, r.cluster); err != nil { // a leader that goes back begins a term, too
+	if err := awaitLeaders(ctx, r.cluster); err != nil { // a transfer back to the assigned leader would count as an election
 		return err
 	}
 	printLine(r.table, 12, "connections", "in flight", "value", "puts/s", "longest s", "elections")

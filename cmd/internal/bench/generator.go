@@ -13,7 +13,7 @@ import (
 	"github.com/understudy-kv/understudy/cmd/internal/processes"
 )
 
-// A workload is what the clients do in one cell of the table.
+// A workload describes the commands that clients send during one measurement.
 type workload struct {
 	Mix         string `json:"mix"`
 	Connections int    `json:"connections"`
@@ -56,7 +56,7 @@ return math.max(tonumber(ARGV[2]) - used, 0)`
 
 var limiterCall = fmt.Sprintf("*6\r\n$7\r\nEVALSHA\r\n$40\r\n%x\r\n$1\r\n1\r\n", sha1.Sum([]byte(limiterScript)))
 
-// ReadShare returns the share of reads, in percent, of a mix.
+// ReadShare returns the percentage of reads in a mix, or an error if the mix is unknown.
 func ReadShare(mix string) (int, error) {
 	switch mix {
 	case "put", hashMix, listMix, streamMix, publishMix, scriptMix, msetMix, moveMix, jobMix, workerMix, FillMix:
@@ -72,14 +72,14 @@ func ReadShare(mix string) (int, error) {
 	return reads, nil
 }
 
-// A route is where one connection goes, and the numbers of the keys that it uses: nil for all.
+// A route is the address of one connection, and the numbers of the keys that it uses. If keys is nil, it uses all keys.
 type route struct {
 	address string
 	keys    []int
 }
 
-// A generator is a closed loop: each connection sends a pipeline, waits for its answers and
-// sends again. It shares the machine with what it measures, so it allocates nothing for a command.
+// A generator is a closed-loop load: each connection sends a pipeline, waits for its replies, and repeats. It shares
+// the machine with the servers, so it does not allocate for each command.
 type generator []*loadConn
 
 // newGenerator opens a connection for each route. They are closed when ctx ends.
@@ -155,8 +155,8 @@ func randomValue(n int) []byte {
 	return value
 }
 
-// run drives all connections for d, each at least once. It returns the time of each pipeline
-// from sending to its last answer, and that of the whole. The first error ends all connections.
+// run drives all connections for d, and for at least one pipeline each. It returns the latency of each pipeline, from
+// sending it to its last reply, and the total time. The first error closes all connections.
 func (g generator) run(d time.Duration) (latencies []time.Duration, took time.Duration, failure error) {
 	var wait sync.WaitGroup
 	var once sync.Once
@@ -200,12 +200,13 @@ type loadConn struct {
 	latencies     []time.Duration
 }
 
-// maxCopiedBytes is the size above which a value is sent from where it is.
+// maxCopiedBytes is the size of the largest value that is copied into a pipeline. Larger values are sent from a shared
+// buffer.
 const maxCopiedBytes = 4 << 10
 
 func (c *loadConn) run(began time.Time, d time.Duration) error {
 	c.latencies = c.latencies[:0]
-	_ = c.conn.SetDeadline(began.Add(d + processes.ReplyTimeout)) // if it fails, so does the write
+	_ = c.conn.SetDeadline(began.Add(d + processes.ReplyTimeout)) // after an error, the write fails too
 	for {
 		if c.mover != nil {
 			if err := c.mover.reserve(c.conn, c.Pipeline); err != nil {

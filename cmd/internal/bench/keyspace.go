@@ -13,7 +13,7 @@ import (
 type Keyspace struct {
 	Options
 	From        string   // the binary of another release, to compare single commands with; none if empty
-	Loads       []string // of [KeyspaceLoads]
+	Loads       []string // a subset of [KeyspaceLoads]
 	Connections int
 	Pipeline    int
 	Keys        int
@@ -32,7 +32,8 @@ type KeyspaceRow struct {
 	Baseline Cell   `json:"baseline"`
 }
 
-// A keyspacePair is the plan for one row. Without a cluster of its own, the baseline is single puts.
+// A keyspacePair describes one row: a load and its baseline. If other is nil, the baseline is single SET commands on
+// the same cluster.
 type keyspacePair struct {
 	group, load, against string
 	mix                  string
@@ -56,6 +57,7 @@ func (f *Keyspace) pairs() []keyspacePair {
 	})
 }
 
+// Measure runs the benchmark and prints its report to out.
 func (f *Keyspace) Measure(ctx context.Context, out, progress io.Writer) error {
 	ctx, cancel := context.WithCancel(ctx) // closes all connections
 	defer cancel()

@@ -18,13 +18,14 @@ import (
 	"github.com/understudy-kv/understudy/kv/reply"
 )
 
-// Large says how large the commands of the benchmark are.
+// Large measures large commands and their effect on other partitions. Percent scales the size of the commands.
 type Large struct {
 	Percent int
 	Options
 }
 
-// A largeCase is a pipeline. Its last reply is an integer, or has a length, that must be want.
+// A largeCase is a pipeline to measure. The value of its last reply, or the length if that is a string or array, must
+// equal want.
 type largeCase struct {
 	name     string
 	commands func() (encoded []byte, count int)
@@ -39,7 +40,8 @@ func (f *Large) cases() []largeCase {
 	if f.Percent == 100 {
 		valueBytes = 64 * mib
 	}
-	// command returns a command in which @ stands for the hash tag, followed by the words of a format for 0 to n-1.
+	// command returns a generator for one command: head, followed by format for each number from 0 to n-1. In both, @
+	// stands for the hash tag.
 	command := func(head, format string, n int) func() ([]byte, int) {
 		return func() ([]byte, int) {
 			text := []byte(head)
@@ -74,16 +76,17 @@ func (f *Large) cases() []largeCase {
 	}
 }
 
-// A LargeRow is what was measured of one case.
+// A LargeRow holds the measurements of one case.
 type LargeRow struct {
 	Command   string  `json:"command"`
 	Seconds   float64 `json:"seconds"`
 	P99       float64 `json:"othersP99Ms"`
 	Longest   float64 `json:"othersMaxMs"`
 	Elections int     `json:"elections"`
-	Resident  int64   `json:"residentBytes"` // of the largest node, afterwards
+	Resident  int64   `json:"residentBytes"` // the largest resident memory of any node afterwards
 }
 
+// Measure runs the benchmark and prints its report to out. It fails if an election occurs.
 func (f *Large) Measure(ctx context.Context, out, _ io.Writer) error {
 	return f.with(ctx, 3, nil, func(cluster *processes.Cluster, c *client.Client) error {
 		const width = 12
@@ -115,7 +118,8 @@ func (f *Large) Measure(ctx context.Context, out, _ io.Writer) error {
 	})
 }
 
-// largeAftermath is how long the other clients are watched after a reply: followers and snapshots come later.
+// largeAftermath is how long the other clients are still measured after the reply, because followers apply the command
+// and take snapshots later.
 const largeAftermath = time.Second
 
 func (f *Large) run(ctx context.Context, w *observer, test largeCase) (row LargeRow, err error) {
@@ -125,7 +129,7 @@ func (f *Large) run(ctx context.Context, w *observer, test largeCase) (row Large
 		return row, err
 	}
 	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(10 * processes.ReplyTimeout)) // if it fails, so does the write
+	_ = conn.SetDeadline(time.Now().Add(10 * processes.ReplyTimeout)) // after an error, the write fails too
 	before, began := w.views(ctx), time.Now()
 	stop := f.startOthers(ctx, w)
 	go conn.Write(commands) // a failure shows in the replies
@@ -175,7 +179,7 @@ func (f *Large) startOthers(ctx context.Context, w *observer) (stop func() ([]ti
 				if time.Now().Before(due) {
 					return
 				}
-				_ = conn.SetDeadline(time.Now().Add(processes.ReplyTimeout)) // if it fails, so does the write
+				_ = conn.SetDeadline(time.Now().Add(processes.ReplyTimeout)) // after an error, the write fails too
 				failures[i] = conn.Do(command, 1)
 				latencies[i], due = append(latencies[i], time.Since(due)), due.Add(interval)
 			}

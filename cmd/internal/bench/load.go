@@ -19,7 +19,7 @@ import (
 	"github.com/understudy-kv/understudy/kv"
 )
 
-// A keyWriter writes keys in their order, and again from the first one on.
+// A keyWriter writes numbered keys in order, and wraps around after the last key.
 type keyWriter struct {
 	addresses  []string
 	keys       int
@@ -27,17 +27,16 @@ type keyWriter struct {
 	tls        *tls.Config
 	next       int
 	password   []byte
-	numbers    []int // of the keys, unless they count from zero
+	numbers    []int // the numbers of the keys; nil for 0 to keys-1
 }
 
-// How many keys a filler sends at most before it reads their answers, and over how many
-// connections.
+// A keyWriter uses fillConnections connections, which each pipeline up to fillBatch writes.
 const (
 	fillBatch       = 128
 	fillConnections = 4
 )
 
-// keyNumber is the key that loads and fillers have under a number.
+// keyNumber returns the name of key number n.
 func keyNumber(n int) []byte { return appendKey(nil, n) }
 
 func appendKey(b []byte, n int) []byte { return strconv.AppendInt(append(b, "key:"...), int64(n), 10) }
@@ -57,8 +56,8 @@ func (f *keyWriter) write(ctx context.Context, n int, progress func(int)) error 
 	return cmp.Or(errs...)
 }
 
-// drive is one connection, which takes a batch after the other of those that n keys are
-// cut into.
+// drive runs one connection. It claims batches of keys from the shared counter taken, and writes them until all n keys
+// are claimed.
 func (f *keyWriter) drive(ctx context.Context, address string, taken *atomic.Int64, n int, progress func(int)) error {
 	c, err := processes.DialAs(ctx, address, f.tls, f.password)
 	if err != nil {
@@ -78,7 +77,7 @@ func (f *keyWriter) drive(ctx context.Context, address string, taken *atomic.Int
 			key = appendKey(key[:0], number)
 			commands = processes.AppendCommand(commands, []byte("SET"), key, value)
 		}
-		_ = c.SetDeadline(time.Now().Add(processes.ReplyTimeout)) // if it fails, so does the write
+		_ = c.SetDeadline(time.Now().Add(processes.ReplyTimeout)) // after an error, the write fails too
 		if err := c.Do(commands, count); err != nil {
 			return err
 		}
@@ -87,16 +86,16 @@ func (f *keyWriter) drive(ctx context.Context, address string, taken *atomic.Int
 	return nil
 }
 
-// A bulk writes much to one partition.
+// A bulkWriter writes a large amount of data to one partition.
 type bulkWriter struct {
 	client *client.Client
-	tag    string // that all keys have
+	tag    string // the hash tag of all keys
 	value  int    // bytes of a value, or of one append
 	long   int    // bytes of a value that is built by appends; 0: values are set whole
-	rate   int    // bytes a second at most; 0: as many as are taken
+	rate   int    // the limit in bytes per second; 0 means no limit
 }
 
-// bulkConcurrency is how many writes are under way at one time.
+// bulkConcurrency is the number of writes in flight.
 const bulkConcurrency = 32
 
 // fill writes size bytes under new keys.
@@ -110,7 +109,7 @@ func (b bulkWriter) fill(ctx context.Context, size int64, progress func(int)) er
 	}, progress)
 }
 
-// more writes to few keys, again and again, until ctx ends, which is no error.
+// more overwrites a few keys until ctx ends, and then returns nil.
 func (b bulkWriter) more(ctx context.Context, progress func(int)) error {
 	const keys, endless = 64, 1 << 40
 	err := b.write(ctx, endless, func(n int64, value []byte) kv.Op {
@@ -122,7 +121,7 @@ func (b bulkWriter) more(ctx context.Context, progress func(int)) error {
 	return err
 }
 
-// write carries out n operations.
+// write runs n operations, which op builds from a number and a value.
 func (b bulkWriter) write(ctx context.Context, n int64, op func(int64, []byte) kv.Op, progress func(int)) error {
 	var wait sync.WaitGroup
 	var taken atomic.Int64
@@ -143,7 +142,7 @@ func (b bulkWriter) write(ctx context.Context, n int64, op func(int64, []byte) k
 	return errors.Join(errs...)
 }
 
-// wait lets pass the time that comes before a write by the rate.
+// wait sleeps until the rate limit permits the write with the given number.
 func (b bulkWriter) wait(ctx context.Context, began time.Time, number int64) {
 	if b.rate > 0 {
 		due := float64(number) * float64(b.value) / float64(b.rate)
@@ -157,7 +156,7 @@ type openLoop struct {
 	addresses []string
 	keys      [][]byte
 	value     []byte
-	interval  time.Duration // between two commands of one connection; zero sends each when the last is answered
+	interval  time.Duration // the pause between a connection's commands; zero means right after each reply
 	tls       *tls.Config
 
 	cancel context.CancelFunc
@@ -174,7 +173,7 @@ type sample struct {
 	failed bool
 }
 
-// start begins with so many connections that read and as many that write, until stop.
+// start starts the given number of reading connections, and as many writing connections. They run until stop is called.
 func (s *openLoop) start(ctx context.Context, connections int) {
 	ctx, s.cancel = context.WithCancel(ctx)
 	for i := range connections {
@@ -188,7 +187,7 @@ func (s *openLoop) stop() {
 	s.wait.Wait()
 }
 
-// drive is one connection, and another one after each failure.
+// drive runs one connection, and reconnects after each failure.
 func (s *openLoop) drive(ctx context.Context, number int, write bool) {
 	random := rand.New(rand.NewPCG(uint64(number), 0))
 	due := time.Now().Add(time.Duration(random.Int64N(int64(s.interval) + 1)))
@@ -236,7 +235,7 @@ func (s *openLoop) note(taken sample) {
 	s.taken = append(s.taken, taken)
 }
 
-// A latency is what the commands of one kind took in one phase.
+// A latency summarizes the reads or the writes of one phase.
 type latency struct {
 	Count  int     `json:"count"`
 	Failed int     `json:"failed"`
@@ -245,7 +244,7 @@ type latency struct {
 	Max    float64 `json:"maxMs"`
 }
 
-// between returns what the reads, or the writes, took that were due from begin to end.
+// between summarizes the reads, or the writes, that were due between begin and end.
 func (s *openLoop) between(begin, end time.Time, write bool) latency {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -265,7 +264,7 @@ func (s *openLoop) between(begin, end time.Time, write bool) latency {
 	return l
 }
 
-// settle writes every key once: reads of what is absent would be too easy.
+// settle writes every key once, because reads of missing keys would be unrealistically cheap.
 func (s *openLoop) settle(ctx context.Context) error {
 	c, err := processes.Dial(ctx, s.addresses[0], s.tls)
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/understudy-kv/understudy/cmd/internal/processes"
 )
 
-// sleepy answers every line that begins a command with OK, but nothing before woken.
+// sleepy starts a server that answers every command with OK, but not before woken is closed.
 func sleepy(t *testing.T, woken <-chan struct{}) (address string) {
 	t.Helper()
 	l, err := net.Listen("tcp", processes.Loopback(0))

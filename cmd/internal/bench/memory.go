@@ -15,20 +15,20 @@ import (
 	"github.com/understudy-kv/understudy/cmd/internal/processes"
 )
 
-// Memory says which collections to weigh.
+// Memory measures the memory use of collections. Its fields are the flags of "bench memory".
 type Memory struct {
 	Elements int
 	Types    []string
 	Sizes    []int
 	Redis    string
-	Idle     time.Duration // between the two measurements of resident memory
+	Idle     time.Duration // the pause between the two measurements of resident memory
 	Options
 }
 
-// A filling says how to add to a collection.
+// A filling describes the command that adds elements to one type of collection.
 type filling struct {
 	command string
-	element string // its arguments: a format for its number and a value or score
+	element string // the format of one element's arguments, given its number and a value or score
 }
 
 var fillings = map[string]filling{
@@ -41,7 +41,7 @@ var fillings = map[string]filling{
 // CollectionTypes returns the types that [Memory] can measure.
 func CollectionTypes() []string { return slices.Sorted(maps.Keys(fillings)) }
 
-// A MemoryRow is the memory of one server, in bytes for each element.
+// A MemoryRow is the memory use of one server, in bytes per element.
 type MemoryRow struct {
 	Type     string  `json:"type"`
 	Size     int     `json:"size"`
@@ -51,6 +51,7 @@ type MemoryRow struct {
 	Idle     float64 `json:"idleResidentBytes"` // after a pause
 }
 
+// Measure runs the benchmark and prints its report to out.
 func (f *Memory) Measure(ctx context.Context, out, _ io.Writer) error {
 	servers := []func() (*target, error){func() (*target, error) {
 		node, err := f.start(ctx, 1)
@@ -75,7 +76,7 @@ func (f *Memory) Measure(ctx context.Context, out, _ io.Writer) error {
 				case err != nil:
 					return err
 				case f.JSON:
-					_ = json.NewEncoder(out).Encode(r) // a failure ends ctx
+					_ = json.NewEncoder(out).Encode(r) // a failed write cancels ctx
 				default:
 					printLine(out, 11, r.Type, r.Size, r.Server, fmt.Sprintf("%.0f", r.Usage),
 						fmt.Sprintf("%.0f", r.Resident), fmt.Sprintf("%.0f", r.Idle))
@@ -86,7 +87,7 @@ func (f *Memory) Measure(ctx context.Context, out, _ io.Writer) error {
 	return nil
 }
 
-// weigh fills an empty server with collections of one size.
+// weigh fills an empty server with collections of one type and size, and measures its memory.
 func (f *Memory) weigh(ctx context.Context, t *target, kind string, size int) (MemoryRow, error) {
 	c, err := processes.DialAs(ctx, t.addresses[0], nil, nil)
 	if err != nil {
@@ -123,11 +124,11 @@ func (f filling) write(c *processes.Conn, elements, size int) error {
 		for ; count < pipelined && n < elements; count++ {
 			line := fmt.Appendf(nil, "%s %s", f.command, keyNumber(n/size))
 			for end := n + min(perCommand, size-n%size); n < end; n++ {
-				line = fmt.Appendf(line, f.element, n, uint64(n)*6_180_339%10_000_000) // scores in no order
+				line = fmt.Appendf(line, f.element, n, uint64(n)*6_180_339%10_000_000) // scatters the scores
 			}
 			commands = processes.AppendCommand(commands, bytes.Fields(line)...)
 		}
-		_ = c.SetDeadline(time.Now().Add(processes.ReplyTimeout)) // if it fails, so does the write
+		_ = c.SetDeadline(time.Now().Add(processes.ReplyTimeout)) // after an error, the write fails too
 		if err := c.Do(commands, count); err != nil {
 			return err
 		}
@@ -135,9 +136,9 @@ func (f filling) write(c *processes.Conn, elements, size int) error {
 	return nil
 }
 
-// residentBytes returns the memory of a server's process, or zero if the system does not tell.
+// residentBytes returns the resident memory of a server's process, or zero if the server does not report it.
 func residentBytes(ctx context.Context, c *processes.Conn) (float64, error) {
-	sleep(ctx, idleWindow) // Redis reads it that often
+	sleep(ctx, idleWindow) // Redis updates the figure only every 100 ms
 	info, err := c.Ask("INFO memory")
 	resident, _ := strconv.ParseFloat(processes.InfoField(info, "used_memory_rss"), 64)
 	return resident, err

@@ -28,8 +28,8 @@ type Migration struct {
 	Options
 	Keys, Value           int
 	Rounds                int
-	Rate                  int           // of the clients' steady load, in commands per second
-	Duration              time.Duration // of that load without backups, and again with them
+	Rate                  int           // commands per second in the steady load
+	Duration              time.Duration // how long that load runs without backups, and again with them
 	RedisServer, RedisCLI string
 }
 
@@ -44,7 +44,7 @@ type MigrationRound struct {
 	ReadP99Backup  float64 `json:"readP99msDuringBackup"`
 	WriteP99       float64 `json:"writeP99ms"`
 	WriteP99Backup float64 `json:"writeP99msDuringBackup"`
-	// The same for clients that write as fast as they can.
+	// The latencies of clients that write as fast as they can, without and during backups.
 	BusyP99       float64 `json:"busyP99ms"`
 	BusyP99Backup float64 `json:"busyP99msDuringBackup"`
 	// The peak resident memory of the commands, or zero if the system does not report it.
@@ -75,6 +75,7 @@ type migrationRun struct {
 	redis        *processes.Conn
 }
 
+// Measure runs the benchmark and prints its report to out.
 func (f *Migration) Measure(ctx context.Context, out, progress io.Writer) (err error) {
 	ctx, cancel := context.WithCancel(ctx) // closes all connections
 	defer cancel()
@@ -244,8 +245,8 @@ func (r *migrationRun) understudy(ctx context.Context, c *processes.Cluster, arg
 	return timeProcess(exec.CommandContext(ctx, r.program, append(args, "--addr", address)...))
 }
 
-// timeProcess runs a command, and samples its peak memory meanwhile. The system's own account after its exit would
-// include the memory of this process.
+// timeProcess runs a command, and samples its peak memory meanwhile. The peak that the system reports after the exit
+// would include the memory of this process.
 func timeProcess(cmd *exec.Cmd) (seconds, peakMiB float64, err error) {
 	var output bytes.Buffer
 	cmd.Stdout, cmd.Stderr, cmd.Env = &output, &output, processes.WithoutCredentials(os.Environ())
@@ -270,7 +271,7 @@ func timeProcess(cmd *exec.Cmd) (seconds, peakMiB float64, err error) {
 
 func (r *migrationRun) bgsave(ctx context.Context) (seconds float64, err error) {
 	// Redis notices the end of its child process only hz times per second.
-	_ = r.redis.SetDeadline(time.Now().Add(processes.ReplyTimeout)) // if it fails, so does the write
+	_ = r.redis.SetDeadline(time.Now().Add(processes.ReplyTimeout)) // after an error, the write fails too
 	if err := r.redis.Do(processes.AppendCommand(nil, bytes.Fields([]byte("CONFIG SET hz 100"))...), 1); err != nil {
 		return 0, err
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/directory"
 )
 
-// Resize says how a cluster changes its partition count, and under what load.
+// Resize measures a change of the partition count under load. Its fields are the flags of "bench partitions".
 type Resize struct {
 	To          int
 	Keys        int
@@ -25,7 +25,7 @@ type Resize struct {
 	Options
 }
 
-// A ResizeRow is what clients saw during one step.
+// A ResizeRow holds the measurements of one step: a change of the count, or a pause between changes.
 type ResizeRow struct {
 	Step    string  `json:"step"`
 	Seconds float64 `json:"seconds"`
@@ -39,7 +39,7 @@ type ResizeRow struct {
 	begin, end time.Time
 }
 
-// Measure fills a cluster, changes its count and changes it back.
+// Measure fills a cluster, changes its partition count, changes it back, and prints the report to out.
 func (f *Resize) Measure(ctx context.Context, out, progress io.Writer) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, f.Limit, fmt.Errorf("timed out after %v", f.Limit))
 	defer cancel()
@@ -72,7 +72,7 @@ func (f *Resize) Measure(ctx context.Context, out, progress io.Writer) error {
 	})
 }
 
-// run returns the steps, without what the load has seen.
+// run performs the steps and returns their rows. The clients' latencies are added later, by show.
 func (f *Resize) run(ctx context.Context, c *client.Client, keys [][]byte) (rows []ResizeRow, err error) {
 	moved := 0
 	before, after := c.Map().Placement(), c.Map().Placement()

@@ -15,30 +15,29 @@ import (
 	"github.com/understudy-kv/understudy/raft"
 )
 
-// A phase is what was seen of a cluster during one part of a benchmark.
+// A phase holds the measurements of one part of a benchmark.
 type phase struct {
 	Name    string  `json:"phase"`
 	Seconds float64 `json:"seconds"`
-	// Reads and Writes are those of the partitions that the benchmark leaves alone, Same
-	// those of the one that it is about.
+	// Reads and Writes are the latencies in the other partitions. SameReads and SameWrites are the latencies in the
+	// partition under test.
 	Reads      latency `json:"reads"`
 	Writes     latency `json:"writes"`
 	SameReads  latency `json:"sameReads"`
 	SameWrites latency `json:"sameWrites"`
-	// Elections counts the terms that began, in all groups.
+	// Elections counts the new terms in all groups.
 	Elections int `json:"elections"`
-	// Late counts the heartbeats between nodes that came late, as the nodes heard them; see
-	// [node.Hearing].
+	// Late counts the heartbeats between nodes that arrived late, for each threshold in [wire.Lateness].
 	Late [len(wire.Lateness)]uint64 `json:"lateBeats"`
-	// Resident is the most memory that each process occupied, in bytes.
+	// Resident is the peak resident memory of each process, in bytes.
 	Resident []int64 `json:"residentBytes"`
-	// CPU is what the processes used of it, in seconds.
+	// CPU is the CPU time of all processes, in seconds.
 	CPU float64 `json:"cpuSeconds"`
 
 	begin, end time.Time
 }
 
-// views is what the nodes that answered said of themselves, by their index.
+// views holds the status of each node that answered, by the node's index.
 type views map[int]wire.NodeStatus
 
 // terms returns the newest term of each group that any node knows of.
@@ -52,7 +51,7 @@ func (v views) terms() map[raft.GroupID]raft.Term {
 	return terms
 }
 
-// elections counts the terms that began since the views before.
+// elections counts the terms that have begun since the earlier views.
 func (v views) elections(before views) (n int) {
 	old := before.terms()
 	for group, term := range v.terms() {
@@ -61,13 +60,13 @@ func (v views) elections(before views) (n int) {
 	return n
 }
 
-// late counts the heartbeats that came late since the views before.
+// late counts the heartbeats that have arrived late since the earlier views.
 func (v views) late(before views) (late [len(wire.Lateness)]uint64) {
 	for i, s := range v {
 		for j, h := range s.Hearings {
 			for k, n := range h.Late {
 				if old := before[i].Hearings; j < len(old) && old[j].Late[k] <= n {
-					n -= old[j].Late[k] // unless the process is a new one
+					n -= old[j].Late[k] // a restarted process counts from zero again
 				}
 				late[k] += n
 			}
@@ -76,28 +75,28 @@ func (v views) late(before views) (late [len(wire.Lateness)]uint64) {
 	return late
 }
 
-// A moment is when one phase ends and another may begin, and what was seen of the cluster then.
+// A moment is the state of the cluster at the boundary between two phases.
 type moment struct {
-	at    time.Time // before it was looked at
+	at    time.Time // just before the nodes were queried
 	views views
 	cpu   time.Duration
 }
 
-// An observer looks at a cluster from outside.
+// An observer queries the nodes of a cluster, and samples their resource use.
 type observer struct {
 	cluster *processes.Cluster
 	client  *client.Client
-	others  *openLoop // load on the partitions that are left alone
+	others  *openLoop // the load on the other partitions
 	same    *openLoop
 
 	mu       sync.Mutex
-	resident []int64 // the most since it was last taken
+	resident []int64 // each process's peak since the last call of takeResident
 }
 
-// sampleEvery is how often the memory of processes is looked at.
+// sampleEvery is the interval between two samples of memory or disk use.
 const sampleEvery = 50 * time.Millisecond
 
-// change starts or stops a node, but not while the list of processes is read.
+// change calls do, which starts or stops a node, while no sample reads the list of processes.
 func (w *observer) change(do func() error) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -119,7 +118,7 @@ func (w *observer) sample() {
 	}
 }
 
-// takeResident returns the most memory that each process has occupied since the last call.
+// takeResident returns the peak resident memory of each process since the previous call.
 func (w *observer) takeResident() []int64 {
 	w.sample()
 	w.mu.Lock()
@@ -129,12 +128,12 @@ func (w *observer) takeResident() []int64 {
 	return most
 }
 
-// look returns what is seen now.
+// look returns the current state of the cluster.
 func (w *observer) look(ctx context.Context) moment {
 	return moment{at: time.Now(), cpu: w.cluster.CPU(), views: w.views(ctx)}
 }
 
-// phase returns what was seen from one moment to another, but for the loads.
+// phase returns the measurements between two moments, except for latencies, which measureLoads adds.
 func (w *observer) phase(name string, from, to moment) phase {
 	return phase{
 		Name: name, Seconds: to.at.Sub(from.at).Seconds(), CPU: max(to.cpu-from.cpu, 0).Seconds(), Resident: w.takeResident(),
@@ -142,8 +141,8 @@ func (w *observer) phase(name string, from, to moment) phase {
 	}
 }
 
-// measureLoads adds to a phase what the commands took that were due in it. The loads must have
-// stopped: the slowest commands are answered after the phase.
+// measureLoads adds the latencies of the commands that were due during a phase. The loads must have stopped, because
+// the slowest commands are answered after the phase has ended.
 func (w *observer) measureLoads(p *phase) {
 	p.Reads, p.Writes = w.others.between(p.begin, p.end, false), w.others.between(p.begin, p.end, true)
 	p.SameReads, p.SameWrites = w.same.between(p.begin, p.end, false), w.same.between(p.begin, p.end, true)
@@ -152,10 +151,10 @@ func (w *observer) measureLoads(p *phase) {
 // statusTimeout bounds the wait for the status of one node.
 const statusTimeout = time.Second
 
-// errDown is why a node that was stopped has no status.
+// errDown is the error for the status of a stopped node.
 var errDown = errors.New("the node is not running")
 
-// views asks the nodes that run. One that does not answer is missing.
+// views queries all running nodes. It omits those that do not answer.
 func (w *observer) views(ctx context.Context) views {
 	all := views{}
 	for i := range w.cluster.Commands {
@@ -175,8 +174,8 @@ func (w *observer) status(ctx context.Context, i int) (wire.NodeStatus, error) {
 	return w.client.Status(ctx, actors.NodeID(i+1))
 }
 
-// replica returns what one node says of its replica of a partition, if it answers
-// and has one that runs.
+// replica returns the status of node i's replica of a partition. It returns false if the node does not answer or has no
+// running replica.
 func (w *observer) replica(ctx context.Context, i, partition int) (message.Status, bool) {
 	s, err := w.status(ctx, i)
 	if err != nil {
@@ -190,14 +189,14 @@ func (w *observer) replica(ctx context.Context, i, partition int) (message.Statu
 	return message.Status{}, false
 }
 
-// leader returns the node that leads a partition, or -1.
+// leader returns the index of the node that leads a partition, or -1.
 func (w *observer) leader(ctx context.Context, partition int) int {
 	return w.views(ctx).leader(partition)
 }
 
 func (v views) leader(partition int) int {
 	leader, term := -1, raft.Term(0)
-	for i, s := range v { // any order: one leader in a term
+	for i, s := range v { // the order does not matter, because a term has only one leader
 		for _, r := range s.Replicas {
 			if r.Group == wire.Group(partition) && uint64(r.Raft.Leader) == uint64(i+1) && r.Raft.Vote.Term > term {
 				leader, term = i, r.Raft.Vote.Term
@@ -207,7 +206,7 @@ func (v views) leader(partition int) int {
 	return leader
 }
 
-// led waits until all partitions have leaders among the nodes that run.
+// led waits until every partition is led by a running node.
 func (w *observer) led(ctx context.Context, partitions int) error {
 	for p := 0; p < partitions; {
 		if err := ctx.Err(); err != nil {

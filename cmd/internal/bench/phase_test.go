@@ -9,7 +9,7 @@ import (
 	"github.com/understudy-kv/understudy/raft"
 )
 
-// view is a status in which the replicas of groups 1, 2, ... are in the terms given.
+// view returns a node's status in which the replicas of groups 1, 2, ... have the given terms.
 func view(late [len(wire.Lateness)]uint64, terms ...raft.Term) wire.NodeStatus {
 	s := wire.NodeStatus{Hearings: []wire.Hearing{{Node: 9, Late: late}}}
 	for i, term := range terms {
@@ -33,7 +33,7 @@ func TestCountElections(t *testing.T) {
 
 func TestCountLateHeartbeats(t *testing.T) {
 	before := views{0: view(beats{5, 1}), 1: view(beats{9, 9})}
-	after := views{0: view(beats{7, 2, 1}), 1: view(beats{1}), 2: view(beats{1})} // node 1 is another process
+	after := views{0: view(beats{7, 2, 1}), 1: view(beats{1}), 2: view(beats{1})} // the node with index 1 has restarted
 	if got := after.late(before); got != (beats{4, 1, 1}) {
 		t.Errorf("counted %v", got)
 	}

@@ -17,7 +17,7 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// Reclaim says how much shall be written to see what becomes of the disk.
+// Reclaim checks that journals release their disk space. Its fields are the flags of "bench reclaim".
 type Reclaim struct {
 	Generations int
 	Generation  int
@@ -31,24 +31,25 @@ type Reclaim struct {
 // A ReclaimReport is what the benchmark prints.
 type ReclaimReport struct {
 	Rows []reclaimRow `json:"rows"`
-	// Written is what clients wrote, in bytes of values; Disk what the nodes wrote for
-	// that, all together, where the system tells.
+	// Written is the total size of the values that clients wrote. Disk is the number of bytes that all nodes wrote to
+	// disk, or zero if the system does not report it.
 	Written int64 `json:"writtenBytes"`
 	Disk    int64 `json:"diskBytes"`
-	// Longest is the longest journal that was seen, and Bound what it must not exceed.
+	// Longest is the largest journal size that was observed. It must not exceed Bound.
 	Longest int64 `json:"longestBytes"`
 	Bound   int64 `json:"boundBytes"`
 }
 
-// A reclaimRow is what was seen during one generation.
+// A reclaimRow holds the measurements of one journal generation.
 type reclaimRow struct {
-	Generation int     `json:"generation"` // that all nodes had reached
-	Seconds    float64 `json:"seconds"`    // from the beginning to the end of this row
+	Generation int     `json:"generation"` // the newest generation that all nodes had reached
+	Seconds    float64 `json:"seconds"`    // from the start of the run to the end of this generation
 	Written    int64   `json:"writtenBytes"`
-	// Nodes holds the largest sizes seen of each.
+	// Nodes holds each node's peak disk usage.
 	Nodes []footprint `json:"nodes"`
 }
 
+// Measure runs the benchmark and prints its report to out. It fails if a journal exceeds its bound.
 func (f *Reclaim) Measure(ctx context.Context, out, progress io.Writer) error {
 	serve := []string{"--journal-generation", strconv.Itoa(f.Generation), "--snapshot-every", strconv.Itoa(f.Snapshots)}
 	return f.with(ctx, 3, serve, func(cluster *processes.Cluster, c *client.Client) error {
@@ -100,17 +101,17 @@ func (r ReclaimReport) print(out io.Writer) error {
 // reclaimKeys is how many keys are overwritten.
 const reclaimKeys = 4096
 
-// A reclaimRun is the benchmark under way.
+// A reclaimRun is the state of a running [Reclaim] benchmark.
 type reclaimRun struct {
 	Reclaim
 	observer
-	idle     string // a key of the partition that is left alone
+	idle     string // the only key of the idle partition
 	keys     []string
 	report   ReclaimReport
 	progress io.Writer
 }
 
-// relic is what the idle partition holds.
+// relic is the value of the idle partition's key.
 const relic = "still here"
 
 func (r *reclaimRun) run(ctx context.Context) error {
@@ -130,7 +131,7 @@ func (r *reclaimRun) run(ctx context.Context) error {
 	return r.revisit(ctx)
 }
 
-// choose picks the partition that is left alone, and keys of the others.
+// choose picks the idle partition's key, and the keys to overwrite in the other partitions.
 func (r *reclaimRun) choose(places ring.Map) {
 	idle := keyNumber(0)
 	r.idle = string(idle)
@@ -141,7 +142,7 @@ func (r *reclaimRun) choose(places ring.Map) {
 	}
 }
 
-// overwrite writes until every journal has been through the generations.
+// overwrite writes until every journal has completed the requested number of generations.
 func (r *reclaimRun) overwrite(ctx context.Context) error {
 	var written atomic.Int64
 	ctx, cancel := context.WithCancel(ctx)
@@ -171,7 +172,7 @@ func (r *reclaimRun) overwrite(ctx context.Context) error {
 	return nil
 }
 
-// write is one client.
+// write runs one client, which overwrites keys until ctx ends.
 func (r *reclaimRun) write(ctx context.Context, number int, written *atomic.Int64) error {
 	value := make([]byte, r.Value)
 	for n := number; ctx.Err() == nil; n += r.Connections {
@@ -183,7 +184,7 @@ func (r *reclaimRun) write(ctx context.Context, number int, written *atomic.Int6
 	return context.Cause(ctx)
 }
 
-// measure looks at the disks of all nodes.
+// measure returns the disk usage of each node.
 func (r *reclaimRun) measure() (now []footprint, err error) {
 	now = make([]footprint, len(r.cluster.Commands))
 	for i := range now {
@@ -194,7 +195,7 @@ func (r *reclaimRun) measure() (now []footprint, err error) {
 	return now, nil
 }
 
-// generationOf is the generation that all have reached.
+// generationOf returns the newest generation that all nodes have reached.
 func generationOf(now []footprint) int {
 	least := now[0].Generation
 	for _, f := range now {
@@ -203,7 +204,7 @@ func generationOf(now []footprint) int {
 	return least
 }
 
-// note takes what was seen into the row of the generation that all have reached.
+// note adds a sample of the disk usage to the row of a generation.
 func (r *reclaimRun) note(now []footprint, at time.Duration, written int64, generation int) {
 	row := r.report.row(generation, len(now))
 	row.Seconds, row.Written = at.Seconds(), written
@@ -215,7 +216,7 @@ func (r *reclaimRun) note(now []footprint, at time.Duration, written int64, gene
 	}
 }
 
-// row returns the row of a generation, which is the last one or the next.
+// row returns the last row of the report. It first appends a row if the generation is new.
 func (r *ReclaimReport) row(generation, nodes int) *reclaimRow {
 	if n := len(r.Rows); n == 0 || r.Rows[n-1].Generation < generation {
 		r.Rows = append(r.Rows, reclaimRow{Generation: generation, Nodes: make([]footprint, nodes)})
@@ -223,9 +224,9 @@ func (r *ReclaimReport) row(generation, nodes int) *reclaimRow {
 	return &r.Rows[len(r.Rows)-1]
 }
 
-// useful is how long the logs of a node are, of which the journal must not lose any.
+// useful returns the largest total log size of any node. That is the live data, which its journal must keep.
 func (r *reclaimRun) useful(ctx context.Context) (most int64) {
-	for _, s := range r.views(ctx) { // any order: a maximum
+	for _, s := range r.views(ctx) {
 		sum := int64(0)
 		for _, replica := range s.Replicas {
 			sum += int64(replica.Raft.LogBytes)
@@ -235,8 +236,7 @@ func (r *reclaimRun) useful(ctx context.Context) (most int64) {
 	return most
 }
 
-// revisit kills all nodes, starts them again and reads what was written at the
-// beginning.
+// revisit kills and restarts all nodes, and checks that the idle partition still has its key.
 func (r *reclaimRun) revisit(ctx context.Context) error {
 	for i := range r.cluster.Commands {
 		r.cluster.End(i, os.Kill)

@@ -17,8 +17,9 @@ var RedisBenchmarkTests = map[string]string{"get": "get", "put": "set", FillMix:
 // fillKeyspace is how many keys redis-benchmark chooses from for each key of a fill, so that nearly all are new.
 const fillKeyspace = 32
 
-// prepareRedisBenchmark is [prepareGenerator] for redis-benchmark, which drives only the node of the first route. It
-// takes a number of requests, so a short run finds out how many fit into the turn.
+// prepareRedisBenchmark is like [prepareGenerator], for redis-benchmark, which drives only the node of the first route.
+// That tool takes a number of requests instead of a duration, so a short trial run estimates how many fit into the
+// turn.
 func prepareRedisBenchmark(ctx context.Context, t *target, routes []route, w workload, d time.Duration) (func() (turn, error), error) {
 	address, requests := routes[0].address, w.Keys
 	drive := func() (turn, error) { return runRedisBenchmark(ctx, address, w, requests) }
@@ -26,7 +27,7 @@ func prepareRedisBenchmark(ctx context.Context, t *target, routes []route, w wor
 		w.Keys = fillKeyspace * min(w.Keys, math.MaxInt32/fillKeyspace)
 		return drive, t.flush(ctx)
 	}
-	if t.benchmarkValueBytes != w.ValueBytes { // it has its own key names, and writes them at random
+	if t.benchmarkValueBytes != w.ValueBytes { // redis-benchmark uses other key names, so it must fill the server itself
 		fill := w
 		fill.Mix, fill.Connections, fill.Pipeline = "put", fillConnections, max(1, min(fillBatch, mib/w.ValueBytes))
 		if _, err := runRedisBenchmark(ctx, address, fill, 6*w.Keys); err != nil {
@@ -55,6 +56,6 @@ func runRedisBenchmark(ctx context.Context, address string, w workload, requests
 	if err != nil {
 		return t, fmt.Errorf("%s %s: %w; it printed %.300q", w.redisBenchmark, args, err, out)
 	}
-	t.took = max(time.Millisecond, time.Duration(float64(requests)/rate*float64(time.Second))) // it counts whole milliseconds
+	t.took = max(time.Millisecond, time.Duration(float64(requests)/rate*float64(time.Second))) // redis-benchmark measures in whole milliseconds
 	return t, nil
 }

@@ -11,32 +11,31 @@ import (
 	"time"
 )
 
-// A Cell is what one side did in all its turns of one workload.
+// A Cell summarizes all turns of one side under one workload.
 type Cell struct {
 	workload
 	Server     string  `json:"server"`
 	Routing    string  `json:"routing"`
 	Operations int     `json:"operations"`
 	PerSecond  float64 `json:"perSecond"`
-	// Latencies are those of whole pipelines. P999 is zero if there were fewer than 1000.
+	// Latencies are measured for whole pipelines. P999 is zero if there were fewer than 1,000 pipelines.
 	P50  float64 `json:"p50ms"`
 	P99  float64 `json:"p99ms"`
 	P999 float64 `json:"p999ms,omitempty"`
-	// CPU is the seconds that the servers used for 100,000 operations, or zero if it
-	// is not known.
+	// CPU is the servers' CPU time in seconds per 100,000 operations, or zero if it is unknown.
 	CPU          float64 `json:"cpuSecondsPer100k,omitempty"`
 	GeneratorCPU float64 `json:"generatorCpuSecondsPer100k"`
-	// Ratio and CPURatio are PerSecond and CPU divided by those of the baseline.
+	// Ratio and CPURatio are PerSecond and CPU relative to the baseline.
 	Ratio    ratio `json:"ratio,omitzero"`
 	CPURatio ratio `json:"cpuRatio,omitzero"`
-	// BusiestCPU is the microseconds that the busiest process used for one operation. It limits a cluster whose nodes
-	// have their own machines.
+	// BusiestCPU is the CPU time of the busiest process, in microseconds per operation. It limits the throughput of a
+	// cluster whose nodes have their own machines.
 	BusiestCPU float64 `json:"busiestCpuMicrosPerOp,omitempty"`
 	// BusyTurns counts the turns after which the server did not become idle.
 	BusyTurns int `json:"busyTurns,omitempty"`
 }
 
-// A spread sums up a figure of each round.
+// A spread summarizes a figure that is measured in each round.
 type spread struct {
 	Median float64 `json:"median"`
 	Min    float64 `json:"min"`
@@ -51,8 +50,8 @@ func spreadOf(figures []float64) spread {
 	return spread{Median: (s[(n-1)/2] + s[n/2]) / 2, Min: s[0], Max: s[n-1]}
 }
 
-// A ratio is that of all rounds together, with the spread of those of each round. The median
-// alone would hide the few rounds in which a server rewrites its log.
+// A ratio compares two sides over all rounds, and includes the spread of the per-round ratios. The median by itself
+// would hide the few rounds in which a server rewrites its log.
 type ratio struct {
 	Overall float64 `json:"overall"`
 	spread
@@ -65,7 +64,7 @@ func (r ratio) String() string {
 	return fmt.Sprintf("%.2f (%.2f-%.2f)", r.Overall, r.Min, r.Max)
 }
 
-// cells sums up the turns of each side.
+// cells summarizes the turns of each side.
 func (b *benchRun) cells(w workload, turns [][]turn) (cells []Cell) {
 	for i, s := range b.sides {
 		c := contender{s, w}.cell(turns[i])
@@ -77,7 +76,7 @@ func (b *benchRun) cells(w workload, turns [][]turn) (cells []Cell) {
 	return cells
 }
 
-// cell sums up the turns of a contender, without ratios.
+// cell summarizes the turns of a contender, without ratios.
 func (s contender) cell(turns []turn) Cell {
 	c := Cell{workload: s.load, Server: s.Name, Routing: s.routing}
 	all := sumTurns(turns)
@@ -91,7 +90,7 @@ func (s contender) cell(turns []turn) Cell {
 	c.Operations, c.PerSecond = all.operations, all.perSecond()
 	c.CPU, c.GeneratorCPU = all.per100k(all.cpu), all.per100k(all.generatorCPU)
 	c.P50, c.P99 = quantile(all.latencies, 0.50), quantile(all.latencies, 0.99)
-	if s.load.redisBenchmark != "" { // it reports only quantiles, so these are means over the rounds
+	if s.load.redisBenchmark != "" { // redis-benchmark reports only quantiles, so these are means over the rounds
 		c.P50, c.P99 = all.p50/float64(len(turns)), all.p99/float64(len(turns))
 	}
 	c.BusiestCPU = all.busiestCPU / float64(all.operations) * 1e6
@@ -115,8 +114,8 @@ func sumTurns(turns []turn) (all turn) {
 	return all
 }
 
-// baseline returns the side that s is compared with: that of the first target with the same
-// routing. If there is none, or no second target, it is the first side.
+// baseline returns the index of the side that s is compared with: the first target with the same routing as s. If that
+// side does not exist, or there is only one target, it returns the first side.
 func (b *benchRun) baseline(s side) int {
 	if len(b.targets) == 1 {
 		return 0
@@ -140,7 +139,7 @@ func ratios(turns, baseline []turn) (throughput, cpu ratio) {
 	return ratio{all.perSecond() / base.perSecond(), spreadOf(rates)}, cpu
 }
 
-// quantile returns a latency in milliseconds; latencies are sorted.
+// quantile returns a quantile of sorted latencies, in milliseconds.
 func quantile(latencies []time.Duration, q float64) float64 {
 	if len(latencies) == 0 {
 		return 0
@@ -148,11 +147,11 @@ func quantile(latencies []time.Duration, q float64) float64 {
 	return float64(latencies[int(q*float64(len(latencies)-1))]) / float64(time.Millisecond)
 }
 
-// Conditions are what a reader must know to judge a comparison.
+// Conditions describe the circumstances of a comparison, so that a reader can judge its fairness.
 type Conditions struct {
 	Servers     []facts  `json:"servers"`
 	Cores       int      `json:"cores"`
-	BusyCores   float64  `json:"busyCores"` // by other programs, before the run
+	BusyCores   float64  `json:"busyCores"` // cores that other programs were using before the run
 	Rounds      int      `json:"rounds"`
 	TurnSeconds float64  `json:"turnSeconds"`
 	Fair        []string `json:"fair"`
@@ -168,7 +167,7 @@ func (b *benchRun) conditions() Conditions {
 	return c
 }
 
-// judge fills in Fair and Caveats.
+// assessFairness fills in Fair and Caveats.
 func (c *Conditions) assessFairness() {
 	caveat := func(format string, args ...any) { c.Caveats = append(c.Caveats, fmt.Sprintf(format, args...)) }
 	some := func(is func(facts) bool) bool { return slices.ContainsFunc(c.Servers, is) }
@@ -210,7 +209,7 @@ func (c *Conditions) assessFairness() {
 	caveat("Clients wait for each reply, so a pause affects fewer latency samples than it would at a fixed rate.")
 }
 
-// A benchTable prints cells as they come, aligned or as lines of JSON.
+// A benchTable prints cells as they are measured, as a table or as JSON lines.
 type benchTable struct {
 	out       io.Writer
 	json      bool
@@ -279,7 +278,7 @@ func (t *benchTable) printComparison(cells []Cell) {
 	}
 }
 
-// figure formats a number of which zero means that it is not known.
+// figure formats a number. Zero means unknown, and becomes a dash.
 func figure[N int | float64](format string, n N) string {
 	if n == 0 {
 		return "-"

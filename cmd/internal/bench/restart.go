@@ -17,7 +17,7 @@ import (
 	"github.com/understudy-kv/understudy/raft"
 )
 
-// Restart says what a node shall start with.
+// Restart measures how long nodes take to restart from their data on disk. Its fields are the flags of "bench restart".
 type Restart struct {
 	Keys      int
 	Value     int
@@ -29,6 +29,7 @@ type Restart struct {
 	SnapshotsGiven bool // otherwise the nodes use their own default
 }
 
+// Measure runs the benchmark and prints its report to out.
 func (f *Restart) Measure(ctx context.Context, out, progress io.Writer) error {
 	var serve []string
 	if f.SnapshotsGiven {
@@ -47,7 +48,7 @@ func (f *Restart) Measure(ctx context.Context, out, progress io.Writer) error {
 	return nil
 }
 
-// restartTable returns what prints a row.
+// restartTable prints the table's heading, and returns a function that prints a row.
 func restartTable(out io.Writer, asJSON bool) func(RestartRow) {
 	if asJSON {
 		encoder := json.NewEncoder(out)
@@ -63,33 +64,33 @@ func restartTable(out io.Writer, asJSON bool) func(RestartRow) {
 	}
 }
 
-// A RestartRow is one restart.
+// A RestartRow holds the measurements of one restart.
 type RestartRow struct {
-	Nodes int `json:"nodes"` // of the cluster
-	// Log says how much of it there was beside the snapshots: little, as much as there may be,
-	// or what --writes left. Restarted is how many nodes were killed and started again at one time.
+	Nodes int `json:"nodes"` // the size of the cluster
+	// Log describes the length of the logs: "fresh" just after snapshots, "full" just before the next ones, or
+	// "written" after --writes. Restarted is the number of nodes that were killed and restarted together.
 	Log       string `json:"log"`
 	Restarted int    `json:"restarted"`
-	// What one node has to read: the journal, and snapshots. LogBytes is what of the
-	// journal is of use, as its replicas hold it in memory.
+	// The footprint is what the first node has to read at startup. LogBytes is the size of its replicas' logs, which is
+	// the live part of the journal.
 	footprint
 	LogBytes int64 `json:"logBytes"`
-	// All times are in seconds from the start of the process, or of the last of them:
-	// until its journal was read, until a key of any partition was read by a client, until
-	// keys of all were, and until its replicas were as far as their leaders.
+	// All times are in seconds from the start of the last process. They end when the first node has read its journal,
+	// when a client has read from the first partition, when clients have read from all partitions, and when the
+	// restarted replicas have caught up.
 	Recovered float64 `json:"recoveredSeconds"`
 	First     float64 `json:"firstReadSeconds"`
 	Reads     float64 `json:"readsSeconds"`
 	CaughtUp  float64 `json:"caughtUpSeconds"`
-	// Resident is the memory of a process afterwards, and Peak the most it was, in bytes.
+	// Resident and Peak are the first node's resident memory after the restart, and its peak, in bytes.
 	Resident int64   `json:"residentBytes"`
 	Peak     int64   `json:"peakBytes"`
-	CPU      float64 `json:"cpuSeconds"` // of all processes that were restarted
-	// BytesPerKey is the most memory that any process had occupied before, for each key.
+	CPU      float64 `json:"cpuSeconds"` // the total of all restarted processes
+	// BytesPerKey is the peak memory of any process before the restart, divided by the number of keys.
 	BytesPerKey int64 `json:"bytesPerKey"`
 }
 
-// A restartRun is the benchmark on one cluster.
+// A restartRun is the state of a [Restart] benchmark on one cluster.
 type restartRun struct {
 	Restart
 	observer
@@ -98,7 +99,7 @@ type restartRun struct {
 	progress io.Writer
 }
 
-// run fills the cluster, and restarts it with much and with little log.
+// run fills the cluster, and measures restarts with long logs and with short logs.
 func (r *restartRun) run(ctx context.Context, each func(RestartRow)) error {
 	if err := r.fill(ctx); err != nil {
 		return err
@@ -136,7 +137,7 @@ func (r *restartRun) run(ctx context.Context, each func(RestartRow)) error {
 
 func (r *restartRun) nodes() int { return len(r.cluster.Commands) }
 
-// fill writes every key, or as many as --writes says, and picks the probes.
+// fill writes every key, or performs --writes writes if that is more. It also picks a probe key for each partition.
 func (r *restartRun) fill(ctx context.Context) error {
 	places := r.client.Map()
 	r.probes = make([][]byte, places.Partitions())
@@ -154,8 +155,8 @@ func (r *restartRun) fill(ctx context.Context) error {
 	return r.filler.write(ctx, writes, func(n int) { _ = bar.Add(n) })
 }
 
-// growLogs overwrites keys until a log is nearly as long as any becomes before its partition
-// is captured. How long that is shows when it happens.
+// growLogs overwrites keys until a log is nearly long enough to trigger a snapshot. It learns that length by first
+// observing a snapshot.
 func (r *restartRun) growLogs(ctx context.Context) error {
 	var before []replicaLog
 	var longest int64
@@ -177,7 +178,7 @@ func (r *restartRun) growLogs(ctx context.Context) error {
 	})
 }
 
-// snapshotAll overwrites keys until every partition has been captured once more.
+// snapshotAll overwrites keys until every partition has taken a new snapshot.
 func (r *restartRun) snapshotAll(ctx context.Context) error {
 	before := r.logs(ctx)
 	return r.overwrite(ctx, "taking snapshots", func(logs []replicaLog) bool {
@@ -190,10 +191,11 @@ func (r *restartRun) snapshotAll(ctx context.Context) error {
 	})
 }
 
-// writeOverhead is about what a write counts towards the next snapshot beside its value.
+// writeOverhead is the approximate number of bytes that a write counts toward the next snapshot, in addition to its
+// value.
 const writeOverhead = 256
 
-// overwrite writes keys until enough is true of the logs of the first node.
+// overwrite writes keys until enough returns true for the first node's logs.
 func (r *restartRun) overwrite(ctx context.Context, name string, enough func([]replicaLog) bool) error {
 	bar := terminal.NewCountBar(r.progress, -1, name)
 	defer bar.Finish()
@@ -208,7 +210,7 @@ func (r *restartRun) overwrite(ctx context.Context, name string, enough func([]r
 // A replicaLog is the log of one replica.
 type replicaLog struct {
 	bytes    int64
-	snapshot uint64 // the index of the newest
+	snapshot uint64 // the index of the newest snapshot
 }
 
 // logs returns the logs of the first node, by partition; none if it does not answer.
@@ -223,7 +225,7 @@ func (r *restartRun) logs(ctx context.Context) (list []replicaLog) {
 	return list
 }
 
-// restart kills n nodes at one time, starts them again, and looks at the first of them.
+// restart kills the first n nodes together, starts them again, and measures the recovery of the first node.
 func (r *restartRun) restart(ctx context.Context, n int) (row RestartRow, err error) {
 	row = RestartRow{Nodes: r.nodes(), Restarted: n}
 	for _, l := range r.logs(ctx) {
@@ -246,7 +248,7 @@ func (r *restartRun) restart(ctx context.Context, n int) (row RestartRow, err er
 	return row, r.follow(ctx, n, &row)
 }
 
-// follow waits until the nodes do all they did before.
+// follow waits until the restarted nodes serve reads and have caught up, and records the times in row.
 func (r *restartRun) follow(ctx context.Context, n int, row *RestartRow) error {
 	began := time.Now()
 	reads := make([]time.Duration, len(r.probes))
@@ -278,12 +280,11 @@ func (r *restartRun) follow(ctx context.Context, n int, row *RestartRow) error {
 	return context.Cause(ctx)
 }
 
-// caughtUp reports whether the replicas of the nodes that were restarted have applied
-// all that any replica knows to be decided.
+// caughtUp reports whether the first n nodes have applied every entry that any replica knows to be committed.
 func (r *restartRun) caughtUp(ctx context.Context, n int) bool {
 	views := r.views(ctx)
 	decided := map[raft.GroupID]raft.Index{}
-	for _, s := range views { // any order: a maximum
+	for _, s := range views {
 		for _, replica := range s.Replicas {
 			decided[replica.Group] = max(decided[replica.Group], replica.Raft.Commit)
 		}

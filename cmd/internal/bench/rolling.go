@@ -16,7 +16,7 @@ import (
 	"github.com/understudy-kv/understudy/cmd/internal/processes"
 )
 
-// Rolling says what cluster to restart, and under what load.
+// Rolling measures how a rolling restart or upgrade affects clients. Its fields are the flags of "bench rolling".
 type Rolling struct {
 	Nodes   int
 	Clients int
@@ -26,7 +26,7 @@ type Rolling struct {
 	Options
 }
 
-// A rollingStep restarts a node with a program, or does nothing if there is none.
+// A rollingStep restarts a node with a binary. If program is empty, the step only measures.
 type rollingStep struct {
 	name    string
 	node    int
@@ -59,6 +59,7 @@ type RollingRow struct {
 	Longest    float64 `json:"longestMs"`
 }
 
+// Measure runs the benchmark and prints its report to out. It fails if any operation has failed.
 func (f *Rolling) Measure(ctx context.Context, out, _ io.Writer) error {
 	own, err := os.Executable()
 	if err != nil {
@@ -103,7 +104,7 @@ func (f *Rolling) Measure(ctx context.Context, out, _ io.Writer) error {
 	})
 }
 
-// rollingKeys are enough to be in all partitions.
+// rollingKeys is the number of keys in the load, which is enough to reach every partition.
 const rollingKeys = 10_000
 
 // A closedLoop is a set of Go clients and Redis connections that each send their next operation as soon as the previous
@@ -115,10 +116,11 @@ type closedLoop struct {
 
 	mu      sync.Mutex
 	row     RollingRow
-	failure error // the first
+	failure error // the first error
 }
 
-// start runs so many clients of each kind. Stop lets them finish their operations.
+// start starts the given number of Go callers, and as many Redis connections. The function stop waits for their
+// operations in flight.
 func (l *closedLoop) start(ctx context.Context, clients int) (stop func()) {
 	working, cancel := context.WithCancel(ctx)
 	var wait sync.WaitGroup
@@ -140,7 +142,8 @@ func (l *closedLoop) start(ctx context.Context, clients int) (stop func()) {
 	}
 }
 
-// driveRedis is one connection, which begins at a node and tries each of them once for a command.
+// driveRedis runs one connection, starting at the given node. When a connection is refused or closed, it resends the
+// command to the next node, and tries each node once.
 func (l *closedLoop) driveRedis(ctx, working context.Context, node int) {
 	var c *processes.Conn
 	addresses := l.cluster.Redis

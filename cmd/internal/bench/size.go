@@ -7,10 +7,10 @@ import (
 	"strings"
 )
 
-// A ByteSize is a flag that counts bytes: 4096, 16KiB, 1.5GiB.
+// A ByteSize is a flag value in bytes, written as 4096, 16KiB or 1.5GiB.
 type ByteSize int64
 
-// byteUnits are the units of a byteSize, the largest first.
+// byteUnits are the units of a ByteSize, the largest first.
 var byteUnits = []struct {
 	name  string
 	bytes ByteSize
@@ -35,8 +35,7 @@ func (s *ByteSize) Set(text string) error {
 	return nil
 }
 
-// String implements pflag.Value. It has three digits or more of the largest unit that
-// fits.
+// String implements pflag.Value. It uses the largest unit that fits, with up to two decimals.
 func (s ByteSize) String() string {
 	for _, u := range byteUnits {
 		if s >= u.bytes {

@@ -51,7 +51,7 @@ return call('LLEN', waiting)`
 var jobKeys = strings.Fields("key:job key:job:meta key:job:waiting key:job:active key:job:delayed key:job:completed " +
 	"key:job:marker key:job:limiter key:job:events")
 
-// jobCall lacks only its last argument, the job's data.
+// jobCall is the encoded call of jobScript without its last argument, the job's data.
 var jobCall = appendWords(processes.AppendHeader(nil, '*', len(jobKeys)+4),
 	append([]string{"EVALSHA", fmt.Sprintf("%x", sha1.Sum([]byte(jobScript))), fmt.Sprint(len(jobKeys))}, jobKeys...)...)
 
@@ -66,10 +66,10 @@ func commandOf(words ...string) []byte {
 	return appendWords(processes.AppendHeader(nil, '*', len(words)), words...)
 }
 
-// A mover is a connection of the mix lmove or worker. It adds as many elements to the shared list as it takes, so the list is
-// never empty. The time for this counts toward the turn, but the commands do not count as operations.
+// A mover holds the commands of one connection in the mix lmove or worker. It adds as many elements to the shared list
+// as it takes, so the list is never empty. These refills count toward the turn's time, but not as operations.
 type mover struct {
-	move, refill []byte // encoded
+	move, refill []byte // encoded commands
 	batch, left  int    // how many elements a refill adds, and how many of those are left
 }
 

@@ -21,35 +21,35 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// A target is a server or a cluster under measurement. All that is known of it comes by the Redis
-// protocol, so that ours and others are measured alike.
+// A target is a server or cluster that is measured. Facts about it are queried through the Redis protocol, so that
+// Understudy and other servers are measured alike.
 type target struct {
 	facts
 	addresses []string
 	replicas  []string // the addresses of its replica ports, if they are known
 	tls       *tls.Config
 	password  []byte
-	cluster   *processes.Cluster // if it is one of our own
+	cluster   *processes.Cluster // nil unless the benchmark has started it as an Understudy cluster
 	stop      func()             // nil unless it was started for the benchmark
 
-	sharded   bool              // it tells which node leads a slot
+	sharded   bool              // it supports CLUSTER NODES
 	forwards  bool              // any node answers for any key
 	processes []*processes.Conn // for INFO: a connection to each process that answers it
-	used      []float64         // the CPU seconds of each of those, at the last call of activity
+	used      []float64         // each process's CPU seconds at the last call of activity
 
 	benchmarkValueBytes int // the size of the values that redis-benchmark has filled it with, or zero
 }
 
-// facts are what decides whether a comparison with a target is fair. Zero is unknown.
+// facts are the properties of a target that decide whether a comparison is fair. A zero value means unknown.
 type facts struct {
 	Name       string `json:"name"`
 	Version    string `json:"version,omitempty"`
-	Processes  int    `json:"processes,omitempty"` // whose CPU is counted
+	Processes  int    `json:"processes,omitempty"` // the processes whose CPU time is counted
 	Partitions int    `json:"partitions,omitempty"`
-	Copies     int    `json:"copies,omitempty"` // of each key
+	Copies     int    `json:"copies,omitempty"` // the number of copies of each key
 	// Sync is the setting appendfsync, or "off" without a log.
 	Sync string `json:"appendfsync,omitempty"`
-	// Majority says that a write is answered only when a majority of its copies has it.
+	// Majority is true if a write is acknowledged only after a majority of the copies have it.
 	Majority bool `json:"waitsForMajority"`
 	Local    bool `json:"onThisMachine"`
 }
@@ -70,7 +70,7 @@ func startRedis(ctx context.Context, program, parent string) (*target, error) {
 		"--appendonly", "yes", "--appendfsync", "always", "--save", "", "--loglevel", "warning")
 	var log bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &log, &log
-	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) } // so that it ends its children
+	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) } // so that it stops its child processes
 	cmd.WaitDelay = 5 * time.Second
 	ended := make(chan error, 1)
 	go func() {
@@ -93,7 +93,7 @@ func startRedis(ctx context.Context, program, parent string) (*target, error) {
 	return nil, fmt.Errorf("--redis-server %s accepted no connection: %w %s", program, cmp.Or(exit, errors.New("the process exited")), bytes.TrimSpace(log.Bytes()))
 }
 
-// inspect asks the target what it is. What it refuses to tell stays unknown.
+// inspect queries the target's version and configuration. Facts that the target refuses to report stay unknown.
 func (t *target) inspect(ctx context.Context) error {
 	c, err := processes.DialAs(ctx, t.addresses[0], t.tls, t.password)
 	if err != nil {
@@ -128,8 +128,8 @@ func (t *target) inspect(ctx context.Context) error {
 	return nil
 }
 
-// watch connects to each process of the target until ctx ends. If one does not tell its CPU time
-// none is watched, because a part would pass for the whole.
+// watch opens a connection to each of the target's processes, which lasts until ctx ends. If any process does not
+// report its CPU time, none is watched, because a partial sum would be mistaken for the total.
 func (t *target) watch(ctx context.Context) {
 	addresses := t.addresses
 	if t.sharded {
@@ -159,12 +159,12 @@ func (t *target) watch(ctx context.Context) {
 	t.processes, t.Processes = watched, len(watched)
 }
 
-// activity returns the CPU seconds that the target has used, those of ended children included, and
-// whether it is rewriting its log or writing a snapshot.
+// activity returns the CPU seconds that the target has used, including its exited child processes. It also reports
+// whether the target is rewriting its log or writing a snapshot.
 func (t *target) activity() (cpu float64, background bool, err error) {
 	t.used = make([]float64, len(t.processes))
 	for i, c := range t.processes {
-		persistence, err := c.Ask("INFO persistence") // first: a child that has ended by now is counted below
+		persistence, err := c.Ask("INFO persistence") // asked first, so that INFO cpu includes a child that has just exited
 		if err != nil {
 			return 0, false, err
 		}
@@ -184,16 +184,16 @@ func (t *target) activity() (cpu float64, background bool, err error) {
 	return cpu, background || (t.cluster != nil && writesSnapshot(t.cluster)), nil
 }
 
-// A target is idle when each process uses less than idleShare of a core for idleWindow. That is
-// longer than the 100 ms after which Redis looks whether to rewrite its log.
+// A target is idle when each process uses less than idleShare of a core for idleWindow. The window is longer than the
+// 100 ms interval at which Redis decides whether to rewrite its log.
 const (
 	idleWindow  = 110 * time.Millisecond
 	idleShare   = 0.1
 	idleTimeout = 5 * time.Second
 )
 
-// awaitIdle waits for the end of the target's background work, and reports whether it came in
-// time. It returns the CPU seconds used until then.
+// awaitIdle waits until the target has finished its background work, and reports whether that happened within the
+// timeout. It also returns the target's total CPU seconds.
 func (t *target) awaitIdle(ctx context.Context, timeout time.Duration) (cpu float64, idle bool, err error) {
 	cpu, _, err = t.activity()
 	for end := time.Now().Add(timeout); err == nil && time.Now().Before(end); {
@@ -209,11 +209,12 @@ func (t *target) awaitIdle(ctx context.Context, timeout time.Duration) (cpu floa
 
 // slotOwners is the reply to CLUSTER NODES.
 type slotOwners struct {
-	addresses []string // of the nodes that are up
+	addresses []string // the nodes that are up
 	leaders   [ring.Slots]string
 }
 
-// clusterNodes asks on a connection of its own, since one that has asked is sent MOVED afterwards.
+// clusterNodes sends CLUSTER NODES on a separate connection, because that command makes a connection receive MOVED
+// replies afterwards.
 func (t *target) clusterNodes(ctx context.Context) (*slotOwners, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -228,7 +229,7 @@ func (t *target) clusterNodes(ctx context.Context) (*slotOwners, error) {
 	return parseClusterNodes(text, t.addresses[0])
 }
 
-// parseClusterNodes reads what the node at an address answered.
+// parseClusterNodes parses the reply to CLUSTER NODES from the node at the address asked.
 func parseClusterNodes(text, asked string) (*slotOwners, error) {
 	nodes := &slotOwners{}
 	for line := range strings.Lines(text) {
@@ -263,7 +264,7 @@ func parseClusterNodes(text, asked string) (*slotOwners, error) {
 	return nodes, nil
 }
 
-// leaderRoutes returns a route to each node that leads any of so many keys.
+// leaderRoutes divides the keys numbered 0 to keys-1 by their leader, and returns a route for each leader.
 func (t *target) leaderRoutes(ctx context.Context, keys int) (routes []route, err error) {
 	nodes, err := t.clusterNodes(ctx)
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// Throughput says what to measure.
+// Throughput measures the throughput and latency of one or more servers. Its fields are the flags of "bench".
 type Throughput struct {
 	Addresses       []string
 	Password        []byte
@@ -40,14 +40,15 @@ type Throughput struct {
 	serve []string // more flags for the nodes
 }
 
+// Clusters returns the number of clusters to start: one for each combination of partition count and replication factor.
 func (f *Throughput) Clusters() int { return len(f.PartitionCounts) * len(f.Factors) }
 
-// Compares reports whether there are two sides, and so ratios.
+// Compares reports whether several sides are measured, so that the report has ratios.
 func (f *Throughput) Compares() bool {
 	return f.Against != "" || f.RedisServer != "" || f.Clusters() > 1 || len(f.Routings) > 1
 }
 
-// standardLoads are those of a comparison. Large values come last, since they stay in the servers.
+// standardLoads are the default workloads of a comparison. Large values come last, because they stay in the servers.
 var standardLoads = []workload{
 	{Mix: "get", Connections: 64, Pipeline: 1, ValueBytes: 256},
 	{Mix: "get", Connections: 256, Pipeline: 1, ValueBytes: 256},
@@ -61,7 +62,7 @@ var standardLoads = []workload{
 	{Mix: "put", Connections: 4, Pipeline: 1, ValueBytes: mib},
 }
 
-// maxDataBytes bounds all values of a workload together, unless flags ask for more.
+// maxDataBytes limits the total size of a workload's values, unless --keys asks for more.
 const maxDataBytes = 64 * mib
 
 func (f *Throughput) workloads() (all []workload) {
@@ -87,6 +88,7 @@ func (f *Throughput) workloads() (all []workload) {
 	return all
 }
 
+// Measure runs the benchmark and prints its report to out.
 func (f *Throughput) Measure(ctx context.Context, out, progress io.Writer) error {
 	ctx, cancel := context.WithCancel(ctx) // closes all connections
 	defer cancel()
@@ -123,10 +125,10 @@ func (f *Throughput) routings() []string {
 	return []string{AnyNode, LeaderKnown, ReplicaPort}
 }
 
-// An opener starts a target, or only names one that runs.
+// An opener starts a target, or returns one that is already running.
 type opener func(context.Context) (*target, error)
 
-// targets returns what is measured. Ratios are to the first.
+// targets returns an opener for each target. The first target is the baseline of all ratios.
 func (f *Throughput) targets() (all []opener) {
 	if f.Against != "" {
 		all = append(all, f.running(f.AgainstPassword, f.Against))
@@ -153,7 +155,8 @@ func (f *Throughput) running(password []byte, addresses ...string) opener {
 	}
 }
 
-// startCluster starts a target. A fresh one gets a new directory, so that no side begins with data of an earlier run.
+// startCluster starts an Understudy cluster as a target. If fresh is true, it gets a new directory, so that no side
+// begins with data from an earlier run.
 func (f *Throughput) startCluster(ctx context.Context, factor, partitions int, fresh bool) (_ *target, err error) {
 	own := f.Options
 	own.Partitions, own.replicaPorts = partitions, slices.Contains(f.routings(), ReplicaPort)

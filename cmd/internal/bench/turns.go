@@ -13,32 +13,32 @@ import (
 	"github.com/understudy-kv/understudy/cmd/internal/terminal"
 )
 
-// The routings: which node a client asks.
+// A routing selects the node to which a client sends a command.
 const (
 	AnyNode     = "any"
 	LeaderKnown = "leader"
 	Follower    = "follower"
-	ReplicaPort = "replica" // of any node
+	ReplicaPort = "replica" // the replica port of any node
 )
 
-// A benchRun drives its sides in turns. The speed of a machine drifts, so only turns of one round
-// are compared, and every other round runs backwards.
+// A benchRun measures its sides in turns. A machine's speed drifts, so only turns of the same round are compared, and
+// every other round runs in reverse order.
 type benchRun struct {
 	targets   []*target
 	sides     []side
-	duration  time.Duration // of all turns of a side in one workload
+	duration  time.Duration // the total of a side's turns for one workload
 	rounds    int
 	busyCores float64
 	progress  io.Writer
 }
 
-// A side is a target as one kind of client sees it.
+// A side is a target together with the routing that its clients use.
 type side struct {
 	*target
 	routing string
 }
 
-// add takes over a target, with a side for each of the routings that differ for it.
+// add adds a target, which the run will stop. It adds a side for each routing that makes a difference for this target.
 func (b *benchRun) add(ctx context.Context, t *target, routings []string) error {
 	b.targets = append(b.targets, t)
 	if err := t.inspect(ctx); err != nil {
@@ -62,7 +62,8 @@ func (b *benchRun) add(ctx context.Context, t *target, routings []string) error 
 	return nil
 }
 
-// sidesFor returns the run with the sides that differ for a workload. Replica ports forward writes as any node does.
+// sidesFor returns a copy of the run without the sides that are redundant for a workload. A replica port forwards
+// writes as any node does, so it is not measured separately for a workload without reads.
 func (b benchRun) sidesFor(w workload) *benchRun {
 	if reads, _ := ReadShare(w.Mix); reads == 0 {
 		all := b.sides
@@ -86,7 +87,7 @@ func (b *benchRun) run(ctx context.Context, workloads []workload, table *benchTa
 		if t.stop == nil {
 			fmt.Fprintf(b.progress, "Overwriting key:0 to key:%d at %s. These keys are not deleted afterwards.\n", workloads[0].Keys-1, t.Name)
 		}
-		if t.stop != nil || table.compares { // --addr alone dials no node but those given
+		if t.stop != nil || table.compares { // without a comparison, connect only to the nodes in --addr
 			t.watch(ctx)
 		}
 	}
@@ -136,7 +137,7 @@ type contender struct {
 	load workload
 }
 
-// alternate returns the turns, by contender and round.
+// alternate runs all rounds, and returns the turns by contender and round.
 func (b *benchRun) alternate(ctx context.Context, contenders []contender, name string) ([][]turn, error) {
 	bar := terminal.NewStepBar(b.progress, b.rounds*len(contenders), name)
 	defer bar.Finish()
@@ -158,23 +159,24 @@ func (b *benchRun) alternate(ctx context.Context, contenders []contender, name s
 	return turns, nil
 }
 
-// A turn is what one side did while the others were idle.
+// A turn holds the measurements of one side for one round, during which the other sides were idle.
 type turn struct {
 	operations   int
 	took         time.Duration
 	latencies    []time.Duration
 	p50, p99     float64 // in milliseconds, if redis-benchmark has measured the latencies
-	cpu          float64 // seconds of the target, with the background work that followed
-	busiestCPU   float64 // the share of the process that used most
+	cpu          float64 // the target's CPU seconds, including the background work after the turn
+	busiestCPU   float64 // the CPU seconds of its busiest process
 	generatorCPU float64
-	idle         bool // whether that work ended before the next turn
+	idle         bool // whether the background work ended before the next turn
 }
 
 func (t turn) perSecond() float64 { return float64(t.operations) / t.took.Seconds() }
 
 func (t turn) per100k(seconds float64) float64 { return seconds / float64(t.operations) * 100_000 }
 
-// warmUp is not measured: buffers of new connections grow, and quiesced partitions wake.
+// warmUp is the unmeasured time before a turn, in which the buffers of new connections grow and quiesced partitions
+// wake up.
 const warmUp = 30 * time.Millisecond
 
 // turn drives the side for d, and waits until it is idle again.
@@ -218,8 +220,8 @@ func (s side) turn(ctx context.Context, w workload, d time.Duration) (t turn, er
 	return t, err
 }
 
-// routes returns one for each connection. If leaders are known, a connection uses only keys that its
-// node leads, as in redis-benchmark --cluster, and each node gets connections by its share of the keys.
+// routes returns a route for each connection. With the routing LeaderKnown, a connection uses only keys that its node
+// leads, as in redis-benchmark --cluster, and each node gets connections in proportion to its keys.
 func (s side) routes(ctx context.Context, w workload) (routes []route, err error) {
 	if s.routing == Follower {
 		routes, err = side{s.target, LeaderKnown}.routes(ctx, w)
@@ -255,7 +257,7 @@ func (s side) routes(ctx context.Context, w workload) (routes []route, err error
 	return routes, err
 }
 
-// busyCores returns how many cores of the machine are in use, or zero if the system does not tell.
+// busyCores returns how many of the machine's cores are in use, or zero on a system without /proc.
 func busyCores(ctx context.Context) float64 {
 	used := func() time.Duration {
 		var user, nice, system time.Duration
@@ -268,11 +270,11 @@ func busyCores(ctx context.Context) float64 {
 	return float64(used()-before) / float64(time.Since(began))
 }
 
-// ownCPU returns the seconds that this process and its ended children have used.
+// ownCPU returns the CPU seconds that this process and its exited children have used.
 func ownCPU() (seconds float64) {
 	for _, who := range []int{syscall.RUSAGE_SELF, syscall.RUSAGE_CHILDREN} {
 		var used syscall.Rusage
-		_ = syscall.Getrusage(who, &used) // zero if the system does not tell
+		_ = syscall.Getrusage(who, &used) // the times stay zero after an error
 		seconds += time.Duration(used.Utime.Nano() + used.Stime.Nano()).Seconds()
 	}
 	return seconds

@@ -52,7 +52,7 @@ func TestBenchAsksLeaders(t *testing.T) {
 }
 
 func TestBenchBackgroundWork(t *testing.T) {
-	rewriting, children := 0, 0 // a write starts a rewrite, which ends after some looks
+	rewriting, children := 0, 0 // a write starts a rewrite, which ends after three polls
 	other := &target{addresses: []string{benchtest.MockRedis(t, func(words []string) string {
 		if words[0] == "SET" {
 			rewriting = 3
@@ -138,7 +138,7 @@ func TestBenchKeys(t *testing.T) {
 	}
 }
 
-// An instantConn answers before it is asked.
+// An instantConn discards writes, and always has replies to read.
 type instantConn struct{ net.Conn }
 
 func (instantConn) Write(b []byte) (int, error) { return len(b), nil }

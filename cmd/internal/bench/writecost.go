@@ -12,8 +12,8 @@ import (
 
 // WriteCost measures how many bytes one node writes for the writes of its clients.
 type WriteCost struct {
-	Size ByteSize // of the values that are overwritten
-	Keys int      // that stay idle beside a hash
+	Size ByteSize // the total size of the values that are overwritten
+	Keys int      // the number of idle keys in the test of a hash
 	Options
 }
 
@@ -32,6 +32,7 @@ type writeTest struct {
 	load             func(ctx context.Context, t *target, filled keyWriter, progress io.Writer) (units int, err error)
 }
 
+// Measure runs the benchmark and prints its report to out.
 func (f *WriteCost) Measure(ctx context.Context, out, progress io.Writer) error {
 	const valueBytes = 8 << 10
 	for i, test := range []writeTest{

@@ -17,7 +17,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/server/setup"
 )
 
-// ClientFlags say how to reach a cluster.
+// ClientFlags are the flags with which a subcommand connects to a cluster.
 type ClientFlags struct {
 	Addresses []string
 	Timeout   time.Duration
@@ -26,6 +26,7 @@ type ClientFlags struct {
 	Database  int
 }
 
+// Add declares the flags.
 func (f *ClientFlags) Add(flags *pflag.FlagSet) {
 	f.Addresses = []string{"127.0.0.1:7100"}
 	flags.Var(List(&f.Addresses), "addr", "comma-separated host:port addresses of one or more nodes")
@@ -40,6 +41,7 @@ func (f *ClientFlags) AddForKeys(flags *pflag.FlagSet) {
 	flags.IntVar(&f.Database, "db", 0, "number of the database, from 0 to 15")
 }
 
+// Validate checks the values of the flags. It reads no files.
 func (f *ClientFlags) Validate() error {
 	switch {
 	case f.Timeout <= 0:
@@ -77,7 +79,7 @@ func ExplainConnect(err error) error {
 	return err
 }
 
-// With connects, does something, and disconnects.
+// With connects to the cluster, calls do, and closes the client. The context that do receives ends after --timeout.
 func (f *ClientFlags) With(ctx context.Context, errs io.Writer, do func(context.Context, *client.Client) error) error {
 	config, err := f.Config(errs)
 	if err != nil {
@@ -93,8 +95,8 @@ func (f *ClientFlags) With(ctx context.Context, errs io.Writer, do func(context.
 	return do(ctx, c)
 }
 
-// WithObserver is like with, for a subcommand that only asks nodes for their status. The node at --addr is asked at that
-// address, which may be a mapped port.
+// WithObserver is like [ClientFlags.With], for a subcommand that only asks nodes for their status. It keeps using
+// --addr for the first node instead of the advertised address, so that it works through a mapped port.
 func (f *ClientFlags) WithObserver(ctx context.Context, errs io.Writer, do func(context.Context, *router.Client) error) error {
 	config, err := f.Config(errs)
 	if err != nil {

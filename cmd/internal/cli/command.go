@@ -52,8 +52,8 @@ func Root(root *cobra.Command, subcommands ...*cobra.Command) *cobra.Command {
 	return Group(root, subcommands...)
 }
 
-// flagError says what is wrong with a flag: which was probably meant where one is unknown,
-// and what its value must be.
+// flagError improves an error from the flag parser. It suggests a similar name for an unknown flag, and describes the
+// expected value for an invalid one.
 func flagError(cmd *cobra.Command, err error) error {
 	unknown, invalid := new(pflag.NotExistError), new(pflag.InvalidValueError)
 	if errors.As(err, &unknown) {
@@ -73,7 +73,7 @@ func flagError(cmd *cobra.Command, err error) error {
 	return err
 }
 
-// valuesOf says what a flag of each type takes.
+// valuesOf describes the values that a flag of each type accepts.
 var valuesOf = map[string]string{
 	"int":      "an integer",
 	"uint64":   "a non-negative integer",
@@ -82,8 +82,8 @@ var valuesOf = map[string]string{
 	"bool":     "true or false",
 }
 
-// Group makes a command that only holds others: alone it prints its help, and an
-// unknown verb under it is wrong use.
+// Group makes cmd a container for subcommands. Without arguments it prints its help, and an unknown subcommand is a
+// usage error.
 func Group(cmd *cobra.Command, subcommands ...*cobra.Command) *cobra.Command {
 	cmd.Args = cobra.ArbitraryArgs
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -111,12 +111,12 @@ func commandNames(subcommands []*cobra.Command) (names []string) {
 	return names
 }
 
-// NameOf is what a command is called after the name of the program, which complaints begin with.
+// NameOf returns a command's path without the program name, such as "node list", for use in error messages.
 func NameOf(cmd *cobra.Command) string {
 	return strings.TrimPrefix(cmd.CommandPath(), cmd.Root().Name()+" ")
 }
 
-// Exactly wants n arguments and calls any other number wrong use.
+// Exactly returns a check that reports a usage error unless there are n arguments.
 func Exactly(n int) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) != n {

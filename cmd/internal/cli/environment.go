@@ -14,6 +14,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
+// VariablePrefix begins the name of every environment variable that sets a flag.
 const VariablePrefix = "UNDERSTUDY_"
 
 // VariablesOf returns the variables that can set a flag, in order of precedence.
@@ -26,20 +27,21 @@ func VariablesOf(f *pflag.Flag) []string {
 
 const variablesAnnotation = "variables"
 
-// SetVariables replaces the variable that is named after a flag.
+// SetVariables makes a flag read the given variables instead of the variable that is named after it.
 func SetVariables(flags *pflag.FlagSet, flag string, variables ...string) {
 	flags.Lookup(flag).Annotations = map[string][]string{variablesAnnotation: variables}
 }
 
-// NotFromEnvironment marks flags that change a cluster: no variable that is set for another verb may do that.
+// NotFromEnvironment makes flags ignore the environment. Use it where a variable that is meant for another subcommand
+// could do harm, as with flags that change a cluster.
 func NotFromEnvironment(flags *pflag.FlagSet, names ...string) {
 	for _, name := range names {
 		SetVariables(flags, name)
 	}
 }
 
-// FromEnvironment sets the flags that are not on the command line from their variables. An empty variable,
-// as templates produce, counts as unset unless that could turn a protection off.
+// FromEnvironment sets the flags that are not on the command line from their variables. Templates often produce empty
+// variables, so an empty variable counts as unset, unless that could turn a protection off.
 func FromEnvironment(flags *pflag.FlagSet) error {
 	var failures []error
 	flags.VisitAll(func(f *pflag.Flag) {
@@ -125,9 +127,8 @@ func resembles(word string, known ...string) bool { return plan.Suggest(word, kn
 
 var serviceVariable = regexp.MustCompile(`_SERVICE_(HOST$|PORT)|_PORT_\d+_(TCP|UDP|SCTP)`)
 
-// isServiceLink reports whether a variable comes from Kubernetes or Docker: where a service
-// is called understudy, they say to all programs beside it where it is, as in
-// UNDERSTUDY_PORT=tcp://10.0.0.1:7000.
+// isServiceLink reports whether Kubernetes or Docker has set a variable. For a service named understudy, they pass its
+// address to other containers in variables such as UNDERSTUDY_PORT=tcp://10.0.0.1:7000.
 func isServiceLink(variable, value string) bool {
 	protocol, _, found := strings.Cut(value, "://")
 	return serviceVariable.MatchString(variable) ||

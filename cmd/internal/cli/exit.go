@@ -8,23 +8,23 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// The exit codes of every verb.
+// The exit codes that all subcommands share.
 const (
 	ExitOK           = 0
-	ExitFailure      = 1   // the verb failed, or a simulation found a violation
+	ExitFailure      = 1   // the subcommand failed, or a simulation found a violation
 	ExitUsage        = 2   // wrong flags, arguments or files
-	ExitInconclusive = 3   // some simulation could not be judged, or could not go on
-	ExitVacuous      = 4   // some simulation had nothing to judge
-	ExitInterrupted  = 130 // as shells say of what an interrupt ended; nothing was found until then
+	ExitInconclusive = 3   // a check timed out, or a simulation could not continue
+	ExitVacuous      = 4   // a simulation did too little to be checked
+	ExitInterrupted  = 130 // interrupted before any failure; shells use this code for SIGINT
 )
 
-// An ExitError ends the program with a code of its own. Without a cause it ends
-// quietly: everything has been said.
+// An ExitError sets the program's exit code. Its Cause is nil if the subcommand has already printed everything.
 type ExitError struct {
 	Code  int
 	Cause error
 }
 
+// Error returns the message of the cause, or else the exit code.
 func (e *ExitError) Error() string {
 	if e.Cause == nil {
 		return fmt.Sprintf("exit code %d", e.Code)
@@ -32,9 +32,10 @@ func (e *ExitError) Error() string {
 	return e.Cause.Error()
 }
 
+// Unwrap returns the cause.
 func (e *ExitError) Unwrap() error { return e.Cause }
 
-// AsExit finds the exit code of an error.
+// AsExit returns the ExitError that err wraps. Any other error gets the code [ExitFailure].
 func AsExit(err error) *ExitError {
 	var exit *ExitError
 	if !errors.As(err, &exit) {
@@ -43,14 +44,14 @@ func AsExit(err error) *ExitError {
 	return exit
 }
 
-// print prints the cause, if there is one.
+// Print prints the cause, if there is one.
 func (e *ExitError) Print(errs io.Writer) {
 	if e.Cause != nil {
 		fmt.Fprintf(errs, "understudy: %v\n", e.Cause)
 	}
 }
 
-// Usage marks an error as the caller's.
+// Usage gives an error the exit code [ExitUsage]. It returns nil if err is nil.
 func Usage(err error) error {
 	if err == nil {
 		return nil
@@ -58,7 +59,7 @@ func Usage(err error) error {
 	return &ExitError{Code: ExitUsage, Cause: err}
 }
 
-// UsageWithHelp is [usage] with a second line that points to the command's help.
+// UsageWithHelp is like [Usage], and adds a line that points to the command's help.
 func UsageWithHelp(cmd *cobra.Command, err error) error {
 	return Usage(fmt.Errorf("%w\nSee '%s --help' for usage", err, cmd.CommandPath()))
 }

@@ -13,9 +13,10 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
+// A list is the flag value that [List] returns.
 type list struct {
 	items *[]string
-	given bool // the default is gone
+	given bool // Set has replaced the default
 }
 
 // List returns a flag value that stores comma-separated items. It ignores the white space around them, which values
@@ -54,6 +55,7 @@ func ParseMembers(texts []string) (members []ring.Member, err error) {
 	return members, setup.CheckMembers(members)
 }
 
+// Given reports whether the command line or a variable has set a flag. The flag may be nil.
 func Given(f *pflag.Flag) bool { return f != nil && f.Changed }
 
 // MiB is the unit of most sizes in flags.
@@ -62,6 +64,7 @@ const MiB = 1 << 20
 // MaxSizeMiB bounds sizes so that their bytes fit in an int, also on 32-bit systems.
 const MaxSizeMiB = min(1<<20, math.MaxInt/MiB)
 
+// CheckMiB returns an error unless a flag's size in MiB is between least and [MaxSizeMiB].
 func CheckMiB(flag string, mebibytes, least int) error {
 	if mebibytes < least || mebibytes > MaxSizeMiB {
 		return fmt.Errorf("--%s %d: choose %d to %d MiB", flag, mebibytes, least, MaxSizeMiB)

@@ -14,7 +14,7 @@ import (
 // HelpWidth is the line length that help texts are written for.
 const HelpWidth = 90
 
-// fitHelp makes the help of root and its subcommands fit a terminal that is narrower than helpWidth.
+// fitHelp makes the help of root and its subcommands fit a terminal that is narrower than [HelpWidth].
 func fitHelp(root *cobra.Command) {
 	template, help := root.UsageTemplate(), root.HelpFunc()
 	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {

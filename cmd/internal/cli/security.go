@@ -11,16 +11,20 @@ import (
 	"github.com/understudy-kv/understudy/kv/server/setup"
 )
 
-// A SecurityPath is a flag that names a secret, password or certificate file. It cannot be empty: an
-// unset shell variable must not turn the protection off. Only [noFile] does that, and leaves the path empty.
+// A SecurityPath is a flag that names a secret, password or certificate file. It rejects an empty value, so that an
+// unset shell variable cannot turn the protection off. Only [NoFile] turns it off, and leaves the path empty.
 type SecurityPath string
 
+// NoFile is the flag value that turns a protection off.
 const NoFile = "off"
 
+// String implements [pflag.Value].
 func (p *SecurityPath) String() string { return string(*p) }
 
+// Type implements [pflag.Value].
 func (p *SecurityPath) Type() string { return "file" }
 
+// Set implements [pflag.Value].
 func (p *SecurityPath) Set(path string) error {
 	if path == "" {
 		return errors.New("the file name is empty; specify a file, or \"off\" to run without this protection")
@@ -42,6 +46,7 @@ type SecretFlags struct {
 	Strict   bool
 }
 
+// Add declares the flags.
 func (f *SecretFlags) Add(flags *pflag.FlagSet) {
 	flags.Var(&f.File, "secret-file", "file containing the cluster's shared secret, or two secrets during a rotation; the secret protects "+
 		"the peer, Redis, standalone and replica ports")
@@ -51,7 +56,7 @@ func (f *SecretFlags) Add(flags *pflag.FlagSet) {
 		"use this in a new cluster, or once all nodes and Go clients are upgraded")
 }
 
-// clientCredentials returns the credentials of a process that only dials.
+// clientCredentials loads the credentials of a process that opens connections but accepts none.
 func clientCredentials(secret SecretFlags, files TLSFlags, log *slog.Logger) (c tcp.Credentials, err error) {
 	c, err = setup.LoadSecret(string(secret.File), secret.Optional, log)
 	if err == nil && secret.Strict {
@@ -63,14 +68,17 @@ func clientCredentials(secret SecretFlags, files TLSFlags, log *slog.Logger) (c 
 	return c, err
 }
 
-// A PasswordPath is a flag that names a file with a password for Redis clients. It cannot be
-// empty: a variable that is not set must not leave a node without a password.
+// A PasswordPath is a flag that names a file with a password for Redis clients. It accepts the same values as a
+// [SecurityPath].
 type PasswordPath string
 
+// String implements [pflag.Value].
 func (p *PasswordPath) String() string { return string(*p) }
 
+// Type implements [pflag.Value].
 func (p *PasswordPath) Type() string { return "file" }
 
+// Set implements [pflag.Value].
 func (p *PasswordPath) Set(path string) error { return (*SecurityPath)(p).Set(path) }
 
 // Read returns the password, or nil if there is no file.

@@ -14,8 +14,8 @@ func IgnoreBrokenPipes() (restore func()) {
 	return func() { signal.Stop(pipes) }
 }
 
-// UntilHangup returns a context that ends also when the terminal of the process is closed.
-// What nohup started ignores that, and goes on to do so.
+// UntilHangup returns a context that is also canceled when the process's terminal is closed. A process that nohup
+// started continues to ignore SIGHUP.
 func UntilHangup(ctx context.Context) (_ context.Context, stop context.CancelFunc) {
 	if signal.Ignored(syscall.SIGHUP) {
 		return context.WithCancel(ctx)

@@ -14,7 +14,7 @@ import (
 // How often progress is shown.
 const (
 	DrawEvery = 200 * time.Millisecond // on a terminal
-	logEvery  = 10 * time.Second       // elsewhere, where each update is a line of a log
+	logEvery  = 10 * time.Second       // in a file or pipe, where each update adds a line
 )
 
 const clearLine = "\r\x1b[K"
@@ -28,6 +28,7 @@ type StatusLine struct {
 	drawn    bool
 }
 
+// NewStatusLine returns a status line that writes to out.
 func NewStatusLine(out io.Writer) *StatusLine {
 	if file := terminal.File(out); file != nil {
 		return &StatusLine{Out: out, terminal: file, Every: DrawEvery}
@@ -38,7 +39,8 @@ func NewStatusLine(out io.Writer) *StatusLine {
 // IsTerminal reports whether the line is drawn on a terminal.
 func (l *StatusLine) IsTerminal() bool { return l.terminal != nil }
 
-// Show logs a line, or draws what draw returns for a terminal of that width.
+// Show updates the progress. On a terminal it displays the result of draw, which must fit the given width. Otherwise it
+// logs line.
 func (l *StatusLine) Show(line string, draw func(width int) string) {
 	if l.terminal == nil {
 		fmt.Fprintf(l.Out, "understudy: %s\n", line)

@@ -8,7 +8,7 @@ var Program = "understudy"
 // ReleaseVersion is the version of a release build. It is empty in other builds.
 var ReleaseVersion string
 
-// Version is the version of the release, or else the commit or module version that the binary was built from.
+// Version returns the version of the release, or else the commit or module version that the binary was built from.
 func Version() string {
 	if ReleaseVersion != "" {
 		return ReleaseVersion

@@ -20,19 +20,19 @@ import (
 	"github.com/understudy-kv/understudy/client"
 )
 
-// Cluster is a cluster of serve processes on this machine, for measuring and for
-// tests.
+// A Cluster is a cluster of serve processes on this machine. Its methods take a node's index, which is its ID minus
+// one.
 type Cluster struct {
-	Program     string   // this one if empty
-	Members     []string // as --members has them
-	Redis       []string // addresses
+	Program     string   // the binary that the nodes run; this binary if empty
+	Members     []string // each node's entry in --members
+	Redis       []string // each node's Redis address
 	Data        string
 	RemovesData bool // Stop removes Data
 	Flags       []string
-	TLS         *tls.Config // to reach them; nil for none
-	Output      *os.File    // gets their standard output, unless it is nil
-	Errors      *os.File    // gets their logs, likewise
-	Commands    []*exec.Cmd // by node; nil when it does not run
+	TLS         *tls.Config // for connections to the nodes; nil without TLS
+	Output      *os.File    // receives the nodes' standard output; may be nil
+	Errors      *os.File    // receives the nodes' logs; may be nil
+	Commands    []*exec.Cmd // each node's process; nil while the node is stopped
 
 	ReplicaPorts bool     // whether the nodes open replica ports
 	Replica      []string // the addresses of those ports
@@ -44,7 +44,8 @@ type Cluster struct {
 	Prepare func(node int, cmd *exec.Cmd)
 }
 
-// Begin starts the nodes, three unless there is room for others, or ends them.
+// Begin starts a node for each element of Commands, or three nodes if Commands is nil, and waits until they accept
+// writes. If that fails, it stops them again.
 func (p *Cluster) Begin(ctx context.Context) (err error) {
 	if p.Commands == nil {
 		p.Commands = make([]*exec.Cmd, 3)
@@ -88,15 +89,15 @@ func (p *Cluster) Begin(ctx context.Context) (err error) {
 	return p.Ready(ctx)
 }
 
-// Dir is where node i keeps its data.
+// Dir returns the data directory of node i.
 func (p *Cluster) Dir(i int) string { return filepath.Join(p.Data, strconv.Itoa(i+1)) }
 
-// Start runs node i, counted from zero, on the data it has.
+// Start starts node i as an initial member of the cluster. The node keeps any data that it already has.
 func (p *Cluster) Start(i int) error {
 	return p.StartWith(i, "--node", strconv.Itoa(i+1), "--cluster", "bench", "--members", strings.Join(p.Members, ","))
 }
 
-// StartWith is start with the flags that say which member it is.
+// StartWith starts node i with the given flags in place of --node, --cluster and --members.
 func (p *Cluster) StartWith(i int, member ...string) error {
 	serve := []string{"serve", "--log-level", "error", "--data-dir", p.Dir(i)}
 	if i < len(p.Replica) {
@@ -110,7 +111,7 @@ func (p *Cluster) StartWith(i int, member ...string) error {
 		cmd.Stdout = p.Output
 	}
 	cmd.Stderr = p.Errors
-	cmd.Env = append(WithoutCredentials(os.Environ()), "UNDERSTUDY_HTTP=off") // no flag, which the first release would refuse
+	cmd.Env = append(WithoutCredentials(os.Environ()), "UNDERSTUDY_HTTP=off") // the first release would reject the flag --http
 	if p.Prepare != nil {
 		p.Prepare(i, cmd)
 	}
@@ -121,7 +122,8 @@ func (p *Cluster) StartWith(i int, member ...string) error {
 	return nil
 }
 
-// WithoutCredentials drops the variables that are meant for a real cluster.
+// WithoutCredentials removes the password and secret variables from an environment, because they are meant for a real
+// cluster.
 func WithoutCredentials(environment []string) []string {
 	return slices.DeleteFunc(environment, func(v string) bool {
 		return strings.HasPrefix(v, "UNDERSTUDY_PASSWORD") || strings.HasPrefix(v, "UNDERSTUDY_SECRET")
@@ -145,7 +147,7 @@ func (p *Cluster) Ready(ctx context.Context) error {
 	return nil
 }
 
-// Answers reports whether node i runs a command.
+// Answers sends a command to node i on a new connection, and reports whether it has succeeded.
 func (p *Cluster) Answers(ctx context.Context, i int, command ...[]byte) bool {
 	c, err := Dial(ctx, p.Redis[i], p.TLS)
 	if err != nil {
@@ -155,8 +157,8 @@ func (p *Cluster) Answers(ctx context.Context, i int, command ...[]byte) bool {
 	return c.Do(AppendCommand(nil, command...), 1) == nil
 }
 
-// Stop kills all processes at once: what they acknowledged is on their disks, and the last
-// of them would find no node to hand over to.
+// Stop kills all nodes. A graceful shutdown is not needed, because acknowledged writes are on disk, and the last nodes
+// could not transfer their leadership anyway.
 func (p *Cluster) Stop() {
 	for i := range p.Commands {
 		p.End(i, os.Kill)
@@ -166,26 +168,26 @@ func (p *Cluster) Stop() {
 	}
 }
 
-// End sends a signal to node i, if it runs, and waits for its end.
+// End sends a signal to node i, if it is running, and waits until it has exited.
 func (p *Cluster) End(i int, s os.Signal) {
 	cmd := p.Commands[i]
 	if cmd == nil {
 		return
 	}
-	_ = cmd.Process.Signal(s) // it may have ended by itself
-	_ = cmd.Wait()            // how it ended is its own affair
+	_ = cmd.Process.Signal(s) // it may have exited already
+	_ = cmd.Wait()            // the exit status does not matter
 	p.Commands[i] = nil
 }
 
-// Freeze stops node i with its connections open, and waits until it stands still.
+// Freeze suspends node i with SIGSTOP, which leaves its connections open, and waits until it is suspended.
 func (p *Cluster) Freeze(i int) {
 	process := p.Commands[i].Process
 	if process.Signal(syscall.SIGSTOP) == nil {
-		_, _ = syscall.Wait4(process.Pid, nil, syscall.WUNTRACED, nil) // it stops either way
+		_, _ = syscall.Wait4(process.Pid, nil, syscall.WUNTRACED, nil) // the process is suspended even after an error
 	}
 }
 
-// Dial connects a client with the nodes.
+// Dial returns a Go client that is connected to the cluster.
 func (p *Cluster) Dial(ctx context.Context) (*client.Client, error) {
 	var addresses []string
 	for i := range p.Members {
@@ -195,6 +197,7 @@ func (p *Cluster) Dial(ctx context.Context) (*client.Client, error) {
 	return client.New(ctx, client.Config{Addresses: addresses, TLS: p.TLS, Log: quiet})
 }
 
+// Loopback returns the address of a port on 127.0.0.1.
 func Loopback(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
 
 // PeerAddress returns the address of node i for other nodes and Go clients.

@@ -15,19 +15,19 @@ import (
 	"github.com/understudy-kv/understudy/kv/reply"
 )
 
-// ReplyTimeout is how long a server under measurement may be silent.
+// ReplyTimeout is how long to wait for a server's reply.
 const ReplyTimeout = 30 * time.Second
 
-// ErrRefused marks a reply that is an error, or of a kind that was not asked for.
+// ErrRefused is wrapped by the errors for error replies, malformed replies and replies of an unexpected type.
 var ErrRefused = errors.New("answered")
 
-// A Conn speaks just enough RESP2 to be fast.
+// A Conn is a minimal RESP2 client connection, which is built for low overhead.
 type Conn struct {
 	net.Conn
 	Replies *bufio.Reader
 }
 
-// Dial connects, with TLS if there is a configuration for it.
+// Dial connects to a Redis port. It uses TLS if secured is not nil.
 func Dial(ctx context.Context, address string, secured *tls.Config) (*Conn, error) {
 	var dialer interface {
 		DialContext(ctx context.Context, network, address string) (net.Conn, error)
@@ -52,13 +52,14 @@ func DialAs(ctx context.Context, address string, secured *tls.Config, password [
 		return nil, err
 	}
 	context.AfterFunc(ctx, func() { c.Close() })
-	_ = c.SetDeadline(time.Now().Add(ReplyTimeout)) // if it fails, so does the first write
+	_ = c.SetDeadline(time.Now().Add(ReplyTimeout)) // after an error, the first write fails too
 	if password != nil {
 		err = c.Do(AppendCommand(nil, []byte("AUTH"), password), 1)
 	}
 	return c, err
 }
 
+// AppendCommand appends an encoded command to b.
 func AppendCommand(b []byte, words ...[]byte) []byte {
 	b = AppendHeader(b, '*', len(words))
 	for _, w := range words {
@@ -67,15 +68,17 @@ func AppendCommand(b []byte, words ...[]byte) []byte {
 	return b
 }
 
+// AppendBulk appends an encoded bulk string to b.
 func AppendBulk(b, word []byte) []byte {
 	return append(append(AppendHeader(b, '$', len(word)), word...), "\r\n"...)
 }
 
+// AppendHeader appends the first line of an array or bulk string of length n to b. The kind is '*' or '$'.
 func AppendHeader(b []byte, kind byte, n int) []byte {
 	return append(strconv.AppendInt(append(b, kind), int64(n), 10), "\r\n"...)
 }
 
-// Do sends commands and reads as many replies.
+// Do sends encoded commands, and discards the given number of replies as [Conn.SkipReply] does.
 func (c *Conn) Do(commands []byte, replies int) error {
 	if _, err := c.Write(commands); err != nil {
 		return err
@@ -88,7 +91,7 @@ func (c *Conn) Do(commands []byte, replies int) error {
 	return nil
 }
 
-// SkipReply reads one simple reply, and fails if it is an error.
+// SkipReply discards one reply. It fails if the reply is an error or an aggregate, such as an array.
 func (c *Conn) SkipReply() error {
 	v, err := reply.Skip(c.Replies)
 	if err != nil || v.IsError() || v.IsAggregate() {
@@ -97,9 +100,10 @@ func (c *Conn) SkipReply() error {
 	return nil
 }
 
-// Ask sends a command whose reply is a string, an integer or a short list of them, and returns the last.
+// Ask sends a command whose words are separated by spaces, and returns its string or integer reply. For an array, it
+// returns the last element.
 func (c *Conn) Ask(command string) (string, error) {
-	_ = c.SetDeadline(time.Now().Add(ReplyTimeout)) // if it fails, so does the write
+	_ = c.SetDeadline(time.Now().Add(ReplyTimeout)) // after an error, the write fails too
 	if _, err := c.Write(AppendCommand(nil, bytes.Fields([]byte(command))...)); err != nil {
 		return "", err
 	}
@@ -124,7 +128,7 @@ func (c *Conn) Refusal(v reply.Value, err error) error {
 	return fmt.Errorf("%v %w %.200q", c.RemoteAddr(), ErrRefused, string(v.Kind)+string(v.Text))
 }
 
-// InfoField returns a value from the reply to INFO, empty if it is absent.
+// InfoField returns a field's value from the reply to INFO, or "" if the field is absent.
 func InfoField(info, name string) string {
 	_, rest, _ := strings.Cut("\n"+info, "\n"+name+":")
 	value, _, _ := strings.Cut(rest, "\n")

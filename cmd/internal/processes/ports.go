@@ -7,8 +7,8 @@ import (
 	"sync"
 )
 
-// FreePorts reserves unused ports of the loopback interface. They lie below the ports of outgoing connections, because a
-// node that is down for a while must find its port free again.
+// FreePorts reserves n unused ports of the loopback interface. They lie below the ephemeral range, so that no outgoing
+// connection takes the port of a node that is down for a while.
 func FreePorts(n int) (ports []int, err error) {
 	const first, count = 10_000, 20_000
 	for tries := 0; len(ports) < n; tries++ {

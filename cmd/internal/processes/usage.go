@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// CPU returns the CPU time that the processes have used, where the system tells.
+// CPU returns the CPU time that all running nodes have used, or zero on a system without /proc.
 func (p *Cluster) CPU() (total time.Duration) {
 	for i := range p.Commands {
 		total += p.CPUOf(i)
@@ -20,7 +20,7 @@ func (p *Cluster) CPU() (total time.Duration) {
 // ProcTick is the unit of times in /proc: USER_HZ is 100 on every Linux port of Go.
 const ProcTick = 10 * time.Millisecond
 
-// CPUOf is [Cluster.CPU] of one node, zero if it does not run.
+// CPUOf returns the CPU time that node i has used, or zero if it is not running.
 func (p *Cluster) CPUOf(i int) time.Duration {
 	cmd := p.Commands[i]
 	if cmd == nil {
@@ -36,11 +36,11 @@ func (p *Cluster) CPUOf(i int) time.Duration {
 	return time.Duration(user+system) * ProcTick
 }
 
-// Resident returns the memory that the process of a node occupies, in bytes, or zero if
-// it does not run or the system does not tell.
+// Resident returns the resident memory of node i in bytes, or zero if it is not running or the system has no /proc.
 func (p *Cluster) Resident(i int) int64 { return p.ProcStatus(i, "VmRSS:") }
 
-// ProcStatus returns a number of bytes from what Linux says about a process.
+// ProcStatus returns a size from /proc/PID/status for node i, in bytes, or zero if it is not available. The field
+// includes its colon, as in "VmHWM:".
 func (p *Cluster) ProcStatus(i int, field string) int64 {
 	cmd := p.Commands[i]
 	if cmd == nil {
@@ -55,7 +55,7 @@ func (p *Cluster) ProcStatus(i int, field string) int64 {
 	if len(words) == 0 {
 		return 0
 	}
-	kib, _ := strconv.ParseInt(words[0], 10, 64) // zero if it is no number
+	kib, _ := strconv.ParseInt(words[0], 10, 64) // zero if it is not a number
 	return kib << 10
 }
 

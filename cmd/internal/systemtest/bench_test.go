@@ -16,7 +16,7 @@ import (
 	"github.com/understudy-kv/understudy/cmd/internal/cli/clitest"
 )
 
-// benchmark runs one in this process, with nodes in processes of their own.
+// benchmark runs a bench subcommand in this process, and returns its output. The nodes run in their own processes.
 func benchmark(t *testing.T, args ...string) (out string) {
 	t.Helper()
 	skipIfShort(t)
@@ -138,7 +138,7 @@ func TestBenchCatchUp(t *testing.T) {
 			t.Errorf("nothing was answered in phase %+v", p)
 		}
 	}
-	if quiet := r.Phases[0]; quiet.SameReads.Count == 0 || quiet.SameWrites.Count == 0 { // others may be shorter than the time between two
+	if quiet := r.Phases[0]; quiet.SameReads.Count == 0 || quiet.SameWrites.Count == 0 { // other phases may be too short for any such command
 		t.Errorf("nothing was answered in the partition itself: %+v", quiet)
 	}
 	if want := []string{"quiet", "filling", "rewriting", "capturing", "restarting", "streaming"}; !slices.Equal(names, want) {
@@ -216,7 +216,7 @@ func TestBenchMemory(t *testing.T) {
 	}
 }
 
-// The exit code says that no operation failed.
+// An exit code of 0 means that no operation has failed.
 func TestBenchRolling(t *testing.T) {
 	out := benchmark(t, "rolling", "--partitions", "4", "--clients", "3", "--pause", "200ms", "--json")
 	var steps []string

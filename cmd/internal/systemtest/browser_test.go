@@ -76,7 +76,7 @@ func (b *browser) call(method string, params map[string]any, result any) {
 	if err == nil {
 		_, err = b.in.Write(append(command, 0))
 	}
-	_ = b.out.SetReadDeadline(time.Now().Add(2 * time.Minute)) // the test's own timeout remains otherwise
+	_ = b.out.SetReadDeadline(time.Now().Add(2 * time.Minute)) // after an error, the test's own timeout still applies
 	for err == nil {
 		var text []byte
 		var message struct {

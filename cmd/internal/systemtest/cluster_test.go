@@ -14,7 +14,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/server/status"
 )
 
-// A localCluster runs each node in a process of its own.
+// A localCluster runs each node in its own process.
 type localCluster = processes.Cluster
 
 // startNodes starts n nodes with their data in a directory, and waits until they accept writes.
@@ -37,7 +37,7 @@ func statusOf(t *testing.T, address string) (s clusterStatus) {
 	return s
 }
 
-// waitUntil returns the first status, told by any node that runs, of which something is true.
+// waitUntil polls the status at a running node until is returns true, and returns that status.
 func waitUntil(t *testing.T, p *localCluster, what string, is func(clusterStatus) bool) clusterStatus {
 	t.Helper()
 	var s clusterStatus
@@ -50,7 +50,7 @@ func waitUntil(t *testing.T, p *localCluster, what string, is func(clusterStatus
 	return s
 }
 
-// runningAddress is the address of some node that runs.
+// runningAddress returns the peer address of a running node.
 func runningAddress(t *testing.T, p *localCluster) string {
 	t.Helper()
 	for i, cmd := range p.Commands {

@@ -41,7 +41,7 @@ func startLoggedCluster(t *testing.T, flags ...string) loggedCluster {
 	return loggedCluster{p, log.Name()}
 }
 
-// said fails the test unless some node has logged each of these.
+// mustHaveLogged fails the test unless the nodes' log contains each of the texts.
 func (p loggedCluster) mustHaveLogged(t *testing.T, texts ...string) {
 	t.Helper()
 	log, err := os.ReadFile(p.log)
@@ -79,7 +79,8 @@ func size(t *testing.T, path string) int64 {
 	return info.Size()
 }
 
-// whole reports whether all replicas, those of the directory too, take part and hold the same.
+// whole reports whether every group, including the directory group, has a leader and all its replicas, and whether
+// those are healthy and identical.
 func whole(s clusterStatus) bool {
 	for _, p := range s.Groups() {
 		for _, r := range p.Replicas {
@@ -100,7 +101,7 @@ func TestRepairJournal(t *testing.T) {
 	w.waitFor(t, 200)
 	p.End(1, syscall.SIGTERM)
 	p.damage(t, 1, "logs/journal-*/0*")
-	w.waitFor(t, 50) // the others go on
+	w.waitFor(t, 50) // the other nodes keep serving
 	if err := p.Start(1); err != nil {
 		t.Fatal(err)
 	}
@@ -135,7 +136,7 @@ func TestRepairSnapshot(t *testing.T) {
 	w.readBack(t)
 }
 
-// store writes so many values of 8 KiB.
+// store writes count values of 8 KiB.
 func store(t *testing.T, c *client.Client, count int) {
 	t.Helper()
 	for i := range count {
@@ -148,12 +149,12 @@ func store(t *testing.T, c *client.Client, count int) {
 func TestWrongDirectory(t *testing.T) {
 	for _, test := range []struct {
 		name  string
-		other func(t *testing.T, p loggedCluster, w *writers) // puts another directory in the place of that of node 2
+		other func(t *testing.T, p loggedCluster, w *writers) // puts a wrong data directory in place for node 2
 		said  string
 	}{
 		{"empty", func(*testing.T, loggedCluster, *writers) {}, "knows this node by a different disk"},
 		{"an older copy", func(t *testing.T, p loggedCluster, w *writers) {
-			old := os.DirFS(p.Dir(1) + ".kept") // which has not lived on yet
+			old := os.DirFS(p.Dir(1) + ".kept") // the copy is still current at this point
 			if err := os.CopyFS(p.Dir(1), old); err != nil {
 				t.Fatal(err)
 			}
@@ -177,7 +178,7 @@ func TestWrongDirectory(t *testing.T) {
 				t.Fatal(err)
 			}
 			test.other(t, p, w)
-			for range 4 { // as a supervisor does, more often than the right one was started
+			for range 4 { // as a supervisor would, and more often than the correct directory was started
 				if err := p.Start(1); err != nil {
 					t.Fatal(err)
 				}
@@ -198,7 +199,7 @@ func TestWrongDirectory(t *testing.T) {
 	}
 }
 
-// swap gives two directories each other's name.
+// swap exchanges the names of two directories.
 func swap(t *testing.T, a, b string) {
 	t.Helper()
 	for _, step := range [][2]string{{a, a + ".moved"}, {b, a}, {a + ".moved", b}} {
@@ -208,7 +209,7 @@ func swap(t *testing.T, a, b string) {
 	}
 }
 
-// wait returns how node i ended, by itself.
+// wait waits until node i exits by itself, and returns its exit code.
 func (p loggedCluster) wait(i int) (code int) {
 	_ = p.Commands[i].Wait()
 	code = p.Commands[i].ProcessState.ExitCode()
@@ -216,7 +217,8 @@ func (p loggedCluster) wait(i int) (code int) {
 	return code
 }
 
-// The first node that loses its directory exits. The second holds one of the last two copies, so it stays for a backup.
+// The first node whose data directory is deleted exits. The second holds one of the last two copies, so it keeps
+// running to allow a backup.
 func TestDeletedDirectories(t *testing.T) {
 	p := startLoggedCluster(t, "--partitions", "1")
 	waitUntil(t, p.localCluster, "the cluster is sound", func(s clusterStatus) bool { return s.Sound() && s.Level.Level == kv.Level })

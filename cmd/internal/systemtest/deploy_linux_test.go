@@ -51,8 +51,8 @@ func TestUnitDoesNotRestartRetiredNode(t *testing.T) {
 	}
 }
 
-// The usual calls of the Go runtime and library are in systemd's group for services. This test checks the system calls
-// that a node makes by their numbers.
+// The usual calls of the Go runtime and library are in systemd's group for services. This test checks the additional
+// system calls that the source code makes by number.
 func TestUnitAllowsDirectSystemCalls(t *testing.T) {
 	skipIfShort(t)
 	listing, err := exec.Command("systemd-analyze", "syscall-filter").Output()

@@ -11,9 +11,8 @@ import (
 	"github.com/understudy-kv/understudy/sim/campaign"
 )
 
-// TestCampaignDeterminism runs a seed of every scenario, and more of those in
-// which most happens, in fresh processes with other numbers of threads and other garbage
-// collection, and compares every trace.
+// TestCampaignDeterminism runs one seed of every scenario, and several seeds of the two most varied ones. It does so
+// twice, in new processes with different GOMAXPROCS and GOGC, and compares the fingerprints.
 func TestCampaignDeterminism(t *testing.T) {
 	skipIfShort(t)
 	const many = 5
@@ -37,13 +36,13 @@ func TestCampaignDeterminism(t *testing.T) {
 	}
 }
 
-// simulatedWith returns what became of every scenario in processes with an environment.
+// simulatedWith runs the scenarios in processes with the given variables, and returns the summary of each scenario.
 func simulatedWith(t *testing.T, many int, environment ...string) []campaign.ScenarioSummary {
 	all := campaignIn(t, environment, "--seeds", "1")
 	return append(all, campaignIn(t, environment, "everything", "real-files", "--seeds", strconv.Itoa(many))...)
 }
 
-// campaignIn runs a campaign in a process of its own.
+// campaignIn runs 'sim run' in a new process with the given variables.
 func campaignIn(t *testing.T, environment []string, args ...string) []campaign.ScenarioSummary {
 	program, err := os.Executable()
 	if err != nil {

@@ -22,25 +22,25 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// peerPortOffset is how far the peer ports of dev are above its Redis ports.
+// peerPortOffset is the distance from a dev node's Redis port to its peer port.
 const peerPortOffset = 100
 
-// replicaPortOffset is the same distance for its replica ports.
+// replicaPortOffset is the distance from a node's Redis port to its replica port.
 const replicaPortOffset = 300
 
 // standalonePortOffset is the distance from a node's Redis port to its standalone port.
 const standalonePortOffset = 400
 
-// nodeDir is where a node of a dev cluster keeps its data.
+// nodeDir returns the data directory of a node in a dev cluster.
 func nodeDir(data string, id ring.NodeID) string { return filepath.Join(data, fmt.Sprint("node-", id)) }
 
-// devCluster runs dev on the data given until do returns, and returns how it ended.
+// devCluster runs dev on a data directory, calls do with a client, and then stops dev. It returns the error of dev.
 func devCluster(t *testing.T, data string, do func(*client.Client)) error {
 	t.Helper()
 	return devClusterAt(t, data, func(c *client.Client, _ string) { do(c) })
 }
 
-// devClusterAt tells also the address of a node.
+// devClusterAt is like devCluster, and also passes the first node's peer address to do.
 func devClusterAt(t *testing.T, data string, do func(c *client.Client, address string)) error {
 	t.Helper()
 	f := devOptions{nodes: 3, port: devPort(t), data: data, partitions: 4, replication: 3}
@@ -71,7 +71,7 @@ func (f devOptions) run(ctx context.Context) error {
 	return nil
 }
 
-// devClusterOf runs dev with these flags.
+// devClusterOf is like devClusterAt, with the given flags.
 func devClusterOf(t *testing.T, f devOptions, do func(c *client.Client, address string)) error {
 	t.Helper()
 	skipIfShort(t)
@@ -108,8 +108,7 @@ func devClusterOf(t *testing.T, f devOptions, do func(c *client.Client, address 
 	}
 }
 
-// devPort finds free ports for a dev cluster, below those that systems give to outgoing
-// connections.
+// devPort reserves the ports of a dev cluster below the ephemeral range, and returns the value for --port.
 func devPort(t *testing.T) int {
 	t.Helper()
 	for range 100 {
@@ -211,7 +210,7 @@ func TestServeRefusesForeignDirectory(t *testing.T) {
 	}
 }
 
-// The two ports of a node are easily taken for one another.
+// Users easily confuse the Redis port and the peer port, so each must explain the mistake.
 func TestWrongPort(t *testing.T) {
 	f := devOptions{nodes: 1, port: devPort(t), data: t.TempDir(), partitions: 1, replication: 1}
 	err := devClusterOf(t, f, func(_ *client.Client, address string) {

@@ -22,8 +22,8 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// TestElasticProcesses moves the data of the released program to wholly other processes while
-// clients of both kinds work. No call of the Go client may fail, and the Redis clients check their transactions.
+// TestElasticProcesses upgrades a released cluster, and then adds, replaces, drains and restarts nodes under load. No
+// call of the Go client may fail, and the Redis clients check their transactions.
 func TestElasticProcesses(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
@@ -100,7 +100,7 @@ func (r *elasticCluster) Dial(ctx context.Context, address string) (net.Conn, er
 	return new(net.Dialer).DialContext(ctx, "tcp", address)
 }
 
-// releasedCluster starts the three nodes of the released data, with room for so many in all.
+// releasedCluster starts three nodes on the released data, and reserves addresses for the given total of nodes.
 func releasedCluster(t *testing.T, nodes int) *elasticCluster {
 	logs, err := os.Create(filepath.Join(t.TempDir(), "logs"))
 	if err != nil {
@@ -161,7 +161,7 @@ func (r *elasticCluster) serve(id ring.NodeID, flags ...string) {
 	r.command(id, "ready", "--wait", "1m")
 }
 
-// command runs a verb against a node.
+// command runs a subcommand against a node, and fails the test unless it succeeds.
 func (r *elasticCluster) command(id ring.NodeID, args ...string) {
 	r.t.Helper()
 	ctx, cancel := context.WithTimeout(r.t.Context(), 2*time.Minute)
@@ -172,7 +172,7 @@ func (r *elasticCluster) command(id ring.NodeID, args ...string) {
 	}
 }
 
-// settle ends a step: the cluster has these members, no replica has to move, and clients were served.
+// settle waits until the cluster has exactly these members, no replica has to move, and more writes have succeeded.
 func (r *elasticCluster) settle(step string, members ...ring.NodeID) (m ring.Map) {
 	r.t.Helper()
 	var err error

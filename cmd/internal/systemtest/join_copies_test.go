@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// The initial member comes back on a copy from when it was alone: while it is a member, and after its removal.
+// The initial member restarts on a copy of its directory from when it was the only node: first while it is still a
+// member, and then after its removal.
 func TestEarlyCopyOfInitialMember(t *testing.T) {
 	t.Parallel()
 	first, second := growCluster(t, 1)[0], newMachine(t)

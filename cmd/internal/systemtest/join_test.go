@@ -109,7 +109,7 @@ func TestLostVolume(t *testing.T) {
 		m.settles(2, 3, 4)
 	}
 	for _, m := range all {
-		m.stop() // so that node 1 can start, and is dialled no more
+		m.stop() // so that the removed node 1 can start without hearing from a member
 	}
 	found := newMachine(t)
 	found.dir = volume
@@ -131,7 +131,7 @@ func TestReplaceRunningNode(t *testing.T) {
 	next.ask("kept", "get", "k")
 }
 
-// With TLS. Node 1 is told no other address, and the others only that of node 1.
+// All nodes restart on new addresses, with TLS. Each is given only the address of node 1.
 func TestAllAddressesChange(t *testing.T) {
 	t.Parallel()
 	all := growCluster(t, 3, certified(t, tcptest.NewAuthority(t)).Arguments()...)
@@ -154,7 +154,8 @@ func TestAllAddressesChange(t *testing.T) {
 	all[2].ask("kept", "get", "k")
 }
 
-// Of two nodes one moves, so the directory has no majority until the other was told directly.
+// One of two nodes moves to a new address. The directory group has no majority until the other node has learned that
+// address directly.
 func TestOriginalOfMovedNode(t *testing.T) {
 	t.Parallel()
 	all, moved := growCluster(t, 2), newMachine(t)
@@ -238,7 +239,7 @@ func TestDevOutlivesRemovedNode(t *testing.T) {
 	}
 }
 
-// Real nodes: the only one is removed in favour of another, while a client that knows only the first is idle.
+// The only node is replaced by a new node, while a client that is connected to the first node stays idle.
 func TestNodeVerbsMoveWholeCluster(t *testing.T) {
 	t.Parallel()
 	first, second := growCluster(t, 1)[0], newMachine(t)

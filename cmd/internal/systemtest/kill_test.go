@@ -12,9 +12,8 @@ import (
 	"github.com/understudy-kv/understudy/kv/server/setup"
 )
 
-// TestAcknowledgedWritesSurviveKill writes without pause while one node after the
-// other is killed with SIGKILL and started again, and then all at once; afterwards
-// every write that was acknowledged must be read back.
+// TestAcknowledgedWritesSurviveKill writes continuously while the nodes are killed and restarted, first one by one and
+// then all together. Afterwards every acknowledged write must be readable.
 func TestAcknowledgedWritesSurviveKill(t *testing.T) {
 	skipIfShort(t)
 	p, err := startNodes(t.Context(), 3, t.TempDir(), "--partitions", "4")
@@ -26,7 +25,7 @@ func TestAcknowledgedWritesSurviveKill(t *testing.T) {
 	for i := range p.Commands {
 		w.waitFor(t, 50)
 		p.End(i, syscall.SIGKILL)
-		w.waitFor(t, 50) // the others go on
+		w.waitFor(t, 50) // the other nodes keep serving
 		if err := p.Start(i); err != nil {
 			t.Fatal(err)
 		}
@@ -49,7 +48,7 @@ func TestAcknowledgedWritesSurviveKill(t *testing.T) {
 	w.readBack(t)
 }
 
-// writers count up in keys of their own and remember what was acknowledged.
+// writers are clients that each write increasing numbers to their own key, and record the last acknowledged number.
 type writers struct {
 	client *client.Client
 	cancel context.CancelFunc
@@ -99,7 +98,7 @@ func (w *writers) write(ctx context.Context, writer int, pause time.Duration) {
 			return
 		}
 		w.mu.Lock()
-		if err != nil { // unknown, or given up: a later number replaces it
+		if err != nil { // the write may or may not have happened, and the next number overwrites it
 			w.failed = append(w.failed, err)
 			w.mu.Unlock()
 			continue
@@ -132,8 +131,8 @@ func (w *writers) stop() {
 	w.wait.Wait()
 }
 
-// readBack finds at each key the last number acknowledged, or a later one that was
-// under way when the writer stopped.
+// readBack checks that each key holds at least the last acknowledged number. It may hold a later number that was in
+// flight when the writer stopped.
 func (w *writers) readBack(t *testing.T) {
 	t.Helper()
 	for writer, acked := range w.acked {

@@ -83,7 +83,7 @@ func TestKubernetesManifestIsSafe(t *testing.T) {
 	}
 }
 
-// A pod runs the container as a process. The machine has its volume and addresses.
+// A pod runs the manifest's container as a process. Its testMachine provides the volume and the addresses.
 type pod struct {
 	*testMachine
 	container
@@ -92,8 +92,8 @@ type pod struct {
 	process *exec.Cmd
 }
 
-// newPods returns pods that do not run yet. Loopback addresses stand for their names, and a list of
-// the first three for the name of the headless service.
+// newPods returns n pods that are not running yet. Loopback addresses replace their DNS names, and a list of the first
+// three addresses replaces the name of the headless service.
 func newPods(t *testing.T, n int) (pods []*pod) {
 	skipIfShort(t)
 	t.Parallel() // they mostly wait
@@ -128,7 +128,7 @@ func (p *pod) command(args ...string) *exec.Cmd {
 	return cmd
 }
 
-// exec runs a command in the pod, and demands an exit code and a text in its output.
+// exec runs a command in the pod, and checks its exit code and that its output contains want.
 func (p *pod) exec(code int, want string, args ...string) string {
 	p.t.Helper()
 	cmd := p.command(args...)
@@ -152,7 +152,7 @@ func startPods(pods ...*pod) {
 
 func (p *pod) end(s os.Signal) {
 	if p.process != nil {
-		_ = p.process.Process.Signal(s) // it may have ended by itself
+		_ = p.process.Process.Signal(s) // it may have exited already
 		_ = p.process.Wait()
 		p.process = nil
 	}
@@ -191,7 +191,7 @@ func settlePods(pods ...*pod) {
 	pods[0].settles(ids...)
 }
 
-// foundPods is the first start.
+// createPodCluster starts the pods for the first time, and creates their cluster.
 func createPodCluster(pods []*pod, flags ...string) {
 	startPods(pods...)
 	for _, p := range pods {

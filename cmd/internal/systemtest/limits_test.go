@@ -12,8 +12,8 @@ import (
 	"github.com/understudy-kv/understudy/cmd/internal/processes"
 )
 
-// TestManyIdleClients has more clients connect than files may be open, and
-// then makes the journal begin new ones.
+// TestManyIdleClients connects more clients than the limit on open files allows, and then checks that the journal can
+// still create files.
 func TestManyIdleClients(t *testing.T) {
 	skipIfShort(t)
 	program, err := os.Executable()
@@ -39,7 +39,7 @@ func TestManyIdleClients(t *testing.T) {
 	}
 	defer c.Close()
 	if err := c.Do(processes.AppendCommand(nil, []byte("PING")), 1); err != nil {
-		t.Fatal(err) // it is in
+		t.Fatal(err) // this connection was accepted before the limit was reached
 	}
 	var last *processes.Conn
 	for range 300 {

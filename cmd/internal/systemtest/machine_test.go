@@ -19,12 +19,12 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// A testMachine has a data directory and two ports, and runs serve within the process of the test.
+// A testMachine has a data directory and two ports, and runs serve inside the test's process.
 type testMachine struct {
 	t              *testing.T
 	dir            string
 	address, redis string
-	security       []string // flags of all its commands
+	security       []string // security flags for all its commands
 
 	log    string // the file with the output of the last start
 	cancel context.CancelFunc
@@ -55,7 +55,7 @@ func (m *testMachine) serve(flags ...string) *testMachine {
 	return m.start(append([]string{"--advertise", m.address, "--advertise-redis", m.redis}, flags...)...)
 }
 
-// start starts the node with its data directory alone.
+// start starts the node without address flags.
 func (m *testMachine) start(flags ...string) *testMachine {
 	m.log = filepath.Join(m.t.TempDir(), "log")
 	out, err := os.Create(m.log)
@@ -86,7 +86,7 @@ func (m *testMachine) init(flags ...string) (code int, errs string) {
 	return code, errs
 }
 
-// found starts the first node of a cluster.
+// createCluster runs init, and starts the node as the first member of the new cluster.
 func (m *testMachine) createCluster() *testMachine {
 	m.t.Helper()
 	if code, errs := m.init(); code != cli.ExitOK {
@@ -115,7 +115,7 @@ func (m *testMachine) says(text string) *testMachine {
 	return m
 }
 
-// fails waits until serve ends by itself, with that reason.
+// fails waits until serve prints a reason and exits, and checks that its exit code is not 0.
 func (m *testMachine) fails(reason string) {
 	m.t.Helper()
 	m.says(reason)
@@ -139,7 +139,7 @@ func (m *testMachine) damageMap() {
 	}
 }
 
-// settles waits until the node knows these members, and all replicas are where they belong.
+// settles waits until the node's stored map has exactly these members, and all replicas are on their assigned nodes.
 func (m *testMachine) settles(members ...ring.NodeID) {
 	m.t.Helper()
 	m.await(fmt.Sprint("the members ", members), func() bool { return isSettled(m.storedMap(), members) })
@@ -156,7 +156,7 @@ func isSettled(m ring.Map, members []ring.NodeID) bool {
 	return err == nil && slices.EqualFunc(m.Owners, goal.Owners, ring.SameNodes) && ring.SameNodes(m.DirectoryOwners, goal.DirectoryOwners)
 }
 
-// ask runs a verb against the node, and demands that its output holds a text.
+// ask runs a subcommand against the node, and checks that it succeeds and that its output contains want.
 func (m *testMachine) ask(want string, args ...string) {
 	m.t.Helper()
 	code, out, errs := understudy(m.t, slices.Concat(args, m.security, []string{"--addr", m.address, "--timeout", "30s"})...)
@@ -165,7 +165,7 @@ func (m *testMachine) ask(want string, args ...string) {
 	}
 }
 
-// growCluster returns a cluster of so many nodes that holds one key.
+// growCluster creates a cluster with one key, and adds nodes one by one until it has the given size.
 func growCluster(t *testing.T, nodes int, security ...string) (all []*testMachine) {
 	t.Helper()
 	var ids []ring.NodeID

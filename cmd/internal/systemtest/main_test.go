@@ -35,9 +35,9 @@ func TestMain(m *testing.M) {
 	if os.Getenv("UNDERSTUDY_TEST_PROCESS") != "" {
 		root.Main()
 	}
-	os.Setenv("UNDERSTUDY_TEST_PROCESS", "1") // for those that the program starts
-	os.Unsetenv("GOGC")                       // make test sets it, and nodes would then not pace their garbage collector
-	flag.Set("test.parallel", "6")            // whatever the cores: parallel tests mostly wait for a controller
+	os.Setenv("UNDERSTUDY_TEST_PROCESS", "1") // for child processes
+	os.Unsetenv("GOGC")                       // make test sets it, which would turn off the nodes' tuning of the collector
+	flag.Set("test.parallel", "6")            // regardless of the cores, because parallel tests mostly wait for a controller
 	os.Exit(m.Run())
 }
 

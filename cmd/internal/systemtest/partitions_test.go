@@ -96,7 +96,8 @@ func TestPartitionCountChangesUnderLoad(t *testing.T) {
 	}
 }
 
-// A partition that starts empty after a recovery has never seen a move, but must own its keys.
+// A partition that a recovery rebuilds as empty has no record of the earlier change of the count, but must still own
+// its keys.
 func TestRecoverAfterChangeOfCount(t *testing.T) {
 	t.Parallel()
 	const keys, count = 100, 4

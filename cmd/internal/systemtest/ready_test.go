@@ -9,7 +9,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/server/setup"
 )
 
-// askReady runs `understudy ready` for node i, counted from zero.
+// askReady runs 'understudy ready' for the node with index i.
 func askReady(t *testing.T, p *localCluster, i int, wait string) (code int, errs string) {
 	t.Helper()
 	member, err := setup.ParseMember(p.Members[i])
@@ -20,8 +20,8 @@ func askReady(t *testing.T, p *localCluster, i int, wait string) (code int, errs
 	return code, errs
 }
 
-// TestRollingRestart is a rolling update under load: no command may
-// fail. Then two of three nodes are killed, and the third is as ready as before.
+// TestRollingRestart restarts each node under load, and no command may fail. Then two of the three nodes are killed,
+// and the third must stay ready.
 func TestRollingRestart(t *testing.T) {
 	skipIfShort(t)
 	p, err := startNodes(t.Context(), 3, t.TempDir(), "--partitions", "8")

@@ -56,7 +56,7 @@ func (p *pod) dial() *client.Client {
 	return c
 }
 
-// holds demands these values; nil stands for none.
+// holds checks that the keys have these values. A nil value stands for a missing key.
 func (p *pod) holds(values map[string][]byte) {
 	p.t.Helper()
 	c := p.dial()
@@ -68,7 +68,7 @@ func (p *pod) holds(values map[string][]byte) {
 	}
 }
 
-// setsAcrossPartitions demands that a round with all partitions succeeds.
+// setsAcrossPartitions checks that a write to all partitions succeeds.
 func (p *pod) setsAcrossPartitions() {
 	p.t.Helper()
 	c := p.dial()
@@ -117,21 +117,21 @@ func TestKubernetesRecovery(t *testing.T) {
 			values[key] = nil
 		}
 	}
-	startPods(pods[:3]...) // the third is back from the dead
+	startPods(pods[:3]...) // the third was presumed lost, and starts on its old data
 	pods[2].says("handshake with peer was rejected")
 	pods[2].loseVolume()
 	startPods(pods[2])
 	pods[2].says("as node 6")
 	settlePods(pods[:3]...)
 
-	pods[0].end(os.Kill) // the copies that were made since are real
+	pods[0].end(os.Kill) // the reads must now succeed on the rebuilt replicas
 	pods[2].holds(values)
 	pods[2].setsAcrossPartitions()
 	pods[2].exec(cli.ExitOK, "", "put", "a", "new")
 	pods[0].exec(cli.ExitFailure, "has run since the recovery", "recover", "undo")
 }
 
-// One node is left of a cluster that never had a directory. It keeps its flags.
+// Only one node survives of a cluster that never had a directory group. It restarts with its original flags.
 func TestRecoverReleasedData(t *testing.T) {
 	pods, data := newPods(t, 3), t.TempDir()
 	unpack(t, filepath.Join("testdata", "released-fdaae1f.tar.gz"), data)

@@ -26,15 +26,15 @@ import (
 //
 //	understudy dev --partitions 4 --snapshot-every 1 --journal-generation 4
 //
-// until it was killed. Part of the values are in snapshots, part in the journal alone. Each later
-// release opens it: do not write it anew.
+// until it was killed. Some values are in snapshots, and others only in the journal. Every later
+// release must open this data, so never regenerate the archive.
 func TestOpenReleasedData(t *testing.T) {
 	data := t.TempDir()
 	unpack(t, filepath.Join("testdata", "released-fdaae1f.tar.gz"), data)
 	want := releasedValues()
-	for _, start := range []string{"first", "second"} { // the second reads what the first has made of it
+	for _, start := range []string{"first", "second"} { // the second start reads the files that the first has written
 		err := devCluster(t, data, func(c *client.Client) {
-			members := c.Map().Members // each start has other ports, which the directory learns one by one
+			members := c.Map().Members // each start uses new ports, which the directory group learns one by one
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
 			for key, value := range want {
@@ -56,7 +56,7 @@ func TestOpenReleasedData(t *testing.T) {
 					t.Errorf("%s start: found %q, which was not stored or was deleted (%v)", start, e.Key, err)
 				}
 			}
-			for _, m := range c.Map().Members { // the others must not make up for what one cannot read
+			for _, m := range c.Map().Members { // replication must not hide that one node cannot read its files
 				if s := waitForReplicas(ctx, c, actors.NodeID(m.ID)); !allSound(s) {
 					t.Errorf("%s start: node %d has not opened all it had: %+v", start, m.ID, s)
 				}
@@ -85,7 +85,7 @@ func allSound(s wire.NodeStatus) bool {
 	})
 }
 
-// releasedValues returns all that the archive holds.
+// releasedValues returns all keys and values in the archive.
 func releasedValues() map[string][]byte {
 	values := map[string][]byte{
 		"odd\x00key\xff": []byte("\x00\xff\r\n"),
@@ -98,7 +98,7 @@ func releasedValues() map[string][]byte {
 		}
 	}
 	for i := range 10 {
-		values[fmt.Sprint("counter:", i)] = fmt.Append(nil, 450+10*i) // i, i+10 ... i+90 were added
+		values[fmt.Sprint("counter:", i)] = fmt.Append(nil, 450+10*i) // the sum of i, i+10, ... i+90
 	}
 	for i := range 20 {
 		values["list"] = fmt.Appendf(values["list"], "%d ", i)

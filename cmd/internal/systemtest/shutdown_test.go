@@ -10,9 +10,9 @@ import (
 	"testing"
 )
 
-// A leader that is told to end while clients write transfers its leadership first: its last
-// line counts all that it led, and the terms say that no election failed. The election
-// timeout is so long that a process without CPU for a second begins no election.
+// A node that receives SIGTERM under load transfers its leadership first. Its output must count every partition that it
+// led, and the terms must show that no election has failed. The election timeout is long, so that a process that gets
+// no CPU for a second starts no election.
 func TestShutdownTransfersLeadership(t *testing.T) {
 	skipIfShort(t)
 	said := filepath.Join(t.TempDir(), "said")
@@ -54,10 +54,10 @@ func TestShutdownTransfersLeadership(t *testing.T) {
 	w.readBack(t)
 }
 
-// A node whose output is not read any more must serve on, and end in order.
+// A node whose output is closed or stuck must keep serving, and must still shut down gracefully.
 func TestOutputClosed(t *testing.T) {
 	skipIfShort(t)
-	for name, spoil := range map[string]func(reader, writer *os.File) error{ // any order: each for itself
+	for name, spoil := range map[string]func(reader, writer *os.File) error{
 		"gone":  func(reader, _ *os.File) error { return reader.Close() },
 		"stuck": func(_, writer *os.File) error { _, err := writer.Write(make([]byte, 64<<10)); return err },
 	} {

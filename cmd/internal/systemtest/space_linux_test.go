@@ -18,8 +18,8 @@ import (
 	"github.com/understudy-kv/understudy/cmd/internal/processes"
 )
 
-// onSmallVolumes starts nodes on volumes of so many MiB. Only a process in a user namespace may mount them, so the
-// test runs again in such a process; then the result is nil here.
+// onSmallVolumes starts a node on a volume of each size, in MiB. Mounting needs a user namespace, so the test runs
+// again in a child process that has one. In the parent process, the result is nil.
 func onSmallVolumes(t *testing.T, sizes ...int) *localCluster {
 	t.Helper()
 	skipIfShort(t)
@@ -75,7 +75,7 @@ func refusedForDisk(err error) bool {
 	return err != nil && strings.Contains(err.Error(), "MISCONF the disk")
 }
 
-// fillDisk has many clients write at once until all are refused, and returns the keys that were acknowledged.
+// fillDisk runs many concurrent writers until each has been refused, and returns the acknowledged keys.
 func fillDisk(t *testing.T, p *localCluster, value string) (keys []string) {
 	var mu sync.Mutex
 	var writers sync.WaitGroup
@@ -100,7 +100,7 @@ func fillDisk(t *testing.T, p *localCluster, value string) (keys []string) {
 	return keys
 }
 
-// crowdDisk fills the volume of a node to the last byte, and returns the file that does.
+// crowdDisk fills a node's volume to the last byte with a new file, and returns the file's name.
 func crowdDisk(t *testing.T, p *localCluster, i int) string {
 	f, err := os.CreateTemp(p.Dir(i), "other")
 	for block := make([]byte, 64<<10); err == nil; {
@@ -141,7 +141,7 @@ func TestFullVolume(t *testing.T) {
 		return refused && warns(statusOf(t, runningAddress(t, p)), "its disk is full")
 	})
 
-	// These commands are not refused by their kind, but must not take the space that the restart needs.
+	// A full disk does not reject these commands outright, but they must not use up the space that a restart needs.
 	const limiter = "redis.call('zremrangebyscore', KEYS[1], 0, 0) redis.call('zadd', KEYS[1], 1, string.rep('x', 1e6))"
 	tries := 0
 	eventually(t, "a rate limiter and a new script are refused", func() bool {
@@ -188,7 +188,7 @@ func TestFullVolume(t *testing.T) {
 	eventually(t, "the operator has made space", func() bool { return sendCommand(t, p, "SET", "new", value) == nil })
 }
 
-// A burst that the leaders have space for must not keep deletions from reaching the small node.
+// The large nodes have space for a burst of writes, but the small node does not. Deletions must still reach it.
 func TestOneFullVolumeOfThree(t *testing.T) {
 	p := onSmallVolumes(t, 200, 200, 16)
 	if p == nil {

@@ -24,7 +24,7 @@ func onTerminal(t *testing.T, write func(*os.File)) string {
 	}
 	defer master.Close()
 	n, _ := unix.IoctlGetInt(int(master.Fd()), unix.TIOCGPTN)
-	_ = unix.IoctlSetPointerInt(int(master.Fd()), unix.TIOCSPTLCK, 0) // opening fails if these did
+	_ = unix.IoctlSetPointerInt(int(master.Fd()), unix.TIOCSPTLCK, 0) // if either ioctl has failed, so does the open below
 	terminal, err := os.OpenFile(fmt.Sprint("/dev/pts/", n), os.O_RDWR|unix.O_NOCTTY, 0)
 	if err != nil {
 		t.Fatal(err)

@@ -16,7 +16,7 @@ import (
 	"github.com/understudy-kv/understudy/cmd/internal/processes"
 )
 
-// certified makes the flags of a process that is dialled at 127.0.0.1.
+// certified issues a certificate for 127.0.0.1, and returns the flags for it.
 func certified(t *testing.T, a *tcptest.Authority) cli.TLSFlags {
 	p := a.Issue(t.TempDir(), tcptest.Leaf{Hosts: []string{"127.0.0.1"}})
 	return cli.TLSFlags{Cert: p.Cert, Key: p.Key, CA: p.CA}
@@ -90,7 +90,7 @@ func TestTLSWrongFlags(t *testing.T) {
 	}
 }
 
-// The commands of the manual make certificates that nodes take, in the shell that pastes them.
+// The manual's commands, run in a shell, must create certificates that nodes accept.
 func TestManualCertificates(t *testing.T) {
 	skipIfShort(t)
 	manual, err := os.ReadFile("../../../docs/security.md")

@@ -44,7 +44,8 @@ func (m *testMachine) converse(commands ...string) (replies string) {
 	return replies
 }
 
-// answers demands the error codes or other first words of the replies. It tries again while the users are unconfirmed.
+// answers sends commands, and checks the first word of each line of their replies. It retries while the node has not
+// confirmed its users with the directory group.
 func (m *testMachine) answers(want string, commands ...string) {
 	m.t.Helper()
 	var got []string

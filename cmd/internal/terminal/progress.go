@@ -6,13 +6,13 @@ import (
 	"github.com/schollz/progressbar/v3"
 )
 
-// NewCountBar shows on a terminal how many of a total have been done, and how many a
-// second.
+// NewCountBar returns a progress bar that counts items and shows their rate. Like the other bars, it is visible only on
+// a terminal.
 func NewCountBar(w io.Writer, total int, name string) *progressbar.ProgressBar {
 	return NewStepBar(w, total, name, progressbar.OptionShowIts())
 }
 
-// NewStepBar shows on a terminal how many of some slow steps have been done.
+// NewStepBar returns a progress bar that counts slow steps.
 func NewStepBar(w io.Writer, total int, name string, more ...progressbar.Option) *progressbar.ProgressBar {
 	return progressbar.NewOptions(total, append(more,
 		progressbar.OptionSetWriter(unescaped(w)),
@@ -23,8 +23,7 @@ func NewStepBar(w io.Writer, total int, name string, more ...progressbar.Option)
 	)...)
 }
 
-// NewBytesBar shows on a terminal how many bytes have come of a total, or, if that is
-// -1, that there are more and more.
+// NewBytesBar returns a progress bar that counts bytes. The total is -1 if it is unknown.
 func NewBytesBar(w io.Writer, total int64, name string) *progressbar.ProgressBar {
 	return progressbar.NewOptions64(total,
 		progressbar.OptionSetWriter(unescaped(w)),

@@ -79,7 +79,8 @@ func escapeControls(b []byte) (escaped, partial []byte) {
 	return escaped, b
 }
 
-// Printable returns text that came from a node so that no terminal takes it for anything but text.
+// Printable replaces all unprintable characters, including newlines and tabs, so that text from a node cannot control a
+// terminal or break a table.
 func Printable(text string) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsPrint(r) {

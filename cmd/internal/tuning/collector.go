@@ -20,38 +20,41 @@ import (
 
 const mib = 1 << 20
 
-// Go lets a heap double between two collections. That of a node is mostly data that stays, so a
-// large one gets less: headroomBytes, or leastGCPercent if that is more.
+// By default, Go lets a heap double between two collections. A node's heap is mostly long-lived data, so a large heap
+// gets less headroom: headroomBytes, or leastGCPercent of its size if that is more.
 const (
 	headroomBytes    = 112 * mib
 	leastGCPercent   = 20
 	defaultGCPercent = 100
 )
 
-// A heap that is cheap to collect needs less headroom than that. The cost of a collection follows the bytes with pointers,
-// and streams, lists and logs have few. The work between two collections follows the number of allocations. So the
-// headroom is enough once it holds one allocation for every scanBytesPerAllocation bytes with pointers.
+// A heap that is cheap to collect needs even less headroom. The cost of a collection is proportional to the bytes that
+// contain pointers, and streams, lists and logs have few. The useful work between two collections is proportional to
+// the number of allocations. So the headroom only has to hold one allocation for every scanBytesPerAllocation bytes
+// with pointers.
 const scanBytesPerAllocation = 96
 
-// A starting node has more headroom. Most of what it allocates stays, so frequent collections would free little.
+// A starting node has more headroom. Most of what it allocates is long-lived, so frequent collections would free
+// little.
 const (
 	startHeadroomBytes = 512 * mib
-	// maxStartTime ends that for a node that serves clients but does not become ready, as when a partition has no leader.
+	// maxStartTime limits how long a node keeps that headroom. A node may serve clients without becoming ready, as when
+	// a partition has no leader.
 	maxStartTime = time.Minute
 )
 
 var (
 	pacing    sync.Once
-	paced     atomic.Bool  // the environment has left GOGC to us
+	paced     atomic.Bool  // neither GOGC nor GOMEMLIMIT is set, so this package controls the collector
 	relaxed   atomic.Bool  // a long command has run since the last collection
 	starting  atomic.Bool  // the node is loading its data
-	longTurns atomic.Int64 // of all long commands
+	longTurns atomic.Int64 // counts the turns of all long commands
 
 	collected = make(chan struct{}, 1) // signals the end of a collection
 )
 
-// TuneCollector sets the garbage collector up for a node, and has it keep below the limit of the
-// container, which would end the process. GOGC and GOMEMLIMIT win.
+// TuneCollector configures the garbage collector for a node, and keeps the heap below the container's memory limit, at
+// which the process would be killed. The variables GOGC and GOMEMLIMIT take precedence.
 func TuneCollector(log *slog.Logger) {
 	if os.Getenv("GOGC") == "" && os.Getenv("GOMEMLIMIT") == "" {
 		pacing.Do(func() {
@@ -88,9 +91,9 @@ func sampleHeap() heapSample {
 
 // A heapPolicy chooses GOGC.
 type heapPolicy struct {
-	percent int         // that is in force
+	percent int         // the current GOGC
 	total   allocations // at the last collection
-	recent  allocations // in which older collections count less
+	recent  allocations // a moving sum, in which older collections count less
 
 	peakGoal uint64 // the highest recent heap goal that nextPercent has chosen, in bytes
 	peakAt   time.Time
@@ -142,7 +145,7 @@ func paceCollector(p *heapPolicy) {
 	case collected <- struct{}{}:
 	default:
 	}
-	runtime.AddCleanup(new(*byte), paceCollector, p) // garbage at once
+	runtime.AddCleanup(new(*byte), paceCollector, p) // the object is unreachable, so this runs after the next collection
 }
 
 // RelaxCollector lets the heap double while a long command runs. Its allocations would otherwise start one
@@ -154,7 +157,8 @@ func RelaxCollector() {
 	}
 }
 
-// RelaxCollectorUntil gives the heap the headroom of a starting node, until the first collection after ready returns.
+// RelaxCollectorUntil calls ready, and gives the heap the headroom of a starting node until the first collection after
+// ready returns.
 func RelaxCollectorUntil(ctx context.Context, ready func(context.Context) error) {
 	starting.Store(true)
 	defer starting.Store(false)
@@ -163,14 +167,15 @@ func RelaxCollectorUntil(ctx context.Context, ready func(context.Context) error)
 	_ = ready(ctx) // a failure ends the start, too
 }
 
-// ReturnMemory gives unused memory back to the system. The runtime of an idle process would take minutes to notice it.
+// ReturnMemory releases unused memory to the operating system, in the background. In an idle process, the runtime would
+// take minutes to do that.
 func ReturnMemory() {
 	go func() {
 		// A node that runs a long command only looks idle, and would need the memory again at once.
 		for seen := int64(-1); seen != longTurns.Load(); time.Sleep(time.Second) {
 			seen = longTurns.Load()
 		}
-		runtime.GC() // pools let go of their buffers in the second collection
+		runtime.GC() // a sync.Pool frees its buffers only in the second collection
 		debug.FreeOSMemory()
 	}()
 }

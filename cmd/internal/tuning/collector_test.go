@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// A steadyHeap feeds a pacer with collections of a heap whose size does not change.
+// A steadyHeap simulates collections of a heap whose size does not change, and reports them to a heapPolicy.
 type steadyHeap struct {
 	heapPolicy
 	heapSample

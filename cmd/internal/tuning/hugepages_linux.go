@@ -17,8 +17,9 @@ const hugePageBytes = 2 * mib
 // translations, which is expensive in a virtual machine. Many systems use huge pages only on request, and the Go runtime
 // requests none. So the node has the kernel merge the parts of its memory that are resident anyway.
 
-// mergePages merges small pages after garbage collections, for which it receives signals, in a small share of the time.
-// It returns at once if the system has huge pages always or never, or if GODEBUG turns them off.
+// mergePages merges small pages into huge pages whenever collected signals a garbage collection. It sleeps in between,
+// so that it uses only a small share of the time. It returns at once if the system uses huge pages always or never, or
+// if GODEBUG turns them off.
 func mergePages(collected <-chan struct{}) {
 	mode, _ := os.ReadFile("/sys/kernel/mm/transparent_hugepage/enabled")
 	if !bytes.Contains(mode, []byte("[madvise]")) || strings.Contains(os.Getenv("GODEBUG"), "disablethp=1") {

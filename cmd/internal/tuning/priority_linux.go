@@ -7,7 +7,7 @@ import (
 )
 
 // LowerPriority makes the process yield to a node on the same machine, as nice -n 10 would. On Linux each thread has
-// its own priority, which new threads inherit. A failure only costs that courtesy.
+// its own priority, which new threads inherit. Errors are ignored, because the process works at any priority.
 func LowerPriority() {
 	threads, _ := os.ReadDir("/proc/self/task")
 	for _, thread := range threads {

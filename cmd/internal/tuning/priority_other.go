@@ -2,4 +2,5 @@
 
 package tuning
 
+// LowerPriority does nothing on this system.
 func LowerPriority() {}

@@ -10,16 +10,16 @@ import (
 )
 
 const (
-	defaultTimerSlack = 50 * time.Microsecond // of Linux
+	defaultTimerSlack = 50 * time.Microsecond // Linux's default
 	timerSlack        = time.Millisecond
 )
 
-// RaiseTimerSlack lets the kernel end sleeps of this process up to timerSlack late, unless another slack was
-// chosen for it. The runtime's monitor thread sleeps 20 µs at a time while a node syncs, and no timer of a node
-// needs to be as exact. That thread runs before main does and keeps the slack it was born with, so the program
-// is executed once more. If that fails it goes on as it is.
+// RaiseTimerSlack lets the kernel wake this process up to timerSlack late, unless its slack already differs from the
+// default. The runtime's monitor thread sleeps 20 µs at a time while a node syncs, and no timer of a node needs to be
+// that exact. That thread starts before main and keeps its initial slack, so the process re-executes itself. If that
+// fails, it continues unchanged.
 func RaiseTimerSlack() {
-	runtime.LockOSThread() // the slack is that of a thread
+	runtime.LockOSThread() // each thread has its own slack
 	defer runtime.UnlockOSThread()
 	slack := func() time.Duration {
 		n, _ := unix.PrctlRetInt(unix.PR_GET_TIMERSLACK, 0, 0, 0, 0)

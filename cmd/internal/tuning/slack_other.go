@@ -2,5 +2,5 @@
 
 package tuning
 
-// RaiseTimerSlack does nothing: only Linux has one.
+// RaiseTimerSlack does nothing, because only Linux has timer slack.
 func RaiseTimerSlack() {}

@@ -45,7 +45,8 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-// journalBytes is the size of a file that is overwritten in a circle, so that a sync never writes metadata.
+// journalBytes is the size of the journal file. It is overwritten as a ring buffer, so that a sync never writes
+// metadata.
 const journalBytes = 64 << 20
 
 func openJournal() *os.File {

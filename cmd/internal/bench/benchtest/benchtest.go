@@ -12,10 +12,10 @@ import (
 	"testing"
 )
 
-// Lock is held while any mock answers.
+// Lock is held during every call of a mock's answer function. Tests take it to read what those functions have recorded.
 var Lock sync.Mutex
 
-// MockRedis answers commands by a function, and returns its address.
+// MockRedis starts a server that replies to each command with the result of answer, and returns its address.
 func MockRedis(t *testing.T, answer func(words []string) string) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -51,7 +51,7 @@ func MockRedis(t *testing.T, answer func(words []string) string) string {
 	return l.Addr().String()
 }
 
-// Replies answers by the name of a command, and all others with OK.
+// Replies returns an answer function that looks up the reply by the command's name. Other commands get OK.
 func Replies(byName map[string]string) func([]string) string {
 	return func(words []string) string { return cmp.Or(byName[words[0]], "+OK\r\n") }
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// adminFlags are those of the verbs that show or change members and settings.
+// adminFlags are the flags of the subcommands that show or change members and settings.
 type adminFlags struct {
 	cli.ClientFlags
 	wait   waitLimit
@@ -28,30 +28,30 @@ type adminFlags struct {
 	json   bool
 }
 
-// An adminClient is what these verbs need of a [client.Client].
+// An adminClient is the part of [client.Client] that these subcommands use.
 type adminClient interface {
 	admin.Nodes
 	Admin(context.Context, directory.Command) (ring.Map, error)
 }
 
-// An adminRun is one run of such a verb. Results go to out, and progress to errs.
+// An adminRun is one invocation of such a subcommand. Results go to out, and progress to errs.
 type adminRun struct {
 	adminFlags
 	cluster   adminClient
 	out, errs io.Writer
 }
 
-// An adminVerb describes such a verb.
+// An adminCommand describes a subcommand that shows or changes members and settings.
 type adminCommand struct {
 	until      string // what --wait waits for
 	readOnly   bool   // it has no --dry-run
 	takesNodes bool
 	parse      func(args []string) error // reads arguments that are not nodes; may be nil
-	validate   func() error              // of its own flags; may be nil
+	validate   func() error              // checks the subcommand's own flags; may be nil
 	do         func(ctx context.Context, r adminRun, nodes []string) error
 }
 
-// command gives cmd the flags and arguments that these verbs share.
+// command adds the shared flags, the argument check and the action to cmd.
 func (v adminCommand) command(cmd *cobra.Command) *cobra.Command {
 	var f adminFlags
 	var nodes []string
@@ -84,7 +84,8 @@ func (v adminCommand) command(cmd *cobra.Command) *cobra.Command {
 	return cmd
 }
 
-// run connects and runs the verb. With --wait, it first waits for a node that has started but not joined its cluster.
+// run connects and runs the subcommand. With --wait, it first waits for a node that has started but not joined its
+// cluster.
 func (v adminCommand) run(ctx context.Context, r adminRun, nodes []string) error {
 	for began, first := time.Now(), true; ; first = false {
 		err := r.With(ctx, r.errs, func(_ context.Context, c *client.Client) error {
@@ -107,7 +108,7 @@ func (v adminCommand) run(ctx context.Context, r adminRun, nodes []string) error
 	}
 }
 
-// send gives a command to the directory, again and again within the timeout while that may help.
+// send sends a command to the directory group. It retries temporary refusals until --timeout has passed.
 func (r adminRun) send(ctx context.Context, c directory.Command) (ring.Map, error) {
 	for end := time.Now().Add(r.Timeout); ; {
 		m, err := r.cluster.Admin(ctx, c)
@@ -123,10 +124,11 @@ func (r adminRun) send(ctx context.Context, c directory.Command) (ring.Map, erro
 	}
 }
 
-// report prints a result as JSON, or by print, also after a wait that failed. It returns that failure.
+// report prints a result as JSON or with print, even if the wait before it has failed. It returns that failure, unless
+// printing fails.
 func (r adminRun) report(ctx context.Context, failure error, result any, print func(io.Writer) error) error {
 	switch {
-	case failure != nil && ctx.Err() != nil: // the nodes had no time to answer
+	case failure != nil && ctx.Err() != nil: // after an interrupt, the result is incomplete
 		return failure
 	case r.json:
 		return cmp.Or(json.NewEncoder(r.out).Encode(result), failure)

@@ -100,7 +100,7 @@ share of replicas again. A removal that has completed cannot be canceled.`,
 	})
 }
 
-// changesNodes makes cmd send c for the nodes that its arguments name.
+// changesNodes makes cmd send the directory command c, for the nodes that its arguments name.
 func changesNodes(c *directory.Command, until string, cmd *cobra.Command) *cobra.Command {
 	return adminCommand{until: until, takesNodes: true, do: func(ctx context.Context, r adminRun, nodes []string) error {
 		return r.change(ctx, *c, nodes)
@@ -116,7 +116,7 @@ func checkNodeNames(names []string) error {
 	return nil
 }
 
-// resolveNodes returns the ids of nodes that are named by number, or by one of their addresses.
+// resolveNodes returns the sorted IDs of nodes that are named by ID or by any of their addresses.
 func resolveNodes(m ring.Map, names []string) (ids []ring.NodeID, _ error) {
 	for _, name := range names {
 		if id, err := strconv.ParseUint(name, 10, 64); err == nil {
@@ -149,8 +149,8 @@ func (r adminRun) listNodes(ctx context.Context, expected int) error {
 	return r.report(ctx, err, result, result.print)
 }
 
-// change gives a command to the directory, or with --dry-run to a copy of its map. It says what follows
-// from the command, and waits for that if asked to.
+// change sends a command to the directory group, prints its consequences, and with --wait waits for them. With
+// --dry-run it only applies the command to a copy of the cluster map.
 func (r adminRun) change(ctx context.Context, c directory.Command, nodes []string) error {
 	m, err := r.send(ctx, directory.Command{})
 	if err != nil {
@@ -201,8 +201,8 @@ func (r adminRun) change(ctx context.Context, c directory.Command, nodes []strin
 	})
 }
 
-// endOf returns what remains until a command that is sent under the map m has had its whole effect, and
-// what to print then.
+// endOf describes when the command c is complete, given the map m from before the command. It returns a function that
+// computes the remaining work, and the message to print once none remains.
 func endOf(m ring.Map, c directory.Command) (remains func(clusterView) backlog, outcome string) {
 	next, _ := directory.Apply(m, c)
 	if changesRoles(c) {
@@ -225,7 +225,7 @@ func endOf(m ring.Map, c directory.Command) (remains func(clusterView) backlog, 
 	return func(v clusterView) backlog { return cmp.Or(moved(v), v.untilReplicated(affected)) }, outcome
 }
 
-// describePlan says in lines what has to happen under the map m, which the command c has led to.
+// describePlan lists the work that the command c causes, such as replicas to copy. The map m is the result of c.
 func describePlan(m ring.Map, c directory.Command) string {
 	if changesRoles(c) {
 		return describeRoles(m, c)
@@ -260,11 +260,11 @@ func describePlan(m ring.Map, c directory.Command) string {
 	return text.String()
 }
 
-// A membership is what the verbs of node, and settings, print as JSON.
+// A membership is the JSON output of settings and of the subcommands of node.
 type membership struct {
 	Epoch  uint64 `json:"epoch"`
 	DryRun bool   `json:"dryRun,omitempty"`
-	// Done says that --wait has nothing to wait for; otherwise Pending says for what.
+	// Done is true if --wait would return at once. Otherwise Pending describes what it would wait for.
 	Done     bool           `json:"done"`
 	Pending  string         `json:"pending,omitempty"`
 	Warnings []string       `json:"warnings"`
@@ -273,7 +273,7 @@ type membership struct {
 	Moves    []status.Move  `json:"moves"`
 }
 
-// A memberStatus is a node with the number of its replicas of partitions.
+// A memberStatus is a node's status with its replica counts.
 type memberStatus struct {
 	status.Node
 	Replicas  int    `json:"replicas"`
@@ -281,7 +281,7 @@ type memberStatus struct {
 	Incoming  int    `json:"incoming"`
 	Outgoing  int    `json:"outgoing"`
 	Directory string `json:"directory,omitempty"` // leader or replica
-	// SentinelMaster says that Sentinel clients are sent to the node.
+	// SentinelMaster is true if Sentinel clients are directed to this node.
 	SentinelMaster bool `json:"sentinelMaster,omitempty"`
 }
 

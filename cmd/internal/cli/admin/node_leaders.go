@@ -67,8 +67,8 @@ func changesRoles(c directory.Command) bool {
 	return c.Kind == directory.Lead || c.Kind == directory.Avoid || c.Kind == directory.Allow
 }
 
-// checkLeader refuses a request to lead on a node that cannot take over now. The refusals of the map come first, because
-// they name the lasting causes.
+// checkLeader returns an error if the chosen node cannot take over now. It checks the cluster map before the node's
+// current state, because the map shows the lasting causes.
 func (r adminRun) checkLeader(ctx context.Context, m ring.Map, c directory.Command) error {
 	if _, refusal := directory.Apply(m, c); refusal != nil {
 		return fmt.Errorf("%w. Nothing was changed", refusal)
@@ -79,7 +79,7 @@ func (r adminRun) checkLeader(ctx context.Context, m ring.Map, c directory.Comma
 	return nil
 }
 
-// endOfRoleChange is [endOf] for a command that moves no replicas. It takes the map after the command.
+// endOfRoleChange is like [endOf], for a command that moves no replicas. It takes the map after the command.
 func endOfRoleChange(next ring.Map, c directory.Command) (remains func(clusterView) backlog, outcome string) {
 	nodes := directory.NodeNames(c.Nodes)
 	concerns := func(v clusterView, p int) bool {
@@ -121,7 +121,8 @@ func (v clusterView) untilLedBy(id ring.NodeID) backlog {
 	return backlog{activity: fmt.Sprintf("moving leadership to node %d", id)}
 }
 
-// untilLeadersPlaced returns what remains until the Sentinel master and the leaders of some groups are where they belong.
+// untilLeadersPlaced returns what remains until the Sentinel master and the leaders of the concerned groups are on
+// their assigned nodes.
 func (v clusterView) untilLeadersPlaced(concerned func(p int) bool) backlog {
 	misplaced := v.GroupsWhere(func(p int) bool {
 		assigned := directory.AssignedLeader(v.Map, p)
@@ -139,7 +140,7 @@ func (v clusterView) untilLeadersPlaced(concerned func(p int) bool) backlog {
 	return backlog{}
 }
 
-// describeRoles says in lines what a command that moves no replicas means under the map m, which it has led to.
+// describeRoles lists the effects of a command that moves no replicas. The map m is the result of that command.
 func describeRoles(m ring.Map, c directory.Command) string {
 	nodes := directory.NodeNames(c.Nodes)
 	switch c.Kind {
@@ -163,7 +164,7 @@ func describeRoles(m ring.Map, c directory.Command) string {
 	return "avoiding " + nodes + "\n"
 }
 
-// roles lists what the table of nodes shows about the Sentinel master and about marks.
+// roles returns the node's cell in the ROLES column.
 func (n memberStatus) roles() string {
 	var roles []string
 	if n.SentinelMaster {

@@ -15,7 +15,7 @@ import (
 // cannot do that, because it knows no sizes. Any other change is accepted with a warning, and its moves wait.
 func (r adminRun) checkRoom(ctx context.Context, m ring.Map, c directory.Command) error {
 	next, refusal := directory.Apply(m, c)
-	if refusal != nil || next.Epoch == m.Epoch { // the directory group refuses it, or it is a repetition
+	if refusal != nil || next.Epoch == m.Epoch { // the directory group will refuse the command, or has already applied it
 		return nil
 	}
 	v := observe(ctx, r.cluster).withMap(next)

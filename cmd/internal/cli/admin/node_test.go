@@ -22,20 +22,20 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// A scriptedCluster has the real rules of the directory and no controller: the test changes the map.
-// Each group is led by the first of its owners that answers.
+// A scriptedCluster applies commands with the directory's real rules, but has no controller, so the test changes the
+// map itself. Each group is led by the first of its owners that answers.
 type scriptedCluster struct {
 	m           ring.Map
 	silent, old []ring.NodeID
 	damaged     ring.NodeID
 	behind, cut ring.NodeID // cut hears no other node
 	waits       []wire.Wait
-	// later, unless nil, happens once at laterAt.
+	// If later is not nil, it is called once, after the time laterAt.
 	later   func(*scriptedCluster)
 	laterAt time.Time
 }
 
-// newScriptedCluster has four nodes and four partitions.
+// newScriptedCluster returns a cluster with four nodes and four partitions.
 func newScriptedCluster(t *testing.T) *scriptedCluster {
 	var members []ring.Member
 	for id := ring.NodeID(1); id <= 4; id++ {
@@ -279,7 +279,7 @@ func TestAdminVerbs(t *testing.T) {
 	}
 }
 
-// The standard output has one object and nothing else, also when the wait fails.
+// With --json, standard output holds exactly one object, even if the wait fails.
 func TestAdminJSON(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var out, errs strings.Builder

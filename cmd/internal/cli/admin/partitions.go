@@ -172,7 +172,8 @@ func (r adminRun) upgradedMap(ctx context.Context, c directory.Command) (ring.Ma
 	return m, err
 }
 
-// awaitLevel returns the map once it has a feature level, or once that level turns out not to be about to come.
+// awaitLevel waits until the cluster reaches a feature level, and returns its map. It gives up after --timeout, or at
+// once if a node is too old or does not answer.
 func (r adminRun) awaitLevel(ctx context.Context, level uint64) (m ring.Map, reached bool, err error) {
 	for end := time.Now().Add(r.Timeout); ; {
 		m, err = r.send(ctx, directory.Command{})
@@ -200,7 +201,7 @@ func checkResizeRoom(m ring.Map, count int, v clusterView) error {
 		directory.CountName(count), strings.Join(sizes, "; "))
 }
 
-// describeResize has a line for each effect of a request that has turned the map m into next.
+// describeResize lists the effects of a request that has turned the map m into next.
 func describeResize(m, next ring.Map) string {
 	var text strings.Builder
 	switch {
@@ -248,7 +249,7 @@ func (v clusterView) untilCount(count int) backlog {
 // A partitionsStatus is what partitions prints as JSON.
 type partitionsStatus struct {
 	DryRun bool `json:"dryRun,omitempty"`
-	// Done says that --wait has nothing to wait for; otherwise Pending says for what.
+	// Done is true if --wait would return at once. Otherwise Pending describes what it would wait for.
 	Done    bool   `json:"done"`
 	Pending string `json:"pending,omitempty"`
 	// Partitions is the count before any change that is under way.

@@ -19,7 +19,7 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// readyPause is how long to wait before a node that is not ready is asked again.
+// readyPause is the pause before a node that is not ready is polled again.
 const readyPause = 100 * time.Millisecond
 
 func newReady() *cobra.Command {
@@ -46,7 +46,7 @@ command then prints a warning. Before you stop a node, use 'understudy status --
 				return cli.Usage(fmt.Errorf("--wait %v: choose 0 or more", wait))
 			}
 			if err := f.Validate(); err != nil {
-				return cli.Usage(err) // without any address all would be ready
+				return cli.Usage(err) // with no address, the loop below would report success
 			}
 			end := time.Now().Add(wait)
 			var last status.View
@@ -69,8 +69,8 @@ command then prints a warning. Before you stop a node, use 'understudy status --
 	return cmd
 }
 
-// AwaitReady returns once the node at the address is ready, or at the end says why not. The
-// node may not have started yet, and may start again meanwhile. The view is the last that was taken of the cluster.
+// AwaitReady waits until the node at the address in f is ready. If it is not ready by the time end, the error lists the
+// reasons. The node may start or restart during the wait. AwaitReady also returns its last view of the cluster.
 func AwaitReady(ctx context.Context, f cli.ClientFlags, end time.Time) (v status.View, err error) {
 	for {
 		err = f.WithObserver(ctx, io.Discard, func(_ context.Context, c *router.Client) error {
@@ -83,7 +83,7 @@ func AwaitReady(ctx context.Context, f cli.ClientFlags, end time.Time) (v status
 	}
 }
 
-// pollReady looks again and again until the end, or until the node does not answer.
+// pollReady polls a node until it is ready, it stops answering, or the time end has passed.
 func pollReady(ctx context.Context, nodes status.Nodes, id actors.NodeID, end time.Time) (v status.View, _ error) {
 	r := admin.NewReadiness(nodes, id)
 	for {
@@ -115,7 +115,7 @@ func warnOfOthers(errs io.Writer, v status.View) {
 	}
 }
 
-// pollPause waits a moment, and reports whether there is time left.
+// pollPause sleeps for readyPause, and reports whether the caller should poll again.
 func pollPause(ctx context.Context, end time.Time) bool {
 	select {
 	case <-ctx.Done():

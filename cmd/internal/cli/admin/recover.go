@@ -46,7 +46,7 @@ A node whose report is not in the plan can never rejoin the cluster.`,
 	}, newRecoverInspect(), newRecoverPlan(), newRecoverApply(), newRecoverUndo())
 }
 
-// recoverFlags are those that the steps of a recovery share.
+// recoverFlags are the flags that the subcommands of recover share.
 type recoverFlags struct {
 	data string
 	out  string
@@ -67,11 +67,11 @@ func (f recoverFlags) withDirectory(do func(*disk.Offline) error) error {
 	if err != nil {
 		return err
 	}
-	defer d.Close() // all that was written is durable before
+	defer d.Close() // all writes are already durable, so the error does not matter
 	return do(d)
 }
 
-// emit writes the result of a step to the file of --out, and prints it as JSON or for people.
+// emit writes the result of a step to the --out file, and prints it as JSON or as text.
 func (f recoverFlags) emit(cmd *cobra.Command, result any, print func(io.Writer)) error {
 	text, err := json.MarshalIndent(result, "", "  ")
 	text = append(text, '\n')
@@ -100,7 +100,7 @@ func fileModeOf(result any) os.FileMode {
 	return 0o644
 }
 
-// readEmitted reads what an earlier step has emitted. The path - stands for the standard input.
+// readEmitted reads the result of an earlier step. The path - stands for standard input.
 func readEmitted[T any](cmd *cobra.Command, path string, read func(io.Reader) (T, error)) (result T, err error) {
 	in := cmd.InOrStdin()
 	if path != "-" {
@@ -238,7 +238,8 @@ cluster map on disk. For their data, add the --members, --cluster, --partitions,
 	return cmd
 }
 
-// planWithoutMap computes the first map as serve does. The cluster id shows whether it is the right one.
+// planWithoutMap rebuilds the cluster's first map from the flags, as serve does, and plans with it. The cluster ID in
+// the reports shows whether the flags are correct.
 func planWithoutMap(reports []recovery.Report, f creationFlags) (p recovery.Plan, err error) {
 	const advice = "pass the --members, --cluster, --partitions and --replication-factor that the cluster was created with"
 	if len(f.members) == 0 {
@@ -281,7 +282,7 @@ func printRecoveryPlan(out io.Writer, p recovery.Plan, file string) {
 			cmp.Or(status.Ranges(partition.Copies), "-"), cmp.Or(status.Ranges(partition.Missing), "-"), partition.Keys, timeOfEntry(partition.Last))
 	}
 	fmt.Fprintf(out, "\n%s\n", describeLoss(p))
-	if p.Growth > 1.5 { // where a cluster would not heal by itself
+	if p.Growth > 1.5 { // above this factor, a running cluster would not heal by itself
 		fmt.Fprintf(out, "After healing, each node will hold %.1f times as much data. Check that it has enough memory.\n", p.Growth)
 	}
 	switch {

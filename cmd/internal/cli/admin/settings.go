@@ -62,7 +62,7 @@ Only command-line flags change settings. Their environment variables are ignored
 					return refusal
 				}
 			}
-			if s.Replicas > len(r.cluster.Map().Members) { // the directory group refuses this until a new cluster has its level
+			if s.Replicas > len(r.cluster.Map().Members) { // a new cluster accepts this only once it has reached the feature level
 				if _, _, err := r.awaitLevel(ctx, directory.AvailabilityLevel); err != nil {
 					return err
 				}
@@ -84,17 +84,19 @@ func (r adminRun) showSettings(ctx context.Context) error {
 	})
 }
 
+// A SettingsStatus holds the cluster-wide settings, as subcommands print them.
 type SettingsStatus struct {
 	Name              string `json:"name"`
 	Partitions        int    `json:"partitions"`
 	ReplicationFactor int    `json:"replicationFactor"`
-	// InForce is less than the ReplicationFactor until the cluster has had as many nodes.
+	// InForce is the effective replication factor. It is below ReplicationFactor until enough nodes have joined.
 	InForce int            `json:"replicationFactorInForce"`
 	Grace   status.Seconds `json:"graceSeconds"`
 
 	SentinelNames []string `json:"sentinelNames,omitempty"`
 }
 
+// NewSettingsStatus returns the settings in a cluster map, or the zero value if the cluster has a fixed map.
 func NewSettingsStatus(m ring.Map) SettingsStatus {
 	if !m.Elastic() {
 		return SettingsStatus{}
@@ -104,7 +106,7 @@ func NewSettingsStatus(m ring.Map) SettingsStatus {
 	}
 }
 
-// String has a line for each setting.
+// String formats each setting on its own line.
 func (s SettingsStatus) String() string {
 	factor := fmt.Sprint(s.ReplicationFactor)
 	if s.InForce < s.ReplicationFactor {

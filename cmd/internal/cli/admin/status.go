@@ -69,8 +69,8 @@ func (r statusReport) print(out io.Writer, s status.Cluster) error {
 	return printLinks(out, s.Links)
 }
 
-// portColumns says which optional ports a table of nodes shows. They are the last columns, so that scripts find the
-// others in the same place either way.
+// portColumns selects the optional ports that a table of nodes shows. They come last, so that the other columns keep
+// their positions for scripts.
 type portColumns struct{ replica, standalone bool }
 
 func (shown portColumns) headings() string { return shown.cells("REPLICA-PORT", "STANDALONE-PORT") }
@@ -150,10 +150,10 @@ func groupCell(p int) string {
 	return fmt.Sprint(p)
 }
 
-// textCell returns text for a table in which no cell is empty.
+// textCell escapes text for a table cell, and replaces empty text with a dash.
 func textCell(text string) string { return cmp.Or(terminal.Printable(text), "-") }
 
-// partitionColumns is the part of a row that depends on the leader.
+// partitionColumns formats a partition's row from the LEADER column on.
 func partitionColumns(p status.Partition) string {
 	var replicas []string
 	leader := status.Replica{}
@@ -167,7 +167,7 @@ func partitionColumns(p status.Partition) string {
 	if p.Leader != 0 {
 		name = fmt.Sprint(p.Leader)
 	}
-	if p.Leader != 0 && leader.Node == 0 { // it is unreachable from here
+	if p.Leader != 0 && leader.Node == 0 { // the leader did not answer this client
 		return fmt.Sprintf("%s\t-\t-\t-\t%s", name, strings.Join(replicas, " "))
 	}
 	return fmt.Sprintf("%s\t%d\t%d\t%d\t%s", name, leader.Term, leader.Commit, leader.Keys, strings.Join(replicas, " "))
@@ -183,7 +183,7 @@ func replicaCell(r status.Replica) string {
 	return text
 }
 
-// replicaColumns is all there is to say of a replica.
+// replicaColumns formats a replica's row for --replicas.
 func replicaColumns(r status.Replica) string {
 	return fmt.Sprintf("%d\t%s\t%d\t%d\t%d\t%d\t%d\t%s\t%s",
 		r.Node, r.Role, r.Term, r.Applied, r.Snapshot, r.LogBytes, r.Keys, r.Hash, textCell(replicaRemarks(r)))

@@ -36,7 +36,7 @@ func TestStatusPrintsWarningsFirst(t *testing.T) {
 	}
 }
 
-// The follower hears its leader, and is too few entries behind for any single answer to show that it lags.
+// The follower hears its leader, and is only a few entries behind. A single poll cannot show that it is stuck.
 func TestSubcommandsReportALaggingReplica(t *testing.T) {
 	const fault = "node 3 is lagging"
 	c := clitest.NewLinkedCluster(3)
@@ -96,7 +96,7 @@ func TestSubcommandsReportFaultyLinks(t *testing.T) {
 func TestStatusOldLocks(t *testing.T) {
 	for _, c := range []struct {
 		leader, follower, round time.Duration // the ages of the locks of partition 1, and of the round
-		down                    bool          // the only node of partition 0
+		down                    bool          // whether the only node of partition 0 is down
 		want                    string
 	}{
 		{leader: time.Second, follower: time.Minute},

@@ -62,7 +62,7 @@ func (r adminRun) upgrade(ctx context.Context, without []string) error {
 			}
 			note = "the directory group has started without " + directory.NodeNames(excepted) + "\n\n"
 		}
-		remains = func(v clusterView) (b backlog) { // the level stays while they are members
+		remains = func(v clusterView) (b backlog) { // the feature level cannot rise while those nodes are members
 			if !v.Bootstrapped() {
 				b.activity = "the directory group is starting"
 			}
@@ -78,7 +78,8 @@ func (r adminRun) upgrade(ctx context.Context, without []string) error {
 	})
 }
 
-// checkStartWithout says why the directory would not start without some nodes, or should not.
+// checkStartWithout returns an error if the directory group cannot start without the excepted nodes, or if it would be
+// unsafe.
 func (v clusterView) checkStartWithout(excepted []ring.NodeID) error {
 	old, silent := v.Below(kv.FirstLevel + 1)
 	if strangers := ring.Without(excepted, status.MemberIDs(v.Map)); len(strangers) > 0 {
@@ -98,7 +99,7 @@ func (v clusterView) checkStartWithout(excepted []ring.NodeID) error {
 	return nil
 }
 
-// newestLevel returns the highest level that this program or that of any node knows.
+// newestLevel returns the highest feature level that this binary or any node supports.
 func (v clusterView) newestLevel() uint64 {
 	level := uint64(kv.Level)
 	for _, s := range v.Answers {
@@ -140,14 +141,14 @@ type upgradeStatus struct {
 	Pending     string      `json:"pending,omitempty"`
 	Level       uint64      `json:"level"`
 	NewestLevel uint64      `json:"newestLevel"`
-	Directory   bool        `json:"directory"` // whether it has started
+	Directory   bool        `json:"directory"` // whether the directory group has started
 	Nodes       []nodeLevel `json:"nodes"`
 }
 
 type nodeLevel struct {
 	ID      uint64 `json:"id"`
 	Address string `json:"address"`
-	Level   uint64 `json:"level"` // that its program knows; zero if it does not answer
+	Level   uint64 `json:"level"` // the highest feature level that the node supports; zero if it does not answer
 }
 
 func newUpgradeStatus(v clusterView) upgradeStatus {

@@ -16,7 +16,7 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// A waitLimit is a flag that says for how long to wait.
+// A waitLimit is the value of --wait: how long to wait, or zero not to wait.
 type waitLimit time.Duration
 
 const forever waitLimit = math.MaxInt64
@@ -48,8 +48,8 @@ func (w waitLimit) String() string {
 // Type implements pflag.Value.
 func (waitLimit) Type() string { return "time" }
 
-// takeFrom returns the arguments without the 10m of "--wait 10m", which pflag takes for one because the
-// value is optional. No node has such a name.
+// takeFrom finds the duration in "--wait 10m", stores it, and returns the other arguments. The flag's value is
+// optional, so pflag treats the duration as an argument. A duration is never a valid node name.
 func (w *waitLimit) takeFrom(args []string) []string {
 	for i, arg := range args {
 		if d, _ := time.ParseDuration(arg); *w == forever && d > 0 {
@@ -60,7 +60,7 @@ func (w *waitLimit) takeFrom(args []string) []string {
 	return args
 }
 
-// A clusterView adds to a view what remains until a change is complete.
+// A clusterView is a view of the cluster with methods that compute the remaining work of a change.
 type clusterView struct{ status.View }
 
 func observe(ctx context.Context, nodes status.Nodes) clusterView {
@@ -69,22 +69,22 @@ func observe(ctx context.Context, nodes status.Nodes) clusterView {
 
 func (v clusterView) withMap(m ring.Map) clusterView { return clusterView{v.WithMap(m)} }
 
-// A backlog is what remains until the end that a verb waits for. The zero value is that end.
+// A backlog is the work that remains before a subcommand can stop waiting. The zero value means that none remains.
 type backlog struct {
-	replicas int    // that have to move
-	activity string // what goes on, or is waited for
-	// calledOff says that the end will not come, and activity why.
+	replicas int    // the number of replicas that have yet to move
+	activity string // what the cluster is doing, or waiting for
+	// canceled is true if the change will never complete. Then activity holds the reason.
 	canceled bool
 }
 
 const (
-	// observeEvery is the pause between two looks at a cluster. It is longer where a look takes longer.
+	// observeEvery is the minimum pause between two polls of a cluster. A slow poll is followed by a longer pause.
 	observeEvery = 250 * time.Millisecond
-	// logEvery is the least time between two lines of progress that do not go to a terminal.
+	// logEvery is the minimum interval between progress lines if the output is not a terminal.
 	logEvery = 2 * time.Second
 )
 
-// await looks at the cluster until nothing remains or --wait is over, and returns what it saw last.
+// await polls the cluster until no work remains or --wait has expired, and returns the last view.
 func (r adminRun) await(ctx context.Context, remains func(clusterView) backlog) (clusterView, error) {
 	p := waitProgress{line: cli.NewStatusLine(r.errs)}
 	defer p.line.Clear()
@@ -114,13 +114,13 @@ func (r adminRun) await(ctx context.Context, remains func(clusterView) backlog) 
 // A waitProgress shows how a backlog shrinks.
 type waitProgress struct {
 	line    *cli.StatusLine
-	total   int // the most replicas that were to move
+	total   int // the largest backlog of replicas so far
 	shown   string
 	shownAt time.Time
-	printed []string // reasons of obstacles
+	printed []string // the obstacles that were already printed, by their reasons
 }
 
-// show tells of each obstacle once, in a line that stays.
+// show updates the status line. It also prints each new obstacle once, on a permanent line.
 func (p *waitProgress) show(b backlog, obstacles []status.Obstacle) {
 	for _, o := range obstacles {
 		if !slices.Contains(p.printed, o.Reason) {
@@ -140,7 +140,7 @@ func (p *waitProgress) show(b backlog, obstacles []status.Obstacle) {
 	}
 }
 
-// untilPlaced returns what remains until each group is where it belongs.
+// untilPlaced returns what remains until all replicas are on their assigned nodes.
 func (v clusterView) untilPlaced() (b backlog) {
 	for p, owners := range v.Owners {
 		b.replicas += max(len(ring.Without(v.Goal.Owners[p], owners)), len(ring.Without(owners, v.Goal.Owners[p])))
@@ -161,8 +161,8 @@ func (v clusterView) untilPlaced() (b backlog) {
 	return b
 }
 
-// untilVacated returns what remains until nodes that are draining hold nothing, or nodes that are being
-// removed are no members.
+// untilVacated returns what remains until draining nodes hold no replicas, or until nodes that are being removed have
+// left the cluster.
 func (v clusterView) untilVacated(nodes []ring.NodeID, state ring.State) (b backlog) {
 	held := v.Held()
 	for _, id := range nodes {
@@ -178,9 +178,9 @@ func (v clusterView) untilVacated(nodes []ring.NodeID, state ring.State) (b back
 	return b
 }
 
-// untilReplicated returns what remains until no group is short of owners, and the affected groups have a
-// working replica on each owner. Shortness is checked for all groups, because a repeated command cannot
-// know any more which groups a removed node held.
+// untilReplicated returns what remains until every group has its full number of replicas, and all replicas of the
+// affected groups work. The number is checked for every group, because a repeated command no longer knows which groups
+// a removed node held.
 func (v clusterView) untilReplicated(affected func(p int) bool) (b backlog) {
 	short := v.GroupsWhere(func(p int) bool {
 		missing := len(v.Goal.OwnersOf(p)) - len(v.OwnersOf(p))
@@ -206,12 +206,13 @@ func (v clusterView) untilReplicated(affected func(p int) bool) (b backlog) {
 
 func anyGroup(int) bool { return true }
 
-// untilComplete returns what remains until each group is where it belongs, with all its replicas.
+// untilComplete returns what remains until all replicas are on their assigned nodes and work.
 func (v clusterView) untilComplete() backlog {
 	return cmp.Or(v.untilPlaced(), v.untilReplicated(anyGroup))
 }
 
-// untilSettled returns what remains until the controller has nothing to do, and so many nodes are up.
+// untilSettled returns what remains until the controller has nothing to do, and at least the expected number of nodes
+// are up.
 func (v clusterView) untilSettled(expected int) backlog {
 	if b := cmp.Or(v.untilPlaced(), v.untilResized()); b != (backlog{}) {
 		return b

@@ -24,7 +24,7 @@ func Commands() []*cobra.Command {
 	return []*cobra.Command{newBench()}
 }
 
-// benchFlags are the flags of bench itself.
+// benchFlags are the flags of bench without a subcommand.
 type benchFlags struct {
 	bench.Throughput
 	common                    clusterFlags
@@ -223,7 +223,7 @@ func (f *clusterFlags) addCommon(cmd *cobra.Command) {
 	f.tls.Add(flags, "of the client and the benchmark's nodes")
 }
 
-// secure reads the TLS files. Servers that do not ask for a certificate need only --tls-ca.
+// secure loads the TLS files. Servers that do not ask for a client certificate need only --tls-ca.
 func (f *clusterFlags) secure() (err error) {
 	f.TLSFlags = f.tls.Arguments()
 	f.TLS, err = f.tls.LoadRedis()
@@ -236,21 +236,21 @@ func (f *clusterFlags) run(validate func() error, measure func(ctx context.Conte
 		if err := cmp.Or(validate(), f.secure()); err != nil {
 			return cli.Usage(err)
 		}
-		// However it ends, it has to end the nodes that it started: they ignore these signals.
+		// The benchmark must stop its nodes however it ends. Nodes ignore SIGHUP and SIGPIPE, so they would outlive it.
 		ctx, stop := cli.UntilHangup(cmd.Context())
 		defer stop()
 		defer cli.IgnoreBrokenPipes()()
 		ctx, cancel := context.WithCancelCause(ctx)
 		defer cancel(nil)
 		if err := measure(ctx, cancelingWriter{cmd.OutOrStdout(), cancel}, cmd.ErrOrStderr()); err != nil {
-			return cmp.Or(context.Cause(ctx), err) // a signal closes connections, which is no news
+			return cmp.Or(context.Cause(ctx), err) // after a signal, report the signal and not the closed connections
 		}
 		return nil
 	}
 }
 
-// A cancelingWriter ends a context when a write fails. SIGPIPE cannot tell that nobody reads the
-// output any more: a write to a closed socket raises it too.
+// A cancelingWriter cancels a context when a write fails. SIGPIPE is no proof that the output is closed, because a
+// write to a closed socket raises it too.
 type cancelingWriter struct {
 	io.Writer
 	cancel context.CancelCauseFunc

@@ -41,7 +41,7 @@ func JSONLines[T any](t *testing.T, out string) (all []T) {
 	return all
 }
 
-// SecretFile writes a new file with these lines.
+// SecretFile writes lines to a new temporary file, and returns its path.
 func SecretFile(t *testing.T, lines ...string) string {
 	path := filepath.Join(t.TempDir(), "secret")
 	WriteLines(t, path, lines...)

@@ -13,14 +13,16 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// A FakeCluster answers for nodes that do not exist. Nodes without a status are down.
+// A FakeCluster answers status requests for nodes that do not exist. A node without an entry in Answers is down.
 type FakeCluster struct {
 	Layout  ring.Map
 	Answers map[ring.NodeID]wire.NodeStatus
 }
 
+// Map returns the cluster map.
 func (c FakeCluster) Map() wire.ClusterMap { return wire.ClusterMap{Map: c.Layout} }
 
+// Status returns a node's entry in Answers.
 func (c FakeCluster) Status(_ context.Context, id actors.NodeID) (wire.NodeStatus, error) {
 	s, up := c.Answers[ring.NodeID(id)]
 	if !up {
@@ -29,8 +31,9 @@ func (c FakeCluster) Status(_ context.Context, id actors.NodeID) (wire.NodeStatu
 	return s, nil
 }
 
-// NewLinkedCluster has one partition on nodes 1 to 3, and node 1 as its leader and master. Node 2 does not hear node 3.
-// If there are more nodes, the last is distant, and the link between nodes 1 and 4 is cut.
+// NewLinkedCluster returns a cluster with faulty links. It has one partition on nodes 1 to 3, and node 1 is its leader
+// and the Sentinel master. Node 2 does not hear node 3. If there are more nodes, the last has long round trips, and the
+// link between nodes 1 and 4 is cut.
 func NewLinkedCluster(nodes ring.NodeID) FakeCluster {
 	c := FakeCluster{Answers: map[ring.NodeID]wire.NodeStatus{}, Layout: ring.Map{
 		Name: "linked", Replicas: 3, Settings: ring.Settings{Replicas: 3}, Owners: [][]ring.NodeID{{1, 2, 3}}, SentinelMaster: 1,

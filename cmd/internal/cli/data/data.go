@@ -20,7 +20,7 @@ func Commands() []*cobra.Command {
 	return []*cobra.Command{newGet(), newPut(), newDel(), newIncr(), newCas()}
 }
 
-// A verb is a command that does one thing with a client.
+// A keyCommand describes a subcommand that runs one operation on a key.
 type keyCommand struct {
 	use, short, long string
 	args             cobra.PositionalArgs
@@ -41,7 +41,7 @@ func (v keyCommand) command() *cobra.Command {
 	return cmd
 }
 
-// errAbsent ends a verb that found no key.
+// errAbsent is the error of a subcommand whose key does not exist.
 var errAbsent = errors.New("no such key")
 
 func newDel() *cobra.Command {
@@ -132,7 +132,7 @@ func get(ctx context.Context, c *client.Client, key string, out io.Writer) error
 	return err
 }
 
-// getFile writes the whole value to a file, or leaves what is there as it is.
+// getFile writes a value to a file. After a failure, an existing file is unchanged.
 func getFile(ctx context.Context, c *client.Client, key, path string) error {
 	part, err := os.Create(path + ".part")
 	if err != nil {
@@ -198,7 +198,7 @@ func putFile(ctx context.Context, c *client.Client, key, path string) error {
 	return upload(ctx, c, key, in)
 }
 
-// upload says how far it came: so much of the value is there.
+// upload stores the content of in at a key. Its error reports how much of the value was written.
 func upload(ctx context.Context, c *client.Client, key string, in io.Reader) error {
 	size, err := c.Upload(ctx, key, in)
 	if err != nil && size > 0 {

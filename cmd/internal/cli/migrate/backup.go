@@ -200,7 +200,7 @@ func readUsers(ctx context.Context, cluster *router.Client, secret *router.Secre
 	return file.Text, true
 }
 
-// record tells the cluster of the backup, for its metric and its status page.
+// record stores the time of the backup in the cluster, for its metric and its status page.
 func (f *backupFlags) record(ctx context.Context, cluster *router.Client, report *backupReport) {
 	if report.Level < directory.BackupLevel {
 		return

@@ -22,10 +22,10 @@ import (
 // target as it was.
 type backupTarget struct {
 	file   *os.File
-	dir    string    // of that file
-	path   string    // as it was given; empty for a dated name in dir
+	dir    string    // the directory of the temporary file
+	path   string    // the target from the command line; empty for a dated name in dir
 	real   string    // path without symbolic links, if the file is renamed to it
-	stream io.Writer // gets a copy of the file, or is nil if the file is renamed
+	stream io.Writer // receives a copy of the temporary file; nil if that file is renamed instead
 	device *os.File  // the stream, unless that is standard output
 }
 
@@ -69,7 +69,7 @@ func (t *backupTarget) locate(info fs.FileInfo, stdout io.Writer) error {
 	default:
 		flags := os.O_WRONLY
 		if info != nil && info.Mode().IsRegular() {
-			flags |= os.O_APPEND // the shell has emptied it, unless it was told to append
+			flags |= os.O_APPEND // with >, the shell has truncated it; with >>, its content must stay
 		}
 		t.device, err = os.OpenFile(t.path, flags, 0)
 		t.stream = t.device
@@ -159,7 +159,7 @@ func (t *backupTarget) name(began time.Time) string {
 	return cmp.Or(t.path, datedPath(t.dir, began))
 }
 
-// metadata returns the default of --metadata.
+// metadata returns the default of --metadata, which is empty for a stream.
 func (t *backupTarget) metadata(name string) string {
 	if t.stream != nil {
 		return ""
@@ -167,7 +167,7 @@ func (t *backupTarget) metadata(name string) string {
 	return name
 }
 
-// commit delivers the complete file.
+// commit renames the complete file to the target, or copies it to the stream.
 func (t *backupTarget) commit(ctx context.Context, name string) error {
 	if t.stream == nil {
 		path := cmp.Or(t.real, name)
@@ -189,7 +189,8 @@ func (t *backupTarget) discard() {
 	os.Remove(t.file.Name())
 }
 
-// saveMetadata writes the settings and the users. If the users are not known, those of an earlier backup stay.
+// saveMetadata writes the settings and the users. If the users could not be read, it keeps an earlier backup's users
+// file.
 func saveMetadata(prefix string, report *backupReport, users []byte, known bool) error {
 	settings, err := json.MarshalIndent(report, "", "  ")
 	if err == nil {

@@ -11,11 +11,12 @@ import (
 	"github.com/understudy-kv/understudy/kv/backup"
 )
 
-// partialPrefix begins the name of a file that is being written. Its process holds a lock on it, which tells it from
-// a file that a killed process has left.
+// partialPrefix begins the name of a file that is being written. The writing process holds a lock on the file, which
+// distinguishes it from a file that a killed process has left.
 const partialPrefix = ".understudy-backup-"
 
-// abandonedAfter is the time without a write after which a partial file is removed where files cannot be locked.
+// abandonedAfter applies on file systems without locks. There, a partial file is removed after this time without a
+// write.
 const abandonedAfter = 24 * time.Hour
 
 // createPartial returns a new partial file in dir, which only its owner can read. It first removes the abandoned ones.
@@ -71,7 +72,7 @@ func replaceWith(partial *os.File, path string) error {
 	if err := os.Rename(partial.Name(), path); err != nil {
 		return err
 	}
-	if err := partial.Close(); err != nil { // only now, because that ends the lock
+	if err := partial.Close(); err != nil { // closing releases the lock, so it comes after the rename
 		return err
 	}
 	dir, err := os.Open(filepath.Dir(path))

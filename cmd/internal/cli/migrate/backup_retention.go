@@ -21,7 +21,8 @@ func datedPath(dir string, t time.Time) string {
 	return filepath.Join(dir, t.UTC().Format(datedBackup))
 }
 
-// awaitNewName waits for the next second if a backup in dir has the name of this one, so that it is not replaced.
+// awaitNewName waits for the next second if dir has a backup that is named after the current second, so that it is not
+// replaced.
 func awaitNewName(ctx context.Context, dir string) {
 	now := time.Now()
 	if _, err := os.Lstat(datedPath(dir, now)); err != nil {
@@ -55,7 +56,8 @@ func sizeOfBackup(path string) backupSize {
 	return size
 }
 
-// dwarfs reports whether so much less is in a later backup that data may have been deleted by mistake.
+// dwarfs reports whether s is more than twice as large as a later backup, which suggests that data was deleted by
+// mistake.
 func (s backupSize) dwarfs(later backupSize) bool {
 	return s.keys > 2*later.keys || s.bytes > 2*later.bytes
 }
@@ -67,9 +69,9 @@ func (s backupSize) String() string {
 	return importer.Count(s.keys, "key") + " in " + fileSize(s.bytes)
 }
 
-// removeOldBackups removes the dated backups in a directory, except for the new one in the report and the newest
-// others, keep in all. It also spares a backup that dwarfs all later ones, and the newest one with users if the
-// users could not be read this time. It adds the removed files and the warnings to the report.
+// removeOldBackups removes the oldest dated backups in a directory until keep remain, counting the new backup in the
+// report. It never removes a backup that is much larger than all later ones. If the users could not be read this time,
+// it also keeps the newest backup that has users. It adds the removed files and any warnings to the report.
 func removeOldBackups(dir string, keep int, usersKnown bool, report *backupReport) error {
 	older, err := listOlderBackups(dir, report.File)
 	if err != nil {

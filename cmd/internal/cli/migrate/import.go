@@ -28,7 +28,7 @@ type importFlags struct {
 	check, replace, once, scan, json bool
 	users                            string
 	databases, patterns              []string
-	passwordFile, ca, cert, key      string // of the source
+	passwordFile, ca, cert, key      string // the credentials for the source
 }
 
 func newImport() *cobra.Command {
@@ -171,8 +171,8 @@ func (f *importFlags) importUsers(ctx context.Context, im *importer.Importer, c 
 	return nil
 }
 
-// hasOwnPassword reports whether the node that the client has reached has a password for the default user. Without an
-// answer, it assumes so.
+// hasOwnPassword reports whether the client's first node has a password for the default user. It returns true if the
+// node does not answer.
 func hasOwnPassword(ctx context.Context, c *client.Client) bool {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
@@ -205,7 +205,8 @@ func (f *importFlags) checkCombination(sources []string) error {
 
 func (f *importFlags) isSelective() bool { return len(f.databases) > 0 || len(f.patterns) > 0 }
 
-// selection refuses empty values, which an unset shell variable produces.
+// selection returns the keys that --db and --match select. It rejects empty values, which an unset shell variable
+// produces.
 func (f *importFlags) selection(cmd *cobra.Command) (s importer.Selection, err error) {
 	if cmd.Flags().Changed("db") && len(f.databases) == 0 {
 		return s, errors.New("--db is empty; give the number of a database, such as --db 2")
@@ -227,7 +228,7 @@ func (f *importFlags) selection(cmd *cobra.Command) (s importer.Selection, err e
 	return s, nil
 }
 
-// judge returns an error if an import has stopped following a source too early.
+// checkFollowed returns an error if an import has stopped following a source too early.
 func (f *importFlags) checkFollowed(r importer.Report, hungUp bool) error {
 	switch {
 	case r.Followed == nil:
@@ -236,7 +237,7 @@ func (f *importFlags) checkFollowed(r importer.Report, hungUp bool) error {
 		return errors.New("the source was still receiving writes, so its latest writes are missing; stop the writers before an import with --once")
 	case r.Followed.StillWritten:
 		return fmt.Errorf("%w while Redis was still receiving writes, so its latest writes are missing", importer.ErrInterrupted)
-	case hungUp && !f.once: // nobody has stopped the writers, so a quiet second means nothing
+	case hungUp && !f.once: // a hangup is not a switch-over, so the writers are probably still running
 		return fmt.Errorf("%w by SIGHUP, so the writes that Redis has received since then are missing", importer.ErrInterrupted)
 	case !r.Followed.CaughtUp:
 		return errors.New("some keys kept changing while they were copied again, so they may be outdated")
@@ -244,7 +245,7 @@ func (f *importFlags) checkFollowed(r importer.Report, hungUp bool) error {
 	return nil
 }
 
-// withOutcome adds to a failure what has been written, and how to continue.
+// withOutcome extends an error with what was written before it, and with advice on how to continue.
 func (f *importFlags) withOutcome(r importer.Report, err error) error {
 	_, refused := errors.AsType[*importer.NotEmptyError](err)
 	undo := "run FLUSHALL on the cluster"

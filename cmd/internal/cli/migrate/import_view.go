@@ -20,14 +20,14 @@ type importResult struct {
 	Check   bool    `json:"check"`
 	Users   int     `json:"users"`
 	Seconds float64 `json:"seconds"`
-	// Complete says that nothing has failed and nothing was left out.
+	// Complete is true if nothing has failed and nothing was left out.
 	Complete bool   `json:"complete"`
 	Error    string `json:"error,omitempty"`
 
 	usersOnly, selective bool
 }
 
-// shownNames is how many omitted items of each kind are named outside of JSON.
+// shownNames is how many omitted items of each kind the text output names.
 const shownNames = 10
 
 func (r importResult) print(out io.Writer) error {
@@ -195,7 +195,7 @@ func (p *importProgress) notify(message string) {
 	defer p.mu.Unlock()
 	p.line.Clear()
 	if p.json {
-		_ = json.NewEncoder(p.errs).Encode(map[string]string{"message": message}) // progress is not worth a failure
+		_ = json.NewEncoder(p.errs).Encode(map[string]string{"message": message}) // an error here must not fail the import
 	} else {
 		fmt.Fprintln(p.errs, message)
 	}
@@ -220,7 +220,7 @@ func (p *importProgress) show(now importer.Progress) {
 	}
 	p.state, p.printed = state, time.Now()
 	if p.json {
-		_ = json.NewEncoder(p.errs).Encode(now) // progress is not worth a failure
+		_ = json.NewEncoder(p.errs).Encode(now) // an error here must not fail the import
 	} else {
 		fmt.Fprintln(p.errs, describeProgress(now))
 	}

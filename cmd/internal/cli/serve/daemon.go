@@ -18,8 +18,8 @@ import (
 	"github.com/understudy-kv/understudy/cmd/internal/cli"
 )
 
-// asServer runs a verb that serves until it is told to end. Output that is read slowly, or
-// not at all any more, ends a command, but no server.
+// asServer runs a subcommand that serves until it receives a signal. Unlike other subcommands, a server keeps running
+// when its output is closed or is read slowly.
 func asServer(cmd *cobra.Command, serve func(ctx context.Context, out, errs io.Writer) error) error {
 	defer cli.IgnoreBrokenPipes()()
 	out, errs := newAsyncWriter(cmd.OutOrStdout()), newAsyncWriter(cmd.ErrOrStderr())
@@ -30,40 +30,40 @@ func asServer(cmd *cobra.Command, serve func(ctx context.Context, out, errs io.W
 		return nil
 	}
 	exit := cli.AsExit(err)
-	exit.Print(errs) // here, since to write it directly may take for ever
+	exit.Print(errs) // a direct write by the caller could block forever
 	return &cli.ExitError{Code: exit.Code}
 }
 
-// ignoreHangup lets SIGHUP change nothing, until stop is called.
+// ignoreHangup ignores SIGHUP until stop is called.
 func ignoreHangup() (stop func()) {
 	hangups := make(chan os.Signal, 1) // never read
 	signal.Notify(hangups, syscall.SIGHUP)
 	return func() { signal.Stop(hangups) }
 }
 
-// hasTerminal reports whether a terminal controls the process.
+// hasTerminal reports whether the process has a controlling terminal.
 func hasTerminal() bool {
 	terminal, err := os.Open("/dev/tty")
 	return err == nil && terminal.Close() == nil
 }
 
 const (
-	// asyncLines is how many lines may wait to be written; more are lost. Nodes must not
-	// wait for the reader of their log.
+	// asyncLines is the number of lines that can be queued. Further lines are dropped, because a node must not wait for
+	// the reader of its log.
 	asyncLines = 4096
-	// flushTime is how long the end of a server waits until what it said is taken.
+	// flushTime is how long an exiting server waits for its queued lines to be written.
 	flushTime = time.Second
 )
 
-// An asyncWriter passes on what a server says, in a goroutine of its own: its reader may be
-// slow, stuck or gone. A failed write is not the last: a collector may come back.
+// An asyncWriter writes a server's output in a separate goroutine, because the reader may be slow, stuck or gone. It
+// continues after a failed write, since a log collector may come back.
 type asyncWriter struct {
 	to    io.Writer
 	ended chan struct{}
 
 	mu    sync.Mutex  // held while a line is added
-	lines chan []byte // nil ends it
-	lost  int         // behind those that wait
+	lines chan []byte // a nil line stops the goroutine
+	lost  int         // lines dropped since the last queued line
 }
 
 func newAsyncWriter(to io.Writer) *asyncWriter {
@@ -78,7 +78,7 @@ func (o *asyncWriter) run() {
 		if line == nil {
 			return
 		}
-		_, _ = o.to.Write(line) // an error could only be reported here
+		_, _ = o.to.Write(line) // there is no other place to report an error
 	}
 }
 
@@ -86,7 +86,7 @@ func (o *asyncWriter) run() {
 func (o *asyncWriter) Write(line []byte) (int, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if room := cap(o.lines) - len(o.lines); room < 2 { // one is for the gap
+	if room := cap(o.lines) - len(o.lines); room < 2 { // one slot is reserved for the notice about dropped lines
 		o.lost++
 		return len(line), nil
 	}
@@ -102,8 +102,7 @@ func (o *asyncWriter) reportLost() {
 	}
 }
 
-// close ends the writer, which is not written to any more, once all has been taken, or time
-// is up.
+// close waits until all queued lines are written, or for at most flushTime. The writer must not be used afterwards.
 func (o *asyncWriter) close() {
 	go func() {
 		o.mu.Lock()
@@ -117,7 +116,7 @@ func (o *asyncWriter) close() {
 	}
 }
 
-// logFlags say what a node tells people, and how.
+// logFlags set the level and format of a node's log.
 type logFlags struct {
 	level  string
 	format string

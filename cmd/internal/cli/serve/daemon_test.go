@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 )
 
-// TestOutputLost says more than an asyncWriter keeps while its reader is stuck.
+// TestOutputLost writes more lines than an asyncWriter can queue while its reader is stuck.
 func TestOutputLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const line = "a line of a log\n"

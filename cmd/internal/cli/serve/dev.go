@@ -18,7 +18,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/server/metrics"
 )
 
-// devFlags say what cluster to run on this machine.
+// devFlags are the flags of dev.
 type devFlags struct {
 	nodes       int
 	port        int
@@ -81,11 +81,11 @@ which must be valid for 127.0.0.1.`,
 	f.settings.add(flags)
 	f.tls.add(flags)
 	f.secret.Add(flags)
-	f.log.add(flags, "error") // its nodes come up one by one, and warn of each other until they have
+	f.log.add(flags, "error") // the nodes start one by one, and would warn that the others are unreachable
 	return cmd
 }
 
-// validate refuses what [server.StartLocal] would take for a default.
+// validate rejects zero values, which [server.StartLocal] would silently replace with defaults.
 func (f devFlags) validate() error {
 	switch {
 	case f.nodes == 0:

@@ -21,7 +21,7 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// initFlags say what cluster to found.
+// initFlags are the flags of init.
 type initFlags struct {
 	memberFlags
 	partitions int
@@ -76,7 +76,7 @@ two such commands run at the same time, one of them fails.`,
 	return cmd
 }
 
-// validate refuses what [server.Init] would take for a default.
+// validate rejects zero values, which [server.Init] would silently replace with defaults.
 func (f initFlags) validate(given func(flag string) bool) error {
 	switch {
 	case len(f.seeds) > 0 && !given("expect"):

@@ -15,8 +15,8 @@ import (
 	"github.com/understudy-kv/understudy/cmd/internal/cli"
 )
 
-// A restart without flags must not take away a node's protection. So serve keeps the flags that protect a node in a
-// note in the data directory, by their names. The note has only paths, never a secret. It leaves out --secret-optional,
+// A restart without flags must not take away a node's protection. So serve stores the flags that protect a node in the
+// data directory, in a file of this name. The file holds only paths, never a secret. It leaves out --secret-optional,
 // because omitting that flag is how a node starts to require the secret.
 const settingsNote = "settings"
 
@@ -110,8 +110,8 @@ func (f *serveFlags) complete(previous map[string]string) error {
 	return nil
 }
 
-// checkReadableAgain returns why a path no longer leads to the file of the previous start. Pipes and file descriptors
-// are how a secret is passed by value, and they belong to one process.
+// checkReadableAgain returns an error if a path no longer leads to the file of the previous start. That is always so
+// for a pipe or a file descriptor, because it belongs to one process.
 func checkReadableAgain(path string) error {
 	const transient = "was a pipe or a file descriptor, and cannot be read again"
 	if path == "/dev/stdin" || strings.HasPrefix(path, "/dev/fd/") || strings.HasPrefix(path, "/proc/") {

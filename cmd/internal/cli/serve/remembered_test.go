@@ -17,7 +17,8 @@ import (
 	"github.com/understudy-kv/understudy/cmd/internal/cli/clitest"
 )
 
-// recallAndRecord does what serve does with its settings. It returns them as text, or the error.
+// recallAndRecord loads and stores the remembered settings as serve does. It returns the resulting settings, or the
+// error, as text.
 func recallAndRecord(dir, args string, beforeRecord func()) string {
 	var f serveFlags
 	flags := pflag.NewFlagSet("", pflag.ContinueOnError)

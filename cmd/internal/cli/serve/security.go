@@ -11,7 +11,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/server"
 )
 
-// nodeTLSFlags are those of a node, which also serves Redis clients.
+// nodeTLSFlags add the policy for the certificates of Redis clients to the TLS flags.
 type nodeTLSFlags struct {
 	cli.TLSFlags
 	clients string
@@ -25,7 +25,7 @@ func (f *nodeTLSFlags) add(flags *pflag.FlagSet) {
 		"whether Redis clients must present a certificate: yes, optional or no; nodes and Go clients always must")
 }
 
-// explainTLS says what commands need to reach a node with these flags.
+// explainTLS prints the TLS flags that clients need to connect to a dev cluster.
 func explainTLS(out io.Writer, f cli.TLSFlags) {
 	if f != (cli.TLSFlags{}) {
 		fmt.Fprintf(out, "\nwith TLS: redis-cli … --tls --cacert %s --cert %s --key %s\n          understudy … %s\n",
@@ -33,7 +33,7 @@ func explainTLS(out io.Writer, f cli.TLSFlags) {
 	}
 }
 
-// explainSecret says what clients need to reach a dev cluster with these flags.
+// explainSecret prints how clients pass the secret to a dev cluster.
 func explainSecret(out io.Writer, f cli.SecretFlags) {
 	if f.File != "" {
 		fmt.Fprintf(out, "\nwith the secret: understudy … --secret-file %s\n"+

@@ -20,7 +20,7 @@ func Commands() []*cobra.Command {
 	return []*cobra.Command{newDev(), newInit(), newServe()}
 }
 
-// serveFlags say which node to run.
+// serveFlags are the flags of serve.
 type serveFlags struct {
 	memberFlags
 	members     []string
@@ -92,7 +92,7 @@ either way, but failover is slower. The node ignores SIGHUP and a closed standar
 		Args: cli.Exactly(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return asServer(cmd, func(ctx context.Context, out, errs io.Writer) error {
-				defer ignoreHangup()() // of a terminal, or sent after log rotation
+				defer ignoreHangup()() // from a closed terminal, or from log rotation
 				return serve(ctx, f, out, errs)
 			})
 		},
@@ -131,7 +131,7 @@ func (f *serveFlags) add(flags *pflag.FlagSet) {
 		"copy, so that a service manager can stop restarting it")
 }
 
-// memberFlags are what init and serve have in common, so that both run with the same environment.
+// memberFlags are the flags that init and serve share, so that both can run with the same environment.
 type memberFlags struct {
 	data    string
 	cluster string

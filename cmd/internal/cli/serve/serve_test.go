@@ -20,7 +20,7 @@ func understudy(t *testing.T, args ...string) (code int, out, errs string) {
 	return clitest.Run(t, clitest.Root(Commands()...), args...)
 }
 
-// Variables come from files, which have line ends.
+// Variables often come from files, so they may contain spaces and line ends.
 func TestMembersWithSpaces(t *testing.T) {
 	t.Setenv("UNDERSTUDY_MEMBERS", " 1=[fd00::1]:7100/[fd00::1]:7000,\n 2=db-2.example:7100/db_2:7000,\r\n")
 	cmd := newServe()
@@ -76,7 +76,7 @@ func TestJoinWrongUse(t *testing.T) {
 
 func TestHTTPPortOfMember(t *testing.T) {
 	for _, arguments := range [][]string{
-		{"dev", "--port", "7300", "--http", "127.0.0.1:7398"}, // the third is 7400
+		{"dev", "--port", "7300", "--http", "127.0.0.1:7398"}, // the peer ports begin at 7400, which the third node would use for HTTP
 		{"serve", "--node", "1", "--members", "1=127.0.0.1:7100/127.0.0.1:7000", "--data-dir", t.TempDir(), "--http", "127.0.0.1:7000"},
 		{"serve", "--node", "1", "--members", "1=a:7100/a:7000", "--data-dir", t.TempDir(), "--listen", "127.0.0.1:7300", "--http", "127.0.0.1:7300"},
 	} {

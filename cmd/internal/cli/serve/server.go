@@ -58,8 +58,8 @@ func isRetired(err error, dir string) bool {
 	return errors.Is(err, server.ErrRemoved) || (err != nil && node.CheckUsable(disk.Sealed(dir), 0) != nil)
 }
 
-// config returns the configuration that the flags describe. Without --members, their defaults say nothing about the
-// cluster.
+// config returns the configuration that the flags describe. It passes on --cluster and --partitions only if they are
+// given, because their defaults apply only with --members.
 func (f serveFlags) config() (server.Config, error) {
 	c := server.Config{
 		DataDir: f.data, Addr: f.self.Address, RedisAddr: f.self.Redis, ListenAddr: f.listen, RedisListenAddr: f.redis,
@@ -117,7 +117,7 @@ func checkPartitions(n int) error {
 	return nil
 }
 
-// validate checks the sizes in MiB, and refuses times that [server.Tuning] would take for a default.
+// validate checks the sizes in MiB, and rejects zero durations, which [server.Tuning] would replace with defaults.
 func (s settings) validate() error {
 	switch {
 	case s.heartbeat == 0:
@@ -149,7 +149,7 @@ func (s settings) tuning() server.Tuning {
 
 const noHTTP = "off"
 
-// httpFlags say where a node serves health checks and metrics. The zero value is nowhere.
+// httpFlags set the address at which a node serves health checks and metrics. The zero value turns HTTP off.
 type httpFlags struct {
 	address string
 	flag    *pflag.Flag

@@ -13,14 +13,14 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// settings are what may be tuned about a node. Sizes are in MiB.
+// settings are the flags that tune a node. Sizes are in MiB.
 type settings struct {
 	leases     bool
 	drift      float64
 	election   time.Duration
 	heartbeat  time.Duration
 	snapshots  int
-	rate       int // a second
+	rate       int // MiB per second
 	generation int
 	maxMemory  memorySize
 	password   cli.PasswordPath
@@ -32,7 +32,7 @@ type settings struct {
 const electionUsage = "time without a leader before a partition starts an election, randomized up to twice this value; must be the same on " +
 	"all nodes"
 
-// defaults are the settings of a node that is told none.
+// defaults returns the settings of a node that is started without flags.
 func defaults() settings {
 	c := node.Default(ring.Map{})
 	return settings{

@@ -29,7 +29,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// chaosFlags say which plans to run on real processes, and what to write about them.
+// chaosFlags are the flags of chaos.
 type chaosFlags struct {
 	planFlags
 	seeds     int
@@ -114,13 +114,13 @@ type chaosCampaign struct {
 	line      *cli.StatusLine
 
 	work    campaign.Work
-	saved   map[int]plan.Plan // by their place among the scenarios
+	saved   map[int]plan.Plan // plans from files, by their index in work.Scenarios
 	binary  string
 	summary *chaos.Summary
-	shown   *chaos.Result // the run whose page is in the file of --html
+	shown   *chaos.Result // the run whose page was written to the --html file
 }
 
-// prepare finds everything that can be wrong before any node starts.
+// prepare validates the flags and loads the scenarios, so that usage errors are reported before any node starts.
 func (c *chaosCampaign) prepare(ctx context.Context, flags *pflag.FlagSet, names []string) (err error) {
 	switch {
 	case c.budget < 0:
@@ -175,11 +175,11 @@ func (c *chaosCampaign) load(flags *pflag.FlagSet, name string) error {
 	}
 	s := campaign.Scenario{Name: name}
 	if drawn {
-		vary, _ := c.read()                // checked by plan
-		s.Scenario, _ = library.Find(name) // likewise
+		vary, _ := c.read()                // plan has validated the flags
+		s.Scenario, _ = library.Find(name) // plan has found the scenario
 		vary(&s.Scenario)
 		if c.seeds != 1 && c.nodes == 0 {
-			p.Cluster.Nodes = max(p.Cluster.Nodes, s.Cluster.Nodes.Max) // which another seed may draw
+			p.Cluster.Nodes = max(p.Cluster.Nodes, s.Cluster.Nodes.Max) // another seed may draw the maximum
 		}
 	} else {
 		c.saved[len(c.work.Scenarios)] = p
@@ -270,7 +270,7 @@ func (c *chaosCampaign) run(ctx context.Context) error {
 	return exitOf(c.summary.Summary, failed)
 }
 
-// runOne carries out one plan and reports its result.
+// runOne runs one plan and reports its result.
 func (c *chaosCampaign) runOne(ctx context.Context, run campaign.Run) error {
 	p, saved := c.saved[run.Scenario]
 	if !saved {

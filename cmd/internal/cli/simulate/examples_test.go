@@ -50,7 +50,7 @@ func TestExamplePods(t *testing.T) {
 	})
 }
 
-// What is the same when it is tried again is not tried again; what hangs on the machine is.
+// The job must not retry deterministic failures, which would only fail again.
 func TestExamplePodRetries(t *testing.T) {
 	var job struct {
 		Spec struct {
@@ -117,8 +117,7 @@ func readExample(t *testing.T, name string, to any) {
 	}
 }
 
-// checkShards wants so many commands, each of which the program understands, to be the
-// shards of one campaign.
+// checkShards checks that the commands for the indexes 0 to n-1 are valid, and are the n shards of one campaign.
 func checkShards(t *testing.T, n int, command func(index int) []string) {
 	t.Helper()
 	if n < 2 {
@@ -132,7 +131,7 @@ func checkShards(t *testing.T, n int, command func(index int) []string) {
 	}
 }
 
-// understood returns the shard of a command line, or what the program says against it.
+// parseShard returns the shard that a 'sim run' command line selects, or its usage error.
 func parseShard(line []string) (campaign.Shard, error) {
 	root := clitest.Root(Commands()...)
 	cmd, _, err := root.Find(line[1:])

@@ -131,7 +131,7 @@ func printScenarioGroups(out io.Writer) {
 // claimWidth leaves room for the names of scenarios in a terminal of 80 columns.
 const claimWidth = 58
 
-// folded divides a text into lines of at most so many bytes, unless a word is longer.
+// folded wraps a text into lines of at most width bytes. A longer word gets its own line.
 func folded(text string, width int) (lines []string) {
 	line := ""
 	for _, word := range strings.Fields(text) {

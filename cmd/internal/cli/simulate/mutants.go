@@ -18,7 +18,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/mutants"
 )
 
-// mutantFlags say which mutants to hunt, and how.
+// mutantFlags are the flags of sim mutants.
 type mutantFlags struct {
 	mutants.Hunt
 	source  string
@@ -148,7 +148,7 @@ func simMutants(cmd *cobra.Command, ids []string, f mutantFlags) (err error) {
 	return nil
 }
 
-// tellMutant prints what became of a mutant.
+// printMutant prints the result of testing a mutant.
 func printMutant(out io.Writer, m mutants.Mutant, f mutants.Find, right bool) {
 	fate := "ESCAPED"
 	switch {
@@ -171,8 +171,7 @@ func printMutant(out io.Writer, m mutants.Mutant, f mutants.Find, right bool) {
 	}
 }
 
-// listMutants prints a line for each mutant: what it plants, where it is hunted and what is
-// expected to catch it.
+// listMutants prints each mutant's bug, its scenarios, and the checks that should catch it.
 func listMutants(out io.Writer, all []mutants.Mutant) {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	defer w.Flush()

@@ -14,8 +14,8 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// aTree is a source tree whose program says of each campaign that it has failed in the way
-// that a constant tells, and can make no plan smaller.
+// aTree is a fake source tree. Its program reports the constant failure as the result of every campaign, and its shrink
+// returns the plan unchanged.
 var aTree = map[string]string{
 	"go.mod": "module tree\n\ngo 1.24\n",
 	"cmd/understudy/main.go": `package main
@@ -66,7 +66,7 @@ func TestMutants(t *testing.T) {
 	crash := plan.Draw(calm, 1)
 	crash.Strikes = []plan.Strike{{Kind: plan.Crash}}
 	aTree["plan.yaml"] = string(crash.Encode())
-	for name, text := range aTree { // any order: each is written by itself
+	for name, text := range aTree {
 		file := filepath.Join(root, name)
 		if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
 			t.Fatal(err)
@@ -121,7 +121,7 @@ func TestMutantsWrongUse(t *testing.T) {
 }
 
 func TestMutantsList(t *testing.T) {
-	for _, verb := range []string{"mutants", "zoo"} { // the second was its name once
+	for _, verb := range []string{"mutants", "zoo"} { // zoo is the earlier name
 		code, out, errs := understudy(t, "sim", verb, "--source", "../../../..", "--list", "C1", "M02")
 		lines := strings.Split(out, "\n")
 		if code != cli.ExitOK || len(lines) != 4 || !strings.Contains(lines[1], "nothing (fast)") ||

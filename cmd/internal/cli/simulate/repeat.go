@@ -17,8 +17,8 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// A process is the [campaign.Repeater] of 'sim run': this program, with another number of threads and
-// another pace of its garbage collector.
+// A process is the [campaign.Repeater] of 'sim run'. It runs this binary again with different GOMAXPROCS and GOGC,
+// which must not change a run.
 type process struct{}
 
 func (process) command(ctx context.Context, flags ...string) (*exec.Cmd, error) {
@@ -31,7 +31,7 @@ func (process) command(ctx context.Context, flags ...string) (*exec.Cmd, error) 
 		threads = 4
 	}
 	cmd := exec.CommandContext(ctx, program, append([]string{"sim", "repeat"}, flags...)...)
-	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) } // it has files to remove
+	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) } // so that it can remove its temporary files
 	cmd.WaitDelay = campaign.InterruptTimeout
 	cmd.Env = append(os.Environ(), fmt.Sprintf("GOMAXPROCS=%d", threads), "GOGC=50")
 	return cmd, nil
@@ -81,13 +81,13 @@ func (p process) Trace(ctx context.Context, of plan.Plan, read func(io.Reader) e
 	return drained
 }
 
-// failureOf adds the last line of what a process complained about.
+// failureOf adds the last line of a process's standard error to its exit error.
 func failureOf(err error, stderr string) error {
 	lines := strings.Split(strings.TrimSpace(stderr), "\n")
 	return fmt.Errorf("%w: %s", err, lines[len(lines)-1])
 }
 
-// newSimRepeat is the other end of process.
+// newSimRepeat returns the hidden subcommand that a [process] runs.
 func newSimRepeat() *cobra.Command {
 	var events bool
 	cmd := &cobra.Command{

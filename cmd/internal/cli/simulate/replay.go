@@ -16,7 +16,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/report"
 )
 
-// replayFlags say what to show of one run.
+// replayFlags are the flags of sim replay.
 type replayFlags struct {
 	planFlags
 	save  string
@@ -24,7 +24,7 @@ type replayFlags struct {
 	trace traceFlags
 	story bool
 
-	command string // that shows the run again
+	command string // the command line that replays the run
 }
 
 func newSimReplay() *cobra.Command {
@@ -76,8 +76,8 @@ The exit codes are the same as for 'understudy sim run'.`,
 	return cmd
 }
 
-// simReplay carries out a plan and prints what the flags ask for. Events, unless nil, shows
-// them as they happen.
+// simReplay runs a plan and prints the outputs that the flags select. If events is not nil, it prints events as they
+// happen.
 func simReplay(cmd *cobra.Command, p plan.Plan, f replayFlags, events *eventPrinter) error {
 	out, env := cmd.OutOrStdout(), environment.Until(cmd.Context())
 	outputs := f.outputs(out, events)
@@ -100,13 +100,13 @@ func simReplay(cmd *cobra.Command, p plan.Plan, f replayFlags, events *eventPrin
 	return exitFor(report.Verdict)
 }
 
-// A lens is one way to look at a run.
+// A replayOutput is one form in which a run is presented, such as the trace or the HTML page.
 type replayOutput struct {
-	observe func(*sim.Event) // as it happens; nil: the report is enough
+	observe func(*sim.Event) // receives each event; nil if the output needs only the report
 	finish  func(cluster.Report) error
 }
 
-// lenses are those that the flags ask for, in the order in which they are told.
+// outputs returns the outputs that the flags select, in the order in which they are written.
 func (f replayFlags) outputs(out io.Writer, events *eventPrinter) (list []replayOutput) {
 	if events != nil {
 		list = append(list, replayOutput{events.observe, func(r cluster.Report) error { events.end(r.Simulated); return nil }})
@@ -130,7 +130,7 @@ func (f replayFlags) outputs(out io.Writer, events *eventPrinter) (list []replay
 	return list
 }
 
-// wrote says that a file was written, unless it could not be.
+// wrote prints the name of a written file. If err is not nil, it returns err as a usage error instead.
 func wrote(out io.Writer, file string, err error) error {
 	if err != nil {
 		return cli.Usage(err)
@@ -139,7 +139,7 @@ func wrote(out io.Writer, file string, err error) error {
 	return err
 }
 
-// writePage writes the page of a run that a recorder has seen.
+// writePage writes the HTML page of a recorded run.
 func writePage(f replayFlags, seen *report.Recorder, r cluster.Report) error {
 	file, err := os.Create(f.html)
 	if err != nil {
@@ -175,7 +175,7 @@ func printReport(out io.Writer, r cluster.Report) {
 	fmt.Fprintf(out, "trace %016x\n", r.Hash)
 }
 
-// interrupted ends a command in the middle of a run.
+// interrupted returns the error for a run that a signal has stopped.
 func interrupted(r cluster.Report) error {
 	return &cli.ExitError{Code: cli.ExitInterrupted, Cause: fmt.Errorf("interrupted after %v of simulated time", r.Simulated.Round(time.Millisecond))}
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/understudy-kv/understudy/sim"
 )
 
-// short is a scenario whose whole trace can be read.
+// short is a scenario with a small trace.
 const short = `
 name: short
 duration: 500ms
@@ -27,7 +27,7 @@ faults:
   - {kind: crash, target: any, every: 200ms, for: 50ms}
 `
 
-// traced returns the events that flags choose.
+// traced replays the scenario short, and returns the trace lines that the flags select.
 func traced(t *testing.T, flags ...string) []string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "short.yaml")
@@ -42,7 +42,7 @@ func traced(t *testing.T, flags ...string) []string {
 	return strings.Split(strings.TrimSpace(events), "\n")
 }
 
-// words are the number, the time, the node and the kind of an event.
+// words splits a trace line into the event's number, time, node and kind, and the rest.
 func words(line string) []string { return strings.SplitN(line, " ", 5) }
 
 func TestTraceFilter(t *testing.T) {
@@ -114,7 +114,7 @@ func TestTraceEmpty(t *testing.T) {
 	}
 }
 
-// Events are on nodes 1, 2, 1, 2, …, one a second.
+// The events alternate between nodes 1 and 2, and are one second apart.
 func TestStepper(t *testing.T) {
 	const all = 12
 	for answers, want := range map[string]string{
@@ -141,7 +141,7 @@ func TestStepper(t *testing.T) {
 	}
 }
 
-// steps finds the number of an event.
+// steps matches a trace line, and captures the event's number.
 var steps = regexp.MustCompile(`(\d+) \d+s \d crash`)
 
 func TestStepperInterrupted(t *testing.T) {

@@ -23,7 +23,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/library"
 )
 
-// runFlags say what to run, for how long, and what to write about it.
+// runFlags are the flags of sim run.
 type runFlags struct {
 	seeds     int
 	first     uint64
@@ -92,10 +92,10 @@ func (f *runFlags) declare(cmd *cobra.Command) {
 	flags.StringVar(&f.profile, "cpuprofile", "", "`file` to write a CPU profile to, for 'go tool pprof'")
 }
 
-// maxSeeds is more than there is ever time for.
+// maxSeeds is the limit for --seeds. It is far more than any campaign can run.
 const maxSeeds = min(1<<40, math.MaxInt)
 
-// runner checks the flags and says what to do.
+// runner validates the flags, and returns the campaign that they describe.
 func (f runFlags) runner(names []string) (campaign.Runner, error) {
 	switch {
 	case f.workers < 1:
@@ -134,11 +134,11 @@ func (f runFlags) runner(names []string) (campaign.Runner, error) {
 	}, nil
 }
 
-// combinedWeight makes a fifth of a campaign of plans that join scenarios: there are many
-// more of them than of any other kind.
+// combinedWeight is how many seeds of the combined scenario run for each seed of another scenario. Combinations allow
+// far more distinct plans than any single scenario.
 const combinedWeight = 10
 
-// choose finds the scenarios of these names, or all that come with the program.
+// choose loads the named scenarios. Without names, it returns all built-in scenarios except the large one.
 func choose(names []string) (list []campaign.Scenario, err error) {
 	if len(names) == 0 {
 		for _, s := range library.All() {
@@ -168,12 +168,12 @@ func choose(names []string) (list []campaign.Scenario, err error) {
 	return list, nil
 }
 
-// collectorPercent lets worlds, which are small and soon gone, leave their garbage
-// for longer: campaigns run up to twice as fast as with the default of 100.
+// collectorPercent is GOGC during a campaign. Simulations have small, short-lived heaps, and campaigns run up to twice
+// as fast as with the default of 100.
 const collectorPercent = 400
 
-// ballastBytes count as live heap, so that the collector runs less often while worlds are tiny. The ballast is never
-// written, so it takes no physical memory.
+// ballastBytes is the size of an allocation that counts as live heap, so that the collector runs less often while the
+// real heap is tiny. The ballast is never written, so it takes no physical memory.
 const ballastBytes = 8 * cli.MiB
 
 func simRun(cmd *cobra.Command, names []string, f runFlags) error {
@@ -202,7 +202,8 @@ func simRun(cmd *cobra.Command, names []string, f runFlags) error {
 	return exitOf(sum, errors.Join(failed, f.write(sum, cmd.OutOrStdout(), junit)))
 }
 
-// prepare makes sure, before hours are spent, that what is to be written can be.
+// prepare creates the output files and directories, so that a bad path is reported before the campaign instead of hours
+// later.
 func (f runFlags) prepare() (junit *os.File, err error) {
 	if f.plans != "" {
 		if err := os.MkdirAll(f.plans, 0o755); err != nil {
@@ -218,7 +219,7 @@ func (f runFlags) prepare() (junit *os.File, err error) {
 	return junit, nil
 }
 
-// runCampaign runs everything. It tells each way to fail when it is first met.
+// runCampaign runs a campaign and shows its progress. It prints each distinct failure when it first occurs.
 func runCampaign(ctx context.Context, r campaign.Runner, out, errs io.Writer) (*campaign.Summary, error) {
 	line, began := cli.NewStatusLine(errs), time.Now()
 	defer line.Clear()
@@ -232,8 +233,8 @@ func runCampaign(ctx context.Context, r campaign.Runner, out, errs io.Writer) (*
 	})
 }
 
-// write says everything in all the forms that were asked for. What cannot be written in
-// one of them is said in the others all the same: hours may have gone into it.
+// write writes the summary in all requested forms. It continues after an error, because the campaign may have taken
+// hours.
 func (f runFlags) write(sum *campaign.Summary, out io.Writer, junit *os.File) error {
 	var failed error
 	if f.plans != "" {
@@ -256,7 +257,7 @@ func (f runFlags) write(sum *campaign.Summary, out io.Writer, junit *os.File) er
 	return failed
 }
 
-// savePlans writes the plan of the example of each failure.
+// savePlans saves the plan of each failure's example run.
 func savePlans(sum *campaign.Summary, folder string) error {
 	for i := range sum.Failures {
 		failure := &sum.Failures[i]
@@ -269,8 +270,8 @@ func savePlans(sum *campaign.Summary, folder string) error {
 	return nil
 }
 
-// exitOf turns a campaign into the end of the program. A broken promise counts more than
-// whatever else went wrong, which is said all the same.
+// exitOf returns the error that sets a campaign's exit code. A failed check takes precedence over the error failed,
+// which is still printed.
 func exitOf(sum *campaign.Summary, failed error) error {
 	verdict := sum.Verdict()
 	switch {
@@ -286,7 +287,7 @@ func exitOf(sum *campaign.Summary, failed error) error {
 	return exitFor(verdict)
 }
 
-// exitFor turns a verdict into the end of the program.
+// exitFor returns the error that sets the exit code for a verdict.
 func exitFor(v check.Verdict) error {
 	switch v {
 	case check.Pass:
@@ -299,8 +300,7 @@ func exitFor(v check.Verdict) error {
 	return &cli.ExitError{Code: cli.ExitInconclusive}
 }
 
-// profile begins to write to path where the process spends its time, until stop is
-// called. No path, no profile.
+// profile writes a CPU profile to path until stop is called. It does nothing if path is empty.
 func profile(path string) (stop func(), err error) {
 	if path == "" {
 		return func() {}, nil

@@ -24,7 +24,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// brief is a scenario that passes and is soon over.
+// brief is a quick scenario that passes.
 const brief = `
 name: brief
 claim: Campaigns need runs to count.
@@ -35,7 +35,7 @@ network: {latency: 1ms}
 disk: {sync: 1ms}
 `
 
-// Another process repeats a run exactly, and refuses a plan that cannot be.
+// Another process must repeat a run exactly, and must reject an invalid plan.
 func TestRepeatInProcess(t *testing.T) {
 	s, err := plan.ParseScenario("brief.yaml", []byte(brief))
 	if err != nil {
@@ -170,7 +170,7 @@ func TestExitCodeOfVerdict(t *testing.T) {
 	}
 }
 
-// vacuous is a scenario that promises loss and hardly ever has any.
+// vacuous is a scenario that asks for packet loss, at a rate so low that no packet is lost.
 const vacuous = `
 name: vacuous
 claim: A run in which the faults it asked for did not happen is not a pass.
@@ -229,7 +229,7 @@ func TestExitCodeOfCampaign(t *testing.T) {
 	}
 }
 
-// exitCodes finds them in the help of sim, where they are listed.
+// exitCodes matches the exit codes that the help of sim lists.
 var exitCodes = regexp.MustCompile(`(?m)^ +(\d+)  `)
 
 func TestHelpListsExitCodes(t *testing.T) {

@@ -22,7 +22,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/shrink"
 )
 
-// shrinkFlags say what to make small, and for how long.
+// shrinkFlags are the flags of sim shrink.
 type shrinkFlags struct {
 	planFlags
 	out     string
@@ -74,8 +74,8 @@ interrupted. It always saves the smallest plan found so far.`,
 	return cmd
 }
 
-// minimalName returns the file for what is left of a plan: another one for each, so that
-// what was found before stays.
+// minimalName returns the default of --out. It depends on the scenario and seed, so that earlier results are not
+// overwritten.
 func minimalName(arg string, p plan.Plan, drawn bool) string {
 	name := strings.TrimSuffix(filepath.Base(arg), filepath.Ext(arg))
 	if drawn {
@@ -92,8 +92,8 @@ type shrinkResult struct {
 	Minimal   shrink.Size `json:"minimal"`
 	Runs      int         `json:"runs"`
 	Seconds   float64     `json:"seconds"`
-	Complete  bool        `json:"complete"` // nothing more could be left out
-	Plan      string      `json:"plan"`     // the file
+	Complete  bool        `json:"complete"` // nothing more could be removed
+	Plan      string      `json:"plan"`     // the file that holds the minimal plan
 	Story     []string    `json:"story"`    // line by line
 }
 
@@ -106,7 +106,7 @@ func simShrink(cmd *cobra.Command, p plan.Plan, f shrinkFlags) error {
 	if first.Verdict != check.Violated {
 		return cli.Usage(fmt.Errorf("seed %d of %s fails no check (verdict: %v), so there is nothing to shrink", p.Seed, p.Scenario, first.Verdict))
 	}
-	if err := os.WriteFile(f.out, first.Plan.Encode(), 0o644); err != nil { // before the work, not after it
+	if err := os.WriteFile(f.out, first.Plan.Encode(), 0o644); err != nil { // finds a bad path before the slow work
 		return cli.Usage(err)
 	}
 	if f.limit > 0 {
@@ -133,8 +133,8 @@ func simShrink(cmd *cobra.Command, p plan.Plan, f shrinkFlags) error {
 	return nil
 }
 
-// write writes what was left of a plan to the file, with its story. After an interrupt it
-// does not wait long for the story.
+// write saves the minimal plan, with its story in comments at the top. After an interrupt, it omits the story if the
+// run that produces it takes too long.
 func (r *shrinkResult) write(ctx context.Context, from, minimal plan.Plan) error {
 	story := report.NewStory()
 	last, finished := campaign.Await(ctx, func() cluster.Report { return environment.RunUntilViolation(minimal, story.Observe) })
@@ -146,8 +146,7 @@ func (r *shrinkResult) write(ctx context.Context, from, minimal plan.Plan) error
 	return os.WriteFile(r.Plan, append(comment(text), last.Plan.Encode()...), 0o644)
 }
 
-// comment makes comments of lines, which the reader of a plan leaves out. Times are
-// written as in the plan itself.
+// comment turns text into YAML comments. It writes microseconds as "us", as plans do.
 func comment(text string) []byte {
 	var b []byte
 	for line := range strings.Lines(strings.ReplaceAll(text, "µ", "u")) {
@@ -173,12 +172,12 @@ func (r shrinkResult) print(out io.Writer) {
 	fmt.Fprintf(out, "replay     %s\n", campaign.Command(cli.Program, "replay", r.Plan, "--html", "run.html"))
 }
 
-// A shrinkProgress shows how far shrinking is.
+// A shrinkProgress shows the progress of shrinking.
 type shrinkProgress struct {
 	*cli.StatusLine
 	now   func() time.Time
 	began time.Time
-	shown time.Time // last
+	shown time.Time // when the line was last updated
 	runs  int
 }
 
@@ -186,7 +185,7 @@ func newShrinkProgress(out io.Writer, now func() time.Time) *shrinkProgress {
 	return &shrinkProgress{StatusLine: cli.NewStatusLine(out), now: now, began: now(), shown: now()}
 }
 
-// update says how far it is, unless that is too soon after the last time.
+// update shows the progress, unless the previous update was too recent.
 func (p *shrinkProgress) update(to shrink.Progress) {
 	p.runs = to.Runs
 	now := p.now()

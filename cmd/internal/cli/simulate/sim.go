@@ -38,7 +38,7 @@ and seed produce exactly the same run on every machine.
 	}, newSimList(), newSimRun(), newSimReplay(), newSimShrink(), newSimMutants(), newSimRepeat())
 }
 
-// simExitCodes is what the help of every verb that judges runs says of them.
+// simExitCodes is the section on exit codes in the help of sim and sim run.
 const simExitCodes = `Exit codes (the worst run determines the code):
     0  every run passed
     1  a check failed, or a run was not deterministic
@@ -47,7 +47,7 @@ const simExitCodes = `Exit codes (the worst run determines the code):
     4  vacuous: a run did too little to be checked, or nothing was run
   130  interrupted before any check failed`
 
-// oneScenario wants the name or the file of a scenario as the only argument.
+// oneScenario checks that there is exactly one argument, which names a scenario or plan.
 func oneScenario(cmd *cobra.Command, args []string) error {
 	if len(args) != 1 {
 		return cli.Usage(fmt.Errorf("%s takes one scenario or plan, not %d; 'understudy sim list' lists the scenarios", cli.NameOf(cmd), len(args)))
@@ -63,7 +63,7 @@ func completeScenario(*cobra.Command, []string, string) (names []string, _ cobra
 	return names, cobra.ShellCompDirectiveDefault
 }
 
-// planFlags say which plan a scenario is to become.
+// planFlags select the plan that is generated from a scenario.
 type planFlags struct {
 	seed uint64
 	variation
@@ -74,7 +74,7 @@ func (f *planFlags) declare(cmd *cobra.Command) {
 	f.variation.declare(cmd)
 }
 
-// plan draws the plan of a scenario, or reads a plan, in which case drawn is false.
+// plan generates a plan from the named scenario. If the name is a plan file, it reads that file, and drawn is false.
 func (f planFlags) plan(flags *pflag.FlagSet, name string) (p plan.Plan, drawn bool, err error) {
 	vary, err := f.read()
 	if err != nil {
@@ -92,7 +92,7 @@ func (f planFlags) plan(flags *pflag.FlagSet, name string) (p plan.Plan, drawn b
 	return p, false, nil
 }
 
-// replayCommand returns what shows a run again: of a scenario and a seed, or of a plan.
+// replayCommand returns the command line that replays a run.
 func (f planFlags) replayCommand(name string, drawn bool) string {
 	return campaign.Command(cli.Program, "replay", f.arguments(name, drawn)...)
 }
@@ -112,7 +112,7 @@ func (f planFlags) arguments(name string, drawn bool) []string {
 	return arguments
 }
 
-// A variation is what shall be otherwise in every plan of a scenario.
+// A variation holds the flags that change every plan of a scenario.
 type variation struct {
 	nodes   int
 	without []string
@@ -123,7 +123,7 @@ func (v *variation) declare(cmd *cobra.Command) {
 	declareWithout(cmd, &v.without)
 }
 
-// read checks the variation and returns what changes a scenario so.
+// read validates the flags, and returns a function that applies them to a scenario.
 func (v variation) read() (vary func(*plan.Scenario), err error) {
 	if v.nodes < 0 || v.nodes > plan.MaxNodes {
 		return nil, fmt.Errorf("--nodes %d: must be 1 to %d, or 0 to use the scenario's value", v.nodes, plan.MaxNodes)
@@ -138,7 +138,7 @@ func (v variation) read() (vary func(*plan.Scenario), err error) {
 	}, nil
 }
 
-// declareWithout adds the flag that leaves families of faults out.
+// declareWithout adds the flag --without, which omits fault families.
 func declareWithout(cmd *cobra.Command, names *[]string) {
 	var all []string
 	for _, f := range plan.Families() {
@@ -149,7 +149,7 @@ func declareWithout(cmd *cobra.Command, names *[]string) {
 	complete(cmd, "without", all)
 }
 
-// families reads names of families.
+// families parses the names of fault families.
 func families(names []string) (list []plan.Family, err error) {
 	for _, name := range names {
 		f, err := plan.ParseFamily(name)
@@ -161,7 +161,7 @@ func families(names []string) (list []plan.Family, err error) {
 	return list, nil
 }
 
-// complete completes the values of a flag.
+// complete registers the shell completions for a flag's value.
 func complete(cmd *cobra.Command, flag string, values []string) {
 	err := cmd.RegisterFlagCompletionFunc(flag, cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp))
 	if err != nil {
@@ -169,7 +169,7 @@ func complete(cmd *cobra.Command, flag string, values []string) {
 	}
 }
 
-// newFiles makes the disk of a simulated server in a folder of its own.
+// newFiles creates the disk of a simulated node in a new temporary directory.
 func newFiles(node actors.NodeID, segmentBytes int) (cluster.Files, error) {
 	dir, err := os.MkdirTemp(scratchDir(), "understudy-sim-")
 	if err != nil {
@@ -185,10 +185,10 @@ func newFiles(node actors.NodeID, segmentBytes int) (cluster.Files, error) {
 	return r, nil
 }
 
-// productionSegment is the size of a segment of a log where a plan does not say another.
+// productionSegment is the size of a log segment, unless the plan sets another size.
 const productionSegment = 8 << 20
 
-// memory returns where files cost least: nothing of them needs to outlive the process.
+// scratchDir returns a directory for files that need not outlive the process. It prefers a file system in memory.
 func scratchDir() string {
 	const shared = "/dev/shm"
 	if info, err := os.Stat(shared); err == nil && info.IsDir() && os.Getenv("TMPDIR") == "" {
@@ -197,5 +197,5 @@ func scratchDir() string {
 	return os.TempDir()
 }
 
-// environment is where runs take place: those whose disks are real files find them here.
+// environment is the environment of all runs. It provides real files to the scenarios that use them.
 var environment = cluster.Environment{Files: newFiles}

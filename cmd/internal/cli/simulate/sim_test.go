@@ -26,8 +26,7 @@ func understudy(t *testing.T, args ...string) (code int, out, errs string) {
 	return clitest.Run(t, clitest.Root(Commands()...), args...)
 }
 
-// Without packets that are lost, the scenario that is vacuous because none was lost is a
-// pass, and what shows it again says so.
+// The scenario vacuous passes once packet faults are omitted. The printed replay command must repeat --without.
 func TestWithout(t *testing.T) {
 	path := scenarioFile(t, vacuous)
 	for _, verb := range [][]string{{"sim", "run", path, "--seeds", "1"}, {"sim", "replay", path}} {
@@ -44,7 +43,7 @@ func TestWithout(t *testing.T) {
 	}
 }
 
-// The size of clusters is as asked for, and what shows a run again says so.
+// --nodes sets the cluster size, and the printed replay command must repeat it.
 func TestNodes(t *testing.T) {
 	path := scenarioFile(t, hopeless)
 	if _, out, _ := understudy(t, "sim", "replay", path, "--seed", "2", "--nodes", "5"); !strings.Contains(out, "plan: 5 nodes") {

@@ -20,24 +20,23 @@ import (
 // errNoTerminal explains why --step does not work.
 var errNoTerminal = errors.New("--step needs a terminal on standard input; use --trace instead")
 
-// stepHelp says what a stepper understands.
+// stepHelp lists the commands of a stepper.
 const stepHelp = `enter: next event   n: next event on this node   20: skip ahead 20 events   2.5s: skip to that time
 /term=3: next event containing that text   q: stop stepping and finish the run   ?: this help`
 
-// A stepper shows events and asks after each how to go on. The world stands still
-// meanwhile.
+// A stepper prints events one at a time, and reads a command after each. The simulation is paused while it waits.
 type stepper struct {
-	typed <-chan string   // lines; closed at their end
+	typed <-chan string   // input lines; closed at the end of the input
 	done  <-chan struct{} // closed by an interrupt
 	out   io.Writer
 	over  bool
-	skip  int           // how many events are not shown
-	node  actors.NodeID // on which the next one must be, unless zero
-	at    time.Duration // from when on it must be
-	text  string        // which it must say
+	skip  int           // the number of events to skip
+	node  actors.NodeID // if not zero, skip to an event on this node
+	at    time.Duration // skip to this time
+	text  string        // skip to an event that contains this text
 }
 
-// newStepper returns a stepper for people at a terminal, or an error if in is none.
+// newStepper returns a stepper that reads commands from in, which must be a terminal.
 func newStepper(ctx context.Context, in io.Reader, out io.Writer) (*stepper, error) {
 	if file, ok := in.(*os.File); !ok || !term.IsTerminal(int(file.Fd())) {
 		return nil, errNoTerminal
@@ -46,8 +45,8 @@ func newStepper(ctx context.Context, in io.Reader, out io.Writer) (*stepper, err
 	return &stepper{typed: readLines(in), done: ctx.Done(), out: out}, nil
 }
 
-// typed hands out the lines of in. A read from a terminal cannot be interrupted, so this goes
-// on until the process ends.
+// readLines returns a channel with the lines of in. A read from a terminal cannot be interrupted, so its goroutine may
+// run until the process exits.
 func readLines(in io.Reader) <-chan string {
 	lines := make(chan string)
 	go func() {
@@ -59,7 +58,7 @@ func readLines(in io.Reader) <-chan string {
 	return lines
 }
 
-// see takes the next event.
+// observe prints an event and prompts for a command, unless the previous command skips the event.
 func (s *stepper) observe(e *sim.Event) {
 	if s.over || (s.node != 0 && e.Node != s.node) || e.At < s.at {
 		return
@@ -79,7 +78,7 @@ func (s *stepper) observe(e *sim.Event) {
 	}
 }
 
-// ask reads how to go on after e, and reports whether it understood.
+// ask reads the command that follows the event e, and reports whether it was valid.
 func (s *stepper) ask(e *sim.Event) bool {
 	fmt.Fprint(s.out, "> ")
 	select {
@@ -94,7 +93,7 @@ func (s *stepper) ask(e *sim.Event) bool {
 	return true
 }
 
-// take goes on as the answer says, and reports whether it understood it.
+// apply sets up the skipping that a command asks for, and reports whether the command was valid.
 func (s *stepper) apply(answer string, e *sim.Event) bool {
 	if text, is := strings.CutPrefix(answer, "/"); is && text != "" {
 		s.text = text
@@ -120,7 +119,7 @@ func (s *stepper) apply(answer string, e *sim.Event) bool {
 	return true
 }
 
-// end says that nothing more comes, unless the user has ended the run.
+// end announces the end of the trace, unless the user has stopped stepping.
 func (s *stepper) end() {
 	if !s.over {
 		fmt.Fprintln(s.out, "end of the trace")

@@ -20,7 +20,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// traceFlags say which events of a run to print.
+// traceFlags select the events of a run to print.
 type traceFlags struct {
 	all       bool
 	step      bool
@@ -43,7 +43,7 @@ func (f *traceFlags) add(cmd *cobra.Command) {
 	flags.BoolVar(&f.step, "step", false, "step through the trace interactively")
 }
 
-// printer returns what shows the events that the flags choose, or nil if they choose none.
+// printer returns a printer for the selected events, or nil without --trace and --step.
 func (f *traceFlags) printer(cmd *cobra.Command) (*eventPrinter, error) {
 	chosen, err := f.filter(cmd)
 	if err != nil || (!f.all && !f.step) {
@@ -60,7 +60,7 @@ func (f *traceFlags) printer(cmd *cobra.Command) (*eventPrinter, error) {
 	return &eventPrinter{chosen: chosen, errs: cmd.ErrOrStderr(), each: s.observe, last: s.end}, nil
 }
 
-// A show shows events of a run.
+// An eventPrinter prints the events of a run that pass a filter.
 type eventPrinter struct {
 	chosen eventFilter
 	each   func(*sim.Event)
@@ -69,7 +69,7 @@ type eventPrinter struct {
 	count  int
 }
 
-// see takes the next event of the run.
+// observe prints an event if it passes the filter.
 func (s *eventPrinter) observe(e *sim.Event) {
 	if s.chosen(e) {
 		s.count++
@@ -77,7 +77,8 @@ func (s *eventPrinter) observe(e *sim.Event) {
 	}
 }
 
-// end is told how long the run took. That nothing was shown may be a mistake.
+// end finishes the output after a run of the given length. It warns if no event has passed the filter, which is
+// probably a mistake.
 func (s *eventPrinter) end(took time.Duration) {
 	if s.count == 0 {
 		fmt.Fprintf(s.errs, "understudy: no event matches the filters; the run ended at %v\n", took)
@@ -86,7 +87,7 @@ func (s *eventPrinter) end(took time.Duration) {
 	}
 }
 
-// fits refuses to choose what a plan does not have: nothing would be shown.
+// fits returns an error if the filters name a node or partition that the plan does not have.
 func (f *traceFlags) fits(p plan.Plan) error {
 	if f.partition >= p.Cluster.Partitions {
 		return fmt.Errorf("--partition %d: this run has partitions 0 to %d", f.partition, p.Cluster.Partitions-1)
@@ -99,7 +100,7 @@ func (f *traceFlags) fits(p plan.Plan) error {
 		return err
 	}
 	if !n.IsClient() && p.Elastic.Enabled() {
-		return nil // the run decides which ids are given
+		return nil // nodes get their IDs during the run
 	}
 	if (!n.IsClient() && n > actors.NodeID(p.Cluster.Nodes)) || (n.IsClient() && n&^actors.ClientBit > actors.NodeID(p.Work.Clients)) {
 		return fmt.Errorf("--node %s: this run has nodes 1 to %d and clients c1 to c%d", f.node, p.Cluster.Nodes, p.Work.Clients)
@@ -107,10 +108,10 @@ func (f *traceFlags) fits(p plan.Plan) error {
 	return nil
 }
 
-// chooses reports whether an event is to be printed.
+// An eventFilter reports whether an event should be printed.
 type eventFilter func(*sim.Event) bool
 
-// filter returns what the flags choose, or what is wrong with them.
+// filter validates the filter flags, and combines them into one filter.
 func (f *traceFlags) filter(cmd *cobra.Command) (eventFilter, error) {
 	for _, name := range []string{"from", "until", "node", "partition", "kinds"} {
 		if cmd.Flags().Changed(name) && !f.all && !f.step {
@@ -132,7 +133,8 @@ func (f *traceFlags) filter(cmd *cobra.Command) (eventFilter, error) {
 	}, nil
 }
 
-// inTime and those after it return what one flag chooses, or nil if it is not given.
+// inTime returns the filter for --from and --until. The next three methods each return the filter for one flag, or nil
+// if that flag is not given.
 func (f *traceFlags) inTime(*cobra.Command) (eventFilter, error) {
 	if f.from < 0 || f.until < 0 {
 		return nil, fmt.Errorf("--from %v --until %v: times must not be negative", f.from, f.until)
@@ -169,7 +171,7 @@ func (f *traceFlags) ofKinds(*cobra.Command) (eventFilter, error) {
 	return func(e *sim.Event) bool { return kinds.Has(e.Kind) }, err
 }
 
-// parseNode reads a node as a trace prints it.
+// parseNode parses a node's name as traces print it.
 func parseNode(text string) (actors.NodeID, error) {
 	number, isClient := strings.CutPrefix(text, "c")
 	n, err := strconv.ParseUint(number, 10, 32)
@@ -194,19 +196,17 @@ func parseKinds(names []string) (sim.Kinds, error) {
 	return kinds, nil
 }
 
-// concernsNode reports whether an event happens on a node, or is a message to it. What
-// the harness notes concerns all.
+// concernsNode reports whether an event happens on a node, or is a message to it. Notes from the simulator concern
+// every node.
 func concernsNode(e *sim.Event, n actors.NodeID) bool {
 	return e.Node == n || e.Kind == sim.Noted || e.To.Node == n
 }
 
-// shared are the events of actors that serve all partitions of a node which concern them
-// all: the disk, and the end of the node.
+// nodeWideKinds are the kinds of events that affect all partitions of a node: disk operations, halts and panics.
 var nodeWideKinds = sim.KindsOf(sim.SyncAsked, sim.SyncDone, sim.OpenAsked, sim.OpenDone, sim.DiskAsked, sim.DiskDone, sim.Halted, sim.Panicked)
 
-// concernsPartition reports whether a replica of a partition takes part in an event, or
-// has something in the record that is appended. What happens to nodes, and what the
-// harness notes, concerns all.
+// concernsPartition reports whether an event involves a replica of a partition, or appends a journal record for it.
+// Node-wide events and notes from the simulator concern every partition.
 func concernsPartition(e *sim.Event, partition int) bool {
 	g := wire.Group(partition)
 	from, sends := message.GroupOf(e.From.Name)
@@ -222,8 +222,8 @@ func concernsPartition(e *sim.Event, partition int) bool {
 	return nodeWideKinds.Has(e.Kind) || (e.From.Name == "" && e.To.Name == "")
 }
 
-// records reports whether a record may hold something of a group: if it is of no journal,
-// it concerns all.
+// mayHoldGroup reports whether an appended record may hold changes of a group. That is assumed for any record that is
+// not a journal batch.
 func mayHoldGroup(record []byte, g raft.GroupID) bool {
 	changes, err := journal.DecodeBatch(record)
 	return err != nil || slices.ContainsFunc(changes, func(c journal.Change) bool { return c.Group == g })
