@@ -13,19 +13,20 @@ import (
 	"github.com/understudy-kv/understudy/raft"
 )
 
-// A Backup is checked against the model's history at the stamp of its cut. In that history a round takes effect at its
-// Decide, and [Sequential] demands that stamps keep each session's order. So a backup that equals it holds no half of a
-// transaction, and no write without those that its client had seen.
+// A Backup is compared with the model's state at the backup's cut, the timestamp at which it was taken. In the model, a
+// round takes effect at its Decide, and [Sequential] checks that timestamps preserve the order of each session. A
+// backup that equals the model therefore contains no partial transaction, and no write without the writes that its
+// client had seen.
 type Backup struct {
 	check     *Sequential
 	began     time.Duration
-	committed []raft.Stamp // the newest entry of each partition when it began
+	committed []raft.Stamp // the newest entry of each partition when the backup began
 	cut       raft.Stamp
-	expired   time.Duration // deadlines before this had passed in some log when it ended
+	expired   time.Duration // when the backup ended, some log had passed every deadline before this time
 	keys      map[string]cell
 }
 
-// BeginBackup is told when a backup begins.
+// BeginBackup records that a backup begins.
 func (q *Sequential) BeginBackup() *Backup {
 	b := &Backup{check: q, began: q.now(), keys: map[string]cell{}}
 	for _, g := range q.allGroups() {
@@ -34,7 +35,7 @@ func (q *Sequential) BeginBackup() *Backup {
 	return b
 }
 
-// Add is told each key of the backup.
+// Add records one key of the backup.
 func (b *Backup) Add(item *kv.Item) {
 	name, domain := cellName(item.DB, item.Key), Domain([]byte(item.Key))
 	if _, twice := b.keys[name]; twice {
@@ -45,7 +46,7 @@ func (b *Backup) Add(item *kv.Item) {
 	}
 }
 
-// Taken is told when the backup is complete. Its keys are compared at the end of the run, because a wrong cut may
+// Taken is called when the backup is complete. Its keys are compared at the end of the run, because a wrong cut may
 // only show in a later entry.
 func (b *Backup) Taken(cut raft.Stamp) {
 	q := b.check
@@ -57,13 +58,14 @@ func (b *Backup) Taken(cut raft.Stamp) {
 	}
 }
 
-// leastGeohash is above every score of the workload, and below the geohash of each of its points.
+// leastGeohash separates ordinary scores from geohashes. It is above every score that the workload uses, and below the
+// geohash of every point that it adds.
 const leastGeohash = 1 << 30
 
-// compare demands that each key of the workload is as the model had it at the cut.
+// compare checks that the backup has each key of the workload in the state that the model had at the cut.
 func (b *Backup) compare() {
 	q := b.check
-	names := slices.Concat(slices.Collect(maps.Keys(q.keys)), slices.Collect(maps.Keys(b.keys))) // any order: they are sorted
+	names := slices.Concat(slices.Collect(maps.Keys(q.keys)), slices.Collect(maps.Keys(b.keys))) // any order: the result is sorted
 	slices.Sort(names)
 	names = slices.Compact(names)
 	state, _ := q.keys.stateAt(names, b.cut)
@@ -71,7 +73,7 @@ func (b *Backup) compare() {
 		_, known := slices.BinarySearch(q.domains[Domain([]byte(keyOfCell(name)))], name)
 		want, got := b.comparable(state[i]), b.comparable(b.keys[name])
 		for j := range min(len(want.elements), len(got.elements)) {
-			if got.kind == sortedSetKey && got.elements[j].number == leastGeohash { // the model has the longitude instead
+			if got.kind == sortedSetKey && got.elements[j].number == leastGeohash { // the model stores the longitude instead of the geohash
 				got.elements[j].number = want.elements[j].number
 			}
 		}
@@ -82,15 +84,15 @@ func (b *Backup) compare() {
 	}
 }
 
-// comparable reduces a cell to what a backup must preserve. What has expired may or may not be in it, because a lock
-// keeps a key in the model, and Redis drops such keys on loading.
+// comparable reduces a cell to the data that a backup must preserve. A backup may or may not contain expired data,
+// because a lock keeps an expired key in the model, and Redis drops expired keys when it loads a file.
 func (b *Backup) comparable(c cell) cell {
 	c = c.withoutFieldsBefore(span{b.expired, b.expired})
 	if !c.present() || (c.expires() && c.expiry.to < b.expired) {
 		return cell{}
 	}
 	elements := slices.Clone(c.elements)
-	if c.kind == sketchKey { // its members cannot be read back
+	if c.kind == sketchKey { // the members of a HyperLogLog cannot be read back
 		elements = nil
 	}
 	if c.kind != listKey && c.kind != streamKey {
@@ -100,7 +102,7 @@ func (b *Backup) comparable(c cell) cell {
 	return cell{kind: c.kind, value: c.value, elements: elements, expiry: c.expiry, stream: stream, pending: c.pending}
 }
 
-// cellOf translates a key into the model's terms.
+// cellOf converts a stored key to the model's representation.
 func cellOf(item *kv.Item) cell {
 	deadline := func(ms int64) span { return span{}.after(ms) }
 	c := cell{kind: stringKey, value: string(slices.Concat(item.Chunks...)), expiry: deadline(item.ExpiresAt)}
@@ -129,7 +131,8 @@ func cellOf(item *kv.Item) cell {
 	return c
 }
 
-// addStream translates a stream. Of the entries with IDs from the clock, the model knows only the last ID.
+// addStream converts a stream to the model's representation. If the IDs were generated from the clock, the model keeps
+// only the last ID.
 func (c *cell) addStream(s *collection.Stream) {
 	for entry := range s.Entries(collection.StreamID{}) {
 		for _, value := range entry.Fields() {

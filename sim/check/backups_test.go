@@ -13,7 +13,7 @@ import (
 func TestBackups(t *testing.T) {
 	for _, c := range []struct {
 		name   string
-		copied int // entries that the backup has applied
+		copied int // the number of log entries that the backup includes
 		cut    raft.Stamp
 		want   string
 	}{

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// A keyType is what a key holds, by the name that Redis has for it.
+// A keyType is the type of a key, with the name that Redis uses for it.
 type keyType string
 
 const (
@@ -24,30 +24,30 @@ const (
 // A cell is the state of one key in the model.
 type cell struct {
 	kind     keyType
-	value    string    // of a string
-	elements []element // of a collection; never changed in place
-	version  uint64    // the stamp of the last write; zero if there is none, or no answer that told it
-	expiry   span      // within which it expires; zero if it does not
-	absentAt uint64    // the first stamp at which it was watched since it is absent, or zero
+	value    string    // the value, if the key is a string
+	elements []element // the elements, if the key is a collection; never modified in place
+	version  uint64    // the stamp of the last write; zero if there was none, or if no reply has revealed it
+	expiry   span      // the interval in which the key expires; zero if it has no TTL
+	absentAt uint64    // the stamp of the first WATCH since the key became absent, or zero
 
 	stream  streamState
-	pending []element // of a stream's group: consumers and sequence numbers; never changed in place
+	pending []element // pending entries of a stream's group, as consumer and sequence number; never modified in place
 }
 
-// An element of a hash or a sorted set has a number: its value, or its score.
+// An element is one item of a collection. Its number is the value of a hash field, or the score in a sorted set.
 type element struct {
 	name   string
 	number int
-	expiry span // of a hash field; zero if it does not expire
+	expiry span // the interval in which a hash field expires; zero if it has no TTL
 }
 
-// A span is a stretch of simulated time.
+// A span is an interval of simulated time.
 type span struct{ from, to time.Duration }
 
-// never is later than the end of any run, and leaves room to add to it.
+// never is later than the end of any run, but small enough that adding to it does not overflow.
 const never time.Duration = math.MaxInt64 / 4
 
-// after returns s, later by so many milliseconds.
+// after returns s shifted by ms milliseconds.
 func (s span) after(ms int64) span {
 	d := time.Duration(ms) * time.Millisecond
 	return span{s.from + d, s.to + d}
@@ -59,7 +59,7 @@ func (c cell) present() bool { return c.kind != absentKey }
 
 func (c cell) expires() bool { return c.expiry != span{} }
 
-// fits reports whether commands of a type work on c.
+// fits reports whether commands for the given type can run on c.
 func (c cell) fits(kind keyType) bool { return !c.present() || c.kind == kind }
 
 func (c cell) equal(o cell) bool {
@@ -89,8 +89,8 @@ func (c cell) String() string {
 	return text
 }
 
-// cells are the states of the keys of a domain, in the order of call.keys. Those behind the end are
-// absent. A cells is never changed in place.
+// cells holds the state of each key of a [Domain], in the order of call.keys. Keys beyond the end of the slice are
+// absent. The slice is never modified in place.
 type cells []cell
 
 func (s cells) at(i int) cell {
@@ -100,7 +100,7 @@ func (s cells) at(i int) cell {
 	return cell{}
 }
 
-// with returns s with another cell at i.
+// with returns a copy of s in which cell i is c.
 func (s cells) with(i int, c cell) cells {
 	if c.equal(s.at(i)) {
 		return s
@@ -128,8 +128,8 @@ func (s cells) String() string {
 	return join(s)
 }
 
-// states are all the different cells that an order of calls may have left. No answer may have told yet
-// whether a key has expired, or which member a random pop took.
+// states lists the distinct states in which one order of calls may leave the keys. There can be several, because the
+// replies so far may not reveal whether a key has expired, or which member a random pop removed.
 type states []cells
 
 func (all states) has(s cells) bool { return slices.ContainsFunc(all, s.equal) }
@@ -144,7 +144,7 @@ func (all states) equal(other states) bool {
 	return len(all) == len(other) && !slices.ContainsFunc(all, func(s cells) bool { return !other.has(s) })
 }
 
-// String prints each of the states.
+// String prints all the states.
 func (all states) String() string {
 	texts := make([]string, len(all))
 	for i, s := range all {

@@ -1,14 +1,12 @@
-// Package check judges what a simulated cluster was seen to do.
+// Package check checks what a simulated cluster was seen to do.
 //
-// A check relies only on what the harness observed: messages as they left, what is durable on the
-// disks, entries as they were applied, answers as clients got them. What a node says of itself proves
-// nothing: it is compared with that.
+// A check relies only on what the harness observed: messages as they left, what is durable on the disks, entries as
+// they were applied, answers as clients got them. What a node says of itself proves nothing: it is compared with that.
 //
-// [Consensus] judges what Raft and the disks promise, [Protocol] what replicas owe one another,
-// [Contract], [History] and [Sequential] what clients are promised, [Rounds] work across partitions,
-// [Transfers] how snapshots travel, and
-// [Directory] how the map of an elastic cluster changes. Their methods are named after the event that
-// they are told, such as Consensus.Voted.
+// [Consensus] checks what Raft and the disks promise, [Protocol] what replicas owe one another, [Contract], [History]
+// and [Sequential] what clients are promised, [Rounds] work across partitions, [Transfers] how snapshots travel, and
+// [Directory] how the map of an elastic cluster changes. Their methods are named after the event that they are told,
+// such as Consensus.Voted.
 package check
 
 import (
@@ -21,32 +19,32 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// A Group is the number of a Raft group.
+// A Group identifies a Raft group.
 type Group uint64
 
-// DirectoryGroup replicates the map of an elastic cluster.
+// DirectoryGroup is the group that replicates the map of an elastic cluster.
 const DirectoryGroup Group = ring.Directory + 1
 
-// String names the partition that the group replicates, whose number is one less, or the directory.
+// String names the directory group, or the partition that the group replicates. Group n holds partition n-1.
 func (g Group) String() string { return ring.GroupName(int(g) - 1) }
 
-// A Node is the number of a server. Its replicas carry the same number.
+// A Node identifies a server. The server's replicas use the same ID.
 type Node = raft.ID
 
-// A Violation is a promise that was seen broken.
+// A Violation describes a failed check.
 type Violation struct {
 	Check string        // such as "election-safety"
 	At    time.Duration // simulated time
 	Text  string        // what was expected and what was seen
-	Event uint64        // the number of the last event in the trace by then; 0: it is not known
+	Event uint64        // the number of the last trace event at that time, or zero if unknown
 	About About
 }
 
-// An About says what a violation is about. What is zero is not known, or there are several.
+// An About identifies the subject of a violation. A field is zero if its value is unknown or not unique.
 type About struct {
 	Group Group
 	Node  Node
-	Index raft.Index // of an entry of the group
+	Index raft.Index // the index of an entry in the group's log
 	Key   string     // the [Domain] of a call in a session
 }
 
@@ -55,32 +53,32 @@ func (v Violation) String() string {
 	return fmt.Sprintf("%s at %v: %s", v.Check, v.At, v.Text)
 }
 
-// Signature returns what v has in common with violations of other runs that probably have the same
-// cause: the check, and the text without what differs from run to run.
+// Signature identifies violations that probably have the same cause in different runs. It consists of the check's name
+// and the text without the details that vary between runs.
 func (v Violation) Signature() string {
 	line, _, _ := strings.Cut(v.Text, "\n")
 	return v.Check + ": " + particulars.ReplaceAllString(line, "#")
 }
 
-// particulars are numbers, addresses, lists of them, and quoted text.
+// particulars matches the details that vary between runs: numbers, addresses, lists and quoted text.
 var particulars = regexp.MustCompile(`"[^"]*"|\[[^\]]*\]|[0-9][0-9a-fx.µmnsh]*|\b[0-9a-f]{8,}\b`)
 
-// A Verdict is what a run is worth. Only Pass is success.
+// A Verdict is the overall result of a run. Only Pass is a success.
 type Verdict uint8
 
 // The verdicts, from best to worst.
 const (
-	// Pass: something happened, and no check is violated.
+	// Pass: the run did meaningful work, and no check failed.
 	Pass Verdict = iota
-	// Vacuous: nothing is broken, but too little happened to mean anything.
+	// Vacuous: no check failed, but too little happened for the run to prove anything.
 	Vacuous
 	// Inconclusive: a check could not finish.
 	Inconclusive
-	// Violated: a promise was broken.
+	// Violated: a check failed.
 	Violated
 )
 
-// String prints the verdict as the words of the command line.
+// String returns the verdict as the command line prints it.
 func (v Verdict) String() string {
 	switch v {
 	case Pass:
@@ -95,157 +93,156 @@ func (v Verdict) String() string {
 	return fmt.Sprintf("verdict(%d)", uint8(v))
 }
 
-// The names of the checks, each with what it demands. docs/simulation-checks.md lists them in short.
+// These are the names of the checks, each with the rule that it enforces. The manual has a summary.
 //
-// An entry is committed, for a check, when some replica has applied it, not when a leader says so.
+// The checks consider an entry committed once any replica has applied it. They do not trust a leader's commit index.
 const (
-	// ElectionSafety: a term of a group has one leader. It shows in AppendEntries and
-	// Heartbeat.
+	// ElectionSafety: a group has at most one leader per term. Leaders are recognized by their AppendEntries and
+	// Heartbeat messages.
 	ElectionSafety = "election-safety"
-	// OneVote: a node votes for one candidate in a term, across restarts. A vote that was lost to
-	// damage does not count once the group has committed an entry that its candidate lacks.
+	// OneVote: a node votes for at most one candidate per term, even across restarts. A vote that was lost to disk
+	// damage no longer counts once the group has committed an entry that the candidate lacks.
 	OneVote = "one-vote-per-term"
-	// DurablePromise: a vote that is sent is on the disk of its node, and so is every entry
-	// that is acknowledged.
+	// DurablePromise: a node sends a vote, or acknowledges an entry, only after that vote or entry is durable on its
+	// disk.
 	DurablePromise = "durable-before-promise"
-	// TermsAscend: the term on a disk never goes down.
+	// TermsAscend: the term stored on a disk never decreases.
 	TermsAscend = "terms-never-go-back"
-	// LogMatching: logs have no gaps, terms along them never go down, and equal index and term
-	// mean equal logs up to there. What a replica says of its log, in requests for votes and in
-	// rejections, goes on from the snapshot that its disk says it follows.
+	// LogMatching: logs have no gaps, and their terms never decrease. If two logs have an entry with the same index and
+	// term, they are identical up to that entry. The log positions that a replica sends in vote requests and rejections
+	// are consistent with the snapshot recorded on its disk.
 	LogMatching = "log-matching"
-	// DecidedStays: a durable entry that was committed is not replaced.
+	// DecidedStays: a committed entry on a disk is never overwritten.
 	DecidedStays = "decided-entries-stay"
-	// LeaderCompleteness: a leader holds, durably, everything that was committed before its
-	// term. It is judged by its first message as leader.
+	// LeaderCompleteness: a leader's disk holds every entry that was committed before its term. This is checked when
+	// the leader sends its first message.
 	LeaderCompleteness = "leader-completeness"
-	// StateMachineSafety: all replicas apply the same entry at an index.
+	// StateMachineSafety: all replicas apply the same entry at each index.
 	StateMachineSafety = "state-machine-safety"
-	// DurableCommit: when an entry is first applied, a quorum of disks holds it and all before
-	// it: a majority of the voters, and of those before them while members change. A disk that
-	// was damaged since counts for what it had acknowledged.
+	// DurableCommit: when an entry is first applied, it and all earlier entries are on a quorum of disks. A quorum is a
+	// majority of the voters, and during a membership change also a majority of the previous voters. A disk that has
+	// been damaged still counts for the entries that it acknowledged before.
 	DurableCommit = "durable-before-commit"
-	// DurableApplied: a replica that applies an entry holds it, durably, and no other one in
-	// its place. The paper demands that of a majority only; this core of each replica.
+	// DurableApplied: a replica applies an entry only if that same entry is durable on its own disk. The Raft paper
+	// requires this only of a majority, but package raft guarantees it for every replica.
 	DurableApplied = "durable-before-applied"
-	// SnapshotsHeld: the snapshot that a log follows, by what is durable of it, is complete on
-	// the same disk when that is said, and is not removed before another one is named.
+	// SnapshotsHeld: when a log durably refers to a snapshot, that snapshot is complete on the same disk. It is not
+	// removed until the log refers to another snapshot.
 	SnapshotsHeld = "named-snapshots-are-there"
-	// CommitAscends: until its process ends, a leader does not take back what it said is committed.
+	// CommitAscends: the commit index that a leader sends never decreases during the life of its process.
 	CommitAscends = "commit-never-goes-back"
-	// AppliedAscends: a replica applies indexes one after the other, after each start from 1 or
-	// from its snapshot on.
+	// AppliedAscends: a replica applies consecutive indexes. After each start, it begins at index 1 or after its
+	// snapshot.
 	AppliedAscends = "applied-never-goes-back"
-	// StampsAscend: stamps grow strictly along a log, and by more than a second where a leader
-	// begins.
+	// StampsAscend: stamps strictly increase along a log, and increase by more than a second at a new leader's first
+	// entry.
 	StampsAscend = "stamps-ascend"
-	// StampsKeepTime: no clock that jumps takes the stamps along within a minute.
+	// StampsKeepTime: when a wall clock jumps, stamps do not follow it for at least a minute.
 	StampsKeepTime = "stamps-keep-time"
-	// StateEquality: after an index the state of all replicas has the same hash, however they
-	// came to it. The hash of all answers is compared after each entry; that of all that is
-	// held, sessions included, now and then.
+	// StateEquality: all replicas have the same state after each index, no matter how they reached it. A hash of all
+	// replies is compared after every entry. A hash of the whole state, including sessions, is compared periodically.
 	StateEquality = "replicas-agree"
-	// DivergedStop: a replica whose state differs from the majority's stops within 256 entries, and no other does.
+	// DivergedStop: a replica whose state differs from the majority's stops within 256 entries, and no other replica
+	// stops.
 	DivergedStop = "diverged-replicas-stop"
 	// PanicsUndone: a Redis command that panics gets an error and changes nothing, and other commands keep their effect.
 	PanicsUndone = "panics-are-undone"
-	// SnapshotOfDecided: a snapshot on a disk is of an index, term and configuration that were
-	// committed.
+	// SnapshotOfDecided: the index, term and configuration of every snapshot on a disk were committed.
 	SnapshotOfDecided = "snapshots-are-of-what-was-decided"
-	// DamagedAbstains: a replica whose disk says that it has lost something does not vote, and
-	// counts itself repaired only when all others have told it their terms, or have committed
-	// a new entry without it. One whose disk was
-	// wiped says nothing. One that was removed and is back does not vote before its log has
-	// come as far as when it left.
+	// DamagedAbstains: a replica whose disk records a loss of data does not vote. It considers itself repaired only
+	// after all other members have sent it their terms, or have committed a new entry without it. A replica whose disk
+	// was wiped sends nothing. A replica that was removed and added again does not vote until its log is as long as it
+	// was at the removal.
 	DamagedAbstains = "damaged-replicas-abstain"
-	// RemovalProven: a replica that leaves its group, which its tombstone shows, is not in the
-	// configuration that was committed by then.
+	// RemovalProven: a replica writes its tombstone, and so leaves its group, only if the committed configuration
+	// excludes it.
 	RemovalProven = "only-the-removed-leave"
 	// NothingLeft: in a healed cluster no node holds a log or a snapshot of a group of which it
 	// is no member.
 	NothingLeft = "the-removed-leave-nothing"
-	// ConfigurationsOverlap: every quorum of a committed configuration meets every quorum of
-	// the one before.
+	// ConfigurationsOverlap: every quorum of a committed configuration intersects every quorum of the previous
+	// configuration.
 	ConfigurationsOverlap = "configurations-overlap"
-	// LeaseDisjointness: no leader answers a read when, before it was asked, a leader of a
-	// later term had something committed that it does not know.
+	// LeaseDisjointness: a leader's answer to a read includes every entry that a leader of a later term committed
+	// before the read was sent.
 	LeaseDisjointness = "leases-are-disjoint"
-	// FreshReads: the same of what was committed in its own term or before.
+	// FreshReads: a leader's answer to a read includes every entry of its own or an earlier term that was committed
+	// before the read was sent.
 	FreshReads = "reads-are-fresh"
-	// ExactlyOnce: a command runs once, no other one has its name, and if it is in the log
-	// again the answer is the same. That to a Redis command is not forgotten, however long it is.
+	// ExactlyOnce: a command runs once, and no other command has the same ID. If the log contains it again, the reply
+	// is the same. The reply to a Redis command is retained regardless of its length.
 	ExactlyOnce = "exactly-once"
-	// SessionOrder: a command does not run when its client has acknowledged it already; a write
-	// is stamped above all that its client knew when it asked.
+	// SessionOrder: a command does not run after its client has acknowledged it. A write gets a higher stamp than any
+	// that its client had seen when it submitted the write.
 	SessionOrder = "session-order"
-	// StreamOrder: nothing comes of a command that shares a key and a stream with an earlier
-	// one before that one is over. Pipelined commands also keep their order if they share a hash tag or
-	// the only partition.
+	// StreamOrder: a command has no effect until every earlier command with the same key in the same call stream has
+	// ended. Pipelined commands also keep their order if they share a hash tag, or if there is only one partition.
 	StreamOrder = "streams-keep-order"
-	// DefiniteFailure: a write of which its client was told that it failed for certain never
-	// runs. The outcome of a read is never unknown.
+	// DefiniteFailure: a write never runs if its client received a definite failure. The outcome of a read is never
+	// unknown.
 	DefiniteFailure = "definite-failure-stays-invisible"
-	// AcknowledgedDecided: a write that is acknowledged was committed before, and its client is
-	// told what came of it. With the checks of logs and of leaders it follows that acknowledged
-	// writes survive.
+	// AcknowledgedDecided: a write is acknowledged only after it is committed, and its client receives its actual
+	// result. Together with the checks of logs and leaders, this implies that acknowledged writes survive.
 	AcknowledgedDecided = "acknowledged-is-decided"
-	// TriedToTheEnd: a call ends without an answer when its time is over; earlier only if it
-	// was cancelled, if its client crashed, or if a store had forgotten its session or its
-	// answer. No session expires in a cluster that is younger than a session's lifetime.
+	// TriedToTheEnd: an unanswered call is retried until its deadline. It may end earlier only if it was cancelled, its
+	// client crashed, or a store has forgotten its session or its reply. No session expires in a cluster that is
+	// younger than the session TTL.
 	TriedToTheEnd = "calls-are-tried-to-the-end"
 	// OverloadIsReal: a client is told to reduce its load only if a node or the client itself has just reached a limit.
 	OverloadIsReal = "overload-is-real"
-	// Linearizability: the operations on each key have an order that explains every answer,
-	// versions included. Commands and scans on keys that share a tag have one that all these
-	// keys have in common, with nothing between the operations of a command. So have the keys of
-	// a family, which lie in several partitions, and that order keeps the order of each ordered
-	// pipeline: it is strict serializability. Porcupine searches the order: a write without an answer may take effect at any later time or never, and reads
-	// without an answer and writes that failed for certain are left out. A key with a time to
-	// live may be deleted at any moment, and then stays absent until it is written. A blocking pop
-	// is a pop, or has no effect if it times out.
+	// Linearizability: the operations on each key have an order that explains every reply, including its versions. Keys
+	// with the same hash tag share one order, which includes scans, and in which each command is atomic. The keys of a
+	// family, which lie in several partitions, also share one order. That order preserves each ordered pipeline, which
+	// amounts to strict serializability.
+	//
+	// Porcupine searches for the order. An unanswered write may take effect at any later time, or never. Unanswered
+	// reads and definitely failed writes are omitted. A key with a TTL may be deleted at any moment, and then stays
+	// absent until it is written. A blocking pop counts as a pop, or has no effect if it times out.
 	Linearizability = "linearizability"
-	// SequentialConsistency: all writes and all reads in sessions have one order over all partitions. Writes
-	// are ordered by their stamps, each read returns what the writes before it left, and a call that a session
-	// makes after the answer to another one comes later. A token continues a session.
+	// SequentialConsistency: all writes and all session reads have a single order across all partitions. Writes are
+	// ordered by their stamps, and each read returns the state after the writes that precede it. If a session makes a
+	// call after another call was answered, the new call comes later in the order. A token continues a session.
 	SequentialConsistency = "sequential-consistency"
-	// ClosedStaysClosed: once a leader has sent a closed stamp with a commit index, or a replica has answered
-	// a session read from the state after an index, no later index is committed at or below that stamp.
+	// ClosedStaysClosed: once a leader has sent a closed stamp with a commit index, or a replica has answered a session
+	// read at an index, every later entry has a stamp above the stamp that was claimed to be closed.
 	ClosedStaysClosed = "closed-stays-closed"
-	// StalenessBounded: a read in a session with MaxStaleness sees everything that was committed longer than that
-	// before it began.
+	// StalenessBounded: a read in a session with MaxStaleness sees everything that was committed more than MaxStaleness
+	// before the read began.
 	StalenessBounded = "staleness-is-bounded"
 	// SyncCatchesUp: after Sync, a session sees everything that the partition had committed before Sync began.
 	SyncCatchesUp = "sync-catches-up"
 	// PoolsReadTheirWrites: a pooled session, as on the replica port, sees every write that its router has
 	// acknowledged.
 	PoolsReadTheirWrites = "pools-read-their-writes"
-	// ReadsOutliveLeaders: the last running replica of a partition answers the sessions that it has caught up with.
+	// ReadsOutliveLeaders: the last running replica of a partition still answers every session whose position it has
+	// reached.
 	ReadsOutliveLeaders = "reads-outlive-leaders"
 	// ExpiredFieldsStayAbsent: no command finds a hash field that has expired, even if it is still stored.
 	ExpiredFieldsStayAbsent = "expired-fields-stay-absent"
-	// ExpiryOnTime: unless a clock is off by 20 s, there is such an order in which no key expires earlier or
-	// later than the clocks of the servers explain, and in which PTTL tells when it will.
+	// ExpiryOnTime: unless a clock is off by 20 s, the history has a linearization in which every key expires at a time
+	// that the servers' clocks permit, and in which PTTL predicts that time.
 	ExpiryOnTime = "keys-expire-on-time"
-	// ExpiredRemoved: with such clocks a partition without work removes the keys that expire.
+	// ExpiredRemoved: unless a clock is off by 20 s, an idle partition removes its expired keys.
 	ExpiredRemoved = "expired-keys-are-removed"
-	// ExpiredStayAbsent: no read or write finds a key that has expired, also if clocks go back before it is removed.
+	// ExpiredStayAbsent: no read or write finds an expired key, even if the clocks go back before the key is removed.
 	ExpiredStayAbsent = "expired-keys-stay-absent"
-	// MajorityTime: where clocks differ by minutes, keys expire by the time of the majority.
+	// MajorityTime: if clocks differ by minutes, keys expire by the time of the majority.
 	MajorityTime = "the-majority-keeps-time"
-	// WaitersServed: in a healed cluster no blocking pop goes on waiting while one of its keys has
-	// an element, or after its timeout.
+	// WaitersServed: in a healed cluster, no blocking pop keeps waiting while one of its keys has an element, or after
+	// its timeout.
 	WaitersServed = "waiters-are-served"
-	// WaitersInOrder: while a healed partition keeps its leader, blocking pops get the elements of a
-	// key in the order in which they came, also if one comes together with an element. One may be
-	// passed over whose command has not come within 500 ms.
+	// WaitersInOrder: while a healed partition keeps its leader, blocking pops receive a key's elements in arrival
+	// order, even if a new pop arrives together with an element. A waiter may be skipped if its command does not arrive
+	// within 500 ms.
 	WaitersInOrder = "waiters-keep-order"
-	// WaitersTimeOut: a blocking pop ends without an element when its timeout is over and not before, and not if
-	// its key had an element for it.
+	// WaitersTimeOut: a blocking pop times out when its timeout has passed, never earlier, and never if its key had an
+	// element for it.
 	WaitersTimeOut = "waiters-time-out-on-time"
-	// PushesWait: a push is answered as soon as its waiters have taken their elements, and after 500 ms if one
-	// is silent.
+	// PushesWait: a push is answered as soon as its waiters have taken their elements, or after 500 ms if a waiter does
+	// not respond.
 	PushesWait = "pushes-wait-for-pops"
-	// WaitingIsFree: waiters add nothing to the log, and their client sends one request in 200 ms for all.
+	// WaitingIsFree: waiters add nothing to the log, and a client sends one request every 200 ms for all of its
+	// waiters.
 	WaitingIsFree = "waiting-is-free"
 	// MessagesCommitted: a subscriber receives only messages of committed commands that were not undone, on their channels.
 	MessagesCommitted = "messages-were-committed"
@@ -274,8 +271,8 @@ const (
 	KeyEventsInOrder = "key-events-in-order"
 	// ExpiryAnnounced: without faults, the expiry of a key that nobody reads is announced within a second.
 	ExpiryAnnounced = "expiry-is-announced"
-	// StepsAtomic: a Decide names only steps that their partitions hold. Such a step runs for real once, with the
-	// effect of its dry run. No other step changes a key, except that locking may remove what has expired.
+	// StepsAtomic: a Decide commits only steps that their partitions hold. A committed step takes effect exactly once,
+	// with the same effect as its dry run. No other step changes a key, except that locking may remove expired data.
 	StepsAtomic = "steps-run-if-decided"
 	// LocksKept: from a step to its release, no read is answered from its keys, no command runs on them, and they do
 	// not change or expire.
@@ -302,247 +299,243 @@ const (
 	// FailuresContained: while a partition other than 0 has no majority, calls that avoid it take at most two seconds,
 	// even if they share keys with a call that needs it.
 	FailuresContained = "failures-are-contained"
-	// MemoryLimited: a healed partition that is filled to sizes.memory soon refuses to grow, still
-	// deletes, and then grows again.
+	// MemoryLimited: a healed partition that is filled to sizes.memory soon rejects writes that add data. It still
+	// accepts deletions, and then accepts new data again.
 	MemoryLimited = "memory-is-limited"
-	// DiskLimited: nodes whose volumes fill up warn before they refuse to grow, never have a log wait for space
-	// that their own data has taken, restart, serve reads and deletions, and grow again when space is free.
+	// DiskLimited: a node whose volume fills up warns before it rejects new data. Its log never waits for space that
+	// its own data occupies. It can restart, serves reads and deletions, and accepts new data again when space is free.
 	DiskLimited = "disk-is-limited"
-	// SpaceReclaimed: after all keys were deleted, an idle node gives most of its disk space back.
+	// SpaceReclaimed: after all keys are deleted, an idle node releases most of its disk space.
 	SpaceReclaimed = "space-is-reclaimed"
-	// MovesFit: no move takes a node to its memory limit. The controller reports the moves that wait for room.
+	// MovesFit: no move takes a node to its memory limit. The controller reports the moves that are waiting for memory.
 	MovesFit = "moves-fit-in-memory"
 	// NoPanic: no actor or Redis command panics, no packet fails to decode, and nothing that was sent or
 	// appended is changed afterwards.
 	NoPanic = "no-panic"
-	// Recovery: no node halts unless its disk was made to fail in this run, every durable
-	// record and undamaged snapshot can be read, and a rewritten journal holds what the old one held.
+	// Recovery: no node halts unless a fault was injected into its disk. Every durable record and every undamaged
+	// snapshot is readable, and a rewritten journal has the same content as its predecessor.
 	Recovery = "recovery"
-	// Progress: operations end by their deadline, and a healed cluster accepts writes in every
-	// partition, also while a minority stays away, or while the directory has no majority.
+	// Progress: operations end by their deadlines, and a healed cluster accepts writes in every partition. This also
+	// holds while a minority of the servers is absent, or while the directory group has no majority.
 	Progress = "progress"
-	// Availability: while a minority has lasting faults, every client is served again within 10 s, in each partition
-	// and with each feature of the workload. After that, no call fails or waits for as long as an election takes,
-	// unless the plan makes calls slow; then no client waits for more than 10 s.
+	// Availability: while a minority of the servers has lasting faults, every client is served again within 10 s, in
+	// each partition and for each feature of the workload. After that, no call fails or waits as long as an election
+	// takes. If the plan makes calls slow, the limit for a wait remains 10 s.
 	Availability = "availability"
 	// Convergence: in a healed cluster every member applies everything that is committed,
 	// unless its disk was wiped.
 	Convergence = "convergence"
-	// TermsAtRest: a cluster that has converged soon begins no new term for 3 s.
+	// TermsAtRest: soon after a cluster has converged, 3 s pass without a new term.
 	TermsAtRest = "terms-at-rest"
-	// NothingPilesUp: then every mailbox gets empty, no disk has anything left to do, no file
-	// stays half written, and no node holds more than two generations of its journal or two
-	// snapshots of a group.
+	// NothingPilesUp: in an idle cluster, every mailbox drains, no disk operation is pending, and no file remains half
+	// written. No node keeps more than two journal generations, or more than two snapshots of a group.
 	NothingPilesUp = "nothing-piles-up"
-	// ClientsRest: before that no client holds anything of the calls that are over, and each
-	// that was told to send less at a time, because a leader had no room, sends more with every
-	// answer.
+	// ClientsRest: in a healed cluster, no client retains state for finished calls. A client that an overloaded leader
+	// has throttled widens its window again with every reply.
 	ClientsRest = "clients-rest-too"
-	// LeadersStay: where no fault and no condition disturbs a cluster, each partition keeps its
-	// first leader.
+	// LeadersStay: in a run without faults or adverse conditions, each partition keeps its first leader.
 	LeadersStay = "leaders-stay"
 	// LeadersWork: a leader does not refuse commands as overloaded for five election timeouts
 	// while no replica acknowledges anything new.
 	LeadersWork = "leaders-take-work"
-	// TurnsShort: a replica applies no more at a time than sizes.turn says, unless it is a
-	// single entry: meanwhile it sends no heartbeat.
+	// TurnsShort: a replica applies at most sizes.turn bytes per turn, unless they are a single entry, because it sends
+	// no heartbeats during a turn.
 	TurnsShort = "turns-are-short"
-	// FloodsEnd: in no second of simulated time there is ten times as much to do as in the
-	// busiest of clusters that work. What floods goes on until memory is full, so the run ends
-	// there.
+	// FloodsEnd: no second of simulated time has ten times as many events as the busiest healthy cluster produces. Such
+	// a flood would continue until memory is full, so it ends the run.
 	FloodsEnd = "floods-end"
-	// GroupsRest: in the end there comes a second in which no replica says anything to another
-	// one and no server writes to its journal; the same while servers that stay away are merely
-	// down.
+	// GroupsRest: an idle cluster eventually has a whole second in which replicas exchange no messages and no server
+	// writes to its journal. This also holds while some servers are absent, provided that they are simply down.
 	GroupsRest = "groups-rest"
-	// LogsCompacted: at rest a replica keeps no more of its log from before its snapshot than
-	// sizes.trailing says, and behind it no more than after what another one is due.
+	// LogsCompacted: an idle replica keeps at most sizes.trailing of its log before its snapshot. The log after the
+	// snapshot is shorter than the threshold for the next snapshot.
 	LogsCompacted = "logs-are-compacted"
-	// JournalsCompacted: at rest a journal has not grown by more than after what it is
-	// rewritten, and the entries that no snapshot replaces fill no more than a few generations.
+	// JournalsCompacted: an idle journal has grown by less than the threshold for rewriting it. The entries that no
+	// snapshot covers fill at most a few generations.
 	JournalsCompacted = "journals-are-compacted"
-	// RealFiles: the production code of disks, on real files, answers what the model of the
-	// disk allows. After a crash it recovers every log and file that was promised, no record
-	// that was not appended, and nothing that was removed. What was removed, and temporary
-	// files after a crash, take no room.
+	// RealFiles: the production storage code, running on real files, returns only results that the disk model allows.
+	// After a crash it recovers every log and file that it reported as durable, no record that was never appended, and
+	// nothing that was removed. Removed data occupies no space, nor do temporary files after a crash.
 	RealFiles = "real-files"
 
-	// The checks of [Protocol], of what replicas owe one another.
+	// The checks of [Protocol], which cover how replicas behave toward each other.
 
-	// CandidatesPreVoted: a candidate was told by a majority that they would vote for it, or was
-	// asked by its leader to campaign.
+	// CandidatesPreVoted: a replica campaigns only after a majority has granted it a pre-vote, or its leader has asked
+	// it to campaign.
 	CandidatesPreVoted = "candidates-were-polled"
-	// VoteLeasesKept: a replica that has answered a heartbeat grants no pre-vote, and no vote
-	// that its leader does not want, for an election timeout from when the heartbeat came.
-	// A restart does not end that. A hint that the leader's process has ended shortens it to the
-	// lease time that the heartbeat names.
+	// VoteLeasesKept: for an election timeout after it received a heartbeat that it answered, a replica grants no
+	// pre-vote, and no vote unless its leader is handing over. This also holds across a restart. A hint that the
+	// leader's process has exited shortens the period to the lease time in the heartbeat.
 	VoteLeasesKept = "followers-are-loyal"
-	// RefusalsReasoned: a replica refuses a vote if it has voted, has lost something or has the
-	// longer log; a pre-vote also if it may have a live leader.
+	// RefusalsReasoned: a replica refuses a vote only if it has already voted, has lost data, or has the longer log. It
+	// may also refuse a pre-vote if it may have a live leader.
 	RefusalsReasoned = "refusals-have-reasons"
-	// VotersWait: a replica that has voted for another one asks for no pre-vote for an election
-	// timeout, unless it gets a hint that the process of its new leader has ended.
+	// VotersWait: after voting for another replica, a replica requests no pre-votes for an election timeout, unless it
+	// gets a hint that its new leader's process has exited.
 	VotersWait = "voters-wait"
-	// SilenceEnds: a voter that hears of no leader for longer than the longest election timeout
-	// campaigns, whichever others do. One whose group is quiesced does when no packet of its
-	// leader's node comes.
+	// SilenceEnds: a voter campaigns if it hears from no leader for longer than the maximum election timeout, even
+	// while others are campaigning. In a quiesced group, it campaigns when no packets arrive from its leader's node.
 	SilenceEnds = "who-hears-nothing-stands"
-	// LonelyLeaders: a leader that hears from no other replica for an election timeout leads no
-	// more, unless it decides alone.
+	// LonelyLeaders: a leader steps down if it hears from no other replica for an election timeout, unless it is a
+	// quorum by itself.
 	LonelyLeaders = "lonely-leaders-give-up"
-	// OldTermsTold: a replica that campaigns or leads in a term that is over is told so by each
-	// that it reaches.
+	// OldTermsTold: every replica that receives a message from a candidate or leader of an outdated term responds with
+	// the newer term.
 	OldTermsTold = "old-terms-are-told"
-	// ChangesRest: a leader begins a change of members when the change before it and the first
-	// entry of its term are on a quorum of disks.
+	// ChangesRest: a leader begins a membership change only when the previous change and the first entry of its term
+	// are on a quorum of disks.
 	ChangesRest = "changes-rest-on-decisions"
-	// LeadersElected: a leader was told by a majority that they voted for it in that very term.
+	// LeadersElected: a leader has received votes for its term from a majority.
 	LeadersElected = "leaders-were-elected"
-	// LeadersCommit: a leader puts an entry of its term into the log, and commits it within an
-	// election timeout after it was told that a majority holds it.
+	// LeadersCommit: a new leader appends an entry of its own term, and commits it within an election timeout after a
+	// majority has acknowledged it.
 	LeadersCommit = "new-leaders-commit"
-	// LeaversTold: a leader that goes on sends something to each replica that it has removed.
+	// LeaversTold: a leader that stays in office sends a message to each replica that it has removed.
 	LeaversTold = "the-removed-are-told"
-	// SearchSkips: the search for where two logs part does not go back entry by entry through a
-	// term.
+	// SearchSkips: a leader that searches for the point where a follower's log diverges skips whole terms, instead of
+	// going back one entry at a time.
 	SearchSkips = "logs-are-searched-by-terms"
-	// WishesAnswered: a replica that is asked for other members, or another leader, answers in
-	// the end.
+	// WishesAnswered: a replica eventually answers every request for a membership change or a leadership transfer.
 	WishesAnswered = "wishes-are-answered"
-	// JoinersKeepUp: a replica that is made a voter holds all that its leader held for longer
-	// than two rounds of catching up may take.
+	// JoinersKeepUp: a replica that is promoted to voter holds every entry that its leader has had for longer than two
+	// catch-up rounds.
 	JoinersKeepUp = "joiners-keep-up"
-	// ChangesNeedLiving: no leader begins a configuration in which nothing can be committed
-	// without members that have been gone for two election timeouts.
+	// ChangesNeedLiving: no leader begins a configuration whose quorum needs members that have been down for two
+	// election timeouts.
 	ChangesNeedLiving = "changes-need-the-living"
-	// LeaversHandOver: a node that is going to be stopped leads nothing once it has said so. It
-	// keeps no group in which enough others have been up for long, if nothing but ends of
-	// processes ever befell the cluster.
+	// LeaversHandOver: a node that is shutting down leads no group after it has reported that its handover is complete.
+	// If the only faults so far were process exits, it hands over every group in which enough other members have been
+	// up for a while.
 	LeaversHandOver = "leavers-hand-over"
-	// StuckYield: a leader gives up when its disk has ended nothing for four election timeouts,
-	// if the others can decide without it.
+	// StuckYield: a leader steps down when its disk has completed no operation for four election timeouts, provided
+	// that the other members are a quorum.
 	StuckYield = "stuck-leaders-yield"
-	// LeasesKept: when a leader answers a read, so many replicas had answered heartbeats that
-	// came less than their lease time, by their clocks, before the read did, or later, that
-	// no majority was left to elect another leader.
+	// LeasesKept: when a leader answers a read, so many replicas are bound to it by a lease that the rest cannot elect
+	// another leader. A replica is bound if it has answered a heartbeat that arrived after the read, or less than the
+	// lease time before it by the replica's clock.
 	LeasesKept = "leases-rest-on-loyalty"
 
-	// StatusTrue: what a replica says at rest of its term, its log and its size, its commit
-	// index and its snapshot is what was seen. A node answers each that asks for its status,
-	// tells of all its replicas, of nothing that is wrong with itself, and calls those nodes
-	// silent that are down, and no others; its map has the members and the leaders of the
-	// partitions that it has replicas of. No message carries what no node can have sent.
+	// StatusTrue: an idle replica reports the term, log, log size, commit index and snapshot that the harness has
+	// observed. A node answers every status request, lists all its replicas, and reports no problem with itself. It
+	// reports exactly those nodes as silent that are down. Its map has the correct members and leaders for the
+	// partitions that it replicates. No message contains data that no node can have sent.
 	StatusTrue = "status-is-true"
 
-	// The checks of [Transfers], of snapshots on their way.
+	// The checks of [Transfers], which cover the sending of snapshots.
 
-	// SentIsKept: a snapshot is not removed while a node that was given a piece of it may come
-	// back for the others: half of the time after which an idle transfer ends, unless it said
-	// that it wants no more, or was told that there is no more.
+	// SentIsKept: after sending a piece of a snapshot, a node keeps the snapshot for at least half of the idle timeout,
+	// because the receiver may request more. It may remove the snapshot earlier if the receiver has cancelled, or was
+	// told that the snapshot is gone.
 	SentIsKept = "what-is-sent-is-kept"
-	// ReadIsKept: no node removes a file while it waits for a piece of it.
+	// ReadIsKept: no node removes a file while a read of that file is pending.
 	ReadIsKept = "what-is-read-is-kept"
-	// SnapshotsPaced: no server sends more of snapshots than it may, to all others together,
-	// nor later what it did not send earlier.
+	// SnapshotsPaced: no server exceeds its rate limit for sending snapshots, summed over all receivers. Unused
+	// bandwidth is not saved up for later.
 	SnapshotsPaced = "snapshots-are-paced"
 	// SentOnce: over links without loss, a burst or a catch-up sends at most 1.3 times its data.
 	SentOnce = "data-is-sent-once"
-	// LinksUsed: it takes at most 1.5 times as long as its links need, plus two seconds.
+	// LinksUsed: a burst or a catch-up takes at most 1.5 times as long as the bandwidth of its links requires, plus two
+	// seconds.
 	LinksUsed = "links-are-used"
 	// Backpressure: while data moves over slow links, no call fails, no subscriber is closed and no leader is replaced.
 	Backpressure = "slow-links-cause-no-errors"
 	// StallsTimeOut: calls whose data has stopped moving end at their deadlines.
 	StallsTimeOut = "stalled-calls-time-out"
-	// SilentSenders: a node that fetches a snapshot does not go on asking one of which nothing
-	// comes for twice its fetch timeout.
+	// SilentSenders: a node that fetches a snapshot stops asking a sender that has not answered for twice the fetch
+	// timeout.
 	SilentSenders = "silent-senders-are-given-up"
 
-	// The checks of elastic clusters: those of [Directory], then those after healing.
+	// The checks of elastic clusters. The checks of [Directory] come first, followed by the checks that run after
+	// healing.
 
-	// OneMap: from the second epoch on, each map of a node is the one that the directory has
-	// committed under that epoch, and each change of the map adds one to it.
+	// OneMap: from the second epoch on, every map that a node uses is the map that the directory group committed for
+	// that epoch. Each change of the map increments the epoch.
 	OneMap = "one-map-per-epoch"
-	// EpochsAscend: a process takes no map that is older than its own, and starts with none that is
-	// older than the last one that its node has sealed.
+	// EpochsAscend: a process never adopts a map older than its current map, and never starts with a map older than the
+	// last one that its node made durable.
 	EpochsAscend = "epochs-never-go-back"
-	// IDsOnce: no server gets an id that another one has, or had.
+	// IDsOnce: no server gets an ID that another server has or had.
 	IDsOnce = "ids-are-given-once"
-	// FoundersStay: all maps name the same founders, and a replica whose log names no members yet
-	// takes these for the voters, or none.
+	// FoundersStay: all maps list the same initial members. A replica whose log has no configuration yet uses either
+	// these members as the voters, or no voters.
 	FoundersStay = "founders-never-change"
-	// HoldersKnown: the newest map names each member of a group as an owner or in a move, and a
-	// move ends only when its configuration is committed. So no group counts on a node that is
-	// forgotten, or of which an operator is told that it holds nothing.
+	// HoldersKnown: the newest map lists every member of a group as an owner or in a move, and a move ends only when
+	// its configuration is committed. So no group depends on a node that has left the map, or that an operator sees as
+	// empty.
 	HoldersKnown = "maps-name-all-holders"
-	// CopiesKept: no move leaves a group with fewer owners that are not dead, or fewer that are not
-	// down, than it had and the replication factor asks for. No healthy replica goes while an unhealthy one stays.
+	// CopiesKept: a move never reduces a group's owners that are not dead, or its owners that are not down, below the
+	// replication factor. No healthy replica is dropped while an unhealthy replica stays.
 	CopiesKept = "copies-are-kept"
-	// GraceKept: a member is down only after it was absent for two rounds. Its downtime changes no faster
-	// than time passes, and does not fall while its process is gone. Until it is dead it loses no replica that the ring gives it.
+	// GraceKept: a member is marked down only after it was absent for two status rounds. Its recorded downtime changes
+	// no faster than time passes, and does not decrease while its process is down. Until it is declared dead, it keeps
+	// every replica that the ring assigns to it.
 	GraceKept = "grace-is-respected"
-	// WitnessesNeeded: the controller does not call a node down that has served all the while and
-	// that most others have heard.
+	// WitnessesNeeded: the controller does not mark a node down if the node has been serving continuously and most
+	// other nodes hear its heartbeats.
 	WitnessesNeeded = "one-witness-is-not-enough"
-	// AbsenceNoticed: the controller soon calls a node down that answers that it does not serve, or that
-	// gives no answer and is cut off from all that do, in either direction. Then it notes the downtime in the map.
+	// AbsenceNoticed: the controller soon marks a node down if the node reports that it is not serving, or if it does
+	// not answer and is cut off, in either direction, from all nodes that do. The controller then records the downtime
+	// in the map.
 	AbsenceNoticed = "the-absent-are-called-down"
-	// MovesOrderly: a move adds at most one node, which is active and up, and drops at most one that is not
-	// dead. It begins when the goal has been the same for a while. The directory moves first, then the groups
-	// with the fewest healthy replicas. A node receives four replicas at a time. A move that takes too long is
-	// called off. A new member becomes active only when it serves.
+	// MovesOrderly: a move adds at most one node, which is active and up, and drops at most one node that is not dead.
+	// It begins only after the target placement has been stable for a while. The directory group moves first, followed
+	// by the groups with the fewest healthy replicas. A node receives at most four replicas at a time. A move that
+	// takes too long is cancelled. A new member becomes active only when it is serving.
 	MovesOrderly = "moves-are-orderly"
-	// LeadersFit: the controller hands a partition only to a node that has served for a while, has caught up,
-	// reaches the healthy replicas, and has not just failed to take it.
+	// LeadersFit: the controller transfers a partition's leadership only to a node that has been serving for a while,
+	// has caught up, can reach the healthy replicas, and has not just failed to take over.
 	LeadersFit = "only-fit-nodes-lead"
-	// LevelsAgreed: the map gets a feature level only when all members run a release that has it, and never
-	// loses it. A partition gets it only when all members have such a map on disk. Initial members that have
-	// never started do not count.
+	// LevelsAgreed: the map's feature level rises only when all members run a release that supports the new level, and
+	// it never falls. A partition's level rises only when all members have stored a map with that level. Initial
+	// members that have never started do not count.
 	LevelsAgreed = "levels-wait-for-all"
-	// FirstLevelReached: an undisturbed new cluster reaches the newest feature level within seconds, also without
-	// an initial member that has never started.
+	// FirstLevelReached: an undisturbed new cluster reaches the newest feature level within seconds, even if an initial
+	// member has never started.
 	FirstLevelReached = "new-clusters-offer-everything"
 	// LevelsKept: no client sends a request above the feature level of the newest map, no log holds a command
 	// above its own level, and a store has the level of its log.
 	LevelsKept = "levels-are-kept"
-	// PlacedWell: when no move is left, each partition has as many living owners as the replication factor
-	// asks for, the directory has three or five, and no node holds much more than its fair share.
+	// PlacedWell: when all moves are done, each partition has as many living owners as the replication factor, the
+	// directory group has three or five, and no node holds much more than its fair share.
 	PlacedWell = "replicas-are-spread"
-	// DeadReplaced: a node that is lost becomes dead and holds nothing, without an operator if
-	// enough others are left.
+	// DeadReplaced: a lost node is declared dead and its replicas are moved away. No operator is needed if enough other
+	// nodes remain.
 	DeadReplaced = "the-dead-are-replaced"
-	// MovesEnd: within a minute and the grace no member is joining or being removed, none that runs
-	// is down, no move is left, and the voters of each group are the owners that the ring gives it.
-	// All partitions have the newest level, unless a dead member holds it up.
+	// MovesEnd: within a minute plus the grace period after healing, no member is joining or being removed, no running
+	// member is marked down, and no move remains. The voters of each group are the owners that the ring assigns. All
+	// partitions have the newest feature level, unless a dead member blocks it.
 	MovesEnd = "moves-end"
-	// ResizesEnd: by then the map and the logs have the partition count that was last requested, or an automatic count
-	// that suits the nodes.
+	// ResizesEnd: within the time of [MovesEnd], the map and the logs have the partition count that was last requested,
+	// or an automatic count that suits the nodes.
 	ResizesEnd = "partition-changes-end"
 	// CountKept: the controller lowers the partition count only after an operator has left no more nodes than replicas.
 	CountKept = "partition-count-is-kept"
-	// LeadersSpread: by then each of several partitions is led by the first of its owners that is not avoided.
+	// LeadersSpread: within the time of [MovesEnd], each of several partitions is led by the first of its owners that
+	// is not avoided.
 	LeadersSpread = "leaders-spread"
 	// LeadersPlaced: the only partition is led by the Sentinel master. Avoided nodes and nodes with a slow disk hand over
 	// both roles if another node can take them, and no role moves without such a reason.
 	LeadersPlaced = "leaders-placed"
-	// ReadyMeansSafe: a node first becomes ready with all that its groups had committed when it started. When
-	// all members are ready, or replaced by one that is, each group that has or had three voters keeps a
-	// healthy majority without any one of them, unless the operator has asked for fewer.
+	// ReadyMeansSafe: when a node first becomes ready, it has everything that its groups had committed when it started.
+	// When every member is ready, or is replaced by a ready node, each group that has or had three voters keeps a
+	// healthy majority after the loss of any one node, unless the operator has asked for fewer replicas.
 	ReadyMeansSafe = "ready-means-one-may-stop"
 	// ReadyAtLast: in a healed cluster every node becomes ready.
 	ReadyAtLast = "nodes-become-ready"
-	// JoinsSucceed: a server with an empty disk is admitted, whatever member its flags once replaced.
+	// JoinsSucceed: a server with an empty disk is admitted, even if its flags name a member that it replaced earlier.
 	JoinsSucceed = "joins-succeed"
 	// ReturnedStay: a member whose replacement was only inferred from its address is not removed once it is up again.
 	ReturnedStay = "returned-members-stay"
 	// OutdatedSilent: a server that is a majority by itself on an old copy of its disk answers nothing once a
 	// node that knew its newer state has contacted it, and nothing after a restart either.
 	OutdatedSilent = "old-copies-fall-silent"
-	// ControllerRests: after that the map stays, and the controller seldom asks for a status.
+	// ControllerRests: once all moves are done, the map stops changing and the controller rarely requests a status.
 	ControllerRests = "controller-rests"
-	// UsersCurrent: a node starts to serve only with the users that were committed before it started, unless it has never
-	// seen a user and has asked in vain. It never goes back to older users, and in a healed cluster it has the newest.
+	// UsersCurrent: a node starts serving only when it has the users that were committed before it started, unless it
+	// has never seen a user and its request for them went unanswered. It never reverts to older users, and in a healed
+	// cluster it has the newest users.
 	UsersCurrent = "users-are-current"
-	// UsersPrivate: only the maps for the root actors of nodes carry the users.
+	// UsersPrivate: the users are included only in the maps that are sent to the root actors of nodes.
 	UsersPrivate = "users-stay-private"
 	// BackupsComplete: a backup holds every write that was committed before it began.
 	BackupsComplete = "backups-are-complete"

@@ -11,24 +11,25 @@ type closure struct {
 	node  Node
 	index raft.Index
 	stamp raft.Stamp
-	how   string // in which it was made
+	how   string // how the node made the claim
 }
 
-// ClosedSent is told when a leader sent a closed stamp with its commit index.
+// ClosedSent is called when a leader sent a closed stamp with its commit index.
 func (c *Consensus) ClosedSent(id Group, n Node, commit raft.Index, closed raft.Stamp) {
 	c.close(c.groups[id], closure{n, commit, closed, "announced a closed timestamp"})
 }
 
-// SessionReadRequested is told when a client sent a read that needs a state which is closed up to a stamp.
+// SessionReadRequested records that a client sent a session read, which needs a state that is closed up to the stamp
+// reached.
 func (c *Consensus) SessionReadRequested(id Group, q ReadID, reached raft.Stamp) {
 	g := c.groups[id]
-	if first, before := g.sessionReads[q]; !before || reached < first { // any copy may be the one that is answered
+	if first, before := g.sessionReads[q]; !before || reached < first { // the answer may be to any copy, so keep the lowest stamp
 		g.sessionReads[q] = reached
 	}
 }
 
-// SessionReadAnswered is told when a node answered a request from the state after an index. It reports whether
-// the request was a session read.
+// SessionReadAnswered is called when a node answered a request from the state after an index. It reports whether the
+// request was a session read.
 func (c *Consensus) SessionReadAnswered(id Group, q ReadID, applied raft.Index) bool {
 	g := c.groups[id]
 	reached, asked := g.sessionReads[q]
@@ -38,8 +39,8 @@ func (c *Consensus) SessionReadAnswered(id Group, q ReadID, applied raft.Index) 
 	return asked
 }
 
-// close checks a claim against the entry after its index, now or when that is committed. Stamps ascend, so
-// later entries need no check.
+// close checks a claim against the entry that follows its index, either now or when that entry is committed. Stamps
+// ascend, so later entries need no check.
 func (c *Consensus) close(g *group, claim closure) {
 	if int(claim.index) < len(g.committed) {
 		c.mustStayClosed(g, claim)

@@ -10,10 +10,10 @@ import (
 	"github.com/understudy-kv/understudy/kv"
 )
 
-// commandModels say what Redis commands do, in the forms that simulated clients use. Their options and
-// the shapes of their replies are left to the comparison with Redis.
+// commandModels has the model of each Redis command, limited to the forms that simulated clients use. Other options and
+// the exact shapes of replies are covered by the tests that compare with a real Redis.
 var commandModels = map[string]struct {
-	kind keyType // that its first key must fit, if any
+	kind keyType // the type that the first key must have, if any
 	run  func(*evaluation) words
 }{
 	"hset":    {hashKey, func(e *evaluation) words { return e.put(pairs(e.args, 0, 1)) }},
@@ -76,19 +76,19 @@ var commandModels = map[string]struct {
 	"pttl":     {run: (*evaluation).timeToLive},
 }
 
-// An evaluation is a command that is run in the model.
+// An evaluation is one execution of a command in the model.
 type evaluation struct {
 	call   *call
 	state  cells
-	kind   keyType // that it works on
+	kind   keyType // the type that the command works on
 	db     uint8
 	key    string
-	args   []string // behind the key
+	args   []string // the arguments after the key
 	choice int      // the position that a random command picks
-	told   words    // what was answered, if anything
+	told   words    // the actual reply, if there was one
 }
 
-// applyCommand returns the states in which a Redis command may leave s, given its answer.
+// applyCommand returns the states in which a Redis command may leave s, given the reply that it got.
 func (c *call) applyCommand(s cells, op *kv.Op, answer *kv.Result) (after states) {
 	name := strings.ToLower(string(op.Args[0]))
 	m, known := commandModels[name]
@@ -128,17 +128,17 @@ func (c *call) applyCommand(s cells, op *kv.Op, answer *kv.Result) (after states
 
 func (e *evaluation) get(key string) cell { return e.state.at(e.call.cellOf(cellName(e.db, key))) }
 
-// set writes a key, which gives it a version that no answer has told.
+// set writes a key. Its new version is unknown until a reply reveals it.
 func (e *evaluation) set(key string, c cell) {
 	c.version = 0
 	e.state = e.state.with(e.call.cellOf(cellName(e.db, key)), c)
 }
 
-// elements returns a copy of those of a key.
+// elements returns a copy of a key's elements.
 func (e *evaluation) elements(key string) []element { return slices.Clone(e.get(key).elements) }
 
-// store gives a key other elements, or removes it if there are none. Only a hash counts as written if
-// they are the same.
+// store replaces a key's elements, and removes the key if there are none. Storing unchanged elements counts as a write
+// only for a hash.
 func (e *evaluation) store(key string, all []element) {
 	sortElements(e.kind, all)
 	switch old := e.get(key); {
@@ -166,7 +166,7 @@ func find(all []element, name string) int {
 	return slices.IndexFunc(all, func(one element) bool { return one.name == name })
 }
 
-// put adds or replaces elements, and replies how many are new.
+// put adds or replaces elements, and replies with the number of new elements.
 func (e *evaluation) put(given []element) words {
 	all, added := e.elements(e.key), 0
 	for _, one := range given {
@@ -198,7 +198,7 @@ func (e *evaluation) remove() words {
 	return decimal(len(all) - len(rest))
 }
 
-// take removes up to n elements from a position on, and replies with them.
+// take removes up to n elements, starting at position from, and replies with them.
 func (e *evaluation) take(from, n int) words {
 	all := e.elements(e.key)
 	to := min(from+n, len(all))
@@ -242,7 +242,7 @@ func (e *evaluation) moveFirst() words {
 	return moved
 }
 
-// popAny pops the first element of a key that is there. Its last argument is a timeout.
+// popAny pops the first element of a key that exists. The command's last argument is a timeout.
 func (e *evaluation) popAny() words {
 	for _, e.key = range append([]string{e.key}, e.args[:len(e.args)-1]...) {
 		switch c := e.get(e.key); {
@@ -255,7 +255,7 @@ func (e *evaluation) popAny() words {
 	return null
 }
 
-// copy replaces another key.
+// copy models COPY, which overwrites the destination key.
 func (e *evaluation) copy() words {
 	if !e.get(e.key).present() {
 		return decimal(0)
@@ -288,7 +288,7 @@ func (e *evaluation) setExpiry(expiry span) words {
 	return decimal(1)
 }
 
-// timeToLive agrees with any answer by which the key expires when it may.
+// timeToLive accepts any reply that is consistent with the interval in which the key may expire.
 func (e *evaluation) timeToLive() words {
 	left, err := strconv.ParseInt(strings.Join(e.told, " "), 10, 64)
 	switch c := e.get(e.key); {
@@ -309,7 +309,7 @@ func named(names ...string) (all []element) {
 	return all
 }
 
-// pairs returns the elements of arguments that come in pairs, with name and number at these positions.
+// pairs converts pairs of arguments to elements. The parameters name and number are positions within a pair.
 func pairs(args []string, name, number int) (all []element) {
 	for pair := range slices.Chunk(args, 2) {
 		all = append(all, element{name: pair[name], number: integer(pair[number])})
@@ -325,8 +325,8 @@ func integer(arg string) int {
 	return n
 }
 
-// words are the strings and numbers of a reply, without the arrays around them: the same in both
-// versions of the protocol. An error is its first word.
+// words is a reply flattened to its strings and numbers, so that it looks the same in RESP2 and RESP3. An error is
+// reduced to its first word.
 type words []string
 
 var null, wrongType = words{"(null)"}, words{"-WRONGTYPE"}
@@ -350,19 +350,19 @@ func (w words) orNull() words {
 	return w
 }
 
-// sorted sorts elements of so many words each.
+// sorted sorts the reply as a list of items that consist of each words.
 func (w words) sorted(each int) words {
 	return slices.Concat(slices.SortedFunc(slices.Chunk(w, each), slices.Compare)...)
 }
 
-// parseReply reads a reply in the Redis protocol whose strings are not empty, and begin with none of the
-// characters that tell its types.
+// parseReply flattens a reply in the Redis protocol. Its strings must not be empty or begin with a type prefix such as
+// $ or *.
 func parseReply(reply string) (w words) {
 	for line := range strings.SplitSeq(reply, "\r\n") {
 		switch {
 		case line == "_" || line == "$-1" || line == "*-1":
 			w = append(w, null...)
-		case line == "" || strings.Contains("$*%~", line[:1]): // a length
+		case line == "" || strings.Contains("$*%~", line[:1]): // a length header
 		case strings.Contains("+:,", line[:1]):
 			w = append(w, line[1:])
 		case line[0] == '-':

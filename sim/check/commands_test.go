@@ -10,8 +10,8 @@ import (
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
-// Each command of a script comes 100 ms after the one before. Behind the arrow are the lines of its reply,
-// or ? if there was none.
+// The commands of a script are 100 ms apart. The arrow is followed by the lines of the reply, or by ? if there was no
+// reply.
 func TestCommandModels(t *testing.T) {
 	const pass, noOrder, notOnTime = "", check.Linearizability, check.ExpiryOnTime
 	for _, c := range []struct{ name, script, want string }{

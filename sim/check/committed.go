@@ -7,17 +7,17 @@ import (
 	"github.com/understudy-kv/understudy/raft"
 )
 
-// A committedEntry is one that some node has applied.
+// A committedEntry is an entry that some node has applied.
 type committedEntry struct {
 	term       raft.Term
 	stamp      raft.Stamp
-	logHash    uint64    // of the log up to and including the entry
-	stateHash  uint64    // of the state after it, on the first node that applied it
-	leaderTerm raft.Term // the newest that had a leader by then: it was committed in that term or before
-	bytes      int       // what the log up to here counts towards limits on bytes
+	logHash    uint64    // the hash of the log up to and including the entry
+	stateHash  uint64    // the hash of the state after the entry, on the first node that applied it
+	leaderTerm raft.Term // the newest term with a leader at that time; the entry was committed no later
+	bytes      int       // the size of the log up to here, as the byte limits count it
 }
 
-// commit takes an entry that is applied for the first time.
+// commit records an entry that is applied for the first time.
 func (c *Consensus) commit(g *group, n Node, e raft.Entry, stateHash uint64) {
 	before := committedEntry{}
 	if len(g.committed) > 0 {
@@ -38,17 +38,17 @@ func (c *Consensus) commit(g *group, n Node, e raft.Entry, stateHash uint64) {
 }
 
 const (
-	// clockDistrust is how long a replica distrusts its wall clock after it was set.
+	// clockDistrust is how long a replica distrusts its wall clock after the clock has jumped.
 	clockDistrust = time.Minute
-	// maxStampAhead is how far stamps may be ahead because clocks drift, jump a little while their
-	// nodes are down, and elections add a gap.
+	// maxStampAhead is how far stamps may run ahead of the true time. Clocks drift, they may jump a little while their
+	// nodes are down, and each election adds a gap.
 	maxStampAhead = raft.Stamp(7 * 24 * time.Hour)
-	// anyStamp as the epoch lets all stamps pass.
+	// anyStamp is an epoch so late that no stamp counts as too far ahead.
 	anyStamp raft.Stamp = 1 << 62
 )
 
-// checkStamp demands that stamps ascend, with a gap where a leader begins, and that they do not
-// follow a clock that jumps at once, even if all clocks do.
+// checkStamp checks that stamps ascend, with a gap at each new leader. It also checks that stamps do not immediately
+// follow a clock that jumps, even if all clocks jump.
 func (c *Consensus) checkStamp(g *group, before committedEntry, e raft.Entry) {
 	if e.Stamp <= before.stamp {
 		c.violate(StampsAscend, g, "the timestamp of index %d is %d, which is not after the previous timestamp %d", e.Index, e.Stamp, before.stamp)
@@ -64,7 +64,7 @@ func (c *Consensus) checkStamp(g *group, before committedEntry, e raft.Entry) {
 	if e.Index == 1 {
 		ahead := func(n Node) bool { return c.Clock(n) > c.Epoch+now+maxStampAhead }
 		if quorum(g.configurations[0].configuration, ahead) {
-			c.Epoch = anyStamp // most clocks were wrong before any replica could know a better time
+			c.Epoch = anyStamp // most clocks were wrong from the start, so no replica could know the true time
 		}
 	}
 	if e.Stamp > c.Epoch+now+maxStampAhead {
@@ -89,7 +89,7 @@ func (c *Consensus) commitConfiguration(g *group, n Node, e raft.Entry) {
 // configurationAt is the last committed configuration up to index i.
 func (g *group) configurationAt(i raft.Index) raft.Configuration { return g.changeAt(i).configuration }
 
-// changeAt is the entry by which it came into force.
+// changeAt returns the last committed configuration up to index i, with the index at which it took effect.
 func (g *group) changeAt(i raft.Index) loggedConfiguration {
 	for n := len(g.configurations) - 1; n > 0; n-- {
 		if g.configurations[n].index <= i {
@@ -99,9 +99,9 @@ func (g *group) changeAt(i raft.Index) loggedConfiguration {
 	return g.configurations[0]
 }
 
-// mustBeOnQuorum demands that an applied entry is on a quorum of disks. It does not ask by which
-// configuration the leader counted: the one in force at the entry, a later one that some disk holds
-// or, while members change, one that only the leader knows yet.
+// mustBeOnQuorum checks that an applied entry is on a quorum of disks. It accepts any configuration that the leader may
+// have used: the configuration in force at the entry, a later configuration on some disk, or, during a membership
+// change, a configuration that only the leader knows so far.
 func (c *Consensus) mustBeOnQuorum(g *group, n Node, e raft.Entry, logHash uint64) {
 	holds := func(n Node) bool {
 		return g.images[n].counts(e.Index, func(m *image) bool {
@@ -120,7 +120,7 @@ func (c *Consensus) mustBeOnQuorum(g *group, n Node, e raft.Entry, logHash uint6
 // heldByLaterQuorum reports whether the nodes that hold the entry at i are a quorum of a later
 // configuration that some disk holds.
 func (g *group) heldByLaterQuorum(i raft.Index, holds func(Node) bool) bool {
-	for _, m := range g.images { // any order: one is enough
+	for _, m := range g.images { // any order: one match is enough
 		for n := len(m.configurations) - 1; n >= 0 && m.configurations[n].index > i; n-- {
 			if quorum(m.configurations[n].configuration, holds) {
 				return true
@@ -130,9 +130,8 @@ func (g *group) heldByLaterQuorum(i raft.Index, holds func(Node) bool) bool {
 	return false
 }
 
-// heldByNextQuorum reports whether the nodes that hold an entry are a quorum of a configuration
-// that may follow c. It is in force as soon as its leader has appended it, and its quorums meet
-// those of c.
+// heldByNextQuorum reports whether the nodes that hold an entry are a quorum of a configuration that may follow c. Such
+// a configuration takes effect as soon as the leader appends it, and its quorums intersect the quorums of c.
 func heldByNextQuorum(c raft.Configuration, holds func(Node) bool) bool {
 	if c.Joint() {
 		return majority(c.Voters, holds)
@@ -149,7 +148,7 @@ func heldByNextQuorum(c raft.Configuration, holds func(Node) bool) bool {
 	return false
 }
 
-// quorum reports whether the nodes for which yes is true decide in c.
+// quorum reports whether the nodes for which yes is true form a quorum of c.
 func quorum(c raft.Configuration, yes func(Node) bool) bool {
 	return majority(c.Voters, yes) && (!c.Joint() || majority(c.Outgoing, yes))
 }
@@ -164,8 +163,8 @@ func majority(voters []Node, yes func(Node) bool) bool {
 	return 2*count > len(voters)
 }
 
-// overlap reports whether every quorum of a meets every quorum of b. It tries all sets of members:
-// no set may be a quorum of a while the others are one of b.
+// overlap reports whether every quorum of a intersects every quorum of b. It tries all subsets of the members: no
+// subset may be a quorum of a while the remaining members are a quorum of b.
 func overlap(a, b raft.Configuration) bool {
 	members := raft.Configuration{Voters: a.Members(), Learners: b.Members()}.Members()
 	for set := range uint64(1) << len(members) {

@@ -11,64 +11,63 @@ import (
 	"github.com/understudy-kv/understudy/raft"
 )
 
-// Consensus holds the checks of the Raft paper (figure 3) and of durability, for all groups of a
-// cluster. The harness tells it what it saw, as it happens.
+// Consensus checks the safety properties of the Raft paper (figure 3) and durability, for all groups of a cluster. The
+// harness reports each event as it happens.
 //
 // An entry counts as committed when a node has applied it.
 type Consensus struct {
-	// AppliesBeforeSync says that a replica may apply an entry that only the disks of others hold,
-	// as the paper allows: [DurableApplied] is not demanded.
+	// AppliesBeforeSync allows a replica to apply an entry that is durable only on other disks, as the Raft paper does.
+	// It disables [DurableApplied].
 	AppliesBeforeSync bool
-	// Clock returns the time of day as a node reads it. If nil, [StampsKeepTime] is not
-	// demanded.
+	// Clock returns a node's wall clock. If it is nil, [StampsKeepTime] is not checked.
 	Clock func(Node) raft.Stamp
-	// Epoch is the true time of day at the start.
+	// Epoch is the true wall-clock time at the start of the run.
 	Epoch raft.Stamp
 
 	now     func() time.Duration
 	report  func(Violation)
 	groups  map[Group]*group
 	wiped   map[Node]bool
-	damaged map[Node]bool // by the harness, at any time
+	damaged map[Node]bool // nodes whose disk the harness has ever damaged
 }
 
-// NewConsensus returns checks that know nothing yet. Now is simulated time; report receives every
-// violation.
+// NewConsensus returns a Consensus without any groups. The function now returns the simulated time, and report receives
+// every violation.
 func NewConsensus(now func() time.Duration, report func(Violation)) *Consensus {
 	return &Consensus{now: now, report: report, groups: map[Group]*group{}, wiped: map[Node]bool{}, damaged: map[Node]bool{}}
 }
 
-// A group is what was seen of one Raft group.
+// A group holds the observations of one Raft group.
 type group struct {
 	id               Group
 	leaders          map[raft.Term]Node
-	newestTerm       raft.Term // of those in leaders
+	newestTerm       raft.Term // the highest term in leaders
 	votes            map[ballot]Node
-	logHashes        map[entryID]uint64    // of the log up to each entry that a disk ever held
+	logHashes        map[entryID]uint64    // the hash of the log up to each entry that any disk has ever held
 	committed        []committedEntry      // committed[i] is the entry at index i+1
-	configurations   []loggedConfiguration // that are committed, the first one at index 0
+	configurations   []loggedConfiguration // the committed configurations; the first is at index 0
 	images           map[Node]*image
 	membersMayChange bool
-	removals         []removal             // that name an entry which is not committed yet
-	reads            map[ReadID]raft.Index // the last committed entry when each was sent
-	sessionReads     map[ReadID]raft.Stamp // the lowest stamp that each demanded
-	closures         []closure             // about entries that are not committed yet, one for each index
-	stateHashes      map[raft.Index]uint64 // of all that is held after an index, by the first node that told
+	removals         []removal             // removals that refer to an entry which is not committed yet
+	reads            map[ReadID]raft.Index // the last committed index when each read was sent
+	sessionReads     map[ReadID]raft.Stamp // the lowest stamp that each session read required
+	closures         []closure             // claims about entries that are not committed yet, one per index
+	stateHashes      map[raft.Index]uint64 // the hash of the whole state after each index, from the first node that reported it
 }
 
-// A ballot is the one vote that a node has in a term.
+// A ballot identifies the single vote that a node has in a term.
 type ballot struct {
 	node Node
 	term raft.Term
 }
 
-// An entryID names an entry as its leader made it: no two entries share one.
+// An entryID identifies an entry uniquely, by its index and term.
 type entryID struct {
 	index raft.Index
 	term  raft.Term
 }
 
-// AddGroup introduces a group and its first voters.
+// AddGroup registers a group and its initial voters.
 func (c *Consensus) AddGroup(id Group, voters []Node) {
 	sorted := slices.Sorted(slices.Values(voters))
 	c.groups[id] = &group{
@@ -84,10 +83,10 @@ func (c *Consensus) AddGroup(id Group, voters []Node) {
 	}
 }
 
-// MembershipRequested is told when a group is asked to change its members.
+// MembershipRequested is called when a group is asked to change its members.
 func (c *Consensus) MembershipRequested(id Group) { c.groups[id].membersMayChange = true }
 
-// image is what is known of the disk of n.
+// image returns the known content of n's disk.
 func (g *group) image(n Node) *image {
 	m := g.images[n]
 	if m == nil {
@@ -97,7 +96,7 @@ func (g *group) image(n Node) *image {
 	return m
 }
 
-// Led is told when n sent something as the leader of term.
+// Led records that n sent a message as the leader of term.
 func (c *Consensus) Led(id Group, n Node, term raft.Term) {
 	g := c.groups[id]
 	m := g.image(n)
@@ -114,9 +113,9 @@ func (c *Consensus) Led(id Group, n Node, term raft.Term) {
 	c.mustHoldCommitted(g, n, term)
 }
 
-// mustHoldCommitted demands that a leader holds what was committed before its term. Its log is
-// durable when it first sends something, because its campaign waited for that. It need not hold what
-// was committed in later terms: its votes may have reached it when others led already.
+// mustHoldCommitted checks that a leader holds everything that was committed before its term. Its log is durable by the
+// time of its first message, because its campaign waited for the disk. It need not hold entries that were committed in
+// later terms, because its votes may have arrived after other leaders were elected.
 func (c *Consensus) mustHoldCommitted(g *group, n Node, term raft.Term) {
 	last := raft.Index(sort.Search(len(g.committed), func(i int) bool { return g.committed[i].leaderTerm >= term }))
 	if last == 0 {
@@ -131,7 +130,7 @@ func (c *Consensus) mustHoldCommitted(g *group, n Node, term raft.Term) {
 	}
 }
 
-// Voted is told when a vote of n for candidate left n: with its answer, or when it campaigns itself.
+// Voted records that n sent its vote for candidate, either in a response or by campaigning itself.
 func (c *Consensus) Voted(id Group, n Node, term raft.Term, candidate Node) {
 	g := c.groups[id]
 	b := ballot{n, term}
@@ -154,7 +153,7 @@ func (c *Consensus) Voted(id Group, n Node, term raft.Term, candidate Node) {
 	}
 }
 
-// Acknowledged is told when n told the leader of term that it holds the log up to index.
+// Acknowledged records that n told the leader of term that it holds the log up to index.
 func (c *Consensus) Acknowledged(id Group, n Node, term raft.Term, index raft.Index) {
 	g := c.groups[id]
 	m := g.image(n)
@@ -166,10 +165,10 @@ func (c *Consensus) Acknowledged(id Group, n Node, term raft.Term, index raft.In
 	m.baseAcknowledged = m.baseAcknowledged || index >= m.base
 }
 
-// LogPositionSent is told when n says that its log holds an entry of a term at index i: the last one,
-// when it asks for votes, or one that may match the leader's log. That must go on from the snapshot
-// on its disk; but only once n has acknowledged the snapshot, because messages from before it was
-// saved may leave together with that.
+// LogPositionSent records that n claimed to hold an entry with the given term at index i. That is its last entry in a
+// vote request, or a possible match with the leader's log in a rejection. The position must be consistent with the
+// snapshot on n's disk. This is checked only after n has acknowledged the snapshot, because messages that were created
+// before the snapshot was saved may be sent together with the acknowledgement.
 func (c *Consensus) LogPositionSent(id Group, n Node, i raft.Index, term raft.Term) {
 	g := c.groups[id]
 	m := g.image(n)
@@ -182,9 +181,9 @@ func (c *Consensus) LogPositionSent(id Group, n Node, i raft.Index, term raft.Te
 	}
 }
 
-// CommitIndexSent is told when a leader sends m, which says how far the log is committed. A heartbeat
-// for a node that the leader has not met yet may leave after newer messages to others, so it is
-// compared with the first one of its round.
+// CommitIndexSent records that a leader sent m, which carries a commit index. A heartbeat to a node that the leader has
+// not contacted yet may be sent after newer messages to other nodes, so a heartbeat is compared only with the first
+// heartbeat of its round.
 func (c *Consensus) CommitIndexSent(id Group, m raft.Message) {
 	g := c.groups[id]
 	sender := g.image(m.From)
@@ -202,7 +201,7 @@ func (c *Consensus) CommitIndexSent(id Group, m raft.Message) {
 	sender.commitSent = max(sender.commitSent, m.Commit)
 }
 
-// Synced is told when a save of n became durable.
+// Synced records that the save s became durable on n.
 func (c *Consensus) Synced(id Group, n Node, s raft.Save) {
 	g := c.groups[id]
 	m := g.image(n)
@@ -224,7 +223,7 @@ func (c *Consensus) Synced(id Group, n Node, s raft.Save) {
 	}
 }
 
-// saveSnapshot takes a snapshot, which must be of a committed entry.
+// saveSnapshot records a saved snapshot, and checks that its last entry is committed.
 func (c *Consensus) saveSnapshot(g *group, n Node, m *image, s raft.Snapshot) {
 	if int(s.Index) > len(g.committed) || g.committed[s.Index-1].term != s.Term {
 		c.violate(SnapshotOfDecided, g, "node %d saved %v, which was never committed", n, s)
@@ -237,7 +236,7 @@ func (c *Consensus) saveSnapshot(g *group, n Node, m *image, s raft.Snapshot) {
 	if s.Index > m.corruptSnapshot {
 		m.corruptSnapshot = 0
 	}
-	m.applied = max(m.applied, s.Index) // a replica that was behind has fetched it
+	m.applied = max(m.applied, s.Index) // a lagging replica has fetched the snapshot
 }
 
 func (c *Consensus) saveEntry(g *group, n Node, m *image, e raft.Entry) {
@@ -260,7 +259,7 @@ func (c *Consensus) saveEntry(g *group, n Node, m *image, e raft.Entry) {
 	m.append(e, logHash)
 }
 
-// mustKeepCommitted demands that a durable entry which is committed is not replaced.
+// mustKeepCommitted checks that a committed entry on a disk is not overwritten.
 func (c *Consensus) mustKeepCommitted(g *group, n Node, m *image, i raft.Index, logHash uint64) {
 	if int(i) > len(g.committed) {
 		return
@@ -271,7 +270,7 @@ func (c *Consensus) mustKeepCommitted(g *group, n Node, m *image, i raft.Index, 
 	}
 }
 
-// Applied is told when n applied e, and the hash of all answers of its state machine by then.
+// Applied records that n applied e. The argument state is the hash of all replies of its state machine so far.
 func (c *Consensus) Applied(id Group, n Node, e raft.Entry, state uint64) {
 	g := c.groups[id]
 	m := g.image(n)
@@ -294,7 +293,7 @@ func (c *Consensus) Applied(id Group, n Node, e raft.Entry, state uint64) {
 	c.mustHaveState(g, n, e.Index, state)
 }
 
-// mustHoldApplied demands that the disk of n holds what n applies.
+// mustHoldApplied checks that n's disk holds the entry that n applies.
 func (c *Consensus) mustHoldApplied(g *group, n Node, m *image, e raft.Entry) {
 	switch {
 	case c.AppliesBeforeSync:
@@ -306,8 +305,8 @@ func (c *Consensus) mustHoldApplied(g *group, n Node, m *image, e raft.Entry) {
 	}
 }
 
-// Restored is told when n goes on from a snapshot of index i, and the hash that [Consensus.Applied]
-// is told for its state.
+// Restored records that n continues from a snapshot at index i. The argument state is the same hash as in
+// [Consensus.Applied].
 func (c *Consensus) Restored(id Group, n Node, i raft.Index, state uint64) {
 	g := c.groups[id]
 	m := g.image(n)
@@ -320,15 +319,15 @@ func (c *Consensus) Restored(id Group, n Node, i raft.Index, state uint64) {
 	c.mustHaveState(g, n, i, state)
 }
 
-// SnapshotKept is told when n reports that its state includes its snapshot of index i. Without this report, a replica that
-// starts from a snapshot of its whole log would seem to be empty until it applies another entry.
+// SnapshotKept is called when n reports that its state includes its snapshot of index i. Without this report, a replica
+// that starts from a snapshot of its whole log would seem to be empty until it applies another entry.
 func (c *Consensus) SnapshotKept(id Group, n Node, i raft.Index) {
 	if m := c.groups[id].image(n); !m.started && i == m.base {
 		m.applied = max(m.applied, i)
 	}
 }
 
-// Rebuilt is told when n has dropped its state and loaded its own snapshot again, without a restart.
+// Rebuilt records that n has discarded its state and reloaded its own snapshot, without a restart.
 func (c *Consensus) Rebuilt(id Group, n Node) { c.groups[id].image(n).applied = 0 }
 
 func (c *Consensus) mustHaveState(g *group, n Node, i raft.Index, state uint64) {
@@ -338,8 +337,7 @@ func (c *Consensus) mustHaveState(g *group, n Node, i raft.Index, state uint64) 
 	}
 }
 
-// StateHashed is told the hash of all that the state of n holds after index i. It need not be told
-// for every index, nor for every node.
+// StateHashed records the hash of n's whole state after index i. It need not be called for every index or every node.
 func (c *Consensus) StateHashed(id Group, n Node, i raft.Index, all uint64) {
 	g := c.groups[id]
 	if first, told := g.stateHashes[i]; !told {
@@ -349,10 +347,10 @@ func (c *Consensus) StateHashed(id Group, n Node, i raft.Index, all uint64) {
 	}
 }
 
-// Restarted is told when the process of n starts: with empty state machines, or with snapshots, of
-// which Restored is told.
+// Restarted records that the process of n starts. Its state machines are empty until [Consensus.Restored] reports a
+// snapshot.
 func (c *Consensus) Restarted(n Node) {
-	for _, g := range c.groups { // any order: each group is changed by itself
+	for _, g := range c.groups { // any order: the iterations are independent
 		if m := g.images[n]; m != nil {
 			m.applied, m.started, m.commitSent, m.round, m.termsFrom = 0, false, 0, heartbeatRound{}, nil
 			m.committedAtStart = raft.Index(len(g.committed))
@@ -360,23 +358,23 @@ func (c *Consensus) Restarted(n Node) {
 	}
 }
 
-// A ReadID names a read that a client sent to a node, under a number of the client's choice.
+// A ReadID identifies a read that a client sent to a node. The client chooses the number.
 type ReadID struct {
 	Client uint64
 	Number uint64
 	Node   Node
 }
 
-// ReadRequested is told when a client sent a read to a node of the group. The answer must include
-// what is committed by then.
+// ReadRequested is called when a client sent a read to a node of the group. The answer must include everything that is
+// committed at this moment.
 func (c *Consensus) ReadRequested(id Group, q ReadID) {
 	g := c.groups[id]
-	if _, before := g.reads[q]; !before { // the first copy may be the one that is answered
+	if _, before := g.reads[q]; !before { // the answer may be to the first copy, so keep the earliest index
 		g.reads[q] = raft.Index(len(g.committed))
 	}
 }
 
-// ReadAnswered is told when the node answered the read, from what it has applied by then.
+// ReadAnswered records that the node answered the read from the state that it has applied so far.
 func (c *Consensus) ReadAnswered(id Group, q ReadID) {
 	g := c.groups[id]
 	due, asked := g.reads[q]
@@ -396,7 +394,7 @@ func (c *Consensus) ReadAnswered(id Group, q ReadID) {
 
 // Groups returns all groups, sorted.
 func (c *Consensus) Groups() []Group {
-	return slices.Sorted(maps.Keys(c.groups)) // any order: sorted
+	return slices.Sorted(maps.Keys(c.groups)) // any order: the result is sorted
 }
 
 // Committed returns how many entries of the group are committed.
@@ -408,19 +406,19 @@ func (c *Consensus) Configuration(id Group) raft.Configuration {
 	return g.configurations[len(g.configurations)-1].configuration
 }
 
-// Terms returns how many terms of the group were seen to have a leader.
+// Terms returns the number of terms in which the group was seen to have a leader.
 func (c *Consensus) Terms(id Group) int { return len(c.groups[id].leaders) }
 
-// NewestTerm returns the newest term of the group that is on a disk.
+// NewestTerm returns the group's highest term on any disk.
 func (c *Consensus) NewestTerm(id Group) (t raft.Term) {
-	for _, m := range c.groups[id].images { // any order: it is a maximum
+	for _, m := range c.groups[id].images { // any order: the result is a maximum
 		t = max(t, m.vote.Term)
 	}
 	return t
 }
 
-// Converged returns an error that names a member of the group which has not applied everything that
-// is committed, or nil. A member whose disk was wiped need not.
+// Converged returns nil if every member of the group has applied all committed entries, and otherwise an error that
+// names a lagging member. Members whose disk was wiped are ignored.
 func (c *Consensus) Converged(id Group) error {
 	g := c.groups[id]
 	for _, n := range c.Configuration(id).Members() {
@@ -437,8 +435,8 @@ func (c *Consensus) Converged(id Group) error {
 // AppliedBy returns how many entries of a group the replica on n has applied.
 func (c *Consensus) AppliedBy(id Group, n Node) int { return int(c.groups[id].image(n).applied) }
 
-// Lag returns how many entries the member must still receive that is furthest behind. If it was removed
-// and added again meanwhile, it leaves when its log comes to its removal, and then needs the whole log.
+// Lag returns how many entries the slowest member has yet to receive. If that member was removed and added again in the
+// meantime, it leaves the group when its log reaches the removal, and then needs the whole log.
 func (c *Consensus) Lag(id Group) (entries int) {
 	g := c.groups[id]
 	for _, n := range c.Configuration(id).Members() {
@@ -455,8 +453,8 @@ func (c *Consensus) Lag(id Group) (entries int) {
 	return entries
 }
 
-// removalAhead is the first committed entry that removed n and that its replica has still to
-// receive, or zero. Removals up to its floor were before it was added again.
+// removalAhead returns the first committed entry that removed n and that n's replica has yet to receive, or zero. It
+// ignores removals up to the replica's floor, which happened before it was added again.
 func (g *group) removalAhead(n Node, m *image) raft.Index {
 	member := g.configurations[0].configuration.Has(n)
 	for _, l := range g.configurations[1:] {
@@ -468,31 +466,30 @@ func (g *group) removalAhead(n Node, m *image) raft.Index {
 	return 0
 }
 
-// A ReplicaState is what was seen of one replica.
+// A ReplicaState holds the observations of one replica.
 type ReplicaState struct {
-	Term     raft.Term  // on its disk
-	Snapshot raft.Index // up to where a snapshot took the place of its log
-	Last     raft.Index // of the log on its disk
-	Applied  raft.Index // by the present process
-	Commit   raft.Index // that the process told others as a leader
-	Damaged  bool       // by what its disk says
+	Term     raft.Term  // the term on its disk
+	Snapshot raft.Index // the last index that its snapshot covers
+	Last     raft.Index // the last index on its disk
+	Applied  raft.Index // the last index that the current process has applied
+	Commit   raft.Index // the commit index that the current process has sent as a leader
+	Damaged  bool       // its disk records a loss of data
 }
 
-// Replica returns what was seen of the replica of n.
+// Replica returns the observed state of the replica on n.
 func (c *Consensus) Replica(id Group, n Node) ReplicaState {
 	m := c.groups[id].image(n)
 	return ReplicaState{Term: m.vote.Term, Snapshot: m.base, Last: m.last(), Applied: m.applied, Commit: m.commitSent, Damaged: m.damaged}
 }
 
-// DiskUntouched reports whether n is a member of the group whose status can be compared with what
-// was seen: the harness has damaged nothing on its disk.
+// DiskUntouched reports whether n is a member of the group and the harness has not damaged its disk. Only then can its
+// status be compared with the observations.
 func (c *Consensus) DiskUntouched(id Group, n Node) bool {
 	m := c.groups[id].image(n)
 	return c.Configuration(id).Has(n) && !c.wiped[n] && m.healthy() && m.beforeDamage == nil
 }
 
-// StatusReported is told the status of a replica whose group is at rest and has converged. It must
-// be what was seen.
+// StatusReported checks a replica's status against the observations. The group must be idle and have converged.
 func (c *Consensus) StatusReported(id Group, s raft.Status) {
 	g := c.groups[id]
 	m, end := g.image(s.ID), raft.Index(len(g.committed))
@@ -516,7 +513,7 @@ func (c *Consensus) StatusReported(id Group, s raft.Status) {
 	}
 }
 
-// LogBytes is what committed entries of a group, from first to last, count towards limits on bytes.
+// LogBytes returns the size of a group's committed entries from first to last, as the byte limits count it.
 func (c *Consensus) LogBytes(id Group, first, last raft.Index) int {
 	return c.groups[id].logBytes(first, last)
 }
@@ -541,8 +538,8 @@ func (c *Consensus) violateAbout(check string, about About, format string, args 
 	c.report(Violation{Check: check, At: c.now(), Text: text, About: about})
 }
 
-// extendHash returns the hash of a log that goes on with e. It takes words of eight bytes,
-// so that a run of millions of entries costs little.
+// extendHash returns the hash of a log after e is appended. It hashes eight bytes at a time, so that a run with
+// millions of entries stays cheap.
 func extendHash(before uint64, e raft.Entry) uint64 {
 	h := mix(before, uint64(e.Index))
 	h = mix(h, uint64(e.Term))
@@ -559,7 +556,7 @@ func extendHash(before uint64, e raft.Entry) uint64 {
 	return h
 }
 
-// mix is the finisher of splitmix64 over a running value.
+// mix adds v to the running hash h with the finalizer of splitmix64.
 func mix(h, v uint64) uint64 {
 	h ^= v + 0x9e3779b97f4a7c15 + h<<6 + h>>2
 	h = (h ^ h>>30) * 0xbf58476d1ce4e5b9

@@ -10,8 +10,8 @@ import (
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
-// A consensusTest tells the checks what was seen. Each check has a case that breaks its
-// rule and one that comes as close as the rule allows.
+// A consensusTest feeds events to the checks. Each check has one case that breaks its rule, and one that comes as close
+// as the rule allows.
 type consensusTest struct {
 	*check.Consensus
 	found []check.Violation
@@ -73,7 +73,7 @@ func TestConsensusChecksCanFail(t *testing.T) {
 			s.commitA()
 			s.Synced(1, 1, raft.Save{Vote: vote(5, 1), Snapshot: snapshot(1, 5, 1, 2, 3)})
 			s.Acknowledged(1, 1, 5, 1)
-			s.LogPositionSent(1, 1, 3, 4) // left of a log that differed
+			s.LogPositionSent(1, 1, 3, 4) // an entry left over from a log that had diverged
 		}},
 		{check.LogMatching, func(s *consensusTest) {
 			s.commitA()
@@ -205,13 +205,13 @@ func TestConsensusChecksCanFail(t *testing.T) {
 		{check.DamagedAbstains, func(s *consensusTest) {
 			s.SnapshotLost(1, 3, vote(5, 1))
 			s.TermReceived(1, 3, 1)
-			s.Synced(1, 3, raft.Save{Vote: vote(5, 1)}) // without a word of 2
+			s.Synced(1, 3, raft.Save{Vote: vote(5, 1)}) // node 2 has not sent its term
 		}},
 		{check.DamagedAbstains, func(s *consensusTest) {
 			s.SnapshotLost(1, 3, vote(5, 1))
 			s.TermReceived(1, 3, 1)
 			s.TermReceived(1, 3, 2)
-			s.Restarted(3) // and they may have told of a time before
+			s.Restarted(3) // terms that were received before a restart may be outdated
 			s.Synced(1, 3, raft.Save{Vote: vote(5, 1)})
 		}},
 		{check.DamagedAbstains, func(s *consensusTest) {
@@ -226,10 +226,10 @@ func TestConsensusChecksCanFail(t *testing.T) {
 		}},
 		{check.RemovalProven, func(s *consensusTest) {
 			s.commitA()
-			s.ReplicaRemoved(1, 3, tombstone(1, 5)) // it is a member
+			s.ReplicaRemoved(1, 3, tombstone(1, 5)) // node 3 is still a member
 		}},
 		{check.RemovalProven, func(s *consensusTest) {
-			s.ReplicaRemoved(1, 4, tombstone(1, 4)) // something else will be decided there
+			s.ReplicaRemoved(1, 4, tombstone(1, 4)) // a different entry will be committed at this index
 			s.commitA()
 		}},
 		{check.Recovery, func(s *consensusTest) {
@@ -246,20 +246,20 @@ func TestConsensusChecksCanFail(t *testing.T) {
 			s.Applied(1, 1, e, 1)
 		}},
 		{check.DurableCommit, func(s *consensusTest) {
-			// Both sets must agree, and of the new one only half holds it.
+			// A joint configuration needs a majority of both sets, but only half of the new voters hold the entry.
 			e := members(1, 5, raft.Configuration{Voters: []raft.ID{3, 4}, Outgoing: []raft.ID{1, 2, 3}})
 			s.syncAll(e, 1, 2, 3)
 			s.Applied(1, 1, e, 1)
 		}},
 		{check.DurableCommit, func(s *consensusTest) {
-			// A disk that has lost an entry which it had not acknowledged does not count.
+			// A damaged disk does not count for an entry that it had not acknowledged.
 			s.sync(1, vote(5, 1), entry(1, 5, "a"))
 			s.sync(2, vote(5, 1), entry(1, 5, "a"))
 			s.JournalRewritten(1, 2, raft.State{Vote: vote(5, 1), Damaged: true})
 			s.Applied(1, 1, entry(1, 5, "a"), 1)
 		}},
 		{check.DurableCommit, func(s *consensusTest) {
-			// Nor does one that is whole again, without the entry.
+			// A disk that was repaired without the entry does not count either.
 			s.sync(1, vote(5, 1), entry(1, 5, "a"))
 			s.sync(2, vote(5, 1), entry(1, 5, "a"))
 			s.Acknowledged(1, 2, 5, 1)
@@ -295,7 +295,7 @@ func members(i raft.Index, t raft.Term, c raft.Configuration) raft.Entry {
 	return raft.Entry{Index: i, Term: t, Stamp: raft.Stamp(i), Kind: raft.Membership, Data: c.AppendTo(nil)}
 }
 
-// syncAll makes e durable on all of nodes, in a term that node 1 leads.
+// syncAll makes e durable on the given nodes, in a term that node 1 leads.
 func (s *consensusTest) syncAll(e raft.Entry, nodes ...check.Node) {
 	for _, n := range nodes {
 		s.sync(n, vote(5, 1), e)
@@ -316,16 +316,16 @@ func TestConsensusAllows(t *testing.T) {
 	s.Voted(1, 3, 4, 3)
 	s.commitA()
 	s.Voted(1, 2, 5, 1)
-	s.Voted(1, 2, 5, 1) // asked again, answered again
+	s.Voted(1, 2, 5, 1) // a repeated request gets the same vote
 	s.Acknowledged(1, 2, 5, 1)
 	s.sync(3, vote(5, 0), entry(1, 5, "a")) // its tail was never committed
 	s.Led(1, 3, 6)
 	s.CommitIndexSent(1, raft.Message{Kind: raft.Heartbeat, From: 1, To: 2, Term: 5, Round: 1})
 	s.CommitIndexSent(1, raft.Message{Kind: raft.AppendEntries, From: 1, To: 2, Term: 5, Commit: 1})
-	// This one had waited until its node was met.
+	// This heartbeat was delayed until the leader had contact with node 3.
 	s.CommitIndexSent(1, raft.Message{Kind: raft.Heartbeat, From: 1, To: 3, Term: 5, Round: 1})
 	s.Restarted(1)
-	s.CommitIndexSent(1, raft.Message{Kind: raft.Heartbeat, From: 1, To: 2, Term: 6, Round: 1}) // it has forgotten how far it was
+	s.CommitIndexSent(1, raft.Message{Kind: raft.Heartbeat, From: 1, To: 2, Term: 6, Round: 1}) // after a restart, the leader has forgotten its commit index
 	s.Applied(1, 1, entry(1, 5, "a"), 1)
 	if len(s.found) > 0 {
 		t.Errorf("found %v", s.found)
@@ -343,14 +343,14 @@ func TestConsensusAllowsSnapshotsAndChanges(t *testing.T) {
 	s.Applied(1, 1, grown, 2)
 	at2 := raft.Snapshot{Index: 2, Term: 5, Stamp: 2, Configuration: raft.Configuration{
 		Voters: []raft.ID{1, 2, 3}, Learners: []raft.ID{4, 5}, Target: []raft.ID{3, 4, 5}}}
-	for _, n := range []check.Node{1, 4, 5} { // 1 captured it, the others fetched it
+	for _, n := range []check.Node{1, 4, 5} { // node 1 wrote the snapshot, and the others fetched it
 		s.Synced(1, n, raft.Save{Vote: vote(5, 1), Snapshot: at2})
 	}
 	s.syncAll(joint, 1, 3, 4, 5)
 	s.Applied(1, 1, joint, 3)
 	s.syncAll(final, 4, 5)
 	s.Applied(1, 4, joint, 3)
-	s.Applied(1, 4, final, 4) // its predecessors need not hold it
+	s.Applied(1, 4, final, 4) // the previous voters need not hold the entry
 	s.JournalRewritten(1, 4, raft.State{Vote: vote(5, 1), Snapshot: at2, Entries: []raft.Entry{joint, final}})
 	s.Acknowledged(1, 4, 5, 4)
 	s.Led(1, 4, 6)
@@ -364,7 +364,7 @@ func TestLogPositionFollowsSnapshot(t *testing.T) {
 	s.commitA()
 	s.Acknowledged(1, 1, 5, 1)
 	s.Synced(1, 1, raft.Save{Vote: vote(5, 1), Snapshot: snapshot(1, 5, 1, 2, 3)})
-	s.LogPositionSent(1, 1, 3, 4) // said before the snapshot was there, and sent with it
+	s.LogPositionSent(1, 1, 3, 4) // created before the snapshot was saved, but sent afterwards
 	s.Acknowledged(1, 1, 5, 1)
 	s.LogPositionSent(1, 1, 1, 5)
 	s.LogPositionSent(1, 1, 4, 6)
@@ -378,14 +378,14 @@ func TestUnneededSnapshotsMayBeRemoved(t *testing.T) {
 	s.commitA()
 	s.syncAll(entry(2, 5, "b"), 1, 2)
 	s.Applied(1, 1, entry(2, 5, "b"), 2)
-	s.SnapshotRemoved(1, 1, 1) // captured, and never named
+	s.SnapshotRemoved(1, 1, 1) // written, but the log never referred to it
 	for i := raft.Index(1); i <= 2; i++ {
 		s.SnapshotReferenced(1, 1, i, true)
 		s.Synced(1, 1, raft.Save{Vote: vote(5, 1), Snapshot: snapshot(i, 5, 1, 2, 3)})
 	}
 	s.SnapshotRemoved(1, 1, 1)
 	s.DiskDamaged(1)
-	s.SnapshotRemoved(1, 1, 2) // it may be what is damaged
+	s.SnapshotRemoved(1, 1, 2) // the snapshot itself may be the damaged part
 	s.SnapshotReferenced(1, 1, 2, false)
 	if len(s.found) > 0 {
 		t.Errorf("found %v", s.found)
@@ -397,7 +397,7 @@ func TestReplicaBeginsAnewWithoutSnapshot(t *testing.T) {
 	s.commitA()
 	s.Synced(1, 1, raft.Save{Vote: vote(5, 1), Snapshot: snapshot(1, 5, 1, 2, 3)})
 	s.Restarted(1)
-	// A journal that is damaged goes on in another place, and the snapshot is lost.
+	// A damaged journal is rewritten, and the snapshot is lost.
 	s.JournalRewritten(1, 1, raft.State{Vote: vote(5, 1), Snapshot: snapshot(1, 5, 1, 2, 3), Damaged: true})
 	s.SnapshotLost(1, 1, vote(5, 1))
 	s.Synced(1, 1, raft.Save{Vote: vote(5, 1), Entries: []raft.Entry{entry(1, 5, "a")}, Damaged: true})
@@ -407,7 +407,7 @@ func TestReplicaBeginsAnewWithoutSnapshot(t *testing.T) {
 	}
 }
 
-// The leader may hear later of what a disk acknowledged before it was damaged.
+// An acknowledgement that was sent before the disk was damaged may reach the leader afterwards.
 func TestAcknowledgedBeforeDamageCounts(t *testing.T) {
 	s := newConsensusTest()
 	s.sync(1, vote(5, 1), entry(1, 5, "a"))
@@ -516,7 +516,7 @@ func TestLateLeaderLacksLaterTerms(t *testing.T) {
 	s.sync(1, vote(5, 1), entry(1, 5, "a"))
 	s.sync(2, vote(5, 1), entry(1, 5, "a"))
 	s.Applied(1, 1, entry(1, 5, "a"), 1)
-	s.Led(1, 3, 4) // its votes of term 4 were long under way
+	s.Led(1, 3, 4) // its votes for term 4 were delayed for a long time
 	if len(s.found) > 0 {
 		t.Errorf("found %v", s.found)
 	}
@@ -540,7 +540,7 @@ func TestConverged(t *testing.T) {
 	}
 }
 
-// A member that was removed and added again needs the log up to its removal, and then all of it.
+// A member that was removed and added again needs the log up to its removal, and then the whole log.
 func TestLagAfterReturn(t *testing.T) {
 	members := func(i raft.Index, ids ...raft.ID) raft.Entry {
 		return raft.Entry{Index: i, Term: 5, Stamp: raft.Stamp(i), Kind: raft.Membership, Data: raft.Configuration{Voters: ids}.AppendTo(nil)}
@@ -577,7 +577,7 @@ func TestLagAfterReturn(t *testing.T) {
 	}
 }
 
-// tombstone is that of a replica which was removed up to an entry of that term.
+// tombstone returns the tombstone of a replica that was removed by the entry at index i in the given term.
 func tombstone(i raft.Index, term raft.Term) raft.Tombstone {
 	return raft.Tombstone{Floor: raft.Floor{Index: i, Term: term}, Configuration: raft.Configuration{Voters: []raft.ID{1, 2, 3}}}
 }
@@ -597,7 +597,7 @@ func TestRemovedReplicaHoldsNothing(t *testing.T) {
 	}
 }
 
-// A node whose disk was wiped must send nothing more, and no check waits for it.
+// A node whose disk was wiped must not send any more messages, and no check waits for it.
 func TestWipedDisk(t *testing.T) {
 	s := newConsensusTest()
 	s.commitA()
@@ -614,11 +614,11 @@ func TestWipedDisk(t *testing.T) {
 	}
 }
 
-// Node 1 has applied index 1 in term 5, which it leads, and node 3 knows nothing of it.
+// Node 1 leads term 5 and has applied index 1. Node 3 knows nothing of this.
 func TestReadsAreFresh(t *testing.T) {
 	of := func(n check.Node) check.ReadID { return check.ReadID{Client: 9, Number: 1, Node: n} }
 	cases := map[string]struct {
-		check string // or none
+		check string // the check that must fail, or empty
 		tell  func(s *consensusTest)
 	}{
 		"read of what is committed": {"", func(s *consensusTest) {
@@ -645,15 +645,15 @@ func TestReadsAreFresh(t *testing.T) {
 	}
 }
 
-// What is committed while a read is on its way it may see or not.
+// A read may or may not see an entry that is committed while the read is in flight.
 func TestReadMayMissLaterWrites(t *testing.T) {
 	s, q := newConsensusTest(), check.ReadID{Client: 9, Number: 1, Node: 3}
 	s.ReadRequested(1, q)
 	s.commitA()
-	s.ReadRequested(1, q) // a copy: the answer may be to the first
+	s.ReadRequested(1, q) // a second copy; the answer may be to the first
 	s.ReadAnswered(1, q)
 	s.expect(t, "asked before", "")
-	s.ReadRequested(1, q) // the answer was lost, and another copy of the first is there still
+	s.ReadRequested(1, q) // the answer was lost, and another copy of the first request is still in flight
 	s.ReadAnswered(1, q)
 	s.expect(t, "asked before, and answered", "")
 }
@@ -668,8 +668,7 @@ func (s *consensusTest) expect(t *testing.T, name, want string) {
 	}
 }
 
-// quiesced tells of a replica that holds two entries, of which the second is behind its
-// snapshot.
+// quiesced sets up an idle replica with two entries, of which its snapshot covers the first, and returns its status.
 func atRest() (*consensusTest, raft.Status) {
 	s := newConsensusTest()
 	s.commitA()
@@ -686,12 +685,12 @@ func TestStatusMustBeTrue(t *testing.T) {
 	s, truth := atRest()
 	s.StatusReported(1, truth)
 	trailing := truth
-	trailing.First, trailing.LogBytes = 1, 3+2*raft.EntryOverhead // kept for a follower that is a little behind
+	trailing.First, trailing.LogBytes = 1, 3+2*raft.EntryOverhead // entries kept for a follower that lags slightly
 	s.StatusReported(1, trailing)
 	if len(s.found) > 0 {
 		t.Errorf("the truth is refused: %v", s.found)
 	}
-	for what, lie := range map[string]func(*raft.Status){ // any order: each stands alone
+	for what, lie := range map[string]func(*raft.Status){ // any order: the iterations are independent
 		"term":      func(r *raft.Status) { r.Vote.Term++ },
 		"last":      func(r *raft.Status) { r.Last++ },
 		"durable":   func(r *raft.Status) { r.Durable-- },

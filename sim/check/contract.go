@@ -11,61 +11,62 @@ import (
 	"github.com/understudy-kv/understudy/raft"
 )
 
-// A Contract holds the checks of what clients are promised. It joins what a client was told of an
-// operation with what came of the commands that it sent for it. They belong together if the
-// command contains the same operations, perhaps between those of others.
+// A Contract checks the guarantees that clients get. It matches the outcome that a client saw for an operation with the
+// results of the commands that the client sent for it. A command matches an operation if it contains the same ops,
+// possibly in a batch with the ops of other calls.
 type Contract struct {
-	// Sequential, unless nil, is told the operations of clients and what each entry did.
+	// Sequential, unless nil, receives the clients' operations and the effect of each entry.
 	Sequential *Sequential
-	// Messages, unless nil, is told each command when it first runs.
+	// Messages, unless nil, receives each command when it first runs.
 	Messages *Messages
-	// SessionTTL is how long stores keep an idle session. In a cluster that is younger, no session can have expired.
+	// SessionTTL is how long stores keep an idle session. In a cluster that is younger than this, no session can have
+	// expired.
 	SessionTTL time.Duration
 
 	now      func() time.Duration
 	report   func(Violation)
 	clients  map[Client]*clientState
 	commands map[commandID]*command
-	sessions map[session]uint64   // the serial up to which their clients acknowledged answers
-	newest   map[Group]raft.Index // entry that any node applied
+	sessions map[session]uint64   // the serial up to which each session's client has acknowledged replies
+	newest   map[Group]raft.Index // the newest entry that any node has applied
 	uploads  map[session]*upload
-	buffer   []byte // for what is being hashed or compared
+	buffer   []byte // scratch space for hashing and comparing
 
-	firstStamp, lastStamp raft.Stamp // the lowest and the highest of all entries
+	firstStamp, lastStamp raft.Stamp // the lowest and highest stamps of all entries
 }
 
-// A Client is the number of a client process.
+// A Client identifies a client process.
 type Client uint64
 
-// A clientState is a client process that runs.
+// A clientState is the state of a running client process.
 type clientState struct {
 	client      Client
 	open        []*Operation
-	newestStamp raft.Stamp // that an answer told it of
+	newestStamp raft.Stamp // the highest stamp in any reply that the client has received
 }
 
-// An Operation is what a client was asked to do, in one command.
+// An Operation is one call that a client was asked to make. Its ops travel in one command.
 type Operation struct {
 	contract    *Contract
 	client      *clientState
 	write       bool
 	ops         []kv.Op
-	hashes      []uint64      // of each of ops
+	hashes      []uint64      // the hash of each element of ops
 	otherForm   []uint64      // see MayBeSentAs
 	readInRound bool          // see ReadInRound
-	sent        []part        // the commands that left the client for it
-	reduced     []part        // those that may stand for it without its growth, or in its other form
-	ambiguous   bool          // another one contains the same ops, so that commands prove nothing
-	newestStamp raft.Stamp    // that the client knew when it was asked
-	waitsFor    []*Operation  // that must be over before it begins
+	sent        []part        // the commands that the client has sent for it
+	reduced     []part        // commands that may stand for it, with growing ops withheld or in its other form
+	ambiguous   bool          // another operation has the same ops, so commands cannot be attributed
+	newestStamp raft.Stamp    // the highest stamp that the client had seen when the call began
+	waitsFor    []*Operation  // operations that must end before this one begins
 	deadline    time.Duration // when the client may give up
-	pipelined   bool          // it may be sent with those that it waits for
+	pipelined   bool          // it may be sent together with the operations in waitsFor
 	done        bool
-	ranAt       raft.Stamp // of the entry that ran it, once it is answered; zero if that is not known
-	ranFrom     int        // where it stands in that entry
+	ranAt       raft.Stamp // the stamp of the entry that ran it, once it is answered; zero if unknown
+	ranFrom     int        // the position of its first op in that entry
 }
 
-// A part is where the operations of a call begin in a command.
+// A part locates the ops of one call within a command.
 type part struct {
 	commandID
 	from int
@@ -77,7 +78,7 @@ type session struct {
 	id, born uint64
 }
 
-// A commandID is what a command is known by, however often it is sent.
+// A commandID identifies a command. All retries have the same ID.
 type commandID struct {
 	session
 	serial uint64
@@ -90,20 +91,20 @@ func commandIDOf(g Group, s kv.Session) commandID {
 // String prints the serial of a command and its session.
 func (id commandID) String() string { return fmt.Sprintf("#%d of session %d", id.serial, id.id) }
 
-// A command is what was seen of all that was sent under one ID.
+// A command holds the observations of all copies that were sent with one ID.
 type command struct {
-	sent      bool       // it has left its client
-	ops       []kv.Op    // if it was sent to the coordinator
-	hash      uint64     // of its operations
-	index     raft.Index // at which it ran, or zero
-	stamp     raft.Stamp // of that entry
-	reply     []byte     // what came of it, encoded
-	refused   kv.Verdict // for good, or zero
+	sent      bool       // its client has sent it
+	ops       []kv.Op    // set only if it was sent to the coordinator
+	hash      uint64     // the hash of its operations
+	index     raft.Index // the index at which it ran, or zero
+	stamp     raft.Stamp // the stamp of that entry
+	reply     []byte     // its encoded reply
+	refused   kv.Verdict // the verdict with which it was finally refused, or zero
 	failed    bool       // its client was told that it will never run
-	forgotten bool       // it was in the log again when the store no longer knew its answer
+	forgotten bool       // it appeared in the log again after the store had dropped its reply
 }
 
-// NewContract returns checks that know nothing yet. Now is simulated time; report receives every
+// NewContract returns an empty Contract. The function now returns the simulated time, and report receives every
 // violation.
 func NewContract(now func() time.Duration, report func(Violation)) *Contract {
 	return &Contract{
@@ -112,7 +113,7 @@ func NewContract(now func() time.Duration, report func(Violation)) *Contract {
 	}
 }
 
-// Begin is told when a client was asked to do ops.
+// Begin is called when a client was asked to do ops.
 func (c *Contract) Begin(client Client, ops []kv.Op) *Operation {
 	a := c.clients[client]
 	if a == nil {
@@ -130,8 +131,7 @@ func (c *Contract) Begin(client Client, ops []kv.Op) *Operation {
 	return o
 }
 
-// ClientRestarted is told when the process of a client starts, which knows nothing of earlier
-// operations.
+// ClientRestarted records that a client's process starts. The new process knows nothing of earlier operations.
 func (c *Contract) ClientRestarted(client Client) {
 	delete(c.clients, client)
 	if c.Sequential != nil {
@@ -139,7 +139,7 @@ func (c *Contract) ClientRestarted(client Client) {
 	}
 }
 
-// CommandSent is told when an encoded command left a client for a group.
+// CommandSent records that a client sent an encoded command to a group.
 func (c *Contract) CommandSent(client Client, g Group, body []byte) {
 	sent, err := kv.DecodeCommand(body)
 	if err != nil || sent.Session.ID == 0 {
@@ -148,7 +148,7 @@ func (c *Contract) CommandSent(client Client, g Group, body []byte) {
 	id := commandIDOf(g, sent.Session)
 	cmd := c.command(id)
 	if cmd.sent {
-		return // it is not for what was asked since
+		return // this is a retry, so it cannot belong to an operation that began since
 	}
 	cmd.sent = true
 	if c.pieceSent(id, sent.Ops) {
@@ -188,7 +188,7 @@ func occurrences(run, all []uint64) (starts []int) {
 	return starts
 }
 
-// EntryApplied is told when a node applied e, and what came of it. Only the first node counts.
+// EntryApplied records that a node applied e, with the encoded reply. Only the first node to apply an entry counts.
 func (c *Contract) EntryApplied(g Group, e raft.Entry, reply []byte) {
 	if e.Index <= c.newest[g] {
 		return
@@ -216,7 +216,7 @@ func (c *Contract) EntryApplied(g Group, e raft.Entry, reply []byte) {
 		c.replay(g, e, run.Ops, kv.Reply{Verdict: answer.Verdict})
 	}
 	switch hash := c.hashOps(run.Ops); {
-	case len(run.Ops) == 0: // it fetches the reply of a blocking pop, or takes its place
+	case len(run.Ops) == 0: // the command fetches the reply of a blocking pop, or takes that pop's place
 	case slices.ContainsFunc(run.Ops, withheld):
 	case cmd.hash == 0:
 		cmd.hash = hash
@@ -260,19 +260,20 @@ func (c *Contract) EntryApplied(g Group, e raft.Entry, reply []byte) {
 	}
 }
 
-// replay passes a valid command on to the check of sessions.
+// replay passes a valid command on to [Sequential].
 func (c *Contract) replay(g Group, e raft.Entry, ops []kv.Op, answer kv.Reply) {
 	if c.Sequential != nil && answer.Verdict != kv.Invalid {
 		c.Sequential.EntryApplied(g, e, ops, answer.Results)
 	}
 }
 
-// withheld reports whether a leader has put op in the place of one that needs memory, or has marked a script so.
+// withheld reports whether op is the marker with which a leader replaces an operation that needs more memory, or a
+// script that the leader has marked for the same reason.
 func withheld(op kv.Op) bool {
 	return (op.Kind > kv.RandomKey && op.Kind < kv.Piece) || op.Refusal != 0
 }
 
-// mayRun demands that nothing forbids that a command runs, which has just run for the first time.
+// mayRun checks that a command that has just run for the first time was allowed to run.
 func (c *Contract) mayRun(id commandID, cmd *command) {
 	if cmd.refused != 0 {
 		c.violate(ExactlyOnce, id.group, "command %v ran at index %d after it had been permanently rejected: %v", id, cmd.index, cmd.refused)
@@ -285,27 +286,25 @@ func (c *Contract) mayRun(id commandID, cmd *command) {
 	}
 }
 
-// WaitFor is told when the client promised that other is over before o begins: they share a key and
-// a stream of calls.
+// WaitFor records that other must end before o begins, because they share a key and a call stream.
 func (o *Operation) WaitFor(other *Operation) { o.waitsFor = append(o.waitsFor, other) }
 
-// Pipelined is told when o may be sent together with those that it waits for. If it is cancelled, its outcome
-// can then be unknown before they are over.
+// Pipelined records that o may be sent together with the operations that it waits for. If o is cancelled, its outcome
+// can then be unknown before those operations have ended.
 func (o *Operation) Pipelined() { o.pipelined = true }
 
-// Ready reports whether everything is over that o waits for.
+// Ready reports whether all operations that o waits for have ended.
 func (o *Operation) Ready() bool {
 	return !slices.ContainsFunc(o.waitsFor, func(other *Operation) bool { return !other.done })
 }
 
-// SetDeadline is told until when the client has promised to try.
+// SetDeadline records the time until which the client must keep retrying.
 func (o *Operation) SetDeadline(until time.Duration) { o.deadline = until }
 
-// Cancelled is told when the caller does not wait any more: it has cancelled the operation, or its
-// process has ended.
+// Cancelled records that the caller has stopped waiting, because it cancelled the operation or its process exited.
 func (o *Operation) Cancelled() { o.deadline = 0 }
 
-// Answered is told when the client returned what came of the operation.
+// Answered records the results that the client returned for the operation.
 func (o *Operation) Answered(results []kv.Result) {
 	o.mustKeepStreamOrder()
 	o.close()
@@ -318,11 +317,12 @@ func (o *Operation) Answered(results []kv.Result) {
 }
 
 // RanAt returns the stamp of the first entry in which the operation ran with these results, or zero. If all results are
-// TooLarge, it is the last such entry. If an identical operation of its client was open at the same time, the entry may
-// be the other one's: then certain is false. That also holds if several entries fit and the client has sent refusal
-// markers, which look alike for all operations.
+// TooLarge, it uses the last such entry. The result certain is false if the entry may belong to another operation. That
+// happens if the client had an identical operation open at the same time, or if several entries match and the client
+// has sent refusal markers, which look the same for all operations.
 func (o *Operation) RanAt(results []kv.Result) (stamp raft.Stamp, certain bool) {
-	// A batch without room also answers TooLarge. The router then retries alone, so only the last such answer counts.
+	// A batch that exceeds its size limit also gets TooLarge. The router then retries the call by itself, so only the
+	// last such reply counts.
 	retried := !slices.ContainsFunc(results, func(r kv.Result) bool { return r.Code != kv.TooLarge })
 	stamps := o.Candidates(results)
 	switch {
@@ -348,14 +348,15 @@ func (o *Operation) Candidates(results []kv.Result) (stamps []raft.Stamp) {
 	return stamps
 }
 
-// Failed is told when the client returned that the operation had no effect and never will, which is
-// also what the timeout of a blocking pop means.
+// Failed records that the client reported a definite failure: the operation had no effect and never will. The timeout
+// of a blocking pop counts as such a failure.
 func (o *Operation) Failed() {
 	o.mustUseItsTime()
 	o.Refused()
 }
 
-// Refused is Failed for an operation that a leader has turned down for good, so that it may end early.
+// Refused is like Failed, for an operation that a leader has finally rejected. Such an operation may end before its
+// deadline.
 func (o *Operation) Refused() {
 	o.close()
 	if !o.write || o.ambiguous {
@@ -371,8 +372,7 @@ func (o *Operation) Refused() {
 	}
 }
 
-// OutcomeUnknown is told when the client returned that it does not know whether the operation has
-// had an effect, or will have one.
+// OutcomeUnknown records that the client does not know whether the operation has taken effect or still will.
 func (o *Operation) OutcomeUnknown() {
 	if cancelled := o.deadline == 0; !o.pipelined || !cancelled {
 		o.mustKeepStreamOrder()
@@ -386,15 +386,15 @@ func (o *Operation) close() {
 	o.client.open = slices.DeleteFunc(o.client.open, func(other *Operation) bool { return other == o })
 }
 
-// mustKeepStreamOrder demands that an operation has no effect before its turn.
+// mustKeepStreamOrder checks that an operation has no effect before the operations that it waits for have ended.
 func (o *Operation) mustKeepStreamOrder() {
 	if !o.Ready() {
 		o.violate(StreamOrder, 0, "received the result of %v before an earlier operation in the same stream had finished", o.ops)
 	}
 }
 
-// mustUseItsTime demands that an operation ends without an answer only at its deadline, unless a
-// store has forgotten the session or the answer.
+// mustUseItsTime checks that an unanswered operation ends only at its deadline, unless a store has forgotten the
+// session or the reply.
 func (o *Operation) mustUseItsTime() {
 	mayExpire := o.contract.lastStamp-o.contract.firstStamp >= raft.Stamp(o.contract.SessionTTL)
 	forgotten := func(p part) bool {
@@ -406,8 +406,8 @@ func (o *Operation) mustUseItsTime() {
 	}
 }
 
-// mustHaveRun demands that an acknowledged write has run, with the answer that the client got, and
-// with a stamp above all that the client knew when it asked.
+// mustHaveRun checks that an acknowledged write has run and produced the results that the client got. Its stamp must be
+// higher than any that the client had seen when the call began.
 func (o *Operation) mustHaveRun(results []kv.Result) {
 	c, reply := o.contract, bytes.Clone(o.contract.encode(results))
 	var ran *command
@@ -445,7 +445,7 @@ func (o *Operation) mustHaveRun(results []kv.Result) {
 		}
 	}
 	if !hadEffect(results) {
-		o.ranAt = 0 // a batch without room gives the same answer
+		o.ranAt = 0 // a batch that exceeds its size limit gets the same reply
 		return
 	}
 	for _, before := range o.waitsFor {
@@ -466,21 +466,21 @@ func (c *Contract) command(id commandID) *command {
 	return c.commands[id]
 }
 
-// hadEffect reports whether results say more than that nothing was popped, a Redis command failed, there was no room, or a
-// script was missing or needed another partition.
+// hadEffect reports whether the results may show an effect. They show none if nothing was popped, a Redis command
+// failed, a limit was reached, or a script was missing or needed another partition.
 func hadEffect(results []kv.Result) bool {
 	return slices.ContainsFunc(results, func(r kv.Result) bool {
 		return !slices.Contains([]kv.Code{kv.Absent, kv.Failed, kv.TooLarge, kv.MissingScript, kv.Elsewhere, kv.Aborted}, r.Code)
 	})
 }
 
-// resultsIn is what came of o in a command that ran.
+// resultsIn returns the results of o within a command that has run.
 func (o *Operation) resultsIn(p part) []kv.Result {
 	all := o.contract.commands[p.commandID].results()
 	return all[min(p.from, len(all)):min(p.from+len(o.ops), len(all))]
 }
 
-// results is what came of a command that ran.
+// results returns the results of a command that has run.
 func (c *command) results() []kv.Result {
 	reply, err := kv.DecodeReply(c.reply)
 	if err != nil {
@@ -489,7 +489,7 @@ func (c *command) results() []kv.Result {
 	return reply.Results
 }
 
-// hashOps returns a hash that tells operations apart.
+// hashOps returns a hash that distinguishes different operations.
 func (c *Contract) hashOps(ops []kv.Op) uint64 {
 	c.buffer = kv.Command{Ops: ops}.AppendTo(c.buffer[:0])
 	return extendHash(0, raft.Entry{Data: c.buffer})
@@ -502,7 +502,7 @@ func (c *Contract) hashEach(ops []kv.Op) (hashes []uint64) {
 	return hashes
 }
 
-// encode returns results as bytes to compare, which are valid until the next call.
+// encode returns results as bytes for comparison. The bytes are valid until the next call.
 func (c *Contract) encode(results []kv.Result) []byte {
 	c.buffer = kv.Reply{Verdict: kv.Applied, Results: results}.AppendTo(c.buffer[:0])
 	return c.buffer
@@ -514,7 +514,7 @@ func (c *Contract) violate(check string, g Group, format string, args ...any) {
 	})
 }
 
-// violate reports what a client was told wrongly, with the index of the entry if there is one.
+// violate reports a violation that concerns a client's operation, with the index of the entry if there is one.
 func (o *Operation) violate(check string, index raft.Index, format string, args ...any) {
 	about, text := About{Index: index}, fmt.Sprintf("client %d ", o.client.client)+fmt.Sprintf(format, args...)
 	if len(o.sent) > 0 {

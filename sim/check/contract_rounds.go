@@ -8,10 +8,10 @@ import (
 	"github.com/understudy-kv/understudy/raft"
 )
 
-// A command that a client sends to the coordinator is never in a log. It has run when partition 0, which holds its
-// session, has accepted a Decide with its reply.
+// A command that a client sends to the coordinator never appears in a log. It counts as run when partition 0, which
+// holds its session, has accepted a Decide that contains its reply.
 
-// SentToCoordinator is told when an encoded command left a client for the coordinator.
+// SentToCoordinator records that a client sent an encoded command to the coordinator.
 func (c *Contract) SentToCoordinator(client Client, body []byte) {
 	sent, err := kv.DecodeCommand(body)
 	if err != nil {
@@ -31,7 +31,7 @@ func (c *Contract) SentToCoordinator(client Client, body []byte) {
 	}
 }
 
-// decided notes what a Decide has done with the commands of its round.
+// decided records the effect of a Decide on the commands of its round.
 func (c *Contract) decided(g Group, e raft.Entry, d kv.Decision, result kv.Result) {
 	var calls []DecidedCall
 	for i, a := range d.Answers {
@@ -62,7 +62,7 @@ func (c *Contract) decided(g Group, e raft.Entry, d kv.Decision, result kv.Resul
 	}
 }
 
-// MayBeSentAs is told another form in which the client may send a blocking pop on several partitions.
+// MayBeSentAs records another form in which the client may send a blocking pop that spans several partitions.
 func (o *Operation) MayBeSentAs(op kv.Op) {
 	o.otherForm = o.contract.hashEach([]kv.Op{op})
 	o.noteAmbiguities()

@@ -9,7 +9,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
-// A contractTest tells what a client asked of one group, what it was told, and what was committed.
+// A contractTest reports a client's requests to one group, the replies, and the committed entries to the checks.
 type contractTest struct {
 	*check.Contract
 	last  raft.Index
@@ -26,19 +26,19 @@ func newContractTest() *contractTest {
 
 func written(at uint64) []kv.Result { return []kv.Result{{Code: kv.OK, Version: at}} }
 
-// numbered is a command of session 7.
+// numbered returns an encoded command of session 7.
 func numbered(serial, acked uint64, op kv.Op) []byte {
 	return kv.Command{Session: kv.Session{ID: 7, Serial: serial, Acked: acked}, Ops: []kv.Op{op}}.AppendTo(nil)
 }
 
-// ask has client 1 send a put as the first command of its session.
+// ask makes client 1 send a put with the given serial.
 func (d *contractTest) ask(value string, serial uint64) *check.Operation {
 	o := d.Begin(1, []kv.Op{put(value)})
 	d.CommandSent(1, 1, numbered(serial, 0, put(value)))
 	return o
 }
 
-// apply has the next index hold a command, and an outcome of it.
+// apply commits a command at the next index, with the given verdict and results.
 func (d *contractTest) apply(command []byte, v kv.Verdict, results ...kv.Result) {
 	d.last++
 	d.EntryApplied(1, raft.Entry{Index: d.last, Kind: raft.Command, Stamp: raft.Stamp(10 * d.last), Data: command},

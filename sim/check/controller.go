@@ -11,72 +11,73 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// A Controller holds the checks of what controllers decide. It compares their decisions with the newest map and
-// with the answers that they received in the same round. A missing answer proves nothing.
+// A Controller checks the decisions of the cluster's controllers. It compares each decision with the newest map, and
+// with the status answers that the controller received in the same round. A missing answer proves nothing.
 type Controller struct {
-	// MaxMoves is how many moves may be under way at a time.
+	// MaxMoves is how many moves may be in progress at a time.
 	MaxMoves int
 
 	directory *Directory
 	detector  *Detector
 	times     ControllerTimes
-	views     map[Node]*view           // by the node of the controller
-	goals     map[string]time.Duration // when a map first had each goal
+	views     map[Node]*view           // indexed by the node on which the controller runs
+	goals     map[string]time.Duration // when each target placement first resulted from a map
 	changedAt map[Node]time.Duration   // when the map last changed the downtime of each member
-	downUntil map[Node]time.Duration   // when each member was last seen stopped, and down but not dead by the map
+	downUntil map[Node]time.Duration   // when each member was last seen stopped, and marked down but not dead
 }
 
 // ControllerTimes are the settings of all controllers.
 type ControllerTimes struct {
 	// Down is how long a node is absent before it is down.
 	Down time.Duration
-	// Debounce is how long the goal stays the same before moves begin.
+	// Debounce is how long the target placement must be stable before moves begin.
 	Debounce time.Duration
-	// Stable is how long a node serves before it is made a leader.
+	// Stable is how long a node must be serving before it is made a leader.
 	Stable time.Duration
-	// Round is the longest time between two rounds while a node is down.
+	// Round is the longest time between two status rounds while a node is down.
 	Round time.Duration
-	// Retry is how long a node that has failed to become leader is left alone.
+	// Retry is how long the controller waits before it retries a failed leadership transfer to a node.
 	Retry time.Duration
-	// MasterRetry is the shortest such time for the only partition of a cluster.
+	// MasterRetry is the minimum of that wait in a cluster with only one partition.
 	MasterRetry time.Duration
 	// Move is how long a new replica may take to catch up, if no move to its node has failed.
 	Move time.Duration
-	// Backoff is how long a node gets no replica that another node could take, after a move to it took too long.
+	// Backoff is how long a node is avoided after a move to it has timed out. Meanwhile it gets no replica that another
+	// node could take.
 	Backoff time.Duration
 }
 
-// A view is what one controller was told.
+// A view holds the information that one controller has received.
 type view struct {
-	epoch     uint64                   // of its map, which may be older than its node's
-	request   uint64                   // of the newest round
-	latest    map[Node]wire.NodeStatus // the last answer of each member, of any round
-	answers   map[Node]wire.NodeStatus // in the newest round
-	missedBy  map[Node]int             // how many of the latest answers miss each node
+	epoch     uint64                   // the epoch of the controller's map, which may be older than its node's map
+	request   uint64                   // the request ID of the newest status round
+	latest    map[Node]wire.NodeStatus // each member's last answer, from any round
+	answers   map[Node]wire.NodeStatus // the answers in the newest round
+	missedBy  map[Node]int             // how many of the latest answers report each node as silent
 	cases     map[Node]*suspicion
 	handOvers map[int]handOver            // by partition
 	askedAt   time.Duration               // when the newest round began
-	copying   map[[2]uint64]time.Duration // by partition and epoch: how long a move has certainly been copying
+	copying   map[[2]uint64]time.Duration // by partition and epoch: a lower bound on how long a move has been copying
 }
 
-// A handOver is a transfer that a controller has asked for, and has certainly not seen succeed.
+// A handOver is a leadership transfer that a controller has requested, and cannot have seen succeed yet.
 type handOver struct {
 	to    Node
 	at    time.Duration
 	epoch uint64
 }
 
-// A suspicion is what a controller has heard against a member since it last served.
+// A suspicion holds the evidence of failure that a controller has about a member since the member was last serving.
 type suspicion struct {
-	silent      bool          // its heartbeats do not reach the node of the controller
-	accused     bool          // by any of the latest answers
-	served      bool          // since it was last accused
-	since       time.Duration // it was first accused
-	rounds      int           // in a row in which it was absent beyond doubt, and nothing was noted of that
+	silent      bool          // the member's heartbeats do not reach the controller's node
+	accused     bool          // one of the latest answers reports a problem with the member
+	served      bool          // the member was serving after it was last accused
+	since       time.Duration // when the member was first accused
+	rounds      int           // consecutive rounds in which it was clearly absent, but the map did not record that
 	roundsSince time.Duration
-	outvoted    bool // since it last served: it said that it does not, or most witnesses may have missed it
-	callOffs    int  // of moves to it
-	// tooSlowAt is when the first move to it was cancelled, if that move had certainly taken too long.
+	outvoted    bool // since it last served, it has reported a problem, or most witnesses may have lost contact
+	callOffs    int  // the number of cancelled moves to the member
+	// tooSlowAt is when the first move to the member was cancelled, if that move had certainly timed out.
 	tooSlowAt time.Duration
 }
 
@@ -85,13 +86,13 @@ const (
 	maxIncoming = 4
 	// maxMoves is how many moves a cluster has at a time, unless a plan sets a lower limit.
 	maxMoves = 64
-	// A member that is absent beyond doubt is called down within so many rounds and so much time.
+	// A member that is clearly absent must be marked down within this many rounds and this much time.
 	absentRounds, absentTime = 6, 5 * time.Second
-	// cutTime is after how long without a heartbeat both ends of a link know of it.
+	// cutTime is how long heartbeats must be missing until both ends of a link have noticed.
 	cutTime = 2500 * time.Millisecond
 )
 
-// NewController returns checks that take the maps from d, and the processes and links from detector.
+// NewController returns a Controller that gets the maps from d, and the state of processes and links from detector.
 func NewController(d *Directory, detector *Detector, times ControllerTimes) *Controller {
 	c := &Controller{
 		MaxMoves: maxMoves, directory: d, detector: detector, times: times, views: map[Node]*view{},
@@ -101,7 +102,7 @@ func NewController(d *Directory, detector *Detector, times ControllerTimes) *Con
 	return c
 }
 
-// Started is told when a controller starts on n.
+// Started is called when a controller starts on n.
 func (c *Controller) Started(n Node) {
 	c.views[n] = &view{
 		epoch:  c.directory.running[n],
@@ -110,10 +111,10 @@ func (c *Controller) Started(n Node) {
 	}
 }
 
-// MapReceived is told each map that the controller on n receives.
+// MapReceived records a map that the controller on n has received.
 func (c *Controller) MapReceived(n Node, m ring.Map) { c.views[n].epoch = m.Epoch }
 
-// Asked is told each status request of the controller on n. Those of one round have the same ID.
+// Asked records a status request of the controller on n. All requests of a round have the same ID.
 func (c *Controller) Asked(n Node, id uint64) {
 	if v := c.views[n]; v.request != id {
 		c.countWitnesses(v)
@@ -124,13 +125,13 @@ func (c *Controller) Asked(n Node, id uint64) {
 	}
 }
 
-// Answered is told when the controller on n receives a status.
+// Answered is called when the controller on n receives a status.
 func (c *Controller) Answered(n Node, s wire.NodeStatus) {
 	v, from := c.views[n], Node(s.ID)
 	if old, known := v.latest[from]; known && int64(s.Request-old.Request) < 0 {
 		return
 	}
-	if v.suspicion(from).silent || (s.Request != 0 && int64(s.Request-v.request) > 0) { // it answers an earlier controller
+	if v.suspicion(from).silent || (s.Request != 0 && int64(s.Request-v.request) > 0) { // the node is silent, or the answer is for an earlier controller
 		return
 	}
 	v.countMisses(v.latest[from], -1)
@@ -165,8 +166,8 @@ func (c *Controller) Serving(n Node) (nodes []Node) {
 	return nodes
 }
 
-// LivenessChanged is told when the controller on n learns that another node fell silent or is back. Its answer
-// does not count any more, nor do those that come while it is silent.
+// LivenessChanged records that the controller on n has learned that another node fell silent or is back. That node's
+// previous answer no longer counts, nor does any answer that arrives while it is silent.
 func (c *Controller) LivenessChanged(n, other Node, silent bool) {
 	v := c.views[n]
 	v.suspicion(other).silent = silent
@@ -181,7 +182,7 @@ func (v *view) suspicion(n Node) *suspicion {
 	return v.cases[n]
 }
 
-// countMisses adds change to missedBy for each node that s misses.
+// countMisses adds change to missedBy for each node that s reports as silent.
 func (v *view) countMisses(s wire.NodeStatus, change int) {
 	for i := range s.Hearings {
 		if h := &s.Hearings[i]; h.Silent || h.Deaf {
@@ -190,18 +191,19 @@ func (v *view) countMisses(s wire.NodeStatus, change int) {
 	}
 }
 
-// accuses reports whether any of the latest answers says that something is wrong with n.
+// accuses reports whether any of the latest answers reports a problem with n.
 func (v *view) accuses(n Node) bool {
 	own, answered := v.latest[n]
 	return v.missedBy[n] > 0 || (answered && !serves(own))
 }
 
-// countWitnesses notes against which members the answers may suffice. Old complaints count, old praise does not.
+// countWitnesses records the members that the answers may justify marking down. Old reports of silence count, but old
+// reports of contact do not.
 func (c *Controller) countWitnesses(v *view) {
 	for _, member := range c.directory.newest.Members {
 		n := Node(member.ID)
 		balance := v.missedBy[n]
-		for _, s := range v.answers { // any order: a sum
+		for _, s := range v.answers { // any order: the result is a count or a sum
 			if balance <= 0 {
 				break
 			}
@@ -225,7 +227,7 @@ func misses(s wire.NodeStatus, n Node) bool {
 	return slices.ContainsFunc(s.Hearings, func(h wire.Hearing) bool { return Node(h.Node) == n && (h.Silent || h.Deaf) })
 }
 
-// Tick is called at least twice in an election timeout.
+// Tick must be called at least twice per election timeout.
 func (c *Controller) Tick() {
 	m := c.directory.newest
 	for _, member := range m.Members {
@@ -235,7 +237,7 @@ func (c *Controller) Tick() {
 	}
 }
 
-// mustNoticeAbsence judges the round that the controller on n has ended.
+// mustNoticeAbsence checks that the controller on n marks absent members down. It runs at the end of a status round.
 func (c *Controller) mustNoticeAbsence(n Node, v *view) {
 	m := c.directory.newest
 	for _, member := range m.Members {
@@ -255,13 +257,14 @@ func (c *Controller) mustNoticeAbsence(n Node, v *view) {
 	}
 }
 
-// responsive reports whether the process of n has run at its usual pace for a while, whatever its disk does.
+// responsive reports whether the process of n has run at normal speed for a while, regardless of its disk.
 func (c *Controller) responsive(n Node) bool {
 	p := c.detector.protocol
 	return !p.absent[n] && !p.slow[n] && !c.detector.recent(p.since[n])
 }
 
-// mustCallOffLateMoves judges the same round. The time for a move doubles with each failure of its newcomer.
+// mustCallOffLateMoves checks at the end of a status round that the controller cancels overdue moves. The time limit of
+// a move doubles with each failed move to the same node.
 func (c *Controller) mustCallOffLateMoves(n Node, v *view) {
 	m := c.directory.newest
 	for _, move := range m.Moves {
@@ -279,8 +282,8 @@ func (c *Controller) mustCallOffLateMoves(n Node, v *view) {
 	}
 }
 
-// absent reports whether n has answered that it does not serve, or has not answered and is cut off, in at least
-// one direction, from all that have. These must be two.
+// absent reports whether n has answered that it is not serving, or has not answered and is cut off, in at least one
+// direction, from all nodes that have answered. At least two nodes must have answered.
 func (c *Controller) absent(v *view, n Node) bool {
 	if s, answered := v.answers[n]; answered {
 		return !serves(s)
@@ -295,7 +298,7 @@ func (c *Controller) absent(v *view, n Node) bool {
 	return len(v.answers) >= 2
 }
 
-// StepsProposed is told when the controller on n proposes steps. Those on an old map do not count.
+// StepsProposed is called when the controller on n proposes steps. Steps that are based on an outdated map are ignored.
 func (c *Controller) StepsProposed(n Node, s directory.Steps) {
 	m, v := c.directory.newest, c.views[n]
 	c.countWitnesses(v)
@@ -336,7 +339,7 @@ func (c *Controller) StepsProposed(n Node, s directory.Steps) {
 	}
 }
 
-// judgeMember judges what a controller wants the map to say of a member.
+// judgeMember checks a change that a controller proposes for a member.
 func (c *Controller) judgeMember(v *view, next ring.Member) {
 	n, d := Node(next.ID), c.directory
 	old, _ := d.newest.Member(next.ID)
@@ -355,10 +358,10 @@ func (c *Controller) judgeMember(v *view, next ring.Member) {
 	}
 }
 
-// fastest is the most that a clock counts in a time.
+// fastest returns the most time that a fast clock can count during d.
 func fastest(d time.Duration) time.Duration { return time.Duration(maxRate * float64(d)) }
 
-// judgeMove judges a move that begins.
+// judgeMove checks a move that is beginning.
 func (c *Controller) judgeMove(v *view, move ring.Move) {
 	m, p := c.directory.newest, move.Partition
 	owners := m.OwnersOf(p)
@@ -378,7 +381,7 @@ func (c *Controller) judgeMove(v *view, move ring.Move) {
 	}
 }
 
-// tookTooLong reports whether only its timeout explains that a move to a node is cancelled.
+// tookTooLong reports whether a timeout is the only possible reason for cancelling a move to a node.
 func (c *Controller) tookTooLong(v *view, move ring.Move, id ring.NodeID) bool {
 	m, s := c.directory.newest, v.answers[Node(id)]
 	goal, _ := directory.Goal(m)
@@ -388,8 +391,8 @@ func (c *Controller) tookTooLong(v *view, move ring.Move, id ring.NodeID) bool {
 	return well && goal.Owns(id, move.Partition) && v.copying[[2]uint64{uint64(move.Partition), move.Epoch}] > c.times.Move/2
 }
 
-// mustAvoidSlowNodes judges a move that begins. It must not go to a node that has just been too slow, if another
-// node can take the replica.
+// mustAvoidSlowNodes checks that a new move does not go to a node whose last move has just timed out, if another node
+// can take the replica.
 func (c *Controller) mustAvoidSlowNodes(v *view, move ring.Move) {
 	m, p := c.directory.newest, move.Partition
 	for _, id := range ring.Without(move.To, m.OwnersOf(p)) {
@@ -410,8 +413,8 @@ func (c *Controller) mustAvoidSlowNodes(v *view, move ring.Move) {
 	}
 }
 
-// mustLimitIncoming counts the replicas on their way to the newcomer of a move. A group without a leader holds
-// up no other.
+// mustLimitIncoming checks how many replicas are moving to the destination of a move. Moves of groups without a leader
+// do not count.
 func (c *Controller) mustLimitIncoming(v *view, move ring.Move, begun []ring.Move) {
 	m := c.directory.newest
 	for _, id := range ring.Without(move.To, m.OwnersOf(move.Partition)) {
@@ -428,7 +431,7 @@ func (c *Controller) mustLimitIncoming(v *view, move ring.Move, begun []ring.Mov
 	}
 }
 
-// mustComeAfter judges the order of two moves that begin together.
+// mustComeAfter checks the priority of two moves that begin together.
 func (c *Controller) mustComeAfter(v *view, later, earlier int) {
 	m := c.directory.newest
 	most := count(m, m.OwnersOf(later), func(o ring.Member) bool { return !v.unhealthy(m, later, o.ID) })
@@ -438,8 +441,8 @@ func (c *Controller) mustComeAfter(v *view, later, earlier int) {
 	}
 }
 
-// leader returns the status of the leader of the group p, if all holders that answer at all have answered in
-// this round, and none knows more than that leader.
+// leader returns the status of group p's leader. It succeeds only if all responsive holders of the group have answered
+// in this round, and none has newer information than that leader.
 func (v *view) leader(m ring.Map, p int) (leader raft.Status, led bool) {
 	var all []raft.Status
 	for _, id := range m.Holders(p) {
@@ -460,7 +463,7 @@ func (v *view) leader(m ring.Map, p int) (leader raft.Status, led bool) {
 	return leader, leader.ID != 0 && !slices.ContainsFunc(all, newer) && !slices.ContainsFunc(leader.Configuration.Voters, stranger)
 }
 
-// healthy reports whether the answers prove that a replica is in step with its leader.
+// healthy reports whether the answers prove that a replica is caught up with its leader.
 func (v *view) healthy(m ring.Map, p int, id ring.NodeID) bool {
 	const maxLag = 100
 	s := v.answers[Node(id)]
@@ -470,7 +473,7 @@ func (v *view) healthy(m ring.Map, p int, id ring.NodeID) bool {
 	return led && serves(s) && !s.Leaving && !r.Damaged && r.Leader == leader.ID && r.Last >= leader.First && r.Delivered+maxLag >= leader.Commit
 }
 
-// unhealthy reports whether the answers prove that a replica is of no use at present.
+// unhealthy reports whether the answers prove that a replica is currently unusable.
 func (v *view) unhealthy(m ring.Map, p int, id ring.NodeID) bool {
 	s, answered := v.answers[Node(id)]
 	member, _ := m.Member(id)
@@ -482,7 +485,7 @@ func (v *view) unhealthy(m ring.Map, p int, id ring.NodeID) bool {
 	return !serves(s) || replica.Raft.Damaged || (led && replica.Raft.Last+1 < leader.First)
 }
 
-// TransferRequested is told when the controller on n asks the leader of a partition to hand over to another node.
+// TransferRequested is called when the controller on n asks the leader of a partition to hand over to another node.
 func (c *Controller) TransferRequested(n Node, g Group, to Node) {
 	m, v, p := c.directory.newest, c.views[n], int(g)-1
 	if c.directory.running[n] != m.Epoch {
@@ -499,7 +502,7 @@ func (c *Controller) TransferRequested(n Node, g Group, to Node) {
 	leader, led := v.leader(m, p)
 	from, _ := m.Member(ring.NodeID(leader.ID))
 	unheard := func(o ring.Member) bool { return v.suspicion(Node(o.ID)).silent && !misses(v.latest[to], Node(o.ID)) }
-	hasReason := true // leaders of several partitions are spread
+	hasReason := true // with several partitions, spreading the leaders is a reason
 	switch {
 	case isOnly:
 		hasReason = from.LeadsLast() || ring.NodeID(to) == m.SentinelMaster
@@ -520,7 +523,7 @@ func (c *Controller) TransferRequested(n Node, g Group, to Node) {
 	}
 }
 
-// MapChanged is told each new map, the one before it, and the command that made it.
+// MapChanged records a new map, with the previous map and the command that changed it.
 func (c *Controller) MapChanged(before, after ring.Map, by directory.Command) {
 	if by.Kind == directory.Reconcile && by.Steps.Epoch != before.Epoch {
 		c.directory.violate(OneMap, 0, "steps planned for epoch %d were applied to the cluster map of epoch %d", by.Steps.Epoch, before.Epoch)
@@ -546,7 +549,7 @@ func (c *Controller) noteGoal(m ring.Map) {
 }
 
 func goalOf(m ring.Map) string {
-	goal, _ := directory.Goal(m) // without one the owners stay
+	goal, _ := directory.Goal(m) // on an error, the owners stay as they are
 	return fmt.Sprint(goal.Owners)
 }
 

@@ -37,7 +37,7 @@ func newDecisionTest() *decisionTest {
 	return s
 }
 
-// round has all nodes answer that they are well, except for what edit changes in the answer of node 3.
+// round makes all nodes report that they are healthy. The function edit may change the answer of node 3.
 func (s *decisionTest) round(edit func(*wire.NodeStatus)) {
 	s.rounds++
 	s.now += 100 * time.Millisecond
@@ -61,7 +61,7 @@ func (s *decisionTest) propose(steps directory.Steps) {
 	s.controller.StepsProposed(1, steps)
 }
 
-// raiseMap gives the map the level of types, and has some nodes store it.
+// raiseMap raises the map to the feature level of typed keys, and makes the given nodes store it.
 func (s *decisionTest) raiseMap(stored ...check.Node) {
 	before := s.Map()
 	s.change(func(m *ring.Map) { m.Level = kv.TypesLevel })
@@ -86,7 +86,7 @@ func TestDecisionChecks(t *testing.T) {
 	typed := kv.Command{Ops: []kv.Op{{Kind: kv.PutExpiring, Key: []byte("k"), TTL: 1}}}.AppendTo(nil)
 	raise := kv.RaiseCommand(kv.TypesLevel)
 	for _, c := range []struct {
-		name, check string // none: it is allowed
+		name, check string // check is empty if the case must pass
 		tell        func(test)
 	}{
 		{"one node for another", "", func(s test) { s.round(well); s.propose(move(1, 2, 4)) }},

@@ -10,14 +10,15 @@ import (
 // Counts checks an automatic partition count against the operator's commands.
 type Counts struct {
 	directory *Directory
-	// owed says that the operator has left no more nodes than replicas, and that the count has yet to return to 1.
+	// owed is set if the operator has reduced the cluster to no more nodes than replicas, and the partition count has
+	// yet to return to 1.
 	owed bool
 }
 
-// NewCounts returns checks that report violations where d does.
+// NewCounts returns a Counts that reports violations in the same way as d.
 func NewCounts(d *Directory) *Counts { return &Counts{directory: d} }
 
-// MapChanged is told each new map, the one before it, and the command that made it.
+// MapChanged records a new map, with the previous map and the command that changed it.
 func (c *Counts) MapChanged(before, after ring.Map, by directory.Command) {
 	if by.Kind == directory.Reconcile && requestedCount(after) < requestedCount(before) && !c.owed {
 		c.directory.violate(CountKept, 0, "epoch %d lowers the partition count from %d to %d, although no operator has removed a node or raised the replication factor",

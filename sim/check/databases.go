@@ -16,13 +16,14 @@ import (
 // The model keeps the keys of all databases side by side, as cells with different names. A domain includes its keys
 // in every database.
 
-// Databases are those that the model knows. Clients may swap and flush all but database 0.
+// Databases lists the databases that the model knows. Clients may swap and flush all of them except database 0.
 var Databases = []uint8{0, 1, kv.Databases - 1}
 
-// PrivateDatabases are pairs of other databases. Only one family may use each pair, so the model knows their sizes.
+// PrivateDatabases lists pairs of further databases. Only one family of keys may use each pair, so the model knows
+// their sizes.
 var PrivateDatabases = [][2]uint8{{2, 3}, {4, 5}, {6, 7}, {8, 9}, {10, 11}, {12, 13}}
 
-// cellName names a key of a database. It has the hash tag of the key.
+// cellName returns the name of the cell for a key in a database. The name has the same hash tag as the key.
 func cellName(db uint8, key string) string {
 	if db == 0 {
 		return key
@@ -30,7 +31,7 @@ func cellName(db uint8, key string) string {
 	return fmt.Sprintf("db%d/%s", db, key)
 }
 
-// keyOfCell is the key that a cell stands for in one of the databases.
+// keyOfCell returns the key that a cell's name stands for, without its database.
 func keyOfCell(name string) string { return databasePrefix.ReplaceAllString(name, "") }
 
 var databasePrefix = regexp.MustCompile(`^db\d+/`)
@@ -52,8 +53,8 @@ func cellNames(op *kv.Op) (names []string) {
 	return names
 }
 
-// changesDatabase reports whether an operation changes all keys of a database other than 0, in every domain of its
-// partition. Its Key must be any key of that partition. If keys move, it concerns all partitions instead.
+// changesDatabase reports whether an operation changes all keys of a database other than 0. It then affects every
+// domain in the partition of op.Key, or in all partitions if keys can move.
 func changesDatabase(op *kv.Op) bool {
 	return (op.Kind == kv.Swap || (op.Kind == kv.Clear && op.OnlyDB)) && !usesAllPartitions(*op)
 }
@@ -92,14 +93,14 @@ func (c *call) applyToDatabase(before cells, op *kv.Op) cells {
 	return after
 }
 
-// rewritten returns c after a write that leaves it as it is, even if it is absent.
+// rewritten returns c after a write that does not change its content. This also applies to an absent key.
 func (c cell) rewritten() cell {
 	c.version, c.absentAt = 0, 0
 	return c
 }
 
-// spreadOverDomains replaces each swap and flush by a copy for every domain that it may affect. If the whole history
-// has an order, so has each domain with its copies.
+// spreadOverDomains replaces each swap and flush by a copy for every domain that it may affect. If the whole history is
+// linearizable, so is each domain with its copies.
 func (h *History) spreadOverDomains(history []porcupine.Operation) (spread []porcupine.Operation) {
 	affected := map[string]bool{} // every domain, and whether it uses the databases that are swapped
 	for _, o := range history {
@@ -109,7 +110,7 @@ func (h *History) spreadOverDomains(history []porcupine.Operation) (spread []por
 			affected[domain] = affected[domain] || slices.ContainsFunc(cellNames(&op), swapped)
 		}
 	}
-	domains := slices.Sorted(maps.Keys(affected)) // any order: they are sorted
+	domains := slices.Sorted(maps.Keys(affected)) // any order: the result is sorted
 	partitionOf := func(domain string) int { return ring.Partition(ring.Slot([]byte(domain)), h.Partitions) }
 	for _, o := range history {
 		whole := o.Input.(*call)
@@ -132,7 +133,7 @@ func (h *History) spreadOverDomains(history []porcupine.Operation) (spread []por
 	return spread
 }
 
-// swappableCells returns the sorted cells that a swap or a flush may change among some cells.
+// swappableCells returns those of the given cells that a swap or a flush may change, sorted.
 func swappableCells(among []string) (names []string) {
 	for _, name := range among {
 		for _, db := range Databases[1:] {

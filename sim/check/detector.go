@@ -7,42 +7,44 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// A Detector holds the checks of the controller's failure detection: which nodes it calls down, and for
-// how long. It compares that with the processes that ran and the heartbeats that arrived.
+// A Detector checks the controller's failure detection: which nodes it marks down, and for how long. It compares these
+// decisions with the processes that actually ran and the heartbeats that arrived.
 type Detector struct {
 	directory *Directory
 	protocol  *Protocol
 	links     Links[linkState]       // by receiver and sender
-	unfit     map[Node]time.Duration // when each node last said that it does not serve
+	unfit     map[Node]time.Duration // when each node last reported that it is not serving
 	baselines map[Node]baseline
 }
 
 // A link carries the heartbeats of one node to another.
 type link struct{ from, to Node }
 
-// A linkState says when a heartbeat last arrived, and since when they have without a gap.
+// A linkState records when the last heartbeat arrived, and since when heartbeats have arrived without a gap.
 type linkState struct{ last, steady time.Duration }
 
-// A baseline is the downtime of a member when there was last no reason for it to grow.
+// A baseline is a member's recorded downtime at the last moment when it had no reason to grow.
 type baseline struct{ at, downtime time.Duration }
 
 const (
-	// memory is for how long a failure may show in what a controller decides.
+	// memory is how long a past failure may influence a controller's decisions.
 	memory = 4 * time.Second
-	// maxRate bounds how fast a clock runs, and maxUnrecorded what a controller has counted beside the map.
+	// maxRate bounds the speed of a clock. maxUnrecorded bounds the downtime that a controller has counted but not yet
+	// recorded in the map.
 	maxRate       = 1.5
 	maxUnrecorded = 2 * time.Second
 )
 
-// unrecorded is maxUnrecorded for any grace period. A controller records downtime in steps of a thirtieth of that period.
+// unrecorded generalizes maxUnrecorded to any grace period. A controller records downtime in steps of a thirtieth of
+// that period.
 func unrecorded(grace time.Duration) time.Duration { return max(maxUnrecorded, grace/30+time.Second) }
 
-// NewDetector returns checks that take the maps from d, and from p which processes run.
+// NewDetector returns a Detector that gets the maps from d, and the state of processes from p.
 func NewDetector(d *Directory, p *Protocol) *Detector {
 	return &Detector{directory: d, protocol: p, unfit: map[Node]time.Duration{}, baselines: map[Node]baseline{}}
 }
 
-// HeartbeatReceived is told when n gets a heartbeat of another node.
+// HeartbeatReceived is called when n gets a heartbeat of another node.
 func (d *Detector) HeartbeatReceived(n, from Node) {
 	l, now := d.links.At(n, from), d.protocol.now()
 	if now-l.last > d.protocol.election/2 || (d.protocol.MayNotSend != nil && d.protocol.MayNotSend(n, from)) {
@@ -51,10 +53,10 @@ func (d *Detector) HeartbeatReceived(n, from Node) {
 	l.last = now
 }
 
-// Unfit is told when n says that it has not read its journal, or that its disk is stuck.
+// Unfit records that n reported that it has not read its journal, or that its disk is stuck.
 func (d *Detector) Unfit(n Node) { d.unfit[n] = d.protocol.now() }
 
-// Tick is called at least twice in an election timeout.
+// Tick must be called at least twice per election timeout.
 func (d *Detector) Tick() {
 	for _, member := range d.directory.newest.Members {
 		if n := Node(member.ID); !d.suspect(n) {
@@ -63,7 +65,7 @@ func (d *Detector) Tick() {
 	}
 }
 
-// StepsProposed is told when a controller proposes steps. Those on an old map do not count.
+// StepsProposed is called when a controller proposes steps. Steps that are based on an outdated map are ignored.
 func (d *Detector) StepsProposed(s directory.Steps) {
 	m, now := d.directory.newest, d.protocol.now()
 	if s.Epoch != m.Epoch {
@@ -85,8 +87,8 @@ func (d *Detector) StepsProposed(s directory.Steps) {
 	}
 }
 
-// suspect reports whether a controller may have reason to call n down: something was wrong with n
-// itself, or with its links to two nodes, or to the only one that counts.
+// suspect reports whether a controller may have a reason to mark n down. It has one if n itself had a problem, or n's
+// links to two other nodes had, or its link to the only node that can be a witness.
 func (d *Detector) suspect(n Node) bool {
 	if !d.steady(n) || d.recent(d.unfit[n]) {
 		return true
@@ -107,16 +109,16 @@ func (d *Detector) suspect(n Node) bool {
 	return witnesses >= min(2, possible, len(d.directory.newest.DirectoryOwners))
 }
 
-// steady reports whether n has run, at its usual pace, for as long as a controller remembers.
+// steady reports whether n has run at normal speed for at least the duration memory.
 func (d *Detector) steady(n Node) bool {
 	since, started := d.protocol.since[n]
 	return started && !d.recent(since) && !d.protocol.absent[n] && !d.protocol.exempt[n]
 }
 
-// gone reports whether n has not run for as long.
+// gone reports whether n has been down for at least the duration memory.
 func (d *Detector) gone(n Node) bool { return d.protocol.absent[n] && !d.recent(d.protocol.since[n]) }
 
-// works reports whether a link has had no gap for as long.
+// works reports whether a link has delivered heartbeats without a gap for at least the duration memory.
 func (d *Detector) works(l link) bool {
 	s := d.links.At(l.to, l.from)
 	return d.protocol.now()-s.last <= d.protocol.election/2 && !d.recent(s.steady)

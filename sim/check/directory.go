@@ -10,20 +10,20 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// A Directory holds the checks of the maps of an elastic cluster, and of the moves in them. A map
-// counts as committed when a replica of the directory has applied the entry that made it.
+// A Directory checks the maps of an elastic cluster and the moves in them. A map counts as committed when a replica of
+// the directory group has applied the entry that created it.
 type Directory struct {
 	consensus *Consensus
 	newest    ring.Map
-	encoded   map[uint64][]byte  // by epoch, from the second on
-	nonces    map[Node]uint64    // of all that ever were members
-	running   map[Node]uint64    // the epoch that the process of each node has
+	encoded   map[uint64][]byte  // the encoded maps by epoch, from the second epoch on
+	nonces    map[Node]uint64    // the nonce of every node that was ever a member
+	running   map[Node]uint64    // the epoch of the map that each node's process uses
 	sealed    map[Node]uint64    // the newest epoch on the disk of each node
-	copyFrom  map[int]raft.Index // by partition: what was committed when its move began
+	copyFrom  map[int]raft.Index // by partition: the commit index when its move began
 }
 
-// NewDirectory returns checks that know the first map. They take time and the groups, which were
-// added before, from c, and report violations where it does.
+// NewDirectory returns a Directory that starts from the first map. It uses the clock, the groups and the violation
+// reporting of c, so the groups must have been added to c already.
 func NewDirectory(c *Consensus, first ring.Map) *Directory {
 	d := &Directory{
 		consensus: c, newest: first, encoded: map[uint64][]byte{}, nonces: map[Node]uint64{},
@@ -41,7 +41,7 @@ func (d *Directory) Map() ring.Map { return d.newest }
 // EpochOf returns the epoch of the map that the process of n has.
 func (d *Directory) EpochOf(n Node) uint64 { return d.running[n] }
 
-// MapCommitted is told the map after each entry of the directory, when that is first applied.
+// MapCommitted records the map after an entry of the directory group, when that entry is first applied.
 func (d *Directory) MapCommitted(m ring.Map) {
 	before, encoded := d.newest, m.AppendTo(nil)
 	if bytes.Equal(encoded, d.encoded[before.Epoch]) {
@@ -84,11 +84,11 @@ func (d *Directory) MapCommitted(m ring.Map) {
 	}
 }
 
-// smallDirectory is how many replicas the directory keeps if there are as many active members.
+// smallDirectory is the minimum number of replicas of the directory group, if there are enough active members.
 const smallDirectory = 3
 
-// mustKeepCopies judges a move that begins. It was decided on the map before, with the knowledge of
-// which members are down that the newest one has.
+// mustKeepCopies checks that a new move leaves enough replicas. The controller decided on the move from the previous
+// map, but already knew which members the newest map marks as down.
 func (d *Directory) mustKeepCopies(g *group, before ring.Map, move ring.Move) {
 	m, factor := d.newest, before.Replicas
 	if move.Partition == ring.Directory {
@@ -111,14 +111,15 @@ func (d *Directory) mustKeepCopies(g *group, before ring.Map, move ring.Move) {
 	}
 }
 
-// mustWaitForGrace refuses a move, decided on the map m, away from a node whose only fault is to be down.
+// mustWaitForGrace checks that a move does not take a replica from a node merely because the node is down and not yet
+// dead. The controller decided on the move from the map m.
 func (d *Directory) mustWaitForGrace(g *group, m ring.Map, move ring.Move) {
 	patient := m
 	patient.Members = slices.Clone(m.Members)
 	for i, member := range m.Members {
 		patient.Members[i].Down = dead(m, member)
 	}
-	goal, _ := directory.Goal(patient) // without one the owners stay
+	goal, _ := directory.Goal(patient) // on an error, the owners stay as they are
 	for _, id := range ring.Without(m.OwnersOf(move.Partition), move.To) {
 		if member, _ := m.Member(id); member.Down && !dead(m, member) && goal.Owns(id, move.Partition) {
 			d.consensus.violate(GraceKept, g, "moved away from node %d, which has been down for only %v of the %v grace period", id, member.Downtime, m.Settings.Grace)
@@ -126,7 +127,7 @@ func (d *Directory) mustWaitForGrace(g *group, m ring.Map, move ring.Move) {
 	}
 }
 
-// mustHaveEnded judges a move that is taken out of the map.
+// mustHaveEnded checks that a move that is removed from the map has really ended.
 func (d *Directory) mustHaveEnded(g *group, move ring.Move, newcomers []ring.NodeID) {
 	if !g.mayHaveCommitted(func(c raft.Configuration) bool { return c.Epoch == move.Epoch && c.Settled() }) {
 		d.consensus.violate(HoldersKnown, g, "the move to nodes %d from epoch %d finished before its configuration was committed", move.To, move.Epoch)
@@ -139,7 +140,7 @@ func (d *Directory) mustHaveEnded(g *group, move ring.Move, newcomers []ring.Nod
 	}
 }
 
-// MembersChanged is told when a configuration of the group was committed.
+// MembersChanged is called when a configuration of the group was committed.
 func (d *Directory) MembersChanged(id Group) {
 	g, holders := d.consensus.groups[id], d.newest.Holders(int(id)-1)
 	named := func(c raft.Configuration) bool {
@@ -151,11 +152,11 @@ func (d *Directory) MembersChanged(id Group) {
 	}
 }
 
-// mayHaveCommitted reports whether is holds for the last configuration that was applied, or for a later
-// one that a quorum of disks holds: its leader may know that before any replica applies it.
+// mayHaveCommitted reports whether the predicate holds for the last applied configuration, or for a later configuration
+// that is on a quorum of disks. A leader may know that such a configuration is committed before any replica applies it.
 func (g *group) mayHaveCommitted(is func(raft.Configuration) bool) bool {
 	now := g.configurations[len(g.configurations)-1]
-	for _, m := range g.images { // any order: one is enough
+	for _, m := range g.images { // any order: one match is enough
 		for _, l := range m.configurations {
 			holds := func(n Node) bool {
 				return g.images[n].counts(l.index, func(o *image) bool { return o.last() >= l.index && g.term(o, l.index) == g.term(m, l.index) })
@@ -168,16 +169,16 @@ func (g *group) mayHaveCommitted(is func(raft.Configuration) bool) bool {
 	return is(now.configuration)
 }
 
-// MapSealed is told when the disk of n has answered that the map of an epoch is durable.
+// MapSealed records that n's disk has reported the map of an epoch as durable.
 func (d *Directory) MapSealed(n Node, epoch uint64) { d.sealed[n] = max(d.sealed[n], epoch) }
 
-// Started is told with which map a process of n starts.
+// Started records the map with which a process of n starts.
 func (d *Directory) Started(n Node, m ring.Map) {
 	d.running[n] = d.sealed[n]
 	d.MapAdopted(n, m)
 }
 
-// MapAdopted is told when n goes on with another map.
+// MapAdopted records that n switches to another map.
 func (d *Directory) MapAdopted(n Node, m ring.Map) {
 	if m.Epoch < d.running[n] {
 		d.violate(EpochsAscend, n, "node %d went back from epoch %d to epoch %d", n, d.running[n], m.Epoch)
@@ -188,7 +189,7 @@ func (d *Directory) MapAdopted(n Node, m ring.Map) {
 	}
 }
 
-// StatusReported is told what a replica says of itself, at any time.
+// StatusReported checks the status that a replica reports. It may be called at any time.
 func (d *Directory) StatusReported(id Group, s raft.Status) {
 	g := d.consensus.groups[id]
 	founders, voters := g.configurations[0].configuration.Voters, s.Configuration.Voters
@@ -197,7 +198,8 @@ func (d *Directory) StatusReported(id Group, s raft.Status) {
 	}
 }
 
-// Reached returns an error unless the group p has these owners by the map, as its voters, and no move.
+// Reached returns nil if the given nodes are both the owners of group p in the map and the group's voters, and the
+// group has no move.
 func (d *Directory) Reached(p int, owners []ring.NodeID) error {
 	g := d.group(p).id
 	_, moves := d.newest.Move(p)
@@ -224,8 +226,8 @@ func (d *Directory) Healthy() bool {
 	return true
 }
 
-// Expendable reports whether each group keeps a majority without n, wherever its move has come to, and
-// if the controller drops the owners that are down.
+// Expendable reports whether every group keeps a majority without n, at any stage of its move, and even if the
+// controller drops the owners that are down.
 func (d *Directory) Expendable(n Node) bool {
 	m := d.newest
 	stays := func(o ring.Member) bool { return Node(o.ID) != n && !o.Down }
@@ -245,12 +247,12 @@ func (d *Directory) violate(check string, n Node, format string, args ...any) {
 	d.consensus.report(Violation{Check: check, At: d.consensus.now(), Text: fmt.Sprintf(format, args...), About: About{Node: n}})
 }
 
-// dead is what [ring.Map.Dead] must be.
+// dead is an independent implementation of [ring.Map.Dead].
 func dead(m ring.Map, member ring.Member) bool {
 	return member.Down && member.Downtime >= m.Settings.Grace
 }
 
-// count returns for how many of the nodes yes is true.
+// count returns the number of nodes for which yes is true.
 func count(m ring.Map, nodes []ring.NodeID, yes func(ring.Member) bool) (n int) {
 	for _, member := range m.Members {
 		if slices.Contains(nodes, member.ID) && yes(member) {
@@ -260,7 +262,7 @@ func count(m ring.Map, nodes []ring.NodeID, yes func(ring.Member) bool) (n int) 
 	return n
 }
 
-// sameNodes reports whether the nodes of a map are those of a configuration, which are sorted.
+// sameNodes reports whether a list of nodes from a map equals a sorted list from a configuration.
 func sameNodes(nodes []ring.NodeID, sorted []Node) bool {
 	return slices.EqualFunc(slices.Sorted(slices.Values(nodes)), sorted, func(a ring.NodeID, b Node) bool { return Node(a) == b })
 }

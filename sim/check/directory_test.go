@@ -11,8 +11,8 @@ import (
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
-// A directoryTest is a cluster in its second epoch. Nodes 1 to 3 hold its one partition and its
-// directory; node 4 is drained.
+// A directoryTest is a cluster in its second epoch. Nodes 1 to 3 hold its one partition and its directory group; node 4
+// is drained.
 type directoryTest struct {
 	*check.Directory
 	consensusTest
@@ -62,7 +62,7 @@ func (s *directoryTest) settle() {
 	s.change(func(m *ring.Map) { m.Owners, m.Moves = [][]ring.NodeID{m.Moves[0].To}, nil })
 }
 
-// addFourth puts the configuration of nodes 1 to 4 on disks, behind the entry of commitA.
+// addFourth appends a configuration of nodes 1 to 4 to the given disks, after the entry of commitA.
 func (s *directoryTest) addFourth(disks ...check.Node) raft.Entry {
 	e := entry(2, 5, string(raft.Configuration{Voters: []raft.ID{1, 2, 3, 4}, Epoch: s.Map().Epoch}.AppendTo(nil)))
 	e.Kind = raft.Membership
@@ -72,7 +72,7 @@ func (s *directoryTest) addFourth(disks ...check.Node) raft.Entry {
 	return e
 }
 
-// beat lets ten seconds pass, in which all heartbeats arrive but those of node 3 at these nodes.
+// beat lets ten seconds pass. All heartbeats arrive, except that the given nodes get none from node 3.
 func (s *directoryTest) beat(missing ...check.Node) {
 	for range 100 {
 		s.now += 100 * time.Millisecond
@@ -85,7 +85,7 @@ func (s *directoryTest) beat(missing ...check.Node) {
 	}
 }
 
-// accuse proposes that node 3 is down.
+// accuse proposes to mark node 3 down.
 func (s *directoryTest) accuse(downtime time.Duration) {
 	s.detector.StepsProposed(directory.Steps{Epoch: s.Map().Epoch, Members: []ring.Member{{ID: 3, Down: true, Downtime: downtime}}})
 }
@@ -101,7 +101,7 @@ func TestDirectoryChecks(t *testing.T) {
 		}
 	}
 	for _, c := range []struct {
-		name, check string // none: it is allowed
+		name, check string // check is empty if the case must pass
 		tell        func(test)
 	}{
 		{"the same map again", "", func(s test) { s.MapCommitted(s.Map()); s.MapAdopted(1, s.Map()) }},

@@ -7,47 +7,46 @@ import (
 	"github.com/understudy-kv/understudy/raft"
 )
 
-// An image is what the disk of one node holds of one group, which is all saves that became
-// durable, and what the present process of the node has done with it.
+// An image is the checks' copy of what one node's disk holds for one group, built from the saves that became durable.
+// It also tracks what the node's current process has done with that data.
 type image struct {
 	vote raft.Vote
-	// base is the last entry that a snapshot took the place of. It is committed, so that
-	// group.committed knows the log up to it.
+	// base is the last entry that the snapshot covers. It is committed, so group.committed has the log up to there.
 	base           raft.Index
-	logHashes      []uint64 // logHashes[i] is that of the log up to base+1+i
+	logHashes      []uint64 // logHashes[i] is the hash of the log up to base+1+i
 	terms          []raft.Term
-	configurations []loggedConfiguration // of the durable log, in order
-	floor          raft.Floor            // of a replica that was removed and added again, until its log has come as far
+	configurations []loggedConfiguration // the configurations in the durable log, in order
+	floor          raft.Floor            // set if the replica was removed and added again, until its log reaches the floor
 
-	damaged         bool       // by what the disk itself says
-	corrupted       bool       // by the harness, and no save since says that the disk is whole
-	corruptSnapshot raft.Index // that the harness damaged, and no newer one was saved since
-	beforeDamage    *image     // nil once the disk is whole
-	newestCopy      *image     // while the node has an older copy of its disk
+	damaged         bool       // the disk itself records a loss of data
+	corrupted       bool       // the harness damaged the disk, and no later save has declared it repaired
+	corruptSnapshot raft.Index // the snapshot that the harness damaged, until a newer snapshot is saved
+	beforeDamage    *image     // the image before the damage; nil once the disk is repaired
+	newestCopy      *image     // the real disk, while the node runs on an older copy
 
-	acknowledged     raft.Index // up to where the log was acknowledged
-	baseAcknowledged bool       // something was acknowledged since the log follows base
+	acknowledged     raft.Index // the last index that the replica has acknowledged
+	baseAcknowledged bool       // the replica has sent an acknowledgement since base was set
 
-	// Of the present process.
-	started     bool // it has applied something, or gone on from a snapshot
+	// These fields describe the current process.
+	started     bool // it has applied an entry or restored a snapshot
 	applied     raft.Index
-	commitSent  raft.Index     // the newest commit index that it told others as a leader
-	round       heartbeatRound // the newest that it began
-	roundCommit raft.Index     // the commit index in the first heartbeat of that
-	termsFrom   []Node         // that have told it their terms because it asked
+	commitSent  raft.Index     // the highest commit index that it has sent as a leader
+	round       heartbeatRound // the newest heartbeat round that it began
+	roundCommit raft.Index     // the commit index in the first heartbeat of that round
+	termsFrom   []Node         // nodes that have answered its request for their terms
 	// committedAtStart is the last entry that was committed when the process began.
 	committedAtStart raft.Index
 
-	ledTerm raft.Term // the newest that it was seen to lead
+	ledTerm raft.Term // the newest term that it was seen to lead
 }
 
-// A heartbeatRound is the heartbeats that a leader makes at one time, one for each follower.
+// A heartbeatRound identifies the heartbeats that a leader creates at one time, one for each follower.
 type heartbeatRound struct {
 	term   raft.Term
 	number uint64
 }
 
-// A loggedConfiguration takes effect at an index.
+// A loggedConfiguration is a configuration with the index at which it takes effect.
 type loggedConfiguration struct {
 	index         raft.Index
 	configuration raft.Configuration
@@ -56,7 +55,7 @@ type loggedConfiguration struct {
 // healthy reports whether nothing on the disk is known to be damaged.
 func (m *image) healthy() bool { return !m.damaged && !m.corrupted && m.corruptSnapshot == 0 }
 
-// newest is the disk that the others know: m, unless that is an older copy.
+// newest returns the node's real disk, which the other nodes know. That is m, unless m is an older copy.
 func (m *image) newest() *image {
 	if m.newestCopy != nil {
 		return m.newestCopy
@@ -67,7 +66,7 @@ func (m *image) newest() *image {
 // last is the index of the last durable entry.
 func (m *image) last() raft.Index { return m.base + raft.Index(len(m.logHashes)) }
 
-// logHash is the hash of the log up to index i, and false if the log does not reach so far.
+// logHash returns the hash of the log up to index i, or false if the log is shorter.
 func (g *group) logHash(m *image, i raft.Index) (uint64, bool) {
 	switch {
 	case i > m.last():
@@ -80,7 +79,7 @@ func (g *group) logHash(m *image, i raft.Index) (uint64, bool) {
 	return g.committed[i-1].logHash, true
 }
 
-// term is the term of the durable entry at index i, zero before the log.
+// term returns the term of the durable entry at index i, or zero if i precedes the log.
 func (g *group) term(m *image, i raft.Index) raft.Term {
 	switch {
 	case i == 0:
@@ -91,8 +90,8 @@ func (g *group) term(m *image, i raft.Index) raft.Term {
 	return g.committed[i-1].term
 }
 
-// compact lets a snapshot of index i take the place of the log up to there, or of the whole log
-// if that holds something else at i.
+// compact replaces the log up to index i with a snapshot. If the log has a different entry at i, it drops the whole
+// log.
 func (g *group) compact(m *image, i raft.Index) {
 	if i <= m.base {
 		return
@@ -106,8 +105,7 @@ func (g *group) compact(m *image, i raft.Index) {
 	m.base, m.baseAcknowledged = i, false
 }
 
-// append makes an entry the last one, in place of what was there from its index on. The log up to
-// it has the given hash.
+// append truncates the log at e's index and appends e. The argument logHash is the hash of the resulting log.
 func (m *image) append(e raft.Entry, logHash uint64) {
 	kept := e.Index - m.base - 1
 	m.logHashes = append(m.logHashes[:kept], logHash)
@@ -116,15 +114,15 @@ func (m *image) append(e raft.Entry, logHash uint64) {
 		m.configurations = m.configurations[:n-1]
 	}
 	if e.Kind == raft.Membership {
-		if c, err := raft.DecodeConfiguration(e.Data); err == nil { // if not, applying it tells
+		if c, err := raft.DecodeConfiguration(e.Data); err == nil { // an invalid configuration is reported when it is applied
 			m.configurations = append(m.configurations, loggedConfiguration{e.Index, c})
 		}
 	}
 }
 
-// counts reports whether a disk counts for the entry at i: it holds it, or it held it and had
-// acknowledged it before it was damaged or replaced by an older copy. The leader may hear of that
-// later.
+// counts reports whether a disk counts toward the quorum for the entry at i. It does if it holds the entry, or if it
+// acknowledged the entry before it was damaged or replaced by an older copy, because the acknowledgement may still
+// reach the leader.
 func (m *image) counts(i raft.Index, holds func(*image) bool) bool {
 	return m != nil && (holds(m) ||
 		(m.beforeDamage != nil && m.beforeDamage.promised(i) && m.beforeDamage.counts(i, holds)) ||
@@ -137,9 +135,9 @@ func (m *image) promised(i raft.Index) bool {
 	return m.acknowledged >= i || (m.ledTerm != 0 && m.ledTerm == m.vote.Term)
 }
 
-// SnapshotReferenced is told that a save of n became durable by which its log follows the snapshot
-// at i, and whether that is on the disk, complete. If it is not, a crash leaves a log without
-// beginning. [Consensus.Synced] is told of the save afterwards.
+// SnapshotReferenced records that n durably saved a reference to the snapshot at i. The argument held reports whether
+// that snapshot is complete on the disk. If it is not, a crash would lose the beginning of the log. Call
+// [Consensus.Synced] with the same save afterwards.
 func (c *Consensus) SnapshotReferenced(id Group, n Node, i raft.Index, held bool) {
 	g := c.groups[id]
 	if !held && g.image(n).healthy() {
@@ -147,7 +145,7 @@ func (c *Consensus) SnapshotReferenced(id Group, n Node, i raft.Index, held bool
 	}
 }
 
-// SnapshotRemoved is told when n removed the snapshot at i from its disk.
+// SnapshotRemoved is called when n removed the snapshot at i from its disk.
 func (c *Consensus) SnapshotRemoved(id Group, n Node, i raft.Index) {
 	g := c.groups[id]
 	if m := g.image(n); i == m.base && m.healthy() {
@@ -155,9 +153,9 @@ func (c *Consensus) SnapshotRemoved(id Group, n Node, i raft.Index) {
 	}
 }
 
-// JournalRewritten is told when the journal of n goes on in another place, where it holds s of the
-// group. Nothing may be missing there, unless s says so. It does not prove that the disk is whole:
-// the journal may be copied before a replica has looked at its snapshot.
+// JournalRewritten records that n has switched to a new journal generation, which holds the state s for the group. No
+// data may be missing from s, unless s records the loss. A rewrite does not prove that the disk is repaired, because
+// the journal may be copied before a replica has read its snapshot.
 func (c *Consensus) JournalRewritten(id Group, n Node, s raft.State) {
 	g := c.groups[id]
 	old := g.image(n)
@@ -183,8 +181,8 @@ func (c *Consensus) JournalRewritten(id Group, n Node, s raft.State) {
 	}
 }
 
-// SnapshotLost is told when it became durable that the replica of n begins anew, with v alone,
-// because its snapshot is lost. A replica finds that out before it applies anything.
+// SnapshotLost records that the replica on n has durably reset itself to just the vote v, because its snapshot is lost.
+// A replica discovers such a loss before it applies any entry.
 func (c *Consensus) SnapshotLost(id Group, n Node, v raft.Vote) {
 	g := c.groups[id]
 	m := g.image(n)
@@ -195,19 +193,21 @@ func (c *Consensus) SnapshotLost(id Group, n Node, v raft.Vote) {
 	c.JournalRewritten(id, n, raft.State{Vote: v, Damaged: true})
 }
 
-// TermReceived is told when the term of another node reached the replica of n, which had asked for
-// it to repair itself.
+// TermReceived records that the replica on n has received another node's term, which it requested in order to repair
+// itself.
 func (c *Consensus) TermReceived(id Group, n, other Node) {
 	if m := c.groups[id].image(n); !slices.Contains(m.termsFrom, other) {
 		m.termsFrom = append(m.termsFrom, other)
 	}
 }
 
-// mustBeFenced judges a replica that counts itself repaired in a term. All other members must have told it
-// their terms, because one of these is as new as any promise that it has lost. Or else a quorum without it
-// must hold an entry that was not committed when its process began. Then no candidate for which it has
-// voted in a later term can win, so it may give those votes again. Where members may change, the check
-// does not know which ones to ask.
+// mustBeFenced checks a replica that declares itself repaired in a term. One of two conditions must hold:
+//   - All other members have sent it their terms. One of these terms is at least as new as any vote or acknowledgement
+//     that it has lost.
+//   - A quorum of other members holds an entry that was not committed when its process started. Then no candidate that
+//     it voted for in a later term can win, so it may vote in those terms again.
+//
+// If the membership may change, the check does not know which members the replica had to ask.
 func (c *Consensus) mustBeFenced(g *group, n Node, m *image, term raft.Term) {
 	members := c.Configuration(g.id)
 	silent := slices.DeleteFunc(slices.Clone(members.Members()), func(o Node) bool { return o == n || slices.Contains(m.termsFrom, o) })
@@ -217,51 +217,50 @@ func (c *Consensus) mustBeFenced(g *group, n Node, m *image, term raft.Term) {
 	})
 	switch {
 	case overtaken && (len(silent) > 0 || g.membersMayChange):
-		maps.DeleteFunc(g.votes, func(b ballot, _ Node) bool { return b.node == n && b.term > term }) // any order: each for itself
+		maps.DeleteFunc(g.votes, func(b ballot, _ Node) bool { return b.node == n && b.term > term }) // any order: the iterations are independent
 	case len(silent) > 0 && !g.membersMayChange:
 		c.violate(DamagedAbstains, g, "node %d considers its damaged replica repaired, but it has not learned the term of node %d and the other replicas have committed nothing new", n, silent[0])
 	}
 }
 
-// DiskDamaged is told when the harness damaged the disk of n, which is down. The disk counts as
-// damaged until a save says that it is whole.
+// DiskDamaged records that the harness damaged the disk of n while n was down. The disk counts as damaged until a save
+// declares it repaired.
 func (c *Consensus) DiskDamaged(n Node) {
 	c.damaged[n] = true
-	for _, g := range c.groups { // any order: each group is changed by itself
+	for _, g := range c.groups { // any order: the iterations are independent
 		g.image(n).corrupted = true
 	}
 }
 
-// SnapshotDamaged is told when the harness damaged the snapshot at i on the disk of n, which runs.
-// The disk counts as damaged until a newer snapshot has taken its place, or the replica has begun
-// anew.
+// SnapshotDamaged records that the harness damaged the snapshot at i on the disk of n while n was running. The disk
+// counts as damaged until a newer snapshot replaces the damaged one, or the replica resets itself.
 func (c *Consensus) SnapshotDamaged(id Group, n Node, i raft.Index) {
-	if m := c.groups[id].image(n); i >= m.base { // no log follows an older one
+	if m := c.groups[id].image(n); i >= m.base { // the log does not depend on an older snapshot
 		m.corruptSnapshot = max(m.corruptSnapshot, i)
 	}
 }
 
-// DiskWiped is told when the disk of n is empty: n must never promise anything again. What it had
-// promised before still counts where it arrived.
+// DiskWiped records that the disk of n was emptied. The node must never vote or acknowledge again. The votes and
+// acknowledgements that other nodes have received from it still count.
 func (c *Consensus) DiskWiped(n Node) {
 	c.wiped[n] = true
 	c.DiskDamaged(n)
 }
 
-// MessageSent is told when n sent a message to another replica of the group.
+// MessageSent is called when n sent a message to another replica of the group.
 func (c *Consensus) MessageSent(id Group, n Node) {
 	if c.wiped[n] {
 		c.violate(DamagedAbstains, c.groups[id], "node %d participates in the group after its disk was wiped", n)
 	}
 }
 
-// A DiskCopy is what was known of the disk of a node at some time.
+// A DiskCopy is the checks' knowledge of a node's disk at some point in time.
 type DiskCopy map[Group]image
 
 // CopyDisk returns what is known of the disk of n, which is down.
 func (c *Consensus) CopyDisk(n Node) DiskCopy {
 	disk := DiskCopy{}
-	for id, g := range c.groups { // any order: into a map
+	for id, g := range c.groups { // any order: the result is a map
 		m := g.image(n).copy()
 		m.newestCopy = nil
 		disk[id] = m
@@ -269,11 +268,11 @@ func (c *Consensus) CopyDisk(n Node) DiskCopy {
 	return disk
 }
 
-// DiskReplaced is told when the disk of n, which is down, was replaced by a copy: an older one, or
-// after that the newest again. What n says from then on is compared with that copy, and with all
-// that it has ever said to others. What it had acknowledged on the newest copy counts all the time.
+// DiskReplaced records that the disk of n, which is down, was replaced by an older copy, or was switched back to the
+// newest copy. From then on, n's messages are compared with that copy and with everything that n has ever sent. The
+// acknowledgements that it sent from the newest copy count throughout.
 func (c *Consensus) DiskReplaced(n Node, disk DiskCopy) {
-	for id, g := range c.groups { // any order: each group is changed by itself
+	for id, g := range c.groups { // any order: the iterations are independent
 		m, existed := disk[id]
 		m, before := m.copy(), g.image(n)
 		m.corrupted = m.corrupted || (!existed && c.damaged[n])
@@ -284,7 +283,7 @@ func (c *Consensus) DiskReplaced(n Node, disk DiskCopy) {
 	}
 }
 
-// copy returns a copy that shares nothing that is changed in place.
+// copy returns a copy that shares no mutable data with m.
 func (m *image) copy() image {
 	c := *m
 	c.logHashes, c.terms = slices.Clone(m.logHashes), slices.Clone(m.terms)
@@ -292,14 +291,13 @@ func (m *image) copy() image {
 	return c
 }
 
-// A removal is the reason that a removed node gives: a configuration without it.
+// A removal is the evidence that a node cites for leaving its group: a configuration that excludes it.
 type removal struct {
 	node      Node
 	tombstone raft.Tombstone
 }
 
-// ReplicaRemoved is told when it became durable that the replica of n was removed, and holds only t
-// from then on.
+// ReplicaRemoved records that the removal of the replica on n became durable. Only the tombstone t remains.
 func (c *Consensus) ReplicaRemoved(id Group, n Node, t raft.Tombstone) {
 	g := c.groups[id]
 	old := g.image(n)
@@ -311,8 +309,8 @@ func (c *Consensus) ReplicaRemoved(id Group, n Node, t raft.Tombstone) {
 	c.checkRemovals(g)
 }
 
-// checkRemovals compares the reasons of removed nodes with what is committed. It keeps those that
-// name an entry which no replica has applied yet.
+// checkRemovals compares the recorded removals with the committed log. It keeps the removals that refer to an entry
+// which no replica has applied yet.
 func (c *Consensus) checkRemovals(g *group) {
 	g.removals = slices.DeleteFunc(g.removals, func(r removal) bool {
 		f := r.tombstone.Floor
@@ -328,19 +326,18 @@ func (c *Consensus) checkRemovals(g *group) {
 	})
 }
 
-// HoldsLog reports whether the disk of n holds a part of the log of the group, or names a snapshot
-// that takes its place.
+// HoldsLog reports whether the disk of n holds any entries of the group, or refers to a snapshot of it.
 func (c *Consensus) HoldsLog(id Group, n Node) bool {
 	m := c.groups[id].images[n]
 	return m != nil && m.last() > 0 && !c.wiped[n]
 }
 
-// CanCommit reports whether the group can commit with the nodes that are present: those with
-// healthy disks are a quorum, and no change of members is under way that might need others.
+// CanCommit reports whether the group can commit with only the nodes that are present. The present nodes with healthy
+// disks must be a quorum, and no membership change that might need other nodes may be in progress.
 func (c *Consensus) CanCommit(id Group, present func(Node) bool) bool {
 	g := c.groups[id]
 	now := g.configurations[len(g.configurations)-1]
-	for _, m := range g.images { // any order: it is whether there is one
+	for _, m := range g.images { // any order: one match is enough
 		if n := len(m.configurations); n > 0 && m.configurations[n-1].index > now.index {
 			return false
 		}
@@ -350,9 +347,9 @@ func (c *Consensus) CanCommit(id Group, present func(Node) bool) bool {
 	})
 }
 
-// DiskExpendable reports whether the group can do without what the disk of n holds: all disks of
-// members are healthy, and n is no member, or the others are a quorum and no change of members is
-// under way. A node that has an older copy of its disk returns to the newest, so that counts too.
+// DiskExpendable reports whether the group can tolerate the loss of n's disk. All members' disks must be healthy. In
+// addition, either n is not a member, or the other members are a quorum and no membership change is in progress. A node
+// that runs on an older copy of its disk will return to the newest copy, so that copy is considered too.
 func (c *Consensus) DiskExpendable(id Group, n Node) bool {
 	g := c.groups[id]
 	now := c.Configuration(id)
@@ -364,12 +361,12 @@ func (c *Consensus) DiskExpendable(id Group, n Node) bool {
 	return !now.Has(n) || (now.Settled() && quorum(now, func(o Node) bool { return o != n }))
 }
 
-// addLaterGroup introduces a group that is created during the run. Each disk is in the state that it would have if the
+// addLaterGroup registers a group that is created during the run. Each disk is in the state that it would have if the
 // group had existed from the start without saving anything.
 func (c *Consensus) addLaterGroup(id Group, voters []Node) {
 	c.AddGroup(id, voters)
 	g := c.groups[id]
-	for n, other := range c.groups[DirectoryGroup].images { // any order: each disk by itself
+	for n, other := range c.groups[DirectoryGroup].images { // any order: the iterations are independent
 		m := g.image(n)
 		m.corrupted = c.damaged[n]
 		if other.newestCopy != nil {

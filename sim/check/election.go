@@ -8,12 +8,12 @@ import (
 	"github.com/understudy-kv/understudy/raft"
 )
 
-// startWaiting lets a replica wait from now on, for a leader or for followers.
+// startWaiting restarts all the timers that measure how long a replica has waited for a leader or for followers.
 func (r *replica) startWaiting(now time.Duration) {
 	r.waitsSince, r.quiescedAt, r.leaderContact, r.followerContact, r.ledAt = now, now, now, now, now
 }
 
-// noteReceived notes what m tells a replica of the others, by its kind alone.
+// noteReceived updates a replica's contact times for a message that it received. Only the kind of the message matters.
 func (r *replica) noteReceived(m *raft.Message, now time.Duration) {
 	if m.Kind == raft.TellCommit { // it neither wakes a follower nor delays an election
 		return
@@ -32,8 +32,8 @@ func (r *replica) noteReceived(m *raft.Message, now time.Duration) {
 	}
 }
 
-// noteStale notes whether m is repeated or late, and so no sign of life. Entries do not show
-// that: they count as stale if a heartbeat of their term has come.
+// noteStale records whether m is a duplicate or is late, and therefore no proof that its sender is alive. Entries do
+// not show this, so they count as stale once a heartbeat of their term has arrived.
 func (r *replica) noteStale(m *raft.Message) {
 	newest := &r.newestHeartbeat
 	if m.Kind != raft.Heartbeat && m.Kind != raft.Quiesce {
@@ -46,7 +46,7 @@ func (r *replica) noteStale(m *raft.Message) {
 	}
 }
 
-// noteSent notes in which role a replica sent m.
+// noteSent records the role in which a replica sent m.
 func (r *replica) noteSent(m *raft.Message, now time.Duration) {
 	switch {
 	case m.Kind == raft.AcceptQuiesce:
@@ -55,7 +55,7 @@ func (r *replica) noteSent(m *raft.Message, now time.Duration) {
 		r.waitsSince, r.quiescedGroup, r.quiesced = now, false, false
 	case fromLeader(m):
 		if m.Term != r.leadsTerm || now-r.ledAt > slack {
-			r.leadsTerm, r.followerContact = m.Term, now // or its group was quiesced, and silent for that reason
+			r.leadsTerm, r.followerContact = m.Term, now // it has just begun to lead, or its group was silent because it was quiesced
 		}
 		r.waitsSince, r.ledAt, r.leaderContact, r.quiescedGroup = now, now, now, m.Kind == raft.Quiesce || (r.quiescedGroup && m.Kind == raft.OfferSnapshot)
 		r.quiesced = false
@@ -63,7 +63,7 @@ func (r *replica) noteSent(m *raft.Message, now time.Duration) {
 	}
 }
 
-// noteNewestEntry notes how far a log may go that took all of m.
+// noteNewestEntry records where the log would end if it accepted all entries of m.
 func (r *replica) noteNewestEntry(m *raft.Message) {
 	end := entryID{m.Index, m.LogTerm}
 	if n := len(m.Entries); n > 0 {
@@ -74,14 +74,14 @@ func (r *replica) noteNewestEntry(m *raft.Message) {
 	}
 }
 
-// newerThan reports whether a log that ends with e may hold more than one that ends with other.
+// newerThan reports whether a log that ends with e may be more up to date than a log that ends with other.
 func (e entryID) newerThan(other entryID) bool {
 	return e.term > other.term || (e.term == other.term && e.index > other.index)
 }
 
-// mustCampaign demands that a voter does not wait for a leader longer than the longest election
-// timeout. Requests of others for pre-votes are no sign of a leader. A quiesced replica does not
-// wait as long as any packet of its leader's node comes.
+// mustCampaign checks that a voter does not wait for a leader for longer than the maximum election timeout. Pre-vote
+// requests from other replicas do not count as contact with a leader. A quiesced replica is not waiting as long as any
+// packets arrive from its leader's node.
 func (p *Protocol) mustCampaign(r *replica) {
 	since, limit := r.waitsSince, atMost(2*p.election)
 	if r.quiesced {
@@ -90,15 +90,15 @@ func (p *Protocol) mustCampaign(r *replica) {
 	if p.now()-since <= limit || r.quiescedGroup || r.commitsAlone() || !r.isVoter() {
 		return
 	}
-	r.waitsSince = p.now() // say it once
+	r.waitsSince = p.now() // report it only once
 	if p.mayAskNoVoter(r) {
 		return
 	}
 	p.violate(SilenceEnds, r, "is a voter and has not heard from a leader since %v, but has not started an election", since)
 }
 
-// waitAnew lets the replicas of n wait from now on if there was no voter that they might have asked: they
-// may have tried in vain, and try again after another election timeout.
+// waitAnew restarts the election wait of each replica on n that was not allowed to send to any voter. Such a replica
+// may have tried to campaign without success, and retries only after another election timeout.
 func (p *Protocol) waitAnew(n Node) {
 	for _, r := range p.order {
 		if r.id == n && p.mayAskNoVoter(r) {
@@ -107,14 +107,14 @@ func (p *Protocol) waitAnew(n Node) {
 	}
 }
 
-// isVoter reports whether a replica votes in all configurations that may be in force.
+// isVoter reports whether a replica is a voter in every configuration that may be in force.
 func (r *replica) isVoter() bool {
 	newest := r.group.configurations[len(r.group.configurations)-1].configuration
 	return !slices.ContainsFunc(append(r.configurations(), newest), func(c raft.Configuration) bool { return !c.Votes(r.id) })
 }
 
-// mayAskNoVoter reports whether a replica may not send anything to any other voter, in one of the
-// configurations that may be in force.
+// mayAskNoVoter reports whether, in some configuration that may be in force, the replica is not yet allowed to send to
+// any other voter. See [Protocol.MayNotSend].
 func (p *Protocol) mayAskNoVoter(r *replica) bool {
 	return p.MayNotSend != nil && slices.ContainsFunc(r.configurations(), func(c raft.Configuration) bool {
 		return !slices.ContainsFunc(c.Members(), func(n Node) bool {
@@ -123,7 +123,7 @@ func (p *Protocol) mayAskNoVoter(r *replica) bool {
 	})
 }
 
-// HintReceived is told when the replica of n gets a hint that the process of another node has ended.
+// HintReceived is called when the replica of n gets a hint that the process of another node has exited.
 func (p *Protocol) HintReceived(id Group, n, ended Node) {
 	r := p.replica(id, n)
 	if r.hints == nil {
@@ -132,20 +132,20 @@ func (p *Protocol) HintReceived(id Group, n, ended Node) {
 	r.hints[ended] = p.now()
 }
 
-// suspectsLeader reports whether a replica may have handled a hint about its leader after the last
-// heartbeat that it has answered. It may have a newer leader that it could not answer yet.
+// suspectsLeader reports whether a replica may have handled a hint that its leader has exited, after the last heartbeat
+// that it answered. It may have a newer leader that it has not been able to answer yet.
 func (r *replica) suspectsLeader() bool {
 	at := max(r.hints[r.answered.From], r.hints[r.newestHeartbeat.From])
 	return at > 0 && at >= r.answered.at-slack
 }
 
-// leaseTime is for how long the sender of a heartbeat has said that it relies on the answer.
+// leaseTime returns how long the sender of a heartbeat has declared that it relies on the response.
 func (p *Protocol) leaseTime(h *heartbeat) time.Duration {
 	return min(cmp.Or(h.LeaseTime, p.election), p.election)
 }
 
-// mustWaitAfterVote demands that a replica asks for no pre-vote just after it has voted for
-// another one, unless it has had a leader since then whose process seems to have ended.
+// mustWaitAfterVote checks that a replica requests no pre-votes just after voting for another replica, unless it has
+// since had a leader whose process seems to have exited.
 func (p *Protocol) mustWaitAfterVote(r *replica, m raft.Message) {
 	if r.leaderContact >= r.votedAt && r.suspectsLeader() {
 		return
@@ -156,9 +156,9 @@ func (p *Protocol) mustWaitAfterVote(r *replica, m raft.Message) {
 	}
 }
 
-// mustHavePreVotes demands that a majority had granted a pre-vote to a replica that campaigns,
-// unless its leader asked it to campaign: a candidate that cannot win disturbs the others. A request that
-// was held back may leave when the pre-votes for the next term have come.
+// mustHavePreVotes checks that a candidate has received pre-votes from a majority, unless its leader asked it to
+// campaign. A candidate that cannot win disrupts the group. A delayed vote request may be sent after the pre-votes for
+// the next term have arrived.
 func (p *Protocol) mustHavePreVotes(r *replica, m raft.Message) {
 	if !m.Forced && !r.hasQuorum(func(n Node) bool { return n == r.id || r.preVotes[n] >= m.Term }) {
 		p.violate(CandidatesPreVoted, r, "campaigned in term %d without winning a pre-vote and without a leadership transfer",
@@ -174,7 +174,7 @@ func noteVote(votes *map[Node]raft.Term, m *raft.Message) {
 	(*votes)[m.From] = max((*votes)[m.From], m.Term)
 }
 
-// A heartbeat is what the checks keep of a leader's heartbeat, and when it came.
+// A heartbeat holds the relevant fields of a leader's heartbeat, and its arrival time.
 type heartbeat struct {
 	From      Node
 	Term      raft.Term
@@ -183,15 +183,15 @@ type heartbeat struct {
 	at        time.Duration
 }
 
-// A request is a message that asks for an answer, and when it came.
+// A request is a message that expects a response, with its arrival time.
 type request struct {
 	raft.Message
 	at time.Duration
 }
 
-// noteVoteRequest notes each copy of a request: a replica that follows a leader does not answer
-// one for a vote, and may answer a later copy. A request for a pre-vote is kept until it is answered,
-// because a slow disk can hold its refusal back until the candidate has reached a later term.
+// noteVoteRequest records each copy of a vote or pre-vote request. A replica that has a leader ignores a vote request,
+// but may answer a later copy. A pre-vote request is kept until it is answered, because a slow disk can delay the
+// refusal until the candidate has reached a later term.
 func (r *replica) noteVoteRequest(m raft.Message, now time.Duration) {
 	r.voteRequests = slices.DeleteFunc(r.voteRequests, func(q request) bool {
 		return m.Kind == raft.RequestVote && q.Kind == m.Kind && q.From == m.From && q.Term < m.Term && q.at < now-slack
@@ -199,8 +199,8 @@ func (r *replica) noteVoteRequest(m raft.Message, now time.Duration) {
 	r.voteRequests = append(r.voteRequests, request{m, now})
 }
 
-// takeVoteRequests returns the requests that m may answer, and forgets those for pre-votes that
-// are answered with it. A refused pre-vote does not say of which request it is.
+// takeVoteRequests returns the requests that m may be a response to, and forgets the pre-vote requests that m answers.
+// A refused pre-vote does not identify its request.
 func (r *replica) takeVoteRequests(m raft.Message, now time.Duration) (all []request) {
 	kind := raft.RequestVote
 	if m.Kind == raft.GrantPreVote || m.Kind == raft.RefusePreVote {
@@ -217,9 +217,9 @@ func (r *replica) takeVoteRequests(m raft.Message, now time.Duration) (all []req
 	return all
 }
 
-// mustBeFreeToVote demands that a replica grants no vote or pre-vote that it was asked for within
-// an election timeout after a heartbeat that it has answered, unless the leader wants it. After a hint
-// about that leader its lease time is enough. It also notes when the replica voted.
+// mustBeFreeToVote checks that a replica grants no vote or pre-vote that was requested within an election timeout after
+// a heartbeat that it answered, unless the leader is handing over. After a hint that this leader has exited, the
+// replica need only wait for the lease time. The function also records when the replica voted.
 func (p *Protocol) mustBeFreeToVote(r *replica, m raft.Message) {
 	all := r.takeVoteRequests(m, p.now())
 	if len(all) == 0 {
@@ -246,8 +246,8 @@ func (p *Protocol) mustBeFreeToVote(r *replica, m raft.Message) {
 // Deprecated: Entries that have waited for disk space do not count as contact with a leader.
 func (p *Protocol) SpaceGranted(Group, Node) {}
 
-// mustHaveReasonToRefuse demands a reason for a vote or pre-vote that is refused: where few
-// replicas are left, one that refuses without reason is enough for a group without leader.
+// mustHaveReasonToRefuse checks that a replica has a reason for refusing a vote or a pre-vote. When few replicas are
+// left, a single unjustified refusal can leave the group without a leader.
 func (p *Protocol) mustHaveReasonToRefuse(r *replica, m raft.Message) {
 	all := r.takeVoteRequests(m, p.now())
 	if len(all) == 0 || p.exempt[r.id] || !r.canVote() ||
@@ -259,8 +259,8 @@ func (p *Protocol) mustHaveReasonToRefuse(r *replica, m raft.Message) {
 		m.Kind, m.To, q.Index, q.LogTerm)
 }
 
-// mayRefuse reports whether m may be the answer to q: the log of r may hold more than that of the
-// candidate, or r has voted in the term, or it is in that term already, follows a leader or leads.
+// mayRefuse reports whether the refusal m is a valid response to q. It is valid if r's log may be more up to date than
+// the candidate's, if r has voted in that term, or if r is already in that term, follows a leader or is the leader.
 func (p *Protocol) mayRefuse(r *replica, q request, m raft.Message) bool {
 	disk, end := r.group.image(r.id), entryID{q.Index, q.LogTerm}
 	switch durable := (entryID{disk.last(), r.group.term(disk, disk.last())}); {
@@ -269,11 +269,11 @@ func (p *Protocol) mayRefuse(r *replica, q request, m raft.Message) bool {
 	case m.Kind == raft.RefuseVote:
 		return disk.vote.Term != q.Term || (disk.vote.For != raft.None && disk.vote.For != q.From)
 	}
-	handled := max(r.leaderContact, p.busyUntil[r.id]) // at the latest
+	handled := max(r.leaderContact, p.busyUntil[r.id]) // the latest time at which the replica can have handled its leader's message
 	return m.Term >= q.Term || m.Term == r.leadsTerm || handled+atMost(p.election) >= q.at
 }
 
-// A staleSender is told that its term is over.
+// A staleSender is a replica that sent a message with an outdated term, and must be told the newer term.
 type staleSender struct {
 	node Node
 	kind raft.MessageKind
@@ -281,12 +281,12 @@ type staleSender struct {
 	at   time.Duration
 }
 
-// maxStaleSenders is more than a replica that answers ever has to tell.
+// maxStaleSenders is far more stale senders than a replica accumulates if it responds to them.
 const maxStaleSenders = 1000
 
-// noteStaleSender notes that m is of a term that is over for r. The sender has to learn of that:
-// else it can neither follow nor be elected. What is left of a removed replica, which sends
-// answers too, need not tell it.
+// noteStaleSender records that m has a term that r knows to be outdated. The sender must learn the newer term, or it
+// can neither follow a leader nor be elected. The tombstone of a removed replica also sends responses, but need not
+// report the term.
 func (r *replica) noteStaleSender(m *raft.Message, now time.Duration) {
 	term := r.group.image(r.id).vote.Term
 	over := (m.Term < term && fromLeader(m)) || (m.Term <= term && m.Kind == raft.RequestPreVote)
@@ -295,17 +295,17 @@ func (r *replica) noteStaleSender(m *raft.Message, now time.Duration) {
 	}
 }
 
-// forgetStaleSenders forgets what the receiver of m learns from its term.
+// forgetStaleSenders removes the stale senders that learn the newer term from m.
 func (r *replica) forgetStaleSenders(m *raft.Message) {
 	r.staleSenders = slices.DeleteFunc(r.staleSenders, func(s staleSender) bool {
 		return m.To == s.node && (m.Term > s.term || (m.Term == s.term && s.kind == raft.RequestPreVote))
 	})
 }
 
-// mustTellTerm demands that a sender learns within an election timeout that its term is over.
+// mustTellTerm checks that a sender learns within an election timeout that its term is outdated.
 func (p *Protocol) mustTellTerm(r *replica) {
 	for _, s := range r.staleSenders {
-		learned := r.group.image(s.node).vote.Term > s.term // from another replica
+		learned := r.group.image(s.node).vote.Term > s.term // another replica has told it
 		if !learned && p.now()-s.at > atMost(p.election) {
 			p.violate(OldTermsTold, r, "received %v with the old term %d from node %d at %v, but did not reply with its newer term",
 				s.kind, s.term, s.node, s.at)
@@ -315,21 +315,21 @@ func (p *Protocol) mustTellTerm(r *replica) {
 	}
 }
 
-// A lease binds a voter to a leader whose heartbeat it has answered. It outlives the process of
-// the voter, which waits for an election timeout when it is back.
+// A lease binds a voter to a leader whose heartbeat it has answered. The lease survives a restart of the voter, because
+// a restarted replica waits for an election timeout.
 type lease struct {
 	leader Node
 	until  time.Duration
 }
 
-// extendLease takes the answer to a heartbeat: until the lease time has passed since that
-// came, by the clock of the voter, it votes for no other replica.
+// extendLease handles the response to a heartbeat. The voter will not vote for another replica until the lease time has
+// passed on its own clock, counted from the heartbeat's arrival.
 func (p *Protocol) extendLease(r *replica, answer *raft.Message) {
-	// A heartbeat that was stale is covered by the later one that came before it.
+	// A stale heartbeat is covered by the newer heartbeat that overtook it.
 	asked := func(h heartbeat) bool { return h.From == answer.To && h.Term == answer.Term }
 	i := slices.IndexFunc(r.heartbeats, func(h heartbeat) bool { return asked(h) && h.Round >= answer.Round })
 	if i < 0 || (asked(r.answered) && r.answered.Round >= answer.Round) {
-		return // it promises nothing new
+		return // the response extends no lease
 	}
 	r.answered = r.heartbeats[i]
 	r.heartbeats = slices.DeleteFunc(r.heartbeats, func(h heartbeat) bool { return asked(h) && h.Round <= r.answered.Round })
@@ -363,17 +363,16 @@ func (p *Protocol) boundTo(leader *replica, voter Node, at time.Duration) bool {
 	return until >= at
 }
 
-// ReadReceived is told when a read reached the node that it is for. Of its copies the first one
-// counts, whichever is answered.
+// ReadReceived records that a read reached its destination. If there are several copies, the first arrival counts,
+// whichever copy is answered.
 func (p *Protocol) ReadReceived(q ReadID) {
 	if _, before := p.reads[q]; !before {
 		p.reads[q] = p.now()
 	}
 }
 
-// ReadAnswered is told when a node answered a read. At some time since it came so many voters must
-// have been bound to the node that the others could elect no leader: in a group of four that takes
-// one follower.
+// ReadAnswered records that a node answered a read. At some moment since the read arrived, so many voters must have
+// been bound to the node that the rest could not elect a leader. In a group of four, one follower is enough.
 func (p *Protocol) ReadAnswered(id Group, q ReadID) {
 	received, known := p.reads[q]
 	if !known {
@@ -384,7 +383,7 @@ func (p *Protocol) ReadAnswered(id Group, q ReadID) {
 	all := r.configurations()
 	for _, c := range all {
 		if !majority(c.Voters, free) {
-			return // the change out of a joint configuration may be in force before it is on the disk
+			return // the configuration after a joint one may take effect before it is on the disk
 		}
 	}
 	newest := all[len(all)-1]

@@ -8,9 +8,9 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// A family is a few keys without a hash tag, such as <f>a and <f>b, that lie in several partitions and are judged
-// together. One order of its calls that keeps real time and the order of each pipeline is strict serializability.
-// This file has the model of what spans partitions.
+// A family is a small set of keys without a hash tag, such as <f>a and <f>b, that lie in several partitions and are
+// checked together. If the calls on a family have one order that respects real time and each pipeline, they are
+// strictly serializable. This file models the commands that span partitions.
 
 // partitionsOf returns the sorted partitions of some keys.
 func partitionsOf(keys []string, layout ring.Layout) (list []int) {
@@ -40,10 +40,10 @@ func spans(ops []kv.Op, layout ring.Layout) bool {
 	return layout.Span() > 1 && (slices.ContainsFunc(ops, usesAllPartitions) || len(partitionsOf(usedKeys(ops...), layout)) > 1)
 }
 
-// usesAllPartitions reports whether op is about whole databases in all partitions. Its Key is then a family.
+// usesAllPartitions reports whether op affects whole databases in all partitions. Its Key is then the name of a family.
 func usesAllPartitions(op kv.Op) bool { return op.Keyless() && bytes.HasPrefix(op.Key, []byte("<")) }
 
-// refusedWhole reports whether the answers may be those of a call that a limit has kept from having any effect.
+// refusedWhole reports whether the results are consistent with a limit having rejected the whole call.
 func (c *call) refusedWhole() bool {
 	if !c.answered() {
 		return c.mayBeRefusal(nil)
@@ -63,7 +63,7 @@ func (c *call) wroteNothing() bool {
 	return c.answered()
 }
 
-// putAll is MSET.
+// putAll models MSET.
 func (e *evaluation) putAll() words {
 	for pair := range slices.Chunk(append([]string{e.key}, e.args...), 2) {
 		e.set(pair[0], cell{kind: stringKey, value: pair[1]})
@@ -92,7 +92,7 @@ func (e *evaluation) renameIfAbsent() words {
 	return decimal(1)
 }
 
-// popFirstOf is LMPOP of one element from the left. Its arguments are all keys and the word LEFT.
+// popFirstOf models LMPOP of one element from the left. Its arguments are all keys and the word LEFT.
 func (e *evaluation) popFirstOf() words {
 	e.args = e.args[1:]
 	return e.popAny()
@@ -131,7 +131,7 @@ func (keeps setOperator) reply(e *evaluation) words {
 	return members
 }
 
-// store replaces the first key, whatever its type and its TTL are.
+// store writes the operator's result to the first key, replacing any type and TTL that the key has.
 func (keeps setOperator) store(e *evaluation) words {
 	members, valid := e.combine(keeps, e.args)
 	switch {

@@ -12,12 +12,12 @@ import (
 func TestFamilies(t *testing.T) {
 	type ops = []kv.Op
 	type results = []kv.Result
-	// A step is a call that overlaps with the others of its wave. Without results its outcome is unknown.
+	// A step is a call that overlaps with the other calls of its wave. If it has no results, its outcome is unknown.
 	type step struct {
 		wave    time.Duration
 		ops     ops
 		results results
-		follows bool // the step before it
+		follows bool // it is pipelined after the previous step
 	}
 	a, b := []byte("<f>a"), []byte("<f>b")
 	setA, setB := kv.Op{Kind: kv.Put, Key: a, Value: []byte("1")}, kv.Op{Kind: kv.Put, Key: b, Value: []byte("1")}

@@ -29,8 +29,8 @@ func (c cell) withoutFieldsBefore(during span) cell {
 	return c.withoutFields(func(e element) bool { return e.expires() && e.expiry.to < during.from })
 }
 
-// expireFieldsFrom continues with the call in each way in which the fields of the ith key, from the jth on, may
-// have expired before it.
+// expireFieldsFrom continues the call for every combination of fields that may have expired before it. It considers the
+// fields of key i, starting at field j.
 func (c *call) expireFieldsFrom(i, j int, s cells, after *states) {
 	for ; s[i].kind == hashKey && j < len(s[i].elements); j++ {
 		field := s[i].elements[j]
@@ -47,7 +47,7 @@ func (c *call) expireFieldsFrom(i, j int, s cells, after *states) {
 	c.expireFrom(i+1, s, after)
 }
 
-// field returns the position of the only field that a command names last, or -1.
+// field returns the position of the field in the command's last argument, or -1.
 func (e *evaluation) field() int { return find(e.get(e.key).elements, e.args[len(e.args)-1]) }
 
 func (e *evaluation) setFieldExpiry(expiry span) words {
@@ -67,7 +67,7 @@ func (e *evaluation) expireField() words {
 	return e.setFieldExpiry(e.call.during.after(int64(integer(e.args[0]))))
 }
 
-// fieldTimeToLive agrees with any answer by which the field expires when it may.
+// fieldTimeToLive accepts any reply that is consistent with the interval in which the field may expire.
 func (e *evaluation) fieldTimeToLive() words {
 	switch all, i := e.get(e.key).elements, e.field(); {
 	case i < 0:

@@ -7,7 +7,7 @@ import (
 	"github.com/understudy-kv/understudy/raft"
 )
 
-// FollowerReadAnswered is told when a follower answered a linearizable read from its state at an index.
+// FollowerReadAnswered is called when a follower answered a linearizable read from its state at an index.
 func (c *Consensus) FollowerReadAnswered(id Group, q ReadID, at raft.Index) {
 	g := c.groups[id]
 	if due := g.reads[q]; at < due {
@@ -16,8 +16,8 @@ func (c *Consensus) FollowerReadAnswered(id Group, q ReadID, at raft.Index) {
 	}
 }
 
-// QuestionOf names a [raft.AskCommit], or the question that a [raft.TellCommit] answers. The leader has the same duties
-// for it as for a read.
+// QuestionOf returns the ID of a [raft.AskCommit], or of the request that a [raft.TellCommit] answers. A leader must
+// treat such a question like a read.
 func QuestionOf(m *raft.Message) ReadID {
 	if m.Kind == raft.TellCommit {
 		return ReadID{Client: uint64(m.To), Number: m.Round, Node: m.From}
@@ -25,7 +25,7 @@ func QuestionOf(m *raft.Message) ReadID {
 	return ReadID{Client: uint64(m.From), Number: m.Round, Node: m.To}
 }
 
-// QuestionAnswered is told when a leader sent a [raft.TellCommit].
+// QuestionAnswered is called when a leader sent a [raft.TellCommit].
 func (c *Consensus) QuestionAnswered(id Group, m *raft.Message) {
 	g := c.groups[id]
 	switch due := g.reads[QuestionOf(m)]; {
@@ -38,7 +38,8 @@ func (c *Consensus) QuestionAnswered(id Group, m *raft.Message) {
 	}
 }
 
-// questionRounds is what a leader has sent and received of heartbeat rounds, for [Protocol.WithoutLeases].
+// questionRounds tracks the heartbeat rounds that a leader has sent and the responses to them, for
+// [Protocol.WithoutLeases].
 type questionRounds struct {
 	term     raft.Term
 	sent     uint64
@@ -46,7 +47,7 @@ type questionRounds struct {
 	before   map[ReadID]uint64 // the newest round when each question first arrived
 }
 
-// noteRounds follows a message that r has sent or received. Without leases, a leader may answer a question only after a
+// noteRounds records a message that r has sent or received. Without leases, a leader may answer a question only after a
 // majority has answered a round that began later.
 func (p *Protocol) noteRounds(r *replica, m *raft.Message) {
 	s, sent := &r.rounds, m.From == r.id

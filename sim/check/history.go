@@ -15,17 +15,18 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// A History is what the clients of a run asked and were told. Each call concerns one
-// key, or several that share a hash tag or a family; see [Domain].
+// A History records the calls that the clients of a run made, and their results. Each call uses one key, or several
+// keys that share a hash tag or a family; see [Domain].
 type History struct {
-	// ClockError, unless zero, is how far the time by which keys expire may be from simulated time.
-	// Without it a key that has a time to live may expire at any moment.
+	// ClockError, unless zero, is how far the clock that expires keys may differ from simulated time. If it is zero, a
+	// key with a TTL may expire at any moment.
 	ClockError time.Duration
 	// LimitedMemory says that writes may be refused for lack of memory.
 	LimitedMemory bool
-	// LimitedDisk is the same for [kv.DiskFull].
+	// LimitedDisk says that writes may be refused with [kv.DiskFull].
 	LimitedDisk bool
-	// Partitions is the first number of partitions. It is needed only if clients swap or flush databases, or use families.
+	// Partitions is the initial number of partitions. It is needed only if clients swap or flush databases, or use
+	// families.
 	Partitions int
 	// KeysMove says that the partition count may change.
 	KeysMove bool
@@ -34,39 +35,39 @@ type History struct {
 	layouts   []layoutChange
 	calls     []*call
 	clock     int64
-	processes int // numbers given so far
+	processes int // how many process numbers have been assigned
 }
 
-// A call is operations that take effect together. If it was not answered it may take effect at any
-// later time, or never.
+// A call is a list of operations that take effect atomically. An unanswered call may take effect at any later time, or
+// never.
 type call struct {
 	process   int
 	ops       []kv.Op
 	called    int64
-	returned  int64 // zero: there was no answer, or it said that the outcome is unknown
+	returned  int64 // zero if the call got no answer, or its outcome is unknown
 	results   []kv.Result
 	failed    bool
 	follows   []*call  // see Process.Follow
-	followed  bool     // by another one
+	followed  bool     // another call follows this one
 	watchedAt uint64   // see Process.Watched
 	mayRefuse bool     // see History.LimitedMemory
 	mayBeFull bool     // see History.LimitedDisk
 	inRound   bool     // see Process.MayRunInRound
-	spans     bool     // it uses several partitions under all its layouts, so a limit refuses all of it or nothing
+	spans     bool     // it spans partitions in every layout that it may see, so a limit rejects all of it or nothing
 	keysMove  bool     // see History.KeysMove
-	keys      []string // all of the domain, sorted, if that may have several
-	during    span     // holds the time that the store had for it
+	keys      []string // all keys of the domain, sorted, if the domain may have several
+	during    span     // an interval that contains the store's clock when the call ran
 
 	keptVersions []bool // for each operation; see [History.markKeptVersions]
 }
 
 func (c *call) answered() bool { return c.returned != 0 }
 
-// A Process is a client that does one thing at a time.
+// A Process is a client that makes one call at a time.
 type Process struct {
 	history *History
 	number  int
-	open    *call // nil if none runs
+	open    *call // the call in progress, or nil
 }
 
 // NewProcess adds a client.
@@ -75,8 +76,8 @@ func (h *History) NewProcess() *Process {
 	return &Process{history: h, number: h.processes - 1}
 }
 
-// Invoke notes at simulated time now that the process asks for ops, all at once. They are of one
-// domain.
+// Invoke records that the process begins a call at the simulated time now. The ops run atomically, and must belong to
+// one domain.
 func (p *Process) Invoke(now time.Duration, ops ...kv.Op) {
 	h := p.history
 	p.open = &call{process: p.number, ops: ops, called: h.tick(now), mayRefuse: h.LimitedMemory, mayBeFull: h.LimitedDisk,
@@ -84,7 +85,7 @@ func (p *Process) Invoke(now time.Duration, ops ...kv.Op) {
 	h.calls = append(h.calls, p.open)
 }
 
-// Moved is told each new layout. The calls that have no answer yet may run under it.
+// Moved records a new layout. Calls that are still unanswered may run under it.
 func (h *History) Moved(layout ring.Layout) {
 	h.layout, h.layouts = layout, append(h.layouts, layoutChange{h.clock, layout})
 	for _, c := range h.calls {
@@ -92,8 +93,8 @@ func (h *History) Moved(layout ring.Layout) {
 	}
 }
 
-// Follow notes that the running call takes effect after that of another process, of the same domain, if that
-// is answered: they are in one pipeline.
+// Follow records that the running call is pipelined after the running call of another process in the same domain. It
+// must take effect after that call, if that call is answered.
 func (p *Process) Follow(other *Process) {
 	p.open.follows, other.open.followed = append(p.open.follows, other.open), true
 }
@@ -108,25 +109,25 @@ func (p *Process) Answer(now time.Duration, results ...kv.Result) {
 	p.open = nil
 }
 
-// Watched notes that the running call is a WATCH, which is about to be answered from the state of that stamp.
+// Watched records that the running call is a WATCH that is about to be answered from the state at the given stamp.
 func (p *Process) Watched(stamp uint64) { p.open.watchedAt = stamp }
 
-// Fail notes that the running call had no effect and never will. If it has one all the same, no
-// order explains the read that returns it.
+// Fail records that the running call had no effect and never will. If it does take effect, no order will explain a read
+// that sees it.
 func (p *Process) Fail() {
 	p.open.failed = true
 	p.open = nil
 }
 
-// OutcomeUnknown notes that the outcome of the running call is unknown. The process goes on under a
-// new number, because the call never ends.
+// OutcomeUnknown records that the outcome of the running call is unknown. The process continues under a new number,
+// because that call never ends.
 func (p *Process) OutcomeUnknown() {
 	p.history.processes++
 	p.number = p.history.processes - 1
 	p.open = nil
 }
 
-// tick makes of simulated time a clock on which no two moments are equal.
+// tick converts simulated time to a clock on which no two events have the same time.
 func (h *History) tick(now time.Duration) int64 {
 	h.clock = max(h.clock+1, int64(now))
 	return h.clock
@@ -152,17 +153,17 @@ func (h *History) Unanswered() (n int) {
 	return n
 }
 
-// A HistoryResult is what Porcupine found out about a history.
+// A HistoryResult is Porcupine's verdict on a history.
 type HistoryResult struct {
 	Verdict    Verdict               // Pass, Violated, or Inconclusive when the time ran out
 	Check      string                // [Linearizability] or [ExpiryOnTime], when Violated
 	Key        string                // a key with no linearization, or a [Domain] of several, when Violated
-	operations []porcupine.Operation // all, or those on Key
+	operations []porcupine.Operation // all operations, or the operations on Key
 	limit      time.Duration
 }
 
-// Check searches an order of the operations on each key, or on keys that share a tag or a family, that explains
-// every answer. Then it searches one in which keys also expire on time. Each takes at most limit of real time.
+// Check searches each domain for a linearization that explains every reply. It then searches for one in which keys also
+// expire on time. Each search takes at most limit of real time.
 func (h *History) Check(limit time.Duration) HistoryResult {
 	j := h.search(Linearizability, never, limit)
 	if j.Verdict == Pass && h.ClockError > 0 {
@@ -190,11 +191,11 @@ func (h *History) search(check string, clockError, limit time.Duration) HistoryR
 	return j
 }
 
-// decide searches an order of the operations for at most limit.
+// decide searches for a linearization of the operations for at most limit.
 //
 // Porcupine tries the earliest call first. If many unanswered writes never took effect, it tries all their subsets and
-// orders before it leaves them for the end. A slow search therefore starts again without the domains that have an order
-// in which no unanswered call takes effect.
+// orders before it moves them to the end. A slow search therefore restarts without the domains that are linearizable
+// when no unanswered call takes effect.
 func decide(operations []porcupine.Operation, limit time.Duration) porcupine.CheckResult {
 	attempt := limit / 10
 	if result := porcupine.CheckOperationsTimeout(model, operations, attempt); result != porcupine.Unknown {
@@ -211,16 +212,16 @@ func decide(operations []porcupine.Operation, limit time.Duration) porcupine.Che
 	return porcupine.CheckOperationsTimeout(model, open, limit-2*attempt)
 }
 
-// An Annotation is a stretch of time to be shown beside a history, such as a fault.
+// An Annotation is a time interval, such as a fault, that is shown beside a history.
 type Annotation struct {
 	Tag      string
 	From, To time.Duration
 	Text     string
 }
 
-// Visualize writes Porcupine's page about all operations, or about those on Key when they have no
-// order, with annotations above them. It searches again, because it costs a lot to note how far
-// each attempt came.
+// Visualize writes Porcupine's HTML page, with the annotations above the operations. The page shows all operations, or
+// only the operations on Key if they are not linearizable. Visualize repeats the search, because recording the partial
+// linearizations is too expensive for the first search.
 func (j HistoryResult) Visualize(w io.Writer, annotations []Annotation) error {
 	notes := make([]porcupine.Annotation, len(annotations))
 	for i, a := range annotations {
@@ -234,8 +235,8 @@ func (j HistoryResult) Visualize(w io.Writer, annotations []Annotation) error {
 	return porcupine.Visualize(model, info, w)
 }
 
-// operations returns the history in Porcupine's form, in which a call is both input and output. It
-// leaves out calls that failed for certain, and reads without an answer, which constrain nothing.
+// operations returns the history in Porcupine's form, in which a call is both input and output. It leaves out calls
+// that definitely failed, and reads without an answer, which constrain nothing.
 func (h *History) operations(clockError time.Duration) []porcupine.Operation {
 	if h.KeysMove {
 		h.markKeptVersions()
@@ -260,20 +261,20 @@ func (h *History) operations(clockError time.Duration) []porcupine.Operation {
 	return list
 }
 
-// An UnexplainedAnswer is the answer at which the search for an order came to its end.
+// An UnexplainedAnswer is the reply at which the search for a linearization failed.
 type UnexplainedAnswer struct {
-	Asked  string // its operations
+	Asked  string // the call's operations
 	Called time.Duration
-	told   string   // what was answered
-	before []string // the last calls of the longest order that was found
-	state  string   // of the keys after them
+	told   string   // the call's results
+	before []string // the last calls of the longest partial linearization
+	state  string   // the state of the keys after those calls
 }
 
 // maxBefore is how many calls before an unexplained answer are shown.
 const maxBefore = 3
 
-// Unexplained returns the first answer that has no place in the longest order that Porcupine finds.
-// It reports false if there is an order, or none was searched. It searches again.
+// Unexplained returns the first reply that does not fit into the longest partial linearization that Porcupine finds. It
+// reports false if the history is linearizable or was not checked. It repeats the search.
 func (j HistoryResult) Unexplained() (UnexplainedAnswer, bool) {
 	if j.Verdict != Violated || j.Key == "" {
 		return UnexplainedAnswer{}, false
@@ -296,7 +297,7 @@ func (j HistoryResult) Unexplained() (UnexplainedAnswer, bool) {
 	return u, true
 }
 
-// leftOut returns the call that was answered first of those that are not in an order, or nil.
+// leftOut returns the earliest answered call that order does not contain, or nil.
 func (j HistoryResult) leftOut(order []porcupine.Operation) (first *call) {
 	placed := map[*call]bool{}
 	for _, o := range order {
@@ -311,8 +312,8 @@ func (j HistoryResult) leftOut(order []porcupine.Operation) (first *call) {
 	return first
 }
 
-// longest returns the longest of the orders that were tried, which Porcupine returns in no fixed
-// order: of several the one whose calls began first.
+// longest returns the longest partial linearization. Porcupine lists them in no fixed order, so a tie goes to the
+// linearization whose calls began first.
 func longest(parts [][][]porcupine.Operation) (best []porcupine.Operation) {
 	byCall := func(a, b porcupine.Operation) int { return cmp.Compare(a.Call, b.Call) }
 	for _, orders := range parts {
@@ -325,7 +326,7 @@ func longest(parts [][][]porcupine.Operation) (best []porcupine.Operation) {
 	return best
 }
 
-// String prints the answer, and how far the search for an order came.
+// String prints the reply, and how far the search for a linearization got.
 func (u UnexplainedAnswer) String() string {
 	if len(u.before) == 0 {
 		u.before = []string{"nothing"}

@@ -11,8 +11,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
-// A line of a history: client c asks op from one moment to another. A moment of
-// zero means that no answer came.
+// A line is one call in a history: a client runs op between two times. An end time of zero means that no answer came.
 type line struct {
 	client   int
 	from, to time.Duration
@@ -153,7 +152,8 @@ func TestLinearizability(t *testing.T) {
 	}
 }
 
-// The orders of these writes are too many to try. Another key needs its unanswered write.
+// These writes have too many orders to try them all. Another key is linearizable only if its unanswered write takes
+// effect.
 func TestManyUnansweredWritesWithoutEffect(t *testing.T) {
 	var lines []line
 	for client := range 20 {

@@ -9,15 +9,15 @@ import (
 	"github.com/understudy-kv/understudy/raft"
 )
 
-// A leadership is what was seen of the leader of one term.
+// A leadership holds the observations of the leader of one term.
 type leadership struct {
 	began   time.Duration
-	first   raft.Index            // entry of the term that it sent
-	changes []loggedConfiguration // that it sent, in order
-	// removed are the replicas that the newest of these removed, and that were sent nothing since.
+	first   raft.Index            // the first entry of the term that the leader sent
+	changes []loggedConfiguration // the configurations that it sent, in order
+	// removed lists the replicas that the newest configuration removed, and to which the leader has sent nothing since.
 	removed      []Node
 	removedAt    time.Duration
-	removalRound uint64 // of its first heartbeat since; zero: there was none
+	removalRound uint64 // the round of its first heartbeat after the removal, or zero
 }
 
 type leadershipID struct {
@@ -25,15 +25,15 @@ type leadershipID struct {
 	term  raft.Term
 }
 
-// A leaderTerm is what the leader of a term knows of the entries in it.
+// A leaderTerm is what a leader knows about the entries of its own term.
 type leaderTerm struct {
 	term         raft.Term
-	acknowledged map[Node]raft.Index // how far others hold its log, as they told it
-	quorumSince  time.Duration       // a quorum holds an entry of the term; zero: none does
-	committed    bool                // it has said that such an entry is committed, or violated that it must
+	acknowledged map[Node]raft.Index // the last index that each follower has acknowledged
+	quorumSince  time.Duration       // since when a quorum holds an entry of the term, or zero
+	committed    bool                // the leader has committed such an entry, or its failure to do so was reported
 }
 
-// checkLeader takes what only a leader sends, and judges it and the changes of members in it.
+// checkLeader checks a message that only a leader sends, and the membership changes in it.
 func (p *Protocol) checkLeader(r *replica, m *raft.Message) {
 	p.mustHearFollowers(r, m)
 	p.mustBeElected(r, m)
@@ -60,16 +60,16 @@ func (p *Protocol) checkLeader(r *replica, m *raft.Message) {
 	p.mustYieldStuck(r, l)
 }
 
-// mustHearFollowers demands that a leader steps down that has received nothing for longer than
-// it takes the others to elect another one.
+// mustHearFollowers checks that a leader steps down if it has received nothing for longer than the other replicas need
+// to elect a new leader.
 func (p *Protocol) mustHearFollowers(r *replica, m *raft.Message) {
 	if silence := p.now() - r.followerContact; silence > atMost(p.election) && !p.exempt[r.id] && !r.commitsAlone() {
-		r.followerContact = p.now() // say it once
+		r.followerContact = p.now() // report it only once
 		p.violate(LonelyLeaders, r, "is still leader of term %d although it has not heard from any other replica for %v", m.Term, silence)
 	}
 }
 
-// mustBeElected demands that a majority has voted for a leader in that very term.
+// mustBeElected checks that a majority has voted for a leader in the term that it leads.
 func (p *Protocol) mustBeElected(r *replica, m *raft.Message) {
 	if m.Term == r.lead.term {
 		return
@@ -80,8 +80,8 @@ func (p *Protocol) mustBeElected(r *replica, m *raft.Message) {
 	}
 }
 
-// mustCommit demands that a leader begins its term with an entry, and commits it when it knows that
-// a majority holds it: before that it answers no read, and changes no members.
+// mustCommit checks that a leader begins its term with an entry, and commits that entry when it knows that a majority
+// holds it. Until then, the leader cannot answer reads or change the membership.
 func (p *Protocol) mustCommit(r *replica, l *leadership, m *raft.Message) {
 	t := &r.lead
 	if t.committed || p.exempt[r.id] {
@@ -92,7 +92,7 @@ func (p *Protocol) mustCommit(r *replica, l *leadership, m *raft.Message) {
 	case first > 0 && m.Commit >= first:
 		t.committed = true
 	case first == 0 && p.now()-l.began > atMost(p.election):
-		t.committed = true // say it once
+		t.committed = true // report it only once
 		p.violate(LeadersCommit, r, "has been leader of term %d since %v, but has not appended an entry in that term", m.Term, l.began)
 	case first > 0 && t.quorumSince == 0 && r.knowsQuorum(first):
 		t.quorumSince = p.now()
@@ -103,8 +103,8 @@ func (p *Protocol) mustCommit(r *replica, l *leadership, m *raft.Message) {
 	}
 }
 
-// firstEntry is the first entry of a leader's term, by what it has sent and by its disk: while no
-// other replica can be reached it sends none. Zero: there is no entry yet.
+// firstEntry returns the first entry of a leader's term, or zero if there is none yet. It looks at the leader's disk as
+// well as its messages, because a leader that can reach no other replica sends nothing.
 func (r *replica) firstEntry(l *leadership, term raft.Term) raft.Index {
 	first, disk := l.first, r.group.image(r.id)
 	before := disk.last()
@@ -126,11 +126,11 @@ func (r *replica) knowsQuorum(i raft.Index) bool {
 	return !slices.ContainsFunc(r.configurations(), func(c raft.Configuration) bool { return !quorum(c, holds) })
 }
 
-// checkChange judges a configuration that a leader sends for the first time.
+// checkChange checks a configuration that a leader sends for the first time.
 func (p *Protocol) checkChange(r *replica, l *leadership, e raft.Entry) {
 	next, err := raft.DecodeConfiguration(e.Data)
 	if err != nil {
-		return // applying it tells
+		return // an invalid configuration is reported when it is applied
 	}
 	before := r.configurationBefore(l, e.Index)
 	p.mustPromoteCaughtUp(r, before, next, e)
@@ -146,7 +146,7 @@ func (p *Protocol) checkChange(r *replica, l *leadership, e raft.Entry) {
 	l.changes = append(l.changes, loggedConfiguration{e.Index, next})
 	l.removed, l.removedAt, l.removalRound = nil, p.now(), 0
 	if r.group.holdsEntry(r.group.image(r.id), entryID{e.Index, e.Term}) {
-		return // it has had the change for a while, and may have told the removed replicas meanwhile
+		return // the change is not new, so the leader may already have told the removed replicas
 	}
 	for _, n := range before.Members() {
 		if n != r.id && !next.Has(n) {
@@ -155,8 +155,8 @@ func (p *Protocol) checkChange(r *replica, l *leadership, e raft.Entry) {
 	}
 }
 
-// configurationBefore is the one in force for a leader before index i: the last that it sent, or
-// a later one that only its disk has, because there was no other replica to send it to.
+// configurationBefore returns the configuration that a leader uses before index i. That is the last configuration that
+// it sent, or a later configuration that is only on its disk because there was no replica to send it to.
 func (r *replica) configurationBefore(l *leadership, i raft.Index) raft.Configuration {
 	disk := r.group.image(r.id)
 	durable := r.group.changeAt(disk.base)
@@ -179,17 +179,16 @@ func (g *group) onQuorum(c raft.Configuration, e entryID) bool {
 	return quorum(c, func(n Node) bool { return g.holdsEntry(g.images[n], e) })
 }
 
-// holdsEntry reports whether an entry that is not committed counts as held by a disk.
+// holdsEntry reports whether a disk counts as holding an uncommitted entry.
 func (g *group) holdsEntry(m *image, e entryID) bool {
 	return m.counts(e.index, func(m *image) bool {
 		return e.index > m.base && e.index <= m.last() && g.term(m, e.index) == e.term
 	})
 }
 
-// mustPromoteCaughtUp demands that a replica that is made a voter holds what its leader has had for
-// longer than two rounds of catching up may take, each an election timeout: else the group stops
-// when it loses another voter. When a configuration was made is known only as long as it is not on
-// the disk of the leader.
+// mustPromoteCaughtUp checks that a newly promoted voter holds every entry that the leader has had for longer than two
+// catch-up rounds of one election timeout each. Otherwise the group stalls when it loses another voter. The check knows
+// when a configuration was created only as long as it is not on the leader's disk yet.
 func (p *Protocol) mustPromoteCaughtUp(r *replica, before, next raft.Configuration, e raft.Entry) {
 	if p.exempt[r.id] || r.group.image(r.id).last() >= e.Index {
 		return
@@ -204,14 +203,14 @@ func (p *Protocol) mustPromoteCaughtUp(r *replica, before, next raft.Configurati
 	}
 }
 
-// A logEnd is how far the log on the disk of a leader reached at a time.
+// A logEnd is the last index on a leader's disk at a point in time.
 type logEnd struct {
 	at   time.Duration
 	term raft.Term
 	last raft.Index
 }
 
-// maxLogEnds is more than [Protocol.Tick] adds in two election timeouts.
+// maxLogEnds is more records than [Protocol.Tick] adds in two election timeouts.
 const maxLogEnds = 64
 
 func (r *replica) noteLogEnd(now time.Duration) {
@@ -221,7 +220,7 @@ func (r *replica) noteLogEnd(now time.Duration) {
 	r.logEnds = append(r.logEnds, logEnd{now, r.leadsTerm, r.group.image(r.id).last()})
 }
 
-// logEndAt is how far the log of the leader of a term reached at a time, at least.
+// logEndAt returns a lower bound on the last index of a term's leader at the given time.
 func (r *replica) logEndAt(term raft.Term, at time.Duration) (last raft.Index) {
 	for _, e := range r.logEnds {
 		if e.term == term && e.at <= at {
@@ -231,11 +230,11 @@ func (r *replica) logEndAt(term raft.Term, at time.Duration) (last raft.Index) {
 	return last
 }
 
-// mustNotNeedAbsent demands that a configuration can decide without nodes that are down: else the
-// group stops, with no way back.
+// mustNotNeedAbsent checks that a new configuration has a quorum without the nodes that are down. Otherwise the group
+// stalls and cannot undo the change.
 //
-// A leader counts a member as there until an election timeout after a heartbeat that it answered.
-// A change that begins then is sent within another one, or the leader steps down.
+// A leader considers a member alive for an election timeout after a heartbeat that the member answered. A change that
+// begins in that time is sent within another election timeout, or the leader steps down.
 func (p *Protocol) mustNotNeedAbsent(r *replica, next raft.Configuration, at raft.Index) {
 	there := func(n Node) bool { return !p.absent[n] || p.now()-p.since[n] < atMost(2*p.election) }
 	if !p.exempt[r.id] && !quorum(next, there) {
@@ -244,8 +243,8 @@ func (p *Protocol) mustNotNeedAbsent(r *replica, next raft.Configuration, at raf
 	}
 }
 
-// mustTellRemoved demands that a leader which goes on to send heartbeats sends something to the
-// replicas that it has removed: else they wait for a leader, and then ask all to be elected.
+// mustTellRemoved checks that a leader that keeps sending heartbeats also sends a message to the replicas that it has
+// removed. Otherwise they wait for a leader, and then campaign.
 func (p *Protocol) mustTellRemoved(r *replica, l *leadership, m *raft.Message) {
 	l.removed = slices.DeleteFunc(l.removed, func(n Node) bool {
 		return n == m.To || (p.MayNotSend != nil && p.MayNotSend(r.id, n))
@@ -260,30 +259,29 @@ func (p *Protocol) mustTellRemoved(r *replica, l *leadership, m *raft.Message) {
 	}
 }
 
-// A probe is how a leader looks for the last entry that its log and that of a follower share. It is
-// kept with the follower.
+// A probe tracks a leader's search for the last entry that its log shares with a follower's log. It is stored with the
+// follower.
 type probe struct {
 	rejected raft.Message // the last rejection that reached the leader
-	// step is the index that the leader has asked for since, if it is one below that. What it had
-	// asked for before is no step: many messages may be under way, and arrive in any order.
+	// step is the index that the leader has probed since that rejection, if it is one below the rejected index. Earlier
+	// probes do not count as steps, because many messages may be in flight and arrive in any order.
 	step  raft.Index
 	last  raft.Message // the last rejection that the follower sent
-	steps int          // by one entry each, within one term
+	steps int          // the number of single-entry steps within one term
 }
 
-// noteSent takes entries that left the leader.
+// noteSent records entries that the leader sent.
 func (s *probe) noteSent(m raft.Message) {
 	if s.rejected.To == m.From && s.rejected.Term == m.Term && s.rejected.Index == m.Index+1 {
 		s.step = m.Index
 	}
 }
 
-// maxSteps is how often a probe may go back by one entry within a term before it is one that does
-// so through all of it.
+// maxSteps is how often a probe may go back by a single entry within a term before it counts as a linear search.
 const maxSteps = 5
 
-// mustProbeByTerms demands that a probe skips terms: a rejection says which term may match, so the
-// next one is of an earlier term.
+// mustProbeByTerms checks that a probe skips whole terms. A rejection names the term that may match, so the next
+// rejection must name an earlier term.
 func (p *Protocol) mustProbeByTerms(r *replica, m raft.Message) {
 	s := &r.probe
 	last := s.last
@@ -298,10 +296,10 @@ func (p *Protocol) mustProbeByTerms(r *replica, m raft.Message) {
 	}
 }
 
-// Leaving is told when n is told to hand over what it leads, because it is going to be stopped.
+// Leaving records that n was asked to hand over its leaderships, because it is about to be stopped.
 func (p *Protocol) Leaving(n Node) { p.leaving[n] = p.now() }
 
-// noteHandover takes what a leader sends whose node was told to hand over.
+// noteHandover records a message from a leader whose node was asked to hand over.
 func (p *Protocol) noteHandover(r *replica, m *raft.Message, told time.Duration) {
 	if r.handsOverSince == 0 {
 		r.handsOverSince = p.now()
@@ -314,8 +312,8 @@ func (p *Protocol) noteHandover(r *replica, m *raft.Message, told time.Duration)
 	}
 }
 
-// LeadershipHandedOver is told when n, which is going to be stopped, says that it leads nothing any
-// more, except for so many groups for which it found no successor.
+// LeadershipHandedOver records that n, which is about to be stopped, has reported that its handover is complete. The
+// argument kept is the number of groups for which it found no successor.
 func (p *Protocol) LeadershipHandedOver(n Node, kept int) {
 	if kept == 0 {
 		p.handedOver[n] = p.now()
@@ -331,12 +329,12 @@ func (p *Protocol) LeadershipHandedOver(n Node, kept int) {
 	}
 }
 
-// withoutSuccessor counts the groups of n that no other node can lead, as far as n may know, or
-// none in time. One that is leaving itself gives them back. A replica that is alone in its group
-// may lead it without any message that is seen here.
+// withoutSuccessor counts the groups of n that, as far as n can know, no other node can take over in time. A node that
+// is itself shutting down would hand them back. The only member of a group may lead it without sending any message that
+// the checks see.
 func (p *Protocol) withoutSuccessor(n Node) (count int) {
 	there := func(o Node) bool { return o == n || (!p.absent[o] && p.now()-p.since[o] > 5*p.election) }
-	for id := range p.consensus.groups { // any order: they are counted
+	for id := range p.consensus.groups { // any order: the result is a count or a sum
 		c := p.consensus.Configuration(id)
 		if !c.Has(n) && p.find(id, n) == nil {
 			continue
@@ -352,9 +350,9 @@ func (p *Protocol) withoutSuccessor(n Node) (count int) {
 	return count
 }
 
-// hadNoTime reports whether n could not hand over a group in time: it was elected there only just
-// before, or its successor went down meanwhile. That may have begun a term, in which no node leads
-// until the others miss a leader.
+// hadNoTime reports whether n had no time to hand over a group, because it was elected only just before, or because its
+// successor went down during the handover. The successor may have begun a new term, which has no leader until the other
+// replicas time out.
 func (p *Protocol) hadNoTime(id Group, n Node) bool {
 	r := p.find(id, n)
 	if r == nil || r.handsOverSince == 0 {
@@ -364,8 +362,8 @@ func (p *Protocol) hadNoTime(id Group, n Node) bool {
 	return elected || (p.absent[r.successor] && p.since[r.successor] > r.handsOverSince)
 }
 
-// mustStayHandedOver demands that a node leads nothing after it has said so. It may not have known
-// of a leadership that began just before.
+// mustStayHandedOver checks that a node leads no group after it has reported that its handover is complete. The node is
+// excused if it won an election just before, and may not have known yet.
 func (p *Protocol) mustStayHandedOver(r *replica, l *leadership) {
 	if said, left := p.handedOver[r.id]; left && l.began < said-slack && !p.exempt[r.id] {
 		p.violate(LeaversHandOver, r, "reported at %v that it no longer leads any group, but has been leader since %v", said, l.began)
@@ -373,11 +371,11 @@ func (p *Protocol) mustStayHandedOver(r *replica, l *leadership) {
 	}
 }
 
-// DiskStuck is told when the disk of n completes nothing any more. From then on n is exempt from
-// what is measured in time, except that it must not lead.
+// DiskStuck records that the disk of n has stopped completing operations. From then on n is exempt from the timing
+// checks, except that it must give up its leaderships.
 func (p *Protocol) DiskStuck(n Node) { p.exempt[n], p.stuck[n] = true, true }
 
-// DiskResumed is told when the disk of n goes on.
+// DiskResumed records that the disk of n works again.
 func (p *Protocol) DiskResumed(n Node) {
 	delete(p.stuck, n)
 	for _, r := range p.order {
@@ -387,7 +385,7 @@ func (p *Protocol) DiskResumed(n Node) {
 	}
 }
 
-// SaveRequested is told when a replica asks its disk to write something.
+// SaveRequested is called when a replica asks its disk to write something.
 func (p *Protocol) SaveRequested(id Group, n Node) {
 	if p.stuck[n] {
 		if r := p.replica(id, n); r.saving == 0 {
@@ -396,9 +394,9 @@ func (p *Protocol) SaveRequested(id Group, n Node) {
 	}
 }
 
-// mustYieldStuck demands that a leader steps down whose disk is stuck for long, if the others can
-// decide without it: else each write waits for one more of them than it needs. Half of the bound is
-// what a leader takes to notice, and to try to hand over.
+// mustYieldStuck checks that a leader whose disk has been stuck for long steps down, if the other members are a quorum.
+// Otherwise every write waits for one more follower than necessary. Half of the time limit is what a leader needs to
+// notice the problem and try to hand over.
 func (p *Protocol) mustYieldStuck(r *replica, l *leadership) {
 	if r.saving == 0 || p.slow[r.id] || p.now()-r.saving < atMost(4*p.election) {
 		return
@@ -409,20 +407,20 @@ func (p *Protocol) mustYieldStuck(r *replica, l *leadership) {
 	}
 }
 
-// maxRefusalElections is for how many election timeouts a leader may refuse commands while nothing
-// is under way. After one it gives up handing over to a node that is down.
+// maxRefusalElections is the number of election timeouts for which a leader may refuse commands while replication makes
+// no progress. A leader abandons a transfer to a node that is down after one election timeout.
 const maxRefusalElections = 5
 
-// refusals are commands that a leader has refused one after the other.
+// refusals tracks a run of consecutive commands that a leader has refused.
 type refusals struct {
 	since, last  time.Duration
-	acknowledged raft.Index // the newest entry that another replica acknowledged, which begins them anew
+	acknowledged raft.Index // the newest entry that a follower has acknowledged; a newer one restarts the count
 	snapshot     raft.Index // the newest snapshot of which another replica received a piece
 	piece        int        // the highest such piece
 }
 
-// PieceDelivered is told when a piece of n's snapshot reached another node. The commits of a leader may depend on that
-// transfer, so a new piece is work in progress.
+// PieceDelivered is called when a piece of n's snapshot reached another node. The commits of a leader may depend on
+// that transfer, so a new piece counts as progress.
 func (p *Protocol) PieceDelivered(id Group, n Node, snapshot raft.Index, piece int) {
 	f := &p.replica(id, n).refusals
 	if snapshot > f.snapshot || (snapshot == f.snapshot && piece > f.piece) {
@@ -430,8 +428,8 @@ func (p *Protocol) PieceDelivered(id Group, n Node, snapshot raft.Index, piece i
 	}
 }
 
-// CommandRefused is told when the leader n asked a client to come back later: it has too much to
-// do, or is about to hand over.
+// CommandRefused records that the leader n asked a client to retry later, because it is overloaded or is about to hand
+// over.
 func (p *Protocol) CommandRefused(id Group, n Node) {
 	r, now := p.replica(id, n), p.now()
 	f := &r.refusals
@@ -440,7 +438,7 @@ func (p *Protocol) CommandRefused(id Group, n Node) {
 	}
 	f.last = now
 	if r.commitsAlone() {
-		return // no other replica acknowledges what it does
+		return // no other replica sends acknowledgements to this leader
 	}
 	exempt := slices.ContainsFunc(p.replicas[id], func(r *replica) bool { return p.exempt[r.id] })
 	if refused := now - f.since; refused > atMost(maxRefusalElections*p.election) && !exempt {

@@ -10,19 +10,19 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// Levels holds the checks of feature levels in an elastic cluster: when they rise, and which commands may be
-// sent and logged at each.
+// Levels checks the feature levels of an elastic cluster: when they rise, and which commands may be sent and logged at
+// each level.
 type Levels struct {
 	directory *Directory
 	rises     []levelRise
-	stores    map[Group]uint64                  // by the log; absent: that of the first map
+	stores    map[Group]uint64                  // each group's level according to its log; if absent, the level of the first map
 	first     uint64                            // the level of the first map
 	offered   map[Node]map[uint64]time.Duration // when each node last reported that it supports a level
 	began     map[Node]time.Duration            // when each node sent its first Raft message
 	started   map[Node]uint64                   // the newest epoch with which each node has started
 }
 
-// A levelRise is the first map that has a level.
+// A levelRise records the first map that has a given level.
 type levelRise struct {
 	ring.Map
 	at time.Duration
@@ -31,7 +31,7 @@ type levelRise struct {
 // statusLife bounds how long a controller relies on a status.
 const statusLife = 2500 * time.Millisecond
 
-// NewLevels returns checks that take the maps from d, which has the first one.
+// NewLevels returns a Levels that gets the maps from d, which must still have the first map.
 func NewLevels(d *Directory) *Levels {
 	return &Levels{
 		directory: d, first: d.newest.Level, stores: map[Group]uint64{},
@@ -39,7 +39,7 @@ func NewLevels(d *Directory) *Levels {
 	}
 }
 
-// Supports is told when n sends a status with the level of its binary.
+// Supports is called when n sends a status with the level of its binary.
 func (l *Levels) Supports(n Node, level uint64) {
 	if l.offered[n] == nil {
 		l.offered[n] = map[uint64]time.Duration{}
@@ -49,18 +49,18 @@ func (l *Levels) Supports(n Node, level uint64) {
 	}
 }
 
-// TakesPart is told when n sends a Raft message.
+// TakesPart is called when n sends a Raft message.
 func (l *Levels) TakesPart(n Node) {
 	if _, before := l.began[n]; !before {
 		l.began[n] = l.now()
 	}
 }
 
-// Started is told the epoch of the map on the disk of n when its process starts.
+// Started records the epoch of the map on n's disk when its process starts.
 func (l *Levels) Started(n Node, epoch uint64) { l.started[n] = max(l.started[n], epoch) }
 
-// RiseProposed is told when a controller proposes a higher level for the newest map. Serving are the members
-// that have just told it that they run.
+// RiseProposed is called when a controller proposes a higher level for the newest map. The argument serving lists the
+// members that have just reported to the controller that they are running.
 func (l *Levels) RiseProposed(level uint64, serving ...Node) {
 	for _, member := range l.directory.newest.Members {
 		n := Node(member.ID)
@@ -71,14 +71,14 @@ func (l *Levels) RiseProposed(level uint64, serving ...Node) {
 	}
 }
 
-// counts reports whether a rise that is decided at a time has to wait for a member. A new cluster does not wait
-// for an initial member that has never started.
+// counts reports whether a rise of the level that is decided at the given time must wait for a member. A new cluster
+// does not wait for an initial member that has never started.
 func (l *Levels) counts(member ring.Member, at time.Duration) bool {
 	began, did := l.began[Node(member.ID)]
 	return member.Nonce != 0 || (did && began < at-statusLife)
 }
 
-// MapChanged is told each new map, and the one before it.
+// MapChanged records a new map, with the previous map.
 func (l *Levels) MapChanged(before, after ring.Map) {
 	switch {
 	case after.Level > before.Level:
@@ -99,7 +99,7 @@ func (l *Levels) LevelAt(epoch uint64) uint64 {
 	return level
 }
 
-// RequestSent is told when a client sends a command or a query to a partition, or a request about a waiter.
+// RequestSent is called when a client sends a command or a query to a partition, or a request about a waiter.
 func (l *Levels) RequestSent(g Group, body []byte, waits bool) {
 	needed := levelOf(body)
 	if waits {
@@ -110,8 +110,8 @@ func (l *Levels) RequestSent(g Group, body []byte, waits bool) {
 	}
 }
 
-// EntryCommitted is told each entry of a partition when it is first applied, and the level that its store reports
-// before or after that.
+// EntryCommitted records an entry of a partition when it is first applied. The argument reported is the store's level,
+// from either before or after the entry.
 func (l *Levels) EntryCommitted(g Group, e raft.Entry, reported uint64) {
 	if e.Kind != raft.Command {
 		return
@@ -145,7 +145,8 @@ func RaisedLevel(e raft.Entry) uint64 {
 	return 0
 }
 
-// mustBeOnDisks judges a partition that gets a level. Members that joined later started with such a map.
+// mustBeOnDisks checks that all members have stored a map with the level that a partition is raised to. Members that
+// joined later started with such a map.
 func (l *Levels) mustBeOnDisks(g Group, level uint64) {
 	if level <= l.first { // a group that was added catches up with the first map
 		return
@@ -166,7 +167,8 @@ func (l *Levels) mustBeOnDisks(g Group, level uint64) {
 	l.violate(LevelsAgreed, g, "raised to feature level %d, which no cluster map has", level)
 }
 
-// levelOf returns the level that an encoded command needs. It does not trust the store about what needs types.
+// levelOf returns the level that an encoded command needs. It decides independently of the store which commands need
+// the level of typed keys.
 func levelOf(body []byte) uint64 {
 	c, err := kv.DecodeCommand(body)
 	if err != nil {

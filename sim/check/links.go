@@ -12,7 +12,7 @@ func (l *Links[T]) At(n, other Node) *T {
 	return &l.rows[n][other]
 }
 
-// Of returns the values for n, indexed by the other server. Those that were never used may be missing.
+// Of returns the values for n, indexed by the other server. Values that were never used may be missing.
 func (l *Links[T]) Of(n Node) []T {
 	if n >= Node(len(l.rows)) {
 		return nil

@@ -8,8 +8,9 @@ import (
 )
 
 // TransferScript is the Lua script that simulated clients run. It moves an amount from a field of one hash to the same
-// field of another, and first adds 100 to a source that has too little. Its arguments are what it does afterwards,
-// the field, the amount, and a key of another partition. If the first is "read", it only returns both fields.
+// field of another, and first adds 100 to a source that has too little. Its arguments are the ending, which selects
+// what it does after the transfer, the field, the amount, and a key of another partition. If the ending is "read", it
+// only returns both fields.
 //
 // Three endings load code that is charged more memory than a script may use, which costs little real time and memory.
 // "hoard" keeps the code. "litter" drops it, and so does "litter-early", which may run below [kv.CorrectionLevel].
@@ -33,14 +34,14 @@ return {left, total}
 // UndeclaredTransferScript is [TransferScript] with both hashes as its last arguments, so that it need not declare them.
 const UndeclaredTransferScript = "local KEYS = {ARGV[#ARGV-1], ARGV[#ARGV]}\n" + TransferScript
 
-// A transferCall is the arguments of either script.
+// A transferCall holds the arguments of either transfer script.
 type transferCall struct {
 	keys          []string
 	ending, field string
 	amount        int
 }
 
-// parseTransfer returns the arguments of a script. Any other script than a transfer has only its declared keys.
+// parseTransfer returns the arguments of a script. For a script that is not a transfer, only the declared keys are set.
 func parseTransfer(op *kv.Op) (t transferCall) {
 	const undeclaredArgs = 7
 	keys, args := op.Args[:op.Limit], op.Args[op.Limit:]
@@ -57,7 +58,7 @@ func parseTransfer(op *kv.Op) (t transferCall) {
 	return t
 }
 
-// undoingEndings holds the code of each ending that can undo a transfer.
+// undoingEndings maps each ending that can undo a transfer to the result code that it causes.
 var undoingEndings = map[string]kv.Code{
 	"exhaust": kv.TooLarge, "hoard": kv.TooLarge, "litter-early": kv.TooLarge, "stray": kv.Elsewhere,
 }
@@ -88,11 +89,11 @@ func (c *call) applyScript(s cells, op *kv.Op, answer *kv.Result) (after states)
 	}
 	want, complete := e.transfer(keys, element{name: field, number: t.amount})
 	if code, undoes := undoingEndings[ending]; complete && undoes {
-		if answer == nil || (answer.Code == code && c.ops[0].Kind != kv.Begin) { // it must abort a transaction
+		if answer == nil || (answer.Code == code && c.ops[0].Kind != kv.Begin) { // inside a transaction, the script must abort the transaction instead
 			after.add(s)
 		}
-		// In a round a script may use any partition, a move may bring it the other key, and at the newest level garbage
-		// is not counted.
+		// The script may also complete. In a round it may use any partition, a move may bring the other key into its
+		// partition, and at the newest level garbage does not count toward its memory limit.
 		if mayComplete := (ending == "stray" && (c.inRound || c.keysMove)) || ending == "litter-early"; !mayComplete {
 			return after
 		}

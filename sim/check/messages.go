@@ -15,9 +15,9 @@ type Messages struct {
 	now       func() time.Duration
 	report    func(Violation)
 	logs      map[Group][]*published
-	groups    []Group // of logs, in the order of their first messages
+	groups    []Group // the groups that have messages, in the order of their first message
 	byPayload map[string]*published
-	steps     map[Group]ranDry // the last of each group
+	steps     map[Group]ranDry // the last step of each group
 
 	// See messages_order.go.
 	placed   map[string]placed // by payload
@@ -31,7 +31,7 @@ type Messages struct {
 	expired   map[string]bool // keys whose expiry some watcher has received
 }
 
-// ranDry is a step of a round. Its messages are published if it is committed.
+// ranDry holds the dry run of a round's step. Its messages are published if the step is committed.
 type ranDry struct {
 	id      kv.StepID
 	ops     []kv.Op
@@ -42,7 +42,7 @@ type published struct {
 	shard            bool
 	channel, payload string
 	group            Group
-	position         int // in the group's messages
+	position         int // the index among the group's messages
 	receivers        int
 }
 
@@ -59,7 +59,8 @@ func (m *Messages) violate(rule, format string, args ...any) {
 	m.report(Violation{Check: rule, At: m.now(), Text: fmt.Sprintf(format, args...)})
 }
 
-// Ran is told each command when it runs for the first time. A script that publishes has that command as its arguments.
+// Ran records a command when it runs for the first time. A script that publishes has the publish command as its
+// arguments.
 func (m *Messages) Ran(g Group, ops []kv.Op, results []kv.Result) {
 	if slices.ContainsFunc(ops, func(op kv.Op) bool { return op.Kind == kv.Clear && !op.OnlyDB }) {
 		m.flushes++
@@ -102,7 +103,8 @@ func (m *Messages) add(g Group, shard bool, channel, payload string) {
 	m.logs[g], m.byPayload[payload] = append(m.logs[g], p), p
 }
 
-// Counted is told the number of receivers that a publisher was given. Faults can make it too low, but never too high.
+// Counted checks the number of receivers that was returned to a publisher. Faults can make it too low, but never too
+// high.
 func (m *Messages) Counted(payload string, receivers int) {
 	if p := m.byPayload[payload]; p != nil && receivers > p.receivers {
 		m.violate(ReceiversCounted, "the publisher of %q was told of %d receivers, but %d have received it", payload, receivers, p.receivers)
@@ -114,11 +116,11 @@ type Subscriber struct {
 	messages *Messages
 	name     string
 	matches  func(shard bool, channel string) bool
-	next     map[Group]int // the position of the first message that it has yet to receive or pass over
+	next     map[Group]int // the position of the first message that it has yet to receive or skip
 	received map[Group]bool
 }
 
-// Subscribed is told when a subscription is confirmed.
+// Subscribed is called when a subscription is confirmed.
 func (m *Messages) Subscribed(name string, matches func(shard bool, channel string) bool) *Subscriber {
 	s := &Subscriber{messages: m, name: name, matches: matches, next: map[Group]int{}, received: map[Group]bool{}}
 	for _, g := range m.groups {
@@ -127,7 +129,8 @@ func (m *Messages) Subscribed(name string, matches func(shard bool, channel stri
 	return s
 }
 
-// Received is told each message. The first ones of a partition may be older than the subscription.
+// Received checks a message that the subscriber got. The first messages from a partition may be older than the
+// subscription.
 func (s *Subscriber) Received(shard bool, channel, payload string) {
 	m := s.messages
 	p := m.byPayload[payload]

@@ -11,7 +11,7 @@ type Place struct {
 	Number   int64
 }
 
-// A placed message has places, and was sent at some time.
+// A placed message records the message's place in each sequence, and when it was sent.
 type placed struct {
 	places []Place
 	sent   time.Duration
@@ -20,7 +20,7 @@ type placed struct {
 // Flushes returns how often a log has removed all keys of a partition, which restarts its counters.
 func (m *Messages) Flushes() int { return m.flushes }
 
-// Placed is told the places of a message when its command has succeeded, and when that command was submitted.
+// Placed records the places of a message whose command has succeeded, and when that command was submitted.
 func (m *Messages) Placed(payload string, sent time.Duration, places ...Place) {
 	m.placed[payload] = placed{places, sent}
 }
@@ -32,14 +32,14 @@ type Inbox struct {
 	payloads []string
 }
 
-// NewInbox is told when the first subscription of a connection is confirmed.
+// NewInbox returns the inbox of a connection. Call it when the connection's first subscription is confirmed.
 func (m *Messages) NewInbox(name string) *Inbox {
 	in := &Inbox{name: name, since: m.now()}
 	m.inboxes = append(m.inboxes, in)
 	return in
 }
 
-// Add is told each message.
+// Add records a message that the connection has received.
 func (in *Inbox) Add(payload string) { in.payloads = append(in.payloads, payload) }
 
 // CheckOrder checks that every connection has received each sequence in ascending order. Messages that were sent before
@@ -67,10 +67,11 @@ func (m *Messages) CheckOrder() {
 	}
 }
 
-// A reading is the result of TIME in a script that has incremented a counter to a number.
+// A reading is the result of TIME in a script, with the value to which that script incremented a counter.
 type reading struct{ number, time int64 }
 
-// TimeRead checks that TIME rises with a counter. It is told the place and the time of each script that increments one.
+// TimeRead checks that TIME rises with a counter. It receives the place and the TIME result of each script that
+// increments a counter.
 func (m *Messages) TimeRead(at Place, microseconds int64) {
 	for _, other := range m.readings[at.Sequence] {
 		if other.time == microseconds || (other.time < microseconds) != (other.number < at.Number) {

@@ -15,8 +15,8 @@ import (
 	"github.com/understudy-kv/understudy/kv"
 )
 
-// The model says what operations do to keys. It shares no code with package kv, so that a mistake
-// has to be made twice to stay unseen.
+// The model defines what operations do to keys. It shares no code with package kv, so a bug goes unnoticed only if both
+// have it.
 var model = porcupine.Model{
 	Partition:         byDomain,
 	Init:              func() any { return progress{states: states{nil}} },
@@ -26,15 +26,15 @@ var model = porcupine.Model{
 	DescribeState:     func(state any) string { return state.(progress).String() },
 }
 
-// A progress is what an order of calls has led to.
+// A progress is the model's state after a sequence of calls.
 type progress struct {
 	states
-	// followed lists those of the calls that others follow. It takes no part in equality: Porcupine compares
-	// the states of equal sets of calls only.
+	// followed lists the calls so far that other calls are pipelined after. It is ignored when states are compared,
+	// because Porcupine only compares states that result from the same set of calls.
 	followed *trail
 }
 
-// A trail is a list of calls, the last one first.
+// A trail is a linked list of calls, newest first.
 type trail struct {
 	call   *call
 	before *trail
@@ -48,7 +48,7 @@ func (t *trail) lacks(c *call) bool {
 	return t == nil && c.answered()
 }
 
-// applyCall reports whether all answers to a call can be right, and the states after it.
+// applyCall reports whether the results of a call are possible in a state, and returns the states after the call.
 func applyCall(state, _, output any) (bool, any) {
 	c, before := output.(*call), state.(progress)
 	if (c.answered() && len(c.results) != len(c.ops)) || slices.ContainsFunc(c.follows, before.followed.lacks) {
@@ -64,8 +64,8 @@ func applyCall(state, _, output any) (bool, any) {
 	return len(after.states) > 0, after
 }
 
-// expireFrom goes on with the call in each way in which the keys from the ith on may have expired before it.
-// An expired key is deleted, so nothing but a write brings it back.
+// expireFrom continues the call for every combination of keys, starting at key i, that may have expired before it. An
+// expired key is deleted, so only a write brings it back.
 func (c *call) expireFrom(i int, s cells, after *states) {
 	if i == len(s) {
 		c.applyFrom(0, s, after)
@@ -89,8 +89,8 @@ func (c *call) names(i int) bool {
 	return slices.ContainsFunc(c.ops, func(op kv.Op) bool { return op.Keyless() || isKey(op.Key) || slices.ContainsFunc(op.Args, isKey) })
 }
 
-// applyFrom runs the operations from the ith on, with nothing between them, and adds to after the states
-// that agree with their answers.
+// applyFrom runs the operations atomically, starting at operation i, and adds the states that agree with their results
+// to after.
 func (c *call) applyFrom(i int, s cells, after *states) {
 	if i == len(c.ops) {
 		after.add(s)
@@ -137,7 +137,7 @@ func (c *call) applyFrom(i int, s cells, after *states) {
 			key.version = answer.Version
 			s = s.with(at, key)
 		}
-		if c.inRound && answer != nil && answer.Version == 0 { // a round cannot tell the versions that it writes
+		if c.inRound && answer != nil && answer.Version == 0 { // a round cannot return the versions that it writes
 			told := *answer
 			told.Version, answer = expectedVersion(s.at(at), op, c.during), &told
 		}
@@ -150,8 +150,8 @@ func (c *call) applyFrom(i int, s cells, after *states) {
 	}
 }
 
-// changedWatch returns the first operation whose key has changed since it was watched, or the number of all.
-// Such operations stand before the writes of their transaction.
+// changedWatch returns the index of the first operation whose key has changed since it was watched, or the number of
+// operations if there is none. Such operations precede the writes of their transaction.
 func (c *call) changedWatch(s cells) int {
 	for i, op := range c.ops {
 		key := s.at(c.cellOf(cellName(op.DB, string(op.Key))))
@@ -163,8 +163,8 @@ func (c *call) changedWatch(s cells) int {
 	return len(c.ops)
 }
 
-// mayAbort reports whether the answers are those of a transaction that one operation has ended for a reason,
-// no later than at the changed watch. A store may be in doubt whether a key has stayed absent.
+// mayAbort reports whether the results are those of a transaction that one operation aborted for a valid reason, at or
+// before the index changed. A store may abort if it is unsure whether a key has stayed absent.
 func (c *call) mayAbort(changed int) bool {
 	hasResult := func(r kv.Result) bool { return r.Code != kv.Aborted }
 	by := slices.IndexFunc(c.results, hasResult)
@@ -177,12 +177,12 @@ func (c *call) mayAbort(changed int) bool {
 	return c.mayBeRefusal(&c.results[by]) || undoneWith(&c.ops[by], c.results[by].Code)
 }
 
-// mayBeRefusal reports whether an answer, nil if it is unknown, may be that for a limit which the run has.
+// mayBeRefusal reports whether a result may be a refusal because of a limit that the run has. A nil result is unknown.
 func (c *call) mayBeRefusal(answer *kv.Result) bool {
 	return (c.mayRefuse && (answer == nil || answer.Code == kv.OutOfMemory)) || (c.mayBeFull && (answer == nil || answer.Code == kv.DiskFull))
 }
 
-// result is the answer to one of the operations, or nil if there is none.
+// result returns the result of operation i, or nil if the call was not answered.
 func (c *call) result(i int) *kv.Result {
 	if !c.answered() {
 		return nil
@@ -199,8 +199,8 @@ func (c *call) cellOf(key string) int {
 	return i
 }
 
-// applyOp reports whether the answer to op is right in this state of its key, and the state after it.
-// Without an answer any would be right.
+// applyOp reports whether the result of op is correct for the key's state before, and returns the state afterwards. A
+// nil result is always accepted.
 func applyOp(before cell, op *kv.Op, answer *kv.Result, during span) (bool, cell) {
 	after, want := expect(before, *op, during)
 	if answer == nil {
@@ -215,13 +215,13 @@ func applyOp(before cell, op *kv.Op, answer *kv.Result, during span) (bool, cell
 	return want.Version == 0 || answer.Version == want.Version, after
 }
 
-// expectedVersion returns the version in the answer to op, or zero if any is right.
+// expectedVersion returns the version that the result of op must have, or zero if any version is acceptable.
 func expectedVersion(before cell, op *kv.Op, during span) uint64 {
 	_, want := expect(before, *op, during)
 	return want.Version
 }
 
-// sameAnswer compares what the operation promises to tell, except for versions.
+// sameAnswer compares the result fields that the operation defines, except for versions.
 func sameAnswer(op kv.Op, want, got kv.Result) bool {
 	if want.Code != got.Code || want.Number != got.Number {
 		return false
@@ -232,8 +232,8 @@ func sameAnswer(op kv.Op, want, got kv.Result) bool {
 	return true
 }
 
-// expect returns the state after op and its answer. After a write both have no version: only the
-// real answer tells it.
+// expect returns the state after op and the expected result. After a write, neither has a version, because only the
+// real result reveals it.
 func expect(c cell, op kv.Op, during span) (cell, kv.Result) {
 	r := kv.Result{Code: kv.OK, Version: c.version}
 	anyType := op.Kind == kv.Exists || op.Kind == kv.Put || op.Kind == kv.PutExpiring || op.Kind == kv.Delete
@@ -303,7 +303,7 @@ func holds(c cell, op kv.Op) bool {
 	case kv.IfValue:
 		return c.present() && c.value == string(op.Expected)
 	case kv.IfVersion:
-		// A version that no answer told is zero here, and no client can ask for it.
+		// A version that no result has revealed is zero here, and no client can use it in a condition.
 		return c.present() == (op.Version != 0) && c.version == op.Version
 	case kv.Always:
 		return true
@@ -318,7 +318,7 @@ func read(c cell) kv.Result {
 	return kv.Result{Code: kv.OK, Value: []byte(c.value), Version: c.version}
 }
 
-// readRange picks the bytes that an operation asks for one by one.
+// readRange returns the byte range that an operation requests. It selects the bytes one at a time.
 func readRange(c cell, op kv.Op) kv.Result {
 	r := read(c)
 	if !c.present() {
@@ -341,7 +341,7 @@ func readRange(c cell, op kv.Op) kv.Result {
 	return r
 }
 
-// overwrite returns old with part at a position in it, after zeros if old is too short.
+// overwrite returns old with part written at an offset. It pads old with zeros if necessary.
 func overwrite(old string, at int, part string) string {
 	if at > len(old) {
 		old += strings.Repeat("\x00", at-len(old))
@@ -370,8 +370,8 @@ func number(b bool) int64 {
 	return 0
 }
 
-// scanFits reports whether a scan within a domain found all keys that match, from where it began to
-// where the next scan is to go on, or to its end. It may stop early.
+// scanFits reports whether a scan within a domain returned all matching keys from its start up to its continuation key,
+// or up to its end. A scan may stop early.
 func (c *call) scanFits(s cells, op *kv.Op, answer *kv.Result) bool {
 	end := string(op.End)
 	if answer.Next != nil {
@@ -404,10 +404,10 @@ func matches(pattern []byte, name string) bool {
 	return err == nil && is
 }
 
-// Domain names what a key is judged with. Keys that share a hash tag, such as {a}x and
-// {a}y, lie in one partition, so one command may concern several of them: they are judged
-// together, under their tag in braces. So are the keys of a family, such as <a>x and <a>y,
-// which lie in several partitions. Any other key is judged by itself.
+// Domain returns the name of the set of keys that are checked together with a key. Keys that share a hash tag, such as
+// {a}x and {a}y, lie in one partition and may appear in one command, so their domain is the tag in braces. The keys of
+// a family, such as <a>x and <a>y, also form one domain, although they lie in several partitions. Any other key is a
+// domain by itself.
 func Domain(key []byte) string {
 	for _, brackets := range []string{"{}", "<>"} {
 		if _, rest, open := bytes.Cut(key, []byte(brackets[:1])); open {
@@ -431,8 +431,7 @@ func domainOfOp(op *kv.Op) string {
 	return Domain(op.Key)
 }
 
-// byDomain separates the operations on keys that are not judged together, in order of
-// first use.
+// byDomain groups the operations by domain, in the order in which the domains are first used.
 func byDomain(history []porcupine.Operation) [][]porcupine.Operation {
 	var parts [][]porcupine.Operation
 	index := map[string]int{}
@@ -453,7 +452,7 @@ func byDomain(history []porcupine.Operation) [][]porcupine.Operation {
 func listKeys(history []porcupine.Operation) {
 	for _, part := range byDomain(history) {
 		if !strings.ContainsAny(domainOf(part[0]), "{<") {
-			continue // it has no other key
+			continue // the domain has only one key
 		}
 		var names []string
 		for _, o := range part {

@@ -8,12 +8,12 @@ import (
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
-// A batch is a line of a history of operations that take effect together.
+// A batch is one call in a history, whose operations take effect atomically.
 type batch struct {
 	client   int
-	from, to time.Duration // zero: no answer came
+	from, to time.Duration // to is zero if no answer came
 	ops      []kv.Op
-	results  []kv.Result // none: it failed for certain
+	results  []kv.Result // nil if the call definitely failed
 }
 
 func putAt(key, value string) kv.Op {
@@ -25,7 +25,7 @@ func getAt(key string) kv.Op { return kv.Op{Kind: kv.Get, Key: []byte(key)} }
 // scan asks for all keys with the tag t.
 var scan = kv.Op{Kind: kv.Scan, Key: []byte("{t}"), End: []byte("{t}~"), WithValues: true}
 
-// page is what a scan found: keys and values in turn.
+// page returns the result of a scan. The argument found alternates between keys and values.
 func page(next string, found ...string) kv.Result {
 	r := kv.Result{Code: kv.OK}
 	for i := 0; i < len(found); i += 2 {
@@ -163,7 +163,7 @@ func TestLinearizabilityOfSeveralKeys(t *testing.T) {
 	}
 }
 
-// tellBatches replays batches in the order of their moments.
+// tellBatches builds a history by replaying the batches in time order.
 func tellBatches(lines []batch) *check.History {
 	h := &check.History{}
 	processes := map[int]*check.Process{}
@@ -190,7 +190,7 @@ func tellBatches(lines []batch) *check.History {
 }
 
 func TestDomain(t *testing.T) {
-	for key, want := range map[string]string{ // any order: each by itself
+	for key, want := range map[string]string{ // any order: the iterations are independent
 		"k": "k", "{t}a": "{t}", "x{t}b": "{t}", "{}a": "{}a", "{a": "{a", "a}{b}": "{b}", "": "",
 	} {
 		if got := check.Domain([]byte(key)); got != want {

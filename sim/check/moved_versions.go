@@ -18,7 +18,7 @@ type layoutChange struct {
 	layout ring.Layout
 }
 
-// markKeptVersions finds the operations whose keys cannot have changed their version in a move.
+// markKeptVersions marks the operations for which no move can have changed the key's version.
 func (h *History) markKeptVersions() {
 	swapped := map[uint8]int64{}      // when each database may first have been swapped
 	witnesses := map[string][]*call{} // the calls that have returned the version of each cell
@@ -60,7 +60,8 @@ func (h *History) lastMove(key []byte, before int64) (at int64) {
 }
 
 // versionMayRise reports whether the key of the ith operation may have a higher version than its last write gave it.
-// Clients never swap database 0. The timelines of [Sequential] mark no kept versions; they leave that to the history.
+// Clients never swap database 0. The timelines of [Sequential] do not mark kept versions, because [History] checks
+// them.
 func (c *call) versionMayRise(i int) bool {
 	return c.keysMove && c.ops[i].DB != 0 && (c.keptVersions == nil || !c.keptVersions[i])
 }

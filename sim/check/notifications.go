@@ -8,11 +8,13 @@ import (
 	"github.com/understudy-kv/understudy/kv"
 )
 
-// WatchedPrefix begins the keys whose keyspace notifications are checked. Their events are derived from the committed
-// operations, so each key has one history, whichever partitions have held it. A key with a TTL is written only once.
+// WatchedPrefix is the prefix of the keys whose keyspace notifications are checked. Their events are derived from the
+// committed operations, so each key has one history, whichever partitions have held it. A key with a TTL is written
+// only once.
 const WatchedPrefix = "watched-"
 
-// noteKeyEvents is told each operation that has taken effect. For a script, that is the command that it calls.
+// noteKeyEvents records the events of an operation that has taken effect. For a script, the operation is the command
+// that the script calls.
 func (m *Messages) noteKeyEvents(op kv.Op, result kv.Result) {
 	if op.Kind == kv.Clear && (!op.OnlyDB || op.DB == 0) {
 		m.noteFlush()
@@ -40,7 +42,7 @@ func (m *Messages) noteKeyEvents(op kv.Op, result kv.Result) {
 
 // noteFlush records the keys that a flush may have removed before they expired. As in Redis, a flush has no event.
 func (m *Messages) noteFlush() {
-	for key := range m.keyEvents { // any order: each key by itself
+	for key := range m.keyEvents { // any order: the iterations are independent
 		m.flushed[key] = true
 	}
 }
@@ -49,15 +51,16 @@ func (m *Messages) noteFlush() {
 type KeyWatcher struct {
 	messages *Messages
 	name     string
-	// next has the positions in each key's history at which the watcher may stand. There are several, because events
-	// are not unique and the first ones may be older than the subscription. A key without an entry stands at zero.
+	// next holds the positions that the watcher may have reached in each key's history. There can be several, because
+	// events are not unique and the first events may be older than the subscription. A key without an entry is at
+	// position zero.
 	next map[string][]int
 }
 
-// Watching is told when a subscription is confirmed.
+// Watching returns a new watcher. Call it when the subscription is confirmed.
 func (m *Messages) Watching(name string) *KeyWatcher {
 	w := &KeyWatcher{m, name, map[string][]int{}}
-	for key, history := range m.keyEvents { // any order: each key by itself
+	for key, history := range m.keyEvents { // any order: the iterations are independent
 		for position := range len(history) + 1 {
 			w.next[key] = append(w.next[key], position)
 		}
@@ -72,7 +75,7 @@ func (w *KeyWatcher) positions(key string) []int {
 	return w.next[key]
 }
 
-// Received is told each event.
+// Received checks an event that the watcher got.
 func (w *KeyWatcher) Received(key, event string) {
 	history := w.messages.keyEvents[key]
 	var next []int
@@ -98,7 +101,7 @@ func (w *KeyWatcher) owed(key string) []string {
 // Missing describes an event that the watcher has yet to receive, or returns nil.
 func (w *KeyWatcher) Missing() error {
 	var keys []string
-	for key := range w.messages.keyEvents { // any order: they are sorted
+	for key := range w.messages.keyEvents { // any order: the result is sorted
 		keys = append(keys, key)
 	}
 	slices.Sort(keys)

@@ -12,7 +12,7 @@ import (
 // A flush explains a missing expiry only for a key that it may have removed.
 func TestFlushExcusesOnlyItsOwnKeys(t *testing.T) {
 	const key = check.WatchedPrefix + "a"
-	for steps, wantMissing := range map[string]bool{ // any order: each by itself
+	for steps, wantMissing := range map[string]bool{ // any order: the iterations are independent
 		"put":                    true,
 		"put flush":              false,
 		"flush put":              true,

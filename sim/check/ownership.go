@@ -48,10 +48,10 @@ func rangeOf(op *kv.Op) kv.KeyRange {
 
 // A holding is what a partition knows about its keys.
 type holding struct {
-	layout      ring.Layout // of the last move that it has run
+	layout      ring.Layout // the layout after the last move that it has run
 	lockedRange *kv.KeyRange
 	lockedKeys  storedKeys // the keys of that range when it was locked
-	due         storedKeys // the keys that it must hold in the range of a committed move
+	due         storedKeys // the keys that it must hold in the range after a committed move
 	swapped     [kv.Databases]bool
 }
 
@@ -82,7 +82,7 @@ func (r *replay) keysIn(keys kv.KeyRange) storedKeys {
 			found[location{item.DB, item.Key}] = storedKeyOf(item)
 		}
 	}
-	for l, k := range found { // any order: each key by itself
+	for l, k := range found { // any order: the iterations are independent
 		k.version = r.try(kv.StepHeader{}, []kv.Op{{Kind: kv.Exists, DB: l.db, Key: []byte(l.key)}})[1].Version
 		found[l] = k
 	}
@@ -108,7 +108,8 @@ func storedKeyOf(item *kv.Item) storedKey {
 	return k
 }
 
-// at returns what is left of a key at a time of day, in milliseconds. The result is zero if nothing is left.
+// at returns the part of a key that has not expired at a wall-clock time in milliseconds. The result is zero if nothing
+// is left.
 func (k storedKey) at(now int64) storedKey {
 	passed := func(deadline int64) bool { return deadline != 0 && deadline <= now }
 	k.parts = slices.DeleteFunc(slices.Clone(k.parts), func(p storedPart) bool { return passed(p.deadline) })
@@ -119,7 +120,7 @@ func (k storedKey) at(now int64) storedKey {
 }
 
 func (s storedKeys) sorted() []location {
-	return slices.SortedFunc(maps.Keys(s), func(a, b location) int { // any order: they are sorted
+	return slices.SortedFunc(maps.Keys(s), func(a, b location) int { // any order: the result is sorted
 		return cmp.Or(cmp.Compare(a.key, b.key), cmp.Compare(a.db, b.db))
 	})
 }
@@ -149,7 +150,7 @@ func (p *participant) foreignKey(layout ring.Layout, ops []kv.Op, results []kv.R
 	return nil
 }
 
-// mustOwn checks a command that has run outside a round.
+// mustOwn checks that a command that has run outside a round used only keys of its partition.
 func (r *Rounds) mustOwn(p *participant, e raft.Entry, ops []kv.Op, results []kv.Result) {
 	if key := p.foreignKey(p.layout, ops, results); key != nil && r.layout.Number > 0 {
 		r.violate(OneOwner, p, e, "ran a command on a key that the partition does not own\nkey %q under %v", key, p.layout)

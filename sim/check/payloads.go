@@ -12,18 +12,18 @@ import (
 // This file has the model of DUMP and RESTORE. It has its own code for the plain encodings of the RDB format, so that
 // a mistake in the store's code cannot cancel out.
 
-// payloadTypes are the types of keys by their numbers in a payload.
+// payloadTypes maps the type numbers in a payload to key types.
 var payloadTypes = []keyType{0: stringKey, 1: listKey, 2: setKey, 4: hashKey, 5: sortedSetKey}
 
 var payloadTable = crc64.MakeTable(0x95ac9329ac4bc9b5)
 
 func appendFooter(b []byte) []byte {
-	b = append(b, 9, 0) // the version
+	b = append(b, 9, 0) // the RDB version
 	return binary.LittleEndian.AppendUint64(b, ^crc64.Update(math.MaxUint64, payloadTable, b))
 }
 
-// Payload returns the argument of RESTORE for a type as TYPE names it. The words are a string, or the elements, which
-// in a hash or a sorted set are each followed by an integer.
+// Payload returns the argument of RESTORE for a type, named as TYPE names it. The argument words holds the value of a
+// string, or the elements of a collection. In a hash or a sorted set, each element is followed by an integer.
 func Payload(kind string, words []string) string {
 	b, width := []byte{byte(slices.Index(payloadTypes, keyType(kind)))}, 1
 	appendLength := func(n int) { b = binary.BigEndian.AppendUint32(append(b, 0x80), uint32(n)) }

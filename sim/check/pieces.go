@@ -7,13 +7,13 @@ import (
 	"github.com/understudy-kv/understudy/kv"
 )
 
-// An upload is what was seen of the pieces of one long command.
+// An upload holds the observed pieces of one large command.
 type upload struct {
 	pieces  map[uint64][]byte // by serial, as the client sent them
-	refused bool              // a store had no space for one
+	refused bool              // a store had no space for one of the pieces
 }
 
-// pieceSent takes note of a command if it is a piece, and reports whether it is.
+// pieceSent records a command if it is a piece of an upload, and reports whether it is.
 func (c *Contract) pieceSent(id commandID, ops []kv.Op) bool {
 	if len(ops) != 1 || ops[0].Kind != kv.Piece {
 		return false
@@ -25,7 +25,8 @@ func (c *Contract) pieceSent(id commandID, ops []kv.Op) bool {
 	return true
 }
 
-// joined returns the operations that a command stands for: for a join, those of its pieces.
+// joined returns the operations that a command stands for. For the command that completes an upload, they are decoded
+// from the pieces.
 func (c *Contract) joined(id commandID, ops []kv.Op) []kv.Op {
 	u := c.uploads[id.session]
 	if u == nil || len(ops) != 1 || ops[0].Kind != kv.Join {
@@ -42,14 +43,15 @@ func (c *Contract) joined(id commandID, ops []kv.Op) []kv.Op {
 	return whole.Ops
 }
 
-// pieceAnswered takes note of the first answer to a command, which may be a piece.
+// pieceAnswered records the first reply to a command, if the command is a piece.
 func (c *Contract) pieceAnswered(id commandID, results []kv.Result) {
 	if u := c.uploads[id.session]; u != nil && u.pieces[id.serial] != nil && results[0].Code != kv.OK {
 		u.refused = true
 	}
 }
 
-// reducedTo reports whether ops are those of o, with some withheld. A client sends that after a piece was refused.
+// reducedTo reports whether ops equal the operations of o, except that some are withheld. A client sends such a command
+// after a piece was refused.
 func (o *Operation) reducedTo(ops []kv.Op, hashes []uint64) bool {
 	for i := range min(len(ops), len(o.ops)) {
 		if hashes[i] != o.hashes[i] && !(withheld(ops[i]) && kv.Command{Ops: o.ops[i : i+1]}.Grows()) {

@@ -2,11 +2,11 @@ package check
 
 import "github.com/understudy-kv/understudy/ring"
 
-// largeDirectory is how many replicas the directory has if as many active members are alive.
+// largeDirectory is the number of replicas of the directory group, if at least that many active members are alive.
 const largeDirectory = 5
 
-// Settled is told when the controller has nothing left to do. It judges the placement without the code that
-// computes it.
+// Settled checks the placement once the controller has nothing left to do. It does not use the code that computes the
+// placement.
 func (d *Directory) Settled() {
 	m := d.newest
 	alive := func(o ring.Member) bool { return o.State == ring.Active && !dead(m, o) }
@@ -22,7 +22,7 @@ func (d *Directory) Settled() {
 			for _, id := range owners {
 				held[id]++
 			}
-		case p != ring.Directory: // a spare group holds no keys
+		case p != ring.Directory: // a group beyond the partition count holds no keys
 		case active >= largeDirectory:
 			want = min(largeDirectory, living)
 		default:

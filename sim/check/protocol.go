@@ -8,19 +8,18 @@ import (
 	"github.com/understudy-kv/understudy/raft"
 )
 
-// A Protocol holds the checks of what replicas owe one another. Breaking one of these rules
-// gives no client a wrong answer: it costs elections and time, or keeps a majority from its
-// work until an operator helps.
+// A Protocol checks how replicas behave toward each other. Breaking one of its rules gives no client a wrong answer,
+// but it costs elections and time, or blocks a majority until an operator intervenes.
 //
-// Times are those of packets that arrived, which is no later than when they were handled. They
-// prove nothing about a node that computes or writes slowly, or whose clocks run oddly: such a
-// node is exempt from what is measured in time.
+// The checks use the arrival times of packets, which may be earlier than when the packets are handled. Arrival times
+// prove nothing about a node with a slow CPU, a slow disk or an irregular clock, so such a node is exempt from the
+// timing checks.
 type Protocol struct {
 	// WithoutLeases says that leaders must not rely on leases.
 	WithoutLeases bool
 
-	// MayNotSend reports whether n may not send anything to another node yet, because that has
-	// not shown that it has noted the present start of n. If it is nil all may talk.
+	// MayNotSend reports whether n is not yet allowed to send to another node, because that node has not confirmed that
+	// it has recorded n's latest start. If MayNotSend is nil, all nodes may send.
 	MayNotSend func(n, other Node) bool
 
 	now       func() time.Duration
@@ -29,84 +28,83 @@ type Protocol struct {
 	election  time.Duration // the shortest election timeout
 
 	replicas      map[Group][]*replica
-	order         []*replica    // all of them, as they were first seen
+	order         []*replica    // all replicas, in the order in which they were first seen
 	recent        [128]*replica // a cache of replicas, because each message looks one up
 	leaderships   map[leadershipID]*leadership
 	adminRequests []adminRequest
-	reads         map[ReadID]time.Duration // when each first reached its node
+	reads         map[ReadID]time.Duration // when each read first reached its node
 
 	absent      map[Node]bool          // down or paused
-	since       map[Node]time.Duration // when the node came or went
+	since       map[Node]time.Duration // when the node last went up or down
 	exempt      map[Node]bool
 	slow        map[Node]bool          // exempt for other reasons than a stuck disk
 	stuck       map[Node]bool          // the disk completes nothing
-	busyUntil   map[Node]time.Duration // packets wait until then, because the node applies entries
-	clockFactor map[Node]float64       // how long a second lasts by the clock of the node, at most
+	busyUntil   map[Node]time.Duration // packets wait until then, because the node is applying entries
+	clockFactor map[Node]float64       // the longest real duration of one second on the node's clock
 	packets     Links[time.Duration]   // by receiver and sender, when the last packet arrived
-	leaving     map[Node]time.Duration // when the node was told to hand over, because it will be stopped
-	handedOver  map[Node]time.Duration // when the node said that it leads nothing any more
-	faults      bool                   // there may be no successor to hand over to
+	leaving     map[Node]time.Duration // when the node was asked to hand over before being stopped
+	handedOver  map[Node]time.Duration // when the node reported that its handover was complete
+	faults      bool                   // a fault was injected, so a leader may find no successor
 }
 
-// A replica is what was seen of one since its node started. Fields of time are zero if the event
-// has not happened.
+// A replica holds the observations of one replica since its node started. A time is zero if the event has not happened.
 type replica struct {
 	group   *group
 	id      Node
-	running bool // it has sent something, so it must take what reaches it
+	running bool // it has sent a message, so it must handle the messages that reach it
 
-	// Contact with others.
-	waitsSince      time.Duration // it last received anything but a request for a pre-vote, campaigned or led
-	leaderContact   time.Duration // it last received or sent what only a leader sends
-	newestHeartbeat raft.Message  // or Quiesce: its sender, term and round
-	stale           bool          // the message that came last is no new sign of its leader
-	quiesced        bool          // it has accepted to quiesce, and nothing has woken it since
-	lastLeader      Node          // that quiesced it
+	// Contact with other replicas.
+	waitsSince      time.Duration // when it last campaigned, led, or received anything but a pre-vote request
+	leaderContact   time.Duration // when it last sent or received a message that only a leader sends
+	newestHeartbeat raft.Message  // the sender, term and round of the newest Heartbeat or Quiesce
+	stale           bool          // the last message was no new proof that its leader is alive
+	quiesced        bool          // it has agreed to quiesce, and nothing has woken it since
+	lastLeader      Node          // the leader that quiesced it
 	quiescedAt      time.Duration
 
 	// Votes.
-	voteRequests []request              // that it received, for pre-votes too
-	preVotes     map[Node]raft.Term     // that it received, the newest term of each sender
-	votes        map[Node]raft.Term     // the same
-	newestEntry  entryID                // that it received or sent: its log may go as far
-	heartbeats   []heartbeat            // that it has not answered
-	answered     heartbeat              // the newest one that it has answered, in this start of its node or before
-	hints        map[Node]time.Duration // when it was last told that the process of each node has ended
-	votedAt      time.Duration          // when the request arrived that its newest vote answers
-	leases       []lease                // of this start of its node and those before
-	staleSenders []staleSender          // that it has to tell a newer term
+	voteRequests []request              // the vote and pre-vote requests that it received
+	preVotes     map[Node]raft.Term     // the newest term for which each node granted it a pre-vote
+	votes        map[Node]raft.Term     // the newest term in which each node voted for it
+	newestEntry  entryID                // the newest entry that it sent or received, which its log may contain
+	heartbeats   []heartbeat            // heartbeats that it has not answered yet
+	answered     heartbeat              // the newest heartbeat that it answered, even before a restart
+	hints        map[Node]time.Duration // when it last got a hint that each node's process has exited
+	votedAt      time.Duration          // the arrival time of the request that its newest vote answered
+	leases       []lease                // the leases that it granted, even before a restart
+	staleSenders []staleSender          // senders to which it must report a newer term
 
 	// Leadership.
-	leadsTerm       raft.Term     // the newest one that it was seen to lead
-	ledAt           time.Duration // it last sent something as a leader
-	followerContact time.Duration // it last received anything, or began to lead
-	quiescedGroup   bool          // the last message that it sent as a leader is Quiesce
+	leadsTerm       raft.Term     // the newest term that it was seen to lead
+	ledAt           time.Duration // when it last sent a message as a leader
+	followerContact time.Duration // when it last received any message, or began to lead
+	quiescedGroup   bool          // its last message as a leader was a Quiesce
 	lead            leaderTerm
-	handsOverSince  time.Duration // its node was told to leave, or it was elected after that
-	successor       Node          // that it has last asked to campaign since then
+	handsOverSince  time.Duration // when its node was asked to hand over, or its election if that was later
+	successor       Node          // the replica that it last asked to campaign during the handover
 	logEnds         []logEnd
 	probe           probe
 	refusals        refusals
-	saving          time.Duration // since when its stuck disk has had something to write
+	saving          time.Duration // since when a write has been waiting for its stuck disk
 
 	rounds questionRounds
 }
 
-// Bounds on what clocks may do to an election timeout, and on how long a node that is not
-// exempt takes for anything.
+// These constants bound the effect of clock drift on an election timeout, and the reaction time of a node that is not
+// exempt.
 const (
 	clockBound = 0.05
 	slack      = 400 * time.Millisecond
 )
 
-// atLeast is how much time certainly passes while a clock shows d.
+// atLeast returns the least real time that passes while a clock advances by d.
 func atLeast(d time.Duration) time.Duration { return time.Duration(float64(d) * (1 - clockBound)) }
 
-// atMost is how much time passes at most until a clock has shown d and a node has acted.
+// atMost returns the most real time that passes until a clock has advanced by d and the node has reacted.
 func atMost(d time.Duration) time.Duration { return time.Duration(float64(d)*(1+clockBound)) + slack }
 
-// NewProtocol returns checks that know nothing yet. They take time and the disks from c, and
-// report violations where it does; election is the shortest election timeout.
+// NewProtocol returns an empty Protocol that uses the clock, the disk images and the violation reporting of c. The
+// argument election is the minimum election timeout.
 func NewProtocol(c *Consensus, election time.Duration) *Protocol {
 	return &Protocol{
 		now: c.now, report: c.report, consensus: c, election: election,
@@ -117,7 +115,7 @@ func NewProtocol(c *Consensus, election time.Duration) *Protocol {
 	}
 }
 
-// MessageReceived is told when m reached the replica that it is for.
+// MessageReceived records that m reached its destination.
 func (p *Protocol) MessageReceived(id Group, m raft.Message) {
 	r, now := p.replica(id, m.To), p.now()
 	r.noteReceived(&m, now)
@@ -130,7 +128,7 @@ func (p *Protocol) MessageReceived(id Group, m raft.Message) {
 	case raft.GrantVote:
 		noteVote(&r.votes, &m)
 	case raft.Heartbeat:
-		if !r.stale { // else it extends no lease
+		if !r.stale { // a stale heartbeat extends no lease
 			r.heartbeats = append(r.heartbeats, heartbeat{m.From, m.Term, m.Round, m.LeaseTime, now})
 		}
 	case raft.AcceptEntries:
@@ -148,12 +146,12 @@ func (p *Protocol) MessageReceived(id Group, m raft.Message) {
 	}
 }
 
-// MessageSent is told when m left a replica.
+// MessageSent records that a replica sent m.
 func (p *Protocol) MessageSent(id Group, m raft.Message) {
 	r := p.replica(id, m.From)
 	if !r.running {
 		r.running = true
-		r.startWaiting(p.now()) // at the latest: it may have waited for its disk until now
+		r.startWaiting(p.now()) // the latest possible start, because the message may have waited for the disk
 	}
 	r.forgetStaleSenders(&m)
 	r.noteSent(&m, p.now())
@@ -179,14 +177,14 @@ func (p *Protocol) MessageSent(id Group, m raft.Message) {
 		p.checkLeader(r, &m)
 	case raft.Heartbeat:
 		p.checkLeader(r, &m)
-	case raft.TellTerm, raft.OfferSnapshot: // a removed replica learns from them as well
+	case raft.TellTerm, raft.OfferSnapshot: // these messages also inform a removed replica
 		if l := p.leaderships[leadershipID{id, m.Term}]; l != nil {
 			p.mustTellRemoved(r, l, &m)
 		}
 	}
 }
 
-// Tick is called at least twice in an election timeout, to see what did not happen.
+// Tick detects missed deadlines. It must be called at least twice per election timeout.
 func (p *Protocol) Tick() {
 	for _, r := range p.order {
 		r.noteLogEnd(p.now())
@@ -202,15 +200,15 @@ func (p *Protocol) Tick() {
 	}
 }
 
-// NodeDown is told when n ends or is paused: nothing can be expected of it.
+// NodeDown records that n has exited or is paused, so that nothing is expected of it.
 func (p *Protocol) NodeDown(n Node) {
 	if !p.absent[n] {
 		p.absent[n], p.since[n] = true, p.now()
 	}
 }
 
-// NodeUp is told when n starts, or goes on after a pause. What had reached it before it handles
-// from now on, or not at all.
+// NodeUp records that n starts, or resumes after a pause. Messages that reached it earlier are handled from now on, or
+// never.
 func (p *Protocol) NodeUp(n Node, started bool) {
 	paused := p.since[n]
 	p.absent[n], p.since[n] = false, p.now()
@@ -228,7 +226,7 @@ func (p *Protocol) NodeUp(n Node, started bool) {
 			r.reset()
 			r.answered = answered
 		}
-		for other, at := range r.hints { // any order: each by itself
+		for other, at := range r.hints { // any order: the iterations are independent
 			if at >= paused-slack {
 				r.hints[other] = p.now()
 			}
@@ -238,34 +236,33 @@ func (p *Protocol) NodeUp(n Node, started bool) {
 	}
 }
 
-// ReplicaRemoved is told when the replica of n left its group, or begins anew because it has lost
-// what it held.
+// ReplicaRemoved records that the replica on n has left its group, or has reset itself after losing its data.
 func (p *Protocol) ReplicaRemoved(id Group, n Node) {
 	r := p.replica(id, n)
 	r.reset()
 	r.startWaiting(p.now())
 }
 
-// NodeSlow is told when n computes or writes slowly, or its clocks run oddly, or begin to.
+// NodeSlow records that n has a slow CPU, a slow disk or an irregular clock, which exempts it from the timing checks.
 func (p *Protocol) NodeSlow(n Node) { p.exempt[n], p.slow[n] = true, true }
 
-// NodeWorks is told when n takes so much longer before it handles the next packet.
+// NodeWorks records that n is busy for another d before it handles the next packet.
 func (p *Protocol) NodeWorks(n Node, d time.Duration) {
 	p.busyUntil[n] = max(p.busyUntil[n], p.now()) + d
 }
 
-// ClockDrifts is told by how many millionths the clocks of n are fast from now on, or slow if that
-// is below zero.
+// ClockDrifts records that the clocks of n run fast by the given parts per million from now on, or slow if the value is
+// negative.
 func (p *Protocol) ClockDrifts(n Node, millionths int) {
 	p.clockFactor[n] = max(p.clockFactor[n], 1/(1+float64(millionths)/1e6))
 }
 
-// FaultInjected is told when anything befalls the cluster except that processes end: from then on
-// a node that stops may find no successor.
+// FaultInjected records any fault other than a process exit. From then on, a node that stops may fail to find a
+// successor.
 func (p *Protocol) FaultInjected() { p.faults = true }
 
-// PacketReceived is told when any packet of another node reached n, before MayNotSend knows what
-// the packet says.
+// PacketReceived records that any packet from another node reached n. Call it before MayNotSend takes the packet's
+// content into account.
 func (p *Protocol) PacketReceived(n, other Node) {
 	*p.packets.At(n, other) = p.now()
 	if p.MayNotSend != nil && p.MayNotSend(n, other) {
@@ -273,22 +270,22 @@ func (p *Protocol) PacketReceived(n, other Node) {
 	}
 }
 
-// An adminRequest asks a replica to change its members, or to hand over.
+// An adminRequest asks a replica for a membership change or a leadership transfer.
 type adminRequest struct {
 	group  Group
 	node   Node
 	number uint64
 }
 
-// AdminRequested is told when the harness asks a replica to change its members or to hand over,
-// under a number of its own. A replica that does not run or was removed owes no answer.
+// AdminRequested records that the harness asked a replica for a membership change or a leadership transfer. The number
+// identifies the request. A replica that is not running or was removed need not answer.
 func (p *Protocol) AdminRequested(id Group, n Node, number uint64) {
 	if r := p.replica(id, n); r.running && r.canVote() && !p.absent[n] {
 		p.adminRequests = append(p.adminRequests, adminRequest{id, n, number})
 	}
 }
 
-// AdminAnswered is told when a node answers the request of that number.
+// AdminAnswered is called when a node answers the request with that number.
 func (p *Protocol) AdminAnswered(number uint64) {
 	p.adminRequests = slices.DeleteFunc(p.adminRequests, func(a adminRequest) bool { return a.number == number })
 }
@@ -298,8 +295,7 @@ func (p *Protocol) AdminPending(id Group) bool {
 	return slices.ContainsFunc(p.adminRequests, func(a adminRequest) bool { return a.group == id })
 }
 
-// CheckAllAnswered is called when everything that was begun has come to an end: no request may
-// wait for an answer.
+// CheckAllAnswered checks that no admin request is still unanswered. Call it when all work has ended.
 func (p *Protocol) CheckAllAnswered() {
 	for _, a := range p.adminRequests {
 		if r := p.replica(a.group, a.node); r.canVote() {
@@ -309,7 +305,7 @@ func (p *Protocol) CheckAllAnswered() {
 	p.adminRequests = nil
 }
 
-// replica returns the replica of n, which is new if nothing was seen of it before.
+// replica returns the state of the replica on n, and creates it on first use.
 func (p *Protocol) replica(id Group, n Node) *replica {
 	recent := &p.recent[(uint64(id)*11+uint64(n))%uint64(len(p.recent))]
 	if r := *recent; r != nil && r.id == n && r.group != nil && r.group.id == id {
@@ -326,7 +322,7 @@ func (p *Protocol) replica(id Group, n Node) *replica {
 	return r
 }
 
-// find returns the replica of n, or nil if nothing was seen of it.
+// find returns the state of the replica on n, or nil if it has not been seen.
 func (p *Protocol) find(id Group, n Node) *replica {
 	for _, r := range p.replicas[id] {
 		if r.id == n {
@@ -336,17 +332,17 @@ func (p *Protocol) find(id Group, n Node) *replica {
 	return nil
 }
 
-// reset forgets all but the leases, which outlive the process.
+// reset clears everything except the leases, which survive a restart.
 func (r *replica) reset() { *r = replica{group: r.group, id: r.id, leases: r.leases} }
 
-// canVote reports whether nothing keeps a replica from taking part: it has lost nothing, and its
-// log has come as far as when it was a member before.
+// canVote reports whether a replica may take part in elections: it has lost no data, and its log is as long as during
+// any earlier membership.
 func (r *replica) canVote() bool {
 	m := r.group.image(r.id)
 	return m.healthy() && m.floor.ReachedBy(m.last(), r.group.term(m, m.last()))
 }
 
-// configurations are those that may be in force for a replica, by its disk.
+// configurations returns the configurations that may be in force for a replica, according to its disk.
 func (r *replica) configurations() []raft.Configuration {
 	m := r.group.image(r.id)
 	all := []raft.Configuration{r.group.configurationAt(m.base)}
@@ -356,8 +352,7 @@ func (r *replica) configurations() []raft.Configuration {
 	return all
 }
 
-// hasQuorum reports whether the nodes for which yes is true decide in one of the configurations
-// that may be in force.
+// hasQuorum reports whether the nodes for which yes is true form a quorum in any configuration that may be in force.
 func (r *replica) hasQuorum(yes func(Node) bool) bool {
 	return slices.ContainsFunc(r.configurations(), func(c raft.Configuration) bool { return quorum(c, yes) })
 }

@@ -9,13 +9,13 @@ import (
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
-// A protocolTest tells of messages and of time. The leader is 1, unless another one sends
-// what only a leader sends.
+// A protocolTest feeds messages and the passing of time to the checks. Node 1 is the leader, unless another node sends
+// a leader's message.
 type protocolTest struct {
 	*check.Protocol
 	disks *check.Consensus
 	now   time.Duration
-	asked check.Group // whose leader clients turn to
+	asked check.Group // the group to whose leader clients send commands
 	found []check.Violation
 }
 
@@ -33,7 +33,7 @@ func (d *protocolTest) elect(n check.Node, term raft.Term) {
 	d.get(raft.Message{Kind: raft.GrantVote, From: n%3 + 1, To: n, Term: term})
 }
 
-// open lets 1 begin its term with an entry that 2 acknowledges, and go on for a while.
+// open makes node 1 begin its term with an entry, which node 2 may acknowledge, and continue for a while.
 func (d *protocolTest) open(acked bool, commit raft.Index) {
 	d.save(1, vote(5, 1), opening(1))
 	d.say(withChange(opening(1)))
@@ -51,28 +51,28 @@ func (d *protocolTest) say(m raft.Message) { d.MessageSent(1, m) }
 
 func (d *protocolTest) get(m raft.Message) { d.MessageReceived(1, m) }
 
-// ask lets a candidate ask for something after a while, and gives the answer.
+// ask delivers a candidate's request after a delay, and sends the given response.
 func (d *protocolTest) ask(after time.Duration, q raft.Message, answer raft.MessageKind) {
 	d.now += after
 	d.get(q)
 	d.say(raft.Message{Kind: answer, From: q.To, To: q.From, Term: q.Term})
 }
 
-// refuse lets 2 refuse what it is asked after a while, in its own term.
+// refuse makes node 2 refuse a request that arrives after a delay. The refusal carries node 2's own term.
 func (d *protocolTest) refuse(after time.Duration, q raft.Message, own raft.Term) {
 	d.now += after
 	d.get(q)
 	d.say(raft.Message{Kind: raft.RefusePreVote, From: q.To, To: q.From, Term: own})
 }
 
-// wait lets time pass in which the checks look.
+// wait lets time pass, and calls Tick meanwhile.
 func (d *protocolTest) wait(t time.Duration) {
 	for end := d.now + t; d.now < end; d.now += 100 * time.Millisecond {
 		d.Tick()
 	}
 }
 
-// read lets 1 answer a read that came a while after 2, of fast clocks, acceptHeartbeat from it.
+// read makes node 1 answer a read that arrives some time after node 2, whose clock is fast, has accepted its heartbeat.
 func (d *protocolTest) read(after time.Duration) {
 	d.ClockDrifts(2, 25_000)
 	d.get(heartbeat)
@@ -82,7 +82,7 @@ func (d *protocolTest) read(after time.Duration) {
 	d.Protocol.ReadAnswered(1, readID)
 }
 
-// promise lets 2 answer a heartbeat with a lease time, and get hints that some nodes have ended.
+// promise makes node 2 answer a heartbeat that has a lease time, and then get hints that the given nodes have exited.
 func (d *protocolTest) promise(leaseTime time.Duration, ended ...check.Node) {
 	m := heartbeat
 	m.LeaseTime = leaseTime
@@ -93,7 +93,7 @@ func (d *protocolTest) promise(leaseTime time.Duration, ended ...check.Node) {
 	}
 }
 
-// admit lets 1 make a voter of 4 a while after its term was opened.
+// admit makes node 1 promote node 4 to voter some time after the start of its term.
 func (d *protocolTest) admit(after time.Duration) {
 	d.save(1, vote(5, 1), opening(1))
 	d.save(2, vote(5, 1), opening(1))
@@ -105,7 +105,7 @@ func (d *protocolTest) admit(after time.Duration) {
 	d.say(withChange(members(2, 5, voters(1, 2, 3, 4))))
 }
 
-// refuseCommands lets 1 refuse commands for a while, in which something happens again and again.
+// refuseCommands makes node 1 refuse commands for the duration t, and calls meanwhile repeatedly.
 func (d *protocolTest) refuseCommands(t time.Duration, meanwhile func()) {
 	for end := d.now + t; d.now < end; d.now += 500 * time.Millisecond {
 		d.CommandRefused(d.asked, 1)
@@ -140,14 +140,14 @@ func opening(i raft.Index) raft.Entry {
 
 func voters(list ...check.Node) raft.Configuration { return raft.Configuration{Voters: list} }
 
-// removal lets 1 remove 3, when its first entry is decided.
+// removal makes node 1 remove node 3 after its first entry is committed.
 func (d *protocolTest) removal() {
 	d.save(1, vote(5, 1), opening(1))
 	d.save(2, vote(5, 1), opening(1))
 	d.say(withChange(opening(1), members(2, 5, voters(1, 2))))
 }
 
-// heartbeats lets the leader send heartbeats to 2, and perhaps to 3 as well.
+// heartbeats makes the leader send heartbeats to node 2, and also to node 3 if toAll is set.
 func (d *protocolTest) heartbeats(toAll bool) {
 	for round := range uint64(8) {
 		d.now += 100 * time.Millisecond
@@ -159,7 +159,7 @@ func (d *protocolTest) heartbeats(toAll bool) {
 	}
 }
 
-// heartbeatsTo lets the leader send heartbeats to one alone.
+// heartbeatsTo makes the leader send heartbeats only to node n.
 func (d *protocolTest) heartbeatsTo(n raft.ID) {
 	for round := range uint64(8) {
 		d.now += 100 * time.Millisecond
@@ -167,8 +167,8 @@ func (d *protocolTest) heartbeatsTo(n raft.ID) {
 	}
 }
 
-// reject lets 2 say so often that it lacks an entry, each time one further back, and that
-// a term may match.
+// reject makes node 2 reject entries the given number of times, each time one index further back. The function term
+// returns the term that each rejection suggests.
 func (d *protocolTest) reject(times int, term func(i int) raft.Term) {
 	for i := range times {
 		index := raft.Index(50 - i)
@@ -177,13 +177,13 @@ func (d *protocolTest) reject(times int, term func(i int) raft.Term) {
 	}
 }
 
-// deliver lets a message leave a replica and reach the other one.
+// deliver reports m as sent and as received.
 func (d *protocolTest) deliver(m raft.Message) {
 	d.say(m)
 	d.get(m)
 }
 
-// Each rule has a case that breaks it, and others that come close.
+// Each rule has a case that breaks it, and other cases that come close.
 var protocolCases = []struct {
 	check  string
 	breaks bool
@@ -197,7 +197,7 @@ var protocolCases = []struct {
 		d.get(later)
 		d.read(970 * time.Millisecond)
 	}},
-	{check.LeasesKept, true, func(d *protocolTest) { // longer than it has said
+	{check.LeasesKept, true, func(d *protocolTest) { // the leader relies on the lease for longer than it declared
 		d.promise(400 * time.Millisecond)
 		d.read(410 * time.Millisecond)
 	}},
@@ -205,11 +205,11 @@ var protocolCases = []struct {
 		d.promise(400*time.Millisecond, 1)
 		d.ask(400*time.Millisecond, requestVote, raft.GrantVote)
 	}},
-	{check.VoteLeasesKept, true, func(d *protocolTest) { // a hint shortens no promise
+	{check.VoteLeasesKept, true, func(d *protocolTest) { // a hint does not shorten the lease time
 		d.promise(400*time.Millisecond, 1)
 		d.ask(370*time.Millisecond, requestVote, raft.GrantVote)
 	}},
-	{check.VoteLeasesKept, true, func(d *protocolTest) { // the leader has named no time
+	{check.VoteLeasesKept, true, func(d *protocolTest) { // the heartbeat has no lease time
 		d.promise(0, 1)
 		d.ask(900*time.Millisecond, requestVote, raft.GrantVote)
 	}},
@@ -224,37 +224,37 @@ var protocolCases = []struct {
 		d.now += time.Second
 		d.say(raft.Message{Kind: raft.GrantPreVote, From: 2, To: requestPreVote.From, Term: requestPreVote.Term})
 	}},
-	{check.VoteLeasesKept, true, func(d *protocolTest) { // it waited, but not for that long
+	{check.VoteLeasesKept, true, func(d *protocolTest) { // the request waited, but not long enough
 		d.promise(0)
 		d.NodeWorks(2, time.Second/2)
 		d.get(requestPreVote)
 		d.now += time.Second
 		d.say(raft.Message{Kind: raft.GrantPreVote, From: 2, To: requestPreVote.From, Term: requestPreVote.Term})
 	}},
-	{check.VoteLeasesKept, true, func(d *protocolTest) { // a restart ends no vote lease
+	{check.VoteLeasesKept, true, func(d *protocolTest) { // a restart does not end a vote lease
 		d.promise(400 * time.Millisecond)
 		d.NodeUp(2, true)
 		d.ask(900*time.Millisecond, requestVote, raft.GrantVote)
 	}},
-	{check.LeasesKept, false, func(d *protocolTest) { // of four, 3 and 4 can elect no leader
+	{check.LeasesKept, false, func(d *protocolTest) { // nodes 3 and 4 are no majority of four
 		d.disks.AddGroup(2, []check.Node{1, 2, 3, 4})
 		d.MessageReceived(2, heartbeat)
 		d.MessageSent(2, acceptHeartbeat)
 		d.Protocol.ReadReceived(readID)
 		d.Protocol.ReadAnswered(2, readID)
 	}},
-	{check.LeasesKept, false, func(d *protocolTest) { // its clocks may have been as slow as that
+	{check.LeasesKept, false, func(d *protocolTest) { // the voter's clock may have been this slow
 		d.ClockDrifts(2, -25_000)
 		d.read(1020 * time.Millisecond)
 	}},
-	{check.LeasesKept, false, func(d *protocolTest) { // the read was there before, and waited for the state
+	{check.LeasesKept, false, func(d *protocolTest) { // the read arrived earlier, and waited for entries to be applied
 		d.get(heartbeat)
 		d.say(acceptHeartbeat)
 		d.Protocol.ReadReceived(readID)
 		d.now += time.Hour
 		d.Protocol.ReadAnswered(1, readID)
 	}},
-	{check.LeasesKept, true, func(d *protocolTest) { // a lease of another leader is of no use
+	{check.LeasesKept, true, func(d *protocolTest) { // a lease for another leader does not count
 		d.get(heartbeat)
 		d.say(acceptHeartbeat)
 		other := check.ReadID{Client: 9, Number: 1, Node: 3}
@@ -286,7 +286,7 @@ var protocolCases = []struct {
 		d.say(acceptHeartbeat)
 		d.now += time.Second
 		d.get(raft.Message{Kind: raft.Heartbeat, From: 3, To: 2, Term: 4, Round: 90})
-		d.get(heartbeat) // again: it says nothing new
+		d.get(heartbeat) // a duplicate, which proves nothing
 		d.say(acceptHeartbeat)
 		d.ask(100*time.Millisecond, requestPreVote, raft.GrantPreVote)
 	}},
@@ -298,23 +298,23 @@ var protocolCases = []struct {
 		d.say(raft.Message{Kind: raft.RequestVote, From: 2, To: 3, Term: 6})
 		d.say(raft.Message{Kind: raft.RequestVote, From: 1, To: 3, Term: 7, Forced: true})
 	}},
-	{check.CandidatesPreVoted, false, func(d *protocolTest) { // its request was held back for long
+	{check.CandidatesPreVoted, false, func(d *protocolTest) { // the vote request was delayed for a long time
 		d.get(raft.Message{Kind: raft.GrantPreVote, From: 3, To: 2, Term: 6})
 		d.get(raft.Message{Kind: raft.GrantPreVote, From: 3, To: 2, Term: 7})
 		d.say(raft.Message{Kind: raft.RequestVote, From: 2, To: 1, Term: 6})
 	}},
-	{check.RefusalsReasoned, false, func(d *protocolTest) { // the heartbeat had to wait
+	{check.RefusalsReasoned, false, func(d *protocolTest) { // the heartbeat waited before it was handled
 		d.NodeWorks(2, time.Second)
 		d.get(heartbeat)
 		d.refuse(2*time.Second, requestPreVote, 5)
 	}},
 	{check.LeadersElected, true, func(d *protocolTest) { d.say(raft.Message{Kind: raft.Heartbeat, From: 2, To: 3, Term: 6}) }},
-	{check.LeadersElected, true, func(d *protocolTest) { // these were votes of another term, and a promise of one
+	{check.LeadersElected, true, func(d *protocolTest) { // a vote for another term and a pre-vote do not count
 		d.elect(2, 6)
 		d.get(raft.Message{Kind: raft.GrantPreVote, From: 3, To: 2, Term: 7})
 		d.say(raft.Message{Kind: raft.Heartbeat, From: 2, To: 3, Term: 7})
 	}},
-	{check.LeadersElected, true, func(d *protocolTest) { // after a restart it has forgotten them
+	{check.LeadersElected, true, func(d *protocolTest) { // a restart makes the node forget its votes
 		d.elect(2, 6)
 		d.NodeUp(2, true)
 		d.say(raft.Message{Kind: raft.Heartbeat, From: 2, To: 3, Term: 6})
@@ -326,7 +326,7 @@ var protocolCases = []struct {
 	{check.LeadersCommit, true, func(d *protocolTest) { d.open(true, 0) }},
 	{check.LeadersCommit, false, func(d *protocolTest) { d.open(true, 1) }},
 	{check.LeadersCommit, false, func(d *protocolTest) { d.open(false, 0) }},
-	{check.LeadersCommit, true, func(d *protocolTest) { // it waits for a command
+	{check.LeadersCommit, true, func(d *protocolTest) { // the leader appends nothing until a command arrives
 		for range 20 {
 			d.say(lead)
 			d.get(acceptHeartbeat)
@@ -345,14 +345,14 @@ var protocolCases = []struct {
 		d.save(2, vote(6, 0), opening(1))
 		d.ask(time.Second, requestVote, raft.RefuseVote)
 	}},
-	{check.VoteLeasesKept, false, func(d *protocolTest) { // the answer is to the copy that came later
+	{check.VoteLeasesKept, false, func(d *protocolTest) { // the response is to the later copy of the request
 		d.get(heartbeat)
 		d.say(acceptHeartbeat)
 		d.now += 200 * time.Millisecond
 		d.get(requestVote)
 		d.ask(time.Second, requestVote, raft.GrantVote)
 	}},
-	{check.VoteLeasesKept, true, func(d *protocolTest) { // no copy came late enough
+	{check.VoteLeasesKept, true, func(d *protocolTest) { // no copy of the request arrived late enough
 		d.get(heartbeat)
 		d.say(acceptHeartbeat)
 		d.now += 200 * time.Millisecond
@@ -370,7 +370,7 @@ var protocolCases = []struct {
 		d.refuse(900*time.Millisecond, requestPreVote, 5)
 		d.refuse(2*time.Second, requestPreVote, 6)
 	}},
-	{check.VotersWait, false, func(d *protocolTest) { // entries of its leader came after the vote, then a hint
+	{check.VotersWait, false, func(d *protocolTest) { // its leader's entries arrived after the vote, and then a hint
 		d.promise(400 * time.Millisecond)
 		d.ask(time.Millisecond, requestForcedVote, raft.GrantVote)
 		d.get(withChange(opening(1)))
@@ -378,7 +378,7 @@ var protocolCases = []struct {
 		d.now += 450 * time.Millisecond
 		d.say(ownPreVote)
 	}},
-	{check.VotersWait, true, func(d *protocolTest) { // the hint was about the leader before the vote
+	{check.VotersWait, true, func(d *protocolTest) { // the hint was about the leader from before the vote
 		d.promise(400*time.Millisecond, 1)
 		d.ask(400*time.Millisecond, requestVote, raft.GrantVote)
 		d.say(ownPreVote)
@@ -388,7 +388,7 @@ var protocolCases = []struct {
 		d.now += 900 * time.Millisecond
 		d.say(ownPreVote)
 	}},
-	{check.VotersWait, false, func(d *protocolTest) { // a copy of what it has granted binds it no longer
+	{check.VotersWait, false, func(d *protocolTest) { // granting a duplicate request does not restart the wait
 		d.ask(0, requestVote, raft.GrantVote)
 		d.ask(500*time.Millisecond, requestVote, raft.GrantVote)
 		d.now += 500 * time.Millisecond
@@ -411,7 +411,7 @@ var protocolCases = []struct {
 		d.say(ownPreVote)
 		d.wait(time.Second)
 	}},
-	{check.SilenceEnds, false, func(d *protocolTest) { // it asks in vain until its node meets another one
+	{check.SilenceEnds, false, func(d *protocolTest) { // it cannot send requests until its node has contacted another node
 		unmet := true
 		d.MayNotSend = func(check.Node, check.Node) bool { return unmet }
 		d.say(acceptHeartbeat)
@@ -440,7 +440,7 @@ var protocolCases = []struct {
 		for range 10 {
 			d.wait(3 * time.Second)
 			d.PacketReceived(2, 1)
-			d.get(heartbeat) // late: it ends no rest
+			d.get(heartbeat) // a late heartbeat does not wake the replica
 		}
 	}},
 	{check.LonelyLeaders, true, func(d *protocolTest) {
@@ -501,7 +501,7 @@ var protocolCases = []struct {
 		d.say(withChange(members(3, 5, voters(1))))
 	}},
 	{check.JoinersKeepUp, true, func(d *protocolTest) { d.admit(3 * time.Second) }},
-	{check.JoinersKeepUp, false, func(d *protocolTest) { d.admit(2 * time.Second) }}, // it may have caught up by then
+	{check.JoinersKeepUp, false, func(d *protocolTest) { d.admit(2 * time.Second) }}, // node 4 may have caught up by then
 	{check.JoinersKeepUp, false, func(d *protocolTest) {
 		d.save(4, vote(5, 1), opening(1))
 		d.admit(3 * time.Second)
@@ -519,7 +519,7 @@ var protocolCases = []struct {
 		d.say(raft.Message{Kind: raft.TellTerm, From: 1, To: 3, Term: 5})
 		d.heartbeats(false)
 	}},
-	{check.LeaversTold, false, func(d *protocolTest) { // 2 was removed before, by a change that no other replica was there to get
+	{check.LeaversTold, false, func(d *protocolTest) { // an earlier change removed node 2, and had no replica to be sent to
 		d.removal()
 		d.save(1, vote(5, 1), members(2, 5, voters(1, 2)))
 		d.save(2, vote(5, 1), members(2, 5, voters(1, 2)))
@@ -529,7 +529,7 @@ var protocolCases = []struct {
 		d.say(back)
 		d.heartbeatsTo(3)
 	}},
-	{check.LeaversTold, false, func(d *protocolTest) { // 2 heard of it before it was sent to any replica
+	{check.LeaversTold, false, func(d *protocolTest) { // node 2 learned of the change before it was sent to any replica
 		d.removal()
 		d.save(1, vote(5, 1), members(2, 5, voters(1, 2)))
 		d.save(2, vote(5, 1), members(2, 5, voters(1, 2)))
@@ -542,7 +542,7 @@ var protocolCases = []struct {
 	}},
 	{check.SearchSkips, true, func(d *protocolTest) { d.reject(6, func(int) raft.Term { return 3 }) }},
 	{check.SearchSkips, false, func(d *protocolTest) { d.reject(30, func(i int) raft.Term { return raft.Term(40 - i) }) }},
-	{check.SearchSkips, false, func(d *protocolTest) { // what was sent one after the other comes in reverse
+	{check.SearchSkips, false, func(d *protocolTest) { // consecutive messages arrive in reverse order
 		for i := range raft.Index(30) {
 			d.say(raft.Message{Kind: raft.AppendEntries, From: 1, To: 2, Term: 5, Index: 21 + i, LogTerm: 5})
 		}
@@ -558,7 +558,7 @@ var protocolCases = []struct {
 	}},
 	{check.LeadersWork, true, func(d *protocolTest) { d.refuseCommands(7*time.Second, func() {}) }},
 	{check.LeadersWork, false, func(d *protocolTest) { d.refuseCommands(5*time.Second, func() {}) }},
-	{check.LeadersWork, false, func(d *protocolTest) { // of which no replica acknowledges anything
+	{check.LeadersWork, false, func(d *protocolTest) { // no other replica acknowledges anything in this group
 		d.disks.AddGroup(2, []check.Node{1})
 		d.asked = 2
 		d.refuseCommands(20*time.Second, func() {})
@@ -573,7 +573,7 @@ var protocolCases = []struct {
 	{check.LeadersWork, true, func(d *protocolTest) { // the transfer makes no progress
 		d.refuseCommands(7*time.Second, func() { d.PieceDelivered(1, 1, 9, 3) })
 	}},
-	{check.LeadersWork, false, func(d *protocolTest) { // with so much to do
+	{check.LeadersWork, false, func(d *protocolTest) { // the leader is really overloaded
 		held := raft.Index(0)
 		d.refuseCommands(20*time.Second, func() {
 			held++
@@ -591,7 +591,7 @@ var protocolCases = []struct {
 		d.AdminAnswered(16)
 		d.AdminRequested(1, 1, 17)
 		d.NodeUp(1, true)
-		d.AdminRequested(1, 2, 18) // which never said anything
+		d.AdminRequested(1, 2, 18) // node 2 has never sent a message
 		d.CheckAllAnswered()
 	}},
 	{check.ChangesNeedLiving, true, func(d *protocolTest) {
@@ -599,7 +599,7 @@ var protocolCases = []struct {
 		d.now += 3 * time.Second
 		d.removal()
 	}},
-	{check.ChangesNeedLiving, false, func(d *protocolTest) { // it may have answered just before it went
+	{check.ChangesNeedLiving, false, func(d *protocolTest) { // the node may have answered just before it went down
 		d.NodeDown(2)
 		d.now += 2 * time.Second
 		d.removal()
@@ -609,7 +609,7 @@ var protocolCases = []struct {
 		d.LeadershipHandedOver(1, 0)
 		d.heartbeats(true)
 	}},
-	{check.LeaversHandOver, false, func(d *protocolTest) { // another process leads again
+	{check.LeaversHandOver, false, func(d *protocolTest) { // a new process may lead again
 		d.heartbeats(true)
 		d.LeadershipHandedOver(1, 0)
 		d.NodeDown(1)
@@ -618,7 +618,7 @@ var protocolCases = []struct {
 		d.save(1, vote(5, 1), opening(1))
 		d.heartbeats(true)
 	}},
-	{check.LeaversHandOver, false, func(d *protocolTest) { // it was elected while it left
+	{check.LeaversHandOver, false, func(d *protocolTest) { // it was elected during its handover
 		d.say(lead)
 		d.LeadershipHandedOver(1, 0)
 		d.heartbeats(true)
@@ -631,17 +631,17 @@ var protocolCases = []struct {
 	{check.LeaversHandOver, false, func(d *protocolTest) {
 		d.NodeDown(2)
 		d.NodeDown(3)
-		d.NodeUp(3, true) // and may not know everything yet
+		d.NodeUp(3, true) // node 3 may not have caught up yet
 		d.say(lead)
 		d.LeadershipHandedOver(1, 1)
 	}},
-	{check.LeaversHandOver, false, func(d *protocolTest) { // the other one that is up leaves as well
+	{check.LeaversHandOver, false, func(d *protocolTest) { // the only other running node is leaving too
 		d.NodeDown(2)
 		d.Leaving(3)
 		d.say(lead)
 		d.LeadershipHandedOver(1, 1)
 	}},
-	{check.LeaversHandOver, false, func(d *protocolTest) { // it is alone in a group, and silent there
+	{check.LeaversHandOver, false, func(d *protocolTest) { // it is the only member of a group, and sends nothing there
 		d.disks.AddGroup(2, []check.Node{1})
 		d.say(lead)
 		d.LeadershipHandedOver(1, 1)
@@ -649,20 +649,20 @@ var protocolCases = []struct {
 	{check.LeaversHandOver, false, func(d *protocolTest) { // its successor goes down
 		d.leave(2, func() { d.NodeDown(2) })
 	}},
-	{check.LeaversHandOver, true, func(d *protocolTest) { // another one does
+	{check.LeaversHandOver, true, func(d *protocolTest) { // a node other than the successor goes down
 		d.leave(3, func() { d.NodeDown(2) })
 	}},
-	{check.LeaversHandOver, true, func(d *protocolTest) { // it was down before
+	{check.LeaversHandOver, true, func(d *protocolTest) { // the successor was already down
 		d.NodeDown(2)
 		d.leave(2, func() {})
 	}},
-	{check.LeaversHandOver, true, func(d *protocolTest) { // it gives up at once
+	{check.LeaversHandOver, true, func(d *protocolTest) { // the leader gives up the handover at once
 		d.say(lead)
 		d.Leaving(1)
 		d.say(lead)
 		d.LeadershipHandedOver(1, 1)
 	}},
-	{check.LeaversHandOver, false, func(d *protocolTest) { // it is elected just before its time is over
+	{check.LeaversHandOver, false, func(d *protocolTest) { // it is elected just before its handover times out
 		d.Leaving(1)
 		d.now += 2 * time.Second
 		d.say(lead)
@@ -679,8 +679,7 @@ var protocolCases = []struct {
 	{check.StuckYield, false, func(d *protocolTest) { d.stick(func() { d.NodeSlow(1) }) }},
 }
 
-// stick lets the disk of the leader end nothing for some seconds, in the midst of which
-// something happens.
+// stick makes the leader's disk hang for some seconds, and calls then halfway through.
 func (d *protocolTest) stick(then func()) {
 	d.DiskStuck(1)
 	d.SaveRequested(1, 1)
@@ -692,7 +691,7 @@ func (d *protocolTest) stick(then func()) {
 	}
 }
 
-// leave lets 1 ask another node to lead, upon which something happens, and keep its group.
+// leave makes node 1 ask a successor to take over, calls then, and makes node 1 report that it kept its group.
 func (d *protocolTest) leave(successor check.Node, then func()) {
 	d.say(lead)
 	d.now += time.Millisecond
@@ -717,8 +716,7 @@ func TestProtocolChecks(t *testing.T) {
 	}
 }
 
-// When a message reaches a node that computes slowly, or is paused, says nothing about when
-// it was handled.
+// If a node is slow or paused, the arrival time of a message says nothing about when the node handled it.
 func TestExemptNodes(t *testing.T) {
 	hasty := func(d *protocolTest) {
 		d.get(heartbeat)
@@ -728,7 +726,7 @@ func TestExemptNodes(t *testing.T) {
 		d.say(ownPreVote)
 		d.wait(5 * time.Second)
 	}
-	for name, excuse := range map[string]func(d *protocolTest){ // any order: each stands alone
+	for name, excuse := range map[string]func(d *protocolTest){ // any order: the iterations are independent
 		"tardy":  func(d *protocolTest) { d.NodeSlow(2) },
 		"absent": func(d *protocolTest) { d.NodeDown(2) },
 	} {

@@ -17,16 +17,16 @@ type Rounds struct {
 	Moved func(ring.Layout)
 
 	newStore      func(partition int) Store
-	first, layout ring.Layout // the layout at the start, and the newest
+	first, layout ring.Layout // the initial layout and the newest layout
 	contract      *Contract
 	participants  []*participant // by partition
-	term, epoch   uint64         // of the last OpenEpoch that was accepted
-	decisions     []raft.Stamp   // of all Decides that have run, ascending
+	term, epoch   uint64         // from the last OpenEpoch that was accepted
+	decisions     []raft.Stamp   // the stamps of all Decides that have run, in ascending order
 	longestWait   int
 	mostAttempts  uint64
 }
 
-// A participant is what the log of a partition says about its locks.
+// A participant is the state of a partition's locks, according to its log.
 type participant struct {
 	group Group
 	replay
@@ -34,27 +34,28 @@ type participant struct {
 	fence    kv.StepID
 	locks    map[string]bool
 	locksAll bool
-	pending  *pendingStep // or nil
-	settled  []location   // the keys of the last step that ran for real
+	pending  *pendingStep // may be nil
+	settled  []location   // the keys of the last step that took effect
 
-	rounds  int               // that have locked something
-	waiting map[commandID]int // the first of those rounds whose lock a command has met
+	rounds  int               // the number of rounds that have locked something
+	waiting map[commandID]int // for each blocked command, the first round whose lock it met
 }
 
-// A pendingStep has run dry, and no later step has followed it yet.
+// A pendingStep is a step that has had its dry run, and that no later step has followed yet.
 type pendingStep struct {
 	id        kv.StepID
 	stamp     raft.Stamp
-	decidedAt raft.Stamp // or zero
+	decidedAt raft.Stamp // zero until the step is committed
 	keys      []location
 	// before has the contents of the keys when they were locked, and after the contents that the step gives them.
 	before, after contents
 	writesAll     bool    // it changes keys that it does not name
-	move          keyMove // or zero
+	move          keyMove // zero unless the step moves keys
 	foreignKey    string  // a key of another partition that it uses, if there is any
 }
 
-// NewRounds returns checks that learn from c which commands have run. They replay logs on stores from newStore.
+// NewRounds returns a Rounds that learns from c which commands have run. It replays the logs on stores that newStore
+// creates.
 func NewRounds(c *Contract, partitions int, newStore func(partition int) Store) *Rounds {
 	first := ring.Layout{Count: partitions}
 	r := &Rounds{contract: c, newStore: newStore, first: first, layout: first}
@@ -62,7 +63,7 @@ func NewRounds(c *Contract, partitions int, newStore func(partition int) Store) 
 	return r
 }
 
-// AddGroups is told the number of the partitions' groups when it has grown.
+// AddGroups records that the number of partition groups has grown to all.
 func (r *Rounds) AddGroups(all int) {
 	for i := len(r.participants); i < all; i++ {
 		r.participants = append(r.participants, &participant{
@@ -75,13 +76,13 @@ func (r *Rounds) AddGroups(all int) {
 // Locked reports whether the log of a partition has left a key locked.
 func (r *Rounds) Locked(partition int) bool { return r.participants[partition].isLocked() }
 
-// Decided reports whether a partition holds a step that is committed and has not run for real yet.
+// Decided reports whether a partition holds a step that is committed and has not taken effect yet.
 func (r *Rounds) Decided(partition int) bool {
 	s := r.participants[partition].pending
 	return s != nil && s.decidedAt != 0
 }
 
-// TakeLongestWait returns for how many rounds a command has waited at most, since the last call.
+// TakeLongestWait returns the largest number of rounds for which a command has waited since the last call.
 func (r *Rounds) TakeLongestWait() (rounds int) {
 	rounds, r.longestWait = r.longestWait, 0
 	return rounds
@@ -97,7 +98,8 @@ func (p *participant) isLocked() bool { return p.locksAll || len(p.locks) > 0 ||
 
 func (p *participant) partition() int { return int(p.group) - 1 }
 
-// EntryCommitted is told each entry of a partition when it is first applied, after the [Contract].
+// EntryCommitted records an entry of a partition when it is first applied. Call it after the [Contract] has seen the
+// entry.
 func (r *Rounds) EntryCommitted(g Group, e raft.Entry, reply []byte) {
 	if e.Kind != raft.Command {
 		return
@@ -128,7 +130,7 @@ func (r *Rounds) EntryCommitted(g Group, e raft.Entry, reply []byte) {
 	}
 }
 
-// CoordinatorAnswered is told when a coordinator sends an encoded reply with a stamp.
+// CoordinatorAnswered is called when a coordinator sends an encoded reply with a stamp.
 func (r *Rounds) CoordinatorAnswered(n Node, body []byte, stamp raft.Stamp) {
 	if _, decided := slices.BinarySearch(r.decisions, stamp); decided {
 		return
@@ -216,7 +218,7 @@ func (r *Rounds) decided(first *participant, e raft.Entry, d kv.Decision) {
 	r.judgeOwners(first, e, committed)
 }
 
-// stepped judges a step or a release. It settles the step before it, if the store accepts it.
+// stepped checks a step or a release. If the store accepts it, it also settles the previous step.
 func (r *Rounds) stepped(p *participant, e raft.Entry, ops []kv.Op, results []kv.Result) {
 	h, _ := ops[0].StepHeader()
 	code := results[0].Code
@@ -275,8 +277,8 @@ func (r *Rounds) stepped(p *participant, e raft.Entry, ops []kv.Op, results []kv
 	}
 }
 
-// settle judges the end of the pending step, before the entry that ends it is applied. It changes the present contents
-// into the contents that the entry must leave, and returns the complaint in case it does not.
+// settle checks the end of the pending step, before the entry that ends it is applied. It updates c from the current
+// contents to the contents that the entry must produce, and returns the text to report if the entry does not.
 func (r *Rounds) settle(p *participant, e raft.Entry, h kv.StepHeader, c contents) (complaint string) {
 	const uncommitted = "changes a key without a committed step"
 	s := p.pending

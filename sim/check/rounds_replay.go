@@ -25,8 +25,8 @@ type listingStore interface {
 	Items() iter.Seq[*kv.Item]
 }
 
-// A replay is a private replica of a partition, which the checks can examine without disturbing the run. It applies
-// the log only when a step is judged, so it costs little in a run without rounds.
+// A replay is a private replica of a partition, which the checks can examine without disturbing the run. It applies the
+// log only when a step is checked, so it costs little in a run without rounds.
 type replay struct {
 	store  Store
 	behind []raft.Entry
@@ -106,8 +106,8 @@ func targetDatabase(op kv.Op) uint8 {
 	return op.DB
 }
 
-// contents are the values of some keys with their expiry, as [kv.Export] returns them. An absent key has an empty
-// content. A key whose content is not known, for example because it is too long, has no element.
+// contents holds the values of some keys with their expiry, as [kv.Export] returns them. An absent key maps to the
+// empty string. A key whose content is unknown, for example because it is too long, is not in the map.
 type contents map[location]string
 
 // contentsOf returns what some keys hold now. A locked key is returned even if its time has passed.
@@ -142,8 +142,8 @@ func (r *replay) effectOf(h kv.StepHeader, step []kv.Op, dry []kv.Result, keys [
 	return c
 }
 
-// differFrom returns the first of some keys that is known to have another content in other. Unless now is zero, what
-// has expired by that time may be gone.
+// differFrom returns the first of the keys that is known to have a different content in other. Unless now is zero, data
+// that has expired by then may be missing.
 func (c contents) differFrom(other contents, keys []location, now int64) (key location, differs bool) {
 	for _, key := range keys {
 		a, knowsA := c[key]
@@ -168,7 +168,7 @@ func hasExpiringFields(content string) bool {
 	return content != "" && collection.Type(content[n]) == collection.ExpiringHashType
 }
 
-// answersReadOf reports whether any way to read a key gets past its lock.
+// answersReadOf reports whether any kind of read of a key bypasses its lock.
 func (r *replay) answersReadOf(l location) bool {
 	for _, kind := range []kv.Kind{kv.Exists, kv.Require} {
 		op := kv.Op{Kind: kind, DB: l.db, Key: []byte(l.key)}

@@ -8,8 +8,8 @@ import (
 	"github.com/understudy-kv/understudy/kv"
 )
 
-// While keys move, a hash tag may lie in two partitions, which a scan reads at different moments. Such a scan is judged
-// as one read of each key that it has passed.
+// While keys move, a hash tag may lie in two partitions, which a scan reads at different moments. Such a scan is
+// checked as one read of each key that it has passed.
 
 // A scanPart is the scan of a single key, with its result.
 type scanPart struct {

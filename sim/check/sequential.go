@@ -10,29 +10,29 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// Sequential checks that all writes and all reads in sessions have one order over all partitions, in which
-// each session keeps the order of its calls.
+// Sequential checks that all writes and all reads in sessions have one order over all partitions, in which each session
+// keeps the order of its calls.
 //
-// In general that search is NP-hard, because the order of the writes is unknown. Here the logs give it: the
-// position of a write is its stamp. A read can stand at any position where its keys give its answer, and
-// the earliest one that its session allows is always the best choice. So each session is checked alone, without
-// backtracking. The check uses only applied entries and answers, never a token or a closed stamp.
+// In general that search is NP-hard, because the order of the writes is unknown. Here the logs give it: the position of
+// a write is its stamp. A read can stand at any position where its keys give its answer, and the earliest one that its
+// session allows is always the best choice. So each session is checked separately, without backtracking. The check uses
+// only applied entries and answers, never a token or a closed stamp.
 type Sequential struct {
-	// Epoch is the true time of day at the start.
+	// Epoch is the true wall-clock time at the start of the run.
 	Epoch raft.Stamp
-	// ClockError, unless zero, is how far the wall clock of a server may be from the true time. Without it
-	// [ExpiryOnTime] is not demanded.
+	// ClockError, unless zero, is how far the wall clock of a server may be from the true time. If it is zero,
+	// [ExpiryOnTime] is not checked.
 	ClockError time.Duration
-	// Partitions is the first number of partitions. It is needed only if calls span them.
+	// Partitions is the initial number of partitions. It is needed only if calls span them.
 	Partitions int
 	// KeysMove says that the partition count may change.
 	KeysMove bool
 
 	layout        ring.Layout          // zero until keys have moved
-	written       map[Client]keyStamps // like acknowledged, if keys move
+	written       map[Client]keyStamps // like acknowledged, but by key; used if keys move
 	keys          keyHistories
 	aheadOfRounds []*SessionCall // reads at positions beyond the newest Decide
-	// diverged is set once a write had another result than in the model. Reads cannot be checked after that.
+	// diverged is set once a write's result has differed from the model's. Reads cannot be checked after that.
 	diverged     bool
 	now          func() time.Duration
 	report       func(Violation)
@@ -41,7 +41,7 @@ type Sequential struct {
 	acknowledged map[Client]map[Group]raft.Stamp // the newest write that each client process has answered
 	deferred     []Violation                     // see Finish
 	backups      []*Backup
-	latestClock  time.Duration // the highest that any log has had
+	latestClock  time.Duration // the highest clock value of any log
 }
 
 // A partitionHistory is the timeline of a partition, with the reads that its next entry could still contradict.
@@ -50,7 +50,8 @@ type partitionHistory struct {
 	ahead []*SessionCall // reads at positions beyond the newest entry
 }
 
-// NewSequential returns a check that knows nothing yet. Now is simulated time; report receives every violation.
+// NewSequential returns an empty Sequential. The function now returns the simulated time, and report receives every
+// violation.
 func NewSequential(now func() time.Duration, report func(Violation)) *Sequential {
 	return &Sequential{
 		now: now, report: report, keys: keyHistories{}, partitions: map[Group]*partitionHistory{}, domains: map[string][]string{},
@@ -65,8 +66,8 @@ func (q *Sequential) partition(g Group) *partitionHistory {
 	return q.partitions[g]
 }
 
-// Track is told the operations that any client is about to send, in a session or not. Writes to other
-// domains are ignored, because the model need not know their commands.
+// Track records the operations that any client is about to send, in a session or not. Writes to other domains are
+// ignored, because the model need not know their commands.
 func (q *Sequential) Track(ops []kv.Op) {
 	for _, key := range sortedKeys(ops) {
 		domain := Domain([]byte(key))
@@ -76,8 +77,8 @@ func (q *Sequential) Track(ops []kv.Op) {
 	}
 }
 
-// EntryApplied is told each valid command of a partition once, in the order of the log, with its operations.
-// Results are nil if they did not run with this entry, as when a command is repeated.
+// EntryApplied records each valid command of a partition once, in log order, with its operations. The results are nil
+// if the operations did not run in this entry, for example because the command is a duplicate.
 func (q *Sequential) EntryApplied(g Group, e raft.Entry, ops []kv.Op, results []kv.Result) {
 	p := q.partition(g)
 	if q.diverged {
@@ -125,7 +126,7 @@ func stillAhead(reads []*SessionCall, e raft.Entry) []*SessionCall {
 	return slices.DeleteFunc(reads, func(c *SessionCall) bool { return c.position < e.Stamp || !c.survives(e) })
 }
 
-// Acknowledged is told when a client answered a write that ran with that stamp, in a session or not.
+// Acknowledged is called when a client answered a write that ran with that stamp, in a session or not.
 func (q *Sequential) Acknowledged(client Client, g Group, stamp raft.Stamp) {
 	if q.acknowledged[client] == nil {
 		q.acknowledged[client] = map[Group]raft.Stamp{}
@@ -133,14 +134,14 @@ func (q *Sequential) Acknowledged(client Client, g Group, stamp raft.Stamp) {
 	q.acknowledged[client][g] = max(q.acknowledged[client][g], stamp)
 }
 
-// ClientRestarted is told when the process of a client starts.
+// ClientRestarted is called when the process of a client starts.
 func (q *Sequential) ClientRestarted(client Client) {
 	delete(q.acknowledged, client)
 	delete(q.written, client)
 }
 
-// Finish reports the writes whose results differed from the model, and then the backups that differ from it. They wait
-// until the end of a run because other checks name the cause better.
+// Finish reports the writes whose results differed from the model, and then the backups that differ from it. These
+// reports wait until the end of a run because other checks name the cause better.
 func (q *Sequential) Finish() {
 	for _, v := range q.deferred {
 		q.report(v)
@@ -158,17 +159,17 @@ type Session struct {
 	check      *Sequential
 	name       string
 	options    SessionOptions
-	position   raft.Stamp           // the highest of its answered calls
+	position   raft.Stamp           // the highest position of its answered calls
 	reachedBy  *SessionCall         // the call at that position, or nil
 	synced     map[Group]raft.Stamp // what was committed when the last successful Sync began
-	syncedKeys keyStamps            // the same, if keys move
+	syncedKeys keyStamps            // like synced, but by key; used if keys move
 }
 
-// SessionOptions say what the reads of a session must see beside the session's own calls.
+// SessionOptions specify what the reads of a session must see in addition to the session's own calls.
 type SessionOptions struct {
-	After        *Session      // unless nil, the session whose token it begins with
-	MaxStaleness time.Duration // unless zero, everything that was committed longer ago
-	Pool         Client        // unless zero, the writes that this client has acknowledged
+	After        *Session      // unless nil, the session whose token this session starts from
+	MaxStaleness time.Duration // unless zero, reads must see everything that was committed longer ago
+	Pool         Client        // unless zero, reads must see the writes that this client has acknowledged
 }
 
 // NewSession returns a session. Violations refer to it by its name.
@@ -180,34 +181,35 @@ func (q *Sequential) NewSession(name string, o SessionOptions) *Session {
 	return s
 }
 
-// A demand is a stamp of one partition that a read must not miss, with the check that says so.
+// A demand is a stamp in one partition that a read must see, with the check that requires it.
 type demand struct {
 	stamp         raft.Stamp
 	check, reason string
 }
 
-// A SessionCall is a call of a session. If it fails, or its outcome stays unknown, nothing more is told.
+// A SessionCall is a call in a session. If it fails, or its outcome stays unknown, none of its result methods is
+// called.
 type SessionCall struct {
 	session   *Session
-	groups    []Group // that it uses
+	groups    []Group // the groups that the call uses
 	ops       []kv.Op
 	asked     time.Duration
 	floor     raft.Stamp   // the lowest position that it may have
 	after     *SessionCall // the call at that position, or nil
 	demands   []demand
-	committed []raft.Stamp // the newest entry of each group when it began
-	changed   keyStamps    // the last change of each of its keys by then, if keys move
+	committed []raft.Stamp // the newest entry of each group when the call began
+	changed   keyStamps    // the last change of each of its keys at that time; used if keys move
 	follows   []*SessionCall
 
-	// Set by the answer.
+	// These fields are set when the call is answered.
 	results  []kv.Result
 	keys     []string
 	position raft.Stamp
 	logged   bool // it may have shared a log entry with other calls
 }
 
-// Begin is told when a call on a partition is made in the session. The call may also use other partitions. It is then
-// asked for no more freshness than holds for all of them.
+// Begin is called when a call on a partition is made in the session. The call may also use other partitions. It then
+// needs to be only as fresh as the weakest demand among those partitions.
 func (s *Session) Begin(g Group, ops []kv.Op) *SessionCall {
 	s.check.Track(ops)
 	q := s.check
@@ -238,18 +240,18 @@ func (s *Session) demandsIn(g Group) []demand {
 // Follow notes that c comes after an earlier call of its pipeline, although they overlap.
 func (c *SessionCall) Follow(earlier *SessionCall) { c.follows = append(c.follows, earlier) }
 
-// Synced is told when the call was a Sync, and has succeeded.
+// Synced is called when the call was a Sync, and has succeeded.
 func (c *SessionCall) Synced() {
 	s := c.session
 	for i, stamp := range c.committed {
 		s.synced[c.groups[i]] = max(s.synced[c.groups[i]], stamp)
 	}
-	for name, stamp := range c.changed { // any order: each key by itself
+	for name, stamp := range c.changed { // any order: the iterations are independent
 		s.syncedKeys[name] = max(s.syncedKeys[name], stamp)
 	}
 }
 
-// Wrote is told when a write was answered that ran in the entry with that stamp.
+// Wrote is called when a write was answered that ran in the entry with that stamp.
 func (c *SessionCall) Wrote(stamp raft.Stamp, results []kv.Result) {
 	c.results, c.logged = results, true
 	early := stamp <= c.floor
@@ -264,9 +266,9 @@ func (c *SessionCall) Wrote(stamp raft.Stamp, results []kv.Result) {
 	}
 }
 
-// Read is told when a read was answered. A pipelined read may travel in one command with writes, and see a state
-// between them. Entries are the sorted stamps of the entries in which it has these results; zero means none. There
-// are several if another call of the pipeline makes the same read.
+// Read is called when a read was answered. A pipelined read may travel in one command with writes, and see a state
+// between them. The argument entries lists the sorted stamps of the entries in which the read has these results, where
+// zero means none. There are several if another call of the pipeline makes the same read.
 func (c *SessionCall) Read(results []kv.Result, entries ...raft.Stamp) {
 	if !c.session.check.KeysMove || !c.readInParts(results) {
 		c.read(results, entries)
@@ -323,8 +325,9 @@ func (c *SessionCall) read(results []kv.Result, entries []raft.Stamp) {
 	}
 }
 
-// search returns the earliest position of a read from which its answer stays right until a stamp of at least
-// fresh, or noChange. The read need not stand that late: freshness holds for one partition only.
+// search returns the earliest position at which a read's result is correct and stays correct until at least the stamp
+// fresh, or noChange if there is none. The position itself may be earlier than fresh, because freshness applies to only
+// one partition.
 func (c *SessionCall) search(fresh raft.Stamp, explained func(cells) bool) raft.Stamp {
 	since := noChange
 	for at := c.floor; at != noChange; {
@@ -342,12 +345,13 @@ func (c *SessionCall) search(fresh raft.Stamp, explained func(cells) bool) raft.
 	return noChange
 }
 
-// explainedBy reports whether a read has its answer in a state, whatever the time is.
+// explainedBy reports whether a read would return its result in a state, regardless of the time.
 func (c *SessionCall) explainedBy(state cells) bool {
 	return c.explainedDuring(state, span{-never, never})
 }
 
-// explainedOnTime also demands that the answer shows no key that had expired by every clock when the read began.
+// explainedOnTime is like explainedBy, but also requires that the result shows no key that had expired by every clock
+// when the read began.
 func (c *SessionCall) explainedOnTime(state cells) bool {
 	q := c.session.check
 	if q.ClockError == 0 {
@@ -366,7 +370,7 @@ func (c *SessionCall) explainedOnTime(state cells) bool {
 }
 
 func (c *SessionCall) explainedDuring(state cells, during span) bool {
-	// Whether an absent key came and went since it was watched is left to [History].
+	// [History] checks whether an absent key was created and deleted after it was watched.
 	for i := range state {
 		if !state[i].present() {
 			state[i].absentAt = 1
@@ -402,7 +406,7 @@ func (c *SessionCall) refuse() {
 	c.violate(ExpiryOnTime, "read a key after it had expired by every clock, or got a wrong TTL", "%v", c)
 }
 
-// survives demands that a read still has its answer after an entry that is ordered before it.
+// survives checks that a read's result is still correct after an entry that is ordered before the read.
 func (c *SessionCall) survives(e raft.Entry) bool {
 	state, _ := c.session.check.keys.stateAt(c.keys, c.position)
 	if c.explainedBy(state) {

@@ -11,8 +11,8 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// A key has one history, whichever partitions hold it. When it moves, only the log that expires it changes. What a
-// session knows about a partition says nothing about the keys that arrive or leave, so freshness is demanded by key.
+// A key has one history, whichever partitions hold it. A move only changes which log's clock expires the key. A
+// session's position in a partition says nothing about the keys that arrive or leave, so freshness is checked per key.
 
 // placement returns the layout of the last move that was committed, or the first layout.
 func (q *Sequential) placement() ring.Layout {
@@ -64,7 +64,7 @@ func (h keyHistories) changeBefore(name string, at time.Duration) raft.Stamp {
 // keyStamps has a stamp for each key.
 type keyStamps map[string]raft.Stamp
 
-// WriteAcknowledged is told when a client answered a write that ran with that stamp, in a session or not.
+// WriteAcknowledged is called when a client answered a write that ran with that stamp, in a session or not.
 func (q *Sequential) WriteAcknowledged(client Client, ops []kv.Op, stamp raft.Stamp) {
 	if q.written[client] == nil {
 		q.written[client] = keyStamps{}
@@ -86,8 +86,8 @@ func (q *Sequential) cellsReadBy(ops []kv.Op) (names []string) {
 	return names
 }
 
-// demandByKey records what a read that begins now must not miss of its keys. It has one position, so that is the
-// highest demand of any key.
+// demandByKey records the changes of its keys that a read beginning now must see. A read has a single position, so the
+// highest demand of any key applies.
 func (c *SessionCall) demandByKey() {
 	s, q := c.session, c.session.check
 	var synced, written, recent raft.Stamp

@@ -22,10 +22,10 @@ type smallCall struct {
 	key     byte
 	write   bool
 	value   string
-	stamp   raft.Stamp // of a write
+	stamp   raft.Stamp // set only for a write
 }
 
-// A smallHistory lists the calls of one session after the other.
+// A smallHistory lists the calls of each session, one session after the other.
 type smallHistory []smallCall
 
 func (c smallCall) String() string {
@@ -63,8 +63,8 @@ func TestSequentialAgreesWithExhaustiveSearch(t *testing.T) {
 	}
 }
 
-// eachHistory visits all histories of so many calls that begin with h. The nth call writes the value n, and a read
-// may return any such value.
+// eachHistory visits all histories with the given number of calls that begin with h. The nth call writes the value n,
+// and a read may return any such value.
 func eachHistory(h smallHistory, calls int, visit func(smallHistory)) {
 	if len(h) == calls {
 		unwritten := func(c smallCall) bool {
@@ -75,7 +75,7 @@ func eachHistory(h smallHistory, calls int, visit func(smallHistory)) {
 		}
 		return
 	}
-	sessions, keys := []int{0}, []byte("x") // by symmetry
+	sessions, keys := []int{0}, []byte("x") // all choices for the first call are symmetric
 	if len(h) > 0 {
 		last := h[len(h)-1].session
 		sessions, keys = []int{last, last + 1}, []byte("xy")
@@ -113,7 +113,8 @@ func (h smallHistory) interleaves(state map[byte]string) bool {
 	return len(h) == 0
 }
 
-// eachStamping gives the writes from the ith call on all stamps. Only writes of different partitions may share one.
+// eachStamping visits every assignment of stamps to the writes, starting at call i. Only writes in different partitions
+// may share a stamp.
 func (h smallHistory) eachStamping(i int, visit func()) {
 	switch {
 	case i == len(h):
@@ -138,7 +139,8 @@ func (h smallHistory) log() smallHistory {
 	return writes
 }
 
-// passes tells the check the history. All entries are applied first, or lazily: when an answer needs them.
+// passes feeds the history to the check, and reports whether it is accepted. The entries are either all applied first
+// or, if lazily is set, only when a result needs them.
 func (h smallHistory) passes(lazily bool) bool {
 	passes := true
 	q := check.NewSequential(func() time.Duration { return 0 }, func(check.Violation) { passes = false })

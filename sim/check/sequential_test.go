@@ -11,7 +11,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
-// A sequentialTest has a real store for each of the keys x and y. One stamp passes with each nanosecond.
+// A sequentialTest has a real store for each of the keys x and y. A stamp is one nanosecond.
 type sequentialTest struct {
 	*check.Sequential
 	now    time.Duration
@@ -62,7 +62,7 @@ func (s *sequentialTest) write(in *check.Session, stamp time.Duration, command s
 	begin(in, command).Wrote(raft.Stamp(stamp), s.commit(stamp, command))
 }
 
-// told returns a reply that consists of words.
+// told returns a reply that consists of the given words.
 func told(words string) []kv.Result {
 	return []kv.Result{{Code: kv.OK, Value: []byte(strings.ReplaceAll(words, " ", "\r\n"))}}
 }
@@ -160,7 +160,7 @@ func TestSequentialChecksCanFail(t *testing.T) {
 			s.now = earlier(wrong, time.Second+6*time.Millisecond)
 			s.commit(1002, "SADD x0 b")
 			readSet(in, "x", "")
-			s.commit(1003, "SADD x a") // its result shows whether the store agrees
+			s.commit(1003, "SADD x a") // this write's result shows whether the store agrees
 		}},
 		{"a replica shows no expired key", check.ExpiryOnTime, func(s *sequentialTest, wrong bool) {
 			s.ClockError = time.Second

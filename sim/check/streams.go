@@ -7,12 +7,12 @@ import (
 )
 
 // The model knows streams with at most one group, and entries with one field named f. Their IDs are 1-0, 1-1 and so on,
-// so an entry is an element with its value and its sequence number. A stream that gets its IDs from the clock is only
-// appended to, and the model keeps nothing of it but the last ID that a client was told.
+// so an entry is an element with its value and its sequence number. A stream whose IDs come from the clock is only
+// appended to, and the model keeps only the last ID that a client received.
 
 const streamKey keyType = "stream"
 
-// A streamState is what a stream has beside its entries.
+// A streamState holds the state of a stream apart from its entries.
 type streamState struct {
 	next     int       // the sequence number of the next entry
 	clockID  [2]uint64 // the last known ID from the clock
@@ -108,8 +108,8 @@ func (e *evaluation) removeNamed(all *[]element) words {
 func (e *evaluation) deleteEntries(c *cell) words { return e.removeNamed(&c.elements) }
 func (e *evaluation) acknowledge(c *cell) words   { return e.removeNamed(&c.pending) }
 
-// readEntries is XREAD for one key. After $ it agrees with any number of the last entries, because the ID was resolved
-// at an earlier moment. The client checks that it has missed none.
+// readEntries is XREAD for one key. With the ID $, it accepts any number of the last entries, because the ID was
+// resolved at an earlier moment. The client checks that it has missed none.
 func (e *evaluation) readEntries(c *cell) words {
 	entries := c.elements[max(len(c.elements)-len(e.told)/3, 0):]
 	if sequence, explicit := strings.CutPrefix(e.args[len(e.args)-1], "1-"); explicit {

@@ -16,8 +16,8 @@ type timeline struct {
 	keys     keyHistories // shared by all partitions
 	now      func() time.Duration
 	keysMove bool     // see [Sequential.KeysMove]
-	names    []string // of this partition's keys among them
-	expiring []string // the keys that have a TTL now, or fields with one
+	names    []string // the keys that belong to this partition
+	expiring []string // the keys that currently have a TTL, or a field with a TTL
 	entries  []appliedEntry
 	round    roundState
 
@@ -32,10 +32,10 @@ type keyHistories map[string][]keyState
 type keyState struct {
 	stamp     raft.Stamp
 	cell      cell
-	committed time.Duration // in simulated time
+	committed time.Duration // the simulated time at which the change was committed
 }
 
-// An appliedEntry says when the entry with a stamp was first applied.
+// An appliedEntry records an entry's stamp, and when the entry was first applied.
 type appliedEntry struct {
 	stamp raft.Stamp
 	at    time.Duration
@@ -109,14 +109,15 @@ func (h keyHistories) replay(stamp raft.Stamp, c *call, changed func(key string,
 	return true
 }
 
-// How many expired keys a store removes with an entry, beside one for each operation, and with an empty entry.
+// The number of expired keys that a store removes with each entry, in addition to one per operation, and the number
+// that it removes with an empty entry.
 const removedPerEntry, removedPerEmptyEntry = 64, 4096
 
-// keysPerField is as how many keys an expired hash field counts.
+// keysPerField is the number of keys that an expired hash field counts as, toward those limits.
 const keysPerField = 4
 
-// advanceClock expires keys by the time of an entry with so many operations. The time of the log goes back only
-// when the store has removed all expired keys.
+// advanceClock expires keys by the time of an entry that has the given number of operations. The log's clock moves back
+// only after the store has removed all expired keys.
 func (t *timeline) advanceClock(e raft.Entry, operations int) {
 	now := timeOfEntry(e)
 	t.clock = max(t.clock, now)
@@ -131,7 +132,8 @@ func (t *timeline) advanceClock(e raft.Entry, operations int) {
 	t.lingering = max(t.lingering-removed, 0)
 }
 
-// expire removes what has expired by a time of day, of the keys that are chosen. It reports whether a lock has kept any.
+// expire removes the data of the chosen keys that has expired by the wall-clock time now. It reports whether a lock
+// prevented any removal.
 func (t *timeline) expire(stamp raft.Stamp, now time.Duration, chosen func(key string) bool) (heldUp bool) {
 	for _, key := range slices.Clone(t.expiring) {
 		old := t.keys[key][len(t.keys[key])-1].cell

@@ -17,12 +17,12 @@ import (
 
 // roundState is what a timeline knows about the round that its partition takes part in.
 type roundState struct {
-	step        kv.StepHeader // the newest that the store has accepted
+	step        kv.StepHeader // the newest step that the store has accepted
 	locked      map[string]bool
 	lockedAll   bool
 	lockedRange *kv.KeyRange
-	move        keyMove  // of that step, or zero
-	written     []string // cells that the round has changed; the entry that changes them for real gives them their version
+	move        keyMove  // the move that this step makes, or zero
+	written     []string // cells that the round has changed; they get their version when the step takes effect
 }
 
 // isLocked reports whether the key of a cell is locked, in which case it does not expire.
@@ -31,7 +31,7 @@ func (r *roundState) isLocked(name string) bool {
 	return r.lockedAll || r.locked[key] || (r.lockedRange != nil && r.lockedRange.Holds([]byte(key)))
 }
 
-// stepApplied follows a step that the store has accepted. If it has acted only as a release, ops is empty.
+// stepApplied records a step that the store has accepted. If it has acted only as a release, ops is empty.
 func (t *timeline) stepApplied(stamp raft.Stamp, h kv.StepHeader, ops []kv.Op) {
 	r := &t.round
 	for _, name := range r.written {
@@ -68,7 +68,8 @@ type DecidedCall struct {
 	Results []kv.Result
 }
 
-// RoundDecided is told a Decide that has committed its round, after [Sequential.EntryApplied], with the calls in their order.
+// RoundDecided records a Decide that has committed its round, with the round's calls in order. Call it after
+// [Sequential.EntryApplied].
 func (q *Sequential) RoundDecided(e raft.Entry, d kv.Decision, calls []DecidedCall) {
 	if len(d.Steps) == 0 || q.diverged {
 		return
@@ -89,7 +90,8 @@ func (q *Sequential) RoundDecided(e raft.Entry, d kv.Decision, calls []DecidedCa
 	q.aheadOfRounds = stillAhead(q.aheadOfRounds, e)
 }
 
-// writeInRound replays an operation of a round that has run at a time of day. It reports whether the model gives the same result.
+// writeInRound replays an operation of a round that has run at the given wall-clock time. It reports whether the model
+// gives the same result.
 func (q *Sequential) writeInRound(stamp raft.Stamp, at time.Duration, op kv.Op, result kv.Result) bool {
 	var all []string
 	if op.Keyless() {

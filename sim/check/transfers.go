@@ -7,22 +7,21 @@ import (
 	"time"
 )
 
-// Transfers holds the checks of snapshots that one node sends to another, and of files that are
-// read.
+// Transfers checks how nodes send snapshots to each other, and that files are not removed while they are being read.
 type Transfers struct {
 	now          func() time.Duration
 	report       func(Violation)
-	fetchTimeout time.Duration // how long a fetch goes on while nothing comes
-	idleTimeout  time.Duration // how long the sender keeps a file for a node that asks for nothing
-	rate         int           // bytes per second that a node may send to all others together
+	fetchTimeout time.Duration // how long a fetch continues without a response
+	idleTimeout  time.Duration // how long the sender keeps a file after the last request
+	rate         int           // bytes per second that a node may send, summed over all receivers
 
-	exempt     map[Node]bool            // from what is measured in time
-	sent       map[nodeFile][]sentPiece // to nodes that may come back for more
-	damaged    map[nodeFile]bool        // by the harness
-	waitsSince map[fetch]time.Duration  // for a piece
-	cancelled  map[fetch]bool           // a piece that is sent all the same is of no use
+	exempt     map[Node]bool            // nodes that are exempt from the timing checks
+	sent       map[nodeFile][]sentPiece // pieces sent to nodes that may request more
+	damaged    map[nodeFile]bool        // files that the harness has damaged
+	waitsSince map[fetch]time.Duration  // since when each fetch has waited for a piece
+	cancelled  map[fetch]bool           // the sender has received a cancellation, so further pieces do not count
 	ended      map[fetch]bool           // the fetching node has cancelled, and has not asked again
-	due        map[Node]time.Duration   // when what a node has sent has taken its time
+	due        map[Node]time.Duration   // when each node's sent bytes are paid for at the permitted rate
 }
 
 // A nodeFile is a file on the disk of a node.
@@ -31,7 +30,7 @@ type nodeFile struct {
 	file string
 }
 
-// A sentPiece is the last piece of a file that a node was sent.
+// A sentPiece records the last piece of a file that was sent to a node.
 type sentPiece struct {
 	to Node
 	at time.Duration
@@ -43,8 +42,8 @@ type fetch struct {
 	by   Node
 }
 
-// NewTransfers returns checks that know nothing yet. Now is simulated time; report receives every
-// violation. The timeouts and the rate, in bytes per second, are those of all nodes.
+// NewTransfers returns an empty Transfers. The function now returns the simulated time, and report receives every
+// violation. The timeouts and the rate, in bytes per second, apply to all nodes.
 func NewTransfers(now func() time.Duration, report func(Violation), fetchTimeout, idleTimeout time.Duration, rate int) *Transfers {
 	return &Transfers{
 		now: now, report: report, fetchTimeout: fetchTimeout, idleTimeout: idleTimeout, rate: rate,
@@ -53,17 +52,17 @@ func NewTransfers(now func() time.Duration, report func(Violation), fetchTimeout
 	}
 }
 
-// NodeSlow is told when n computes or writes slowly, or its clocks run oddly, or begin to: it may be
-// waiting for itself.
+// NodeSlow records that n has a slow CPU, a slow disk or an irregular clock. Its delays may then be its own, so it is
+// exempt from the timing checks.
 func (t *Transfers) NodeSlow(n Node) { t.exempt[n] = true }
 
-// FileDamaged is told when the harness damaged a file of a node that runs, which may remove it at
-// once to write it anew.
+// FileDamaged records that the harness damaged a file of a running node. The node may remove the file at once in order
+// to rewrite it.
 func (t *Transfers) FileDamaged(n Node, file string) { t.damaged[nodeFile{n, file}] = true }
 
-// PieceRequested is told when a node asks another one for a piece of a file. It must not go on with
-// that while nothing comes, because a third node may have the file. The bound leaves room for pieces
-// that it has got and not written yet.
+// PieceRequested records that a node asks a sender for a piece of a file. It must not keep asking a sender that does
+// not respond, because a third node may have the file. The time limit allows for pieces that it has received but not
+// yet written.
 func (t *Transfers) PieceRequested(sender, by Node, file string) {
 	f := fetch{nodeFile{sender, file}, by}
 	delete(t.ended, f)
@@ -78,32 +77,32 @@ func (t *Transfers) PieceRequested(sender, by Node, file string) {
 	}
 }
 
-// RequestReceived is told when such a request reached the sender. It outdates a cancellation that came before.
+// RequestReceived records that a request for a piece reached the sender. The request supersedes any earlier
+// cancellation.
 func (t *Transfers) RequestReceived(sender, by Node, file string) {
 	delete(t.cancelled, fetch{nodeFile{sender, file}, by})
 }
 
-// AnswerReceived is told when any answer about a file reached the node that asked for it.
+// AnswerReceived is called when any answer about a file reached the node that asked for it.
 func (t *Transfers) AnswerReceived(sender, by Node, file string) {
 	delete(t.waitsSince, fetch{nodeFile{sender, file}, by})
 }
 
-// CancelSent is told when a node tells another one that it wants no more of a file.
+// CancelSent records that a node has cancelled its fetch of a file.
 func (t *Transfers) CancelSent(sender, by Node, file string) {
 	f := fetch{nodeFile{sender, file}, by}
 	delete(t.waitsSince, f)
 	t.ended[f] = true
 }
 
-// CancelReceived is told when that reached the sender: it may remove the file now.
+// CancelReceived records that the cancellation reached the sender, which may now remove the file.
 func (t *Transfers) CancelReceived(sender, by Node, file string) {
 	f := fetch{nodeFile{sender, file}, by}
 	t.cancelled[f] = true
 	t.forgetSent(f)
 }
 
-// PieceSent is told when a node sends a piece of a file to another one, which may come back for the
-// others.
+// PieceSent records that a node sends a piece of a file to another node, which may then request more pieces.
 func (t *Transfers) PieceSent(sender, to Node, file string) {
 	f := fetch{nodeFile{sender, file}, to}
 	t.forgetSent(f)
@@ -112,7 +111,7 @@ func (t *Transfers) PieceSent(sender, to Node, file string) {
 	}
 }
 
-// RefusalSent is told when a node tells another one that it does not have a file any more.
+// RefusalSent records that a node tells another node that it no longer has a file.
 func (t *Transfers) RefusalSent(sender, to Node, file string) {
 	t.forgetSent(fetch{nodeFile{sender, file}, to})
 }
@@ -121,8 +120,8 @@ func (t *Transfers) forgetSent(f fetch) {
 	t.sent[f.from] = slices.DeleteFunc(t.sent[f.from], func(p sentPiece) bool { return p.to == f.by })
 }
 
-// FileRemoved is told when n removed a file from its disk while it waited for so many pieces of it
-// from the disk. Half of the idle timeout is certainly too early, however the clocks run.
+// FileRemoved records that n removed a file while the given number of reads of that file were pending. A removal within
+// half of the idle timeout after a piece was sent is too early under any clock drift.
 func (t *Transfers) FileRemoved(n Node, file string, reads int) {
 	f := nodeFile{n, file}
 	for _, p := range t.sent[f] {
@@ -137,11 +136,11 @@ func (t *Transfers) FileRemoved(n Node, file string, reads int) {
 	delete(t.sent, f)
 }
 
-// maxCatchUp is how much unused time a node may make up for. Its timers are late by less.
+// maxCatchUp is how much unused sending time a node may make up for. It exceeds the lateness of the node's timers.
 const maxCatchUp = 100 * time.Millisecond
 
-// BytesSent is told when n sends so many bytes of a snapshot to another node. Other messages must
-// not wait for snapshots.
+// BytesSent records that n sends some bytes of a snapshot to another node. The rate is limited so that snapshots do not
+// delay other messages.
 func (t *Transfers) BytesSent(n Node, bytes int) {
 	if t.now() < t.due[n] && !t.exempt[n] {
 		t.violate(SnapshotsPaced, "node %d exceeded the snapshot rate limit of %d bytes per second", n, t.rate)
@@ -149,8 +148,7 @@ func (t *Transfers) BytesSent(n Node, bytes int) {
 	t.due[n] = max(t.due[n], t.now()-maxCatchUp) + atLeast(time.Duration(bytes)*time.Second/time.Duration(t.rate))
 }
 
-// ProcessEnded is told when the process of n ended, which has forgotten what it sent and what it
-// waits for.
+// ProcessEnded records that the process of n has exited, and so has forgotten its transfers.
 func (t *Transfers) ProcessEnded(n Node) {
 	delete(t.due, n)
 	maps.DeleteFunc(t.sent, func(f nodeFile, _ []sentPiece) bool { return f.node == n })

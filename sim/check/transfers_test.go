@@ -7,7 +7,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
-// An transferTest is a snapshot that node 1 sends to node 2.
+// A transferTest follows a snapshot that node 1 sends to node 2.
 type transferTest struct {
 	*check.Transfers
 	now   time.Duration
@@ -23,7 +23,7 @@ func newTransferTest() *transferTest {
 
 const sent = "snapshot-1-7-3"
 
-// askFor lets node 2 ask every two seconds for so long.
+// askFor makes node 2 request a piece every two seconds for the duration d.
 func (e *transferTest) askFor(d time.Duration) {
 	for end := e.now + d; e.now < end; e.now += 2 * time.Second {
 		e.PieceRequested(1, 2, sent)
@@ -32,7 +32,7 @@ func (e *transferTest) askFor(d time.Duration) {
 
 var transferCases = []struct {
 	name  string
-	check string // that is broken, if one is
+	check string // the check that must fail, or empty
 	tell  func(e *transferTest)
 }{
 	{"asks for ever", check.SilentSenders, func(e *transferTest) { e.askFor(70 * time.Second) }},
@@ -77,7 +77,7 @@ var transferCases = []struct {
 	}},
 	{"given a piece before the last word that had come was handled", "", func(e *transferTest) {
 		e.CancelReceived(1, 2, sent)
-		e.PieceRequested(1, 2, sent) // still on its way
+		e.PieceRequested(1, 2, sent) // this request was still in flight
 		e.PieceSent(1, 2, sent)
 		e.FileRemoved(1, sent, 0)
 	}},
