@@ -11,8 +11,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// processorTime is how much of it this process has used: what else the machine does
-// changes it little.
+// processorTime returns the CPU time that this process has used. Other load on the machine hardly affects it.
 func processorTime(b *testing.B) time.Duration {
 	var used syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &used); err != nil {
@@ -21,7 +20,7 @@ func processorTime(b *testing.B) time.Duration {
 	return time.Duration(used.Utime.Nano() + used.Stime.Nano())
 }
 
-// benchmark runs one seed after the other.
+// benchmark runs consecutive seeds of a scenario.
 func benchmark(b *testing.B, s plan.Scenario) {
 	b.ReportAllocs()
 	var simulated time.Duration
@@ -49,7 +48,7 @@ func find(b *testing.B, name string) plan.Scenario {
 func BenchmarkEverythingOnFiveNodes(b *testing.B) {
 	s := find(b, "everything")
 	s.Cluster.Nodes = plan.Range{Min: 5, Max: 5}
-	s.Disk.Real = 0 // files cost what the machine's disk costs
+	s.Disk.Real = 0 // real files would measure the machine's disk
 	benchmark(b, s)
 }
 
@@ -57,7 +56,7 @@ func BenchmarkCalm(b *testing.B) { benchmark(b, find(b, "calm")) }
 
 func BenchmarkBusy(b *testing.B) { benchmark(b, find(b, "busy")) }
 
-// Each event must cost about the same however long a run is.
+// The cost per event must be about the same for short and long runs.
 func BenchmarkLength(b *testing.B) {
 	for _, d := range []time.Duration{5 * time.Second, 50 * time.Second, 500 * time.Second} {
 		b.Run(d.String(), func(b *testing.B) {

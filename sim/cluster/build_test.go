@@ -17,7 +17,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// What holds all the time shows, and breaks nothing.
+// Each condition that lasts for a whole run has a visible effect, and causes no violation.
 func TestConditions(t *testing.T) {
 	for _, c := range []struct {
 		name   string
@@ -65,15 +65,16 @@ func TestConditions(t *testing.T) {
 	}
 }
 
-// sights are what an observer saw of deliveries and of runs of messages.
+// sights holds what an observer saw of packet deliveries, and of the batches of messages that actors handle between
+// flushes.
 type sights struct {
-	arrived map[uint64]time.Duration // packets, when first
-	late    time.Duration            // the longest time until another copy
+	arrived map[uint64]time.Duration // when each packet first arrived
+	late    time.Duration            // the longest delay of a duplicate
 	runs    map[actors.Ref]int       // messages since the last flush
-	longest int                      // run that was flushed
-	// forgotten is how often a client was told that its session is not known any more.
+	longest int                      // the most messages that were handled between two flushes
+	// forgotten counts how often a client was told that its session has expired.
 	forgotten int
-	opened    time.Duration // when a log was, for the last time
+	opened    time.Duration // when a log was last opened
 }
 
 func (s *sights) see(e *sim.Event) {
@@ -105,8 +106,8 @@ func (s *sights) see(e *sim.Event) {
 	}
 }
 
-// Copies of what a leader sent before it crashed arrive for longer than an election timeout,
-// and must not delay the election.
+// Duplicates of a crashed leader's heartbeats keep arriving for longer than an election timeout. They must not delay
+// the election.
 func TestLateHeartbeats(t *testing.T) {
 	for seed := range sim.Seed(3) {
 		calm := leaderCrashes
@@ -121,7 +122,7 @@ func TestLateHeartbeats(t *testing.T) {
 			switch {
 			case !is || m.Kind != raft.Heartbeat || e.At < died+time.Second:
 			case e.Kind == sim.Sent && e.At < died+4*time.Second:
-				led++ // by another leader
+				led++ // a heartbeat of the new leader
 			case e.Kind == sim.Delivered && e.At < died+10*time.Second && m.Term == 1:
 				copies++
 			}
@@ -133,7 +134,7 @@ func TestLateHeartbeats(t *testing.T) {
 	}
 }
 
-// The client that replaces a crashed one goes on where that one was, and asks nothing twice.
+// A client that replaces a crashed client continues its workload, and repeats no operation.
 func TestCrashClient(t *testing.T) {
 	s := leaderCrashes
 	s.Faults = []plan.Fault{{Kind: plan.CrashClient, Target: plan.Any, Every: 200 * time.Millisecond, For: 100 * time.Millisecond}}
@@ -143,7 +144,7 @@ func TestCrashClient(t *testing.T) {
 	}
 }
 
-// An order of servers to cut off and to bring back is followed.
+// A swizzle cuts servers off and reconnects them in the order that the plan gives.
 func TestSwizzle(t *testing.T) {
 	calm := leaderCrashes
 	calm.Faults = nil
@@ -156,8 +157,7 @@ func TestSwizzle(t *testing.T) {
 		got = append(got, r.reachable())
 	}
 	lift()
-	// After 0, 1 and 2 s servers 2, 3 and 1 are cut off; after 4, 5 and 6 s 3, 1 and 2 are
-	// back.
+	// Servers 2, 3 and 1 are cut off after 0, 1 and 2 s. Servers 3, 1 and 2 are reconnected after 4, 5 and 6 s.
 	want := []string{"1-3", "", "", "", "", "", "", "", "", "1-3", "1-3", "1-2 1-3 2-3"}
 	lift()
 	if !slices.Equal(got, want) {
@@ -178,7 +178,7 @@ func (r *run) reachable() string {
 	return strings.Join(pairs, " ")
 }
 
-// tally is what the rules of one name did.
+// tally returns the statistics of the network rules with the given name.
 func (r *run) tally(name string) network.Tally {
 	for _, t := range r.network.Tallies() {
 		if t.Name == name {
@@ -188,14 +188,14 @@ func (r *run) tally(name string) network.Tally {
 	return network.Tally{}
 }
 
-// slowness is how much longer than twice the usual time calls of actors took, on average.
+// slowness returns by how much the average call of an actor exceeded twice the default cost.
 func (r *run) slowness() time.Duration {
 	s := r.world.Stats()
 	return max(0, s.Busy/time.Duration(s.Steps)-2*sim.DefaultCost)
 }
 
-// A link is cut between one client and one server after the other, while all others reach
-// each other. Any node answers for any key, so the client is answered too.
+// The link between one client and one server is cut, for each server in turn, while all other links work. Any node
+// relays requests for any key, so the client is still served.
 func TestForwardRequests(t *testing.T) {
 	calm := leaderCrashes
 	calm.Faults = nil

@@ -15,13 +15,13 @@ import (
 )
 
 // While servers are absent, the healthy core must serve every client. The check follows each lane of the workload, and
-// adds callers that use every partition and feature all the time (see callers.go). Each of them has a [wait].
+// adds callers that use every partition and feature all the time (see workload_callers.go). Each of them has a [wait].
 
 const (
 	// serviceLimit is the guarantee: how soon after a fault each client is served again.
 	serviceLimit = 10 * time.Second
-	// steadyPause is the longest pause after that time, in addition to some round trips. It is shorter than most elections,
-	// so the faulty servers must not keep causing them.
+	// steadyPause is the longest pause that is allowed after serviceLimit, in addition to some round trips. It is
+	// shorter than most elections, so the faulty servers must not keep causing elections.
 	steadyPause = 900 * time.Millisecond
 	// steadyRoundTrips allows for a call across partitions that waits for another, and for a few slow syncs.
 	steadyRoundTrips = 60
@@ -38,7 +38,7 @@ type availability struct {
 	// period is nil unless the guarantee applies.
 	period *servicePeriod
 	pauses Pauses
-	stops  []func() // end the blocking calls, subscriptions and cuts of the period
+	stops  []func() // functions that end the blocking calls, subscriptions and link cuts of the period
 }
 
 // A servicePeriod is a time in which absences are the only faults.
@@ -55,7 +55,8 @@ type servicePeriod struct {
 type Pauses struct {
 	// Longest is the longest pause under any faults, even without a majority.
 	Longest time.Duration
-	// WithMajority is the longest pause while lasting faults left a healthy majority, or zero if there were none.
+	// WithMajority is the longest pause while lasting faults left a healthy majority, or zero if the run had no such
+	// faults.
 	WithMajority time.Duration
 }
 
@@ -110,7 +111,7 @@ func (w *wait) measure() time.Duration {
 	return pause
 }
 
-// suspend ends the wait without service. The pause continues with the next call.
+// suspend stops the wait although the caller was not served. The pause continues with the next call.
 func (w *wait) suspend() { w.earlier, w.waiting = w.measure(), false }
 
 // served ends the wait and the pause.
@@ -121,7 +122,7 @@ func (w *wait) served() {
 
 // watchService begins the period in which the guarantee applies.
 func (r *run) watchService() {
-	if len(r.absent) == 0 || len(r.lanes) == 0 { // the clients of a live cluster are checked by their program
+	if len(r.absent) == 0 || len(r.lanes) == 0 { // the program that uses a live cluster checks its own clients
 		return
 	}
 	period := &servicePeriod{from: r.world.Now(), steady: r.steadyLimit(), belowLevel: r.elastic() && !r.allPartitionsHave(kv.Level)}
@@ -161,8 +162,8 @@ func (r *run) endService() {
 	r.service.stops = nil
 }
 
-// steadyLimit returns the longest pause of a client that keeps being served. That is serviceLimit itself if calls may
-// be slow without an outage: packets are lost, or the leader may be on a slow server.
+// steadyLimit returns the longest pause of a client that keeps being served. The result is serviceLimit itself if calls
+// may be slow without an outage: packets are lost, or the leader may be on a slow server.
 func (r *run) steadyLimit() time.Duration {
 	p := &r.plan
 	isSlow := func(a plan.Absence) bool { return a.Kind == plan.Distant || a.Kind == plan.SlowSyncs }
@@ -229,7 +230,7 @@ func (a *availability) newLaneWait(client actors.Ref, lane int) *wait {
 	return w
 }
 
-// updateWait makes a lane wait while it has operations in flight, unless one of them blocks.
+// updateWait starts a lane's wait if it has operations in flight, unless one of them is a blocking command.
 func (l *lane) updateWait() {
 	if l.idle() || slices.ContainsFunc(l.running, func(e *operation) bool { return e.blocks }) {
 		l.wait.suspend()

@@ -27,7 +27,7 @@ func lastingRun(kind plan.AbsenceKind, change func(*plan.Plan)) *run {
 	return r
 }
 
-// finish ends a run that has started.
+// finish runs the remaining phases of a run that has started, and returns its report.
 func (r *run) finish() Report {
 	defer r.world.Close()
 	r.world.RunUntil(r.over, r.plan.Duration-r.world.Now())
@@ -35,7 +35,7 @@ func (r *run) finish() Report {
 	return r.judge()
 }
 
-// Each lasting fault of the leader is felt by the clients, and none stops them for long.
+// Clients notice each kind of lasting fault of the leader, but no such fault stops them for long.
 func TestLastingFaultsOfTheLeader(t *testing.T) {
 	for _, c := range []struct {
 		kind    plan.AbsenceKind
@@ -87,8 +87,8 @@ func TestAvailabilityFindsOutages(t *testing.T) {
 	}
 }
 
-// A follower that is behind data which its volume cannot hold is not part of a healthy core. No other lack of space
-// keeps a server from staying away.
+// A follower that lags because its volume cannot hold the data is not part of a healthy core, so no other server may be
+// absent. No other lack of space prevents an absence.
 func TestStarvedFollowerIsNotHealthy(t *testing.T) {
 	for _, c := range []struct {
 		dataBytes int

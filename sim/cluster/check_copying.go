@@ -14,7 +14,8 @@ import (
 // the data explains is not used up. A copy that stalls fails the first condition, and a copy that restarts forever
 // fails the second.
 
-// observeCopying records when a piece of a snapshot is read or written, and when a replica applies an entry.
+// observeCopying records when data was last copied: when a piece of a snapshot is read or written, and when a replica
+// applies an entry.
 func (r *run) observeCopying() {
 	r.world.Observe(sim.KindsOf(sim.DiskDone, sim.Shown), func(e *sim.Event) {
 		if _, applied := e.Message.(Applied); applied || strings.HasPrefix(e.Log, "snapshot-") {
@@ -23,7 +24,8 @@ func (r *run) observeCopying() {
 	})
 }
 
-// whileCopying repeats an attempt, which lets the world run, until it succeeds or copying no longer excuses it.
+// whileCopying repeats an attempt until it succeeds, or until ongoing copying no longer explains its failure. Each
+// attempt advances the simulation.
 func (r *run) whileCopying(attempt func() bool) bool {
 	if attempt() {
 		return true

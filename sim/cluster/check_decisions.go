@@ -22,7 +22,7 @@ type decisions struct {
 	command    directory.Command // the last command that the directory group has committed
 }
 
-// controllerTimes are fractions of the production defaults, so that much happens in a short run.
+// controllerTimes are fractions of the production defaults, so that a lot happens in a short run.
 var controllerTimes = func() controller.Config {
 	c := controller.Default()
 	c.Interval, c.Debounce, c.Stable, c.MoveTimeout, c.Backoff = c.Interval/2, c.Debounce/6, c.Stable/5, c.MoveTimeout/15, c.Backoff/90

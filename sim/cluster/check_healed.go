@@ -24,8 +24,8 @@ func (r *run) checkQuiescedWithoutAbsent() {
 	}
 }
 
-// checkProgress writes to every partition. While servers stay away, a majority may need a replica that
-// lags.
+// checkProgress writes to every partition. While servers are absent, a write may have to wait for a lagging replica
+// that the majority needs.
 func (r *run) checkProgress() {
 	limit := healLimit
 	if len(r.absent) > 0 {
@@ -167,8 +167,8 @@ const (
 	auditPause = 100 * time.Millisecond
 )
 
-// checkClientsIdle waits until no client holds state from its earlier calls, and each client's window has recovered
-// from overloads.
+// checkClientsIdle waits until no client holds state from its earlier calls, and each client's window of calls in
+// flight has recovered from overloads.
 func (r *run) checkClientsIdle() {
 	held := make([]router.Holdings, len(r.clients))
 	for i, c := range r.clients {
@@ -208,11 +208,11 @@ func (r *run) growWindow(c actors.Ref) {
 			Ops: []kv.Op{{Kind: kv.Get, Key: r.keyIn(p)}}, Done: func(*router.Call) {},
 		}}})
 	}
-	for p := r.partitions(); p < len(r.groupMap().Owners); p++ { // a spare group has no key
+	for p := r.partitions(); p < len(r.groupMap().Owners); p++ { // a group beyond the partition count has no key
 		r.world.Send(c, router.Submit{Calls: []*router.Call{{Ops: []kv.Op{{Kind: kv.Size}}, Partition: p, Done: func(*router.Call) {}}}})
 	}
 	// Only a write across partitions is sure to go to the coordinator. A dead member may hold the feature level too low
-	// for that, which checkSettled judges.
+	// for that, which checkSettled handles.
 	if r.partitions() > 1 && r.allPartitionsHave(kv.KeyspaceLevel) {
 		r.world.Send(c, router.Submit{Calls: []*router.Call{{
 			Ops:  []kv.Op{{Kind: kv.Delete, Key: r.keyIn(0)}, {Kind: kv.Delete, Key: r.keyIn(1)}},
@@ -225,7 +225,7 @@ const (
 	// idleTime is how long no node may campaign in an idle cluster: longer than any election
 	// timeout.
 	idleTime = 3 * time.Second
-	// idleTries is how often that may fail before it is a violation.
+	// idleTries is how many attempts the cluster gets to stay idle for that long.
 	idleTries = 5
 	// deliveryLimit is how long clients' messages may stay in flight. It is longer than any network delays them.
 	deliveryLimit = time.Hour
@@ -286,7 +286,7 @@ func (r *run) newestTerms() (terms []uint64) {
 func (r *run) findPileUp() error {
 	for _, n := range r.servers {
 		if !r.world.Up(n) {
-			continue // its disk was wiped
+			continue // the server is down because its disk was wiped
 		}
 		if waiting := r.world.MailboxLen(n); waiting > 0 {
 			return fmt.Errorf("%d messages are still queued in the mailboxes of node %v", waiting, n)
@@ -345,7 +345,8 @@ func (r *run) checkLeadersStay() {
 	}
 }
 
-// quietTime is how long idle groups must send and write nothing. It is shorter than an election timeout.
+// quietTime is how long idle groups must go without sending or writing anything. It is shorter than an election
+// timeout.
 const quietTime = time.Second
 
 // checkQuiesced checks that idle groups quiesce. In a large cluster, their heartbeats alone would take the time that
@@ -356,7 +357,7 @@ func (r *run) checkQuiesced() {
 	r.waitQuiet("after everything converged")
 }
 
-// waitQuiet waits until no group was busy for a while.
+// waitQuiet waits until all groups have been inactive for quietTime.
 func (r *run) waitQuiet(when string) {
 	limit := healLimit + r.extraTime()
 	var busy error

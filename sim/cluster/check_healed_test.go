@@ -17,7 +17,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// A cluster that answers all requests may yet never become idle.
+// A cluster that answers all requests can still fail by never becoming idle.
 func TestNeverIdle(t *testing.T) {
 	cases := []struct {
 		bug   string
@@ -69,8 +69,8 @@ func TestNeverIdle(t *testing.T) {
 	}
 }
 
-// What clients sent long ago may come when the cluster is at rest, and then it is not any
-// more: in one of twelve of these runs it did as replicas were asked how they are.
+// A delayed client message can arrive after the cluster has become idle, and wake it up. The checks must wait for such
+// messages. Otherwise about one in twelve of these runs would fail when the replicas report their status.
 func TestClientMessagesArrive(t *testing.T) {
 	slow := leaderCrashes
 	slow.Duration, slow.Faults = 5*time.Second, nil
@@ -82,8 +82,8 @@ func TestClientMessagesArrive(t *testing.T) {
 	}
 }
 
-// restless is a codec that makes followers say, as long as it lasts, that they only took
-// note of a heartbeat when they were asked to rest.
+// restless returns a codec that keeps groups from quiescing while lasts returns true. It turns a follower's agreement
+// to quiesce into an ordinary heartbeat response.
 func restless(lasts func() bool) tamper {
 	return tamperRaft(func(m raft.Message) raft.Message {
 		if m.Kind == raft.AcceptQuiesce && lasts() {
@@ -93,7 +93,7 @@ func restless(lasts func() bool) tamper {
 	})
 }
 
-// starving is a codec that takes the entries out of what these replicas are sent.
+// starving returns a codec that removes the entries from all messages to the given replicas.
 func starving(replicas ...raft.ID) tamper {
 	return tamperRaft(func(m raft.Message) raft.Message {
 		if m.Kind == raft.AppendEntries && slices.Contains(replicas, m.To) {
@@ -103,10 +103,10 @@ func starving(replicas ...raft.ID) tamper {
 	})
 }
 
-// When something does not happen after healing, it must be told what stands in its way.
+// When a healed cluster fails to recover, the report must name the fault that is still in force.
 func TestFaultsStillInForce(t *testing.T) {
 	cases := map[string]struct {
-		leave func(*run) // in force for ever
+		leave func(*run) // injects a fault that is never lifted
 		want  string
 	}{
 		"a cut link": {func(r *run) {
@@ -130,7 +130,7 @@ func TestFaultsStillInForce(t *testing.T) {
 			})
 		}, "no link is cut or clogged, no node is paused, and no disk is stuck, slow or full"},
 	}
-	for name, c := range cases { // any order: each stands alone
+	for name, c := range cases { // any order: the iterations are independent
 		t.Run(name, func(t *testing.T) {
 			p := plan.Draw(leaderCrashes, 1)
 			p.Strikes = nil
@@ -151,7 +151,7 @@ func TestFaultsStillInForce(t *testing.T) {
 	}
 }
 
-// A hoardingDisk removes nothing.
+// A hoardingDisk ignores all requests to remove data.
 type hoardingDisk struct{ *disk.Disk }
 
 func (d hoardingDisk) For(owner actors.Ref, post func(actors.Message)) actors.Disk {
@@ -167,7 +167,7 @@ func (h hoardingHandle) RemoveLog(log string) { h.post(actors.LogRemoved{Log: lo
 
 func (h hoardingHandle) RemoveFile(file string) { h.post(actors.FileRemoved{File: file}) }
 
-// A churningDisk looks for a missing file again as soon as it has found that there is none.
+// A churningDisk repeats each failed lookup of a missing file at once, so it is never idle.
 type churningDisk struct{ *disk.Disk }
 
 func (d churningDisk) For(owner actors.Ref, post func(actors.Message)) actors.Disk {
@@ -177,7 +177,7 @@ func (d churningDisk) For(owner actors.Ref, post func(actors.Message)) actors.Di
 	return d.Disk.For(owner, post)
 }
 
-// A scribblingDisk begins another file, and never seals it, for every file that is sealed.
+// A scribblingDisk creates an extra file for every file that is sealed, and never seals the extra file.
 type scribblingDisk struct{ *disk.Disk }
 
 func (d scribblingDisk) For(owner actors.Ref, post func(actors.Message)) actors.Disk {
@@ -194,7 +194,7 @@ func (h scribblingHandle) SealFile(file string) {
 	h.Disk.SealFile(file)
 }
 
-// A follower that is far away and gets one entry a round trip may need long.
+// A distant follower that gets one entry per round trip may take a long time to catch up.
 func TestExtraTime(t *testing.T) {
 	calm := leaderCrashes
 	calm.Faults = nil
@@ -230,7 +230,7 @@ func TestMajorityNeedsReplicaThatLags(t *testing.T) {
 	}
 }
 
-// A damaged replica is repaired, and its group rests, while another member is down.
+// A damaged replica is repaired, and its group quiesces, while another member is down.
 func TestRepairWithoutAbsentMember(t *testing.T) {
 	calm := leaderCrashes
 	calm.Duration, calm.Faults = 4*time.Second, nil
@@ -244,8 +244,8 @@ func TestRepairWithoutAbsentMember(t *testing.T) {
 	}
 }
 
-// A replica that is removed and added again while it is far behind leaves when its log comes to its
-// removal, and needs the whole log once more. It gets the time for that, and not for ever.
+// A replica that is removed and added again while it is far behind leaves the group when its log reaches the removal,
+// and then needs the whole log again. The check allows time for that, but not unlimited time.
 func TestReplicaThatStartsOver(t *testing.T) {
 	calm := leaderCrashes
 	calm.Duration, calm.Faults = 8*time.Second, nil
@@ -283,7 +283,7 @@ func TestReplicaThatStartsOver(t *testing.T) {
 	}
 }
 
-// A client that holds a call of which nothing will ever come is found.
+// The checks detect a client that retains a call which will never end.
 func TestBusyClient(t *testing.T) {
 	p := plan.Draw(leaderCrashes, 1)
 	p.Strikes = nil
@@ -307,7 +307,7 @@ func TestBusyClient(t *testing.T) {
 	}
 }
 
-// A client that holds something, or may send little, is not idle.
+// A client that retains state, or has a small window, is not idle.
 func TestIdleClient(t *testing.T) {
 	for _, c := range []struct {
 		held router.Holdings

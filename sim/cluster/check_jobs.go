@@ -12,15 +12,17 @@ import (
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
-// An observedJob is a job of a store whose slices are as short, and take as long, as the plan says.
+// An observedJob wraps a store's long-running job. The plan determines how much work each slice of the job does, and
+// how much simulated time it takes.
 type observedJob struct {
 	peer.Job
 	store  observedStore
-	ended  func(result []byte) // or nil
+	ended  func(result []byte) // called when the job ends; may be nil
 	slices int
 }
 
-// healedSlices is how many slices of a job take time in a healed cluster, whose checks expect prompt answers.
+// healedSlices is how many slices of a job cost simulated time in a healed cluster. Further slices are free, because
+// the checks expect prompt answers.
 const healedSlices = 8
 
 // StartApply reports an entry to the checks when its job ends.
@@ -42,7 +44,7 @@ func (s observedStore) StartApply(e raft.Entry) peer.Job {
 	})
 }
 
-// StartRead lets short queries take several turns as long ones do.
+// StartRead makes short queries take several turns, as long queries do in production.
 func (s observedStore) StartRead(query []byte, now raft.Stamp) peer.Job {
 	if j := s.store.StartRead(query, now); j != nil {
 		return s.watch(j, nil)

@@ -6,10 +6,10 @@ import (
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
-// watchNewWaiters reports the first place that a waiter gets to the checks as a read. With that place the leader
-// asserts that the keys have no element, and the waiter may time out on that basis.
+// watchNewWaiters treats the first response that queues a waiter as a read, for the checks. With that response the
+// leader asserts that the keys have no element, and the waiter may time out on that basis.
 func (o *monitor) watchNewWaiters() {
-	placed := map[check.ReadID]bool{} // waiters that have sent a node their place, which it confirms immediately
+	placed := map[check.ReadID]bool{} // waiters that have sent a node their place in the queue, which the node confirms immediately
 	waiter := func(q check.ReadID) check.ReadID {
 		q.Number = ^q.Number // distinct from the numbers of queries
 		return q

@@ -32,7 +32,8 @@ func (r *run) watchOfflineReads() {
 	})
 }
 
-// withoutLostGroups drops the groups of which new damage has left nothing. Only a running node knows to record them.
+// withoutLostGroups drops the groups that new damage has destroyed completely. Only a running node knows that it must
+// record such groups.
 func withoutLostGroups(r journal.Recovered) journal.Recovered {
 	all := r.States
 	r.States = nil
@@ -64,7 +65,7 @@ func (r *run) readOffline(n actors.NodeID) {
 	}
 }
 
-// readSnapshotsOffline checks that one of a group's files is the snapshot that its log continues. On a disk that was
+// readSnapshotsOffline checks that one of a group's files is the snapshot that its log starts from. On a disk that was
 // damaged, files may be corrupt or missing instead.
 func (r *run) readSnapshotsOffline(n actors.NodeID, s journal.GroupState, files []string) {
 	want, damaged := s.State.Snapshot, r.disksHit.damaged[n]

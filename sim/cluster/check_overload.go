@@ -12,14 +12,14 @@ import (
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
-// overloadMemory is how long a refusal for lack of room may explain a failure. It exceeds the longest pause between two
+// overloadMemory is how long an Overloaded response may explain a failure. It exceeds the longest pause between two
 // attempts and the wait for an answer.
 const overloadMemory = 3 * time.Second
 
 // An overloadWatch checks that clients are asked to reduce their load only if some limit has been reached.
 type overloadWatch struct {
 	*run
-	refusedAt map[actors.NodeID]time.Duration // when each client last received a refusal for lack of room
+	refusedAt map[actors.NodeID]time.Duration // when each client last received an Overloaded response
 }
 
 func (r *run) watchOverload() {
@@ -34,7 +34,7 @@ func (r *run) watchOverload() {
 
 // failed is called for each call that ends without effect.
 func (w *overloadWatch) failed(client actors.NodeID, c *router.Call) {
-	hasSmallWindows := w.clientLimit > 0 || w.plan.Limits.Scale+w.plan.Limits.Load > 0 // the client's own limits, which need no refusal
+	hasSmallWindows := w.clientLimit > 0 || w.plan.Limits.Scale+w.plan.Limits.Load > 0 // a client can reach its own limits without any Overloaded response
 	if !failedWith(c, router.Overloaded) || errors.Is(c.Err, router.ErrDiskFull) || hasSmallWindows {
 		return
 	}

@@ -13,22 +13,22 @@ import (
 	"github.com/understudy-kv/understudy/sim/network"
 )
 
-// A quarantine watches a server on an old copy of its disk on which it is a majority by itself. Such a server cannot
-// know better, and begins a second history. So the workload does not reach it, and the checks of the first history do
-// not see it. The quarantine reads from it instead, and checks that it answers nothing once a node that knew its newer
-// state has contacted it.
+// A quarantine watches a server that runs on an old copy of its disk, on which it is a majority by itself. Such a
+// server cannot tell that it is outdated, and starts a second history. The workload therefore does not reach it, and
+// the checks of the real history do not see it. Instead, the quarantine sends it reads, and checks that it stops
+// answering once a node that knew its newer state has contacted it.
 type quarantine struct {
 	*run
 	node   actors.NodeID
-	newest uint64 // the run of the server that the others know, which the copy lacks
+	newest uint64 // the ID of the server's newest run, which the other nodes know and the copy does not
 	over   bool
 	lifts  []func()
-	// recorded means that a process has halted on this copy, and had a disk on which to record why.
+	// recorded means that a process has halted on this copy, and was able to write the reason to the disk.
 	recorded bool
 
 	// The state of the current process.
 	started   bool                     // its replicas have answered
-	met       map[actors.NodeID]uint64 // the runs of other nodes that it knows, according to its heartbeats
+	met       map[actors.NodeID]uint64 // the run IDs of other nodes that it knows, according to its heartbeats
 	contacted bool
 	late      int    // rounds of reads that it has answered since it was contacted
 	round     uint64 // the current round of reads, which is also the ID of its requests
@@ -90,7 +90,7 @@ func (q *quarantine) observe(e *sim.Event) {
 		q.monitor.observe(e)
 	case sim.Received:
 		if b, is := e.Message.(node.Heartbeat); is && q.started && !q.contacted && b.KnownRun == q.newest {
-			// A sender whose own history the server cannot check yet may be the one that is outdated.
+			// If the server cannot verify the sender's history yet, the sender may be the outdated node.
 			met := q.met[e.From.Node]
 			q.contacted, q.judged = met == 0 || met == b.RunID || met == b.PastRun, q.round
 		}
@@ -99,7 +99,8 @@ func (q *quarantine) observe(e *sim.Event) {
 	}
 }
 
-// sent checks the answers to reads. One round may overtake the news on its way through the server's actors.
+// sent checks the answers to reads. One round of reads may still be answered after the contact, because the news takes
+// time to pass through the server's actors.
 func (q *quarantine) sent(e *sim.Event) {
 	switch m := e.Message.(type) {
 	case node.Heartbeat:
@@ -117,7 +118,7 @@ func (q *quarantine) sent(e *sim.Event) {
 	}
 }
 
-// A refusal is the process of a server that may not start on its disk.
+// A refusal is the root actor of a server that must not start on its disk. It halts at once.
 type refusal struct{ reason error }
 
 // Receive implements [actors.Actor].

@@ -13,8 +13,9 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// The first server returns to a copy from when it was alone, and an isolation gives it time to elect itself. The other
-// servers would pass its answers on to their Redis clients, so it must refuse them until it learns that it is outdated.
+// The first server returns to a copy from when it was the only member, and an isolation gives it time to elect itself.
+// The other servers would pass its answers on to their Redis clients, so it must refuse them until it learns that it is
+// outdated.
 func TestOldCopyServesNoOtherServer(t *testing.T) {
 	p, _, err := library.Load("old-copies", 44000, func(*plan.Scenario) {})
 	if err != nil {
@@ -28,7 +29,7 @@ func TestOldCopyServesNoOtherServer(t *testing.T) {
 	w.Run(isolation.At + time.Second)
 
 	asked, halted := 0, false
-	w.Observe(sim.AllKinds, func(e *sim.Event) { // other observers do not see the copy
+	w.Observe(sim.AllKinds, func(e *sim.Event) { // other observers do not see the server while it runs on the copy
 		halted = halted || (e.Kind == sim.Halted && e.Node == 1)
 		if e.Kind == sim.Received && e.Node == 1 && e.From.Name == "forwarder" {
 			asked++

@@ -18,8 +18,9 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// probes do for each server of an elastic cluster what its process's monitor does. They poll its status and apply the
-// rules of package readiness. Then they compare the verdicts with the disks and the logs.
+// probes plays the role of the readiness monitor in each server's process, for an elastic cluster. It polls each
+// server's status and applies the rules of package readiness. It then compares the verdicts with the disks and the
+// logs.
 type probes struct {
 	*run
 	processes map[actors.NodeID]*probed
@@ -27,21 +28,21 @@ type probes struct {
 	stopped   bool
 	// tolerant holds the groups that have or had three voters since the operator last asked for fewer.
 	tolerant map[int]bool
-	// relieved holds the successors whose predecessor became active again. They take nobody's place any more.
+	// relieved holds the successors whose predecessor became active again. They no longer replace any member.
 	relieved map[ring.NodeID]bool
 	// unsafe describes what was wrong in the previous round. A verdict may be one round out of date.
 	unsafe string
 }
 
-// probed is the current process of a server.
+// probed is the readiness state of a server's current process.
 type probed struct {
-	m         ring.Map        // the newest map that it has
-	status    wire.NodeStatus // its status in this round; zero until it has answered
+	m         ring.Map        // the newest map that the process has
+	status    wire.NodeStatus // the process's status in this round; zero until it has answered
 	tracker   readiness.Tracker
 	problems  []string
 	wasReady  bool
 	committed map[int]int  // how many entries each group had committed when the process began
-	voted     map[int]bool // the groups in which it was a voter then
+	voted     map[int]bool // the groups in which the node was a voter at that time
 }
 
 const (
@@ -84,8 +85,8 @@ func (r *run) watchReadiness() {
 	r.world.After(probeRound, p.poll)
 }
 
-// noteTolerance records which groups must tolerate the failure of a node. A group is excused while it is rebuilt if an
-// older release has made it drop its dead owner first: those releases cannot repair otherwise.
+// noteTolerance records which groups must tolerate the failure of a node. A group is exempt during its repair if an
+// older release has dropped the dead owner first, because those releases have no other way to repair a group.
 func (p *probes) noteTolerance(m ring.Map) {
 	active := slices.DeleteFunc(slices.Clone(m.Members), func(o ring.Member) bool { return o.State != ring.Active })
 	for g := range m.Groups() {
@@ -181,7 +182,7 @@ func (p *probes) checkCaughtUp(n actors.NodeID, process *probed) {
 		_, moves := process.m.Move(g)
 		stays := m.Owns(ring.NodeID(n), g) && process.m.Owns(ring.NodeID(n), g) && !moves
 		if move, leaves := m.Move(g); leaves && !slices.Contains(move.To, ring.NodeID(n)) && !consensus.Configuration(groupAt(g)).Has(raft.ID(n)) {
-			continue // the group has dropped the replica, which may have been deleted since it gave its status
+			continue // the group has dropped the replica, which may have been deleted since it reported its status
 		}
 		votes := process.voted[g] && consensus.Configuration(groupAt(g)).Votes(raft.ID(n))
 		mustCatchUp := (stays || (moves && votes)) && len(m.Owners[g]) > 1

@@ -64,7 +64,7 @@ func TestMissedPromotion(t *testing.T) {
 	r := elasticRun(t, plan.FromMembers, "{at: 1s, kind: join, target: 1}")
 	r.plan.Cluster.Nodes, r.plan.Cluster.Partitions = 3, 8
 	r.build(nil)
-	for _, n := range r.servers { // the others commit the promotion before it arrives
+	for _, n := range r.servers { // the other nodes commit the promotion before the new node receives it
 		r.network.Add("slow", network.Slow{A: n, B: destination, Wait: 30 * time.Millisecond})
 	}
 	r.start()

@@ -12,7 +12,8 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// markCoordinatorBug is the only trace of a panic in an attempt whose results are discarded.
+// markCoordinatorBug is the mark for a command that panics at the coordinator. If the attempt's results are discarded,
+// the mark is the only evidence.
 const markCoordinatorBug = "coordinator/command-panicked"
 
 // watchRounds adds the checks of work across partitions.
@@ -54,7 +55,7 @@ func (r *run) checkLocksReleased() {
 // phaseWait is how long a strike waits for its phase. After that it is injected anyway.
 const phaseWait = 3 * time.Second
 
-// injectInPhase injects a strike when the coordinator next reaches the phase of its target.
+// injectInPhase injects a strike when the coordinator next reaches the phase that the strike targets.
 func (r *run) injectInPhase(s *plan.Strike) {
 	r.aimed = append(r.aimed, s)
 	r.world.After(min(phaseWait, r.plan.Duration-s.At-time.Millisecond), func() {

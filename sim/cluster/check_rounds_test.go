@@ -13,7 +13,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// Stores with one bug each.
+// Each of these stores has one planted bug.
 type (
 	hidesReleases   struct{ storeMachine }
 	refusesReleases struct{ storeMachine }
@@ -33,7 +33,7 @@ func (s refusesReleases) Apply(e raft.Entry) []byte {
 	return s.storeMachine.Apply(e)
 }
 
-// roundsPlan has enough servers for one partition to lose its majority alone.
+// roundsPlan returns a plan with enough servers that one partition can lose its majority while the others keep theirs.
 func roundsPlan() plan.Plan {
 	s := leaderCrashes
 	s.Duration, s.Faults, s.Workload.Transfers = time.Second, nil, 1

@@ -24,7 +24,7 @@ const (
 	maxIdleRounds = 2
 )
 
-// ifElastic returns a step of the recovery that only elastic clusters take.
+// ifElastic wraps a recovery step so that it runs only in elastic clusters.
 func ifElastic(step func(*run)) func(*run) {
 	return func(r *run) {
 		if r.elastic() {
@@ -36,7 +36,7 @@ func ifElastic(step func(*run)) func(*run) {
 // checkSettled waits until the controller has nothing left to do.
 func (r *run) checkSettled() {
 	for _, n := range slices.Clone(r.fleet.lost) {
-		r.retire(n) // a server whose disk was wiped has tried for long enough
+		r.retire(n) // a server whose disk was wiped has retried for long enough
 	}
 	limit := settleLimit + r.plan.Elastic.Grace + r.extraTime()
 	var rule string
@@ -59,9 +59,9 @@ func (r *run) checkSettled() {
 	}
 }
 
-// addMissingServer does the operator's part. It adds a server if too few are left to replace the lost servers. That
-// includes a loss so large that the others' data would grow by more than half, which the controller leaves to the
-// operator.
+// addMissingServer acts as the operator, and adds a server if too few are left to replace the lost servers. It also
+// adds a server if the loss would grow the remaining servers' data by more than half, because the controller leaves
+// that case to the operator.
 func (r *run) addMissingServer() {
 	m, left := r.newestMap(), 0
 	for _, n := range r.servers {

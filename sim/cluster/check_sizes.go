@@ -18,7 +18,7 @@ type privateReplica struct {
 	behind  []raft.Entry
 }
 
-// watchSizes starts the private replicas, if volumes can fill up.
+// watchSizes starts the private replicas, if the plan has volumes that can fill up.
 func (r *run) watchSizes() {
 	if r.plan.Volume() == 0 {
 		return
@@ -63,7 +63,7 @@ func (r *run) neededBytes(n actors.NodeID) int64 {
 	return int64(sum + largest)
 }
 
-// mayBeFull reports whether a server has the right to refuse data. A node keeps an eighth of its volume free. Another
+// mayBeFull reports whether a server is allowed to refuse data. A node keeps an eighth of its volume free. Another
 // eighth allows for its other files, and for estimates that err on the safe side.
 func (r *run) mayBeFull(n actors.NodeID) bool {
 	return r.plan.Volume() > 0 && r.disks[n] != nil && r.neededBytes(n) > r.volumeOf(n)*3/4

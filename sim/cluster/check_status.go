@@ -78,7 +78,7 @@ func growth(records [][]byte) (past, grown int) {
 			continue
 		}
 		if replay.Add(record) != nil {
-			break // the harness has damaged it
+			break // the harness has damaged this record
 		}
 		past += len(record)
 	}
@@ -98,7 +98,7 @@ func (r *run) checkStatus() {
 	})
 	for _, n := range r.servers {
 		if !r.world.Up(n) {
-			continue // its disk was wiped
+			continue // the server is down because its disk was wiped
 		}
 		for _, question := range []actors.Message{wire.StatusRequest{}, wire.StatusRequest{}, wire.MapRequest{}} {
 			r.world.Send(actors.Ref{Node: n, Name: wire.Name}, question)
@@ -189,7 +189,7 @@ func (r *run) wrongAboutMap(n actors.NodeID, m wire.ClusterMap) (lies []string) 
 	for p := range r.groupMap().Owners {
 		c := r.monitor.consensus.Configuration(groupAt(p))
 		if !c.Has(check.Node(n)) {
-			continue // it learns of such a group only when other nodes have something to send
+			continue // a node learns of such a group only when other nodes send it a message for the group
 		}
 		if owners := slices.Sorted(slices.Values(m.Owners[p])); !slices.EqualFunc(owners, c.Voters, owns) {
 			lies = append(lies, fmt.Sprintf("%v is on nodes %v (it is on nodes %v)", groupAt(p), owners, c.Voters))
@@ -201,10 +201,10 @@ func (r *run) wrongAboutMap(n actors.NodeID, m wire.ClusterMap) (lies []string) 
 	return lies
 }
 
-// owns reports whether a map names the node of a voter.
+// owns reports whether an owner in a map is the node of the given voter.
 func owns(n ring.NodeID, voter raft.ID) bool { return raft.ID(n) == voter }
 
-// leaderOf is the leader of an idle partition: the last leader that was heard, or the only member.
+// leaderOf returns the leader of an idle partition: the last node that was seen to lead, or the only member.
 func (r *run) leaderOf(partition int) check.Node {
 	g := groupAt(partition)
 	switch c := r.monitor.consensus.Configuration(g); {
@@ -226,7 +226,7 @@ func (r *run) compareReplicas(n actors.NodeID, status wire.NodeStatus) {
 		case !told && r.monitor.consensus.Configuration(g).Has(check.Node(n)):
 			r.failf(check.StatusTrue, "idle node %v reports no status for its replica of %v", n, g)
 		case s.Raft.Snapshot > r.monitor.consensus.Replica(g, check.Node(n)).Snapshot && r.disks[n].Waiting() > 0:
-			// A long capture has just ended, and the journal is recording it.
+			// A slow snapshot has just been completed, and the journal is still recording it.
 		case told && r.monitor.consensus.DiskUntouched(g, check.Node(n)):
 			r.monitor.consensus.StatusReported(g, s.Raft)
 			r.checkLog(n, g, s.Raft)

@@ -12,7 +12,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/network"
 )
 
-// linkReportChance is the share of runs that end with checkLinkReports.
+// linkReportChance is the fraction of runs that end with checkLinkReports.
 const linkReportChance = 0.25
 
 // checkLinkReports cuts one link of an idle cluster, in one or both directions. The status subcommand must then name

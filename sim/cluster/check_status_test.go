@@ -14,7 +14,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// quiesced carries out a run, and returns what node 1 said when it was over.
+// quiesced executes a run, and returns the status and the map that node 1 reported at the end.
 func atRest(t *testing.T) (r *run, status wire.NodeStatus, places wire.ClusterMap) {
 	r = newRun(plan.Draw(leaderCrashes, 1))
 	report := r.execute([]func(*sim.Event){func(e *sim.Event) {
@@ -38,7 +38,7 @@ func TestWrongStatus(t *testing.T) {
 	r, status, places := atRest(t)
 	for _, lie := range []struct {
 		tell func(*wire.NodeStatus, *wire.ClusterMap)
-		want string // of the complaint
+		want string // expected text of the violation
 	}{
 		{func(s *wire.NodeStatus, _ *wire.ClusterMap) { s.Recovered = false }, "has not read its journal"},
 		{func(s *wire.NodeStatus, _ *wire.ClusterMap) { s.Waiting = true }, "is waiting to be admitted"},
@@ -80,13 +80,13 @@ func TestStatusWithoutAnswer(t *testing.T) {
 	}
 }
 
-// What servers keep is as much as their settings say. Others would not allow it.
+// Servers keep as much log and journal as their settings allow. The checks fail if they assume lower limits.
 func TestLogNotCompacted(t *testing.T) {
 	small := plan.Limits{Snapshot: 5000, Trailing: 3000, Generation: 20000}
 	for _, c := range []struct {
 		name  string
-		allow plan.Limits // when servers are judged, which went by small
-		rule  string      // that complains; empty: none
+		allow plan.Limits // the limits that the checks assume; the servers ran with small
+		rule  string      // the check that must fail, or empty
 		want  string
 	}{
 		{"what is allowed", small, "", ""},
@@ -118,8 +118,8 @@ func TestLogNotCompacted(t *testing.T) {
 	}
 }
 
-// An entry that is larger than a generation makes the journal ask for snapshots before it is applied,
-// and so is in none of them.
+// An entry that is larger than a generation makes the journal request snapshots before the entry is applied, so no
+// snapshot covers it.
 func TestEntryLargerThanGeneration(t *testing.T) {
 	long := leaderCrashes
 	long.Duration, long.Faults = 5*time.Second, nil

@@ -43,7 +43,7 @@ type store interface {
 	IsLocked(key string) bool
 }
 
-// An observedStore is the observedMachine of a store.
+// An observedStore is an observedMachine that wraps a store.
 type observedStore struct {
 	*observedMachine
 	store
@@ -58,7 +58,7 @@ var (
 	})(nil)
 )
 
-// complete returns m with all the methods of the machine that it watches.
+// complete returns m wrapped so that it has all the optional methods of the machine that it observes.
 func (m *observedMachine) complete() peer.StateMachine {
 	if s, is := m.StateMachine.(store); is {
 		observed := observedStore{m, s}
@@ -68,7 +68,7 @@ func (m *observedMachine) complete() peer.StateMachine {
 	return m
 }
 
-// Effort lets short commands end a turn as long ones do.
+// Effort exaggerates the store's effort, so that short commands end a turn as long commands do in production.
 func (s observedStore) Effort() time.Duration { return s.store.Effort() * time.Duration(s.effort) }
 
 // Bug fails the run if a command has panicked, although the store survives that.
@@ -80,7 +80,7 @@ func (s observedStore) Bug() error {
 	return err
 }
 
-// Applied is shown to observers of [sim.Shown] for each entry that a replica passes to its state machine.
+// Applied is the event that observers of [sim.Shown] receive for each entry that a replica passes to its state machine.
 type Applied struct {
 	Group raft.GroupID
 	Entry raft.Entry
@@ -153,7 +153,7 @@ func (m *observedMachine) applyCopy(e raft.Entry) []byte {
 type applyPace struct {
 	turn   int           // the total size of the entries that one turn may apply
 	entry  time.Duration // how long each entry takes
-	effort int           // how many times the work of a store counts
+	effort int           // the factor by which a store's effort is multiplied
 	slice  time.Duration // how long a slice of a job takes
 
 	step    uint64 // the world's step in which the newest entry was applied
@@ -220,7 +220,7 @@ func (m *observedMachine) Work() uint64 {
 	return 0
 }
 
-// Restore also watches the machine that replaces this machine.
+// Restore wraps the restorer, so that the restored machine is observed too.
 func (m *observedMachine) Restore() peer.Restorer {
 	return observedRestorer{m.StateMachine.Restore(), m}
 }
@@ -246,7 +246,7 @@ func (r observedRestorer) mustSucceed(err error) error {
 	return err
 }
 
-// Machine returns the restored machine, watched.
+// Machine returns the restored machine, wrapped in an observedMachine.
 func (r observedRestorer) Machine() (peer.StateMachine, error) {
 	m := *r.old
 	var err error
@@ -259,7 +259,7 @@ func (r observedRestorer) Machine() (peer.StateMachine, error) {
 type diskObserver struct {
 	*monitor
 	node check.Node
-	// past holds the content of each incomplete journal generation, which does not count yet.
+	// past holds the content of each journal generation that is still being rewritten, and so does not count yet.
 	past map[string]*journal.Replay
 	// kept are the files that were sealed and not removed by their owner; the harness may
 	// have damaged them.
@@ -370,23 +370,23 @@ func (p diskObserver) Discarded(file string, reads int) {
 	}
 }
 
-// Appended, Cut, Damaged and Removed complete [disk.Observer] and do nothing. Data that is not durable guarantees
-// nothing, damaged data was already guaranteed, and removed data has been rewritten.
+// Appended, Cut, Damaged and Removed complete the [disk.Observer] interface and do nothing. Data that is not durable
+// guarantees nothing, damage does not revoke a guarantee, and removed data has been rewritten elsewhere.
 func (p diskObserver) Appended(string, int, []byte) {}
 
-// Cut is explained at Appended.
+// Cut does nothing; see Appended.
 func (p diskObserver) Cut(string, int) {}
 
-// Damaged is explained at Appended.
+// Damaged does nothing; see Appended.
 func (p diskObserver) Damaged(string) {}
 
-// Removed is explained at Appended.
+// Removed does nothing; see Appended.
 func (p diskObserver) Removed(string) {}
 
 // replaced is called when the disk's content has been replaced.
 func (p diskObserver) replaced(d *disk.Disk, kept map[string]bool) {
 	clear(p.kept)
-	maps.Copy(p.kept, kept) // any order: into a map
+	maps.Copy(p.kept, kept) // any order: the result is a map
 	clear(p.past)
 	for _, log := range d.Logs() {
 		records := d.Durable(log)

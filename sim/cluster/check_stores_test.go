@@ -19,8 +19,8 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// A generation that holds nothing of a group has forgotten it, and only one that says
-// that it may have is allowed to.
+// A generation that contains nothing of a group has lost that group. This is allowed only if the generation's header
+// admits a possible loss.
 func TestMissingGroup(t *testing.T) {
 	for _, c := range []struct {
 		generation string
@@ -32,7 +32,7 @@ func TestMissingGroup(t *testing.T) {
 	} {
 		var found []check.Violation
 		p := observerOfVoter(func(v check.Violation) { found = append(found, v) })
-		p.Durable("journal-2", 0, [][]byte{{1, 3, 2, c.lossy}, {3}}) // docs/internals/storage-format.md: a header, and that it is complete
+		p.Durable("journal-2", 0, [][]byte{{1, 3, 2, c.lossy}, {3}}) // a header record and a completion record; see docs/internals/storage-format.md
 		p.consensus.Synced(1, 1, raft.Save{Damaged: true})
 		p.consensus.Voted(1, 1, 0, 0)
 		if !slices.ContainsFunc(found, func(v check.Violation) bool { return v.Check == c.rule }) {
@@ -52,8 +52,8 @@ func observerOfVoter(report func(check.Violation)) diskObserver {
 	return newDiskObserver(&monitor{consensus: consensus, report: report}, 1)
 }
 
-// All servers crash at one time, and have to apply a log that takes seconds. While they do
-// it they are leaders and followers as always, unless they do it in one turn.
+// All servers crash at once, and must then replay a log that takes seconds to apply. They keep working as leaders and
+// followers meanwhile, unless they apply the whole log in one turn.
 func TestApplyTooMuch(t *testing.T) {
 	long := plan.Draw(leaderCrashes, 2)
 	long.Work.Reads, long.Limits.Apply, long.Limits.Turn = 0, 1500, 4096
@@ -80,8 +80,7 @@ func TestApplyTooMuch(t *testing.T) {
 	}
 }
 
-// A replica whose state diverges is found and stopped by the others, which go on, even if it
-// was their leader.
+// A replica whose state diverges is detected and stopped. The other replicas continue, even if it was their leader.
 func TestDivergedReplica(t *testing.T) {
 	for which := range 3 {
 		for seed := range sim.Seed(2) {
@@ -116,7 +115,7 @@ func testAstray(t *testing.T, seed sim.Seed, which int) {
 	if len(stopped) != 1 {
 		t.Fatalf("stopped are %v; log:\n%s", stopped, log)
 	}
-	for id, why := range stopped { // any order: there is one
+	for id, why := range stopped { // any order: the map has one element
 		if !strings.Contains(why, "diverged") || !strings.Contains(log.String(), "replica stopped") {
 			t.Errorf("node %v says %q; log:\n%s", id, why, log)
 		}
@@ -124,9 +123,9 @@ func testAstray(t *testing.T, seed sim.Seed, which int) {
 	mustDiffer(t, r.violations)
 }
 
-// mustDiffer refuses that the checks found anything but states that differ. They take the
-// first replica that applied an entry for the right one. If that was the wrong one, and the
-// leader, its client got an unreadable answer, and gave up.
+// mustDiffer fails the test if the checks found anything other than diverging states. The checks trust the first
+// replica that applies an entry. If that replica was the faulty one and also the leader, its client got an unreadable
+// reply and gave up, which is tolerated too.
 func mustDiffer(t *testing.T, found []check.Violation) {
 	if len(found) == 0 {
 		t.Error("nothing went astray")
@@ -138,7 +137,7 @@ func mustDiffer(t *testing.T, found []check.Violation) {
 	}
 }
 
-// An astray machine loses one entry.
+// An astray machine skips one entry.
 type astray struct{ peer.StateMachine }
 
 func (m astray) Apply(e raft.Entry) []byte {
@@ -148,7 +147,7 @@ func (m astray) Apply(e raft.Entry) []byte {
 	return m.StateMachine.Apply(e)
 }
 
-// A visitor asks nodes how they are.
+// A visitor is an actor that asks nodes for their status.
 type visitor struct{ heard []wire.NodeStatus }
 
 var visitorRef = actors.Ref{Node: actors.ClientBit | 99, Name: "visitor"}
@@ -159,7 +158,7 @@ func newVisitor(w *sim.World) *visitor {
 	return v
 }
 
-// Receive sends a question on, and keeps the answers.
+// Receive forwards a status request, and stores the answers.
 func (v *visitor) Receive(ctx actors.Context, _ actors.Ref, m actors.Message) {
 	switch m := m.(type) {
 	case actors.Ref:
@@ -169,7 +168,7 @@ func (v *visitor) Receive(ctx actors.Context, _ actors.Ref, m actors.Message) {
 	}
 }
 
-// stopped asks all nodes, and returns whose replica has stopped, and why.
+// stopped asks all nodes for their status, and returns the nodes whose replica has stopped, with the reason.
 func (v *visitor) stopped(r *run) map[actors.NodeID]string {
 	for _, id := range r.servers {
 		r.world.Send(visitorRef, actors.Ref{Node: id, Name: wire.Name})

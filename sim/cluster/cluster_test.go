@@ -24,7 +24,7 @@ var calm = plan.Scenario{
 	Disk:    plan.Disks{Sync: 500 * time.Microsecond},
 }
 
-// harsh is small, and has faults of leaders in it.
+// harsh is a small scenario with faults that hit leaders.
 var harsh = plan.Scenario{
 	Name: "harsh", Duration: 5 * time.Second, Cluster: calm.Cluster, Workload: calm.Workload,
 	Network: plan.Network{Latency: time.Millisecond, Loss: 0.02, Duplicate: 0.02, Reorder: 0.05},
@@ -45,7 +45,7 @@ func TestCalmClusterPasses(t *testing.T) {
 	t.Logf("answered %d failed %d unknown %d decided %d terms %d faults %v", report.Answered, report.Failed, report.Unknown, report.Decided, report.Terms, report.Faults)
 }
 
-// A plan runs in the same way after it has been through a file.
+// A plan produces the same run after it was written to a file and read back.
 func TestRunOfEncodedPlan(t *testing.T) {
 	for seed := range sim.Seed(5) {
 		p := plan.Draw(harsh, seed)
@@ -60,8 +60,8 @@ func TestRunOfEncodedPlan(t *testing.T) {
 	}
 }
 
-// The server that a fault of a leader struck is known afterwards. A plan that names it
-// instead is the same run.
+// The report names the server that each fault aimed at a leader has hit. A plan that names those servers directly
+// produces the same run.
 func TestResolvedTargets(t *testing.T) {
 	first := cluster.Run(plan.Draw(harsh, 1))
 	resolved := first.Plan
@@ -81,7 +81,7 @@ func TestResolvedTargets(t *testing.T) {
 	}
 }
 
-// Operations that are left out change no other.
+// Omitting operations from a plan does not change the remaining operations.
 func TestSelectedOperations(t *testing.T) {
 	p := plan.Draw(calm, 1)
 	all := cluster.Run(p).Answered

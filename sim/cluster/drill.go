@@ -16,9 +16,9 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// A drill is a fixed sequence of calls and faults on one partition of a healed cluster, with exact expectations.
-// Drills check the rules about time and order that the random faults of a run would excuse. Most run if the workload
-// uses their feature. The others run only if [plan.Plan.Drill] names them.
+// A drill is a fixed sequence of calls and faults on one partition of a healed cluster, with exact expectations. Drills
+// check the rules about time and order that cannot be checked exactly under random faults. Most drills run if the
+// workload uses their feature. The others run only if [plan.Plan.Drill] names them.
 type drill struct {
 	*run
 	name      string
@@ -26,7 +26,7 @@ type drill struct {
 	partition int
 	term      raft.Term // the partition's term; a new term voids the drill
 	stalled   bool      // a sync was slow, which also voids the drill
-	ended     bool      // by a violation, or by a call that failed
+	ended     bool      // a violation or a failed call has ended the drill
 	cleanup   []func()
 }
 
@@ -37,7 +37,8 @@ type step struct {
 }
 
 const (
-	// promptly is longer than a few writes take in a cluster that runs drills, and shorter than its timeouts.
+	// promptly is the time limit for something that must happen at once. It is longer than a few writes take in a
+	// cluster that runs drills, and shorter than the cluster's timeouts.
 	promptly = 350 * time.Millisecond
 	// slowSync is how long a sync may take during a drill.
 	slowSync = 50 * time.Millisecond
@@ -46,7 +47,8 @@ const (
 // runsDrills reports whether the drills of expiry and blocking commands can run.
 func (r *run) runsDrills() bool { return !r.elastic() && r.regular() }
 
-// regular reports whether the healed cluster has two clients, and is fast and regular enough for exact expectations.
+// regular reports whether the healed cluster has two clients, and is fast and predictable enough for exact
+// expectations.
 func (r *run) regular() bool {
 	const fast, drift = 2 * time.Millisecond, 20_000
 	p, l := &r.plan, &r.plan.Limits
@@ -57,7 +59,7 @@ func (r *run) regular() bool {
 	return p.Work.Clients > 1 && isFast && hasUsualLimits && serversAreSound
 }
 
-// play runs drills one after the other, on a network without outliers.
+// play runs drills one after the other, on a network without latency outliers.
 func (r *run) play(steps []step) {
 	r.endOutliers()
 	var d *drill
@@ -104,7 +106,8 @@ func (d *drill) followers() (nodes []actors.NodeID) {
 
 func (d *drill) sleep(duration time.Duration) { d.world.RunUntil(d.over, max(duration, 0)) }
 
-// expect ends the drill unless ok. That is a violation if nothing has voided the drill.
+// expect ends the drill unless ok is true. It also reports a violation, unless an election or a slow sync has voided
+// the drill.
 func (d *drill) expect(ok bool, rule, format string, args ...any) {
 	if ok || d.ended {
 		return
@@ -116,7 +119,7 @@ func (d *drill) expect(ok bool, rule, format string, args ...any) {
 	}
 }
 
-// op returns a Redis command. A word that begins with $ is a key of the drill.
+// op parses a Redis command into an operation. A word that begins with $ is a key of the drill.
 func (d *drill) op(command string) kv.Op {
 	words := bytes.Fields([]byte(command))
 	for i, word := range words {
@@ -153,7 +156,8 @@ func (d *drill) submit(by actors.Ref, requests ...*request) {
 	d.world.Send(by, router.Submit{Calls: calls})
 }
 
-// await returns one result for each operation of a request. They are zero if it fails, which ends the drill.
+// await waits for a request, and returns one result for each operation. If the request fails, the results are zero and
+// the drill ends.
 func (d *drill) await(q *request) []kv.Result {
 	d.waitFor(func() bool { return q.done }, 2*healLimit)
 	d.expect(q.done && q.Err == nil, check.Progress, "%v failed: %v", &q.Call, q.Err)
@@ -188,7 +192,7 @@ func (d *drill) changeLeader(to actors.NodeID) {
 		d.world.Crash(old)
 		d.cleanup = append(d.cleanup, func() {
 			d.boot(old)
-			d.checkProgress() // the checks learn that a replica has loaded its snapshot when it applies an entry
+			d.checkProgress() // the checks learn that a replica has loaded its snapshot only when it applies an entry
 		})
 	}
 	d.waitFor(func() bool { return d.leader() != old }, healLimit)

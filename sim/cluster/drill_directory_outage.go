@@ -8,8 +8,8 @@ import (
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
-// checkWithoutDirectory stops a majority of the directory group in a settled cluster, if some partition keeps its own
-// majority then. That partition must keep accepting writes. A quarter of the plans do this.
+// checkWithoutDirectory stops a majority of the directory group in a settled cluster, provided that some partition
+// keeps its own majority. That partition must keep accepting writes. A quarter of the plans do this.
 func (r *run) checkWithoutDirectory() {
 	m := r.newestMap()
 	if !r.plan.Seed.Stream("outage").Chance(0.25) || len(r.violations) > 0 || !r.whole() || len(r.fleet.lost) > 0 {
@@ -21,7 +21,7 @@ func (r *run) checkWithoutDirectory() {
 		if 2*len(ring.Without(owners, stopped)) <= len(owners) {
 			continue
 		}
-		if r.plan.Resizes() { // a write that an outdated layout sends to a group without a majority must wait for it
+		if r.plan.Resizes() { // with an outdated layout, a write may go to a group without a majority and have to wait
 			r.checkProgress()
 		}
 		r.world.Note("the directory loses its majority")

@@ -35,14 +35,15 @@ func (d *drill) replaceStopped(victim actors.NodeID, lastRunning time.Duration) 
 	}
 }
 
-// failTransfer hands a partition to a follower, and does so again as soon as the controller has handed it back. To the
-// controller that transfer has failed. [check.Controller] checks when it retries.
+// failTransfer transfers a partition's leadership to a follower, and does so again as soon as the controller has
+// transferred it back. The controller then considers its own transfer failed, and [check.Controller] checks when it
+// retries.
 func (d *drill) failTransfer() {
 	preferred, followers := d.leader(), d.followers()
 	if !d.needs(len(followers) > 0, "two replicas") {
 		return
 	}
-	if d.partitions() == 1 { // its leadership returns only to the master
+	if d.partitions() == 1 { // the leadership of the only partition returns only to the Sentinel master
 		d.requestRole(directory.Lead, ring.NodeID(preferred))
 		d.eventually(settleLimit, func() bool { return d.master() == preferred })
 	}
@@ -65,8 +66,8 @@ func (d *drill) addServers(count int) {
 	d.require(active, check.JoinsSucceed, "new nodes did not become active within %v", settleLimit)
 }
 
-// startEmptyMember empties the disk of an initial member and adds servers, until most members have never met the
-// old disk. Then it starts the member where only these servers reach it. They must not admit it.
+// startEmptyMember empties the disk of an initial member and adds servers, until most members have never met the old
+// disk. It then starts the member so that only the new servers can reach it. They must not admit it.
 func (d *drill) startEmptyMember() {
 	n := d.servers[0]
 	witnesses, start := d.others(n), d.wipe(nil, n)
@@ -106,7 +107,7 @@ func (d *drill) joinBesideCopy() {
 func (d *drill) failMoves() {
 	const attempts = 3
 	m := d.newestMap()
-	// A controller counts failures in its memory, so the node that it runs on must stay.
+	// A controller counts failures only in memory, so the node that it runs on must not be replaced.
 	owners := ring.Without(m.OwnersOf(d.partition), []ring.NodeID{ring.NodeID(d.leaderOf(ring.Directory))})
 	if !d.needs(len(owners) > 1 && len(m.Members) > m.Replicas && d.whole() && len(d.fleet.lost) == 0, "three replicas and a spare node") {
 		return

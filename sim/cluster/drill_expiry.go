@@ -25,21 +25,22 @@ var expiryDrills = []step{
 const (
 	// expiryLag is how long an idle leader keeps an expired key.
 	expiryLag = time.Second
-	// A wrong clock is off by wrongBy. That is longer than longTTL, which outlasts a drill.
+	// A wrong clock is off by wrongBy. That is longer than longTTL, which in turn is longer than a drill.
 	wrongBy, longTTL = 3 * time.Minute, 2 * time.Minute
 	shortTTL         = 100 * time.Millisecond
-	// manyKeys is more than one entry removes, and veryManyKeys is more than an empty entry removes.
+	// manyKeys is more expired keys than an ordinary entry removes, and veryManyKeys is more than an empty entry
+	// removes.
 	manyKeys, veryManyKeys = 200, 4400
 )
 
-// checkExpiryDrills plays the drills of expiry, if all clocks have been exact.
+// checkExpiryDrills runs the expiry drills, if all clocks have been exact.
 func (r *run) checkExpiryDrills() {
 	if r.plan.Work.Expiring > 0 && r.runsDrills() && r.clockError() == time.Millisecond {
 		r.play(expiryDrills)
 	}
 }
 
-// putExpiring stores keys with the value 5, in as few commands as possible. They are named by numbers from 0.
+// putExpiring stores keys with the value 5, in as few commands as possible. The keys are numbered from 0.
 func (d *drill) putExpiring(keys int, ttl time.Duration) {
 	const perCommand = 1000
 	var ops []kv.Op
@@ -73,7 +74,7 @@ func (d *drill) shiftClocks(by time.Duration, nodes ...actors.NodeID) (undo func
 	return undo
 }
 
-// readWhenDue checks that each kind of read misses a key that has expired, though no entry says so yet.
+// readWhenDue checks that every kind of read misses an expired key, although no log entry has expired it yet.
 func (d *drill) readWhenDue() {
 	key, before := d.key("0"), d.peek(d.partition, kv.Op{Kind: kv.Size}).Number // in database 0
 	for _, c := range []struct {
@@ -91,11 +92,11 @@ func (d *drill) readWhenDue() {
 	}
 }
 
-// writeWhenDue checks that writes miss keys that have expired, though their entry has not removed them.
+// writeWhenDue checks that writes miss expired keys, although the write's own entry has not removed them.
 func (d *drill) writeWhenDue() {
 	d.putExpiring(manyKeys, shortTTL)
 	d.sleep(shortTTL + 2*time.Millisecond)
-	key := func(fromEnd int) []byte { return d.key(strconv.Itoa(manyKeys/2 - fromEnd)) } // no entry removes this many
+	key := func(fromEnd int) []byte { return d.key(strconv.Itoa(manyKeys/2 - fromEnd)) } // no single entry removes this many keys
 	results := d.do(
 		kv.Op{Kind: kv.Add, Key: key(1), Delta: 1},
 		kv.Op{Kind: kv.Put, Key: key(2), Value: []byte("new"), If: kv.IfAbsent, KeepTTL: true},
@@ -109,11 +110,11 @@ func (d *drill) writeWhenDue() {
 	d.sleep(expiryLag + promptly)
 }
 
-// expireIdly checks that keys leave the memory of a group that has quiesced, neither early nor late.
+// expireIdly checks that keys are removed from the memory of a quiesced group, neither early nor late.
 func (d *drill) expireIdly() {
 	const ttl = 3 * time.Second
 	keys, before, began := manyKeys, d.stored(), d.world.Now()
-	// In tiny pieces, this many keys would take longer to send than they live.
+	// With a tiny message size, sending this many keys would take longer than their TTL.
 	tinyPieces := d.plan.Limits.Message > 0 && d.plan.Limits.Message < 4<<10
 	if d.plan.Seed.Stream("many keys").Chance(0.5) && !tinyPieces {
 		keys = veryManyKeys
@@ -175,7 +176,7 @@ func (d *drill) expectTrueTime() {
 	d.expect(!d.exists(), check.MajorityTime, "a key still exists after it expired")
 }
 
-// followWrongly sets the leader's clock back and the others ahead.
+// followWrongly sets the leader's clock back and the followers' clocks forward.
 func (d *drill) followWrongly() {
 	if len(d.followers()) < 2 {
 		return
@@ -189,7 +190,7 @@ func (d *drill) followWrongly() {
 	d.letLeaderHearClocks()
 }
 
-// letLeaderHearClocks wakes the group for a few heartbeats.
+// letLeaderHearClocks wakes the group for a few heartbeats, so that the leader learns the followers' clocks.
 func (d *drill) letLeaderHearClocks() {
 	d.write()
 	d.sleep(promptly)
@@ -199,7 +200,7 @@ func (d *drill) letLeaderHearClocks() {
 // jumpAndReturn lets more keys expire than one entry removes, and sets the clocks back before the next entry.
 func (d *drill) jumpAndReturn() {
 	if d.plan.Seed.Stream("many keys").Chance(0.5) {
-		return // it costs as much as a short run; expireIdly has these keys instead
+		return // the drill would cost as much as a short run; expireIdly covers this many keys instead
 	}
 	key := func(fromEnd int) []byte { return d.key(strconv.Itoa(veryManyKeys - fromEnd)) }
 	present := func() bool {

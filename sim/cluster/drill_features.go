@@ -13,13 +13,13 @@ import (
 )
 
 // The drills in this file test waiting, expiry and the memory limit on a healed cluster, in plans that use these
-// features. A healed cluster has none of the excuses that faults provide.
+// features. Without faults, the expectations can be exact.
 
 // pollPause is the delay before a condition is checked again.
 const pollPause = 250 * time.Millisecond
 
 // ask makes a client run one operation, and waits for the result. The result is zero if the call fails, which can
-// happen if sessions are short. partition is used only for an operation without a key.
+// happen if sessions are short. The partition is used only for an operation without a key.
 func (r *run) ask(partition int, op kv.Op) kv.Result {
 	results := r.call(&router.Call{Ops: []kv.Op{op}, Partition: partition})
 	if len(results) == 0 {
@@ -37,7 +37,8 @@ func (r *run) call(c *router.Call) []kv.Result {
 	return c.Results
 }
 
-// eventually reports whether a condition, which may let the world run, comes true in time.
+// eventually reports whether a condition becomes true within the limit. Evaluating the condition may advance the
+// simulation.
 func (r *run) eventually(limit time.Duration, holds func() bool) bool {
 	for end := r.world.Now() + limit; !r.over() && !holds(); r.world.RunUntil(r.over, pollPause) {
 		if r.world.Now() >= end {
@@ -62,7 +63,7 @@ func (r *run) clearStores(rule string) {
 	}
 }
 
-// peek reads from the replica that is furthest ahead. The cluster does not notice that. It finds nothing while
+// peek reads directly from the replica that is furthest ahead, without affecting the cluster. It finds nothing while
 // that replica is in the middle of an entry, while a round has locked the key, or if the key has moved.
 func (r *run) peek(partition int, op kv.Op) kv.Result {
 	if store := r.monitor.newest[groupAt(partition)]; store != nil && r.monitor.midEntry[groupAt(partition)] != store {
@@ -78,7 +79,7 @@ func (r *run) peek(partition int, op kv.Op) kv.Result {
 func (r *run) checkWaitersServed() {
 	hasElements := func(key string) bool {
 		exists := r.peek(r.locate([]byte(key)), kv.Op{Kind: kv.Exists, Key: []byte(key)})
-		return exists.Type != 0 || exists.Code == 0 // it may have some while it is locked
+		return exists.Type != 0 || exists.Code == 0 // a locked key may have elements although peek finds none
 	}
 	canGoOn := func(e *operation) bool {
 		if e.streams {
@@ -123,7 +124,7 @@ func (r *run) checkMemoryLimit() {
 		key := r.keyIn(p)
 		fill, grow := kv.Op{Kind: kv.Overwrite, Key: key, Offset: int64(limit), Value: key}, kv.Op{Kind: kv.Append, Key: key}
 		r.insist(check.MemoryLimited, p, grow, kv.OK)
-		r.insist(check.MemoryLimited, p, fill, kv.OK) // an earlier refusal may be a late report of another partition
+		r.insist(check.MemoryLimited, p, fill, kv.OK) // an earlier refusal may have come from another partition's outdated memory report
 		r.insist(check.MemoryLimited, p, fill, kv.OutOfMemory)
 		r.writeToFullMemory(p)
 		r.insist(check.MemoryLimited, p, kv.Op{Kind: kv.Delete, Key: key}, kv.OK)
@@ -157,7 +158,7 @@ func (r *run) writeToFullMemory(partition int) {
 	}
 }
 
-// maxClockError is how far clocks may be off for each leader to trust its own clock.
+// maxClockError is how far clocks may be off while each leader still trusts its own clock.
 const maxClockError = 20 * time.Second
 
 // clockError returns how far any server's wall clock may be from simulated time while clients work, or zero if that is
@@ -205,7 +206,7 @@ func (r *run) checkExpiredRemoved() {
 			r.failf(check.ExpiredRemoved, "%v still stores keys with a TTL of %v after %v", groupAt(p), longestTTL, limit)
 		}
 		r.waitQuiet("while keys are waiting to expire")
-		r.clearStores(check.ExpiredRemoved) // they may expire at any time, and the cluster has to be idle in the end
+		r.clearStores(check.ExpiredRemoved) // the remaining keys could expire at any time, and the cluster must be idle at the end
 	}
 	if r.clockError() > 0 {
 		putInEach(24 * time.Hour)
@@ -220,7 +221,7 @@ type line struct {
 }
 
 const (
-	// lineLength is how many clients wait at a time in the check of their order.
+	// lineLength is how many clients wait at a time in checkWaitersInOrder.
 	lineLength = 3
 )
 
@@ -243,7 +244,7 @@ func (r *run) checkWaitersInOrder() {
 	for range lineLength {
 		r.waitFor(l.join(), healLimit)
 	}
-	r.waitForAnswers() // a first try whose answer is late costs an entry, also after its waiter was parked
+	r.waitForAnswers() // a first attempt whose answer is late adds a log entry, even after its waiter was parked
 	entries := consensus.Committed(g)
 	r.world.RunUntil(r.over, idleTime)
 	if added := int(consensus.Committed(g)-entries) - *probes; added > 0 {
@@ -303,7 +304,7 @@ func (r *run) waitForAnswers() {
 	}
 }
 
-// dismiss ends the waiters that are left.
+// dismiss ends the remaining waiters.
 func (l *line) dismiss() {
 	r := l.run
 	for i, c := range l.waiters {

@@ -19,7 +19,7 @@ type storeMachine interface {
 	store
 }
 
-// Stores with one bug each.
+// Each of these stores has one planted bug.
 type (
 	neverDue  struct{ storeMachine }
 	timeless  struct{ storeMachine }
@@ -39,7 +39,7 @@ func plantStore(wrap func(storeMachine) storeMachine) func(*parts) {
 	}
 }
 
-// plantWait changes what waiters ask of leaders.
+// plantWait returns a planted bug that modifies the requests of waiters on their way to leaders.
 func plantWait(change func(*message.Request)) func(*parts) {
 	return func(p *parts) {
 		p.codec = tamper(func(m actors.Message) actors.Message {

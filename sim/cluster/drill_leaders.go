@@ -17,11 +17,11 @@ const (
 	followLimit = 15 * time.Second / 2
 	// slowDiskLimit is how long a slow disk may keep its roles.
 	slowDiskLimit = 15 * time.Second
-	// holdTime is for how long roles must stay where they are. It covers the recovery period of a disk.
+	// holdTime is how long the roles must stay where they are. It is longer than the recovery period of a slow disk.
 	holdTime = 10 * time.Second
 )
 
-// beginRoleDrill makes a follower the master and the leader of the only partition, and returns it.
+// beginRoleDrill makes a follower the Sentinel master and the leader of the only partition, and returns it.
 func (d *drill) beginRoleDrill() (master actors.NodeID, ok bool) {
 	m := d.newestMap()
 	isPlain := !slices.ContainsFunc(m.Members, ring.Member.LeadsLast) && m.Level >= directory.AvailabilityLevel
@@ -33,7 +33,7 @@ func (d *drill) beginRoleDrill() (master actors.NodeID, ok bool) {
 	return master, d.requireRoles(master, followLimit, "after the request to lead")
 }
 
-// requireRoles waits until n has both roles.
+// requireRoles waits until n is both the master and the leader.
 func (d *drill) requireRoles(n actors.NodeID, limit time.Duration, when string) bool {
 	arrived := d.eventually(limit, func() bool { return d.leader() == n && d.master() == n })
 	return d.require(arrived, check.LeadersPlaced, "node %v leads and node %v is the master %v %s; node %v should have both roles", d.leader(), d.master(), limit, when, n)
@@ -56,7 +56,8 @@ func (d *drill) writeUntil(limit time.Duration, done func() bool) bool {
 	return done()
 }
 
-// followMaster takes leadership from the master, at first while the master cannot reach one replica.
+// followMaster moves the leadership away from the master, and checks that it returns. At first, the master cannot reach
+// one replica.
 func (d *drill) followMaster() {
 	master, ok := d.beginRoleDrill()
 	if !ok {
@@ -93,7 +94,8 @@ func (d *drill) followMaster() {
 	}
 }
 
-// requireHandOver waits until another node has both roles of n, and n does not lead the directory group either.
+// requireHandOver waits until another node has taken over both roles from n, and n does not lead the directory group
+// either.
 func (d *drill) requireHandOver(n actors.NodeID, limit time.Duration, why string) bool {
 	left := d.writeUntil(limit, func() bool {
 		return d.leader() != n && d.master() == d.leader() && actors.NodeID(d.monitor.leaders[check.DirectoryGroup]) != n
@@ -102,7 +104,7 @@ func (d *drill) requireHandOver(n actors.NodeID, limit time.Duration, why string
 	return d.require(left, check.LeadersPlaced, "node %v has not handed over all roles %v after %s: node %v leads, and node %v is the master", n, limit, why, d.leader(), d.master())
 }
 
-// slowMaster slows all disks, then the master's disk for a moment, and then the master's disk for good.
+// slowMaster slows all disks, then the master's disk for a moment, and then the master's disk permanently.
 func (d *drill) slowMaster() {
 	master, ok := d.beginRoleDrill()
 	if !ok || !d.needs(d.plan.Disk.Sync == time.Millisecond, "syncs of 1 ms") {
@@ -120,7 +122,7 @@ func (d *drill) slowMaster() {
 			}
 		}
 	}
-	// Leadership is not compared, because Raft hands over for a moment if a single sync takes a second.
+	// The leader is not checked, because Raft itself hands over briefly if a single sync takes a second.
 	requireUnmarked := func(although string) {
 		marked := d.writeUntil(holdTime, func() bool { return slices.ContainsFunc(d.newestMap().Members, ring.Member.LeadsLast) })
 		d.require(!marked && d.master() == master, check.LeadersPlaced, "a disk was marked as slow although %s", although)

@@ -34,12 +34,12 @@ const (
 	shortWritePause = 300 * time.Millisecond
 )
 
-// A transfer is the state of such a drill.
+// A transfer is the state of one of these drills.
 type transfer struct {
 	*drill
 	chance    *sim.Stream
 	perSecond int           // the bandwidth of a slow link
-	latency   time.Duration // of a slow link, one way
+	latency   time.Duration // the one-way latency of a slow link
 	bytes     int           // the amount of data
 	values    int           // how many keys were written
 
@@ -48,11 +48,12 @@ type transfer struct {
 	received    map[actors.NodeID]int // bytes that servers have sent to each node
 	requested   int                   // bytes that the first client has sent
 	shortWrites []*request
-	longestWait time.Duration // of a short write
+	longestWait time.Duration // the longest latency of a short write
 	finished    bool
 }
 
-// onSlowLinks returns a drill that draws a link, and more data than the link carries within a timeout or two of a sender.
+// onSlowLinks returns a drill that draws a random slow link, and more data than the link can carry within one or two of
+// a sender's timeouts.
 func onSlowLinks(play func(*transfer)) func(*drill) {
 	return func(d *drill) {
 		if !d.needs(d.queues != nil && len(d.followers()) == 2 && len(d.servers) == 3, "network.lanes and three nodes with three replicas") {
@@ -126,7 +127,7 @@ func (t *transfer) newCall(ops ...kv.Op) *request {
 	return q
 }
 
-// pipelined makes requests the commands of so many Redis connections, in turn.
+// pipelined distributes requests round-robin over the pipelines of the given number of Redis connections.
 func pipelined(connections int, requests []*request) []*request {
 	for i, q := range requests {
 		q.Stream, q.Pipelined, q.Ordered = uint64(1+i%connections), true, true
@@ -134,7 +135,7 @@ func pipelined(connections int, requests []*request) []*request {
 	return requests
 }
 
-// writes returns writes of all the data, in values of one size.
+// writes returns requests that write all the data, in values of the given size.
 func (t *transfer) writes(size int) (requests []*request) {
 	value := make([]byte, size)
 	for t.values = 0; t.values < t.bytes/size; t.values++ {
@@ -188,7 +189,8 @@ func (t *transfer) awaitReplicas() {
 	}
 }
 
-// judge ends a transfer. The data has had to reach each node so many times, and to cross so many slow links in a row.
+// judge ends a transfer and checks its bytes and its duration. The argument copies is how often the data had to reach
+// each node, and hops is how many slow links it had to cross in sequence.
 func (t *transfer) judge(copies, hops int) {
 	took := t.world.Now() - t.began
 	t.finished = true
@@ -205,8 +207,8 @@ func (t *transfer) judge(copies, hops int) {
 	t.require(t.sumOfTerms() == t.terms, check.Backpressure, "a leader was replaced while data crossed %v", t)
 }
 
-// burst writes the data through slow links: those of one follower, those of all servers, or those and the client's. The
-// last case is also that of a Redis client at a follower.
+// burst writes the data through slow links. The slow links are those of one follower, of all servers, or of all servers
+// and the client. The last case also models a Redis client that is connected to a follower.
 func (t *transfer) burst(requests []*request) {
 	hops := 1
 	switch t.chance.IntN(4) {
@@ -234,7 +236,7 @@ func (t *transfer) burstInParallel() {
 	t.require(t.longestWait < defaultTimeout, check.Backpressure, "a short write waited %v behind a burst over %v", t.longestWait, t)
 }
 
-// burstOfLongValues writes one value that travels in pieces, or values that are nearly long enough for that.
+// burstOfLongValues writes one value that travels in pieces, or values that are just too short to be split.
 func (t *transfer) burstOfLongValues() {
 	t.burst(t.writes([]int{t.bytes, 3_000_000}[t.chance.IntN(2)]))
 }
@@ -308,7 +310,7 @@ func (t *transfer) stallBurst() {
 	for i, q := range requests {
 		q.Ops[0].Key = t.key(fmt.Sprint(i))
 	}
-	t.finished = true // no short writes
+	t.finished = true // this stops the short writes
 	t.slowDown(t.servers...)
 	t.submit(t.clients[0], requests...)
 	t.sleep(time.Second)

@@ -31,7 +31,7 @@ func TestLinkDrillsNoticeBugs(t *testing.T) {
 		{plan.ParallelBursts, check.Backpressure, func(p *parts) { p.clientTimeout = 150 * time.Millisecond }},
 		{plan.StalledBurst, check.StallsTimeOut, func(p *parts) { p.clientTimeout = time.Minute }},
 	} {
-		p := plan.Draw(scenario, 10) // its links have 8 Mbit/s, so it needs the least data
+		p := plan.Draw(scenario, 10) // this plan's links have 8 Mbit/s, so it needs the least data
 		p.Drill = c.drill
 		r := newRun(p)
 		c.plant(&r.parts)

@@ -59,7 +59,7 @@ const (
 	corruptValue = "a wrong value"
 	// injectedPanic is the value with which a poisoned command panics.
 	injectedPanic = "panic injected by a drill"
-	// drillSkipped begins the note in the trace about a drill whose conditions do not hold.
+	// drillSkipped is the prefix of the trace note for a drill whose preconditions do not hold.
 	drillSkipped = "drill skipped: "
 )
 
@@ -75,7 +75,7 @@ func (r *run) runDrill() {
 	}
 }
 
-// needs reports whether a condition of the drill holds, and adds a note to the trace if it does not.
+// needs reports whether a precondition of the drill holds, and adds a note to the trace if it does not.
 func (d *drill) needs(holds bool, what string) bool {
 	if !holds {
 		d.world.Note(drillSkipped + d.name + " needs " + what)
@@ -176,12 +176,12 @@ func (s observedStore) Observe(f func(key string)) {
 	})
 }
 
-// Premature lets every command into the log during the drill that asks for it.
+// Premature admits every command to the log, regardless of its feature level, while storeFaults.logsEarly is set.
 func (s observedStore) Premature(request []byte) bool {
 	return !s.monitor.storeFaults.logsEarly && s.store.Premature(request)
 }
 
-// panicInCommand makes LMOVE panic after it has changed both lists: alone, between other writes, and in a
+// panicInCommand makes LMOVE panic after it has changed both lists: by itself, between other writes, and in a
 // transaction. It must get an error and change nothing, on every replica.
 func (d *drill) panicInCommand() {
 	d.monitor.storeFaults.poisoned = string(d.key("poisoned"))
@@ -279,9 +279,9 @@ func (d *drill) readLongReplies() {
 	d.await(requests[reads])
 }
 
-// blockManyWaiters restarts a client with a small limit on places, and blocks more commands than that on keys of
-// two partitions. The waiters that the client holds back must keep their order, also against the waiters of
-// another client, and must time out on time.
+// blockManyWaiters restarts a client with a low limit on the waiters that it may queue at leaders, and then blocks more
+// commands than that on keys of two partitions. The waiters that the client holds back must keep their order, also
+// relative to the waiters of another client, and must time out on time.
 func (d *drill) blockManyWaiters() {
 	const places, waiters = 64, 72
 	if !d.needs(d.partitions() > 1, "two partitions") {
@@ -304,12 +304,13 @@ func (d *drill) blockManyWaiters() {
 	var line []*request
 	for i := range waiters {
 		line = append(line, d.wait(1, pop+" 0"))
-		// The held waiters are sent in several groups. A waiter of the other client stands behind the first of each group.
+		// The client sends the waiters that it holds back in several groups. A waiter of the other client queues behind
+		// the first waiter of each group.
 		if i%10 == 9 {
 			line = append(line, d.wait(0, "BLPOP $a 0"))
 		}
 	}
-	var together []*request // share one place, and keep the order in which they were submitted
+	var together []*request // these share one place in the queue, and keep their submission order
 	for range 8 {
 		together = append(together, d.newWaiter(d.clients[1], d.op(pop+" 0")))
 	}
@@ -344,8 +345,9 @@ func (d *drill) popWithoutCoordinator() {
 	}
 }
 
-// restartOften restarts a server before its journal has grown by a generation, many times. The growth must add up
-// and lead to compaction. The server is never idle, which would compact the journal as well.
+// restartOften restarts a server many times, each time before its journal has grown by a generation. The growth must
+// add up across restarts and trigger a compaction. The server is never idle, because idleness would trigger a
+// compaction too.
 func (d *drill) restartOften() {
 	const maxGeneration, restarts = 100_000, 12
 	generation, followers := d.settings().GenerationBytes, d.followers()

@@ -48,7 +48,7 @@ func TestEachDrillRuns(t *testing.T) {
 	}
 }
 
-// An unobservedStore never tells of stored keys, so the poisoned command does not panic, and keeps its effect.
+// An unobservedStore never reports stored keys, so the poisoned command does not panic and its effect remains.
 type unobservedStore struct {
 	peer.StateMachine
 	store

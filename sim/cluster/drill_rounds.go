@@ -29,14 +29,15 @@ const (
 	failoverLimit = 2 * time.Second
 )
 
-// checkRoundDrills plays the drills of work across partitions.
+// checkRoundDrills runs the drills for work across partitions.
 func (r *run) checkRoundDrills() {
 	if r.plan.Work.Families() > 0 && r.monitor.rounds != nil && r.plan.Volume() == 0 && r.runsDrills() {
 		r.play(r.roundDrills())
 	}
 }
 
-// roundDrills returns the drills for the plan. Only a workload of transfers, which is about rounds, pays for all.
+// roundDrills returns the drills for the plan. The drills are expensive, so all of them run only with the transfer
+// workload, which focuses on rounds.
 func (r *run) roundDrills() []step {
 	if r.plan.Work.Transfers == 0 {
 		return roundDrills
@@ -67,7 +68,7 @@ func (d *drill) increment(by actors.Ref, partitions ...int) *request {
 	return q
 }
 
-// follow makes another election in a partition void the drill.
+// follow makes the drill void if the given partition has another election.
 func (d *drill) follow(partition int) {
 	d.partition = partition
 	d.term = d.monitor.consensus.NewestTerm(d.group())
@@ -81,7 +82,7 @@ func (d *drill) writeBetweenRounds() {
 	d.await(d.increment(d.clients[0], 0, hot))
 	d.await(d.increment(d.clients[1], hot))
 	d.monitor.rounds.TakeLongestWait()
-	// The load ends by itself, so that a command that starves is counted and does not time out.
+	// The load is finite, so that a starved command's wait is measured and does not end in a timeout.
 	var load []*request
 	single := d.increment(d.clients[1], hot)
 	for range loadCalls {
@@ -92,7 +93,7 @@ func (d *drill) writeBetweenRounds() {
 			return len(load) < loadDepth || load[len(load)-loadDepth].done
 		}, healLimit)
 		load = append(load, d.increment(d.clients[0], 0, hot))
-		d.sleep(d.plan.Network.Latency) // so that calls arrive during a round, and the next one follows at once
+		d.sleep(d.plan.Network.Latency) // so that calls arrive during a round, and the next round follows at once
 	}
 	for _, q := range append(load, single) {
 		d.await(q)
@@ -123,7 +124,7 @@ func (d *drill) persistUnderLock() {
 	d.world.Pause(coordinator)
 	d.sleep(2 * ttl)
 	d.world.Resume(coordinator)
-	persisted := string(d.await(q)[0].Value) == ":1\r\n" // unless the key had expired by the coordinator's clock
+	persisted := string(d.await(q)[0].Value) == ":1\r\n" // false if the key had already expired by the coordinator's clock
 	present := d.do(d.counter(kv.Get, 1))[0].Code == kv.OK
 	d.expect(present || !persisted, check.LocksKept, "the key has expired although PERSIST had removed its TTL")
 }
@@ -175,8 +176,8 @@ func (d *drill) avoidLostPartition() {
 	d.await(stuck)
 }
 
-// chooseLoss returns one or two servers without which one partition has no majority, while partition 0 and another
-// partition have one. It returns no servers if the placement has none.
+// chooseLoss returns one or two servers whose loss leaves one partition without a majority, while partition 0 and one
+// more partition keep theirs. It returns no servers if the placement does not allow that.
 func (d *drill) chooseLoss() (down []actors.NodeID, alive []int, lost int) {
 	for i, a := range d.servers {
 		for _, b := range d.servers[i:] {
@@ -208,7 +209,7 @@ func (d *drill) partitionsWithout(down []actors.NodeID) (alive []int) {
 	return alive
 }
 
-// crashAll crashes servers until the drill ends, and waits until some partitions have other leaders.
+// crashAll crashes servers until the drill ends, and waits until the partitions in alive have leaders on other servers.
 func (d *drill) crashAll(down []actors.NodeID, alive []int) {
 	d.cleanup = append(d.cleanup, d.checkProgress)
 	for _, n := range down {

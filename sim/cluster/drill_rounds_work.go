@@ -32,7 +32,7 @@ func evalOp(text string, keys ...string) kv.Op {
 	return kv.NewScript([]byte(text)).Op(doOp(keys...).Args, len(keys), false)
 }
 
-// findPartition returns the first partition other than 0 that fits. It reports false if there is none.
+// findPartition returns the first partition other than 0 for which fits is true. It reports false if there is none.
 func (d *drill) findPartition(fits func(partition int) bool) (partition int, found bool) {
 	for p := 1; p < d.partitions(); p++ {
 		if fits(p) {
@@ -42,8 +42,8 @@ func (d *drill) findPartition(fits func(partition int) bool) (partition int, fou
 	return 0, false
 }
 
-// passSlowScripts queues scripts that each need many replies over slow links. Together they outlast the default timeout.
-// None may fail, and other calls must not wait for all of them.
+// passSlowScripts queues scripts that each need many replies over slow links. Together they outlast the default
+// timeout. None may fail, and other calls must not have to wait for the whole queue.
 func (d *drill) passSlowScripts() {
 	const scripts, delay = 20, 12 * time.Millisecond
 	d.follow(0)
@@ -69,7 +69,7 @@ func (d *drill) passSlowScripts() {
 		{d.counter(kv.Add, 0), d.counter(kv.Add, far)},
 		{evalOp("return redis.call('EXISTS', KEYS[1], KEYS[2])", d.keyAt(0, "other"), d.keyAt(far, "other"))},
 	}
-	d.do(bystanders[1]...) // so that the coordinator has its text
+	d.do(bystanders[1]...) // this loads the script's text into the coordinator
 	var load []*request
 	for range scripts {
 		q := d.newRequest(slowScript)
@@ -87,7 +87,8 @@ func (d *drill) passSlowScripts() {
 	}
 }
 
-// failManyCommands runs a transaction and a script that continue after many errors, each of which refutes a guess.
+// failManyCommands runs a transaction and a script that continue after many errors. Each error contradicts a reply that
+// the coordinator had guessed.
 func (d *drill) failManyCommands() {
 	const failures = 30
 	list, text := d.keyAt(0, "list"), d.keyAt(1, "text")
@@ -110,7 +111,7 @@ func (d *drill) failManyCommands() {
 	d.expect(attempts < failures/3, check.LockWaitsShort, "a round with %d errors kept its locks for %d attempts", failures, attempts)
 }
 
-// discardReplies runs a script that ignores the reply which the coordinator assembles from several guesses.
+// discardReplies runs a script that ignores a reply which the coordinator assembles from several guessed results.
 func (d *drill) discardReplies() {
 	result := d.do(evalOp("redis.call('XREAD', 'STREAMS', KEYS[1], KEYS[2], 0, 0) return 1", d.keyAt(0, "stream"), d.keyAt(1, "stream")))[0]
 	d.expect(string(result.Value) == ":1\r\n", check.Linearizability, "the script returned %v", result)

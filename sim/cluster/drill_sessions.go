@@ -15,18 +15,18 @@ var sessionDrills = []step{
 const (
 	// replicaSearch is how long a router may take to find the one replica that answers.
 	replicaSearch = 5 * time.Second
-	// drillStaleness is the MaxStaleness of a drill. It is over by the time that replicaSearch is.
+	// drillStaleness is the MaxStaleness that the drill uses. It is shorter than replicaSearch.
 	drillStaleness = time.Second
 )
 
-// checkSessionDrills plays the drills of sessions.
+// checkSessionDrills runs the drills for read sessions.
 func (r *run) checkSessionDrills() {
 	if r.plan.Work.Sessions > 0 && r.runsDrills() {
 		r.play(sessionDrills)
 	}
 }
 
-// try has the first client make a call in a session, and waits for its end.
+// try makes the first client run a call in a session, and waits for the call to end.
 func (d *drill) try(in *router.Session, linearizable bool, op kv.Op) *request {
 	q := d.newRequest(op)
 	q.Session, q.Linearizable, q.Timeout = in, linearizable, replicaSearch
@@ -35,8 +35,8 @@ func (d *drill) try(in *router.Session, linearizable bool, op kv.Op) *request {
 	return q
 }
 
-// readAtLastReplica stops all servers but one follower. It must answer each session that it has caught up with, and no
-// read that needs a leader.
+// readAtLastReplica stops all servers except one follower. That follower must answer every session whose position it
+// has reached, and no read that needs a leader.
 func (d *drill) readAtLastReplica() {
 	followers := d.followers()
 	if len(followers) == 0 {
@@ -66,7 +66,7 @@ func (d *drill) readAtLastReplica() {
 		q := d.try(call.in, false, call.op)
 		d.expect(q.Err == nil, check.Progress, "%v failed: %v", &q.Call, q.Err)
 	}
-	d.sleep(promptly) // the followers learn of all that
+	d.sleep(promptly) // lets the followers catch up
 
 	d.cleanup = append(d.cleanup, d.checkProgress)
 	for _, n := range d.servers {

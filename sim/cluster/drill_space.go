@@ -38,21 +38,23 @@ type filling struct {
 	valueBytes    int
 	stored        [][]byte // keys whose write was acknowledged
 	keys          int      // the number of keys tried
-	blockedBefore int      // blocked writes that the plan's faults have caused
+	blockedBefore int      // the number of blocked writes before the drill, which the plan's faults caused
 	keysAtWarning int
 	writes        uint64
 	refused       int
 	unlogged      int                              // refusals that leaders sent without a log entry
-	states        map[actors.NodeID]wire.DiskState // as last reported
+	states        map[actors.NodeID]wire.DiskState // the disk state that each node last reported
 }
 
 const (
 	// valuesPerVolume determines the length of the drill's values, and burstWrites is how many it writes at once.
 	valuesPerVolume = 40
 	burstWrites     = valuesPerVolume / 2
-	// refusalTimeout ends a write that a node is too full to log, on a network that may repeat it.
+	// refusalTimeout is the timeout of a write that a node may be too full to log. On a network that duplicates
+	// messages, such a write ends only by its timeout.
 	refusalTimeout = 5 * time.Second
-	// pieceTime is added for each piece of an upload. A leader with a small window makes the client back off after each.
+	// pieceTime is the extra time allowed for each piece of an upload. A leader with a small window makes the client
+	// back off after each piece.
 	pieceTime = 100 * time.Millisecond
 )
 
@@ -120,7 +122,7 @@ func (f *filling) converged() bool {
 	return true
 }
 
-// worstState asks all nodes for their status.
+// worstState asks all nodes for their status, and returns the worst disk state.
 func (f *filling) worstState() (worst wire.DiskState) {
 	clear(f.states)
 	for _, n := range f.running() {
@@ -133,7 +135,7 @@ func (f *filling) worstState() (worst wire.DiskState) {
 	return worst
 }
 
-// empty deletes everything, and checks that the space comes back without further writes.
+// empty deletes everything, and checks that the space is reclaimed without further writes.
 func (f *filling) empty() {
 	for p := range f.partitions() {
 		f.insistAfterCopying(p, kv.Op{Kind: kv.Clear})
@@ -163,8 +165,8 @@ func (f *filling) demandGrowth(after string) {
 // putEmpty writes an empty value, and reports whether that was acknowledged.
 func (f *filling) putEmpty(key []byte) bool { return f.put(ways[:1], 0, key) != nil }
 
-// put writes values of the given size to several keys at once, each in one of the given ways. It counts the refusals,
-// and returns the keys that were acknowledged.
+// put writes values of the given size to several keys at once, each with one of the given write methods. It counts the
+// refusals, and returns the keys whose writes were acknowledged.
 func (f *filling) put(among []way, bytes int, keys ...[]byte) (stored [][]byte) {
 	waiting, unlogged, uploadTime := len(keys), f.unlogged, time.Duration(0)
 	if piece := f.plan.Limits.Message; piece > 0 {
@@ -196,7 +198,7 @@ func (f *filling) put(among []way, bytes int, keys ...[]byte) (stored [][]byte) 
 
 func fillingKey(i int) []byte { return fmt.Appendf(nil, "filling-%d", i) }
 
-// fill writes values to n new keys. It reports false once twice as much was tried as all volumes hold.
+// fill writes values to n new keys. It reports false once it has tried to write twice the capacity of all volumes.
 func (f *filling) fill(n int) bool {
 	keys := make([][]byte, n)
 	for i := range keys {
@@ -214,7 +216,7 @@ func (f *filling) fill(n int) bool {
 func (f *filling) fillUntilWarned() {
 	f.blockedBefore = f.blockings()
 	for f.refused = 0; f.refused == 0 && f.worstState() == wire.DiskOK && f.fill(1); {
-		f.waitFor(f.converged, healLimit) // a replica that lags cannot know what is coming
+		f.waitFor(f.converged, healLimit) // a lagging replica cannot know how much data is still to come
 		f.checkNoLogWaited()
 	}
 	f.keysAtWarning = f.keys
@@ -231,16 +233,16 @@ func (f *filling) fillUntilRefused() {
 	}
 }
 
-// keepWriting sends more writes than the space that is left could log.
+// keepWriting sends more writes than the remaining space could hold in the log.
 func (f *filling) keepWriting() {
-	const entryBytes = 100 // at least, with its share of a record
+	const entryBytes = 100 // a lower bound, including the entry's share of a journal record
 	for i, end := 0, f.world.Now()+healLimit; i < f.plan.Volume()/4/entryBytes && f.world.Now() < end && !f.over(); i++ {
 		f.putEmpty(f.stored[0])
 	}
 }
 
-// writeInEveryWay tries to take the space that full nodes keep for compaction. Then it checks that each node could
-// still replace its largest snapshot.
+// writeInEveryWay uses every write method to try to consume the space that full nodes reserve for compaction. It then
+// checks that each node could still replace its largest snapshot.
 func (f *filling) writeInEveryWay() {
 	const writesPerWay = 4
 	for _, w := range f.usableWays() {
@@ -261,7 +263,7 @@ func (f *filling) writeInEveryWay() {
 	}
 }
 
-// restartAll checks that full nodes start, and have all that they acknowledged.
+// restartAll checks that full nodes can restart, and still have every write that they acknowledged.
 func (f *filling) restartAll() {
 	for _, n := range f.running() {
 		f.world.Crash(n)
@@ -280,7 +282,8 @@ func (f *filling) insistAfterCopying(partition int, op kv.Op) {
 	}
 }
 
-// deleteHalf leaves half of what was there at the first warning. Large nodes may have taken much more since.
+// deleteHalf deletes keys until half of the amount at the first warning is left. Nodes with large volumes may have
+// stored much more since that warning.
 func (f *filling) deleteHalf() {
 	for i := f.keysAtWarning / 2; i < f.keys && len(f.violations) == 0; i++ {
 		f.insistAfterCopying(0, kv.Op{Kind: kv.Delete, Key: fillingKey(i)})
@@ -309,7 +312,7 @@ func (f *filling) crowdOne() {
 	n, key := holders[f.world.Stream("crowd").IntN(len(holders))], f.keyIn(0)
 	var lifts []func()
 	refuses := func() bool {
-		lifts = append(lifts, f.disks[n].Occupy(0)) // the node may have freed more
+		lifts = append(lifts, f.disks[n].Occupy(0)) // the node may have freed more space in the meantime
 		f.putEmpty(key)
 		return f.refused > 0
 	}

@@ -17,7 +17,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// A tamperedDisk gives actors another view of a disk.
+// A tamperedDisk gives actors a falsified view of a disk.
 type tamperedDisk struct {
 	*disk.Disk
 	tamper func(actors.Disk) actors.Disk
@@ -38,7 +38,7 @@ func TestPlantedBugsOfSpace(t *testing.T) {
 	for _, c := range []struct {
 		bug      string
 		tamper   func(actors.Disk) actors.Disk
-		duration time.Duration // in which the workload leaves obsolete data
+		duration time.Duration // how long the workload runs and produces obsolete data
 		rule     string
 	}{
 		{"none", func(d actors.Disk) actors.Disk { return d }, 3 * time.Second, ""},
@@ -77,7 +77,8 @@ func TestLongCommandForFullFollowers(t *testing.T) {
 	}
 }
 
-// A leader that has no space for a command takes out what would add data. What remains may be as long as before.
+// A leader that has no space for a command removes the operations that would add data. The rest of the command may be
+// just as long as before.
 func TestLongRemainderOfRefusedCommand(t *testing.T) {
 	long := make([]byte, 131_000)
 	for name, ops := range map[string]func(key []byte) []kv.Op{
@@ -117,7 +118,7 @@ func TestLongRemainderOfRefusedCommand(t *testing.T) {
 
 // Commands that add no data still grow the journal. Here they arrive much faster than a snapshot is written.
 func TestShortCommandsLeaveSpaceForSnapshots(t *testing.T) {
-	for _, seed := range []sim.Seed{0, 1, 14, 34, 70} { // in the last, a follower fetches a snapshot in vain
+	for _, seed := range []sim.Seed{0, 1, 14, 34, 70} { // with the last seed, a follower fetches a snapshot that it cannot use
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { deleteOnFullVolumes(t, plan.Draw(leaderCrashes, seed)) })
 	}
 }
@@ -164,7 +165,7 @@ func TestFollowersKeepSpaceForDeletions(t *testing.T) {
 		name                 string
 		followers, dataBytes int
 		burst, messageBytes  int
-		absent               bool // while the messages are published
+		absent               bool // a follower is down while the messages are published
 	}{
 		{name: "one follower", followers: 1, dataBytes: 100_000, burst: 8, messageBytes: 50},
 		{name: "short messages for a majority", followers: 2, dataBytes: 20_000, burst: 150, messageBytes: 50},
@@ -185,7 +186,7 @@ func TestFollowersKeepSpaceForDeletions(t *testing.T) {
 			f.waitFor(f.converged, healLimit)
 			leads := func(n actors.NodeID) bool { return check.Node(n) == f.leaderOf(0) }
 			small := slices.DeleteFunc(f.running(), leads)[:c.followers]
-			freeBytes := int64(c.dataBytes * 6 / 10) // more than a node keeps for deletions
+			freeBytes := int64(c.dataBytes * 6 / 10) // more than a node reserves for deletions
 			if c.absent {
 				f.world.Crash(small[0])
 				freeBytes = int64(c.dataBytes / 25)
@@ -199,7 +200,7 @@ func TestFollowersKeepSpaceForDeletions(t *testing.T) {
 			if c.absent {
 				f.restart(small[0])
 				f.world.RunUntil(f.over, 2*time.Second)
-			} else if c.followers == 1 { // the group can do without it
+			} else if c.followers == 1 { // the group has a majority without this follower
 				if refused > 0 || f.waitFor(f.converged, time.Second) {
 					t.Errorf("want the follower to drop messages, and none to be refused; %d were refused", refused)
 				}

@@ -12,7 +12,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// Stores with one bug each.
+// Each of these stores has one planted bug.
 type (
 	seemsEmpty  struct{ storeMachine }
 	hidesByTime struct{ storeMachine }
@@ -44,7 +44,7 @@ func drillRun(sync time.Duration, plant func(*parts)) *run {
 	return r
 }
 
-// A drill that is void, or ends early without a violation, checks nothing.
+// A drill that is voided, or that ends early without a violation, checks nothing.
 func TestDrillsReachTheirEnd(t *testing.T) {
 	r := drillRun(time.Millisecond, func(*parts) {})
 	if !r.runsDrills() {
@@ -83,7 +83,7 @@ func TestFeatureDrillsNoticePlantedBugs(t *testing.T) {
 		{check.ExpiredFieldsStayAbsent, plantStore(func(s storeMachine) storeMachine { return findsFields{s} }), (*drill).meetExpiredFields},
 		{check.MajorityTime, hideClocks, (*drill).followWrongly},
 	} {
-		r := drillRun(10*time.Millisecond, c.plant) // two reads are then faster than the tick that removes an expired key
+		r := drillRun(10*time.Millisecond, c.plant) // with this latency, two reads are faster than the tick that removes an expired key
 		r.play([]step{{"planted", c.play}})
 		if len(r.violations) == 0 || r.violations[0].Check != c.rule {
 			t.Errorf("found %v, want %s", r.violations, c.rule)

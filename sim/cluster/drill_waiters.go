@@ -47,14 +47,14 @@ const (
 	longSilence = 4 * time.Second
 )
 
-// checkWaiterDrills plays the drills of blocking commands.
+// checkWaiterDrills runs the drills for blocking commands.
 func (r *run) checkWaiterDrills() {
 	if r.plan.Work.Blocking > 0 && r.runsDrills() {
 		r.play(waiterDrills)
 	}
 }
 
-// newWaiter returns a blocking command that a client is to submit. The drill unblocks it in the end.
+// newWaiter returns a blocking command that a client is to submit. The drill unblocks the command when it ends.
 func (d *drill) newWaiter(by actors.Ref, op kv.Op) *request {
 	q := d.newRequest(op)
 	q.Block = true
@@ -62,7 +62,7 @@ func (d *drill) newWaiter(by actors.Ref, op kv.Op) *request {
 	return q
 }
 
-// wait makes the client with index by submit a blocking command, and returns when the command is parked or done.
+// wait submits a blocking command through the client whose index is by, and returns when the command is parked or done.
 func (d *drill) wait(by int, command string) *request {
 	q := d.newWaiter(d.clients[by], d.op(command))
 	d.submit(d.clients[by], q)
@@ -91,7 +91,7 @@ func (q *request) got(element string) bool {
 	return q.done && len(q.Results) > 0 && bytes.Contains(q.Results[0].Value, []byte(element))
 }
 
-// expectTaker checks that the first of some waiters gets an element within a time.
+// expectTaker checks that the first of some waiters gets an element within the limit.
 func (d *drill) expectTaker(element string, limit time.Duration, waiters ...*request) {
 	taker := func() int { return slices.IndexFunc(waiters, func(q *request) bool { return q.got(element) }) }
 	d.expect(d.waitFor(func() bool { return taker() >= 0 }, limit), check.WaitersServed, "no waiter received %s within %v", element, limit)
@@ -175,7 +175,7 @@ func (d *drill) observeWaits() *[]time.Duration {
 	return times
 }
 
-// comeTogether submits the commands of three connections in the reverse order of their numbers.
+// comeTogether submits the commands of three connections at once, in the reverse order of the connections' numbers.
 func (d *drill) comeTogether() {
 	const tie = 900 * time.Microsecond
 	d.sleep(2 * renewal)
@@ -193,7 +193,7 @@ func (d *drill) comeTogether() {
 	}
 }
 
-// comeApart submits the command of an older connection a little later, while the first may have no place yet.
+// comeApart submits the command of an older connection slightly later, while the first command may not be queued yet.
 func (d *drill) comeApart() {
 	first, second := d.newWaiter(d.clients[0], d.op("BLPOP $a 0")), d.newWaiter(d.clients[0], d.op("BLPOP $a 0"))
 	first.Stream, second.Stream = 2, 1
@@ -207,7 +207,7 @@ func (d *drill) comeApart() {
 	d.expectInOrder(promptly, first, second)
 }
 
-// pushOne checks that an element costs one pop, however many wait for it.
+// pushOne checks that a pushed element causes only one pop, however many clients wait for it.
 func (d *drill) pushOne() {
 	waiters := []*request{d.wait(1, "BLPOP $a 0"), d.wait(0, "BLPOP $a 0"), d.wait(1, "BLPOP $a 0")}
 	called := map[uint64]bool{}
@@ -225,7 +225,7 @@ func (d *drill) pushOne() {
 func (d *drill) timeOut() {
 	for _, timeout := range []time.Duration{300 * time.Millisecond, 6 * time.Second} {
 		began, q := d.world.Now(), d.newWaiter(d.clients[0], d.op(fmt.Sprint("BLPOP $a ", timeout.Seconds())))
-		q.Timeout = usualTimeout // which limits only the search for a leader
+		q.Timeout = usualTimeout // this timeout limits only the search for a leader
 		d.submit(d.clients[0], q)
 		d.await(q)
 		late := d.world.Now() - began - timeout
@@ -242,7 +242,7 @@ func (d *drill) expectPresentElement(command string) {
 	d.expect(q.got("job-1"), check.WaitersTimeOut, "%s timed out although an element was available", command)
 }
 
-// waitInTwoPartitions checks that the first key with an element is popped, and that any key ends the waiting.
+// waitInTwoPartitions checks that the first key with an element is popped, and that a push to any key ends the wait.
 func (d *drill) waitInTwoPartitions() {
 	if d.partitions() < 2 {
 		return
@@ -284,7 +284,7 @@ func (d *drill) pauseClient() (resume func()) {
 	return resume
 }
 
-// pauseBriefly delays the pop of the first waiter. The second one must not take the first element meanwhile. A
+// pauseBriefly delays the pop of the first waiter. The second waiter must not take the first element meanwhile. A
 // client that has to go through a follower repeats its push and its pop in that time.
 func (d *drill) pauseBriefly(relayed bool) {
 	const pause = 300 * time.Millisecond
@@ -320,7 +320,8 @@ func (d *drill) missTurn() {
 	d.resumeFirst(resume, first, third)
 }
 
-// fallSilent lets a client stop renewing. Its waiter holds up no other, and gets its place back later.
+// fallSilent makes a client stop renewing its waiter. That waiter must not block other waiters, and gets its place back
+// later.
 func (d *drill) fallSilent() {
 	first, second, third := d.wait(1, "BLPOP $a 0"), d.wait(0, "BLPOP $a 0"), d.wait(0, "BLPOP $a 0")
 	resume := d.pauseClient()

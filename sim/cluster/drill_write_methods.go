@@ -11,8 +11,8 @@ import (
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
-// A way is one way in which a client can add data. The drills for full disks and full memory use all of them. Whether a
-// command is uploaded in pieces depends on the plan's message size.
+// A way is a write method: one kind of command with which a client can add data. The drills for full disks and full
+// memory use all of them. Whether a command is uploaded in pieces depends on the plan's message size.
 type way struct {
 	name string
 	// ops returns the operations that store about w.bytes at w.key.
@@ -74,7 +74,7 @@ var ways = []way{
 	}},
 }
 
-// usableWays returns the ways that the feature level of the cluster supports and limits.
+// usableWays returns the write methods that the cluster's feature level both supports and subjects to its limits.
 func (r *run) usableWays() []way {
 	if !r.allPartitionsHave(kv.CorrectionLevel) {
 		return ways[:1]
@@ -98,7 +98,7 @@ func (r *run) absentKeyIn(partition int) string {
 	}
 }
 
-// outcomeOf sums up the results of a write: [kv.OK], the code of the refusal, or another code if it has failed.
+// outcomeOf summarizes the results of a write: [kv.OK], the code of the refusal, or another code if it has failed.
 func outcomeOf(results []kv.Result) kv.Code {
 	cause := slices.IndexFunc(results, func(r kv.Result) bool { return r.Code != kv.OK && r.Code != kv.Aborted })
 	switch {

@@ -35,7 +35,7 @@ type fleet struct {
 	nonces        uint64 // nonces used so far
 	commands      int    // commands sent so far
 	unanswered    int    // commands that are not answered yet
-	wasAlone      bool   // a fault struck while there was one server
+	wasAlone      bool   // a fault was injected while the cluster had only one server
 	// replaceFlags holds the --replace with which each server was first started.
 	replaceFlags map[actors.NodeID]ring.NodeID
 	// unwanted are the members that the operator has asked to drain, remove or replace. The displaced members have only
@@ -49,7 +49,7 @@ type fleet struct {
 const (
 	commandTimeout = 5 * time.Second
 	commandPause   = 500 * time.Millisecond // before a command is repeated
-	// joinPause is the time between the first joins, if copies of the initial member's disk are made.
+	// joinPause is the time between the first servers' joins, in plans that copy the initial member's disk.
 	joinPause = 2 * time.Second
 	// announceAfter is how long the others must be silent before a process announces itself again.
 	announceAfter = 5 * time.Second
@@ -60,7 +60,7 @@ func (r *run) elastic() bool { return r.plan.Elastic.Enabled() }
 // newestMap returns the last map that the directory group has committed, or else the first map.
 func (r *run) newestMap() ring.Map { return r.monitor.directory.Map() }
 
-// found returns the first map of an elastic cluster.
+// found creates the first map of an elastic cluster.
 func (r *run) found(members []ring.Member) (ring.Map, error) {
 	p := &r.plan
 	if p.Elastic.Start == plan.FromInit {
@@ -115,7 +115,7 @@ func (r *run) addOperator() {
 			continue
 		}
 		r.world.At(time.Duration(i+1)*min(joinPause, r.plan.Duration/time.Duration(joins+1)), func() {
-			r.keepCopy(1) // from before and between the joins
+			r.keepCopy(1) // copies are taken before and between the joins
 			join()
 		})
 	}
@@ -170,7 +170,7 @@ func (r *run) prepare(n actors.NodeID, c node.Config) node.Config {
 	c.OnMap = func(m ring.Map) {
 		before, _ := process.m.Member(ring.NodeID(n))
 		if now, isMember := m.Member(ring.NodeID(n)); isMember && now.Address == "" && before.Address != "" {
-			r.world.After(0, func() { r.announce(n) }) // a late command of another node has taken the address
+			r.world.After(0, func() { r.announce(n) }) // a delayed command of another node has taken this node's address
 		}
 		process.m = m
 		if judged {
@@ -251,7 +251,7 @@ func (r *run) command(c directory.Command, again func() bool, done func(ring.Map
 	r.fleet.unanswered++
 	config := r.clientConfig()
 	config.Contacts = r.servers
-	r.world.Restart(Operator) // after a panic, which is reported
+	r.world.Restart(Operator) // the operator's client has panicked, which is reported separately
 	sender := r.world.Spawn(Operator, fmt.Sprint("client/", r.fleet.commands), router.NewActor(config))
 	r.world.Send(sender, &router.AdminCall{Command: c, Timeout: commandTimeout, Done: func(call *router.AdminCall) {
 		var no *directory.Refusal
@@ -271,7 +271,7 @@ func (r *run) command(c directory.Command, again func() bool, done func(ring.Map
 	}})
 }
 
-// request sends a command of the operator, who gives up when the faults end, and accepts a refusal.
+// request sends a command as the operator. The operator stops retrying when the faults end, and accepts a refusal.
 func (r *run) request(c directory.Command) (lift func()) {
 	for _, id := range c.Nodes {
 		r.fleet.unwanted[id] = r.fleet.unwanted[id] || c.Kind != directory.Keep
@@ -288,7 +288,7 @@ func (r *run) remove(_ *plan.Strike, n actors.NodeID) func() {
 	return r.request(directory.Command{Kind: directory.Remove, Nodes: ringIDs(n), Lost: slices.Contains(r.fleet.lost, n)})
 }
 
-// keep does nothing to a server that is not being drained or removed.
+// keep cancels the draining or removal of a server. It does nothing to any other server.
 func (r *run) keep(_ *plan.Strike, n actors.NodeID) func() {
 	if m, _ := r.newestMap().Member(ring.NodeID(n)); m.State != ring.Draining && m.State != ring.Removing {
 		return nil
@@ -311,7 +311,7 @@ func (r *run) changeFactor(s *plan.Strike, _ actors.NodeID) func() {
 
 func (r *run) join(s *plan.Strike, _ actors.NodeID) func() { return r.replace(s, 0) }
 
-// replace starts a server that replaces n, or an additional server if n is zero, provided that a spare server is
+// replace starts a server that replaces n, or an additional server if n is zero, provided that an unused server is
 // available.
 func (r *run) replace(s *plan.Strike, n actors.NodeID) func() {
 	if r.fleet.added >= r.plan.Elastic.Spare {
@@ -377,12 +377,12 @@ func (r *run) revive(n actors.NodeID) {
 	r.fleet.retired = slices.DeleteFunc(r.fleet.retired, func(o actors.NodeID) bool { return o == n })
 	r.servers = append(slices.Clip(r.servers), n)
 	r.shieldFromOldCopy(n)
-	r.setStatic(n, false) // it runs its successor's binary
+	r.setStatic(n, false) // the server runs the same binary as its successor
 	r.restart(n)
 }
 
-// remount gives n its volume back while the faults last: the server that has started at its address is lost instead,
-// once the cluster can tolerate that. It polls at the given interval.
+// remount gives n its volume back while the faults last. The server that has started at n's address is lost instead, as
+// soon as the cluster can tolerate that. It polls at the given interval.
 func (r *run) remount(n actors.NodeID, every time.Duration) {
 	f, d := &r.fleet, r.monitor.directory
 	i := slices.IndexFunc(r.servers, func(o actors.NodeID) bool { return f.addresses[o] == f.addresses[n] })

@@ -14,7 +14,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// elasticRun returns a run of four servers with faults that are written as in a plan.
+// elasticRun returns a run of four servers. The faults are given in the syntax of a plan file.
 func elasticRun(t *testing.T, start plan.Start, faults string) *run {
 	t.Helper()
 	p, err := plan.Parse("elastic.yaml", fmt.Appendf(nil, `
@@ -33,7 +33,7 @@ faults: [%s]`, start, faults))
 	return newRun(p)
 }
 
-// Each fault of the family growth shows in the last map.
+// Each fault of the growth family has a visible effect on the final map.
 func TestGrowthEffects(t *testing.T) {
 	struck := map[plan.FaultKind]bool{}
 	for _, c := range []struct {
@@ -82,7 +82,7 @@ func TestGrowthEffects(t *testing.T) {
 	}
 }
 
-// summarize tells the replication factor and the members, with the place on the ring that each has taken.
+// summarize describes the replication factor and the members, with each member's position on the ring.
 func summarize(m ring.Map) string {
 	var members []string
 	for _, member := range m.Members {
@@ -123,13 +123,13 @@ func TestNeverSettled(t *testing.T) {
 	}
 }
 
-// A partition has reached another node when its owner and the directory fail. The move stays in the
-// map, and clients must find the partition by it.
+// A partition has just moved to another node when its old owner and the directory group fail. The move stays in the
+// map, and clients must use it to find the partition.
 func TestServedInMidMove(t *testing.T) {
 	r := elasticRun(t, plan.FromMembers, "{at: 1s, kind: replace, target: leader of 0}")
 	r.plan.Cluster.Partitions, r.plan.Cluster.Replication, r.plan.Duration = 1, 1, 2*time.Second
 	r.build(nil)
-	r.lanes = nil // so the client has not followed the leader
+	r.lanes = nil // without a workload, the client has not learned the new leader
 	r.start()
 	const newcomer actors.NodeID = 5
 	arrived := func() bool {

@@ -23,12 +23,12 @@ type injected struct {
 	disksHit      disksHit
 	copies        diskCopies
 	hostRequests  []hostRequest
-	adminRequests uint64 // how many admin requests replicas have been sent
+	adminRequests uint64 // how many admin requests were sent to replicas
 	lifts         []func()
 	aimed         []*plan.Strike // strikes that wait for a phase of the coordinator
 	// absent are the servers that stay away, each with the function that brings it back.
 	absent   map[actors.NodeID]func()
-	returned int // servers that stayed away
+	returned int // how many absent servers were brought back
 	bands    []check.Annotation
 	struck   []*plan.Strike // see [Live.Injected]
 }
@@ -124,10 +124,10 @@ func (r *run) inject(s *plan.Strike) {
 	r.idle[s.Kind]++ // no target is running, or none has the data to be damaged, such as a snapshot
 }
 
-// targets returns the candidate servers for a strike. The first on which the fault has an effect is hit. If the target
-// is down or paused, the next running server replaces it, because a fault on a stopped server shows nothing. A fault
-// that needs a leader has no such replacement. If the fault needs something on the disk, all servers are tried in turn.
-// Membership changes also apply to servers that are not running.
+// targets returns the candidate servers for a strike. The first server on which the fault has an effect is hit. If the
+// target is down or paused, the next running server replaces it, because a fault on a stopped server shows nothing. A
+// fault that needs a leader has no such replacement. If the fault needs something on the disk, all servers are tried in
+// turn. Membership changes also apply to servers that are not running.
 func (r *run) targets(s *plan.Strike) (servers []actors.NodeID) {
 	if c := s.Target.Client; c != 0 {
 		return r.targetClient(actors.ClientBit | actors.NodeID(c))
@@ -158,7 +158,7 @@ func (r *run) position(n actors.NodeID) int {
 	return int(n-1) % len(r.servers)
 }
 
-// targetClient returns a client if it runs.
+// targetClient returns the client c if it is running, and otherwise nothing.
 func (r *run) targetClient(c actors.NodeID) []actors.NodeID {
 	if !r.world.Up(c) {
 		return nil
@@ -223,8 +223,8 @@ func (r *run) liftAfter(d time.Duration, lift func()) {
 	r.world.After(d, once)
 }
 
-// countIfUsed wraps the lift of a strike that waits for its disk to be used. If the disk never failed, the strike
-// counts as having found nothing to do.
+// countIfUsed wraps the lift function of a strike that fires only when its disk is used. If the disk never failed, the
+// strike counts as having had no effect.
 func (r *run) countIfUsed(k plan.FaultKind, n actors.NodeID, failures func(disk.Counts) uint64, lift func()) func() {
 	before := failures(r.disks[n].Counts())
 	return func() {
@@ -245,8 +245,7 @@ var failuresOf = map[plan.FaultKind]func(disk.Counts) uint64{
 	plan.FailRead:   func(c disk.Counts) uint64 { return c.Files.Failures },
 }
 
-// crash crashes a node: at once, or a few effects later, or after it has appended to a
-// log.
+// crash crashes a node: at once, or after a few more side effects, or after it has appended to a log.
 func (r *run) crash(s *plan.Strike, n actors.NodeID) func() {
 	switch {
 	case s.AfterAppend:
@@ -284,7 +283,7 @@ func (r *run) boot(n actors.NodeID) {
 	}
 }
 
-// noCrash is more effects than any run has.
+// noCrash is a crash countdown so large that it never fires.
 const noCrash = 1 << (bits.UintSize - 4)
 
 func (r *run) pause(_ *plan.Strike, n actors.NodeID) func() {
@@ -292,7 +291,8 @@ func (r *run) pause(_ *plan.Strike, n actors.NodeID) func() {
 	return func() { r.world.Resume(n) }
 }
 
-// stall pauses a node that is cut off from the other servers, for half of the strike. Clients can still reach it.
+// stall pauses a node that is cut off from the other servers. The pause lasts for half of the strike. Clients can still
+// reach the node.
 func (r *run) stall(s *plan.Strike, n actors.NodeID) func() {
 	r.liftAfter(s.For/2, r.pause(s, n))
 	return r.isolate(s, n)
@@ -382,7 +382,7 @@ func (r *run) isolate(s *plan.Strike, n actors.NodeID) func() {
 	return r.network.Add(string(s.Kind), network.Partition{{n}, others})
 }
 
-// split divides the servers.
+// split partitions the network between the servers.
 func (r *run) split(s *plan.Strike, _ actors.NodeID) func() {
 	var sides network.Partition
 	for _, side := range s.Sides {
@@ -401,8 +401,8 @@ func (r *run) cutPair(s *plan.Strike, n actors.NodeID) func() {
 	return r.network.Add(string(s.Kind), network.Partition{{n}, r.other(s, n)})
 }
 
-// swizzle cuts servers off during the first half of its time, one after the other, and
-// lets them back during the second half in another order.
+// swizzle cuts servers off one by one during the first half of the strike, and reconnects them in another order during
+// the second half.
 func (r *run) swizzle(s *plan.Strike, _ actors.NodeID) func() {
 	cuts, heals := s.Sides[0], s.Sides[1]
 	step := s.For / time.Duration(2*len(cuts))
@@ -420,22 +420,22 @@ func (r *run) swizzle(s *plan.Strike, _ actors.NodeID) func() {
 	return func() { over = true }
 }
 
-// clog holds the packets from other servers to n.
+// clog holds back the packets from other servers to n.
 func (r *run) clog(s *plan.Strike, n actors.NodeID) func() {
 	return r.network.Add(string(s.Kind), network.Clog{
 		From: r.others(n), To: []actors.NodeID{n}, Until: r.unclogged(s),
 	})
 }
 
-// clogLink holds the packets from n to one other server.
+// clogLink holds back the packets from n to one other server.
 func (r *run) clogLink(s *plan.Strike, n actors.NodeID) func() {
 	return r.network.Add(string(s.Kind), network.Clog{
 		From: []actors.NodeID{n}, To: r.other(s, n), Until: r.unclogged(s),
 	})
 }
 
-// unclogged is when the packets that a strike holds arrive: when it is over, or when
-// everything is healed.
+// unclogged returns when the packets that a strike holds back arrive: at the end of the strike, or at healing if that
+// is earlier.
 func (r *run) unclogged(s *plan.Strike) time.Duration {
 	return min(r.world.Now()+s.For, r.plan.Duration)
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// scheduleLasting schedules the absences of a plan that has a lasting period.
+// scheduleLasting schedules the absences of a plan that has a period of lasting faults.
 func (r *run) scheduleLasting() {
 	if period := r.plan.Lasting; period.Enabled() {
 		r.world.At(period.From, func() {
@@ -29,18 +29,18 @@ func (r *run) scheduleLasting() {
 	}
 }
 
-// keepAwayAfterHealing begins the absences of a plan that has no lasting period.
+// keepAwayAfterHealing begins the absences of a plan that has no period of lasting faults.
 func (r *run) keepAwayAfterHealing() {
 	if r.plan.Lasting.Enabled() {
 		return
 	}
 	r.keepAway()
-	if !r.isThrottled() { // otherwise see checkServiceWithoutAbsent
+	if !r.isThrottled() { // a throttled plan starts this later, in checkServiceWithoutAbsent
 		r.watchService()
 	}
 }
 
-// keepAway lets servers stay away as the plan says, provided that every group can still commit without them.
+// keepAway makes servers absent as the plan says, provided that every group can still commit without them.
 func (r *run) keepAway() {
 	if r.mayNeedAll() {
 		return
@@ -67,7 +67,7 @@ func (r *run) mayNeedAll() bool {
 	return slices.ContainsFunc(r.plan.Strikes, changed) || moving || r.joining() || len(r.disksHit.identity)+len(r.disksHit.wiped) > 0
 }
 
-// canSpare reports whether n is a server, and every group can still commit if n also stays away.
+// canSpare reports whether n is a server, and every group can still commit if n is absent too.
 func (r *run) canSpare(n actors.NodeID) bool {
 	healthy := slices.DeleteFunc(r.core(), func(o actors.NodeID) bool { return o == n || r.isStarved(o) })
 	isHealthy := func(o check.Node) bool { return slices.Contains(healthy, actors.NodeID(o)) }
@@ -122,7 +122,8 @@ func (r *run) core() []actors.NodeID {
 	return slices.DeleteFunc(slices.Clone(r.servers), func(n actors.NodeID) bool { return r.absent[n] != nil })
 }
 
-// reachableServers returns the servers that react to a client. A client needs a timeout of its own to leave the others.
+// reachableServers returns the servers that respond to a client in some way. A client can leave any other server only
+// by its own timeout.
 func (r *run) reachableServers() []actors.NodeID {
 	return slices.DeleteFunc(slices.Clone(r.servers), func(n actors.NodeID) bool {
 		isSilent := func(a plan.Absence) bool { return a.Node == int(n) && a.Kind == plan.Silent }
@@ -180,7 +181,7 @@ func (l absentLinks) String() string {
 	return fmt.Sprintf("node %d is %s", l.absence.Node, l.absence.How())
 }
 
-// returnAbsent brings back the servers that stayed away.
+// returnAbsent brings back the servers that were absent.
 func (r *run) returnAbsent() {
 	for i := range r.plan.Absent {
 		a := &r.plan.Absent[i]

@@ -21,7 +21,7 @@ type diskCopy struct {
 	disk disk.Copy
 	past check.DiskCopy
 	kept map[string]bool
-	life uint64 // the last run in which its node sent a heartbeat
+	life uint64 // the ID of the last run in which the node sent a heartbeat; a run lasts from a start to an exit
 	// alone means that the server may be the only voter of a group on this copy.
 	alone bool
 }
@@ -31,7 +31,7 @@ type diskCopies struct {
 	of map[actors.NodeID][]diskCopy
 	// newest is the current disk of the server that runs on an older copy, if there is such a server.
 	newest *diskCopy
-	// shields are the functions that lift the cuts between that server and the servers that have arrived since.
+	// shields are the functions that reconnect that server to the servers that have joined or returned since the copy.
 	shields []func()
 	// lives holds the run ID that each server last reported, by node ID.
 	lives    []uint64
@@ -40,9 +40,10 @@ type diskCopies struct {
 
 // A meeting is what a server knows about another server.
 type meeting struct {
-	met   uint64 // the other server's run that it has met
-	heard uint64 // its own run that the other server last confirmed having met
-	// noted means that it has recorded the other server's disk. Until then its heartbeats do not count as contact.
+	met   uint64 // the ID of the other server's run that this server has seen
+	heard uint64 // the ID of this server's run that the other server last confirmed
+	// noted means that this server has recorded the other server's disk. Until then, the other server's heartbeats do
+	// not count as contact.
 	noted bool
 }
 
@@ -76,12 +77,12 @@ func (c *diskCopies) sentHeartbeat(from, to actors.NodeID, b *node.Heartbeat) {
 // gotHeartbeat records that a server has received another server's heartbeat. A heartbeat that arrives before the
 // receiver has recorded the sender's run has no effect, but the next heartbeat does.
 func (c *diskCopies) gotHeartbeat(n, other actors.NodeID, b *node.Heartbeat) {
-	if m := c.meeting(n, other); m.noted && b.KnownRun == c.life(n) && b.RunID == m.met { // and the heartbeat is not stale
+	if m := c.meeting(n, other); m.noted && b.KnownRun == c.life(n) && b.RunID == m.met { // the last condition excludes stale heartbeats
 		m.heard = b.KnownRun
 	}
 }
 
-// unmet reports whether a server has yet to learn that another server has met its current run.
+// unmet reports whether a server has yet to learn that another server has seen its current run.
 func (c *diskCopies) unmet(n, other check.Node) bool {
 	return c.meetings.At(n, other).heard != c.life(actors.NodeID(n))
 }
@@ -93,8 +94,8 @@ const (
 	supervised = 200 * time.Millisecond
 )
 
-// staleDisk stops a node, copies its disk and restarts it. Halfway through the strike, the node switches to one of all
-// the copies made so far, and is restarted on that copy repeatedly until it returns to its newest disk. It must not
+// staleDisk stops a node, copies its disk and restarts it. Halfway through the strike, the node switches to any of the
+// copies made so far, and is restarted on that copy repeatedly until it returns to its newest disk. It must not
 // participate while it runs on the copy, unless it is a majority by itself there: see [quarantine].
 func (r *run) staleDisk(s *plan.Strike, n actors.NodeID) func() {
 	if r.plan.Disk.Files != plan.ModelFiles || len(r.disksHit.wiped) > 0 {
@@ -111,7 +112,7 @@ func (r *run) staleDisk(s *plan.Strike, n actors.NodeID) func() {
 		switch {
 		case over:
 		case r.copies.newest != nil || len(r.disksHit.wiped) > 0 || !r.wellKnown(n),
-			r.copies.of[n][at].life == r.copies.life(n): // it is as good as the newest
+			r.copies.of[n][at].life == r.copies.life(n): // the copy is as current as the newest disk
 			r.world.After(lookAgain, goBack)
 		default:
 			went = true
@@ -146,7 +147,7 @@ func (r *run) staleDisk(s *plan.Strike, n actors.NodeID) func() {
 		}
 		r.copies.shields = nil
 		if !r.copies.of[n][at].alone && node.CheckUsable(r.disks[n].Offline(), ring.NodeID(n)) == nil {
-			r.copies.of[n][at] = r.copyDisk(n) // with the runs that it has had meanwhile
+			r.copies.of[n][at] = r.copyDisk(n) // the copy now includes the runs that the node had on it
 		}
 		r.replaceDisk(n, *r.copies.newest)
 		r.copies.newest, r.monitor.onOldCopy = nil, 0
@@ -189,14 +190,14 @@ func (r *run) mayBeAlone(n actors.NodeID) bool {
 	return false
 }
 
-// introducesMembers reports whether a server that joins with this map learns the runs of all members from witnesses, so
-// that it can distinguish an old copy from the original.
+// introducesMembers reports whether a server that joins with this map learns the run IDs of all members from other
+// members, so that it can distinguish an old copy from the original.
 func introducesMembers(m ring.Map) bool {
 	return m.Level >= kv.LargeLevel && len(m.DirectoryOwners) > 1
 }
 
-// shieldFromOldCopy cuts a server off from the server that runs on an old copy, if it has no way to know of the later
-// runs: it has missed them, or joins without witnesses. It would mistake the copy for the original.
+// shieldFromOldCopy cuts n off from the server that runs on an old copy, if n cannot know of that server's later runs,
+// because it missed them or joined without being told of them. Otherwise n would mistake the copy for the original.
 func (r *run) shieldFromOldCopy(n actors.NodeID) {
 	if old := r.monitor.onOldCopy; old != 0 {
 		r.copies.shields = append(r.copies.shields, r.network.Add("old copy", network.Partition{{old}, {n}}))

@@ -88,7 +88,7 @@ func (r *run) fillDisk(s *plan.Strike, n actors.NodeID) func() {
 	}
 }
 
-// repairDisk returns a lift that gives the next process a working disk.
+// repairDisk returns a lift function that gives the next process a working disk.
 func (r *run) repairDisk(n actors.NodeID) func() {
 	return func() {
 		r.disks[n].ClearFaults()
@@ -110,7 +110,7 @@ func (r *run) corrupt(s *plan.Strike, n actors.NodeID) func() {
 	if !r.canLose(n) || !r.damage(s.Kind, s.Pick, n) {
 		return nil
 	}
-	r.world.Crash(n) // whatever survives the crash was saved before the damage could be noticed
+	r.world.Crash(n) // any save that survives this crash was made before the damage could be noticed
 	r.monitor.consensus.DiskDamaged(check.Node(n))
 	r.disksHit.damaged[n] = true
 	return func() { r.restart(n) }
@@ -137,7 +137,7 @@ func (r *run) rotSnapshot(s *plan.Strike, n actors.NodeID) func() {
 	return func() {}
 }
 
-// canLose reports whether every group can tolerate the loss of its replica on n. After a disk was wiped none can,
+// canLose reports whether every group can tolerate the loss of its replica on n. After a disk was wiped, no group can,
 // unless a controller has replaced that node.
 func (r *run) canLose(n actors.NodeID) bool {
 	if r.elastic() {
@@ -259,8 +259,8 @@ func (r *run) wipe(_ *plan.Strike, n actors.NodeID) func() {
 	}
 }
 
-// replaceMember asks a partition's leader to replace n with another member, or only to remove n if there is no spare
-// server. A server whose journal has ever lost data does not count as a spare. It may have forgotten votes and
+// replaceMember asks a partition's leader to replace n with another member, or only to remove n if there is no unused
+// server. A server whose journal has ever lost data is not used as a replacement. It may have forgotten votes and
 // acknowledgements from an earlier membership, and would need answers from all other members, including n.
 func (r *run) replaceMember(n actors.NodeID, partition int) {
 	now := r.monitor.consensus.Configuration(groupAt(partition))

@@ -13,8 +13,8 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// What a node was saving when it was struck says nothing of its health, even if the
-// crash spares it: the sound copies are still those of the others alone.
+// A save that was in progress when a node's disk was damaged does not prove that the disk is healthy, even if the save
+// survives the crash. Only the other nodes' copies count as intact.
 func TestSparedRepair(t *testing.T) {
 	spared := 0
 	for seed := range sim.Seed(10) {
@@ -25,8 +25,7 @@ func TestSparedRepair(t *testing.T) {
 	}
 }
 
-// testDamage strikes a node while it saves something, and returns how many records its
-// crash spared.
+// testDamage damages a node's disk during a save, and returns how many unsynced records survived the crash.
 func testDamage(t *testing.T, seed sim.Seed) int {
 	calm := leaderCrashes
 	calm.Faults = nil
@@ -45,8 +44,8 @@ func testDamage(t *testing.T, seed sim.Seed) int {
 	return int(r.disks[victim].Counts().SparedRecords)
 }
 
-// A node that loses any one of its notes of disk ids keeps its identity and its replicas,
-// which have lost nothing.
+// A node that loses any single record of its log of disk IDs keeps its identity and its replicas, which have lost no
+// data.
 func TestLostDiskID(t *testing.T) {
 	calm := leaderCrashes
 	calm.Faults = nil
@@ -69,8 +68,8 @@ func TestLostDiskID(t *testing.T) {
 	}
 }
 
-// In a group without work nothing else would replace the snapshot of a leader that is
-// found to be damaged while it is fetched: the follower that needs it would wait for ever.
+// A leader discovers that its snapshot is damaged while a follower fetches it. The leader must write a new snapshot,
+// because nothing else would replace it in an idle group, and the follower would wait forever.
 func TestCorruptLeaderSnapshot(t *testing.T) {
 	quiet := leaderCrashes
 	quiet.Faults = nil
@@ -96,8 +95,8 @@ func TestCorruptLeaderSnapshot(t *testing.T) {
 	}
 }
 
-// A server says nothing to the replicas of another one before it has noted the life of that
-// one, and was told by that life that its own is noted there.
+// A server sends nothing to another server's replicas until it has recorded that server's current run, and that run has
+// confirmed that it has recorded this server's run.
 func TestUnmetServers(t *testing.T) {
 	c := newDiskCopies()
 	c.sentHeartbeat(1, 3, &node.Heartbeat{RunID: 10, KnownRun: 30})
@@ -121,12 +120,12 @@ func TestUnmetServers(t *testing.T) {
 	}
 }
 
-// A node that lost its disk starts again under its old number, while clients work.
-// Whatever it had promised, it must not say a word in any group.
+// A node that has lost its disk restarts under its old ID while clients are active. It has forgotten its votes and
+// acknowledgements, so it must not send any message in any group.
 func TestWipedNode(t *testing.T) {
 	for _, c := range []struct {
 		name string
-		down int // how many of the two others are down when it comes back
+		down int // how many of the other two nodes are down when it returns
 	}{
 		{"the others run", 0},
 		{"it starts together with one of two others", 1},
@@ -150,7 +149,7 @@ func testWipe(t *testing.T, seed sim.Seed, down int) {
 			r.world.Crash(n)
 		}
 		if n != victim && (i+1)%len(r.servers) == int(victim)-1 && down > 0 {
-			continue // stays down
+			continue // this node stays down
 		}
 		if n != victim {
 			r.world.Restart(n)
@@ -175,7 +174,7 @@ func refuseToHear(t *testing.T, e *sim.Event, victim actors.NodeID) {
 	}
 }
 
-// An aimed crash finds something on the disk that is not synced.
+// A crash that is aimed at an append finds unsynced data on the disk.
 func TestCrashAfterAppend(t *testing.T) {
 	calm := leaderCrashes
 	calm.Faults = nil
@@ -199,7 +198,8 @@ func TestCrashAfterAppend(t *testing.T) {
 	}
 }
 
-// A node that was given a reason to halt while it ran on an older copy has it afterwards, too.
+// A node that was given a reason to halt while it ran on an older copy of its disk may still halt after it returns to
+// its newest disk.
 func TestReasonsToHaltOutliveAnOlderCopy(t *testing.T) {
 	calm := leaderCrashes
 	calm.Faults = nil

@@ -12,7 +12,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// hidesNeverMet is a codec by which every member seems to have started.
+// hidesNeverMet is a codec that makes every member appear to have started.
 type hidesNeverMet struct{ sim.Codec }
 
 func (c hidesNeverMet) Append(b []byte, m actors.Message) ([]byte, error) {

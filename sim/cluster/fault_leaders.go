@@ -18,13 +18,15 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// requestRole sends a command about leaders. The operator gives up when the faults end, and accepts a refusal.
+// requestRole sends an operator's command about leadership. The operator stops retrying when the faults end, and
+// accepts a refusal.
 func (r *run) requestRole(kind directory.Kind, nodes ...ring.NodeID) {
 	again := func() bool { return r.world.Now() < r.plan.Duration }
 	r.command(directory.Command{Kind: kind, Nodes: nodes}, again, func(ring.Map, *directory.Refusal) {})
 }
 
-// lead skips the command line's check that the node is caught up, so the controller gets harder requests.
+// lead asks the controller to make n the leader. It skips the command line's check that the node is caught up, so the
+// controller gets harder requests.
 func (r *run) lead(_ *plan.Strike, n actors.NodeID) func() {
 	r.requestRole(directory.Lead, ring.NodeID(n))
 	return func() {}
@@ -50,8 +52,8 @@ type diskReport struct {
 	stalls int
 }
 
-// countDiskProbes counts from now on the entries with which the controller measures the disks of a group. It may still suspect
-// a disk after healing, because an idle node reports its last latency.
+// countDiskProbes starts counting the entries with which the controller measures the disks of a group. The controller
+// may still suspect a disk after healing, because an idle node keeps reporting its last latency.
 func (r *run) countDiskProbes(g raft.GroupID) *int {
 	count, probe := new(int), kv.RaiseCommand(kv.FirstLevel)
 	r.world.Observe(sim.KindsOf(sim.Sent), func(e *sim.Event) {
@@ -81,8 +83,8 @@ func (r *run) findSlowDisk(m ring.Map) error {
 	return nil
 }
 
-// findMisplacedLeader returns an error if a role of a healed cluster is on the wrong node, and the check that requires it.
-// It states the rules without the functions that the controller uses.
+// findMisplacedLeader returns an error if a role of a healed cluster is on the wrong node, and the check that requires
+// it. It implements the rules independently of the controller.
 func (r *run) findMisplacedLeader(m ring.Map) (rule string, err error) {
 	unmarked := func(nodes []ring.NodeID) []ring.NodeID {
 		return slices.DeleteFunc(slices.Clone(nodes), func(id ring.NodeID) bool {

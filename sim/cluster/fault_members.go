@@ -59,8 +59,8 @@ func (r *run) requestHost(n actors.NodeID, partition int) {
 	r.world.Send(actors.Ref{Node: n, Name: wire.Name}, wire.Host{Group: wire.Group(partition)})
 }
 
-// repeatHostRequests repeats the requests that the current processes were not sent. The other requests are not
-// repeated, so that a node which loses a request is caught.
+// repeatHostRequests repeats the requests that have not been sent to a server's current process. The other requests are
+// not repeated, so that a node which loses a request is caught.
 func (r *run) repeatHostRequests() {
 	for _, i := range r.hostRequests {
 		if i.incarnation != r.world.Incarnation(i.server) {
@@ -69,7 +69,7 @@ func (r *run) repeatHostRequests() {
 	}
 }
 
-// peerOf is the peer of a partition on a server.
+// peerOf returns the address of a partition's replica on a server.
 func peerOf(n actors.NodeID, partition int) actors.Ref {
 	return actors.Ref{Node: n, Name: message.PeerName(wire.Group(partition))}
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// A second request to a node that had the first would hide that the node lost it.
+// A request is not repeated to a process that already got it, because that would hide a node that loses requests.
 func TestRepeatHostRequests(t *testing.T) {
 	r := newRun(plan.Draw(leaderCrashes, 1))
 	told := 0
@@ -42,10 +42,10 @@ func TestRepeatHostRequests(t *testing.T) {
 	}
 }
 
-// The other servers work on without those that stay away.
+// The remaining servers keep working while some servers are absent.
 func TestAbsence(t *testing.T) {
 	for _, how := range []plan.AbsenceKind{plan.Down, plan.CutOff, plan.Deaf, plan.Mute} {
-		for node := 1; node <= 3; node++ { // one of them leads
+		for node := 1; node <= 3; node++ { // one of these nodes is the leader
 			t.Run(fmt.Sprint(how, " ", node), func(t *testing.T) {
 				p := plan.Draw(leaderCrashes, 1)
 				p.Absent = []plan.Absence{{Node: node, Kind: how}}
@@ -63,7 +63,7 @@ func TestAbsence(t *testing.T) {
 	}
 }
 
-// That two servers decide nothing together shows only when the third is away.
+// If two servers cannot commit anything together, that shows only while the third server is absent.
 func TestAbsenceFindsDependence(t *testing.T) {
 	violations := func(absent ...plan.Absence) []check.Violation {
 		p := plan.Draw(leaderCrashes, 1)
@@ -71,7 +71,7 @@ func TestAbsenceFindsDependence(t *testing.T) {
 		r := newRun(p)
 		r.parts.codec = tamperRaft(func(m raft.Message) raft.Message {
 			if m.From != 3 && m.To != 3 && r.world.Now() >= p.Duration && m.Kind == raft.AcceptEntries {
-				m.Kind, m.Term = raft.RefusePreVote, 0 // which is ignored
+				m.Kind, m.Term = raft.RefusePreVote, 0 // the receiver ignores this message
 			}
 			return m
 		})
@@ -94,7 +94,7 @@ func TestNeededServersStay(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		plan func(*plan.Plan)
-		late func(*run) // happens just before everything is healed
+		late func(*run) // runs just before healing
 		away int
 	}{
 		{"one of three may go", anything, never, 1},

@@ -13,9 +13,9 @@ import (
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
-// memoryLimits are the departures from the plan's memory limit.
+// memoryLimits records the exceptions to the plan's memory limit.
 type memoryLimits struct {
-	lifted     bool // on all servers
+	lifted     bool // the limit is lifted on all servers
 	small      actors.NodeID
 	smallLimit int
 }
@@ -62,9 +62,9 @@ func (r *run) liftMemoryLimits(lifted bool) {
 }
 
 const (
-	// minDrillValue is the shortest value that outweighs the keys that other checks leave behind.
+	// minDrillValue is the shortest value whose size dominates the keys that other checks leave behind.
 	minDrillValue = 1000
-	// overfillTime is how long a server that has no more room is watched.
+	// overfillTime is how long the drill watches a server that has no memory left.
 	overfillTime = 5 * time.Second
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// hidesLimit is a codec by which the controller learns of no memory limit.
+// hidesLimit is a codec that hides all memory limits from the controller.
 type hidesLimit struct{ sim.Codec }
 
 func (c hidesLimit) Append(b []byte, m actors.Message) ([]byte, error) {

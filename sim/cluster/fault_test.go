@@ -18,19 +18,18 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// An effect is a strike and what must be seen of it. Seen is made anew for each run;
-// it is told every event and reports whether this is the one that shows the fault.
+// An effect is a strike, with the evidence that it must leave. The function seen creates a new detector for each run.
+// The detector receives every event, and reports whether that event proves the fault.
 type effect struct {
 	strike plan.Strike
 	seen   func() func(*sim.Event) bool
-	with   []plan.Strike // of other kinds, without which there is nothing to see
+	with   []plan.Strike // other strikes that the fault needs in order to have a visible effect
 }
 
-// victim is the node that the strikes of [effects] concern, unless they concern the leader of
-// the first partition.
+// victim is the node that the strikes of [effects] hit, unless they hit the leader of the first partition.
 const victim = 1
 
-// effects has one for every kind of fault.
+// effects has an entry for every kind of fault.
 var effects = map[plan.FaultKind]effect{
 	plan.Crash: {seen: kindOf(sim.Crashed)},
 	plan.Stop: {strike: plan.Strike{Grace: time.Second}, seen: inTurn(
@@ -46,7 +45,7 @@ var effects = map[plan.FaultKind]effect{
 	plan.CutLink:     {strike: plan.Strike{To: 2}, seen: lostBy("cut-link")},
 	plan.CutPair:     {strike: plan.Strike{To: 2}, seen: lostBothWays("cut-pair")},
 	plan.CutClient: {strike: plan.Strike{Target: plan.OnClient(1), To: victim}, seen: lostTo("cut-client"), with: []plan.Strike{{
-		At: 2 * time.Second, For: time.Second, Kind: plan.Transfer, Target: plan.LeaderOf(0), To: victim, // clients talk to leaders
+		At: 2 * time.Second, For: time.Second, Kind: plan.Transfer, Target: plan.LeaderOf(0), To: victim, // makes the victim the leader, because clients send only to leaders
 	}}},
 	plan.Swizzle:      {strike: plan.Strike{Sides: [][]int{{2, 1}, {2, 1}}}, seen: lostBothWays("swizzle")},
 	plan.Clog:         {seen: late(sim.Sent, sim.Delivered, 500*time.Millisecond)},
@@ -79,8 +78,8 @@ var effects = map[plan.FaultKind]effect{
 	plan.ChangeMembers: {strike: plan.Strike{Voters: []int{1, 2}}, seen: sent(holdsMembers)},
 }
 
-// Each kind of fault, alone in a calm cluster, happens and shows; and what shows it is
-// not there without it.
+// Each kind of fault is injected by itself into a calm cluster, and must leave its evidence. The same evidence must not
+// appear without the fault.
 func TestFaultEffects(t *testing.T) {
 	for _, kind := range plan.Kinds() {
 		if kind.Family() == plan.Growth {
@@ -113,8 +112,7 @@ func TestFaultEffects(t *testing.T) {
 	}
 }
 
-// runWith runs a calm plan with these strikes, and reports whether it was seen what
-// they do after they began.
+// runWith runs a calm plan with the given strikes, and reports whether their evidence appeared after they began.
 func runWith(seen func(*sim.Event) bool, strikes ...plan.Strike) (cluster.Report, bool) {
 	p := plan.Draw(calm, 2) // the victim must not be in the middle of a snapshot when a fault begins
 	p.Duration = 7 * time.Second
@@ -129,14 +127,14 @@ func runWith(seen func(*sim.Event) bool, strikes ...plan.Strike) (cluster.Report
 	return report, shown
 }
 
-// kindOf waits for an event of this kind at the victim.
+// kindOf detects an event of the given kind at the victim.
 func kindOf(kind sim.Kind) func() func(*sim.Event) bool {
 	return func() func(*sim.Event) bool {
 		return func(e *sim.Event) bool { return e.Kind == kind && e.Node == victim }
 	}
 }
 
-// inTurn waits for one event after the other, at the victim.
+// inTurn detects a sequence of events at the victim.
 func inTurn(steps ...func(*sim.Event) bool) func() func(*sim.Event) bool {
 	return func() func(*sim.Event) bool {
 		next := 0
@@ -149,7 +147,7 @@ func inTurn(steps ...func(*sim.Event) bool) func() func(*sim.Event) bool {
 	}
 }
 
-// lostBy waits for a packet that this rule lost, from the victim.
+// lostBy detects a packet from the victim that the given rule has dropped.
 func lostBy(rule string) func() func(*sim.Event) bool {
 	return func() func(*sim.Event) bool {
 		return func(e *sim.Event) bool {
@@ -158,7 +156,7 @@ func lostBy(rule string) func() func(*sim.Event) bool {
 	}
 }
 
-// lostTo is lostBy for packets to the victim.
+// lostTo is like lostBy, for packets to the victim.
 func lostTo(rule string) func() func(*sim.Event) bool {
 	return func() func(*sim.Event) bool {
 		return func(e *sim.Event) bool {
@@ -167,7 +165,7 @@ func lostTo(rule string) func() func(*sim.Event) bool {
 	}
 }
 
-// lostBothWays waits for packets that this rule lost, from the victim and to it.
+// lostBothWays detects that the given rule has dropped packets both from and to the victim.
 func lostBothWays(rule string) func() func(*sim.Event) bool {
 	return func() func(*sim.Event) bool {
 		from, to := false, false
@@ -180,13 +178,13 @@ func lostBothWays(rule string) func() func(*sim.Event) bool {
 	}
 }
 
-// failed waits for such an answer of a disk.
+// failed detects a disk operation that completes with the given error.
 func failed(kind sim.Kind, err error) func(*sim.Event) bool {
 	return func(e *sim.Event) bool { return e.Kind == kind && errors.Is(e.Err, err) }
 }
 
-// slowTurn waits for an actor of the victim that is flushed long after it received its
-// last message: it was busy with it.
+// slowTurn detects an actor of the victim that is flushed long after its last message, because handling the message
+// took that long.
 func slowTurn() func(*sim.Event) bool {
 	var last sim.Event
 	return func(e *sim.Event) bool {
@@ -199,7 +197,7 @@ func slowTurn() func(*sim.Event) bool {
 	}
 }
 
-// replaced waits for the first client to crash and start again.
+// replaced detects that the first client crashes and restarts.
 func replaced() func(*sim.Event) bool {
 	crashed := false
 	return func(e *sim.Event) bool {
@@ -209,7 +207,7 @@ func replaced() func(*sim.Event) bool {
 	}
 }
 
-// closed waits for a client that is replaced after it was asked to shut down.
+// closed detects a client that is restarted after it was asked to shut down.
 func closed() func(*sim.Event) bool {
 	asked, isReplaced := false, replaced()
 	return func(e *sim.Event) bool {
@@ -219,8 +217,7 @@ func closed() func(*sim.Event) bool {
 	}
 }
 
-// late waits for an answer at the victim that takes so long: of a packet, or of the
-// sync of a log.
+// late detects a packet delivery or a log sync at the victim that takes at least the given time.
 func late(asked, answered sim.Kind, least time.Duration) func() func(*sim.Event) bool {
 	type thing struct {
 		packet, mark uint64
@@ -247,7 +244,7 @@ func late(asked, answered sim.Kind, least time.Duration) func() func(*sim.Event)
 	}
 }
 
-// corrupt waits for the disk of the victim to find damage.
+// corrupt detects that the victim's disk reports damage.
 func corrupt(kind sim.Kind) func() func(*sim.Event) bool {
 	return func() func(*sim.Event) bool {
 		return func(e *sim.Event) bool {
@@ -256,7 +253,7 @@ func corrupt(kind sim.Kind) func() func(*sim.Event) bool {
 	}
 }
 
-// sent waits for a message between replicas.
+// sent detects a matching message between replicas.
 func sent(is func(raft.Message) bool) func() func(*sim.Event) bool {
 	return func() func(*sim.Event) bool {
 		return func(e *sim.Event) bool {

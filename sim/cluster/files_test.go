@@ -19,7 +19,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// wearing is a scenario whose disks are real files that crash and fail.
+// wearing is a scenario whose disks are real files, with crashes and I/O errors.
 var wearing = plan.Scenario{
 	Name: "wearing", Claim: "Real files keep what disks must keep.", Duration: 8 * time.Second,
 	Cluster:  plan.ClusterSize{Nodes: plan.Range{Min: 3, Max: 3}, Partitions: plan.Range{Min: 1, Max: 1}, Replication: plan.Range{Min: 3, Max: 3}},
@@ -37,7 +37,7 @@ var wearing = plan.Scenario{
 	},
 }
 
-// on returns a stage whose files lie in dir, and are spoilt.
+// on returns an environment whose files are in dir, and are wrapped by spoil.
 func on(dir string, spoil func(cluster.Files) cluster.Files) cluster.Environment {
 	return cluster.Environment{Files: func(n actors.NodeID, segmentBytes int) (cluster.Files, error) {
 		dir, err := os.MkdirTemp(dir, "files-")
@@ -52,7 +52,7 @@ func on(dir string, spoil func(cluster.Files) cluster.Files) cluster.Environment
 	}}
 }
 
-// memory returns a folder that needs no disk, where there is one.
+// memory returns a temporary directory on a RAM disk, if the system has one.
 func memory(t *testing.T) string {
 	t.Helper()
 	dir, err := os.MkdirTemp("/dev/shm", "understudy")
@@ -88,19 +88,19 @@ func TestRealFiles(t *testing.T) {
 	}
 }
 
-// Bugs below the seam.
+// Each of these types plants one bug in the storage code that runs on real files.
 type (
-	lazy     struct{ cluster.Files } // answers before it syncs
-	brazen   struct{ cluster.Files } // denies that a sync failed
-	careless struct{ cluster.Files } // denies that a write failed
-	anxious  struct{ cluster.Files } // takes a torn end for corruption
-	gullible struct{ cluster.Files } // takes a torn record for a whole one
-	blind    struct{ cluster.Files } // does not find a file
-	tidy     struct{ cluster.Files } // forgets a log
-	clinging struct{ cluster.Files } // removes nothing
-	babbling struct{ cluster.Files } // reads what was not written
+	lazy     struct{ cluster.Files } // acknowledges a sync before it is done
+	brazen   struct{ cluster.Files } // hides a failed sync
+	careless struct{ cluster.Files } // hides a failed write
+	anxious  struct{ cluster.Files } // reports a torn tail as corruption
+	gullible struct{ cluster.Files } // returns a torn record as complete
+	blind    struct{ cluster.Files } // fails to find a file
+	tidy     struct{ cluster.Files } // loses a log
+	clinging struct{ cluster.Files } // ignores removals
+	babbling struct{ cluster.Files } // returns data that was never written
 	dead     struct{ cluster.Files } // cannot be opened after a crash
-	numb     struct{ cluster.Files } // takes damage for a torn end
+	numb     struct{ cluster.Files } // treats corruption as a torn tail
 )
 
 func (lazy) Promise(int) {}

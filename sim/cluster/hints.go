@@ -9,21 +9,22 @@ import (
 	"github.com/understudy-kv/understudy/sim"
 )
 
-// The simulated network has no connections, so the harness gives the hints that a real network gets from refused dials.
+// The simulated network has no connections, so the harness itself sends the hints that a process has exited. A real
+// network derives them from refused connection attempts.
 const (
-	// hintChance is the chance that there are any hints. A machine without power refuses no connections, and most
-	// firewalls drop packets.
+	// hintChance is the probability that an exit produces any hints. A machine without power refuses no connections,
+	// and most firewalls drop packets.
 	hintChance   = 0.5
-	hintLoss     = 0.1 // for each server
+	hintLoss     = 0.1 // the probability that a given server misses a hint
 	maxHintDelay = 200 * time.Millisecond
 )
 
-// hintAtEnds lets servers notice that processes end.
+// hintAtEnds arranges for servers to get hints when processes exit.
 func (r *run) hintAtEnds() {
 	r.world.Observe(sim.KindsOf(sim.Crashed), func(e *sim.Event) { r.hintEnded(e.Node) })
 }
 
-// hintEnded may notify the other servers that the process of n has ended, whether it has or not.
+// hintEnded may notify the other servers that the process of n has exited, whether or not that is true.
 func (r *run) hintEnded(n actors.NodeID) {
 	random := r.world.Stream("hints", uint64(n), uint64(r.world.Now()))
 	if n.IsClient() || !random.Chance(hintChance) {

@@ -13,8 +13,8 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// outage runs a plan, and returns the longest time in which partition 0 answered no client, from its
-// first answer on, and how many hints the harness gave.
+// outage runs a plan. It returns the longest time for which partition 0 answered no client after its first answer, and
+// the number of hints that the harness sent.
 func outage(t *testing.T, p plan.Plan) (longest time.Duration, hints int) {
 	t.Helper()
 	var last time.Duration
@@ -42,7 +42,7 @@ func outage(t *testing.T, p plan.Plan) (longest time.Duration, hints int) {
 	return max(longest, p.Duration-last), hints
 }
 
-// With hints at both followers a failover is short. Otherwise it takes an election timeout.
+// If both followers get a hint, failover is fast. Otherwise it takes an election timeout.
 func TestFailoverTime(t *testing.T) {
 	seen := map[bool]bool{}
 	for seed := range sim.Seed(10) {
@@ -60,7 +60,7 @@ func TestFailoverTime(t *testing.T) {
 	}
 }
 
-// The election timeout after a restart passes while the journal is read.
+// After a restart, the election timeout runs while the journal is being read.
 func TestRestartTime(t *testing.T) {
 	for seed := range sim.Seed(5) {
 		p := plan.Draw(calm, seed)

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestMain collects garbage as seldom as sim run does, because runs are small and make much of it.
+// TestMain makes garbage collection as rare as in sim run, because runs have small heaps and produce a lot of garbage.
 func TestMain(m *testing.M) {
 	debug.SetGCPercent(400)
 	m.Run()

@@ -35,7 +35,7 @@ type monitor struct {
 	rounds      *check.Rounds // nil if there can be only one partition
 	report      func(check.Violation)
 	excused     map[actors.NodeID]bool // nodes that were given a reason to halt
-	onOldCopy   actors.NodeID          // this node may also halt, as long as it runs on an older copy of its disk
+	onOldCopy   actors.NodeID          // a node that may also halt, as long as it runs on an older copy of its disk
 	hidden      actors.NodeID          // the node in [quarantine]
 	leaders     map[check.Group]check.Node
 	diskReports map[actors.NodeID]diskReport
@@ -45,26 +45,27 @@ type monitor struct {
 	copied      []byte                            // the current command, as the state machine gets it
 	overload    *overloadWatch
 	jobs        []*observedJob // the jobs that have not ended
-	// relayed counts the answers without a leader that a follower has received and has yet to pass on.
+	// atFollower holds the reads that were sent with [message.Request.AtFollower]. relayed counts the answers that name
+	// no leader, and that a follower has received but not yet passed on.
 	atFollower map[check.ReadID]bool // the reads with [message.Request.AtFollower]
 	relayed    map[check.ReadID]int
-	// midEntry has the machine in newest that last began a job for an entry, until that job ends.
+	// midEntry holds the machine from newest that last began a job for an entry, until that job ends.
 	midEntry      map[check.Group]peer.StateMachine
 	answersBehind int    // answers to session reads from a state that lacked a committed entry
 	directReads   uint64 // the number of direct reads answered
 	// healed is set once faults have ended.
 	healed      bool
 	storeFaults storeFaults
-	// releases has the feature levels of the servers that run older binaries. Those in refusedLevel have exited
+	// releases holds the feature levels of the servers that run older binaries. The servers in refusedLevel have exited
 	// because the cluster has a higher level.
 	releases     map[actors.NodeID]uint64
 	refusedLevel map[actors.NodeID]bool
 
-	// The rest is zero unless the cluster is elastic.
+	// The remaining fields are zero unless the cluster is elastic.
 	directory *check.Directory
 	detector  *check.Detector
 	decisions *decisions
-	waits     []wire.Wait // the waits that a controller last reported
+	waits     []wire.Wait // the reasons for waiting that a controller last reported
 	paused    string      // why a coordinator has last paused a change of the partition count
 	// forgotten is called for each node that ceases to be a member.
 	forgotten func(actors.NodeID)
@@ -106,7 +107,7 @@ func newMonitor(w *sim.World, snapshots snapshot.Config, report func(check.Viola
 // electionTimeout is the election timeout of every server.
 var electionTimeout = node.Default(ring.Map{}).Raft.ElectionTimeout
 
-// pollChecks periodically lets the checks notice things that should have happened and have not.
+// pollChecks periodically lets the checks detect missed deadlines.
 func (o *monitor) pollChecks() {
 	o.protocol.Tick()
 	if o.detector != nil {
@@ -138,7 +139,7 @@ func (o *monitor) nodeChanged(e *sim.Event) {
 	}
 }
 
-// inexact makes the checks ignore a server's timing.
+// inexact exempts a server from the timing checks.
 func (o *monitor) inexact(n check.Node) {
 	o.protocol.NodeSlow(n)
 	o.transfers.NodeSlow(n)
@@ -151,11 +152,11 @@ func (o *monitor) stuck(n check.Node) (freed func()) {
 	return func() { o.protocol.DiskResumed(n) }
 }
 
-// The checks ignore the timing of servers beyond these bounds. On such a server, the arrival time of a message says too
-// little about when it was handled, and its clock says too little about how long it has waited.
+// Servers that exceed these bounds are exempt from the timing checks. On such a server, the arrival time of a message
+// says too little about when it was handled, and its clock says too little about how long it has waited.
 const (
 	maxExactCost  = 200 * time.Microsecond
-	maxExactDrift = 40_000 // in millionths; the rest of the production bound is left for other servers
+	maxExactDrift = 40_000 // in parts per million; other servers may use the rest of the production bound
 )
 
 // noteCost reports to the checks how long a call of an actor takes on a server from now on.
@@ -203,7 +204,7 @@ func (o *monitor) halted(e *sim.Event) {
 	}
 }
 
-// sent reports to the checks a message between nodes, or to the harness.
+// sent reports to the checks a message that was sent to another node or to the harness.
 func (o *monitor) sent(e *sim.Event) {
 	switch m := e.Message.(type) {
 	case raft.Message:
@@ -279,7 +280,7 @@ func (o *monitor) sentRaft(g check.Group, m *raft.Message) {
 	}
 }
 
-// asked reports a client's request to the checks. If a follower relays a command, they already know it.
+// asked reports a client's request to the checks. A command that a follower relays is already known to them.
 func (o *monitor) asked(e *sim.Event, q message.Request) {
 	g := groupOf(e.To.Name)
 	if q.Read {
@@ -295,7 +296,7 @@ func (o *monitor) asked(e *sim.Event, q message.Request) {
 			o.protocol.ReadReceived(read)
 		}
 	} else if q.Client == nil && g != check.DirectoryGroup {
-		sender := check.Client(0) // a coordinator
+		sender := check.Client(0) // zero stands for a coordinator
 		if e.Node.IsClient() {
 			sender = clientOf(e.Node)
 		}
@@ -315,12 +316,12 @@ func (o *monitor) answered(e *sim.Event, r message.Response) {
 	case r.Client == nil && r.Leader != raft.None && r.Leader != n && r.Outcome != message.NotLeader:
 		// A follower relays its leader's answer.
 	case r.Client == nil && r.Leader == raft.None && o.relayed[q] > 0:
-		o.relayed[q]-- // likewise, from a leader that has stepped down during a long read
+		o.relayed[q]-- // also a relayed answer, from a leader that has stepped down during a long read
 	case r.Outcome == message.Done:
 		o.consensus.ReadAnswered(g, q)
 		o.protocol.ReadAnswered(g, q)
 	case r.Outcome == message.Overloaded && string(r.Body) == message.DiskFull && o.limitedDisks: // see checkFullDisks
-	case r.Outcome == message.Overloaded && string(r.Body) == message.Blocked: // the checks of locks limit these waits
+	case r.Outcome == message.Overloaded && string(r.Body) == message.Blocked: // the checks of locks bound these waits
 	case r.Outcome == message.Overloaded && string(r.Body) != message.Premature:
 		o.protocol.CommandRefused(g, n)
 	}
@@ -332,7 +333,7 @@ func (o *monitor) delivered(e *sim.Event) {
 		o.protocol.ReadReceived(question(e.From, e.Node, q.ID, q.Client))
 	}
 	switch m := e.Message.(type) {
-	case snapshot.PieceRequest, snapshot.Piece: // also for a client's backup
+	case snapshot.PieceRequest, snapshot.Piece: // a client's backup uses these messages too
 		o.snapshotMessage(e)
 	case message.Response:
 		if m.Client != nil && m.Leader == raft.None && m.Outcome == message.Done {
@@ -388,7 +389,7 @@ func (o *monitor) snapshotMessage(e *sim.Event) {
 	}
 }
 
-// pieceRequest handles a request from by to sender.
+// pieceRequest handles a request that the node by has sent to the snapshot's sender.
 func (o *monitor) pieceRequest(kind sim.Kind, sender, by check.Node, m snapshot.PieceRequest) {
 	file := fileOf(m.Group, m.Index, m.Term)
 	switch {
@@ -403,7 +404,7 @@ func (o *monitor) pieceRequest(kind sim.Kind, sender, by check.Node, m snapshot.
 	}
 }
 
-// pieceResponse handles a response from sender to by.
+// pieceResponse handles the sender's response to the node by.
 func (o *monitor) pieceResponse(kind sim.Kind, sender, by check.Node, m snapshot.Piece) {
 	file := fileOf(m.Group, m.Index, m.Term)
 	switch {
@@ -420,7 +421,7 @@ func (o *monitor) pieceResponse(kind sim.Kind, sender, by check.Node, m snapshot
 	}
 }
 
-// fileOf is the name of the file of a snapshot.
+// fileOf returns the file name of a snapshot.
 func fileOf(g raft.GroupID, i raft.Index, t raft.Term) string {
 	return fmt.Sprintf("snapshot-%d-%d-%d", g, i, t)
 }
@@ -468,14 +469,14 @@ func (o *monitor) observeElastic(e *sim.Event) {
 	}
 }
 
-// A MapChange is shown to observers of [sim.Shown] for each map that the directory group commits.
+// A MapChange is the event that observers of [sim.Shown] receive for each map that the directory group commits.
 type MapChange struct{ Before, After ring.Map }
 
 // String names the epoch.
 func (c MapChange) String() string { return fmt.Sprintf("the map of epoch %d", c.After.Epoch) }
 
-// mapCommitted is called when the replica on n is the first to apply an entry of the directory group. answer is that
-// replica's reply to a read.
+// mapCommitted is called when the replica on n is the first to apply an entry of the directory group. The argument
+// answer is that replica's reply to a read.
 func (o *monitor) mapCommitted(n check.Node, answer []byte) {
 	reply, err := directory.DecodeReply(answer)
 	if err != nil {
@@ -483,7 +484,7 @@ func (o *monitor) mapCommitted(n check.Node, answer []byte) {
 		return
 	}
 	if reply.Refusal != nil {
-		return // the directory is still empty
+		return // the directory group has no map yet
 	}
 	c := MapChange{o.directory.Map(), reply.Map}
 	o.directory.MapCommitted(c.After)

@@ -33,7 +33,7 @@ func (r *run) locate(key []byte) int {
 // partitions returns the number of partitions that may hold keys.
 func (r *run) partitions() int { return r.layout().Span() }
 
-// groupMap returns a map that has all groups, including spare groups.
+// groupMap returns a map that has all groups, including groups beyond the partition count.
 func (r *run) groupMap() ring.Map {
 	if r.monitor.directory == nil {
 		return r.places
@@ -44,7 +44,8 @@ func (r *run) groupMap() ring.Map {
 // groups yields the directory group if there is one, and then the groups of all partitions.
 func (r *run) groups() iter.Seq[int] { return r.groupMap().Groups() }
 
-// groupOfTarget returns the group whose leader a strike hits. A partition that has no group yet stands for another.
+// groupOfTarget returns the group whose leader a strike hits. If the partition has no group yet, another partition is
+// used.
 func (r *run) groupOfTarget(t plan.Target) int {
 	if t.Controller {
 		return ring.Directory
@@ -52,8 +53,8 @@ func (r *run) groupOfTarget(t plan.Target) int {
 	return t.LeaderOf % len(r.groupMap().Owners)
 }
 
-// changePartitions asks for another partition count, and perhaps later for the present count again. An automatic
-// count then becomes automatic again.
+// changePartitions asks for another partition count, and perhaps later for the current count again. An automatic count
+// then becomes automatic again.
 func (r *run) changePartitions(s *plan.Strike, _ actors.NodeID) func() {
 	before, automatic := r.newestMap().Partitions(), r.newestMap().AutoGrow
 	if s.Partitions == cmp.Or(r.newestMap().Resize.Partitions, before) {
@@ -88,8 +89,8 @@ func (r *run) findUnfinishedResize() error {
 	return r.monitor.decisions.counts.Unsuited()
 }
 
-// choosePartitions adapts a scan, a swap or a flush of one partition to keys that move. It goes to all partitions
-// instead, except for some scans that name the layout on which they rely.
+// choosePartitions adapts a scan, a swap or a flush of one partition to a cluster in which keys move. The operation
+// goes to all partitions instead, except for some scans that name the layout that they assume.
 func (l *lane) choosePartitions(e *operation) {
 	if !l.keysMove || e.onFamily || !e.ops[0].Keyless() {
 		return
@@ -117,7 +118,7 @@ func (l *lane) longValuesAreReadable() bool {
 }
 
 // neededCoordinator reports whether the answer to e, which spans partitions now, shows that its client can use the
-// coordinator. A client gathers a scan by itself, and may have sent e before the keys moved apart.
+// coordinator. A client merges the results of a scan by itself, and may have sent e before the keys moved apart.
 func (l *lane) neededCoordinator(e *operation) bool {
 	return !e.blocks && !e.inAll && (l.plan.Cluster.Partitions == 1 || l.spansAtFirst(e))
 }

@@ -74,7 +74,7 @@ func TestNeedlessReturnIsFound(t *testing.T) {
 	}
 }
 
-// tamperMoves is a codec that replaces each key that a partition exports by the keys that change returns.
+// tamperMoves returns a codec that replaces each key that a partition exports with the keys that change returns.
 func tamperMoves(change func(kv.MovedKey) []kv.MovedKey) tamper {
 	return func(m actors.Message) actors.Message {
 		response, is := m.(message.Response)

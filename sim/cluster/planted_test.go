@@ -121,7 +121,7 @@ func TestPlantedBugs(t *testing.T) {
 	}
 }
 
-// Some bugs show only in worlds of their own kind.
+// Some bugs are detected only in plans with particular features.
 func TestPlantedBugsInOtherWorlds(t *testing.T) {
 	repeating, wide, drifting, packed := leaderCrashes, leaderCrashes, leaderCrashes, leaderCrashes
 	packed.Workload.Together = 0.5
@@ -202,7 +202,7 @@ func TestPlantedBugsInOtherWorlds(t *testing.T) {
 	}
 }
 
-// A client that sends at once what it was given in one stream is found.
+// The checks detect a client that sends the calls of one stream concurrently instead of in order.
 func TestStreamOrder(t *testing.T) {
 	hasty := leaderCrashes
 	hasty.Workload.Ahead = 4
@@ -225,7 +225,7 @@ func TestStreamOrder(t *testing.T) {
 	t.Errorf("%s did not notice in 50 seeds", check.StreamOrder)
 }
 
-// A client that gives up before its timeout is found.
+// The checks detect a client that gives up before its timeout.
 func TestGivenUpTooEarly(t *testing.T) {
 	hasty := func(e *sim.Event) {
 		if asked, is := e.Message.(router.Submit); is && e.Kind == sim.Received {
@@ -243,7 +243,7 @@ func TestGivenUpTooEarly(t *testing.T) {
 	t.Errorf("%s did not notice in 50 seeds", check.TriedToTheEnd)
 }
 
-// A node that is away when it is removed must be told later.
+// A node that is absent when it is removed must learn of its removal later.
 func TestRemovedMemberNotTold(t *testing.T) {
 	moving := leaderCrashes
 	moving.Cluster.Nodes = plan.Range{Min: 5, Max: 5}
@@ -270,7 +270,7 @@ func TestRemovedMemberNotTold(t *testing.T) {
 	t.Errorf("%s did not notice in 100 seeds", check.NothingLeft)
 }
 
-// A lyingDisk answers a sync at once and lets it happen later.
+// A lyingDisk acknowledges a sync at once, and performs it later.
 type lyingDisk struct{ *disk.Disk }
 
 func (d lyingDisk) For(owner actors.Ref, post func(actors.Message)) actors.Disk {
@@ -291,7 +291,7 @@ func (h lyingHandle) SyncLog(log string, mark uint64) {
 	h.post(actors.LogSynced{Log: log, Mark: mark})
 }
 
-// tamperRaft is a codec that changes raft messages on their way.
+// tamperRaft returns a codec that modifies Raft messages in transit.
 func tamperRaft(change func(raft.Message) raft.Message) tamper {
 	return func(m actors.Message) actors.Message {
 		if r, ok := m.(raft.Message); ok {
@@ -301,7 +301,7 @@ func tamperRaft(change func(raft.Message) raft.Message) tamper {
 	}
 }
 
-// tamper is a codec that changes messages on their way.
+// tamper is a codec that modifies messages in transit.
 type tamper func(actors.Message) actors.Message
 
 func (t tamper) Append(b []byte, m actors.Message) ([]byte, error) { return node.Codec{}.Append(b, m) }
@@ -314,7 +314,7 @@ func (t tamper) Decode(b []byte) (actors.Message, error) {
 	return t(m), nil
 }
 
-// exaggerate adds one to every number that a client is told.
+// exaggerate adds one to every number in a response to a client.
 func exaggerate(r message.Response) message.Response {
 	reply, err := kv.DecodeReply(r.Body)
 	if err != nil {
@@ -340,7 +340,7 @@ func (f *forgetful) Read(query []byte, at raft.Stamp) []byte {
 	return f.StateMachine.Read(query, at)
 }
 
-// A shifted machine returns parts of values that begin a byte too late.
+// A shifted machine returns ranges of values that begin one byte too late.
 type shifted struct{ peer.StateMachine }
 
 func (s shifted) Read(query []byte, at raft.Stamp) []byte {
@@ -351,7 +351,7 @@ func (s shifted) Read(query []byte, at raft.Stamp) []byte {
 	return s.StateMachine.Read(query, at)
 }
 
-// A skewed machine has a state of its own.
+// A skewed machine has a different state from the other replicas.
 type skewed struct {
 	peer.StateMachine
 	skew uint64
@@ -363,7 +363,7 @@ func (s skewed) Summary() message.Summary {
 	return sum
 }
 
-// A secretive machine holds something of its own, of which no answer tells.
+// A secretive machine has extra state that no reply reveals.
 type secretive struct {
 	peer.StateMachine
 	secret uint64
@@ -371,8 +371,7 @@ type secretive struct {
 
 func (s secretive) Digest() uint64 { return s.secret }
 
-// A clinging machine answers from the last command that put something, and so from bytes
-// that were only lent to it.
+// A clinging machine retains the bytes of the last put, although it does not own them, and answers from those bytes.
 type clinging struct {
 	peer.StateMachine
 	command, key []byte
@@ -397,7 +396,7 @@ func (c *clinging) Read(query []byte, at raft.Stamp) []byte {
 	return reply.AppendTo(nil)
 }
 
-// A renaming machine takes every command for one of a session of its own.
+// A renaming machine assigns every command to a new session, so it never recognizes a duplicate.
 type renaming struct{ peer.StateMachine }
 
 func (r renaming) Apply(e raft.Entry) []byte {
@@ -418,8 +417,7 @@ func (f fragile) Apply(e raft.Entry) []byte {
 	return f.StateMachine.Apply(e)
 }
 
-// A tearing machine puts off the last operation of a command that puts several keys, and
-// says that it has done it.
+// A tearing machine postpones the last operation of a command that puts several keys, but reports it as done.
 type tearing struct {
 	peer.StateMachine
 	late raft.Entry
@@ -448,10 +446,10 @@ func (t *tearing) Apply(e raft.Entry) []byte {
 	return reply.AppendTo(nil)
 }
 
-// A squinting machine reads the first key of a command as it was before the last entry.
+// A squinting machine reads the first key of a command from the state before the last entry.
 type squinting struct {
 	peer.StateMachine
-	entries []raft.Entry // all so far
+	entries []raft.Entry // all entries so far
 }
 
 func (s *squinting) Apply(e raft.Entry) []byte {
@@ -479,7 +477,7 @@ func (s *squinting) Read(query []byte, at raft.Stamp) []byte {
 	return reply.AppendTo(nil)
 }
 
-// A skipping machine leaves the last key out of every scan that found several.
+// A skipping machine omits the last key from every scan that found several keys.
 type skipping struct{ peer.StateMachine }
 
 func (s skipping) Read(query []byte, at raft.Stamp) []byte {
@@ -497,7 +495,7 @@ func (s skipping) Read(query []byte, at raft.Stamp) []byte {
 	return reply.AppendTo(nil)
 }
 
-// A truncating machine loses the end of each piece of a snapshot that it restores.
+// A truncating machine drops the end of each piece of a snapshot that it restores.
 type truncating struct{ peer.StateMachine }
 
 func (m truncating) Restore() peer.Restorer { return truncatingRestorer{m.StateMachine.Restore()} }

@@ -21,20 +21,19 @@ import (
 
 // A Report holds the verdict of a run and the reasons for it.
 type Report struct {
-	Plan       plan.Plan // with the node that each strike hit
+	Plan       plan.Plan // the plan, with the node that each strike actually hit
 	Verdict    check.Verdict
 	Violations []check.Violation
-	// Missing lists what did not happen though the plan asked for it, which makes the
-	// run vacuous.
+	// Missing lists what the plan asked for but did not happen, which makes the run vacuous.
 	Missing   []string
 	Hash      uint64           // the hash of the trace
-	Simulated time.Duration    // how much time passed in the world
-	Done      []plan.Selection // the operations that clients did
+	Simulated time.Duration    // how much simulated time passed
+	Done      []plan.Selection // the operations that the clients ran
 	Answered  int              // operations that were answered
 	Failed    int              // operations that certainly had no effect
 	Unknown   int              // operations whose outcome is unknown
-	Decided   int              // committed entries of all groups
-	Terms     int              // terms with a leader, of all groups
+	Decided   int              // committed entries, summed over all groups
+	Terms     int              // terms that had a leader, summed over all groups
 	Pauses    Pauses
 	Faults    []Count
 	Marks     []Count // rare branches that were reached, in the order of [Marks]
@@ -145,7 +144,7 @@ func (r *run) faults() (list []Count) {
 	return list
 }
 
-// ambientFaults counts what the network and the disks did on their own.
+// ambientFaults counts the random faults of the network and the disks that no strike caused.
 func (r *run) ambientFaults() (list []Count) {
 	for _, t := range r.network.Tallies() {
 		switch t.Name {
@@ -192,7 +191,8 @@ func (r *run) marks() (list []Count) {
 }
 
 // frequent is how often a plan must schedule a fault before a run in which it never happened counts as vacuous. A fault
-// that is scheduled less often may find no target by chance, since a single server is down for half of some runs.
+// that is scheduled less often may find no target by chance, since in some runs the only server is down half of the
+// time.
 const frequent = 8
 
 // missing lists what should have happened and did not.
@@ -222,7 +222,7 @@ func (r *run) neverHappened(k plan.FaultKind) bool {
 			ordered++
 		}
 	}
-	// Such a fault needs a leader, a spare server, or data that a disk may not hold or be asked for.
+	// Such a fault needs a leader, an unused server, or data that a disk may not hold or be asked for.
 	mayLackTarget := k.OfPartition() || k.TriesAllServers() || failuresOf[k] != nil || k.Family() == plan.Growth
 	switch {
 	case ordered == 0:
@@ -237,7 +237,7 @@ func (r *run) neverHappened(k plan.FaultKind) bool {
 	return r.strikes[k] >= frequent && !r.fleet.wasAlone && r.hadNoEffect(k)
 }
 
-// hadNoEffect reports whether a kind of fault that concerns packets did nothing to any.
+// hadNoEffect reports whether a kind of network fault affected no packet.
 func (r *run) hadNoEffect(k plan.FaultKind) bool {
 	for _, t := range r.network.Tallies() {
 		if t.Name == string(k) {
@@ -262,8 +262,8 @@ func (r *run) missingTraits(report Report) (list []string) {
 	return list
 }
 
-// failf reports that something did not happen in time. The first line of the text says what, the second lists the
-// faults that are still in force, and the rest describe the map and each group that has not converged.
+// failf reports that something did not happen in time. The first line of the text says what was expected, the second
+// lists the faults that are still in force, and the rest describe the map and each group that has not converged.
 func (r *run) failf(rule, format string, args ...any) {
 	lines := slices.Concat([]string{fmt.Sprintf(format, args...), r.faultsInForce()}, r.describeMap(), r.describeGroups())
 	r.fail(rule, strings.Join(lines, "\n"))

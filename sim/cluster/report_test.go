@@ -10,7 +10,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// often orders a strike again and again.
+// often returns many repetitions of a strike.
 func often(s plan.Strike) (list []plan.Strike) {
 	for i := range time.Duration(frequent) {
 		s.At = 3*time.Second + i*time.Second/2
@@ -19,7 +19,7 @@ func often(s plan.Strike) (list []plan.Strike) {
 	return list
 }
 
-// calmPlan is a plan of three servers without faults.
+// calmPlan returns a plan with three servers, and no faults other than the given strikes.
 func calmPlan(strikes ...plan.Strike) plan.Plan {
 	calm := leaderCrashes
 	calm.Faults = nil
@@ -36,7 +36,7 @@ func TestVacuousRun(t *testing.T) {
 	alone.Cluster.Nodes, alone.Cluster.Replication = 1, 1
 	silent := calmPlan()
 	silent.Work.Only = []plan.Selection{{Client: 1, Operations: []plan.Range{{Min: 0, Max: 0}}}}
-	for name, c := range map[string]struct { // any order: each is a run of its own
+	for name, c := range map[string]struct { // any order: the runs are independent
 		plan    plan.Plan
 		missing []string
 	}{
@@ -61,11 +61,11 @@ func TestVacuousRun(t *testing.T) {
 	}
 }
 
-// What lies in wait for a write that never comes has not struck.
+// A fault that waits for a write does not count as injected if no write comes.
 func TestStrikeWithoutTarget(t *testing.T) {
 	written := calmPlan(often(plan.Strike{For: time.Second, Kind: plan.FailFile, Target: plan.On(1)})...)
 	written.Limits.Snapshot = 500
-	for name, c := range map[string]struct { // any order: each is a run of its own
+	for name, c := range map[string]struct { // any order: the runs are independent
 		plan plan.Plan
 		want bool
 	}{
@@ -80,7 +80,7 @@ func TestStrikeWithoutTarget(t *testing.T) {
 	}
 }
 
-// A snapshot to be damaged is looked for where there is one.
+// A strike that damages a snapshot picks a server that has a snapshot.
 func TestFaultSearchesTarget(t *testing.T) {
 	elsewhere := 0
 	for seed := range sim.Seed(5) {
@@ -100,7 +100,7 @@ func TestFaultSearchesTarget(t *testing.T) {
 			}
 		}
 	}
-	if elsewhere != 10 { // two of five servers hold nothing
+	if elsewhere != 10 { // two of the five servers hold no replica
 		t.Errorf("%d of 25 strikes were moved", elsewhere)
 	}
 }

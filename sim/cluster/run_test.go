@@ -65,7 +65,7 @@ func TestFlood(t *testing.T) {
 			r.world.Send(actors.Ref{Node: 1, Name: "missing"}, struct{}{})
 		}
 	}
-	for range 3 { // seconds, each as busy as may be
+	for range 3 { // three seconds, each with the maximum number of events
 		if r.over() {
 			t.Fatalf("over after %d events: %v", r.world.Events(), r.violations)
 		}

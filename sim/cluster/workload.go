@@ -17,11 +17,11 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// A lane runs operations through its client's actor, one at a time or a few at once, and records the results in the
-// history.
+// A lane is one sequential user of a client. It runs operations through the client's actor, one at a time or a few at
+// once, and records the results in the history.
 type lane struct {
 	world    *sim.World
-	layout   func() ring.Layout // the newest
+	layout   func() ring.Layout // returns the newest layout
 	keysMove bool               // the partition count may change
 	client   actors.Ref
 	number   int    // the lane's index among its client's lanes
@@ -30,7 +30,7 @@ type lane struct {
 	pace     *sim.Stream
 	chance   *sim.Stream // the random stream of the current operation
 	history  *check.History
-	process  []*check.Process // one for each operation that it may have in flight
+	process  []*check.Process // one process for each operation that it may have in flight
 	contract *check.Contract
 	monitor  *monitor
 	direct   bool // whether it tries direct reads
@@ -38,19 +38,19 @@ type lane struct {
 	sessions *sessions
 	session  *session // nil until its first call in a session
 	turns    int      // operations so far, including those that the plan leaves out
-	pipeline int      // the turn before the operations that are submitted together
-	hasTypes bool     // its client knows that the cluster is at kv.TypesLevel
+	pipeline int      // the value of turns before the current pipeline began
+	hasTypes bool     // its client knows that the cluster has reached kv.TypesLevel
 	// hasKeyspace is set if its client knows that the cluster runs calls across partitions.
 	hasKeyspace bool
 	firstLevel  uint64         // see run.level
-	unordered   bool           // see parts
+	unordered   bool           // see parts.unorderedPipelines
 	lanes       func() []*lane // all lanes of the run
 	family      familyChoice   // the family of the current pipeline
 	ordered     bool           // the pipeline keeps its order across keys
 	watching    string         // the account that its next transfer requires to be unchanged
 	keys        keyPools
-	seen        map[string]seenValue // by key: what was read last, for compare-and-set
-	watched     map[string]watch     // by key: what any lane has watched last
+	seen        map[string]seenValue // the last value read from each key, for compare-and-set
+	watched     map[string]watch     // the last WATCH of each key, by any lane
 	scans       map[string]kv.Op     // unfinished scans, by their end key
 	running     []*operation         // in the order of submission
 	until       time.Duration
@@ -60,7 +60,7 @@ type lane struct {
 	fail        func(rule, text string)
 }
 
-// A seenValue is what a lane saw of a key.
+// A seenValue is the state of a key that a lane has read.
 type seenValue struct {
 	value   []byte
 	version uint64
@@ -78,25 +78,25 @@ type operation struct {
 	keys       []string // the keys of ops
 	partitions []int    // see [lane.partitionsOf]
 	pool       keyPool
-	key        int    // its slot in the pool
-	name       []byte // the name of that slot's key
+	key        int    // the index of its key in the key pool
+	name       []byte // the name of that key
 	contract   *check.Operation
 	limits
 	pipelined bool          // see [router.Call.Pipelined]
 	ordered   bool          // it keeps its order with the other ordered calls of its pipeline
-	confined  bool          // the cluster may be below kv.KeyspaceLevel for it
+	confined  bool          // the cluster may still be below kv.KeyspaceLevel when it runs
 	inAll     bool          // it is a scan, a swap or a flush that goes to all partitions because keys move
 	assumes   uint64        // see [router.Call.Assumes]
 	onFamily  bool          // name is the name of a family
-	byTag     bool          // its hash tag counts as a key
+	byTag     bool          // its hash tag counts as a key when calls are ordered
 	watches   bool          // it is a WATCH
-	streams   bool          // it is about Redis streams
+	streams   bool          // it uses Redis streams
 	unseen    int           // the sequence number of an entry that a reader at $ must get, or -1
 	blocks    bool          // it is a blocking pop
-	wait      time.Duration // its timeout; zero: none
+	wait      time.Duration // the timeout of a blocking pop; zero means none
 	cancelled bool
 	call      *router.Call
-	session   *session // or nil
+	session   *session // may be nil
 	inSession *check.SessionCall
 	syncs     bool // it is a linearizable read in its session
 	// twin, unless nil, is the second key of a blocking pop over two partitions. To the checks these are two
@@ -109,10 +109,10 @@ type operation struct {
 // outcomes counts the outcomes that the run's clients have seen.
 type outcomes struct {
 	answered, unavailable, unknown int
-	lostSwaps                      int // swaps and flushes among the unknown
+	lostSwaps                      int // swaps and flushes whose outcome is unknown
 }
 
-// newLane returns one more lane of a client.
+// newLane returns a new lane for a client.
 func (r *run) newLane(c actors.Ref, number int) *lane {
 	return &lane{
 		world:       r.world,
@@ -189,9 +189,9 @@ func (l *lane) begin() {
 	l.submit()
 }
 
-// A lane may submit several commands at once, in one stream of its client. Commands that share a key then take effect
-// in order, and each is sent when the previous one has ended. In the history, a command begins once it has nothing left
-// to wait for. A pipelined command begins together with its predecessors, and is ordered after them.
+// A lane may submit several commands at once, in one call stream of its client. Commands that share a key then take
+// effect in order, and each is sent when the previous one has ended. In the history, a command begins once it has
+// nothing left to wait for. A pipelined command begins together with its predecessors, and is ordered after them.
 
 // drawBatchSize draws how many commands a lane submits next.
 func (l *lane) drawBatchSize() int {
@@ -210,14 +210,14 @@ func (l *lane) submit() {
 	var calls []*router.Call
 	for i, e := range l.running {
 		e.contract = l.contract.Begin(clientOf(l.client.Node), e.ops)
-		if e.blocks && e.twin == nil && l.maySpan(e) && len(e.sources()) > 1 { // the first key is popped by itself
+		if e.blocks && e.twin == nil && l.maySpan(e) && len(e.sources()) > 1 { // the client may also send the pop for just the first key
 			op := e.ops[0]
 			op.Args = slices.Delete(slices.Clone(op.Args), 2, len(op.Args)-1)
 			e.contract.MayBeSentAs(op)
 		}
 		if e.call != nil {
 			e.contract.MayBeSentAs(e.call.Ops[0])
-			continue // it is a twin
+			continue // a twin shares the call of another operation
 		}
 		e.contract.SetDeadline(l.world.Now() + min(e.timeout, cmp.Or(e.wait, e.timeout)))
 		for _, before := range l.running[:i] {
@@ -262,8 +262,8 @@ func (l *lane) submit() {
 	}
 }
 
-// orders reports whether the stream of the lane keeps two operations in their order by their keys. For ordered calls,
-// see [lane.follows].
+// orders reports whether the lane's call stream orders two operations because of their keys. For ordered calls, see
+// [lane.follows].
 func (l *lane) orders(first, second *operation) bool {
 	if first.ordered || second.ordered {
 		return false
@@ -277,7 +277,7 @@ func (l *lane) joinTwin(e *operation) {
 	op.Args = slices.Insert(slices.Clone(op.Args), 2, e.twin.ops[0].Key)
 	e.call.Ops, e.twin.call = []kv.Op{op}, e.call
 	e.contract.MayBeSentAs(op)
-	e.contract.Cancelled() // either may end it
+	e.contract.Cancelled() // either twin may end the call
 	e.call.Done = func(c *router.Call) {
 		for _, part := range []*operation{e, e.twin} {
 			if c.Err != nil || bytes.Contains(c.Results[0].Value, part.name) {
@@ -302,7 +302,7 @@ func (l *lane) watchTimeout(e *operation) {
 	}
 }
 
-// stream returns the stream of the lane's calls, or zero if it never has two calls at once.
+// stream returns the ID of the lane's call stream, or zero if the lane never has two calls in flight.
 func (l *lane) stream() uint64 {
 	if l.plan.Work.Ahead < 2 {
 		return 0
@@ -328,9 +328,9 @@ func keysOf(ops []kv.Op) (keys []string) {
 	return keys
 }
 
-// Most operations of the workload are tried for usualTimeout, which is longer than an election and shorter than most
-// faults, so that some outcomes stay unknown. Others are tried for any time up to longestTimeout, which is longer than
-// one revolution of a client's timer wheel.
+// Most operations of the workload are retried for usualTimeout, which is longer than an election and shorter than most
+// faults, so that some outcomes stay unknown. The others are retried for any time up to longestTimeout, which is longer
+// than one revolution of a client's timer wheel.
 const (
 	shortestTimeout = time.Second
 	usualTimeout    = 3 * time.Second
@@ -343,8 +343,8 @@ type limits struct {
 	cancelAfter time.Duration // when the client cancels the operation; zero means never
 }
 
-// drawLimits draws how long the current operation is tried. A client that gives up does so while the answer is in
-// flight, or, if none comes, in about the time of an election.
+// drawLimits draws how long the current operation is retried. A client that cancels does so while the answer is in
+// flight or, if no answer comes, after about the duration of an election.
 func (l *lane) drawLimits() limits {
 	p := limits{timeout: usualTimeout}
 	if l.chance.Chance(0.3) {
@@ -369,7 +369,7 @@ func (l *lane) scheduleCancel(e *operation) {
 	})
 }
 
-// cancel ends an operation as the end of its connection would.
+// cancel cancels an operation, as closing its connection would.
 func (l *lane) cancel(e *operation) {
 	e.cancelled = true
 	e.contract.Cancelled()
@@ -429,7 +429,7 @@ func (l *lane) done(e *operation, c *router.Call) {
 		l.outcomes.answered++
 		e.contract.Answered(c.Results)
 		e.recordFailure()
-	case c.Err == nil && e.blocks && c.Results[0].Code == kv.Absent: // it has timed out
+	case c.Err == nil && e.blocks && c.Results[0].Code == kv.Absent: // the blocking pop has timed out
 		l.outcomes.answered++
 		e.contract.Failed()
 		e.recordFailure()
@@ -437,7 +437,7 @@ func (l *lane) done(e *operation, c *router.Call) {
 		l.outcomes.answered++
 		e.contract.Answered(c.Results)
 		e.sessionAnswered(c)
-		e.recordFailure() // which leaves it out of the linearizable history, so no write may rely on its versions
+		e.recordFailure() // this omits the call from the linearizable history, so no write may rely on its versions
 	case c.Err == nil:
 		l.outcomes.answered++
 		e.contract.Answered(c.Results)
@@ -461,7 +461,7 @@ func (l *lane) done(e *operation, c *router.Call) {
 		diskFull := errors.Is(c.Err, router.ErrDiskFull) && l.plan.Volume() > 0
 		cannotSpanYet := e.confined && l.spansAtFirst(e) && failedWith(c, router.Invalid)
 		atLoadLimit := l.plan.Limits.Load > 0 && failedWith(c, router.Overloaded)                                 // a full client refuses calls at once
-		lacksGroup := e.assumes != 0 && c.Partition >= l.plan.Cluster.Partitions && failedWith(c, router.Invalid) // its map is older than the lane's layout
+		lacksGroup := e.assumes != 0 && c.Partition >= l.plan.Cluster.Partitions && failedWith(c, router.Invalid) // the client's map is older than the lane's layout
 		if diskFull || cannotSpanYet || lacksGroup || atLoadLimit {
 			e.contract.Refused()
 		} else {

@@ -43,7 +43,7 @@ func (r *run) startBackups() {
 	r.world.After(chance.Exp(mean), turn)
 }
 
-// takeBackup starts a backup that never gives up.
+// takeBackup starts a backup that retries without a time limit.
 func (r *run) takeBackup(client actors.Ref) {
 	r.backups = backups{client.Node, r.world.Now()}
 	checked, spool := r.sessions.check.BeginBackup(), new(bytes.Buffer)
@@ -65,7 +65,7 @@ func (r *run) takeBackup(client actors.Ref) {
 	r.world.Spawn(client.Node, backup.ActorName, backup.NewActor(config))
 }
 
-// readCut passes on the keys of a cut, which it reads in the same way as a real backup does.
+// readCut passes each key of a backup's cut to add. It reads the keys in the same way as a real backup.
 func (r *run) readCut(cut backup.Cut, spool *bytes.Reader, add func(*kv.Item)) error {
 	use := func(_ int, items iter.Seq[*kv.Item]) error {
 		for item := range items {
@@ -89,7 +89,8 @@ func (r *run) emptyStore(partition int) *kv.Store {
 	return s
 }
 
-// awaitBackup gives the last backup time to end while the model still follows the logs. It may need absent nodes.
+// awaitBackup gives the last backup time to end while the model still follows the logs. The backup may be unable to
+// finish while nodes are absent.
 func (r *run) awaitBackup() {
 	if r.backups.running != 0 {
 		r.waitFor(func() bool { return r.backups.running == 0 }, healLimit)

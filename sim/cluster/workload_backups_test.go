@@ -14,7 +14,7 @@ func TestBackupThatNeverEndsIsFound(t *testing.T) {
 		r.build(nil)
 		client := r.clients[0]
 		if stuck {
-			client.Name = "nobody" // so the backup never gets a map
+			client.Name = "nobody" // with a wrong actor name, the backup never gets a map
 		}
 		r.takeBackup(client)
 		r.checkBackupEnds()

@@ -15,20 +15,20 @@ import (
 
 const (
 	burstKeyBytes = 500
-	// burstShare is the number of bursts for each write of a watched key.
+	// burstShare is the rate of bursts, relative to the rate of writes to watched keys.
 	burstShare = 0.02
 	// largestBurst is the size of the largest burst's notifications.
 	largestBurst = 40_000
 )
 
-// burst returns a transaction whose notifications take more than the given memory.
+// burst returns a transaction whose notifications take more than size bytes.
 func burst(tag string, size int) []kv.Op {
 	key := append([]byte(tag), bytes.Repeat([]byte("b"), burstKeyBytes)...)
 	writes := slices.Repeat([]kv.Op{{Kind: kv.Put, Key: key}}, 1+size/burstKeyBytes)
 	return slices.Concat([]kv.Op{{Kind: kv.Begin, Key: key}}, writes, []kv.Op{{Kind: kv.Delete, Key: key}})
 }
 
-// writeBurst may also publish a message in the middle of the burst.
+// writeBurst submits a burst, and may also publish a message in the middle of it.
 func (r *run) writeBurst(chance *sim.Stream) {
 	ops := burst(channels[chance.IntN(len(channels))], chance.IntN(largestBurst/4))
 	if chance.Chance(0.5) {
@@ -37,8 +37,9 @@ func (r *run) writeBurst(chance *sim.Stream) {
 	r.submitAnywhere(chance, &router.Call{Ops: ops, Timeout: usualTimeout, Done: r.checkCounts})
 }
 
-// outlastedBurst checks that a burst beyond the memory of the feeds closes no subscriber of another channel, even if that
-// is a channel of notifications. It must precede other drills with watchers, whose nodes still ask for notifications.
+// outlastedBurst checks that a burst that exceeds the feeds' memory does not disconnect the subscribers of other
+// channels, including other notification channels. It must run before the other drills with watchers, because their
+// nodes keep requesting notifications afterwards.
 func (d *drill) outlastedBurst() {
 	if d.plan.Limits.Feed == 0 || 4*d.plan.Limits.Feed > largestBurst || len(d.followers()) < 2 {
 		return
@@ -52,12 +53,13 @@ func (d *drill) outlastedBurst() {
 	watcher := d.open(late)
 	watcher.watchKeys(nil)
 	d.expect(d.waitFor(func() bool { return watcher.watcher != nil }, healLimit), check.SubscribersStay, "%s could not subscribe", watcher.name)
-	d.sleep(promptly) // until the leader knows what the watcher wants
+	d.sleep(promptly) // until the leader knows the watcher's subscription
 	d.burstAheadOf(late, kv.Op{Kind: kv.Put, Key: []byte(check.WatchedPrefix + d.tag)})
 	d.expectAfterBurst(watcher, 1)
 }
 
-// burstAheadOf publishes a message, and commits a burst with a further operation before a node has acknowledged that.
+// burstAheadOf publishes a message. Before the node late has acknowledged the message, it commits a burst that ends
+// with the operation last.
 func (d *drill) burstAheadOf(late actors.NodeID, last kv.Op) {
 	d.world.Pause(late)
 	first := d.newRequest(kv.Op{Kind: kv.Begin, Key: d.key("")}, d.newMessage("PUBLISH", d.tag))

@@ -12,14 +12,14 @@ import (
 	"github.com/understudy-kv/understudy/sim"
 )
 
-// A caller is a part of an application that needs one service again and again while servers are absent. It repeats a
-// call that fails. Its keys and channels are not those of the workload. Half of the callers have their own router, so
+// A caller models a part of an application that uses one service repeatedly while servers are absent. It retries a call
+// that fails. Its keys and channels are separate from the workload's. Half of the callers have their own router, so
 // that no other kind of call can find the new leader for them.
 type caller struct {
 	*run
 	wait   *wait
 	client actors.Ref // the client on whose machine it runs
-	router actors.Ref // the client's router, or its own
+	router actors.Ref // the client's router, or the caller's own router
 	chance *sim.Stream
 	think  time.Duration // the longest time between two uses of the service
 }
@@ -31,7 +31,7 @@ const (
 	idleThink = 4 * time.Second
 	// callerTimeout leaves the retries to the router for as long as the guarantee allows.
 	callerTimeout = serviceLimit + time.Second
-	// callerPrefix begins the keys and channels of the callers.
+	// callerPrefix is the prefix of the keys and channels of the callers.
 	callerPrefix = "caller-"
 )
 
@@ -114,7 +114,7 @@ func (c *caller) use(session *router.Session, ops []kv.Op, next func()) {
 	})
 }
 
-// cycle runs some operations in turn, again and again.
+// cycle runs some operations in turn, repeatedly.
 func (c *caller) cycle(session *router.Session, ops ...kv.Op) {
 	c.use(session, []kv.Op{ops[0]}, func() { c.cycle(session, slices.Concat(ops[1:], ops[:1])...) })
 }
@@ -172,7 +172,8 @@ type listener struct {
 	conn    *pubsub.Conn
 }
 
-// listen subscribes, and lets another client publish. The wait lasts from a message until any message arrives.
+// listen subscribes, and lets another client publish. The wait lasts from the publication of a message until any
+// message arrives.
 func (c *caller) listen() {
 	l := &listener{caller: c, channel: fmt.Sprint(callerPrefix, clientOf(c.client.Node)), servers: c.reachableServers()}
 	l.next = c.chance.IntN(len(l.servers))
@@ -194,7 +195,8 @@ func (l *listener) subscribe() {
 	})
 }
 
-// publish sends a message, and more of them for as long as none arrives, because a message is lost without a subscriber.
+// publish sends a message, and keeps sending more until one arrives, because a message is lost if there is no
+// subscriber at that moment.
 func (l *listener) publish() {
 	l.wait.begin()
 	l.insist(l.partner(), nil, []kv.Op{l.newMessage("PUBLISH", l.channel)}, func() {

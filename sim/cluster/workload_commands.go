@@ -76,10 +76,10 @@ var queues = []struct {
 }
 
 const (
-	fewNames = 6 // most elements have one of this many names
+	fewNames = 6 // most elements get one of this many names
 	// manyNames is how many elements are added or removed at once, which is more than a collection keeps in one page.
 	manyNames = 140
-	// longestTTL is longer than an election takes, and than a group takes to quiesce.
+	// longestTTL is longer than an election, and longer than a group takes to quiesce.
 	longestTTL = 4 * time.Second
 	// longestWait is the longest timeout of a blocking command that has one.
 	longestWait = 4 * time.Second
@@ -96,7 +96,7 @@ func drawTag(pool keyPool, chance *sim.Stream) *operation {
 // drawTyped generates a command or a transaction on keys that mostly have the type of their tag.
 func (l *lane) drawTyped(pool keyPool, expiring bool) *operation {
 	chance := l.chance
-	if chance.Chance(0.5) { // commands of one pipeline often share their keys
+	if chance.Chance(0.5) { // so that the commands of one pipeline often share their keys
 		chance = l.world.Stream("tag", uint64(l.client.Node), uint64(l.number), uint64(l.pipeline))
 	}
 	e := drawTag(pool, chance)
@@ -149,7 +149,7 @@ func (l *lane) drawTemplates(tag int, expiring bool) []string {
 	return r.writes
 }
 
-// drawQueued generates a command on a queue. The first lane of a client produces, so that not all lanes wait.
+// drawQueued generates a command on a queue. The first lane of each client is a producer, so that not all lanes wait.
 func (l *lane) drawQueued() *operation {
 	e := drawTag(l.keys.queues, l.chance)
 	q := queues[e.key%len(queues)]
@@ -204,8 +204,8 @@ func (l *lane) drawTime(longest time.Duration) time.Duration {
 	return l.chance.Between(time.Millisecond, longest>>l.chance.IntN(9)).Truncate(time.Millisecond)
 }
 
-// drawCommand turns a template into an operation, as the Redis server does with a command. REQUIRE is what EXEC does
-// for a key that was watched.
+// drawCommand turns a template into an operation, as the Redis server does with a command. The pseudo-command REQUIRE
+// is the check that EXEC makes for a watched key.
 func (l *lane) drawCommand(e *operation, template string) kv.Op {
 	args := l.expand(e, template)
 	key, option := []byte(args[1]), args[len(args)-1]
@@ -225,12 +225,12 @@ func (l *lane) drawCommand(e *operation, template string) kv.Op {
 		return kv.Op{Kind: kv.Add, Key: key, Delta: 1}
 	case "APPEND":
 		return kv.Op{Kind: kv.Append, Key: key, Value: []byte(args[2])}
-	case "SETRANGE": // beyond the limit, which ends its batch
+	case "SETRANGE": // this write exceeds the size limit, which ends its batch
 		return kv.Op{Kind: kv.Overwrite, Key: key, Value: []byte(args[2]), Offset: kv.MaxLongBytes + 1}
 	case "DEL":
 		return kv.Op{Kind: kv.Delete, Key: key}
 	case "WATCH":
-		e.watches = len(e.ops) == 0 // in a transaction it is an EXISTS
+		e.watches = len(e.ops) == 0 // inside a transaction, it acts as EXISTS
 		return kv.Op{Kind: kv.Exists, Key: key}
 	case "MULTI":
 		return kv.Op{Kind: kv.Begin, Key: key}
@@ -292,7 +292,7 @@ func (l *lane) expand(e *operation, template string) (args []string) {
 	return args
 }
 
-// drawMany formats a run of numbers, which overlaps with other such runs.
+// drawMany formats a range of consecutive numbers, which overlaps with other such ranges.
 func (l *lane) drawMany(format string) string {
 	var text []byte
 	first := l.chance.IntN(manyNames / 2)

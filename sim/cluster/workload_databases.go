@@ -24,10 +24,10 @@ var (
 )
 
 const (
-	// wholeDatabaseShare is the share of this workload's commands that swap or flush databases.
+	// wholeDatabaseShare is the fraction of this workload's commands that swap or flush databases.
 	wholeDatabaseShare = 0.02
-	// maxLostSwaps ends swaps and flushes, because each of them with an unknown outcome doubles the search for an order
-	// in all tags of its partition.
+	// maxLostSwaps is the number of swaps and flushes with an unknown outcome after which no more are made. Each of
+	// them doubles the search for a linearization in all tags of its partition.
 	maxLostSwaps = 2
 )
 
@@ -66,7 +66,7 @@ func (l *lane) drawOnName(e *operation, r repertoire) kv.Op {
 	switch {
 	case l.chance.Chance(l.plan.Work.Reads):
 		templates = []string{r.read, r.read, "WATCH same"}
-	case db != 0 && l.chance.Chance(0.1): // from database 0, it is an error until the cluster has the feature level
+	case db != 0 && l.chance.Chance(0.1): // from database 0, this is an error until the cluster has reached the necessary feature level
 		templates = []string{"COPY same same DB elsewhere REPLACE"}
 	case l.chance.Chance(0.3):
 		templates = databaseWrites
@@ -92,7 +92,7 @@ func (r *run) databases() []uint8 {
 	return check.Databases
 }
 
-// checkDatabaseDrills plays the drills of numbered databases.
+// checkDatabaseDrills runs the drills for numbered databases.
 func (r *run) checkDatabaseDrills() {
 	if r.plan.Work.Databases > 0 && r.runsDrills() {
 		r.play([]step{{"waiters in several databases", (*drill).waitInDatabases}})

@@ -8,7 +8,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
-// directShare is the share of reads that are first tried as a Redis connection would try them: at a replica, between
+// directShare is the fraction of reads that are first tried as a Redis connection would try them: at a replica, between
 // its turns. The others keep the ordinary read path under test.
 const directShare = 0.25
 
@@ -47,7 +47,7 @@ func (o *monitor) ask(replica actors.Ref, question actors.Message) bool {
 	o.directReads++
 	g, q := groupOf(replica.Name), check.ReadID{Number: o.directReads, Node: check.Node(replica.Node)}
 	r := question.(*message.DirectRead)
-	if r.Confirmed != 0 { // its confirmation was checked as a read, and only its client knows when it began
+	if r.Confirmed != 0 { // the confirmation was already checked as a read, and only the client knows when this read began
 		return true
 	}
 	if r.Observed != 0 {

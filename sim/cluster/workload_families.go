@@ -11,9 +11,9 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// This file draws the work across partitions. It uses families of keys without a hash tag, which are checked together:
-// see [check.Domain]. In its templates $1 to $4 are the keys of a family in a random order, $n is an amount, and a
-// semicolon separates the commands of one call. [lane.expand] fills in the rest.
+// This file generates the work across partitions. It uses families of keys without a hash tag, which are checked
+// together: see [check.Domain]. In its templates $1 to $4 are the keys of a family in a random order, $n is an amount,
+// and a semicolon separates the commands of one call. [lane.expand] fills in the rest.
 
 // A familyRepertoire lists the commands that clients run on the keys of a family.
 type familyRepertoire struct {
@@ -59,7 +59,7 @@ var (
 	}
 	familyExpiryWrites = []string{"PEXPIRE $1 ttl", "PEXPIRE $1 ttl; PEXPIRE $2 ttl", "PERSIST $1; PERSIST $2"}
 	familyExpiryReads  = []string{"PTTL $1", "PTTL $1; PTTL $2"}
-	// familyMistakes give a key another type, or exceed a limit.
+	// familyMistakes are commands that give a key the wrong type, or exceed a limit.
 	familyMistakes = []string{"SET $1 unique", "SETRANGE $1 unique"}
 )
 
@@ -96,10 +96,10 @@ var (
 )
 
 const (
-	// maxOverlap is how many writes may be open on a family when a pipeline begins to use it. Porcupine tries
-	// their orders.
+	// maxOverlap is how many writes may be in flight or have an unknown outcome on a family when a pipeline begins to
+	// use it. Porcupine tries their orders.
 	maxOverlap = 4
-	// flushAllShare is the share of spanning commands that are FLUSHALL.
+	// flushAllShare is the fraction of spanning commands that are FLUSHALL.
 	flushAllShare = 0.002
 )
 
@@ -116,7 +116,7 @@ func newFamilyPools(w plan.Work) familyPools {
 	}
 }
 
-// newFamilyPool returns families. A key's name is the family's name plus one letter.
+// newFamilyPool returns a pool of families. A key's name is the family's name plus one letter.
 func newFamilyPool(stem string, size int) keyPool {
 	return keyPool{make([]slot, size), func(family, generation int) []byte { return fmt.Appendf(nil, "<%s-%d-%d>", stem, family, generation) }}
 }
@@ -126,7 +126,7 @@ type familyChoice struct {
 	pool  keyPool
 	key   int
 	draw  func(*lane, *operation) // nil if the pipeline uses no family
-	reads float64                 // the share of its commands that only read
+	reads float64                 // the fraction of its commands that only read
 }
 
 // chooseFamily decides whether the next pipeline is ordered, and which family it uses.
@@ -152,12 +152,12 @@ func (l *lane) chooseFamily() {
 	}
 	l.family.key = l.quietFamily(l.family.pool, chance)
 	l.family.reads = w.Reads
-	if w.Ahead > 1 && chance.Chance(0.4) { // pipelines of only reads or only writes take paths of their own
+	if w.Ahead > 1 && chance.Chance(0.4) { // pipelines of only reads or only writes take separate code paths
 		l.family.reads = float64(chance.IntN(2))
 	}
 }
 
-// quietFamily returns a family with few open writes. If there is none, it replaces one.
+// quietFamily returns a family with few open writes. If there is none, it replaces a family with a fresh one.
 func (l *lane) quietFamily(pool keyPool, chance *sim.Stream) int {
 	first := chance.IntN(len(pool.slots))
 	for i := range pool.slots {
@@ -182,8 +182,8 @@ func (l *lane) openWrites(pool keyPool, key int) int {
 	return n
 }
 
-// databasesAreFree reports whether the family that has its own databases can take a pipeline. Each replacement needs
-// two unused databases, so it is not replaced for being busy.
+// databasesAreFree reports whether the family that has its own databases can be used by another pipeline. Each
+// replacement needs two unused databases, so this family is not replaced merely because it is busy.
 func (l *lane) databasesAreFree() bool {
 	pool := l.keys.families.databases
 	return pool.slots[0].generation < len(check.PrivateDatabases)-1 && l.openWrites(pool, 0) <= maxOverlap
@@ -200,7 +200,7 @@ func (l *lane) drawOnFamily() *operation {
 
 // drawSpanning generates a command or a transaction on keys that mostly have the type of their family.
 func (l *lane) drawSpanning(e *operation) {
-	// The readers of streams rely on a stream that only grows.
+	// Stream readers rely on a stream that only grows, so plans with streams do not flush.
 	if w := &l.plan.Work; w.Databases > 0 && w.Streams == 0 && l.outcomes.lostSwaps < maxLostSwaps && l.chance.Chance(flushAllShare) {
 		e.ops = []kv.Op{{Kind: kv.Clear, Key: e.name}}
 		return
@@ -257,7 +257,7 @@ func (l *lane) drawOnAccounts(e *operation) {
 		l.addCommands(e, "MULTI $1; "+plainTransfer)
 		e.ops = append(e.ops, l.drawFamilyScript(e, pick(l, familyEndings)))
 	case l.chance.Chance(0.02):
-		l.addCommands(e, familyMistakes[0]) // which fails a script halfway
+		l.addCommands(e, familyMistakes[0]) // a key of the wrong type makes a script fail halfway
 	case l.chance.Chance(0.4):
 		l.addCommands(e, pick(l, accountUpkeep))
 	default:
@@ -265,7 +265,7 @@ func (l *lane) drawOnAccounts(e *operation) {
 	}
 }
 
-// familyEndings are how the transfers of [check.TransferScript] end in a family.
+// familyEndings lists the endings of [check.TransferScript] that are used in a family.
 var familyEndings = []string{"return", "return", "return", "return", "return", "return", "raise", "exhaust"}
 
 // drawFamilyScript generates a transfer by a script that declares both accounts, only the first, or none.
@@ -277,8 +277,8 @@ func (l *lane) drawFamilyScript(e *operation, ending string) kv.Op {
 	return op
 }
 
-// drawOnJobs generates a command on the queues of a family. The first lane of a client produces, so that not all lanes
-// wait.
+// drawOnJobs generates a command on the queues of a family. The first lane of each client is a producer, so that not
+// all lanes wait.
 func (l *lane) drawOnJobs(e *operation) {
 	templates := jobWrites
 	switch e.blocks = l.number > 0 && l.chance.Chance(0.8); {
@@ -287,7 +287,7 @@ func (l *lane) drawOnJobs(e *operation) {
 		if !l.chance.Chance(0.02) {
 			e.wait = l.drawTime(longestWait)
 		}
-		if !l.hasKeyspace { // a pop over several partitions may then skip an earlier key
+		if !l.hasKeyspace { // without the coordinator, a pop over several partitions may skip an earlier key
 			templates = jobWaits[:3]
 		}
 	case l.chance.Chance(l.family.reads):
@@ -346,8 +346,8 @@ func (l *lane) shuffledKeys(e *operation) (keys []string) {
 	return keys
 }
 
-// partitionsOf returns the sorted partitions of the declared keys of an operation. A keyless operation on a family
-// has all partitions.
+// partitionsOf returns the sorted partitions of the declared keys of an operation. A keyless operation on a family uses
+// all partitions.
 func (l *lane) partitionsOf(e *operation) (list []int) {
 	switch {
 	case e.everywhere():
@@ -367,7 +367,7 @@ func (l *lane) partitionsOf(e *operation) (list []int) {
 	return slices.Compact(list)
 }
 
-// everywhere reports whether e is about whole databases in all partitions.
+// everywhere reports whether e affects whole databases in all partitions.
 func (e *operation) everywhere() bool {
 	return e.inAll || (e.onFamily && slices.ContainsFunc(e.ops, func(op kv.Op) bool { return op.Keyless() }))
 }
@@ -375,7 +375,8 @@ func (e *operation) everywhere() bool {
 // spans reports whether the declared keys of e lie in several partitions.
 func (e *operation) spans() bool { return len(e.partitions) > 1 }
 
-// maySpan reports whether they may do so when e runs, or in the layout that its client knows.
+// maySpan reports whether the declared keys of e may lie in several partitions when e runs, or in the layout that its
+// client knows.
 func (l *lane) maySpan(e *operation) bool {
 	isOther := func(key string) bool { return key != e.keys[0] }
 	return e.spans() || (l.keysMove && (e.everywhere() || slices.ContainsFunc(e.keys, isOther)))

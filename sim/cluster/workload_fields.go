@@ -10,7 +10,7 @@ import (
 )
 
 // extendedTemplates are the commands on each kind of tag in [plan.Work.Extended]. Only two fields of a hash expire,
-// because each doubles the states of the model. Hashes come twice, so that they get half of the commands.
+// because each doubles the states of the model. Hashes are listed twice, so that they get half of the commands.
 var extendedTemplates = []struct{ reads, writes []string }{
 	{fieldReads, fieldWrites},
 	{[]string{"PFCOUNT key"}, []string{"PFADD key name", "PFADD key name name", "PFMERGE key other", "DEL key"}},
@@ -48,7 +48,7 @@ func (l *lane) drawExtended() *operation {
 	return e
 }
 
-// These drills let more fields expire at once than an entry removes, which the random commands never do.
+// These drills expire more fields at once than one entry removes, which the random commands never do.
 var fieldDrills = []step{
 	{"commands meet expired fields", (*drill).meetExpiredFields},
 	{"a transaction meets expired fields", (*drill).watchExpiredFields},
@@ -56,18 +56,18 @@ var fieldDrills = []step{
 	{"clocks return after fields expired", (*drill).returnAfterFieldsExpired},
 }
 
-// manyFields is more than one entry removes, and veryManyFields is more than two empty entries remove.
+// manyFields is more expired fields than one entry removes, and veryManyFields is more than two empty entries remove.
 const manyFields, veryManyFields = 200, 2200
 
-// checkFieldDrills plays the drills of field expiry, if all clocks have been exact.
+// checkFieldDrills runs the drills for field expiry, if all clocks have been exact.
 func (r *run) checkFieldDrills() {
 	if r.plan.Work.Extended > 0 && r.runsDrills() && r.clockError() == time.Millisecond {
 		r.play(fieldDrills)
 	}
 }
 
-// putExpiringFields stores a hash with one lasting field, and n that expire. They are named by numbers from 1000.
-// It returns the operation with which a transaction checks a WATCH of the hash.
+// putExpiringFields stores a hash with one permanent field and n expiring fields, which are numbered from 1000. It
+// returns the operation with which a transaction checks a WATCH of the hash.
 func (d *drill) putExpiringFields(key string, n int, ttl time.Duration) (require kv.Op) {
 	for from := 0; from < n; from += manyFields {
 		var names []string
@@ -93,7 +93,8 @@ func numbers(results ...kv.Result) (text string) {
 	return strings.TrimSpace(text)
 }
 
-// meetExpiredFields uses one entry, because the leader follows it with an entry that removes the remaining fields.
+// meetExpiredFields runs commands on expired fields that are still stored. It puts them all into one entry, because the
+// leader follows that entry with another that removes the remaining fields.
 func (d *drill) meetExpiredFields() {
 	d.putExpiringFields("a", manyFields, promptly)
 	d.sleep(promptly + 2*time.Millisecond)
@@ -101,7 +102,8 @@ func (d *drill) meetExpiredFields() {
 	d.expect(numbers(results...) == "1 -2 1 0 2", check.ExpiredFieldsStayAbsent, "commands found expired fields: %v", results)
 }
 
-// watchExpiredFields replaces one hash in a transaction that watches another. Its entry removes fields only from the first.
+// watchExpiredFields replaces one hash in a transaction that watches a second hash. The transaction's entry removes
+// expired fields only from the first hash.
 func (d *drill) watchExpiredFields() {
 	d.putExpiringFields("a", manyFields, promptly)
 	require := d.putExpiringFields("b", manyFields, promptly)
@@ -126,7 +128,7 @@ func (d *drill) expireFieldsIdly() {
 // returnAfterFieldsExpired sets the clocks back while most expired fields are still stored.
 func (d *drill) returnAfterFieldsExpired() {
 	d.putExpiringFields("a", veryManyFields, 30*time.Second)
-	d.sleep(promptly) // until the acknowledgement of an upload is committed, which would be mistaken for the next entry
+	d.sleep(promptly) // waits for an upload's acknowledgement to commit, which would be mistaken for the next entry
 	undo, entries := d.shiftClocks(40*time.Second, d.servers...), d.monitor.consensus.Committed(d.group())
 	d.submit(d.clients[0], d.newRequest(kv.Op{Kind: kv.Delete, Key: d.key("other")}))
 	d.waitFor(func() bool { return d.monitor.consensus.Committed(d.group()) > entries }, healLimit)

@@ -10,14 +10,15 @@ import (
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
-// endings are how the transfers of [check.TransferScript] end.
+// endings lists the endings of [check.TransferScript] that the workload uses.
 var endings = []string{"return", "return", "return", "return", "return", "raise", "exhaust", "stray"}
 
-// memoryEndings is the share of transfers that make their store measure its memory. They take much longer than other
+// memoryEndings is the fraction of transfers that make their store measure its memory. They take much longer than other
 // transfers.
 const memoryEndings = 0.02
 
-// besideTransfers are other commands on the hashes of scripts. A string in their place fails a script halfway.
+// besideTransfers are other commands on the hashes of scripts. A command that replaces a hash with a string makes a
+// script fail halfway.
 var besideTransfers = []string{
 	"HGETALL key", "HGETALL key", "HINCRBY key name number", "HINCRBY key name number", "DEL key", "DEL key", "DEL key", "SET key unique",
 }
@@ -25,7 +26,7 @@ var besideTransfers = []string{
 // drawScripted generates a script, a transaction with scripts, or another command on their keys.
 func (l *lane) drawScripted() *operation {
 	chance := l.chance
-	if chance.Chance(0.5) { // commands of one pipeline often share their keys
+	if chance.Chance(0.5) { // so that the commands of one pipeline often share their keys
 		chance = l.world.Stream("account", uint64(l.client.Node), uint64(l.number), uint64(l.pipeline))
 	}
 	e, commands := drawTag(l.keys.accounts, chance), 1
@@ -67,15 +68,15 @@ func (l *lane) drawTransfer(e *operation) kv.Op {
 	return op
 }
 
-// drawScriptText returns one of a few variants of a script. They change over time, so that stores keep meeting texts
-// that they lack, and that others have just sent.
+// drawScriptText returns one of a few variants of a script. The variants change over time, so that stores keep getting
+// scripts that they have not cached, or that another client has just sent.
 func (l *lane) drawScriptText(script string) *kv.Script {
 	const variants, lifetime = 4, 300 * time.Millisecond
 	text := fmt.Sprint(script, "-- ", int(l.world.Now()/lifetime)+l.chance.IntN(variants))
 	if l.chance.Chance(l.plan.Work.Long) { // a few dozen of these fill the cache of a store
 		length := 128<<10 - 100
 		if l.firstLevel >= kv.CorrectionLevel && l.chance.Chance(0.2) {
-			length += 200 // beyond the limit of lower levels, and too long for a batch
+			length += 200 // above the limit of lower feature levels, and too long for a batch
 		}
 		text += fmt.Sprint(" ", l.stem, l.turns, strings.Repeat(" ", length-len(text)))
 	}

@@ -33,8 +33,8 @@ func (c *connection) watchKeys(*sim.Stream) {
 	})
 }
 
-// writeWatchedKeys changes keys alone, in a script, or in a transaction that may span partitions or be undone. Until
-// notifications are known to be on, it turns them on instead.
+// writeWatchedKeys changes keys with a single command, in a script, or in a transaction that may span partitions or be
+// undone. Until notifications are known to be on, it turns them on instead.
 func (r *run) writeWatchedKeys(chance *sim.Stream) {
 	call := &router.Call{Timeout: usualTimeout, Done: func(*router.Call) {}}
 	defer r.submitAnywhere(chance, call)
@@ -67,7 +67,7 @@ func (r *run) writeWatchedKeys(chance *sim.Stream) {
 	}
 }
 
-// clocksJump reports whether a deadline may come to lie beyond the end of the run.
+// clocksJump reports whether a clock jump may move a key's deadline beyond the end of the run.
 func (r *run) clocksJump() bool {
 	return slices.ContainsFunc(r.plan.Strikes, func(s plan.Strike) bool { return s.Kind == plan.JumpClock })
 }

@@ -42,7 +42,7 @@ func (l *lane) draw() *operation {
 	key := l.chance.IntN(l.plan.Work.Keys)
 	e := &operation{pool: l.keys.single, key: key, name: l.keys.single.use(key)}
 	e.ops = []kv.Op{l.drawOne(key, kv.Op{Key: e.name})}
-	e.pipelined = l.plan.Work.Typed() > 0 && l.number > 0 // as from a Redis client, at any feature level
+	e.pipelined = l.plan.Work.Typed() > 0 && l.number > 0 // like a Redis client's call, at any feature level
 	return e
 }
 
@@ -137,13 +137,13 @@ func (l *lane) drawMultiKey() *operation {
 	return e
 }
 
-// drawTagged draws a key with a tag.
+// drawTagged draws a key that has the given hash tag.
 func (l *lane) drawTagged(pack []byte) []byte {
 	return append(slices.Clone(pack), byte('a'+l.chance.IntN(keysPerTag)))
 }
 
-// drawMultiKeyWrite generates the write at a position of a command. Unlike single writes, some of these depend on the
-// version that was last seen, and some add to a value that may not be a number.
+// drawMultiKeyWrite generates the write at a given position in a command. Unlike single writes, some of these depend on
+// the version that was last seen, and some add to a value that may not be a number.
 func (l *lane) drawMultiKeyWrite(op kv.Op, place int) kv.Op {
 	if l.chance.Chance(0.1) {
 		return l.drawAdd(op)
@@ -158,7 +158,7 @@ func (l *lane) drawMultiKeyWrite(op kv.Op, place int) kv.Op {
 	return op
 }
 
-// drawScan generates a scan of the keys with a tag, or of some of them, in one step or the first of several. An
+// drawScan generates a scan of all or some of the keys with a tag. The scan may finish in one call or need several. An
 // unfinished scan continues at the key that the store returned.
 func (l *lane) drawScan(pack []byte) kv.Op {
 	op := kv.Op{Kind: kv.Scan, Key: pack, End: append(slices.Clone(pack), '~'), WithValues: l.chance.Chance(0.5)}
@@ -189,7 +189,7 @@ type keyPools struct {
 }
 
 func newKeyPools(w plan.Work) keyPools {
-	// Porcupine tries the orders of all calls on a tag that overlap, so more clients get more tags.
+	// Porcupine tries all orders of the overlapping calls on a tag, so runs with more clients get more tags.
 	sets := 1 + w.Clients*max(w.Ahead, 1)/8
 	return keyPools{
 		single:   newKeyPool(w.Keys),
@@ -213,15 +213,14 @@ type keyPool struct {
 	name  func(key, generation int) []byte
 }
 
-// A slot of a pool holds one key at a time.
+// A slot is a position in a pool. It holds one key at a time.
 type slot struct {
-	generation int // counts the keys before this one
+	generation int // how many keys this slot held before the current key
 	open       int // writes with an unknown outcome
 	uses       int
 }
 
-// Limits of one key, so that what Porcupine must search grows with the run and not with
-// its square, or worse.
+// These limits on the history of one key keep Porcupine's work linear in the length of the run.
 const (
 	// maxOpenWrites is how many writes without an answer one key may collect. Each may
 	// take effect at any later time or never, and doubles the orders to be searched.
@@ -231,7 +230,7 @@ const (
 	maxUses = 1000
 )
 
-// newKeyPool returns keys that are each checked separately.
+// newKeyPool returns a pool of keys that are each checked separately.
 func newKeyPool(keys int) keyPool { return keyPool{make([]slot, keys), keyName} }
 
 func keyName(key, generation int) []byte {
@@ -244,11 +243,11 @@ func keyName(key, generation int) []byte {
 
 // Some keys share a hash tag, so that one command can use several of them, and a scan can cover all of them.
 const (
-	tags       = 2 // at least, in each run whose clients use several keys at once
+	tags       = 2 // the minimum for a run whose clients use several keys at once
 	keysPerTag = 3
 )
 
-// newTagPool returns hash tags. A key's name is its tag plus one letter.
+// newTagPool returns a pool of hash tags. A key's name is its tag plus one letter.
 func newTagPool(stem string, size int) keyPool {
 	return keyPool{make([]slot, size), func(tag, generation int) []byte { return fmt.Appendf(nil, "{%s-%d-%d}", stem, tag, generation) }}
 }
@@ -266,10 +265,10 @@ func (k keyPool) use(key int) []byte {
 // current returns a key's current name.
 func (k keyPool) current(key int) []byte { return k.name(key, k.slots[key].generation) }
 
-// lost counts an open write to a key of the given name.
+// lost records a write with an unknown outcome to the key with the given name.
 func (k keyPool) lost(key int, name []byte) {
 	if !bytes.Equal(name, k.current(key)) {
-		return // replaced already
+		return // the key was already replaced
 	}
 	s := &k.slots[key]
 	if s.open++; s.open == maxOpenWrites {

@@ -2,7 +2,7 @@ package cluster
 
 import "testing"
 
-// A key that has collected too much is replaced by a new one.
+// A key whose history has grown too large is replaced by a new key.
 func TestKeyPool(t *testing.T) {
 	k := newKeyPool(2)
 	for range maxUses {
@@ -14,7 +14,7 @@ func TestKeyPool(t *testing.T) {
 		t.Errorf("after %d operations on it its name is %q", maxUses, name)
 	}
 	for range maxOpenWrites {
-		k.lost(1, []byte("key-1")) // which does not matter any more
+		k.lost(1, []byte("key-1")) // this key was already replaced, so the write does not count
 	}
 	for range maxOpenWrites {
 		if name := string(k.use(1)); name != "key-1-1" {

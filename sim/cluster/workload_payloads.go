@@ -7,14 +7,14 @@ import (
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
-// payloadTemplates give the content of a payload for each type. No name occurs twice in one.
+// payloadTemplates give the content of a payload for each type. No name occurs twice in a payload.
 var payloadTemplates = map[string][]string{
 	"string": {"unique", "number"},
 	"hash":   {"name number", "n0 number n1 number", "fields"},
 	"set":    {"name", "n0 n1 n2", "names"},
 	"list":   {"unique", "unique unique", "names"},
 	"zset":   {"name number", "n0 number n1 number", "fields"},
-	// For queues.
+	// These payloads are for queues.
 	"jobs":        {"job", "job job"},
 	"scored-jobs": {"job number", "job number job number"},
 }
@@ -24,7 +24,7 @@ var queueTypes = strings.NewReplacer("scored-jobs", "zset", "jobs", "list")
 // dumps reports whether the next command is DUMP or RESTORE.
 func (l *lane) dumps() bool { return l.plan.Work.Dumps > 0 && l.chance.Chance(l.plan.Work.Dumps) }
 
-// dumpTemplates returns the commands that read or write a payload, which is a key of payloadTemplates.
+// dumpTemplates returns the commands that read or write a payload. The argument payload is a key of payloadTemplates.
 func dumpTemplates(payload string, reads, expiring bool) []string {
 	if reads {
 		return []string{"DUMP key"}
@@ -39,7 +39,7 @@ func dumpTemplates(payload string, reads, expiring bool) []string {
 	return forms
 }
 
-// drawPayload generates an argument of RESTORE, and now and then damages it.
+// drawPayload generates an argument of RESTORE, and occasionally corrupts it.
 func (l *lane) drawPayload(e *operation, name string) string {
 	payload := check.Payload(queueTypes.Replace(name), l.expand(e, pick(l, payloadTemplates[name])))
 	if l.chance.Chance(0.05) {

@@ -17,17 +17,17 @@ import (
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
-// The workloads of pub/sub and client tracking run beside the lanes. Their connections use the actor of a server as its
-// Redis front end would, and their commands go through the clients.
+// The workloads of pub/sub and client tracking run beside the lanes. Their connections use a server's pubsub actor as
+// its Redis front end would, and their commands go through the clients.
 
-// pushes is the state of those workloads.
+// pushes is the state of the pub/sub and tracking workloads.
 type pushes struct {
 	messages    *check.Messages
 	connections []*connection // the open connections
 	opened      int
 	published   int
 	notifying   bool // keyspace notifications are on
-	expiring    int  // writes of watched or rising keys with a TTL so far
+	expiring    int  // how many watched or rising keys were written with a TTL
 	announcers
 }
 
@@ -46,7 +46,7 @@ type connection struct {
 	watcher    *check.KeyWatcher // nil unless it has subscribed to keyspace notifications
 	inbox      *check.Inbox
 	received   int
-	counted    uint64 // how many of the hub's announcements announcers.delivered includes
+	counted    uint64 // how many of the hub's announcements are included in announcers.delivered
 	cache      *cache // nil unless it tracks keys
 }
 
@@ -55,9 +55,9 @@ const (
 	// meanConnectionLife is long enough for most connections to meet a fault.
 	meanConnectionLife = 10 * time.Second
 	anyChannel         = "channel-*"
-	// publisherStream is above the streams of the lanes.
+	// publisherStream is the call stream of publishers. It is above the streams of the lanes.
 	publisherStream = 100
-	// settlePushes is longer than servers follow a feed that they no longer need.
+	// settlePushes is longer than a server keeps following a feed that it no longer needs.
 	settlePushes = 11 * time.Second
 )
 
@@ -87,7 +87,7 @@ func (c *connection) end() {
 	c.pushes.connections = slices.DeleteFunc(c.pushes.connections, func(other *connection) bool { return other == c })
 }
 
-// Message checks a message, also while the connection's Close is on its way.
+// Message checks a message, even while the connection is being closed.
 func (c *connection) Message(m pubsub.Message) {
 	c.received++
 	if c.watcher != nil && !c.lost {
@@ -107,7 +107,7 @@ func (c *connection) Message(m pubsub.Message) {
 	c.readAnnounced(string(m.Payload))
 }
 
-// Lost ends every guarantee for the connection, so it must have a reason.
+// Lost ends all guarantees for the connection, so it checks that the loss has a valid reason.
 func (c *connection) Lost(err error) {
 	p := &c.plan
 	isCalm := len(p.Strikes)+len(p.Absent)+len(p.Machines)+p.Limits.Feed+p.Limits.Mailbox+p.Limits.Bandwidth == 0 && p.Network.Loss == 0
@@ -156,7 +156,7 @@ func (r *run) watchMessages() {
 	r.monitor.contract.Messages = r.pushes.messages
 }
 
-// repeat calls f until the faults end, as often as the given share of the lanes' operations.
+// repeat calls f until the faults end. The rate is the given fraction of the rate of the lanes' operations.
 func (r *run) repeat(purpose string, share float64, f func(*sim.Stream)) {
 	chance, mean := r.world.Stream(purpose), time.Duration(float64(r.plan.Work.Pause)/share)/time.Duration(len(r.lanes))
 	var turn func()
@@ -252,10 +252,11 @@ func (r *run) newMessage(command, channel string) kv.Op {
 	return doOp(command, channel, fmt.Sprint("message-", r.pushes.published))
 }
 
-// publishScript runs the command that its arguments spell, which is what [check.Messages] expects of a script.
+// publishScript runs the command that is given in its arguments, which is what [check.Messages] expects of a script.
 var publishScript = kv.NewScript([]byte("return redis.call(unpack(ARGV))"))
 
-// publishAtRandom publishes alone or in a pipeline, or in a script or transaction of any partition. Some transactions are undone.
+// publishAtRandom publishes with a single command, in a pipeline, or in a script or transaction of any partition. Some
+// transactions are undone.
 func (r *run) publishAtRandom(chance *sim.Stream) {
 	channel := func() string { return channels[chance.IntN(len(channels))] }
 	var calls []*router.Call
@@ -335,7 +336,8 @@ func (r *run) checkPushes() {
 	}
 }
 
-// checkPushDrills checks what holds only without faults, and that a leader change alone closes no subscriber.
+// checkPushDrills checks the guarantees that hold only without faults, and that a leader change by itself disconnects
+// no subscriber.
 func (r *run) checkPushDrills() {
 	const enoughBytes = 1000 // for the few messages and keys of a drill
 	if l := r.plan.Limits; !r.runsDrills() || min(cmp.Or(l.Feed, enoughBytes), cmp.Or(l.Tracked, enoughBytes)) < enoughBytes {

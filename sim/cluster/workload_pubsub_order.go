@@ -15,29 +15,29 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// Announcers increment counters and publish, alone or in pipelines, in one partition or in several. The counters show
-// in which order their commands took effect, and what a subscriber must be able to read.
+// Announcers increment counters and publish messages, with single calls or in pipelines, in one partition or in
+// several. The counters show in which order their commands took effect, and what a subscriber must be able to read.
 
 const (
 	// counterDB is used by no other workload.
 	counterDB = firstCachedDB + 2
-	// announcerStream is the one connection of each client that announces.
+	// announcerStream is the call stream that models each client's single announcing connection.
 	announcerStream = publisherStream + 1
-	// messagesPerCall is more than any call publishes.
+	// messagesPerCall is more messages than any call publishes.
 	messagesPerCall = 4
 )
 
 var counters = []string{"counter-0", "counter-1", "counter-2", "counter-3"}
 
-// announcers is the state of that workload.
+// announcers is the state of the announcers' workload.
 type announcers struct {
 	calls     int64
-	delivered uint64                  // the announcements of all hubs, because a router needs a single counter
+	delivered uint64                  // the announcements of all hubs together, because a router needs a single counter
 	lives     map[actors.NodeID]int   // how often each client has crashed
 	preceding map[string]counterValue // keyed by the payload of the message that was published after the value was reached
 }
 
-// A counterValue is what a counter has reached since a number of flushes.
+// A counterValue is the value that a counter has reached, with the number of flushes before it.
 type counterValue struct {
 	key     string
 	number  int64
@@ -55,7 +55,7 @@ type announcement struct {
 	payloads []string
 }
 
-// countScript increments its keys, runs the command that its arguments spell, and returns TIME and the counters.
+// countScript increments its keys, runs the command that is given in its arguments, and returns TIME and the counters.
 var countScript = kv.NewScript([]byte(`local now = redis.call('time')
 local results = {now[1] * 1000000 + now[2]}
 for i, key in ipairs(KEYS) do results[i + 1] = redis.call('incr', key) end
@@ -117,7 +117,7 @@ func (a *announcement) drawMessage(chance *sim.Stream) kv.Op {
 	return op
 }
 
-// done gives the messages of a call their places.
+// done reports the sequence numbers of a finished call's messages to the checks.
 func (a *announcement) done(c *router.Call) {
 	failed := slices.ContainsFunc(c.Results, func(r kv.Result) bool { return r.Code != kv.OK })
 	if c.Err != nil || failed || a.level < kv.CorrectionLevel {
@@ -158,7 +158,7 @@ func (a *announcement) parse(c *router.Call) (microseconds int64, numbers []int6
 		n, _ := redis.ParseInt(item.Text)
 		numbers = append(numbers, n)
 	}
-	if len(numbers) == 0 { // an error after the first write
+	if len(numbers) == 0 { // the script failed after its first write
 		return 0, nil
 	}
 	return numbers[0], numbers[1:]

@@ -10,19 +10,20 @@ import (
 )
 
 const (
-	// risingBatch is the most new keys that are written in risingPause, if the workload's share is 1.
+	// risingBatch is the maximum number of new keys per risingPause, if the workload's share is 1.
 	risingBatch = 40
 	risingPause = 20 * time.Millisecond
 	// risingWindow is how many batches may be unanswered.
 	risingWindow = 3
 	// shortRisingTTL is in milliseconds.
 	shortRisingTTL = 300
-	// longestChase is for how long a change may keep moving keys after healing. It needs a few seconds to speed up.
+	// longestChase is how long a change of the partition count may keep moving keys after healing. It needs a few
+	// seconds to speed up.
 	longestChase = 15 * time.Second
 )
 
-// startRisingWriter writes new keys with a TTL, in one or several rising series. A change of the partition count has to
-// overtake them, so the writer continues after healing for as long as a change lasts.
+// startRisingWriter writes new keys with a TTL, in one or several series of ascending names. A change of the partition
+// count has to overtake them, so the writer continues after healing for as long as a change lasts.
 func (r *run) startRisingWriter() {
 	if r.plan.Work.Rising == 0 || !r.elastic() {
 		return
@@ -30,7 +31,7 @@ func (r *run) startRisingWriter() {
 	chance := r.world.Stream("rising keys")
 	batch, series := 1+chance.IntN(1+int(r.plan.Work.Rising*risingBatch)), 1+chance.IntN(3)
 	ttl := int64(shortRisingTTL)
-	if chance.Chance(0.5) { // a large backlog makes the change hold writers back, but is slow to check
+	if chance.Chance(0.5) { // a large backlog makes the change throttle writers, but is slow to check
 		ttl = longestWatchedTTL
 	}
 	written := 0
@@ -54,7 +55,7 @@ func (r *run) startRisingWriter() {
 		busyUntil[slot] = r.world.Now() + 2*usualTimeout
 		r.submitAnywhere(chance, calls...)
 	}
-	var chased time.Duration // the turns after healing in which a range has moved
+	var chased time.Duration // the time after healing during which ranges were still moving
 	var layout uint64
 	var turn func()
 	turn = func() {

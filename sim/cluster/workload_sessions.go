@@ -14,13 +14,13 @@ import (
 
 // Each lane makes a share of its calls in a session. Its other calls stand for an unrelated user of the same router.
 
-// A session is a session of a router, and the check's view of it.
+// A session pairs a router's session with the check's view of it.
 type session struct {
 	routed  *router.Session
 	checked *check.Session
 }
 
-// sessions is what all lanes share about their sessions.
+// sessions is the session state that all lanes share.
 type sessions struct {
 	check   *check.Sequential
 	monitor *monitor
@@ -50,7 +50,8 @@ func (r *run) watchSessions() {
 	r.sessions, r.monitor.contract.Sequential = sessions{check: q, monitor: r.monitor, lanes: r.lanes}, q
 }
 
-// endSessions stops following the logs when the workload is over. Later checks write what the model does not know.
+// endSessions stops following the logs when the workload is over. Later checks use commands that the model does not
+// support.
 func (r *run) endSessions() { r.monitor.contract.Sequential = nil }
 
 // drawSession decides whether the operations that the lane is about to submit are calls of its session.
@@ -71,8 +72,8 @@ func (l *lane) drawSession() {
 	}
 }
 
-// renewSession gives the lane a new session, which may continue another lane's by its token. Two lanes of a client may
-// also share one session.
+// renewSession gives the lane a new session, which may continue another lane's session from its token. Two lanes of a
+// client may also share one session.
 func (l *lane) renewSession(chance *sim.Stream) {
 	other := l.sessions.lanes[chance.IntN(len(l.sessions.lanes))]
 	if other.client == l.client && other != l && other.session != nil {
@@ -91,7 +92,7 @@ func (l *lane) renewSession(chance *sim.Stream) {
 	l.beginSession(config, before)
 }
 
-// beginSession gives the lane a session that continues another one, unless that is nil.
+// beginSession gives the lane a new session, which continues the session before unless that is nil.
 func (l *lane) beginSession(config router.SessionConfig, before *session) {
 	l.sessions.begun++
 	options := check.SessionOptions{MaxStaleness: config.MaxStaleness}

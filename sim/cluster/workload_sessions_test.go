@@ -11,7 +11,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// sessionRun returns a short run of sessions without faults, whose messages are changed on their way.
+// sessionRun returns a short run of sessions without faults, in which change modifies messages in transit.
 func sessionRun(change func(actors.Message) actors.Message) *run {
 	p := plan.Draw(leaderCrashes, 1)
 	p.Duration, p.Strikes, p.Work.Sessions = 3*time.Second, nil, 1
@@ -33,7 +33,8 @@ func TestSessionsNoticeAForgottenPosition(t *testing.T) {
 	}
 }
 
-// If only leaders answer, nothing is wrong until they are gone, and nothing was tested.
+// If only leaders answer session reads, no check fails while they are up, but the run has tested nothing and is
+// vacuous.
 func TestSessionsThatOnlyLeadersAnswerAreVacuous(t *testing.T) {
 	report := sessionRun(func(m actors.Message) actors.Message {
 		if q, is := m.(message.Request); is {

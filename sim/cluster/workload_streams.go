@@ -14,8 +14,8 @@ import (
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
-// A tag has three streams. The queue has a group, and loses entries. The log only grows, so a reader knows which entries
-// it must not miss. The third takes its IDs from the clock.
+// A tag has three streams. The queue has a consumer group, and entries are removed from it. The log only grows, so a
+// reader knows which entries it must not miss. The third stream takes its IDs from the clock.
 var (
 	streamWrites = []string{
 		"XADD queue 1-* f job", "XADD queue 1-* f job", "XADD queue MAXLEN 5 1-* f job", "XADD log 1-* f job", "XADD log 1-* f job",

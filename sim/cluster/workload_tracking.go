@@ -20,7 +20,7 @@ import (
 type cache struct {
 	broadcast bool
 	entries   []*cached
-	announced uint64 // the hub's announcements at the last invalidation
+	announced uint64 // the hub's announcement count at the last invalidation
 }
 
 // A cached is a cached read. An invalidation that arrives before its reply takes effect after the reply, as the front
@@ -35,7 +35,7 @@ const (
 	cachedPrefix = "cached-"
 	// The workload has two databases to itself, so that it can flush and swap them.
 	firstCachedDB = 8
-	// keyInterval is how often the workload moves on by one key.
+	// keyInterval is how often the workload advances to the next key.
 	keyInterval      = 100 * time.Millisecond
 	longestCachedTTL = 2 * time.Second
 )

@@ -15,28 +15,28 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// A usersWatch stands in for the Redis front ends, to which servers report their users. A run has one if its plan
-// changes users, or if it is [Live].
+// A usersWatch stands in for the Redis front ends, to which servers report their users. A run has a usersWatch if its
+// plan changes users, or if it is [Live].
 type usersWatch struct {
 	processes map[actors.NodeID]*usersProcess
-	encoded   map[uint64]string // by version, as first reported
+	encoded   map[uint64]string // the encoded users by version, as first reported
 
 	// The remaining fields pass on the reports of a live cluster.
 	live    bool
 	forward func(actors.NodeID, directory.Users, directory.Admission)
-	early   []func() // reports from before forward was set
+	early   []func() // reports that arrived before forward was set
 }
 
 // A usersProcess is what one process of a server has reported.
 type usersProcess struct {
 	node      actors.NodeID
 	started   time.Duration
-	committed uint64 // the version of the users when it started
+	committed uint64 // the committed version of the users when the process started
 	knewUsers bool   // the map with which it started had users
 
 	version   uint64
 	admission directory.Admission
-	served    bool // it has been admitted at some time
+	served    bool // it has been allowed to serve at some time
 }
 
 // minBlindWait is how long a node must have asked for the users before it may assume that there are none. That is two
@@ -57,7 +57,7 @@ func (r *run) watchUsers() {
 	})
 }
 
-// changeUsers tries once to add a user. So version n of the users has n users, unless the cluster is live.
+// changeUsers tries once to add a user. Version n of the users therefore has n users, unless the cluster is live.
 func (r *run) changeUsers(*plan.Strike, actors.NodeID) func() {
 	r.fleet.nonces++
 	user := directory.User{Name: fmt.Sprint("user-", r.fleet.nonces), Rules: "on\nnopass\n+@read"}
@@ -125,8 +125,8 @@ func (r *run) findOldUsers(n actors.NodeID) error {
 	return nil
 }
 
-// WatchUsers calls forward in the world whenever a server reports its users, starting with the reports so far. See
-// [node.Config.OnUsers].
+// WatchUsers calls forward inside the simulation whenever a server reports its users, starting with the reports so far.
+// See [node.Config.OnUsers].
 func (l *Live) WatchUsers(forward func(actors.NodeID, directory.Users, directory.Admission)) {
 	w := l.run.users
 	w.forward = forward
