@@ -12,14 +12,14 @@ import (
 type actor struct {
 	node    *node
 	code    actors.Actor
-	flusher actors.Flusher // code, if it is one
+	flusher actors.Flusher // the same value as code, if that is a Flusher
 	address
 	mail      mailbox
-	queued    bool // in node.ready
+	queued    bool // it is in node.ready
 	started   bool // it has received a message
 	answering bool // it is in a call of Answer
 	stopped   bool
-	timers    int // that wait in the queue
+	timers    int // how many of its timers are in the queue
 	context   context
 }
 
@@ -31,15 +31,14 @@ type address struct {
 
 func addressOf(r actors.Ref) address { return address{r, hashRef(r)} }
 
-// An envelope is a message in a mailbox. If it is of a timer, the message is kept
-// there, so that cancelling finds it. Envelopes are filled and read in their mailbox, because copying
-// them would cost more than most steps do.
+// An envelope is a message in a mailbox. A timer's message stays in the timer instead, so that the timer can still be
+// cancelled. Envelopes are filled and read in place, because copying them would cost more than most steps do.
 type envelope struct {
 	from    *address
 	message actors.Message
-	timer   uint64 // id, or 0
-	slot    uint32 // of the timer
-	packet  uint64 // number, or 0
+	timer   uint64 // the timer's ID, or 0
+	slot    uint32 // the timer's slot
+	packet  uint64 // the packet's number, or 0
 }
 
 // spawn starts an actor, which receives Started from the given spawner.
@@ -87,17 +86,17 @@ func (a *actor) ready() {
 	a.node.ready = append(a.node.ready, a)
 }
 
-// stop ends the actor. What its timers and its mailbox hold is lost.
+// stop ends the actor. Its pending timers and its mail are discarded.
 func (a *actor) stop() {
 	for a.mail.len() > 0 {
-		a.node.world.open(a.mail.pop()) // gives back the slots of timers
+		a.node.world.open(a.mail.pop()) // this frees the slots of timers
 	}
 	a.stopped = true
 	a.node.world.cancelled += a.timers
 	a.timers = 0
 }
 
-// A mailbox is a queue of envelopes in a ring.
+// A mailbox is a queue of envelopes in a ring buffer.
 type mailbox struct {
 	ring []envelope // its length is a power of two
 	head uint32
@@ -132,7 +131,7 @@ func (m *mailbox) grow() {
 	m.ring, m.head, m.tail = ring, 0, n
 }
 
-// A context is the world as one actor sees it.
+// A context implements [actors.Context] for one actor.
 type context struct {
 	actor *actor
 	self  actors.Ref
@@ -175,7 +174,7 @@ func (c *context) Send(to actors.Ref, m actors.Message) {
 	} else if receiver := n.world.node(to.Node); receiver != nil {
 		a.sendRemote(receiver, to, m)
 	} else {
-		n.world.recordSent(n, c.self, a.hash, to, hashRef(to), m) // and it vanishes
+		n.world.recordSent(n, c.self, a.hash, to, hashRef(to), m) // the destination does not exist, so the message is dropped
 	}
 }
 
@@ -227,16 +226,16 @@ func (c *context) Log() *slog.Logger {
 	return c.log
 }
 
-// Mark implements [actors.Context]. It is no effect: at which of them a node crashes
-// does not depend on what its code tells about itself.
+// Mark implements [actors.Context]. A mark does not count as an effect, so that adding marks to code does not move the
+// point at which a node crashes.
 func (c *context) Mark(name string) {
 	if c.alive() {
 		c.actor.node.world.recordMark(c.actor, name)
 	}
 }
 
-// alive reports whether what the actor is about to do still happens: the node may
-// have been told to die in the middle of this call.
+// alive reports whether the actor's next action still takes effect. The node may have crashed in the middle of this
+// call.
 func (c *context) alive() bool {
 	n := c.actor.node
 	if n.world.acting != c.actor {
@@ -245,7 +244,7 @@ func (c *context) alive() bool {
 	return !n.dying
 }
 
-// effect is living for what counts towards the crash of a node.
+// effect is like alive, for an action that counts toward a planned crash; see [World.CrashAfter].
 func (c *context) effect() bool {
 	n := c.actor.node
 	if !c.alive() {

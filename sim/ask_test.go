@@ -8,7 +8,8 @@ import (
 	"github.com/understudy-kv/understudy/sim"
 )
 
-// A tally answers whether it has flushed all that it received. Asked to, it breaks the rules and sends a message.
+// A tally answers whether it has flushed every message that it received. On request, it breaks the rules and sends a
+// message while answering.
 type tally struct{ received, flushed int }
 
 func (a *tally) Receive(actors.Context, actors.Ref, actors.Message) { a.received++ }

@@ -12,15 +12,14 @@ func Epoch() time.Time { return time.Date(2026, time.January, 1, 0, 0, 0, 0, tim
 // Epoch returns the wall clock time at which w began.
 func (w *World) Epoch() time.Time { return w.config.Epoch }
 
-// A Clock is the pair of clocks of one node: a monotonic one, which begins
-// somewhere else at every start of the node, and the time of day. Both run at the
-// same rate, which need not be that of the world.
+// A Clock is the pair of clocks of one node: a monotonic clock, which starts at a different value at every start of the
+// node, and a wall clock. Both run at the same rate, which may differ from the rate of simulated time.
 type Clock struct {
 	node  *node
-	drift int64         // ns gained in each ms of the world: parts per million
-	since time.Duration // world time at which the rate last changed
-	mono  time.Duration // monotonic reading then
-	wall  time.Duration // time since the epoch of the world, by this node, then
+	drift int64         // parts per million: nanoseconds gained per simulated millisecond
+	since time.Duration // the simulated time at which the rate last changed
+	mono  time.Duration // the monotonic reading at that time
+	wall  time.Duration // the wall clock at that time, relative to the world's epoch
 }
 
 // Clock returns the clocks of a node.
@@ -29,7 +28,7 @@ func (w *World) Clock(id actors.NodeID) *Clock { return &w.mustNode(id).clock }
 // Now returns the monotonic reading.
 func (c *Clock) Now() time.Duration { return c.mono + c.elapsed() }
 
-// Wall returns the time of day.
+// Wall returns the wall-clock time.
 func (c *Clock) Wall() time.Time {
 	return time.Unix(0, c.node.world.config.Epoch.UnixNano()+int64(c.wall+c.elapsed())).UTC()
 }
@@ -37,9 +36,8 @@ func (c *Clock) Wall() time.Time {
 // Drift returns by how many parts per million the clocks run fast.
 func (c *Clock) Drift() int64 { return c.drift }
 
-// SetDrift makes the clocks run fast by that many parts per million, or slow if
-// it is negative. Timers that wait follow. The drift outlives restarts: it is the
-// crystal's.
+// SetDrift makes the clocks run fast by ppm parts per million, or slow if ppm is negative. Pending timers are adjusted.
+// The drift survives restarts, because it belongs to the hardware.
 func (c *Clock) SetDrift(ppm int64) {
 	if ppm <= -million {
 		panic("sim: a clock cannot run backwards")
@@ -50,13 +48,13 @@ func (c *Clock) SetDrift(ppm int64) {
 	c.node.retime()
 }
 
-// ShiftWall makes the time of day jump by d. The monotonic clock does not notice.
+// ShiftWall makes the wall clock jump by d. The monotonic clock is not affected.
 func (c *Clock) ShiftWall(d time.Duration) {
 	c.wall += d
 	c.node.world.recordNode(WallShifted, c.node, uint64(d))
 }
 
-// restart lets the monotonic clock begin anew at start.
+// restart resets the monotonic clock to start.
 func (c *Clock) restart(start time.Duration) {
 	c.rebase()
 	c.mono = start
@@ -69,7 +67,7 @@ func (c *Clock) rebase() {
 
 const million = 1_000_000
 
-// elapsed is the time by this clock since its rate last changed.
+// elapsed returns the time that this clock has counted since its rate last changed.
 func (c *Clock) elapsed() time.Duration {
 	d := c.node.world.now - c.since
 	if c.drift == 0 {
@@ -78,8 +76,7 @@ func (c *Clock) elapsed() time.Duration {
 	return d + d/million*time.Duration(c.drift) + d%million*time.Duration(c.drift)/million
 }
 
-// until is the world time that passes until the monotonic reading is at least
-// mono.
+// until returns the simulated time that passes until the monotonic reading is at least mono.
 func (c *Clock) until(mono time.Duration) time.Duration {
 	d := mono - c.Now()
 	if d <= 0 {
@@ -92,17 +89,17 @@ func (c *Clock) until(mono time.Duration) time.Duration {
 	return d/rate*million + (d%rate*million+rate-1)/rate
 }
 
-// A timer is a message that an actor will send itself. It stays in its table until
-// the actor receives it, so that it can be cancelled until then.
+// A timer is a message that an actor will send itself. It stays in the timer table until the actor receives it, so that
+// it can be cancelled until then.
 type timer struct {
-	id      uint64 // never used again
+	id      uint64 // never reused
 	actor   *actor
 	message actors.Message
 	due     time.Duration // on the node's monotonic clock
-	seq     uint64        // of its item in the queue; 0 once it fired
+	seq     uint64        // the sequence number of its queue item; 0 once it has fired
 }
 
-// delayMax caps what an actor may wait for, far from where times overflow.
+// delayMax caps the delay of a timer, far below the point at which times overflow.
 const delayMax = 1 << 57 * time.Nanosecond
 
 // after starts a timer and returns its slot and id.
@@ -160,7 +157,7 @@ func (w *World) fire(it item) {
 	}
 }
 
-// open takes the message out of e. It returns false if that is of a timer which was cancelled meanwhile.
+// open takes the message out of e. It returns false if the message belongs to a timer that has been cancelled.
 func (w *World) open(e *envelope) (m actors.Message, ok bool) {
 	if e.timer == 0 {
 		m, e.message = e.message, nil
@@ -175,7 +172,7 @@ func (w *World) open(e *envelope) (m actors.Message, ok bool) {
 	return m, true
 }
 
-// retime moves the node's timers after its clock changed its rate.
+// retime reschedules the node's timers after its clock changed its rate.
 func (n *node) retime() {
 	w := n.world
 	for slot := range w.timers.slots {
@@ -188,10 +185,10 @@ func (n *node) retime() {
 	w.dropCancelled()
 }
 
-// minCancelled is how many dead items the queue always may hold.
+// minCancelled is how many cancelled items the queue may always hold before they are purged.
 const minCancelled = 1024
 
-// dropCancelled takes cancelled timers out of the queue once they are most of it.
+// dropCancelled removes cancelled timers from the queue once they make up most of it.
 func (w *World) dropCancelled() {
 	if w.cancelled < minCancelled || w.cancelled < w.queue.len()/2 {
 		return

@@ -25,7 +25,7 @@ func TestClockDrift(t *testing.T) {
 	}
 }
 
-// TestTimersFollowClock turns the clock while a timer waits.
+// TestTimersFollowClock changes the clock's rate while a timer is pending.
 func TestTimersFollowClock(t *testing.T) {
 	for _, test := range []struct {
 		ppm  int64
@@ -54,7 +54,7 @@ func TestTimersFollowClock(t *testing.T) {
 	}
 }
 
-// Only the time of day jumps.
+// A jump affects only the wall clock.
 func TestWallClockJump(t *testing.T) {
 	l := newLab(1).add(1, 2)
 	mono, wall := l.Clock(1).Now(), l.Clock(1).Wall()
@@ -72,7 +72,7 @@ func TestWallClockJump(t *testing.T) {
 	}
 }
 
-// The clock of a node begins at another time after each restart.
+// A node's monotonic clock starts at a different value after each restart.
 func TestClockAfterRestart(t *testing.T) {
 	l := newLab(1).add(1)
 	l.Clock(1).SetDrift(42)

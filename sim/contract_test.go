@@ -13,8 +13,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/network"
 )
 
-// lab assembles worlds for tests: three empty nodes, a network that delays, and
-// disks that take their time.
+// lab builds a world for tests: three empty nodes, a network with delays, and disks with latency.
 type lab struct {
 	*sim.World
 	network *network.Network
@@ -53,7 +52,7 @@ func newDisk(seed sim.Seed, node actors.NodeID, after func(time.Duration, func()
 		File: disk.Latency{Mean: time.Millisecond}, BytesPerSecond: 100 << 20})
 }
 
-// add adds an empty node.
+// add adds empty nodes.
 func (l *lab) add(ids ...actors.NodeID) *lab {
 	for _, id := range ids {
 		l.AddNode(id, func(func(string, actors.Actor) actors.Ref) {})
@@ -61,7 +60,7 @@ func (l *lab) add(ids ...actors.NodeID) *lab {
 	return l
 }
 
-// suite is a lab as the contract suite wants it.
+// suite adapts a lab to the conformance tests of package actorstest.
 type suite struct{ *lab }
 
 func (s suite) Spawn(node actors.NodeID, name string, a actors.Actor) { s.lab.Spawn(node, name, a) }

@@ -97,7 +97,7 @@ func (s *nodeDisk) RemoveFile(file string) {
 	}
 }
 
-// Space implements [actors.SpaceMeter]. Like the time, it is not part of the trace.
+// Space implements [actors.SpaceMeter]. Like reading the clock, it is not part of the trace.
 func (s *nodeDisk) Space() actors.Space { return actors.SpaceOf(s.disk) }
 
 // Reserve implements [actors.SpaceMeter].
@@ -107,8 +107,7 @@ func (s *nodeDisk) Reserve(r actors.Reserve) {
 	}
 }
 
-// ask traces a request that is told by one word and a name, and reports whether it
-// takes place.
+// ask records a disk request that consists of a verb and a name, and reports whether the request takes effect.
 func (s *nodeDisk) ask(what, name string) bool {
 	if !s.actor.context.effect() {
 		return false
@@ -117,7 +116,7 @@ func (s *nodeDisk) ask(what, name string) bool {
 	return true
 }
 
-// record records what the actor asks of its disk.
+// record adds an actor's disk request to the trace.
 func (s *nodeDisk) record(asked Event, x uint64) {
 	a := s.actor
 	w := a.node.world
@@ -148,8 +147,8 @@ func (a *actor) diskAnswered(m actors.Message) {
 	a.post(&a.node.world.nobody, m)
 }
 
-// answerEvent returns what the answer of a disk is in the trace, and a hash of what it
-// says beside its name and error.
+// answerEvent returns the trace event for a disk's answer, and a hash of the answer's content apart from its name and
+// error.
 func answerEvent(m actors.Message) (e Event, x uint64) {
 	switch m := m.(type) {
 	case actors.LogOpened:

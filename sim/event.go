@@ -9,26 +9,26 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 )
 
-// An Event is something that happened in a world. It is valid only during the
-// call that hands it over; so is what its pointers lead to, unless copied.
+// An Event is something that happened in a world. The event, and all data that it points to, is valid only during the
+// call that delivers it. Observers must copy what they keep.
 type Event struct {
-	Seq     uint64        // position in the trace, from 1
-	At      time.Duration // world time
+	Seq     uint64        // the position in the trace, from 1
+	At      time.Duration // simulated time
 	Kind    Kind
 	Node    actors.NodeID
 	From    actors.Ref
 	To      actors.Ref
 	Message actors.Message
-	Packet  uint64 // number of a packet, which joins Sent to Delivered and Lost
+	Packet  uint64 // the packet's number, which links Sent to Delivered and Lost
 	Size    int    // bytes of the encoded message
-	Copies  int    // how many will arrive; zero means lost
-	Log     string // or file
+	Copies  int    // how many copies will arrive; zero means that the packet is lost
+	Log     string // the name of a log or a file
 	Record  []byte
 	Mark    uint64
 	Err     error
 	Text    string
-	Stack   []byte // of a panic, one call a line; not part of the hash
-	Hash    uint64 // of the trace up to and including this event
+	Stack   []byte // the stack of a panic, one call per line; not part of the hash
+	Hash    uint64 // the hash of the trace up to and including this event
 }
 
 // String prints e in one line, without its hash.
@@ -111,7 +111,7 @@ func answerText(m actors.Message) string {
 	panic(fmt.Sprintf("sim: a disk answers %T", m))
 }
 
-// messageText prints a message by its own String if it has one, else with its type.
+// messageText prints a message with its String method if it has one, and otherwise with its type.
 func messageText(m actors.Message) string {
 	if s, ok := m.(fmt.Stringer); ok {
 		return s.String()
@@ -173,14 +173,14 @@ const AllKinds Kinds = 1<<kinds - 1
 // Has reports whether k is in s.
 func (s Kinds) Has(k Kind) bool { return s>>k&1 != 0 }
 
-// A trace is the running hash of everything that happened, and its observers. Events
-// are only made for kinds that have observers.
+// A trace is the running hash of everything that happened, and its observers. Event values are created only for kinds
+// that have observers.
 type trace struct {
 	hidden    actors.NodeID // see [World.Hide]
 	hash      uint64
 	seq       uint64
 	observers [kinds][]observer
-	events    []*Event // being told, outermost first
+	events    []*Event // the events that are being delivered, outermost first
 	notifying int
 }
 
@@ -192,9 +192,8 @@ type observer struct {
 // Hash returns the running hash of the trace. Equal hashes mean equal runs.
 func (w *World) Hash() uint64 { return w.trace.hash }
 
-// Observe calls f at every event of the given kinds from now on, in the order
-// observers were added. F may act on the world; what it does happens after the
-// event.
+// Observe calls f at every event of the given kinds from now on, in the order observers were added. The function may
+// act on the world, and its actions take effect after the event.
 func (w *World) Observe(kinds Kinds, f func(*Event)) {
 	for k := range w.trace.observers {
 		if kinds.Has(Kind(k)) {
@@ -217,8 +216,8 @@ func (w *World) Note(text string) {
 	}
 }
 
-// Show tells observers of [Shown] what the harness saw on a node beside the trace, such
-// as what became of the state of an actor.
+// Show passes something that the harness observed on a node, such as an actor's state, to the observers of [Shown]. It
+// is not part of the trace.
 func (w *World) Show(n actors.NodeID, seen actors.Message) {
 	if w.observed(Shown) {
 		e := w.event(Shown, n)
@@ -238,7 +237,7 @@ func (w *World) recordMark(a *actor, name string) {
 	}
 }
 
-// recordNode records an event of which there is no more to say than a number.
+// recordNode records an event of a node whose only detail is a number.
 func (w *World) recordNode(kind Kind, n *node, x uint64) {
 	w.record(kind, n.id, x, 0)
 	if w.observed(kind) {
@@ -264,7 +263,7 @@ func (w *World) record(kind Kind, node actors.NodeID, x, y uint64) {
 // observed reports whether events of a kind have observers.
 func (w *World) observed(k Kind) bool { return len(w.trace.observers[k]) > 0 }
 
-// event returns the event just marked, to be completed and told at once.
+// event returns the Event for what was just recorded. The caller must fill it in and pass it to notify at once.
 func (w *World) event(kind Kind, node actors.NodeID) *Event {
 	t := &w.trace
 	if t.notifying == len(t.events) {
@@ -291,31 +290,31 @@ func (w *World) notify(e *Event) {
 // hashRef hashes an address.
 func hashRef(r actors.Ref) uint64 { return mixString(uint64(r.Node), r.Name) }
 
-// The kinds of events. In brackets: which fields of the [Event] say more than At,
-// Node and Kind. Node is where it happened; for a message on its way, the sender.
+// The kinds of events. The brackets list the fields of the [Event] that are set in addition to At, Node and Kind. Node
+// is where the event happened. For a message in transit, that is the sender.
 const (
 	// Sent: an actor, or the harness, sent a message [From To Message; to another
 	// node also Packet Size Copies].
 	Sent Kind = iota + 1
-	// Delivered: a packet reached the mailbox of its receiver [From To Message
-	// Packet Size]. Node is the receiver's.
+	// Delivered: a packet reached the mailbox of its receiver [From To Message Packet Size]. Node is the receiving
+	// node.
 	Delivered
-	// Lost: a packet, or one of its copies, will not arrive [From To Packet Size
-	// Text: which rule or circumstance].
+	// Lost: a packet, or one of its copies, will not arrive [From To Packet Size Text: the network rule or other
+	// reason].
 	Lost
-	// Received: an actor handles a message [From To Message]. A timer's message
-	// comes from the actor itself, a disk's from no actor.
+	// Received: an actor handles a message [From To Message]. A timer's message comes from the actor itself, and a
+	// disk's message has no sender.
 	Received
-	// Flushed: an actor had Flush called [To].
+	// Flushed: an actor's Flush was called [To].
 	Flushed
 	// Fired: a timer put its message into the mailbox [To Message].
 	Fired
-	// Spawned and Stopped: an actor came or went [To].
+	// Spawned and Stopped: an actor started or stopped [To].
 	Spawned
 	Stopped
 	// Appended: an actor appended to a log [From Log Record].
 	Appended
-	// SyncAsked and OpenAsked: an actor asked for these [From Log; Mark].
+	// SyncAsked and OpenAsked: an actor asked to sync or open a log [From Log; Mark].
 	SyncAsked
 	OpenAsked
 	// SyncDone and OpenDone: a disk answered [To Log Err; Mark or Message].
@@ -323,29 +322,29 @@ const (
 	OpenDone
 	// Crashed: a node lost everything but its disk.
 	Crashed
-	// Restarted: a node began to run; the first time, too [Mark: incarnation].
+	// Restarted: a node started, including its first start [Mark: incarnation].
 	Restarted
-	// Paused and Resumed: a node stood still in between.
+	// Paused and Resumed: a node was suspended, or continued.
 	Paused
 	Resumed
 	// Halted: an actor ended its node because of a failure [From Err].
 	Halted
 	// Panicked: an actor broke an invariant and ended its node [From Text Stack].
 	Panicked
-	// Drifted and WallShifted: a fault of a node's clock [Mark: ppm, or ns; signed].
+	// Drifted and WallShifted: a node's clock changed its rate or jumped [Mark: signed ppm or nanoseconds].
 	Drifted
 	WallShifted
 	// Noted: the harness annotates the run [Text].
 	Noted
-	// DiskAsked: an actor asked its disk for anything but the above [From; Text: what;
-	// Log: of which log or file; Record: the piece to write; Mark: which to read].
+	// DiskAsked: an actor made any other disk request [From; Text: the request; Log: the log or file; Record: the piece
+	// to write; Mark: the piece to read].
 	DiskAsked
-	// DiskDone: the disk answered that [To Message Err; Log: about which log or file].
+	// DiskDone: the disk answered such a request [To Message Err; Log: the log or file].
 	DiskDone
 	// Marked: an actor reached the branch of a mark [From; Text: its name].
 	Marked
-	// Shown: the harness saw something that passed no seam [Message]. It has the number
-	// of the event before it, and no part in the hash.
+	// Shown: the harness observed something inside an actor [Message]; see [World.Show]. The event has the same number
+	// as the previous event, and is not part of the hash.
 	Shown
 
 	kinds

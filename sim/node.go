@@ -8,8 +8,7 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 )
 
-// A Boot starts the actors of a node, at its first start and at each restart. It
-// must not keep spawn.
+// A Boot starts the actors of a node, at its first start and at each restart. It must not retain the spawn function.
 type Boot func(spawn func(name string, a actors.Actor) actors.Ref)
 
 // A node is one simulated process and the machine it runs on.
@@ -27,19 +26,19 @@ type node struct {
 	incarnation uint64
 	ends        []time.Duration // when each earlier incarnation went down
 
-	// The rest is of one incarnation.
+	// The remaining fields belong to the current incarnation.
 	actors   map[string]*actor
-	random   map[string]*Stream // by name, so that an actor does not repeat the numbers of its predecessor
-	recent   [recentMax]*actor  // of these some that packets came for, by their hash
-	order    []*actor           // by when they were spawned
-	ready    []*actor           // those with mail, except current
-	current  *actor             // whose run it is
-	runLeft  int                // messages that remain of the run
-	received bool               // whether the run handed over any
+	random   map[string]*Stream // by actor name, so that a respawned actor does not repeat its predecessor's numbers
+	recent   [recentMax]*actor  // a cache of the actors that packets arrived for, indexed by hash
+	order    []*actor           // the actors in the order in which they were spawned
+	ready    []*actor           // the actors that have mail, except current
+	current  *actor             // the actor that is receiving a run of messages, which ends with a Flush
+	runLeft  int                // how many more messages the run may have
+	received bool               // the run has delivered at least one message
 	schedule *Stream
-	stepSeq  uint64 // of the queue's item that is the next step, or 0
+	stepSeq  uint64 // the sequence number of the queue item for the next step, or 0
 	free     time.Duration
-	dying    bool // the code that runs is not to have effects any more
+	dying    bool // the node has crashed during the current call, whose further effects are ignored
 	crash    plannedCrash
 	// releasers include actors that have stopped, since an actor that stops itself is still running.
 	releasers []actors.Releaser
@@ -66,8 +65,7 @@ func (w *World) AddNode(id actors.NodeID, boot Boot) {
 	n.start()
 }
 
-// Spawn starts an actor on a node that runs. The spawner is no actor. The name must be
-// free.
+// Spawn starts an actor on a running node, without a parent actor. The name must be unused.
 func (w *World) Spawn(id actors.NodeID, name string, a actors.Actor) actors.Ref {
 	n := w.mustNode(id)
 	if !n.up {
@@ -76,7 +74,7 @@ func (w *World) Spawn(id actors.NodeID, name string, a actors.Actor) actors.Ref 
 	return n.spawn(&w.nobody, name, a)
 }
 
-// Nodes returns the ids of all nodes in the order added.
+// Nodes returns the IDs of all nodes, in the order in which they were added.
 func (w *World) Nodes() []actors.NodeID {
 	ids := make([]actors.NodeID, len(w.nodes))
 	for i, n := range w.nodes {
@@ -85,10 +83,10 @@ func (w *World) Nodes() []actors.NodeID {
 	return ids
 }
 
-// Up reports whether a node runs, be it paused.
+// Up reports whether a node is running. A paused node counts as running.
 func (w *World) Up(id actors.NodeID) bool { return w.mustNode(id).up }
 
-// Paused reports whether a node stands still.
+// Paused reports whether a node is paused.
 func (w *World) Paused(id actors.NodeID) bool { return w.mustNode(id).paused }
 
 // Incarnation returns how many times a node was started.
@@ -102,8 +100,7 @@ func (w *World) MailboxLen(id actors.NodeID) (messages int) {
 	return messages
 }
 
-// InFlight returns how many packets of a node are on their way to another, copies
-// included.
+// InFlight returns how many packets of a node are in transit to other nodes, including duplicates.
 func (w *World) InFlight(from actors.NodeID) (packets int) {
 	for i := range w.packets.slots {
 		if p := &w.packets.slots[i]; p.sender != nil && p.sender.node.id == from {
@@ -113,12 +110,11 @@ func (w *World) InFlight(from actors.NodeID) (packets int) {
 	return packets
 }
 
-// SetCost changes how long a node is busy with one call of Receive or Flush on
-// average, as a slower machine would be.
+// SetCost changes the average time that one call of Receive or Flush takes on a node, to model a slower machine.
 func (w *World) SetCost(id actors.NodeID, cost time.Duration) { w.mustNode(id).cost = cost }
 
-// AddWork keeps a node busy for d more with the call that one of its actors is in. It is for
-// what an actor calls: what leaves the node after it leaves later.
+// AddWork makes the current call of a node's actor take d longer. It is meant for code that an actor calls. Messages
+// that the node sends afterwards leave that much later.
 func (w *World) AddWork(id actors.NodeID, d time.Duration) {
 	if w.acting == nil || w.acting.node.id != id {
 		panic(fmt.Sprintf("sim: no actor of node %v is running", id))
@@ -127,29 +123,27 @@ func (w *World) AddWork(id actors.NodeID, d time.Duration) {
 	w.stats.Busy += d
 }
 
-// Crash takes a node down as a power failure does: mailboxes, timers and messages
-// that had not left yet are lost, and the disk keeps what a disk keeps. A node
-// that is down stays down.
+// Crash takes a node down like a power failure. Mailboxes, timers and messages that have not left yet are lost, and the
+// disk may lose what was not synced. Crash does nothing to a node that is already down.
 func (w *World) Crash(id actors.NodeID) {
 	n := w.mustNode(id)
 	switch {
 	case !n.up:
 	case w.acting != nil && w.acting.node == n:
-		n.dying = true // its code is on the stack; call ends it
+		n.dying = true // the node's code is on the stack, so node.call ends it
 	default:
 		n.end(w.now)
 	}
 }
 
-// A plannedCrash is when a node crashes as it was told to.
+// A plannedCrash is the countdown to a requested crash.
 type plannedCrash struct {
-	effects     int // that remain, or 0
-	afterAppend int // one more than what effects becomes at the next append, or 0
+	effects     int // how many effects remain before the crash, or 0
+	afterAppend int // one more than the value that effects gets at the next append, or 0
 }
 
-// CrashAfter lets a node have that many more effects, each a message, a timer, an
-// actor started or stopped, or a call of its disk, and then crashes it, even in
-// the middle of a Receive or Flush. It replaces what an earlier call asked for.
+// CrashAfter crashes a node after the given number of further effects, even in the middle of a Receive or Flush. An
+// effect is a message, a timer, the start or stop of an actor, or a disk call. CrashAfter replaces any earlier request.
 func (w *World) CrashAfter(id actors.NodeID, effects int) {
 	if effects <= 0 {
 		w.Crash(id)
@@ -159,15 +153,14 @@ func (w *World) CrashAfter(id actors.NodeID, effects int) {
 	n.crash = plannedCrash{effects: effects}
 }
 
-// CrashAfterAppend lets a node go on until it appends something to a log, and have that
-// many more effects from then on, so few that its disk has not synced what was appended.
-// It replaces what an earlier call asked for.
+// CrashAfterAppend crashes a node after its next append to a log and the given number of further effects. The number
+// should be so small that the disk has not synced the append yet. CrashAfterAppend replaces any earlier request.
 func (w *World) CrashAfterAppend(id actors.NodeID, effects int) {
 	n := w.mustNode(id)
 	n.crash = plannedCrash{afterAppend: 1 + max(effects, 0)}
 }
 
-// crashAfterAppend begins the end of a node that is to crash after an append.
+// crashAfterAppend starts the countdown of a node that is to crash after an append.
 func (n *node) crashAfterAppend() {
 	if n.crash.afterAppend > 0 {
 		n.crash = plannedCrash{effects: n.crash.afterAppend - 1}
@@ -183,8 +176,8 @@ func (w *World) Restart(id actors.NodeID) {
 	}
 }
 
-// Pause stops a node between two calls of its actors, as a long stall of its
-// process does: its clock and disk go on, and what arrives waits.
+// Pause suspends a node between two calls of its actors, like a long stall of its process. Its clock and its disk keep
+// running, and incoming messages wait.
 func (w *World) Pause(id actors.NodeID) {
 	if n := w.mustNode(id); n.up && !n.paused {
 		n.paused = true
@@ -193,7 +186,7 @@ func (w *World) Pause(id actors.NodeID) {
 	}
 }
 
-// Resume lets a paused node go on.
+// Resume lets a paused node continue.
 func (w *World) Resume(id actors.NodeID) {
 	if n := w.mustNode(id); n.paused {
 		n.paused = false
@@ -202,7 +195,7 @@ func (w *World) Resume(id actors.NodeID) {
 	}
 }
 
-// clockStartMax bounds where a monotonic clock may begin.
+// clockStartMax bounds the initial value of a monotonic clock.
 const clockStartMax = 1000 * time.Hour
 
 func (n *node) start() {
@@ -215,7 +208,7 @@ func (n *node) start() {
 	n.clock.restart(w.Stream("clock", uint64(n.id), n.incarnation).Between(0, clockStartMax))
 	w.recordNode(Restarted, n, n.incarnation)
 	if !n.up {
-		return // an observer crashed it
+		return // an observer has crashed the node
 	}
 	n.runProtected("boot", func() {
 		n.boot(func(name string, a actors.Actor) actors.Ref {
@@ -224,8 +217,7 @@ func (n *node) start() {
 	})
 }
 
-// end ends the present incarnation. What it sent is lost if it was to leave after
-// end.
+// end ends the current incarnation. Messages that were due to leave after the time end are lost.
 func (n *node) end(end time.Duration) {
 	w := n.world
 	for _, a := range n.order {
@@ -244,7 +236,7 @@ func (n *node) end(end time.Duration) {
 	w.recordNode(Crashed, n, 0)
 }
 
-// release frees what the actors of the present incarnation hold.
+// release frees what the actors of the current incarnation hold.
 func (n *node) release() {
 	for _, r := range n.releasers {
 		r.Release()
@@ -259,10 +251,10 @@ func (w *World) Close() {
 	}
 }
 
-// recentMax is more than most nodes have actors.
+// recentMax is the size of the actor cache. Most nodes have fewer actors.
 const recentMax = 16
 
-// actor returns the actor of a name with that hash, or nil.
+// actor returns the actor with the given name, or nil. The argument hash is the hash of its address.
 func (n *node) actor(name string, hash uint64) *actor {
 	last := &n.recent[hash%recentMax]
 	if a := *last; a != nil && a.hash == hash && a.context.self.Name == name {

@@ -111,7 +111,7 @@ func TestPacketsToDownNode(t *testing.T) {
 	}
 }
 
-// A packet arrives although both ends were restarted while it was under way.
+// A packet arrives even if both nodes restart while it is in transit.
 func TestPacketOutlivesRestarts(t *testing.T) {
 	l := newLab(1).add(1, 2)
 	l.network.Add("slow", network.Slow{A: 1, B: 2, Wait: 10 * time.Second})
@@ -163,8 +163,7 @@ func TestCrashBetweenEffects(t *testing.T) {
 	}
 }
 
-// However many effects come before and after, an aimed crash comes between the append and
-// the end of its sync.
+// An aimed crash happens between the append and the end of its sync, however many effects come before and after.
 func TestCrashAfterAppend(t *testing.T) {
 	for effects := range 4 {
 		l := newLab(1).add(1)
@@ -316,7 +315,7 @@ func TestPanicAtBoot(t *testing.T) {
 func TestCrashReachesDisk(t *testing.T) {
 	l := newLab(1).add(1)
 	l.Crash(1)
-	l.Crash(1) // a node that is down stays as it is
+	l.Crash(1) // crashing a node that is down has no effect
 	if got := l.disks[1].Counts().Crashes; got != 1 {
 		t.Errorf("the disk crashed %d times", got)
 	}

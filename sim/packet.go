@@ -12,15 +12,15 @@ type packet struct {
 	sender      *actor
 	receiver    *node
 	to          address
-	incarnation uint64        // of the sender
-	left        time.Duration // when it leaves the sender, which may crash before
+	incarnation uint64        // the sender's incarnation
+	left        time.Duration // when it leaves the sender, which may crash before then
 	bytes       []byte
-	sum         uint64 // hash of bytes
-	number      uint64 // joins it to its Sent event; copies share it
+	sum         uint64 // the hash of bytes
+	number      uint64 // links it to its Sent event; duplicates have the same number
 	copied      bool
 }
 
-// sendLocal puts m into a mailbox of the same node, as it is.
+// sendLocal puts m into a mailbox of the same node, without encoding it.
 func (a *actor) sendLocal(to actors.Ref, m actors.Message) {
 	n := a.node
 	hash := hashRef(to)
@@ -30,8 +30,8 @@ func (a *actor) sendLocal(to actors.Ref, m actors.Message) {
 	}
 }
 
-// sendRemote encodes m and sends off as many copies as the network lets through.
-// They leave when the call that sends them ends.
+// sendRemote encodes m and sends as many copies as the network lets through. The copies leave when the call that sends
+// them ends.
 func (a *actor) sendRemote(receiver *node, to actors.Ref, m actors.Message) {
 	n := a.node
 	w := n.world
@@ -79,7 +79,7 @@ func (w *World) enterLane(slot uint32, m actors.Message, travel time.Duration) {
 	})
 }
 
-// encode returns m as its codec writes it, in memory of its own.
+// encode returns the encoding of m, in memory that nothing else shares.
 func (w *World) encode(from, to actors.Ref, m actors.Message) []byte {
 	if w.config.Codec == nil {
 		panic(fmt.Sprintf("%v sends %T to %v in a world without codec", from, m, to))
@@ -91,7 +91,7 @@ func (w *World) encode(from, to actors.Ref, m actors.Message) []byte {
 	return w.buffer.keep(b)
 }
 
-// judge asks the network about p. The answer is good until the next call.
+// judge asks the network what happens to p. The result is valid until the next call.
 func (w *World) judge(p *packet) (delays []time.Duration, blame string) {
 	delays = w.delays[:0]
 	if w.config.Network == nil {
@@ -105,9 +105,9 @@ func (w *World) judge(p *packet) (delays []time.Duration, blame string) {
 
 // arrive decodes a packet into the mailbox of its receiver.
 func (w *World) arrive(slot uint32) {
-	p := w.packets.at(slot) // stays valid, because only actors send packets
+	p := w.packets.at(slot) // the pointer stays valid, because only actors send packets
 	n := p.receiver
-	a := n.actor(p.to.ref.Name, p.to.hash) // none if the node is down
+	a := n.actor(p.to.ref.Name, p.to.hash) // nil if the node is down
 	switch {
 	case p.sender.node.endedBefore(p.incarnation, p.left):
 		w.lose(p, "crash of the sender")
@@ -153,8 +153,8 @@ func (n *node) endedBefore(incarnation uint64, t time.Duration) bool {
 	return incarnation <= uint64(len(n.ends)) && n.ends[incarnation-1] < t
 }
 
-// recordSent records a message within one node, or to a node that does not exist. Hash and toHash
-// are those of from and to.
+// recordSent records a message within one node, or to a node that does not exist. The arguments hash and toHash are the
+// hashes of from and to.
 func (w *World) recordSent(n *node, from actors.Ref, hash uint64, to actors.Ref, toHash uint64, m actors.Message) {
 	w.record(Sent, n.id, hash, toHash)
 	if w.observed(Sent) {

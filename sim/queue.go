@@ -15,8 +15,8 @@ const (
 	callbackRuns
 )
 
-// An item says that something happens at a time. Slot tells where the rest of it
-// is kept; the kind tells in which table.
+// An item is an event that is scheduled for a time. Its details are in a table: kind selects the table, and slot the
+// element.
 type item struct {
 	at   time.Duration
 	seq  uint64
@@ -24,19 +24,18 @@ type item struct {
 	kind itemKind
 }
 
-// before orders items by time, and those of one time by when they were put in.
+// before orders items by time, and items with the same time by insertion order.
 func (a item) before(b item) bool {
 	return a.at < b.at || (a.at == b.at && a.seq < b.seq)
 }
 
-// A queue holds items, of which the earliest comes out. Most of what is put in is a
-// step of a node, which comes next or nearly so: it stays in a short list in front of
-// a heap, which it would have to climb and to leave again. The heap is one of values
-// with four children each: shallower than a binary heap, and four items share a cache
-// line or two.
+// A queue is a priority queue that returns the earliest item first. Most items are steps of nodes, which are due next
+// or very soon. They stay in a short sorted list in front of the heap, which saves sifting them up and down again. The
+// heap stores values and has four children per node, so it is shallower than a binary heap, and siblings share one or
+// two cache lines.
 type queue struct {
-	near  [nearMax]item // each before all of items, the latest first
-	held  int           // how many there are in near
+	near  [nearMax]item // sorted latest first; all are earlier than every item of the heap
+	held  int           // the number of items in near
 	items []item        // the heap
 }
 
@@ -45,7 +44,7 @@ const nearMax = 16
 
 func (q *queue) len() int { return q.held + len(q.items) }
 
-// soonest is the time of the earliest item; there must be one.
+// soonest returns the time of the earliest item. The queue must not be empty.
 func (q *queue) soonest() time.Duration {
 	if q.held > 0 {
 		return q.near[q.held-1].at
@@ -75,7 +74,7 @@ func (q *queue) push(it item) {
 	q.held++
 }
 
-// heap puts it into the heap.
+// heap inserts an item into the heap.
 func (q *queue) heap(it item) {
 	q.items = append(q.items, it)
 	q.up(len(q.items)-1, it)
@@ -112,7 +111,7 @@ func (q *queue) keep(keep func(item) bool) {
 	}
 }
 
-// up puts it at i or above.
+// up sifts an item up from position i.
 func (q *queue) up(i int, it item) {
 	for i > 0 {
 		parent := (i - 1) / 4
@@ -125,7 +124,7 @@ func (q *queue) up(i int, it item) {
 	q.items[i] = it
 }
 
-// down puts it at i or below.
+// down sifts an item down from position i.
 func (q *queue) down(i int, it item) {
 	for {
 		child := q.earliestChild(i)
@@ -152,9 +151,8 @@ func (q *queue) earliestChild(i int) int {
 	return best
 }
 
-// A table keeps values in slots that are used again, so that the queue's items
-// stay small and nothing is allocated for each item. A pointer into it is good
-// until the next take.
+// A table stores values in reusable slots, so that the queue's items stay small and need no allocation. A pointer into
+// the table is valid until the next call of take.
 type table[T any] struct {
 	slots []T
 	free  []uint32
@@ -180,10 +178,9 @@ func (t *table[T]) put(slot uint32) {
 	t.free = append(t.free, slot)
 }
 
-// A bytesArena hands out small slices of larger blocks: what travels is short,
-// and most of it is garbage soon.
+// A bytesArena allocates small slices from larger blocks. It suits packets, which are short and mostly short-lived.
 type bytesArena struct {
-	block []byte // what is left of it
+	block []byte // the unused part of the current block
 }
 
 const (
@@ -191,8 +188,7 @@ const (
 	smallBytes = 1 << 10
 )
 
-// room returns an empty slice to append to. What was appended is to be kept before
-// more room is asked for.
+// room returns an empty slice to append to. The caller must pass the result to keep before it calls room again.
 func (a *bytesArena) room() []byte {
 	if cap(a.block) < smallBytes {
 		a.block = make([]byte, 0, blockBytes)
@@ -200,9 +196,9 @@ func (a *bytesArena) room() []byte {
 	return a.block
 }
 
-// keep takes what was appended to room out of the arena, so that nothing else shares it.
+// keep reserves the bytes that were appended to the result of room, so that nothing else shares them.
 func (a *bytesArena) keep(b []byte) []byte {
-	if len(b) <= cap(a.block) { // else appending moved it into memory of its own
+	if len(b) <= cap(a.block) { // otherwise append has moved the bytes to a new allocation
 		a.block = a.block[len(b):len(b)]
 	}
 	return b[:len(b):len(b)]

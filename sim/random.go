@@ -6,12 +6,12 @@ import (
 	"time"
 )
 
-// A Seed is the origin of all chance in a world.
+// A Seed is the source of all randomness in a world.
 type Seed uint64
 
-// Stream returns the generator of one purpose, such as "loss", for the things
-// that keys number, such as the two ends of a link. Streams of different purposes
-// or keys are independent: drawing from one, or leaving it out, changes no other.
+// Stream returns the random generator for one purpose, such as "loss". The keys select one of several generators for
+// that purpose, for example by the two ends of a link. Streams with different purposes or keys are independent, so
+// drawing more or fewer numbers from one stream changes no other.
 func (s Seed) Stream(purpose string, keys ...uint64) *Stream {
 	h := mix(uint64(s), mixString(0, purpose))
 	for _, key := range keys {
@@ -47,7 +47,7 @@ func (s *Stream) Chance(p float64) bool {
 	return float64(s.Uint64()>>11) < p*(1<<53)
 }
 
-// Between returns a duration in [low, high], each as likely as another.
+// Between returns a uniformly distributed duration in [low, high].
 func (s *Stream) Between(low, high time.Duration) time.Duration {
 	if high <= low {
 		return low
@@ -56,13 +56,13 @@ func (s *Stream) Between(low, high time.Duration) time.Duration {
 	return low + time.Duration(hi)
 }
 
-// Exp returns a duration that is exponentially distributed around mean, as the
-// time between independent events is. It never exceeds 45 times the mean.
+// Exp returns a duration that is exponentially distributed with the given mean, like the time between independent
+// events. It never exceeds 45 times the mean.
 func (s *Stream) Exp(mean time.Duration) time.Duration {
 	if mean <= 0 {
 		return 0
 	}
-	const ln2 = 0xb17217f7 // of 1<<32
+	const ln2 = 0xb17217f7 // ln 2 as a multiple of 2^-32
 	hi, lo := bits.Mul64(minusLog2(s.Uint64()|1), ln2)
 	nats := hi<<32 | lo>>32
 	hi, lo = bits.Mul64(nats, uint64(mean))
@@ -80,15 +80,14 @@ func minusLog2(u uint64) uint64 {
 	return uint64(zeros+1)<<32 - f - g*bulge>>32
 }
 
-// The running hash of a trace only has to tell two runs apart. Folding the
-// 128-bit product of two odd constants and the input does that at several bytes
-// per cycle.
+// The running hash of a trace only has to distinguish different runs. It multiplies the input, mixed with two odd
+// constants, and folds the 128-bit product, which processes several bytes per cycle.
 const (
 	hashA = 0xa0761d6478bd642f
 	hashB = 0xe7037ed1a0b428db
 )
 
-// mix returns h with x folded in. The order of what is folded in matters.
+// mix returns h with x folded in. The result depends on the order of the inputs.
 func mix(h, x uint64) uint64 {
 	hi, lo := bits.Mul64(h^hashA, x^hashB)
 	return (hi ^ lo) + bits.RotateLeft64(h, 23)
@@ -104,7 +103,7 @@ func mixBytes(h uint64, b []byte) uint64 {
 	switch n := len(b); {
 	case n == 0:
 		return h
-	case n >= 4: // read from both ends: where the two overlap they agree
+	case n >= 4: // two reads, one from each end, which may overlap
 		head, tail := binary.LittleEndian.Uint32(b), binary.LittleEndian.Uint32(b[n-4:])
 		return mix(h, uint64(head)|uint64(tail)<<(8*(n-4)))
 	default:

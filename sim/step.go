@@ -17,11 +17,11 @@ func (n *node) wake() {
 	n.stepSeq = n.world.schedule(max(n.world.now, n.free), nodeSteps, n.index)
 }
 
-// step calls Receive or Flush of one actor once, and keeps the node busy for a while after it.
-// Between two steps anything may happen, a crash too.
+// step calls Receive or Flush of one actor once, and then keeps the node busy for a while. Anything may happen between
+// two steps, including a crash.
 func (n *node) step(seq uint64) {
 	if seq != n.stepSeq {
-		return // of an earlier incarnation
+		return // the step belongs to an earlier incarnation
 	}
 	n.stepSeq = 0
 	if n.paused {
@@ -46,8 +46,8 @@ func (n *node) step(seq uint64) {
 	}
 }
 
-// beginRun draws which actor runs next, and for how many messages at most before it is flushed.
-// Runs of one are common: they separate messages that are nearly always handled together.
+// beginRun draws which actor runs next, and the maximum number of messages that it receives before it is flushed. Runs
+// of a single message are made common, because they separate messages that are nearly always handled together.
 func (n *node) beginRun() {
 	last := len(n.ready) - 1
 	i := n.schedule.IntN(last + 1)
@@ -62,7 +62,7 @@ func (n *node) beginRun() {
 	n.runLeft = min(n.runLeft, a.mail.len())
 }
 
-// receiveNext hands a the next message of the present run, and returns false if there is none.
+// receiveNext delivers the next message of the current run to the actor, and returns false if there is none.
 func (n *node) receiveNext(a *actor) bool {
 	for n.runLeft > 0 {
 		n.runLeft--
@@ -76,7 +76,7 @@ func (n *node) receiveNext(a *actor) bool {
 	return false
 }
 
-// call hands m to a, or flushes it if from is nil, and charges the node for it.
+// call delivers m to the actor, or flushes the actor if from is nil. It charges the node for the time.
 func (n *node) call(a *actor, from *address, m actors.Message, packet uint64) {
 	w := n.world
 	w.stats.Steps++
@@ -92,7 +92,7 @@ func (n *node) call(a *actor, from *address, m actors.Message, packet uint64) {
 	a.handle(from, m)
 	w.acting = nil
 	if n.dying {
-		n.end(n.free) // what it managed to send counts as gone
+		n.end(n.free) // the messages that it sent before the crash count as having left
 	}
 }
 
@@ -100,7 +100,7 @@ func (n *node) call(a *actor, from *address, m actors.Message, packet uint64) {
 func (a *actor) handle(from *address, m actors.Message) {
 	returned := false
 	defer func() {
-		if !returned { // to call recover after every step would take a noticeable time
+		if !returned { // calling recover after every step would take noticeable time
 			a.node.recovered(a.ref.Name, recover())
 		}
 	}()
@@ -112,8 +112,8 @@ func (a *actor) handle(from *address, m actors.Message) {
 	returned = true
 }
 
-// Ask has an [actors.Answerer] answer a question now, and reports whether it did. An actor that is in a turn, that
-// does not exist, or whose node is paused does not answer. It must not be called from within an actor.
+// Ask makes an [actors.Answerer] answer a question now, and reports whether it did. An actor does not answer if it is
+// in a turn, does not exist, or is on a paused node. Ask must not be called from within an actor.
 func (w *World) Ask(to actors.Ref, question actors.Message) (answered bool) {
 	n := w.mustNode(to.Node)
 	a := n.actors[to.Name]
@@ -134,15 +134,15 @@ func (w *World) Ask(to actors.Ref, question actors.Message) (answered bool) {
 	return answered
 }
 
-// runProtected runs f as code of the node that is not an actor's.
+// runProtected runs f as code of the node outside any actor. A panic in f ends the node.
 func (n *node) runProtected(what string, f func()) {
 	defer func() { n.recovered(what, recover()) }()
 	f()
 }
 
-// recovered turns the panic v, unless it is nil, into the end of the node.
+// recovered ends the node because of the panic value v, unless v is nil.
 func (n *node) recovered(name string, v any) {
-	if v != nil && !n.dying { // a node that is down cannot break promises
+	if v != nil && !n.dying { // a panic after the node has crashed does not count
 		n.panicked(name, fmt.Sprint(v), trimStack(debug.Stack()))
 	}
 }
@@ -162,7 +162,7 @@ func (n *node) panicked(name, what string, stack []byte) {
 	}
 }
 
-// halt ends the node at the end of the present call.
+// halt ends the node at the end of the current call.
 func (n *node) halt(a *actor, err error) {
 	w := n.world
 	n.dying = true
@@ -175,7 +175,7 @@ func (n *node) halt(a *actor, err error) {
 	}
 }
 
-// recordReceived records that a handles m.
+// recordReceived records that the actor handles m.
 func (w *World) recordReceived(a *actor, from *address, m actors.Message, packet uint64) {
 	w.record(Received, a.node.id, a.hash, mix(from.hash, packet))
 	if w.observed(Received) {
@@ -185,7 +185,7 @@ func (w *World) recordReceived(a *actor, from *address, m actors.Message, packet
 	}
 }
 
-// recordActor records an event of which only the actor matters.
+// recordActor records an event whose only detail is the actor.
 func (w *World) recordActor(kind Kind, a *actor) {
 	w.record(kind, a.node.id, a.hash, 0)
 	if w.observed(kind) {
@@ -195,15 +195,15 @@ func (w *World) recordActor(kind Kind, a *actor) {
 	}
 }
 
-// trimStack shortens the stack of a panic to the frames between the panic and the simulator,
-// one a line, without what differs from run to run: addresses, and where sources lie.
+// trimStack shortens the stack of a panic to the frames between the panic and the simulator, one per line. It removes
+// the details that differ between runs: addresses and source directories.
 func trimStack(stack []byte) []byte {
 	var frames []string
 	lines := strings.Split(string(stack), "\n")
-	for i := 1; i+1 < len(lines); i += 2 { // a function, and where it is
+	for i := 1; i+1 < len(lines); i += 2 { // each frame has two lines: the function and its source position
 		switch f := functionName(lines[i]); {
 		case f == "panic":
-			frames = nil // what is above handles the panic
+			frames = nil // the frames above this one handle the panic
 		case strings.HasPrefix(f, "runtime."):
 		case f == "sim.(*actor).handle", f == "sim.(*node).runProtected":
 			return []byte(strings.Join(frames, "\n"))
@@ -214,7 +214,7 @@ func trimStack(stack []byte) []byte {
 	return []byte(strings.Join(frames, "\n"))
 }
 
-// functionName is the name of a function in a line of a stack, without its arguments.
+// functionName returns the function's name in a line of a stack trace, without its arguments.
 func functionName(line string) string {
 	if i := strings.LastIndexByte(line, '('); i > 0 {
 		line = line[:i]
@@ -222,7 +222,7 @@ func functionName(line string) string {
 	return strings.TrimPrefix(line, "github.com/understudy-kv/understudy/")
 }
 
-// fileLine is the file and line in a line of a stack.
+// fileLine returns the file name and line number in a line of a stack trace.
 func fileLine(line string) string {
 	at, _, _ := strings.Cut(strings.TrimSpace(line), " ")
 	return path.Base(at)

@@ -15,8 +15,8 @@ import (
 	"github.com/understudy-kv/understudy/sim/network"
 )
 
-// A gossip is a toy actor that uses all a world offers: it sends notes to random
-// nodes, journals what it hears, and answers once that is durable.
+// A gossip is a toy actor that uses every feature of a world. It sends notes to random nodes, logs the notes that it
+// receives, and answers once they are durable.
 type gossip struct {
 	nodes   int
 	heard   uint64
@@ -68,7 +68,7 @@ func (g *gossip) pause(ctx actors.Context) time.Duration {
 	return time.Duration(ctx.Rand() % uint64(4*time.Millisecond))
 }
 
-// town is a lab full of gossips.
+// town returns a lab with a gossip on every node.
 func town(seed sim.Seed, nodes int) *lab {
 	l := newLab(seed)
 	for id := range nodes {
@@ -79,7 +79,7 @@ func town(seed sim.Seed, nodes int) *lab {
 	return l
 }
 
-// trouble lets one of everything go wrong in a town.
+// trouble injects one fault of each kind into a town.
 func trouble(l *lab) {
 	l.network.Add("loss", network.Loss{Chance: 0.05})
 	l.network.Add("twice", network.Duplicate{Chance: 0.05, Late: 50 * time.Millisecond})
@@ -113,7 +113,7 @@ func TestSameSeedSameTrace(t *testing.T) {
 	}
 }
 
-// childSeed names the variable that makes the test binary print one hash.
+// childSeed names the environment variable that makes the test binary print one hash.
 const childSeed = "SIM_TEST_CHILD_SEED"
 
 func TestSameTraceInOtherProcess(t *testing.T) {
@@ -138,7 +138,7 @@ func TestSameTraceInOtherProcess(t *testing.T) {
 func TestObserversChangeNothing(t *testing.T) {
 	l := town(7, 3)
 	trouble(l)
-	lines := l.Stats().Events // before there were observers
+	lines := l.Stats().Events // these events happened before the observer was added
 	l.Observe(sim.AllKinds, func(e *sim.Event) {
 		if lines++; e.String() == "" || e.Seq != lines {
 			t.Fatalf("event %d is %q, number %d", lines, e, e.Seq)

@@ -16,7 +16,7 @@ import (
 
 type note = actorstest.Note
 
-// An act is an actor that is a function, and counts what it received.
+// An act is an actor that is defined by a function, and keeps the messages that it receives.
 type act struct {
 	do       func(ctx actors.Context, from actors.Ref, m actors.Message)
 	received []actors.Message
@@ -51,7 +51,7 @@ func onNote(f func(ctx actors.Context, n note)) *act {
 
 func ref(node actors.NodeID, name string) actors.Ref { return actors.Ref{Node: node, Name: name} }
 
-// steady makes the cost of every call nearly known, and the network fast.
+// steady returns a lab with a fast network, in which every call has nearly the same cost.
 func steady(seed sim.Seed, cost time.Duration) *lab {
 	l := newLab(seed)
 	l.World = sim.New(sim.Config{Seed: seed, Codec: actorstest.Codec{}, Cost: cost, Network: l.network})
@@ -66,14 +66,13 @@ func losses(w *sim.World) *[]string {
 	return &why
 }
 
-// TestCrashBetweenEffects counts down through one call of an actor.
-// flushing is an actor that only flushes.
+// flushing is an actor that acts only in Flush.
 type flushing func(ctx actors.Context)
 
 func (f flushing) Receive(actors.Context, actors.Ref, actors.Message) {}
 func (f flushing) Flush(ctx actors.Context)                           { f(ctx) }
 
-// A counter counts its messages by runs.
+// A counter counts how many messages it receives between flushes.
 type counter struct {
 	run  int
 	runs []int
@@ -165,8 +164,8 @@ func TestCopiesAreIndependent(t *testing.T) {
 	}
 }
 
-// TestChangedMessage has a receiver scribble on what aliases the packet,
-// before its copy arrives.
+// TestChangedMessage makes a receiver overwrite a decoded message that aliases the packet, before the packet's
+// duplicate arrives.
 func TestChangedMessage(t *testing.T) {
 	l := newLab(1).add(1, 2)
 	l.network.Add("twice", network.Duplicate{Chance: 1, Late: time.Second})
@@ -179,12 +178,12 @@ func TestChangedMessage(t *testing.T) {
 	}
 }
 
-// A liar is a codec that cannot read what it wrote.
+// A liar is a codec that cannot decode what it has encoded.
 type liar struct{ actorstest.Codec }
 
 func (liar) Decode([]byte) (actors.Message, error) { return nil, errors.New("what?") }
 
-// A message that cannot be decoded is a fault of the codec.
+// A message that cannot be decoded is reported as a bug in the codec.
 func TestUnreadableMessage(t *testing.T) {
 	w := sim.New(sim.Config{Codec: liar{}})
 	w.AddNode(1, func(func(string, actors.Actor) actors.Ref) {})
@@ -250,7 +249,7 @@ func TestActorStopsItself(t *testing.T) {
 	}
 }
 
-// TestTimerCancelledInMailbox lets its slot be used again at once.
+// TestTimerCancelledInMailbox cancels a timer whose message is already in the mailbox, and reuses its slot at once.
 func TestTimerCancelledInMailbox(t *testing.T) {
 	l := newLab(1).add(1)
 	var cancel func()

@@ -9,33 +9,30 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 )
 
-// A Backing is the real implementation of a disk on real files. What it is asked it does
-// at once; how long that takes and what a node hears of it is the business of the [Disk]
-// that it backs.
+// A Backing is the production storage code, running on real files. It performs every operation immediately. The [Disk]
+// that it backs decides how long the operation takes in simulated time, and when the node sees the result.
 type Backing interface {
 	Storage
 	FaultInjector
 
-	// Moment numbers what has been done so far. Promise says that an actor was told of what
-	// had been done by then, so a crash must leave it.
+	// Moment returns a number that identifies all operations so far. Promise records that an actor has been told of the
+	// operations up to that moment, so a crash must preserve them.
 	Moment() int
 	Promise(moment int)
 
-	// Crash damages the files as a crash may, and recovers what it left: the logs as they
-	// will be opened, and the names of the sealed files, both sorted. An error says that
-	// nothing can be opened.
+	// Crash damages the files as a real crash may, and then runs recovery. It returns the logs as they will be opened
+	// and the names of the sealed files, both sorted. An error means that nothing can be opened.
 	Crash(dice Random) (logs []actors.LogOpened, files []string, err error)
 	// Wipe removes all files.
 	Wipe() error
 }
 
-// Storage holds logs and files. Its methods are those of [actors.Disk] where nothing else is
-// said.
+// Storage holds logs and files. Unless stated otherwise, its methods behave like the methods of [actors.Disk].
 type Storage interface {
 	OpenLog(name string) actors.LogOpened
 	AppendLog(name string, record []byte)
 	SyncLog(name string) error
-	// RestLog tells a log that nothing waits for it.
+	// RestLog tells a log that it has no pending requests.
 	RestLog(name string)
 	RemoveLog(name string) error
 	WriteFile(name string, piece []byte) (pieces int, err error)
@@ -46,42 +43,42 @@ type Storage interface {
 
 // A FaultInjector makes logs and files fail, or damages them.
 type FaultInjector interface {
-	// FailSync makes the next sync of a log fail, FailAppend the next write to one, after
-	// keep bytes of it, and FailChange the nth change that files need: with "no space left"
-	// if full. ClearFaults forgets such an order, and Failures counts those carried out.
+	// FailSync makes the next sync of a log fail. FailAppend makes the next write to a log fail after keep bytes.
+	// FailChange makes the nth file system change for a file fail. The error is "no space left" if full is set.
+	// ClearFaults cancels a pending failure, and Failures counts the failures that have happened.
 	FailSync()
 	FailAppend(keep int, full bool)
 	FailChange(n int, full bool)
 	ClearFaults()
 	Failures() int
 
-	// FlipBit flips a bit of the byte at a place in a sealed file, for good.
+	// FlipBit permanently flips a bit of the byte at an offset in a sealed file.
 	FlipBit(name string, at, bit int) error
-	// FlipRecord flips a bit of a durable record of a log that is open, for good, where
-	// recovery must notice, and reports whether it did.
+	// FlipRecord permanently flips a bit in a durable record of an open log, provided that recovery must detect it. It
+	// reports whether it flipped a bit.
 	FlipRecord(name string, record, bit int) (flipped bool, err error)
 }
 
-// Random are a [Stream] of which a [Backing] needs no more than numbers.
+// Random is the part of a [Stream] that a [Backing] needs.
 type Random = interface{ IntN(n int) int }
 
-// backed is what a disk knows of its backing.
+// backed is a disk's state for its backing.
 type backed struct {
-	backing  Backing         // nil if there is none, or if it was found to be wrong
+	backing  Backing         // nil if there is none, or after it has misbehaved
 	opening  []string        // logs that are being opened, if there is a backing
-	doubtful map[string]bool // files whose seal failed: a crash may take them away
+	doubtful map[string]bool // files whose seal failed, so a crash may remove them
 }
 
-// A result is what came of something that the backing has done, of which no actor was told yet.
+// A result is the outcome of an operation that the backing has performed, but that no actor has been told of yet.
 type result struct {
 	done   bool // false if there is no backing
 	moment int
 	err    error
 	opened actors.LogOpened
-	step   int // of sealing a file, at which it failed; 0 for none
+	step   int // the step of sealing a file that failed, or 0
 }
 
-// onBacking lets the backing do something.
+// onBacking runs an operation on the backing, if there is one.
 func (d *Disk) onBacking(do func(b Backing, to *result)) (made result) {
 	if b := d.backing; b != nil {
 		do(b, &made)
@@ -90,8 +87,8 @@ func (d *Disk) onBacking(do func(b Backing, to *result)) (made result) {
 	return made
 }
 
-// acknowledge promises what was done. It reports whether there was anything, and the backing
-// still counts.
+// acknowledge tells the backing that the result is being reported to an actor. It returns false if there is no result,
+// or the backing has been dropped.
 func (d *Disk) acknowledge(made result) bool {
 	if !made.done || d.backing == nil {
 		return false
@@ -100,14 +97,14 @@ func (d *Disk) acknowledge(made result) bool {
 	return true
 }
 
-// backingDiffers says that the backing did something that no disk may do. From then on the disk
-// does without it.
+// backingDiffers reports that the backing did something that the disk contract forbids. The disk then drops the
+// backing.
 func (d *Disk) backingDiffers(format string, args ...any) {
 	d.backing = nil
 	d.config.Differs(format, args...)
 }
 
-// compareErrors compares what came of something with what must come of it.
+// compareErrors compares the backing's error with the error that the model expects.
 func (d *Disk) compareErrors(what string, got, want error) {
 	switch {
 	case got != nil && want == nil:
@@ -117,14 +114,14 @@ func (d *Disk) compareErrors(what string, got, want error) {
 	}
 }
 
-// A delayedAppend is a record that waits for a sync to end before the backing gets it, as the
-// real disk would not look at it earlier either.
+// A delayedAppend is a record that the backing gets only after the running sync has ended, because the production disk
+// would not process it earlier either.
 type delayedAppend struct {
 	record []byte
-	err    error // for which it cannot be written
+	err    error // set if writing the record must fail
 }
 
-// backOpen lets the backing open a log.
+// backOpen opens a log on the backing.
 func (d *Disk) backOpen(name string) result {
 	return d.onBacking(func(b Backing, to *result) {
 		d.opening = append(d.opening, name)
@@ -132,7 +129,7 @@ func (d *Disk) backOpen(name string) result {
 	})
 }
 
-// compareOpened returns what the backing answers, if that is as good as want.
+// compareOpened returns the backing's answer if it is equivalent to want.
 func (d *Disk) compareOpened(made result, want actors.LogOpened) actors.LogOpened {
 	if at := slices.Index(d.opening, want.Log); at >= 0 {
 		d.opening = slices.Delete(d.opening, at, at+1)
@@ -155,8 +152,7 @@ func (d *Disk) compareOpened(made result, want actors.LogOpened) actors.LogOpene
 	return got
 }
 
-// startsWith describes why got is not a beginning of want that has so many records at
-// least.
+// startsWith returns an error unless got is a prefix of want with at least the given number of records.
 func startsWith(want, got [][]byte, least int) error {
 	if len(got) < least || len(got) > len(want) {
 		return fmt.Errorf("%d records were recovered, but %d were appended and %d were durable",
@@ -170,7 +166,7 @@ func startsWith(want, got [][]byte, least int) error {
 	return nil
 }
 
-// backAppend hands a record to the backing, or what is left of it if it cannot be written.
+// backAppend passes a record to the backing. If the write must fail, only part of the record is written.
 func (d *Disk) backAppend(l *log, h delayedAppend) {
 	switch {
 	case d.backing == nil:
@@ -185,7 +181,7 @@ func (d *Disk) backAppend(l *log, h delayedAppend) {
 	}
 }
 
-// catchUp hands over what waited for a sync.
+// catchUp passes the delayed appends to the backing.
 func (d *Disk) catchUp(l *log) {
 	waiting := l.waiting
 	l.waiting = nil
@@ -194,7 +190,7 @@ func (d *Disk) catchUp(l *log) {
 	}
 }
 
-// backSync lets the backing sync a log, or fail to.
+// backSync syncs a log on the backing, or makes that sync fail.
 func (d *Disk) backSync(l *log) result {
 	return d.onBacking(func(b Backing, to *result) {
 		before := b.Failures()
@@ -211,19 +207,19 @@ func (d *Disk) backSync(l *log) result {
 	})
 }
 
-// backRemove lets the backing remove a log.
+// backRemove removes a log on the backing.
 func (d *Disk) backRemove(name string) result {
 	return d.onBacking(func(b Backing, to *result) { to.err = b.RemoveLog(name) })
 }
 
-// recovered is what a crash left of the logs and files.
+// recovered holds the logs and files that the backing recovered after a crash.
 type recovered struct {
 	logs  map[string]actors.LogOpened
 	files []string
 }
 
-// backFlipRecord lets the backing flip a bit of a record, once in a log. It reports whether
-// that is so, or there is no backing.
+// backFlipRecord flips a bit of a record on the backing, at most once per log. It returns true if it flipped a bit, or
+// if there is no backing.
 func (d *Disk) backFlipRecord(l *log, record, bit int) bool {
 	if d.backing == nil {
 		return true
@@ -238,8 +234,7 @@ func (d *Disk) backFlipRecord(l *log, record, bit int) bool {
 	return flipped
 }
 
-// crashBacking damages the real files and returns what was recovered of them, if a disk
-// may have kept that.
+// crashBacking crashes the backing and returns what it recovered, provided that the model allows that outcome.
 func (d *Disk) crashBacking() (left recovered, ok bool) {
 	if d.backing == nil {
 		return recovered{}, false
@@ -257,7 +252,7 @@ func (d *Disk) crashBacking() (left recovered, ok bool) {
 	return left, true
 }
 
-// admissible describes why a crash cannot have left that of a log.
+// admissible returns an error if the model does not allow a crash to leave a log in the state that was found.
 func (d *Disk) admissible(found actors.LogOpened) error {
 	l := d.logs[found.Log]
 	switch {
@@ -279,7 +274,7 @@ func (d *Disk) admissible(found actors.LogOpened) error {
 	return nil
 }
 
-// missingLog describes a log that a crash cannot have taken away.
+// missingLog returns an error if recovery lost a log that must survive a crash.
 func (d *Disk) missingLog(left recovered) error {
 	for _, name := range d.names {
 		if _, found := left.logs[name]; !found && !slices.Contains(d.doomed, name) {
@@ -289,7 +284,7 @@ func (d *Disk) missingLog(left recovered) error {
 	return nil
 }
 
-// adoptLogs makes what was recovered of the logs what the disk holds.
+// adoptLogs replaces the model's logs with the logs that the backing recovered.
 func (d *Disk) adoptLogs(left recovered) {
 	for _, name := range slices.Clone(d.names) {
 		found, is := left.logs[name]
@@ -304,7 +299,7 @@ func (d *Disk) adoptLogs(left recovered) {
 		l.torn = 0
 		kept := len(found.Records)
 		if l.damaged {
-			d.keep(l, l.durable) // what else can be read of a damaged log is not compared
+			d.keep(l, l.durable) // the readable remainder of a damaged log is not compared
 		} else {
 			d.keep(l, kept)
 		}
@@ -312,20 +307,20 @@ func (d *Disk) adoptLogs(left recovered) {
 		d.counts.Recoveries++
 		delete(left.logs, name)
 	}
-	for _, name := range d.opening { // in the order asked
+	for _, name := range d.opening { // in the order of the requests
 		if _, found := left.logs[name]; found {
 			d.create(name)
 		}
 	}
 }
 
-// backWrite lets the backing write a piece of a file, and fail if it must.
+// backWrite writes a piece of a file on the backing, and injects the failure if there is one.
 func (d *Disk) backWrite(name string, data []byte, isNew bool, failure, want error) {
 	d.onBacking(func(b Backing, _ *result) {
 		if failure != nil {
-			steps := 1 // to write it
+			steps := 1 // one change writes the piece
 			if isNew {
-				steps = 2 // and to create the file
+				steps = 2 // another change creates the file
 			}
 			b.FailChange(1+d.config.FileStream.IntN(steps), errors.Is(failure, ErrFull))
 		}
@@ -335,11 +330,12 @@ func (d *Disk) backWrite(name string, data []byte, isNew bool, failure, want err
 	})
 }
 
-// stepsOfSeal are the changes that sealing a file takes: index, sync, name, sync of names.
+// stepsOfSeal is the number of file system changes that seal a file: write the index, sync, rename, and sync the
+// directory.
 const stepsOfSeal = 4
 
-// backSeal lets the backing seal a file, and fail if it must: with fails, at one of the
-// steps. After the last but one the file bears its name.
+// backSeal seals a file on the backing. If the seal must fail, it fails at one of its steps. The file has its final
+// name after the next to last step.
 func (d *Disk) backSeal(name string) result {
 	return d.onBacking(func(b Backing, to *result) {
 		f := d.unsealed[name]
@@ -356,13 +352,13 @@ func (d *Disk) backSeal(name string) result {
 	})
 }
 
-// backRemoveFile lets the backing remove a file.
+// backRemoveFile removes a file on the backing.
 func (d *Disk) backRemoveFile(name string) result {
 	return d.onBacking(func(b Backing, to *result) { to.err = b.RemoveFile(name) })
 }
 
-// compareRead returns what the backing reads, if that is as good as want. While a file is
-// being sealed or removed the backing is ahead. A read that is to fail does not get there.
+// compareRead returns what the backing reads if that is equivalent to want. While a file is being sealed or removed,
+// the backing is ahead of the model. A read with an injected failure does not reach the backing.
 func (d *Disk) compareRead(want actors.FileRead) actors.FileRead {
 	if d.backing == nil || d.ahead(want.File) || errors.Is(want.Err, ErrIO) {
 		return want
@@ -383,10 +379,10 @@ func (d *Disk) compareRead(want actors.FileRead) actors.FileRead {
 	return want
 }
 
-// ahead reports whether the backing may be ahead of the disk with a file.
+// ahead reports whether the backing may have already performed a change to the file that the model has not finished.
 func (d *Disk) ahead(file string) bool { return len(d.tasks) > 0 && d.tasks[0].file == file }
 
-// backFlip lets the backing flip a bit of a sealed file.
+// backFlip flips a bit of a sealed file on the backing.
 func (d *Disk) backFlip(file string, at, bit int) {
 	if d.backing == nil {
 		return
@@ -396,7 +392,7 @@ func (d *Disk) backFlip(file string, at, bit int) {
 	}
 }
 
-// start returns where in a real file a piece begins.
+// start returns the offset of a piece in the real file.
 func (f *file) start(piece int) (at int) {
 	for _, p := range f.pieces[:piece] {
 		at += len(p.data)
@@ -404,7 +400,8 @@ func (f *file) start(piece int) (at int) {
 	return at
 }
 
-// wrongFile describes a file that a crash cannot have left, or taken away.
+// wrongFile returns an error if recovery found a file that cannot have survived a crash, or lost a file that must
+// survive.
 func (d *Disk) wrongFile(found []string) error {
 	var busy string // the file that was being changed
 	if len(d.tasks) > 0 {
@@ -423,7 +420,7 @@ func (d *Disk) wrongFile(found []string) error {
 	return nil
 }
 
-// adoptFiles makes what was recovered of the files what the disk holds.
+// adoptFiles replaces the model's files with the files that the backing recovered.
 func (d *Disk) adoptFiles(found []string) {
 	for _, name := range d.Files() {
 		if !slices.Contains(found, name) {

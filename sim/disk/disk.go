@@ -1,10 +1,8 @@
-// Package disk is the simulated storage of one node: it keeps the contract of
-// [actors.Disk] in virtual time, forgets at a crash what no sync covered, and
-// fails when it is told to.
+// Package disk simulates the storage of one node. It implements the contract of [actors.Disk] in virtual time, may lose
+// unsynced data in a crash, and injects failures on request.
 //
-// Each log has two images. The visible one is what was appended; the durable one
-// is the beginning of it that survives any crash. A file is durable once it is
-// sealed, and nothing before.
+// Each log has two images. The visible image is everything that was appended. The durable image is the prefix that
+// survives any crash. A file is durable once it is sealed, and no part of it is durable before.
 package disk
 
 import (
@@ -29,7 +27,7 @@ var (
 	ErrPiece     = errors.New("no such piece")
 )
 
-// A Stream is where a disk takes its chance from.
+// A Stream is a disk's source of randomness.
 type Stream interface {
 	// Chance returns true with probability p.
 	Chance(p float64) bool
@@ -39,119 +37,114 @@ type Stream interface {
 	Exp(mean time.Duration) time.Duration
 }
 
-// A Latency says how long an operation takes: Floor and an exponentially
-// distributed rest around Mean. With probability TailChance another one around
-// Tail is added.
+// A Latency describes how long an operation takes: Floor, plus an exponentially distributed time with the given Mean.
+// With probability TailChance, another such time with the mean Tail is added.
 type Latency struct {
 	Floor, Mean time.Duration
 	TailChance  float64
 	Tail        time.Duration
 }
 
-// A Config says what a [Disk] is made of. After and the streams are required.
+// A Config configures a [Disk]. After and the streams are required.
 type Config struct {
-	// After calls f in the world once d has passed.
+	// After calls f once d has passed in simulated time.
 	After func(d time.Duration, f func())
-	// LatencyStream draws latencies; Fate draws what a crash leaves. Apart, so that faults of
-	// one kind do not change the other.
+	// LatencyStream draws latencies, and CrashStream draws what a crash leaves. They are separate, so that one kind of
+	// fault does not change the other.
 	LatencyStream, CrashStream Stream
-	// Sync and Open are how long syncing and opening take, of logs.
+	// Sync and Open are the latencies of syncing and opening a log.
 	Sync, Open Latency
-	// File is how long anything else takes: what is done to files, lists, removals.
-	// A piece of a file takes as long again as BytesPerSecond says; zero: no longer.
+	// File is the latency of all other operations: file operations, listings and removals. Reading or writing a piece
+	// takes additional time according to BytesPerSecond, unless that is zero.
 	File           Latency
 	BytesPerSecond int64
-	// TornChance is how likely a crash that cuts off records leaves a part of the
-	// first of them.
+	// TornChance is the probability that a crash which loses records leaves part of the first lost record.
 	TornChance float64
-	// Observer is told what the disk truly holds; nil for none.
+	// Observer, unless nil, is notified of changes to the disk's true content.
 	Observer Observer
-	// Backing does everything with real files as well, and what is recovered of these
-	// after a crash is what the disk holds then; nil for none. Rolls draws what happens to
-	// them, and Differs is told when the backing does what no disk may do: from then on
-	// the disk does without it.
+	// Backing, unless nil, repeats every operation on real files. After a crash, the disk holds what the backing has
+	// recovered. Rolls draws the damage to the real files. Differs is called if the backing violates the disk contract,
+	// after which the disk drops the backing.
 	Backing    Backing
 	FileStream Stream
 	Differs    func(format string, args ...any)
 }
 
-// An Observer is told what happens to the images of logs, and to files, as it happens.
-// Records are numbered from 0 in each log and must not be changed.
+// An Observer is notified of every change to the images of logs and to files. Records are numbered from 0 in each log,
+// and must not be modified.
 type Observer interface {
-	// Appended: record number index became visible.
+	// Appended: the record with the given index became visible.
 	Appended(log string, index int, record []byte)
-	// Durable: records number first and up became durable, by a sync or because a
-	// crash happened to spare them.
+	// Durable: the records from index first on became durable, by a sync or because they happened to survive a crash.
 	Durable(log string, first int, records [][]byte)
 	// Cut: a crash left only the first kept records.
 	Cut(log string, kept int)
-	// Damaged: durable records can no longer be read as they were written, and the
-	// next opening will say so; or all of them are gone, wiped.
+	// Damaged: durable records were damaged, which the next open will report, or the whole disk was wiped.
 	Damaged(log string)
-	// Removed: the owner removed the log with all that was durable in it.
+	// Removed: the owner removed the log, including its durable records.
 	Removed(log string)
 	// Sealed: the file survives any crash from now on.
 	Sealed(file string)
-	// Discarded: the owner removed the file while it waited for so many pieces of it.
+	// Discarded: the owner removed the file while the given number of reads of it were pending.
 	Discarded(file string, reads int)
 }
 
-// Counts says what happened on a disk.
+// Counts holds the statistics of a disk.
 type Counts struct {
 	Appends, Syncs, Opens       uint64
 	SyncFailures, WriteFailures uint64
-	WrittenBytes                uint64 // to logs and files
+	WrittenBytes                uint64 // bytes written to logs and files
 	Crashes                     uint64
-	LostRecords                 uint64 // not durable when a crash came, and cut
-	SparedRecords               uint64 // not durable when a crash came, and kept
-	Torn                        uint64 // records of which a crash or a failed append left a part
-	Repairs                     uint64 // openings that cut such a part
+	LostRecords                 uint64 // unsynced records that a crash lost
+	SparedRecords               uint64 // unsynced records that survived a crash
+	Torn                        uint64 // records that a crash or a failed append left partly written
+	Repairs                     uint64 // opens that truncated such a partial record
 	Flips, Losses, Wipes        uint64 // injected damage
-	Misdirections, LostLogs     uint64 // more of it
-	CorruptOpens                uint64 // openings that found it
+	Misdirections, LostLogs     uint64 // more injected damage
+	CorruptOpens                uint64 // opens that detected damage
 	Removals                    uint64 // logs removed
 	Files                       FileCounts
 	Slowed, Held                uint64 // operations that a slow or stuck disk delayed
 	Recoveries                  uint64 // logs that the backing recovered after a crash
 }
 
-// FileCounts says what happened to files.
+// FileCounts holds the statistics of a disk's files.
 type FileCounts struct {
 	Writes, Seals, Reads, Removals uint64
 	Failures                       uint64 // writes and seals that failed
-	LostUnsealed                   uint64 // files that a crash came upon before they were sealed
+	LostUnsealed                   uint64 // unsealed files that a crash lost
 	Flips, Losses                  uint64 // injected damage
-	CorruptReads                   uint64 // reads that found it
+	CorruptReads                   uint64 // reads that detected damage
 }
 
-// A Disk is the storage of one node. It implements what the simulated world asks
-// of a disk; the other methods inject faults.
+// A Disk is the storage of one node. It implements the simulated world's Disk interface, and has further methods that
+// inject faults.
 type Disk struct {
 	config   Config
 	logs     map[string]*log
-	names    []string         // of logs, in the order they were created
-	doomed   []string         // logs whose removal is under way
-	unsealed map[string]*file // not sealed
+	names    []string         // the names of the logs, in the order of their creation
+	doomed   []string         // logs whose removal is in progress
+	unsealed map[string]*file // files that are still being written
 	sealed   map[string]*file
-	tasks    []task         // of those that change files, in order; the first is under way
-	epoch    uint64         // counts crashes: what began before the last one never ends
+	tasks    []task         // queued changes to files, in order; the first is in progress
+	epoch    uint64         // counts crashes; an operation from an earlier epoch never completes
 	used     int64          // bytes of all logs and files
 	asked    int            // operations that have begun and not ended
-	reading  map[string]int // how many reads of each file are under way
+	reading  map[string]int // how many reads of each file are in progress
 	counts   Counts
 	volume   volume
 	faults
 	backed
 }
 
-// faults are the faults in force, and those that are to come.
+// faults holds the faults that are in force or pending.
 type faults struct {
 	capacity int64    // 0: no limit
-	slow     int      // factor on latencies, by the slow faults in force
+	slow     int      // the factor by which the slow faults in force multiply latencies
 	stuck    int      // how many stuck faults are in force
-	held     []func() // what waits for the disk to come unstuck
-	// exhausted is how many faults are in force that let no file be opened, and unopened what
-	// waits for their end.
+	held     []func() // completions that wait until the disk is no longer stuck
+	// exhausted counts the faults in force that prevent files from being opened. unopened holds the operations that
+	// wait for those faults to end.
 	exhausted int
 	unopened  []func()
 	failSync  int // how many syncs are to fail
@@ -169,18 +162,18 @@ func New(c Config) *Disk {
 	}
 }
 
-// For returns the disk as the actor owner sees it.
+// For returns the disk's interface for one actor. Completions are passed to post.
 func (d *Disk) For(_ actors.Ref, post func(actors.Message)) actors.Disk {
 	return &handle{disk: d, post: post}
 }
 
-// Counts returns what happened so far.
+// Counts returns the statistics so far.
 func (d *Disk) Counts() Counts { return d.counts }
 
-// Waiting returns how many operations were asked for in this life of the node and have not
-// ended, those included that wait for others.
+// Waiting returns the number of operations since the node's last start that have not completed, including queued
+// operations.
 func (d *Disk) Waiting() int {
-	waiting := d.asked + len(d.unopened) + len(d.volume.blocked) + max(len(d.tasks)-1, 0) // the first has begun
+	waiting := d.asked + len(d.unopened) + len(d.volume.blocked) + max(len(d.tasks)-1, 0) // the first task has begun, so asked already counts it
 	for _, name := range d.names {
 		waiting += len(d.logs[name].next)
 	}
@@ -202,12 +195,12 @@ func (d *Disk) Durable(name string) [][]byte {
 
 // Files returns the names of the sealed files, sorted.
 func (d *Disk) Files() []string {
-	return slices.Sorted(maps.Keys(d.sealed)) // any order: sorted
+	return slices.Sorted(maps.Keys(d.sealed)) // any order: the result is sorted
 }
 
 // Unsealed returns the names of the files that are being written, sorted.
 func (d *Disk) Unsealed() []string {
-	return slices.Sorted(maps.Keys(d.unsealed)) // any order: sorted
+	return slices.Sorted(maps.Keys(d.unsealed)) // any order: the result is sorted
 }
 
 // Pieces returns the pieces of a sealed file; none if there is no such file. They must
@@ -224,7 +217,7 @@ func (d *Disk) Pieces(file string) [][]byte {
 	return out
 }
 
-// Crash forgets what was not durable, except for a random beginning of it.
+// Crash discards the unsynced records of each log, except for a random prefix of them.
 func (d *Disk) Crash() {
 	d.epoch++
 	d.counts.Crashes++
@@ -247,14 +240,14 @@ func (d *Disk) Crash() {
 func (d *Disk) crash(l *log) {
 	kept := l.durable + d.survivors(len(l.records)-l.durable)
 	if kept < len(l.records) {
-		l.torn = 0 // what a failed append left is behind those that are cut
+		l.torn = 0 // the partial record of a failed append comes after the lost records, so it is lost too
 		d.tear(l, l.records[kept])
 	}
 	d.keep(l, kept)
 	l.close()
 }
 
-// keep leaves the first kept records of a log, which are durable then.
+// keep truncates a log to its first kept records, which become durable.
 func (d *Disk) keep(l *log, kept int) {
 	d.counts.LostRecords += uint64(len(l.records) - kept)
 	d.counts.SparedRecords += uint64(kept - l.durable)
@@ -266,8 +259,8 @@ func (d *Disk) keep(l *log, kept int) {
 	}
 }
 
-// survivors draws how many of the unsynced records a crash spares. All and none are
-// made common: they are the extremes that code forgets.
+// survivors draws how many of the unsynced records survive a crash. All and none are made common, because code tends to
+// overlook those extremes.
 func (d *Disk) survivors(unsynced int) int {
 	if unsynced == 0 {
 		return 0
@@ -281,14 +274,14 @@ func (d *Disk) survivors(unsynced int) int {
 	return d.config.CrashStream.IntN(unsynced + 1)
 }
 
-// tear leaves a part of the first record that is cut, perhaps.
+// tear may leave a part of the first lost record on the disk.
 func (d *Disk) tear(l *log, r record) {
 	if d.config.CrashStream.Chance(d.config.TornChance) {
 		d.leavePart(l, len(r.data))
 	}
 }
 
-// leavePart leaves a random part of a record of so many bytes behind the last.
+// leavePart leaves a random part of a record with the given size after the last complete record.
 func (d *Disk) leavePart(l *log, bytes int) {
 	d.counts.Torn++
 	l.torn = 1 + int64(d.config.CrashStream.IntN(bytes+frameBytes-1))
@@ -313,8 +306,7 @@ func (d *Disk) settle(l *log, end int) {
 	}
 }
 
-// later calls f once the operation that begins now is done, unless the node
-// crashes before.
+// later calls f when an operation that begins now completes, unless the node crashes first.
 func (d *Disk) later(lat Latency, f func()) {
 	wait := lat.Floor + d.config.LatencyStream.Exp(lat.Mean)
 	if d.config.LatencyStream.Chance(lat.TailChance) {
@@ -330,7 +322,7 @@ func (d *Disk) later(lat Latency, f func()) {
 	})
 }
 
-// laterOpened is later for what has to open a file.
+// laterOpened is like later, for an operation that has to open a file.
 func (d *Disk) laterOpened(lat Latency, f func()) {
 	d.later(lat, func() {
 		if d.exhausted > 0 {
@@ -341,9 +333,8 @@ func (d *Disk) laterOpened(lat Latency, f func()) {
 	})
 }
 
-// elapse passes the time of an operation, wait for each of as many laps as the disk
-// is slow. What is under way when a fault is lifted ends with its lap: a healed disk
-// is as fast as any.
+// elapse lets the time of an operation pass in laps of the duration wait. A disk that is n times slower needs n laps.
+// If the fault is lifted, a running operation ends with its current lap, so a healed disk is immediately fast again.
 func (d *Disk) elapse(wait time.Duration, lap int, epoch uint64, f func()) {
 	d.config.After(wait, func() {
 		switch {
@@ -363,7 +354,7 @@ func failed(log string, err error) error { return fmt.Errorf("log %s: %w", log, 
 
 func failedFile(file string, err error) error { return fmt.Errorf("file %s: %w", file, err) }
 
-// A Copy is everything that a disk holds that no process uses. It does not change.
+// A Copy is an immutable copy of the whole content of a disk that is not in use.
 type Copy struct {
 	logs  []log
 	files map[string]*file
@@ -377,14 +368,14 @@ func (d *Disk) Copy() Copy {
 		l.records = slices.Clone(l.records)
 		c.logs = append(c.logs, l)
 	}
-	for name, f := range d.sealed { // any order: into a map
+	for name, f := range d.sealed { // any order: the result is a map
 		c.files[name] = &file{pieces: slices.Clone(f.pieces)}
 	}
 	return c
 }
 
-// Replace puts a copy in the place of what the disk holds, as it was when it was made, and
-// tells no observer. The node must be down, and the disk without a backing.
+// Replace replaces the disk's content with a copy, without notifying the observer. The node must be down, and the disk
+// must not have a backing.
 func (d *Disk) Replace(c Copy) {
 	if d.backing != nil {
 		panic("disk: cannot restore a copy onto real files")
@@ -401,7 +392,7 @@ func (d *Disk) Replace(c Copy) {
 			d.used += r.size()
 		}
 	}
-	for name, f := range c.files { // any order: into a map, and a sum
+	for name, f := range c.files { // any order: the results are a map and a sum
 		d.sealed[name] = &file{pieces: slices.Clone(f.pieces)}
 		for _, p := range f.pieces {
 			d.used += p.size()

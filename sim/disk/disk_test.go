@@ -14,14 +14,14 @@ import (
 
 const ms = time.Millisecond
 
-// A rig is a disk on a bench, with one actor's handle on it.
+// A rig is a disk under test, with one actor's handle on it.
 type rig struct {
 	world *sim.World
 	disk  *disk.Disk
 	actors.Disk
 	answers []actors.Message
-	seen    []string // by the observer
-	missed  int      // reads of files that were removed before they were done
+	seen    []string // the events that the observer saw
+	missed  int      // reads whose file was removed before they completed
 }
 
 func newRig(seed sim.Seed, change ...func(*disk.Config)) *rig {
@@ -74,7 +74,7 @@ func (r *rig) open() actors.LogOpened {
 	return r.answers[len(r.answers)-1].(actors.LogOpened)
 }
 
-// reopen crashes the node and opens the log in its next life.
+// reopen crashes the node and opens the log after the restart.
 func (r *rig) reopen() actors.LogOpened {
 	r.disk.Crash()
 	r.restart()
@@ -95,7 +95,7 @@ func (r *rig) sync() error {
 	return r.answers[len(r.answers)-1].(actors.LogSynced).Err
 }
 
-// stored opens a log with three records that are durable.
+// stored returns a rig with an open log of three durable records.
 func stored(t *testing.T, change ...func(*disk.Config)) *rig {
 	t.Helper()
 	r := newRig(1, change...)
@@ -180,8 +180,7 @@ func durables(seen []string) []string {
 	return slices.DeleteFunc(slices.Clone(seen), func(s string) bool { return s[:2] == "ap" })
 }
 
-// TestCrashLeavesPrefix looks at many fates of five records, two of them
-// synced.
+// TestCrashLeavesPrefix examines many random outcomes of a crash with five records, of which two are synced.
 func TestCrashLeavesPrefix(t *testing.T) {
 	all, left, torn := []string{"a", "b", "c", "d", "e"}, map[int]int{}, 0
 	for seed := range sim.Seed(200) {
@@ -216,7 +215,7 @@ func TestCrashLeavesPrefix(t *testing.T) {
 	}
 }
 
-// Crashes often leave all, or nothing, of what is not synced.
+// Crashes often keep all of the unsynced records, and often none.
 func TestCrashExtremes(t *testing.T) {
 	none, all := 0, 0
 	for seed := range sim.Seed(200) {

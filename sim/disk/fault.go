@@ -8,14 +8,13 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 )
 
-// FailSync makes the next sync that ends fail.
+// FailSync makes the next sync that completes fail.
 func (d *Disk) FailSync() { d.failSync++ }
 
-// ClearFaults forgets the failures that were ordered and have not happened.
+// ClearFaults cancels the requested failures that have not happened yet.
 func (d *Disk) ClearFaults() { d.failSync, d.failAdd, d.failFile, d.failRead = 0, 0, 0, 0 }
 
-// Failed reports whether a log has failed in this life of the node, which may not have
-// been told yet.
+// Failed reports whether a log has failed since the node's last start. The node may not have seen the error yet.
 func (d *Disk) Failed() bool {
 	return slices.ContainsFunc(d.names, func(n string) bool {
 		err := d.logs[n].err
@@ -23,24 +22,23 @@ func (d *Disk) Failed() bool {
 	})
 }
 
-// FailAppend makes the next append fail. The sync after it tells.
+// FailAppend makes the next append fail. The following sync reports the error.
 func (d *Disk) FailAppend() { d.failAdd++ }
 
 // FailFile makes the next write or seal of a file fail.
 func (d *Disk) FailFile() { d.failFile++ }
 
-// FailRead makes the next read of a piece fail, once: nothing is wrong with the piece.
+// FailRead makes the next read of a piece fail once. The piece itself is not damaged.
 func (d *Disk) FailRead() { d.failRead++ }
 
-// Limit makes appends and writes fail that would let the disk hold more than so many bytes;
-// zero lifts the limit. Used tells how many it holds.
+// Limit makes appends and writes fail if they would grow the disk's content beyond the given size. Zero lifts the
+// limit. [Disk.Used] returns the current size.
 func (d *Disk) Limit(bytes int64) { d.capacity = bytes }
 
 // Used returns how many bytes the logs and files take.
 func (d *Disk) Used() int64 { return d.used }
 
-// Slow makes everything that is under way or begins take factor times as long, and
-// returns the function that lifts it.
+// Slow makes all running and future operations take factor times as long. It returns the function that lifts the fault.
 func (d *Disk) Slow(factor int) (lift func()) {
 	if factor < 1 {
 		panic("disk: the slowdown factor must be at least 1")
@@ -49,7 +47,7 @@ func (d *Disk) Slow(factor int) (lift func()) {
 	return once(func() { d.slow /= factor })
 }
 
-// Stick lets nothing end any more, and returns the function that lifts it.
+// Stick prevents all operations from completing. It returns the function that lifts the fault.
 func (d *Disk) Stick() (lift func()) {
 	d.stuck++
 	return once(func() {
@@ -65,9 +63,9 @@ func (d *Disk) Stick() (lift func()) {
 	})
 }
 
-// Exhaust lets no file be opened or created any more, and returns the function that lifts it.
-// A new file fails, as on a real disk; whatever else opens one waits. It is of the process: a
-// crash lifts it, too.
+// Exhaust prevents files from being opened or created, and returns the function that lifts the fault. Creating a file
+// fails, as on a real disk. Any other operation that opens a file waits. The fault belongs to the process, so a crash
+// lifts it too.
 func (d *Disk) Exhaust() (lift func()) {
 	d.exhausted++
 	epoch := d.epoch
@@ -87,7 +85,7 @@ func (d *Disk) Exhaust() (lift func()) {
 	})
 }
 
-// InForce tells which faults are not lifted; none if the disk works as it should.
+// InForce lists the faults that have not been lifted. The list is empty for a healthy disk.
 func (d *Disk) InForce() (faults []string) {
 	if d.stuck > 0 {
 		faults = append(faults, "stuck")
@@ -120,8 +118,8 @@ func once(f func()) func() {
 	}
 }
 
-// FlipBit flips one bit of a durable record, to be found at the next opening. It
-// reports whether there is such a record. The place is taken modulo what there is.
+// FlipBit flips one bit of a durable record, which the next open detects. It reports whether there is such a record.
+// Positions that are out of range wrap around.
 func (d *Disk) FlipBit(log string, record, bit int) bool {
 	l := d.logs[log]
 	if l == nil || l.durable == 0 || !d.backFlipRecord(l, record%l.durable, bit) {
@@ -139,8 +137,8 @@ func (d *Disk) FlipBit(log string, record, bit int) bool {
 	return true
 }
 
-// LoseRecord loses one durable record, to be found at the next opening. It reports
-// whether there is such a record. The place is taken modulo what there is.
+// LoseRecord removes one durable record, which the next open detects. It reports whether there is such a record. A
+// position that is out of range wraps around.
 func (d *Disk) LoseRecord(log string, record int) bool {
 	l := d.logs[log]
 	if d.backing != nil || l == nil || l.durable == 0 {
@@ -153,9 +151,9 @@ func (d *Disk) LoseRecord(log string, record int) bool {
 	return true
 }
 
-// Misdirect makes of the write of one durable record one to the place of another: neither
-// is where it was meant to be, which the next opening finds. It reports whether there
-// are two records. The places are taken modulo what there is.
+// Misdirect simulates a misdirected write: one durable record is written at the position of another. Both are then
+// missing from their own positions, which the next open detects. It reports whether the log has two records. Positions
+// that are out of range wrap around.
 func (d *Disk) Misdirect(log string, record, place int) bool {
 	l := d.logs[log]
 	if d.backing != nil || l == nil || l.durable < 2 {
@@ -173,8 +171,8 @@ func (d *Disk) Misdirect(log string, record, place int) bool {
 	return true
 }
 
-// LoseLog takes all durable records out of a log, of which only the name is left, to be
-// found at the next opening. It reports whether there were any.
+// LoseLog removes all durable records from a log and leaves only its name, which the next open detects. It reports
+// whether there were any records.
 func (d *Disk) LoseLog(log string) bool {
 	l := d.logs[log]
 	if d.backing != nil || l == nil || l.durable == 0 {
@@ -188,8 +186,8 @@ func (d *Disk) LoseLog(log string) bool {
 	return true
 }
 
-// FlipPiece flips one bit of a sealed file, to be found when that piece is read. It
-// reports whether there is such a file. The place is taken modulo what there is.
+// FlipPiece flips one bit of a sealed file, which a read of that piece detects. It reports whether there is such a
+// file. Positions that are out of range wrap around.
 func (d *Disk) FlipPiece(file string, piece, bit int) bool {
 	f := d.sealed[file]
 	if f == nil || (d.backing != nil && d.ahead(file)) {
@@ -204,7 +202,7 @@ func (d *Disk) FlipPiece(file string, piece, bit int) bool {
 	return true
 }
 
-// LoseFile loses a sealed file, and reports whether there is such a file.
+// LoseFile deletes a sealed file, and reports whether there is such a file.
 func (d *Disk) LoseFile(file string) bool {
 	if d.backing != nil || d.sealed[file] == nil {
 		return false
@@ -214,7 +212,7 @@ func (d *Disk) LoseFile(file string) bool {
 	return true
 }
 
-// Wipe empties the disk, which a replaced one is. The node must be down.
+// Wipe empties the disk, as if it had been replaced. The node must be down.
 func (d *Disk) Wipe() {
 	for _, name := range d.names {
 		d.damaged(d.logs[name])

@@ -12,8 +12,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/disk"
 )
 
-// failedForGood checks that nothing works on the log any more until a restart, which
-// finds what was durable.
+// failedForGood checks that every operation on the log fails until a restart, which recovers the durable records.
 func failedForGood(t *testing.T, r *rig, why error) {
 	t.Helper()
 	r.write("never")
@@ -124,7 +123,7 @@ func TestSlowDisk(t *testing.T) {
 	}
 }
 
-// What a slow disk is doing ends soon after it is healed.
+// A slow disk's running operations complete soon after the fault is lifted.
 func TestSlowDiskHealed(t *testing.T) {
 	r := stored(t)
 	lift := r.disk.Slow(100_000)
@@ -153,7 +152,7 @@ func TestStuckDisk(t *testing.T) {
 	}
 }
 
-// After a crash nothing is answered that waited for the stuck disk.
+// Operations that were waiting for a stuck disk never complete after a crash.
 func TestStuckDiskCrash(t *testing.T) {
 	r := stored(t)
 	lift := r.disk.Stick()
@@ -235,8 +234,7 @@ func TestWipedDisk(t *testing.T) {
 	}
 }
 
-// TestFaultsAreIndependent draws the fate of records on a slow disk
-// and on a fast one.
+// TestFaultsAreIndependent checks that a crash leaves the same records on a slow disk as on a fast disk.
 func TestFaultsAreIndependent(t *testing.T) {
 	fates := func(change func(*disk.Config)) (out []string) {
 		r := newRig(4, change)
@@ -254,8 +252,8 @@ func TestFaultsAreIndependent(t *testing.T) {
 	}
 }
 
-// TestCrashCutsShortWrite never tears, so the only part of a
-// record is the one that a failed append left, behind all others.
+// TestCrashCutsShortWrite disables torn writes, so the only partial record is the last one, which a failed append has
+// left.
 func TestCrashCutsShortWrite(t *testing.T) {
 	for seed := range sim.Seed(50) {
 		r := newRig(seed, func(c *disk.Config) { c.TornChance = 0 })
@@ -270,7 +268,7 @@ func TestCrashCutsShortWrite(t *testing.T) {
 	}
 }
 
-// A record that was written in the place of another one is missing, and so is the other.
+// If a record is written at the position of another record, both are missing.
 func TestMisdirectedRecord(t *testing.T) {
 	r := stored(t)
 	if !r.disk.Misdirect("l", 0, 2) {
@@ -301,7 +299,7 @@ func TestMisdirectNeedsTwoRecords(t *testing.T) {
 	}
 }
 
-// Of a log that is lost only the name is left, so that it is not taken for a new one.
+// A lost log keeps its name, so that it is not mistaken for a new log.
 func TestLostLog(t *testing.T) {
 	r := stored(t)
 	if !r.disk.LoseLog("l") || r.disk.LoseLog("none") {
@@ -316,7 +314,7 @@ func TestLostLog(t *testing.T) {
 	}
 }
 
-// A failure of a log is known before its owner hears of it, and ends with its life.
+// The disk reports a log as failed before its owner sees the error, and until the node restarts.
 func TestDiskFailed(t *testing.T) {
 	r := stored(t)
 	if r.disk.Failed() {

@@ -14,8 +14,7 @@ type file struct {
 	err    error // its first failure
 }
 
-// A piece is one piece of a file. Its sum is taken when it is written: what changes it
-// afterwards is damage.
+// A piece is one piece of a file. Its checksum is computed when it is written, so any later change counts as damage.
 type piece struct {
 	data []byte
 	sum  uint32
@@ -25,19 +24,19 @@ func (p piece) size() int64 { return int64(len(p.data)) + frameBytes }
 
 func (p piece) sound() bool { return checksum(p.data) == p.sum }
 
-// A task changes files. Tasks are done one after the other, in the order asked.
+// A task is a change to a file. Tasks run one at a time, in the order of their requests.
 type task struct {
 	file  string
 	bytes int
 	opens bool   // it has to open a file
-	begin func() // what the backing does; nil for nothing
+	begin func() // performs the task on the backing; may be nil
 	do    func()
-	// interrupted is what a crash may do instead of do while the task is under way;
-	// nil if it then leaves no trace.
+	// interrupted may be called instead of do if a crash interrupts the task. It is nil if an interrupted task has no
+	// effect.
 	interrupted func()
 }
 
-// queue adds a task and begins it if no other is under way.
+// queue adds a task and begins it if no other is in progress.
 func (d *Disk) queue(t task) {
 	d.tasks = append(d.tasks, t)
 	if len(d.tasks) == 1 {
@@ -45,8 +44,8 @@ func (d *Disk) queue(t task) {
 	}
 }
 
-// work begins the first task. The backing hears of it after the task before it has ended: a seal
-// may follow a write at once.
+// work begins the first task. The backing gets the task only after the previous task has ended, because a seal may
+// immediately follow a write.
 func (d *Disk) work(endPrevious func()) {
 	begin := d.tasks[0].begin
 	later := d.later
@@ -68,7 +67,7 @@ func (d *Disk) work(endPrevious func()) {
 	}
 }
 
-// pace returns how long it takes to do something to so many bytes of a file.
+// pace returns the latency of a file operation on the given number of bytes.
 func (d *Disk) pace(bytes int) Latency {
 	lat := d.config.File
 	if rate := d.config.BytesPerSecond; rate > 0 {
@@ -77,7 +76,7 @@ func (d *Disk) pace(bytes int) Latency {
 	return lat
 }
 
-// write adds a piece to a file that is not sealed and returns how many it has.
+// write adds a piece to an unsealed file, and returns the file's number of pieces.
 func (d *Disk) write(name string, data []byte) (pieces int, err error) {
 	f := d.unsealed[name]
 	isNew := f == nil
@@ -89,7 +88,7 @@ func (d *Disk) write(name string, data []byte) (pieces int, err error) {
 		f = &file{}
 		d.unsealed[name] = f
 	}
-	var failure error // that happens now
+	var failure error // a failure that is injected into this write
 	if f.err == nil {
 		if isNew && d.exhausted > 0 {
 			d.counts.Files.Failures++
@@ -103,7 +102,7 @@ func (d *Disk) write(name string, data []byte) (pieces int, err error) {
 	return len(f.pieces), f.err
 }
 
-// free describes why no file can be begun under that name.
+// free returns an error if no file can be created with that name.
 func (d *Disk) free(name string) error {
 	if d.sealed[name] != nil {
 		return failedFile(name, ErrSealed)
@@ -126,8 +125,8 @@ func (d *Disk) add(f *file, name string, data []byte) error {
 	return nil
 }
 
-// seal makes a file durable and returns how many pieces it has. The backing has done it
-// already, or has failed.
+// seal makes a file durable, and returns its number of pieces. The backing has already sealed the file, or has failed
+// to.
 func (d *Disk) seal(name string, made result) (pieces int, err error) {
 	backed := d.acknowledge(made)
 	f := d.unsealed[name]
@@ -135,7 +134,7 @@ func (d *Disk) seal(name string, made result) (pieces int, err error) {
 	case f == nil:
 		err = failedFile(name, actors.ErrNoFile)
 	case f.err == nil && ((backed && made.step > 0) || (!backed && d.failFile > 0)):
-		d.failFile = max(d.failFile-1, 0) // it may have been mended meanwhile
+		d.failFile = max(d.failFile-1, 0) // the fault may have been cleared in the meantime
 		d.failSeal(name, f, (backed && made.step == stepsOfSeal) || (!backed && d.config.CrashStream.Chance(0.5)))
 		err = f.err
 	default:
@@ -155,7 +154,7 @@ func (d *Disk) seal(name string, made result) (pieces int, err error) {
 	return len(f.pieces), err
 }
 
-// fix makes a file one that survives.
+// fix makes a file durable.
 func (d *Disk) fix(name string, f *file) {
 	d.sealed[name] = f
 	if o := d.config.Observer; o != nil {
@@ -163,7 +162,7 @@ func (d *Disk) fix(name string, f *file) {
 	}
 }
 
-// failSeal fails a seal. The file may be there all the same.
+// failSeal makes a seal fail. The file may exist nevertheless.
 func (d *Disk) failSeal(name string, f *file, there bool) {
 	d.counts.Files.Failures++
 	if there {
@@ -174,8 +173,8 @@ func (d *Disk) failSeal(name string, f *file, there bool) {
 	f.err = failedFile(name, ErrIO)
 }
 
-// verify panics if an actor changed a piece after it gave it away: a real disk may or
-// may not have written the change.
+// verify panics if an actor has modified a piece after passing it to the disk. A real disk might or might not have
+// written the modification.
 func (f *file) verify(name string) {
 	for i, p := range f.pieces {
 		if !p.sound() {
@@ -184,7 +183,7 @@ func (f *file) verify(name string) {
 	}
 }
 
-// size returns how many bytes a piece of a sealed file has, 0 if there is none.
+// size returns the length of a piece of a sealed file, or 0 if there is no such piece.
 func (d *Disk) size(name string, number int) int {
 	if f := d.sealed[name]; f != nil && number >= 0 && number < len(f.pieces) {
 		return len(f.pieces[number].data)
@@ -226,7 +225,7 @@ func (d *Disk) removeFile(name string) {
 	d.drop(d.sealed, name)
 }
 
-// drop takes a file out of those given.
+// drop removes a file from the given map.
 func (d *Disk) drop(files map[string]*file, name string) {
 	if f := files[name]; f != nil {
 		for _, p := range f.pieces {
@@ -236,8 +235,8 @@ func (d *Disk) drop(files map[string]*file, name string) {
 	}
 }
 
-// crashFiles leaves of a task that a crash interrupts all or nothing, and nothing of
-// the files that are not sealed.
+// crashFiles applies a crash to the files. The interrupted task takes effect completely or not at all, and all unsealed
+// files are lost.
 func (d *Disk) crashFiles() {
 	if len(d.tasks) > 0 {
 		if f := d.tasks[0].interrupted; f != nil && d.config.CrashStream.Chance(0.5) {
@@ -248,7 +247,7 @@ func (d *Disk) crashFiles() {
 	d.loseUnsealed()
 }
 
-// loseUnsealed loses the files that are not sealed.
+// loseUnsealed deletes the files that are not sealed.
 func (d *Disk) loseUnsealed() {
 	for _, name := range d.Unsealed() {
 		d.drop(d.unsealed, name)

@@ -38,7 +38,7 @@ func (r *rig) piece(number int) actors.FileRead {
 	return last[actors.FileRead](r)
 }
 
-// shelved has the file "f" of three pieces, sealed, and a log of three records.
+// shelved returns a rig with a sealed file "f" of three pieces, and a log of three records.
 func shelved(t *testing.T, change ...func(*disk.Config)) *rig {
 	t.Helper()
 	r := stored(t, change...)
@@ -49,7 +49,7 @@ func shelved(t *testing.T, change ...func(*disk.Config)) *rig {
 	return r
 }
 
-// wantFile checks that "f" is whole.
+// wantFile checks that "f" is complete.
 func (r *rig) wantFile(t *testing.T) {
 	t.Helper()
 	for i, want := range []string{"one", "two", "three"} {
@@ -89,7 +89,7 @@ func TestFileLatency(t *testing.T) {
 	}
 }
 
-// Changes of files are done one after the other.
+// Changes to files run one at a time.
 func TestFileOrder(t *testing.T) {
 	r := newRig(1, func(c *disk.Config) { c.File = disk.Latency{Floor: ms, Mean: 50 * ms} })
 	r.file("one", "two")
@@ -117,8 +117,8 @@ func TestCrashBeforeSeal(t *testing.T) {
 	}
 }
 
-// outcomes crashes many disks while act is under way and counts how often there was a
-// file afterwards, which then was whole, and how often the log.
+// outcomes crashes many disks while act is in progress. It counts how often the file survived, in which case it must be
+// complete, and how often the log survived.
 func outcomes(t *testing.T, act func(*rig), before time.Duration) (files, logs int) {
 	t.Helper()
 	for seed := range sim.Seed(60) {
@@ -322,7 +322,7 @@ func TestStuckDiskFiles(t *testing.T) {
 	}
 }
 
-// A writer must not change a piece that it has handed over.
+// A writer must not change a piece that it has passed to the disk.
 func TestChangedPiece(t *testing.T) {
 	r := newRig(1)
 	piece := []byte("mine")
@@ -379,7 +379,7 @@ func TestDamagedLog(t *testing.T) {
 
 func TestObserveRemovedLog(t *testing.T) {
 	r := stored(t)
-	r.disk.FlipBit("l", 0, 0) // damage is no reason to keep it
+	r.disk.FlipBit("l", 0, 0) // a damaged log can be removed too
 	r.reopen()
 	r.RemoveLog("l")
 	if removed := last[actors.LogRemoved](r); removed.Err != nil {
@@ -404,7 +404,7 @@ func TestRemoveFailedLog(t *testing.T) {
 }
 
 func TestRemoveUsedLog(t *testing.T) {
-	r := stored(t) // a sync takes a millisecond there, a removal no time
+	r := stored(t) // on this disk, a sync takes a millisecond and a removal takes no time
 	r.SyncLog("l", 9)
 	defer func() {
 		if recover() == nil {
@@ -428,8 +428,7 @@ func TestWipedDiskFiles(t *testing.T) {
 	}
 }
 
-// TestFilesAndLogsAreIndependent draws what crashes leave of a log beside files and
-// without.
+// TestFilesAndLogsAreIndependent checks that a crash leaves the same log records with and without files on the disk.
 func TestFilesAndLogsAreIndependent(t *testing.T) {
 	fates := func(files bool) (out []string) {
 		r := newRig(4)
@@ -458,7 +457,7 @@ func TestObserveRemovalDuringRead(t *testing.T) {
 		r.SealFile("f")
 		r.world.Run(time.Second)
 		r.ReadFile("f", 0)
-		r.disk.Crash() // the answer is not wanted any more
+		r.disk.Crash() // a crash cancels the pending read
 		r.ReadFile("f", 0)
 		if !early {
 			r.world.Run(time.Second)
@@ -474,13 +473,13 @@ func TestObserveRemovalDuringRead(t *testing.T) {
 func TestObserveFiles(t *testing.T) {
 	r := newRig(1)
 	r.WriteFile("f", []byte("a"))
-	r.RemoveFile("f") // nothing that survives
+	r.RemoveFile("f") // the file was not sealed, so this is not reported
 	r.WriteFile("f", []byte("b"))
 	r.SealFile("f")
 	r.WriteFile("g", []byte("c"))
 	r.SealFile("g")
 	r.world.Run(time.Second)
-	r.disk.LoseFile("f") // by no will of its owner
+	r.disk.LoseFile("f") // a loss is not a removal by the owner
 	r.RemoveFile("f")
 	r.RemoveFile("g")
 	r.world.Run(time.Second)

@@ -28,7 +28,7 @@ func (h *handle) AppendLog(name string, data []byte) {
 	d := h.disk
 	l := d.logs[name]
 	if l == nil || !l.open || l.err != nil {
-		return // the next sync tells
+		return // the next sync reports the error
 	}
 	d.counts.Appends++
 	d.counts.WrittenBytes += uint64(len(data))

@@ -9,13 +9,12 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 )
 
-// frameBytes is what a record takes on the disk beside its data.
+// frameBytes is the space that a record takes on the disk in addition to its data.
 const frameBytes = 8
 
-// A record is one appended record. Its sum is taken when it is appended: what
-// changes it afterwards is damage.
+// A record is one appended record. Its checksum is computed when it is appended, so any later change counts as damage.
 type record struct {
-	number uint64 // from 1: its place; another one betrays that it is lost or misdirected
+	number uint64 // its position, from 1; a mismatch reveals a lost or misdirected record
 	data   []byte
 	sum    uint32
 }
@@ -28,25 +27,25 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 func checksum(b []byte) uint32 { return crc32.Checksum(b, castagnoli) }
 
-// A log is one log: its records are the visible image, the first durable of them
-// the durable one.
+// A log is one append-only log. Its records are the visible image, and the field durable is the length of the durable
+// image.
 type log struct {
 	name    string
 	records []record
 	durable int
-	torn    int64 // bytes of a part of a record behind the last
-	damaged bool  // something durable was damaged, which every opening must notice
+	torn    int64 // the size of a partial record after the last complete record
+	damaged bool  // durable data was damaged, which every open must detect
 
-	// The rest ends with the node's incarnation.
+	// The remaining fields are reset when the node restarts.
 	open    bool
 	err     error    // its first failure
-	busy    bool     // a sync runs
-	syncing []waiter // for the sync that runs
-	next    []waiter // share the sync after it
+	busy    bool     // a sync is running
+	syncing []waiter // waiters for the running sync
+	next    []waiter // waiters that will share the next sync
 	waiting []delayedAppend
 }
 
-// A waiter wants to know when a sync is done.
+// A waiter is an actor's request to be notified when a sync completes.
 type waiter struct {
 	post func(actors.Message)
 	mark uint64
@@ -65,9 +64,8 @@ func (l *log) data(first, end int) [][]byte {
 	return out
 }
 
-// intact returns the records that are as they were written, and before which of them,
-// or behind which, others are not. A part of a record behind them is no damage: no
-// sync covered it.
+// intact returns the undamaged records, and the positions among them at which other records are damaged or missing. A
+// partial record at the end does not count as damage, because no sync covered it.
 func (l *log) intact() (records [][]byte, holes []int) {
 	last := uint64(0) // the number of the last record found
 	for i, r := range l.records {
@@ -86,7 +84,7 @@ func (l *log) intact() (records [][]byte, holes []int) {
 	return records, holes
 }
 
-// open makes a log ready and returns the answer.
+// open opens a log, and returns the answer for the actor.
 func (d *Disk) open(name string) actors.LogOpened {
 	if err := actors.CheckName(name); err != nil {
 		return actors.LogOpened{Log: name, Err: err}
@@ -120,8 +118,8 @@ func (d *Disk) create(name string) *log {
 	return l
 }
 
-// remove removes a log. One that failed stays, unless it is only damaged: what its disk would
-// do is unknown.
+// remove removes a log. A log that has failed is not removed, because a real disk's behavior is then undefined. A log
+// that is merely damaged is removed.
 func (d *Disk) remove(name string) error {
 	if at := slices.Index(d.doomed, name); at >= 0 {
 		d.doomed = slices.Delete(d.doomed, at, at+1)
@@ -139,7 +137,7 @@ func (d *Disk) remove(name string) error {
 	return nil
 }
 
-// forget lets a log be gone.
+// forget deletes a log from the disk's state.
 func (d *Disk) forget(l *log) {
 	for _, r := range l.records {
 		d.used -= r.size()
@@ -152,8 +150,7 @@ func (d *Disk) forget(l *log) {
 	}
 }
 
-// crashRemovals lets a crash interrupt the removal of logs: each has happened or has
-// not.
+// crashRemovals applies a crash to the pending removals of logs. Each takes effect completely or not at all.
 func (d *Disk) crashRemovals() {
 	for _, name := range slices.Clone(d.doomed) {
 		if l := d.logs[name]; l != nil && !l.busy && d.config.CrashStream.Chance(0.5) {
@@ -162,8 +159,7 @@ func (d *Disk) crashRemovals() {
 	}
 }
 
-// startSync begins a sync of all that is visible now, for the actors that wait, unless one
-// runs already.
+// startSync begins a sync of all visible records for the waiting actors, unless a sync is already running.
 func (d *Disk) startSync(l *log) {
 	if l.busy || len(l.next) == 0 {
 		return
@@ -199,15 +195,15 @@ func (d *Disk) finishSync(l *log, end int, made result) {
 	}
 }
 
-// syncFails lets a sync fail that was ordered to.
+// syncFails makes the sync fail if a failure was requested.
 func (d *Disk) syncFails(l *log) {
 	d.failSync--
 	d.counts.SyncFailures++
 	l.err = failed(l.name, ErrIO)
 }
 
-// verify panics if an actor changed a record after it gave it away: a real disk
-// may or may not have written the change.
+// verify panics if an actor has modified a record after passing it to the disk. A real disk might or might not have
+// written the modification.
 func (l *log) verify(end int) {
 	for i := l.durable; i < end; i++ {
 		if !l.records[i].sound() {
@@ -216,7 +212,7 @@ func (l *log) verify(end int) {
 	}
 }
 
-// room makes space for a record or piece of so many bytes, unless writes are to fail.
+// room allocates space for a record or a piece of the given size. It returns an error if the write must fail.
 func (d *Disk) room(bytes int, failing *int) error {
 	if *failing > 0 {
 		*failing--

@@ -2,10 +2,11 @@ package disk
 
 import "github.com/understudy-kv/understudy/actors"
 
-// Offline is the files of a disk as a process uses them before its actors start. Calls take no time.
+// Offline gives direct access to a disk's files, as a process has before its actors start. Its calls take no simulated
+// time.
 type Offline struct{ disk *Disk }
 
-// Offline returns the files of d. Nothing may be under way on it.
+// Offline returns the files of d. The disk must have no pending operations.
 func (d *Disk) Offline() Offline { return Offline{d} }
 
 // List returns the names of the sealed files.
@@ -24,7 +25,8 @@ func (o Offline) ReadLog(name string) actors.LogOpened {
 	return m
 }
 
-// Read returns a piece of a sealed file. It leaves the failure of [Disk.FailRead] to the actors.
+// Read returns a piece of a sealed file. It does not consume a failure that [Disk.FailRead] has requested, so an actor
+// still sees that failure.
 func (o Offline) Read(name string, piece int) actors.FileRead {
 	d := o.disk
 	failures := d.failRead

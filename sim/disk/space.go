@@ -2,23 +2,24 @@ package disk
 
 import "github.com/understudy-kv/understudy/actors"
 
-// A volume is where a disk lies, if it has a size. Unlike with [Disk.Limit], a log that finds no space there
-// does not fail: it waits, as [actors.SpaceMeter] says.
+// A volume is the file system that holds a disk, if the disk has a size. Unlike with [Disk.Limit], a log that runs out
+// of space on the volume does not fail. It waits, as [actors.SpaceMeter] specifies.
 type volume struct {
-	size      int64 // 0: unknown, and never full
-	foreign   int64 // taken by other processes
+	size      int64 // 0 means that the size is unknown, and the volume is never full
+	foreign   int64 // bytes that other processes use
 	reserve   actors.Reserve
 	blocked   []func() // syncs that wait for space
 	blockings int
 }
 
-// Resize gives the volume a size; zero takes it away.
+// Resize sets the size of the volume. Zero removes the limit.
 func (d *Disk) Resize(bytes int64) {
 	d.volume.size = bytes
 	d.spaceFreed()
 }
 
-// Occupy lets another process take the free space, except for so many bytes. It returns the function that gives it back.
+// Occupy lets another process take all free space except the given number of bytes. It returns the function that
+// releases the space.
 func (d *Disk) Occupy(left int64) (lift func()) {
 	taken := max(d.Space().Free-left, 0)
 	d.volume.foreign += taken
@@ -28,7 +29,7 @@ func (d *Disk) Occupy(left int64) (lift func()) {
 	})
 }
 
-// Space returns the present state of the volume.
+// Space returns the current state of the volume.
 func (d *Disk) Space() actors.Space {
 	v := &d.volume
 	if v.size == 0 {
@@ -42,7 +43,7 @@ func (d *Disk) Space() actors.Space {
 // Blockings returns how often a sync has had to wait for space.
 func (d *Disk) Blockings() int { return d.volume.blockings }
 
-// available is negative while logs hold records for which there is no space yet.
+// available returns the free space. It is negative while logs hold records for which there is no space yet.
 func (d *Disk) available() int64 { return d.volume.size - d.volume.foreign - d.used }
 
 // fits reports whether the volume has space for another piece of f.
@@ -54,7 +55,7 @@ func (d *Disk) fits(f *file, bytes int) bool {
 	return d.available()-need >= d.volume.reserve.KeptFrom(int64(f.start(len(f.pieces)))+need)
 }
 
-// withSpace calls f once all that was appended has found space.
+// withSpace calls f once the volume has space for all appended records.
 func (d *Disk) withSpace(f func()) {
 	if d.volume.size > 0 && d.available() < 0 {
 		d.volume.blocked = append(d.volume.blocked, f)

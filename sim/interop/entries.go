@@ -10,31 +10,31 @@ import (
 	"github.com/understudy-kv/understudy/raft"
 )
 
-// headBytes is what stands in front of the data of an entry: its stamp and its kind.
+// headBytes is the size of the header that precedes an entry's data. It holds the stamp and the kind.
 const headBytes = 9
 
-// An entryInfo holds what is ours about the entries in the log of a RawNode, which begins
-// after the entry base: stamps and configurations.
+// An entryInfo holds the stamps and configurations of the entries in a RawNode's log, which etcd's library does not
+// track. The log begins after the entry base.
 type entryInfo struct {
 	base           raft.Index
-	stamps         []raft.Stamp          // stamps[i] is that of the entry base+i
-	configurations []loggedConfiguration // the first one holds from the base on
+	stamps         []raft.Stamp          // stamps[i] is the stamp of the entry base+i
+	configurations []loggedConfiguration // the first is in force from base on
 }
 
-// A loggedConfiguration takes effect at an index.
+// A loggedConfiguration is a configuration with the index at which it takes effect.
 type loggedConfiguration struct {
 	index         raft.Index
 	configuration raft.Configuration
 }
 
-// newEntryInfo returns the roll of a log that begins after s.
+// newEntryInfo returns the entryInfo for a log that begins after the snapshot s.
 func newEntryInfo(s raft.Snapshot) entryInfo {
 	return entryInfo{base: s.Index, stamps: []raft.Stamp{s.Stamp}, configurations: []loggedConfiguration{{s.Index, s.Configuration}}}
 }
 
 func (r *entryInfo) stamp(i raft.Index) raft.Stamp { return r.stamps[i-r.base] }
 
-// configuration is the one that is in force after the entry i.
+// configuration returns the configuration that is in force after entry i.
 func (r *entryInfo) configuration(i raft.Index) raft.Configuration {
 	c := r.configurations[0].configuration
 	for _, s := range r.configurations[1:] {
@@ -45,7 +45,7 @@ func (r *entryInfo) configuration(i raft.Index) raft.Configuration {
 	return c
 }
 
-// note takes entries into the log, in the place of those that it held there.
+// note records new entries, which replace any earlier entries from their first index on.
 func (r *entryInfo) note(entries []*pb.Entry) {
 	for _, e := range entries {
 		i := raft.Index(e.GetIndex())
@@ -63,7 +63,7 @@ func (r *entryInfo) note(entries []*pb.Entry) {
 	}
 }
 
-// entry returns an entry of the log as ours.
+// entry converts an entry of the RawNode's log to a [raft.Entry].
 func (r *entryInfo) entry(e *pb.Entry) raft.Entry {
 	i := raft.Index(e.GetIndex())
 	out := raft.Entry{Index: i, Term: raft.Term(e.GetTerm()), Stamp: r.stamp(i), Kind: raft.NoOp}
@@ -84,8 +84,8 @@ func (r *entryInfo) entries(list []*pb.Entry) []raft.Entry {
 	return out
 }
 
-// packed is the head and the data that an entry of ours has become: nothing for an
-// entry that a RawNode made up.
+// packed returns the header and the data of an entry that was converted from a [raft.Entry]. It returns nothing for an
+// entry that a RawNode created itself.
 func packed(e *pb.Entry) []byte {
 	if e.GetType() != pb.EntryConfChangeV2 {
 		return e.GetData()
@@ -95,15 +95,14 @@ func packed(e *pb.Entry) []byte {
 	return change.GetContext()
 }
 
-// pack is data with its head.
+// pack returns data with its header.
 func pack(stamp raft.Stamp, kind raft.Kind, data []byte) []byte {
 	b := binary.LittleEndian.AppendUint64(make([]byte, 0, headBytes+len(data)), uint64(stamp))
 	return append(append(b, byte(kind)), data...)
 }
 
-// theirEntries returns entries of ours as a RawNode takes them. Our entry of a change
-// holds what the group is to be. That is all that is kept of it: what is to be done
-// about it a RawNode is told when it applies the entry.
+// theirEntries converts entries of package raft for a RawNode. A configuration entry keeps only the resulting
+// configuration. The RawNode is given the individual changes when it applies the entry.
 func theirEntries(entries []raft.Entry) []*pb.Entry {
 	out := make([]*pb.Entry, len(entries))
 	for i, e := range entries {
@@ -118,7 +117,7 @@ func theirEntries(entries []raft.Entry) []*pb.Entry {
 	return out
 }
 
-// changeOf is what makes one configuration of another.
+// changeOf returns the changes that turn the configuration before into after.
 func changeOf(before, after raft.Configuration) *pb.ConfChangeV2 {
 	all := slices.Concat(before.Members(), after.Members())
 	slices.Sort(all)
@@ -132,7 +131,7 @@ func changeOf(before, after raft.Configuration) *pb.ConfChangeV2 {
 	return change
 }
 
-// changeTypeOf is the change that makes id what it is in c.
+// changeTypeOf returns the type of change that gives id its role in c.
 func changeTypeOf(c raft.Configuration, id raft.ID) pb.ConfChangeType {
 	switch {
 	case c.Votes(id):
@@ -143,8 +142,8 @@ func changeTypeOf(c raft.Configuration, id raft.ID) pb.ConfChangeType {
 	return pb.ConfChangeRemoveNode
 }
 
-// nextConfiguration is the next configuration on the way from c to a group of these voters, in
-// the steps that our core takes.
+// nextConfiguration returns the next configuration on the way from c to the given voters, using the same steps as
+// package raft.
 func nextConfiguration(c raft.Configuration, voters []raft.ID) raft.Configuration {
 	var joining []raft.ID
 	for _, id := range voters {
@@ -169,8 +168,8 @@ func confState(c raft.Configuration) *pb.ConfState {
 	return out
 }
 
-// Change implements [foreign.FullCore]. A RawNode does what it is told, so what is under
-// way has to be asked for again.
+// Change implements [foreign.FullCore]. A RawNode performs only one step per request, so the caller must repeat the
+// request until the change is complete.
 func (t *theirs) Change(from raft.Configuration, voters []raft.ID) {
 	newest := t.info.configurations[len(t.info.configurations)-1]
 	if !t.leads() || newest.index > t.mark.Index || !newest.configuration.Equal(from) {
@@ -180,11 +179,11 @@ func (t *theirs) Change(from raft.Configuration, voters []raft.ID) {
 	next := nextConfiguration(from, voters)
 	change := changeOf(from, next)
 	change.Context = pack(t.newest, raft.Membership, next.AppendTo(nil))
-	_ = t.node.ProposeConfChange(change) // or it is too early
+	_ = t.node.ProposeConfChange(change) // an error means that it is too early for the change
 }
 
-// reconfigure applies the changes of members among committed entries. Up to known the
-// RawNode started with them.
+// reconfigure applies the membership changes among committed entries. It skips the changes up to the index known, which
+// the RawNode started with.
 func (t *theirs) reconfigure(entries []*pb.Entry) (any bool) {
 	for _, e := range entries {
 		i := raft.Index(e.GetIndex())

@@ -1,10 +1,10 @@
-// Package interop lets replicas of our core and RawNodes of go.etcd.io/raft/v3 form
-// one group, in the simulator and under its faults (package foreign): they must elect
-// one another, hold the same log and serve the same clients. If one side misreads the Raft paper,
-// the other one contradicts it.
+// Package interop runs replicas of package raft and RawNodes of go.etcd.io/raft/v3 in one group, in the simulator and
+// under its faults; see package foreign. They must elect each other, hold the same log and serve the same clients. If
+// one implementation misreads the Raft paper, the other contradicts it. In this package, "ours" is package raft, and
+// "theirs" is etcd's library.
 //
-// Our messages ([raft.Message]) are what travels; a RawNode sees and says its own, and
-// the adapter translates. The two protocols are nearly one:
+// All messages travel as [raft.Message], and an adapter translates them for each RawNode. The two protocols are nearly
+// the same:
 //
 //	RequestPreVote, GrantPreVote, RefusePreVote   MsgPreVote, MsgPreVoteResp
 //	RequestVote, GrantVote, RefuseVote            MsgVote, MsgVoteResp; Forced is the context of a transfer
@@ -14,39 +14,46 @@
 //	TimeoutNow                                    MsgTimeoutNow
 //	OfferSnapshot, and the state that is fetched  MsgSnap, which carries it
 //
-// What our core says about damage has no counterpart, and no replica is damaged here. Some things
-// need more than another name.
+// Our messages about damaged disks have no counterpart, so no replica is damaged here. The following differences need
+// more than a translation of names.
 //
-// A follower of ours believes the commit index of a heartbeat as far as the heartbeat
-// names an entry that the follower holds; MsgHeartbeat names none, but never says more
-// than the follower holds. So the adapter of the leader names the entry at that index.
-// The other way round it says no more than the entry that was named. And it believes that
-// a leader lives by heartbeats whose rounds grow; the rounds of a RawNode are those of its
-// reads, so that its adapter numbers what it sends, above them.
+// # Heartbeats
 //
-// Our entries carry a stamp and a kind. In the log of a RawNode they stand in front of
-// the data. The adapter stamps what is proposed there. The empty entry with which a
-// RawNode opens its term is our no-op entry; its stamp is one more than that of the entry
-// before it, which every replica knows that holds the log.
+// Our follower trusts a heartbeat's commit index only up to an entry that the heartbeat names and the follower holds.
+// MsgHeartbeat names no entry, but its commit index never exceeds what the follower holds. The adapter of a leading
+// RawNode therefore names the entry at the commit index. In the other direction, the adapter limits the commit index to
+// the entry that was named.
 //
-// Our entry of a change holds what the group is to be. A RawNode gets it as a
-// ConfChangeV2 whose context is our entry, and is told what to do about it when it
-// applies it: the difference to the configuration it has applied. Configurations take
-// effect when they are appended in our core, and when they are applied in theirs. So
-// in a mixed group only single steps are safe, and only if no member is more than one behind: the
-// harness changes one voter at a time, and the next one when all members have applied the last
-// change and would know it after a crash. For that the adapter has the commit index synced together
-// with every change that it applies; a RawNode that restarted with an older configuration could
-// elect itself in a group that does not exist any more.
+// Our follower also considers its leader alive only while the round numbers of its heartbeats increase. A RawNode has
+// rounds only for reads, so its adapter numbers all heartbeats in the bits above the RawNode's round.
 //
-// For the same reason our leader sends no entries to a removed replica: a RawNode that does not know
-// that it was removed could, with a log that is long enough, be elected by earlier voters. Nor does
-// a RawNode know the question whether it is still a member.
+// # Entries
 //
-// A RawNode takes no snapshot from a time when it was no member. So there is one after every change.
+// Our entries have a stamp and a kind. In a RawNode's log, both precede the data. The adapter stamps the commands that
+// are proposed to a RawNode. The empty entry with which a RawNode begins its term becomes our no-op entry. Its stamp is
+// the previous entry's stamp plus one, which every replica with the same log can compute.
 //
-// A RawNode forgets at a restart that it has answered a heartbeat, and our leases rest on that. So
-// they are off: reads of both kinds ask a majority.
+// # Membership changes
+//
+// Our configuration entry holds the resulting configuration. A RawNode stores it as a ConfChangeV2 whose context is our
+// entry. When the RawNode applies the entry, the adapter gives it the difference from its current configuration.
+//
+// Our configurations take effect when they are appended, and theirs when they are applied. A mixed group is therefore
+// safe only with single-voter changes, and only if no member is more than one change behind. The harness changes one
+// voter at a time, and begins the next change when all members have durably applied the previous one. For that, the
+// adapter syncs the commit index together with every change that it applies. Otherwise a RawNode could restart with an
+// older configuration, and elect itself in a group that no longer exists.
+//
+// For the same reason, our leader sends no entries to a removed replica. A RawNode that does not know of its removal
+// could be elected by earlier voters if its log were long enough. A RawNode also has no message that asks whether it is
+// still a member.
+//
+// A RawNode rejects a snapshot whose configuration does not include it, so a snapshot is written after every change.
+//
+// # Leases
+//
+// Our leases rely on a replica remembering across a restart that it has answered a heartbeat, and a RawNode forgets
+// that. Leases are therefore off, and both kinds of leader confirm every read with a majority.
 package interop
 
 import (
@@ -57,8 +64,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/interop/foreign"
 )
 
-// Mixed is a library whose replicas are of our core where isOurs says so, and RawNodes
-// elsewhere.
+// Mixed returns a library whose replicas use package raft where isOurs returns true, and are RawNodes elsewhere.
 func Mixed(isOurs func(raft.ID) bool) foreign.Library {
 	return foreign.Library{
 		Name:       "ours and go.etcd.io/raft/v3@v3.7.0",
@@ -73,9 +79,8 @@ func Mixed(isOurs func(raft.ID) bool) foreign.Library {
 	}
 }
 
-// adjustPlan makes a plan that suits both: our core always asks for pre-votes, and its leaders always
-// check that they have a quorum. In return there are snapshots, changes of members and transfers of
-// leadership.
+// adjustPlan adapts a plan to both implementations. Package raft always uses pre-votes, and its leaders always check
+// their quorum. The plan also gets snapshots, membership changes and leadership transfers, which both support.
 func adjustPlan(p *foreign.Plan) {
 	s := p.Seed.Stream("mixed")
 	p.PreVote, p.CheckQuorum = true, true
@@ -92,12 +97,12 @@ func adjustPlan(p *foreign.Plan) {
 	}
 }
 
-// packet wraps a message for its way.
+// packet encodes a message as a packet.
 func packet(m raft.Message, early bool) foreign.Packet {
 	return foreign.Packet{To: m.To, Bytes: m.AppendTo(nil), Early: early, Claim: claimOf(m)}
 }
 
-// claimOf says what a message tells the checks.
+// claimOf returns the claim that a message makes, for the checks.
 func claimOf(m raft.Message) foreign.Claim {
 	c := foreign.Claim{Term: m.Term, Index: m.Index}
 	switch m.Kind {
@@ -113,7 +118,7 @@ func claimOf(m raft.Message) foreign.Claim {
 	return c
 }
 
-// must panics if what was made by one part of this package does not suit another.
+// must panics on an error that only a bug in this package can cause.
 func must(err error) {
 	if err != nil {
 		panic(err)

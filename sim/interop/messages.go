@@ -9,10 +9,11 @@ import (
 	"github.com/understudy-kv/understudy/raft"
 )
 
-// forced is the context with which a RawNode asks for a vote that its leader wants.
+// forced is the context of a RawNode's vote request during a leadership transfer.
 const forced = "CampaignTransfer"
 
-// The two vocabularies. Of theirs, some words mean yes or no.
+// These tables map the message kinds of the two protocols to each other. Some of etcd's kinds stand for both an
+// acceptance and a rejection.
 var (
 	theirKinds = map[raft.MessageKind]pb.MessageType{
 		raft.RequestPreVote:  pb.MsgPreVote,
@@ -43,8 +44,8 @@ var (
 	}
 )
 
-// toTheirs translates what came for a RawNode. It knows nothing of damage, so it is
-// told nothing of that.
+// toTheirs translates a message for a RawNode. It drops the messages about damaged disks, which a RawNode does not
+// support.
 func toTheirs(m raft.Message) (*pb.Message, bool) {
 	kind, known := theirKinds[m.Kind]
 	if !known {
@@ -74,7 +75,7 @@ func toTheirs(m raft.Message) (*pb.Message, bool) {
 	return out, true
 }
 
-// toOurs translates what a RawNode says, entries and positions in its log left out.
+// toOurs translates a RawNode's message, except for its entries and log positions.
 func toOurs(m *pb.Message) raft.Message {
 	kinds, known := ourKinds[m.GetType()]
 	if !known {
@@ -101,13 +102,12 @@ func toOurs(m *pb.Message) raft.Message {
 	return out
 }
 
-// roundFor is what our core is told in the place of a round of a RawNode. That counts
-// rounds from one, but only for reads: other heartbeats say nothing new. Here each has
-// to, or our core takes it for an old one.
+// roundFor returns the heartbeat round that package raft sees for a RawNode's round. A RawNode counts rounds only for
+// reads, but package raft treats a heartbeat as stale unless its round is new. The result therefore includes the number
+// of heartbeats.
 func roundFor(round, beats uint64) uint64 { return beats<<32 | round }
 
-// contextOf and roundOf turn the number of a round into what a RawNode lets a
-// heartbeat carry, and back.
+// contextOf encodes a round number as the context of a RawNode's heartbeat, and roundOf decodes it.
 func contextOf(round uint64) []byte {
 	if round = uint64(uint32(round)); round == 0 {
 		return nil

@@ -61,13 +61,13 @@ func TestTranslateEntries(t *testing.T) {
 		t.Errorf("in force before the change: %v; after it: %v", a, b)
 	}
 	list[2].Data, list[2].Type = nil, nil
-	r.note(list[2:]) // another leader opens its term in the place of the change
+	r.note(list[2:]) // a new leader's first entry replaces the change
 	if got := r.entry(list[2]); got.Stamp != 42 || got.Kind != raft.NoOp || len(r.configuration(6).Voters) != 1 {
 		t.Errorf("an empty entry became %v, with stamp %d", got, got.Stamp)
 	}
 }
 
-// TestTranslationMistake has one side misunderstand the other.
+// TestTranslationMistake checks that the harness notices if one side misreads the other's messages.
 func TestTranslationMistake(t *testing.T) {
 	for _, c := range []struct {
 		mistake string
@@ -110,7 +110,7 @@ func noticed(l foreign.Library, name string) bool {
 	return false
 }
 
-// A misreader takes messages for something else.
+// A misreader modifies the messages that it receives.
 type misreader struct {
 	foreign.FullCore
 	misread func(*raft.Message)

@@ -14,7 +14,7 @@ import (
 var seeds = flag.Int("seeds", 100, "how many seeds to search")
 
 func TestMixedGroups(t *testing.T) {
-	for name, isOurs := range map[string]func(raft.ID) bool{ // any order: each is a test of its own
+	for name, isOurs := range map[string]func(raft.ID) bool{ // any order: the subtests are independent
 		"odd ones ours":  func(id raft.ID) bool { return id%2 == 1 },
 		"even ones ours": func(id raft.ID) bool { return id%2 == 0 },
 	} {
@@ -26,7 +26,7 @@ func TestMixedGroups(t *testing.T) {
 			if err := found.TooLittle(); err != nil {
 				t.Error(err)
 			}
-			for _, find := range found.Finds { // any order
+			for _, find := range found.Finds { // any order: each is reported separately
 				t.Errorf("seed %d: %s", find.Seed, find.Text)
 			}
 			m.mustBeRich(t, *seeds)
@@ -34,12 +34,12 @@ func TestMixedGroups(t *testing.T) {
 	}
 }
 
-// A mixture counts by kind what happened in mixed groups.
+// A mixture counts what happened in mixed groups, for each implementation.
 type mixture struct {
 	elected  struct{ ours, theirs int }
-	handed   struct{ toOurs, toTheirs int } // from the other kind, with the next term that had a leader
+	handed   struct{ toOurs, toTheirs int } // leader changes from one implementation to the other
 	restored struct{ ours, theirs int }
-	changes  int // of members
+	changes  int // membership changes
 }
 
 func (m *mixture) add(r foreign.Report, isOurs func(raft.ID) bool) {
@@ -53,7 +53,7 @@ func (m *mixture) add(r foreign.Report, isOurs func(raft.ID) bool) {
 		}
 		before = leader
 	}
-	for id, n := range r.Restored { // any order: sums
+	for id, n := range r.Restored { // any order: the result is a count or a sum
 		for range n {
 			count(isOurs(id), &m.restored.ours, &m.restored.theirs)
 		}
@@ -68,7 +68,7 @@ func count(ours bool, a, b *int) {
 	}
 }
 
-// mustBeRich fails if something hardly happened in so many runs.
+// mustBeRich fails the test if some kind of event happened too rarely for the given number of runs.
 func (m *mixture) mustBeRich(t *testing.T, runs int) {
 	t.Helper()
 	least := min(m.elected.ours, m.elected.theirs, m.handed.toOurs, m.handed.toTheirs)

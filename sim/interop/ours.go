@@ -11,22 +11,21 @@ import (
 	"github.com/understudy-kv/understudy/sim/interop/foreign"
 )
 
-// Ours is a replica of our core. What happens to it gathers until it is asked for its
-// next Ready.
+// ours is a replica of package raft. It collects its inputs until it is asked for its next Ready.
 type ours struct {
 	replica *raft.Replica
 	in      raft.Input
 	// idle says that nothing has happened since the last Step.
 	idle  bool
-	save  uint64            // of the Ready that is in the caller's hands
-	reads map[uint64][]byte // names, by their numbers
+	save  uint64            // the save number of the Ready that the caller holds
+	reads map[uint64][]byte // the names of pending reads, by number
 	asked uint64
 }
 
 func newOurs(c foreign.Config, s foreign.Saved) *ours {
 	voters := c.Voters
 	if !slices.Contains(voters, c.ID) {
-		voters = nil // it is told once it is added
+		voters = nil // a replica that is not an initial member learns the voters when it is added
 	}
 	config := raft.Config{
 		ID: c.ID, Voters: voters, ClockDrift: 0.1,
@@ -42,8 +41,8 @@ func newOurs(c foreign.Config, s foreign.Saved) *ours {
 	return &ours{replica: raft.New(config, state, 0, randomOf(c.ID, s)), reads: map[uint64][]byte{}}
 }
 
-// randomOf returns the random numbers of one life of a replica. What it found tells its
-// lives apart well enough.
+// randomOf returns the random generator for one start of a replica. The saved state distinguishes its starts well
+// enough.
 func randomOf(id raft.ID, s foreign.Saved) func(int) int {
 	h := fnv.New64a()
 	for _, n := range []uint64{uint64(id), uint64(s.Vote.Term), uint64(s.Vote.For), uint64(len(s.Entries))} {
@@ -59,7 +58,7 @@ func (o *ours) Tick() {
 	o.idle = false
 }
 
-// leads reports whether this replica leads and takes proposals.
+// leads reports whether this replica leads and accepts proposals.
 func (o *ours) leads() bool {
 	s := o.replica.Status()
 	return s.Role == raft.Leader && s.TransferTarget == raft.None
@@ -114,14 +113,14 @@ func (o *ours) Ready() (foreign.Ready, bool) {
 	}
 	members := o.replica.Status().Configuration
 	for _, m := range out.Messages {
-		if m.Kind != raft.AppendEntries || members.Has(m.To) { // see the package comment
+		if m.Kind != raft.AppendEntries || members.Has(m.To) { // a removed replica gets no entries; see the package comment
 			r.Messages = append(r.Messages, packet(m, true))
 		}
 	}
 	return r, true
 }
 
-// answered turns reads that may be served now into states that allow them.
+// answered converts the reads that may be served now into read states.
 func (o *ours) answered(out *raft.Output) (states []foreign.ReadState) {
 	delivered := o.replica.Status().Delivered
 	for _, n := range out.Reads {
@@ -153,7 +152,7 @@ func (o *ours) Install(s raft.Snapshot) { o.in.Installed, o.idle = s, false }
 // Transfer implements [foreign.FullCore].
 func (o *ours) Transfer(to raft.ID) { o.in.Transfer, o.idle = to, false }
 
-// Change implements [foreign.FullCore]. What is under way our core pursues by itself.
+// Change implements [foreign.FullCore]. Package raft completes a change in progress by itself.
 func (o *ours) Change(from raft.Configuration, voters []raft.ID) {
 	if from.Settled() && o.replica.Status().Configuration.Equal(from) {
 		o.in.Change, o.idle = &raft.Change{Voters: voters}, false

@@ -16,27 +16,27 @@ import (
 // trailing is how many entries a RawNode keeps from before its newest snapshot.
 const trailing = 3
 
-// Theirs is a RawNode behind an adapter.
+// theirs is a RawNode behind an adapter.
 type theirs struct {
 	config  foreign.Config
 	node    *etcd.RawNode
 	storage *storage
 	ready   etcd.Ready
 	info    entryInfo
-	newest  raft.Stamp    // given to an entry here, or seen
-	mark    raft.Snapshot // of the state after everything handed out as committed
-	// captured was captured here and is not recorded yet.
+	newest  raft.Stamp    // the highest stamp that this replica has assigned or seen
+	mark    raft.Snapshot // the snapshot metadata for all entries returned as committed
+	// captured is a snapshot that this replica has written, but not yet recorded in its log.
 	captured raft.Snapshot
-	// known is the last entry whose changes of members the RawNode started with.
+	// known is the index up to which the RawNode's initial configuration includes all membership changes.
 	known      raft.Index
 	ticks      int
 	heartbeats uint64          // heartbeats sent
 	sent       map[raft.ID]int // when a snapshot was last sent to each follower
-	offer      raft.Message    // the last one received
+	offer      raft.Message    // the last snapshot offer that was received
 	fetch      raft.SnapshotOffer
 }
 
-// A storage is the library's own storage in memory, with what it starts from.
+// A storage is the library's in-memory storage, with the replica's initial state.
 type storage struct {
 	*etcd.MemoryStorage
 	state *pb.ConfState
@@ -63,9 +63,8 @@ func newTheirs(c foreign.Config, saved foreign.Saved) *theirs {
 	return t
 }
 
-// fillStorage fills the storage with what was saved. The configuration is the last one
-// that had been applied for good, not that of the snapshot: to forget it would be to
-// vote in a group that is gone.
+// fillStorage loads the saved state into the storage. It uses the last configuration that was durably applied, not the
+// snapshot's configuration. Otherwise the replica could vote in a group that no longer exists.
 func (t *theirs) fillStorage(saved foreign.Saved) {
 	entries := theirEntries(saved.Entries)
 	t.info = newEntryInfo(t.mark)
@@ -79,14 +78,14 @@ func (t *theirs) fillStorage(saved foreign.Saved) {
 	t.storage.hard = &pb.HardState{Term: new(uint64(saved.Vote.Term)), Vote: new(uint64(saved.Vote.For)), Commit: new(uint64(t.known))}
 }
 
-// theirSnapshot is a snapshot as a RawNode knows it. The state is elsewhere.
+// theirSnapshot converts snapshot metadata for a RawNode. The snapshot's data is stored elsewhere.
 func theirSnapshot(s raft.Snapshot) *pb.Snapshot {
 	return &pb.Snapshot{Data: s.AppendTo(nil), Metadata: &pb.SnapshotMetadata{
 		Index: new(uint64(s.Index)), Term: new(uint64(s.Term)), ConfState: confState(s.Configuration)}}
 }
 
-// Tick implements [foreign.Core]. A snapshot may be lost on its way, and a RawNode
-// waits for it until it is told so.
+// Tick implements [foreign.Core]. It also reports snapshots as failed after a while, because a snapshot may be lost in
+// transit, and a RawNode waits until it is told so.
 func (t *theirs) Tick() {
 	t.ticks++
 	t.node.Tick()
@@ -100,8 +99,8 @@ func (t *theirs) Tick() {
 
 func (t *theirs) leads() bool { return t.node.BasicStatus().RaftState == etcd.StateLeader }
 
-// Propose implements [foreign.Core]. Between the newest stamp and this one may come
-// the entry that opens the term, of which the adapter has not heard.
+// Propose implements [foreign.Core]. It leaves a gap after the newest stamp for the term's first entry, which the
+// adapter may not have seen yet.
 func (t *theirs) Propose(data []byte) bool {
 	if !t.leads() {
 		return false
@@ -128,12 +127,12 @@ func (t *theirs) Step(b []byte) {
 		return
 	}
 	if translated, ok := toTheirs(m); ok {
-		_ = t.node.Step(translated) // it says why it ignores a message
+		_ = t.node.Step(translated) // an error only explains why the message is ignored
 	}
 }
 
-// receiveOffer has a snapshot fetched, unless it is old. First of all it is a message
-// of a leader: a RawNode has to know, or to object.
+// receiveOffer starts fetching an offered snapshot, unless the snapshot is outdated. The offer is also a message from a
+// leader, so the RawNode must first see it, in order to accept or reject its term.
 func (t *theirs) receiveOffer(m raft.Message) {
 	_ = t.node.Step(&pb.Message{Type: pb.MsgHeartbeat.Enum(), From: new(uint64(m.From)),
 		To: new(uint64(m.To)), Term: new(uint64(m.Term))})
@@ -142,7 +141,7 @@ func (t *theirs) receiveOffer(m raft.Message) {
 	}
 	t.offer = m
 	if m.Index <= t.mark.Index {
-		t.Install(raft.Snapshot{Index: m.Index, Term: m.LogTerm, Configuration: t.mark.Configuration}) // it says what it has
+		t.Install(raft.Snapshot{Index: m.Index, Term: m.LogTerm, Configuration: t.mark.Configuration}) // the RawNode responds with its own position
 		return
 	}
 	t.fetch = raft.SnapshotOffer{From: m.From, Index: m.Index, Term: m.LogTerm}
@@ -161,7 +160,7 @@ func (t *theirs) Snapshot() raft.Snapshot { return t.mark }
 func (t *theirs) Captured(s raft.Snapshot) {
 	_, err := t.storage.CreateSnapshot(uint64(s.Index), confState(s.Configuration), s.AppendTo(nil))
 	if err == etcd.ErrSnapOutOfDate {
-		return // a later one was installed meanwhile
+		return // a newer snapshot was installed in the meantime
 	}
 	must(err)
 	t.captured = s
@@ -195,7 +194,7 @@ func (t *theirs) Ready() (foreign.Ready, bool) {
 		len(out.Committed) > 0 || len(out.Reads) > 0 || t.ready.SoftState != nil
 }
 
-// translate adds what the RawNode wants done.
+// translate adds the RawNode's pending work to out.
 func (t *theirs) translate(out *foreign.Ready) {
 	rd := &t.ready
 	if !etcd.IsEmptyHardState(rd.HardState) {
@@ -220,14 +219,14 @@ func (t *theirs) translate(out *foreign.Ready) {
 	for _, m := range rd.Messages {
 		if m.GetTerm() >= t.storage.hard.GetTerm() {
 			out.Messages = append(out.Messages, t.translateMessage(m))
-		} // else it is of a leadership that is over, and the log has gone another way since
+		} // otherwise the message is from an earlier leadership, and the log has diverged since
 	}
 	for _, s := range rd.ReadStates {
 		out.Reads = append(out.Reads, foreign.ReadState{Index: raft.Index(s.Index), Name: s.RequestCtx})
 	}
 }
 
-// restore begins the log anew after a snapshot that the RawNode took.
+// restore resets the log to a snapshot that the RawNode has accepted.
 func (t *theirs) restore(out *foreign.Ready) {
 	s, err := raft.DecodeSnapshot(t.ready.Snapshot.GetData())
 	must(err)
@@ -236,7 +235,7 @@ func (t *theirs) restore(out *foreign.Ready) {
 	t.newest = max(t.newest, s.Stamp)
 }
 
-// translateMessage translates a message and adds what only the log knows.
+// translateMessage translates a message and adds the entries and positions from the log.
 func (t *theirs) translateMessage(m *pb.Message) foreign.Packet {
 	out := toOurs(m)
 	out.Entries = t.info.entries(m.GetEntries())
@@ -255,7 +254,7 @@ func (t *theirs) translateMessage(m *pb.Message) foreign.Packet {
 	return packet(out, c.Kind == foreign.Leads)
 }
 
-// position returns the entry i as the log knows it, or zeros if it does not.
+// position returns the index and term of entry i, or zeros if the log does not have it.
 func (t *theirs) position(i raft.Index) (raft.Index, raft.Term) {
 	term, err := t.storage.Term(uint64(i))
 	if err != nil || term == 0 {

@@ -1,4 +1,4 @@
-// Package library has the scenarios that come with Understudy, and reads others from files.
+// Package library provides the built-in scenarios, and loads other scenarios from files.
 package library
 
 import (
@@ -15,8 +15,8 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// order is how the scenarios are listed: from the simplest to the harshest, first those
-// with a fixed map, then the elastic ones.
+// order is the order in which the scenarios are listed: from the simplest to the harshest, with the elastic scenarios
+// after those that have a fixed map.
 var order = []string{
 	"calm", "busy", "pipelines", "deep-pipelines", "lossy-network", "leader-crash", "rolling-crash", "rolling-restart",
 	"long-replays", "slow-starts", "stopped-leaders", "partitioned", "wrong-clocks", "slewed-clocks", "clocks-and-members",
@@ -39,13 +39,13 @@ var order = []string{
 	"crowded-resizes", "damaged-resizes", "resizing-everything", Large,
 }
 
-// Combined is the scenario that joins the others whose map is fixed.
+// Combined is the scenario that merges other scenarios with a fixed map.
 const Combined = "combined"
 
 // Large is the scenario with 100 nodes. A run of it takes as long as dozens of other runs.
 const Large = "large-cluster"
 
-// All returns the scenarios that come with the program, in reading order.
+// All returns the built-in scenarios, in reading order.
 func All() []plan.Scenario {
 	all := make([]plan.Scenario, len(order))
 	for i, name := range order {
@@ -54,7 +54,7 @@ func All() []plan.Scenario {
 			panic(err) // the list and the folder disagree; a test compares them
 		}
 		if all[i], err = plan.ParseScenario(name+".yaml", text); err != nil {
-			panic(err) // a test parses each
+			panic(err) // a test parses every built-in scenario
 		}
 	}
 	joins := func(s plan.Scenario) bool { return s.Join != plan.Range{} }
@@ -67,7 +67,7 @@ func All() []plan.Scenario {
 	return all
 }
 
-// parse reads a scenario, and gives one that joins others what it joins.
+// parse parses a scenario. If the scenario merges others, parse also sets its Joinable field.
 func parse(name string, text []byte) (plan.Scenario, error) {
 	s, err := plan.ParseScenario(name, text)
 	if err == nil && s.Join != (plan.Range{}) {
@@ -77,8 +77,8 @@ func parse(name string, text []byte) (plan.Scenario, error) {
 	return s, err
 }
 
-// Find returns the scenario of that name, or reads it from a file if the name looks
-// like a path: if it holds a slash or ends in .yaml or .yml.
+// Find returns the scenario of that name, or reads it from a file if the name looks like a path, which means that it
+// contains a slash or ends in .yaml or .yml.
 func Find(name string) (plan.Scenario, error) {
 	if !isPath(name) {
 		return builtIn(name)
@@ -93,9 +93,9 @@ func Find(name string) (plan.Scenario, error) {
 	return parse(name, text)
 }
 
-// Load returns the plan that a seed draws from a scenario, which is named as for
-// [Find] and changed by vary. If the name is the path of a plan instead, that is
-// returned, and drawn is false: it has a seed already, and holds what it holds.
+// Load returns the plan that a seed draws from a scenario. The scenario is named as for [Find], and vary may modify it
+// first. If the name is the path of a plan file instead, Load returns that plan unchanged, with its own seed, and drawn
+// is false.
 func Load(name string, seed sim.Seed, vary func(*plan.Scenario)) (p plan.Plan, drawn bool, err error) {
 	if isPath(name) {
 		if text, err := read(name); err == nil && plan.IsPlan(text) {
@@ -128,7 +128,7 @@ func builtIn(name string) (plan.Scenario, error) {
 	return parse(name+".yaml", text)
 }
 
-// builtInInstead says how the built-in scenario is named that the path of a file may mean.
+// builtInInstead returns a hint that names the built-in scenario which a file path may have meant.
 func builtInInstead(path string) string {
 	if name, _, _ := strings.Cut(filepath.Base(path), "."); slices.Contains(order, name) {
 		return fmt.Sprintf("; the built-in scenario is named %s", name)
@@ -136,8 +136,7 @@ func builtInInstead(path string) string {
 	return ""
 }
 
-// maxFileBytes is more than any scenario or plan needs; a wrong path may name a disk
-// image.
+// maxFileBytes is larger than any scenario or plan. The limit protects against a wrong path that names a huge file.
 const maxFileBytes = 1 << 20
 
 func read(path string) ([]byte, error) {

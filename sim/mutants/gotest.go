@@ -13,7 +13,8 @@ import (
 // failedTest matches the line of a failed test, with the seed if package simtest has run it.
 var failedTest = regexp.MustCompile(`--- FAIL: (Test\w+)(?:/seed=(\d+))?`)
 
-// test builds the tests of the mutant's package with its bug, and runs those that it names as checks.
+// test builds the tests of the mutant's package with the planted bug, and runs the tests that the mutant lists as its
+// checks.
 func (m Mutant) test(ctx context.Context, dir string) (f Find, err error) {
 	overlay, err := m.plant(dir)
 	if err != nil {
@@ -38,7 +39,7 @@ func (m Mutant) test(ctx context.Context, dir string) (f Find, err error) {
 	return f, nil
 }
 
-// judgeTests reads the output of tests that have failed.
+// judgeTests extracts the result from the output of a failed go test.
 func (f *Find) judgeTests(m Mutant, out string) {
 	f.Caught, f.Check, f.Signature = true, "crash", crash(out)
 	for _, match := range failedTest.FindAllStringSubmatch(out, 2) { // a test, and its first subtest

@@ -19,33 +19,33 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// A Hunt says how mutants are hunted.
+// A Hunt holds the settings for running mutants until a check catches them.
 type Hunt struct {
 	Budget   time.Duration // CPU time for the runs of each mutant
-	Shrink   time.Duration // real time to make each plan that was found small; 0: it is left
-	Workers  int           // mutants at a time
-	Scenario string        // in place of those of the index
-	Without  []plan.Family // faults that are left out
+	Shrink   time.Duration // real time for minimizing each failing plan; 0 skips that
+	Workers  int           // how many mutants run at a time
+	Scenario string        // if set, replaces the scenarios that the index lists
+	Without  []plan.Family // families of faults to omit
 }
 
-// A Find is what became of a mutant.
+// A Find is the result of hunting one mutant.
 type Find struct {
 	Caught bool `json:"caught"`
-	// Check is the first that noticed something: one of those of sim/check, "nondeterminism",
-	// or "crash" if the simulator itself could not go on.
+	// Check is the first check that failed: a check of sim/check, "nondeterminism", or "crash" if the simulator itself
+	// crashed.
 	Check     string  `json:"oracle,omitempty"`
-	Signature string  `json:"signature,omitempty"` // of what it noticed
+	Signature string  `json:"signature,omitempty"` // the signature of the violation
 	Scenario  string  `json:"scenario,omitempty"`
 	Seed      uint64  `json:"seed,omitempty"`
-	Runs      int     `json:"runs,omitempty"` // of all scenarios, this one included
-	Seconds   float64 `json:"cpuSeconds"`     // that the runs took; to build the mutant takes more
+	Runs      int     `json:"runs,omitempty"` // the runs of all scenarios, including the failing run
+	Seconds   float64 `json:"cpuSeconds"`     // the CPU time of the runs, without building the mutant
 	Shrunk    *Shrunk `json:"shrunk,omitempty"`
 
-	plan string // the file of the plan, if there is one
+	plan string // the file of the failing plan, if there is one
 }
 
-// AsItMustBe reports whether a mutant was caught by one of its checks, or not at all if it is
-// harmless. In other scenarios, or without some faults, any check will do.
+// AsItMustBe reports whether a mutant was caught by one of its listed checks, or was not caught if it is harmless. If
+// the hunt uses another scenario or omits faults, any check is accepted.
 func (h Hunt) AsItMustBe(m Mutant, f Find) bool {
 	if m.Harmless() || !f.Caught {
 		return m.Harmless() && !f.Caught
@@ -53,8 +53,8 @@ func (h Hunt) AsItMustBe(m Mutant, f Find) bool {
 	return h.Scenario != "" || len(h.Without) > 0 || slices.Contains(m.Checks, f.Check)
 }
 
-// Run hunts mutants and tells of each as soon as its fate is known, of one at a time. It
-// returns the first error, after which, as after an interrupt, no other mutant is hunted.
+// Run hunts mutants, and calls tell with each result as soon as it is known. The calls do not overlap. Run returns the
+// first error. After an error or an interrupt, it starts no further mutants.
 func (h Hunt) Run(ctx context.Context, all []Mutant, tell func(Mutant, Find)) error {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
@@ -85,11 +85,10 @@ func (h Hunt) Run(ctx context.Context, all []Mutant, tell func(Mutant, Find)) er
 	return context.Cause(ctx)
 }
 
-// harmlessBudget is how much is spent on a mutant in which there is nothing to find.
+// harmlessBudget is the CPU time that is spent on a harmless mutant.
 const harmlessBudget = 5 * time.Second
 
-// one builds a mutant in a folder of its own and runs scenarios until a check notices
-// something or the budget is spent.
+// one builds a mutant in its own folder, and runs scenarios until a check fails or the budget is spent.
 func (h Hunt) one(ctx context.Context, m Mutant) (f Find, err error) {
 	dir, err := os.MkdirTemp("", "understudy-mutant-")
 	if err != nil {
@@ -166,14 +165,14 @@ func (h Hunt) arguments(m Mutant, dir string, seed uint64, limit time.Duration) 
 	return args
 }
 
-// A summary is what a program says about a campaign, as far as it is of interest.
+// A summary is the part of a campaign's JSON output that a hunt uses.
 type summary struct {
 	Runs     int                `json:"runs"`
 	Failures []campaign.Failure `json:"failures"`
-	crash    string             // why it said nothing
+	crash    string             // why the program printed no summary
 }
 
-// stuckTime is how long a campaign may take beyond its limit, whatever the bug does.
+// stuckTime is how long a campaign may exceed its time limit before it is killed.
 const stuckTime = 10 * time.Minute
 
 // campaign runs scenarios until something fails or the time is over.
@@ -196,7 +195,7 @@ func (m Mutant) campaign(ctx context.Context, program string, args []string) (s 
 	return s, cpuTime(cmd), nil
 }
 
-// crash returns the first line about the panic of a program, or nothing.
+// crash returns the first line of a program's panic message, or the empty string.
 func crash(complaint string) string {
 	for line := range strings.Lines(complaint) {
 		if strings.HasPrefix(line, "panic: ") || strings.HasPrefix(line, "fatal error: ") {
@@ -206,13 +205,13 @@ func crash(complaint string) string {
 	return ""
 }
 
-// cpuTime returns the CPU time of a command that has ended, with all that it waited for.
+// cpuTime returns the CPU time of a command that has ended, including its child processes.
 func cpuTime(cmd *exec.Cmd) time.Duration {
 	return cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()
 }
 
-// judge adds what a campaign that began with a seed has found, and returns the seed with which
-// to go on. A run that proves nothing catches nothing.
+// judge adds the results of a campaign that began with the seed first, and returns the next seed to run. A vacuous or
+// inconclusive run does not catch a mutant.
 func (f *Find) judge(m Mutant, s summary, first uint64) (next uint64) {
 	before := int(first-1) * len(m.Scenarios)
 	f.Runs = before + s.Runs

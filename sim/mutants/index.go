@@ -1,9 +1,8 @@
-// Package mutants plants bugs that replicated stores have had into our code, each by a small
-// patch, and hunts them in the simulator. A simulator that does not notice them would not
-// notice ours.
+// Package mutants plants bugs into Understudy's code, each with a small patch, and hunts them in the simulator. They
+// are bugs that other replicated stores have had. A simulator that misses them would miss Understudy's own bugs too.
 //
-// The package reads the index and the patches from a source tree, and builds mutants of the
-// program with go build -overlay, so nothing in the program is there for their sake.
+// The package reads the index and the patches from a source tree, and builds each mutant with go build -overlay, so the
+// program contains no code for their sake.
 package mutants
 
 import (
@@ -20,30 +19,30 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// Folder is where the index and the patches are, below the root of the source tree.
+// Folder is the folder of the index and the patches, relative to the root of the source tree.
 const Folder = "scenarios/mutants"
 
 // A Mutant is the program with a bug. Its patch is the file ID.patch.
 type Mutant struct {
 	ID        string   `yaml:"id"`
 	Bug       string   `yaml:"bug"`       // what the program does wrong
-	Source    string   `yaml:"source"`    // who had the bug
-	Scenarios []string `yaml:"scenarios"` // that show it; they take turns
-	// Checks are those of sim/check of which one must be the first to notice. A mutant
-	// without any is harmless: whatever notices it is wrong.
+	Source    string   `yaml:"source"`    // the system that had the bug
+	Scenarios []string `yaml:"scenarios"` // scenarios that expose the bug; they run in rotation
+	// Checks lists checks of sim/check, one of which must be the first to fail. A mutant without checks is harmless, so
+	// any failure on it is a false alarm.
 	Checks []string `yaml:"checks"`
-	// Package, unless empty, is the folder of a Go package, and Checks are tests in it. That is for rules that
-	// 'sim run' does not reach. Scenarios then names the one in which package simtest runs the tests, if any.
+	// Package, unless empty, is the folder of a Go package, and Checks are tests in it. This is for rules that 'sim
+	// run' does not reach. Scenarios then names the scenario in which package simtest runs the tests, if any.
 	Package string `yaml:"package"`
 	// FrontEnd is set if Redis clients hunt the mutant through the real front end, as in 'make frontend'. Checks may then
 	// also name the checks of those clients.
 	FrontEnd bool `yaml:"frontend"`
-	Fast     bool `yaml:"fast"` // it is caught soon, and hunted by make test
+	Fast     bool `yaml:"fast"` // it is caught quickly, so CI hunts it
 
-	root string // of the source tree
+	root string // the root of the source tree
 }
 
-// Harmless reports whether there is nothing to notice.
+// Harmless reports whether no check should catch the mutant.
 func (m Mutant) Harmless() bool { return len(m.Checks) == 0 }
 
 // Open reads the index of a source tree.
@@ -76,8 +75,8 @@ func Open(root string) ([]Mutant, error) {
 	return all, nil
 }
 
-// Select returns the mutants of these ids, in the order of the index; without ids all, and
-// with fast only those that are caught soon. M02 also means M02.a.
+// Select returns the mutants with the given IDs, in the order of the index. Without IDs it returns all mutants. If fast
+// is set, it returns only those that are caught quickly. An ID such as M02 also selects M02.a.
 func Select(all []Mutant, ids []string, fast bool) ([]Mutant, error) {
 	var chosen []Mutant
 	known := map[string]bool{}

@@ -68,8 +68,7 @@ func TestIndex(t *testing.T) {
 	}
 }
 
-// To build every mutant takes many minutes; to check its types takes a moment, and finds what
-// the compiler would.
+// Building every mutant takes many minutes. Type-checking them is quick, and finds the same errors.
 func TestMutantsCompile(t *testing.T) {
 	changed, folders := map[string]map[string]string{}, map[string]bool{}
 	for _, m := range ours(t) {
@@ -127,7 +126,7 @@ func TestPatches(t *testing.T) {
 	files := func() map[string][]string {
 		return map[string][]string{"a/a.go": {"one\n", "two\n", "two\n"}, "a/b.go": {"three\n", "four\n"}}
 	}
-	for name, c := range map[string]struct{ patch, want, err string }{ // any order: each stands alone
+	for name, c := range map[string]struct{ patch, want, err string }{ // any order: the iterations are independent
 		"by folder":           {"+++ b/a\n@@\n-three\n+3\n", "3\nfour\n", ""},
 		"by another file":     {"--- a/a/a.go\n+++ b/a/a.go\n@@ -7 +7 @@\n-three\n+3\n", "3\nfour\n", ""},
 		"added after a line":  {"+++ b/a\n@@\n three\n+3\n", "three\n3\nfour\n", ""},
@@ -178,7 +177,7 @@ func TestSelect(t *testing.T) {
 }
 
 func TestBadIndex(t *testing.T) {
-	for text, want := range map[string]string{ // any order: each stands alone
+	for text, want := range map[string]string{ // any order: the iterations are independent
 		"- {id: A, bog: x}":            "bog",
 		"- {id: A, scenarios: [calm]}": `mutant "A" needs`,
 		"- {id: A, bug: x}":            `mutant "A" needs`,
@@ -204,10 +203,10 @@ func TestJudge(t *testing.T) {
 		return []campaign.Failure{{Kind: kind, Signature: "progress: # of #", Scenario: scenario, Seed: seed}}
 	}
 	caught := Find{Caught: true, Check: "progress", Signature: "progress: # of #", Scenario: "everything", Seed: 6, Runs: 12}
-	for name, c := range map[string]struct { // any order: each stands alone
+	for name, c := range map[string]struct { // any order: the iterations are independent
 		sum  summary
 		want Find
-		next uint64 // seed
+		next uint64 // the expected next seed
 	}{
 		"nothing":                     {summary{Runs: 7}, Find{Runs: 15}, 8},
 		"a violation":                 {summary{Runs: 4, Failures: failure("violation", "everything", 6)}, caught, 7},

@@ -10,15 +10,15 @@ import (
 	"strings"
 )
 
-// A hunk replaces some lines of a package, each with its newline, by others.
+// A hunk replaces some lines of a package with other lines. Each line includes its newline.
 type hunk struct {
-	folder   string // of the package, below the root of the source tree
-	line     int    // of the patch, for errors
+	folder   string // the package's folder, relative to the root of the source tree
+	line     int    // the hunk's line in the patch, for errors
 	old, new []string
 }
 
-// parse reads a unified diff, as git diff prints it. Of the file it names only the folder
-// counts, and line numbers do not count at all: see [apply].
+// parse reads a unified diff, as git diff prints it. Only the folder of each file name matters, and line numbers are
+// ignored; see [apply].
 func parse(text string) (hunks []hunk, err error) {
 	folder := ""
 	for i, line := range strings.SplitAfter(text, "\n") {
@@ -55,12 +55,12 @@ func parse(text string) (hunks []hunk, err error) {
 	return hunks, nil
 }
 
-// apply changes one of the files of a package, which are given by their names as lines, and
-// returns its name. A hunk is found by what it replaces, which must be in the package exactly
-// once: what comes, goes or moves to another file elsewhere does not matter.
+// apply applies the hunk to one of a package's files, and returns that file's name. The argument files maps names to
+// lines. The hunk is located by the lines that it replaces, which must occur exactly once in the package. Changes
+// elsewhere, and moves to another file, therefore do not break a patch.
 func (h hunk) apply(files map[string][]string) (changed string, err error) {
 	found, at := 0, 0
-	for name, lines := range files { // any order: only one place will do
+	for name, lines := range files { // any order: there must be exactly one match
 		for i := range len(lines) - len(h.old) + 1 {
 			if slices.Equal(lines[i:i+len(h.old)], h.old) {
 				found, changed, at = found+1, name, i
@@ -122,15 +122,15 @@ func (m Mutant) read(folder string) (map[string][]string, error) {
 	return files, nil
 }
 
-// plant writes the changed files into dir, and an overlay that lets the go command read them
-// in place of ours. It returns the path of the overlay.
+// plant writes the changed files into dir, and an overlay that makes the go command use them instead of the originals.
+// It returns the path of the overlay.
 func (m Mutant) plant(dir string) (overlay string, err error) {
 	changed, err := m.Sources()
 	if err != nil {
 		return "", err
 	}
 	replace := map[string]string{}
-	for path, text := range changed { // any order: each is written by itself
+	for path, text := range changed { // any order: the files are independent
 		file := filepath.Join(dir, strings.ReplaceAll(path, "/", "_"))
 		if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
 			return "", err

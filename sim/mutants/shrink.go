@@ -13,18 +13,18 @@ import (
 	"github.com/understudy-kv/understudy/sim/shrink"
 )
 
-// A Shrunk is what became of a plan when everything was left out of it that could be.
+// A Shrunk is the result of minimizing a failing plan.
 type Shrunk struct {
 	Original shrink.Size      `json:"original"`
 	Minimal  shrink.Size      `json:"minimal"`
-	Runs     int              `json:"runs"` // of smaller plans, whether they failed or not
+	Runs     int              `json:"runs"` // how many smaller plans were run, whether or not they failed
 	Seconds  float64          `json:"cpuSeconds"`
-	Complete bool             `json:"complete"`           // nothing more could be left out
-	Kinds    []plan.FaultKind `json:"kinds,omitempty"`    // of what is left, each once
-	Families []plan.Family    `json:"families,omitempty"` // likewise
+	Complete bool             `json:"complete"`           // nothing more could be removed
+	Kinds    []plan.FaultKind `json:"kinds,omitempty"`    // the distinct kinds of the remaining faults
+	Families []plan.Family    `json:"families,omitempty"` // the distinct families that remain
 }
 
-// shrinkPlan makes the plan in a file small, with the program of a mutant.
+// shrinkPlan minimizes the plan in a file, using a mutant's binary.
 func shrinkPlan(ctx context.Context, program, file string, limit time.Duration) (*Shrunk, error) {
 	minimal := file + ".minimal.yaml"
 	cmd := exec.CommandContext(ctx, program, "sim", "shrink", file, "--json", "--workers", "1", "--for", limit.String(), "--out", minimal)

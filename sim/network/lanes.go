@@ -14,14 +14,14 @@ import (
 // rules let through.
 type Lanes struct {
 	clock     Clock
-	queue     [laneCount]int // the most bytes that wait in a lane
+	queue     [laneCount]int // the maximum number of bytes that may wait in each lane
 	bandwidth func(from, to actors.NodeID) int
 	links     map[link]*sharedLink
 	used      []*sharedLink // in the order of their first use
 	dropped   uint64
 }
 
-// A Clock is the time of a world.
+// A Clock gives access to simulated time.
 type Clock interface {
 	Now() time.Duration
 	// At calls f at time t.
@@ -39,15 +39,15 @@ type sharedLink struct {
 	link
 	lanes     [laneCount]lane
 	perSecond int           // zero is unlimited
-	updatedAt time.Duration // the lanes have used the bandwidth up to then
+	updatedAt time.Duration // transmission has been accounted for up to this time
 	wakeAt    time.Duration // when the next packet will have left, or zero
 }
 
 type lane struct {
 	waiting        []waitingPacket // the first is being transmitted
-	bytes          int             // the size of the waiting packets
-	transmitted    int64           // of the first packet, in bytes times time.Second
-	unacknowledged []sentPacket    // they have left, but their sender does not know that they have arrived
+	bytes          int             // the total size of the waiting packets
+	transmitted    int64           // the progress of the first packet, in bytes times time.Second
+	unacknowledged []sentPacket    // packets that have left, but whose arrival the sender does not know of yet
 	lastArrival    time.Duration
 	queued         uint64
 	carried        uint64
@@ -64,7 +64,8 @@ type sentPacket struct {
 	acknowledgedAt time.Duration
 }
 
-// NewLanes returns idle links without a limit on their bandwidth. The queues of their lanes hold so many bytes.
+// NewLanes returns idle links without a limit on their bandwidth. The arguments are the capacities of the lanes'
+// queues, in bytes.
 func NewLanes(clock Clock, smallQueue, bulkQueue int) *Lanes {
 	return &Lanes{clock: clock, queue: [laneCount]int{smallQueue, bulkQueue}, links: map[link]*sharedLink{}}
 }
@@ -89,7 +90,7 @@ func (n *Lanes) bandwidthOf(l link) int {
 // Dropped returns how many packets the full queues have dropped.
 func (n *Lanes) Dropped() uint64 { return n.dropped }
 
-// Disconnect loses all packets that wait on the links from and to a node, because its process has ended.
+// Disconnect drops all packets that are queued on the links from and to a node, because its process has ended.
 func (n *Lanes) Disconnect(node actors.NodeID) {
 	for _, l := range n.used {
 		if l.from != node && l.to != node {
@@ -104,8 +105,8 @@ func (n *Lanes) Disconnect(node actors.NodeID) {
 	}
 }
 
-// Carry queues a packet that needs the time travel once it has left. It calls done once: with the time of its arrival
-// when it has left, or with the reason why it was lost.
+// Carry queues a packet, whose travel time starts when it leaves the queue. Carry calls done once: with the arrival
+// time when the packet has left, or with the reason why it was lost.
 func (n *Lanes) Carry(from, to actors.NodeID, m actors.Message, size int, travel time.Duration, done func(arrival time.Duration, lost string)) {
 	l := n.links[link{from, to}]
 	if l == nil {
@@ -202,7 +203,7 @@ func (l *sharedLink) transmit(until time.Duration) {
 	l.updatedAt = until
 }
 
-// release lets the first packet leave. It arrives behind the packets before it.
+// release sends the first packet off. It arrives after the packets that left before it.
 func (a *lane) release(now time.Duration) {
 	p := a.remove(0)
 	a.transmitted, a.lastArrival = 0, max(a.lastArrival, now+p.travel)

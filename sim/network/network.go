@@ -1,9 +1,8 @@
-// Package network decides what becomes of packets between simulated nodes. A
-// [Network] is a list of rules; each says what it does to one packet, and what
-// they say adds up.
+// Package network decides what happens to the packets between simulated nodes. A [Network] is a list of rules. Each
+// rule decides what it does to a packet, and their effects add up.
 //
-// Without rules every packet arrives once and at once. Packets of one node to
-// itself are never judged.
+// Without rules, every packet arrives exactly once and without delay. Rules never apply to the packets that a node
+// sends to itself.
 package network
 
 import (
@@ -17,7 +16,7 @@ import (
 type Packet struct {
 	From, To actors.NodeID
 	Size     int           // bytes
-	At       time.Duration // world time at which it leaves
+	At       time.Duration // the simulated time at which it leaves
 }
 
 // A Decision is what one rule does to a packet. The zero Decision does nothing.
@@ -25,11 +24,11 @@ type Decision struct {
 	Lost bool
 	// Wait is added to the travel time of every copy.
 	Wait time.Duration
-	// Again, if positive, makes one more copy arrive that much later than the first.
+	// Again, if positive, delivers a duplicate that much later than the first copy.
 	Again time.Duration
 }
 
-// A Stream is where a rule takes its chance from.
+// A Stream is a rule's source of randomness.
 type Stream interface {
 	// Chance returns true with probability p.
 	Chance(p float64) bool
@@ -39,14 +38,13 @@ type Stream interface {
 	Between(low, high time.Duration) time.Duration
 }
 
-// A Rule judges packets. It is asked about each packet of each link, even one that
-// another rule has lost: so it draws the same from its streams whatever the other
-// rules are.
+// A Rule decides what happens to packets. It sees every packet of every link, even a packet that another rule has
+// dropped, so the random numbers that it draws do not depend on the other rules.
 type Rule interface {
 	Judge(p Packet, s Stream) Decision
 }
 
-// A Tally counts what rules of one name did.
+// A Tally counts the effects of all rules with one name.
 type Tally struct {
 	Name                              string
 	Judged, Lost, Delayed, Duplicated uint64
@@ -56,13 +54,13 @@ type Tally struct {
 type Network struct {
 	streams func(purpose string, keys ...uint64) Stream
 	rules   []*namedRule
-	names   map[string]int // name of a rule to its place in tallies
+	names   map[string]int // the index in tallies of each rule name
 	tallies []Tally
 	links   map[link]*linkStreams
-	recent  []*linkStreams // of the links that were used, some that were used last; its length is a power of two
+	recent  []*linkStreams // a cache of recently used links; its length is a power of two
 }
 
-// A linkStreams holds the streams of a link, in the order of tallies; nil until used.
+// A linkStreams holds a link's random streams, in the order of tallies. Each is nil until its first use.
 type linkStreams struct {
 	link    link
 	streams []Stream
@@ -75,14 +73,13 @@ type namedRule struct {
 
 type link struct{ from, to actors.NodeID }
 
-// New returns a network without rules, which takes a stream for each name of a
-// rule and each link from streams.
+// New returns a network without rules. It calls streams to get one random stream for each rule name and link.
 func New(streams func(purpose string, keys ...uint64) Stream) *Network {
 	return &Network{streams: streams, names: make(map[string]int), links: make(map[link]*linkStreams), recent: make([]*linkStreams, 256)}
 }
 
-// Add puts a rule in force and returns the function that lifts it. Rules of one
-// name share its tally, and continue one another's streams.
+// Add puts a rule in force, and returns the function that lifts it. Rules with the same name share their tally and
+// their random streams.
 func (n *Network) Add(name string, r Rule) (lift func()) {
 	i, known := n.names[name]
 	if !known {
@@ -116,12 +113,12 @@ func (n *Network) InForce() iter.Seq2[string, Rule] {
 	}
 }
 
-// Tallies returns what the rules did, by name, in the order the names were first
-// added, including those that are lifted.
+// Tallies returns the effects of the rules by name, in the order in which the names were first added. It includes rules
+// that were lifted.
 func (n *Network) Tallies() []Tally { return append([]Tally(nil), n.tallies...) }
 
-// Judge decides on a packet that leaves at now: it appends to delays how long each
-// copy travels, and if none does, returns the name of the rule that lost it.
+// Judge decides the fate of a packet that leaves at now. It appends the travel time of each copy to delays. If the
+// packet is lost, it returns the name of the rule that dropped it.
 func (n *Network) Judge(now time.Duration, from, to actors.NodeID, size int,
 	delays []time.Duration) (_ []time.Duration, blame string) {
 	if from == to || len(n.rules) == 0 {
@@ -162,7 +159,7 @@ func (n *Network) Judge(now time.Duration, from, to actors.NodeID, size int,
 	return delays, ""
 }
 
-// streamsOf returns the streams of a link, with room for those of every name.
+// streamsOf returns the streams of a link, with an element for every rule name.
 func (n *Network) streamsOf(l link) []Stream {
 	if len(n.links) > len(n.recent)/2 {
 		n.recent = make([]*linkStreams, 2*len(n.recent))
@@ -182,7 +179,7 @@ func (n *Network) streamsOf(l link) []Stream {
 	return s.streams
 }
 
-// count takes note of what a rule did to a packet.
+// count adds a rule's decision to the tally.
 func (t *Tally) count(d Decision) {
 	if d.Lost {
 		t.Lost++

@@ -19,8 +19,7 @@ func newNetwork(seed sim.Seed) *network.Network {
 	})
 }
 
-// judge sends n packets of 100 bytes from 1 to 2, one per ms, and returns when the
-// copies of each arrive after it left.
+// judge sends n packets of 100 bytes from 1 to 2, one per ms, and returns the travel times of each packet's copies.
 func judge(n *network.Network, packets int) [][]time.Duration {
 	out := make([][]time.Duration, packets)
 	for i := range out {
@@ -110,8 +109,7 @@ func TestTallies(t *testing.T) {
 	}
 }
 
-// TestRemoveKeepsRandomness compares what happens to the packets that the
-// removed rule left alone.
+// TestRemoveKeepsRandomness checks that removing a rule does not change the fate of the packets that it did not affect.
 func TestRemoveKeepsRandomness(t *testing.T) {
 	rules := map[string]network.Rule{
 		"loss":  network.Loss{Chance: 0.3},

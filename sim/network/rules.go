@@ -7,8 +7,8 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 )
 
-// Delay makes every packet take its time: Floor and an exponentially distributed
-// rest around Mean. With probability TailChance another one around Tail is added.
+// Delay delays every packet by Floor, plus an exponentially distributed time with the given Mean. With probability
+// TailChance, another such time with the mean Tail is added.
 type Delay struct {
 	Floor, Mean time.Duration
 	TailChance  float64
@@ -24,7 +24,7 @@ func (r Delay) Judge(_ Packet, s Stream) Decision {
 	return Decision{Wait: wait}
 }
 
-// Loss loses packets with a probability.
+// Loss drops each packet with the given probability.
 type Loss struct{ Chance float64 }
 
 // Judge implements [Rule].
@@ -32,10 +32,9 @@ func (r Loss) Judge(_ Packet, s Stream) Decision {
 	return Decision{Lost: s.Chance(r.Chance)}
 }
 
-// Duplicate makes packets arrive twice with a probability. The second copy comes
-// later by an exponentially distributed time around Late, which may be long enough
-// for the world to have changed. None is made that would be under way after Until,
-// unless that is zero.
+// Duplicate delivers a packet twice with the given probability. The second copy is later by an exponentially
+// distributed time with the mean Late, which may be long enough for the cluster's state to have changed. Unless Until
+// is zero, no duplicate is created that would still be in transit at that time.
 type Duplicate struct {
 	Chance float64
 	Late   time.Duration
@@ -54,8 +53,7 @@ func (r Duplicate) Judge(p Packet, s Stream) Decision {
 	return Decision{Again: again}
 }
 
-// Reorder holds packets back with a probability, for up to Max, so that later ones
-// overtake them.
+// Reorder delays a packet by up to Max with the given probability, so that later packets overtake it.
 type Reorder struct {
 	Chance float64
 	Max    time.Duration
@@ -69,7 +67,7 @@ func (r Reorder) Judge(_ Packet, s Stream) Decision {
 	return Decision{Wait: s.Between(1, r.Max)}
 }
 
-// Cut loses every packet from any of From to any of To, and none the other way.
+// Cut drops every packet from a node in From to a node in To. It does not affect the other direction.
 type Cut struct{ From, To []actors.NodeID }
 
 // Judge implements [Rule].
@@ -77,8 +75,8 @@ func (r Cut) Judge(p Packet, _ Stream) Decision {
 	return Decision{Lost: slices.Contains(r.From, p.From) && slices.Contains(r.To, p.To)}
 }
 
-// Partition loses every packet between two nodes that are on sides, but on no
-// common one. A node on two sides talks with both; one on none, with all.
+// Partition drops every packet between two nodes that are both on some side, but share no side. A node on two sides
+// reaches both sides, and a node on no side reaches all nodes.
 type Partition [][]actors.NodeID
 
 // Judge implements [Rule].
@@ -103,7 +101,7 @@ func (r Partition) onAnySide(id actors.NodeID) bool {
 	return false
 }
 
-// Slow makes packets between two nodes, both ways, take longer.
+// Slow delays the packets between two nodes, in both directions.
 type Slow struct {
 	A, B actors.NodeID
 	Wait time.Duration
@@ -117,8 +115,8 @@ func (r Slow) Judge(p Packet, _ Stream) Decision {
 	return Decision{}
 }
 
-// Clog holds every packet from any of From to any of To until a time of the world
-// and then releases all of them in the order sent.
+// Clog holds back every packet from a node in From to a node in To until a given simulated time. It then releases all
+// of them in the order in which they were sent.
 type Clog struct {
 	From, To []actors.NodeID
 	Until    time.Duration
@@ -132,11 +130,11 @@ func (r Clog) Judge(p Packet, _ Stream) Decision {
 	return Decision{Wait: r.Until - p.At}
 }
 
-// Bandwidth lets each link carry so many bytes per second. Packets queue; one that
-// would find more than Queue bytes before it is lost.
+// Bandwidth limits the bytes per second of each link. Packets are queued, and a packet is dropped if more than Queue
+// bytes are already waiting.
 type Bandwidth struct {
 	perSecond int
-	queueTime time.Duration           // how long the queue takes
+	queueTime time.Duration           // how long a full queue takes to drain
 	freeAt    map[link]*time.Duration // when the link will have sent everything
 }
 
@@ -162,7 +160,7 @@ func (r *Bandwidth) Judge(p Packet, _ Stream) Decision {
 	return Decision{Wait: *idle - p.At}
 }
 
-// time is how long a link is busy with so many bytes.
+// time returns how long a link takes to send the given number of bytes.
 func (r *Bandwidth) time(bytes int) time.Duration {
 	return time.Duration(bytes) * time.Second / time.Duration(r.perSecond)
 }

@@ -15,7 +15,7 @@ func with(r network.Rule) *network.Network {
 	return n
 }
 
-// flat joins the arrivals of all copies.
+// flat concatenates the arrival times of all packets' copies.
 func flat(arrivals [][]time.Duration) []time.Duration { return slices.Concat(arrivals...) }
 
 func mean(d []time.Duration) time.Duration {
@@ -60,7 +60,7 @@ func TestLateDuplicates(t *testing.T) {
 	}
 }
 
-// In a network that is to be healed no copy is under way for ever.
+// No duplicate is still in transit after Until, so a healed network becomes quiet.
 func TestDuplicateLimit(t *testing.T) {
 	const until = 20 * time.Second
 	n := with(network.Duplicate{Chance: 1, Late: 10 * time.Second, Until: until})
@@ -111,8 +111,8 @@ func TestPartition(t *testing.T) {
 		want     bool
 	}{
 		{1, 2, true}, {1, 3, false}, {3, 1, false}, {3, 4, true}, {1, 5, false}, {4, 5, false},
-		{2, 5, true}, {5, 2, true}, {2, 3, false}, // 2 is on two sides and joins them
-		{9, 1, true}, {3, 9, true}, // 9 is on none
+		{2, 5, true}, {5, 2, true}, {2, 3, false}, // node 2 is on two sides, and reaches both
+		{9, 1, true}, {3, 9, true}, // node 9 is on no side
 	} {
 		if got := passes(n, test.from, test.to); got != test.want {
 			t.Errorf("%v→%v passes: %v, want %v", test.from, test.to, got, test.want)

@@ -15,13 +15,13 @@ type Absence struct {
 	// Peer, unless zero, limits a fault of the links between servers to the link with that server. Both ends still
 	// reach all other servers.
 	Peer int `yaml:"peer,omitempty"`
-	// From and To say when it was away, once the plan was carried out. Both are zero if
-	// the others could not have done without it.
+	// From and To record when the server was absent, once the plan has run. Both are zero if the other servers could
+	// not have worked without it.
 	From time.Duration `yaml:"-"`
 	To   time.Duration `yaml:"-"`
 }
 
-// An AbsenceKind is a way to stay away.
+// An AbsenceKind is the way in which a server is absent.
 type AbsenceKind string
 
 // The kinds of absence. Packets still pass between the server and the clients, unless it is down or silent.
@@ -30,9 +30,9 @@ const (
 	Down AbsenceKind = "down"
 	// CutOff: no packet passes between it and other servers.
 	CutOff AbsenceKind = "cut-off"
-	// Deaf: no packet of another server reaches it. Its own reach them, so it can disturb.
+	// Deaf: it receives no packets from other servers. Its own packets still reach them, so it can disrupt them.
 	Deaf AbsenceKind = "deaf"
-	// Mute: no packet of it reaches another server. It follows what they do.
+	// Mute: its packets reach no other server. It still receives their packets.
 	Mute AbsenceKind = "mute"
 	// Distant: packets between it and other servers take [DistantDelay] longer, on links with [DistantBandwidth].
 	Distant AbsenceKind = "distant"
@@ -54,7 +54,7 @@ const (
 	DistantBandwidth = 1_000_000 // bytes per second
 )
 
-// ofLinks reports whether the fault is only in the links between servers, so that it may have a peer.
+// ofLinks reports whether the fault affects only links between servers, so that it may have a Peer.
 func (k AbsenceKind) ofLinks() bool { return k == CutOff || k == Deaf || k == Mute || k == Distant }
 
 // Affects reports whether the absence cuts or slows the packets from one server to another.
@@ -95,8 +95,8 @@ func (p Period) overlaps(s Strike) bool {
 	return s.At <= p.To && (s.At+max(s.For, s.Grace) >= p.From || s.Target.Phase != "")
 }
 
-// drawAbsences draws the absences, in a share of the plans. They concern fewer than half of the servers. In a lasting
-// period, they also concern fewer than half of the replicas of any partition.
+// drawAbsences draws absences for the given fraction of plans. They affect fewer than half of the servers. In a lasting
+// period, they also affect fewer than half of the replicas of any partition.
 func (d *drawing) drawAbsences(share float64, lasting Period) {
 	s := d.seed.Stream("absent")
 	if !s.Chance(share) {
@@ -118,9 +118,10 @@ func (d *drawing) drawAbsences(share float64, lasting Period) {
 	d.plan.Lasting = lasting
 }
 
-// clearLastingPeriod ends the strikes before the lasting period in time, and removes the strikes within it.
+// clearLastingPeriod shortens the strikes that would extend into the lasting period, and removes the strikes that begin
+// within it.
 func (d *drawing) clearLastingPeriod() {
-	const margin = time.Millisecond // so that the core is whole when the period begins
+	const margin = time.Millisecond // so that the core is healthy when the period begins
 	period := d.plan.Lasting
 	if !period.Enabled() {
 		return
@@ -166,7 +167,7 @@ func (p Plan) validateLasting() error {
 	return nil
 }
 
-// validateAbsences checks the servers that stay away.
+// validateAbsences checks the absences of a plan.
 func (p Plan) validateAbsences() error {
 	for i, a := range p.Absent {
 		path := fmt.Sprintf("absent[%d]", i)

@@ -10,8 +10,8 @@ import (
 	"github.com/understudy-kv/understudy/sim"
 )
 
-// Draw makes a plan of a scenario and a seed. Each choice has a stream of its own,
-// so that a change of one rule leaves what others drew.
+// Draw generates a plan from a scenario and a seed. Each choice uses its own random stream, so changing one rule does
+// not change what the other rules draw.
 func Draw(s Scenario, seed sim.Seed) Plan {
 	if s.Join != (Range{}) {
 		s = s.join(seed)
@@ -60,16 +60,16 @@ func Draw(s Scenario, seed sim.Seed) Plan {
 	return d.plan
 }
 
-// A drawing is a plan while it is being drawn.
+// A drawing is a plan that is being generated.
 type drawing struct {
 	seed  sim.Seed
 	plan  Plan
-	drift int // how far the rates of clocks may be off, in millionths
+	drift int // the maximum clock drift, in parts per million
 	// counts are the partition counts that the cluster may have during the run.
 	counts Range
 }
 
-// size draws from a range.
+// size draws a number from a range.
 func (d *drawing) size(purpose string, r Range) int {
 	return r.Min + d.seed.Stream(purpose).IntN(r.Max-r.Min+1)
 }
@@ -113,7 +113,7 @@ func (d *drawing) drawLimits(z Sizes) {
 // limit draws from a range so that each order of magnitude is as likely as any other.
 func (d *drawing) limit(purpose string, r Range) int {
 	if r == (Range{}) {
-		return 0 // as in production
+		return 0 // zero selects the production value
 	}
 	s, low := d.seed.Stream("size "+purpose), max(r.Min, 1)
 	halves := s.IntN(bits.Len(uint(r.Max / low)))
@@ -121,8 +121,8 @@ func (d *drawing) limit(purpose string, r Range) int {
 	return top - s.IntN(top-max(top/2, low-1))
 }
 
-// leaveOut turns each trait of the network, the disks, the clocks, the machines and the
-// workload off with even odds.
+// leaveOut disables each optional trait of the network, the disks, the clocks, the machines and the workload with
+// probability one half.
 func (d *drawing) leaveOut(clock *Clock, machines *Hardware) {
 	n, l := &d.plan.Network, &d.plan.Limits
 	traits := []struct {
@@ -166,16 +166,15 @@ func (d *drawing) leaveOut(clock *Clock, machines *Hardware) {
 	}
 }
 
-// varyWork makes some clients rare visitors and some workloads nearly all reads.
-// Clients that are always there follow every change of leader at once: they never
-// meet a leader that does not know yet that it is none.
+// varyWork makes the clients of some plans mostly idle, and some workloads nearly all reads. Busy clients follow every
+// leader change at once, so they never reach a deposed leader that still believes that it leads.
 func (d *drawing) varyWork() {
 	w := &d.plan.Work
 	w.Pause *= []time.Duration{1, 1, 5, 25}[d.seed.Stream("swarm pause").IntN(4)]
 	w.Reads = []float64{w.Reads, w.Reads, 0.1, 0.9}[d.seed.Stream("swarm reads").IntN(4)]
 }
 
-// maxWrong is how far a clock is off whose battery is empty, or that was set by hand.
+// maxWrong is the maximum error of a clock that has a dead battery or was set by hand.
 const maxWrong = 10 * 365 * 24 * time.Hour
 
 func (d *drawing) drawClocks(c Clock) {
@@ -228,9 +227,8 @@ func (d *drawing) drawHardware(h Hardware) {
 	}
 }
 
-// distance is how far from each other two servers are that are far: where little may be on
-// its way between them not so far, or a healed cluster would go on too slowly for the
-// limits of its second phase.
+// distance returns the extra latency between two distant servers. It is lower if the plan allows little data in flight,
+// because a healed cluster would otherwise be too slow for the recovery time limits.
 func (d *drawing) distance(far time.Duration) time.Duration {
 	const messages, bytes = 8, 1000
 	l := d.plan.Limits
@@ -240,7 +238,7 @@ func (d *drawing) distance(far time.Duration) time.Duration {
 	return far
 }
 
-// leavesOut reports whether a fault of the scenario has no part in the plan. A swarm keeps the changes of the partition
+// leavesOut reports whether the plan omits a fault of the scenario. A swarm always keeps the changes of the partition
 // count, because other scenarios cover its faults without them.
 func (d *drawing) leavesOut(s Scenario, fault int) bool {
 	kind := s.Faults[fault].Kind
@@ -249,9 +247,8 @@ func (d *drawing) leavesOut(s Scenario, fault int) bool {
 		d.mustSpare(kind) || (kind == DriftClock && d.drift == 0) || (kind == ChangeMembers && d.plan.Elastic.Enabled())
 }
 
-// mustSpare reports whether a fault is left out of a plan because it would take more
-// than Raft can give back: of what a group has decided, one sound copy must be left
-// beside the one that is damaged, and voters enough to do without it.
+// mustSpare reports whether a plan omits a fault because Raft could not recover from it. Besides the damaged replica, a
+// group needs one intact copy of its committed entries, and enough voters for a quorum.
 func (d *drawing) mustSpare(k FaultKind) bool {
 	if !k.DamagesDisk() {
 		return false
@@ -260,9 +257,8 @@ func (d *drawing) mustSpare(k FaultKind) bool {
 	return d.plan.Cluster.Replication < 3 || slices.ContainsFunc(d.plan.Strikes, changes)
 }
 
-// drawRarity draws how many times rarer a fault is than the scenario says: in a swarm some are.
-// Where there are two servers, whatever strikes one stops both: with as many strikes they
-// might never get anything done.
+// drawRarity draws the factor by which a fault is rarer than the scenario says. A swarm makes some faults rarer. Faults
+// are also rarer with two servers, because any strike stops both, and at the full rate they might never make progress.
 func (d *drawing) drawRarity(s Scenario, fault int) time.Duration {
 	times := time.Duration(1)
 	if s.Swarm {
@@ -274,7 +270,7 @@ func (d *drawing) drawRarity(s Scenario, fault int) time.Duration {
 	return times
 }
 
-// strikes lays a fault out over the time of the run.
+// strikes distributes the strikes of a fault over the run.
 func (d *drawing) strikes(fault uint64, f Fault) (list []Strike) {
 	times := d.seed.Stream("strikes", fault)
 	for n := uint64(0); ; n++ {
@@ -296,7 +292,7 @@ func (d *drawing) strikes(fault uint64, f Fault) (list []Strike) {
 	}
 }
 
-// targets draws who is struck by the strike of that number.
+// targets draws the targets of the strike with the given number.
 func (d *drawing) targets(f Fault, number uint64, s *sim.Stream) []Target {
 	nodes, partition := d.plan.Servers(), s.IntN(d.counts.Max)
 	switch {
@@ -310,7 +306,7 @@ func (d *drawing) targets(f Fault, number uint64, s *sim.Stream) []Target {
 		return []Target{LeaderOf(partition)}
 	case f.Target == Next:
 		return []Target{On(1 + int(number%uint64(nodes)))}
-	case f.Target == All && f.Kind != Split && f.Kind != Swizzle: // one of these concerns all servers
+	case f.Target == All && f.Kind != Split && f.Kind != Swizzle: // a split or a swizzle already affects all servers
 		all := make([]Target, nodes)
 		for i := range all {
 			all[i] = On(1 + i)
@@ -321,19 +317,19 @@ func (d *drawing) targets(f Fault, number uint64, s *sim.Stream) []Target {
 }
 
 const (
-	// maxEffects bounds how many effects a node still has after a crash is ordered, so that
-	// crashes fall between any two, such as a vote and its message.
+	// maxEffects bounds how many more effects a node has after a crash is requested. The number is random, so that a
+	// crash can fall between any two effects, such as saving a vote and sending it.
 	maxEffects = 64
-	// maxJump is how far the time of day jumps at most, when it does not jump by far.
+	// maxJump is the maximum size of an ordinary jump of a wall clock.
 	maxJump = 10 * time.Second
-	// maxRoom is how many bytes a disk that is nearly full still takes, at most.
+	// maxRoom is the maximum number of bytes that a nearly full disk still accepts.
 	maxRoom = 20_000
 )
 
-// jumpFactors is by how much a clock jumps farther: up to an hour, a month or ten years.
+// jumpFactors scale maxJump for larger jumps: up to an hour, a month or ten years.
 var jumpFactors = []time.Duration{1, time.Hour / maxJump, 30 * 24 * time.Hour / maxJump, maxWrong / maxJump}
 
-// complete draws what the kind of a strike needs.
+// complete draws the parameters that the strike's kind needs.
 func (d *drawing) complete(s *Strike, from *sim.Stream) {
 	sometimes := from.Chance(0.5)
 	switch s.Kind {
@@ -342,11 +338,11 @@ func (d *drawing) complete(s *Strike, from *sim.Stream) {
 			s.After = 1 + from.IntN(maxEffects)
 		}
 		if s.AfterAppend = from.Chance(0.25); s.AfterAppend {
-			s.After = from.IntN(2) // before the disk is asked for a sync, or before it is done
+			s.After = from.IntN(2) // crash before the sync is requested, or before it completes
 		}
 	case Stop:
 		s.Grace = s.For / 2
-		if sometimes { // perhaps before it is done
+		if sometimes { // the process may then end before its handover is complete
 			s.Grace = from.Between(0, s.Grace)
 		}
 	case Isolate:
@@ -360,7 +356,7 @@ func (d *drawing) complete(s *Strike, from *sim.Stream) {
 	case CutClient:
 		s.To = 1 + from.IntN(d.plan.Servers())
 	case FillDisk, CrowdDisk:
-		s.After = from.IntN(maxRoom >> from.IntN(8)) // often so little that it does not last
+		s.After = from.IntN(maxRoom >> from.IntN(8)) // often so little that the disk fills up at once
 	case DriftClock:
 		s.Drift = from.IntN(2*d.drift+1) - d.drift
 	case JumpClock:
@@ -391,7 +387,7 @@ func (d *drawing) complete(s *Strike, from *sim.Stream) {
 	}
 }
 
-// sides divides the servers.
+// sides draws a split of the servers into groups.
 func (d *drawing) sides(s *sim.Stream) [][]int {
 	sides, order := make([][]int, 2), d.shuffled(s)
 	cut := 1 + s.IntN(len(order)-1)
@@ -399,15 +395,14 @@ func (d *drawing) sides(s *sim.Stream) [][]int {
 	return sides
 }
 
-// orders draws some servers, at least two, in which order they are cut off, and in
-// which they come back.
+// orders draws at least two servers, the order in which they are cut off, and the order in which they are reconnected.
 func (d *drawing) orders(s *sim.Stream) [][]int {
 	cuts := d.shuffled(s)
 	cuts = cuts[:2+s.IntN(len(cuts)-1)]
 	return [][]int{cuts, shuffle(slices.Clone(cuts), s)}
 }
 
-// other draws a server that is not the target, as far as that is known.
+// other draws a server other than the target, if the target is already known.
 func (d *drawing) other(t Target, s *sim.Stream) int {
 	n := 1 + s.IntN(d.plan.Servers()-1)
 	if t.Node != 0 && n >= t.Node {
@@ -416,8 +411,7 @@ func (d *drawing) other(t Target, s *sim.Stream) int {
 	return n
 }
 
-// members draws a set of voters, at most two more than usually hold a partition, and
-// perhaps a learner.
+// members draws a set of voters, and perhaps a learner. There are at most two more voters than the replication factor.
 func (d *drawing) members(s *sim.Stream) (voters, learners []int) {
 	servers := d.shuffled(s)
 	n := 1 + s.IntN(min(len(servers), d.plan.Cluster.Replication+2))
@@ -425,7 +419,7 @@ func (d *drawing) members(s *sim.Stream) (voters, learners []int) {
 	return servers[:n], servers[n : n+l]
 }
 
-// shuffled returns the servers in a drawn order.
+// shuffled returns the servers in a random order.
 func (d *drawing) shuffled(s *sim.Stream) []int {
 	servers := make([]int, d.plan.Servers())
 	for i := range servers {
@@ -434,7 +428,7 @@ func (d *drawing) shuffled(s *sim.Stream) []int {
 	return shuffle(servers, s)
 }
 
-// shuffle puts a list into a drawn order.
+// shuffle puts a list into a random order.
 func shuffle[T any](list []T, s *sim.Stream) []T {
 	for i := range list {
 		j := i + s.IntN(len(list)-i)
@@ -443,9 +437,9 @@ func shuffle[T any](list []T, s *sim.Stream) []T {
 	return list
 }
 
-// join makes one scenario of two or three others, which a seed draws. What one of them asks
-// for and another does not is in it: a bug may need late messages, and the elections that
-// only the other one has. Where they disagree the first one decides, whose workload it is.
+// join merges two or three other scenarios, which the seed selects, into one. The result has everything that any of
+// them asks for, because a bug may need the late messages of one scenario and the elections of another. Where they
+// conflict, the first scenario wins. It also provides the workload.
 func (s Scenario) join(seed sim.Seed) Scenario {
 	d := drawing{seed: seed}
 	parts := slices.Clone(s.Joinable)
@@ -463,8 +457,8 @@ func (s Scenario) join(seed sim.Seed) Scenario {
 	}
 	whole.Name += " of " + strings.Join(names, ", ")
 	whole.limitJoined()
-	// Half of the plans leave some of it out, as those of a swarm do. The others have it all,
-	// and no more faults in a second than one of their parts.
+	// Half of the plans omit some features, as in a swarm. The others have all features, but no more faults per second
+	// than one of the merged scenarios.
 	if whole.Swarm = seed.Stream("join swarm").Chance(0.5); !whole.Swarm {
 		for i := range whole.Faults {
 			whole.Faults[i].Every *= time.Duration(len(parts))
@@ -473,10 +467,10 @@ func (s Scenario) join(seed sim.Seed) Scenario {
 	return whole
 }
 
-// add takes over what another scenario asks for beyond s.
+// add merges into s whatever another scenario asks for in addition.
 func (s *Scenario) add(o Scenario) {
 	if o.Cluster.Nodes.Max > s.Cluster.Nodes.Max {
-		s.Cluster.Nodes = o.Cluster.Nodes // who moves members needs servers to spare
+		s.Cluster.Nodes = o.Cluster.Nodes // membership changes need extra servers
 	}
 	w, n, d, c, h := &s.Workload, &s.Network, &s.Disk, &s.Clock, &s.Hardware
 	w.Together, w.Ahead = max(w.Together, o.Workload.Together), max(w.Ahead, o.Workload.Ahead)
@@ -502,16 +496,17 @@ func (s *Scenario) add(o Scenario) {
 		*r = cmp.Or(*r, asked[l.name])
 	}
 	s.Faults = append(s.Faults, o.Faults...)
-	// Disks are damaged only where members stay, so these are drawn first; see [drawing.mustSpare].
+	// Disks are damaged only in plans without membership changes, so those changes are drawn first; see
+	// [drawing.mustSpare].
 	moves := func(f Fault) bool { return f.Kind == ChangeMembers }
 	stays := func(f Fault) bool { return !moves(f) }
 	s.Faults = slices.Concat(slices.DeleteFunc(slices.Clone(s.Faults), stays), slices.DeleteFunc(s.Faults, moves))
 }
 
-// limitJoined leaves enough for something to happen. Of two servers each fault stops both, and a
-// client that thinks for seconds may meet no leader. Clients that hand over thousands of writes at once are for
-// short runs. Long values make snapshots of megabytes, so pieces and pace grow with them: a transfer then takes
-// minutes of simulated time instead of hours.
+// limitJoined adjusts a merged scenario so that its runs still get work done. With two servers, every fault stops both,
+// and a client that pauses for seconds may never find a leader. Clients that submit thousands of writes at once suit
+// only short runs. Long values produce snapshots of megabytes, so the piece size and the transfer rate grow with them,
+// and a transfer takes minutes of simulated time instead of hours.
 func (s *Scenario) limitJoined() {
 	const replicas, pause, ahead, piece, paceFactor = 3, 100 * time.Millisecond, 10, 2000, 16
 	c, z := &s.Cluster, &s.Sizes

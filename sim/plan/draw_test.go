@@ -11,7 +11,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// Two conditions that no scenario has together meet in some plans that join them.
+// Two conditions that no single scenario combines occur together in some merged plans.
 func TestPlansJoinWhatScenariosHaveApart(t *testing.T) {
 	s, err := library.Find(library.Combined)
 	if err != nil {
@@ -30,7 +30,7 @@ func TestPlansJoinWhatScenariosHaveApart(t *testing.T) {
 		if n := strings.Count(p.Scenario, ", ") + 1; !strings.HasPrefix(p.Scenario, "combined of ") || n < 2 || n > 3 {
 			t.Fatalf("seed %d is of %s", seed, p.Scenario)
 		}
-		for name, both := range map[string]bool{ // any order: counted by name
+		for name, both := range map[string]bool{ // any order: the result is a count or a sum
 			"late copies and elections":              p.Network.Late > 0 && strikes(p, plan.Isolate),
 			"returning members and compacted logs":   p.Limits.Snapshot > 0 && p.Limits.Snapshot < 1000 && strikes(p, plan.ChangeMembers),
 			"hand-overs and held-back answers":       strikes(p, plan.Transfer) && strikes(p, plan.Clog),
@@ -47,7 +47,7 @@ func TestPlansJoinWhatScenariosHaveApart(t *testing.T) {
 	if len(met) != 4 {
 		t.Errorf("only these met: %v", met)
 	}
-	for name, n := range met { // any order: each by itself
+	for name, n := range met { // any order: the iterations are independent
 		if n < seeds/100 {
 			t.Errorf("%s meet in %d of %d plans", name, n, seeds)
 		}

@@ -8,7 +8,7 @@ type Drill string
 
 // The drills for clusters with a fixed map. Divergence also runs in elastic clusters.
 const (
-	// Divergence makes one replica compute a different state. It must stop, and a spare node must take over.
+	// Divergence makes one replica compute a different state. It must stop, and another node must take over.
 	Divergence Drill = "divergence"
 	// Panic makes a Redis command panic after it has changed keys.
 	Panic Drill = "panic"
@@ -18,8 +18,8 @@ const (
 	LongReplies Drill = "long-replies"
 	// ManyWaiters blocks more commands than one client sends to the leaders.
 	ManyWaiters Drill = "many-waiters"
-	// SplitPops pops from keys of two partitions. The run stays below the feature level at which the coordinator
-	// orders such keys, so the client alone must prefer the first key.
+	// SplitPops pops from keys of two partitions. The run stays below the feature level at which the coordinator orders
+	// such keys, so the client itself must prefer the first key.
 	SplitPops Drill = "split-pops"
 	// Restarts restarts a node again and again, with a few writes in between.
 	Restarts Drill = "restarts"
@@ -33,9 +33,9 @@ const (
 	ParallelBursts Drill = "parallel-bursts"
 	// LongWrites writes values of several megabytes.
 	LongWrites Drill = "long-writes"
-	// CatchUp restarts a follower that has missed much data.
+	// CatchUp restarts a follower that has missed a lot of data.
 	CatchUp Drill = "catch-up"
-	// SlowReads reads much data at once.
+	// SlowReads reads a lot of data at once.
 	SlowReads Drill = "slow-reads"
 	// SlowMessages publishes long messages to a subscriber at a follower.
 	SlowMessages Drill = "slow-messages"

@@ -7,49 +7,49 @@ import (
 	"github.com/understudy-kv/understudy/sim"
 )
 
-// Elastic gives a cluster a directory and a controller, so that its members can change. The zero
-// value stands for a cluster whose map is fixed.
+// Elastic gives a cluster a directory group and a controller, so that its members can change. The zero value stands for
+// a cluster with a fixed map.
 //
-// The directory numbers the servers that join. So a plan may name a server that is not there when
-// the time comes: its number then counts round those that are.
+// The directory group assigns IDs to the servers that join. A plan may therefore name a server that does not exist when
+// the strike is due. Its number is then taken modulo the number of existing servers.
 type Elastic struct {
 	Start Start         `yaml:"start"`
-	Grace time.Duration `yaml:"grace"` // for which a server may be down before it is dead
+	Grace time.Duration `yaml:"grace"` // how long a server may be down before it is declared dead
 	Spare int           `yaml:"spare"` // how many servers faults may add
 }
 
 // Enabled reports whether the cluster is elastic.
 func (e Elastic) Enabled() bool { return e != Elastic{} }
 
-// A Start is how an elastic cluster comes to its first servers.
+// A Start is the way in which an elastic cluster is created.
 type Start string
 
-// The starts.
+// The ways to create an elastic cluster.
 const (
-	// FromInit: server 1 founds the cluster alone, and the others join it at once.
+	// FromInit: server 1 creates the cluster by itself, and the other servers join at once.
 	FromInit Start = "init"
-	// FromMembers: all servers are founders, and compute the same first map.
+	// FromMembers: all servers are initial members, and compute the same first map.
 	FromMembers Start = "members"
-	// FromStatic: the same, but the map of each is without a directory until its [Upgrade].
+	// FromStatic: like FromMembers, but each server's map has no directory group until its [Upgrade].
 	FromStatic Start = "static"
 	// FromIncomplete, in a scenario, is FromMembers with a last server that first starts in the second half of the run.
 	FromIncomplete Start = "incomplete"
-	// FromAny, in a scenario, lets the seed draw one of the first three.
+	// FromAny, in a scenario, lets the seed choose FromInit, FromMembers or FromStatic.
 	FromAny Start = "any"
 )
 
 var starts = []Start{FromInit, FromMembers, FromStatic}
 
-// followUps are what an operator may do about a node that is lost.
+// followUps lists the actions that an operator may take for a lost node.
 var followUps = []FaultKind{"", Remove, Replace}
 
 // Limits of elastic clusters.
 const (
 	minGrace  = time.Second // as in production
-	maxFactor = 5           // of those that are drawn
+	maxFactor = 5           // the highest replication factor that is drawn
 )
 
-// Servers returns how many servers a plan has, with those that faults may add.
+// Servers returns how many servers a plan has, including the servers that faults may add.
 func (p Plan) Servers() int { return p.Cluster.Nodes + p.Elastic.Spare }
 
 // Resizes reports whether the plan asks for another partition count, or the cluster may choose one.
@@ -67,8 +67,8 @@ func (p Plan) MostPartitions() int {
 	return most
 }
 
-// drawElastic draws the start. A static cluster is upgraded in the first third of the run, and some
-// of its servers go back once before.
+// drawElastic draws how the cluster starts. A static cluster is upgraded in the first third of the run, and some of its
+// servers are rolled back once before that.
 func (d *drawing) drawElastic(e Elastic) {
 	if e.Start == FromAny {
 		e.Start = starts[d.seed.Stream("start").IntN(len(starts))]
@@ -95,7 +95,7 @@ func (d *drawing) drawElastic(e Elastic) {
 // factor draws a replication factor.
 func (d *drawing) factor(s *sim.Stream) int { return 1 + s.IntN(min(d.plan.Servers(), maxFactor)) }
 
-// validate judges e for a cluster that begins in one of these ways.
+// validate checks e, and that its start is one of the allowed starts.
 func (e Elastic) validate(allowed []Start) error {
 	switch {
 	case !e.Enabled():
@@ -109,7 +109,7 @@ func (e Elastic) validate(allowed []Start) error {
 	return nil
 }
 
-// validateFault refuses a fault that is for the other kind of cluster.
+// validateFault rejects a fault that is for the other kind of cluster.
 func (e Elastic) validateFault(path string, k FaultKind, ofController bool) error {
 	const remedy = "needs an elastic cluster: add a line such as elastic: {start: members, grace: 5s, spare: 3}"
 	switch {

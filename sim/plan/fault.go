@@ -10,7 +10,7 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// A Fault of a scenario strikes again and again while the scenario lasts.
+// A Fault is a kind of fault that a scenario injects repeatedly. Each injection is a [Strike].
 type Fault struct {
 	Kind   FaultKind     `yaml:"kind"`
 	Target TargetRule    `yaml:"target"`
@@ -18,23 +18,23 @@ type Fault struct {
 	For    time.Duration `yaml:"for"`   // the mean time until it is lifted
 }
 
-// A TargetRule says which servers the strikes of a fault concern.
+// A TargetRule selects the servers that a fault's strikes hit.
 type TargetRule string
 
-// The aims.
+// The target rules.
 const (
-	Any        TargetRule = "any"        // a server drawn anew each time
-	Leader     TargetRule = "leader"     // the leader of a partition drawn anew each time
+	Any        TargetRule = "any"        // a random server for each strike
+	Leader     TargetRule = "leader"     // the leader of a random partition for each strike
 	Next       TargetRule = "next"       // the servers in turn
 	All        TargetRule = "all"        // every server at once
-	Controller TargetRule = "controller" // the leader of the directory of an elastic cluster
-	// Coordinator is the leader of partition 0, when it next reaches a [Phase] that is drawn anew each time.
+	Controller TargetRule = "controller" // the leader of an elastic cluster's directory group
+	// Coordinator is the leader of partition 0, when it next reaches a [Phase] that is drawn for each strike.
 	Coordinator TargetRule = "coordinator"
 )
 
 var targetRules = []TargetRule{Any, Leader, Next, All, Controller, Coordinator}
 
-// A Phase is a moment in the work of the coordinator.
+// A Phase is a point in the coordinator's protocol.
 type Phase string
 
 // The phases.
@@ -49,22 +49,22 @@ const (
 
 var phases = []Phase{Opening, Locking, Locked, Deciding, Decided, Releasing}
 
-// A FaultKind is what a fault does. In brackets: the fields of a [Strike] that it
-// needs besides its time and target.
+// A FaultKind is what a fault does. In the description of each kind, brackets mark the fields of a [Strike] that it
+// uses in addition to the time and the target.
 type FaultKind string
 
 // The kinds of fault.
 const (
-	// Crash ends a process [After]: what its disk had not synced may be lost.
+	// Crash kills a process after some more effects [After]. Data that its disk has not synced may be lost.
 	Crash FaultKind = "crash"
-	// Stop tells a node that it is going to be stopped, so that it hands over, and stops
-	// it [Grace] later.
+	// Stop asks a node to hand over its leaderships, and ends its process after a grace period [Grace].
 	Stop FaultKind = "stop"
-	// Pause stops a process for a while; its messages wait.
+	// Pause suspends a process for a while. Its incoming messages wait.
 	Pause FaultKind = "pause"
-	// Isolate cuts all links of a node to other servers, both ways [Clients].
+	// Isolate cuts all links between a node and the other servers in both directions, and optionally its links to the
+	// clients [Clients].
 	Isolate FaultKind = "isolate"
-	// Split divides the servers into [Sides] that cannot talk.
+	// Split divides the servers into groups that cannot reach each other [Sides].
 	Split FaultKind = "split"
 	// CutLink stops packets from one node [To] another, in that direction only.
 	CutLink FaultKind = "cut-link"
@@ -74,22 +74,20 @@ const (
 	// CutClient stops packets between a client and a server [To], both ways. Both still reach
 	// all others.
 	CutClient FaultKind = "cut-client"
-	// Swizzle cuts servers off from all others, one after the other, and lets them back in
-	// another order [Sides]: the first list is the order of the cuts, the second that of
-	// the healing.
+	// Swizzle cuts servers off from all others one by one, and reconnects them in another order [Sides]. The first list
+	// is the order of the cuts, and the second is the order of the reconnections.
 	Swizzle FaultKind = "swizzle"
-	// Clog holds the packets to a node back and then lets them go all at once.
+	// Clog holds back the packets to a node, and then delivers them all at once.
 	Clog FaultKind = "clog"
-	// ClogLink does the same to the packets from one node [To] another.
+	// ClogLink is like Clog, for the packets from one node to another [To].
 	ClogLink FaultKind = "clog-link"
-	// Stall stops a process while it is cut off from the other servers, and lets it go on
-	// before it can talk to them again: what clients asked it meanwhile is answered by a
-	// node that is alone with what it believed.
+	// Stall pauses a process while it is cut off from the other servers, and resumes it before it is reconnected. The
+	// node then handles the waiting client requests with outdated knowledge.
 	Stall FaultKind = "stall"
 	// SlowNode makes every call of an actor of a node take a hundred times as long.
 	SlowNode FaultKind = "slow-node"
-	// CrashClient ends the process of a client. What it had asked stays open for ever; a
-	// new process with new sessions takes its place.
+	// CrashClient kills a client's process. The outcome of its open calls stays unknown forever. A new process with new
+	// sessions replaces it.
 	CrashClient FaultKind = "crash-client"
 	// CloseClient closes a client, which fails its calls, and then ends its process.
 	CloseClient FaultKind = "close-client"
@@ -99,98 +97,98 @@ const (
 	FailSync FaultKind = "fail-sync"
 	// FailAppend makes the next append to a log of a node fail. The node must stop.
 	FailAppend FaultKind = "fail-append"
-	// FailFile makes the next write or seal of a file of a node fail. The node must go on
-	// without the file.
+	// FailFile makes the next write or seal of a file of a node fail. The node must continue without the file.
 	FailFile FaultKind = "fail-file"
-	// FailRead ends a process, and in its next life the first read of a file fails, once. The
-	// replica that needs the file must not take it for lost; a third life reads it.
+	// FailRead restarts a process, and makes its first read of a file fail once. The replica that needs the file must
+	// not treat it as lost. After a second restart, the read succeeds.
 	FailRead FaultKind = "fail-read"
-	// FillDisk lets a disk take only so many bytes more [After], and tell that only at a sync, as thin
-	// provisioning does. A node whose log finds no room must stop.
+	// FillDisk lets a disk accept only some more bytes [After]. As with thin provisioning, the disk reports the failure
+	// only at a sync. A node whose log runs out of space must stop.
 	FillDisk FaultKind = "fill-disk"
-	// CrowdDisk lets another process take the free space of a volume, except for some bytes [After]. The node
-	// must go on.
+	// CrowdDisk lets another process take the free space of a volume, except for some bytes [After]. The node must keep
+	// running.
 	CrowdDisk FaultKind = "crowd-disk"
-	// StickDisk lets nothing that the disk of a node was asked for end for a while.
+	// StickDisk makes a node's disk complete no operations for a while.
 	StickDisk FaultKind = "stick-disk"
-	// ExhaustFiles lets a node open and create no file for a while, as when clients have taken
-	// all descriptors. The node must go on with those that are open.
+	// ExhaustFiles prevents a node from opening or creating files for a while, as when clients have used up all file
+	// descriptors. The node must continue with the files that are already open.
 	ExhaustFiles FaultKind = "exhaust-files"
-	// Corrupt damages something durable [Pick] in the journal of a node and restarts it.
-	// The node must notice, and its replicas must be repaired by the others.
+	// Corrupt damages a durable record [Pick] in a node's journal, and restarts the node. The node must detect the
+	// damage, and the other nodes must repair its replicas.
 	Corrupt FaultKind = "corrupt"
-	// CorruptSnapshot does the same to a snapshot [Pick].
+	// CorruptSnapshot is like Corrupt, for a snapshot [Pick].
 	CorruptSnapshot FaultKind = "corrupt-snapshot"
-	// RotSnapshot damages a snapshot [Pick] and lets the node run on. It must notice when
-	// the snapshot is needed, and make another one.
+	// RotSnapshot damages a snapshot [Pick] while the node keeps running. The node must detect the damage when it needs
+	// the snapshot, and write a new snapshot.
 	RotSnapshot FaultKind = "rot-snapshot"
-	// Misdirect puts a durable record of the journal of a node where another one was [Pick]
-	// and restarts the node, which must notice that both are missing.
+	// Misdirect moves a durable record of a node's journal to the position of another record [Pick], and restarts the
+	// node. The node must detect that both records are missing.
 	Misdirect FaultKind = "misdirect"
-	// LoseLog takes all records out of the newest generation of the journal of a node and
-	// restarts the node, which must notice.
+	// LoseLog removes all records from the newest generation of a node's journal, and restarts the node. The node must
+	// detect the loss.
 	LoseLog FaultKind = "lose-log"
-	// LoseSnapshot takes a snapshot away [Pick] and restarts the node, which must notice.
+	// LoseSnapshot deletes a snapshot [Pick], and restarts the node. The node must detect the loss.
 	LoseSnapshot FaultKind = "lose-snapshot"
-	// Wipe gives a node an empty disk. It must never take part again; where there is a
-	// server to spare its replicas are replaced.
+	// Wipe gives a node an empty disk. The node must never participate again. Its replicas are replaced if an unused
+	// server is available.
 	Wipe FaultKind = "wipe"
-	// StaleDisk copies the disk of a node, lets it go on, and starts it later on one of the
-	// copies that were ever made of it [Pick], again and again. It must not take part there.
-	// If it is a majority by itself there, it must fall silent when another server contacts it.
-	// At the end it is back on its newest disk.
+	// StaleDisk copies a node's disk and lets the node continue. Later it restarts the node repeatedly on one of the
+	// copies made so far [Pick]. The node must not participate while it runs on the copy. If it is a majority by itself
+	// there, it must stop answering when another server contacts it. At the end, the node returns to its newest disk.
 	StaleDisk FaultKind = "stale-disk"
-	// JumpClock moves the time of day of a node [By Reverts].
+	// JumpClock shifts a node's wall clock [By Reverts].
 	JumpClock FaultKind = "jump-clock"
 	// DriftClock changes how fast the clocks of a node run [Drift].
 	DriftClock FaultKind = "drift-clock"
-	// Transfer asks the target, the leader of a partition, to hand over [To] another, or to
-	// one of its choice.
+	// Transfer asks a partition's leader to transfer its leadership to a given server [To], or to a server of its
+	// choice.
 	Transfer FaultKind = "transfer"
-	// ChangeMembers asks the target, the leader of a partition, for other members
-	// [Voters Learners].
+	// ChangeMembers asks a partition's leader to change the group's members [Voters Learners].
 	ChangeMembers FaultKind = "change-members"
 
 	// The other kinds need an [Elastic] cluster.
 
-	// Join starts a new server, which joins. Its process loses the first so many ids [After].
+	// Join starts a new server, which joins the cluster. Its process crashes a number of times [After] before it has
+	// recorded its ID.
 	Join FaultKind = "join"
-	// Drain asks the directory to take all replicas from a server.
+	// Drain asks the directory group to move all replicas off a server.
 	Drain FaultKind = "drain"
-	// Remove asks it to drain a server and to forget it. The server must stop then.
+	// Remove asks the directory group to drain a server and remove it from the map. The server must then stop.
 	Remove FaultKind = "remove"
-	// Keep calls off the draining or the removal of a server.
+	// Keep cancels the draining or the removal of a server.
 	Keep FaultKind = "keep"
 	// Replace starts a new server that takes the place of the target [After].
 	Replace FaultKind = "replace"
-	// LoseNode ends a server for good. When it is lifted an operator may act [Then].
+	// LoseNode stops a server permanently. When the strike is lifted, an operator may remove or replace the server
+	// [Then].
 	LoseNode FaultKind = "lose-node"
-	// LoseVolume takes a server and its disk away. When it is lifted a new one joins at its address
-	// [After]. The disk may be mounted again after that [Reverts]: then the new server is lost,
-	// or with an odd [Pick] the old one returns at another address.
+	// LoseVolume removes a server and its disk. When the strike is lifted, a new server joins at the same address
+	// [After]. The old disk may be mounted again later [Reverts]. Then the new server is lost or, if [Pick] is odd, the
+	// old server returns at another address.
 	LoseVolume FaultKind = "lose-volume"
-	// ChangeFactor asks the directory for another replication [Factor].
+	// ChangeFactor asks the directory group for another replication [Factor].
 	ChangeFactor FaultKind = "change-factor"
-	// ChangePartitions asks the directory for another number of [Partitions]. When it is lifted, the operator may ask
-	// for the earlier count again [Reverts], which reverses a change that has not ended.
+	// ChangePartitions asks the directory group for another number of [Partitions]. When it is lifted, the operator may
+	// ask for the earlier count again [Reverts], which reverses a change that has not ended.
 	ChangePartitions FaultKind = "change-partitions"
-	// Upgrade restarts a server of a static cluster with a map that has a directory. It may go
-	// back [Reverts] as long as another server has never had one.
+	// Upgrade restarts a server of a static cluster with a map that has a directory group. The server may be rolled
+	// back [Reverts] as long as some other server has never had such a map.
 	Upgrade FaultKind = "upgrade"
 	// RollBack restarts a server with a release of a lower feature level [Pick], if its map allows that. The
 	// first strike of a scenario comes at the start, before the level has risen.
 	RollBack FaultKind = "roll-back"
-	// ChangeUsers asks the directory to add a Redis user.
+	// ChangeUsers asks the directory group to add a Redis user.
 	ChangeUsers FaultKind = "change-users"
-	// Lead asks the directory to make a server the leader and the Sentinel master.
+	// Lead asks the directory group to make a server the leader and the Sentinel master.
 	Lead FaultKind = "lead"
 	// SwitchMaster makes a server the Sentinel master as a front end does, whether or not it is fit to lead.
 	SwitchMaster FaultKind = "switch-master"
-	// Avoid asks the directory to keep both roles away from a server. It may be allowed again when that is lifted [Reverts].
+	// Avoid asks the directory group to keep the roles of leader and Sentinel master away from a server. The server may
+	// be allowed again when the strike is lifted [Reverts].
 	Avoid FaultKind = "avoid"
 )
 
-// kinds lists the kinds in the order in which they are explained.
+// kinds lists the kinds in the order in which the documentation lists them.
 var kinds = []FaultKind{
 	Crash, Stop, Pause, Stall, SlowNode, CrashClient, CloseClient, Isolate, Split, CutLink, CutPair, CutClient, Swizzle, Clog, ClogLink,
 	SlowDisk, StickDisk, ExhaustFiles, FailSync, FailAppend, FailFile, FailRead, FillDisk, CrowdDisk, Corrupt, CorruptSnapshot, RotSnapshot,
@@ -199,11 +197,10 @@ var kinds = []FaultKind{
 	Lead, SwitchMaster, Avoid,
 }
 
-// Kinds returns the kinds of fault in the order in which they are explained.
+// Kinds returns the kinds of fault in the order in which the documentation lists them.
 func Kinds() []FaultKind { return slices.Clone(kinds) }
 
-// Kinds returns the kinds of fault that a scenario asks for, in the order in which they are
-// explained.
+// Kinds returns the kinds of fault that a scenario asks for, in the order in which the documentation lists them.
 func (s Scenario) Kinds() (asked []FaultKind) {
 	for _, k := range kinds {
 		of := func(f Fault) bool { return f.Kind == k }
@@ -214,7 +211,7 @@ func (s Scenario) Kinds() (asked []FaultKind) {
 	return asked
 }
 
-// needsPeers reports whether a fault means nothing to a server without others.
+// needsPeers reports whether a fault has no effect on a cluster with only one server.
 func (k FaultKind) needsPeers() bool {
 	switch k {
 	case Isolate, Split, CutLink, CutPair, CutClient, Swizzle, Clog, ClogLink, Stall, Transfer, ChangeMembers:
@@ -223,7 +220,7 @@ func (k FaultKind) needsPeers() bool {
 	return k.DamagesDisk()
 }
 
-// DamagesDisk reports whether a fault takes away what a disk had promised to keep.
+// DamagesDisk reports whether a fault destroys durable data.
 func (k FaultKind) DamagesDisk() bool {
 	switch k {
 	case Corrupt, CorruptSnapshot, RotSnapshot, Misdirect, LoseLog, LoseSnapshot, Wipe, StaleDisk:
@@ -232,8 +229,8 @@ func (k FaultKind) DamagesDisk() bool {
 	return false
 }
 
-// TriesAllServers reports whether a fault that finds nothing to do on its target strikes the next
-// server on which it does.
+// TriesAllServers reports whether a fault that has no effect on its target moves on to the next server on which it has
+// an effect.
 func (k FaultKind) TriesAllServers() bool {
 	return k.DamagesDisk() || k == FailRead || k == Keep || k == LoseNode || k == LoseVolume
 }
@@ -243,67 +240,65 @@ func (k FaultKind) hasPeer() bool {
 	return k == CutLink || k == CutPair || k == CutClient || k == ClogLink
 }
 
-// OfClient reports whether a fault strikes a client, whatever its aim.
+// OfClient reports whether a fault hits a client, regardless of its target rule.
 func (k FaultKind) OfClient() bool { return k == CrashClient || k == CloseClient || k == CutClient }
 
-// OfPartition reports whether a fault concerns the leader of a partition, whatever
-// its aim.
+// OfPartition reports whether a fault hits the leader of a partition, regardless of its target rule.
 func (k FaultKind) OfPartition() bool { return k == Transfer || k == ChangeMembers }
 
-// A Strike is one fault at one time. Which of the fields below Target mean something
-// depends on the kind; [FaultKind] says.
+// A Strike is one injection of a fault. Its kind determines which of the fields below Target are used; see [FaultKind].
 type Strike struct {
 	At     time.Duration `yaml:"at"`
 	For    time.Duration `yaml:"for"` // how long until it is lifted
 	Kind   FaultKind     `yaml:"kind"`
 	Target Target        `yaml:"target"`
 
-	After       int           `yaml:"after,omitempty"`   // effects, or bytes, that still happen
-	AfterAppend bool          `yaml:"aimed,omitempty"`   // the effects are those after the next append
-	Grace       time.Duration `yaml:"grace,omitempty"`   // until the process ends
-	Clients     bool          `yaml:"clients,omitempty"` // these are cut off, too
-	Sides       [][]int       `yaml:"sides,omitempty"`   // groups that reach each other, or orders of servers
+	After       int           `yaml:"after,omitempty"`   // how many more effects or bytes are allowed
+	AfterAppend bool          `yaml:"aimed,omitempty"`   // the effects are counted from the next append
+	Grace       time.Duration `yaml:"grace,omitempty"`   // the time until the process ends
+	Clients     bool          `yaml:"clients,omitempty"` // the clients are cut off too
+	Sides       [][]int       `yaml:"sides,omitempty"`   // groups of servers that reach each other, or two orders of servers
 	To          int           `yaml:"to,omitempty"`      // the other server
 	By          time.Duration `yaml:"by,omitempty"`      // how far a clock jumps
-	Reverts     bool          `yaml:"brief,omitempty"`   // it is put right when the strike is lifted
-	Drift       int           `yaml:"drift,omitempty"`   // the new rate of a clock, in millionths
+	Reverts     bool          `yaml:"brief,omitempty"`   // the change is undone when the strike is lifted
+	Drift       int           `yaml:"drift,omitempty"`   // the new drift of a clock, in parts per million
 	Voters      []int         `yaml:"voters,omitempty"`
 	Learners    []int         `yaml:"learners,omitempty"`
-	Factor      int           `yaml:"factor,omitempty"` // of replication
+	Factor      int           `yaml:"factor,omitempty"` // the replication factor
 	Partitions  int           `yaml:"partitions,omitempty"`
-	Then        FaultKind     `yaml:"then,omitempty"` // Remove or Replace, of a node that is lost
-	// Pick says which of the things that are there is damaged, and how. What is there
-	// is known only when the time comes.
+	Then        FaultKind     `yaml:"then,omitempty"` // Remove or Replace, for a lost node
+	// Pick is a random number that selects what is damaged, and how. The candidates are known only when the strike is
+	// injected.
 	Pick uint64 `yaml:"pick,omitempty"`
 
-	// Struck is the node that was the target in a run, or zero. It is a record only: the
-	// target is found anew when the plan runs again.
+	// Struck is the node that the strike hit in a run, or zero. It is only informative: the target is resolved again
+	// when the plan is rerun.
 	Struck int `yaml:"struck,omitempty"`
 }
 
-// A Target is what is struck: a server, a client, or the leader of a group at that time.
+// A Target is what a strike hits: a server, a client, or the current leader of a group.
 type Target struct {
-	Node       int  // unless zero
-	Client     int  // unless zero
-	LeaderOf   int  // a partition, from 0
-	Controller bool // the leader of the directory instead
+	Node       int  // a server, unless zero
+	Client     int  // a client, unless zero
+	LeaderOf   int  // otherwise the leader of this partition, counted from 0
+	Controller bool // the leader of the directory group instead
 	// Phase, unless empty, delays a strike on the leader of partition 0 until its coordinator reaches that phase.
 	Phase Phase
 }
 
-// On is the server of that number.
+// On returns the target for the server with the given number.
 func On(node int) Target { return Target{Node: node} }
 
-// LeaderOf is the leader of a partition at the time of the strike.
+// LeaderOf returns the target for the server that leads a partition at the time of the strike.
 func LeaderOf(partition int) Target { return Target{LeaderOf: partition} }
 
-// OnController is the server on which the controller runs at the time of the strike.
+// OnController returns the target for the server that runs the controller at the time of the strike.
 func OnController() Target { return Target{Controller: true} }
 
-// OnClient is the client of that number.
+// OnClient returns the target for the client with the given number.
 func OnClient(client int) Target { return Target{Client: client} }
 
-// Group returns the partition whose leader a dynamic target is, or [ring.Directory].
+// Group returns the partition whose leader a dynamic target selects, or [ring.Directory].
 func (t Target) Group() int {
 	if t.Controller {
 		return ring.Directory
@@ -320,7 +315,7 @@ const (
 	inPhase  = "coordinator when "
 )
 
-// String prints a target as it stands in a file.
+// String formats a target as it is written in a file.
 func (t Target) String() string {
 	switch {
 	case t.Node != 0:
@@ -360,8 +355,8 @@ func ParseTarget(text string) (Target, error) {
 	return Target{}, fmt.Errorf("%q is not a valid target; use a node number, or a target such as %q, %q or %q", text, LeaderOf(2), OnClient(1), OnController())
 }
 
-// A Family is faults, and conditions that hold all the time, which have one cause. A
-// scenario can leave families out, to see what they are good for.
+// A Family is a set of faults and permanent conditions that have a common cause. A scenario can omit families, to show
+// which bugs they find.
 type Family string
 
 // The families.
@@ -384,12 +379,12 @@ const (
 	Absences     Family = "absences"
 )
 
-// families says of each what it consists of.
+// families lists the faults and conditions of each family.
 var families = []struct {
 	name       Family
 	kinds      []FaultKind
-	conditions string      // in words, if there are any
-	off        func(*Plan) // makes the conditions harmless, if there are any
+	conditions string      // a description of its conditions, if it has any
+	off        func(*Plan) // removes those conditions from a plan
 }{
 	{name: Crashes, kinds: []FaultKind{Crash, Stop}},
 	{name: Pauses, kinds: []FaultKind{Pause, Stall, SlowNode}, conditions: "slow CPUs",
@@ -422,7 +417,7 @@ var families = []struct {
 	{name: Absences, conditions: "lasting faults of a minority of the nodes", off: func(p *Plan) { p.Absent = nil }},
 }
 
-// Families returns all of them, in the order in which they are explained.
+// Families returns all families, in the order in which the documentation lists them.
 func Families() (names []Family) {
 	for _, f := range families {
 		names = append(names, f.name)
@@ -445,14 +440,13 @@ func ParseFamily(name string) (Family, error) {
 // Kinds returns the kinds of fault that belong to a family.
 func (f Family) Kinds() []FaultKind { return slices.Clone(families[f.place()].kinds) }
 
-// Conditions says in words what belongs to a family and holds all the time, if anything
-// does.
+// Conditions describes the permanent conditions that belong to a family, if it has any.
 func (f Family) Conditions() string { return families[f.place()].conditions }
 
-// place returns where a family, of which there is one, stands among all.
+// place returns the index of a family in the list of all families. The family must exist.
 func (f Family) place() int { return slices.Index(Families(), f) }
 
-// Family returns to which one a kind of fault belongs.
+// Family returns the family to which a kind of fault belongs.
 func (k FaultKind) Family() Family {
 	for _, f := range families {
 		if slices.Contains(f.kinds, k) {
@@ -462,7 +456,7 @@ func (k FaultKind) Family() Family {
 	return ""
 }
 
-// leaveOut takes a family out of a plan, and leaves everything else as it was.
+// leaveOut removes a family from a plan, and changes nothing else.
 func (f Family) leaveOut(p *Plan) {
 	it := families[f.place()]
 	p.Strikes = slices.DeleteFunc(p.Strikes, func(s Strike) bool { return slices.Contains(it.kinds, s.Kind) })
@@ -471,7 +465,7 @@ func (f Family) leaveOut(p *Plan) {
 	}
 }
 
-// Has reports whether anything of a family is in a plan.
+// Has reports whether a plan contains any fault or condition of a family.
 func (p Plan) Has(f Family) bool {
 	without := p
 	without.Strikes = slices.Clone(p.Strikes)

@@ -31,7 +31,7 @@ func TestFaultFamilies(t *testing.T) {
 	}
 }
 
-// What is left out leaves everything else as it was.
+// Omitting a family changes nothing else in the plan.
 func TestWithoutFamily(t *testing.T) {
 	for _, f := range plan.Families() {
 		all := everything(t)

@@ -12,7 +12,7 @@ import (
 var initCluster = Cluster{Nodes: 3, Partitions: 1, Replication: 3, Leases: true, Auto: true}
 
 // drawsInit reports whether a seed gets [initCluster]. The choice is not random, so that even the first few seeds of a
-// scenario have their share: two of every five.
+// scenario include that cluster. Two of every five seeds get it.
 func (s Scenario) drawsInit(seed sim.Seed) bool {
 	keepsNodes := s.NodesOverride == 0 || s.NodesOverride == initCluster.Nodes
 	return s.Init && keepsNodes && (seed%5 == 2 || seed%5 == 4)
@@ -46,7 +46,7 @@ func (p Plan) automaticCount() int {
 	return directory.CountFor(p.Servers(), replicas)
 }
 
-// validateInit refuses drills that [initCluster] cannot run, and an automatic partition count without a controller.
+// validateInit rejects drills that [initCluster] cannot run, and an automatic partition count without a controller.
 func (s Scenario) validateInit() error {
 	if s.Init && len(s.Drills) > 0 {
 		return badField("init", "cannot be combined with drills, which need the cluster that the scenario describes")
@@ -54,7 +54,7 @@ func (s Scenario) validateInit() error {
 	return Plan{Cluster: Cluster{Auto: s.Cluster.Auto}, Elastic: s.Elastic}.validateAuto()
 }
 
-// validateAuto refuses an automatic partition count without a controller.
+// validateAuto rejects an automatic partition count without a controller.
 func (p Plan) validateAuto() error {
 	if p.Cluster.Auto && !p.Elastic.Enabled() {
 		return badField("cluster.auto", "needs an elastic cluster: add a line such as elastic: {start: init, grace: 15m}")

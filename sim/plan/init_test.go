@@ -15,7 +15,8 @@ func hasInitCluster(p plan.Plan) bool {
 	return p.Cluster == want && p.Elastic.Start == plan.FromInit
 }
 
-// allowsInit reports whether the cluster that init creates is within the ranges of a scenario, and suits its subject.
+// allowsInit reports whether the cluster that init creates is within the ranges of a scenario, and suits what the
+// scenario tests.
 func allowsInit(s plan.Scenario) bool {
 	aboutStaticMembers := []string{"clocks-and-members", "moving-members", "quick-returns"}
 	has := func(r plan.Range, n int) bool { return r.Min <= n && n <= r.Max }

@@ -1,8 +1,8 @@
-// Package plan says what a run of the simulator shall be.
+// Package plan describes the runs of the simulator.
 //
-// A [Scenario] is a family of runs, written by people. A seed makes a [Plan] of it:
-// one run, with every number in it. The plan is what runs, and it is a file: it
-// outlives the code that drew it, and it is what a shrinker edits.
+// A [Scenario] is written by hand, and describes many possible runs. A seed turns it into a [Plan], which describes
+// exactly one run, with every number fixed. The simulator executes plans. A plan can be saved as a file, so it stays
+// valid when the code that generated it changes, and the shrinker can edit it.
 package plan
 
 import (
@@ -16,12 +16,12 @@ import (
 // Format is the version of the files that hold plans.
 const Format = 1
 
-// A Plan is one run: every choice that is not left to the streams of the running
-// world. Those are drawn from Seed, each for one purpose and thing, so that leaving
-// something out of a plan changes nothing else.
+// A Plan describes one run. It fixes every choice except the random choices that the world makes while it runs. Those
+// come from Seed, with a separate stream for each purpose and object, so that removing something from a plan changes
+// nothing else.
 type Plan struct {
 	Format    int           `yaml:"plan"`
-	Scenario  string        `yaml:"scenario"` // that it was drawn from
+	Scenario  string        `yaml:"scenario"` // the scenario that the plan was drawn from
 	Seed      sim.Seed      `yaml:"seed"`
 	Duration  time.Duration `yaml:"duration"` // how long clients work and faults strike
 	Cluster   Cluster       `yaml:"cluster"`
@@ -29,17 +29,17 @@ type Plan struct {
 	Work      Work          `yaml:"workload"`
 	Network   Network       `yaml:"network"`
 	Disk      Disk          `yaml:"disk"`
-	Clocks    []ClockSkew   `yaml:"clocks"` // of servers; others are exact
-	SlowLinks []SlowLink    `yaml:"pairs"`  // of servers that are far from each other
+	Clocks    []ClockSkew   `yaml:"clocks"` // servers that are not listed have exact clocks
+	SlowLinks []SlowLink    `yaml:"pairs"`  // pairs of servers that are far from each other
 	Machines  []Machine     `yaml:"machines"`
 	Limits    Limits        `yaml:"sizes"`
 	Absent    []Absence     `yaml:"absent"`
-	Lasting   Period        `yaml:"lasting"` // when the absences are in force, and no strike is; zero: after healing
-	Strikes   []Strike      `yaml:"faults"`  // in order of time
-	Drill     Drill         `yaml:"drill"`   // at the end of the run, unless empty
+	Lasting   Period        `yaml:"lasting"` // when the absences are in force instead of strikes; zero means after healing
+	Strikes   []Strike      `yaml:"faults"`  // sorted by time
+	Drill     Drill         `yaml:"drill"`   // runs at the end, unless empty
 }
 
-// NeedsTypes reports whether p uses what stores know only from the level on that has types.
+// NeedsTypes reports whether p uses commands that need the feature level of typed keys.
 func (p Plan) NeedsTypes() bool {
 	w := &p.Work
 	return w.Typed()+w.Extended+w.Streams+w.Databases+w.Publishing+w.Tracking+w.Notifications+w.Rising+w.Families()+w.Ordered > 0 ||
@@ -64,8 +64,8 @@ type Cluster struct {
 	Auto bool `yaml:"auto,omitempty"`
 }
 
-// LanesPerClient is how many operations one client has in flight: they share its
-// sessions, so that commands of one session overtake one another.
+// LanesPerClient is how many operations one client has in flight. The lanes share the client's sessions, so commands of
+// one session can overtake each other.
 const LanesPerClient = 2
 
 // Work says what the clients do.
@@ -73,18 +73,18 @@ type Work struct {
 	Clients int           `yaml:"clients"` // numbered from 1
 	Keys    int           `yaml:"keys"`
 	Pause   time.Duration `yaml:"pause"` // mean time between two operations of a lane
-	Reads   float64       `yaml:"reads"` // share of operations that only read
-	// Together is the share of commands that concern several keys, and of scans.
+	Reads   float64       `yaml:"reads"` // the share of operations that only read
+	// Together is the share of commands that use several keys, and of scans.
 	Together float64 `yaml:"together,omitempty"`
-	// Ahead is how many commands a lane hands over at once, at most. Zero: one.
+	// Ahead is the maximum number of commands that a lane submits at once. Zero means one.
 	Ahead int `yaml:"ahead,omitempty"`
-	// Cancel is the share of commands that their client gives up before their time is over.
+	// Cancel is the share of commands that their client cancels before they time out.
 	Cancel float64 `yaml:"cancel,omitempty"`
-	// Long is the share of writes to values that are longer than a store keeps in one piece.
+	// Long is the share of writes whose values are too long for a store to keep in one chunk.
 	Long float64 `yaml:"long,omitempty"`
 	// Types is the share of commands on keys of all types, and of transactions.
 	Types float64 `yaml:"types,omitempty"`
-	// Expiring is the share of commands on such keys that also expire.
+	// Expiring is the share of commands on keys of all types that also expire.
 	Expiring float64 `yaml:"expiring,omitempty"`
 	// Blocking is the share of commands on queues, whose consumers wait for elements.
 	Blocking float64 `yaml:"blocking,omitempty"`
@@ -102,11 +102,13 @@ type Work struct {
 	Databases float64 `yaml:"databases,omitempty"`
 	// Publishing is how often messages are published, as a share of the other commands. Subscribers then come and go on all servers.
 	Publishing float64 `yaml:"publishing,omitempty"`
-	// Tracking is how often keys are written that connections on all servers cache, as a share of the other commands.
+	// Tracking is the rate of writes to keys that connections on all servers cache, as a share of the other commands.
 	Tracking float64 `yaml:"tracking,omitempty"`
-	// Notifications is how often keys are written whose events connections on all servers watch, as a share of the other commands.
+	// Notifications is the rate of writes to keys whose events connections on all servers watch, as a share of the
+	// other commands.
 	Notifications float64 `yaml:"notifications,omitempty"`
-	// Rising is how fast new keys are written in rising order, as a share of 2,000 keys per second. It needs an elastic cluster.
+	// Rising is how fast new keys are written in ascending order, as a share of 2,000 keys per second. It needs an
+	// elastic cluster.
 	Rising float64 `yaml:"rising,omitempty"`
 	// Spanning is the share of pipelines on families of keys in several partitions, with commands on several keys.
 	Spanning float64 `yaml:"spanning,omitempty"`
@@ -118,12 +120,12 @@ type Work struct {
 	Ordered float64 `yaml:"ordered,omitempty"`
 	// Backups is how many backups begin per second. Only one runs at a time.
 	Backups float64 `yaml:"backups,omitempty"`
-	// Only lists the operations that are done, if it is not empty. Each lane counts
-	// its operations from 1; one that is not done still takes its turn.
+	// Only, unless empty, lists the operations to run. Each lane numbers its operations from 1. An omitted operation
+	// still takes its turn.
 	Only []Selection `yaml:"only,omitempty"`
 }
 
-// shares hands out the share of each optional kind of work, which may be changed, with its name in files.
+// shares yields the name that each optional kind of work has in files, and a pointer to its share.
 func (w *Work) shares(yield func(string, *float64) bool) {
 	_ = yield("together", &w.Together) && yield("cancel", &w.Cancel) && yield("long", &w.Long) && yield("extended", &w.Extended) &&
 		yield("types", &w.Types) && yield("expiring", &w.Expiring) && yield("blocking", &w.Blocking) &&
@@ -140,14 +142,14 @@ func (w Work) Typed() float64 { return w.Types + w.Expiring + w.Blocking + w.Scr
 // Families returns the sum of the shares of pipelines on families of keys.
 func (w Work) Families() float64 { return w.Spanning + w.Transfers + w.Queues }
 
-// A Selection is some operations of one lane.
+// A Selection lists some operations of one lane.
 type Selection struct {
 	Client     int     `yaml:"client"`
-	Lane       int     `yaml:"lane"` // from 0
+	Lane       int     `yaml:"lane"` // numbered from 0
 	Operations []Range `yaml:"operations"`
 }
 
-// Selects reports whether a lane does its operation of that number.
+// Selects reports whether a lane runs the operation with the given number.
 func (w Work) Selects(client, lane, operation int) bool {
 	if len(w.Only) == 0 {
 		return true
@@ -165,48 +167,47 @@ func (w Work) Selects(client, lane, operation int) bool {
 	return false
 }
 
-// A Disk says how the disks fare at all times.
+// A Disk describes how the disks behave throughout a run.
 type Disk struct {
 	Sync  time.Duration `yaml:"sync"`            // the mean time of a sync
 	Open  time.Duration `yaml:"open,omitempty"`  // as in [Disks]
 	Torn  float64       `yaml:"torn"`            // as in [Disks]
-	Files Files         `yaml:"files,omitempty"` // where servers keep what they keep
+	Files Files         `yaml:"files,omitempty"` // where the servers store their data
 }
 
-// Files say what a disk is made of.
+// Files selects what backs the simulated disks.
 type Files string
 
 // The kinds of [Files].
 const (
-	// ModelFiles are in the memory of the simulator, which knows what a crash may leave.
+	// ModelFiles are kept in memory by the simulator, which models what a crash may leave.
 	ModelFiles Files = ""
-	// RealFiles are those of the real implementation of disks. A crash damages them, byte by
-	// byte, and the real recovery says what they hold then.
+	// RealFiles are written by the production storage code. A crash damages them at the byte level, and the production
+	// recovery code determines what they hold afterwards.
 	RealFiles Files = "real"
 )
 
-// A ClockSkew says how far the clocks of a server are from the truth.
+// A ClockSkew is the error of a server's clocks.
 type ClockSkew struct {
 	Node   int           `yaml:"node"`
-	Drift  int           `yaml:"drift"`  // of the rate, in millionths; negative is slow
-	Offset time.Duration `yaml:"offset"` // of the time of day
+	Drift  int           `yaml:"drift"`  // the rate error, in parts per million; negative is slow
+	Offset time.Duration `yaml:"offset"` // the error of the wall clock
 }
 
-// A SlowLink is two servers between which every packet takes longer, both ways.
+// A SlowLink is a pair of servers between which every packet takes longer, in both directions.
 type SlowLink struct {
 	A    int           `yaml:"a"`
 	B    int           `yaml:"b"`
 	Wait time.Duration `yaml:"wait"`
 }
 
-// A Machine says how slow a server is. Others take [sim.DefaultCost].
+// A Machine sets the speed of a server. Servers without a Machine have [sim.DefaultCost].
 type Machine struct {
 	Node int           `yaml:"node"`
-	Cost time.Duration `yaml:"cost"` // of a call of an actor, on average
+	Cost time.Duration `yaml:"cost"` // the average time of a call of an actor
 }
 
-// Conditions tells what holds in a plan all the time and is not harmless, each as the field
-// of the plan and its value.
+// Conditions lists the adverse conditions that hold throughout a plan, each as the name of a field and its value.
 func (p Plan) Conditions() (list []string) {
 	for _, c := range []struct {
 		field    string
@@ -234,14 +235,14 @@ func (p Plan) Conditions() (list []string) {
 		}
 	}
 	for l, n := range p.Limits.each {
-		if *n != 0 && l.name != "queue" { // which belongs to the bandwidth
+		if *n != 0 && l.name != "queue" { // the queue is listed as part of the bandwidth
 			list = append(list, fmt.Sprintf("sizes.%s %d", l.name, *n))
 		}
 	}
 	return append(list, p.perNodeConditions()...)
 }
 
-// perNodeConditions tells in what the servers of a plan are not alike.
+// perNodeConditions lists the conditions that differ between the servers of a plan.
 func (p Plan) perNodeConditions() (list []string) {
 	for _, c := range p.Clocks {
 		list = append(list, fmt.Sprintf("clock of node %d: drift %d, offset %v", c.Node, c.Drift, c.Offset))

@@ -36,7 +36,7 @@ func TestEncodeParse(t *testing.T) {
 	}
 }
 
-// normal makes empty lists and none alike.
+// normal makes empty and nil lists compare as equal.
 func normal(p plan.Plan) plan.Plan {
 	if len(p.Clocks) == 0 {
 		p.Clocks = nil
@@ -61,7 +61,7 @@ func normal(p plan.Plan) plan.Plan {
 	return p
 }
 
-// A fault that is added last leaves all others as they were.
+// Appending a fault to a scenario does not change the strikes of the other faults.
 func TestFaultsAreIndependent(t *testing.T) {
 	s := everything(t)
 	shorter := s
@@ -165,7 +165,7 @@ func TestBadPlans(t *testing.T) {
 	}
 }
 
-// A majority of the servers never stays away.
+// A majority of the servers is never absent.
 func TestAbsences(t *testing.T) {
 	s := everything(t)
 	s.Absent = 0.5
@@ -187,7 +187,7 @@ func TestAbsences(t *testing.T) {
 	}
 }
 
-// Clocks run beyond what servers assume only where nothing rests on that.
+// Clocks drift beyond the bound that servers assume only in plans that do not rely on that bound.
 func TestClockDrift(t *testing.T) {
 	s := everything(t)
 	bound, beyond := int(s.Clock.Drift*1e6), 0
@@ -220,7 +220,7 @@ func TestSwarm(t *testing.T) {
 	on, plans := map[string]int{}, 200
 	for seed := range sim.Seed(plans) {
 		p := plan.Draw(s, seed)
-		for name, is := range map[string]bool{ // any order: counted by name
+		for name, is := range map[string]bool{ // any order: the result is a count or a sum
 			"loss": p.Network.Loss > 0, "late": p.Network.Late > 0, "pairs": len(p.SlowLinks) > 0,
 			"machines": len(p.Machines) > 0, "bandwidth": p.Limits.Bandwidth > 0, "run": p.Limits.Run > 0,
 			"mailbox": p.Limits.Mailbox > 0, "clocks": len(p.Clocks) > 0,
@@ -233,14 +233,14 @@ func TestSwarm(t *testing.T) {
 			}
 		}
 	}
-	for name, n := range on { // any order: each is judged by itself
+	for name, n := range on { // any order: the iterations are independent
 		if n < plans/10 || n > plans*9/10 {
 			t.Errorf("%d of %d plans have %s", n, plans, name)
 		}
 	}
 }
 
-// No fault is over before half of the mean time of its kind has passed.
+// No strike lasts less than half of the mean duration of its fault.
 func TestFaultsLast(t *testing.T) {
 	s := everything(t)
 	least := map[plan.FaultKind]time.Duration{}
@@ -258,7 +258,7 @@ func TestFaultsLast(t *testing.T) {
 	}
 }
 
-// Servers that may send one entry at a time are not so far apart that it takes for ever.
+// Servers that may send only one entry at a time are close enough to each other to catch up in reasonable time.
 func TestLatencyWithSmallWindows(t *testing.T) {
 	s := everything(t)
 	seen := map[bool]int{}
@@ -281,11 +281,11 @@ func TestLatencyWithSmallWindows(t *testing.T) {
 	}
 }
 
-// A size is tiny as often as it is large.
+// Tiny sizes are drawn as often as large sizes.
 func TestSizesAreLogUniform(t *testing.T) {
 	s, plans := everything(t), 1000
 	s.Swarm = false
-	for name, c := range map[string]struct { // any order: each by itself
+	for name, c := range map[string]struct { // any order: the iterations are independent
 		size     func(plan.Limits) int
 		low, top int
 	}{
@@ -318,7 +318,7 @@ func TestIsPlan(t *testing.T) {
 	}
 }
 
-// A tag that is no name, in front of a number, is too much for the library.
+// The YAML library panics on a malformed tag in front of a number.
 const unreadable = "clocks: !0\n0"
 
 func TestUnreadable(t *testing.T) {

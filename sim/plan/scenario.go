@@ -9,18 +9,16 @@ import (
 	"github.com/understudy-kv/understudy/raft/scale"
 )
 
-// A Scenario is a family of runs: what they share, and the ranges from which each
-// seed draws the rest. The folder scenarios holds them as files.
+// A Scenario describes a set of runs: the settings that they share, and the ranges from which each seed draws the rest.
+// The built-in scenarios are files in the folder scenarios.
 type Scenario struct {
 	Name string `yaml:"name"`
 	// Claim is what the scenario shows, in one sentence.
 	Claim string `yaml:"claim"`
-	// Duration is how long clients work and faults strike. Healing and the demand
-	// for progress come after it.
+	// Duration is how long clients work and faults are injected. Healing and the checks of recovery follow.
 	Duration time.Duration `yaml:"duration"`
-	// Swarm lets each seed leave out each of the faults, the network's and the disks'
-	// among them, with even odds: a run with everything turned on hides the bugs that
-	// need something turned off.
+	// Swarm lets each seed omit each fault with probability one half, including the random faults of the network and
+	// the disks. A run with everything enabled hides the bugs that appear only when something is disabled.
 	Swarm bool `yaml:"swarm"`
 	// Init gives two of every five seeds the cluster that `understudy init` creates with three nodes, instead of the
 	// cluster that Cluster and Elastic describe.
@@ -35,20 +33,19 @@ type Scenario struct {
 	Sizes    Sizes       `yaml:"sizes"`
 	// Absent is the share of plans in which a minority of the servers has lasting faults; see [Absence].
 	Absent float64 `yaml:"absent"`
-	// Lasting is when those faults are in force, instead of all other faults. Zero: after healing.
+	// Lasting is the period in which those faults are in force, instead of all other faults. Zero means after healing.
 	Lasting Period  `yaml:"lasting"`
 	Faults  []Fault `yaml:"faults"`
-	// Drills take turns: each seed ends with one of them.
+	// Drills lists drills that the seeds use in rotation. Each run ends with one of them.
 	Drills []Drill `yaml:"drills"`
-	// Without lists families that are taken out of every plan. All else is drawn as if
-	// they were there, so a plan differs in nothing but what is missing.
+	// Without lists the families that are removed from every plan. Everything else is drawn as if they were present, so
+	// the plan differs only in what was removed.
 	Without []Family `yaml:"without"`
-	// Join is how many of Others each seed joins to one scenario, if it is not zero.
+	// Join, unless zero, is how many of the Joinable scenarios each seed merges into one.
 	Join Range `yaml:"join"`
-	// Joinable are the scenarios that come with the program, do not join and are not elastic.
+	// Joinable lists the built-in scenarios that are not elastic and do not merge other scenarios themselves.
 	Joinable []Scenario `yaml:"-"`
-	// NodesOverride is how many nodes every plan has, whatever Cluster.Nodes says. Zero: as it
-	// says.
+	// NodesOverride, unless zero, replaces Cluster.Nodes as the number of nodes in every plan.
 	NodesOverride int `yaml:"-"`
 }
 
@@ -56,8 +53,8 @@ type Scenario struct {
 type ClusterSize struct {
 	Nodes       Range `yaml:"nodes"`
 	Partitions  Range `yaml:"partitions"`
-	Replication Range `yaml:"replication"` // at most as many as there are nodes
-	// Auto lets the cluster choose its partition count from then on.
+	Replication Range `yaml:"replication"` // capped at the number of nodes
+	// Auto lets the cluster choose its partition count after the start.
 	Auto bool `yaml:"auto"`
 }
 
@@ -65,21 +62,21 @@ type ClusterSize struct {
 type Workload struct {
 	Clients Range `yaml:"clients"`
 	Keys    Range `yaml:"keys"`
-	// Pause is the mean time a client thinks between two operations.
+	// Pause is the mean think time of a client between two operations.
 	Pause time.Duration `yaml:"pause"`
 	// Reads is the share of operations that only read.
 	Reads float64 `yaml:"reads"`
-	// Together is the share of commands that concern several keys, and of scans.
+	// Together is the share of commands that use several keys, and of scans.
 	Together float64 `yaml:"together"`
-	// Ahead is how many commands a lane hands over at once, at most. Zero: one.
+	// Ahead is the maximum number of commands that a lane submits at once. Zero means one.
 	Ahead int `yaml:"ahead"`
-	// Cancel is the share of commands that their client gives up before their time is over.
+	// Cancel is the share of commands that their client cancels before they time out.
 	Cancel float64 `yaml:"cancel"`
-	// Long is the share of writes to values that are longer than a store keeps in one piece.
+	// Long is the share of writes whose values are too long for a store to keep in one chunk.
 	Long float64 `yaml:"long"`
 	// Types is the share of commands on keys of all types, and of transactions.
 	Types float64 `yaml:"types"`
-	// Expiring is the share of commands on such keys that also expire.
+	// Expiring is the share of commands on keys of all types that also expire.
 	Expiring float64 `yaml:"expiring"`
 	// Blocking is the share of commands on queues, whose consumers wait for elements.
 	Blocking float64 `yaml:"blocking"`
@@ -97,11 +94,13 @@ type Workload struct {
 	Databases float64 `yaml:"databases"`
 	// Publishing is how often messages are published, as a share of the other commands. Subscribers then come and go on all servers.
 	Publishing float64 `yaml:"publishing"`
-	// Tracking is how often keys are written that connections on all servers cache, as a share of the other commands.
+	// Tracking is the rate of writes to keys that connections on all servers cache, as a share of the other commands.
 	Tracking float64 `yaml:"tracking"`
-	// Notifications is how often keys are written whose events connections on all servers watch, as a share of the other commands.
+	// Notifications is the rate of writes to keys whose events connections on all servers watch, as a share of the
+	// other commands.
 	Notifications float64 `yaml:"notifications"`
-	// Rising is how fast new keys are written in rising order, as a share of 2,000 keys per second. It needs an elastic cluster.
+	// Rising is how fast new keys are written in ascending order, as a share of 2,000 keys per second. It needs an
+	// elastic cluster.
 	Rising float64 `yaml:"rising"`
 	// Spanning is the share of pipelines on families of keys in several partitions, with commands on several keys.
 	Spanning float64 `yaml:"spanning"`
@@ -115,7 +114,7 @@ type Workload struct {
 	Backups float64 `yaml:"backups"`
 }
 
-// work returns what all plans of w have in common.
+// work returns the settings that are the same in every plan drawn from w.
 func (w Workload) work() Work {
 	return Work{
 		Pause: w.Pause, Reads: w.Reads, Together: w.Together, Ahead: w.Ahead, Cancel: w.Cancel, Long: w.Long, Extended: w.Extended,
@@ -126,98 +125,96 @@ func (w Workload) work() Work {
 	}
 }
 
-// A Network says how packets between nodes fare at all times.
+// A Network describes how packets between nodes behave throughout a run.
 type Network struct {
-	Latency   time.Duration `yaml:"latency"` // the mean; half of it is the floor
-	Loss      float64       `yaml:"loss"`    // chances per packet
+	Latency   time.Duration `yaml:"latency"` // the mean latency; the minimum is half of it
+	Loss      float64       `yaml:"loss"`    // probabilities per packet
 	Duplicate float64       `yaml:"duplicate"`
 	Reorder   float64       `yaml:"reorder"`
-	Tail      float64       `yaml:"tail"` // the chance of a delay a hundred times the usual
-	// Late is how much later the other copy of a packet arrives, on average. Zero: 200
-	// latencies.
+	Tail      float64       `yaml:"tail"` // the probability of a delay that is a hundred times the usual delay
+	// Late is the average delay of a duplicate after the original packet. Zero means 200 times the latency.
 	Late time.Duration `yaml:"late,omitempty"`
 	// Lanes is the share of plans whose links have the two ordered lanes of the real transport. Such plans neither
 	// reorder nor duplicate packets. In a plan, it is 0 or 1.
 	Lanes float64 `yaml:"lanes,omitempty"`
 }
 
-// Disks say how the disks fare at all times.
+// Disks describes how the disks behave throughout a run.
 type Disks struct {
 	Sync time.Duration `yaml:"sync"` // the mean time of a sync
-	// Open is the mean time until a log is open, which is the longer the more there is to
-	// read. Zero: 10 ms.
+	// Open is the mean time to open a log, which in reality grows with the amount of data. Zero means 10 ms.
 	Open time.Duration `yaml:"open"`
 	// Torn is the chance that the record in flight at a crash is left half written.
 	Torn float64 `yaml:"torn"`
-	// Real is the share of seeds in which the servers keep what they keep in real files.
+	// Real is the share of seeds in which the servers store their data in real files.
 	Real float64 `yaml:"real"`
 }
 
-// A Clock says how far the clocks of nodes may be from the truth.
+// A Clock bounds the errors of the nodes' clocks.
 type Clock struct {
-	Drift  float64       `yaml:"drift"`  // of the rate, as a fraction, either way
-	Offset time.Duration `yaml:"offset"` // of the time of day, either way
-	// Beyond takes the place of Drift in half of the plans without leases, which are all
-	// that rests on clocks that run alike.
+	Drift  float64       `yaml:"drift"`  // the maximum rate error, as a fraction, in either direction
+	Offset time.Duration `yaml:"offset"` // the maximum error of the wall clock, in either direction
+	// Beyond replaces Drift in half of the plans without leases. Only leases rely on clocks that run at similar rates.
 	Beyond float64 `yaml:"beyond"`
-	// Wrong is the share of plans in which the time of day of one server is off by up to
-	// ten years from the start.
+	// Wrong is the share of plans in which one server's wall clock is off by up to ten years from the start.
 	Wrong float64 `yaml:"wrong"`
 }
 
-// Hardware says how slow and how far from each other servers are, at all times.
+// Hardware describes how slow the servers are and how far apart, throughout a run.
 type Hardware struct {
 	Far  time.Duration `yaml:"far"`  // how much longer packets between one pair of servers take
-	Cost time.Duration `yaml:"cost"` // how long a call of an actor takes, on average, at most
-	Slow int           `yaml:"slow"` // how many times longer it takes on one of the servers
+	Cost time.Duration `yaml:"cost"` // the upper bound for the average time of a call of an actor
+	Slow int           `yaml:"slow"` // how many times longer a call takes on one of the servers
 }
 
-// SizesOf are the limits of servers and links, in bytes where not said otherwise.
+// SizesOf holds the limits of servers and links. They are in bytes unless stated otherwise.
 type SizesOf[T any] struct {
-	Snapshot    T `yaml:"snapshot,omitempty"`    // applied between two snapshots
-	Trailing    T `yaml:"trailing,omitempty"`    // kept of the log before a snapshot
-	Generation  T `yaml:"generation,omitempty"`  // of the journal
-	Batch       T `yaml:"batch,omitempty"`       // in one message
-	Inflight    T `yaml:"inflight,omitempty"`    // messages to one follower, by number
-	Bandwidth   T `yaml:"bandwidth,omitempty"`   // of each link, in bytes per second
-	Queue       T `yaml:"queue,omitempty"`       // that wait for a link that has a bandwidth
-	Run         T `yaml:"run,omitempty"`         // messages that an actor gets before it is flushed, by number
-	Mailbox     T `yaml:"mailbox,omitempty"`     // messages that wait for an actor, by number
-	Uncommitted T `yaml:"uncommitted,omitempty"` // what a leader takes beyond what is committed
-	// Piece is what is written of a snapshot, or of the past of a journal, at a time.
+	Snapshot    T `yaml:"snapshot,omitempty"`    // the log that is applied between two snapshots
+	Trailing    T `yaml:"trailing,omitempty"`    // the log that is kept before a snapshot
+	Generation  T `yaml:"generation,omitempty"`  // the size of a journal generation
+	Batch       T `yaml:"batch,omitempty"`       // the entries in one message
+	Inflight    T `yaml:"inflight,omitempty"`    // the number of messages in flight to one follower
+	Bandwidth   T `yaml:"bandwidth,omitempty"`   // the bandwidth of each link, in bytes per second
+	Queue       T `yaml:"queue,omitempty"`       // the data that may be queued for a link with limited bandwidth
+	Run         T `yaml:"run,omitempty"`         // the number of messages that an actor receives before it is flushed
+	Mailbox     T `yaml:"mailbox,omitempty"`     // the number of messages that may wait for an actor
+	Uncommitted T `yaml:"uncommitted,omitempty"` // the uncommitted entries that a leader accepts
+	// Piece is how much of a snapshot, or of a journal that is being rewritten, is written at a time.
 	Piece T `yaml:"piece,omitempty"`
 	// Session is how long the stores keep a session after its last command, in milliseconds.
 	Session T `yaml:"session,omitempty"`
-	// Segment is that of a log, where disks are real files.
+	// Segment is the size of a log's segment files, if disks are real files.
 	Segment T `yaml:"segment,omitempty"`
-	// Flight is what is sent to one follower and not answered.
+	// Flight is how much unacknowledged data may be in flight to one follower.
 	Flight T `yaml:"flight,omitempty"`
-	// FetchTimeout is how long a fetch of a snapshot goes on while nothing comes, in
-	// milliseconds. The other times of a snapshot manager are to it as in production.
+	// FetchTimeout is how long a snapshot fetch continues without a response, in milliseconds. The snapshot manager's
+	// other intervals keep their production ratios to it.
 	FetchTimeout T `yaml:"patience,omitempty"`
-	// Pace is what a server sends of snapshots in a second, to all others together.
+	// Pace is how much snapshot data a server sends per second, summed over all receivers.
 	Pace T `yaml:"pace,omitempty"`
-	// Turn is what a replica applies before it sees to its other duties.
+	// Turn is how much a replica applies in one turn, before it does its other work.
 	Turn T `yaml:"turn,omitempty"`
 	// Apply is how long a state machine takes for an entry, in microseconds.
 	Apply T `yaml:"apply,omitempty"`
-	// Memory is what the keys and values of a server may take.
+	// Memory is the memory limit for a server's keys and values.
 	Memory T `yaml:"memory,omitempty"`
 	// Volume is the size of the volume of each server.
 	Volume T `yaml:"volume,omitempty"`
-	// Effort is how many times the work of Redis commands counts towards the end of a turn.
+	// Effort is the factor by which the work of Redis commands is multiplied when it is counted toward the end of a
+	// turn.
 	Effort T `yaml:"effort,omitempty"`
 	// Slice is how long one slice of a long command takes, in microseconds.
 	Slice T `yaml:"slice,omitempty"`
 	// Message is the size of the pieces in which clients send long commands and fetch long replies.
 	Message T `yaml:"message,omitempty"`
-	// Moves is the number of moves that an elastic cluster has under way at most.
+	// Moves is the maximum number of concurrent moves in an elastic cluster.
 	Moves T `yaml:"moves,omitempty"`
-	// Feed is what a server keeps of recent messages and changed keys.
+	// Feed is the memory that a server has for recent messages and changed keys.
 	Feed T `yaml:"feed,omitempty"`
-	// Tracked is what a server keeps of the keys that its connections cache.
+	// Tracked is the memory that a server has for the keys that its connections cache.
 	Tracked T `yaml:"tracked,omitempty"`
-	// Scale reduces all built-in batch sizes and thresholds. It is the percentage that their logarithms lose.
+	// Scale reduces all built-in batch sizes and thresholds. It is the percentage by which their logarithms are
+	// reduced.
 	Scale T `yaml:"scale,omitempty"`
 	// Headroom is how much the entries in a log may add to the state before the leader has to ask for disk space.
 	Headroom T `yaml:"headroom,omitempty"`
@@ -225,16 +222,15 @@ type SizesOf[T any] struct {
 	Load T `yaml:"load,omitempty"`
 }
 
-// Sizes are what a scenario says of the limits. What is left out is as in production,
-// which is too large for anything to happen in a short run. A seed draws each one so that
-// small values are as likely as large ones.
+// Sizes are the ranges that a scenario gives for the limits. An omitted limit has its production value, which is too
+// large to be reached in a short run. A seed draws each limit so that every order of magnitude is equally likely.
 type Sizes = SizesOf[Range]
 
-// Limits are what a plan says of them. Zero is what production has.
+// Limits are the values that a plan gives to the limits. Zero selects the production value.
 type Limits = SizesOf[int]
 
-// A limit is one of the limits: how it is named in files and in streams, and the bounds
-// of what scenarios may ask for. A plan may have anything up to the upper one.
+// A limit describes one of the limits: its name in files and in random streams, and the bounds within which a scenario
+// may set it. A plan may have any value up to the upper bound.
 type limit struct {
 	name     string
 	min, max int
@@ -243,23 +239,23 @@ type limit struct {
 // The bounds of limits.
 const (
 	maxSize         = 1 << 30
-	maxPiece        = 256 << 10 // as in production; a disk takes no much longer ones
+	maxPiece        = 256 << 10 // as in production; a disk does not accept much longer pieces
 	maxSegment      = 16 << 20  // the largest that a release has written
-	minSession      = 100       // in less no answer comes, and nothing but sessions is begun
+	minSession      = 100       // a shorter session expires before any answer arrives
 	maxSession      = 600_000   // as in production
 	minFetchTimeout = 100       // milliseconds
 	maxFetchTimeout = 600_000
 	maxMoves        = 64      // as in production
 	maxApply        = 10_000  // microseconds
-	maxEffort       = 100_000 // at which each command ends its turn
-	minVolume       = 100_000 // for the keys of the workload
-	maxVolume       = 4 << 20 // which a check fills
-	minLoad         = 1000    // for a few commands
-	minMemory       = 1000    // for the keys of checks
-	maxMemory       = 1 << 20 // which a check fills with one write
+	maxEffort       = 100_000 // at this effort, every command ends its turn
+	minVolume       = 100_000 // enough for the keys of the workload
+	maxVolume       = 4 << 20 // small enough for a check to fill it
+	minLoad         = 1000    // enough for a few commands
+	minMemory       = 1000    // enough for the keys that checks write
+	maxMemory       = 1 << 20 // small enough for a check to fill it with one write
 )
 
-// each hands out every limit with its value, which may be changed.
+// each yields every limit with a pointer to its value.
 func (z *SizesOf[T]) each(yield func(limit, *T) bool) {
 	for _, l := range [...]struct {
 		limit
@@ -301,11 +297,10 @@ func (z *SizesOf[T]) each(yield func(limit, *T) bool) {
 	}
 }
 
-// A Range is a whole number drawn by the seed, both ends included. In a file it is
-// written 3 or 1..7.
+// A Range is an inclusive range of integers from which the seed draws one. In a file it is written as 3 or 1..7.
 type Range struct{ Min, Max int }
 
-// String prints r as it stands in a file.
+// String formats r as it is written in a file.
 func (r Range) String() string {
 	if r.Min == r.Max {
 		return strconv.Itoa(r.Min)
@@ -313,7 +308,7 @@ func (r Range) String() string {
 	return fmt.Sprintf("%d..%d", r.Min, r.Max)
 }
 
-// ParseRange reads either form.
+// ParseRange parses a single number or a range such as 1..7.
 func ParseRange(text string) (Range, error) {
 	low, high, isRange := strings.Cut(text, "..")
 	if !isRange {

@@ -23,7 +23,7 @@ func TestLimitsAreConditions(t *testing.T) {
 		name, _, _ := strings.Cut(limits.Type().Field(i).Tag.Get("yaml"), ",")
 		want := "sizes." + name + " 7"
 		if name == "queue" {
-			continue // it belongs to the bandwidth
+			continue // the queue is listed as part of the bandwidth
 		}
 		if !strings.Contains(strings.Join(list, "\n")+"\n", want+"\n") {
 			t.Errorf("%v lacks %q", list, want)
@@ -93,8 +93,8 @@ func TestLimitBounds(t *testing.T) {
 	}
 }
 
-// A field of a type that nothing reads would end the program with the first file that has
-// it.
+// Every field must have a type that the reader supports. Otherwise the first file that sets the field would crash the
+// program.
 func TestFieldsHaveReaders(t *testing.T) {
 	file, err := parser.ParseBytes([]byte("word"), 0)
 	if err != nil {
@@ -107,7 +107,7 @@ func TestFieldsHaveReaders(t *testing.T) {
 		switch {
 		case own || (of.Kind() != reflect.Struct && of.Kind() != reflect.Slice):
 			leaves++
-			_ = reader{lines: map[string]int{}}.read(path, word, reflect.New(of).Elem()) // a word may be wrong here
+			_ = reader{lines: map[string]int{}}.read(path, word, reflect.New(of).Elem()) // only a panic matters, because the word may be invalid for this type
 		case of.Kind() == reflect.Slice:
 			visit(path+"[0]", of.Elem())
 		default:

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// SuggestOrList returns what to add to an error about an unknown word: the known one that
-// was probably meant or, if none is like it, all of them.
+// SuggestOrList returns a suffix for an error about an unknown word. It suggests the known word that was probably
+// meant, or lists all known words if none is similar.
 func SuggestOrList(word string, known []string) string {
 	if hint := Suggest(word, known); hint != "" {
 		return hint
@@ -14,10 +14,10 @@ func SuggestOrList(word string, known []string) string {
 	return "; valid names are " + strings.Join(known, ", ")
 }
 
-// Suggest returns what to add to an error about an unknown word: the known one that was
-// probably meant, or nothing if none is like it.
+// Suggest returns a suffix for an error about an unknown word. It suggests the known word that was probably meant, and
+// is empty if none is similar.
 func Suggest(word string, known []string) string {
-	best, distance := "", (len([]rune(word))+1)/3 // any two short words are alike
+	best, distance := "", (len([]rune(word))+1)/3 // the limit grows with the length, because all short words are close
 	for _, k := range known {
 		if d := editDistance(strings.ToLower(word), strings.ToLower(k)); d < distance || (d == distance && best == "") {
 			best, distance = k, d
@@ -29,8 +29,8 @@ func Suggest(word string, known []string) string {
 	return fmt.Sprintf("; did you mean %q?", best)
 }
 
-// editDistance counts the letters to insert, remove, replace or swap with the next one that
-// make one word of the other (Damerau and Levenshtein).
+// editDistance returns the Damerau-Levenshtein distance: the number of insertions, deletions, substitutions and swaps
+// of adjacent letters that turn a into b.
 func editDistance(a, b string) int {
 	x, y := []rune(a), []rune(b)
 	d := make([][]int, len(x)+1)

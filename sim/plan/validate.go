@@ -10,7 +10,7 @@ import (
 
 // A FieldError says what is wrong with one field of a scenario.
 type FieldError struct {
-	Path string // of the field, such as cluster.nodes or faults[2].kind; empty is the whole
+	Path string // the field, such as cluster.nodes or faults[2].kind; empty for the whole file
 	Text string
 }
 
@@ -24,7 +24,7 @@ func badField(path, format string, args ...any) error {
 // MaxNodes is how many servers a scenario may ask for.
 const MaxNodes = 128
 
-// Other limits of what it may ask for.
+// Other limits on what a scenario may ask for.
 const (
 	maxPartitions  = 64
 	maxReplication = 15
@@ -35,12 +35,11 @@ const (
 	maxDrift       = 0.5
 	maxCost        = time.Second
 	maxSlow        = 1000
-	maxOpen        = 2 * time.Second // more, and a healed cluster might not be up in time
+	maxOpen        = 2 * time.Second // with more, a healed cluster might not start in time
 )
 
-// What a run may cost. The clients of a run look for something to do at each end of a pause,
-// and all that they did is kept for Porcupine; a run of this size takes minutes, and
-// gigabytes.
+// These constants limit the cost of a run. Clients wake up after every pause, and all their operations are kept for
+// Porcupine. A run at these limits takes minutes and gigabytes of memory.
 const (
 	maxTurns      = 100_000_000
 	maxOperations = 5_000_000
@@ -49,12 +48,12 @@ const (
 
 // Times beyond these are longer than any run, and sums of them would overflow.
 const (
-	maxWait   = time.Minute // of a packet, or a sync
+	maxWait   = time.Minute // the longest latency of a packet or a sync
 	maxTime   = 1000 * time.Hour
-	maxOffset = 50 * 365 * 24 * time.Hour // of a time of day
+	maxOffset = 50 * 365 * 24 * time.Hour // the largest error of a wall clock
 )
 
-// Validate says what is wrong with a scenario, if anything: a [FieldError].
+// Validate returns a [FieldError] if the scenario is invalid.
 func (s Scenario) Validate() error {
 	if s.Name == "" {
 		return badField("name", "is missing")
@@ -81,9 +80,9 @@ func (s Scenario) Validate() error {
 	)
 }
 
-// validateJoin judges a scenario that joins others, from which it has nearly everything.
+// validateJoin checks a scenario that merges other scenarios, which provide nearly all of its settings.
 func (s Scenario) validateJoin() error {
-	const most = 4 // with more, hardly anything gets done between the faults
+	const most = 4 // with more scenarios, hardly any work gets done between the faults
 	if s.Join.Min < 1 || s.Join.Max > most {
 		return badField("join", "must be in the range 1..%d, not %d..%d", most, s.Join.Min, s.Join.Max)
 	}
@@ -94,7 +93,7 @@ func (s Scenario) validateJoin() error {
 	return cmp.Or(validateDuration(s.Duration), s.validateFaults())
 }
 
-// validateRanges judges what a seed draws the size of a run from.
+// validateRanges checks the ranges from which a seed draws the size of a run.
 func (s Scenario) validateRanges() error {
 	for _, c := range []struct {
 		name string
@@ -114,7 +113,7 @@ func (s Scenario) validateRanges() error {
 	return nil
 }
 
-// validateSizes judges the limits of a scenario.
+// validateSizes checks the limits of a scenario.
 func validateSizes(z Sizes) error {
 	for l, r := range z.each {
 		if *r != (Range{}) && (r.Min < l.min || r.Max > l.max) {
@@ -165,7 +164,7 @@ func (h Hardware) validate() error {
 	return nil
 }
 
-// validateFaults judges the faults, and the families that are left out.
+// validateFaults checks the faults, and the families that are left out.
 func (s Scenario) validateFaults() error {
 	for i, f := range s.Faults {
 		path := fmt.Sprintf("faults[%d]", i)
@@ -200,7 +199,7 @@ func (f Fault) validate(path string) error {
 	return nil
 }
 
-// unknownKind refuses the kind of a fault.
+// unknownKind returns the error for an unknown kind of fault.
 func unknownKind(path string, k FaultKind) error {
 	names := make([]string, len(kinds))
 	for i, kind := range kinds {
@@ -209,7 +208,7 @@ func unknownKind(path string, k FaultKind) error {
 	return badField(path+".kind", "%q is not a fault kind%s", k, SuggestOrList(string(k), names))
 }
 
-// validateStrikes refuses more faults than a run has time for.
+// validateStrikes rejects more faults than a run has time for.
 func (s Scenario) validateStrikes() error {
 	total := 0.0
 	for i, f := range s.Faults {
@@ -224,7 +223,7 @@ func (s Scenario) validateStrikes() error {
 	return nil
 }
 
-// validateRates judges what scenarios and plans have in common.
+// validateRates checks the settings that scenarios and plans have in common.
 func validateRates(w Work, n Network, d Disk) error {
 	if err := w.validate(); err != nil {
 		return err
@@ -281,7 +280,7 @@ func (w Work) validate() error {
 	return validateShare("workload.reads", w.Reads)
 }
 
-// validateCost refuses runs that would not end in any time that people have.
+// validateCost rejects runs that would take unreasonably long.
 func validateCost(duration time.Duration, clients int, w Work, n Network) error {
 	lanes := float64(clients * LanesPerClient)
 	if turns := lanes * float64(duration) / float64(w.Pause); turns > maxTurns {
@@ -289,8 +288,8 @@ func validateCost(duration time.Duration, clients int, w Work, n Network) error 
 		return badField("workload.pause", "is too short (%v): %d clients would take too long to simulate for %v; use %v or more",
 			w.Pause, clients, duration, max(least, time.Microsecond))
 	}
-	// An answer takes a round trip, and half of the commands that are handed over at once are
-	// fewer than there may be.
+	// Each answer takes a round trip, and a lane submits on average about half of the maximum number of commands at
+	// once.
 	operations := lanes * float64(w.Ahead+2) / 2 * float64(duration) / float64(w.Pause+2*n.Latency)
 	if operations > maxOperations {
 		return badField("duration", "is too long (%v): %d clients would run about %.0f million operations, and the limit is %d million; use fewer clients, a longer "+
@@ -299,7 +298,7 @@ func validateCost(duration time.Duration, clients int, w Work, n Network) error 
 	return nil
 }
 
-// Validate says what is wrong with a plan, if anything: a [FieldError].
+// Validate returns a [FieldError] if the plan is invalid.
 func (p Plan) Validate() error {
 	if p.Format != Format {
 		return badField("plan", "must be %d, the only supported format version, not %d", Format, p.Format)
@@ -322,7 +321,7 @@ func (p Plan) Validate() error {
 	)
 }
 
-// validateNumbers judges how much there is of everything.
+// validateNumbers checks the counts and sizes of a plan.
 func (p Plan) validateNumbers() error {
 	for _, n := range []struct {
 		name            string
@@ -341,7 +340,7 @@ func (p Plan) validateNumbers() error {
 	return nil
 }
 
-// validateLimits judges those of a plan.
+// validateLimits checks the limits of a plan.
 func validateLimits(z Limits) error {
 	for l, n := range z.each {
 		if *n < 0 || *n > l.max {
@@ -358,7 +357,7 @@ func (f Files) validate() error {
 	return nil
 }
 
-// validateOnly refuses a selection of operations that no client has: nothing would be done.
+// validateOnly rejects a selection of operations for a client or a lane that does not exist, because nothing would run.
 func (p Plan) validateOnly() error {
 	for i, s := range p.Work.Only {
 		path := fmt.Sprintf("workload.only[%d]", i)
@@ -377,7 +376,7 @@ func (p Plan) validateOnly() error {
 	return nil
 }
 
-// validateMachines judges what a plan says of single servers.
+// validateMachines checks the settings for individual servers.
 func (p Plan) validateMachines() error {
 	for i, c := range p.Clocks {
 		path := fmt.Sprintf("clocks[%d]", i)
@@ -415,7 +414,7 @@ func (p Plan) validateMachines() error {
 	return nil
 }
 
-// server refuses a number that no server has. In an elastic cluster each stands for one.
+// server rejects a server number that does not exist. In an elastic cluster, any number is mapped to some server.
 func (p Plan) server(path string, n int) error {
 	if n < 1 || (n > p.Cluster.Nodes && !p.Elastic.Enabled()) {
 		return badField(path, "must be a node in the range 1..%d, not %d", p.Servers(), n)
@@ -425,7 +424,7 @@ func (p Plan) server(path string, n int) error {
 
 func (p Plan) validateStrikes() error {
 	for i, s := range p.Strikes {
-		if s.At > p.Duration { // it would strike a cluster that is healed, and must be whole
+		if s.At > p.Duration { // the strike would hit a cluster that is already healed
 			return badField(fmt.Sprintf("faults[%d].at", i), "is %v, but the run ends after %v; remove this fault and the later ones, or increase the duration", s.At, p.Duration)
 		}
 		if err := p.validateStrike(fmt.Sprintf("faults[%d]", i), s); err != nil {
@@ -440,7 +439,7 @@ func (p Plan) validateStrikes() error {
 
 func (p Plan) validateStrike(path string, s Strike) error {
 	partitions := p.Cluster.Partitions
-	if p.Elastic.Enabled() { // a partition that does not exist at the time stands for another partition
+	if p.Elastic.Enabled() { // a partition that does not exist yet is mapped to an existing partition
 		partitions = maxPartitions
 	}
 	switch {

@@ -7,8 +7,8 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// A run that would never end, or overflow, or whose conditions no cluster can live with, is
-// refused before it begins.
+// A plan is rejected before it runs if it would never end, would overflow, or has conditions under which no cluster can
+// work.
 func TestTooLongRuns(t *testing.T) {
 	for _, c := range []struct{ old, new, want string }{
 		{"pause: 20ms", "pause: 1ns", "f:11: workload.pause is too short (1ns): 2 clients would take too long to simulate for 20s; use 1"},

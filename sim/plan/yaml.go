@@ -35,10 +35,10 @@ func Parse(file string, text []byte) (Plan, error) {
 	if err != nil {
 		return p, err
 	}
-	if lines["seed"] == 0 { // what is left out would be the run of another seed
+	if lines["seed"] == 0 { // a default of zero would silently run a different seed
 		return p, fmt.Errorf("%s:%d: seed is missing; a plan needs a seed for the choices that it does not specify", file, lines["plan"])
 	}
-	for i := range p.Strikes { // what is left out would be the leader of partition 0
+	for i := range p.Strikes { // an omitted target would silently mean the leader of partition 0
 		path := fmt.Sprintf("faults[%d]", i)
 		if lines[path+".target"] == 0 {
 			return p, fmt.Errorf("%s:%d: %s.target is missing", file, lines[path], path)
@@ -47,8 +47,8 @@ func Parse(file string, text []byte) (Plan, error) {
 	return p, nil
 }
 
-// IsPlan reports whether a file seems to hold a plan, and not a scenario, which has a name and
-// no format.
+// IsPlan reports whether a file seems to hold a plan rather than a scenario. A plan has the field "plan", or has a seed
+// but no name.
 func IsPlan(text []byte) bool {
 	body, _ := parseYAML(text)
 	top, _ := body.(*ast.MappingNode)
@@ -62,7 +62,7 @@ func IsPlan(text []byte) bool {
 	return names["plan"] || (names["seed"] && !names["name"])
 }
 
-// parse reads what is to be validated. It returns the lines on which fields stand.
+// parse decodes text into the value to, and validates it. It returns the line number of each field.
 func parse(file string, text []byte, to interface{ Validate() error }) (lines map[string]int, err error) {
 	body, err := parseYAML(text)
 	if at := new(lineError); errors.As(err, &at) {
@@ -83,15 +83,13 @@ func parse(file string, text []byte, to interface{ Validate() error }) (lines ma
 	return r.lines, err
 }
 
-// A reader fills values from a document. It is stricter than the YAML library, which
-// takes 3.5 for 3 and names a type of Go where it should name a field, and it knows the
-// line of everything.
+// A reader fills values from a YAML document. It is stricter than the YAML library, which reads 3.5 as 3 and names Go
+// types instead of fields in its errors. It also records the line of every field.
 type reader struct {
 	lines map[string]int // by path, such as faults[2].kind
 }
 
-// line returns the line of a field, or of the nearest field around it that the file
-// mentions.
+// line returns the line of a field, or of the nearest enclosing field that the file mentions.
 func (r reader) line(path string) int {
 	for path != "" {
 		if line, known := r.lines[path]; known {
@@ -109,7 +107,7 @@ func (r reader) read(path string, node ast.Node, to reflect.Value) error {
 		return r.scalar(path, node, to, parse)
 	}
 	if _, empty := node.(*ast.NullNode); empty {
-		return nil // as if it were left out
+		return nil // treat the field as omitted
 	}
 	switch to.Kind() {
 	case reflect.Struct:
@@ -144,7 +142,7 @@ func (r reader) fields(path string, node ast.Node, to reflect.Value) error {
 	return nil
 }
 
-// join returns the path of a field of what has a path.
+// join returns the path of the field name within the value at path.
 func join(path, name string) string {
 	if path == "" {
 		return name
@@ -152,8 +150,8 @@ func join(path, name string) string {
 	return path + "." + name
 }
 
-// fieldsOf returns the names of the fields that a file may have, in their order. Those
-// that no file has are behind all others.
+// fieldsOf returns the names of the fields that a file may have, in their order. The fields that files cannot set must
+// be the last in the struct.
 func fieldsOf(of reflect.Type) (names []string) {
 	for i := range of.NumField() {
 		name, _, _ := strings.Cut(of.Field(i).Tag.Get("yaml"), ",")
@@ -192,10 +190,10 @@ func (r reader) scalar(path string, node ast.Node, to reflect.Value, parse scala
 	return nil
 }
 
-// A scalar makes a value of a text, or says what is wrong with it.
+// A scalar parses a text into a value.
 type scalar func(text string) (any, error)
 
-// scalars read what stands in a file in a form of its own.
+// scalars holds the parsers for types that have their own syntax in files.
 var scalars = map[reflect.Type]scalar{
 	reflect.TypeFor[Range]():  func(text string) (any, error) { return ParseRange(text) },
 	reflect.TypeFor[Target](): func(text string) (any, error) { return ParseTarget(text) },
@@ -208,7 +206,7 @@ var scalars = map[reflect.Type]scalar{
 	},
 }
 
-// scalarOf returns what reads a number, a word or a yes or no.
+// scalarOf returns the parser for a number, a string or a boolean.
 func scalarOf(of reflect.Type) scalar {
 	return func(text string) (any, error) {
 		switch of.Kind() {
@@ -227,8 +225,8 @@ func scalarOf(of reflect.Type) scalar {
 	}
 }
 
-// Versions of YAML, and programs that read it, disagree about 010, 0_1 and 0x10. Only what
-// all of them take for the same number is one here.
+// YAML versions and libraries disagree about 010, 0_1 and 0x10. These patterns accept only the numbers that all of them
+// read in the same way.
 var (
 	integer = regexp.MustCompile(`^[-+]?(0|[1-9][0-9]*)$`)
 	decimal = regexp.MustCompile(`^[-+]?((0|[1-9][0-9]*)(\.[0-9]*)?|\.[0-9]+)([eE][-+]?[0-9]+)?$`)
@@ -283,7 +281,7 @@ func textOf(node ast.Node) (text string, is bool) {
 	return "", false
 }
 
-// describeNode says what is there instead of what must be.
+// describeNode describes a node, for an error that says what was found instead of the expected value.
 func describeNode(node ast.Node) string {
 	switch n := node.(type) {
 	case *ast.MappingNode:
@@ -303,11 +301,11 @@ type lineError struct {
 	text string
 }
 
-// Error says what is wrong, and not where: the caller knows the file, and says both.
+// Error returns the text without the position. The caller knows the file's name, and adds it with the line.
 func (e *lineError) Error() string { return e.text }
 
-// parseYAML reads YAML. The library panics at some documents that are no YAML; that is an error
-// like any other mistake.
+// parseYAML parses a YAML document. The library panics on some invalid documents, which is reported as an ordinary
+// error.
 func parseYAML(text []byte) (body ast.Node, err error) {
 	defer func() {
 		if cause := recover(); cause != nil {
@@ -336,8 +334,8 @@ func parseYAML(text []byte) (body ast.Node, err error) {
 	return body, nil
 }
 
-// explain says on which line the library cannot go on. It does not know what people cannot
-// see, or copied along.
+// explain converts an error of the YAML library into an error with a line number. It also points out invisible
+// characters, such as tabs, which the library's errors do not mention.
 func explain(err error, text []byte) error {
 	syntax := yaml.Error(nil)
 	if !errors.As(err, &syntax) || syntax.GetToken() == nil {
@@ -358,11 +356,10 @@ func explain(err error, text []byte) error {
 	return &lineError{at, syntax.GetMessage()}
 }
 
-// byteOrderMark is what some editors write in front of a text, in the encoding of the text.
+// byteOrderMark is the character that some editors write at the start of a file.
 const byteOrderMark = '\ufeff'
 
-// decodeText returns a text in UTF-8 whose lines end in one character. Besides that it reads
-// UTF-16, which some shells write.
+// decodeText converts a file to UTF-8 with LF line endings. It also accepts UTF-16, which some shells write.
 func decodeText(text []byte) ([]byte, error) {
 	if order := utf16Order(text); order != nil {
 		var err error
@@ -387,8 +384,8 @@ func decodeText(text []byte) ([]byte, error) {
 	return bytes.ReplaceAll(text, []byte("\r"), []byte("\n")), nil
 }
 
-// utf16Order returns the order of the bytes of a text in UTF-16, or nil if it is none. Without a
-// mark it is known by its first character: those of plans and scenarios are in ASCII.
+// utf16Order returns the byte order of a UTF-16 text, or nil if the text is not UTF-16. Without a byte order mark it
+// looks at the first character, which is ASCII in every plan and scenario.
 func utf16Order(text []byte) binary.ByteOrder {
 	if len(text) < 2 {
 		return nil
@@ -417,8 +414,8 @@ func decodeUTF16(text []byte, order binary.ByteOrder) ([]byte, error) {
 	return []byte(string(utf16.Decode(units))), nil
 }
 
-// Encode returns the plan as a file that [Parse] reads: a line for each part, and for
-// each fault. It is in ASCII, so no editor and no shell can misread it.
+// Encode returns the plan as a file that [Parse] reads: one line for each section and for each fault. It is in ASCII,
+// so no editor and no shell can misread it.
 func (p Plan) Encode() []byte {
 	var b bytes.Buffer
 	line := func(name string, value any) { fmt.Fprintf(&b, "%s: %s\n", name, encodeFlow(value)) }
@@ -459,7 +456,7 @@ func encodeList[T any](b *bytes.Buffer, name string, items []T) {
 	}
 }
 
-// encodeWord encodes a text that people choose.
+// encodeWord encodes an arbitrary string that a user has chosen.
 func encodeWord(text string) []byte {
 	if strings.IndexFunc(text, func(r rune) bool { return r > unicode.MaxASCII }) >= 0 {
 		return []byte(strconv.QuoteToASCII(text))
@@ -474,7 +471,7 @@ func encodeFlow(value any) []byte {
 		yaml.CustomMarshaler(func(r Range) ([]byte, error) { return []byte(r.String()), nil }),
 		yaml.CustomMarshaler(func(t Target) ([]byte, error) { return []byte(t.String()), nil }))
 	if err != nil {
-		panic(err) // plans hold nothing that YAML lacks
+		panic(err) // every value in a plan can be encoded as YAML
 	}
 	return bytes.TrimSpace(text)
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// small is a scenario in which each kind of value has its line.
+// small is a scenario with one line for each kind of value.
 const small = `name: small
 duration: 20s
 swarm: false

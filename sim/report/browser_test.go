@@ -23,7 +23,7 @@ import (
 //go:embed testdata/visit.js
 var visit string
 
-// complaints collects what the console is told of errors, before anything else runs.
+// complaints is a script that collects the errors logged to the console. It runs before all other scripts.
 const complaints = `<script>
 window.complaints = []
 window.addEventListener('error', (e) => window.complaints.push('error: ' + e.message))
@@ -31,7 +31,7 @@ window.addEventListener('unhandledrejection', (e) => window.complaints.push('rej
 console.error = (...what) => window.complaints.push('console: ' + what.join(' '))
 </script>`
 
-// browsers are what a Chromium may be called.
+// browsers lists the names under which Chromium may be installed.
 var browsers = []string{"chromium", "chromium-browser", "google-chrome", "google-chrome-stable", "chrome"}
 
 func findBrowser(t *testing.T) string {
@@ -50,7 +50,7 @@ func TestPageInBrowser(t *testing.T) {
 		t.Skip("starts a browser")
 	}
 	browser := findBrowser(t)
-	var vote sim.Event // the last one that was given
+	var vote sim.Event // the last vote that was granted
 	text, _ := page(t, "leader-crash", 3, 6*time.Second, func(r *cluster.Report) {
 		one := check.Violation{Check: check.OneVote, At: vote.At, Event: vote.Seq, Text: "partition 0: a vote too many\nand a word that is longer than any line: " + strings.Repeat("x", 300)}
 		r.Violations = append(r.Violations, one, one)
@@ -67,8 +67,7 @@ func TestPageInBrowser(t *testing.T) {
 	}
 }
 
-// open lets a browser show a page until its time is up, and returns what the page has
-// become.
+// open loads a page in a browser until its time budget is used up, and returns the resulting DOM.
 func open(t *testing.T, browser string, page []byte) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -83,7 +82,7 @@ func open(t *testing.T, browser string, page []byte) string {
 		"--disable-quic", "--no-first-run", "--disable-background-networking", "--disable-component-update", "--disable-sync",
 		"--host-resolver-rules=MAP * ~NOTFOUND"} // the page needs no network
 	if os.Geteuid() == 0 {
-		args = append(args, "--no-sandbox") // without it Chromium refuses to be root's
+		args = append(args, "--no-sandbox") // Chromium refuses to run as root without this flag
 	}
 	cmd := exec.CommandContext(ctx, browser, append(args, "file://"+path)...)
 	var said bytes.Buffer
@@ -97,7 +96,7 @@ func open(t *testing.T, browser string, page []byte) string {
 
 var outcomes = regexp.MustCompile(`(?s)<pre id="outcome">(.*?)</pre>`)
 
-// outcome reads what the visitor wrote at the end of the page.
+// outcome returns the problems that the test script wrote at the end of the page.
 func outcome(t *testing.T, dom string) (wrong []string) {
 	t.Helper()
 	m := outcomes.FindStringSubmatch(dom)

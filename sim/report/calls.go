@@ -11,44 +11,43 @@ import (
 	"github.com/understudy-kv/understudy/sim"
 )
 
-// An Outcome is what a client was told. The page knows the outcomes by these numbers.
+// An Outcome is the result of an operation, as its client saw it. The page relies on these numbers.
 type Outcome uint8
 
 // The outcomes of operations.
 const (
-	Pending  Outcome = iota // nothing, until the end of the run
-	Answered                // what came of it
-	Failed                  // that nothing happened, and nothing will
-	Unknown                 // that it may have happened, or may still happen
+	Pending  Outcome = iota // there was no answer by the end of the run
+	Answered                // the client got the result
+	Failed                  // the operation had no effect, and never will
+	Unknown                 // the operation may have taken effect, or still may
 	outcomes
 )
 
-// outcomeNames are how the page calls the outcomes.
+// outcomeNames are the names of the outcomes on the page.
 var outcomeNames = [outcomes]string{"no answer", "answered", "failed", "outcome unknown"}
 
-// A call is one operation of a client, from the turn in which its client took it to
-// the turn in which it was told.
+// A call is one operation of a client, from the turn in which the client's actor received it to the turn in which it
+// ended.
 type call struct {
 	node    actors.NodeID
-	track   int // which bar of its client
+	track   int // the track, within its client's lane, on which it is drawn
 	key     []byte
-	lastKey []byte // of its first operation; a blocking pop may have it in another partition
+	lastKey []byte // the last key of its first operation; for a blocking pop, it may be in another partition
 	begun   time.Duration
-	ended   time.Duration // when its client was told, or crashed; zero if neither
+	ended   time.Duration // when it ended or its client crashed; zero if it is still open
 	asked   int           // the row in which it began
 	told    int           // the row in which it ended, or none
 	outcome Outcome
 	said    string
-	results string // without versions, if it was answered
-	text    int    // of calls.texts
-	answer  int    // of calls.texts
+	results string // the results without versions, if it was answered
+	text    int    // an index into calls.texts
+	answer  int    // an index into calls.texts
 
-	flying *router.Call // until it is settled; nil for those of a program
+	flying *router.Call // set while the call is open; nil for the operations of an external program
 }
 
-// calls follows the operations of clients. A client says nothing when it ends one, so
-// what is open is looked at whenever its node does the next thing; it ended in the
-// turn before.
+// calls tracks the operations of clients. The end of an operation produces no event, so the open calls are examined at
+// the next event of their node. A call that has ended by then ended in the previous turn.
 type calls struct {
 	list  []call
 	open  map[actors.NodeID][]int
@@ -56,7 +55,7 @@ type calls struct {
 	texts texts
 }
 
-// An acted is the last turn of a client.
+// An acted records the last turn of a client.
 type acted struct {
 	at  time.Duration
 	row int
@@ -69,8 +68,8 @@ func (c *calls) init() {
 	c.texts.add("")
 }
 
-// observe takes the next event of the run. Row is that of the turn which the event belongs
-// to, or none if there are no rows.
+// observe handles the next event of the run. The argument row is the row of the event's turn, or none if no rows are
+// recorded.
 func (c *calls) observe(e *sim.Event, row int) {
 	if !e.Node.IsClient() {
 		return
@@ -81,7 +80,7 @@ func (c *calls) observe(e *sim.Event, row int) {
 		c.last[e.Node] = acted{e.At, row}
 		for _, one := range submitted(e.Message) {
 			next := call{node: e.Node, begun: e.At, asked: row, said: one.String(), flying: one}
-			if len(one.Ops) > 0 { // else it will fail
+			if len(one.Ops) > 0 { // a call without operations will fail
 				next.key = slices.Clone(one.Ops[0].Key)
 				for key := range one.Ops[0].Keys() {
 					next.lastKey = slices.Clone(key)
@@ -111,7 +110,7 @@ func submitted(m actors.Message) []*router.Call {
 	return nil
 }
 
-// begin adds a call on the first track that is free, and returns its number.
+// begin adds a call on the first free track, and returns its number.
 func (c *calls) begin(one call) int {
 	open := c.open[one.node]
 	for slices.ContainsFunc(open, func(i int) bool { return c.list[i].track == one.track }) {
@@ -123,7 +122,7 @@ func (c *calls) begin(one call) int {
 	return len(c.list) - 1
 }
 
-// settle ends the calls of a client that ended in its last turn.
+// settle records the end of the calls that a client finished in its last turn.
 func (c *calls) settle(n actors.NodeID) {
 	open := c.open[n]
 	if len(open) == 0 {
@@ -155,7 +154,7 @@ func (c *calls) end(one *call, when acted) {
 	one.flying = nil
 }
 
-// find returns which call is an operation that was asked for at about a time, or -1.
+// find returns the index of the call with the given operation that began at about the given time, or -1.
 func (c *calls) find(op string, asked time.Duration) (found int) {
 	found = -1
 	for i, one := range c.list {
@@ -166,7 +165,7 @@ func (c *calls) find(op string, asked time.Duration) (found int) {
 	return found
 }
 
-// crashed forgets what a client that crashed had begun: no answer will come.
+// crashed ends the open calls of a client that has crashed, because no answer will come.
 func (c *calls) crashed(n actors.NodeID, at time.Duration) {
 	for _, i := range c.open[n] {
 		c.list[i].ended = at
@@ -174,7 +173,7 @@ func (c *calls) crashed(n actors.NodeID, at time.Duration) {
 	delete(c.open, n)
 }
 
-// finish ends what ended in the last turn of each client.
+// finish records the end of the calls that each client finished in its last turn.
 func (c *calls) finish() {
 	for i := range c.list {
 		c.settle(c.list[i].node)

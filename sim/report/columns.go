@@ -8,12 +8,12 @@ import (
 	"strconv"
 )
 
-// A column is numbers of one meaning, as varints: of one byte if they are small.
+// A column is a list of numbers with the same meaning. They are encoded as varints, so small numbers take one byte.
 type column struct {
 	Name   string `json:"name"`
 	Count  int    `json:"count"`
-	Signed bool   `json:"signed"`          // zigzag
-	Delta  bool   `json:"delta,omitempty"` // each is the difference to the one before
+	Signed bool   `json:"signed"`          // the numbers are zigzag encoded
+	Delta  bool   `json:"delta,omitempty"` // each number is the difference from the previous number
 	bytes  []byte
 	last   int64
 }
@@ -24,7 +24,7 @@ func (c *column) add(v uint64) {
 	c.bytes = binary.AppendUvarint(c.bytes, v)
 }
 
-// addDelta appends a number as its difference to the one before.
+// addDelta appends a number as its difference from the previous number.
 func (c *column) addDelta(v int64) {
 	c.Count++
 	c.Signed, c.Delta = true, true
@@ -32,7 +32,7 @@ func (c *column) addDelta(v int64) {
 	c.last = v
 }
 
-// A sheet is columns, in the order in which the page reads them.
+// A sheet is a list of columns, in the order in which the page reads them.
 type sheet struct{ columns []*column }
 
 // column adds an empty column.
@@ -42,7 +42,7 @@ func (s *sheet) column(name string) *column {
 	return c
 }
 
-// text returns the columns one after the other, compressed, as base64.
+// text returns the concatenated columns, compressed and encoded in base64.
 func (s *sheet) text() (string, error) {
 	var b bytes.Buffer
 	z, err := gzip.NewWriterLevel(&b, gzip.BestCompression)
@@ -60,37 +60,37 @@ func (s *sheet) text() (string, error) {
 	return base64.StdEncoding.EncodeToString(b.Bytes()), nil
 }
 
-// compressed returns text compressed, as base64.
+// compressed returns text, compressed and encoded in base64.
 func compressed(text []byte) (string, error) {
 	one := sheet{[]*column{{bytes: text}}}
 	return one.text()
 }
 
-// Texts of a run are alike but for the numbers in them. So each is kept as a form,
-// which many share, and its numbers.
+// Many texts of a run differ only in their numbers. Each text is therefore stored as a form, which is a template that
+// many texts share, and a list of numbers.
 
-// The marks that stand for numbers in a form: plain is one without leading zeros,
-// padded one of as many digits as the byte after it says, from 'a' for one.
+// These bytes are the placeholders for numbers in a form. plain is a number without leading zeros. padded is a number
+// with a fixed width, which the next byte gives, starting with 'a' for one digit.
 const (
 	plain  = '\x01'
 	padded = '\x02'
 )
 
-// maxDigits is how many digits fit into one number: so many are exact in the page,
-// where numbers have 53 bits. A longer run of digits becomes several numbers.
+// maxDigits is the most digits that one number may have, so that it is exact in JavaScript's 53 bits. A longer run of
+// digits is split into several numbers.
 const maxDigits = 15
 
-// texts holds texts by number.
+// texts stores texts, and numbers them.
 type texts struct {
 	forms   names
-	form    []int    // of each text
-	numbers []uint64 // of all texts, one after the other
+	form    []int    // the form of each text
+	numbers []uint64 // the numbers of all texts, concatenated
 	scratch []byte
 }
 
 func (t *texts) init() { t.forms.init() }
 
-// add keeps a text and returns its number.
+// add stores a text and returns its number.
 func (t *texts) add(text string) int {
 	b := t.scratch[:0]
 	for i := 0; i < len(text); {
@@ -108,7 +108,7 @@ func (t *texts) add(text string) int {
 	return len(t.form) - 1
 }
 
-// number keeps one number and appends its mark to form.
+// number stores one number, and appends its placeholder to form.
 func (t *texts) number(form []byte, digits string) []byte {
 	v, err := strconv.ParseUint(digits, 10, 64)
 	if err != nil {

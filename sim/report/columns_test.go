@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// text puts a text together again as page/data.js does.
+// text reassembles a text in the same way as page/data.js.
 func (t *texts) text(i int) string {
 	n := 0
 	for _, f := range t.form[:i] {
@@ -57,7 +57,7 @@ func TestTextForms(t *testing.T) {
 	all.init()
 	all.add("1→2 Heartbeat term=3 round=9")
 	all.add("2→1 Heartbeat term=4 round=120")
-	if n := len(all.forms.list); n != 2 { // the empty one is always there
+	if n := len(all.forms.list); n != 2 { // the empty form always exists
 		t.Errorf("there are %d forms: %q", n, all.forms.list)
 	}
 }

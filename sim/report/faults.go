@@ -13,8 +13,8 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// faultTexts say what a strike does. Of what has none more is told when it shows: when a
-// node goes down or stands still.
+// faultTexts describes the strikes of each kind. A kind without an entry is described when its effect shows, such as
+// when a node goes down or is paused.
 var faultTexts = map[plan.FaultKind]func(plan.Strike) string{
 	plan.Crash:       tellCrash,
 	plan.Pause:       nil,
@@ -97,7 +97,7 @@ func tellResize(s plan.Strike) string {
 	return text
 }
 
-// faultLines tells the faults of a plan that struck.
+// faultLines returns a story line for each strike of a plan that hit a target.
 func faultLines(p plan.Plan) (lines []*line) {
 	for _, s := range p.Strikes {
 		tell := faultTexts[s.Kind]
@@ -106,7 +106,7 @@ func faultLines(p plan.Plan) (lines []*line) {
 		}
 		w := faultSeen
 		if s.Kind == plan.Crash {
-			w = detail // that it did is told when it shows
+			w = detail // the effect gets its own line when it shows
 		}
 		if text := tell(s); text != "" {
 			lines = append(lines, &line{s.At, w, text})
@@ -115,17 +115,17 @@ func faultLines(p plan.Plan) (lines []*line) {
 	return lines
 }
 
-// faultText returns what puts the name of the node that is struck into a text.
+// faultText returns a function that inserts the name of the strike's node into a text.
 func faultText(text string) func(plan.Strike) string {
 	return func(s plan.Strike) string { return strings.Replace(text, "%s", nodeName(s), 1) }
 }
 
-// lastingFaultText does the same and says for how long.
+// lastingFaultText is like faultText, and adds the strike's duration.
 func lastingFaultText(text string) func(plan.Strike) string {
 	return func(s plan.Strike) string { return faultText(text)(s) + during(s) }
 }
 
-// nodeName names the node that a strike struck, or that it is to strike.
+// nodeName names the node that a strike has hit, or else its target.
 func nodeName(s plan.Strike) string {
 	if s.Struck == 0 && s.Target.Dynamic() {
 		return "the leader of " + groupName(s.Target)
@@ -133,12 +133,12 @@ func nodeName(s plan.Strike) string {
 	return fmt.Sprintf("node %d", cmp.Or(s.Struck, s.Target.Node))
 }
 
-// groupName names the group whose leader is a target.
+// groupName names the group whose leader a target selects.
 func groupName(t plan.Target) string { return ring.GroupName(t.Group()) }
 
 func during(s plan.Strike) string { return fmt.Sprintf(" for %v", s.For.Round(time.Millisecond)) }
 
-// Faults tells the strikes of a plan, a line each.
+// Faults describes the strikes of a plan, one per line.
 func Faults(p plan.Plan) (lines []string) {
 	for _, s := range p.Strikes {
 		var text string
@@ -165,7 +165,7 @@ func Faults(p plan.Plan) (lines []string) {
 	return lines
 }
 
-// tellCrash tells of a crash that is still to come.
+// tellCrash describes a planned crash.
 func tellCrash(s plan.Strike) string {
 	switch {
 	case s.AfterAppend:
@@ -207,7 +207,7 @@ func tellUpgrade(s plan.Strike) string {
 	return text
 }
 
-// A band is a stretch of time on the lanes that it concerns.
+// A band is a time interval that the page highlights on the lanes of the affected nodes.
 type band struct {
 	Lanes []int         `json:"lanes"`
 	From  time.Duration `json:"from"`
@@ -216,10 +216,10 @@ type band struct {
 	Text  string        `json:"text"`
 }
 
-// bands are the stretches in which a node was down or stood still, as it happened.
+// bands records the intervals in which nodes were down or paused.
 type bands struct {
 	list []band
-	down map[int]int // by lane: the band that is open, plus one
+	down map[int]int // by lane: the index of the open band, plus one
 	held map[int]int
 }
 
@@ -252,9 +252,8 @@ func (b *bands) close(which map[int]int, lane int, at time.Duration) {
 	}
 }
 
-// allBands returns the bands that were seen, those of the strikes of a plan, and those of
-// servers that stayed away. A fault of the network concerns every node that it names, or that
-// lost a packet to it.
+// allBands returns the recorded bands, and adds bands for the strikes and the absences of a plan. A network fault
+// affects every node that it names, and every node that lost a packet to it.
 func (r *Recorder) allBands(p plan.Plan) []band {
 	list := append([]band{}, r.bands.list...)
 	for i := range list {
@@ -264,12 +263,12 @@ func (r *Recorder) allBands(p plan.Plan) []band {
 	}
 	for _, s := range p.Strikes {
 		if s.Struck == 0 || s.Kind == plan.Crash || s.Kind == plan.Pause || s.Kind == plan.CrashClient {
-			continue // it had no target, or the record shows it anyway
+			continue // the strike had no target, or already has a recorded band
 		}
 		b := band{From: s.At, To: min(s.At+s.For, p.Duration), Kind: string(s.Kind), Text: string(s.Kind) + ": " + faultTexts[s.Kind](s)}
 		struck := []int{s.Struck}
 		if s.Kind.OfClient() {
-			struck = nil // bands stand on servers
+			struck = nil // bands are drawn only on servers
 		}
 		for _, n := range append(struck, named(s)...) {
 			if lane, ran := r.lanes.byNode[actors.NodeID(n)]; ran && !slices.Contains(b.Lanes, lane) {
@@ -281,7 +280,7 @@ func (r *Recorder) allBands(p plan.Plan) []band {
 	}
 	for _, a := range p.Absent {
 		if a.From == 0 || a.Kind == plan.Down || a.Kind == plan.Paused {
-			continue // it was needed, or the record shows it anyway
+			continue // the absence was skipped, or already has a recorded band
 		}
 		list = append(list, band{
 			Lanes: []int{r.lanes.of(actors.NodeID(a.Node))}, From: a.From, To: cmp.Or(a.To, r.end),
@@ -304,8 +303,8 @@ func named(s plan.Strike) []int {
 	return nil
 }
 
-// addVictims adds to a band the lanes, and to its text the links, on which packets were
-// lost to it.
+// addVictims adds the lanes on which a band's fault dropped packets to the band, and adds the affected links to its
+// text.
 func (r *Recorder) addVictims(b *band) {
 	var links []string
 	for _, c := range r.flights.copies {

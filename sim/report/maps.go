@@ -8,7 +8,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// tellElastic tells how an elastic cluster begins.
+// tellElastic describes how an elastic cluster starts.
 func tellElastic(e plan.Elastic) string {
 	start := map[plan.Start]string{
 		plan.FromInit: "created by node 1", plan.FromMembers: "created with all nodes as initial members", plan.FromStatic: "once its nodes are upgraded",
@@ -16,7 +16,7 @@ func tellElastic(e plan.Elastic) string {
 	return fmt.Sprintf("elastic, %s, with a grace period of %v", start[e.Start], e.Grace)
 }
 
-// tellMap tells what is new in a map. Addresses, downtimes and the order of owners are left out.
+// tellMap describes the changes in a map. It ignores addresses, downtimes and the order of owners.
 func tellMap(c cluster.MapChange) (news []string) {
 	say := func(format string, args ...any) { news = append(news, fmt.Sprintf(format, args...)) }
 	before, after := c.Before, c.After

@@ -8,37 +8,38 @@ import (
 	"github.com/understudy-kv/understudy/sim"
 )
 
-// A fate says what became of one copy of a packet.
+// A fate is what happened to one copy of a packet.
 type fate uint8
 
 const (
 	arrived fate = iota
 	lost
-	underWay // when the run ended
+	underWay // it was still in transit when the run ended
 )
 
-// A copy is one journey of a packet. A packet that is lost at once has one, too.
+// A copied is one copy of a packet, on its way from the sender to the receiver. A packet that is dropped at once has
+// one copy too.
 type copied struct {
-	sent    int // the row
+	sent    int // the row in which it was sent
 	fate    fate
 	at      time.Duration // when it arrived or was lost
-	row     int           // in which it was handled, or none
-	blame   int           // a number of flights.blames: by what it was lost
+	row     int           // the row in which it was handled, or none
+	blame   int           // the reason why it was lost, as an index into flights.blames
 	another bool          // it is not the first copy of its packet to arrive
-	late    bool          // it took far longer than others
+	late    bool          // it took far longer than other packets
 }
 
-// A flight is a packet whose copies are not all settled.
+// A flight is a packet that still has copies in transit or in a mailbox.
 type flight struct {
 	sent    int
-	left    int   // copies on their way
-	waiting []int // copies that arrived and were not handled
+	left    int   // how many copies are in transit
+	waiting []int // copies that have arrived but were not handled yet
 	arrived int
 }
 
-// flights follows packets.
+// flights tracks the packets of a run.
 type flights struct {
-	open   map[uint64]*flight // by number
+	open   map[uint64]*flight // by packet number
 	copies []copied
 	blames names
 }
@@ -86,19 +87,18 @@ func (f *flights) received(packet uint64, row int) (sent int) {
 	return g.sent
 }
 
-// settle forgets a packet of which nothing more can happen.
+// settle forgets a packet once all its copies are lost or handled.
 func (f *flights) settle(packet uint64, g *flight) {
 	if g.left <= 0 && len(g.waiting) == 0 {
 		delete(f.open, packet)
 	}
 }
 
-// lateFactor is how many times longer than the median a late packet travels. Delays
-// without a tail, a loss or a clog do not come near it.
+// lateFactor is how many times longer than the median a late packet travels. Ordinary delays stay far below this.
 const lateFactor = 8
 
-// all returns every copy by when it was sent, with those that are under way at the
-// end, and says from which time on a journey counts as late.
+// all returns all copies in the order in which they were sent, including the copies still in transit at the end. It
+// also returns the travel time from which a copy counts as late.
 func (f *flights) all(r *rows, end time.Duration) (list []copied, limit time.Duration) {
 	list = slices.Clone(f.copies)
 	for _, g := range f.open { // any order: they are sorted below
@@ -115,7 +115,7 @@ func (f *flights) all(r *rows, end time.Duration) (list []copied, limit time.Dur
 	return list, limit
 }
 
-// median returns how long half of the copies that arrived travelled at most.
+// median returns the median travel time of the copies that arrived.
 func (f *flights) median(r *rows) time.Duration {
 	var times []time.Duration
 	for _, c := range f.copies {
@@ -130,26 +130,25 @@ func (f *flights) median(r *rows) time.Duration {
 	return times[len(times)/2]
 }
 
-// mail joins what was put into a mailbox to the turn in which its actor handled it.
-// Packets are joined by their numbers, see flights; everything else by its order:
-// mailboxes are queues.
+// mail matches each message that was put into a mailbox with the turn in which its actor handled it. Packets are
+// matched by their numbers; see flights. All other messages are matched by their order, because mailboxes are queues.
 type mail struct {
 	boxes   map[actors.Ref][]posted
-	turn    map[actors.Ref]int    // the row of the message that an actor handled last
-	running map[actors.NodeID]int // the same of a node, or the row in which it began to run
-	born    map[actors.Ref]int    // what ran when an actor was spawned that has handled nothing
-	asks    map[question]int      // the row in which a disk was asked
-	done    map[uint64]int        // the same, by the event in which the disk answered
+	turn    map[actors.Ref]int    // the row of the last message that each actor handled
+	running map[actors.NodeID]int // the row of each node's last turn, or of its start
+	born    map[actors.Ref]int    // for an actor that has handled nothing yet, the row in which it was spawned
+	asks    map[question]int      // the row of each disk request
+	done    map[uint64]int        // the row of each disk request, by the event of its answer
 }
 
-// A posted is something that waits in a mailbox.
+// A posted is a message that waits in a mailbox.
 type posted struct {
 	from    actors.Ref
 	cause   int
 	kind    rowKind
 	message actors.Message
-	word    string // instead of that of the message
-	text    string // instead of that of the message
+	word    string // if set, replaces the word for the message
+	text    string // if set, replaces the text of the message
 }
 
 func (p posted) describe() string {
@@ -159,7 +158,7 @@ func (p posted) describe() string {
 	return describe(p.message)
 }
 
-// A question is what a disk was asked. Mark tells syncs apart.
+// A question identifies a disk request. The mark distinguishes syncs.
 type question struct {
 	by   actors.Ref
 	log  string
@@ -178,14 +177,14 @@ func (m *mail) init() {
 // began notes the row in which an actor begins to handle a message.
 func (m *mail) began(who actors.Ref, row int) { m.turn[who], m.running[who.Node] = row, row }
 
-// spawned notes what an actor comes from. Its spawner may have gone on when it is started.
+// spawned records the row that caused an actor to be spawned. The spawner may have handled other messages by the time
+// that the actor starts.
 func (m *mail) spawned(e *sim.Event) { m.born[e.To] = m.running[e.Node] }
 
 func (m *mail) post(to actors.Ref, p posted) { m.boxes[to] = append(m.boxes[to], p) }
 
-// take returns what e hands over, which came without a packet. What stands before it
-// from others was withdrawn: timers are cancelled. That an actor was started comes before
-// all that was sent to it.
+// take removes and returns the mailbox entry for the local message that e delivers. Earlier entries from other senders
+// were withdrawn, such as cancelled timers. An actor's start message comes before all messages that were sent to it.
 func (m *mail) take(e *sim.Event) posted {
 	box := m.boxes[e.To]
 	for i, p := range box {
@@ -196,10 +195,10 @@ func (m *mail) take(e *sim.Event) posted {
 	}
 	cause := m.born[e.To]
 	delete(m.born, e.To)
-	return posted{from: e.From, cause: cause, kind: local, message: e.Message} // the first one: it was started
+	return posted{from: e.From, cause: cause, kind: local, message: e.Message} // the actor's first message is its start message
 }
 
-// ask notes in which row a disk was asked.
+// ask records the row of a disk request.
 func (m *mail) ask(e *sim.Event, row int) {
 	if e.Kind != sim.Appended {
 		m.asks[questionOf(e, e.From)] = row
@@ -218,28 +217,28 @@ func (m *mail) answered(e *sim.Event) {
 	delete(m.asks, q)
 }
 
-// questionOf returns what an event asks, or answers.
+// questionOf returns the disk request that an event makes or answers.
 func questionOf(e *sim.Event, by actors.Ref) question {
 	q := question{by: by, log: e.Log}
 	if e.Kind == sim.SyncAsked || e.Kind == sim.SyncDone {
-		q.mark = e.Mark + 1 // unlike everything else that is asked about a log
+		q.mark = e.Mark + 1 // distinct from all other requests about a log, which have mark zero
 	}
 	return q
 }
 
 // crashed empties the mailboxes of a node.
 func (m *mail) crashed(n actors.NodeID) {
-	for r := range m.boxes { // any order: each entry is judged by itself
+	for r := range m.boxes { // any order: the iterations are independent
 		if r.Node == n {
 			delete(m.boxes, r)
 		}
 	}
-	for r := range m.turn { // any order: each entry is judged by itself
+	for r := range m.turn { // any order: the iterations are independent
 		if r.Node == n {
 			delete(m.turn, r)
 		}
 	}
-	for q := range m.asks { // any order: each entry is judged by itself
+	for q := range m.asks { // any order: the iterations are independent
 		if q.by.Node == n {
 			delete(m.asks, q)
 		}

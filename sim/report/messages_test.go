@@ -21,12 +21,12 @@ func beat(round uint64) raft.Message {
 	return raft.Message{Kind: raft.Heartbeat, From: 1, To: 2, Term: 1, Round: round}
 }
 
-// travel lets packet number n leave at a time, in so many copies.
+// travel sends packet number n at the given time, with the given number of copies.
 func travel(r *Recorder, n uint64, at time.Duration, copies int) {
 	r.Observe(&sim.Event{At: at, Kind: sim.Sent, Node: 1, From: here, To: there, Message: beat(n), Packet: n, Copies: copies})
 }
 
-// arrive lets a copy of packet number n arrive, and be handled at once.
+// arrive delivers a copy of packet number n, which is handled at once.
 func arrive(r *Recorder, n uint64, at time.Duration) {
 	r.Observe(&sim.Event{At: at, Kind: sim.Delivered, Node: 2, From: here, To: there, Message: beat(n), Packet: n})
 	r.Observe(&sim.Event{At: at, Kind: sim.Received, Node: 2, From: here, To: there, Message: beat(n), Packet: n})
@@ -63,7 +63,7 @@ func TestCopies(t *testing.T) {
 			t.Errorf("copy %d is %+v, want %+v", i, list[i], want[i])
 		}
 	}
-	if limit != 2*8*ms { // the journeys that arrived took 1, 1, 2 and 24 ms
+	if limit != 2*8*ms { // the copies that arrived took 1, 1, 2 and 24 ms
 		t.Errorf("late is above %v", limit)
 	}
 	if got := r.flights.blames.list[1]; got != "loss" {
@@ -71,7 +71,7 @@ func TestCopies(t *testing.T) {
 	}
 }
 
-// A message is caused by its sending, and that by the turn before.
+// The cause of a received message is its sending, and the cause of the sending is the sender's turn.
 func TestMessageCauses(t *testing.T) {
 	r := NewRecorder()
 	travel(r, 1, 0, 1)
@@ -116,7 +116,7 @@ func TestCrashForgetsMailbox(t *testing.T) {
 	}
 }
 
-// A message that an actor got before it was started is shown after its start.
+// A message that was sent to an actor before it started is shown after its start.
 func TestMessageBeforeStart(t *testing.T) {
 	r := NewRecorder()
 	c1 := actors.Ref{Node: actors.ClientBit | 1, Name: "client/1"}
@@ -133,7 +133,7 @@ func TestMessageBeforeStart(t *testing.T) {
 	}
 }
 
-// A client that crashes is told nothing any more, and its next life asks anew.
+// The open calls of a client that crashes get no answer, and the restarted client makes new calls.
 func TestClientCrash(t *testing.T) {
 	r := NewRecorder()
 	c1 := actors.Ref{Node: actors.ClientBit | 1, Name: "client/1"}
@@ -150,7 +150,7 @@ func TestClientCrash(t *testing.T) {
 	}
 }
 
-// What is spawned follows from what its spawner was handling then, whatever ran since.
+// The cause of a spawn is the message that the spawner was handling at the time, whatever has run since.
 func TestSpawnCause(t *testing.T) {
 	r := NewRecorder()
 	root := actors.Ref{Node: 1, Name: "node"}

@@ -22,26 +22,26 @@ import (
 //go:embed page
 var files embed.FS
 
-// scripts are the parts of the program of the page, in the order they are put
-// together. Each may use those before it.
+// scripts lists the page's JavaScript files, in the order in which they are concatenated. Each file may use the files
+// before it.
 var scripts = []string{
 	"data", "model", "past", "words", "filter", "view", "palette", "layout", "strip", "lines", "pick", "draw", "glass",
 	"overview", "panel", "link", "keys", "pointer", "controls", "app",
 }
 
-// A head is what the page knows beside the columns.
+// A head holds the page's data that is not in the columns.
 type head struct {
 	Scenario   string        `json:"scenario"`
-	Seed       string        `json:"seed"` // a number that a page cannot hold
+	Seed       string        `json:"seed"` // a string, because a JavaScript number cannot hold 64 bits
 	Verdict    string        `json:"verdict"`
-	Test       string        `json:"test"` // that ran, or nothing
+	Test       string        `json:"test"` // the Go test that ran, or empty
 	Command    string        `json:"command"`
-	Hash       string        `json:"hash"` // of the trace
+	Hash       string        `json:"hash"` // the hash of the trace
 	Facts      []string      `json:"facts"`
 	Plan       string        `json:"plan"`
 	End        time.Duration `json:"end"`
-	Healed     time.Duration `json:"healed"` // or zero
-	Late       int64         `json:"late"`   // from which time on a journey is late, in ns
+	Healed     time.Duration `json:"healed"` // when the cluster was healed, or zero
+	Late       int64         `json:"late"`   // the travel time from which a packet counts as late, in ns
 	Violations []violation   `json:"violations"`
 	Bands      []band        `json:"bands"`
 	Lanes      []lane        `json:"lanes"`
@@ -50,28 +50,28 @@ type head struct {
 	Columns    []*column     `json:"columns"`
 }
 
-// A violation is one of the report.
+// A violation is a violation from the report, in the form that the page uses.
 type violation struct {
 	At    time.Duration `json:"at"`
 	Check string        `json:"check"`
 	Text  string        `json:"text"`
-	Row   int           `json:"row,omitempty"`  // in which it was seen, if it was seen in one
-	Call  *int          `json:"call,omitempty"` // the operation that it is about, if it is about one
+	Row   int           `json:"row,omitempty"`  // the row in which it was detected, if any
+	Call  *int          `json:"call,omitempty"` // the operation that it concerns, if any
 }
 
-// A lane is a node of the page.
+// A lane is the page's timeline for one node.
 type lane struct {
 	Name   string `json:"name"`
 	Client bool   `json:"client"`
 }
 
-// An actor of the page; the first stands for none, on lane -1.
+// An actor describes one actor to the page. The first is a placeholder for no actor, on lane -1.
 type actor struct {
 	Lane int    `json:"lane"`
 	Name string `json:"name"`
 }
 
-// tables are what the numbers of columns stand for.
+// tables holds the lookup tables for the numbers in the columns.
 type tables struct {
 	Kinds     []string `json:"kinds"`
 	Words     []string `json:"words"`
@@ -82,13 +82,13 @@ type tables struct {
 	CallForms []string `json:"callForms"`
 }
 
-// Write writes the page of the run that r has seen, and of which report tells. Command
-// is what shows the run again.
+// Write writes the replay page for the run that r has recorded and that report describes. The argument command is the
+// command that replays the run.
 func Write(w io.Writer, r *Recorder, report cluster.Report, command string) error {
 	return write(w, r, report, func(h *head) { h.Command = command })
 }
 
-// write writes a page with a head that is completed by a function.
+// write writes a page. The function complete fills in the rest of its head.
 func write(w io.Writer, r *Recorder, report cluster.Report, complete func(*head)) error {
 	sheet, late := r.sheet()
 	columns, err := sheet.text()
@@ -109,7 +109,7 @@ func write(w io.Writer, r *Recorder, report cluster.Report, complete func(*head)
 	return fill(w, h, columns, porcupine)
 }
 
-// fill puts everything into the page.
+// fill inserts the data into the page's template.
 func fill(w io.Writer, h head, columns, porcupine string) error {
 	known, err := json.Marshal(h)
 	if err != nil {
@@ -138,7 +138,7 @@ func fill(w io.Writer, h head, columns, porcupine string) error {
 	})
 }
 
-// program puts the scripts together, so that none of their names is seen outside.
+// program concatenates the scripts in one scope, so that none of their names is global.
 func program() (string, error) {
 	var b strings.Builder
 	b.WriteString("(() => {\n'use strict'\n")
@@ -153,9 +153,9 @@ func program() (string, error) {
 	return b.String(), nil
 }
 
-// head gathers what is told once.
+// head collects the data that describes the run as a whole.
 func (r *Recorder) head(report cluster.Report) head {
-	h := head{ // lists are never null in the page
+	h := head{ // the page requires empty lists instead of null
 		Scenario:   report.Plan.Scenario,
 		Seed:       fmt.Sprint(uint64(report.Plan.Seed)),
 		Verdict:    report.Verdict.String(),
@@ -191,8 +191,8 @@ func (r *Recorder) head(report cluster.Report) head {
 	return h
 }
 
-// violation tells of one of the report. That there is no linearization is about the operation
-// that has no place in any.
+// violation converts a violation for the page. A violation of linearizability is attached to the operation that fits
+// into no linearization.
 func (r *Recorder) violation(v check.Violation, j check.HistoryResult) violation {
 	told := violation{At: v.At, Check: v.Check, Text: v.Text, Row: r.seen(v)}
 	if v.Check != j.Check {
@@ -209,7 +209,7 @@ func (r *Recorder) violation(v check.Violation, j check.HistoryResult) violation
 	return told
 }
 
-// facts says in a few lines what a run was.
+// facts summarizes a run in a few lines.
 func facts(r cluster.Report) []string {
 	list := []string{
 		fmt.Sprintf("%s, %s with %s, %s", countOf(r.Plan.Cluster.Nodes, "node"), countOf(r.Plan.Cluster.Partitions, "partition"),
@@ -230,7 +230,7 @@ func facts(r cluster.Report) []string {
 	return append(list, fmt.Sprintf("trace %016x", r.Hash))
 }
 
-// afterwards are the checks that judge what has happened when it is over.
+// afterwards lists the checks that run only at the end, on the recorded history.
 var afterwards = []string{
 	check.Linearizability, check.Progress, check.Convergence, check.TermsAtRest, check.NothingPilesUp, check.NothingLeft,
 	check.StatusTrue, check.DeadReplaced, check.MovesEnd, check.LeadersSpread, check.LeadersPlaced, check.ControllerRests,
@@ -244,8 +244,8 @@ var ofEntries = []string{
 	check.ConfigurationsOverlap, check.StateEquality, check.ExactlyOnce, check.SessionOrder, check.DefiniteFailure,
 }
 
-// seen returns the row in which a violation was seen, or none: that nothing happens is seen
-// in no event. What a disk did was seen just before its answer, and is told by the question.
+// seen returns the row in which a violation was detected. It returns none for a violation that is a lack of events. A
+// disk's action is detected just before its answer, and is shown at the row of the request.
 func (r *Recorder) seen(v check.Violation) int {
 	if v.Event == 0 || slices.Contains(afterwards, v.Check) {
 		return none
@@ -258,8 +258,8 @@ func (r *Recorder) seen(v check.Violation) int {
 	return r.rows.meant(v, last)
 }
 
-// meant returns which of the rows that came with the event of the last one a violation is
-// about. An actor may apply many entries between two events of the trace.
+// meant returns the row that a violation is about, among the rows that share their event with the row last. An actor
+// may apply many entries between two events of the trace.
 func (r *rows) meant(v check.Violation, last int) int {
 	first := last
 	for r.list[first-1].seq == r.list[last].seq {
@@ -276,17 +276,17 @@ func (r *rows) meant(v check.Violation, last int) int {
 	return last
 }
 
-// indexNamed is how checks speak of an entry.
+// indexNamed matches the index of an entry in the text of a violation.
 var indexNamed = regexp.MustCompile(`\b(?:index|at) ([0-9]+)`)
 
-// speaksOf reports whether a text speaks of the entry at an index.
+// speaksOf reports whether a text mentions the entry at an index.
 func speaksOf(text string, index uint64) bool {
 	return slices.ContainsFunc(indexNamed.FindAllStringSubmatch(text, -1), func(m []string) bool {
 		return m[1] == strconv.FormatUint(index, 10)
 	})
 }
 
-// sheet puts the record into columns. The page reads them in page/data.js.
+// sheet encodes the recording as columns. The page reads them in page/data.js.
 func (r *Recorder) sheet() (s sheet, late int64) {
 	r.calls.finish()
 	r.sheetRows(&s)
@@ -330,7 +330,7 @@ func sheetTexts(s *sheet, name string, t *texts) {
 	}
 }
 
-// The flags of a copy.
+// The flags of a packet's copy.
 const (
 	flagAnother = 1 << iota
 	flagLate
@@ -396,7 +396,7 @@ func (r *Recorder) sheetCalls(s *sheet) {
 	}
 }
 
-// groupOfKey returns which group a key belongs to, or 0 if there is no key or no map passed.
+// groupOfKey returns the group that a key belongs to, or 0 if there is no key or no map was seen.
 func (r *Recorder) groupOfKey(key []byte) uint64 {
 	if r.places == nil || key == nil {
 		return 0

@@ -19,8 +19,8 @@ import (
 	"github.com/understudy-kv/understudy/sim/report"
 )
 
-// page runs a scenario for a while and returns its page. Change may change the report;
-// observers see the run, too.
+// page runs a scenario for a while and returns its page. The function change may modify the report, and the observers
+// also receive the run's events.
 func page(t *testing.T, scenario string, seed sim.Seed, d time.Duration, change func(*cluster.Report),
 	observers ...func(*sim.Event)) ([]byte, cluster.Report) {
 	t.Helper()
@@ -41,7 +41,7 @@ func page(t *testing.T, scenario string, seed sim.Seed, d time.Duration, change 
 	return b.Bytes(), result
 }
 
-// A head is what the tests read of what the page carries.
+// A head is the part of the page's data that the tests read.
 type head struct {
 	Scenario, Seed, Verdict, Command, Plan string
 	Healed                                 time.Duration
@@ -57,7 +57,7 @@ type head struct {
 	}
 }
 
-// A band is a stretch of time on the page.
+// A band is a highlighted time interval on the page.
 type band struct {
 	Kind     string
 	Lanes    []int
@@ -121,7 +121,7 @@ func TestPageMatchesReport(t *testing.T) {
 	if h.Healed < result.Plan.Duration {
 		t.Errorf("healed at %v, before the faults ended", h.Healed)
 	}
-	proofs := result.Plan.Cluster.Partitions // of progress: the harness writes to each partition
+	proofs := result.Plan.Cluster.Partitions // the progress check writes once to each partition
 	calls := result.Answered + result.Failed + result.Unknown + proofs
 	if got := h.count("call begun"); got != calls {
 		t.Errorf("%d operations, want %d", got, calls)
@@ -180,7 +180,7 @@ func TestPageIsSelfContained(t *testing.T) {
 	}
 }
 
-// A split concerns every node that lost a packet to it, not only its target.
+// A split affects every node that lost a packet to it, not only its target.
 func TestCutOnPage(t *testing.T) {
 	for seed := range sim.Seed(20) {
 		text, result := page(t, "partitioned", seed, 6*time.Second, nil)
@@ -226,7 +226,7 @@ func TestViolationsOnPage(t *testing.T) {
 	}
 }
 
-// noOrder adds to a report that the first proof of progress has no place in any order.
+// noOrder adds a violation to a report, which claims that the progress check's first write fits into no linearization.
 func noOrder(r *cluster.Report) {
 	var h check.History
 	p := h.NewProcess()
@@ -244,7 +244,7 @@ func TestUnexplainedOperationOnPage(t *testing.T) {
 	}
 }
 
-// Each kind of fault has its colour, which says what is at fault.
+// Each kind of fault has a color, which shows the component that is at fault.
 func TestFaultColours(t *testing.T) {
 	text, _ := page(t, "calm", 1, time.Second, nil)
 	_, rest, _ := bytes.Cut(text, []byte("const faultGroups = {"))

@@ -12,27 +12,28 @@ import (
 	"github.com/understudy-kv/understudy/sim/cluster"
 )
 
-// A program outside of the simulator speaks to the cluster over connections of its own, which
-// pass no seam of the world. Whoever carries them makes events of what passes, as a world does of
-// its packets, between the ends that [Connection] names, and hands them to [Recorder.Observe].
-// What the program asked and was told is noted by [Recorder.Begin] and [Recorder.End].
+// A program outside the simulator talks to the cluster over its own connections, which the world does not see. The code
+// that simulates those connections creates events for their traffic, like the world's events for packets, and passes
+// them to [Recorder.Observe]. The events use [Connection] for the two ends. [Recorder.Begin] and [Recorder.End] record
+// the program's operations and their results.
 
 const connectionName = "connection "
 
-// Connection names the end of a connection on a node.
+// Connection returns the address that stands for the end of a connection on a node.
 func Connection(n actors.NodeID, number uint64) actors.Ref {
 	return actors.Ref{Node: n, Name: connectionName + strconv.FormatUint(number, 10)}
 }
 
 func isConnection(r actors.Ref) bool { return strings.HasPrefix(r.Name, connectionName) }
 
-// Begin notes that a program began an operation on a node, and returns its number. What it has just
-// sent or received for that stands for it in the diagram. Key, if there is one, says which partition it is about.
+// Begin records that a program began an operation on a node, and returns the operation's number. The diagram attaches
+// the operation to the message that the node has just sent or received. The key, unless it is nil, determines the
+// operation's partition.
 func (r *Recorder) Begin(n actors.NodeID, at time.Duration, key []byte, text string) (operation int) {
 	return r.calls.begin(call{node: n, key: key, begun: at, asked: r.newest(n, at), said: text})
 }
 
-// End notes what the program was told of an operation.
+// End records the outcome of an operation, as the program saw it.
 func (r *Recorder) End(operation int, at time.Duration, o Outcome, answer string) {
 	one := &r.calls.list[operation]
 	one.ended, one.told, one.outcome = at, r.newest(one.node, at), o
@@ -40,7 +41,7 @@ func (r *Recorder) End(operation int, at time.Duration, o Outcome, answer string
 	r.calls.open[one.node] = slices.DeleteFunc(r.calls.open[one.node], func(i int) bool { return i == operation })
 }
 
-// newest returns the newest row if it tells what a node does now, or none.
+// newest returns the newest row if it belongs to the given node and time, and otherwise none.
 func (r *Recorder) newest(n actors.NodeID, at time.Duration) int {
 	last := len(r.rows.list) - 1
 	if row := r.rows.list[last]; row.at != at || r.lanes.actors[row.actor].Node != n {
@@ -49,16 +50,16 @@ func (r *Recorder) newest(n actors.NodeID, at time.Duration) int {
 	return last
 }
 
-// A relay is how a server serves a program: what it is asked over a connection it asks the actor
-// of a client, and when that is done it answers. No message tells which of them belong together,
-// so each is joined to the newest one before it.
+// A relay tracks how a server serves a program. The server passes each command from a connection to a client actor, and
+// replies when that actor is done. No message shows which of these steps belong together, so each step is linked to the
+// newest step before it.
 type relay struct {
-	asked  int        // the row in which the server was asked something
-	client actors.Ref // whom it asked
-	crash  int        // the row in which the server crashed, until it runs again
+	asked  int        // the row in which the server received a command
+	client actors.Ref // the client actor to which it passed the command
+	crash  int        // the row in which the server crashed, until it restarts
 }
 
-// causeOf returns the row that the sending of a message follows from.
+// causeOf returns the row that caused a message to be sent.
 func (r *Recorder) causeOf(e *sim.Event) int {
 	switch {
 	case e.From == actors.Ref{}:
@@ -72,14 +73,14 @@ func (r *Recorder) causeOf(e *sim.Event) int {
 	return r.mail.turn[e.From]
 }
 
-// WriteTest writes the page of a run in which a test failed. Command runs it again.
+// WriteTest writes the page of a run in which a test failed. The argument command is the command that repeats the run.
 func WriteTest(w io.Writer, r *Recorder, report cluster.Report, test, command string) error {
 	var count [outcomes]int
 	for _, one := range r.calls.list {
 		count[one.outcome]++
 	}
 	report.Answered, report.Failed, report.Unknown = count[Answered], count[Failed], count[Unknown]+count[Pending]
-	report.Missing, report.Plan.Work.Clients = nil, 0 // those of the simulator do nothing
+	report.Missing, report.Plan.Work.Clients = nil, 0 // the simulator's own clients do not run
 	for _, n := range r.lanes.nodes {
 		if n.IsClient() {
 			report.Plan.Work.Clients++

@@ -1,15 +1,12 @@
-// Package report shows one run to people: [Story] tells it in words, and [Write] makes a
-// page of it, a space-time diagram of its nodes, its clients and the messages between them,
-// in one file that needs nothing else.
+// Package report presents one run to people. [Story] describes it in words. [Write] produces a self-contained HTML page
+// with a space-time diagram of the nodes, the clients and the messages between them.
 //
-// A [Recorder] sees the events of a world as they happen and keeps what the page
-// needs: rows, copies of packets, states of replicas and operations of clients. [Write]
-// puts them into the page as columns of small numbers, compressed, together with the
-// program that draws them, which is in the folder page.
+// A [Recorder] observes the events of a world, and keeps what the page needs: rows of events, copies of packets, states
+// of replicas and operations of clients. [Write] embeds them in the page as compressed columns of small numbers,
+// together with the scripts from the folder page, which draw them.
 //
-// A page depends on nothing but the run: equal runs give equal pages. What Porcupine
-// adds is the exception where there is no linearization: it searches in parallel, and
-// shows how far it came.
+// A page depends only on the run, so identical runs give identical pages. The exception is Porcupine's part for a
+// history that is not linearizable, because Porcupine searches in parallel and shows how far it got.
 package report
 
 import (
@@ -29,8 +26,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/cluster"
 )
 
-// A Recorder keeps what the page of one run needs. Its Observe is handed to
-// [cluster.Run].
+// A Recorder keeps what the page of one run needs. Pass its Observe method to [cluster.Run].
 type Recorder struct {
 	lanes    lanes
 	rows     rows
@@ -40,9 +36,9 @@ type Recorder struct {
 	calls    calls
 	bands    bands
 	relays   map[actors.NodeID]relay
-	places   *wire.ClusterMap // the newest map that passed, or nil
+	places   *wire.ClusterMap // the newest map that was seen in a message, or nil
 	healed   time.Duration    // when every fault was lifted, or zero
-	end      time.Duration    // of the newest event
+	end      time.Duration    // the time of the newest event
 	omitted  int              // heartbeats between nodes that were sent and not recorded
 }
 
@@ -62,7 +58,7 @@ func NewRecorder() *Recorder {
 	return r
 }
 
-// Observe takes the next event of the run.
+// Observe records the next event of the run.
 func (r *Recorder) Observe(e *sim.Event) {
 	r.end = max(r.end, e.At)
 	if r.omits(e) {
@@ -78,7 +74,7 @@ func (r *Recorder) Observe(e *sim.Event) {
 		r.flights.lost(e)
 	case sim.Received:
 		r.received(e)
-	case sim.Flushed: // only calls may end in it
+	case sim.Flushed: // it gets no row, but calls may end in it
 	case sim.Fired:
 		r.mail.post(e.To, posted{from: e.From, kind: timer, message: e.Message})
 	case sim.Appended, sim.SyncAsked, sim.OpenAsked, sim.DiskAsked:
@@ -87,7 +83,7 @@ func (r *Recorder) Observe(e *sim.Event) {
 		r.mail.answered(e)
 	case sim.Spawned:
 		r.mail.spawned(e)
-	case sim.Stopped: // only a replica changes
+	case sim.Stopped: // it gets no row, but a replica's state may change
 	case sim.Shown:
 		r.shown(e)
 	case sim.Noted:
@@ -116,8 +112,7 @@ func (r *Recorder) omits(e *sim.Event) bool {
 	return true
 }
 
-// sent takes a message that leaves an actor. One to the same node appears as a row
-// only when it is handled.
+// sent records a message that an actor sends. A message within a node gets a row only when it is handled.
 func (r *Recorder) sent(e *sim.Event) {
 	if e.Packet == 0 {
 		r.mail.post(e.To, posted{from: e.From, cause: r.causeOf(e), kind: local, message: e.Message})
@@ -132,7 +127,7 @@ func (r *Recorder) sent(e *sim.Event) {
 	r.flights.sent(e, row)
 }
 
-// received takes a message that an actor begins to handle: a turn of the actor.
+// received records that an actor begins to handle a message, which starts a turn.
 func (r *Recorder) received(e *sim.Event) {
 	p := posted{from: e.From, kind: receive}
 	text := ""
@@ -154,7 +149,7 @@ func (r *Recorder) received(e *sim.Event) {
 	}
 }
 
-// asked takes what an actor asks of its disk.
+// asked records an actor's disk request.
 func (r *Recorder) asked(e *sim.Event) {
 	what, text := e.Kind.String(), e.Log
 	switch e.Kind {
@@ -170,7 +165,7 @@ func (r *Recorder) asked(e *sim.Event) {
 	r.mail.ask(e, row)
 }
 
-// shown takes what the harness saw beside the trace.
+// shown records an observation of the harness that is not part of the trace.
 func (r *Recorder) shown(e *sim.Event) {
 	switch seen := e.Message.(type) {
 	case cluster.MapChange:
@@ -187,7 +182,7 @@ func (r *Recorder) shown(e *sim.Event) {
 	}
 }
 
-// noted takes what the harness says of itself.
+// noted records an annotation by the harness.
 func (r *Recorder) noted(e *sim.Event) {
 	row := r.add(e, note, actors.Ref{}, none, e.Text)
 	r.rows.about(row, 0, "note")
@@ -196,7 +191,7 @@ func (r *Recorder) noted(e *sim.Event) {
 	}
 }
 
-// changed takes what happens to a whole node.
+// changed records an event that affects a whole node.
 func (r *Recorder) changed(e *sim.Event) {
 	kind, text := happening(e)
 	row := r.add(e, kind, actors.Ref{Node: e.Node, Name: e.From.Name}, none, text)
@@ -220,8 +215,7 @@ func (r *Recorder) add(e *sim.Event, kind rowKind, who actors.Ref, cause int, te
 	return r.rows.add(row{at: e.At, seq: e.Seq, kind: kind, actor: r.lanes.actor(who), cause: cause}, text)
 }
 
-// A rowKind says what a row of the record is. The page knows the kinds by these
-// numbers.
+// A rowKind is the kind of event that a row records. The page relies on these numbers.
 type rowKind uint8
 
 const (
@@ -229,7 +223,7 @@ const (
 	receive                // an actor handles a packet
 	local                  // an actor handles a message from its own node, or from the harness
 	timer                  // an actor handles its timer
-	ask                    // an actor asks its disk
+	ask                    // an actor makes a disk request
 	answer                 // an actor handles the answer of its disk
 	apply                  // a replica applies an entry
 	crash
@@ -239,36 +233,35 @@ const (
 	halt
 	panicked
 	clock
-	note // of the harness
+	note // the harness annotates the run
 	mark // an actor reached a rare branch
 	rowKinds
 )
 
-// rowKindNames are how the page calls the kinds.
+// rowKindNames are the names of the kinds on the page.
 var rowKindNames = [rowKinds]string{
 	"send", "receive", "local", "timer", "disk", "disk answer", "apply", "crash", "restart", "pause", "resume",
 	"halt", "panic", "clock", "note", "mark",
 }
 
-// none is the number of no row.
+// none is the row number that stands for no row.
 const none = 0
 
-// A row is one thing that happened, in the order of the run. Row 0 is a stand-in for
-// none.
+// A row is one recorded event. Rows are in the order of the run. Row 0 is a placeholder for none.
 type row struct {
 	at      time.Duration
-	seq     uint64 // of the event of the trace; what the harness shows has that of the one before it
+	seq     uint64 // the number of the trace event; a Shown event has the previous event's number
 	kind    rowKind
-	actor   int          // that did it: a number of lanes; 0 is none
+	actor   int          // the acting actor, as numbered by lanes; 0 is none
 	other   int          // the other end of a message
-	group   raft.GroupID // which Raft group it is about; 0 is none
-	word    int          // what kind of message, or what was asked of a disk: a number of rows.words
-	cause   int          // the row that this one follows from: what was sent, or what the sender was answering
-	text    int          // a number of rows.texts
-	applied uint64       // the index, of an apply
+	group   raft.GroupID // the Raft group that it concerns; 0 is none
+	word    int          // the kind of message or disk request, as an index into rows.words
+	cause   int          // the row that caused this row: the send of a message, or the sender's turn
+	text    int          // an index into rows.texts
+	applied uint64       // the entry's index, in an apply row
 }
 
-// rows are the record.
+// rows holds all recorded rows.
 type rows struct {
 	list  []row
 	texts texts
@@ -282,20 +275,20 @@ func (r *rows) init() {
 	r.texts.add("")
 }
 
-// add appends a row with a text of its own, and returns its number.
+// add appends a row with the given text, and returns its number.
 func (r *rows) add(one row, text string) int {
 	one.text = r.texts.add(text)
 	r.list = append(r.list, one)
 	return len(r.list) - 1
 }
 
-// about says of a row which group it concerns and which word names it.
+// about sets the group that a row concerns, and the word that names it.
 func (r *rows) about(number int, group raft.GroupID, word string) {
 	r.list[number].group = group
 	r.list[number].word = r.words.number(word)
 }
 
-// names are strings, each kept once.
+// names interns strings.
 type names struct {
 	list   []string
 	byName map[string]int
@@ -306,7 +299,7 @@ func (n *names) init() {
 	n.number("")
 }
 
-// number returns the number of a name, which it gets when it is new.
+// number returns the number of a name, and assigns a number to a new name.
 func (n *names) number(name string) int {
 	i, known := n.byName[name]
 	if !known {
@@ -317,14 +310,14 @@ func (n *names) number(name string) int {
 	return i
 }
 
-// lanes numbers the nodes and the actors of a run in the order they appear. Actor 0
-// stands for what is none: the harness, or a disk.
+// lanes numbers the nodes and the actors of a run in the order they appear. Actor 0 stands for a sender that is no
+// actor: the harness or a disk.
 type lanes struct {
 	nodes   []actors.NodeID
 	byNode  map[actors.NodeID]int
 	actors  []actors.Ref
 	byActor map[actors.Ref]int
-	servers int // the nodes that are not clients
+	servers int // how many of the nodes are servers
 }
 
 func (l *lanes) init() {
@@ -358,7 +351,7 @@ func (l *lanes) actor(r actors.Ref) int {
 	return i
 }
 
-// laneName is what people call a node.
+// laneName returns the display name of a node.
 func laneName(n actors.NodeID) string {
 	if n == cluster.Operator {
 		return "operator"
@@ -369,8 +362,7 @@ func laneName(n actors.NodeID) string {
 	return "node " + n.String()
 }
 
-// group returns which Raft group an event is about, as far as its actors and its
-// message tell, or 0.
+// group returns the Raft group that an event concerns, judging by its actors and its message, or 0.
 func group(e *sim.Event) raft.GroupID {
 	switch m := e.Message.(type) {
 	case snapshot.PieceRequest:
@@ -386,7 +378,7 @@ func group(e *sim.Event) raft.GroupID {
 	return groupOf(e.From.Name)
 }
 
-// groupOf reads the group out of the name of a peer, or returns 0: no other actor has one.
+// groupOf parses the group from the name of a peer actor. It returns 0 for any other actor.
 func groupOf(name string) raft.GroupID {
 	if g, isPeer := message.GroupOf(name); isPeer {
 		return g
@@ -394,7 +386,7 @@ func groupOf(name string) raft.GroupID {
 	return 0
 }
 
-// happening returns the kind and the text of what happens to a whole node.
+// happening returns the row kind and the text for an event that affects a whole node.
 func happening(e *sim.Event) (rowKind, string) {
 	switch e.Kind {
 	case sim.Crashed:
@@ -415,8 +407,8 @@ func happening(e *sim.Event) (rowKind, string) {
 	return clock, strings.SplitAfterN(e.String(), " ", 4)[3]
 }
 
-// describe prints a message in one line. What has no words of its own is named by its
-// type: its fields may hold addresses, which differ from run to run.
+// describe prints a message in one line. A message without a description is shown by its type only, because its fields
+// may hold pointers, which differ between runs.
 func describe(m actors.Message) string {
 	switch m := m.(type) {
 	case nil:
@@ -435,7 +427,7 @@ func describe(m actors.Message) string {
 	return fmt.Sprintf("%T", m)
 }
 
-// groupField names a group among the fields of a message.
+// groupField formats a group as a field in the description of a message.
 func groupField(g raft.GroupID) string {
 	if g == wire.DirectoryGroup {
 		return "directory"
@@ -443,7 +435,7 @@ func groupField(g raft.GroupID) string {
 	return fmt.Sprintf("partition=%d", wire.Partition(g))
 }
 
-// describeSave prints what a replica wants to remember.
+// describeSave describes the data that a replica saves.
 func describeSave(s raft.Save) string {
 	text := fmt.Sprintf("term=%d vote=%d", s.Vote.Term, s.Vote.For)
 	if s.Snapshot.Index > 0 {
@@ -467,7 +459,7 @@ func word(m actors.Message) string {
 	return name[strings.LastIndexByte(name, '.')+1:]
 }
 
-// appended prints a record as what it makes replicas remember, and tells r.replicas.
+// appended describes an appended record by the saves in it, and passes them to r.replicas.
 func (r *Recorder) appended(e *sim.Event) string {
 	text := fmt.Sprintf("%s %d bytes", e.Log, len(e.Record))
 	for _, a := range changes(e) {

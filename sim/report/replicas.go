@@ -14,33 +14,33 @@ import (
 	"github.com/understudy-kv/understudy/sim/cluster"
 )
 
-// A role is what a replica was seen to do. The page knows the roles by these numbers.
+// A role is the observed role of a replica. The page relies on these numbers.
 type role uint8
 
 const (
 	absent       role = iota // the node hosts no such replica
-	down                     // its node does not run
-	follower                 // or nothing else is known of it
-	preCandidate             // asks for pre-votes
-	candidate                // asks for votes
-	leader                   // says so, or tells its node
-	nonvoter                 // a learner, or not a member any more
-	damaged                  // has lost something, as its journal says
+	down                     // its node is not running
+	follower                 // also the default if nothing else is known
+	preCandidate             // it requests pre-votes
+	candidate                // it requests votes
+	leader                   // it sends a leader's messages, or reports to its node that it leads
+	nonvoter                 // it is a learner, or no longer a member
+	damaged                  // its journal records a loss of data
 	roles
 )
 
-// roleNames are how the page calls the roles.
+// roleNames are the names of the roles on the page.
 var roleNames = [roles]string{
 	"absent", "down", "follower", "pre-candidate", "candidate", "leader", "non-voter", "damaged",
 }
 
-// A place is where a replica lives.
+// A place identifies a replica by its node and its group.
 type place struct {
 	node  actors.NodeID
 	group raft.GroupID
 }
 
-// A state is what a replica was from some time on.
+// A state is a replica's role and term from some time on.
 type state struct {
 	at    time.Duration
 	place place
@@ -48,19 +48,19 @@ type state struct {
 	term  raft.Term
 }
 
-// A replica is what is known of one at the moment.
+// A replica holds what is currently known about one replica.
 type replica struct {
 	role     role
 	term     raft.Term
 	nonvoter bool
-	damaged  bool // as its last save says
+	damaged  bool // according to its last save
 	removed  bool // its journal has a tombstone, and no save since
 	applied  raft.Index
 	shown    state
 }
 
-// replicas follows the roles and terms of replicas: by what they say to one another,
-// by what they write to their journal, and by what they tell their node.
+// replicas tracks the roles and terms of replicas. It infers them from the messages between replicas, from their
+// journal records, and from their reports to their nodes.
 type replicas struct {
 	now    map[place]*replica
 	states []state
@@ -68,7 +68,7 @@ type replicas struct {
 
 func (r *replicas) init() { r.now = map[place]*replica{} }
 
-// observe takes the next event of the run. The records of journals are for saved.
+// observe handles the next event of the run. Journal records are handled by saved instead.
 func (r *replicas) observe(e *sim.Event) {
 	switch e.Kind {
 	case sim.Sent:
@@ -90,7 +90,7 @@ func (r *replicas) observe(e *sim.Event) {
 	}
 }
 
-// sent takes a message that left.
+// sent handles a message that a replica has sent.
 func (r *replicas) sent(e *sim.Event) {
 	m, ok := e.Message.(raft.Message)
 	if !ok {
@@ -111,7 +111,7 @@ func (r *replicas) sent(e *sim.Event) {
 	r.show(e.At, at)
 }
 
-// changes returns what an append to a log says of replicas: nothing, if it is no journal's.
+// changes returns the changes to replicas in an appended record. It returns nothing if the log is not a journal.
 func changes(e *sim.Event) []journal.Change {
 	if !strings.HasPrefix(e.Log, journal.Name+"-") {
 		return nil
@@ -123,7 +123,7 @@ func changes(e *sim.Event) []journal.Change {
 	return batch
 }
 
-// saved takes one of the changes that a node appends to its journal.
+// saved handles one of the changes that a node appends to its journal.
 func (r *replicas) saved(e *sim.Event, c journal.Change) {
 	at, s := place{e.Node, c.Group}, c.Save
 	p := r.at(at)
@@ -137,7 +137,7 @@ func (r *replicas) saved(e *sim.Event, c journal.Change) {
 	r.show(e.At, at)
 }
 
-// heard takes what a peer tells its node.
+// heard handles a peer's report to its node.
 func (r *replicas) heard(e *sim.Event) {
 	m, ok := e.Message.(peer.LeaderInfo)
 	if !ok {
@@ -156,7 +156,7 @@ func (r *replicas) heard(e *sim.Event) {
 	r.show(e.At, at)
 }
 
-// hosted takes that a peer was spawned or stopped.
+// hosted handles the start or stop of a peer.
 func (r *replicas) hosted(e *sim.Event) {
 	group := groupOf(e.To.Name)
 	if group == 0 {
@@ -171,8 +171,8 @@ func (r *replicas) hosted(e *sim.Event) {
 	r.show(e.At, at)
 }
 
-// crashed takes that a node went down, with all that its replicas knew but their terms, or
-// that it begins to read its disk.
+// crashed handles a node that went down, or that begins to read its disk after a restart. Its replicas lose all state
+// except their terms.
 func (r *replicas) crashed(e *sim.Event) {
 	for _, at := range r.on(e.Node) {
 		p := r.now[at]
@@ -183,7 +183,7 @@ func (r *replicas) crashed(e *sim.Event) {
 	}
 }
 
-// on returns the replicas of a node by group.
+// on returns the replicas of a node, sorted by group.
 func (r *replicas) on(n actors.NodeID) (list []place) {
 	for at := range r.now { // any order: they are sorted below
 		if at.node == n {
@@ -203,7 +203,7 @@ func (r *replicas) at(at place) *replica {
 	return p
 }
 
-// show keeps the state of a replica if it is not what it was.
+// show records the state of a replica if it has changed.
 func (r *replicas) show(now time.Duration, at place) {
 	p := r.now[at]
 	s := state{at: now, place: at, role: p.role, term: p.term}

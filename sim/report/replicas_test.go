@@ -21,14 +21,14 @@ func TestRoles(t *testing.T) {
 	}
 	r.Observe(&sim.Event{Kind: sim.Restarted, Node: 1, Mark: 1})
 	r.Observe(&sim.Event{Kind: sim.Spawned, Node: 1, To: here})
-	say(raft.RequestPreVote, 1) // about a term that has not begun
+	say(raft.RequestPreVote, 1) // a pre-vote is for a term that has not begun
 	r.replicas.saved(&sim.Event{At: at, Node: 1}, change(raft.Save{Vote: raft.Vote{Term: 1, For: 1}}))
 	say(raft.RequestVote, 1)
 	say(raft.AppendEntries, 1)
-	say(raft.Heartbeat, 1) // nothing new
+	say(raft.Heartbeat, 1) // this changes nothing
 	say(raft.GrantVote, 2)
 	r.replicas.heard(&sim.Event{At: at, Node: 1, Message: peer.LeaderInfo{Group: 1, Leader: 3, Term: 2, Voters: []raft.ID{2, 3}}})
-	say(raft.AskTerm, 2) // a replica without a leader asks this, too
+	say(raft.AskTerm, 2) // a replica without a leader sends this too
 	r.replicas.saved(&sim.Event{At: at, Node: 1}, change(raft.Save{Vote: raft.Vote{Term: 2}, Damaged: true}))
 	r.Observe(&sim.Event{At: at, Kind: sim.Crashed, Node: 1})
 	want := []struct {

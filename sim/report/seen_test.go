@@ -10,8 +10,8 @@ import (
 	"github.com/understudy-kv/understudy/sim/cluster"
 )
 
-// Two things happen at the same time, entries are applied without an event of their own,
-// and a disk has no rows.
+// A violation is attached to the right row even if two events have the same time, if entries are applied without an
+// event of their own, or if it comes from a disk, which has no rows.
 func TestViolationRows(t *testing.T) {
 	r := NewRecorder()
 	for _, e := range []sim.Event{

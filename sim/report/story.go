@@ -18,30 +18,29 @@ import (
 	"github.com/understudy-kv/understudy/sim/cluster"
 )
 
-// maxLines is how many things a story tells.
+// maxLines is the maximum number of lines in a story.
 const maxLines = 40
 
-// fewCalls is how many operations a story tells one by one.
+// fewCalls is the maximum number of operations that a story lists individually.
 const fewCalls = 12
 
-// lastWords is how many messages are told before a broken promise.
+// lastWords is how many messages a story lists before a violation.
 const lastWords = 12
 
-// A Story notes what is worth telling of one run. Its Observe is handed to
-// [cluster.Run].
+// A Story collects the notable events of one run. Pass its Observe method to [cluster.Run].
 type Story struct {
 	lines     []*line
-	crashes   map[actors.NodeID]*line // the last one of each node
-	written   map[logName]int         // records
+	crashes   map[actors.NodeID]*line // the line for each node's last crash
+	written   map[logName]int         // the number of records in each log
 	replicas  replicas
 	calls     calls
 	elections map[leadershipID]*election
-	decided   map[raft.GroupID][]decision // by index, from one
+	decided   map[raft.GroupID][]decision // the committed entries, by index from one
 	messages  []said
-	elastic   bool // a directory has made a map
+	elastic   bool // the directory group has committed a map
 }
 
-// A logName is a log of a node.
+// A logName identifies a log on a node.
 type logName struct {
 	node actors.NodeID
 	log  string
@@ -54,27 +53,27 @@ type leadershipID struct {
 	node  raft.ID
 }
 
-// An election is what was seen of a candidate.
+// An election holds the observations of one candidate.
 type election struct {
-	votes []raft.ID // of others, that reached it
-	won   bool      // it spoke as the leader
+	votes []raft.ID // the other replicas whose votes reached it
+	won   bool      // it has sent a message as the leader
 }
 
-// A decision is an entry, and the first node to apply it.
+// A decision is a committed entry, with the first node that applied it.
 type decision struct {
 	at    time.Duration
 	node  actors.NodeID
 	entry raft.Entry
 }
 
-// A said is a message between replicas.
+// A said is a recorded message between replicas.
 type said struct {
 	at      time.Duration
 	group   raft.GroupID
 	message raft.Message
 }
 
-// A weight says how soon a thing is left out when there is too much to tell.
+// A weight is the importance of a line. If a story is too long, the lightest lines are dropped first.
 type weight uint8
 
 const (
@@ -85,7 +84,7 @@ const (
 	detail
 )
 
-// A line is one thing that happened.
+// A line is one event of a story.
 type line struct {
 	at     time.Duration
 	weight weight
@@ -103,7 +102,7 @@ func NewStory() *Story {
 	return t
 }
 
-// Observe takes the next event of the run.
+// Observe records the next event of the run.
 func (t *Story) Observe(e *sim.Event) {
 	if e.Node.IsClient() {
 		t.calls.observe(e, none)
@@ -130,7 +129,7 @@ func (t *Story) Observe(e *sim.Event) {
 	}
 }
 
-// clientLived tells of clients that crash.
+// clientLived adds a line for a client that crashes.
 func (t *Story) clientLived(e *sim.Event) {
 	switch e.Kind {
 	case sim.Crashed:
@@ -142,7 +141,7 @@ func (t *Story) clientLived(e *sim.Event) {
 	}
 }
 
-// lived tells what happens to a whole node.
+// lived adds a line for an event that affects a whole node.
 func (t *Story) lived(e *sim.Event) {
 	switch e.Kind {
 	case sim.Crashed:
@@ -162,7 +161,8 @@ func (t *Story) lived(e *sim.Event) {
 	}
 }
 
-// noted tells what the harness says, besides the faults, of which their effects tell.
+// noted adds a line for an annotation by the harness. It skips the notes about faults, whose effects get their own
+// lines.
 func (t *Story) noted(e *sim.Event) {
 	if e.Text == "healed" {
 		t.say(e.At, faultSeen, "all faults ended")
@@ -171,7 +171,7 @@ func (t *Story) noted(e *sim.Event) {
 	}
 }
 
-// sent keeps what replicas say, and tells when a leader speaks first.
+// sent records a message between replicas, and adds a line for a leader's first message.
 func (t *Story) sent(e *sim.Event) {
 	m, ok := e.Message.(raft.Message)
 	if !ok {
@@ -207,7 +207,7 @@ func (t *Story) election(id leadershipID) *election {
 	return of
 }
 
-// voters names whose votes reached a leader before it spoke.
+// voters lists the replicas whose votes reached a leader before its first message.
 func (of *election) voters() string {
 	if len(of.votes) == 0 {
 		return ", with only its own vote"
@@ -219,8 +219,7 @@ func (of *election) voters() string {
 	return ", with votes from itself and node " + strings.Join(names, ", node ")
 }
 
-// appended reads what replicas want to remember: snapshots that they took from others,
-// and that something was lost.
+// appended adds lines for the saves in a record that install a fetched snapshot, or that record a loss of data.
 func (t *Story) appended(e *sim.Event) {
 	t.written[logName{e.Node, e.Log}]++
 	for _, c := range changes(e) {
@@ -249,7 +248,7 @@ func (t *Story) saved(e *sim.Event, c journal.Change) {
 	}
 }
 
-// opened finds out what a crash took from a log.
+// opened determines which records a crash has cost a log.
 func (t *Story) opened(e *sim.Event) {
 	name := logName{e.Node, e.Log}
 	found, ok := e.Message.(actors.LogOpened)
@@ -262,7 +261,7 @@ func (t *Story) opened(e *sim.Event) {
 	t.written[name] = len(found.Records)
 }
 
-// applied notes what is decided, and tells of configurations.
+// applied records committed entries, and adds a line for each configuration.
 func (t *Story) applied(e *sim.Event) {
 	a, ok := e.Message.(cluster.Applied)
 	if !ok {
@@ -283,7 +282,7 @@ func (t *Story) applied(e *sim.Event) {
 	}
 }
 
-// mapChanged tells what the directory has decided.
+// mapChanged adds lines for the changes in a new map.
 func (t *Story) mapChanged(e *sim.Event) {
 	if c, ok := e.Message.(cluster.MapChange); ok {
 		if news := tellMap(c); len(news) > 0 {
@@ -293,7 +292,8 @@ func (t *Story) mapChanged(e *sim.Event) {
 	}
 }
 
-// memberWeight is that of a change of the members of a group. A map tells the same in fewer words.
+// memberWeight returns the weight of a membership change. It is lower in an elastic cluster, where the map's changes
+// say the same more briefly.
 func (t *Story) memberWeight() weight {
 	if t.elastic {
 		return detail
@@ -310,8 +310,8 @@ func (t *Story) say(at time.Duration, w weight, format string, args ...any) *lin
 // partition names a group as clients do.
 func partition(g raft.GroupID) string { return check.Group(g).String() }
 
-// Tell tells the run up to the first promise that was seen broken, a line each, from
-// what the story saw and from the report of the run.
+// Tell describes the run up to its first violation, one event per line. It combines the story's observations with the
+// run's report.
 func (t *Story) Tell(r cluster.Report) string {
 	p := r.Plan
 	var b strings.Builder
@@ -364,17 +364,17 @@ func (t *Story) told(r cluster.Report) []*line {
 	return lines
 }
 
-// A noOrder is why a history has no linearization, or a session no sequential order.
+// A noOrder explains why a history has no linearization, or why a session has no sequential order.
 type noOrder struct {
-	domain string // of the keys; see [check.Domain]
+	domain string // the affected keys; see [check.Domain]
 	misfit check.UnexplainedAnswer
-	found  bool // the misfit
+	found  bool // the call that does not fit was identified
 }
 
-// whyNoOrder returns why the first violation of a run is that the calls on some keys have no order, or
-// nil if it is another.
+// whyNoOrder returns the explanation if a run's first violation is that the calls on some keys have no valid order.
+// Otherwise it returns nil.
 func whyNoOrder(r cluster.Report) *noOrder {
-	if len(r.Violations) > 0 && r.Violations[0].About.Key != "" { // its text names the call
+	if len(r.Violations) > 0 && r.Violations[0].About.Key != "" { // the violation's text names the call
 		return &noOrder{domain: r.Violations[0].About.Key}
 	}
 	if len(r.Violations) == 0 || r.Violations[0].Check != r.Judgement.Check {
@@ -384,14 +384,15 @@ func whyNoOrder(r cluster.Report) *noOrder {
 	return &noOrder{r.Judgement.Key, m, found}
 }
 
-// concerns reports whether a call may matter: a message takes a moment to reach a client.
+// concerns reports whether a call may be relevant to the violation. It allows a millisecond for a call to reach its
+// client's actor.
 func (n *noOrder) concerns(c call) bool {
 	inDomain := check.Domain(c.key) == n.domain || check.Domain(c.lastKey) == n.domain
 	return inDomain && !(n.found && c.begun > n.misfit.Called+time.Millisecond)
 }
 
-// callLines tells the operations that matter, up to the end: those on the keys that have no
-// order, until the one that has no place in any, or else all.
+// callLines returns lines for the relevant operations up to the time end. If some keys have no valid order, these are
+// the operations on those keys, up to the operation that does not fit. Otherwise they are all operations.
 func (t *Story) callLines(end time.Duration, why *noOrder) (lines []*line) {
 	t.calls.finish()
 	w, told := detail, slices.DeleteFunc(slices.Clone(t.calls.list), func(c call) bool {
@@ -406,7 +407,7 @@ func (t *Story) callLines(end time.Duration, why *noOrder) (lines []*line) {
 	return lines
 }
 
-// tellCall tells a call as far as it is known at end.
+// tellCall describes a call as far as it is known at the time end.
 func tellCall(c call, end time.Duration) string {
 	text := fmt.Sprintf("client %d sent %s", c.node&^actors.ClientBit, c.said)
 	if c.outcome == Pending || c.ended > end {
@@ -422,7 +423,7 @@ func tellCall(c call, end time.Duration) string {
 	return text + fmt.Sprintf("; at %.3f s it got %s", c.ended.Seconds(), told)
 }
 
-// decision tells when the entry was decided that a violation is about, if that was seen.
+// decision returns a line for the commit of the entry that a violation is about, if that commit was observed.
 func (t *Story) decision(about check.About) []*line {
 	g := raft.GroupID(about.Group)
 	decided := t.decided[g]
@@ -438,7 +439,7 @@ func (t *Story) decision(about check.About) []*line {
 	return []*line{{d.at, always, text}}
 }
 
-// leadingTo tells the last messages before a violation that names a partition or a node.
+// leadingTo returns lines for the last messages before a violation that names a partition or a node.
 func (t *Story) leadingTo(v check.Violation) (lines []*line) {
 	concerns := subject(v.About)
 	if concerns == nil || v.About.Key != "" { // the calls on the key explain more
@@ -456,8 +457,8 @@ func (t *Story) leadingTo(v check.Violation) (lines []*line) {
 	return lines
 }
 
-// subject returns which messages a violation is about, or nil if it says nothing of it: those
-// of a partition, or else of a node.
+// subject returns a filter for the messages that a violation concerns: the messages of its partition, or else of its
+// node. It returns nil if the violation names neither.
 func subject(about check.About) func(said) bool {
 	switch {
 	case about.Group != 0:
@@ -468,8 +469,7 @@ func subject(about check.About) func(said) bool {
 	return nil
 }
 
-// shorten leaves out what weighs least, the earliest first, until there are few enough,
-// and returns how many it left out.
+// shorten drops the lightest lines, earliest first, until few enough are left. It also returns how many it dropped.
 func shorten(lines []*line) (told []*line, left int) {
 	surplus := max(len(lines)-maxLines, 0)
 	for w := detail; w > always && left < surplus; w-- {
@@ -484,7 +484,7 @@ func shorten(lines []*line) (told []*line, left int) {
 	return lines, left
 }
 
-// countOf prints a number of things.
+// countOf formats a count with its noun.
 func countOf(n int, thing string) string {
 	if n == 1 {
 		return "1 " + thing

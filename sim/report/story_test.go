@@ -21,7 +21,7 @@ import (
 
 var rewrite = flag.Bool("rewrite", false, "write the golden stories anew")
 
-// times differ with every change of what a replica does, and are not what is told here.
+// times matches times, which shift with every change to the replicas' behavior and are not the subject of these tests.
 var times = regexp.MustCompile(`[0-9.]+ ?s\b`)
 
 func TestStories(t *testing.T) {
@@ -49,7 +49,7 @@ func TestStories(t *testing.T) {
 	}
 }
 
-// A world in which what a story knows how to tell happens, one thing a second.
+// A world feeds a story with events, one per second. They cover everything that a story can describe.
 type world struct {
 	teller *report.Story
 	now    time.Duration
@@ -137,7 +137,7 @@ func TestStoryPanic(t *testing.T) {
 	}
 }
 
-// No order explains what was read, and it is told why.
+// If no linearization explains a read, the story says why.
 func TestStoryUnexplainedAnswer(t *testing.T) {
 	var h check.History
 	p, key := h.NewProcess(), []byte("k")

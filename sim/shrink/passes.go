@@ -7,8 +7,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// time leaves out what comes after the failure, and then as much as it can at the end and
-// at the beginning of the run.
+// time removes everything after the failure, and then as much as possible from the end and the beginning of the run.
 func (s *shrinker) time() {
 	s.end()
 	const unit = time.Millisecond
@@ -20,15 +19,14 @@ func (s *shrinker) time() {
 	})
 }
 
-// end leaves out what comes after the failure.
+// end removes everything after the failure.
 func (s *shrinker) end() {
 	if end := s.last.At + time.Millisecond; end < s.plan.Duration {
 		s.edit(func(p *plan.Plan) { *p = until(*p, end) })
 	}
 }
 
-// until returns the plan of a run that ends at a time. Faults that would strike after it
-// go.
+// until returns p shortened to end at the given time. Later faults are removed.
 func until(p plan.Plan, end time.Duration) plan.Plan {
 	p.Duration, p.Lasting.To = end, min(p.Lasting.To, end)
 	if p.Lasting.From >= end {
@@ -40,7 +38,7 @@ func until(p plan.Plan, end time.Duration) plan.Plan {
 	return p
 }
 
-// since returns the plan of a run that begins at a time. Faults before it go.
+// since returns p shortened to begin at the given time. Earlier faults are removed.
 func since(p plan.Plan, begin time.Duration) plan.Plan {
 	p.Duration, p.Lasting = p.Duration-begin, periodSooner(p.Lasting, 0, begin)
 	var strikes []plan.Strike
@@ -57,7 +55,7 @@ func (s *shrinker) strikes() {
 	remove(s, s.plan.Strikes, func(p *plan.Plan, rest []plan.Strike) { p.Strikes = rest })
 }
 
-// gaps lets each fault, and all after it, strike sooner, when there are few.
+// gaps shortens the gaps between faults, once few faults are left.
 func (s *shrinker) gaps() {
 	if s.grain != finest {
 		return
@@ -74,7 +72,7 @@ func (s *shrinker) gaps() {
 	}
 }
 
-// sooner lets a fault, and all that comes after it, come sooner.
+// sooner moves a fault and everything after it earlier by the given duration.
 func sooner(p plan.Plan, first int, by time.Duration) plan.Plan {
 	p.Duration, p.Lasting = p.Duration-by, periodSooner(p.Lasting, p.Strikes[first].At, by)
 	p.Strikes = slices.Clone(p.Strikes)
@@ -84,7 +82,7 @@ func sooner(p plan.Plan, first int, by time.Duration) plan.Plan {
 	return p
 }
 
-// periodSooner lets a lasting period come sooner, if it begins after a time.
+// periodSooner moves a lasting period earlier, if it begins after the given time.
 func periodSooner(p plan.Period, after, by time.Duration) plan.Period {
 	if p.From <= after {
 		return p
@@ -92,8 +90,7 @@ func periodSooner(p plan.Period, after, by time.Duration) plan.Period {
 	return plan.Period{From: p.From - by, To: p.To - by}
 }
 
-// clients leaves out the operations of whole lanes, and then clients behind the last
-// one that does something.
+// clients removes the operations of whole lanes, and then the clients after the last client that still has work.
 func (s *shrinker) clients() {
 	remove(s, s.plan.Work.Only, func(p *plan.Plan, rest []plan.Selection) { p.Work.Only = orNone(rest) })
 	used := 1
@@ -106,8 +103,7 @@ func (s *shrinker) clients() {
 	})
 }
 
-// orNone selects an operation that no lane has if none is left: an empty selection
-// would mean all.
+// orNone replaces an empty selection, which would mean all operations, with an operation that no lane reaches.
 func orNone(only []plan.Selection) []plan.Selection {
 	if len(only) == 0 {
 		return []plan.Selection{{Client: 1, Operations: []plan.Range{{Min: 0, Max: 0}}}}
@@ -115,8 +111,7 @@ func orNone(only []plan.Selection) []plan.Selection {
 	return only
 }
 
-// cluster makes the cluster smaller. Strikes of servers and partitions that are gone
-// go with them.
+// cluster makes the cluster smaller. It also removes the strikes on the servers and partitions that it removes.
 func (s *shrinker) cluster() {
 	s.least(1, s.plan.Cluster.Partitions, func(p *plan.Plan, n int) {
 		p.Cluster.Partitions = n
@@ -129,7 +124,7 @@ func (s *shrinker) cluster() {
 	s.least(1, s.plan.Cluster.Replication, func(p *plan.Plan, n int) { p.Cluster.Replication = n })
 }
 
-// withNodes takes the servers above n out of a plan. In an elastic one their numbers stand for others.
+// withNodes removes the servers above n from a plan. In an elastic plan, their numbers are mapped to other servers.
 func withNodes(p *plan.Plan, n int) {
 	p.Cluster.Nodes, p.Cluster.Replication = n, min(p.Cluster.Replication, n)
 	gone := func(server int) bool { return server > n && !p.Elastic.Enabled() }
@@ -154,8 +149,8 @@ func withNodes(p *plan.Plan, n int) {
 	p.Strikes = strikes
 }
 
-// simplifications are the changes each of which makes one trait of the network, the disks, the
-// servers or the workload harmless.
+// simplifications lists changes that each disable one adverse trait of the network, the disks, the servers or the
+// workload.
 var simplifications = []func(*plan.Plan){
 	func(p *plan.Plan) { p.Network.Loss = 0 },
 	func(p *plan.Plan) { p.Network.Duplicate = 0 },
@@ -222,9 +217,9 @@ var simplifications = []func(*plan.Plan){
 	},
 }
 
-// conditions makes the network, the disks, the clocks and the sizes harmless.
+// conditions disables as many adverse conditions of the network, the disks, the clocks and the sizes as possible.
 func (s *shrinker) conditions() {
-	var harmful []int // places among the changes
+	var harmful []int // the indexes of the changes that affect the plan
 	for i, change := range simplifications {
 		if !unchanged(s.plan, change) {
 			harmful = append(harmful, i)
@@ -251,7 +246,7 @@ func unchanged(p plan.Plan, change func(*plan.Plan)) bool {
 	return before == traits(p)
 }
 
-// traits are what can be made harmless.
+// traits returns the settings of a plan that simplifications can change.
 func traits(p plan.Plan) [27]any {
 	w := p.Work
 	return [...]any{p.Network, p.Disk, p.Limits, p.Cluster, p.Elastic, w.Together, w.Ahead, w.Cancel, w.Long, w.Types, w.Expiring, w.Blocking, w.Scripts, w.Streams, w.Sessions,
@@ -259,7 +254,7 @@ func traits(p plan.Plan) [27]any {
 		w.Notifications, w.Rising}
 }
 
-// An operation is one of a lane.
+// An operation identifies one operation of a lane.
 type operation struct{ client, lane, number int }
 
 func (s *shrinker) operations() {
@@ -293,19 +288,19 @@ func selections(list []operation) (only []plan.Selection) {
 	return only
 }
 
-// done returns those of the operations that lanes came to.
+// done returns the selected operations that their lanes actually reached.
 func done(only, turns []plan.Selection) []plan.Selection {
 	came := plan.Work{Only: orNone(turns)}
 	list := slices.DeleteFunc(operationsOf(only), func(o operation) bool { return !came.Selects(o.client, o.lane, o.number) })
 	return orNone(selections(list))
 }
 
-// details makes each fault as plain and as short as it can be, when most of them are gone.
+// details makes each fault as simple and as short as possible, once most faults are gone.
 func (s *shrinker) details() {
 	if s.grain != finest {
 		return
 	}
-	s.seedBudget = 0 // a fault that looks better is not worth the search for another seed
+	s.seedBudget = 0 // a simpler fault is not worth a search for another seed
 	for i := range s.plan.Strikes {
 		edit := func(change func(*plan.Strike)) {
 			s.edit(func(p *plan.Plan) {

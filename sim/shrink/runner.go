@@ -11,22 +11,21 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// A Runner makes plans small by simulating smaller ones, several at a time. How many
-// changes nothing in what it finds.
+// A Runner minimizes plans by simulating smaller plans, several at a time. The degree of parallelism does not affect
+// the result.
 type Runner struct {
 	Environment cluster.Environment
 	Workers     int
 }
 
-// Minimize is [Minimize] for the violation of a run. When ctx is over it returns the
-// smallest plan so far.
+// Minimize calls [Minimize] for the violation of a run. If ctx is done, it returns the smallest plan so far.
 func (r Runner) Minimize(ctx context.Context, known Failure, report func(Progress)) plan.Plan {
 	s := search{ctx: ctx, workers: r.Workers, env: r.Environment.Until(ctx), known: known}
 	return Minimize(known, s.firstThatFails, report)
 }
 
-// FailureOf returns how a run failed that has a violation. Its plan names the operations
-// that were done, so that its size counts them.
+// FailureOf returns the Failure for a run that has a violation. Its plan lists the operations that were run, so that
+// they count toward its size.
 func FailureOf(r cluster.Report) Failure {
 	f := Failure{Plan: r.Plan, Signature: r.Violations[0].Signature(), At: r.Violations[0].At, Done: r.Done}
 	if len(f.Plan.Work.Only) == 0 {
@@ -40,10 +39,10 @@ type search struct {
 	ctx     context.Context
 	workers int
 	env     cluster.Environment
-	known   Failure // of the smallest plan so far
+	known   Failure // the failure of the smallest plan so far
 }
 
-// firstThatFails is a [Test]. No plan fails any more when ctx is over.
+// firstThatFails is a [Test]. Once ctx is done, it reports that no plan fails.
 func (s *search) firstThatFails(plans iter.Seq[plan.Plan]) (int, Failure) {
 	if s.ctx.Err() != nil {
 		return -1, Failure{}
@@ -64,7 +63,7 @@ func (s *search) firstThatFails(plans iter.Seq[plan.Plan]) (int, Failure) {
 	return -1, Failure{}
 }
 
-// run runs plans side by side and returns how each fails, or nil.
+// run runs plans in parallel, and returns the failure of each, or nil for a plan that passes.
 func (s *search) run(plans []plan.Plan) []*Failure {
 	failures := make([]*Failure, len(plans))
 	var workers sync.WaitGroup
@@ -81,15 +80,15 @@ func (s *search) run(plans []plan.Plan) []*Failure {
 	return failures
 }
 
-// deadline returns the simulated time by which a plan must fail like the known one. What was
-// left out may delay the failure by half, counted from the beginning, or from the end of the
-// faults if that comes first: it is not worth the time to find out about later ones.
+// deadline returns the simulated time by which a plan must reproduce the known failure. The failure may take half as
+// long again as before, counted from the start of the run, or from the end of the faults if that is earlier than the
+// failure. Later failures are not worth the time to wait for.
 func deadline(known Failure, p plan.Plan) time.Duration {
 	healed := max(known.At-known.Plan.Duration, 0)
 	return min(known.At+known.At/2, p.Duration+healed+healed/2) + time.Second
 }
 
-// batches hands out up to n items at a time.
+// batches yields up to n items at a time.
 func batches[T any](items iter.Seq[T], n int) iter.Seq[[]T] {
 	return func(yield func([]T) bool) {
 		var batch []T

@@ -11,7 +11,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/shrink"
 )
 
-// hopeless never makes progress: a message takes longer than an election.
+// hopeless is a scenario that never makes progress, because a message takes longer than an election timeout.
 const hopeless = `
 name: hopeless
 claim: A cluster whose messages come too late elects no leader.
@@ -22,7 +22,7 @@ network: {latency: 30s}
 disk: {sync: 1ms}
 `
 
-// failing returns how a run of hopeless fails.
+// failing returns the failure of a run of hopeless.
 func failing(t *testing.T) shrink.Failure {
 	t.Helper()
 	s, err := plan.ParseScenario("hopeless.yaml", []byte(hopeless))

@@ -1,6 +1,5 @@
-// Package shrink makes a failing plan small: it leaves out faults, operations,
-// clients, servers and time as long as the plan fails in the same way. What is left is
-// what the failure needs.
+// Package shrink minimizes a failing plan. It removes faults, operations, clients, servers and time for as long as the
+// plan still fails in the same way. What remains is what the failure needs.
 package shrink
 
 import (
@@ -15,37 +14,36 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// A Test runs plans, in any number at a time, and returns which of them is the first
-// that still fails in the same way and how it does, or -1 if none does. It decides what
-// the same way is; if it answers alike each time, so does [Minimize].
+// A Test runs plans, possibly in parallel. It returns the index of the first plan that still fails in the same way,
+// with its failure, or -1 if there is none. The Test defines what counts as the same failure. If it is deterministic,
+// so is [Minimize].
 type Test func(iter.Seq[plan.Plan]) (int, Failure)
 
-// A Failure is how a plan fails.
+// A Failure describes how a plan fails.
 type Failure struct {
-	Plan      plan.Plan        // with the nodes that each strike struck
-	Signature string           // of the violation; see [check.Violation.Signature]
-	At        time.Duration    // when it was seen, in simulated time
-	Done      []plan.Selection // what the lanes came to until then; see [cluster.Report]
+	Plan      plan.Plan        // the plan, with the node that each strike hit
+	Signature string           // the violation's signature; see [check.Violation.Signature]
+	At        time.Duration    // the simulated time at which it was detected
+	Done      []plan.Selection // the operations that the lanes had reached by then; see [cluster.Report]
 }
 
-// A Progress says how far the work is.
+// A Progress describes how far the minimization has got.
 type Progress struct {
-	Pass string // what is being made smaller
-	Size Size   // of the smallest plan so far that fails
-	Runs int    // of smaller plans, whether they failed or not
+	Pass string // the part of the plan that is being reduced
+	Size Size   // the size of the smallest failing plan so far
+	Runs int    // how many smaller plans were run, whether or not they failed
 }
 
-// Minimize returns the smallest plan it can find that fails like the one that is known to
-// do so. It calls report before each plan that it tries, and after each success.
+// Minimize returns the smallest plan that it can find that reproduces the known failure. It calls report before each
+// plan that it tries, and after each success.
 //
-// First it leaps: it guesses how little does. Then it goes through the passes with an ever
-// finer grain, so that what is tried one by one is tried on plans that run quickly, and
-// then again and again until none of them finds anything: what one takes away may have been
-// what another could not do without. No plan is tested twice.
+// It first guesses much smaller plans. It then runs the passes with finer and finer granularity, so that single items
+// are tried only on plans that already run quickly. The finest round repeats until no pass makes progress, because one
+// pass may remove something that blocked another. No plan is tested twice.
 //
-// What is left out of a plan changes, by chance, all that comes after it, so that a failure
-// may be missed for which everything is there. So plans are tried under other seeds, too,
-// and the smallest may have another one.
+// Removing something from a plan changes the random events after it, so a plan may pass by luck although it has
+// everything that the failure needs. Plans are therefore also tried with other seeds, and the result may have a
+// different seed.
 func Minimize(known Failure, fails Test, report func(Progress)) plan.Plan {
 	s := &shrinker{fails: fails, report: report, tried: map[uint64]bool{hashOf(known.Plan): true}}
 	s.progress.Pass = "leaps"
@@ -61,15 +59,14 @@ func Minimize(known Failure, fails Test, report func(Progress)) plan.Plan {
 	return s.plan
 }
 
-// grains are into how many pieces each round divides what it makes smaller. The last
-// round is made until it finds nothing.
+// grains lists, for each round, the number of pieces into which it divides what it reduces. The last round repeats
+// until it makes no progress.
 var grains = []int{8, 64, finest}
 
-// finest is more pieces than there is anything of.
+// finest is a granularity at which every item is a piece by itself.
 const finest = math.MaxInt
 
-// passes are in the order of what they save: a run that takes less time, and has fewer
-// faults, makes all that follows cheaper.
+// passes is ordered by how much time each pass saves. A shorter run with fewer faults makes all later passes cheaper.
 var passes = []struct {
 	name string
 	run  func(*shrinker)
@@ -84,19 +81,19 @@ var passes = []struct {
 	{"details", (*shrinker).details},
 }
 
-// A shrinker is the work under way.
+// A shrinker is the state of a minimization.
 type shrinker struct {
-	plan       plan.Plan // the smallest so far that fails
-	last       Failure   // how it does
+	plan       plan.Plan // the smallest failing plan so far
+	last       Failure   // the failure of that plan
 	grain      int
-	seedBudget time.Duration   // how much simulated time each step gives to other seeds
-	tried      map[uint64]bool // hashes of plans that pass, or were the smallest once
+	seedBudget time.Duration   // how much simulated time each step may spend on other seeds
+	tried      map[uint64]bool // hashes of plans that passed, or that were the smallest at some point
 	progress   Progress
 	fails      Test
 	report     func(Progress)
 }
 
-// round goes through the passes once.
+// round runs each pass once.
 func (s *shrinker) round() {
 	for _, pass := range passes {
 		s.progress.Pass, s.seedBudget = pass.name, stepBudget
@@ -106,7 +103,7 @@ func (s *shrinker) round() {
 	}
 }
 
-// take goes on with a plan that fails.
+// take makes a failing plan the smallest so far.
 func (s *shrinker) take(f Failure) {
 	s.plan, s.last = f.Plan, f
 	s.plan.Absent = withoutTimes(f.Plan.Absent)
@@ -118,16 +115,16 @@ func (s *shrinker) tell() {
 	s.report(s.progress)
 }
 
-// A Size is how much there is to a plan.
+// A Size measures a plan.
 type Size struct {
 	Faults     int           `json:"faults"`
-	Operations int           `json:"operations"` // that are named; zero if all are done
+	Operations int           `json:"operations"` // the listed operations; zero if the plan runs all operations
 	Clients    int           `json:"clients"`
 	Nodes      int           `json:"nodes"`
 	Partitions int           `json:"partitions"`
 	Duration   time.Duration `json:"durationNanoseconds"`
-	Conditions int           `json:"conditions"` // of network, disks, clocks, sizes and work that are not harmless
-	details    string        // of faults, which may become plainer when nothing else changes
+	Conditions int           `json:"conditions"` // adverse conditions of the network, disks, clocks, sizes and workload
+	details    string        // the faults' parameters, which may get simpler while nothing else changes
 }
 
 // SizeOf measures a plan.
@@ -152,14 +149,14 @@ func countOf(n int, what string) string {
 	return fmt.Sprintf("%d %ss", n, what)
 }
 
-// A candidate is a plan that may take the place of the one so far.
+// A candidate is a plan that may replace the smallest plan so far.
 type candidate struct {
-	place int    // among all that were proposed
-	hash  uint64 // of the plan
+	place int    // its index among the proposed plans
+	hash  uint64 // the hash of the plan
 }
 
-// try takes the first of the candidates that fails and returns which it was, or -1 if
-// there is none. Those that are no plans, or were tried before, are passed over.
+// try adopts the first candidate that fails, and returns its index, or -1 if none fails. It skips invalid plans, and
+// plans that were tried before.
 func (s *shrinker) try(proposed iter.Seq[plan.Plan]) int {
 	var list []candidate
 	first, failure := s.fails(func(yield func(plan.Plan) bool) {
@@ -180,16 +177,16 @@ func (s *shrinker) try(proposed iter.Seq[plan.Plan]) int {
 	if first < 0 {
 		return -1
 	}
-	for _, c := range list[first+1:] { // whether they fail is not known
+	for _, c := range list[first+1:] { // these may not have been run, so they can be tried again
 		delete(s.tried, c.hash)
 	}
 	s.take(failure)
 	return list[first].place
 }
 
-// underSeeds hands out plans with their places: first as they are and then, as long as
-// luck lasts, under other seeds. What is left out changes all that follows by chance, so
-// that a failure may be missed for which everything is there.
+// underSeeds yields plans with their indexes, first unchanged, and then with other seeds until the seed budget is
+// spent. Removing something changes the random events after it, so a plan may pass by luck although it has everything
+// that the failure needs.
 func (s *shrinker) underSeeds(plans iter.Seq[plan.Plan]) iter.Seq2[int, plan.Plan] {
 	return func(yield func(int, plan.Plan) bool) {
 		left := s.seedBudget
@@ -212,8 +209,8 @@ func (s *shrinker) underSeeds(plans iter.Seq[plan.Plan]) iter.Seq2[int, plan.Pla
 	}
 }
 
-// hashOf tells plans from one another. Which node a strike struck, and when a server was away,
-// is what came of a plan, and no part of it.
+// hashOf returns a hash that distinguishes plans. It ignores which node a strike hit and when a server was absent,
+// because those are results of a run.
 func hashOf(p plan.Plan) uint64 {
 	p.Strikes, p.Absent = slices.Clone(p.Strikes), withoutTimes(p.Absent)
 	for i := range p.Strikes {
@@ -224,7 +221,7 @@ func hashOf(p plan.Plan) uint64 {
 	return h.Sum64()
 }
 
-// withoutTimes returns absences without when they were.
+// withoutTimes returns the absences without their recorded times.
 func withoutTimes(absent []plan.Absence) []plan.Absence {
 	absent = slices.Clone(absent)
 	for i := range absent {
@@ -233,7 +230,7 @@ func withoutTimes(absent []plan.Absence) []plan.Absence {
 	return absent
 }
 
-// edit tries a change of the plan.
+// edit tries one change to the plan, and reports whether the plan still fails.
 func (s *shrinker) edit(change func(*plan.Plan)) bool {
 	return s.try(func(yield func(plan.Plan) bool) {
 		p := s.plan
@@ -242,8 +239,8 @@ func (s *shrinker) edit(change func(*plan.Plan)) bool {
 	}) == 0
 }
 
-// least finds a small value for a number of the plan: it tries low, and then what is
-// ever nearer to what it is now.
+// least searches for a small value of one number in the plan. It tries low first, and then values that get closer and
+// closer to the current value now.
 func (s *shrinker) least(low, now int, set func(*plan.Plan, int)) {
 	for now > low {
 		values := from(low, now, s.grain)
@@ -263,8 +260,8 @@ func (s *shrinker) least(low, now int, set func(*plan.Plan, int)) {
 	}
 }
 
-// from returns numbers in [low, now), each of which halves the way to now, down to steps
-// of which the grain says how many lie between the two.
+// from returns numbers in [low, now), each of which halves the remaining distance to now. It stops at a distance of
+// (now-low)/grain.
 func from(low, now, grain int) (values []int) {
 	for gap := now - low; gap > (now-low)/grain; gap /= 2 {
 		values = append(values, now-gap)
@@ -272,9 +269,9 @@ func from(low, now, grain int) (values []int) {
 	return values
 }
 
-// remove leaves out as many items of a list of the plan as it can, in large pieces
-// first (Zeller and Hildebrandt, Simplifying and Isolating Failure-Inducing Input,
-// 2002, of which it tries the complements).
+// remove removes as many items from one of the plan's lists as possible, starting with large pieces. This is delta
+// debugging that tests only the complements (Zeller and Hildebrandt, Simplifying and Isolating Failure-Inducing Input,
+// 2002).
 func remove[T any](s *shrinker, items []T, set func(*plan.Plan, []T)) {
 	without := func(i, size int) []T {
 		rest := make([]T, 0, len(items))
@@ -302,29 +299,26 @@ func remove[T any](s *shrinker, items []T, set func(*plan.Plan, []T)) {
 	}
 }
 
-// How much simulated time is given to plans under other seeds before they are given up.
-// More is of little use where failures are frequent, and none of it where they are rare:
-// these were found with bugs of which one run in fifty finds one.
+// These constants limit the simulated time that is spent on a plan with other seeds. More time helps little if failures
+// are frequent, and not at all if they are rare. The values were tuned on bugs that one run in fifty exposes.
 const (
-	guessBudget = 1500 * time.Second // for a leap
-	stepBudget  = 300 * time.Second  // for a step of a pass
+	guessBudget = 1500 * time.Second // for a guess in guessSmaller
+	stepBudget  = 300 * time.Second  // for one step of a pass
 	// minGuess is a run so short that halving it saves nothing.
 	minGuess = 100 * time.Millisecond
-	// runOverhead is added to the duration of each, so that there are not too many of the
-	// shortest.
+	// runOverhead is added to the duration of each run, so that the budget does not allow too many very short runs.
 	runOverhead = 10 * time.Second
 )
 
-// guessSmaller guesses how little does, as long as one of its guesses is right. It comes first: a
-// plan from which much was taken under one seed alone fails by an accident, and hardly ever
-// under another.
+// guessSmaller tries much smaller plans for as long as one of them fails. It runs first, because a plan that was
+// reduced heavily under a single seed fails only by coincidence, and hardly ever with another seed.
 func (s *shrinker) guessSmaller() {
 	s.end()
 	for s.plan.Duration > minGuess && s.try(guesses(s.plan)) >= 0 {
 	}
 }
 
-// guesses returns ever new guesses at what does of a plan.
+// guesses yields an endless sequence of smaller versions of a plan.
 func guesses(p plan.Plan) iter.Seq[plan.Plan] {
 	return func(yield func(plan.Plan) bool) {
 		left := guessBudget
@@ -338,8 +332,7 @@ func guesses(p plan.Plan) iter.Seq[plan.Plan] {
 	}
 }
 
-// guess returns a half of the run, or less, under another seed, with all or half of the
-// faults that are in it.
+// guess returns at most half of the run, with another seed, and with all or half of the faults in that part.
 func guess(p plan.Plan, n uint64) plan.Plan {
 	dice := p.Seed.Stream("leap", n)
 	length := p.Duration >> (1 + dice.IntN(3))

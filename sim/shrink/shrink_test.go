@@ -15,7 +15,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/shrink"
 )
 
-// big draws a plan with everything in it.
+// big draws a plan that uses every feature.
 func big(t *testing.T) plan.Plan {
 	t.Helper()
 	s, err := library.Find("everything")
@@ -35,12 +35,12 @@ func big(t *testing.T) plan.Plan {
 	}
 }
 
-// whole is a failure at the end of a plan, to which every operation has come.
+// whole returns a failure at the end of a plan, after all its operations have run.
 func whole(p plan.Plan) shrink.Failure {
 	return shrink.Failure{Plan: p, At: p.Duration + time.Second, Done: p.Work.Only}
 }
 
-// oneByOne tests plans one by one, counts them, and refuses what is no plan.
+// oneByOne returns a Test that runs plans sequentially, counts them, and fails the test on an invalid plan.
 func oneByOne(t *testing.T, fails func(plan.Plan) bool, runs *int) shrink.Test {
 	return func(plans iter.Seq[plan.Plan]) (int, shrink.Failure) {
 		i := 0
@@ -60,7 +60,7 @@ func oneByOne(t *testing.T, fails func(plan.Plan) bool, runs *int) shrink.Test {
 
 func TestMinimize(t *testing.T) {
 	p := big(t)
-	// Two faults in this order, one operation, five servers and loss.
+	// The failure needs two faults in this order, one operation, five servers and packet loss.
 	first := slices.IndexFunc(p.Strikes, func(s plan.Strike) bool { return s.Kind == plan.SlowDisk })
 	then := first + slices.IndexFunc(p.Strikes[first:], func(s plan.Strike) bool {
 		return s.Kind == plan.Crash && s.Target.Node == 3
@@ -96,7 +96,7 @@ func TestMinimize(t *testing.T) {
 	}
 }
 
-// Faults that are only needed together with others are found as well.
+// Faults that cause the failure only in combination are found too.
 func TestMinimizePairs(t *testing.T) {
 	p := big(t)
 	a, b := p.Strikes[3], p.Strikes[len(p.Strikes)-2]
@@ -113,7 +113,7 @@ func TestMinimizePairs(t *testing.T) {
 	}
 }
 
-// A plan that needs all of itself stays as it is.
+// A plan from which nothing can be removed stays unchanged.
 func TestMinimizeNothing(t *testing.T) {
 	p := big(t)
 	p.Strikes, p.Work.Only = p.Strikes[:12], p.Work.Only[:1]
@@ -125,7 +125,7 @@ func TestMinimizeNothing(t *testing.T) {
 	}
 }
 
-// Runs cost much more than remembering them.
+// No plan is run twice, because a run costs much more than remembering it.
 func TestNoPlanTwice(t *testing.T) {
 	p := big(t)
 	seen, runs := map[string]bool{}, 0
@@ -143,7 +143,7 @@ func TestNoPlanTwice(t *testing.T) {
 	}
 }
 
-// What is left out changes what comes after it, so that a run fails only now and then.
+// Removing something changes the later random events, so a plan may fail with only some seeds.
 func TestOtherSeeds(t *testing.T) {
 	p := big(t)
 	kind := p.Strikes[len(p.Strikes)/2].Kind
@@ -172,7 +172,7 @@ func TestUnreachedOperations(t *testing.T) {
 	}
 }
 
-// An elastic plan stays one, with the plainest start and no more servers to spare than it needs.
+// An elastic plan stays elastic, with the simplest start and no more spare servers than it needs.
 func TestMinimizeElastic(t *testing.T) {
 	s, err := library.Find("elastic-everything")
 	if err != nil {

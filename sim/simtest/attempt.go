@@ -16,22 +16,22 @@ import (
 	"github.com/understudy-kv/understudy/sim"
 )
 
-// An attempt runs a test in a process of its own.
+// An attempt runs a test in a separate process.
 type attempt struct {
 	test      string
-	file      string        // of the plan, or none
-	seed      sim.Seed      // the only one to run; 0: all
-	limit     time.Duration // for the process
-	artifacts string        // the folder for the files of the run, or none
+	file      string        // the plan file, or empty
+	seed      sim.Seed      // the only seed to run; 0 means all
+	limit     time.Duration // the time limit of the process
+	artifacts string        // the folder for the run's artifacts, or empty
 
-	// What came of it.
+	// The remaining fields hold the result.
 	output  string
-	failure string // see failureOf; none if the test passed, or did not come to its end
+	failure string // see failureOf; empty if the test passed or did not finish
 	took    time.Duration
 	err     error
 }
 
-// run runs the test until it ends or ctx does.
+// run runs the test until it ends or ctx is done.
 func (a *attempt) run(ctx context.Context) {
 	name := testFilter(a.test)
 	if a.seed != 0 {
@@ -43,7 +43,7 @@ func (a *attempt) run(ctx context.Context) {
 	}
 	command.Args = append(command.Args, ownFlags()...)
 	command.Env = append(os.Environ(), planVariable+"="+a.file, shrinkVariable+"=")
-	command.WaitDelay = time.Second // for what the test may have started
+	command.WaitDelay = time.Second // child processes of the test may keep its output open
 	var out bytes.Buffer
 	command.Stdout, command.Stderr = &out, &out
 	began := time.Now()
@@ -54,7 +54,7 @@ func (a *attempt) run(ctx context.Context) {
 	}
 }
 
-// excerpt returns what was printed from the beginning of the run that failed to its end.
+// excerpt returns the output of the run that failed.
 func (a *attempt) excerpt() string {
 	text := a.output
 	if i := strings.LastIndex(text, "=== RUN "); i >= 0 {
@@ -64,14 +64,14 @@ func (a *attempt) excerpt() string {
 	return strings.TrimRight(text, "\n")
 }
 
-// told returns what stands behind a label in a line of the output.
+// told returns the text that follows a label in a line of the output.
 func (a *attempt) told(label string) string {
 	_, rest, _ := strings.Cut(a.output, label)
 	line, _, _ := strings.Cut(rest, "\n")
 	return strings.TrimSpace(line)
 }
 
-// ownFlags returns the flags and arguments that are not those of package testing.
+// ownFlags returns the flags and arguments that do not belong to package testing.
 func ownFlags() (list []string) {
 	flag.Visit(func(f *flag.Flag) {
 		if !strings.HasPrefix(f.Name, "test.") || f.Name == "test.short" {
@@ -84,19 +84,18 @@ func ownFlags() (list []string) {
 var (
 	seedStarted = regexp.MustCompile(`^=== RUN +.*/seed=(\d+)$`)
 	logged      = regexp.MustCompile(`^ +(\S+\.go):(\d+): (.*)$`)
-	verdict     = regexp.MustCompile(`^\S+/seed=\d+: (.*)$`) // of the watchdog
-	// anyNumber is what may differ between two failures that are the same.
+	verdict     = regexp.MustCompile(`^\S+/seed=\d+: (.*)$`) // the watchdog's verdict
+	// anyNumber matches the numbers that may differ between two instances of the same failure.
 	anyNumber = regexp.MustCompile(`[0-9][0-9A-Za-zµ.]*`)
 )
 
-// failureOf returns in which way a test failed, and under which seed: the first line that it logged
-// as an error, or with which it panicked, without its numbers. That no fault struck is no failure,
-// and neither is that the time was over.
+// failureOf returns how a test failed, and with which seed. The failure is the first line of the first error or panic,
+// without its numbers. A run in which no fault was injected, or that ran out of time, does not count as a failure.
 func failureOf(output string) (failure string, seed sim.Seed) {
 	lines := strings.Split(output, "\n")
 	for i, line := range lines {
 		if m := seedStarted.FindStringSubmatch(line); m != nil {
-			n, _ := strconv.ParseUint(m[1], 10, 64) // these are digits
+			n, _ := strconv.ParseUint(m[1], 10, 64) // the pattern guarantees digits
 			seed = sim.Seed(n)
 		}
 		if m := logged.FindStringSubmatch(line); m != nil && !isLog(m[1], m[2]) && !strings.HasPrefix(m[3], nothingStruck) {
@@ -123,8 +122,7 @@ func failureOf(output string) (failure string, seed sim.Seed) {
 
 func withoutNumbers(text string) string { return anyNumber.ReplaceAllString(text, "#") }
 
-// continued returns the next lines of a message that begins with an empty one, as those of testify
-// do.
+// continued returns the following lines of a message whose first line is empty, as in the messages of testify.
 func continued(first string, lines []string) (text string) {
 	if strings.TrimSpace(first) != "" {
 		return ""
@@ -138,8 +136,7 @@ func continued(first string, lines []string) (text string) {
 	return text
 }
 
-// isLog reports whether a line of a program logs something that is no error. Package testing prints
-// both alike.
+// isLog reports whether a source line logs a message rather than an error. Package testing prints both in the same way.
 func isLog(file, line string) bool {
 	text, err := os.ReadFile(filepath.FromSlash(file)) // tests run in the folder of their package
 	n, _ := strconv.Atoi(line)

@@ -3,7 +3,7 @@ package simtest
 import "testing"
 
 func TestFailureOf(t *testing.T) {
-	// The test runs in this folder, so it finds its own log.
+	// The test runs in this folder, so isLog can find the source line that the sample output names.
 	const run = "=== RUN   TestX\n=== RUN   TestX/seed=7\n"
 	for _, row := range []struct{ name, output, failure string }{
 		{"an error", run + "    x_test.go:12: 200 visits in 1.5ms were 201\n", "x_test.go: # visits in # were #"},

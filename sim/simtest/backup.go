@@ -10,7 +10,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/router"
 )
 
-// takeBackup is the [resp.Backup] of a server. As in production, it uses a client of its own. The files are in memory.
+// takeBackup is the [resp.Backup] of a server. As in production, it uses a separate client. The files are in memory.
 func (s *server) takeBackup(ctx context.Context) (io.ReadCloser, int64, error) {
 	c, source, began := s.cluster, uint64(s.node), time.Now()
 	var file []byte
@@ -31,7 +31,8 @@ func (s *server) takeBackup(ctx context.Context) (io.ReadCloser, int64, error) {
 	return io.NopCloser(bytes.NewReader(file)), int64(len(file)), err
 }
 
-// backupClient returns the client for the server's backups, and starts it if necessary. It is called in the world.
+// backupClient returns the client for the server's backups, and starts it if necessary. It must be called on the
+// driver's goroutine.
 func (s *server) backupClient() actors.Ref {
 	if s.backups == (actors.Ref{}) {
 		config := s.cluster.live.ClientConfig()

@@ -12,13 +12,13 @@ import (
 	"time"
 )
 
-// tame lets what programs draw from math/rand and crypto/rand depend on the seed, and goroutines
-// run one at a time. Map order, select and math/rand/v2 stay random without the strict build.
+// tame makes math/rand and crypto/rand depend on the seed, and makes goroutines run one at a time. Without the strict
+// build, map order, select and math/rand/v2 stay random.
 func tame(t *testing.T, seed uint64) {
 	t.Cleanup(emptyPools)
 	cryptotest.SetGlobalRandom(t, seed)
 	addGoSetting(t, "randseednop=0")
-	addGoSetting(t, "tracebacklabels=1") // a panic names the run
+	addGoSetting(t, "tracebacklabels=1") // so that a panic's stack trace names the run
 	rand.Seed(int64(seed))               //lint:ignore SA1019 what other packages draw cannot be seeded otherwise
 	threads := runtime.GOMAXPROCS(1)
 	t.Cleanup(func() {
@@ -33,8 +33,8 @@ func tame(t *testing.T, seed uint64) {
 	}
 }
 
-// emptyPools drops the content of every [sync.Pool], which takes two garbage collections. Libraries such as go-redis pool
-// timers, and using a timer of one run anywhere else ends the process.
+// emptyPools drops the content of every [sync.Pool], which takes two garbage collections. Libraries such as go-redis
+// pool timers, and using a timer from one run anywhere else crashes the process.
 func emptyPools() {
 	runtime.GC()
 	runtime.GC()
@@ -60,7 +60,7 @@ func exact() bool { return Strict && os.Getenv(exactVariable) != "" }
 func avoidInterruptions(t *testing.T) {
 	const memoryLimit = 1<<31 - 1
 	percent, limit := debug.SetGCPercent(-1), debug.SetMemoryLimit(memoryLimit)
-	runtime.GC() // it also finishes the work of the background goroutines
+	runtime.GC() // this also finishes the work of the runtime's background goroutines
 	enlargeStacks()
 	resume := suspendPreemption()
 	t.Cleanup(func() {
@@ -86,5 +86,5 @@ func addGoSetting(t *testing.T, setting string) {
 	}
 }
 
-// seedRuntime lets what the runtime draws depend on the seed, where the strict build can.
+// seedRuntime seeds the runtime's own random generator. It does nothing without the strict build.
 var seedRuntime = func(uint64) {}

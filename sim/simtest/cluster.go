@@ -23,30 +23,30 @@ type Cluster struct {
 	settings   Settings
 	live       *cluster.Live
 	driver     *driver
-	running    sync.WaitGroup // goroutines of servers
-	addresses  []string       // of the first nodes
+	running    sync.WaitGroup // the goroutines of the servers
+	addresses  []string       // the Redis addresses of the initial nodes
 	replicas   []string       // their replica ports
 	standalone []string       // their standalone ports
 
 	mu          sync.Mutex
 	clients     []*client.Client
-	machines    []actors.NodeID // of the clients
+	machines    []actors.NodeID // the simulated machines of the Go clients
 	preemptions *sim.Stream
 	layouts     []layoutPeriod
 
-	// The rest belongs to the world.
-	user     actors.NodeID // the machine of the test
+	// Only the driver's goroutine may use the remaining fields.
+	user     actors.NodeID // the simulated machine on which the test runs
 	servers  map[actors.NodeID]*server
-	conns    uint64  // so far
-	dialed   []*conn // the ends of the program
-	balanced int     // connections that the load balancer has passed on
+	conns    uint64  // the number of connections so far
+	dialed   []*conn // the test program's ends of its connections
+	balanced int     // how many connections the load balancer has forwarded
 	delays   []time.Duration
-	lostBy   string // what the newest packet was lost by, or nothing
+	lostBy   string // the rule that dropped the newest packet, or empty
 
 	recording *recording
 }
 
-// open starts the cluster of a plan in the bubble of a test.
+// open starts the cluster of a plan in a test's synctest bubble.
 func open(t *testing.T, r *run, rec *recording) *Cluster {
 	c := &Cluster{t: t, settings: r.settings, servers: map[actors.NodeID]*server{}, recording: rec}
 	c.preemptions = r.plan.Seed.Stream("simtest preemptions of " + r.plan.Scenario)
@@ -70,7 +70,7 @@ func open(t *testing.T, r *run, rec *recording) *Cluster {
 	return c
 }
 
-// tellFaults logs what happens to the cluster, between the lines that the test logs.
+// tellFaults logs the faults of the cluster, interleaved with the test's own log lines.
 func (c *Cluster) tellFaults(e *sim.Event) {
 	if e.Kind == sim.Noted {
 		fmt.Fprintf(c.t.Output(), "%9.3fs  %s\n", e.At.Seconds(), manyDecimals.ReplaceAllString(e.Text, "$1"))
@@ -81,8 +81,8 @@ var manyDecimals = regexp.MustCompile(`(\.\d{3})\d+`)
 
 func round(d time.Duration) time.Duration { return d.Round(time.Millisecond) }
 
-// judge notes what a run has come to, and says what is wrong with the cluster itself. It is called
-// in the world.
+// judge records the result of a run, and reports any violations by the cluster itself. It must be called on the
+// driver's goroutine.
 func (c *Cluster) judge(r *run) {
 	result := c.live.Report()
 	for _, v := range result.Violations {
@@ -100,7 +100,7 @@ func (c *Cluster) judge(r *run) {
 	r.result, r.exposure = &result, e
 }
 
-// close ends the cluster when the test is over, and gives goroutines time to end that notice it.
+// close shuts the cluster down when the test is over, and gives the goroutines that notice this time to exit.
 func (c *Cluster) close() {
 	for _, db := range c.clients {
 		db.Close()
@@ -116,7 +116,7 @@ func (c *Cluster) close() {
 	c.driver.stop()
 	<-c.driver.stopped
 	c.live.Close()
-	for _, near := range c.dialed { // the world has stopped, so news of the crash would not reach them
+	for _, near := range c.dialed { // the simulation has stopped, so they would not learn of the crash otherwise
 		near.reset()
 	}
 	time.Sleep(time.Minute)
@@ -127,7 +127,7 @@ func (c *Cluster) close() {
 func (c *Cluster) Client() *client.Client {
 	var machine actors.NodeID
 	h := &host{driver: c.driver, spawn: func(name string, a actors.Actor) (ref actors.Ref) {
-		if machine != 0 { // the actor of its subscriptions
+		if machine != 0 { // the actor for the client's subscriptions
 			return c.driver.world.Spawn(machine, name, a)
 		}
 		machine = c.live.AddClient(func(spawn func(string, actors.Actor) actors.Ref) { ref = spawn("client/1", a) })
@@ -136,7 +136,7 @@ func (c *Cluster) Client() *client.Client {
 	//lint:ignore SA1019 programs have no use for On; the simulator does
 	db, err := client.On(context.Background(), h, c.live.ClientConfig(), c.driver.wake)
 	if err != nil {
-		panic(err) // that context does not end
+		panic(err) // only a cancelled context causes an error, and this one is never cancelled
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()

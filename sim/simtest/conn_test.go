@@ -11,7 +11,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/simtest"
 )
 
-// TestReadersEnd leaves a goroutine that reads without a deadline, as redigo does.
+// TestReadersEnd leaves behind a goroutine that reads without a deadline, as redigo does.
 func TestReadersEnd(t *testing.T) {
 	var ended error
 	simtest.Run(t, simtest.Config{}, func(t *testing.T, c *simtest.Cluster) {
@@ -26,8 +26,8 @@ func TestReadersEnd(t *testing.T) {
 	}
 }
 
-// TestPoolsNoticeTheEnd lets all servers restart while a connection is idle. A pool that looks first
-// does not use it again.
+// TestPoolsNoticeTheEnd restarts all servers while a connection is idle. A pool that checks its connections before use
+// must not reuse it.
 func TestPoolsNoticeTheEnd(t *testing.T) {
 	simtest.Run(t, simtest.Config{}, func(t *testing.T, c *simtest.Cluster) {
 		rdb := dial(c, once)
@@ -45,7 +45,8 @@ func TestPoolsNoticeTheEnd(t *testing.T) {
 	})
 }
 
-// TestRefusal demands the error of package net by which libraries know that nothing was sent.
+// TestRefusal checks that a refused connection returns the net error from which libraries conclude that nothing was
+// sent.
 func TestRefusal(t *testing.T) {
 	simtest.Run(t, simtest.Config{}, func(t *testing.T, c *simtest.Cluster) {
 		for i := range c.Addresses() {

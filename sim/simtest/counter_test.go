@@ -79,8 +79,8 @@ func TestCounter(t *testing.T) {
 	})
 }
 
-// countVisits lets four workers count 50 visits each while leaders crash. start returns the
-// function that a worker calls for each visit.
+// countVisits lets four workers count 50 visits each while leaders crash. The argument start returns the function that
+// a worker calls for each visit.
 func countVisits(t *testing.T, start func(ctx context.Context, c *simtest.Cluster, worker int) func()) {
 	simtest.Run(t, simtest.Config{Scenario: "leader-crash", Seeds: seeds()}, func(t *testing.T, c *simtest.Cluster) {
 		var workers sync.WaitGroup

@@ -18,8 +18,8 @@ import (
 //	SIMTEST_WRONG=1 go test ./sim/simtest -run TestCounter/wrong-go-redis
 const wrongVariable = "SIMTEST_WRONG"
 
-// caught runs a test of a wrong program in a process of its own, and demands that it fails with a
-// message. It reports false in that process, where the program is to run.
+// caught runs the test of a buggy program in a separate process, and checks that it fails with the given message. In
+// that process it reports false, so that the caller runs the program.
 func caught(t *testing.T, message string) bool {
 	if os.Getenv(wrongVariable) != "" {
 		return false
@@ -36,8 +36,8 @@ func caught(t *testing.T, message string) bool {
 	return true
 }
 
-// seeds is how many runs an example has. A program that is wrong needs up to about 120, and more
-// where other versions of Go or of a library give seeds another meaning.
+// seeds returns how many seeds an example runs. A buggy program needs up to about 120 to fail, and perhaps more if
+// another version of Go or of a library changes what the seeds produce.
 func seeds() int {
 	switch {
 	case os.Getenv(wrongVariable) != "":
@@ -48,8 +48,8 @@ func seeds() int {
 	return 6
 }
 
-// dial returns a client of go-redis with its defaults, apart from notifications, for which it holds
-// a lock while it waits for the server.
+// dial returns a go-redis client with default options, except that notifications are off. With notifications, go-redis
+// holds a lock while it waits for the server.
 func dial(c *simtest.Cluster, options ...func(*redis.Options)) *redis.Client {
 	o := &redis.Options{
 		Addr: c.Address(), Dialer: c.Dial,

@@ -122,7 +122,7 @@ func competeForLock(t *testing.T, c *simtest.Cluster) {
 	var (
 		workers  sync.WaitGroup
 		mu       sync.Mutex
-		lost     <-chan struct{} // of the newest holder
+		lost     <-chan struct{} // the channel of the newest holder
 		token    uint64
 		turns    int
 		deposits int
@@ -228,7 +228,7 @@ func TestLockLifetime(t *testing.T) {
 		}
 		next.Unlock(ctx)
 
-		// An attempt with an unknown outcome does not leave the lock blocked.
+		// An attempt with an unknown outcome does not leave the lock taken.
 		brief, cancel := context.WithTimeout(ctx, 1500*time.Microsecond)
 		defer cancel()
 		if _, err := db.TryLock(brief, "{t}lock"); !errors.Is(err, client.ErrUnavailable) {

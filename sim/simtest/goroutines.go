@@ -13,25 +13,25 @@ import (
 	"sync"
 )
 
-// A goroutine is what its stack tells of it.
+// A goroutine is the parsed stack trace of a goroutine.
 type goroutine struct {
 	number  string
 	state   string // such as "running", or what it waits for, such as "sync.Mutex.Lock"
 	durable bool   // whether only simulated time and goroutines of its bubble can wake it
-	bubble  string // the number of its bubble, or ""
+	bubble  string // the ID of its bubble, or ""
 	frames  []frame
-	creator frame // has the go statement
+	creator frame // the frame with the go statement that started it
 }
 
-// A frame is a call on a stack. Those of a goroutine begin with the innermost.
+// A frame is one call on a stack. A goroutine's frames begin with the innermost.
 type frame struct {
-	function  string // with its package
-	arguments string // pointers among them, in hexadecimal
+	function  string // includes the package path
+	arguments string // as the runtime prints them, with pointers in hexadecimal
 	file      string
 	line      string
 }
 
-// goroutines returns those of the whole process as they are at one moment. The first is the caller.
+// goroutines returns a snapshot of all goroutines of the process. The first is the caller.
 func goroutines() (list []*goroutine) {
 	stacks := make([]byte, 1<<20)
 	n := runtime.Stack(stacks, true)
@@ -47,7 +47,7 @@ func goroutines() (list []*goroutine) {
 	return list
 }
 
-// thisBubble returns the number of the bubble that the caller is in, or "".
+// thisBubble returns the ID of the caller's bubble, or "".
 func thisBubble() string {
 	var stack [1 << 10]byte
 	if g := parseGoroutine(string(stack[:runtime.Stack(stack[:], false)])); g != nil {
@@ -74,7 +74,7 @@ func parseGoroutine(text string) *goroutine {
 	for i := 0; i+1 < len(lines); i++ {
 		place, ok := strings.CutPrefix(lines[i+1], "\t")
 		if !ok {
-			continue // frames were left out
+			continue // the runtime has elided some frames
 		}
 		place, _, _ = strings.Cut(place, " +0x")
 		colon := max(strings.LastIndex(place, ":"), 0)
@@ -91,25 +91,25 @@ func parseGoroutine(text string) *goroutine {
 	return g
 }
 
-// module begins the names of the packages of Understudy.
+// module is the import path prefix of Understudy's packages.
 var module = strings.TrimSuffix(reflect.TypeFor[Cluster]().PkgPath(), "sim/simtest")
 
-// ours reports whether a frame is of Understudy itself, and not of its tests.
+// ours reports whether a frame belongs to Understudy itself, excluding its tests.
 func (f frame) ours() bool {
 	return strings.HasPrefix(f.function, module) && !strings.HasSuffix(f.file, "_test.go")
 }
 
-// goSources returns where the files of the standard library are, and the module of the test.
+// goSources returns the directory of the standard library's sources, and the path of the module under test.
 var goSources = sync.OnceValues(func() (root, tested string) {
 	file, _ := runtime.FuncForPC(reflect.ValueOf(strings.Cut).Pointer()).FileLine(0)
-	root = strings.TrimSuffix(file, "strings/strings.go") // nothing remains with -trimpath
+	root = strings.TrimSuffix(file, "strings/strings.go") // empty with -trimpath
 	if build, ok := debug.ReadBuildInfo(); ok && build.Main.Path != "" {
 		tested = build.Main.Path + "/"
 	}
 	return root, tested
 })
 
-// standard reports whether a frame is of the standard library.
+// standard reports whether a frame belongs to the standard library.
 func (f frame) standard() bool {
 	root, tested := goSources()
 	path, ok := strings.CutPrefix(f.file, root)
@@ -117,29 +117,29 @@ func (f frame) standard() bool {
 	return ok && !filepath.IsAbs(path) && !strings.Contains(first, ".") && (root != "" || !strings.HasPrefix(path, tested))
 }
 
-// users reports whether a frame is of the program under test or of a library that it uses.
+// users reports whether a frame belongs to the program under test or to a library that it uses.
 func (f frame) users() bool { return f.function != "" && !f.ours() && !f.standard() }
 
-// machinery matches functions that say nothing to users.
+// machinery matches the functions that are of no interest to users.
 var machinery = regexp.MustCompile(`^(runtime|testing|sync|time|syscall|internal|panic|reflect)\b`)
 
-// library reports whether a frame is of a module that the program uses.
+// library reports whether a frame belongs to a module that the program depends on.
 func (f frame) library() bool { return inLibrary.MatchString(f.file) }
 
 var (
 	inLibrary = regexp.MustCompile(`@v\d|/vendor/`)
-	// shortName is that of a function without the directory of its package.
+	// shortName matches a function's name without the directory of its package.
 	shortName = regexp.MustCompile(`[^/]+(/v\d+)?\.[^/]*$`)
 )
 
-// pack returns the path of the package of a function.
+// pack returns the import path of the frame's package.
 func (f frame) pack() string {
 	slash := strings.LastIndex(f.function, "/") + 1
 	name, _, _ := strings.Cut(f.function[slash:], ".")
 	return f.function[:slash] + name
 }
 
-// String returns a function and where it is, as short as an editor can follow.
+// String returns the function and its source position, in the shortest form that an editor can open.
 func (f frame) String() string {
 	root, _ := goSources()
 	file := strings.TrimPrefix(f.file, root)
@@ -154,8 +154,8 @@ func (f frame) String() string {
 	return fmt.Sprintf("%s  %s:%s", shortName.FindString(f.function), file, f.line)
 }
 
-// telling returns the frames that tell users something: theirs, what these call in other packages,
-// and where a library waits.
+// telling returns the frames that are useful to users: their own frames, the functions that those call in other
+// packages, and the place where a library waits.
 func telling(frames []frame) (list []frame) {
 	own := func(f frame) bool { return f.users() && !f.library() }
 	inner := slices.IndexFunc(frames, frame.users)
@@ -168,7 +168,7 @@ func telling(frames []frame) (list []frame) {
 	return list
 }
 
-// users reports whether a goroutine is not one of the cluster.
+// users reports whether a goroutine belongs to the program under test rather than to the cluster.
 func (g *goroutine) users() bool {
 	return g.creator.users() || g.isCalledByUsers() ||
 		(!g.creator.ours() && !slices.ContainsFunc(g.frames, frame.ours) && !g.isMachinery())
@@ -185,26 +185,26 @@ func (g *goroutine) isMachinery() bool {
 	})
 }
 
-// calls reports whether a function with that in its name is on the stack.
+// calls reports whether a function whose name contains the given text is on the stack.
 func (g *goroutine) calls(name string) bool {
 	return slices.ContainsFunc(g.frames, func(f frame) bool { return strings.Contains(f.function, name) })
 }
 
-// A wait is what kind of thing a goroutine waits for.
+// A wait classifies what a goroutine is waiting for.
 type wait int
 
 const (
-	busy    wait = iota // it runs, or wants to
-	called              // in a system call
-	locked              // for a mutex
-	outside             // for something outside of the bubble
-	inside              // for simulated time, or another goroutine of the bubble
+	busy    wait = iota // it is running or runnable
+	called              // it is in a system call
+	locked              // it waits for a mutex
+	outside             // it waits for something outside the bubble
+	inside              // it waits for simulated time, or for another goroutine of the bubble
 )
 
 func (g *goroutine) waits() wait {
 	switch g.state {
 	case "sync.Mutex.Lock", "sync.RWMutex.Lock", "sync.RWMutex.RLock":
-		return locked // also in the strict build
+		return locked // even in the strict build, where such a wait is durable
 	case "syscall":
 		if g.calls("os.(*Process)") {
 			return outside
@@ -221,7 +221,7 @@ func (g *goroutine) waits() wait {
 	return busy
 }
 
-// action says what a goroutine does.
+// action describes what a goroutine is doing.
 func (g *goroutine) action() string {
 	what := map[string]string{
 		"sync.Mutex.Lock":         "waits for a mutex",
@@ -252,10 +252,10 @@ func (g *goroutine) action() string {
 	return g.state
 }
 
-// At most so many frames of a stack, and so many goroutines, are described.
+// A description has at most this many frames per stack, and this many goroutines.
 const maxFrames, maxDescribed = 12, 8
 
-// describe says what goroutines do and where. Of those that do the same it describes one.
+// describe describes what goroutines are doing and where. Goroutines that do the same thing are described only once.
 func describe(list []*goroutine) string {
 	var stories []string
 	same := map[string][]*goroutine{}

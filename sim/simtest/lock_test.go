@@ -36,8 +36,8 @@ func TestLock(t *testing.T) {
 		})
 	})
 
-	// The cluster hands a number out only if it is still the next one. Then no lock is needed. A
-	// number is lost when the reply is.
+	// The cluster issues a number only if it is still the next number, so no lock is needed. If the reply is lost, that
+	// number is skipped.
 	t.Run("right-go-redis", func(t *testing.T) {
 		sellTickets(t, func(ctx context.Context, c *simtest.Cluster, worker string) func() (int, bool) {
 			rdb := dial(c, once)
@@ -110,7 +110,7 @@ func lockRedis(ctx context.Context, rdb *redis.Client, worker string) {
 	}
 }
 
-// lockClient does the same with the Go client.
+// lockClient is like lockRedis, for the Go client.
 func lockClient(ctx context.Context, db *client.Client, worker string) {
 	for ; ; time.Sleep(20 * time.Millisecond) {
 		held, found, err := db.Get(ctx, "lock")
@@ -133,8 +133,8 @@ func isFree(lock string) bool {
 	return time.Now().UnixNano() >= until
 }
 
-// sellTickets lets three workers sell tickets while leaders crash. start returns the function
-// that a worker calls to get a number.
+// sellTickets lets three workers sell tickets while leaders crash. The argument start returns the function that a
+// worker calls to get a number.
 func sellTickets(t *testing.T, start func(ctx context.Context, c *simtest.Cluster, worker string) func() (int, bool)) {
 	simtest.Run(t, simtest.Config{Scenario: "leader-crash", Seeds: seeds()}, func(t *testing.T, c *simtest.Cluster) {
 		var workers sync.WaitGroup

@@ -9,7 +9,7 @@ import (
 type Node struct{ Address, ReplicaAddress, StandaloneAddress string }
 
 // Nodes returns the current nodes, whether or not they are running. Unlike [Cluster.Addresses], it includes nodes that
-// have joined, and omits nodes that are gone for good.
+// have joined, and omits nodes that are permanently gone.
 func (c *Cluster) Nodes() (nodes []Node) {
 	c.driver.call(0, func() {
 		for _, n := range c.live.Servers() {

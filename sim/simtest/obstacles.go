@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// blame says why simulated time has stood still for as long as those sights were taken.
+// blame explains why simulated time did not advance while the given sights were taken.
 func blame(sights []sight) string {
 	last := sights[len(sights)-1]
 	switch last.obstacle() {
@@ -23,11 +23,11 @@ func blame(sights []sight) string {
 	return blameLoop(sights)
 }
 
-// blameLock tells of a mutex that is held by a goroutine that sleeps or waits.
+// blameLock describes a mutex that is held by a goroutine which is sleeping or waiting.
 func (s sight) blameLock() string {
 	waiters, holders := s.findLock()
 	text := "a mutex is blocking simulated time: its holder is sleeping or waiting while another goroutine tries to lock it.\n\nWaiting for the mutex:\n" + describe(waiters)
-	var owner frame // of the mutex: the function that wants to lock it
+	var owner frame // the function that tries to lock the mutex, which probably owns it
 	if i := slices.IndexFunc(waiters[0].frames, frame.users); i >= 0 {
 		owner = waiters[0].frames[i]
 	}
@@ -54,8 +54,8 @@ func (s sight) blameLock() string {
 	return text + ", in which time advances while goroutines wait for a mutex:\n    go test " + strictFlags + "\n\n"
 }
 
-// findLock returns goroutines that want the same mutex, and those that seem to hold it: they are
-// in a function that got a pointer to it, or to what it is a part of.
+// findLock returns the goroutines that wait for the same mutex, and the goroutines that seem to hold it. A goroutine
+// seems to hold it if one of its frames has a pointer to the mutex, or to the struct that contains it.
 func (s sight) findLock() (waiters, holders []*goroutine) {
 	for _, w := range s.which(locked) {
 		mutex := w.mutex()
@@ -83,12 +83,12 @@ func (s sight) findLock() (waiters, holders []*goroutine) {
 	return waiters, holders
 }
 
-// maxOffset is how far behind the beginning of a struct a mutex is looked for.
+// maxOffset is the largest offset within a struct at which a mutex is looked for.
 const maxOffset = 512
 
 var pointer = regexp.MustCompile(`0x([0-9a-f]{6,16})\b`)
 
-// pointers returns those among the arguments of a function.
+// pointers returns the arguments of a frame that look like pointers.
 func (f frame) pointers() (list []uint64) {
 	for _, found := range pointer.FindAllStringSubmatch(f.arguments, -1) {
 		p, _ := strconv.ParseUint(found[1], 16, 64)
@@ -97,8 +97,7 @@ func (f frame) pointers() (list []uint64) {
 	return list
 }
 
-// mutex returns the address of the mutex that a goroutine waits for, or that of what it is a part
-// of, or 0.
+// mutex returns the address of the mutex that a goroutine waits for, or of the struct that contains it, or 0.
 func (g *goroutine) mutex() uint64 {
 	for _, f := range g.frames {
 		if strings.Contains(f.function, "sync.(*") {
@@ -112,7 +111,7 @@ func (g *goroutine) mutex() uint64 {
 
 var method = regexp.MustCompile(`\.\(\*\w+\)\.\w+$`)
 
-// receiver returns what the innermost function of the program was called on, or 0.
+// receiver returns the receiver of the program's innermost frame, or 0.
 func (g *goroutine) receiver() uint64 {
 	if i := slices.IndexFunc(g.frames, frame.users); i >= 0 && method.MatchString(g.frames[i].function) {
 		if p := g.frames[i].pointers(); len(p) > 0 {
@@ -122,13 +121,13 @@ func (g *goroutine) receiver() uint64 {
 	return 0
 }
 
-// wantsSame reports whether two goroutines seem to wait for the same mutex. The stacks of those
-// that only want to read do not tell its address.
+// wantsSame reports whether two goroutines seem to wait for the same mutex. The stack of a goroutine that waits for a
+// read lock does not show the mutex's address.
 func (g *goroutine) wantsSame(o *goroutine) bool {
 	return g.mutex() == o.mutex() || (g.receiver() != 0 && g.receiver() == o.receiver())
 }
 
-// offset returns how shortly before a mutex a pointer on the stack points.
+// offset returns the smallest distance by which a pointer on the stack precedes the mutex's address.
 func (g *goroutine) offset(mutex uint64) uint64 {
 	least := uint64(maxOffset)
 	for _, f := range g.frames {
@@ -141,10 +140,10 @@ func (g *goroutine) offset(mutex uint64) uint64 {
 	return least
 }
 
-// An outsider is something that simulated time does not wait for, and goroutines do.
+// An outsider is a real resource that goroutines can wait for, but that simulated time does not control.
 type outsider struct{ calls, name, advice string }
 
-// outsiders are told apart by the functions on the stack that waits. The first that fits counts.
+// outsiders lists the known outsiders, each identified by a function on the waiting stack. The first match counts.
 var outsiders = []outsider{
 	{"net.(*Resolver)", "a DNS lookup", "Use addresses instead of host names, such as Cluster.Address."},
 	{"os.(*Process)", "another process", "Run the process before simtest.Run, or remove it from the test."},
@@ -154,7 +153,7 @@ var outsiders = []outsider{
 	{"", "a channel created outside the run", "Create channels, timers and contexts inside the function that you pass to simtest.Run, not earlier or in package variables."},
 }
 
-// blameOutside tells of goroutines that wait for something that is not simulated.
+// blameOutside describes the goroutines that wait for something that is not simulated.
 func (s sight) blameOutside() string {
 	culprits := slices.Concat(s.which(called), s.which(outside))
 	if len(culprits) == 0 {
@@ -172,8 +171,7 @@ func (s sight) blameOutside() string {
 	return text + "\n" + what.advice + "\n\n"
 }
 
-// users returns the goroutines of the program under test that are in a function whose name begins
-// like that.
+// users returns the goroutines of the program under test that are in a function whose name has the given prefix.
 func (s sight) users(prefix string) (list []*goroutine) {
 	for _, g := range s.inside {
 		if g.users() && slices.ContainsFunc(g.frames, func(f frame) bool { return strings.HasPrefix(f.function, prefix) }) {
@@ -183,11 +181,11 @@ func (s sight) users(prefix string) (list []*goroutine) {
 	return list
 }
 
-// blameLoop tells of goroutines that compute for ever.
+// blameLoop describes the goroutines that are in an endless loop.
 func blameLoop(sights []sight) string {
 	still := time.Duration(len(sights)) * pause
 	var culprits []*goroutine
-	for _, s := range slices.Backward(sights) { // now and then the stack of a goroutine that runs is not to be had
+	for _, s := range slices.Backward(sights) { // the stack of a running goroutine is sometimes unavailable
 		if culprits = slices.DeleteFunc(s.which(busy), func(g *goroutine) bool { return !g.isCalledByUsers() }); len(culprits) > 0 {
 			break
 		}
@@ -212,7 +210,7 @@ func blameLoop(sights []sight) string {
 		still, describe(culprits))
 }
 
-// common returns the outer frames of a stack that are also those of another.
+// common returns the outermost frames that two stacks share.
 func common(a, b []frame) []frame {
 	n := 0
 	for n < min(len(a), len(b)) && a[len(a)-1-n].function == b[len(b)-1-n].function {
@@ -221,7 +219,7 @@ func common(a, b []frame) []frame {
 	return a[len(a)-n:]
 }
 
-// blameLeftOver tells of goroutines that are still there when the test is over.
+// blameLeftOver describes the goroutines that are still running when the test is over.
 func (s sight) blameLeftOver() string {
 	left := s.users("")
 	if len(left) == 0 {
@@ -231,20 +229,20 @@ func (s sight) blameLeftOver() string {
 		"\nStop them before the test returns: close the client or channel that they use, or cancel their context.\n\n"
 }
 
-// blameOverdue tells what goroutines do when a run has taken too long.
+// blameOverdue describes what the goroutines are doing when a run has exceeded its limit.
 func (s sight) blameOverdue(limit time.Duration) string {
 	return fmt.Sprintf("the test did not finish within %v of simulated time. Its goroutines:\n\n"+
 		"%v\n"+
 		"If none of them is waiting for something that will never happen, increase Config.Limit.\n\n", limit, describe(s.users("")))
 }
 
-// panicLabel stands before what a test panicked with.
+// panicLabel precedes the panic value in the failure message.
 const panicLabel = "the test panicked: "
 
-// failOnPanic is deferred. It makes a failure of a panic.
+// failOnPanic turns a panic into a test failure. It must be deferred.
 func (w *watchdog) failOnPanic(t *testing.T) {
 	reason := recover()
-	w.pulse.stopIfEnded() // Go panics when a test that is over fails
+	w.pulse.stopIfEnded() // package testing panics if a finished test fails
 	if reason == nil {
 		return
 	}
@@ -260,14 +258,14 @@ func (w *watchdog) failOnPanic(t *testing.T) {
 	t.Fail()
 }
 
-// forbidden is what package testing does not allow in a bubble.
+// forbidden lists the panics with which package testing rejects a call inside a bubble, each with advice.
 var forbidden = []struct{ panic, advice string }{
 	{"testing: t.Run called inside synctest bubble", "The function that you pass to simtest.Run cannot have subtests. Call simtest.Run in each subtest instead."},
 	{"testing: t.Parallel called inside synctest bubble", "simtest runs cannot be parallel, because each run needs the whole process."},
 	{"testing: t.Deadline called inside synctest bubble", "t.Deadline is not available, because the deadline is in real time and the test runs in simulated time."},
 }
 
-// refuseParallel prepares a run, and fails the test if it is a parallel one.
+// refuseParallel prepares a run, and fails the test if it is a parallel test.
 func refuseParallel(t *testing.T, prepare func()) {
 	defer func() {
 		if reason := recover(); reason != nil {

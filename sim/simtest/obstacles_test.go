@@ -20,14 +20,14 @@ import (
 	"github.com/understudy-kv/understudy/sim/simtest"
 )
 
-// An obstacle is a program that cannot come to an end in simulated time, or that a run cannot have.
+// An obstacle is a program that cannot finish in simulated time, or that does something which a run does not allow.
 type obstacle struct {
 	name    string
 	program func(*testing.T)
-	wants   []string // in what is printed
-	pattern string   // of that
-	ends    bool     // the process: no other test runs
-	lenient bool     // it is none in the strict build
+	wants   []string // texts that the output must contain
+	pattern string   // a pattern that the output must match
+	ends    bool     // it ends the process, so no other test runs
+	lenient bool     // it is not an obstacle in the strict build
 }
 
 func obstacles() []obstacle {
@@ -93,7 +93,7 @@ func obstacles() []obstacle {
 		}),
 		wants: []string{"waits for a real connection", "net.(*TCPListener).Accept", "Cluster.Dial"},
 	}, {
-		// The server closes the connections of the run after it, which ends the process.
+		// The server closes the run's connections after the run is over, which crashes the process.
 		name: "HTTP server from outside", program: askServer, ends: true,
 		wants: []string{"waits for a real connection", "http.Get", ".askServer.func"},
 	}, {
@@ -210,8 +210,8 @@ func obstacles() []obstacle {
 	}}
 }
 
-// TestObstaclesAreNamed runs each of them in a process of its own. That must say what is wrong
-// within seconds, and go on with other tests if it can.
+// TestObstaclesAreNamed runs each obstacle in a separate process. That process must explain the problem within seconds,
+// and continue with other tests if it can.
 func TestObstaclesAreNamed(t *testing.T) {
 	if os.Getenv(obstacleVariable) != "" {
 		for _, o := range obstacles() {
@@ -250,7 +250,7 @@ func TestObstaclesAreNamed(t *testing.T) {
 	}
 }
 
-// TestDeadlocksAreKept runs a program that waits for ever, and demands its page.
+// TestDeadlocksAreKept runs a program that waits forever, and checks that its replay page is saved.
 func TestDeadlocksAreKept(t *testing.T) {
 	if os.Getenv(wrongVariable) != "" {
 		simtest.Run(t, simtest.Config{Limit: time.Minute}, func(t *testing.T, c *simtest.Cluster) {
@@ -265,8 +265,8 @@ func TestDeadlocksAreKept(t *testing.T) {
 	}
 }
 
-// TestSlownessIsNoObstacle holds a mutex for longer than it takes to notice a deadlock. What ends
-// that is not simulated.
+// TestSlownessIsNoObstacle holds a mutex for longer than the watchdog needs to detect a deadlock. The wait ends in real
+// time, outside the simulation.
 func TestSlownessIsNoObstacle(t *testing.T) {
 	var late atomic.Bool
 	answered := make(chan struct{})
@@ -302,7 +302,7 @@ func TestSlownessIsNoObstacle(t *testing.T) {
 
 const obstacleVariable = "SIMTEST_OBSTACLE"
 
-// meet runs the program of an obstacle, and then one that has none. It returns what they print.
+// meet runs an obstacle's program, followed by a harmless program. It returns their output.
 func meet(t *testing.T, name string) string {
 	name = strings.ReplaceAll(name, " ", "_")
 	c := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$/^("+name+"|none)$", "-test.v", "-test.timeout=1m")
@@ -311,7 +311,7 @@ func meet(t *testing.T, name string) string {
 	return string(out)
 }
 
-// in returns a test that does something in two runs.
+// in returns a test that runs the given function with two seeds.
 func in(test func(*testing.T, *simtest.Cluster)) func(*testing.T) {
 	return func(t *testing.T) { simtest.Run(t, simtest.Config{Seeds: 2}, test) }
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/understudy-kv/understudy/sim/simtest"
 )
 
-// TestNothingHappensTwice counts with a library that repeats nothing, in a scenario whose simulated
-// clients have to cope with short sessions and with messages that arrive twice.
+// TestNothingHappensTwice increments a counter with a library that never retries. It uses a scenario with short
+// sessions and duplicated messages, which must not make a command run twice.
 func TestNothingHappensTwice(t *testing.T) {
 	simtest.Run(t, simtest.Config{Scenario: "everything", Seeds: 8}, func(t *testing.T, c *simtest.Cluster) {
 		rdb := dial(c, once)

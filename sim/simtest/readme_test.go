@@ -11,7 +11,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/simtest"
 )
 
-// TestVisits is in the README, apart from its first lines.
+// TestVisits is the example in the README, apart from its first lines.
 func TestVisits(t *testing.T) {
 	if caught(t, "200 visits were counted as 20") {
 		return

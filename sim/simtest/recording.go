@@ -15,54 +15,54 @@ import (
 	"github.com/understudy-kv/understudy/sim/report"
 )
 
-// A recording keeps what the page of a run shows. It changes nothing in the run, but costs time,
-// so it is nil unless go test has the flag -artifacts. Then its methods do nothing. They are
-// called in the world.
+// A recording collects the data for a run's replay page. It does not affect the run, but costs time, so it is nil
+// unless go test has the flag -artifacts. The methods of a nil recording do nothing. They must be called on the
+// driver's goroutine.
 type recording struct {
-	test     *testing.T // outside of the bubble
+	test     *testing.T // the test outside the bubble
 	recorder *report.Recorder
 	world    *sim.World
 	over     bool
-	packets  uint64 // that connections have sent so far
+	packets  uint64 // how many packets connections have sent
 	segments map[*segment]*passage
-	talks    map[uint64]*talk // by the number of their connection
+	talks    map[uint64]*talk // by connection number
 }
 
-// A passage is what a segment carries.
+// A passage is the decoded content of a segment.
 type passage struct {
-	packet uint64 // that brings it, at the last attempt
+	packet uint64 // the packet of the segment's latest transmission
 	text   fmt.Stringer
-	values []value // that are complete with it
+	values []value // the RESP values that this segment completes
 }
 
-// What passes over connections, in words. The page knows it by the names of the types.
+// These types describe the traffic on connections in words. The page identifies each kind by its type name.
 type (
 	command string
 	reply   string
-	ending  string // that the connection ends
+	ending  string // the end of the connection
 )
 
 func (s command) String() string { return string(s) }
 func (s reply) String() string   { return string(s) }
 func (s ending) String() string  { return string(s) }
 
-// A talk is what is said over a connection.
+// A talk is the state of the conversation on one connection.
 type talk struct {
-	asked, answered []byte // the beginning of a value whose end was not written yet
-	foreign         bool   // it is not the Redis protocol
+	asked, answered []byte // the bytes of an incomplete value, in each direction
+	foreign         bool   // the connection does not use the Redis protocol
 	closed          bool
 	open            []*question
 }
 
-// A question is the commands that a program wrote at once.
+// A question is a batch of commands that a program wrote at once.
 type question struct {
-	operation int     // of the recorder
-	commands  int     // without an answer
-	answers   []value // to the others
+	operation int     // its number in the recorder
+	commands  int     // how many of its commands are unanswered
+	answers   []value // the replies so far
 	outcome   report.Outcome
 }
 
-// startRecording returns a recording if one is wanted.
+// startRecording returns a recording if the flag -artifacts is set, and otherwise nil.
 func startRecording(t *testing.T) *recording {
 	if !recordingWanted() {
 		return nil
@@ -75,7 +75,7 @@ func recordingWanted() bool {
 	return f != nil && f.Value.String() == "true"
 }
 
-// follow tells whose time it is.
+// follow sets the world whose clock the recording uses.
 func (r *recording) follow(w *sim.World) {
 	if r != nil {
 		r.world = w
@@ -85,14 +85,14 @@ func (r *recording) follow(w *sim.World) {
 // off reports whether nothing is to be recorded.
 func (r *recording) off() bool { return r == nil || r.over }
 
-// observe takes an event of the world.
+// observe records an event of the world.
 func (r *recording) observe(e *sim.Event) {
 	if !r.off() {
 		r.recorder.Observe(e)
 	}
 }
 
-// tell records something as if it were an event of the world.
+// tell records activity on a connection as if it were an event of the world.
 func (r *recording) tell(kind sim.Kind, n actors.NodeID, from *conn, text fmt.Stringer, packet uint64, lostBy string) {
 	r.recorder.Observe(&sim.Event{
 		Seq: r.world.Events(), At: r.world.Now(), Kind: kind, Node: n, From: from.ref(), To: from.peer.ref(),
@@ -112,7 +112,7 @@ func (r *recording) talk(c *conn) *talk {
 	return t
 }
 
-// sent notes that a segment leaves, and by what it is lost, if it is. It may leave again.
+// sent records that a segment is sent, and which rule drops it, if any. It is called again for each retransmission.
 func (r *recording) sent(from *conn, s *segment, lostBy string) {
 	if r.off() {
 		return
@@ -131,7 +131,7 @@ func (r *recording) sent(from *conn, s *segment, lostBy string) {
 
 func (r *recording) send(from *conn, text fmt.Stringer, lostBy string) (packet uint64) {
 	r.packets++
-	packet = r.packets | 1<<63 // unlike those of the world
+	packet = r.packets | 1<<63 // the high bit keeps it distinct from the world's packet numbers
 	r.tell(sim.Sent, from.node, from, text, packet, "")
 	if lostBy != "" {
 		r.tell(sim.Lost, from.node, from, text, packet, lostBy)
@@ -139,8 +139,8 @@ func (r *recording) send(from *conn, text fmt.Stringer, lostBy string) (packet u
 	return packet
 }
 
-// ask begins the operation that the program writes with a segment, or ends all when it closes the
-// connection.
+// ask begins an operation for the commands in a segment from the program. If the program closes the connection, ask
+// ends all its open operations.
 func (r *recording) ask(from *conn, p *passage, last bool) {
 	t := r.talk(from)
 	if last {
@@ -159,7 +159,7 @@ func (r *recording) ask(from *conn, p *passage, last bool) {
 	})
 }
 
-// read finds out what a segment says.
+// read decodes the content of a segment.
 func (r *recording) read(from *conn, s *segment) *passage {
 	if s.last {
 		return &passage{text: ending("end of stream")}
@@ -196,8 +196,7 @@ func (r *recording) read(from *conn, s *segment) *passage {
 	return p
 }
 
-// arrived notes that a segment reaches the machine of the other end, and received that it is read
-// there.
+// arrived records that a segment reaches the peer's machine. The method received records that the peer reads it.
 func (r *recording) arrived(from *conn, s *segment) {
 	if p := r.passage(s); p != nil {
 		r.tell(sim.Delivered, from.peer.node, from, p.text, p.packet, "")
@@ -223,7 +222,7 @@ func (r *recording) received(from *conn, s *segment) {
 	}
 }
 
-// passage returns what a segment carries, or nil if nothing is to be recorded of it.
+// passage returns the content of a segment, or nil if the segment is not recorded.
 func (r *recording) passage(s *segment) *passage {
 	if r.off() {
 		return nil
@@ -231,9 +230,9 @@ func (r *recording) passage(s *segment) *passage {
 	return r.segments[s]
 }
 
-// answer takes the answer to the oldest command that has none.
+// answer assigns a reply to the oldest unanswered command.
 func (r *recording) answer(t *talk, v value) {
-	if len(t.open) == 0 || v.kind == '>' { // nobody asked
+	if len(t.open) == 0 || v.kind == '>' { // an unsolicited message
 		return
 	}
 	q := t.open[0]
@@ -246,7 +245,7 @@ func (r *recording) answer(t *talk, v value) {
 	}
 }
 
-// giveUp ends what has no answer when none will come.
+// giveUp ends the unanswered operations of a connection on which no more replies will arrive.
 func (r *recording) giveUp(t *talk, why string) {
 	for _, q := range t.open {
 		r.recorder.End(q.operation, r.world.Now(), report.Unknown, why)
@@ -254,8 +253,8 @@ func (r *recording) giveUp(t *talk, why string) {
 	t.open, t.closed = nil, true
 }
 
-// crashed notes that a server is gone with its end of a connection. What it returns is to be
-// called when the other end learns of that.
+// crashed records that a server has crashed with its end of a connection. Call the returned function when the other end
+// learns of the crash.
 func (r *recording) crashed(far *conn) (learned func()) {
 	if r.off() || r.talk(far).closed {
 		return func() {}
@@ -272,8 +271,8 @@ func (r *recording) crashed(far *conn) (learned func()) {
 	}
 }
 
-// dialed notes that the program asks for a connection. What it returns is to be called with its
-// end of that, or nil.
+// dialed records that the program dials a connection. Call the returned function with the program's end of the
+// connection, or with nil if dialing failed.
 func (r *recording) dialed(n actors.NodeID, address string) (connected func(*conn)) {
 	if r.off() {
 		return func(*conn) {}
@@ -290,23 +289,23 @@ func (r *recording) dialed(n actors.NodeID, address string) (connected func(*con
 	}
 }
 
-// stop ends the recording: what follows is only that the cluster is put away.
+// stop ends the recording, so that the shutdown of the cluster is not recorded.
 func (r *recording) stop() {
 	if r != nil {
 		r.over = true
 	}
 }
 
-// The files of a run that failed.
+// The names of the files that a failed run leaves.
 const (
 	pageFile = "run.html"
 	planFile = "plan.yaml"
-	// What stands before their paths.
+	// The labels that precede their paths in the output.
 	pageLabel = "replay page:"
 	planLabel = "plan file:"
 )
 
-// save writes the page and the plan of a run that failed, and says where they are.
+// save writes the page and the plan of a failed run, and prints their paths.
 func (r *recording) save(out io.Writer, test string, result cluster.Report) {
 	if r == nil {
 		return

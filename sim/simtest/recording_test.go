@@ -13,7 +13,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/simtest"
 )
 
-// runWrong runs a test of a wrong program in a process of its own, and returns what it prints.
+// runWrong runs the test of a buggy program in a separate process, and returns its output.
 func runWrong(t *testing.T, test string, flags ...string) string {
 	t.Helper()
 	command := exec.Command(os.Args[0], append(flags, "-test.run=^"+strings.ReplaceAll(test, "/", "$/^")+"$")...)
@@ -25,7 +25,7 @@ func runWrong(t *testing.T, test string, flags ...string) string {
 	return string(out)
 }
 
-// hashLines returns the lines that tell the hashes of runs.
+// hashLines returns the output lines that contain the hashes of runs.
 func hashLines(out string) (lines string) {
 	for line := range strings.Lines(out) {
 		if strings.HasPrefix(line, "hash ") {
@@ -35,11 +35,11 @@ func hashLines(out string) (lines string) {
 	return lines
 }
 
-// kept names the files that a run left.
+// kept matches the paths of the files that a run has saved.
 var kept = regexp.MustCompile(`(?m)^ *(?:replay page|plan file): +(.*)$`)
 
-// The page and the plan of a run that fails are kept with the flag -artifacts. They are those of
-// the same run as without it, and the plan leads to that again.
+// With the flag -artifacts, the page and the plan of a failed run are saved. The flag does not change the run, and the
+// plan reproduces it.
 func TestRunsThatFailAreKept(t *testing.T) {
 	const test = "TestCounter/wrong-go-redis"
 	first := hashLines(runWrong(t, test))
@@ -54,7 +54,7 @@ func TestRunsThatFailAreKept(t *testing.T) {
 			t.Errorf("the page does not tell %s, %v", want, err)
 		}
 	}
-	if raceDetector { // it lets goroutines run in any order on purpose
+	if raceDetector { // the race detector deliberately randomizes the order of goroutines
 		return
 	}
 	if hashLines(out) != first {
@@ -66,7 +66,7 @@ func TestRunsThatFailAreKept(t *testing.T) {
 	}
 }
 
-// TestPanic does odd things and comes to a sudden end.
+// TestPanic sends unusual traffic and then panics.
 func TestPanic(t *testing.T) {
 	if os.Getenv(wrongVariable) == "" {
 		t.Skip("TestPanicsAreKept runs it")

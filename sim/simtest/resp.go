@@ -13,19 +13,19 @@ import (
 	"github.com/understudy-kv/understudy/sim/report"
 )
 
-// A value is one of the Redis protocol, for people to read: long ones are cut.
+// A value is a RESP value, prepared for display. Long values are truncated.
 type value struct {
-	kind  byte // the one that announces it, or 0 for a command in plain words
+	kind  byte // the RESP type byte, or 0 for an inline command
 	text  string
-	items []value // the first of them
-	count int     // of all items
-	whole []byte  // of a string
+	items []value // the first items of an aggregate
+	count int     // the total number of items
+	whole []byte  // the complete content of a string
 }
 
 // Limits of what is shown.
 const (
-	maxShownBytes = 40 // of a string
-	maxShownItems = 12 // of a list or a pipeline
+	maxShownBytes = 40 // per string
+	maxShownItems = 12 // per list or pipeline
 )
 
 // errPartial is returned by readValue until the whole value has arrived.
@@ -43,7 +43,7 @@ func readValue(b []byte) (value, []byte, error) {
 	return value{}, nil, err
 }
 
-// shown returns as much of v as is shown.
+// shown converts v, and truncates it for display.
 func shown(v protocol.Value) value {
 	s := value{kind: v.Kind}
 	switch {
@@ -62,13 +62,13 @@ func shown(v protocol.Value) value {
 	return s
 }
 
-// readable returns a string as it is if no doubt can arise, and else in quotes. It is cut if it
-// is long.
+// readable formats a string for display. It quotes the string if it would otherwise be ambiguous, and truncates it if
+// it is long.
 func readable(b []byte) string {
 	more := ""
 	if n := len(b); n > maxShownBytes {
 		b, more = b[:maxShownBytes], fmt.Sprintf("…(%d bytes)", n)
-		for cut := 1; cut < utf8.UTFMax && !utf8.Valid(b); cut++ { // within a character
+		for cut := 1; cut < utf8.UTFMax && !utf8.Valid(b); cut++ { // do not cut inside a character
 			b = b[:maxShownBytes-cut]
 		}
 	}
@@ -80,7 +80,7 @@ func readable(b []byte) string {
 	return text + more
 }
 
-// String prints an answer.
+// String formats a reply.
 func (v value) String() string {
 	if v.items == nil {
 		return v.text
@@ -91,7 +91,7 @@ func (v value) String() string {
 // list prints the items of a list.
 func (v value) list() string { return join(v.items, v.count, " ", value.String) }
 
-// command prints what a program asks.
+// command formats a command.
 func (v value) command() string {
 	if len(v.items) == 0 {
 		return v.text
@@ -100,7 +100,7 @@ func (v value) command() string {
 	return v.list()
 }
 
-// join prints the first of so many values.
+// join formats the given values, which are the first of count values.
 func join(values []value, count int, between string, text func(value) string) string {
 	var texts []string
 	for _, v := range values[:min(len(values), maxShownItems)] {
@@ -112,7 +112,7 @@ func join(values []value, count int, between string, text func(value) string) st
 	return strings.Join(texts, between)
 }
 
-// keyless are the commands that name no key first.
+// keyless lists the commands whose first argument is not a key.
 var keyless = []string{
 	"AUTH", "CLIENT", "CLUSTER", "COMMAND", "CONFIG", "DBSIZE", "DISCARD", "ECHO", "EVAL", "EVALSHA", "EXEC", "FLUSHALL",
 	"FLUSHDB", "HELLO", "INFO", "MULTI", "PING", "QUIT", "READONLY", "READWRITE", "RESET", "SCAN", "SELECT", "UNWATCH", "WAIT",
@@ -126,7 +126,7 @@ func (v value) key() []byte {
 	return slices.Clone(v.items[1].whole)
 }
 
-// outcome says what an answer tells of what was asked; see the package kv/server/resp.
+// outcome classifies a reply as answered, failed or unknown. Package kv/server/resp defines the errors.
 func (v value) outcome() report.Outcome {
 	switch {
 	case v.kind != '-' && v.kind != '!':

@@ -17,14 +17,13 @@ import (
 
 // The environment variables of [Run].
 const (
-	// seedsVariable is how many seeds run, in place of [Config.Seeds].
+	// seedsVariable overrides [Config.Seeds].
 	seedsVariable = "SIMTEST_SEEDS"
-	// planVariable is the file of one plan, which runs in place of the scenario.
+	// planVariable names a plan file, which runs instead of the scenario.
 	planVariable = "SIMTEST_PLAN"
-	// shrinkVariable is for how long the faults of the first failure are to be made fewer, such
-	// as 30s.
+	// shrinkVariable is how long to spend on minimizing the faults of the first failure, such as 30s.
 	shrinkVariable = "SIMTEST_SHRINK"
-	// hashVariable has the hash of each run printed. Equal runs have equal ones.
+	// hashVariable prints the hash of each run. Identical runs have the same hash.
 	hashVariable = "SIMTEST_HASH"
 	// exactVariable makes the strict build turn off preemption and garbage collection during each run.
 	exactVariable = "SIMTEST_EXACT"
@@ -32,7 +31,7 @@ const (
 
 var seedInFilter = regexp.MustCompile(`seed=(\d+)\$?$`)
 
-// chooseSeeds returns the seeds to run: the one that go test -run names, or the first so many.
+// chooseSeeds returns the seeds to run: the one that go test -run names, or else the first count seeds.
 func chooseSeeds(count int) (seeds []sim.Seed, err error) {
 	if f := flag.Lookup("test.run"); f != nil {
 		if named := seedInFilter.FindStringSubmatch(f.Value.String()); named != nil {
@@ -51,10 +50,10 @@ func chooseSeeds(count int) (seeds []sim.Seed, err error) {
 	return seeds, nil
 }
 
-// strictFlags are those of go test for the strict build.
+// strictFlags are the flags of go test that select the strict build.
 const strictFlags = "-tags simtest_strict -ldflags=-checklinkname=0"
 
-// tellCommands says how a run that failed is seen again.
+// tellCommands prints the commands that reproduce a failed run.
 func tellCommands(out io.Writer, test string) {
 	again := testCommand(test)
 	fmt.Fprintf(out, "run it again:            %s\n", again)
@@ -63,7 +62,7 @@ func tellCommands(out io.Writer, test string) {
 	}
 }
 
-// testCommand returns the command that runs one test, as a shell reads it.
+// testCommand returns the shell command that runs one test.
 func testCommand(test string) string {
 	if name := os.Getenv(planVariable); name != "" {
 		return planCommand(name, test)
@@ -71,7 +70,7 @@ func testCommand(test string) string {
 	return plainCommand(test)
 }
 
-// planCommand returns the command that runs a test under the faults of a file.
+// planCommand returns the command that runs a test with the faults of a plan file.
 func planCommand(file, test string) string {
 	if path, err := filepath.Abs(file); err == nil { // tests run in the folder of their package
 		file = path
@@ -90,7 +89,7 @@ func plainCommand(test string) string {
 	return command + " -run " + quote(testFilter(test))
 }
 
-// testFilter returns what go test -run needs to run one test.
+// testFilter returns the argument of go test -run that selects one test.
 func testFilter(name string) string {
 	parts := strings.Split(name, "/")
 	for i, part := range parts {
@@ -99,10 +98,10 @@ func testFilter(name string) string {
 	return strings.Join(parts, "/")
 }
 
-// quote returns a word as a shell takes it.
+// quote quotes a word for a shell.
 func quote(word string) string { return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'" }
 
-// printHash prints the hash of a run if that is wanted.
+// printHash prints the hash of a run if hashVariable is set.
 func printHash(t *testing.T, hash uint64) {
 	if os.Getenv(hashVariable) != "" {
 		fmt.Printf("hash %s %016x\n", t.Name(), hash)

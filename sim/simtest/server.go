@@ -22,8 +22,8 @@ import (
 	"github.com/understudy-kv/understudy/sim/cluster"
 )
 
-// A server answers Redis clients for one life of a node: the code of production, in goroutines of
-// the bubble.
+// A server serves Redis clients from one start of a node until it goes down. It runs the production code on goroutines
+// in the bubble.
 type server struct {
 	cluster        *Cluster
 	node           actors.NodeID
@@ -33,13 +33,13 @@ type server struct {
 	standalone     *listener
 	users          *resp.Users
 
-	// The rest belongs to the world.
+	// Only the driver's goroutine may use the remaining fields.
 	listening bool
-	conns     []*conn    // its ends of them
+	conns     []*conn    // the server's ends of its connections
 	backups   actors.Ref // see backupClient
 }
 
-// superviseServers starts a Redis server for each life of a node.
+// superviseServers starts a Redis server whenever a node starts.
 func (c *Cluster) superviseServers() {
 	for _, n := range c.live.Servers() {
 		if c.driver.world.Up(n) { // a fault may have struck at time zero
@@ -90,7 +90,7 @@ const backlog = 1024
 func (s *server) serve(ctx context.Context) {
 	c := s.cluster
 	h := &host{driver: c.driver, source: uint64(s.node), spawn: func(_ string, a actors.Actor) actors.Ref {
-		if c.servers[s.node] != s { // it has crashed, though ctx may not be cancelled yet
+		if c.servers[s.node] != s { // the server has crashed, though ctx may not be cancelled yet
 			return actors.Ref{}
 		}
 		return c.driver.world.Spawn(s.node, fmt.Sprintf("client/%d", s.life), a)
@@ -128,7 +128,7 @@ func (s *server) serve(ctx context.Context) {
 }
 
 // sendToHub passes a request to the node's pub/sub actor. The connections of a crashed server still close afterwards,
-// which the actor of the next life must not learn.
+// and the restarted node's actor must not be told of that.
 func (s *server) sendToHub(m actors.Message) {
 	c := s.cluster
 	c.preempt()
@@ -139,7 +139,7 @@ func (s *server) sendToHub(m actors.Message) {
 	})
 }
 
-// hearings asks the server's node which other nodes it hears. A node that does not answer knows of none.
+// hearings asks the server's node which other nodes it hears. The result is empty if the node does not answer.
 func (s *server) hearings(ctx context.Context, store *router.Client) []wire.Hearing {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
@@ -147,7 +147,7 @@ func (s *server) hearings(ctx context.Context, store *router.Client) []wire.Hear
 	return status.Hearings
 }
 
-// asker returns the function by which a connection has an actor of its node answer a question.
+// asker returns the function with which a connection queries an actor of its node directly.
 func (s *server) asker(name string) func(actors.Message) bool {
 	c := s.cluster
 	return func(question actors.Message) bool {
@@ -211,13 +211,13 @@ func (l *listener) Accept() (net.Conn, error) {
 	}
 }
 
-// Close ends Accept.
+// Close makes Accept return an error.
 func (l *listener) Close() error {
 	l.close()
 	return nil
 }
 
-// Addr is where the server listens.
+// Addr returns the address on which the server listens.
 func (l *listener) Addr() net.Addr { return l.address }
 
 // Dial opens a simulated connection to a Redis server. Pass it to your Redis library as the dialer.
@@ -245,17 +245,18 @@ func (c *Cluster) Dial(ctx context.Context, network, address string) (net.Conn, 
 		err = net.ErrClosed
 	}
 	at, e := netip.ParseAddrPort(address)
-	if e != nil { // a name, which stands for the load balancer
+	if e != nil { // a host name stands for the load balancer
 		at = netip.MustParseAddrPort(c.Address())
 	}
 	return nil, &net.OpError{Op: "dial", Net: network, Addr: net.TCPAddrFromAddrPort(at), Err: err}
 }
 
-// minRetryDial is after how long a request for a connection that was lost is sent again, at
-// first. It doubles.
+// minRetryDial is the initial delay before a lost connection request is retransmitted. The delay doubles with each
+// attempt.
 const minRetryDial = time.Second
 
-// request asks a node for a connection until it is answered: with nil if the node refuses.
+// request sends a connection request to a node until the node responds. It calls answer with the connection, or with
+// nil if the node refuses it.
 func (c *Cluster) request(address string, retry time.Duration, answer func(*conn)) {
 	w, to := c.driver.world, c.resolve(address)
 	delay, ok := c.travel(c.user, to, 0)
@@ -283,9 +284,9 @@ func (c *Cluster) request(address string, retry time.Duration, answer func(*conn
 	})
 }
 
-// resolve finds the node that an address means.
+// resolve returns the node that an address refers to.
 func (c *Cluster) resolve(address string) actors.NodeID {
-	for _, n := range c.driver.world.Nodes() { // including those that are gone for good
+	for _, n := range c.driver.world.Nodes() { // this includes nodes that are permanently gone
 		id := ring.NodeID(n)
 		ports := []string{cluster.RedisAddress(id), cluster.ReplicaAddress(id), cluster.StandaloneAddress(id)}
 		if !n.IsClient() && slices.Contains(ports, address) {
@@ -303,11 +304,11 @@ func (c *Cluster) resolve(address string) actors.NodeID {
 	return nodes[0]
 }
 
-// A host runs the actor of a client in the world, for goroutines of the bubble.
+// A host runs a client's actor in the world, on behalf of goroutines in the bubble.
 type host struct {
 	driver *driver
 	source uint64
-	spawn  func(name string, a actors.Actor) actors.Ref // in the world
+	spawn  func(name string, a actors.Actor) actors.Ref // called on the driver's goroutine
 }
 
 // Spawn starts the actor and waits for it.
@@ -319,7 +320,7 @@ func (h *host) Spawn(name string, a actors.Actor) (ref actors.Ref) {
 	return ref
 }
 
-// Send sends the actor a message, which its node loses if it is down.
+// Send sends a message to the actor. The message is lost if its node is down.
 func (h *host) Send(to actors.Ref, m actors.Message) {
 	h.driver.post(h.source, func() {
 		if to.Node != 0 {

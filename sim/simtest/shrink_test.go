@@ -14,7 +14,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/simtest"
 )
 
-// TestImpatient gives up at the first error. Without any it fails, too, but in another way.
+// TestImpatient gives up at the first error. If there is no error, it fails too, but with another message.
 func TestImpatient(t *testing.T) {
 	if os.Getenv(wrongVariable) == "" {
 		t.Skip("TestShrink runs it")
@@ -42,7 +42,7 @@ func TestImpatient(t *testing.T) {
 	})
 }
 
-// A folder whose name a shell could misread.
+// oddFolder is a folder name that needs quoting in a shell.
 const oddFolder = "it's $HOME; a folder"
 
 func TestShrink(t *testing.T) {

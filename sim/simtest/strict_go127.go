@@ -2,5 +2,6 @@
 
 package simtest
 
-// pinsPerLock is what a lock of the runtime adds to the thread's count of locks. A pin adds one.
+// pinsPerLock is how much a runtime lock adds to the thread's lock count. Pinning a goroutine to its processor adds
+// one.
 const pinsPerLock = 16

@@ -38,8 +38,8 @@ func TestSelectIsTheSameAgain(t *testing.T) {
 	}
 }
 
-// TestChanceIsTheSameAgain draws in a program that blocks threads, so that its goroutines change
-// from one to another.
+// TestChanceIsTheSameAgain draws random numbers in a program that blocks threads, so that its goroutines move between
+// threads.
 func TestChanceIsTheSameAgain(t *testing.T) {
 	var drawn [2][]uint64
 	for i := range drawn {
@@ -47,7 +47,7 @@ func TestChanceIsTheSameAgain(t *testing.T) {
 			rdb := dial(c)
 			defer rdb.Close()
 			for range 20 {
-				go func() { // takes the processor over with another thread
+				go func() { // another thread takes over the processor for this goroutine
 					for n := 0; n < 5e7; n++ {
 					}
 				}()

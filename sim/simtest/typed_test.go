@@ -15,8 +15,8 @@ import (
 	"github.com/understudy-kv/understudy/sim/simtest"
 )
 
-// TestTypedWritesHappenOnce sends every kind of write of the Go client through faults. Its consumers are impatient, so
-// their contexts often end while a pop is under way.
+// TestTypedWritesHappenOnce sends every kind of write of the Go client while faults are injected. Its consumers have
+// short timeouts, so their contexts often end while a pop is in progress.
 func TestTypedWritesHappenOnce(t *testing.T) {
 	for _, scenario := range []string{"leader-crash", "lossy-network"} {
 		t.Run(scenario, func(t *testing.T) {
@@ -116,8 +116,9 @@ func TestWatchGivesUp(t *testing.T) {
 	})
 }
 
-// The stamps of two partitions can be far apart. Checked against an older stamp than its partition's, an absent key
-// would conflict with its own past. Checked against a newer one, it could come and go unnoticed.
+// The stamps of two partitions can be far apart, so a watched absent key must be checked against its own partition's
+// stamp. With an older stamp, the key would conflict with its own past writes. With a newer stamp, it could be created
+// and deleted unnoticed.
 func TestWatchUsesTheStampOfEachPartition(t *testing.T) {
 	for conflicts, name := range []string{"undisturbed", "disturbed"} {
 		t.Run(name, func(t *testing.T) {
@@ -144,7 +145,7 @@ func watchDistantStamps(t *testing.T, c *simtest.Cluster, conflicts int) {
 		c.Strike(plan.Strike{Kind: plan.Transfer, Target: c.Leader(ahead), For: 50 * time.Millisecond})
 		time.Sleep(100 * time.Millisecond)
 	}
-	comeAndGo(watcher, ahead) // not the other client, whose writes are stamped above all that it has seen
+	comeAndGo(watcher, ahead) // the other client's writes would be stamped above all that it has seen
 	attempts := 0
 	err := watcher.Watch(ctx, func(tx *client.Batch) error {
 		if attempts++; attempts <= conflicts {

@@ -10,7 +10,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/simtest"
 )
 
-// Clusters know all commands from the start, also those that no controller has upgraded.
+// Clusters support all commands from the start, even if no controller has raised their feature level.
 func TestTypesExpiryAndBlocking(t *testing.T) {
 	for _, elastic := range []string{"", "init", "static"} {
 		t.Run("start="+elastic, func(t *testing.T) {

@@ -15,46 +15,47 @@ import (
 	"time"
 )
 
-// A watchdog runs a test in a bubble, and is itself outside of it. It ends the run when simulated
-// time stands still for good, when the run takes too long by that time, and when goroutines are
-// left over. Then it says which are to blame.
+// A watchdog runs a test in a synctest bubble, and watches it from outside. It ends the run if simulated time stops
+// advancing, if the run exceeds its limit of simulated time, or if goroutines are left over. It then reports which
+// goroutines are responsible.
 type watchdog struct {
-	limit  time.Duration // of simulated time
-	bubble atomic.Value  // its number
+	limit  time.Duration // in simulated time
+	bubble atomic.Value  // the bubble's ID
 	pulse  pulse
 }
 
-// A pulse is what the watchdog and the driver of a run tell each other.
+// A pulse is the state that a run's watchdog and driver share.
 type pulse struct {
-	turns   atomic.Uint64 // of the driver, so far
+	turns   atomic.Uint64 // how many turns the driver has taken
 	overdue atomic.Bool   // the run has taken longer than its limit
 	ended   atomic.Bool   // the watchdog has ended the run
 }
 
-// beat is called in each turn of the driver. It does not return if the run has ended.
+// beat is called in each turn of the driver. It blocks forever if the run has ended.
 func (p *pulse) beat() {
 	p.turns.Add(1)
 	p.stopIfEnded()
 }
 
-// stopIfEnded does not return if the run has ended.
+// stopIfEnded blocks forever if the run has ended.
 func (p *pulse) stopIfEnded() {
 	if p.ended.Load() {
 		<-forever
 	}
 }
 
-// expire is called in the bubble when the run reaches its limit. It does not return.
+// expire is called in the bubble when the run reaches its limit. It blocks forever.
 func (p *pulse) expire() {
 	p.overdue.Store(true)
 	<-forever
 }
 
-// forever is made outside of any bubble: simulated time does not pass while a goroutine waits for it.
+// forever is a channel that is created outside any bubble, so simulated time does not advance while a goroutine waits
+// for it.
 var forever = make(chan struct{})
 
-// guard runs a test in a bubble and returns when it is over, or stands still for good. Then its
-// goroutines are left behind. They have labels, which Go shows when one of them ends the process.
+// guard runs a test in a bubble, and returns when the test is over or is stuck. The goroutines of a stuck test are left
+// behind. They have profiler labels, which Go prints if one of them crashes the process.
 func (w *watchdog) guard(t *testing.T, test func(t *testing.T)) {
 	prepareLookups()
 	over := make(chan any, 1)
@@ -71,8 +72,8 @@ func (w *watchdog) guard(t *testing.T, test func(t *testing.T)) {
 	verdict, failure := w.watch(over)
 	if verdict != "" {
 		w.pulse.ended.Store(true)
-		// The log of the test would be lost if what comes after this run touches what is left of it:
-		// that ends the process.
+		// Print the verdict directly. If a later test touches the remains of this run, the process crashes and the
+		// test's log is lost.
 		fmt.Printf("%s: %s", t.Name(), verdict)
 		t.Fail()
 		return
@@ -83,38 +84,39 @@ func (w *watchdog) guard(t *testing.T, test func(t *testing.T)) {
 	if err, ok := failure.(error); !ok || !strings.HasPrefix(err.Error(), "deadlock: ") {
 		panic(failure)
 	}
-	if !t.Failed() { // else it may have ended too early to tell its goroutines
+	if !t.Failed() { // a failed test may have ended before it could stop its goroutines
 		fmt.Fprint(t.Output(), w.look().blameLeftOver())
 		t.Fail()
 	}
 }
 
-// prepareLookups lets package net make its channels outside of any bubble. Else they belong to the
-// first bubble in which a name is looked up, and end the process in the second one.
+// prepareLookups makes package net create its channels outside any bubble. Otherwise they would belong to the first
+// bubble that looks up a name, and crash the process in the next bubble.
 var prepareLookups = sync.OnceFunc(func() {
 	ctx, cancel := context.WithCancel(context.Background())
-	cancel() // nothing is sent
+	cancel() // so that the lookup sends nothing
 	net.DefaultResolver.LookupHost(ctx, "localhost")
 })
 
-// The watchdog looks twice a second. For so many looks in a row simulated time may stand still,
+// The watchdog inspects the goroutines twice a second. These constants are the numbers of consecutive inspections for
+// which simulated time may stand still.
 const (
 	pause = time.Second / 2
-	// while goroutines only wait for a mutex, which none of them can unlock;
+	// maxLocked applies while goroutines wait only for a mutex that none of them can unlock.
 	maxLocked = 2
-	// while they wait for something outside of the bubble, such as a real server;
+	// maxOutside applies while they wait for something outside the bubble, such as a real server.
 	maxOutside = 8
-	// while they compute.
+	// maxBusy applies while they compute.
 	maxBusy = 20
 )
 
-// undisturbed is how long the watchdog leaves an exact run alone.
+// undisturbed is how long the watchdog refrains from inspecting a run that must be exactly reproducible.
 const undisturbed = time.Minute
 
-// watch returns when the run is over, with what it panicked with, or when it has to end, with the
-// reason.
+// watch waits until the run is over and returns its panic value, if any. If the run must be aborted, watch returns the
+// reason instead.
 func (w *watchdog) watch(over <-chan any) (verdict string, failure any) {
-	if exact() { // even a look changes the order in which the goroutines of the run are scheduled
+	if exact() { // even an inspection changes the order in which the run's goroutines are scheduled
 		select {
 		case failure := <-over:
 			return "", failure
@@ -124,7 +126,7 @@ func (w *watchdog) watch(over <-chan any) (verdict string, failure any) {
 	ticker := time.NewTicker(pause)
 	defer ticker.Stop()
 	var last uint64
-	var sights []sight // since simulated time stands still
+	var sights []sight // the inspections since simulated time stopped advancing
 	for {
 		select {
 		case failure := <-over:
@@ -148,19 +150,19 @@ func (w *watchdog) watch(over <-chan any) (verdict string, failure any) {
 			continue
 		}
 		if s.obstacle() == busy {
-			flag.Set("test.failfast", "true") // other tests would have to share the processor with it
+			flag.Set("test.failfast", "true") // other tests would have to share the processor with the endless loop
 		}
 		return blame(sights), nil
 	}
 }
 
-// A sight is what the goroutines of a run do at one moment.
+// A sight is a snapshot of what a run's goroutines are doing.
 type sight struct {
-	inside []*goroutine // of the bubble
-	helped bool         // goroutines outside of it are at work, which may hold a mutex
+	inside []*goroutine // the goroutines in the bubble
+	helped bool         // goroutines outside the bubble are running, and may hold a mutex
 }
 
-// look takes a sight of the run.
+// look takes a snapshot of the run's goroutines.
 func (w *watchdog) look() (s sight) {
 	bubble, _ := w.bubble.Load().(string)
 	for _, g := range goroutines()[1:] {
@@ -174,7 +176,7 @@ func (w *watchdog) look() (s sight) {
 	return s
 }
 
-// which returns the goroutines of the bubble that wait for something of that kind.
+// which returns the bubble's goroutines that are in the given kind of wait.
 func (s sight) which(kind wait) (list []*goroutine) {
 	for _, g := range s.inside {
 		if g.waits() == kind {
@@ -184,7 +186,7 @@ func (s sight) which(kind wait) (list []*goroutine) {
 	return list
 }
 
-// obstacle returns what keeps simulated time from passing.
+// obstacle returns the kind of wait that keeps simulated time from advancing.
 func (s sight) obstacle() wait {
 	least := inside
 	for _, g := range s.inside {
@@ -196,7 +198,7 @@ func (s sight) obstacle() wait {
 	return least
 }
 
-// judges reports whether [History.Judge] is at work, which may take long.
+// judges reports whether [History.Judge] is running, which may take long.
 func (s sight) judges() bool {
 	return slices.ContainsFunc(s.which(busy), func(g *goroutine) bool { return g.calls(").Judge") })
 }

@@ -10,24 +10,24 @@ import (
 	"github.com/understudy-kv/understudy/sim/disk"
 )
 
-// A tree is a directory as a file system is believed to keep it: of each file and each
-// directory it knows what is visible and what survives any crash.
+// A tree models a directory of a file system. For each file and directory it tracks what is visible, and what survives
+// any crash.
 type tree struct {
-	names   map[string]any // *tree or *blob, by name; what is visible
+	names   map[string]any // the visible entries by name; each is a *tree or a *blob
 	durable map[string]any
-	pending []map[string]any // names after each change since they were synced
+	pending []map[string]any // the entries after each change since the directory was last synced
 }
 
 // A blob is the content of a file.
 type blob struct {
-	content []byte // what is visible
-	synced  []byte // what the last sync left
-	shared  bool   // the two begin in the same memory
+	content []byte // the visible content
+	synced  []byte // the content at the last sync
+	shared  bool   // content and synced share their underlying array
 }
 
 func newTree() *tree { return &tree{names: map[string]any{}, durable: map[string]any{}} }
 
-// apply does one change to the tree below t.
+// apply applies one change to the tree below t.
 func (t *tree) apply(c change) {
 	dir, name := t.find(c.path)
 	switch c.kind {
@@ -43,7 +43,7 @@ func (t *tree) apply(c change) {
 	case syncs:
 		b := dir.names[name].(*blob)
 		b.synced, b.shared = slices.Clip(b.content), true
-	case renames: // within a directory
+	case renames: // only within a directory
 		to := filepath.Base(c.to)
 		dir.set(func(names map[string]any) {
 			names[to] = names[name]
@@ -59,7 +59,7 @@ func (t *tree) apply(c change) {
 	}
 }
 
-// write puts data at a place.
+// write writes data at an offset.
 func (b *blob) write(at int, data []byte) {
 	if b.shared && at < len(b.synced) {
 		b.content, b.shared = bytes.Clone(b.content), false
@@ -71,7 +71,7 @@ func (b *blob) write(at int, data []byte) {
 	}
 }
 
-// find returns the directory that a path names something in.
+// find returns the directory that contains a path, and the last element of the path.
 func (t *tree) find(path string) (dir *tree, name string) {
 	parent, name := filepath.Split(path)
 	if parent == "" {
@@ -87,15 +87,15 @@ func (t *tree) set(change func(names map[string]any)) {
 	t.pending = append(t.pending, t.names)
 }
 
-// A fate decides what a crash leaves of what was not synced.
+// A fate decides which unsynced changes survive a crash.
 type fate interface {
-	// names returns how many of so many changes to the names in a directory are kept.
+	// names returns how many of a directory's pending changes survive.
 	names(pending int) int
-	// content returns what a file holds.
+	// content returns a file's content after the crash.
 	content(b *blob) []byte
 }
 
-// crash returns what a crash leaves of t, all of which is durable.
+// crash returns the tree that a crash leaves of t. All of the result is durable.
 func (t *tree) crash(f fate) *tree {
 	names := t.durable
 	if kept := f.names(len(t.pending)); kept > 0 {
@@ -115,7 +115,7 @@ func (t *tree) crash(f fate) *tree {
 	return left
 }
 
-// store puts what is visible of t into the directory path.
+// store writes the visible content of t into the directory path.
 func (t *tree) store(path string) error {
 	if err := os.MkdirAll(path, 0o750); err != nil {
 		return err
@@ -136,8 +136,7 @@ func (t *tree) store(path string) error {
 	return nil
 }
 
-// Everything keeps all that was written, nothing only what was synced: the gentlest and
-// the plainest of crashes.
+// These are the two extreme fates: everything keeps all written data, and nothing keeps only the synced data.
 type (
 	everything struct{}
 	nothing    struct{}
@@ -148,12 +147,11 @@ func (everything) content(b *blob) []byte { return b.content }
 func (nothing) names(int) int             { return 0 }
 func (nothing) content(b *blob) []byte    { return b.synced }
 
-// Chance draws what is left: any number of the changes to each directory, in order; of
-// each file any subset of the sectors that were written, with what was there before, or
-// garbage, for the others, and perhaps a torn one at the end.
+// chance is a random fate. It keeps any prefix of the changes to each directory, and any subset of the written sectors
+// of each file. The other sectors hold their old content or garbage, and the last sector may be torn.
 type chance struct{ disk.Random }
 
-// sector is small so that there are many of them in short files.
+// sector is the sector size. It is small, so that even short files have many sectors.
 const sector = 16
 
 func (c chance) names(pending int) int { return c.IntN(pending + 1) }
@@ -170,17 +168,17 @@ func (c chance) content(b *blob) []byte {
 		return b.content
 	case 1:
 		return b.synced
-	case 2: // a beginning of it
+	case 2: // a prefix of the new data survives
 		end := from + c.IntN(to-from+1)
 		copy(left[end:], before[end:])
 		return left[:max(end, len(b.synced))]
-	case 3: // as long as it was, or longer, but never written
+	case 3: // the file has grown or kept its length, but the data was never written
 		at := from + c.IntN(to-from)
 		copy(left[at:], before[at:])
 		return append(left, make([]byte, c.IntN(2*sector))...)
 	}
 	for at := from; at < to; {
-		next := min(at-at%sector+sector, to) // sectors lie where the file system has them
+		next := min(at-at%sector+sector, to) // sectors are aligned to the start of the file
 		switch c.IntN(4) {
 		case 0:
 			copy(left[at:next], before[at:next])
@@ -194,8 +192,8 @@ func (c chance) content(b *blob) []byte {
 	return left[:whole-c.IntN(2)*c.IntN(whole-min(len(b.synced), whole-1))]
 }
 
-// difference returns where two contents begin and cease to be different, as if the
-// shorter one went on with zeros. They are equal from the second place on.
+// difference returns the range in which two contents differ, as if the shorter content were padded with zeros. They are
+// equal from the offset to onward.
 func difference(a, b []byte) (from, to int) {
 	if len(a) > len(b) {
 		a, b = b, a
@@ -215,7 +213,7 @@ func difference(a, b []byte) (from, to int) {
 	return from, to
 }
 
-// stretched returns a copy of b of that length, with zeros at its end.
+// stretched returns a copy of b with the given length, padded with zeros.
 func stretched(b []byte, length int) []byte {
 	return append(append(make([]byte, 0, length), b...), make([]byte, length-len(b))...)
 }

@@ -16,10 +16,10 @@ import (
 // smallSegment makes a few records fill a segment.
 const smallSegment = 150
 
-// TestCrashAnywhere records what a store does to the file system in a run of
-// appends, syncs, removals and files, over many segments. At each point of it the node
-// may crash, and the file system may keep of what was not synced any part that it is
-// allowed to. Whatever is left must open, hold what was promised, and nothing else.
+// TestCrashAnywhere records the file system calls of a store during a series of appends, syncs, removals and file
+// writes, over many segments. It then simulates a crash at each point, in which the file system may keep any permitted
+// part of the unsynced data. The result must open, and must hold all acknowledged data and nothing that was not
+// written.
 func TestCrashAnywhere(t *testing.T) {
 	changes := recordRun(t)
 	random := chance{rand.New(rand.NewPCG(1, 2))}
@@ -47,8 +47,7 @@ func TestCrashAnywhere(t *testing.T) {
 	t.Logf("%d changes, %d images", len(changes), images)
 }
 
-// TestCrashDuringRecovery crashes a second time while the first crash is
-// recovered from.
+// TestCrashDuringRecovery crashes a second time during the recovery from the first crash.
 func TestCrashDuringRecovery(t *testing.T) {
 	changes := recordRun(t)
 	random := chance{rand.New(rand.NewPCG(3, 4))}
@@ -73,8 +72,8 @@ func TestCrashDuringRecovery(t *testing.T) {
 	}
 }
 
-// TestCrashWithoutSyncs shows that the tests above can fail: it leaves out one
-// kind of sync, in what the file system is believed to have been told.
+// TestCrashWithoutSyncs shows that the tests above can fail. It omits one kind of sync from the recorded file system
+// calls.
 func TestCrashWithoutSyncs(t *testing.T) {
 	changes := recordRun(t)
 	for name, isSync := range map[string]func(moment) bool{
@@ -100,7 +99,7 @@ func isSegmentName(path string) bool {
 		bytes.HasPrefix([]byte(path), []byte("logs"))
 }
 
-// recordRun does something of everything and returns the changes.
+// recordRun performs every kind of operation, and returns the recorded changes.
 func recordRun(t *testing.T) []moment {
 	t.Helper()
 	r := newDiary(fastDirectory(t))
@@ -169,7 +168,7 @@ func answerError(m actors.Message) error {
 	return fmt.Errorf("answered %T", m)
 }
 
-// recordRecovery opens what a crash left in dir, and goes on from there.
+// recordRecovery opens what a crash left in dir, performs more operations, and returns the recorded changes.
 func recordRecovery(dir string, p *promises) ([]moment, error) {
 	r := newDiary(dir)
 	s, err := r.start(smallSegment)
@@ -190,8 +189,8 @@ func recordRecovery(dir string, p *promises) ([]moment, error) {
 	return r.moments, errors.Join(errs...)
 }
 
-// crashEverywhere calls check after each of the changes to a data directory, which began
-// as start, with what was promised so far. It stops at the first error.
+// crashEverywhere applies the changes to a data directory one by one, beginning with the tree start. After each change
+// it calls check with the guarantees made so far. It stops at the first error.
 func crashEverywhere(
 	t *testing.T, changes []moment, p *promises, start *tree, check func(at int, image *tree, p *promises) error,
 ) error {
@@ -213,7 +212,7 @@ func crashEverywhere(
 	return nil
 }
 
-// survive opens what a crash leaves and describes how a promise was broken.
+// survive opens what a crash leaves, and returns an error if a guarantee was broken.
 func survive(t *testing.T, image *tree, f fate, p *promises) error {
 	t.Helper()
 	dir := fastDirectory(t)
@@ -231,7 +230,7 @@ func survive(t *testing.T, image *tree, f fate, p *promises) error {
 	return nil
 }
 
-// leave puts what a crash leaves into a directory.
+// leave writes what a crash leaves into a directory.
 func leave(t *testing.T, image *tree, dir string, f fate) {
 	t.Helper()
 	if err := image.crash(f).store(dir); err != nil {
@@ -239,7 +238,7 @@ func leave(t *testing.T, image *tree, dir string, f fate) {
 	}
 }
 
-// readTree reads a directory, all of which is durable.
+// readTree reads a directory into a tree in which everything is durable.
 func readTree(t *testing.T, path string) *tree {
 	t.Helper()
 	files, err := os.ReadDir(path)

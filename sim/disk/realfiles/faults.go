@@ -10,22 +10,22 @@ import (
 	production "github.com/understudy-kv/understudy/actors/disk"
 )
 
-// A faultyVolume is a recorder whose disk fails when it is told to. Each order is for one
-// failure; those that have not happened are forgotten when the next one is given.
+// A faultyVolume is a recorder that injects failures on request. Each request is for one failure, and replaces any
+// request that is still pending.
 type faultyVolume struct {
 	recorder
-	failIn   int // which change of a name or a file from now on fails; 0: none
+	failIn   int // the nth change to a directory or a file from now on fails; 0 means none
 	sync     bool
-	shorten  bool                 // whether a batch is written in part
-	keep     int                  // how many bytes of it then are
-	cause    syscall.Errno        // of the write that fails
-	failures int                  // that happened
-	lost     map[string]bool      // the files of which a sync failed: no later one proves anything
-	segments []production.Segment // all that were opened, to give their files back
-	wals     []production.WAL     // likewise
+	shorten  bool                 // the next batch is written only in part
+	keep     int                  // how many bytes of that batch are written
+	cause    syscall.Errno        // the error of the failing write
+	failures int                  // how many failures have happened
+	lost     map[string]bool      // files with a failed sync, for which later syncs guarantee nothing
+	segments []production.Segment // all opened segments, so that they can be closed
+	wals     []production.WAL     // all opened WALs, so that they can be closed
 }
 
-// failNow counts down to the failure of a change.
+// failNow counts one change, and returns an error if that change must fail.
 func (v *faultyVolume) failNow() error {
 	if v.failIn == 0 {
 		return nil
@@ -63,8 +63,7 @@ func (v *faultyVolume) SyncDirectory(path string) error {
 	return v.recorder.SyncDirectory(path)
 }
 
-// syncOf syncs a file, unless that is to fail. After a failure a sync succeeds and
-// proves nothing.
+// syncOf syncs a file, unless the sync must fail. After a failure, later syncs succeed but make nothing durable.
 func (v *faultyVolume) syncOf(path string, sync func() error) error {
 	if v.sync {
 		v.sync = false
@@ -85,7 +84,7 @@ type faultyFile struct {
 
 func (o *faultyFile) Write(b []byte) (int, error) {
 	if err := o.volume.failNow(); err != nil {
-		n, _ := o.File.Write(b[:len(b)/2]) // the rest finds no room
+		n, _ := o.File.Write(b[:len(b)/2]) // there is no space for the rest
 		return n, err
 	}
 	return o.File.Write(b)
@@ -119,7 +118,7 @@ func (v *faultyVolume) OpenSegment(path string) (production.Segment, error) {
 func (s *faultySegment) Sync() error     { return s.volume.syncOf(s.path, s.Segment.Sync) }
 func (s *faultySegment) SyncData() error { return s.volume.syncOf(s.path, s.Segment.SyncData) }
 
-// A faultyWAL is a recorded wal on a disk that may fail.
+// A faultyWAL is a recorded WAL on a disk that may fail.
 type faultyWAL struct {
 	*recordedWAL
 	volume *faultyVolume
@@ -135,8 +134,8 @@ func (v *faultyVolume) WrapWAL(w production.WAL, dir string) (production.WAL, er
 
 func (w *faultyWAL) Sync() error { return w.volume.syncOf(w.tail, w.recordedWAL.Sync) }
 
-// WriteBatch writes a batch, or a part of one. A log that continues with the same wal after that is told
-// that all is well, and has lost its bytes.
+// WriteBatch writes a batch, or only part of it. If a log keeps using the same WAL after a partial write, its writes
+// succeed but their bytes are lost.
 func (w *faultyWAL) WriteBatch(b *wal.Batch) error {
 	if w.short {
 		return nil
@@ -149,8 +148,8 @@ func (w *faultyWAL) WriteBatch(b *wal.Batch) error {
 	return errors.Join(w.volume.cause, w.writePart(*b, w.volume.keep))
 }
 
-// writePart lets only the first bytes of a batch reach the last segment: it has the library write all
-// of it, and takes the rest back.
+// writePart writes only the first bytes of a batch to the last segment. It lets the library write the whole batch, and
+// then truncates the file.
 func (w *faultyWAL) writePart(b wal.Batch, keep int) error {
 	before, err := os.ReadFile(w.tail)
 	if err != nil {

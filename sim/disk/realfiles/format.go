@@ -7,12 +7,12 @@ import (
 	"slices"
 )
 
-// What docs/internals/storage-format.md says of a data directory, as far as it is needed to damage
-// what was synced.
+// These constants describe as much of the data directory's format as is needed to damage synced data. See
+// docs/internals/storage-format.md.
 const (
 	segmentDigits = 20
 	frameHeader   = 28
-	unsealed      = ".tmp" // ends the name of a file that is not sealed
+	unsealed      = ".tmp" // the suffix of an unsealed file
 )
 
 func (r *Disk) logPath(name string) string { return filepath.Join(r.volume.root, "logs", name) }
@@ -21,7 +21,7 @@ func (r *Disk) filePath(name string) string { return filepath.Join(r.volume.root
 
 // segmentsIn returns the paths of the segments in the directory of a log, in order.
 func segmentsIn(dir string) (paths []string, err error) {
-	files, err := os.ReadDir(dir) // sorted
+	files, err := os.ReadDir(dir) // ReadDir sorts by name
 	for _, file := range files {
 		if name := file.Name(); len(name) == segmentDigits {
 			paths = append(paths, filepath.Join(dir, name))
@@ -30,16 +30,16 @@ func segmentsIn(dir string) (paths []string, err error) {
 	return paths, err
 }
 
-// A frame is one in a segment that is intact.
+// A frame is an intact frame in a segment.
 type frame struct {
-	at, size int // without the length before it
+	at, size int // the frame's offset and size, excluding its length prefix
 	isRecord bool
 	number   uint64
-	claim    uint64 // every frame up to this one was synced before
+	claim    uint64 // every frame up to this number was synced before this frame was written
 }
 
-// cutFrame returns the frame at the front of b, and its size with the length before it: zero if
-// it is not there in full. Behind the last frame stand zeros.
+// cutFrame returns the frame at the start of b, and its size including the length prefix. The size is zero if the frame
+// is incomplete. The last frame is followed by zeros.
 func cutFrame(b []byte) (f frame, size int) {
 	length, n := binary.Uvarint(b)
 	if n <= 0 || length < frameHeader || length > uint64(len(b)-n) {
@@ -66,14 +66,14 @@ func framesOf(content []byte) (frames []frame) {
 	}
 }
 
-// FlipBit flips a bit of the byte at a place in a sealed file, for good.
+// FlipBit permanently flips a bit of the byte at an offset in a sealed file.
 func (r *Disk) FlipBit(name string, at, bit int) error {
 	return r.plain(r.flip(r.filePath(name), int64(at), bit))
 }
 
-// FlipRecord flips a bit of a record of a log that is open, for good, and reports whether it
-// did: it spares what recovery may take for a write that a crash cut short, because neither
-// the floor nor a later frame of the segment says yet that it was synced.
+// FlipRecord permanently flips a bit in a record of an open log, and reports whether it did. It leaves a record alone
+// if recovery could mistake the damage for a torn write, because neither the floor nor a later frame of the segment
+// shows yet that the record was synced.
 func (r *Disk) FlipRecord(name string, record, bit int) (flipped bool, err error) {
 	if r.logs[name] == nil {
 		return false, nil
@@ -108,13 +108,13 @@ func (r *Disk) FlipRecord(name string, record, bit int) (flipped bool, err error
 	return false, r.plain(err)
 }
 
-// flip flips a bit of the byte at a place in a file. What was done so far has happened then.
+// flip flips a bit of the byte at an offset in a file. All earlier changes count as completed afterwards.
 func (r *Disk) flip(path string, at int64, bit int) error {
 	f, err := os.OpenFile(path, os.O_RDWR, 0o640)
 	if err != nil {
 		return err
 	}
-	defer f.Close() // it is never synced
+	defer f.Close() // the file is never synced, so the error does not matter
 	b := make([]byte, 1)
 	if _, err := f.ReadAt(b, at); err != nil {
 		return err

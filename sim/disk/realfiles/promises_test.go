@@ -9,7 +9,7 @@ import (
 	production "github.com/understudy-kv/understudy/actors/disk"
 )
 
-// A client asks a store, one thing after the other.
+// A client sends requests to a store, one at a time.
 type client struct {
 	actors.Disk
 	answers chan actors.Message
@@ -21,8 +21,7 @@ func newClient(s *production.Store) *client {
 	return c
 }
 
-// Promises are what the owners of logs and files were told, and what they asked for
-// without having been told yet.
+// promises tracks the acknowledged operations on logs and files, and the requests that are not acknowledged yet.
 type promises struct {
 	logs  map[string]logPromise
 	files map[string]filePromise
@@ -30,18 +29,18 @@ type promises struct {
 
 type logPromise struct {
 	appended []string
-	asked    int  // a sync of so many of them was asked for
-	synced   int  // and so many are synced
+	asked    int  // how many records a sync was requested for
+	synced   int  // how many records are synced
 	given    bool // the log was opened
-	doomed   bool // its removal was asked for
+	doomed   bool // its removal was requested
 	removed  bool
 }
 
 type filePromise struct {
 	pieces  []string
-	sealing bool // asked for
+	sealing bool // its seal was requested
 	sealed  bool
-	doomed  bool // its removal was asked for
+	doomed  bool // its removal was requested
 }
 
 func newPromises() *promises {
@@ -52,7 +51,7 @@ func (p *promises) clone() *promises {
 	return &promises{logs: maps.Clone(p.logs), files: maps.Clone(p.files)}
 }
 
-// hear takes notice of what was asked or answered.
+// hear records a request or an answer.
 func (p *promises) hear(talk any) {
 	switch m := talk.(type) {
 	case askedAppend:
@@ -61,7 +60,7 @@ func (p *promises) hear(talk any) {
 		p.logs[m.log] = l
 	case askedOpen:
 		l := p.logs[m.log]
-		l.removed = false // it may exist again
+		l.removed = false // the log may exist again
 		p.logs[m.log] = l
 	case askedSync:
 		l := p.logs[m.log]
@@ -71,7 +70,7 @@ func (p *promises) hear(talk any) {
 		l := p.logs[m.log]
 		l.doomed = true
 		p.logs[m.log] = l
-	case actors.LogOpened: // what it gave is there to stay, and what it did not is not
+	case actors.LogOpened: // the recovered records must stay, and the lost records must not return
 		p.logs[m.Log] = logPromise{appended: texts(m.Records), synced: len(m.Records), given: true}
 	case actors.LogSynced:
 		l := p.logs[m.Log]
@@ -107,7 +106,7 @@ func (p *promises) hearOfFile(talk any) {
 	}
 }
 
-// checkLogs describes how what c finds is not what was promised about logs.
+// checkLogs returns an error if the logs that c finds break a guarantee.
 func (p *promises) checkLogs(c *client) error {
 	c.ListLogs()
 	listed := (<-c.answers).(actors.LogsListed).Logs
@@ -141,7 +140,7 @@ func (l logPromise) check(c *client, name string) error {
 	return nil
 }
 
-// checkFiles describes how what c finds is not what was promised about files.
+// checkFiles returns an error if the files that c finds break a guarantee.
 func (p *promises) checkFiles(c *client) error {
 	c.ListFiles()
 	listed := (<-c.answers).(actors.FilesListed).Files
@@ -165,11 +164,10 @@ func (p *promises) checkFiles(c *client) error {
 	return nil
 }
 
-// A moment is a change to a data directory, or something that was asked of its store or
-// answered.
+// A moment is one recorded event: a change to a data directory, a request to its store, or an answer.
 type moment struct {
 	change
-	talk any // a promise was asked for, or given; nil for a change
+	talk any // a request or an answer; nil for a change
 }
 
 // String prints the moment in a line.
@@ -180,7 +178,7 @@ func (m moment) String() string {
 	return m.change.String()
 }
 
-// A diary is a recorder that keeps what it sees, and what is said meanwhile.
+// A diary is a recorder that stores the changes to the file system, interleaved with the requests and answers.
 type diary struct {
 	recorder
 	moments []moment // guarded by the recorder's lock
@@ -192,7 +190,7 @@ func newDiary(root string) *diary {
 	return d
 }
 
-// talk writes down what was asked or answered.
+// talk records a request or an answer.
 func (d *diary) talk(m any) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -208,7 +206,7 @@ func (d *diary) start(segmentBytes int) (*production.Store, error) {
 	return production.NewStore(directory), nil
 }
 
-// A recordedDisk writes down what is asked of it and what it answers.
+// A recordedDisk records the requests to a disk, and its answers.
 type recordedDisk struct {
 	actors.Disk
 	diary   *diary
@@ -224,7 +222,7 @@ func (d *diary) disk(s *production.Store) *recordedDisk {
 	return r
 }
 
-// What is asked, as it is written down.
+// These types are the recorded forms of requests.
 type (
 	askedOpen   struct{ log string }
 	askedSync   struct{ log string }

@@ -1,5 +1,5 @@
-// Package realfiles has the production disk do what a simulated one does, on real files, and
-// lets these fail and crash.
+// Package realfiles runs the production storage code on real files behind a simulated disk, and injects failures and
+// crashes into those files.
 package realfiles
 
 import (
@@ -18,18 +18,16 @@ import (
 	"github.com/understudy-kv/understudy/sim/disk"
 )
 
-// A Disk is a [disk.Backing]: the data directory of a simulated node, the code of production
-// on real files, and the memory of what was synced, so that a crash can take the rest away.
-// When it crashes, what it left is recovered at once.
+// A Disk is a [disk.Backing]. It runs the production storage code on the data directory of a simulated node, and tracks
+// what was synced so that a crash can discard the rest. Recovery runs immediately after each crash.
 //
-// Nothing that it answers depends on anything but what it was asked and on the dice. The
-// texts of errors may, as they are those of the operating system. It is used by one
-// goroutine at a time.
+// Its results depend only on its calls and on the random numbers that it gets. The exception is the text of errors,
+// which comes from the operating system. Only one goroutine may use it at a time.
 //
-// The wal writes its files itself and has no interface below it, so a file system in memory
-// would need a fork of it. One in user space (FUSE) needs rights and goroutines.
+// It uses real files because the WAL library writes its files directly, so an in-memory file system would need a fork
+// of that library. A FUSE file system would need privileges and goroutines.
 type Disk struct {
-	parent       string // holds a directory for each life
+	parent       string // holds one directory for each start of the node
 	life         int
 	id           production.Identity
 	segmentBytes int
@@ -37,34 +35,33 @@ type Disk struct {
 	volume    *faultyVolume
 	directory *production.Directory
 	logs      map[string]*production.Log
-	found     map[string]actors.LogOpened // by recovery, of logs that were not opened since
+	found     map[string]actors.LogOpened // what recovery found, for the logs that have not been opened since
 
-	image   *tree // what is believed of the directory, up to the changes that may not have happened
+	image   *tree // the model of the directory, without the changes that a crash may still undo
 	changes []change
 	settled int // how many changes are in the image
 }
 
-// New makes an empty data directory below parent, which it creates, with segments
-// of so many bytes.
+// New creates the directory parent, and an empty data directory in it. Logs use segments of segmentBytes.
 func New(parent string, id production.Identity, segmentBytes int) (*Disk, error) {
 	r := &Disk{parent: parent, id: id, segmentBytes: segmentBytes, image: newTree()}
 	return r, r.begin()
 }
 
-// Close removes everything.
+// Close removes all files.
 func (r *Disk) Close() error {
 	r.end()
 	return os.RemoveAll(r.parent)
 }
 
-// Wipe empties the disk, which a replaced one is.
+// Wipe empties the disk, as if it had been replaced.
 func (r *Disk) Wipe() error {
 	r.end()
 	r.image, r.changes = newTree(), nil
 	return r.begin()
 }
 
-// begin opens what the image says in a directory of its own.
+// begin writes the image into a new directory, and opens it.
 func (r *Disk) begin() error {
 	r.life++
 	dir := filepath.Join(r.parent, strconv.Itoa(r.life))
@@ -88,11 +85,11 @@ func (r *Disk) begin() error {
 
 func (r *Disk) see(c change) { r.changes = append(r.changes, c) }
 
-// end gives the files of this life back, unrecorded, and removes them.
+// end closes the files of the current start without recording that, and removes them.
 func (r *Disk) end() {
 	r.volume.seen = func(change) {}
 	for _, s := range r.volume.segments {
-		s.Close() // what fails is no concern of the next life
+		s.Close() // an error does not affect the next start
 	}
 	for _, w := range r.volume.wals {
 		w.Close()
@@ -107,8 +104,8 @@ func (r *Disk) end() {
 // Moment returns a number for what has been done so far, for [Disk.Promise].
 func (r *Disk) Moment() int { return r.settled + len(r.changes) }
 
-// Promise says that an actor was told of what had been done at a moment, so that it has
-// happened, syncs included. Of what was done later a crash may leave a beginning.
+// Promise records that an actor has been told of the operations up to a moment. Those operations, including their
+// syncs, then count as completed. A crash may keep any prefix of the later operations.
 func (r *Disk) Promise(moment int) {
 	if n := moment - r.settled; n > 0 {
 		r.settle(n)
@@ -124,11 +121,10 @@ func (r *Disk) settle(n int) {
 	r.settled += n
 }
 
-// Crash ends the node: of what was done and not promised it leaves a beginning. Then
-// either the process alone has died, and everything is still visible, or the power is
-// gone, and what was not synced may be. Recovery may be interrupted in the same way. Crash
-// returns what recovery found: every log, as its next owner will be told, and the names of
-// the sealed files, both sorted.
+// Crash simulates a crash of the node. A random prefix of the unacknowledged operations has completed. Then either only
+// the process has died and all written data is still visible, or the power has failed and unsynced data may be lost.
+// Recovery may be interrupted in the same way. Crash returns what recovery found: every log as it will be opened, and
+// the names of the sealed files, both sorted.
 func (r *Disk) Crash(dice disk.Random) (logs []actors.LogOpened, files []string, err error) {
 	for {
 		r.settle(pick(dice, len(r.changes)))
@@ -152,7 +148,7 @@ func (r *Disk) Crash(dice disk.Random) (logs []actors.LogOpened, files []string,
 	return logs, files, r.plain(err)
 }
 
-// pick draws how many of n changes happened. All and none are made common.
+// pick draws how many of n changes have completed. All and none are made common.
 func pick(dice disk.Random, n int) int {
 	switch dice.IntN(4) {
 	case 0:
@@ -163,8 +159,7 @@ func pick(dice disk.Random, n int) int {
 	return dice.IntN(n + 1)
 }
 
-// OpenLog opens a log as [actors.Logs] says. The first after a crash is told what recovery
-// found then.
+// OpenLog opens a log as [actors.Logs] specifies. The first open after a crash returns what recovery found.
 func (r *Disk) OpenLog(name string) actors.LogOpened {
 	if answer, ok := r.found[name]; ok {
 		delete(r.found, name)
@@ -198,17 +193,17 @@ func (r *Disk) AppendLog(name string, record []byte) {
 	l.Write()
 }
 
-// SyncLog makes durable what was appended to a log that is open.
+// SyncLog makes the appended records of an open log durable.
 func (r *Disk) SyncLog(name string) error { return r.plain(r.log(name).Sync()) }
 
-// RestLog tells a log that nothing is asked of it.
+// RestLog tells a log that it has no pending requests.
 func (r *Disk) RestLog(name string) {
 	if l := r.logs[name]; l != nil {
 		l.Seal()
 	}
 }
 
-// RemoveLog removes a log, of which nothing may stay.
+// RemoveLog removes a log, and checks that none of its files remain.
 func (r *Disk) RemoveLog(name string) error {
 	delete(r.found, name)
 	if err := actors.CheckName(name); err != nil {
@@ -221,13 +216,13 @@ func (r *Disk) RemoveLog(name string) error {
 	return r.plain(isRemoved(r.logPath(name)))
 }
 
-// WriteFile adds a piece to a file and returns how many it has.
+// WriteFile adds a piece to a file and returns the file's number of pieces.
 func (r *Disk) WriteFile(name string, piece []byte) (pieces int, err error) {
 	pieces, err = r.directory.Files.Write(name, piece)
 	return pieces, r.plain(err)
 }
 
-// SealFile seals a file and returns how many pieces it has.
+// SealFile seals a file and returns its number of pieces.
 func (r *Disk) SealFile(name string) (pieces int, err error) {
 	pieces, err = r.directory.Files.Seal(name)
 	return pieces, r.plain(err)
@@ -240,7 +235,7 @@ func (r *Disk) ReadFile(name string, piece int) actors.FileRead {
 	return answer
 }
 
-// RemoveFile removes a file, of which nothing may stay.
+// RemoveFile removes a file, and checks that nothing of it remains.
 func (r *Disk) RemoveFile(name string) error {
 	err := r.directory.Files.Remove(name)
 	if err == nil {
@@ -252,24 +247,22 @@ func (r *Disk) RemoveFile(name string) error {
 // FailSync makes the next sync of a segment fail.
 func (r *Disk) FailSync() { r.ClearFaults(); r.volume.sync = true }
 
-// FailAppend makes the next write to a segment fail after keep bytes, for want of room if
-// full.
+// FailAppend makes the next write to a segment fail after keep bytes, with "no space left" if full is set.
 func (r *Disk) FailAppend(keep int, full bool) {
 	r.ClearFaults()
 	r.volume.shorten, r.volume.keep, r.volume.cause = true, keep, cause(full)
 }
 
-// FailChange makes the nth change from now on that a file needs fail, for want of room if
-// full.
+// FailChange makes the nth file system change for a file from now on fail, with "no space left" if full is set.
 func (r *Disk) FailChange(n int, full bool) {
 	r.ClearFaults()
 	r.volume.failIn, r.volume.cause = n, cause(full)
 }
 
-// ClearFaults forgets failures that have not happened.
+// ClearFaults cancels the requested failures that have not happened yet.
 func (r *Disk) ClearFaults() { r.volume.sync, r.volume.shorten, r.volume.failIn = false, false, 0 }
 
-// Failures returns how many failures that were ordered have happened in this life.
+// Failures returns how many requested failures have happened since the node's last start.
 func (r *Disk) Failures() int { return r.volume.failures }
 
 func cause(full bool) syscall.Errno {
@@ -279,8 +272,7 @@ func cause(full bool) syscall.Errno {
 	return syscall.EIO
 }
 
-// A plainError is an error without the place of the directory in its text: that is no part
-// of the run.
+// A plainError is an error whose text omits the path of the data directory, because that path differs between runs.
 type plainError struct {
 	error
 	root string
@@ -296,11 +288,10 @@ func (r *Disk) plain(err error) error {
 	return plainError{err, r.volume.root}
 }
 
-// errTakesSpace says that something is still there that is not needed any more. An actor never
-// notices, until the disk is full.
+// errTakesSpace reports that obsolete files remain. An actor would not notice them until the disk is full.
 var errTakesSpace = errors.New("obsolete files still use disk space")
 
-// noUnsealedFiles looks for files that were not sealed, of which recovery must leave none.
+// noUnsealedFiles returns an error if there is an unsealed file. Recovery must remove all of them.
 func (r *Disk) noUnsealedFiles() error {
 	left, err := filepath.Glob(r.filePath("*" + unsealed))
 	if len(left) > 0 {

@@ -16,7 +16,7 @@ import (
 
 var us = production.Identity{Cluster: 1, Node: 2}
 
-// fastDirectory returns a new directory, in memory where there is such a place.
+// fastDirectory returns a new directory, on a RAM disk if the system has one.
 func fastDirectory(t testing.TB) string {
 	t.Helper()
 	dir, err := os.MkdirTemp("/dev/shm", "understudy")
@@ -34,7 +34,7 @@ func texts(records [][]byte) (all []string) {
 	return all
 }
 
-// newDisk starts one with small segments.
+// newDisk returns a Disk with the given segment size.
 func newDisk(t *testing.T, segmentBytes int) *Disk {
 	t.Helper()
 	r, err := New(filepath.Join(fastDirectory(t), "disk"), us, segmentBytes)
@@ -54,14 +54,13 @@ func newDisk(t *testing.T, segmentBytes int) *Disk {
 
 func dice(seed uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, 1)) }
 
-// A drill appends to a log, syncs and crashes as the dice say, and remembers what must be
-// there.
+// A drill appends to a log, syncs and crashes at random, and remembers which records must survive.
 type drill struct {
 	*Disk
 	dice     *rand.Rand
 	appended []string
 	durable  int
-	told     strings.Builder // everything it was answered
+	told     strings.Builder // a transcript of all answers
 
 	lost, spared, repaired int
 }
@@ -100,7 +99,7 @@ func (d *drill) step(t *testing.T) {
 			t.Fatal(err)
 		}
 		if d.dice.IntN(4) == 0 {
-			break // it is not heard of
+			break // this operation is never acknowledged
 		}
 		d.Promise(d.Moment())
 		d.durable = len(d.appended)
@@ -147,7 +146,7 @@ func TestRunsRepeat(t *testing.T) {
 	}
 }
 
-// What is done to files and was not heard of is done or not; what was heard of stays.
+// An unacknowledged file operation takes effect completely or not at all. An acknowledged operation survives a crash.
 func TestCrashDuringOperation(t *testing.T) {
 	steps := map[string]func(r *Disk) error{
 		"seal":    func(r *Disk) error { _, err := r.SealFile("snapshot-b"); return err },
@@ -190,7 +189,7 @@ func TestCrashDuringOperation(t *testing.T) {
 	}
 }
 
-// What one crash has left, and its node was given, another does not take.
+// Data that survived one crash and was returned to the node also survives the next crash.
 func TestCrashTwice(t *testing.T) {
 	found := 0
 	for seed := range uint64(60) {
@@ -204,7 +203,7 @@ func TestCrashTwice(t *testing.T) {
 		logs, files, err := r.Crash(d)
 		again, still, err2 := r.Crash(d)
 		for i := range logs {
-			logs[i].Repaired = 0 // once is enough
+			logs[i].Repaired = 0 // a repair is reported only once
 		}
 		if err != nil || err2 != nil || fmt.Sprint(logs, files) != fmt.Sprint(again, still) {
 			t.Errorf("seed %d: %v and %v became %v and %v: %v, %v", seed, logs, files, again, still, err, err2)
@@ -275,8 +274,8 @@ func TestFlipBit(t *testing.T) {
 	}
 }
 
-// Damage of what was synced is found in every life, and what recovery could take for a torn
-// end is spared.
+// Damage to synced data is detected after every restart. Records whose damage recovery could mistake for a torn tail
+// are not damaged.
 func TestFlipRecord(t *testing.T) {
 	spared := 0
 	for record := range 6 {
@@ -308,7 +307,7 @@ func TestFlipRecord(t *testing.T) {
 	}
 }
 
-// A sync that succeeds after one that failed proves nothing.
+// A successful sync after a failed sync guarantees nothing.
 func TestSyncAfterFailedSync(t *testing.T) {
 	lost := 0
 	for seed := range uint64(20) {
@@ -344,7 +343,7 @@ func TestWipe(t *testing.T) {
 	}
 }
 
-// What takes room is found as long as it does, and no longer.
+// Obsolete files are reported for exactly as long as they use space.
 func TestLeftovers(t *testing.T) {
 	r := newDisk(t, 300)
 	r.OpenLog("journal-1")

@@ -11,26 +11,26 @@ import (
 	production "github.com/understudy-kv/understudy/actors/disk"
 )
 
-// A change is one thing that was done to a data directory.
+// A change is one modification of a data directory.
 type change struct {
 	kind changeKind
-	path string // below the data directory
-	to   string // of a rename
-	at   int    // where it is written, or cut
+	path string // relative to the data directory
+	to   string // the new path of a rename
+	at   int    // the offset of a write or a truncation
 	data []byte
 }
 
 type changeKind int
 
 const (
-	makes changeKind = iota // a directory
+	makes changeKind = iota // creates a directory
 	creates
 	writes
 	cuts
 	syncs
 	renames
 	removes
-	syncsNames // of a directory
+	syncsNames // syncs a directory
 )
 
 // String prints the change in a line.
@@ -39,9 +39,8 @@ func (c change) String() string {
 	return strings.TrimSpace(fmt.Sprintf("%s %s %s at %d, %d bytes", kinds[c.kind], c.path, c.to, c.at, len(c.data)))
 }
 
-// A recorder is the volume of the operating system and tells what is done to it, one
-// change after the other. It leaves out the syncs themselves: what they would make durable
-// is believed, not needed.
+// A recorder wraps the operating system's file system, and reports each change in order. It records syncs without
+// performing them, because only the model needs to know what is durable.
 type recorder struct {
 	production.OS
 	root string
@@ -50,7 +49,7 @@ type recorder struct {
 	seen func(change)
 }
 
-// note tells of c once do has done it.
+// note calls do, and reports the change c if it succeeds.
 func (r *recorder) note(c change, do func() error) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -61,7 +60,7 @@ func (r *recorder) note(c change, do func() error) error {
 	return nil
 }
 
-// tell tells of c, which was done. The caller holds the lock.
+// tell reports the completed change c. The caller holds the lock.
 func (r *recorder) tell(c change) {
 	c.path = r.relative(c.path)
 	if c.to != "" {
@@ -95,7 +94,7 @@ func (r *recorder) Rename(from, to string) error {
 	return r.note(change{kind: renames, path: from, to: to}, func() error { return r.OS.Rename(from, to) })
 }
 
-// RemoveAll implements [production.Volume]: it removes one name after the other.
+// RemoveAll implements [production.Volume]. It removes and reports the entries one by one.
 func (r *recorder) RemoveAll(path string) error {
 	inside, err := os.ReadDir(path)
 	if err == nil {
@@ -106,7 +105,7 @@ func (r *recorder) RemoveAll(path string) error {
 		}
 	}
 	if _, err := os.Lstat(path); err != nil {
-		return nil // there is nothing to be removed
+		return nil // there is nothing to remove
 	}
 	return r.note(change{kind: removes, path: path}, func() error { return os.Remove(path) })
 }

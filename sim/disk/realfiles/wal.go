@@ -13,13 +13,13 @@ import (
 	production "github.com/understudy-kv/understudy/actors/disk"
 )
 
-// A recordedWAL is a real wal. The library has no interface below it, so the recorder finds out from
-// the files what each call did.
+// A recordedWAL wraps a real WAL. The library writes its files directly, so the recorder inspects the files to find out
+// what each call did.
 type recordedWAL struct {
 	production.WAL
 	recorder *recorder
-	tail     string // the last segment
-	end      int    // of the frames in it
+	tail     string // the path of the last segment
+	end      int    // the offset at which the frames in that segment end
 	last     uint64 // the number of the last frame
 	buffer   []byte
 }
@@ -29,7 +29,7 @@ func (r *recorder) WrapWAL(w production.WAL, dir string) (production.WAL, error)
 	return r.record(w, dir)
 }
 
-// record follows a wal that was just opened, on segments that exist and have no margin.
+// record starts recording a WAL that was just opened. Its segments must exist, and must have no preallocated space.
 func (r *recorder) record(w production.WAL, dir string) (*recordedWAL, error) {
 	all, err := segmentsIn(dir)
 	if err != nil {
@@ -66,8 +66,8 @@ func (w *recordedWAL) WriteBatch(b *wal.Batch) error {
 	return nil
 }
 
-// written returns the frames of the last batch, which a log keeps within one segment, and the segment
-// that the library began behind them, if any.
+// written returns the frames of the last batch, which always lie in one segment, and the next segment if the library
+// has begun one.
 func (w *recordedWAL) written() (frames []byte, next string, err error) {
 	if w.last, err = w.LastIndex(); err != nil {
 		return nil, "", err
@@ -80,7 +80,7 @@ func (w *recordedWAL) written() (frames []byte, next string, err error) {
 	if err != nil {
 		return nil, "", err
 	}
-	defer file.Close() // nothing was written
+	defer file.Close() // the file was only read, so the error does not matter
 	for ; ; w.buffer = make([]byte, 4*len(w.buffer)) {
 		n, err := file.ReadAt(w.buffer, int64(w.end))
 		found := framesOf(w.buffer[:n])

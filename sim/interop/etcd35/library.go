@@ -1,5 +1,4 @@
-// Package etcd35 is go.etcd.io/etcd/raft/v3 at v3.5.4 for the harness of package
-// foreign.
+// Package etcd35 adapts go.etcd.io/etcd/raft/v3 at v3.5.4 to the harness of package foreign.
 package etcd35
 
 import (
@@ -11,11 +10,11 @@ import (
 	"github.com/understudy-kv/understudy/sim/interop/foreign"
 )
 
-// Library is the library as the harness wants it.
+// Library describes this library to the harness.
 var Library = foreign.Library{Name: "go.etcd.io/etcd/raft/v3@v3.5.4", Seed: seed, New: newCore}
 
-// globalRand is from where the library draws election timeouts. It is seeded with the
-// time of day and offers no other way in.
+// globalRand is the generator from which the library draws election timeouts. The library seeds it from the wall clock,
+// and has no API to replace it.
 //
 //go:linkname globalRand go.etcd.io/etcd/raft/v3.globalRand
 var globalRand *lockedRand
@@ -26,5 +25,5 @@ type lockedRand struct {
 	rand *rand.Rand
 }
 
-// seed replaces the source of chance.
+// seed replaces the library's source of randomness.
 func seed(s *sim.Stream) { globalRand.rand = rand.New(rand.NewSource(int64(s.Uint64()))) }

@@ -10,9 +10,8 @@ import (
 
 var seeds = flag.Int("seeds", 200, "how many seeds to search")
 
-// TestEarlyApply searches for etcd-io/etcd#14370: the leader of a
-// group of one voter hands out an entry as committed with the Ready that asks for it
-// to be saved.
+// TestEarlyApply searches for etcd-io/etcd#14370. The leader of a single-voter group returns an entry as committed in
+// the same Ready that asks for the entry to be saved.
 func TestEarlyApply(t *testing.T) {
 	found := foreign.Search(Library, 0, *seeds, nil)
 	t.Log(found)
@@ -29,8 +28,8 @@ func TestEarlyApply(t *testing.T) {
 	}
 }
 
-// TestLostWrite has the first seed with which a client noticed: the one
-// voter crashed between the answer and the sync.
+// TestLostWrite runs the first seed with which a client noticed that bug: the only voter crashed between the reply and
+// the sync.
 func TestLostWrite(t *testing.T) {
 	r := foreign.Run(Library, 27)
 	if r.Plan.Nodes != 1 || !r.Broke(check.Linearizability) {

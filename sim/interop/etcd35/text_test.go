@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// TestAdaptersAreEqual compares the adapters of two versions that cannot share
-// one: their types have different names only because the module was moved.
+// TestAdaptersAreEqual checks that the adapters for two versions are the same code. They cannot be shared, because the
+// module was moved and its types have different import paths.
 func TestAdaptersAreEqual(t *testing.T) {
 	here, err := os.ReadFile("replica.go")
 	if err != nil {

@@ -1,5 +1,5 @@
-// Package etcd36 is go.etcd.io/raft/v3 at v3.6.0 for the harness of package foreign.
-// It is a module of its own, because one build holds one version of a module.
+// Package etcd36 adapts go.etcd.io/raft/v3 at v3.6.0 to the harness of package foreign. It is a separate module,
+// because a build can contain only one version of a module.
 package etcd36
 
 import (
@@ -10,13 +10,13 @@ import (
 	"github.com/understudy-kv/understudy/sim/interop/foreign"
 )
 
-// Library is the library as the harness wants it.
+// Library describes this library to the harness.
 var Library = foreign.Library{Name: "go.etcd.io/raft/v3@v3.6.0", Seed: seed, New: newCore}
 
-// seed replaces the source of chance from which the library draws election timeouts.
+// seed replaces the source of randomness from which the library draws election timeouts.
 func seed(s *sim.Stream) { cryptorand.Reader = entropy{s} }
 
-// entropy is a stream as a source of bytes.
+// entropy adapts a random stream to [io.Reader].
 type entropy struct{ stream *sim.Stream }
 
 // Read implements [io.Reader].

@@ -10,10 +10,9 @@ import (
 
 var seeds = flag.Int("seeds", 200, "how many seeds to search")
 
-// TestStaleReadIndex searches for etcd-io/etcd#20418: a heartbeat carries
-// the name of a read, so answers to the heartbeats of a read that is over confirm it
-// anew when its request arrives once more, and with it all reads that were asked for
-// before: the leader may long be deposed.
+// TestStaleReadIndex searches for etcd-io/etcd#20418. A heartbeat carries the context of a read. If a finished read is
+// requested again, delayed responses to its old heartbeats confirm it again, together with all reads that are queued
+// before it, although the leader may have been deposed long ago.
 func TestStaleReadIndex(t *testing.T) {
 	found := foreign.Search(Library, 0, *seeds, nil)
 	t.Log(found)
@@ -30,8 +29,8 @@ func TestStaleReadIndex(t *testing.T) {
 	}
 }
 
-// TestStaleRead has the first seed with which it reached a client: a
-// write was answered, and a later read misses it.
+// TestStaleRead runs the first seed with which a client noticed that bug: a write was acknowledged, and a later read
+// missed it.
 func TestStaleRead(t *testing.T) {
 	r := foreign.Run(Library, 1339)
 	if r.Plan.Nodes == 1 || !r.Broke(check.Linearizability) {

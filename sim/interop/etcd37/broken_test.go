@@ -9,7 +9,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/interop/foreign"
 )
 
-// TestPlantedBugs plants mistakes around a library that makes none.
+// TestPlantedBugs wraps a correct library in code with bugs, which the checks must detect.
 func TestPlantedBugs(t *testing.T) {
 	for _, c := range []struct {
 		mistake string
@@ -49,7 +49,7 @@ func caught(l foreign.Library, name string) bool {
 	return false
 }
 
-// Hasty sends everything before the sync.
+// hasty sends all messages before the sync.
 type hasty struct{ foreign.Core }
 
 func (c hasty) Ready() (foreign.Ready, bool) {
@@ -60,7 +60,7 @@ func (c hasty) Ready() (foreign.Ready, bool) {
 	return r, any
 }
 
-// Lax thinks that nothing must be synced.
+// lax never asks for a sync.
 type lax struct{ foreign.Core }
 
 func (c lax) Ready() (foreign.Ready, bool) {
@@ -69,7 +69,7 @@ func (c lax) Ready() (foreign.Ready, bool) {
 	return r, any
 }
 
-// Presumptuous answers every read from what it has applied.
+// presumptuous answers every read from its applied state, without confirming its leadership.
 type presumptuous struct {
 	foreign.Core
 	applied raft.Index
@@ -95,7 +95,7 @@ func (c *presumptuous) Ready() (foreign.Ready, bool) {
 	return r, any
 }
 
-// Forgetful does not hand out one entry.
+// forgetful skips one committed entry.
 type forgetful struct {
 	foreign.Core
 	done bool
@@ -109,7 +109,7 @@ func (c *forgetful) Ready() (foreign.Ready, bool) {
 	return r, any
 }
 
-// Tired stops hearing after a while.
+// tired ignores all messages after a while.
 type tired struct {
 	foreign.Core
 	heard int

@@ -1,4 +1,4 @@
-// Package etcd37 is go.etcd.io/raft/v3 at v3.7.0 for the harness of package foreign.
+// Package etcd37 adapts go.etcd.io/raft/v3 at v3.7.0 to the harness of package foreign.
 package etcd37
 
 import (
@@ -9,13 +9,13 @@ import (
 	"github.com/understudy-kv/understudy/sim/interop/foreign"
 )
 
-// Library is the library as the harness wants it.
+// Library describes this library to the harness.
 var Library = foreign.Library{Name: "go.etcd.io/raft/v3@v3.7.0", Seed: Seed, New: newCore}
 
-// Seed replaces the source of chance from which the library draws election timeouts.
+// Seed replaces the source of randomness from which the library draws election timeouts.
 func Seed(s *sim.Stream) { cryptorand.Reader = entropy{s} }
 
-// entropy is a stream as a source of bytes.
+// entropy adapts a random stream to [io.Reader].
 type entropy struct{ stream *sim.Stream }
 
 // Read implements [io.Reader].

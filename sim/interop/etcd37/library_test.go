@@ -11,8 +11,8 @@ import (
 
 var seeds = flag.Int("seeds", 200, "how many seeds to search")
 
-// TestNoViolation searches with the seeds that find the bugs of earlier
-// versions. One that is open (etcd-io/raft#105) shows in groups of one voter only.
+// TestNoViolation searches with the seeds that find the bugs of earlier versions. One unfixed bug (etcd-io/raft#105)
+// appears only in single-voter groups.
 func TestNoViolation(t *testing.T) {
 	found := foreign.Search(Library, 0, *seeds, nil)
 	t.Log(found)
@@ -26,8 +26,7 @@ func TestNoViolation(t *testing.T) {
 	}
 }
 
-// TestFixedBugs has the seeds that show the bugs of v3.6.0 and
-// v3.5.4 first.
+// TestFixedBugs runs the first seeds that expose the bugs of v3.6.0 and v3.5.4.
 func TestFixedBugs(t *testing.T) {
 	for _, seed := range []sim.Seed{59, 1339, 5, 15, 27, 172} {
 		if r := foreign.Run(Library, seed); r.Verdict != check.Pass {

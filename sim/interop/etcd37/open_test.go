@@ -8,10 +8,9 @@ import (
 	"github.com/understudy-kv/understudy/sim/interop/foreign"
 )
 
-// openSeed is the first that shows etcd-io/raft#105, in v3.6.0 and v3.7.0: the leader
-// of a group of one voter answers ReadIndex with its commit index even before it has
-// committed anything in its term. The commit index was not synced, so after a crash it
-// may lie behind what was applied and answered before.
+// openSeed is the first seed that exposes etcd-io/raft#105, in v3.6.0 and v3.7.0. The leader of a single-voter group
+// answers ReadIndex with its commit index even before it has committed an entry in its term. The commit index is not
+// synced, so after a crash it may be lower than entries that were already applied and acknowledged.
 const openSeed = 1276
 
 func TestReadBeforeNoOp(t *testing.T) {
@@ -31,7 +30,7 @@ func TestReadAfterNoOp(t *testing.T) {
 	}
 }
 
-// ReadsAfterNoOp asks for no index before the empty entry of the term is committed.
+// readsAfterNoOp works around that bug. It requests no read index until the term's empty entry is committed.
 type readsAfterNoOp struct {
 	foreign.Core
 	term, settled raft.Term
@@ -41,7 +40,7 @@ func (c *readsAfterNoOp) ReadIndex(name []byte) bool {
 	if c.term > 0 && c.settled == c.term {
 		return c.Core.ReadIndex(name)
 	}
-	return true // it is asked again
+	return true // the harness repeats the request later
 }
 
 func (c *readsAfterNoOp) Ready() (foreign.Ready, bool) {

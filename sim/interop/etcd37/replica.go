@@ -19,7 +19,7 @@ type replica struct {
 	ready   etcd.Ready
 }
 
-// A storage is the library's own storage in memory, with a fixed configuration.
+// A storage is the library's in-memory storage, with a fixed configuration.
 type storage struct {
 	*etcd.MemoryStorage
 	voters []uint64
@@ -48,7 +48,7 @@ func newCore(c foreign.Config, saved foreign.Saved) foreign.Core {
 	return &replica{node: node, storage: s}
 }
 
-// must panics if the library, used as it wants to be used, refuses.
+// must panics on an error that correct use of the library cannot cause.
 func must(err error) {
 	if err != nil {
 		panic(err)
@@ -61,7 +61,7 @@ func (r *replica) Tick() { r.node.Tick() }
 // Propose implements [foreign.Core].
 func (r *replica) Propose(data []byte) bool { return r.node.Propose(data) == nil }
 
-// ReadIndex implements [foreign.Core]. A follower passes the question on.
+// ReadIndex implements [foreign.Core]. A follower forwards the request to its leader.
 func (r *replica) ReadIndex(name []byte) bool {
 	r.node.ReadIndex(name)
 	return true
@@ -71,7 +71,7 @@ func (r *replica) ReadIndex(name []byte) bool {
 func (r *replica) Step(b []byte) {
 	m := &pb.Message{}
 	must(proto.Unmarshal(b, m))
-	_ = r.node.Step(m) // it says why it ignores a message
+	_ = r.node.Step(m) // an error only explains why the message is ignored
 }
 
 // Ready implements [foreign.Core].
@@ -138,7 +138,7 @@ func toPacket(m *pb.Message) foreign.Packet {
 	return foreign.Packet{To: raft.ID(m.GetTo()), Bytes: b, Early: c.Kind == foreign.Leads, Claim: c}
 }
 
-// claimOf says what a message tells the checks.
+// claimOf returns the claim that a message makes, for the checks.
 func claimOf(m *pb.Message) foreign.Claim {
 	c := foreign.Claim{Term: raft.Term(m.GetTerm()), Index: raft.Index(m.GetIndex())}
 	switch kind := m.GetType(); {

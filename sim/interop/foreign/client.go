@@ -13,8 +13,8 @@ import (
 const (
 	// callTimeout is how long a client waits for an answer.
 	callTimeout = 1500 * time.Millisecond
-	// maxOpenWrites is how many writes without an answer one key may collect before it
-	// is replaced: each doubles the orders that have to be searched.
+	// maxOpenWrites is how many unanswered writes a key may collect before it is replaced. Each of them doubles the
+	// search for a linearization.
 	maxOpenWrites = 3
 )
 
@@ -29,17 +29,17 @@ type workload struct {
 	now     func() time.Duration
 	history check.History
 	keys    []rotatingKey
-	reads   int // answered
-	writes  int // answered
+	reads   int // how many reads were answered
+	writes  int // how many writes were answered
 	lost    int
 	refused int
 }
 
-// A rotatingKey is one key, and its replacements.
+// A rotatingKey is a key that is replaced by a fresh key when it has too many unanswered writes.
 type rotatingKey struct{ generation, open int }
 
-// A clientActor is a client that does one operation after the other until [Plan.Duration]. It asks
-// one server until that one refuses or does not answer.
+// A clientActor is a client that runs one operation after the other until [Plan.Duration]. It uses one server until
+// that server refuses a request or does not answer.
 type clientActor struct {
 	*workload
 	number  uint64
@@ -126,7 +126,7 @@ func (l *clientActor) answered(ctx actors.Context, r kv.Result) {
 	l.process.Answer(l.now(), r)
 }
 
-// outcomeUnknown gives up waiting. A write may still take effect.
+// outcomeUnknown stops waiting for the answer. A write may still take effect.
 func (l *clientActor) outcomeUnknown() {
 	l.lost++
 	l.process.OutcomeUnknown()

@@ -11,11 +11,11 @@ import (
 	"github.com/understudy-kv/understudy/raft"
 )
 
-// A request is what a client asks a server.
+// A request is a client's command to a server.
 type request struct{ command }
 
-// A response answers the request of that serial number. A result without a code
-// refuses it: it had no effect and never will have one.
+// A response answers the request with the same serial number. A result without a code is a refusal: the request had no
+// effect and never will.
 type response struct {
 	serial uint64
 	result kv.Result
@@ -30,7 +30,7 @@ const (
 	imageTag
 )
 
-// snapshotRequest asks a node for a state that it offered.
+// snapshotRequest asks a node for a snapshot that it has offered.
 type snapshotRequest struct {
 	index raft.Index
 	term  raft.Term
@@ -88,21 +88,20 @@ func (codec) Decode(b []byte) (actors.Message, error) {
 
 var errRecord = errors.New("not a record of this harness")
 
-// A record is what a node writes into its log at once: what its core wants saved, or
-// a state of its machine.
+// A record is one append to a node's log. It holds either data that the core wants saved, or a snapshot of the state
+// machine.
 type record struct {
 	Saved
 	image image
 }
 
-// An image is a state of the machine and its name.
+// An image is a snapshot of the state machine, with its metadata.
 type image struct {
 	snapshot raft.Snapshot
 	state    []byte
 }
 
-// appendTo appends the encoding of r to b: numbers as varints, all else with its
-// length before it.
+// appendTo appends the encoding of r to b. Numbers are varints, and all other data has a length prefix.
 func (r record) appendTo(b []byte) []byte {
 	b = binary.AppendUvarint(b, uint64(r.Vote.Term))
 	b = binary.AppendUvarint(b, uint64(r.Vote.For))
@@ -144,7 +143,7 @@ func decodeRecord(b []byte) (record, error) {
 	return r, d.end()
 }
 
-// fold adds what was saved later.
+// fold merges a later save into the saved state.
 func (s *Saved) fold(later Saved) {
 	s.Vote, s.Commit = later.Vote, later.Commit
 	if later.Snapshot.Index > 0 {
@@ -155,7 +154,7 @@ func (s *Saved) fold(later Saved) {
 	}
 }
 
-// rebase lets the log begin after a snapshot. What follows the entry it names stays.
+// rebase makes the log begin after a snapshot. The entries after the snapshot's last entry are kept.
 func (s *Saved) rebase(at raft.Snapshot) {
 	kept := slices.IndexFunc(s.Entries, func(e raft.Entry) bool { return e.Index == at.Index && e.Term == at.Term })
 	s.Snapshot = at
@@ -166,7 +165,7 @@ func (s *Saved) rebase(at raft.Snapshot) {
 	s.Entries = s.Entries[kept+1:]
 }
 
-// A decoder reads varints and data; its first failure sticks.
+// A decoder reads varints and byte strings. It remembers its first error.
 type decoder struct {
 	rest   []byte
 	failed bool
@@ -194,7 +193,7 @@ func (d *decoder) bytes() []byte {
 	return data
 }
 
-// snapshot returns the name of a state, or none.
+// snapshot reads the metadata of a snapshot, which may be zero.
 func (d *decoder) snapshot() raft.Snapshot {
 	b := d.bytes()
 	if b == nil {
@@ -205,7 +204,7 @@ func (d *decoder) snapshot() raft.Snapshot {
 	return s
 }
 
-// end says what is wrong with the input, if anything.
+// end returns an error if the input was invalid.
 func (d *decoder) end() error {
 	if d.failed || len(d.rest) > 0 {
 		return errRecord

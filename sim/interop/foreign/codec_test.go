@@ -48,7 +48,7 @@ func TestMessages(t *testing.T) {
 	}
 }
 
-// What was saved later replaces what was saved before.
+// A later save replaces the data of an earlier save.
 func TestLastSaveWins(t *testing.T) {
 	var s Saved
 	s.fold(Saved{Entries: []raft.Entry{entry(1, 1, "a"), entry(2, 1, "b"), entry(3, 2, "c"), entry(4, 2, "d")}})

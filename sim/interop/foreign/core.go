@@ -1,19 +1,18 @@
-// Package foreign runs other Raft libraries in our simulator: a
-// simulator that finds the known bugs of others, and nothing in the versions that
-// fixed them, may be believed when it finds nothing in our own core.
+// Package foreign runs other Raft libraries in the simulator. If the simulator finds their known bugs, and finds
+// nothing in the versions that fixed them, it is credible when it finds nothing in package raft.
 //
-// A [Library] is run as its documentation says and as its best-known user runs it:
-// each Ready is saved with one record, and synced if it must be; the leader
-// replicates while it syncs; what the library calls committed is applied at once,
-// beside the sync; a read asks for an index under a name of its own, and asks again
-// under that name until it is answered. A map of registers and counters is what the
-// group replicates.
+// A [Library] is driven as its documentation says, and as its best-known user drives it:
+//   - Each Ready is saved as one record, and synced if necessary.
+//   - The leader replicates entries while it syncs them.
+//   - Entries that the library reports as committed are applied at once, concurrently with the sync.
+//   - A read requests a read index under a unique name, and repeats the request under that name until it is answered.
 //
-// A run ([Run]) draws everything from one seed: the size of the group, the
-// options of the library, the conditions of the network, which families of faults
-// strike and when. No run constructs a bug by hand, and all versions of a library
-// see the same seeds. The verdict is that of [check]: histories of clients must be
-// linearizable, what is applied must be durable on a majority, and so on.
+// The group replicates a map of registers and counters.
+//
+// [Run] draws everything from one seed: the size of the group, the library's options, the network conditions, and which
+// faults are injected and when. No run is constructed to trigger a particular bug, and all versions of a library get
+// the same seeds. Package [check] gives the verdict: the clients' histories must be linearizable, applied entries must
+// be durable on a majority, and so on.
 package foreign
 
 import (
@@ -25,72 +24,67 @@ import (
 type Library struct {
 	// Name is the module and its version, as in go.mod.
 	Name string
-	// Seed makes the chance that the library takes from outside come from a stream,
-	// so that a seed replays. It is global to the process: runs of one process must
-	// not overlap.
+	// Seed makes the library draw its random numbers from a stream, so that a seed can be replayed. The setting is
+	// global, so runs in one process must not overlap.
 	Seed func(*sim.Stream)
-	// New returns a replica that finds what was saved, or nothing at its first start.
+	// New returns a replica that starts from the saved state, which is empty at its first start.
 	New func(Config, Saved) Core
-	// AdjustPlan, if not nil, changes what a seed has drawn to what the library can do.
+	// AdjustPlan, if not nil, adapts a drawn plan to what the library supports.
 	AdjustPlan func(*Plan)
 }
 
-// A Config describes a replica. Its options are drawn by the seed: a library must
-// keep its promises with any.
+// A Config describes a replica. The seed draws its options, because a library must be correct with any of them.
 type Config struct {
 	ID raft.ID
-	// Voters are the first members of the group. ID may be added to them later.
+	// Voters are the initial members of the group. ID may be added to them later.
 	Voters    []raft.ID
 	Election  int // in ticks
 	Heartbeat int // in ticks
 	PreVote   bool
-	// CheckQuorum makes a leader step down that hears from no majority.
+	// CheckQuorum makes a leader step down if it does not hear from a majority.
 	CheckQuorum bool
-	// MessageBytes and Inflight limit one message and how many are under way.
+	// MessageBytes limits the size of a message, and Inflight limits the number of messages in flight.
 	MessageBytes uint64
 	Inflight     int
 }
 
-// A Core is a replica of the library, with its in-memory storage. One Ready is in
-// the hands of the caller at a time: Advance gives it back.
+// A Core is a replica of the library, with its in-memory storage. The caller holds at most one Ready at a time, and
+// returns it with Advance.
 type Core interface {
-	// Tick tells that one tick has passed.
+	// Tick advances the replica's clock by one tick.
 	Tick()
-	// Propose reports whether the proposal was taken: appended, or forwarded to the
-	// leader. One that was not has no effect.
+	// Propose reports whether the proposal was accepted, which means appended or forwarded to the leader. A rejected
+	// proposal has no effect.
 	Propose(data []byte) bool
-	// ReadIndex asks for an index at which a read may be served, and reports whether
-	// this replica can find out. It may be forgotten; to ask again under the same name
-	// is allowed.
+	// ReadIndex requests an index at which a read may be served, and reports whether this replica can determine one.
+	// The request may be lost, and may be repeated under the same name.
 	ReadIndex(name []byte) bool
-	// Step takes a message of another replica. One that makes no sense is ignored.
+	// Step handles a message from another replica. An invalid message is ignored.
 	Step(message []byte)
-	// Ready returns what is to be done now, if there is anything.
+	// Ready returns the work that is pending, if there is any.
 	Ready() (Ready, bool)
-	// Advance tells that the last Ready is saved and applied.
+	// Advance reports that the last Ready is saved and applied.
 	Advance()
 }
 
-// A FullCore also has snapshots, transfers of leadership and changes of members.
+// A FullCore is a Core that also supports snapshots, leadership transfers and membership changes.
 type FullCore interface {
 	Core
-	// Snapshot names the state after everything that was handed out as committed.
+	// Snapshot returns the metadata for a snapshot that covers all entries returned as committed so far.
 	Snapshot() raft.Snapshot
-	// Captured tells that the state which Mark named then is durable: the log before it
-	// may go.
+	// Captured reports that a snapshot with metadata from Snapshot is durable, so the log before it may be dropped.
 	Captured(raft.Snapshot)
-	// Install tells that a state which Ready.Fetch asked for is here and durable.
+	// Install reports that a snapshot which Ready.Fetch requested has arrived and is durable.
 	Install(raft.Snapshot)
-	// Transfer asks a leader to let another lead.
+	// Transfer asks a leader to transfer its leadership.
 	Transfer(to raft.ID)
-	// Change asks a leader in whose log the group is from to take the next step towards a
-	// group of these voters, which differ from those of from by one.
+	// Change asks a leader whose current configuration is from to take the next step toward the given voters. They
+	// differ from the voters of from by one member.
 	Change(from raft.Configuration, voters []raft.ID)
 }
 
-// Saved is what a replica must find when it starts again. Its zero value is a
-// replica that never ran. It is a [raft.Save] and a commit index; a library that has
-// no stamps gives its entries their index.
+// Saved is the durable state with which a replica restarts. The zero value stands for a replica that has never run. It
+// consists of a [raft.Save] and a commit index. A library without stamps uses each entry's index as its stamp.
 type Saved struct {
 	Vote     raft.Vote
 	Commit   raft.Index
@@ -98,19 +92,19 @@ type Saved struct {
 	Entries  []raft.Entry
 }
 
-// Ready is what a Core wants done. Its meaning is the library's: Saved first, and if
-// MustSync synced, then Messages; Committed can be applied.
+// Ready is the work that a Core asks for, with the same meaning as in etcd's library. The caller first records Saved,
+// syncs it if MustSync is set, and then sends Messages. Committed may be applied at any time.
 type Ready struct {
-	// Changed says that Saved, of which Entries are the new ones, is to be recorded.
+	// Changed means that Saved must be recorded. Its Entries are only the new entries.
 	Changed  bool
 	Saved    Saved
 	MustSync bool
 	Messages []Packet
-	// Restored, unless zero, names a state that takes the place of the machine's.
+	// Restored, unless zero, identifies a snapshot that replaces the state machine's state.
 	Restored  raft.Snapshot
 	Committed []raft.Entry
 	Reads     []ReadState
-	// Fetch, unless zero, is a state that this replica needs.
+	// Fetch, unless zero, is a snapshot that this replica must fetch.
 	Fetch raft.SnapshotOffer
 }
 
@@ -121,9 +115,8 @@ type ReadState struct {
 	Name  []byte
 }
 
-// A Packet is a message of the library. Only its Bytes travel. What it claims is for
-// the checks; Early says that it may leave before the Ready it came with is synced,
-// as what a leader says to its followers.
+// A Packet is a message of the library. Only its Bytes are transmitted, and its claim is used by the checks. Early
+// means that it may be sent before its Ready is synced, like a leader's messages to its followers.
 type Packet struct {
 	To    raft.ID
 	Bytes []byte
@@ -131,11 +124,11 @@ type Packet struct {
 	Claim Claim
 }
 
-// A Claim is what a message says or promises, for the checks.
+// A Claim is what a message asserts or guarantees, for the checks.
 type Claim struct {
 	Kind  ClaimKind
 	Term  raft.Term
-	Index raft.Index // of Acknowledges
+	Index raft.Index // set only for Acknowledges
 }
 
 // A ClaimKind is the kind of a claim.
@@ -144,7 +137,7 @@ type ClaimKind uint8
 // The kinds of claim.
 const (
 	Nothing ClaimKind = iota
-	// Leads: the sender speaks as the leader of Term.
+	// Leads: the sender acts as the leader of Term.
 	Leads
 	// Campaigns: the sender votes for itself in Term.
 	Campaigns

@@ -13,15 +13,14 @@ import (
 const (
 	// slowFactor is how much slower a slow disk is.
 	slowFactor = 20
-	// aimedEffects bounds how many effects a node still has after an aimed crash is
-	// ordered, so that crashes fall between a write and its sync, or a vote and its
-	// message.
+	// aimedEffects bounds how many more effects a node has after a crash is requested. The number is random, so that a
+	// crash can fall between a write and its sync, or between saving a vote and sending it.
 	aimedEffects = 40
-	// noCrash is more effects than any run has.
+	// noCrash is a crash countdown so large that it never fires.
 	noCrash = 1 << 60
 )
 
-// schedule makes a family of faults strike until [Plan.FaultsEnd].
+// schedule injects a kind of fault repeatedly until [Plan.FaultsEnd].
 func (r *run) schedule(f Fault, s *sim.Stream) {
 	r.world.After(s.Exp(f.Every), func() {
 		if r.world.Now() >= r.plan.FaultsEnd {
@@ -35,7 +34,7 @@ func (r *run) schedule(f Fault, s *sim.Stream) {
 	})
 }
 
-// later lifts a fault in time, or earlier when everything is healed.
+// later lifts a fault after d, or earlier when everything is healed.
 func (r *run) later(d time.Duration, lift func()) {
 	lifted := false
 	once := func() {
@@ -48,7 +47,7 @@ func (r *run) later(d time.Duration, lift func()) {
 	r.world.After(d, once)
 }
 
-// chooseTarget picks a server to strike: every other time the last leader that was seen.
+// chooseTarget picks the server that a fault hits. Half of the time, that is the last known leader.
 func (r *run) chooseTarget(s *sim.Stream) actors.NodeID {
 	any := r.servers[s.IntN(len(r.servers))]
 	if s.Chance(0.5) && r.leader != 0 {
@@ -69,7 +68,7 @@ func (r *run) running(n actors.NodeID) actors.NodeID {
 	return 0
 }
 
-// startFault makes a fault happen to n and returns what lifts it.
+// startFault injects a fault into n, and returns the function that lifts it.
 func (r *run) startFault(kind FaultKind, n actors.NodeID, s *sim.Stream) (lift func()) {
 	me := []actors.NodeID{n}
 	others := slices.DeleteFunc(slices.Clone(r.servers), func(o actors.NodeID) bool { return o == n })
@@ -102,7 +101,7 @@ func (r *run) startFault(kind FaultKind, n actors.NodeID, s *sim.Stream) (lift f
 	panic("no fault of kind " + string(kind))
 }
 
-// sides divides the servers.
+// sides draws a split of the servers.
 func (r *run) sides(s *sim.Stream) network.Partition {
 	sides := network.Partition{nil, nil}
 	for _, n := range r.servers {
@@ -112,11 +111,12 @@ func (r *run) sides(s *sim.Stream) network.Partition {
 	return sides
 }
 
-// changeMembers changes the members of the group again and again until [Plan.FaultsEnd]: out
-// goes one of an odd number of voters, in comes one for an even number. A group in
-// which some follow a configuration when it is appended and others when it is applied
-// is safe only if each differs from the last one by one voter and no member is further
-// behind than that; so the next change waits until all members have applied the last.
+// changeMembers changes the group's members repeatedly until [Plan.FaultsEnd]. It removes a voter if their number is
+// odd, and adds one if it is even.
+//
+// In a mixed group, some replicas use a configuration when it is appended, and others when it is applied. That is safe
+// only if consecutive configurations differ by one voter, and no member is more than one configuration behind. Each
+// change therefore waits until all members have applied the previous change.
 func (r *run) changeMembers(s *sim.Stream) {
 	r.world.After(s.Exp(r.plan.ChangeEvery), func() {
 		if r.world.Now() >= r.plan.FaultsEnd {
@@ -134,7 +134,7 @@ func (r *run) allKnow(c raft.Configuration) bool {
 	return !slices.ContainsFunc(c.Voters, func(id raft.ID) bool { return r.configured[id] < r.changed })
 }
 
-// nextVoters is what the voters shall be next: what they are becoming, if they are.
+// nextVoters returns the next set of voters. If a change is in progress, that is its goal.
 func (r *run) nextVoters(c raft.Configuration, s *sim.Stream) []raft.ID {
 	if len(c.Target) > 0 {
 		return c.Target

@@ -11,8 +11,7 @@ import (
 	"github.com/understudy-kv/understudy/raft"
 )
 
-// A command is an operation of a client that changes the map. A client has one at a
-// time, and numbers them.
+// A command is a client's operation on the map. A client has one command at a time, and numbers its commands.
 type command struct {
 	client, serial uint64
 	op             kv.Op
@@ -34,22 +33,20 @@ func decodeCommand(b []byte) (command, error) {
 	return c, d.end()
 }
 
-// A machine is what the group replicates: registers and counters by key. It knows
-// which command of each client came last, so that one that reaches the log twice is
-// applied once.
+// A machine is the replicated state machine: a map of registers and counters. It remembers each client's last command,
+// so that a command that reaches the log twice is applied only once.
 type machine struct {
 	applied raft.Index
-	hash    uint64 // of everything applied
+	hash    uint64 // the hash of all applied entries
 	values  map[string]string
-	serials map[uint64]uint64 // by client
+	serials map[uint64]uint64 // the last serial of each client
 }
 
 func newMachine() *machine {
 	return &machine{values: map[string]string{}, serials: map[uint64]uint64{}}
 }
 
-// apply applies e and returns the command in it, if there is one that had not been
-// applied, with its result.
+// apply applies e. If e holds a command that was not applied before, apply returns the command and its result.
 func (m *machine) apply(e raft.Entry) (command, kv.Result, bool) {
 	h := fnv.New64a()
 	h.Write(binary.LittleEndian.AppendUint64(nil, m.hash))
@@ -57,7 +54,7 @@ func (m *machine) apply(e raft.Entry) (command, kv.Result, bool) {
 	m.applied, m.hash = e.Index, h.Sum64()
 	c, err := decodeCommand(e.Data)
 	if err != nil || c.serial <= m.serials[c.client] {
-		return command{}, kv.Result{}, false // a leader's empty entry, or a repetition
+		return command{}, kv.Result{}, false // a leader's empty entry, or a duplicate
 	}
 	m.serials[c.client] = c.serial
 	return c, m.change(c.op), true
@@ -69,7 +66,7 @@ func (m *machine) change(op kv.Op) kv.Result {
 		m.values[key] = string(op.Value)
 		return kv.Result{Code: kv.OK}
 	}
-	old, _ := strconv.ParseInt(m.values[key], 10, 64) // absent counts as 0
+	old, _ := strconv.ParseInt(m.values[key], 10, 64) // an absent key counts as 0
 	m.values[key] = strconv.FormatInt(old+op.Delta, 10)
 	return kv.Result{Code: kv.OK, Number: old + op.Delta}
 }
@@ -82,7 +79,7 @@ func (m *machine) read(key []byte) kv.Result {
 	return kv.Result{Code: kv.OK, Value: []byte(value)}
 }
 
-// encode returns the state, keys and clients in order.
+// encode returns the encoded state, with keys and clients in sorted order.
 func (m *machine) encode() []byte {
 	b := binary.AppendUvarint(nil, uint64(m.applied))
 	b = binary.AppendUvarint(b, m.hash)

@@ -11,7 +11,7 @@ import (
 	"github.com/understudy-kv/understudy/raft"
 )
 
-// Tick is how often [Core.Tick] is called, as a node measures time.
+// Tick is the interval between calls of [Core.Tick], on the node's clock.
 const Tick = 10 * time.Millisecond
 
 const (
@@ -30,20 +30,20 @@ type (
 
 // An observer is the harness, which sees what all nodes do.
 type observer interface {
-	// Applied is told of every entry as it is applied, with the hash of the state after.
+	// Applied is called for every entry that is applied, with the hash of the resulting state.
 	Applied(id raft.ID, e raft.Entry, state uint64)
-	// Configured is told when the last change of members that id has applied is that of
-	// entry i, or a later one, and id will know it after a crash.
+	// Configured is called when replica id has applied the membership change at index i or a later change, and will
+	// still know it after a crash.
 	Configured(id raft.ID, i raft.Index)
-	// Resumed is told when id goes on from a durable state of index i, with the hash
-	// state: its own of before a restart, or that of another replica.
+	// Resumed is called when replica id continues from a durable snapshot at index i, whose hash is state. The snapshot
+	// is its own from before a restart, or comes from another replica.
 	Resumed(id raft.ID, i raft.Index, state uint64)
-	// Restored is told when a state of another replica took the place of the one before.
+	// Restored is called when a replica's state was replaced by another replica's snapshot.
 	Restored(id raft.ID)
 	// Committed returns the last entry that any replica has applied.
 	Committed() raft.Index
-	// Allowed is told that a read of id, asked for when decided was the last entry that
-	// any replica had applied, may be served once index is.
+	// Allowed is called when a read at replica id gets its read index. The argument decided is the last entry that any
+	// replica had applied when the read was requested.
 	Allowed(id raft.ID, decided, index raft.Index)
 }
 
@@ -51,21 +51,21 @@ type observer interface {
 type node struct {
 	library Library
 	config  Config
-	// captureEvery is after how many entries the state is captured; zero is never.
+	// captureEvery is the number of entries between snapshots. Zero means no snapshots.
 	captureEvery raft.Index
 	observer     observer
 
 	core    Core // nil until the log is open
 	machine *machine
-	// busy says that a Ready is being synced: nothing further is taken from the core.
+	// busy is set while a Ready is being synced. No further Ready is taken from the core meanwhile.
 	busy        bool
 	syncs       uint64
-	after       map[uint64]func(actors.Context) // what a sync is for, by its mark
+	after       map[uint64]func(actors.Context) // the function to call after each sync, by its mark
 	snapshots   snapshots
-	incarnation uint64 // tells apart the names that different lives give to reads
+	incarnation uint64 // makes the names of reads unique across restarts
 	readCount   uint64
-	writes      map[uint64]write // by client: what was proposed here last
-	reads       []*read          // in the order asked
+	writes      map[uint64]write // each client's last write that was proposed here
+	reads       []*read          // in the order of their arrival
 }
 
 // Receive implements [actors.Actor].
@@ -78,7 +78,7 @@ func (n *node) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		if _, ok := m.(actors.Started); ok {
 			ctx.Disk().OpenLog(logName)
 		}
-		return // it does not listen yet
+		return // the node is not listening yet
 	}
 	switch m := m.(type) {
 	case tick:
@@ -121,7 +121,7 @@ func (n *node) start(ctx actors.Context, opened actors.LogOpened) {
 	ctx.After(Tick, tick{})
 }
 
-// recover folds the records of a log.
+// recover rebuilds the saved state from the records of a log.
 func (n *node) recover(records [][]byte) (saved Saved) {
 	for _, b := range records {
 		r, err := decodeRecord(b)
@@ -137,8 +137,7 @@ func (n *node) recover(records [][]byte) (saved Saved) {
 	return saved
 }
 
-// Flush implements [actors.Flusher]: it does what the core wants done, until a sync
-// is under way.
+// Flush implements [actors.Flusher]. It handles the core's pending work until a sync is in progress.
 func (n *node) Flush(ctx actors.Context) {
 	for n.core != nil && !n.busy {
 		ready, any := n.core.Ready()
@@ -149,7 +148,7 @@ func (n *node) Flush(ctx actors.Context) {
 	}
 }
 
-// handle saves what must be saved and does, beside the sync, what need not wait.
+// handle saves a Ready, and does the work that need not wait for the sync.
 func (n *node) handle(ctx actors.Context, r Ready) {
 	if r.Changed {
 		ctx.Disk().AppendLog(logName, record{Saved: r.Saved}.appendTo(nil))
@@ -186,11 +185,11 @@ func (n *node) synced(ctx actors.Context, m actors.LogSynced) {
 	done(ctx)
 }
 
-// finish gives a Ready back that is saved.
+// finish completes a Ready that has been saved.
 func (n *node) finish(ctx actors.Context, r Ready) {
 	n.busy = false
 	if r.Restored.Index > 0 {
-		n.restore(r.Restored) // now that the log begins there
+		n.restore(r.Restored) // only now does the durable log begin at this snapshot
 		n.observer.Restored(n.config.ID)
 		n.observer.Configured(n.config.ID, r.Restored.Index)
 		n.apply(ctx, r)
@@ -204,7 +203,7 @@ func (n *node) finish(ctx actors.Context, r Ready) {
 	n.core.Advance()
 }
 
-// send sends the messages that may leave before the sync, or the others.
+// send sends the messages that may leave before the sync if early is set, and otherwise the remaining messages.
 func (n *node) send(ctx actors.Context, packets []Packet, early bool) {
 	for _, p := range packets {
 		if p.Early == early {
@@ -215,7 +214,7 @@ func (n *node) send(ctx actors.Context, packets []Packet, early bool) {
 
 func refOf(id raft.ID) actors.Ref { return actors.Ref{Node: actors.NodeID(id), Name: nodeName} }
 
-// apply applies what is committed and answers its clients.
+// apply applies the committed entries, and answers their clients.
 func (n *node) apply(ctx actors.Context, r Ready) {
 	for _, e := range r.Committed {
 		c, result, done := n.machine.apply(e)
@@ -234,13 +233,13 @@ func (n *node) apply(ctx actors.Context, r Ready) {
 // askAgain is how long a read waits for its index before it asks once more.
 const askAgain = 5 * Tick
 
-// A write waits to be applied.
+// A write is a proposed command that waits to be applied.
 type write struct {
 	serial uint64
 	from   actors.Ref
 }
 
-// A read waits for its index, and then for the machine to get there.
+// A read waits for its read index, and then until the state machine has applied that index.
 type read struct {
 	name      []byte
 	key       []byte
@@ -249,10 +248,10 @@ type read struct {
 	asked     time.Duration
 	known     bool
 	index     raft.Index
-	committed raft.Index // when it was asked
+	committed raft.Index // the commit index when the read was requested
 }
 
-// serve begins what a client asked for, or refuses it.
+// serve starts a client's command, or refuses it.
 func (n *node) serve(ctx actors.Context, from actors.Ref, c command) {
 	var taken bool
 	if c.op.Kind == kv.Get {
@@ -278,8 +277,8 @@ func (n *node) beginRead(ctx actors.Context, from actors.Ref, c command) bool {
 	return true
 }
 
-// askAgain repeats the reads that had no answer for a while, under their names, as a
-// library that may forget a request wants it.
+// askAgain repeats the requests of reads that have had no answer for a while. It uses the same names, as a library that
+// may lose a request expects.
 func (n *node) askAgain(now time.Duration) {
 	n.reads = slices.DeleteFunc(n.reads, func(r *read) bool { return now-r.asked > callTimeout })
 	for _, r := range n.reads {
@@ -303,7 +302,7 @@ func (n *node) serveReads(ctx actors.Context, states []ReadState) {
 	})
 }
 
-// allow gives a read its index.
+// allow assigns a read its read index.
 func (n *node) allow(s ReadState) {
 	for _, r := range n.reads {
 		if !r.known && string(r.name) == string(s.Name) {
@@ -313,15 +312,15 @@ func (n *node) allow(s ReadState) {
 	}
 }
 
-// A snapshots holds the durable states of the machine.
+// snapshots holds the durable snapshots of the state machine.
 type snapshots struct {
 	images    map[raft.Index]image
 	capturing bool
-	captured  raft.Index // the last one captured or restored
-	changed   raft.Index // the last change of members that was applied
+	captured  raft.Index // the index of the last snapshot that was written or restored
+	changed   raft.Index // the index of the last applied membership change
 }
 
-// capture makes the state durable when it is time to.
+// capture writes a snapshot if one is due.
 func (n *node) capture(ctx actors.Context) {
 	core, ok := n.core.(FullCore)
 	if !ok || n.snapshots.capturing || !n.dueToCapture() {
@@ -341,14 +340,14 @@ func (n *node) capture(ctx actors.Context) {
 	})
 }
 
-// dueToCapture reports whether the log has grown enough since the last time, or the
-// members have changed: a RawNode takes no state from a time when it was no member.
+// dueToCapture reports whether the log has grown enough since the last snapshot, or the members have changed. A RawNode
+// rejects a snapshot whose configuration does not include it.
 func (n *node) dueToCapture() bool {
 	return n.captureEvery > 0 &&
 		(n.machine.applied >= n.snapshots.captured+n.captureEvery || n.snapshots.changed > n.snapshots.captured)
 }
 
-// store makes a state durable and then calls done.
+// store makes a snapshot durable and then calls done.
 func (n *node) store(ctx actors.Context, i image, done func()) {
 	ctx.Disk().AppendLog(logName, record{image: i}.appendTo(nil))
 	n.sync(ctx, func(actors.Context) {
@@ -357,7 +356,7 @@ func (n *node) store(ctx actors.Context, i image, done func()) {
 	})
 }
 
-// restore puts a durable state in the place of the machine's.
+// restore replaces the state machine's state with a durable snapshot.
 func (n *node) restore(s raft.Snapshot) {
 	i, held := n.snapshots.images[s.Index]
 	if !held || !i.snapshot.Equal(s) {
@@ -372,15 +371,14 @@ func (n *node) restore(s raft.Snapshot) {
 	n.observer.Resumed(n.config.ID, s.Index, n.machine.hash)
 }
 
-// fetch asks for a state that the core needs. The offer is repeated, so the question
-// is.
+// fetch requests a snapshot that the core needs. It needs no retries of its own, because the leader repeats its offer.
 func (n *node) fetch(ctx actors.Context, o raft.SnapshotOffer) {
 	if o.Index > 0 {
 		ctx.Send(refOf(o.From), snapshotRequest{o.Index, o.Term})
 	}
 }
 
-// sendSnapshot sends a state that another node asked for, if it is here.
+// sendSnapshot sends a snapshot that another node has requested, if this node has it.
 func (n *node) sendSnapshot(ctx actors.Context, to actors.Ref, w snapshotRequest) {
 	if i, held := n.snapshots.images[w.index]; held && i.snapshot.Term == w.term {
 		ctx.Send(to, i)

@@ -9,7 +9,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
-// observe tells the checks what happens in the world.
+// observe reports the events of the world to the checks.
 func (r *run) observe(e *sim.Event) {
 	switch e.Kind {
 	case sim.Sent:
@@ -25,7 +25,7 @@ func (r *run) observe(e *sim.Event) {
 	}
 }
 
-// checkClaim tells the checks what a message of from claims or promises.
+// checkClaim reports the claim in a message from the replica from to the checks.
 func (r *run) checkClaim(from raft.ID, p Packet) {
 	c := p.Claim
 	switch c.Kind {
@@ -66,8 +66,8 @@ func (r *run) Restored(id raft.ID) { r.report.Restored[id]++ }
 // Committed implements [observer].
 func (r *run) Committed() raft.Index { return raft.Index(r.consensus.Committed(theGroup)) }
 
-// Allowed implements [observer]: what was applied anywhere before a read was asked for
-// was committed before, so the read must see it.
+// Allowed implements [observer]. An entry that any replica applied before a read was requested was committed by then,
+// so the read must see it.
 func (r *run) Allowed(id raft.ID, decided, index raft.Index) {
 	if index < decided {
 		r.violate(check.Violation{Check: FreshRead, At: r.world.Now(), Text: fmt.Sprintf(
@@ -75,13 +75,13 @@ func (r *run) Allowed(id raft.ID, decided, index raft.Index) {
 	}
 }
 
-// A diskObserver tells the checks what is durable on one disk.
+// A diskObserver reports to the checks what is durable on one disk.
 type diskObserver struct {
 	*run
 	id raft.ID
 }
 
-// Durable tells the checks of saves that survive any crash from now on.
+// Durable reports to the checks the saves that have become durable.
 func (p diskObserver) Durable(_ string, _ int, records [][]byte) {
 	for _, record := range records {
 		r, err := decodeRecord(record)
@@ -95,40 +95,39 @@ func (p diskObserver) Durable(_ string, _ int, records [][]byte) {
 	}
 }
 
-// Appended, Cut, Damaged, Removed, Sealed and Discarded complete [disk.Observer]; what is
-// not durable promises nothing, nothing is damaged or removed here, and there are no files.
+// Appended, Cut, Damaged, Removed, Sealed and Discarded complete the [disk.Observer] interface and do nothing. Data
+// that is not durable guarantees nothing, this harness neither damages nor removes logs, and it uses no files.
 func (p diskObserver) Appended(string, int, []byte) {}
 
-// Cut is explained at Appended.
+// Cut does nothing; see Appended.
 func (p diskObserver) Cut(string, int) {}
 
-// Damaged is explained at Appended.
+// Damaged does nothing; see Appended.
 func (p diskObserver) Damaged(string) {}
 
-// Removed is explained at Appended.
+// Removed does nothing; see Appended.
 func (p diskObserver) Removed(string) {}
 
-// Sealed is explained at Appended.
+// Sealed does nothing; see Appended.
 func (p diskObserver) Sealed(string) {}
 
-// Discarded is explained at Appended.
+// Discarded does nothing; see Appended.
 func (p diskObserver) Discarded(string, int) {}
 
-// HeldByMembers is the check of durability while members change: when an entry is
-// applied first, a majority holds it durably, of the voters in force at the entry, or
-// of later ones that some disk holds, or of those before. The one of [check] leaves
-// out the last, which is too strict for a library whose configurations take effect
-// when they are applied: entries behind a change are committed by those before it.
+// HeldByMembers is the durability check for runs with membership changes. When an entry is first applied, it must be
+// durable on a majority of the voters of some configuration: the one in force at the entry, a later one on some disk,
+// or the previous one. Package [check] does not accept the previous configuration. That is too strict for a library
+// whose configurations take effect when they are applied, because the previous voters commit the entries that follow a
+// change.
 const HeldByMembers = "held-by-members"
 
-// A durability is what the disks hold of the entries that are not applied yet, and which voters
-// may decide.
+// A durability tracks which disks hold the entries that are not applied yet, and which sets of voters may commit them.
 type durability struct {
 	terms map[raft.ID]map[raft.Index]raft.Term
 	// last is the last entry that any replica applied.
 	last           raft.Index
 	voters, before []raft.ID
-	later          []seenChange // seen on disks
+	later          []seenChange // configurations that were seen on disks, but are not applied yet
 }
 
 // A seenChange is an entry that holds a configuration.
@@ -141,7 +140,7 @@ func newDurability(voters []raft.ID) *durability {
 	return &durability{terms: map[raft.ID]map[raft.Index]raft.Term{}, voters: voters, before: voters}
 }
 
-// durable is told what a disk of id holds now.
+// durable records that entries have become durable on the disk of id.
 func (h *durability) durable(id raft.ID, entries []raft.Entry) {
 	if h.terms[id] == nil {
 		h.terms[id] = map[raft.Index]raft.Term{}
@@ -157,14 +156,14 @@ func (h *durability) durable(id raft.ID, entries []raft.Entry) {
 	}
 }
 
-// cut forgets what was behind i, which is gone.
+// cut forgets the entries after index i on the disk of id, which were overwritten.
 func (h *durability) cut(id raft.ID, i raft.Index) {
 	for i++; h.terms[id][i] != 0; i++ {
 		delete(h.terms[id], i)
 	}
 }
 
-// applied is told of every entry that is applied; it judges the first time.
+// applied is called for every applied entry. It checks an entry only the first time.
 func (h *durability) applied(e raft.Entry) error {
 	if e.Index <= h.last {
 		return nil
@@ -197,10 +196,10 @@ func (h *durability) majority(voters []raft.ID, e raft.Entry) bool {
 	return 2*count > len(voters)
 }
 
-// checkDurability checks an entry that is applied, when members change.
+// checkDurability checks an applied entry in a run with membership changes.
 func (r *run) checkDurability(e raft.Entry) {
 	if r.plan.ChangeEvery == 0 {
-		return // package check does more
+		return // without membership changes, package check has a stricter check
 	}
 	if err := r.durability.applied(e); err != nil {
 		r.violate(check.Violation{Check: HeldByMembers, At: r.world.Now(), Text: err.Error()})

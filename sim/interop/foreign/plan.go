@@ -7,18 +7,18 @@ import (
 	"github.com/understudy-kv/understudy/sim"
 )
 
-// A Plan is what one seed makes of a run.
+// A Plan describes the run that one seed produces.
 type Plan struct {
 	Seed        sim.Seed
-	Duration    time.Duration // how long clients ask
-	FaultsEnd   time.Duration // how long faults strike; they end before Duration
+	Duration    time.Duration // how long the clients work
+	FaultsEnd   time.Duration // when the faults end, which is before Duration
 	Nodes       int
-	Voters      int // at first; the others may be added if the library can ([FullCore])
-	Election    int // ticks
-	Heartbeat   int // ticks
+	Voters      int // the initial voters; the other servers may be added if the library is a [FullCore]
+	Election    int // in ticks
+	Heartbeat   int // in ticks
 	PreVote     bool
 	CheckQuorum bool
-	Bytes       uint64 // of one message
+	Bytes       uint64 // the size limit of a message
 	Inflight    int
 	Clients     int
 	Keys        int
@@ -26,61 +26,57 @@ type Plan struct {
 	Reads       float64
 	Conditions  Conditions
 	Faults      []Fault
-	// CaptureEvery is after how many entries a replica captures its state; zero is
-	// never. No seed draws it: it is for libraries that can ([FullCore]).
+	// CaptureEvery is the number of entries between snapshots. Zero means no snapshots. No seed draws it, because it
+	// needs a [FullCore].
 	CaptureEvery raft.Index
-	// ChangeEvery is how often the harness looks whether it may change the members; zero
-	// is never. No seed draws it either.
+	// ChangeEvery is how often the harness tries to change the members. Zero means never. No seed draws it either.
 	ChangeEvery time.Duration
 }
 
-// Conditions is how packets between servers fare at all times.
+// Conditions describes how packets between servers behave throughout a run.
 type Conditions struct {
 	Latency   time.Duration
-	Tail      float64 // the chance of a delay a hundred times the usual
+	Tail      float64 // the probability of a delay that is a hundred times the usual delay
 	Loss      float64
 	Duplicate float64
 	Late      time.Duration // how much later the second copy arrives, on average
 	Reorder   float64
 }
 
-// A Fault strikes again and again.
+// A Fault is a kind of fault that is injected repeatedly.
 type Fault struct {
 	Kind  FaultKind
 	Every time.Duration // the mean time between two strikes
 	For   time.Duration // the mean time until it is lifted
 }
 
-// A FaultKind is a family of faults.
+// A FaultKind is what a fault does.
 type FaultKind string
 
-// The families.
+// The kinds of fault.
 const (
-	// Crash ends a process, at once or some effects later: what its disk had not synced
-	// may be lost.
+	// Crash kills a process, at once or after some more effects. Data that its disk has not synced may be lost.
 	Crash FaultKind = "crash"
-	// Pause stops a process for a while; its messages wait.
+	// Pause suspends a process for a while. Its incoming messages wait.
 	Pause FaultKind = "pause"
-	// Isolate cuts a server off from the others, not from the clients.
+	// Isolate cuts a server off from the other servers, but not from the clients.
 	Isolate FaultKind = "isolate"
 	// Split divides the servers into two sides.
 	Split FaultKind = "split"
 	// Cut stops the packets from one server to another.
 	Cut FaultKind = "cut"
-	// Clog holds the packets to a server back and then lets them go all at once.
+	// Clog holds back the packets to a server, and then delivers them all at once.
 	Clog FaultKind = "clog"
 	// SlowDisk makes the syncs of a server twenty times slower.
 	SlowDisk FaultKind = "slow-disk"
-	// Transfer asks a server to let another lead. No seed draws it: it is for libraries
-	// that can ([FullCore]).
+	// Transfer asks a server to transfer its leadership. No seed draws it, because it needs a [FullCore].
 	Transfer FaultKind = "transfer"
 )
 
 var faultKinds = []FaultKind{Crash, Pause, Isolate, Split, Cut, Clog, SlowDisk}
 
-// Draw makes a plan of a seed. Every option, every condition of the network and every
-// family of faults is left out by some seeds: a run with everything turned on hides
-// the bugs that need something turned off.
+// Draw generates the plan for a seed. Every option, network condition and kind of fault is omitted by some seeds,
+// because a run with everything enabled hides the bugs that appear only when something is disabled.
 func Draw(seed sim.Seed) Plan {
 	s := seed.Stream("plan")
 	p := Plan{
@@ -115,7 +111,7 @@ func drawConditions(s *sim.Stream) Conditions {
 	w := Conditions{Latency: s.Between(200*time.Microsecond, 10*time.Millisecond)}
 	traits := []struct {
 		value *float64
-		most  int // thousandths
+		most  int // the maximum probability, in thousandths
 	}{{&w.Tail, 50}, {&w.Loss, 50}, {&w.Duplicate, 300}, {&w.Reorder, 300}}
 	for _, t := range traits {
 		if s.Chance(0.5) {

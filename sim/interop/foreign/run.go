@@ -15,34 +15,33 @@ import (
 
 const (
 	theGroup check.Group = 1
-	// client is the node on which all clients live.
+	// client is the node on which all clients run.
 	client = actors.ClientBit | 1
-	// healLimit is how long the replicas have to become equal once nothing is wrong any
-	// more and no client asks.
+	// healLimit is how long the replicas may take to converge after the faults have ended and the clients have stopped.
 	healLimit = 20 * time.Second
-	// judgeLimit is how much real time the search for a linearization has.
+	// judgeLimit is how much real time the search for a linearization may take.
 	judgeLimit = 10 * time.Second
 )
 
-// FreshRead is the check of read indexes: none is below what was committed when the
-// read was asked for. Others are those of [check].
+// FreshRead is the check that no read index is below the commit index at the time of the read's request. The other
+// checks are in package [check].
 const FreshRead = "fresh-read"
 
-// A Report is what became of a seed.
+// A Report is the result of one seed.
 type Report struct {
 	Plan       Plan
 	Verdict    check.Verdict
 	Violations []check.Violation
-	Hash       uint64 // of the trace
-	Terms      int    // that had a leader
-	Committed  int    // entries
-	Reads      int    // answered
-	Writes     int    // answered
+	Hash       uint64 // the hash of the trace
+	Terms      int    // terms that had a leader
+	Committed  int    // committed entries
+	Reads      int    // answered reads
+	Writes     int    // answered writes
 	Lost       int    // calls without an answer
 	Faults     map[FaultKind]int
 	Leaders    map[raft.Term]raft.ID
-	Changes    int             // of members, that any replica applied
-	Restored   map[raft.ID]int // how often each took the state of another
+	Changes    int             // membership changes that some replica applied
+	Restored   map[raft.ID]int // how often each replica restored another replica's snapshot
 	World      sim.Stats
 }
 
@@ -51,7 +50,7 @@ func (r Report) Broke(name string) bool {
 	return slices.ContainsFunc(r.Violations, func(v check.Violation) bool { return v.Check == name })
 }
 
-// A run carries out one plan.
+// A run is the execution of one plan.
 type run struct {
 	library    Library
 	plan       Plan
@@ -59,13 +58,13 @@ type run struct {
 	network    *network.Network
 	disks      map[actors.NodeID]*disk.Disk
 	servers    []actors.NodeID
-	leader     actors.NodeID // the last one that was seen
+	leader     actors.NodeID // the last known leader
 	consensus  *check.Consensus
 	workload   *workload
 	durability *durability
-	repairs    []func()               // end faults and conditions
-	changed    raft.Index             // the last change of members that any replica applied
-	configured map[raft.ID]raft.Index // the same of each replica, which will know it after a crash
+	repairs    []func()               // functions that end the faults and conditions
+	changed    raft.Index             // the last membership change that any replica has applied
+	configured map[raft.ID]raft.Index // the last membership change that each replica has durably applied
 	report     Report
 }
 
@@ -93,7 +92,7 @@ func Run(l Library, seed sim.Seed) Report {
 	return r.report
 }
 
-// build makes the world of the plan.
+// build creates the world for the plan.
 func (r *run) build() {
 	p := &r.plan
 	r.network = network.New(func(purpose string, keys ...uint64) network.Stream {
@@ -101,7 +100,7 @@ func (r *run) build() {
 	})
 	r.world = sim.New(sim.Config{Seed: p.Seed, Network: r.network, Codec: codec{}, NewDisk: r.newDisk})
 	r.consensus = check.NewConsensus(r.world.Now, r.violate)
-	r.consensus.AppliesBeforeSync = true // other cores apply what a majority holds before they hold it
+	r.consensus.AppliesBeforeSync = true // other libraries apply a committed entry before it is on their own disk
 	r.world.Observe(sim.KindsOf(sim.Sent, sim.Restarted, sim.Panicked, sim.Halted), r.observe)
 	var voters []raft.ID
 	for i := range p.Nodes {
@@ -139,12 +138,12 @@ func (r *run) addClients() {
 	})
 }
 
-// addConditions sets how packets fare at all times. Those of clients are delayed, no more:
-// a request that arrives twice could not be refused for good.
+// addConditions adds the network rules that hold throughout the run. The packets of clients are only delayed, because a
+// refusal could not be final if a request might arrive twice.
 func (r *run) addConditions() {
 	w := r.plan.Conditions
 	r.network.Add("delay", network.Delay{Floor: w.Latency / 2, Mean: w.Latency / 2, TailChance: w.Tail, Tail: 100 * w.Latency})
-	for name, rule := range map[string]network.Rule{ // any order: each has streams of its own, and they add up
+	for name, rule := range map[string]network.Rule{ // any order: each rule has its own random streams, and their effects add up
 		"loss":      network.Loss{Chance: w.Loss},
 		"duplicate": network.Duplicate{Chance: w.Duplicate, Late: w.Late},
 		"reorder":   network.Reorder{Chance: w.Reorder, Max: 10 * w.Latency},
@@ -172,11 +171,11 @@ func (r *run) heal() {
 		lift()
 	}
 	for _, n := range r.servers {
-		r.world.Restart(n) // what an aimed crash still hit
+		r.world.Restart(n) // a pending crash may have fired in the meantime
 	}
 }
 
-// judge waits until the replicas are equal, and gives the verdict.
+// judge waits until the replicas have converged, and determines the verdict.
 func (r *run) judge() {
 	var lagging error
 	if !r.world.RunUntil(func() bool {

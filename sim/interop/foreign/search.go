@@ -11,8 +11,8 @@ import (
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
-// A Symptom is how a bug shows: which check it violates, and whether the group had
-// but one voter, which libraries treat apart.
+// A Symptom is how a bug shows: the check that it violates, and whether the group had only one voter, which libraries
+// treat as a special case.
 type Symptom struct {
 	Check    string
 	OneVoter bool
@@ -26,26 +26,24 @@ type Find struct {
 	Text string
 }
 
-// Findings are what a search came to.
+// Findings are the results of a search.
 type Findings struct {
 	Finds   map[Symptom]Find
 	Runs    int
 	Vacuous int // runs in which too little happened
 	CPU     time.Duration
-	// Total sums up what happened in all runs: a search in which nothing happened has
-	// shown nothing.
+	// Total sums up the activity of all runs, because a search in which nothing happened proves nothing.
 	Total Total
 }
 
-// Total is what happened in many runs.
+// Total sums up the activity of many runs.
 type Total struct {
 	Terms, Committed, Reads, Writes int
 	Restarts, Duplicated            uint64
 	Faults                          map[FaultKind]int
 }
 
-// Search runs a library with count seeds from first on, and shows see every
-// report, unless it is nil.
+// Search runs a library with count seeds, starting at first. It passes every report to see, unless see is nil.
 func Search(l Library, first sim.Seed, count int, see func(Report)) Findings {
 	f := Findings{Finds: map[Symptom]Find{}, Total: Total{Faults: map[FaultKind]int{}}}
 	start := cpu()
@@ -83,17 +81,16 @@ func (f *Findings) add(r Report) {
 	}
 }
 
-// cpu is the processor time this process has used.
+// cpu returns the CPU time that this process has used.
 func cpu() time.Duration {
 	var u syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
-		return 0 // not on this system; the figure is for people
+		return 0 // unavailable on this system, and only informative anyway
 	}
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// TooLittle says what should have happened in a search and did not, if anything: what was
-// never tried was not shown.
+// TooLittle returns an error if something that a search should have exercised never happened.
 func (f Findings) TooLittle() error {
 	t := f.Total
 	switch {
@@ -112,7 +109,7 @@ func (f Findings) TooLittle() error {
 	return nil
 }
 
-// String prints one line for each symptom, ordered, and one for the whole.
+// String prints one line for each symptom in sorted order, and a summary line.
 func (f Findings) String() string {
 	var lines []string
 	for s, find := range f.Finds { // any order: the lines are sorted

@@ -1,4 +1,4 @@
-// app: holds everything together.
+// app: connects the parts of the page.
 
 class App {
   constructor(run) {
@@ -7,7 +7,7 @@ class App {
     this.filter = new Filter(run)
     this.drawing = new Drawing(byId('canvas'), run, this.filter, this.view)
     this.glass = new Glass(byId('glass'), this.drawing)
-    this.pointer = null // where it is on the canvas, if it is: {x, y}
+    this.pointer = null // the pointer's position {x, y} on the canvas, or null
     this.overview = new Overview(byId('overview'), run, this.view, () => this.changed())
     this.panel = new Panel(byId('panel'), run, (what) => this.select(what, true), (text) => this.find(text))
     this.selection = {}
@@ -29,7 +29,8 @@ class App {
     window.addEventListener('hashchange', () => location.hash !== this.link && this.follow(location.hash))
   }
 
-  // follow shows what a link asks for: if nothing, or another run, the first broken promise.
+  // follow shows the view that a link describes. For an empty link, or a link to another run, it shows
+  // the first violation.
   follow(hash) {
     const l = parseLink(hash, this.run)
     if (!l) return this.run.head.violations.length ? this.jumpToViolation() : this.select({})
@@ -46,7 +47,7 @@ class App {
     this.changed()
   }
 
-  // changed draws a frame soon, one for all changes until then.
+  // changed schedules a frame. All changes until then share that frame.
   changed() {
     if (this.waiting) return
     this.waiting = true
@@ -85,8 +86,8 @@ class App {
       `${timeText(this.view.span, this.view.span / 1000)} in view · ${drawn.lines} messages${hidden} · ${events}`
   }
 
-  // select makes something the selection: {row}, {call, row}, {copy, row}, {band},
-  // {violation}, or nothing. With go, it is brought into view.
+  // select sets the selection to {row}, {call, row}, {copy, row}, {band}, {violation}, or nothing. If
+  // go is set, it also brings the selection into view.
   select(what, go = false) {
     if (what.violation?.call !== undefined) what.call = what.violation.call
     if (what.call !== undefined && !what.row) what.row = this.run.callTold[what.call] || this.run.callAsked[what.call]
@@ -113,7 +114,7 @@ class App {
     this.showLane()
   }
 
-  // showLane scrolls to where the selection stands, if it is on a lane.
+  // showLane scrolls to the selection's lane, if it has one.
   showLane() {
     const { row, call, band } = this.selection
     const { run, drawing } = this
@@ -122,9 +123,9 @@ class App {
     if (y !== null) drawing.show(y)
   }
 
-  // revealViolation shows what a broken promise is about: the operation that has no place,
-  // the moment in which it was seen, or else the time since everything was healed. If that is
-  // about a partition that is hidden, all are shown.
+  // revealViolation shows the subject of a violation: the operation that fits into no linearization,
+  // the moment at which it was detected, or else the time since healing. If the violation concerns a
+  // hidden partition, all partitions are shown.
   revealViolation(violation, row) {
     const { view, run, filter } = this
     if (filter.group && run.group[row] && run.group[row] !== filter.group) this.setGroup(0)
@@ -140,8 +141,7 @@ class App {
     view.set(from - room, violation.at + room)
   }
 
-  // step selects the next or previous event: of the selected actor, or else of what is
-  // in view.
+  // step selects the next or previous event of the selected actor, or else among the events in view.
   step(by) {
     const { run, selection, view } = this
     let row = selection.row
@@ -162,7 +162,8 @@ class App {
     this.move(() => this.view.set(at - this.around(), at + this.around()))
   }
 
-  // around is how much time tells what is going on: packets travel for less.
+  // around returns a time span that shows an event in context. It is longer than a packet's travel
+  // time.
   around() {
     return Math.max(this.run.longest, 50000)
   }
@@ -190,7 +191,7 @@ class App {
     this.setGroup(choices.at((choices.indexOf(this.filter.group) + by) % choices.length))
   }
 
-  // refilter changes what is shown, and what there is to be found.
+  // refilter changes the filter, and with it the search results.
   refilter(change) {
     change()
     byId('group').value = this.filter.group
@@ -217,14 +218,13 @@ class App {
     if (m) this.select(m.call === undefined ? { row: m.row } : { call: m.call }, true)
   }
 
-  // hover notes where the pointer is now, or that it left.
+  // hover records the pointer's position, or that the pointer has left the canvas.
   hover(e) {
     this.pointer = e && { x: e.offsetX, y: e.offsetY }
     this.point()
   }
 
-  // point shows the time under the pointer, and what is there. That changes with the view,
-  // too.
+  // point shows the time and the object under the pointer. Both also change when the view moves.
   point() {
     const { drawing, view, pointer } = this
     const what = pointer && hit(drawing, pointer.x, pointer.y)
@@ -233,7 +233,7 @@ class App {
     this.tip(pointer, what)
   }
 
-  // tip tells what is under the pointer.
+  // tip shows a tooltip for the object under the pointer.
   tip(pointer, what) {
     const tip = byId('tip')
     tip.hidden = !what
@@ -250,7 +250,7 @@ class App {
     tip.style.top = Math.max(0, Math.min(pointer.y + 14, stage.height - tip.offsetHeight - 4)) + 'px'
   }
 
-  // focusX is the point that keys zoom around: the selection, if it is in view.
+  // focusX returns the point around which the keyboard zooms: the selection, if it is in view.
   focusX() {
     const { row } = this.selection
     const x = row ? this.view.x(this.run.at[row]) : NaN
@@ -274,7 +274,7 @@ class App {
   }
 }
 
-// A few doors for tests, and for the curious at the console.
+// doors exposes some internals to tests and to the browser's console.
 function doors(app) {
   return {
     app,

@@ -2,12 +2,12 @@
 
 const byId = (id) => document.getElementById(id)
 
-// fillHeader says what run this is.
+// fillHeader fills in the header that identifies the run.
 function fillHeader(run) {
   const h = run.head
   byId('scenario').textContent = h.test || h.scenario
   byId('seed').textContent = (h.test ? h.scenario + ', ' : '') + 'seed ' + h.seed
-  for (const view of h.test ? ['linearization', 'both'] : []) byId('tab-' + view).remove() // nothing was judged
+  for (const view of h.test ? ['linearization', 'both'] : []) byId('tab-' + view).remove() // a Go test's run has no linearization
   byId('verdict').textContent = h.verdict
   byId('verdict').className = 'verdict ' + h.verdict
   byId('command').textContent = h.command
@@ -15,8 +15,8 @@ function fillHeader(run) {
   byId('plan-text').textContent = h.plan
 }
 
-// copyText puts a text into the clipboard. Pages from files may not be let; then the
-// text is selected instead.
+// copyText copies a text to the clipboard. A page that was opened from a file may not be allowed to,
+// in which case the text is selected instead.
 async function copyText(text) {
   try {
     await navigator.clipboard.writeText(text)
@@ -27,7 +27,7 @@ async function copyText(text) {
   }
 }
 
-// fillControls builds what depends on the run.
+// fillControls builds the controls that depend on the run.
 function fillControls(app) {
   const { run } = app
   const groups = [el('option', { value: 0 }, 'all partitions')]
@@ -35,7 +35,7 @@ function fillControls(app) {
   byId('group').replaceChildren(...groups)
   byId('group').addEventListener('change', (e) => {
     app.setGroup(Number(e.target.value))
-    byId('canvas').focus() // for the keys
+    byId('canvas').focus() // so that the keyboard shortcuts work
   })
   byId('violation').hidden = !run.head.violations.length
   byId('violation').addEventListener('click', () => app.jumpToViolation())
@@ -78,7 +78,7 @@ function listenToSearch(app) {
   })
 }
 
-// check is a box with a name.
+// check returns a labeled checkbox.
 function check(text, on, change, extra = '') {
   const box = el('input', { type: 'checkbox', onchange: (e) => change(e.target.checked) })
   box.checked = on
@@ -114,7 +114,7 @@ function fillNodes(app) {
   byId('nodes-name').textContent = filter.hiddenLanes.size ? 'lanes (some)' : 'lanes'
 }
 
-// fillTabs lets the diagram, the linearization, both or the plan be seen.
+// fillTabs builds the tabs that show the diagram, the linearization, both, or the plan.
 function fillTabs(app) {
   const tabs = [...document.querySelectorAll('[role=tab]')]
   const open = (tab) => {
@@ -139,11 +139,10 @@ function fillTabs(app) {
   }
 }
 
-// jump lets Porcupine's page begin where no order goes on, if there is such a place.
+// jump scrolls Porcupine's page to the point where the linearization fails, if there is one.
 const jump = `<script>document.querySelector('#jump-link').dispatchEvent(new Event('click'))<\/script>`
 
-// showLinearization puts Porcupine's page into its frame, the first time it is asked
-// for.
+// showLinearization loads Porcupine's page into its frame on first use.
 async function showLinearization() {
   const frame = byId('porcupine-frame')
   if (frame.srcdoc) return

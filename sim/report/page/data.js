@@ -1,4 +1,4 @@
-// data: turns what the page carries into typed arrays.
+// data: decodes the data that is embedded in the page into typed arrays.
 
 // unpack decompresses base64 into bytes.
 async function unpack(text) {
@@ -14,8 +14,8 @@ class Reader {
     this.at = 0
   }
 
-  // next reads one number. Numbers above 2^31 are put together by arithmetic, for
-  // bit operations have 32 bits.
+  // next reads one number. Numbers above 2^31 are assembled with arithmetic, because bit operations
+  // have only 32 bits.
   next() {
     let value = 0
     let scale = 1
@@ -40,8 +40,8 @@ class Reader {
   }
 }
 
-// readColumns returns all columns by name. Times stay exact in doubles; what is small
-// and looked up often is kept in small arrays.
+// readColumns returns all columns by name. Times use doubles, in which they are exact. Columns of
+// small numbers that are read often use narrower arrays.
 function readColumns(bytes, columns) {
   const reader = new Reader(bytes)
   const tables = {}
@@ -49,11 +49,11 @@ function readColumns(bytes, columns) {
   return tables
 }
 
-// The marks that stand for numbers in the form of a text.
+// The placeholders for numbers in a form, which is the template of a text.
 const PLAIN = 1
 const PADDED = 2
 
-// Texts puts texts together out of their forms and numbers.
+// Texts reassembles texts from their forms and numbers.
 class Texts {
   constructor(forms, form, numbers) {
     this.forms = forms
@@ -83,7 +83,7 @@ class Texts {
   }
 }
 
-// load reads everything that the page carries.
+// load reads all data that is embedded in the page.
 async function load() {
   const head = JSON.parse(document.getElementById('head').textContent)
   const bytes = await unpack(document.getElementById('columns').textContent.trim())

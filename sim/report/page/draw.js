@@ -1,4 +1,4 @@
-// draw: one frame of the diagram, from the ground up.
+// draw: draws one frame of the diagram, from the background to the foreground.
 
 class Drawing {
   constructor(canvas, run, filter, view) {
@@ -39,13 +39,13 @@ class Drawing {
     this.scrollBy(0)
   }
 
-  // scrollBy moves the lanes, where they do not all fit.
+  // scrollBy scrolls the lanes, if they do not all fit.
   scrollBy(px) {
     const most = Math.max(0, this.layout.height - this.height)
     this.view.scroll = Math.min(Math.max(this.view.scroll + px, 0), most)
   }
 
-  // show scrolls as little as is needed for a height to be well inside.
+  // show scrolls as little as necessary to bring a y coordinate well into view.
   show(y) {
     const margin = Math.min(60, (this.height - AXIS) / 4)
     const { scroll } = this.view
@@ -54,11 +54,11 @@ class Drawing {
 
   frame() {
     const { c } = this
-    this.zones = [] // what can be clicked: {x0, x1, y0, y1, band | call}
-    this.lines = [] // copies and where they are
-    this.dots = [] // rows and where they are
-    this.labels = [] // what is written over them
-    this.flag = null // of a violation: {x0, x1, violation}
+    this.zones = [] // clickable areas: {x0, x1, y0, y1, band | call}
+    this.lines = [] // the drawn copies of packets, with their positions
+    this.dots = [] // the drawn rows, with their positions
+    this.labels = [] // the labels that are drawn on top
+    this.flag = null // the flag of a violation: {x0, x1, violation}
     this.drawn = {
       lines: 0, lost: 0, repeated: 0, late: 0, hidden: 0, bands: 0, strips: 0, calls: 0, past: 0,
       violations: 0, healed: 0, lanes: this.layout.lanes.length, events: 0, each: false,
@@ -106,7 +106,7 @@ class Drawing {
   }
 }
 
-// fit empties a canvas and gives it a size, in the pixels of the screen.
+// fit clears a canvas and sets its size in device pixels.
 function fit(canvas, context, width, height) {
   const scale = window.devicePixelRatio || 1
   canvas.width = Math.round(width * scale)
@@ -148,7 +148,7 @@ function drawAxis(d) {
   c.fillText('simulated time', 10, 12)
 }
 
-// drawMarks draws what concerns all lanes: violations and the healing.
+// drawMarks draws the marks that span all lanes: violations and the time of healing.
 function drawMarks(d) {
   const { c, p, run, view } = d
   c.save()
@@ -164,8 +164,8 @@ function drawMarks(d) {
   c.restore()
 }
 
-// drawViolations draws a line for each broken promise, the selected one, or else the
-// first, with a flag.
+// drawViolations draws a line for each violation. The selected violation, or else the first, also gets
+// a flag.
 function drawViolations(d) {
   const { c, p, run, view } = d
   const list = run.head.violations
@@ -183,7 +183,7 @@ function drawViolations(d) {
   d.flag = { x0, x1, violation: chosen }
 }
 
-// drawScroll shows at the right which part of the lanes is in view, if it is not all.
+// drawScroll draws a scroll bar on the right if some lanes are out of view.
 function drawScroll(d) {
   const { c, p, view, layout } = d
   if (layout.height <= d.height) return
@@ -206,8 +206,8 @@ function vertical(c, d, time, colour, dash, width) {
   c.setLineDash([])
 }
 
-// flag writes the name of a mark at the top of its line, to the right of it if there is
-// room, or before it. It returns where that begins and ends.
+// flag draws the name of a mark at the top of its line: to the right if there is room, and otherwise
+// to the left. It returns the horizontal extent of the name.
 function flag(d, x, text, colour, before = false) {
   const { c, p, view } = d
   c.font = '600 11px system-ui, sans-serif'

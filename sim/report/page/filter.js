@@ -1,4 +1,4 @@
-// filter: what of the run is shown, and what is searched for.
+// filter: which parts of the run are shown, and the search.
 
 class Filter {
   constructor(run) {
@@ -7,7 +7,7 @@ class Filter {
     this.hiddenLanes = new Set()
     this.hiddenWords = new Set()
     this.query = ''
-    this.matches = [] // things that match the query, by time
+    this.matches = [] // the matches of the query, sorted by time
   }
 
   // row reports whether a row is shown.
@@ -18,8 +18,8 @@ class Filter {
     return true
   }
 
-  // copy reports whether the line of a copy is shown. What concerns no partition is
-  // shown beside all of them only.
+  // copy reports whether the line of a packet's copy is shown. A message that belongs to no partition
+  // is shown only if all partitions are.
   copy(i) {
     const r = this.run
     const row = r.copySent[i]
@@ -33,7 +33,7 @@ class Filter {
     return !this.hiddenLanes.has(this.run.callLane[i])
   }
 
-  // families says of each family whether all, none or some of its words are shown.
+  // family reports whether all, none or some of the message kinds of a family are shown.
   family(f) {
     let shown = 0
     let hidden = 0
@@ -46,7 +46,7 @@ class Filter {
     return used.filter((w) => this.run.family[w] === f)
   }
 
-  // packetWords are the words of messages between nodes, by how they read.
+  // packetWords returns the kinds of messages between nodes, sorted by name.
   packetWords() {
     if (!this.used) {
       const r = this.run
@@ -61,7 +61,7 @@ class Filter {
     for (const w of this.wordsOf(f)) on ? this.hiddenWords.delete(w) : this.hiddenWords.add(w)
   }
 
-  // search finds everything whose words hold the query: rows and operations.
+  // search finds the rows and operations whose text contains the query.
   search(query) {
     this.query = query.trim().toLowerCase()
     this.matches = []
@@ -78,8 +78,7 @@ class Filter {
     this.matches.sort((a, b) => a.at - b.at)
   }
 
-  // nextMatch returns the first match after a time, or before it, going round at the
-  // ends.
+  // nextMatch returns the first match after a time, or before it. The search wraps around.
   nextMatch(time, back) {
     const m = this.matches
     if (!m.length) return null

@@ -1,5 +1,5 @@
-// glass: what follows the pointer, on a layer of its own above the diagram, which need not
-// be drawn again for it.
+// glass: draws what follows the pointer. It has its own layer above the diagram, so that the diagram
+// need not be redrawn.
 
 class Glass {
   constructor(canvas, drawing) {
@@ -7,8 +7,8 @@ class Glass {
     this.c = canvas.getContext('2d')
   }
 
-  // draw shows the time under the pointer, or none if that is null, and in the names what
-  // replicas were then.
+  // draw shows the time under the pointer, unless cursor is null. The lanes' names show the states of
+  // their replicas at that time.
   draw(cursor) {
     const { c, drawing: d } = this
     fit(this.canvas, c, d.width, d.height)
@@ -22,14 +22,14 @@ class Glass {
   }
 }
 
-// timeToTell is of when the names tell if nothing is pointed at: of the selected event, if
-// it is in view, or else of the end of the view.
+// timeToTell returns the time for which the lanes' names show states if the pointer is elsewhere. That
+// is the time of the selected event if it is in view, and otherwise the end of the view.
 function timeToTell({ run, view, selection }) {
   const at = selection.row ? run.at[selection.row] : selection.violation?.at
   return at >= view.from && at <= view.to ? at : Math.min(view.to, run.end)
 }
 
-// drawName writes to the left of a lane what it is, and what its replicas were at a time.
+// drawName draws a lane's name on its left, with the states of its replicas at a time.
 function drawName(c, d, lane, time) {
   const { p, run } = d
   const top = d.layout.stripTop(lane)
@@ -47,8 +47,8 @@ function drawName(c, d, lane, time) {
   })
 }
 
-// writeState writes what a replica was. Where there is little room, a letter stands for the
-// role, and how far it had applied its log is left out.
+// writeState draws the state of a replica. If space is short, it abbreviates the role to a letter and
+// omits the applied index.
 function writeState(c, d, group, { role, term, applied }, y) {
   const { view, run } = d
   const wide = view.left === GUTTER

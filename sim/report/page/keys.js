@@ -1,4 +1,4 @@
-// keys: everything that can be done with the mouse, by keyboard.
+// keys: keyboard shortcuts for everything that the mouse can do.
 
 const help = [
   ['← →  or  a d', 'move in time'],

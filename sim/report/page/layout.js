@@ -1,15 +1,15 @@
-// layout: where lanes and what they hold stand on the canvas.
+// layout: the positions of the lanes and their content on the canvas.
 
-const AXIS = 30 // px, for the time above the lanes
+const AXIS = 30 // px, for the time axis above the lanes
 const RAIL = 9 // px, for one row of faults
-const RAILS = 6 // rows of faults at most; what is beyond shares the last one
+const RAILS = 6 // the maximum rows of faults; further faults share the last row
 const CALL = 15 // px, for one operation
-const CLOSE = 5 // px, between two clients: they send each other nothing
-const GUTTER = 196 // px, for names to the left
+const CLOSE = 5 // px between two clients, which exchange no messages
+const GUTTER = 196 // px, for the names on the left
 
 class Layout {
-  // Lanes of clients stand above those of nodes. What room is left goes between the
-  // lanes, where the messages are.
+  // The lanes of clients are above the lanes of nodes. The remaining space goes between the lanes,
+  // where the messages are drawn.
   constructor(run, filter, height) {
     this.lanes = []
     this.group = filter.group
@@ -27,8 +27,8 @@ class Layout {
     this.byLane[i] = lane
   }
 
-  // measure makes strips as high as the room allows, and never lower than can be read
-  // unless there are very many.
+  // measure makes the strips of replicas as high as the space allows. They stay high enough to be
+  // readable unless there are very many.
   measure(run, height) {
     const nodes = this.lanes.filter((l) => !l.client)
     const strips = nodes.reduce((sum, l) => sum + Math.max(1, l.groups.length), 0)
@@ -53,15 +53,16 @@ class Layout {
       l.top = y
       y += l.height + (this.lanes[i + 1]?.client ? CLOSE : gap)
     })
-    this.height = Math.floor(y - gap + 10) // what adds up to the room is not higher
+    this.height = Math.floor(y - gap + 10) // rounded down, so that an exact fit does not exceed the space
   }
 
-  // stripTop is where the strips, or the calls, of a lane begin.
+  // stripTop returns the y coordinate at which a lane's strips or calls begin.
   stripTop(lane) {
     return lane.top + 3 + lane.rails.count * RAIL
   }
 
-  // anchor is where a line about a group touches a lane, or null if one of them is hidden.
+  // anchor returns the y coordinate at which a group's message touches a lane, or null if the group or
+  // the lane is hidden.
   anchor(index, group) {
     const lane = this.byLane[index]
     if (!lane || (this.group && group && group !== this.group)) return null
@@ -94,7 +95,7 @@ function groupsOf(run, filter, lane) {
   return list.sort((a, b) => a - b)
 }
 
-// railsOf puts the faults of a lane into as few rows as they fit without touching.
+// railsOf packs the faults of a lane into as few rows as possible without overlaps.
 function railsOf(run, lane) {
   const ends = []
   const row = new Map()

@@ -1,12 +1,12 @@
 // lines: draws messages between nodes.
 
-// Budgets for one frame: so many ordinary lines, and so many of those that tell more:
-// lost, repeated, late, or of an election.
+// The limits for one frame: the number of ordinary lines, and the number of notable lines. A notable
+// message is lost, duplicated, late, or part of an election.
 const LINES = 3500
 const SPECIAL = 3500
 
-// collectLines returns the copies that are to be drawn, the ordinary ones thinned so
-// that always the same ones are left out.
+// collectLines returns the copies to draw. It thins out the ordinary copies in a way that always omits
+// the same ones.
 function collectLines(d) {
   const { run, view, filter } = d
   const special = []
@@ -29,8 +29,8 @@ function isSpecial(run, i) {
   return run.copyFate[i] !== Fate.arrived || run.copyFlags[i] !== 0 || run.family[run.word[run.copySent[i]]] === 0
 }
 
-// thin keeps every copy whose number is a multiple of the power of two that leaves few
-// enough of them.
+// thin keeps the copies whose number is a multiple of a power of two, which it chooses so that few
+// enough remain.
 function thin(list, most) {
   if (list.length <= most) return list
   let step = 2
@@ -38,15 +38,15 @@ function thin(list, most) {
   return list.filter((i) => (i & (step - 1)) === 0)
 }
 
-// CROWD is from how many lines on they are drawn under what lanes hold, which could not
-// be read otherwise.
+// CROWD is the number of lines from which they are drawn beneath the lanes' content, which would
+// otherwise be unreadable.
 const CROWD = 900
 
 function isCrowd(lines) {
   return lines.plain.length + lines.special.length > CROWD
 }
 
-// drawLines draws the messages, those that tell more on top.
+// drawLines draws the messages, with the notable messages on top.
 function drawLines(d, lines) {
   const crowd = lines.plain.length
   const alpha = d.dimmed ? 0.07 : Math.max(0.13, Math.min(0.75, 260 / Math.max(crowd, 1)))
@@ -56,8 +56,8 @@ function drawLines(d, lines) {
   d.drawn.hidden = lines.total - lines.plain.length - lines.special.length
 }
 
-// ends returns where the line of a copy begins and ends, or null if its lanes are
-// hidden. What is lost at once ends a third of the way.
+// ends returns the end points of a copy's line, or null if its lanes are hidden. The line of a packet
+// that is dropped at once stops a third of the way.
 function ends(d, i) {
   const { run, view, layout } = d
   const row = run.copySent[i]
@@ -106,7 +106,7 @@ function drawLine(d, i, alpha, crowd) {
   d.lines.push([i, ...at])
 }
 
-// stroke draws a line, and a head if there is room for it to be seen.
+// stroke draws a line, with an arrowhead if there is room for it.
 function stroke(d, [x0, y0, x1, y1], head) {
   const { c } = d
   c.beginPath()
@@ -136,7 +136,7 @@ function cross(d, x, y, size) {
   c.stroke()
 }
 
-// drawPastLines draws the messages of a causal past over everything else.
+// drawPastLines draws the messages in an event's causal past on top of everything else.
 function drawPastLines(d) {
   const { c, p, run, past, filter } = d
   for (const row of past.rows) {

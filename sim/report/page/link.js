@@ -1,7 +1,7 @@
-// link: the address says what is on the screen, so that it can be sent to others.
+// link: the URL describes the current view, so that it can be shared.
 
-// formatLink writes what an app shows as the part of the address after #. What has numbers
-// is called by them; they are those of one run, which is named first.
+// formatLink encodes the app's view as a URL fragment. The fragment refers to objects by numbers that
+// are valid for only one run, so it starts with the run's hash.
 function formatLink({ run, view, filter, selection }) {
   const { violation, band, call, row } = selection
   const parts = ['run=' + run.head.hash, `t=${Math.round(view.from / 1000)}-${Math.round(view.to / 1000)}`] // in µs
@@ -16,8 +16,8 @@ function formatLink({ run, view, filter, selection }) {
   return '#' + parts.join('&')
 }
 
-// parseLink reads what formatLink wrote, and returns null if that is of another run. What it
-// does not understand it leaves out.
+// parseLink decodes a fragment from formatLink, and returns null if it belongs to another run. It
+// ignores the parts that it does not understand.
 function parseLink(text, run) {
   const q = new URLSearchParams(text.replace(/^#/, ''))
   if (q.get('run') !== run.head.hash) return null
@@ -35,7 +35,7 @@ function parseLink(text, run) {
   return out
 }
 
-// selected reads what a link selects.
+// selected decodes the selection in a link.
 function selected(numbers, run) {
   const { violations, bands } = run.head
   const [violation] = numbers('violation', violations.length)

@@ -1,4 +1,4 @@
-// model: the run, and the questions that the rest of the page asks about it.
+// model: the run, and the queries that the rest of the page makes on it.
 
 // The kinds of rows, the fates of copies and the roles of replicas, as in Go.
 const Kind = {
@@ -52,9 +52,9 @@ class Run {
     this.linkRows()
   }
 
-  // linkRows finds for each row the one before it of the same actor, in the same life
-  // of its node, and which entries were applied where. A crash follows whatever its node
-  // did last, and a new life follows the crash: its disk remembers.
+  // linkRows links each row to the previous row of the same actor since its node started, and indexes
+  // the applied entries. A crash is linked to its node's last row. A restart is linked to the crash,
+  // because the disk carries state across it.
   linkRows() {
     this.before = new Uint32Array(this.rows)
     this.applies = new Map() // "lane group" to {at, index}
@@ -83,8 +83,8 @@ class Run {
     list.index.push(index)
   }
 
-  // forgetApplied notes that it is unknown how far the replicas of a node have applied when it
-  // begins to run: the next entry that they apply tells.
+  // forgetApplied marks the applied indexes of a node's replicas as unknown when the node starts. The
+  // next entry that each replica applies reveals its index.
   forgetApplied(row) {
     for (const [key, list] of this.applies) {
       if (!key.startsWith(this.lane[row] + ' ')) continue
@@ -102,9 +102,9 @@ class Run {
     this.copyTo = Float64Array.from(t['copy took'], (d, i) => this.copyFrom[i] + d)
     this.copyRow = Uint32Array.from(t['copy handled'], (ahead, i) => (ahead ? this.copySent[i] + ahead : NONE))
     this.copyBlame = Uint16Array.from(t['copy blame'])
-    this.copyOf = new Map() // the copy that a row received
+    this.copyOf = new Map() // the copy that each row received
     this.longest = this.head.late
-    this.slow = [] // copies that took longer than that
+    this.slow = [] // copies that took longer than this.longest
     for (let i = 0; i < this.copies; i++) {
       if (this.copyRow[i]) this.copyOf.set(this.copyRow[i], i)
       if (this.copyTo[i] - this.copyFrom[i] > this.longest) this.slow.push(i)
@@ -151,8 +151,7 @@ class Run {
     }
   }
 
-  // ways lists the violations with the first of each way to be broken standing for those
-  // like it: [{violation, like}].
+  // ways groups similar violations, each group under its first violation: [{violation, like}].
   ways() {
     const ways = new Map()
     for (const v of this.head.violations) {
@@ -162,7 +161,7 @@ class Run {
     return [...ways.values()]
   }
 
-  // text says what a row says. A packet that is received says what was sent.
+  // text returns the text of a row. A received packet has the text of the row that sent it.
   text(row) {
     const sent = this.kind[row] === Kind.receive && this.cause[row]
     return this.rowTexts.get(sent || row)
@@ -174,7 +173,7 @@ class Run {
     return this.callTexts.get(this.callText[i]) + ' → ' + (this.callOutcome[i] === 1 ? answer : outcome)
   }
 
-  // stateAt says what a replica was at a time.
+  // stateAt returns the state of a replica at a time.
   stateAt(lane, group, time) {
     const r = this.replicas.get(lane + ' ' + group)
     const i = r ? after(r.at, time) - 1 : -1

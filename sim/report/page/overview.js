@@ -1,4 +1,5 @@
-// overview: the whole run in a strip above the diagram, with a window on what is shown.
+// overview: a strip above the diagram that shows the whole run, with a window that marks the current
+// view.
 
 const BUCKETS = 1200
 
@@ -10,8 +11,8 @@ class Overview {
     this.listen()
   }
 
-  // count sums up how many packets left, and were lost, in each part of the run, and
-  // which node led when.
+  // count computes how many packets were sent and lost in each part of the run, and which node led
+  // when.
   count() {
     const { run } = this
     this.sent = new Uint32Array(BUCKETS)
@@ -97,7 +98,7 @@ class Overview {
     c.strokeRect(x0, 1, Math.max(x1 - x0, 3), height - 2)
   }
 
-  // listen lets the window be dragged; a click puts it where it is.
+  // listen makes the window draggable. A click moves the window to the clicked position.
   listen() {
     const move = (e) => {
       const x = e.clientX - this.canvas.getBoundingClientRect().left

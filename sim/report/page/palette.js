@@ -1,4 +1,4 @@
-// palette: the colours of the canvas, which are those of the style sheet.
+// palette: the colours of the canvas, which come from the style sheet.
 
 const colourNames = [
   'ink', 'muted', 'faint', 'paper', 'lane', 'lane-alt', 'grid', 'accent', 'bad', 'good', 'late', 'again',
@@ -8,7 +8,7 @@ const colourNames = [
   'fault-net', 'fault-disk', 'fault-process', 'fault-clock', 'fault-members', 'hatch',
 ]
 
-// readPalette asks the style sheet, whose answer depends on the scheme.
+// readPalette reads the colours from the style sheet. They depend on the light or dark scheme.
 function readPalette() {
   const style = getComputedStyle(document.documentElement)
   const p = {}

@@ -1,4 +1,4 @@
-// panel: what is selected, in words, beside the diagram.
+// panel: describes the selection in words, beside the diagram.
 
 // el makes an element; children are elements or texts.
 function el(tag, attributes = {}, ...children) {
@@ -14,8 +14,8 @@ function el(tag, attributes = {}, ...children) {
 const PAST_SHOWN = 120
 
 class Panel {
-  // choose is called with what was clicked: {row}, {call}, {band} or {violation}; find
-  // with what is to be searched for.
+  // choose is called with the clicked object: {row}, {call}, {band} or {violation}. find is called
+  // with a text to search for.
   constructor(box, run, choose, find) {
     Object.assign(this, { box, run, choose, find })
   }
@@ -40,8 +40,7 @@ class Panel {
     )
   }
 
-  // event shows one row, or the operation, message or fault it stands for, and its
-  // past.
+  // event shows one row, or the operation, message or fault that it stands for, with its causal past.
   event(selection, past, chain) {
     const { run } = this
     const title = this.title(selection)
@@ -93,7 +92,7 @@ class Panel {
     ]
   }
 
-  // journey tells of the packet that a row sends or receives.
+  // journey describes the packet that a row sends or receives.
   journey(row, copy) {
     const { run } = this
     const sent = run.kind[row] === Kind.receive ? run.cause[row] : run.kind[row] === Kind.send ? row : NONE
@@ -103,17 +102,17 @@ class Panel {
     return [['sent', clockText(run.at[sent], 1)], ...fates.map((f) => ['delivery', f])]
   }
 
-  // keyOf offers the operations on the key that a violation names.
+  // keyOf returns a button that searches for the operations on a violation's key.
   keyOf({ violation }) {
     const key = violation && /"([^"]+)"/.exec(violation.text)?.[0]
     if (!key) return []
-    const query = key.startsWith('"{') ? key.slice(1, -1) : key // several keys have it in their names
+    const query = key.startsWith('"{') ? key.slice(1, -1) : key // a hash tag, which several keys contain
     return [el('div', { class: 'steps' },
       el('button', { onclick: () => this.find(query) }, `find the operations on ${key}`),
       ...(this.run.head.test ? [] : [el('button', { onclick: () => byId('tab-linearization').click() }, 'see the linearization')]))]
   }
 
-  // steps are the buttons that walk from a row to its neighbours.
+  // steps returns the buttons that move from a row to its neighbours.
   steps({ row }) {
     if (!row) return []
     const { run } = this

@@ -1,11 +1,11 @@
-// past: what happened before an event, in the sense of Lamport: earlier events of the
-// same actor, and the sending of what was received.
+// past: the causal past of an event, in Lamport's sense. It consists of the earlier events of the same
+// actor, and the sending of each message that the actor received.
 
-// PAST_LIMIT is how many rows of a past are looked at, the latest first.
+// PAST_LIMIT is how many rows of a causal past are examined, newest first.
 const PAST_LIMIT = 500
 
-// causalPast returns the latest rows before row, itself first, and whether there are
-// more.
+// causalPast returns the newest rows in the causal past of row, starting with row itself, and whether
+// there are more.
 function causalPast(run, row, limit = PAST_LIMIT) {
   const rows = []
   const seen = new Set([row])
@@ -24,9 +24,8 @@ function causalPast(run, row, limit = PAST_LIMIT) {
   return { rows, set: new Set(rows), more: heap.size > 0 }
 }
 
-// triggers returns the chain of rows each of which led to the one before it: the
-// shortest story of how it came to row. Before a message is handled it was sent;
-// before it was sent its sender handled something.
+// triggers returns the chain of direct causes that led to row, newest first. The cause of handling a
+// message is its sending, and the cause of the sending is the message that the sender was handling.
 function triggers(run, row, limit = 60) {
   const chain = [row]
   while (chain.length < limit) {
@@ -37,7 +36,7 @@ function triggers(run, row, limit = 60) {
   return chain
 }
 
-// Heap gives back the greatest number first.
+// Heap is a max-heap of numbers.
 class Heap {
   constructor() {
     this.list = []

@@ -1,7 +1,7 @@
-// pick: dots for single events, and what lies under the pointer.
+// pick: dots for single events, and hit testing for the pointer.
 
-// DOTS is how many events of a view are drawn as dots; with more of them a dot would
-// say nothing.
+// DOTS is the maximum number of events in view that are drawn as dots. More dots would be
+// indistinguishable.
 const DOTS = 1800
 
 // drawDots marks single events, once few enough are in view.
@@ -19,8 +19,8 @@ function drawDots(d) {
   drawMatches(d)
 }
 
-// RINGS is how many of the rows that a search has found get a ring; of more of them only
-// the times are shown.
+// RINGS is the maximum number of search matches that get a ring. If there are more, only their times
+// are shown.
 const RINGS = 300
 
 function drawMatches(d) {
@@ -39,7 +39,7 @@ function drawMatches(d) {
   }
 }
 
-// isLandmark reports whether a row is drawn however many there are.
+// isLandmark reports whether a row is drawn even if too many events are in view.
 function isLandmark(run, i) {
   const k = run.kind[i]
   return k === Kind.halt || k === Kind.panic || k === Kind.clock
@@ -76,7 +76,7 @@ function dot(d, row, alpha) {
   d.dots.push([row, x, y])
 }
 
-// ring surrounds a row that a search has found.
+// ring draws a ring around a search match.
 function ring(d, row) {
   const at = place(d, row)
   if (!at || !d.filter.row(row)) return
@@ -87,7 +87,7 @@ function ring(d, row) {
   d.c.stroke()
 }
 
-// drawPicked draws the rows of a past, and the selected one with a ring around it.
+// drawPicked draws the rows of a causal past, and a ring around the selected row.
 function drawPicked(d) {
   for (const row of d.past.rows) {
     const x = d.view.x(d.run.at[row])

@@ -3,7 +3,7 @@
 class Pointer {
   constructor(app) {
     this.app = app
-    this.down = new Map() // pointers that touch, by id
+    this.down = new Map() // the pointers that are down, by ID
     this.travelled = 0
     const c = app.drawing.canvas
     c.addEventListener('pointerdown', (e) => this.press(e))
@@ -24,7 +24,7 @@ class Pointer {
   move(e) {
     const { app } = this
     const last = this.down.get(e.pointerId)
-    if (!last || e.pointerType === 'mouse') app.hover(e) // a finger hides what it is on
+    if (!last || e.pointerType === 'mouse') app.hover(e) // a finger would hide the tooltip
     if (!last) return
     const dx = e.offsetX - last.x
     const dy = e.offsetY - last.y
@@ -39,7 +39,7 @@ class Pointer {
     Object.assign(last, { x: e.offsetX, y: e.offsetY })
   }
 
-  // pinch zooms by how far two fingers part, around the one that rests.
+  // pinch zooms by the change in distance between two fingers, around the finger that is not moving.
   pinch(e, last) {
     const [other] = [...this.down].filter(([id]) => id !== e.pointerId).map(([, p]) => p)
     const before = Math.max(20, Math.abs(last.x - other.x))
@@ -54,8 +54,8 @@ class Pointer {
     if (alone && this.travelled <= 4) app.select(hit(app.drawing, e.offsetX, e.offsetY) ?? {})
   }
 
-  // wheel zooms; with Shift, or sideways on a touchpad, it moves in time; with Alt it
-  // moves the lanes.
+  // wheel zooms. With Shift, or sideways on a touchpad, it pans in time. With Alt, it scrolls the
+  // lanes.
   wheel(e) {
     const { app } = this
     e.preventDefault()

@@ -1,20 +1,20 @@
-// strip: draws what lanes hold: roles of replicas, faults, operations.
+// strip: draws the content of lanes: the roles of replicas, faults and operations.
 
-// A letter for each role, so that colour is not all that tells them apart.
+// A letter for each role, so that roles do not differ only by colour.
 const roleLetters = ['', '', 'F', 'P', 'C', 'L', 'N', '!']
 
-// RING is how far, in px, the mark of a selected event reaches; labels begin beyond it.
+// RING is the radius, in px, of the ring around a selected event. Labels begin outside it.
 const RING = 9
 
-// drawLane paints the ground of one lane.
+// drawLane paints the background of one lane.
 function drawLane(d, lane, k) {
   const { c, p, view } = d
   c.fillStyle = k % 2 ? p['lane-alt'] : p.lane
   c.fillRect(view.left, lane.top, view.width, lane.height)
 }
 
-// drawBands paints the faults of a lane: a rail with its name, and where the node does
-// not run, a pattern over all of it.
+// drawBands paints the faults of a lane. Each fault gets a labeled bar. While the node is not running,
+// a pattern covers the whole lane.
 function drawBands(d, lane) {
   const { c, p, view, run } = d
   for (const [band, row] of lane.rails.row) {
@@ -25,7 +25,7 @@ function drawBands(d, lane) {
     const colour = faultColour(p, band.kind)
     const y = lane.top + 2 + Math.min(row, RAILS - 1) * RAIL
     c.fillStyle = colour
-    const struck = band.lanes[0] === lane.index // the others only feel it
+    const struck = band.lanes[0] === lane.index // the other lanes are only affected indirectly
     c.globalAlpha = d.selection.band === band ? 1 : struck ? 0.85 : 0.4
     c.fillRect(x0, y, x1 - x0, RAIL - 1)
     c.globalAlpha = 0.07
@@ -40,7 +40,8 @@ function drawBands(d, lane) {
   }
 }
 
-// drawDown paints when a client does not run. It has no rails.
+// drawDown paints the intervals in which a client is not running. A client's lane has no rows for
+// faults.
 function drawDown(d, lane) {
   const { c, view, run } = d
   for (const band of run.head.bands) {
@@ -55,7 +56,7 @@ function drawDown(d, lane) {
   }
 }
 
-// drawReplicas paints the strips of a node.
+// drawReplicas paints one strip for each replica of a node.
 function drawReplicas(d, lane) {
   let y = d.layout.stripTop(lane)
   for (const group of lane.groups) {
@@ -106,7 +107,7 @@ function stateLabel(d, r, i, x0, x1, y, height) {
   if (fits) d.labels.push({ text: fits[0], x: fits[1] + 3, y: y + height / 2 + 3.5, colour, font, ground })
 }
 
-// drawLabels writes what replicas were, over the events that their strips hold.
+// drawLabels draws the states of replicas on top of the events in their strips.
 function drawLabels(d) {
   const { c } = d
   c.textAlign = 'left'
@@ -185,8 +186,8 @@ function outline(d, x, y, width, height) {
   d.c.strokeRect(x, y, Math.max(width, 3), height)
 }
 
-// label writes a text between x0 and x1 if it fits, and reports whether it did. With
-// least, it is cut instead, unless less than that many px are left.
+// label draws a text between x0 and x1 if it fits, and reports whether it did. If least is set, a long
+// text is truncated instead, unless fewer than least px are available.
 function label(d, text, x0, x1, y, colour, font, least = 0) {
   const { c } = d
   const room = x1 - x0 - 6

@@ -1,6 +1,6 @@
-// view: which stretch of time, and which lanes, are on the screen.
+// view: the time range and the lanes that are on the screen.
 
-// NARROWEST is the shortest stretch that can be looked at, in ns.
+// NARROWEST is the shortest time range that the view can show, in ns.
 const NARROWEST = 2000
 
 class View {
@@ -9,7 +9,7 @@ class View {
     this.margin = end * 0.01
     this.from = -this.margin
     this.to = end + this.margin
-    this.left = 0 // where time begins on the canvas, in px
+    this.left = 0 // the x coordinate at which the time range begins, in px
     this.width = 1
     this.scroll = 0 // px
   }
@@ -33,7 +33,7 @@ class View {
     this.to = this.from + span
   }
 
-  // zoom changes the scale by a factor and leaves what is at x where it is.
+  // zoom changes the scale by a factor, and keeps the time at x in place.
   zoom(factor, x = this.left + this.width / 2) {
     const fixed = this.time(x)
     const span = Math.min(Math.max(this.span * factor, NARROWEST), this.end + 2 * this.margin)
@@ -50,7 +50,7 @@ class View {
     this.set(-this.margin, this.end + this.margin)
   }
 
-  // show moves as little as is needed for a time to be well inside.
+  // show pans as little as necessary to bring a time well into view.
   show(time, span = this.span) {
     if (span !== this.span || time < this.from + span * 0.1 || time > this.to - span * 0.1) {
       this.set(time - span / 2, time + span / 2)
@@ -66,14 +66,14 @@ const units = [
   ['ns', 1],
 ]
 
-// timeText prints a time so that moments step ns apart differ.
+// timeText formats a time with enough digits to distinguish times that are step ns apart.
 function timeText(ns, step = 1000) {
   const [name, size] = units.find(([, u]) => Math.abs(ns) >= u) ?? units[3]
   const digits = Math.max(0, Math.min(9, Math.ceil(Math.log10(size / Math.max(step, 1)))))
   return (ns / size).toFixed(digits).replace(/(\.\d*?)0+$/, '$1').replace(/\.$/, '') + '\u202f' + name
 }
 
-// clockText prints a moment of the run in seconds, with as many digits as tell moments
+// clockText formats a time of the run in seconds, with enough digits to distinguish times that are
 // step ns apart.
 function clockText(ns, step) {
   const digits = Math.max(0, Math.min(9, Math.ceil(Math.log10(1e9 / Math.max(step, 1)))))

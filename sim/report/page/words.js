@@ -1,4 +1,4 @@
-// words: rows and everything else as sentences.
+// words: describes rows and other objects in sentences.
 
 function actorName(run, i) {
   const a = run.head.actors[i]
@@ -6,7 +6,7 @@ function actorName(run, i) {
   return run.head.lanes[a.lane].name + (a.name ? '/' + a.name : '')
 }
 
-// rowLine tells a row in one line.
+// rowLine describes a row in one line.
 function rowLine(run, row) {
   const who = actorName(run, run.actor[row])
   const other = actorName(run, run.other[row])
@@ -32,7 +32,7 @@ function localLine(run, row, who, text) {
   return `${who} receives from ${other.name} on the same node: ${text}`
 }
 
-// fateLines tells what became of the copies of a packet that was sent in row.
+// fateLines describes what happened to the copies of the packet that was sent in row.
 function fateLines(run, row) {
   const list = []
   for (let i = after(run.copySent, row - 1); i < run.copies && run.copySent[i] === row; i++) list.push(fateLine(run, i))
@@ -49,12 +49,12 @@ function fateLine(run, i) {
   return `${which}arrived after ${took}${late}${handled}`
 }
 
-// firstLine is what a violation says; the lines after it tell how things stood.
+// firstLine returns the summary line of a violation. The remaining lines describe the cluster's state.
 function firstLine(text) {
   return text.split('\n', 1)[0]
 }
 
-// bandNames tells which node a fault struck, and which others it affected.
+// bandNames names the node that a fault hit, and the other nodes that it affected.
 function bandNames(run, band) {
   const [struck, ...others] = band.lanes.map((l) => run.head.lanes[l].name)
   const felt = others.length ? ` (also ${others.sort().join(', ')})` : ''
@@ -66,7 +66,8 @@ function bandLine(run, band) {
 }
 
 
-// DIRECTORY is the group that replicates the map. Each other one is its partition plus one.
+// DIRECTORY is the number of the group that replicates the map. Every other group's number is its
+// partition plus one.
 const DIRECTORY = 16385
 
 function groupName(group) {

@@ -1,5 +1,5 @@
-// Visits a page as a person would, and writes down what is wrong with it. The test puts
-// this behind the page; what console.error was told is collected from the beginning.
+// This script uses a page as a person would, and records the problems that it finds. The test appends
+// it to the page. All calls of console.error are collected from the start.
 
 const wrong = window.complaints
 
@@ -15,7 +15,7 @@ function pointer(kind, x, y, id = 1) {
   }))
 }
 
-// A click cannot capture a pointer that is not there.
+// A synthetic click has no real pointer to capture.
 Element.prototype.setPointerCapture = () => {}
 
 function click(x, y) {
@@ -27,10 +27,10 @@ function press(key) {
   document.getElementById('canvas').dispatchEvent(new KeyboardEvent('keydown', { key, bubbles: true }))
 }
 
-// A shot is what a layer of the diagram shows.
+// shot returns an image of one layer of the diagram.
 const shot = (id = 'glass') => document.getElementById(id).toDataURL()
 
-// The page begins where a promise was seen broken, with all that is said of it in sight.
+// The page opens at the first violation, with its whole description in view.
 function beginning(p) {
   const { app, run } = p
   const [first] = run.head.violations
@@ -66,7 +66,7 @@ function wholeRun(p) {
   must(document.getElementById('status').textContent.includes(all), 'not', all, 'but', document.getElementById('status').textContent)
 }
 
-// In a narrow window all can be reached, and the flag of a violation begins where it can be seen.
+// In a narrow window, everything is reachable, and the flag of a violation starts in view.
 function narrow(p) {
   const { app } = p
   document.body.style.width = '390px'
@@ -83,14 +83,14 @@ function narrow(p) {
   press('0')
 }
 
-// luminance is that of WCAG, of a colour like #1b2430.
+// luminance returns the WCAG relative luminance of a colour such as #1b2430.
 function luminance(colour) {
   const [r, g, b] = [1, 3, 5].map((i) => parseInt(colour.slice(i, i + 2), 16) / 255)
     .map((v) => (v <= 0.04045 ? v / 12.92 : ((v + 0.055) / 1.055) ** 2.4))
   return 0.2126 * r + 0.7152 * g + 0.0722 * b
 }
 
-// What is written on the strips of replicas can be read.
+// The text on the strips of replicas has enough contrast.
 function readable({ app, run }) {
   const { p } = app.drawing
   p.roles.forEach((ground, role) => {
@@ -101,7 +101,7 @@ function readable({ app, run }) {
   })
 }
 
-// painted returns how many colours are on the canvas.
+// painted returns the number of distinct colours on the canvas.
 function painted() {
   const canvas = document.getElementById('canvas')
   const { data } = canvas.getContext('2d').getImageData(0, 0, canvas.width, canvas.height)
@@ -147,8 +147,8 @@ function clicks(p) {
   must(!app.selection.row, 'Escape left a selection')
 }
 
-// What follows the pointer follows the view, too, and costs no frame. Without a pointer the
-// names tell of the selected event.
+// The pointer's overlay also follows the view, and does not redraw the diagram. Without a pointer, the
+// lanes' names show the states at the selected event.
 function points(p) {
   const { app, run } = p
   const row = p.rowsOf('receive', 'AcceptEntries').at(-5)
@@ -170,8 +170,8 @@ function points(p) {
   press('Escape')
 }
 
-// Where the lanes do not fit, what is selected scrolls to its own, and stays there when there
-// is less room.
+// If the lanes do not fit, the view scrolls to the selection's lane, and keeps it in view when the
+// space shrinks.
 function scrolls(p) {
   const { app, run } = p
   const stage = document.getElementById('stage')
@@ -257,7 +257,7 @@ function filters(p) {
   app.search('')
 }
 
-// The past of an event lights nothing that is hidden.
+// The causal past of an event highlights nothing that is hidden.
 function hiddenKinds({ app, drawn, rowsOf }) {
   const { filter, drawing } = app
   app.select({ row: rowsOf('receive', 'AcceptEntries').at(-5) })
@@ -269,7 +269,7 @@ function hiddenKinds({ app, drawn, rowsOf }) {
   press('Escape')
 }
 
-// With one partition on the screen nothing of another one is.
+// If only one partition is shown, nothing of another partition is drawn.
 function onePartition({ app, run, drawn, pointOf }) {
   const { group } = app.filter
   const other = run.group.findLastIndex((g) => g && g !== group)
@@ -283,7 +283,7 @@ function onePartition({ app, run, drawn, pointOf }) {
 
 function violation(p) {
   const { app } = p
-  app.setGroup(3 - p.run.group[p.run.head.violations[0].row]) // the other one of two
+  app.setGroup(3 - p.run.group[p.run.head.violations[0].row]) // the other of the two partitions
   press('v')
   must(p.pointOf(app.selection.row), 'the partition of a broken promise stays hidden')
   must(app.selection.violation === p.run.head.violations[0], 'v does not select the violation')
@@ -319,7 +319,7 @@ function links(p) {
   press('Escape')
 }
 
-// What is selected and what is hidden comes back with the link.
+// A link restores the selection and the filter.
 function linksHoldEverything(app, run) {
   const states = [{ violation: run.head.violations[1] }, { band: run.head.bands[1] }, { row: 77 }]
   for (const selection of states) {
