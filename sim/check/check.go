@@ -1,12 +1,3 @@
-// Package check checks what a simulated cluster was seen to do.
-//
-// A check relies only on what the harness observed: messages as they left, what is durable on the disks, entries as
-// they were applied, answers as clients got them. What a node says of itself proves nothing: it is compared with that.
-//
-// [Consensus] checks what Raft and the disks promise, [Protocol] what replicas owe one another, [Contract], [History]
-// and [Sequential] what clients are promised, [Rounds] work across partitions, [Transfers] how snapshots travel, and
-// [Directory] how the map of an elastic cluster changes. Their methods are named after the event that they are told,
-// such as Consensus.Voted.
 package check
 
 import (
