@@ -103,6 +103,17 @@ func (c *Conn) ReceiveRaw() string {
 	return string(encoded)
 }
 
+// ReceiveLine returns the next line with its line end. Unlike ReceiveRaw, it accepts a line of any length.
+func (c *Conn) ReceiveLine() string {
+	c.t.Helper()
+	c.extendDeadline()
+	line, err := c.in.ReadString('\n')
+	if err != nil {
+		c.t.Fatalf("reading a line from %v: %v after %.200q", c.RemoteAddr(), err, line)
+	}
+	return line
+}
+
 // ReceiveRest returns all bytes until the server closes the connection. A connection reset fails the test.
 func (c *Conn) ReceiveRest() string {
 	c.t.Helper()

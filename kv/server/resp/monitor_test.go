@@ -32,7 +32,7 @@ func TestMonitor(t *testing.T) {
 		if test.shown == "" {
 			continue
 		}
-		got := monitor.ReceiveRaw()
+		got := monitor.ReceiveLine()
 		if rest := prefix.ReplaceAllString(got, ""); rest == got || rest[max(len(rest)-len(test.shown)-2, 0):] != test.shown+"\r\n" {
 			t.Errorf("%.40q: %.200q", test.command, got)
 		}
