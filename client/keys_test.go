@@ -20,6 +20,9 @@ func long(size int) []byte {
 }
 
 func TestUploadAndDownload(t *testing.T) {
+	if testing.Short() {
+		t.Skip("short: transfers very long values")
+	}
 	c, _ := user(t, 1)
 	ctx := soon(t)
 	for _, size := range []int{0, 1, 4 << 20, 4<<20 + 1, kv.MaxLargeValueBytes + 1} {
@@ -70,6 +73,9 @@ func (m *meddler) step() {
 }
 
 func TestTransferOfChangedValue(t *testing.T) {
+	if testing.Short() {
+		t.Skip("short: transfers very long values")
+	}
 	c, _ := user(t, 1)
 	ctx := soon(t)
 	value := long(10 << 20)

@@ -61,6 +61,9 @@ func TestSessionSeesOtherClients(t *testing.T) {
 }
 
 func TestSessionReadsWithoutAMajority(t *testing.T) {
+	if testing.Short() {
+		t.Skip("short: waits for timeouts")
+	}
 	cluster, ctx := startCluster(3), context.Background()
 	defer cluster.stop()
 	c := must(client.New(ctx, client.Config{Addresses: cluster.addresses, Timeout: 30 * time.Second}))

@@ -67,6 +67,9 @@ func BenchmarkCollection(b *testing.B) {
 
 // TestBytes compares the size that Bytes estimates with the measured heap usage.
 func TestBytes(t *testing.T) {
+	if testing.Short() {
+		t.Skip("short: measures the heap many times")
+	}
 	heap := func() float64 {
 		var stats runtime.MemStats
 		runtime.GC()

@@ -79,6 +79,14 @@ type version struct {
 	m model
 }
 
+// randomSteps returns how many random changes a test makes to one collection.
+func randomSteps() int {
+	if testing.Short() {
+		return 600
+	}
+	return 3000
+}
+
 // TestModel changes collections and their clones at random. No change may reach another clone.
 func TestModel(t *testing.T) {
 	for _, typ := range types {
@@ -87,7 +95,7 @@ func TestModel(t *testing.T) {
 				r := rand.New(rand.NewPCG(uint64(seed), uint64(typ)))
 				v := &version{c: New(typ).(sequence)}
 				var old []*version
-				for step := range 3000 {
+				for step := range randomSteps() {
 					v.change(t, r, padding)
 					if step%25 == 0 {
 						checkShape(t, v.c)
@@ -312,7 +320,7 @@ func TestScan(t *testing.T) {
 // TestSortedSetIndex keeps a sorted set near the size at which it gets and loses its index.
 func TestSortedSetIndex(t *testing.T) {
 	r, v := rand.New(rand.NewPCG(1, 2)), &version{c: new(SortedSet)}
-	for range 3000 {
+	for range randomSteps() {
 		before := &version{clone(v.c), slices.Clone(v.m)}
 		v.change(t, r, 40)
 		if len(v.m) > 30 {

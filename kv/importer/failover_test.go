@@ -90,6 +90,7 @@ func requireCopyOf(t *testing.T, master *redisServer, to *target) {
 }
 
 func TestSuccessNeedsTheCurrentMaster(t *testing.T) {
+	servertest.SkipIfShort(t, "waits for many Redis failovers")
 	runTogether(t, map[string]func(*testing.T, *target){
 		"the master is demoted": func(t *testing.T, to *target) {
 			from, other := startRedis(t), startRedis(t, "requirepass secret")
@@ -356,6 +357,7 @@ func requireFailoverCommand(t *testing.T, r *redisServer) {
 }
 
 func TestTheSourceIsNotHarmed(t *testing.T) {
+	servertest.SkipIfShort(t, "waits for Redis failovers and timeouts")
 	runTogether(t, map[string]func(*testing.T, *target){
 		"FAILOVER promotes a real replica": func(t *testing.T, to *target) {
 			from := startRedis(t)

@@ -19,6 +19,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/collection"
 	"github.com/understudy-kv/understudy/kv/importer"
 	"github.com/understudy-kv/understudy/kv/internal/rdb"
+	"github.com/understudy-kv/understudy/kv/internal/servertest"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/server"
 )
@@ -275,6 +276,7 @@ func (c hookedCluster) Submit(calls []*router.Call) {
 }
 
 func TestAListSurvivesTheLossOfItsLeader(t *testing.T) {
+	servertest.SkipIfShort(t, "waits for a failover")
 	t.Parallel()
 	to := startTarget(t, server.LocalConfig{Nodes: 3, Partitions: 1})
 	const elements = 40_000

@@ -103,6 +103,7 @@ func (l *liveImport) switchOver() importer.Followed {
 }
 
 func TestFollowingRandomWrites(t *testing.T) {
+	servertest.SkipIfShort(t, "follows thousands of random writes")
 	t.Parallel()
 	for _, diskless := range []string{"yes", "no"} {
 		t.Run("diskless "+diskless, func(t *testing.T) {
@@ -132,6 +133,7 @@ func TestFollowingRandomWrites(t *testing.T) {
 
 // After each change, the import's cluster map has an outdated partition count.
 func TestFollowingWhileThePartitionCountChanges(t *testing.T) {
+	servertest.SkipIfShort(t, "waits for changes of the partition count")
 	t.Parallel()
 	from, to := startRedis(t), startTarget(t, server.LocalConfig{Partitions: 1})
 	w := newWorkload(t, 6)
@@ -182,6 +184,7 @@ func TestARejectedCommandCopiesItsKeysAgain(t *testing.T) {
 }
 
 func TestKeysThatExpireDuringTheLagAreCopiedAgain(t *testing.T) {
+	servertest.SkipIfShort(t, "waits for keys to expire")
 	t.Parallel()
 	from, to := startRedis(t), startTarget(t, server.LocalConfig{})
 	l := follow(t, from.source(), to)
@@ -294,6 +297,7 @@ func TestFollowingAReplica(t *testing.T) {
 }
 
 func TestScanningWhereReplicationIsRefused(t *testing.T) {
+	servertest.SkipIfShort(t, "copies thousands of random writes by scanning")
 	t.Parallel()
 	from, to := startRedis(t, `rename-command PSYNC ""`), startTarget(t, server.LocalConfig{})
 	newWorkload(t, 6).run(from.endpoint, 3000)
@@ -344,6 +348,7 @@ func startRedisCluster(t *testing.T) (nodes []*redisServer) {
 }
 
 func TestFollowingARedisCluster(t *testing.T) {
+	servertest.SkipIfShort(t, "starts a Redis Cluster")
 	t.Parallel()
 	if beforeRedis7(t) {
 		t.Skip("the test sets up its cluster with commands of Redis 7")

@@ -20,6 +20,7 @@ import (
 // TestRandomDataSurvivesTheRoundTrip moves data from Redis into a cluster, through a backup into a cluster of another
 // size, and through its backup into another Redis.
 func TestRandomDataSurvivesTheRoundTrip(t *testing.T) {
+	servertest.SkipIfShort(t, "copies data through two clusters and their backups")
 	t.Parallel()
 	// The first backup reads snapshots, and the second usually reads only logs.
 	from := startRedis(t, smallEncodings...)

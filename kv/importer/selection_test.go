@@ -13,6 +13,7 @@ import (
 
 	"github.com/understudy-kv/understudy/kv/importer"
 	"github.com/understudy-kv/understudy/kv/internal/rdb"
+	"github.com/understudy-kv/understudy/kv/internal/servertest"
 	"github.com/understudy-kv/understudy/kv/server"
 )
 
@@ -38,6 +39,7 @@ func selected(all map[string]string, s importer.Selection) map[string]string {
 }
 
 func TestSelectionDoesNotTouchOtherKeys(t *testing.T) {
+	servertest.SkipIfShort(t, "follows thousands of random writes")
 	check := func(s importer.Selection) func(*testing.T, *target) {
 		return func(t *testing.T, to *target) {
 			from, w := startRedis(t), newWorkload(t, 4)
@@ -135,6 +137,7 @@ func TestTheFilesOfSeveralShards(t *testing.T) {
 }
 
 func TestTheMemoryEstimateMatchesTheStore(t *testing.T) {
+	servertest.SkipIfShort(t, "imports many keys")
 	t.Parallel()
 	from, to := startRedis(t), startTarget(t, server.LocalConfig{})
 	newWorkload(t, 50).run(from.endpoint, 3000)

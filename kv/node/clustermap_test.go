@@ -224,6 +224,9 @@ func TestFounderWithEmptyDisk(t *testing.T) {
 
 // The last initial member starts for the first time after others were removed.
 func TestLateInitialMemberNeedsWitnesses(t *testing.T) {
+	if testing.Short() {
+		t.Skip("short: simulates four clusters through several removals")
+	}
 	for _, test := range []struct {
 		members  actors.NodeID
 		removed  []ring.NodeID

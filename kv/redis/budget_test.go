@@ -130,6 +130,9 @@ func TestBulkCommandsFitTheBudget(t *testing.T) {
 
 // Removing a large range must fit the budget, or a sliding window that has grown too long could never be trimmed.
 func TestLargeRangesFitTheBudget(t *testing.T) {
+	if testing.Short() {
+		t.Skip("short: builds collections of 120,000 elements")
+	}
 	r := largeReplica(t, 120_000, 0)
 	for _, step := range [][2]string{
 		{"ZRANGESTORE copy zset 0 99999", ":100000"}, {"ZUNIONSTORE out 1 copy", ":100000"}, {"SUNIONSTORE out set", ":120000"},

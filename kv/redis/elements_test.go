@@ -29,6 +29,9 @@ func TestScanReturnsWhatStays(t *testing.T) {
 }
 
 func TestScanReturnsAnOrderedCollectionWhole(t *testing.T) {
+	if testing.Short() {
+		t.Skip("short: scans at every size up to 513 elements")
+	}
 	r := newReplica(t)
 	for i := range 513 {
 		r.do(fmt.Sprint("SADD set ", -i))

@@ -110,6 +110,9 @@ func sortedReply(encoded []byte) string {
 // More fields expire at once than one log entry removes, so most commands meet expired fields that are still stored.
 // The test also undoes transactions and writes snapshots while such fields are being removed.
 func TestFieldsExpireAsInAModel(t *testing.T) {
+	if testing.Short() {
+		t.Skip("short: runs 2,000 random steps")
+	}
 	g, m, r := rand.New(rand.NewPCG(1, 1)), hashModel{"a": {}, "b": {}}, newReplica(t)
 	var snapshot *kv.Snapshot
 	var loader *kv.Loader

@@ -143,6 +143,7 @@ func TestClustersSideBySide(t *testing.T) {
 }
 
 func TestStopAndStartNodes(t *testing.T) {
+	servertest.SkipIfShort(t, "restarts nodes and a whole cluster")
 	checkLeaks(t)
 	config := LocalConfig{Partitions: 2, DataDir: t.TempDir(), Tuning: Tuning{ElectionTimeout: 300 * time.Millisecond, RedisTimeout: time.Minute}}
 	c := local(t, config)
@@ -203,6 +204,7 @@ func TestShutdownWithBlockedClients(t *testing.T) {
 }
 
 func TestShutdownDuringLargeCommand(t *testing.T) {
+	servertest.SkipIfShort(t, "sends a very large command")
 	checkLeaks(t)
 	var cluster atomic.Pointer[Cluster]
 	c := local(t, LocalConfig{Nodes: 1, Partitions: 1, Tuning: Tuning{RedisTimeout: time.Minute}, Process: &setup.Process{OnLongJob: func() {

@@ -67,6 +67,7 @@ func TestReplicaAddressWaitsForItsLevel(t *testing.T) {
 }
 
 func TestOptionalPortsAreOpenedKeptMovedAndClosed(t *testing.T) {
+	servertest.SkipIfShort(t, "starts a node twelve times")
 	t.Run("replica", func(t *testing.T) {
 		testOptionalPort(t, func(c *Config) *string { return &c.ReplicaAddr }, (*Server).ReplicaAddr)
 	})

@@ -90,6 +90,9 @@ func hostileBudget(want error) int {
 }
 
 func TestBudgetsEndHostileScripts(t *testing.T) {
+	if testing.Short() {
+		t.Skip("short: runs many scripts until their budgets are exhausted")
+	}
 	var m Machine
 	for _, h := range hostile {
 		var before, after runtime.MemStats

@@ -11,6 +11,9 @@ import (
 const fullBudget = 1 << 27
 
 func TestGarbageIsNotCounted(t *testing.T) {
+	if testing.Short() {
+		t.Skip("short: allocates far more than the memory limit")
+	}
 	const big = `('x'):rep(4e7)`
 	for _, c := range []struct{ name, script, want string }{
 		{"two growing strings", `local s, t = '', '' for i = 1, 5e4 do s = s .. i .. ',' t = t .. i .. ';' end return #s`, ":288894"},

@@ -40,10 +40,8 @@ type RedisConfig struct {
 // and its log is shown if the test fails. StartRedis skips the test if the program is not installed.
 func StartRedis(t *testing.T, c RedisConfig) (address string, stop func()) {
 	t.Helper()
-	program, err := exec.LookPath(cmp.Or(c.Program, "redis-server"))
-	if err != nil {
-		t.Skipf("needs a Redis server: %v", err)
-	}
+	program := cmp.Or(c.Program, "redis-server")
+	NeedProgram(t, program)
 	dir := t.TempDir()
 	configFile, logFile := filepath.Join(dir, "redis.conf"), filepath.Join(dir, "log")
 	settings := []string{"loglevel warning", "bind 127.0.0.1", "port " + cmp.Or(c.Port, "0"), fmt.Sprintf("dir %q", cmp.Or(c.Dir, dir))}

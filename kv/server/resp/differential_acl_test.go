@@ -13,6 +13,9 @@ import (
 var aclProbes = []string{"%R~*", "%W~*", "%R~a ~[^a]*", "%W~a ~[^a]*", "~a %R~*", "~a %W~*", "~a", "~b", "&a", "resetkeys"}
 
 func TestDifferentialACL(t *testing.T) {
+	if testing.Short() {
+		t.Skip("short: compares every command for ten users")
+	}
 	ours, redis := dialEndpoint(t, startNode(t, 16)), dialEndpoint(t, startRedis(t))
 	same := func(t *testing.T, args ...string) respValue {
 		t.Helper()

@@ -23,10 +23,10 @@ var (
 	partitions = flag.Int("partitions", 0, "partitions of the node in the differential tests; by default 16 for some seeds, and 1 for the others")
 )
 
-// sequenceCount returns the value of -sequences, or a twentieth of it in a short run.
+// sequenceCount returns the value of -sequences, or a fortieth of it in a short run.
 func sequenceCount() uint64 {
 	if testing.Short() {
-		return *sequences / 20
+		return *sequences / 40
 	}
 	return *sequences
 }

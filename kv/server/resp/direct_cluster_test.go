@@ -13,6 +13,7 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/maintnotifications"
 
+	"github.com/understudy-kv/understudy/kv/internal/servertest"
 	"github.com/understudy-kv/understudy/sim/plan"
 	"github.com/understudy-kv/understudy/sim/simtest"
 )
@@ -26,6 +27,7 @@ func directReads(ctx context.Context, rdb *redis.Client) int {
 // Counters rise while each node in turn hands over its partitions and restarts. No read at any node may return less
 // than an increment that was acknowledged before the read began. This test is meant for the race detector.
 func TestDirectReadsWhileLeadersChange(t *testing.T) {
+	servertest.SkipIfShort(t, "restarts every node of a real cluster")
 	c := startLocal(t, 3, 4)
 	ctx, stop := context.WithCancel(t.Context())
 	var workers sync.WaitGroup
@@ -98,7 +100,7 @@ func TestDirectReadsWhileLeadersChange(t *testing.T) {
 // atLeader runs a test on a simulated cluster without faults. It passes a connection to the leader of the key k, and
 // one to a follower.
 func atLeader(t *testing.T, test func(t *testing.T, c *simtest.Cluster, leader, other *redis.Client)) {
-	simtest.Run(t, simtest.Config{Scenario: "calm", Seeds: 2}, func(t *testing.T, c *simtest.Cluster) {
+	simtest.Run(t, simtest.Config{Scenario: "calm", Seeds: simulatedSeeds()}, func(t *testing.T, c *simtest.Cluster) {
 		time.Sleep(5 * time.Second)
 		var leader, other *redis.Client
 		for _, address := range c.Addresses() {

@@ -39,6 +39,7 @@ func canonicalPayload(text string) string {
 
 // Redis moves its keys to a cluster with every form of MIGRATE, and takes them back with RESTORE.
 func TestMigrateFromRedis(t *testing.T) {
+	servertest.SkipIfShort(t, "waits for a Redis Cluster to start")
 	node := startNode(t, 4)
 	ours := dialEndpoint(t, node)
 	defer ours.Close()
@@ -115,6 +116,7 @@ func TestMigrateFromRedis(t *testing.T) {
 
 // RESTORE is a write like any other, also across partitions.
 func TestRestoreWakesAndInvalidates(t *testing.T) {
+	t.Parallel()
 	node := startNode(t, 4)
 	var conns [4]*endpoint
 	for i := range conns {

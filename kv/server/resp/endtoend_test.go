@@ -12,6 +12,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/understudy-kv/understudy/kv/internal/servertest"
 	"github.com/understudy-kv/understudy/kv/server"
 )
 
@@ -74,6 +75,7 @@ func cluster(t *testing.T, machines []*machine) *redis.ClusterClient {
 }
 
 func TestARealClusterAnswersEveryKindOfClient(t *testing.T) {
+	servertest.SkipIfShort(t, "sends 1,600 reads one at a time")
 	machines := startCluster(t)
 	ctx := t.Context()
 	clients := []redis.Cmdable{cluster(t, machines)}
@@ -123,6 +125,7 @@ func check(ctx context.Context, t *testing.T, c redis.Cmdable, round, reader int
 }
 
 func TestAcknowledgedWritesApplyOnceWhenANodeStops(t *testing.T) {
+	servertest.SkipIfShort(t, "waits for a failover")
 	machines := startCluster(t)
 	var done, unsure atomic.Int64
 	stopped := make(chan struct{})
@@ -188,6 +191,7 @@ func sum(t *testing.T, m *machine) (total int64) {
 }
 
 func TestClusterClientsLearnOfANewLeader(t *testing.T) {
+	servertest.SkipIfShort(t, "waits for a failover")
 	machines := startCluster(t)
 	machines[2].stop()
 	c := redis.NewClusterClient(&redis.ClusterOptions{
@@ -208,6 +212,7 @@ func TestClusterClientsLearnOfANewLeader(t *testing.T) {
 }
 
 func TestARealClusterHoldsLongValues(t *testing.T) {
+	servertest.SkipIfShort(t, "replicates 12 MiB")
 	ctx, c := t.Context(), single(t, startCluster(t)[0])
 	want := ""
 	for i := range 3 {

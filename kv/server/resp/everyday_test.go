@@ -11,7 +11,9 @@ import (
 )
 
 // onStandalonePorts runs a test with two connections to one node, with one partition and with sixteen.
+// These tests run in parallel, because they spend most of their time waiting for the node to start.
 func onStandalonePorts(t *testing.T, test func(t *testing.T, a, b *endpoint)) {
+	t.Parallel()
 	for _, partitions := range []int{1, 16} {
 		t.Run(fmt.Sprint(partitions), func(t *testing.T) {
 			address := startLocal(t, 1, partitions).StandaloneAddrs()[0]
@@ -116,6 +118,7 @@ func TestClientPauseDelaysWrites(t *testing.T) {
 }
 
 func TestStatisticsOfCommandsAndErrors(t *testing.T) {
+	servertest.SkipIfShort(t, "waits for the node to count an expired key")
 	onStandalonePorts(t, func(t *testing.T, e, _ *endpoint) {
 		e.expect("LPUSH l x", "1", "SET a 1", "OK", "GET a", "1", "GET l", "WRONGTYPE", "GET", "ERR", "PEXPIRE a 20", "1",
 			"INFO commandstats", "cmdstat_get:calls=2,", "INFO all", "rejected_calls=1,failed_calls=1",

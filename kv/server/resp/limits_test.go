@@ -133,6 +133,7 @@ func waitForArrivals(s *Server, bytes int) {
 // Partly received commands share one memory budget. A command that gets no memory fails with an error, and its
 // connection continues.
 func TestMemoryOfPartialCommandsIsBounded(t *testing.T) {
+	servertest.SkipIfShort(t, "waits for the memory timeout")
 	s, address := start(t, narrow(newFake()))
 	for _, key := range []string{"a", "b"} {
 		begin(t, address, setHalf(key))

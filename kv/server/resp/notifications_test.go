@@ -11,10 +11,12 @@ import (
 
 	"github.com/understudy-kv/understudy/client"
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/internal/servertest"
 	"github.com/understudy-kv/understudy/sim/simtest"
 )
 
 func TestTheSettingOfNotificationsBelongsToTheCluster(t *testing.T) {
+	servertest.SkipIfShort(t, "restarts a real cluster")
 	c := startLocal(t, 3, 4)
 	dialEndpoint(t, c.StandaloneAddrs()[0]).expect(
 		"CONFIG SET notify-keyspace-events Kq", "Invalid event class",
@@ -49,7 +51,7 @@ func TestTheSettingOfNotificationsBelongsToTheCluster(t *testing.T) {
 }
 
 func TestSimulatedWatchKeys(t *testing.T) {
-	simtest.Run(t, simtest.Config{Scenario: "calm", Seeds: 2}, func(t *testing.T, c *simtest.Cluster) {
+	simtest.Run(t, simtest.Config{Scenario: "calm", Seeds: simulatedSeeds()}, func(t *testing.T, c *simtest.Cluster) {
 		ctx, db := t.Context(), c.Client()
 		rdb := redis.NewClient(&redis.Options{Addr: c.StandaloneAddresses()[0], Dialer: c.Dial})
 		defer rdb.Close()

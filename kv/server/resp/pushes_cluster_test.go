@@ -160,6 +160,7 @@ func numberOf(v reply.Value) int64 {
 // subscriber must receive the messages without a gap or a repeat, and a cache must catch up with the counter. This test
 // is meant for the race detector.
 func TestSubscribersAndCachesWhileLeadersChange(t *testing.T) {
+	servertest.SkipIfShort(t, "restarts every node of a real cluster")
 	c := startLocal(t, 3, 4)
 	ctx, stop := context.WithCancel(t.Context())
 	var workers sync.WaitGroup

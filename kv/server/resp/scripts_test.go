@@ -12,6 +12,7 @@ import (
 )
 
 func TestScriptsAreKnownToAllNodes(t *testing.T) {
+	t.Parallel()
 	machines, ctx := startCluster(t), t.Context()
 	first, second, third := single(t, machines[0]), single(t, machines[1]), single(t, machines[2])
 	loaded, evaluated := redis.NewScript("return redis.call('incr', KEYS[1])"), redis.NewScript("return redis.call('decr', KEYS[1])")
@@ -39,6 +40,7 @@ func TestScriptsAreKnownToAllNodes(t *testing.T) {
 }
 
 func TestScriptsWakeBlockedClients(t *testing.T) {
+	t.Parallel()
 	rdb, ctx := single(t, &machine{redis: startLocal(t, 1, 2).RedisAddrs()[0]}), t.Context()
 	popped := make(chan string)
 	go func() { popped <- fmt.Sprint(rdb.BLPop(ctx, patience, "{q}jobs").Result()) }()
@@ -78,6 +80,7 @@ func TestSimulatedScriptsKeepTheirPlace(t *testing.T) {
 // TestScriptCommandsAsInRedis compares the commands that load and run scripts. TestDifferential runs the data commands
 // inside scripts, and package lua compares the language.
 func TestScriptCommandsAsInRedis(t *testing.T) {
+	t.Parallel()
 	pairs := startPairs(t)
 	hash := func(text string) string { return redis.NewScript(text).Hash() }
 	const get, other = "return redis.call('get', KEYS[1])", "return ARGV"

@@ -9,6 +9,7 @@ import (
 
 // Commands that share a request or a direct read must get the same replies, and be counted, as if they came one by one.
 func TestCombinedCommandsAreAnsweredOneByOne(t *testing.T) {
+	t.Parallel()
 	commands := strings.Split("GET a|MGET a b|GETRANGE a x 1|GET|LLEN a|SET a 1|SET a 2 NX|SET b 3 EX 100|SET b 4 PX 9223372036854775807|"+
 		"SET c 5 XX|SET a 6 GET|SET a 7|SET a 8 BOGUS|SET a|SET a 9|SET d 10|"+
 		"INCR d|DEL l|RPUSH l x y|INCR l|SETNX d 1|APPEND d 0|LPUSH l z|HSET d f v|DEL l|GET a|GET b|EXISTS c d", "|")

@@ -68,6 +68,7 @@ func TestShutdownClosesConnectionsWithAnIdleTimeout(t *testing.T) {
 }
 
 func TestConnectionsBeyondTheLimitAreRejected(t *testing.T) {
+	t.Parallel()
 	s, address := start(t, Config{MaxConnections: 2})
 	first, second := servertest.Dial(t, address), servertest.Dial(t, address)
 	first.DoInline("PING")

@@ -155,7 +155,7 @@ func TestSimulatedWatchAtAReplicaLosesNoUpdate(t *testing.T) {
 }
 
 func TestSimulatedReplicaPortReadsWithoutAMajority(t *testing.T) {
-	simtest.Run(t, simtest.Config{Seeds: 2}, func(t *testing.T, c *simtest.Cluster) {
+	simtest.Run(t, simtest.Config{Seeds: simulatedSeeds()}, func(t *testing.T, c *simtest.Cluster) {
 		ctx, writer := t.Context(), dialAt(t, c, c.Addresses()[1])
 		if err := writer.Set(ctx, "k", "v", 0).Err(); err != nil {
 			t.Fatal(err)

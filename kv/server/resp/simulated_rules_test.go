@@ -23,7 +23,7 @@ type round func(t *testing.T, c *simtest.Cluster, prefix string) (judged bool)
 // underFaults plays rounds while leaders crash, and a last one on the healed cluster.
 func underFaults(t *testing.T, play round) {
 	const rounds = 8
-	simtest.Run(t, simtest.Config{Scenario: "leader-crash", Seeds: 2, Duration: 10 * time.Second}, func(t *testing.T, c *simtest.Cluster) {
+	simtest.Run(t, simtest.Config{Scenario: "leader-crash", Seeds: simulatedSeeds(), Duration: 10 * time.Second}, func(t *testing.T, c *simtest.Cluster) {
 		judged := 0
 		for i := range rounds {
 			if play(t, c, fmt.Sprintf("round-%d:", i)) {

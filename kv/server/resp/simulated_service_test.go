@@ -61,7 +61,7 @@ func (p *probe) expect(within time.Duration, want string) *probe {
 
 // runThreeNodes runs a test on the cluster that init creates. It passes the master's node, and then the other nodes.
 func runThreeNodes(t *testing.T, test func(t *testing.T, c *simtest.Cluster, master, second, third int)) {
-	simtest.Run(t, simtest.Config{Scenario: "testdata/three-nodes.yaml", Seeds: 2}, func(t *testing.T, c *simtest.Cluster) {
+	simtest.Run(t, simtest.Config{Scenario: "testdata/three-nodes.yaml", Seeds: simulatedSeeds()}, func(t *testing.T, c *simtest.Cluster) {
 		time.Sleep(5 * time.Second)
 		master := masterNamedBy(t, c, 1)
 		test(t, c, master, master%3+1, (master+1)%3+1)

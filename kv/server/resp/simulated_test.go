@@ -14,9 +14,17 @@ import (
 	"github.com/understudy-kv/understudy/sim/simtest"
 )
 
+// simulatedSeeds returns how many seeds a test on a simulated cluster runs.
+func simulatedSeeds() int {
+	if testing.Short() {
+		return 1
+	}
+	return 2
+}
+
 // Workers move jobs from one list to another while leaders crash. Each job arrives once, in order.
 func TestBlockingInASimulatedCluster(t *testing.T) {
-	simtest.Run(t, simtest.Config{Scenario: "leader-crash", Seeds: 2}, func(t *testing.T, c *simtest.Cluster) {
+	simtest.Run(t, simtest.Config{Scenario: "leader-crash", Seeds: simulatedSeeds()}, func(t *testing.T, c *simtest.Cluster) {
 		ctx := t.Context()
 		connect := func() *redis.Client {
 			return redis.NewClient(&redis.Options{

@@ -44,7 +44,10 @@ func (u simulatedUser) do(command string) error {
 // Clients try to write keys that their users do not permit, while nodes crash, are cut off and miss changes. In the
 // end none of these keys exists.
 func TestSimulatedDeniedWritesNeverApply(t *testing.T) {
-	simtest.Run(t, simtest.Config{Scenario: "changing-users", Seeds: 2, Duration: 12 * time.Second, Limit: 10 * time.Minute}, func(t *testing.T, c *simtest.Cluster) {
+	if testing.Short() {
+		t.Skip("short: simulates a minute of faults")
+	}
+	simtest.Run(t, simtest.Config{Scenario: "changing-users", Seeds: simulatedSeeds(), Duration: 12 * time.Second, Limit: 10 * time.Minute}, func(t *testing.T, c *simtest.Cluster) {
 		ctx, nodes := t.Context(), c.Addresses()
 		until := func(name, command string) {
 			for i := 0; logIn(t, c, nodes[i%len(nodes)], name).do(command) != nil; i++ {

@@ -13,6 +13,7 @@ import (
 )
 
 func TestOnlyTheStandalonePortHidesTheCluster(t *testing.T) {
+	servertest.SkipIfShort(t, "waits for the Sentinels to choose a master")
 	c := startLocal(t, 3, 4)
 	standalone, clustered := dialEndpoint(t, c.StandaloneAddrs()[0]), dialEndpoint(t, c.RedisAddrs()[0])
 	const disabled = "cluster support disabled"
@@ -38,6 +39,7 @@ func TestOnlyTheStandalonePortHidesTheCluster(t *testing.T) {
 }
 
 func TestSentinelsAgreeOnAMasterUntilItStops(t *testing.T) {
+	servertest.SkipIfShort(t, "waits for two failovers")
 	c := startLocal(t, 3, 1)
 	addresses := c.StandaloneAddrs()
 	admin := must(client.New(t.Context(), client.Config{Addresses: c.Addrs()}))(t)
@@ -76,6 +78,7 @@ func TestSentinelsAgreeOnAMasterUntilItStops(t *testing.T) {
 }
 
 func TestMasterSendsRedisPyToAnotherNode(t *testing.T) {
+	servertest.SkipIfShort(t, "waits for the Sentinels to choose a master")
 	c := startLocal(t, 3, 1)
 	addresses := c.StandaloneAddrs()
 	var master int

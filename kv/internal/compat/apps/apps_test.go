@@ -17,6 +17,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/understudy-kv/understudy/kv/internal/servertest"
 )
 
 var (
@@ -104,6 +106,7 @@ func testApp(t *testing.T, command []string, count string, failover bool) {
 // drive runs a driver against an address, and calls disturb in the middle of its work. The resizer is nil if the
 // partition count is fixed. It returns the longest time between two steps after the disturbance.
 func drive(t *testing.T, command []string, address string, r *resizer, disturb func()) (pause time.Duration) {
+	servertest.NeedProgram(t, command[0])
 	_, port, err := net.SplitHostPort(address)
 	check(t, err)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)

@@ -18,6 +18,7 @@ import (
 )
 
 func redisCLI(t *testing.T, address string, cluster bool) driver {
+	servertest.NeedProgram(t, "redis-cli")
 	flags := []string{"-u", "redis://" + address, "--csv"}
 	scripts := map[string]string{
 		"string":      "INCR $key; GET $key",
@@ -143,6 +144,7 @@ func rueidisClient(t *testing.T, address string, cluster bool) driver {
 // nodeLibrary returns a Node.js library, which runs in driver.js.
 func nodeLibrary(name string) library {
 	return func(t *testing.T, address string, cluster bool) driver {
+		servertest.NeedProgram(t, "node")
 		cmd := exec.CommandContext(t.Context(), "node", "driver.js",
 			name, "redis://"+address, fmt.Sprint(cluster), fmt.Sprint(lifetime.Milliseconds()))
 		in, err := cmd.StdinPipe()
