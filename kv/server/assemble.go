@@ -224,7 +224,7 @@ func (c nodeConfig) mapForClients(m ring.Map) ring.Map {
 }
 
 // strayRedis is the error that a Redis client receives if it connects to the peer port.
-const strayRedis = "-ERR this is the peer port, for nodes and Go clients: connect to the Redis port, such as 7000 when the peer port is 7100\n"
+const strayRedis = "-ERR this is the peer port, for nodes and Go clients: connect to the Redis port, such as 7000 when the peer port is 7100\r\n"
 
 // transportConfig adds the settings that the peer port has both before and after the process joins.
 func (c nodeConfig) transportConfig(t tcp.Config) tcp.Config {

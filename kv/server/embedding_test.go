@@ -338,3 +338,8 @@ func TestNoGlobalSettings(t *testing.T) {
 		}
 	}
 }
+
+// Redis clients show an error only if it is a complete RESP reply.
+func TestRedisClientAtThePeerPortGetsAnError(t *testing.T) {
+	servertest.Dial(t, single(t).Addr()).Expect("PING from a Redis client", strayRedis)
+}

@@ -161,7 +161,7 @@ func (s security) expiry() func() time.Time {
 }
 
 // plainRedis is the error that a Redis client receives if it connects without TLS.
-const plainRedis = "-ERR this port requires TLS: connect with TLS, for example with redis-cli --tls\n"
+const plainRedis = "-ERR this port requires TLS: connect with TLS, for example with redis-cli --tls\r\n"
 
 // listener wraps a listener for Redis clients in TLS, if the node uses TLS.
 func (s security) listener(l net.Listener, log *slog.Logger) net.Listener {
