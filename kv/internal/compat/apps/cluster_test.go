@@ -21,7 +21,7 @@ func startCluster(t *testing.T, count string, flags ...string) []servertest.Node
 
 func startRedis(t *testing.T) string {
 	address, _ := servertest.StartRedis(t, servertest.RedisConfig{Port: servertest.FreePort(t)})
-	return address.String()
+	return address
 }
 
 // roles returns the node that leads the first partition, and another node.
