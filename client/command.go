@@ -103,7 +103,7 @@ func argumentText(arg any) (string, error) {
 	return "", fmt.Errorf("the type %T is not supported; pass a string, bytes or a number", arg)
 }
 
-// alternatives tell users what to do instead of the commands that only the Redis port has.
+// alternatives has advice on what to use instead of the commands that only the Redis port has.
 var alternatives = []struct{ names, advice string }{
 	{"multi exec discard", "use Client.Transaction"},
 	{"watch unwatch", "use Client.Watch"},

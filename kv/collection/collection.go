@@ -42,7 +42,7 @@ func (t Type) String() string {
 }
 
 // A Collection is a *[List], *[Set], *[Hash], *[SortedSet] or *[Stream]: a sequence of elements, each a name and a
-// value. The value is the field's value in a hash, a [Score] in a sorted set, and empty in a list or set. A stream
+// value. That value is a field's value in a hash, a [Score] in a sorted set, and empty in a list or set. A stream
 // encodes its parts as elements.
 type Collection interface {
 	Type() Type

@@ -596,7 +596,7 @@ func TestCrashDuringRemoval(t *testing.T) {
 }
 
 // newDamagedCluster has servers 1 to 4, and group 1 on the first three of them. The journal of node
-// 4 has lost a record, and node 3 is lost for good.
+// 4 has lost a record, and node 3 is permanently lost.
 func newDamagedCluster(t *testing.T) *cluster {
 	c := newCluster(t, 4, []ring.NodeID{1, 2, 3}, []ring.NodeID{1, 2, 4})
 	c.run(1, 2, 3, 4)

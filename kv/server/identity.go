@@ -205,7 +205,7 @@ func withAddresses(m ring.Map, of func(ring.NodeID) ring.Member) ring.Map {
 const rivalTimeout = time.Second
 
 // checkRivals refuses to start if this node is already running or was removed, or if another process has its address.
-// It is called before the node listens or dials: its first connection would displace those of the original.
+// It is called before the node listens or dials: its first connection would displace the running node's.
 //
 // After machines have changed their addresses, stale DNS records can lead this node's name to another node. That
 // resolves itself, so the node waits. It passes liveness probes meanwhile.

@@ -82,7 +82,7 @@ func TestOutcomesNeverChange(t *testing.T) {
 }
 
 // These scripts reach the memory limit of the first edition, or depend on which strings can be extended in place. The
-// first hash is that of the release which introduced feature level 8.
+// first hash was recorded with the release that introduced feature level 8.
 func TestOutcomesAtTheMemoryLimitNeverChange(t *testing.T) {
 	scripts := []string{
 		`local s, t = '', '' for i = 1, 5000 do s = s .. i .. ',' t = t .. i .. ';' end return #s`,

@@ -34,7 +34,7 @@ const (
 //	zset         ZINCRBY, ZRANGE WITHSCORES    the score
 //	transaction  MULTI, INCRBY 1000, DECRBY 999, EXEC    the last reply
 //	pop          BLPOP without a timeout       the element; the test pushes 1, 2, 3 and so on
-//	expiry       SET key+id with a TTL, PTTL    the milliseconds
+//	expiry       SET key+id with a TTL, PTTL   the milliseconds
 //
 // The result of every task except expiry therefore grows by one with each call.
 type driver func(task, key, id string) (int, error)
