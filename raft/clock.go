@@ -59,7 +59,7 @@ func (c *Clock) Read(now time.Duration, wall Stamp) Stamp {
 	switch {
 	case !c.begun:
 		c.begun = true
-		c.believe(now, shown)
+		c.trust(now, shown)
 		if c.newestStamp == 0 {
 			c.newUntil = now + clockSettles
 		}
@@ -67,11 +67,11 @@ func (c *Clock) Read(now time.Duration, wall Stamp) Stamp {
 			c.offset = known
 		}
 	case near(shown, c.offset, now-c.confirmed):
-		c.believe(now, shown)
+		c.trust(now, shown)
 	case !near(shown, c.other, now-c.since):
 		c.other, c.since = shown, now
 	case now-c.since >= clockSettles:
-		c.believe(now, shown)
+		c.trust(now, shown)
 	}
 	return timeAt(now, c.offset)
 }
@@ -86,7 +86,7 @@ func (c *Clock) SetByGroup(now, offset time.Duration) Stamp {
 	return timeAt(now, c.offset)
 }
 
-func (c *Clock) believe(now, shown time.Duration) {
+func (c *Clock) trust(now, shown time.Duration) {
 	c.offset, c.confirmed, c.other, c.since = shown, now, shown, now
 }
 
@@ -116,7 +116,7 @@ func (s clockSpan) clamp(own time.Duration) time.Duration {
 // span is what that yields if the leader's own showed the earliest time or the latest.
 // A majority that has told nothing, as in programs before this rule, bounds nothing.
 func (r *Replica) updateClock(l *leader) {
-	told := func(own time.Duration) time.Duration {
+	reported := func(own time.Duration) time.Duration {
 		return quorumValue(r.configuration(), func(id ID) time.Duration {
 			if id == r.config.ID {
 				return own
@@ -124,7 +124,7 @@ func (r *Replica) updateClock(l *leader) {
 			return l.voter(id).clockOffset
 		})
 	}
-	l.clock = clockSpan{earliest: told(unknownOffset), latest: told(maxOffset)}
+	l.clock = clockSpan{earliest: reported(unknownOffset), latest: reported(maxOffset)}
 	if l.clock.latest == unknownOffset {
 		l.clock.latest = maxOffset
 	}

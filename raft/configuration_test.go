@@ -46,7 +46,7 @@ func TestInvalidConfigurations(t *testing.T) {
 }
 
 // walked is the history of a log in which entries 3, 5 and 9 changed the members.
-func walked() *configurationLog {
+func sampleHistory() *configurationLog {
 	h := &configurationLog{base: voters(1, 2, 3)}
 	h.append(3, Configuration{Voters: []ID{1, 2, 3}, Learners: []ID{4}, Target: []ID{2, 3, 4}})
 	h.append(5, Configuration{Voters: []ID{2, 3, 4}, Outgoing: []ID{1, 2, 3}})
@@ -57,7 +57,7 @@ func walked() *configurationLog {
 func voters(list ...ID) Configuration { return Configuration{Voters: list} }
 
 func TestConfigurationAtIndex(t *testing.T) {
-	h := walked()
+	h := sampleHistory()
 	want := map[Index]string{
 		0: "{1 2 3}", 2: "{1 2 3}", 3: "{1 2 3 | learners 4 | to 2 3 4}", 4: "{1 2 3 | learners 4 | to 2 3 4}",
 		5: "{2 3 4 | from 1 2 3}", 8: "{2 3 4 | from 1 2 3}", 9: "{2 3 4}", 100: "{2 3 4}",
@@ -73,7 +73,7 @@ func TestConfigurationAtIndex(t *testing.T) {
 }
 
 func TestTruncateConfigurations(t *testing.T) {
-	h := walked()
+	h := sampleHistory()
 	h.truncate(10)
 	for from, want := range map[Index]string{9: "{2 3 4 | from 1 2 3}", 6: "{2 3 4 | from 1 2 3}"} {
 		h.truncate(from)
@@ -90,7 +90,7 @@ func TestTruncateConfigurations(t *testing.T) {
 // Whatever a snapshot takes the place of, the configurations after it stay.
 func TestSnapshotKeepsConfiguration(t *testing.T) {
 	for _, at := range []Index{2, 3, 4, 5, 8, 9, 12} {
-		h, whole := walked(), walked()
+		h, whole := sampleHistory(), sampleHistory()
 		h.compact(at, whole.at(at))
 		if !h.at(at).Equal(whole.at(at)) || !slices.EqualFunc(h.from(at), whole.from(at), Configuration.Equal) {
 			t.Errorf("a snapshot at %d made it %v", at, h)
@@ -103,7 +103,7 @@ func TestNextConfigurationOverlaps(t *testing.T) {
 		h := &configurationLog{base: voters(1, 2, 3)}
 		h.append(1, voters(3, 4, 5))
 	})
-	mustPanic(t, "the configuration was", func() { walked().append(9, voters(2, 3, 4)) })
+	mustPanic(t, "the configuration was", func() { sampleHistory().append(9, voters(2, 3, 4)) })
 	h := &configurationLog{} // knows no group
 	h.append(7, voters(3, 4, 5))
 }

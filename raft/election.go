@@ -127,7 +127,7 @@ func (r *Replica) becomeLeader(clocks map[ID]clockReadings) {
 		lastAppend:       r.now,
 	}
 	for i := range l.followers {
-		if clock, told := clocks[l.followers[i].id]; told {
+		if clock, ok := clocks[l.followers[i].id]; ok {
 			l.followers[i].clockReadings = clock
 		}
 	}

@@ -283,11 +283,11 @@ func (r *Replica) dropRemoved(l *leader) {
 		return
 	}
 	l.followers = slices.DeleteFunc(l.followers, func(p progress) bool {
-		told := p.removal.until != 0 && p.removal.round != 0 && p.answeredRound >= p.removal.round
+		informed := p.removal.until != 0 && p.removal.round != 0 && p.answeredRound >= p.removal.round
 		late := p.removal.until != 0 && r.now >= p.removal.until
-		r.noteIf(told, removalNoticed)
-		r.noteIf(late && !told, removalNoticeGivenUp)
-		return told || late
+		r.noteIf(informed, removalNoticed)
+		r.noteIf(late && !informed, removalNoticeGivenUp)
+		return informed || late
 	})
 	for i := range l.followers {
 		p := &l.followers[i]

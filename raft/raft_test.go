@@ -42,7 +42,7 @@ func lead(voters ...ID) *host {
 }
 
 func TestInvalidConfigs(t *testing.T) {
-	for want, spoil := range map[string]func(*Config){
+	for want, corrupt := range map[string]func(*Config){
 		"no ID":        func(c *Config) { c.ID = 0 },
 		"not among":    func(c *Config) { c.ID = 9 },
 		"duplicate":    func(c *Config) { c.Voters = []ID{1, 2, 2} },
@@ -59,7 +59,7 @@ func TestInvalidConfigs(t *testing.T) {
 		if err := c.Validate(); err != nil {
 			t.Fatal(err)
 		}
-		spoil(&c)
+		corrupt(&c)
 		if err := c.Validate(); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v", want, err)
 		}

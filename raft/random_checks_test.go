@@ -141,8 +141,8 @@ func (w *world) checkStamp(e Entry) {
 	if e.Stamp <= last.Stamp || (e.Term > last.Term && e.Stamp <= last.Stamp+TermStampGap) {
 		w.fail("%v is stamped %d after %v, which is stamped %d", e, e.Stamp, last, last.Stamp)
 	}
-	if latest := daybreak + Stamp(w.now) + TermStampGap*Stamp(e.Term) + Stamp(e.Index); e.Stamp > latest {
-		w.fail("%v is stamped %v after the time of day", e, time.Duration(e.Stamp-daybreak)-w.now)
+	if latest := startTime + Stamp(w.now) + TermStampGap*Stamp(e.Term) + Stamp(e.Index); e.Stamp > latest {
+		w.fail("%v is stamped %v after the time of day", e, time.Duration(e.Stamp-startTime)-w.now)
 	}
 }
 
@@ -292,7 +292,7 @@ func (w *world) checkHealth(leader *host, c Configuration) {
 // noChangeUnderWay reports whether no change of members is under way: nowhere in memory, on no disk
 // and in no message. A leader that is about to change them could not take the damage
 // into account any more.
-func (w *world) noChangeUnderWay() bool {
+func (w *world) noChangeInProgress() bool {
 	c := w.configuration()
 	other := func(known *configurationLog) bool { return known.lastChange() > 0 && !known.latest().Equal(c) }
 	return c.Settled() && !slices.ContainsFunc(w.hosts, func(h *host) bool {
@@ -517,7 +517,7 @@ func (w *world) checkDisk(h *host) {
 // requireQuiescence lets the healed group quiesce, wants silence from it, and then takes its
 // leader away: the others must notice.
 func (w *world) requireQuiescence() {
-	if w.rest == 0 || w.err != nil {
+	if w.quiesceAfter == 0 || w.err != nil {
 		return
 	}
 	w.await("it does not quiesce", w.quiesced)

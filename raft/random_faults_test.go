@@ -54,7 +54,7 @@ func (w *world) forget(h *host) {
 // wall is the time of day as host i reads it. The first host of a group in which others
 // know better is wrong by up to years, either way, and now and then by something else.
 func (w *world) wall(i int) Stamp {
-	now := daybreak + Stamp(w.now)
+	now := startTime + Stamp(w.now)
 	if w.chance(0.001) {
 		w.wrong = time.Duration(w.random.Int64N(1<<58)) - 1<<57
 	}
@@ -66,7 +66,7 @@ func (w *world) wall(i int) Stamp {
 
 // skewToMemory makes damaged hosts come back while those that they promised
 // something cannot be reached, and those that do not know of it can.
-func (w *conditions) skewToMemory() {
+func (w *conditions) skewToDataLoss() {
 	w.damage, w.crash, w.cut, w.syncing, w.tail = 1, 0.03, 0.05, 1, 0.02
 	w.loss, w.pause = 0, 0
 	w.churn = churn{}
@@ -87,7 +87,7 @@ func (w *world) damageSomeHost() {
 // the others must be able to elect a leader, and to tell which hosts are members.
 func (w *world) damageHost(h *host) {
 	whole := func(id ID) bool { return id != h.config.ID && !w.hosts[id-1].disk.Damaged }
-	if !w.chance(w.damage) || !hasQuorum(w.configuration(), whole) || !w.noChangeUnderWay() {
+	if !w.chance(w.damage) || !hasQuorum(w.configuration(), whole) || !w.noChangeInProgress() {
 		return
 	}
 	w.loseState(&h.disk)
@@ -124,14 +124,14 @@ func (w *world) forgetCampaigns(id ID) {
 // A churn is how much the members and the leader of a group are changed while
 // everything else goes wrong.
 type churn struct {
-	spare              int     // hosts that belong to no group at first
+	extraHosts         int     // hosts that belong to no group at first
 	changes, transfers float64 // how likely each is asked for in a turn
 	stalls             float64 // how likely a disk does nothing for a while
 }
 
 func drawChurn(r *rand.Rand) (u churn) {
 	if r.IntN(2) == 0 {
-		u.spare, u.changes = 1+r.IntN(3), 0.02*r.Float64()
+		u.extraHosts, u.changes = 1+r.IntN(3), 0.02*r.Float64()
 	}
 	if r.IntN(2) == 0 {
 		u.transfers = 0.01 * r.Float64()
@@ -161,7 +161,7 @@ func (w *conditions) skew(r *rand.Rand) {
 	case 0, 1:
 		w.skewToLeases(r)
 	case 2:
-		w.skewToMemory()
+		w.skewToDataLoss()
 	case 3, 4:
 		w.skewToShortTerms()
 	}
@@ -172,18 +172,18 @@ func (w *conditions) skew(r *rand.Rand) {
 // leader does not reach has a log that can win.
 func (w *conditions) skewToLeases(r *rand.Rand) {
 	w.pace = testHeartbeat / 20
-	w.leases, w.syncing, w.proposals, w.questions = true, 1, []float64{0.1, 0.0005}[r.IntN(2)], 0.3
+	w.leases, w.syncing, w.proposals, w.readRate = true, 1, []float64{0.1, 0.0005}[r.IntN(2)], 0.3
 	w.loss, w.repeat, w.tail, w.crash, w.cut = 0, 0, 0, 0.001, 0
 	w.pause = min(w.pause, 0.0001)
 	w.isolatesLeaders = true
-	w.rest *= r.IntN(2) // a quiesced leader has no lease
+	w.quiesceAfter *= r.IntN(2) // a quiesced leader has no lease
 }
 
 // skewToShortTerms lets leaders come and go before what they have begun is known to many:
 // logs end with entries of many terms, and a leader finds some of its own of old.
 func (w *conditions) skewToShortTerms() {
 	w.tiny, w.leaderCrash, w.syncing = true, 0.1, 0.3
-	w.proposals, w.questions = 0.01, 0.01
+	w.proposals, w.readRate = 0.01, 0.01
 	w.loss, w.tail, w.crash, w.cut, w.pause, w.damage = 0, 0, 0, 0, 0, 0
 	w.churn = churn{}
 }

@@ -17,18 +17,18 @@ const (
 // Conditions say how bad one run is. Every run draws its own, because a run with
 // everything switched on hides what needs something switched off.
 type conditions struct {
-	loss, repeat, tail   float64
-	crash, cut, pause    float64
-	syncing              float64 // how likely a disk finishes something in a tick
-	leases               bool
-	fast                 uint // a bit for each host with FastFailover
-	tiny                 bool // limits
-	proposals, questions float64
-	pace                 time.Duration // of time and messages
-	captures             float64       // how likely a host begins one in a turn
-	trailing             int           // bytes
-	damage               float64       // how likely a crash spoils the disk
-	rest                 int           // heartbeats
+	loss, repeat, tail  float64
+	crash, cut, pause   float64
+	syncing             float64 // how likely a disk finishes something in a tick
+	leases              bool
+	fast                uint // a bit for each host with FastFailover
+	tiny                bool // limits
+	proposals, readRate float64
+	pace                time.Duration // of time and messages
+	captures            float64       // how likely a host begins one in a turn
+	trailing            int           // bytes
+	damage              float64       // how likely a crash spoils the disk
+	quiesceAfter        int           // heartbeats
 	churn
 	attack
 }
@@ -45,15 +45,15 @@ func drawConditions(r *rand.Rand) conditions {
 		crash: maybe(0.02), cut: maybe(0.03), pause: maybe(0.02),
 		syncing: 0.1 + 0.9*r.Float64(),
 		leases:  r.IntN(2) == 0, tiny: r.IntN(2) == 0,
-		proposals: 0.5 * r.Float64(), questions: 0.5 * r.Float64(),
+		proposals: 0.5 * r.Float64(), readRate: 0.5 * r.Float64(),
 		pace:     testHeartbeat / 2,
 		captures: maybe(0.2), trailing: r.IntN(4) * 80, churn: drawChurn(r),
-		damage: maybe(1), rest: r.IntN(4),
+		damage: maybe(1), quiesceAfter: r.IntN(4),
 	}
 	w.fast = r.Uint() | r.Uint()
 	w.skew(r)
-	if w.rest > 0 && r.IntN(2) == 0 {
-		w.proposals, w.questions = 0.002, 0.002 // so that there is work to wake for
+	if w.quiesceAfter > 0 && r.IntN(2) == 0 {
+		w.proposals, w.readRate = 0.002, 0.002 // so that there is work to wake for
 	}
 	return w
 }
@@ -118,7 +118,7 @@ func newWorld(seed uint64, size int) *world {
 	for i := range size {
 		w.first.Voters = append(w.first.Voters, ID(i+1))
 	}
-	hosts := size + w.spare
+	hosts := size + w.extraHosts
 	w.paused, w.applied = make([]time.Duration, hosts), make([]Index, hosts)
 	w.watchers, w.lives = make([]nodeWatch, hosts), make([]int, hosts)
 	for i := range hosts {
@@ -133,7 +133,7 @@ func (w *world) config(i int) Config {
 		ID: ID(i + 1), ElectionTimeout: testElection, HeartbeatInterval: testHeartbeat, ClockDrift: 0.1,
 		Leases: w.leases, Preferred: i == 0, FastFailover: w.fast>>i&1 == 1,
 		BatchBytes: 1000, InflightMessages: 8, InflightBytes: 4000, UncommittedBytes: 10000,
-		TrailingBytes: w.trailing, LaggingBytes: 2 * w.trailing, QuiesceAfter: w.rest, SpareInterval: time.Duration(i%2) * testHeartbeat / 2,
+		TrailingBytes: w.trailing, LaggingBytes: 2 * w.trailing, QuiesceAfter: w.quiesceAfter, SpareInterval: time.Duration(i%2) * testHeartbeat / 2,
 	}
 	if w.tiny {
 		c.BatchBytes, c.InflightMessages, c.InflightBytes, c.UncommittedBytes = 1, 2, 100, 300
@@ -278,7 +278,7 @@ func (w *world) drawProposals() (proposals []Proposal) {
 }
 
 func (w *world) drawReads(h *host) (numbers []uint64) {
-	for w.chance(w.questions) && len(numbers) < 20 {
+	for w.chance(w.readRate) && len(numbers) < 20 {
 		number := w.random.Uint64()
 		w.reads[number] = pendingRead{h, len(w.committed)}
 		numbers = append(numbers, number)
@@ -287,7 +287,7 @@ func (w *world) drawReads(h *host) (numbers []uint64) {
 }
 
 // daybreak is the time of day when a world begins.
-const daybreak Stamp = 1 << 60
+const startTime Stamp = 1 << 60
 
 // heal ends all faults, also that hosts are eager: those that wait equally long
 // split every vote. It demands that the group commits something new, and that every host
@@ -295,7 +295,7 @@ const daybreak Stamp = 1 << 60
 // every entry once.
 func (w *world) heal() {
 	w.conditions = conditions{
-		syncing: 1, leases: w.leases, pace: testHeartbeat / 2, captures: w.captures, damage: 0.5, rest: w.rest,
+		syncing: 1, leases: w.leases, pace: testHeartbeat / 2, captures: w.captures, damage: 0.5, quiesceAfter: w.quiesceAfter,
 	}
 	clear(w.blocked)
 	clear(w.stuck)

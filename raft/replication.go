@@ -187,7 +187,7 @@ func (r *Replica) replicate(l *leader) {
 			last := entries[len(entries)-1].Index
 			p.inflight = append(p.inflight, inflight{last, bytes, r.now})
 			p.inflightBytes += bytes
-			p.next, p.restsUntil = last+1, r.now+r.config.SpareInterval
+			p.next, p.nextBatchAt = last+1, r.now+r.config.SpareInterval
 		}
 		r.noteIf(p.replicating && p.next <= r.log.last(), windowFull)
 	}

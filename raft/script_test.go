@@ -39,7 +39,7 @@ func runScript(t *testing.T, file string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	got := tell(string(want))
+	got := trace(string(want))
 	if *rewrite {
 		if err := os.WriteFile(file, []byte(got), 0o644); err != nil {
 			t.Fatal(err)
@@ -52,15 +52,15 @@ func runScript(t *testing.T, file string) {
 }
 
 // tell runs a script and returns it with what was seen.
-func tell(script string) string {
-	text, _ := tellMarks(script)
+func trace(script string) string {
+	text, _ := traceWithMarks(script)
 	return text
 }
 
 // tellMarks is tell that returns the marks, too.
-func tellMarks(script string) (string, Marks) {
+func traceWithMarks(script string) (string, Marks) {
 	var out strings.Builder
-	s := &scriptRun{hosts: map[ID]*host{}, rands: map[ID]time.Duration{}, marks: map[ID]Snapshot{}, walls: map[ID]dial{}}
+	s := &scriptRun{hosts: map[ID]*host{}, rands: map[ID]time.Duration{}, marks: map[ID]Snapshot{}, walls: map[ID]wallClock{}}
 	for step := range strings.SplitSeq(strings.TrimSpace(script), "\n\n") {
 		head, _, _ := strings.Cut(step, "\n---")
 		s.seen.Reset()
@@ -100,7 +100,7 @@ func TestScriptsReachEveryMark(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, marks := tellMarks(string(script))
+		_, marks := traceWithMarks(string(script))
 		reached |= marks
 	}
 	for _, m := range EveryMark() {
@@ -113,7 +113,7 @@ func TestScriptsReachEveryMark(t *testing.T) {
 // A scriptRun is a group whose every move the script decides.
 type scriptRun struct {
 	now     time.Duration
-	walls   map[ID]dial // clocks that are off, and under None those that are not
+	walls   map[ID]wallClock // clocks that are off, and under None those that are not
 	config  Config
 	hosts   map[ID]*host
 	rands   map[ID]time.Duration
@@ -340,7 +340,7 @@ func (s *scriptRun) state(a args) {
 func (s *scriptRun) wait(a args) { s.now += time.Duration(a.number(0)) * time.Millisecond }
 
 // A dial shows the time of day since it was set.
-type dial struct {
+type wallClock struct {
 	wall Stamp
 	set  time.Duration
 }
@@ -350,7 +350,7 @@ func (s *scriptRun) setWall(a args) {
 	if len(a.words) > 1 {
 		id = a.id(1)
 	}
-	s.walls[id] = dial{Stamp(a.number(0)), s.now}
+	s.walls[id] = wallClock{Stamp(a.number(0)), s.now}
 }
 
 func (s *scriptRun) wall(id ID) Stamp {
@@ -658,11 +658,11 @@ func (s *scriptRun) step(id ID, in Input) {
 	out := h.step(in)
 	s.reached |= out.Marks
 	s.network = append(s.network, slices.DeleteFunc(slices.Clone(out.Messages), s.isLost)...)
-	s.tellRole(before, h.replica.Status())
-	s.tellDuties(id, in, out)
+	s.printRole(before, h.replica.Status())
+	s.printOutput(id, in, out)
 }
 
-func (s *scriptRun) tellRole(before, after Status) {
+func (s *scriptRun) printRole(before, after Status) {
 	if before.Role != after.Role || before.Vote.Term != after.Vote.Term {
 		s.say("%d is %v in term %d", after.ID, after.Role, after.Vote.Term)
 	}
@@ -689,7 +689,7 @@ func (s *scriptRun) tellRole(before, after Status) {
 	}
 }
 
-func (s *scriptRun) tellDuties(id ID, in Input, out Output) {
+func (s *scriptRun) printOutput(id ID, in Input, out Output) {
 	if out.Save.Number != 0 {
 		s.say("%d save %d: term=%d vote=%d %s%s", id, out.Save.Number,
 			out.Save.Vote.Term, out.Save.Vote.For, snapshotOf(out.Save), positions(out.Save.Entries))

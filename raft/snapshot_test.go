@@ -6,7 +6,7 @@ import (
 )
 
 func TestInvalidCapturePanics(t *testing.T) {
-	for want, spoil := range map[string]func(*Snapshot){
+	for want, corrupt := range map[string]func(*Snapshot){
 		"delivered up to 4":                 func(s *Snapshot) { s.Index++ },
 		"captured was snapshot 4@2 {1 2 3}": func(s *Snapshot) { s.Term++ },
 		"captured was snapshot 4@1 {1 2 3}": func(s *Snapshot) { s.Stamp++ },
@@ -17,7 +17,7 @@ func TestInvalidCapturePanics(t *testing.T) {
 			h.step(Input{Now: h.replica.now, Messages: []Message{{Kind: AcceptEntries, From: id, To: 1, Term: 1, Index: 4}}})
 		}
 		s := h.replica.NextSnapshot()
-		spoil(&s)
+		corrupt(&s)
 		mustPanic(t, want, func() { h.step(Input{Now: h.replica.now, Captured: s}) })
 	}
 }

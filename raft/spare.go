@@ -11,10 +11,10 @@ import (
 
 // A pace is what decides when a follower gets entries.
 type pace struct {
-	matchedAt  time.Duration // when it last acknowledged new entries
-	restsUntil time.Duration // as a spare, it gets no entries before then
-	readsUntil time.Duration // it serves linearizable reads, which must not wait for entries
-	postponed  bool          // entries wait for restsUntil
+	matchedAt   time.Duration // when it last acknowledged new entries
+	nextBatchAt time.Duration // as a spare, it gets no entries before then
+	readsUntil  time.Duration // it serves linearizable reads, which must not wait for entries
+	postponed   bool          // entries wait for restsUntil
 }
 
 // postponeSpares decides which followers get no entries in this step.
@@ -27,7 +27,7 @@ func (r *Replica) postponeSpares(l *leader, allowed bool) {
 
 // mayPostpone reports whether the entries that a follower lacks can wait.
 func (r *Replica) mayPostpone(l *leader, p *progress) bool {
-	if r.now >= p.restsUntil || r.now < p.readsUntil || !p.replicating {
+	if r.now >= p.nextBatchAt || r.now < p.readsUntil || !p.replicating {
 		return false
 	}
 	c := r.configuration()
@@ -57,7 +57,7 @@ func (l *leader) nextBatch() time.Duration {
 	first := Never
 	for i := range l.followers {
 		if p := &l.followers[i]; p.postponed {
-			first = min(first, p.restsUntil)
+			first = min(first, p.nextBatchAt)
 		}
 	}
 	return first

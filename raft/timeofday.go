@@ -68,8 +68,8 @@ func (r *Replica) knowsTime(l *leader) bool {
 
 // awaitsClocks is the opposite of [Replica.knowsTime], and changes nothing.
 func (r *Replica) awaitsClocks(l *leader) bool {
-	told := func(id ID) bool { return id == r.config.ID || l.voter(id).answeredRound >= l.clockRound }
-	return l.clockRound != 0 && !hasQuorum(r.configuration(), told)
+	reported := func(id ID) bool { return id == r.config.ID || l.voter(id).answeredRound >= l.clockRound }
+	return l.clockRound != 0 && !hasQuorum(r.configuration(), reported)
 }
 
 // clockReadings are what a voter has told of its time of day, as offsets from the monotonic clock here.
@@ -95,10 +95,10 @@ func (r *Replica) readingsOf(m *Message) clockReadings {
 
 // withTime lets p tell the time of day. A stamp that would lag by the delay of a message is moved up to
 // that time, so as a rule the two are equal.
-func (r *Replica) withTime(l *leader, p Proposal, tell func(data []byte, stamp, now Stamp) []byte) Proposal {
+func (r *Replica) withTime(l *leader, p Proposal, encode func(data []byte, stamp, now Stamp) []byte) Proposal {
 	stamp, now := max(r.nextStamp(l), p.After+1), r.TimeOfDay()
 	if stamp < now && now-stamp <= Stamp(r.config.HeartbeatInterval) {
 		stamp = now
 	}
-	return Proposal{After: stamp - 1, Data: tell(p.Data, stamp, now)}
+	return Proposal{After: stamp - 1, Data: encode(p.Data, stamp, now)}
 }

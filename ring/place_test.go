@@ -104,10 +104,10 @@ func TestInvalidConfigs(t *testing.T) {
 
 // Without zones no node holds or leads more than its fair share and an eighth.
 func TestLoadQuota(t *testing.T) {
-	chance := rand.New(rand.NewPCG(1, 1))
+	random := rand.New(rand.NewPCG(1, 1))
 	for range 300 {
-		n := 1 + chance.IntN(20)
-		c := Config{Members: cluster(n, 1), Partitions: 1 + chance.IntN(300), Replicas: 1 + chance.IntN(n)}
+		n := 1 + random.IntN(20)
+		c := Config{Members: cluster(n, 1), Partitions: 1 + random.IntN(300), Replicas: 1 + random.IntN(n)}
 		load, leads := tally(mustPlace(t, c))
 		fair, fairLeads := ceil(c.Partitions*c.Replicas, n), ceil(c.Partitions, n)
 		for _, member := range c.Members {
@@ -125,15 +125,15 @@ func TestLoadQuota(t *testing.T) {
 // allow, which for zones no fewer than replicas means that all are distinct. Nobody
 // holds more than one, or leads more than two, above its quota.
 func TestZones(t *testing.T) {
-	chance := rand.New(rand.NewPCG(2, 2))
+	random := rand.New(rand.NewPCG(2, 2))
 	for range 1000 {
-		n := 1 + chance.IntN(12)
+		n := 1 + random.IntN(12)
 		members := make([]Member, n)
 		for i := range members {
-			members[i] = Member{ID: chance.Uint64() | 1, Zone: fmt.Sprint(chance.IntN(n))}
+			members[i] = Member{ID: random.Uint64() | 1, Zone: fmt.Sprint(random.IntN(n))}
 		}
 		slices.SortFunc(members, func(a, b Member) int { return cmp.Compare(a.ID, b.ID) })
-		c := Config{Members: members, Partitions: 1 + chance.IntN(100), Replicas: 1 + chance.IntN(n)}
+		c := Config{Members: members, Partitions: 1 + random.IntN(100), Replicas: 1 + random.IntN(n)}
 		owners := mustPlace(t, c)
 		checkZones(t, c, owners)
 		checkQuotas(t, c, owners)

@@ -36,7 +36,7 @@ func TestBrokenWorldsFail(t *testing.T) {
 			if i < 0 {
 				t.Fatalf("no check is named %q", broken.check)
 			}
-			err := Checks()[i].Run(newTiny(broken.bend))
+			err := Checks()[i].Run(newTiny(broken.fault))
 			if err == nil || !strings.Contains(err.Error(), broken.says) {
 				t.Errorf("%q said %v, want an error that says %q", broken.check, err, broken.says)
 			}
@@ -53,7 +53,7 @@ func TestBrokenWorldsFail(t *testing.T) {
 // A broken world has one fault, which one check must find.
 type broken struct {
 	name  string
-	bend  faults
+	fault faults
 	check string
 	says  string
 }

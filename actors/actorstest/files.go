@@ -16,8 +16,8 @@ var fileChecks = []Check{
 	{"a sealed file takes nothing more", sealedFileTakesNothing},
 	{"what is asked about one file is answered in order", filesAnswerInOrder},
 	{"a removed file is gone, also after a crash", removedFileIsGone},
-	{"a removed file frees its name", removedFileBeginsAnew},
-	{"a damaged piece is told from a file that is not there", damageIsToldFromAbsence},
+	{"a removed file frees its name", removedFileNameIsReusable},
+	{"a damaged piece is told from a file that is not there", damageDiffersFromAbsence},
 	{"files and nodes do not mix", filesAreSeparate},
 }
 
@@ -252,7 +252,7 @@ func removedFileIsGone(w World) error {
 	return nil
 }
 
-func removedFileBeginsAnew(w World) error {
+func removedFileNameIsReusable(w World) error {
 	c := newDiskClient(w, 1)
 	err := errors.Join(storeFile(w, c, 1, fileName, 5), wantFile(w, c, 1, fileName, 5), removeFile(w, c, fileName),
 		draft(w, c, fileName, 4), removeFile(w, c, fileName),
@@ -260,7 +260,7 @@ func removedFileBeginsAnew(w World) error {
 	return errors.Join(err, wantFile(w, restartDiskClient(w, 1), 1, fileName, 3))
 }
 
-func damageIsToldFromAbsence(w World) error {
+func damageDiffersFromAbsence(w World) error {
 	const damaged = 2
 	c := newDiskClient(w, 1)
 	err := storeFile(w, c, 1, fileName, filePieces)

@@ -12,7 +12,7 @@ import (
 var logChecks = []Check{
 	{"the logs that were opened are listed", openedLogsAreListed},
 	{"a removed log is gone, also after a crash", removedLogIsGone},
-	{"the name of a removed log can be used again", removedLogBeginsAnew},
+	{"the name of a removed log can be used again", removedLogNameIsReusable},
 	{"to remove a log that does not exist succeeds", removingNothingSucceeds},
 	{"a crash during a removal leaves all of a log or nothing", removalIsAtomic},
 	{"a damaged log gives what is intact, and says where something is missing", damagedLogGivesTheRest},
@@ -102,7 +102,7 @@ func removedLogIsGone(w World) error {
 		wantLog(w, c, "journal-1", 0), wantLog(w, c, "journal-2", 5))
 }
 
-func removedLogBeginsAnew(w World) error {
+func removedLogNameIsReusable(w World) error {
 	c, err := twoLogs(w)
 	err = errors.Join(err, removeLog(w, c, "journal-1"), wantLog(w, c, "journal-1", 0))
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 
 var timerChecks = []Check{
 	{"timers fire once and not before their time", timersKeepTime},
-	{"a cancelled timer does not arrive", cancelKeepsAway},
+	{"a cancelled timer does not arrive", cancelPreventsDelivery},
 	{"a timer that waits in the mailbox can be cancelled", cancelInMailbox},
 	{"timers die with their actor", timersDieWithActor},
 	{"the clock does not go back", clockGoesForward},
@@ -49,7 +49,7 @@ func timersKeepTime(w World) error {
 }
 
 // cancelKeepsAway also cancels twice, and cancels what has been received already.
-func cancelKeepsAway(w World) error {
+func cancelPreventsDelivery(w World) error {
 	var spent, cancelled func()
 	p := probe{script: func(ctx actors.Context, _ actors.Ref, m actors.Message) {
 		switch m := m.(type) {

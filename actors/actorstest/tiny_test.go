@@ -12,7 +12,7 @@ import (
 
 // tiny is a small world with one queue. It keeps the contract unless a test gives it faults.
 type tiny struct {
-	bent   faults
+	faults faults
 	now    time.Duration
 	random *rand.Rand
 	queue  []*packet
@@ -79,8 +79,8 @@ type tinyActor struct {
 	dead  bool
 }
 
-func newTiny(bent faults) *tiny {
-	w := &tiny{bent: bent, random: rand.New(rand.NewPCG(1, 2)), nodes: map[actors.NodeID]*tinyNode{}}
+func newTiny(faults faults) *tiny {
+	w := &tiny{faults: faults, random: rand.New(rand.NewPCG(1, 2)), nodes: map[actors.NodeID]*tinyNode{}}
 	for id := actors.NodeID(1); id <= 3; id++ {
 		w.nodes[id] = &tinyNode{id: id, actors: map[string]*tinyActor{}, logs: map[string]*tinyLog{},
 			drafts: map[string][][]byte{}, sealed: map[string][][]byte{}, bad: map[string]bool{}, marks: map[string]int{}}
@@ -94,8 +94,8 @@ func (w *tiny) Spawn(node actors.NodeID, name string, a actors.Actor) {
 
 func (w *tiny) spawn(from actors.Ref, node *tinyNode, name string, a actors.Actor) actors.Ref {
 	ref := actors.Ref{Node: node.id, Name: name}
-	node.actors[name] = &tinyActor{w: w, node: node, ref: ref, actor: a, awake: w.bent.noStart || w.bent.early}
-	if !w.bent.noStart {
+	node.actors[name] = &tinyActor{w: w, node: node, ref: ref, actor: a, awake: w.faults.noStart || w.faults.early}
+	if !w.faults.noStart {
 		w.push(&packet{from: from, to: ref, m: actors.Started{}, at: w.now})
 	}
 	return ref
@@ -105,7 +105,7 @@ func (w *tiny) Post(to actors.Ref, m actors.Message) { w.push(&packet{to: to, m:
 
 // push keeps the queue in the order of time.
 func (w *tiny) push(p *packet) {
-	if w.bent.route != nil && !w.bent.route(w, p) {
+	if w.faults.route != nil && !w.faults.route(w, p) {
 		return
 	}
 	at := len(w.queue)
@@ -158,7 +158,7 @@ func (w *tiny) lookup(p *packet) *tinyActor {
 }
 
 func (w *tiny) deliver(a *tinyActor, p *packet) bool {
-	stale := p.life != nil && p.life != a && !w.bent.immortal
+	stale := p.life != nil && p.life != a && !w.faults.immortal
 	if a == nil || a.dead || p.cancel || stale {
 		return false
 	}
@@ -168,7 +168,7 @@ func (w *tiny) deliver(a *tinyActor, p *packet) bool {
 	if !a.awake {
 		return false // sent before there was such an actor
 	}
-	if w.bent.flushFirst {
+	if w.faults.flushFirst {
 		w.flush(a)
 	}
 	a.actor.Receive(a, p.from, p.m)
@@ -177,11 +177,11 @@ func (w *tiny) deliver(a *tinyActor, p *packet) bool {
 
 func (w *tiny) flush(a *tinyActor) {
 	f, ok := a.actor.(actors.Flusher)
-	if !ok || w.bent.neverFlush || a.dead {
+	if !ok || w.faults.neverFlush || a.dead {
 		return
 	}
 	f.Flush(a)
-	if w.bent.overFlush {
+	if w.faults.overFlush {
 		f.Flush(a)
 	}
 }
@@ -189,15 +189,15 @@ func (w *tiny) flush(a *tinyActor) {
 func (w *tiny) Crash(node actors.NodeID) {
 	n := w.nodes[node]
 	n.down = true
-	if !w.bent.crashSurvivors {
+	if !w.faults.crashSurvivors {
 		n.lose()
 	}
 	w.store(n, "crash", "")
 	for _, l := range n.logs {
 		kept := len(l.synced) + w.random.IntN(len(l.records)-len(l.synced)+1)
 		l.records = l.records[:kept]
-		if w.bent.disk != nil {
-			w.bent.disk(l, "crash")
+		if w.faults.disk != nil {
+			w.faults.disk(l, "crash")
 		}
 		l.synced = slices.Clone(l.records)
 	}
@@ -220,22 +220,22 @@ func (w *tiny) Marked(node actors.NodeID, name string) int { return w.nodes[node
 func (w *tiny) Halted(node actors.NodeID) error { return w.nodes[node].halted }
 
 func (a *tinyActor) Self() actors.Ref {
-	if a.w.bent.wrongSelf {
+	if a.w.faults.wrongSelf {
 		return actors.Ref{Node: a.ref.Node, Name: a.ref.Name + "?"}
 	}
 	return a.ref
 }
 
 func (a *tinyActor) Now() time.Duration {
-	if a.w.bent.clock != nil {
-		return a.w.bent.clock(a.w)
+	if a.w.faults.clock != nil {
+		return a.w.faults.clock(a.w)
 	}
 	return a.w.now
 }
 
 func (a *tinyActor) Rand() uint64 {
-	if a.w.bent.rand != nil {
-		return a.w.bent.rand(a.w)
+	if a.w.faults.rand != nil {
+		return a.w.faults.rand(a.w)
 	}
 	return a.w.random.Uint64()
 }
@@ -246,7 +246,7 @@ func (a *tinyActor) Send(to actors.Ref, m actors.Message) {
 		p.at += time.Millisecond
 		p.m = a.w.travel(m)
 	}
-	if target := a.w.lookup(p); a.w.bent.reentrant && target != nil {
+	if target := a.w.lookup(p); a.w.faults.reentrant && target != nil {
 		a.w.deliver(target, p)
 		return
 	}
@@ -254,7 +254,7 @@ func (a *tinyActor) Send(to actors.Ref, m actors.Message) {
 }
 
 func (w *tiny) travel(m actors.Message) actors.Message {
-	if w.bent.noCodec {
+	if w.faults.noCodec {
 		return m
 	}
 	b, err := Codec{}.Append(nil, m)
@@ -268,12 +268,12 @@ func (w *tiny) travel(m actors.Message) actors.Message {
 }
 
 func (a *tinyActor) After(d time.Duration, m actors.Message) func() {
-	if a.w.bent.due != nil {
-		d = a.w.bent.due(d)
+	if a.w.faults.due != nil {
+		d = a.w.faults.due(d)
 	}
 	p := &packet{from: a.ref, to: a.ref, m: m, at: a.w.now + d, life: a}
 	a.w.push(p)
-	return func() { p.cancel = !a.w.bent.noCancel }
+	return func() { p.cancel = !a.w.faults.noCancel }
 }
 
 func (a *tinyActor) Spawn(name string, actor actors.Actor) actors.Ref {
@@ -281,7 +281,7 @@ func (a *tinyActor) Spawn(name string, actor actors.Actor) actors.Ref {
 }
 
 func (a *tinyActor) Stop(ref actors.Ref) {
-	if target := a.node.actors[ref.Name]; target != nil && !a.w.bent.unstopped {
+	if target := a.node.actors[ref.Name]; target != nil && !a.w.faults.unstopped {
 		target.dead = true
 		delete(a.node.actors, ref.Name)
 	}
@@ -289,21 +289,21 @@ func (a *tinyActor) Stop(ref actors.Ref) {
 
 func (a *tinyActor) Halt(err error) {
 	a.node.halted = err
-	if a.w.bent.wrongHalt {
+	if a.w.faults.wrongHalt {
 		a.node.halted = fmt.Errorf("halted: %v", err)
 	}
-	if !a.w.bent.ignoredHalt {
+	if !a.w.faults.ignoredHalt {
 		a.node.down = true
 		a.node.lose()
 	}
 }
 
 func (a *tinyActor) Mark(name string) {
-	if a.w.bent.oneMark {
+	if a.w.faults.oneMark {
 		name = "world/first"
 	}
 	for _, n := range a.w.nodes {
-		if (n == a.node || a.w.bent.shareMarks) && (!a.node.down || a.w.bent.marksAfterHalt) {
+		if (n == a.node || a.w.faults.shareMarks) && (!a.node.down || a.w.faults.marksAfterHalt) {
 			n.marks[name]++
 		}
 	}

@@ -22,8 +22,8 @@ func (d tinyDisk) log(name string) *tinyLog {
 
 func (d tinyDisk) OpenLog(log string) {
 	l := d.log(log)
-	if bend := d.owner.w.bent.disk; bend != nil {
-		bend(l, "open")
+	if fault := d.owner.w.faults.disk; fault != nil {
+		fault(l, "open")
 	}
 	opened := actors.LogOpened{Log: log}
 	for i, r := range l.records {
@@ -53,8 +53,8 @@ func (d tinyDisk) AppendLog(log string, record []byte) {
 		return
 	}
 	l.records = append(l.records, record)
-	if bend := d.owner.w.bent.disk; bend != nil {
-		bend(l, "append")
+	if fault := d.owner.w.faults.disk; fault != nil {
+		fault(l, "append")
 	}
 }
 
@@ -81,7 +81,7 @@ var errSealed = errors.New("file is sealed, or not being written")
 
 func (d tinyDisk) WriteFile(file string, piece []byte) {
 	n := d.owner.node
-	if n.sealed[file] != nil && !d.owner.w.bent.unsealed {
+	if n.sealed[file] != nil && !d.owner.w.faults.unsealed {
 		d.answer(actors.FileWritten{File: file, Err: errSealed})
 		return
 	}
@@ -124,8 +124,8 @@ func (d tinyDisk) RemoveFile(file string) {
 
 // store changes the disk of a node. A broken world may do something else.
 func (w *tiny) store(n *tinyNode, op, name string) {
-	if w.bent.store != nil {
-		w.bent.store(w, n, op, name)
+	if w.faults.store != nil {
+		w.faults.store(w, n, op, name)
 	} else {
 		work(n, op, name)
 	}
@@ -155,8 +155,8 @@ func (w *tiny) Damage(node actors.NodeID, _ string, content []byte) {
 func (d tinyDisk) answer(m actors.Message) {
 	w := d.owner.w
 	answers := []actors.Message{m}
-	if w.bent.answer != nil {
-		answers = w.bent.answer(w, answers)
+	if w.faults.answer != nil {
+		answers = w.faults.answer(w, answers)
 	}
 	for _, m := range answers {
 		w.push(&packet{to: d.owner.ref, m: m, at: w.now + time.Millisecond, life: d.owner})

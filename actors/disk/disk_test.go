@@ -306,10 +306,10 @@ func TestDirectoryNumbersDiffer(t *testing.T) {
 func TestOpenRefuses(t *testing.T) {
 	identity := func(dir string) string { return filepath.Join(dir, identityFile) }
 	tests := []struct {
-		name  string
-		id    Identity
-		spoil func(t *testing.T, dir string)
-		want  []string
+		name   string
+		id     Identity
+		damage func(t *testing.T, dir string)
+		want   []string
 	}{
 		{"another cluster", Identity{Cluster: 0xbb, Node: 3}, func(*testing.T, string) {},
 			[]string{"belongs to cluster 00000000000000aa, not to cluster 00000000000000bb", "Choose another directory"}},
@@ -352,7 +352,7 @@ func TestOpenRefuses(t *testing.T) {
 			if err := s.Close(); err != nil {
 				t.Fatal(err)
 			}
-			test.spoil(t, dir)
+			test.damage(t, dir)
 			s, err = Open(dir, test.id)
 			if err == nil {
 				s.Close()

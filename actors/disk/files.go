@@ -80,7 +80,7 @@ func (f *Files) List() (names []string, err error) {
 func (f *Files) Write(name string, piece []byte) (pieces int, err error) {
 	d := f.unsealed[name]
 	if d == nil {
-		if err := f.free(name); err != nil {
+		if err := f.checkUnused(name); err != nil {
 			return 0, err
 		}
 		d = newUnsealed(f.volume, f.path(name))
@@ -91,7 +91,7 @@ func (f *Files) Write(name string, piece []byte) (pieces int, err error) {
 }
 
 // free describes why no file can be begun under that name.
-func (f *Files) free(name string) error {
+func (f *Files) checkUnused(name string) error {
 	if err := actors.CheckName(name); err != nil {
 		return err
 	}

@@ -67,7 +67,7 @@ func (c *client) storeFile(file string, pieces ...string) {
 func filePath(dir, name string) string { return filepath.Join(dir, filesDirectory, name) }
 
 // shelved returns a store with one file, and the content of that.
-func shelved(t *testing.T, pieces ...string) (*client, []byte) {
+func withSealedFile(t *testing.T, pieces ...string) (*client, []byte) {
 	t.Helper()
 	c := start(t, fastDirectory(t), segmentBytes)
 	c.storeFile(fileName, pieces...)
@@ -98,7 +98,7 @@ func TestFileEncoding(t *testing.T) {
 // TestFlippedBytesOfFile flips each byte in turn: a piece is as it was
 // written, or said to be corrupt; and damage to one piece leaves the others.
 func TestFlippedBytesOfFile(t *testing.T) {
-	c, content := shelved(t, threePieces...)
+	c, content := withSealedFile(t, threePieces...)
 	ends := []int{3, 17, 18}
 	for at := range content {
 		overwrite(t, filePath(c.store.directory.path, fileName), flipped(content, at))
@@ -125,7 +125,7 @@ func (f *Files) forget(name string) {
 }
 
 func TestTruncatedFile(t *testing.T) {
-	c, content := shelved(t, threePieces...)
+	c, content := withSealedFile(t, threePieces...)
 	for size := range content {
 		overwrite(t, filePath(c.store.directory.path, fileName), content[:size])
 		c.store.directory.Files.forget(fileName)
@@ -142,7 +142,7 @@ func TestTruncatedFile(t *testing.T) {
 
 // TestMisplacedPieces puts intact bytes where they do not belong.
 func TestMisplacedPieces(t *testing.T) {
-	c, content := shelved(t, "aaaa", "bbbb")
+	c, content := withSealedFile(t, "aaaa", "bbbb")
 	dir := c.store.directory.path
 	c.storeFile("other", "aaaa", "bbbb")
 	overwrite(t, filePath(dir, "swapped"), slices.Concat(content[4:8], content[:4], content[8:]))
@@ -192,7 +192,7 @@ func FuzzDecodeIndex(f *testing.F) {
 }
 
 func TestUnsealedFilesAreRemovedAfterCrash(t *testing.T) {
-	c, _ := shelved(t, "one")
+	c, _ := withSealedFile(t, "one")
 	c.write("draft", "piece")
 	dir := crash(t, c.store.directory.path)
 	if _, err := os.Stat(filePath(dir, "draft"+temporary)); err != nil {
@@ -206,7 +206,7 @@ func TestUnsealedFilesAreRemovedAfterCrash(t *testing.T) {
 }
 
 func TestForeignFilesAreNotListed(t *testing.T) {
-	c, content := shelved(t, "one")
+	c, content := withSealedFile(t, "one")
 	overwriteIn(t, filePath(c.store.directory.path, "directory"), "x")
 	overwrite(t, filePath(c.store.directory.path, "UPPER"), content)
 	if got := c.listFiles(); !slices.Equal(got, []string{fileName}) {
@@ -247,7 +247,7 @@ func (c *client) openFiles() (names []string) {
 }
 
 func TestRemovedFileIsClosed(t *testing.T) {
-	c, _ := shelved(t, "one")
+	c, _ := withSealedFile(t, "one")
 	c.read(fileName, 0)
 	if err := c.removeFile(fileName); err != nil || len(c.openFiles()) != 0 {
 		t.Errorf("removed with %v; open are %q", err, c.openFiles())
@@ -255,7 +255,7 @@ func TestRemovedFileIsClosed(t *testing.T) {
 }
 
 func TestLostFileIsNotRead(t *testing.T) {
-	c, content := shelved(t, "one")
+	c, content := withSealedFile(t, "one")
 	c.read(fileName, 0)
 	remove(t, filePath(c.store.directory.path, fileName))
 	if got := c.read(fileName, 0); !errors.Is(got.Err, actors.ErrNoFile) {
@@ -268,7 +268,7 @@ func TestLostFileIsNotRead(t *testing.T) {
 }
 
 func TestShortenedFileIsCorrupt(t *testing.T) {
-	c, content := shelved(t, threePieces...)
+	c, content := withSealedFile(t, threePieces...)
 	c.read(fileName, 0)
 	if err := os.Truncate(filePath(c.store.directory.path, fileName), 10); err != nil {
 		t.Fatal(err)
@@ -306,7 +306,7 @@ func TestPieceSizes(t *testing.T) {
 }
 
 func TestFilesAfterClose(t *testing.T) {
-	c, _ := shelved(t, "one")
+	c, _ := withSealedFile(t, "one")
 	c.write("draft", "piece")
 	c.mustClose()
 	written, sealed, got := c.write("x", "x"), c.seal("draft"), c.read(fileName, 0)

@@ -155,7 +155,7 @@ func (r *recovered) read(segments []segment, promised floor, sizeMax int64) ([]b
 		if found.end == len(content) {
 			continue
 		}
-		if err := judge(s, content, found, promised, i == len(segments)-1); err != nil {
+		if err := checkDamage(s, content, found, promised, i == len(segments)-1); err != nil {
 			return nil, err
 		}
 		if rest := content[found.end:]; len(bytes.TrimLeft(rest, "\x00")) > 0 { // more than a margin
@@ -188,7 +188,7 @@ func readSegment(path string, sizeMax int64) ([]byte, error) {
 
 // judge decides whether damage in a segment is what a crash left of frames that were
 // never synced, or corruption.
-func judge(s segment, content []byte, found scan, promised floor, isLast bool) error {
+func checkDamage(s segment, content []byte, found scan, promised floor, isLast bool) error {
 	why := ""
 	switch {
 	case !isLast:

@@ -380,10 +380,10 @@ func TestLostAndForeignFilesAreCorruption(t *testing.T) {
 	}
 	gone := func(t *testing.T, path string) { remove(t, path) }
 	tests := []struct {
-		name  string
-		path  func(dir string) string
-		spoil func(t *testing.T, path string)
-		want  string
+		name   string
+		path   func(dir string) string
+		damage func(t *testing.T, path string)
+		want   string
 	}{
 		{"floor lost", inLog(floorFile), gone, "floor is missing"},
 		{"floor damaged", inLog(floorFile), func(t *testing.T, path string) { overwrite(t, path, flipped(read(t, path), 17)) }, "floor is damaged"},
@@ -402,7 +402,7 @@ func TestLostAndForeignFilesAreCorruption(t *testing.T) {
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			dir := newSpecimen(t).dir
-			test.spoil(t, test.path(dir))
+			test.damage(t, test.path(dir))
 			wantCorrupt(t, start(t, dir, segmentBytes).open(), test.want)
 		})
 	}
@@ -575,7 +575,7 @@ func TestSalvageShiftedBytes(t *testing.T) {
 }
 
 func TestSalvageWithoutFloor(t *testing.T) {
-	for name, spoil := range map[string]func(path string){
+	for name, damage := range map[string]func(path string){
 		"lost":    func(path string) { remove(t, path) },
 		"damaged": func(path string) { overwrite(t, path, flipped(read(t, path), 12)) },
 		"of another log": func(path string) {
@@ -583,7 +583,7 @@ func TestSalvageWithoutFloor(t *testing.T) {
 		},
 	} {
 		s := newSpecimen(t)
-		spoil(filepath.Join(logDirectory(s.dir), floorFile))
+		damage(filepath.Join(logDirectory(s.dir), floorFile))
 		opened := start(t, s.dir, segmentBytes).open()
 		if !slices.Equal(texts(opened.Records), s.records) || !slices.Equal(opened.Holes, []int{len(s.records)}) {
 			t.Errorf("floor %s: opened with %q, holes at %v", name, texts(opened.Records), opened.Holes)

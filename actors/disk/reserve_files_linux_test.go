@@ -93,12 +93,12 @@ func TestFreedSpaceReturnsToTheReserve(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	others := []string{crowd(t, root)}
+	others := []string{fillVolume(t, root)}
 	for i := range 3 {
 		c.storeFile(fmt.Sprint("snapshot-", i+1), content)
 		removeFile("linked")
 		removeFile(fmt.Sprint("snapshot-", i))
-		others = append(others, crowd(t, root))
+		others = append(others, fillVolume(t, root))
 	}
 	if info, err := os.Stat(filepath.Join(root, "copy")); err != nil || info.Size() < int64(len(content)) {
 		t.Errorf("the reserve has shortened a file with another link: %v", err)
@@ -115,7 +115,7 @@ func TestFreedSpaceReturnsToTheReserve(t *testing.T) {
 	if err := os.Rename(unsealed, unsealed+temporary); err != nil {
 		t.Fatal(err)
 	}
-	others = append(others, crowd(t, root))
+	others = append(others, fillVolume(t, root))
 	c = start(t, dir, segmentBytes)
 	if again := actors.SpaceOf(c.disk).Reserved; again < held-3*drawBytes {
 		t.Errorf("the reserve holds %d bytes after a restart, and held %d", again, held)
@@ -148,7 +148,7 @@ func TestFullVolumeNamesTheRemedy(t *testing.T) {
 		}
 	}
 	c := startWithReserve(t, root, segmentBytes)
-	other := crowd(t, root)
+	other := fillVolume(t, root)
 	expect("first", "is full. Free at least 1 MiB outside the data directory")
 	remove(t, other)
 

@@ -40,7 +40,7 @@ func smallVolume(t *testing.T) string {
 }
 
 // crowd fills a volume to the last byte, and returns the file that does.
-func crowd(t *testing.T, root string) string {
+func fillVolume(t *testing.T, root string) string {
 	t.Helper()
 	f, err := os.CreateTemp(root, "other")
 	for err == nil {
@@ -83,7 +83,7 @@ func TestLogUsesTheReserveAndThenWaits(t *testing.T) {
 		records = append(records, fmt.Sprint(len(records), strings.Repeat("x", bytes)))
 		c.append(records[len(records)-1])
 	}
-	other := crowd(t, root)
+	other := fillVolume(t, root)
 	for i := range 40 {
 		add(i * 700)
 		c.mustSync()
@@ -99,7 +99,7 @@ func TestLogUsesTheReserveAndThenWaits(t *testing.T) {
 		t.Fatal(synced.Err)
 	}
 	awaitSpace(t, c, "the reserve is back", func(s actors.Space) bool { return !s.Blocked && s.Reserved == 1<<20 })
-	crowd(t, root)
+	fillVolume(t, root)
 	add(2 << 20)
 	awaitSpace(t, c, "the log waits again", func(s actors.Space) bool { return s.Blocked })
 	if err := c.store.Close(); !errors.Is(err, syscall.ENOSPC) {
@@ -116,7 +116,7 @@ func TestFilesLeaveTheReserveOfLogs(t *testing.T) {
 		return
 	}
 	c := startWithReserve(t, root, segmentBytes)
-	crowd(t, root)
+	fillVolume(t, root)
 	files, piece := c.store.Files(), bytes.Repeat([]byte("x"), 100_000)
 	var err error
 	pieces := 0
@@ -143,7 +143,7 @@ func TestOpenOnFullVolumeWithoutReserve(t *testing.T) {
 	c.append(records...)
 	c.mustSync()
 	c.mustClose()
-	crowd(t, root)
+	fillVolume(t, root)
 	if got := texts(start(t, dir, segmentBytes).mustOpen()); !slices.Equal(got, records) {
 		t.Errorf("the log holds %d records, want %d", len(got), len(records))
 	}

@@ -35,11 +35,11 @@ type envelope struct {
 }
 
 // A post office is a transport that keeps everything.
-type postOffice chan envelope
+type fakeTransport chan envelope
 
-func (postOffice) Flush() {}
+func (fakeTransport) Flush() {}
 
-func (p postOffice) Queue(from, to actors.Ref, m actors.Message) { p <- envelope{from, to, m} }
+func (p fakeTransport) Queue(from, to actors.Ref, m actors.Message) { p <- envelope{from, to, m} }
 
 const node = actors.NodeID(7)
 
@@ -80,7 +80,7 @@ func TestNodeZeroIsRefused(t *testing.T) {
 }
 
 func TestRemoteMessages(t *testing.T) {
-	post := make(postOffice, 10)
+	post := make(fakeTransport, 10)
 	e := engine(t, hollywood.Config{})
 	e.SetTransport(post)
 	there := actors.Ref{Node: 9, Name: "there"}
@@ -97,7 +97,7 @@ func TestRemoteMessages(t *testing.T) {
 }
 
 func TestMessagesToUnknownActors(t *testing.T) {
-	post := make(postOffice, 10)
+	post := make(fakeTransport, 10)
 	var log bytes.Buffer
 	e := engine(t, hollywood.Config{Transport: post, Log: slog.New(slog.NewTextHandler(&log, nil))})
 	e.Send(actors.Ref{}, 1)
@@ -238,7 +238,7 @@ func TestStopWaitsForRunningActors(t *testing.T) {
 }
 
 func TestStoppedEngine(t *testing.T) {
-	post := make(postOffice, 10)
+	post := make(fakeTransport, 10)
 	e := engine(t, hollywood.Config{Transport: post})
 	a, received := collector()
 	e.Spawn("a", a)
@@ -327,10 +327,10 @@ func TestDiskAnswersOwner(t *testing.T) {
 }
 
 func TestNodeWithoutStorage(t *testing.T) {
-	accused := make(chan hollywood.Panic, 1)
-	e := engine(t, hollywood.Config{Panic: func(p hollywood.Panic) { accused <- p }})
+	panics := make(chan hollywood.Panic, 1)
+	e := engine(t, hollywood.Config{Panic: func(p hollywood.Panic) { panics <- p }})
 	e.Spawn("a", script(func(ctx actors.Context, _ actors.Ref, _ actors.Message) { ctx.Disk() }))
-	if p := <-accused; p.Value != "hollywood: this node has no storage" {
+	if p := <-panics; p.Value != "hollywood: this node has no storage" {
 		t.Errorf("panicked with %v", p.Value)
 	}
 }
@@ -352,8 +352,8 @@ func TestLogNamesActor(t *testing.T) {
 var errDisk = errors.New("disk full")
 
 func TestPanic(t *testing.T) {
-	accused := make(chan hollywood.Panic, 1)
-	e := engine(t, hollywood.Config{Panic: func(p hollywood.Panic) { accused <- p }})
+	panics := make(chan hollywood.Panic, 1)
+	e := engine(t, hollywood.Config{Panic: func(p hollywood.Panic) { panics <- p }})
 	e.Spawn("victim", script(func(_ actors.Context, _ actors.Ref, m actors.Message) {
 		if m == "poison" {
 			panic("two leaders")
@@ -362,7 +362,7 @@ func TestPanic(t *testing.T) {
 	e.Spawn("poisoner", script(func(ctx actors.Context, _ actors.Ref, _ actors.Message) {
 		ctx.Send(ref("victim"), "poison")
 	}))
-	p := <-accused
+	p := <-panics
 	if p.Actor != ref("victim") || p.From != ref("poisoner") || p.Message != "poison" || p.Value != "two leaders" {
 		t.Errorf("got %v", p)
 	}
@@ -377,20 +377,20 @@ func TestPanic(t *testing.T) {
 }
 
 func TestPanicInFlush(t *testing.T) {
-	accused := make(chan hollywood.Panic, 1)
-	e := engine(t, hollywood.Config{Panic: func(p hollywood.Panic) { accused <- p }})
+	panics := make(chan hollywood.Panic, 1)
+	e := engine(t, hollywood.Config{Panic: func(p hollywood.Panic) { panics <- p }})
 	e.Spawn("victim", scriptWithFlush{
 		script: func(actors.Context, actors.Ref, actors.Message) {},
 		flush:  func(actors.Context) { panic("too late") },
 	})
-	if p := <-accused; p.Message != nil || !strings.Contains(p.String(), "in Flush") {
+	if p := <-panics; p.Message != nil || !strings.Contains(p.String(), "in Flush") {
 		t.Errorf("got %v", p)
 	}
 }
 
 func TestPanicEndsActor(t *testing.T) {
-	accused := make(chan bool, 1)
-	e := engine(t, hollywood.Config{Panic: func(hollywood.Panic) { accused <- true }})
+	panics := make(chan bool, 1)
+	e := engine(t, hollywood.Config{Panic: func(hollywood.Panic) { panics <- true }})
 	started, release := make(chan bool), make(chan bool)
 	calls := 0
 	e.Spawn("victim", script(func(actors.Context, actors.Ref, actors.Message) {
@@ -403,7 +403,7 @@ func TestPanicEndsActor(t *testing.T) {
 	<-started
 	e.Send(ref("victim"), 1)
 	release <- true
-	<-accused
+	<-panics
 	e.Send(ref("victim"), 2)
 	e.Stop()
 	if calls != 1 {
@@ -412,7 +412,7 @@ func TestPanicEndsActor(t *testing.T) {
 }
 
 func TestHalt(t *testing.T) {
-	post := make(postOffice, 10)
+	post := make(fakeTransport, 10)
 	halted := make(chan error, 1)
 	e := engine(t, hollywood.Config{Transport: post, Halt: func(err error) { halted <- err }})
 	neighbour, received := collector()

@@ -14,10 +14,10 @@ type mailbox struct {
 	next      *mailbox // that is ready; guarded by the scheduler
 	to        actor.Processer
 
-	mu      sync.Mutex
-	waiting []actor.Envelope
-	spare   []actor.Envelope // the memory of a batch that was handed over before
-	state   mailboxState
+	mu       sync.Mutex
+	waiting  []actor.Envelope
+	reusable []actor.Envelope // the memory of a batch that was handed over before
+	state    mailboxState
 }
 
 var _ actor.Inboxer = (*mailbox)(nil)
@@ -86,7 +86,7 @@ func (b *mailbox) Stop() error {
 func (b *mailbox) turn() {
 	b.mu.Lock()
 	batch, last := b.waiting, b.state == stopped
-	b.waiting, b.spare = b.spare, nil
+	b.waiting, b.reusable = b.reusable, nil
 	b.mu.Unlock()
 	if last {
 		b.to.Shutdown()
@@ -96,7 +96,7 @@ func (b *mailbox) turn() {
 	clear(batch) // lets the garbage collector free the messages
 	b.mu.Lock()
 	if cap(batch) <= keepSlots {
-		b.spare = batch[:0]
+		b.reusable = batch[:0]
 	}
 	again := len(b.waiting) > 0 || b.state == stopped
 	if !again {

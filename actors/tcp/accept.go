@@ -116,7 +116,7 @@ func (t *Transport) serverHandshake(conn net.Conn) (*link, error) {
 			err = errCertificateHost
 		}
 	}
-	l, answer := t.judgeHello(conn, theirs, proved, err)
+	l, answer := t.checkHello(conn, theirs, proved, err)
 	if _, err := conn.Write(proved.appendAnswer(nil, answer)); err != nil {
 		t.removeLinkIfAny(l)
 		return nil, err
@@ -137,7 +137,7 @@ func (t *Transport) serverHandshake(conn net.Conn) (*link, error) {
 }
 
 // judgeHello judges a hello, adds the connection if it is accepted, and returns the answer.
-func (t *Transport) judgeHello(conn net.Conn, theirs hello, proved *proof, failed error) (*link, hello) {
+func (t *Transport) checkHello(conn net.Conn, theirs hello, proved *proof, failed error) (*link, hello) {
 	answer := hello{
 		Identity: t.identity, version: t.config.versions.nearest(theirs.version), class: theirs.class, peer: theirs.Node,
 	}
@@ -156,7 +156,7 @@ func (t *Transport) judgeHello(conn net.Conn, theirs hello, proved *proof, faile
 	case t.identity.Node == 0:
 		answer.verdict, answer.Cluster = Waiting, t.reservation.request(theirs, time.Now())
 	default:
-		answer.verdict = t.identity.judge(theirs, 0, t.connections.latest[theirs.Node])
+		answer.verdict = t.identity.verdictOn(theirs, 0, t.connections.latest[theirs.Node])
 	}
 	room := t.limits.Connections
 	if theirs.Node.IsClient() {

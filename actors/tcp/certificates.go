@@ -188,10 +188,10 @@ func (c contents) config(f Files, now time.Time) (*tls.Config, error) {
 	if !authorities.AppendCertsFromPEM(c[2]) {
 		return nil, fmt.Errorf("%s contains no PEM certificate: specify the certificate of the CA that signed %s", f.CA, f.Cert)
 	}
-	between := x509.NewCertPool()
+	intermediates := x509.NewCertPool()
 	for _, der := range pair.Certificate[1:] {
 		if one, err := x509.ParseCertificate(der); err == nil {
-			between.AddCert(one)
+			intermediates.AddCert(one)
 		}
 	}
 	uses := []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}
@@ -200,7 +200,7 @@ func (c contents) config(f Files, now time.Time) (*tls.Config, error) {
 	}
 	for _, use := range uses {
 		_, err := pair.Leaf.Verify(x509.VerifyOptions{
-			Roots: authorities, Intermediates: between, CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{use},
+			Roots: authorities, Intermediates: intermediates, CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{use},
 		})
 		if err != nil {
 			return nil, c.explainLeaf(f, pair.Leaf, now, err)

@@ -237,7 +237,7 @@ func FuzzHello(f *testing.F) {
 	f.Add([]byte("GET / HTTP/1.1\r\n"))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		h, err := spoken.readHello(bytes.NewReader(b))
-		_ = refusal(Identity{Node: 1, Cluster: 7}.judge(h, 0, Identity{Incarnation: 3}), h, h).Error()
+		_ = refusal(Identity{Node: 1, Cluster: 7}.verdictOn(h, 0, Identity{Incarnation: 3}), h, h).Error()
 		if err != nil {
 			return
 		}

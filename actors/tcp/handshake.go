@@ -267,7 +267,7 @@ func describe(id Identity) string {
 
 // judge returns the verdict about the hello of the other side. Wanted is the node that this process
 // dialled, or 0 if it was dialled; latest is the latest connected process of the other node.
-func (id Identity) judge(h hello, wanted actors.NodeID, latest Identity) Verdict {
+func (id Identity) verdictOn(h hello, wanted actors.NodeID, latest Identity) Verdict {
 	switch {
 	case !h.valid():
 		return Malformed
@@ -361,14 +361,14 @@ func clientHandshake(conn net.Conn, addr string, c Credentials, l Limits, mine h
 	if err != nil {
 		return nil, welcome{}, explain(err)
 	}
-	if v := mine.judgeAnswer(theirs, latest); v != Accepted {
+	if v := mine.checkAnswer(theirs, latest); v != Accepted {
 		return nil, welcome{}, refusal(v, mine, theirs)
 	}
 	return conn, welcome{theirs, proved}, conn.SetDeadline(time.Time{})
 }
 
 // judgeAnswer returns the verdict of the other side, or that of this side if it was accepted.
-func (h hello) judgeAnswer(theirs hello, latest Identity) Verdict {
+func (h hello) checkAnswer(theirs hello, latest Identity) Verdict {
 	switch {
 	case theirs.version != h.version:
 		return WrongVersion
@@ -377,5 +377,5 @@ func (h hello) judgeAnswer(theirs hello, latest Identity) Verdict {
 	case theirs.class != h.class || theirs.Node == 0 || theirs.Node.IsClient():
 		return Malformed // not an answer to this, or not from a server
 	}
-	return h.judge(theirs, h.peer, latest)
+	return h.verdictOn(theirs, h.peer, latest)
 }

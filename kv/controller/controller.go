@@ -236,7 +236,7 @@ func (c *Controller) decide(ctx actors.Context) {
 	r.elapsed = min(r.now-c.decidedAt, freshIntervals*c.config.Interval)
 	if c.m.Bootstrapped() {
 		r.observeNodes()
-		r.judgeDisks()
+		r.checkDisks()
 		r.updateMembers()
 		r.moveReplicas()
 		r.placeLeaders()

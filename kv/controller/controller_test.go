@@ -30,8 +30,8 @@ type model struct {
 	groups     map[int]*raft.Status // as their leaders have it
 	waits      Waits
 	// full is a node on which no new replica catches up, shy one that never takes over as leader.
-	full, shy raft.ID
-	alter     func(*wire.NodeStatus) // each answer
+	full, unelectable raft.ID
+	alter             func(*wire.NodeStatus) // each answer
 
 	rounds, copies, transfers int
 	raises                    [][]byte // the commands that were sent to partitions
@@ -83,7 +83,7 @@ func (w *model) deliver(m actors.Message) {
 			w.change(g, m)
 		case message.TransferRequest:
 			w.transfers++
-			if m.To != w.shy {
+			if m.To != w.unelectable {
 				g.Leader = m.To
 			}
 		case Waits:
@@ -285,7 +285,7 @@ func TestOldAnswersDoNotCount(t *testing.T) {
 
 func TestFailedTransferIsNotRepeatedAtOnce(t *testing.T) {
 	w := newModel(t, "", "", "")
-	w.shy, w.groups[0].Leader = raft.ID(w.m.Owners[0][0]), raft.ID(w.m.Owners[0][1])
+	w.unelectable, w.groups[0].Leader = raft.ID(w.m.Owners[0][0]), raft.ID(w.m.Owners[0][1])
 	w.run(2 * time.Minute)
 	if w.transfers != 2 {
 		t.Errorf("%d transfers in two minutes", w.transfers)

@@ -41,7 +41,7 @@ func (s diskStandard) slower(a, b *wire.NodeStatus) bool {
 }
 
 // judgeDisks decides which members the map should mark as having a slow disk.
-func (r *round) judgeDisks() {
+func (r *round) checkDisks() {
 	var probed []int
 	for _, member := range r.m.Members {
 		n := r.nodes[member.ID]
@@ -53,7 +53,7 @@ func (r *round) judgeDisks() {
 		if n.SlowDisk || n.diskDoubted {
 			standard = staysSlow
 		}
-		p, slow := r.judgeDisk(n, standard)
+		p, slow := r.checkDisk(n, standard)
 		if slow != n.SlowDisk && !n.diskDoubted {
 			n.diskDoubtedAt = r.now
 		}
@@ -71,7 +71,7 @@ func (r *round) judgeDisks() {
 
 // judgeDisk reports whether the disk of n is slow now. It returns the partition that shows it, or else any partition of n,
 // or -1 if n has none. Missing measurements neither mark a disk nor clear it.
-func (r *round) judgeDisk(n *node, standard diskStandard) (p int, slow bool) {
+func (r *round) checkDisk(n *node, standard diskStandard) (p int, slow bool) {
 	if !n.SlowDisk && !standard.slower(&n.status, &wire.NodeStatus{}) {
 		return -1, false
 	}
@@ -109,6 +109,6 @@ func (r *round) hasSlowDisk(n *node) bool {
 	case doubted < r.config.Stable:
 		return false
 	}
-	_, slow := r.judgeDisk(n, becomesSlow)
+	_, slow := r.checkDisk(n, becomesSlow)
 	return slow
 }

@@ -83,7 +83,7 @@ func TestControllerMovesToMasterThatHearsLeader(t *testing.T) {
 
 func TestTransfersToMasterBackOff(t *testing.T) {
 	w := newSmallModel(t)
-	w.shy = 2
+	w.unelectable = 2
 	w.order(directory.Lead, 2)
 	w.run(10 * time.Second)
 	w.wantRoles(1, 2, 2)

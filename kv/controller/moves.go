@@ -204,7 +204,7 @@ func (r *round) continueMove(g group, move ring.Move) {
 	case c.Joint() || g.status.Raft.Configured > g.status.Raft.Commit:
 		r.wait(g.p, "waiting for a majority to confirm the new members")
 		r.hurry()
-	case r.mustCallOff(g, voters, move):
+	case r.mustCancel(g, voters, move):
 		r.steps.Moves = append(r.steps.Moves, ring.Move{Partition: g.p, To: voters})
 	case c.Epoch < move.Epoch:
 		r.send(g.leader, g.p, message.ChangeRequest{Voters: convert[raft.ID](move.To), Epoch: move.Epoch})
@@ -223,7 +223,7 @@ func (r *round) continueMove(g group, move ring.Move) {
 
 // mustCallOff reports whether a group had better keep its voters than go on with a move. It counts
 // that against a new replica which has failed.
-func (r *round) mustCallOff(g group, voters []ring.NodeID, move ring.Move) bool {
+func (r *round) mustCancel(g group, voters []ring.NodeID, move ring.Move) bool {
 	coming, going, target := ring.Without(move.To, voters), ring.Without(voters, move.To), r.target(g.p)
 	for _, id := range coming {
 		n := r.nodes[id]

@@ -13,7 +13,7 @@ import (
 
 // weigh gives each replica the size that size points to, and nodes their memory limits. It fails the test if a
 // node ever reaches its limit.
-func (w *model) weigh(size *uint64, limits map[ring.NodeID]uint64) {
+func (w *model) setSizes(size *uint64, limits map[ring.NodeID]uint64) {
 	w.alter = func(s *wire.NodeStatus) {
 		s.MaxMemory = limits[ring.NodeID(s.ID)]
 		for i, r := range s.Replicas {
@@ -46,9 +46,9 @@ func TestMovesWaitForRoom(t *testing.T) {
 		{"removal", func(w *model) { w.command(directory.Command{Kind: directory.Remove, Nodes: []ring.NodeID{4}}) }, 1, 30, 29},
 		{"higher factor", func(w *model) { factor(w, 4) }, 1, 30, 29},
 		{"healing", func(w *model) {
-			weigh := w.alter
+			reportSizes := w.alter
 			w.alter = func(s *wire.NodeStatus) {
-				weigh(s)
+				reportSizes(s)
 				if s.ID == 4 {
 					*s = wire.NodeStatus{ID: 4, Request: s.Request, Epoch: s.Epoch}
 				}
@@ -62,7 +62,7 @@ func TestMovesWaitForRoom(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			w, limits := newModel(t, "", "", "", ""), map[ring.NodeID]uint64{c.node: c.limit * size}
-			w.weigh(new(uint64(size)), limits)
+			w.setSizes(new(uint64(size)), limits)
 			c.change(w)
 			w.run(3 * grace)
 			if holds := len(w.m.PartitionsOf(c.node)); holds != c.holds {
@@ -81,7 +81,7 @@ func TestMovesWaitForRoom(t *testing.T) {
 func TestMoveIsCancelledWhenItsPartitionOutgrowsTheNode(t *testing.T) {
 	w, size := newModel(t, "", "", ""), uint64(100)
 	w.full = 4 // its replicas stay learners
-	w.weigh(&size, map[ring.NodeID]uint64{4: 1000})
+	w.setSizes(&size, map[ring.NodeID]uint64{4: 1000})
 	w.join("")
 	w.run(10 * time.Second)
 	if len(w.m.Moves) == 0 {
@@ -98,7 +98,7 @@ func TestMoveIsCancelledWhenItsPartitionOutgrowsTheNode(t *testing.T) {
 
 func TestLowerFactorDropsReplicasWithoutRoom(t *testing.T) {
 	w := newModel(t, "", "", "")
-	w.weigh(new(uint64(100)), map[ring.NodeID]uint64{4: 50})
+	w.setSizes(new(uint64(100)), map[ring.NodeID]uint64{4: 50})
 	w.join("")
 	w.run(time.Second)
 	w.command(directory.Command{Kind: directory.Configure, Settings: ring.Settings{Replicas: 2}})
@@ -113,10 +113,10 @@ func TestLowerFactorDropsReplicasWithoutRoom(t *testing.T) {
 func TestMovesWaitForDiskSpace(t *testing.T) {
 	const size = 1 << 20
 	w, capacity := newModel(t, "", "", ""), uint64(10*size+size/2)
-	w.weigh(new(uint64(size)), nil)
-	weigh, answers := w.alter, map[ring.NodeID]wire.NodeStatus{}
+	w.setSizes(new(uint64(size)), nil)
+	reportSizes, answers := w.alter, map[ring.NodeID]wire.NodeStatus{}
 	w.alter = func(s *wire.NodeStatus) {
-		weigh(s)
+		reportSizes(s)
 		if s.ID == 4 {
 			s.Disk = wire.DiskStatus{Capacity: capacity, Room: capacity - min(capacity, s.DataBytes())}
 		}

@@ -108,7 +108,7 @@ func NewPlan(reports []Report, first ring.Map) (Plan, error) {
 		}
 	}
 	for g := range s.old.Groups() { // the directory first
-		verdict, elects := s.judge(g, g == ring.Directory || p.Directory == Complete)
+		verdict, elects := s.assess(g, g == ring.Directory || p.Directory == Complete)
 		p.Needed = p.Needed || !elects
 		if g == ring.Directory {
 			p.Directory = verdict.Outcome
@@ -231,7 +231,7 @@ func (s survey) outdated(r Report) bool {
 
 // judge applies the rules of the package to a group. It also reports whether the group could elect
 // a leader without a recovery.
-func (s survey) judge(p int, movesKnown bool) (verdict Partition, elects bool) {
+func (s survey) assess(p int, movesKnown bool) (verdict Partition, elects bool) {
 	best := s.best(p).replica(p)
 	verdict = Partition{Partition: p, Last: best.Readable, Keys: best.Keys, Copies: []ring.NodeID{}}
 	var witnesses, healthy []ring.NodeID

@@ -61,7 +61,7 @@ func spread(v uint64) uint64 {
 }
 
 // gather is the inverse of spread. It ignores the high bit of each byte.
-func gather(v uint64) uint64 {
+func unspread(v uint64) uint64 {
 	v = v&0x007f007f007f007f | v&0x7f007f007f007f00>>1
 	v = v&0x00003fff00003fff | v&0x3fff00003fff0000>>2
 	return v&0x000000000fffffff | v&0x0fffffff00000000>>4
@@ -157,9 +157,9 @@ func (r *Reader) Next() bool {
 	case len(value) > 8:
 		word := binary.LittleEndian.Uint64(value)
 		if last := ^word & continued; last != 0 {
-			r.number, size = gather(word&(last^(last-1))), bits.TrailingZeros64(last)/8+1
+			r.number, size = unspread(word&(last^(last-1))), bits.TrailingZeros64(last)/8+1
 		} else {
-			r.number = gather(word) | uint64(value[8])<<56
+			r.number = unspread(word) | uint64(value[8])<<56
 			if value[8] < 1<<7 {
 				size = 9
 			} else if len(value) > 9 && value[9] == 1 {

@@ -11,23 +11,23 @@ import (
 
 // forgetful makes the disk of w count records instead of keeping them, and end each
 // sync at once: what is left is the work of the journal.
-type forgetful struct {
+type discarding struct {
 	*world
 	bytes int
 }
 
-func (w *forgetful) Disk() actors.Disk                 { return w }
-func (w *forgetful) AppendLog(_ string, record []byte) { w.bytes += len(record) }
-func (w *forgetful) Send(actors.Ref, actors.Message)   {}
-func (w *forgetful) RemoveLog(string)                  {}
-func (w *forgetful) OpenLog(log string)                { w.answer(actors.LogOpened{Log: log}) }
+func (w *discarding) Disk() actors.Disk                 { return w }
+func (w *discarding) AppendLog(_ string, record []byte) { w.bytes += len(record) }
+func (w *discarding) Send(actors.Ref, actors.Message)   {}
+func (w *discarding) RemoveLog(string)                  {}
+func (w *discarding) OpenLog(log string)                { w.answer(actors.LogOpened{Log: log}) }
 
-func (w *forgetful) SyncLog(log string, mark uint64) {
+func (w *discarding) SyncLog(log string, mark uint64) {
 	w.answer(actors.LogSynced{Log: log, Mark: mark})
 }
 
 // turn is that of the world it hides.
-func (w *forgetful) turn(messages ...actors.Message) {
+func (w *discarding) turn(messages ...actors.Message) {
 	for len(messages) > 0 {
 		for _, m := range messages {
 			w.journal.Receive(w, sender(m), m)
@@ -64,7 +64,7 @@ func BenchmarkAppend(b *testing.B) {
 			name = "generation=endless"
 		}
 		b.Run(name, func(b *testing.B) {
-			w := &forgetful{world: create(journal.Config{GenerationBytes: bytes})}
+			w := &discarding{world: create(journal.Config{GenerationBytes: bytes})}
 			w.turn(actors.Started{})
 			c := &client{next: make([]raft.Index, 16), data: make([]byte, 256)}
 			batch := make([]actors.Message, 10)
@@ -92,7 +92,7 @@ func BenchmarkAppend(b *testing.B) {
 func BenchmarkIdleGroups(b *testing.B) {
 	for _, idle := range []int{0, 1000} {
 		b.Run(fmt.Sprintf("idle=%d", idle), func(b *testing.B) {
-			w := &forgetful{world: create(journal.Config{GenerationBytes: 1 << 50})}
+			w := &discarding{world: create(journal.Config{GenerationBytes: 1 << 50})}
 			w.turn(actors.Started{})
 			for g := range raft.GroupID(idle) {
 				w.turn(save(g+100, 1, 1, 1))

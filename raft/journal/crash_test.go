@@ -126,7 +126,7 @@ func (e *enumeration) try(i logContent, again bool) error {
 	if err := e.compare(found); err != nil || !again {
 		return err
 	}
-	return e.goOn(w, i)
+	return e.crashAgain(w, i)
 }
 
 // compare judges what a journal found.
@@ -161,7 +161,7 @@ func stateOf(r journal.Recovered, g raft.GroupID) *raft.State {
 
 // applyMore lets the journal of w, which was started on an image, crash in its recovery
 // or after a promise.
-func (e *enumeration) goOn(w *world, i logContent) error {
+func (e *enumeration) crashAgain(w *world, i logContent) error {
 	disk := logContent{}
 	for name, p := range i { // any order: a map becomes another
 		disk[name] = p

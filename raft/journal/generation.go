@@ -15,7 +15,7 @@ import (
 type generation struct {
 	number      uint64
 	log         string // its name on disk
-	weighedAt   int    // bytes that had been appended when it was last seen how much of it is needed
+	checkedAt   int    // bytes that had been appended when it was last seen how much of it is needed
 	bytes       int    // of its records
 	copiedBytes int    // of those among them that repeat what earlier generations held
 	announced   bool   // peers know that it is going to be copied
@@ -135,7 +135,7 @@ func (j *Journal) announceCopy(ctx actors.Context, appended int) {
 // A generation is weighed each time it has grown by a part of [Config.GenerationBytes], and ends if it
 // is so many times as long as its copy would be.
 const (
-	weighings      = 4
+	sizeChecks     = 4
 	obsoleteFactor = 8
 )
 
@@ -150,10 +150,10 @@ func (j *Journal) generationDue(appended int) bool {
 	if appended >= j.growthLimit() {
 		return true
 	}
-	if appended-g.weighedAt <= j.config.GenerationBytes/weighings {
+	if appended-g.checkedAt <= j.config.GenerationBytes/sizeChecks {
 		return false
 	}
-	g.weighedAt = appended
+	g.checkedAt = appended
 	return g.bytes >= obsoleteFactor*j.replay.liveBytes()
 }
 

@@ -280,7 +280,7 @@ func (j *Journal) skipCopy(g *group) {
 // of its appends.
 func (j *Journal) write(ctx actors.Context) {
 	j.lastSync++
-	j.batcher.spare = j.reusable
+	j.batcher.buffer = j.reusable
 	if j.next.isOpen() && !j.pendingFitsTwice(ctx) {
 		j.next.outgrown = true
 	}

@@ -307,7 +307,7 @@ func caught(f func()) (message string) {
 
 // mustTell compares how often people were told of a disk that does not answer, and of
 // one that answers again.
-func (w *world) mustTell(t *testing.T, stuck, again int) {
+func (w *world) expectStalls(t *testing.T, stuck, again int) {
 	t.Helper()
 	told := w.told.String()
 	if strings.Count(told, "the disk is not responding") != stuck || strings.Count(told, "the disk is responding again") != again {
@@ -328,19 +328,19 @@ func (w *world) mustTell(t *testing.T, stuck, again int) {
 func TestDiskStall(t *testing.T) {
 	w := started(t)
 	w.turn(save(1, 1, 1, 1))
-	w.mustTell(t, 0, 0)
+	w.expectStalls(t, 0, 0)
 	w.pass(stallTimeout)
-	w.mustTell(t, 1, 0)
+	w.expectStalls(t, 1, 0)
 	w.pass(stallTimeout)
 	w.turn(save(1, 2, 1, 2))
-	w.mustTell(t, 1, 0)
+	w.expectStalls(t, 1, 0)
 	w.synced(nil)
-	w.mustTell(t, 1, 1)
+	w.expectStalls(t, 1, 1)
 	if !strings.Contains(w.told.String(), "after=2s") {
 		t.Errorf("not for how long:\n%s", &w.told)
 	}
 	w.pass(stallTimeout) // the sync of the second save has been under way for as long
-	w.mustTell(t, 2, 1)
+	w.expectStalls(t, 2, 1)
 }
 
 func TestBusyDiskIsNoStall(t *testing.T) {
@@ -355,7 +355,7 @@ func TestBusyDiskIsNoStall(t *testing.T) {
 		w.pass(stallTimeout) // a sync runs, and it is another one
 		w.synced(nil)
 	}
-	w.mustTell(t, 0, 0)
+	w.expectStalls(t, 0, 0)
 	w.pass(stallTimeout)
 	if checks, _ := w.Timers(); checks > 0 {
 		t.Error("a journal without work checks its disk")
@@ -368,7 +368,7 @@ func TestSuspendedProcessIsNoDiskStall(t *testing.T) {
 	w.turn(save(1, 1, 1, 1))
 	w.Time += time.Minute
 	w.pass(0)
-	w.mustTell(t, 0, 0)
+	w.expectStalls(t, 0, 0)
 	w.pass(stallTimeout) // the disk has not answered since
-	w.mustTell(t, 1, 0)
+	w.expectStalls(t, 1, 0)
 }

@@ -165,7 +165,7 @@ func sizeOfEntry(e raft.Entry) int { return maxSizeBytes + maxEntryOverhead + le
 // A batcher encodes changes, in order, into few records of limited length. It counts with upper
 // bounds of their sizes.
 type batcher struct {
-	spare   []byte // memory for the next record, or nil
+	buffer  []byte // memory for the next record, or nil
 	limit   int
 	records [][]byte // complete
 	batch   []Change // for the next record
@@ -221,11 +221,11 @@ func (b *batcher) seal() {
 		return
 	}
 	assert(b.size < MaxBatchBytes, "an entry does not fit into a batch")
-	record := b.spare[:0]
+	record := b.buffer[:0]
 	if cap(record) <= b.size {
 		record = make([]byte, 0, 1+b.size)
 	}
-	record, b.spare = append(record, batchRecord), nil
+	record, b.buffer = append(record, batchRecord), nil
 	for _, c := range b.batch {
 		record = appendChange(record, c)
 	}

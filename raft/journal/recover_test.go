@@ -259,7 +259,7 @@ func TestAnyLostRecord(t *testing.T) {
 			broken := create(journal.Config{})
 			broken.damaged(w.newest, lost, w.records()...)
 			for _, s := range broken.repaired(t) {
-				histories[s.Group-1].judge(t, s.State, !names(t, w.records()[lost], s.Group))
+				histories[s.Group-1].check(t, s.State, !names(t, w.records()[lost], s.Group))
 			}
 		}
 	}
@@ -276,7 +276,7 @@ func names(t *testing.T, record []byte, g raft.GroupID) bool {
 
 // judge looks for the state that was left among those the group was in; if nothing
 // about it is lost, it is the last one.
-func (h *history) judge(t *testing.T, s raft.State, all bool) {
+func (h *history) check(t *testing.T, s raft.State, all bool) {
 	t.Helper()
 	last := *h.states[len(h.states)-1]
 	if all {

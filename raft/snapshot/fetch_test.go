@@ -84,9 +84,9 @@ func TestRepeatedFetch(t *testing.T) {
 		t.Fatalf("fetching gave %+v", f)
 	}
 	l.Run(time.Second)
-	if len(l.given) != 21 || len(l.asked) != 22 || len(l.clerks[2].got) > 0 {
+	if len(l.given) != 21 || len(l.asked) != 22 || len(l.peers[2].got) > 0 {
 		t.Errorf("21 pieces were asked for %d times and sent %d times; more answers are %v",
-			len(l.asked)-1, len(l.given), l.clerks[2].got)
+			len(l.asked)-1, len(l.given), l.peers[2].got)
 	}
 }
 
@@ -320,7 +320,7 @@ func TestDownloadLimit(t *testing.T) {
 
 // mostAtOnce returns how many groups at most were between their first piece and
 // their last.
-func mostAtOnce(given []gift) (most int) {
+func mostAtOnce(given []sentPiece) (most int) {
 	for i := range given {
 		running := map[raft.GroupID]bool{}
 		for _, g := range given[:i+1] {
@@ -387,7 +387,7 @@ func TestBackoffOfOneSnapshotAndNode(t *testing.T) {
 	l.capture(1, here)
 	l.capture(3, gone)
 	l.offer(gone, time.Minute)
-	l.clerks[2].got = nil
+	l.peers[2].got = nil
 	before := l.Now()
 	for _, f := range []snapshot.Fetched{l.fetch(2, 3, gone), l.fetch(2, 1, here)} {
 		if f.Err != nil {

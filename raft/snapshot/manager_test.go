@@ -55,7 +55,7 @@ func TestRestartedCapture(t *testing.T) {
 	l.order(1, first.write(1)) // it has no answer
 	l.capture(1, second)
 	l.holds(1, second)
-	if got := l.clerks[1].got; len(got) > 0 {
+	if got := l.peers[1].got; len(got) > 0 {
 		t.Errorf("the first capture was answered %+v", got)
 	}
 	l.quiet()
@@ -83,13 +83,13 @@ func TestPieceAfterLast(t *testing.T) {
 	l.order(1, s.write(1))
 	l.order(1, snapshot.Write{Group: 1, Snapshot: s.snapshot, Number: 2, Piece: []byte("x"), Last: true})
 	l.Run(time.Second)
-	refused := slices.ContainsFunc(l.clerks[1].got, func(m actors.Message) bool {
+	refused := slices.ContainsFunc(l.peers[1].got, func(m actors.Message) bool {
 		return errors.Is(m.(snapshot.Written).Err, snapshot.ErrOutOfOrder)
 	})
 	if !refused {
-		t.Errorf("the answers are %v", l.clerks[1].got)
+		t.Errorf("the answers are %v", l.peers[1].got)
 	}
-	l.clerks[1].got = nil
+	l.peers[1].got = nil
 	l.holds(1, s)
 }
 
@@ -104,13 +104,13 @@ func TestAbandonAfterLastPiece(t *testing.T) {
 		l.Run(time.Duration(wait) * 100 * time.Microsecond)
 		l.order(1, snapshot.Abandon{Group: 1, Snapshot: s.snapshot})
 		l.Run(time.Second)
-		if len(l.clerks[1].got) == 0 {
+		if len(l.peers[1].got) == 0 {
 			abandoned++
 			if got := l.files(1); len(got) > 0 || l.disks[1].Used() > 0 {
 				t.Errorf("left are %v and %d bytes", got, l.disks[1].Used())
 			}
 		}
-		l.clerks[1].got = nil
+		l.peers[1].got = nil
 		l.order(1, snapshot.Drop{Group: 1})
 		l.Run(time.Second)
 	}
@@ -134,7 +134,7 @@ func TestAbandon(t *testing.T) {
 			t.Errorf("loading gave the error %v", err)
 		}
 	}
-	l.clerks[1].got = nil
+	l.peers[1].got = nil
 	l.capture(1, s)
 	l.holds(1, s)
 }
@@ -213,8 +213,8 @@ func TestKeepEndsOlderFetches(t *testing.T) {
 		l.untilGiven(5)
 		l.order(2, newState(1, index).keep())
 		l.Run(time.Minute)
-		if ended := len(l.files(2)) == 0; ended != ends || ended != (len(l.clerks[2].got) == 0) {
-			t.Errorf("a fetch of snapshot 7 when snapshot %d is to be kept: %v, files %v", index, l.clerks[2].got, l.files(2))
+		if ended := len(l.files(2)) == 0; ended != ends || ended != (len(l.peers[2].got) == 0) {
+			t.Errorf("a fetch of snapshot 7 when snapshot %d is to be kept: %v, files %v", index, l.peers[2].got, l.files(2))
 		}
 		l.quiet()
 	}
@@ -280,7 +280,7 @@ func TestDrop(t *testing.T) {
 	if got := l.files(1); !slices.Equal(got, []string{"snapshot-2-7-3", "snapshot-2-8-3"}) {
 		t.Errorf("kept %v", got)
 	}
-	for _, m := range l.clerks[1].got {
+	for _, m := range l.peers[1].got {
 		if f, ok := m.(snapshot.Fetched); ok && f.Group == 1 {
 			t.Errorf("a fetch of the dropped group was answered %+v", f)
 		}

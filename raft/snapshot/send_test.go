@@ -30,18 +30,18 @@ func TestRateLimit(t *testing.T) {
 			continue
 		}
 		before := l.given[i-1]
-		if gap, least := g.at-before.at, pay(before.bytes, rate)-6*time.Millisecond; gap < least {
+		if gap, least := g.at-before.at, transferTime(before.bytes, rate)-6*time.Millisecond; gap < least {
 			t.Errorf("piece %d left %v after one of %d bytes", i, gap, before.bytes)
 		}
 	}
 	took := l.given[len(l.given)-1].at - l.given[0].at
-	if least := pay(sent-size, rate) - 6*time.Millisecond; took < least || took > least*11/10 {
+	if least := transferTime(sent-size, rate) - 6*time.Millisecond; took < least || took > least*11/10 {
 		t.Errorf("%d bytes took %v, not %v", sent, took, least)
 	}
 }
 
 // pay is how long so many bytes take.
-func pay(bytes, rate int) time.Duration {
+func transferTime(bytes, rate int) time.Duration {
 	return time.Duration(bytes) * time.Second / time.Duration(rate)
 }
 
@@ -86,8 +86,8 @@ func TestUploadsTakeTurns(t *testing.T) {
 	l.order(3, small.fetch(1))
 	l.Run(10 * time.Second)
 	run, longest := 0, 0
-	first := slices.IndexFunc(l.given, func(g gift) bool { return g.Group == 2 })
-	last := first + slices.IndexFunc(l.given[first:], func(g gift) bool { return g.Group == 2 && g.Number == 8 })
+	first := slices.IndexFunc(l.given, func(g sentPiece) bool { return g.Group == 2 })
+	last := first + slices.IndexFunc(l.given[first:], func(g sentPiece) bool { return g.Group == 2 && g.Number == 8 })
 	for _, g := range l.given[first:last] {
 		run++
 		if g.Group == 2 {
@@ -134,10 +134,10 @@ func TestRequestPreventsRemoval(t *testing.T) {
 		l.order(1, want)
 		await[snapshot.Fetched](l, 2)
 		l.Run(10 * time.Second)
-		if len(l.clerks[1].got) != 1 {
-			t.Errorf("%s: answered %v", name, l.clerks[1].got)
+		if len(l.peers[1].got) != 1 {
+			t.Errorf("%s: answered %v", name, l.peers[1].got)
 		}
-		l.clerks[1].got = nil
+		l.peers[1].got = nil
 		l.holds(1, s)
 	}
 }

@@ -10,16 +10,16 @@ import (
 )
 
 // told takes the messages of damage that the peer of node 1 was sent.
-func (l *lab) told() (list []snapshot.Damaged) {
-	rest := l.clerks[1].got[:0]
-	for _, m := range l.clerks[1].got {
+func (l *lab) damageReports() (list []snapshot.Damaged) {
+	rest := l.peers[1].got[:0]
+	for _, m := range l.peers[1].got {
 		if d, is := m.(snapshot.Damaged); is {
 			list = append(list, d)
 		} else {
 			rest = append(rest, m)
 		}
 	}
-	l.clerks[1].got = rest
+	l.peers[1].got = rest
 	return list
 }
 
@@ -38,7 +38,7 @@ func TestPeerLearnsOfDamagedBase(t *testing.T) {
 		if f := l.fetch(nodeOf(node), 1, kept); !errors.Is(f.Err, snapshot.ErrGone) {
 			t.Errorf("fetching gave %+v", f)
 		}
-		if got := l.told(); !slices.Equal(got, want) {
+		if got := l.damageReports(); !slices.Equal(got, want) {
 			t.Errorf("after node %d asked, it was told %v", node, got)
 		}
 	}
@@ -48,7 +48,7 @@ func TestPeerLearnsOfDamagedBase(t *testing.T) {
 	}
 	l.order(1, newer.keep())
 	l.Run(time.Second)
-	if got := l.files(1); !slices.Equal(got, []string{newer.name()}) || len(l.told()) > 0 {
+	if got := l.files(1); !slices.Equal(got, []string{newer.name()}) || len(l.damageReports()) > 0 {
 		t.Errorf("when it is, there are %v", got)
 	}
 	if f := l.fetch(2, 1, newer); f.Err != nil {
@@ -64,17 +64,17 @@ func TestDamageBesideBaseIsNotReported(t *testing.T) {
 	l.capture(1, s)
 	l.disks[1].FlipPiece(s.name(), 1, 3)
 	l.fetch(2, 1, s)
-	if got := l.told(); len(got) > 0 {
+	if got := l.damageReports(); len(got) > 0 {
 		t.Errorf("nothing rests on it, and told was %v", got)
 	}
 	l.order(1, s.keep())
 	l.Run(time.Second)
-	if got := l.told(); len(got) != 1 {
+	if got := l.damageReports(); len(got) != 1 {
 		t.Errorf("when the group rests on it, told was %v", got)
 	}
 	l.order(1, snapshot.Drop{Group: 1})
 	l.fetch(2, 1, s)
-	if got := l.told(); len(got) > 0 {
+	if got := l.damageReports(); len(got) > 0 {
 		t.Errorf("the group is gone, and told was %v", got)
 	}
 }

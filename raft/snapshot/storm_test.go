@@ -55,7 +55,7 @@ func (s *storm) state(g raft.GroupID, back int) state {
 }
 
 // strike does one thing, to the managers or to the world they are in.
-func (s *storm) strike() {
+func (s *storm) step() {
 	node, g := s.node(), s.group()
 	switch s.chance.IntN(20) {
 	case 0, 1, 2:
@@ -144,9 +144,9 @@ func (s *storm) heal() {
 }
 
 // judge looks at the answers that came since it was last called.
-func (s *storm) judge() {
+func (s *storm) countAnswers() {
 	for id := range actors.NodeID(stormNodes) {
-		c := s.clerks[id+1]
+		c := s.peers[id+1]
 		for _, m := range c.got {
 			if f, ok := m.(snapshot.Fetched); ok && f.Err == nil {
 				s.fetched++
@@ -184,7 +184,7 @@ func (s *storm) settle() {
 		s.Restart(id + 1)
 	}
 	s.Run(2 * time.Minute) // what is late arrives, what is in vain is given up
-	s.judge()
+	s.countAnswers()
 	for g := range raft.GroupID(stormGroups) {
 		s.spread(g + 1)
 	}
@@ -216,9 +216,9 @@ func TestRandomFaults(t *testing.T) {
 	for seed := range seeds {
 		s := newStorm(t, seed)
 		for range 300 {
-			s.strike()
+			s.step()
 			s.Run(s.chance.Exp(500 * time.Millisecond))
-			s.judge()
+			s.countAnswers()
 		}
 		s.settle()
 		s.check()

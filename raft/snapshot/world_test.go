@@ -21,14 +21,14 @@ type lab struct {
 	t        testing.TB
 	network  *network.Network
 	disks    map[actors.NodeID]*disk.Disk
-	clerks   map[actors.NodeID]*clerk
+	peers    map[actors.NodeID]*fakePeer
 	managers map[actors.NodeID]*snapshot.Manager
-	given    []gift
+	given    []sentPiece
 	asked    []snapshot.PieceRequest // by managers, in order
 }
 
 // A gift is a piece that a manager sent, without what is in it.
-type gift struct {
+type sentPiece struct {
 	snapshot.Piece
 	from, to actors.NodeID
 	at       time.Duration
@@ -38,7 +38,7 @@ type gift struct {
 
 // newLab returns a lab of that many nodes, all of which have looked at their disks.
 func newLab(t testing.TB, seed sim.Seed, nodes int, config snapshot.Config) *lab {
-	l := &lab{t: t, disks: map[actors.NodeID]*disk.Disk{}, clerks: map[actors.NodeID]*clerk{},
+	l := &lab{t: t, disks: map[actors.NodeID]*disk.Disk{}, peers: map[actors.NodeID]*fakePeer{},
 		managers: map[actors.NodeID]*snapshot.Manager{}}
 	l.network = network.New(func(purpose string, keys ...uint64) network.Stream {
 		return seed.Stream(purpose, keys...)
@@ -53,8 +53,8 @@ func newLab(t testing.TB, seed sim.Seed, nodes int, config snapshot.Config) *lab
 	l.Observe(sim.KindsOf(sim.Halted, sim.Panicked), func(e *sim.Event) { t.Errorf("%v", e) })
 	for id := range actors.NodeID(nodes) {
 		l.AddNode(id+1, func(spawn func(string, actors.Actor) actors.Ref) {
-			l.clerks[id+1], l.managers[id+1] = &clerk{}, snapshot.New(config)
-			spawn("clerk", l.clerks[id+1])
+			l.peers[id+1], l.managers[id+1] = &fakePeer{}, snapshot.New(config)
+			spawn("clerk", l.peers[id+1])
 			spawn(snapshot.Name, l.managers[id+1])
 		})
 	}
@@ -87,7 +87,7 @@ func (l *lab) watch() func(*sim.Event) {
 				arrived[g] = true
 				return
 			}
-			l.given = append(l.given, gift{m, e.From.Node, e.To.Node, l.Now(), len(m.Data), arrived[g]})
+			l.given = append(l.given, sentPiece{m, e.From.Node, e.To.Node, l.Now(), len(m.Data), arrived[g]})
 			l.given[len(l.given)-1].Data = nil
 		case snapshot.PieceRequest:
 			if e.Kind == sim.Sent {
@@ -175,11 +175,11 @@ func await[M actors.Message](l *lab, node actors.NodeID) M {
 	var none M
 	at := -1
 	is := func(m actors.Message) bool { _, ok := m.(M); return ok }
-	if !l.RunUntil(func() bool { at = slices.IndexFunc(l.clerks[node].got, is); return at >= 0 }, 10*time.Minute) {
+	if !l.RunUntil(func() bool { at = slices.IndexFunc(l.peers[node].got, is); return at >= 0 }, 10*time.Minute) {
 		l.t.Fatalf("no %T came to node %v", none, node)
 	}
-	m := l.clerks[node].got[at].(M)
-	l.clerks[node].got = slices.Delete(l.clerks[node].got, at, at+1)
+	m := l.peers[node].got[at].(M)
+	l.peers[node].got = slices.Delete(l.peers[node].got, at, at+1)
 	return m
 }
 
@@ -228,7 +228,7 @@ func (s state) write(n int) snapshot.Write {
 
 // A clerk is what a peer is to a manager. It does what it is ordered, writes states
 // piece by piece, and collects the answers, of a capture only the last.
-type clerk struct {
+type fakePeer struct {
 	got     []actors.Message
 	writing []pendingWrite
 }
@@ -241,7 +241,7 @@ type pendingWrite struct {
 
 type order struct{ message actors.Message }
 
-func (c *clerk) Receive(ctx actors.Context, _ actors.Ref, m actors.Message) {
+func (c *fakePeer) Receive(ctx actors.Context, _ actors.Ref, m actors.Message) {
 	manager := actors.Ref{Node: ctx.Self().Node, Name: snapshot.Name}
 	switch m := m.(type) {
 	case actors.Started:
@@ -261,7 +261,7 @@ func (c *clerk) Receive(ctx actors.Context, _ actors.Ref, m actors.Message) {
 }
 
 // written returns what is to be written next, if anything is.
-func (c *clerk) written(m snapshot.Written) (next snapshot.Write, more bool) {
+func (c *fakePeer) written(m snapshot.Written) (next snapshot.Write, more bool) {
 	i := slices.IndexFunc(c.writing, func(d pendingWrite) bool {
 		return d.group == m.Group && d.snapshot.Index == m.Snapshot.Index
 	})

@@ -191,7 +191,7 @@ func (ls *lines) serveKey(push *Hold, key string) {
 // serve promises the spare elements of some lines. Push, unless nil, waits for these turns.
 func (ls *lines) serve(push *Hold, some ...*line) {
 	for _, l := range some {
-		for ls.open && l.standing.Len() > 0 && l.promised < ls.scale.Count(maxTurns) && ls.hasSpare(l) {
+		for ls.open && l.standing.Len() > 0 && l.promised < ls.scale.Count(maxTurns) && ls.hasUnreserved(l) {
 			first, _ := l.standing.Min()
 			ls.beginTurn(first, l, push)
 		}
@@ -202,7 +202,7 @@ func (ls *lines) serve(push *Hold, some ...*line) {
 }
 
 // hasSpare reports whether the key of a line has elements that are not promised.
-func (ls *lines) hasSpare(l *line) bool { return !ls.isLocked(l) && ls.length(l) > l.promised }
+func (ls *lines) hasUnreserved(l *line) bool { return !ls.isLocked(l) && ls.length(l) > l.promised }
 
 // length returns how many elements the key of a line has for its waiters.
 func (ls *lines) length(l *line) int {

@@ -311,7 +311,7 @@ func (wl *List) Confirm() Output {
 
 func (wl *List) confirm(waiters []*waiter) {
 	for _, w := range waiters {
-		if w.lines == nil || w.turn != nil || wl.awaitUnlock(w) || slices.ContainsFunc(w.lines, wl.hasSpare) {
+		if w.lines == nil || w.turn != nil || wl.awaitUnlock(w) || slices.ContainsFunc(w.lines, wl.hasUnreserved) {
 			continue
 		}
 		if i := slices.IndexFunc(w.lines, wl.hasOtherType); i >= 0 {
