@@ -1,9 +1,9 @@
-// Package actors is the interface between the logic of Understudy and the environment it runs in.
+// Package actors is the interface between Understudy's logic and the environment that it runs in.
 //
-// The logic consists of actors: deterministic state machines that handle one message at a time and
-// never block. Two environments run them and keep the same contract: a real one (actors/hollywood,
-// actors/tcp, actors/disk) and a simulated one (sim, sim/network, sim/disk). Package actorstest has
-// the contract as a test suite, which both pass.
+// The logic consists of actors, which are deterministic state machines that handle one message at a time and never
+// block. Two environments implement the same contract: the production runtime (actors/hollywood, actors/tcp,
+// actors/disk) and the simulator (sim, sim/network, sim/disk). Package actorstest is the conformance test suite that
+// both pass.
 package actors
 
 import (
@@ -13,11 +13,11 @@ import (
 	"time"
 )
 
-// A NodeID names one process: a server, or a client that dialled in. Zero is none.
+// A NodeID identifies a server, or a client process that has connected to one. Zero is not a valid ID.
 type NodeID uint64
 
-// ClientBit is set in the ids of client processes. Servers never dial a client: they answer on the
-// connection that it opened.
+// ClientBit is set in the IDs of client processes. Servers never dial a client. They reply on the connection that the
+// client opened.
 const ClientBit NodeID = 1 << 63
 
 // IsClient reports whether n names a client process rather than a server.
@@ -31,8 +31,8 @@ func (n NodeID) String() string {
 	return fmt.Sprintf("%d", uint64(n))
 }
 
-// A Ref is the address of an actor: its node and its name there, such as "node" or "peer/3". The
-// zero Ref is no actor; it is the sender of messages that come from the runtime itself.
+// A Ref is the address of an actor: its node and its name on that node, such as "node" or "peer/3". The zero Ref is the
+// sender of messages that come from the runtime itself.
 type Ref struct {
 	Node NodeID
 	Name string
@@ -41,153 +41,133 @@ type Ref struct {
 // String prints a Ref as node/name.
 func (r Ref) String() string { return r.Node.String() + "/" + r.Name }
 
-// A Message is what actors send to one another. Once it is sent, neither side may
-// change it or anything it points to. A message to another node
-// passes through the wire codec and may be lost, delayed, repeated or overtaken;
-// between two actors of one node messages arrive once each, in the order sent.
+// A Message is a value that one actor sends to another. Once it is sent, neither side may modify it or anything that it
+// points to. A message to another node passes through the wire codec, and may be lost, delayed, duplicated or
+// reordered. Messages between two actors of one node arrive exactly once and in order.
 type Message any
 
 // Started is the first message an actor receives. It comes from its spawner.
 type Started struct{}
 
-// An Actor is a deterministic state machine. Receive handles one message to its
-// end; it never blocks, and touches only what ctx offers. A panic is a broken
-// invariant and ends the node.
+// An Actor is a deterministic state machine. Receive handles one message to completion. It never blocks, and interacts
+// with its environment only through ctx. A panic indicates a broken invariant and stops the node.
 type Actor interface {
 	Receive(ctx Context, from Ref, m Message)
 }
 
-// A Flusher is an [Actor] that does some of its work once for several messages. The runtime hands
-// it all messages in its mailbox, up to a limit, and then calls Flush once. So the batches grow with
-// the load.
+// A Flusher is an [Actor] that batches work across messages. The runtime delivers all messages in its mailbox, up to a
+// limit, and then calls Flush once. This is called a turn. Batches therefore grow with the load.
 type Flusher interface {
 	Flush(ctx Context)
 }
 
-// An Answerer is an [Actor] that can answer some questions at once, without a message. The runtime calls Answer for a
-// caller in the same process, after [Started] and between two turns: never between a Receive and its Flush, and never
-// twice at a time. Answer writes its result into the question, or reports false to decline. It must be short, and it
-// must not send, set timers or use the disk, because no Flush follows.
+// An Answerer is an [Actor] that can answer some questions synchronously, without a message. The runtime calls Answer
+// for a caller in the same process, after [Started] and between two turns. It never calls it between a Receive and its
+// Flush, or concurrently. Answer writes its result into the question, or returns false to decline. It must be quick,
+// and it must not send messages, set timers or use the disk, because no Flush follows.
 type Answerer interface {
 	Answer(ctx Context, question Message) (answered bool)
 }
 
-// A Releaser is an [Actor] that holds something that the garbage collector cannot free, such as a
-// coroutine. A runtime calls Release once, after the actor has ended for any reason and its last
-// Receive or Flush has returned. Release must not block, and nothing may depend on when it is called.
+// A Releaser is an [Actor] that holds something that the garbage collector cannot free, such as a coroutine. A runtime
+// calls Release once, after the actor has stopped for any reason and its last Receive or Flush has returned. Release
+// must not block, and nothing may depend on when it is called.
 type Releaser interface {
 	Release()
 }
 
-// A Context is everything an actor may ask of its environment. It is valid only during the call
-// that it was handed to.
+// A Context is an actor's interface to its environment. It is valid only during the call that it was passed to.
 type Context interface {
 	// Self is the address of the actor itself.
 	Self() Ref
-	// Now is the time on the monotonic clock of this node, read afresh at each
-	// call. It never goes back while the process lives, starts anywhere, and may
-	// run faster or slower than the clocks of other nodes.
+	// Now reads this node's monotonic clock. The clock has an arbitrary origin, never goes backward within a process,
+	// and may run faster or slower than the clocks of other nodes.
 	Now() time.Duration
-	// Wall is the time of day as this node believes it. It may jump.
+	// Wall reads this node's wall clock, which may jump.
 	Wall() time.Time
 	// Rand returns 64 random bits.
 	Rand() uint64
-	// Send sends m and returns at once. A message to an actor that does not exist
-	// vanishes.
+	// Send sends m without blocking. A message to an actor that does not exist is dropped.
 	Send(to Ref, m Message)
-	// After sends m from this actor to itself once d has passed on its clock.
-	// Cancel keeps m from arriving if it has not been received yet; it may be
-	// called more than once, by this actor only.
+	// After delivers m to this actor once d has passed on the node's clock. Calling cancel prevents the delivery if m
+	// has not been received yet. Only this actor may call cancel, and it may do so more than once.
 	After(d time.Duration, m Message) (cancel func())
-	// Spawn starts a under a name that must be free on this node.
+	// Spawn starts the actor a under a name that must be unused on this node.
 	Spawn(name string, a Actor) Ref
-	// Stop ends an actor of this node, perhaps this one: it receives nothing more
-	// and its name is free.
+	// Stop stops an actor of this node, which may be the caller. The actor receives no more messages, and its name can
+	// be reused.
 	Stop(Ref)
-	// Disk is the storage of this node. Completions of what is asked of it come to
-	// this actor.
+	// Disk returns this node's storage. The completions of its operations are sent to this actor.
 	Disk() Disk
-	// Halt ends this node because of a failure that it must not survive, such as a
-	// failed write. A panic, in contrast, means a bug.
+	// Halt stops this node because of a fatal error, such as a failed write. A panic, in contrast, means a bug.
 	Halt(err error)
-	// Log is the log for operators. Nothing may depend on it.
+	// Log returns the logger for operators. An actor's behavior must not depend on it.
 	Log() *slog.Logger
-	// Mark counts that the branch of this [Mark] was reached on this node. It has no other effect. A
-	// node that has ended counts nothing.
+	// Mark increments this node's counter for the named [Mark], and has no other effect. A stopped node counts nothing.
 	Mark(name string)
 }
 
-// A Disk is the storage of one node: logs for what must be remembered in order, and
-// files for what is written once and read again. Each call returns at once; its
-// completion is a message to the actor that asked, with the zero [Ref] as its sender.
-// Neither side may change what an actor hands to a disk, or what a disk answers with.
+// A Disk is the storage of one node. It has append-only logs and write-once files. Each call returns immediately, and
+// its completion is a message to the calling actor, with the zero [Ref] as its sender. Neither side may modify the data
+// that is passed to a disk or returned by it.
 //
-// The name of a log or a file is 1 to 100 of the characters a-z, 0-9 and dash. A name
-// may be that of a log and of a file; these have nothing to do with each other.
+// A name has 1 to 100 characters, which may be a-z, 0-9 and dash. Logs and files have separate namespaces.
 type Disk interface {
 	Logs
 	Files
 }
 
-// Logs are sequences of records that only grow.
+// Logs are append-only sequences of records.
 //
-// Each log belongs to one actor at a time, and that actor opens it before it uses
-// it. After the first failure of a log every later call on it fails as well: a
-// failed write or sync is never tried again on the same log. A log that answered
-// [ErrCorrupt] may still be opened and removed.
+// Each log belongs to one actor at a time, which must open it before use. After a log's first failure, every later call
+// on it also fails, so a failed write or sync is never retried on the same log. A log that reported [ErrCorrupt] may
+// still be opened and removed.
 type Logs interface {
-	// ListLogs answers [LogsListed].
+	// ListLogs replies with [LogsListed].
 	ListLogs()
-	// OpenLog reads the log of that name, creating it if there is none, and answers
-	// [LogOpened].
+	// OpenLog reads the named log, creating it if necessary, and replies with [LogOpened].
 	OpenLog(log string)
-	// AppendLog adds one record at the end of the log. After a crash, records that no
-	// sync covered may be lost, but only from the end: what is left is always a
-	// beginning of what was appended.
+	// AppendLog adds one record to the log. A crash may lose records that were not synced, but what remains is always a
+	// prefix of what was appended.
 	AppendLog(log string, record []byte)
-	// SyncLog makes every record appended so far durable and then answers
-	// [LogSynced] with mark. Syncs that are asked for while one is running share the
-	// next one; each is answered, in order.
+	// SyncLog makes all records appended so far durable, and then replies with a [LogSynced] that carries mark.
+	// Requests that arrive during a sync share the next sync. Each gets its own reply, in order.
 	SyncLog(log string, mark uint64)
-	// RemoveLog removes a log that no actor uses any more and answers [LogRemoved].
-	// To remove a log that does not exist succeeds.
+	// RemoveLog removes a log that is no longer in use, and replies with [LogRemoved]. Removing a log that does not
+	// exist succeeds.
 	RemoveLog(log string)
 }
 
 // MaxPieceBytes is the size of the largest piece of a file.
 const MaxPieceBytes = 1 << 20
 
-// Files are sequences of pieces that are written once, sealed, and read in any order.
+// Files are sequences of pieces that are written once, sealed, and then read in any order.
 //
-// What is asked about one file by WriteFile, SealFile and RemoveFile is done and
-// answered in order. Reading and listing may overtake these and each other: they are
-// sure to see only what was answered before they were asked.
+// The WriteFile, SealFile and RemoveFile calls for one file complete in order. Reads and listings may overtake these
+// calls and each other. They are guaranteed to see only the operations that had completed before they were requested.
 //
-// A failure concerns one file. A file that failed to be written takes nothing more
-// until it is removed; then its name is free again.
+// A failure affects only one file. After a failed write, the file rejects further writes until it is removed, which
+// frees its name.
 type Files interface {
-	// ListFiles answers [FilesListed].
+	// ListFiles replies with [FilesListed].
 	ListFiles()
-	// WriteFile adds a piece of 1 to [MaxPieceBytes] bytes to the file that is being
-	// written under that name, begins one if there is none, and answers
-	// [FileWritten]. A crash before the file is sealed leaves nothing of it.
+	// WriteFile appends a piece of 1 to [MaxPieceBytes] bytes to the named unsealed file, creating it if necessary, and
+	// replies with [FileWritten]. A crash discards all unsealed files.
 	WriteFile(file string, piece []byte)
-	// SealFile ends the file that is being written and answers [FileSealed]. From
-	// then on it is there, whole, and survives every crash; and it never changes. A
-	// crash before that leaves the whole file or nothing.
+	// SealFile completes a file and replies with [FileSealed]. From then on, the file is durable and immutable. A crash
+	// before the reply leaves either the whole file or no file.
 	SealFile(file string)
-	// ReadFile reads one piece of a sealed file, counted from 0, and answers
-	// [FileRead].
+	// ReadFile reads one piece of a sealed file and replies with [FileRead]. Pieces are numbered from 0.
 	ReadFile(file string, piece int)
-	// RemoveFile removes a file, sealed or not, and answers [FileRemoved]. To remove
-	// a file that does not exist succeeds.
+	// RemoveFile removes a file, sealed or not, and replies with [FileRemoved]. Removing a file that does not exist
+	// succeeds.
 	RemoveFile(file string)
 }
 
 // LogsListed answers [Logs.ListLogs].
 type LogsListed struct {
-	// Logs are the names of all logs that were opened and not removed, sorted. Those
-	// that are damaged are among them, even if nothing else is left of them.
+	// Logs are the sorted names of all logs that were created and not removed. They include damaged logs, even those
+	// whose data is completely lost.
 	Logs []string
 	Err  error
 }
@@ -195,34 +175,29 @@ type LogsListed struct {
 // LogOpened answers [Logs.OpenLog].
 type LogOpened struct {
 	Log string
-	// Records is everything the log holds, in the order appended, each as it was
-	// written: what failed its checksum is not among them.
+	// Records are the log's records, in the order in which they were appended. Records with a bad checksum are omitted.
 	Records [][]byte
-	// Repaired is how many bytes of damage were cut from the end of the log, where
-	// no sync had covered them.
+	// Repaired is the number of damaged, unsynced bytes that were truncated from the end of the log.
 	Repaired int64
-	// Holes are the places at which records that had been synced may be missing, in
-	// ascending order: k stands for any number of them before Records[k], and
-	// len(Records) for the end. There are holes if and only if Err wraps
-	// [ErrCorrupt].
+	// Holes are the positions at which synced records may be missing, in ascending order. The value k means that any
+	// number of records may be missing before Records[k], and len(Records) means at the end. Holes is non-empty if and
+	// only if Err wraps [ErrCorrupt].
 	Holes []int
-	// Err is non-nil when the log cannot be used. If records that had been synced
-	// are damaged or gone it wraps [ErrCorrupt], and Records are those that can
-	// still be read; such a log takes nothing more.
+	// Err is not nil if the log cannot be used. It wraps [ErrCorrupt] if synced records are damaged or missing. Records
+	// then holds the readable records, and the log accepts no appends.
 	Err error
 }
 
-// LogSynced answers [Logs.SyncLog]. With Err non-nil nothing may be assumed of
-// what was appended since the last good sync, and the log takes nothing more.
+// LogSynced answers [Logs.SyncLog]. If Err is not nil, the records appended since the last successful sync may or may
+// not be durable, and the log accepts no more appends.
 type LogSynced struct {
 	Log  string
 	Mark uint64
 	Err  error
 }
 
-// LogRemoved answers [Logs.RemoveLog]. With Err nil the log is gone for good: no
-// crash brings it back, and to open it is to create a new one. With Err non-nil it
-// may or may not be gone.
+// LogRemoved answers [Logs.RemoveLog]. If Err is nil, the removal is durable, and opening the name creates a new log.
+// Otherwise the log may or may not have been removed.
 type LogRemoved struct {
 	Log string
 	Err error
@@ -230,22 +205,21 @@ type LogRemoved struct {
 
 // FilesListed answers [Files.ListFiles].
 type FilesListed struct {
-	Files []string // the names of the sealed files, sorted; damaged ones are among them
+	Files []string // sorted names of the sealed files, including damaged ones
 	Err   error
 }
 
 // FileWritten answers [Files.WriteFile].
 type FileWritten struct {
 	File   string
-	Pieces int // how many the file has now
+	Pieces int // the number of pieces written so far
 	Err    error
 }
 
-// FileSealed answers [Files.SealFile]. With Err non-nil the file may or may not be
-// there, whole, until it is removed.
+// FileSealed answers [Files.SealFile]. If Err is not nil, the complete file may or may not exist until it is removed.
 type FileSealed struct {
 	File   string
-	Pieces int // how many the file has
+	Pieces int // the number of pieces in the file
 	Err    error
 }
 
@@ -253,21 +227,20 @@ type FileSealed struct {
 type FileRead struct {
 	File   string
 	Piece  int
-	Pieces int // how many the file has; 0 if that cannot be known
+	Pieces int // the number of pieces in the file; 0 if unknown
 	Data   []byte
-	// Err is non-nil if there is no Data. It wraps [ErrNoFile] if there is no sealed
-	// file of that name, and [ErrCorrupt] if the piece is not what was written: then
-	// others of the same file may still be intact.
+	// Err is not nil if there is no Data. It wraps [ErrNoFile] if no sealed file has that name, and [ErrCorrupt] if the
+	// piece is damaged. Other pieces of the file may still be intact.
 	Err error
 }
 
-// FileRemoved answers [Files.RemoveFile]. With Err nil the file is gone for good.
+// FileRemoved answers [Files.RemoveFile]. If Err is nil, the removal is durable.
 type FileRemoved struct {
 	File string
 	Err  error
 }
 
-// CheckName describes why name cannot be that of a log or a file; nil if it can.
+// CheckName returns an error if name is not a valid name for a log or a file.
 func CheckName(name string) error {
 	for _, c := range []byte(name) {
 		if (c < 'a' || c > 'z') && (c < '0' || c > '9') && c != '-' {
@@ -280,19 +253,18 @@ func CheckName(name string) error {
 	return nil
 }
 
-// ErrCorrupt is wrapped by the error of [LogOpened] when a log lost something
-// that a sync had made durable, and by that of [FileRead] when a piece is not what
-// was written.
+// ErrCorrupt is wrapped by [LogOpened.Err] when a log has lost synced data, and by [FileRead.Err] when a piece is
+// damaged.
 var ErrCorrupt = errors.New("corrupt data")
 
 // ErrNoFile is wrapped by the error of [FileRead] when there is no such file.
 var ErrNoFile = errors.New("no such file")
 
-// A Mark is a rare branch that is counted when it is reached. It shows whether a simulation ever
-// gets there. Each package with such branches lists their marks.
+// A Mark names a rarely executed branch. Counting marks shows whether a simulation ever reaches the branch. Each
+// package with such branches lists its marks.
 type Mark struct {
-	// Name is that of the package and some lower-case words: "journal/tail-repaired".
+	// Name consists of the package name and a few lower-case words, as in "journal/tail-repaired".
 	Name string
-	// Meaning says in one sentence what has happened.
+	// Meaning describes the branch in one sentence.
 	Meaning string
 }

@@ -31,12 +31,12 @@ func TakesBulkLane(m Message, size int, smallBacklog func(bytes int) bool) bool 
 
 // A Lane counts the bytes of the bulk lane to another node. The zero Lane is idle, or unknown.
 type Lane struct {
-	Queued  uint64 // all that was ever sent
+	Queued  uint64 // total bytes ever queued
 	Pending uint64 // the part of Queued that has neither arrived nor been lost
 	Carried uint64 // the part of Queued that has arrived
 }
 
-// A LaneMeter is a [Context] or a transport that knows how far its messages have come.
+// A LaneMeter is a [Context] or a transport that reports the progress of its bulk lanes.
 type LaneMeter interface {
 	BulkLane(to NodeID) Lane
 }
@@ -49,14 +49,14 @@ func BulkLane(ctx Context, to NodeID) Lane {
 	return Lane{}
 }
 
-// A Transit follows a long message on its way to another node. A sender that repeats by a timer uses it to tell a slow
-// link from a lost message. The zero Transit has arrived.
+// A Transit tracks a long message on its way to another node. A sender that retries on a timer uses it to distinguish a
+// slow link from a lost message. The zero Transit represents a message that has arrived.
 type Transit struct {
-	end     uint64 // Lane.Queued after the message
-	carried uint64 // Lane.Carried when it last moved
+	end     uint64 // Lane.Queued just after the message was queued
+	carried uint64 // Lane.Carried when Moves last saw progress
 }
 
-// TransitOf returns the Transit of the message of about that size that was just sent to a node.
+// TransitOf returns a Transit for the message that was just sent to a node. size is the message's approximate size.
 func TransitOf(ctx Context, to NodeID, size int) Transit {
 	if size <= shortBytes {
 		return Transit{}
@@ -71,8 +71,8 @@ func TransitOf(ctx Context, to NodeID, size int) Transit {
 // Ended reports whether the message is known to have arrived or been lost, as of the last check.
 func (t *Transit) Ended() bool { return t.end == 0 }
 
-// Moves checks the message against the state of its lane. It reports whether the message is still on its way, and the
-// lane has carried data since it last reported that. A message that neither moves nor has ended is stalled.
+// Moves updates t from the current state of its lane. It reports whether the message is still in transit and the lane
+// has made progress since Moves last returned true. A message that is not moving and has not ended is stalled.
 func (t *Transit) Moves(l Lane) bool {
 	if t.end > l.Queued || t.end <= l.Queued-l.Pending { // a new connection may count from zero
 		*t = Transit{}

@@ -1,24 +1,24 @@
 package actors
 
-// Space describes the volume that a disk lies on. The zero value means that its size is unknown.
+// Space describes the volume that holds a disk's data. The zero value means that its size is unknown.
 type Space struct {
-	Capacity int64 // of the whole volume, in bytes
-	Free     int64 // what any process may still use
-	Reserved int64 // what only this disk may still use; not part of Free
-	// Blocked says that a log has used up both, and waits for space.
+	Capacity int64 // size of the whole volume, in bytes
+	Free     int64 // bytes available to any process
+	Reserved int64 // bytes available only to this disk; not part of Free
+	// Blocked reports that the free space and the reserve are exhausted, and that a log is waiting for space.
 	Blocked bool
 }
 
 // Available returns how many more bytes the disk can write.
 func (s Space) Available() int64 { return s.Free + s.Reserved }
 
-// A SpaceMeter is a [Disk] on a volume that can fill up. When no space is free, it writes into its
-// reserve. When that is used up too, a file fails and a log waits: its sync is answered once there is space.
+// A SpaceMeter is a [Disk] on a volume that can fill up. When no space is free, it writes into its reserve. When that
+// is also exhausted, file writes fail, and log syncs block until there is space.
 type SpaceMeter interface {
-	// Space returns the latest measurement without waiting. Large writes and removals are reflected
-	// when they are answered, and other changes soon after.
+	// Space returns the latest measurement without blocking. It reflects large writes and removals as soon as they
+	// complete, and other changes shortly afterward.
 	Space() Space
-	// Reserve has the disk set r aside, as far and as soon as space is free. A reserve outlasts the process.
+	// Reserve asks the disk to set r aside, as free space permits. The reserve persists across restarts.
 	Reserve(r Reserve)
 }
 

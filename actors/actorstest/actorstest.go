@@ -1,8 +1,7 @@
-// Package actorstest is the contract of package actors as a test suite.
+// Package actorstest is a conformance test suite for implementations of package actors.
 //
-// Every sentence of the contract that a program can observe is a [Check]. A world is an environment
-// that runs actors. Worlds that pass all checks are interchangeable, so what a simulation shows is
-// true in production.
+// Every observable guarantee of that package has a [Check]. An implementation under test is called a world. Worlds that
+// pass all checks are interchangeable, so the results of a simulation also hold in production.
 package actorstest
 
 import (
@@ -13,43 +12,39 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 )
 
-// A World is an implementation of package actors with nodes 1, 2 and 3 running,
-// connected, and empty. The suite calls it from one goroutine.
+// A World is an implementation of package actors. It starts with nodes 1, 2 and 3 running and connected, without actors
+// or data. The suite calls it from one goroutine.
 type World interface {
-	// Spawn starts a on a running node, without a spawner.
+	// Spawn starts the actor a on a running node. Its Started message has no sender.
 	Spawn(node actors.NodeID, name string, a actors.Actor)
-	// Post hands m to the node of to, without a sender.
+	// Post delivers m to the actor to, without a sender.
 	Post(to actors.Ref, m actors.Message)
-	// Settle lets the world run until done reports true, and reports whether it ever
-	// did. A simulation asks done after each event, a real world every moment. The time limit must
-	// be generous: seconds of real time, minutes of simulated time.
+	// Settle runs the world until done returns true, and reports whether that happened. A simulation calls done after
+	// each event, and a real implementation polls it. The time limit must be generous: seconds of real time, or minutes
+	// of simulated time.
 	Settle(done func() bool) bool
-	// Crash ends a running node at once: its actors are gone, and its disk may lose
-	// what no sync has covered.
+	// Crash stops a running node immediately. Its actors are lost, and its disk may lose unsynced data.
 	Crash(node actors.NodeID)
-	// Restart starts a node that crashed or halted, without actors and on the disk
-	// that it left.
+	// Restart starts a crashed or halted node with its existing disk, and without actors.
 	Restart(node actors.NodeID)
-	// Damage flips a bit of content where the disk of a node that is down holds it: as
-	// a record of the log or a piece of the file of that name, synced or sealed.
+	// Damage flips a bit on the disk of a stopped node. content is the synced record or sealed piece to damage, in the
+	// named log or file.
 	Damage(node actors.NodeID, name string, content []byte)
-	// Halted returns what an actor of the node gave to Halt, or nil while the node
-	// has not halted. Once it is not nil the node is as ended as after a crash.
+	// Halted returns the error that an actor of the node passed to Halt, or nil if the node has not halted. A halted
+	// node is stopped, as after a crash.
 	Halted(node actors.NodeID) error
-	// Marked returns how often actors of the node marked that name since it was
-	// started.
+	// Marked returns how many times the node's actors have reached the named mark since the node started.
 	Marked(node actors.NodeID, name string) int
 }
 
-// A Check tests one claim of the contract.
+// A Check tests one guarantee of package actors.
 type Check struct {
 	Name string
-	// Run needs a new world and returns how it broke the claim.
+	// Run takes a new world, and returns an error if the world violates the guarantee.
 	Run func(w World) error
 }
 
-// Checks returns the whole suite. Its last part, [DiskChecks], needs no more of a
-// world than one node at a time.
+// Checks returns the whole suite, which ends with the [DiskChecks].
 func Checks() []Check {
 	return slices.Concat(lifeChecks, messageChecks, flushChecks, timerChecks, nodeChecks, markChecks, DiskChecks())
 }
@@ -58,10 +53,10 @@ func Checks() []Check {
 // messages between nodes.
 func DiskChecks() []Check { return slices.Concat(diskChecks, logChecks, fileChecks) }
 
-// Run tests every claim of the contract, each with a new world.
+// Run runs every check, each with a new world.
 func Run(t *testing.T, newWorld func(t *testing.T) World) { run(t, Checks(), newWorld) }
 
-// RunDisk is [Run] for the claims about disks alone.
+// RunDisk is like [Run], but runs only the [DiskChecks].
 func RunDisk(t *testing.T, newWorld func(t *testing.T) World) { run(t, DiskChecks(), newWorld) }
 
 func run(t *testing.T, checks []Check, newWorld func(t *testing.T) World) {

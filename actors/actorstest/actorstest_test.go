@@ -26,8 +26,8 @@ func TestChecksIncludeDiskChecks(t *testing.T) {
 	}
 }
 
-// TestBrokenWorldsFail breaks a world in one way at a time. The check of the broken claim must fail,
-// and each check must fail for at least one broken world.
+// TestBrokenWorldsFail injects one fault at a time into a world. The corresponding check must fail, and each check must
+// fail for at least one fault.
 func TestBrokenWorldsFail(t *testing.T) {
 	caught := map[string]bool{}
 	for _, broken := range breaks() {
@@ -50,7 +50,7 @@ func TestBrokenWorldsFail(t *testing.T) {
 	}
 }
 
-// A broken world has one fault, which one check must find.
+// A broken is a test case: a fault, the check that must detect it, and a part of that check's error.
 type broken struct {
 	name  string
 	fault faults
@@ -58,7 +58,7 @@ type broken struct {
 	says  string
 }
 
-// breaks makes all broken worlds. They are new each time, because some have a state.
+// breaks returns all test cases. It creates them on each call, because some faults have state.
 func breaks() []broken {
 	return []broken{
 		{"no Started", faults{noStart: true}, "an actor that is no Flusher just receives", "Started comes first"},
@@ -150,7 +150,7 @@ func startedTwice(w *tiny, p *packet) bool {
 	return true
 }
 
-// toOldest delivers to the first actor that had a name.
+// toOldest routes each message to the first actor that had the destination's name, even if it has stopped.
 func toOldest() func(*tiny, *packet) bool {
 	first := map[actors.Ref]*tinyActor{}
 	return func(w *tiny, p *packet) bool {
@@ -221,7 +221,7 @@ func backwards() func(*tiny) time.Duration {
 	}
 }
 
-// on applies do to a log at one kind of operation.
+// on applies do to a log on each operation of the kind want.
 func on(want string, do func(*tinyLog)) func(*tinyLog, string) {
 	return func(l *tinyLog, op string) {
 		if op == want {
@@ -248,7 +248,7 @@ func loseSynced(l *tinyLog) {
 	}
 }
 
-// startOver drops the old records at the first append after opening.
+// startOver discards a log's old records at the first append after it is opened.
 func startOver() func(*tinyLog, string) {
 	fresh := map[*tinyLog]bool{}
 	return func(l *tinyLog, op string) {
@@ -259,7 +259,7 @@ func startOver() func(*tinyLog, string) {
 	}
 }
 
-// share writes every record to all logs it has met.
+// share appends every record to all other known logs too.
 func share() func(*tinyLog, string) {
 	met := map[*tinyLog]bool{}
 	return func(l *tinyLog, op string) {
@@ -292,7 +292,7 @@ func failing(_ *tiny, answers []actors.Message) []actors.Message {
 	return answers
 }
 
-// merge answers only the last of several syncs.
+// merge answers only every third sync.
 func merge() func(*tiny, []actors.Message) []actors.Message {
 	count := 0
 	return func(_ *tiny, answers []actors.Message) []actors.Message {
@@ -320,7 +320,7 @@ func unsorted(_ *tiny, answers []actors.Message) []actors.Message {
 	return answers
 }
 
-// instead replaces one thing that a disk does.
+// instead replaces the disk operation op with do.
 func instead(op string, do func(*tiny, *tinyNode, string)) func(*tiny, *tinyNode, string, string) {
 	return func(w *tiny, n *tinyNode, asked, name string) {
 		if asked == op {
@@ -331,7 +331,7 @@ func instead(op string, do func(*tiny, *tinyNode, string)) func(*tiny, *tinyNode
 	}
 }
 
-// returningLogs keeps removed logs until a crash.
+// returningLogs restores removed logs after a crash.
 func returningLogs() func(*tiny, *tinyNode, string, string) {
 	removed := map[string]*tinyLog{}
 	return func(_ *tiny, n *tinyNode, op, name string) {
@@ -345,7 +345,7 @@ func returningLogs() func(*tiny, *tinyNode, string, string) {
 	}
 }
 
-// resurrection keeps removed files until a crash.
+// resurrection restores removed files after a crash.
 func resurrection() func(*tiny, *tinyNode, string, string) {
 	removed := map[string][][]byte{}
 	return func(_ *tiny, n *tinyNode, op, name string) {
@@ -369,7 +369,7 @@ func sealHalf(_ *tiny, n *tinyNode, name string) {
 	n.sealed[name] = n.drafts[name][:len(n.drafts[name])/2]
 }
 
-// shownDrafts seals a file whenever it is written.
+// shownDrafts makes a file visible as soon as it is written, before it is sealed.
 func shownDrafts(_ *tiny, n *tinyNode, op, name string) {
 	work(n, op, name)
 	if op == "write" {
@@ -377,7 +377,7 @@ func shownDrafts(_ *tiny, n *tinyNode, op, name string) {
 	}
 }
 
-// sharedFiles gives all nodes the files of the one that crashes.
+// sharedFiles copies the files of a crashing node to all other nodes.
 func sharedFiles(w *tiny, n *tinyNode, op, name string) {
 	work(n, op, name)
 	if op == "crash" {
@@ -403,7 +403,7 @@ func unfailing(_ *tiny, answers []actors.Message) []actors.Message {
 	return answers
 }
 
-// whenCorrupt applies do to what a damaged log gives.
+// whenCorrupt applies do to the result of opening a damaged log.
 func whenCorrupt(do func(*actors.LogOpened)) func(*tiny, []actors.Message) []actors.Message {
 	return func(_ *tiny, answers []actors.Message) []actors.Message {
 		if opened, ok := answers[0].(actors.LogOpened); ok && opened.Err != nil {

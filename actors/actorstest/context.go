@@ -8,16 +8,16 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 )
 
-// A Context is a fake of [actors.Context] for the test of one actor. It keeps what the actor sends,
-// and its timers fire when the test lets time pass. A test that needs another method embeds the
-// Context and adds the method.
+// A Context is a fake [actors.Context] for testing a single actor. It records the messages that the actor sends, and
+// fires its timers when the test advances time. A test that needs another method embeds the Context and adds the
+// method.
 type Context struct {
 	actors.Context
 
 	Ref    actors.Ref
-	Time   time.Duration // what Now returns, and Wall since 1970
+	Time   time.Duration // the result of Now; Wall returns the Unix epoch plus Time
 	Sent   []Sent
-	Set    int // how many timers were set
+	Set    int // the total number of timers set so far
 	timers []*timer
 }
 
@@ -58,7 +58,7 @@ func (c *Context) After(d time.Duration, m actors.Message) (cancel func()) {
 	return func() { c.timers = slices.DeleteFunc(c.timers, func(other *timer) bool { return other == t }) }
 }
 
-// Timers returns how many timers run, and when the first of them rings.
+// Timers returns the number of pending timers, and the earliest deadline.
 func (c *Context) Timers() (running int, first time.Duration) {
 	if t := c.next(); t != nil {
 		first = t.at
@@ -75,7 +75,7 @@ func (c *Context) next() (first *timer) {
 	return first
 }
 
-// Pass lets time pass, and has ring deliver what the actor's timers send meanwhile.
+// Pass advances time by d, and calls ring with the message of each timer that fires.
 func (c *Context) Pass(d time.Duration, ring func(actors.Message)) {
 	end := c.Time + d
 	for t := c.next(); t != nil && t.at <= end; t = c.next() {

@@ -31,7 +31,7 @@ func restartDiskClient(w World, node actors.NodeID) *diskClient {
 	return newDiskClient(w, node)
 }
 
-// ask runs j on a node and returns all answers of type M so far, once there are n of them.
+// ask runs j on a node, waits until the client has received n answers of type M in total, and returns them.
 func ask[M actors.Message](w World, c *diskClient, node actors.NodeID, n int, j job) ([]M, error) {
 	w.Post(actors.Ref{Node: node, Name: "disk-client"}, j)
 	err := settle(w, fmt.Sprintf("%d answers of type %T", n, *new(M)), func() bool {

@@ -26,12 +26,12 @@ const logName = "journal-1"
 type logUser struct {
 	probe
 	log string
-	// opened and synced are jobs run when the disk answers.
+	// opened and synced, if not nil, are called on LogOpened and LogSynced.
 	opened func(d actors.Disk)
 	synced func(d actors.Disk, mark uint64)
 }
 
-// a job is posted to a logUser, which runs it on its disk.
+// A job is a message that makes a logUser or diskClient use its disk.
 type job func(d actors.Disk)
 
 // String keeps reports readable.
@@ -72,13 +72,13 @@ func (k *logUser) answered(from actors.Ref, log string, err error) {
 	}
 }
 
-// open starts k on that node and waits until its log is open.
+// open starts k on a node and waits until its log is open.
 func (k *logUser) open(w World, node actors.NodeID) error {
 	w.Spawn(node, "log-user", k)
 	return settle(w, "LogOpened", func() bool { return len(received[actors.LogOpened](&k.probe)) > 0 })
 }
 
-// await waits until the sync of that mark has been answered.
+// await waits until the sync with the given mark has been answered.
 func (k *logUser) await(w World, mark uint64) error {
 	return settle(w, fmt.Sprintf("LogSynced with mark %d", mark), func() bool {
 		return slices.Contains(k.marks(), mark)
@@ -102,7 +102,7 @@ func (k *logUser) marks() []uint64 {
 	return marks
 }
 
-// record returns the record of that number. Sizes go from nothing to some pages.
+// record returns the test record with the given number. Sizes range from zero to several pages.
 func record(number int) []byte {
 	sizes := []int{5, 0, 1, 100, 3, 5000, 512, 27, 4096, 30000}
 	return bytes.Repeat([]byte{byte(number), byte(number >> 8), 'r'}, sizes[number%len(sizes)])
@@ -115,8 +115,7 @@ func appendRecords(d actors.Disk, log string, first, last int) {
 	}
 }
 
-// holds describes how got is not a beginning of records 1 to most that has at least
-// least of them.
+// holds returns an error unless got consists of the records 1 to n, for some n from least to most.
 func holds(got [][]byte, least, most int) error {
 	for i, r := range got {
 		if !bytes.Equal(r, record(i+1)) {
@@ -185,7 +184,7 @@ func unsyncedIsLostFromTheEnd(w World) error {
 	if err != nil {
 		return err
 	}
-	// The last of them may be on their way when the node crashes.
+	// The node crashes while these last appends may still be in progress.
 	w.Post(actors.Ref{Node: 1, Name: "log-user"}, job(func(d actors.Disk) {
 		appendRecords(d, logName, written+1, asked)
 		d.SyncLog(logName, 2)
@@ -204,7 +203,7 @@ func syncsAnswerInOrder(w World) error {
 	k := newLogUser(logName)
 	k.opened = func(d actors.Disk) {
 		for _, mark := range upTo(n) {
-			if mark%3 != 0 { // a sync with nothing new is answered as well
+			if mark%3 != 0 { // a sync without new records must also be answered
 				appendRecords(d, logName, int(mark), int(mark))
 			}
 			d.SyncLog(logName, mark)
@@ -214,8 +213,7 @@ func syncsAnswerInOrder(w World) error {
 	return errors.Join(err, k.err(), sameNumbers("marks", k.marks(), n))
 }
 
-// syncsShareTheNext asks for more syncs with each answer, so that many are asked
-// for while one runs.
+// syncsShareTheNext requests more syncs with each answer, so that many requests arrive during a sync.
 func syncsShareTheNext(w World) error {
 	const n, burst = 60, 6
 	asked := 0
@@ -288,7 +286,7 @@ func nextOwnerReads(w World) error {
 	return errors.Join(failed, again.err(), holds(again.records(), 2*n, 2*n))
 }
 
-// logsAreSeparate keeps one log of two names on one node and one more on another.
+// logsAreSeparate writes two logs on one node, and a log with the same name as the first on another node.
 func logsAreSeparate(w World) error {
 	const n = 7
 	write := func(k *logUser, records int) {

@@ -26,8 +26,7 @@ const fileName = "snapshot-3-100-7"
 // filePieces is how many pieces the files of the checks have.
 const filePieces = 12
 
-// piece returns the piece of that number of a file. Sizes go from one byte to the
-// largest.
+// piece returns a file's test piece with the given number. Sizes range from one byte to the maximum.
 func piece(file string, number int) []byte {
 	sizes := []int{100, 1, 5000, actors.MaxPieceBytes, 27, 4096, 70_000}
 	b := bytes.Repeat([]byte{byte(number), file[len(file)-1], 'p'}, sizes[number%len(sizes)]/3+1)
@@ -72,8 +71,8 @@ func readFile(w World, c *diskClient, node actors.NodeID, file string, number in
 	return answer, nil
 }
 
-// wantFile describes how a file of a node is not one of n pieces. They are read from
-// both ends.
+// wantFile returns an error unless a node's file has exactly the n expected pieces. It reads them alternately from both
+// ends.
 func wantFile(w World, c *diskClient, node actors.NodeID, file string, n int) error {
 	for i := range n {
 		number := i / 2
@@ -102,7 +101,7 @@ func wantPiece(w World, c *diskClient, node actors.NodeID, file string, number, 
 	return nil
 }
 
-// wantNoFile describes how there is a file of that name on node 1.
+// wantNoFile returns an error unless reading the file on node 1 fails with ErrNoFile.
 func wantNoFile(w World, c *diskClient, file string) error {
 	read, err := readFile(w, c, 1, file, 0)
 	if err == nil && (!errors.Is(read.Err, actors.ErrNoFile) || errors.Is(read.Err, actors.ErrCorrupt)) {
@@ -111,7 +110,7 @@ func wantNoFile(w World, c *diskClient, file string) error {
 	return err
 }
 
-// wantFiles describes how the files of node 1 are not those of the names given.
+// wantFiles returns an error unless node 1 lists exactly the given files.
 func wantFiles(w World, c *diskClient, want ...string) error {
 	listed, err := one[actors.FilesListed](w, c, func(d actors.Disk) { d.ListFiles() })
 	err = errors.Join(err, listed.Err)
@@ -204,7 +203,7 @@ func sealedFileTakesNothing(w World) error {
 	return errors.Join(wantFile(w, c, 1, fileName, 3), wantFile(w, restartDiskClient(w, 1), 1, fileName, 3))
 }
 
-// filesAnswerInOrder asks for everything at once, three times over.
+// filesAnswerInOrder submits three rounds of writes, seal and removal without waiting for any answer.
 func filesAnswerInOrder(w World) error {
 	const rounds = 3
 	c := newDiskClient(w, 1)
@@ -239,7 +238,7 @@ func filesAnswerInOrder(w World) error {
 func removedFileIsGone(w World) error {
 	c := newDiskClient(w, 1)
 	err := errors.Join(storeFile(w, c, 1, fileName, 3), storeFile(w, c, 1, "other", 2), draft(w, c, "draft", 2),
-		wantFile(w, c, 1, fileName, 3), // so that the disk knows it
+		wantFile(w, c, 1, fileName, 3), // so that the disk may have cached the file
 		removeFile(w, c, fileName), removeFile(w, c, "draft"), removeFile(w, c, "never-written"))
 	for range 2 {
 		err = errors.Join(err, wantFiles(w, c, "other"), wantNoFile(w, c, fileName), wantNoFile(w, c, "draft"),
@@ -282,8 +281,8 @@ func damageDiffersFromAbsence(w World) error {
 	return errors.Join(err, failed, again)
 }
 
-// filesAreSeparate keeps two files on one node, one more of the same name on another,
-// and a log of that name.
+// filesAreSeparate writes two files on one node. It reuses the first file's name for a log on that node, and for a file
+// on another node.
 func filesAreSeparate(w World) error {
 	c, far := newDiskClient(w, 1), newDiskClient(w, 2)
 	err := errors.Join(fillLog(w, c, fileName, 4), storeFile(w, c, 1, fileName, 5), storeFile(w, c, 1, "other", 3),

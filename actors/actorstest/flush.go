@@ -14,8 +14,8 @@ var flushChecks = []Check{
 	{"an actor that is no Flusher just receives", plainActor},
 }
 
-// wellFlushed describes how events break the pattern of runs: each run is one
-// message or more and ends with one Flush.
+// wellFlushed returns an error unless events is a sequence of turns, each of which is one or more messages followed by
+// one Flush.
 func wellFlushed(events []event) error {
 	for i, e := range events {
 		if e.flush && (i == 0 || events[i-1].flush) {
@@ -28,7 +28,7 @@ func wellFlushed(events []event) error {
 	return nil
 }
 
-// flushed reports whether n notes have come and the run of the last was flushed.
+// flushed reports whether at least n notes have arrived, and the last call was a Flush.
 func (f *flusher) flushed(n int) bool {
 	events := f.seen()
 	return f.count() >= n && events[len(events)-1].flush
@@ -49,8 +49,7 @@ func flushFollowsRuns(w World) error {
 	return errors.Join(err, f.err(), wellFlushed(f.seen()))
 }
 
-// flushBeforeIdle waits for a Flush after each single message, of every kind that
-// can wake an actor.
+// flushBeforeIdle waits for a Flush after each single message, for every kind of message that can wake an actor.
 func flushBeforeIdle(w World) error {
 	f := flusher{}
 	f.script = func(ctx actors.Context, _ actors.Ref, m actors.Message) {

@@ -121,7 +121,7 @@ func stopSelf(w World) error {
 	return errors.Join(err, quitter.err(), after.err())
 }
 
-// randIsWide draws so often that a bit that never changes is no coincidence.
+// randIsWide draws enough numbers that a bit which never changes cannot be a coincidence.
 func randIsWide(w World) error {
 	ones, zeros := uint64(0), uint64(0)
 	var p probe

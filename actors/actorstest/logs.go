@@ -26,7 +26,7 @@ func listLogs(w World, c *diskClient) ([]string, error) {
 	return listed.Logs, errors.Join(err, listed.Err)
 }
 
-// wantLogs describes how the logs of node 1 are not those of the names given.
+// wantLogs returns an error unless node 1 lists exactly the given logs.
 func wantLogs(w World, c *diskClient, want ...string) error {
 	got, err := listLogs(w, c)
 	if err == nil && !slices.Equal(got, want) {
@@ -44,7 +44,7 @@ func openLog(w World, c *diskClient, log string) (actors.LogOpened, error) {
 	return opened, err
 }
 
-// fillLog opens a log of node 1 and leaves the records 1 to n in it, synced.
+// fillLog opens a log of node 1, appends the records 1 to n and syncs them.
 func fillLog(w World, c *diskClient, log string, n int) error {
 	if opened, err := openLog(w, c, log); err != nil || opened.Err != nil {
 		return errors.Join(err, opened.Err)
@@ -65,7 +65,7 @@ func removeLog(w World, c *diskClient, log string) error {
 	return errors.Join(err, removed.Err)
 }
 
-// wantLog describes how a log of node 1 does not hold the records 1 to n.
+// wantLog returns an error unless a log of node 1 holds exactly the records 1 to n.
 func wantLog(w World, c *diskClient, log string, n int) error {
 	opened, err := openLog(w, c, log)
 	if err = errors.Join(err, opened.Err); err != nil {
@@ -142,8 +142,8 @@ func removalIsAtomic(w World) error {
 // damagedRecords is how many records a log has before it is damaged.
 const damagedRecords = 30
 
-// damagedLog damages the records of those numbers in a log of node 1. It is opened once
-// before: what an opening gave away is as good as synced.
+// damagedLog fills a log of node 1 and damages the records with the given numbers. It reopens the log once before that,
+// because records that OpenLog has returned must be protected like synced records.
 func damagedLog(w World, numbers ...int) (*diskClient, error) {
 	c := newDiskClient(w, 1)
 	err := fillLog(w, c, logName, damagedRecords)
@@ -160,8 +160,8 @@ func damagedLog(w World, numbers ...int) (*diskClient, error) {
 	return newDiskClient(w, 1), nil
 }
 
-// wantHoles describes how opened is not what is left of damagedRecords records without
-// those of the numbers given, which must be ascending.
+// wantHoles returns an error unless opened reports corruption, holds all damagedRecords records except the missing
+// ones, and has holes in their places. missing must be in ascending order.
 func wantHoles(opened actors.LogOpened, missing ...int) error {
 	if !errors.Is(opened.Err, actors.ErrCorrupt) {
 		return fmt.Errorf("a damaged log opened with %v, want ErrCorrupt", opened.Err)
@@ -185,12 +185,12 @@ func wantHoles(opened actors.LogOpened, missing ...int) error {
 }
 
 func damagedLogGivesTheRest(w World) error {
-	missing := []int{4, 6, 20, damagedRecords - 1} // of some length: nothing is seen in an empty one
+	missing := []int{4, 6, 20, damagedRecords - 1} // none of these is empty, since an empty record has no bit to flip
 	c, err := damagedLog(w, missing...)
 	if err != nil {
 		return err
 	}
-	for range 2 { // by a second opening as well
+	for range 2 { // a second OpenLog must return the same result
 		opened, failed := openLog(w, c, logName)
 		err = errors.Join(err, failed, wantHoles(opened, missing...))
 	}

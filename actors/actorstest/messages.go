@@ -28,7 +28,7 @@ func postHasNoSender(w World) error {
 	return errors.Join(err, p.err(), sameNumbers("posts without a sender", p.numbers(actors.Ref{}), 20))
 }
 
-// localOrder sends from Receive and from Flush in turn.
+// localOrder sends alternately from Receive and from Flush.
 func localOrder(w World) error {
 	const total = 500
 	var sink probe
@@ -56,8 +56,8 @@ func localOrder(w World) error {
 		sameNumbers("notes from one actor to another", sink.numbers(source), total))
 }
 
-// localOrderUnderLoad lets several actors send to one that forwards to another, so that races of
-// runtimes with threads show.
+// localOrderUnderLoad has several actors send to a relay that forwards to a sink, to expose races in multithreaded
+// runtimes.
 func localOrderUnderLoad(w World) error {
 	const senders, each = 5, 400
 	var sink probe
@@ -84,7 +84,7 @@ func localOrderUnderLoad(w World) error {
 		sameNumbers("relayed notes", sink.numbers(relayRef), senders*each))
 }
 
-// countTo returns a script that sends the numbers 1 to last, some in each turn.
+// countTo returns a script that sends the numbers 1 to last, a few in each turn.
 func countTo(last uint64, to actors.Ref) func(actors.Context, actors.Ref, actors.Message) {
 	sent := uint64(0)
 	return func(ctx actors.Context, _ actors.Ref, _ actors.Message) {
@@ -147,7 +147,7 @@ func unknownActorsVanish(w World) error {
 	return errors.Join(err, p.err())
 }
 
-// remoteSend repeats its question until it is answered, because the network may lose messages.
+// remoteSend repeats its request until it is answered, because the network may lose messages.
 func remoteSend(w World) error {
 	asker, answerer := actors.Ref{Node: 1, Name: "asker"}, actors.Ref{Node: 2, Name: "answerer"}
 	body := bytes.Repeat([]byte("understudy"), 100)

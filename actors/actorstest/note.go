@@ -14,8 +14,7 @@ type Note struct {
 	Number uint64
 	Body   []byte
 
-	// private does not travel: it tells a message that passed through the codec from
-	// one that took a short cut in memory.
+	// private is not encoded, so it reveals a message that bypassed the codec.
 	private bool
 }
 
@@ -62,8 +61,7 @@ func (Codec) Decode(b []byte) (actors.Message, error) {
 	return note, nil
 }
 
-// decodeField takes one field from the front of b and returns its size, or a
-// negative number if it is malformed.
+// decodeField decodes one field from the start of b and returns its size, or a negative number if it is malformed.
 func (n *Note) decodeField(number protowire.Number, kind protowire.Type, b []byte) (size int) {
 	switch {
 	case number == fieldNumber && kind == protowire.VarintType:

@@ -10,10 +10,10 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 )
 
-// A probe is an actor that records its calls and then runs script. It checks what is true for every
-// actor: Started comes first and once, calls do not overlap, the clock does not go back.
+// A probe is an actor that records each call and then runs script. It checks the guarantees that hold for every actor:
+// Started arrives first and only once, calls do not overlap, and the clock does not go backward.
 //
-// It may be read at any time, while its world is running.
+// Its records may be read while its world is running.
 type probe struct {
 	script func(ctx actors.Context, from actors.Ref, m actors.Message)
 
@@ -42,7 +42,7 @@ func (e event) String() string {
 	return fmt.Sprintf("%v from %v", e.m, e.from)
 }
 
-// Receive writes m down and runs the script.
+// Receive records m and runs the script.
 func (p *probe) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 	p.enter(ctx, event{from: from, m: m})
 	defer p.leave(ctx)
@@ -129,7 +129,7 @@ func received[M actors.Message](p *probe) []M {
 	return messages
 }
 
-// numbers returns the numbers of the notes that came from that sender, in order.
+// numbers returns the numbers of the notes from the given sender, in order.
 func (p *probe) numbers(from actors.Ref) []uint64 {
 	var numbers []uint64
 	for _, e := range p.seen() {
@@ -140,14 +140,14 @@ func (p *probe) numbers(from actors.Ref) []uint64 {
 	return numbers
 }
 
-// count returns how many notes have come.
+// count returns how many notes have arrived.
 func (p *probe) count() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.notes
 }
 
-// has reports whether the note of that number has come.
+// has reports whether the note with the given number has arrived.
 func (p *probe) has(number uint64) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -160,7 +160,7 @@ type flusher struct {
 	onFlush func(ctx actors.Context)
 }
 
-// Flush writes down that it was called and runs onFlush.
+// Flush records the call and runs onFlush.
 func (f *flusher) Flush(ctx actors.Context) {
 	f.enter(ctx, event{flush: true})
 	defer f.leave(ctx)
@@ -178,7 +178,7 @@ func upTo(n int) []uint64 {
 	return numbers
 }
 
-// sameNumbers describes how got differs from the numbers 1 to n in order.
+// sameNumbers returns an error unless got is the numbers 1 to n, in order.
 func sameNumbers(what string, got []uint64, n int) error {
 	if slices.Equal(got, upTo(n)) {
 		return nil

@@ -17,7 +17,7 @@ var timerChecks = []Check{
 	{"the clock does not go back", clockGoesForward},
 }
 
-// timersKeepTime numbers each timer by the milliseconds it has to wait.
+// timersKeepTime sets several timers. Each note's number is its timer's delay in milliseconds.
 func timersKeepTime(w World) error {
 	waits := []uint64{0, 30, 1, 10, 10, 3}
 	var p probe
@@ -48,7 +48,7 @@ func timersKeepTime(w World) error {
 	return errors.Join(err, p.err())
 }
 
-// cancelKeepsAway also cancels twice, and cancels what has been received already.
+// cancelPreventsDelivery also cancels a timer twice, and cancels a timer that has already fired.
 func cancelPreventsDelivery(w World) error {
 	var spent, cancelled func()
 	p := probe{script: func(ctx actors.Context, _ actors.Ref, m actors.Message) {
@@ -73,8 +73,8 @@ func cancelPreventsDelivery(w World) error {
 	return errors.Join(err, p.err())
 }
 
-// cancelInMailbox lets several timers be due together while the actor is busy, if time passes during
-// a call in this world. The first one cancels the others, which are in the mailbox by then.
+// cancelInMailbox makes several timers fire while the actor is busy, in worlds where time passes during a call. The
+// first timer's handler cancels the others, which are in the mailbox by then.
 func cancelInMailbox(w World) error {
 	const rivals = 8
 	cancels := make([]func(), rivals)
@@ -102,8 +102,7 @@ func cancelInMailbox(w World) error {
 	return errors.Join(err, p.err())
 }
 
-// hold keeps the actor busy for d, or not at all where the clock stands still during
-// a call.
+// hold keeps the actor busy for d. It returns immediately in a world whose clock does not advance during a call.
 func hold(ctx actors.Context, d time.Duration) {
 	start := ctx.Now()
 	for range 10_000 {
@@ -142,7 +141,7 @@ func timersDieWithActor(w World) error {
 	return errors.Join(err, parent.err(), mortal.err(), successor.err())
 }
 
-// clockGoesForward relies on the check of the clock that every probe makes.
+// clockGoesForward relies on the clock check that every probe performs.
 func clockGoesForward(w World) error {
 	p := probe{script: func(ctx actors.Context, _ actors.Ref, m actors.Message) {
 		note, _ := m.(Note)

@@ -10,7 +10,7 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 )
 
-// tiny is a small world with one queue. It keeps the contract unless a test gives it faults.
+// tiny is a minimal World with a single message queue. It is correct unless a test injects faults.
 type tiny struct {
 	faults faults
 	now    time.Duration
@@ -21,7 +21,7 @@ type tiny struct {
 
 // faults are the ways in which a tiny world can be broken.
 type faults struct {
-	route          func(w *tiny, p *packet) bool // reports whether to take p
+	route          func(w *tiny, p *packet) bool // may modify p; returns false to drop it
 	clock          func(w *tiny) time.Duration
 	due            func(d time.Duration) time.Duration
 	rand           func(w *tiny) uint64
@@ -32,19 +32,19 @@ type faults struct {
 	noCodec        bool
 	noCancel       bool
 	noStart        bool
-	early          bool // deliver what was sent before Started
+	early          bool // deliver messages before Started
 	wrongSelf      bool
 	immortal       bool // timers outlive actors
 	crashSurvivors bool // actors outlive crashes
 	unstopped      bool
 	ignoredHalt    bool
-	marksAfterHalt bool // nodes that have halted go on marking
-	oneMark        bool // all marks are one
-	shareMarks     bool // nodes have their marks in common
+	marksAfterHalt bool // halted nodes still count marks
+	oneMark        bool // all marks share one counter
+	shareMarks     bool // all nodes share their counters
 	wrongHalt      bool
 	disk           func(l *tinyLog, op string)
 	unsealed       bool                                        // sealed files can be written
-	store          func(w *tiny, n *tinyNode, op, name string) // instead of what the disk does
+	store          func(w *tiny, n *tinyNode, op, name string) // replaces the disk's operations
 	answer         func(w *tiny, answers []actors.Message) []actors.Message
 }
 
@@ -52,7 +52,7 @@ type packet struct {
 	from, to actors.Ref
 	m        actors.Message
 	at       time.Duration
-	life     *tinyActor // whose timer it is
+	life     *tinyActor // the actor that set the timer or used the disk, or nil
 	cancel   bool
 }
 
@@ -103,7 +103,7 @@ func (w *tiny) spawn(from actors.Ref, node *tinyNode, name string, a actors.Acto
 
 func (w *tiny) Post(to actors.Ref, m actors.Message) { w.push(&packet{to: to, m: m, at: w.now}) }
 
-// push keeps the queue in the order of time.
+// push inserts p into the queue, which is sorted by time.
 func (w *tiny) push(p *packet) {
 	if w.faults.route != nil && !w.faults.route(w, p) {
 		return
@@ -128,7 +128,7 @@ func (w *tiny) Settle(done func() bool) bool {
 	return false
 }
 
-// step delivers a run: the first packet and those to the same actor behind it.
+// step runs one turn. It delivers the first packet, and possibly the next few packets for the same actor.
 func (w *tiny) step() {
 	first := w.queue[0]
 	a := w.lookup(first)
@@ -166,7 +166,7 @@ func (w *tiny) deliver(a *tinyActor, p *packet) bool {
 		a.awake = true
 	}
 	if !a.awake {
-		return false // sent before there was such an actor
+		return false // sent before the actor was spawned
 	}
 	if w.faults.flushFirst {
 		w.flush(a)

@@ -122,7 +122,7 @@ func (d tinyDisk) RemoveFile(file string) {
 	d.answer(actors.FileRemoved{File: file})
 }
 
-// store changes the disk of a node. A broken world may do something else.
+// store applies an operation to a node's disk, unless a fault replaces it.
 func (w *tiny) store(n *tinyNode, op, name string) {
 	if w.faults.store != nil {
 		w.faults.store(w, n, op, name)
@@ -131,7 +131,7 @@ func (w *tiny) store(n *tinyNode, op, name string) {
 	}
 }
 
-// work is what store does in a world without faults.
+// work is the correct implementation of a disk operation.
 func work(n *tinyNode, op, name string) {
 	switch op {
 	case "remove log":

@@ -10,9 +10,9 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 )
 
-// BenchmarkAppendSync appends a record of 256 bytes and waits until it is durable,
-// on the disk under TMPDIR. Each appender waits for its own records only, so ns/op
-// with one is the latency, and with many the price of a shared sync.
+// BenchmarkAppendSync appends a record of 256 bytes and waits until it is durable, on the disk under TMPDIR. Each
+// appender waits only for its own records. With one appender, ns/op is the latency of a sync. With many, it is the
+// amortized cost of a shared sync.
 func BenchmarkAppendSync(b *testing.B) {
 	for _, appenders := range []int{1, 64} {
 		b.Run(fmt.Sprintf("appenders=%d", appenders), func(b *testing.B) {
@@ -101,8 +101,8 @@ func BenchmarkReadFile(b *testing.B) {
 	}
 }
 
-// BenchmarkSyncBesideAFile appends a record and waits until it is durable, alone and
-// while a file is written as fast as the disk takes it.
+// BenchmarkSyncBesideAFile appends a record and waits until it is durable, both on an idle disk and while a file is
+// being written at full speed.
 func BenchmarkSyncBesideAFile(b *testing.B) {
 	for _, beside := range []bool{false, true} {
 		name := "alone"
@@ -129,7 +129,7 @@ func BenchmarkSyncBesideAFile(b *testing.B) {
 	}
 }
 
-// writeForEver writes a file again and again until it is told to stop.
+// writeForEver keeps writing a file until stop is called.
 func writeForEver(s *Store) (stop func()) {
 	stopped, ended := make(chan struct{}), make(chan struct{})
 	answers := make(chan actors.Message, 1)

@@ -12,13 +12,13 @@ import (
 	"github.com/understudy-kv/understudy/actors/actorstest"
 )
 
-// TestContract tests the contract of [actors.Disk]. Its segments are small, so that every check needs
-// several.
+// TestContract runs the conformance tests for [actors.Disk]. It uses small segments, so that every check spans several
+// of them.
 func TestContract(t *testing.T) {
 	actorstest.RunDisk(t, func(t *testing.T) actorstest.World { return newWorld(t) })
 }
 
-// A world delivers messages one after the other, in the test's goroutine.
+// A world delivers messages sequentially, on the test's goroutine.
 type world struct {
 	t     *testing.T
 	nodes map[actors.NodeID]*node
@@ -66,15 +66,15 @@ func (w *world) Restart(id actors.NodeID) {
 	})
 }
 
-// Crash copies the files for the next start. What the store still writes goes to the old files, which
-// are not read any more.
+// Crash copies the node's files for the next start. Later writes of the old store go to the old files, which are never
+// read again.
 func (w *world) Crash(id actors.NodeID) {
 	n := w.nodes[id]
 	n.actors = nil
 	n.dir = crash(w.t, n.dir)
 }
 
-// Damage looks for content in the segments of the log and in the file of that name.
+// Damage searches the named log's segments and the named file for content, and flips a bit in it.
 func (w *world) Damage(id actors.NodeID, name string, content []byte) {
 	dir := w.nodes[id].dir
 	paths := []string{filepath.Join(dir, filesDirectory, name)}

@@ -10,8 +10,8 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 )
 
-// newIdentityFile is the name of the identity file until [Create] has finished. It tells the files of
-// an unfinished creation, which may be removed, from those of a directory that lost its identity.
+// newIdentityFile is the name of the identity file until [Create] has finished. It distinguishes an interrupted
+// creation, whose files may be removed, from a directory that has lost its identity file.
 const newIdentityFile = identityFile + ".new"
 
 var (
@@ -21,8 +21,8 @@ var (
 	ErrNotBlank = errors.New("already belongs to a node")
 )
 
-// Peek returns whose data a directory holds. It changes nothing and takes no lock. A directory is
-// [ErrBlank] if it is missing or empty, or if [Create] has not finished it.
+// Peek returns the identity of the node that owns a directory. It modifies nothing and takes no lock. The error wraps
+// [ErrBlank] if the directory is missing or empty, or if [Create] did not finish.
 func Peek(dir string) (Identity, error) {
 	if err := checkContent(dir); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return Identity{}, err
@@ -34,13 +34,13 @@ func Peek(dir string) (Identity, error) {
 	return l.Identity, err
 }
 
-// Sealed reads the sealed files of the data directory that it names. Like [Peek] it changes nothing.
+// Sealed is the path of a data directory. Its methods read the sealed files there and, like [Peek], modify nothing.
 type Sealed string
 
-// List is that of [Files].
+// List is like [Files.List].
 func (s Sealed) List() ([]string, error) { return s.files().List() }
 
-// Read is that of [Files].
+// Read is like [Files.Read].
 func (s Sealed) Read(name string, piece int) actors.FileRead {
 	f := s.files()
 	defer f.close()
@@ -49,9 +49,9 @@ func (s Sealed) Read(name string, piece int) actors.FileRead {
 
 func (s Sealed) files() *Files { return &Files{dir: filepath.Join(string(s), filesDirectory)} }
 
-// Create turns a blank directory into that of a node. It calls fill, with the directory locked, to
-// seal the first files and to say which node it is. After an error or a crash the directory is either
-// blank, or has the identity and all these files.
+// Create initializes a blank directory as a node's data directory. With the directory locked, it calls fill, which
+// seals the initial files and returns the node's identity. After an error or a crash, the directory is either blank or
+// fully initialized.
 func Create(v Volume, dir string, fill func(*Files) (Identity, error)) error {
 	return explainNoSpace(dir, create(v, dir, fill))
 }
@@ -108,7 +108,7 @@ func finishCreation(v Volume, dir string, id Identity) error {
 	return v.SyncDirectory(dir)
 }
 
-// undoCreation removes what an unfinished [Create] has left in a directory without identity.
+// undoCreation removes the files that an interrupted [Create] left in a directory without an identity.
 func undoCreation(v Volume, dir string) error {
 	path := filepath.Join(dir, newIdentityFile)
 	if _, err := os.Lstat(path); errors.Is(err, os.ErrNotExist) {

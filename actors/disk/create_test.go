@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// A dyingVolume makes so many changes, and then no more.
+// A dyingVolume performs the number of operations in left, and fails all later ones.
 type dyingVolume struct {
 	OS
 	left int
@@ -40,7 +40,7 @@ func (v *dyingVolume) SyncDirectory(path string) error {
 
 var created = Identity{Cluster: 7, Node: 4}
 
-// sealing fills a new directory with one file, and then fails with err.
+// sealing returns a fill function for Create that seals one file and then returns err.
 func sealing(name string, err error) func(*Files) (Identity, error) {
 	return func(f *Files) (Identity, error) {
 		_, written := f.Write(name, []byte("content"))
@@ -49,7 +49,7 @@ func sealing(name string, err error) func(*Files) (Identity, error) {
 	}
 }
 
-// A creation, which begins on the remains of another, ends at each of its steps.
+// The test interrupts Create at each of its steps, in a directory that holds the remains of an earlier failed Create.
 func TestCreateIsAtomic(t *testing.T) {
 	for steps, done := 0, false; !done; steps++ {
 		dir := filepath.Join(t.TempDir(), "data")
@@ -95,7 +95,7 @@ func TestCreateKeepsData(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := Peek(dir); err == nil || errors.Is(err, ErrBlank) || Create(OS{}, dir, sealing("third", nil)) == nil {
-		t.Errorf("a directory that lost its identity is taken for blank: %v", err)
+		t.Errorf("a directory that lost its identity is treated as blank: %v", err)
 	}
 	if _, err := os.Stat(filepath.Join(dir, filesDirectory, "first")); err != nil {
 		t.Error(err)

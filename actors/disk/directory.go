@@ -18,12 +18,11 @@ const (
 	fileMode      = 0o640
 )
 
-// logsDirectory is the part of a data directory that holds the logs.
+// logsDirectory is the subdirectory of a data directory that holds the logs.
 const logsDirectory = "logs"
 
-// A Directory is an open data directory. Its methods block until they are done; a [Store] calls them
-// on one goroutine for each log and two for files. [Log] and [Files] say what may run at the same
-// time.
+// A Directory is an open data directory. Its methods block. A [Store] calls them from one goroutine per log and two
+// goroutines for files. [Log] and [Files] document which calls may run concurrently.
 type Directory struct {
 	Files *Files
 
@@ -33,13 +32,12 @@ type Directory struct {
 	reserve      *reserve
 	registry     *registry
 	segmentBytes int
-	synced       func(time.Duration) // nil for none
+	synced       func(time.Duration) // called with the duration of each log sync; may be nil
 	inventory    *inventory
-	busy         atomic.Bool // a log was synced since the watch last looked
+	busy         atomic.Bool // a log was synced since the watch's last check
 }
 
-// OpenDirectory opens the data directory of the node id on a volume, as [Open] does. A
-// segment of a log is full at segmentBytes.
+// OpenDirectory is like [Open], but uses the given volume. Logs start a new segment after segmentBytes.
 func OpenDirectory(v Volume, path string, id Identity, segmentBytes int) (*Directory, error) {
 	d, err := openDirectory(v, path, id, segmentBytes)
 	return d, explainNoSpace(path, err)
@@ -76,17 +74,16 @@ func openDirectory(v Volume, path string, id Identity, segmentBytes int) (*Direc
 // Logs returns the names of all logs, sorted.
 func (d *Directory) Logs() []string { return d.registry.names() }
 
-// Close removes the files that are not sealed and unlocks the directory. The logs must be closed
-// before.
+// Close removes unsealed files and unlocks the directory. The logs must be closed first.
 func (d *Directory) Close() error {
 	d.reserve.close()
 	return errors.Join(d.Files.close(), d.lock.Close())
 }
 
-// logVolume returns the volume as logs use it.
+// logVolume returns the volume for logs, whose writes fall back on the reserve and then wait for space.
 func (d *Directory) logVolume() Volume { return reservedVolume{d.volume, d.reserve, forLogs} }
 
-// prepare makes sure that dir exists and holds nothing foreign.
+// prepare creates dir if necessary, and checks that it holds no unrelated files.
 func prepare(v Volume, dir string) error {
 	if err := makeDirectory(v, dir); err != nil {
 		return fmt.Errorf("data directory %s: %w", dir, err)
@@ -94,7 +91,7 @@ func prepare(v Volume, dir string) error {
 	return checkContent(dir)
 }
 
-// checkContent refuses a directory that has no identity and is not blank.
+// checkContent returns an error if a directory has no identity file and is not blank.
 func checkContent(dir string) error {
 	files, err := os.ReadDir(dir)
 	if err != nil {
@@ -122,8 +119,8 @@ func checkContent(dir string) error {
 	return nil
 }
 
-// OfVolume reports whether a file at the top of an empty volume is of those that systems
-// and tools leave there. No file of ours begins with a dot.
+// OfVolume reports whether name is a file that operating systems or tools create at the root of an empty volume. That
+// includes all dotfiles, since this package creates none.
 func OfVolume(name string) bool {
 	switch name {
 	case "lost+found", "aquota.user", "aquota.group", "quota.user", "quota.group",
@@ -133,8 +130,7 @@ func OfVolume(name string) bool {
 	return strings.HasPrefix(name, ".")
 }
 
-// openIdentity checks that the directory belongs to id, or is new, and makes its next incarnation
-// durable.
+// openIdentity checks that the directory is new or belongs to id, and durably increments its incarnation.
 func openIdentity(v Volume, dir string, id Identity) (*registry, error) {
 	r := &registry{volume: v, path: filepath.Join(dir, identityFile)}
 	var err error
@@ -160,7 +156,8 @@ func openIdentity(v Volume, dir string, id Identity) (*registry, error) {
 	return r, nil
 }
 
-// removeUnlisted removes what a crash left of logs that were being created or removed.
+// removeUnlisted removes the logs that the identity file does not list. A crash while a log is being created or removed
+// leaves such logs.
 func removeUnlisted(v Volume, dir string, r *registry) error {
 	if err := makeDirectory(v, dir); err != nil {
 		return err
@@ -184,12 +181,11 @@ type directoryLock struct{ *os.File }
 
 // Close releases the lock. Closing the file would not, while a child process that is starting has a copy of its descriptor.
 func (l *directoryLock) Close() error {
-	_ = syscall.Flock(int(l.Fd()), syscall.LOCK_UN) // if it fails, the lock ends with the last descriptor
+	_ = syscall.Flock(int(l.Fd()), syscall.LOCK_UN) // if this fails, closing the last descriptor releases the lock
 	return l.File.Close()
 }
 
-// lockDirectory takes the directory for this process, until the lock is
-// closed or the process ends.
+// lockDirectory locks the directory until the lock is closed or the process exits.
 func lockDirectory(dir string) (*directoryLock, error) {
 	path := filepath.Join(dir, lockFile)
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, fileMode)
@@ -202,7 +198,7 @@ func lockDirectory(dir string) (*directoryLock, error) {
 	} else if err != nil {
 		err = fmt.Errorf("data directory %s: lock %s: %w", dir, path, err)
 	} else if err = sign(f); noSpace(err) {
-		err = nil // the lock holds without a process id
+		err = nil // the lock works without a process ID in the file
 	}
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
@@ -228,7 +224,7 @@ func holder(path string) string {
 	return ""
 }
 
-// sign writes this process's id into the lock, for the error that others see.
+// sign writes this process's ID into the lock file, so that other processes can include it in their error.
 func sign(f *os.File) error {
 	if err := f.Truncate(0); err != nil {
 		return err

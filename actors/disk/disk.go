@@ -1,11 +1,3 @@
-// Package disk implements [actors.Disk] with the files of one data directory per node.
-//
-// Logs are written by github.com/tidwall/wal, which has no checksums, does not survive a torn write
-// and never syncs a directory. docs/internals/storage-format.md specifies what this package adds: it puts each
-// record in a frame with a checksum, and scans and repairs the files before the wal opens them. A
-// log that has failed once does nothing more. A full volume is no such failure: see [actors.SpaceMeter].
-//
-// The package needs flock and directories that can be synced, as on Unix.
 package disk
 
 import (
@@ -19,8 +11,7 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 )
 
-// MaxRecordBytes is the size of the largest record a log takes. A larger one fails
-// the log.
+// MaxRecordBytes is the maximum size of a record. Appending a larger record fails the log.
 const MaxRecordBytes = 64 << 20
 
 // segmentBytes is the size at which a segment is full. Each new segment costs three extra syncs, but
@@ -32,18 +23,17 @@ const formerSegmentBytes = 16 << 20
 
 var errClosed = errors.New("the data directory is closed")
 
-// An Identity says which node's data a directory holds. It never changes.
+// An Identity identifies the node whose data a directory holds. It never changes.
 type Identity struct {
 	Cluster uint64
 	Node    actors.NodeID
 }
 
-// A Store is an open data directory: the disk of one node. Its methods may be called
-// by any goroutine.
+// A Store is the disk of one node, backed by an open data directory. It is safe for concurrent use.
 type Store struct {
 	directory *Directory
 	changes   *worker // writes, seals and removes files
-	reads     *worker // reads files, so that neither holds up a log
+	reads     *worker // reads files; separate workers keep file I/O from delaying logs
 	visit     func(post func())
 	watch     watch
 
@@ -52,9 +42,8 @@ type Store struct {
 	closed bool
 }
 
-// Open opens the data directory of the node id, and creates it if it does not exist
-// or is empty. It fails if the directory holds the data of another node, or is in
-// use by another process; the error says what to do.
+// Open opens the data directory of the node id, and creates it if it does not exist or is empty. It fails if the
+// directory belongs to another node or is in use by another process. The error then explains how to fix the problem.
 func Open(dir string, id Identity) (*Store, error) {
 	d, err := OpenDirectory(OS{}, dir, id, segmentBytes)
 	if err != nil {
@@ -63,7 +52,7 @@ func Open(dir string, id Identity) (*Store, error) {
 	return NewStore(d), nil
 }
 
-// NewStore returns the disk of a node that keeps everything in d, which belongs to it.
+// NewStore returns a Store that is backed by d, and takes ownership of d.
 func NewStore(d *Directory) *Store {
 	return &Store{
 		directory: d, changes: newWorker(), reads: newWorker(), logs: map[string]*logWorker{},
@@ -71,32 +60,31 @@ func NewStore(d *Directory) *Store {
 	}
 }
 
-// Incarnation returns how often the directory has been opened, this time included.
+// Incarnation returns how many times the directory has been opened, including this time.
 func (s *Store) Incarnation() uint64 { return s.directory.registry.incarnation() }
 
-// Directory returns a random number that was drawn when the directory was made.
+// Directory returns a random ID that was chosen when the directory was created.
 func (s *Store) Directory() uint32 { return s.directory.registry.directory() }
 
 // Files returns the files of the directory, for use before the first actor runs.
 func (s *Store) Files() *Files { return s.directory.Files }
 
-// Observe lets f be called with the duration of each sync of a log, by several goroutines. It must be
-// called before the first log is opened.
+// Observe registers f to be called with the duration of each log sync, possibly concurrently. It must be called before
+// the first log is opened.
 func (s *Store) Observe(f func(time.Duration)) { s.directory.synced = f }
 
-// SetVisit has the answers to syncs posted within visit, which may use the goroutine of the log for a moment
-// to handle them. It must be called before the first log is opened.
+// SetVisit registers a function that wraps the posting of sync completions. It must call post, and may briefly run the
+// receiving actors on the log's goroutine. SetVisit must be called before the first log is opened.
 func (s *Store) SetVisit(visit func(post func())) { s.visit = visit }
 
-// For returns the disk as the actor owner sees it. Completions are handed to post,
-// which must not block; those of one log come in order.
+// For returns the [actors.Disk] for the actor owner. Completions are passed to post, which must not block. The
+// completions of each log arrive in order.
 func (s *Store) For(owner actors.Ref, post func(actors.Message)) actors.Disk {
 	return &view{store: s, owner: owner, post: post, opened: map[string]*logWorker{}}
 }
 
-// Close finishes all requests, makes the logs durable and unlocks the directory; files that are not
-// sealed are lost. It returns the errors of logs that failed, except for corruption, which their
-// owners know since they opened them.
+// Close finishes all requests, syncs the logs and unlocks the directory. Unsealed files are discarded. It returns the
+// errors of failed logs, except for corruption, which was reported when the log was opened.
 func (s *Store) Close() error {
 	s.mu.Lock()
 	if s.closed {
@@ -108,7 +96,7 @@ func (s *Store) Close() error {
 	s.mu.Unlock()
 	close(s.watch.stopped)
 	s.watch.running.Wait()
-	s.directory.reserve.close() // a log that waits for space fails
+	s.directory.reserve.close() // fails any log that is waiting for space
 	var errs []error
 	for _, l := range logs {
 		errs = append(errs, l.close())
@@ -118,7 +106,7 @@ func (s *Store) Close() error {
 	return errors.Join(append(errs, s.directory.Close())...)
 }
 
-// ask queues r with the log of that name, which it starts if need be, and returns it.
+// ask queues r at the worker of the named log, starting the worker if necessary, and returns the worker.
 func (s *Store) ask(name string, r request) (*logWorker, error) {
 	if err := actors.CheckName(name); err != nil {
 		return nil, err
@@ -133,12 +121,11 @@ func (s *Store) ask(name string, r request) (*logWorker, error) {
 		l = newLogWorker(s, name)
 		s.logs[name] = l
 	}
-	l.ask(r) // true, because only the store ends a log
+	l.ask(r) // cannot fail, because workers are stopped only through the store
 	return l, nil
 }
 
-// retire ends a log that was removed, unless it is asked for again, and reports
-// whether it did.
+// retire stops the worker of a removed log unless it has new requests, and reports whether it did.
 func (s *Store) retire(l *logWorker) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -149,8 +136,8 @@ func (s *Store) retire(l *logWorker) bool {
 	return true
 }
 
-// A view is a [Store] as one actor sees it: an [actors.Disk] whose answers go to that
-// actor. Like the actor it is used by one goroutine at a time.
+// A view is one actor's handle on a [Store]. It implements [actors.Disk] and sends completions to that actor. Like the
+// actor, it is used by one goroutine at a time.
 type view struct {
 	store  *Store
 	owner  actors.Ref
@@ -164,10 +151,10 @@ func (v *view) Space() actors.Space { return v.store.directory.reserve.space() }
 // Reserve implements [actors.SpaceMeter].
 func (v *view) Reserve(r actors.Reserve) { v.store.directory.reserve.want(r) }
 
-// ListLogs answers from the list in the identity file.
+// ListLogs implements [actors.Logs], using the list in the identity file.
 func (v *view) ListLogs() { v.post(actors.LogsListed{Logs: v.store.directory.Logs()}) }
 
-// OpenLog asks for the log of that name.
+// OpenLog implements [actors.Logs].
 func (v *view) OpenLog(name string) {
 	l, err := v.store.ask(name, request{kind: toOpen, post: v.post})
 	if err != nil {
@@ -177,7 +164,7 @@ func (v *view) OpenLog(name string) {
 	v.opened[name] = l
 }
 
-// RemoveLog asks for the end of the log of that name.
+// RemoveLog implements [actors.Logs].
 func (v *view) RemoveLog(name string) {
 	delete(v.opened, name)
 	if _, err := v.store.ask(name, request{kind: toRemove, post: v.post}); err != nil {
@@ -185,7 +172,7 @@ func (v *view) RemoveLog(name string) {
 	}
 }
 
-// AppendLog hands record over. If that fails, the next sync says so.
+// AppendLog implements [actors.Logs]. A failure is reported by the next sync.
 func (v *view) AppendLog(name string, record []byte) {
 	v.log(name).ask(request{kind: toAppend, record: record})
 }
@@ -193,7 +180,7 @@ func (v *view) AppendLog(name string, record []byte) {
 // CopiesRecords declares that a record's memory is no longer used once the next sync of its log has been answered.
 func (v *view) CopiesRecords() {}
 
-// SyncLog asks for durability of what was appended.
+// SyncLog implements [actors.Logs].
 func (v *view) SyncLog(name string, mark uint64) {
 	if !v.log(name).ask(request{kind: toSync, mark: mark, post: v.post}) {
 		v.post(actors.LogSynced{Log: name, Mark: mark, Err: errClosed})
@@ -208,7 +195,7 @@ func (v *view) log(name string) *logWorker {
 	return l
 }
 
-// ListFiles asks for the names of the sealed files.
+// ListFiles implements [actors.Files].
 func (v *view) ListFiles() {
 	list := func() {
 		names, err := v.store.directory.Files.List()
@@ -219,7 +206,7 @@ func (v *view) ListFiles() {
 	}
 }
 
-// WriteFile hands piece over.
+// WriteFile implements [actors.Files].
 func (v *view) WriteFile(name string, piece []byte) {
 	if len(piece) == 0 || len(piece) > actors.MaxPieceBytes {
 		panic(fmt.Sprintf("disk: %v writes a piece of %d bytes to the file %q", v.owner, len(piece), name))
@@ -233,7 +220,7 @@ func (v *view) WriteFile(name string, piece []byte) {
 	}
 }
 
-// SealFile asks for the end and the durability of a file.
+// SealFile implements [actors.Files].
 func (v *view) SealFile(name string) {
 	seal := func() {
 		pieces, err := v.store.directory.Files.Seal(name)
@@ -244,14 +231,14 @@ func (v *view) SealFile(name string) {
 	}
 }
 
-// ReadFile asks for a piece of a sealed file.
+// ReadFile implements [actors.Files].
 func (v *view) ReadFile(name string, piece int) {
 	if !v.store.reads.do(func() { v.post(v.store.directory.Files.Read(name, piece)) }) {
 		v.post(actors.FileRead{File: name, Piece: piece, Err: errClosed})
 	}
 }
 
-// RemoveFile asks for the end of a file.
+// RemoveFile implements [actors.Files].
 func (v *view) RemoveFile(name string) {
 	if !v.store.changes.do(func() { v.post(actors.FileRemoved{File: name, Err: v.store.directory.Files.Remove(name)}) }) {
 		v.post(actors.FileRemoved{File: name, Err: errClosed})

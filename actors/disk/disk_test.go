@@ -14,14 +14,14 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 )
 
-// This file holds what the tests share: a client that waits for its answers, and
-// tools that look at, copy and damage the files of a log.
+// This file holds the shared test helpers: a synchronous client, and functions that inspect, copy and damage the files
+// of a log.
 
 var us = Identity{Cluster: 0xaa, Node: 3}
 
 const logName = "journal-1"
 
-// A client uses one log of a store and waits for what it asks.
+// A client uses one log of a store, and waits for the answer to each request.
 type client struct {
 	t       testing.TB
 	store   *Store
@@ -29,7 +29,7 @@ type client struct {
 	answers chan actors.Message
 }
 
-// start opens the store in dir, with small segments.
+// start opens the store in dir with the given segment size.
 func start(t testing.TB, dir string, segmentBytes int) *client {
 	t.Helper()
 	s, err := Open(dir, us)
@@ -37,7 +37,7 @@ func start(t testing.TB, dir string, segmentBytes int) *client {
 		t.Fatal(err)
 	}
 	s.directory.segmentBytes = segmentBytes
-	t.Cleanup(func() { s.Close() }) // the errors of failed logs are known
+	t.Cleanup(func() { s.Close() }) // tests check the errors of failed logs themselves
 	return newClient(t, s)
 }
 
@@ -104,8 +104,8 @@ func (c *client) mustClose() {
 	}
 }
 
-// fastDirectory returns a new directory, in memory where there is such a place: most
-// tests damage files by hand and need no disk to sync them to.
+// fastDirectory returns a new directory, on a memory file system if there is one. Most tests damage files directly, and
+// do not need real syncs.
 func fastDirectory(t testing.TB) string {
 	t.Helper()
 	dir, err := os.MkdirTemp("/dev/shm", "understudy")
@@ -122,8 +122,8 @@ func segmentPath(dir string, first uint64) string {
 	return filepath.Join(logDirectory(dir), fmt.Sprintf("%020d", first))
 }
 
-// awaitFrames waits until the files of the log hold that many frames: the goroutine
-// seals and writes on its own.
+// awaitFrames waits until the log's files hold n frames, because the log's goroutine writes records and seals
+// asynchronously.
 func awaitFrames(t testing.TB, dir string, n uint64) {
 	t.Helper()
 	var last uint64
@@ -157,8 +157,8 @@ func countFrames(t testing.TB, dir string) uint64 {
 	return last
 }
 
-// crash returns a copy of a data directory as it is now, which is what a killed
-// process leaves. What changes meanwhile is copied again until it does not.
+// crash returns a copy of a data directory in its current state, which is what a killed process would leave. It repeats
+// the copy if the identity file changes meanwhile.
 func crash(t testing.TB, dir string) string {
 	t.Helper()
 	to := fastDirectory(t)
@@ -177,7 +177,8 @@ func crash(t testing.TB, dir string) string {
 	}
 }
 
-// copyLogs copies the floor of each log first, for segments only grow meanwhile.
+// copyLogs copies each log's floor file before its segments. Segments only grow, so the copied floor never exceeds
+// them.
 func copyLogs(t testing.TB, from, to string) {
 	t.Helper()
 	logs, err := os.ReadDir(from)
@@ -194,7 +195,7 @@ func copyLogs(t testing.TB, from, to string) {
 	}
 }
 
-// copyDirectory copies the files of a directory, but not those named.
+// copyDirectory copies the files of a directory, except for those in but.
 func copyDirectory(t testing.TB, from, to string, but ...string) {
 	t.Helper()
 	if err := os.MkdirAll(to, directoryMode); err != nil {
@@ -246,7 +247,7 @@ func remove(t testing.TB, path string) {
 	}
 }
 
-// texts makes records comparable.
+// texts converts records to strings, for comparison.
 func texts(records [][]byte) []string {
 	var all []string
 	for _, r := range records {
@@ -255,7 +256,7 @@ func texts(records [][]byte) []string {
 	return all
 }
 
-// flipped returns a copy of b with one bit flipped in the byte at that offset.
+// flipped returns a copy of b with one bit flipped in the byte at the given offset.
 func flipped(b []byte, at int) []byte {
 	b = bytes.Clone(b)
 	b[at] ^= 1 << (at % 8)
@@ -263,7 +264,7 @@ func flipped(b []byte, at int) []byte {
 }
 
 func TestOpenCountsIncarnations(t *testing.T) {
-	dir := filepath.Join(t.TempDir(), "new", "data") // Open makes the parents too
+	dir := filepath.Join(t.TempDir(), "new", "data") // Open also creates the parents
 	var directory uint32
 	for want := uint64(1); want <= 3; want++ {
 		s, err := Open(dir, us)
@@ -283,8 +284,8 @@ func TestOpenCountsIncarnations(t *testing.T) {
 	}
 }
 
-// A directory that is new in the place of another counts from one, and must not be
-// taken for an old copy of that.
+// A directory that replaces another restarts its incarnations at one. Its different ID keeps it from being mistaken for
+// an old copy.
 func TestDirectoryNumbersDiffer(t *testing.T) {
 	numbers := map[uint32]bool{}
 	for range 3 {
@@ -302,7 +303,7 @@ func TestDirectoryNumbersDiffer(t *testing.T) {
 	}
 }
 
-// TestOpenRefuses holds each refusal to naming what is wrong, where, and what to do.
+// TestOpenRefuses checks that each error names the problem, the directory and the remedy.
 func TestOpenRefuses(t *testing.T) {
 	identity := func(dir string) string { return filepath.Join(dir, identityFile) }
 	tests := []struct {
@@ -322,7 +323,7 @@ func TestOpenRefuses(t *testing.T) {
 		{"another format", us, func(t *testing.T, dir string) {
 			overwrite(t, identity(dir), bytes.Replace(read(t, identity(dir)), []byte("format 2"), []byte("format 1"), 1))
 		}, []string{`begins with "understudy data directory, format 1"`, "Start the release that wrote it"}},
-		{"an identity without end", us, func(t *testing.T, dir string) {
+		{"a huge identity", us, func(t *testing.T, dir string) {
 			if err := os.Truncate(identity(dir), 1<<40); err != nil {
 				t.Fatal(err)
 			}
@@ -356,7 +357,7 @@ func TestOpenRefuses(t *testing.T) {
 			s, err = Open(dir, test.id)
 			if err == nil {
 				s.Close()
-				t.Fatal("Open took it")
+				t.Fatal("Open succeeded")
 			}
 			for _, want := range append(test.want, dir) {
 				if !strings.Contains(err.Error(), want) {
@@ -367,7 +368,8 @@ func TestOpenRefuses(t *testing.T) {
 	}
 }
 
-// What systems and tools leave at the top of a volume makes it no less empty, and is left alone.
+// A volume that holds only files of the operating system or of tools counts as empty, and those files are left
+// untouched.
 func TestOpenOnEmptyVolume(t *testing.T) {
 	dir := t.TempDir()
 	names := []string{".snapshot", "lost+found", ".Trash-0", "@eaDir", "System Volume Information"}
@@ -393,7 +395,7 @@ func TestOpenOnEmptyVolume(t *testing.T) {
 	}
 }
 
-// overwriteIn puts a file into a directory of its own.
+// overwriteIn creates dir and an empty file in it.
 func overwriteIn(t *testing.T, dir, name string) {
 	t.Helper()
 	if err := os.MkdirAll(dir, directoryMode); err != nil {

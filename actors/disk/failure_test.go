@@ -17,26 +17,24 @@ import (
 
 var errDisk = errors.New("input/output error")
 
-// A faultyLog is a volume and its wal, whose writes and syncs can be made to
-// fail or to wait.
+// A faultyLog is a Volume and WAL whose writes and syncs can be made to fail or block.
 type faultyLog struct {
 	OS
 	WAL
 	dir string
 
 	writes, syncs, closes atomic.Int64
-	failures              atomic.Int64 // of writes and syncs
+	failures              atomic.Int64 // failed writes and syncs
 
-	// failWrite fails a write after that many bytes of it reached the file; -1 is
-	// never.
+	// failWrite makes writes fail after this many of their bytes have reached the file. -1 disables that.
 	failWrite atomic.Int64
 	failSync  atomic.Bool
 	failOpen  bool
-	gate      chan struct{} // if not nil, each sync takes one from it
-	syncing   chan struct{} // and announces itself here before
+	gate      chan struct{} // if not nil, each sync blocks until it receives from gate
+	syncing   chan struct{} // each gated sync first sends on syncing
 }
 
-// faulty makes the logs of c's store fail as the result is told to.
+// faulty installs a faultyLog in the store of c, and returns it.
 func faulty(c *client) *faultyLog {
 	f := &faultyLog{}
 	f.failWrite.Store(-1)
@@ -107,7 +105,7 @@ func (f *faultyLog) Close() error {
 func wantDead(t *testing.T, c *client, f *faultyLog, cause error) {
 	t.Helper()
 	if n := f.failures.Load(); n > 1 {
-		t.Errorf("what failed was tried %d times", n)
+		t.Errorf("the failed operation was tried %d times", n)
 	}
 	f.failWrite.Store(-1)
 	f.failSync.Store(false)
@@ -211,7 +209,7 @@ func TestFailedSealIsFinal(t *testing.T) {
 		t.Fatal(synced.Err)
 	}
 	for f.writes.Load() < 2 {
-		time.Sleep(time.Millisecond) // the seal follows by itself
+		time.Sleep(time.Millisecond) // the log's goroutine writes the seal when it is idle
 	}
 	c.append("two")
 	if err := c.sync(2); !errors.Is(err, errDisk) {
@@ -247,7 +245,7 @@ func TestWALThatDisagreesIsRefused(t *testing.T) {
 	c.mustClose()
 	dir := logDirectory(c.store.directory.path)
 	if _, err := newWriter(OS{}, dir, &recovered{floor: floor{number: 1}}, segmentBytes); err == nil {
-		t.Error("recovery and the wal may disagree")
+		t.Error("newWriter accepted a wal that disagrees with recovery")
 	}
 }
 
@@ -260,7 +258,7 @@ func TestTooLargeRecordFailsTheLog(t *testing.T) {
 	}
 }
 
-// TestSyncsDuringASyncShareTheNext counts the syncs of the segment.
+// TestSyncsDuringASyncShareTheNext checks that 20 sync requests cause only two syncs of the segment.
 func TestSyncsDuringASyncShareTheNext(t *testing.T) {
 	c := start(t, fastDirectory(t), segmentBytes)
 	f := faulty(c)
@@ -284,8 +282,8 @@ func TestSyncsDuringASyncShareTheNext(t *testing.T) {
 	}
 }
 
-// TestFloorReachesIntoEverySegment looks at the floor at the moment a sync is
-// answered: with it the name of the segment is durable, and a loss is noticed.
+// TestFloorReachesIntoEverySegment checks that when a sync is answered, the floor covers every segment with synced
+// frames. The segment's directory entry is then durable, and its loss would be detected.
 func TestFloorReachesIntoEverySegment(t *testing.T) {
 	s, err := Open(fastDirectory(t), us)
 	if err != nil {
@@ -295,7 +293,7 @@ func TestFloorReachesIntoEverySegment(t *testing.T) {
 	defer s.Close()
 	done := make(chan struct{}, 1)
 	disk := s.For(actors.Ref{}, func(m actors.Message) {
-		if _, synced := m.(actors.LogSynced); synced { // in the goroutine of the log
+		if _, synced := m.(actors.LogSynced); synced { // runs on the log's goroutine
 			checkFloor(t, s.logs[logName].log)
 		}
 		done <- struct{}{}
@@ -311,7 +309,7 @@ func TestFloorReachesIntoEverySegment(t *testing.T) {
 	}
 }
 
-// checkFloor demands that the floor reaches into each segment with a synced frame.
+// checkFloor checks that the floor covers at least the first frame of each segment that has a synced frame.
 func checkFloor(t *testing.T, l *Log) {
 	if l.err != nil {
 		t.Error(l.err)

@@ -14,22 +14,21 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 )
 
-// filesDirectory is the part of a data directory that holds the files.
+// filesDirectory is the subdirectory of a data directory that holds the files.
 const filesDirectory = "files"
 
-// Files are the files of a [Directory]. Reading and changing them may go on at the same time.
+// Files are the files of a [Directory]. One goroutine may read them while another modifies them.
 type Files struct {
 	volume    Volume
 	dir       string
 	unsealed  map[string]*unsealed
 	inventory *inventory
 
-	reading sync.Mutex // held to read, and to forget what is open
+	reading sync.Mutex // guards open, and is held during reads
 	open    handles
 }
 
-// openFiles prepares the files in dir and removes what a crash left of those that
-// were not sealed.
+// openFiles opens the files in dir, and removes unsealed files that a crash left behind.
 func openFiles(v Volume, dir string) (*Files, error) {
 	if err := makeDirectory(v, dir); err != nil {
 		return nil, err
@@ -37,8 +36,8 @@ func openFiles(v Volume, dir string) (*Files, error) {
 	if err := removeLeftovers(v, dir); err != nil {
 		return nil, err
 	}
-	// The name of a file may not be durable, if the process that sealed it died before the sync. It
-	// must be, before an actor sees it.
+	// A file's directory entry may not be durable if the process that sealed the file died before syncing the
+	// directory. It must be durable before an actor sees the file.
 	if err := v.SyncDirectory(dir); err != nil {
 		return nil, err
 	}
@@ -53,7 +52,7 @@ func openFiles(v Volume, dir string) (*Files, error) {
 // close abandons the files that are not sealed.
 func (f *Files) close() error {
 	var errs []error
-	for _, d := range f.unsealed { // any order: each is a file of its own
+	for _, d := range f.unsealed { // any order: the files are independent
 		errs = append(errs, d.abandon())
 	}
 	f.reading.Lock()
@@ -75,8 +74,7 @@ func (f *Files) List() (names []string, err error) {
 	return names, err
 }
 
-// Write adds a piece to a file that is being written, or begins one, and returns how
-// many pieces it has.
+// Write appends a piece to an unsealed file, creating it if necessary, and returns the number of pieces so far.
 func (f *Files) Write(name string, piece []byte) (pieces int, err error) {
 	d := f.unsealed[name]
 	if d == nil {
@@ -90,7 +88,7 @@ func (f *Files) Write(name string, piece []byte) (pieces int, err error) {
 	return len(d.index.entries), err
 }
 
-// free describes why no file can be begun under that name.
+// checkUnused returns an error if name is invalid or belongs to a sealed file.
 func (f *Files) checkUnused(name string) error {
 	if err := actors.CheckName(name); err != nil {
 		return err
@@ -105,7 +103,7 @@ func (f *Files) checkUnused(name string) error {
 	return err
 }
 
-// Seal makes a file whole and durable and returns how many pieces it has.
+// Seal completes a file, makes it durable and returns its number of pieces.
 func (f *Files) Seal(name string) (pieces int, err error) {
 	d := f.unsealed[name]
 	if d == nil {
@@ -118,14 +116,14 @@ func (f *Files) Seal(name string) (pieces int, err error) {
 	return len(d.index.entries), err
 }
 
-// Remove removes a file, sealed or not, for good.
+// Remove durably removes a file, sealed or not.
 func (f *Files) Remove(name string) error {
 	if err := actors.CheckName(name); err != nil {
 		return err
 	}
 	f.inventory.forget(f.path(name))
 	f.reading.Lock()
-	f.open.drop(name) // it would keep the space taken
+	f.open.drop(name) // an open handle would keep the space allocated
 	f.reading.Unlock()
 	if d := f.unsealed[name]; d != nil {
 		delete(f.unsealed, name)
@@ -146,33 +144,33 @@ func (f *Files) Read(name string, piece int) actors.FileRead {
 		answer.Pieces = len(h.index.entries)
 		answer.Data, err = h.read(piece)
 	}
-	if errors.Is(err, actors.ErrCorrupt) && !exists(f.path(name)) { // removed meanwhile, and shortened by the reserve
+	if errors.Is(err, actors.ErrCorrupt) && !exists(f.path(name)) { // the file was removed during the read, and the reserve truncated it
 		err = fmt.Errorf("%s: %w", f.path(name), actors.ErrNoFile)
 	}
 	answer.Err = err
 	return answer
 }
 
-// behindBytes is how much of a file is written between two syncs. So the last sync of the file, and a
-// sync of a log at the same time, never take long.
+// behindBytes is how much of a file is written between two syncs. This keeps the file's final sync short, as well as
+// any concurrent log sync.
 const behindBytes = 1 << 20
 
 // An unsealed file is being written. After its first failure it can only be
 // abandoned.
 type unsealed struct {
 	volume Volume
-	path   string // once it is sealed
+	path   string // the path that it gets when it is sealed
 	file   File
 	index  index
 	dirty  int // bytes written and not synced
 	err    error
 }
 
-// newUnsealed begins a file. If that fails, so does everything else: the pieces that follow
-// must not become a file without the first ones.
+// newUnsealed creates a file. If that fails, all later operations on the file also fail, so that later pieces cannot
+// form a file without the first ones.
 func newUnsealed(v Volume, path string) *unsealed {
 	var salt [8]byte
-	rand.Read(salt[:]) // never fails: it ends the process instead
+	rand.Read(salt[:]) // never returns an error
 	d := &unsealed{volume: v, path: path, index: index{salt: binary.LittleEndian.Uint64(salt[:])}}
 	d.file, d.err = v.Create(path + temporary)
 	return d
@@ -202,7 +200,7 @@ func (d *unsealed) append(piece []byte) error {
 	return d.file.Sync()
 }
 
-// seal gives the file its name once it is whole and durable.
+// seal writes the index, syncs the file and renames it to its final name.
 func (d *unsealed) seal(name string) error {
 	if d.err == nil {
 		d.err = d.finish(name)
@@ -229,7 +227,7 @@ func (d *unsealed) finish(name string) error {
 // abandon removes the file.
 func (d *unsealed) abandon() error {
 	if d.file != nil {
-		d.file.Close() // perhaps a second time
+		d.file.Close() // may already be closed
 	}
 	return d.volume.RemoveAll(d.path + temporary)
 }
@@ -311,8 +309,7 @@ func (h *handle) read(number int) ([]byte, error) {
 	return data, nil
 }
 
-// readAt fills b from that place on. That the file has become shorter, or cannot be read
-// there, is damage too.
+// readAt fills b from the given offset. A truncated file or a media error counts as corruption.
 func (h *handle) readAt(b []byte, at int64) error {
 	_, err := h.file.ReadAt(b, at)
 	if unreadable(err) || errors.Is(err, io.EOF) {
@@ -321,17 +318,16 @@ func (h *handle) readAt(b []byte, at int64) error {
 	return err
 }
 
-// current reports whether the file still bears its name.
+// current reports whether the handle's path still refers to the open file.
 func (h *handle) current() bool {
 	info, err := os.Lstat(h.path)
 	return err == nil && os.SameFile(info, h.info)
 }
 
-// Handles are the files that are open; the one used last stands last.
+// handles is an LRU cache of open files, with the most recently used file last.
 type handles []*handle
 
-// get returns the handle of a file, and closes the one not used for longest if there are
-// too many.
+// get returns the handle of a file, and evicts the least recently used handle if the cache is full.
 func (all *handles) get(dir, name string) (*handle, error) {
 	at := slices.IndexFunc(*all, func(h *handle) bool { return h.name == name })
 	if at >= 0 && (*all)[at].current() {
@@ -353,7 +349,7 @@ func (all *handles) get(dir, name string) (*handle, error) {
 func (all *handles) drop(name string) {
 	*all = slices.DeleteFunc(*all, func(h *handle) bool {
 		if h.name == name {
-			h.file.Close() // nothing was written
+			h.file.Close() // read-only, so the error does not matter
 		}
 		return h.name == name
 	})

@@ -51,7 +51,7 @@ func (c *client) listFiles() []string {
 	return listed.Files
 }
 
-// store writes and seals a file.
+// storeFile writes and seals a file.
 func (c *client) storeFile(file string, pieces ...string) {
 	c.t.Helper()
 	for _, piece := range pieces {
@@ -66,7 +66,7 @@ func (c *client) storeFile(file string, pieces ...string) {
 
 func filePath(dir, name string) string { return filepath.Join(dir, filesDirectory, name) }
 
-// shelved returns a store with one file, and the content of that.
+// withSealedFile returns a client whose store has one sealed file, and that file's bytes on disk.
 func withSealedFile(t *testing.T, pieces ...string) (*client, []byte) {
 	t.Helper()
 	c := start(t, fastDirectory(t), segmentBytes)
@@ -95,8 +95,8 @@ func TestFileEncoding(t *testing.T) {
 	}
 }
 
-// TestFlippedBytesOfFile flips each byte in turn: a piece is as it was
-// written, or said to be corrupt; and damage to one piece leaves the others.
+// TestFlippedBytesOfFile flips each byte in turn. Each piece must either read correctly or be reported as corrupt, and
+// damage to one piece must not affect the others.
 func TestFlippedBytesOfFile(t *testing.T) {
 	c, content := withSealedFile(t, threePieces...)
 	ends := []int{3, 17, 18}
@@ -117,7 +117,7 @@ func TestFlippedBytesOfFile(t *testing.T) {
 	}
 }
 
-// forget closes the handle of a file, as if it had not been read for long.
+// forget closes the cached handle of a file, as if it had been evicted.
 func (f *Files) forget(name string) {
 	f.reading.Lock()
 	defer f.reading.Unlock()
@@ -140,7 +140,7 @@ func TestTruncatedFile(t *testing.T) {
 	}
 }
 
-// TestMisplacedPieces puts intact bytes where they do not belong.
+// TestMisplacedPieces checks that intact data is rejected at the wrong position or in the wrong file.
 func TestMisplacedPieces(t *testing.T) {
 	c, content := withSealedFile(t, "aaaa", "bbbb")
 	dir := c.store.directory.path
@@ -226,12 +226,12 @@ func TestOpenHandlesAreBounded(t *testing.T) {
 		}
 	}
 	if got := c.openFiles(); len(got) != openHandles || got[0] != name(2*openHandles) {
-		t.Errorf("open are %q, want the last %d", got, openHandles)
+		t.Errorf("the open files are %q, want the last %d", got, openHandles)
 	}
-	c.read(name(2*openHandles), 0) // now it is the one used last
+	c.read(name(2*openHandles), 0) // makes it the most recently used file
 	c.read(name(0), 0)
 	if got := c.openFiles(); slices.Contains(got, name(2*openHandles+1)) || !slices.Contains(got, name(2*openHandles)) {
-		t.Errorf("open are %q, want not the one used longest ago", got)
+		t.Errorf("the open files are %q, want the least recently used one evicted", got)
 	}
 }
 
@@ -250,7 +250,7 @@ func TestRemovedFileIsClosed(t *testing.T) {
 	c, _ := withSealedFile(t, "one")
 	c.read(fileName, 0)
 	if err := c.removeFile(fileName); err != nil || len(c.openFiles()) != 0 {
-		t.Errorf("removed with %v; open are %q", err, c.openFiles())
+		t.Errorf("removed with %v; the open files are %q", err, c.openFiles())
 	}
 }
 
@@ -297,7 +297,7 @@ func TestPieceSizes(t *testing.T) {
 		func() {
 			defer func() {
 				if recover() == nil {
-					t.Errorf("a piece of %d bytes was taken", size)
+					t.Errorf("a piece of %d bytes was accepted", size)
 				}
 			}()
 			c.disk.WriteFile(fileName, make([]byte, size))
@@ -322,14 +322,13 @@ func TestFilesAfterClose(t *testing.T) {
 	}
 }
 
-// A faultyVolume is the volume of the operating system, on which one operation on a
-// path that contains a word fails or waits.
+// A faultyVolume is an [OS] volume that can fail one operation, or block syncs, on the paths that contain word.
 type faultyVolume struct {
 	OS
 	mu    sync.Mutex
 	word  string
-	after int           // how many such operations succeed before one fails; -1: all
-	gate  chan struct{} // if not nil, each such sync of a file takes one from it
+	after int           // how many matching operations succeed before one fails; -1 if none fails
+	gate  chan struct{} // if not nil, each matching file sync blocks until it receives from gate
 }
 
 func (v *faultyVolume) fails(path string) error {
@@ -345,7 +344,7 @@ func (v *faultyVolume) fails(path string) error {
 	return nil
 }
 
-// fail makes the operation fail before which n others on such paths succeed.
+// fail lets n operations on paths that contain word succeed, and makes the next one fail.
 func (v *faultyVolume) fail(word string, n int) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -423,12 +422,11 @@ func onFaultyVolume(t *testing.T) (*client, *faultyVolume) {
 		t.Fatal(err)
 	}
 	s := NewStore(d)
-	t.Cleanup(func() { s.Close() }) // what it says of failed logs is no news
+	t.Cleanup(func() { s.Close() }) // tests check the errors of failed logs themselves
 	return newClient(t, s), v
 }
 
-// TestFailedFileLeavesOthersAlone fails each operation in turn by which a file is written
-// and sealed.
+// TestFailedFileLeavesOthersAlone fails each operation of writing and sealing a file, one at a time.
 func TestFailedFileLeavesOthersAlone(t *testing.T) {
 	for n := 0; ; n++ {
 		c, v := onFaultyVolume(t)
@@ -463,7 +461,7 @@ func TestFailedFileLeavesOthersAlone(t *testing.T) {
 	}
 }
 
-// wantFileOrNothing demands that the file is whole if it is there, also after a crash.
+// wantFileOrNothing checks that the file is either complete or absent, both now and after a crash.
 func wantFileOrNothing(t *testing.T, c *client) {
 	t.Helper()
 	for _, c := range []*client{c, start(t, crash(t, c.store.directory.path), segmentBytes)} {
@@ -493,7 +491,7 @@ func TestRepeatFailedRemovalOfFile(t *testing.T) {
 	}
 }
 
-// TestSlowFileDelaysNoLog has a file whose sync does not end.
+// TestSlowFileDelaysNoLog uses a log while the sync of a file is blocked.
 func TestSlowFileDelaysNoLog(t *testing.T) {
 	c, v := onFaultyVolume(t)
 	c.storeFile("other", "one")
@@ -515,7 +513,7 @@ func TestSlowFileDelaysNoLog(t *testing.T) {
 	}
 }
 
-// TestLargeFileIsSyncedInParts counts the syncs by letting each of them pass.
+// TestLargeFileIsSyncedInParts counts the syncs with a gate that has one token for each expected sync.
 func TestLargeFileIsSyncedInParts(t *testing.T) {
 	c, v := onFaultyVolume(t)
 	v.fail(fileName, -1)
@@ -533,12 +531,12 @@ func TestLargeFileIsSyncedInParts(t *testing.T) {
 	if len(v.gate) != 0 {
 		t.Errorf("%d syncs of %d were left over", len(v.gate), syncs)
 	}
-	close(v.gate) // for the seal
+	close(v.gate) // lets the seal's sync pass
 	c.seal(fileName)
 }
 
-// TestFailedRemovalOfLogIsFinal fails each operation by which a log is removed. What
-// is left is as it was, or gone once the directory is opened again.
+// TestFailedRemovalOfLogIsFinal fails each operation of removing a log, one at a time. After the directory is reopened,
+// the log must be either intact or gone.
 func TestFailedRemovalOfLogIsFinal(t *testing.T) {
 	for n := 0; ; n++ {
 		c, v := onFaultyVolume(t)
@@ -598,7 +596,7 @@ func TestRemoveLog(t *testing.T) {
 	}
 }
 
-// TestRequestsAfterRemoveLog asks for all of it at once.
+// TestRequestsAfterRemoveLog repeatedly appends, syncs, removes and reopens a log without waiting for the answers.
 func TestRequestsAfterRemoveLog(t *testing.T) {
 	c := start(t, fastDirectory(t), segmentBytes)
 	c.mustOpen()

@@ -13,10 +13,10 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 )
 
-// frameHeader is the size of the part of a frame before its body.
+// frameHeader is the size of a frame's header.
 const frameHeader = 28
 
-// magic begins every frame, before the letter that says its kind.
+// magic starts every frame, and is followed by one byte for the frame's kind.
 const magic = "uS1"
 
 const (
@@ -24,15 +24,16 @@ const (
 	sealKind   = 's'
 )
 
-// A frame is what one entry of the wal holds.
+// A frame is the content of one wal entry. It holds either a record or a seal, which has no body and only carries a
+// claim.
 type frame struct {
 	kind   byte
 	number uint64
-	claim  uint64 // every frame up to this one was synced before this was written
+	claim  uint64 // all frames up to this number were synced before this frame was written
 	body   []byte
 }
 
-// appendTo appends the encoding of f in a log of that salt.
+// appendTo appends the encoding of f for the log with the given salt.
 func (f frame) appendTo(b []byte, salt uint64) []byte {
 	start := len(b)
 	b = append(b, magic...)
@@ -50,13 +51,12 @@ func headerSum(header []byte, salt uint64) uint32 {
 	return crc32.Update(sum, castagnoli, header[:20])
 }
 
-// bodySum is the checksum over a body, bound to the header before it.
+// bodySum returns the checksum of a frame's body, seeded with the header's checksum.
 func bodySum(header, body []byte) uint32 {
 	return crc32.Update(crc32.Checksum(header[20:24], castagnoli), castagnoli, body)
 }
 
-// decodeHeader decodes the header at the front of b, and reports whether it is
-// intact. It says nothing about the body.
+// decodeHeader decodes the header at the start of b, and reports whether it is intact. It does not check the body.
 func decodeHeader(b []byte, salt uint64) (f frame, ok bool) {
 	if len(b) < frameHeader || string(b[:3]) != magic || (b[3] != recordKind && b[3] != sealKind) {
 		return frame{}, false
@@ -69,8 +69,7 @@ func decodeHeader(b []byte, salt uint64) (f frame, ok bool) {
 	return f, binary.LittleEndian.Uint32(b[20:]) == headerSum(b, salt)
 }
 
-// decodeFrame decodes the frame that b holds from end to end, and reports whether it
-// is intact. The body aliases b.
+// decodeFrame decodes b, which must be exactly one frame, and reports whether it is intact. The body aliases b.
 func decodeFrame(b []byte, salt uint64) (f frame, ok bool) {
 	f, ok = decodeHeader(b, salt)
 	if !ok {
@@ -83,18 +82,18 @@ func decodeFrame(b []byte, salt uint64) (f frame, ok bool) {
 const (
 	footerMagic = "usfile01"
 	footerBytes = 24
-	// entryBytes is what the index has for each piece.
+	// entryBytes is the size of one piece's entry in the index.
 	entryBytes = 8
 	// maxPieces keeps an index small enough to be held in memory.
 	maxPieces = 1 << 20
 )
 
-// An index says where the pieces of a file are, and what they must sum up to. It stands
-// behind them, and ends with a footer.
+// An index holds the location and checksum of each piece of a file. It is stored after the pieces, and ends with a
+// footer.
 type index struct {
 	salt    uint64
 	entries []entry
-	size    int64 // of all pieces together
+	size    int64 // total size of the pieces
 }
 
 // An entry describes a piece.
@@ -104,21 +103,21 @@ type entry struct {
 	sum    uint32
 }
 
-// add takes notice of the next piece.
+// add appends an entry for the next piece.
 func (x *index) add(piece []byte) {
 	sum := pieceSum(x.salt, len(x.entries), piece)
 	x.entries = append(x.entries, entry{start: x.size, length: len(piece), sum: sum})
 	x.size += int64(len(piece))
 }
 
-// pieceSum is the checksum over a piece, bound to its file and its place there.
+// pieceSum returns the checksum of a piece, which also covers the file's salt and the piece's number.
 func pieceSum(salt uint64, number int, piece []byte) uint32 {
 	head := binary.LittleEndian.AppendUint64(nil, salt)
 	head = binary.LittleEndian.AppendUint64(head, uint64(number))
 	return crc32.Update(crc32.Checksum(head, castagnoli), castagnoli, piece)
 }
 
-// appendTo appends the end of the file of that name: the index and its footer.
+// appendTo appends the index and its footer for the named file.
 func (x *index) appendTo(b []byte, name string) []byte {
 	start := len(b)
 	for _, e := range x.entries {
@@ -131,13 +130,13 @@ func (x *index) appendTo(b []byte, name string) []byte {
 	return binary.LittleEndian.AppendUint32(b, indexSum(b[start:], name))
 }
 
-// indexSum is the checksum over an index and its footer, bound to the name of the file.
+// indexSum returns the checksum of an index and its footer, which also covers the file's name.
 func indexSum(b []byte, name string) uint32 {
 	return crc32.Update(crc32.Checksum([]byte(name), castagnoli), castagnoli, b)
 }
 
-// indexBytes returns how large the index is, footer included, that ends with this
-// footer. It does not believe it: the checksum is over all of it.
+// indexBytes returns the size of the index, including the footer, that this footer declares. The size is unverified
+// until decodeIndex has checked the checksum, which covers the whole index.
 func indexBytes(footer []byte) (size int, ok bool) {
 	if len(footer) != footerBytes || string(footer[:8]) != footerMagic {
 		return 0, false
@@ -149,8 +148,7 @@ func indexBytes(footer []byte) (size int, ok bool) {
 	return int(count)*entryBytes + footerBytes, true
 }
 
-// decodeIndex decodes the index, footer included, of the file of that name, and reports
-// whether it is intact.
+// decodeIndex decodes the index and footer of the named file, and reports whether they are intact.
 func decodeIndex(b []byte, name string) (x index, ok bool) {
 	footer := len(b) - footerBytes
 	if footer < 0 || binary.LittleEndian.Uint32(b[footer+20:]) != indexSum(b[:footer+20], name) {
@@ -177,7 +175,8 @@ const (
 	floorBytes = 28
 )
 
-// A floor is the promise of a log about itself: every frame up to number is durable.
+// A floor is the content of a log's floor file. It records that every frame up to number is durable, so that recovery
+// can detect missing frames.
 type floor struct {
 	salt   uint64
 	number uint64
@@ -209,7 +208,7 @@ type segment struct {
 // segmentDigits is the length of a segment's name.
 const segmentDigits = 20
 
-// segmentName is what the segment is called that begins with the frame of that number.
+// segmentName returns the file name of the segment that starts with the given frame number.
 func segmentName(first uint64) string { return fmt.Sprintf("%0*d", segmentDigits, first) }
 
 // listSegments returns the segments in a log's directory, in order.
@@ -231,7 +230,8 @@ func listSegments(dir string) ([]segment, error) {
 	return found, nil
 }
 
-// checkNames refuses the leavings of a truncation, which the wal would act on.
+// checkNames rejects the temporary files of a wal truncation. This package never truncates a log, and the wal library
+// would complete the truncation when it opens the log.
 func checkNames(dir string) error {
 	files, err := os.ReadDir(dir)
 	for _, file := range files {
@@ -247,15 +247,15 @@ func corrupt(format string, args ...any) error {
 	return fmt.Errorf("%w: %w", actors.ErrCorrupt, fmt.Errorf(format, args...))
 }
 
-// A scan is what a segment holds.
+// A scan is the result of reading a segment.
 type scan struct {
-	records [][]byte // without the seals; they alias the content
+	records [][]byte // excludes seals; aliases the segment's content
 	next    uint64   // the number after the last intact frame
-	end     int      // where the intact frames end
+	end     int      // the offset after the last intact frame
 }
 
-// scanSegment reads frames from the content of a segment, the first of which must
-// have that number, up to the end or the first that is damaged.
+// scanSegment reads frames from the content of a segment, until its end or the first damaged frame. The first frame
+// must have the number first.
 func scanSegment(content []byte, salt, first uint64) scan {
 	s := scan{next: first}
 	for s.end < len(content) {
@@ -273,8 +273,8 @@ func scanSegment(content []byte, salt, first uint64) scan {
 	return s
 }
 
-// cutEntry returns the wal entry at the front of b and its size with its length
-// before it. An entry that is not there in full is returned as nil.
+// cutEntry returns the wal entry at the start of b, and its size including the length prefix. It returns nil if the
+// entry is incomplete.
 func cutEntry(b []byte) (entry []byte, size int) {
 	length, n := binary.Uvarint(b)
 	if n <= 0 || length > frameHeader+MaxRecordBytes || length > uint64(len(b)-n) {
@@ -284,14 +284,14 @@ func cutEntry(b []byte) (entry []byte, size int) {
 	return b[n:size:size], size
 }
 
-// entrySize is the size of a wal entry of that length with its length before it.
+// entrySize returns the size of a wal entry of the given length, including its length prefix.
 func entrySize(length int) int {
 	var b [binary.MaxVarintLen64]byte
 	return binary.PutUvarint(b[:], uint64(length)) + length
 }
 
-// claimed reports whether an intact header anywhere in b, which begins with damage,
-// claims that the frame of that number had been synced.
+// claimed searches b, which starts with damaged data, for an intact frame header, and reports whether one records that
+// the frame with the given number had been synced.
 func claimed(b []byte, salt, number uint64) bool {
 	for {
 		at := bytes.Index(b, []byte(magic))

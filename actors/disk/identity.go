@@ -30,7 +30,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // node or cluster.
 var ErrForeign = errors.New("foreign data directory")
 
-// A foreignError explains itself; that it is [ErrForeign] needs no words.
+// A foreignError matches [ErrForeign] without including that error's text in its message.
 type foreignError struct{ text string }
 
 func (e foreignError) Error() string        { return e.text }
@@ -39,19 +39,19 @@ func (e foreignError) Is(target error) bool { return target == ErrForeign }
 // A label is the content of an identity file.
 type label struct {
 	Identity
-	directory   uint32 // a random number: tells it from one that is new in its place
+	directory   uint32 // random ID that distinguishes this directory from a replacement
 	incarnation uint64
 	logs        []listing // sorted by name
 }
 
-// A listing says that a log was created, and with which salt. So a log that is lost is
-// missed, and what is left of a damaged one can be told from what is not of it.
+// A listing records that a log exists, and its salt. It lets recovery detect a missing log, and distinguish the frames
+// of a damaged log from unrelated data.
 type listing struct {
 	name string
 	salt uint64
 }
 
-// Check describes why the directory dir, which has this identity, is not the one that is wanted.
+// Check returns an error if id, the identity of the directory dir, differs from want.
 func (id Identity) Check(dir string, want Identity) error {
 	if id.Cluster != want.Cluster {
 		return foreignError{fmt.Sprintf("data directory %s belongs to cluster %016x, not to cluster %016x. Choose another directory, or "+
@@ -106,8 +106,7 @@ func errIdentity(path string) error {
 		"stopped. See docs/troubleshooting.md", path)
 }
 
-// decodeLabel parses an identity file and reports whether it is intact: exactly what
-// appendTo writes.
+// decodeLabel parses an identity file, and reports whether it is exactly what appendTo writes.
 func decodeLabel(b []byte) (l label, ok bool) {
 	lines := bytes.Split(b, []byte("\n"))
 	if len(lines) < 7 {
@@ -156,8 +155,7 @@ func (r *registry) directory() uint32 {
 	return r.label.directory
 }
 
-// find returns the salt of a log, and whether it was created, in this or an earlier
-// life.
+// find returns the salt of a log, and whether the identity file lists the log.
 func (r *registry) find(log string) (salt uint64, listed bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -168,7 +166,7 @@ func (r *registry) find(log string) (salt uint64, listed bool) {
 	return r.label.logs[at].salt, true
 }
 
-// find returns where a log is listed, or would be.
+// find returns the position of a log in l.logs, or the position at which to insert it.
 func (l label) find(log string) (at int, listed bool) {
 	return slices.BinarySearchFunc(l.logs, listing{name: log}, compareNames)
 }
@@ -186,7 +184,7 @@ func (r *registry) names() []string {
 	return names
 }
 
-// list makes it durable that the log was created.
+// list durably adds a log to the identity file.
 func (r *registry) list(log listing) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -199,7 +197,7 @@ func (r *registry) list(log listing) error {
 	return r.replace(next)
 }
 
-// unlist makes it durable that the log is not to exist any more.
+// unlist durably removes a log from the identity file.
 func (r *registry) unlist(log string) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -212,8 +210,7 @@ func (r *registry) unlist(log string) error {
 	return r.replace(next)
 }
 
-// replace makes next the label. The caller holds the lock or has the registry to
-// itself.
+// replace durably replaces the identity file with next. The caller must hold the lock or have exclusive access to r.
 func (r *registry) replace(next label) error {
 	err := replaceFile(r.volume, r.path, next.appendTo(nil))
 	if err == nil {

@@ -9,25 +9,23 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 )
 
-// A Log is one log of a [Directory]. What it is asked it does at once. After its first
-// failure it does nothing more; one that is corrupt may still be opened and removed.
+// A Log is one log of a [Directory]. Its methods are synchronous. After its first failure, all operations fail, except
+// that a corrupt log may still be opened and removed.
 type Log struct {
 	directory *Directory
 	name      string
 	path      string
-	writer    *writer // nil before the log was opened
+	writer    *writer // nil while the log is closed
 	err       error   // the first failure
-	listed    uint64  // the first frame of the last segment in the directory's inventory, or zero
+	listed    uint64  // first frame number of the newest segment in the inventory, or zero
 }
 
-// Log returns the log of that name, which begins closed. Only one of the same name may be in
-// use.
+// Log returns the named log, which is initially closed. Only one Log with a given name may be in use at a time.
 func (d *Directory) Log(name string) *Log {
 	return &Log{directory: d, name: name, path: filepath.Join(d.path, logsDirectory, name)}
 }
 
-// Open recovers the log and returns what it holds. If another actor had opened it before,
-// everything that one wrote is made durable first.
+// Open recovers the log and returns its records. If the log is already open, all earlier writes are made durable first.
 func (l *Log) Open() actors.LogOpened {
 	l.release()
 	l.clearCorrupt()
@@ -56,7 +54,7 @@ func (l *Log) recover() (found *recovered, err error) {
 	if err != nil {
 		return nil, err
 	}
-	// 9. Go on at its end.
+	// Step 9, after the steps of recoverLog: continue writing at the end of the log.
 	w, err := newWriter(d.logVolume(), l.path, found, d.segmentBytes)
 	if err != nil {
 		return nil, err
@@ -65,9 +63,9 @@ func (l *Log) recover() (found *recovered, err error) {
 	return found, d.registry.list(listing{l.name, found.floor.salt})
 }
 
-// salvage is the answer about a log that is corrupt.
+// salvage returns the readable records of a corrupt log.
 func (l *Log) salvage() actors.LogOpened {
-	salt, _ := l.directory.registry.find(l.name) // it is listed, or it would be new
+	salt, _ := l.directory.registry.find(l.name) // a corrupt log is always listed, since an unlisted log is created empty
 	left, err := salvageLog(l.path, salt, maxSegmentBytes(l.directory.segmentBytes))
 	if err != nil {
 		return actors.LogOpened{Log: l.name, Err: fmt.Errorf("log %s in %s: %w", l.name, l.directory.path, err)}
@@ -82,14 +80,14 @@ func (l *Log) Append(record []byte) {
 	}
 }
 
-// Write hands what was appended to the file system.
+// Write writes the appended records to the file system, without syncing them.
 func (l *Log) Write() {
 	if l.err == nil && l.writer != nil {
 		l.fail(l.writer.write())
 	}
 }
 
-// Sync makes durable what was appended. It returns the first failure of the log.
+// Sync makes the appended records durable. It returns the log's first failure, if any.
 func (l *Log) Sync() error {
 	l.Write()
 	if l.err == nil {
@@ -112,16 +110,16 @@ func (l *Log) listSegments() {
 	}
 }
 
-// Seal leaves a proof in the log of what has been synced. It is called when nothing else is
-// to be done.
+// Seal appends a frame that records how far the log has been synced, so that recovery can tell corruption from a torn
+// write. It is called when the log is idle.
 func (l *Log) Seal() {
 	if l.err == nil && l.writer != nil {
 		l.fail(l.writer.seal())
 	}
 }
 
-// Remove removes the log from the identity and then from the directory: what a crash in
-// between leaves is removed when the directory is opened.
+// Remove removes the log from the identity file, and then deletes its files. If a crash intervenes, the files are
+// deleted when the directory is next opened.
 func (l *Log) Remove() error {
 	l.release()
 	l.clearCorrupt()
@@ -136,8 +134,8 @@ func (l *Log) Remove() error {
 	return l.err
 }
 
-// release gives the files back in order. After a failure they are abandoned instead:
-// to close them would sync again.
+// release syncs and closes the log's files. After a failure it abandons them instead, because a normal close would
+// retry the sync.
 func (l *Log) release() {
 	l.listed = 0
 	l.directory.inventory.forgetLog(l.path)
@@ -150,7 +148,7 @@ func (l *Log) release() {
 	l.writer = nil
 }
 
-// clearCorrupt forgets that the log is corrupt: it may be looked at again, and removed.
+// clearCorrupt clears a corruption error, so that the log can be reopened or removed.
 func (l *Log) clearCorrupt() {
 	if errors.Is(l.err, actors.ErrCorrupt) {
 		l.err = nil

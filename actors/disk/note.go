@@ -12,11 +12,11 @@ import (
 	"strings"
 )
 
-// A Note is a small file at the top of a data directory, in which a process leaves named values for the next start.
-// It survives [Offline.Replace], and releases that do not know it ignore it.
+// A Note is a small file at the top of a data directory, in which a process leaves named values for the next start. It
+// survives [Offline.Replace], and older releases ignore it.
 type Note struct {
 	Values map[string]string
-	// Latest says that the note was written by the last process that opened the directory.
+	// Latest reports that the note was written by the last process that opened the directory.
 	Latest bool
 }
 

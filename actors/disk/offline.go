@@ -10,7 +10,7 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 )
 
-// Two data directories can lie within another.
+// During an offline recovery, a data directory contains up to two nested data directories.
 const (
 	// BackupDirectory holds what [Offline.Replace] has replaced.
 	BackupDirectory = "before-recovery"
@@ -18,11 +18,11 @@ const (
 	stagingDirectory = "recovery" + temporary
 )
 
-// An Offline is the locked data directory of a node that does not run. Reading it repairs nothing,
-// and does not count as an incarnation.
+// An Offline is the locked data directory of a stopped node. Reading it makes no repairs, and does not increment its
+// incarnation.
 type Offline struct {
 	Identity
-	Files *Files // to be read only
+	Files *Files // read-only
 
 	volume Volume
 	path   string
@@ -30,8 +30,7 @@ type Offline struct {
 	label  label
 }
 
-// OpenOffline locks a data directory. If a crash has left it half-way between two contents, it
-// puts the one from before [Offline.Replace] back.
+// OpenOffline locks a data directory. If a crash interrupted [Offline.Replace], it restores the original content.
 func OpenOffline(v Volume, path string) (*Offline, error) {
 	if !exists(path, identityFile) && !halfReplaced(path) {
 		return nil, fmt.Errorf("%s is not a node's data directory: it has no file %q", path, identityFile)
@@ -54,7 +53,7 @@ func OpenOffline(v Volume, path string) (*Offline, error) {
 	return o, nil
 }
 
-// halfReplaced reports whether an exchange of contents was interrupted.
+// halfReplaced reports whether [Offline.Replace] or [Offline.Restore] was interrupted while it was moving files.
 func halfReplaced(path string) bool {
 	return !exists(path, identityFile) && exists(path, BackupDirectory, identityFile) && exists(path, stagingDirectory, identityFile)
 }
@@ -68,8 +67,7 @@ func exists(path ...string) bool {
 // Close unlocks the directory.
 func (o *Offline) Close() error { return errors.Join(o.Files.close(), o.lock.Close()) }
 
-// Incarnation returns how often the directory has been opened for writing. After
-// [Offline.Replace] that is once.
+// Incarnation returns how many times the directory has been opened for writing. It is 1 after [Offline.Replace].
 func (o *Offline) Incarnation() uint64 { return o.label.incarnation }
 
 // Logs returns the names of all logs, sorted.
@@ -91,7 +89,7 @@ func (o *Offline) ReadLog(name string) actors.LogOpened {
 	return actors.LogOpened{Log: name, Records: found.records, Repaired: found.repaired}
 }
 
-// unchanged is a volume, and a file on it, that drops the repairs of [recoverLog].
+// unchanged is a Volume and File that discards all writes, so that [recoverLog] makes no repairs.
 type unchanged struct{ Volume }
 
 func (u unchanged) Create(string) (File, error) { return u, nil }
@@ -102,8 +100,8 @@ func (unchanged) Write(b []byte) (int, error)   { return len(b), nil }
 func (unchanged) Sync() error                   { return nil }
 func (unchanged) Close() error                  { return nil }
 
-// Replace gives the directory another identity, and the content that fill writes to an empty one.
-// Fill may read o. The old content moves to [BackupDirectory]. Afterwards o can only be closed.
+// Replace gives the directory a new identity, and the content that fill writes to an empty directory. fill may read
+// from o. The old content moves to [BackupDirectory]. Afterward, o can only be closed.
 func (o *Offline) Replace(id Identity, fill func(*Directory) error) error {
 	staging, backup := filepath.Join(o.path, stagingDirectory), filepath.Join(o.path, BackupDirectory)
 	if exists(backup, identityFile) || exists(backup, logsDirectory) || exists(backup, filesDirectory) {
@@ -126,7 +124,7 @@ func (o *Offline) Replace(id Identity, fill func(*Directory) error) error {
 	if err := errors.Join(fill(d), d.Close()); err != nil {
 		return errors.Join(err, o.volume.RemoveAll(staging)) // the disk may be full
 	}
-	for _, part := range []string{logsDirectory, filesDirectory} { // damage may have taken one
+	for _, part := range []string{logsDirectory, filesDirectory} { // either may be missing from a damaged directory
 		if err := makeDirectory(o.volume, filepath.Join(o.path, part)); err != nil {
 			return err
 		}
@@ -149,7 +147,8 @@ func (d *Directory) WriteLog(name string, records [][]byte) error {
 	return l.err
 }
 
-// Settle makes a replacement durable whose process may have ended right after its last step.
+// Settle makes a replacement durable and removes its staging directory, in case the process that made it exited right
+// after its last rename.
 func (o *Offline) Settle() error {
 	if err := o.volume.SyncDirectory(o.path); err != nil {
 		return err
@@ -157,13 +156,13 @@ func (o *Offline) Settle() error {
 	return removeDurably(o.volume, filepath.Join(o.path, stagingDirectory))
 }
 
-// HasBackup reports whether there are all parts of a directory to restore.
+// HasBackup reports whether [BackupDirectory] holds a complete directory to restore.
 func (o *Offline) HasBackup() bool {
 	backup := filepath.Join(o.path, BackupDirectory)
 	return exists(backup, identityFile) && exists(backup, logsDirectory) && exists(backup, filesDirectory)
 }
 
-// Restore undoes [Offline.Replace], and deletes what that wrote. Afterwards o can only be closed.
+// Restore undoes [Offline.Replace], and deletes the content that it wrote. Afterward, o can only be closed.
 func (o *Offline) Restore() error {
 	if err := o.exchange(filepath.Join(o.path, BackupDirectory), filepath.Join(o.path, stagingDirectory)); err != nil {
 		return err
@@ -171,9 +170,9 @@ func (o *Offline) Restore() error {
 	return o.Settle()
 }
 
-// exchange moves the content of the directory to out, and that of in into its place. The identity
-// leaves first and comes last, so no node starts on a mixture. From any state in between, an
-// exchange in either direction comes to its end.
+// exchange moves the directory's content to out, and replaces it with the content of in. The identity file is moved out
+// first and in last, so that no node starts on a mixture. An interrupted exchange can be completed or reversed from any
+// intermediate state.
 func (o *Offline) exchange(in, out string) error {
 	if err := makeDirectory(o.volume, out); err != nil {
 		return err
@@ -183,7 +182,7 @@ func (o *Offline) exchange(in, out string) error {
 	}
 	for _, part := range []string{logsDirectory, filesDirectory, identityFile} {
 		if !exists(in, part) {
-			continue // it is in place
+			continue // already moved
 		}
 		if err := o.move(part, o.path, out); err != nil {
 			return err
@@ -195,7 +194,7 @@ func (o *Offline) exchange(in, out string) error {
 	return removeDurably(o.volume, in)
 }
 
-// move durably moves a name from one directory to another, if it is there.
+// move durably moves the named entry from one directory to another, if it exists.
 func (o *Offline) move(name, from, to string) error {
 	if !exists(from, name) {
 		return nil

@@ -18,13 +18,12 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 )
 
-// The tests of this file use a disk in another process, so that it can be killed or
-// be given a file size limit. The child is this test binary; it appends records for
-// as long as it can and prints the number of each as soon as it has been synced.
+// These tests run a store in a child process, so that it can be killed or given a file size limit. The child is this
+// test binary. It appends records for as long as it can, and prints the number of each record once it is synced.
 
 const (
 	childDirectory = "UNDERSTUDY_DISK_TEST_DIRECTORY"
-	childLimit     = "UNDERSTUDY_DISK_TEST_LIMIT" // bytes that its files may have
+	childLimit     = "UNDERSTUDY_DISK_TEST_LIMIT" // the child's file size limit, in bytes
 )
 
 // childRecordBytes is the size of a child's records.
@@ -41,8 +40,8 @@ func childRecord(number int) []byte {
 	return bytes.Repeat([]byte{byte(number), byte(number >> 8)}, childRecordBytes/2)
 }
 
-// child returns how the process shall exit: with 3 after a failed sync that stayed
-// failed.
+// child runs the child process and returns its exit code. The code is 3 if a sync failed and the next sync failed with
+// the same error.
 func child(dir string) int {
 	if err := limitFiles(os.Getenv(childLimit)); err != nil {
 		fmt.Println(err)
@@ -78,12 +77,12 @@ func child(dir string) int {
 	}
 }
 
-// limitFiles makes the kernel refuse what a file would hold beyond limit bytes.
+// limitFiles sets the process's maximum file size to limit bytes.
 func limitFiles(limit string) error {
 	if limit == "" {
 		return nil
 	}
-	signal.Ignore(syscall.SIGXFSZ) // the write shall fail, not kill
+	signal.Ignore(syscall.SIGXFSZ) // so that the write fails instead of killing the process
 	bytes, err := strconv.ParseUint(limit, 10, 64)
 	if err != nil {
 		return err
@@ -106,8 +105,8 @@ func startChild(t *testing.T, dir, limit string) (*exec.Cmd, *bufio.Reader) {
 	return cmd, bufio.NewReader(out)
 }
 
-// follow reads the child's lines until one is not "synced n" or stop says so, and
-// returns the last n and that line.
+// follow reads the child's output until stop returns true or a line is not "synced n". It returns the last n, and the
+// unexpected line if there was one.
 func follow(out *bufio.Reader, stop func(synced int) bool) (synced int, last string) {
 	for !stop(synced) {
 		line, err := out.ReadString('\n')
@@ -124,7 +123,7 @@ func follow(out *bufio.Reader, stop func(synced int) bool) (synced int, last str
 	return synced, ""
 }
 
-// checkChildRecords demands the records 1 to at least that many.
+// checkChildRecords checks that the log holds at least least records, all as the child wrote them.
 func checkChildRecords(t *testing.T, records [][]byte, least int) {
 	t.Helper()
 	if len(records) < least {
@@ -149,18 +148,18 @@ func TestKilledProcessKeepsWhatWasSynced(t *testing.T) {
 			t.Fatal(err)
 		}
 		rest, _ := follow(out, func(int) bool { return false })
-		cmd.Wait() // it was killed: that is its error
+		cmd.Wait() // returns an error, because the child was killed
 		c := start(t, dir, segmentBytes)
 		checkChildRecords(t, c.mustOpen(), max(synced, rest))
 		c.mustClose()
 	}
 }
 
-// TestFileSizeLimitEndsTheLog meets a real short write: the kernel takes the bytes up
-// to the limit and refuses the rest.
+// TestFileSizeLimitEndsTheLog causes a real short write: the kernel accepts the bytes up to the limit and rejects the
+// rest.
 func TestFileSizeLimitEndsTheLog(t *testing.T) {
 	dir := t.TempDir()
-	const limit = 15_321 // before there is a margin
+	const limit = 15_321 // below marginFrom, so that the segment has no margin
 	cmd, out := startChild(t, dir, fmt.Sprint(limit))
 	synced, trouble := follow(out, func(int) bool { return false })
 	var exit *exec.ExitError

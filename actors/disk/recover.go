@@ -14,32 +14,31 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 )
 
-// A recovered log is what [recoverLog] found and made durable.
+// A recovered is the result of [recoverLog]. All its records are durable.
 type recovered struct {
-	floor    floor // it reaches to the last frame
+	floor    floor // covers all frames
 	records  [][]byte
-	tail     segment // the last segment; zero in a log without segments
-	size     int     // of the last segment, in bytes
-	repaired int64   // bytes cut from the end
+	tail     segment // the last segment; zero if the log has no segments
+	size     int     // size of the last segment's intact frames, in bytes
+	repaired int64   // bytes truncated from the end
 }
 
 // last returns the number of the last frame, 0 if there is none.
 func (r *recovered) last() uint64 { return r.floor.number }
 
-// createLog makes a log without frames in dir, of which nothing is there: what a crash
-// leaves of a log that is not listed is removed when the data directory is opened.
+// createLog creates an empty log in dir. Nothing exists there yet, because unlisted logs are removed when the data
+// directory is opened.
 func createLog(v Volume, dir string) (*recovered, error) {
 	if err := makeDirectory(v, dir); err != nil {
 		return nil, err
 	}
 	var salt [8]byte
-	rand.Read(salt[:]) // never fails: it ends the process instead
+	rand.Read(salt[:]) // never returns an error
 	r := &recovered{floor: floor{salt: binary.LittleEndian.Uint64(salt[:])}}
 	return r, replaceFile(v, filepath.Join(dir, floorFile), r.floor.appendTo(nil))
 }
 
-// recoverLog reads the log of that salt in dir and leaves it in a state in which the wal
-// may open it.
+// recoverLog reads the log in dir, which must have the given salt, and repairs it so that the wal library can open it.
 func recoverLog(v Volume, dir string, salt uint64, segmentBytes int) (*recovered, error) {
 	// 1. Remove what an interrupted recovery left.
 	err := removeLeftovers(v, dir)
@@ -68,13 +67,13 @@ func recoverLog(v Volume, dir string, salt uint64, segmentBytes int) (*recovered
 	if err != nil {
 		return nil, err
 	}
-	// 6. Notice what is missing at the end.
+	// 6. Detect frames that are missing from the end.
 	if r.last() < promised.number {
 		return nil, corrupt("%s: the segments with synced frames %d to %d are missing",
 			dir, r.last()+1, promised.number)
 	}
-	// 7. Write the last segment anew. This cuts the torn end, and makes durable what may so
-	// far have been read from the page cache only: the owner relies on all that it is given.
+	// 7. Rewrite the last segment. This truncates a torn write. It also makes data durable that may so far have been
+	// only in the page cache, which is necessary because the log's owner treats all recovered records as durable.
 	if len(segments) > 0 {
 		if err := rewriteSegment(v, r.tail.path, tail[:r.size]); err != nil {
 			return nil, err
@@ -87,8 +86,8 @@ func recoverLog(v Volume, dir string, salt uint64, segmentBytes int) (*recovered
 	return r, nil
 }
 
-// rewriteSegment makes the intact beginning of a segment its whole, durable content. If the volume has no
-// space for a copy, it overwrites the bytes with themselves.
+// rewriteSegment durably replaces a segment with content, which is its intact prefix. If the volume has no space for a
+// copy, it truncates the segment and rewrites it in place.
 func rewriteSegment(v Volume, path string, content []byte) error {
 	if err := replaceFile(withoutReserve(v), path, content); !noSpace(err) {
 		return err
@@ -113,7 +112,7 @@ func rewriteSegment(v Volume, path string, content []byte) error {
 	return errors.Join(err, s.Close())
 }
 
-// readFloor returns the floor of the log of that salt.
+// readFloor reads the floor file in dir, which must have the given salt.
 func readFloor(dir string, salt uint64) (floor, error) {
 	path := filepath.Join(dir, floorFile)
 	b, err := os.ReadFile(path)
@@ -136,8 +135,8 @@ func readFloor(dir string, salt uint64) (floor, error) {
 	return f, nil
 }
 
-// read reads the segments in order into r and returns the content of the last, of
-// which the first r.size bytes are intact.
+// read reads the segments into r in order. It returns the content of the last segment, whose first r.size bytes are
+// intact.
 func (r *recovered) read(segments []segment, promised floor, sizeMax int64) ([]byte, error) {
 	var content []byte
 	for i, s := range segments {
@@ -158,15 +157,14 @@ func (r *recovered) read(segments []segment, promised floor, sizeMax int64) ([]b
 		if err := checkDamage(s, content, found, promised, i == len(segments)-1); err != nil {
 			return nil, err
 		}
-		if rest := content[found.end:]; len(bytes.TrimLeft(rest, "\x00")) > 0 { // more than a margin
+		if rest := content[found.end:]; len(bytes.TrimLeft(rest, "\x00")) > 0 { // trailing zeros are only preallocated space
 			r.repaired = int64(len(rest))
 		}
 	}
 	return content, nil
 }
 
-// maxSegmentBytes is the size that no segment exceeds: one byte short of full, and
-// then the largest record.
+// maxSegmentBytes returns the largest valid size of a segment, which is an almost full segment plus the largest record.
 func maxSegmentBytes(segmentBytes int) int64 {
 	return int64(max(segmentBytes, formerSegmentBytes) + entrySize(frameHeader+MaxRecordBytes))
 }
@@ -186,8 +184,8 @@ func readSegment(path string, sizeMax int64) ([]byte, error) {
 	return b, err
 }
 
-// judge decides whether damage in a segment is what a crash left of frames that were
-// never synced, or corruption.
+// checkDamage returns nil if the damage in a segment can be a torn write of frames that were never synced. Otherwise it
+// returns a corruption error.
 func checkDamage(s segment, content []byte, found scan, promised floor, isLast bool) error {
 	why := ""
 	switch {
@@ -204,14 +202,13 @@ func checkDamage(s segment, content []byte, found scan, promised floor, isLast b
 		s.path, found.next, found.end, why)
 }
 
-// A salvage is what can still be read of a log that is corrupt.
+// A salvage holds the readable records of a corrupt log.
 type salvage struct {
 	records [][]byte
 	holes   []int // where records may be missing, as in [actors.LogOpened]
 }
 
-// salvageLog reads whatever frames of the log of that salt are intact, wherever in dir
-// they stand. It changes nothing.
+// salvageLog collects all intact frames with the given salt, from anywhere in the segments in dir. It modifies nothing.
 func salvageLog(dir string, salt uint64, sizeMax int64) (salvage, error) {
 	segments, err := listSegments(dir)
 	if errors.Is(err, os.ErrNotExist) {
@@ -227,7 +224,7 @@ func salvageLog(dir string, salt uint64, sizeMax int64) (salvage, error) {
 			return salvage{}, err
 		}
 		d.sift(content, salt)
-		d.synced = max(d.synced, s.first-1) // the wal syncs a segment before it begins the next
+		d.synced = max(d.synced, s.first-1) // the wal library syncs a segment before it starts the next
 	}
 	promised, err := readFloor(dir, salt)
 	if err != nil && !errors.Is(err, actors.ErrCorrupt) {
@@ -236,18 +233,18 @@ func salvageLog(dir string, salt uint64, sizeMax int64) (salvage, error) {
 	d.synced = max(d.synced, promised.number)
 	left := d.sort()
 	if endless := err != nil; endless || len(left.holes) == 0 {
-		left.hole() // it is not known what was there
+		left.hole() // the end of the log is unknown
 	}
 	return left, nil
 }
 
-// readUpTo reads the first limit bytes of a file, as far as the disk gives them.
+// readUpTo reads up to limit bytes of a file, with zeros in place of unreadable blocks.
 func readUpTo(path string, limit int64) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
-	defer f.Close() // nothing was written
+	defer f.Close() // read-only, so the error does not matter
 	info, err := f.Stat()
 	if err != nil {
 		return nil, err
@@ -255,7 +252,7 @@ func readUpTo(path string, limit int64) ([]byte, error) {
 	return readAround(f, min(info.Size(), limit))
 }
 
-// blockBytes is how much is lost with a place that cannot be read.
+// blockBytes is the granularity at which unreadable data is skipped.
 const blockBytes = 4 << 10
 
 // readAround reads size bytes, with zeros for the blocks that cannot be read.
@@ -274,13 +271,13 @@ func readAround(r io.ReaderAt, size int64) ([]byte, error) {
 	return content, nil
 }
 
-// unreadable reports whether err says that what was stored cannot be had any more: the
-// disk, or a file system with checksums of its own, has found that out before us.
+// unreadable reports whether err means that stored data is lost, as reported by the disk or by a file system with its
+// own checksums.
 func unreadable(err error) bool {
 	return errors.Is(err, syscall.EIO) || errors.Is(err, syscall.EBADMSG)
 }
 
-// debris is what is found in the segments of a corrupt log.
+// debris holds the intact frames that were found in the segments of a corrupt log.
 type debris struct {
 	frames []frame
 	synced uint64 // every frame up to here had been synced
@@ -305,9 +302,8 @@ func (d *debris) sift(content []byte, salt uint64) {
 	}
 }
 
-// frameAt decodes the frame whose magic is at that offset, and reports whether it is
-// intact. How long it is stands before it, in a uvarint of one to four bytes: which of
-// them belong to it, the checksum tells.
+// frameAt decodes the frame whose magic is at the given offset, and reports whether it is intact. The frame is preceded
+// by its length as a uvarint of one to four bytes. frameAt tries each width until the checksum matches.
 func frameAt(content []byte, at int, salt uint64) (f frame, end int, ok bool) {
 	for start := at - 1; start >= max(at-4, 0); start-- {
 		entry, size := cutEntry(content[start:])
@@ -321,14 +317,14 @@ func frameAt(content []byte, at int, salt uint64) (f frame, end int, ok bool) {
 	return frame{}, 0, false
 }
 
-// sort puts the frames in order and finds what is missing between them.
+// sort orders the frames by number and finds the holes between them.
 func (d *debris) sort() salvage {
 	slices.SortStableFunc(d.frames, func(a, b frame) int { return int(int64(a.number - b.number)) })
 	var left salvage
 	last := uint64(0)
 	for _, f := range d.frames {
 		if f.number == last {
-			continue // the same again, in a place where it does not belong
+			continue // a misplaced duplicate
 		}
 		if f.number != last+1 {
 			left.hole()
@@ -344,7 +340,7 @@ func (d *debris) sort() salvage {
 	return left
 }
 
-// hole notes that something is missing behind the last record found.
+// hole records that records may be missing after the last one found.
 func (s *salvage) hole() {
 	if n := len(s.holes); n == 0 || s.holes[n-1] != len(s.records) {
 		s.holes = append(s.holes, len(s.records))

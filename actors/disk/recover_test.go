@@ -15,12 +15,12 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 )
 
-// A specimen is a log that was left by a crash, in one segment:
+// A specimen is a log with one segment, as a crash left it:
 //
 //	frame   1   2   3     4      5    6     7      8   9
 //	      one two three (seal) four five (seal)  six seven
 //
-// Frames up to 6 had been synced; the floor is 3.
+// The frames up to 6 were synced, and the floor is 3.
 type specimen struct {
 	dir     string
 	content []byte
@@ -72,7 +72,7 @@ func (s *specimen) recordsIn(n int) []string {
 	return slices.DeleteFunc(slices.Clone(frames[:n]), func(r string) bool { return r == "" })
 }
 
-// reopen opens the specimen with that content of its segment.
+// reopen opens a copy of the specimen whose segment has the given content.
 func (s *specimen) reopen(t *testing.T, content []byte) (actors.LogOpened, *client) {
 	t.Helper()
 	dir := crash(t, s.dir)
@@ -81,7 +81,7 @@ func (s *specimen) reopen(t *testing.T, content []byte) (actors.LogOpened, *clie
 	return c.open(), c
 }
 
-// wantCut demands that the log opens with the first n frames, and goes on from there.
+// wantCut checks that the log opens with the first n frames, and accepts further records.
 func (s *specimen) wantCut(t *testing.T, content []byte, n int) {
 	t.Helper()
 	opened, c := s.reopen(t, content)
@@ -95,7 +95,7 @@ func (s *specimen) wantCut(t *testing.T, content []byte, n int) {
 	rest := content[s.ends[n]:]
 	repaired := int64(len(rest))
 	if len(bytes.TrimLeft(rest, "\x00")) == 0 {
-		repaired = 0 // it may be a margin
+		repaired = 0 // trailing zeros count as a margin, not as damage
 	}
 	if opened.Repaired != repaired {
 		t.Errorf("repaired %d bytes, want %d", opened.Repaired, repaired)
@@ -110,7 +110,7 @@ func (s *specimen) wantCut(t *testing.T, content []byte, n int) {
 	next.mustClose()
 }
 
-// wantCorrupt demands that the log is refused, with those words.
+// wantCorrupt checks that the log is reported as corrupt, with an error that contains words.
 func (s *specimen) wantCorrupt(t *testing.T, content []byte, words ...string) {
 	t.Helper()
 	opened, c := s.reopen(t, content)
@@ -123,7 +123,7 @@ func (s *specimen) wantCorrupt(t *testing.T, content []byte, words ...string) {
 	}
 }
 
-// isPartOf reports whether all of part is in whole, in that order.
+// isPartOf reports whether part is a subsequence of whole.
 func isPartOf(part, whole []string) bool {
 	for _, w := range whole {
 		if len(part) > 0 && part[0] == w {
@@ -157,14 +157,14 @@ func TestMissingBytesBelowTheFloorAreCorruption(t *testing.T) {
 	for size := range s.ends[3] {
 		want := "the floor file records it as synced"
 		if n := s.frames(size); size == s.ends[n] {
-			want = "are missing" // there is nothing damaged
+			want = "are missing" // cut at a frame boundary, so no frame is damaged
 		}
 		s.wantCorrupt(t, s.content[:size], want)
 	}
 }
 
-// TestRecoveryRaisesTheFloor cuts what a recovery handed out, though no sync had
-// covered it before: by then the owner of the log relies on it.
+// TestRecoveryRaisesTheFloor removes records that were never synced, but that an earlier recovery returned. That is
+// corruption, because the log's owner relies on recovered records.
 func TestRecoveryRaisesTheFloor(t *testing.T) {
 	s := newSpecimen(t)
 	_, c := s.reopen(t, s.content)
@@ -182,7 +182,7 @@ func TestZeroFilledTailIsCutAtEveryByte(t *testing.T) {
 		content := slices.Concat(s.content[:size], zeros)
 		n := s.frames(size)
 		if n < 9 && bytes.Equal(content[:s.ends[n+1]], s.content[:s.ends[n+1]]) {
-			n++ // what was overwritten had been zeros
+			n++ // the overwritten bytes were already zero
 		}
 		s.wantCut(t, content, n)
 	}
@@ -207,15 +207,15 @@ func TestHoleIsCutWhereNoSyncCovered(t *testing.T) {
 		clear(content[s.ends[frame-1]:s.ends[frame]])
 		return content
 	}
-	s.wantCut(t, hole(8), 7) // frame 9 is intact behind it
+	s.wantCut(t, hole(8), 7) // although frame 9 after it is intact
 	s.wantCut(t, hole(7), 6)
 	for frame := 1; frame <= syncedFrames; frame++ {
 		s.wantCorrupt(t, hole(frame), "had been synced")
 	}
 }
 
-// TestUnsyncedTailIsCut leaves of the unsynced part any subset, in sectors of
-// a few bytes, with zeros or garbage for what was lost.
+// TestUnsyncedTailIsCut replaces random sectors of the unsynced tail with zeros or garbage. A sector has only a few
+// bytes here.
 func TestUnsyncedTailIsCut(t *testing.T) {
 	const sector = 8
 	s := newSpecimen(t)
@@ -241,8 +241,8 @@ func TestUnsyncedTailIsCut(t *testing.T) {
 	}
 }
 
-// TestForeignFramesProveNothing has a record that holds a piece of another log, torn
-// so that it must be looked into.
+// TestForeignFramesProveNothing tears a record whose body contains a frame of another log. Recovery searches the torn
+// record for frames, and must ignore that frame's claim.
 func TestForeignFramesProveNothing(t *testing.T) {
 	foreign := frame{kind: sealKind, number: 1000, claim: 999}.appendTo(nil, 1)
 	dir := fastDirectory(t)
@@ -250,7 +250,7 @@ func TestForeignFramesProveNothing(t *testing.T) {
 	c.mustOpen()
 	c.append("one")
 	c.mustSync()
-	awaitFrames(t, dir, 2) // an append that came before the seal would take its place
+	awaitFrames(t, dir, 2) // wait for the seal, which an earlier append would suppress
 	c.append("torn" + string(foreign) + "torn")
 	awaitFrames(t, dir, 3)
 	dir = crash(t, dir)
@@ -264,8 +264,7 @@ func TestForeignFramesProveNothing(t *testing.T) {
 
 const smallSegment = 150
 
-// manySegments returns a directory with a log of many segments, in which all was
-// synced, and its segments.
+// manySegments returns a directory with a fully synced log of many segments, and the log's records and segments.
 func manySegments(t *testing.T, perSync int) (dir string, records []string, all []segment) {
 	t.Helper()
 	dir = fastDirectory(t)
@@ -298,7 +297,7 @@ func TestEveryMissingSegmentIsNoticed(t *testing.T) {
 			lost := read(t, missing)
 			remove(t, missing)
 			opened := start(t, damaged, smallSegment).open()
-			synced := len(lost) > frameHeader+1 // more than a seal
+			synced := len(lost) > frameHeader+1 // the segment holds more than a seal
 			if synced || i < len(all)-1 {
 				wantCorrupt(t, opened)
 			} else if opened.Err != nil || len(opened.Records) != len(records) {
@@ -345,8 +344,7 @@ func TestSwappedSegmentsAreCorruption(t *testing.T) {
 	wantCorrupt(t, start(t, dir, smallSegment).open())
 }
 
-// TestUnsyncedSegmentsMayBeMissing loses the names of segments that were created
-// after the last sync.
+// TestUnsyncedSegmentsMayBeMissing removes segments that were created after the last sync, as a crash may.
 func TestUnsyncedSegmentsMayBeMissing(t *testing.T) {
 	dir := fastDirectory(t)
 	c := start(t, dir, smallSegment)
@@ -368,7 +366,7 @@ func TestUnsyncedSegmentsMayBeMissing(t *testing.T) {
 			remove(t, filepath.Join(logDirectory(left), filepath.Base(s.path)))
 		}
 		got := texts(start(t, left, smallSegment).mustOpen())
-		if want := int(all[from].first) - 2; len(got) != want || got[0] != "one" { // one seal
+		if want := int(all[from].first) - 2; len(got) != want || got[0] != "one" { // one of the frames is a seal
 			t.Errorf("without the segments from %d on the log holds %q, want %d records", all[from].first, got, want)
 		}
 	}
@@ -393,7 +391,7 @@ func TestLostAndForeignFilesAreCorruption(t *testing.T) {
 		{"all logs lost", func(dir string) string { return filepath.Join(dir, logsDirectory) }, gone, "the log directory is missing"},
 		{"truncation begun", inLog("00000000000000000001.START"), func(t *testing.T, path string) { overwrite(t, path, nil) }, "never truncated"},
 		{"truncation ended", inLog("00000000000000000001.END"), func(t *testing.T, path string) { overwrite(t, path, nil) }, "never truncated"},
-		{"segment without end", inLog("00000000000000000001"), func(t *testing.T, path string) {
+		{"huge segment", inLog("00000000000000000001"), func(t *testing.T, path string) {
 			if err := os.Truncate(path, 1<<40); err != nil {
 				t.Fatal(err)
 			}
@@ -411,7 +409,7 @@ func TestLostAndForeignFilesAreCorruption(t *testing.T) {
 func TestFailedReadIsNotCorruption(t *testing.T) {
 	dir := newSpecimen(t).dir
 	remove(t, segmentPath(dir, 1))
-	if err := os.Symlink(segmentPath(dir, 1), segmentPath(dir, 1)); err != nil { // a loop cannot be read
+	if err := os.Symlink(segmentPath(dir, 1), segmentPath(dir, 1)); err != nil { // a symlink loop makes the read fail
 		t.Fatal(err)
 	}
 	opened := start(t, dir, segmentBytes).open()
@@ -420,7 +418,7 @@ func TestFailedReadIsNotCorruption(t *testing.T) {
 	}
 }
 
-// TestInterruptedRepairIsRepeated leaves what a crash during a recovery leaves.
+// TestInterruptedRepairIsRepeated opens a log with the temporary files that a crash during recovery leaves.
 func TestInterruptedRepairIsRepeated(t *testing.T) {
 	s := newSpecimen(t)
 	overwrite(t, segmentPath(s.dir, 1)+temporary, s.content[:10])
@@ -486,11 +484,11 @@ func TestCleanCloseProtectsTheLastByte(t *testing.T) {
 	}
 }
 
-// specimenFrames are the records of a [specimen], frame by frame; a seal has none.
+// specimenFrames are the records of a [specimen], by frame. Seals are empty strings.
 var specimenFrames = []string{"one", "two", "three", "", "four", "five", "", "six", "seven"}
 
-// wantLeft demands that a corrupt log gave what frames hold, with holes where some of
-// the numbers 1 to last are missing from them. The log reached to last at least.
+// wantLeft checks that a corrupt log returned exactly the records in the given frames, with a hole wherever a frame
+// from 1 to last is missing.
 func wantLeft(t *testing.T, opened actors.LogOpened, last int, frames ...int) {
 	t.Helper()
 	var records []string
@@ -543,7 +541,7 @@ func TestSalvageTornMiddle(t *testing.T) {
 			content := bytes.Clone(s.content)
 			clear(content[from:to])
 			if bytes.Equal(content[:s.ends[syncedFrames]], s.content[:s.ends[syncedFrames]]) {
-				continue // these had been zeros
+				continue // these bytes were already zero
 			}
 			opened, _ := s.reopen(t, content)
 			var lost []int
@@ -557,7 +555,7 @@ func TestSalvageTornMiddle(t *testing.T) {
 	}
 }
 
-// TestSalvageShiftedBytes shifts what is behind the damage.
+// TestSalvageShiftedBytes inserts or deletes bytes, which shifts all later frames.
 func TestSalvageShiftedBytes(t *testing.T) {
 	s := newSpecimen(t)
 	for at := 1; at < s.ends[syncedFrames]-1; at++ {
@@ -604,8 +602,7 @@ func TestSalvageWithoutDirectory(t *testing.T) {
 	}
 }
 
-// TestSalvageUnsyncedEnd has damage both in the middle and
-// in what no sync covered.
+// TestSalvageUnsyncedEnd damages both a synced frame and the unsynced tail.
 func TestSalvageUnsyncedEnd(t *testing.T) {
 	s := newSpecimen(t)
 	content := flipped(s.content[:s.ends[8]+3], s.ends[1]+10)
@@ -667,7 +664,7 @@ func TestSalvageIgnoresFramesOfOtherLogs(t *testing.T) {
 	dir = crash(t, dir)
 	content := read(t, segmentPath(dir, 1))
 	at := bytes.Index(content, []byte(foreign))
-	overwrite(t, segmentPath(dir, 1), flipped(content, at-5)) // of the frame around it
+	overwrite(t, segmentPath(dir, 1), flipped(content, at-5)) // damages the header of the enclosing frame
 	opened := start(t, dir, segmentBytes).open()
 	if got := texts(opened.Records); !slices.Equal(got, []string{"one", "three"}) || !slices.Equal(opened.Holes, []int{1}) {
 		t.Errorf("gave %q, holes at %v", got, opened.Holes)
@@ -705,8 +702,7 @@ func TestSalvageReturnsCorrectRecordsOnly(t *testing.T) {
 	}
 }
 
-// wantHolesAt demands that what opened gave are records with a hole wherever one of them
-// is missing.
+// wantHolesAt checks that opened holds a subsequence of records, with a hole wherever a record is missing.
 func wantHolesAt(t *testing.T, opened actors.LogOpened, records, damage []string) {
 	t.Helper()
 	next := 0
@@ -725,7 +721,7 @@ func wantHolesAt(t *testing.T, opened actors.LogOpened, records, damage []string
 	}
 }
 
-// A badDisk refuses to read some of its blocks.
+// A badDisk returns read errors for some of its blocks.
 type badDisk struct {
 	content []byte
 	bad     map[int64]error
@@ -749,7 +745,7 @@ func TestSalvageUnreadableBlocks(t *testing.T) {
 	}
 	d.bad[2] = syscall.EACCES
 	if _, err := readAround(d, int64(len(content))); !errors.Is(err, syscall.EACCES) {
-		t.Errorf("another error was read around: %v", err)
+		t.Errorf("an unrelated error was treated as an unreadable block: %v", err)
 	}
 }
 

@@ -13,11 +13,11 @@ import (
 )
 
 const (
-	// The volume is measured at this interval, and whenever so many bytes were written.
+	// The volume is measured every measureInterval, and after every measureBytes of writes.
 	measureInterval = 100 * time.Millisecond
 	measureBytes    = 64 << 10
-	// drawBytes is the least that is released at a time. It is small, because a process that is filling the
-	// volume takes whatever is left over.
+	// drawBytes is the minimum amount that is released from the reserve at a time. It is small, because another process
+	// that is filling the volume takes whatever is left over.
 	drawBytes = 32 << 10
 	// A refill waits until refillPause has passed since the last release, takes at most refillBytes, and
 	// leaves leftBytes free.
@@ -26,15 +26,15 @@ const (
 	leftBytes   = 1 << 20
 )
 
-// A reserve measures the volume of a data directory, and holds space on it in files that it shortens
-// when a write finds none. Any goroutine may use it.
+// A reserve measures the volume of a data directory, and holds space on it in placeholder files. It truncates these
+// files when a write fails for lack of space. It is safe for concurrent use.
 type reserve struct {
 	dir        string
 	allocate   allocator
 	wanted     atomic.Pointer[actors.Reserve]
 	measured   atomic.Pointer[actors.Space]
-	unmeasured atomic.Int64 // bytes written since
-	blocked    atomic.Int32 // logs that wait for space
+	unmeasured atomic.Int64 // bytes written since the last measurement
+	blocked    atomic.Int32 // number of logs that are waiting for space
 
 	start, stop sync.Once
 	stopped     chan struct{}
@@ -42,21 +42,21 @@ type reserve struct {
 
 	mu      sync.Mutex // never taken by an actor
 	files   heldFiles
-	drawn   time.Time // when it was last shortened for a write
-	refused bool      // it could not grow although the volume reports free space, as under a quota
+	drawn   time.Time // when space was last released for a write, or a refill failed
+	refused bool      // a refill failed although the volume reports free space, as under a quota
 }
 
 func openReserve(dir string) *reserve {
 	r := &reserve{dir: dir, allocate: allocate, stopped: make(chan struct{}), files: findHeldFiles(dir)}
 	r.wanted.Store(&actors.Reserve{})
 	r.measure()
-	if r.nearlyFull() { // until its size is set, the reserve keeps all that the start removes
+	if r.nearlyFull() { // until its size is set, the reserve keeps all space that startup frees
 		r.wanted.Store(&actors.Reserve{Bytes: math.MaxInt64})
 	}
 	return r
 }
 
-// close ends all waiting for space. The files stay.
+// close fails all writes that are waiting for space. The placeholder files remain.
 func (r *reserve) close() {
 	r.start.Do(func() {})
 	r.stop.Do(func() { close(r.stopped) })
@@ -132,7 +132,7 @@ func (r *reserve) resize() {
 	r.measureLocked()
 }
 
-// refill takes some of the missing bytes from the free space. After a failure the next refill comes a little later.
+// refill grows the reserve by up to missing bytes. A failure delays the next refill by refillPause.
 func (r *reserve) refill(missing int64) {
 	more := min(missing, refillBytes, usageOf(r.dir).free-leftBytes)
 	if more <= 0 {
@@ -145,14 +145,14 @@ func (r *reserve) refill(missing int64) {
 	}
 }
 
-// releaseSurplus gives up what exceeds the size that is wanted.
+// releaseSurplus shrinks the reserve to the wanted size.
 func (r *reserve) releaseSurplus() {
 	r.files.release(r.files.expected() - r.wanted.Load().Bytes)
 }
 
-// recycle moves the obsolete files at or below path into the reserve, while that lacks more than the free space could
-// supply. Removing them would offer their space to the process that is filling the volume. A file that cannot be
-// moved is left for the caller to remove.
+// recycle moves the obsolete files at or below path into the reserve, for as long as the reserve is short of more than
+// the free space could supply. Deleting them would give their space to whichever process is filling the volume. A file
+// that cannot be moved is left for the caller to remove.
 func (r *reserve) recycle(v Volume, path string) error {
 	if !r.needsRecycling() {
 		return nil
@@ -182,7 +182,8 @@ func (r *reserve) needsRecycling() bool {
 	return missing > 0 && missing > usageOf(r.dir).free-leftBytes
 }
 
-// draw releases space for a write of so many bytes, but keeps some. It reports whether it released any.
+// draw releases space for a write of the given size, but leaves at least keep bytes in the reserve. It reports whether
+// it released any.
 func (r *reserve) draw(bytes int, keep int64) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -194,7 +195,8 @@ func (r *reserve) draw(bytes int, keep int64) bool {
 	return r.files.release(min(int64(bytes)+drawBytes, r.files.expected()-keep))
 }
 
-// spend repeats a write of so many bytes while it finds no space and the reserve has some beyond keep.
+// spend runs a write of the given size. While the write fails for lack of space and the reserve holds more than keep
+// bytes, it releases space and retries.
 func (r *reserve) spend(bytes int, keep int64, write func() error) error {
 	err := write()
 	for noSpace(err) && r.draw(bytes, keep) {
@@ -204,8 +206,8 @@ func (r *reserve) spend(bytes int, keep int64, write func() error) error {
 	return err
 }
 
-// spendAll is spend with all of the reserve. Its last resort is the block with the process id, which is enough
-// to replace a small file.
+// spendAll is like spend, but may use the whole reserve. As a last resort it frees the lock file's block, which holds
+// only the process ID and is enough to replace a small file.
 func (r *reserve) spendAll(bytes int, write func() error) error {
 	err := r.spend(bytes, 0, write)
 	if noSpace(err) && os.Truncate(filepath.Join(r.dir, lockFile), 0) == nil {
@@ -214,8 +216,8 @@ func (r *reserve) spendAll(bytes int, write func() error) error {
 	return err
 }
 
-// await is spendAll, but waits for space when the reserve is used up. For the actor that waits this is a slow
-// disk, which is safe; an error would end the node.
+// await is like spendAll, but waits for space when the reserve is exhausted. To the waiting actor this looks like a
+// slow disk, which is safe, whereas an error would halt the node.
 func (r *reserve) await(bytes int, write func() error) error {
 	err := r.spendAll(bytes, write)
 	if !noSpace(err) {
@@ -235,24 +237,24 @@ func (r *reserve) await(bytes int, write func() error) error {
 	return err
 }
 
-// A spaceUse says what a write does when it finds no free space.
+// A spaceUse determines what a write does when there is no free space.
 type spaceUse int
 
 const (
 	forStart spaceUse = iota // uses the reserve, then fails
 	forLogs                  // uses the reserve, then waits
-	forFiles                 // uses the part of the reserve that logs leave, then fails
+	forFiles                 // uses the part of the reserve that is not kept for logs, then fails
 )
 
-// A reservedVolume is a volume whose changes fall back on a reserve. A sync is never repeated: after one
-// has failed, nothing is known of the file.
+// A reservedVolume is a volume whose writes fall back on a reserve. It never retries a sync, because the state of a
+// file is unknown after a failed sync.
 type reservedVolume struct {
 	Volume
 	reserve *reserve
 	use     spaceUse
 }
 
-// retry runs a write of so many bytes, which brings a file to that size. It must be safe to repeat.
+// retry runs a write of the given size, which grows a file to fileBytes. The write must be safe to repeat.
 func (v reservedVolume) retry(bytes int, fileBytes int64, write func() error) error {
 	switch v.use {
 	case forLogs:
@@ -263,7 +265,7 @@ func (v reservedVolume) retry(bytes int, fileBytes int64, write func() error) er
 	return v.reserve.spendAll(bytes, write)
 }
 
-// withSpace runs a write as v would one of its own.
+// withSpace runs a write that bypasses v, with the same fallback on the reserve that v's own writes have.
 func withSpace(v Volume, bytes int, write func() error) error {
 	if r, ok := v.(reservedVolume); ok {
 		return r.retry(bytes, 0, write)
@@ -271,7 +273,7 @@ func withSpace(v Volume, bytes int, write func() error) error {
 	return write()
 }
 
-// withoutReserve returns the volume below v, on which a write fails when no space is free.
+// withoutReserve returns the underlying volume of v, on which a write fails when no space is free.
 func withoutReserve(v Volume) Volume {
 	if r, ok := v.(reservedVolume); ok {
 		return r.Volume
@@ -332,7 +334,7 @@ type reservedFile struct {
 	size   int64
 }
 
-// Write continues behind the part that a full volume has taken.
+// Write retries when the volume is full, and resumes after the bytes that were already written.
 func (f *reservedFile) Write(b []byte) (written int, err error) {
 	err = f.volume.retry(len(b), f.size+int64(len(b)), func() error {
 		n, err := f.File.Write(b[written:])

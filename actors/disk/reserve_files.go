@@ -11,8 +11,8 @@ import (
 	"syscall"
 )
 
-// reserveFile occupies the reserve. Its content means nothing, so it is never synced and is no concern
-// of the [Volume].
+// reserveFile is the main placeholder file of the reserve. Its content is meaningless, so it is never synced and
+// bypasses the [Volume].
 const reserveFile = "reserve"
 
 // recycledPrefix begins the name of an obsolete file that has become a part of the reserve.
@@ -22,10 +22,10 @@ const recycledPrefix = reserveFile + "."
 type heldFile struct {
 	path   string
 	length int64
-	held   int64 // the part of length that has blocks
+	held   int64 // the allocated part of length
 }
 
-// count measures the file. Only its blocks count, because a file can be long and yet hold nothing.
+// count updates the file's length and allocated size. The two differ if the file is sparse.
 func (f *heldFile) count() {
 	info, err := os.Stat(f.path)
 	if err == nil {
@@ -44,7 +44,7 @@ func (f *heldFile) shorten(length int64) {
 	}
 }
 
-// An allocator gives a range of a file blocks without writing it, or fails with [errors.ErrUnsupported].
+// An allocator allocates blocks for a range of a file without writing to it, or fails with [errors.ErrUnsupported].
 type allocator func(f *os.File, offset, bytes int64) error
 
 // grow adds bytes to the end of the file, or nothing if it fails. It allocates only the new range, because XFS
@@ -134,7 +134,7 @@ func (h *heldFiles) held() int64 {
 // expected is held, plus the blocks of the main file that the file system has not counted yet.
 func (h *heldFiles) expected() int64 { return h.held() + h.main.length - h.main.held }
 
-// release shortens the files by a number of bytes in all, and reports whether any file became shorter.
+// release shortens the files by the given total number of bytes, and reports whether any file became shorter.
 func (h *heldFiles) release(bytes int64) bool {
 	left := bytes
 	for left > 0 && len(h.recycled) > 0 {
@@ -144,7 +144,7 @@ func (h *heldFiles) release(bytes int64) bool {
 			last.shorten(before - left)
 			return left < bytes || last.length < before
 		}
-		_ = os.Remove(last.path) // otherwise the next process finds it
+		_ = os.Remove(last.path) // if this fails, the next process finds the file again
 		h.recycled = h.recycled[:len(h.recycled)-1]
 		left -= before
 	}

@@ -36,7 +36,7 @@ func TestReserveOnOtherFileSystems(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
 			path := filepath.Join(dir, reserveFile)
-			if err := errors.Join(os.WriteFile(path, nil, fileMode), os.Truncate(path, step)); err != nil { // it is sparse
+			if err := errors.Join(os.WriteFile(path, nil, fileMode), os.Truncate(path, step)); err != nil { // creates a sparse file
 				t.Fatal(err)
 			}
 			r := openReserve(dir)
@@ -74,7 +74,7 @@ func TestBlocksHaveTheFragmentSize(t *testing.T) {
 	}
 }
 
-// Another process takes every free byte after each step.
+// The test simulates another process that takes all free space after each step.
 func TestFreedSpaceReturnsToTheReserve(t *testing.T) {
 	root := smallVolume(t)
 	if root == "" {
@@ -108,7 +108,7 @@ func TestFreedSpaceReturnsToTheReserve(t *testing.T) {
 		t.Errorf("the reserve holds %d of %d bytes after replacing a file", held, whole)
 	}
 
-	// The start removes the file that a crash has left unsealed.
+	// Opening the directory removes a file that a crash left unsealed.
 	c.storeFile("unsealed", content)
 	c.mustClose()
 	unsealed := filepath.Join(dir, filesDirectory, "unsealed")
@@ -163,7 +163,7 @@ func TestFullVolumeNamesTheRemedy(t *testing.T) {
 	if s := actors.SpaceOf(c.disk); !noSpace(err) || s.Reserved != 1<<20 || s.Free != 0 {
 		t.Errorf("without inodes a new file returned %v, and the space is %+v", err, s)
 	}
-	if err := syscall.Mount("", root, "", syscall.MS_REMOUNT, "nr_inodes=100"); err != nil { // closing needs one
+	if err := syscall.Mount("", root, "", syscall.MS_REMOUNT, "nr_inodes=100"); err != nil { // closing the store needs a free inode
 		t.Fatal(err)
 	}
 }

@@ -16,8 +16,8 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 )
 
-// smallVolume returns the root of a volume of 8 MiB. Only a process in a user namespace may mount one, so the
-// test runs again in such a process; then the result is empty here.
+// smallVolume returns the root of an 8 MiB volume. Mounting one requires a user namespace, so smallVolume reruns the
+// test in a child process that has one. In the parent process it returns "", and the test must then return.
 func smallVolume(t *testing.T) string {
 	t.Helper()
 	if os.Getenv("UNDERSTUDY_TEST_VOLUME") == "" {
@@ -39,7 +39,7 @@ func smallVolume(t *testing.T) string {
 	return root
 }
 
-// crowd fills a volume to the last byte, and returns the file that does.
+// fillVolume fills a volume completely with one file, and returns the file's path.
 func fillVolume(t *testing.T, root string) string {
 	t.Helper()
 	f, err := os.CreateTemp(root, "other")
@@ -57,7 +57,7 @@ func awaitSpace(t *testing.T, c *client, what string, is func(actors.Space) bool
 	t.Helper()
 	for end := time.Now().Add(time.Minute); !is(actors.SpaceOf(c.disk)); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatalf("waited in vain until %s: %+v", what, actors.SpaceOf(c.disk))
+			t.Fatalf("timed out waiting until %s: %+v", what, actors.SpaceOf(c.disk))
 		}
 	}
 }
@@ -70,7 +70,7 @@ func startWithReserve(t *testing.T, root string, segmentBytes int) *client {
 	return c
 }
 
-// The writes here are cut short at many places, in margins and at the ends of segments.
+// The full volume causes short writes at many positions, including in margins and at the ends of segments.
 func TestLogUsesTheReserveAndThenWaits(t *testing.T) {
 	root := smallVolume(t)
 	if root == "" {
@@ -131,7 +131,7 @@ func TestFilesLeaveTheReserveOfLogs(t *testing.T) {
 	c.mustSync()
 }
 
-// Earlier releases have left no reserve, and a last segment for whose copy there is no space.
+// A directory from an earlier release has no reserve, so there is no space to copy its last segment during recovery.
 func TestOpenOnFullVolumeWithoutReserve(t *testing.T) {
 	root := smallVolume(t)
 	if root == "" {

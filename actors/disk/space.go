@@ -37,8 +37,8 @@ func usageFrom(s *syscall.Statfs_t) usage {
 	}
 }
 
-// lacksOnlyInodes reports whether freeing bytes would be of no use. XFS makes inodes from free blocks, so it also
-// reports none when it is out of blocks.
+// lacksOnlyInodes reports whether the volume has free space but no free inodes, so that releasing space would not help.
+// XFS allocates inodes from free blocks, so it also reports no free inodes when it is out of blocks.
 func (u usage) lacksOnlyInodes() bool { return u.noInodes && u.free >= leftBytes }
 
 // noSpace reports whether err says that the volume, or the quota on it, is full.
@@ -46,11 +46,11 @@ func noSpace(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 
-// leastAdvisedBytes is the least space that an operator is asked to free. It covers the part of the reserve that a
-// node keeps for its logs on a large volume, and as much again.
+// leastAdvisedBytes is the amount of space that an operator is asked to free. It is twice the part of the reserve that
+// a node keeps for its logs on a large volume.
 const leastAdvisedBytes = 32 << 20
 
-// remedy says why a write to dir failed with err, which is a lack of space, and what an operator should do.
+// remedy explains the out-of-space error err for dir, and what an operator should do about it.
 func remedy(dir string, err error) string {
 	for !exists(dir) && dir != filepath.Dir(dir) {
 		dir = filepath.Dir(dir)
@@ -70,7 +70,7 @@ func remedy(dir string, err error) string {
 	return fmt.Sprintf("The volume of %s is full. Free at least %d MiB outside the data directory or enlarge the volume", dir, mib)
 }
 
-// explainNoSpace adds the remedy to an error that is a lack of space in dir. It returns other errors as they are.
+// explainNoSpace adds the remedy to an out-of-space error for dir. It returns other errors unchanged.
 func explainNoSpace(dir string, err error) error {
 	if !noSpace(err) {
 		return err

@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// datasync makes the content of a file durable whose size has not changed.
+// datasync syncs the content of a file whose size has not changed.
 func datasync(f *os.File) error {
 	for {
 		err := unix.Fdatasync(int(f.Fd()))
@@ -21,12 +21,12 @@ func datasync(f *os.File) error {
 	}
 }
 
-// uncache advises the system to drop the first bytes of a file from its memory.
+// uncache advises the kernel to drop the first bytes of a file from the page cache.
 func uncache(f *os.File, bytes int64) {
-	_ = unix.Fadvise(int(f.Fd()), 0, bytes, unix.FADV_DONTNEED) // a system that ignores it is slower, no more
+	_ = unix.Fadvise(int(f.Fd()), 0, bytes, unix.FADV_DONTNEED) // only a hint, so errors do not matter
 }
 
-// allocate is the [allocator] of the system.
+// allocate is the [allocator] for Linux.
 func allocate(f *os.File, offset, bytes int64) error {
 	for {
 		if err := unix.Fallocate(int(f.Fd()), 0, offset, bytes); err != unix.EINTR {

@@ -8,13 +8,13 @@ import (
 	"syscall"
 )
 
-// datasync makes the content of a file durable whose size has not changed.
+// datasync syncs the content of a file whose size has not changed.
 func datasync(f *os.File) error { return f.Sync() }
 
-// uncache leaves it to the system what it keeps in memory.
+// uncache does nothing on this platform.
 func uncache(*os.File, int64) {}
 
-// allocate is the [allocator] of the system, which has none.
+// allocate is the [allocator] for platforms without fallocate.
 func allocate(*os.File, int64, int64) error { return errors.ErrUnsupported }
 
 // blockSize returns the unit of the block counts.

@@ -14,29 +14,28 @@ import (
 	"github.com/tidwall/wal"
 )
 
-// A Volume is where a data directory lies. This package changes the data there only through
-// these methods and through the [WAL]. Reading needs no volume.
+// A Volume is the file system that holds a data directory. This package modifies data only through these methods and
+// through the [WAL], so that tests can inject faults. Reads bypass the Volume.
 type Volume interface {
-	// Create creates a file or empties it.
+	// Create creates or truncates a file.
 	Create(path string) (File, error)
 	Mkdir(path string) error
 	Rename(from, to string) error
-	// RemoveAll removes a file, or a directory with all that is in it. To remove what
-	// does not exist succeeds.
+	// RemoveAll removes a file, or a directory with its contents. Removing a path that does not exist succeeds.
 	RemoveAll(path string) error
-	// SyncDirectory makes the names in a directory durable.
+	// SyncDirectory makes the entries of a directory durable.
 	SyncDirectory(path string) error
-	// OpenSegment opens a file of a log, and creates it if there is none.
+	// OpenSegment opens a segment file of a log, creating it if necessary.
 	OpenSegment(path string) (Segment, error)
 }
 
-// A File is one that is being written.
+// A File is a file that is open for writing.
 type File interface {
 	io.WriteCloser
 	Sync() error
 }
 
-// A Segment is the file at the end of a log. The [WAL] writes its frames.
+// A Segment is the last file of a log. The [WAL] writes the frames to it through a separate handle.
 type Segment interface {
 	io.WriterAt
 	io.Closer
@@ -44,7 +43,7 @@ type Segment interface {
 	Sync() error
 	// SyncData is Sync for a file whose size has not changed.
 	SyncData() error
-	// Uncache advises that the first bytes, which are durable, will not be used soon.
+	// Uncache advises that the first bytes of the file, which are durable, can be dropped from the page cache.
 	Uncache(bytes int64)
 }
 
@@ -56,13 +55,14 @@ type WAL interface {
 	Close() error
 }
 
-// A WALWrapper is a [Volume] that observes or disturbs the library, which opens its files itself.
+// A WALWrapper is a [Volume] that observes the wal library or injects faults into it. This needs a separate hook,
+// because the library opens its files itself.
 type WALWrapper interface {
-	// WrapWAL returns what to use in the place of w, which was just opened in dir.
+	// WrapWAL returns the WAL to use instead of w, which was just opened in dir.
 	WrapWAL(w WAL, dir string) (WAL, error)
 }
 
-// openWAL opens the segments in dir, each of which is full at that size.
+// openWAL opens the wal library's log in dir, with the given segment size.
 func openWAL(v Volume, dir string, segmentBytes int) (WAL, error) {
 	library, err := wal.Open(dir, &wal.Options{
 		NoSync: true, SegmentSize: segmentBytes, SegmentCacheSize: 1, DirPerms: directoryMode, FilePerms: fileMode,
@@ -77,7 +77,7 @@ func openWAL(v Volume, dir string, segmentBytes int) (WAL, error) {
 	return w, nil
 }
 
-// OS is the volume of the operating system.
+// OS is the [Volume] that uses the operating system's file system.
 type OS struct{}
 
 // Create implements [Volume].
@@ -93,7 +93,7 @@ func (OS) Rename(from, to string) error { return os.Rename(from, to) }
 
 // RemoveAll implements [Volume].
 func (OS) RemoveAll(path string) error {
-	return retryOpen(func() error { return os.RemoveAll(path) }) // it opens directories
+	return retryOpen(func() error { return os.RemoveAll(path) }) // RemoveAll needs file descriptors for directories
 }
 
 // SyncDirectory implements [Volume].
@@ -103,7 +103,7 @@ func (OS) SyncDirectory(path string) error {
 		return err
 	}
 	if err := d.Sync(); err != nil {
-		d.Close() // it failed as a whole; how it closes is of no interest
+		d.Close() // the sync's error is the one to report
 		return err
 	}
 	return d.Close()
@@ -121,12 +121,11 @@ func (f osFile) SyncData() error { return datasync(f.File) }
 
 func (f osFile) Uncache(bytes int64) { uncache(f.File, bytes) }
 
-// temporary ends the name of a file that is not yet what it is going to be.
+// temporary is the suffix of a file that is still being written.
 const temporary = ".tmp"
 
-// replaceFile makes content the content of a file: after a crash the file is the old
-// one or the new one. When it returns nil, the new one is durable, and so is every
-// other name in the directory.
+// replaceFile atomically replaces the content of a file. When it returns nil, the new content is durable, and so are
+// all other entries of the directory.
 func replaceFile(v Volume, path string, content []byte) error {
 	if err := writeFile(v, path+temporary, content); err != nil {
 		return err
@@ -154,8 +153,7 @@ func writeFile(v Volume, path string, content []byte) error {
 	return errors.Join(err, f.Close())
 }
 
-// makeDirectory makes a directory and its parents durable. It does nothing where
-// there is one.
+// makeDirectory durably creates a directory and its parents. It does nothing if the directory exists.
 func makeDirectory(v Volume, path string) error {
 	if info, err := os.Stat(path); err == nil {
 		if !info.IsDir() {
@@ -175,7 +173,7 @@ func makeDirectory(v Volume, path string) error {
 	return v.SyncDirectory(parent)
 }
 
-// removeDurably removes a file or a directory with all that is in it, for good.
+// removeDurably removes a file, or a directory with its contents, and syncs the parent directory.
 func removeDurably(v Volume, path string) error {
 	if err := v.RemoveAll(path); err != nil {
 		return err
@@ -199,15 +197,15 @@ const (
 	retryPauseMax = 100 * time.Millisecond
 )
 
-// tooManyOpenFiles reports whether a file was not opened because the process, or the machine, has too
-// many open files. That says nothing about the disk, and passes.
+// tooManyOpenFiles reports whether err means that the process or the system has run out of file descriptors. That is a
+// temporary condition and not a disk failure.
 func tooManyOpenFiles(err error) bool {
 	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
 }
 
-// retryOpen repeats open while the process has no free file descriptor. For the actor that waits this
-// is a slow disk, which is safe; an error would end the node. It must be safe to repeat open. It is
-// not used to create files: these may fail, and must not delay a log.
+// retryOpen retries open, which must be safe to repeat, while no file descriptor is available. To the waiting actor
+// this looks like a slow disk, which is safe, whereas an error would halt the node. It is not used to create the files
+// of [Files], whose writes may fail and must not delay a log.
 func retryOpen(open func() error) error {
 	err := open()
 	if !tooManyOpenFiles(err) {
@@ -222,7 +220,7 @@ func retryOpen(open func() error) error {
 	return err
 }
 
-// openFile is [os.OpenFile] for files of a data directory.
+// openFile is like [os.OpenFile], but waits if no file descriptor is available.
 func openFile(path string, flags int) (f *os.File, err error) {
 	err = retryOpen(func() error {
 		f, err = os.OpenFile(path, flags, fileMode)

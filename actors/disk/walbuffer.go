@@ -7,14 +7,14 @@ import (
 	"github.com/tidwall/wal"
 )
 
-// A recyclingWAL makes the library use one small buffer for all batches of a log.
+// A recyclingWAL makes the wal library reuse one small buffer for all batches of a log.
 //
-// The library keeps a copy of the last segment for reads, which a writer never makes. That copy would take the memory of
-// a whole segment, and no option turns it off. So this type empties the unexported slice after each batch. The library
-// ends a segment when that slice reaches the segment size, so its limit is lowered by as much. What the library writes
-// does not change, but it cannot read the last segment any more.
+// The library keeps a copy of the last segment in memory for reads, which this package never makes. The copy would grow
+// to the size of a segment, and no option disables it. So this type empties the library's unexported slice after each
+// batch. The library ends a segment when that slice reaches the segment size, so this type also lowers that limit by
+// the number of bytes that it removed. The files are unaffected, but the library can no longer read the last segment.
 //
-// If another version of the library lacks these fields, nothing is changed, and TestSegmentBufferIsRecycled fails.
+// If another version of the library lacks these fields, this type has no effect, and TestSegmentBufferIsRecycled fails.
 type recyclingWAL struct {
 	*wal.Log
 	segmentBytes int
@@ -31,7 +31,7 @@ func (w recyclingWAL) WriteBatch(b *wal.Batch) error {
 		*limit -= len(written)
 	} else {
 		*limit = w.segmentBytes
-		if err := w.Log.ClearCache(); err != nil { // it lets go of the full segment
+		if err := w.Log.ClearCache(); err != nil { // releases the buffer of the full segment
 			return err
 		}
 	}
@@ -68,10 +68,11 @@ func fieldOf[T any](v reflect.Value, name string) *T {
 	return (*T)(field.Addr().UnsafePointer())
 }
 
-// fieldIndexes remembers the results of [namedField] by name, which is unique among the fields of this file.
+// fieldIndexes caches the field indexes for [namedField]. The key is the field's name, which is unique among the fields
+// that this file accesses.
 var fieldIndexes sync.Map
 
-// namedField is [reflect.Value.FieldByName] without its search.
+// namedField is like [reflect.Value.FieldByName], but caches the lookup.
 func namedField(v reflect.Value, name string) reflect.Value {
 	index, known := fieldIndexes.Load(name)
 	if !known {

@@ -14,9 +14,9 @@ import (
 )
 
 const (
-	// tailInterval is how often the files that receive writes are looked up.
+	// tailInterval is how often the watch checks that the segments being written still exist.
 	tailInterval = 200 * time.Millisecond
-	// surveyInterval is how often all other files are looked up, and how often an idle disk is given a write.
+	// surveyInterval is how often the watch checks all other files, and tests an idle disk with a write.
 	surveyInterval = 2 * time.Second
 	// stallTimeout is how long one round of the watch may take before the disk counts as stalled.
 	stallTimeout = 2 * time.Second
@@ -29,7 +29,7 @@ var ErrDeleted = errors.New("was deleted, moved or replaced while the node was r
 type inventory struct {
 	mu    sync.Mutex
 	files map[string]bool
-	// tails are the open segments that receive writes, by the directory of their log.
+	// tails are the open segments that receive writes, keyed by their log's directory.
 	tails map[string]*tail
 }
 
@@ -58,7 +58,7 @@ func (v *inventory) forget(path string) {
 // addLog adds the files of the log in dir, whose last segment begins with the frame first.
 func (v *inventory) addLog(dir string, first uint64) {
 	t := &tail{path: filepath.Join(dir, segmentName(first))}
-	t.info, _ = os.Stat(t.path)      // the watch repeats it, and reports the error
+	t.info, _ = os.Stat(t.path)      // on error, the watch retries and reports it
 	segments, _ := listSegments(dir) // likewise
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -80,7 +80,7 @@ func isGone(err error) bool {
 	return errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) || errors.Is(err, syscall.ESTALE)
 }
 
-// lostTail returns the path of an open segment that is no longer there, or nothing.
+// lostTail returns the path of an open segment that was deleted or replaced, or "" if there is none.
 func (v *inventory) lostTail() string {
 	v.mu.Lock()
 	tails := maps.Clone(v.tails)
@@ -98,7 +98,7 @@ func (v *inventory) lostTail() string {
 	return ""
 }
 
-// missingFile returns the path of a file that is no longer there, or nothing.
+// missingFile returns the path of a listed file that no longer exists, or "" if there is none.
 func (v *inventory) missingFile() string {
 	v.mu.Lock()
 	paths := slices.Sorted(maps.Keys(v.files))
@@ -122,7 +122,7 @@ func (v *inventory) missingFile() string {
 type watch struct {
 	stopped chan struct{}
 	running sync.WaitGroup
-	began   atomic.Pointer[time.Time] // of the running round, or nil
+	began   atomic.Pointer[time.Time] // start of the running round, or nil
 	deleted atomic.Bool
 	missing atomic.Pointer[string]
 }
@@ -188,8 +188,8 @@ func (s *Store) Stalled() bool {
 // Deleted reports whether the watch has failed with [ErrDeleted].
 func (s *Store) Deleted() bool { return s.watch.deleted.Load() }
 
-// MissingFile returns the path of a deleted file that the next start would need, or nothing. The node can continue
-// without the file, and its data is still in memory.
+// MissingFile returns the path of a deleted file that the next start would need, or "" if there is none. The node can
+// continue without the file, and its data is still in memory.
 func (s *Store) MissingFile() string {
 	if path := s.watch.missing.Load(); path != nil {
 		return *path

@@ -74,7 +74,7 @@ func TestWatchIgnoresWhatTheNodeRemoves(t *testing.T) {
 
 func TestWatchWritesToAnIdleDisk(t *testing.T) {
 	s := startFilled(t, fastDirectory(t)).store
-	s.directory.lock.Close() // the test write now fails
+	s.directory.lock.Close() // makes the watch's test write fail
 	if err := s.check(true); err != nil {
 		t.Errorf("a busy disk was tested: %v", err)
 	}
@@ -86,6 +86,6 @@ func TestWatchWritesToAnIdleDisk(t *testing.T) {
 	}
 	s.watch.began.Store(new(time.Now().Add(-stallTimeout)))
 	if !s.Stalled() {
-		t.Error("a check that does not end is no stall")
+		t.Error("a check that hangs is not reported as a stall")
 	}
 }

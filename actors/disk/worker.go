@@ -6,7 +6,7 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 )
 
-// A worker carries out jobs one after the other, in a goroutine of its own.
+// A worker runs jobs sequentially on its own goroutine.
 type worker struct {
 	mu     sync.Mutex
 	wake   sync.Cond
@@ -22,7 +22,7 @@ func newWorker() *worker {
 	return w
 }
 
-// do queues a job and reports whether it will be done.
+// do queues a job. It returns false if the worker is closing and will not run it.
 func (w *worker) do(job func()) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -34,7 +34,7 @@ func (w *worker) do(job func()) bool {
 	return true
 }
 
-// close ends the worker after the jobs that it has.
+// close waits for the queued jobs to finish, and stops the worker.
 func (w *worker) close() {
 	w.mu.Lock()
 	w.ending = true
@@ -57,7 +57,7 @@ func (w *worker) run() {
 	}
 }
 
-// take waits for jobs and returns all there are; none after the last.
+// take waits for jobs and returns all that are queued. It returns none once the worker is closed and drained.
 func (w *worker) take() []func() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -79,7 +79,7 @@ const (
 	toClose
 )
 
-// A request is one thing asked of a log.
+// A request is one operation on a log.
 type request struct {
 	kind   kind
 	record []byte
@@ -87,8 +87,8 @@ type request struct {
 	post   func(actors.Message)
 }
 
-// A logWorker is the goroutine that works on a log. Requests are carried out in order;
-// everything that waits when the goroutine becomes free is one round and shares one sync.
+// A logWorker is the goroutine that performs a log's I/O. It handles requests in order. All requests that are queued
+// when it becomes free form one round and share one sync.
 type logWorker struct {
 	store *Store
 
@@ -98,10 +98,10 @@ type logWorker struct {
 	ending  bool
 	ended   chan struct{}
 
-	// What follows belongs to the goroutine.
+	// Only the worker's goroutine uses these fields.
 
 	log     *Log
-	removed bool // and not opened since
+	removed bool // the log was removed and has not been reopened
 }
 
 func newLogWorker(s *Store, name string) *logWorker {
@@ -111,7 +111,7 @@ func newLogWorker(s *Store, name string) *logWorker {
 	return l
 }
 
-// ask queues r and reports whether the log will still look at it.
+// ask queues r. It returns false if the worker is stopping and will not handle it.
 func (l *logWorker) ask(r request) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -124,8 +124,7 @@ func (l *logWorker) ask(r request) bool {
 	return true
 }
 
-// end keeps the log from being asked for more, unless something waits, and reports
-// whether it did.
+// end makes the worker reject new requests, unless some are queued, and reports whether it did.
 func (l *logWorker) end() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -136,7 +135,7 @@ func (l *logWorker) end() bool {
 	return true
 }
 
-// close ends the log after everything asked before and returns its failure.
+// close closes the log after all queued requests, and returns the log's failure, if any.
 func (l *logWorker) close() error {
 	l.ask(request{kind: toClose})
 	<-l.ended
@@ -155,8 +154,7 @@ func (l *logWorker) run() {
 	}
 }
 
-// take waits for requests and returns them, and leaves spent to be filled again.
-// Before it waits it seals what has been synced.
+// take waits for requests and returns them. It reuses spent as the new queue. Before it waits, it calls [Log.Seal].
 func (l *logWorker) take(spent []request) []request {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -173,7 +171,7 @@ func (l *logWorker) take(spent []request) []request {
 	return round
 }
 
-// carryOut carries out a round of requests and reports whether it was the last.
+// carryOut handles a round of requests, and reports whether the round closed the log.
 func (l *logWorker) carryOut(round []request) (ending bool) {
 	var syncs []request
 	for _, r := range round {
@@ -203,8 +201,7 @@ func (l *logWorker) carryOut(round []request) (ending bool) {
 	return false
 }
 
-// commit writes out the batch of the round, syncs once for all syncs and answers
-// them in order.
+// commit writes the appended records, performs one sync for all the sync requests, and answers them in order.
 func (l *logWorker) commit(syncs []request) {
 	l.log.Write()
 	if len(syncs) == 0 {

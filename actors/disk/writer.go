@@ -10,40 +10,38 @@ import (
 	"github.com/tidwall/wal"
 )
 
-// batchBytes is the size at which a batch is written although more frames wait. It is small enough
-// for the copies on the way to stay in the processor's cache.
+// batchBytes is the size at which a batch is written even if more frames are queued. It is small enough for the
+// intermediate copies to stay in the CPU cache.
 const batchBytes = 64 << 10
 
-// keptBytes is the size of the largest buffers that are kept for the next frame, unless syncs are usually as long.
+// keptBytes is the size of the largest buffer that is kept for reuse, unless the log's syncs are typically that large.
 const keptBytes = 4 << 20
 
-// A margin is zeros behind the frames of the last segment, which the next frames replace. As long
-// as they do, the file does not grow, and a sync has to write nothing but them: no size, no place
-// of new blocks. It never reaches beyond the size at which a segment is full, so no segment but
-// the last has one, and recovery takes it for what a crash may leave anyway.
+// A margin is a run of zeros that is preallocated after the frames of the last segment. While new frames overwrite the
+// margin, the file does not grow, so a sync has to write only data and no metadata. A margin never extends beyond the
+// segment size, so only the last segment has one. Recovery treats it like any other torn tail.
 //
-// Space that fallocate reserves would not do: the file system marks it as written at each sync.
+// fallocate would not achieve this, because each sync would still have to mark the allocated blocks as written.
 const (
-	// marginFrom is the size from which on a segment has a margin. Smaller ones belong
-	// to logs in which little happens.
+	// marginFrom is the segment size at which margins start. Smaller segments belong to logs with few writes.
 	marginFrom = 16 << 10
-	// marginBytes is the longest margin: what a sync costs that makes one.
+	// marginBytes is the maximum size of a margin. It bounds the extra cost of the sync that writes one.
 	marginBytes = 256 << 10
 	// marginSyncs is how many syncs a margin must last to be worth writing each byte twice.
 	marginSyncs = 4
-	// leastMarginPiece is the shortest write of zeros.
+	// leastMarginPiece is the minimum size of one write of zeros.
 	leastMarginPiece = 8 << 10
 )
 
-// uncacheBytes is the unit in which a log with long syncs leaves the memory of the system. Only a start
-// reads it again, and pages that are used in turn cost far less than ever new ones.
+// uncacheBytes is the unit in which a log with large syncs is dropped from the page cache. The data is read again only
+// at startup, and reusing pages is much cheaper than constantly allocating new ones.
 const uncacheBytes = 1 << 20
 
 var zeros [marginBytes]byte
 
-// A writer appends frames to a log through a [wal.Log], which writes the segments and begins new
-// ones. The writer follows it by the library's rule: the frame with which a segment reaches its size is
-// the last one in it. After its first error a writer must not be used again.
+// A writer appends frames to a log through a [wal.Log], which writes the segments and starts new ones. The writer
+// tracks the current segment by applying the library's rule: the frame that brings a segment to its size limit is its
+// last. After its first error, a writer must not be used again.
 type writer struct {
 	volume       Volume
 	dir          string
@@ -51,14 +49,14 @@ type writer struct {
 	salt         uint64
 
 	wal     WAL
-	batch   wal.Batch // frames that are not written yet; they all belong to the last segment
-	pending int       // their size there
+	batch   wal.Batch // unwritten frames, which all belong to the last segment
+	pending int       // the size of batch on disk
 	frame   []byte    // reused, because the library takes header and body in one slice
 
-	tail  Segment // the last segment, for what the library does not offer: margin, fdatasync, fadvise
-	first uint64  // the number of its first frame
-	size  int     // of the frames written to it
-	end   int     // of its margin; durable
+	tail  Segment // a second handle on the last segment, for margins, fdatasync and fadvise
+	first uint64  // the number of the last segment's first frame
+	size  int     // the size of the frames written to the last segment
+	end   int     // the offset at which its durable margin ends
 
 	unsyncedBytes int // written since the last sync
 	bytesPerSync  int // a moving average
@@ -66,10 +64,10 @@ type writer struct {
 	last    uint64 // the number of the last frame, in the batch or written
 	written uint64 // the number of the last frame that is not in the batch
 	reached uint64 // the first frame of the segment that holds the last frame
-	record  uint64 // the number of the last frame that is no seal
+	record  uint64 // the number of the last frame that is a record and not a seal
 	claimed uint64 // the highest claim written
 	synced  uint64 // every frame up to here is durable
-	floor   uint64 // what the floor file says
+	floor   uint64 // the frame number in the floor file
 }
 
 // newWriter continues at the end of a log that has been recovered.
@@ -113,7 +111,7 @@ func (w *writer) openWAL() error {
 	return err
 }
 
-// append adds a record, of which it keeps nothing.
+// append adds a record to the batch. It does not retain record.
 func (w *writer) append(record []byte) error {
 	if len(record) > MaxRecordBytes {
 		return fmt.Errorf("a record of %d bytes exceeds the limit of %d", len(record), MaxRecordBytes)
@@ -122,8 +120,7 @@ func (w *writer) append(record []byte) error {
 	return w.add(recordKind, record)
 }
 
-// seal writes a frame that claims what has been synced, unless that is claimed
-// already.
+// seal writes an empty frame whose claim records how far the log is synced, unless an earlier frame already does.
 func (w *writer) seal() error {
 	if w.claimed == w.synced {
 		return nil
@@ -147,14 +144,13 @@ func (w *writer) add(kind byte, body []byte) error {
 	return w.write()
 }
 
-// write hands the batch to the library. If that fills the segment, the library syncs it and begins
-// the next one.
+// write passes the batch to the wal library. If that fills the segment, the library syncs it and starts the next one.
 func (w *writer) write() error {
 	if w.pending == 0 {
 		return nil
 	}
 	err := w.writeBatch()
-	// The batch is written and durable if only the next segment could not be created.
+	// If only the creation of the next segment failed, the batch is still written and durable.
 	stranded := failedCall(err) == "open" && (tooManyOpenFiles(err) || noSpace(err))
 	if err != nil && !stranded {
 		return err
@@ -172,13 +168,13 @@ func (w *writer) write() error {
 	if err := errors.Join(w.closeTail(), w.openTail(w.last+1, 0)); err != nil {
 		return err
 	}
-	if stranded { // the library has no file any more
+	if stranded { // the library has no open segment, so reopen it
 		return w.openWAL()
 	}
 	return nil
 }
 
-// writeBatch writes the batch, and again as often as it finds no space. No other failure is repeated.
+// writeBatch writes the batch, and retries while the write fails for lack of space. It retries no other failure.
 func (w *writer) writeBatch() (err error) {
 	full := withSpace(w.volume, w.pending, func() error {
 		err = w.wal.WriteBatch(&w.batch)
@@ -194,8 +190,8 @@ func (w *writer) writeBatch() (err error) {
 	return errors.Join(full, err)
 }
 
-// undoWrite removes what a failed write has left of the batch. The library must be opened again: it
-// still has the batch in its buffer, and would write the next one behind the torn part.
+// undoWrite truncates the part of the batch that a failed write left behind. It must also reopen the library's log,
+// which still has the batch in its buffer and would write the next one after the torn data.
 func (w *writer) undoWrite() error {
 	if err := w.wal.Close(); err != nil {
 		return err
@@ -206,13 +202,13 @@ func (w *writer) undoWrite() error {
 	return w.openWAL()
 }
 
-// cutMargin removes all that follows the frames of the last segment.
+// cutMargin truncates the last segment after its last frame.
 func (w *writer) cutMargin() error {
-	w.end = 0 // the next sync has to write the size
+	w.end = 0 // the next sync must also sync the file size
 	return w.tail.Truncate(int64(w.size))
 }
 
-// failedCall returns the operation on a file that failed with err, such as "write", or nothing.
+// failedCall returns the name of the file operation that failed with err, such as "write", or "" for other errors.
 func failedCall(err error) string {
 	if e, ok := errors.AsType[*fs.PathError](err); ok {
 		return e.Op
@@ -228,7 +224,7 @@ func (w *writer) closeTail() error {
 	return w.tail.Close()
 }
 
-// sync makes every record written durable, the names of their files included.
+// sync makes all written records durable, including the directory entries of their segments.
 func (w *writer) sync() error {
 	if w.record <= w.synced {
 		return nil
@@ -243,7 +239,7 @@ func (w *writer) sync() error {
 	return nil
 }
 
-// syncTail syncs the last segment. If that has grown it gets a margin, unless syncs are long.
+// syncTail syncs the last segment. If the file has grown, it first adds a margin, unless the log's syncs are large.
 func (w *writer) syncTail() error {
 	w.bytesPerSync += (w.unsyncedBytes - w.bytesPerSync) / 8
 	w.unsyncedBytes = 0
@@ -269,8 +265,8 @@ func (w *writer) syncTail() error {
 	return nil
 }
 
-// writeMargin writes zeros in pieces of about the length of a sync. Linux caches the pages of one write as a unit, and
-// each later write or sync visits all blocks of the units that it touches.
+// writeMargin writes zeros in pieces of about the size of a typical sync. Linux caches the pages of one write as a
+// unit, and each later write or sync visits all blocks of the units that it touches.
 func (w *writer) writeMargin() error {
 	piece := max(leastMarginPiece, 2<<bits.Len(uint(w.bytesPerSync)))
 	for from := w.size; from < w.end; {
@@ -285,13 +281,13 @@ func (w *writer) writeMargin() error {
 
 func (w *writer) longSyncs() bool { return w.bytesPerSync > marginBytes/marginSyncs }
 
-// raise writes the floor, and with it syncs the directory.
+// raise updates the floor file to the last synced frame, which also syncs the log's directory.
 func (w *writer) raise() error {
 	w.floor = w.synced
 	return replaceFile(w.volume, filepath.Join(w.dir, floorFile), floor{salt: w.salt, number: w.floor}.appendTo(nil))
 }
 
-// close makes everything durable and promises it.
+// close syncs and closes the log, and records its end in the floor file.
 func (w *writer) close() error {
 	if err := w.write(); err != nil {
 		return err
@@ -301,7 +297,7 @@ func (w *writer) close() error {
 			return err
 		}
 	}
-	if err := w.wal.Close(); err != nil { // it syncs
+	if err := w.wal.Close(); err != nil { // Close also syncs
 		return err
 	}
 	if err := w.closeTail(); err != nil {

@@ -35,7 +35,7 @@ func TestLargestRecordReturns(t *testing.T) {
 	}
 }
 
-// TestLargeRoundIsWrittenInParts appends more in one round than a batch takes.
+// TestLargeRoundIsWrittenInParts queues more records in one round than fit in a batch.
 func TestLargeRoundIsWrittenInParts(t *testing.T) {
 	dir := fastDirectory(t)
 	c := start(t, dir, segmentBytes)
@@ -68,7 +68,7 @@ func TestAnswersGoToNextOwner(t *testing.T) {
 	dir := fastDirectory(t)
 	first := start(t, dir, segmentBytes)
 	first.mustOpen()
-	first.append("one") // not synced: the next owner's opening does it
+	first.append("one") // not synced, but the next owner's OpenLog syncs it
 	second := newClient(t, first.store)
 	if got := texts(second.mustOpen()); !slices.Equal(got, []string{"one"}) {
 		t.Errorf("the next owner reads %q", got)
@@ -84,8 +84,8 @@ func TestAnswersGoToNextOwner(t *testing.T) {
 	}
 }
 
-// TestSealIsWrittenOnce looks at a log at rest: it holds a seal behind what was
-// synced, and no more of them however often a sync finds nothing new.
+// TestSealIsWrittenOnce checks that an idle log has exactly one seal after its synced records, however many empty syncs
+// follow.
 func TestSealIsWrittenOnce(t *testing.T) {
 	dir := fastDirectory(t)
 	c := start(t, dir, segmentBytes)
@@ -106,7 +106,7 @@ func TestSealIsWrittenOnce(t *testing.T) {
 	}
 }
 
-// padded starts a log that has just got a margin.
+// padded starts a log whose segment has just been given a margin.
 func padded(t *testing.T, segmentBytes int) (*client, *faultyLog, []string) {
 	t.Helper()
 	c := start(t, fastDirectory(t), segmentBytes)
@@ -118,7 +118,7 @@ func padded(t *testing.T, segmentBytes int) (*client, *faultyLog, []string) {
 	return c, f, records
 }
 
-// write appends short records, each with a sync of its own.
+// write appends n short records and syncs each one.
 func write(c *client, n int, records []string) []string {
 	for range n {
 		record := fmt.Sprintf("record %d%s", len(records), strings.Repeat("\x00", len(records)%5))
@@ -162,7 +162,7 @@ func TestMarginOfLastSegmentOnly(t *testing.T) {
 	}
 	segments, err := listSegments(logDirectory(c.store.directory.path))
 	if err != nil || len(segments) < 3 {
-		t.Fatalf("%d segments, %v: nothing was shown", len(segments), err)
+		t.Fatalf("%d segments, %v; the test needs at least 3", len(segments), err)
 	}
 }
 
@@ -173,7 +173,7 @@ func TestLongSyncsGetNoMargin(t *testing.T) {
 		c.mustSync()
 	}
 	if bytes.HasSuffix(read(t, segmentPath(c.store.directory.path, 1)), zeros[:100]) {
-		t.Error("zeros were written that no sync can stay within")
+		t.Error("a margin was written although the syncs are larger than a margin")
 	}
 }
 
@@ -187,14 +187,13 @@ func TestCloseRemovesMargin(t *testing.T) {
 	}
 }
 
-// TestCrashWithinMargin leaves any beginning of the last frame,
-// with the margin behind it or without.
+// TestCrashWithinMargin truncates the last frame's header at each byte, with and without zeros after it.
 func TestCrashWithinMargin(t *testing.T) {
 	c, _, records := padded(t, segmentBytes)
 	records = write(c, 2, records)
 	whole := crash(t, c.store.directory.path)
 	content := read(t, segmentPath(whole, 1))
-	end := bytes.LastIndex(content, []byte(magic)) // of a seal, or of the last record
+	end := bytes.LastIndex(content, []byte(magic)) // the start of the last frame, which is a seal or a record
 	for n := end; n < end+frameHeader; n++ {
 		for _, margin := range []int{0, 1, 511, len(content) - n} {
 			dir := crash(t, whole)
@@ -230,7 +229,7 @@ func TestFailedSyncWithinMarginIsFinal(t *testing.T) {
 	writes := f.writes.Load()
 	c.append("later")
 	if err := c.sync(3); !errors.Is(err, errDisk) || f.writes.Load() != writes {
-		t.Errorf("the log went on after a failed sync: %v", err)
+		t.Errorf("the log kept writing after a failed sync: %v", err)
 	}
 }
 
@@ -297,8 +296,8 @@ func TestFlippedBitsOfFloor(t *testing.T) {
 	}
 }
 
-// The library learns of a frame only by writing it or by being opened again, so this fails if the
-// writer appends to the segments itself.
+// The wal library learns of a frame only by writing it or by being reopened, so this test fails if the writer appends
+// to the segments directly.
 func TestLibraryWritesEveryFrame(t *testing.T) {
 	s, err := Open(fastDirectory(t), us)
 	if err != nil {
@@ -378,7 +377,8 @@ func TestFormerSegmentsOpen(t *testing.T) {
 	}
 }
 
-// TestSegmentsAreThoseOfTheWAL checks that margins and restarts leave no trace in the segments.
+// TestSegmentsAreThoseOfTheWAL checks that the segments are identical to those that the wal library writes by itself,
+// despite margins and restarts.
 func TestSegmentsAreThoseOfTheWAL(t *testing.T) {
 	must := func(err error) {
 		t.Helper()
@@ -422,8 +422,7 @@ func TestSegmentsAreThoseOfTheWAL(t *testing.T) {
 	}
 }
 
-// dropEmptyTail does what a crash may do: the last segment was created, but not its
-// name made durable.
+// dropEmptyTail removes an empty last segment, as a crash may if its directory entry was not durable yet.
 func dropEmptyTail(t *testing.T, dir string) {
 	segments, err := listSegments(dir)
 	if err != nil {
@@ -459,7 +458,7 @@ func FuzzScanSegment(f *testing.F) {
 	})
 }
 
-// checkWALAgrees lets the wal itself open what the scan found intact.
+// checkWALAgrees checks that the wal library finds the same last frame in content as the scan did.
 func checkWALAgrees(t *testing.T, content []byte, found scan) {
 	dir := fastDirectory(t)
 	overwrite(t, dir+"/00000000000000000004", content)
@@ -493,7 +492,7 @@ func FuzzDecodeFloor(f *testing.F) {
 	})
 }
 
-// starve lets this process open no file until the returned function is called.
+// starve prevents this process from opening files until the returned function is called.
 func starve(t *testing.T) (relieve func()) {
 	t.Helper()
 	var before syscall.Rlimit
@@ -505,12 +504,12 @@ func starve(t *testing.T) (relieve func()) {
 			t.Error(err)
 		}
 	}
-	set(syscall.Rlimit{Cur: 3, Max: before.Max}) // what is open stays open
+	set(syscall.Rlimit{Cur: 3, Max: before.Max}) // existing descriptors stay open
 	return func() { set(before) }
 }
 
-// Clients have taken all file descriptors while a log goes through several segments, and files
-// are written and read.
+// The process runs out of file descriptors, as if clients had used them all, while a log starts new segments and files
+// are sealed and read.
 func TestWithoutFileDescriptors(t *testing.T) {
 	dir := t.TempDir()
 	c := start(t, dir, 1000)

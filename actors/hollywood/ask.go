@@ -7,9 +7,9 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 )
 
-// Asker returns a function that has the actor of that name answer a question in the caller's goroutine: see
-// [actors.Answerer]. The function reports false if the actor declines, is in a turn or does not exist. It follows the
-// name to later actors, and any goroutine that is not running an actor may call it.
+// Asker returns a function that calls the named actor's Answer method on the caller's goroutine: see [actors.Answerer].
+// The function returns false if the actor declines, is in a turn or does not exist. It always addresses the actor that
+// currently has the name. Any goroutine that is not running an actor may call it.
 func (e *Engine) Asker(name string) func(question actors.Message) (answered bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -17,7 +17,7 @@ func (e *Engine) Asker(name string) func(question actors.Message) (answered bool
 	return func(question actors.Message) bool { return a.ask(question, false) }
 }
 
-// WaitingAsker is [Engine.Asker], but its function waits for the end of a turn, as a message would have to.
+// WaitingAsker is like [Engine.Asker], but its function waits for the actor's current turn to end.
 func (e *Engine) WaitingAsker(name string) func(question actors.Message) (answered bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -25,7 +25,7 @@ func (e *Engine) WaitingAsker(name string) func(question actors.Message) (answer
 	return func(question actors.Message) bool { return a.ask(question, true) }
 }
 
-// An answerer leads to the process that has a name at present, so that a question needs no lookup.
+// An answerer points to the process that currently has a given name, so that a question needs no registry lookup.
 type answerer struct{ process atomic.Pointer[process] }
 
 // answererOf is called with the engine's mutex held.
@@ -47,20 +47,19 @@ func (a *answerer) ask(question actors.Message, wait bool) (answered bool) {
 	if !p.started || p.ended.Load() {
 		return false
 	}
-	defer p.recoverPanic() // before the lock is released: no further question may see the broken state
+	defer p.recoverPanic() // runs before the unlock, so that no later question sees the broken state
 	p.on = question
 	answered = p.answerer.Answer(&p.context, question)
 	p.on = nil
 	return answered
 }
 
-// A turnLock keeps the answers of an actor apart from its turns and from each other. Answers are short, so they
-// wait for each other. A turn may take milliseconds, so a question that finds one under way is declined, or
-// waits at the gate.
+// A turnLock makes an actor's turns and answers mutually exclusive. Answers are short, so they wait for each other. A
+// turn may take milliseconds, so a question that arrives during one is either declined or waits on gate.
 type turnLock struct {
 	mu     sync.Mutex
 	gate   sync.RWMutex // locked while inTurn is set
-	inTurn atomic.Bool  // set before the lock is taken, so that a stream of questions cannot delay the turn
+	inTurn atomic.Bool  // set before mu is locked, so that a stream of questions cannot starve the turn
 }
 
 func (l *turnLock) beginTurn() {
@@ -75,7 +74,8 @@ func (l *turnLock) endTurn() {
 	l.gate.Unlock()
 }
 
-// beginAnswer waits for a turn only on request, or if that begins at the same moment.
+// beginAnswer locks l for an answer, and reports whether it did. It waits for a turn only if wait is true, or if the
+// turn starts at the same moment.
 func (l *turnLock) beginAnswer(wait bool) bool {
 	if l.inTurn.Load() {
 		if !wait {

@@ -11,7 +11,7 @@ import (
 	"github.com/understudy-kv/understudy/actors/hollywood"
 )
 
-// An answerer runs the functions that it is sent or asked.
+// An answerer is an actor that runs the functions that it receives as messages or questions.
 type answerer struct{ flush func() }
 
 func (answerer) Receive(ctx actors.Context, _ actors.Ref, m actors.Message) {

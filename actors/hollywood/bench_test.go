@@ -33,7 +33,7 @@ func BenchmarkRoundTrip(b *testing.B) {
 	<-done
 }
 
-// BenchmarkThroughput keeps a window of messages under way between two actors.
+// BenchmarkThroughput keeps a window of messages in flight between two actors.
 func BenchmarkThroughput(b *testing.B) {
 	const window = 1024
 	e := engine(b, hollywood.Config{})
@@ -65,7 +65,7 @@ func BenchmarkThroughput(b *testing.B) {
 	<-done
 }
 
-// BenchmarkTimerPutOff cancels and sets a timer, as a heartbeat does with an election timeout.
+// BenchmarkTimerPutOff sets and cancels a timer, as happens to an election timeout on each heartbeat.
 func BenchmarkTimerPutOff(b *testing.B) {
 	e := engine(b, hollywood.Config{})
 	done := make(chan bool)
@@ -80,8 +80,8 @@ func BenchmarkTimerPutOff(b *testing.B) {
 	<-done
 }
 
-// BenchmarkDeepTurn is a round trip with an actor that needs several KiB of stack in
-// every turn, as that of a replica does.
+// BenchmarkDeepTurn measures a round trip to an actor that needs several KiB of stack in every turn, as a replica's
+// actor does.
 func BenchmarkDeepTurn(b *testing.B) {
 	e := engine(b, hollywood.Config{})
 	done := make(chan bool)

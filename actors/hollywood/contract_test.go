@@ -17,7 +17,7 @@ import (
 	"github.com/understudy-kv/understudy/actors/tcp"
 )
 
-// TestContract tests the contract of package actors with this engine, package tcp and package disk.
+// TestContract runs the conformance tests of package actors against this engine, package tcp and package disk.
 func TestContract(t *testing.T) {
 	actorstest.Run(t, func(t *testing.T) actorstest.World { return newWorld(t) })
 }
@@ -25,7 +25,7 @@ func TestContract(t *testing.T) {
 // waitLimit is how long Settle waits before a check fails.
 const waitLimit = 20 * time.Second
 
-// A world has its nodes in one process and everything else as in production.
+// A world runs the production implementations, with all nodes in one process.
 type world struct {
 	t         *testing.T
 	dir       string
@@ -33,7 +33,7 @@ type world struct {
 	nodes     map[actors.NodeID]*run
 }
 
-// A run of a node lasts from a start to the next crash or halt.
+// A run is one node's state from a start until the next crash or halt.
 type run struct {
 	engine    *hollywood.Engine
 	transport *tcp.Transport
@@ -100,7 +100,7 @@ func (w *world) path(id actors.NodeID) string { return filepath.Join(w.dir, id.S
 
 func (w *world) others(id actors.NodeID) map[actors.NodeID]string {
 	others := make(map[actors.NodeID]string)
-	// any order: a map is made of a map
+	// any order: builds a map
 	for other, addr := range w.addresses {
 		if other != id {
 			others[other] = addr
@@ -128,7 +128,7 @@ func (w *world) Settle(done func() bool) bool {
 	return true
 }
 
-// Crash may be called for a node that has halted, to clean up what is left of it.
+// Crash may also be called for a halted node, to release its resources.
 func (w *world) Crash(id actors.NodeID) {
 	n := w.nodes[id]
 	if n == nil {
@@ -147,7 +147,7 @@ func (w *world) Restart(id actors.NodeID) {
 	w.start(id, w.listen(w.addresses[id]))
 }
 
-// Damage looks for content in the segments of the log and in the file of that name.
+// Damage searches the named log's segments and the named file for content, and flips a bit in it.
 func (w *world) Damage(id actors.NodeID, name string, content []byte) {
 	paths, err := filepath.Glob(filepath.Join(w.path(id), "logs", name, "[0-9]*"))
 	if err != nil {

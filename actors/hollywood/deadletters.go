@@ -36,7 +36,7 @@ func (d *deadLetters) await(h *actor.Engine) {
 	<-done
 }
 
-// Send handles an event at once, in the goroutine of the event stream.
+// Send handles an event synchronously, on the event stream's goroutine.
 func (d *deadLetters) Send(_ *actor.PID, event any, _ *actor.PID) {
 	switch event := event.(type) {
 	case actor.DeadLetterEvent:

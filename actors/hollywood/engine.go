@@ -24,16 +24,16 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 )
 
-// A Transport carries messages to other nodes. Its methods must not block and may be
-// called by many actors at once. Messages to nodes it does not know are lost.
+// A Transport carries messages to other nodes. Its methods must not block and may be called by many actors at once.
+// Messages to unknown nodes are dropped.
 type Transport interface {
-	// Queue takes a message, which need not leave before the next Flush.
+	// Queue queues a message. The transport may hold it until the next Flush.
 	Queue(from, to actors.Ref, m actors.Message)
 	Flush()
 }
 
-// Storage gives each actor its view of the node's disk. Completions go to post,
-// which may be called from any goroutine and after the actor has ended.
+// Storage gives each actor its view of the node's disk. Completions go to post, which may be called from any goroutine
+// and after the actor has stopped.
 type Storage interface {
 	For(owner actors.Ref, post func(actors.Message)) actors.Disk
 }
@@ -41,16 +41,15 @@ type Storage interface {
 // Config describes a node. Only Node is required.
 type Config struct {
 	Node actors.NodeID
-	// Transport takes messages to other nodes; they are lost while it is nil. See
-	// [Engine.SetTransport].
+	// Transport carries messages to other nodes. While it is nil, they are dropped. See [Engine.SetTransport].
 	Transport Transport
-	// Storage may be nil on a node whose actors never ask for a disk.
+	// Storage may be nil if no actor uses the disk.
 	Storage Storage
-	// Log is where actors log to, [slog.Default] if nil.
+	// Log is the actors' logger. The default is [slog.Default].
 	Log *slog.Logger
-	// Halt is called with the error of an actor that ended this node. It is called from that actor,
-	// after all actors of this engine have ended, and must not wait for [Engine.Stop]. If Halt is nil,
-	// the error is logged and the program panics.
+	// Halt is called with the error when an actor halts the node. It runs on that actor's goroutine, after all actors
+	// of this engine have been stopped, and must not wait for [Engine.Stop]. If Halt is nil, the error is logged and
+	// the program panics.
 	Halt func(error)
 	// Panic is called when an actor panics, under the same rules. Only the first failure calls Halt or
 	// Panic, since later failures may be its consequences. If Panic is nil, the program panics.
@@ -66,7 +65,7 @@ type Engine struct {
 	deadLetters *deadLetters
 	scheduler   *scheduler
 	started     time.Time
-	silent      atomic.Bool // stopped or failed: no message is sent any more
+	silent      atomic.Bool // stopped or failed, so all messages are dropped
 	failed      atomic.Bool // Halt or Panic has been called
 	marks       marks
 
@@ -110,8 +109,8 @@ func New(c Config) (*Engine, error) {
 // because it needs [Engine.Deliver]. It must be called before the first Spawn.
 func (e *Engine) SetTransport(t Transport) { e.remote.transport.Store(&t) }
 
-// Spawn starts a under a name that no actor of this node has; otherwise it panics. The message Started
-// has no sender.
+// Spawn starts the actor a under the given name, and panics if the name is in use. The actor's Started message has no
+// sender.
 func (e *Engine) Spawn(name string, a actors.Actor) actors.Ref {
 	return e.spawn(name, a, nil)
 }
@@ -124,30 +123,28 @@ func (e *Engine) Send(to actors.Ref, m actors.Message) {
 	}
 }
 
-// Deliver hands over a message that arrived from another node. A message that is
-// not for this node, or for an actor that does not exist, vanishes.
+// Deliver delivers a message from another node. A message for a different node or for an unknown actor is dropped.
 func (e *Engine) Deliver(from, to actors.Ref, m actors.Message) {
 	if to.Node == e.config.Node {
 		e.send(e.pids.of(to), m, e.pids.of(from))
 	}
 }
 
-// Visit calls post, which hands messages to actors and does not block. Unless another goroutine runs actors
-// at the time, the caller then runs them for a moment, so that no other has to be woken. It must hold no
+// Visit calls post, which must only send messages to actors and must not block. If no other goroutine is running
+// actors, the caller then briefly runs them itself, which avoids waking another goroutine. The caller must not hold any
 // lock that an actor may need.
 func (e *Engine) Visit(post func()) { e.scheduler.visit(post) }
 
-// Marks returns how often actors have reached the branches of the marks by these
-// names.
+// Marks returns how many times actors have reached each [actors.Mark], by name.
 func (e *Engine) Marks() map[string]uint64 { return e.marks.all() }
 
 // DeadLetters returns the number of messages that were addressed to an actor of this node that did not
 // exist. They are counted asynchronously, so the count may lag until [Engine.Stop] has returned.
 func (e *Engine) DeadLetters() uint64 { return e.deadLetters.count.Load() }
 
-// Stop ends all actors, releases them (see [actors.Releaser]) and waits until the engine's goroutines
-// have finished their work. Messages in mailboxes are lost. Stop may be called more than once, and after
-// a failure, but not by an actor.
+// Stop stops all actors, releases them (see [actors.Releaser]) and waits until the engine's goroutines have finished
+// their work. Messages in mailboxes are lost. Stop may be called more than once, and after a failure, but not by an
+// actor.
 func (e *Engine) Stop() {
 	e.silence()
 	e.unreleased.Wait()
@@ -156,15 +153,15 @@ func (e *Engine) Stop() {
 	e.deadLetters.await(e.hollywood)
 }
 
-// send is the only way by which a message travels, whatever its source and destination.
+// send is the single path for all messages, whatever their source and destination.
 func (e *Engine) send(to *actor.PID, m actors.Message, from *actor.PID) {
 	if !e.silent.Load() {
 		e.hollywood.SendWithSender(to, m, from)
 	}
 }
 
-// silence ends every actor, without waiting for those that are running. From then on no message
-// leaves this node, and no actor can be spawned.
+// silence stops every actor, without waiting for those that are running. From then on, no message leaves this node and
+// no actor can be spawned.
 func (e *Engine) silence() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -180,7 +177,7 @@ func (e *Engine) spawn(name string, a actors.Actor, spawner *actor.PID) actors.R
 	defer e.mu.Unlock()
 	p := newProcess(e, name, a)
 	if e.silent.Load() {
-		return p.self // a node that has ended has no new actors
+		return p.self // a stopped node starts no actors
 	}
 	if e.spawned[name] != nil || name == deadLettersName { // Hollywood would only log the duplicate
 		panic(fmt.Sprintf("hollywood: actor %v exists already", p.self))
@@ -208,7 +205,7 @@ func (e *Engine) stop(r actors.Ref) {
 	}
 }
 
-// halt ends the node because of an error such as a failed write.
+// halt stops the node because of an error such as a failed write.
 func (e *Engine) halt(err error) {
 	e.silence()
 	if e.failed.CompareAndSwap(false, true) {
@@ -216,7 +213,7 @@ func (e *Engine) halt(err error) {
 	}
 }
 
-// panicked ends the node because of a broken invariant.
+// panicked stops the node because of a broken invariant.
 func (e *Engine) panicked(p Panic) {
 	e.silence()
 	if e.failed.CompareAndSwap(false, true) {
@@ -235,7 +232,7 @@ func crashOnHalt(log *slog.Logger) func(error) {
 // the engine recovers the panics of an actor's goroutine.
 func crash(failure any) { go func() { panic(failure) }() }
 
-// A Panic is a broken invariant: which actor found it, and on what.
+// A Panic describes an actor's panic and the message that it was handling.
 type Panic struct {
 	Actor   actors.Ref
 	From    actors.Ref
@@ -256,8 +253,7 @@ func (p Panic) String() string {
 	return fmt.Sprintf("actor %v panicked: %v\n%s\n\n%s", p.Actor, p.Value, on, p.Stack)
 }
 
-// marks counts how often branches were reached. There are few names, so actors hardly ever wait for
-// one another.
+// marks holds a counter for each mark. There are few names, so actors rarely contend.
 type marks struct {
 	counts sync.Map // from names to *atomic.Uint64
 }

@@ -15,12 +15,12 @@ import (
 	"github.com/understudy-kv/understudy/actors/hollywood"
 )
 
-// A script is an actor made of a function.
+// A script adapts a function to the Actor interface.
 type script func(ctx actors.Context, from actors.Ref, m actors.Message)
 
 func (s script) Receive(ctx actors.Context, from actors.Ref, m actors.Message) { s(ctx, from, m) }
 
-// A scriptWithFlush is a script that counts its flushes.
+// A scriptWithFlush is a script that also implements Flush.
 type scriptWithFlush struct {
 	script
 	flush func(ctx actors.Context)
@@ -28,13 +28,13 @@ type scriptWithFlush struct {
 
 func (s scriptWithFlush) Flush(ctx actors.Context) { s.flush(ctx) }
 
-// An envelope is what a transport was asked to carry, or what an actor received.
+// An envelope is a message with its sender and recipient.
 type envelope struct {
 	from, to actors.Ref
 	m        actors.Message
 }
 
-// A post office is a transport that keeps everything.
+// A fakeTransport records every message that it is given.
 type fakeTransport chan envelope
 
 func (fakeTransport) Flush() {}
@@ -45,7 +45,7 @@ const node = actors.NodeID(7)
 
 func ref(name string) actors.Ref { return actors.Ref{Node: node, Name: name} }
 
-// engine returns an engine whose failures fail the test, unless c says otherwise.
+// engine returns an engine that fails the test on a panic or a halt, unless c sets its own hooks.
 func engine(t testing.TB, c hollywood.Config) *hollywood.Engine {
 	t.Helper()
 	c.Node = node
@@ -63,7 +63,7 @@ func engine(t testing.TB, c hollywood.Config) *hollywood.Engine {
 	return e
 }
 
-// collector returns an actor that passes on what it receives, except Started.
+// collector returns an actor that forwards every message except Started to the returned channel.
 func collector() (actors.Actor, chan envelope) {
 	received := make(chan envelope, 1<<16)
 	return script(func(ctx actors.Context, from actors.Ref, m actors.Message) {
@@ -75,7 +75,7 @@ func collector() (actors.Actor, chan envelope) {
 
 func TestNodeZeroIsRefused(t *testing.T) {
 	if _, err := hollywood.New(hollywood.Config{}); err == nil {
-		t.Error("an engine of node 0 was made")
+		t.Error("New accepted node ID 0")
 	}
 }
 
@@ -230,7 +230,7 @@ func TestStopWaitsForRunningActors(t *testing.T) {
 		e.Stop()
 		stopped <- finished.Load()
 	}()
-	time.Sleep(time.Millisecond) // gives a Stop that does not wait the time to return
+	time.Sleep(time.Millisecond) // if Stop fails to wait, this gives it time to return
 	release <- true
 	if !<-stopped {
 		t.Error("Stop returned while an actor was running")
@@ -279,7 +279,7 @@ func TestRandomNumbersDiffer(t *testing.T) {
 	}
 }
 
-// A fakeStorage is a storage that remembers who asked.
+// A fakeStorage records which actors have opened a disk.
 type fakeStorage struct {
 	owners []actors.Ref
 	post   func(actors.Message)
@@ -291,7 +291,7 @@ func (c *fakeStorage) For(owner actors.Ref, post func(actors.Message)) actors.Di
 }
 
 type fakeDisk struct {
-	actors.Disk // nil: what is not below is not asked for
+	actors.Disk // nil: the test calls only the methods below
 	storage     *fakeStorage
 }
 
@@ -432,7 +432,7 @@ func TestHalt(t *testing.T) {
 	}
 }
 
-// TestProcessEnds runs itself in another process, which the default Halt and Panic end.
+// TestProcessEnds checks that the default Halt and Panic hooks exit the process. It reruns itself in a subprocess.
 func TestProcessEnds(t *testing.T) {
 	if how := os.Getenv("HOLLYWOOD_TEST_END"); how != "" {
 		endProcess(how)

@@ -11,7 +11,7 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 )
 
-// A tap takes the place of a process in Hollywood's registry. It sees only what Hollywood routes.
+// A tap replaces a process in Hollywood's registry and records the messages that Hollywood routes to it.
 type tap struct {
 	*process
 	seen chan any
@@ -37,7 +37,7 @@ type stackTransport chan string
 func (s stackTransport) Queue(_, _ actors.Ref, _ actors.Message) { s <- string(debug.Stack()) }
 func (stackTransport) Flush()                                    {}
 
-// A postStorage hands out the function that posts an actor's disk completions.
+// A postStorage gives the test the function that delivers disk completions to an actor.
 type postStorage chan func(actors.Message)
 
 func (s postStorage) For(_ actors.Ref, post func(actors.Message)) actors.Disk {
@@ -106,7 +106,8 @@ func TestHollywoodCarriesEveryMessage(t *testing.T) {
 	}
 }
 
-// A completion can pass the check in post just before its actor is replaced.
+// A disk completion can pass the check in post just before its actor is replaced by another with the same name. The new
+// actor must not receive it.
 func TestCompletionOfEarlierActorIsDropped(t *testing.T) {
 	e := newTestEngine(t, Config{})
 	a := e.Spawn("a", runner{})

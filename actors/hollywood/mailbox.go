@@ -6,17 +6,17 @@ import (
 	"github.com/anthdm/hollywood/actor"
 )
 
-// A mailbox is an [actor.Inboxer] that hands over all its messages at once, when its scheduler says so.
-// The inbox of Hollywood starts a new goroutine whenever a message arrives in an empty inbox, so nearly
-// every turn of an actor has to grow a small stack first. It also allocates a slice for each batch.
+// A mailbox is an [actor.Inboxer] that delivers all its queued messages in one batch when its scheduler gives it a
+// turn. It replaces Hollywood's inbox, which starts a new goroutine whenever a message arrives in an empty inbox, so
+// that nearly every turn has to grow a fresh stack. That inbox also allocates a slice for each batch.
 type mailbox struct {
 	scheduler *scheduler
-	next      *mailbox // that is ready; guarded by the scheduler
+	next      *mailbox // next in the scheduler's ready list; guarded by the scheduler's mutex
 	to        actor.Processer
 
 	mu       sync.Mutex
 	waiting  []actor.Envelope
-	reusable []actor.Envelope // the memory of a batch that was handed over before
+	reusable []actor.Envelope // an earlier batch's slice, for reuse
 	state    mailboxState
 }
 
@@ -25,14 +25,14 @@ var _ actor.Inboxer = (*mailbox)(nil)
 type mailboxState byte
 
 const (
-	notStarted mailboxState = iota // not started
-	idle                           // empty
-	running                        // it has a turn, or will
-	stopped                        // its last turn, which only shuts the process down, is coming or past
+	notStarted mailboxState = iota // Start has not been called
+	idle                           // empty and not scheduled
+	running                        // in a turn, or scheduled for one
+	stopped                        // its final turn, which only shuts the process down, is scheduled or done
 )
 
-// keepSlots is how many messages an empty mailbox keeps room for. Its length has no limit here:
-// senders limit what is in flight.
+// keepSlots is the largest slice capacity that a mailbox keeps for reuse. The mailbox itself is unbounded, because
+// senders limit what they have in flight.
 const keepSlots = 1 << 11
 
 func newMailbox(s *scheduler) *mailbox { return &mailbox{scheduler: s} }
@@ -55,7 +55,7 @@ func (b *mailbox) Send(e actor.Envelope) {
 	}
 }
 
-// Start lets p receive what is sent, and what waits already.
+// Start starts delivering messages to p, including those that are already queued.
 func (b *mailbox) Start(p actor.Processer) {
 	b.mu.Lock()
 	begin := b.state == notStarted
@@ -81,7 +81,7 @@ func (b *mailbox) Stop() error {
 	return nil
 }
 
-// turn hands over all messages that wait. Those that come meanwhile get another turn, behind the other
+// turn delivers all queued messages. If more arrive meanwhile, the mailbox is scheduled again, after the other ready
 // actors.
 func (b *mailbox) turn() {
 	b.mu.Lock()

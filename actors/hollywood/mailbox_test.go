@@ -12,8 +12,8 @@ import (
 	"github.com/understudy-kv/understudy/actors/hollywood"
 )
 
-// It sends one message at a time, just when the turn before it ends. With many messages a lost wake-up
-// would not show, because the next message wakes the actor.
+// This test looks for lost wake-ups by sending each message just as the actor's previous turn ends. It sends one
+// message at a time, because a second message would wake the actor and hide the bug.
 func TestSingleMessageWakesActor(t *testing.T) {
 	const delays = 256
 	rounds, spins := 300_000, 1<<12
@@ -30,44 +30,43 @@ func TestSingleMessageWakesActor(t *testing.T) {
 	for round := range int64(rounds) {
 		e.Send(ref("a"), ball{})
 		began := time.Now()
-		for n := 1; turns.Load() <= round; n++ { // a goroutine that sleeps would come too late
+		for n := 1; turns.Load() <= round; n++ { // busy-wait: after a sleep, the turn would long be over
 			if n%spins == 0 {
 				runtime.Gosched()
 				if time.Since(began) > 10*time.Second {
-					t.Fatalf("message %d waits, and no worker delivers it", round)
+					t.Fatalf("message %d was queued but never delivered", round)
 				}
 			}
 		}
-		for range round % delays { // the turn ends now, or a little later
+		for range round % delays { // vary the timing relative to the end of the turn
 			sink.Add(1)
 		}
 	}
 }
 
-// It lets very many actors run at once, so none may wait for another, and then counts the goroutines
-// that are left.
+// This test blocks 500 actors at the same time, which requires a goroutine for each. It then releases them and checks
+// that the goroutines exit.
 func TestIdleActorsHaveNoGoroutine(t *testing.T) {
 	const actorsAtOnce, enough = 500, 100
 	before := runtime.NumGoroutine()
 	e := engine(t, hollywood.Config{})
 	working, gate := make(chan bool, actorsAtOnce), make(chan bool)
 	open := sync.OnceFunc(func() { close(gate) })
-	t.Cleanup(open) // else the engine never stops
+	t.Cleanup(open) // otherwise Stop would hang after a failure
 	for i := range actorsAtOnce {
 		e.Spawn(fmt.Sprint("a", i), script(func(actors.Context, actors.Ref, actors.Message) {
 			working <- true
-			<-gate // so that all run at one time
+			<-gate // block until all actors are running
 		}))
 	}
-	eventually(t, "all to be at work at one time", func() bool { return len(working) == actorsAtOnce })
+	eventually(t, "all actors to run at the same time", func() bool { return len(working) == actorsAtOnce })
 	open()
 	eventually(t, "most goroutines to end", func() bool { return runtime.NumGoroutine()-before < enough })
 	e.Stop()
 	eventually(t, "all goroutines to end", func() bool { return runtime.NumGoroutine() <= before })
 }
 
-// It sends from many goroutines to an actor with short turns, so that a message and the end of a turn
-// meet in every order.
+// Many goroutines send to an actor with short turns, to cover every interleaving of a send with the end of a turn.
 func TestMessageDuringTurnIsDelivered(t *testing.T) {
 	const senders, each = 8, 5000
 	e := engine(t, hollywood.Config{})
@@ -94,11 +93,11 @@ func TestMessageDuringTurnIsDelivered(t *testing.T) {
 	select {
 	case <-done:
 	case <-time.After(time.Minute):
-		t.Fatalf("a message waits, and no worker delivers it")
+		t.Fatalf("a queued message was never delivered")
 	}
 }
 
-// A countingTransport counts the messages that have left, and the flushes that took any.
+// A countingTransport counts the messages that have been flushed, and the flushes that had at least one message.
 type countingTransport struct{ queued, left, writes atomic.Int64 }
 
 func (c *countingTransport) Queue(_, _ actors.Ref, _ actors.Message) { c.queued.Add(1) }
@@ -110,14 +109,15 @@ func (c *countingTransport) Flush() {
 	}
 }
 
-// forwarder sends each ball on to another node.
+// forwarder is an actor that forwards each ball to another node.
 var forwarder = script(func(ctx actors.Context, _ actors.Ref, m actors.Message) {
 	if m == (ball{}) {
 		ctx.Send(actors.Ref{Node: node + 1}, m)
 	}
 })
 
-// Visitors come while others leave. Each round must end by itself, since no later message helps it along.
+// Concurrent calls of Visit must not leave a message undelivered or unflushed. Each round waits for its own messages,
+// so that a later message cannot hide a lost wake-up.
 func TestVisitorsLeaveNothingBehind(t *testing.T) {
 	const rounds, visitors = 20_000, 3
 	var transport countingTransport
@@ -129,7 +129,7 @@ func TestVisitorsLeaveNothingBehind(t *testing.T) {
 		}
 		for began := time.Now(); transport.left.Load() < (round+1)*visitors; runtime.Gosched() {
 			if time.Since(began) > 10*time.Second {
-				t.Fatalf("a message of round %d has not left", round)
+				t.Fatalf("a message of round %d was never flushed", round)
 			}
 		}
 	}
@@ -139,7 +139,7 @@ func TestMessagesOfOneVisitLeaveTogether(t *testing.T) {
 	var transport countingTransport
 	e := engine(t, hollywood.Config{Transport: &transport})
 	a, b := e.Spawn("a", forwarder), e.Spawn("b", forwarder)
-	eventually(t, "visit that ends with one write", func() bool {
+	eventually(t, "a visit that ends with one write", func() bool {
 		left, writes := transport.left.Load(), transport.writes.Load()
 		e.Visit(func() { e.Send(a, ball{}); e.Send(b, ball{}) })
 		return transport.left.Load() == left+2 && transport.writes.Load() == writes+1
@@ -156,9 +156,9 @@ func TestBusyActorHoldsUpNothing(t *testing.T) {
 			e := engine(t, hollywood.Config{Transport: &transport})
 			e.Send(e.Spawn("before", forwarder), ball{})
 			e.Spawn("busy", script(func(ctx actors.Context, _ actors.Ref, _ actors.Message) { busy(t, ctx) }))
-			eventually(t, "message from before", func() bool { return transport.left.Load() == 1 })
+			eventually(t, "the message sent before the busy actor started", func() bool { return transport.left.Load() == 1 })
 			e.Send(e.Spawn("behind", forwarder), ball{})
-			eventually(t, "message from behind", func() bool { return transport.left.Load() == 2 })
+			eventually(t, "the message sent after the busy actor started", func() bool { return transport.left.Load() == 2 })
 		})
 	}
 }
@@ -173,14 +173,14 @@ func TestVisitEnds(t *testing.T) {
 		}))
 	})
 	during := turns.Load()
-	eventually(t, "turn after the visit", func() bool { return turns.Load() > during })
+	eventually(t, "a turn after the visit", func() bool { return turns.Load() > during })
 }
 
 func eventually(t *testing.T, what string, is func() bool) {
 	t.Helper()
 	for end := time.Now().Add(10 * time.Second); !is(); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatalf("timeout: no %s; %d goroutines", what, runtime.NumGoroutine())
+			t.Fatalf("timed out waiting for %s; %d goroutines", what, runtime.NumGoroutine())
 		}
 	}
 }

@@ -17,7 +17,7 @@ func refOf(pid *actor.PID) actors.Ref {
 	if pid == nil {
 		return actors.Ref{}
 	}
-	node, _ := strconv.ParseUint(pid.Address, 10, 64) // addressOf wrote it
+	node, _ := strconv.ParseUint(pid.Address, 10, 64) // always valid, since addressOf produced it
 	return actors.Ref{Node: actors.NodeID(node), Name: pid.ID}
 }
 

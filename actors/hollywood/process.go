@@ -18,8 +18,8 @@ import (
 type process struct {
 	engine   *Engine
 	actor    actors.Actor
-	flusher  actors.Flusher  // nil if the actor is none
-	answerer actors.Answerer // likewise
+	flusher  actors.Flusher  // nil if the actor is not a Flusher
+	answerer actors.Answerer // nil if the actor is not an Answerer
 	self     actors.Ref
 	pid      *actor.PID
 	runtime  *actor.PID // the sender of this process's timer wake-ups and disk completions
@@ -29,13 +29,13 @@ type process struct {
 	ended atomic.Bool
 	turns turnLock // used only if the actor is an answerer
 
-	// The rest is touched only by the actor while it runs.
+	// The remaining fields are accessed only while the actor runs.
 	started bool
 	timers  timers
 	random  *rand.ChaCha8
 	disk    actors.Disk
 	log     *slog.Logger
-	from    actors.Ref     // of the message being received
+	from    actors.Ref     // sender of the message being handled
 	on      actors.Message // the message being received; nil in Flush
 }
 
@@ -64,7 +64,7 @@ func newProcess(e *Engine, name string, a actors.Actor) *process {
 // Start is called by Hollywood when the process has been registered.
 func (p *process) Start() { p.mailbox.Start(p) }
 
-// PID is the name Hollywood knows the process by.
+// PID returns the process's address in Hollywood.
 func (p *process) PID() *actor.PID { return p.pid }
 
 // Send is called by Hollywood with each message for this process's name. A timer or a disk completion
@@ -93,7 +93,7 @@ func (p *process) Shutdown() {
 	}
 }
 
-// Invoke is called by the mailbox with everything that waited in it.
+// Invoke is called by the mailbox with all its queued messages.
 func (p *process) Invoke(batch []actor.Envelope) {
 	if p.answerer != nil {
 		p.turns.beginTurn()
@@ -112,8 +112,8 @@ func (p *process) Invoke(batch []actor.Envelope) {
 	}
 }
 
-// open receives what an envelope holds and reports whether the actor received
-// anything. An actor that ends in the middle of a batch receives no more of it.
+// open delivers an envelope's message or the due timers, and reports whether the actor received anything. An actor that
+// is stopped in the middle of a batch does not receive the rest of the batch.
 func (p *process) open(e *actor.Envelope) bool {
 	if _, fired := e.Msg.(timerFired); fired {
 		return p.receiveTimers()
@@ -150,7 +150,7 @@ func (p *process) post(m actors.Message) {
 	}
 }
 
-// end lets the actor receive nothing more, without waiting for what it is doing. The caller holds the engine's mutex.
+// end stops all deliveries to the actor, without waiting for its current turn. The caller holds the engine's mutex.
 func (p *process) end() {
 	p.ended.Store(true)
 	if p.answerer != nil {

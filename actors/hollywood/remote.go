@@ -9,11 +9,11 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 )
 
-// A remote presents a [Transport] to Hollywood, which calls it with each message for another node.
-// Messages from other nodes enter through [Engine.Deliver].
+// A remote adapts a [Transport] to Hollywood, which calls it with each message for another node. Messages from other
+// nodes enter through [Engine.Deliver].
 type remote struct {
 	node      actors.NodeID
-	transport atomic.Pointer[Transport] // may deliver messages before it is set
+	transport atomic.Pointer[Transport] // atomic, because the transport may deliver messages before it is stored here
 }
 
 var _ actor.Remoter = (*remote)(nil)
@@ -24,7 +24,7 @@ func (r *remote) Address() string { return addressOf(r.node) }
 // Start has nothing to do, because the owner of the transport opens and closes it.
 func (r *remote) Start(*actor.Engine) error { return nil }
 
-// Send queues a message, which leaves at the next flush.
+// Send queues a message, which is sent at the next flush.
 func (r *remote) Send(to *actor.PID, m any, from *actor.PID) {
 	if t, target := *r.transport.Load(), refOf(to); t != nil && target.Node != 0 {
 		t.Queue(refOf(from), target, m)

@@ -6,38 +6,37 @@ import (
 	"time"
 )
 
-// A scheduler runs the actors that have messages, in the order in which they got them. To wake a goroutine
-// costs more than most turns do, so it uses as few as it can:
+// A scheduler runs the actors that have messages, in the order in which they became ready. Waking a goroutine costs
+// more than most turns do, so it uses as few goroutines, called runners, as it can:
 //
-//  1. An actor that gets a message while a goroutine runs actors waits for that goroutine.
-//  2. A goroutine from outside that brings messages runs the actors itself ([Engine.Visit]), for one
-//     timeSlice at most.
-//  3. A goroutine that has not got through after a timeSlice calls another one, up to one for each core.
-//  4. If no turn has begun for a stallTime, more are started whatever the cores: a long turn of one actor
-//     must not delay the heartbeats of another.
+//  1. If a runner is active, an actor that receives a message waits for that runner.
+//  2. An outside goroutine that delivers messages runs the actors itself ([Engine.Visit]), for at most one timeSlice.
+//  3. A runner that has not emptied the ready list after a timeSlice starts another runner, up to one per core.
+//  4. If no turn has started for a stallTime, more runners are started regardless of the number of cores, so that one
+//     actor's long turn does not delay another actor's heartbeats.
 //
-// Messages for other nodes leave when no actor is ready, or after a timeSlice.
+// Messages to other nodes are flushed when no actor is ready, or after a timeSlice.
 type scheduler struct {
 	flush   func() // sends the messages for other nodes
 	cores   int
 	workers sync.WaitGroup
 
 	mu          sync.Mutex
-	first, last *mailbox // of those that are ready
+	first, last *mailbox // the list of ready mailboxes
 	ready       int
-	runners     int             // goroutines that will look for ready mailboxes before they rest
-	idle        []chan struct{} // of workers; the last has rested shortest, and its stack is in the cache
+	runners     int             // goroutines that will check the ready list before they go idle
+	idle        []chan struct{} // wake channels of idle workers; used last in, first out, for a warm stack
 	closed      bool
 
 	watchdog   *time.Timer
 	watching   bool // the watchdog is set
-	progressed bool // a turn has begun since then
+	progressed bool // a turn has started since the watchdog was set
 }
 
 const (
 	timeSlice = time.Millisecond
 	stallTime = 10 * time.Millisecond
-	// maxIdleWorkers is how many goroutines wait for work at most.
+	// maxIdleWorkers limits the number of idle worker goroutines.
 	maxIdleWorkers = 64
 )
 
@@ -48,7 +47,7 @@ func newScheduler(flush func()) *scheduler {
 	return s
 }
 
-// add gives b a turn. It must not have one coming.
+// add appends b to the ready list. b must not already be scheduled.
 func (s *scheduler) add(b *mailbox) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -102,8 +101,8 @@ func (s *scheduler) visit(post func()) {
 	s.startWorker()
 }
 
-// runSlice runs actors for a timeSlice. It reports whether none is ready any more: then the caller is no
-// runner any more.
+// runSlice runs actors for up to a timeSlice. It reports whether the ready list is empty, in which case the caller is
+// no longer a runner.
 func (s *scheduler) runSlice() (done bool) {
 	for began, over := time.Now(), false; !over && !done; {
 		for b := s.take(); b != nil; b = s.take() {
@@ -142,12 +141,12 @@ func (s *scheduler) startWorker() {
 func (s *scheduler) work() {
 	for wake, needed := make(chan struct{}, 1), true; needed; needed = s.rest(wake) {
 		for done := false; !done; done = s.runSlice() {
-			runtime.Gosched() // other goroutines that can run may bring more for the same turns
+			runtime.Gosched() // lets other goroutines add messages to the next batches
 		}
 	}
 }
 
-// rest waits until the worker is a runner again, and reports false if it is not needed any more.
+// rest blocks an idle worker until it is woken as a runner. It returns false if the worker should exit.
 func (s *scheduler) rest(wake chan struct{}) (needed bool) {
 	s.mu.Lock()
 	if needed = !s.closed && len(s.idle) < maxIdleWorkers; needed {
@@ -160,8 +159,8 @@ func (s *scheduler) rest(wake chan struct{}) (needed bool) {
 	return needed
 }
 
-// watch doubles the runners while all are in long turns. One is started even if no actor is ready, for the
-// messages that wait to leave.
+// watch is the watchdog's callback. It doubles the number of runners if all are stuck in long turns. It starts one even
+// if no actor is ready, to flush the queued messages to other nodes.
 func (s *scheduler) watch() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -72,7 +72,7 @@ func TestPanicInRelease(t *testing.T) {
 	}
 }
 
-// synctest fails the test if a goroutine is left when it ends.
+// synctest also fails this test if an engine leaks a goroutine.
 func TestEnginesAreIndependent(t *testing.T) {
 	var global bytes.Buffer
 	defer slog.SetDefault(slog.Default())
@@ -88,7 +88,7 @@ func TestEnginesAreIndependent(t *testing.T) {
 		there := actors.Ref{Node: 9, Name: "there"}
 		sound.Send(ref("ghost"), 1)
 		sound.Deliver(there, ref("ghost"), 2)
-		sound.Send(there, 3) // lost without a transport, but not a dead letter
+		sound.Send(there, 3) // dropped, because there is no transport, but not counted as a dead letter
 		sound.Send(ref("a"), 4)
 		<-received
 		sound.Stop()

@@ -8,26 +8,26 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 )
 
-// timerFired tells a process to look at its timers.
+// timerFired tells a process to check for due timers.
 type timerFired struct{}
 
-// timers are the pending timers of one process. They share one timer of the runtime, which fires no
-// later than the first of them is due. Most timers are cancelled long before that: this changes only
-// the heap. A timer that is not in the heap is never received, even if timerFired is in the mailbox.
+// timers are the pending timers of one process. They share one Go timer, which fires no later than the earliest of them
+// is due. Most timers are canceled long before that, which only updates the heap. A timer that has left the heap is
+// never delivered, even if timerFired is already in the mailbox.
 type timers struct {
-	fire    func() // called by the runtime timer; must lead to next and rearm
+	fire    func() // called by the Go timer; must cause calls to next and rearm
 	pending pending
 	count   uint64
 	runtime *time.Timer
-	armed   time.Duration // when the runtime timer fires; valid if set
-	set     bool          // from arm until timerFired has been handled
+	armed   time.Duration // when the Go timer fires; valid while set is true
+	set     bool          // true from arm until timerFired has been handled
 }
 
 type timer struct {
 	due   time.Duration
-	order uint64 // of calls to After, among timers due at one instant
+	order uint64 // creation order, which breaks ties between equal deadlines
 	m     actors.Message
-	index int // in pending, or gone
+	index int // position in pending, or gone
 }
 
 const gone = -1
@@ -46,7 +46,7 @@ func (ts *timers) cancel(t *timer) {
 	}
 }
 
-// next takes out one timer that is due.
+// next removes the earliest timer if it is due, and returns its message.
 func (ts *timers) next(now time.Duration) (m actors.Message, due bool) {
 	if len(ts.pending) == 0 || ts.pending[0].due > now {
 		return nil, false
@@ -62,8 +62,8 @@ func (ts *timers) rearm(now time.Duration) {
 	}
 }
 
-// arm sets the runtime timer unless it fires early enough already. To let it fire without need is
-// cheaper than to stop it at each cancel.
+// arm sets the Go timer, unless it is already set to fire early enough. A spurious wake-up is cheaper than stopping the
+// timer on every cancellation.
 func (ts *timers) arm(now time.Duration) {
 	first := ts.pending[0].due
 	if ts.set && ts.armed <= first {
@@ -77,14 +77,14 @@ func (ts *timers) arm(now time.Duration) {
 	}
 }
 
-// stop cancels the runtime timer, which would otherwise keep the process in memory until it fires.
+// stop cancels the Go timer, which would otherwise keep the process in memory until it fires.
 func (ts *timers) stop() {
 	if ts.runtime != nil {
 		ts.runtime.Stop()
 	}
 }
 
-// later adds without overflow: callers use the longest duration for never.
+// later returns now+d, saturating on overflow, because callers pass the maximum duration to mean never.
 func later(now, d time.Duration) time.Duration {
 	if d > math.MaxInt64-now {
 		return math.MaxInt64
@@ -92,7 +92,7 @@ func later(now, d time.Duration) time.Duration {
 	return now + max(d, 0)
 }
 
-// pending is a heap of timers, the first one due on top.
+// pending is a min-heap of timers, ordered by deadline.
 type pending []*timer
 
 func (p pending) Len() int { return len(p) }

@@ -11,7 +11,7 @@ import (
 	"github.com/understudy-kv/understudy/actors/hollywood"
 )
 
-// The tests of this file run in package synctest: its time passes only when all goroutines wait.
+// The tests in this file use the fake clock of testing/synctest, which advances only when all goroutines are blocked.
 
 func TestTimers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -54,7 +54,7 @@ func TestCancelFiredTimer(t *testing.T) {
 				cancel = ctx.After(10*time.Millisecond, "cancelled")
 				ctx.After(10*time.Millisecond, "kept")
 			case "hold":
-				time.Sleep(20 * time.Millisecond) // both fire meanwhile
+				time.Sleep(20 * time.Millisecond) // both timers fire during this sleep
 				cancel()
 			default:
 				got = append(got, m)
@@ -125,7 +125,7 @@ func TestEarlierTimerFiresFirst(t *testing.T) {
 	})
 }
 
-// An actor that puts off its timer again and again receives it once.
+// A timer that is repeatedly canceled and restarted fires only once.
 func TestPutOffTimerFiresOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := engine(t, hollywood.Config{})

@@ -1,8 +1,9 @@
-// Package socket makes reads and writes of TCP connections cheaper, and adds a write that never waits.
+// Package socket makes reads and writes on TCP connections cheaper, and adds a non-blocking write.
 //
-// The sockets of package net never block, yet each of its calls tells the runtime that it might. That wakes
-// the runtime's monitor thread, which then polls every 20 µs and takes the processor from calls that last as
-// long, as a write that wakes its receiver does. Short transfers here do not tell the runtime.
+// Package net uses non-blocking sockets, yet it tells the Go runtime that each system call might block. That wakes the
+// runtime's monitor thread, which then polls every 20 µs and takes the processor away from any call that lasts that
+// long, as a write that wakes its receiver does. This package uses raw system calls for short transfers, which bypass
+// the runtime.
 package socket
 
 import (
@@ -13,12 +14,12 @@ import (
 	"syscall"
 )
 
-// A Conn is a TCP connection. Like any, it may be used by several goroutines at a time.
+// A Conn is a TCP connection. Like any [net.Conn], it is safe for concurrent use.
 type Conn struct {
 	*net.TCPConn
 	raw              syscall.RawConn
 	reading, writing transfer
-	// The functions are made once, so that a call allocates nothing.
+	// These closures are created once, so that a call does not allocate.
 	read  func(fd uintptr) bool
 	write func(fd uintptr)
 }
@@ -53,7 +54,7 @@ func Wrap(c net.Conn) net.Conn {
 	return s
 }
 
-// Read is that of [net.Conn].
+// Read implements [net.Conn].
 func (c *Conn) Read(b []byte) (int, error) {
 	r := &c.reading
 	r.mu.Lock()
@@ -72,9 +73,9 @@ func (c *Conn) Read(b []byte) (int, error) {
 	return r.n, nil
 }
 
-// TryWrite writes as much of b as c takes at once, whatever its deadline, and returns the rest. That is all of
-// b unless c is a [*Conn], or a simulated connection with a TryWrite method. If the connection has failed, a Write
-// of the rest says so. It does not wait for a Write that is under way.
+// TryWrite writes as much of b as c accepts without blocking, regardless of c's deadline, and returns the rest. It
+// writes nothing unless c is a [*Conn] or a simulated connection with a TryWrite method. It reports no errors, so the
+// caller learns of a failure by passing the rest to Write. It does not wait for a concurrent Write.
 func TryWrite(c net.Conn, b []byte) (rest []byte) {
 	s, isSocket := c.(*Conn)
 	if !isSocket {

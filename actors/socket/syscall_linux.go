@@ -11,8 +11,8 @@ import (
 
 const direct = true
 
-// maxRawBytes is the longest transfer of which the runtime is not told. It cannot stop the goroutine
-// meanwhile, as the garbage collector needs.
+// maxRawBytes is the largest transfer that uses a raw system call. The runtime cannot preempt a goroutine during such a
+// call, which delays the garbage collector.
 const maxRawBytes = 256 << 10
 
 func read(fd uintptr, b []byte) (int, error) {
@@ -29,7 +29,8 @@ func write(fd uintptr, b []byte) (int, error) {
 	return raw(unix.SYS_SENDTO, fd, b)
 }
 
-// raw makes a socket call. Those skip the checks of the file layer that read and write pass through.
+// raw calls recvfrom or sendto without notifying the runtime. These calls skip the kernel's file-layer checks that read
+// and write go through.
 func raw(call, fd uintptr, b []byte) (int, error) {
 	n, _, errno := syscall.RawSyscall6(call, fd, uintptr(unsafe.Pointer(unsafe.SliceData(b))), uintptr(len(b)), 0, 0, 0)
 	if errno != 0 {

@@ -6,7 +6,8 @@ import "syscall"
 
 const direct = true
 
-// Other systems are called through their C libraries, and the race detector must see each transfer.
+// This variant uses ordinary system calls. Systems other than Linux must be called through their C libraries, and the
+// race detector must see each transfer.
 
 func read(fd uintptr, b []byte) (int, error) { return syscall.Read(int(fd), b) }
 

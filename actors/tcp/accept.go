@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	acceptPause = 50 * time.Millisecond // after a failed accept, such as for lack of files
-	lingerTime  = time.Second           // for a refused process to read the reason
+	acceptPause = 50 * time.Millisecond // pause after a failed accept, as when file descriptors run out
+	lingerTime  = time.Second           // time for a refused process to read the reason
 	lingerBytes = 4 << 10
 )
 
@@ -53,7 +53,7 @@ func (t *Transport) accept() {
 	}
 }
 
-// receive serves an accepted connection to its end.
+// receive serves an accepted connection until it closes.
 func (t *Transport) receive(conn net.Conn, handshakes *pendingHandshakes) {
 	defer conn.Close()
 	stop := context.AfterFunc(t.dialling, func() { conn.Close() })
@@ -68,7 +68,7 @@ func (t *Transport) receive(conn net.Conn, handshakes *pendingHandshakes) {
 		return
 	}
 	if l == nil {
-		return // a probe has its answer
+		return // a probe ends with the handshake
 	}
 	defer t.removeLink(l)
 	t.counters.accepted.Add(1)
@@ -79,8 +79,8 @@ func (t *Transport) receive(conn net.Conn, handshakes *pendingHandshakes) {
 	t.read(l)
 }
 
-// serverHandshake is the handshake on the accepting side. It returns no link to a probe, nor while
-// this process is [Waiting].
+// serverHandshake runs the handshake on the accepting side. It returns a nil link for a probe, and while this process
+// is [Waiting].
 func (t *Transport) serverHandshake(conn net.Conn) (*link, error) {
 	if err := conn.SetDeadline(time.Now().Add(t.limits.HandshakeTime)); err != nil {
 		return nil, err
@@ -95,7 +95,7 @@ func (t *Transport) serverHandshake(conn net.Conn) (*link, error) {
 	}
 	theirs, err := t.config.versions.readHello(conn)
 	if errors.Is(err, errTLS) {
-		_, _ = conn.Write(t.config.versions.tlsMismatch()) // the TLS client reports that this is no TLS
+		_, _ = conn.Write(t.config.versions.tlsMismatch()) // makes the TLS client report that this side does not use TLS
 		closeGracefully(conn)
 		return nil, err
 	}
@@ -136,13 +136,13 @@ func (t *Transport) serverHandshake(conn net.Conn) (*link, error) {
 	return l, nil
 }
 
-// judgeHello judges a hello, adds the connection if it is accepted, and returns the answer.
+// checkHello checks the dialer's hello, registers the connection if it is accepted, and returns the reply.
 func (t *Transport) checkHello(conn net.Conn, theirs hello, proved *proof, failed error) (*link, hello) {
 	answer := hello{
 		Identity: t.identity, version: t.config.versions.nearest(theirs.version), class: theirs.class, peer: theirs.Node,
 	}
 	if proved == nil && t.config.credentials().RequiresSecret() {
-		answer.Identity = Identity{} // the hello was unreadable, so the dialler is a stranger
+		answer.Identity = Identity{} // the dialer has not proved the secret, so reveal nothing
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -192,7 +192,7 @@ func (t *Transport) removeLinkIfAny(l *link) {
 	}
 }
 
-// removeLink ends a link that was added.
+// removeLink closes and unregisters a link from addLink.
 func (t *Transport) removeLink(l *link) {
 	l.close()
 	t.mu.Lock()
@@ -213,11 +213,11 @@ func (t *Transport) refuse(conn net.Conn, err error) {
 		"address", conn.RemoteAddr().String(), "reason", err.Error())
 }
 
-// kind is a part of the key of a warning, so that each different refusal is logged.
+// kind returns a suffix for a warning's rate-limiting key, so that each distinct refusal is logged.
 func kind(err error) string {
 	var r *Refusal
 	if errors.As(err, &r) {
-		if r.Is(ErrSecret) { // the id is only a claim, and a client draws a new one at each start
+		if r.Is(ErrSecret) { // omit the ID, which is unverified and changes with each client restart
 			return fmt.Sprintf(" %d", r.Verdict)
 		}
 		return fmt.Sprintf(" %d %v", r.Verdict, r.Dialler.Node)
@@ -225,8 +225,8 @@ func kind(err error) string {
 	return ""
 }
 
-// closeGracefully lets the other side read the answer before the connection goes: closing
-// with bytes unread would reset it.
+// closeGracefully gives the other side time to read the reply before the connection is closed. Closing a connection
+// with unread data would reset it.
 func closeGracefully(conn net.Conn) {
 	if c, ok := conn.(interface{ CloseWrite() error }); ok && c.CloseWrite() == nil {
 		if conn.SetReadDeadline(time.Now().Add(lingerTime)) == nil {
@@ -246,8 +246,8 @@ func refusal(v Verdict, dialler, acceptor hello) *Refusal {
 	}
 }
 
-// setKeepAlive sets the options of every connection. It ignores errors: without an option a dead
-// peer is noticed later.
+// setKeepAlive enables keep-alives and the TCP user timeout. It ignores errors, which only delay the detection of a
+// dead peer.
 func setKeepAlive(conn net.Conn) {
 	c, ok := conn.(*net.TCPConn)
 	if !ok {
@@ -259,8 +259,8 @@ func setKeepAlive(conn net.Conn) {
 	_ = setUserTimeout(c)
 }
 
-// peerAlive is called when a process of a node has connected. Lanes to that node that wait before
-// the next dial dial now, and connections to an earlier process of it are closed.
+// peerAlive is called when a process of a node has connected. Lanes to that node that are backing off redial
+// immediately, and connections to an earlier process of the node are closed.
 func (t *Transport) peerAlive(id Identity) {
 	t.mu.RLock()
 	p := t.peers[id.Node]
@@ -270,7 +270,7 @@ func (t *Transport) peerAlive(id Identity) {
 	}
 }
 
-// latest returns the latest process of a node that is connected.
+// latest returns the identity of the node's newest connected process.
 func (t *Transport) latest(n actors.NodeID) Identity {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
@@ -280,9 +280,8 @@ func (t *Transport) latest(n actors.NodeID) Identity {
 // errTooManyHandshakes ends the oldest handshake when there are too many.
 var errTooManyHandshakes = errors.New("too many connections are still in their handshake")
 
-// pendingHandshakes are the connections whose handshake is not over. When their limit is reached,
-// the next one replaces the oldest. A correct handshake takes a moment, so many connections that
-// send nothing replace each other only.
+// pendingHandshakes are the connections whose handshake is in progress. At the limit, a new connection evicts the
+// oldest. A normal handshake is quick, so a flood of idle connections only evicts other idle connections.
 type pendingHandshakes struct {
 	limit int
 
@@ -302,8 +301,7 @@ func (s *pendingHandshakes) add(conn net.Conn) {
 	}
 }
 
-// remove is called when a handshake is over. It reports false if another connection has replaced
-// this one.
+// remove is called when a handshake ends. It returns false if the connection has been evicted.
 func (s *pendingHandshakes) remove(conn net.Conn) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -318,16 +316,16 @@ func (s *pendingHandshakes) remove(conn net.Conn) bool {
 // them.
 type connections struct {
 	links map[linkKey]*link
-	// connected counts the connections of each process, and latest is the latest connected process
-	// of each node; both include connections that this process dialled. Incarnations order the
-	// processes of a node when their connections overlap, such as a late connection of a process
-	// that was killed. They say nothing about processes without connections, because a copy of a
-	// data directory counts on its own. Which copy is the right one, the heartbeats find out.
+	// latest holds the newest connected process of each node, and connected counts the connections of each process.
+	// Both include connections that this process dialed. Incarnations order a node's processes only while their
+	// connections overlap, as with a late connection from a process that was killed. Disconnected processes are
+	// forgotten, because copies of a data directory count their incarnations independently. The nodes' heartbeats
+	// determine which copy is the right one.
 	latest    map[actors.NodeID]Identity
 	connected map[Identity]int
 }
 
-// A linkKey is taken by at most one connection.
+// A linkKey identifies a node's accepted connection of one class.
 type linkKey struct {
 	node  actors.NodeID
 	class class
@@ -339,8 +337,8 @@ func newConnections() connections {
 	}
 }
 
-// add takes l and returns the links that it replaces: the one of its class, and
-// those of other processes.
+// add registers l and returns the links that it replaces: the node's previous link of the same class, and links from
+// the node's earlier processes.
 func (g *connections) add(l *link) (replaced []*link) {
 	for c := small; c < classes; c++ {
 		old := g.links[linkKey{l.peer.Node, c}]
@@ -354,7 +352,7 @@ func (g *connections) add(l *link) (replaced []*link) {
 	return replaced
 }
 
-// connect counts a connection to a process, until disconnect.
+// connect counts a connection to a process. It must be paired with disconnect.
 func (g *connections) connect(id Identity) {
 	g.connected[id]++
 	if !id.before(g.latest[id.Node]) {
@@ -373,7 +371,7 @@ func (g *connections) disconnect(id Identity) {
 	}
 }
 
-// remove frees the place of l, unless another link has taken it.
+// remove unregisters l. A link that has replaced l stays registered.
 func (g *connections) remove(l *link) {
 	if g.links[linkKey{l.peer.Node, l.class}] == l {
 		delete(g.links, linkKey{l.peer.Node, l.class})

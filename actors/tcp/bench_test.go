@@ -9,8 +9,8 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 )
 
-// pair returns two transports that know each other; deliver gets what the second
-// receives, and may answer through it.
+// pair creates two connected transports and returns the first. deliver receives the messages of the second transport
+// and may reply through it. first receives the messages of the first.
 func pair(b *testing.B, deliver func(second *Transport, m actors.Message), first func(m actors.Message)) *Transport {
 	b.Helper()
 	var second atomic.Pointer[Transport]
@@ -52,7 +52,7 @@ func BenchmarkRoundTrip(b *testing.B) {
 	}
 }
 
-// BenchmarkThroughput sends 256-byte messages one way as fast as they are taken.
+// BenchmarkThroughput sends 256-byte messages in one direction, as fast as the receiver accepts them.
 func BenchmarkThroughput(b *testing.B) {
 	const window = 1000
 	var received atomic.Int64
@@ -75,11 +75,11 @@ func BenchmarkThroughput(b *testing.B) {
 	b.ReportMetric(float64(s.Sent)/float64(s.Writes), "messages/write")
 }
 
-// BenchmarkSend is the cost of Send: encoding and queueing. No connection takes the messages, so the
-// queue is full and drops.
+// BenchmarkSend measures the encoding and queueing in Send. No connection drains the queue, so it stays full and drops
+// messages.
 func BenchmarkSend(b *testing.B) {
 	a := pair(b, func(*Transport, actors.Message) {}, func(actors.Message) {})
-	a.peers[2].lanes[small].once.Do(func() {}) // the lane never runs
+	a.peers[2].lanes[small].once.Do(func() {}) // prevents the lane's goroutine from starting
 	m := actors.Message(strings.Repeat("x", 256))
 	b.ReportAllocs()
 	for b.Loop() {

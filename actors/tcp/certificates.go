@@ -16,25 +16,24 @@ import (
 	"time"
 )
 
-// Files names the files of a process for TLS, all in PEM.
+// Files holds the paths of a process's TLS files, all in PEM format.
 type Files struct {
-	Cert string // its certificate, and those between that one and the authority
+	Cert string // its certificate, followed by any intermediate certificates
 	Key  string // the private key of the certificate
-	CA   string // the authorities whose certificates it accepts
-	// Host is where others dial this process: its certificate must name that. It is empty
-	// for a process that only dials.
+	CA   string // the certificates of the CAs that it trusts
+	// Host is the host at which others dial this process, for which its certificate must be valid. It is empty for a
+	// process that only dials.
 	Host string
 }
 
-// checkInterval is how often files are looked at, at most.
+// checkInterval is the minimum time between two checks of the files for changes.
 const checkInterval = time.Second
 
-// LoadTLS returns a configuration for mutual TLS that follows its files: they are read
-// again when they have changed. Files that cannot be used are logged once, and the earlier ones stay
-// in use. The log is [slog.Default] if nil.
+// LoadTLS returns a mutual TLS configuration that reloads its files when they change. If the new files are invalid, the
+// error is logged once and the previous files stay in use. A nil log selects [slog.Default].
 //
-// The configuration is for [Config.TLS]: there each new connection uses the newest files. Used with
-// crypto/tls alone, accepted connections do the same, and dialled ones use the first authorities.
+// The configuration is meant for [Config.TLS], where each new connection uses the newest files. If it is used directly
+// with crypto/tls, accepted connections also use the newest files, but dialed connections keep the initial CAs.
 func LoadTLS(f Files, log *slog.Logger) (*tls.Config, error) {
 	c, err := loadCertificates(f, cmp.Or(log, slog.Default()), time.Now())
 	if err != nil {
@@ -45,7 +44,7 @@ func LoadTLS(f Files, log *slog.Logger) (*tls.Config, error) {
 	return config, nil
 }
 
-// certificates are those that the files held when they were last in order.
+// certificates holds the last valid configuration that was loaded from the files.
 type certificates struct {
 	files   Files
 	log     *slog.Logger
@@ -53,10 +52,10 @@ type certificates struct {
 
 	mu       sync.Mutex // held while the files are checked
 	checked  time.Time
-	sum      [sha256.Size]byte // of what is in use
-	failed   [sha256.Size]byte // of what did not work when it was last looked at
-	reported [sha256.Size]byte // of what the log has complained about
-	age      age               // that the log has told of
+	sum      [sha256.Size]byte // hash of the contents in use
+	failed   [sha256.Size]byte // hash of the contents that failed to load at the last check
+	reported [sha256.Size]byte // hash of the contents whose error was last logged
+	age      age               // the certificate's age at the last check, to log each change once
 }
 
 func loadCertificates(f Files, log *slog.Logger, now time.Time) (*certificates, error) {
@@ -73,7 +72,7 @@ func loadCertificates(f Files, log *slog.Logger, now time.Time) (*certificates, 
 	return c, nil
 }
 
-// An age says how long a certificate can be used.
+// An age classifies how close a certificate is to expiry.
 type age int
 
 const (
@@ -82,8 +81,8 @@ const (
 	expired
 )
 
-// lateRenewal is how long before its end a certificate should have been replaced, or a
-// fifth of its life if that is shorter.
+// lateRenewal is how long before its expiry a certificate should have been replaced. For a short-lived certificate, a
+// fifth of its validity period applies instead.
 const lateRenewal = 7 * 24 * time.Hour
 
 func ageOf(c *x509.Certificate, now time.Time) age {
@@ -96,8 +95,7 @@ func ageOf(c *x509.Certificate, now time.Time) age {
 	return fresh
 }
 
-// newest returns what is to be used for a handshake that begins now. At most one handshake
-// waits for the disk that has the files.
+// newest returns the configuration for a new handshake. At most one handshake at a time blocks on reading the files.
 func (c *certificates) newest(now time.Time) *tls.Config {
 	if c.mu.TryLock() {
 		defer c.mu.Unlock()
@@ -109,14 +107,14 @@ func (c *certificates) newest(now time.Time) *tls.Config {
 	return c.current.Load()
 }
 
-// reload reads the files, and uses them if they have changed and fit together. It logs an error only
-// if it finds the same twice, because files are replaced one after the other.
+// reload reads the files, and uses them if they have changed and are valid. It logs an error only when it sees the same
+// invalid contents twice, because the files are replaced one at a time.
 func (c *certificates) reload(now time.Time) {
 	c.warnOfExpiry(now)
 	contents, err := c.files.read()
 	sum := contents.sum()
 	if err == nil && sum == c.sum {
-		c.failed, c.reported = sum, sum // a fault that comes back is logged again
+		c.failed, c.reported = sum, sum // so that an error that recurs is logged again
 		return
 	}
 	var config *tls.Config
@@ -154,7 +152,7 @@ func (c *certificates) warnOfExpiry(now time.Time) {
 
 func expiry(c *tls.Config) time.Time { return c.Certificates[0].Leaf.NotAfter }
 
-// contents are those of the files, in the order of their names in [Files].
+// contents holds the contents of the files, in the order of the fields of [Files].
 type contents [3][]byte
 
 func (f Files) read() (c contents, err error) {
@@ -163,7 +161,7 @@ func (f Files) read() (c contents, err error) {
 		if bytes.HasPrefix(b, []byte("\xff\xfe")) || bytes.HasPrefix(b, []byte("\xfe\xff")) {
 			failed = fmt.Errorf("%s is UTF-16: save it as UTF-8", path)
 		}
-		c[i], err = bytes.TrimPrefix(b, []byte("\ufeff")), cmp.Or(err, failed) // Windows has editors that put this there
+		c[i], err = bytes.TrimPrefix(b, []byte("\ufeff")), cmp.Or(err, failed) // some Windows editors add a byte order mark
 	}
 	return c, err
 }
@@ -177,8 +175,8 @@ func (c contents) sum() [sha256.Size]byte {
 	return sha256.Sum256(all)
 }
 
-// config makes a configuration of the contents, or returns what is wrong with them. It refuses what
-// the other side would refuse, since the operator reads the error here.
+// config builds a TLS configuration from the contents. It rejects certificates that the other side would reject, so
+// that the operator sees the error on this process.
 func (c contents) config(f Files, now time.Time) (*tls.Config, error) {
 	pair, err := tls.X509KeyPair(c[0], c[1])
 	if err != nil {
@@ -218,12 +216,12 @@ func (c contents) config(f Files, now time.Time) (*tls.Config, error) {
 		ClientCAs:    authorities,
 		ClientAuth:   tls.RequireAndVerifyClientCert,
 		MinVersion:   tls.VersionTLS12,
-		// A resumed session would not look at certificates again.
+		// A resumed session would skip certificate verification.
 		SessionTicketsDisabled: true,
 	}, nil
 }
 
-// explainPair says why a certificate and a key are no pair.
+// explainPair explains why a certificate and a key could not be loaded as a pair.
 func (c contents) explainPair(f Files, err error) error {
 	const begin = "-----BEGIN "
 	has := func(b []byte, what string) bool { return bytes.Contains(b, []byte(what)) }
@@ -244,7 +242,7 @@ func (c contents) explainPair(f Files, err error) error {
 	return fmt.Errorf("certificate %s and key %s: %w", f.Cert, f.Key, err)
 }
 
-// explainLeaf says why others would not accept a certificate.
+// explainLeaf explains why other processes would reject a certificate.
 func (c contents) explainLeaf(f Files, leaf *x509.Certificate, now time.Time, err error) error {
 	var invalid x509.CertificateInvalidError
 	var unknown x509.UnknownAuthorityError

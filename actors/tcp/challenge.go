@@ -39,18 +39,18 @@ const (
 	// The labels differ so that neither side's proof can be reflected as the other side's.
 	diallerLabel  = "understudy dialler"
 	acceptorLabel = "understudy acceptor"
-	// knowsDerivedKeys is the incarnation in the challenge of an acceptor that knows both proofs. Older acceptors send
-	// zero, and older diallers ignore the field.
+	// knowsDerivedKeys, in the Incarnation field of a challenge, tells the dialer that the acceptor supports both the
+	// current and the old proof. Older acceptors send zero, and older dialers ignore the field.
 	knowsDerivedKeys = 1
 )
 
-// A challenge is one mutual proof of the secret, as docs/internals/wire.md describes. The dialler proves first,
-// so that merely connecting to a port yields nothing to test guesses against.
+// A challenge is the exchange in which both sides prove that they know the secret, as docs/internals/wire.md describes.
+// The dialer proves first, so that merely connecting to a port yields nothing to test guesses against.
 type challenge struct {
-	hello         hello // the dialler's
+	hello         hello // the dialer's hello
 	acceptorNonce [nonceBytes]byte
 	diallerNonce  [nonceBytes]byte
-	proofs        [maxSecrets][sha256.Size]byte // the dialler's, one for each of its keys
+	proofs        [maxSecrets][sha256.Size]byte // the dialer's proofs, one for each of its keys
 }
 
 func (c *challenge) mac(key secretKey, label string, answer []byte) [sha256.Size]byte {
@@ -59,7 +59,7 @@ func (c *challenge) mac(key secretKey, label string, answer []byte) [sha256.Size
 	return [sha256.Size]byte(h.Sum(nil))
 }
 
-// provenKey returns one of the keys that the dialler has proved.
+// provenKey returns the first of keys for which the dialer has sent a valid proof.
 func (c *challenge) provenKey(keys keyPair) (key secretKey, ok bool) {
 	for _, key := range keys {
 		want := c.mac(key, diallerLabel, nil)
@@ -70,8 +70,9 @@ func (c *challenge) provenKey(keys keyPair) (key secretKey, ok bool) {
 	return key, false
 }
 
-// answerChallenge is the dialler's part, once the acceptor has sent a hello with the verdict [Challenge]. It returns the
-// acceptor's real hello and its proof, or an empty hello with the verdict [WrongSecret] or [OldProof].
+// answerChallenge runs the dialer's side of the challenge, once the acceptor has sent a hello with the verdict
+// [Challenge]. It returns the acceptor's real hello and its proof, or an empty hello with the verdict [WrongSecret] or
+// [OldProof].
 func answerChallenge(conn io.ReadWriter, s *Secret, mine, asked hello) (hello, *proof, error) {
 	all := s.current()
 	keys := all.derived
@@ -113,10 +114,10 @@ func (h hello) anonymousAnswer(v Verdict) hello {
 	return hello{version: h.version, class: h.class, verdict: v}
 }
 
-// A proof is what the other side of a connection has shown of the secret.
+// A proof records which key of the secret the other side of a connection has proved.
 type proof struct {
-	key secretKey // that both sides have
-	// challenge is set only on the accepting side. A dialler may have proved a second key in it.
+	key secretKey // the key that both sides have
+	// challenge is set only on the accepting side. A dialer may have proved a second key in it.
 	challenge *challenge
 }
 
@@ -143,8 +144,8 @@ func (p *proof) appendAnswer(b []byte, answer hello) []byte {
 	return append(b, mac[:]...)
 }
 
-// authenticate is the acceptor's part. It runs before the hello has any effect, and answers the
-// diallers that it refuses. The proof is nil if the connection may continue without a secret.
+// authenticate runs the acceptor's side of the challenge, before the hello has any effect. If it refuses the dialer, it
+// also sends the refusal. The proof is nil if the connection may continue without a secret.
 func (t *Transport) authenticate(conn net.Conn, theirs hello) (*proof, error) {
 	refuse := func(v Verdict, proved *proof) (*proof, error) {
 		_, _ = conn.Write(proved.appendAnswer(nil, theirs.anonymousAnswer(v))) // the connection ends either way
@@ -183,7 +184,7 @@ func (t *Transport) authenticate(conn net.Conn, theirs hello) (*proof, error) {
 	case !ok:
 		return refuse(WrongSecret, nil)
 	case t.config.Secret.strict:
-		return refuse(OldProof, &proof{key, c}) // without a proof, the dialler would report that the secrets differ
+		return refuse(OldProof, &proof{key, c}) // without a proof, the dialer would report that the secrets differ
 	}
 	t.warnOldProof(conn)
 	return &proof{key, c}, nil
@@ -196,8 +197,8 @@ func (t *Transport) warnOldProof(conn net.Conn) {
 		"address", conn.RemoteAddr().String())
 }
 
-// revokeOldSecrets closes the connections, in both directions, whose proof no longer matches the secret, until the
-// transport is closed. Processes that still have a secret in common connect again.
+// revokeOldSecrets runs until the transport is closed. It closes the dialed and accepted connections whose proof no
+// longer matches the secret. Processes that still have a secret in common reconnect.
 func (t *Transport) revokeOldSecrets() {
 	for ticker := time.Tick(checkInterval); ; {
 		select {
@@ -215,7 +216,7 @@ func (t *Transport) revokeOldSecrets() {
 	}
 }
 
-// links returns the connections that this process has accepted or dialled.
+// links returns the connections that this process has accepted or dialed.
 func (t *Transport) links() []*link {
 	t.mu.RLock()
 	defer t.mu.RUnlock()

@@ -40,9 +40,9 @@ func dialTCP(ctx context.Context, addr string, timeout time.Duration) (net.Conn,
 // lookupHost is replaced by tests.
 var lookupHost = lookupPastSilentServers
 
-// lookupPastSilentServers resolves a name. The system resolver waits five seconds for a DNS server
-// that is down, which is longer than most callers have. So a second lookup runs beside a slow one and
-// moves on to the next server quickly. Only its success counts: a slow server may be the only one.
+// lookupPastSilentServers resolves a name. The system resolver waits five seconds for a DNS server that is down, which
+// is longer than most callers can wait. So if it is slow, a second lookup runs concurrently and moves on to the next
+// server quickly. The second lookup's failures are ignored, because a slow server may be the only one.
 func lookupPastSilentServers(ctx context.Context, host string) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()

@@ -94,7 +94,7 @@ func TestSilentFirstDNSServer(t *testing.T) {
 	start(t, Config{Node: 2, Peers: map[actors.NodeID]string{1: "node.test:" + port}}).talk(a, "found by name")
 }
 
-// The lookup takes longer than the dial timeout, and longer than the second lookup waits.
+// The DNS lookup takes longer than both the dial timeout and the timeout of the fallback lookup.
 func TestSlowOnlyDNSServer(t *testing.T) {
 	if !isolate(t, "nameserver 127.0.0.2\n") {
 		return

@@ -8,8 +8,9 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 )
 
-// Discard drops the messages that wait for a server, including those that the kernel keeps sending on a failed link.
-// They would otherwise arrive when the link is repaired, however late that is. Later messages use new connections.
+// Discard drops the messages that are queued for a server, including those that the kernel is still retransmitting on a
+// failed link. They would otherwise arrive when the link is repaired, however late that is. Later messages use new
+// connections.
 func (t *Transport) Discard(id actors.NodeID) {
 	t.mu.RLock()
 	p, accepted := t.peers[id], t.connections.links[linkKey{id, small}]
@@ -29,7 +30,7 @@ func (t *Transport) Discard(id actors.NodeID) {
 	}
 }
 
-// reset is close, but the kernel forgets the bytes that the other side has not acknowledged.
+// reset is like close, but also makes the kernel discard unacknowledged data.
 func (l *link) reset() {
 	conn := l.conn
 	if encrypted, ok := conn.(*tls.Conn); ok {

@@ -22,7 +22,7 @@ func TestDiscardedMessagesNeverArrive(t *testing.T) {
 	}
 }
 
-// After an ordinary close, the kernel would keep sending what it holds.
+// Discard must reset the connection, because after a normal close the kernel would still send its buffered data.
 func TestDiscardResetsTheConnection(t *testing.T) {
 	ended := make(chan error, 1)
 	addr := host(t, func(conn net.Conn) {

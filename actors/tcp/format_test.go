@@ -12,7 +12,7 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 )
 
-// The first and the last are the examples in docs/internals/wire.md.
+// specHello and specFrame are the examples in docs/internals/wire.md.
 var (
 	specHello = []byte{
 		0x55, 0x53, 0x54, 0x59, 3, 0, 1, 0, 7, 0, 0, 0, 0, 0, 0, 0, 2, 0, 0, 0, 0, 0, 0, 0,
@@ -99,14 +99,14 @@ func TestFlippedBits(t *testing.T) {
 		frame := slices.Clone(specFrame)
 		frame[bit/8] ^= 1 << (bit % 8)
 		if body, _, _, err := cutFrame(frame); err == nil && body != nil {
-			t.Errorf("bit %d flipped, and the frame was taken", bit)
+			t.Errorf("bit %d flipped, and the frame was accepted", bit)
 		}
 	}
 	for bit := prefixBytes * 8; bit < len(specHello)*8; bit++ {
 		h := slices.Clone(specHello)
 		h[bit/8] ^= 1 << (bit % 8)
 		if _, err := spoken.decodeHello(h); err == nil {
-			t.Errorf("bit %d flipped, and the hello was taken", bit)
+			t.Errorf("bit %d flipped, and the hello was accepted", bit)
 		}
 	}
 }
@@ -126,7 +126,7 @@ func TestFrameLimits(t *testing.T) {
 		"message beyond the body": {0, 0, 1},
 		"message of 2^63 bytes":   append([]byte{0, 0}, binary.AppendUvarint(nil, 1<<63)...),
 	}
-	// any order: each case stands alone
+	// any order: the cases are independent
 	for name, body := range tests {
 		if _, _, err := cutPacket(body); !errors.Is(err, errFrame) {
 			t.Errorf("%s: %v", name, err)
@@ -143,13 +143,13 @@ func TestLongFrameIsAllocatedInSteps(t *testing.T) {
 			t.Fatal(err)
 		}
 		if len(r.buf) > max(readBytes, 4*sent) {
-			t.Fatalf("%d bytes set aside for %d", len(r.buf), sent)
+			t.Fatalf("%d bytes allocated for %d received", len(r.buf), sent)
 		}
 		n = min(1000, len(r.space()))
 	}
 }
 
-// frames returns messages as a connection would carry them.
+// frames returns the wire encoding of the messages.
 func frames(messages ...string) []byte {
 	var b batch
 	for _, m := range messages {
@@ -211,7 +211,7 @@ func TestLongBufferIsReleased(t *testing.T) {
 	}
 }
 
-// bytesCodec decodes to the very bytes it is given, as a codec may.
+// A bytesCodec decodes without copying, so its messages alias its input. Codecs are allowed to do that.
 type bytesCodec struct{ text }
 
 func (bytesCodec) Decode(b []byte) (actors.Message, error) { return b, nil }
@@ -262,7 +262,7 @@ func FuzzFrames(f *testing.F) {
 	})
 }
 
-// FuzzBody puts a right header before any body, which chance would not find.
+// FuzzBody adds a valid frame header to arbitrary bodies, because the fuzzer would never guess the checksum.
 func FuzzBody(f *testing.F) {
 	f.Add(specFrame[headerBytes:])
 	f.Add([]byte{0, 0, 0xff, 0xff, 0xff, 0xff, 0x0f})

@@ -7,10 +7,10 @@ import (
 	"hash/crc32"
 )
 
-// headerBytes is the length of what stands before the body of a frame.
+// headerBytes is the size of a frame's header, which holds the body's length and a checksum.
 const headerBytes = 8
 
-// errFrame is wrapped by every error about bytes that are not frames.
+// errFrame is wrapped by every error about malformed frames.
 var errFrame = errors.New("bad frame")
 
 // seal fills in the header of a frame whose body is complete.
@@ -24,9 +24,8 @@ func checksum(frame []byte) uint32 {
 	return crc32.Update(sum, castagnoli, frame[headerBytes:])
 }
 
-// cutFrame returns the body of the frame that b begins with, and what follows it.
-// The body is nil if b holds only a part of the frame; then need is the length of
-// the whole frame, or 0 if that cannot be told yet.
+// cutFrame returns the body of the first frame in b, and the remaining bytes. If the frame is incomplete, body is nil,
+// and need is the size of the whole frame, or 0 if the header is also incomplete.
 func cutFrame(b []byte) (body, rest []byte, need int, err error) {
 	if len(b) < headerBytes {
 		return nil, b, 0, nil
@@ -45,13 +44,13 @@ func cutFrame(b []byte) (body, rest []byte, need int, err error) {
 	return b[headerBytes:need], b[need:], need, nil
 }
 
-// A packet is one message in a body.
+// A packet is one addressed message in a frame's body.
 type packet struct {
-	to, from []byte // names
+	to, from []byte // actor names
 	message  []byte
 }
 
-// appendPacketHead appends what precedes the message in a packet.
+// appendPacketHead appends a packet's header, which holds both actor names and the message's length.
 func appendPacketHead(b []byte, to, from string, messageBytes int) []byte {
 	b = binary.AppendUvarint(b, uint64(len(to)))
 	b = append(b, to...)
@@ -60,8 +59,7 @@ func appendPacketHead(b []byte, to, from string, messageBytes int) []byte {
 	return binary.AppendUvarint(b, uint64(messageBytes))
 }
 
-// cutPacket returns the packet that body begins with, and what follows it. The
-// packet aliases body.
+// cutPacket returns the first packet in body, and the remaining bytes. The packet aliases body.
 func cutPacket(body []byte) (p packet, rest []byte, err error) {
 	fields := [...]struct {
 		into *[]byte

@@ -16,15 +16,14 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 )
 
-// Version is the newest version of the protocol that this package speaks. docs/internals/wire.md says what
-// takes a new one.
+// Version is the newest protocol version that this package supports. docs/internals/wire.md describes which changes
+// require a new version.
 const Version = 3
 
-// versions is a range of versions of the protocol. Two processes speak the newest one that is in the
-// ranges of both.
+// versions is a range of protocol versions. Two processes use the newest version that both support.
 type versions struct{ oldest, newest uint16 }
 
-// spoken is the range of this release. It includes the newest version of the release before it, so
+// spoken is the range of versions that this release supports. It includes the previous release's newest version, so
 // that nodes can be upgraded one at a time.
 var spoken = versions{oldest: 3, newest: Version}
 
@@ -35,20 +34,20 @@ func (v versions) has(version uint16) bool { return v.nearest(version) == versio
 
 const (
 	magic       = "USTY"
-	prefixBytes = 8  // of a hello of any version
-	helloBytes  = 48 // of a hello of the versions spoken
+	prefixBytes = 8  // size of the prefix that hellos of all versions share
+	helloBytes  = 48 // size of a hello in the supported versions
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// An Identity names a process in the handshake.
+// An Identity identifies a process in the handshake.
 type Identity struct {
 	Node        actors.NodeID // 0 for a probe
-	Cluster     uint64        // 0: any, for clients and probes
-	Incarnation uint64        // how often a server has been started on its data directory
-	// Directory is a random number of that data directory. A new directory counts incarnations from
-	// one again, so those of different directories cannot be compared. Copies of a directory have
-	// the same number, and then the order of incarnations proves little: see [connections].
+	Cluster     uint64        // clients and probes may use 0 to accept any cluster
+	Incarnation uint64        // how many times a server has been started on its data directory
+	// Directory is the random ID of the server's data directory. A new directory restarts its incarnations at one, so
+	// incarnations of different directories cannot be compared. Copies of a directory share the ID, which makes their
+	// incarnations unreliable too: see [connections].
 	Directory uint32
 }
 
@@ -57,20 +56,20 @@ func (id Identity) before(other Identity) bool {
 	return id.Directory == other.Directory && id.Incarnation < other.Incarnation
 }
 
-// replaced reports whether id, a process of a node, is to make way for other, which is
-// not before it.
+// replaced reports whether the process id is superseded by other. other must be a process of the same node that is not
+// earlier than id.
 func (id Identity) replaced(other Identity) bool {
 	return id.Directory != other.Directory || id.before(other)
 }
 
-// A class says what a connection is for.
+// A class is the purpose of a connection: a probe, the small lane or the bulk lane.
 type class byte
 
 const (
 	probe class = iota
 	small
 	bulk
-	classes // how many there are
+	classes // the number of classes
 )
 
 func (c class) String() string {
@@ -85,17 +84,17 @@ func (c class) String() string {
 	return fmt.Sprintf("class(%d)", byte(c))
 }
 
-// A hello is what both sides say first. The dialler's verdict is [Challenge] if it has a secret, and
-// otherwise [Accepted].
+// A hello is the first message that each side sends. The dialer's verdict is [Challenge] if it has a secret, and
+// [Accepted] otherwise.
 type hello struct {
 	Identity
 	version uint16
 	class   class
 	verdict Verdict
-	peer    actors.NodeID // the node that the sender wants to reach; 0: any
+	peer    actors.NodeID // the node that the sender wants to reach; 0 for any
 }
 
-// Why bytes are not a hello.
+// These errors explain why the received bytes are not a valid hello.
 var (
 	errOtherProtocol = errors.New("the other side does not speak the peer protocol: check the address")
 	errRedis         = errors.New("this address is a Redis port: nodes, subcommands and Go clients use the peer port, such as 7100 when " +
@@ -118,8 +117,8 @@ func (h hello) append(b []byte) []byte {
 	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b[start:], castagnoli))
 }
 
-// decodePrefix reads the part of a hello that is the same in all versions. With
-// [errVersion] the hello holds that part.
+// decodePrefix decodes the part of a hello that is the same in all versions. It also returns that part with
+// [errVersion].
 func (v versions) decodePrefix(b []byte) (hello, error) {
 	if len(b) > 1 && b[0] == 0x16 && b[1] == 3 { // a TLS record that begins a handshake
 		return hello{}, errTLS
@@ -162,8 +161,7 @@ func (v versions) decodeHello(b []byte) (hello, error) {
 	return h, nil
 }
 
-// readHello reads no byte beyond the hello. Of another version it reads only what
-// decodePrefix understands.
+// readHello reads a hello and nothing beyond it. For an unsupported version, it reads only the prefix.
 func (v versions) readHello(r io.Reader) (hello, error) {
 	b := make([]byte, helloBytes)
 	n, err := io.ReadFull(r, b[:prefixBytes])
@@ -182,7 +180,7 @@ func (v versions) readHello(r io.Reader) (hello, error) {
 	return v.decodeHello(b)
 }
 
-// A Verdict is what one side of a handshake thinks of the other.
+// A Verdict is one side's decision to accept or refuse a handshake.
 type Verdict byte
 
 // The verdicts. Their numbers are part of the format.
@@ -198,24 +196,23 @@ const (
 	TLSMismatch
 	WrongCertificate
 	Waiting        // the acceptor belongs to no cluster yet
-	Challenge      // from the dialler: it has a secret; from the acceptor: it asks for the proof
-	SecretRequired // the dialler has no secret
+	Challenge      // from the dialer: it has a secret; from the acceptor: it asks for the proof
+	SecretRequired // the dialer has no secret
 	WrongSecret
-	NoSecret // the acceptor has no secret; found by the dialler, and never sent
+	NoSecret // the acceptor has no secret; detected by the dialer, and never sent
 	OldProof // one side knows only the old proof of the secret, and the other side's secret is strict
 )
 
-// A Refusal is the error of a handshake that ended with a [Verdict] other than
-// [Accepted], by either side.
+// A Refusal is the error for a handshake that either side ended with a [Verdict] other than [Accepted].
 type Refusal struct {
 	Verdict  Verdict
 	Dialler  Identity
-	Acceptor Identity // what is known of it: a refusal may say little
+	Acceptor Identity // may be incomplete, because some refusals withhold the identity
 	Dialled  actors.NodeID
-	Versions [2]uint16 // of the dialler and of the acceptor
+	Versions [2]uint16 // the protocol versions of the dialer and the acceptor
 }
 
-// Error says the same on both sides: what does not fit, and what to do.
+// Error describes the mismatch and how to fix it. The text is the same on both sides.
 func (r *Refusal) Error() string {
 	dialler, acceptor := describe(r.Dialler), describe(r.Acceptor)
 	switch r.Verdict {
@@ -265,8 +262,8 @@ func describe(id Identity) string {
 	return "node " + id.Node.String()
 }
 
-// judge returns the verdict about the hello of the other side. Wanted is the node that this process
-// dialled, or 0 if it was dialled; latest is the latest connected process of the other node.
+// verdictOn checks the other side's hello against this process's identity. wanted is the node that this process dialed,
+// or 0 if it accepted the connection. latest is the other node's newest connected process.
 func (id Identity) verdictOn(h hello, wanted actors.NodeID, latest Identity) Verdict {
 	switch {
 	case !h.valid():
@@ -285,8 +282,8 @@ func (id Identity) verdictOn(h hello, wanted actors.NodeID, latest Identity) Ver
 	return Accepted
 }
 
-// valid reports whether such a process can exist: only clients and probes may leave out the cluster,
-// and only probes the node.
+// valid reports whether the fields of h are consistent. Only clients and probes may omit the cluster, and only probes
+// may omit the node.
 func (h hello) valid() bool {
 	if h.class >= classes {
 		return false
@@ -303,9 +300,9 @@ type welcome struct {
 	proof *proof
 }
 
-// dial opens a connection to addr and runs the handshake of mine on it. It returns
-// the answer, which has been judged. It offers the newest version, and falls back to the one that a
-// refusal names. The outcome is not remembered: the next process at addr may be of another release.
+// dial connects to addr and runs the handshake, sending the hello mine. It returns the acceptor's reply, which it has
+// already checked. It offers the newest version, and falls back to the version that a refusal names. It does not cache
+// that version, because the next process at addr may run another release.
 func (v versions) dial(ctx context.Context, addr string, c Credentials, l Limits, mine hello, latest Identity) (net.Conn, welcome, error) {
 	mine.version = v.newest
 	conn, theirs, err := dialOnce(ctx, addr, c, l, mine, latest)
@@ -316,7 +313,7 @@ func (v versions) dial(ctx context.Context, addr string, c Credentials, l Limits
 	return conn, theirs, err
 }
 
-// dialOnce is dial in the version of mine.
+// dialOnce makes one attempt to connect and run the handshake, using the protocol version in mine.
 func dialOnce(ctx context.Context, addr string, c Credentials, l Limits, mine hello, latest Identity) (net.Conn, welcome, error) {
 	conn, err := dialTCP(ctx, endpointOf(addr), l.DialTimeout)
 	if err != nil {
@@ -332,7 +329,7 @@ func dialOnce(ctx context.Context, addr string, c Credentials, l Limits, mine he
 	return secured, theirs, nil
 }
 
-// clientHandshake is the handshake on the dialling side.
+// clientHandshake runs the handshake on the dialing side.
 func clientHandshake(conn net.Conn, addr string, c Credentials, l Limits, mine hello, latest Identity) (net.Conn, welcome, error) {
 	if err := conn.SetDeadline(time.Now().Add(l.HandshakeTime)); err != nil {
 		return nil, welcome{}, err
@@ -351,7 +348,7 @@ func clientHandshake(conn net.Conn, addr string, c Credentials, l Limits, mine h
 	var proved *proof
 	switch {
 	case errors.Is(err, errVersion):
-		err = nil // judged below
+		err = nil // checkAnswer reports the version mismatch
 	case err != nil:
 	case c.Secret != nil && theirs.verdict == Challenge:
 		theirs, proved, err = answerChallenge(conn, c.Secret, mine, theirs)
@@ -367,7 +364,8 @@ func clientHandshake(conn net.Conn, addr string, c Credentials, l Limits, mine h
 	return conn, welcome{theirs, proved}, conn.SetDeadline(time.Time{})
 }
 
-// judgeAnswer returns the verdict of the other side, or that of this side if it was accepted.
+// checkAnswer returns the acceptor's verdict if it refused the hello h, and otherwise this side's verdict on the
+// acceptor.
 func (h hello) checkAnswer(theirs hello, latest Identity) Verdict {
 	switch {
 	case theirs.version != h.version:
@@ -375,7 +373,7 @@ func (h hello) checkAnswer(theirs hello, latest Identity) Verdict {
 	case theirs.verdict != Accepted:
 		return theirs.verdict
 	case theirs.class != h.class || theirs.Node == 0 || theirs.Node.IsClient():
-		return Malformed // not an answer to this, or not from a server
+		return Malformed // not a reply to this hello, or not from a server
 	}
 	return h.verdictOn(theirs, h.peer, latest)
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 )
 
-// Both sides log a refusal in the same words.
+// Both sides log the same reason for a refusal.
 func TestRefusals(t *testing.T) {
 	tests := []struct {
 		name              string
@@ -46,7 +46,7 @@ func TestRefusals(t *testing.T) {
 				return acceptor.Stats().Refused > 0 && dialler.Stats().FailedDials > 0
 			})
 			if len(acceptor.letters) > 0 {
-				t.Error("the message was delivered all the same")
+				t.Error("the message was delivered despite the refusal")
 			}
 		})
 	}
@@ -77,8 +77,8 @@ func TestOldIncarnationIsDialled(t *testing.T) {
 	}
 }
 
-// A node that ran on a copy of its directory and returns to the original counts from a lower
-// incarnation than the copy.
+// A node that ran on a copy of its data directory and then returns to the original has a lower incarnation than before.
+// It must be accepted once the copy's connections have closed.
 func TestLastConnectionForgetsIncarnation(t *testing.T) {
 	a := start(t, Config{Node: 1, Peers: map[actors.NodeID]string{2: "127.0.0.1:1"}})
 	hello := func(incarnation uint64, c class) hello {
@@ -99,8 +99,8 @@ func TestLastConnectionForgetsIncarnation(t *testing.T) {
 	welcomed(t, a.addr(), hello(4, small))
 }
 
-// A new directory counts from one again. The heartbeats find out which directory is the right one, and
-// they need connections.
+// Incarnations restart at 1 in a new data directory, so they are compared only within one directory. Heartbeats decide
+// which directory is valid, so both must be able to connect.
 func TestIncarnationsOfDifferentDirectories(t *testing.T) {
 	a := start(t, Config{Node: 1, Peers: map[actors.NodeID]string{2: "127.0.0.1:1"}})
 	var last net.Conn
@@ -141,8 +141,8 @@ func TestIncarnationOfDialledPeer(t *testing.T) {
 	}
 }
 
-// To close a connection with unread bytes resets it. A dialler that has sent more than a hello must
-// still read the answer.
+// Closing a connection with unread data resets it. A dialler that has sent more than a hello must still be able to read
+// the refusal.
 func TestRefusalReachesTalkativeDialler(t *testing.T) {
 	a := start(t, Config{Node: 1})
 	later := hello{version: Version + 1, class: small}.append(nil)
@@ -197,7 +197,7 @@ func TestInvalidHellosAreRefused(t *testing.T) {
 		"no node":                     {Identity: Identity{Cluster: 7}, version: Version, class: bulk},
 		"a client without a class":    {Identity: Identity{Node: client}, version: Version, class: 3},
 	}
-	// any order: each case stands alone
+	// any order: the cases are independent
 	for name, h := range tests {
 		conn := raw(t, a.addr(), h.append(nil))
 		if answer, err := spoken.readHello(conn); err != nil || answer.verdict != Malformed {
@@ -212,7 +212,7 @@ func TestInvalidHellosAreRefused(t *testing.T) {
 	a.logs("is invalid (verdict")
 }
 
-// The dialler checks the answer itself.
+// The dialler validates the acceptor's answer, even if the acceptor has accepted the connection.
 func TestDiallerChecksAnswer(t *testing.T) {
 	tests := []struct {
 		name   string
@@ -249,7 +249,7 @@ func TestDiallerChecksAnswer(t *testing.T) {
 	}
 }
 
-// Garbage on the port is logged once, and the node goes on.
+// Garbage on the peer port is logged once, and the node keeps working.
 func TestGarbageOnThePort(t *testing.T) {
 	limits := quick
 	limits.HandshakeTime = 50 * time.Millisecond
@@ -259,15 +259,15 @@ func TestGarbageOnThePort(t *testing.T) {
 		"http":       "GET / HTTP/1.1\r\nHost: localhost\r\n\r\n",
 		"random":     "\x8f\x13\xa7\x00\xff\xee\x01\x02\x99\x98\x97",
 		"tls":        "\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03",
-		"slow":       string(specHello[:30]), // and no more
+		"slow":       string(specHello[:30]), // an incomplete hello
 		"nothing":    "",
 		"long":       strings.Repeat("A", 1<<20),
 		"magic only": "USTY",
 	}
-	// any order: each stands alone
+	// any order: the cases are independent
 	for name, bytes := range tests {
 		conn := raw(t, a.addr(), nil)
-		io.WriteString(conn, bytes) // may fail half way, when the node closes
+		io.WriteString(conn, bytes) // may fail partway if the node closes the connection
 		ends(t, conn)
 		b.talk(a, "after "+name)
 	}
@@ -280,7 +280,7 @@ func TestGarbageOnThePort(t *testing.T) {
 
 func TestReasonsOfRefusals(t *testing.T) {
 	limits := quick
-	limits.HandshakeTime = time.Second / 2 // a busy machine needs some time to see what was sent
+	limits.HandshakeTime = time.Second / 2 // leaves a busy machine time to read the input
 	tests := []struct{ bytes, want string }{
 		{"GET / HTTP/1.1\r\n\r\n", "does not speak the peer protocol: check the address"},
 		{"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03", "the other side uses TLS: enable TLS on both sides or on neither"},
@@ -299,7 +299,7 @@ func TestHandshakeLimit(t *testing.T) {
 	for range 2 {
 		raw(t, a.addr(), specHello[:10])
 	}
-	ends(t, first) // a quick handshake still succeeds
+	ends(t, first) // the oldest handshake is closed to make room for a new one
 	a.logs("too many connections are still in their handshake")
 	b := start(t, Config{Node: 2, Peers: map[actors.NodeID]string{1: a.addr()}})
 	b.talk(a, "through the crowd")
@@ -333,7 +333,7 @@ func TestUndecodableMessageEndsConnection(t *testing.T) {
 			ends(t, conn)
 			a.logs("received data that cannot be decoded", test.want, `peer="node 2"`)
 			if a.Stats().Broken != 1 || len(a.letters) > 0 {
-				t.Errorf("%+v, %d letters", a.Stats(), len(a.letters))
+				t.Errorf("%+v, %d messages delivered", a.Stats(), len(a.letters))
 			}
 			welcomed(t, a.addr(), h)
 		})
@@ -393,7 +393,7 @@ func TestWarningsAreLimited(t *testing.T) {
 	}
 	now := time.Now()
 	if !n.fresh("a", now.Add(2*warningInterval)) || n.fresh("a", now.Add(2*warningInterval+1)) {
-		t.Error("a warning does not come back after its interval, once")
+		t.Error("a warning was not repeated exactly once after its interval")
 	}
 	for i := range 3 * maxWarnings {
 		n.fresh(strings.Repeat("x", i), now)
@@ -406,7 +406,7 @@ func TestWarningsAreLimited(t *testing.T) {
 func TestVersionsOverlap(t *testing.T) {
 	for _, test := range []struct {
 		a, b versions
-		want string // in both logs
+		want string // expected in the logs of both sides
 	}{
 		{versions{3, 4}, versions{3, 3}, "version=3"},
 		{versions{3, 4}, versions{3, 4}, "version=4"},
@@ -432,7 +432,7 @@ func TestForget(t *testing.T) {
 	a.Learn(2, b.addr())
 	a.talk(b, "a member")
 	a.Forget(2)
-	eventually(t, "end of the connection", func() bool { return b.latest(1) == Identity{} })
+	eventually(t, "the connection to close", func() bool { return b.latest(1) == Identity{} })
 	a.Send(a.ref("a"), b.ref("b"), "removed")
 	if a.Stats().Unroutable != 1 {
 		t.Errorf("%+v", a.Stats())
@@ -445,7 +445,7 @@ func TestUnreachable(t *testing.T) {
 	a, b, other := start(t, Config{Node: 1}), start(t, Config{Node: 2}), start(t, Config{Node: 3})
 	a.Learn(2, other.addr())
 	a.Send(a.ref("a"), b.ref("b"), "m")
-	eventually(t, "failed dial", func() bool { return a.Unreachable(2) })
+	eventually(t, "a failed dial", func() bool { return a.Unreachable(2) })
 	a.Learn(2, b.addr())
 	b.receive()
 	if a.Unreachable(2) || !a.Unreachable(3) {

@@ -11,17 +11,17 @@ import (
 	"github.com/understudy-kv/understudy/actors/socket"
 )
 
-// A link is a connection after its handshake.
+// A link is a connection that has completed its handshake.
 type link struct {
 	conn  net.Conn
 	peer  Identity
 	class class
-	queue *queue // what is sent on it; nil if nothing is
-	proof *proof // of the secret, by the other side; may be nil
+	queue *queue // the outgoing messages; nil if the link only receives
+	proof *proof // the other side's proof of the secret; may be nil
 
 	writing       sync.Mutex
-	batch         batch  // taken from the queue
-	frame         []byte // taken from the batch: what is not written yet
+	batch         batch  // messages taken from the queue
+	frame         []byte // the unwritten part of the current frame
 	frameMessages int
 
 	once sync.Once
@@ -40,7 +40,7 @@ func (l *link) close() {
 	})
 }
 
-// write sends what [Transport.Flush] could not send without waiting, until the link ends.
+// write runs until the link closes, and sends the messages that [Transport.Flush] could not send without blocking.
 func (t *Transport) write(l *link) {
 	l.queue.link.Store(l)
 	for open := true; open; {
@@ -57,12 +57,12 @@ func (t *Transport) write(l *link) {
 	}
 	l.queue.link.Store(nil)
 	l.close()
-	l.writing.Lock() // for good
+	l.writing.Lock() // never unlocked, so that nothing writes to the closed link
 	t.drop(l.frameMessages + l.batch.count())
 	l.queue.lost.Add(int64(len(l.frame) + l.batch.bytes()))
 }
 
-// flush sends what the connection of q takes at once, and leaves the rest to its goroutine.
+// flush writes as much of q as its connection accepts without blocking, and leaves the rest to the link's goroutine.
 func (t *Transport) flush(q *queue) {
 	sent := false
 	if l := q.link.Load(); l != nil && l.writing.TryLock() {
@@ -74,8 +74,9 @@ func (t *Transport) flush(q *queue) {
 	}
 }
 
-// writeQueued writes until the queue is empty, and reports whether it came so far. All that waits at one time
-// goes out in one write, up to the size of a frame. The caller holds l.writing.
+// writeQueued writes queued messages, and reports whether it emptied the queue. Unless wait is true, it stops when a
+// write would block. Messages that are queued together go out in one write, up to the size of a frame. The caller holds
+// l.writing.
 func (t *Transport) writeQueued(l *link, wait bool) bool {
 	for len(l.frame) > 0 || l.nextFrame() {
 		t.wrote(l, len(l.frame)-len(socket.TryWrite(l.conn, l.frame)))
@@ -89,15 +90,15 @@ func (t *Transport) writeQueued(l *link, wait bool) bool {
 	return true
 }
 
-// wrote takes the bytes that the connection has accepted off the frame.
+// wrote removes the bytes that the connection has accepted from the current frame.
 func (t *Transport) wrote(l *link, bytes int) {
 	l.frame = l.frame[bytes:]
 	l.queue.written.Add(int64(bytes))
 	t.counters.sentBytes.Add(uint64(bytes))
 }
 
-// nextFrame takes the next frame from the queue, and reports whether there is one. A link that has ended
-// leaves the queue to the next one.
+// nextFrame takes the next frame from the queue, and reports whether there is one. A closed link leaves the queued
+// messages for the next link.
 func (l *link) nextFrame() bool {
 	if l.batch.count() == 0 {
 		select {
@@ -117,8 +118,8 @@ func (l *link) nextFrame() bool {
 	return true
 }
 
-// writeRest waits until the frame is written. If that fails the link ends. Each part of a long frame has its own
-// deadline, because a slow link is not a stuck one.
+// writeRest blocks until the frame is written, and closes the link if that fails. Each part of a long frame has its own
+// deadline, so that a slow link does not time out.
 func (t *Transport) writeRest(l *link) bool {
 	for len(l.frame) > 0 {
 		part := l.frame[:min(len(l.frame), frameBytes+headerBytes)]
@@ -136,8 +137,8 @@ func (t *Transport) writeRest(l *link) bool {
 	return true
 }
 
-// warnStuck logs that a node reads nothing any more. A node that has closed its connection shows in
-// failed dials; this one shows nowhere else.
+// warnStuck logs a write timeout, which means that the other node has stopped reading. A node that has closed its
+// connection causes failed dials, but nothing else would reveal this condition.
 func (t *Transport) warnStuck(l *link, err error) {
 	var timeout net.Error
 	if errors.As(err, &timeout) && timeout.Timeout() {
@@ -147,7 +148,7 @@ func (t *Transport) warnStuck(l *link, err error) {
 	}
 }
 
-// read delivers what arrives until the link ends.
+// read delivers incoming messages until the link closes.
 func (t *Transport) read(l *link) {
 	defer l.close()
 	r := reader{buf: make([]byte, readBytes)}
@@ -190,10 +191,10 @@ func (t *Transport) deliver(l *link, r *reader) {
 // messages out of it.
 type reader struct {
 	buf     []byte
-	begin   int // of what has not been decoded
-	end     int // of what has been read
+	begin   int // offset of the first byte that has not been decoded
+	end     int // offset after the last byte that has been read
 	arrived []arrival
-	names   map[string]string // of actors seen, so that each name is allocated once
+	names   map[string]string // interned actor names, so that each is allocated once
 }
 
 type arrival struct {
@@ -201,11 +202,11 @@ type arrival struct {
 	message  actors.Message
 }
 
-// space returns where to read to. It is never empty.
+// space returns the free part of the buffer, which is never empty.
 func (r *reader) space() []byte { return r.buf[r.end:] }
 
-// filled takes n new bytes and moves every message that is complete to arrived,
-// those before an error included.
+// filled records that n bytes were read into the buffer, and decodes all complete frames into r.arrived. Messages that
+// precede an error are kept.
 func (r *reader) filled(n int, c Codec) error {
 	r.end += n
 	for {
@@ -252,8 +253,8 @@ func (r *reader) name(b []byte) string {
 	return s
 }
 
-// makeRoom prepares for the rest of a frame that has need bytes in all. The buffer
-// grows only as fast as it is filled: the length alone is just a claim.
+// makeRoom makes room for the rest of a frame whose total size is need. The buffer grows only as data arrives, because
+// the declared length is not trusted.
 func (r *reader) makeRoom(need int) {
 	waiting := r.buf[r.begin:r.end]
 	switch {

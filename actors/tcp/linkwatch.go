@@ -18,11 +18,12 @@ const (
 	// A link is tested every testInterval, or less often if that would exceed testsPerInterval.
 	testInterval     = 2 * time.Second
 	testsPerInterval = 4
-	// testTimeout is how long a connection attempt or the padding may take, and how long tests must fail to count.
+	// testTimeout limits a test's connection attempt and its transfer of the padding. It is also how long tests must
+	// keep failing before a fault is reported.
 	testTimeout = 4 * time.Second
 	// paddingBytes is more than a jumbo frame holds, so it fills at least one packet of the largest size.
 	paddingBytes = 9216
-	// paddingWait is longer than testTimeout, because the dialer takes the end of the connection for success.
+	// paddingWait is longer than testTimeout, because the dialer treats a closed connection as success.
 	paddingWait = 10 * time.Second
 )
 
@@ -103,7 +104,7 @@ func (w *LinkWatch) takeDue() (due []*watchedLink) {
 	for i, id := range ids {
 		l, process := w.links[id], t.latest(id)
 		if process.Node == 0 && l != nil && l.fault == ErrLargePacketsLost {
-			process = l.process // that fault breaks the connections, and only a test can show its end
+			process = l.process // that fault breaks the connections, and only a test can clear it
 		}
 		if process.Node == 0 {
 			continue
@@ -137,8 +138,8 @@ func (w *LinkWatch) record(l *watchedLink, began time.Time, err error) {
 	}
 }
 
-// test opens a probe connection in this server's name and sends the padding. The other side closes the connection when it
-// has read the padding. An older release closes it at once, so its large packets are not tested.
+// test opens a probe connection with this server's identity and sends the padding. The other side closes the connection
+// when it has read the padding. An older release closes it at once, so its large packets are not tested.
 func (w *LinkWatch) test(ctx context.Context, process Identity) error {
 	t := w.transport
 	t.mu.RLock()

@@ -11,13 +11,13 @@ import (
 	"time"
 )
 
-// A path is what lies between two processes. Its faults affect only new connections.
+// A path simulates a faulty network between two processes. Its faults affect only new connections.
 type path struct {
 	refuses, losesLarge atomic.Bool
 	opened              atomic.Int32
 }
 
-// to returns an address that leads along the path to another address.
+// to starts a proxy for addr that applies the path's faults, and returns the proxy's address.
 func (p *path) to(t *testing.T, addr string) string {
 	return host(t, func(in net.Conn) {
 		defer in.Close()
@@ -55,12 +55,12 @@ func TestLinkWatchFindsHiddenFaults(t *testing.T) {
 	between.losesLarge.Store(true)
 	eventually(t, "loss of large packets", func() bool { return errors.Is(w.Fault(2), ErrLargePacketsLost) })
 	between.refuses.Store(true)
-	eventually(t, "failure to connect", func() bool {
+	eventually(t, "a failure to connect", func() bool {
 		err := w.Fault(2)
 		return err != nil && !errors.Is(err, ErrLargePacketsLost)
 	})
 	a.talk(b, "the old connection still works")
 	between.losesLarge.Store(false)
 	between.refuses.Store(false)
-	eventually(t, "end of the fault", func() bool { return w.Fault(2) == nil })
+	eventually(t, "the fault to clear", func() bool { return w.Fault(2) == nil })
 }

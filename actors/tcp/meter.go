@@ -11,12 +11,12 @@ import (
 // A meter counts the bytes of the messages that pass through a queue.
 type meter struct {
 	queued  atomic.Int64
-	written atomic.Int64 // taken by the kernel
-	lost    atomic.Int64 // dropped before that
+	written atomic.Int64 // accepted by the kernel
+	lost    atomic.Int64 // dropped before they were written
 	settled atomic.Int64 // known to have arrived or been lost, as of the last call of progress
 }
 
-// progress returns how far the messages of q have come. It asks the kernel only if some may still be on their way.
+// progress returns the byte counts of q. It queries the kernel only if some messages may still be in transit.
 func (q *queue) progress() actors.Lane {
 	lost, arrived := q.lost.Load(), q.written.Load()
 	queued := q.queued.Load() // last, so that it includes the other two
@@ -28,7 +28,7 @@ func (q *queue) progress() actors.Lane {
 	return actors.Lane{Queued: uint64(queued), Pending: uint64(max(queued-arrived-lost, 0)), Carried: uint64(arrived)}
 }
 
-// backlogExceeds reports whether more than so many bytes are on their way.
+// backlogExceeds reports whether more than the given number of bytes are queued or in transit.
 func (q *queue) backlogExceeds(bytes int) bool {
 	return q.queued.Load()-q.settled.Load() > int64(bytes) && q.progress().Pending > uint64(bytes)
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 )
 
-// pausedHost returns the address of node 2, which reads nothing before resume is closed.
+// pausedHost starts a fake node 2 that reads no messages until resume is closed, and returns its address.
 func pausedHost(t *testing.T, resume <-chan struct{}) string {
 	return host(t, func(conn net.Conn) {
 		if _, err := answer(conn, Identity{Node: 2, Cluster: 7, Incarnation: 1}); err != nil {
@@ -44,7 +44,7 @@ func TestBulkLaneReportsWhatHasArrived(t *testing.T) {
 	eventually(t, "an empty lane", func() bool { l := a.BulkLane(2); return l.Pending == 0 && l.Carried == l.Queued })
 }
 
-// Heartbeats would wait behind them.
+// Medium-sized messages move to the bulk lane when the small lane has a backlog, because they would delay heartbeats.
 func TestMediumMessagesLeaveABusySmallLane(t *testing.T) {
 	silent := listen(t, "127.0.0.1:0") // nobody completes the handshake
 	a := start(t, Config{Node: 1, Peers: map[actors.NodeID]string{2: silent.Addr().String()}})
@@ -57,7 +57,8 @@ func TestMediumMessagesLeaveABusySmallLane(t *testing.T) {
 	}
 }
 
-// A follower that returns would reject these entries, and get them again.
+// Bulk messages for a dead peer are dropped. After a restart, a follower would reject these stale entries and they
+// would be sent again anyway.
 func TestBulkMessagesDoNotWaitForADeadPeer(t *testing.T) {
 	l := listen(t, "127.0.0.1:0")
 	addr := l.Addr().String()
@@ -70,7 +71,8 @@ func TestBulkMessagesDoNotWaitForADeadPeer(t *testing.T) {
 	}
 }
 
-// A deadlineCounter is a connection that takes everything, and counts the bytes that were written under one deadline.
+// A deadlineCounter is a connection that discards all writes and records the most bytes written under a single
+// deadline.
 type deadlineCounter struct {
 	net.Conn
 	bytes, most int
@@ -87,7 +89,7 @@ func (c *deadlineCounter) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// A slow link could otherwise never carry a long message.
+// With a single write deadline for the whole frame, a slow link could never carry a long message.
 func TestEachPartOfALongFrameHasItsOwnDeadline(t *testing.T) {
 	a, conn := start(t, Config{Node: 1}), new(deadlineCounter)
 	l := newLink(conn, Identity{Node: 2}, bulk, a.newQueue(bulk))

@@ -15,16 +15,16 @@ import (
 // A peer is a server that this process dials. It has a lane for each class of connections.
 type peer struct {
 	id     actors.NodeID
-	lanes  [classes]*lane     // none for probes
-	forget context.CancelFunc // ends the lanes
+	lanes  [classes]*lane     // indexed by class; nil for probe
+	forget context.CancelFunc // stops the lanes
 
 	stall    stall
 	failedAt atomic.Pointer[time.Time] // when it was last muted, or its messages were discarded
 	muted    atomic.Bool               // nothing is queued on the small lane: see stall.go
 }
 
-// A lane is a queue and the goroutine that keeps a connection for it, so that a
-// peer that is dead, slow or unreachable costs no other peer anything.
+// A lane is a queue and the goroutine that maintains a connection for it. Each peer has its own lanes, so that a dead,
+// slow or unreachable peer does not delay the others.
 type lane struct {
 	transport *Transport
 	dialling  context.Context // done when the peer is forgotten, or the transport closed
@@ -32,13 +32,13 @@ type lane struct {
 	class     class
 	queue     *queue
 	once      sync.Once     // starts the goroutine with the first message
-	retryNow  chan struct{} // a token ends a pause between two dials
-	failed    atomic.Bool   // the last dial
-	hints     int           // how many refused dials are still reported; used by the goroutine only
+	retryNow  chan struct{} // a send on this channel cuts the backoff short
+	failed    atomic.Bool   // the last dial failed
+	hints     int           // how many more refused dials to report; used only by the goroutine
 
 	mu   sync.Mutex
 	addr string
-	link *link // nil while there is none
+	link *link // nil while disconnected
 }
 
 func (t *Transport) newPeer(id actors.NodeID) *peer {
@@ -59,16 +59,15 @@ func (p *peer) setAddr(addr string) {
 	}
 }
 
-// alive notes that this process of the peer is alive: its lanes dial at once.
+// alive is called when the peer's process id has connected. It makes the lanes redial immediately.
 func (p *peer) alive(id Identity) {
 	for _, l := range p.lanes[small:] {
 		l.alive(id)
 	}
 }
 
-// open returns the queue of the lane, whose goroutine runs from then on. It is
-// called with the mutex of the transport held for reading, while that is not
-// closed.
+// open starts the lane's goroutine if necessary, and returns its queue. The caller holds the transport's mutex for
+// reading, and the transport must not be closed.
 func (l *lane) open() *queue {
 	l.once.Do(func() { l.transport.running.Go(l.run) })
 	return l.queue
@@ -99,17 +98,17 @@ func (l *lane) alive(id Identity) {
 func (l *lane) retrySoon() {
 	select {
 	case l.retryNow <- struct{}{}:
-	default: // a token is there already
+	default: // a retry is already pending
 	}
 }
 
-// run keeps a connection while there is something to send, until the lane is ended.
+// run maintains a connection while there is something to send, until the lane is stopped.
 func (l *lane) run() {
 	t := l.transport
 	pause := time.Duration(0)
 	for l.queue.ready(l.dialling.Done()) {
 		began := time.Now()
-		// A node that has just joined is still waiting for a moment: that is no news unless it lasts.
+		// A node that has just joined briefly still answers Waiting, so warn only if that persists.
 		if err := l.connect(); err != nil && (!isWaiting(err) || pause == t.limits.BackoffMax) {
 			l.warn(err)
 		}
@@ -127,7 +126,7 @@ func (l *lane) run() {
 	}
 }
 
-// connect dials the peer and serves the connection to its end.
+// connect dials the peer and serves the connection until it closes.
 func (l *lane) connect() error {
 	t := l.transport
 	mine := hello{Identity: t.identity, class: l.class, peer: l.node}
@@ -171,8 +170,8 @@ func (t *Transport) dialBulk(node actors.NodeID) {
 	}
 }
 
-// maxHints is how many refused dials are reported after a connection: more than one, since the first
-// may overtake the last messages of the peer, which come on another connection.
+// maxHints is how many refused dials are reported to Config.OnRefused after a connection has closed. It is more than
+// one, because the first report may overtake the peer's last messages, which arrive on another connection.
 const maxHints = 3
 
 func (l *lane) reportRefused(err error) {
@@ -183,7 +182,7 @@ func (l *lane) reportRefused(err error) {
 	}
 }
 
-// attach makes k the link of the lane, unless the peer has moved in the meantime.
+// attach makes k the lane's link, unless the peer's address has changed since it was dialed.
 func (l *lane) attach(k *link, addr string) bool {
 	t := l.transport
 	t.mu.Lock()
@@ -205,7 +204,7 @@ func (l *lane) detach(k *link) {
 	l.link = nil
 }
 
-// closeLink ends a link that attach has counted.
+// closeLink closes and unregisters a link that was passed to attach.
 func (l *lane) closeLink(k *link) {
 	k.close()
 	l.transport.mu.Lock()
@@ -226,7 +225,7 @@ func (l *lane) address() string {
 	return l.addr
 }
 
-// clearRetry removes the token before a dial, which uses the newest address anyway.
+// clearRetry discards a pending retry signal before a dial, which uses the newest address anyway.
 func (l *lane) clearRetry() {
 	select {
 	case <-l.retryNow:
@@ -257,7 +256,7 @@ func (l *lane) warn(err error) {
 		"address", l.address(), "reason", err.Error())
 }
 
-// sleep waits for d, a token in hurry, or the end of ctx.
+// sleep waits until d has passed, hurry receives a value, or ctx is done.
 func sleep(ctx context.Context, d time.Duration, hurry <-chan struct{}) {
 	timer := time.NewTimer(d)
 	defer timer.Stop()

@@ -13,8 +13,8 @@ import (
 	"time"
 )
 
-// Probe returns which node answers at addr. It opens no lasting connection. The error is a
-// [*Refusal] if the process there has no version in common with this one, or is [Waiting].
+// Probe returns the identity of the node at addr, and closes the connection. The error is a [*Refusal] if that process
+// shares no protocol version with this one, or is [Waiting].
 func Probe(ctx context.Context, addr string, c *tls.Config) (Identity, error) {
 	return Credentials{TLS: c}.probe(ctx, Identity{}, addr)
 }
@@ -28,17 +28,16 @@ func (c Credentials) probe(ctx context.Context, id Identity, addr string) (Ident
 	return theirs.Identity, nil
 }
 
-// An Answer is what a probe of one address found.
+// An Answer is the result of probing one address.
 type Answer struct {
-	// Address leads to this very process, also by [Transport.Learn]. For one of several records of a
-	// name it is name@ip:port: the IP address is dialled, and TLS verifies the name.
+	// Address identifies this particular process, and can be passed to [Transport.Learn]. If a name has several DNS
+	// records, it has the form name@ip:port. The IP address is then dialed, and TLS verifies the name.
 	Address  string
-	Identity // of the node, if Err is nil
+	Identity // valid if Err is nil
 	Err      error
 }
 
-// Waiting reports whether a process answered that belongs to no cluster yet, and returns the random
-// number that tells it from others.
+// Waiting reports whether the process belongs to no cluster yet. If so, it returns the process's random ID.
 func (a Answer) Waiting() (process uint32, ok bool) {
 	if r, ok := errors.AsType[*Refusal](a.Err); ok && r.Verdict == Waiting {
 		return r.Acceptor.Directory, true
@@ -51,8 +50,8 @@ func ProbeAll(ctx context.Context, addresses []string, c *tls.Config) iter.Seq[A
 	return Credentials{TLS: c}.ProbeAll(ctx, addresses)
 }
 
-// ProbeAll probes all addresses at once, each record of a name by itself, and yields the answers as
-// they arrive: at least one for each address. To leave the loop ends the remaining probes.
+// ProbeAll probes all addresses concurrently, and each DNS record of a name separately. It yields the answers as they
+// arrive, at least one for each address. Breaking out of the loop cancels the remaining probes.
 func (c Credentials) ProbeAll(ctx context.Context, addresses []string) iter.Seq[Answer] {
 	return func(yield func(Answer) bool) {
 		ctx, cancel := context.WithCancel(ctx)
@@ -90,7 +89,7 @@ func (c Credentials) ProbeAll(ctx context.Context, addresses []string) iter.Seq[
 func resolve(ctx context.Context, addr string) ([]string, error) {
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil || host == "" || endpointOf(addr) != addr {
-		return []string{addr}, nil // if it is malformed, the dial says how
+		return []string{addr}, nil // if it is malformed, dialing it reports the error
 	}
 	ips, err := lookupHost(ctx, host)
 	if len(ips) == 1 {
@@ -103,7 +102,7 @@ func resolve(ctx context.Context, addr string) ([]string, error) {
 	return records, err
 }
 
-// endpointOf returns the part of an address that is dialled.
+// endpointOf returns the part of an address that is dialed.
 func endpointOf(addr string) string { return addr[strings.IndexByte(addr, '@')+1:] }
 
 // hostOf returns the part of an address that a certificate must name.
@@ -118,18 +117,18 @@ func hostOf(addr string) string {
 	return host
 }
 
-// NewWaiting returns the transport of a process that belongs to no cluster yet. It carries no
-// messages, and answers each hello with [Waiting]. Of c it needs no ids, peers, Codec or Deliver.
+// NewWaiting returns the transport of a process that belongs to no cluster yet. It carries no messages, and answers
+// each hello with [Waiting]. c needs no IDs, Peers, Codec or Deliver.
 func NewWaiting(c Config) (*Transport, error) {
 	c.Node, c.Cluster, c.Directory = 0, 0, rand.Uint32()
 	return open(c)
 }
 
-// ReservationTime is how long a reservation by [Reserve] lasts. It ends, so that a founder that
-// failed halfway does not block the next one for ever.
+// ReservationTime is how long a reservation by [Reserve] lasts. Reservations expire so that a failed attempt to create
+// a cluster does not block the next attempt forever.
 const ReservationTime = time.Minute
 
-// ErrReserved is wrapped by the error of [Reserve] for a process that another founder was first to reserve.
+// ErrReserved is wrapped by the error of [Reserve] if the process is already reserved for another new cluster.
 var ErrReserved = errors.New("reserved for another new cluster")
 
 // Reserve is [Credentials.Reserve] without a secret.
@@ -137,8 +136,8 @@ func Reserve(ctx context.Context, addr string, c *tls.Config, cluster uint64) er
 	return Credentials{TLS: c}.Reserve(ctx, addr, cluster)
 }
 
-// Reserve reserves the waiting process at addr for a cluster that is about to be founded. Of two
-// founders that need the same process, only one gets it.
+// Reserve reserves the waiting process at addr for a cluster that is about to be created. If two new clusters need the
+// same process, only one gets it.
 func (c Credentials) Reserve(ctx context.Context, addr string, cluster uint64) error {
 	_, err := c.probe(ctx, Identity{Cluster: cluster}, addr)
 	r, refused := errors.AsType[*Refusal](err)
@@ -153,14 +152,14 @@ func (c Credentials) Reserve(ctx context.Context, addr string, cluster uint64) e
 	return nil
 }
 
-// A reservation is what a waiting process remembers of [Reserve].
+// A reservation is a waiting process's record of a [Reserve] call.
 type reservation struct {
-	cluster uint64 // 0: none
+	cluster uint64 // 0 if there is no reservation
 	until   time.Time
 }
 
-// request grants the reservation that a hello asks for, unless another one lasts. It returns the
-// cluster that holds it.
+// request grants the reservation that a hello asks for, unless another one is still valid. It returns the cluster that
+// holds the reservation.
 func (r *reservation) request(h hello, now time.Time) uint64 {
 	if now.After(r.until) {
 		r.cluster = 0

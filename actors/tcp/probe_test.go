@@ -40,7 +40,7 @@ func TestProbeAll(t *testing.T) {
 	a.Learn(2, got[2])
 	a.talk(b, "found")
 	for range ProbeAll(t.Context(), addresses, nil) {
-		break // a further answer would panic
+		break // panics if the iterator yields again
 	}
 }
 
@@ -73,7 +73,7 @@ func TestWaiting(t *testing.T) {
 	}
 	expired := reservation{8, time.Now()}
 	if got := expired.request(hello{Identity: Identity{Cluster: 9}}, expired.until.Add(1)); got != 9 {
-		t.Errorf("cluster %d holds a reservation beyond its time", got)
+		t.Errorf("cluster %d holds an expired reservation", got)
 	}
 }
 

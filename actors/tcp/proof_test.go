@@ -13,10 +13,10 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 )
 
-// longSecret exceeds the block size of SHA-256, so an HMAC would not tell it from its hash.
+// longSecret is longer than a SHA-256 block, so HMAC treats the secret and its hash as the same key.
 var longSecret = strings.Repeat(oldSecret, 4)
 
-// An older release sends the old proof, which it computes from the secret's hash alone.
+// An older release authenticates with the old proof, which can be computed from the hash of the secret.
 func TestOldDialler(t *testing.T) {
 	hash := sha256.Sum256([]byte(longSecret))
 	s := secretOf(t, longSecret)
@@ -44,7 +44,8 @@ func TestOldDialler(t *testing.T) {
 	}
 }
 
-// hashAcceptor returns the address of an acceptor that has only the secret's hash, and announces this incarnation.
+// hashAcceptor starts a fake acceptor that knows only the hash of the secret, and returns its address. Its challenge
+// carries the given value in the Incarnation field.
 func hashAcceptor(t *testing.T, incarnation uint64) string {
 	return host(t, func(conn net.Conn) {
 		theirs, _ := spoken.readHello(conn)
@@ -98,7 +99,7 @@ func TestRotationClosesDialledConnections(t *testing.T) {
 			dialler.talk(stale, "before")
 			dialler.talk(rotated, "before")
 			writeFile(t, path, newSecret)
-			eventually(t, "the node with the old secret is refused", func() bool {
+			eventually(t, "the node with the old secret to be refused", func() bool {
 				dialler.Send(dialler.ref("a"), stale.ref("b"), "m")
 				return dialler.Unreachable(1)
 			})

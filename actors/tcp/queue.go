@@ -5,8 +5,8 @@ import (
 	"sync/atomic"
 )
 
-// A queue holds encoded messages until a connection takes them, all at once. A full queue drops its
-// oldest messages: they are worth least.
+// A queue holds encoded messages until a connection takes them as one batch. A full queue drops its oldest messages,
+// which are the most likely to be outdated.
 type queue struct {
 	maxMessages int
 	maxBytes    int
@@ -16,10 +16,10 @@ type queue struct {
 	waiting batch
 
 	meter
-	wanted    atomic.Bool          // a connection is wanted although nothing waits
-	wake      chan struct{}        // holds a token when the goroutine that dials or writes has work
-	link      atomic.Pointer[link] // that takes from the queue, or nil
-	unflushed atomic.Bool          // it is in the transport's list
+	wanted    atomic.Bool          // dial even though the queue is empty
+	wake      chan struct{}        // signals the goroutine that dials or writes
+	link      atomic.Pointer[link] // the link that drains the queue, or nil
+	unflushed atomic.Bool          // the queue is in Transport.unflushed
 }
 
 func newQueue(maxMessages, maxBytes int, dropped func(int)) *queue {
@@ -43,7 +43,7 @@ func (q *queue) push(head, message []byte) {
 	}
 }
 
-// dropAll drops the messages that wait.
+// dropAll drops all queued messages.
 func (q *queue) dropAll() {
 	q.mu.Lock()
 	n := q.makeRoom(0, 0)
@@ -53,7 +53,7 @@ func (q *queue) dropAll() {
 	}
 }
 
-// makeRoom is [batch.makeRoom] for the messages that wait. The caller holds q.mu.
+// makeRoom applies [batch.makeRoom] to the queued messages. The caller holds q.mu.
 func (q *queue) makeRoom(messages, bytes int) (dropped int) {
 	before := q.waiting.bytes()
 	if dropped = q.waiting.makeRoom(messages, bytes); dropped > 0 {
@@ -65,16 +65,16 @@ func (q *queue) makeRoom(messages, bytes int) (dropped int) {
 func (q *queue) signal() {
 	select {
 	case q.wake <- struct{}{}:
-	default: // a token is there already
+	default: // a signal is already pending
 	}
 }
 
-// ready waits until something waits or a connection is wanted, which it reports as true, or done is closed.
-// Only one goroutine at a time may use it.
+// ready returns true once a message is queued or a connection is wanted, and false once done is closed. Only one
+// goroutine at a time may call it.
 func (q *queue) ready(done <-chan struct{}) bool {
 	for {
 		select {
-		case <-done: // even if something waits: it will not be taken
+		case <-done: // takes priority over queued messages
 			return false
 		default:
 		}
@@ -92,8 +92,7 @@ func (q *queue) ready(done <-chan struct{}) bool {
 	}
 }
 
-// exchange returns everything that waits, and collects further messages in the memory of a batch that
-// was sent.
+// exchange returns all queued messages, and reuses the memory of the batch sent for new ones.
 func (q *queue) exchange(sent batch) batch {
 	sent.clear()
 	if cap(sent.buf) > keepBytes {
@@ -107,16 +106,16 @@ func (q *queue) exchange(sent batch) batch {
 	return b
 }
 
-// longBuffers holds the memory of long batches, as *[]byte. No queue keeps it while it is idle, and a run of
-// long messages does not allocate it again and again.
+// longBuffers pools large batch buffers, as *[]byte. Idle queues therefore do not retain them, and a series of long
+// messages does not reallocate them.
 var longBuffers sync.Pool
 
-// A batch is packets end to end. There is always room for a frame header before
-// the first of them: at the beginning of buf, or over packets that were taken.
+// A batch holds consecutive packets in one buffer. There is always room for a frame header before the first packet,
+// either at the start of buf or in the space of packets that were removed.
 type batch struct {
 	buf   []byte
-	ends  []int // of each packet in buf
-	first int   // in ends, of the packets that are still there
+	ends  []int // the end offset of each packet in buf
+	first int   // index in ends of the first remaining packet
 }
 
 func (b *batch) count() int { return len(b.ends) - b.first }
@@ -148,8 +147,8 @@ func (b *batch) add(head, message []byte) {
 	b.ends = append(b.ends, len(b.buf))
 }
 
-// makeRoom drops packets from the beginning until no more than so many, of so many
-// bytes, are left. It returns how many it dropped.
+// makeRoom drops the oldest packets until the batch is within the given number of messages and bytes. It returns how
+// many it dropped.
 func (b *batch) makeRoom(messages, bytes int) (dropped int) {
 	for b.count() > 0 && (b.count() > messages || b.bytes() > bytes) {
 		b.first++
@@ -161,7 +160,7 @@ func (b *batch) makeRoom(messages, bytes int) (dropped int) {
 	return dropped
 }
 
-// compact moves what is left to the beginning. It is called when more than half is
+// compact moves the remaining packets to the start of the buffer. It is called when more than half of the buffer is
 // free, so each byte is moved about once.
 func (b *batch) compact() {
 	shift := b.start() - headerBytes
@@ -174,8 +173,8 @@ func (b *batch) compact() {
 	}
 }
 
-// next cuts the next frame off the batch: as many packets as go into one. It
-// returns nil at the end. The frame is valid until the next call.
+// next removes as many packets as fit in one frame, and returns that frame. It returns nil if the batch is empty. The
+// frame is valid until the next call.
 func (b *batch) next() []byte {
 	if b.count() == 0 {
 		return nil

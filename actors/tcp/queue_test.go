@@ -10,7 +10,7 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 )
 
-// drain takes everything out of q the way a connection does.
+// drain empties q as a connection would. It returns the messages and the number of writes.
 func drain(t *testing.T, q *queue) (messages []actors.Message, writes int) {
 	t.Helper()
 	b := q.exchange(batch{})
@@ -44,7 +44,7 @@ func TestQueueBytes(t *testing.T) {
 	dropped := 0
 	q := newQueue(1<<20, limit, func(n int) { dropped += n })
 	for range 10_000 {
-		push(q, strings.Repeat("x", 90)) // 99 bytes with names and lengths: 10 fit
+		push(q, strings.Repeat("x", 90)) // 99 bytes with the packet header, so 10 messages fit
 		if q.waiting.bytes() > limit || cap(q.waiting.buf) > 8*limit {
 			t.Fatalf("%d bytes wait in %d", q.waiting.bytes(), cap(q.waiting.buf))
 		}
@@ -88,8 +88,7 @@ func TestFrameSize(t *testing.T) {
 	}
 }
 
-// In any sequence of pushes and takes, all messages come out in order, except for those that are
-// counted as dropped.
+// For any sequence of pushes and drains, each message either comes out in order or is counted as dropped.
 func TestQueueCountsDroppedMessages(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	dropped := 0

@@ -21,7 +21,7 @@ import (
 
 const (
 	maxSecrets         = 2  // the old and the new secret, during a rotation
-	minSecretBytes     = 16 // a recorded handshake allows guessing at any speed
+	minSecretBytes     = 16 // a recorded handshake allows offline guessing
 	maxSecretFileBytes = 4 << 10
 )
 
@@ -33,7 +33,7 @@ type Secret struct {
 	strict bool
 
 	reading sync.Mutex // held while the file is read
-	problem string     // with the file, as last logged
+	problem string     // the file's last logged error
 	keys    atomic.Pointer[secretKeys]
 }
 
@@ -43,15 +43,16 @@ type secretKey = [sha256.Size]byte
 // A keyPair has one key for each value of a [Secret]. A single value fills both places.
 type keyPair [maxSecrets]secretKey
 
-// secretKeys are the keys of both proofs.
+// secretKeys holds the keys for the current proof and for the old proof that earlier releases use.
 type secretKeys struct {
-	// derived cannot be computed from hashes.
+	// derived are the keys of the current proof. They cannot be computed from hashes.
 	derived keyPair
 	// hashes are plain SHA-256 hashes, the keys of the old proof. ACLs store passwords in the same form.
 	hashes keyPair
 }
 
-// deriveKey uses the value as the message of the HMAC. As its key, a long value would be replaced by its SHA-256 hash.
+// deriveKey passes the value as the HMAC's message and not as its key, because HMAC replaces a long key with its
+// SHA-256 hash.
 func deriveKey(value []byte) secretKey {
 	h := hmac.New(sha256.New, []byte("understudy peer key"))
 	h.Write(value)
@@ -73,10 +74,9 @@ func NewSecret(text string) (*Secret, error) {
 	return s, nil
 }
 
-// LoadSecret returns the secret in a file, and follows changes to the file. The file has one line of at
-// least 16 bytes, or two such lines during a rotation. Blanks around a line and empty lines are ignored.
-// If the file becomes unusable, the error is logged and the previous secret stays in use. A nil log
-// selects [slog.Default].
+// LoadSecret returns the secret in a file, and reloads it when the file changes. The file has one line of at least 16
+// bytes, or two such lines during a rotation. Surrounding white space and empty lines are ignored. If the file becomes
+// unusable, the error is logged and the previous secret stays in use. A nil log selects [slog.Default].
 func LoadSecret(path string, log *slog.Logger) (*Secret, error) {
 	keys, err := readSecret(path)
 	if err != nil {
@@ -159,7 +159,8 @@ func readSecret(path string) (*secretKeys, error) {
 	return keys, nil
 }
 
-// parseSecret returns errors that continue a sentence about the text, and never quote it.
+// parseSecret parses the text of a secret. Its errors are phrased to follow a subject such as the file name, and never
+// quote the text.
 func parseSecret(text string) (*secretKeys, error) {
 	const create = "create a secret with 'openssl rand -hex 32'"
 	switch {
@@ -172,7 +173,7 @@ func parseSecret(text string) (*secretKeys, error) {
 	}
 	var values []string
 	for line := range strings.Lines(text) {
-		// Joined files can have a byte order mark on any line.
+		// Concatenated files can have a byte order mark on any line.
 		if line = strings.TrimFunc(line, func(r rune) bool { return unicode.IsSpace(r) || r == '\ufeff' }); line != "" {
 			values = append(values, line)
 		}

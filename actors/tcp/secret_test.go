@@ -110,7 +110,7 @@ func recordHandshake(t *testing.T, acceptor *process, s *Secret) (dialled, answe
 
 var nodeTwo = hello{Identity: Identity{Node: 2, Cluster: 7, Incarnation: 1}, version: Version, class: small, verdict: Challenge, peer: 1}
 
-// challenged opens a connection with a hello, and returns the challenge that the acceptor sets.
+// challenged opens a connection, sends h, and returns the connection and the acceptor's challenge.
 func challenged(t *testing.T, addr string, h hello) (net.Conn, *challenge) {
 	t.Helper()
 	conn, c := raw(t, addr, h.append(nil)), &challenge{hello: h}
@@ -160,7 +160,7 @@ func TestAcceptorRefusesFalseProofs(t *testing.T) {
 		}
 	}
 	if dials := member.Stats().Dials; dials != 1 {
-		t.Errorf("an unproved hello displaced the member's connection: %d dials", dials)
+		t.Errorf("an unauthenticated hello replaced the member's connection: %d dials", dials)
 	}
 }
 
@@ -208,7 +208,7 @@ func TestWaitingProcessNeedsSecret(t *testing.T) {
 	defer w.Close()
 	for _, c := range []Credentials{{}, {Secret: secretOf(t, newSecret)}} {
 		if err := c.Reserve(t.Context(), w.Addr().String(), 8); !errors.Is(err, ErrSecret) {
-			t.Errorf("a stranger's reservation: %v", err)
+			t.Errorf("reservation without the right secret: %v", err)
 		}
 	}
 	if err := right.Reserve(t.Context(), w.Addr().String(), 9); err != nil {
@@ -272,7 +272,7 @@ func TestSecretFormats(t *testing.T) {
 	}
 }
 
-// No answer that is fixed in advance can pass, because the dialler's nonce is new.
+// No precomputed answer may be accepted, because the dialler picks a fresh nonce each time.
 func FuzzChallenge(f *testing.F) {
 	f.Add(slices.Concat(make([]byte, nonceBytes), specAnswer, make([]byte, 32)))
 	f.Add(slices.Concat(make([]byte, nonceBytes), nodeTwo.anonymousAnswer(WrongSecret).append(nil)))

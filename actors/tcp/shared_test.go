@@ -25,7 +25,7 @@ func TestNodesShareAConnection(t *testing.T) {
 	high.talk(low, "third")
 
 	low.Close()
-	eventually(t, "report that node 1 has exited", func() bool {
+	eventually(t, "a report that node 1 has exited", func() bool {
 		high.Send(high.ref("a"), low.ref("b"), "lost")
 		return len(refused) > 0
 	})

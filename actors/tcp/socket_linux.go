@@ -7,9 +7,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// setUserTimeout lets the kernel close a connection when sent bytes are not acknowledged. Without it
-// Linux repeats them at growing intervals for a quarter of an hour, so after a network failure the
-// connection stays silent for minutes.
+// setUserTimeout makes the kernel close a connection when sent data stays unacknowledged. Without it, Linux retransmits
+// at growing intervals for a quarter of an hour, so the connection stays silent for minutes after a network failure is
+// repaired.
 func setUserTimeout(c *net.TCPConn) error {
 	raw, err := c.SyscallConn()
 	if err != nil {
@@ -29,7 +29,7 @@ func setUserTimeout(c *net.TCPConn) error {
 // unacknowledged returns how many bytes the kernel holds for a connection because the other side has not acknowledged them.
 func unacknowledged(c syscall.Conn) (bytes int) {
 	if raw, err := c.SyscallConn(); err == nil {
-		// A connection that fails holds nothing that will arrive.
+		// Errors are ignored, because a failed connection has nothing in transit.
 		_ = raw.Control(func(fd uintptr) { bytes, _ = unix.IoctlGetInt(int(fd), unix.SIOCOUTQ) })
 	}
 	return bytes

@@ -7,9 +7,9 @@ import (
 	"syscall"
 )
 
-// setUserTimeout does nothing where the kernel offers nothing of the kind: there
-// the write timeout and the keep-alive probes have to do.
+// setUserTimeout does nothing on platforms without TCP_USER_TIMEOUT. They rely on the write timeout and on keep-alive
+// probes.
 func setUserTimeout(*net.TCPConn) error { return nil }
 
-// unacknowledged is not known here, so bytes count as arrived once the kernel has taken them.
+// unacknowledged returns zero on this platform, so bytes count as delivered once the kernel has accepted them.
 func unacknowledged(syscall.Conn) int { return 0 }

@@ -6,24 +6,25 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 )
 
-// A link that loses only large packets stops the bulk lane, while heartbeats still cross the small lane. A leader would keep
-// its role for ever, and commit nothing. So the transport sends nothing on the small lane while the bulk connection is
-// stalled. Other nodes then see a cut link, and work around it.
+// A link that loses only large packets stops the bulk lane, while heartbeats still cross the small lane. A leader would
+// then keep its role forever and commit nothing. So the transport mutes the peer: it sends nothing on the small lane
+// while the bulk connection is stalled. Other nodes then see a broken link, and work around it.
 //
-// New connections on such a link work until their first long message. A link that has failed therefore stays muted while
-// its tests lose large packets. The tests alone mute no link, because a cluster may never send such a packet.
+// New connections on such a link work until their first long message. A link that has failed therefore stays muted
+// while the tests of [LinkWatch] lose large packets. Failed tests alone do not mute a link, because a cluster may never
+// send a packet that large.
 
-// A stall follows the progress of a bulk lane. Only [Transport.checkStalls] uses it.
+// A stall tracks the progress of a bulk lane. Only [Transport.checkStalls] uses it.
 type stall struct {
-	carried uint64    // the lane's count when it last moved or was idle
-	since   time.Time // of that check
+	carried uint64    // Lane.Carried when the lane last made progress or was idle
+	since   time.Time // the time of that check
 }
 
 // failureMemory is how long the tests have to confirm that a link which has failed loses large packets.
 const failureMemory = 10 * time.Second
 
-// checkStalls mutes the peers whose bulk connections have carried none of their data for the time limit, and unmutes the
-// others unless they are in lossy. One goroutine calls it several times within that limit.
+// checkStalls mutes the peers whose bulk connections have had pending data and made no progress for limit. It unmutes
+// the others, unless they have recently failed and are in lossy. One goroutine calls it several times per limit.
 func (t *Transport) checkStalls(limit time.Duration, lossy map[actors.NodeID]bool) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()

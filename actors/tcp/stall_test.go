@@ -35,12 +35,12 @@ func TestStalledBulkLaneMutesTheSmallLane(t *testing.T) {
 		t.Error("a link that has never failed is muted")
 	}
 	a.Send(a.ref("x"), to, strings.Repeat("x", 16<<20))
-	eventually(t, "muted lane", dropsShortMessage)
+	eventually(t, "the small lane to be muted", dropsShortMessage)
 	close(repaired)
-	eventually(t, "empty bulk lane", func() bool { return a.BulkLane(2).Pending == 0 })
+	eventually(t, "an empty bulk lane", func() bool { return a.BulkLane(2).Pending == 0 })
 	if !dropsShortMessage() {
 		t.Error("the link is used again although it still loses large packets")
 	}
 	lossy = nil
-	eventually(t, "working lane", func() bool { return !dropsShortMessage() })
+	eventually(t, "the small lane to work again", func() bool { return !dropsShortMessage() })
 }

@@ -1,7 +1,6 @@
-// Package tcp carries messages between processes over TCP, as docs/internals/wire.md describes. Send never
-// blocks an actor: it encodes and queues a message, and other goroutines dial, write and read.
-// Messages may be lost; a full queue drops the oldest first. A sender that needs an answer must ask
-// again.
+// Package tcp carries messages between processes over TCP, as docs/internals/wire.md describes. Send never blocks an
+// actor. It encodes and queues a message, and other goroutines dial, write and read. Messages may be lost, for example
+// when a full queue drops its oldest ones, so a sender that needs a reply must retry.
 package tcp
 
 import (
@@ -19,21 +18,20 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 )
 
-// A Codec turns messages into bytes and back. Both methods are called by many
-// goroutines at once.
+// A Codec encodes and decodes messages. It must be safe for concurrent use.
 type Codec interface {
 	// Append appends the encoding of m to b. It must not keep b.
 	Append(b []byte, m actors.Message) ([]byte, error)
-	// Decode decodes what Append appended. It may keep b, which does not change.
+	// Decode is the inverse of Append. It may retain b, which is never modified.
 	Decode(b []byte) (actors.Message, error)
 }
 
-// Config says which process this is and which others it talks to.
+// Config describes this process and its peers.
 type Config struct {
 	Node        actors.NodeID
-	Cluster     uint64 // 0 only for clients: any
-	Incarnation uint64 // of a server: higher at each start on the same data directory
-	Directory   uint32 // of a server: a random number of that directory
+	Cluster     uint64 // only clients may use 0, which accepts any cluster
+	Incarnation uint64 // servers only: increases with each start on the same data directory
+	Directory   uint32 // servers only: the random ID of the data directory
 	// Listen is the address to accept connections at; empty to dial only.
 	Listen string
 	// Listener is used instead of Listen if it is not nil. The transport closes it.
@@ -41,33 +39,31 @@ type Config struct {
 	// Peers are the addresses of other servers. See also [Transport.Learn].
 	Peers map[actors.NodeID]string
 	Codec Codec
-	// Deliver takes each message that arrives. It is called by a goroutine of each
-	// connection and should return soon.
+	// Deliver is called with each incoming message, on the goroutine that reads its connection. It should return
+	// quickly.
 	Deliver func(from, to actors.Ref, m actors.Message)
-	// Visit, unless nil, is given a function that delivers all messages of one read, and calls it. It may
-	// use the goroutine of the connection for a moment to handle them.
+	// Visit, if not nil, wraps the delivery of all messages from one read. It must call deliver, and may briefly run
+	// the receiving actors on the connection's goroutine.
 	Visit func(deliver func())
-	// OnRefused, unless nil, is called when the connection to a server has ended and one of the next
-	// few dials is refused. Its process has probably ended, but a firewall looks the same. It must
-	// not block.
+	// OnRefused, if not nil, is called when the connection to a server has closed and one of the next few dials is
+	// refused. The server's process has probably exited, although a firewall looks the same. OnRefused must not block.
 	OnRefused func(actors.NodeID)
-	// TLS protects all connections if it is not nil. It is used for dialling and for
-	// accepting, so for mutual TLS it holds RootCAs, ClientCAs, ClientAuth and
-	// Certificates. Without ServerName the host dialled must be in the certificate. One of
-	// [LoadTLS] follows its files.
+	// TLS, if not nil, protects all connections. It is used both for dialing and for accepting, so mutual TLS needs
+	// RootCAs, ClientCAs, ClientAuth and Certificates. If ServerName is empty, the certificate must be valid for the
+	// dialed host. A configuration from [LoadTLS] reloads its files when they change.
 	TLS *tls.Config
 	// Secret, unless nil, must be proved by both sides of every connection, with or without TLS.
 	Secret *Secret
 	// SecretOptional also allows connections with processes that have no secret, so that a running
 	// cluster can introduce one. A wrong secret is still refused.
 	SecretOptional bool
-	// Foreign is the answer to a client of another protocol, so that its user learns what this port
-	// is for. If empty, there is no answer.
+	// Foreign is the reply to a client that speaks another protocol, so that its user learns what this port is for. If
+	// it is empty, no reply is sent.
 	Foreign string
 	Log     *slog.Logger // slog.Default if nil
 	Limits  Limits
 
-	versions versions // spoken if zero; tests give those of other releases
+	versions versions // defaults to spoken; tests set it to imitate other releases
 }
 
 // A Transport sends to other nodes and receives from them.
@@ -91,11 +87,11 @@ type Transport struct {
 	closed      bool
 	peers       map[actors.NodeID]*peer
 	connections connections // connections that others opened
-	reservation reservation // of a process that waits
+	reservation reservation // used only by a transport from NewWaiting
 }
 
-// New returns a transport that listens, if c says so. It dials a server when there is a message to
-// send.
+// New returns a transport, which listens if c has a Listen address or a Listener. It dials a server when it first has a
+// message for it.
 func New(c Config) (*Transport, error) {
 	if err := c.validate(); err != nil {
 		return nil, fmt.Errorf("tcp: %w", err)
@@ -121,7 +117,7 @@ func open(c Config) (*Transport, error) {
 		connections: newConnections(),
 	}
 	t.dialling, t.cancel = context.WithCancel(context.Background())
-	// any order: each peer is a table entry of its own
+	// any order: the peers are independent
 	for id, addr := range c.Peers {
 		t.Learn(id, addr)
 	}
@@ -161,8 +157,8 @@ func (t *Transport) Addr() net.Addr {
 	return t.listener.Addr()
 }
 
-// Learn tells the address of a server, or its new address. A connection to its old
-// address is closed. An empty address changes nothing.
+// Learn sets or changes the address of a server. A connection to its old address is closed. An empty address is
+// ignored.
 func (t *Transport) Learn(id actors.NodeID, addr string) {
 	if id == 0 || id == t.config.Node || id.IsClient() || addr == "" {
 		return
@@ -177,8 +173,8 @@ func (t *Transport) Learn(id actors.NodeID, addr string) {
 	p.setAddr(addr)
 }
 
-// Forget drops the address of a server and the messages that wait for it, and closes the connections
-// that were dialled to it. The server may still dial this process.
+// Forget drops a server's address and queued messages, and closes the connections that were dialed to it. The server
+// may still dial this process.
 func (t *Transport) Forget(id actors.NodeID) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -196,13 +192,13 @@ func (t *Transport) Unreachable(id actors.NodeID) bool {
 	return p == nil || p.lanes[small].failed.Load()
 }
 
-// Send is Queue and Flush.
+// Send calls Queue and then Flush.
 func (t *Transport) Send(from, to actors.Ref, m actors.Message) {
 	t.Queue(from, to, m)
 	t.Flush()
 }
 
-// Queue encodes m for the node of to. It never blocks, and does not report whether m arrives.
+// Queue encodes m and queues it for the destination's node. It never blocks, and does not report whether m arrives.
 func (t *Transport) Queue(from, to actors.Ref, m actors.Message) {
 	scratch := t.scratch.Get().(*[]byte)
 	defer t.scratch.Put(scratch)
@@ -232,7 +228,7 @@ func (t *Transport) Queue(from, to actors.Ref, m actors.Message) {
 	}
 }
 
-// Flush lets all messages that were queued leave, those for one node together. It never blocks.
+// Flush starts sending all queued messages, batched by connection. It never blocks.
 func (t *Transport) Flush() {
 	var room [8]*queue
 	t.flushing.Lock()
@@ -318,7 +314,7 @@ func (t *Transport) newQueue(c class) *queue {
 
 func (t *Transport) drop(messages int) { t.counters.dropped.Add(uint64(messages)) }
 
-// Close ends all connections and returns when nothing is delivered any more.
+// Close closes all connections, and returns once no more messages will be delivered.
 func (t *Transport) Close() error {
 	t.mu.Lock()
 	t.closed = true
@@ -350,29 +346,30 @@ const (
 	MaxMessageBytes = 32 << 20
 	// MaxNameBytes is the longest name of an actor.
 	MaxNameBytes = 255
-	// BulkBytes is the longest encoding that may travel with the small messages.
+	// BulkBytes is the size of the largest encoded message that may use the small lane.
 	BulkBytes = 64 << 10
 
-	maxFrameBytes = MaxMessageBytes + 64<<10 // of a body
-	frameBytes    = 256 << 10                // of a body of several messages
+	maxFrameBytes = MaxMessageBytes + 64<<10 // limit of any frame's body
+	frameBytes    = 256 << 10                // limit of a body that holds several messages
 )
 
-// The longest message fits in a frame, names and lengths included; so does a full
-// frame of several. The compiler checks it.
+// This fails to compile unless maxFrameBytes fits both the longest message with its packet header and a full frame of
+// several messages.
 const (
 	_ uint = maxFrameBytes - (MaxMessageBytes + 2*MaxNameBytes + 3*5)
 	_ uint = maxFrameBytes - frameBytes
 )
 
-// What is set aside for each connection and kept between messages.
+// These limit the memory of each connection: the initial read buffer, the buffer kept between messages, and the number
+// of interned names.
 const (
 	readBytes = 64 << 10
 	keepBytes = 1 << 20
 	keepNames = 1 << 10
 )
 
-// How long a connection to a machine that is down is kept while it is idle, and while sent bytes are
-// not acknowledged.
+// These settings determine how quickly a connection to a dead machine is closed. Keep-alives cover idle connections,
+// and userTimeout covers connections with unacknowledged data.
 const (
 	keepAliveIdle     = 5 * time.Second
 	keepAliveInterval = 2 * time.Second
@@ -380,19 +377,18 @@ const (
 	userTimeout       = 10 * time.Second
 )
 
-// Limits bound what one transport holds and how long it waits. The zero value of
-// each field stands for its default.
+// Limits bound a transport's memory use and waiting times. A zero field selects the default, which its comment gives.
 type Limits struct {
-	QueueMessages  int           // waiting for one connection; 16,384
-	QueueBytes     int           // waiting for one connection of small messages; 8 MiB
-	BulkQueueBytes int           // waiting for one connection of bulk messages; 64 MiB
-	Handshakes     int           // incoming at one time; 1,024
-	Connections    int           // accepted and open; 16,384
+	QueueMessages  int           // queued for one connection; 16,384
+	QueueBytes     int           // queued for one connection of the small lane; 8 MiB
+	BulkQueueBytes int           // queued for one connection of the bulk lane; 64 MiB
+	Handshakes     int           // concurrent incoming handshakes; 1,024
+	Connections    int           // open accepted connections; 16,384
 	DialTimeout    time.Duration // after the name is resolved; 3 s
-	HandshakeTime  time.Duration // from connected to welcomed; 5 s
+	HandshakeTime  time.Duration // for the handshake on a new connection; 5 s
 	WriteTime      time.Duration // for the other side to take 256 KiB; 10 s
-	BackoffMin     time.Duration // between two dials; 50 ms
-	BackoffMax     time.Duration // 1 s
+	BackoffMin     time.Duration // shortest pause between two dials; 50 ms
+	BackoffMax     time.Duration // longest pause between two dials; 1 s
 }
 
 func (l Limits) withDefaults() Limits {
@@ -410,21 +406,21 @@ func (l Limits) withDefaults() Limits {
 	}
 }
 
-// Stats counts what a transport has done since it was made.
+// Stats holds a transport's counters since it was created.
 type Stats struct {
 	Sent          uint64 // messages written to a connection
 	SentBytes     uint64
-	Writes        uint64 // write calls; Sent/Writes messages went out in each
+	Writes        uint64 // write calls; Sent/Writes is the average batch size
 	Received      uint64 // messages delivered
 	ReceivedBytes uint64
 	Dropped       uint64 // messages lost to a full queue or a broken connection
 	Unroutable    uint64 // messages to nodes without address or connection
-	Unencodable   uint64 // messages without encoding, or beyond a limit
+	Unencodable   uint64 // messages that could not be encoded or were too large
 	Dials         uint64
 	FailedDials   uint64
-	Accepted      uint64 // connections welcomed
-	Refused       uint64 // connections refused or given up before they were welcomed
-	Broken        uint64 // connections ended for bytes that could not be decoded
+	Accepted      uint64 // incoming connections that completed the handshake
+	Refused       uint64 // incoming connections whose handshake was refused or failed
+	Broken        uint64 // connections closed because of undecodable data
 }
 
 type counters struct {
@@ -460,8 +456,8 @@ const (
 	maxWarnings     = 1 << 10
 )
 
-// warnings writes warnings to a log, each kind at most once in an interval: network errors repeat
-// often, and other processes can provoke them.
+// warnings is a rate-limited logger, which logs each key at most once per warningInterval. Network errors repeat often,
+// and other processes can provoke them.
 type warnings struct {
 	log  *slog.Logger
 	mu   sync.Mutex
@@ -472,14 +468,14 @@ func newWarnings(log *slog.Logger) *warnings {
 	return &warnings{log: log, last: make(map[string]time.Time)}
 }
 
-// warn logs text unless it has logged for that key a short while ago.
+// warn logs text, unless key was logged within the last warningInterval.
 func (n *warnings) warn(key, text string, args ...any) {
 	if n.fresh(key, time.Now()) {
 		n.log.Warn(text, args...)
 	}
 }
 
-// forget lets the next warning for key be logged at once. It is called when the trouble is over.
+// forget resets the rate limit for key. It is called when the problem has been resolved.
 func (n *warnings) forget(key string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

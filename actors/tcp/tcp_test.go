@@ -26,7 +26,7 @@ func TestMessagesArriveInOrder(t *testing.T) {
 			t.Fatalf("got %v, want %v", got, want)
 		}
 	}
-	eventually(t, "both to have counted the same", func() bool {
+	eventually(t, "the counters of both sides to agree", func() bool {
 		sent, received := a.Stats(), b.Stats()
 		return sent.Sent == messages && received.Received == messages && sent.SentBytes == received.ReceivedBytes
 	})
@@ -85,7 +85,7 @@ func TestMessagesWaitForAddress(t *testing.T) {
 	}
 	eventually(t, "all to be counted", func() bool { return a.Stats().Sent == messages })
 	if n := a.Stats().Writes; n != 1 {
-		t.Errorf("%d writes for what waited together", n)
+		t.Errorf("%d writes for the queued messages, want 1", n)
 	}
 }
 
@@ -144,7 +144,8 @@ func TestRefusedDialsAreReported(t *testing.T) {
 	}
 }
 
-// Messages of a process that has ended must not be taken for those of the one that runs.
+// When a peer restarts, its old connections are closed, so that messages from the old process cannot be mistaken for
+// messages from the new one.
 func TestNewIncarnationReplacesAcceptedConnections(t *testing.T) {
 	a := start(t, Config{Node: 1})
 	h := hello{Identity: Identity{Node: 2, Cluster: 7, Incarnation: 4}, version: Version, class: small}
@@ -157,7 +158,7 @@ func TestNewIncarnationReplacesAcceptedConnections(t *testing.T) {
 	ends(t, oldBulk)
 }
 
-// A node that crashed and restarted leaves connections that look alive.
+// After a peer crashes and restarts, the connections to its old process still look open.
 func TestNewIncarnationReplacesDialledConnections(t *testing.T) {
 	dialled := make(chan net.Conn, 10)
 	addr := host(t, func(conn net.Conn) {
@@ -168,7 +169,7 @@ func TestNewIncarnationReplacesDialledConnections(t *testing.T) {
 	a := start(t, Config{Node: 1, Peers: map[actors.NodeID]string{2: addr}})
 	a.Send(a.ref("a"), actors.Ref{Node: 2, Name: "b"}, "m")
 	conn := <-dialled
-	if _, err := conn.Read(make([]byte, 1)); err != nil { // so the connection is in use
+	if _, err := conn.Read(make([]byte, 1)); err != nil { // wait until the connection is in use
 		t.Fatal(err)
 	}
 	welcomed(t, a.addr(), hello{Identity: Identity{Node: 2, Cluster: 7, Incarnation: 5}, version: Version, class: small})
@@ -223,7 +224,7 @@ func TestClientIsAnsweredOnItsConnection(t *testing.T) {
 	server.Learn(actors.ClientBit|5, "127.0.0.1:1") // a client is never dialled
 	server.talk(client, "answer")
 	long := strings.Repeat("x", 2*BulkBytes)
-	server.Send(server.ref("a"), client.ref("b"), long) // it may have no bulk connection yet
+	server.Send(server.ref("a"), client.ref("b"), long) // the client may not have opened its bulk connection yet
 	for got := client.receive(); got.m != long; got = client.receive() {
 		if got.m != "answer" {
 			t.Fatalf("got %.20v", got.m)
@@ -300,40 +301,42 @@ func TestInvalidConfigs(t *testing.T) {
 	}
 }
 
-// breaking is a proxy for addr. It breaks each connection after a random number of bytes, all of
-// which have arrived, once more says that the sender has written further ones.
+// breaking starts a proxy for addr and returns its address. The proxy forwards a random number of bytes, up to most, on
+// each connection. It then waits for a signal on more that the sender has written further data, and resets the
+// connection.
 func breaking(t *testing.T, addr string, most int64, more <-chan bool) string {
 	return host(t, func(from net.Conn) {
 		to, err := net.Dial("tcp", addr)
 		if err != nil {
 			return
 		}
-		// Not less: into a window below the 64 KiB of a segment, Linux sends only five times a second.
+		// The buffer must not be smaller: if the receive window is less than one 64 KiB segment, Linux sends only five
+		// times a second.
 		_ = from.(*net.TCPConn).SetReadBuffer(200 << 10)
-		go func() { _, _ = io.Copy(from, to) }()                                // ends with one of them
-		if _, err := io.CopyN(to, from, most-rand.Int64N(most/2)); err == nil { // else it is broken already
+		go func() { _, _ = io.Copy(from, to) }()                                // ends when either connection closes
+		if _, err := io.CopyN(to, from, most-rand.Int64N(most/2)); err == nil { // on an error, the connection is already broken
 			select {
 			case <-more:
 			case <-t.Context().Done():
 			}
 		}
-		_ = from.(*net.TCPConn).SetLinger(0) // further bytes are lost, and the sender gets an error
+		_ = from.(*net.TCPConn).SetLinger(0) // Close sends a reset: unread data is lost and the sender gets an error
 		from.Close()
 		_ = to.(*net.TCPConn).CloseWrite()
 	})
 }
 
-// Clients rely on it that no message arrives twice over TCP, even if connections break: so a refusal
-// proves that the request was not executed.
+// The transport never delivers a message twice, even if connections break. Clients rely on this: it is why a refusal
+// proves that their request was not executed.
 func TestBrokenConnectionRepeatsNothing(t *testing.T) {
 	const breaks, burst, bytes = 12, 2000, 4 << 10
 	more := make(chan bool, 1)
 	b := start(t, Config{Node: 2})
 	limits := quick
-	limits.QueueMessages, limits.QueueBytes = 10*burst, 10*burst*bytes // what is sent twice is not to be dropped
+	limits.QueueMessages, limits.QueueBytes = 10*burst, 10*burst*bytes // large enough that a duplicate would not be dropped
 	a := start(t, Config{Node: 1, Peers: map[actors.NodeID]string{2: breaking(t, b.addr(), burst*bytes/2, more)}, Limits: limits})
 	seen, padding := map[int]bool{}, string(make([]byte, bytes))
-	see := func(l letter) { // in any order: what a new connection brings may overtake the end of the last one
+	see := func(l letter) { // order is not checked: a new connection may overtake the previous one
 		n, err := strconv.Atoi(l.m.(string)[:8])
 		if err != nil || seen[n] {
 			t.Fatalf("message %d came twice, %v", n, err)
@@ -346,19 +349,19 @@ func TestBrokenConnectionRepeatsNothing(t *testing.T) {
 		n++
 	}
 	for dials := uint64(1); dials < breaks; dials++ {
-		for range burst { // more than the sockets take at once
+		for range burst { // more than fits in the socket buffers
 			send()
 		}
 		more <- true
 		eventually(t, "another connection", func() bool {
-			send() // a message to send is the reason to connect again
+			send() // the transport reconnects only when it has a message to send
 			for len(b.letters) > 0 {
 				see(<-b.letters)
 			}
 			return a.Stats().Dials > dials
 		})
 	}
-	eventually(t, "burst of messages that got through", func() bool {
+	eventually(t, "a full burst of messages to arrive", func() bool {
 		for len(b.letters) > 0 {
 			see(<-b.letters)
 		}
@@ -366,8 +369,9 @@ func TestBrokenConnectionRepeatsNothing(t *testing.T) {
 	})
 }
 
-// Senders write to the socket themselves, and the goroutine of the link takes over in the middle of a frame when
-// that is full. Each round must arrive by itself, once and in order.
+// Senders write directly to the socket, and the link's goroutine takes over in the middle of a frame when the socket
+// buffer is full. The messages of each round must arrive exactly once and in order, without a later message to flush
+// them.
 func TestSendersShareConnection(t *testing.T) {
 	const rounds, senders = 2000, 4
 	b := start(t, Config{Node: 2})
@@ -377,7 +381,7 @@ func TestSendersShareConnection(t *testing.T) {
 	for round := range rounds {
 		each, padding := 1, ""
 		if round%200 == 1 {
-			each, padding = 2000, string(make([]byte, 1000)) // short enough to stay on one connection
+			each, padding = 2000, string(make([]byte, 1000)) // short enough to stay in the small lane
 		}
 		for sender := range senders {
 			go func() {
@@ -401,7 +405,7 @@ func TestSendersShareConnection(t *testing.T) {
 	}
 }
 
-// Each peer accepts connections and then does what a slow, dead or hostile process might do.
+// Each bad peer behaves like a slow, dead or hostile process. Messages to a healthy peer must not be delayed.
 func TestBadPeerDelaysNoOther(t *testing.T) {
 	peers := map[string]func(t *testing.T) string{
 		"never accepts": func(t *testing.T) string {
@@ -425,7 +429,7 @@ func TestBadPeerDelaysNoOther(t *testing.T) {
 		},
 		"cannot be routed": func(*testing.T) string { return "192.0.2.1:7000" },
 	}
-	// any order: each case stands alone
+	// any order: the cases are independent
 	for name, bad := range peers {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -450,7 +454,7 @@ func TestBadPeerDelaysNoOther(t *testing.T) {
 	}
 }
 
-// answer accepts the hello on conn.
+// answer reads a hello from conn and accepts it with the given identity.
 func answer(conn net.Conn, as Identity) (hello, error) {
 	theirs, err := spoken.readHello(conn)
 	if err == nil {
@@ -465,7 +469,7 @@ func TestBulkDoesNotDelaySmall(t *testing.T) {
 	addr := host(t, func(conn net.Conn) {
 		theirs, err := answer(conn, Identity{Node: 2, Cluster: 7, Incarnation: 1})
 		if err != nil || theirs.class == bulk {
-			return // and never read
+			return // never read from the bulk connection
 		}
 		r := reader{buf: make([]byte, readBytes)}
 		for {
@@ -492,12 +496,12 @@ func TestBulkDoesNotDelaySmall(t *testing.T) {
 				t.Fatalf("got %.20v, want %d", got, i)
 			}
 		case <-time.After(waitLimit):
-			t.Fatal("a small message waits for bulk")
+			t.Fatal("a small message is stuck behind bulk messages")
 		}
 	}
 }
 
-// A connection that takes no more bytes is closed, so that a new one can work.
+// A connection on which writes block is closed and replaced by a new one.
 func TestStuckConnectionIsReplaced(t *testing.T) {
 	connections := make(chan bool, 1000)
 	addr := host(t, func(conn net.Conn) {
@@ -516,7 +520,8 @@ func TestStuckConnectionIsReplaced(t *testing.T) {
 	a.logs("the other side has stopped reading", `peer="node 2"`)
 }
 
-// A pipe has no buffer, and no kernel that might close it.
+// This test uses net.Pipe, which has no buffer and which the kernel cannot time out, so only the write deadline can end
+// the write.
 func TestWriteTimeout(t *testing.T) {
 	limits := quick
 	limits.WriteTime = time.Millisecond

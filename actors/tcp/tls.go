@@ -16,14 +16,14 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 )
 
-// errCertificateHost says that a node has the certificate of another host.
+// errCertificateHost means that a node has the certificate of another host.
 var errCertificateHost = errors.New("the certificate does not match the node")
 
-// maxHandshakeBytes is what the other side may send before it is known: several times what
+// maxHandshakeBytes limits what the other side may send before it is authenticated. It is several times what
 // certificates need.
 const maxHandshakeBytes = 128 << 10
 
-// A serverConn is the side of a TLS connection that was dialled.
+// A serverConn is the accepting side of a TLS connection.
 type serverConn struct {
 	*tls.Conn
 	below *limited
@@ -35,7 +35,8 @@ func newServerConn(conn net.Conn, c *tls.Config, plain []byte) *serverConn {
 	return &serverConn{tls.Server(below, c), below, plain}
 }
 
-// HandshakeContext makes the connection secure, or tells both sides why it is not.
+// HandshakeContext runs the TLS handshake. On failure, it returns an explanation, and also notifies a client that does
+// not use TLS.
 func (c *serverConn) HandshakeContext(ctx context.Context) error {
 	err := c.Conn.HandshakeContext(ctx)
 	if err == nil {
@@ -49,7 +50,7 @@ func (c *serverConn) HandshakeContext(ctx context.Context) error {
 	return explain(err)
 }
 
-// CloseWrite ends this direction of TLS and of the connection below.
+// CloseWrite shuts down the writing side of both TLS and the underlying connection.
 func (c *serverConn) CloseWrite() error {
 	err := c.Conn.CloseWrite()
 	if half, ok := c.below.Conn.(interface{ CloseWrite() error }); ok && err == nil {
@@ -58,7 +59,7 @@ func (c *serverConn) CloseWrite() error {
 	return err
 }
 
-// A limited connection is read from only so far, until its handshake is over.
+// A limited is a connection that limits the bytes read until its handshake is complete.
 type limited struct {
 	net.Conn
 	left int
@@ -78,15 +79,14 @@ func (l *limited) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// tlsMismatch is the answer to a side that uses TLS where the other does not. It says nothing
-// about this process.
+// tlsMismatch returns the reply for a connection on which only one side uses TLS. It reveals nothing about this
+// process.
 func (v versions) tlsMismatch() []byte {
 	return hello{version: v.oldest, verdict: TLSMismatch}.append(nil)
 }
 
-// certificateFits reports whether a node that has dialled in has a certificate for the host at which
-// this process dials that node. So a process with the certificate of a client, or of another node,
-// cannot connect as that node.
+// certificateFits reports whether a node that has dialed in has a certificate for the host at which this process dials
+// that node. So a process with the certificate of a client, or of another node, cannot connect as that node.
 func (t *Transport) certificateFits(conn net.Conn, id actors.NodeID) bool {
 	secured, ok := conn.(*serverConn)
 	if !ok {
@@ -97,14 +97,14 @@ func (t *Transport) certificateFits(conn net.Conn, id actors.NodeID) bool {
 	t.mu.RUnlock()
 	chains := secured.ConnectionState().VerifiedChains
 	if p == nil || len(chains) == 0 {
-		return true // no member, or no certificates are asked for
+		return true // not a known peer, or client certificates are not required
 	}
 	host := cmp.Or(t.config.TLS.ServerName, hostOf(p.lanes[small].address()))
 	return chains[0][0].VerifyHostname(host) == nil
 }
 
-// clientConfig returns the configuration for dialling addr. A configuration of [LoadTLS] has its
-// newest version in GetConfigForClient, which crypto/tls itself uses for accepted connections only.
+// clientConfig returns the TLS configuration for dialing addr. A configuration from [LoadTLS] provides its newest
+// version through GetConfigForClient, which crypto/tls itself calls only for accepted connections.
 func clientConfig(c *tls.Config, conn net.Conn, addr string) *tls.Config {
 	name := c.ServerName
 	if c.GetConfigForClient != nil {
@@ -127,7 +127,7 @@ func closedSilently(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)
 }
 
-// explain adds to an error of the handshake what its reader can do about it.
+// explain adds a likely cause and a remedy to a handshake error.
 func explain(err error) error {
 	var (
 		record    tls.RecordHeaderError
@@ -157,8 +157,8 @@ func explain(err error) error {
 	case errors.As(err, &remote) && remote.Op == "remote error" && strings.Contains(err.Error(), "certificate"):
 		reason = "the other side rejected this process's certificate"
 	case strings.Contains(err.Error(), "bad record MAC"):
-		// OpenSSL, and so most Redis clients, ends a handshake of TLS 1.3 with an alert that it
-		// does not encrypt, which crypto/tls takes for a damaged record.
+		// OpenSSL, which most Redis clients use, aborts a TLS 1.3 handshake with an unencrypted alert, which crypto/tls
+		// reports as a damaged record.
 		reason = "the other side aborted the handshake, probably because it rejected this process's certificate: give it the CA " +
 			"certificate, as with redis-cli --cacert"
 	case errors.As(err, &timeout) && timeout.Timeout():
@@ -171,10 +171,9 @@ func explain(err error) error {
 	return fmt.Errorf("%s: %w", reason, err)
 }
 
-// Secure returns a listener for another protocol inside TLS. The caller must call HandshakeContext
-// of each accepted connection first, and close the connection if that fails. The reason is then in
-// the log, at most once a minute for each reason, and the other side knows it. Plain is the answer to
-// a client that does not use TLS.
+// Secure wraps a listener for another protocol in TLS. The caller must first call HandshakeContext on each accepted
+// connection, and close the connection if that fails. The failure is reported to the other side and logged, at most
+// once a minute for each reason. plain is the reply to a client that does not use TLS.
 func Secure(l net.Listener, c *tls.Config, plain string, log *slog.Logger) net.Listener {
 	return &secureListener{l, c, []byte(plain), newWarnings(cmp.Or(log, slog.Default()))}
 }
@@ -200,7 +199,7 @@ type secureConn struct {
 	warnings *warnings
 }
 
-// HandshakeContext is that of [tls.Conn].
+// HandshakeContext is like [tls.Conn.HandshakeContext], but also logs failures.
 func (c *secureConn) HandshakeContext(ctx context.Context) error {
 	err := c.serverConn.HandshakeContext(ctx)
 	if err != nil && !closedSilently(err) {

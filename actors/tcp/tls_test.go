@@ -17,7 +17,7 @@ import (
 
 var local = tcptest.Leaf{Hosts: []string{"127.0.0.1"}}
 
-// issue makes the files of a process.
+// issue creates the certificate, key and CA files for one process.
 func issue(t *testing.T, a *tcptest.Authority, l tcptest.Leaf) Files {
 	p := a.Issue(t.TempDir(), l)
 	return Files{Cert: p.Cert, Key: p.Key, CA: p.CA}
@@ -72,7 +72,7 @@ func TestTLSRefusals(t *testing.T) {
 	for _, test := range []struct {
 		name              string
 		dialler, acceptor *tls.Config
-		dials, accepts    string // in their logs
+		dials, accepts    string // expected in the log of the dialler and of the acceptor
 	}{
 		{"authority of the dialler", certified(other, local), good,
 			"the other side rejected this process's certificate", "is not signed by a trusted CA"},
@@ -102,14 +102,14 @@ func TestTLSRefusals(t *testing.T) {
 			a.logs(test.dials)
 			b.logs(test.accepts)
 			if len(b.letters) > 0 {
-				t.Error("the message was delivered all the same")
+				t.Error("the message was delivered despite the refusal")
 			}
 		})
 	}
 }
 
-// A plainAlert is the connection of a client that does not trust the certificate of the server. Like
-// OpenSSL it answers with an alert that is not encrypted.
+// A plainAlert simulates an OpenSSL client that rejects the server's certificate: it replies with an unencrypted TLS
+// alert.
 type plainAlert struct{ net.Conn }
 
 func (c plainAlert) Read(b []byte) (int, error) {
@@ -192,7 +192,7 @@ func TestInvalidFiles(t *testing.T) {
 	}
 }
 
-// New files are used without a restart. Files that cannot be used are logged once.
+// Changed certificate files take effect without a restart. Invalid files are logged once.
 func TestReloadCertificates(t *testing.T) {
 	before, after := tcptest.NewAuthority(t), tcptest.NewAuthority(t)
 	dir, log := t.TempDir(), &logbook{}
@@ -237,7 +237,7 @@ func TestReloadCertificates(t *testing.T) {
 	}
 }
 
-// Both sides use new files for new connections, without a restart of either.
+// Both sides use the changed certificate files for new connections, without a restart.
 func TestConnectionsUseNewCertificates(t *testing.T) {
 	before, after := tcptest.NewAuthority(t), tcptest.NewAuthority(t)
 	here, there := issue(t, before, local), issue(t, before, local)

@@ -18,8 +18,7 @@ import (
 // waitLimit is how long a test waits for an event before it fails.
 const waitLimit = 20 * time.Second
 
-// text is a codec for strings. It refuses to encode anything else, and to decode
-// "undecodable".
+// text is a codec for strings. It fails to encode any other type, and fails to decode the string "undecodable".
 type text struct{}
 
 var errText = errors.New("not a text")
@@ -39,13 +38,13 @@ func (text) Decode(b []byte) (actors.Message, error) {
 	return string(b), nil
 }
 
-// A letter is a message that was delivered.
+// A letter is a delivered message with its sender and recipient.
 type letter struct {
 	from, to actors.Ref
 	m        actors.Message
 }
 
-// A process is a transport with its log and what it has received.
+// A process is a transport under test, with its log and the messages that it has received.
 type process struct {
 	*Transport
 	t       *testing.T
@@ -53,11 +52,11 @@ type process struct {
 	letters chan letter
 }
 
-// quick are short times for tests that wait for a timeout.
+// quick shortens the reconnection backoff so that tests run fast.
 var quick = Limits{BackoffMin: time.Millisecond, BackoffMax: 20 * time.Millisecond}
 
-// start runs a process. It belongs to cluster 7, in incarnation 1, and listens if
-// it is a server, unless c says otherwise.
+// start creates a transport. Unless c says otherwise, it has incarnation 1, and a server belongs to cluster 7 and
+// listens on a free port.
 func start(t *testing.T, c Config) *process {
 	t.Helper()
 	p := &process{t: t, log: &logbook{}, letters: make(chan letter, 1<<17)}
@@ -85,11 +84,11 @@ func start(t *testing.T, c Config) *process {
 	return p
 }
 
-// listen returns a listener. It waits if another process has just used the address.
+// listen listens on addr, retrying while the address is still in use.
 func listen(t *testing.T, addr string) net.Listener {
 	t.Helper()
 	var l net.Listener
-	eventually(t, "listening at "+addr, func() bool {
+	eventually(t, "a listener on "+addr, func() bool {
 		var err error
 		l, err = net.Listen("tcp", addr)
 		return err == nil
@@ -101,7 +100,7 @@ func eventually(t *testing.T, what string, done func() bool) {
 	t.Helper()
 	for end := time.Now().Add(waitLimit); !done(); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatalf("timeout: no %s", what)
+			t.Fatalf("timed out waiting for %s", what)
 		}
 	}
 }
@@ -119,13 +118,12 @@ func (p *process) receive() letter {
 	case l := <-p.letters:
 		return l
 	case <-time.After(waitLimit):
-		p.t.Fatalf("node %v timeout: no a message; its log:\n%s", p.config.Node, p.log)
+		p.t.Fatalf("node %v timed out waiting for a message; its log:\n%s", p.config.Node, p.log)
 		return letter{}
 	}
 }
 
-// talk sends m to another process, again and again since it may be lost, until it
-// has been received there.
+// talk sends m to another process repeatedly until it arrives, since messages may be lost.
 func (p *process) talk(to *process, m string) {
 	p.t.Helper()
 	eventually(p.t, fmt.Sprintf("%q at node %v", m, to.config.Node), func() bool {
@@ -139,7 +137,7 @@ func (p *process) talk(to *process, m string) {
 	})
 }
 
-// logs waits until the log holds each of the texts.
+// logs waits until the log contains each of the texts.
 func (p *process) logs(texts ...string) {
 	p.t.Helper()
 	for _, want := range texts {
@@ -149,7 +147,7 @@ func (p *process) logs(texts ...string) {
 	}
 }
 
-// A logbook is a log that can be read while it is written.
+// A logbook is a log buffer that is safe for concurrent use.
 type logbook struct {
 	mu   sync.Mutex
 	text bytes.Buffer
@@ -169,7 +167,7 @@ func (l *logbook) String() string {
 
 func slogTo(l *logbook) *slog.Logger { return slog.New(slog.NewTextHandler(l, nil)) }
 
-// raw opens a bare connection and sends b on it.
+// raw opens a plain TCP connection and writes b to it.
 func raw(t *testing.T, addr string, b []byte) net.Conn {
 	t.Helper()
 	conn, err := net.Dial("tcp", addr)
@@ -183,7 +181,7 @@ func raw(t *testing.T, addr string, b []byte) net.Conn {
 	return conn
 }
 
-// welcomed opens a connection with the hello h, which must be accepted.
+// welcomed opens a connection, sends the hello h, and fails the test unless it is accepted.
 func welcomed(t *testing.T, addr string, h hello) net.Conn {
 	t.Helper()
 	conn := raw(t, addr, h.append(nil))
@@ -204,7 +202,7 @@ func ends(t *testing.T, conn net.Conn) {
 	}
 }
 
-// host accepts connections at an address of its own and serves each in serve.
+// host listens on a free port, calls serve in a new goroutine for each connection, and returns the address.
 func host(t *testing.T, serve func(net.Conn)) string {
 	t.Helper()
 	l := listen(t, "127.0.0.1:0")

@@ -1,4 +1,4 @@
-// Package tcptest makes certificates for tests.
+// Package tcptest creates certificates for tests.
 package tcptest
 
 import (
@@ -17,25 +17,25 @@ import (
 	"time"
 )
 
-// An Authority signs certificates for the length of a test.
+// An Authority is a temporary CA for one test.
 type Authority struct {
 	t    testing.TB
 	key  *ecdsa.PrivateKey
 	cert *x509.Certificate
 }
 
-// A Leaf says what a certificate holds. Without times it is valid for an hour, without uses
-// for all.
+// A Leaf describes a certificate to issue. By default, it is valid from an hour ago until an hour from now, and for all
+// uses.
 type Leaf struct {
 	Hosts       []string // names and IP addresses
 	From, Until time.Time
 	Uses        []x509.ExtKeyUsage
 }
 
-// Paths are those of files in PEM.
+// Paths holds the paths of PEM files.
 type Paths struct{ Cert, Key, CA string }
 
-// NewAuthority makes a new authority.
+// NewAuthority creates a CA.
 func NewAuthority(t testing.TB) *Authority {
 	a := &Authority{t: t, key: newKey(t)}
 	a.cert = &x509.Certificate{
@@ -50,7 +50,7 @@ func NewAuthority(t testing.TB) *Authority {
 	return a
 }
 
-// Issue writes a new certificate, its key and that of the authority to a directory.
+// Issue writes a new certificate, its key and the CA's certificate to dir.
 func (a *Authority) Issue(dir string, l Leaf) Paths {
 	a.t.Helper()
 	if l.From.IsZero() {
