@@ -10,18 +10,18 @@ import (
 	"testing"
 )
 
-// The clusters on which placements are compared.
+// Parameters of the clusters on which the placement schemes are compared.
 const (
 	comparedPartitions     = 64
 	comparedReplicas       = 3
 	fewestNodes, mostNodes = 4, 16
 )
 
-// A scheme returns the owners of each partition. Each one knows a member by its token, so none
-// is at a disadvantage when a member is replaced.
+// A scheme is a placement algorithm. It returns the owners of each partition. All schemes identify a member by its
+// token, so that replacing a member is equally cheap in all of them.
 type scheme func(members []Member) [][]NodeID
 
-// firstOwners gives each partition to the first members in its order of preference.
+// firstOwners assigns each partition to the first members in the list that order returns for it.
 func firstOwners(members []Member, order func(partition int) []int) [][]NodeID {
 	owners := make([][]NodeID, comparedPartitions)
 	for p := range owners {
@@ -34,7 +34,7 @@ func firstOwners(members []Member, order func(partition int) []int) [][]NodeID {
 
 // plainRing is the ring of [Place] without its bound on load.
 func plainRing(members []Member) [][]NodeID {
-	r := newHashRing(byToken(members)) // which keeps their order
+	r := newHashRing(byToken(members)) // byToken preserves the order of these members
 	return firstOwners(members, func(p int) []int { return slices.Collect(r.from(p)) })
 }
 
@@ -50,8 +50,8 @@ func rendezvous(members []Member) [][]NodeID {
 	})
 }
 
-// jump draws buckets until it has enough distinct ones. A key jumps to bucket b with probability
-// 1/(b+1); this is the form of jump hashing that takes linear time.
+// jump uses jump consistent hashing, repeated until it has enough distinct buckets. This is the linear-time form, in
+// which a key jumps to bucket b with probability 1/(b+1).
 func jump(members []Member) [][]NodeID {
 	return firstOwners(members, func(p int) (order []int) {
 		for draw := uint64(0); len(order) < comparedReplicas; draw++ {
@@ -69,7 +69,7 @@ func jump(members []Member) [][]NodeID {
 	})
 }
 
-// A score has one ratio for each cluster or change that was tried. The ideal is 1.
+// A score holds the ratio of the measured value to the ideal, for each cluster or change that was tried.
 type score []float64
 
 func (s score) mean() (mean float64) {
@@ -81,7 +81,8 @@ func (s score) mean() (mean float64) {
 
 func (s score) String() string { return fmt.Sprintf("%.2f (%.2f)", s.mean(), slices.Max(s)) }
 
-// measure adds a member to each cluster, and removes and replaces each of its members in turn.
+// measure scores a scheme for each cluster size: the load of the fullest member, and the replicas that move when a
+// member is added, removed or replaced.
 func measure(place scheme) (fullest, add, remove, replace score) {
 	for n := fewestNodes; n <= mostNodes; n++ {
 		before := place(cluster(n, 1))

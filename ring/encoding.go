@@ -13,24 +13,24 @@ import (
 
 // Limits of a map.
 const (
-	// MaxMembers is how many members a cluster has at most.
+	// MaxMembers is the maximum number of members in a cluster.
 	MaxMembers = 1024
-	// MaxReplicas is how many replicas all partitions have together at most.
+	// MaxReplicas is the maximum total number of replicas of all partitions.
 	MaxReplicas = 1 << 18
-	// MaxVoters is the highest replication factor of a cluster whose replicas move, and how
-	// many nodes each list of a [Move] names at most.
+	// MaxVoters is the highest replication factor of a cluster with a directory group, and the maximum length of each
+	// list in a [Move].
 	MaxVoters = 64
-	// MaxMoves is how many moves are under way at most.
+	// MaxMoves is the maximum number of concurrent moves.
 	MaxMoves = 64
-	// MaxTextBytes is the longest name, zone or address.
+	// MaxTextBytes is the maximum length of a name, zone or address.
 	MaxTextBytes = 512
-	// maxStandaloneBytes is the longest [Member.Standalone]. It holds any DNS name with a port.
+	// maxStandaloneBytes is the maximum length of [Member.Standalone]. It fits any DNS name with a port.
 	maxStandaloneBytes = 260
-	// MaxMapBytes is the longest encoded map.
+	// MaxMapBytes is the maximum size of an encoded map.
 	MaxMapBytes = 8 << 20
 )
 
-// The longest encodings of what stands around texts and ids.
+// Upper bounds of the encoded size of each part of a map.
 const (
 	maxVarintBytes = 10
 	maxHeadBytes   = 26*(2+maxVarintBytes) + 2*MaxTextBytes + maxLayoutBytes
@@ -39,12 +39,12 @@ const (
 	maxMoveBytes   = 3*(1+maxVarintBytes) + 2*(3+MaxVoters*maxVarintBytes)
 )
 
-// The largest map fits; the compiler checks it.
+// This fails to compile unless the largest map fits in MaxMapBytes.
 const _ uint = MaxMapBytes - maxHeadBytes - MaxMembers*maxMemberBytes -
-	(MaxMoves+1)*maxMoveBytes - // and the nodes of the directory
-	2*(Slots*maxOwnersBytes+MaxReplicas*maxVarintBytes) // owners and founders
+	(MaxMoves+1)*maxMoveBytes - // one extra for the directory group's owners and initial voters
+	2*(Slots*maxOwnersBytes+MaxReplicas*maxVarintBytes) // owners and initial voters
 
-// ErrCorrupt means that bytes are not the encoding of a map.
+// ErrCorrupt means that the bytes are not a valid encoding of a map.
 var ErrCorrupt = errors.New("ring: corrupt encoding")
 
 // AppendTo appends the encoding of m, as docs/internals/wire.md specifies it, to b.
@@ -54,7 +54,8 @@ func (m Map) AppendTo(b []byte) []byte {
 	for _, member := range m.Members {
 		b = field.AppendElement(b, 3, member.AppendTo(nil))
 	}
-	// Earlier releases take the number of owner lists for the partition count, so the other groups have fields of their own.
+	// Earlier releases treat the number of owner lists as the partition count, so the groups beyond that count use
+	// separate fields.
 	count := min(m.Partitions(), len(m.Owners))
 	m.omitFounders()
 	founded := min(count, len(m.Founders))
@@ -94,7 +95,7 @@ func appendOwners(b []byte, number protowire.Number, partitions [][]NodeID) []by
 	return b
 }
 
-// DecodeMap decodes a map and validates it. What it returns does not alias b.
+// DecodeMap decodes a map and validates it. The result does not alias b.
 func DecodeMap(b []byte) (Map, error) {
 	if len(b) > MaxMapBytes {
 		return Map{}, fmt.Errorf("%w: map of %d bytes", ErrCorrupt, len(b))

@@ -7,32 +7,32 @@ import (
 	"github.com/understudy-kv/understudy/raft/field"
 )
 
-// A Layout says which partition holds each key. While the partition count changes, one range of keys is placed by the
-// next count. A change extends the end of that range, and its reversal advances the beginning. The range applies to all
-// databases alike.
+// A Layout maps each key to a partition. While the partition count is changing, the keys in one range are placed by the
+// new count, and all others by the old count. The change progresses by advancing the end of that range, and a reversal
+// by advancing its start. The range applies to all databases.
 type Layout struct {
-	// Number rises with each layout of a cluster. It is zero until the first keys have moved.
+	// Number increases with each layout of a cluster. It is zero until the first keys have moved.
 	Number uint64
-	// Epoch is the [Resize.Epoch] of the change that has made the layout.
+	// Epoch is the [Resize.Epoch] of the change that produced the layout.
 	Epoch uint64
 	// Count is the number of partitions for the keys outside the range.
 	Count int
 
-	// Next is the number of partitions for the keys from From (inclusive) to Until (exclusive), in byte order. It is
-	// zero, like the fields after it, unless the count is changing.
+	// Next is the number of partitions for the keys from From (inclusive) to Until (exclusive), in byte order. It and
+	// the following fields are zero unless the count is changing.
 	Next        int
 	From, Until string
-	// Passed is about how many keys the moves have found in the range. It ignores later writes.
+	// Passed estimates how many keys have been found in the range while it was moved. It ignores later writes.
 	Passed uint64
 }
 
 // MaxBoundBytes limits [Layout.From] and [Layout.Until]. It is the length of the longest key.
 const MaxBoundBytes = 16 << 10
 
-// maxLayoutBytes is the longest encoding of a layout.
+// maxLayoutBytes is the maximum size of an encoded layout.
 const maxLayoutBytes = 8*(2+maxVarintBytes) + 2*MaxBoundBytes
 
-// Changing reports whether keys are placed by two counts.
+// Changing reports whether a change of the partition count is in progress, so that keys are placed by two counts.
 func (l Layout) Changing() bool { return l.Next != 0 }
 
 // Span returns the number of partitions that may hold keys.
@@ -100,14 +100,14 @@ func ReadLayout(outer *field.Reader) Layout {
 	return l
 }
 
-// A Resize is the newest request for another partition count.
+// A Resize is the latest request to change the partition count.
 type Resize struct {
 	// Partitions is the requested count, or zero if there has been no request.
 	Partitions int
-	// Epoch is the epoch of the map that has let keys move toward that count, or zero while the change is being prepared.
-	// The change is complete when a layout with this epoch is not changing.
+	// Epoch is the epoch of the map that allowed keys to start moving, or zero while the change is being prepared. The
+	// change is complete when a layout with this epoch is no longer changing.
 	Epoch uint64
-	// From is the count that the request leaves. For a reversal, it is the count that was requested before.
+	// From is the count that the change starts from. For a reversal, it is the target of the reversed change.
 	From int
 	// Forced lets keys move although Go clients are connected that cannot follow the change.
 	Forced bool
@@ -143,7 +143,7 @@ func ReadResize(outer *field.Reader) (z Resize) {
 // InitialPartitions returns the partition count with which the cluster was created.
 func (m Map) InitialPartitions() int { return len(m.Owners) - m.Added }
 
-// Placement returns the layout of the map, which has a count even if no key has ever moved.
+// Placement returns the map's layout, with Count filled in even if no key has ever moved.
 func (m Map) Placement() Layout {
 	l := m.Layout
 	l.Count = cmp.Or(l.Count, m.InitialPartitions())
@@ -152,7 +152,7 @@ func (m Map) Placement() Layout {
 
 // Resizing reports whether a change of the partition count has been requested and is not complete.
 func (m Map) Resizing() bool {
-	halfway := m.Resize.Epoch == m.Layout.Epoch && m.Layout.Changing() // only in the map of a client
+	halfway := m.Resize.Epoch == m.Layout.Epoch && m.Layout.Changing() // happens only in a client's map
 	return m.Resize.Partitions != 0 && (m.Resize.Epoch == 0 || m.Resize.Epoch > m.Layout.Epoch || halfway)
 }
 

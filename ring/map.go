@@ -10,43 +10,42 @@ import (
 	"time"
 )
 
-// Directory stands in the place of a partition for the Raft group that replicates the map itself.
+// Directory is the partition number that stands for the directory group, the Raft group that replicates the map itself.
 const Directory = Slots
 
-// A Map says which members hold which partitions during one epoch. It is never changed once made.
+// A Map assigns partitions to members during one epoch. It is immutable.
 type Map struct {
-	Cluster uint64 // which cluster this is
-	Epoch   uint64 // grows with every change
+	Cluster uint64 // the cluster's ID
+	Epoch   uint64 // increases with every change
 	Members []Member
 	// Owners holds for each partition the members that replicate it, the preferred
 	// leader first.
 	Owners [][]NodeID
-	// Founders holds for each partition the first voters of its Raft group. They are the
-	// same in every epoch, even if they have left the cluster. Nil: they are the Owners,
-	// except in the map of a client, which is not told them.
+	// Founders holds the initial voters of each partition's Raft group. They are the same in every epoch, even if they
+	// have left the cluster. Nil means that they equal Owners, except in a client's map, which omits them.
 	Founders [][]NodeID
 
-	// The other fields are zero in a map without a directory, which never changes.
+	// The remaining fields are zero in a cluster without a directory group, whose map never changes.
 
-	Name              string // of the cluster, for people
+	Name              string // the cluster's human-readable name
 	DirectoryOwners   []NodeID
 	DirectoryFounders []NodeID
-	// Moves are under way, at most one for each group. The owners change when a move has ended.
+	// Moves are the moves in progress, at most one per group. A group's owners change when its move ends.
 	Moves []Move
-	// NextID is the id of the next node that joins. No id is given twice.
+	// NextID is the ID for the next node that joins. IDs are never reused.
 	NextID NodeID
-	// Replicas is the replication factor in force. It rises to that of the Settings as nodes join.
+	// Replicas is the effective replication factor. It rises to Settings.Replicas as nodes join.
 	Replicas int
 	Settings Settings
-	// Level is the level of the state machine that the programs of all members must know.
+	// Level is the feature level, which the binaries of all members must support.
 	Level uint64
-	// UsersVersion counts the changes of the Redis users, which are kept beside the map.
+	// UsersVersion counts the changes of the Redis users, which are stored separately from the map.
 	UsersVersion uint64
 	// LastBackup is when the last successful backup was taken, in seconds of Unix time, or zero.
 	LastBackup uint64
 
-	// Layout is the result of the last complete change of the partition count, or zero. The stores hold the layout in
-	// force, and the map of a client has the newest one that the client has seen. See [Map.Placement].
+	// Layout is the result of the last completed change of the partition count, or zero. The partitions' stores hold
+	// the current layout, and a client's map holds the newest layout that the client has seen. See [Map.Placement].
 	Layout Layout
 	// Added is how many groups at the end of Owners were added after the cluster was created. Groups are never removed.
 	// A group beyond the partition count is spare: it holds no keys, and is used again when the count rises.
@@ -59,17 +58,17 @@ type Map struct {
 	// AutoShrink lets the controller return to one partition, because an operator has left the cluster with no more nodes
 	// than replicas. It is false below feature level 12.
 	AutoShrink bool
-	// SentinelMaster is the node that standalone ports name to Sentinel clients. It is zero until such a client has asked,
-	// or an operator has chosen a leader. With one partition, leadership follows it.
+	// SentinelMaster is the node that standalone ports report as the master to Sentinel clients. It is zero until such
+	// a client has asked, or an operator has chosen a leader. With one partition, leadership follows it.
 	SentinelMaster NodeID
 }
 
 // Settings are what an operator has chosen for the whole cluster.
 type Settings struct {
 	Replicas int // the replication factor
-	// Grace is how long a member may be down before its replicas are made anew on others.
+	// Grace is the grace period for which a member may be down before its replicas are rebuilt on other members.
 	Grace time.Duration
-	// ElectionTimeout is the one that nodes start with unless they are told another.
+	// ElectionTimeout is the election timeout of nodes that are not started with their own value.
 	ElectionTimeout time.Duration
 	// SentinelNames holds the [Settings.MasterNames], separated by commas.
 	SentinelNames string
@@ -87,18 +86,17 @@ func (s Settings) MasterNames() []string {
 type Move struct {
 	Partition int // or Directory
 	To        []NodeID
-	// Via are the nodes that an earlier To of this move named. The group may have reached them
-	// before it heard of the present one, and then they hold its data.
+	// Via lists the nodes from earlier values of To. The group may have added them before it learned of the current To,
+	// in which case they hold its data.
 	Via []NodeID
-	// Epoch is that of the map in which To was set. It orders the requests to the group.
+	// Epoch is the epoch of the map in which To was set. It orders the membership requests to the group.
 	Epoch uint64
 }
 
 // A Member is a node of the cluster and how to reach it.
 type Member struct {
 	ID NodeID
-	// Zone is what fails together with it, such as a rack; members without zones are
-	// all in one.
+	// Zone is the member's failure domain, such as a rack. All members without a zone are in the same zone.
 	Zone    string
 	Address string // host:port for nodes and clients
 	Redis   string // host:port for Redis clients; empty if it serves none
@@ -109,39 +107,40 @@ type Member struct {
 	// such port, and below feature level 11.
 	Standalone string
 
-	// Nonce is the random number by which a node that joins recognises its member. It is
-	// zero for the members of the first map.
+	// Nonce is the random number by which a joining node recognizes its own entry in the map. It is zero for the
+	// initial members.
 	Nonce uint64
-	// Token decides where the member stands on the ring; zero stands for its id. A node takes
-	// the token of the one that it Replaces, and so gets the same partitions.
+	// Token determines the member's positions on the hash ring. Zero means that its ID is used. A node inherits the
+	// token of the member that it Replaces, and so gets the same partitions.
 	Token    uint64
 	Replaces NodeID
 	State    State
-	// Down says that the member does not serve at present. Downtime grows meanwhile, up to the
-	// grace, and falls while it serves: a node that fails again and again runs out of grace, too.
+	// Down reports that the member is currently not serving. Downtime increases while it is down, up to the grace
+	// period, and decreases while it serves. So a node that fails repeatedly also uses up its grace period.
 	Down     bool
 	Downtime time.Duration
-	// Displaced says that the member is being replaced only because a new node took its address. If
-	// it returns, it goes back to the state Prior. Both are zero below feature level 4.
+	// Displaced means that the member is being replaced only because a new node took its address. If it returns, it
+	// goes back to the state Prior. Both are zero below feature level 4.
 	Displaced bool
 	Prior     State
-	// Avoided says that an operator keeps leadership and the Sentinel master away from the member. SlowDisk says that the
-	// controller does so, because the member's syncs stay far slower than a majority's. Both are false below feature level 12.
+	// Avoided means that an operator keeps leadership and the Sentinel master away from the member. SlowDisk means that
+	// the controller does so, because the member's syncs are persistently far slower than a majority's. Both are false
+	// below feature level 12.
 	Avoided, SlowDisk bool
 }
 
 // LeadsLast reports whether m should lead a group, or be the Sentinel master, only if no other node can.
 func (m Member) LeadsLast() bool { return m.Avoided || m.SlowDisk }
 
-// A State says whether a member is to hold replicas.
+// A State is a member's stage in its life cycle, which determines whether it should hold replicas.
 type State uint8
 
 // The states. Their numbers are part of the format.
 const (
-	Active   State = iota // holds its share
-	Joining               // has an id, and has not been seen running yet
+	Active   State = iota // holds its share of the replicas
+	Joining               // has an ID, but has not been seen running yet
 	Draining              // gives up its replicas and stays a member
-	Removing              // gives up its replicas and is no member then
+	Removing              // gives up its replicas and then leaves the cluster
 )
 
 // String names the state.
@@ -152,17 +151,17 @@ func (s State) String() string {
 	return fmt.Sprintf("State(%d)", uint8(s))
 }
 
-// Elastic reports whether the cluster has a directory, so that its map can change.
+// Elastic reports whether the cluster has a directory group, so that its map can change.
 func (m Map) Elastic() bool { return len(m.DirectoryOwners) > 0 }
 
-// Bootstrapped reports whether m comes from the directory. Each founder computes the first map
-// by itself; from the second on, an epoch has the same content everywhere.
+// Bootstrapped reports whether m comes from the directory group. Each initial member computes the map of epoch 1 by
+// itself. All later maps are identical on every node.
 func (m Map) Bootstrapped() bool { return m.Elastic() && m.Epoch > 1 }
 
-// Dead reports whether a member has been down for the grace.
+// Dead reports whether a member is down and has used up its grace period.
 func (m Map) Dead(member Member) bool { return member.Down && member.Downtime >= m.Settings.Grace }
 
-// WasRemoved reports whether id is no member, and never will be one.
+// WasRemoved reports whether id has been permanently removed from the cluster.
 func (m Map) WasRemoved(id NodeID) bool {
 	return id != 0 && id < m.NextID && indexOf(m.Members, id) < 0
 }
@@ -183,7 +182,7 @@ func (m Map) Locate(key []byte) int {
 // SlotsOf returns the first and the last slot of partition p.
 func (m Map) SlotsOf(p int) (first, last uint16) { return SlotsOf(p, m.Partitions()) }
 
-// Member returns the member with that id, if there is one.
+// Member returns the member with the given ID, if there is one.
 func (m Map) Member(id NodeID) (Member, bool) {
 	if i := indexOf(m.Members, id); i >= 0 {
 		return m.Members[i], true
@@ -208,7 +207,7 @@ func indexOf(members []Member, id NodeID) int {
 	return -1
 }
 
-// Groups yields [Directory] if there is one, and then the partitions.
+// Groups yields [Directory] if the cluster has a directory group, and then the partitions.
 func (m Map) Groups() iter.Seq[int] {
 	return func(yield func(int) bool) {
 		if m.Elastic() && !yield(Directory) {
@@ -227,7 +226,7 @@ func (m Map) HasGroup(p int) bool {
 	return (p >= 0 && p < len(m.Owners)) || (p == Directory && m.Elastic())
 }
 
-// GroupName is what people call partition p, or the directory.
+// GroupName returns the name of partition p, or of the directory group, for messages.
 func GroupName(p int) string {
 	if p == Directory {
 		return "the directory group"
@@ -235,7 +234,7 @@ func GroupName(p int) string {
 	return fmt.Sprintf("partition %d", p)
 }
 
-// OwnersOf returns the owners of partition p, or of the directory.
+// OwnersOf returns the owners of partition p, or of the directory group.
 func (m Map) OwnersOf(p int) []NodeID {
 	if p == Directory {
 		return m.DirectoryOwners
@@ -243,7 +242,7 @@ func (m Map) OwnersOf(p int) []NodeID {
 	return m.Owners[p]
 }
 
-// Move returns the move of partition p, or of the directory, if one is under way.
+// Move returns the move in progress for partition p or the directory group, if there is one.
 func (m Map) Move(p int) (Move, bool) {
 	for _, move := range m.Moves {
 		if move.Partition == p {
@@ -253,8 +252,8 @@ func (m Map) Move(p int) (Move, bool) {
 	return Move{}, false
 }
 
-// Holders returns the nodes that may be members of the group p: its owners, and then the other
-// nodes that its move names. The list must not be changed.
+// Holders returns the nodes that may have a replica of the group p: its owners, followed by the other nodes in its
+// move. The caller must not modify the list.
 func (m Map) Holders(p int) []NodeID {
 	holders := slices.Clip(m.OwnersOf(p))
 	if move, moves := m.Move(p); moves {
@@ -264,7 +263,7 @@ func (m Map) Holders(p int) []NodeID {
 	return holders
 }
 
-// Held returns of how many groups each node is a holder.
+// Held returns, for each node, the number of groups of which it is one of the [Map.Holders].
 func (m Map) Held() map[NodeID]int {
 	held := make(map[NodeID]int, len(m.Members))
 	for p := range m.Groups() {
@@ -288,7 +287,7 @@ func Without(nodes, others []NodeID) (rest []NodeID) {
 // SameNodes reports whether two lists of distinct nodes differ at most in their order.
 func SameNodes(a, b []NodeID) bool { return len(a) == len(b) && len(Without(a, b)) == 0 }
 
-// FoundersOf returns the first voters of the Raft group of partition p, or of the directory.
+// FoundersOf returns the initial voters of partition p, or of the directory group.
 func (m Map) FoundersOf(p int) []NodeID {
 	if p == Directory {
 		return m.DirectoryFounders
@@ -299,7 +298,7 @@ func (m Map) FoundersOf(p int) []NodeID {
 	return m.Founders[p]
 }
 
-// WithOwners returns m with other owners and the same founders.
+// WithOwners returns m with new owners and unchanged initial voters.
 func (m Map) WithOwners(owners [][]NodeID) Map {
 	if m.Founders == nil {
 		m.Founders = m.Owners
@@ -309,7 +308,7 @@ func (m Map) WithOwners(owners [][]NodeID) Map {
 	return m
 }
 
-// omitFounders sets Founders to nil if they are the owners.
+// omitFounders sets Founders to nil if it equals Owners.
 func (m *Map) omitFounders() {
 	if slices.EqualFunc(m.Founders, m.Owners, slices.Equal[[]NodeID]) {
 		m.Founders = nil
@@ -319,7 +318,7 @@ func (m *Map) omitFounders() {
 // Owns reports whether id holds a replica of partition p.
 func (m Map) Owns(id NodeID, p int) bool { return slices.Contains(m.OwnersOf(p), id) }
 
-// PartitionsOf returns the partitions of which id holds a replica, in order.
+// PartitionsOf returns the partitions that have a replica on the node id, in order.
 func (m Map) PartitionsOf(id NodeID) (partitions []int) {
 	for p := range m.Owners {
 		if m.Owns(id, p) {
@@ -329,8 +328,8 @@ func (m Map) PartitionsOf(id NodeID) (partitions []int) {
 	return partitions
 }
 
-// Validate returns nil if m makes sense: its ids are distinct and not zero, there are
-// partitions, each group has founders, and its owners and moves name distinct members.
+// Validate returns an error unless m is consistent: member IDs are distinct and nonzero, there is at least one
+// partition, each group has initial voters, and its owners and moves list distinct members.
 func (m Map) Validate() error {
 	if err := validateMembers(m.Members); err != nil {
 		return err

@@ -37,14 +37,14 @@ func TestMap(t *testing.T) {
 		t.Error("there is a member 3")
 	}
 	if !m.Owns(1, 0) || m.Owns(1, 1) {
-		t.Error("member 1 owns partition 0 and not 1")
+		t.Error("member 1 should own partition 0 but not partition 1")
 	}
 	if got := m.PartitionsOf(2); !slices.Equal(got, []int{0, 1}) {
 		t.Errorf("member 2 has partitions %v", got)
 	}
 }
 
-// movedExample is the example after partition 0 has left members 1 and 3.
+// movedExample returns the example map after partition 0 has moved away from its founders, members 1 and 3.
 func movedExample() Map {
 	m := example()
 	m.Owners, m.Founders = [][]NodeID{{2}, {2}}, [][]NodeID{{1, 3}, {2}}
@@ -88,7 +88,7 @@ func TestValidateMap(t *testing.T) {
 			t.Errorf("got %v, want an error that says %q", err, want)
 		}
 		if _, err := DecodeMap(m.AppendTo(nil)); !errors.Is(err, ErrCorrupt) {
-			t.Errorf("decoded a map of which %q is true: %v", want, err)
+			t.Errorf("decoded a map that is invalid (%q): %v", want, err)
 		}
 	}
 }
@@ -163,7 +163,7 @@ func TestMapLimits(t *testing.T) {
 		"truncated": {3<<3 | 2, 5, 1},
 	} {
 		if _, err := DecodeMap(b); !errors.Is(err, ErrCorrupt) {
-			t.Errorf("decoded a map with too much of: %s (%v)", name, err)
+			t.Errorf("%s: got %v, want ErrCorrupt", name, err)
 		}
 	}
 }

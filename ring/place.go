@@ -8,8 +8,7 @@ import (
 	"sort"
 )
 
-// A Config says what to place. Replicas is how many members hold each partition, any
-// number from 1 to all of them.
+// A Config is the input of [Place]. Replicas is the number of members that hold each partition, from 1 to all of them.
 type Config struct {
 	Members    []Member
 	Partitions int
@@ -36,13 +35,13 @@ func (c Config) Validate() error {
 	return nil
 }
 
-// Place returns the owners of each partition, the preferred leader first. It depends
-// on the tokens and zones of the members alone, not on their order.
+// Place returns the owners of each partition, with the preferred leader first. The result depends only on the members'
+// tokens and zones, and not on their order.
 //
-// Each partition walks the ring clockwise from its point and takes the members it
-// meets: the first round one of each zone, the second round another one of each zone,
-// and so on. It passes by members that are full: those that hold their fair share and
-// an eighth more. One member more or fewer moves about the share of one member.
+// This is consistent hashing with bounded loads. Each partition walks the ring clockwise from its own point and picks
+// the members that it meets. It picks one member per zone in the first round, a second member per zone in the second
+// round, and so on. It skips members that have reached their quota, which is their fair share plus an eighth. Adding or
+// removing one member moves about one member's share of the replicas.
 func Place(c Config) ([][]NodeID, error) {
 	if err := c.Validate(); err != nil {
 		return nil, err
@@ -63,8 +62,8 @@ func Place(c Config) ([][]NodeID, error) {
 	return ids, nil
 }
 
-// byToken returns the members, each with a token, sorted by these. Of several with the same
-// token the oldest keeps it, and the others stand where their ids put them.
+// byToken returns the members sorted by token, with every token filled in. If several members have the same token, the
+// oldest keeps it, and the others use their IDs as tokens.
 func byToken(members []Member) []Member {
 	sorted := slices.SortedFunc(slices.Values(members), func(a, b Member) int { return cmp.Compare(a.ID, b.ID) })
 	taken := make(map[uint64]bool, len(sorted))
@@ -79,14 +78,14 @@ func byToken(members []Member) []Member {
 	return sorted
 }
 
-// A placement is a ring being filled. Members are known by their rank by token.
+// A placement is the working state of [Place]. It identifies members by their index in token order.
 type placement struct {
 	replicas int
 	zones    zones
 	ring     hashRing
 	quota    []int   // how many replicas each member may hold
-	load     []int   // how many it holds
-	owners   [][]int // of each partition
+	load     []int   // how many replicas each member holds
+	owners   [][]int // the owners of each partition
 }
 
 func newPlacement(members []Member, partitions, replicas int) *placement {
@@ -119,8 +118,8 @@ func (p *placement) place(partition int) {
 	}
 }
 
-// fits reports whether a partition may take member in a round: it has not yet, and has
-// fewer of its zone than there were rounds.
+// fits reports whether member may become an owner of a partition in the given round. It must not be an owner already,
+// and the partition must have fewer than round owners in its zone.
 func (p *placement) fits(partition, member, round int) bool {
 	return !slices.Contains(p.owners[partition], member) &&
 		p.inZone(partition, p.zones.of[member]) < round
@@ -140,8 +139,8 @@ func (p *placement) take(partition, member int) {
 	p.load[member]++
 }
 
-// leastLoaded returns the member that takes a partition when all that fit are full: the one
-// that is least over its quota.
+// leastLoaded returns the eligible member that exceeds its quota the least. It is used when all eligible members have
+// reached their quotas.
 func (p *placement) leastLoaded(partition, round int) int {
 	best := -1
 	for member := range p.ring.from(partition) {
@@ -153,9 +152,8 @@ func (p *placement) leastLoaded(partition, round int) int {
 	return best
 }
 
-// rebalance takes replicas from members over quota and gives them to others that have
-// room. Where all members are in one zone this always succeeds: the fuller of two
-// members holds a partition that the other does not.
+// rebalance moves replicas from members that are over quota to members that have room. If all members are in one zone,
+// this always succeeds, because the fuller of two members holds a partition that the other does not.
 func (p *placement) rebalance() {
 	for partition := range p.owners {
 		for i, member := range p.owners[partition] {
@@ -188,8 +186,9 @@ func (p *placement) replacement(partition, member int) (other int, found bool) {
 	return 0, false
 }
 
-// assignLeaders puts the preferred leader of each partition first: the first owner met on the
-// ring that does not lead too many yet. Where all of them do, others make room.
+// assignLeaders moves each partition's preferred leader to the front of its owners. It picks the first owner in ring
+// order that is below the leader quota. If all owners have reached the quota, it reassigns other partitions to make
+// room.
 func (p *placement) assignLeaders() {
 	l := leaders{
 		placement: p,
@@ -201,8 +200,8 @@ func (p *placement) assignLeaders() {
 	}
 }
 
-// leaderQuota is how many partitions a member should lead at most: its fair share and
-// an eighth more.
+// leaderQuota returns the maximum number of partitions that a member should lead, which is its fair share plus an
+// eighth.
 func leaderQuota(partitions, members int) int {
 	fair := ceil(partitions, members)
 	return fair + fair/8
@@ -212,7 +211,7 @@ type leaders struct {
 	*placement
 	quota  int
 	count  []int // how many partitions each member leads
-	chosen int   // partitions before this one have their leader first
+	chosen int   // the partitions below this number already have a leader
 }
 
 func (l *leaders) choose(partition int) {
@@ -233,15 +232,14 @@ func (l *leaders) promote(partition, i int) {
 	l.count[owners[0]]++
 }
 
-// A handover is a step by which a member gets rid of leading a partition: owner i of
-// it takes over.
+// A handover makes the owner at index i the preferred leader of a partition.
 type handover struct{ partition, i int }
 
-// makeRoom lets member lead one partition fewer, if it can: it hands one over to an
-// owner with room, or to one who can hand one over in turn. It searches breadth first,
-// so the chain is the shortest.
+// makeRoom tries to make member lead one partition fewer, and reports whether it succeeded. It hands a partition to an
+// owner that is below the quota, or to an owner that can hand one over in turn. A breadth-first search finds the
+// shortest such chain.
 func (l *leaders) makeRoom(member int) bool {
-	reached := make(map[int]handover) // by the member that takes over
+	reached := make(map[int]handover) // keyed by the member that takes over
 	queue := []int{member}
 	for len(queue) > 0 {
 		giver := queue[0]
@@ -266,7 +264,7 @@ func (l *leaders) makeRoom(member int) bool {
 	return false
 }
 
-// handOver walks a chain back from its last taker to the member that gets room.
+// handOver applies a chain of handovers, from its last taker back to member.
 func (l *leaders) handOver(reached map[int]handover, taker, member int) {
 	for taker != member {
 		step := reached[taker]
@@ -277,11 +275,11 @@ func (l *leaders) handOver(reached map[int]handover, taker, member int) {
 	}
 }
 
-// virtualNodes is how often a member stands on the ring. More make the distances to
-// its neighbours more even.
+// virtualNodes is the number of points that each member has on the ring. More points make the members' shares more
+// even.
 const virtualNodes = 128
 
-// A hashRing is the ring: the points of the members in order.
+// A hashRing holds the points of all members, in sorted order.
 type hashRing struct {
 	points  []point
 	members int
@@ -305,7 +303,7 @@ func newHashRing(members []Member) hashRing {
 	return c
 }
 
-// from yields every member once, in the order in which a partition meets them.
+// from yields every member once, in ring order starting at the partition's point.
 func (c hashRing) from(partition int) iter.Seq[int] {
 	at := hash(0, uint64(partition)) // no member has token 0
 	start := sort.Search(len(c.points), func(i int) bool { return c.points[i].at >= at })
@@ -324,8 +322,8 @@ func (c hashRing) from(partition int) iter.Seq[int] {
 	}
 }
 
-// hash hashes two numbers to a point of the ring. It is the finalizer of
-// splitmix64, twice, and part of the format: changing it moves everything.
+// hash maps two numbers to a point on the ring, by applying the splitmix64 finalizer twice. It is part of the format,
+// because changing it would move every partition.
 func hash(a, b uint64) uint64 { return mix(mix(a+0x9e3779b97f4a7c15) + b) }
 
 func mix(x uint64) uint64 {
@@ -334,13 +332,13 @@ func mix(x uint64) uint64 {
 	return x ^ x>>31
 }
 
-// zones says how members share zones, and how many replicas of a partition a zone
-// gets: zones are filled as evenly as their sizes allow.
+// zones describes the members' zones, and how many replicas of a partition each zone gets. Replicas are spread across
+// zones as evenly as the zones' sizes allow.
 type zones struct {
 	of    []int // the zone of each member
 	size  []int // how many members each zone has
-	least []int // replicas of one partition in each zone
-	most  []int // at most one more than least
+	least []int // the minimum replicas of one partition in each zone
+	most  []int // the maximum, which is at most one more than least
 }
 
 func zonesOf(members []Member, replicas int) (z zones) {
@@ -359,8 +357,8 @@ func zonesOf(members []Member, replicas int) (z zones) {
 	return z
 }
 
-// setBounds sets least and most: as many full rounds as the replicas suffice for, and one
-// more.
+// setBounds sets least from the number of complete rounds of placement that the replication factor allows, and most
+// from one round more.
 func (z *zones) setBounds(replicas int) {
 	rounds := 0
 	for left := replicas; left >= z.countOfSize(rounds+1) && left > 0; rounds++ {
@@ -382,9 +380,9 @@ func (z *zones) countOfSize(size int) (count int) {
 	return count
 }
 
-// quotas returns how many replicas each member may hold: its fair share and an eighth
-// more. Some layouts of zones force one more than that on a member. Less room would
-// balance better, and move more when members come and go.
+// quotas returns how many replicas each member may hold, which is its fair share plus an eighth. Some combinations of
+// zone sizes force a member to hold one more. A tighter quota would balance better, but move more replicas when members
+// join or leave.
 func (z *zones) quotas(partitions, replicas int) []int {
 	level := z.level(partitions, replicas)
 	quotas := make([]int, len(z.of))
@@ -395,8 +393,8 @@ func (z *zones) quotas(partitions, replicas int) []int {
 	return quotas
 }
 
-// level returns how many replicas a member holds where its zone does not force it to
-// hold more or fewer.
+// level returns the fair number of replicas per member, for the members whose zone does not force them to hold more or
+// fewer.
 func (z *zones) level(partitions, replicas int) int {
 	for level := 0; ; level++ {
 		total := 0
@@ -409,7 +407,7 @@ func (z *zones) level(partitions, replicas int) int {
 	}
 }
 
-// share returns how many replicas a zone holds at a level.
+// share returns how many replicas a zone holds if the fair number per member is level.
 func (z *zones) share(zone, level, partitions int) int {
 	return min(max(level*z.size[zone], partitions*z.least[zone]), partitions*z.most[zone])
 }

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// cluster returns members 1 to n in zones, round robin.
+// cluster returns members 1 to n, assigned round-robin to the given number of zones.
 func cluster(n, zones int) (members []Member) {
 	for i := range n {
 		members = append(members, Member{ID: NodeID(i + 1), Zone: fmt.Sprint("z", i%zones)})
@@ -38,8 +38,8 @@ func tally(owners [][]NodeID) (load, leads map[NodeID]int) {
 	return load, leads
 }
 
-// The placement of a cluster must not change from one version to the next: the two
-// would disagree about who holds what.
+// Placement must not change between releases, or nodes of different releases would disagree about who owns each
+// partition.
 func TestPinnedPlacement(t *testing.T) {
 	got := fmt.Sprint(mustPlace(t, Config{Members: cluster(5, 1), Partitions: 8, Replicas: 3}))
 	const want = "[[5 2 1] [4 3 5] [4 5 3] [3 4 5] [5 3 1] [1 4 2] [1 2 4] [2 1 3]]"
@@ -102,7 +102,7 @@ func TestInvalidConfigs(t *testing.T) {
 	}
 }
 
-// Without zones no node holds or leads more than its fair share and an eighth.
+// Without zones, no node holds or leads more than 9/8 of its fair share.
 func TestLoadQuota(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 1))
 	for range 300 {
@@ -121,9 +121,9 @@ func TestLoadQuota(t *testing.T) {
 	}
 }
 
-// Zones of any sizes: each partition is spread over them as evenly as their sizes
-// allow, which for zones no fewer than replicas means that all are distinct. Nobody
-// holds more than one, or leads more than two, above its quota.
+// With zones of any size, each partition is spread over the zones as evenly as their sizes allow. So if there are at
+// least as many zones as replicas, every replica is in a different zone. No member exceeds its quota by more than one
+// replica or two leaderships.
 func TestZones(t *testing.T) {
 	random := rand.New(rand.NewPCG(2, 2))
 	for range 1000 {
@@ -186,8 +186,8 @@ func TestDistinctZonesFirst(t *testing.T) {
 	}
 }
 
-// One member more takes about its fair share of replicas, 1/(n+1) of all, and little
-// else moves: never more than twice that, and four. The other way round is the same.
+// An added member takes about its fair share of the replicas, 1/(n+1), and little else moves: at most twice that share
+// plus four replicas. By symmetry, the same holds for a removal.
 func TestAddedMemberMovesLittle(t *testing.T) {
 	for _, zones := range []int{1, 3} {
 		for _, partitions := range []int{16, 64, 256, 1024} {
@@ -204,7 +204,7 @@ func TestAddedMemberMovesLittle(t *testing.T) {
 	}
 }
 
-// moved counts the replicas that are where they were not.
+// moved counts the replicas that are on a different node after than before.
 func moved(before, after [][]NodeID) (count int) {
 	for p := range after {
 		for _, id := range after[p] {

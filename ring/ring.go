@@ -1,23 +1,22 @@
-// Package ring says where keys live: keys hash to slots, slots are cut into
-// partitions, partitions are placed on members. It holds values and arithmetic only.
+// Package ring determines where keys are stored. Keys hash to slots, slots are grouped into partitions, and partitions
+// are placed on members. The package contains only values and pure functions.
 package ring
 
 import (
 	"bytes"
 )
 
-// Slots is how many slots there are, as in Redis Cluster.
+// Slots is the number of hash slots, as in Redis Cluster.
 const Slots = 16384
 
-// A NodeID names a member. Zero names none.
+// A NodeID identifies a member. Zero is not a valid ID.
 type NodeID = uint64
 
-// Slot returns the slot of key as Redis Cluster has it: CRC16 of the key, or only of
-// its hash tag, the part between the first { and the first } after it, if that part
-// is not empty.
+// Slot returns the Redis Cluster slot of key, which is the CRC16 of the key or of its hash tag. The hash tag is the
+// part between the first { and the following }, if that part is not empty.
 func Slot(key []byte) uint16 { return crc16(Tag(key)) % Slots }
 
-// Tag returns the part of a key that decides its slot: its hash tag, or all of it.
+// Tag returns the part of a key that determines its slot: its hash tag, or else the whole key.
 func Tag(key []byte) []byte {
 	open := bytes.IndexByte(key, '{')
 	if open < 0 {
@@ -30,16 +29,16 @@ func Tag(key []byte) []byte {
 	return key[open+1 : open+1+size]
 }
 
-// Partition returns the partition that slot belongs to when there are count
-// partitions. Partitions are runs of slots; their sizes differ by at most one.
+// Partition returns the partition that slot belongs to when there are count partitions. Partitions are ranges of slots
+// whose sizes differ by at most one.
 func Partition(slot uint16, count int) int { return int(slot) * count / Slots }
 
-// SlotsOf returns the first and the last slot of partition p of count.
+// SlotsOf returns the first and last slot of partition p, when there are count partitions.
 func SlotsOf(p, count int) (first, last uint16) {
 	return uint16(firstSlot(p, count)), uint16(firstSlot(p+1, count) - 1)
 }
 
-// firstSlot returns the least slot of which Partition is p.
+// firstSlot returns the lowest slot that belongs to partition p.
 func firstSlot(p, count int) int { return (p*Slots + count - 1) / count }
 
 // crcTable holds the CRC16 of each byte, for the XMODEM polynomial x^16+x^12+x^5+1.
@@ -58,7 +57,8 @@ var crcTable = func() (table [256]uint16) {
 	return table
 }()
 
-// crcAhead[n] is crcTable for a byte that n+1 zero bytes follow. It lets four lookups run at once.
+// crcAhead[n] is crcTable for a byte that is followed by n+1 zero bytes. It lets crc16 process four bytes with
+// independent lookups.
 var crcAhead = func() (tables [3][256]uint16) {
 	for b, crc := range crcTable {
 		for n := range tables {

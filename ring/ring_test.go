@@ -8,7 +8,7 @@ func TestCRC16(t *testing.T) {
 	}
 }
 
-// The slots are what CLUSTER KEYSLOT of Redis answers.
+// The expected slots are the results of CLUSTER KEYSLOT in Redis.
 func TestSlots(t *testing.T) {
 	for key, want := range map[string]uint16{
 		"":              0,
@@ -31,7 +31,7 @@ func TestHashTags(t *testing.T) {
 		{"{user1000}.following", "user1000"},
 		{"foo{bar}{zap}", "bar"},   // the first tag counts
 		{"foo{{bar}}zap", "{bar"},  // from the first { to the first } after it
-		{"foo}{bar}", "bar"},       // a } before the { is nothing
+		{"foo}{bar}", "bar"},       // a } before the { is ignored
 		{"a{b}c}d", "b"},           // the first } ends it
 		{"{\x00\xff}", "\x00\xff"}, // any bytes
 	} {

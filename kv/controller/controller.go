@@ -1,15 +1,14 @@
-// Package controller is the actor that brings a cluster to where its map says it belongs. It runs on
-// the node that leads the directory, and works in rounds: it asks all members for their status,
-// compares that with the map, proposes steps to the directory and sends requests to leaders.
+// Package controller is the actor that reconciles a cluster with its map. It runs on the directory group's leader, and
+// works in rounds. In each round it asks all members for their status, compares the answers with the map, proposes
+// steps to the directory group and sends requests to group leaders.
 //
-// All that must outlast a controller is in the map or in the logs of the groups, and two controllers
-// at a time do no harm:
+// All state that must outlive a controller is in the map or in the groups' logs. Two concurrent controllers do no harm:
 //
-//  1. Steps name the epoch on which they were decided, and the directory refuses them under another.
-//  2. A group is asked for other voters only by a move that is in the map, under the epoch of that
-//     move. The group refuses lower epochs.
-//  3. A move ends when its voters are committed under its epoch. No earlier request can act after that,
-//     so the group has no members but the holders that the map names.
+//  1. Steps carry the map epoch on which they are based, and the directory group rejects them at any other epoch.
+//  2. A group is asked to change its voters only for a move that is in the map, and the request carries that move's
+//     epoch. The group rejects lower epochs.
+//  3. A move ends when its voters are committed with its epoch. No earlier request can take effect after that, so a
+//     group's members are always among the holders that the map lists.
 package controller
 
 import (
@@ -24,32 +23,32 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// Name is what the controller is called.
+// Name is the controller's actor name.
 const Name = "controller"
 
-// A Config holds the times of a controller.
+// A Config holds a controller's intervals and limits.
 type Config struct {
-	// Interval is how long a round waits for answers, and the pause between rounds while something
-	// is amiss. The pause is shorter while replicas or leaders move, and longer while all is well.
+	// Interval is how long a round waits for answers, and the pause between rounds while something needs attention. The
+	// pause is shorter while replicas or leaders are moving, and longer while the cluster is healthy.
 	Interval time.Duration
-	// StartInterval, unless zero, is the first pause of a controller that finds its cluster at the first feature
-	// level. Clients wait for that level to be raised, so the pause grows to Interval only with the controller's age.
+	// StartInterval, if not zero, is the initial pause of a controller that starts in a cluster at the first feature
+	// level. Clients are waiting for the feature level to be raised, so the pause grows to Interval only gradually.
 	StartInterval time.Duration
-	// Debounce is how long the goal must have been the same before moves begin: nodes that join
-	// together cost fewer moves than one by one.
+	// Debounce is how long the target placement must stay unchanged before moves start. Nodes that join together then
+	// cause fewer moves than if they were handled one by one.
 	Debounce time.Duration
-	// Stable is how long a node must have served before it is made a leader, or gets replicas after
-	// it was down.
+	// Stable is how long a node must have been serving before it is made a leader, or receives replicas after it was
+	// down.
 	Stable time.Duration
 	// MoveTimeout is how long a new replica may take to catch up. It doubles with each failure.
 	MoveTimeout time.Duration
-	// Backoff is how long a node to which moves have failed gets only replicas that no other can take.
+	// Backoff is how long a node to which moves have failed receives only replicas that no other node can take.
 	Backoff time.Duration
-	// MaxMoves limits the moves that are under way in the cluster. Zero selects [ring.MaxMoves], which is the most.
+	// MaxMoves limits the concurrent moves in the cluster. Zero selects the maximum, [ring.MaxMoves].
 	MaxMoves int
 }
 
-// Default returns the times of production.
+// Default returns the production configuration.
 func Default() Config {
 	return Config{
 		Interval: time.Second, StartInterval: 10 * time.Millisecond, Debounce: 3 * time.Second, Stable: 10 * time.Second,
@@ -57,32 +56,33 @@ func Default() Config {
 	}
 }
 
-// Times in proportion to Config.Interval.
+// These constants are relative to Config.Interval.
 const (
-	busyRounds     = 5  // in one interval, while replicas or leaders move
-	idleIntervals  = 10 // between two rounds while all is well
-	freshIntervals = 3  // for which a status counts
-	downIntervals  = 2  // for which a node is absent before it is down
+	busyRounds     = 5  // rounds per interval while replicas or leaders are moving
+	idleIntervals  = 10 // intervals between two rounds while the cluster is healthy
+	freshIntervals = 3  // intervals for which a status remains valid
+	downIntervals  = 2  // intervals for which a node must be absent to be marked down
 )
 
-// Liveness tells a controller that its node has stopped hearing another one, hears it again, or
-// hears a new process of it.
+// Liveness tells a controller that another node has become unreachable from its node, is reachable again, or has
+// restarted.
 type Liveness struct {
 	Node   ring.NodeID
 	Silent bool
 }
 
-// Waits tells the node of a controller why groups are not where they belong, whenever that changes.
+// Waits tells the controller's node why groups have not reached their target placement. It is sent whenever the reasons
+// change.
 type Waits []wire.Wait
 
 // timerFired ends a round, or the pause after it.
 type timerFired struct{}
 
-// A Controller is the actor. Create one with [New]. Its node sends it each newer [ring.Map].
+// A Controller is the controller actor. Create one with [New]. Its node sends it each new [ring.Map].
 type Controller struct {
 	config Config
 	m      ring.Map
-	// goal is where the groups belong since goalSince, unless noGoal says why there is none.
+	// goal is the target placement, which last changed at goalSince. If none can be computed, noGoal holds the reason.
 	goal      ring.Map
 	noGoal    error
 	goalSince time.Duration
@@ -91,20 +91,20 @@ type Controller struct {
 	copying   map[int]time.Duration // by group: how long its new replica has been catching up
 	transfers map[int]transfer      // by group
 	waits     Waits
-	outgrew   time.Duration // for how long the cluster has had too many nodes for its partition count
+	outgrew   time.Duration // how long the cluster has had too many nodes for its partition count
 
 	// The ID of a status request is the time at which it was sent, plus this random number.
 	idOffset  uint64
 	askedAt   time.Duration // when the newest round began
-	asking    bool          // that round waits for answers
+	asking    bool          // the newest round is still waiting for answers
 	decidedAt time.Duration // when the last round ended
 	stopTimer func()
 
 	startedAt  time.Duration
-	newCluster bool // it was at the first feature level then
+	newCluster bool // the cluster was at the first feature level at startedAt
 }
 
-// New returns a controller that begins with the map m when it is started.
+// New returns a controller whose initial map is m.
 func New(c Config, m ring.Map) *Controller {
 	if c.MaxMoves <= 0 || c.MaxMoves > ring.MaxMoves {
 		c.MaxMoves = ring.MaxMoves
@@ -112,8 +112,8 @@ func New(c Config, m ring.Map) *Controller {
 	return &Controller{config: c, m: m, transfers: map[int]transfer{}, stopTimer: func() {}}
 }
 
-// Receive handles one message. Nothing depends on the answers to proposals and requests: the next
-// round sees what came of them.
+// Receive handles one message. The controller does not rely on the responses to its proposals and requests, because the
+// next round observes their effects.
 func (c *Controller) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 	switch m := m.(type) {
 	case actors.Started:
@@ -146,7 +146,7 @@ func (c *Controller) Receive(ctx actors.Context, from actors.Ref, m actors.Messa
 	}
 }
 
-// adopt goes on with another map, and keeps what is known of the members and moves that stay.
+// adopt switches to a new map, and keeps its observations of the members and moves that remain.
 func (c *Controller) adopt(ctx actors.Context, m ring.Map) {
 	nodes := make(map[ring.NodeID]*node, len(m.Members))
 	for _, member := range m.Members {
@@ -177,7 +177,7 @@ func (c *Controller) adopt(ctx actors.Context, m ring.Map) {
 	c.m, c.nodes, c.copying, c.goal, c.noGoal = m, nodes, copying, goal, err
 }
 
-// ask begins a round unless one is under way.
+// ask starts a round by requesting every member's status, unless a round is in progress.
 func (c *Controller) ask(ctx actors.Context) {
 	if c.asking {
 		return
@@ -189,12 +189,11 @@ func (c *Controller) ask(ctx actors.Context) {
 	c.setTimer(ctx, c.config.Interval)
 }
 
-// receiveStatus keeps the newest answer of a member, and ends the round when all have answered that
-// are not silent.
+// receiveStatus stores a member's newest status, and ends the round once all reachable members have answered.
 func (c *Controller) receiveStatus(ctx actors.Context, from ring.NodeID, s wire.NodeStatus) {
 	n, askedAt := c.nodes[from], time.Duration(s.Request-c.idOffset)
 	if s.Request == 0 {
-		askedAt = c.askedAt // older releases do not say what they answer
+		askedAt = c.askedAt // older releases do not echo the request's ID
 	}
 	if n == nil || askedAt > c.askedAt || askedAt < n.askedAt {
 		return
@@ -209,25 +208,26 @@ func (c *Controller) receiveStatus(ctx actors.Context, from ring.NodeID, s wire.
 	}
 }
 
-// A round holds what is decided on one set of answers.
+// A round holds the decisions that are based on one set of status answers.
 type round struct {
 	*Controller
 	ctx actors.Context
 	now time.Duration
-	// elapsed is the time since the round before, as far as the controller was there to watch.
+	// elapsed is the time since the previous round. It is capped, so that time in which the controller was not
+	// observing does not count.
 	elapsed time.Duration
 	held    map[ring.NodeID]int
 	ledger  ledger
 
-	transferBudget int // how many more leaders may be asked to hand over
+	transferBudget int // how many more leadership transfers this round may request
 
 	steps        directory.Steps
-	statesChange bool // of members, by these steps: the goal is out of date
+	statesChange bool // these steps change a member's state, so the goal is outdated
 	reasons      Waits
 	pause        time.Duration // until the next round
 }
 
-// decide ends a round.
+// decide ends a round by acting on the collected answers.
 func (c *Controller) decide(ctx actors.Context) {
 	r := round{
 		Controller: c, ctx: ctx, now: ctx.Now(), held: c.m.Held(),
@@ -264,7 +264,7 @@ func (c *Controller) setTimer(ctx actors.Context, d time.Duration) {
 	c.stopTimer = ctx.After(d, timerFired{})
 }
 
-// proposalID tells the answers of the directory from those to other requests.
+// proposalID distinguishes the directory group's responses from the responses to other requests.
 const proposalID = 1
 
 func (r *round) propose(c directory.Command) {
@@ -277,7 +277,7 @@ func (r *round) send(to ring.NodeID, p int, m actors.Message) {
 	r.ctx.Send(actors.Ref{Node: actors.NodeID(to), Name: message.PeerName(wire.Group(p))}, m)
 }
 
-// wait says why the group p is not where it belongs.
+// wait records why the group p has not reached its target placement.
 func (r *round) wait(p int, reason string) {
 	if len(r.reasons) < wire.MaxWaits {
 		r.reasons = append(r.reasons, wire.Wait{Partition: p, Reason: reason})
@@ -285,8 +285,8 @@ func (r *round) wait(p int, reason string) {
 	r.watch()
 }
 
-// watch says that something is amiss.
+// watch shortens the pause before the next round to one interval, because something needs attention.
 func (r *round) watch() { r.pause = min(r.pause, r.config.Interval) }
 
-// hurry says that something was begun that usually ends at once.
+// hurry shortens the pause further, because the round started something that usually finishes quickly.
 func (r *round) hurry() { r.pause = r.config.Interval / busyRounds }

@@ -20,18 +20,19 @@ import (
 
 const grace = time.Minute
 
-// A model is a cluster around a controller in which groups do at once what they are asked for. It shows
-// what takes hours, or what no fault of the simulator causes; kv/node tests the controller with real groups.
+// A model runs a controller against a fake cluster whose Raft groups carry out every request instantly. It covers
+// behavior that takes hours or that the simulator's faults cannot trigger. The tests in kv/node run the controller with
+// real groups.
 type model struct {
 	actorstest.Context
 	t          *testing.T
 	controller *Controller
 	m          ring.Map
-	groups     map[int]*raft.Status // as their leaders have it
+	groups     map[int]*raft.Status // the status of each group, as its leader reports it
 	waits      Waits
-	// full is a node on which no new replica catches up, shy one that never takes over as leader.
+	// New replicas on the node full never catch up. Leadership transfers to the node unelectable always fail.
 	full, unelectable raft.ID
-	alter             func(*wire.NodeStatus) // each answer
+	alter             func(*wire.NodeStatus) // modifies each status reply
 
 	rounds, copies, transfers int
 	raises                    [][]byte // the commands that were sent to partitions
@@ -62,7 +63,7 @@ func newModelOf(t *testing.T, partitions int, zones ...string) *model {
 
 func (w *model) run(d time.Duration) { w.Pass(d, w.deliver) }
 
-// deliver gives the controller a message, and carries out all that follows at once.
+// deliver gives the controller a message and handles all the messages that it sends as a result.
 func (w *model) deliver(m actors.Message) {
 	for w.controller.Receive(w, actors.Ref{}, m); len(w.Sent) > 0; {
 		sent := w.Sent[0]
@@ -149,7 +150,7 @@ func (w *model) status(id actors.NodeID, q wire.StatusRequest) wire.NodeStatus {
 func (w *model) wantWait(reason string) {
 	w.t.Helper()
 	if !strings.Contains(fmt.Sprint(w.waits), reason) {
-		w.t.Errorf("no wait says %q: %v", reason, w.waits)
+		w.t.Errorf("no wait reason contains %q: %v", reason, w.waits)
 	}
 }
 
@@ -186,7 +187,7 @@ func TestJoinsTogetherCopyNothingTwice(t *testing.T) {
 		needed += len(ring.Without(goal.OwnersOf(p), first.OwnersOf(p)))
 	}
 	if w.copies != needed || needed == 0 {
-		t.Errorf("%d replicas were copied, and %d had to", w.copies, needed)
+		t.Errorf("%d replicas were copied, want %d", w.copies, needed)
 	}
 	epoch, rounds := w.m.Epoch, w.rounds
 	w.run(time.Minute)
@@ -224,7 +225,7 @@ func TestStoppedReplicaIsReplaced(t *testing.T) {
 	}
 	w.run(grace)
 	if w.copies > 0 {
-		t.Error("it was replaced within the grace")
+		t.Error("it was replaced within the grace period")
 	}
 	w.run(10 * grace)
 	if w.copies != 1 || w.m.Owns(stopped, 0) || len(w.m.Owners[0]) != 3 {
@@ -232,7 +233,8 @@ func TestStoppedReplicaIsReplaced(t *testing.T) {
 	}
 }
 
-// An operator restarts a node to mend its stopped replica. The node has its whole grace for that.
+// An operator restarts a node to repair its stopped replica. The restart gets a full grace period before the replica is
+// replaced.
 func TestRestartAfterStoppedReplica(t *testing.T) {
 	w := newModel(t, "", "", "", "")
 	stopped, restarts := w.m.Owners[0][1], false
@@ -245,7 +247,7 @@ func TestRestartAfterStoppedReplica(t *testing.T) {
 	restarts = true
 	w.run(grace * 3 / 4)
 	if w.copies > 0 {
-		t.Error("it was replaced within the grace of its node")
+		t.Error("it was replaced within its node's grace period")
 	}
 }
 
@@ -257,7 +259,7 @@ func TestHealthyReplicaStaysBesideDamagedOne(t *testing.T) {
 			s.Replicas[0].Raft.Damaged = true
 		}
 		if ring.NodeID(s.ID) == drained {
-			s.Replicas = slices.DeleteFunc(s.Replicas, func(r message.Status) bool { return r.Group == 1 }) // it answers too late
+			s.Replicas = slices.DeleteFunc(s.Replicas, func(r message.Status) bool { return r.Group == 1 }) // this replica misses the status deadline
 		}
 	}
 	w.command(directory.Command{Kind: directory.Drain, Nodes: []ring.NodeID{drained}})
@@ -307,7 +309,8 @@ func TestNoMoveBeginsToNodeThatIsForgotten(t *testing.T) {
 	}
 }
 
-// A new cluster sees at once that its nodes have stored the feature level. If they never do, rounds become rare.
+// In a new cluster, the controller polls frequently, to learn quickly that the nodes have persisted the feature level.
+// If they never do, it slows down.
 func TestRoundsOfNewCluster(t *testing.T) {
 	w := newModel(t, "", "", "")
 	w.m.Level = kv.FirstLevel
@@ -336,7 +339,7 @@ func TestAddedGroupGetsTheLevelOfTheOthersWithoutAllMembers(t *testing.T) {
 	w.m.Added = 1
 	added := len(w.m.Owners) - 1
 	w.alter = func(s *wire.NodeStatus) {
-		s.DiskLevel = 0 // as for a silent member
+		s.DiskLevel = 0 // as if the member had not replied
 		s.Replicas[added].Summary.Level = 0
 	}
 	w.controller.stopTimer()

@@ -14,24 +14,26 @@ import (
 // A disk is slow if, in a partition of its node, a majority of the replicas have far faster disks. Only then would another
 // leader commit sooner, so nothing moves if most disks are slow.
 
-// A diskStandard says when one disk is far slower than another.
+// A diskStandard holds the thresholds at which one disk counts as far slower than another.
 type diskStandard struct {
-	// The slower disk's sync latency reaches latency, and latencyFactor times the other disk's.
+	// A disk is slower if its sync latency is at least latency, and at least latencyFactor times the other disk's
+	// latency.
 	latency       time.Duration
 	latencyFactor float64
-	// Or its number of stalls reaches stalls, and stallFactor times the other disk's.
+	// It is also slower if it has at least stalls stalls, and at least stallFactor times as many as the other disk.
 	stalls      int
 	stallFactor float64
 }
 
-// A disk is suspected and marked by the first standard. It stays suspected or marked by the second, so that a disk near a
-// limit does not alternate.
+// becomesSlow applies to a disk that is considered fast, and the lower staysSlow to a disk that is already suspected or
+// marked as slow. This hysteresis keeps a disk near a threshold from flapping.
 var (
 	becomesSlow = diskStandard{latency: 25 * time.Millisecond, latencyFactor: 5, stalls: 3, stallFactor: 3}
 	staysSlow   = diskStandard{latency: 15 * time.Millisecond, latencyFactor: 2.5, stalls: 2, stallFactor: 2}
 )
 
-// recoveryPeriods is how long a marked disk must be fast again, as a multiple of Config.Stable. One period marks it.
+// recoveryPeriods is how long a disk must be fast before its mark is cleared, as a multiple of Config.Stable. Setting
+// the mark takes one such period.
 const recoveryPeriods = 3
 
 func (s diskStandard) slower(a, b *wire.NodeStatus) bool {
@@ -40,7 +42,8 @@ func (s diskStandard) slower(a, b *wire.NodeStatus) bool {
 	return takesLonger || stallsMore
 }
 
-// judgeDisks decides which members the map should mark as having a slow disk.
+// checkDisks compares each member's sync times with its SlowDisk mark in the map, and records since when they have
+// disagreed.
 func (r *round) checkDisks() {
 	var probed []int
 	for _, member := range r.m.Members {
@@ -69,8 +72,9 @@ func (r *round) checkDisks() {
 	}
 }
 
-// judgeDisk reports whether the disk of n is slow now. It returns the partition that shows it, or else any partition of n,
-// or -1 if n has none. Missing measurements neither mark a disk nor clear it.
+// checkDisk reports whether the disk of n is currently slow. It also returns the partition that shows this, or else any
+// partition of n. That is -1 if n has none, or if its disk is unmarked and within the thresholds. Missing measurements
+// neither set nor clear a mark.
 func (r *round) checkDisk(n *node, standard diskStandard) (p int, slow bool) {
 	if !n.SlowDisk && !standard.slower(&n.status, &wire.NodeStatus{}) {
 		return -1, false
@@ -92,14 +96,15 @@ func (r *round) checkDisk(n *node, standard diskStandard) (p int, slow bool) {
 	return partitions[0], n.SlowDisk && (n.status.SyncLatency == 0 || n.status.Stuck)
 }
 
-// probeDisks makes all replicas of a partition sync an entry without effect, so that an idle cluster has measurements too.
+// probeDisks makes all replicas of a partition sync an entry that has no effect, so that an idle cluster has
+// measurements too.
 func (r *round) probeDisks(p int) {
 	if leader := r.group(p).leader; leader != 0 {
 		r.send(leader, p, message.Request{Body: kv.RaiseCommand(kv.FirstLevel)})
 	}
 }
 
-// hasSlowDisk returns the mark that the map should have for n.
+// hasSlowDisk returns the SlowDisk mark that the map should have for n.
 func (r *round) hasSlowDisk(n *node) bool {
 	switch doubted := r.now - n.diskDoubtedAt; {
 	case !n.diskDoubted:

@@ -7,21 +7,21 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// A group is what the holders of a partition, or of the directory, say about it.
+// A group is the state of a partition or of the directory group, as reported by the nodes that hold its replicas.
 type group struct {
 	p      int
 	owners []ring.NodeID
-	leader ring.NodeID    // of the latest term; zero if none answers
-	status message.Status // of the leader
-	// healthy are the holders whose replicas may vote, and are close behind the leader. Those that
-	// are broken are known to be of no use at present. A holder that merely does not answer is neither.
+	leader ring.NodeID    // the leader with the highest term; zero if no current leader has answered
+	status message.Status // the leader's status
+	// healthy lists the holders whose replicas can vote and are close behind the leader. broken lists the holders whose
+	// replicas are known to be unusable. A holder that merely does not answer is in neither list.
 	healthy, broken []ring.NodeID
-	// committedEpoch is that of the latest change of members whose end is committed.
+	// committedEpoch is the epoch of the latest membership change that is complete and committed.
 	committedEpoch uint64
 }
 
-// maxLag is by how many entries a healthy replica may seem to be behind its leader. The two do not
-// answer at the same moment.
+// maxLag is how many entries a healthy replica may appear to be behind its leader. Some lag is expected, because the
+// two do not answer at the same moment.
 const maxLag = 1024
 
 func (r *round) group(p int) group {
@@ -42,7 +42,7 @@ func (r *round) group(p int) group {
 	leader := g.status.Raft
 	strangers := ring.Without(convert[ring.NodeID](leader.Configuration.Voters), holders)
 	if leader.Configuration.Epoch < g.committedEpoch || len(strangers) > 0 {
-		g.leader = 0 // its answer is out of date, or the map is
+		g.leader = 0 // either the leader's answer or the map is outdated
 	}
 	g.healthy = filter(holders, func(id ring.NodeID) bool {
 		s, _ := r.nodes[id].status.Replica(p)
@@ -53,14 +53,14 @@ func (r *round) group(p int) group {
 	return g
 }
 
-// stoppedForGrace reports whether the replica of the group p on n has taken no part for the grace.
+// stoppedForGrace reports whether the replica of the group p on n has been stopped for the whole grace period.
 func (r *round) stoppedForGrace(n *node, p int) bool {
 	since, stopped := n.stopped[p]
 	return stopped && r.now-since >= r.m.Settings.Grace
 }
 
-// weakenedBy returns the voters that stay and are not healthy, if a change of voters lets one go that
-// is not broken.
+// weakenedBy returns the remaining voters that are not healthy, if changing the voters would remove a replica that is
+// not broken. Such a change would make the group less available.
 func (g group) weakenedBy(from, to []ring.NodeID) []ring.NodeID {
 	going := ring.Without(from, to)
 	if len(ring.Without(going, g.broken)) == 0 {
@@ -69,7 +69,7 @@ func (g group) weakenedBy(from, to []ring.NodeID) []ring.NodeID {
 	return ring.Without(ring.Without(from, going), g.healthy)
 }
 
-// noLeader describes a group without a leader.
+// noLeader returns the reason to report for a group without a leader.
 func (r *round) noLeader(g group) string {
 	away := filter(r.m.Holders(g.p), func(id ring.NodeID) bool { return !r.nodes[id].serves() })
 	if len(away) == 0 {

@@ -12,22 +12,23 @@ import (
 )
 
 const (
-	// transferShare limits the leaders that hand over in one round: one for so many partitions.
-	// Each holds up the writes to its partition for a moment.
+	// transferShare limits a round to one leadership transfer for this many partitions, because each transfer briefly
+	// delays the writes to its partition.
 	transferShare = 64
-	// failedTransferPause is how long a node that did not take over is not asked again, as a multiple
-	// of Config.Stable.
+	// failedTransferPause is how long a node is not chosen again after a transfer to it has failed, as a multiple of
+	// Config.Stable.
 	failedTransferPause = 6
 )
 
-// A transfer is a request to a leader to hand over, of which the controller has yet to see the result.
+// A transfer is a requested leadership transfer whose result the controller has not seen yet.
 type transfer struct {
 	to      ring.NodeID
 	askedAt time.Duration
 }
 
-// placeLeaders moves leadership and the Sentinel master to where they belong. The directory group comes last, because its
-// next leader starts a controller that has to watch the nodes for a while before it can move anything.
+// placeLeaders moves leadership and the Sentinel master to their assigned nodes. The directory group comes last,
+// because its next leader starts a new controller, which must observe the nodes for a while before it can move
+// anything.
 func (r *round) placeLeaders() {
 	r.transferBudget = 1 + (len(r.m.Owners)-1)/transferShare
 	for p := range r.m.Owners {
@@ -72,7 +73,7 @@ func (r *round) awaitTransfer(g group) bool {
 		return true
 	default:
 		pause := failedTransferPause * r.config.Stable
-		if directory.FollowsMaster(r.m, g.p) { // clients pay for each second, so the first retries come sooner
+		if directory.FollowsMaster(r.m, g.p) { // every second affects clients, so the first retries come sooner
 			pause = min(pause, r.config.Stable/2<<min(n.failedTransfers, failedTransferPause))
 		}
 		n.failedTransfers, n.noLeadersUntil = n.failedTransfers+1, r.now+pause
@@ -82,7 +83,7 @@ func (r *round) awaitTransfer(g group) bool {
 	return false
 }
 
-// betterLeaders returns the nodes that should lead a group instead of its leader, the best first.
+// betterLeaders returns the nodes that should lead a group instead of its current leader, best first.
 func (r *round) betterLeaders(g group) []ring.NodeID {
 	assigned, candidates := directory.AssignedLeader(r.m, g.p), directory.Candidates(r.m, g.p)
 	move, moves := r.m.Move(g.p)
@@ -105,7 +106,8 @@ func (r *round) betterLeaders(g group) []ring.NodeID {
 }
 
 // followsUnheardLeader reports whether a node should take over the only partition from a leader that this controller
-// cannot reach. A controller on that node can ask for the transfer.
+// cannot reach. If so, the directory group's leadership moves to that node, whose controller can then request the
+// transfer.
 func (r *round) followsUnheardLeader(id ring.NodeID) bool {
 	replica, _ := r.nodes[id].status.Replica(0)
 	leader := r.nodes[ring.NodeID(replica.Raft.Leader)]
@@ -117,19 +119,21 @@ func (r *round) followsUnheardLeader(id ring.NodeID) bool {
 	return reaches && isBetter
 }
 
-// canLead reports whether n would lead a group as well as its leader does.
+// canLead reports whether n is stable and healthy, and can reach the group's other holders as well as the current
+// leader can.
 func (r *round) canLead(g group, n *node) bool {
 	cutOff := func(id ring.NodeID) bool {
 		reaches, _ := n.reaches(id)
-		leaderReaches, _ := r.nodes[g.leader].reaches(id) // even if the controller does not
+		leaderReaches, _ := r.nodes[g.leader].reaches(id) // even if the controller cannot reach it
 		return id != n.ID && !reaches && (leaderReaches || slices.Contains(g.healthy, id))
 	}
 	return n.uptime >= r.config.Stable && r.now >= n.noLeadersUntil &&
 		slices.Contains(g.healthy, n.ID) && !slices.ContainsFunc(r.m.Holders(g.p), cutOff)
 }
 
-// placeMaster replaces a Sentinel master that leads last, and reports whether it has proposed that. With one partition,
-// leadership moves first, so that clients switch only once, and to a node that has proved that it can lead.
+// placeMaster replaces a Sentinel master that should not lead (see [ring.Member.LeadsLast]), and reports whether it has
+// proposed a replacement. With one partition, leadership moves first, so that clients switch only once, and to a node
+// that has proved that it can lead.
 func (r *round) placeMaster() bool {
 	candidates := directory.MasterCandidates(r.m)
 	if len(candidates) == 0 {

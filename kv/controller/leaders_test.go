@@ -12,7 +12,8 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// newSmallModel has three nodes and one partition. Node 1 leads both groups, and is the master.
+// newSmallModel returns a model with three nodes and one partition. Node 1 leads the partition and the directory group,
+// and is the Sentinel master.
 func newSmallModel(t *testing.T) *model {
 	w := newModelOf(t, 1, "", "", "")
 	w.groups[0].Leader, w.groups[ring.Directory].Leader = 1, 1
@@ -34,7 +35,7 @@ func (w *model) wantRoles(leader raft.ID, master ring.NodeID, transfers int) {
 	}
 }
 
-// cutLink makes two nodes report that they do not hear each other.
+// cutLink makes two nodes report each other as silent.
 func cutLink(a, b actors.NodeID) func(*wire.NodeStatus) {
 	return func(s *wire.NodeStatus) {
 		s.Hearings[a-1].Silent, s.Hearings[b-1].Silent = s.ID == b, s.ID == a
@@ -50,7 +51,7 @@ func TestOnlyPartitionWithoutMasterKeepsAnyLeader(t *testing.T) {
 }
 
 func TestLeadershipReachesMasterInTime(t *testing.T) {
-	for age := time.Duration(0); age < 25*time.Second; age += time.Second { // of the controller
+	for age := time.Duration(0); age < 25*time.Second; age += time.Second { // time since the controller started
 		w := newSmallModel(t)
 		w.controller.stopTimer()
 		w.controller = New(Default(), w.m)
@@ -95,7 +96,7 @@ func TestAvoidedNodeLeadsOnlyIfNoOtherCan(t *testing.T) {
 	w := newSmallModel(t)
 	w.order(directory.Avoid, 1, 2)
 	w.run(2 * time.Second)
-	w.wantRoles(3, 3, 2) // the directory group has moved too
+	w.wantRoles(3, 3, 2) // the second transfer is that of the directory group
 	w.order(directory.Avoid, 3)
 	w.run(time.Minute)
 	w.wantRoles(3, 3, 2)
@@ -132,7 +133,7 @@ func TestSlowDisks(t *testing.T) {
 		latency [3]time.Duration
 		stalls  [3]int
 		lasts   time.Duration
-		marked  bool // node 1, at the end
+		marked  bool // whether node 1 should be marked as slow after this phase
 	}
 	slow := phase{latency: [3]time.Duration{300 * ms, ms, ms}, lasts: 25 * time.Second, marked: true}
 	fast := [3]time.Duration{ms, ms, ms}

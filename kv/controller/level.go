@@ -9,9 +9,10 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// raiseLevel raises the feature level in two steps. The map gets the level that the binaries of all members
-// support. The partitions get it when no older binary starts on any disk. A new cluster does not wait for
-// members that have never started: the others refuse them if they arrive with an older binary.
+// raiseLevel raises the feature level in two steps. First the map is raised to the level that the binaries of all
+// members support. Then the partitions are raised, once every member's data directory refuses to start with an older
+// binary. A new cluster does not wait for members that have never started, because the others refuse them if they
+// arrive with an older binary.
 func (r *round) raiseLevel() {
 	known, onDisk := uint64(kv.Level), r.m.Level
 	knownIfNew, onDiskIfNew := known, onDisk
@@ -46,7 +47,7 @@ func (r *round) raiseLevel() {
 			if p >= r.m.InitialPartitions() {
 				r.hurry()
 			}
-		case first && knownIfNew == r.m.Level: // nodes are storing the map, and are not ready until this is done
+		case first && knownIfNew == r.m.Level: // the nodes are still storing the map, and are not ready until this is done
 			r.hurry()
 		case known == r.m.Level:
 			r.watch()
@@ -54,8 +55,9 @@ func (r *round) raiseLevel() {
 	}
 }
 
-// addedLevel returns the level that an added group needs, and may get although a member is silent. Only a node that has
-// stored a map of [kv.LayoutLevel] starts such a group, and a level that any partition has is on all disks.
+// addedLevel returns the feature level that an added group needs, and to which it may be raised even while a member is
+// silent. That is safe because only a node that has stored a map of [kv.LayoutLevel] starts such a group, and a level
+// that any partition has reached is already recorded on all disks.
 func (r *round) addedLevel() uint64 {
 	level := uint64(kv.LayoutLevel)
 	for p := range r.m.Owners {
@@ -64,11 +66,11 @@ func (r *round) addedLevel() uint64 {
 	return level
 }
 
-// neverStarted reports whether all initial members that run attest that they have never recorded the disk of a
-// member, without which it starts no replica. An initial member that has started and is silent now blocks the
-// feature level itself.
+// neverStarted reports whether an initial member has never started a replica. That is so if every running initial
+// member reports that it has never recorded the member's disk, which is a precondition for starting one. An initial
+// member that has started and is now silent cannot report this, but it blocks the feature level anyway.
 func (r *round) neverStarted(member ring.Member) bool {
-	if member.Nonce != 0 || slices.ContainsFunc(r.m.DirectoryFounders, r.m.WasRemoved) { // a witness is gone
+	if member.Nonce != 0 || slices.ContainsFunc(r.m.DirectoryFounders, r.m.WasRemoved) { // a removed initial member may have recorded the disk
 		return false
 	}
 	witnessed := false
@@ -83,7 +85,7 @@ func (r *round) neverStarted(member ring.Member) bool {
 	return witnessed
 }
 
-// neverMet reports whether n attests that it has never recorded the disk of another member.
+// neverMet reports whether the status of n shows that it has never recorded the disk of another member.
 func (n *node) neverMet(other ring.NodeID) bool {
 	return slices.ContainsFunc(n.status.Hearings, func(h wire.Hearing) bool {
 		return ring.NodeID(h.Node) == other && h.NeverMet

@@ -11,29 +11,30 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// A node is a member, and what this controller has seen of it.
+// A node is a member together with this controller's observations of it.
 type node struct {
 	ring.Member
-	// status is its answer to the request of the time askedAt; zero if there is no recent one.
+	// status is the node's answer to the request that was sent at askedAt. It is zero if there is no recent answer.
 	status   wire.NodeStatus
 	askedAt  time.Duration
-	silent   bool // the node of the controller does not hear it, since silentAt
+	silent   bool // the controller's node has not heard from it since silentAt
 	silentAt time.Duration
 
-	absent  bool          // in the last round
-	absence time.Duration // for how long, since it last served
-	uptime  time.Duration // for how long it has served without a break
-	counted time.Duration // its Downtime, with what is not in the map yet
-	// stopped holds since when each of its replicas that take no part in their groups has done so.
+	absent  bool          // it was absent in the last round
+	absence time.Duration // how long it has been absent since it last served
+	uptime  time.Duration // how long it has been serving continuously
+	counted time.Duration // its Downtime, including the part that is not in the map yet
+	// stopped maps each group whose replica on this node is stopped to the time when that was first seen.
 	stopped map[int]time.Duration
 
-	failures        int           // rounds in which moves to it failed, since one succeeded
-	failedAt        time.Duration // the last of them
+	failures        int           // failed moves to it since the last success; see moveFailed
+	failedAt        time.Duration // the time of the last such failure
 	noReplicasUntil time.Duration
 	noLeadersUntil  time.Duration
-	failedTransfers int // of leadership to it, since one succeeded
+	failedTransfers int // failed leadership transfers to it since the last success
 
-	// diskDoubted says that its sync times have contradicted its SlowDisk mark in every round since diskDoubtedAt.
+	// diskDoubted is true if the node's sync times have contradicted its SlowDisk mark in every round since
+	// diskDoubtedAt.
 	diskDoubted   bool
 	diskDoubtedAt time.Duration
 }
@@ -42,7 +43,7 @@ func (n *node) answers() bool { return n.status.ID != 0 }
 
 func (n *node) serves() bool { return n.status.Recovered && !n.status.Stuck }
 
-// available reports whether n serves, and is not about to stop.
+// available reports whether n is serving and is not shutting down.
 func (n *node) available() bool { return n.serves() && !n.status.Leaving }
 
 // reaches reports whether n exchanges heartbeats with another node in both directions, and whether it
@@ -56,8 +57,8 @@ func (n *node) reaches(other ring.NodeID) (reaches, knows bool) {
 	return false, false
 }
 
-// observeNodes drops old answers, and counts for how long each node has served or been absent. A node
-// that only the controller cannot reach is neither.
+// observeNodes drops outdated answers, and updates how long each node has been serving or absent. A node that only the
+// controller cannot reach counts as neither.
 func (r *round) observeNodes() {
 	for _, member := range r.m.Members {
 		if n := r.nodes[member.ID]; n.silent || r.now-n.askedAt > freshIntervals*r.config.Interval {
@@ -71,7 +72,7 @@ func (r *round) observeNodes() {
 		switch {
 		case n.serves():
 			served := max(r.elapsed, time.Nanosecond)
-			if n.uptime > 0 { // a break during the pause between idle rounds would have come as a Liveness
+			if n.uptime > 0 { // an outage during the pause between idle rounds would have caused a Liveness message
 				served = min(r.now-r.decidedAt, idleIntervals*r.config.Interval)
 			}
 			n.absence, n.uptime, n.counted = 0, n.uptime+served, max(n.counted-r.elapsed, 0)
@@ -87,8 +88,9 @@ func (r *round) observeNodes() {
 	}
 }
 
-// missed reports whether most of the nodes that answer do not reach a node. One witness is enough only if there can be
-// no second one, or if the directory group has only one member: a cluster that has just begun to grow may lose all others.
+// missed reports whether most of the answering nodes cannot reach a node. It normally takes two such reports. One is
+// enough if there is only one other active node, or if the directory group has only one member, because a cluster that
+// has just started to grow may lose all its other nodes.
 func (r *round) missed(id ring.NodeID) bool {
 	possible, witnesses, missing := 0, 0, 0
 	for _, member := range r.m.Members {
@@ -123,7 +125,7 @@ func (n *node) noteStopped(now time.Duration) {
 	}
 }
 
-// updateMembers records which members are down, and takes each through its states.
+// updateMembers records which members are down, and advances their states.
 func (r *round) updateMembers() {
 	states := map[ring.NodeID]ring.State{}
 	var restored []ring.NodeID
@@ -157,7 +159,7 @@ func (r *round) updateMembers() {
 			r.ctx.Log().Info("member returned with its data; canceling its replacement", "member", n.ID)
 			next.Displaced, next.Prior = false, 0
 		}
-		awaited := next.Displaced && !next.Down // its replacement is about to be cancelled
+		awaited := next.Displaced && !next.Down // its replacement is about to be canceled
 		switch {
 		case next.State == ring.Joining && r.m.Dead(next), next.State == ring.Removing && r.held[n.ID] == 0 && !n.leads() && !awaited:
 			r.steps.Forget = append(r.steps.Forget, n.ID)
@@ -169,9 +171,9 @@ func (r *round) updateMembers() {
 	}
 }
 
-// returned reports whether a displaced member is back with its data, and its successor can stay as an
-// additional member. If the member has taken its address back instead, [round.replacementFailed] removes the
-// successor first. So the decision waits for the member's announcement, but not for ever.
+// returned reports whether a displaced member is back with its data, and its successor can stay as an additional
+// member. If the member has taken its address back instead, [round.replacementFailed] removes the successor first. So
+// the decision waits for the member to announce its address, but for at most Config.Stable.
 func (r *round) returned(n *node) bool {
 	if !n.serves() || r.missed(n.ID) {
 		return false
@@ -180,18 +182,18 @@ func (r *round) returned(n *node) bool {
 	return (n.Address != "" && !slices.ContainsFunc(r.m.Members, lostAddress)) || n.uptime >= r.config.Stable
 }
 
-// replacementFailed reports whether a node that was to be replaced is there, and its successor is gone
-// for good: a volume that was not mounted once has come back.
+// replacementFailed reports whether a node that was being replaced is serving again while its successor is permanently
+// gone. This happens when a node starts once without its volume mounted, and the volume then returns.
 func (r *round) replacementFailed(successor, replaced *node) bool {
 	displaced := successor.Down && successor.Address == "" && replaced.Address != ""
 	return replaced.State == ring.Removing && replaced.serves() && (displaced || r.m.Dead(successor.Member))
 }
 
-// downtimeSteps is how often the map notes the downtime of a node during its grace. The next controller
-// counts on from there.
+// downtimeSteps is how many times a node's downtime is saved in the map during the grace period. The next controller
+// continues from the saved value.
 const downtimeSteps = 30
 
-// withDowntime returns the member n as the map should have it.
+// withDowntime returns the member n with the Down and Downtime values that the map should have.
 func (r *round) withDowntime(n *node) ring.Member {
 	next, grace := n.Member, r.m.Settings.Grace
 	next.Down = !n.serves() && (n.Down || n.absence >= downIntervals*r.config.Interval)
@@ -202,7 +204,7 @@ func (r *round) withDowntime(n *node) ring.Member {
 	return next
 }
 
-// leads reports whether n has a group to hand over yet.
+// leads reports whether n still leads any group.
 func (n *node) leads() bool {
 	leads := func(s message.Status) bool { return s.Raft.Role == raft.Leader }
 	return leads(n.status.Directory) || slices.ContainsFunc(n.status.Replicas, leads)
@@ -211,10 +213,10 @@ func (n *node) leads() bool {
 // safeVoters is the smallest group that tolerates the failure of one node.
 const safeVoters = 3
 
-// dropsFirst reports whether dead voters leave a group in a step of their own, before others come. That
-// lets a large group tolerate another failure sooner. A group of three gains nothing, and with two voters
-// it could not survive a failure even after the dead node has returned. But the damaged replicas of
-// releases below feature level 4 wait for every member, so the dead must go first while one of those runs.
+// dropsFirst reports whether dead voters should be removed from a group in a separate step, before their replacements
+// are added. That lets a large group tolerate another failure sooner. A group of three gains nothing, and with two
+// voters it could not survive a failure even after the dead node has returned. However, in releases below feature level
+// 4 a damaged replica waits for every member, so dead voters must be removed first while any node runs such a release.
 func (r *round) dropsFirst(voters, dead []ring.NodeID) bool {
 	older := func(m ring.Member) bool { return r.nodes[m.ID].answers() && r.nodes[m.ID].status.Level < kv.LargeLevel }
 	return len(dead) > 0 && (len(voters)-len(dead) >= safeVoters || slices.ContainsFunc(r.m.Members, older))

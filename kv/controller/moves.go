@@ -13,15 +13,14 @@ import (
 )
 
 const (
-	// maxIncoming is how many replicas a node receives at a time. Their bytes are limited by the
-	// snapshot managers.
+	// maxIncoming is how many replicas a node receives concurrently. The snapshot managers limit the bandwidth.
 	maxIncoming = 4
-	// maxFailures is how often a node may go down during moves to it before others take its share.
+	// maxFailures is how often a node may go down during moves to it before its share is assigned to other nodes.
 	maxFailures = 3
 )
 
-// moveReplicas continues the moves that are under way and begins further ones: that of the directory
-// first, then those of the groups with the fewest healthy replicas.
+// moveReplicas continues the moves in progress and starts new ones. It starts with the directory group, followed by the
+// groups with the fewest healthy replicas.
 func (r *round) moveReplicas() {
 	if old := r.outdated(); len(old) > 0 {
 		r.wait(wire.WholeCluster, "replicas cannot move while an older release is running on "+directory.NodeNames(old))
@@ -32,7 +31,7 @@ func (r *round) moveReplicas() {
 	for _, move := range r.m.Moves {
 		g := r.group(move.Partition)
 		r.continueMove(g, move)
-		if g.leader != 0 { // a group that has stopped holds up no other
+		if g.leader != 0 { // a move of a group without a leader does not count against the limit
 			for _, id := range ring.Without(move.To, g.owners) {
 				incoming[id]++
 			}
@@ -59,7 +58,7 @@ func (r *round) moveReplicas() {
 	}
 }
 
-// outdated returns the nodes that know nothing of moves.
+// outdated returns the nodes that run a release without support for moves.
 func (r *round) outdated() (nodes []ring.NodeID) {
 	for _, member := range r.m.Members {
 		if n := r.nodes[member.ID]; n.answers() && n.status.Epoch == 0 {
@@ -69,8 +68,8 @@ func (r *round) outdated() (nodes []ring.NodeID) {
 	return nodes
 }
 
-// misplaced returns the groups that need a move and have none. Owners that differ from the target in
-// their order alone are settled at once.
+// misplaced returns the groups that need a move and have none. If a group's owners differ from the target only in their
+// order, it reorders them without a move.
 func (r *round) misplaced() (groups []group) {
 	for p := range r.m.Groups() {
 		if _, moves := r.m.Move(p); moves {
@@ -92,8 +91,8 @@ func (r *round) misplaced() (groups []group) {
 	return groups
 }
 
-// target returns the owners that the group p is to have: those of the goal, with substitutes for nodes
-// on which its replica has been stopped for the grace, or to which moves have failed.
+// target returns the owners that the group p should have. These are the goal's owners, with substitutes for nodes on
+// which the group's replica has been stopped for the grace period, or to which moves have failed.
 func (r *round) target(p int) []ring.NodeID {
 	target, holders := r.goal.OwnersOf(p), r.m.Holders(p)
 	unfit := func(n *node) bool {
@@ -123,8 +122,8 @@ func (r *round) target(p int) []ring.NodeID {
 	return target
 }
 
-// beginMove takes a group one step towards its target: one node comes, one goes, or both. The new
-// replica has caught up before the old one goes, so there are never fewer healthy ones.
+// beginMove moves a group one step toward its target by adding a node, removing a node, or both. The new replica
+// catches up before the old one is removed, so the number of healthy replicas never drops.
 func (r *round) beginMove(g group, incoming map[ring.NodeID]int) {
 	if g.leader == 0 {
 		r.wait(g.p, r.noLeader(g))
@@ -173,7 +172,7 @@ func (r *round) beginMove(g group, incoming map[ring.NodeID]int) {
 	r.steps.Moves = append(r.steps.Moves, ring.Move{Partition: g.p, To: to})
 }
 
-// cannotReceive says why a node cannot be given a replica of the group p now, if so.
+// cannotReceive returns the reason why a node cannot receive a replica of the group p now, or "" if it can.
 func (r *round) cannotReceive(p int, id ring.NodeID) string {
 	n := r.nodes[id]
 	switch replica, _ := n.status.Replica(p); {
@@ -187,8 +186,8 @@ func (r *round) cannotReceive(p int, id ring.NodeID) string {
 	return r.lacksRoom(p, id)
 }
 
-// continueMove ends a move that is done, calls off one that is of no use, or asks the leader for it. A
-// move is called off towards the voters that the group has, which need not be its owners any more.
+// continueMove finishes a completed move, cancels a move that should not continue, or asks the leader to carry it out.
+// A move is canceled by redirecting it to the group's current voters, which may differ from its owners.
 func (r *round) continueMove(g group, move ring.Move) {
 	c := g.status.Raft.Configuration
 	voters := convert[ring.NodeID](c.Voters)
@@ -221,8 +220,8 @@ func (r *round) continueMove(g group, move ring.Move) {
 	}
 }
 
-// mustCallOff reports whether a group had better keep its voters than go on with a move. It counts
-// that against a new replica which has failed.
+// mustCancel reports whether a group should keep its current voters instead of continuing a move. If the new replica is
+// the cause, it counts a failure against that node.
 func (r *round) mustCancel(g group, voters []ring.NodeID, move ring.Move) bool {
 	coming, going, target := ring.Without(move.To, voters), ring.Without(voters, move.To), r.target(g.p)
 	for _, id := range coming {
@@ -232,7 +231,7 @@ func (r *round) mustCancel(g group, voters []ring.NodeID, move ring.Move) bool {
 		case !slices.Contains(target, id), r.outgrown(g.p, id):
 			return true
 		case replica.Raft.Damaged && r.dropsFirst(voters, filter(ring.Without(voters, target), r.dead)):
-			return true // the dead must go first
+			return true // the dead voters must be removed first
 		case late || n.Down:
 			r.moveFailed(n, late)
 			return true
@@ -253,10 +252,10 @@ func (r *round) moveFailed(n *node, late bool) {
 	}
 }
 
-// dead reports whether a node is dead by the map, and has not come back since.
+// dead reports whether the map marks a node as dead, and the node has not come back since.
 func (r *round) dead(id ring.NodeID) bool { return r.m.Dead(r.nodes[id].Member) && r.nodes[id].absent }
 
-// prefer compares two elements so that one with a property comes before one without.
+// prefer is a comparison function that sorts true before false.
 func prefer(a, b bool) int {
 	switch {
 	case a == b:

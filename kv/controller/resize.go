@@ -25,8 +25,8 @@ func (r *round) resize() {
 	}
 }
 
-// adjustCount changes an automatic count. It requests more partitions once the cluster has had too many nodes for
-// [Config.Stable], so that nodes which join together cause one change.
+// adjustCount adjusts an automatic partition count. It requests more partitions only after the cluster has had too many
+// nodes for [Config.Stable], so that nodes which join together cause a single change.
 func (r *round) adjustCount() {
 	step := directory.ResizeStep{Kind: directory.Grow, Partitions: directory.GrowthDue(r.m)}
 	if count := directory.ReturnDue(r.m); count != 0 {
@@ -87,7 +87,7 @@ func (r *round) prepareResize() {
 }
 
 // addGroups chooses the initial voters of the new groups among the members that have answered in this round. A group
-// whose initial voters are mostly gone could never elect a leader, nor get other voters.
+// whose initial voters are mostly gone could never elect a leader, or change its voters.
 func (r *round) addGroups(count int) {
 	var up []ring.Member
 	for _, member := range r.m.Members {
@@ -121,7 +121,8 @@ func (r *round) unprepared(first, end int) (groups []group) {
 	return groups
 }
 
-// awaitLayout ends the change when any node reports its last layout. Coordinators report only committed layouts.
+// awaitLayout finishes the change when any node reports the change's final layout. Coordinators report only committed
+// layouts.
 func (r *round) awaitLayout() {
 	r.watch()
 	for _, member := range r.m.Members {
@@ -159,9 +160,9 @@ func OldClients(m ring.Map, answers map[ring.NodeID]wire.NodeStatus) string {
 	return "Go clients of an earlier release, which cannot follow the change, are connected to " + directory.NodeNames(nodes)
 }
 
-// ResizeShortages returns the nodes that lack the memory or disk space for a change to count partitions, judging by the
-// answers of the members. It assumes that keys are spread evenly. A node's data then grows or shrinks steadily during
-// the change, so only the end matters. A node that has not answered counts as unlimited.
+// ResizeShortages returns the nodes that lack the memory or disk space for a change to count partitions, based on the
+// members' statuses. It assumes that keys are spread evenly. A node's data then grows or shrinks steadily during the
+// change, so only its final size matters. A node that has not answered counts as unlimited.
 func ResizeShortages(m ring.Map, count int, answers map[ring.NodeID]wire.NodeStatus) (list []Shortage) {
 	var total weight
 	weights := partitionWeights(m, func(id ring.NodeID) wire.NodeStatus { return answers[id] })
@@ -175,7 +176,7 @@ func ResizeShortages(m ring.Map, count int, answers map[ring.NodeID]wire.NodeSta
 			continue
 		}
 		memory := uint64(float64(total.memory) * after[id])
-		// Each snapshot is written beside the one before it, so a larger partition needs its growth twice.
+		// A new snapshot is written before the previous one is removed, so a partition's growth counts twice.
 		share := max(after[id]-before[id], 0) + max(1/float64(count)-1/float64(m.Partitions()), 0)
 		disk := uint64(float64(total.disk) * share)
 		var sizes string
@@ -196,7 +197,7 @@ func ResizeShortages(m ring.Map, count int, answers map[ring.NodeID]wire.NodeSta
 	return list
 }
 
-// sharesOf returns the part of all keys that each node holds with count partitions. Existing groups stay where they
+// sharesOf returns the fraction of all keys that each node holds with count partitions. Existing groups stay where they
 // are, and missing groups go to the active members that are up.
 func sharesOf(m ring.Map, count int) map[ring.NodeID]float64 {
 	held := map[ring.NodeID]int{}

@@ -10,11 +10,11 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// rebalanceShare is how much of its memory limit, or of its disk space, a node may fill with replicas that could
-// stay where they are. The rest is left for writes: a full node stops all partitions that it holds from growing.
+// rebalanceShare is the fraction of a node's memory limit or disk space that optional moves may fill. The rest is left
+// for writes, because a full node stops all its partitions from growing.
 const rebalanceShare = 0.9
 
-// A weight is what replicas take, in bytes.
+// A weight is the memory and disk space that replicas use, in bytes.
 type weight struct{ memory, disk uint64 }
 
 func (w weight) plus(other weight) weight {
@@ -24,7 +24,7 @@ func (w weight) plus(other weight) weight {
 // indexBytes is the part of a key's memory that snapshots do not need.
 const indexBytes = 80
 
-// weightOf returns what a node's replica of partition p takes: zero if it has none.
+// weightOf returns the weight of a node's replica of partition p, or zero if it has none.
 func weightOf(s wire.NodeStatus, p int) weight {
 	replica, _ := s.Replica(p)
 	memory := replica.Summary.MemoryBytes
@@ -43,12 +43,12 @@ func partitionWeights(m ring.Map, status func(ring.NodeID) wire.NodeStatus) []we
 	return weights
 }
 
-// A ledger holds what partitions and nodes weigh in one round.
+// A ledger holds the weights of partitions and nodes during one round.
 type ledger struct {
 	partitions []weight
-	// used is the memory of each node once all moves to it are done. Replicas that leave count until they are gone.
+	// used is each node's memory use once all moves to it are complete. Outgoing replicas count until they are gone.
 	used map[ring.NodeID]uint64
-	// arriving is the disk space that these moves have yet to take.
+	// arriving is the additional disk space that these moves will use on each node.
 	arriving map[ring.NodeID]uint64
 }
 
@@ -78,7 +78,7 @@ func (l ledger) reserve(p int, id ring.NodeID) {
 	}
 }
 
-// fullness returns the share of its memory limit that a node uses with so many more bytes. An older release
+// fullness returns the fraction of its memory limit that a node would use with more additional bytes. An older release
 // reports only whether it is full.
 func (r *round) fullness(id ring.NodeID, more uint64) float64 {
 	switch s := r.nodes[id].status; {
@@ -112,8 +112,8 @@ func (r *round) lacksRoom(p int, id ring.NodeID) string {
 		"raise the memory limit, add nodes, or delete keys", id, limit)
 }
 
-// lacksDiskSpace reports whether a new replica of partition p would fill the volume of a node. It needs its space
-// twice, because each snapshot is written beside the one before it.
+// lacksDiskSpace reports whether a new replica of partition p would fill the volume of a node. The replica's size
+// counts twice, because a new snapshot is written before the previous one is removed.
 func (r *round) lacksDiskSpace(p int, id ring.NodeID) bool {
 	s := r.nodes[id].status
 	needed := r.ledger.arriving[id] + 2*r.ledger.partitions[p].disk
@@ -142,14 +142,14 @@ func (r *round) outgrown(p int, id ring.NodeID) bool {
 // A Shortage is a node whose memory limit or disk is too small for the replicas that a placement gives it.
 type Shortage struct {
 	Node ring.NodeID
-	// Sizes describes for people what the node would need and what it has.
+	// Sizes is a human-readable description of what the node would need and what it has.
 	Sizes string
 	// Incoming are the partitions that the node would receive.
 	Incoming []int
 }
 
-// Shortages returns the nodes that cannot receive all replicas that goal adds to m, judging by the answers of
-// the members. A node that has not answered, or runs an older release, counts as unlimited.
+// Shortages returns the nodes that cannot receive all replicas that goal adds to m, based on the members' statuses. A
+// node that has not answered, or runs an older release, counts as unlimited.
 func Shortages(m, goal ring.Map, answers map[ring.NodeID]wire.NodeStatus) (list []Shortage) {
 	weights := partitionWeights(m, func(id ring.NodeID) wire.NodeStatus { return answers[id] })
 	for _, member := range m.Members {

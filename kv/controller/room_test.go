@@ -11,8 +11,8 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// weigh gives each replica the size that size points to, and nodes their memory limits. It fails the test if a
-// node ever reaches its limit.
+// setSizes makes every voting replica report *size bytes, and every node report its memory limit from limits. It fails
+// the test if a node ever reaches its limit.
 func (w *model) setSizes(size *uint64, limits map[ring.NodeID]uint64) {
 	w.alter = func(s *wire.NodeStatus) {
 		s.MaxMemory = limits[ring.NodeID(s.ID)]
@@ -36,7 +36,7 @@ func TestMovesWaitForRoom(t *testing.T) {
 		name   string
 		change func(*model)
 		node   ring.NodeID
-		limit  uint64 // in partitions; each of the four nodes begins with about 24
+		limit  uint64 // in multiples of size; each of the four nodes starts with about 24 partitions
 		holds  int
 	}{
 		{"a join leaves room for writes", func(w *model) { w.join("") }, 5, 15, 13},

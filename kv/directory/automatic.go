@@ -6,20 +6,21 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// An automatic partition count rises when the cluster has more nodes than replicas. It returns to 1 only after an operator
-// has left every node with all the data. The map records that event in [ring.Map.AutoShrink], because the nodes and the
-// count alone do not show whether the operator has caused them, or an upgrade, or nodes that have yet to join.
+// An automatic partition count grows when the cluster has more nodes than replicas. It returns to 1 only after an
+// operator has shrunk the cluster so that every node holds all the data. The map records that event in
+// [ring.Map.AutoShrink], because the number of nodes and partitions does not show whether an operator caused this
+// state, or an upgrade, or nodes that have yet to join.
 
-// The counts to which a cluster grows by itself. More partitions cost CPU for each write, and with fewer a joining node
-// moves more than its share.
+// The partition counts to which a cluster grows automatically. More partitions cost more CPU per write, and with fewer
+// partitions a joining node receives more than its share of the data.
 const (
 	smallCount = 16
 	largeCount = 64
-	// smallCluster is the most nodes for which smallCount is enough.
+	// smallCluster is the largest number of nodes for which smallCount is enough.
 	smallCluster = 8
 )
 
-// CountFor returns the default partition count of a cluster with so many nodes and replicas.
+// CountFor returns the default partition count for the given number of nodes and replication factor.
 func CountFor(nodes, replicas int) int {
 	switch {
 	case nodes <= replicas:
@@ -30,8 +31,8 @@ func CountFor(nodes, replicas int) int {
 	return largeCount
 }
 
-// GrowthDue returns the count to which the cluster is about to grow by itself, or zero. It counts the active members
-// that are up. A replacement does not add to them, because the node that it replaces stops being active.
+// GrowthDue returns the count to which the cluster is about to grow automatically, or zero. It counts the active
+// members that are up. A replacement does not add to them, because the node that it replaces stops being active.
 func GrowthDue(m ring.Map) int {
 	if !m.AutoGrow || m.Level < ResizeLevel || m.Resizing() {
 		return 0
@@ -52,8 +53,9 @@ func neededCount(m ring.Map) int {
 	return CountFor(nodes, m.Settings.Replicas)
 }
 
-// ReturnDue returns the count to which an automatic count is about to return, or zero. That is 1 once every node holds
-// all data, even if the cluster is still growing. It is the count before a change to 1 if nodes have joined meanwhile.
+// ReturnDue returns the count to which an automatic partition count should return, or zero. It returns 1 once every
+// node holds all data, even if a change to more partitions is still in progress. If nodes have joined during a change
+// to 1, it returns the count from before that change.
 func ReturnDue(m ring.Map) int {
 	switch {
 	case !m.AutoGrow || m.Level < AvailabilityLevel || m.Reversing():
@@ -90,10 +92,10 @@ func Staying(m ring.Map) (nodes int) {
 	return nodes
 }
 
-// surplus returns by how much the staying members exceed the replication factor.
+// surplus returns the number of staying members minus the replication factor.
 func surplus(m ring.Map) int { return Staying(m) - m.Settings.Replicas }
 
-// updateAutoShrink is called after each command, with the map before it.
+// updateAutoShrink is called after each command. before is the map that the command was applied to.
 func (d *draft) updateAutoShrink(before ring.Map, c Command) {
 	if d.Level < AvailabilityLevel {
 		return

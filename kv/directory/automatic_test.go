@@ -13,7 +13,8 @@ var (
 
 func factor(replicas int) Command { return set(ring.Settings{Replicas: replicas}) }
 
-// settled returns m as the controller leaves it: groups are at their goal, and removed members are gone.
+// settled returns m as it will be when the controller has finished: every group is at its goal, and the members that
+// were being removed are gone.
 func settled(t *testing.T, m ring.Map) ring.Map {
 	t.Helper()
 	goal, err := Goal(m)

@@ -9,7 +9,7 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// A Command asks for another map. Its Kind says which of the other fields count.
+// A Command requests a change of the cluster map. Its Kind determines which of the other fields are used.
 type Command struct {
 	Kind     Kind
 	Map      ring.Map
@@ -31,27 +31,27 @@ type Kind uint8
 
 // The kinds. Their numbers are part of the format.
 const (
-	// Bootstrap gives an empty directory the first Map. It is a command so that replicas which are
-	// added later find the map in the log.
+	// Bootstrap initializes an empty directory group with Map. It is a command so that replicas which are added later
+	// find the map in the log.
 	Bootstrap Kind = iota + 1
-	// Join gives the next id to Member, of which Nonce, Zone, the addresses and Replaces count.
-	// A node at the address of a member that is down replaces that member.
+	// Join adds Member under the next free ID. Only its Nonce, Zone, addresses and Replaces are used. A node that joins
+	// at the address of a member that is down replaces that member.
 	Join
 	// Announce sets the zone and the addresses of Member.
 	Announce
-	// Drain takes all replicas from Nodes.
+	// Drain moves all replicas off Nodes.
 	Drain
-	// Remove drains Nodes, which are no members afterwards. Lost says that they are down for
-	// good, so that their grace is over.
+	// Remove drains Nodes and then removes them from the cluster. Lost declares that they are permanently down, which
+	// ends their grace period.
 	Remove
-	// Keep calls off Drain and Remove for Nodes.
+	// Keep cancels Drain and Remove for Nodes.
 	Keep
-	// Configure sets those of the Settings that are not zero.
+	// Configure applies the nonzero fields of Settings.
 	Configure
-	// Reconcile takes the Steps of the controller.
+	// Reconcile applies the controller's Steps.
 	Reconcile
-	// Upgrade is sent to each node, not to the directory: it lets the directory start although
-	// Nodes were not seen with a program that knows of it.
+	// Upgrade is sent to each node, and not to the directory group. It lets the directory group start even though Nodes
+	// have not been seen running a binary that supports it.
 	Upgrade
 	// ChangeUsers changes the Users. See [ApplyUserChange].
 	ChangeUsers
@@ -59,18 +59,18 @@ const (
 	RecordBackup
 	// ExportUsers is a query, not a log entry. Its reply has the users with their password hashes, for a backup.
 	ExportUsers
-	// Resize requests the count Partitions, and turns [ring.Map.AutoGrow] off. During a change, the count before that
-	// change reverses it. Force sets [ring.Resize.Forced]. From [AvailabilityLevel] on, Automatic turns AutoGrow on
-	// instead, and lets the count return to 1 if the nodes allow that.
+	// Resize requests the partition count Partitions, and turns [ring.Map.AutoGrow] off. Requesting the previous count
+	// during a change reverses that change. Force sets [ring.Resize.Forced]. From [AvailabilityLevel] on, Automatic
+	// turns AutoGrow on instead, and lets the count return to 1 if the cluster is small enough.
 	Resize
-	// SwitchMaster sets [ring.Map.SentinelMaster] to the second of Nodes, provided that it is still the first.
+	// SwitchMaster sets [ring.Map.SentinelMaster] to Nodes[1], provided that it is still Nodes[0].
 	SwitchMaster
-	// Lead sets [ring.Map.SentinelMaster] to the only one of Nodes, unless the map shows that it cannot lead. With one
-	// partition, the controller then moves leadership there. The sender checks that the node is caught up.
+	// Lead sets [ring.Map.SentinelMaster] to the single node in Nodes, unless the map shows that it cannot lead. With
+	// one partition, the controller then moves leadership there. The sender checks that the node is caught up.
 	Lead
 	// Avoid sets [ring.Member.Avoided] for Nodes.
 	Avoid
-	// Allow clears it.
+	// Allow clears [ring.Member.Avoided] for Nodes.
 	Allow
 )
 
@@ -104,30 +104,31 @@ func (k Kind) CheckLevel(level uint64) *Refusal {
 	return nil
 }
 
-// Steps are what the controller has decided in one round. They make one epoch together.
+// Steps are the changes that the controller has decided on in one round. They are applied together, as one epoch.
 type Steps struct {
-	// Epoch is that of the map on which they were decided. Under any other they are refused.
+	// Epoch is the epoch of the map on which the steps are based. They are rejected at any other epoch.
 	Epoch uint64
-	// Members have another State, Down, Downtime or SlowDisk, or are no longer Displaced.
+	// Members are members whose State, Down, Downtime or SlowDisk changes, or that are no longer Displaced.
 	Members []ring.Member
-	// Moves begin, or get another To.
+	// Moves are new moves, or existing moves with a new destination.
 	Moves []ring.Move
-	// Settle makes To the owners: those that a move has reached, or the present ones in another order.
+	// Settle sets each group's owners to To, which is either the destination of a completed move or the current owners
+	// in a new order.
 	Settle []ring.Move
-	// Forget are members that hold nothing, and are no members afterwards.
+	// Forget lists members that hold no replicas and are deleted from the map.
 	Forget []ring.NodeID
-	// Level, unless zero, is one that all members know.
+	// Level, if not zero, is a feature level that all members support.
 	Level uint64
 	// Resize advances a change of the partition count.
 	Resize ResizeStep
 }
 
-// Empty reports whether s asks for nothing.
+// Empty reports whether s contains no changes.
 func (s Steps) Empty() bool {
 	return len(s.Members)+len(s.Moves)+len(s.Settle)+len(s.Forget) == 0 && s.Level == 0 && s.Resize.Kind == 0
 }
 
-// A Reply answers a command with the map after it, or with a refusal. The controller gets no map.
+// A Reply holds either the map that results from a command or a refusal. Replies to the controller omit the map.
 type Reply struct {
 	Map     ring.Map
 	Refusal *Refusal
@@ -140,15 +141,15 @@ type Refusal struct {
 	Reason string
 }
 
-// A Code says what the sender of a command that was refused may do.
+// A Code tells the sender of a refused command how to proceed.
 type Code uint8
 
 // The codes. Their numbers are part of the format.
 const (
-	Rejected    Code = iota + 1 // ask for something else
+	Rejected    Code = iota + 1 // the command is not allowed; do not retry it
 	TryAgain                    // the same command may succeed soon
-	NodeRemoved                 // the node is no member any more, and never will be one
-	Forgotten                   // an earlier copy of the command may have had its effect
+	NodeRemoved                 // the node has been permanently removed
+	Forgotten                   // an earlier copy of the command may have taken effect
 )
 
 func (r *Refusal) Error() string { return r.Reason }
@@ -197,7 +198,7 @@ func DecodeCommand(b []byte) (c Command, err error) {
 		case 9:
 			c.Time = r.Uint()
 		case 10:
-			c.Partitions = int(int64(r.Uint())) // a count that is out of range gets a refusal
+			c.Partitions = int(int64(r.Uint())) // an out-of-range count is rejected by Apply
 		case 11:
 			c.Force = r.Bool()
 		case 12:

@@ -1,15 +1,16 @@
-// Package directory is the state machine of the Raft group that holds the cluster map: the commands
-// that change the map, and the placement that follows from it. It has values and pure functions only.
+// Package directory is the state machine of the directory group, the Raft group that holds the cluster map. It defines
+// the commands that change the map, and the target placement that follows from the map. It contains only values and
+// pure functions.
 //
-// [Apply] keeps these invariants:
+// [Apply] maintains these invariants:
 //
-//  1. A command that has an effect adds one to the epoch. Commands name an end, not a step, so they
-//     may be repeated and need no sessions.
-//  2. The cluster ID and a group's initial voters never change, no group is removed, the feature level never falls,
-//     and no id is given twice.
+//  1. A command that has an effect increments the epoch. Commands describe a desired state, so they are idempotent and
+//     need no sessions.
+//  2. The cluster ID and a group's initial voters never change, no group is removed, the feature level never decreases,
+//     and no node ID is reused.
 //  3. Each holder of a group is a member.
 //  4. No two members have the same address.
-//  5. There are at least as many active members as the replication factor in force.
+//  5. There are at least as many active members as the effective replication factor.
 package directory
 
 import (
@@ -31,13 +32,13 @@ const (
 	MinGrace     = time.Second
 )
 
-// maxID is the highest id of a node: those above are of clients.
+// maxID is the highest node ID. Higher IDs belong to clients.
 const maxID = math.MaxInt64
 
 // displacedLevel is the feature level from which the map records that a replacement was inferred.
 const displacedLevel = 4
 
-// reinstatedLevel is the feature level from which a member that becomes active again has no successors.
+// reinstatedLevel is the feature level from which a member that becomes active again has its replacement canceled.
 const reinstatedLevel = 8
 
 // ReplicaPortLevel is the feature level from which the map records [ring.Member.Replica].
@@ -49,8 +50,7 @@ const BackupLevel = 8
 // AvailabilityLevel is the feature level from which the map records which members should not lead.
 const AvailabilityLevel = 12
 
-// FirstMap returns the map with which the members found a cluster. Settings that are zero stand for
-// their defaults.
+// FirstMap returns the initial map of a new cluster. Zero settings get their defaults.
 func FirstMap(cluster uint64, name string, members []ring.Member, partitions int, s ring.Settings) (ring.Map, error) {
 	s.Replicas, s.Grace = cmp.Or(s.Replicas, DefaultReplicas), cmp.Or(s.Grace, DefaultGrace)
 	m := ring.Map{
@@ -77,8 +77,8 @@ func FirstMap(cluster uint64, name string, members []ring.Member, partitions int
 	return m, nil
 }
 
-// Apply returns the map after the command c, or m and why c has no effect. The map of an empty
-// directory is zero. The zero command changes nothing.
+// Apply returns the map that results from the command c. If c is refused, it returns m and the reason. An uninitialized
+// directory group has the zero map. The zero command changes nothing.
 func Apply(m ring.Map, c Command) (ring.Map, *Refusal) {
 	if m.Epoch == 0 && c.Kind != Bootstrap {
 		return m, refuse(TryAgain, "the directory group is starting")
@@ -128,7 +128,7 @@ func Apply(m ring.Map, c Command) (ring.Map, *Refusal) {
 	if bytes.Equal(encoded, m.AppendTo(nil)) {
 		return m, nil
 	}
-	next, err := ring.DecodeMap(encoded) // what nodes would refuse must not become the state
+	next, err := ring.DecodeMap(encoded) // a map that nodes could not decode must not be stored
 	if err != nil {
 		return m, refuse(Rejected, "the cluster map would be invalid: %v", err)
 	}
@@ -136,10 +136,11 @@ func Apply(m ring.Map, c Command) (ring.Map, *Refusal) {
 	return next, nil
 }
 
-// A draft is a map whose members and moves are copies, and may be changed.
+// A draft is a map whose Members and Moves are copies, and may be modified.
 type draft struct{ ring.Map }
 
-// dropNewerFields makes the map equal to the map of an older release, which skips these fields in commands.
+// dropNewerFields clears the fields that the cluster's feature level does not support. Older releases skip these fields
+// in commands, and all replicas must compute the same map.
 func (d *draft) dropNewerFields() {
 	if d.Level >= StandaloneLevel {
 		return
@@ -165,8 +166,8 @@ func (d *draft) bootstrap(first ring.Map) *Refusal {
 	return nil
 }
 
-// join adds a member. It gets replicas, and takes the place of another, only when the controller
-// has seen it run: its process may end before it has noted its id.
+// join adds a member in the state Joining. It receives replicas, or replaces another member, only after the controller
+// has seen it running, because its process may exit before it has stored its ID.
 func (d *draft) join(node ring.Member) *Refusal {
 	switch {
 	case node.Nonce == 0:
@@ -182,7 +183,7 @@ func (d *draft) join(node ring.Member) *Refusal {
 			return refuse(TryAgain, "address %q belongs to node %d, which is not down: stop that node, or advertise a different address", node.Address, old.ID)
 		}
 		setAddresses(old, ring.Member{})
-		if old.State == ring.Joining { // an earlier attempt of the same machine
+		if old.State == ring.Joining { // an earlier join attempt by the same machine
 			node.Replaces = cmp.Or(node.Replaces, old.Replaces)
 			d.forget(old.ID)
 		} else if !explicit {
@@ -209,8 +210,8 @@ func (d *draft) join(node ring.Member) *Refusal {
 	return nil
 }
 
-// announce always gives a node its address: two nodes may have swapped theirs. The member that had
-// it has none until it announces one.
+// announce sets a node's address even if another member has it, because two nodes may have swapped addresses. That
+// member then has no address until it announces one.
 func (d *draft) announce(node ring.Member) *Refusal {
 	m, refusal := d.find(node.ID)
 	if refusal != nil {
@@ -228,7 +229,7 @@ func setAddresses(m *ring.Member, from ring.Member) {
 	m.Address, m.Redis, m.Replica, m.Standalone = from.Address, from.Redis, from.Replica, from.Standalone
 }
 
-// vacate puts nodes into a state without replicas, unless that could never be reached.
+// vacate sets nodes to Draining or Removing, unless their replicas could not be moved elsewhere.
 func (d *draft) vacate(nodes []ring.NodeID, state ring.State, lost bool) *Refusal {
 	_, aliveBefore := activeMembers(d.Map)
 	var changed []ring.NodeID
@@ -295,7 +296,7 @@ func (d *draft) configure(s ring.Settings) *Refusal {
 		return refuse(Rejected, "replication factor %d exceeds the number of available nodes (%d): add nodes first", s.Replicas, alive)
 	}
 	for i, m := range d.Members {
-		if d.Dead(m) || m.Downtime > s.Grace { // a longer grace brings no dead node back
+		if d.Dead(m) || m.Downtime > s.Grace { // a longer grace period does not revive a dead node
 			d.Members[i].Downtime = s.Grace
 		}
 	}
@@ -327,7 +328,7 @@ func (d *draft) reconcile(s Steps) *Refusal {
 		}
 		m.State, m.Down, m.Downtime = seen.State, seen.Down, seen.Downtime
 		m.SlowDisk = seen.SlowDisk && d.Level >= AvailabilityLevel
-		if m.Displaced && !seen.Displaced { // it has returned
+		if m.Displaced && !seen.Displaced { // the displaced member has returned
 			clearDisplaced(m)
 			d.cancelReplacement(m.ID)
 		}
@@ -399,7 +400,7 @@ func (d *draft) cancelReplacement(of ring.NodeID) {
 
 func clearDisplaced(m *ring.Member) { m.Displaced, m.Prior = false, 0 }
 
-// find returns the member with that id, to be changed.
+// find returns a pointer to the member with the given ID.
 func (d *draft) find(id ring.NodeID) (*ring.Member, *Refusal) {
 	if i := slices.IndexFunc(d.Members, func(m ring.Member) bool { return m.ID == id }); i >= 0 {
 		return &d.Members[i], nil
@@ -410,7 +411,7 @@ func (d *draft) find(id ring.NodeID) (*ring.Member, *Refusal) {
 	return nil, refuse(Rejected, "the cluster has no node %d", id)
 }
 
-// at returns the member with that address, to be changed, or nil.
+// at returns a pointer to the member with the given address, or nil.
 func (d *draft) at(address string) *ring.Member {
 	i := slices.IndexFunc(d.Members, func(m ring.Member) bool { return m.Address == address })
 	if i < 0 || address == "" {
@@ -419,7 +420,7 @@ func (d *draft) at(address string) *ring.Member {
 	return &d.Members[i]
 }
 
-// down returns those of the nodes that are down.
+// down returns the given nodes that are down.
 func (d *draft) down(nodes []ring.NodeID) (down []ring.NodeID) {
 	for _, id := range nodes {
 		if m, _ := d.Member(id); m.Down {
@@ -429,7 +430,7 @@ func (d *draft) down(nodes []ring.NodeID) (down []ring.NodeID) {
 	return down
 }
 
-// NodeNames names nodes for people: "node 4", or "nodes 1, 2 and 4".
+// NodeNames formats nodes for messages, as in "node 4" or "nodes 1, 2 and 4".
 func NodeNames(nodes []ring.NodeID) string {
 	text := "no node"
 	for i, id := range slices.Sorted(slices.Values(nodes)) {

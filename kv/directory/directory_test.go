@@ -14,7 +14,8 @@ import (
 
 type ids = []ring.NodeID
 
-// cluster returns the map of the founders 1 to n, at the addresses a1, a2 and so on, after some commands.
+// cluster returns the map of a cluster with the initial members 1 to n, at the addresses a1, a2 and so on, after
+// applying the commands.
 func cluster(t testing.TB, n int, commands ...Command) ring.Map {
 	t.Helper()
 	var members []ring.Member
@@ -53,7 +54,7 @@ func dead(id ring.NodeID) Command {
 func move(to ...ring.NodeID) Command   { return steps(Steps{Moves: []ring.Move{{To: to}}}) }
 func settle(to ...ring.NodeID) Command { return steps(Steps{Settle: []ring.Move{{To: to}}}) }
 
-// describe prints the factor in force and the members.
+// describe formats the effective replication factor and the members.
 func describe(m ring.Map) string {
 	text := fmt.Sprint(m.Replicas, " of")
 	for _, member := range m.Members {
@@ -95,7 +96,7 @@ func TestCommands(t *testing.T) {
 		before  ring.Map
 		command Command
 		code    Code
-		want    string // the map, or a part of the refusal
+		want    string // the result of describe, or a substring of the refusal
 	}{
 		{"before the first map", ring.Map{}, join(1, "b", 0), TryAgain, "is starting"},
 		{"a second first map", cluster(t, 1), Command{Kind: Bootstrap, Map: cluster(t, 2)}, 0, "1 of 1@a1"},
@@ -150,7 +151,7 @@ func TestCommands(t *testing.T) {
 	}
 }
 
-// apply is Apply, and checks the encodings and the invariants of the package.
+// apply calls Apply and checks the package's invariants and that the command and the reply survive encoding.
 func apply(t *testing.T, before ring.Map, c Command) (ring.Map, *Refusal) {
 	t.Helper()
 	encoded := before.AppendTo(nil)
@@ -169,7 +170,7 @@ func apply(t *testing.T, before ring.Map, c Command) (ring.Map, *Refusal) {
 		t.Errorf("the command is decoded as %+v, %v", decoded, err)
 	}
 	if again, _ := Apply(m, c); !reflect.DeepEqual(again, m) {
-		t.Errorf("repeated, the command makes %+v of %+v", again, m)
+		t.Errorf("applying the command again gives %+v, want %+v", again, m)
 	}
 	active, _ := activeMembers(m)
 	if refusal != nil || m.Epoch != before.Epoch+1 || m.NextID < before.NextID || m.Level < before.Level || len(active) < m.Replicas {
@@ -177,13 +178,14 @@ func apply(t *testing.T, before ring.Map, c Command) (ring.Map, *Refusal) {
 	}
 	for p := range before.Groups() {
 		if !slices.Equal(m.FoundersOf(p), before.FoundersOf(p)) {
-			t.Errorf("%s has other founders", ring.GroupName(p))
+			t.Errorf("%s has different founders than before", ring.GroupName(p))
 		}
 	}
 	return m, refusal
 }
 
-// Each initial member proposes a first map with its own addresses. An older release skips the replica port in it.
+// Each initial member proposes a first map with its own addresses. An older release ignores the replica port in that
+// map, so this release must drop it too, or the replicas would diverge.
 func TestBootstrapDropsReplicaPorts(t *testing.T) {
 	first, _ := FirstMap(7, "test", []ring.Member{{ID: 1, Address: "a1", Replica: "r"}}, 16, ring.Settings{})
 	if m, refusal := Apply(ring.Map{}, Command{Kind: Bootstrap, Map: first}); describe(m) != "1 of 1@a1" || first.Members[0].Replica != "r" {
@@ -191,7 +193,8 @@ func TestBootstrapDropsReplicaPorts(t *testing.T) {
 	}
 }
 
-// The machine at the address b starts with --replace 3 and an empty disk.
+// A node at address b starts with an empty disk and --replace 3. If it has already replaced node 3 once, as node 4, it
+// now replaces node 4.
 func TestLeftoverReplace(t *testing.T) {
 	begun := []Command{join(1, "b", 3), seen(ring.Member{ID: 4}), seen(ring.Member{ID: 3, State: ring.Removing}), down(4)}
 	done := cluster(t, 3, begun...)
@@ -217,7 +220,7 @@ func TestGoal(t *testing.T) {
 	for _, test := range []struct {
 		name      string
 		m         ring.Map
-		holders   ids // none: there is no goal
+		holders   ids // nil if Goal should fail
 		directory int
 	}{
 		{"two nodes", cluster(t, 2), ids{1, 2}, 2},
@@ -255,7 +258,7 @@ func TestLeadersAreSpread(t *testing.T) {
 	}
 }
 
-// No command that a client can send ends the directory, or leaves a map that nodes cannot use.
+// No command that a client can send may crash the directory or produce an invalid map.
 func FuzzApply(f *testing.F) {
 	m := cluster(f, 5, down(4), join(1, "b", 3), move(1, 2))
 	for _, c := range []Command{join(2, "a4", 0), on(Remove, 4, 6), set(ring.Settings{Replicas: 5}), move(3), settle(2, 1), dead(2), {Kind: Bootstrap, Map: m}} {
@@ -273,7 +276,8 @@ func FuzzApply(f *testing.F) {
 	})
 }
 
-// Node 3 gets a second successor while it is being removed. Then the first one fails, and node 3 returns.
+// Node 3 gets a second replacement while it is being removed. Then the first replacement fails, and node 3 becomes
+// active again.
 func TestReinstatedMemberHasNoSuccessor(t *testing.T) {
 	for level, want := range map[uint64]ring.NodeID{reinstatedLevel - 1: 3, reinstatedLevel: 0} {
 		m := cluster(t, 3, down(3), join(1, "a3", 0), steps(Steps{Level: level}),

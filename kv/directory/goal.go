@@ -8,12 +8,12 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// Goal returns m with the owners that its groups are to have, and without moves. These are the
-// active members that are not dead, as the ring places them; dead ones stay only where there are
-// too few others. So the goal stands still while groups move towards it.
+// Goal returns the target placement: m with the owners that its groups should have, and without moves. The ring places
+// the groups on the active members that are not dead. Dead members are used only if there are too few others. The goal
+// does not depend on the moves, so it stays the same while groups move toward it.
 //
-// All data is in memory, so to heal a large loss could end the other nodes, too. There is no goal
-// if their shares would grow by more than half on average: the error asks an operator to decide.
+// All data is in memory, so rebuilding the replicas after a large loss could exhaust the memory of the remaining nodes.
+// If their shares would grow by more than half on average, Goal returns an error that asks an operator to decide.
 func Goal(m ring.Map) (ring.Map, error) {
 	members, alive := activeMembers(m)
 	held, dead := m.Held(), members[alive:]
@@ -39,8 +39,9 @@ func Goal(m ring.Map) (ring.Map, error) {
 	return goal, err
 }
 
-// placeGroups returns the owners of all groups. Spare groups are placed separately, so that they do not count toward
-// any node's share of the data. Groups that a change is about to use are not spare here.
+// placeGroups returns the owners of all groups. Spare groups, which hold no keys, are placed separately, so that they
+// do not count toward any node's share of the data. Groups that a change of the partition count is about to use do not
+// count as spare here.
 func placeGroups(m ring.Map, members []ring.Member) ([][]ring.NodeID, error) {
 	used := m.Span()
 	if m.Resizing() && m.Resize.Partitions <= len(m.Owners) {
@@ -57,7 +58,7 @@ func placeGroups(m ring.Map, members []ring.Member) ([][]ring.NodeID, error) {
 	return append(owners, all[used:]...), nil
 }
 
-// activeMembers returns the active members, of which the first so many are not dead.
+// activeMembers returns the active members. The first alive of them are not dead.
 func activeMembers(m ring.Map) (members []ring.Member, alive int) {
 	var dead []ring.Member
 	for _, member := range m.Members {
@@ -72,15 +73,15 @@ func activeMembers(m ring.Map) (members []ring.Member, alive int) {
 	return append(members, dead...), len(members)
 }
 
-// The directory has so many replicas in a small cluster, and in one with at least as many members as
-// the second number.
+// The directory group has smallDirectory replicas, or largeDirectory replicas in a cluster with at least that many
+// members.
 const (
 	smallDirectory = 3
 	largeDirectory = 5
 )
 
-// placeDirectory returns the owners of the directory among members of which the first so many are
-// alive. The death of a member never takes a replica from one that lives.
+// placeDirectory returns the owners of the directory group. The first alive of members are not dead. The death of a
+// member never moves a replica off a live member.
 func placeDirectory(members []ring.Member, alive int) ([]ring.NodeID, error) {
 	replicas := min(smallDirectory, len(members))
 	if len(members) >= largeDirectory {
@@ -99,8 +100,8 @@ func place(members []ring.Member, partitions, replicas int) ([][]ring.NodeID, er
 	return owners, err
 }
 
-// spreadLeaders puts another owner first wherever that leads at least two partitions fewer. The ring limits
-// only how many a node leads at most.
+// spreadLeaders makes another owner a partition's preferred leader if that owner leads at least two fewer partitions
+// than the current one. This is needed because the ring enforces only an upper bound per node.
 func spreadLeaders(partitions [][]ring.NodeID) {
 	leads := map[ring.NodeID]int{}
 	for _, owners := range partitions {

@@ -6,12 +6,12 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// JoinCommand returns the command by which a node with an empty disk joins the cluster whose map is m.
-// If the command is refused, the node tries again when a newer map leads to another command.
+// JoinCommand returns the command with which a node that has an empty disk joins the cluster whose map is m. If the
+// command is refused, the node retries when a newer map yields a different command.
 //
-// A machine that has lost its disk starts with the flags it always had. So Replaces is dropped if that
-// member is gone, or if an earlier node at the same address has already taken its place. The new node
-// then replaces that earlier node, as it would without the flag.
+// A machine that has lost its disk restarts with its usual flags, which may name a member that it replaced long ago. So
+// Replaces is dropped if that member is gone, or if an earlier node at the same address has already replaced it. The
+// new node then replaces that earlier node, as it would without the flag.
 func JoinCommand(m ring.Map, self ring.Member) Command {
 	old, _ := m.Member(self.Replaces)
 	tookPlace := func(earlier ring.Member) bool {

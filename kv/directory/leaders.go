@@ -6,7 +6,8 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// Candidates returns the owners that may lead group p. Owners that lead last are among them only if all others are down.
+// Candidates returns the owners that may lead group p. Owners for which [ring.Member.LeadsLast] is true are included
+// only if all other owners are down.
 func Candidates(m ring.Map, p int) []ring.NodeID {
 	var unmarked []ring.NodeID
 	anyUp := false
@@ -38,8 +39,9 @@ func AssignedLeader(m ring.Map, p int) ring.NodeID {
 	return 0
 }
 
-// MasterCandidates returns the members that should replace a Sentinel master that leads last. There are none if the master
-// is another kind of member. With one partition, they are its owners, so that leadership can follow.
+// MasterCandidates returns the members that could replace a Sentinel master for which [ring.Member.LeadsLast] is true.
+// It returns none for any other master. With one partition, it returns only owners of that partition, so that
+// leadership can follow.
 func MasterCandidates(m ring.Map) (candidates []ring.NodeID) {
 	master, _ := m.Member(m.SentinelMaster)
 	if !master.LeadsLast() {
@@ -55,7 +57,7 @@ func MasterCandidates(m ring.Map) (candidates []ring.NodeID) {
 	return candidates
 }
 
-// lead runs a [Lead].
+// lead applies a [Lead] command.
 func (d *draft) lead(nodes []ring.NodeID) *Refusal {
 	if refusal := Lead.CheckLevel(d.Level); refusal != nil {
 		return refusal
@@ -94,7 +96,7 @@ func (d *draft) lead(nodes []ring.NodeID) *Refusal {
 	return nil
 }
 
-// avoid runs an [Avoid] or an [Allow].
+// avoid applies an [Avoid] or [Allow] command.
 func (d *draft) avoid(kind Kind, nodes []ring.NodeID) *Refusal {
 	if refusal := kind.CheckLevel(d.Level); refusal != nil {
 		return refusal

@@ -51,7 +51,8 @@ func TestRoleCommands(t *testing.T) {
 	}
 }
 
-// A replica of an earlier release would compute a map without the mark.
+// SlowDisk is ignored below its feature level, because a replica that runs an earlier release would not set it and
+// would diverge.
 func TestSlowDiskNeedsItsLevel(t *testing.T) {
 	for level, want := range map[uint64]bool{AvailabilityLevel - 1: false, AvailabilityLevel: true} {
 		m, _ := FirstMap(1, "", []ring.Member{{ID: 1}}, 1, ring.Settings{})

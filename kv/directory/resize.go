@@ -20,8 +20,8 @@ func NewGroups(m ring.Map, count int, members []ring.Member) (groups []ring.Move
 	return groups, err
 }
 
-// A ResizeStep is what the controller does next to change the partition count. Its Kind says which of the other
-// fields count. The zero value does nothing.
+// A ResizeStep is the controller's next step in changing the partition count. Its Kind determines which of the other
+// fields are used. The zero value does nothing.
 type ResizeStep struct {
 	Kind       ResizeStepKind
 	Partitions int
@@ -34,7 +34,7 @@ type ResizeStepKind uint8
 
 // The kinds, in the order in which a change takes them. Their numbers are part of the format.
 const (
-	// Grow requests the count Partitions for a cluster that grows by itself.
+	// Grow requests the count Partitions for a cluster that grows automatically.
 	Grow ResizeStepKind = iota + 1
 	// AddGroups appends the Groups, as [NewGroups] returns them.
 	AddGroups
@@ -60,7 +60,7 @@ func (d *draft) resize(c Command) *Refusal {
 	return d.requestCount(c.Partitions, c.Force)
 }
 
-// requestCount starts, cancels or reverses a change.
+// requestCount starts, cancels or reverses a change of the partition count.
 func (d *draft) requestCount(count int, force bool) *Refusal {
 	if most := min(ring.Slots, ring.MaxReplicas/d.Settings.Replicas); count < 1 || count > most {
 		return refuse(Rejected, "invalid partition count %d: choose 1 to %d", count, most)
@@ -80,13 +80,13 @@ func (d *draft) requestCount(count int, force bool) *Refusal {
 			"'understudy partitions --wait', or reverse the change with 'understudy partitions %[2]d'", count, running.From, running.Partitions)
 	case running.Epoch == 0: // no key has moved
 		d.Resize = ring.Resize{}
-	default: // a reversal waits for nothing, because it is the way out of a change that lacks room
+	default: // a reversal starts immediately, because it is the way out of a change that has run out of space
 		d.Resize = ring.Resize{Partitions: count, Epoch: d.Epoch + 1, From: running.Partitions}
 	}
 	return nil
 }
 
-// advanceResize takes a step of the controller.
+// advanceResize applies one of the controller's steps.
 func (d *draft) advanceResize(s ResizeStep) *Refusal {
 	preparing := d.Resizing() && d.Resize.Epoch == 0
 	switch {
@@ -111,7 +111,7 @@ func (d *draft) advanceResize(s ResizeStep) *Refusal {
 	return nil
 }
 
-// Completes reports whether l is the last layout of the change z.
+// Completes reports whether l is the final layout of the change z.
 func Completes(l ring.Layout, z ring.Resize) bool {
 	return z.Epoch != 0 && l.Epoch == z.Epoch && !l.Changing() && l.Count == z.Partitions
 }
@@ -154,7 +154,7 @@ func readResizeStep(outer *field.Reader) (s ResizeStep) {
 	return s
 }
 
-// CountName names a partition count for people: "1 partition", or "16 partitions".
+// CountName formats a partition count for messages, as in "1 partition" or "16 partitions".
 func CountName(count int) string {
 	if count == 1 {
 		return "1 partition"

@@ -2,10 +2,11 @@ package directory
 
 import "github.com/understudy-kv/understudy/ring"
 
-// StandaloneLevel is the feature level from which the map records standalone ports, and what Sentinel clients are told.
+// StandaloneLevel is the feature level from which the map records standalone ports and the Sentinel settings.
 const StandaloneLevel = 11
 
-// switchMaster runs a [SwitchMaster]. If several nodes replace one master, the first wins, so clients switch only once.
+// switchMaster applies a [SwitchMaster] command. If several nodes try to replace the same master, the first one wins,
+// so clients switch only once.
 func (d *draft) switchMaster(nodes []ring.NodeID) *Refusal {
 	if refusal := SwitchMaster.CheckLevel(d.Level); refusal != nil {
 		return refusal

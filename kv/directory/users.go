@@ -19,8 +19,8 @@ const MaxUsersBytes = 1 << 20
 // recentChanges is how many of the latest changes [Users] can recognize when they are repeated.
 const recentChanges = 64
 
-// Users are the Redis users of a cluster. They contain password hashes, so they are not part of the cluster map,
-// which clients can fetch. The map holds only their version. A value is never changed once made.
+// Users are the Redis users of a cluster. They contain password hashes, so they are not part of the cluster map, which
+// clients can fetch. The map holds only their version. A Users value is immutable.
 type Users struct {
 	// Version counts the changes.
 	Version uint64
@@ -52,12 +52,12 @@ type UserChange struct {
 	Delete []string
 }
 
-// An Admission says whether a node's copy of the users may be used to serve Redis clients.
+// An Admission states whether a node's copy of the users may be used to serve Redis clients.
 type Admission uint8
 
-// The admissions.
+// The values of Admission.
 const (
-	// Pending means that the node has just started, and expects to know soon. Commands should wait.
+	// Pending means that the node has just started, and is still confirming its copy. Commands should wait.
 	Pending Admission = iota
 	// Admitted means that the copy was current at some time since the node started.
 	Admitted
@@ -77,8 +77,8 @@ func (u Users) search(name string) (int, bool) {
 	return slices.BinarySearchFunc(u.List, name, func(user User, name string) int { return cmp.Compare(user.Name, name) })
 }
 
-// ApplyUserChange returns the map and the users after a [ChangeUsers] command, or the old ones and why it had no
-// effect. A change starts a new epoch, so that nodes fetch the users together with the map.
+// ApplyUserChange returns the map and the users after a [ChangeUsers] command, or the unchanged values and the reason
+// for a refusal. A change starts a new epoch, so that nodes fetch the users together with the map.
 func ApplyUserChange(m ring.Map, u Users, c UserChange) (ring.Map, Users, *Refusal) {
 	if refusal := ChangeUsers.CheckLevel(m.Level); refusal != nil {
 		return m, u, refusal
@@ -109,7 +109,7 @@ func ApplyUserChange(m ring.Map, u Users, c UserChange) (ring.Map, Users, *Refus
 	return m, next, nil
 }
 
-// lastOfEachName returns a sorted copy of users. Of several with one name, it keeps the last.
+// lastOfEachName returns a sorted copy of users. If several have the same name, it keeps the last.
 func lastOfEachName(users []User) []User {
 	users = slices.Clone(users)
 	slices.Reverse(users)
@@ -220,14 +220,16 @@ func readUserChange(outer *field.Reader) (c UserChange) {
 	return c
 }
 
-// A State is all that the directory group stores. Its snapshots and the map files of nodes hold one.
+// A State is everything that the directory group stores. It is the content of the group's snapshots and of the nodes'
+// map files.
 type State struct {
 	Map ring.Map
-	// Users are older than the map says on a node that has got its map as a client, and has yet to fetch them.
+	// Users may be older than Map.UsersVersion on a node that fetched its map as a client and has not fetched the users
+	// yet.
 	Users Users
 }
 
-// usersField holds the users behind the fields of the map. Decoders of maps skip it.
+// usersField is the field number of the users, which follow the map's fields. Map decoders skip it.
 const usersField = 46
 
 // AppendTo appends the encoding of s to b. Without users, that is the encoding of the map.

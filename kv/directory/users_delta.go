@@ -15,7 +15,7 @@ type UsersDelta struct {
 	Base uint64
 	// Changed is the later version, with only the users that are new or different.
 	Changed Users
-	// Deleted is sorted.
+	// Deleted holds the sorted names of the deleted users.
 	Deleted []string
 }
 
@@ -73,7 +73,7 @@ func (u Users) without(names []string) Users {
 	return u
 }
 
-// merge returns the users of two sorted lists. Where both have a name, the user in changed counts.
+// merge merges two sorted lists of users. If both have a name, the user in changed wins.
 func merge(list, changed []User) []User {
 	if len(changed) == 0 {
 		return list

@@ -18,7 +18,8 @@ func decodeDelta(b []byte) (UsersDelta, bool) {
 	return d, !r.Failed()
 }
 
-// Random changes repeat names, and delete and set a user at once. They must agree with a model that takes one user at a time.
+// This test applies random changes, which may repeat a name or both delete and set a user. The result must match a
+// model that applies one user at a time.
 func TestUserChangesAndTheirDeltas(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	name := func() string { return strings.Repeat("a", random.IntN(20)) }

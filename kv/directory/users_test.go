@@ -41,7 +41,8 @@ func TestUserChanges(t *testing.T) {
 	}
 }
 
-// TryAgain promises that a change has had no effect, so it must not be the answer once the change's ID is forgotten.
+// TryAgain guarantees that a change had no effect. Once the change's ID has been dropped from the recent history, the
+// directory cannot know that, so it must answer Forgotten.
 func TestALateCopyOfAUserChange(t *testing.T) {
 	s := stateWithUsers(t)
 	for id := range uint64(2 * recentChanges) {

@@ -1,10 +1,9 @@
-// Package readiness decides whether a node is ready. It does no I/O, so that /readyz, understudy ready
-// and the simulator share one set of rules.
+// Package readiness decides whether a node is ready. It does no I/O, so that /readyz, understudy ready and the
+// simulator share one set of rules.
 //
-// A node becomes ready when the cluster can rely on it: each of its replicas has caught up with its
-// leader, and it has received the replicas that other nodes can no longer provide. The next node may
-// then be stopped. From then on only the node's own problems make it unready. The loss of two nodes does
-// not take the third out of service, and neither do replicas that move.
+// A node becomes ready when the cluster can rely on it: each of its replicas has caught up with its leader, and it has
+// received the replicas that other nodes can no longer provide. The next node may then be stopped. From then on only
+// the node's own problems make it unready. It stays ready when other nodes fail or replicas move.
 package readiness
 
 import (
@@ -21,26 +20,27 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// A Tracker follows the readiness of one node. The zero value is ready to use. One check is a call of
-// [Tracker.Observe] with the node's status, and then a call of [Tracker.Problems].
+// A Tracker tracks the readiness of one node. The zero value is ready to use. To check readiness, call
+// [Tracker.Observe] with the node's status, and then [Tracker.Problems].
 type Tracker struct {
 	wasReady bool
 	targets  map[raft.GroupID]target
-	epoch    uint64 // of the newest map that the node or its leaders had when they were first asked
+	epoch    uint64 // the newest map epoch that the node or its leaders had when they were first asked
 	caughtUp map[raft.GroupID]bool
-	missing  map[raft.GroupID]uint64 // replicas that the last status lacked, with the map's epoch then
-	goal     ring.Map                // cached for its epoch
+	missing  map[raft.GroupID]uint64 // replicas that were missing from the last status, with the map's epoch at that time
+	goal     ring.Map                // the target placement, cached per epoch
 }
 
-// A target is where the log of a leader ended when it was first asked. The commit index would not do,
-// because a new leader does not know it yet. A later leader may cut the log, so a target is for one term.
+// A target is the index that a replica must reach to count as caught up: the leader's last index when it was first
+// asked. The commit index would not work, because a new leader does not know it yet. A later leader may truncate the
+// log, so a target is valid for only one term.
 type target struct {
 	term    raft.Term
 	last    raft.Index
 	learner bool // the leader did not count the node's replica as a voter
 }
 
-// Observe takes the node's status, and returns the leaders whose status Problems needs, sorted.
+// Observe records the node's status, and returns the sorted IDs of the leaders whose status Problems needs.
 func (t *Tracker) Observe(s wire.NodeStatus) (leaders []actors.NodeID) {
 	if !s.Recovered || t.targets == nil { // the node may have restarted
 		*t = Tracker{targets: map[raft.GroupID]target{}, caughtUp: map[raft.GroupID]bool{}}
@@ -107,7 +107,7 @@ func replicas(s wire.NodeStatus) []message.Status {
 	return s.Replicas
 }
 
-// setTargets notes how far the leaders are, for the node's replicas that have no target yet.
+// setTargets sets the targets of the node's replicas that have none yet, from their leaders' statuses.
 func (t *Tracker) setTargets(s wire.NodeStatus, leaders []wire.NodeStatus) {
 	for _, leader := range leaders {
 		for _, r := range replicas(leader) {
@@ -121,8 +121,8 @@ func (t *Tracker) setTargets(s wire.NodeStatus, leaders []wire.NodeStatus) {
 	}
 }
 
-// memberProblem returns why a node has not taken its place in the cluster yet, whatever the state of
-// its replicas. It may have none.
+// memberProblem returns why the node has not fully joined the cluster, regardless of the state of its replicas, or ""
+// if it has. The node may have no replicas.
 func (t *Tracker) memberProblem(m ring.Map, s wire.NodeStatus) string {
 	if m.Elastic() && m.Epoch < t.epoch { // a newer map may give the node more replicas
 		return "the cluster map is out of date"
@@ -195,8 +195,9 @@ func (t *Tracker) groupProblems(m ring.Map, s wire.NodeStatus) (list []string) {
 	return list
 }
 
-// unstartedDirectoryProblem judges a replica of a directory group that has not started, as far as the node knows. The
-// replica need not have a leader. But it must be intact, because the others may have started the group and count on it.
+// unstartedDirectoryProblem checks a replica of a directory group that has not started, as far as the node knows. The
+// replica need not have a leader. But it must be intact, because the other nodes may have started the group and depend
+// on it.
 func unstartedDirectoryProblem(m ring.Map, s message.Status) string {
 	switch {
 	case len(m.DirectoryOwners) <= 1:
@@ -227,13 +228,13 @@ func (t *Tracker) awaited(m ring.Map, p int, self ring.NodeID) bool {
 		return false
 	}
 	if t.goal.Epoch != m.Epoch {
-		t.goal, _ = directory.Goal(m) // without a goal the owners stay
+		t.goal, _ = directory.Goal(m) // on error, Goal returns the current owners
 	}
 	return t.goal.Owns(self, p) && len(t.goal.OwnersOf(p)) >= safeVoters
 }
 
-// CountsOn reports whether the group p relies on a replica on the node whose status is s. While a
-// replica comes or goes by a move, only the replica itself knows whether it votes.
+// CountsOn reports whether the group p relies on a replica on the node whose status is s. While a move is adding or
+// removing a replica, only the replica itself knows whether it is a voter.
 func CountsOn(m ring.Map, p int, s wire.NodeStatus) bool {
 	self := ring.NodeID(s.ID)
 	if (p == ring.Directory && !m.Bootstrapped()) || !slices.Contains(m.Holders(p), self) {
@@ -246,10 +247,10 @@ func CountsOn(m ring.Map, p int, s wire.NodeStatus) bool {
 	return replica.Raft.Configuration.Votes(raft.ID(self))
 }
 
-// mayVote reports whether a replica that comes or goes by a move may be a voter without knowing it. An owner votes
-// until it has seen the move remove it. A destination may have been promoted before its node restarted, and cannot
-// tell while its log is unread or damaged. If its log says that it is a learner, only the leader can tell. A leader
-// promotes no replica that lacks the entry which added it.
+// mayVote reports whether a replica that a move is adding or removing may be a voter without knowing it. An owner
+// counts as a voter until it has seen the move's configuration. A new replica may have been promoted before its node
+// restarted, and cannot know that while its log is unread or damaged. If its log shows it as a learner, only the leader
+// knows. A leader never promotes a replica that lacks the entry that added it.
 func (t *Tracker) mayVote(m ring.Map, p int, s wire.NodeStatus) bool {
 	self := ring.NodeID(s.ID)
 	replica, answered := s.Replica(p)
@@ -289,7 +290,7 @@ func (t *Tracker) replicaProblem(s message.Status, replaceable bool) string {
 	return ""
 }
 
-// maxShown is how many partitions are named.
+// maxShown is the maximum number of partitions that a message lists.
 const maxShown = 8
 
 func formatPartitions(numbers []int) string {

@@ -12,7 +12,7 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// Node 9 is new. The replicas that the map gives it have caught up.
+// Node 9 has just joined, and all the replicas that the map assigns to it have caught up.
 func TestNewNode(t *testing.T) {
 	type (
 		ids     = []ring.NodeID
@@ -24,7 +24,7 @@ func TestNewNode(t *testing.T) {
 	lost := ring.Member{ID: 3, State: ring.Removing, Down: true}
 	for _, c := range []struct {
 		name              string
-		members           members // besides node 1
+		members           members // in addition to node 1
 		owners, directory ids
 		want              string
 	}{
@@ -73,7 +73,7 @@ func TestNewNode(t *testing.T) {
 	}
 }
 
-// A node waits for the only replica of a partition while that is loading, but not if it is broken.
+// A node is not ready while the only replica of a partition is loading. A broken replica does not keep it unready.
 func TestOnlyReplica(t *testing.T) {
 	m := ring.Map{Members: []ring.Member{{ID: 1}}, Owners: [][]ring.NodeID{{1}}, Replicas: 1}
 	for stopped, want := range map[string]string{
@@ -130,8 +130,8 @@ func TestMovingReplica(t *testing.T) {
 	}
 }
 
-// Node 4 has restarted while partition 0 moves to it. Its log says that it is a learner, but it may have missed
-// its promotion.
+// Node 4 has restarted while partition 0 is moving to it. According to its log it is a learner, but it may have missed
+// its promotion to voter.
 func TestDestinationAsksLeader(t *testing.T) {
 	m := ring.Map{
 		Epoch: 9, Members: []ring.Member{{ID: 1}, {ID: 2}, {ID: 3}, {ID: 4}}, Replicas: 3,
@@ -162,8 +162,8 @@ func TestDestinationAsksLeader(t *testing.T) {
 	}
 }
 
-// A failed replacement leaves Replaces set on node 9. In any later state of the two nodes, that field may only
-// make node 9 wait, and only until node 3 has been emptied.
+// A failed replacement leaves Replaces set on node 9. Whatever happens to the two nodes later, the stale field must
+// never make node 9 ready earlier, and may delay it only until node 3 has no replicas left.
 func TestFailedReplacement(t *testing.T) {
 	ready := func(self, old ring.Member, owners ...ring.NodeID) bool {
 		m := ring.Map{
@@ -193,7 +193,8 @@ func TestFailedReplacement(t *testing.T) {
 	}
 }
 
-// The others may have started the directory group while the node was cut off.
+// The directory replica counts even with the first map, because the other nodes may have started the directory group
+// while this node was partitioned from them.
 func TestDirectoryReplicaBeforeTheFirstMap(t *testing.T) {
 	for want, replica := range map[string]message.Status{
 		"":                           {},

@@ -16,8 +16,8 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// Apply makes the data directory of a survivor one of the new cluster, and reports whether it was
-// not yet. It may be repeated after a crash at any point.
+// Apply converts a survivor's data directory into a data directory of the new cluster, and reports whether it changed
+// anything. It may be repeated after a crash at any point.
 func Apply(ctx context.Context, d *disk.Offline, p Plan) (changed bool, err error) {
 	survivor, planned := p.survivor(ring.NodeID(d.Node))
 	switch {
@@ -46,8 +46,8 @@ func Apply(ctx context.Context, d *disk.Offline, p Plan) (changed bool, err erro
 
 const planAgain = "inspect the node and create a new plan. Run 'understudy recover undo' on every node that has applied this plan"
 
-// write fills an empty data directory. Each log begins with a snapshot, also that of an empty
-// partition: it carries the stamp, and replicas that are added later must fetch it.
+// write fills an empty data directory. Each log starts with a snapshot, even for an empty partition, because the
+// snapshot carries the stamp and forces replicas that are added later to fetch the state.
 func (s *source) write(ctx context.Context, to *disk.Directory, plan Plan, report Report) error {
 	m := plan.Map.Map
 	m.Cluster = uint64(plan.NewCluster)
@@ -87,8 +87,8 @@ func (s *source) write(ctx context.Context, to *disk.Directory, plan Plan, repor
 	return to.WriteLog(journal.FirstLog(saves))
 }
 
-// Undo takes [Apply] back, and reports whether there was something to take back. It refuses once
-// the node has run in the new cluster.
+// Undo reverts [Apply], and reports whether there was anything to revert. It fails once the node has run in the new
+// cluster.
 func Undo(d *disk.Offline) (changed bool, err error) {
 	switch {
 	case !d.HasBackup():

@@ -23,8 +23,8 @@ import (
 
 var oldIdentity = disk.Identity{Cluster: oldCluster, Node: 1}
 
-// newSurvivor writes the data directory of node 1. Its partition has a key in a snapshot, and in the
-// log two more and the joint configuration of a move. A second snapshot is not in the journal yet.
+// newSurvivor creates a data directory for node 1. Its partition has one key in a snapshot. The log holds two more keys
+// and the joint configuration of a move. A second snapshot file exists but is not yet recorded in the journal.
 func newSurvivor(t *testing.T) string {
 	dir := t.TempDir()
 	d := must(disk.OpenDirectory(disk.OS{}, dir, oldIdentity, 1<<20))
@@ -78,7 +78,7 @@ func run(v disk.Volume, dir string, s step) error {
 	return err
 }
 
-// contents returns all files below dir but locks.
+// contents returns the contents of all files under dir, except lock files.
 func contents(dir string) map[string]string {
 	files, root := map[string]string{}, os.DirFS(dir)
 	check(fs.WalkDir(root, ".", func(path string, e fs.DirEntry, err error) error {
@@ -121,7 +121,8 @@ func TestDamage(t *testing.T) {
 	}
 }
 
-// checkApplied wants the state of old in the new cluster, and all files from before in the backup.
+// checkApplied checks that the new cluster has the same state as old, and that the backup holds exactly the files in
+// before.
 func checkApplied(t *testing.T, dir string, p Plan, old Replica, before map[string]string) {
 	t.Helper()
 	after := inspect(dir)
@@ -135,7 +136,8 @@ func checkApplied(t *testing.T, dir string, p Plan, old Replica, before map[stri
 	}
 }
 
-// The new cluster's first coordinator has a lower term than the last one of the old cluster.
+// The first coordinator of the new cluster must be able to open an epoch, although the old cluster had reached a high
+// term.
 func TestCoordinatorTakesOverAfterRecovery(t *testing.T) {
 	open := func(born raft.Stamp, term raft.Term) []byte {
 		return kv.Command{Session: kv.Session{ID: uint64(born), Born: uint64(born), Serial: 1}, Ops: []kv.Op{{Kind: kv.OpenEpoch, Version: uint64(term)}}}.AppendTo(nil)
@@ -160,7 +162,7 @@ func TestCoordinatorTakesOverAfterRecovery(t *testing.T) {
 	}
 }
 
-// An unsynced volume saves the time of syncs, which change nothing when only a process crashes.
+// An unsynced volume skips fsync to speed up the tests. A process crash does not lose unsynced data.
 type unsynced struct{ disk.OS }
 type unsyncedFile struct{ disk.File }
 
@@ -173,7 +175,7 @@ func (u unsynced) Create(path string) (disk.File, error) {
 
 var errCrashed = errors.New("crashed")
 
-// A crashing volume makes so many changes, and none after them.
+// A crashing volume simulates a crash: it allows a given number of changes and fails all later ones.
 type crashing struct {
 	unsynced
 	left int
@@ -193,7 +195,8 @@ func (c *crashing) Rename(from, to string) error {
 	return c.do(func(to string) error { return c.OS.Rename(from, to) }, to)
 }
 
-// Apply and Undo crash at each of their changes. After that either of them comes to its end.
+// This test crashes Apply and Undo at each change that they make to the disk. Afterwards, both Apply and Undo must be
+// able to complete.
 func TestCrashes(t *testing.T) {
 	original := newSurvivor(t)
 	before, old, p := contents(original), inspect(original).replica(0), planFor(original)
@@ -209,7 +212,7 @@ func TestCrashes(t *testing.T) {
 				if err = run(&crashing{left: changes}, dir, steps[c.crashes]); !errors.Is(err, errCrashed) && (err != nil || changes < 10) {
 					t.Fatalf("after %d changes: %v", changes, err)
 				}
-				// A node that is started now finds all of one cluster, or refuses.
+				// A node that starts now must either see the complete data of one cluster or refuse to start.
 				if _, refusal := disk.Peek(dir); errors.Is(refusal, disk.ErrBlank) {
 					t.Fatalf("after %d changes the directory looks blank", changes)
 				} else if refusal == nil {

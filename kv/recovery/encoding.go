@@ -13,13 +13,13 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// Reports and plans travel between machines as JSON. Their first field names one of these formats.
+// Reports and plans are copied between machines as JSON. Their first field holds one of these format names.
 const (
 	reportFormat = "understudy recovery report 1"
 	planFormat   = "understudy recovery plan 1"
 )
 
-// maxFileBytes is more than a report or a plan of the largest cluster has.
+// maxFileBytes exceeds the size of the largest cluster's report or plan.
 const maxFileBytes = 64 << 20
 
 // ReadReport decodes the JSON of a [Report].
@@ -28,8 +28,8 @@ func ReadReport(in io.Reader) (r Report, err error) {
 	return r, err
 }
 
-// ReadPlan decodes the JSON of a [Plan]. It refuses one that was edited: survivors that apply
-// different plans under one cluster id would have different states under one index.
+// ReadPlan decodes the JSON of a [Plan]. It rejects a plan that was edited, because survivors that apply different
+// plans with the same cluster ID would have different states at the same log index.
 func ReadPlan(in io.Reader) (p Plan, err error) {
 	if err = decode(in, planFormat, &p); err == nil && p.NewCluster != p.id() {
 		err = errors.New("the plan has been modified: create it again from the reports")
@@ -52,7 +52,7 @@ func decode(in io.Reader, format string, to any) error {
 	return json.Unmarshal(text, to)
 }
 
-// digest returns a hash of the JSON of v. It is not zero.
+// digest returns a nonzero hash of the JSON encoding of v.
 func digest(v any) ID {
 	text, err := json.Marshal(v)
 	if err != nil {
@@ -62,8 +62,8 @@ func digest(v any) ID {
 	return ID(max(binary.BigEndian.Uint64(sum[:]), 1))
 }
 
-// An ID is a random number or a hash. It is hexadecimal text in JSON, where many programs round
-// numbers of 64 bits.
+// An ID is a random number or a hash. JSON encodes it as a hexadecimal string, because many JSON tools round 64-bit
+// numbers.
 type ID uint64
 
 // String prints id as identity files do.

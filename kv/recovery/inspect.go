@@ -22,20 +22,21 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// A Report says what the data directory of one survivor holds. It has no keys or values, but it has the
-// password hashes of users.
+// A Report describes the data directory of one surviving node. It contains no keys or values, but it does contain the
+// users' password hashes.
 type Report struct {
 	Format      string      `json:"format"`
-	Time        time.Time   `json:"time"` // of the inspection
+	Time        time.Time   `json:"time"` // when the directory was inspected
 	Cluster     ID          `json:"cluster"`
 	Node        ring.NodeID `json:"node"`
 	Incarnation uint64      `json:"incarnation"`
-	// Damaged says that the journal may have lost whole replicas, or that there is none.
+	// Damaged reports that the journal is missing or may have lost whole replicas.
 	Damaged bool `json:"damaged"`
-	// Runs are those of [node.ReadRuns].
+	// Runs is the result of [node.ReadRuns]: the IDs of all of this node's runs, and the last run that it saw of each
+	// other node.
 	Runs     map[ring.NodeID][]ID `json:"runs"`
 	Replicas []Replica            `json:"replicas"` // sorted by partition
-	// Sealed is the newest map in the files, Replayed the one in the replica of the directory.
+	// Sealed is the newest map in the node's map files. Replayed is the map in its replica of the directory group.
 	Sealed   Map `json:"sealedMap,omitzero"`
 	Replayed Map `json:"replayedMap,omitzero"`
 	// SealedUsers and ReplayedUsers belong to these maps.
@@ -43,28 +44,28 @@ type Report struct {
 	ReplayedUsers Users `json:"replayedUsers,omitzero"`
 }
 
-// A Replica is what a survivor holds of one group.
+// A Replica describes a survivor's data for one group.
 type Replica struct {
 	Partition int `json:"partition"` // or ring.Directory
-	// Logged is the end of its log, and Readable the last entry whose state can be rebuilt. That is
-	// an earlier one if a snapshot is lost.
+	// Logged is the last entry of the log, and Readable is the last entry whose state can be rebuilt. Readable is
+	// earlier if a snapshot is lost.
 	Logged   Position `json:"logged"`
 	Readable Position `json:"readable"`
-	// Damaged and Removed say why the log may lack entries that the replica has acknowledged. One
-	// that was added again counts as removed until it has caught up.
+	// Damaged and Removed are reasons why the log may lack entries that the replica has acknowledged. A replica that
+	// was added again counts as removed until it has caught up.
 	Damaged bool `json:"damaged,omitzero"`
 	Removed bool `json:"removed,omitzero"`
 
-	// The others are of the state at Readable. No voters: they are the founders.
+	// The remaining fields describe the state at Readable. If Voters is empty, the group still has its initial voters.
 	Voters   []raft.ID `json:"voters,omitempty"`
 	Outgoing []raft.ID `json:"outgoing,omitempty"`
 	Keys     uint64    `json:"keys"`
-	Hash     ID        `json:"hash"` // of all commands and replies so far
+	Hash     ID        `json:"hash"` // hash of all commands and replies so far
 	// Layout is the encoded [ring.Layout] of a store that has taken part in a move of keys.
 	Layout []byte `json:"layout,omitempty"`
 }
 
-// A Position is an entry of a log. The zero Position is before the first.
+// A Position identifies a log entry. The zero Position is before the first entry.
 type Position struct {
 	Term  raft.Term  `json:"term"`
 	Index raft.Index `json:"index"`
@@ -76,8 +77,8 @@ func (p Position) Compare(q Position) int {
 	return cmp.Or(cmp.Compare(p.Term, q.Term), cmp.Compare(p.Index, q.Index))
 }
 
-// Inspect rebuilds each state in a data directory, one at a time, and so reports only what can be
-// read.
+// Inspect returns a report on a data directory. It rebuilds the state of each group, one at a time, so the report
+// covers only data that is actually readable.
 func Inspect(ctx context.Context, d *disk.Offline, now time.Time) (Report, error) {
 	s, err := openSource(d)
 	if err != nil {
@@ -94,7 +95,7 @@ func (r Report) fingerprint() ID {
 	return digest(r)
 }
 
-// replica returns what the survivor holds of a group, which may be nothing.
+// replica returns the survivor's data for a group, which may be empty.
 func (r Report) replica(p int) Replica {
 	i, found := slices.BinarySearchFunc(r.Replicas, p, func(r Replica, p int) int { return cmp.Compare(r.Partition, p) })
 	if !found {
@@ -103,7 +104,7 @@ func (r Report) replica(p int) Replica {
 	return r.Replicas[i]
 }
 
-// A source is a data directory whose journal was read.
+// A source is a data directory whose journal has been read.
 type source struct {
 	disk      *disk.Offline
 	damaged   bool
@@ -121,7 +122,7 @@ func openSource(d *disk.Offline) (*source, error) {
 		return nil, err
 	}
 	s := &source{d, recovered.Damaged, map[raft.GroupID]journal.GroupState{}, snapshot.ByGroup(files)}
-	for g := range s.snapshots { // the journal may have lost all that it knew of them
+	for g := range s.snapshots { // the journal may have lost all records of these groups
 		s.groups[g] = journal.GroupState{State: raft.State{Damaged: s.damaged}}
 	}
 	for _, state := range recovered.States {
@@ -133,7 +134,7 @@ func openSource(d *disk.Offline) (*source, error) {
 func (s *source) report(ctx context.Context) (r Report, err error) {
 	d := s.disk
 	r = Report{Format: reportFormat, Cluster: ID(d.Cluster), Node: ring.NodeID(d.Node), Incarnation: d.Incarnation(), Damaged: s.damaged}
-	r.Sealed.Map, _ = node.LoadMap(d.Files) // another survivor may have one
+	r.Sealed.Map, _ = node.LoadMap(d.Files) // on error, another survivor may have the map
 	r.SealedUsers.Users, _ = node.LoadUsers(d.Files)
 	if r.Runs, err = node.ReadRuns[ID](d.Node, d); err != nil {
 		return Report{}, err
@@ -149,7 +150,7 @@ func (s *source) report(ctx context.Context) (r Report, err error) {
 		}
 		r.Replicas = append(r.Replicas, replica)
 	}
-	if level := max(r.Sealed.Level, r.Replayed.Level); level > kv.Level { // the replay has skipped commands
+	if level := max(r.Sealed.Level, r.Replayed.Level); level > kv.Level { // the replay has skipped commands that this binary does not support
 		return Report{}, fmt.Errorf("the cluster is at feature level %d, but this binary supports only level %d: use the release that the "+
 			"nodes ran", level, kv.Level)
 	}
@@ -199,8 +200,8 @@ func (s *source) replay(ctx context.Context, p int) (Replica, peer.StateMachine,
 	return r, machine, nil
 }
 
-// restore returns the newest intact snapshot of a group, whether or not the journal names it, or
-// else the empty state. A file that fails for another reason than damage is not passed over.
+// restore loads the newest intact snapshot of a group, whether or not the journal refers to it, or else returns the
+// empty state. It skips damaged files, but fails on any other error.
 func (s *source) restore(p int) (raft.Snapshot, peer.StateMachine, error) {
 	empty := emptyMachine(p)
 	for _, name := range s.snapshots[wire.Group(p)] {

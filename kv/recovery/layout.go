@@ -10,11 +10,12 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// A group that has lost entries may have an older layout than the others, or none. Some keys would then have two owners,
-// and others none. So if any group is not complete, all stores adopt the newest layout that any of them has. Stores get
-// only committed layouts, so no key has been written under a later one, except in lost groups.
+// A group that has lost entries may have an older layout than the other groups, or none. Some keys would then belong to
+// two partitions, and others to none. So if any group may have lost entries, all stores adopt the newest layout that
+// any of them has. Stores receive only committed layouts, so no key has been written under a later layout, except in
+// lost groups.
 
-// commonLayout returns the newest layout of the map and of the states that are kept.
+// commonLayout returns the newest layout in the map or in any of the partition states that are kept.
 func (s survey) commonLayout() ring.Layout {
 	newest := s.old.Placement()
 	for p := range s.old.Owners {
@@ -25,7 +26,8 @@ func (s survey) commonLayout() ring.Layout {
 	return newest
 }
 
-// withLayout returns m with the change that has made the layout l, if the directory group has lost that change.
+// withLayout returns m, updated with the change of the partition count that produced the layout l if the directory
+// group has lost that change.
 func withLayout(m ring.Map, l ring.Layout) ring.Map {
 	if l.Epoch <= max(m.Resize.Epoch, m.Layout.Epoch) {
 		return m
@@ -45,8 +47,8 @@ func withLayout(m ring.Map, l ring.Layout) ring.Map {
 	return m
 }
 
-// needsLayout reports whether the stores may disagree about the layout. If all groups are complete, the coordinator
-// settles a half-finished move like any other round.
+// needsLayout reports whether the stores may disagree about the layout. If no group has lost entries, the coordinator
+// resolves a half-finished move of keys like any other transaction.
 func (p Plan) needsLayout(l ring.Layout) bool {
 	incomplete := func(partition Partition) bool { return partition.Outcome != Complete }
 	mayHaveMoved := l.Number > 0 || p.Map.Resizing()

@@ -1,18 +1,19 @@
-// Package recovery founds a new cluster on the data of the nodes that survived the loss of a
-// majority. It works on stopped nodes: [Inspect] on each, [NewPlan] anywhere, [Apply] on each.
+// Package recovery creates a new cluster from the data of the nodes that survived the loss of a majority. It works on
+// stopped nodes: run [Inspect] on each node, [NewPlan] anywhere, and [Apply] on each node.
 //
-// Each group goes on from the most up-to-date log among the survivors. All survivors with the same
-// state become its founders, so no data travels, and the controller adds what is missing later.
+// Each group continues from the most up-to-date log among the survivors. All survivors that have this state become the
+// group's initial voters, so no data is copied. The controller adds the missing replicas later.
 //
-// That log has all acknowledged writes if one of two rules holds. A witness is a survivor that has
-// forgotten nothing, and whose own log is not ahead of that one.
+// Call a survivor a witness if it has lost no data and its own log is not ahead of the chosen log. The chosen log has
+// all acknowledged writes if one of two rules holds:
 //
-//  1. The witnesses are a quorum of the last configuration in the log. They could have elected its
-//     replica, and a leader has all committed entries (§5.4).
-//  2. The witnesses are half of the owners, so that each majority includes one, and the directory
-//     has lost nothing and knows no move of the group. Without that knowledge half is too few: of
-//     two voters, the leader can remove the other without telling it. This rule holds for the
-//     directory itself, too, since its old owners commit a move before it begins.
+//  1. The witnesses are a quorum of the log's last configuration. They could then have elected the replica with that
+//     log, and a leader has all committed entries (
+//     5.4 of the Raft paper).
+//  2. The witnesses are half of the owners, so that every majority includes one, and the directory group has lost
+//     nothing and records no move of the group. Without that condition, half is not enough, because in a group of two
+//     the leader can remove the other voter without telling it. This rule also applies to the directory group itself,
+//     since its old owners commit a move before it starts.
 package recovery
 
 import (
@@ -26,26 +27,26 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// A Plan says what the survivors become. Equal reports give equal plans.
+// A Plan describes the new cluster that the survivors form. The same reports always produce the same plan.
 type Plan struct {
 	Format  string `json:"format"`
 	Cluster ID     `json:"cluster"`
-	// NewCluster is a hash of the rest of the plan. So the handshake keeps out nodes that were taken
-	// for lost, and those that have applied another plan.
+	// NewCluster is the new cluster's ID, which is a hash of the rest of the plan. The handshake therefore rejects
+	// nodes that were considered lost, and nodes that have applied a different plan.
 	NewCluster ID            `json:"newCluster"`
 	Survivors  []Survivor    `json:"survivors"`
 	Lost       []ring.NodeID `json:"lost"` // members without a report
-	// Needed is false if each group could elect a leader among the survivors as they are.
+	// Needed is false if every group could elect a leader among the survivors without a recovery.
 	Needed bool `json:"needed"`
-	// Growth is by how many times the share of a node grows when the survivors have healed.
+	// Growth is the factor by which a node's share of the data grows once the survivors have rebuilt the lost replicas.
 	Growth     float64     `json:"growth"`
 	Directory  Outcome     `json:"directory"`
 	Partitions []Partition `json:"partitions"`
-	// Stamp is below those of all entries to come.
+	// Stamp is lower than the stamps of all entries in the new cluster.
 	Stamp raft.Stamp `json:"stamp,string"`
-	// Map is the first of the new cluster, except for its cluster id.
+	// Map is the initial map of the new cluster, except that it still has the old cluster ID.
 	Map Map `json:"map"`
-	// Users are the first users of the new cluster.
+	// Users are the initial users of the new cluster.
 	Users Users `json:"users,omitzero"`
 	// Layout, unless empty, is the encoded [ring.Layout] that all stores adopt.
 	Layout []byte `json:"layout,omitempty"`
@@ -55,11 +56,12 @@ type Plan struct {
 type Survivor struct {
 	Node        ring.NodeID `json:"node"`
 	Fingerprint ID          `json:"fingerprint"`
-	// Outdated says that its directory is an older copy: another survivor has met a later run.
+	// Outdated reports that the node's data directory is an old copy, because another survivor has recorded a later run
+	// of the node.
 	Outdated bool `json:"outdated,omitzero"`
 }
 
-// A Partition says what becomes of one.
+// A Partition describes the outcome of the recovery for one partition.
 type Partition struct {
 	Partition int     `json:"partition"`
 	Outcome   Outcome `json:"outcome"`
@@ -67,7 +69,7 @@ type Partition struct {
 	Copies []ring.NodeID `json:"copies"`
 	Last   Position      `json:"last"`
 	Keys   uint64        `json:"keys"`
-	// Missing are the voters that are no witnesses.
+	// Missing lists the voters that are not witnesses.
 	Missing []ring.NodeID `json:"missing"`
 	// Spare is set for a group beyond the partition count. It has no keys to lose.
 	Spare bool `json:"spare,omitzero"`
@@ -78,19 +80,19 @@ type Outcome string
 
 // The outcomes.
 const (
-	Complete Outcome = "complete" // it loses none
+	Complete Outcome = "complete" // no acknowledged write is lost
 	MayLose  Outcome = "may-lose" // writes that only the missing voters had are lost
 	Empty    Outcome = "empty"    // no copy is left
 )
 
-// ErrNoMap is the error of [NewPlan] if neither a report nor its caller has a map of the cluster.
+// ErrNoMap is returned by [NewPlan] if neither the reports nor the caller supply a map of the cluster.
 var ErrNoMap = errors.New("no survivor has a cluster map")
 
-// epochGap puts the new map above those that only lost nodes have seen.
+// epochGap is added to the new map's epoch, so that it exceeds any epoch that only lost nodes have seen.
 const epochGap = 1 << 20
 
-// NewPlan plans a recovery from the reports of all survivors, of which there is at least one. First
-// is the map that the cluster was founded with; it counts only if no report has one.
+// NewPlan plans a recovery from the reports of all survivors. There must be at least one report. first is the cluster's
+// initial map, which is used only if no report has a map.
 func NewPlan(reports []Report, first ring.Map) (Plan, error) {
 	s := survey{reports: slices.SortedFunc(slices.Values(reports), func(a, b Report) int { return cmp.Compare(a.Node, b.Node) })}
 	s.old = s.newestMap(first)
@@ -107,7 +109,7 @@ func NewPlan(reports []Report, first ring.Map) (Plan, error) {
 			p.Lost = append(p.Lost, member.ID)
 		}
 	}
-	for g := range s.old.Groups() { // the directory first
+	for g := range s.old.Groups() { // the directory group comes first
 		verdict, elects := s.assess(g, g == ring.Directory || p.Directory == Complete)
 		p.Needed = p.Needed || !elects
 		if g == ring.Directory {
@@ -135,7 +137,7 @@ func NewPlan(reports []Report, first ring.Map) (Plan, error) {
 	return p, nil
 }
 
-// With returns the partitions that have an outcome, without spare groups.
+// With returns the partitions that have the outcome o, excluding spare groups.
 func (p Plan) With(o Outcome) (partitions []int) {
 	for _, partition := range p.Partitions {
 		if partition.Outcome == o && !partition.Spare {
@@ -164,15 +166,15 @@ func (p Plan) survivor(id ring.NodeID) (Survivor, bool) {
 	return Survivor{}, false
 }
 
-// A survey is what the survivors know together.
+// A survey combines the reports of all survivors.
 type survey struct {
 	reports   []Report   // sorted by node
-	survivors []Survivor // likewise
+	survivors []Survivor // in the same order as reports
 	old       ring.Map
 }
 
-// newestMap returns the map in the best log of the directory, unless a node was told a later one.
-// Other logs may have higher epochs that were never committed.
+// newestMap returns the map from the directory group's most up-to-date log, unless a node has stored a later map. Other
+// logs may have higher epochs that were never committed.
 func (s survey) newestMap(first ring.Map) ring.Map {
 	newest := s.best(ring.Directory).Replayed.Map
 	for _, r := range s.reports {
@@ -207,9 +209,8 @@ func (s survey) validate() error {
 	return nil
 }
 
-// stamp returns the newest stamp that is known, or the time of the inspections if that is later:
-// lost writes had their stamps before. As in a group, that is the time which a majority of the
-// clocks had reached.
+// stamp returns the newest known stamp, or the time of the inspections if that is later, since lost writes were stamped
+// before the inspections. As in a running group, that time is the latest that a majority of the clocks had reached.
 func (s survey) stamp() (newest raft.Stamp) {
 	var clocks []raft.Stamp
 	for _, r := range s.reports {
@@ -229,8 +230,8 @@ func (s survey) outdated(r Report) bool {
 	})
 }
 
-// judge applies the rules of the package to a group. It also reports whether the group could elect
-// a leader without a recovery.
+// assess applies the two rules in the package comment to a group. It also reports whether the group could elect a
+// leader without a recovery.
 func (s survey) assess(p int, movesKnown bool) (verdict Partition, elects bool) {
 	best := s.best(p).replica(p)
 	verdict = Partition{Partition: p, Last: best.Readable, Keys: best.Keys, Copies: []ring.NodeID{}}
@@ -271,10 +272,11 @@ func (s survey) assess(p int, movesKnown bool) (verdict Partition, elects bool) 
 	return verdict, quorum(healthy)
 }
 
-// margin returns how many more of the voters are among the nodes than are not.
+// margin returns the number of voters that are in nodes, minus the number that are not.
 func margin(nodes, voters []ring.NodeID) int { return len(voters) - 2*len(ring.Without(voters, nodes)) }
 
-// newMap returns a map of the survivors, all active, in which each partition is where its copies are.
+// newMap returns a map in which all survivors are active members, and each partition is owned by the survivors that
+// have its chosen state.
 func (s survey) newMap(partitions []Partition, layout ring.Layout) (ring.Map, error) {
 	m := s.old
 	m.Epoch += epochGap
@@ -301,9 +303,9 @@ func (s survey) newMap(partitions []Partition, layout ring.Layout) (ring.Map, er
 	return m, m.Validate()
 }
 
-// member returns a survivor as a member of the new cluster. It has a nonce, like a node that has
-// joined: the map on its disk admits it, however few of the others have started. If the old map
-// lacks its address, it announces one when it starts.
+// member returns a survivor as a member of the new cluster. It has a nonce, like a node that has joined, so the map on
+// its disk lets it start without waiting for other nodes. If the old map lacks its address, it announces one when it
+// starts.
 func (s survey) member(r Report) ring.Member {
 	old, _ := s.old.Member(r.Node)
 	return ring.Member{
@@ -312,7 +314,7 @@ func (s survey) member(r Report) ring.Member {
 	}
 }
 
-// nextID is above each id of a node that the survivor has heard of.
+// nextID returns an ID above all node IDs that the survivor knows.
 func (r Report) nextID() ring.NodeID {
 	next := max(r.Node+1, r.Sealed.NextID, r.Replayed.NextID)
 	for id := range r.Runs {
@@ -326,7 +328,7 @@ func (r Report) nextID() ring.NodeID {
 	return next
 }
 
-// convert turns ids of replicas into those of their nodes, or back.
+// convert converts between replica IDs and node IDs.
 func convert[To, From ~uint64](ids []From) (converted []To) {
 	for _, id := range ids {
 		converted = append(converted, To(id))

@@ -16,7 +16,7 @@ import (
 
 const oldCluster = 0xc1
 
-// must is for steps that a test is not about.
+// must returns v, or panics on an error. It is for setup steps.
 func must[T any](v T, err error) T {
 	check(err)
 	return v
@@ -28,14 +28,14 @@ func check(err error) {
 	}
 }
 
-// mapOf returns a map of five nodes, whose directory and only partition have these owners.
+// mapOf returns a map with five nodes and one partition. The partition and the directory group have the given owners.
 func mapOf(owners ...ring.NodeID) ring.Map {
 	m := must(directory.FirstMap(oldCluster, "test", []ring.Member{{ID: 1}, {ID: 2}, {ID: 3}, {ID: 4}, {ID: 5}}, 1, ring.Settings{}))
 	m.Epoch, m.Owners, m.DirectoryOwners, m.DirectoryFounders = 2, [][]ring.NodeID{owners}, owners, owners
 	return m
 }
 
-// at returns a replica whose log ends with that entry, with some changes.
+// at returns a replica whose log ends at the given term and index, after applying the changes to it.
 func at(term raft.Term, index raft.Index, changes ...func(*Replica)) Replica {
 	end := Position{term, index, raft.Stamp(index)}
 	r := Replica{Logged: end, Readable: end, Hash: digest(end)}
@@ -45,7 +45,7 @@ func at(term raft.Term, index raft.Index, changes ...func(*Replica)) Replica {
 	return r
 }
 
-// survivors holds the replica of partition 0 on each node.
+// survivors maps each surviving node to its replica of partition 0.
 type survivors map[ring.NodeID]Replica
 
 func (s survivors) reports(m ring.Map) (reports []Report) {
@@ -117,7 +117,7 @@ func TestOlderCopyIsNoWitness(t *testing.T) {
 }
 
 func TestNewMap(t *testing.T) {
-	reports := survivors{1: at(1, 9), 7: {}}.reports(mapOf(1, 2, 3)) // no map that is left names node 7
+	reports := survivors{1: at(1, 9), 7: {}}.reports(mapOf(1, 2, 3)) // node 7 is in none of the surviving maps
 	reports[0].Replicas[0].Voters = []raft.ID{1, 2, 9}
 	later := mapOf(1, 2, 3)
 	later.Epoch, later.Settings.Grace = 5, time.Hour
@@ -178,7 +178,7 @@ func TestReadPlan(t *testing.T) {
 	}
 }
 
-// A report is refused, or gives a plan that can be read again.
+// Every report must either be rejected or produce a plan that ReadPlan accepts.
 func FuzzReport(f *testing.F) {
 	f.Add(must(json.Marshal(survivors{1: at(1, 9)}.reports(mapOf(1, 2, 3))[0])))
 	f.Fuzz(func(t *testing.T, text []byte) {

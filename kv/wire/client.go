@@ -2,8 +2,9 @@ package wire
 
 import "github.com/understudy-kv/understudy/actors"
 
-// The ID of a client that follows a change of the partition count has a mark in the 20 bits below [actors.ClientBit].
-// Earlier releases draw these bits at random. A node thus recognizes an old client by any of its messages.
+// A client that can follow a change of the partition count has clientMark in the 20 bits of its ID below
+// [actors.ClientBit]. Earlier releases choose these bits at random. A node can therefore recognize an old client from
+// any of its messages.
 const (
 	clientMarkMask actors.NodeID = 0xfffff << 43
 	clientMark     actors.NodeID = 0xc0a17 << 43

@@ -10,20 +10,21 @@ import (
 
 // A CoordinatorStatus describes the work across partitions that a node has coordinated since its process started.
 type CoordinatorStatus struct {
-	// Rounds counts the committed rounds, and Calls the calls in them. Attempts counts how often any round has sent its
-	// steps, which is once per round if all guesses are right.
+	// Rounds counts the committed rounds of two-phase commit, and Calls counts the calls in them. Attempts counts how
+	// often a round has sent its steps to the partitions, which is once per round unless a round has to be retried.
 	Rounds, Calls, Attempts uint64
 	// Blocked counts the calls that were returned to their clients, because a partition was unreachable or no round had
 	// taken them in time.
 	Blocked uint64
 	// Waiting is the number of calls that wait for a round.
 	Waiting uint64
-	// RoundAge is for how long the current round has been running, or zero.
+	// RoundAge is how long the current round has been running, or zero.
 	RoundAge time.Duration
 
 	// Layout is the newest committed layout that the coordinator knows, or zero if no key has ever moved.
 	Layout ring.Layout
-	// KeysPerSecond is the recent rate at which the keys that have yet to move become fewer, or zero if they do not.
+	// KeysPerSecond is the recent rate at which the number of keys that have yet to move is falling, or zero if it is
+	// not falling.
 	KeysPerSecond uint64
 	// Paused says why a change of the partition count makes no progress, or is empty.
 	Paused string

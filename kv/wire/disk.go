@@ -6,16 +6,16 @@ import (
 	"github.com/understudy-kv/understudy/raft/field"
 )
 
-// A DiskState says how much space a node has left. Each state includes the one before it.
+// A DiskState describes how short of disk space a node is. Each state implies the restrictions of the previous ones.
 type DiskState uint8
 
 // The states.
 const (
 	DiskOK        DiskState = iota
 	DiskLow                 // the node will be full soon
-	DiskFull                // its partitions refuse to grow
-	DiskStarved             // it has no space for what its replicas must copy, so they fall behind
-	DiskExhausted           // only deletions are logged: it is using up its reserve
+	DiskFull                // its partitions reject writes that add data
+	DiskStarved             // its replicas have no space for the data that they must copy, so they fall behind
+	DiskExhausted           // it is using its reserve, so only deletions are logged
 	DiskBlocked             // it cannot write at all, and waits for space
 )
 
@@ -30,7 +30,8 @@ func (s DiskState) String() string {
 // A DiskStatus describes the volume of a node. Capacity is zero if its size is unknown.
 type DiskStatus struct {
 	State DiskState
-	// Capacity and Free are those of the volume, in bytes. Room is about how much more data the node accepts.
+	// Capacity and Free are the volume's total and free space, in bytes. Room estimates how much more data the node
+	// will accept.
 	Capacity, Free, Room uint64
 }
 

@@ -16,11 +16,11 @@ import (
 // FeedName is the name of the actor that serves the feeds of a node's replicas.
 const FeedName = "feed"
 
-// A Cursor is a position in a feed: the events before it have been seen. The position after the last event of an entry
-// is always written as [CursorAfter] that entry.
+// A Cursor is a position in a feed. The events before it have been seen. The position after the last event of a log
+// entry is always represented as [CursorAfter] that entry.
 type Cursor struct {
-	Stamp   raft.Stamp // of an entry
-	Ordinal int        // of an event in the entry
+	Stamp   raft.Stamp // the stamp of a log entry
+	Ordinal int        // the number of an event within that entry
 }
 
 // CursorAfter returns the position after all events of the entry with a stamp.
@@ -46,10 +46,10 @@ func (f FeedID) String() string {
 	return fmt.Sprintf("messages/%d", f.Partition)
 }
 
-// MaxBatchEvents is how many events a [FeedBatch] holds at most.
+// MaxBatchEvents is the maximum number of events in a [FeedBatch].
 const MaxBatchEvents = 4096
 
-// A Selection says which keyspace notifications a follower wants. It always gets all other events.
+// A Selection specifies which keyspace notifications a feed's follower wants. It always receives all other events.
 type Selection struct {
 	// Version rises whenever the patterns match more channels than before. It is zero for a follower of an earlier
 	// release, which wants all notifications.
@@ -70,19 +70,19 @@ func (s Selection) Fits() bool {
 	return len(s.Patterns) <= maxSelectionPatterns && bytes <= maxSelectionBytes
 }
 
-// A Follow asks the leader of a partition for the events from a cursor on. The leader sends one [FeedBatch] as soon as
-// it has any. The next Follow acknowledges that batch.
+// A Follow asks the leader of a partition for the events from a cursor onward. Its sender is called a follower of the
+// feed. The leader sends one [FeedBatch] as soon as it has events. The next Follow acknowledges that batch.
 type Follow struct {
 	Feed FeedID
-	// ID is drawn by the follower whenever it starts without a cursor, and comes back in each batch.
+	// ID is chosen at random whenever the follower starts without a cursor, and is echoed in each batch.
 	ID     uint64
 	Cursor Cursor
 	// Renew asks for a batch at once, even an empty one.
 	Renew bool
-	// Leave ends the following. It is not answered.
+	// Leave stops following the feed. It gets no reply.
 	Leave bool
-	// Receivers has a number of subscribers for each message of the last batch, which began at Counted. It leaves out
-	// the messages that are marked as notifications.
+	// Receivers holds the number of subscribers that received each message of the previous batch, which started at
+	// Counted. It omits the messages that are marked as notifications.
 	Counted   Cursor
 	Receivers []uint64
 	// RelayTo, unless zero, is the leader, which the follower cannot reach. The receiver passes the request on to that
@@ -140,11 +140,11 @@ type FeedBatch struct {
 	Feed     FeedID
 	ID       uint64
 	From, To Cursor
-	// Gap reports that events after From are no longer known. The feed is complete from To on.
+	// Gap reports that events after From have been lost. The feed is complete from To onward.
 	Gap bool
 	// NotLeader reports that the follower has to find another node. The batch is then empty.
 	NotLeader bool
-	// NotificationsLost reports that keyspace notifications after From are no longer known. No other event is missing.
+	// NotificationsLost reports that keyspace notifications after From have been lost. No other event is missing.
 	NotificationsLost bool
 	// Selection is the [Selection.Version] that the leader has applied, or zero if it has left nothing out.
 	Selection uint64
@@ -161,9 +161,9 @@ func (m FeedBatch) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 10, uint64(m.First))
 	b = field.AppendBool(b, 20, m.NotificationsLost)
 	b = field.AppendNumber(b, 21, m.Selection)
-	var order *kv.MessageOrder // the last that was written
+	var order *kv.MessageOrder // the last order that was written
 	for _, e := range m.Events {
-		if e.Kind == kv.OrderEnd { // earlier releases would take an unknown kind for a message, but they skip this field
+		if e.Kind == kv.OrderEnd { // earlier releases would treat an unknown kind as a message, but they skip field 14
 			b = field.AppendItem(b, 14, uint64(e.Kind))
 		} else {
 			b = field.AppendItem(b, 11, uint64(e.Kind))
@@ -187,7 +187,7 @@ func (m FeedBatch) AppendTo(b []byte) []byte {
 
 // DecodeFeedBatch is the inverse of [FeedBatch.AppendTo]. Payloads alias b.
 func DecodeFeedBatch(b []byte) (m FeedBatch, err error) {
-	var order *kv.MessageOrder // the last that was read
+	var order *kv.MessageOrder // the last order that was read
 	d := field.NewReader(b)
 	for d.Next() {
 		switch d.Number {
@@ -216,7 +216,7 @@ func DecodeFeedBatch(b []byte) (m FeedBatch, err error) {
 	return m, d.Err("feed batch")
 }
 
-// readEventField reads a field of the event that began last.
+// readEventField decodes one field of the current event e.
 func readEventField(d *field.Reader, e *kv.Event, lastOrder **kv.MessageOrder) {
 	switch d.Number {
 	case 12:
@@ -244,7 +244,7 @@ func (m FeedBatch) String() string {
 	return fmt.Sprintf("FeedBatch %v %v..%v %d events gap=%t leads=%t", m.Feed, m.From, m.To, len(m.Events), m.Gap, !m.NotLeader)
 }
 
-// appendFeedHead appends the fields 1 to 7, which both messages have.
+// appendFeedHead appends the fields 1 to 7, which Follow and FeedBatch share.
 func appendFeedHead(b []byte, feed FeedID, id uint64, from, to Cursor) []byte {
 	b = field.AppendNumber(b, 1, uint64(feed.Partition))
 	b = field.AppendBool(b, 2, feed.Changes)
@@ -274,7 +274,7 @@ func readFeedHead(d *field.Reader, feed *FeedID, id *uint64, from, to *Cursor) {
 	}
 }
 
-// MaxCensusNames is how many names a [CensusRequest] or a [Census] holds at most.
+// MaxCensusNames is the maximum number of names in a [CensusRequest] or a [Census].
 const MaxCensusNames = 1 << 20
 
 // A CensusRequest asks a node about its subscriptions of one kind: 0 for channels, 1 for patterns and 2 for shard

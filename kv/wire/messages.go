@@ -14,7 +14,7 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// Name is what the root actor of a node is called.
+// Name is the name of a node's root actor.
 const Name = "node"
 
 // CoordinatorName is the name of the actor that runs calls across partitions.
@@ -23,14 +23,14 @@ const CoordinatorName = "coordinator"
 // A MapRequest asks a node for its [ClusterMap].
 type MapRequest struct{}
 
-// A ClusterMap is the map of the cluster, and what one node knows beside it.
+// A ClusterMap is the cluster map together with additional information from the node that sends it.
 type ClusterMap struct {
 	ring.Map
 	// Leaders has the leader of each partition as far as this node knows, zero if it does
 	// not. It is a hint. Leaders may change while the Epoch of the map does not.
 	Leaders []ring.NodeID
-	// Stamp is the wall-clock time, or about the newest stamp in the node's logs if that is later. It is zero if this node does not
-	// know the time yet. A client that has seen no later stamp begins its sessions at this one.
+	// Stamp is the wall clock time, or approximately the newest stamp in the node's logs if that is later. It is zero
+	// if this node does not know the time yet. A client that has seen no later stamp starts its sessions at this stamp.
 	Stamp raft.Stamp
 	// Users are sent only to the root actors of nodes, never to clients.
 	Users directory.Users
@@ -78,26 +78,26 @@ func DecodeClusterMap(b []byte) (ClusterMap, error) {
 	return m, d.Err("cluster map")
 }
 
-// Group names the Raft group that replicates a partition. Partitions count from
-// zero and groups from one, because group zero is none.
+// Group returns the ID of the Raft group that replicates a partition. Partitions are numbered from zero and groups from
+// one, because zero is not a valid group ID.
 func Group(partition int) raft.GroupID { return raft.GroupID(partition) + 1 }
 
-// DirectoryGroup is the Raft group of the directory.
+// DirectoryGroup is the ID of the directory group.
 const DirectoryGroup raft.GroupID = ring.Directory + 1
 
 // Partition is the inverse of [Group].
 func Partition(g raft.GroupID) int { return int(g) - 1 }
 
-// Host asks a node to start a replica that is going to be added to a group. The replica waits for
-// the leader to add it. A node that has a replica of the group does nothing, nor does one whose
-// replica was removed: that starts by itself when it is added again.
+// Host asks a node to start a replica that is about to be added to a group. The replica waits for the leader to add it.
+// The message is ignored if the node already has a replica of the group. It is also ignored if the node's replica was
+// removed, because that replica restarts by itself when it is added again.
 type Host struct {
 	Group raft.GroupID
 }
 
 // A StatusRequest asks a node for its [NodeStatus].
 type StatusRequest struct {
-	// ID comes back in the answer, and tells it from an old one that the network repeats.
+	// ID is echoed in the answer, so that a delayed or duplicated answer to an earlier request can be recognized.
 	ID uint64
 }
 
@@ -118,57 +118,56 @@ func DecodeStatusRequest(b []byte) (q StatusRequest, err error) {
 // A NodeStatus is the state of a node and of its replicas, for operators and for tests.
 type NodeStatus struct {
 	ID actors.NodeID
-	// Recovered says that the node has read its journal. Until then it holds no
-	// replicas.
+	// Recovered reports that the node has read its journal. Until then, it runs no replicas.
 	Recovered bool
 	// Replicas is sorted by group. A replica that did not answer in time is missing.
 	Replicas []message.Status
-	// Waiting says that the node has not joined yet: its disk is new, or not the one it had,
-	// and too few of the other nodes have confirmed that they know no older one.
+	// Waiting reports that the node is not participating yet. Its disk is new or has changed, and too few other nodes
+	// have confirmed that they know of no earlier disk of this node.
 	Waiting bool
-	// Damaged says that the journal had lost something when this process read it.
+	// Damaged reports that this process found data missing from the journal at startup.
 	Damaged bool
-	// Leaving says that the node is going to be stopped.
+	// Leaving reports that the node is shutting down.
 	Leaving bool
-	// Stuck says that the disk does not answer: the node acknowledges nothing meanwhile, and
-	// falls behind.
+	// Stuck reports that the disk is not responding. Meanwhile the node acknowledges nothing and falls behind.
 	Stuck bool
-	// Full says that its keys and values have reached the limit of memory.
+	// Full reports that the node's keys and values have reached its memory limit.
 	Full bool
-	// Hearings is what the node has received from each other node, in the order of the map.
+	// Hearings describes the heartbeats from each other node, in the order of the map's members.
 	Hearings []Hearing
-	// Forgetful says that the log in which the node notes the disks of the others is
-	// damaged. It notes no more; the Hearings tell which notes are lost.
+	// Forgetful reports damage to the log in which the node records the other nodes' disks. The node has stopped
+	// recording them, and [Hearing.Forgotten] shows which records are lost.
 	Forgetful bool
-	// CaughtUp says that its replicas have once come as far as their leaders were, since the
-	// process began.
+	// CaughtUp reports that the node's replicas have caught up with their leaders at least once since the process
+	// started.
 	CaughtUp bool
 	// Request is the ID of the [StatusRequest].
 	Request uint64
-	// MaxMemory is the node's memory limit in bytes. Zero: it has none, or runs an older release.
+	// MaxMemory is the node's memory limit in bytes. It is zero if the node has no limit or runs an older release.
 	MaxMemory uint64
-	// Raising says that the cluster is new and about to enable all commands and memory limits.
+	// Raising reports that the cluster is new and is raising its feature level, which enables all commands and memory
+	// limits.
 	Raising bool
 	// PeerPortOpen and RedisPortOpen report that the port accepts clients without any credentials.
 	PeerPortOpen, RedisPortOpen bool
 
-	// The other fields are zero if the node knows of no directory, as those of older releases.
+	// The remaining fields are zero if the node knows of no directory group, as in older releases.
 
-	// Epoch is that of the node's map.
+	// Epoch is the epoch of the node's map.
 	Epoch uint64
-	// Level is the highest level of the state machine that the node's program knows. DiskLevel is
-	// the level below which no program starts on its disk any more.
+	// Level is the highest feature level that the node's binary supports. DiskLevel is the feature level that a binary
+	// must support to start on the node's data directory.
 	Level, DiskLevel uint64
-	// Directory is its replica of the directory. Its Group is zero if there is none.
+	// Directory is the node's replica of the directory group. Its Group is zero if there is none.
 	Directory message.Status
-	// Waits are set on the node that leads the directory: at most [MaxWaits] of them.
+	// Waits is set only on the directory group's leader, and has at most [MaxWaits] elements.
 	Waits []Wait
 	// Disk describes the volume of the data directory.
 	Disk DiskStatus
 	// Users is the number of users that the node knows, not counting an unchanged default user. UsersVersion is
 	// the version that it enforces and has saved.
 	Users, UsersVersion uint64
-	// UsersUnconfirmed says that the node does not serve Redis clients, because its users may be outdated.
+	// UsersUnconfirmed reports that the node does not serve Redis clients, because its users may be outdated.
 	UsersUnconfirmed bool
 	// Coordinator is zero if the node has never led partition 0.
 	Coordinator CoordinatorStatus
@@ -181,7 +180,8 @@ type NodeStatus struct {
 	// often a sync has taken far longer in the last two minutes.
 	SyncLatency time.Duration
 	SyncStalls  int
-	// SlowDisk says that these are persistently far worse than a majority's: see [ring.Member.SlowDisk].
+	// SlowDisk reports that the node's sync times are persistently far worse than a majority's: see
+	// [ring.Member.SlowDisk].
 	SlowDisk bool
 }
 
@@ -201,7 +201,7 @@ func (s NodeStatus) DataBytes() (n uint64) {
 	return n
 }
 
-// Replica returns the status of the replica of partition p, or of the directory, if there is one.
+// Replica returns the status of the replica of partition p, or of the directory group, if there is one.
 func (s NodeStatus) Replica(p int) (message.Status, bool) {
 	if p == ring.Directory {
 		return s.Directory, s.Directory.Group != 0
@@ -215,39 +215,40 @@ func (s NodeStatus) Replica(p int) (message.Status, bool) {
 	return s.Replicas[i], true
 }
 
-// A Wait says why a group is not where it belongs yet. A group that only waits for its turn has none.
+// A Wait explains why a group has not reached its target placement. A group that is only queued behind other moves has
+// no Wait.
 type Wait struct {
 	Partition int // or ring.Directory, or WholeCluster
 	Reason    string
-	// Resize says that it is a change of the partition count that waits. Partition is then [WholeCluster].
+	// Resize means that a change of the partition count is waiting. Partition is then [WholeCluster].
 	Resize bool
 }
 
 const (
-	// WholeCluster stands in the place of a partition for all groups.
+	// WholeCluster is the value of [Wait.Partition] that stands for all groups.
 	WholeCluster = -1
 	// MaxWaits limits the Waits of a [NodeStatus].
 	MaxWaits = 256
 )
 
-// A Hearing is what a node has received from another one since its own process began.
+// A Hearing describes the heartbeats that a node has received from another node since its own process started.
 type Hearing struct {
 	Node actors.NodeID
-	// Silent says that nothing has come for an election timeout.
+	// Silent reports that nothing has arrived for an election timeout.
 	Silent bool
-	// Late counts the heartbeats that came late after the one before them: Late[i] those that
-	// came [Lateness] of i heartbeats after it, or more. That of a new process is not
-	// late, however long there was none.
+	// Late is a cumulative histogram of late heartbeats. Late[i] counts the heartbeats that arrived at least
+	// Lateness[i] heartbeat intervals after the previous one. The first heartbeat of a new process never counts as
+	// late.
 	Late [5]uint64
-	// Forgotten says that the note of its disk is lost, or was never made because the log
-	// of notes is damaged: should it come with another disk, this node cannot tell.
+	// Forgotten reports that this node's record of the other node's disk is lost, or was never written because the log
+	// of these records is damaged. This node could not detect that the other node has come back with a different disk.
 	Forgotten bool
-	// Deaf says that the other node, by its last heartbeat, does not hear this one.
+	// Deaf reports that the other node, according to its last heartbeat, is not receiving this node's heartbeats.
 	Deaf bool
-	// NeverMet says that both nodes are initial members, and this node has never recorded the other's disk.
+	// NeverMet reports that both nodes are initial members, and this node has never recorded the other's disk.
 	NeverMet bool
 
-	// The other fields are zero if the node runs an older release.
+	// The remaining fields are zero if the node runs an older release.
 
 	// RoundTrip is the shortest recent round trip of heartbeats, or zero if it is unknown.
 	RoundTrip time.Duration
@@ -263,11 +264,12 @@ type Hearing struct {
 	LosesLargePackets bool
 }
 
-// Lateness is the bounds that [Hearing] counts by, in heartbeats: a heartbeat in time comes
-// one heartbeat after the one before it.
+// Lateness holds the bucket bounds of [Hearing.Late], in heartbeat intervals. A punctual heartbeat arrives one interval
+// after the previous one.
 var Lateness = [len(Hearing{}.Late)]int{2, 3, 5, 10, 20}
 
-// Count counts a heartbeat that came so long after the one before it.
+// Count records a heartbeat in h.Late. after is the time since the previous heartbeat, and heartbeat is the heartbeat
+// interval.
 func (h *Hearing) Count(after, heartbeat time.Duration) {
 	for i, beats := range Lateness {
 		if after >= time.Duration(beats)*heartbeat {

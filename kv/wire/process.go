@@ -7,7 +7,7 @@ import (
 	"github.com/understudy-kv/understudy/raft/field"
 )
 
-// A ProcessStatus describes the server around a node. It is zero for older releases and in the simulator.
+// A ProcessStatus describes the server process that hosts a node. It is zero for older releases and in the simulator.
 type ProcessStatus struct {
 	Version string
 	// Uptime is the time over which Commands and Failures were counted.
@@ -16,9 +16,10 @@ type ProcessStatus struct {
 	Commands, Failures uint64
 	// SecretUser is the name of a Redis user whose password is the cluster's secret, if there is one.
 	SecretUser string
-	// NoPasswordFile says that no file of the node makes Redis clients give a password for the default user.
+	// NoPasswordFile reports that the node has no file that sets a password for the default Redis user.
 	NoPasswordFile bool
-	// OutOfService says that the node turns away standalone clients, because it is cut off or was paused.
+	// OutOfService reports that the node rejects standalone clients, because it is cut off from the cluster or was
+	// paused.
 	OutOfService bool
 	// DirectoryDeleted reports that the node's logs were deleted or moved, so that its writes are not durable.
 	DirectoryDeleted bool
@@ -29,10 +30,11 @@ type ProcessStatus struct {
 
 // Credentials describes the certificates, secret and password of a node.
 type Credentials struct {
-	// Rejected is why the node cannot load one of their files. It keeps what it has loaded before.
+	// Rejected is the reason why the node cannot load one of these files, if any. The node keeps using what it loaded
+	// before.
 	Rejected string
-	// CertificateExpiry and CAExpiry are in seconds of Unix time, or zero without TLS. The CA is the root or intermediate
-	// certificate that limits the life of the node's certificate.
+	// CertificateExpiry and CAExpiry are in seconds of Unix time, or zero without TLS. The CA is the root or
+	// intermediate certificate that limits the validity of the node's certificate.
 	CertificateExpiry, CAExpiry uint64
 	// CertificateExpiring and CAExpiring report that the certificate should have been renewed by now.
 	CertificateExpiring, CAExpiring bool

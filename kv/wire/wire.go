@@ -1,5 +1,5 @@
-// Package wire holds what clients and nodes say to each other, and the tags of all messages
-// that leave a process, from which its receiver knows the decoder. docs/internals/wire.md specifies both.
+// Package wire defines the messages between clients and nodes. It also defines the tags of all messages that leave a
+// process, from which the receiver chooses the decoder. docs/internals/wire.md specifies both.
 package wire
 
 import (
@@ -10,8 +10,8 @@ import (
 	"github.com/understudy-kv/understudy/raft/message"
 )
 
-// The tags identify the messages. A tag that has been in use is never given to another message. The exported tags
-// belong to the messages that package node encodes.
+// The tags identify the message types. A tag that has been used is never reassigned. The exported tags belong to the
+// messages that package node encodes.
 const (
 	TagRaft          = 1
 	tagRequest       = 2
@@ -34,11 +34,10 @@ const (
 	tagCensus        = 43
 )
 
-// ErrUnknown is wrapped by the error about a message or a tag that is not in the
-// table.
+// ErrUnknown is wrapped by the error for an unknown message type or tag.
 var ErrUnknown = errors.New("unknown message")
 
-// Codec encodes and decodes what clients and nodes say to each other, for a transport.
+// Codec encodes and decodes the messages between clients and nodes, for use by a transport.
 type Codec struct{}
 
 // Append appends the tag and the encoding of m to b.
@@ -76,8 +75,8 @@ func (Codec) Append(b []byte, m actors.Message) ([]byte, error) {
 	return b, fmt.Errorf("wire: %w: type %T", ErrUnknown, m)
 }
 
-// Decode is the inverse of Append. What it returns may alias b. Bytes after the tag of a
-// message without fields are ignored: a newer version may have fields there.
+// Decode is the inverse of Append. The result may alias b. Bytes after the tag of a message without fields are ignored,
+// because a later release may add fields.
 func (Codec) Decode(b []byte) (actors.Message, error) {
 	if len(b) == 0 {
 		return nil, fmt.Errorf("wire: %w: no tag", ErrUnknown)
@@ -116,7 +115,7 @@ func (Codec) Decode(b []byte) (actors.Message, error) {
 	return nil, fmt.Errorf("wire: %w: tag %d", ErrUnknown, tag)
 }
 
-// Checked drops what a decoder made of a message that it refused.
+// Checked converts a decoder's result to an [actors.Message], and discards the partial message on error.
 func Checked[M any](m M, err error) (actors.Message, error) {
 	if err != nil {
 		return nil, fmt.Errorf("wire: %w", err)
