@@ -2,58 +2,56 @@ package raft
 
 import "time"
 
-// TermStampGap is how far the first entry of a term is stamped above the entry before it, at
-// least. So a leader knows of each entry of its own term that is committed: no successor
-// stamps anything at or below it plus TermStampGap.
+// TermStampGap is the minimum difference between the stamp of a term's first entry and the stamp of the preceding
+// entry. Once a leader has committed an entry of its own term, it therefore knows that no later leader will assign a
+// stamp at or below that entry's stamp plus TermStampGap.
 const TermStampGap Stamp = Stamp(time.Second)
 
 const (
-	// latestTime is the latest time of day that a clock is believed to show: in the year
-	// 2116. What was stamped later because of what a client had seen has as much room.
+	// latestTime, in the year 2116, caps every wall clock reading. This leaves room for stamps that clients push beyond
+	// it.
 	latestTime Stamp = 1 << 62
-	// clockSettles is how long a clock that was set is not believed yet.
+	// clockSettles is how long a wall clock must be stable after a jump before it is trusted.
 	clockSettles = time.Minute
-	// longestDowntime is how long a process may have been down without a doubt about the
-	// time of day that it finds.
+	// longestDowntime is how far the wall clock may be ahead of the newest stamp at startup and still be trusted
+	// immediately.
 	longestDowntime = 24 * time.Hour
-	// unknownOffset is the offset of a clock that has not been told.
+	// unknownOffset is the offset of a clock that has not been reported.
 	unknownOffset time.Duration = -1 << 63
 	// maxOffset is the offset of a clock that is ahead of all others.
 	maxOffset time.Duration = 1<<63 - 1
 )
 
-// StampOf returns a time of day as a stamp.
+// StampOf converts a wall clock time to a stamp.
 func StampOf(t time.Time) Stamp {
 	switch seconds := t.Unix(); {
 	case seconds < 0:
 		return 0
-	case seconds >= int64(latestTime/1e9): // nanoseconds may not fit any more
+	case seconds >= int64(latestTime/1e9): // UnixNano could overflow
 		return latestTime
 	}
 	return Stamp(t.UnixNano())
 }
 
-// A Clock is the time of day of one machine, as far as it can be believed. It runs with
-// the monotonic clock and follows the time of day slowly. When that is set, by much,
-// it counts once it has stayed so for a minute: most clocks that are wrong by
-// years are so for moments, before a time server has answered. The clock of a new replica,
-// which has no stamps to compare it with, is set by its group when that has a leader.
+// A Clock filters jumps out of one machine's wall clock. It advances with the monotonic clock and follows gradual
+// changes of the wall clock. It adopts a large jump only after the wall clock has been stable for a minute, because
+// most clocks that are wrong by years are corrected by a time server within moments. A new replica has no stamps to
+// check its wall clock against, so its group sets its Clock once there is a leader.
 type Clock struct {
 	newestStamp Stamp         // the newest stamp that was known at the start
-	begun       bool          // the time of day has been read
-	newUntil    time.Duration // until then the group may set it; zero: it may not
-	offset      time.Duration // from the monotonic clock to the time of day that is believed
-	confirmed   time.Duration // when the machine showed that one last
-	other       time.Duration // the offset that the machine showed last
-	since       time.Duration // when it began to show that one
+	begun       bool          // Read has been called
+	newUntil    time.Duration // SetByGroup has an effect until then; zero if it has none
+	offset      time.Duration // trusted time minus monotonic time
+	confirmed   time.Duration // when the wall clock last agreed with offset
+	other       time.Duration // the wall clock's latest offset, which may not be trusted yet
+	since       time.Duration // when the wall clock first showed that offset
 }
 
-// NewClock returns the clock of a process that starts with a log whose newest entry has
-// that stamp. A time of day before it, or long after it, is believed after a minute.
+// NewClock returns the clock for a process whose log ends with the given stamp. If the wall clock is before that stamp
+// or long after it, it is trusted only after a minute.
 func NewClock(newest Stamp) Clock { return Clock{newestStamp: min(newest, latestTime)} }
 
-// Read returns the time of day that is believed when the monotonic clock of the machine
-// shows now, and its time of day wall.
+// Read returns the trusted time, given the machine's monotonic time now and its wall clock time wall.
 func (c *Clock) Read(now time.Duration, wall Stamp) Stamp {
 	shown := clockOffset(wall, now)
 	switch {
@@ -76,9 +74,8 @@ func (c *Clock) Read(now time.Duration, wall Stamp) Stamp {
 	return timeAt(now, c.offset)
 }
 
-// SetByGroup takes the offset of the time of day that the group has, and returns the time
-// that is believed then. It does so once, and only while the clock is new: the group
-// gets to know the time from these clocks.
+// SetByGroup adopts the group's clock offset and returns the resulting time. It has an effect only once, and only while
+// the clock is new, because the group's time is itself derived from these clocks.
 func (c *Clock) SetByGroup(now, offset time.Duration) Stamp {
 	if now < c.newUntil {
 		c.offset, c.confirmed, c.newUntil = offset, now, 0
@@ -90,31 +87,31 @@ func (c *Clock) trust(now, shown time.Duration) {
 	c.offset, c.confirmed, c.other, c.since = shown, now, shown, now
 }
 
-// near reports whether two offsets may be of one clock that runs up to an eighth faster
-// or slower than the monotonic one.
+// near reports whether the difference between two offsets can be explained by a clock that ran up to an eighth faster
+// or slower than the monotonic clock during elapsed.
 func near(a, b, elapsed time.Duration) bool { return max(a-b, b-a) <= elapsed/8 }
 
-// clockOffset is how far a time of day is ahead of the monotonic clock, which shows now.
+// clockOffset returns the wall clock time minus the monotonic time now.
 func clockOffset(wall Stamp, now time.Duration) time.Duration {
 	return time.Duration(min(wall, latestTime)) - now
 }
 
-// timeAt is the time of day that is ahead of now by offset.
+// timeAt converts the monotonic time now to a wall clock time by adding offset.
 func timeAt(now, offset time.Duration) Stamp { return Stamp(max(now+offset, 0)) }
 
-// A clockSpan is what a leader knows of the true time of day from the clocks of the voters,
-// as offsets from its own monotonic clock. Its own clock is believed within it.
+// A clockSpan is the range in which the voters' clocks place the true time, as offsets from the leader's monotonic
+// clock. The leader uses its own clock, clamped to this range.
 type clockSpan struct{ earliest, latest time.Duration }
 
-// clamp returns the offset in s that is next to own.
+// clamp returns the offset in s that is closest to own.
 func (s clockSpan) clamp(own time.Duration) time.Duration {
 	return max(min(own, s.latest), s.earliest)
 }
 
-// updateClock computes the span anew. The time of day is the latest that the clocks of a
-// majority have reached, so no minority of them can move it, whatever they show: the
-// span is what that yields if the leader's own showed the earliest time or the latest.
-// A majority that has told nothing, as in programs before this rule, bounds nothing.
+// updateClock recomputes the leader's clockSpan. The group's time is the latest time that a majority of the clocks have
+// reached, so a minority of wrong clocks cannot move it. The bounds of the span are the group's time if the leader's
+// own clock were infinitely early and infinitely late. If a majority has not reported its clocks, as with older
+// releases, the span is unbounded.
 func (r *Replica) updateClock(l *leader) {
 	reported := func(own time.Duration) time.Duration {
 		return quorumValue(r.configuration(), func(id ID) time.Duration {
@@ -130,9 +127,8 @@ func (r *Replica) updateClock(l *leader) {
 	}
 }
 
-// clockOffset is how far the time of day, as the group has it, is ahead of the monotonic
-// clock: a leader knows from the voters, and a follower from its leader. Zero: it is not
-// known.
+// clockOffset returns the group's time minus the local monotonic time, or zero if it is unknown. A leader learns the
+// group's time from the voters, and a follower from its leader.
 func (r *Replica) clockOffset() time.Duration {
 	switch role := r.role.(type) {
 	case *leader:
@@ -143,9 +139,9 @@ func (r *Replica) clockOffset() time.Duration {
 	return 0
 }
 
-// nextStamp is the time of day. If the log is ahead of that, because a clock was wrong or
-// a client had seen later stamps, then stamps go on at half the pace of time: so the time
-// of day catches up, and what expires by stamps still does.
+// nextStamp returns the stamp for a new entry, which is normally the group's time. The log can be ahead of that time if
+// a clock was wrong or a client had seen later stamps. Stamps then advance at half speed, so that real time catches up
+// and timeouts that are measured in stamps still expire.
 func (r *Replica) nextStamp(l *leader) Stamp {
 	last := r.log.stamp(r.log.last())
 	return max(timeAt(r.now, r.clockOffset()), last+1, l.closed+1, last+Stamp(r.now-l.lastAppend)/2)

@@ -7,14 +7,14 @@ package raft
 // Its successors keep the promise without knowing of it: they hold its last committed entry, and begin more than
 // [TermStampGap] above that. So closing needs no lease and no correct clock, and a deposed leader may continue to do it.
 
-// A closedStamp says that no entry after index is or will be committed with a stamp at or below stamp.
+// A closedStamp guarantees that no entry after index is or will be committed with a stamp at or below stamp.
 type closedStamp struct {
 	index Index
 	stamp Stamp
 }
 
-// close promises as much of want as the last committed entry allows. It returns up to where the state at the commit
-// index is closed, or zero if the leader cannot close stamps yet.
+// close raises the leader's closed stamp toward want, as far as the last committed entry allows. It returns the stamp
+// up to which the state at the commit index is closed, or zero if the leader cannot close stamps yet.
 func (r *Replica) close(l *leader, want Stamp) Stamp {
 	if !r.closing || r.commit < l.noOp {
 		return 0
@@ -34,7 +34,8 @@ func (r *Replica) closeToNow(l *leader) Stamp {
 	return r.close(l, r.nextStamp(l)-1)
 }
 
-// closeUpTo handles [Input.Close]. A stamp that no entry in the log brings within reach needs a new entry.
+// closeUpTo handles [Input.Close]. If want is too far beyond the last entry's stamp to be closed, it appends a no-op
+// entry with a later stamp.
 func (r *Replica) closeUpTo(l *leader, want Stamp) {
 	if want == 0 {
 		return
@@ -49,7 +50,7 @@ func (r *Replica) closeUpTo(l *leader, want Stamp) {
 	r.close(l, max(want, r.nextStamp(l)-1))
 }
 
-// noteClosed records a closed stamp, which counts once the entry at index is delivered.
+// noteClosed records a closed stamp, which takes effect once the entry at index is delivered.
 func (r *Replica) noteClosed(index Index, stamp Stamp) {
 	if stamp > r.announced.stamp {
 		r.updateClosed()

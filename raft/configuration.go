@@ -11,26 +11,26 @@ import (
 	"github.com/understudy-kv/understudy/raft/field"
 )
 
-// A Configuration names the members of a group (§6). Its lists are sorted. It is a
-// value: once made, nothing changes it or what it points to.
+// A Configuration lists the members of a group (
+//
+//	6). Its slices are sorted and immutable.
 type Configuration struct {
 	// Voters decide by majority.
 	Voters []ID
-	// Outgoing are the voters before a change that is under way: a majority of them
-	// must agree as well (joint consensus). Empty otherwise.
+	// Outgoing are the previous voters during joint consensus, when a majority of them must also agree. It is empty at
+	// other times.
 	Outgoing []ID
-	// Learners receive the log and do not vote, unless they are among the voters
-	// of a change under way that makes learners of them: outgoing ones, or ones that
-	// are not in Target.
+	// Learners receive the log and do not vote. The exception is a voter that the current change demotes to a learner:
+	// it is already listed here, but votes while it is still in Voters or Outgoing.
 	Learners []ID
-	// Target is the set of voters that the group is on its way to while some of them
-	// still have to catch up, as learners. Empty otherwise.
+	// Target is the future set of voters while some of them are still catching up as learners. It is empty at other
+	// times.
 	Target []ID
-	// Epoch is that of the [Change] which led to c.
+	// Epoch is the epoch of the [Change] that produced this configuration.
 	Epoch uint64
 }
 
-// maxMembers limits the members that one list of a Configuration may name.
+// maxMembers limits the length of each list in a Configuration.
 const maxMembers = 64
 
 // Has reports whether id is a member, voting or not.
@@ -44,27 +44,27 @@ func (c Configuration) Votes(id ID) bool {
 // Joint reports whether two sets of voters must agree.
 func (c Configuration) Joint() bool { return len(c.Outgoing) > 0 }
 
-// Settled reports whether no change is under way.
+// Settled reports whether no change is in progress.
 func (c Configuration) Settled() bool { return len(c.Outgoing) == 0 && len(c.Target) == 0 }
 
 // Members returns all members in c, sorted.
 func (c Configuration) Members() []ID { return union(slices.Concat(c.Voters, c.Outgoing), c.Learners) }
 
-// Equal reports whether c and d say the same.
+// Equal reports whether c and d have the same lists and epoch.
 func (c Configuration) Equal(d Configuration) bool {
 	return slices.Equal(c.Voters, d.Voters) && slices.Equal(c.Outgoing, d.Outgoing) &&
 		slices.Equal(c.Learners, d.Learners) && slices.Equal(c.Target, d.Target) && c.Epoch == d.Epoch
 }
 
-// Validate says what is wrong with c, if anything. A Configuration without voters
-// is that of a replica which knows no group yet, and is valid nowhere else.
+// Validate returns an error if c is inconsistent. It also rejects a Configuration without voters, which only a replica
+// that does not know its group yet may have.
 func (c Configuration) Validate() error {
 	for _, list := range [][]ID{c.Voters, c.Outgoing, c.Learners, c.Target} {
 		if err := validateMembers(list); err != nil {
 			return fmt.Errorf("configuration %v: %w", c, err)
 		}
 	}
-	remaining := c.Voters // after the change under way
+	remaining := c.Voters // the current voters that remain voters after the change
 	if len(c.Target) > 0 {
 		remaining = without(c.Voters, without(c.Voters, c.Target))
 	}
@@ -116,9 +116,8 @@ func (c Configuration) String() string {
 
 const epochField = 5
 
-// AppendTo appends the encoding of c to b: a protobuf message with the fields of
-// Configuration in their order, numbered from 1, each repeated for every member.
-// The Data of an entry of kind [Membership] is one.
+// AppendTo appends the protobuf encoding of c to b. The fields are numbered from 1 in declaration order, and the lists
+// are repeated fields. The Data of a [Membership] entry uses this encoding.
 func (c Configuration) AppendTo(b []byte) []byte {
 	for i, list := range [][]ID{c.Voters, c.Outgoing, c.Learners, c.Target} {
 		for _, id := range list {
@@ -128,8 +127,7 @@ func (c Configuration) AppendTo(b []byte) []byte {
 	return field.AppendNumber(b, epochField, c.Epoch)
 }
 
-// DecodeConfiguration is the inverse of [Configuration.AppendTo]. What it returns
-// is valid.
+// DecodeConfiguration is the inverse of [Configuration.AppendTo]. It also validates the result.
 func DecodeConfiguration(b []byte) (Configuration, error) {
 	var c Configuration
 	lists := [...]*[]ID{1: &c.Voters, 2: &c.Outgoing, 3: &c.Learners, 4: &c.Target}
@@ -152,11 +150,11 @@ func DecodeConfiguration(b []byte) (Configuration, error) {
 	return c, nil
 }
 
-// majority is the least number of n voters of which any two sets intersect.
+// majority returns the size of a majority of n voters.
 func majority(n int) int { return n/2 + 1 }
 
-// hasQuorum reports whether a majority of the voters said yes, and one of the outgoing
-// voters if there are any.
+// hasQuorum reports whether yes is true for a majority of the voters and, in a joint configuration, also for a majority
+// of the outgoing voters.
 func hasQuorum(c Configuration, yes func(ID) bool) bool {
 	return hasMajority(c.Voters, yes) && (!c.Joint() || hasMajority(c.Outgoing, yes))
 }
@@ -171,8 +169,8 @@ func hasMajority(voters []ID, yes func(ID) bool) bool {
 	return n >= majority(len(voters))
 }
 
-// quorumValue is the greatest value that a quorum has reached: so many hold an entry, so
-// many answered a round, so many were heard from since.
+// quorumValue returns the greatest value that a quorum has reached, such as a match index, a heartbeat round or a time
+// of last contact.
 func quorumValue[T cmp.Ordered](c Configuration, of func(ID) T) T {
 	value := majorityValue(c.Voters, of)
 	if c.Joint() {
@@ -182,7 +180,7 @@ func quorumValue[T cmp.Ordered](c Configuration, of func(ID) T) T {
 }
 
 func majorityValue[T cmp.Ordered](voters []ID, of func(ID) T) T {
-	var room [7]T      // so that usual groups need no allocation
+	var room [7]T      // avoids an allocation for typical group sizes
 	values := room[:0] // sorted
 	for _, id := range voters {
 		v, i := of(id), len(values)
@@ -195,9 +193,8 @@ func majorityValue[T cmp.Ordered](voters []ID, of func(ID) T) T {
 	return values[len(values)-majority(len(values))]
 }
 
-// quorumsOverlap reports whether every quorum of a has a member in common with every
-// quorum of b. Two configurations that follow each other must overlap, or each could
-// decide something else.
+// quorumsOverlap reports whether every quorum of a has a member in common with every quorum of b. Consecutive
+// configurations must overlap, or they could make conflicting decisions.
 func quorumsOverlap(a, b Configuration) bool {
 	sets := func(c Configuration) [][]ID {
 		if c.Joint() {
@@ -210,32 +207,33 @@ func quorumsOverlap(a, b Configuration) bool {
 	})
 }
 
-// majoritiesOverlap reports whether every majority of a has a member in common with
-// every majority of b. A majority that avoids the other set as far as it can still
-// needs some of those in both; there must be too few for two to share out.
+// majoritiesOverlap reports whether every majority of a has a member in common with every majority of b. Each majority
+// needs some minimum number of the members that are in both sets. The majorities must overlap if these two minimums add
+// up to more than the number of shared members.
 func majoritiesOverlap(a, b []ID) bool {
 	onlyA, onlyB := without(a, b), without(b, a)
 	both := len(a) - len(onlyA)
 	return max(0, majority(len(a))-len(onlyA))+max(0, majority(len(b))-len(onlyB)) > both
 }
 
-// without is the members of list that are not in others.
+// without returns the members of list that are not in others.
 func without(list, others []ID) []ID {
 	return slices.DeleteFunc(slices.Clone(list), func(id ID) bool { return slices.Contains(others, id) })
 }
 
-// union is the members of a and of b, sorted.
+// union returns the sorted union of a and b.
 func union(a, b []ID) []ID {
 	all := slices.Concat(a, b)
 	slices.Sort(all)
 	return slices.Compact(all)
 }
 
-// A configurationLog is the configurations that a log goes through. Each is in force from
-// the moment its entry is appended, committed or not (§6), until the next one is or
-// the entry is overwritten.
+// A configurationLog is the sequence of configurations in a log. A configuration takes effect as soon as its entry is
+// appended, committed or not (
+//
+//	6). It applies until the next one is appended or its entry is overwritten.
 type configurationLog struct {
-	base    Configuration // before the first change
+	base    Configuration // the configuration before the first change
 	changes []configurationEntry
 }
 
@@ -245,11 +243,10 @@ type configurationEntry struct {
 	configuration Configuration
 }
 
-// configuration is the one in force.
+// configuration returns the current configuration.
 func (r *Replica) configuration() Configuration { return r.members.latest() }
 
-// latest is the configuration in force. That of a replica which knows no group yet
-// has no voters.
+// latest returns the current configuration. It has no voters if the replica does not know its group yet.
 func (h *configurationLog) latest() Configuration {
 	if len(h.changes) == 0 {
 		return h.base
@@ -257,8 +254,7 @@ func (h *configurationLog) latest() Configuration {
 	return h.changes[len(h.changes)-1].configuration
 }
 
-// lastChange is the index of the entry that holds the latest configuration, or zero if
-// no entry of the log does.
+// lastChange returns the index of the last configuration entry, or zero if the log has none.
 func (h *configurationLog) lastChange() Index {
 	if len(h.changes) == 0 {
 		return 0
@@ -266,10 +262,10 @@ func (h *configurationLog) lastChange() Index {
 	return h.changes[len(h.changes)-1].index
 }
 
-// at is the configuration that was in force when i was the last entry.
+// at returns the configuration that was in effect at index i.
 func (h *configurationLog) at(i Index) Configuration { return h.from(i)[0] }
 
-// from is the configuration at i and those after it: at least one, in their order.
+// from returns the configuration in effect at index i, followed by all later ones.
 func (h *configurationLog) from(i Index) []Configuration {
 	list := []Configuration{h.base}
 	for _, s := range h.changes {
@@ -282,7 +278,7 @@ func (h *configurationLog) from(i Index) []Configuration {
 	return list
 }
 
-// append adds the configuration c, which the entry i holds.
+// append records that entry i holds the configuration c.
 func (h *configurationLog) append(i Index, c Configuration) {
 	assert(i > h.lastChange() && canFollow(h.latest(), c), "the configuration was %v; it becomes %v", h.latest(), c)
 	h.changes = append(h.changes, configurationEntry{i, c})
@@ -294,13 +290,12 @@ func canFollow(before, c Configuration) bool {
 	return len(before.Voters) == 0 || quorumsOverlap(before, c)
 }
 
-// truncate removes the configurations from index from on. The one before them is in force again.
+// truncate removes the configurations at index from and later, so that the preceding one applies again.
 func (h *configurationLog) truncate(from Index) {
 	h.changes = slices.DeleteFunc(h.changes, func(s configurationEntry) bool { return s.index >= from })
 }
 
-// compact removes the configurations up to index i, where a snapshot has replaced the log and c was in
-// force.
+// compact removes the configurations up to index i, the index of a snapshot whose configuration is c.
 func (h *configurationLog) compact(i Index, c Configuration) {
 	h.base = c
 	h.changes = slices.DeleteFunc(h.changes, func(s configurationEntry) bool { return s.index <= i })

@@ -45,7 +45,7 @@ func TestInvalidConfigurations(t *testing.T) {
 	}
 }
 
-// walked is the history of a log in which entries 3, 5 and 9 changed the members.
+// sampleHistory returns the configurations of a log in which entries 3, 5 and 9 changed the members.
 func sampleHistory() *configurationLog {
 	h := &configurationLog{base: voters(1, 2, 3)}
 	h.append(3, Configuration{Voters: []ID{1, 2, 3}, Learners: []ID{4}, Target: []ID{2, 3, 4}})
@@ -87,7 +87,7 @@ func TestTruncateConfigurations(t *testing.T) {
 	}
 }
 
-// Whatever a snapshot takes the place of, the configurations after it stay.
+// Compaction at any index keeps the configurations after that index.
 func TestSnapshotKeepsConfiguration(t *testing.T) {
 	for _, at := range []Index{2, 3, 4, 5, 8, 9, 12} {
 		h, whole := sampleHistory(), sampleHistory()
@@ -104,11 +104,11 @@ func TestNextConfigurationOverlaps(t *testing.T) {
 		h.append(1, voters(3, 4, 5))
 	})
 	mustPanic(t, "the configuration was", func() { sampleHistory().append(9, voters(2, 3, 4)) })
-	h := &configurationLog{} // knows no group
+	h := &configurationLog{} // a replica that does not know its group accepts any configuration
 	h.append(7, voters(3, 4, 5))
 }
 
-// subsets calls yield with every set of members of list.
+// subsets calls yield with every subset of list.
 func subsets(list []ID, yield func(map[ID]bool)) {
 	for bits := range 1 << len(list) {
 		set := map[ID]bool{}
@@ -121,8 +121,7 @@ func subsets(list []ID, yield func(map[ID]bool)) {
 	}
 }
 
-// canBothDecide reports whether disjoint sets of members can decide in a and in b.
-// It tries them all.
+// canBothDecide reports, by brute force, whether a quorum of a and a quorum of b can be disjoint.
 func canBothDecide(a, b Configuration) (both bool) {
 	all := slices.Concat(a.Members(), b.Members())
 	slices.Sort(all)
@@ -167,7 +166,7 @@ func TestQuorumsOverlap(t *testing.T) {
 	}
 }
 
-// For sets of voters the rule is exact: whatever does not overlap can disagree.
+// Without joint configurations, quorumsOverlap is exact: if it returns false, there are disjoint quorums.
 func TestQuorumsDoNotOverlap(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for range 5000 {
@@ -179,8 +178,7 @@ func TestQuorumsDoNotOverlap(t *testing.T) {
 	}
 }
 
-// A majority of the new voters without one of the old ones decides nothing, nor the
-// other way round, and neither do all learners.
+// A joint quorum needs a majority of both the old and the new voters. Learners do not count.
 func TestJointQuorum(t *testing.T) {
 	c := Configuration{Voters: []ID{3, 4, 5}, Outgoing: []ID{1, 2, 3}, Learners: []ID{6, 7}}
 	for want, sets := range map[bool][][]ID{

@@ -5,8 +5,10 @@ import (
 	"time"
 )
 
-// preCampaign asks whether a majority would vote for this replica, so that one that
-// cannot win disturbs no leader (pre-vote, §9.6 of the dissertation).
+// preCampaign asks whether a majority would vote for this replica, so that a replica that cannot win does not disrupt
+// the leader (pre-vote,
+//
+//	9.6 of the dissertation).
 func (r *Replica) preCampaign() {
 	p := &preCandidate{votes: map[ID]bool{r.config.ID: true}, until: r.now + r.electionTimeout()}
 	if r.quickRounds > 0 {
@@ -21,7 +23,7 @@ func (r *Replica) preCampaign() {
 	r.countPreVotes(p)
 }
 
-// requestVotes sends m to every other voter, with the end of this log.
+// requestVotes sends m to every other voter, with the index and term of the last log entry.
 func (r *Replica) requestVotes(m Message) {
 	last, c := r.log.last(), r.configuration()
 	m.Index, m.LogTerm = last, r.log.term(last)
@@ -33,7 +35,7 @@ func (r *Replica) requestVotes(m Message) {
 	}
 }
 
-// receiveRequestPreVote promises nothing: the sender may never campaign.
+// receiveRequestPreVote answers a pre-vote. It changes neither term nor vote, because the sender may never campaign.
 func (r *Replica) receiveRequestPreVote(m Message) {
 	electable := m.Term > r.vote.Term && r.healthy() && r.upToDate(m.Index, m.LogTerm)
 	if electable && !r.holdsVoteLease() {
@@ -60,9 +62,9 @@ func (r *Replica) countPreVotes(p *preCandidate) {
 	}
 }
 
-// campaign enters a new term and requests votes in it (§5.2). The replica votes for itself under
-// the same rules as for another: its vote lease has passed, and the vote counts when it is saved. A
-// campaign is forced if the leader has asked for it (TimeoutNow): then no vote lease prevents it.
+// campaign starts a new term and requests votes (
+//
+//	5.2). The replica's vote for itself follows the usual rules: its vote lease must have expired, and the vote counts only once it is durable. A forced campaign, which the leader requests with TimeoutNow, overrides vote leases.
 func (r *Replica) campaign(forced bool) {
 	assert(forced || r.now >= r.voteLease, "the vote lease lasts until %v; campaigning at %v", r.voteLease, r.now)
 	assert(r.mayCampaign(), "%d votes in the last configurations; the newest is %v", r.config.ID, r.configuration())
@@ -73,8 +75,9 @@ func (r *Replica) campaign(forced bool) {
 	r.requestVotes(Message{Kind: RequestVote, Term: r.vote.Term, Forced: forced})
 }
 
-// receiveRequestVote grants at most one vote per term (§5.2). A repeated request
-// of the same candidate is granted again, because the answer may have been lost.
+// receiveRequestVote grants at most one vote per term (
+//
+//	5.2). A repeated request from the same candidate is granted again, because the answer may have been lost.
 func (r *Replica) receiveRequestVote(m Message) {
 	free := r.vote.For == None || r.vote.For == m.From
 	upToDate := r.upToDate(m.Index, m.LogTerm)
@@ -87,7 +90,7 @@ func (r *Replica) receiveRequestVote(m Message) {
 		r.setVote(Vote{Term: m.Term, For: m.From})
 	}
 	r.quickRounds = 0
-	r.becomeFollower(None) // draws a new election timeout: another replica campaigns
+	r.becomeFollower(None) // resets the election timeout, since another replica is campaigning
 	r.send(r.tellClocks(Message{Kind: GrantVote, To: m.From}))
 }
 
@@ -103,19 +106,19 @@ func (r *Replica) receiveGrantVote(m Message) {
 	r.countVotes(c)
 }
 
-// countVotes is also called when a Save is durable: the own vote counts then.
+// countVotes makes the candidate leader if it has a quorum. It is also called when a Save completes, because the
+// candidate's own vote counts only once it is durable.
 func (r *Replica) countVotes(c *candidate) {
 	if r.saves.voteSave > r.saves.completed {
-		return // no request has left yet
+		return // the vote is not durable, so no request has been sent yet
 	}
 	if hasQuorum(r.configuration(), func(id ID) bool { return id == r.config.ID || c.votes[id] }) {
 		r.becomeLeader(c.clocks)
 	}
 }
 
-// becomeLeader opens the term with a no-op entry and sends heartbeats. The stamp of the entry keeps
-// the distance [TermStampGap] from the entry before it. The clocks are those of the voters that
-// elected this replica.
+// becomeLeader appends the term's no-op entry, stamped more than [TermStampGap] after the previous entry, and sends
+// heartbeats. clocks holds the clock readings of the voters that elected this replica.
 func (r *Replica) becomeLeader(clocks map[ID]clockReadings) {
 	assert(r.vote.For == r.config.ID, "elected by %d itself; the vote is %+v", r.config.ID, r.vote)
 	assert(r.saves.voteSave <= r.saves.completed,
@@ -138,52 +141,51 @@ func (r *Replica) becomeLeader(clocks map[ID]clockReadings) {
 	r.sendHeartbeats(l)
 }
 
-// upToDate reports whether a log that ends with index@term holds everything that
-// could be committed as far as this replica knows (§5.4.1): the later last term
-// wins, then the longer log.
+// upToDate reports whether a log whose last entry has the given index and term is at least as up to date as this
+// replica's log (
+//
+//	5.4.1). The later last term wins, and then the longer log.
 func (r *Replica) upToDate(index Index, term Term) bool {
 	last := r.log.last()
 	return term > r.log.term(last) || (term == r.log.term(last) && index >= last)
 }
 
-// mayCampaign reports whether this replica votes, or did in a configuration of which it
-// does not know that it was replaced for good. A replica whose removal may yet be undone,
-// or that holds more of the log than the others, may be the only one that can be elected
-// (§4.2.2 of the dissertation).
+// mayCampaign reports whether this replica is healthy and is a voter in the last committed configuration or a later
+// one. A replica whose removal is not committed may have the longest log, and so be the only one that can be elected (
+//
+//	4.2.2 of the dissertation).
 func (r *Replica) mayCampaign() bool {
 	votes := func(c Configuration) bool { return c.Votes(r.config.ID) }
 	return r.healthy() && slices.ContainsFunc(r.members.from(r.commit), votes)
 }
 
-// healthy reports whether this replica remembers all that its vote rests on: it is not
-// damaged, and holds what it held when it was removed and added again.
+// healthy reports whether this replica has all the state that it needs to vote safely: it is not damaged, and its log
+// has reached its [Floor].
 func (r *Replica) healthy() bool { return !r.damaged() && r.floorReached() }
 
-// holdsVoteLease reports whether this replica gives no vote because there may be a
-// leader: it leads, or it had contact with a leader less than an election timeout ago, or
-// may have had just before it restarted. A leader's lease rests on a majority of these.
-// A hint can end it earlier: see failover.go.
+// holdsVoteLease reports whether this replica must refuse to vote because there may be a leader. That is so if it is
+// the leader, or if it heard from a leader or restarted less than an election timeout ago. A leader's read lease
+// depends on the vote leases of a majority. failover.go describes how a vote lease can end early.
 func (r *Replica) holdsVoteLease() bool {
 	_, leading := r.role.(*leader)
 	return leading || r.now < r.voteLease
 }
 
-// A leaderContact is the latest round of heartbeats, or of offers to quiesce, that a replica has
-// received from the leader of a term. It survives changes of role, but not the process: after a
-// restart each old copy counts as new once.
+// A leaderContact records the latest heartbeat or Quiesce round that a replica has received from the leader of a term.
+// It survives role changes but not restarts, so after a restart an old message can count as new once.
 //
-// A network may repeat messages of a leader long after that leader died. If every copy counted as
-// contact, the replica would never campaign. So only new messages count. What stale messages say
-// about the log is still true.
+// The network may deliver duplicates of a leader's messages long after that leader has died. If each duplicate counted
+// as contact, the replica would never campaign. So only new messages reset the election timeout. The information about
+// the log in a stale message is still valid.
 type leaderContact struct {
 	term      Term
 	round     uint64
-	leaseTime time.Duration // of that leader
+	leaseTime time.Duration // the lease time that this leader announced
 }
 
-// isNew reports whether m, from the leader of the current term, is certainly newer than all that it
-// has sent before: it is the first message of the term, of a later round, or has entries that this
-// log lacks. Probes and offers of snapshots prove nothing; heartbeats come along with them.
+// isNew reports whether m, from the current leader, is certainly newer than all messages received from it so far. That
+// is so for the first message of the term, a later round, or entries that this log lacks. Probes and snapshot offers
+// never count, but they are accompanied by heartbeats.
 func (r *Replica) isNew(m *Message) bool {
 	if r.contact.term != m.Term {
 		return true
@@ -197,10 +199,9 @@ func (r *Replica) isNew(m *Message) bool {
 	return false
 }
 
-// receiveFromLeader is called for each message that only the leader of the term sends. This replica
-// follows the sender, and its election timeout starts anew if m is new. It returns nil if the
-// message must be ignored: another replica leads, or m is stale and this replica does not follow
-// the sender any more.
+// receiveFromLeader is called for each kind of message that only a leader sends. If m is new, this replica follows the
+// sender and resets its election timeout. It returns nil if m must be ignored, because another replica leads or because
+// m is stale and this replica no longer follows the sender.
 func (r *Replica) receiveFromLeader(m Message) *follower {
 	known := r.role.leader(r.config.ID)
 	if known != None && known != m.From {

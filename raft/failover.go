@@ -5,24 +5,24 @@ import (
 	"time"
 )
 
-// Silence may be that of a busy leader, so it takes a whole election timeout. With
-// Config.FastFailover a replica waits less if it has a reason to believe that there is no leader:
+// A silent leader may only be busy, so a follower normally waits for a whole election timeout. With
+// Config.FastFailover, it waits less if it has evidence that there is no leader:
 //
-//  1. A leader relies on vote leases for its lease time only, which its heartbeats name. This part
-//     of a vote lease is the promise. Nothing shortens it. It is the whole election timeout if the
-//     leader has named no time, and after a restart.
-//  2. A hint that the process of the leader has ended drops the rest of the vote lease. The next
-//     contact renews it. So false hints depose a leader only if a majority gets them, and does not
-//     hear from it for the lease time.
-//  3. After a hint or a restart a replica asks for pre-votes as soon as its promise is over. It
-//     repeats that in quick rounds, since the promises of the others may end a little later.
-//  4. Meanwhile a replica that grants a pre-vote lets the other go first, to avoid a split vote.
+//  1. A leader relies on a vote lease only for the lease time that its heartbeats announce. This part of the vote lease
+//     is called the promise, and is never shortened. It is the whole election timeout after a restart, or if the leader
+//     has announced no lease time.
+//  2. A hint that the leader's process has exited cancels the rest of the vote lease. The next contact renews it. So
+//     false hints depose a leader only if a majority receives them and does not hear from the leader for the lease
+//     time.
+//  3. After a hint or a restart, a replica requests pre-votes as soon as its promise expires. It retries at short
+//     intervals, called quick rounds, because the other replicas' promises may expire a little later.
+//  4. During the quick rounds, a replica that grants a pre-vote lets the requester go first, to avoid a split vote.
 
-// maxQuickRounds is how often a replica asks for pre-votes again before it waits for election timeouts.
+// maxQuickRounds is the number of quick rounds after which a replica returns to normal election timeouts.
 const maxQuickRounds = 12
 
-// leaseTime is for how long this replica, as a leader, relies on the vote lease of a follower. It
-// lasts for several heartbeats, so that one which is late costs no read a round.
+// leaseTime returns how long this replica, as leader, relies on a follower's vote lease. It spans several heartbeats,
+// so that one late heartbeat does not force reads to wait for a round trip.
 func (r *Replica) leaseTime() time.Duration {
 	c := &r.config
 	if !c.FastFailover {
@@ -31,7 +31,7 @@ func (r *Replica) leaseTime() time.Duration {
 	return min(max(c.ElectionTimeout/5*2, 4*c.HeartbeatInterval), c.ElectionTimeout)
 }
 
-// suspectLeader takes hints that the processes of these members have ended (rule 2).
+// suspectLeader handles hints that the processes of the given members have exited (rule 2).
 func (r *Replica) suspectLeader(ended []ID) {
 	f, following := r.role.(*follower)
 	if !following || !slices.Contains(ended, f.leaderID) || !r.config.FastFailover {
@@ -45,7 +45,7 @@ func (r *Replica) suspectLeader(ended []ID) {
 	r.campaignSoon(f)
 }
 
-// campaignSoon begins the quick rounds (rule 3). They end with a new term, or contact with a leader.
+// campaignSoon starts the quick rounds (rule 3). A new term or contact with a leader ends them.
 func (r *Replica) campaignSoon(f *follower) {
 	if r.config.FastFailover && r.mayCampaign() {
 		r.quickRounds = maxQuickRounds
@@ -53,13 +53,14 @@ func (r *Replica) campaignSoon(f *follower) {
 	}
 }
 
-// quickTimeout is drawn for each quick round, so that the groups of a node find different leaders.
+// quickTimeout returns a random timeout for one quick round, so that the groups of a failed node elect different
+// leaders.
 func (r *Replica) quickTimeout() time.Duration {
 	return (r.config.HeartbeatInterval + time.Duration(r.rand(int(r.config.HeartbeatInterval)))) / 2
 }
 
-// yieldTo puts off the next quick round for a replica that was granted a pre-vote (rule 4). It does so
-// once for each round, since the other may be unable to win. Of two that ask at once the lower ID goes on.
+// yieldTo postpones the next quick round after this replica has granted a pre-vote to other (rule 4). It yields only
+// once per round, because other may be unable to win. If both are requesting pre-votes, the lower ID continues.
 func (r *Replica) yieldTo(other ID) {
 	f, following := r.role.(*follower)
 	if r.quickRounds == 0 || (following && f.yielded) || (!following && other > r.config.ID) {

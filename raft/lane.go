@@ -7,10 +7,10 @@ import "time"
 // all these messages for one follower use one lane, probes included. That is the small lane as long as little is in flight,
 // because heartbeats must not wait there.
 
-// A lane is what decides how entries travel to a follower.
+// A lane holds the leader's choice of transport lane for one follower.
 type lane struct {
 	bulk      bool
-	bulkUntil time.Duration // it stays on the bulk lane at least until then
+	bulkUntil time.Duration // the earliest time to return to the small lane
 	// grownBytes is how much the window of the bulk lane has grown since the leader entered that lane, or last probed.
 	grownBytes int
 }
@@ -18,8 +18,9 @@ type lane struct {
 // Sequence implements actors.Sequenced.
 func (m Message) Sequence() (belongs, bulk bool) { return m.Kind == AppendEntries, m.Bulk }
 
-// enterBulkLane switches to the bulk lane if a batch of that size does not fit the small lane. The batch could then overtake
-// the few entries in flight, so they are sent again with it. enterBulkLane reports whether it has moved p.next back.
+// enterBulkLane switches to the bulk lane if a batch of the given size does not fit the small lane. The batch could
+// then overtake the few entries in flight, so they are resent with it. The result reports whether p.next was moved back
+// for that.
 func (r *Replica) enterBulkLane(p *progress, bytes int) (rewound bool) {
 	if limit := r.config.SmallLaneBytes; limit == 0 || p.inflightBytes+bytes <= limit {
 		return false
@@ -50,8 +51,8 @@ func (p *progress) windowBytes(c Config) int {
 	return min(max(c.InflightBytes/firstShare, c.SmallLaneBytes)+p.grownBytes, c.InflightBytes)
 }
 
-// adaptWindow is called before the entries up to i are accepted. Entries that were answered quickly widen a window that is
-// in use, and entries that have waited long narrow it.
+// adaptWindow is called before an acknowledgment up to index i is recorded. Quick acknowledgments grow the window if it
+// is at least half full, and slow ones shrink it.
 func (r *Replica) adaptWindow(p *progress, i Index) {
 	if !p.bulk {
 		return
@@ -77,8 +78,9 @@ func (r *Replica) isCatchingUp(p *progress, i Index) bool {
 	return p.bulk && p.replicating && advances && p.match >= r.log.base.Index && p.match < i
 }
 
-// catchUpBytes returns how much of the log up to the entry i is needed by followers for which the entries that they still
-// lack are not much longer than a snapshot. Without these entries, such a follower would get its data twice.
+// catchUpBytes returns how much of the log up to entry i to keep for followers that are catching up. A follower counts
+// only if its missing entries are not much larger than a snapshot. Dropping these entries would make it receive the
+// same data again as a snapshot.
 func (r *Replica) catchUpBytes(l *leader, i Index, snapshotBytes int) (keep int) {
 	for k := range l.followers {
 		p := &l.followers[k]

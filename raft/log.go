@@ -5,14 +5,14 @@ import (
 	"sort"
 )
 
-// EntryOverhead is what an entry counts towards limits on bytes besides its data, in
-// bytes, so that entries without data are limited too.
+// EntryOverhead is the number of bytes that each entry counts toward size limits in addition to its data, so that empty
+// entries are limited too.
 const EntryOverhead = 32
 
-// size is what e counts towards limits on bytes.
+// size returns the number of bytes that e counts toward size limits.
 func (e Entry) size() int { return len(e.Data) + EntryOverhead }
 
-// sizeOf is what entries count together.
+// sizeOf returns the total size of entries.
 func sizeOf(entries []Entry) (n int) {
 	for _, e := range entries {
 		n += e.size()
@@ -30,27 +30,25 @@ type position struct {
 func (e Entry) position() position    { return position{e.Index, e.Term, e.Stamp} }
 func (s Snapshot) position() position { return position{s.Index, s.Term, s.Stamp} }
 
-// A log is a run of entries from one index on. What came before is compacted: it
-// was committed, and all that is known of it is its last position, the base. At
-// first that is the zero position, before index 1. Slices of the entries that were
-// handed out never change: what is overwritten is replaced in a new array.
+// A log holds consecutive entries in memory. Earlier entries were committed and compacted, and only the position of the
+// last of them, the base, is kept. A new log has the zero base, before index 1. Slices that the log has returned never
+// change, because overwriting entries allocates a new array.
 type log struct {
 	base    position
 	entries []Entry
 	bytes   int // the size of the entries
 }
 
-// first is the index of the first entry that is held, if any is.
+// first returns the index that follows the base, which is the index of the first entry if there is one.
 func (l *log) first() Index { return l.base.Index + 1 }
 
-// last is the index of the last entry; of an empty log, of the base.
+// last returns the index of the last entry, or the base's index if the log is empty.
 func (l *log) last() Index { return l.base.Index + Index(len(l.entries)) }
 
-// at is the entry with index i, which must be held.
+// at returns the entry at index i, which must be in the log.
 func (l *log) at(i Index) Entry { return l.entries[i-l.first()] }
 
-// position is where the entry i stands: the zero position if nothing is known
-// about it, because it is before the base or after the end.
+// position returns the position of entry i, or the zero position if i is before the base or after the last entry.
 func (l *log) position(i Index) position {
 	switch {
 	case i == l.base.Index:
@@ -61,24 +59,24 @@ func (l *log) position(i Index) position {
 	return l.at(i).position()
 }
 
-// term is the term of the entry at i, or zero if it is not known.
+// term returns the term of the entry at i, or zero if it is not known.
 func (l *log) term(i Index) Term { return l.position(i).Term }
 
-// stamp is the stamp of the entry at i, or zero if it is not known.
+// stamp returns the stamp of the entry at i, or zero if it is not known.
 func (l *log) stamp(i Index) Stamp { return l.position(i).Stamp }
 
-// matches reports whether the log holds what the present leader has at i if that is
-// of term: then it is equal up to there to the leader's (§5.3). What is compacted
-// was committed, so every leader has it, and the beginning of the log is an entry
-// of term zero.
+// matches reports whether this log agrees with the current leader's entry at index i, which has the given term. If so,
+// the logs are equal up to i (
+//
+//	5.3). Compacted entries always match, because they are committed and every leader has them. Index zero has term zero.
 func (l *log) matches(i Index, term Term) bool {
 	return i < l.base.Index || (i <= l.last() && l.term(i) == term)
 }
 
-// findConflictByTerm is the last entry up to i whose term is not later than term: the
-// last one where a log that has term at i could agree with this one. Searching by
-// term skips whole terms at a time (§5.3). If that is before the base, the answer
-// is too, and otherwise says nothing.
+// findConflictByTerm returns the last index, at most i, whose entry has a term of at most term. That is the last index
+// at which this log could agree with a log that has that term at i, so probing skips whole terms (
+//
+//	5.3). If the index would be before the base, the result is some index before the base.
 func (l *log) findConflictByTerm(i Index, term Term) Index {
 	i = min(i, l.last())
 	if i < l.base.Index || l.base.Term > term {
@@ -88,7 +86,7 @@ func (l *log) findConflictByTerm(i Index, term Term) Index {
 	return l.base.Index + Index(n)
 }
 
-// extends reports whether e could follow the entry before its index.
+// extends reports whether e is a valid successor of the entry at e.Index-1.
 func (l *log) extends(e Entry) bool {
 	if e.Index < l.first() || e.Index > l.last()+1 {
 		return false
@@ -105,7 +103,7 @@ func (l *log) append(e Entry) {
 	l.bytes += e.size()
 }
 
-// truncate forgets the entries from index from on.
+// truncate removes the entries at index from and later.
 func (l *log) truncate(from Index) {
 	assert(from >= l.first() && from <= l.last(), "log holds %v; truncating from %d",
 		[2]Index{l.first(), l.last()}, from)
@@ -114,9 +112,8 @@ func (l *log) truncate(from Index) {
 	l.entries = l.entries[:n:n] // clipped: the next append moves to a new array
 }
 
-// compact forgets the entries up to the index to, except for as many of the last
-// ones of them as take no more than trailing bytes. The others move to a new array, so
-// that nothing keeps the forgotten ones alive.
+// compact removes the entries up to index to, but keeps as many of the last of them as fit in trailing bytes. It copies
+// the remaining entries to a new array, so that the removed ones can be garbage collected.
 func (l *log) compact(to Index, trailing int) {
 	assert(to <= l.last(), "log ends with %d; compacting up to %d", l.last(), to)
 	for to > l.base.Index && l.at(to).size() <= trailing {
@@ -131,21 +128,21 @@ func (l *log) compact(to Index, trailing int) {
 	l.base, l.bytes = base, sizeOf(l.entries)
 }
 
-// reset forgets all entries: the next one follows base.
+// reset removes all entries and sets the base.
 func (l *log) reset(base position) { *l = log{base: base} }
 
-// slice is the entries from first to last, both included.
+// slice returns the entries from first to last, inclusive.
 func (l *log) slice(first, last Index) []Entry {
 	assert(first >= l.first(), "log begins with %d; wanted from %d", l.first(), first)
 	from, to := first-l.first(), last+1-l.first()
 	return l.entries[from:to:to]
 }
 
-// sizeBetween is the size of the entries after one index up to another.
+// sizeBetween returns the total size of the entries in the range (after, last].
 func (l *log) sizeBetween(after, last Index) int { return sizeOf(l.slice(after+1, last)) }
 
-// batch is the entries from first on that fit into bytes and into one message, but
-// at least one if there is one. It never skips an entry that does not fit.
+// batch returns the consecutive entries starting at first that fit in bytes and in one message, and their size. It
+// returns at least one entry if there is one.
 func (l *log) batch(first Index, bytes int) (entries []Entry, size int) {
 	last := first - 1
 	for last < l.last() && last-first+1 < maxMessageEntries {
@@ -158,8 +155,8 @@ func (l *log) batch(first Index, bytes int) (entries []Entry, size int) {
 	return l.slice(first, last), size
 }
 
-// limit is the last of the entries from first to last that fit into bytes, and at least
-// first. Zero bytes are no limit.
+// limit returns the highest index, at most last, such that the entries from first up to it fit in bytes. The result is
+// at least first. If bytes is zero, there is no limit.
 func (l *log) limit(first, last Index, bytes int) Index {
 	if bytes == 0 {
 		return last
@@ -173,7 +170,7 @@ func (l *log) limit(first, last Index, bytes int) Index {
 	return i
 }
 
-// append adds an entry to the log. A configuration is in force from then on.
+// append adds an entry to the log. A configuration entry takes effect immediately.
 func (r *Replica) append(e Entry) {
 	r.log.append(e)
 	if e.Kind == Membership {
@@ -183,7 +180,7 @@ func (r *Replica) append(e Entry) {
 	}
 }
 
-// truncate forgets the entries from index from on, and the configurations in them.
+// truncate removes the entries at index from and later, and reverts their configurations.
 func (r *Replica) truncate(from Index) {
 	r.note(entriesTruncated)
 	r.noteIf(r.members.lastChange() >= from, configurationTruncated)

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// drawLog is a log in which terms grow in irregular steps.
+// drawLog returns a random log whose terms increase in irregular steps.
 func drawLog(random *rand.Rand) *log {
 	l := &log{}
 	e := Entry{Term: 1, Kind: Command}
@@ -20,7 +20,7 @@ func drawLog(random *rand.Rand) *log {
 	return l
 }
 
-// compacted is l without the entries up to to.
+// compacted returns a copy of l that is compacted up to index to.
 func compacted(l *log, to Index) *log {
 	c := *l
 	c.compact(to, 0)
@@ -51,7 +51,7 @@ func compareLogs(t *testing.T, l, whole *log, i Index, term Term) {
 		t.Errorf("base %d: the candidate for %d@%d is %d, not %d", base, i, term, got, want)
 	}
 	if i >= base && (l.matches(i, term) != whole.matches(i, term) || l.position(i) != whole.position(i)) {
-		t.Errorf("base %d: %d@%d is another", base, i, term)
+		t.Errorf("base %d: %d@%d differs from the uncompacted log", base, i, term)
 	}
 	e := Entry{Index: i, Term: term, Stamp: whole.stamp(i-min(i, 1)) + 1}
 	if (i > base && l.extends(e) != whole.extends(e)) || (i <= base && l.extends(e)) {
@@ -66,7 +66,7 @@ func compareLogs(t *testing.T, l, whole *log, i Index, term Term) {
 	}
 }
 
-// The entries that trail weigh as much as they may, and no more.
+// Compaction keeps as many trailing entries as fit in the limit, and no more.
 func TestCompactKeepsTrailingEntries(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 4))
 	for range 2000 {
@@ -76,15 +76,15 @@ func TestCompactKeepsTrailingEntries(t *testing.T) {
 		l.compact(to, trailing)
 		kept := l.sizeBetween(l.base.Index, max(to, l.base.Index))
 		if kept > trailing {
-			t.Errorf("%d bytes trail; %d may", kept, trailing)
+			t.Errorf("kept %d trailing bytes; the limit is %d", kept, trailing)
 		}
 		if l.base.Index > 0 && kept+whole.at(l.base.Index).size() <= trailing {
-			t.Errorf("%d bytes trail of %d; %d more would have fitted", kept, trailing, whole.at(l.base.Index).size())
+			t.Errorf("kept %d of %d trailing bytes, although %d more would fit", kept, trailing, whole.at(l.base.Index).size())
 		}
 	}
 }
 
-// What compaction forgets is garbage at once: nothing that stays points to it.
+// Compaction moves the remaining entries to a new array, so that the removed ones can be garbage collected.
 func TestCompactFreesEntries(t *testing.T) {
 	l := drawLog(rand.New(rand.NewPCG(1, 5)))
 	for l.last() < 4 {
@@ -93,7 +93,7 @@ func TestCompactFreesEntries(t *testing.T) {
 	old := l.entries
 	l.compact(2, 0)
 	if len(l.entries) != len(old)-2 || &l.entries[0] == &old[2] {
-		t.Errorf("%d entries of %d, in the array of before", len(l.entries), len(old))
+		t.Errorf("%d of %d entries remain; want 2 fewer, in a new array", len(l.entries), len(old))
 	}
 }
 

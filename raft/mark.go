@@ -2,8 +2,8 @@ package raft
 
 import "iter"
 
-// A Mark is a rare branch of the algorithm that was taken in a turn. It shows that a simulation
-// reaches the branch.
+// A Mark identifies a rarely executed branch of the algorithm. Simulations count marks to show that they reach these
+// branches.
 type Mark uint8
 
 // The marks. Their names and meanings are in marksTable.
@@ -129,13 +129,13 @@ var marksTable = [marks]markText{
 	campaignYielded:        {"campaign-yielded", "a replica postponed its campaign after granting a pre-vote to another replica"},
 }
 
-// String returns the name of the mark: raft/ and what happened.
+// String returns the name of the mark, which starts with "raft/".
 func (m Mark) String() string { return markNames[m] }
 
-// Meaning says in one sentence what has happened.
+// Meaning returns a one-sentence description of the mark.
 func (m Mark) Meaning() string { return marksTable[m].meaning }
 
-// markNames are made once, because marks are told often.
+// markNames are computed once, because String is called often.
 var markNames = func() (names [marks]string) {
 	for m, t := range marksTable {
 		names[m] = "raft/" + t.name
@@ -143,7 +143,7 @@ var markNames = func() (names [marks]string) {
 	return names
 }()
 
-// EveryMark returns all marks there are.
+// EveryMark returns all defined marks.
 func EveryMark() []Mark {
 	list := make([]Mark, marks)
 	for i := range list {
@@ -155,7 +155,7 @@ func EveryMark() []Mark {
 // Marks is a set of marks.
 type Marks uint64
 
-// A set holds every mark; the compiler checks it.
+// This fails to compile if there are more marks than bits in Marks.
 const _ uint = 64 - uint(marks)
 
 // All ranges over the marks in s.
@@ -169,10 +169,10 @@ func (s Marks) All() iter.Seq[Mark] {
 	}
 }
 
-// note adds m to the marks of the turn.
+// note adds m to the marks of the current step.
 func (r *Replica) note(m Mark) { r.out.Marks |= 1 << m }
 
-// noteIf adds m to the marks of the turn if it was reached.
+// noteIf calls note if reached is true.
 func (r *Replica) noteIf(reached bool, m Mark) {
 	if reached {
 		r.note(m)

@@ -7,19 +7,18 @@ import (
 	"github.com/understudy-kv/understudy/raft/field"
 )
 
-// A Change asks for other members: voters, and learners, which receive the log and do not vote. Any set
-// of members may replace any other.
+// A Change requests a new set of voters and learners. Learners receive the log and do not vote. Any set of members may
+// replace any other.
 type Change struct {
 	Voters   []ID
 	Learners []ID
-	// Epoch orders the changes that a group is asked for: after one of them, those of a lower epoch are
-	// refused, whenever they arrive. So once a configuration is committed, no earlier request can undo it.
+	// Epoch orders change requests. Once the group has accepted a change, it refuses changes with a lower epoch. A
+	// delayed request therefore cannot undo a committed configuration.
 	Epoch uint64
 }
 
-// A ChangeResult says what became of a [Change]: it begins with the entry Index, or it was
-// refused and had no effect. Status.Configuration shows how far it has come. The
-// zero ChangeResult says that none was asked for.
+// A ChangeResult is the outcome of a [Change]. Either the change started with the entry at Index, or it was refused and
+// had no effect. Status.Configuration shows its progress. The zero value means that no change was requested.
 type ChangeResult struct {
 	Index   Index
 	Refusal Refusal
@@ -28,33 +27,32 @@ type ChangeResult struct {
 // A Refusal is why a [Change] was refused.
 type Refusal uint8
 
-// The refusals. Zero is none.
+// The reasons for a refusal. Zero means that the change was not refused.
 const (
 	// NotLeader: another replica leads.
 	NotLeader Refusal = iota + 1
-	// Busy: another change is under way, or the leader is handing over.
+	// Busy: another change or a leadership transfer is in progress.
 	Busy
 	// TooEarly: this leader has committed nothing in its term yet.
 	TooEarly
-	// Invalid: there can be no such group.
+	// Invalid: the requested configuration is not valid.
 	Invalid
-	// NothingToDo: the group is like that already, or becoming so.
+	// NothingToDo: the group already has the requested configuration, or is changing to it.
 	NothingToDo
-	// Unreachable: too few of the voters that would decide have said lately that they
-	// are healthy.
+	// Unreachable: too few voters of the next configuration have recently reported that they are healthy.
 	Unreachable
-	// Superseded: the group was asked for a change of a higher epoch before.
+	// Superseded: the group has already accepted a change with a higher epoch.
 	Superseded
 )
 
-// String says it in words.
+// String returns a short description of the refusal.
 func (r Refusal) String() string {
 	words := [...]string{"none", "not leader", "busy", "too early", "invalid", "nothing to do",
 		"unreachable", "superseded"}
 	return words[min(int(r), len(words)-1)]
 }
 
-// changeMembers begins the change c, if there is one and it may begin now.
+// changeMembers starts the change c, if it is not nil, or reports why it is refused.
 func (r *Replica) changeMembers(c *Change) {
 	if c == nil {
 		return
@@ -94,8 +92,7 @@ func (r *Replica) changeMembers(c *Change) {
 	}
 }
 
-// continueChange takes the next step of a change that is under way, also of one that an
-// earlier leader began.
+// continueChange takes the next step of the change in progress, even if an earlier leader started it.
 func (r *Replica) continueChange(l *leader) {
 	c := r.configuration()
 	if c.Settled() {
@@ -113,16 +110,16 @@ func (r *Replica) continueChange(l *leader) {
 	}
 }
 
-// mayChangeMembers reports whether this leader may append a configuration: the one before must be
-// committed. Otherwise that may be overwritten by another, with which the next one need not overlap.
-// The no-op entry of the leader must be committed, too: before that, a predecessor may have left
-// another configuration (Ongaro, raft-dev, 2015).
+// mayChangeMembers reports whether this leader may append a configuration. The previous configuration must be
+// committed, or it could be overwritten by one whose quorums do not overlap with the new one. The leader's no-op entry
+// must also be committed, because until then an uncommitted configuration from an earlier leader could still win
+// (Ongaro, raft-dev, 2015).
 func (r *Replica) mayChangeMembers(l *leader) bool {
 	return r.commit >= l.noOp && r.commit >= r.members.lastChange() && l.transfer.to == None
 }
 
-// quorumHealthy reports whether a quorum of c answers and is healthy. Otherwise the change could stop the
-// group for good: it could need replicas that are down, or damaged ones, which do not vote before a
+// quorumHealthy reports whether a quorum of c is responsive and healthy. Otherwise switching to c could stop the group
+// permanently, because it would depend on replicas that are down, or on damaged replicas, which cannot vote until a
 // leader has repaired them.
 func (r *Replica) quorumHealthy(l *leader, c Configuration) bool {
 	return hasQuorum(c, func(id ID) bool {
@@ -131,7 +128,7 @@ func (r *Replica) quorumHealthy(l *leader, c Configuration) bool {
 	})
 }
 
-// appendConfiguration appends a configuration, which is in force from then on.
+// appendConfiguration appends a configuration, which takes effect immediately.
 func (r *Replica) appendConfiguration(l *leader, c Configuration) {
 	assert(r.mayChangeMembers(l), "no-op and last configuration are committed: %v; the commit index is %d",
 		[2]Index{l.noOp, r.members.lastChange()}, r.commit)
@@ -140,9 +137,10 @@ func (r *Replica) appendConfiguration(l *leader, c Configuration) {
 	r.updateFollowers(l)
 }
 
-// firstStep is the first configuration on the way from c, which is not joint, to goal. New voters are
-// learners first, so that the group never depends on a replica with an empty log (§4.2.1 of the
-// dissertation).
+// firstStep returns the first configuration on the way from c, which must not be joint, to goal. New voters start as
+// learners, so that the group never depends on a replica with an empty log (
+//
+//	4.2.1 of the dissertation).
 func (c Configuration) firstStep(goal Configuration) Configuration {
 	joining := without(goal.Voters, c.Voters)
 	if len(joining) == 0 {
@@ -151,7 +149,7 @@ func (c Configuration) firstStep(goal Configuration) Configuration {
 	return Configuration{Voters: c.Voters, Learners: union(goal.Learners, joining), Target: goal.Voters, Epoch: goal.Epoch}
 }
 
-// nextStep is the configuration that follows c, which is not settled.
+// nextStep returns the configuration that follows c, which must have a change in progress.
 func (c Configuration) nextStep() Configuration {
 	if c.Joint() {
 		return c.outcome()
@@ -159,7 +157,7 @@ func (c Configuration) nextStep() Configuration {
 	return c.step(c.outcome())
 }
 
-// outcome is the settled configuration that c leads to.
+// outcome returns the configuration that results when the change in c is complete.
 func (c Configuration) outcome() Configuration {
 	if len(c.Target) == 0 {
 		return Configuration{Voters: c.Voters, Learners: c.Learners, Epoch: c.Epoch}
@@ -167,8 +165,10 @@ func (c Configuration) outcome() Configuration {
 	return Configuration{Voters: c.Target, Learners: without(c.Learners, c.Target), Epoch: c.Epoch}
 }
 
-// step is goal, or the joint configuration before it. That is not needed if only one voter is added or
-// removed, because then any two majorities overlap (§4.1 of the dissertation).
+// step returns goal, or the joint configuration that must precede it. Adding or removing a single voter needs no joint
+// configuration, because any old and new majorities then overlap (
+//
+//	4.1 of the dissertation).
 func (c Configuration) step(goal Configuration) Configuration {
 	if len(without(goal.Voters, c.Voters))+len(without(c.Voters, goal.Voters)) > 1 {
 		goal.Outgoing = c.Voters
@@ -176,9 +176,8 @@ func (c Configuration) step(goal Configuration) Configuration {
 	return goal
 }
 
-// cancelledBy reports whether goal cancels the change that is under way in c, because it has the present
-// voters. In a joint configuration these are the new ones: then it is too late to return to the old
-// ones.
+// cancelledBy reports whether goal cancels the change in progress by requesting the current voters. In a joint
+// configuration, Voters already holds the new voters, so it is too late to return to the old ones.
 func (c Configuration) cancelledBy(goal Configuration) bool {
 	return slices.Equal(goal.Voters, c.Voters)
 }
@@ -187,12 +186,12 @@ func (c Configuration) cancelledBy(goal Configuration) bool {
 // the leader held when the round began. Once a round takes less than an election timeout, the follower
 // can become a voter without delaying the others (§4.2.1 of the dissertation).
 type catchUp struct {
-	target  Index         // of the round under way; zero if there is none
-	started time.Duration // when that round was
-	fast    bool          // the last round was short enough
+	target  Index         // the index that ends the current round; zero if no round is running
+	started time.Duration // when the current round started
+	fast    bool          // the previous round took less than an election timeout
 }
 
-// update notes that the follower holds the log up to match, of a log that ends with last.
+// update records that the follower's log matches up to match, while the leader's log ends at last.
 func (u *catchUp) update(match, last Index, now, limit time.Duration) {
 	if u.target != 0 && match >= u.target {
 		*u = catchUp{fast: now-u.started < limit}
@@ -202,9 +201,8 @@ func (u *catchUp) update(match, last Index, now, limit time.Duration) {
 	}
 }
 
-// caughtUp reports whether every replica that is to become a voter holds the whole log, or is in a round
-// that is short enough. It must hold the entry that added it: until then it may take itself for
-// removed, and leave.
+// caughtUp reports whether every joining voter has the whole log or is catching up fast enough. Each must also have the
+// entry that added it, because until then it could conclude that it was removed, and leave.
 func (r *Replica) caughtUp(l *leader, joining []ID) bool {
 	added := max(r.members.lastChange(), r.snapshot.Index)
 	return !slices.ContainsFunc(joining, func(id ID) bool {
@@ -217,8 +215,8 @@ func (r *Replica) caughtUp(l *leader, joining []ID) bool {
 	})
 }
 
-// newFollowers is the progress of all followers at the beginning of a term. It includes removed ones
-// whose removal is not known to be committed.
+// newFollowers returns the initial progress of all followers in a new term. It includes removed followers whose removal
+// is not known to be committed.
 func (r *Replica) newFollowers() []progress {
 	var all []progress
 	for _, id := range without(r.possibleMembers(), []ID{r.config.ID}) {
@@ -231,7 +229,7 @@ func (r *Replica) newFollowers() []progress {
 	return all
 }
 
-// possibleMembers is the members of all configurations that may be in force at some replica.
+// possibleMembers returns the members of the last committed configuration and of all later ones.
 func (r *Replica) possibleMembers() (all []ID) {
 	for _, c := range r.members.from(r.commit) {
 		all = union(all, c.Members())
@@ -239,20 +237,20 @@ func (r *Replica) possibleMembers() (all []ID) {
 	return all
 }
 
-// newProgress is the progress of a follower of which nothing is known. It counts as recently active. The
-// entry next is the first that it is sent.
+// newProgress returns the progress of a follower whose log is unknown. Replication starts at index next, and the
+// follower counts as recently active.
 func (r *Replica) newProgress(id ID, next Index) progress {
 	return progress{id: id, next: next, lastContact: r.now, clockReadings: noReadings}
 }
 
-// updateFollowers follows a new configuration. A removed follower stays until it knows that it was
-// removed.
+// updateFollowers adapts the leader's followers to a new configuration. A removed follower is kept until it has learned
+// of its removal.
 func (r *Replica) updateFollowers(l *leader) {
 	c, entry := r.configuration(), r.members.lastChange()
 	for i := range l.followers {
 		p := &l.followers[i]
 		switch {
-		case c.Has(p.id) && p.removal.entry != 0: // it may have left, and forgotten everything
+		case c.Has(p.id) && p.removal.entry != 0: // added again; it may have deleted its state
 			*p = r.newProgress(p.id, entry)
 		case !c.Has(p.id) && p.removal.entry == 0:
 			p.removal.entry = entry
@@ -267,9 +265,9 @@ func (r *Replica) updateFollowers(l *leader) {
 
 // A removalNotice tracks whether a removed follower knows of its removal.
 type removalNotice struct {
-	entry Index         // the entry that removed it; zero: it is a member
-	until time.Duration // when it is dropped without an answer; zero: the removal is not committed
-	round uint64        // an answer to this round proves that it knows; zero: it lacks the entry
+	entry Index         // the entry that removed the follower; zero while it is a member
+	until time.Duration // when to stop waiting for its answer; zero until the removal is committed
+	round uint64        // the heartbeat round whose answer proves that it knows; zero until it has the entry
 }
 
 // dropRemoved drops removed followers once they know that their removal is committed, so that they do
@@ -298,23 +296,22 @@ func (r *Replica) dropRemoved(l *leader) {
 		if n.until == 0 {
 			n.until = r.now + r.config.ElectionTimeout
 		}
-		if n.round == 0 && p.match >= n.entry { // the heartbeats of the next round will tell it
+		if n.round == 0 && p.match >= n.entry { // the next heartbeat tells it that the entry is committed
 			n.round = l.reads.lastRound + 1
 		}
 	}
 }
 
-// leaveIfRemoved ends this replica if its log proves that it was removed: it was a member, and the last
-// configuration in the log is committed and does not name it. A leader has to transfer its leadership
-// first.
+// leaveIfRemoved shuts this replica down if its log proves that it was removed: it was a member, and the last
+// configuration is committed and does not include it. A leader must first transfer its leadership.
 //
-// A removed replica learns this from its log, or from the replicas that it asks when it finds no
-// leader (askIfMember). A committed configuration without it is proof: the other members hold all that
-// was decided up to there, and decide without this replica from then on. Only a [Tombstone] stays.
+// A replica learns of its removal from its log, or from the replicas that it asks when it has no leader (askIfMember).
+// A committed configuration without it is sufficient proof, because the other members have all entries up to there and
+// no longer need its vote. Only a [Tombstone] remains.
 //
-// The proof may be out of date, because the replica is being added again. That does no harm: the
-// replica does not count before it has acknowledged the entry that adds it, and it does not hold that
-// entry. It is then added like any removed replica.
+// The proof may be outdated if the replica is being added again. That is harmless. The replica does not count toward a
+// quorum until it has acknowledged the entry that adds it, which it does not have yet. It rejoins like any other
+// removed replica.
 func (r *Replica) leaveIfRemoved() {
 	c := r.configuration()
 	if c.Has(r.config.ID) {
@@ -333,18 +330,18 @@ func (r *Replica) leave(f Floor, c Configuration) {
 	r.out.Removed = &Tombstone{Vote: r.vote, Floor: f, Configuration: c, Damaged: r.damaged()}
 }
 
-// A membershipQuery is the question of a replica without a leader whether it is still a member.
+// A membershipQuery tracks the requests with which a replica without a leader asks whether it is still a member.
 type membershipQuery struct {
-	round uint64 // marks the answers
+	round uint64 // random ID that the answers echo
 	// newest is the newest configuration in the answers that does not prove a removal.
 	newest  configurationEntry
-	movedTo []ID // from the Input
+	movedTo []ID // Input.MovedTo
 }
 
 const maxQueryRound = 1<<31 - 1
 
-// updateMovedTo notes where the group is said to be. A follower without a deadline gets one, and asks
-// then.
+// updateMovedTo records Input.MovedTo. A follower without a deadline gets an election timeout, after which it asks
+// these replicas.
 func (r *Replica) updateMovedTo(ids []ID) {
 	if slices.Equal(ids, r.query.movedTo) {
 		return
@@ -375,9 +372,9 @@ func (r *Replica) askIfMember() bool {
 	return len(known) > 0
 }
 
-// receiveMembership handles the configuration in an answer. If it is committed and does not name this
-// replica, and no later one in its log does, this replica was removed. If it does name this replica, or is
-// not newer than the floor, its members are asked next: the sender may have left long ago.
+// receiveMembership handles the committed configuration in an answer to AskTerm. This replica was removed if neither
+// that configuration nor a later one in its own log includes it, and the configuration is newer than its floor.
+// Otherwise the configuration's members are asked next, because the sender may have left the group long ago.
 func (r *Replica) receiveMembership(m Message) {
 	_, leading := r.role.(*leader)
 	asked := m.Round != 0 && (m.Round == r.query.round || m.Round == r.repair.round)
@@ -408,33 +405,33 @@ type Floor struct {
 	Term  Term
 }
 
-// ReachedBy reports whether a log that ends with the entry last of term holds the entry f. It does if it
-// is as up to date as f (§5.4.1), because f was committed.
+// ReachedBy reports whether a log whose last entry has the given index and term contains the entry f. Since f was
+// committed, every log that is at least as up to date as f contains it (
+//
+//	5.4.1).
 func (f Floor) ReachedBy(last Index, term Term) bool {
 	return term > f.Term || (term == f.Term && last >= f.Index)
 }
 
-// floorReached reports whether the log holds all that this replica ever held of what was
-// committed.
+// floorReached reports whether the log contains every committed entry that this replica had before it was removed.
 func (r *Replica) floorReached() bool {
 	return r.floor.ReachedBy(r.log.last(), r.log.term(r.log.last()))
 }
 
-// A Tombstone is what a node keeps of a replica that was removed from its group: its promises, which
-// still bind if it is added again, and the proof of its removal, for other replicas that ask.
+// A Tombstone is what a node keeps of a removed replica. It holds the replica's vote, which still applies if the
+// replica is added again, and proof of the removal for other replicas that ask.
 type Tombstone struct {
 	Vote Vote
-	// Floor is the last entry that was known to be committed, there or elsewhere.
+	// Floor is the last entry that the replica knew to be committed, from its own log or from another replica.
 	Floor Floor
-	// Configuration is the one in force at the Floor. It does not name the replica.
+	// Configuration is the configuration at Floor. It does not include the replica.
 	Configuration Configuration
-	// Damaged says that the replica had lost something, perhaps a later Vote.
+	// Damaged reports that the replica had lost data, possibly including a later Vote.
 	Damaged bool
 }
 
-// Answer returns the answer of the removed replica id to m. A heartbeat of a leader, which may have added
-// the replica again, is answered with AskTerm; AskTerm is answered with the proof of the removal. Other
-// messages have no answer.
+// Answer returns the reply of the removed replica id to m, if there is one. A heartbeat may mean that the replica was
+// added again, so the reply is AskTerm. The reply to AskTerm is the proof of the removal. Other messages get no reply.
 func (t Tombstone) Answer(id ID, m Message) (Message, bool) {
 	answer := Message{From: id, To: m.From, Term: max(t.Vote.Term, t.Floor.Term), Round: m.Round}
 	switch m.Kind {
@@ -449,8 +446,8 @@ func (t Tombstone) Answer(id ID, m Message) (Message, bool) {
 	return answer, true
 }
 
-// Rejoin returns the first state of the replica id if m, an answer to the AskTerm of [Tombstone.Answer],
-// proves that it is a member again: a configuration that was committed later names it.
+// Rejoin returns the initial state of replica id if m proves that it is a member again. m is an answer to the AskTerm
+// from [Tombstone.Answer], and is proof if it holds a later committed configuration that includes id.
 func (t Tombstone) Rejoin(id ID, m Message) (State, bool) {
 	c, err := DecodeConfiguration(m.Data)
 	f := Floor{m.Commit, m.LogTerm}

@@ -9,71 +9,66 @@ import (
 	"github.com/understudy-kv/understudy/raft/field"
 )
 
-// A MessageKind says what a [Message] asks or answers.
+// A MessageKind is the type of a [Message].
 type MessageKind uint8
 
-// The kinds of message. Which fields of a Message each one uses is said here;
-// From, To and Term are always set.
+// The message kinds. Each comment lists the fields that the kind uses. From, To and Term are always set.
 const (
-	// RequestPreVote asks who would vote for From in Term, a term that no replica
-	// has entered yet (§9.6 of the dissertation). Index and LogTerm are the end of the
-	// log of From.
+	// RequestPreVote asks whether To would vote for From in Term, which From has not entered yet (
+	//	9.6 of the dissertation). Index and LogTerm identify the sender's last entry.
 	RequestPreVote MessageKind = iota + 1
-	// GrantPreVote says yes. Term is the one that was asked for.
+	// GrantPreVote grants a pre-vote. Term is the requested term.
 	GrantPreVote
-	// RefusePreVote says no. Term is the one that From is in.
+	// RefusePreVote rejects a pre-vote. Term is the sender's current term.
 	RefusePreVote
-	// RequestVote asks for a vote in Term. Index and LogTerm are the end of the
-	// log of From.
+	// RequestVote asks for a vote in Term. Index and LogTerm identify the sender's last entry.
 	RequestVote
-	// GrantVote is the vote.
+	// GrantVote grants a vote.
 	GrantVote
-	// RefuseVote says that From has voted for another, or that the log of To lacks something.
+	// RefuseVote rejects a vote request, for example because From has already voted or the candidate's log is not up to
+	// date.
 	RefuseVote
-	// AppendEntries carries Entries that follow the entry Index of LogTerm, and
-	// what the leader knows to be committed. Without entries it is a probe.
+	// AppendEntries carries Entries and the leader's commit index. Index and LogTerm identify the entry that precedes
+	// them. Without entries, it is a probe.
 	AppendEntries
-	// AcceptEntries says that From's log is the leader's up to Index, durably.
+	// AcceptEntries reports that the sender's log matches the leader's log up to Index, and is durable that far.
 	AcceptEntries
-	// RejectEntries says that From has no entry Index of the term it was shown.
-	// Hint and LogTerm say where to look: the last entry of From's log up to Index
-	// that could be the leader's.
+	// RejectEntries reports that the sender's log does not match the leader's log at Index. Hint and LogTerm identify
+	// the sender's last entry, up to Index, that could match.
 	RejectEntries
-	// Heartbeat asks whether From still leads, in the round number Round. Index and
-	// LogTerm are an entry that To is known to hold, and Commit is as in
-	// AppendEntries.
+	// Heartbeat asks To to confirm the sender's leadership in the given Round. Index and LogTerm identify an entry that
+	// To is known to have, and Commit is the leader's commit index.
 	Heartbeat
-	// AcceptHeartbeat says that From knows no later term than the leader's, and whether
-	// it Abstains. Round comes from the Heartbeat.
+	// AcceptHeartbeat confirms that the sender knows no later term than the leader's. It echoes Round, and may set
+	// Abstains.
 	AcceptHeartbeat
 	// Outdated tells a leader or candidate of an earlier term that From is in Term.
 	Outdated
-	// OfferSnapshot says that From, which leads, no longer holds the entries that To
-	// needs next, but the snapshot at Index of LogTerm.
+	// OfferSnapshot tells To that the leader has compacted the entries that To needs next. It offers the snapshot at
+	// Index and LogTerm instead.
 	OfferSnapshot
-	// TimeoutNow asks To to campaign at once: the leader From hands over to it. Index and
-	// LogTerm are the end of the leader's log, which To is known to hold.
+	// TimeoutNow asks To to campaign immediately, as part of a leadership transfer. Index and LogTerm identify the
+	// leader's last entry, which To is known to have.
 	TimeoutNow
-	// Quiesce offers to send no heartbeats until there is work. Index and LogTerm are the
-	// end of the leader's log, all of which is committed. Round is the number of the offer.
+	// Quiesce offers to stop heartbeats until there is work. Index and LogTerm identify the leader's last entry, which
+	// is committed. Round numbers the offer.
 	Quiesce
-	// AskTerm asks for the term of To and for the members. From is damaged, or has found no
-	// leader for an election timeout, or was removed. Round comes back in the answer. Term is
-	// the term of From, which may be zero; no replica enters it because of this message or
-	// its answers. A leader whose log ends at Index appends an entry, for the repair of From.
+	// AskTerm asks for the receiver's term and committed configuration. The sender is damaged, was removed, or has had
+	// no leader for an election timeout. The answer echoes Round. Term is the sender's term, which may be zero. Neither
+	// this message nor its answers trigger the usual term update. A leader whose log ends at Index appends an entry,
+	// which the sender needs for its repair.
 	AskTerm
-	// TellTerm says in what Term From durably is and, if it leads, in Index where its
-	// log ends. Data is the configuration in force at Commit, its commit index, an entry
-	// of LogTerm.
+	// TellTerm answers AskTerm. Term is the sender's durable term, and Index is its last index if it is the leader.
+	// Commit and LogTerm identify its last committed entry, and Data is the configuration at that entry.
 	TellTerm
-	// TellDamage says the same of a replica that is damaged, too, or was removed: it never
-	// leads.
+	// TellDamage is like TellTerm, but comes from a damaged or removed replica, which is never the leader.
 	TellDamage
-	// AcceptQuiesce says that From has quiesced. Round comes from the Quiesce.
+	// AcceptQuiesce reports that the sender has quiesced. It echoes Round.
 	AcceptQuiesce
-	// AskCommit asks the leader what the reads of the follower From must see. Round is the number of the question.
+	// AskCommit asks the leader for the index that the sending follower's reads must observe. Round numbers the
+	// request.
 	AskCommit
-	// TellCommit answers it with Commit, and with the leader's [Replica.TimeOfDay] in Clock.
+	// TellCommit answers AskCommit with Commit, and with the leader's [Replica.TimeOfDay] in Clock.
 	TellCommit
 )
 
@@ -125,28 +120,28 @@ type Message struct {
 	Commit  Index
 	Round   uint64
 	Entries []Entry
-	// Forced, in a RequestVote, says that the leader of the term before has asked From to
-	// campaign. So receivers vote despite their vote leases.
+	// Forced, in RequestVote, means that the previous leader asked From to campaign. Receivers then vote despite their
+	// vote leases.
 	Forced bool
-	// Data is a [Configuration], encoded: the one in force at Commit, in the answers to
-	// AskTerm. It is empty if there is none, and in all other messages.
+	// Data, in the answers to AskTerm, is the encoded [Configuration] at Commit, if the sender knows it. It is empty in
+	// all other messages.
 	Data []byte
-	// Abstains, in an AcceptHeartbeat, says that From acknowledges entries and does not vote:
-	// it is damaged, or was added again and does not yet hold what it held before.
+	// Abstains, in AcceptHeartbeat, means that From acknowledges entries but does not vote, because it is damaged or
+	// has not reached its [Floor].
 	Abstains bool
-	// Clock is a time of day: in a Heartbeat that of the group, in GrantVote and
-	// AcceptHeartbeat that of the sender. Zero: it was not told.
+	// Clock is the group's time in a Heartbeat, and the sender's [Clock] reading in GrantVote and AcceptHeartbeat. Zero
+	// means that it is not reported.
 	Clock Stamp
-	// MachineClock, in GrantVote and AcceptHeartbeat, is what the machine of the sender shows, believed or not.
+	// MachineClock, in GrantVote and AcceptHeartbeat, is the sender's unfiltered wall clock time.
 	MachineClock Stamp
-	// LeaseTime, in a Heartbeat, is for how long From relies on the vote lease of To. It is the same
-	// throughout a term. Unless it is positive, that is the whole election timeout.
+	// LeaseTime, in a Heartbeat, is how long the leader relies on the receiver's vote lease. It is constant within a
+	// term. A value that is not positive means the whole election timeout.
 	LeaseTime time.Duration
-	// Closed, in a Heartbeat and in AppendEntries, says that no entry after Commit is or will be committed with a
+	// Closed, in a Heartbeat and in AppendEntries, guarantees that no entry after Commit is or will be committed with a
 	// stamp at or below it.
 	Closed Stamp
-	// Delayed, in AppendEntries, says that the receiver has held the message back. It then does not count as contact
-	// with the leader, who may have failed since. The field is set by the receiver and is never sent.
+	// Delayed, in AppendEntries, means that the receiver has held the message back. It then does not count as contact
+	// with the leader, which may have failed since. The field is set by the receiver and is never sent.
 	Delayed bool
 	// Bulk, in AppendEntries, asks the transport for its bulk lane: see lane.go. The field is never sent.
 	Bulk bool
@@ -191,7 +186,7 @@ func (m Message) String() string {
 	return s
 }
 
-// String prints the position of the entry, and what it is unless it is a command.
+// String prints the entry's index and term, and its kind unless it is a command.
 func (e Entry) String() string {
 	switch e.Kind {
 	case Command:
@@ -206,7 +201,7 @@ func (e Entry) String() string {
 	return fmt.Sprintf("%d@%d(kind %d)", e.Index, e.Term, e.Kind)
 }
 
-// positions prints a run of entries by its ends.
+// positions formats the first and last of entries.
 func positions(entries []Entry) string {
 	switch len(entries) {
 	case 0:
@@ -223,8 +218,7 @@ var ErrMalformed = field.ErrMalformed
 // maxMessageEntries limits how many entries one message may carry.
 const maxMessageEntries = 1 << 14
 
-// AppendTo appends the encoding of m to b: a protobuf message with the fields of
-// Message in their order, numbered from 1, zeros left out.
+// AppendTo appends the protobuf encoding of m to b. The fields are numbered from 1, and zero values are omitted.
 func (m Message) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 1, uint64(m.Kind))
 	b = field.AppendNumber(b, 2, uint64(m.From))
@@ -249,8 +243,8 @@ func (m Message) AppendTo(b []byte) []byte {
 	return field.AppendNumber(b, 17, uint64(m.Closed))
 }
 
-// DecodeMessage is the inverse of [Message.AppendTo]. Data, also that of entries,
-// aliases b. What it returns may still make no sense: [Replica.Step] judges that.
+// DecodeMessage is the inverse of [Message.AppendTo]. The Data of the message and of its entries aliases b. The message
+// is not validated until it is passed to [Replica.Step].
 func DecodeMessage(b []byte) (Message, error) {
 	var m Message
 	d := field.NewReader(b)
@@ -298,8 +292,8 @@ func DecodeMessage(b []byte) (Message, error) {
 	return m, nil
 }
 
-// AppendTo appends the encoding of e to b: a protobuf message with the fields of
-// Entry in their order, numbered from 1, zeros left out.
+// AppendTo appends the protobuf encoding of e to b. The fields are numbered from 1 in declaration order, and zero
+// values are omitted.
 func (e Entry) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 1, uint64(e.Index))
 	b = field.AppendNumber(b, 2, uint64(e.Term))
@@ -343,8 +337,8 @@ func DecodeEntry(b []byte) (Entry, error) {
 	return e, nil
 }
 
-// AppendTo appends the encoding of v to b: a protobuf message with the fields of
-// Vote in their order, numbered from 1, zeros left out.
+// AppendTo appends the protobuf encoding of v to b. The fields are numbered from 1 in declaration order, and zero
+// values are omitted.
 func (v Vote) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 1, uint64(v.Term))
 	return field.AppendNumber(b, 2, uint64(v.For))
@@ -368,7 +362,7 @@ func DecodeVote(b []byte) (Vote, error) {
 	return v, nil
 }
 
-// numberSize is how many bytes [field.AppendNumber] appends for a field below 16.
+// numberSize returns how many bytes [field.AppendNumber] appends for a field number below 16.
 func numberSize(v uint64) int {
 	if v == 0 {
 		return 0
@@ -376,8 +370,7 @@ func numberSize(v uint64) int {
 	return 1 + protowire.SizeVarint(v)
 }
 
-// appendEntry appends the current field of d to entries, of which a message holds no
-// more than the limit.
+// appendEntry decodes the current field of d and appends it to entries. It fails d if there are too many entries.
 func appendEntry(entries []Entry, d *field.Reader) []Entry {
 	e, err := DecodeEntry(d.Bytes())
 	d.Check(err == nil && len(entries) < maxMessageEntries)
@@ -387,10 +380,9 @@ func appendEntry(entries []Entry, d *field.Reader) []Entry {
 	return append(entries, e)
 }
 
-// valid reports whether a correct member of the group could have sent m to this
-// replica in some state. Whether From is a member cannot be told: it may have been
-// added by an entry that has not come here yet. Its message is judged like any
-// other, by its term and by the log.
+// valid reports whether a correct replica could have sent m to this replica. It does not check that From is a member,
+// because the entry that added the sender may not have arrived yet. Such a message is checked against the term and the
+// log like any other.
 func (r *Replica) valid(m *Message) bool {
 	aboutTerms := m.Kind == AskTerm || m.Kind == TellTerm || m.Kind == TellDamage
 	return m.To == r.config.ID && m.From != m.To && m.From != None && m.Kind.known() &&
@@ -400,8 +392,7 @@ func (r *Replica) valid(m *Message) bool {
 		(len(m.Data) == 0 || aboutTerms) && validEntries(m)
 }
 
-// validEntries reports whether the entries of m continue the log after the one
-// entry that m names.
+// validEntries reports whether the entries of m are a valid continuation of the entry at m.Index and m.LogTerm.
 func validEntries(m *Message) bool {
 	if m.Kind != AppendEntries {
 		return len(m.Entries) == 0
@@ -420,8 +411,7 @@ func validEntries(m *Message) bool {
 	return true
 }
 
-// validChanges reports whether the configurations among entries are ones, and
-// each may follow the one before it.
+// validChanges reports whether each configuration in entries is well formed and may follow its predecessor.
 func validChanges(before Configuration, entries []Entry) bool {
 	for _, e := range entries {
 		if e.Kind != Membership {
@@ -436,7 +426,7 @@ func validChanges(before Configuration, entries []Entry) bool {
 	return true
 }
 
-// validPosition reports whether an entry can stand there.
+// validPosition reports whether i and term are in the valid range for an entry.
 func validPosition(i Index, term Term) bool {
 	return i >= 1 && i <= maxIndex && term >= 1 && term <= maxTerm
 }

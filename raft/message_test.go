@@ -98,14 +98,14 @@ func TestMalformedBytes(t *testing.T) {
 		many.Entries[i] = entry
 	}
 	for name, b := range map[string][]byte{
-		"cut short":            whole[:len(whole)-1],
-		"kind of the future":   protowire.AppendVarint(protowire.AppendTag(nil, 1, protowire.VarintType), 257),
-		"number as bytes":      protowire.AppendString(protowire.AppendTag(nil, 4, protowire.BytesType), "x"),
-		"entry as number":      protowire.AppendVarint(protowire.AppendTag(nil, 10, protowire.VarintType), 1),
-		"entry without index":  Message{Entries: []Entry{{Term: 1, Kind: Command}}}.AppendTo(nil),
-		"entry without term":   Message{Entries: []Entry{{Index: 1, Kind: Command}}}.AppendTo(nil),
-		"entry without kind":   Message{Entries: []Entry{{Index: 1, Term: 1}}}.AppendTo(nil),
-		"more entries than it": many.AppendTo(nil),
+		"cut short":           whole[:len(whole)-1],
+		"kind out of range":   protowire.AppendVarint(protowire.AppendTag(nil, 1, protowire.VarintType), 257),
+		"number as bytes":     protowire.AppendString(protowire.AppendTag(nil, 4, protowire.BytesType), "x"),
+		"entry as number":     protowire.AppendVarint(protowire.AppendTag(nil, 10, protowire.VarintType), 1),
+		"entry without index": Message{Entries: []Entry{{Term: 1, Kind: Command}}}.AppendTo(nil),
+		"entry without term":  Message{Entries: []Entry{{Index: 1, Kind: Command}}}.AppendTo(nil),
+		"entry without kind":  Message{Entries: []Entry{{Index: 1, Term: 1}}}.AppendTo(nil),
+		"too many entries":    many.AppendTo(nil),
 	} {
 		if m, err := DecodeMessage(b); !errors.Is(err, ErrMalformed) {
 			t.Errorf("%s: got %v, %v", name, m, err)

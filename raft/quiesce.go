@@ -2,29 +2,26 @@ package raft
 
 import "slices"
 
-// A group without work quiesces: its leader sends nothing, its followers wait for
-// nothing. Whether the nodes of its members live is then watched by the caller, for all
-// groups at once, which tells of changes by [Liveness].
+// An idle group quiesces: the leader stops sending heartbeats, and the followers stop their election timers. The caller
+// then monitors the members' nodes, once for all groups, and reports changes as [Liveness].
 //
-// This is as safe as silence, for nothing in it proves anything. What the caller says is
-// believed only where being wrong costs time: a leader has no lease while it has quiesced,
-// and a replica that is woken has the same duties as one that has just heard nothing for a
-// while.
+// Safety does not depend on these reports, so a wrong report only costs time. A quiesced leader has no lease, and a
+// replica that wakes up behaves like one that has received no messages for a while.
 
-// Liveness tells a replica how the process of another member is, whenever that
-// changes. A member of which nothing was told is taken to be alive.
+// Liveness reports a change in the reachability of another member's process. A member is assumed to be alive until it
+// is reported silent.
 type Liveness struct {
 	ID ID
-	// Silent says that nothing has been heard of it for an election timeout. If not,
-	// it is heard again, or is a new process.
+	// Silent is true if the member has not been heard from for an election timeout. False means that it is reachable
+	// again or has restarted.
 	Silent bool
 }
 
-// A quiescence is the state of a leader whose group quiesces.
+// A quiescence tracks a leader's progress toward quiescing its group.
 type quiescence struct {
-	idle   int    // heartbeats since there was work
-	round  uint64 // of the first offer to quiesce; zero: none was made
-	active bool   // all members have quiesced, this leader too
+	idle   int    // consecutive idle heartbeats
+	round  uint64 // round of the first Quiesce message; zero if none was sent
+	active bool   // the followers and the leader have quiesced
 }
 
 // quiesced reports whether this replica has no deadline because its group has no work.
@@ -38,8 +35,8 @@ func (r *Replica) quiesced() bool {
 	return false
 }
 
-// countIdleHeartbeat counts a heartbeat without work and reports whether it is time to quiesce. There is
-// work if anything is under way, or if a member that is not silent lacks entries.
+// countIdleHeartbeat counts an idle heartbeat and reports whether it is time to quiesce. The group is not idle while
+// any operation is in progress, or while a reachable member lacks entries.
 func (r *Replica) countIdleHeartbeat(l *leader) bool {
 	last := r.log.last()
 	idle := r.delivered == last && l.reads.idle() &&
@@ -57,8 +54,8 @@ func (r *Replica) countIdleHeartbeat(l *leader) bool {
 
 func (r *Replica) isSilent(id ID) bool { return slices.Contains(r.silent, id) }
 
-// offerQuiesce is sent to all followers instead of a heartbeat. The offer is repeated,
-// under numbers of rounds that grow, until it is accepted or there is work again.
+// offerQuiesce sends Quiesce to all followers instead of a heartbeat. The offer is repeated, with increasing round
+// numbers, until it is accepted or there is new work.
 func (r *Replica) offerQuiesce(l *leader) {
 	l.nextHeartbeat = r.now + r.config.HeartbeatInterval
 	l.reads.lastRound++
@@ -78,9 +75,9 @@ func (r *Replica) offerQuiesce(l *leader) {
 	r.quiesceWhenAccepted(l)
 }
 
-// receiveQuiesce quiesces a follower whose log is equal to the leader's. All of it is committed then.
-// Any other follower stays awake and says so, and so does one that knows its leader as silent. A stale
-// offer is ignored.
+// receiveQuiesce quiesces a follower whose log equals the leader's log, which is then fully committed. A follower whose
+// log differs, or whose leader is reported silent, stays awake and replies with AcceptHeartbeat. A stale offer is
+// ignored.
 func (r *Replica) receiveQuiesce(m Message) {
 	isNew := r.isNew(&m)
 	f := r.receiveFromLeader(m)
@@ -103,7 +100,7 @@ func (r *Replica) receiveQuiesce(m Message) {
 func (r *Replica) receiveAcceptQuiesce(m Message) {
 	l, p := r.answeredBy(m)
 	if l == nil || l.quiesce.round == 0 || m.Round < l.quiesce.round || m.Round <= p.quiesceRound {
-		return // the answer to an offer that is over, or one that is repeated
+		return // a duplicate, or the answer to an earlier offer
 	}
 	if m.Round > l.reads.lastRound {
 		r.refused++
@@ -113,8 +110,8 @@ func (r *Replica) receiveAcceptQuiesce(m Message) {
 	r.quiesceWhenAccepted(l)
 }
 
-// quiesceWhenAccepted quiesces the leader when all followers have quiesced, except for silent ones. The
-// others must be a majority: a leader without one has to step down.
+// quiesceWhenAccepted quiesces the leader once all followers that are not silent have quiesced. They must form a
+// majority with the leader, because a leader without a majority has to step down.
 func (r *Replica) quiesceWhenAccepted(l *leader) {
 	accepted := func(id ID) bool {
 		return id == r.config.ID || l.voter(id).quiesceRound >= l.quiesce.round
@@ -127,8 +124,8 @@ func (r *Replica) quiesceWhenAccepted(l *leader) {
 	}
 }
 
-// updateLiveness notes which members are silent. It wakes a quiesced follower if its leader is
-// concerned, and a quiesced leader if any follower is.
+// updateLiveness records which members are silent. A report about the leader wakes a quiesced follower, and a report
+// about any follower wakes a quiesced leader.
 func (r *Replica) updateLiveness(list []Liveness) {
 	for _, c := range list {
 		r.silent = without(r.silent, []ID{c.ID})
@@ -150,8 +147,8 @@ func (r *Replica) updateLiveness(list []Liveness) {
 	}
 }
 
-// wakeFor wakes a quiesced replica that receives m, unless m belongs to quiescing itself, or is a stale
-// heartbeat or a late answer to one.
+// wakeFor wakes a quiesced replica that receives m, unless m is part of the quiescence protocol, a stale heartbeat or a
+// late heartbeat response.
 func (r *Replica) wakeFor(m *Message) {
 	switch role := r.role.(type) {
 	case *leader:
@@ -178,8 +175,8 @@ func (r *Replica) wakeFor(m *Message) {
 	}
 }
 
-// wakeLeader ends the quiescence of a leader, or its preparation. The followers have sent nothing
-// meanwhile, so their last contact counts from now, as for a new leader.
+// wakeLeader wakes a quiesced leader, or cancels its attempt to quiesce. Quiesced followers send nothing, so their time
+// of last contact is reset to now, as for a new leader.
 func (r *Replica) wakeLeader(l *leader) {
 	if l.quiesce.active {
 		for i := range l.followers {

@@ -1,24 +1,3 @@
-// Package raft is the Raft consensus algorithm (Ongaro and Ousterhout, "In Search
-// of an Understandable Consensus Algorithm"; section numbers are those of the
-// paper, or of Ongaro's dissertation where said) as a pure state machine: the caller
-// passes time, messages and finished syncs to [Replica.Step], which returns what the
-// caller must save, send and apply.
-//
-// Where the paper leaves a choice:
-//
-//   - A replica asks for pre-votes before it campaigns, and a leader without contact to
-//     a majority steps down. A replica gives no vote while it may still have a leader:
-//     this is its vote lease. The leases of leaders, for reads, rely on it.
-//   - A message leaves only when the [Save] that it relies on is durable. The leader
-//     sends its entries before it has saved them, and counts itself only after that.
-//   - No message can make a replica panic. A message that no correct member can have
-//     sent is refused and counted in Status.Refused, such as one from a second leader of
-//     a term. A replica panics only if its own state contradicts itself.
-//
-// One write goes through propose, replicate, receiveAppendEntries, receiveAcceptEntries
-// and advanceCommit, in replication.go. One read goes through startReads, and without a
-// lease through startRound, receiveAcceptHeartbeat and endRounds, in read.go. What is to be
-// durable, and the messages that wait for it, go through save.go.
 package raft
 
 import (
@@ -29,21 +8,23 @@ import (
 	"time"
 )
 
-// A GroupID names a Raft group of the cluster. Zero names none.
+// A GroupID identifies a Raft group in the cluster. Zero is not a valid group.
 type GroupID uint64
 
-// An ID names a replica within its group.
+// An ID identifies a replica within its group.
 type ID uint64
 
 const (
-	// None is no replica.
+	// None is the zero ID, which identifies no replica.
 	None ID = 0
 	// Anyone, in Input.Transfer, lets the leader choose which voter leads next. No replica
 	// has this ID.
 	Anyone ID = math.MaxUint64
 )
 
-// A Term is a time with at most one leader (§5.1).
+// A Term is a period with at most one leader (
+//
+//	5.1).
 type Term uint64
 
 // An Index is a position in the log. The first entry has index 1.
@@ -53,33 +34,32 @@ type Index uint64
 // where needed so that it grows strictly along a log.
 type Stamp uint64
 
-// Numbers beyond these are refused: they leave room to count on without overflow.
+// Larger terms and indexes are rejected, so that incrementing them cannot overflow.
 const (
 	maxTerm  Term  = 1 << 62
 	maxIndex Index = 1 << 62
-	// MaxStamp is the latest stamp that a [Proposal] may have to exceed. Proposals
-	// beyond it are not accepted.
+	// MaxStamp is the largest allowed [Proposal.After]. A proposal with a larger value is rejected.
 	MaxStamp Stamp = 1<<63 - 1
-	// maxEntryStamp leaves as much room above MaxStamp for strictly later entries.
+	// maxEntryStamp is the largest valid stamp of an entry. It leaves room for the entries that follow MaxStamp.
 	maxEntryStamp Stamp = 3 << 62
 )
 
-// A Kind says what an entry holds.
+// A Kind is the type of a log entry.
 type Kind uint8
 
 const (
 	// Command is an entry for the state machine.
 	Command Kind = iota + 1
-	// NoOp is the empty entry with which a leader opens its term: until it is
-	// committed the leader does not know what is (§5.4.2, §8). [Input.NoOp] asks for
-	// further ones.
+	// NoOp is the empty entry that a leader appends at the start of its term. Until it is committed, the leader does
+	// not know which earlier entries are committed (
+	//	5.4.2,
+	//	8). [Input.NoOp] requests additional ones.
 	NoOp
 	// Membership is an entry that holds a configuration.
 	Membership
 )
 
-// An Entry is one position of the log. Entries and their Data are never changed
-// once they exist.
+// An Entry is a log entry. Entries and their Data are immutable.
 type Entry struct {
 	Index Index
 	Term  Term
@@ -88,8 +68,8 @@ type Entry struct {
 	Data  []byte
 }
 
-// A Vote is what a replica has promised about elections: that it has seen Term, and
-// which candidate it voted for in it, if any.
+// A Vote is a replica's persistent election state: its current term and the candidate that it voted for in that term,
+// if any.
 type Vote struct {
 	Term Term
 	For  ID
@@ -98,62 +78,60 @@ type Vote struct {
 // A Config describes a replica and its group.
 type Config struct {
 	ID ID
-	// Voters are the first members of the group: they may vote as long as the log and
-	// the snapshot say nothing else, and are the same for all of them at every start.
-	// They include ID, or there are none: then the replica was added later, to a group
-	// that it does not know yet, and waits for its leader.
+	// Voters are the initial members of the group. They apply until the log or a snapshot holds a configuration, and
+	// every initial member must pass the same list, which includes ID, at every start. The list is empty for a replica
+	// that was added later. Such a replica waits to hear from a leader.
 	Voters []ID
-	// Founders are the first members of a group to which this replica was added later.
-	// It asks them whether it is a member when it knows no other replica.
+	// Founders are the initial members of a group that this replica joined later. If it knows no other replica, it asks
+	// them whether it is still a member.
 	Founders []ID
-	// ElectionTimeout is the shortest time without a leader after which a replica
-	// campaigns; each wait is drawn from [ElectionTimeout, 2*ElectionTimeout).
+	// ElectionTimeout is the minimum time without a leader before a replica campaigns. Each timeout is drawn from
+	// [ElectionTimeout, 2*ElectionTimeout).
 	ElectionTimeout time.Duration
 	// HeartbeatInterval is how often a leader sends heartbeats.
 	HeartbeatInterval time.Duration
-	// QuiesceAfter is the number of heartbeats without work after which a group quiesces.
-	// Its replicas then have no deadline, and rely on Input.Liveness to notice a lost
-	// leader. Zero: never.
+	// QuiesceAfter is the number of idle heartbeat intervals after which a group quiesces. Its replicas then have no
+	// deadline, and rely on Input.Liveness to detect a failed leader. Zero disables quiescence.
 	QuiesceAfter int
-	// ClockDrift bounds how much faster one clock may run than another, as a fraction:
-	// 0.1 means ten percent. Leases rest on it and on nothing else.
+	// ClockDrift bounds how much faster one clock may run than another, as a fraction: 0.1 means ten percent. This is
+	// the only assumption that leases make about clocks.
 	ClockDrift float64
 	// Leases lets a leader answer reads without a round of messages.
 	Leases bool
 	// FastFailover shortens the wait for an election after Input.Ended and after a restart, at the
 	// price of a shorter lease. The replicas of a group may differ in it.
 	FastFailover bool
-	// Preferred is set for the preferred leader of the group: its first election timeout
-	// is short. With FastFailover it also repeats its first pre-votes early.
+	// Preferred marks the group's preferred leader, whose first election timeout is short. With FastFailover, it also
+	// retries its first pre-votes early.
 	Preferred bool
-	// BatchBytes limits the data in one message, InflightMessages and InflightBytes
-	// what is sent to one follower and not answered, UncommittedBytes what a leader
-	// accepts beyond what is committed and in its own storage.
+	// BatchBytes limits the entry data in one message. InflightMessages and InflightBytes limit the unacknowledged
+	// messages to one follower. UncommittedBytes limits the leader's entries that are not yet both committed and
+	// locally durable.
 	BatchBytes       int
 	InflightMessages int
 	InflightBytes    int
 	UncommittedBytes int
-	// ApplyBytes limits the work of one turn: the size of Output.Committed, with
-	// [EntryOverhead] for each entry, unless a single one is larger. After a restart a
-	// whole log may be committed at once. Zero: without limit.
+	// ApplyBytes limits the size of Output.Committed, counting [EntryOverhead] for each entry. A single entry may
+	// exceed it. This bounds the work of one step, for example when a whole log is committed at once after a restart.
+	// Zero means no limit.
 	ApplyBytes int
 	// TrailingBytes is how much of the log is kept from before the newest snapshot, for
 	// followers that are a little behind.
 	TrailingBytes int
-	// LaggingBytes is how much a leader keeps instead, at most, if that spares a follower the
-	// snapshot.
+	// LaggingBytes replaces TrailingBytes on a leader if keeping up to this much avoids sending a snapshot to a
+	// follower.
 	LaggingBytes int
 	// CatchUpBytes is how much a leader keeps, at most, for a follower that is still receiving these entries on the bulk lane.
 	CatchUpBytes int
-	// SmallLaneBytes is how much may be in flight to a follower on the transport's small lane. Zero is for a transport
-	// without lanes.
+	// SmallLaneBytes limits the entries in flight to a follower on the transport's small lane (see lane.go). Use zero
+	// if the transport has no lanes.
 	SmallLaneBytes int
-	// SpareInterval is the least time between two batches of entries for a follower that the majority does not need. It is
-	// also the most that this adds to a commit when another follower stalls. Zero sends all entries at once.
+	// SpareInterval is the minimum time between two batches of entries to a follower that the majority does not need.
+	// It also bounds the extra commit latency when another follower stalls. Zero sends all entries immediately.
 	SpareInterval time.Duration
 }
 
-// Validate says what is wrong with c, if anything.
+// Validate returns an error that lists every invalid field of c.
 func (c Config) Validate() error {
 	var faults []error
 	fault := func(format string, args ...any) { faults = append(faults, fmt.Errorf(format, args...)) }
@@ -181,85 +159,80 @@ func (c Config) Validate() error {
 	return errors.Join(faults...)
 }
 
-// A State is what a replica has saved before it starts. Later entries have replaced earlier ones
-// from the same index on.
+// A State is the persistent state from which a replica starts. The caller has already discarded entries that later
+// Saves overwrote.
 type State struct {
 	Vote Vote
-	// Snapshot is the newest one saved; Entries follow it. The zero Snapshot says
-	// that Entries begin with index 1.
+	// Snapshot is the newest saved snapshot, and Entries follow it. If it is zero, Entries start at index 1.
 	Snapshot Snapshot
 	Entries  []Entry
-	// Damaged says that something which was saved may be missing: a vote, entries or a
-	// snapshot. The replica does not vote until it is repaired. If the state of the
-	// snapshot is missing, then Snapshot is zero, there are no Entries, and Config.Voters
-	// should be the last known members.
+	// Damaged reports that a saved vote, entries or a snapshot may have been lost. The replica does not vote until it
+	// is repaired. If the snapshot's data was lost, Snapshot and Entries must be empty, and Config.Voters should be the
+	// last known members.
 	Damaged bool
-	// Floor is set if the replica was removed and added again ([Tombstone.Rejoin]). It is
-	// the last committed entry that the replica may have held before: it does not vote
-	// until its log has reached that again.
+	// Floor is set if the replica was removed and added again ([Tombstone.Rejoin]). It is the last committed entry that
+	// the replica may have held before its removal. The replica does not vote until its log has reached that entry
+	// again.
 	Floor Floor
 }
 
-// An Input is everything that happened to a replica in one turn. The fields are taken
-// in their order.
+// An Input holds the events since the previous step. Step processes the fields in order.
 type Input struct {
-	Now   time.Duration // on a monotonic clock
-	Wall  Stamp         // the time of day, which may be wrong: see [Clock]
+	Now   time.Duration // monotonic time
+	Wall  Stamp         // wall clock time, which may be wrong; see [Clock]
 	Saved uint64        // the number of the newest [Save] known to be durable
-	// Captured is the [Replica.NextSnapshot] of a state that is in durable storage now.
-	// The log before it is dropped, except for Config.TrailingBytes.
+	// Captured is a result of [Replica.NextSnapshot] whose state the caller has now stored durably. The replica
+	// compacts the log up to it, except for Config.TrailingBytes.
 	Captured Snapshot
-	// CapturedBytes is the length of that state.
+	// CapturedBytes is the size of the captured state.
 	CapturedBytes int
-	// Lean has a leader keep no entries from before its snapshot, so that followers get the snapshot instead.
+	// Lean makes a leader drop all entries before its snapshot, so that lagging followers get the snapshot instead.
 	Lean bool
 	// Installed is a snapshot that was fetched after a [SnapshotOffer]. Its state is
 	// durable, and ready to be restored if Output.Restored says so.
 	Installed Snapshot
-	// Liveness tells which other members are silent or alive again.
+	// Liveness reports members that have become unreachable or reachable.
 	Liveness []Liveness
-	// MovedTo is where the caller believes the group to be, for as long as it believes that this replica
-	// is no member. These replicas are asked as well: all that the log names may be gone for good.
+	// MovedTo lists the group's current members according to the caller, and is set while the caller believes that this
+	// replica has been removed. The replica also asks these members about its membership, because all members in its
+	// own log may be permanently gone.
 	MovedTo  []ID
 	Messages []Message
-	// Ended are members whose process seems to have ended. Such a hint may be false or missing.
+	// Ended lists members whose process appears to have exited. It is only a hint, and may be wrong or incomplete.
 	Ended     []ID
 	Proposals []Proposal
-	// WithTime, unless nil, returns the data of the entry for a proposal: so a command can tell the
-	// [Replica.TimeOfDay] at which it was appended, of which its stamp may be far ahead.
+	// WithTime, if not nil, builds the entry's data from a proposal's data. It lets a command record the
+	// [Replica.TimeOfDay] at which it was appended, since the entry's stamp may be far ahead of that time.
 	WithTime func(data []byte, stamp, now Stamp) []byte
-	// Busy says that the caller takes no committed entries in this step.
+	// Busy means that the caller cannot accept committed entries in this step.
 	Busy bool
-	// NoOp asks a leader for an empty entry, so that there is a newer state to capture
-	// than that of the newest snapshot. Like any proposal it may be refused; there is no
-	// answer.
+	// NoOp asks a leader to append an empty entry, so that the caller can capture a state that is newer than the latest
+	// snapshot. Like any proposal, it may be rejected. The outcome is not reported.
 	NoOp bool
-	// Reads are linearizable reads that start now, each under a number of the
-	// caller's choice.
+	// Reads are the IDs, chosen by the caller, of new linearizable reads.
 	Reads []uint64
-	// FollowerReads are like Reads, but a follower serves them too: see read_follower.go. Earlier releases do not
-	// answer the question that it asks for them.
+	// FollowerReads are like Reads, but a follower can also serve them (see read_follower.go). Leaders that run an
+	// older release ignore the AskCommit message that this requires.
 	FollowerReads []uint64
-	// Closing lets a leader close stamps beyond its log: see close.go. It must not be set before every replica that
-	// may ever lead the group keeps [TermStampGap].
+	// Closing lets a leader close stamps beyond the end of its log (see close.go). It must not be set until every
+	// replica that may ever lead the group respects [TermStampGap].
 	Closing bool
 	// SharesJournal turns [Config.SpareInterval] off, because the followers sync for other groups anyway.
 	SharesJournal bool
-	// Close asks a leader to close its state up to this stamp, unless it is zero. The caller repeats it in each step
-	// until Output.Closed or a committed entry has reached the stamp.
+	// Close, if not zero, asks a leader to close its state up to this stamp. The caller repeats it in each step until
+	// Output.Closed or a committed entry has reached the stamp.
 	Close Stamp
-	// ReadDirectly says that the caller has relied on [Replica.MayRead] since the last step. That counts as work, so
-	// the group does not quiesce and lose its lease.
+	// ReadDirectly reports that the caller has relied on [Replica.MayRead] since the last step. That counts as
+	// activity, so the group does not quiesce and lose its lease.
 	ReadDirectly bool
-	// Change asks for other members, unless it is nil.
+	// Change, if not nil, requests a membership change.
 	Change *Change
-	// Transfer asks this replica, if it leads, to transfer its leadership to that voter.
-	// [Anyone] has no effect while a transfer is under way. Until the voter leads, or an
-	// election timeout has passed, no proposals are accepted.
+	// Transfer asks a leader to transfer leadership to this voter. [Anyone] has no effect during a transfer. Proposals
+	// are rejected until the voter leads or an election timeout has passed.
 	Transfer ID
 }
 
-// hasWork reports whether in asks a leader for something.
+// hasWork reports whether in contains a request that a leader must act on.
 func (in *Input) hasWork() bool {
 	return len(in.Proposals) > 0 || in.NoOp || len(in.Reads)+len(in.FollowerReads) > 0 || in.ReadDirectly || in.Close > 0 ||
 		in.Change != nil || in.Transfer != None
@@ -267,58 +240,54 @@ func (in *Input) hasWork() bool {
 
 // A Proposal is a command for the log.
 type Proposal struct {
-	// After is a stamp that the entry must exceed: the newest its client has seen.
+	// After is a stamp that the entry's stamp must exceed. It is the newest stamp that the client has seen.
 	After Stamp
 	Data  []byte
 }
 
-// An Output is everything that the caller must do about an [Input], in the order
-// of its fields. It and its slices are valid until the next Step; entries and messages
-// in them may be kept.
+// An Output lists what the caller must do after a step, in the order of the fields. The Output and its slices are valid
+// until the next Step, but the caller may retain the entries and messages in them.
 type Output struct {
-	// Save is to be made durable, in order with earlier Saves. Once it is, its
-	// Number goes into Input.Saved. Number zero means nothing to save.
+	// Save must be made durable after all earlier Saves. The caller then passes its Number in Input.Saved. If Number is
+	// zero, there is nothing to save.
 	Save Save
-	// Messages may leave at once: nothing they promise rests on a Save that is not
-	// known to be durable.
+	// Messages may be sent immediately. Any Save that they depend on is already durable.
 	Messages []Message
-	// Restored, unless zero, is Input.Installed, and its state is to take the place of
-	// that of the state machine. If it is zero the snapshot is not wanted any more.
+	// Restored, if not zero, equals Input.Installed, and the caller must replace the state machine's state with it. If
+	// it is zero, the installed snapshot is no longer needed.
 	Restored Snapshot
-	// Committed entries are to be applied, in order, before Reads are served. They
-	// are durable here and on a majority. Config.ApplyBytes limits them.
+	// Committed entries must be applied, in order, before Reads are served. They are durable locally and on a majority.
+	// Config.ApplyBytes limits them.
 	Committed []Entry
-	// Closed is a stamp up to which the state after Committed is closed: no later entry is or will be committed at
-	// or below it. It never falls, and may be lower than the stamp of that state.
+	// Closed is a stamp up to which the state after Committed is closed: no later entry is or will be committed at or
+	// below it. It never decreases, and may be lower than the stamp of that state.
 	Closed Stamp
-	// More says that further entries wait to be handed out. The caller applies these,
-	// collects new input, and steps again at once.
+	// More reports that more committed entries are ready. The caller should apply Committed, collect new input and call
+	// Step again immediately.
 	More bool
-	// Accepted says which of Input.Proposals are in the log now: the first
-	// Accepted.Count of them, from Accepted.First on. The others had no effect.
+	// Accepted describes the proposals that were appended: the first Accepted.Count of Input.Proposals, starting at
+	// index Accepted.First. The remaining proposals had no effect.
 	Accepted Accepted
-	// LogFull says that those others were rejected because of Config.UncommittedBytes.
+	// LogFull reports that the remaining proposals were rejected because of Config.UncommittedBytes.
 	LogFull bool
-	// Reads may be served now from the state after Committed.
+	// Reads may be served once Committed has been applied.
 	Reads []uint64
-	// Refused reads must be tried elsewhere: this replica cannot answer them.
+	// Refused lists the reads that this replica cannot serve. They must be retried at another replica.
 	Refused []uint64
-	// Fetch, unless zero, is a snapshot that this replica needs to catch up. It is repeated
-	// until it is not needed any more, and may name a newer one each time. The caller may
-	// finish fetching an older one, which helps too.
+	// Fetch, if not zero, is a snapshot that this replica needs in order to catch up. It is repeated while the need
+	// lasts, and may name a newer snapshot each time. It is still useful to finish fetching an older one.
 	Fetch SnapshotOffer
-	// Change says what became of Input.Change.
+	// Change is the result of Input.Change.
 	Change ChangeResult
-	// Removed, unless nil, says that this replica is no member of its group any more, and
-	// that no other replica needs its log. The caller must not step it again. It makes the
-	// tombstone durable, and then removes everything else that this replica saved.
+	// Removed, if not nil, means that this replica has been removed from its group and that no other replica needs its
+	// log. The caller must not call Step again. It must make the tombstone durable, and then delete the replica's other
+	// data.
 	Removed *Tombstone
 	// Marks are the rare branches that were taken, for tests.
 	Marks Marks
 }
 
-// reset empties o for a new turn and keeps the memory of its lists. It clears large fields only if
-// they are set, which is cheaper.
+// reset empties o for a new step and reuses its slices. It clears large fields only if they are set, which is cheaper.
 func (o *Output) reset() {
 	if o.Save.Number > 0 {
 		o.Save = Save{}
@@ -333,24 +302,22 @@ func (o *Output) reset() {
 	o.Fetch, o.Change, o.Removed, o.Marks = SnapshotOffer{}, ChangeResult{}, nil, 0
 }
 
-// A Save is what must become durable together.
+// A Save is a set of changes that must become durable together.
 type Save struct {
 	Number uint64
-	// Vote is what the replica promises from now on.
+	// Vote is the replica's current term and vote.
 	Vote Vote
-	// Snapshot, unless zero, replaces all entries up to its index. If the log holds another
-	// entry at that index, or none, it replaces the whole log. The state that it names is
-	// durable already.
+	// Snapshot, if not zero, replaces all entries up to its index. If the log has no matching entry at that index, it
+	// replaces the whole log. The snapshot's data is already durable.
 	Snapshot Snapshot
-	// Entries replace everything in the log from the index of the first of them on,
-	// after Snapshot was taken into account.
+	// Entries replace the log from the index of the first entry onward. They apply after Snapshot.
 	Entries []Entry
-	// Damaged is what State.Damaged will be at the next start, and Floor State.Floor.
+	// Damaged and Floor become State.Damaged and State.Floor at the next start.
 	Damaged bool
 	Floor   Floor
 }
 
-// Accepted is a run of proposals that entered the log.
+// Accepted describes consecutive proposals that were appended to the log.
 type Accepted struct {
 	First Index
 	Term  Term
@@ -363,46 +330,45 @@ type Replica struct {
 	rand          func(n int) int
 	now           time.Duration
 	clock         Clock
-	wallClock     Stamp         // the time of day in this turn
-	machineOffset time.Duration // of Input.Wall from Input.Now
+	wallClock     Stamp         // the Clock's reading in this step
+	machineOffset time.Duration // Input.Wall minus Input.Now
 	role          role
 	vote          Vote
 	log           log
-	// snapshot is the newest one that was captured or installed. The log may go back
-	// further, for followers that are slow.
+	// snapshot is the newest snapshot that was captured or installed. The log may retain older entries for slow
+	// followers.
 	snapshot  Snapshot
 	members   configurationLog
 	saves     saveQueue
 	commit    Index // the last entry known to be committed
-	delivered Index // the last one handed out in Output.Committed
+	delivered Index // the last entry returned in Output.Committed
 	closing   bool  // Input.Closing
 	closed    Stamp // Output.Closed
-	// announced is the highest closed stamp that is known. The entries before it may not be delivered yet.
+	// announced is the highest known closed stamp. The entries that precede it may not have been delivered yet.
 	announced closedStamp
-	// voteLease is the time until which this replica gives no vote, because it may have a
-	// leader. It survives every change of role and term.
+	// voteLease is the time until which this replica refuses to vote, because it may have a leader. It survives changes
+	// of role and term.
 	voteLease   time.Duration
-	promise     time.Duration // the end of the part of voteLease that a leader may rely on
-	quickRounds int           // of pre-votes, that are left: see failover.go
-	firstRounds int           // likewise in a new group, whose other replicas may not have started yet
+	promise     time.Duration // end of the part of voteLease that a leader may rely on
+	quickRounds int           // remaining fast retries of the pre-vote; see failover.go
+	firstRounds int           // remaining early pre-votes in a new group, whose replicas may still be starting
 	contact     leaderContact
-	lastLeader  ID // may be the only other replica that this one knows
+	lastLeader  ID // the most recent leader, which may be the only other known replica
 	repair      repair
 	floor       Floor // State.Floor
-	wasMember   bool  // a configuration above the floor has named this replica
+	wasMember   bool  // this replica has been in a configuration since it reached its floor
 	query       membershipQuery
-	silent      []ID // from Input.Liveness; sorted
+	silent      []ID // unreachable members according to Input.Liveness; sorted
 	refused     uint64
 
 	leaderCommit Index // see [Status.LeaderCommit]
-	// keepsBacklog says that the log holds entries from before the snapshot because of Config.CatchUpBytes.
+	// keepsBacklog is true while the log retains entries before the snapshot because of Config.CatchUpBytes.
 	keepsBacklog bool
 	out          Output
 }
 
-// New returns a replica that continues from the state s at the time now. The function rand returns
-// a uniformly distributed number in [0, n); election timeouts rely on it. New panics if c is not
-// valid, or if no replica can have saved s.
+// New returns a replica that starts from the state s at the time now. rand must return a uniformly distributed number
+// in [0, n), and is used for election timeouts. New panics if c is invalid or s is inconsistent.
 func New(c Config, s State, now time.Duration, rand func(n int) int) *Replica {
 	if err := c.Validate(); err != nil {
 		panic("raft: invalid Config: " + err.Error())
@@ -429,9 +395,9 @@ func New(c Config, s State, now time.Duration, rand func(n int) int) *Replica {
 		r.startRepair()
 	}
 
-	// The replica may have had a leader just before it stopped, so its vote lease begins
-	// anew. In term zero it had none, because it answers a leader only after it has saved
-	// the term. Then it may vote at once, and campaign early if it is preferred.
+	// The replica may have had a leader just before it stopped, so it starts with a full vote lease. In term zero it
+	// cannot have had one, because it saves a term before it answers a leader. It may then vote immediately, and
+	// campaign early if it is the preferred leader.
 	f := r.becomeFollower(None)
 	r.voteLease, r.promise = r.now, r.now
 	if r.vote.Term > 0 {
@@ -447,9 +413,8 @@ func New(c Config, s State, now time.Duration, rand func(n int) int) *Replica {
 	return r
 }
 
-// Step handles everything that happened in a turn, which may be only that time has passed, and
-// returns what the caller must do. The Input stays the caller's; the Output is valid until the next
-// Step.
+// Step processes the events in the input, which may be only the passage of time, and returns what the caller must do.
+// The caller keeps ownership of the Input. The Output is valid until the next Step.
 func (r *Replica) Step(in *Input) *Output {
 	assert(in.Now >= r.now, "time went back from %v to %v", r.now, in.Now)
 	r.now, r.wallClock = in.Now, r.clock.Read(in.Now, in.Wall)
@@ -457,7 +422,7 @@ func (r *Replica) Step(in *Input) *Output {
 	r.out.reset()
 	r.closing = in.Closing
 
-	// What happened.
+	// Process events.
 	r.completeSaves(in.Saved)
 	if in.Captured.Index > 0 {
 		r.snapshotCaptured(in.Captured, in.CapturedBytes)
@@ -477,7 +442,7 @@ func (r *Replica) Step(in *Input) *Output {
 	}
 	r.suspectLeader(in.Ended)
 
-	// What is asked for.
+	// Process the caller's requests.
 	if l, leading := r.role.(*leader); leading && in.hasWork() {
 		r.wakeLeader(l)
 	}
@@ -489,7 +454,7 @@ func (r *Replica) Step(in *Input) *Output {
 		r.transfer(in.Transfer)
 	}
 
-	// What is due.
+	// Handle timeouts and advance pending work.
 	if r.damaged() {
 		r.askResponders()
 	}
@@ -534,10 +499,10 @@ func (r *Replica) Step(in *Input) *Output {
 	return &r.out
 }
 
-// Never is the [Replica.Deadline] of a replica that waits for nothing.
+// Never is the [Replica.Deadline] of a replica that has no pending timeout.
 const Never time.Duration = 1 << 61
 
-// Deadline is when Step must be called even if nothing happens.
+// Deadline returns the time at which Step must be called even if there is no input.
 func (r *Replica) Deadline() time.Duration {
 	if r.damaged() {
 		return min(r.repair.nextAsk, r.role.deadline(r))
@@ -551,8 +516,9 @@ func (r *Replica) Deadline() time.Duration {
 	return r.role.deadline(r)
 }
 
-// receive handles one message. It refuses what no correct member can have sent, and compares the
-// terms (§5.1), before dispatch calls the method for its kind.
+// receive handles one message. It rejects invalid messages and compares terms (
+//
+//	5.1) before it dispatches on the kind.
 func (r *Replica) receive(m *Message) {
 	if !r.valid(m) {
 		r.refused++
@@ -565,16 +531,16 @@ func (r *Replica) receive(m *Message) {
 	case m.Kind == TellTerm || m.Kind == TellDamage:
 		r.receiveTellTerm(*m)
 	case r.beforeFence():
-		r.askUnknownSender(*m) // to do anything else could break a forgotten promise
+		r.askUnknownSender(*m) // handling the message could contradict a lost vote
 	case r.reconcileTerm(m):
 		r.dispatch(*m)
 	}
 }
 
-// reconcileTerm brings the terms of this replica and of m together (§5.1) and reports
-// whether m is of the term they have in common. Pre-votes are about a term that no replica
-// is in, and under a vote lease later terms of candidates are ignored (§4.2.3 of the
-// dissertation), unless the leader itself wants to be replaced.
+// reconcileTerm applies the term rules of
+//
+//	5.1 to m and reports whether m should be handled. Pre-votes are exempt, because they refer to a term that no replica has entered. During a vote lease, vote requests are ignored (
+//	4.2.3 of the dissertation) unless they belong to a leadership transfer.
 func (r *Replica) reconcileTerm(m *Message) bool {
 	switch {
 	case m.Kind == RequestPreVote || m.Kind == GrantPreVote:
@@ -586,8 +552,8 @@ func (r *Replica) reconcileTerm(m *Message) bool {
 		r.setVote(Vote{Term: m.Term})
 		r.becomeFollower(None)
 	case m.Term < r.vote.Term:
-		// The leader must learn that its term is over. Otherwise a replica with a later term
-		// could neither follow it nor, while others hold vote leases, be elected.
+		// Tell the sender that its term is over. Otherwise this replica, with its later term, could neither follow the
+		// leader nor be elected while the others hold vote leases.
 		switch m.Kind {
 		case RequestVote, AppendEntries, Heartbeat, OfferSnapshot, TimeoutNow, Quiesce:
 			r.note(oldTermCorrected)
@@ -631,12 +597,11 @@ func (r *Replica) dispatch(m Message) {
 	case TellCommit:
 		r.receiveTellCommit(m)
 	}
-	// The others only bring a term.
+	// The remaining kinds matter only for their term, which reconcileTerm has handled.
 }
 
-// deliver hands out the entries that are committed and durable here. An entry that is not durable
-// here could be lost in a crash after the state machine had shown its effect: a group of one voter
-// has no other copy.
+// deliver adds to the output the entries that are committed and locally durable. An entry that is not locally durable
+// could be lost in a crash after its effect was visible, since a group with one voter has no other copy.
 func (r *Replica) deliver() {
 	last := min(r.commit, r.saves.durable)
 	if last <= r.delivered {
@@ -654,9 +619,8 @@ func (r *Replica) deliver() {
 	}
 }
 
-// assert panics if an invariant does not hold, because to go on could break promises to other
-// replicas. It must never check the content of a message: that is refused instead. Format has
-// verbs for what was believed and what was seen; it is used only on failure.
+// assert panics if an invariant is broken, because continuing could violate Raft's safety. It must never be used on the
+// contents of a message, since invalid messages are rejected instead. On failure, format is applied to the two values.
 func assert[B, S any](ok bool, format string, believed B, seen S) {
 	if !ok {
 		panic("raft: " + fmt.Sprintf(format, believed, seen))

@@ -19,7 +19,7 @@ func testConfig(id ID, voters ...ID) Config {
 
 func zero(int) int { return 0 }
 
-// lead returns a leader of the voters whose no-op entry is committed: replica 1 of them.
+// lead returns replica 1 as the leader of the given voters, with its no-op entry committed.
 func lead(voters ...ID) *host {
 	c := testConfig(1, voters...)
 	h := newHost(c, 0, zero)
@@ -77,12 +77,12 @@ func mustPanic(t *testing.T, want string, f func()) {
 	f()
 }
 
-// It was added to a group, and waits to be told which.
+// A replica without voters was added to an existing group, so it waits for a leader and sends nothing.
 func TestConfigWithoutVoters(t *testing.T) {
 	r := New(testConfig(4), State{}, 0, zero)
 	out := r.Step(&Input{Now: 100 * testElection})
 	if s := r.Status(); s.Role != Follower || len(out.Messages) > 0 {
-		t.Errorf("it is %+v and says %v", s, out.Messages)
+		t.Errorf("the replica has status %+v and sent %v", s, out.Messages)
 	}
 }
 
@@ -120,8 +120,7 @@ func TestInvalidInputPanics(t *testing.T) {
 	mustPanic(t, "the newest Save is 0; durable is 1", func() { r.Step(&Input{Now: time.Second, Saved: 1}) })
 }
 
-// Whatever a replica hands out stays as it was, though the log is overwritten
-// later.
+// Entries that a replica has returned stay unchanged when its log is later overwritten.
 func TestReturnedEntriesDoNotChange(t *testing.T) {
 	r := New(testConfig(2, 1, 2, 3), State{}, 0, zero)
 	send := func(from ID, term Term, before Index, logTerm Term, terms string) Output {
@@ -158,7 +157,7 @@ func TestMajorityValue(t *testing.T) {
 	}
 }
 
-// Any two majorities have a member in common, and no smaller number would do.
+// Any two majorities have a member in common, and that would not hold for smaller sets.
 func TestMajoritiesOverlap(t *testing.T) {
 	for size := 1; size <= 9; size++ {
 		if m := majority(size); 2*m <= size || 2*(m-1) > size {
@@ -167,7 +166,7 @@ func TestMajoritiesOverlap(t *testing.T) {
 	}
 }
 
-// A replica survives whatever decodes, in any role, and refuses or ignores it.
+// No decodable message makes a replica panic, or lowers its term or commit index, in any role.
 func FuzzStep(f *testing.F) {
 	f.Add(byte(0), sampleMessage().AppendTo(nil))
 	for kind := RequestPreVote; kind <= TellDamage; kind++ {
@@ -201,14 +200,14 @@ func FuzzStep(f *testing.F) {
 	})
 }
 
-// retarget makes m look as if it came from a member.
+// retarget readdresses m so that it comes from a member and goes to replica 1.
 func retarget(m Message) Message {
 	m.From, m.To = 2+m.From%2, 1
 	return m
 }
 
-// hostIn returns replica 1 of three in one of its roles, with a few entries; or a
-// follower that is damaged, or one that has compacted its log.
+// hostIn returns replica 1 of a group of three, with a few entries. role selects one of the four roles, a damaged
+// follower, or a follower that has compacted its log.
 func hostIn(role byte) *host {
 	switch role % 6 {
 	case 4:
@@ -243,8 +242,8 @@ func hostIn(role byte) *host {
 	return h
 }
 
-// The same with messages that nearly make sense: their numbers are those of the
-// group, and put together at random.
+// TestInvalidMessages is like FuzzStep, but uses plausible messages whose fields are random values in the group's
+// range.
 func TestInvalidMessages(t *testing.T) {
 	for seed := range uint64(200) {
 		random := rand.New(rand.NewPCG(seed, 2))
@@ -306,7 +305,7 @@ func nonsense(random *rand.Rand, term Term) Message {
 	return m
 }
 
-// nonsensicalMembers is a configuration that may be one, and may even follow another.
+// nonsensicalMembers returns a random configuration, which may be valid and may even be a legal successor of another.
 func nonsensicalMembers(random *rand.Rand) Configuration {
 	c := drawConfiguration(random)
 	switch random.IntN(3) {
@@ -341,8 +340,8 @@ func TestStrings(t *testing.T) {
 	}
 }
 
-// BenchmarkPropose is the leader's part in committing proposals, so many in a turn:
-// append, send, and take the answers of two followers and of the disk.
+// BenchmarkPropose measures the leader's work to commit a batch of proposals: appending them, sending them, and
+// handling the responses of two followers and the disk.
 func BenchmarkPropose(b *testing.B) {
 	for _, batch := range []int{1, 64} {
 		b.Run(fmt.Sprintf("batch=%d", batch), func(b *testing.B) { benchmarkPropose(b, batch) })
@@ -377,7 +376,7 @@ func benchmarkPropose(b *testing.B, batch int) {
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*batch), "ns/proposal")
 }
 
-// BenchmarkLeaseRead is a turn that serves reads under a lease.
+// BenchmarkLeaseRead measures a step that serves reads under a lease.
 func BenchmarkLeaseRead(b *testing.B) {
 	c := testConfig(1, 1)
 	c.Leases = true
@@ -396,7 +395,7 @@ func BenchmarkLeaseRead(b *testing.B) {
 	}
 }
 
-// A field that the next turn does not renew would be told, and done, twice.
+// If reset missed a field, the next step would return it again, and the caller would act on it twice.
 func TestOutputIsReset(t *testing.T) {
 	o := Output{
 		Save: Save{Number: 1, Vote: Vote{Term: 1}}, Messages: make([]Message, 1), Restored: Snapshot{Index: 1, Term: 1},
@@ -406,14 +405,14 @@ func TestOutputIsReset(t *testing.T) {
 	}
 	for i := range reflect.TypeOf(o).NumField() {
 		if reflect.ValueOf(o).Field(i).IsZero() {
-			t.Errorf("%s is not put to the test", reflect.TypeOf(o).Field(i).Name)
+			t.Errorf("the test does not set %s", reflect.TypeOf(o).Field(i).Name)
 		}
 	}
 	o.reset()
 	for i := range reflect.TypeOf(o).NumField() {
 		v := reflect.ValueOf(o).Field(i)
 		if empty := v.Kind() == reflect.Slice && v.Len() == 0; !empty && !v.IsZero() {
-			t.Errorf("%s is left: %v", reflect.TypeOf(o).Field(i).Name, v)
+			t.Errorf("%s was not reset: %v", reflect.TypeOf(o).Field(i).Name, v)
 		}
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// check compares what a host does with what is known.
+// check verifies the output of one step against the world's history, and sends its messages.
 func (w *world) check(i int, h *host, in Input, out Output) {
 	for _, m := range out.Messages {
 		w.checkMessage(h, m)
@@ -31,7 +31,7 @@ func (w *world) check(i int, h *host, in Input, out Output) {
 	}
 }
 
-// checkMessage demands that the disk already holds what m promises.
+// checkMessage checks that the state on which m depends is already on the sender's disk.
 func (w *world) checkMessage(h *host, m Message) {
 	disk := h.disk
 	w.checkTerm(h, m)
@@ -63,9 +63,8 @@ func (w *world) checkMessage(h *host, m Message) {
 	}
 }
 
-// checkLeader demands that no other led the term, and that the leader holds
-// everything committed in earlier ones. What later terms committed it need not: the
-// votes may have reached it when they had begun.
+// checkLeader checks that the term has only one leader, and that the leader has every entry committed in earlier terms.
+// It need not have entries from later terms, because its votes may have arrived after those terms began.
 func (w *world) checkLeader(h *host, m Message) {
 	before, known := w.leaders[m.Term]
 	if known && before != m.From {
@@ -83,7 +82,7 @@ func (w *world) checkLeader(h *host, m Message) {
 	}
 }
 
-// checkAgreement demands that the leader, if it still leads, holds what was accepted.
+// checkAgreement checks that the acknowledged entry matches the leader's log, if the leader still leads that term.
 func (w *world) checkAgreement(h *host, m Message) {
 	leader := w.hosts[m.To-1].replica
 	if leader == nil || leader.vote.Term != m.Term || leader.role.kind() != Leader {
@@ -107,8 +106,8 @@ func (w *world) checkAccepted(h *host, in Input, out Output) {
 	}
 }
 
-// checkCommitted keeps what is committed: the first to apply an index writes it, the
-// others have to agree, and enough disks have to hold it.
+// checkCommitted checks applied entries. The first host to apply an index defines its entry, which must be on a quorum
+// of disks. All other hosts must apply the same entry.
 func (w *world) checkCommitted(i int, h *host, entries []Entry) {
 	for _, e := range entries {
 		if e.Index != w.applied[i]+1 {
@@ -131,8 +130,9 @@ func (w *world) checkCommitted(i int, h *host, entries []Entry) {
 	}
 }
 
-// checkStamp demands that stamps follow the true time of day, which may add a margin with
-// each term, and that no leader stamps what another may have said is over.
+// checkStamp checks that stamps increase, and jump by more than TermStampGap at each new term, so that no leader
+// assigns a stamp that an earlier leader may have closed. Apart from these jumps, stamps must not run ahead of the true
+// time.
 func (w *world) checkStamp(e Entry) {
 	var last Entry
 	if n := len(w.committed); n > 0 {
@@ -142,7 +142,7 @@ func (w *world) checkStamp(e Entry) {
 		w.fail("%v is stamped %d after %v, which is stamped %d", e, e.Stamp, last, last.Stamp)
 	}
 	if latest := startTime + Stamp(w.now) + TermStampGap*Stamp(e.Term) + Stamp(e.Index); e.Stamp > latest {
-		w.fail("%v is stamped %v after the time of day", e, time.Duration(e.Stamp-startTime)-w.now)
+		w.fail("%v is stamped %v ahead of the true time", e, time.Duration(e.Stamp-startTime)-w.now)
 	}
 }
 
@@ -154,8 +154,7 @@ func (w *world) compare(h *host, e Entry) {
 	}
 }
 
-// checkRead demands that the state shows everything that any host had applied when
-// the read started.
+// checkRead checks that a read observes every entry that any host had applied when the read started.
 func (w *world) checkRead(h *host, number uint64) {
 	o, open := w.reads[number]
 	if !open || o.at != h {
@@ -179,14 +178,14 @@ func (w *world) checkState(i int, h *host) {
 	}
 	held := h.replica.log.term(s.Durable)
 	if s.Durable > last(h.disk) || s.Durable > s.Last || (held != 0 && held != term(h.disk, s.Durable)) {
-		w.fail("%d takes its log for durable up to %d; the disk holds %d", s.ID, s.Durable, last(h.disk))
+		w.fail("%d considers its log durable up to %d; the disk holds %d", s.ID, s.Durable, last(h.disk))
 	}
 	if at := h.replica.Deadline(); at <= h.replica.now {
 		w.fail("%d wants to be woken at %v; it is %v", s.ID, at, h.replica.now)
 	}
 }
 
-// checkLogs demands that two logs that have an entry in common are equal up to it.
+// checkLogs checks the log matching property: two logs that share an entry are equal up to that entry.
 func (w *world) checkLogs() {
 	for i, a := range w.hosts {
 		for _, b := range w.hosts[:i] {
@@ -206,8 +205,7 @@ func (w *world) checkPair(a, b State) {
 	}
 }
 
-// requireProgress proposes the words to the leader, and demands that all members
-// apply them.
+// requireProgress proposes words to the leader, and requires that all members apply the entry.
 func (w *world) requireProgress(words string) {
 	word := []byte(words)
 	end := w.now + 30*testElection + time.Duration(len(w.committed))*2*testHeartbeat
@@ -224,7 +222,7 @@ func (w *world) requireProgress(words string) {
 		w.fail("after everything had healed %q was not committed", words)
 	}
 	if !w.allApplied() {
-		w.fail("of %d entries were applied %d by %v", len(w.committed), w.applied, w.configuration())
+		w.fail("%d entries are committed, but the hosts applied %d in %v", len(w.committed), w.applied, w.configuration())
 	}
 	if !w.settled() {
 		w.fail("the group is still in %v after everything had healed", w.configuration())
@@ -248,8 +246,8 @@ func (w *world) isCommitted(word []byte) bool {
 	})
 }
 
-// checkTerm demands that no host goes back behind a term in which it promised
-// something, whatever it has forgotten.
+// checkTerm checks that no host acts in a term below one in which it has voted or acknowledged, even after losing data.
+// It also checks that a damaged host does not vote or campaign.
 func (w *world) checkTerm(h *host, m Message) {
 	switch m.Kind {
 	case GrantVote, AcceptEntries, AcceptHeartbeat, RejectEntries:
@@ -260,7 +258,7 @@ func (w *world) checkTerm(h *host, m Message) {
 	}
 	if h.disk.Damaged && (m.Kind == GrantVote || m.Kind == GrantPreVote || m.Kind == RequestVote) &&
 		h.replica.damaged() {
-		w.fail("%v sent by one that is damaged", m)
+		w.fail("%v was sent by a damaged replica", m)
 	}
 }
 
@@ -273,13 +271,13 @@ func (w *world) allHealthy() bool {
 	})
 }
 
-// damagedForLong reports whether h is damaged, and for so long that any leader has to know.
+// damagedForLong reports whether h has been damaged for so long that any leader must have noticed.
 func (w *world) damagedForLong(h *host) bool {
 	return h.disk.Damaged && w.now-h.damagedAt > testElection
 }
 
-// checkHealth demands that a leader which has changed the members can be lost: those
-// that decide now are healthy, as far as can be known.
+// checkHealth checks that the group would survive the loss of a leader that has just changed the members: a quorum of
+// the new configuration must be healthy, as far as the leader could know.
 func (w *world) checkHealth(leader *host, c Configuration) {
 	if !hasQuorum(c, func(id ID) bool { return !w.damagedForLong(w.hosts[id-1]) }) {
 		w.fail("%d changes the members to %v; too many of them are damaged", leader.config.ID, c)
@@ -289,9 +287,8 @@ func (w *world) checkHealth(leader *host, c Configuration) {
 	}
 }
 
-// noChangeUnderWay reports whether no change of members is under way: nowhere in memory, on no disk
-// and in no message. A leader that is about to change them could not take the damage
-// into account any more.
+// noChangeInProgress reports whether no replica, disk or message holds a membership change in progress. A leader that has
+// already started a change could not take new damage into account.
 func (w *world) noChangeInProgress() bool {
 	c := w.configuration()
 	other := func(known *configurationLog) bool { return known.lastChange() > 0 && !known.latest().Equal(c) }
@@ -302,12 +299,12 @@ func (w *world) noChangeInProgress() bool {
 	})
 }
 
-// configurationAt is the configuration in force at i, which is committed.
+// configurationAt returns the configuration at the committed index i.
 func (w *world) configurationAt(i Index) Configuration {
 	return w.historyOf(w.first, w.committed[:min(int(i), len(w.committed))]).latest()
 }
 
-// historyOf is the configurations that the entries go through.
+// historyOf returns the sequence of configurations in entries, starting from base.
 func (w *world) historyOf(base Configuration, entries []Entry) *configurationLog {
 	h := &configurationLog{base: base}
 	for _, e := range entries {
@@ -322,12 +319,11 @@ func (w *world) historyOf(base Configuration, entries []Entry) *configurationLog
 	return h
 }
 
-// configuration is the one that all hosts have applied or will.
+// configuration returns the last committed configuration.
 func (w *world) configuration() Configuration { return w.configurationAt(Index(len(w.committed))) }
 
-// checkMembers is told when a leader has changed the members. What it changed had to
-// be committed, and so had something of its own term, and no quorum
-// of the new configuration may do without one of the old one.
+// checkMembers checks each new configuration that a leader appends. The previous configuration and the leader's no-op
+// entry must be committed, and the quorums of the two configurations must overlap.
 func (w *world) checkMembers(h *host) {
 	s := h.replica.Status()
 	if s.Role != Leader || w.checked[s.ID] == (position{s.Configured, s.Vote.Term, 0}) {
@@ -340,7 +336,7 @@ func (w *world) checkMembers(h *host) {
 		w.fail("%d is in %v since %d; its log says %v", s.ID, s.Configuration, s.Configured, known)
 	}
 	if s.Configured == 0 || l.term(s.Configured) != s.Vote.Term {
-		return // the change is not its own
+		return // an earlier leader appended the configuration
 	}
 	w.marks["change of members"]++
 	w.checkHealth(h, s.Configuration)
@@ -352,10 +348,10 @@ func (w *world) checkMembers(h *host) {
 	w.requireCommitted(h, known.latest(), w.noOp(h))
 }
 
-// noOp is the first entry of the term in which h leads.
+// noOp returns the index of the first entry of the term in which h leads.
 func (w *world) noOp(h *host) Index { return h.replica.role.(*leader).noOp }
 
-// requireCommitted demands that entry i in the log of h is on enough disks.
+// requireCommitted checks that entry i of the log of h is on the disks of a quorum of c.
 func (w *world) requireCommitted(h *host, c Configuration, i Index) {
 	if i <= h.replica.snapshot.Index {
 		return
@@ -366,14 +362,13 @@ func (w *world) requireCommitted(h *host, c Configuration, i Index) {
 	}
 }
 
-// holds reports whether e is on the disk of h, or may have been before it was spoilt or
-// removed.
+// holds reports whether e is on the disk of h, or may have been before the disk was damaged or the replica removed.
 func (h *host) holds(e Entry) bool {
 	return h.disk.Damaged || e.Index <= h.disk.Floor.Index || e.Index < h.disk.Snapshot.Index || term(h.disk, e.Index) == e.Term
 }
 
-// committable reports whether so many hold e that some leader could know it to be
-// committed, by a configuration that it, or another host, has or is about to have.
+// committable reports whether e is on the disks of a quorum, in some configuration that any host has or is about to
+// have.
 func (w *world) committable(e Entry) bool {
 	return slices.ContainsFunc(w.hosts, func(h *host) bool {
 		return h.replica != nil && w.committableIn(h.replica.members.from(e.Index), e)
@@ -400,7 +395,7 @@ func (w *world) checkElection(h *host, term Term) {
 	}
 }
 
-// mark counts what makes these runs worth their time.
+// mark counts the rare situations that the runs are meant to reach.
 func (w *world) mark(h *host, out Output) {
 	s := h.replica.Status()
 	for _, m := range out.Messages {
@@ -427,7 +422,7 @@ func (w *world) mark(h *host, out Output) {
 	w.configured[s.ID] = s.Configured
 }
 
-// rare is what must happen in some run of many.
+// rare lists the situations that at least one of the runs must reach.
 var rare = []string{
 	"replica quiesces", "quiesced leader crashes",
 	"change of members", "removed leader hands over", "leader with a stalled disk hands over",
@@ -436,17 +431,17 @@ var rare = []string{
 	"change of members around one that is damaged",
 }
 
-// settled reports whether no change of members is under way any more.
+// settled reports whether no membership change is in progress.
 func (w *world) settled() bool { return w.configuration().Settled() }
 
-// mustLearnOfRemoval reports whether h is no member of the group, and yet holds something of it or
-// has a member to ask.
+// mustLearnOfRemoval reports whether h is not a member of the group, but still has data or knows a member that it could
+// ask.
 func (w *world) mustLearnOfRemoval(h *host) bool {
 	if h.tombstone != nil || h.config.ID == w.lost || w.configuration().Has(h.config.ID) {
 		return false
 	}
 	if h.replica == nil {
-		return true // it will find out that it does
+		return true // it is down, and must learn of its removal after it restarts
 	}
 	r := h.replica
 	if r.damaged() {
@@ -455,20 +450,20 @@ func (w *world) mustLearnOfRemoval(h *host) bool {
 	return last(h.disk) > 0 || r.Deadline() != Never
 }
 
-// requireRemovals lets a healed group tell the replicas that it removed, and demands that all
-// that have left had a reason: by now everything that was committed has been applied.
+// requireRemovals checks that every replica that left was really removed, by comparing its tombstone with the committed
+// log. It then waits until all other removed replicas of the healed group have left too.
 func (w *world) requireRemovals() {
 	for _, t := range w.proofs {
 		i := int(t.Floor.Index)
 		if i > len(w.committed) || w.committed[i-1].Term != t.Floor.Term || !w.configurationAt(t.Floor.Index).Equal(t.Configuration) {
-			w.fail("a replica left because of %+v; decided was %v", t, w.configurationAt(t.Floor.Index))
+			w.fail("a replica left because of %+v; the committed configuration was %v", t, w.configurationAt(t.Floor.Index))
 		}
 	}
-	w.await("a removed replica does not learn it", func() bool { return !slices.ContainsFunc(w.hosts, w.mustLearnOfRemoval) })
+	w.await("a removed replica does not learn of its removal", func() bool { return !slices.ContainsFunc(w.hosts, w.mustLearnOfRemoval) })
 }
 
-// checkSnapshots demands that a snapshot names what was committed, and that a state
-// that is restored is newer than the one it takes the place of.
+// checkSnapshots checks that each snapshot matches the committed log, and that a restored snapshot is newer than the
+// state that it replaces.
 func (w *world) checkSnapshots(i int, h *host, in Input, out Output) {
 	if s := out.Save.Snapshot; s.Index > 0 {
 		w.checkSnapshot(h, s)
@@ -496,8 +491,7 @@ func (w *world) checkSnapshot(h *host, s Snapshot) {
 	}
 }
 
-// checkDisk demands that the Saves, if all are durable, add up to what the replica
-// holds.
+// checkDisk occasionally checks that the disk equals the replica's state once all Saves are durable.
 func (w *world) checkDisk(h *host) {
 	if len(h.queue) > 0 || h.replica.beforeFence() || !w.chance(0.02) {
 		return
@@ -514,17 +508,17 @@ func (w *world) checkDisk(h *host) {
 	}
 }
 
-// requireQuiescence lets the healed group quiesce, wants silence from it, and then takes its
-// leader away: the others must notice.
+// requireQuiescence waits for the healed group to quiesce, and checks that it sends no messages. It then crashes the
+// leader, and requires that the group recovers.
 func (w *world) requireQuiescence() {
 	if w.quiesceAfter == 0 || w.err != nil {
 		return
 	}
-	w.await("it does not quiesce", w.quiesced)
+	w.await("the group does not quiesce", w.quiesced)
 	for end := w.now + 100*testElection; w.now < end && w.err == nil; {
 		w.tick()
 		if len(w.network) > 0 {
-			w.fail("quiesced, and yet %d messages are under way", len(w.network))
+			w.fail("the group is quiesced, but %d messages are in flight", len(w.network))
 		}
 	}
 	for _, h := range w.hosts {
@@ -535,7 +529,7 @@ func (w *world) requireQuiescence() {
 	w.requireProgress("after it was quiesced")
 }
 
-// await lets time pass until done, but no more than thirty elections.
+// await advances time until done returns true, and fails after thirty election timeouts.
 func (w *world) await(complaint string, done func() bool) {
 	for end := w.now + 30*testElection; !done() && w.err == nil; {
 		if w.now > end {
@@ -545,7 +539,7 @@ func (w *world) await(complaint string, done func() bool) {
 	}
 }
 
-// quiesced reports whether no host waits for anything, and nothing is under way.
+// quiesced reports whether no member has a deadline and no message is in flight.
 func (w *world) quiesced() bool {
 	return len(w.network) == 0 && !slices.ContainsFunc(w.configuration().Members(), func(id ID) bool {
 		h := w.hosts[id-1]

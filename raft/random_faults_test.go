@@ -25,7 +25,7 @@ func (w *world) injectFaults() {
 	w.attackLeaders()
 }
 
-// victim is the host that a fault strikes: leaders more often than others.
+// victim picks the host for a fault, with a bias toward the leader.
 func (w *world) victim() ID {
 	if w.chance(0.5) {
 		return w.leaderOr(w.anyone())
@@ -42,17 +42,17 @@ func (w *world) crashHost(id ID) {
 	}
 }
 
-// forget drops the readings of a host that crashed.
+// forget drops the pending reads of a host that crashed.
 func (w *world) forget(h *host) {
-	for number, o := range w.reads { // any order: each is checked alone
+	for number, o := range w.reads { // any order: the reads are independent
 		if o.at == h {
 			delete(w.reads, number)
 		}
 	}
 }
 
-// wall is the time of day as host i reads it. The first host of a group in which others
-// know better is wrong by up to years, either way, and now and then by something else.
+// wall returns the wall clock of host i. If the group has other voters and fixed members, the first host's clock is
+// wrong by up to several years in either direction, and occasionally jumps.
 func (w *world) wall(i int) Stamp {
 	now := startTime + Stamp(w.now)
 	if w.chance(0.001) {
@@ -64,16 +64,16 @@ func (w *world) wall(i int) Stamp {
 	return now
 }
 
-// skewToMemory makes damaged hosts come back while those that they promised
-// something cannot be reached, and those that do not know of it can.
+// skewToDataLoss tunes a run to test data loss. Damaged hosts often restart while the hosts that received their lost
+// votes are unreachable, and the others are reachable.
 func (w *conditions) skewToDataLoss() {
 	w.damage, w.crash, w.cut, w.syncing, w.tail = 1, 0.03, 0.05, 1, 0.02
 	w.loss, w.pause = 0, 0
 	w.churn = churn{}
 }
 
-// damageSomeHost perhaps spoils one more disk when everything else is well: nothing but the
-// answers of the others can repair it.
+// damageSomeHost crashes and restarts a host of the healed group, and may damage its disk. Only the other hosts'
+// answers can then repair it.
 func (w *world) damageSomeHost() {
 	id := w.anyone()
 	if w.hosts[id-1].tombstone != nil {
@@ -83,8 +83,8 @@ func (w *world) damageSomeHost() {
 	w.restart(int(id-1), w.hosts[id-1])
 }
 
-// damageHost makes the disk of a crashed host lose something, if the group can bear it:
-// the others must be able to elect a leader, and to tell which hosts are members.
+// damageHost may make the disk of a crashed host lose data, if the group can tolerate that. The other hosts must be
+// able to elect a leader, and must agree on the members.
 func (w *world) damageHost(h *host) {
 	whole := func(id ID) bool { return id != h.config.ID && !w.hosts[id-1].disk.Damaged }
 	if !w.chance(w.damage) || !hasQuorum(w.configuration(), whole) || !w.noChangeInProgress() {
@@ -95,8 +95,8 @@ func (w *world) damageHost(h *host) {
 	w.forgetCampaigns(h.config.ID)
 }
 
-// loseState takes a suffix of the log away, or all of it and the snapshot, and perhaps
-// the vote.
+// loseState removes a suffix of the log, or the whole log and the snapshot. It may also clear the vote or lower the
+// term.
 func (w *world) loseState(disk *State) {
 	n := w.random.IntN(len(disk.Entries) + 1)
 	disk.Entries = slices.Clip(disk.Entries[:n])
@@ -111,22 +111,21 @@ func (w *world) loseState(disk *State) {
 	}
 }
 
-// forgetCampaigns strikes from the record what id voted for itself: a host that starts
-// anew is no candidate any more, so nothing can come of it.
+// forgetCampaigns deletes the record of the votes that id cast for itself. A restarted host is no longer a candidate,
+// so those votes cannot elect it.
 func (w *world) forgetCampaigns(id ID) {
-	for key, choice := range w.votes { // any order: each is checked alone
+	for key, choice := range w.votes { // any order: the votes are independent
 		if key[0] == uint64(id) && choice == id {
 			delete(w.votes, key)
 		}
 	}
 }
 
-// A churn is how much the members and the leader of a group are changed while
-// everything else goes wrong.
+// A churn sets how often a run changes the members and the leader, in addition to its faults.
 type churn struct {
-	extraHosts         int     // hosts that belong to no group at first
-	changes, transfers float64 // how likely each is asked for in a turn
-	stalls             float64 // how likely a disk does nothing for a while
+	extraHosts         int     // hosts that are not initial members
+	changes, transfers float64 // probability of each kind of request in a step
+	stalls             float64 // probability that a disk stalls
 }
 
 func drawChurn(r *rand.Rand) (u churn) {
@@ -142,20 +141,20 @@ func drawChurn(r *rand.Rand) (u churn) {
 	return u
 }
 
-// stall lets a disk do nothing for up to some election timeouts.
+// stall may stop a disk for up to four election timeouts.
 func (w *world) stall() {
 	if w.chance(w.stalls) {
 		w.stuck[w.victim()] = w.now + time.Duration(w.random.Int64N(int64(4*testElection)))
 	}
 }
 
-// An attack is a fault with a purpose: what plain chance brings about too rarely.
+// An attack configures targeted faults, for situations that random faults produce too rarely.
 type attack struct {
-	isolatesLeaders bool    // against leaders
-	leaderCrash     float64 // how likely a leader crashes, or is cut off
+	isolatesLeaders bool    // repeatedly isolate the leader; see isolation
+	leaderCrash     float64 // probability that a leader crashes or is cut off
 }
 
-// skew makes most worlds good at something.
+// skew specializes most runs for one class of bugs.
 func (w *conditions) skew(r *rand.Rand) {
 	switch r.IntN(8) {
 	case 0, 1:
@@ -167,9 +166,8 @@ func (w *conditions) skew(r *rand.Rand) {
 	}
 }
 
-// skewToLeases makes a new leader appear, and commit something, as soon after the
-// old one was cut off as it possibly can. With few proposals even a host that the
-// leader does not reach has a log that can win.
+// skewToLeases tunes a run to test leases. A new leader is elected, and commits an entry, as soon as possible after the
+// old leader is cut off. With few proposals, even a host that the leader cannot reach has a log that can win.
 func (w *conditions) skewToLeases(r *rand.Rand) {
 	w.pace = testHeartbeat / 20
 	w.leases, w.syncing, w.proposals, w.readRate = true, 1, []float64{0.1, 0.0005}[r.IntN(2)], 0.3
@@ -179,8 +177,8 @@ func (w *conditions) skewToLeases(r *rand.Rand) {
 	w.quiesceAfter *= r.IntN(2) // a quiesced leader has no lease
 }
 
-// skewToShortTerms lets leaders come and go before what they have begun is known to many:
-// logs end with entries of many terms, and a leader finds some of its own of old.
+// skewToShortTerms tunes a run so that leaders change before their entries are widely replicated. Logs then end with
+// uncommitted entries from many terms, and a leader may find entries from its own earlier terms.
 func (w *conditions) skewToShortTerms() {
 	w.tiny, w.leaderCrash, w.syncing = true, 0.1, 0.3
 	w.proposals, w.readRate = 0.01, 0.01
@@ -188,8 +186,7 @@ func (w *conditions) skewToShortTerms() {
 	w.churn = churn{}
 }
 
-// length is how many times longer than others a world is: where ticks are short, or
-// cheap.
+// length returns the factor by which a run is lengthened, because its ticks are short or cheap.
 func (w *conditions) length() int {
 	switch {
 	case w.isolatesLeaders:
@@ -203,11 +200,11 @@ func (w *conditions) length() int {
 // A hostClock is the clock of a host. None runs faster than another by more than ClockDrift.
 type hostClock struct {
 	rate float64
-	read time.Duration // what it showed
-	at   time.Duration // real time
+	read time.Duration // its last reading
+	at   time.Duration // the real time of that reading
 }
 
-// clock is what host i takes for the time.
+// clock returns the monotonic time of host i.
 func (w *world) clock(i int) time.Duration {
 	c := &w.clocks[i]
 	c.read += time.Duration(float64(w.now-c.at) * c.rate)
@@ -215,14 +212,14 @@ func (w *world) clock(i int) time.Duration {
 	return c.read
 }
 
-// adjust lets the clock of host i run at a rate from now on.
+// adjust changes the rate of the clock of host i.
 func (w *world) adjust(i int, rate float64) {
 	w.clock(i)
 	w.clocks[i].rate = rate
 }
 
-// randOf is the chance that host i draws its waits from. Eager hosts campaign as soon as
-// they may. Where leaders are isolated only one is eager, for two are in each other's way.
+// randOf returns the random source for the election timeouts of host i. An eager host always draws a short timeout. In
+// runs that isolate leaders, only one host is eager at a time, because two would split the vote.
 func (w *world) randOf(i int) func(int) int {
 	eager := w.random.IntN(2) == 0
 	return func(n int) int {
@@ -233,14 +230,14 @@ func (w *world) randOf(i int) func(int) int {
 	}
 }
 
-// An isolation brings about another leader while the isolated one goes on.
-// It is a play in three acts, which are repeated.
+// An isolation makes the group elect a new leader while the isolated old leader keeps running. It cycles through three
+// phases: prepare, isolate and heal.
 type isolation struct {
 	phase   int
 	leader  ID
-	eager   ID            // the host that campaigns next, soon
-	next    time.Duration // when the next act begins
-	applied int           // how much was committed
+	eager   ID            // the host that campaigns first
+	next    time.Duration // when the next phase starts
+	applied int           // the number of committed entries at the last tick
 }
 
 // attackLeaders isolates leaders, phase by phase, or lets them crash.
@@ -252,8 +249,8 @@ func (w *world) attackLeaders() {
 	w.crashLeader(w.leaderOr(None))
 }
 
-// crashLeader perhaps crashes a leader, or lets it take the place of the host that was cut off
-// before, above all when a host has just applied something new: few know of it.
+// crashLeader may crash the leader, or isolate it instead of the previously isolated host. That is more likely just
+// after an entry was committed, when few hosts know of the commit.
 func (w *world) crashLeader(leader ID) {
 	danger := w.leaderCrash
 	if len(w.committed) > w.isolation.applied {
@@ -270,7 +267,7 @@ func (w *world) crashLeader(leader ID) {
 	}
 }
 
-// nextPhase begins an act, and returns how long it takes.
+// nextPhase starts the next phase of the isolation, and returns its duration.
 func (w *world) nextPhase() time.Duration {
 	some := time.Duration(w.random.Int64N(int64(testElection)))
 	switch w.isolation.phase % 3 {
@@ -285,14 +282,13 @@ func (w *world) nextPhase() time.Duration {
 	return some
 }
 
-// prepareIsolation prepares the isolation of a leader, if there is one. What it takes for an
-// election timeout is longer than what most others do. And sometimes one of them campaigns
-// early, and all others refuse for the leader's sake; or the leader is paused, and finds
-// answers of old when it goes on.
+// prepareIsolation prepares to isolate the leader, if there is one. It makes the leader's clock slower than most other
+// clocks. Sometimes it also cuts the link to one follower, which campaigns early and is refused because of the other
+// hosts' vote leases. Or it pauses the leader, which then finds old responses when it resumes.
 func (w *world) prepareIsolation(leader ID, some time.Duration) time.Duration {
 	w.isolation.leader = leader
 	if leader == None {
-		w.isolation.phase = 2 // wait
+		w.isolation.phase = 2 // skip the isolation, and try again
 		return some / 2
 	}
 	for i := range w.hosts {
@@ -310,8 +306,8 @@ func (w *world) prepareIsolation(leader ID, some time.Duration) time.Duration {
 	return some / 5
 }
 
-// cutLinks replaces the cuts there are: by none, by the isolation of a host, by one
-// link of it, or by a few links in one direction each.
+// cutLinks heals all links, and then does one of four things: nothing, isolate the host id, cut one of its links, or
+// cut a few random links in one direction.
 func (w *world) cutLinks(id ID) {
 	clear(w.blocked)
 	other := w.anyone()
@@ -339,17 +335,16 @@ func (w *world) block(a, b ID) {
 	w.blocked[[2]ID{b, a}] = true
 }
 
-// A nodeWatch is what one host of a world knows of the processes of the others: it
-// hears of one as long as that runs and the link from there is not cut. It is gone
-// with its host.
+// A nodeWatch simulates one host's failure detector. The host hears another host while that host is running and the
+// link from it is not cut. A restart resets the watch.
 type nodeWatch struct {
-	heard  []time.Duration // by host; real time
+	heard  []time.Duration // when each host was last heard, in real time
 	silent []bool
-	lives  []int // of the process that was heard
-	life   int   // of the host itself
+	lives  []int // the restart count of each host when it was last heard
+	life   int   // the restart count of the watching host
 }
 
-// watch begins to watch for host i, which begins a life.
+// watch resets the failure detector of host i after it has started.
 func (w *world) watch(i int) *nodeWatch {
 	n := len(w.hosts)
 	v := nodeWatch{life: w.lives[i], heard: make([]time.Duration, n), silent: make([]bool, n), lives: make([]int, n)}
@@ -360,7 +355,7 @@ func (w *world) watch(i int) *nodeWatch {
 	return &w.watchers[i]
 }
 
-// liveness is what the watcher of host i has to tell since it was last asked.
+// liveness returns the changes that the failure detector of host i has seen since the last call.
 func (w *world) liveness(i int) (news []Liveness) {
 	v := &w.watchers[i]
 	if v.heard == nil || v.life != w.lives[i] {
@@ -384,7 +379,7 @@ func (w *world) liveness(i int) (news []Liveness) {
 	return news
 }
 
-// drawHints tells host i now and then that those have ended which are down, or only cut off.
+// drawHints returns random hints for Input.Ended of host i. They name hosts that are down, or only cut off.
 func (w *world) drawHints(i int) (ended []ID) {
 	for j, h := range w.hosts {
 		if id := ID(j + 1); (h.replica == nil || w.blocked[[2]ID{id, ID(i + 1)}]) && w.random.IntN(20) == 0 {
@@ -394,10 +389,10 @@ func (w *world) drawHints(i int) (ended []ID) {
 	return ended
 }
 
-// crashQuiescedLeader crashes a host. It comes back soon, unless the others can do without it.
+// crashQuiescedLeader crashes a quiesced leader. If the group can continue without it, it may stay down.
 func (w *world) crashQuiescedLeader(h *host) {
 	w.marks["quiesced leader crashes"]++
-	w.damage = 0 // enough may be damaged as it is
+	w.damage = 0 // the group may not tolerate further damage
 	if len(w.configuration().Voters) > 2 && w.random.IntN(2) == 0 {
 		w.lost = h.config.ID
 	}

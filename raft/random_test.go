@@ -14,21 +14,21 @@ const (
 	testHeartbeat = 10 * time.Millisecond
 )
 
-// Conditions say how bad one run is. Every run draws its own, because a run with
-// everything switched on hides what needs something switched off.
+// conditions are the fault rates and settings of one run. Each run draws its own, because some bugs appear only when
+// certain faults are absent.
 type conditions struct {
 	loss, repeat, tail  float64
 	crash, cut, pause   float64
-	syncing             float64 // how likely a disk finishes something in a tick
+	syncing             float64 // probability that a disk completes Saves in a tick
 	leases              bool
 	fast                uint // a bit for each host with FastFailover
-	tiny                bool // limits
+	tiny                bool // use very small batch and window limits
 	proposals, readRate float64
-	pace                time.Duration // of time and messages
-	captures            float64       // how likely a host begins one in a turn
-	trailing            int           // bytes
-	damage              float64       // how likely a crash spoils the disk
-	quiesceAfter        int           // heartbeats
+	pace                time.Duration // scale of ticks and message delays
+	captures            float64       // probability that a host starts a snapshot in a step
+	trailing            int           // Config.TrailingBytes
+	damage              float64       // probability that a crash damages the disk
+	quiesceAfter        int           // Config.QuiesceAfter
 	churn
 	attack
 }
@@ -53,7 +53,7 @@ func drawConditions(r *rand.Rand) conditions {
 	w.fast = r.Uint() | r.Uint()
 	w.skew(r)
 	if w.quiesceAfter > 0 && r.IntN(2) == 0 {
-		w.proposals, w.readRate = 0.002, 0.002 // so that there is work to wake for
+		w.proposals, w.readRate = 0.002, 0.002 // rare work, so that the group quiesces and wakes
 	}
 	return w
 }
@@ -65,7 +65,7 @@ type envelope struct {
 	at    time.Duration
 }
 
-// A pendingRead is a read that is under way.
+// A pendingRead is a read that has not been served or refused yet.
 type pendingRead struct {
 	at    *host
 	floor int // how many committed entries it must see
@@ -75,32 +75,32 @@ type pendingRead struct {
 type world struct {
 	conditions
 	random     *rand.Rand
-	now        time.Duration // real time; no host sees it
+	now        time.Duration // real time, which no host sees directly
 	hosts      []*host
 	clocks     []hostClock
-	wrong      time.Duration // how far the time of day of the first host is off
+	wrong      time.Duration // the error of the first host's wall clock
 	paused     []time.Duration
 	watchers   []nodeWatch
-	lives      []int // how often each was started
-	lost       ID    // the host that is not started again
+	lives      []int // how often each host was restarted
+	lost       ID    // a host that stays down permanently
 	blocked    map[[2]ID]bool
 	network    []envelope
-	committed  []Entry // what was committed, for ever
-	decided    []Term  // in which term at the latest
+	committed  []Entry // all committed entries
+	decided    []Term  // for each committed entry, the latest term in which it can have been committed
 	leaders    map[Term]ID
-	votes      map[[2]uint64]ID // by replica and term, over all its lives
+	votes      map[[2]uint64]ID // by replica and term, across restarts
 	reads      map[uint64]pendingRead
-	applied    []Index // of each host in this life
+	applied    []Index // each host's applied index
 	first      Configuration
-	checked    map[ID]position      // the newest change of each leader, and its term
-	configured map[ID]Index         // of each host when it was last seen
-	stuck      map[ID]time.Duration // until when the disk does nothing
+	checked    map[ID]position      // the last configuration entry checked for each leader, and the leader's term
+	configured map[ID]Index         // each host's last seen Status.Configured
+	stuck      map[ID]time.Duration // until when each host's disk is stalled
 	isolation  isolation
 	marks      map[string]int
 	served     int
-	// compactions counts Saves with a snapshot, restored those that came from others.
+	// compactions counts the Saves with a snapshot, and restored counts the snapshots installed from other hosts.
 	compactions, restored int
-	promised              map[ID]Term // the latest in which each promised anything
+	promised              map[ID]Term // the latest term in which each host voted or responded to a leader
 	refused               int
 	proofs                []Tombstone
 	err                   error
@@ -154,7 +154,7 @@ func (w *world) fail(format string, args ...any) {
 
 func (w *world) chance(p float64) bool { return w.random.Float64() < p }
 
-// tick lets a little time pass, and things happen in it.
+// tick advances time a little, injects faults and steps the hosts.
 func (w *world) tick() {
 	w.now += time.Duration(w.random.Int64N(int64(w.pace)))
 	w.injectFaults()
@@ -170,14 +170,14 @@ func (w *world) tick() {
 	}
 }
 
-// requeue keeps for a paused host what arrived meanwhile.
+// requeue puts a paused host's messages back on the network, for when it resumes.
 func (w *world) requeue(messages []Message, h *host) {
 	for _, m := range messages {
 		w.network = append(w.network, envelope{m.AppendTo(nil), m.From, h.config.ID, w.now})
 	}
 }
 
-// leaderOr is the leader of the latest term that has one, or else id.
+// leaderOr returns the leader with the highest term, or id if there is no leader.
 func (w *world) leaderOr(id ID) ID {
 	term := Term(0)
 	for _, h := range w.hosts {
@@ -196,7 +196,7 @@ func (w *world) restart(i int, h *host) {
 
 func (w *world) anyone() ID { return ID(w.random.IntN(len(w.hosts)) + 1) }
 
-// arrivals takes from the network what is due, by receiver.
+// arrivals removes the messages that are due from the network, and returns them by receiver.
 func (w *world) arrivals() [][]Message {
 	inboxes := make([][]Message, len(w.hosts))
 	kept := w.network[:0]
@@ -268,7 +268,7 @@ func (w *world) turn(i int, h *host, inbox []Message) {
 func (w *world) drawProposals() (proposals []Proposal) {
 	for w.chance(w.proposals) && len(proposals) < 20 {
 		data := bytes.Repeat([]byte{byte(w.random.Uint32())}, w.random.IntN(100))
-		seen := Stamp(0) // by the client, of entries that are committed
+		seen := Stamp(0) // a committed stamp that the client has seen
 		if n := len(w.committed); n > 0 {
 			seen = w.committed[w.random.IntN(n)].Stamp
 		}
@@ -286,13 +286,12 @@ func (w *world) drawReads(h *host) (numbers []uint64) {
 	return numbers
 }
 
-// daybreak is the time of day when a world begins.
+// startTime is the wall clock time at which a run starts.
 const startTime Stamp = 1 << 60
 
-// heal ends all faults, also that hosts are eager: those that wait equally long
-// split every vote. It demands that the group commits something new, and that every host
-// applies it: within thirty elections, and as long as the smallest window takes to carry
-// every entry once.
+// heal ends all faults. It also makes the hosts stop being eager, because hosts with equal timeouts would split every
+// vote. It then requires that the group commits a new entry and that every member applies it. The time limit is thirty
+// election timeouts, plus the time that the smallest window needs to replicate the whole log.
 func (w *world) heal() {
 	w.conditions = conditions{
 		syncing: 1, leases: w.leases, pace: testHeartbeat / 2, captures: w.captures, damage: 0.5, quiesceAfter: w.quiesceAfter,
@@ -314,7 +313,7 @@ func (w *world) heal() {
 	w.requireRemovals()
 }
 
-// run returns the world after ticks of trouble and its end.
+// run simulates a group under faults for the given number of ticks, heals it, and returns the world.
 func run(seed uint64, size, ticks int) (w *world) {
 	w = newWorld(seed, size)
 	defer func() {
@@ -361,7 +360,7 @@ func TestRandomFaults(t *testing.T) {
 	}
 	for _, mark := range rare {
 		if marks[mark] == 0 && !testing.Short() {
-			t.Errorf("never: %s", mark)
+			t.Errorf("no run reached: %s", mark)
 		}
 	}
 }
@@ -370,9 +369,9 @@ func (w *world) syncs(h *host) bool {
 	return len(h.queue) > 0 && w.now >= w.stuck[h.config.ID] && w.chance(w.syncing)
 }
 
-// drawChange asks for any members at all, or for those of the moment with little
-// changed. It does not ask just when a host has been damaged: what a leader cannot
-// know yet may be too much for the members that it is asked for.
+// drawChange may return a membership change, either to random members or to a small variation of the current ones. It
+// returns none just after a host was damaged, because the leader cannot know of the damage yet, and the new members
+// might not tolerate it.
 func (w *world) drawChange(h *host) *Change {
 	fresh := func(h *host) bool { return h.disk.Damaged && h.tombstone == nil && !w.damagedForLong(h) }
 	if !w.chance(w.changes) || slices.ContainsFunc(w.hosts, fresh) {
@@ -417,8 +416,8 @@ func (w *world) drawTransfer() ID {
 	return w.anyone()
 }
 
-// remove carries out what a replica that was removed asks for, or crashes before it is
-// durable: then the replica finds everything as it was.
+// remove replaces a removed replica with its tombstone. Sometimes it crashes the host first, so that the replica
+// restarts with its old state.
 func (w *world) remove(i int, h *host, t Tombstone) {
 	if t.Configuration.Has(h.config.ID) {
 		w.fail("%d leaves because of %+v", h.config.ID, t)
@@ -454,27 +453,27 @@ func TestCheckNoticesStateOfRemovedReplica(t *testing.T) {
 	stray := newHost(Config{ID: 9, Founders: []ID{1}, ElectionTimeout: testElection, HeartbeatInterval: testHeartbeat,
 		BatchBytes: 1, InflightMessages: 1, InflightBytes: 1, UncommittedBytes: 1}, 0, func(int) int { return 0 })
 	if w.mustLearnOfRemoval(w.hosts[0]) {
-		t.Error("a member is taken for a removed replica")
+		t.Error("a member is treated as a removed replica")
 	}
 	stray.disk.Entries = entries("1", 0)
 	if !w.mustLearnOfRemoval(stray) {
-		t.Error("a removed replica holds an entry, and need not learn of it")
+		t.Error("a removed replica with an entry is not required to learn of its removal")
 	}
 	stray.remove(Tombstone{})
 	if w.mustLearnOfRemoval(stray) {
-		t.Error("a tombstone is taken for a replica")
+		t.Error("a tombstone is treated as a replica")
 	}
 }
 
-// The snapshots of a host are what it is doing about snapshots. A crash ends it.
+// snapshots holds a host's snapshot capture and fetch in progress. A crash cancels both.
 type snapshots struct {
-	captured Snapshot // durable from done on
+	captured Snapshot // becomes durable at done
 	done     time.Duration
-	fetched  Snapshot // here from arrives on
+	fetched  Snapshot // is installed at arrives
 	arrives  time.Duration
 }
 
-// capture begins to write the state of h, now and then.
+// capture occasionally starts a snapshot of h.
 func (w *world) capture(h *host) {
 	s := &h.snapshots
 	mark := h.replica.NextSnapshot()
@@ -485,8 +484,8 @@ func (w *world) capture(h *host) {
 	s.done = w.now + time.Duration(w.random.Int64N(int64(testElection)))
 }
 
-// fetch begins a transfer. One that is under way is given up only sometimes, and
-// what was offered may be gone.
+// fetch starts a snapshot transfer. It only sometimes replaces a transfer in progress. The transfer fails if the sender
+// no longer has the offered snapshot.
 func (w *world) fetch(h *host, o SnapshotOffer) {
 	s := &h.snapshots
 	from := w.hosts[o.From-1]
@@ -504,7 +503,7 @@ func (w *world) fetch(h *host, o SnapshotOffer) {
 	}
 }
 
-// store is what the storage of h has to tell in this turn.
+// store adds the finished capture and fetch of h to in, and reports whether there was either.
 func (w *world) store(h *host, in *Input) (news bool) {
 	s := &h.snapshots
 	if s.captured.Index > 0 && s.done <= w.now {

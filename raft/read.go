@@ -2,13 +2,13 @@ package raft
 
 import "time"
 
-// reads are the linearizable reads of a leader. A read waits while a round is under way, takes part
-// in the next one (§6.4 of the dissertation), and is served when the state is new enough. There is
-// no limit here: all reads end, since a leader without contact to a majority steps down.
+// reads holds a leader's linearizable reads (
+//
+//	6.4 of the dissertation). A new read waits for the current heartbeat round to end, is confirmed by the next round, and is served once its read index has been delivered. The number of reads is not limited here. Every read ends, since a leader that loses contact with the majority steps down.
 type reads struct {
 	waiting        []uint64
-	inRounds       []uint64 // in the order of the rounds
-	rounds         []round  // not answered by a majority yet
+	inRounds       []uint64 // reads that belong to rounds, in round order
+	rounds         []round  // rounds that a majority has not answered yet
 	lastRound      uint64
 	confirmedRound uint64 // the newest round that a majority has answered
 	confirmed      []confirmed
@@ -17,12 +17,12 @@ type reads struct {
 	lease time.Duration
 }
 
-// A round is one heartbeat to every follower. A follower that answers was in no later term when the
+// A round is one heartbeat to every follower. An answer shows that the follower had not entered a later term when the
 // heartbeat was sent. If a majority answers, this replica was the only leader at that time.
 type round struct {
 	number uint64
 	sent   time.Duration
-	// reads is how many reads the round confirms. Their answer must include the entry index.
+	// reads is the number of reads that the round confirms, and index is their read index.
 	reads int
 	index Index
 }
@@ -33,7 +33,7 @@ type confirmed struct {
 	index  Index
 }
 
-// startReads starts linearizable reads. Under a lease they need no round.
+// startReads starts linearizable reads. While the leader holds a lease, they need no heartbeat round.
 func (r *Replica) startReads(numbers []uint64) {
 	if len(numbers) == 0 {
 		return
@@ -51,7 +51,7 @@ func (r *Replica) startReads(numbers []uint64) {
 	}
 }
 
-// holdsLease reports whether no other leader can have been elected yet.
+// holdsLease reports whether the leader's lease is valid, so that no other leader can have been elected.
 func (r *Replica) holdsLease(l *leader) bool {
 	if !r.config.Leases {
 		return false
@@ -62,19 +62,21 @@ func (r *Replica) holdsLease(l *leader) bool {
 	return lasts && !l.handedOver
 }
 
-// MayRead reports whether a linearizable read may be answered at the time now, between two steps, from a state that
-// holds the entries up to applied.
+// MayRead reports whether the caller may serve a linearizable read at the time now, between two steps, from a state
+// that has applied the entries up to applied.
 func (r *Replica) MayRead(now time.Duration, applied Index) bool {
 	l, leading := r.role.(*leader)
 	return leading && r.config.Leases && !l.handedOver && now < l.reads.lease && applied >= r.readIndex(l)
 }
 
-// readIndex is what a read that starts now must see. Before its no-op entry is committed a
-// leader does not know which entries of its predecessors are (§8).
+// readIndex returns the index that a new read must observe. It is at least the index of the no-op entry, because until
+// that entry is committed, the leader does not know which earlier entries are committed (
+//
+//	8).
 func (r *Replica) readIndex(l *leader) Index { return max(r.commit, l.noOp) }
 
-// confirmReads ends the rounds that a majority has answered, and starts one for the reads
-// that wait unless one is under way. In a group of one it is answered at once.
+// confirmReads ends the rounds that a majority has answered. If reads are waiting and no round is in progress, it
+// starts a round. In a group of one, that round ends immediately.
 func (r *Replica) confirmReads(l *leader) {
 	if len(l.reads.rounds) > 0 {
 		r.endRounds(l)
@@ -92,7 +94,7 @@ func (r *Replica) sendHeartbeats(l *leader) {
 	r.startRound(l)
 }
 
-// startRound sends a heartbeat to every follower, for the reads that wait.
+// startRound sends a heartbeat to every follower, and assigns the waiting reads to this round.
 func (r *Replica) startRound(l *leader) {
 	s := &l.reads
 	s.lastRound++
@@ -136,8 +138,8 @@ func (r *Replica) receiveHeartbeat(m Message) {
 	r.send(r.tellClocks(Message{Kind: AcceptHeartbeat, To: m.From, Round: m.Round, Abstains: !r.healthy()}))
 }
 
-// receiveAcceptHeartbeat handles an answer. Only the first one to a round counts as contact with the
-// follower. Round zero says that a quiesced follower was woken.
+// receiveAcceptHeartbeat handles a heartbeat response. Only the first response to a round counts as contact with the
+// follower. Round zero means that the follower has woken up or has declined to quiesce.
 func (r *Replica) receiveAcceptHeartbeat(m Message) {
 	l, p := r.answeredBy(m)
 	switch {
@@ -158,9 +160,9 @@ func (r *Replica) receiveAcceptHeartbeat(m Message) {
 	p.health.renew(m, r.config.ElectionTimeout)
 }
 
-// endRounds confirms the reads of the rounds that a majority has answered. The lease begins when the
-// round was sent. The vote leases of the followers begin at that time or later, and last at least the
-// lease time on their clocks, which may run faster by ClockDrift.
+// endRounds confirms the reads of the rounds that a majority has answered, and extends the lease. The lease starts when
+// the round was sent. The followers' vote leases start no earlier, and last at least the lease time on the followers'
+// clocks, which may run faster by ClockDrift.
 func (r *Replica) endRounds(l *leader) {
 	answered := quorumValue(r.configuration(), func(id ID) uint64 {
 		if id == r.config.ID {
@@ -181,14 +183,14 @@ func (r *Replica) endRounds(l *leader) {
 	s.rounds = append(s.rounds[:0], s.rounds[done:]...)
 }
 
-// confirm lets reads wait for nothing but index.
+// confirm marks reads as confirmed, so that they wait only for index to be delivered.
 func (s *reads) confirm(numbers []uint64, index Index) {
 	for _, n := range numbers {
 		s.confirmed = append(s.confirmed, confirmed{n, index})
 	}
 }
 
-// serve appends to out the confirmed reads that a state up to delivered answers.
+// serve removes the confirmed reads whose read index is at most delivered, and appends them to out.
 func (s *reads) serve(out []uint64, delivered Index) []uint64 {
 	kept := s.confirmed[:0]
 	for _, c := range s.confirmed {
@@ -216,25 +218,24 @@ func (s *reads) idle() bool {
 	return len(s.waiting)+len(s.inRounds)+len(s.confirmed)+len(s.questions) == 0
 }
 
-// A healthLease is what a leader knows about whether a follower would vote. A damaged follower
-// abstains, and so does one that was added again and does not hold its old log yet. An answer may be
-// late, and its sender damaged since then. So it counts for one election timeout from the time when
-// the heartbeat was sent.
+// A healthLease records until when a leader may assume that a follower is able to vote. A follower cannot vote while it
+// is damaged or has not reached its [Floor]. A heartbeat response may be delayed, and its sender may have been damaged
+// since. So a response is valid for one election timeout from when the heartbeat was sent.
 type healthLease struct {
-	round uint64        // of the heartbeat that asks; zero: none does
-	sent  time.Duration // when that one was
-	until time.Duration // until then the follower counts as healthy
+	round uint64        // the heartbeat round whose response is awaited; zero if none
+	sent  time.Duration // when that heartbeat was sent
+	until time.Duration // the follower counts as healthy until then
 }
 
-// request lets the heartbeat of a round ask, unless an earlier one still does: an answer
-// to this one answers that, too.
+// request starts waiting for the response to a round, unless an earlier round is still unanswered. In that case, a
+// response to the new round also counts for the earlier one.
 func (h *healthLease) request(round uint64, now time.Duration) {
 	if h.round == 0 {
 		h.round, h.sent = round, now
 	}
 }
 
-// renew takes the answer m to a heartbeat.
+// renew updates the lease from the heartbeat response m.
 func (h *healthLease) renew(m Message, electionTimeout time.Duration) {
 	switch {
 	case m.Abstains:

@@ -5,30 +5,30 @@ import (
 	"time"
 )
 
-// A follower serves linearizable reads from its own state (§6.4 of the dissertation). It sends its leader one question
-// for all reads of a step. Four conditions make that safe:
+// A follower serves linearizable reads from its own state (
+//	6.4 of the dissertation). For all reads of a step, it sends the leader one AskCommit message, called a question. Four conditions make that safe:
 //
 //  1. The leader has committed an entry of its term, so it knows what is committed.
 //  2. The leader has confirmed its leadership since the question arrived, by its lease or by a round of heartbeats.
 //  3. An answer serves only reads that started before its question was sent.
 //  4. The follower has delivered the commit index of the answer.
 //
-// Nothing is repeated. A read that takes too long is refused, and its client turns to the leader.
+// Questions are not retried. A read that takes too long is refused, and its client retries at the leader.
 
 // followerReads are the linearizable reads of a follower.
 type followerReads struct {
-	batches      []readBatch // the oldest first
+	batches      []readBatch // oldest first
 	lastQuestion uint64
-	leaderTime   Stamp // in the newest answer
+	leaderTime   Stamp // the leader's time in the newest answer
 	// overdue is an index that was not delivered in time. Until it is, reads are refused at once.
 	overdue Index
 }
 
-// A readBatch is the reads of one question.
+// A readBatch holds the reads that share one question.
 type readBatch struct {
 	reads    []uint64
 	question uint64
-	index    Index         // zero until the question is answered
+	index    Index         // the read index; zero until the question is answered
 	until    time.Duration // when the reads are refused
 }
 
@@ -70,7 +70,8 @@ func (r *Replica) receiveAskCommit(m Message) {
 	}
 }
 
-// questionsNeedRound reports whether neither the lease nor a round that has started confirms some question.
+// questionsNeedRound reports whether a new heartbeat round is needed, because some question is covered by neither the
+// lease nor a round that has already started.
 func (r *Replica) questionsNeedRound(l *leader) bool {
 	s := &l.reads
 	return len(s.questions) > 0 && s.questions[len(s.questions)-1].round > s.lastRound && !r.holdsLease(l)
@@ -92,7 +93,8 @@ func (r *Replica) answerQuestions(l *leader) {
 	})
 }
 
-// receiveTellCommit takes an answer, which also serves earlier questions. It does not count as contact with the leader.
+// receiveTellCommit handles an answer, which also serves earlier questions. It does not count as contact with the
+// leader.
 func (r *Replica) receiveTellCommit(m Message) {
 	f, following := r.role.(*follower)
 	if !following || f.leaderID != m.From {
@@ -107,14 +109,15 @@ func (r *Replica) receiveTellCommit(m Message) {
 	}
 }
 
-// commitAnswered commits what the answers and the log allow. An answer may have overtaken its entries.
+// commitAnswered advances the commit index to the answered read indexes, as far as the log is known to match the
+// leader's log. It runs in every step, because an answer may arrive before its entries.
 func (r *Replica) commitAnswered(f *follower) {
 	for i := range f.reads.batches {
 		r.recordMatch(f, 0, f.reads.batches[i].index)
 	}
 }
 
-// serveFollowerReads hands out the reads that the delivered state answers, and refuses those that are overdue.
+// serveFollowerReads adds to the output the reads whose read index has been delivered, and refuses the overdue ones.
 func (r *Replica) serveFollowerReads(s *followerReads) {
 	s.batches = slices.DeleteFunc(s.batches, func(b readBatch) bool {
 		switch {
@@ -156,7 +159,7 @@ func (r *Replica) LeaderTime() Stamp {
 	return 0
 }
 
-// CancelFollowerReads makes a follower forget its reads, which no later [Output] names.
+// CancelFollowerReads discards a follower's pending reads. They appear in no later [Output].
 func (r *Replica) CancelFollowerReads() {
 	if f, following := r.role.(*follower); following {
 		f.reads.batches = nil

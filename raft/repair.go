@@ -6,70 +6,66 @@ import (
 	"time"
 )
 
-// A repair is the way of a replica whose disk has lost something to become healthy again. The
-// replica may have lost its vote, its term, and entries that it has acknowledged. It is healthy
-// when this can have no consequences any more:
+// A repair tracks the recovery of a damaged replica. Such a replica may have lost its term, its vote, and entries that
+// it had acknowledged. It becomes healthy in two phases, after which the loss can no longer affect safety:
 //
-//  1. The vote fence. The replica asks all other members for their terms, and sends nothing else
-//     before all have answered. A promise that it has forgotten went to a replica that had entered
-//     the term of the promise before. So the highest term in the answers is at least that term. The
-//     replica enters it and counts its vote there as given. From then on it follows and
-//     acknowledges like any follower, but does not vote.
-//     If a member stays silent, the fence is also set when a leader has committed an entry that it
-//     appended after this process began. No candidate that this replica has voted for holds that
-//     entry, so none can win a later term than that leader's (docs/internals/raft.md has the argument).
-//  2. Catching up. A committed entry whose acknowledgement is forgotten is held by others. A leader
-//     of the term of the fence or a later one is elected without this replica, so it holds the
-//     entry, too. The replica learns where the log of such a leader ends. When its own log is
-//     durable and equal up to there, nothing is missing, and it votes again.
+//  1. The vote fence. The replica asks all other members for their terms, and sends nothing else until all have
+//     answered. Any vote or acknowledgment that it has forgotten went to a replica that was already in that term, so
+//     the highest term in the answers is at least as high. The replica enters that term, called the fence, and treats
+//     its vote in it as cast. It then follows and acknowledges entries as usual, but does not vote. If a member does
+//     not answer, the fence is also set once a leader has committed an entry that it appended after this process
+//     started. No candidate that this replica voted for has that entry, so none of them can win a term after that
+//     leader's term (docs/internals/raft.md has the argument).
+//  2. Catching up. A committed entry that this replica has lost still exists on other replicas. A leader of the fence's
+//     term or a later one is elected without this replica, so it has the entry too. The replica asks such a leader for
+//     its last index. Once its own log is durable and matches up to that index, nothing is missing, and it votes again.
 //
-// Other replicas may be damaged as well, if the damaged ones together are no majority: what all of a
-// majority have forgotten is lost. There must be a leader, or the others must be able to elect one:
-// a group of one is never repaired, and a group of two only if the other replica leads already.
-// One case is not covered: a
-// vote for a candidate that was added to the group, if this replica has forgotten that and none of
-// the replicas that it asks knows it.
+// Several replicas may be damaged at once, provided that they are not a majority, since data that a whole majority has
+// lost cannot be recovered. There must be a leader, or the other replicas must be able to elect one. So a group of one
+// is never repaired, and a group of two only if the other replica is already the leader. One case is not covered: the
+// replica voted for a newly added member, has lost the entry that added that member, and none of the replicas that it
+// asks knows of that member.
 type repair struct {
-	// round marks the answers to the questions of this process. Zero: nothing is missing.
+	// round is a random ID that the answers to this process's AskTerm messages echo. It is zero if the replica is not
+	// damaged.
 	round     uint64
 	responses map[ID]repairResponse
 	fenced    bool
-	// overtaken says that the group has committed a new entry without this replica, so that the
-	// terms of silent members do not matter.
+	// overtaken is true once the group has committed a new entry without this replica. The terms of members that have
+	// not answered then no longer matter.
 	overtaken bool
-	// unknown are the replicas that sent a message before the fence, and that were not known to
-	// be members.
+	// unknown lists the replicas that sent a message before the fence was set, and are not known to be members.
 	unknown []ID
-	// newest is the newest committed configuration in the answers. It was in force at the
-	// index commit.
+	// newest is the newest committed configuration in the answers, and commit is the index at which it applied.
 	newest   Configuration
 	commit   Index
 	nextAsk  time.Duration
-	lastSeen Index // the end of the log when it last asked
-	// target is the end of the log of the leader of targetTerm.
+	lastSeen Index // the last log index when AskTerm was last sent
+	// target is the last index that the leader of targetTerm reported.
 	target     Index
 	targetTerm Term
 	// endSave is the number of the Save that records the end of the repair.
 	endSave uint64
 }
 
-// A repairResponse is the answer of a member.
+// A repairResponse is one member's answer to AskTerm.
 type repairResponse struct {
 	term    Term
 	damaged bool
 }
 
-// damaged reports whether this replica may have forgotten a promise.
+// damaged reports whether this replica may have lost a vote or acknowledged entries.
 func (r *Replica) damaged() bool { return r.repair.round != 0 }
 
-// damagedOnDisk reports whether this replica would be damaged after a crash.
+// damagedOnDisk reports whether this replica would still be damaged after a crash.
 func (r *Replica) damagedOnDisk() bool { return r.damaged() || r.repair.endSave > r.saves.completed }
 
-// beforeFence reports whether this replica may even have forgotten the term of a promise.
+// beforeFence reports whether this replica is damaged and has not set its vote fence, so that even its term may be too
+// low.
 func (r *Replica) beforeFence() bool { return r.damaged() && !r.repair.fenced }
 
-// restoredVote is the vote in s. If that is older than the log, because of damage, it is no vote in the
-// term of the last entry.
+// restoredVote returns the vote in s. If damage has left its term behind the log, it returns an empty vote in the term
+// of the last entry.
 func restoredVote(s State) Vote {
 	newest := s.Snapshot.Term
 	if n := len(s.Entries); n > 0 {
@@ -81,14 +77,14 @@ func restoredVote(s State) Vote {
 	return s.Vote
 }
 
-// startRepair lets the next turn ask the others.
+// startRepair marks the replica as damaged. The next step asks the other members for their terms.
 func (r *Replica) startRepair() {
 	round := 1 + uint64(r.rand(math.MaxInt))
 	r.repair = repair{round: round, responses: map[ID]repairResponse{}, nextAsk: r.now}
 }
 
-// votingConfigurations are the configurations in which a promise of this replica may count: the newest
-// that is known to be committed, here or in an answer, and those after it in this log.
+// votingConfigurations returns the configurations in which a lost vote of this replica could count: the newest one
+// known to be committed, locally or from an answer, and all later ones in the local log.
 func (r *Replica) votingConfigurations() []Configuration {
 	d := &r.repair
 	if d.commit <= r.commit {
@@ -99,7 +95,7 @@ func (r *Replica) votingConfigurations() []Configuration {
 	return later.from(d.commit)
 }
 
-// responders are all other replicas that may have received a promise of this one.
+// responders returns the other replicas that may have received a vote or acknowledgment from this one.
 func (r *Replica) responders() []ID {
 	var all []ID
 	for _, c := range r.votingConfigurations() {
@@ -108,13 +104,13 @@ func (r *Replica) responders() []ID {
 	return without(all, []ID{r.config.ID})
 }
 
-// askResponders has a damaged replica ask other members for their terms, once in an election timeout:
+// askResponders sends AskTerm from a damaged replica, once per election timeout.
 //
-//   - all of them until the fence is set, because a member that has just started may know more by
-//     now; and while there is no leader, because the others may have quiesced under a leader that
-//     is damaged;
-//   - then those that have not answered or were damaged, and the leader, unless it has told the end
-//     of its log and is sending entries.
+// It asks all members until the fence is set, because a member that had just started may know more by now. It also asks
+// all members while there is no leader, because they may have quiesced under a leader that has since been damaged.
+//
+// Otherwise it asks the members that have not answered or were damaged. It also asks the leader, unless the leader has
+// reported its last index and is sending entries.
 func (r *Replica) askResponders() {
 	if r.now < r.repair.nextAsk {
 		return
@@ -128,7 +124,7 @@ func (r *Replica) askResponders() {
 		if all || !answered || answer.damaged || (id == leader && !receives) {
 			ask := Message{Kind: AskTerm, To: id, Round: d.round}
 			if !d.fenced && answer.term == d.targetTerm {
-				ask.Index = d.target // a leader appends an entry unless it has one after this
+				ask.Index = d.target // asks the leader to append an entry if its log still ends here
 			}
 			r.send(ask)
 		}
@@ -136,8 +132,9 @@ func (r *Replica) askResponders() {
 	d.nextAsk, d.lastSeen = r.now+r.config.ElectionTimeout, r.log.last()
 }
 
-// askUnknownSender handles all other messages before the fence is set. If the sender is not known to be
-// a member it is asked, too: this replica may have forgotten the configuration that names it.
+// askUnknownSender handles every message other than AskTerm and its answers until the fence is set. If the sender is
+// not a known member, it is also asked for its term, because this replica may have lost the configuration that added
+// it.
 func (r *Replica) askUnknownSender(m Message) {
 	d := &r.repair
 	known := slices.Contains(d.unknown, m.From) || slices.Contains(r.responders(), m.From)
@@ -147,8 +144,8 @@ func (r *Replica) askUnknownSender(m Message) {
 	}
 }
 
-// receiveAskTerm answers with the durable term of this replica, the committed configuration and, if it
-// leads, the end of its log. An idle leader appends the entry that a damaged replica waits for.
+// receiveAskTerm answers with this replica's durable term and committed configuration. A leader also reports its last
+// index and, if it is idle, appends the entry that a damaged replica is waiting for.
 func (r *Replica) receiveAskTerm(m Message) {
 	answer := Message{Kind: TellTerm, To: m.From, Round: m.Round, Commit: r.commit, LogTerm: r.log.term(r.commit)}
 	if c := r.members.at(r.commit); len(c.Voters) > 0 {
@@ -173,9 +170,9 @@ func (r *Replica) receiveAskTerm(m Message) {
 	r.send(answer)
 }
 
-// forgetMatch lets the leader probe what a follower holds, because that may be damaged. It does nothing
-// while the leader is probing already: that may take longer than the follower waits before it asks
-// again.
+// forgetMatch resets a follower's match index and probes its log, because the follower may have lost entries. It does
+// not restart a probe that is in progress, since probing may take longer than the interval between the follower's
+// AskTerm messages.
 func (r *Replica) forgetMatch(l *leader, p *progress) {
 	p.health = healthLease{}
 	if p.match == 0 {
@@ -188,13 +185,13 @@ func (r *Replica) forgetMatch(l *leader, p *progress) {
 	r.sendEntries(l, p, nil)
 }
 
-// receiveTellTerm handles an answer. Of each leader only the first end of the log counts: a follower
-// might never reach the later ones.
+// receiveTellTerm handles an answer to AskTerm. Only the first last index that each leader reports becomes the repair
+// target, because a follower might never reach a target that keeps moving.
 func (r *Replica) receiveTellTerm(m Message) {
 	r.receiveMembership(m)
 	d := &r.repair
 	if !r.damaged() || m.Round != d.round {
-		return // the question was of an earlier process
+		return // not an answer to the current repair
 	}
 	if c, err := DecodeConfiguration(m.Data); err == nil && m.Commit > d.commit {
 		d.newest, d.commit = c, m.Commit
@@ -214,12 +211,11 @@ func (r *Replica) receiveTellTerm(m Message) {
 	}
 }
 
-// knowsFence reports whether no forgotten vote can elect a leader in a later term than those in the
-// answers.
+// knowsFence reports whether it is certain that no lost vote can elect a leader in a term beyond those in the answers.
 func (r *Replica) knowsFence() bool { return r.repair.overtaken || r.allResponded() }
 
-// allResponded reports whether all responders have answered, and the damaged ones among them are no
-// majority together with this replica.
+// allResponded reports whether all responders have answered, and the damaged replicas, including this one, are not a
+// majority.
 func (r *Replica) allResponded() bool {
 	for _, id := range r.responders() {
 		if _, answered := r.repair.responses[id]; !answered {
@@ -232,8 +228,7 @@ func (r *Replica) allResponded() bool {
 	})
 }
 
-// raiseVoteFence enters the highest term in the answers. This replica never votes in it or an earlier
-// one.
+// raiseVoteFence enters the highest term in the answers. This replica never votes in that term or an earlier one.
 func (r *Replica) raiseVoteFence() {
 	spent := Vote{Term: max(r.vote.Term, r.repair.targetTerm, 1), For: r.config.ID}
 	for _, id := range r.responders() {
@@ -247,8 +242,8 @@ func (r *Replica) raiseVoteFence() {
 	}
 }
 
-// finishRepair ends the repair when nothing is missing any more. Members that were not known
-// when the fence was made have answered by now, and none of them is in a later term.
+// finishRepair ends the repair once the log has reached the target. Members that were discovered after the fence was
+// set must also have answered, and none of them may be in a later term.
 func (r *Replica) finishRepair() {
 	f, following := r.role.(*follower)
 	if !following || !r.repair.fenced || r.repair.targetTerm != r.vote.Term ||
@@ -260,7 +255,7 @@ func (r *Replica) finishRepair() {
 		return
 	}
 	r.note(damagedRepaired)
-	r.saves.voteSave = r.saves.issued + 1 // a Save that says so
+	r.saves.voteSave = r.saves.issued + 1 // force a Save that clears Damaged
 	r.repair = repair{endSave: r.saves.voteSave}
 	f.until = r.now + f.timeout
 }

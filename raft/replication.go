@@ -2,25 +2,25 @@ package raft
 
 import "time"
 
-// A progress is what a leader knows about one follower. At first the leader does not know where the
-// logs differ, and probes: one message at a time. When a probe is accepted it replicates: it sends
-// further entries without waiting, as far as the limits allow, until the follower lacks something.
+// A progress is a leader's view of one follower. Initially the leader does not know where the logs diverge, so it
+// probes with one message at a time. Once a probe is accepted, it replicates: it pipelines entries up to the in-flight
+// limits, until the follower rejects a message.
 type progress struct {
 	id ID
-	// match is the last entry known to be durable there and equal to this log's. next is
-	// the next entry to send; it is always greater.
+	// match is the last index known to be durable on the follower and to match the leader's log. next is the next index
+	// to send, and is always greater than match.
 	match Index
 	next  Index
-	// replicating says that next runs ahead of match.
+	// replicating is true while entries are pipelined, and false while the leader is probing.
 	replicating   bool
 	probed        bool // a probe was sent and not answered
 	inflight      []inflight
 	inflightBytes int
-	// withheld is how many messages of [Config.InflightMessages] are not used after a loss.
+	// withheld is the amount by which message loss has reduced the window of [Config.InflightMessages].
 	withheld int
-	// unanswered says that no entries were accepted or rejected since the last heartbeat.
+	// unanswered is true if no entries were accepted or rejected since the last heartbeat.
 	unanswered    bool
-	acknowledged  Index         // the last entry that it ever acknowledged; match may go back
+	acknowledged  Index         // the highest index ever acknowledged; unlike match, it never decreases
 	lastContact   time.Duration // when its last new message arrived
 	answeredRound uint64        // the latest round of heartbeats it answered
 	quiesceRound  uint64        // the latest offer to quiesce that it accepted
@@ -39,14 +39,14 @@ type inflight struct {
 	sentAt time.Duration
 }
 
-// voter is what l knows about a voter other than itself.
+// voter returns the progress of a voter other than the leader.
 func (l *leader) voter(id ID) *progress {
 	p := l.progress(id)
 	assert(p != nil, "%d votes; it is none of %d followers", id, len(l.followers))
 	return p
 }
 
-// progress is what l knows about id, or nil if that is no follower.
+// progress returns the progress of id, or nil if id is not a follower.
 func (l *leader) progress(id ID) *progress {
 	for i := range l.followers {
 		if l.followers[i].id == id {
@@ -56,7 +56,7 @@ func (l *leader) progress(id ID) *progress {
 	return nil
 }
 
-// probe starts over from what is known for certain.
+// probe discards the messages in flight and starts probing at next, or after match if that is later.
 func (p *progress) probe(next Index) {
 	p.next = max(next, p.match+1)
 	p.replicating, p.probed, p.inflightBytes = false, false, 0
@@ -64,7 +64,7 @@ func (p *progress) probe(next Index) {
 	p.grownBytes = 0
 }
 
-// accept notes that the follower holds everything up to i, durably.
+// accept records that the follower has durably stored all entries up to i.
 func (p *progress) accept(i Index) {
 	if i > p.match {
 		p.withheld = max(p.withheld-1, 0)
@@ -91,23 +91,23 @@ func (p *progress) full(c Config) bool {
 	return len(p.inflight) >= c.InflightMessages-p.withheld || p.inflightBytes >= p.windowBytes(c)
 }
 
-// leastWindow is the number of messages in flight that losses never take away.
+// leastWindow is the minimum to which message loss can shrink the window, in messages.
 const leastWindow = 8
 
-// shrinkWindow halves the number of messages that may be in flight. Each answer with progress gives one back. On a link
-// that loses or reorders, every gap would otherwise cause a whole window to be sent again, and with it further gaps.
+// shrinkWindow halves the number of messages that may be in flight. Each acknowledgment that advances match restores
+// one. Without this, every gap on a link that loses or reorders messages would resend a whole window, which would cause
+// further gaps.
 func (p *progress) shrinkWindow(c Config) {
 	window := max((c.InflightMessages-p.withheld)/2, leastWindow)
 	p.withheld = max(c.InflightMessages-window, 0)
 }
 
-// recentlyActive reports whether a follower was heard from lately.
+// recentlyActive reports whether a follower was heard from within the last election timeout.
 func (r *Replica) recentlyActive(p *progress) bool {
 	return r.now-p.lastContact < r.config.ElectionTimeout
 }
 
-// propose appends what the limit allows, if this replica leads, and then a no-op entry if
-// that is asked for.
+// propose, on a leader, appends as many proposals as the limit allows, and then a no-op entry if one was requested.
 func (r *Replica) propose(in *Input) {
 	l, leading := r.role.(*leader)
 	if !leading {
@@ -137,8 +137,8 @@ func (r *Replica) propose(in *Input) {
 	}
 }
 
-// accepts reports whether p may be appended. Nothing may during a transfer. If all entries are
-// delivered, a proposal of any size may, or a large one never could.
+// accepts reports whether p may be appended. Nothing is appended during a leadership transfer. If all entries have been
+// delivered, a proposal of any size is accepted, since a large one would otherwise never fit.
 func (r *Replica) accepts(l *leader, p Proposal) bool {
 	size := Entry{Data: p.Data}.size()
 	return p.After <= MaxStamp && l.transfer.to == None &&
@@ -206,9 +206,10 @@ func (r *Replica) sendEntries(l *leader, p *progress, entries []Entry) {
 	})
 }
 
-// probeUnanswered finds out whether entries were lost, if none were answered for a whole heartbeat
-// interval. It sends an empty probe after the last of them, which is accepted if only answers were
-// lost, or if the link is slow. The limits in flight do not matter: if everything in flight is lost, only this probe helps.
+// probeUnanswered checks for lost entries when a follower has not responded to any for a whole heartbeat interval. It
+// sends an empty probe that follows the last entry sent. The follower accepts it if only the responses were lost or the
+// link is slow. The probe ignores the in-flight limits, because it is the only way to recover if a full window was
+// lost.
 func (r *Replica) probeUnanswered(l *leader) {
 	for i := range l.followers {
 		p := &l.followers[i]
@@ -225,8 +226,10 @@ func (r *Replica) probeUnanswered(l *leader) {
 	}
 }
 
-// receiveAppendEntries appends the entries that this log does not hold. If it holds all of them, it
-// keeps what follows them, too: the message may be older than others that arrived before it (§5.3).
+// receiveAppendEntries appends the entries that the log lacks. If the log already has all of them, it is not truncated,
+// because the message may be older than others that arrived before it (
+//
+//	5.3).
 func (r *Replica) receiveAppendEntries(m Message) {
 	f := r.receiveFromLeader(m)
 	if f == nil {
@@ -248,7 +251,7 @@ func (r *Replica) receiveAppendEntries(m Message) {
 	r.acceptEntries(m.From, end)
 }
 
-// missingFrom is the part of entries from the first one on that this log lacks.
+// missingFrom returns the suffix of entries that starts with the first entry that the log lacks.
 func (r *Replica) missingFrom(entries []Entry) []Entry {
 	for i, e := range entries {
 		if !r.log.matches(e.Index, e.Term) {
@@ -258,9 +261,9 @@ func (r *Replica) missingFrom(entries []Entry) []Entry {
 	return nil
 }
 
-// replaceTail replaces the log from the first of entries on. It reports false if no correct leader
-// can have sent that, because the entries to be replaced are committed, or known to be equal to the
-// leader's.
+// replaceTail replaces the log from the index of entries[0] onward. It returns false if no correct leader could have
+// sent the entries, for example because they would replace entries that are committed or known to match the leader's
+// log.
 func (r *Replica) replaceTail(f *follower, entries []Entry) bool {
 	first := entries[0].Index
 	if first <= max(r.commit, f.matched) || !r.log.extends(entries[0]) ||
@@ -278,8 +281,8 @@ func (r *Replica) replaceTail(f *follower, entries []Entry) bool {
 	return true
 }
 
-// recordMatch notes that the log is equal to the leader's up to i. The leader's commit index is used
-// only up to there: what follows may be of an older term.
+// recordMatch records that the log matches the leader's log up to i. It applies the leader's commit index only as far
+// as the logs are known to match, because later entries may be left over from an older term.
 func (r *Replica) recordMatch(f *follower, i, commit Index) {
 	f.matched = max(f.matched, i)
 	if known := min(commit, f.matched); known > r.commit {
@@ -287,13 +290,13 @@ func (r *Replica) recordMatch(f *follower, i, commit Index) {
 	}
 }
 
-// acceptEntries tells the leader that the log is equal up to i, as soon as all of it is durable.
+// acceptEntries acknowledges the entries up to i as soon as the whole log is durable.
 func (r *Replica) acceptEntries(leader ID, i Index) {
 	r.sendAfter(r.saves.current(r.log.last()), Message{Kind: AcceptEntries, To: leader, Index: i})
 }
 
-// rejectEntries tells the leader up to which entry the logs may be equal. They are up to the commit
-// index.
+// rejectEntries rejects m, with a hint of the last index at which the logs may match. They always match up to the
+// commit index.
 func (r *Replica) rejectEntries(m Message) {
 	if m.Index <= r.commit {
 		r.refused++
@@ -309,8 +312,8 @@ func (r *Replica) rejectEntries(m Message) {
 	})
 }
 
-// answeredBy returns the state of this leader and its progress of the follower that sent the answer
-// m. Both are nil if this replica leads no more since a restart, or has removed the follower.
+// answeredBy returns the leader state and the progress of the follower that sent the response m. Both are nil if this
+// replica is no longer the leader, as after a restart, or has dropped the follower.
 func (r *Replica) answeredBy(m Message) (*leader, *progress) {
 	if l, leading := r.role.(*leader); leading {
 		if p := l.progress(m.From); p != nil {
@@ -320,8 +323,8 @@ func (r *Replica) answeredBy(m Message) (*leader, *progress) {
 	return nil, nil
 }
 
-// receiveAcceptEntries handles an acknowledgement. It counts as contact only if it acknowledges more
-// than any before: a network may repeat old ones.
+// receiveAcceptEntries handles an acknowledgment. It counts as contact only if it acknowledges new entries, because the
+// network may duplicate old messages.
 func (r *Replica) receiveAcceptEntries(m Message) {
 	l, p := r.answeredBy(m)
 	if l == nil {
@@ -339,10 +342,9 @@ func (r *Replica) receiveAcceptEntries(m Message) {
 	p.accept(m.Index)
 }
 
-// receiveRejectEntries finds the next entry to send after a rejection. While replicating, a rejection
-// means that a message was lost, so the leader probes from match on. While probing, both sides skip
-// the terms that the other cannot have. If a follower rejects what it has acknowledged, it was
-// removed and added again, or the rejection is stale.
+// receiveRejectEntries finds the next entry to send after a rejection. While replicating, a rejection means that a
+// message was lost, so the leader probes from match. While probing, both sides skip the terms that cannot match. If a
+// follower rejects an entry that it has acknowledged, either it was removed and added again, or the rejection is stale.
 func (r *Replica) receiveRejectEntries(m Message) {
 	l, p := r.answeredBy(m)
 	if l == nil {
@@ -366,8 +368,10 @@ func (r *Replica) receiveRejectEntries(m Message) {
 	r.noteIf(p.next < m.Index, probeSkipsEntries)
 }
 
-// advanceCommit commits what a majority holds, if it is of this term: an older entry can
-// still be overwritten though a majority holds it (§5.4.2, figure 8).
+// advanceCommit commits the last entry that a majority has stored, if it is from the current term. An entry from an
+// older term can still be overwritten even though a majority has it (
+//
+//	5.4.2, figure 8).
 func (r *Replica) advanceCommit(l *leader) {
 	if r.commit == r.log.last() {
 		return

@@ -4,26 +4,26 @@ import (
 	"time"
 )
 
-// A role holds the state that a replica needs only as follower, candidate or leader of its term. To
-// change the role is to replace the value.
+// A role holds the state that a replica needs only as follower, candidate or leader. A role change replaces the whole
+// value.
 type role interface {
 	kind() Role
-	// leader is the leader of the term as far as this role knows.
+	// leader returns the leader of the current term, or None if it is unknown.
 	leader(self ID) ID
-	// deadline is when the role must act although nothing happened.
+	// deadline returns the time of the role's next timeout.
 	deadline(r *Replica) time.Duration
 }
 
 // A follower replicates the log of its leader, if it has one.
 type follower struct {
 	leaderID ID
-	// matched is the last entry up to which the log is known to be this leader's.
+	// matched is the last index up to which the log is known to match this leader's log.
 	matched Index
-	timeout time.Duration // the election timeout that was drawn
+	timeout time.Duration // the randomized election timeout
 	until   time.Duration // when it campaigns, unless the leader makes contact
-	// quiesced says that it has no deadline, because its leader has quiesced.
+	// quiesced is true while the group is quiesced. The follower then has no deadline.
 	quiesced    bool
-	yielded     bool          // it has put off a quick round for another replica
+	yielded     bool          // it has postponed a quick round for another replica; see failover.go
 	clockOffset time.Duration // Status.ClockOffset, from the leader; zero: unknown
 	reads       followerReads
 }
@@ -37,27 +37,26 @@ type preCandidate struct {
 // A candidate has entered a term and voted for itself in it.
 type candidate struct {
 	votes  map[ID]bool
-	clocks map[ID]clockReadings // of those who voted for it
+	clocks map[ID]clockReadings // clock readings of the replicas that voted for it
 	until  time.Duration
 }
 
-// A leader serves its term.
+// A leader holds the state of the current term's leader.
 type leader struct {
-	noOp      Index // the entry that opened the term
+	noOp      Index // index of the term's first entry
 	followers []progress
-	// undeliveredBytes is the size of the entries that are not committed, or not durable
-	// here: they need memory.
+	// undeliveredBytes is the size of the entries that have not been delivered yet, and so must stay in memory.
 	undeliveredBytes int
 	nextHeartbeat    time.Duration
 	reads            reads
 	transfer         transfer
 	quiesce          quiescence
-	// handedOver says that another voter was asked to campaign in this term.
+	// handedOver is true once TimeoutNow has been sent in this term.
 	handedOver bool
 	clock      clockSpan     // the range of the voters' clocks
-	clockRound uint64        // the round after which the time of day is known again, or zero
+	clockRound uint64        // after a clock jump, the heartbeat round that a majority must answer; else zero
 	lastAppend time.Duration // when the newest entry was stamped
-	closed     Stamp         // the leader has promised to stamp further entries above it
+	closed     Stamp         // new entries must have later stamps; see close.go
 }
 
 func (*follower) kind() Role     { return Follower }
@@ -80,9 +79,9 @@ func (f *follower) deadline(*Replica) time.Duration {
 	return f.until
 }
 
-// deadline is the next heartbeat, or the time at which no majority has answered for an election
-// timeout. The follower without contact for longest gives a lower bound for the latter, which is
-// cheaper to find.
+// deadline returns the time of the next heartbeat or, if that is earlier, the time at which the leader will have had no
+// contact with a majority for an election timeout. The oldest contact with any follower gives a cheap lower bound for
+// the second time.
 func (l *leader) deadline(r *Replica) time.Duration {
 	if l.quiesce.active {
 		return Never
@@ -97,7 +96,7 @@ func (l *leader) deadline(r *Replica) time.Duration {
 	return min(l.nextHeartbeat, l.majorityContact(r)+r.config.ElectionTimeout)
 }
 
-// majorityContact is when the leader was last in touch with a majority.
+// majorityContact returns the latest time since which the leader has heard from a majority.
 func (l *leader) majorityContact(r *Replica) time.Duration {
 	return quorumValue(r.configuration(), func(id ID) time.Duration {
 		if id == r.config.ID {
@@ -107,7 +106,7 @@ func (l *leader) majorityContact(r *Replica) time.Duration {
 	})
 }
 
-// become replaces the role. The reads that wait in the old role are refused.
+// become changes the role, and refuses the old role's pending reads.
 func (r *Replica) become(next role) {
 	if l, led := r.role.(*leader); led {
 		r.noteIf(!l.reads.idle(), readsAbandoned)
@@ -119,7 +118,7 @@ func (r *Replica) become(next role) {
 	r.role = next
 }
 
-// becomeFollower waits for a leader, known or not, of the current term.
+// becomeFollower makes this replica a follower in the current term. leader is None if it is unknown.
 func (r *Replica) becomeFollower(leader ID) *follower {
 	timeout := r.electionTimeout()
 	f := &follower{leaderID: leader, timeout: timeout, until: r.now + timeout}
@@ -127,13 +126,14 @@ func (r *Replica) becomeFollower(leader ID) *follower {
 	return f
 }
 
-// electionTimeout is drawn anew for each wait, so that replicas rarely campaign at
-// once (§5.2).
+// electionTimeout returns a new random timeout, so that replicas rarely campaign at the same time (
+//
+//	5.2).
 func (r *Replica) electionTimeout() time.Duration {
 	return r.config.ElectionTimeout + time.Duration(r.rand(int(r.config.ElectionTimeout)))
 }
 
-// timeout does what is due when the deadline of the role has passed.
+// timeout is called when the role's deadline has passed.
 func (r *Replica) timeout() {
 	if l, leading := r.role.(*leader); leading {
 		r.leaderTimeout(l)
@@ -141,7 +141,7 @@ func (r *Replica) timeout() {
 	}
 	if r.mayCampaign() {
 		if _, following := r.role.(*follower); !following && r.quickRounds == 0 {
-			r.askIfMember() // an election failed: perhaps because the others have removed this replica
+			r.askIfMember() // an election failed, perhaps because this replica has been removed
 		}
 		r.preCampaign()
 		return
@@ -154,12 +154,12 @@ func (r *Replica) timeout() {
 	}
 }
 
-// leaderTimeout sends heartbeats, or the offer to quiesce. Before that the leader steps down if no
-// majority answers any more, so that clients need not wait for ever (§6.2 of the dissertation), or
-// if another replica should lead, because this one has no vote or a stalled disk, and the transfer
-// failed.
+// leaderTimeout sends heartbeats or an offer to quiesce. The leader steps down instead if it has lost contact with the
+// majority, so that clients do not wait forever (
+//
+//	6.2 of the dissertation). It also steps down if it is no longer a voter or its disk has stalled, and its attempt to transfer leadership has failed.
 func (r *Replica) leaderTimeout(l *leader) {
-	l.transfer.sent = false // send it again: the message may have been lost
+	l.transfer.sent = false // resend TimeoutNow, which may have been lost
 	failed := l.transfer.to != None && r.now >= l.transfer.until
 	switch {
 	case r.now >= l.majorityContact(r)+r.config.ElectionTimeout:

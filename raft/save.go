@@ -2,36 +2,36 @@ package raft
 
 import "time"
 
-// A saveQueue tracks which part of the state was handed out in a [Save], and which is durable. Saves
-// become durable in order, so one number is enough.
+// A saveQueue tracks which state has been passed to the caller in a [Save], and which state is durable. Saves complete
+// in order, so a single number tracks their completion.
 type saveQueue struct {
 	issued       uint64 // number of the newest Save
 	completed    uint64 // number of the newest Save known to be durable
 	pending      []pendingSave
-	firstUnsaved Index  // the first entry that is in no Save yet
+	firstUnsaved Index  // the first entry that is not in any Save yet
 	durable      Index  // the log is durable up to here
 	voteSave     uint64 // number of the Save that holds the vote; may be the next one
 	snapshotSave uint64 // number of the Save that holds the snapshot; may be the next one
 	deferred     []deferredMessage
 }
 
-// A pendingSave has been handed out and is not known to be durable.
+// A pendingSave is a Save that was passed to the caller and is not yet known to be durable.
 type pendingSave struct {
 	number uint64
-	// last is the last entry that its durability makes durable: less than it holds
-	// once a later Save has overwritten some of it.
+	// last is the index up to which the log is durable once this Save completes. It is lowered if some of the Save's
+	// entries are overwritten in the meantime.
 	last  Index
 	since time.Duration
 }
 
-// A deferredMessage must wait for the Save with that number.
+// A deferredMessage is a message that must not be sent until the given Save is durable.
 type deferredMessage struct {
 	save    uint64
 	message Message
 }
 
-// setVote changes the vote. It drops waiting messages of an earlier term. In this term nothing is sent
-// until the vote is durable.
+// setVote changes the term or vote, and drops deferred messages from an earlier term. No further message is sent until
+// the new vote is durable.
 func (r *Replica) setVote(v Vote) {
 	assert(v.Term > r.vote.Term || (v.Term == r.vote.Term && r.vote.For == None),
 		"vote changes from %+v to %+v", r.vote, v)
@@ -45,7 +45,7 @@ func (r *Replica) setVote(v Vote) {
 	r.saves.voteSave = r.saves.issued + 1
 }
 
-// save hands out what changed, if anything did.
+// save sets Output.Save if there are unsaved changes.
 func (r *Replica) save() {
 	last := r.log.last()
 	if !r.saves.needed(last) {
@@ -64,15 +64,14 @@ func (r *Replica) save() {
 	r.out.Save = s
 }
 
-// completeSaves handles that every Save up to number is durable. It sends the messages that waited for
-// them.
+// completeSaves records that every Save up to number is durable, and sends the messages that were waiting for them.
 func (r *Replica) completeSaves(number uint64) {
 	r.saves.complete(number)
 	if len(r.saves.deferred) > 0 {
 		r.out.Messages = r.saves.release(r.out.Messages)
 	}
 	if c, campaigning := r.role.(*candidate); campaigning {
-		r.countVotes(c) // perhaps its own
+		r.countVotes(c) // its own vote may have become durable
 	}
 }
 
@@ -92,8 +91,8 @@ func (r *Replica) sendAfter(save uint64, m Message) {
 	r.saves.deferMessage(save, m)
 }
 
-// truncate is called before entries from index from on are replaced. Pending Saves of the old entries
-// then do not make the new ones durable.
+// truncate is called before the entries at index from and later are replaced. It ensures that pending Saves of the old
+// entries do not mark the new entries as durable.
 func (q *saveQueue) truncate(from Index) {
 	q.firstUnsaved = min(q.firstUnsaved, from)
 	q.durable = min(q.durable, from-1)
@@ -102,13 +101,13 @@ func (q *saveQueue) truncate(from Index) {
 	}
 }
 
-// needed reports whether there is something to save: the vote, the snapshot, or
-// entries of a log that ends with last.
+// needed reports whether the vote, the snapshot or any entry up to last is not in a Save yet.
 func (q *saveQueue) needed(last Index) bool {
 	return max(q.voteSave, q.snapshotSave) > q.issued || q.firstUnsaved <= last
 }
 
-// current is the number of the Save that holds everything up to now.
+// current returns the number of the Save whose completion makes the current state durable. That Save may not have been
+// issued yet.
 func (q *saveQueue) current(last Index) uint64 {
 	if q.needed(last) {
 		return q.issued + 1
@@ -116,7 +115,7 @@ func (q *saveQueue) current(last Index) uint64 {
 	return q.issued
 }
 
-// issue counts a Save of everything up to last.
+// issue records a new Save of the entries up to last, and returns its number.
 func (q *saveQueue) issue(last Index, now time.Duration) uint64 {
 	q.issued++
 	q.pending = append(q.pending, pendingSave{number: q.issued, last: last, since: now})
@@ -124,7 +123,7 @@ func (q *saveQueue) issue(last Index, now time.Duration) uint64 {
 	return q.issued
 }
 
-// stalledFor is how long the oldest Save has been under way, if one is.
+// stalledFor returns the age of the oldest pending Save, or zero if there is none.
 func (q *saveQueue) stalledFor(now time.Duration) time.Duration {
 	if len(q.pending) == 0 {
 		return 0
@@ -147,8 +146,8 @@ func (q *saveQueue) complete(number uint64) {
 	q.completed = number
 }
 
-// deferMessage keeps m until its Save is durable. An answer replaces a waiting one that it covers, so a
-// slow disk does not let the queue grow with every message of the leader.
+// deferMessage queues m until the given Save is durable. Of two queued messages where one makes the other redundant,
+// only one is kept, so that the queue does not grow with every message from the leader while the disk is slow.
 func (q *saveQueue) deferMessage(save uint64, m Message) {
 	for i := range q.deferred {
 		d := &q.deferred[i]
@@ -163,7 +162,7 @@ func (q *saveQueue) deferMessage(save uint64, m Message) {
 	q.deferred = append(q.deferred, deferredMessage{save, m})
 }
 
-// release appends to out the messages that may leave, in the order given.
+// release removes the messages whose Saves are durable, and appends them to out in order.
 func (q *saveQueue) release(out []Message) []Message {
 	kept := q.deferred[:0]
 	for _, d := range q.deferred {
@@ -178,7 +177,7 @@ func (q *saveQueue) release(out []Message) []Message {
 	return out
 }
 
-// covers reports whether m makes other superfluous for its receiver.
+// covers reports whether m makes other redundant for its receiver.
 func (m Message) covers(other Message) bool {
 	if m.Kind != other.Kind || m.To != other.To || m.Term != other.Term ||
 		m.LogTerm != other.LogTerm || m.Hint != other.Hint {

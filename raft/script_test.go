@@ -17,10 +17,10 @@ import (
 
 var rewrite = flag.Bool("rewrite", false, "record the traces in testdata; read the diff")
 
-// TestScripts runs the scripts in testdata, and in testdata/literature those of what
-// has been written about Raft. Each is named as the claim it shows. A step of a script
-// is comments, commands, a line of dashes, and what is then seen; an empty line ends
-// it. The commands are those of [story.commands].
+// TestScripts runs the scripts in testdata, and the scripts in testdata/literature, which reproduce cases from
+// publications on Raft. Each file is named after the behavior that it shows. A step of a script consists of comments,
+// commands, a line of dashes and the expected output, and ends with an empty line. [scriptRun.commands] lists the
+// commands.
 func TestScripts(t *testing.T) {
 	for _, pattern := range []string{"testdata/*.txt", "testdata/literature/*.txt"} {
 		files, err := filepath.Glob(pattern)
@@ -51,13 +51,13 @@ func runScript(t *testing.T, file string) {
 	}
 }
 
-// tell runs a script and returns it with what was seen.
+// trace runs a script and returns it with the actual output of each step.
 func trace(script string) string {
 	text, _ := traceWithMarks(script)
 	return text
 }
 
-// tellMarks is tell that returns the marks, too.
+// traceWithMarks is like trace, but also returns the marks that the script reached.
 func traceWithMarks(script string) (string, Marks) {
 	var out strings.Builder
 	s := &scriptRun{hosts: map[ID]*host{}, rands: map[ID]time.Duration{}, marks: map[ID]Snapshot{}, walls: map[ID]wallClock{}}
@@ -87,8 +87,7 @@ func firstDifference(got, want string) string {
 	return fmt.Sprintf("got %d lines, want %d", len(g), len(w))
 }
 
-// TestScriptsReachEveryMark lets no mark be one that no story is known for. Where
-// each is reached the traces show.
+// TestScriptsReachEveryMark checks that each mark is reached by at least one script. The scripts' output shows where.
 func TestScriptsReachEveryMark(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.txt")
 	if err != nil {
@@ -110,22 +109,22 @@ func TestScriptsReachEveryMark(t *testing.T) {
 	}
 }
 
-// A scriptRun is a group whose every move the script decides.
+// A scriptRun is a Raft group in which a script controls every event.
 type scriptRun struct {
 	now     time.Duration
-	walls   map[ID]wallClock // clocks that are off, and under None those that are not
+	walls   map[ID]wallClock // wall clocks by host; None holds the default
 	config  Config
 	hosts   map[ID]*host
 	rands   map[ID]time.Duration
 	marks   map[ID]Snapshot
 	network []Message
-	cut     map[ID]bool // those on one side of a cut
+	cut     map[ID]bool // the hosts on one side of a network partition
 	seen    bytes.Buffer
 	mute    bool
 	closing bool  // Input.Closing
-	reached Marks // by all, seen or not
+	reached Marks // includes the marks of muted commands
 
-	snapshotBytes int // the length of each captured state
+	snapshotBytes int // Input.CapturedBytes
 }
 
 func (s *scriptRun) say(format string, args ...any) {
@@ -134,7 +133,7 @@ func (s *scriptRun) say(format string, args ...any) {
 	}
 }
 
-// run runs one command. A panic is something to see, too.
+// run runs one command. A panic becomes part of the output.
 func (s *scriptRun) run(line string) {
 	words := strings.Fields(line)
 	defer func() {
@@ -155,46 +154,46 @@ func (s *scriptRun) run(line string) {
 
 func (s *scriptRun) commands() map[string]func(args) {
 	return map[string]func(args){
-		"group":    s.group,    // voters=N spare=N fast=1,2 and limits: start replicas 1 to N, and more that know no group
-		"state":    s.state,    // N term= vote= snapshot= of= entries=1,1,2x3 damaged=1 floor=2@1: start N anew with this on its disk
-		"wait":     s.wait,     // N: N milliseconds pass
-		"wall":     s.setWall,  // N [ID]: the time of day is set to N, for all or for one
-		"rand":     s.setRand,  // N MS: chance makes N wait so much longer
-		"tick":     s.tick,     // N...: a turn in which nothing happens; not for those that left
+		"group":    s.group,    // voters=N spare=M fast=1,2 and limits: start N voters, and M replicas without a group
+		"state":    s.state,    // N term= vote= snapshot= of= entries=1,1,2x3 damaged=1 floor=2@1: restart N from this state
+		"wait":     s.wait,     // MS: advance time by MS milliseconds
+		"wall":     s.setWall,  // STAMP [N]: set the wall clock of N, or the default wall clock
+		"rand":     s.setRand,  // N MS: set the random part of the election timeout of N
+		"tick":     s.tick,     // N...: step without input, unless the replica was removed
 		"propose":  s.propose,  // N DATA... [after=STAMP]
-		"noop":     s.noOp,     // N: ask it for an entry that changes nothing
+		"noop":     s.noOp,     // N: request a no-op entry
 		"read":     s.read,     // N NUMBER...
-		"close":    s.close,    // N STAMP: ask it to close that stamp
-		"closed":   s.closed,   // [N]: up to where its state is closed
-		"due":      s.due,      // [N]: how long until it needs a turn
-		"change":   s.change,   // N VOTER... [learners=4,5] [epoch=7]: ask N for these members
-		"transfer": s.transfer, // N TO, or N anyone: ask N to hand over
-		"liveness": s.liveness, // N ABOUT [silent=1]: N is told of the process of ABOUT
-		"ended":    s.ended,    // N ABOUT: N gets a hint that the process of ABOUT has ended
-		"members":  s.members,  // [N]: what each takes for the group
-		"capture":  s.capture,  // N: its state is captured, and durable at once
-		"mark":     s.mark,     // N: its state is captured, and durable when it says
-		"marked":   s.marked,   // N
-		"install":  s.install,  // N FROM, or N index= term= stamp=: the newest snapshot of FROM arrives
-		"saved":    s.saved,    // N [COUNT]: its oldest Saves, or all, become durable
-		"deliver":  s.deliver,  // messages, each in a turn of its own
-		"copy":     s.copy,     // deliver and keep for later
-		"drop":     s.drop,     // messages
-		"cut":      s.cutOff,   // N...: what they and the others say to one another is lost; none: no more
-		"network":  s.list,     // messages
-		"send":     s.send,     // FROM TO KIND FIELD=...: a message that no replica sent
-		"crash":    s.crash,    // N [COUNT]: so many of its pending Saves survive
+		"close":    s.close,    // N STAMP: ask N to close that stamp
+		"closed":   s.closed,   // [N]: print the closed stamp
+		"due":      s.due,      // [N]: print the time until the next deadline
+		"change":   s.change,   // N VOTER... [learners=4,5] [epoch=7]: request a membership change
+		"transfer": s.transfer, // N TO, or N anyone: request a leadership transfer
+		"liveness": s.liveness, // N ABOUT [silent=1]: tell N whether ABOUT is reachable
+		"ended":    s.ended,    // N ABOUT: give N a hint that the process of ABOUT has exited
+		"members":  s.members,  // [N]: print the current configuration
+		"capture":  s.capture,  // N: take a snapshot, which is durable immediately
+		"mark":     s.mark,     // N: start a snapshot
+		"marked":   s.marked,   // N: make the started snapshot durable
+		"install":  s.install,  // N FROM, or N index= term= stamp=: install the newest snapshot of FROM, or the given one
+		"saved":    s.saved,    // N [COUNT]: make the oldest COUNT Saves durable, or all
+		"deliver":  s.deliver,  // MESSAGES: deliver each in its own step
+		"copy":     s.copy,     // MESSAGES: deliver them, but also leave them in the network
+		"drop":     s.drop,     // MESSAGES: discard them
+		"cut":      s.cutOff,   // N...: partition these hosts from the others; without arguments, heal the partition
+		"network":  s.list,     // MESSAGES: print them
+		"send":     s.send,     // FROM TO KIND FIELD=...: deliver a forged message
+		"crash":    s.crash,    // N [COUNT]: crash N; COUNT of its pending Saves survive
 		"restart":  s.restart,  // N
-		"settle":   s.settle,   // deliver and save everything until nothing happens
-		"elect":    s.elect,    // N: it campaigns, and everything settles
+		"settle":   s.settle,   // deliver all messages and complete all Saves, until none is left
+		"elect":    s.elect,    // N: let N time out and campaign, then settle
 		"status":   s.status,   // [N]
-		"stamps":   s.stamps,   // N: of all its entries
+		"stamps":   s.stamps,   // N: print the stamps of all entries
 		"log":      s.log,      // N
 	}
 }
 
-// Args are the arguments of a command: plain words, and names with values.
-// Messages are chosen by #NUMBER, FROM TO, or KIND; the default is all.
+// args are the arguments of a command: positional words and name=value pairs. Messages are selected by #NUMBER, by FROM
+// TO, or by KIND. The default is all messages.
 type args struct {
 	words []string
 	named map[string]string
@@ -224,7 +223,7 @@ func (a args) number(i int) int { return number(a.words[i]) }
 
 func (a args) id(i int) ID { return ID(a.number(i)) }
 
-// set sets n to the value of that name, if there is one.
+// set stores the named argument in n, if it is present.
 func (a args) set(name string, n *int) {
 	if v, ok := a.named[name]; ok {
 		*n = number(v)
@@ -237,8 +236,8 @@ func (a args) get(name string) uint64 {
 	return uint64(n)
 }
 
-// entries reads terms, such as 1,1,2x3, as entries after index before. A term with a
-// configuration, such as 2:2.3.4/1.2.3, is an entry that holds it.
+// entries parses a list of terms, such as 1,1,2x3, into entries that follow the index before. A term with a
+// configuration, such as 2:2.3.4/1.2.3, becomes a configuration entry.
 func entries(text string, before Index) (list []Entry) {
 	for run := range strings.SplitSeq(text, ",") {
 		if run == "" {
@@ -261,7 +260,7 @@ func entries(text string, before Index) (list []Entry) {
 	return list
 }
 
-// configurationOf reads VOTERS/OUTGOING/LEARNERS/TARGET, each as 1.2.3.
+// configurationOf parses VOTERS/OUTGOING/LEARNERS/TARGET, where each list has the form 1.2.3.
 func configurationOf(text string) (c Configuration) {
 	lists := []*[]ID{&c.Voters, &c.Outgoing, &c.Learners, &c.Target}
 	for i, part := range strings.Split(text, "/") {
@@ -339,7 +338,7 @@ func (s *scriptRun) state(a args) {
 
 func (s *scriptRun) wait(a args) { s.now += time.Duration(a.number(0)) * time.Millisecond }
 
-// A dial shows the time of day since it was set.
+// A wallClock is a clock that was set to wall at the monotonic time set.
 type wallClock struct {
 	wall Stamp
 	set  time.Duration
@@ -471,7 +470,7 @@ func (s *scriptRun) marked(a args) {
 	s.step(a.id(0), Input{Captured: s.marks[a.id(0)], CapturedBytes: s.snapshotBytes})
 }
 
-// snapshot is the one at i, where [entries] puts an entry of that term.
+// snapshot returns a snapshot that matches the entry that [entries] creates for index i and term.
 func (s *scriptRun) snapshot(i Index, term Term) Snapshot {
 	return Snapshot{Index: i, Term: term, Stamp: (Stamp(1000*term) + Stamp(i)) * TermStampGap,
 		Configuration: Configuration{Voters: s.config.Voters}}
@@ -490,7 +489,7 @@ func (s *scriptRun) install(a args) {
 
 func (s *scriptRun) restart(a args) { s.hosts[a.id(0)].start(s.now) }
 
-// chosen tells which messages of the network a names.
+// chosen returns a predicate for the messages in the network that a selects.
 func (s *scriptRun) chosen(a args) func(i int, m Message) bool {
 	return func(i int, m Message) bool {
 		switch {
@@ -506,7 +505,7 @@ func (s *scriptRun) chosen(a args) func(i int, m Message) bool {
 	}
 }
 
-// take returns the chosen messages, and removes them unless they stay.
+// take returns the selected messages, and removes them from the network unless stay is true.
 func (s *scriptRun) take(a args, stay bool) (taken []Message) {
 	var left []Message
 	chosen := s.chosen(a)
@@ -537,7 +536,7 @@ func (s *scriptRun) deliverAll(messages []Message) {
 	}
 }
 
-// answerFromTombstone shows what the tombstone of h says to m.
+// answerFromTombstone lets the tombstone of h handle m, and prints the result.
 func (s *scriptRun) answerFromTombstone(h *host, m Message) {
 	id := h.config.ID
 	if state, ok := h.tombstone.Rejoin(id, m); ok {
@@ -567,7 +566,7 @@ func (s *scriptRun) cutOff(a args) {
 	}
 }
 
-// isLost reports whether a cut is between the two.
+// isLost reports whether m would cross the network partition.
 func (s *scriptRun) isLost(m Message) bool { return s.cut[m.From] != s.cut[m.To] }
 
 func (s *scriptRun) list(a args) {
@@ -602,7 +601,7 @@ func (s *scriptRun) settle(args) {
 			return
 		}
 	}
-	panic("it never settles")
+	panic("the group never settles")
 }
 
 func (s *scriptRun) elect(a args) {
@@ -611,7 +610,7 @@ func (s *scriptRun) elect(a args) {
 	s.settle(a)
 }
 
-// chosenHosts is the host that a names, or all.
+// chosenHosts returns the host that a names, or all hosts.
 func (s *scriptRun) chosenHosts(a args) []ID {
 	if len(a.words) > 0 {
 		return []ID{a.id(0)}
@@ -650,7 +649,7 @@ func (s *scriptRun) stamps(a args) {
 	}
 }
 
-// step takes one turn and tells what came of it.
+// step runs one step of a replica and prints its effects.
 func (s *scriptRun) step(id ID, in Input) {
 	h := s.hosts[id]
 	before := h.replica.Status()
@@ -740,16 +739,16 @@ func snapshotOf(s Save) string {
 	return s.Snapshot.String() + " "
 }
 
-// A host is a replica and its disk. What was saved and not synced is lost in a
-// crash, except for as many of the oldest Saves as the test says.
+// A host is a replica and its disk. A crash loses the Saves that were not synced, except for as many of the oldest as
+// the test chooses.
 type host struct {
 	config    Config
 	rand      func(n int) int
 	replica   *Replica // nil while crashed
 	disk      State
 	tombstone *Tombstone
-	damagedAt time.Duration // when the disk last lost something; real time
-	queue     []Save        // not synced
+	damagedAt time.Duration // when the disk last lost data, in real time
+	queue     []Save        // Saves that are not synced yet
 	saved     uint64
 	snapshots snapshots
 }
@@ -767,13 +766,13 @@ func (h *host) start(now time.Duration) {
 	h.queue, h.saved, h.snapshots, h.tombstone = nil, 0, snapshots{}, nil
 }
 
-// remove leaves nothing of the replica but t.
+// remove replaces the replica and its data with the tombstone t.
 func (h *host) remove(t Tombstone) {
 	h.replica, h.queue, h.tombstone = nil, nil, &t
 	h.disk = State{Vote: t.Vote, Floor: t.Floor, Damaged: t.Damaged}
 }
 
-// step takes a turn and keeps what it says about disk and state machine.
+// step runs one step of the replica, and queues its Save for the disk.
 func (h *host) step(in Input) Output {
 	in.Saved = h.saved
 	out := h.replica.Step(&in)
@@ -792,7 +791,7 @@ func (h *host) sync(n int) {
 	h.queue = h.queue[n:]
 }
 
-// fold makes s what is on a disk.
+// fold applies the Save s to a disk.
 func fold(disk *State, s Save) {
 	disk.Vote, disk.Damaged, disk.Floor = s.Vote, s.Damaged, s.Floor
 	if i := s.Snapshot.Index; i > 0 {
@@ -808,10 +807,10 @@ func fold(disk *State, s Save) {
 	}
 }
 
-// last is the end of the log on a disk.
+// last returns the last index of the log on a disk.
 func last(disk State) Index { return disk.Snapshot.Index + Index(len(disk.Entries)) }
 
-// term is the term of the entry i on a disk, or zero if that is not known.
+// term returns the term of entry i on a disk, or zero if it is unknown.
 func term(disk State, i Index) Term {
 	switch {
 	case i == disk.Snapshot.Index:
@@ -822,7 +821,7 @@ func term(disk State, i Index) Term {
 	return disk.Entries[i-disk.Snapshot.Index-1].Term
 }
 
-// crash loses everything but the disk, onto which the n oldest Saves still made it.
+// crash makes the n oldest Saves durable, and then discards everything but the disk.
 func (h *host) crash(n int) {
 	h.sync(n)
 	h.replica, h.queue = nil, nil

@@ -6,29 +6,28 @@ import (
 	"github.com/understudy-kv/understudy/raft/field"
 )
 
-// A Snapshot names a state of the state machine: the one after the entry Index,
-// which is of that Term and Stamp. The state itself is kept elsewhere. The zero
-// Snapshot is the state before the log.
+// A Snapshot identifies the state of the state machine after the entry with the given Index, Term and Stamp. The
+// state's data is stored elsewhere. The zero Snapshot is the initial state.
 type Snapshot struct {
 	Index Index
 	Term  Term
 	Stamp Stamp
-	// Configuration is the one in force at Index.
+	// Configuration is the group's configuration at Index.
 	Configuration Configuration
 }
 
-// Equal reports whether s and t name the same state.
+// Equal reports whether s and t identify the same state.
 func (s Snapshot) Equal(t Snapshot) bool {
 	return s.position() == t.position() && s.Configuration.Equal(t.Configuration)
 }
 
-// String prints the snapshot as the position it stands for.
+// String prints the snapshot's index, term and configuration.
 func (s Snapshot) String() string {
 	return fmt.Sprintf("snapshot %d@%d %v", s.Index, s.Term, s.Configuration)
 }
 
-// AppendTo appends the encoding of s to b: a protobuf message with the fields of
-// Snapshot in their order, numbered from 1, zeros left out.
+// AppendTo appends the protobuf encoding of s to b. The fields are numbered from 1 in declaration order, and zero
+// values are omitted.
 func (s Snapshot) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 1, uint64(s.Index))
 	b = field.AppendNumber(b, 2, uint64(s.Term))
@@ -36,8 +35,7 @@ func (s Snapshot) AppendTo(b []byte) []byte {
 	return field.AppendElement(b, 4, s.Configuration.AppendTo(nil))
 }
 
-// DecodeSnapshot is the inverse of [Snapshot.AppendTo]. What it returns names a
-// state that a log can have had: not the zero Snapshot.
+// DecodeSnapshot is the inverse of [Snapshot.AppendTo]. It rejects invalid snapshots, including the zero Snapshot.
 func DecodeSnapshot(b []byte) (Snapshot, error) {
 	var s Snapshot
 	var err error
@@ -63,17 +61,17 @@ func DecodeSnapshot(b []byte) (Snapshot, error) {
 	return s, nil
 }
 
-// A SnapshotOffer names a snapshot that this replica needs, and the replica From that has it. The zero
-// SnapshotOffer is none.
+// A SnapshotOffer identifies a snapshot that this replica needs, and the replica From that has it. The zero value means
+// no offer.
 type SnapshotOffer struct {
 	From  ID
 	Index Index
 	Term  Term
 }
 
-// NextSnapshot names the state after all entries that were delivered so far. The caller captures the
-// state machine after it has applied them. The index is zero if there is nothing to capture: nothing
-// was delivered, or this replica does not know the members of its group yet.
+// NextSnapshot returns the Snapshot for all entries delivered so far. The caller captures the state machine once it has
+// applied them. The index is zero if there is nothing to capture, because no entry has been delivered or this replica
+// does not know its group's members yet.
 func (r *Replica) NextSnapshot() Snapshot {
 	if len(r.members.at(r.delivered).Voters) == 0 {
 		return Snapshot{}
@@ -81,8 +79,7 @@ func (r *Replica) NextSnapshot() Snapshot {
 	return r.snapshotAt(r.delivered)
 }
 
-// snapshotAt names the state after the entry i, which is that of the newest snapshot or a
-// later one.
+// snapshotAt returns the Snapshot for index i, which must not precede the newest snapshot.
 func (r *Replica) snapshotAt(i Index) Snapshot {
 	assert(i >= r.snapshot.Index, "the newest snapshot is %v; asked is for %d", r.snapshot, i)
 	p := r.log.position(i)
@@ -106,9 +103,8 @@ func (r *Replica) BytesAfter(i Index) int {
 	return sizeOf(r.log.slice(max(i+1, r.log.first()), r.log.last()))
 }
 
-// snapshotCaptured handles that the state s is in durable storage. It compacts the log up to there, but
-// keeps some of the last entries, so that slow followers need no snapshot. It ignores s if there is a
-// newer snapshot.
+// snapshotCaptured is called when the snapshot s is durable. It compacts the log up to s, but keeps some trailing
+// entries so that slow followers need no snapshot. It ignores s if there is a newer snapshot.
 func (r *Replica) snapshotCaptured(s Snapshot, bytes int) {
 	if s.Index <= r.snapshot.Index {
 		return
@@ -125,7 +121,7 @@ func (r *Replica) snapshotCaptured(s Snapshot, bytes int) {
 	r.log.compact(s.Index, keep)
 }
 
-// trailingBytes returns how much to keep of the log up to the entry i.
+// trailingBytes returns how many bytes of the log up to entry i a compaction should keep.
 func (r *Replica) trailingBytes(i Index) int {
 	keep := r.config.TrailingBytes
 	if l, leading := r.role.(*leader); leading {
@@ -141,7 +137,8 @@ func (r *Replica) trailingBytes(i Index) int {
 	return keep
 }
 
-// Backlog returns the size of the delivered entries that a leader has and a follower is known to lack. It visits those entries.
+// Backlog returns the size of the delivered entries that are in the leader's log and that the given follower is known
+// to lack. It takes time linear in their number.
 func (r *Replica) Backlog(of ID) int {
 	if l, leading := r.role.(*leader); leading {
 		for _, p := range l.followers {
@@ -153,8 +150,7 @@ func (r *Replica) Backlog(of ID) int {
 	return 0
 }
 
-// setSnapshot makes s the newest snapshot. It is in the next Save, and the entries up to
-// there need not be.
+// setSnapshot makes s the newest snapshot. The next Save includes s and omits the entries that s covers.
 func (r *Replica) setSnapshot(s Snapshot) {
 	assert(s.Index > r.snapshot.Index, "the newest snapshot is %v; it becomes %v", r.snapshot, s)
 	r.snapshot = s
@@ -162,8 +158,8 @@ func (r *Replica) setSnapshot(s Snapshot) {
 	r.saves.firstUnsaved = max(r.saves.firstUnsaved, s.Index+1)
 }
 
-// needsSnapshot reports whether p needs entries that this log holds no longer. It can go
-// on from the base, whose term is known, but not from anything before.
+// needsSnapshot reports whether the next entry for p has been compacted. Replication can continue directly after the
+// log's base, whose term is known, but not from an earlier index.
 func (r *Replica) needsSnapshot(p *progress) bool { return p.next < r.log.first() }
 
 // offerSnapshot offers the newest snapshot to a follower. The offer is repeated with the heartbeats until
@@ -182,20 +178,20 @@ func (r *Replica) receiveOfferSnapshot(m Message) {
 	case f == nil:
 	case m.Index <= r.commit:
 		r.note(offerAnsweredByCommit)
-		r.acceptEntries(m.From, r.commit) // every leader holds that, too
+		r.acceptEntries(m.From, r.commit) // committed entries match every leader's log
 	case r.log.matches(m.Index, m.LogTerm):
 		r.note(offerAnsweredByLog)
 		r.recordMatch(f, m.Index, m.Index)
 		r.acceptEntries(m.From, m.Index)
 	case m.Index <= f.matched:
-		r.refused++ // it has shown another entry there
+		r.refused++ // contradicts an entry that this leader has already sent
 	default:
 		r.out.Fetch = SnapshotOffer{From: m.From, Index: m.Index, Term: m.LogTerm}
 	}
 }
 
-// installSnapshot replaces the log up to the state s, which was fetched. It ignores s if the log has
-// reached it meanwhile, or if this replica leads, and so holds all of it.
+// installSnapshot replaces the log up to the fetched snapshot s. It ignores s if the commit index has reached s in the
+// meantime, or if this replica is the leader and so already has all committed entries.
 func (r *Replica) installSnapshot(s Snapshot) {
 	if _, leading := r.role.(*leader); leading || s.Index <= r.commit {
 		r.note(installedOvertaken)
@@ -206,13 +202,12 @@ func (r *Replica) installSnapshot(s Snapshot) {
 		return
 	}
 	if r.log.matches(s.Index, s.Term) {
-		// What follows an equal entry stays: it may have been acknowledged.
+		// Keep the entries after the matching entry, because they may have been acknowledged.
 		r.noteIf(r.log.last() > s.Index, installedKeepsSuffix)
 		r.log.compact(s.Index, 0)
 		r.members.compact(s.Index, s.Configuration)
 	} else {
-		// The whole log is dropped if it differs: its entries do not follow those of the
-		// snapshot.
+		// The log conflicts with the snapshot or ends before it, so discard the whole log.
 		r.noteIf(r.log.last() > r.commit, installedDropsLog)
 		r.saves.truncate(r.commit + 1)
 		r.log.reset(s.position())
@@ -227,9 +222,9 @@ func (r *Replica) installSnapshot(s Snapshot) {
 	}
 }
 
-// validSnapshot reports whether a correct member could have offered s, a state beyond
-// what is committed here: it was committed in a term that has been heard of, it
-// continues what is committed here, and it does not contradict the leader.
+// validSnapshot reports whether a correct member could have offered s, which is beyond the local commit index. Its term
+// must not exceed the current term, it must follow the last committed entry, and it must not contradict entries that
+// match the leader's log.
 func (r *Replica) validSnapshot(s Snapshot) bool {
 	committed, held := r.log.position(r.commit), r.log.position(s.Index)
 	if s.Term < committed.Term || s.Term > r.vote.Term ||

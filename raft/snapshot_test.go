@@ -22,8 +22,8 @@ func TestInvalidCapturePanics(t *testing.T) {
 	}
 }
 
-// However slow a follower is, the leader keeps no more for it than the entries since
-// the last snapshot, those that may trail, and the window.
+// However slow a follower is, the leader keeps only the entries since the last snapshot, the trailing entries and one
+// window of messages for it.
 func TestSlowFollowerMemory(t *testing.T) {
 	h := lead(1, 2, 3)
 	c := &h.replica.config
@@ -37,7 +37,7 @@ func TestSlowFollowerMemory(t *testing.T) {
 		l, _ := h.replica.role.(*leader)
 		slow := l.progress(3)
 		if s := h.replica.Status(); s.LogBytes > 300 || len(slow.inflight) > 4 || slow.inflightBytes > 4*100 {
-			t.Fatalf("after %d entries: %d bytes of log, %d flights of %d bytes",
+			t.Fatalf("after %d entries: %d bytes of log, %d messages in flight with %d bytes",
 				i+1, s.LogBytes, len(slow.inflight), slow.inflightBytes)
 		}
 	}

@@ -9,12 +9,12 @@ import (
 // [Config.SpareInterval]. That saves most of their messages and syncs, and delays nothing while writes are further apart.
 // If a needed follower stalls, a spare follower overtakes it with its next batch, and takes its place.
 
-// A pace is what decides when a follower gets entries.
+// A pace holds the state that decides when a follower is sent entries.
 type pace struct {
 	matchedAt   time.Duration // when it last acknowledged new entries
-	nextBatchAt time.Duration // as a spare, it gets no entries before then
-	readsUntil  time.Duration // it serves linearizable reads, which must not wait for entries
-	postponed   bool          // entries wait for restsUntil
+	nextBatchAt time.Duration // while it is spare, it gets no entries before this time
+	readsUntil  time.Duration // until then it counts as serving reads, which must not wait for entries
+	postponed   bool          // its entries are held back until nextBatchAt
 }
 
 // postponeSpares decides which followers get no entries in this step.

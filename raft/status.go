@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// A Role is what a replica does in its term.
+// A Role is a replica's Raft state, such as follower or leader.
 type Role uint8
 
 // The roles.
@@ -38,34 +38,33 @@ type Status struct {
 	Vote      Vote
 	Leader    ID
 	Commit    Index
-	Delivered Index // the last entry handed out in Output.Committed
+	Delivered Index // the last entry returned in Output.Committed
 	Durable   Index
 	Last      Index
-	Snapshot  Index // of the newest snapshot; zero if there is none
-	First     Index // the first entry that the log holds, if it holds one
-	// LogBytes is the size of the entries held, those of Config.TrailingBytes included.
+	Snapshot  Index // index of the newest snapshot; zero if there is none
+	First     Index // index of the log's first entry, if the log is not empty
+	// LogBytes is the size of the log, including the entries kept for Config.TrailingBytes.
 	LogBytes int
-	// Configuration is the one in force here, since the entry Configured: zero if the
-	// log, as far as it is held, says nothing about it.
+	// Configuration is this replica's current configuration. Configured is the index of the entry that holds it, or
+	// zero if it comes from a snapshot or from Config.Voters.
 	Configuration Configuration
 	Configured    Index
-	// Quiesced says that the replica has quiesced with its group: it has no deadline.
+	// Quiesced is true while the replica is quiesced, and so has no deadline.
 	Quiesced bool
-	// TransferTarget is the voter that this leader is handing over to.
+	// TransferTarget is the target of the leadership transfer in progress, or None.
 	TransferTarget ID
-	// Damaged says that this replica has lost something and is not durably repaired yet. A
-	// group of one never will be.
+	// Damaged is true if this replica has lost data and its repair is not yet complete and durable. A group of one is
+	// never repaired.
 	Damaged bool
-	// ClockOffset is how far the group's time of day is ahead of the monotonic clock of
-	// [Input]. Zero: it is not known here.
+	// ClockOffset is the group's time minus Input.Now, or zero if this replica does not know it.
 	ClockOffset time.Duration
-	// AwaitsClocks says that this leader's clock has jumped, and that a majority has yet to report its clocks. Until then
-	// the leader accepts no proposal that needs the time of day.
+	// AwaitsClocks is true if this leader's wall clock has jumped and a majority has not reported its clocks since.
+	// Until then, the leader rejects proposals that need the current time.
 	AwaitsClocks bool
 	// LeaderCommit is the highest commit index that a leader's heartbeat has reported. It exceeds Commit while this replica
 	// lacks committed entries.
 	LeaderCommit Index
-	// Refused counts messages that no correct member can have sent here.
+	// Refused counts the received messages that no correct member could have sent.
 	Refused uint64
 }
 

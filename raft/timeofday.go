@@ -2,21 +2,23 @@ package raft
 
 import "time"
 
-// Stamps must never run far ahead, so they go by a [Clock], which doubts what a machine shows for a minute after
-// that was set, and after a start with an old log. A lifetime that was counted from such a time would end as soon
-// as the doubt does. So commands are told a time of their own, for which the majority decides at once.
+// Stamps must never run far ahead, so they come from a [Clock], which distrusts the wall clock for a minute after a
+// jump or after a start with an old log. A TTL that was computed from that lagging time would expire as soon as the
+// Clock caught up. Commands therefore use a separate time, [Replica.TimeOfDay], which follows a majority of the wall
+// clocks immediately.
 
-// clocksAgree is by how much two times of day may differ and still confirm each other.
+// clocksAgree is the difference below which two clocks are considered to agree.
 const clocksAgree = time.Minute
 
-// TimeOfDay returns the time of a leader at its last step. It is the first of these:
+// TimeOfDay returns a leader's current time as of its last step. It is the first of these that applies:
 //
-//  1. what its machine shows, if that agrees with the time for stamps or with the machines of a majority;
-//  2. what the machine of a follower shows, if those of a majority agree with it;
-//  3. the time for stamps.
+//  1. The leader's wall clock, if it agrees with the time used for stamps or with the wall clocks of a majority.
+//  2. A follower's wall clock, if the wall clocks of a majority agree with it.
+//  3. The time used for stamps.
 func (r *Replica) TimeOfDay() Stamp { return r.timeOfDay(r.now, r.machineOffset) }
 
-// TimeOfDayAt is [Replica.TimeOfDay] between two steps, when the clocks of the machine show now and wall.
+// TimeOfDayAt is like [Replica.TimeOfDay], but is for use between two steps. now and wall are the current monotonic and
+// wall clock times.
 func (r *Replica) TimeOfDayAt(now time.Duration, wall Stamp) Stamp {
 	return r.timeOfDay(now, clockOffset(wall, now))
 }
@@ -38,7 +40,8 @@ func agree(a, b time.Duration) bool {
 	return a != unknownOffset && b != unknownOffset && (a-b).Abs() < clocksAgree
 }
 
-// majorityShows reports whether the machines of a majority agree with offset, if this machine has the offset own.
+// majorityShows reports whether the wall clocks of a majority agree with offset. own is the offset of the local wall
+// clock.
 func (r *Replica) majorityShows(l *leader, own, offset time.Duration) bool {
 	return hasQuorum(r.configuration(), func(id ID) bool {
 		if id == r.config.ID {
@@ -48,8 +51,8 @@ func (r *Replica) majorityShows(l *leader, own, offset time.Duration) bool {
 	})
 }
 
-// readMachineClock takes the time of day of this step. If that has jumped, what a leader knows of the other
-// machines may be outdated as well: all may have been set, or suspended together.
+// readMachineClock records the wall clock time of this step. If it has jumped, the leader's readings of the other
+// clocks may also be outdated, because all machines may have been adjusted or suspended together.
 func (r *Replica) readMachineClock(wall Stamp) {
 	before := r.machineOffset
 	r.machineOffset = clockOffset(wall, r.now)
@@ -58,7 +61,7 @@ func (r *Replica) readMachineClock(wall Stamp) {
 	}
 }
 
-// knowsTime reports whether a majority has told its clocks since that of the leader last jumped.
+// knowsTime reports whether a majority has reported its clocks since the leader's wall clock last jumped.
 func (r *Replica) knowsTime(l *leader) bool {
 	if !r.awaitsClocks(l) {
 		l.clockRound = 0
@@ -66,16 +69,16 @@ func (r *Replica) knowsTime(l *leader) bool {
 	return l.clockRound == 0
 }
 
-// awaitsClocks is the opposite of [Replica.knowsTime], and changes nothing.
+// awaitsClocks is the negation of [Replica.knowsTime], without side effects.
 func (r *Replica) awaitsClocks(l *leader) bool {
 	reported := func(id ID) bool { return id == r.config.ID || l.voter(id).answeredRound >= l.clockRound }
 	return l.clockRound != 0 && !hasQuorum(r.configuration(), reported)
 }
 
-// clockReadings are what a voter has told of its time of day, as offsets from the monotonic clock here.
+// clockReadings are the times that a voter has reported, as offsets from the local monotonic clock.
 type clockReadings struct {
-	clockOffset   time.Duration // of its [Clock], or unknownOffset
-	machineOffset time.Duration // of what its machine shows, or unknownOffset
+	clockOffset   time.Duration // offset of the voter's [Clock], or unknownOffset
+	machineOffset time.Duration // offset of the voter's wall clock, or unknownOffset
 }
 
 var noReadings = clockReadings{unknownOffset, unknownOffset}
@@ -85,7 +88,7 @@ func (r *Replica) tellClocks(m Message) Message {
 	return m
 }
 
-// readingsOf returns those of a message that has a Clock.
+// readingsOf returns the clock readings in m, whose Clock must be set.
 func (r *Replica) readingsOf(m *Message) clockReadings {
 	if m.MachineClock == 0 {
 		return clockReadings{clockOffset(m.Clock, r.now), unknownOffset}
@@ -93,8 +96,8 @@ func (r *Replica) readingsOf(m *Message) clockReadings {
 	return clockReadings{clockOffset(m.Clock, r.now), clockOffset(m.MachineClock, r.now)}
 }
 
-// withTime lets p tell the time of day. A stamp that would lag by the delay of a message is moved up to
-// that time, so as a rule the two are equal.
+// withTime returns p with the current time encoded into its data. If the entry's stamp would lag that time by no more
+// than a heartbeat interval, as message delays cause it to, the stamp is advanced. The two are therefore usually equal.
 func (r *Replica) withTime(l *leader, p Proposal, encode func(data []byte, stamp, now Stamp) []byte) Proposal {
 	stamp, now := max(r.nextStamp(l), p.After+1), r.TimeOfDay()
 	if stamp < now && now-stamp <= Stamp(r.config.HeartbeatInterval) {

@@ -6,15 +6,16 @@ import (
 	"time"
 )
 
-// A transfer is a leader's attempt to let another voter lead in its place (§3.10 of
-// the dissertation). It is given up after an election timeout.
+// A transfer is a leadership transfer in progress (
+//
+//	3.10 of the dissertation). It is abandoned after an election timeout.
 type transfer struct {
-	to    ID // None: there is none
+	to    ID // None if no transfer is in progress
 	until time.Duration
 	sent  bool // TimeoutNow was sent since the last heartbeat
 }
 
-// transfer lets the voter to, or Anyone, lead in place of this replica, if it leads.
+// transfer handles [Input.Transfer]. It does nothing unless this replica is the leader.
 func (r *Replica) transfer(to ID) {
 	l, leading := r.role.(*leader)
 	if !leading || to == None {
@@ -29,16 +30,15 @@ func (r *Replica) transfer(to ID) {
 	}
 }
 
-// transferTo begins a transfer. From now on the log does not grow, so that the other
-// replica can hold all of it.
+// transferTo starts a transfer. The leader stops accepting proposals, so that the target can catch up.
 func (r *Replica) transferTo(l *leader, to ID) {
 	l.transfer = transfer{to: to, until: r.now + r.config.ElectionTimeout}
 }
 
-// successor is the voter to which this leader transfers: the one with the longest log among those
-// that are recently active, or among all if none is. There must be another voter. A new leader has
-// no contact yet, so silent nodes do not count as active. Of equal voters the previous leader comes
-// last: if its node is about to stop, it would transfer the group back.
+// successor chooses the target of a transfer. There must be another voter. It prefers recently active voters, and among
+// those the longest log. A voter that is reported silent does not count as active, because a new leader initially
+// treats every follower as recently active. In a tie, the previous leader comes last, because it would transfer
+// leadership back if its node is shutting down.
 func (r *Replica) successor(l *leader) ID {
 	rank := func(yes bool) int {
 		if yes {
@@ -62,21 +62,21 @@ func (r *Replica) transferIfRemoved(l *leader) {
 	}
 }
 
-// votesNoMore reports whether the removal of this replica's vote is committed.
+// votesNoMore reports whether a configuration in which this replica is not a voter has been committed.
 func (r *Replica) votesNoMore() bool {
 	return r.commit >= r.members.lastChange() && !r.configuration().Votes(r.config.ID)
 }
 
-// diskStalled reports whether the disk has finished nothing for an election timeout, and
-// the others could go on without it.
+// diskStalled reports whether a Save has been pending for an election timeout, and the other voters form a quorum
+// without this replica.
 func (r *Replica) diskStalled() bool {
 	others := func(id ID) bool { return id != r.config.ID }
 	return r.saves.stalledFor(r.now) >= r.config.ElectionTimeout && hasQuorum(r.configuration(), others)
 }
 
-// sendTimeoutNow tells the target of a transfer to campaign, when it holds the whole log.
-// Others may vote for it despite their vote leases. So from now on this leader cannot rely on its own
-// lease in this term, even if the transfer fails.
+// sendTimeoutNow tells the target of a transfer to campaign, once it has the whole log. The other replicas may vote for
+// it despite their vote leases, so this leader cannot rely on its lease for the rest of the term, even if the transfer
+// fails.
 func (r *Replica) sendTimeoutNow(l *leader) {
 	last := r.log.last()
 	p := l.progress(l.transfer.to)
@@ -87,8 +87,8 @@ func (r *Replica) sendTimeoutNow(l *leader) {
 	r.send(Message{Kind: TimeoutNow, To: p.id, Index: last, LogTerm: r.log.term(last)})
 }
 
-// receiveTimeoutNow campaigns at once and without a pre-vote, as the leader asks. If this log does not
-// end where the leader's did, the message is stale, and a campaign would only disturb.
+// receiveTimeoutNow campaigns immediately, without a pre-vote. If the log does not end at the entry that the message
+// names, the message is stale and a campaign would only disrupt the group.
 func (r *Replica) receiveTimeoutNow(m Message) {
 	last := r.log.last()
 	switch {

@@ -1,7 +1,6 @@
-// Package field writes and reads the fields of messages in the encoding of Protocol
-// Buffers, for packages that say themselves which fields their messages have.
-// docs/internals/wire.md is the specification of all of them. Nothing in it keeps state, and a
-// [Reader] never panics, whatever it reads.
+// Package field encodes and decodes Protocol Buffers fields, for packages that write their message codecs by hand.
+// docs/internals/wire.md specifies these messages. The package has no global state, and a [Reader] never panics on any
+// input.
 package field
 
 import (
@@ -25,7 +24,7 @@ func AppendNumber(b []byte, n protowire.Number, v uint64) []byte {
 	return AppendItem(b, n, v)
 }
 
-// AppendItem appends a number of a list, which counts even if it is zero.
+// AppendItem appends one number of a repeated field. Unlike AppendNumber, it also encodes zero.
 func AppendItem(b []byte, n protowire.Number, v uint64) []byte {
 	tag := byte(n)<<3 | byte(protowire.VarintType)
 	switch {
@@ -33,7 +32,7 @@ func AppendItem(b []byte, n protowire.Number, v uint64) []byte {
 		b = protowire.AppendTag(b, n, protowire.VarintType)
 	case n >= 1<<4:
 		b = append(b, tag|0x80, byte(n>>4))
-	case v < 1<<7: // nearly all are: a byte each
+	case v < 1<<7: // the common case: one byte each for tag and value
 		return append(b, tag, byte(v))
 	case v < 1<<14:
 		return append(b, tag, byte(v)|0x80, byte(v>>7))
@@ -50,7 +49,7 @@ func AppendItem(b []byte, n protowire.Number, v uint64) []byte {
 	return append(b, byte(v>>56), 1)
 }
 
-// continued has the bits that mark eight bytes of a varint as not its last.
+// continued is the mask of the continuation bits in eight bytes of a varint.
 const continued = 0x8080808080808080
 
 // spread puts the low 56 bits of v into the low seven bits of eight bytes.
@@ -60,7 +59,7 @@ func spread(v uint64) uint64 {
 	return v&0x007f007f007f007f | v&0x3f803f803f803f80<<1
 }
 
-// gather is the inverse of spread. It ignores the high bit of each byte.
+// unspread is the inverse of spread. It ignores the high bit of each byte.
 func unspread(v uint64) uint64 {
 	v = v&0x007f007f007f007f | v&0x7f007f007f007f00>>1
 	v = v&0x00003fff00003fff | v&0x3fff00003fff0000>>2
@@ -75,13 +74,12 @@ func AppendBool(b []byte, n protowire.Number, v bool) []byte {
 	return AppendItem(b, n, 1)
 }
 
-// AppendFixed64 appends a field of eight bytes unless it is zero: for numbers that are mostly
-// large.
+// AppendFixed64 appends a fixed64 field unless it is zero. It suits numbers that are usually large.
 func AppendFixed64(b []byte, n protowire.Number, v uint64) []byte {
 	if v == 0 {
 		return b
 	}
-	return appendFixed64(b, n, v) // apart, so that the test for zero is inlined
+	return appendFixed64(b, n, v) // a separate function, so that the test for zero is inlined
 }
 
 func appendFixed64(b []byte, n protowire.Number, v uint64) []byte {
@@ -96,7 +94,7 @@ func AppendBytes(b []byte, n protowire.Number, v []byte) []byte {
 	return AppendElement(b, n, v)
 }
 
-// AppendElement appends an element of a list, which counts even if it is empty.
+// AppendElement appends one element of a repeated bytes field. Unlike AppendBytes, it also encodes an empty value.
 func AppendElement(b []byte, n protowire.Number, v []byte) []byte {
 	if len(v) > longBytes {
 		return AppendLongElement(b, n, v, nil)
@@ -113,24 +111,24 @@ func AppendUints(b []byte, n protowire.Number, list []uint64) []byte {
 	return AppendBytes(b, n, packed)
 }
 
-// A Reader walks over the fields of one message. A failure sticks: after it the Reader
-// is at its end, and what its methods return means nothing.
+// A Reader iterates over the fields of one message. Errors are sticky: after a failure, Next returns false and the
+// values that the accessors return are meaningless.
 type Reader struct {
-	Number protowire.Number // of the current field
+	Number protowire.Number // the current field's number
 
 	kind   protowire.Type
 	failed bool
 	all    []byte
 	next   int    // where the field after the current one begins
-	number uint64 // of the current field, if it is a number
-	bytes  []byte // of the current field, if it is bytes
+	number uint64 // the current field's value, if it is numeric
+	bytes  []byte // the current field's value, if it is length-delimited
 }
 
-// NewReader returns a Reader before the first field of b, which it never changes.
+// NewReader returns a Reader positioned before the first field of b. It does not modify b.
 func NewReader(b []byte) Reader { return Reader{all: b} }
 
-// Next steps to the next field and reports whether there is one. A field in which the
-// caller has no interest is passed over by the next call: it may be one of the future.
+// Next advances to the next field and reports whether there is one. The caller may ignore a field, such as an unknown
+// field from a later release.
 func (r *Reader) Next() bool {
 	if r.failed || r.next >= len(r.all) {
 		return false
@@ -147,7 +145,7 @@ func (r *Reader) Next() bool {
 		return (tagSize > 0 && r.take(rest, tagSize)) || r.fail()
 	}
 	r.Number, r.kind = protowire.Number(tag>>3), protowire.Type(tag&7)
-	value, size := rest[tagSize:], 0 // the size is set for numbers of the common lengths
+	value, size := rest[tagSize:], 0 // size stays zero unless a fast path decodes the varint
 	switch {
 	case r.kind != protowire.VarintType && r.kind != protowire.BytesType:
 	case value[0] < 1<<7:
@@ -181,8 +179,8 @@ func (r *Reader) Next() bool {
 	return true
 }
 
-// take reads the value of the current field, which rest holds after a tag, and reports
-// whether there was one.
+// take is the slow path of Next. It decodes the value that follows the first tag bytes of rest, and reports whether it
+// is well formed.
 func (r *Reader) take(rest []byte, tag int) bool {
 	value, n := rest[tag:], 0
 	switch r.kind {
@@ -207,17 +205,17 @@ func (r *Reader) fail() bool {
 	return false
 }
 
-// Check makes the Reader fail unless ok: for what only the caller can judge.
+// Check fails the Reader if ok is false. Callers use it for their own validation.
 func (r *Reader) Check(ok bool) {
 	if !ok {
 		r.failed = true
 	}
 }
 
-// Failed reports whether something was not as it should be.
+// Failed reports whether the input was malformed or a Check failed.
 func (r *Reader) Failed() bool { return r.failed }
 
-// Err returns nil unless the Reader failed. What names the message.
+// Err returns an error if the Reader has failed, and nil otherwise. what names the message type in the error.
 func (r *Reader) Err(what string) error {
 	if !r.failed {
 		return nil
@@ -225,7 +223,7 @@ func (r *Reader) Err(what string) error {
 	return fmt.Errorf("%w %s", ErrMalformed, what)
 }
 
-// Uint is the current field as a number.
+// Uint returns the value of the current field, which must be a varint.
 func (r *Reader) Uint() uint64 {
 	r.Check(r.kind == protowire.VarintType)
 	if r.failed {
@@ -234,7 +232,7 @@ func (r *Reader) Uint() uint64 {
 	return r.number
 }
 
-// Fixed64 is the current field as a number of eight bytes.
+// Fixed64 returns the value of the current field, which must be a fixed64.
 func (r *Reader) Fixed64() uint64 {
 	r.Check(r.kind == protowire.Fixed64Type)
 	if r.failed {
@@ -243,18 +241,18 @@ func (r *Reader) Fixed64() uint64 {
 	return r.number
 }
 
-// Bool is the current field as a truth.
+// Bool returns the current field as a boolean.
 func (r *Reader) Bool() bool { return r.Uint() != 0 }
 
-// Byte is the current field as a number below 256. A larger one fails: cut to its
-// lowest byte, a kind of the future could pass for one of today.
+// Byte returns the current field as a byte. A larger value fails the Reader, because truncating it could turn an enum
+// value from a later release into a known one.
 func (r *Reader) Byte() uint8 {
 	v := r.Uint()
 	r.Check(v <= math.MaxUint8)
 	return uint8(v)
 }
 
-// Int is the current field as a number that is not above limit.
+// Int returns the current field as an int. A value above limit fails the Reader.
 func (r *Reader) Int(limit int) int {
 	v := r.Uint()
 	r.Check(v <= uint64(limit))
@@ -264,8 +262,7 @@ func (r *Reader) Int(limit int) int {
 	return int(v)
 }
 
-// Bytes is the current field as bytes that alias the input; to append to them leaves
-// the input as it is.
+// Bytes returns the current field as a slice that aliases the input. Appending to it does not modify the input.
 func (r *Reader) Bytes() []byte {
 	r.Check(r.kind == protowire.BytesType)
 	if r.failed {
@@ -274,13 +271,13 @@ func (r *Reader) Bytes() []byte {
 	return r.bytes[:len(r.bytes):len(r.bytes)]
 }
 
-// Text is the current field as a string of at most limit bytes.
+// Text returns the current field as a string of at most limit bytes.
 func (r *Reader) Text(limit int) string {
 	r.Check(len(r.Bytes()) <= limit)
 	return string(r.Bytes())
 }
 
-// Uints is the current field as a packed list of at most limit numbers.
+// Uints returns the current field as a packed list of at most limit numbers.
 func (r *Reader) Uints(limit int) (list []uint64) {
 	rest := r.Bytes()
 	for len(rest) > 0 && !r.failed {

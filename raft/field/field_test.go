@@ -71,7 +71,7 @@ func TestMalformedFields(t *testing.T) {
 	for name, c := range map[string]struct {
 		b    []byte
 		read func(*Reader)
-	}{ // any order: each case is judged by itself
+	}{ // any order: the cases are independent
 		"bytes for a number":      {text, func(r *Reader) { r.Uint() }},
 		"a number for bytes":      {number, func(r *Reader) { r.Bytes() }},
 		"a number for a list":     {number, func(r *Reader) { r.Uints(9) }},
@@ -79,7 +79,7 @@ func TestMalformedFields(t *testing.T) {
 		"more than the limit":     {number, func(r *Reader) { r.Int(255) }},
 		"a list that is longer":   {text, func(r *Reader) { r.Uints(1) }},
 		"a list that is cut off":  {AppendBytes(nil, 1, []byte{1, 0x80}), func(r *Reader) { r.Uints(9) }},
-		"what the caller knows":   {number, func(r *Reader) { r.Check(false) }},
+		"a failed Check":          {number, func(r *Reader) { r.Check(false) }},
 		"a tag that is cut off":   {append(number, 0x80), func(*Reader) {}},
 		"a value that is missing": {protowire.AppendTag(nil, 1, protowire.BytesType), func(*Reader) {}},
 	} {
@@ -91,7 +91,7 @@ func TestMalformedFields(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 		if r.Next() {
-			t.Errorf("%s: it goes on after its failure", name)
+			t.Errorf("%s: Next returned true after a failure", name)
 		}
 	}
 }

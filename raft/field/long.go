@@ -12,8 +12,8 @@ import (
 // hold up the garbage collector, and with it every goroutine.
 const longBytes = 256 << 10
 
-// AppendLong is append for data that may be very long. It copies in steps, also when b has to grow, and calls
-// copied with the length of each step unless that is nil.
+// AppendLong is like append, for data that may be very long. It copies in chunks, including when b has to grow. If
+// copied is not nil, it is called with the length of each chunk.
 func AppendLong[S string | []byte](b []byte, data S, copied func(bytes int)) []byte {
 	if copied == nil && len(b)+len(data) <= longBytes {
 		return append(b, data...)
@@ -29,7 +29,7 @@ func AppendLong[S string | []byte](b []byte, data S, copied func(bytes int)) []b
 	return b
 }
 
-// appendStep is not inlined, because the entry of a function is where a loop of copies can be interrupted.
+// appendStep must not be inlined, because its function prologue is where the runtime can preempt a loop of copies.
 //
 //go:noinline
 func appendStep[S string | []byte](b []byte, data S) []byte { return append(b, data...) }
@@ -61,8 +61,8 @@ func MakeLong(n int) []byte {
 // longItems is the most items that are copied at once.
 const longItems = 1024
 
-// Push is append of one item to a list that may become very long. When the list has to grow it is copied in steps,
-// and moved is called with the number of items of each step unless it is nil.
+// Push appends one item to a list that may become very long. When the list has to grow, it is copied in chunks. If
+// moved is not nil, it is called with the chunk size after each chunk.
 func Push[T any](list []T, item T, moved func(items int)) []T {
 	if len(list) == cap(list) && len(list) >= longItems {
 		list = appendItems(make([]T, 0, len(list)+len(list)/2), list, moved)

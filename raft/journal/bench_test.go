@@ -9,8 +9,8 @@ import (
 	"github.com/understudy-kv/understudy/raft/journal"
 )
 
-// forgetful makes the disk of w count records instead of keeping them, and end each
-// sync at once: what is left is the work of the journal.
+// discarding is a world whose disk only counts the bytes of records and completes each sync immediately, so that
+// benchmarks measure only the journal.
 type discarding struct {
 	*world
 	bytes int
@@ -26,7 +26,7 @@ func (w *discarding) SyncLog(log string, mark uint64) {
 	w.answer(actors.LogSynced{Log: log, Mark: mark})
 }
 
-// turn is that of the world it hides.
+// turn is like [world.turn], but passes the discarding world to the journal as its context.
 func (w *discarding) turn(messages ...actors.Message) {
 	for len(messages) > 0 {
 		for _, m := range messages {
@@ -37,8 +37,7 @@ func (w *discarding) turn(messages ...actors.Message) {
 	}
 }
 
-// A client of the journal appends entries of 256 bytes to groups in turn, and takes a
-// snapshot of each every thousand entries.
+// A client appends entries of 256 bytes to groups, and takes a snapshot of each group every thousand entries.
 type client struct {
 	next []raft.Index
 	data []byte
@@ -55,8 +54,8 @@ func (c *client) append(g raft.GroupID) journal.Append {
 	return journal.Append{Group: g + 1, Save: s}
 }
 
-// BenchmarkAppend shows what changing generations costs: an operation is one append
-// in a batch of ten; 16 groups of up to 1100 entries take 5 MiB when all are copied.
+// BenchmarkAppend measures the cost of compaction at several generation sizes. An operation is one append in a batch of
+// ten. The live data of the 16 groups, with up to 1100 entries each, is 5 MiB.
 func BenchmarkAppend(b *testing.B) {
 	for _, bytes := range []int{1 << 50, 64 << 20, 8 << 20} {
 		name := fmt.Sprintf("generation=%dMiB", bytes>>20)
@@ -88,7 +87,7 @@ func BenchmarkAppend(b *testing.B) {
 	}
 }
 
-// BenchmarkIdleGroups shows that groups which say nothing cost an append nothing.
+// BenchmarkIdleGroups shows that idle groups do not slow down an append.
 func BenchmarkIdleGroups(b *testing.B) {
 	for _, idle := range []int{0, 1000} {
 		b.Run(fmt.Sprintf("idle=%d", idle), func(b *testing.B) {
@@ -106,8 +105,7 @@ func BenchmarkIdleGroups(b *testing.B) {
 	}
 }
 
-// BenchmarkRecovery opens a generation of 64 MiB with entries of 256 bytes, ten in a
-// batch, of 16 groups.
+// BenchmarkRecovery opens a generation of 64 MiB. It holds entries of 256 bytes from 16 groups, in batches of ten.
 func BenchmarkRecovery(b *testing.B) {
 	w := create(journal.Config{GenerationBytes: 1 << 50})
 	w.turn(actors.Started{})

@@ -13,18 +13,17 @@ import (
 	"github.com/understudy-kv/understudy/raft/journal"
 )
 
-// tiny makes generations change often.
+// tiny is a configuration with very frequent compactions.
 var tiny = journal.Config{GenerationBytes: 1500, CopyBytes: 60}
 
-// A recording is a run of a journal: what happened, and what should be remembered.
+// A recording is one run of a journal: its disk events, and the states that each group went through.
 type recording struct {
 	tape      *tape
 	histories []*history
-	switches  int // of generations
+	switches  int // completed compactions
 }
 
-// record runs a journal for some turns with a few groups, of which the first falls
-// silent early.
+// record runs a journal with four groups for the given number of turns. The first group goes idle early.
 func record(seed uint64, turns int) *recording {
 	rng := rand.New(rand.NewPCG(seed, 0))
 	r := &recording{tape: newTape()}
@@ -61,16 +60,15 @@ func record(seed uint64, turns int) *recording {
 	return r
 }
 
-// An enumeration starts a journal on the disks that crashes in the course of a
-// recording leave.
+// An enumeration recovers a journal from the disk images that a crash at each point of a recording could leave.
 type enumeration struct {
 	recording
 	rng     *rand.Rand
-	images  int // at most, for one moment
+	images  int // the maximum number of images per crash point
 	handed  map[raft.GroupID]int
 	promise map[raft.GroupID]int
 	tried   int
-	fault   error // the first promise that was broken
+	fault   error // the first failure
 }
 
 func enumerate(r *recording, images int) *enumeration {
@@ -82,7 +80,7 @@ func enumerate(r *recording, images int) *enumeration {
 		switch event.kind {
 		case handed:
 			e.handed[event.group] = event.count
-			continue // the disk is as it was
+			continue // the disk has not changed
 		case promised:
 			e.promise[event.group] = max(e.promise[event.group], event.count)
 		}
@@ -98,7 +96,7 @@ func enumerate(r *recording, images int) *enumeration {
 	return e
 }
 
-// String prints which records of which logs are left.
+// String lists each log with its number of records.
 func (i logContent) String() string {
 	s := ""
 	for _, name := range i.names() {
@@ -107,9 +105,8 @@ func (i logContent) String() string {
 	return s
 }
 
-// try starts a journal on an image and compares what it finds with what was
-// promised. If again is set, the new journal is put to use and crashes as well:
-// while it recovers, and after it made a promise of its own.
+// try starts a journal on a disk image, and checks that it recovers every acknowledged change. If again is set, the new
+// journal is also crashed: during its recovery, and after it has acknowledged an append.
 func (e *enumeration) try(i logContent, again bool) error {
 	e.tried++
 	w := create(tiny)
@@ -129,17 +126,18 @@ func (e *enumeration) try(i logContent, again bool) error {
 	return e.crashAgain(w, i)
 }
 
-// compare judges what a journal found.
+// compare checks that each group was recovered in a state between its last acknowledged change and its last submitted
+// change.
 func (e *enumeration) compare(found journal.Recovered) error {
 	if found.Damaged {
-		return fmt.Errorf("a crash alone was taken for damage")
+		return fmt.Errorf("a plain crash was reported as damage")
 	}
 	for _, h := range e.histories {
 		least, most := e.promise[h.group], e.handed[h.group]
 		if got := stateOf(found, h.group); !slices.ContainsFunc(h.states[least:most+1], func(s *raft.State) bool {
 			return same(s, got)
 		}) {
-			return fmt.Errorf("group %d, to which %d of %d changes were promised, is found as %+v; it was %+v",
+			return fmt.Errorf("group %d, with %d of %d changes acknowledged, was recovered as %+v; want at least %+v",
 				h.group, least, most, got, h.states[least])
 		}
 	}
@@ -159,11 +157,11 @@ func stateOf(r journal.Recovered, g raft.GroupID) *raft.State {
 	return nil
 }
 
-// applyMore lets the journal of w, which was started on an image, crash in its recovery
-// or after a promise.
+// crashAgain crashes the journal of w, which was started on the image i, during its recovery and after an acknowledged
+// append.
 func (e *enumeration) crashAgain(w *world, i logContent) error {
 	disk := logContent{}
-	for name, p := range i { // any order: a map becomes another
+	for name, p := range i { // any order: copies a map
 		disk[name] = p
 	}
 	for _, event := range w.tape.events {
@@ -190,15 +188,15 @@ func (e *enumeration) crashAgain(w *world, i logContent) error {
 	last.settle()
 	found, err := last.recovery()
 	if s := stateOf(found, stranger); err != nil || s == nil || len(s.Entries) != 3 {
-		return fmt.Errorf("what was promised after a crash is found as %+v, error %v", s, err)
+		return fmt.Errorf("an append that was acknowledged after a crash was recovered as %+v, error %v", s, err)
 	}
 	return e.compare(found)
 }
 
-// least is what a crash leaves that spares nothing it may take.
+// least returns the image after a crash that loses everything that is not durable.
 func (i logContent) least() logContent {
 	out := logContent{}
-	for name, p := range i { // any order: a map becomes another
+	for name, p := range i { // any order: builds a map
 		if !p.doomed {
 			out[name] = part{records: p.records[:p.durable:p.durable], durable: p.durable}
 		}
@@ -206,8 +204,8 @@ func (i logContent) least() logContent {
 	return out
 }
 
-// TestCrashes takes more seeds, and more images for each, with
-// JOURNAL_CRASHES=n in the environment: n seeds, and all images.
+// TestCrashes runs a few seeds with a few images per crash point. With JOURNAL_CRASHES=n in the environment, it runs n
+// seeds with all images.
 func TestCrashes(t *testing.T) {
 	seeds, images := 4, 3
 	if n, err := strconv.Atoi(os.Getenv("JOURNAL_CRASHES")); err == nil {
@@ -225,23 +223,22 @@ func TestCrashes(t *testing.T) {
 	}
 	t.Logf("%d disks, %d changes of generation", tried, switches)
 	if switches < 2*seeds {
-		t.Errorf("%d changes of generation in %d runs: they prove little", switches, seeds)
+		t.Errorf("only %d compactions in %d runs", switches, seeds)
 	}
 }
 
-// TestCrashCheckFindsBrokenJournal shows that the enumeration can fail: each case is a
-// recording in which a journal, or a disk that lies to it, does things in the wrong
-// order.
+// TestCrashCheckFindsBrokenJournal shows that the enumeration can fail. Each case edits a recording so that the journal
+// or its disk does things in an unsafe order.
 func TestCrashCheckFindsBrokenJournal(t *testing.T) {
 	cases := map[string]func([]event) []event{
-		"promises before the sync": func(list []event) []event {
+		"acknowledgments before the sync": func(list []event) []event {
 			return slices.DeleteFunc(list, func(e event) bool { return e.kind == synced })
 		},
 		"the old generation removed before the new one is durable": func(list []event) []event {
 			return hasten(list, func(e event) bool { return e.kind == removing || e.kind == removed },
 				func(e event) bool { return e.kind == synced || e.kind == promised })
 		},
-		"a generation complete before the past is in it": func(list []event) []event {
+		"a generation complete before its data is copied": func(list []event) []event {
 			return hasten(list, isComplete, func(e event) bool { return !isHeader(e) })
 		},
 		"a generation that is never complete": func(list []event) []event {
@@ -262,7 +259,7 @@ func TestCrashCheckFindsBrokenJournal(t *testing.T) {
 func isHeader(e event) bool   { return e.kind == appended && e.record[0] == 1 }
 func isComplete(e event) bool { return e.kind == appended && e.record[0] == 3 }
 
-// hasten moves the events of one kind before the run of others that precedes them.
+// hasten moves each event that matches these before the consecutive events that precede it and match others.
 func hasten(list []event, these, others func(event) bool) []event {
 	for n := 1; n < len(list); n++ {
 		for k := n; k > 0 && these(list[k]) && others(list[k-1]); k-- {

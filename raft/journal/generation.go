@@ -11,14 +11,15 @@ import (
 	"github.com/understudy-kv/understudy/raft"
 )
 
-// A generation is one of the logs that make up the journal.
+// A generation is one log of the journal. Compaction copies the live data into a new generation and removes the old
+// one.
 type generation struct {
 	number      uint64
 	log         string // its name on disk
-	checkedAt   int    // bytes that had been appended when it was last seen how much of it is needed
-	bytes       int    // of its records
-	copiedBytes int    // of those among them that repeat what earlier generations held
-	announced   bool   // peers know that it is going to be copied
+	checkedAt   int    // bytes appended when generationDue last measured the live data
+	bytes       int    // total size of its records
+	copiedBytes int    // the part of bytes that was copied from earlier generations
+	announced   bool   // peers have been warned of the coming compaction
 }
 
 const logPrefix = "journal-"
@@ -33,7 +34,7 @@ func (g *generation) append(disk actors.Disk, record []byte) {
 	g.bytes += len(record)
 }
 
-// write writes some records and returns how many bytes that took.
+// write appends records and returns their total size.
 func (g *generation) write(disk actors.Disk, records [][]byte) int {
 	before := g.bytes
 	for _, record := range records {
@@ -42,11 +43,10 @@ func (g *generation) write(disk actors.Disk, records [][]byte) int {
 	return g.bytes - before
 }
 
-// Exists reports whether there is a journal among the logs of a disk, be it damaged.
+// Exists reports whether the logs of a disk include a journal, even a damaged one.
 func Exists(logs []string) bool { return len(generations(logs)) > 0 }
 
-// generations returns the generations among logs, the newest first. Other logs are
-// not the journal's.
+// generations returns the journal's generations among logs, newest first. It ignores other logs.
 func generations(logs []string) []generation {
 	var list []generation
 	for _, log := range logs {
@@ -65,22 +65,23 @@ func generations(logs []string) []generation {
 	return list
 }
 
-// A nextGeneration is being written while the current one still takes all appends:
+// A nextGeneration is the target of a compaction. It is written while the current generation still receives all
+// appends:
 //
-//  1. What is still needed of each group is copied into it, piece by piece.
+//  1. The live data of each group is copied into it, piece by piece.
 //  2. Appends of groups that have been copied go to both generations.
-//  3. When all groups have been copied and no sync runs, it gets the record that completes it
-//     and becomes the current one. The next sync makes that durable.
+//  3. When all groups have been copied and no sync is running, it gets a completeRecord and becomes the current
+//     generation. The next sync makes that durable.
 //
-// After a crash before that sync the generation before it counts, which has everything.
+// After a crash before that sync, recovery uses the previous generation, which still has all data.
 type nextGeneration struct {
 	generation
 	open          bool
-	outgrown      bool           // it has missed an append for lack of space, and is removed once no sync of it runs
-	syncing       bool           // a sync of a piece runs
-	lastSync      uint64         // number of the newest one
-	todo          []raft.GroupID // all groups that are not fully copied, and perhaps others
-	appendedBytes int            // to the current generation, since the last piece
+	outgrown      bool           // it missed an append for lack of space, and is removed after its running sync
+	syncing       bool           // a copied piece is being synced
+	lastSync      uint64         // number of its newest sync
+	todo          []raft.GroupID // includes every group that is not fully copied
+	appendedBytes int            // appended to the current generation since the last piece was copied
 }
 
 // isOpen reports whether n exists and can be written to.
@@ -91,11 +92,12 @@ func (n *nextGeneration) holds(g *group) bool {
 	return n.isOpen() && g.copiedTo == n.number && g.fullyCopied
 }
 
-// complete reports whether all groups have been copied, and that is durable.
+// complete reports whether all groups have been copied and synced.
 func (n *nextGeneration) complete() bool { return n.isOpen() && !n.syncing && len(n.todo) == 0 }
 
-// requestSnapshots asks for snapshots if all groups together take more than half a generation.
-// It asks the groups that take most, as many as it needs to halve that. A group with a large state declines.
+// requestSnapshots asks peers for snapshots if the live data exceeds half of Config.GenerationBytes. It asks the
+// largest groups first, until the remainder would fit in a quarter. A peer declines if its snapshot would be larger
+// than its entries.
 func (j *Journal) requestSnapshots(ctx actors.Context) {
 	live := j.replay.liveBytes()
 	if live <= j.config.GenerationBytes/2 {
@@ -117,8 +119,9 @@ func (j *Journal) requestSnapshots(ctx actors.Context) {
 	}
 }
 
-// announceCopy gives peers the last sixteenth of a generation to replace their entries by
-// snapshots, unless there is little to copy. So many bytes were appended to that generation.
+// announceCopy warns the peers of large groups when the generation is a sixteenth of Config.GenerationBytes away from
+// its limit, so that they can replace their entries with snapshots before these are copied. appended is the number of
+// bytes appended to the generation so far.
 func (j *Journal) announceCopy(ctx actors.Context, appended int) {
 	lead := j.config.GenerationBytes / 16
 	if j.current.announced || appended < j.growthLimit()-lead {
@@ -132,19 +135,19 @@ func (j *Journal) announceCopy(ctx actors.Context, appended int) {
 	}
 }
 
-// A generation is weighed each time it has grown by a part of [Config.GenerationBytes], and ends if it
-// is so many times as long as its copy would be.
+// The live data is measured sizeChecks times while a generation grows by [Config.GenerationBytes]. The generation is
+// compacted early if it is at least obsoleteFactor times as large as its live data.
 const (
 	sizeChecks     = 4
 	obsoleteFactor = 8
 )
 
-// growthLimit returns how much is appended to the current generation before it ends. Copying thus costs at most half
-// a byte for each byte that is appended, however long the groups keep their entries.
+// growthLimit returns how many bytes may be appended to the current generation before it is compacted. Copying thus
+// costs at most half a byte for each byte that is appended, however long the groups keep their entries.
 func (j *Journal) growthLimit() int { return max(j.config.GenerationBytes, 2*j.current.copiedBytes) }
 
-// generationDue reports whether to begin the next generation, now that so many bytes were appended to
-// this one. A start reads obsolete entries, too, so they go early where that is cheap.
+// generationDue reports whether to start the next generation, given the bytes appended to the current one. Startup has
+// to read obsolete entries too, so they are dropped early when there is little live data to copy.
 func (j *Journal) generationDue(appended int) bool {
 	g := &j.current
 	if appended >= j.growthLimit() {
@@ -184,7 +187,7 @@ func (j *Journal) copyPiece(ctx actors.Context) {
 			n.todo = n.todo[1:]
 			continue
 		}
-		// A piece must fit into one record, because its floor is right only after its last entry.
+		// A piece must fit in one record, because its floor is valid only once all its entries have been replayed.
 		c := g.nextPiece(n.todo[0], n.number, min(room, entryRoom(g.state.Snapshot, j.batcher.limit-1)))
 		if !g.fullyCopied {
 			ctx.Mark(markGroupCopiedInPieces)
@@ -201,8 +204,8 @@ func (j *Journal) copyPiece(ctx actors.Context) {
 	ctx.Disk().SyncLog(n.log, n.lastSync)
 }
 
-// nextPiece returns what is to be copied next of g to a generation: one entry, and more as far
-// as there is room.
+// nextPiece returns the next part of g to copy to the given generation. It holds as many of the remaining entries as
+// fit in room, but at least one.
 func (g *group) nextPiece(id raft.GroupID, generation uint64, room int) Change {
 	if g.tombstone != nil {
 		g.copiedTo, g.fullyCopied = generation, true
@@ -232,8 +235,8 @@ func (g *group) nextPiece(id raft.GroupID, generation uint64, room int) Change {
 	return c
 }
 
-// floorOfCopy returns the floor that belongs to what has been copied of g so far. The log may
-// have reached its floor since the first piece was copied, and the copy not yet.
+// floorOfCopy returns the floor to store with the part of g that has been copied so far. The group's log may have
+// reached its floor since the first piece was copied, while the copy has not reached it yet.
 func (g *group) floorOfCopy() raft.Floor {
 	if end := max(g.copied, g.state.Snapshot.Index); !g.copiedFloor.ReachedBy(end, g.termAt(end)) {
 		return g.copiedFloor
@@ -241,8 +244,8 @@ func (g *group) floorOfCopy() raft.Floor {
 	return g.state.Floor
 }
 
-// switchGeneration completes the next generation and goes on there. The write that follows is
-// the first that goes there alone, and its sync makes the generation count.
+// switchGeneration marks the next generation as complete and makes it the current one. The following write is the first
+// that goes only to the new generation, and its sync makes the switch durable.
 func (j *Journal) switchGeneration(ctx actors.Context) {
 	n := j.next
 	ctx.Mark(markSwitched)

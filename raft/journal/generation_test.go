@@ -14,7 +14,7 @@ import (
 	"github.com/understudy-kv/understudy/raft/scale"
 )
 
-// small is a journal that changes generations soon.
+// small is a configuration with frequent compactions.
 var small = journal.Config{GenerationBytes: 2000, CopyBytes: 400}
 
 func begin(t *testing.T, c journal.Config) *world {
@@ -25,7 +25,7 @@ func begin(t *testing.T, c journal.Config) *world {
 	return w
 }
 
-// again returns what a journal recovers from the logs of w.
+// again returns the states that a new journal recovers from the logs of w.
 func (w *world) again(t *testing.T) []journal.GroupState {
 	t.Helper()
 	next := create(journal.Config{})
@@ -36,7 +36,7 @@ func (w *world) again(t *testing.T) []journal.GroupState {
 	return next.recovered(t)
 }
 
-// fill appends entries to a group until there is another generation.
+// fill appends entries to a group until the journal starts another generation.
 func (w *world) fill(g raft.GroupID, from raft.Index) (last raft.Index) {
 	for was := w.newest; w.newest == was; from++ {
 		w.turn(save(g, uint64(from), 1, from))
@@ -47,7 +47,7 @@ func (w *world) fill(g raft.GroupID, from raft.Index) (last raft.Index) {
 
 func TestNextGeneration(t *testing.T) {
 	w := begin(t, small)
-	w.turn(save(7, 1, 1, 1, 2, 3)) // says nothing more
+	w.turn(save(7, 1, 1, 1, 2, 3)) // group 7 is idle from here on
 	w.settle()
 	last := w.fill(1, 1)
 	w.settle()
@@ -138,7 +138,7 @@ func TestCopyInPieces(t *testing.T) {
 
 func TestGroupChangesDuringCopy(t *testing.T) {
 	changes := map[string]func(last raft.Index) raft.Save{
-		"entries that were copied give way": func(raft.Index) raft.Save {
+		"copied entries are overwritten": func(raft.Index) raft.Save {
 			return save(1, 1000, 2, 2, 3).Save
 		},
 		"what was copied is compacted": func(raft.Index) raft.Save {
@@ -176,7 +176,7 @@ func TestGroupChangesDuringCopy(t *testing.T) {
 	}
 }
 
-// The pieces that are still to be copied are of a log that has not come as far yet.
+// The log reaches its floor during the copy, while the part that has been copied has not reached it yet.
 func TestFloorEndsDuringCopy(t *testing.T) {
 	t.Run("short pieces", func(t *testing.T) { endFloorDuringCopy(t, small) })
 	t.Run("pieces longer than a record", func(t *testing.T) {
@@ -198,7 +198,7 @@ func endFloorDuringCopy(t *testing.T, config journal.Config) {
 	if got := w.again(t)[0].State.Floor; got != floor {
 		t.Fatalf("the floor is at %v", got)
 	}
-	w.turn(save(1, uint64(last)+1, 2, last+1)) // a later term is as far
+	w.turn(save(1, uint64(last)+1, 2, last+1)) // an entry of a later term reaches the floor
 	w.settle()
 	got := w.again(t)[0].State
 	if len(got.Entries) != int(last)+1 || got.Floor != (raft.Floor{}) || !slices.Equal(w.names(), []string{"journal-2"}) {
@@ -232,7 +232,7 @@ func TestCopyAfterJournalDoubled(t *testing.T) {
 	}
 	past := w.size("journal-2")
 	for n := uint64(2); w.size("journal-2") < 2*past-small.CopyBytes; n++ {
-		w.turn(save(2, n, 1, 1)) // the same entry, again and again
+		w.turn(save(2, n, 1, 1)) // overwrites the same entry each time
 		w.settle()
 		if w.newest != "journal-2" {
 			t.Fatalf("%d bytes are copied again after %d saves", past, n)
@@ -240,7 +240,7 @@ func TestCopyAfterJournalDoubled(t *testing.T) {
 	}
 }
 
-// size returns how many bytes the records of a log have.
+// size returns the total size of a log's records.
 func (w *world) size(log string) (bytes int) {
 	if l := w.logs[log]; l != nil {
 		for _, r := range l.records {
@@ -259,7 +259,7 @@ func TestSavedWaitsForCurrentGeneration(t *testing.T) {
 		w.synced(nil)
 	}
 	w.answers()
-	w.turn(save(1, uint64(last)+1, 1, last+1)) // while the sync that makes it count is under way
+	w.turn(save(1, uint64(last)+1, 1, last+1)) // during the sync that makes the new generation durable
 	if len(w.logs) != 2 || len(w.Sent) > 0 || len(w.syncs) != 1 || w.syncs[0].log != "journal-2" {
 		t.Fatalf("there are %v, syncs %v, sent %v", w.names(), w.syncs, w.Sent)
 	}
@@ -293,7 +293,7 @@ func TestRemovedGroupLeavesTombstone(t *testing.T) {
 	}
 	back := save(1, 1, 4, 1)
 	back.Save.Floor = left.Floor
-	w.turn(back) // it begins anew
+	w.turn(back) // the replica is added again
 	w.settle()
 	got = w.again(t)
 	if len(got) != 2 || got[0].Tombstone != nil || got[0].State.Floor != left.Floor || len(got[0].State.Entries) != 1 {
@@ -301,7 +301,7 @@ func TestRemovedGroupLeavesTombstone(t *testing.T) {
 	}
 }
 
-// What a replica promised before it was removed binds it when it is back.
+// The vote and floor in a tombstone still apply when the replica is added again.
 func TestReAddedGroupBeginsWithTombstone(t *testing.T) {
 	left := tombstone(raft.State{Vote: raft.Vote{Term: 4, For: 2}, Snapshot: mark(2, 4)})
 	short := save(1, 1, 5, 1)
@@ -315,7 +315,7 @@ func TestReAddedGroupBeginsWithTombstone(t *testing.T) {
 		func() {
 			defer func() {
 				if recover() == nil {
-					t.Errorf("%s was taken", name)
+					t.Errorf("%s was accepted", name)
 				}
 			}()
 			w.turn(back)
@@ -344,8 +344,8 @@ func TestCompactRequests(t *testing.T) {
 	}
 }
 
-// What a journal began with does not make it wait longer: a peer that was asked in vain is asked
-// again when as much has come as before.
+// Live data that was copied into a generation does not delay Compact requests. A peer that ignores one is asked again
+// after every GenerationBytes of appends.
 func TestCompactRequestsAreRepeated(t *testing.T) {
 	w := begin(t, journal.Config{GenerationBytes: 2000})
 	asked, written := 0, 0
@@ -379,7 +379,7 @@ func TestCopyIsAnnounced(t *testing.T) {
 		}
 	}
 	if !slices.Equal(told, []raft.GroupID{1}) {
-		t.Errorf("told the groups %v, want the long one once", told)
+		t.Errorf("warned the groups %v, want only the large group, once", told)
 	}
 }
 
@@ -400,7 +400,7 @@ func TestNoCompactRequestsWhileSmall(t *testing.T) {
 	}
 }
 
-// A group that has said nothing since the start has no peer that the journal knows.
+// If a group has not appended since startup, the journal does not know its peer, and sends Compact to the owner.
 func TestCompactRequestsOfSilentGroups(t *testing.T) {
 	old := begin(t, journal.Config{})
 	old.turn(save(1, 1, 1, 1, 2, 3, 4, 5, 6, 7, 8, 9))
@@ -451,7 +451,7 @@ func TestFailedSyncOfNextGenerationHalts(t *testing.T) {
 	before := len(w.records())
 	w.turn(save(2, 1, 1, 1))
 	if len(w.records()) != before {
-		t.Error("it was written on")
+		t.Error("the journal kept writing after the failure")
 	}
 }
 
@@ -465,8 +465,8 @@ func TestObsoleteGenerationsAreRemoved(t *testing.T) {
 	w := create(journal.Config{})
 	w.put("journal-1", first...)
 	w.put("journal-2", second...)
-	w.put("journal-3", []byte{1, 3, 3, 0}) // was never completed
-	w.put("journal-x")                     // not ours
+	w.put("journal-3", []byte{1, 3, 3, 0}) // an incomplete generation
+	w.put("journal-x")                     // not a log of the journal
 	w.turn(actors.Started{})
 	if got := w.recovered(t); !reflect.DeepEqual(got, old.again(t)) {
 		t.Errorf("recovered %+v", got)

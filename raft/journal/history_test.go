@@ -10,13 +10,12 @@ import (
 	"github.com/understudy-kv/understudy/raft/journal"
 )
 
-// A history is what a replica saved and what follows from it, kept in the simplest
-// way: the whole state after each of its changes. State 0 is that before the first;
-// nil is that of a group which is not there.
+// A history is the reference model for one group. It stores the group's whole state after each change. states[0] is the
+// state before the first change, and nil means that the group does not exist.
 type history struct {
 	group   raft.GroupID
 	states  []*raft.State
-	lasting bool // it is never removed
+	lasting bool // the group is never removed and never loses its snapshot
 }
 
 func (h *history) now() raft.State {
@@ -26,7 +25,7 @@ func (h *history) now() raft.State {
 	return raft.State{}
 }
 
-// saved returns the state after a save.
+// saved returns the state that results from applying save to s.
 func saved(s raft.State, save raft.Save) raft.State {
 	s.Vote, s.Damaged, s.Floor = save.Vote, save.Damaged, save.Floor
 	if mark := save.Snapshot; mark.Index > 0 {
@@ -47,7 +46,7 @@ func saved(s raft.State, save raft.Save) raft.State {
 	return s
 }
 
-// next draws what the replica does next, and notes what follows.
+// next returns a random next message from the replica, and records the resulting state.
 func (h *history) next(rng *rand.Rand, t *tape) actors.Message {
 	s := h.now()
 	if h.lasting {
@@ -60,7 +59,7 @@ func (h *history) next(rng *rand.Rand, t *tape) actors.Message {
 		t.hand(h.group, true)
 		return journal.Remove{Group: h.group, Tombstone: left}
 	}
-	if rng.IntN(40) == 0 { // its snapshot is lost, and all with it but the vote
+	if rng.IntN(40) == 0 { // the snapshot and log are lost, but the vote is kept
 		after := raft.State{Vote: s.Vote, Damaged: true, Floor: s.Floor}
 		h.states = append(h.states, &after)
 		save := raft.Save{Number: uint64(t.hand(h.group, false)), Vote: s.Vote, Damaged: true, Floor: s.Floor}
@@ -76,19 +75,19 @@ func (h *history) save(t *tape, s raft.Save) actors.Message {
 	return journal.Append{Group: h.group, Save: s}
 }
 
-// tombstone is that of a replica which is removed in state s.
+// tombstone returns the tombstone of a replica that is removed in state s.
 func tombstone(s raft.State) raft.Tombstone {
 	last, term := end(s)
 	return raft.Tombstone{Vote: s.Vote, Damaged: s.Damaged, Floor: raft.Floor{Index: last + 1, Term: term + 1},
 		Configuration: raft.Configuration{Voters: []raft.ID{8, 9}}}
 }
 
-// readdedState is what a replica that was removed begins with when it is back.
+// readdedState returns the initial state of a removed replica that is added again.
 func readdedState(t raft.Tombstone) raft.State {
 	return raft.State{Vote: t.Vote, Floor: t.Floor, Damaged: t.Damaged}
 }
 
-// end is the last entry of a log, or the snapshot that takes its place.
+// end returns the index and term of a log's last entry, or of its snapshot if it has no entries.
 func end(s raft.State) (raft.Index, raft.Term) {
 	if n := len(s.Entries); n > 0 {
 		return s.Entries[n-1].Index, s.Entries[n-1].Term
@@ -96,7 +95,7 @@ func end(s raft.State) (raft.Index, raft.Term) {
 	return s.Snapshot.Index, s.Snapshot.Term
 }
 
-// draw draws a save that a replica in state s could make.
+// draw returns a random Save that is valid for a replica in state s.
 func draw(rng *rand.Rand, s raft.State) raft.Save {
 	save := drawSave(rng, s)
 	if last, term := end(saved(s, save)); !s.Floor.ReachedBy(last, term) || rng.IntN(2) == 0 {
@@ -114,22 +113,22 @@ func drawSave(rng *rand.Rand, s raft.State) raft.Save {
 		elect()
 	}
 	switch n := rng.IntN(16); {
-	case n == 0: // nothing but a vote
+	case n == 0: // only a vote
 		elect()
 		return save
-	case n == 1: // damaged, or whole again
+	case n == 1: // becomes damaged or repaired
 		save.Damaged = !save.Damaged
-	case n == 2 && len(s.Entries) > 0: // entries give way
+	case n == 2 && len(s.Entries) > 0: // entries are overwritten
 		elect()
 		from = s.Entries[rng.IntN(len(s.Entries))].Index
 	case n == 3 && len(s.Entries) > 0: // entries are compacted
 		e := s.Entries[rng.IntN(len(s.Entries))]
 		save.Snapshot = mark(e.Index, e.Term)
-	case n == 6: // a snapshot from elsewhere
+	case n == 6: // a fetched snapshot beyond the log
 		elect()
 		from = last + 2 + raft.Index(rng.IntN(3))
 		save.Snapshot = mark(from-1, save.Vote.Term)
-	case n == 7 && len(s.Entries) > 0: // one that contradicts the log
+	case n == 7 && len(s.Entries) > 0: // a fetched snapshot that conflicts with the log
 		elect()
 		from = s.Entries[rng.IntN(len(s.Entries))].Index + 1
 		save.Snapshot = mark(from-1, save.Vote.Term)
@@ -142,7 +141,7 @@ func drawSave(rng *rand.Rand, s raft.State) raft.Save {
 	return save
 }
 
-// same reports whether two states are equal; nil is that of a group which is not there.
+// same reports whether two states are equal. nil means that the group does not exist.
 func same(a, b *raft.State) bool {
 	if a == nil || b == nil {
 		return a == b

@@ -1,8 +1,7 @@
-// Package journal is the log on disk that all groups of a node share. Peers hand it what
-// their replicas must not forget. What gathers in one turn, or while the disk is busy,
-// becomes one record and one sync (group commit). When the log has grown, the journal goes
-// on in a new one, which begins with what is still needed of the old one.
-// docs/internals/storage-format.md specifies the format.
+// Package journal is the write-ahead log that all groups of a node share. Peers send it the state that their replicas
+// must persist. Appends that arrive in one turn, or while the disk is busy, are written as one record with one sync
+// (group commit). When the log has grown, the journal compacts it by copying the live data into a new log, called a
+// generation. docs/internals/storage-format.md specifies the format.
 package journal
 
 import (
@@ -14,17 +13,16 @@ import (
 	"github.com/understudy-kv/understudy/raft/scale"
 )
 
-// Name is what the journal of a node is called.
+// Name is the actor name of a node's journal.
 const Name = "journal"
 
-// An Append asks the journal to make one [raft.Save] of one group durable. A peer
-// sends its Saves in the order of their numbers and is answered [Saved]. The journal
-// keeps the entries until a snapshot or other entries take their place.
+// An Append asks the journal to make one group's [raft.Save] durable. The reply is [Saved]. A peer sends its Saves in
+// the order of their numbers. The journal keeps the entries until a snapshot or other entries replace them.
 type Append struct {
 	Group raft.GroupID
 	Save  raft.Save
-	// Lost says that the state which the group's entries follow cannot be read any
-	// more: what was appended before is void. The Save is damaged, and the first.
+	// Lost reports that the group's snapshot is unreadable, so the journal discards everything that was appended for
+	// the group before. The Save must be marked as damaged, and must be the group's first since startup.
 	Lost bool
 }
 
@@ -34,9 +32,8 @@ type Saved struct {
 	Number uint64
 }
 
-// Remove asks the journal to replace all that it holds of a group by the tombstone of its
-// removed replica. The answer is [Removed]. A replica that is added again begins with the
-// tombstone, and with Save number 1.
+// Remove asks the journal to replace all its data for a group with the tombstone of the removed replica. The reply is
+// [Removed]. A replica that is added again starts from the tombstone, and with Save number 1.
 type Remove struct {
 	Group     raft.GroupID
 	Tombstone raft.Tombstone
@@ -47,36 +44,33 @@ type Removed struct {
 	Group raft.GroupID
 }
 
-// Compact asks the peer of a group to take a snapshot soon, because the entries of this group
-// take much of the journal's room. It goes to the sender of the group's last Append, or to the
-// owner of the journal if there was none since the start.
+// Compact asks the peer of a group to take a snapshot soon, because the group's entries take up much of the journal. It
+// is sent to the sender of the group's last Append, or to the journal's owner if there has been none since startup.
 type Compact struct {
 	Group raft.GroupID
-	// IfShorter says that the entries are about to be copied to the next generation, and that a
-	// snapshot is wanted only if it is much shorter than they are.
+	// IfShorter means that the entries are about to be copied to the next generation, and that a snapshot is wanted
+	// only if it is much smaller than they are.
 	IfShorter bool
-	// IfNoLonger says that a snapshot is wanted only if it is no longer than the entries that it replaces.
+	// IfNoLonger means that a snapshot is wanted only if it is no larger than the entries that it replaces.
 	IfNoLonger bool
 }
 
-// DiskStall tells the owner of the journal that a sync takes too long, or that it has ended.
+// DiskStall tells the journal's owner that a sync is taking too long, or that such a sync has completed.
 type DiskStall struct{ Stalled bool }
 
-// Recovered tells the owner of the journal, once, what the journal held when it was opened.
-// Only then the journal takes Appends.
+// Recovered is sent once to the journal's owner, with the state that the journal held when it was opened. The journal
+// accepts Appends only after that.
 type Recovered struct {
 	// States is sorted by group. A group that never saved anything is missing.
 	States []GroupState
-	// Damaged says that durable records have been lost, now or at an earlier start. Groups
-	// that are missing from States may have made promises, too. Those in States say
-	// themselves if they may have lost something.
+	// Damaged reports that durable records were lost, at this startup or an earlier one. A group that is missing from
+	// States may then have lost its vote and entries. The groups in States have their own Damaged flags.
 	Damaged bool
-	// NewlyDamaged says that the damage was found at this start.
+	// NewlyDamaged reports that the damage was found at this startup.
 	NewlyDamaged bool
 }
 
-// A GroupState is what one replica finds when it starts: its State, or the Tombstone of
-// one that was removed.
+// A GroupState is the recovered State of one replica, or its Tombstone if it was removed.
 type GroupState struct {
 	Group     raft.GroupID
 	State     raft.State
@@ -85,21 +79,21 @@ type GroupState struct {
 
 // A Config describes a journal.
 type Config struct {
-	// Owner is sent [Recovered], after which it starts the peers, and [DiskStall].
+	// Owner receives [Recovered], after which it starts the peers, and [DiskStall].
 	Owner actors.Ref
-	// GenerationBytes is how much is appended to a generation before the next one begins,
-	// or twice as much as was copied into it, if that is more. So a start reads at most this
-	// much, or three times what was needed when the generation began. A generation of which little is needed ends earlier.
+	// GenerationBytes is how much is appended to a generation before it is compacted. The limit is raised to twice the
+	// amount that was copied into the generation, if that is more. Startup therefore reads about this much, or three
+	// times the data that was live when the generation started. A generation with little live data is compacted
+	// earlier.
 	GenerationBytes int
-	// CopyBytes is how much is copied into the next generation between two batches, or as
-	// much as was appended meanwhile, if that is more. It bounds how long appends wait for
-	// the copying.
+	// CopyBytes is how much a compaction copies between two batches of appends. It copies more if more was appended in
+	// the meantime. This bounds how long appends wait for the compaction.
 	CopyBytes int
-	// ReportSize has the owner sent [Size].
+	// ReportSize enables [Size] messages to the owner.
 	ReportSize bool
-	// SyncReportInterval, unless zero, has the owner sent [SyncTimes], at most once in that time.
+	// SyncReportInterval is the minimum interval between [SyncTimes] messages to the owner. Zero disables them.
 	SyncReportInterval time.Duration
-	// Scale reduces the length of a record. It is for simulations.
+	// Scale reduces the maximum record size, for simulations.
 	Scale scale.Percent
 }
 
@@ -122,31 +116,31 @@ func (c Config) withDefaults() Config {
 // A Journal is the actor that writes the log. Create one with [New].
 type Journal struct {
 	config       Config
-	recovery     *recovery      // nil once the journal takes appends
+	recovery     *recovery      // nil once the journal accepts appends
 	expected     []raft.GroupID // see [Journal.Expect]
-	replay       *Replay        // the state of all groups, with what is not durable yet
+	replay       *Replay        // the state of all groups, including changes that are not durable yet
 	current      generation
-	next         *nextGeneration // or nil
-	highest      uint64          // number of a generation ever begun: none is used twice
+	next         *nextGeneration // nil unless a compaction is in progress
+	highest      uint64          // the highest generation number so far; numbers are never reused
 	obsolete     []string        // logs to remove after the running sync
 	space        spaceState
 	sinceCompact int // bytes written since peers were last asked for snapshots
 
 	pending  []pendingChange // not written yet, in the order received
 	batcher  batcher         // empty between two turns
-	reusable []byte          // the memory of the last record, for use after its sync; or nil
+	reusable []byte          // the last record's buffer, which may be reused after its sync; or nil
 	replies  []reply         // to send after the running sync
-	syncing  bool            // a sync of the current generation runs
+	syncing  bool            // the current generation is being synced
 	lastSync uint64          // number of the newest sync
 	stall    stallWatch
 	timer    syncTimer
-	failed   bool // nothing is written after a failure of the disk
+	failed   bool // nothing is written after a disk failure
 }
 
-// A copyingDisk does not use the memory of a record after the next sync of its log.
+// A copyingDisk does not retain a record's buffer after the next sync of its log.
 type copyingDisk interface{ CopiesRecords() }
 
-// maxReusedBytes is the size of the longest record whose memory is kept.
+// maxReusedBytes is the size of the largest record buffer that is reused.
 const maxReusedBytes = 1 << 20
 
 // A pendingChange waits for the next batch.
@@ -154,7 +148,7 @@ type pendingChange struct {
 	Change
 	group *group // nil for a removal
 	from  actors.Ref
-	both  bool // the next generation needs it too
+	both  bool // must also be written to the next generation
 }
 
 // A reply is sent once a batch is durable.
@@ -192,8 +186,8 @@ func (j *Journal) Receive(ctx actors.Context, from actors.Ref, m actors.Message)
 	}
 }
 
-// Flush writes what has gathered unless a sync runs, during which more may gather. It copies
-// to the next generation only while nothing waits, so that all it copies has been written.
+// Flush writes the pending changes, unless a sync is running, in which case they keep accumulating. It copies to the
+// next generation only when no change is pending, so that everything it copies has already been written.
 func (j *Journal) Flush(ctx actors.Context) {
 	if j.failed {
 		return
@@ -234,8 +228,8 @@ func (j *Journal) Flush(ctx actors.Context) {
 	}
 }
 
-// append takes an append for the next batch. One that recovery would refuse is refused here,
-// while the promise has not been given yet.
+// append queues an append for the next batch. It panics on an append that recovery would reject, before the append can
+// be acknowledged.
 func (j *Journal) append(ctx actors.Context, from actors.Ref, a Append) {
 	assert(j.recovery == nil, "an append before the journal was recovered")
 	assert(a.Group != 0, "an append of no group")
@@ -257,8 +251,8 @@ func (j *Journal) append(ctx actors.Context, from actors.Ref, a Append) {
 	j.pending = append(j.pending, pendingChange{Change: c, group: g, from: from, both: j.next.holds(g)})
 }
 
-// remove takes a removal for the next batch. It goes to the next generation, too, where it
-// replaces what has been copied of the group.
+// remove queues a removal for the next batch. The removal is also written to the next generation, where it replaces any
+// data that was already copied for the group.
 func (j *Journal) remove(from actors.Ref, m Remove) {
 	assert(j.recovery == nil, "a removal before the journal was recovered")
 	c := Change{Append: Append{Group: m.Group}, Tombstone: &m.Tombstone}
@@ -268,8 +262,7 @@ func (j *Journal) remove(from actors.Ref, m Remove) {
 	j.pending = append(j.pending, pendingChange{Change: c, from: from, both: j.next.isOpen()})
 }
 
-// skipCopy records that nothing of g needs to be copied to the next generation, because all
-// there is of it will be appended there.
+// skipCopy marks g as fully copied to the next generation, because all its data will be appended there directly.
 func (j *Journal) skipCopy(g *group) {
 	if j.next.isOpen() {
 		g.copiedTo, g.fullyCopied = j.next.number, true
@@ -320,11 +313,11 @@ func (j *Journal) write(ctx actors.Context) {
 			j.replies = append(j.replies, reply{c.from, Saved{c.Group, c.Save.Number}})
 		}
 	}
-	clear(j.pending) // lets go of the entries
+	clear(j.pending) // releases the entries
 	j.pending = j.pending[:0]
 }
 
-// logSynced sends the replies of a batch that is durable. The coming Flush writes the next.
+// logSynced sends the replies for a batch that is now durable. The next Flush writes the following batch.
 func (j *Journal) logSynced(ctx actors.Context, m actors.LogSynced) {
 	if m.Err != nil {
 		ctx.Mark(markSyncFailed)
@@ -359,8 +352,8 @@ func (j *Journal) removeObsolete(disk actors.Disk) {
 	j.obsolete = nil
 }
 
-// logRemoved logs a failure. It costs no more than room until the next start, because the
-// number of the log is not used again.
+// logRemoved logs a failed removal. The leftover log only wastes space until the next startup, because its generation
+// number is not reused.
 func (j *Journal) logRemoved(ctx actors.Context, m actors.LogRemoved) {
 	j.space.removals--
 	if m.Err != nil {
@@ -368,28 +361,29 @@ func (j *Journal) logRemoved(ctx actors.Context, m actors.LogRemoved) {
 	}
 }
 
-// fail ends the node.
+// fail halts the node.
 func (j *Journal) fail(ctx actors.Context, err error) {
 	j.failed = true
 	ctx.Halt(fmt.Errorf("journal: %w", err))
 }
 
-// stallTimeout is how long a sync may take before it counts as stalled: far longer than on any
-// disk that works, and no longer than until leaders hand over because of it.
+// stallTimeout is how long a sync may take before it counts as stalled. It is far longer than any working disk needs,
+// and no longer than the stall that makes leaders transfer their leadership.
 const stallTimeout = time.Second
 
-// A stallWatch checks each stallTimeout whether a sync still runs. A disk that does nothing
-// brings no error: without the watch the node would merely fall behind.
+// A stallWatch checks every stallTimeout whether the same sync is still running. A hung disk reports no error, so
+// without this check the node would silently fall behind.
 type stallWatch struct {
-	set      bool          // a check is coming
-	begun    time.Duration // when the sync under watch began
-	reported bool          // the owner knows of the stall
+	set      bool          // a check is scheduled
+	begun    time.Duration // when the watched sync started
+	reported bool          // the owner has been notified of the stall
 }
 
-// checkStall is what the journal sends itself to check the sync with that number.
+// checkStall is the timer message for checking the sync with the given number.
 type checkStall struct{ sync uint64 }
 
-// begin watches over a sync. If a check is coming, it will see to this sync, too.
+// begin schedules a check of a sync. If a check is already scheduled, that check starts watching this sync when it
+// fires.
 func (w *stallWatch) begin(ctx actors.Context, sync uint64) {
 	if !w.set {
 		*w = stallWatch{set: true, begun: ctx.Now()}
@@ -397,17 +391,17 @@ func (w *stallWatch) begin(ctx actors.Context, sync uint64) {
 	}
 }
 
-// checkStall reports a sync that has been running since the check was set.
+// checkStall reports a stall if the same sync has been running since the check was scheduled.
 func (j *Journal) checkStall(ctx actors.Context, m checkStall) {
 	w := &j.stall
 	w.set = false
 	switch {
 	case !j.syncing:
-	case j.lastSync != m.sync: // the disk works: this is another sync
+	case j.lastSync != m.sync: // the watched sync has completed, and a later one is running
 		w.begin(ctx, j.lastSync)
 	case ctx.Now()-w.begun >= 2*stallTimeout:
-		// So late a check shows that the process stood still, as after SIGSTOP. The completion of
-		// the sync may be in the mailbox, behind this message.
+		// The check is so late that the process must have been paused, as by SIGSTOP. The sync's completion may be in
+		// the mailbox behind this message.
 		w.begin(ctx, j.lastSync)
 	default:
 		w.reported = true
@@ -425,7 +419,7 @@ func (j *Journal) stallEnded(ctx actors.Context) {
 	}
 }
 
-// assert panics unless ok: to go on would be to forget a promise.
+// assert panics unless ok, because continuing could lose acknowledged data.
 func assert(ok bool, otherwise string) {
 	if !ok {
 		panic("journal: " + otherwise)

@@ -114,7 +114,7 @@ func TestNewLogHasHeader(t *testing.T) {
 func TestRecoverTruncatedLog(t *testing.T) {
 	w := start(header,
 		batch(t, save(2, 1, 1, 1, 2, 3), save(1, 1, 1, 1)),
-		batch(t, save(2, 1, 1, 1, 2, 3), save(2, 2, 3, 2)), // the first again, then 2 and 3 give way
+		batch(t, save(2, 1, 1, 1, 2, 3), save(2, 2, 3, 2)), // repeats the first save, then overwrites entries 2 and 3
 	)
 	want := []journal.GroupState{
 		{Group: 1, State: raft.State{Vote: raft.Vote{Term: 1}, Entries: []raft.Entry{entry(1, 1)}}},
@@ -128,7 +128,7 @@ func TestRecoverTruncatedLog(t *testing.T) {
 func TestRecoveredJournalContinues(t *testing.T) {
 	w := start(header, batch(t, save(1, 9, 2, 1, 2)))
 	w.recovered(t)
-	w.turn(save(1, 1, 2, 3)) // numbers begin anew, entries do not
+	w.turn(save(1, 1, 2, 3)) // Save numbers restart at 1, but entry indexes continue
 	w.synced(nil)
 	states := start(w.records()...).recovered(t)
 	if len(states[0].State.Entries) != 3 {
@@ -187,7 +187,7 @@ func TestForeignLogHalts(t *testing.T) {
 		"a damaged removal":     {[][]byte{header, {2, 1, 3}}, "record 2"},
 		"complete twice":        {[][]byte{header, {3}}, "already complete"},
 		"more than complete":    {[][]byte{header, {3, 0}}, "record 2"},
-		"a flag of the future":  {[][]byte{header, {2, 1, 4}}, "record 2"},
+		"lost but not damaged":  {[][]byte{header, {2, 1, 4}}, "record 2"},
 		"another log before": {[][]byte{header, batch(t, save(1, 1, 1, 1)), after(t, 3, 2)},
 			"entry 2 follows one of term 2; here it is of term 1"},
 	}
@@ -202,18 +202,18 @@ func TestForeignLogHalts(t *testing.T) {
 	}
 }
 
-// gap, vote, term and after return batches that the journal would not write after
-// another, which it never checks in a batch of one.
+// gap, vote, term and after return batches that are invalid in the position where TestForeignLogHalts puts them. gap
+// returns a batch that starts with entry 3.
 func gap(t *testing.T) []byte {
 	b := batch(t, save(1, 1, 1, 1, 2, 3))
 	one := len(batch(t, save(1, 1, 1, 1, 2))) - len(batch(t, save(1, 1, 1, 1)))
-	count := 1 + 1 + 1 + 4 + 2 + 4 // kind, group, flags, sized vote, no snapshot
+	count := 1 + 1 + 1 + 4 + 2 + 4 // offset of the entry count: after kind, group, flags, vote and empty snapshot
 	b = slices.Delete(b, count+2, count+2+2*one)
 	b[count] = 1
 	return b
 }
 
-// after is an entry 2 after an entry 1 of term before.
+// after returns a batch with entry 2, which claims to follow an entry 1 of the term before.
 func after(t *testing.T, term, before raft.Term) []byte {
 	w := started(t)
 	w.turn(save(1, 1, before, 1))
@@ -268,8 +268,8 @@ func TestUnexpectedSyncPanics(t *testing.T) {
 	}
 }
 
-// TestRecoverEveryPrefix shows that a crash which keeps any beginning of the
-// records leaves states that the journal was in.
+// TestRecoverEveryPrefix checks that each prefix of the records recovers to the state that the journal had at that
+// point.
 func TestRecoverEveryPrefix(t *testing.T) {
 	w := started(t)
 	var want [][]journal.GroupState
@@ -305,13 +305,12 @@ func caught(f func()) (message string) {
 	return ""
 }
 
-// mustTell compares how often people were told of a disk that does not answer, and of
-// one that answers again.
+// expectStalls checks how many stalls and ends of stalls the journal has logged and reported to its owner.
 func (w *world) expectStalls(t *testing.T, stuck, again int) {
 	t.Helper()
 	told := w.told.String()
 	if strings.Count(told, "the disk is not responding") != stuck || strings.Count(told, "the disk is responding again") != again {
-		t.Errorf("not %d and %d times:\n%s", stuck, again, told)
+		t.Errorf("want %d stalls and %d recoveries in the log:\n%s", stuck, again, told)
 	}
 	for _, e := range w.Sent {
 		if m, is := e.Message.(journal.DiskStall); is && e.To == owner {
@@ -337,9 +336,9 @@ func TestDiskStall(t *testing.T) {
 	w.synced(nil)
 	w.expectStalls(t, 1, 1)
 	if !strings.Contains(w.told.String(), "after=2s") {
-		t.Errorf("not for how long:\n%s", &w.told)
+		t.Errorf("the log does not have the stall's duration:\n%s", &w.told)
 	}
-	w.pass(stallTimeout) // the sync of the second save has been under way for as long
+	w.pass(stallTimeout) // the sync of the second save has now stalled too
 	w.expectStalls(t, 2, 1)
 }
 
@@ -350,9 +349,9 @@ func TestBusyDiskIsNoStall(t *testing.T) {
 		w.synced(nil)
 		w.turn(save(2, uint64(i+1), 1, raft.Index(i+1)))
 		if checks, _ := w.Timers(); checks != 1 {
-			t.Fatalf("%d checks are to come", checks)
+			t.Fatalf("%d checks are scheduled, want 1", checks)
 		}
-		w.pass(stallTimeout) // a sync runs, and it is another one
+		w.pass(stallTimeout) // a different sync is running at each check
 		w.synced(nil)
 	}
 	w.expectStalls(t, 0, 0)
@@ -362,13 +361,13 @@ func TestBusyDiskIsNoStall(t *testing.T) {
 	}
 }
 
-// A process that was stopped finds the check and the answer of the disk waiting, in any order.
+// After the process was paused, the check's timer and the sync's completion may arrive in either order.
 func TestSuspendedProcessIsNoDiskStall(t *testing.T) {
 	w := started(t)
 	w.turn(save(1, 1, 1, 1))
 	w.Time += time.Minute
 	w.pass(0)
 	w.expectStalls(t, 0, 0)
-	w.pass(stallTimeout) // the disk has not answered since
+	w.pass(stallTimeout) // the sync is still pending, so this is a real stall
 	w.expectStalls(t, 1, 0)
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 )
 
-// A LogReader reads the logs of a node that does not run.
+// A LogReader reads the logs of a stopped node.
 type LogReader interface {
 	Logs() []string
 	ReadLog(name string) actors.LogOpened

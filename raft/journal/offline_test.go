@@ -25,7 +25,7 @@ func TestReadOffline(t *testing.T) {
 	first, complete := log(1, false, nil), appendComplete(nil)
 	for name, c := range map[string]struct {
 		disk stoppedDisk
-		want string // whether the journal is damaged; the term of the group, and whether that is
+		want string // Recovered.Damaged, then the group's term and Damaged flag
 	}{
 		"none":           {stoppedDisk{}, "true"},
 		"copying":        {stoppedDisk{"journal-1": first, "journal-2": log(2, false, nil)}, "false 1 false"},

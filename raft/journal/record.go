@@ -19,21 +19,20 @@ const (
 // formatVersion is the version of the format that this package reads and writes.
 const formatVersion = 3
 
-// lossyFlag in a header says that groups may be missing from the generation.
+// lossyFlag in a header means that whole groups may have been lost to damage.
 const lossyFlag = 1
 
 // The flags of a change.
 const (
 	damagedFlag = 1 << iota
 	removedFlag
-	lostFlag  // with damagedFlag
-	floorFlag // not with removedFlag
+	lostFlag  // only together with damagedFlag
+	floorFlag // never together with removedFlag
 )
 
-// Limits of what is written.
+// Size limits for writing.
 const (
-	// MaxBatchBytes is the length of the longest record. The log below takes twice
-	// as much.
+	// MaxBatchBytes is the maximum size of a record. The underlying log accepts records twice as large.
 	MaxBatchBytes = 32 << 20
 	// MaxDataBytes is how much data one entry may have.
 	MaxDataBytes = MaxBatchBytes - 1<<20
@@ -41,30 +40,27 @@ const (
 
 // Upper bounds of encoded lengths.
 const (
-	maxSizeBytes     = 4  // the length in front of an encoding
-	maxEntryOverhead = 48 // an encoded entry beside its data
-	maxChangeBytes   = 96 // a change beside its snapshot, its entries and its tombstone
-	maxPositionBytes = 64 // a snapshot beside its configuration
+	maxSizeBytes     = 4  // the length prefix of an encoded value
+	maxEntryOverhead = 48 // an entry, excluding its data
+	maxChangeBytes   = 96 // a change, excluding its snapshot, entries and tombstone
+	maxPositionBytes = 64 // a snapshot, excluding its configuration
 	maxMemberBytes   = 12 // a member of a configuration
 	maxSnapshotBytes = maxPositionBytes + 4*64*maxMemberBytes
 )
 
-// An append of a snapshot and one longest entry fits into a batch; the compiler
-// checks it.
+// This fails to compile unless an append with a snapshot and one entry of the maximum size fits in a batch.
 const _ uint = MaxBatchBytes - 1 - maxChangeBytes - maxSnapshotBytes -
 	maxSizeBytes - maxEntryOverhead - MaxDataBytes
 
-// ErrMalformed is wrapped by the error about a record whose content is not what
-// this package writes.
+// ErrMalformed is wrapped by the errors for records that this package cannot have written.
 var ErrMalformed = errors.New("malformed journal record")
 
-// A Change is what a record says of one group: an append, or, if Tombstone is not nil, that its
-// replica was removed. Then there is no Save.
+// A Change is one group's part of a record. It is an append or, if Tombstone is not nil, the removal of the group's
+// replica. A removal has no Save.
 type Change struct {
 	Append
 	Tombstone *raft.Tombstone
-	// before is the term of the entry before the first of Save.Entries. It is zero before entry
-	// 1, and without entries.
+	// before is the term of the entry that precedes Save.Entries. It is zero if they start at index 1 or are empty.
 	before raft.Term
 }
 
@@ -79,7 +75,7 @@ func appendHeader(b []byte, generation uint64, lossy bool) []byte {
 	return append(b, 0)
 }
 
-// appendComplete appends the record after which a generation needs no earlier one.
+// appendComplete appends the record that marks the end of the data copied from the previous generation.
 func appendComplete(b []byte) []byte { return append(b, completeRecord) }
 
 // appendChange appends one change of a batch to b.
@@ -126,7 +122,7 @@ func appendEntries(b []byte, before raft.Term, entries []raft.Entry) []byte {
 	return b
 }
 
-// appendSized appends the length of an encoding and the encoding.
+// appendSized appends the encoding of v with a length prefix.
 func appendSized[T interface{ AppendTo([]byte) []byte }](b []byte, v T) []byte {
 	at := len(b)
 	b = v.AppendTo(append(b, 0, 0, 0, 0))
@@ -134,7 +130,7 @@ func appendSized[T interface{ AppendTo([]byte) []byte }](b []byte, v T) []byte {
 	return b
 }
 
-// sizeOf bounds the encoded length of c from above.
+// sizeOf returns an upper bound of the encoded size of c.
 func sizeOf(c Change) int {
 	size := maxChangeBytes + sizeOfSnapshot(c.Save.Snapshot)
 	if c.Tombstone != nil {
@@ -146,7 +142,7 @@ func sizeOf(c Change) int {
 	return size
 }
 
-// sizeOfSnapshot bounds the encoded length of s from above.
+// sizeOfSnapshot returns an upper bound of the encoded size of s.
 func sizeOfSnapshot(s raft.Snapshot) int {
 	if s.Index == 0 {
 		return 0
@@ -154,22 +150,21 @@ func sizeOfSnapshot(s raft.Snapshot) int {
 	return maxPositionBytes + sizeOfMembers(s.Configuration)
 }
 
-// sizeOfMembers bounds the encoded length of c from above.
+// sizeOfMembers returns an upper bound of the encoded size of c.
 func sizeOfMembers(c raft.Configuration) int {
 	return maxMemberBytes * (len(c.Voters) + len(c.Outgoing) + len(c.Learners) + len(c.Target))
 }
 
-// sizeOfEntry bounds the encoded length of e from above.
+// sizeOfEntry returns an upper bound of the encoded size of e.
 func sizeOfEntry(e raft.Entry) int { return maxSizeBytes + maxEntryOverhead + len(e.Data) }
 
-// A batcher encodes changes, in order, into few records of limited length. It counts with upper
-// bounds of their sizes.
+// A batcher packs changes, in order, into records of limited size. It works with upper bounds of their encoded sizes.
 type batcher struct {
-	buffer  []byte // memory for the next record, or nil
+	buffer  []byte // reusable memory for the next record, or nil
 	limit   int
-	records [][]byte // complete
-	batch   []Change // for the next record
-	size    int      // of batch
+	records [][]byte // the finished records
+	batch   []Change // the changes for the next record
+	size    int      // upper bound of the encoded size of batch
 }
 
 // finish returns the records, which the caller owns, and empties the batcher.
@@ -180,8 +175,8 @@ func (b *batcher) finish() [][]byte {
 	return records
 }
 
-// add puts c into the next record, or into the one after it if it does not fit, or into several
-// if it fits into none.
+// add adds c to the current record, or starts a new record if c does not fit. A change that is too large for any record
+// is split.
 func (b *batcher) add(c Change) {
 	size := sizeOf(c)
 	if b.size+size > b.limit-1 {
@@ -196,8 +191,8 @@ func (b *batcher) add(c Change) {
 	b.put(c, size)
 }
 
-// split cuts c so that head fits into limit bytes. Both parts hold the vote. Only head holds the
-// snapshot and says that a group is lost, because these replace what came before.
+// split divides c so that head fits in limit bytes. Both parts hold the vote. Only head holds the snapshot and the Lost
+// flag, because these discard earlier data.
 func split(c Change, limit int) (head, rest Change) {
 	n := fitting(c.Save.Entries, entryRoom(c.Save.Snapshot, limit))
 	head, rest = c, c
@@ -231,7 +226,7 @@ func (b *batcher) seal() {
 	}
 	assert(len(record) <= 1+b.size, "a batch is longer than it was thought to be")
 	b.records = append(b.records, record)
-	clear(b.batch) // lets go of the entries
+	clear(b.batch) // releases the entries
 	b.batch, b.size = b.batch[:0], 0
 }
 
@@ -246,16 +241,15 @@ func fitting(entries []raft.Entry, room int) int {
 	return len(entries)
 }
 
-// A recordHead is what a record says beside its changes.
+// A recordHead holds the fields of a record other than its changes.
 type recordHead struct {
 	kind       byte
 	generation uint64 // in a headerRecord
 	lossy      bool   // in a headerRecord
 }
 
-// DecodeBatch returns the changes of one record, in order. A header and the record that
-// completes a generation have none. Save numbers are not stored and come back as zero. The
-// data of entries aliases record.
+// DecodeBatch returns the changes of one record, in order. Header and completion records have none. Save numbers are
+// not stored and come back as zero. The data of entries aliases record.
 func DecodeBatch(record []byte) ([]Change, error) {
 	var list []Change
 	_, err := decode(record, func(c Change) error {
@@ -266,8 +260,8 @@ func DecodeBatch(record []byte) ([]Change, error) {
 	return list, err
 }
 
-// decode decodes a whole record and calls see for each change. The entries of a change are valid
-// until the next one; their data aliases record.
+// decode decodes a record and calls see for each change. A change's Entries slice is valid only during that call, and
+// the entries' data aliases record.
 func decode(record []byte, see func(Change) error) (recordHead, error) {
 	d := decoder{rest: record}
 	h := recordHead{kind: d.byte()}
@@ -294,11 +288,11 @@ func decode(record []byte, see func(Change) error) (recordHead, error) {
 	return h, nil
 }
 
-// A decoder reads a record from the front. After the first failure it returns zeros.
+// A decoder consumes a record. After the first failure, it returns zero values.
 type decoder struct {
 	rest    []byte
 	failed  bool
-	scratch []raft.Entry // of the change at hand
+	scratch []raft.Entry // reused for the entries of each change
 }
 
 func (d *decoder) changes(see func(Change) error) error {
@@ -306,7 +300,7 @@ func (d *decoder) changes(see func(Change) error) error {
 	for !d.failed && len(d.rest) > 0 {
 		c := d.change()
 		if d.failed {
-			return nil // the caller sees it
+			return nil // the caller checks d.failed
 		}
 		if err := see(c); err != nil {
 			return fmt.Errorf("%w: group %d: %w", ErrMalformed, c.Group, err)
@@ -346,7 +340,7 @@ func (d *decoder) change() Change {
 
 func (d *decoder) entries() (before raft.Term, entries []raft.Entry) {
 	count := d.uvarint()
-	d.check(count <= uint64(len(d.rest))/maxSizeBytes) // each takes its length at least
+	d.check(count <= uint64(len(d.rest))/maxSizeBytes) // each entry has at least a length prefix
 	if d.failed || count == 0 {
 		return 0, nil
 	}
@@ -358,7 +352,7 @@ func (d *decoder) entries() (before raft.Term, entries []raft.Entry) {
 	return before, d.scratch
 }
 
-// sized takes off a length and as many bytes, decoded.
+// sized consumes a length-prefixed value and decodes it.
 func sized[T any](d *decoder, decode func([]byte) (T, error)) T {
 	v, err := decode(d.take(d.size()))
 	d.check(err == nil)
@@ -372,7 +366,7 @@ func (d *decoder) size() uint64 {
 	return 0
 }
 
-// flags takes off a byte of which only known bits may be set.
+// flags consumes a byte, and fails if it has bits outside of known.
 func (d *decoder) flags(known byte) byte {
 	b := d.byte()
 	d.check(b&^known == 0)
@@ -396,7 +390,7 @@ func (d *decoder) uvarint() uint64 {
 	return v
 }
 
-// take takes off the first n bytes.
+// take consumes and returns the next n bytes.
 func (d *decoder) take(n uint64) []byte {
 	d.check(n <= uint64(len(d.rest)))
 	if d.failed {

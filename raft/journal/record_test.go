@@ -85,7 +85,7 @@ func TestBatcher(t *testing.T) {
 			}
 		}
 		if got := fold(t, records); !reflect.DeepEqual(got, whole) {
-			t.Errorf("limit %d: %d records hold something else than one", limit, len(records))
+			t.Errorf("limit %d: %d records replay differently from a single record", limit, len(records))
 		}
 	}
 	if n := len(pack(changes, MaxBatchBytes)); n != 1 {
@@ -93,8 +93,8 @@ func TestBatcher(t *testing.T) {
 	}
 }
 
-// A save that was split and lost its end is a save of fewer entries with the
-// whole vote and the snapshot.
+// If a crash loses the later records of a split save, the first record still has the vote, the snapshot and a prefix of
+// the entries.
 func TestSplitSaveBeginsWithVote(t *testing.T) {
 	s := raft.Save{Number: 1, Vote: raft.Vote{Term: 9, For: 4}, Snapshot: raft.Snapshot{
 		Index: 3, Term: 1, Stamp: 3, Configuration: raft.Configuration{Voters: []raft.ID{1, 2, 3}}}}
@@ -178,7 +178,7 @@ func FuzzDecode(f *testing.F) {
 		}
 		var s Replay
 		if s.salvage(record) != nil {
-			t.Fatal("what decodes cannot be salvaged")
+			t.Fatal("a record that decodes cannot be salvaged")
 		}
 	})
 }
@@ -193,7 +193,7 @@ func unpack(record []byte) (list []Change, err error) {
 	return list, err
 }
 
-// fold is the replay of records of a first generation, without its header.
+// fold replays the records of a first generation, given without its header.
 func fold(t *testing.T, records [][]byte) []GroupState {
 	t.Helper()
 	r := Replay{generation: 1, complete: true}

@@ -8,23 +8,21 @@ import (
 	"github.com/understudy-kv/understudy/raft"
 )
 
-// A recovery opens the journal:
+// A recovery holds the state of opening the journal, which has these steps:
 //
-//  1. List the generations and open the newest. If there is none, the journal is new. A log
-//     that fails to open without being damaged ends the node, which must not vote without
-//     its memory.
-//  2. Replay its records. One that does not decode or breaks a rule ends the node: its
-//     checksum is right, so the program is wrong.
-//  3. If it is complete and no log was damaged, it is the one to use. Remove the others.
-//  4. If it is incomplete or damaged, open the generation before. If there is none and no log
-//     was damaged, the node ends, because an incomplete generation is never alone.
-//  5. After damage, replay what could be read of all of them, from the oldest on, as far as
-//     it fits together.
-//  6. Write the result as a new generation. The damaged logs stay until it is complete.
+//  1. List the generations and open the newest. If there is none, the journal is new. Any error other than corruption
+//     halts the node, which must not vote without its saved state.
+//  2. Replay the generation's records. A record that is malformed or inconsistent halts the node, because its valid
+//     checksum means that a bug wrote it.
+//  3. If the generation is complete and no log was damaged, use it and remove the others.
+//  4. If it is incomplete or damaged, open the previous generation. If there is none and no log was damaged, halt the
+//     node, because an incomplete generation always has a predecessor.
+//  5. After damage, replay the readable records of all opened generations, oldest first, as far as they are consistent.
+//  6. Write the result as a new generation. The damaged logs are kept until it is complete.
 type recovery struct {
-	unopened []generation // the newest first
-	opened   []logContent // incomplete or damaged, or needed to repair those; the newest first
-	damage   error        // of a log, or nil
+	unopened []generation // newest first
+	opened   []logContent // the incomplete or damaged logs and those needed to repair them; newest first
+	damage   error        // the corruption error of a log, or nil
 }
 
 // A logContent is what was read from one log.
@@ -91,8 +89,8 @@ func (j *Journal) logOpened(ctx actors.Context, m actors.LogOpened) {
 	}
 }
 
-// replayLog replays the records of an intact log. An empty first generation without others is a
-// new journal, and complete.
+// replayLog replays the records of an intact log. If the only generation is number 1 and is empty, the journal is new
+// and counts as complete.
 func (j *Journal) replayLog(i *logContent) (*Replay, error) {
 	replay := &Replay{}
 	if len(i.records) == 0 {
@@ -115,8 +113,8 @@ func (j *Journal) replayLog(i *logContent) (*Replay, error) {
 	return replay, nil
 }
 
-// useGeneration goes on with the newest complete generation. It has replaced all older ones,
-// and newer ones were never finished.
+// useGeneration finishes recovery with the newest complete generation. It removes the older generations, which are
+// obsolete, and the newer ones, which were never finished.
 func (j *Journal) useGeneration(ctx actors.Context, i logContent, replay *Replay) {
 	if len(j.recovery.opened) > 0 {
 		ctx.Mark(markUnfinishedDropped)
@@ -133,7 +131,7 @@ func (j *Journal) useGeneration(ctx actors.Context, i logContent, replay *Replay
 	j.finishRecovery(ctx)
 }
 
-// unusedLogs returns the logs that recovery has found and does not go on with.
+// unusedLogs returns the logs that recovery found and that will not become the current generation.
 func (j *Journal) unusedLogs() (list []string) {
 	for _, i := range j.recovery.opened {
 		list = append(list, i.log)
@@ -144,8 +142,8 @@ func (j *Journal) unusedLogs() (list []string) {
 	return list
 }
 
-// salvage replays what can be read of damaged logs into a new generation. The journal takes
-// appends when that is durable.
+// salvage replays the readable records of damaged logs and starts copying the result into a new generation. The journal
+// accepts appends once that generation is durable.
 func (j *Journal) salvage(ctx actors.Context) {
 	r := j.recovery
 	ctx.Mark(markSalvaged)
@@ -166,26 +164,26 @@ func (j *Journal) salvage(ctx actors.Context) {
 	j.openNext(ctx.Disk()) // step 6
 }
 
-// Expect names a group that is recorded as damaged if the journal finds damage at this start, even if nothing of the group
-// is left. It must be called before the journal starts.
+// Expect registers a group that must be marked as damaged if this startup finds damage, even if none of the group's
+// records survive. It must be called before the journal starts.
 func (j *Journal) Expect(g raft.GroupID) { j.expected = append(j.expected, g) }
 
-// finishRecovery tells the owner what was found.
+// finishRecovery sends [Recovered] to the owner.
 func (j *Journal) finishRecovery(ctx actors.Context) {
-	for _, g := range j.replay.groups { // any order: each by itself
+	for _, g := range j.replay.groups { // any order: the groups are independent
 		g.cloneData()
 	}
 	found := j.recovery.damage != nil
 	j.recovery = nil
-	// Peers are asked for snapshots half-way between two generations, so that most of what these
-	// replace need not be copied; and at once if the journal already holds too much.
+	// Ask peers for snapshots halfway through a generation, so that most entries are replaced before they have to be
+	// copied. Ask immediately if the journal already holds too much live data.
 	j.sinceCompact = max(j.config.GenerationBytes/2, j.replay.liveBytes())
 	ctx.Send(j.config.Owner, Recovered{States: j.replay.States(), Damaged: j.replay.lossy, NewlyDamaged: found})
 }
 
-// salvage replays a record of a log from which others are missing, as far as it makes sense
-// without them. All groups count as damaged, because they may have promised more. An error
-// means that no journal wrote the record.
+// salvage replays a record from a log that has lost other records, and skips the parts that depend on them. It marks
+// every group as damaged, because the lost records may have held later votes or entries. An error means that the record
+// is malformed.
 func (r *Replay) salvage(record []byte) error {
 	_, err := decode(record, func(c Change) error {
 		switch {
@@ -201,8 +199,8 @@ func (r *Replay) salvage(record []byte) error {
 	return err
 }
 
-// salvageTombstone replays a removal. What was lost may have followed it: the replica may have
-// been added again and have voted.
+// salvageTombstone replays a removal and marks the tombstone as damaged, because lost records may show that the replica
+// was added again and voted.
 func (r *Replay) salvageTombstone(c Change) {
 	t := *c.Tombstone
 	t.Damaged = true
@@ -223,10 +221,10 @@ func (g *group) salvage(c Change) {
 	g.merge(c.before, c.Save.Entries)
 }
 
-// merge adds those of the entries that continue this log; before is the term of the entry
-// before the first. Two logs of a group with the same term at the same index are equal up to
-// there (log matching, §5.3). This tells whether the entries belong here though records before
-// them are lost, and keeps what is known beyond their end.
+// merge adds the entries that connect to this log. before is the term of the entry that precedes them. Two logs with
+// the same term at the same index are equal up to that index (log matching,
+//
+//	5.3). So merge can tell whether the entries belong here even though earlier records are lost. It keeps existing entries that follow matching ones.
 func (g *group) merge(before raft.Term, entries []raft.Entry) {
 	for i, e := range entries {
 		known := e.Index <= g.state.Snapshot.Index || g.matchTerm(e.Index, e.Term)
@@ -240,7 +238,7 @@ func (g *group) merge(before raft.Term, entries []raft.Entry) {
 	}
 }
 
-// newest returns the vote that was given later.
+// newest returns the later of two votes.
 func newest(a, b raft.Vote) raft.Vote {
 	if b.Term > a.Term || (b.Term == a.Term && a.For == raft.None) {
 		return b

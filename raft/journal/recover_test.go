@@ -13,7 +13,7 @@ import (
 	"github.com/understudy-kv/understudy/raft/journal"
 )
 
-// damaged lays a log on the disk of which a record is missing.
+// damaged puts a corrupt log on the disk, in which the record with the index lost is missing.
 func (w *world) damaged(log string, lost int, records ...[]byte) {
 	l := w.put(log, records...)
 	if lost < len(records) {
@@ -23,8 +23,7 @@ func (w *world) damaged(log string, lost int, records ...[]byte) {
 	l.err = fmt.Errorf("frame %d: %w", lost, actors.ErrCorrupt)
 }
 
-// written returns the records of a journal to which each of these lists was handed
-// in a turn of its own.
+// written returns the records that a journal writes when it receives each list of messages in a separate turn.
 func written(t *testing.T, turns ...[]actors.Message) [][]byte {
 	t.Helper()
 	w := started(t)
@@ -37,7 +36,7 @@ func written(t *testing.T, turns ...[]actors.Message) [][]byte {
 
 type turn = []actors.Message
 
-// repaired starts w and returns what it found, which must be damaged.
+// repaired starts the journal of w, checks that it reports damage, and returns the recovered states.
 func (w *world) repaired(t *testing.T) []journal.GroupState {
 	t.Helper()
 	w.turn(actors.Started{})
@@ -64,7 +63,7 @@ func TestDamagedJournalBeginsNextGeneration(t *testing.T) {
 	w.turn(actors.Started{})
 	for len(w.syncs) > 0 {
 		if len(w.Sent) > 0 || w.logs["journal-1"] == nil {
-			t.Fatal("the damaged log was given up before what is left of it was durable elsewhere")
+			t.Fatal("the damaged log was removed before the salvaged data was durable")
 		}
 		w.synced(nil)
 	}
@@ -81,7 +80,7 @@ func TestDamagedJournalBeginsNextGeneration(t *testing.T) {
 	}
 
 	whole := save(1, 1, 1, 3)
-	w.turn(whole, save(2, 1, 1, 1)) // group 1 has been made whole, group 2 has come back
+	w.turn(whole, save(2, 1, 1, 1)) // group 1 is repaired, and group 2 is recreated
 	w.settle()
 	next := create(journal.Config{})
 	next.put("journal-2", w.records()...)
@@ -130,21 +129,21 @@ func TestEmptyDamagedJournalIsNotNew(t *testing.T) {
 }
 
 func TestRecordsAfterHole(t *testing.T) {
-	replaced := save(1, 2, 2, 2, 3) // in term 2, from 2 on
+	replaced := save(1, 2, 2, 2, 3) // overwrites the entries from 2 on, in term 2
 	records := written(t,
 		turn{save(1, 1, 1, 1, 2, 3, 4), save(2, 1, 1, 1)},
 		turn{replaced},
 		turn{save(1, 3, 3, 4), save(2, 2, 1, 2)},
-		turn{save(1, 4, 4, 2, 3)}, // fits behind 1 again
+		turn{save(1, 4, 4, 2, 3)}, // follows entry 1, so it does not depend on the lost record
 	)
 	w := create(journal.Config{})
 	w.damaged("journal-1", 2, records[:4]...)
 	got := w.repaired(t)
 	if !reflect.DeepEqual(got[0].State.Entries, save(1, 1, 1, 1, 2, 3, 4).Save.Entries) || got[0].State.Vote.Term != 3 {
-		t.Errorf("an entry that follows what was lost was taken: %+v", got[0])
+		t.Errorf("an entry that follows a lost entry was recovered: %+v", got[0])
 	}
 	if len(got[1].State.Entries) != 2 {
-		t.Errorf("an entry that follows what is here was not taken: %+v", got[1])
+		t.Errorf("an entry that follows an intact entry was not recovered: %+v", got[1])
 	}
 	w = create(journal.Config{})
 	w.damaged("journal-1", 2, records...)
@@ -166,12 +165,12 @@ func TestSnapshotAfterHole(t *testing.T) {
 		t.Errorf("recovered %+v", got)
 	}
 	if left := got[1].Tombstone; left == nil || !left.Damaged {
-		t.Errorf("what was removed may have come back, and is recovered as %+v", got[1])
+		t.Errorf("want a damaged tombstone, since the replica may have been added again; recovered %+v", got[1])
 	}
 }
 
-// midway is a journal that was copying into its second generation, with votes and
-// entries that are newer than those copied.
+// midway returns the logs of a journal in the middle of its first compaction. The first log has a vote and entries that
+// are newer than the copy.
 func midway(t *testing.T) (first, second [][]byte) {
 	w := begin(t, small)
 	last := w.fill(1, 1)
@@ -181,7 +180,7 @@ func midway(t *testing.T) (first, second [][]byte) {
 	return w.logs["journal-1"].records, w.logs["journal-2"].records
 }
 
-// settle1 ends the syncs of one log.
+// settle1 completes the pending syncs of one log.
 func (w *world) settle1(log string) {
 	for n := 0; n < len(w.syncs); {
 		if w.syncs[n].log == log {
@@ -240,8 +239,7 @@ func TestMalformedRecordInDamagedLogHalts(t *testing.T) {
 	}
 }
 
-// TestAnyLostRecord takes one record after the other away from
-// what random replicas wrote.
+// TestAnyLostRecord writes a journal of random saves, and then recovers it with each of its records missing in turn.
 func TestAnyLostRecord(t *testing.T) {
 	for seed := range uint64(5) {
 		rng := rand.New(rand.NewPCG(seed, 7))
@@ -265,7 +263,7 @@ func TestAnyLostRecord(t *testing.T) {
 	}
 }
 
-// names reports whether a record is about a group.
+// names reports whether a record has a change for the group g.
 func names(t *testing.T, record []byte, g raft.GroupID) bool {
 	changes, err := journal.DecodeBatch(record)
 	if err != nil {
@@ -274,15 +272,15 @@ func names(t *testing.T, record []byte, g raft.GroupID) bool {
 	return slices.ContainsFunc(changes, func(c journal.Change) bool { return c.Group == g })
 }
 
-// judge looks for the state that was left among those the group was in; if nothing
-// about it is lost, it is the last one.
+// check verifies that the recovered log s is a log that the group really had. If all is true, none of the group's
+// records was lost, and s must be its last state.
 func (h *history) check(t *testing.T, s raft.State, all bool) {
 	t.Helper()
 	last := *h.states[len(h.states)-1]
 	if all {
 		last.Damaged = true
 		if !same(&s, &last) {
-			t.Errorf("group %d, about which nothing is lost, is found as %+v; it was %+v", h.group, s, last)
+			t.Errorf("group %d lost no record, but was recovered as %+v; want %+v", h.group, s, last)
 		}
 	}
 	links := h.links()
@@ -295,14 +293,14 @@ func (h *history) check(t *testing.T, s raft.State, all bool) {
 	}
 }
 
-// A position is a place in a log. Because every replacement that a history draws has
-// a term of its own, it stands for all of the log up to there.
+// A position identifies a log entry. It also identifies the whole log up to that entry, because a history uses a new
+// term whenever it overwrites entries.
 type position struct {
 	index raft.Index
 	term  raft.Term
 }
 
-// links returns what came before each position that ever was in the log.
+// links maps each position that was ever in the log to its predecessor.
 func (h *history) links() map[position]position {
 	links := map[position]position{}
 	for _, s := range h.states {

@@ -10,17 +10,17 @@ import (
 	"github.com/understudy-kv/understudy/raft"
 )
 
-// A Replay turns the records of one generation into the states of the groups. The zero Replay
-// has seen none. The journal replays its own appends, too, to know what is still needed.
+// A Replay rebuilds the states of the groups from the records of one generation. The zero value is ready to use. The
+// journal also applies its own appends to a Replay, to track the live data.
 type Replay struct {
 	groups     map[raft.GroupID]*group
-	generation uint64 // as the header says; 0 before the header
-	lossy      bool   // groups may be missing, as the header says
-	complete   bool   // all has been copied from the generation before, and what follows is new
+	generation uint64 // from the header; 0 until the header is read
+	lossy      bool   // from the header: whole groups may have been lost
+	complete   bool   // all data from the previous generation has been copied
 }
 
-// Add replays the next record. After an error the Replay cannot be used any more. It keeps
-// record, which must not be changed.
+// Add replays the next record. After an error the Replay cannot be used any more. The Replay retains record, which must
+// not be modified.
 func (r *Replay) Add(record []byte) error {
 	h, err := decode(record, r.apply)
 	switch {
@@ -39,7 +39,7 @@ func (r *Replay) Add(record []byte) error {
 	return nil
 }
 
-// Complete reports whether the records so far hold all that is needed of earlier generations.
+// Complete reports whether the records so far include all live data of earlier generations.
 func (r *Replay) Complete() bool { return r.complete }
 
 // Lossy reports whether groups may be missing, because the journal once lost durable records.
@@ -56,8 +56,8 @@ func (r *Replay) apply(c Change) error {
 	return r.group(c.Group).apply(c)
 }
 
-// group returns a group. One that is missing is created. One whose replica was removed is added
-// again, with the promises that its tombstone keeps.
+// group returns the group with the given ID, creating it if necessary. If its replica was removed, the group is added
+// again with the vote and floor from its tombstone.
 func (r *Replay) group(id raft.GroupID) *group {
 	g := r.groups[id]
 	if g.exists() {
@@ -79,7 +79,7 @@ func (r *Replay) put(id raft.GroupID, g *group) {
 	r.groups[id] = g
 }
 
-// exists reports whether there is a group whose replica was not removed.
+// exists reports whether g is not nil and its replica has not been removed.
 func (g *group) exists() bool { return g != nil && g.tombstone == nil }
 
 // ids returns all groups, sorted.
@@ -92,7 +92,7 @@ func (r *Replay) ids() []raft.GroupID {
 	return ids
 }
 
-// liveBytes is about how many bytes the next generation would take if it were copied now.
+// liveBytes estimates the size of the live data, which a compaction would have to copy.
 func (r *Replay) liveBytes() int {
 	sum := 0
 	for _, g := range r.groups { // any order: a sum
@@ -114,31 +114,30 @@ func (r *Replay) States() []GroupState {
 	return states
 }
 
-// A group is what would be recovered of one Raft group if all appends so far were durable.
+// A group is the state that recovery would find for one Raft group if all appends so far were durable.
 type group struct {
 	state     raft.State      // shares the data of entries with the peer
-	tombstone *raft.Tombstone // of a replica that was removed, or nil; then state is empty
-	bytes     int             // about what it takes in the next generation
+	tombstone *raft.Tombstone // set if the replica was removed; state is then empty
+	bytes     int             // estimated size of its live data
 
-	// Of the last append.
+	// These fields describe the last append.
 	sender     actors.Ref
 	saveNumber uint64
-	replyBatch uint64 // the sync of the batch whose replies hold one to it
-	replyIndex int    // in those replies
+	replyBatch uint64 // sync number of the last batch with a reply for this group
+	replyIndex int    // index of that reply in Journal.replies
 
-	// Of the copy in the next generation.
+	// These fields track the copy in the next generation.
 	copiedTo    uint64     // number of the generation
-	copied      raft.Index // last entry there
-	copiedBytes int        // the part of bytes that the entries up to copied take
-	copiedFloor raft.Floor // of its first piece
+	copied      raft.Index // the last index that has been copied
+	copiedBytes int        // the part of bytes that belongs to the entries up to copied
+	copiedFloor raft.Floor // the floor when the first piece was copied
 	fullyCopied bool
 }
 
 // last returns the index of the last entry.
 func (g *group) last() raft.Index { return g.state.Snapshot.Index + raft.Index(len(g.state.Entries)) }
 
-// termAt returns the term of entry i, which is in the log or the last one of the snapshot. It
-// is zero for index 0.
+// termAt returns the term of entry i, which must be in the log or at the snapshot's index. It returns zero for index 0.
 func (g *group) termAt(i raft.Index) raft.Term {
 	if i == g.state.Snapshot.Index {
 		return g.state.Snapshot.Term
@@ -146,12 +145,12 @@ func (g *group) termAt(i raft.Index) raft.Term {
 	return g.state.Entries[i-g.state.Snapshot.Index-1].Term
 }
 
-// matchTerm reports whether entry i is here, or the last one of the snapshot, and of that term.
+// matchTerm reports whether the log or the snapshot has an entry at index i with the given term.
 func (g *group) matchTerm(i raft.Index, term raft.Term) bool {
 	return i >= g.state.Snapshot.Index && i <= g.last() && g.termAt(i) == term
 }
 
-// termBefore returns the term of the entry before the first one of s, or zero.
+// termBefore returns the term of the entry that precedes s.Entries, or zero if there is none.
 func (g *group) termBefore(s raft.Save) raft.Term {
 	if len(s.Entries) == 0 {
 		return 0
@@ -166,8 +165,8 @@ func (g *group) termBefore(s raft.Save) raft.Term {
 	return g.termAt(i)
 }
 
-// save applies an append of a peer. Save numbers grow, but the save of a group whose snapshot is
-// lost comes before its replica exists, and has none.
+// save applies an append from a peer. Save numbers must increase. An append with Lost is exempt, because it is sent
+// before the replica is created and has no number.
 func (g *group) save(c Change) error {
 	if c.Save.Number <= g.saveNumber && !c.Lost {
 		return fmt.Errorf("save %d after save %d", c.Save.Number, g.saveNumber)
@@ -176,8 +175,8 @@ func (g *group) save(c Change) error {
 	return g.apply(c)
 }
 
-// apply applies c, or says why it cannot follow what came before. After an error g cannot be
-// used any more.
+// apply applies c, or returns an error if c is inconsistent with the earlier changes. After an error, g must not be
+// used.
 func (g *group) apply(c Change) error {
 	if err := g.checkVote(c.Save.Vote); err != nil {
 		return err
@@ -264,8 +263,8 @@ func (g *group) describeEnd() string {
 	return fmt.Sprintf("entry %d", g.last())
 }
 
-// compact replaces the entries up to the index of s by s. If s is not a state of this log, it
-// replaces all entries.
+// compact replaces the entries up to the index of s with s. If the log does not match s at that index, it drops all
+// entries.
 func (g *group) compact(s raft.Snapshot) {
 	if g.matchTerm(s.Index, s.Term) {
 		g.drop(0, int(s.Index-g.state.Snapshot.Index))
@@ -278,8 +277,8 @@ func (g *group) compact(s raft.Snapshot) {
 	g.state.Snapshot = s
 }
 
-// truncateAndAppend replaces all entries from the index of the first new one on. That is in the
-// log or right behind it.
+// truncateAndAppend replaces the log from the index of entries[0] onward. That index must be in the log or directly
+// after its end.
 func (g *group) truncateAndAppend(entries []raft.Entry) {
 	if len(entries) == 0 {
 		return
@@ -293,10 +292,10 @@ func (g *group) truncateAndAppend(entries []raft.Entry) {
 	g.copied = min(g.copied, entries[0].Index-1)
 }
 
-// entryBytes is about what e takes on the disk.
+// entryBytes estimates the size of e on disk.
 func entryBytes(e raft.Entry) int { return len(e.Data) + 32 }
 
-// drop removes some entries and lets go of their data.
+// drop removes Entries[from:to] and releases their data.
 func (g *group) drop(from, to int) {
 	for _, e := range g.state.Entries[from:to] {
 		g.bytes -= entryBytes(e)

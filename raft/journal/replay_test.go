@@ -6,7 +6,7 @@ import (
 	"github.com/understudy-kv/understudy/raft"
 )
 
-// entries returns a run of entries of 10 bytes.
+// entries returns consecutive entries with 10 bytes of data each.
 func entries(term raft.Term, from, to raft.Index) (list []raft.Entry) {
 	for i := from; i <= to; i++ {
 		list = append(list, raft.Entry{Index: i, Term: term, Stamp: raft.Stamp(i), Kind: raft.Command, Data: make([]byte, 10)})
@@ -40,11 +40,11 @@ func TestReplayReleasesEntries(t *testing.T) {
 			if i < len(g.state.Entries) {
 				weights += entryBytes(e)
 			} else if e.Data != nil {
-				t.Errorf("%s: the data of an entry that is gone is held: %+v", name, e)
+				t.Errorf("%s: the data of a removed entry is still referenced: %+v", name, e)
 			}
 		}
 		if g.bytes != weights {
-			t.Errorf("%s: it is thought to take %d bytes, and takes %d", name, g.bytes, weights)
+			t.Errorf("%s: group.bytes is %d, want %d", name, g.bytes, weights)
 		}
 	}
 }

@@ -2,33 +2,33 @@ package journal
 
 import "github.com/understudy-kv/understudy/actors"
 
-// Renew asks the journal to begin the next generation now, if that fits on the volume and frees enough to
-// be worth the copy. The answer is a [Size] that says Renewed.
+// Renew asks the journal to compact itself now, if the copy fits on the volume and frees enough space to be worthwhile.
+// The reply is a [Size] with Renewed set.
 type Renew struct{}
 
-// Size tells the owner of the journal how many bytes its records take, each time that has changed by a
-// thirty-second or more.
+// Size reports the size of the journal's records to its owner. It is sent whenever the size has changed by more than
+// 1/32.
 type Size struct {
 	Bytes int
-	// Extra is what the next generation takes beside them, until the one before it is removed.
+	// Extra is the additional space that the next generation uses until the previous one is removed.
 	Extra int
-	// Renewed says that the journal has finished what [Renew] asked for, or has declined it.
+	// Renewed reports that the journal has completed or declined a [Renew].
 	Renewed bool
 }
 
 // spaceState is what a journal knows about its use of the volume.
 type spaceState struct {
-	renew     bool // a Renew waits for the decision
-	renewing  bool // it was decided, and waits for its answer
-	copyBytes int  // about how much the next generation had to copy when it began
-	removals  int  // of logs, under way
-	replaced  int  // length of the generation that is being removed
-	abandoned int  // likewise, of one that was never complete
+	renew     bool // a Renew has arrived and has not been considered yet
+	renewing  bool // a Renew has been considered and has not been answered yet
+	copyBytes int  // estimated live data when the compaction started
+	removals  int  // log removals in progress
+	replaced  int  // size of the old generation that is being removed
+	abandoned int  // size of the incomplete generation that is being removed
 	reported  Size
 }
 
-// shouldBegin reports whether to begin the next generation, after so many bytes were appended to this one.
-// It must leave space for the appends that go on meanwhile, because a log that finds none waits.
+// shouldBegin reports whether to start the next generation, given the bytes appended to the current one. The copy must
+// leave room for concurrent appends, because a log blocks when the volume is full.
 func (j *Journal) shouldBegin(ctx actors.Context, appended int) bool {
 	s := &j.space
 	asked := s.renew
@@ -42,9 +42,9 @@ func (j *Journal) shouldBegin(ctx actors.Context, appended int) bool {
 	return (due || worthwhile) && fits(ctx, 2*s.copyBytes)
 }
 
-// restFits reports whether the volume, which others may be filling, has space for the rest of the copy. The rest grows
-// with every append to a group that is not fully copied. A piece that finds no space would stop the journal, because its
-// sync waits for the space that only the end of the copy can free.
+// restFits reports whether the volume, which other writers may be filling, has room for the rest of the copy. The rest
+// grows with every append to a group that is not fully copied. A piece that does not fit would deadlock the journal,
+// because its sync would wait for space that only the end of the compaction can free.
 func (j *Journal) restFits(ctx actors.Context) bool {
 	rest := 0
 	for _, id := range j.next.todo {
@@ -59,8 +59,8 @@ func (j *Journal) restFits(ctx actors.Context) bool {
 	return fits(ctx, rest+min(j.space.copyBytes/2, 2*j.config.CopyBytes))
 }
 
-// pendingFitsTwice reports whether the volume has space to write the pending changes to the next generation too, as far as
-// it needs them. The node has granted their space only once, so the second copy must leave as much again for other grants.
+// pendingFitsTwice reports whether the volume has room to write the pending changes to both generations, where that is
+// needed. The node has granted their space only once, so the second copy must leave as much again for other grants.
 func (j *Journal) pendingFitsTwice(ctx actors.Context) bool {
 	first, second := 0, 0
 	for _, c := range j.pending {
@@ -78,7 +78,7 @@ func fits(ctx actors.Context, bytes int) bool {
 	return s.Capacity == 0 || s.Available() >= int64(bytes)
 }
 
-// abandonNext removes the next generation, which is incomplete. The current one has everything.
+// abandonNext removes the incomplete next generation. The current generation still has all data.
 func (j *Journal) abandonNext(ctx actors.Context) {
 	ctx.Mark(markAbandoned)
 	ctx.Disk().RemoveLog(j.next.log)

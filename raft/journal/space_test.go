@@ -33,7 +33,7 @@ func withGarbage(free int64) *world {
 func TestRenewalNeedsSpace(t *testing.T) {
 	for _, c := range []struct {
 		name          string
-		before, later int64 // free bytes when it is asked for, and after its first piece
+		before, later int64 // free bytes when Renew is sent, and after the first piece is copied
 		want          string
 	}{
 		{"it fits", 30_000, 30_000, "journal-2"},
@@ -66,7 +66,7 @@ func TestRenewalNeedsSpace(t *testing.T) {
 	}
 }
 
-// A copy that fills the volume waits for ever, and all appends wait behind it.
+// A copy that filled the volume would block forever, and all appends would wait behind it.
 func TestRenewalCountsWhatIsAppendedMeanwhile(t *testing.T) {
 	for free, want := range map[int64]string{50_000: "journal-2", 30_000: "journal-1"} {
 		w := withGarbage(free)

@@ -9,24 +9,24 @@ import (
 	"github.com/understudy-kv/understudy/raft/journal"
 )
 
-// A tape is everything that matters for what a crash leaves, in order. A nil tape
-// takes no notes.
+// A tape records, in order, every event that affects what a crash can leave on disk or must preserve. A nil tape
+// records nothing.
 type tape struct {
 	events   []event
-	handed   map[raft.GroupID]int   // how many changes of a group were handed in
-	removals map[raft.GroupID][]int // which of them are removals that wait for an answer
+	handed   map[raft.GroupID]int   // how many changes each group has submitted
+	removals map[raft.GroupID][]int // the numbers of the changes that are unanswered removals
 }
 
 type eventKind int
 
 const (
 	created  eventKind = iota // a log was created
-	appended                  // a record was appended to it
-	synced                    // its first count records became durable
-	removing                  // its removal was asked for
-	removed                   // its removal was answered
-	handed                    // a group handed in its change number count
-	promised                  // a group was told that its changes up to count are durable
+	appended                  // a record was appended to a log
+	synced                    // the first count records of a log became durable
+	removing                  // the removal of a log was requested
+	removed                   // the removal of a log completed
+	handed                    // a group submitted its change number count
+	promised                  // a group's changes up to count were acknowledged
 )
 
 type event struct {
@@ -47,8 +47,8 @@ func (t *tape) write(e event) {
 	}
 }
 
-// hand notes that a change of a group is about to be handed in, and returns its
-// number, from 1 on: that of its save, if it is one.
+// hand records that a group is about to submit a change, and returns the change's number. Numbers start at 1, and also
+// serve as Save numbers.
 func (t *tape) hand(g raft.GroupID, removal bool) int {
 	t.handed[g]++
 	if removal {
@@ -58,7 +58,7 @@ func (t *tape) hand(g raft.GroupID, removal bool) int {
 	return t.handed[g]
 }
 
-// told notes what the journal promised.
+// told records the acknowledgment in m, if it is one.
 func (t *tape) told(m actors.Message) {
 	if t == nil {
 		return
@@ -72,18 +72,18 @@ func (t *tape) told(m actors.Message) {
 	}
 }
 
-// An image is what is on a disk: logs by their names.
+// A logContent is a disk image, which holds logs by name.
 type logContent map[string]part
 
-// A part is one log: the first durable of its records survive any crash. A doomed one
-// may or may not be there after the next.
+// A part is one log of a disk image. Its first durable records survive any crash. A doomed log is being removed, so it
+// may or may not exist after a crash.
 type part struct {
 	records [][]byte
 	durable int
 	doomed  bool
 }
 
-// play lets an event happen to the disk.
+// play applies an event to the disk image.
 func (i logContent) play(e event) {
 	p := i[e.log]
 	switch e.kind {
@@ -112,25 +112,24 @@ func (i logContent) names() []string {
 	return names
 }
 
-// crashes calls f with every image that a crash at this moment may leave, or with
-// some of them if there are more than limit: each log ends somewhere between what
-// is durable and what was appended.
+// crashes calls f with every image that a crash could leave now, or with a sample if there are more than limit. Each
+// log keeps its durable records and any prefix of the others.
 func (i logContent) crashes(limit int, rng *rand.Rand, f func(logContent)) {
 	names := i.names()
-	choices := make([]int, len(names)) // of the end of each log
+	choices := make([]int, len(names)) // the number of possible outcomes for each log
 	total := 1
 	for n, name := range names {
 		p := i[name]
 		choices[n] = len(p.records) - p.durable + 1
 		if p.doomed || len(p.records) == 0 {
-			choices[n]++ // it may be gone, or not be there yet
+			choices[n]++ // the log may also not exist
 		}
 		total *= choices[n]
 	}
 	for k := range min(total, limit) {
 		number := k
 		if total > limit && k == 1 {
-			number = total - 1 // the other extreme
+			number = total - 1 // always include both extremes
 		} else if total > limit && k > 1 {
 			number = rng.IntN(total)
 		}
@@ -138,7 +137,7 @@ func (i logContent) crashes(limit int, rng *rand.Rand, f func(logContent)) {
 	}
 }
 
-// left returns one of the images that a crash may leave, by its number.
+// left returns the possible crash image with the given number.
 func (i logContent) left(names []string, choices []int, number int) logContent {
 	out := logContent{}
 	for n, name := range names {

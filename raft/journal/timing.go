@@ -6,16 +6,16 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 )
 
-// SyncTimes tells the owner of the journal how long the syncs since the last such message have taken. A sync of more than
-// a MiB counts with its time per MiB, so that large writes do not make a disk look slow.
+// SyncTimes reports to the journal's owner how long syncs have taken since the previous report. The duration of a sync
+// of more than 1 MiB is divided by its size in MiB, so that large writes do not make a disk look slow.
 type SyncTimes struct{ Mean, Longest time.Duration }
 
 // A syncTimer measures the syncs of the current generation.
 type syncTimer struct {
-	begunAt time.Duration // of the running sync
-	bytes   int           // that it makes durable
+	begunAt time.Duration // start of the running sync
+	bytes   int           // size of the running sync
 
-	count          int // of the syncs that are not reported yet
+	count          int // syncs since the last report
 	total, longest time.Duration
 	nextReport     time.Duration
 }
@@ -27,7 +27,7 @@ func (j *Journal) timeSync(ctx actors.Context) {
 	}
 	t, now := &j.timer, ctx.Now()
 	took := now - t.begunAt
-	if took >= 2*stallTimeout && !j.stall.reported { // the process stood still, or it would have noticed the stall
+	if took >= 2*stallTimeout && !j.stall.reported { // the process was paused; a real stall would have been reported
 		return
 	}
 	took = time.Duration(float64(took) / max(1, float64(t.bytes)/(1<<20)))

@@ -16,7 +16,7 @@ func TestSyncTimes(t *testing.T) {
 		took    time.Duration
 		bytes   int
 		stalled bool
-		want    SyncTimes // zero: no report
+		want    SyncTimes // zero if no report is expected
 	}{
 		{name: "the first sync", took: 2 * ms, want: SyncTimes{2 * ms, 2 * ms}},
 		{name: "within the interval", took: 300 * ms},

@@ -15,54 +15,53 @@ import (
 	"github.com/understudy-kv/understudy/raft/journal"
 )
 
-// stallTimeout is how long a journal waits for a sync before it says so.
+// stallTimeout is how long a journal waits for a sync before it reports a stall.
 const stallTimeout = time.Second
 
 var owner = actors.Ref{Node: 1, Name: "node"}
 
-// A world is all that a journal needs: a mailbox, and a disk whose syncs end when
-// the test says so. Everything else the disk is asked for happens at once.
+// A world is a fake environment for a journal. It has a mailbox, and a disk whose syncs complete only when the test
+// says so. Other disk operations complete immediately.
 type world struct {
 	actorstest.Context
-	actors.Files // nil: a journal has none
+	actors.Files // nil, because a journal uses no files
 	journal      *journal.Journal
-	inbox        []actors.Message // answers of the disk
-	stuck        []bool           // what the owner was told
+	inbox        []actors.Message // undelivered disk completions
+	stuck        []bool           // the DiskStall messages that the owner has received
 	halted       error
 	space        actors.Space
 
 	logs     map[string]*diskLog
 	newest   string       // the log that was opened last
-	syncs    []sync       // asked for and not ended
-	told     bytes.Buffer // to people
-	removals []string     // asked for and not ended, if they take time
-	slow     bool         // removals take time
-	tape     *tape        // what happens is written down there, unless nil
+	syncs    []sync       // pending syncs
+	told     bytes.Buffer // the journal's log output
+	removals []string     // pending removals, if slow is set
+	slow     bool         // removals stay pending until the test completes them
+	tape     *tape        // records the events, unless it is nil
 }
 
-// A diskLog is a log as the disk holds it.
+// A diskLog is a log on the fake disk.
 type diskLog struct {
 	records [][]byte
-	durable int   // how many of records a sync has covered
+	durable int   // the number of synced records
 	holes   []int // where records are missing
-	err     error // of opening it
+	err     error // returned when the log is opened
 }
 
-// A sync was asked for when the log had so many records.
+// A sync is a pending sync. records is the length of the log when it was requested.
 type sync struct {
 	log     string
 	mark    uint64
 	records int
 }
 
-// create returns a world in which nothing has happened yet.
+// create returns a world whose journal has not been started.
 func create(c journal.Config) *world {
 	c.Owner = owner
 	return &world{journal: journal.New(c), logs: map[string]*diskLog{}}
 }
 
-// start returns a world in which a journal was started on a first generation of
-// these records.
+// start returns a world whose journal was started on a first generation with the given records.
 func start(records ...[]byte) *world {
 	w := create(journal.Config{})
 	if len(records) > 0 {
@@ -72,13 +71,13 @@ func start(records ...[]byte) *world {
 	return w
 }
 
-// put lays a log on the disk.
+// put stores a log on the disk.
 func (w *world) put(log string, records ...[]byte) *diskLog {
 	w.logs[log] = &diskLog{records: slices.Clone(records), durable: len(records)}
 	return w.logs[log]
 }
 
-// started is start for an empty log, with the answer to the owner taken off.
+// started is like start for an empty disk, but also consumes the Recovered message.
 func started(t *testing.T) *world {
 	t.Helper()
 	w := start()
@@ -88,7 +87,7 @@ func started(t *testing.T) *world {
 	return w
 }
 
-// recovered takes off the answer to the owner.
+// recovered consumes the Recovered message and returns its states.
 func (w *world) recovered(t *testing.T) []journal.GroupState {
 	t.Helper()
 	r, err := w.recovery()
@@ -106,11 +105,11 @@ func (w *world) recovery() (journal.Recovered, error) {
 		}
 	}
 	return journal.Recovered{}, fmt.Errorf(
-		"the owner was to hear first of all what was recovered; sent was %v, halted %v", w.Sent, w.halted)
+		"want Recovered as the first message to the owner; sent %v, halted with %v", w.Sent, w.halted)
 }
 
-// turn hands over a run of messages, and then the answers to what they led to.
-// Appends come from the peer of their group.
+// turn delivers messages to the journal in one turn, and then delivers the resulting disk completions until there are
+// none. The sender of an append is its group's peer.
 func (w *world) turn(messages ...actors.Message) {
 	for {
 		for _, m := range messages {
@@ -134,10 +133,10 @@ func sender(m actors.Message) actors.Ref {
 	return actors.Ref{}
 }
 
-// synced ends the oldest sync.
+// synced completes the oldest pending sync.
 func (w *world) synced(err error) { w.end(0, err) }
 
-// end ends one of the syncs.
+// end completes the pending sync with index n.
 func (w *world) end(n int, err error) {
 	s := w.syncs[n]
 	w.syncs = slices.Delete(w.syncs, n, n+1)
@@ -149,10 +148,10 @@ func (w *world) end(n int, err error) {
 	w.turn(actors.LogSynced{Log: s.log, Mark: s.mark, Err: err})
 }
 
-// pass lets time go by, and timers ring.
+// pass advances time and fires the timers that are due.
 func (w *world) pass(d time.Duration) { w.Pass(d, func(m actors.Message) { w.turn(m) }) }
 
-// settle ends all that is under way, and what it leads to.
+// settle completes all pending disk operations, including any that this causes.
 func (w *world) settle() {
 	for len(w.syncs)+len(w.removals) > 0 {
 		if len(w.syncs) > 0 {
@@ -163,7 +162,7 @@ func (w *world) settle() {
 	}
 }
 
-// removed ends the oldest removal.
+// removed completes the oldest pending removal.
 func (w *world) removed() {
 	log := w.removals[0]
 	w.removals = w.removals[1:]
@@ -171,7 +170,7 @@ func (w *world) removed() {
 	w.turn(actors.LogRemoved{Log: log})
 }
 
-// answers takes off what was sent, as text.
+// answers consumes the messages that the journal has sent, and returns them as text.
 func (w *world) answers() []string {
 	var list []string
 	for _, e := range w.Sent {
@@ -186,10 +185,10 @@ func (w *world) answers() []string {
 	return list
 }
 
-// records are those of the log that was opened last.
+// records returns the records of the log that was opened last.
 func (w *world) records() [][]byte { return w.logs[w.newest].records }
 
-// names are the logs there are.
+// names returns the sorted names of all logs.
 func (w *world) names() []string { return slices.Sorted(maps.Keys(w.logs)) }
 
 func (w *world) Disk() actors.Disk       { return w }
@@ -247,7 +246,7 @@ func peer(g raft.GroupID) actors.Ref {
 	return actors.Ref{Node: 1, Name: fmt.Sprintf("peer/%d", g)}
 }
 
-// save returns a save of entries of the given indexes, all of one term.
+// save returns an Append with entries at the given indexes, all of one term.
 func save(g raft.GroupID, number uint64, term raft.Term, indexes ...raft.Index) journal.Append {
 	s := raft.Save{Number: number, Vote: raft.Vote{Term: term}}
 	for _, i := range indexes {
@@ -261,7 +260,7 @@ func entry(i raft.Index, term raft.Term) raft.Entry {
 	return raft.Entry{Index: i, Term: term, Stamp: raft.Stamp(i), Kind: raft.Command, Data: data}
 }
 
-// mark returns a snapshot at an entry.
+// mark returns a snapshot at the given index and term.
 func mark(i raft.Index, term raft.Term) raft.Snapshot {
 	return raft.Snapshot{Index: i, Term: term, Stamp: raft.Stamp(i),
 		Configuration: raft.Configuration{Voters: []raft.ID{1, 2, 3}}}

@@ -36,7 +36,7 @@ func (a ReturnAddress) Send(ctx actors.Context, r Response) {
 	ctx.Send(a.Ref, r)
 }
 
-// SendWorking sends a [Working] notice, unless the client is so old that it would take the notice for a failure.
+// SendWorking sends a [Working] notice, unless the client is so old that it would treat the notice as a failure.
 func (a ReturnAddress) SendWorking(ctx actors.Context, leader raft.ID) {
 	if a.PieceBytes > 0 {
 		a.Send(ctx, Response{Outcome: Working, Leader: leader})
@@ -45,7 +45,7 @@ func (a ReturnAddress) SendWorking(ctx actors.Context, leader raft.ID) {
 
 // Relay passes a request to the actor with the caller's name on the leader's node, and reports whether it did. It does
 // so only if the request has [Request.Relay] set and another node leads. A request is relayed at most once, because two
-// nodes that each take the other for the leader would pass it back and forth forever.
+// nodes that each believe that the other is the leader would pass it back and forth forever.
 //
 // The relaying actor remembers neither the request nor its responses, so to the client it is only a slower network.
 func Relay(ctx actors.Context, from actors.Ref, q *Request, leader raft.ID) bool {

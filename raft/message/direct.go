@@ -5,12 +5,12 @@ import "github.com/understudy-kv/understudy/raft"
 // A DirectRead is a query that a replica answers between its turns, as an [actors.Answerer]. It never leaves the
 // process. A replica that would have to wait for anything declines it, and the caller sends a [Request] instead.
 type DirectRead struct {
-	// Query is what the state machine reads, and where it puts the result.
+	// Query is the state machine's input, and also receives its result.
 	Query any
-	// Reached is as in a [Request].
+	// Reached has the same meaning as [Request.Reached].
 	Reached raft.Stamp
 	// Confirmed, unless zero, is the Stamp of this replica's response to a linearizable query that was sent after the
-	// read began. The read then needs no lease, and gets an Observed.
+	// read began. The read then needs no lease, and Observed is set in its result.
 	Confirmed raft.Stamp
 	// NeedsConfirmation is set if the replica declines because it has neither a lease nor Confirmed.
 	NeedsConfirmation bool

@@ -10,7 +10,8 @@ type LogPage struct {
 	// SnapshotIndex and SnapshotTerm name the replica's newest snapshot. They are zero if it has none.
 	SnapshotIndex raft.Index
 	SnapshotTerm  raft.Term
-	// Entries are applied, and begin at the requested index. There are none if the replica has not applied that entry.
+	// Entries are applied entries, starting at the requested index. The slice is empty if the replica has not applied
+	// that index yet.
 	Entries []raft.Entry
 	// Compacted is the requested index if the replica no longer has that entry, and otherwise zero.
 	Compacted raft.Index

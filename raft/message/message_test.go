@@ -13,12 +13,12 @@ import (
 	"github.com/understudy-kv/understudy/raft/message"
 )
 
-// What these messages look like is pinned in kv/wire, and in docs/internals/wire.md.
+// The exact encodings of these messages are tested in kv/wire, and specified in docs/internals/wire.md.
 
 type encoder interface{ AppendTo(b []byte) []byte }
 
-// fuzz holds that a decoder panics at nothing, and that what it accepts it would accept
-// again, and take for the same.
+// fuzz checks that a decoder never panics, and that every message that it accepts survives another round trip
+// unchanged.
 func fuzz[M encoder](f *testing.F, decode func([]byte) (M, error), seeds ...M) {
 	for _, m := range seeds {
 		f.Add(m.AppendTo(nil))
@@ -67,7 +67,7 @@ func FuzzDecodeTransferRequest(f *testing.F) {
 	fuzz(f, message.DecodeTransferRequest, message.TransferRequest{ID: 300, To: 2}, message.TransferRequest{To: raft.Anyone})
 }
 
-// fullStatus is a status in which no field is zero.
+// fullStatus returns a status with most fields set.
 func fullStatus() message.Status {
 	return message.Status{
 		Group: 1,
@@ -98,7 +98,7 @@ func TestChangeRequestLimits(t *testing.T) {
 		{Voters: slices.Repeat([]raft.ID{1}, 65)}, {Learners: slices.Repeat([]raft.ID{1}, 65)},
 	} {
 		if _, err := message.DecodeChangeRequest(q.AppendTo(nil)); !errors.Is(err, field.ErrMalformed) {
-			t.Errorf("%d and %d were taken, error %v", len(q.Voters), len(q.Learners), err)
+			t.Errorf("%d and %d were accepted, error %v", len(q.Voters), len(q.Learners), err)
 		}
 	}
 }
@@ -128,7 +128,7 @@ func TestGroupOf(t *testing.T) {
 	}
 	for _, name := range []string{"", "journal", "peer/", "peer/x", "7"} {
 		if g, isPeer := message.GroupOf(name); isPeer {
-			t.Errorf("%q is taken for the peer of group %d", name, g)
+			t.Errorf("%q was parsed as the peer of group %d", name, g)
 		}
 	}
 }

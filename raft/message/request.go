@@ -16,17 +16,17 @@ import (
 	"github.com/understudy-kv/understudy/raft/field"
 )
 
-// A Request asks the replica that leads a group to do something. It is answered
-// with one [Response], or with none if either is lost.
+// A Request is a command or query for a group, normally sent to its leader. It gets one [Response], unless either
+// message is lost.
 type Request struct {
 	// ID is chosen by the client, and is returned in the Response. The peer does not
 	// rely on it to make a command run once.
 	ID uint64
-	// Read says that Body is a query, which changes nothing, and not a command.
+	// Read is true if Body is a read-only query, and false if it is a command.
 	Read bool
 	// Seen is the highest stamp the client has seen. A command is stamped above it.
 	Seen raft.Stamp
-	// Body is for the state machine.
+	// Body is the command or query, which only the state machine interprets.
 	Body []byte
 	// Relay asks a follower to forward the request to its leader, and to pass the response
 	// back. It is for clients that cannot reach the leader.
@@ -41,16 +41,16 @@ type Request struct {
 	// Download, unless zero, makes this a request for the [Piece] at Offset of a long Response.
 	Download uint64
 	Offset   int
-	// Reached, unless zero, makes a query a session read. Any replica may answer it whose state is closed up to this
-	// stamp: see [raft.Output.Closed]. Until the group's log enables that, only the leader answers.
+	// Reached, if not zero, makes a query a session read. Any replica whose state is closed up to this stamp may answer
+	// it: see [raft.Output.Closed]. Only the leader answers until the group's feature level allows session reads.
 	Reached raft.Stamp
 	// Close, unless zero, makes a linearizable query also wait until the state is closed up to this stamp. A session needs
 	// that, or a write that the query has missed could be stamped below the session's position.
 	Close raft.Stamp
 	// AtFollower lets a follower answer a linearizable query from its own state: see [raft.Input.FollowerReads].
 	AtFollower bool
-	// LogFrom, unless zero, asks any replica for the entries that it has applied from this index on. The answer is a [Log].
-	// Read must be set, so that an earlier release takes the request for an empty query.
+	// LogFrom, unless zero, asks any replica for the entries that it has applied from this index on. The answer is a
+	// [Log]. Read must be set, so that an earlier release treats the request as an empty query.
 	LogFrom raft.Index
 	// SnapshotFrom, unless zero, also asks that replica for a snapshot that includes this index: see [LogPage.Capturing].
 	SnapshotFrom raft.Index
@@ -154,17 +154,18 @@ type Response struct {
 	Position raft.Index
 	// Client is copied from the [Request].
 	Client *actors.Ref
-	// Place is a waiter's place in its lines, where the lowest is served first. Registration identifies
-	// all waiters of this client at the leader, until the leader drops them. It is zero if there are none.
+	// Place is a waiter's position in the queues of its keys. The lowest place is served first. Registration identifies
+	// this client's set of waiters at the leader, until the leader drops them. It is zero if there are none.
 	Place, Registration uint64
-	// Download, unless zero, says that Body is only the piece at Offset of a longer body, and names that body
-	// for further requests. The first piece is Done and has the Length of the whole.
+	// Download, if not zero, means that Body is only the piece at Offset of a longer body, and identifies that body in
+	// further requests. The first piece has the outcome Done, and its Length is the total length.
 	Download       uint64
 	Offset, Length int
 	// Observed is not zero if a query was answered as a session read. The result is the same in every state from this
 	// stamp to Stamp, so the session's position need not rise higher.
 	Observed raft.Stamp
-	// Followed, in the answer to a step of a round, says that clients track keys of the group.
+	// Followed, in the response to a step of a cross-partition transaction, reports that clients track keys of the
+	// group for client-side caching.
 	Followed bool
 }
 
@@ -238,22 +239,21 @@ type Outcome uint8
 const (
 	// Done: the state machine answered.
 	Done Outcome = iota + 1
-	// NotLeader: this copy of the request had no effect and never will. Ask the
-	// leader. If the request was sent more than once, also by the network, this says
-	// nothing about the other copies.
+	// NotLeader: this copy of the request had no effect and never will. Retry at the leader. If the client or the
+	// network has duplicated the request, the other copies may still take effect.
 	NotLeader
 	// Unknown: the command was proposed here and the peer will not learn its result.
 	// It may have been applied, may be applied later, or may never be applied.
 	Unknown
-	// Overloaded: as NotLeader, but ask again here, later.
+	// Overloaded: this copy had no effect, as with NotLeader. Retry at the same replica later.
 	Overloaded
-	// Refused: no replica will ever take this request as it is.
+	// Refused: the request is invalid, and no replica will ever accept it.
 	Refused
-	// Parked: the waiter stands in line, and this copy of the request had no other effect. See [Wait].
+	// Parked: the waiter is queued, and this copy of the request had no other effect. See [Wait].
 	Parked
 	// Ready: the waiter's turn has come. Its client must send [Take] or [Leave].
 	Ready
-	// Working: the request waits for a long command, or is one. Its answer follows.
+	// Working: the request is a long command or is waiting behind one. The final response follows.
 	Working
 	// Piece: Body continues a [Response.Download]. If it is empty the download is gone, and the client repeats
 	// its request.
@@ -289,8 +289,8 @@ func (o Outcome) String() string {
 	return fmt.Sprintf("Outcome(%d)", uint8(o))
 }
 
-// HandingOver is the Body of an Overloaded response from a leader that has room but briefly accepts no commands. Either
-// another replica is about to lead, or the leader's clock has just jumped. Clients do not count it as overload.
+// HandingOver is the Body of an Overloaded response from a leader that briefly accepts no commands, because it is
+// transferring leadership or its clock has just jumped. Clients do not count it as overload.
 const HandingOver = "handing over"
 
 // DiskFull is the Body of an Overloaded response to a command that may need more disk space than a member has.
@@ -300,7 +300,7 @@ const DiskFull = "a disk is full"
 // need not slow down.
 const Blocked = "a key is locked, or another partition is unreachable"
 
-// Premature is the Body of an Overloaded response to a request that the state machine is not upgraded for yet.
+// Premature is the Body of an Overloaded response to a request that needs a higher feature level than the group has.
 const Premature = "the state machine is not upgraded yet"
 
 // A ChangeRequest asks a group's leader to replace the members with the given voters and learners. Only nodes may send

@@ -11,21 +11,20 @@ import (
 // A StatusRequest asks a peer for its [Status].
 type StatusRequest struct{}
 
-// A Status is what one replica believes and holds, for people and for tests. It
-// proves nothing about other replicas.
+// A Status describes one replica, for operators and tests. It is that replica's own view, and may be outdated.
 type Status struct {
 	Group   raft.GroupID
 	Raft    raft.Status
 	Summary Summary
-	// Stopped says why the replica takes no part in its group, if so.
+	// Stopped is the reason why the replica is not participating in its group, or empty if it is running.
 	Stopped      string
 	SessionReads SessionReads
 	Locks        Locks
 }
 
-// Locks describes the locks that work across groups takes in a replica.
+// Locks describes the locks that cross-partition transactions hold in a replica.
 type Locks struct {
-	// Age is for how long the replica has held locks without a break, or zero if it holds none.
+	// Age is how long the replica has held locks continuously, or zero if it holds none.
 	Age time.Duration
 	// Waits counts the requests that have waited for a lock since the replica started. Timeouts counts those that were
 	// answered [Blocked].
@@ -37,24 +36,23 @@ const Restoring = "its snapshot is being restored"
 
 // SessionReads counts the requests with [Request.Reached] since a replica started.
 type SessionReads struct {
-	AsFollower, AsLeader uint64 // answered
-	Redirected           uint64 // sent on to the leader
+	AsFollower, AsLeader uint64 // reads answered in each role
+	Redirected           uint64 // reads redirected to the leader
 }
 
-// A Summary is a state machine at a glance.
+// A Summary holds statistics of a state machine.
 type Summary struct {
-	// Items counts what it holds.
+	// Items is the number of items stored.
 	Items uint64
-	// Hash runs over everything it applied: replicas that applied the same entries
-	// have the same hash.
+	// Hash covers all applied entries, so replicas that applied the same entries have the same hash.
 	Hash uint64
-	// Level says which commands it runs. It is zero until it was raised for the first time.
+	// Level is the feature level, which determines the commands that it supports. It is zero until it is first raised.
 	Level uint64
-	// MemoryBytes estimates what its items take.
+	// MemoryBytes estimates the memory that the items use.
 	MemoryBytes uint64
 	// Expired counts the items that have expired since this replica was loaded.
 	Expired uint64
-	// Placed counts the items in the range that a change of the partition count has passed.
+	// Placed counts the items in the slots that a change of the partition count has already processed.
 	Placed uint64
 }
 

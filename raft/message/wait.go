@@ -7,20 +7,22 @@ import (
 	"github.com/understudy-kv/understudy/raft/field"
 )
 
-// A Wait is the part of a [Request] that concerns a waiter, which is a caller that stands in line at the leader until
-// one of its keys has an element. The leader reports the waiter's state, [Parked] or [Ready], in a [Response] whose ID
-// is the waiter's number. It does so when it is asked and when the turn comes. Any of these messages may be lost or
-// repeated, since only commands take elements.
+// A Wait is the part of a [Request] that concerns a waiter. A waiter is a blocked caller, which is queued at the leader
+// until one of its keys has an element. The leader reports the waiter's state, [Parked] or [Ready], in a [Response]
+// whose ID is the waiter's number. It does so on request and when the waiter's turn comes. Any of these messages may be
+// lost or duplicated, since only commands take elements.
 type Wait struct {
 	Step WaitStep
 	// Waiter is the client's number for the waiter.
 	Waiter uint64
-	// Keys are waited for until they hold elements of Type. The state machine defines the types.
+	// Keys are the keys to wait for. The wait ends when one of them holds an element of Type, which the state machine
+	// defines.
 	Keys []string
 	Type uint8
-	// Conditions, unless empty, has a text for each key by which the state machine knows which elements count.
+	// Conditions, if not empty, has one string for each key. The state machine uses it to decide which elements satisfy
+	// the waiter.
 	Conditions []string
-	// Place is the place that this leader or an earlier leader has assigned to the waiter, or zero.
+	// Place is the queue position that this leader or an earlier leader has assigned to the waiter, or zero.
 	Place uint64
 	// Rank orders waiters that arrived together and so share a place. The lowest rank comes first.
 	Rank uint64
@@ -32,15 +34,15 @@ type Wait struct {
 type WaitStep uint8
 
 const (
-	// Join puts the waiter in line, unless it is there.
+	// Join queues the waiter, unless it is already queued.
 	Join WaitStep = iota + 1
 	// Take carries the command of a waiter that has received Ready.
 	Take
-	// Try is Join, and Take if the turn comes at once. Otherwise the request is answered Parked.
+	// Try acts as Join, followed by Take if the waiter's turn comes immediately. Otherwise the response is Parked.
 	Try
-	// Leave takes the waiter out of line. It is not answered.
+	// Leave removes the waiter from its queues. It gets no response.
 	Leave
-	// Renew says that the client is alive. It is answered Parked, with its registration.
+	// Renew reports that the client is alive. The response is Parked, with the client's registration.
 	Renew
 )
 
@@ -60,7 +62,7 @@ const AllKeys = "\xff\xfeall keys"
 // a turn, so that their commands find out. MaxWaitType is the highest [Wait.Type] for which that works.
 const MovedKey, MaxWaitType = 254, 15
 
-// PlaceTermShift is the position of a leader's term in the places that it assigns.
+// PlaceTermShift is the bit position of a leader's term in the places that it assigns.
 const PlaceTermShift = 40
 
 // CarriedPlace returns the place for a waiter that follows its key to another group. Carried places keep their order, and
@@ -77,7 +79,7 @@ func CarriedPlace(place uint64) uint64 {
 // MaxWaitKeys is how many keys one waiter has at most.
 const MaxWaitKeys = 1024
 
-// WaiterBytes is what a waiter counts towards the limits of clients and leaders.
+// WaiterBytes returns the size that a waiter with these keys counts toward the memory limits of clients and leaders.
 func WaiterBytes(keys []string) int {
 	const waiterOverhead, keyOverhead = 256, 32
 	bytes := waiterOverhead

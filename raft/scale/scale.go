@@ -6,8 +6,8 @@ package scale
 
 import "math/bits"
 
-// A Percent is how much of its binary logarithm a threshold loses. Large thresholds therefore shrink more than small
-// thresholds, and powers of two keep their order. Production uses zero, which changes nothing.
+// A Percent is the percentage by which a threshold's binary logarithm is reduced. Large thresholds therefore shrink
+// more than small thresholds, and powers of two keep their order. Production uses zero, which changes nothing.
 type Percent uint8
 
 // Max is the strongest reduction.

@@ -1,7 +1,7 @@
 package snapshot
 
-// UploadCount returns how many uploads there are, with those that wait, and RequestCount how many
-// requests for pieces they hold.
+// UploadCount returns the number of uploads, including queued ones. RequestCount returns the number of their pending
+// requests for pieces.
 func (mgr *Manager) UploadCount() int { return len(mgr.uploads.queue) }
 
 func (mgr *Manager) RequestCount() (n int) {
@@ -11,7 +11,7 @@ func (mgr *Manager) RequestCount() (n int) {
 	return n
 }
 
-// The limits of both, for each node.
+// These are the limits on requests per upload and on uploads per node.
 const (
 	MaxRequests       = maxRequests
 	MaxUploadsPerNode = maxUploadsPerNode

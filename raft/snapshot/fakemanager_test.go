@@ -11,8 +11,8 @@ import (
 	"github.com/understudy-kv/understudy/sim"
 )
 
-// A fakeManager takes the place of the manager of a node. It answers requests of node 1 as the
-// test likes, with pieces half a second apart.
+// A fakeManager stands in for another node's manager. It replies to node 1's requests with the pieces that the test's
+// answer function returns, half a second apart.
 type fakeManager struct {
 	got    []snapshot.Piece
 	answer func(snapshot.PieceRequest) []snapshot.Piece
@@ -31,12 +31,12 @@ func (s *fakeManager) Receive(ctx actors.Context, _ actors.Ref, m actors.Message
 	}
 }
 
-// add puts a fakeManager on a new node, under the name of a manager or another.
+// add starts a fakeManager on a new node, under the given actor name.
 func (l *lab) add(node actors.NodeID, name string, s *fakeManager) {
 	l.AddNode(node, func(spawn func(string, actors.Actor) actors.Ref) { spawn(name, s) })
 }
 
-// header is the first piece of the file of a state.
+// header returns the first piece of the snapshot file for s.
 func header(l *lab, s state) []byte {
 	l.capture(2, s)
 	var data []byte
@@ -46,8 +46,8 @@ func header(l *lab, s state) []byte {
 	return data
 }
 
-// copyIn is the copy that a header names: its third field, behind the version and
-// a group below 128.
+// copyIn extracts the copy number from an encoded header. It is the third field, after the version and a group ID below
+// 128.
 func copyIn(header []byte) (copy uint64) {
 	for i, b := range header[5:] {
 		copy |= uint64(b&0x7f) << (7 * i)
@@ -58,8 +58,7 @@ func copyIn(header []byte) (copy uint64) {
 	return copy
 }
 
-// TestInvalidPieces lets a fakeManager answer the first question as a
-// manager does, and the others with one thing changed.
+// TestInvalidPieces fetches from a fakeManager that answers correctly, except for one defect in one piece.
 func TestInvalidPieces(t *testing.T) {
 	s := newState(1, 7, 10, 10, 10)
 	for name, test := range map[string]struct {
@@ -79,7 +78,7 @@ func TestInvalidPieces(t *testing.T) {
 		"another term":              {1, func(p *snapshot.Piece) { p.Term = 4 }, snapshot.ErrTimeout},
 		"another copy":              {1, func(p *snapshot.Piece) { p.Copy++ }, snapshot.ErrTimeout},
 		"another copy gone":         {1, func(p *snapshot.Piece) { *p = gone(*p); p.Copy++ }, snapshot.ErrTimeout},
-		"an answer of the future":   {1, func(p *snapshot.Piece) { p.Answer = 3 }, snapshot.ErrTimeout},
+		"an unknown answer":         {1, func(p *snapshot.Piece) { p.Answer = 3 }, snapshot.ErrTimeout},
 		"no header":                 {0, func(p *snapshot.Piece) { p.Data = []byte("no header") }, snapshot.ErrMalformed},
 		"a header of another copy":  {0, func(p *snapshot.Piece) { p.Copy++ }, snapshot.ErrMalformed},
 		"an empty copy":             {0, func(p *snapshot.Piece) { p.Copy = 0 }, snapshot.ErrTimeout},
@@ -139,7 +138,7 @@ func TestHeaderOfOtherSnapshot(t *testing.T) {
 	}
 }
 
-// TestPiecesFromOtherActors lets other actors than the manager that was asked answer.
+// TestPiecesFromOtherActors checks that a manager ignores pieces from any actor other than the manager that it asked.
 func TestPiecesFromOtherActors(t *testing.T) {
 	for name, at := range map[string]actors.Ref{ // any order: the cases are independent
 		"another node":              {Node: 4, Name: snapshot.Name},
@@ -173,22 +172,22 @@ func TestUploadQueueLimits(t *testing.T) {
 	}
 	l.Run(100 * time.Millisecond)
 	if n := l.managers[1].UploadCount(); n != snapshot.MaxUploadsPerNode {
-		t.Errorf("%d files are remembered", n)
+		t.Errorf("%d uploads are queued", n)
 	}
 	if n := l.managers[1].RequestCount(); n > snapshot.MaxUploadsPerNode*snapshot.MaxRequests {
-		t.Errorf("%d questions are remembered", n)
+		t.Errorf("%d requests are queued", n)
 	}
 	l.order(2, long(40, 7).fetch(1)) // the limit is for each node
 	l.Run(time.Second)
 	if n := l.managers[1].UploadCount(); n != snapshot.MaxUploadsPerNode+1 {
-		t.Errorf("%d files are remembered with that of another node", n)
+		t.Errorf("%d uploads are queued, including another node's", n)
 	}
 	if f := await[snapshot.Fetched](l, 2); f.Err != nil {
 		t.Errorf("another node is answered %+v", f)
 	}
 	l.quiet()
 	if n := l.managers[1].UploadCount(); n > 0 {
-		t.Errorf("%d files are remembered for ever", n)
+		t.Errorf("%d uploads are never removed", n)
 	}
 }
 
@@ -257,12 +256,12 @@ func TestNothingIsSentAfterDone(t *testing.T) {
 		case len(l.given) == 0:
 			early++
 		case left > 0 && l.given[0].at > left+time.Millisecond/10:
-			t.Errorf("a piece was sent %v after its node had left", l.given[0].at-left)
+			t.Errorf("a piece was sent %v after the node had sent Done", l.given[0].at-left)
 			return
 		}
 	}
 	if early < 5 {
-		t.Errorf("%d of 50 left in time", early)
+		t.Errorf("only %d of 50 Done requests arrived before the piece was sent", early)
 	}
 }
 

@@ -11,40 +11,40 @@ import (
 	"github.com/understudy-kv/understudy/raft"
 )
 
-// A fetch gets a snapshot from another node, for a peer of this one.
+// A fetch downloads a snapshot from another node for a local peer.
 type fetch struct {
 	key
 	manager *Manager
-	from    actors.NodeID // the node that has it
-	to      actors.Ref    // the peer
-	allowed int           // how many more bytes may go into the reserve
+	from    actors.NodeID // the node that has the snapshot
+	to      actors.Ref    // the peer that requested it
+	allowed int           // how many more bytes may be written into the disk's reserved space
 
-	// The rest is for a fetch that runs.
-	file   *file            // nil before
-	header header           // zero until the first piece came
-	pieces int              // of the whole file; 0 until the first came
-	next   int              // the first piece that was not handed to file
-	window []requestedPiece // from next on, in order
+	// The remaining fields apply once the fetch has started.
+	file   *file            // nil until the fetch starts
+	header header           // zero until the first piece arrives
+	pieces int              // total pieces in the file; 0 until the first piece arrives
+	next   int              // the first piece that has not been passed to file
+	window []requestedPiece // the requested pieces, starting at next
 
-	lastProgress  time.Duration // when the last answer came or the last piece was written
-	retryInterval time.Duration // how long to wait for an answer
-	timedOut      bool          // the last request had no answer in time
+	lastProgress  time.Duration // when the last response arrived or the last piece was written
+	retryInterval time.Duration // how long to wait for a response
+	timedOut      bool          // the last request timed out
 }
 
-// maxWindow limits the pieces of a fetch that were requested and are not on the disk yet: enough
-// to keep a link of 100 Mbit/s busy over round trips of 100 ms, few enough for memory.
+// maxWindow limits the pieces of a fetch that have been requested and are not on disk yet. It keeps a 100 Mbit/s link
+// with a 100 ms round trip busy, and bounds memory use.
 const maxWindow = 8
 
 type requestedPiece struct {
 	asked time.Duration
-	data  []byte // nil until it came
+	data  []byte // nil until the piece arrives
 }
 
 func (p requestedPiece) missing() bool { return p.data == nil }
 
-// fetch begins to fetch a snapshot, or lets it wait for its turn. A group has one fetch. While it
-// makes progress it is not replaced, even by a newer snapshot: a state that takes longer to
-// send than the next one to capture would never arrive.
+// fetch starts or queues the download of a snapshot. Each group has at most one fetch. A fetch that is making progress
+// is not replaced, even by a newer snapshot. Otherwise a snapshot that takes longer to send than the next one takes to
+// capture would never arrive.
 func (mgr *Manager) fetch(ctx actors.Context, from actors.Ref, m Fetch) {
 	assert(m.Group != 0 && m.Index != 0, "fetch of snapshot %v", m.key())
 	wanted := &fetch{key: m.key(), manager: mgr, from: m.From, to: from, allowed: m.Replaces}
@@ -70,7 +70,7 @@ func (mgr *Manager) fetch(ctx actors.Context, from actors.Ref, m Fetch) {
 		f.to = wanted.to
 	case f.pieces > 0 && !f.timedOut:
 		ctx.Mark(markNewerIgnored)
-	case f.key == wanted.key && f.file != nil: // go on with what another node has
+	case f.key == wanted.key && f.file != nil: // continue the same snapshot from another node
 		ctx.Mark(markOtherSender)
 		f.sendDone(ctx)
 		f.from, f.to = wanted.from, wanted.to
@@ -83,13 +83,13 @@ func (mgr *Manager) fetch(ctx actors.Context, from actors.Ref, m Fetch) {
 	}
 }
 
-// running returns the fetches that run, or may start.
+// running returns the fetches that are running or may start.
 func (mgr *Manager) running() []*fetch {
 	return mgr.fetches[:min(len(mgr.fetches), mgr.config.Downloads)]
 }
 
-// startFetches starts the fetches whose turn has come. While they waited, the snapshot may have
-// been captured here.
+// startFetches starts the queued fetches that are within the limit. A snapshot may have been captured locally while its
+// fetch was queued.
 func (mgr *Manager) startFetches(ctx actors.Context) {
 	for i := 0; i < len(mgr.running()); {
 		f := mgr.fetches[i]
@@ -115,8 +115,8 @@ func (mgr *Manager) startFetches(ctx actors.Context) {
 	}
 }
 
-// requestMore requests pieces until the window is full. How many there are is known with the
-// first.
+// requestMore requests pieces until the window is full. It requests only the first piece until the response has
+// reported the number of pieces.
 func (f *fetch) requestMore(ctx actors.Context) {
 	for len(f.window)+len(f.file.pending.pieces) < maxWindow {
 		number := f.next + len(f.window)
@@ -128,7 +128,7 @@ func (f *fetch) requestMore(ctx actors.Context) {
 	}
 }
 
-// requestMissing repeats the requests that have waited for so long.
+// requestMissing resends the requests that have been unanswered for at least waited.
 func (f *fetch) requestMissing(ctx actors.Context, waited time.Duration) {
 	now := ctx.Now()
 	for i := range f.window {
@@ -150,8 +150,7 @@ func (f *fetch) send(ctx actors.Context, m PieceRequest) {
 	ctx.Send(actors.Ref{Node: f.from, Name: Name}, m)
 }
 
-// pieceReceived takes an answer of another node. It may be repeated, late, or to a request of an
-// earlier fetch.
+// pieceReceived handles a response from another node. It may be a duplicate, be late, or belong to an earlier fetch.
 func (mgr *Manager) pieceReceived(ctx actors.Context, from actors.Ref, m Piece) {
 	f := mgr.fetchOf(m.Group)
 	if f == nil || f.key != m.key() || f.from != from.Node {
@@ -169,7 +168,7 @@ func (mgr *Manager) pieceReceived(ctx actors.Context, from actors.Ref, m Piece) 
 		ctx.Mark(markGone)
 		f.giveUp(ctx, fmt.Errorf("node %v: %w", f.from, ErrGone))
 	case m.Answer == Sent && m.valid():
-		for later := i + 1; later < len(f.window); later++ { // these pieces may have waited behind this one
+		for later := i + 1; later < len(f.window); later++ { // these pieces may have been queued behind this one
 			f.window[later].asked = ctx.Now()
 		}
 		f.accept(ctx, &f.window[i], m)
@@ -178,7 +177,7 @@ func (mgr *Manager) pieceReceived(ctx actors.Context, from actors.Ref, m Piece) 
 	}
 }
 
-// accept takes the data of a piece and writes all pieces that are complete up to it.
+// accept stores the data of a piece, and writes the consecutive pieces at the start of the window that have arrived.
 func (f *fetch) accept(ctx actors.Context, p *requestedPiece, m Piece) {
 	if f.pieces == 0 {
 		h, err := checkHeader(f.key, m.Data)
@@ -215,7 +214,7 @@ func (f *fetch) accept(ctx actors.Context, p *requestedPiece, m Piece) {
 	f.requestMore(ctx)
 }
 
-// fits counts a piece, and reports whether the disk has space for it.
+// fits reports whether the disk has room for a piece, and charges it to f.allowed if it uses the reserved space.
 func (f *fetch) fits(ctx actors.Context, bytes int) bool {
 	space, keep := actors.SpaceOf(ctx.Disk()), f.manager.keepFree
 	switch {
@@ -227,10 +226,11 @@ func (f *fetch) fits(ctx actors.Context, bytes int) bool {
 		return true
 	}
 	f.allowed -= bytes
-	return f.allowed >= -int(space.Reserved/64) // even the snapshot of an empty state has some length
+	return f.allowed >= -int(space.Reserved/64) // allow some slack, since even an empty state's snapshot takes space
 }
 
-// spaceError returns why a piece did not fit. While captures use space, that does not show that the node needs more.
+// spaceError returns the error for a piece that did not fit. While local captures are using space, the shortage does
+// not mean that the disk is too small.
 func (mgr *Manager) spaceError() error {
 	if mgr.keepFree.ForCaptures > 0 {
 		return errCapturesFirst
@@ -240,13 +240,12 @@ func (mgr *Manager) spaceError() error {
 
 var errCapturesFirst = errors.New("this node's own snapshots need the free disk space first")
 
-// progressed starts all timeouts anew.
+// progressed resets the timeouts.
 func (f *fetch) progressed(ctx actors.Context) {
 	f.lastProgress, f.retryInterval, f.timedOut = ctx.Now(), f.manager.config.RetryInterval, false
 }
 
-// checkFetches repeats requests that had no answer, and gives up fetches that have made no
-// progress for long.
+// checkFetches resends unanswered requests, and abandons fetches that have made no progress for Config.FetchTimeout.
 func (mgr *Manager) checkFetches(ctx actors.Context) {
 	now := ctx.Now()
 	for _, f := range slices.Clone(mgr.running()) {
@@ -264,7 +263,7 @@ func (mgr *Manager) checkFetches(ctx actors.Context) {
 	}
 }
 
-// oldestRequest returns when the piece was requested that has been missing longest, if any is.
+// oldestRequest returns the time of the oldest unanswered request, and whether there is one.
 func (f *fetch) oldestRequest() (asked time.Duration, waits bool) {
 	for _, p := range f.window {
 		if p.missing() && (!waits || p.asked < asked) {
@@ -274,7 +273,7 @@ func (f *fetch) oldestRequest() (asked time.Duration, waits bool) {
 	return asked, waits
 }
 
-// deadline is when checkFetches has something to do for f.
+// deadline returns when checkFetches must next look at f.
 func (f *fetch) deadline() time.Duration {
 	oldest, waits := f.oldestRequest()
 	if !waits {
@@ -283,8 +282,8 @@ func (f *fetch) deadline() time.Duration {
 	return min(f.lastProgress+f.manager.config.FetchTimeout, oldest+f.retryInterval)
 }
 
-// pieceWritten implements fileWriter. A slow disk counts as progress: it is not the other node's
-// fault.
+// pieceWritten implements fileWriter. A completed write counts as progress, so that a slow local disk does not time out
+// the fetch.
 func (f *fetch) pieceWritten(ctx actors.Context) {
 	f.lastProgress = ctx.Now()
 	f.requestMore(ctx)
@@ -306,13 +305,13 @@ func (f *fetch) failed(ctx actors.Context, err error) {
 	f.respondFailed(ctx, err)
 }
 
-// giveUp ends a fetch with an error and removes what came.
+// giveUp fails a fetch and removes its partial file.
 func (f *fetch) giveUp(ctx actors.Context, err error) {
 	f.manager.cancel(ctx, f)
 	f.respondFailed(ctx, err)
 }
 
-// cancel ends a fetch without an answer.
+// cancel ends a fetch without notifying the peer.
 func (mgr *Manager) cancel(ctx actors.Context, f *fetch) {
 	mgr.removeFetch(f)
 	f.stop(ctx)
@@ -340,7 +339,7 @@ func (mgr *Manager) fetchOf(g raft.GroupID) *fetch {
 	return nil
 }
 
-// respondFetched tells a peer that the snapshot it asked for is here.
+// respondFetched tells a peer that the snapshot it requested is available locally.
 func (mgr *Manager) respondFetched(ctx actors.Context, f *file, to actors.Ref) {
 	f.removing = false
 	mgr.withHeader(ctx, f, func(ctx actors.Context, err error) {
@@ -358,12 +357,12 @@ func (mgr *Manager) respondFetched(ctx actors.Context, f *file, to actors.Ref) {
 type backoff struct {
 	key      key
 	from     actors.NodeID
-	failures uint64 // in a row
+	failures uint64 // consecutive failures
 	until    time.Duration
 }
 
-// respondFailed tells the peer that the fetch has failed, and sets its backoff. Only the 1st, 2nd,
-// 4th, 8th failure in a row and so on are logged.
+// respondFailed tells the peer that the fetch has failed, and sets the group's backoff. It logs a failure only if the
+// number of consecutive failures is a power of two.
 func (f *fetch) respondFailed(ctx actors.Context, err error) {
 	mgr := f.manager
 	b := mgr.backoffs[f.group]

@@ -15,7 +15,7 @@ import (
 // slow makes a transfer of a few pieces take seconds.
 var slow = snapshot.Config{BytesPerSecond: 10_000}
 
-// long is a state of twenty pieces, two seconds of a slow sender.
+// long returns a state of twenty pieces, which take two seconds to send with the slow configuration.
 func long(g raft.GroupID, index raft.Index) state {
 	return newState(g, index, slices.Repeat([]int{1000}, 20)...)
 }
@@ -131,8 +131,8 @@ func TestStalledFetchIsReplaced(t *testing.T) {
 	}
 }
 
-// TestFetchContinuesFromOtherNode works because the two have the same
-// file: one fetched it from the other.
+// A fetch can continue from another node, because that node fetched its file from the first and so has an identical
+// copy.
 func TestFetchContinuesFromOtherNode(t *testing.T) {
 	l := newLab(t, 1, 3, slow)
 	s := long(1, 7)
@@ -170,7 +170,7 @@ func TestCopiesAreNotMixed(t *testing.T) {
 	}
 	l.Run(snapshot.DefaultRetryInterval)
 	if f := l.fetch(2, 1, second); f.Err != nil {
-		t.Errorf("fetching anew gave %+v", f)
+		t.Errorf("fetching again gave %+v", f)
 	}
 	l.holds(2, second)
 }
@@ -205,7 +205,7 @@ func TestFetchTimeout(t *testing.T) {
 		t.Errorf("fetching from a node that is cut off gave %+v", f)
 	}
 	if took := l.Now() - before; took < 20*time.Second || took > 21*time.Second {
-		t.Errorf("it was given up after %v", took)
+		t.Errorf("the fetch failed after %v", took)
 	}
 	if n := len(l.asked); n < 5 || n > 12 {
 		t.Errorf("it was asked %d times", n)
@@ -240,7 +240,7 @@ func TestPieceRestartsTimeout(t *testing.T) {
 		n := len(l.asked)
 		l.Run(1100 * time.Millisecond)
 		if len(l.asked) == n {
-			t.Error("after a success the next question was not repeated within a second")
+			t.Error("after a success the next request was not repeated within a second")
 		}
 		l.Run(5 * time.Second)
 		heal()
@@ -261,7 +261,7 @@ func TestFetchToFullDisk(t *testing.T) {
 	n := len(l.asked)
 	l.quiet()
 	if used := l.disks[2].Used(); used > 0 || len(l.asked) > n {
-		t.Errorf("%d bytes are left, %d more questions were asked", used, len(l.asked)-n)
+		t.Errorf("%d bytes are left, %d more requests were sent", used, len(l.asked)-n)
 	}
 	l.disks[2].Limit(0)
 	if f := l.fetch(2, 1, s); f.Err != nil {
@@ -318,8 +318,7 @@ func TestDownloadLimit(t *testing.T) {
 	}
 }
 
-// mostAtOnce returns how many groups at most were between their first piece and
-// their last.
+// mostAtOnce returns the maximum number of groups whose transfers were in progress at the same time.
 func mostAtOnce(given []sentPiece) (most int) {
 	for i := range given {
 		running := map[raft.GroupID]bool{}
@@ -355,7 +354,8 @@ func TestFetchWithMessageLoss(t *testing.T) {
 
 func nodeOf(n uint64) actors.NodeID { return actors.NodeID(n) }
 
-// offer asks for a state as often as a leader offers it.
+// offer makes node 2 request s ten times a second, as a leader's repeated offers would, and returns the number of
+// requests sent to node 1.
 func (l *lab) offer(s state, during time.Duration) (asked int) {
 	before := len(l.asked)
 	for end := l.Now() + during; l.Now() < end; {
@@ -365,8 +365,8 @@ func (l *lab) offer(s state, during time.Duration) (asked int) {
 	return len(l.asked) - before
 }
 
-// An offer that leads nowhere is repeated ten times a second. Each fetch asks once and
-// takes its leave once.
+// A missing snapshot is offered ten times a second. Each attempt to fetch it sends two messages: one request and one
+// Done.
 func TestBackoff(t *testing.T) {
 	l := newLab(t, 1, 3, snapshot.Config{})
 	s := newState(1, 7, 10)
@@ -379,8 +379,7 @@ func TestBackoff(t *testing.T) {
 	}
 }
 
-// Another snapshot, or the same from another node, is not made to wait; and after a
-// success the next failure is the first.
+// The backoff does not apply to another snapshot, or to the same snapshot from another node. A success resets it.
 func TestBackoffOfOneSnapshotAndNode(t *testing.T) {
 	l := newLab(t, 1, 3, snapshot.Config{})
 	gone, here, next := newState(1, 7, 10), newState(1, 8, 10), newState(1, 9, 10)

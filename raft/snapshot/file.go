@@ -12,27 +12,26 @@ import (
 	"github.com/understudy-kv/understudy/raft/field"
 )
 
-// A file is what the disk holds, or is to hold, under the name of one snapshot. The disk is asked
-// for one change at a time, and for none while the file is read. So its answers are always about
-// the file as it is known here.
+// A file tracks the existing or future file of one snapshot. The manager has at most one modification of a file in
+// progress, and none while the file is being read. So the disk's replies always refer to the state recorded here.
 type file struct {
 	key
 	sealed   bool // complete and durable; it never changes
-	stale    bool // what is on the disk must be removed before anything else
-	busy     bool // the disk is changing it
-	reads    int  // under way
+	stale    bool // the data on disk must be removed before any other operation
+	busy     bool // a write, seal or removal is in progress
+	reads    int  // number of reads in progress
 	damaged  bool // sealed, but not all of it can be read
-	removing bool // sealed, to be removed when no upload uses it
-	unused   bool // found at the start, and not read or relied on since
+	removing bool // sealed, and to be removed once no upload uses it
+	unused   bool // found at startup, and not read or needed since
 	use      fileUse
-	pieces   int           // on the disk; 0 if unknown
-	bytes    int           // of its pieces; until all have been read, a file of an earlier process seems shorter
-	measured int           // pieces that bytes has counted
-	header   header        // of a sealed file; zero until it was read
+	pieces   int           // number of pieces on disk; 0 if unknown
+	bytes    int           // total size of the pieces; too low for a file found at startup until it is fully read
+	measured int           // number of pieces included in bytes
+	header   header        // zero until it is read from the sealed file
 	pending  *pendingWrite // what is being written, or will be once the stale content is removed
 }
 
-// writer returns who is writing f, or nil.
+// writer returns the writer of f, or nil.
 func (f *file) writer() fileWriter {
 	if f.pending == nil {
 		return nil
@@ -40,7 +39,7 @@ func (f *file) writer() fileWriter {
 	return f.pending.writer
 }
 
-// measure counts a piece that was written or read, if it is the next one.
+// measure adds the size of a piece that was written or read to f.bytes, if it is the next piece in sequence.
 func (f *file) measure(number int, piece []byte) {
 	if number == f.measured {
 		f.bytes, f.measured = f.bytes+len(piece), f.measured+1
@@ -53,25 +52,25 @@ func (f *file) readable() bool { return f != nil && f.sealed && !f.stale }
 // intact reports whether f is readable and not known to be damaged.
 func (f *file) intact() bool { return f.readable() && !f.damaged }
 
-// A pendingWrite is what is to be written into a file.
+// A pendingWrite holds the data that remains to be written to a file.
 type pendingWrite struct {
 	writer fileWriter
 	pieces [][]byte // not written yet, in order
 	last   bool     // seal the file after these pieces
 }
 
-// A fileWriter is told what becomes of its pendingWrite.
+// A fileWriter is notified of the progress of its pendingWrite.
 type fileWriter interface {
-	// pieceWritten: the first of the pieces is written, and not pending any more.
+	// pieceWritten is called when the first pending piece has been written and removed from the list.
 	pieceWritten(ctx actors.Context)
-	// sealed: the file is complete and durable.
+	// sealed is called when the file is complete and durable.
 	sealed(ctx actors.Context)
-	// failed: the file is being removed.
+	// failed is called when a write has failed. The file is then removed.
 	failed(ctx actors.Context, err error)
 }
 
-// newFile begins to write the file of a snapshot. It replaces what there was under that name. An
-// earlier writer is not told.
+// newFile starts writing the file of a snapshot, replacing any existing file of that name. An earlier writer is not
+// notified.
 func (mgr *Manager) newFile(key key, w fileWriter) *file {
 	f := mgr.files[key]
 	if f == nil {
@@ -83,7 +82,7 @@ func (mgr *Manager) newFile(key key, w fileWriter) *file {
 	return f
 }
 
-// discardFile removes a file that is being written. Its writer is not told.
+// discardFile removes a file that is being written. Its writer is not notified.
 func (mgr *Manager) discardFile(ctx actors.Context, f *file) {
 	if f.busy {
 		ctx.Mark(markDiscarded)
@@ -93,7 +92,7 @@ func (mgr *Manager) discardFile(ctx actors.Context, f *file) {
 	mgr.advanceFile(ctx, f)
 }
 
-// advanceFile asks the disk for the next change of f, if one is due and none is under way.
+// advanceFile starts the next disk operation on f, if one is needed and none is in progress.
 func (mgr *Manager) advanceFile(ctx actors.Context, f *file) {
 	switch w := f.pending; {
 	case f.busy || (f.stale && f.reads > 0):
@@ -111,7 +110,7 @@ func (mgr *Manager) advanceFile(ctx actors.Context, f *file) {
 	}
 }
 
-// endChange returns the file that the disk has changed.
+// endChange marks the disk operation on the named file as finished, and returns the file.
 func (mgr *Manager) endChange(name string) *file {
 	key, ok := parseName(name)
 	f := mgr.files[key]
@@ -151,8 +150,8 @@ func (mgr *Manager) fileSealed(ctx actors.Context, m actors.FileSealed) {
 	mgr.advanceFile(ctx, f)
 }
 
-// failWrite removes a file that could not be written. Until then the disk takes nothing more under
-// its name.
+// failWrite schedules the removal of a file that could not be written. The disk rejects further writes to that name
+// until the file is removed.
 func (mgr *Manager) failWrite(ctx actors.Context, f *file, err error) {
 	w := f.pending.writer
 	f.pending, f.stale = nil, true
@@ -161,7 +160,7 @@ func (mgr *Manager) failWrite(ctx actors.Context, f *file, err error) {
 
 func (mgr *Manager) fileRemoved(ctx actors.Context, m actors.FileRemoved) {
 	f := mgr.endChange(m.File)
-	if m.Err != nil { // the next write under this name fails, too, and removes it again
+	if m.Err != nil { // the next write to this name also fails, which retries the removal
 		ctx.Log().Warn("cannot remove a snapshot", "file", m.File, "err", m.Err)
 	}
 	*f = file{key: f.key, pending: f.pending}
@@ -174,14 +173,14 @@ func (mgr *Manager) fileRemoved(ctx actors.Context, m actors.FileRemoved) {
 // formatVersion is the version of the files that this package reads and writes.
 const formatVersion = 1
 
-// errVersion: another version of this program has written the file, which is not damaged.
+// errVersion means that the file is intact, but another release wrote it in an unsupported format.
 var errVersion = errors.New("format version")
 
 // A header is the first piece of a file.
 type header struct {
 	group raft.GroupID
-	// copy is a random number, not zero, that is drawn when the snapshot is captured. Files
-	// with the same number are equal to the last byte, because one was fetched from the other.
+	// copy is a nonzero random number that is chosen when the snapshot is captured. Files with the same number are
+	// byte-for-byte identical, because they were fetched from the same original.
 	copy     uint64
 	snapshot raft.Snapshot
 }
@@ -225,7 +224,7 @@ func decodeHeader(b []byte) (header, error) {
 	return h, nil
 }
 
-// checkHeader returns the header in the first piece of the file of k.
+// checkHeader decodes the header in a file's first piece, and checks that it belongs to the snapshot k.
 func checkHeader(k key, piece []byte) (header, error) {
 	h, err := decodeHeader(piece)
 	if err == nil && h.key() != k {
@@ -236,12 +235,12 @@ func checkHeader(k key, piece []byte) (header, error) {
 
 const namePrefix = "snapshot-"
 
-// name is the name of the file of a snapshot.
+// name returns the file name of a snapshot.
 func (k key) name() string {
 	return fmt.Sprintf("%s%d-%d-%d", namePrefix, k.group, k.index, k.term)
 }
 
-// parseName is the inverse of [key.name]. It reports whether the name is one.
+// parseName is the inverse of [key.name]. It reports whether name is a valid snapshot file name.
 func parseName(name string) (key, bool) {
 	rest, _ := strings.CutPrefix(name, namePrefix)
 	var numbers [3]uint64
@@ -256,7 +255,7 @@ func parseName(name string) (key, bool) {
 	return k, k.name() == name && k.group != 0 && k.index != 0
 }
 
-// A read is a piece that the disk was asked for.
+// A read is a pending disk read of one piece.
 type read struct {
 	file  *file
 	piece int
@@ -270,8 +269,8 @@ func (mgr *Manager) read(ctx actors.Context, f *file, piece int, done func(actor
 	ctx.Disk().ReadFile(f.name(), piece)
 }
 
-// fileRead ends the oldest read of that piece. If there are several, they all get the same,
-// because the file does not change meanwhile.
+// fileRead completes the oldest pending read of the piece. Concurrent reads of one piece are interchangeable, because
+// the file does not change while it is being read.
 func (mgr *Manager) fileRead(ctx actors.Context, m actors.FileRead) {
 	i := slices.IndexFunc(mgr.reads, func(r read) bool { return r.file.name() == m.File && r.piece == m.Piece })
 	assert(i >= 0, "the disk read piece %d of file %s, which it was not asked for", m.Piece, m.File)
@@ -289,8 +288,8 @@ func (mgr *Manager) fileRead(ctx actors.Context, m actors.FileRead) {
 	mgr.advanceFile(ctx, r.file)
 }
 
-// fileDamaged records that a file cannot be read. It stays on the disk for inspection until an
-// intact one replaces it or the group keeps another snapshot.
+// fileDamaged records that a file cannot be read. It stays on the disk for inspection until an intact copy replaces it
+// or the group sends [Keep] for another snapshot.
 func (mgr *Manager) fileDamaged(ctx actors.Context, f *file, err error) {
 	ctx.Mark(markDamaged)
 	f.damaged = true
@@ -298,7 +297,7 @@ func (mgr *Manager) fileDamaged(ctx actors.Context, f *file, err error) {
 	mgr.reportDamage(ctx, f)
 }
 
-// withHeader calls then once the header of f is read, at once if it was read before.
+// withHeader reads the header of f, unless it is already known, and then calls the function then.
 func (mgr *Manager) withHeader(ctx actors.Context, f *file, then func(actors.Context, error)) {
 	if f.header.copy != 0 {
 		then(ctx, nil)
@@ -309,8 +308,8 @@ func (mgr *Manager) withHeader(ctx actors.Context, f *file, then func(actors.Con
 	})
 }
 
-// readHeader decodes the header of f. A malformed one counts as damage, though its checksum is
-// right. One of another version does not: another program can read it.
+// readHeader decodes the header of f. A malformed header counts as damage, even though its checksum is valid. A header
+// in another format version does not, because another release can read it.
 func (mgr *Manager) readHeader(ctx actors.Context, f *file, m actors.FileRead) error {
 	if m.Err != nil {
 		return m.Err

@@ -10,23 +10,21 @@ import (
 	"github.com/understudy-kv/understudy/raft"
 )
 
-// A Config says how much a manager does at once. Zero fields get their defaults.
+// A Config sets a manager's limits and timeouts. Zero fields get their defaults.
 type Config struct {
-	// Uploads and Downloads limit how many snapshots are sent and fetched at once.
-	// Others wait for their turn, in the order they were asked for.
+	// Uploads and Downloads limit how many snapshots are sent and fetched concurrently. Further requests are queued in
+	// order of arrival.
 	Uploads, Downloads int
 	// BytesPerSecond limits what is sent to all nodes together. Zero is no limit.
 	BytesPerSecond int
-	// RetryInterval is how long a request for a piece waits for its answer before it is
-	// repeated. It doubles with each repetition, up to half of IdleTimeout. After a fetch
-	// that failed, it is about how long the same snapshot is not fetched from the same node
-	// again; this doubles with each failure in a row, up to IdleTimeout.
+	// RetryInterval is how long to wait for a piece before requesting it again. It doubles with each retry, up to half
+	// of IdleTimeout. It is also the approximate backoff before a failed fetch is retried with the same snapshot and
+	// node. That backoff doubles with each consecutive failure, up to IdleTimeout.
 	RetryInterval time.Duration
-	// IdleTimeout is how long another node may ask for nothing before its upload ends, and
-	// with it the hold on a snapshot that is to be removed. It is at least twice
-	// RetryInterval, on all nodes.
+	// IdleTimeout is how long an upload may go without a request before it ends. The upload then no longer delays the
+	// removal of its snapshot. IdleTimeout must be at least twice the RetryInterval of every node.
 	IdleTimeout time.Duration
-	// FetchTimeout is how long a fetch goes on while nothing comes.
+	// FetchTimeout is how long a fetch may go without progress before it fails.
 	FetchTimeout time.Duration
 	// Owner, unless zero, is sent [Transfers] if the volume has a known size.
 	Owner actors.Ref
@@ -53,23 +51,23 @@ func (c Config) withDefaults() Config {
 // A Manager is the actor that manages the snapshots of a node. Create one with [New].
 type Manager struct {
 	config   Config
-	listed   bool       // it is known which files the disk holds
-	early    []envelope // received from this node before that
+	listed   bool       // the initial listing of files has completed
+	early    []envelope // local messages that arrived before the listing
 	files    map[key]*file
 	removals []*file // to be removed when no upload uses them
-	reads    []read  // under way, in the order they were asked for
+	reads    []read  // reads in progress, oldest first
 	logBases map[raft.GroupID]logBase
-	awaiting []envelope // each an AwaitRemovals
+	awaiting []envelope // unanswered AwaitRemovals messages
 	uploads  uploads
-	fetches  []*fetch // in the order they were asked for; the first of them run, the others wait
+	fetches  []*fetch // in order of arrival; the first Config.Downloads run, and the others wait
 	backoffs map[raft.GroupID]backoff
 	reported Transfers
 	keepFree KeepFree
 	timer    timer
-	ignored  uint64 // messages that no manager sends
+	ignored  uint64 // number of invalid messages received
 }
 
-// An envelope is a message that waits, with its sender.
+// An envelope is a queued message with its sender.
 type envelope struct {
 	from    actors.Ref
 	message actors.Message
@@ -86,8 +84,8 @@ func New(c Config) *Manager {
 	}
 }
 
-// Receive handles one message. Until the files are listed, those of this node wait, and those
-// of other managers are dropped: they ask again.
+// Receive handles one message. Until the files have been listed, local messages are queued, and messages from other
+// managers are dropped, since those managers retry.
 func (mgr *Manager) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 	switch m := m.(type) {
 	case actors.Started:
@@ -169,7 +167,7 @@ func (mgr *Manager) handle(ctx actors.Context, from actors.Ref, m actors.Message
 	}
 }
 
-// Flush acts on timeouts, starts what waits for its turn, and sends the next piece.
+// Flush handles timeouts, starts queued transfers, and sends the next piece.
 func (mgr *Manager) Flush(ctx actors.Context) {
 	mgr.checkFetches(ctx)
 	mgr.startFetches(ctx)
@@ -184,8 +182,7 @@ func (mgr *Manager) Flush(ctx actors.Context) {
 	mgr.timer.set(ctx, deadline)
 }
 
-// A timer wakes a manager at its next deadline. If the deadline moves away, the timer is left
-// alone, and set again when it fires.
+// A timer wakes a manager at its next deadline. If the deadline moves later, the timer is not reset until it fires.
 type timer struct {
 	at     time.Duration
 	cancel func() // nil unless the timer is set
@@ -212,8 +209,8 @@ func (t *timer) set(ctx actors.Context, deadline time.Duration) {
 	}
 }
 
-// ignore counts a message that no manager sends. Only the 1st, 2nd, 4th, 8th and so on are
-// logged, because garbage rarely comes alone.
+// ignore counts an invalid message. It logs the message only if the count is a power of two, because invalid messages
+// tend to come in floods.
 func (mgr *Manager) ignore(ctx actors.Context, from actors.Ref, m actors.Message) {
 	mgr.ignored++
 	if bits.OnesCount64(mgr.ignored) == 1 {
@@ -222,7 +219,7 @@ func (mgr *Manager) ignore(ctx actors.Context, from actors.Ref, m actors.Message
 	}
 }
 
-// assert panics unless ok: to go on would be to break a promise.
+// assert panics unless ok, because continuing after a broken invariant could lose data.
 func assert(ok bool, format string, args ...any) {
 	if !ok {
 		panic("snapshot: " + fmt.Sprintf(format, args...))

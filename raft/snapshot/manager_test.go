@@ -52,7 +52,7 @@ func TestRestartedCapture(t *testing.T) {
 	first, second := newState(1, 7, 10, 20, 30), newState(1, 7, 25, 35)
 	l.order(1, first.write(0))
 	await[snapshot.Written](l, 1)
-	l.order(1, first.write(1)) // it has no answer
+	l.order(1, first.write(1)) // gets no reply, because the capture is restarted
 	l.capture(1, second)
 	l.holds(1, second)
 	if got := l.peers[1].got; len(got) > 0 {
@@ -186,7 +186,7 @@ func TestKeepRemovesOlderSnapshots(t *testing.T) {
 	}
 }
 
-// A replica that lost its snapshot may be repaired with one that is older.
+// A replica that lost its snapshot may be repaired with an older one.
 func TestKeepRemovesDamagedSnapshots(t *testing.T) {
 	l := newLab(t, 1, 1, snapshot.Config{})
 	kept, damaged, newer := newState(1, 10, 10), newState(1, 11, 10), newState(1, 12, 10)
@@ -272,7 +272,7 @@ func TestDrop(t *testing.T) {
 		l.capture(1, newState(g+1, 7, 10))
 		l.capture(1, newState(g+1, 8, 10))
 		l.order(1, newState(g+1, 9, 10, 10).write(0))
-		l.order(1, newState(g+1, 10).fetch(2)) // it will be silent
+		l.order(1, newState(g+1, 10).fetch(2)) // node 2 is cut off, so this fetch stays pending
 		await[snapshot.Written](l, 1)
 	}
 	l.order(1, snapshot.Drop{Group: 1})
@@ -287,7 +287,7 @@ func TestDrop(t *testing.T) {
 	}
 	l.order(1, newState(1, 9, 10, 10).write(1))
 	if w := await[snapshot.Written](l, 1); !errors.Is(w.Err, snapshot.ErrOutOfOrder) {
-		t.Errorf("a capture went on after its group was dropped: %+v", w)
+		t.Errorf("a capture continued after its group was dropped: %+v", w)
 	}
 }
 
@@ -302,7 +302,7 @@ func TestCrash(t *testing.T) {
 			}
 			l.CrashAfter(victim, effects)
 			if victim == 1 {
-				l.Send(actors.Ref{Node: 1, Name: "clerk"}, s)
+				l.Send(actors.Ref{Node: 1, Name: "peer"}, s)
 			} else {
 				l.order(2, s.fetch(1))
 			}
@@ -335,7 +335,7 @@ func TestRequestsBeforeFilesAreListed(t *testing.T) {
 	l.capture(1, s)
 	l.Crash(1)
 	l.Restart(1)
-	l.holds(1, s) // asked before the list of files came
+	l.holds(1, s) // the request arrives before the files are listed
 }
 
 func TestDamageIsReported(t *testing.T) {
@@ -343,7 +343,7 @@ func TestDamageIsReported(t *testing.T) {
 		l := newLab(t, 1, 2, snapshot.Config{})
 		s := newState(1, 7, 10, 20)
 		l.capture(1, s)
-		l.Crash(1) // the header is read anew
+		l.Crash(1) // a restart makes the manager read the header again
 		l.Restart(1)
 		if !l.disks[1].FlipPiece(s.name(), piece, 3) {
 			t.Fatal("there is no such piece")
@@ -354,7 +354,7 @@ func TestDamageIsReported(t *testing.T) {
 		if _, err := l.load(1, s); !errors.Is(err, actors.ErrCorrupt) {
 			t.Errorf("piece %d damaged: loading gave the error %v", piece, err)
 		}
-		l.capture(1, s) // in its place
+		l.capture(1, s) // replaces the damaged file
 		l.holds(1, s)
 		l.Run(snapshot.DefaultRetryInterval)
 		if f := l.fetch(2, 1, s); f.Err != nil {
@@ -382,13 +382,12 @@ func TestRenamedFileIsDamaged(t *testing.T) {
 	}
 }
 
-// It was written by a later version, and is sound: to call it damaged would be to let
-// the replica throw its state away.
+// A file from a later release is intact. Reporting it as damaged would make the replica discard its state.
 func TestFileOfOtherVersion(t *testing.T) {
 	l := newLab(t, 1, 2, snapshot.Config{})
 	s := newState(1, 7, 10)
 	head := header(l, s)
-	head[1]++ // the version
+	head[1]++ // increments the format version
 	d := l.disks[1].For(actors.Ref{}, func(actors.Message) {})
 	d.WriteFile(s.name(), head)
 	d.WriteFile(s.name(), s.pieces[0])
@@ -407,7 +406,7 @@ func TestFileOfOtherVersion(t *testing.T) {
 	}
 }
 
-// A halting context is one that can do nothing but halt.
+// halting is a context that supports only Halt.
 type halting struct {
 	actors.Context
 	err error

@@ -1,10 +1,10 @@
-// Package snapshot is the actor that manages the snapshots of one node: it stores them on the
-// disk, sends them to other nodes and fetches them from there. Peers write and load them by
-// messages and touch no file themselves.
+// Package snapshot is the actor that manages the snapshots of one node. It stores them on disk, sends them to other
+// nodes and fetches them from other nodes. Peers write and load snapshots through messages, and never access the files
+// directly.
 //
-// A snapshot is a file: a header, written by this package, and then the pieces of a
-// state as the peer that captured it cut them. docs/internals/wire.md specifies the messages between
-// nodes, docs/internals/storage-format.md the file.
+// A snapshot is a file that consists of a header, which this package writes, and the pieces into which the capturing
+// peer split its state. docs/internals/wire.md specifies the messages between nodes, and
+// docs/internals/storage-format.md specifies the file.
 package snapshot
 
 import (
@@ -19,15 +19,15 @@ import (
 // Name is the name of the manager on each node.
 const Name = "snapshots"
 
-// PieceBytes is a good size for a piece: long enough to travel apart from the short
-// messages that must not wait, short enough for an even rate.
+// PieceBytes is the recommended size of a piece. It is large enough to use the transport's bulk lane, where it does not
+// delay heartbeats, and small enough for smooth rate limiting.
 const PieceBytes = 256 << 10
 
-// The errors of [Written], [Fetched] and [Loaded] beside those of the disk.
+// [Written], [Fetched] and [Loaded] carry these errors in addition to disk errors.
 var (
 	// ErrGone: the other node does not have the snapshot any more, or cannot read it.
 	ErrGone = errors.New("the node no longer has the snapshot")
-	// ErrTimeout: nothing came for [Config.FetchTimeout].
+	// ErrTimeout: no response arrived for [Config.FetchTimeout].
 	ErrTimeout = errors.New("the node that has the snapshot is not responding")
 	// ErrBusy: the same snapshot is being captured and fetched.
 	ErrBusy = errors.New("the snapshot is already being written")
@@ -37,18 +37,18 @@ var (
 	ErrOutOfOrder = errors.New("the piece is out of order")
 )
 
-// A Write hands over the next piece of a state that is being captured, and is
-// answered [Written]; the next piece is sent only then. Number 0 begins the snapshot
-// anew and leaves earlier Writes of it without an answer.
+// A Write carries the next piece of a state that is being captured. The peer must wait for the reply, [Written], before
+// it sends another piece. A Write with Number 0 restarts the snapshot, and earlier Writes of that snapshot then get no
+// reply.
 type Write struct {
 	Group    raft.GroupID
 	Snapshot raft.Snapshot
-	// Number is that of the piece, from 0.
+	// Number is the index of the piece, starting at 0.
 	Number int
-	// Piece has at most [actors.MaxPieceBytes] bytes, better about [PieceBytes], and is
-	// empty only if it is the last one.
+	// Piece has at most [actors.MaxPieceBytes] bytes, and preferably about [PieceBytes]. Only the last piece may be
+	// empty.
 	Piece []byte
-	// Last says that the snapshot is complete with this piece.
+	// Last marks the final piece.
 	Last bool
 }
 
@@ -56,20 +56,17 @@ type Write struct {
 type Written struct {
 	Group    raft.GroupID
 	Snapshot raft.Snapshot
-	// Pieces is one more than the Number of the Write. If it is not what the peer has
-	// sent, this is the answer to a capture that it has begun anew meanwhile.
+	// Pieces is the Number of the Write plus one. If it differs from the number of pieces that the peer has sent, this
+	// reply belongs to a capture that the peer has since restarted.
 	Pieces int
-	// Done says that the snapshot is complete and survives any crash: because the last
-	// piece was written, or because the node has had it before, in which case there
-	// is no need for the rest.
+	// Done reports that the snapshot is complete and durable. Either the last piece was written, or the node already
+	// had the snapshot and needs no further pieces.
 	Done bool
-	// Err says that the piece could not be written. Nothing is left of the snapshot;
-	// it may be begun anew.
+	// Err reports that the piece could not be written. The partial snapshot is removed, and the peer may start again.
 	Err error
 }
 
-// Abandon says that no more pieces of a snapshot will be written. Nothing is left of
-// it, and it has no answer.
+// Abandon cancels a capture and removes the partial snapshot. It has no reply.
 type Abandon struct {
 	Group    raft.GroupID
 	Snapshot raft.Snapshot
@@ -81,72 +78,70 @@ type Discard struct {
 	Snapshot raft.Snapshot
 }
 
-// A Fetch asks for a snapshot that another node has, and is answered [Fetched]. To repeat
-// it changes nothing. One snapshot of a group is fetched at a time: a Fetch of another one,
-// or from another node, replaces the fetch before unless that makes progress. Whatever is
-// replaced or ignored has no answer, so a peer repeats its Fetch while it needs one.
+// A Fetch requests a snapshot from another node. The reply is [Fetched]. Repeating a Fetch has no effect. Each group
+// fetches one snapshot at a time. A Fetch for another snapshot or from another node replaces the current fetch, unless
+// that fetch is making progress. A replaced or ignored Fetch gets no reply, so a peer repeats its Fetch for as long as
+// it needs a snapshot.
 type Fetch struct {
 	Group raft.GroupID
 	Index raft.Index
 	Term  raft.Term
 	From  actors.NodeID
-	// Replaces is about how many bytes on the disk the snapshot makes obsolete. Only so much of it may be
-	// written into the reserve of a full disk, which deletions need.
+	// Replaces estimates how many bytes on disk the snapshot makes obsolete. On a full disk, the fetch may use only
+	// this much of the reserved space, which deletions need.
 	Replaces int
 }
 
-// Trim removes the snapshots of a group that an earlier process has left and that nothing has asked for since: a
-// crash came before the journal named them. They might spare a fetch, but take the space of the next snapshot.
-// The peer must have loaded the one that it needs.
+// Trim removes a group's snapshots that were found at startup and have not been used since. Such snapshots remain when
+// the process crashes before the journal records them. They could save a fetch, but they take the space of the next
+// snapshot. The peer must already have loaded the snapshot that it needs.
 type Trim struct{ Group raft.GroupID }
 
 // Fetched answers [Fetch].
 type Fetched struct {
 	Group raft.GroupID
-	// Snapshot has nothing but Index and Term if there is an Err. Otherwise it is on
-	// this node, complete, and survives any crash.
+	// Snapshot is now complete and durable on this node, unless Err is set. In that case, only Index and Term are
+	// filled in.
 	Snapshot raft.Snapshot
-	// Err wraps [ErrGone], [ErrTimeout], [ErrBusy], [ErrMalformed], or is that of the
-	// disk. Nothing is left of what was fetched. The manager tries again when it is asked
-	// again, but the same snapshot from the same node only after a pause.
+	// Err wraps [ErrGone], [ErrTimeout], [ErrBusy] or [ErrMalformed], or is a disk error. The partial file is removed.
+	// The manager retries on the next Fetch, but backs off before it fetches the same snapshot from the same node.
 	Err error
 }
 
-// A Load asks for one piece of a snapshot of this node, and is answered [Loaded].
+// A Load requests one piece of a local snapshot. The reply is [Loaded].
 type Load struct {
 	Group raft.GroupID
 	Index raft.Index
 	Term  raft.Term
-	Piece int // as it was numbered when it was written, from 0
+	Piece int // the Number of the Write that stored the piece
 }
 
 // Loaded answers [Load].
 type Loaded struct {
 	Group raft.GroupID
-	// Snapshot has nothing but Index and Term if the header could not be read.
+	// Snapshot has only Index and Term if the header could not be read.
 	Snapshot raft.Snapshot
 	Piece    int
-	// Data is the piece. It is empty if the snapshot was written with an empty one.
+	// Data is the piece. It is empty only if the whole state is empty.
 	Data []byte
-	// Last says that no piece follows.
+	// Last marks the final piece.
 	Last bool
 	// Err says why there is no Data. It wraps [actors.ErrNoFile] if this node does not
 	// have the snapshot, and [actors.ErrCorrupt] if it is damaged.
 	Err error
 }
 
-// Keep says that a group needs none of its snapshots that are older than this one.
-// They are removed, one that is being sent to another node as soon as that is over;
-// what is being written or fetched of them ends without an answer. Newer ones stay unless
-// they are known to be damaged, because one that was just fetched may be installed next.
+// Keep declares that a group no longer needs snapshots older than this one. They are removed, after any upload of them
+// has finished. A capture or fetch of an older snapshot is canceled without a reply. Newer snapshots are kept unless
+// they are known to be damaged, because a snapshot that was just fetched may be installed next.
 type Keep struct {
 	Group raft.GroupID
 	Index raft.Index
 	Term  raft.Term
 }
 
-// AwaitRemovals is answered [RemovalsDone] once the obsolete files of a group are off the disk, except for those
-// that are still being sent.
+// AwaitRemovals requests [RemovalsDone] once the obsolete files of a group have been removed, except for those that are
+// still being sent.
 type AwaitRemovals struct{ Group raft.GroupID }
 
 // RemovalsDone answers [AwaitRemovals].
@@ -154,7 +149,7 @@ type RemovalsDone struct{}
 
 // Transfers reports to the owner of a manager how much disk space transfers use.
 type Transfers struct {
-	// UseSpace says that a snapshot is being fetched, or that an obsolete one is still being sent.
+	// UseSpace reports that a snapshot is being fetched, or that an obsolete one is still being sent.
 	UseSpace bool
 	// Obsolete is the length of the snapshots that will be removed once they have been sent.
 	Obsolete int
@@ -175,43 +170,42 @@ type FetchedFile struct {
 // for compaction. It has no answer.
 type KeepFree struct {
 	Bytes int64
-	// ForCaptures is what the running captures have yet to write. It counts against the free space and the reserve together,
-	// and also holds for a fetch that replaces data. Otherwise a capture and a fetch could make each other fail forever.
+	// ForCaptures is what the running captures have yet to write. It counts against the free space and the reserve
+	// together, and also applies to a fetch that replaces data. Otherwise a capture and a fetch could make each other
+	// fail forever.
 	ForCaptures int64
 }
 
-// Damaged tells the peer that said [Keep] that the snapshot is damaged: after a crash
-// this node could not restore from it, and no other node can fetch it now. It is said
-// when that is found, and whenever another node asks for the snapshot afterwards. The
-// damaged one stays until the peer keeps a newer one.
+// Damaged tells the peer that sent [Keep] that its snapshot is damaged. This node could not restore from it after a
+// crash, and no other node can fetch it. The message is sent when the damage is found, and again whenever another node
+// requests the snapshot. The damaged file remains until the peer sends Keep for a newer snapshot.
 type Damaged struct {
 	Group raft.GroupID
 	Index raft.Index
 	Term  raft.Term
 }
 
-// Drop says that this node has no replica of a group any more. Its snapshots are
-// removed as by [Keep]; what is being written or fetched ends without an answer.
+// Drop declares that this node no longer has a replica of a group. All its snapshots are removed as with [Keep], and
+// any capture or fetch is canceled without a reply.
 type Drop struct{ Group raft.GroupID }
 
-// maxPieces limits the pieces of one file, its header among them.
+// maxPieces limits the number of pieces in a file, including its header.
 const maxPieces = 1 << 24
 
-// A PieceRequest asks the manager of another node for one piece of a file, and is
-// answered [Piece].
+// A PieceRequest asks another node's manager for one piece of a file. The reply is [Piece].
 type PieceRequest struct {
 	Group raft.GroupID
 	Index raft.Index
 	Term  raft.Term
-	// Number is that of the piece in the file: 0 is the header.
+	// Number is the index of the piece in the file. Piece 0 is the header.
 	Number int
-	// Copy is the copy of which the first pieces have come; zero stands for any.
+	// Copy is the [Piece.Copy] of the pieces received so far. Zero accepts any copy.
 	Copy uint64
-	// Done says that no more pieces are wanted. It has no answer.
+	// Done ends the transfer. Such a request has no reply.
 	Done bool
 }
 
-// String prints what is asked for.
+// String describes the request.
 func (m PieceRequest) String() string {
 	return fmt.Sprintf("PieceRequest %v piece %d copy=%x done=%t", m.key(), m.Number, m.Copy, m.Done)
 }
@@ -232,11 +226,11 @@ type Piece struct {
 	Index  raft.Index
 	Term   raft.Term
 	Number int
-	// Copy tells files apart that hold the same snapshot, written twice: their pieces
-	// may be cut differently. Without data it is that of the request.
+	// Copy distinguishes files that were captured separately for the same snapshot, since they may be split into
+	// different pieces. A reply without data echoes the request's Copy.
 	Copy   uint64
 	Answer Answer
-	// Pieces is how many the file has, and Data this one; both only if Answer is Sent.
+	// Pieces is the number of pieces in the file, and Data is the requested piece. Both are set only if Answer is Sent.
 	Pieces int
 	Data   []byte
 }
@@ -249,7 +243,7 @@ func (m Piece) String() string {
 
 func (m Piece) key() key { return key{m.Group, m.Index, m.Term} }
 
-// valid reports whether m can be a piece of a file.
+// valid reports whether m is a well-formed piece with data.
 func (m Piece) valid() bool {
 	return len(m.Data) >= 1 && len(m.Data) <= actors.MaxPieceBytes &&
 		m.Number >= 0 && m.Number < m.Pieces && m.Pieces <= maxPieces && m.Copy != 0
@@ -265,7 +259,7 @@ func (m Piece) AppendTo(b []byte) []byte {
 	return field.AppendBytes(b, 8, m.Data)
 }
 
-// An Answer is what became of a [PieceRequest].
+// An Answer is the outcome of a [PieceRequest].
 type Answer uint8
 
 const (
@@ -273,8 +267,8 @@ const (
 	Sent Answer = iota
 	// Gone: this node cannot send the piece.
 	Gone
-	// Wait: too many snapshots are being sent already. The asker is in the queue as
-	// long as it goes on asking.
+	// Wait: the piece cannot be sent yet, usually because too many snapshots are being sent. The requester stays in the
+	// queue as long as it keeps retrying.
 	Wait
 )
 
@@ -291,8 +285,8 @@ func (a Answer) String() string {
 	return fmt.Sprintf("Answer(%d)", uint8(a))
 }
 
-// The encodings here are specified in docs/internals/wire.md. Decoders skip fields that
-// they do not know; what they return may alias their input.
+// docs/internals/wire.md specifies these encodings. Decoders skip unknown fields, and their results may alias their
+// input.
 
 // ErrMalformed is wrapped by the errors of this package's decoders.
 var ErrMalformed = field.ErrMalformed
@@ -355,26 +349,26 @@ func appendKey(b []byte, k key) []byte {
 	return field.AppendNumber(b, 3, uint64(k.term))
 }
 
-// data is the current field of d as the data of a piece.
+// data returns the current field of d, and fails d if it is too large for a piece.
 func data(d *field.Reader) []byte {
 	v := d.Bytes()
 	d.Check(len(v) <= actors.MaxPieceBytes)
 	return v
 }
 
-// A key names a snapshot on all nodes.
+// A key identifies a snapshot across all nodes.
 type key struct {
 	group raft.GroupID
 	index raft.Index
 	term  raft.Term
 }
 
-// older reports whether k names an earlier state than l, of the same group.
+// older reports whether k is an earlier snapshot than l, which must belong to the same group.
 func (k key) older(l key) bool {
 	return k.index < l.index || (k.index == l.index && k.term < l.term)
 }
 
-// position returns what the key tells about its snapshot.
+// position returns a Snapshot with only the key's index and term.
 func (k key) position() raft.Snapshot { return raft.Snapshot{Index: k.index, Term: k.term} }
 
 // String prints k as group/index@term.

@@ -13,7 +13,7 @@ import (
 	"github.com/understudy-kv/understudy/raft/field"
 )
 
-// A coded is a value of this package that has an encoding.
+// A coded is a test case: a value, its expected encoding and its codec functions.
 type coded struct {
 	value  any
 	hex    string
@@ -50,10 +50,10 @@ func TestEncodings(t *testing.T) {
 }
 
 func TestUnknownFields(t *testing.T) {
-	extra, _ := hex.DecodeString("fa010474657374") // number 31, four bytes
+	extra, _ := hex.DecodeString("fa010474657374") // field 31, with four bytes
 	for _, c := range pinned() {
 		if back, err := c.decode(append(c.append(nil), extra...)); err != nil || !reflect.DeepEqual(back, c.value) {
-			t.Errorf("%T with a field of the future came back as %+v, error %v", c.value, back, err)
+			t.Errorf("%T with an unknown field came back as %+v, error %v", c.value, back, err)
 		}
 	}
 }
@@ -74,7 +74,7 @@ func TestMalformedMessages(t *testing.T) {
 		}
 	}
 	if m, err := DecodePieceRequest(field.AppendNumber(nil, 4, maxPieces+1)); !errors.Is(err, ErrMalformed) {
-		t.Errorf("a question beyond any file was decoded to %v, error %v", m, err)
+		t.Errorf("a request beyond the piece limit was decoded to %v, error %v", m, err)
 	}
 }
 
@@ -111,7 +111,7 @@ func TestHeaderNamesItsFile(t *testing.T) {
 	}
 	for _, k := range []key{{301, 2, 3}, {300, 1, 3}, {300, 2, 4}} {
 		if _, err := checkHeader(k, b); !errors.Is(err, ErrMalformed) {
-			t.Errorf("the header of %v was taken for that of %v: %v", h.key(), k, err)
+			t.Errorf("the header of %v was accepted for %v: %v", h.key(), k, err)
 		}
 	}
 }

@@ -10,18 +10,18 @@ import (
 	"github.com/understudy-kv/understudy/raft"
 )
 
-// A FileReader reads the sealed files of a node that does not run.
+// A FileReader reads the sealed files of a stopped node.
 type FileReader interface {
 	Read(name string, piece int) actors.FileRead
 }
 
-// A FileWriter writes the files of a node that does not run.
+// A FileWriter writes the files of a stopped node.
 type FileWriter interface {
 	Write(name string, piece []byte) (pieces int, err error)
 	Seal(name string) (pieces int, err error)
 }
 
-// ByGroup returns the names of the snapshots among the files; of each group the newest first.
+// ByGroup returns the names of each group's snapshots among files, newest first.
 func ByGroup(files []string) map[raft.GroupID][]string {
 	var keys []key
 	for _, name := range files {
@@ -37,7 +37,7 @@ func ByGroup(files []string) map[raft.GroupID][]string {
 	return groups
 }
 
-// ReadFile hands the pieces of the state in a file to add. The error for a damaged file wraps
+// ReadFile calls add with each piece of the state in a snapshot file. The error for a damaged file wraps
 // [actors.ErrCorrupt].
 func ReadFile(files FileReader, name string, add func(piece []byte) error) (raft.Snapshot, error) {
 	first := files.Read(name, 0)
@@ -58,8 +58,8 @@ func ReadFile(files FileReader, name string, add func(piece []byte) error) (raft
 	return h.snapshot, err
 }
 
-// WriteFile writes and seals the file of a snapshot, with the pieces that next returns. Random tells
-// this file from others of the same snapshot.
+// WriteFile writes and seals a snapshot file with the pieces that next returns. random distinguishes this file from
+// other copies of the same snapshot.
 func WriteFile(files FileWriter, g raft.GroupID, s raft.Snapshot, random uint64, next func(limit int) ([]byte, bool)) error {
 	h := header{group: g, copy: random | 1, snapshot: s}
 	name := h.key().name()

@@ -8,20 +8,20 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 )
 
-// Limits of what is kept for other nodes. A manager never asks for more than a window of
-// pieces of each snapshot that it fetches.
+// These limits bound the memory that other nodes' requests can use. A correct manager never has more than maxWindow
+// requests outstanding for a snapshot.
 const (
-	maxRequests       = 16   // of one upload
-	maxUploadsPerNode = 16   // to one node, with those that wait
-	maxUploads        = 1024 // to all nodes, with those that wait
+	maxRequests       = 16   // pending requests per upload
+	maxUploadsPerNode = 16   // uploads to one node, including queued ones
+	maxUploads        = 1024 // uploads to all nodes, including queued ones
 )
 
 // uploads are the snapshots that other nodes fetch from this one. One piece is read at a time,
 // and the uploads take turns.
 type uploads struct {
 	rate    rateLimit
-	queue   []*upload // in the order they were asked for; the first of them run, the others wait
-	turn    uint64    // number of the newest piece
+	queue   []*upload // in order of arrival; the first Config.Uploads run, and the others wait
+	turn    uint64    // counts the pieces that have been started
 	reading bool      // a piece is being read
 }
 
@@ -31,9 +31,9 @@ type upload struct {
 	key        key
 	started    bool
 	requests   []PieceRequest // not answered yet, in the order received
-	lastActive time.Duration  // when the last request came or the last piece was sent
-	lastTurn   uint64         // when the last piece was read
-	sent       []sentPiece    // the newest pieces, which may still be on the link
+	lastActive time.Duration  // when the last request arrived or the last piece was sent
+	lastTurn   uint64         // uploads.turn when its last piece was started
+	sent       []sentPiece    // the most recently sent pieces, which may still be in transit
 }
 
 type sentPiece struct {
@@ -41,8 +41,8 @@ type sentPiece struct {
 	transit actors.Transit
 }
 
-// isOnLink reports whether the answer to a request has been sent and has not arrived yet. Another copy would only wait
-// behind it. If it is moving, the other node is asked to wait.
+// isOnLink reports whether the requested piece has been sent and is still in transit, in which case a second copy would
+// only queue behind it. If the link is making progress, isOnLink also tells the other node to wait.
 func (up *upload) isOnLink(ctx actors.Context, m PieceRequest) bool {
 	i := slices.IndexFunc(up.sent, func(p sentPiece) bool { return p.request == m })
 	if i < 0 {
@@ -54,13 +54,13 @@ func (up *upload) isOnLink(ctx actors.Context, m PieceRequest) bool {
 	return !up.sent[i].transit.Ended()
 }
 
-// noteSent follows the answer to a request, which was just sent.
+// noteSent starts tracking the transit of a piece that was just sent.
 func (up *upload) noteSent(ctx actors.Context, m PieceRequest, bytes int) {
 	up.sent = slices.DeleteFunc(up.sent, func(p sentPiece) bool { return p.request == m })
 	up.sent = append(up.sent[max(len(up.sent)-maxRequests+1, 0):], sentPiece{m, actors.TransitOf(ctx, up.node, bytes)})
 }
 
-// running returns the uploads that run, or may start.
+// running returns the uploads that are running or may start.
 func (u *uploads) running(limit int) []*upload { return u.queue[:min(len(u.queue), limit)] }
 
 // uses reports whether the snapshot is being sent.
@@ -97,8 +97,8 @@ func (u *uploads) remove(up *upload) {
 	u.queue = slices.DeleteFunc(u.queue, func(other *upload) bool { return other == up })
 }
 
-// pieceRequested takes a request of another node. [Manager.advanceUploads] answers it, unless
-// the node has to wait or the snapshot is gone.
+// pieceRequested queues a request from another node for [Manager.advanceUploads]. It replies immediately if the node
+// has to wait or the snapshot is gone.
 func (mgr *Manager) pieceRequested(ctx actors.Context, from actors.Ref, m PieceRequest) {
 	up := mgr.uploads.find(from.Node, m.key())
 	f := mgr.files[m.key()]
@@ -166,7 +166,7 @@ func (mgr *Manager) endUpload(ctx actors.Context, up *upload) {
 	}
 }
 
-// next returns the running upload with a request that had its last turn the longest ago.
+// next returns the least recently served upload that is running and has a pending request, or nil.
 func (u *uploads) next(limit int) *upload {
 	var next *upload
 	for _, up := range u.running(limit) {
@@ -177,7 +177,7 @@ func (u *uploads) next(limit int) *upload {
 	return next
 }
 
-// readNext reads the piece that was requested first of an upload, and sends it.
+// readNext reads and sends the oldest requested piece of an upload.
 func (mgr *Manager) readNext(ctx actors.Context, up *upload) {
 	u, f, m := &mgr.uploads, mgr.files[up.key], up.requests[0]
 	u.turn++
@@ -192,7 +192,7 @@ func (mgr *Manager) readNext(ctx actors.Context, up *upload) {
 		case err != nil:
 			u.reading = false
 			mgr.readFailed(ctx, up, err)
-		case (m.Copy != 0 && m.Copy != f.header.copy) || m.Number >= f.pieces: // of another copy, or not there
+		case (m.Copy != 0 && m.Copy != f.header.copy) || m.Number >= f.pieces: // the request is for another copy, or out of range
 			u.reading = false
 			mgr.endUpload(ctx, up)
 		default:
@@ -222,8 +222,8 @@ func (mgr *Manager) sendPiece(ctx actors.Context, up *upload, m PieceRequest, r 
 	}
 }
 
-// readFailed ends an upload whose file this program cannot read. After any other error, which
-// may pass, the request gets no answer, so that the other node repeats it later.
+// readFailed ends the upload if its file is missing, damaged or in an unsupported format. Any other error may be
+// temporary, so the request is dropped and the other node retries it later.
 func (mgr *Manager) readFailed(ctx actors.Context, up *upload, err error) {
 	switch {
 	case errors.Is(err, actors.ErrNoFile) || errors.Is(err, actors.ErrCorrupt) || errors.Is(err, errVersion):
@@ -233,7 +233,7 @@ func (mgr *Manager) readFailed(ctx actors.Context, up *upload, err error) {
 	}
 }
 
-// deadline is when advanceUploads has something to do.
+// deadline returns when advanceUploads must next run.
 func (u *uploads) deadline(c Config, now time.Duration) time.Duration {
 	first := never
 	for _, up := range u.queue {

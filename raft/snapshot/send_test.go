@@ -16,7 +16,7 @@ func TestRateLimit(t *testing.T) {
 	l := newLab(t, 1, 4, snapshot.Config{BytesPerSecond: rate, Uploads: 3})
 	s := newState(1, 7, slices.Repeat([]int{size}, 40)...)
 	l.capture(1, s)
-	l.Run(time.Minute) // nothing is saved up
+	l.Run(time.Minute) // idle time must not allow a burst
 	for node := range actors.NodeID(3) {
 		l.order(node+2, s.fetch(1))
 	}
@@ -40,7 +40,7 @@ func TestRateLimit(t *testing.T) {
 	}
 }
 
-// pay is how long so many bytes take.
+// transferTime returns how long it takes to send bytes at the given rate.
 func transferTime(bytes, rate int) time.Duration {
 	return time.Duration(bytes) * time.Second / time.Duration(rate)
 }
@@ -61,7 +61,7 @@ func TestUploadLimit(t *testing.T) {
 				order = append(order, g.Group)
 			}
 		}
-		for g := range raft.GroupID(5) { // some wait longer than their timeout
+		for g := range raft.GroupID(5) { // some wait in the queue for longer than FetchTimeout
 			if f := await[snapshot.Fetched](l, actors.NodeID(g+2)); f.Err != nil {
 				t.Errorf("fetching gave %+v", f)
 			}
@@ -199,14 +199,14 @@ func TestFailedFetchEndsUpload(t *testing.T) {
 	}
 }
 
-// A snapshot whose sender cannot read it just now is there: to call it gone would cost
-// a transfer, or a state that exists nowhere else any more.
+// A temporary read error must not be reported as Gone. That would waste the transfer, or lose a state that exists
+// nowhere else.
 func TestFailedReadIsRepeated(t *testing.T) {
 	for failures := range 4 {
 		l := newLab(t, 1, 2, snapshot.Config{})
 		s := newState(1, 7, 10, 20)
 		l.capture(1, s)
-		l.Crash(1) // the header is read anew
+		l.Crash(1) // a restart makes the manager read the header again
 		l.Restart(1)
 		for range failures {
 			l.disks[1].FailRead()

@@ -11,9 +11,9 @@ import (
 type fileUse uint8
 
 const (
-	ownFile     fileUse = iota // its replica does
-	fetchedFile                // the manager does, until the replica keeps the file
-	pinnedFile                 // the manager does, because the file is obsolete and was still being sent
+	ownFile     fileUse = iota // accounted for by its replica
+	fetchedFile                // accounted for by the manager, until the replica sends Keep for it
+	pinnedFile                 // accounted for by the manager, because it is obsolete but was still being sent
 )
 
 // reportTransfers sends the owner the space that transfers use, if that has changed.

@@ -9,7 +9,7 @@ import (
 	"github.com/understudy-kv/understudy/raft"
 )
 
-// A capture is a snapshot that a peer of this node writes.
+// A capture is a snapshot that a local peer is writing.
 type capture struct {
 	file     *file
 	to       actors.Ref // the peer
@@ -17,7 +17,7 @@ type capture struct {
 	pieces   int // received so far
 }
 
-// write takes the next piece of a capture. The first one begins the file, with its header.
+// write handles the next piece of a capture. The first piece creates the file and its header.
 func (mgr *Manager) write(ctx actors.Context, from actors.Ref, m Write) {
 	assert(m.Group != 0 && m.Snapshot.Index != 0, "a snapshot of nothing: %v of group %d", m.Snapshot, m.Group)
 	assert(len(m.Piece) <= actors.MaxPieceBytes, "a piece of %d bytes", len(m.Piece))
@@ -31,7 +31,7 @@ func (mgr *Manager) write(ctx actors.Context, from actors.Ref, m Write) {
 		ctx.Send(from, answer)
 		return
 	case m.Number > 0:
-	case f.intact(): // captured or fetched before a restart, and forgotten by the journal
+	case f.intact(): // captured or fetched before a restart, but not recorded in the journal
 		ctx.Mark(markCapturedAlready)
 		f.removing, f.unused = false, false
 		answer.Done = true
@@ -92,7 +92,7 @@ func (mgr *Manager) abandon(ctx actors.Context, m Abandon) {
 	}
 }
 
-// load reads a piece for a peer of this node.
+// load reads a piece for a local peer.
 func (mgr *Manager) load(ctx actors.Context, from actors.Ref, m Load) {
 	answer := Loaded{Group: m.Group, Snapshot: m.key().position(), Piece: m.Piece}
 	f := mgr.files[m.key()]
@@ -108,7 +108,7 @@ func (mgr *Manager) load(ctx actors.Context, from actors.Ref, m Load) {
 			return
 		}
 		answer.Snapshot = f.header.snapshot
-		number := m.Piece + 1 // in the file, whose first piece is the header
+		number := m.Piece + 1 // the file's first piece is the header
 		switch {
 		case number == 1 && f.pieces == 1: // the state is empty
 			answer.Last = true
@@ -125,14 +125,14 @@ func (mgr *Manager) load(ctx actors.Context, from actors.Ref, m Load) {
 	})
 }
 
-// A logBase is the snapshot that the log of a group continues, and the peer of the group.
+// A logBase holds the snapshot that a group's log follows, and the group's peer.
 type logBase struct {
 	key  key
 	peer actors.Ref
 }
 
-// keep removes the snapshots that are older than the one the group needs, and damaged newer
-// ones, which were left for inspection until there is an intact one.
+// keep removes the group's snapshots that are older than m. It also removes damaged newer ones, which were kept for
+// inspection only until there was an intact snapshot.
 func (mgr *Manager) keep(ctx actors.Context, from actors.Ref, m Keep) {
 	base := m.key()
 	if f := mgr.fetchOf(m.Group); f != nil && f.key.older(base) {
@@ -151,9 +151,8 @@ func (mgr *Manager) keep(ctx actors.Context, from actors.Ref, m Keep) {
 	mgr.reportDamage(ctx, mgr.files[base]) // it may have been damaged before it became the base
 }
 
-// reportDamage tells the peer of a group that the snapshot its log continues is damaged. This
-// is repeated whenever another node asks for the snapshot, because the capture that was to
-// replace it may have failed.
+// reportDamage notifies the group's peer if f is damaged and is the snapshot that its log follows. It is called again
+// whenever another node requests the snapshot, because the capture that should replace it may have failed.
 func (mgr *Manager) reportDamage(ctx actors.Context, f *file) {
 	if f == nil || !f.damaged || !f.readable() {
 		return
@@ -164,7 +163,7 @@ func (mgr *Manager) reportDamage(ctx actors.Context, f *file) {
 	}
 }
 
-// drop removes everything of a group.
+// drop removes all snapshots and transfers of a group.
 func (mgr *Manager) drop(ctx actors.Context, m Drop) {
 	delete(mgr.logBases, m.Group)
 	delete(mgr.backoffs, m.Group)
@@ -213,8 +212,8 @@ func (mgr *Manager) removeWhenUnused(ctx actors.Context, f *file) {
 	}
 }
 
-// removeUnused removes the files that are to be removed and not used. One that has been asked
-// for again meanwhile stays.
+// removeUnused removes the obsolete files that no upload uses. A file that a peer has requested again in the meantime
+// is kept.
 func (mgr *Manager) removeUnused(ctx actors.Context) {
 	mgr.removals = slices.DeleteFunc(mgr.removals, func(f *file) bool {
 		if f.removing && mgr.uploads.uses(f.key) {

@@ -9,7 +9,7 @@ import (
 	"github.com/understudy-kv/understudy/raft/snapshot"
 )
 
-// told takes the messages of damage that the peer of node 1 was sent.
+// damageReports consumes and returns the Damaged messages that node 1's peer has received.
 func (l *lab) damageReports() (list []snapshot.Damaged) {
 	rest := l.peers[1].got[:0]
 	for _, m := range l.peers[1].got {
@@ -23,9 +23,8 @@ func (l *lab) damageReports() (list []snapshot.Damaged) {
 	return list
 }
 
-// TestPeerLearnsOfDamagedBase damages a snapshot while its node runs: that is
-// found when another node fetches it, and told each time until a newer one is kept,
-// which the damaged one outlasts.
+// TestPeerLearnsOfDamagedBase damages a snapshot while its node is running. The damage is found when another node
+// fetches the snapshot, and is reported on each fetch. The damaged file remains until the peer keeps a newer snapshot.
 func TestPeerLearnsOfDamagedBase(t *testing.T) {
 	l := newLab(t, 1, 3, snapshot.Config{})
 	kept, newer := newState(1, 7, 10, 20), newState(1, 8, 10, 20)
@@ -39,7 +38,7 @@ func TestPeerLearnsOfDamagedBase(t *testing.T) {
 			t.Errorf("fetching gave %+v", f)
 		}
 		if got := l.damageReports(); !slices.Equal(got, want) {
-			t.Errorf("after node %d asked, it was told %v", node, got)
+			t.Errorf("after node %d asked, the reports were %v", node, got)
 		}
 	}
 	l.capture(1, newer)
@@ -49,15 +48,15 @@ func TestPeerLearnsOfDamagedBase(t *testing.T) {
 	l.order(1, newer.keep())
 	l.Run(time.Second)
 	if got := l.files(1); !slices.Equal(got, []string{newer.name()}) || len(l.damageReports()) > 0 {
-		t.Errorf("when it is, there are %v", got)
+		t.Errorf("after a newer one is kept there are %v", got)
 	}
 	if f := l.fetch(2, 1, newer); f.Err != nil {
 		t.Errorf("fetching the newer one gave %+v", f)
 	}
 }
 
-// Damage may be found after a snapshot was written and before the log rests on it. Of
-// others are not reported: no log continues them.
+// Damage is reported only for the snapshot that the group's log follows. Damage that was found earlier is reported when
+// the peer sends Keep.
 func TestDamageBesideBaseIsNotReported(t *testing.T) {
 	l := newLab(t, 1, 2, snapshot.Config{})
 	s := newState(1, 7, 10, 20)
@@ -65,16 +64,16 @@ func TestDamageBesideBaseIsNotReported(t *testing.T) {
 	l.disks[1].FlipPiece(s.name(), 1, 3)
 	l.fetch(2, 1, s)
 	if got := l.damageReports(); len(got) > 0 {
-		t.Errorf("nothing rests on it, and told was %v", got)
+		t.Errorf("before Keep, the reports were %v", got)
 	}
 	l.order(1, s.keep())
 	l.Run(time.Second)
 	if got := l.damageReports(); len(got) != 1 {
-		t.Errorf("when the group rests on it, told was %v", got)
+		t.Errorf("after Keep, the reports were %v", got)
 	}
 	l.order(1, snapshot.Drop{Group: 1})
 	l.fetch(2, 1, s)
 	if got := l.damageReports(); len(got) > 0 {
-		t.Errorf("the group is gone, and told was %v", got)
+		t.Errorf("after Drop, the reports were %v", got)
 	}
 }

@@ -19,13 +19,13 @@ const (
 	stormGroups = 3
 )
 
-// A storm captures, fetches and removes at random while everything fails, and
-// checks whatever a manager says is there.
+// A storm captures, fetches and removes snapshots at random while it injects faults. It checks that every snapshot that
+// can be loaded has the right content.
 type storm struct {
 	*lab
 	chance *sim.Stream
 	newest map[raft.GroupID]raft.Index
-	lift   []func() // faults in force
+	lift   []func() // each ends one active fault
 
 	fetched, refused int
 }
@@ -40,7 +40,7 @@ func newStorm(t *testing.T, seed sim.Seed) *storm {
 func (s *storm) node() actors.NodeID { return actors.NodeID(1 + s.chance.IntN(stormNodes)) }
 func (s *storm) group() raft.GroupID { return raft.GroupID(1 + s.chance.IntN(stormGroups)) }
 
-// state returns one of the last snapshots of a group, cut at random.
+// state returns one of a group's latest snapshots, split into pieces of random sizes.
 func (s *storm) state(g raft.GroupID, back int) state {
 	index := max(s.newest[g], 1)
 	index -= min(index-1, raft.Index(s.chance.IntN(back+1)))
@@ -54,7 +54,7 @@ func (s *storm) state(g raft.GroupID, back int) state {
 	return newState(g, index, sizes...)
 }
 
-// strike does one thing, to the managers or to the world they are in.
+// step sends one random request to a manager, or injects one fault.
 func (s *storm) step() {
 	node, g := s.node(), s.group()
 	switch s.chance.IntN(20) {
@@ -81,7 +81,7 @@ func (s *storm) step() {
 	}
 }
 
-// source returns a node, mostly one that has a snapshot.
+// source returns a node, usually one that has the wanted snapshot.
 func (s *storm) source(wanted state) actors.NodeID {
 	for range 10 {
 		if id := s.node(); slices.Contains(s.files(id), wanted.name()) {
@@ -91,14 +91,14 @@ func (s *storm) source(wanted state) actors.NodeID {
 	return s.node()
 }
 
-// try lets the clerk of a node do something, if it is up.
+// try sends m to the fake peer of a node, if the node is up.
 func (s *storm) try(node actors.NodeID, m actors.Message) {
 	if s.Up(node) {
-		s.Send(actors.Ref{Node: node, Name: "clerk"}, m)
+		s.Send(actors.Ref{Node: node, Name: "peer"}, m)
 	}
 }
 
-// fault begins or ends one.
+// fault starts or ends a random fault.
 func (s *storm) fault(node actors.NodeID) {
 	d := s.disks[node]
 	add := func(name string, r network.Rule) { s.lift = append(s.lift, s.network.Add(name, r)) }
@@ -130,7 +130,7 @@ func (s *storm) fault(node actors.NodeID) {
 	}
 }
 
-// heal ends all faults but those of what is down or damaged.
+// heal ends all faults, but does not restart nodes or repair damaged files.
 func (s *storm) heal() {
 	for _, lift := range s.lift {
 		lift()
@@ -143,7 +143,7 @@ func (s *storm) heal() {
 	}
 }
 
-// judge looks at the answers that came since it was last called.
+// countAnswers counts and discards the Fetched messages since its last call.
 func (s *storm) countAnswers() {
 	for id := range actors.NodeID(stormNodes) {
 		c := s.peers[id+1]
@@ -158,7 +158,7 @@ func (s *storm) countAnswers() {
 	}
 }
 
-// check loads everything that is on the disks. What can be read is what was written.
+// check loads every snapshot on every node, and checks that each readable one has the content that was written.
 func (s *storm) check() {
 	for id := range actors.NodeID(stormNodes) {
 		for g := range raft.GroupID(stormGroups) {
@@ -176,14 +176,14 @@ func (s *storm) check() {
 	}
 }
 
-// settle makes everything whole and asks every node to fetch what another has.
+// settle ends all faults, restarts all nodes, and checks that new snapshots reach every node.
 func (s *storm) settle() {
 	s.heal()
 	for id := range actors.NodeID(stormNodes) {
 		s.CrashAfter(id+1, 1<<30)
 		s.Restart(id + 1)
 	}
-	s.Run(2 * time.Minute) // what is late arrives, what is in vain is given up
+	s.Run(2 * time.Minute) // lets delayed messages arrive and hopeless fetches time out
 	s.countAnswers()
 	for g := range raft.GroupID(stormGroups) {
 		s.spread(g + 1)

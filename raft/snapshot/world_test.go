@@ -15,7 +15,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/network"
 )
 
-// A lab is a world of nodes with a manager and a clerk each.
+// A lab is a simulated world in which each node has a manager and a fake peer.
 type lab struct {
 	*sim.World
 	t        testing.TB
@@ -24,19 +24,19 @@ type lab struct {
 	peers    map[actors.NodeID]*fakePeer
 	managers map[actors.NodeID]*snapshot.Manager
 	given    []sentPiece
-	asked    []snapshot.PieceRequest // by managers, in order
+	asked    []snapshot.PieceRequest // all requests that managers have sent, in order
 }
 
-// A gift is a piece that a manager sent, without what is in it.
+// A sentPiece records a piece that a manager sent, without its data.
 type sentPiece struct {
 	snapshot.Piece
 	from, to actors.NodeID
 	at       time.Duration
 	bytes    int
-	again    bool // it had reached the same node before
+	again    bool // the same node had already received this piece
 }
 
-// newLab returns a lab of that many nodes, all of which have looked at their disks.
+// newLab returns a lab with the given number of nodes, whose managers have listed their files.
 func newLab(t testing.TB, seed sim.Seed, nodes int, config snapshot.Config) *lab {
 	l := &lab{t: t, disks: map[actors.NodeID]*disk.Disk{}, peers: map[actors.NodeID]*fakePeer{},
 		managers: map[actors.NodeID]*snapshot.Manager{}}
@@ -54,7 +54,7 @@ func newLab(t testing.TB, seed sim.Seed, nodes int, config snapshot.Config) *lab
 	for id := range actors.NodeID(nodes) {
 		l.AddNode(id+1, func(spawn func(string, actors.Actor) actors.Ref) {
 			l.peers[id+1], l.managers[id+1] = &fakePeer{}, snapshot.New(config)
-			spawn("clerk", l.peers[id+1])
+			spawn("peer", l.peers[id+1])
 			spawn(snapshot.Name, l.managers[id+1])
 		})
 	}
@@ -68,7 +68,7 @@ func newDisk(seed sim.Seed, node actors.NodeID, after func(time.Duration, func()
 		File: disk.Latency{Floor: 100 * time.Microsecond, Mean: 300 * time.Microsecond}, BytesPerSecond: 1 << 28})
 }
 
-// watch returns an observer that notes what managers ask and give.
+// watch returns an observer that records the requests and pieces that managers send.
 func (l *lab) watch() func(*sim.Event) {
 	type gone struct {
 		to     actors.NodeID
@@ -97,15 +97,15 @@ func (l *lab) watch() func(*sim.Event) {
 	}
 }
 
-// order makes the clerk of a node send a message to its manager.
+// order makes a node's fake peer send m to its manager.
 func (l *lab) order(node actors.NodeID, m actors.Message) {
-	l.Send(actors.Ref{Node: node, Name: "clerk"}, order{m})
+	l.Send(actors.Ref{Node: node, Name: "peer"}, order{m})
 }
 
-// capture writes a state on a node and waits until it is there.
+// capture writes a snapshot on a node and waits until it is durable.
 func (l *lab) capture(node actors.NodeID, s state) {
 	l.t.Helper()
-	l.Send(actors.Ref{Node: node, Name: "clerk"}, s)
+	l.Send(actors.Ref{Node: node, Name: "peer"}, s)
 	w := await[snapshot.Written](l, node)
 	if w.Err != nil || !w.Done {
 		l.t.Fatalf("writing %v gave %+v", s.snapshot, w)
@@ -119,7 +119,7 @@ func (l *lab) fetch(to, from actors.NodeID, s state) snapshot.Fetched {
 	return await[snapshot.Fetched](l, to)
 }
 
-// load reads all of a state on a node.
+// load reads a whole snapshot on a node.
 func (l *lab) load(node actors.NodeID, s state) ([]byte, error) {
 	l.t.Helper()
 	var all []byte
@@ -144,15 +144,15 @@ func (l *lab) holds(node actors.NodeID, s state) {
 	}
 }
 
-// files returns what a disk holds, as index@term of all groups.
+// files returns the names of the files on a node's disk.
 func (l *lab) files(node actors.NodeID) []string { return l.disks[node].Files() }
 
-// cut separates two nodes, both ways.
+// cut disconnects two nodes in both directions.
 func (l *lab) cut(a, b actors.NodeID) (heal func()) {
 	return l.network.Add("cut", network.Partition{{a}, {b}})
 }
 
-// untilGiven runs the world until so many pieces have been given.
+// untilGiven runs the world until n pieces have been sent.
 func (l *lab) untilGiven(n int) {
 	l.t.Helper()
 	if !l.RunUntil(func() bool { return len(l.given) >= n }, time.Minute) {
@@ -160,7 +160,7 @@ func (l *lab) untilGiven(n int) {
 	}
 }
 
-// quiet fails the test unless nothing is left to happen after a while.
+// quiet runs the world for a minute, and fails the test if any event is still scheduled.
 func (l *lab) quiet() {
 	l.t.Helper()
 	l.Run(time.Minute)
@@ -169,7 +169,7 @@ func (l *lab) quiet() {
 	}
 }
 
-// await runs the world until the clerk of a node has received an M, and takes it.
+// await runs the world until a node's fake peer has received an M, and consumes that message.
 func await[M actors.Message](l *lab, node actors.NodeID) M {
 	l.t.Helper()
 	var none M
@@ -183,15 +183,14 @@ func await[M actors.Message](l *lab, node actors.NodeID) M {
 	return m
 }
 
-// A state is what is captured, cut into pieces.
+// A state is the content of a snapshot, split into pieces.
 type state struct {
 	group    raft.GroupID
 	snapshot raft.Snapshot
 	pieces   [][]byte
 }
 
-// newState returns a state whose bytes depend on the group and the index alone, cut
-// into pieces of the given sizes.
+// newState returns a state whose bytes depend only on the group and the index, split into pieces of the given sizes.
 func newState(g raft.GroupID, index raft.Index, sizes ...int) state {
 	s := state{group: g, snapshot: raft.Snapshot{Index: index, Term: 3, Stamp: raft.Stamp(index) * 10,
 		Configuration: raft.Configuration{Voters: []raft.ID{1, 2, 3}}}}
@@ -226,14 +225,14 @@ func (s state) write(n int) snapshot.Write {
 	return snapshot.Write{Group: s.group, Snapshot: s.snapshot, Number: n, Piece: s.pieces[n], Last: n == len(s.pieces)-1}
 }
 
-// A clerk is what a peer is to a manager. It does what it is ordered, writes states
-// piece by piece, and collects the answers, of a capture only the last.
+// A fakePeer plays the role of a peer for a manager. It forwards the test's orders, writes states piece by piece, and
+// collects the replies. For a capture, it collects only the final reply.
 type fakePeer struct {
 	got     []actors.Message
 	writing []pendingWrite
 }
 
-// A pendingWrite is a state of which so many pieces have been handed over.
+// A pendingWrite is a capture in progress. sent is the number of pieces sent so far.
 type pendingWrite struct {
 	state
 	sent int
@@ -260,13 +259,13 @@ func (c *fakePeer) Receive(ctx actors.Context, _ actors.Ref, m actors.Message) {
 	}
 }
 
-// written returns what is to be written next, if anything is.
+// written handles a Written message, and returns the next Write if there is one.
 func (c *fakePeer) written(m snapshot.Written) (next snapshot.Write, more bool) {
 	i := slices.IndexFunc(c.writing, func(d pendingWrite) bool {
 		return d.group == m.Group && d.snapshot.Index == m.Snapshot.Index
 	})
 	if i >= 0 && m.Pieces != c.writing[i].sent && !m.Done {
-		return next, false // of an earlier capture
+		return next, false // a reply to an earlier capture
 	}
 	if i >= 0 && m.Err == nil && !m.Done {
 		c.writing[i].sent++

@@ -2,10 +2,11 @@ package waitlist
 
 import "slices"
 
-// A Conditional [Machine] has waiters with [message.Wait.Conditions]. Such a key has a line for each condition.
+// A Conditional [Machine] supports waiters with [message.Wait.Conditions]. A key has a separate line, or queue of
+// waiters, for each condition.
 type Conditional interface {
-	// Available returns how many of the waiters with a condition should send their commands, up to limit. A greater
-	// number means all of them, in any order, because none takes anything from the others.
+	// Available returns how many of the waiters with this condition the key can serve, up to limit. A result above
+	// limit means that it can serve all of them in any order, because they do not consume what they read.
 	Available(key, condition string, limit int) int
 }
 

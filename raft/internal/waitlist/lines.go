@@ -11,9 +11,10 @@ import (
 	"github.com/understudy-kv/understudy/raft/scale"
 )
 
-// lines decide whose turn it is to take an element. There is a line for each key that is waited for.
-// Each element of the key is promised to one waiter, in the order of their places. A waiter stands in
-// the lines of all its keys until its turn comes, and in no line during its turn.
+// lines decides which waiter may take the next element. Each key with waiters has a line, which is a queue ordered by
+// the waiters' places. Each element of the key is promised to, or reserved for, the first waiter in the line, which
+// starts that waiter's [Turn]. A waiter is queued in the lines of all its keys until its turn starts, and in none
+// during its turn.
 type lines struct {
 	machine     Machine
 	halfApplied func() bool
@@ -23,7 +24,7 @@ type lines struct {
 	nodes       *btree.FreeListG[*waiter]
 	stored      []string  // keys that may have gained elements since their lines were last served
 	locked      []*line   // lines that were not served because their keys are locked
-	open        bool      // the leader is no longer new, so turns may begin
+	open        bool      // the new leader's grace period is over, so turns may start
 	turns       []*Turn   // turns whose commands are not proposed yet; some may have ended
 	drained     []*waiter // new waiters that no longer wait for promised elements
 }
@@ -49,18 +50,18 @@ type line struct {
 
 type waiter struct {
 	owner      *registration
-	id         uint64 // the client's number for it
+	id         uint64 // the ID that the client chose
 	place      uint64
 	rank       uint64
-	arrival    uint64 // unique in the list
+	arrival    uint64 // final tie-breaker, unique within the List
 	bytes      int
-	lines      []*line // nil when it has left
-	turn       *Turn   // or nil
+	lines      []*line // nil after the waiter has left
+	turn       *Turn   // nil unless it is the waiter's turn
 	behindLock bool    // it is in List.behindLocks
 	drains     int     // how many drains it waits for
 }
 
-// A Turn lasts from the promise of an element until the command that takes it is answered.
+// A Turn starts when an element is reserved for a waiter, and ends when the waiter's command to take it is answered.
 type Turn struct {
 	waiter *waiter
 	line   *line
@@ -87,8 +88,8 @@ func (t *Turn) ended() bool { return t.waiter.turn != t }
 
 func (t *Turn) awaitsCommand() bool { return t.command == nil && !t.ended() }
 
-// accepts reports whether q is the command of t, or repeats it before it is proposed. A copy that went into the
-// log by itself would overtake earlier waiters.
+// accepts reports whether q is the first command of this turn, or a retry of it that arrives before it is proposed.
+// Such a retry must not be proposed separately, because it would overtake earlier waiters.
 func (t *Turn) accepts(q message.Request) bool {
 	return t.command == nil || (t.command.ID == q.ID && !t.proposed)
 }
@@ -114,7 +115,7 @@ func (ls *lines) peek(key string) (kind uint8, elements int) {
 	return 0, 0
 }
 
-// storeAll notes that every key with a line may have changed.
+// storeAll marks every key that has a line as possibly changed.
 func (ls *lines) storeAll() {
 	for k := range ls.byKey { // any order: they are sorted next
 		ls.stored = append(ls.stored, k.key)
@@ -148,7 +149,7 @@ func (ls *lines) join(w *waiter, q *message.Wait) {
 	ls.serve(nil, w.lines...)
 }
 
-// leave takes a waiter out of its lines. An element that it was promised and has not taken goes to the next waiter.
+// leave removes a waiter from its lines. An element that was reserved for it and not taken goes to the next waiter.
 func (ls *lines) leave(w *waiter) {
 	push, left := w.endTurn(), w.lines
 	w.lines = nil
@@ -173,7 +174,7 @@ func (ls *lines) putBack(w *waiter) {
 	ls.serve(push, w.lines...)
 }
 
-// serveKey serves the lines that may wait for what a key holds now.
+// serveKey serves the lines that the key's current value could satisfy.
 func (ls *lines) serveKey(push *Hold, key string) {
 	first, _ := ls.peek(key)
 	last := first
@@ -188,7 +189,8 @@ func (ls *lines) serveKey(push *Hold, key string) {
 	ls.serve(push, ls.conditional[key]...)
 }
 
-// serve promises the spare elements of some lines. Push, unless nil, waits for these turns.
+// serve starts a turn for each unreserved element of the given lines' keys. If push is not nil, it waits for these
+// turns.
 func (ls *lines) serve(push *Hold, some ...*line) {
 	for _, l := range some {
 		for ls.open && l.standing.Len() > 0 && l.promised < ls.scale.Count(maxTurns) && ls.hasUnreserved(l) {
@@ -201,7 +203,7 @@ func (ls *lines) serve(push *Hold, some ...*line) {
 	}
 }
 
-// hasSpare reports whether the key of a line has elements that are not promised.
+// hasUnreserved reports whether the line's key has elements that are not promised to a waiter.
 func (ls *lines) hasUnreserved(l *line) bool { return !ls.isLocked(l) && ls.length(l) > l.promised }
 
 // length returns how many elements the key of a line has for its waiters.

@@ -20,7 +20,8 @@ func (ls *lines) isLocked(l *line) bool {
 	return true
 }
 
-// Unlocked serves the lines and answers the new waiters that have met a lock. No lock is left.
+// Unlocked must be called when no key is locked any more. It serves the lines and answers the new waiters that were
+// delayed by a lock.
 func (wl *List) Unlocked() Output {
 	lines, waiters := wl.locked, wl.behindLocks
 	wl.locked, wl.behindLocks = nil, nil

@@ -2,17 +2,17 @@ package waitlist
 
 import "github.com/understudy-kv/understudy/raft/message"
 
-// A Machine is the replicated state, as far as waiters are concerned.
+// A Machine is the part of the replicated state machine that a [List] needs.
 type Machine interface {
 	// Peek returns the type of a key's value, or zero if there is none, and its number of elements.
 	Peek(key string) (kind uint8, elements int)
-	// Observe makes the machine call f with each key that may have gained elements. A nil f ends these calls.
+	// Observe makes the machine call f with each key that may have gained elements. A nil f stops these calls.
 	Observe(f func(key string))
 	// Served reports whether the result of a waiter's command ends its wait.
 	Served(result []byte) bool
 }
 
-// An Output is what a [List] asks of its owner, in the order of the fields.
+// An Output lists what the owner of a [List] must do, in the order of the fields.
 type Output struct {
 	Commands []Command
 	Replies  []Reply
@@ -20,7 +20,7 @@ type Output struct {
 	Read bool
 }
 
-// A Command is a request to handle like any other.
+// A Command is a waiter's request, which the owner handles like any other command.
 type Command struct {
 	Request message.Request
 	Client  message.ReturnAddress
@@ -42,7 +42,7 @@ func (wl *List) propose(q message.Request, c message.ReturnAddress, t *Turn) {
 	wl.out.Commands = append(wl.out.Commands, Command{q, c, t})
 }
 
-// takeOutput returns what was collected, which the caller owns.
+// takeOutput returns the collected output and resets it. The caller owns the result.
 func (wl *List) takeOutput() Output {
 	out := wl.out
 	wl.out = Output{}

@@ -2,17 +2,18 @@ package waitlist
 
 import "github.com/understudy-kv/understudy/raft/message"
 
-// An element that is promised to a waiter may stay in its key, because that waiter can leave or take an element of
+// An element that is promised to a waiter may never be taken, because that waiter can leave or take an element of
 // another key. So a new waiter that finds only promised elements must not time out yet. It is answered Parked once as
-// many elements have left the key as it had found there. Waiting for an empty key instead could take forever.
+// many elements have been removed from the key as the key had on its arrival. Waiting until the key is empty could take
+// forever.
 
-// A drain counts the elements that leave the key of a line, for as long as new waiters wait for that.
+// A drain counts the elements that are removed from a line's key, while new waiters are waiting for that count.
 type drain struct {
-	length, taken int       // at the last look
-	waiters       []drainer // in the order of their goals
+	length, taken int       // the key's length and the number of removed elements at the last update
+	waiters       []drainer // sorted by goal
 }
 
-// A drainer waits until a drain has counted up to its goal.
+// A drainer is a waiter that is answered when drain.taken reaches goal.
 type drainer struct {
 	waiter *waiter
 	goal   int
@@ -20,7 +21,7 @@ type drainer struct {
 
 // awaitPromised delays the answer to a new waiter if its keys have promised elements, and reports whether it did.
 func (ls *lines) awaitPromised(w *waiter) bool {
-	if w.drains > 0 { // it has repeated its request
+	if w.drains > 0 { // a repeated request from a waiter that is already delayed
 		return true
 	}
 	for _, l := range w.lines {

@@ -1,6 +1,10 @@
-// Package waitlist decides in which order the blocked clients of a leader take elements: see
-// [message.Wait]. A [List] is a deterministic state machine. It reads the keys of the replicated state,
-// and returns what to propose and what to send as an [Output], which its owner carries out.
+// Package waitlist decides the order in which a leader's blocked clients, such as those in BLPOP, take elements: see
+// [message.Wait]. A [List] is a deterministic state machine. It reads the keys of the replicated state, and returns
+// what to propose and what to send as an [Output], which its owner carries out.
+//
+// A waiter is one blocked command. It is queued in a line for each of its keys, ordered by its place. When a key has an
+// element, the element is promised to the first waiter, whose turn then starts: the waiter is called with a Ready
+// response, and sends the command that takes the element.
 //
 // A waiter consumes the element that it is promised, unless a [Conditional] machine says otherwise.
 package waitlist
@@ -21,11 +25,12 @@ const (
 	// holdTime is how long a push waits for the waiters that it serves. It is also how long a waiter's command waits
 	// for an earlier waiter's command before its client is asked to send it again.
 	holdTime = 500 * time.Millisecond
-	// tieTime is how long new waiters share a place. A server reads commands that reach its connections so close
-	// together in an arbitrary order, which is often the reverse of the order in which they were sent.
+	// tieTime is the interval within which new waiters get the same place. A server reads commands that arrive so close
+	// together on different connections in an arbitrary order, which is often the reverse of the order in which they
+	// were sent.
 	tieTime = time.Millisecond
-	// rejoinTime is how long a new leader gives no turns, so that the previous leader's waiters can
-	// take their places again.
+	// rejoinTime is the grace period in which a new leader starts no turns, so that the previous leader's waiters can
+	// rejoin at their old places.
 	rejoinTime = 500 * time.Millisecond
 	// A client keeps its places and turns until it has been silent for maxSilentSweeps sweeps. Counting sweeps
 	// instead of time keeps a leader that was paused from dropping all its clients.
@@ -35,12 +40,12 @@ const (
 	maxWaiterBytes = 2 << 30
 	// lineBytes is the memory that a line takes.
 	lineBytes = 256
-	// maxTurns is how many elements of one key are promised at a time.
+	// maxTurns limits how many elements of one key are promised at a time.
 	maxTurns = 256
 	// maxStrays is how many waiters a registration may have beyond twice the number that its client reports. Stray
 	// waiters remain when a Leave is lost.
 	maxStrays = 64
-	// keptKeys is the capacity of the longest list of stored keys that is reused.
+	// keptKeys is the largest capacity at which the slice lines.stored is reused.
 	keptKeys = 256
 )
 
@@ -51,17 +56,18 @@ type List struct {
 	registrations []*registration
 	byClient      map[actors.Ref]*registration
 	bytes         int
-	// lastNumber numbers the newest arrival. Places and registrations use these numbers too. Its upper bits are
-	// the term, so that the places that earlier leaders assigned come first.
+	// lastNumber is the sequence number of the newest arrival. Places and registrations are drawn from the same
+	// sequence. Its upper bits are the term, so that the places that earlier leaders assigned come first.
 	lastNumber uint64
 	place      uint64 // the place that new waiters get until placeUntil
 	placeUntil time.Duration
 	nextSweep  time.Duration
-	opensAt    time.Duration // when the leader is no longer new
+	opensAt    time.Duration // end of the grace period; see rejoinTime
 
-	// A new waiter is answered Parked only after two things. Its place must no longer be assigned to others, so that
-	// they cannot overtake it. A linearizable read must have confirmed the leader, because a deposed leader may lack
-	// elements. One read at a time confirms all the waiters in confirming.
+	// A new waiter is answered Parked only when two conditions hold. Its place must no longer be assigned to newer
+	// waiters, so that they cannot overtake it. And a linearizable read must have confirmed the leadership, because a
+	// deposed leader may lack elements. Waiters start in unconfirmed, and are in confirming while their shared read is
+	// in progress.
 	unconfirmed, confirming []*waiter
 	behindLocks             []*waiter // these are answered when their keys are unlocked
 
@@ -72,14 +78,14 @@ type List struct {
 // and a live client can check with one number that the leader still has all its waiters.
 type registration struct {
 	number  uint64
-	client  message.ReturnAddress // of its last request
+	client  message.ReturnAddress // return address of the client's last request
 	silence int                   // sweeps since that request
 	waiters map[uint64]*waiter
 }
 
-// A Hold delays the reply to a push until the turns that the push has begun have ended, and also the turns that their
-// commands begin. The sender of the push then finds the waiters served, as if that were a part of the push. The owner
-// of the list keeps the reply.
+// A Hold delays the reply to a push, such as LPUSH, until the turns that the push started have ended, along with any
+// turns that those waiters' commands start. To the sender of the push, serving the waiters then appears to be part of
+// the push. The owner of the list stores the reply.
 type Hold struct {
 	turns    int
 	deadline time.Duration
@@ -91,8 +97,8 @@ func (h *Hold) Over(now time.Duration) bool { return h.turns == 0 || now >= h.de
 // Deadline returns when the hold is over even if waiters are still being served.
 func (h *Hold) Deadline() time.Duration { return h.deadline }
 
-// New returns the empty list of a replica that has led a term since leadingSince. halfApplied reports
-// whether the machine is in the middle of an entry, and so must not be read.
+// New returns an empty list for a replica that has been the leader of term since leadingSince. halfApplied reports
+// whether the machine is in the middle of applying an entry, and so must not be read.
 func New(m Machine, halfApplied func() bool, term raft.Term, leadingSince time.Duration, s scale.Percent) *List {
 	wl := &List{
 		lines: newLines(m, halfApplied, s), byClient: map[actors.Ref]*registration{},
@@ -125,7 +131,7 @@ func (wl *List) Receive(now time.Duration, q message.Request, c message.ReturnAd
 				wl.reply(w.turn.sender, message.Response{Outcome: message.Parked}) // this copy replaces the earlier copy
 			}
 			w.turn.accept(q, c, now)
-		} else { // it is a copy of a proposed command, is late, or answers an earlier leader, so only the log can answer it
+		} else { // a late request, a retry of a proposed command or a reply to an earlier leader: only the log can answer it
 			wl.propose(q, c, nil)
 		}
 	case message.Leave:
@@ -140,7 +146,7 @@ func (wl *List) Receive(now time.Duration, q message.Request, c message.ReturnAd
 	return wl.takeOutput()
 }
 
-// openLines begins to give turns when the leader is no longer new.
+// openLines starts the first turns once the new leader's grace period is over.
 func (wl *List) openLines(now time.Duration) {
 	if wl.open || now < wl.opensAt {
 		return
@@ -153,7 +159,7 @@ func (wl *List) openLines(now time.Duration) {
 	}
 }
 
-// joinLines handles a Join or a Try. The waiter is nil if it is new.
+// joinLines handles a Join or a Try. w is nil if the waiter is new.
 func (wl *List) joinLines(now time.Duration, q message.Request, c message.ReturnAddress, w *waiter) {
 	if w == nil {
 		if w = wl.add(c, q.Wait, now); w == nil {
@@ -235,8 +241,8 @@ func (r *registration) sorted() (list []*waiter) {
 	return list
 }
 
-// renew sends a client the number of its registration r, which may be nil, and repeats the calls that the client may have
-// missed. The replica is not involved, so the group stays quiescent.
+// renew sends a client the number of its registration r, which may be nil, and resends the Ready responses that the
+// client may have missed. The Raft replica is not involved, so the group stays quiesced.
 func (wl *List) renew(c message.ReturnAddress, r *registration, waiters int) {
 	answer := message.Response{Outcome: message.Parked}
 	switch {
@@ -266,8 +272,8 @@ func (wl *List) notify(w *waiter, o message.Outcome) {
 	wl.reply(c, message.Response{Outcome: o, Place: w.place, Registration: w.owner.number})
 }
 
-// BeforeStep drops the clients that are silent or whose nodes have ended, and returns what the waiters
-// need from the next step of the replica.
+// BeforeStep drops the clients that are silent or whose nodes have exited, and returns what the waiters need from the
+// next step of the replica.
 func (wl *List) BeforeStep(now time.Duration, ended []raft.ID) Output {
 	wl.openLines(now)
 	for _, node := range ended {
@@ -315,7 +321,7 @@ func (wl *List) confirm(waiters []*waiter) {
 			continue
 		}
 		if i := slices.IndexFunc(w.lines, wl.hasOtherType); i >= 0 {
-			wl.beginTurn(w, w.lines[i], nil) // its command gets the error
+			wl.beginTurn(w, w.lines[i], nil) // its command will return the type error
 		} else if !wl.awaitPromised(w) {
 			wl.notify(w, message.Parked)
 		}
@@ -344,7 +350,8 @@ func (wl *List) Answered(now time.Duration, t *Turn, r *message.Response) *Hold 
 	return nil
 }
 
-// Applied serves the lines whose keys have gained elements from an entry, if no response has done so.
+// Applied is called after an entry is applied. It serves the lines whose keys have gained elements, unless
+// [List.Answered] has already done so.
 func (wl *List) Applied() { wl.serveStored(nil) }
 
 func (wl *List) serveStored(push *Hold) {
@@ -384,8 +391,8 @@ func (wl *List) AfterStep(now time.Duration) (_ Output, next time.Duration) {
 	return wl.takeOutput(), next
 }
 
-// Close forgets the waiters of a replica that no longer leads. Their clients notice
-// that when they renew. All holds are over.
+// Close discards the waiters when the replica stops leading. Their clients notice that when they renew. The owner must
+// treat all holds as over.
 func (wl *List) Close() Output {
 	wl.machine.Observe(nil)
 	for _, t := range wl.turns {
