@@ -72,7 +72,7 @@ func run(t *testing.T, checks []Check, newWorld func(t *testing.T) World) {
 // settle lets the world run until done reports true. The error names what did not happen.
 func settle(w World, what string, done func() bool) error {
 	if !w.Settle(done) {
-		return fmt.Errorf("timeout: no %s", what)
+		return fmt.Errorf("timed out waiting for %s", what)
 	}
 	return nil
 }
