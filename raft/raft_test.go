@@ -245,7 +245,11 @@ func hostIn(role byte) *host {
 // TestInvalidMessages is like FuzzStep, but uses plausible messages whose fields are random values in the group's
 // range.
 func TestInvalidMessages(t *testing.T) {
-	for seed := range uint64(200) {
+	seeds := uint64(200)
+	if testing.Short() {
+		seeds = 40
+	}
+	for seed := range seeds {
 		random := rand.New(rand.NewPCG(seed, 2))
 		h := hostIn(byte(seed))
 		for now := h.replica.now; !t.Failed() && now < 50*testElection; now += testHeartbeat / 2 {

@@ -336,7 +336,7 @@ func run(seed uint64, size, ticks int) (w *world) {
 func TestRandomFaults(t *testing.T) {
 	seeds := uint64(40)
 	if testing.Short() {
-		seeds = 10
+		seeds = 3
 	}
 	var terms, entries, served, compactions, restored int
 	marks := map[string]int{}

@@ -101,6 +101,9 @@ func measure(place scheme) (fullest, add, remove, replace score) {
 }
 
 func TestComparePlacements(t *testing.T) {
+	if testing.Short() {
+		t.Skip("computes about a thousand placements")
+	}
 	ours := func(partitions int) scheme {
 		return func(members []Member) [][]NodeID {
 			return mustPlace(t, Config{Members: members, Partitions: partitions, Replicas: comparedReplicas})

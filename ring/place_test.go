@@ -126,7 +126,11 @@ func TestLoadQuota(t *testing.T) {
 // replica or two leaderships.
 func TestZones(t *testing.T) {
 	random := rand.New(rand.NewPCG(2, 2))
-	for range 1000 {
+	clusters := 1000
+	if testing.Short() {
+		clusters = 200
+	}
+	for range clusters {
 		n := 1 + random.IntN(12)
 		members := make([]Member, n)
 		for i := range members {

@@ -493,3 +493,11 @@ func TestLogAfterClose(t *testing.T) {
 		t.Error("Close twice succeeded")
 	}
 }
+
+// stride is the step of the tests that sweep over many cases, such as every byte of a file. With -short they take a sample.
+func stride() int {
+	if testing.Short() {
+		return 7
+	}
+	return 1
+}

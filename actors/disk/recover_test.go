@@ -147,7 +147,7 @@ func wantCorrupt(t *testing.T, opened actors.LogOpened, words ...string) {
 
 func TestTornTailIsCutAtEveryByte(t *testing.T) {
 	s := newSpecimen(t)
-	for size := s.ends[syncedFrames]; size <= len(s.content); size++ {
+	for size := s.ends[syncedFrames]; size <= len(s.content); size += stride() {
 		s.wantCut(t, s.content[:size], s.frames(size))
 	}
 }
@@ -177,7 +177,7 @@ func TestRecoveryRaisesTheFloor(t *testing.T) {
 
 func TestZeroFilledTailIsCutAtEveryByte(t *testing.T) {
 	s := newSpecimen(t)
-	for size := s.ends[syncedFrames]; size <= len(s.content); size++ {
+	for size := s.ends[syncedFrames]; size <= len(s.content); size += stride() {
 		zeros := make([]byte, len(s.content)-size+size%3*4000)
 		content := slices.Concat(s.content[:size], zeros)
 		n := s.frames(size)
@@ -190,7 +190,7 @@ func TestZeroFilledTailIsCutAtEveryByte(t *testing.T) {
 
 func TestEveryFlippedByteIsNoticed(t *testing.T) {
 	s := newSpecimen(t)
-	for at := range s.content {
+	for at := 0; at < len(s.content); at += stride() {
 		content := flipped(s.content, at)
 		if n := s.frames(at); n < syncedFrames {
 			s.wantCorrupt(t, content, fmt.Sprintf("frame %d at byte %d", n+1, s.ends[n]), segmentPath("", 1)[len(logsDirectory):])
@@ -558,7 +558,7 @@ func TestSalvageTornMiddle(t *testing.T) {
 // TestSalvageShiftedBytes inserts or deletes bytes, which shifts all later frames.
 func TestSalvageShiftedBytes(t *testing.T) {
 	s := newSpecimen(t)
-	for at := 1; at < s.ends[syncedFrames]-1; at++ {
+	for at := 1; at < s.ends[syncedFrames]-1; at += stride() {
 		for _, content := range [][]byte{
 			slices.Concat(s.content[:at], s.content[at+1:]),
 			slices.Concat(s.content[:at], []byte{s.content[at] + 1}, s.content[at:]),
@@ -675,7 +675,7 @@ func TestSalvageIgnoresFramesOfOtherLogs(t *testing.T) {
 func TestSalvageReturnsCorrectRecordsOnly(t *testing.T) {
 	dir, records, all := manySegments(t, 4)
 	random := rand.New(rand.NewPCG(3, 4))
-	for range 200 {
+	for range 200 / stride() {
 		damaged := crash(t, dir)
 		var done []string
 		for range 1 + random.IntN(4) {

@@ -194,7 +194,7 @@ func TestCrashWithinMargin(t *testing.T) {
 	whole := crash(t, c.store.directory.path)
 	content := read(t, segmentPath(whole, 1))
 	end := bytes.LastIndex(content, []byte(magic)) // the start of the last frame, which is a seal or a record
-	for n := end; n < end+frameHeader; n++ {
+	for n := end; n < end+frameHeader; n += stride() {
 		for _, margin := range []int{0, 1, 511, len(content) - n} {
 			dir := crash(t, whole)
 			overwrite(t, segmentPath(dir, 1), append(slices.Clone(content[:n]), make([]byte, margin)...))

@@ -6,6 +6,8 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -19,7 +21,20 @@ import (
 
 // TestContract runs the conformance tests of package actors against this engine, package tcp and package disk.
 func TestContract(t *testing.T) {
-	actorstest.Run(t, func(t *testing.T) actorstest.World { return newWorld(t) })
+	actorstest.Run(t, func(t *testing.T) actorstest.World {
+		if testing.Short() && isRepeatedDiskCheck(t.Name()) {
+			t.Skip("package disk runs this check too")
+		}
+		return newWorld(t)
+	})
+}
+
+// isRepeatedDiskCheck reports whether a subtest is one of the disk checks, other than the first two. Those two are enough
+// to let the race detector see the engine and the disk together.
+func isRepeatedDiskCheck(subtest string) bool {
+	return slices.ContainsFunc(actorstest.DiskChecks()[2:], func(c actorstest.Check) bool {
+		return subtest == "TestContract/"+strings.ReplaceAll(c.Name, " ", "_")
+	})
 }
 
 // waitLimit is how long Settle waits before a check fails.

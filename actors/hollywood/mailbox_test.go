@@ -119,7 +119,11 @@ var forwarder = script(func(ctx actors.Context, _ actors.Ref, m actors.Message) 
 // Concurrent calls of Visit must not leave a message undelivered or unflushed. Each round waits for its own messages,
 // so that a later message cannot hide a lost wake-up.
 func TestVisitorsLeaveNothingBehind(t *testing.T) {
-	const rounds, visitors = 20_000, 3
+	const visitors = 3
+	rounds := 20_000
+	if testing.Short() {
+		rounds = 2000
+	}
 	var transport countingTransport
 	e := engine(t, hollywood.Config{Transport: &transport})
 	to := []actors.Ref{e.Spawn("a", forwarder), e.Spawn("b", forwarder)}

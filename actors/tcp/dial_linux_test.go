@@ -96,6 +96,9 @@ func TestSilentFirstDNSServer(t *testing.T) {
 
 // The DNS lookup takes longer than both the dial timeout and the timeout of the fallback lookup.
 func TestSlowOnlyDNSServer(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits a second for a slow DNS server")
+	}
 	if !isolate(t, "nameserver 127.0.0.2\n") {
 		return
 	}

@@ -144,6 +144,9 @@ func TestIncarnationOfDialledPeer(t *testing.T) {
 // Closing a connection with unread data resets it. A dialler that has sent more than a hello must still be able to read
 // the refusal.
 func TestRefusalReachesTalkativeDialler(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits a second for a refused connection to close")
+	}
 	a := start(t, Config{Node: 1})
 	later := hello{version: Version + 1, class: small}.append(nil)
 	conn := raw(t, a.addr(), append(later, "what a later version has to add"...))
@@ -158,6 +161,9 @@ func TestRefusalReachesTalkativeDialler(t *testing.T) {
 }
 
 func TestSameNodeIsRefused(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits a second for a refused connection to close")
+	}
 	a := start(t, Config{Node: 1})
 	h := hello{Identity: Identity{Node: 1, Cluster: 7, Incarnation: 9}, version: Version, class: small, peer: 1}
 	conn := raw(t, a.addr(), h.append(nil))
@@ -168,6 +174,9 @@ func TestSameNodeIsRefused(t *testing.T) {
 }
 
 func TestOtherVersionIsRefused(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits a second for a refused connection to close")
+	}
 	const want = "the connecting side speaks version 4 of the peer protocol, but the accepting side speaks version 3: run compatible releases"
 	a := start(t, Config{Node: 1})
 	later := hello{Identity: Identity{Node: 2, Cluster: 7}, version: Version + 1, class: small}.append(nil)
@@ -189,6 +198,9 @@ func TestOtherVersionIsRefused(t *testing.T) {
 }
 
 func TestInvalidHellosAreRefused(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits a second for a refused connection to close")
+	}
 	a := start(t, Config{Node: 1})
 	client := actors.ClientBit | 5
 	tests := map[string]hello{
@@ -251,6 +263,9 @@ func TestDiallerChecksAnswer(t *testing.T) {
 
 // Garbage on the peer port is logged once, and the node keeps working.
 func TestGarbageOnThePort(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits a second for a refused connection to close")
+	}
 	limits := quick
 	limits.HandshakeTime = 50 * time.Millisecond
 	a := start(t, Config{Node: 1, Limits: limits})
@@ -279,6 +294,9 @@ func TestGarbageOnThePort(t *testing.T) {
 }
 
 func TestReasonsOfRefusals(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits a second for a refused connection to close")
+	}
 	limits := quick
 	limits.HandshakeTime = time.Second / 2 // leaves a busy machine time to read the input
 	tests := []struct{ bytes, want string }{

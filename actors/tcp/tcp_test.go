@@ -329,7 +329,11 @@ func breaking(t *testing.T, addr string, most int64, more <-chan bool) string {
 // The transport never delivers a message twice, even if connections break. Clients rely on this: it is why a refusal
 // proves that their request was not executed.
 func TestBrokenConnectionRepeatsNothing(t *testing.T) {
-	const breaks, burst, bytes = 12, 2000, 4 << 10
+	const burst, bytes = 2000, 4 << 10
+	breaks := uint64(12)
+	if testing.Short() {
+		breaks = 6
+	}
 	more := make(chan bool, 1)
 	b := start(t, Config{Node: 2})
 	limits := quick
@@ -373,7 +377,11 @@ func TestBrokenConnectionRepeatsNothing(t *testing.T) {
 // buffer is full. The messages of each round must arrive exactly once and in order, without a later message to flush
 // them.
 func TestSendersShareConnection(t *testing.T) {
-	const rounds, senders = 2000, 4
+	const senders = 4
+	rounds := 2000
+	if testing.Short() {
+		rounds = 300
+	}
 	b := start(t, Config{Node: 2})
 	limits := quick
 	limits.QueueBytes = 64 << 20

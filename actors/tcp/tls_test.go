@@ -124,6 +124,9 @@ func (c plainAlert) Read(b []byte) (int, error) {
 }
 
 func TestAlertOfOpenSSL(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits a second for a refused connection to close")
+	}
 	config := load(t, issue(t, tcptest.NewAuthority(t), local))
 	a := start(t, Config{Node: 1, TLS: config})
 	socket, err := net.Dial("tcp", a.addr())
@@ -239,6 +242,9 @@ func TestReloadCertificates(t *testing.T) {
 
 // Both sides use the changed certificate files for new connections, without a restart.
 func TestConnectionsUseNewCertificates(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits a second for the files to be read again")
+	}
 	before, after := tcptest.NewAuthority(t), tcptest.NewAuthority(t)
 	here, there := issue(t, before, local), issue(t, before, local)
 	mine := load(t, here)

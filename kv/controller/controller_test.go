@@ -197,6 +197,9 @@ func TestJoinsTogetherCopyNothingTwice(t *testing.T) {
 }
 
 func TestOthersStandInForFullNode(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs the controller through a whole move timeout")
+	}
 	w := newModel(t, "", "", "", "", "")
 	w.full = 4
 	w.command(directory.Command{Kind: directory.Remove, Nodes: []ring.NodeID{5}})

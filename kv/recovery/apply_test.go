@@ -198,6 +198,9 @@ func (c *crashing) Rename(from, to string) error {
 // This test crashes Apply and Undo at each change that they make to the disk. Afterwards, both Apply and Undo must be
 // able to complete.
 func TestCrashes(t *testing.T) {
+	if testing.Short() {
+		t.Skip("copies and recovers a directory for each crash point")
+	}
 	original := newSurvivor(t)
 	before, old, p := contents(original), inspect(original).replica(0), planFor(original)
 	for _, c := range []struct{ crashes, follows string }{{"apply", "apply"}, {"apply", "undo"}, {"undo", "undo"}, {"undo", "apply"}} {

@@ -207,6 +207,9 @@ func (i logContent) least() logContent {
 // TestCrashes runs a few seeds with a few images per crash point. With JOURNAL_CRASHES=n in the environment, it runs n
 // seeds with all images.
 func TestCrashes(t *testing.T) {
+	if testing.Short() {
+		t.Skip("recovers from every crash point of four runs")
+	}
 	seeds, images := 4, 3
 	if n, err := strconv.Atoi(os.Getenv("JOURNAL_CRASHES")); err == nil {
 		seeds, images = n, 1<<20
