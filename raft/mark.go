@@ -61,6 +61,7 @@ const (
 	staleHeartbeatAnswer
 	leaderSuspected
 	campaignYielded
+	sparePostponed
 
 	marks
 )
@@ -127,6 +128,7 @@ var marksTable = [marks]markText{
 	staleHeartbeatAnswer:   {"stale-answer-of-follower", "a late heartbeat response did not count as a sign of life"},
 	leaderSuspected:        {"leader-suspected", "a follower received a hint that its leader's process had exited"},
 	campaignYielded:        {"campaign-yielded", "a replica postponed its campaign after granting a pre-vote to another replica"},
+	sparePostponed:         {"spare-postponed", "a leader postponed entries for a follower that the majority does not need"},
 }
 
 // String returns the name of the mark, which starts with "raft/".

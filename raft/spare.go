@@ -21,7 +21,9 @@ type pace struct {
 func (r *Replica) postponeSpares(l *leader, allowed bool) {
 	for i := range l.followers {
 		p := &l.followers[i]
-		p.postponed = allowed && p.next <= r.log.last() && r.mayPostpone(l, p)
+		postpone := allowed && p.next <= r.log.last() && r.mayPostpone(l, p)
+		r.noteIf(postpone && !p.postponed, sparePostponed) // once per batch, not in every step
+		p.postponed = postpone
 	}
 }
 
