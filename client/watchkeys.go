@@ -52,7 +52,7 @@ func (c *Client) checkNotifications(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if flags := notify.Flags(results[0].Version); flags&notify.Keyspace == 0 || !flags.HasClass() {
+	if flags := results[0].Notifications(); flags&notify.Keyspace == 0 || !flags.HasClass() {
 		return &Error{Code: Invalid, Op: "WatchKeys", Err: ErrNotificationsOff}
 	}
 	return nil

@@ -140,7 +140,7 @@ func checkApplied(t *testing.T, dir string, p Plan, old Replica, before map[stri
 // term.
 func TestCoordinatorTakesOverAfterRecovery(t *testing.T) {
 	open := func(born raft.Stamp, term raft.Term) []byte {
-		return kv.Command{Session: kv.Session{ID: uint64(born), Born: uint64(born), Serial: 1}, Ops: []kv.Op{{Kind: kv.OpenEpoch, Version: uint64(term)}}}.AppendTo(nil)
+		return kv.Command{Session: kv.Session{ID: uint64(born), Born: uint64(born), Serial: 1}, Ops: []kv.Op{kv.OpenEpochOp(uint64(term))}}.AppendTo(nil)
 	}
 	dir := t.TempDir()
 	d := must(disk.OpenDirectory(disk.OS{}, dir, oldIdentity, 1<<20))

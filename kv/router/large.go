@@ -168,10 +168,8 @@ func (p *partition) continueUpload(c *Call) {
 	for len(u.open) < window && u.sent < u.pieces() {
 		rest := u.command[u.sent*u.pieceBytes:]
 		u.sent++
-		op := kv.Op{Kind: kv.Piece, Value: rest[:min(len(rest), u.pieceBytes)], Grows: c.prepared.grows, Refusal: c.prepared.refusal}
-		if c.prepared.level > kv.LargeLevel {
-			op.Limit = int(c.prepared.level)
-		}
+		op := kv.PieceOp(rest[:min(len(rest), u.pieceBytes)], c.prepared.level)
+		op.Grows, op.Refusal = c.prepared.grows, c.prepared.refusal
 		piece := p.ownWrite(pieceOfUpload, kv.Command{Session: u.header(u.sent, 0), Ops: []kv.Op{op}})
 		piece.owner, piece.Done = c, u.pieceDone
 		piece.moveTo(throttled)

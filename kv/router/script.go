@@ -38,7 +38,7 @@ type attachedTexts struct {
 
 // lacks reports whether the text of an operation of c must travel along, and is not attached yet.
 func (t *attachedTexts) lacks(c *Call, o *kv.Op) bool {
-	return o.Script != nil && (c.withScripts || o.Kind == kv.EvalReadOnly) && !t.hashes[string(o.Value)]
+	return o.Script != nil && (c.withScripts || o.Kind == kv.EvalReadOnly) && !t.hashes[string(o.ScriptHash())]
 }
 
 // hasRoomFor reports whether the texts of c fit into the batch.
@@ -62,7 +62,7 @@ func (t *attachedTexts) add(c *Call) {
 		if t.hashes == nil {
 			t.hashes = map[string]bool{}
 		}
-		t.hashes[string(o.Value)] = true
+		t.hashes[string(o.ScriptHash())] = true
 		t.texts = append(t.texts, kv.ScriptTexts(c.Ops[i:i+1], true)...)
 		t.bytes += o.Script.Len()
 	}

@@ -50,7 +50,7 @@ func (w *waiter) firstReadDone(read *Call) {
 		return
 	}
 	if !w.unblocked {
-		args, resolved := w.call.Ops[0].Args, read.Results[0].Keys
+		args, resolved := w.call.Ops[0].Args, read.Results[0].ResolvedIDs()
 		w.resolved = slices.Concat(args[:len(args)-len(resolved)], resolved)
 		wait, _ := redis.Lookup(args).Wait(w.resolved)
 		w.failAt = a.deadlineAfter(w.call.Timeout)

@@ -39,8 +39,8 @@ func (c *Contract) decided(g Group, e raft.Entry, d kv.Decision, result kv.Resul
 		cmd, encoded := c.command(id), a.Reply
 		if result.Code != kv.OK {
 			encoded = nil
-			if i < len(result.Values) {
-				encoded = result.Values[i]
+			if objections := result.Objections(); i < len(objections) {
+				encoded = objections[i]
 			}
 		}
 		switch reply, err := kv.DecodeReply(encoded); {

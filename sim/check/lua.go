@@ -44,7 +44,7 @@ type transferCall struct {
 // parseTransfer returns the arguments of a script. For a script that is not a transfer, only the declared keys are set.
 func parseTransfer(op *kv.Op) (t transferCall) {
 	const undeclaredArgs = 7
-	keys, args := op.Args[:op.Limit], op.Args[op.Limit:]
+	keys, args := op.ScriptKeys(), op.ScriptArgs()
 	if len(args) == undeclaredArgs {
 		keys = args[undeclaredArgs-2:]
 	}

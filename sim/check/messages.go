@@ -81,7 +81,7 @@ func (m *Messages) Ran(g Group, ops []kv.Op, results []kv.Result) {
 func (m *Messages) publish(g Group, ops []kv.Op, results []kv.Result) {
 	for i, op := range ops {
 		if op.Kind == kv.Eval {
-			op.Kind, op.Args = kv.Do, op.Args[op.Limit:]
+			op.Kind, op.Args = kv.Do, op.ScriptArgs()
 		}
 		if i < len(results) && results[i].Code == kv.OK {
 			m.noteKeyEvents(op, results[i])

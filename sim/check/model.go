@@ -423,7 +423,7 @@ func Domain(key []byte) string {
 func domainOf(o porcupine.Operation) string { return domainOfOp(&o.Input.(*call).ops[0]) }
 
 func domainOfOp(op *kv.Op) string {
-	if op.IsScript() && op.Limit == 0 {
+	if op.IsScript() && len(op.ScriptKeys()) == 0 {
 		if keys := usedKeys(*op); len(keys) > 0 {
 			return Domain([]byte(keys[0]))
 		}

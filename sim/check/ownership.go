@@ -25,8 +25,7 @@ type keyMove struct {
 func moveIn(ops []kv.Op) keyMove {
 	for i := range ops {
 		if ops[i].Kind == kv.SetLayout {
-			layout, _ := ring.DecodeLayout(ops[i].Value)
-			return keyMove{rangeOf(&ops[i]), layout}
+			return keyMove{ops[i].KeyRange(), ops[i].Layout()}
 		}
 	}
 	return keyMove{}
@@ -36,14 +35,10 @@ func moveIn(ops []kv.Op) keyMove {
 func rangeLockedBy(ops []kv.Op) *kv.KeyRange {
 	for i := range slices.Backward(ops) {
 		if ops[i].Kind == kv.ExportRange {
-			return new(rangeOf(&ops[i]))
+			return new(ops[i].KeyRange())
 		}
 	}
 	return nil
-}
-
-func rangeOf(op *kv.Op) kv.KeyRange {
-	return kv.KeyRange{From: string(op.Args[0]), Until: string(op.Args[1])}
 }
 
 // A holding is what a partition knows about its keys.

@@ -116,7 +116,7 @@ func (r *Rounds) EntryCommitted(g Group, e raft.Entry, reply []byte) {
 	switch {
 	case len(ops) == 0:
 	case ops[0].Kind == kv.OpenEpoch:
-		r.opened(p, e, ops[0].Version, results[0])
+		r.opened(p, e, ops[0].Term(), results[0])
 	case ops[0].Kind == kv.Decide:
 		d, _ := ops[0].Decision()
 		if results[0].Code == kv.OK {
@@ -195,7 +195,7 @@ func (r *Rounds) opened(p *participant, e raft.Entry, term uint64, result kv.Res
 	if term < r.term {
 		r.violate(CoordinatorsFenced, p, e, "lets the coordinator of term %d replace the coordinator of term %d", term, r.term)
 	}
-	r.term, r.epoch = term, result.Version
+	r.term, r.epoch = term, result.Epoch()
 }
 
 func (r *Rounds) decided(first *participant, e raft.Entry, d kv.Decision) {

@@ -26,7 +26,7 @@ func newRoundsTest() *roundsTest {
 		s.Apply(raft.Entry{Kind: raft.Command, Stamp: 1, Data: kv.RaisePartition(kv.KeyspaceLevel, partition, 2)})
 		return s.(check.Store)
 	})
-	d.log(0, kv.Op{Kind: kv.OpenEpoch, Version: 2})
+	d.log(0, kv.OpenEpochOp(2))
 	return d
 }
 
@@ -73,7 +73,7 @@ func TestRoundChecksCanFail(t *testing.T) {
 		{"a write under a lock", check.LocksKept, func(d *roundsTest) { d.log(1, put("b")) }},
 		{"a step after its release", check.CoordinatorsFenced, func(d *roundsTest) { d.release(kv.StepID{}); d.step() }},
 		{"a decision of an old epoch", check.CoordinatorsFenced, func(d *roundsTest) { d.decide(testEpoch - 1) }},
-		{"an epoch of an old term", check.CoordinatorsFenced, func(d *roundsTest) { d.log(0, kv.Op{Kind: kv.OpenEpoch, Version: 1}) }},
+		{"an epoch of an old term", check.CoordinatorsFenced, func(d *roundsTest) { d.log(0, kv.OpenEpochOp(1)) }},
 		{"a decision below its step", check.RoundStampsAscend, func(d *roundsTest) { d.stamp--; d.decide(testEpoch) }},
 		{"a run below its decision", check.RoundStampsAscend, func(d *roundsTest) { d.decide(testEpoch); d.stamp--; d.release(firstStep) }},
 		{"a result before the decision", check.ResultsDecided, func(d *roundsTest) {

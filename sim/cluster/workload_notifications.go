@@ -20,7 +20,7 @@ const (
 	longestWatchedTTL = 2000 // in milliseconds
 )
 
-var enableNotifications = kv.Op{Kind: kv.SetNotifications, Version: uint64(notify.Keyspace | notify.Usual)}
+var enableNotifications = kv.SetNotificationsOp(notify.Keyspace | notify.Usual)
 
 // watchKeys subscribes to the events of the watched keys.
 func (c *connection) watchKeys(*sim.Stream) {

@@ -18,7 +18,7 @@ func (c *conn) readNotifications() string {
 	if c.server.config.Store.Map().Level >= kv.StandaloneLevel {
 		call := &router.Call{Ops: []kv.Op{{Kind: kv.GetNotifications}}, Linearizable: true, Timeout: infoTimeout}
 		if c.awaitAll([]*router.Call{call}) && call.Err == nil {
-			known.Store(call.Results[0].Version)
+			known.Store(uint64(call.Results[0].Notifications()))
 		}
 	}
 	return notify.Flags(known.Load()).String()
@@ -36,7 +36,7 @@ func (r *request) setNotifications(value string) (problem string) {
 			return fmt.Sprintf("ERR keyspace notifications need feature level %d: upgrade all nodes of the cluster", kv.StandaloneLevel)
 		}
 	}
-	_, problem = r.runInPartitions(kv.Op{Kind: kv.SetNotifications, Version: uint64(flags)}, router.Everywhere)
+	_, problem = r.runInPartitions(kv.SetNotificationsOp(flags), router.Everywhere)
 	if problem == "" {
 		s.settings.notifications.Store(uint64(flags))
 	}

@@ -170,8 +170,8 @@ func (c *conn) attachRules(r *request) {
 
 // renderScript writes the reply of a script, shows its calls to monitors, and logs the first call that was denied.
 func renderScript(w *reply.Writer, r *request) {
-	if denied := r.result().Next; len(denied) > 0 {
-		r.conn.logEvent(denialEvent{acl.Reason(denied[0]).String(), inScript, string(denied[1:]), r.caller.stored.Name})
+	if reason, object, denied := r.result().DeniedCall(); denied {
+		r.conn.logEvent(denialEvent{reason, inScript, object, r.caller.stored.Name})
 	}
 	r.conn.server.monitors.showCalls(r.result())
 	renderData(w, r)

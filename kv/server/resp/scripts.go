@@ -142,7 +142,7 @@ func (r *request) findScript(hash []byte) (s *kv.Script, problem string) {
 	if p := ring.Partition(r.slot, server.config.Store.Map().Partitions()); r.keyed && p != 0 {
 		partitions = append(partitions, p)
 	}
-	calls, problem := r.runInPartitions(kv.Op{Kind: kv.FindScript, Value: hash}, partitions...)
+	calls, problem := r.runInPartitions(kv.FindScriptOp(hash), partitions...)
 	for _, call := range calls {
 		if call.Err == nil && call.Results[0].Code == kv.OK {
 			return server.scripts.learn(call.Results[0].Value)
