@@ -167,7 +167,7 @@ libraries: build ## client libraries against three processes whose leader is kil
 	cd kv/internal/compat/libraries && npm ci --ignore-scripts --no-audit --no-fund && $(GO) vet . && \
 		$(STATICCHECK) . && $(GO) test -count=1 -v .
 
-apps: build ## real applications, or only APP, against three processes whose leader is killed; see docs/applications.md
+apps: build ## real applications, or only APP, against three processes whose leader is killed; see docs/internals/testing.md
 	kv/internal/compat/apps/install.sh
 	cd kv/internal/compat/apps && $(GO) vet ./... && $(STATICCHECK) ./... && \
 		$(GO) build -o $(CURDIR)/bin/apps/driver ./drivers && \

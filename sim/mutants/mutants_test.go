@@ -48,7 +48,7 @@ func TestIndex(t *testing.T) {
 		t.Fatal(err)
 	}
 	checks := read(t, "../../sim/check/check.go") + `"nondeterminism"`
-	clientChecks := read(t, "../../docs/client-checks.md") + "`crash`"
+	clientChecks := read(t, "../../docs/checks.md") + "`crash`"
 	for _, m := range ours(t) {
 		patches = slices.DeleteFunc(patches, func(p string) bool { return p == m.ID+".patch" })
 		for _, s := range m.Scenarios {

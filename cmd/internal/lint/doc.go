@@ -1,5 +1,6 @@
 // Package lint has only tests. They enforce the project's rules for source code:
 //
+//   - borrowed_test.go: the fields that kinds of operations borrow are used only through their accessors.
 //   - determinism_test.go: deterministic packages use no clock, goroutine, lock, global randomness or map order.
 //   - fusion_test.go: floating-point results do not depend on the processor.
 //   - marks_test.go: each mark is declared once, and set in one place.

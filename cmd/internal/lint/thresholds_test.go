@@ -13,7 +13,7 @@ import (
 
 // serverPackages are the packages whose thresholds a simulation must reach.
 var serverPackages = []string{
-	"kv", "kv/router", "kv/node", "kv/pubsub", "kv/server/resp", "kv/server/resp/internal/parser",
+	"kv", "kv/router", "kv/node", "kv/pubsub", "kv/server/resp", "kv/server/resp/internal/parser", "kv/internal/table",
 	"kv/internal/coordinator", "kv/internal/feed", "kv/internal/space",
 	"raft", "raft/field", "raft/journal", "raft/message", "raft/peer", "raft/snapshot", "raft/internal/waitlist",
 }
@@ -38,13 +38,13 @@ var unscaled = map[string]string{
 		parser.MaxHeaderBytes
 		snapshot.maxPieces space.noCredit`,
 	"it is small already, or workloads with long values and small volumes reach it": `
-		coordinator.shortCallBytes kv.MaxShortOps kv.attemptsForRefusals kv.chunkBytes kv.keysPerStem kv.tiesPerStem kv.tries
+		coordinator.shortCallBytes kv.MaxShortOps kv.attemptsForRefusals table.ChunkBytes table.keysPerStem table.tiesPerStem kv.tries
 		coordinator.maxHurry
 		coordinator.maxRestarts peer.keptChecksums peer.tinyBytes resp.maxCombinedReads router.leastGathered router.leastRunChanges
 		resp.lingerReads router.closestKeys router.silentRequests snapshot.maxRequests snapshot.maxWindow space.idleAfter
 		node.roundTripSamples node.unstableLapses space.passSnapshots space.plentyBytes space.restedAfter waitlist.maxSilentSweeps`,
 	"it only decides which memory is kept, or how it is copied": `
-		coordinator.keptOps coordinator.maxSlowShapes field.longBytes field.longItems kv.fillBatch kv.keptBytes kv.keptLocks
+		coordinator.keptOps coordinator.maxSlowShapes field.longBytes field.longItems table.fillBatch kv.keptBytes kv.keptLocks
 		peer.maxReused journal.maxReusedBytes resp.maxPooled router.maxFreeBatches router.maxFreePartOps router.maxFreeParts
 		waitlist.keptKeys`,
 	"it only affects logs and error texts": `
