@@ -133,7 +133,7 @@ func (c *entry) decodePaced(b []byte, p pacer) error {
 	if len(b) > l.commandBytes {
 		return fmt.Errorf("%w: command of %d bytes", ErrCorrupt, len(b))
 	}
-	if c.Large && cap(c.Ops) > 0 && len(b) <= maxBriefBytes {
+	if c.Large && cap(c.Ops) > 0 && len(b) <= maxPrefetchedBytes {
 		prefetchAll(b)
 	} else if c.Large || (cap(c.Ops) == 0 && len(b) > keptBytes) {
 		c.Ops = slices.Grow(c.Ops, min(countFields(b, 2), l.ops))
@@ -170,6 +170,10 @@ func (c *entry) decodePaced(b []byte, p pacer) error {
 	}
 	return corrupt(&r)
 }
+
+// maxPrefetchedBytes is the length up to which a large command, such as a step, is decoded into the memory of the previous
+// command without first counting its operations.
+const maxPrefetchedBytes = 64 << 10
 
 // prefetchAll loads b into the CPU's cache. A decoder skips over values, and would wait for one cache line after another.
 // The result only keeps the compiler from removing the loads.

@@ -26,11 +26,11 @@ type cancelled struct{}
 // bytesPerStep converts bytes that are copied or hashed into steps.
 const bytesPerStep = 32
 
-// StartApply returns the job that does what [Store.Apply] does, or nil if the command is not large or is known to be
-// brief. Until the job has ended, the store holds a part of the command's effect: it must not be read or changed, and no
-// snapshot may begin. A snapshot that is in progress may continue. Cancelling the job leaves the store unusable.
+// StartApply returns the job that does what [Store.Apply] does, or nil if the command is not large. Until the job has
+// ended, the store holds a part of the command's effect: it must not be read or changed, and no snapshot may begin. A
+// snapshot that is in progress may continue. Cancelling the job leaves the store unusable.
 func (s *Store) StartApply(stamp uint64, command []byte) *Job {
-	if !isLarge(command) || s.isBriefStep(stamp, command) {
+	if !isLarge(command) {
 		return nil
 	}
 	return s.start(func() ([]byte, bool) { return s.Apply(stamp, command), true })

@@ -14,7 +14,6 @@ type participant struct {
 	fence StepID // the newest step; older ones are refused
 	// pending is nil, or the encoded command that makes the changes of that step: its header and its writes.
 	pending []byte
-	brief   bool // pending is known to be little work; this is not replicated
 }
 
 // dryRunLevelField holds [entry.dryRunLevel].
@@ -68,7 +67,7 @@ func (s *Store) step(c *Command) {
 		c.Ops[1+i] = markFor(DiskFull)
 	}
 	s.runDry(c.Ops[1:], h)
-	p.pending, p.brief = s.encodeWrites(c), s.areBrief(c.Ops[1:])
+	p.pending = s.encodeWrites(c)
 }
 
 // Settle runs the pending step if it is the committed one, as its release would. It is for a copy of a store that will
