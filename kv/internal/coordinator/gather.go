@@ -44,6 +44,7 @@ func (r *round) expectCallers() {
 	now := r.ctx.Now()
 	wait := min((now-r.began)*3/2, maxGatherTime)
 	if r.gathering.begin(callers, now, wait) {
+		r.ctx.Mark(markGathered)
 		r.ctx.After(wait, gatheringEnds{})
 	}
 }

@@ -12,6 +12,7 @@ const (
 	markInDoubt     = "coordinator/decision-unknown"
 	markAborted     = "coordinator/call-undone"
 	markBug         = "coordinator/command-panicked"
+	markGathered    = "coordinator/callers-gathered"
 
 	markMoved         = "coordinator/keys-moved"
 	markMovePaused    = "coordinator/move-paused"
@@ -31,6 +32,7 @@ func Marks() []actors.Mark {
 		{Name: markInDoubt, Meaning: "a coordinator did not learn whether its round was committed"},
 		{Name: markAborted, Meaning: "a round committed nothing because its only call failed after a write"},
 		{Name: markBug, Meaning: "a command across partitions panicked, which must never happen"},
+		{Name: markGathered, Meaning: "the coordinator began to wait for the next calls of the clients that a round had answered"},
 		{Name: markMoved, Meaning: "a round moved a range of keys and changed the layout"},
 		{Name: markMovePaused, Meaning: "keys could not move, because a partition had no room or no leader"},
 		{Name: markWritersHeld, Meaning: "a move locked all keys that had yet to move, because writers were outrunning the change"},
