@@ -102,12 +102,12 @@ func (f *follower) reportEarlyDoubts(ctx context.Context) {
 	}
 }
 
-func (f *follower) loadSnapshot(ctx context.Context, alone bool) error {
+func (f *follower) loadSnapshot(ctx context.Context, onlyShard bool) error {
 	r, size, err := f.link.snapshot()
 	if err != nil {
 		return err
 	}
-	if !alone {
+	if !onlyShard {
 		size = -1
 	}
 	f.enter(Loading, size)

@@ -14,7 +14,7 @@ import (
 type coordination struct {
 	known, told coordinator.Leadership
 	hasLed      bool
-	alone       bool      // partition 0 has only one voter
+	oneVoter    bool      // partition 0 has only one voter
 	gate        peer.Gate // as last reported
 	// status is the coordinator's last answer. A survey does not wait for it, since a round may keep the coordinator busy.
 	status wire.CoordinatorStatus
@@ -34,7 +34,7 @@ func (n *Node) informCoordinator(ctx actors.Context) {
 func (n *Node) updateGate(ctx actors.Context) {
 	c := &n.coordination
 	var gate peer.Gate
-	if c.alone && c.hasLed {
+	if c.oneVoter && c.hasLed {
 		gate = peer.Gate{Members: n.members, Unmet: n.unmet}
 	}
 	if !slices.Equal(gate.Members, c.gate.Members) || !slices.Equal(gate.Unmet, c.gate.Unmet) {

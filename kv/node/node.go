@@ -516,7 +516,7 @@ func (n *Node) leaderChanged(ctx actors.Context, m peer.LeaderInfo) {
 	}
 	if p == 0 {
 		n.coordination.known = coordinator.Leadership{Leader: actors.NodeID(m.Leader), Term: m.Term}
-		n.coordination.alone = len(m.Voters) == 1
+		n.coordination.oneVoter = len(m.Voters) == 1
 		n.updateGate(ctx)
 		n.informCoordinator(ctx)
 	}

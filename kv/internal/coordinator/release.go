@@ -14,7 +14,7 @@ type partition struct {
 	session *router.Session
 	// failedUntil keeps rounds from using a partition whose leader has just failed to run a step.
 	failedUntil time.Duration
-	spareOps    []kv.Op  // of the last step, to be used again
+	reusableOps []kv.Op  // of the last step, to be used again
 	release     *release // the newest, until it has succeeded
 }
 

@@ -291,7 +291,7 @@ func (r *round) end(answers *heldAnswers) {
 	for _, s := range r.used {
 		if cap(s.ops) <= keptOps {
 			clear(s.ops[:cap(s.ops)])
-			r.partitions[s.partition].spareOps = s.ops[:0]
+			r.partitions[s.partition].reusableOps = s.ops[:0]
 		}
 		switch {
 		case s.id.Attempt == 0 || r.epoch == 0:

@@ -63,8 +63,8 @@ func (s *step) takeBack() {
 func (r *round) stepOf(partition int) *step {
 	s := r.steps[partition]
 	if s == nil {
-		s = &step{partition: partition, ops: append(r.partitions[partition].spareOps, kv.Op{})}
-		r.partitions[partition].spareOps = nil
+		s = &step{partition: partition, ops: append(r.partitions[partition].reusableOps, kv.Op{})}
+		r.partitions[partition].reusableOps = nil
 		r.steps[partition], r.used = s, append(r.used, s)
 		s.rewind()
 	}
