@@ -1,13 +1,3 @@
-// Package kv is the state of one partition: a deterministic store of keys and values
-// that runs typed operations, and the Redis commands of package redis.
-//
-// Two stores that apply the same commands under the same stamps hold the same state, give the same replies, byte for
-// byte, and have the same [Store.Hash]. There are no other inputs, such as a clock or randomness.
-//
-// Point lookups use a hash map. The order of the keys is kept in a B-tree that changes only when a key is added or
-// removed. Long values are kept in chunks. A store remembers the replies of recent commands, so that a command that is
-// in the log twice runs once (see [Session]). A snapshot is encoded while the store keeps running, and is loaded
-// elsewhere (see [Snapshot] and [Loader]).
 package kv
 
 import (
