@@ -56,16 +56,19 @@ var (
 
 const (
 	tickInterval = 25 * time.Millisecond
-	// pollInterval is how often the log of a copied partition is read, if there are at most pollGroup partitions.
+	// pollInterval is how often the log of a copied partition is read. It is multiplied by the number of groups of
+	// pollGroup partitions, up to maxPollInterval.
 	pollInterval    = 100 * time.Millisecond
 	maxPollInterval = time.Second
 	pollGroup       = 64
-	// answerTimeout is how long the first request waits for its answer. It doubles after each silence.
+	// answerTimeout is how long the first request waits for its answer. It doubles after each timeout, up to
+	// maxDoublings times.
 	answerTimeout = 300 * time.Millisecond
 	maxDoublings  = 4
-	// maxCopying is how many partitions are copied at once. Each node sends only one, which leaves it room for repairs.
+	// maxCopying is how many partitions are copied at once. Each node sends only one snapshot at a time, so that it can
+	// still send snapshots to other nodes.
 	maxCopying = 4
-	// maxRestarts is how often one partition may be outrun.
+	// maxRestarts is how often the copy of one partition may start again because the replica has compacted its log.
 	maxRestarts = 20
 )
 
@@ -80,10 +83,10 @@ type Actor struct {
 	firstID uint64
 	silent  map[actors.NodeID]time.Duration // when a node last failed to answer, unless it has sent something since
 
-	copying []*part    // those that have begun and are not copied yet
-	newest  raft.Stamp // the highest that any replica has reported
-	cut     raft.Stamp // zero until all partitions are copied
-	cuts    uint64     // how many were chosen
+	copying []*part    // the partitions that are being copied now
+	newest  raft.Stamp // the highest stamp that any replica has reported
+	cut     raft.Stamp // the stamp of the cut; zero until all partitions are copied
+	cuts    uint64     // how many cuts have been chosen
 	open    int        // partitions whose log is not known to be complete up to the cut
 
 	spooled      int64
@@ -149,7 +152,7 @@ func (a *Actor) adopt(m ring.Map) {
 	a.addParts()
 }
 
-// addParts begins the backup of the groups that it lacks.
+// addParts begins the backup of each group in the map that has no part yet.
 func (a *Actor) addParts() {
 	groups := len(a.m.Owners)
 	if a.single {
@@ -272,7 +275,7 @@ func (a *Actor) ask(p *part) {
 		q.ID, q.LogFrom, q.SnapshotFrom = a.requestID(p, logRequest), endOfLog, a.wantedSnapshot(p)
 	default:
 		q.ID, q.LogFrom = a.requestID(p, logRequest), p.next
-		q.PieceBytes = math.MaxInt32 // asks for notices while a page is on its way
+		q.PieceBytes = math.MaxInt32 // asks the replica for Working notices while it sends a long page
 	}
 	p.waiting, p.dueAt = true, a.now+answerTimeout<<min(p.silences, maxDoublings)
 	a.ctx.Send(actors.Ref{Node: p.target, Name: message.PeerName(wire.Group(p.number))}, q)
@@ -283,8 +286,8 @@ func (a *Actor) mayBegin(p *part) bool {
 	return len(a.copying) < maxCopying && !slices.ContainsFunc(a.copying, func(other *part) bool { return other.target == p.target })
 }
 
-// The ID of a request says what was asked of which partition, and for which cut. Answers state facts, so late and
-// repeated ones are as good as any.
+// A requestKind is part of the ID of a request, which also encodes the partition and the number of the cut. An answer
+// stays true once it is given, so late and repeated answers are used like any other.
 type requestKind uint64
 
 const (
@@ -302,7 +305,7 @@ func (a *Actor) receiveResponse(from actors.NodeID, r message.Response) {
 	id := r.ID - a.firstID
 	number, kind, cuts := int(id%ring.Slots), requestKind(id/ring.Slots)%requestKinds, id/ring.Slots/uint64(requestKinds)
 	if number >= len(a.parts) || cuts > a.cuts {
-		return // it is for an earlier backup
+		return // the response belongs to an earlier backup
 	}
 	p := a.parts[number]
 	if r.Outcome == message.Working {
@@ -318,7 +321,7 @@ func (a *Actor) receiveResponse(from actors.NodeID, r message.Response) {
 			a.tryNext(p)
 		}
 		p.waiting, p.dueAt = false, a.now+tickInterval
-	case kind == logRequest, kind == closeRequest && r.Observed == 0: // it has skipped the fields that it does not know
+	case kind == logRequest, kind == closeRequest && r.Observed == 0: // an older release ignores the fields of these requests
 		a.end(Cut{}, fmt.Errorf("node %v: %w", from, ErrOldRelease))
 	case kind == confirmRequest && p.stage == unconfirmedStage:
 		a.newest, p.confirmed = max(a.newest, r.Stamp), r.Position
@@ -343,7 +346,8 @@ func (a *Actor) advance(p *part, to stage) {
 	p.stage, p.silences, a.progressedAt = to, 0, a.now
 }
 
-// review moves a partition to its next stage once its copy has reached the goal, and the backup after the last partition.
+// review moves a partition to its next stage if its copy has reached the goal. After the last partition, it chooses the
+// cut or ends the backup.
 func (a *Actor) review(p *part) {
 	if p.next <= p.goal || p.fetch != nil {
 		return
@@ -380,14 +384,16 @@ func (a *Actor) beginOthers() {
 	if !all {
 		return
 	}
-	// The cut is not below any linearizable read, so it holds all acknowledged writes, nor below any snapshot.
+	// The cut is at least the stamp of every linearizable read, so it includes all acknowledged writes. It is also at
+	// least the stamp of every copied snapshot.
 	a.cut, a.cuts, a.open = a.newest, a.cuts+1, len(a.parts)
 	for _, p := range a.parts {
 		a.ask(p)
 	}
 }
 
-// restart discards the copy of a partition. Its next snapshot may be newer than the cut, so that is chosen again.
+// restart discards the copy of a partition. The partition's next snapshot may be newer than the cut, so the cut is
+// chosen again.
 func (a *Actor) restart(p *part) {
 	a.ctx.Mark(markRestarted)
 	a.endFetch(p)
@@ -437,7 +443,7 @@ func (a *Actor) needsNewerMap(answer []byte) bool {
 	return !a.single && len(reply.Results) == 1 && reply.Results[0].CommittedPartitions() > len(a.parts)
 }
 
-// spool appends data, and returns where it is.
+// spool appends data to the spool, and returns its position there.
 func (a *Actor) spool(data []byte) Extent {
 	if _, err := a.config.Spool.Write(data); err != nil {
 		a.end(Cut{}, err)

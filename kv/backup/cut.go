@@ -30,8 +30,8 @@ type Extent struct {
 // ErrDiverged means that a replayed partition differs from its replica.
 var ErrDiverged = errors.New("the replayed state differs from the cluster's; use the same release as the nodes")
 
-// Replay rebuilds the partitions one after the other, and passes each to use, which must not keep it. Empty returns the
-// store of a partition before its first entry.
+// Replay rebuilds the stores of the partitions one after the other, and passes each to use, which must not keep it. The
+// function empty returns the store of a partition before its first entry.
 func (c Cut) Replay(spool io.ReaderAt, empty func(partition int) *kv.Store, use func(partition int, s *kv.Store) error) error {
 	var committed []kv.StepID
 	r := spoolReader{spool: spool}
@@ -43,7 +43,8 @@ func (c Cut) Replay(spool io.ReaderAt, empty func(partition int) *kv.Store, use 
 		if err != nil {
 			return fmt.Errorf("partition %d: %w", p, err)
 		}
-		// A round takes effect with its decision in partition 0, although its steps may not have run for real yet.
+		// A round takes effect with its decision in partition 0, even if the other partitions have not made its changes
+		// by the cut.
 		if p == 0 {
 			committed = s.CommittedSteps()
 		}
@@ -57,7 +58,7 @@ func (c Cut) Replay(spool io.ReaderAt, empty func(partition int) *kv.Store, use 
 	return nil
 }
 
-// A spoolReader reads extents into one buffer. Stores keep nothing of their input.
+// A spoolReader reads extents into one buffer. The buffer can be reused, because stores do not retain their input.
 type spoolReader struct {
 	spool  io.ReaderAt
 	buffer []byte

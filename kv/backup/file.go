@@ -6,15 +6,15 @@ import (
 	"time"
 )
 
-// A backup may share its disk with a node, whose every write waits for a sync. That sync would wait for hundreds of
-// megabytes if they were flushed or freed at once. So a backup does both in small steps.
+// A backup may share its disk with a node, which syncs every write. If the backup flushed or freed hundreds of
+// megabytes at once, the node's sync would have to wait for that. So a backup does both in small steps.
 const (
 	writeStep   = 256 << 10
 	freeStep    = 1 << 20
 	freeingRest = time.Millisecond
 )
 
-// A steadyWriter appends to an empty file, and passes the data on to the disk as it goes.
+// A steadyWriter appends to an empty file, and flushes the data to the disk every writeStep bytes.
 type steadyWriter struct {
 	file           *os.File
 	bytes, flushed int64

@@ -16,11 +16,11 @@ import (
 type stage uint8
 
 const (
-	unconfirmedStage stage = iota // it waits for a linearizable read
-	confirmedStage                // it waits for its turn
-	copyingStage                  // its snapshot is being fetched, and its log up to the goal
-	copiedStage                   // it waits for a cut, and then for its leader to close that stamp
-	closedStage                   // every entry up to the cut lies at or before the goal
+	unconfirmedStage stage = iota // waiting for a linearizable read
+	confirmedStage                // waiting for its turn to be copied
+	copyingStage                  // fetching the snapshot, and the log up to the goal
+	copiedStage                   // waiting for a cut, and then for the leader to close that stamp
+	closedStage                   // fetching the log up to the goal, which now covers every entry up to the cut
 	completeStage
 )
 
@@ -37,11 +37,11 @@ type part struct {
 	capturing uint64     // the last [message.LogPage.Capturing]
 	wholeCut  raft.Stamp // the stamp of the snapshot if that is the whole backup, and otherwise zero
 
-	target   actors.NodeID // that is asked
-	waiting  bool          // for an answer
+	target   actors.NodeID // the node that receives the partition's requests
+	waiting  bool          // a request has been sent and not answered
 	dueAt    time.Duration // when to ask again
-	silences int           // in a row
-	outrun   int           // how often the entries or the snapshot were gone
+	silences int           // the number of consecutive requests without an answer
+	outrun   int           // how often a replica had already removed the needed entries or snapshot
 	outrunAt time.Duration // when that first happened
 
 	missing map[actors.NodeID]missingSnapshot // the last snapshot that each node could not send
@@ -57,7 +57,7 @@ type missingSnapshot struct {
 // missingPause is how long a node is not asked for a missing snapshot.
 const missingPause = time.Second
 
-// receivePage takes a part of a replica's log.
+// receivePage handles a page of a replica's log.
 func (a *Actor) receivePage(p *part, from actors.NodeID, r message.Response) {
 	page, err := message.DecodeLogPage(r.Body)
 	if err != nil {
@@ -102,7 +102,7 @@ func (a *Actor) receivePage(p *part, from actors.NodeID, r message.Response) {
 	}
 	a.review(p)
 	switch {
-	case a.ended, p.stage == copiedStage && a.cut != 0: // it has been asked to close the cut
+	case a.ended, p.stage == copiedStage && a.cut != 0: // the partition has already been asked to close the cut
 	case p.next <= r.Position:
 		a.ask(p)
 	default:
@@ -110,8 +110,9 @@ func (a *Actor) receivePage(p *part, from actors.NodeID, r message.Response) {
 	}
 }
 
-// outrun starts a partition again, because a replica no longer has what its copy needs. The backup outlasts a burst of
-// writes that is shorter than the stall timeout.
+// outrun restarts the copy of a partition, because a replica no longer has the entries or the snapshot that it needs.
+// The backup fails only after both maxRestarts restarts and the stall timeout, so that it survives a short burst of
+// writes.
 func (a *Actor) outrun(p *part) {
 	p.outrun++
 	if p.outrun == 1 {
@@ -127,18 +128,19 @@ func (a *Actor) outrun(p *part) {
 // A fetch copies a snapshot file from one node. Piece 0 is the file's header, and the others hold the state.
 type fetch struct {
 	node    actors.NodeID
-	request snapshot.PieceRequest // with the file's Copy once that is known
+	request snapshot.PieceRequest // its Copy is set once the first piece has arrived
 	pieces  int                   // zero until the header has come
 	next    int                   // the first piece that is not spooled
 	asked   int                   // the first piece that was never requested
-	early   map[int][]byte        // pieces that have overtaken next
+	early   map[int][]byte        // the pieces that have arrived ahead of next
 	heardAt time.Duration
 	retryAt time.Duration
 }
 
 const (
 	fetchWindow = 8 // pieces
-	// A fetch from a node that answers nothing else either is given up early. Otherwise it may just be rate-limited.
+	// silentFetchTimeout ends a fetch early if its node does not answer other requests either. A node that does answer
+	// them may only be limiting its rate, and gets the full fetch timeout.
 	silentFetchTimeout = 2 * time.Second
 )
 
@@ -161,9 +163,9 @@ func (a *Actor) requestPieces(f *fetch, from int) {
 	}
 }
 
-// pieceTimeout returns how long a request for a piece waits for its answer. A node lets go of a snapshot for which no
-// request comes, and its timeout for that is proportional to the fetch timeout. The backup must repeat a lost request
-// earlier, as other nodes do.
+// pieceTimeout returns how long a request for a piece waits for its answer. A node releases a snapshot if it receives
+// no request for a time that is proportional to the fetch timeout. So the backup must repeat a lost request sooner than
+// that, as nodes do.
 func (a *Actor) pieceTimeout() time.Duration {
 	const retriesPerFetchTimeout = snapshot.DefaultFetchTimeout / snapshot.DefaultRetryInterval
 	return min(answerTimeout, a.config.FetchTimeout/retriesPerFetchTimeout)
@@ -215,8 +217,8 @@ func (a *Actor) receivePiece(p *part, from actors.NodeID, m snapshot.Piece) {
 	}
 }
 
-// snapshotMissing starts a partition again, because a node cannot send its snapshot. Clients cannot have outrun the
-// backup a second time if the node still names the same snapshot.
+// snapshotMissing restarts the copy of a partition, because a node cannot send its snapshot. If the same snapshot was
+// missing before, the cause is damage and not new writes, so the restart does not count toward maxRestarts.
 func (a *Actor) snapshotMissing(p *part, from actors.NodeID, index raft.Index) {
 	if p.missing == nil {
 		p.missing = map[actors.NodeID]missingSnapshot{}
@@ -230,7 +232,7 @@ func (a *Actor) snapshotMissing(p *part, from actors.NodeID, index raft.Index) {
 	}
 }
 
-// endFetch lets the node remove the snapshot, and send another one.
+// endFetch notifies the node that the fetch is over, so that it may remove the snapshot and send another.
 func (a *Actor) endFetch(p *part) {
 	if f := p.fetch; f != nil {
 		f.request.Done, p.fetch = true, nil

@@ -9,10 +9,11 @@ import (
 	"github.com/understudy-kv/understudy/raft/message"
 )
 
-// The only partition of a cluster needs no common cut. Any snapshot that includes the linearizable read is a backup, and
-// [Cut.Stream] converts it without building a store. The actor therefore asks a replica for such a snapshot. If the
-// replica declines, or runs an earlier release, the actor copies the log as it does for several partitions. It also does
-// so if keys begin to move meanwhile, which the map may not show.
+// A cluster with one partition needs no cut across partitions. Any snapshot that includes the position of the
+// linearizable read is a complete backup, which this file calls a whole cut. [Cut.Stream] converts it without building
+// a store. The actor therefore asks a replica for such a snapshot. If the replica declines, or runs an earlier release,
+// the actor copies the log as it does for several partitions. It also does so if keys begin to move meanwhile, which
+// the map may not show.
 
 // endOfLog is an index that no log reaches. A page from there has no entries.
 const endOfLog raft.Index = math.MaxInt64
@@ -44,7 +45,8 @@ func (a *Actor) fetchWholeCut(p *part, from actors.NodeID, page message.LogPage)
 	a.beginFetch(p, from, page)
 }
 
-// closeWholeCut takes the stamp of the snapshot that has arrived as the cut, and asks for the layout in force there or later.
+// closeWholeCut makes the stamp of the fetched snapshot the cut. It then asks for the layout at that stamp or later, to
+// find out whether keys have moved.
 func (a *Actor) closeWholeCut(p *part) {
 	if p.stage != copyingStage {
 		return
@@ -69,7 +71,8 @@ func (a *Actor) finishWholeCut(answer []byte) {
 	a.succeed()
 }
 
-// copyAllGroups gives up a backup from one snapshot, if that was the plan. A common cut needs the spare groups too.
+// copyAllGroups switches from a backup of one snapshot to a cut across all groups, including the groups that hold no
+// keys now. It does nothing if the backup already copies all groups.
 func (a *Actor) copyAllGroups() {
 	if !a.single {
 		return

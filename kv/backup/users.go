@@ -25,8 +25,9 @@ type UsersFile struct {
 
 // ReadUsers returns the users of a cluster. The secret is the one with which the client has connected, or nil.
 //
-// The file must not open what the cluster protects. It never contains the secret's hash. If the nodes demand a password
-// for the default user, that user is listed without "nopass", because Redis lets the file override requirepass.
+// The file must not grant more access than the cluster does. It never contains the secret's hash. If the nodes demand a
+// password for the default user, that user is listed without "nopass", because Redis lets the file override
+// requirepass.
 func ReadUsers(ctx context.Context, cluster *router.Client, secret *router.Secret) (UsersFile, error) {
 	if cluster.Map().Level < directory.UsersLevel {
 		return UsersFile{}, nil

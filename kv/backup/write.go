@@ -41,13 +41,13 @@ type Progress struct {
 
 // A Result describes a backup.
 type Result struct {
-	// Time is when the backup began. It holds all writes that were acknowledged before. The stamp of its cut would
-	// not do, because that is old if the cluster is idle.
+	// Time is when the backup began. The backup holds all writes that were acknowledged before then. The stamp of the
+	// cut cannot serve as this time, because it is old if the cluster is idle.
 	Time           time.Time
 	Partitions     int
 	Keys, Expiring int64
 	Bytes          int64
-	// Version is that of the RDB format.
+	// Version is the version of the RDB format.
 	Version int
 }
 
