@@ -27,7 +27,7 @@ const (
 	tickInterval = 100 * time.Millisecond
 	// requestTimeout is how long a request waits for its cursors.
 	requestTimeout = 5 * time.Second
-	// mapInterval is the shortest time between two requests for the map that a search makes.
+	// mapInterval is the shortest time between two requests for the map while a cursor searches for its leader.
 	mapInterval = 500 * time.Millisecond
 )
 
@@ -36,18 +36,18 @@ type Actor struct {
 	config      Config
 	now         time.Duration
 	clusterMap  wire.ClusterMap
-	layout      ring.Layout // the newest that any feed or map has shown
-	firstLayout ring.Layout // what layout was when the first channel or pattern was subscribed to
+	layout      ring.Layout // the newest layout that any feed or map has shown
+	firstLayout ring.Layout // the layout at the time when the first of the current channel or pattern subscriptions began
 	nextMap     time.Duration
 	ticking     bool
 
 	messages, changes []*cursor // by partition; empty until there is a map
-	waiting           []*Conn   // whose first request is not finished
+	waiting           []*Conn   // the connections whose first request is not finished
 	progress          bool      // a waiting request may be able to finish
-	pending           []*cursor // that have messages to deliver
+	pending           []*cursor // the cursors that have messages to deliver
 
 	subscriptions [Shard + 1]subscriptions
-	shardChannels []int // how many each partition has
+	shardChannels []int // the number of subscribed shard channels in each partition
 	selection     wire.Selection
 	narrowAt      time.Duration // when the selection may shrink again
 	tracking      tracking
@@ -58,10 +58,10 @@ type Actor struct {
 // A connState is the part of a [Conn] that belongs to the actor.
 type connState struct {
 	requests []*request
-	names    [Shard + 1]map[string]uint64 // each with the number of the layout at its subscription
+	names    [Shard + 1]map[string]uint64 // the subscribed names, each with the number of the layout at its subscription
 	tracker  *tracker                     // or nil
 	ignored  uint64                       // see [Conn.IgnoreWriter]
-	err      error                        // why it has ended
+	err      error                        // why the connection has ended, or nil
 }
 
 type request struct {
@@ -69,7 +69,7 @@ type request struct {
 	verb     verb
 	kind     Kind
 	names    []string
-	mark     Mark // that the request takes, or since which it tracks
+	mark     Mark // the result of a mark request, or the argument of a trackSince request
 	done     func(error)
 	deadline time.Duration
 }
@@ -146,7 +146,7 @@ func (a *Actor) tick(ctx actors.Context) {
 		a.maintain(ctx, a.messages[p], a.needsMessages(p))
 		a.maintain(ctx, a.changes[p], a.tracking.follows(p))
 	}
-	a.deliverPending(ctx) // the cursors that they have waited for may be gone
+	a.deliverPending(ctx) // a cursor that blocked pending messages may have been stopped
 	a.finishCensuses()
 	a.narrowSelection()
 }
@@ -207,7 +207,7 @@ func (a *Actor) advance(ctx actors.Context, c *Conn) bool {
 	return true
 }
 
-// prepare starts the cursors that a request needs, and reports whether all of them are set.
+// prepare starts the cursors that a request needs, and reports whether all of them are ready.
 func (a *Actor) prepare(ctx actors.Context, r *request) bool {
 	if r.verb == unsubscribe || r.verb == untrack || r.verb == trackSince {
 		return true
@@ -234,7 +234,8 @@ func (a *Actor) prepare(ctx actors.Context, r *request) bool {
 		}
 		return ready
 	}
-	// A transaction or a script can publish in any partition. One without a leader must not keep everybody out.
+	// A transaction or a script can publish in any partition, so the request needs all cursors. A guessed position is
+	// enough, because a partition without a leader must not block all subscriptions.
 	for p := range cursors {
 		c := cursors[p]
 		a.use(ctx, c)
@@ -285,7 +286,7 @@ func (a *Actor) end(c *Conn, err error) {
 	a.tracking.remove(c)
 }
 
-// lose ends connections and tells their receivers. The list may have repeats.
+// lose ends connections and notifies their receivers. The list may contain duplicates.
 func (a *Actor) lose(conns []*Conn, err error) {
 	for _, c := range conns {
 		if c.err == nil {

@@ -25,8 +25,8 @@ type scriptedCluster struct {
 	level      uint64
 	leaderless [2]bool
 	applied    [2]raft.Stamp
-	published  [2]raft.Stamp       // of the only message, or zero
-	order      [2]*kv.MessageOrder // of that message
+	published  [2]raft.Stamp       // the stamp of each partition's only message, or zero
+	order      [2]*kv.MessageOrder // the order of that message
 	burstUntil [2]time.Duration    // until then, each batch has only a notification
 	fence      [2]kv.StepID
 	layout     [2]ring.Layout

@@ -41,7 +41,7 @@ const (
 // A Message is a published message as one subscription receives it. Its bytes may be kept but not changed.
 type Message struct {
 	Kind             Kind
-	Pattern          string // that has matched, if Kind is Pattern
+	Pattern          string // the pattern that has matched, if Kind is Pattern
 	Channel, Payload []byte
 	// Local marks a message from [Hub.PublishLocally], which no client can have sent.
 	Local bool
@@ -65,8 +65,9 @@ type Hub struct {
 	announcements counter
 }
 
-// NewHub returns the hub of the actor that send reaches. Notify, unless nil, is given each call of a [Receiver] or a
-// done function, and makes these calls in their order, now or later.
+// NewHub returns a hub that delivers its requests to an actor through send. If notify is not nil, the actor passes it
+// each call of a [Receiver] or a done function instead of making the call. notify must then make these calls in order,
+// immediately or later.
 func NewHub(send func(actors.Message), notify func(func())) *Hub {
 	return &Hub{send: send, notify: notify}
 }
@@ -184,7 +185,8 @@ type Answer struct {
 	Counts []int
 }
 
-// Ask puts a question to all nodes. Those that do not answer within half a second are left out.
+// Ask sends a question to all nodes, and combines their answers. Nodes that do not answer within half a second are left
+// out.
 func (h *Hub) Ask(q Question, done func(Answer)) {
 	h.send(&census{Question: q, done: func(a Answer) { h.tell(func() { done(a) }) }})
 }

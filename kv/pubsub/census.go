@@ -17,7 +17,7 @@ const (
 	MaxCensusBytes = 16 << 20
 )
 
-// A census collects the answers of all nodes to a question. It first fetches the map, to learn who they are.
+// A census collects the answers of all nodes to a question. It first fetches the map, to learn the current members.
 type census struct {
 	Question
 	done func(Answer)
@@ -52,7 +52,8 @@ func (a *Actor) beginCensus(ctx actors.Context, c *census) {
 	ctx.Send(a.config.Maps, wire.MapRequest{})
 }
 
-// sendCensuses passes new questions to the other members. Below the feature level, nobody has subscribers.
+// sendCensuses sends new questions to the other members. Below the feature level of pub/sub, no node has subscribers,
+// so none is asked.
 func (a *Actor) sendCensuses(ctx actors.Context) {
 	for _, c := range a.censuses {
 		for _, m := range a.clusterMap.Members {

@@ -16,18 +16,21 @@ import (
 const (
 	// renewAfter is how long a leader may be quiet before it is asked for a batch.
 	renewAfter = 500 * time.Millisecond
-	// searchAfter is how long a leader may leave that unanswered before all replicas are asked who leads.
+	// searchAfter is how long a request for a batch may go unanswered before the cursor asks all replicas for the
+	// leader.
 	searchAfter = 200 * time.Millisecond
-	// relayAfter is how long a cursor goes without a batch before it lets replicas relay its search. The link to the leader
-	// may be cut for this node alone.
+	// relayAfter is how long a cursor goes without a batch before it lets replicas relay its search to the leader. This
+	// node may be the only one that cannot reach the leader.
 	relayAfter = time.Second
 	// directInterval is how often a relayed cursor tries to reach its leader directly.
 	directInterval = 2 * time.Second
-	// guessAfter is how long the first subscription waits for a partition other than 0. It is longer than a failover.
+	// guessAfter is how long the first subscription waits for the leader of a partition other than 0, before the cursor
+	// guesses its position from a replica. It is longer than a failover.
 	guessAfter = 3500 * time.Millisecond
-	// maxSilence is how long connections are kept without news from a partition that they depend on.
+	// maxSilence is how long connections are kept without any batch from a partition that they depend on.
 	maxSilence = 5 * time.Second
-	// maxCatchUp is how long a message waits for a partition whose feed is behind, but advances. Feeds keep no event longer.
+	// maxCatchUp is how long a message waits for a partition whose feed is behind, but advancing. Waiting longer would
+	// be useless, because feeds drop events of that age.
 	maxCatchUp = time.Minute
 	// linger is how long a feed is followed after its last use, so that short subscriptions are cheap.
 	linger = 10 * time.Second
@@ -38,52 +41,56 @@ const (
 type cursor struct {
 	feed  wire.FeedID
 	state cursorState
-	id    uint64 // of its requests
+	id    uint64 // identifies the cursor's requests
 	at    wire.Cursor
 
-	leader    actors.NodeID // that last answered a read, or zero
-	relayTo   actors.NodeID // the real leader if that node only relays, and otherwise zero
+	leader    actors.NodeID // the node that last answered a read, or zero
+	relayTo   actors.NodeID // the real leader if the node in leader only relays, and otherwise zero
 	triedAt   time.Duration // when the real leader was last tried
 	searching bool
 	askedAt   time.Duration // when the leader was asked for a batch, if asked is set
 	asked     bool
-	roundTrip time.Duration // of the last answer; a distant leader must not be searched for again and again
-	heardAt   time.Duration // of the last batch, or when the cursor started
+	roundTrip time.Duration // the time that the last answer took; it extends searchAfter for a distant leader
+	heardAt   time.Duration // when the last batch arrived, or when the cursor started
 	usedAt    time.Duration
 
-	// The last batch, for the publishers that wait for its counts.
+	// counted is where the last batch began, and receivers holds the number of receivers of each of its messages. The
+	// next request reports both to the leader, where the publishers wait for these counts.
 	counted   wire.Cursor
 	receivers []uint64
 
-	// After a guess, a message up to the stamp of the first read may be older or newer than the subscriptions.
+	// doubtful is the stamp of the first read that a leader has answered after a guess. A message up to that stamp may
+	// be older or newer than the subscriptions.
 	doubtful raft.Stamp
 
-	// Of a feed of messages: see order.go.
+	// These fields are for a feed of messages: see order.go.
 	pending      []kv.Event    // the rest of the last batch
 	pendingSince time.Duration // when it last took a batch or delivered an event
 	selection    uint64        // the [wire.FeedBatch.Selection] of that batch
 	delivered    raft.Stamp    // no message up to this stamp is still to be delivered
-	nextRound    kv.StepID     // and no message of an earlier round
+	nextRound    kv.StepID     // no message of a round before this one is still to be delivered
 	layout       uint64        // the number of the layout under which its next message was published
 
-	// Of a feed of changes: the first mark after which the cursor has named all changed keys.
+	// The remaining fields are for a feed of changes. The cursor has reported every key that has changed since the mark
+	// namedSince.
 	namedSince Mark
-	// layoutAfter is the end of a gap in which the layout may have changed, until a later read has shown the layout.
+	// layoutAfter, unless zero, is the end of a gap in the feed, during which the layout may have changed. It is
+	// cleared when a later read has shown the layout.
 	layoutAfter raft.Stamp
-	late        bool // it has started after the prefixes that need it
+	late        bool // the cursor started after connections began to track prefixes, so they may have missed changes
 }
 
 type cursorState uint8
 
 const (
 	idle       cursorState = iota
-	starting               // it has no position
-	guessed                // no leader has sent a batch, and it has the position of a replica, which may be too early
-	confirming             // it has the leader's position, and the feed has not answered yet
+	starting               // the cursor has no position yet
+	guessed                // no leader has sent a batch; the position comes from a replica and may be too early
+	confirming             // the position comes from the leader, but its feed has not answered yet
 	following
 )
 
-// use starts a cursor unless it runs, and keeps it running for a while.
+// use starts a cursor if it is idle, and keeps it running for the time linger.
 func (a *Actor) use(ctx actors.Context, c *cursor) {
 	if c.state == idle {
 		*c = cursor{feed: c.feed, state: starting, id: ctx.Rand(), heardAt: a.now}
@@ -99,7 +106,7 @@ func (a *Actor) stop(ctx actors.Context, c *cursor) {
 	a.pending = slices.DeleteFunc(a.pending, func(other *cursor) bool { return other == c })
 }
 
-// leave ends the following at the cursor's leader, so that no publisher waits for it there.
+// leave unregisters the cursor at its leader, so that no publisher waits for it there.
 func (c *cursor) leave(ctx actors.Context) {
 	if c.leader != 0 {
 		ctx.Send(actors.Ref{Node: c.leader, Name: wire.FeedName}, wire.Follow{Feed: c.feed, ID: c.id, Leave: true, RelayTo: c.relayTo})
@@ -108,7 +115,7 @@ func (c *cursor) leave(ctx actors.Context) {
 
 func (a *Actor) silent(c *cursor) bool { return a.now-c.heardAt > maxSilence }
 
-// maintain does what time has made due for a cursor.
+// maintain handles the timeouts of a cursor. It is called at each tick.
 func (a *Actor) maintain(ctx actors.Context, c *cursor, needed bool) {
 	if c.state == idle {
 		return
@@ -117,7 +124,7 @@ func (a *Actor) maintain(ctx actors.Context, c *cursor, needed bool) {
 		c.usedAt = a.now
 	}
 	if len(c.pending) > 0 {
-		c.heardAt = a.now // the leader has nothing to say before the batch is acknowledged
+		c.heardAt = a.now // the leader sends nothing until the batch is acknowledged
 		if a.hasWaitedTooLong(c) {
 			a.giveUpBlocker(ctx, c)
 		}
@@ -143,8 +150,9 @@ func (a *Actor) maintain(ctx actors.Context, c *cursor, needed bool) {
 	}
 }
 
-// outwaits gives up what depends on a silent partition, and reports whether the cursor is still needed. Subscribers of
-// channels and patterns wait for all partitions except 0, through which PUBLISH goes.
+// outwaits handles a partition that has been silent for too long, and reports whether its cursor keeps waiting. It
+// closes the connections that depend on that partition, and invalidates its tracked keys. Subscribers of channels and
+// patterns are closed only if it is partition 0, through which PUBLISH goes.
 func (a *Actor) outwaits(c *cursor) bool {
 	p := c.feed.Partition
 	err := fmt.Errorf("%w: no contact with the leader of partition %d for %v", ErrLost, p, maxSilence)
@@ -213,7 +221,7 @@ func (a *Actor) receiveSearch(ctx actors.Context, from actors.Ref, r message.Res
 	}
 	if r.Outcome != message.Done {
 		if c.state == starting && c.at.Stamp <= r.Stamp {
-			c.at = wire.CursorAfter(r.Stamp) // for a guess: a replica applies only what is committed
+			c.at = wire.CursorAfter(r.Stamp) // the position for a guess; it is safe because a replica applies only committed entries
 		}
 		holders := a.clusterMap.Holders(c.feed.Partition)
 		if leader := ring.NodeID(r.Leader); leader != 0 && !slices.Contains(holders, leader) && slices.Contains(holders, ring.NodeID(from.Node)) {
@@ -279,13 +287,13 @@ func (a *Actor) receiveBatch(ctx actors.Context, from actors.NodeID, m wire.Feed
 		return
 	case m.NotLeader:
 		c.leader, c.relayTo = 0, 0
-		if !c.asked { // otherwise at the next tick, or the two could ask each other without pause
+		if !c.asked { // otherwise search at the next tick, to avoid a busy loop of searches and refusals
 			a.search(ctx, c)
 		}
 		c.searching = true
 		return
 	case m.From != c.at:
-		return // a repeat
+		return // a duplicate batch
 	case a.isOutdated(m.Selection):
 		c.heardAt = a.now
 		a.follow(ctx, c, true)
@@ -304,11 +312,12 @@ func (a *Actor) receiveBatch(ctx actors.Context, from actors.NodeID, m wire.Feed
 	}
 }
 
-// receiveMessages takes the next batch of a cursor. Nobody has relied on the cursor unless it was confirmed before.
+// receiveMessages handles the next batch of a feed of messages. If confirmed is false, no subscription relies on the
+// cursor yet.
 func (a *Actor) receiveMessages(ctx actors.Context, c *cursor, m wire.FeedBatch, confirmed bool) {
 	switch {
 	case m.Gap && !confirmed:
-		a.stop(ctx, c) // and start again, because it is not known which rounds lie in the gap
+		a.stop(ctx, c) // restart the cursor, because it is not known which rounds lie in the gap
 		a.use(ctx, c)
 	case m.Gap || (len(m.Events) > 0 && m.First <= c.doubtful):
 		a.abandon(ctx, c, fmt.Errorf("%w: partition %d cannot continue where the subscriber left off", ErrLost, c.feed.Partition))

@@ -10,9 +10,9 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// Shard channels and tracked keys depend on one partition, which changes when their keys move. A cursor learns its
-// partition's layout when it starts, and each later layout from its feed. So a connection that was given the wrong
-// partition by an outdated layout is always told.
+// A shard channel or a tracked key depends on one partition, which changes when the key moves. A cursor learns its
+// partition's layout when it starts, and each later layout from its feed. So if an outdated layout has assigned a
+// connection to the wrong partition, the actor always finds out and notifies the connection.
 
 // learnLayout notes a committed layout.
 func (a *Actor) learnLayout(l ring.Layout) {
@@ -44,8 +44,9 @@ func (a *Actor) addGroups(ctx actors.Context, groups int) {
 	}
 }
 
-// reachLayout notes the layout under which the next messages of a cursor were published. It may be older than the newest
-// layout, under which a channel may have returned.
+// reachLayout notes the layout under which the next messages of a cursor were published. That layout may be older than
+// the newest one. It still closes the subscribers of the channels that it has moved, because such a channel may have
+// moved back since.
 func (a *Actor) reachLayout(c *cursor, l ring.Layout) {
 	if l.Number > c.layout {
 		c.layout = l.Number

@@ -9,7 +9,7 @@ import (
 // members is a set whose operations take constant time, and whose order is the same in every run.
 type members[T comparable] struct {
 	list  []T
-	index map[T]int // in the list; nil until that has grown beyond fewMembers
+	index map[T]int // the position of each member in list; nil until list has grown beyond fewMembers
 }
 
 // fewMembers is the size up to which a search is cheaper than an index.
@@ -41,7 +41,7 @@ func (m *members[T]) add(member T, s scale.Percent) {
 	}
 }
 
-// remove puts the last member in the place of one that must be there.
+// remove removes a member, which must be present. The last member takes its position.
 func (m *members[T]) remove(member T) {
 	i, end := m.find(member), len(m.list)-1
 	m.list[i] = m.list[end]

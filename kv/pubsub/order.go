@@ -88,7 +88,8 @@ func (a *Actor) blocker(c *cursor) *cursor {
 	return nil
 }
 
-// relevant returns the cursor of another partition than c's, unless no subscriber relies on it.
+// relevant returns the cursor of a partition if the messages of c have to wait for it. It returns nil for c's own
+// partition, and for a cursor on which no subscriber relies.
 func (a *Actor) relevant(c *cursor, partition int) *cursor {
 	if partition == c.feed.Partition || partition >= len(a.messages) || !a.needsMessages(partition) {
 		return nil
@@ -99,7 +100,8 @@ func (a *Actor) relevant(c *cursor, partition int) *cursor {
 	return nil
 }
 
-// hasDelivered reports whether c owes the subscribers no message up to a stamp. A guess was made before they subscribed.
+// hasDelivered reports whether c has no message up to a stamp left to deliver. Messages before a guessed position are
+// older than the subscriptions, so they count as delivered.
 func (c *cursor) hasDelivered(stamp raft.Stamp) bool {
 	if c.state == guessed {
 		return stamp < c.at.Stamp

@@ -42,7 +42,8 @@ func (r *recentChanges) bucket(key string) *Mark {
 	return &r.buckets[xxhash.Sum64String(key)&uint64(len(r.buckets)-1)]
 }
 
-// note takes a batch of changes. It reports false if they do not name all keys that have changed.
+// note records a batch of changes. It reports false if the batch has an event that may affect keys which it does not
+// name.
 func (r *recentChanges) note(events []kv.Event) (named bool) {
 	if r.buckets == nil {
 		return true

@@ -12,14 +12,15 @@ import (
 	"github.com/understudy-kv/understudy/kv/wire"
 )
 
-// One command can cause millions of keyspace notifications. The actor therefore asks the feeds only for the channels that
-// its connections subscribe to, with a [wire.Selection]. That selection grows before a subscription is confirmed, and
-// shrinks only now and then, because each growth makes the batches on their way useless.
+// One command can cause millions of keyspace notifications. The actor therefore asks the feeds only for the channels
+// that its connections subscribe to, with a [wire.Selection]. The selection grows before a subscription is confirmed.
+// Each growth makes the batches in flight useless, so the selection shrinks only occasionally, in case the subscription
+// returns.
 
 // allChannels replaces patterns that do not fit into a selection.
 var allChannels = []byte("*")
 
-// literally turns a channel's name into a pattern.
+// literally escapes a channel's name, so that as a pattern it matches only that name.
 var literally = strings.NewReplacer(`\`, `\\`, `*`, `\*`, `?`, `\?`, `[`, `\[`)
 
 // mayReceiveNotifications reports whether a subscription may match a channel of keyspace notifications.
@@ -51,8 +52,8 @@ func withSubscription(patterns [][]byte, k Kind, name string) (_ [][]byte, grown
 }
 
 // widenSelection adds the subscriptions of a request to the selection, and reports whether they can be confirmed. They
-// cannot while a batch of an earlier selection waits for its turn. That batch may lack the events of a key that has
-// moved, whose earlier events are still to come from another partition.
+// cannot be confirmed while a batch that was filtered by an earlier selection is pending. That batch may lack the later
+// events of a key that has moved, while another partition has yet to deliver the key's earlier events.
 func (a *Actor) widenSelection(ctx actors.Context, r *request) (ready bool) {
 	if !slices.ContainsFunc(r.names, func(name string) bool { return mayReceiveNotifications(r.kind, name) }) {
 		return true

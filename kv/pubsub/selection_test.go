@@ -21,7 +21,7 @@ func TestLostNotificationsCloseOnlyTheirSubscribers(t *testing.T) {
 	for _, test := range []struct {
 		kind     Kind
 		name     string
-		selected string // or empty, if the subscriber stays
+		selected string // the pattern that it adds to the selection; empty if it receives no notifications
 	}{
 		{Channel, "chat", ""},
 		{Channel, "*", ""},

@@ -16,16 +16,16 @@ type subscriptions struct {
 
 type subscription struct {
 	name  string
-	bytes []byte // of name
+	bytes []byte // the name as bytes
 	conns members[*Conn]
-	index int // in the list
+	index int // the position in subscriptions.list
 
-	// A shard channel has the partition that a layout with this number gave it.
+	// For a shard channel, partition is its partition under the layout whose number is layout.
 	partition int
 	layout    uint64
 }
 
-// add reports whether c is the first subscriber of the name. It must not be one already.
+// add subscribes c to a name, and reports whether it is the first subscriber. c must not be subscribed to the name yet.
 func (s *subscriptions) add(name string, c *Conn, by scale.Percent) (first bool) {
 	sub := s.byName[name]
 	if sub == nil {
@@ -39,7 +39,7 @@ func (s *subscriptions) add(name string, c *Conn, by scale.Percent) (first bool)
 	return len(sub.conns.list) == 1
 }
 
-// remove reports whether c was the last subscriber of the name. It must be one.
+// remove unsubscribes c from a name, and reports whether it was the last subscriber. c must be subscribed to the name.
 func (s *subscriptions) remove(name string, c *Conn) (last bool) {
 	sub := s.byName[name]
 	sub.conns.remove(c)
@@ -119,8 +119,9 @@ func (a *Actor) loseShardSubscribers(partition int, err error) {
 	a.lose(conns, err)
 }
 
-// deliver passes a message to its subscribers, and returns their number. A shard message from an earlier layout than the
-// subscription's is older than the subscription. It is skipped, because its successors may be in a feed that is not followed.
+// deliver passes a message to its subscribers, and returns their number. It skips a shard message for a subscriber that
+// subscribed under a later layout. Such a message is older than the subscription, and the messages that follow it may
+// be in a feed that the actor does not follow.
 func (a *Actor) deliver(c *cursor, e *kv.Event) (receivers uint64) {
 	if a.isStaleNotification(c, e) {
 		return 0
@@ -141,7 +142,8 @@ func (a *Actor) deliver(c *cursor, e *kv.Event) (receivers uint64) {
 	return receivers
 }
 
-// deliverToChannel completes a message for each subscription of its channel and of the patterns that match.
+// deliverToChannel passes a message to the subscribers of its channel and of all matching patterns, and returns their
+// number.
 func (a *Actor) deliverToChannel(channel string, m Message) (receivers uint64) {
 	if sub := a.subscriptions[Channel].byName[channel]; sub != nil {
 		m.Kind, m.Channel = Channel, sub.bytes

@@ -9,21 +9,23 @@ import (
 	"github.com/understudy-kv/understudy/raft/scale"
 )
 
-// What a tracked key, and each connection that tracks it, count towards [Config.TrackingBytes].
+// A tracked key counts trackedKeyBytes toward [Config.TrackingBytes], plus trackedItemBytes for each connection that
+// tracks it.
 const trackedKeyBytes, trackedItemBytes = 160, 16
 
 // tracking maps keys and prefixes to the connections that cache them.
 type tracking struct {
 	partitions         []*trackedKeys
 	prefixes           subscriptions
-	conns              members[*Conn] // that have a tracker
+	conns              members[*Conn] // the connections that have a tracker
 	keys, items, bytes int
 	maxKeys            int // or zero
 	scale              scale.Percent
 }
 
-// A tracker stands for a connection until that stops tracking. Its keys are not searched for then: they are dropped
-// when they change or are evicted, when their lists are swept, or when no connection tracks anything.
+// A tracker represents a connection in the lists of tracked keys. When the connection stops tracking, those lists are
+// not searched. Instead, a stopped tracker is dropped later: when the key changes or is evicted, when the key's list is
+// swept, or when no connection tracks anything.
 type tracker struct {
 	conn     *Conn // nil once it has stopped
 	prefixes map[string]struct{}
@@ -70,7 +72,7 @@ func (t *tracking) add(c *Conn, partition int, key string) {
 		return
 	}
 	before := len(k.trackers.list)
-	if before >= 2*k.swept { // so that each addition pays for a constant share of the sweeps
+	if before >= 2*k.swept { // sweeping only after the list has doubled keeps the amortized cost constant
 		k.sweep()
 	}
 	k.trackers.add(r, t.scale)

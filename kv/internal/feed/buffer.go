@@ -13,25 +13,28 @@ import (
 )
 
 const (
-	// batchBytes ends a batch. The event that crosses it is included.
+	// batchBytes limits the size of a batch. The event that exceeds the limit is still included.
 	batchBytes = 1 << 20
-	// batchSteps ends a batch that leaves many events out. Each event is a step, and so is each pattern for it.
+	// batchSteps limits the work for a batch, which matters if the follower's selection excludes many events. Each
+	// event costs one step, plus one step for each pattern of the selection.
 	batchSteps = 1 << 17
 )
 
-// A buffer holds the events of a feed from its floor on. Its oldest entries may have lost their keyspace notifications,
-// so that a burst of notifications displaces no other message.
+// A buffer holds the events of a feed from the position floor on. When memory is short, its oldest entries are thinned:
+// they lose their keyspace notifications but keep their other messages. So a burst of notifications displaces no other
+// message.
 type buffer struct {
 	floor wire.Cursor
-	// completeFrom is the position from which no notification is missing either. It is never before the floor.
+	// completeFrom is the position from which the buffer also has all notifications. It is never before the floor.
 	completeFrom wire.Cursor
-	thinned      []entry // before completeFrom
-	complete     []entry // from there on
+	thinned      []entry // the entries before completeFrom
+	complete     []entry // the entries from completeFrom on
 
 	bytes             int
-	notificationBytes int // a part of bytes
+	notificationBytes int // the part of bytes that notifications take
 
-	// The largest complete entry, unless a larger one has been removed since it was added.
+	// burstStamp and burstBytes describe the largest complete entry. After that entry is removed, only the entries that
+	// are added later are considered.
 	burstStamp raft.Stamp
 	burstBytes int
 }
@@ -40,7 +43,7 @@ type buffer struct {
 type entry struct {
 	stamp             raft.Stamp
 	events            []kv.Event
-	ordinals          []int // of the events, if others have been removed
+	ordinals          []int // the original index of each event if the entry is thinned, and otherwise nil
 	bytes             int
 	notificationBytes int
 	added             time.Duration
@@ -72,7 +75,8 @@ func (e entry) withoutNotifications() entry {
 	return rest
 }
 
-// sizer adds up the sizes of consecutive events. Those of one entry share their order.
+// A sizer adds up the sizes of consecutive events. The events of one entry share a [kv.MessageOrder], which it counts
+// once.
 type sizer struct {
 	bytes             int
 	notificationBytes int

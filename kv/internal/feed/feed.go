@@ -1,5 +1,6 @@
-// Package feed is the actor that keeps the recent events of a node's replicas, and sends them to those who follow a
-// partition that the node leads. Package pubsub is the other side.
+// Package feed is the actor that keeps the recent events of a node's replicas. For the partitions that the node leads,
+// it sends the events to followers. In this package, a follower is an actor of package pubsub that reads a feed, not a
+// Raft follower.
 //
 // Each partition has two feeds. Every replica keeps the feed of messages, so a follower can continue at a new leader.
 // The feed of changed keys exists only at the leader, and only while somebody follows it.
@@ -46,7 +47,7 @@ type Leads struct {
 
 // An Actor serves the feeds of a node. Spawn it under [wire.FeedName].
 type Actor struct {
-	scale        scale.Percent // of the batch size
+	scale        scale.Percent // reduces the batch size in simulations
 	limit, bytes int
 	partitions   []*partition // sorted by number
 	dirty        []*feed      // to be served in Flush
@@ -59,7 +60,7 @@ type partition struct {
 	number            int
 	leading           bool
 	messages, changes feed
-	demand            peer.FeedDemand // as last sent
+	demand            peer.FeedDemand // the demand that was last sent to the peer
 	held              []heldResult    // in the order of the log
 }
 
@@ -67,7 +68,7 @@ type feed struct {
 	buffer
 	partition *partition
 	id        wire.FeedID
-	open      bool // the peer emits its events
+	open      bool // the peer is emitting the events of this feed
 	followers []*follower
 	dirty     bool
 }
@@ -77,9 +78,9 @@ type follower struct {
 	id      uint64
 	cursor  wire.Cursor
 	heardAt time.Duration
-	sent    bool // a batch from cursor on is on its way
-	renew   bool // it waits for a batch, even an empty one
-	late    bool // it has made a client wait in vain, and has not caught up since
+	sent    bool // a batch that begins at cursor is in flight
+	renew   bool // the follower has asked for an immediate batch, even an empty one
+	late    bool // the follower has missed the deadline of a held result, and has not caught up since
 
 	selection wire.Selection
 	transit   actors.Transit // of the last batch
@@ -91,13 +92,13 @@ type heldResult struct {
 	stamp     raft.Stamp
 	result    []byte
 	events    *kv.Events
-	receivers []uint64 // of each message
+	receivers []uint64 // the number of receivers of each message
 	deadline  time.Duration
 }
 
 type tick struct{}
 
-// New returns an actor whose feeds share so many bytes.
+// New returns an actor whose feeds share a memory limit, in bytes.
 func New(limit int, s scale.Percent) *Actor {
 	return &Actor{limit: limit, scale: s, relays: map[relayKey]relay{}}
 }
@@ -129,7 +130,7 @@ func (a *Actor) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 func (a *Actor) Flush(ctx actors.Context) {
 	for _, f := range a.dirty {
 		f.dirty = false
-		a.sendDemand(ctx, f.partition) // first, so that it precedes the commands of a subscriber that is now confirmed
+		a.sendDemand(ctx, f.partition) // before serve, so that it reaches the peer before the commands of a newly confirmed subscriber
 		f.serve(ctx, a.scale)
 		f.partition.release(ctx)
 		if len(f.followers) > 0 || len(f.partition.held) > 0 {
@@ -209,7 +210,7 @@ func (a *Actor) restart(f *feed, floor wire.Cursor) {
 	f.buffer = buffer{floor: floor, completeFrom: floor}
 }
 
-// setLeading sends the followers away when the node stops leading.
+// setLeading records whether the node leads a partition. If it does not, the followers are told to find the new leader.
 func (a *Actor) setLeading(ctx actors.Context, p *partition, leading bool) {
 	p.leading = leading
 	if leading {
@@ -250,7 +251,7 @@ func (a *Actor) follow(ctx actors.Context, from actors.Ref, q wire.Follow) {
 		r.selection = q.Selection
 	}
 	if q.Cursor.Before(r.cursor) || (q.Cursor == r.cursor && r.sent && !q.Renew) {
-		return // overtaken or repeated
+		return // the request is outdated or a duplicate
 	}
 	if q.Cursor == r.cursor && r.sent && r.awaitsBatch(ctx, f.id) {
 		return
@@ -262,8 +263,8 @@ func (a *Actor) follow(ctx actors.Context, from actors.Ref, q wire.Follow) {
 	r.late = r.late && r.cursor.Before(f.end())
 }
 
-// awaitsBatch reports whether the last batch is still on the link, so that another copy would only wait behind it. If the
-// batch is moving, the follower gets an empty batch, which shows that the leader is there.
+// awaitsBatch reports whether the last batch is still in transit, so that a second copy would only queue behind it. If
+// the link is making progress, it sends the follower an empty batch to show that the leader is alive.
 func (r *follower) awaitsBatch(ctx actors.Context, id wire.FeedID) bool {
 	if r.transit.Moves(actors.BulkLane(ctx, r.ref.Node)) {
 		r.heardAt = ctx.Now()
@@ -272,7 +273,7 @@ func (r *follower) awaitsBatch(ctx actors.Context, id wire.FeedID) bool {
 	return !r.transit.Ended()
 }
 
-// count adds a follower's receivers to the results that wait for them.
+// count adds the numbers of receivers that a follower reports to the held results of those messages.
 func (p *partition) count(q wire.Follow) {
 	countsNotifications := q.Selection.Version == 0
 	if q.Counted.Before(p.messages.floor) || (countsNotifications && q.Counted.Before(p.messages.completeFrom)) {
@@ -280,7 +281,7 @@ func (p *partition) count(q wire.Follow) {
 	}
 	held, counts := p.held, q.Receivers
 	p.messages.each(q.Counted, func(at wire.Cursor, e *kv.Event) bool {
-		if e.Kind == kv.OrderEnd || (e.Notification && !countsNotifications) { // it has no count
+		if e.Kind == kv.OrderEnd || (e.Notification && !countsNotifications) { // the follower reports no count for this event
 			return len(counts) > 0
 		}
 		for len(held) > 0 && held[0].stamp < at.Stamp {
@@ -313,7 +314,7 @@ func (f *feed) serve(ctx actors.Context, s scale.Percent) {
 	}
 }
 
-// release returns the results for which no follower is awaited any more.
+// release sends the peer the held results that no longer wait for any follower.
 func (p *partition) release(ctx actors.Context) {
 	for len(p.held) > 0 {
 		h := &p.held[0]
@@ -326,8 +327,8 @@ func (p *partition) release(ctx actors.Context) {
 	}
 }
 
-// awaits reports whether a result has to wait for a follower. One that misses the deadline is not awaited again until
-// it has caught up, so a node that has failed delays clients only once.
+// awaits reports whether a result has to wait for a follower. A follower that misses the deadline is ignored until it
+// has caught up, so a failed node delays clients only once.
 func (f *feed) awaits(h *heldResult, now time.Duration) bool {
 	for _, r := range f.followers {
 		if !r.late && r.cursor.Stamp <= h.stamp && h.stamp < f.end().Stamp {

@@ -23,7 +23,7 @@ type leader struct {
 	now   time.Duration
 
 	follow  wire.Follow
-	batches []wire.FeedBatch // that the follower has yet to read
+	batches []wire.FeedBatch // the batches that the follower has yet to read
 }
 
 func newLeader(selection wire.Selection) *leader {

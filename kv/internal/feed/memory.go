@@ -2,12 +2,13 @@ package feed
 
 import "slices"
 
-// overdraft is how many times their limit the feeds may hold while followers have yet to receive the events. One large
-// entry comes on top of that, because the replica has had to hold all its events at once anyway.
+// overdraft is the factor by which the feeds may exceed their limit while followers have yet to receive the events. The
+// largest entry does not count toward this, because the replica had to hold all its events at once anyway.
 const overdraft = 3
 
-// makeRoom keeps the feeds within their memory. It always takes from the largest feed that it may take from, so a busy
-// partition cannot displace the events of a quiet one.
+// makeRoom keeps the feeds within their memory limit. It first drops events that no follower needs, and drops needed
+// events only beyond the overdraft. It always shrinks the largest eligible feed, so a busy partition cannot displace
+// the events of a quiet one.
 func (a *Actor) makeRoom() {
 	for a.bytes > a.limit {
 		f, bytes := a.largest(func(f *feed) bool { return !f.isAwaited() })
@@ -25,7 +26,7 @@ func (a *Actor) makeRoom() {
 	}
 }
 
-// largest returns the feed that holds most among some feeds, and what they hold together.
+// largest returns the largest of the feeds that among accepts, and the total size of those feeds.
 func (a *Actor) largest(among func(*feed) bool) (largest *feed, bytes int) {
 	for _, p := range a.partitions {
 		for _, f := range p.feeds() {

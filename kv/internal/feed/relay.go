@@ -8,8 +8,8 @@ import (
 	"github.com/understudy-kv/understudy/kv/wire"
 )
 
-// A follower that cannot reach a leader follows it through another node: see [wire.Follow.RelayTo]. The leader takes that
-// node's feed actor for the follower, so it may run any release.
+// A follower that cannot reach a leader follows it through another node: see [wire.Follow.RelayTo]. To the leader, that
+// node's feed actor looks like an ordinary follower, so the leader may run any release.
 
 // A relayKey identifies a relayed follower in the leader's batches. Followers draw their IDs at random.
 type relayKey struct {
