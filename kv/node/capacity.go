@@ -7,8 +7,8 @@ import (
 )
 
 // A capacity says how much more a node can store. A write takes memory and disk space on every replica, so heartbeats
-// carry the capacity to the leaders of the node's partitions. A node sends its own capacity to its heartbeats, and they
-// send it the capacities of the other members.
+// carry the capacity to the leaders of the node's partitions. The root actor sends its own capacity to the heartbeats
+// actor, which sends back the capacities of the other members.
 type capacity struct {
 	Node       actors.NodeID
 	MemoryFull bool

@@ -90,7 +90,7 @@ func (n *Node) adopt(ctx actors.Context, m ring.Map) {
 // mayServe halts the node if it must not run under the map m.
 func (n *Node) mayServe(ctx actors.Context, m ring.Map) bool {
 	switch removed := m.WasRemoved(ring.NodeID(n.self)); {
-	case removed && n.joined && (len(n.peers) > 0 || !n.recovered): // its replicas might serve after a restart
+	case removed && n.joined && (len(n.peers) > 0 || !n.recovered): // record the removal on disk, or its replicas might serve after a restart
 		n.retire(ctx, RemovedError(ring.NodeID(n.self)))
 	case removed:
 		ctx.Halt(RemovedError(ring.NodeID(n.self)))
@@ -132,7 +132,8 @@ func logMembers(ctx actors.Context, old, m ring.Map) {
 	}
 }
 
-// updateMembers updates the member list from the map, and reports whether it has changed. A new member starts as unmet.
+// updateMembers updates the member list from the map, and reports whether it has changed. A new member is unmet until
+// it has recorded this node's current run.
 func (n *Node) updateMembers() bool {
 	var members, unmet []actors.NodeID
 	for _, m := range n.config.Map.Members {
@@ -171,10 +172,10 @@ func raftIDs(nodes []ring.NodeID) (ids []raft.ID) {
 // hostByMap starts the missing replicas that the map assigns to this node. The map never stops a replica: a replica
 // leaves when its group proves that it was removed.
 //
-// Once there is a directory group, every node starts a replica of it, which leaves a tombstone on nodes that are not
-// members of the group. Releases without stored maps and feature levels refuse a journal that contains either. A node
-// whose journal has lost records does the same for every group. It may have lost a tombstone, without which that
-// group's snapshots would stay forever.
+// Once there is a directory group, every node starts a replica of it. On a node that is not a member of the group, that
+// replica leaves a tombstone. Releases without stored maps and feature levels refuse a journal that contains the
+// replica or its tombstone, which prevents an unsafe rollback. A node whose journal has lost records starts a replica
+// of every group. It may have lost a tombstone, without which that group's snapshots would stay forever.
 func (n *Node) hostByMap(ctx actors.Context) {
 	m := n.config.Map
 	if !n.recovered || !m.Elastic() {
@@ -250,7 +251,8 @@ func (n *Node) clusterMap(ctx actors.Context, to actors.Ref) wire.ClusterMap {
 }
 
 // clusterTime returns the wall-clock time according to this node's groups, or zero if none of them has had a leader
-// yet. It is not far below the stamps in their logs, because a write session that began earlier would have expired at once.
+// yet. Clients begin their write sessions at this time. It is therefore never below the newest applied stamp, because a
+// session that began much earlier would expire at once.
 func (n *Node) clusterTime(ctx actors.Context) raft.Stamp {
 	if n.clock == (peer.ClockOffset{}) {
 		return 0

@@ -20,17 +20,19 @@ type coordination struct {
 	status wire.CoordinatorStatus
 }
 
-// informCoordinator passes on a change of that leadership, once the cluster has rounds.
+// informCoordinator notifies the coordinator if the leader of partition 0 has changed. It does nothing while the
+// cluster has only one group, or is below [kv.KeyspaceLevel].
 func (n *Node) informCoordinator(ctx actors.Context) {
 	c, m := &n.coordination, &n.config.Map
 	if c.known != c.told && m.Level >= kv.KeyspaceLevel && len(m.Owners) > 1 {
 		c.told, c.hasLed = c.known, c.hasLed || c.known.Leader == n.self
-		n.updateGate(ctx) // before it serves anybody
+		n.updateGate(ctx) // the coordinator needs its gate before it serves any request
 		ctx.Send(n.local(wire.CoordinatorName), c.told)
 	}
 }
 
-// updateGate makes the coordinator serve the same nodes as the replica of partition 0.
+// updateGate makes the coordinator accept requests from the same nodes as the replica of partition 0 does: see
+// [peer.Gate].
 func (n *Node) updateGate(ctx actors.Context) {
 	c := &n.coordination
 	var gate peer.Gate

@@ -35,7 +35,7 @@ func NewDirectoryOf(s directory.State) peer.StateMachine {
 	return d
 }
 
-// setUsers hashes only the users that have changed.
+// setUsers replaces the users and updates usersHash. It hashes only the users that have changed.
 func (d *directoryMachine) setUsers(users directory.Users) {
 	delta := users.Since(d.users)
 	forget := func(name string) {

@@ -97,8 +97,8 @@ func (h *heartbeats) meet(ctx actors.Context, id actors.NodeID, b diskID) {
 	}
 }
 
-// refuse answers a node that comes back with another disk, so that it halts. Its heartbeats do
-// not count as contact.
+// refuse handles a member that has restarted with a different disk. It sends a heartbeat with the disk ID that this
+// node remembers, which makes the member halt. The member's heartbeats do not count as contact.
 func (h *heartbeats) refuse(ctx actors.Context, m *member, b diskID) {
 	h.send(ctx, m.id)
 	if m.refused == b {
@@ -109,8 +109,9 @@ func (h *heartbeats) refuse(ctx actors.Context, m *member, b diskID) {
 		"remembered", fmt.Sprintf("%016x", uint64(h.disks.met[m.id].id)))
 }
 
-// haltOnOtherDisk halts this node because another node knows it with a different disk. A sole initial member has
-// already created the cluster a second time, without waiting for any other node, so its disk has to record the verdict.
+// haltOnOtherDisk halts this node because another node knows it with a different disk. If this node is the only initial
+// member, it has already created the cluster a second time, without waiting for any other node. It must then record on
+// its disk that it is outdated, or it would serve again after a restart.
 func (h *heartbeats) haltOnOtherDisk(ctx actors.Context, other actors.NodeID, remembered diskID) {
 	reason := otherDisk(ctx.Self().Node, other, remembered, h.disks.own)
 	if len(h.members) == 0 {
@@ -180,7 +181,7 @@ func (h *heartbeats) haltWithoutWitnesses(ctx actors.Context, newer ring.Map) {
 	if !h.isFounder() || h.disks.joined || h.isNoting(self) {
 		return
 	}
-	noted, bothNew := 0, 0 // at best
+	noted, bothNew := 0, 0 // the highest counts that are still possible
 	for _, m := range h.members {
 		if m.knownOn == 0 && newer.WasRemoved(ring.NodeID(m.id)) {
 			continue

@@ -40,7 +40,7 @@ func (n *Node) deferUnknown(ctx actors.Context, states []journal.GroupState) (kn
 	return known
 }
 
-// groupsStored starts the replicas that have waited until a map with so many groups is on disk.
+// groupsStored is called when a map with count groups is on disk. It starts the replicas that have waited for that map.
 func (n *Node) groupsStored(ctx actors.Context, count int) {
 	if count <= n.groups.stored {
 		return
@@ -59,9 +59,9 @@ func (n *Node) groupsStored(ctx actors.Context, count int) {
 
 // mayHaveLost reports whether the journal may once have held the group p, given that it has no record of it.
 //
-// A journal stays marked as damaged for ever, and a group whose initial voters are mostly damaged never elects a leader.
-// So old damage does not count for a group that is just starting, and therefore holds no keys. Damage that this process
-// has found counts if an earlier process may have hosted the group.
+// A journal stays marked as damaged forever, and a group whose initial voters are mostly damaged never elects a leader.
+// So damage that an earlier process has found does not count for a group that is just being created, which holds no
+// keys yet. Damage that this process has found does count, if an earlier process may have hosted the group.
 func (n *Node) mayHaveLost(p int) bool {
 	if n.config.Map.IsFounding(p) {
 		return n.newlyDamaged && p < n.groups.atStart
@@ -69,8 +69,9 @@ func (n *Node) mayHaveLost(p int) bool {
 	return n.damaged
 }
 
-// expectAddedGroups makes new damage durable for the groups that are just starting. The next process would otherwise
-// take it for old damage, and might vote twice in a term.
+// expectAddedGroups makes the journal record any newly found damage for each group that is just being created. The next
+// process would otherwise treat that damage as old and ignore it (see [Node.mayHaveLost]), and might vote twice in a
+// term.
 func (n *Node) expectAddedGroups(j *journal.Journal, self ring.NodeID) {
 	for _, p := range n.config.Map.PartitionsOf(self) {
 		if n.config.Map.IsFounding(p) {

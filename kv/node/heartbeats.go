@@ -103,7 +103,7 @@ type heartbeats struct {
 
 	disks     disks
 	idDurable bool       // this node's disk ID is durable
-	started   bool       // it sends and receives
+	started   bool       // the actor has begun to send and receive heartbeats
 	unsynced  []diskNote // appended to the log and not known to be durable, in order
 	syncs     uint64     // number of records written
 	logs      []string   // logs on the disk when this process started
@@ -138,8 +138,8 @@ type tick struct{}
 // hearingsRequest asks the heartbeats of the same node for [hearings].
 type hearingsRequest struct{}
 
-// hearings reports how regularly the heartbeats of each other member arrive, in the order of the map, and whether this
-// node has lost records about their disks.
+// hearings reports how regularly the heartbeats of each other member arrive, in the order of the map. forgetful is set
+// if this node has lost records about their disks.
 type hearings struct {
 	list      []wire.Hearing
 	forgetful bool
@@ -412,7 +412,7 @@ func (h *heartbeats) recordContact(ctx actors.Context, m *member, b Heartbeat) {
 		ctx.Mark(markMemberBack)
 	case m.run != 0 && m.run != b.RunID:
 		ctx.Mark(markMemberRestarted)
-		ctx.Send(h.owner, peer.NodeEnded{Node: m.id}) // it may have been back before a dial was refused
+		ctx.Send(h.owner, peer.NodeEnded{Node: m.id}) // the member may have restarted before a refused connection could reveal its end
 	}
 	if !m.hearing.Silent && m.run == b.RunID {
 		return

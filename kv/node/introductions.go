@@ -58,8 +58,8 @@ func (h *heartbeats) receiveIntroduction(ctx actors.Context, from *member, b Hea
 			witnesses++
 		}
 		for _, of := range m.introduced {
-			// The member with the lowest ID decides. If its own disk is an old copy, it names an earlier run, which the
-			// member in question can prove as well.
+			// If the witnesses disagree, the witness with the lowest ID wins. If its own disk is an old copy, it names
+			// an earlier run, which the introduced member can also prove.
 			if _, known := runs[of.Node]; !known && of.Node != m.id && h.member(of.Node) != nil {
 				runs[of.Node] = of
 			}

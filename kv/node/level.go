@@ -66,8 +66,8 @@ func (h *heartbeats) neverMet(id actors.NodeID) bool {
 	return canAttest && other.Nonce == 0 && !recorded
 }
 
-// levelBlocked reports whether a member that has started before is silent, or runs a release that lacks
-// collections.
+// levelBlocked reports whether an initial member keeps the cluster at the first feature level. That is a member that
+// has started before, and is now silent or runs a release below [kv.TypesLevel].
 func (h *heartbeats) levelBlocked() bool {
 	return slices.ContainsFunc(h.members, func(m member) bool {
 		other, _ := h.cluster.Member(ring.NodeID(m.id))
@@ -75,8 +75,8 @@ func (h *heartbeats) levelBlocked() bool {
 	})
 }
 
-// reportUpgraded reports to the owner which members the directory group need not wait for: those that know of it, and
-// those that have never started.
+// reportUpgraded reports to the owner which members do not delay the start of the directory group: members whose
+// release supports that group, and members that have never started.
 func (h *heartbeats) reportUpgraded(ctx actors.Context) {
 	if !h.cluster.Elastic() || h.cluster.Bootstrapped() {
 		return

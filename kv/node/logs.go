@@ -16,8 +16,9 @@ type LogLimits struct {
 	Operations, Bytes int
 }
 
-// operationWeight is how many additional bytes each operation of the longest log counts. With short values, the peak of a
-// single log would otherwise take much more memory and replay time than several logs that take turns.
+// operationWeight is how many additional bytes each operation of the chosen log counts. Without it, a node with one log
+// of short commands would let that log grow until it takes much more memory and replay time than several logs that are
+// compacted in turn.
 const operationWeight = 192
 
 // logGrew records the size of a log, and asks for a snapshot if the logs are too long in total.
@@ -47,7 +48,8 @@ func (n *Node) logGrew(ctx actors.Context, m peer.LogSize) {
 		}
 	}
 	beyondLimits := operations > limits.Operations || bytes > limits.Bytes
-	// The chosen log counts half, as it does on average over time. That matters on a node with few replicas.
+	// The logs are compared with half of the state. The chosen log counts only half its size, which is its average size
+	// between two snapshots. That matters on a node with few replicas.
 	worthwhile := 2*bytes-best.log.Bytes+best.log.Operations*operationWeight > stateBytes
 	// Logs are held in memory, so under a memory limit they are replaced even if that costs more.
 	crowded := n.config.MaxMemory > 0 && bytes > max(limits.Bytes, n.config.MaxMemory/2)
@@ -59,7 +61,7 @@ func (n *Node) logGrew(ctx actors.Context, m peer.LogSize) {
 }
 
 // shareTrailing returns c with one replica's share of the log entries that may be kept after a snapshot. Only a leader
-// with a lagging follower keeps more.
+// with a lagging follower keeps more than its share.
 func (l LogLimits) shareTrailing(c raft.Config, partitions int) raft.Config {
 	if l != (LogLimits{}) {
 		c.LaggingBytes = min(c.TrailingBytes, 2*l.Bytes/partitions) // a node usually leads at most half of the partitions
@@ -70,7 +72,7 @@ func (l LogLimits) shareTrailing(c raft.Config, partitions int) raft.Config {
 
 // shareLinks returns c with one replica's share of the small lane, and of the memory for followers behind slow links.
 func (n *Node) shareLinks(c raft.Config, partitions int) raft.Config {
-	const busyPartitions = 8 // so many of them can use their whole share of the small lane without delaying heartbeats
+	const busyPartitions = 8 // how many partitions can use their whole share of the small lane at once without delaying heartbeats
 	if c.SmallLaneBytes > 0 {
 		c.SmallLaneBytes = n.config.Scale.Bytes(max(c.SmallLaneBytes*busyPartitions/max(partitions, busyPartitions), 1))
 	}

@@ -65,7 +65,8 @@ func (m *machine) Reached() []string {
 // Work implements [peer.WorkCounter].
 func (m *machine) Work() uint64 { return m.store.Work() }
 
-// Read needs no stamp: the store expires sessions by the stamps of the entries it applied.
+// Read answers a query. It ignores the stamp, because the store expires sessions by the stamps of the entries that it
+// has applied.
 func (m *machine) Read(query []byte, _ raft.Stamp) []byte { return m.store.Read(query) }
 
 // WithTime implements [peer.Expiring].
@@ -244,7 +245,7 @@ func (m *machine) Admit(command []byte, now time.Duration) bool { return m.store
 // Throttles implements [peer.Throttling].
 func (m *machine) Throttles(now time.Duration) bool { return m.store.Throttles(now) }
 
-// IsLocked keeps waiters from treating a locked key as empty.
+// IsLocked reports whether a round has locked a key. Blocked clients must not treat such a key as empty.
 func (m *machine) IsLocked(key string) bool { return m.store.IsLocked(key) }
 
 // Capture begins a snapshot of the store.

@@ -20,8 +20,8 @@ const (
 type mapBase struct {
 	epoch uint64
 	users directory.Users
-	// credit is the size of the users, less the deltas that were written since. Deltas grow, so once it is used up a
-	// new base is cheaper.
+	// credit is the encoded size of the users, minus the size of all deltas that were written since. Each delta repeats
+	// the earlier changes, so once the credit is used up, writing a new base is cheaper.
 	credit int
 }
 

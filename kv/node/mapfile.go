@@ -131,7 +131,7 @@ type mapWriter struct {
 	first   uint64 // epoch of the map with which the node started
 	newest  directory.State
 	writing directory.State // zero while there is nothing to do
-	onDisk  []uint64        // epochs
+	onDisk  []uint64        // the epochs of the map files on disk
 	warned  bool
 
 	base     mapBase // the base of the newest file that this process has sealed

@@ -11,7 +11,8 @@ import (
 // A node is full when its stores together use [Config.MaxMemory]. Its heartbeats report this, because a write takes
 // memory on every replica. All partitions that the node holds then refuse to grow, whichever node leads them.
 
-// fullWarningPause keeps a node that stays at its limit from filling the log.
+// fullWarningPause is the shortest time between two warnings, so that a node that stays at its limit does not flood the
+// log.
 const fullWarningPause = time.Minute
 
 // memoryStep returns the [peer.Config.MemoryStep] that keeps the total accurate to 1% of the limit.

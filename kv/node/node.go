@@ -451,7 +451,7 @@ func (n *Node) spawn(ctx actors.Context, group raft.GroupID, s raft.State) {
 // group might not overlap. The first owner of a partition is its preferred leader.
 func (n *Node) raftConfig(id raft.ID, partition int) raft.Config {
 	sharers := n.config.Map.Span()
-	if n.config.Map.Spare(partition) { // it keeps these settings when it is used
+	if n.config.Map.Spare(partition) { // a group that is unused now keeps these settings when it gets keys
 		sharers = len(n.config.Map.Owners)
 	}
 	c := n.config.Logs.shareTrailing(n.shareLinks(n.config.Raft, sharers), sharers)

@@ -27,7 +27,7 @@ type runHistory struct {
 	runs
 	current runID // the current run
 	durable bool  // the current run is durable
-	revised bool  // its next revision is due
+	revised bool  // the revision of the current run has to be raised and written
 	// inheriting reports that the runs which other members have introduced are not durable yet.
 	inheriting bool
 	// old holds the logs found at startup, until one of them is continued or a new log has replaced them.
@@ -47,8 +47,8 @@ type runProof struct {
 	// revision is the newest revision that the member has reported for its run revisionOf.
 	revision   uint64
 	revisionOf runID
-	// unproven is a run of the member that has not yet proven that its disk has been through the run met last. since is
-	// when it was first challenged, and warned is set once an error has been logged.
+	// unproven is a run of the member that has yet to prove that the member's disk contains the run that this node met
+	// last. since is when that run was first challenged, and warned is set once an error has been logged.
 	unproven runID
 	since    time.Duration
 	warned   bool
@@ -69,8 +69,8 @@ func (h *heartbeats) openRunLogs(ctx actors.Context) {
 	}
 }
 
-// runLogOpened keeps the records of a log that was found at the start. If the log is the new one,
-// it writes to it.
+// runLogOpened handles an opened log of runs. For a log that existed at startup, it keeps the records. For the new log
+// that replaces those logs, it writes all known runs.
 func (h *heartbeats) runLogOpened(ctx actors.Context, m actors.LogOpened) {
 	if m.Err != nil && !errors.Is(m.Err, actors.ErrCorrupt) {
 		ctx.Halt(fmt.Errorf("node %v: open log %s: %w", ctx.Self().Node, m.Log, m.Err))

@@ -25,9 +25,9 @@ type DiskLost struct{}
 // diskSpace holds the node's planner, and the parts of its plans that the node has already sent.
 type diskSpace struct {
 	planner  *space.Planner
-	limits   peer.DiskLimits   // as the peers know them
-	reserve  actors.Reserve    // as the disk knows it
-	keepFree snapshot.KeepFree // as the snapshot manager knows it
+	limits   peer.DiskLimits   // the limits last sent to the peers
+	reserve  actors.Reserve    // the reserve last set on the disk
+	keepFree snapshot.KeepFree // the value last sent to the snapshot manager
 	logged   wire.DiskState    // the state that was logged last
 	nextLog  time.Duration     // until then, only a worse state is logged
 }

@@ -112,7 +112,7 @@ func (n *Node) report(ctx actors.Context) {
 	for _, a := range n.survey.askers {
 		a.answer(ctx, status)
 	}
-	n.survey.askers, n.survey.replicas = nil, nil // the answers hold the list
+	n.survey.askers, n.survey.replicas = nil, nil // the answers refer to the list of replicas, so it cannot be reused
 	if len(n.survey.next) > 0 {
 		n.beginSurvey(ctx)
 	}

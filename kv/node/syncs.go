@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	// A sync is a stall if it takes minStall, and stallFactor times the usual latency.
+	// A sync is a stall if it takes at least minStall, and also at least stallFactor times the usual latency.
 	minStall    = 250 * time.Millisecond
 	stallFactor = 10
 	// stallWindows is for how many windows a stall is counted.
@@ -19,8 +19,8 @@ const (
 type syncMeter struct {
 	// window is the time that the latency covers. Stalls within one window count once.
 	window  time.Duration
-	samples []syncSample    // in the window that ends with the newest sample
-	stalls  []time.Duration // when they ended
+	samples []syncSample    // the samples within one window before the newest sample
+	stalls  []time.Duration // the end times of recent stalls
 }
 
 type syncSample struct{ at, mean time.Duration }

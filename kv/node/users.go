@@ -25,7 +25,7 @@ type usersState struct {
 	ticking   bool
 	stored    uint64 // the version in the newest map on disk
 	reported  reportedUsers
-	warned    bool // about the open peer port
+	warned    bool // the warning about the open peer port has been logged
 }
 
 type reportedUsers struct {
@@ -135,7 +135,8 @@ func (n *Node) receiveMap(ctx actors.Context, from actors.Ref, m wire.ClusterMap
 	n.adoptState(ctx, directory.State{Map: m.Map, Users: m.Users})
 }
 
-// reportUsers passes on what has changed, and keeps the node asking while it lacks something.
+// reportUsers calls [Config.OnUsers] if the users or the admission of clients have changed. It also schedules the next
+// usersTick while the node's copy is unconfirmed or outdated.
 func (n *Node) reportUsers(ctx actors.Context) {
 	u, users := &n.users, n.config.Users
 	now := reportedUsers{users.Version, directory.Pending}
@@ -161,7 +162,7 @@ func (n *Node) reportUsers(ctx actors.Context) {
 
 // usersVersion returns the version of the users that the node enforces and would still enforce after a restart.
 func (n *Node) usersVersion() uint64 {
-	if !n.joined { // it saves no maps
+	if !n.joined { // a node saves no maps before it has joined
 		return n.config.Users.Version
 	}
 	return min(n.config.Users.Version, n.users.stored)
