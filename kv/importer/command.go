@@ -11,16 +11,18 @@ import (
 type command struct {
 	db   int
 	args [][]byte // the name is in lower case
-	// keys are those that it reads or writes. They are nil if only the source knows the command.
+	// keys are the keys that the command reads or writes. They are nil for a command that Understudy does not know.
 	keys []dbKey
 	ops  []kv.Op
-	// results are those of ops, once the cluster has run them.
+	// results holds the result of each operation, once the cluster has run them.
 	results []kv.Result
 	// failed says that the cluster cannot run the command, or has answered it with an error.
 	failed bool
-	// keepsFieldTTLs marks an HSET that stands for HSETEX KEEPTTL, which is only right if no field has a deadline.
+	// keepsFieldTTLs marks an HSET that replaces an HSETEX KEEPTTL. The two have the same effect only if no field has a
+	// deadline.
 	keepsFieldTTLs bool
-	// idempotent marks an XADD whose record of its producer is left out.
+	// idempotent marks an XADD whose IDMP option was dropped, so the stream lacks its record for recognizing
+	// duplicates.
 	idempotent bool
 }
 
@@ -108,7 +110,8 @@ func words(texts ...string) [][]byte {
 	return args
 }
 
-// counted returns the arguments of the items that args[0] counts, or nil if they are not there.
+// counted parses args[0] as a number of items with perItem arguments each, and returns those arguments. It returns nil
+// if the number is invalid or the arguments are too few.
 func counted(args [][]byte, perItem int) [][]byte {
 	if len(args) > 0 {
 		if n, ok := redis.ParseInt(args[0]); ok && n > 0 && n <= int64((len(args)-1)/perItem) {

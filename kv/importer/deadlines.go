@@ -22,12 +22,12 @@ const clockMargin = 500
 type deadlineTable struct {
 	seed maphash.Seed
 	dbs  [kv.Databases]deadlines
-	// settled is a time before which the source ran no command that is still to come.
+	// settled is a time up to which all commands of the source have been applied.
 	settled int64
 	swept   int // the number of entries after the last sweep
 }
 
-// deadlines are those of one database, by the hashes of the keys, in Unix milliseconds.
+// deadlines holds the deadlines of one database in Unix milliseconds, by the hash of the key.
 type deadlines struct {
 	keys   map[uint64]int64
 	fields map[uint64]span
@@ -46,7 +46,7 @@ func newDeadlineTable() *deadlineTable {
 
 func (t *deadlineTable) clear(db int) { t.dbs[db] = deadlines{map[uint64]int64{}, map[uint64]span{}} }
 
-// get returns the deadline of a key and those of its fields. Zero means none.
+// get returns the deadline of a key, and the span of the deadlines of its fields. Zero means none.
 func (t *deadlineTable) get(k dbKey) (int64, span) {
 	if k.db >= kv.Databases {
 		return 0, span{}
@@ -86,7 +86,8 @@ func (t *deadlineTable) expiredEarly(c *command, now int64) bool {
 	return false
 }
 
-// probeFields makes an HDEL that may be an expiry read the deadlines of its fields first, for [deadlineTable.isExpiry].
+// probeFields adds a read of the fields' deadlines in front of an HDEL that may be an expiry. [deadlineTable.isExpiry]
+// uses the result.
 func (t *deadlineTable) probeFields(c *command) {
 	if !c.is("hdel") || c.failed {
 		return
@@ -105,7 +106,7 @@ func (t *deadlineTable) isExpiry(c *command, now int64) bool {
 		return false
 	}
 	k := c.keys[0]
-	if c.failed { // a key that the cluster cannot hold is left out, however it ends
+	if c.failed { // the cluster cannot hold such a key, so its deletion does not count as a write
 		return k.db >= kv.Databases || len(k.name) > kv.MaxKeyBytes
 	}
 	if !c.is("hdel") {
@@ -200,8 +201,8 @@ func (s span) with(deadline int64) span {
 	return span{min(s.first, deadline), max(s.last, deadline)}
 }
 
-// settle notes that everything the source did before a time has been applied. Whenever the table has doubled, it drops
-// the entries that have lost their meaning.
+// settle notes that everything the source did before a time has been applied. Whenever the table has doubled in size,
+// it drops the deadlines that are too old to affect any later command.
 func (t *deadlineTable) settle(at int64) {
 	t.settled = at
 	if t.size() < 2*t.swept+1024 {

@@ -14,7 +14,7 @@ import (
 // detachIfHarmful disconnects the link, or lets it reconnect, given the source's present role.
 func (f *follower) detachIfHarmful(ctx context.Context, source role) {
 	applied := f.link.applied.Load()
-	if applied < 0 { // a snapshot cannot be continued
+	if applied < 0 { // the snapshot is still loading, and its transfer could not be resumed
 		return
 	}
 	caughtUp := applied >= source.offset

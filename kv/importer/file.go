@@ -102,8 +102,8 @@ const (
 
 var gzipMagic = []byte{0x1f, 0x8b}
 
-// recognize returns nil if data begins like an RDB file. Otherwise the error completes a sentence about the data. The
-// path is empty unless the data is that of a file.
+// recognize returns nil if data begins like an RDB file. Otherwise the error's text continues a sentence whose subject
+// is the data, as in "is empty". The path is empty unless the data comes from a regular file.
 func recognize(start []byte, path string) error {
 	has := func(prefixes ...string) bool {
 		for _, prefix := range prefixes {
@@ -266,7 +266,7 @@ func newKeyOwners(files []*File) *keyOwners {
 	return &keyOwners{files: files, seed: maphash.MakeSeed(), owner: map[uint64]int32{}}
 }
 
-// claimsOf returns a function that records a key of a file, and fails if another file has the key.
+// claimsOf returns a function that records a key of the file f, and fails if another file has the same key.
 func (o *keyOwners) claimsOf(f *File) func(*rdb.Item) error {
 	index := int32(slices.Index(o.files, f))
 	return func(it *rdb.Item) error {

@@ -40,13 +40,14 @@ type follower struct {
 	lastWriteEnd       int64 // the offset after the last write that is not an expiry
 	stillWritten       bool
 	switchingOver      atomic.Bool
-	// After a switch-over, the cluster has the data of master. The rival is a reason to doubt that server's role.
+	// After a switch-over, master is the server whose data the cluster has. rival, unless nil, explains why another
+	// server may have replaced it.
 	master role
 	rival  error
 
 	// The monitor and Progress share these. See monitor.go.
 	mu                   sync.Mutex
-	ahead                []sample // that position has not reached
+	ahead                []sample // the samples whose offsets are beyond position
 	sampledAt, settledAt time.Time
 	monitorErr           error
 	masterLinkDown       bool
@@ -86,7 +87,8 @@ func (f *follower) connect(ctx context.Context) error {
 	})
 }
 
-// reportEarlyDoubts keeps the operator from learning of a doubt only after the switch-over.
+// reportEarlyDoubts warns at the start about problems that would make the import fail at its end, so that the operator
+// does not learn of them only after the switch-over.
 func (f *follower) reportEarlyDoubts(ctx context.Context) {
 	master, err := f.shard.currentMaster(ctx, f.firstRole)
 	if err == nil {
@@ -178,7 +180,7 @@ func (f *follower) applyUntil(ctx context.Context, done func() bool) error {
 	}
 }
 
-// step applies what has arrived, and looks after the stale keys.
+// step applies the commands that have arrived, and copies stale keys again.
 func (f *follower) step(ctx context.Context) error {
 	units, last := f.link.take()
 	for len(units) > 0 {
@@ -331,7 +333,8 @@ func (f *follower) transact(groups map[int][]unit) error {
 	return nil
 }
 
-// halve runs units that were too much for one transaction in two. The keys of a single such unit are copied again.
+// halve splits units that were too large for one transaction, and runs each half as a transaction. If a single unit is
+// too large, its commands fail, so that their keys are copied again.
 func (f *follower) halve(partition int, units []unit) error {
 	if half := len(units) / 2; half > 0 {
 		if err := f.transact(map[int][]unit{partition: units[:half]}); err != nil {
@@ -360,8 +363,8 @@ func commandsOf(units []unit) iter.Seq[*command] {
 	}
 }
 
-// applyAroundFlush handles a command on whole databases that must spare some keys: those of the other masters of a Redis
-// Cluster, and those that are not selected.
+// applyAroundFlush handles a command on whole databases that must leave some keys unchanged: the keys of the other
+// masters of a Redis Cluster, and the keys that are not selected.
 func (f *follower) applyAroundFlush(before []unit, u unit, after []unit) error {
 	i := slices.IndexFunc(u.commands, func(c command) bool { return c.isKeyless() })
 	if err := f.apply(append(slices.Clip(before), unit{commands: u.commands[:i]})); err != nil {
@@ -376,7 +379,7 @@ func (f *follower) applyAroundFlush(before []unit, u unit, after []unit) error {
 			err = f.deleteSelected(f.shard.slots, allDatabases())
 		case f.shard.slots != nil:
 			err = errors.New("one master of the cluster has swapped two databases, which cannot be repeated for its keys alone")
-		default: // the selection has both databases as a whole
+		default: // a swap of two databases that are both selected completely
 			err = f.transact(map[int][]unit{router.Everywhere: {{commands: u.commands[i : i+1]}}})
 		}
 		if err != nil {

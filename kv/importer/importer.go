@@ -51,7 +51,7 @@ type Importer struct {
 
 	mu        sync.Mutex
 	phase     Phase
-	size      int64 // of the file or snapshots, or -1
+	size      int64 // the total bytes of the files or snapshots, or -1 if unknown
 	followers []*follower
 }
 
@@ -98,7 +98,7 @@ const (
 type Progress struct {
 	Phase Phase `json:"phase"`
 	Keys  int64 `json:"keys"`
-	// Bytes have been read of Size, which is -1 if it is unknown.
+	// Bytes is how much has been read. Size is the total, or -1 if that is unknown.
 	Bytes int64 `json:"bytes"`
 	Size  int64 `json:"size"`
 	// Lag is set while the import is following.

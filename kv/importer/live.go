@@ -83,8 +83,8 @@ func (im *Importer) copyServer(ctx context.Context, source Source, mode Mode) er
 // A replicationRefused means that a source has rejected a command of replication before anything was written.
 type replicationRefused struct{ error }
 
-// replicate copies the shards as their replica. The end of interrupt stops a snapshot at once, but lets the
-// followers drain.
+// replicate copies the shards by acting as their replica. If interrupt ends while a snapshot is loading, it stops at
+// once. If interrupt ends later, the followers first apply the rest of their streams.
 func (im *Importer) replicate(interrupt context.Context, shards []*shard, once bool) error {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(interrupt))
 	defer cancel()
@@ -163,7 +163,8 @@ func (im *Importer) setFollowers(followers []*follower) {
 	im.followers = followers
 }
 
-// together works on all items concurrently. The first failure calls cancel, and is returned when all have ended.
+// together calls work for all items concurrently, and waits for all calls. The first failure calls cancel, and is the
+// result.
 func together[T any](items []T, cancel func(), work func(T) error) error {
 	var wait sync.WaitGroup
 	var first sync.Once

@@ -148,7 +148,7 @@ func (t *tally) admit(it *rdb.Item) bool {
 	return true
 }
 
-// What is left out, in the words that package rdb uses.
+// These descriptions of omitted data match the wording of package rdb.
 const (
 	highDatabase    = "key in a database above 15"
 	emptyCollection = "empty collection"

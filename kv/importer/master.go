@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// The server that an import reads need not be the one that receives the writes. This file follows a replica to its
-// master, or finds the reason why that is impossible. Whether that master has been replaced is a matter for rival.go.
+// The server that an import reads need not be the server that receives the writes. This file follows a replica to its
+// master, or finds the reason why that is impossible. rival.go checks whether that master has been replaced.
 
 // A doubt is a reason why the copy cannot be confirmed as complete. Its text names what may be missing.
 type doubt struct {
@@ -29,7 +29,7 @@ type role struct {
 	// server is the address that was dialed, and socket is the IP address and port that it led to.
 	server Source
 	socket string
-	// history is the replication ID. The previous ID is the one that the server had until its last change of master.
+	// history is the replication ID. previous is the ID that the server had until its last change of master.
 	history, previous string
 	offset            int64 // -1 if the server does not report it
 

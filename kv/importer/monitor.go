@@ -45,7 +45,7 @@ func totalLag(followers []*follower) (total Lag, following bool) {
 	return total, len(followers) > 0
 }
 
-// A sample is the offset that a source had reached at some time after at.
+// A sample is the replication offset with which a source answered a request that was sent at the time at.
 type sample struct {
 	at     time.Time
 	offset int64
@@ -66,7 +66,7 @@ func (f *follower) monitor(ctx context.Context, before role) {
 			return
 		}
 		if err != nil {
-			f.link.detached.Store(false) // the receiver finds out whether the source is gone
+			f.link.detached.Store(false) // let the link reconnect, which shows whether the source is gone
 			continue
 		}
 		if now.master != before.master && now.master != "" {
@@ -134,7 +134,8 @@ func (f *follower) sample(ctx context.Context, checkSlots bool) (r role, err err
 	defer f.mu.Unlock()
 	f.sampledAt = at
 	f.masterLinkDown = r.master != "" && !r.linkUp
-	// With an unchanged offset, the earlier time says how long the writes have been waiting.
+	// If the offset is unchanged, keep the earlier sample, because its time shows how long the writes have been
+	// waiting.
 	if len(f.ahead) == 0 || f.ahead[len(f.ahead)-1].offset != r.offset {
 		f.ahead = append(f.ahead, sample{at, r.offset})
 	}

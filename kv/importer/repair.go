@@ -23,10 +23,10 @@ import (
 
 // repairs are the stale keys of a follower.
 type repairs struct {
-	waiting map[dbKey]struct{} // to be fetched
-	fetched map[dbKey]struct{} // the keys of copies
+	waiting map[dbKey]struct{} // the keys that have yet to be fetched
+	fetched map[dbKey]struct{} // the keys that have an entry in copies
 	copies  []keyCopy          // in the order of their offsets
-	next    time.Time          // of the next fetch
+	next    time.Time          // the earliest time of the next fetch
 }
 
 // A keyCopy is the value of a key at an offset of the stream.
@@ -52,7 +52,7 @@ func (r *repairs) isStale(k dbKey) bool {
 	return waiting || r.isFetched(k)
 }
 
-// record follows up on a command that has been applied.
+// record updates the deadlines and the stale keys after a command has been applied.
 func (f *follower) record(c *command, now int64) {
 	r := &f.repairs
 	suspect := c.failed || f.deadlines.expiredEarly(c, now)
@@ -77,8 +77,8 @@ func (f *follower) record(c *command, now int64) {
 			delete(r.waiting, k)
 		}
 	case suspect || slices.ContainsFunc(c.keys, r.isStale):
-		// A stale key taints the other keys of its command. All are fetched together, including those that have a copy
-		// already, or two keys could taint each other in turn for ever.
+		// A stale key makes the other keys of its command stale too. All of them are fetched together, including keys
+		// that already have a copy. Otherwise two keys could make each other stale in turn forever.
 		if !slices.ContainsFunc(c.keys, func(k dbKey) bool { return !r.isFetched(k) }) {
 			return
 		}
@@ -92,7 +92,7 @@ func (f *follower) record(c *command, now int64) {
 	}
 }
 
-// swap follows a SWAPDB, which has moved the stale values to the other database.
+// swap updates the stale keys after a SWAPDB, which has moved their values to the other database.
 func (r *repairs) swap(a, b int) {
 	var moved []dbKey
 	for _, keys := range []map[dbKey]struct{}{r.waiting, r.fetched} {
@@ -107,8 +107,8 @@ func (r *repairs) swap(a, b int) {
 	}
 }
 
-// findKeys asks the source for the keys of the commands that only it knows. A command without keys, such as FUNCTION
-// LOAD, is left out. It also checks that the keys belong to the shard.
+// findKeys asks the source for the keys of the commands that Understudy does not know. A command without keys, such as
+// FUNCTION LOAD, is left out. findKeys also checks that all keys belong to the shard.
 func (f *follower) findKeys(ctx context.Context, units []unit) error {
 	var unknown []*command
 	var request []byte
@@ -213,7 +213,7 @@ func (f *follower) fetch(c *conn, keys []dbKey) (copies []keyCopy, err error) {
 	if err := c.send(request); err != nil {
 		return nil, err
 	}
-	// After the first failure, these two read nothing.
+	// After the first failure, these two functions read nothing more.
 	receive := func(command string) (v reply.Value) {
 		if err == nil {
 			v, err = c.receive(command)
@@ -311,10 +311,10 @@ func (c *control) appendDump(request []byte, key string) []byte {
 	return appendCommand(request, "PTTL", key)
 }
 
-// What the commands that return a deadline return instead.
+// PTTL and PEXPIRETIME return these numbers for an absent key, and for a key that does not expire.
 const noKey, noDeadline = -2, -1
 
-// parseDump takes the replies to those commands. The payload is nil if the key does not exist.
+// parseDump decodes the replies to the commands of appendDump. The payload is nil if the key does not exist.
 func (c *control) parseDump(dump, ttl reply.Value) (payload []byte, deadline int64) {
 	switch n, _ := redis.ParseInt(ttl.Text); {
 	case dump.Null || n == noKey:

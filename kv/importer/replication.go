@@ -30,7 +30,8 @@ type link struct {
 	// ack is the only acknowledgement that the link ever sends.
 	ack []byte
 
-	// Only the receiving goroutine uses these. Both refer to the end of the last whole unit.
+	// Only the receiving goroutine uses these fields. They are the offset and the selected database at the end of the
+	// last complete unit.
 	received int64
 	db       int
 
@@ -108,7 +109,8 @@ func (l *link) psync(ctx context.Context, history string, offset int64) (c *conn
 		return nil, nil, err
 	}
 	_, err = c.do("REPLCONF", "capa", "eof", "capa", "psync2")
-	// These may be refused. Only Valkey knows the version, without which Valkey 9 cannot send hash fields that expire.
+	// The source may refuse these options. Only Valkey knows the option version, without which Valkey 9 cannot send
+	// hash fields that expire.
 	for _, option := range [][2]string{{"listening-port", noPort}, {"version", "9.0.0"}} {
 		if err != nil {
 			break

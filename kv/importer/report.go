@@ -71,7 +71,7 @@ type Followed struct {
 	Recopied int64 `json:"recopied"`
 	// CaughtUp says that the cluster has every write that the source's master had made when the import was told to stop.
 	CaughtUp bool `json:"caughtUp"`
-	// StillWritten says that the source went on receiving writes after that.
+	// StillWritten says that the source continued to receive writes after that.
 	StillWritten bool `json:"stillWritten"`
 }
 
@@ -143,7 +143,8 @@ func (t *tally) warn(warning string) {
 	})
 }
 
-// omit counts a key of a database, or with database 0 any other named item.
+// omit records an item that the import leaves out. The name is a key of the database db. For an item that is not a key,
+// db is 0.
 func (t *tally) omit(what string, db int, name []byte) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

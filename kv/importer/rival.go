@@ -97,7 +97,8 @@ func (s *shard) findRival(ctx context.Context, master role) error {
 	if err != nil {
 		return err
 	}
-	// Waiting for Sentinel takes up to two seconds. Once it has been heard, a failover would show as a departure.
+	// Asking the Sentinels takes up to two seconds. After they have confirmed the master once, they need not be asked
+	// again, because a failover would detach one of its replicas.
 	if len(unclear) == 0 && len(master.replicas) > 0 && s.relatives.vetted.Load() {
 		return nil
 	}
@@ -110,7 +111,8 @@ func (s *shard) findRival(ctx context.Context, master role) error {
 }
 
 // askDeparted asks the relatives that are not attached to a master for their roles. The error names a relative whose
-// history has split from the master's. The list describes the relatives that may or may not have been promoted.
+// replication history has split from the master's. The list describes the relatives for which it is unclear whether
+// they were promoted.
 func (s *shard) askDeparted(ctx context.Context, master role) (unclear []string, err error) {
 	known := s.relatives.list()
 	if !slices.ContainsFunc(known, func(address string) bool { return !master.attached[address] }) {
@@ -146,7 +148,7 @@ func (s *shard) askDeparted(ctx context.Context, master role) (unclear []string,
 		case r.master == "": // a restart or a second promotion erases the common history
 			state = "is now a master"
 		case attached[r.master] || slices.Contains(known, r.master):
-			continue // its master is checked in its own right
+			continue // this loop also checks the relative's master
 		default:
 			state = "now replicates " + r.master
 		}

@@ -66,7 +66,7 @@ type scanner struct {
 	im      *Importer
 	control control
 	loader  *loader
-	failure error // of the cluster
+	failure error // the first error from writing to the cluster
 }
 
 // ask retries while the source is unavailable. Copying a key twice does no harm.
@@ -109,7 +109,8 @@ func (s *scanner) run(ctx context.Context) error {
 // maxProbedDatabases ends the search at a proxy that accepts every SELECT.
 const maxProbedDatabases = 1024
 
-// listDatabases lists the databases that hold keys. If the server does not say, it lists those that can be selected.
+// listDatabases lists the databases that hold keys. If the server does not report them, it lists all databases that can
+// be selected.
 func (s *scanner) listDatabases(c *conn) (databases []int, err error) {
 	info, err := c.do("INFO", "keyspace")
 	if err != nil && !isRefused(err) {
@@ -137,7 +138,7 @@ func (s *scanner) listDatabases(c *conn) (databases []int, err error) {
 	return databases, nil
 }
 
-// nameFunctions counts the function libraries, which a scan would not meet.
+// nameFunctions reports the function libraries as left out, because a scan of the keys would not notice them.
 func (s *scanner) nameFunctions(c *conn) error {
 	libraries, err := c.do("FUNCTION", "LIST")
 	if isRefused(err) {

@@ -127,8 +127,8 @@ func (im *Importer) countSelected() (keys int64, err error) {
 	return keys, nil
 }
 
-// deleteSelected deletes the selected keys of some databases from the cluster. Unless slots is nil, it spares the keys
-// of all other slots.
+// deleteSelected deletes the selected keys of some databases from the cluster. Unless slots is nil, it deletes only
+// keys in those slots.
 func (im *Importer) deleteSelected(slots *slotSet, databases []int) error {
 	selection := im.options.Selection
 	w := newWriter(im.options.Cluster, im.options.Timeout, 2*maxBatch, new(atomic.Int64))

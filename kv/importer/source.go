@@ -91,7 +91,7 @@ func (r *refusal) temporary() bool {
 	case "LOADING", "BUSY", "NOMASTERLINK", "MASTERDOWN", "CLUSTERDOWN", "TRYAGAIN", "MOVED", "ASK":
 		return true
 	}
-	// The last two answer PSYNC when the server cannot fork or write its snapshot.
+	// A server answers PSYNC with one of the last two errors when it cannot fork or write its snapshot.
 	return slices.ContainsFunc([]string{"ERR max number of clients", "ERR BGSAVE failed", "ERR Unable to perform background save"},
 		func(prefix string) bool { return strings.HasPrefix(r.text, prefix) })
 }
@@ -150,7 +150,8 @@ var (
 	errNoPassword = errors.New("it requires a password; put it in the URL, in REDISCLI_AUTH or in --source-password-file")
 )
 
-// logIn never repeats the reply to AUTH, because the error for an unknown command quotes its arguments.
+// logIn authenticates a new connection. Its errors never include the reply to AUTH, because the error for an unknown
+// command quotes the arguments, and so the password.
 func (s Source) logIn(c *conn) error {
 	if s.Password != "" {
 		args := []string{"AUTH", s.User, s.Password}

@@ -10,7 +10,8 @@ import (
 const (
 	// quietTime is how long a follower that has caught up watches for further writes.
 	quietTime = time.Second
-	// drainTime limits the waits of a switch-over that may be in vain, because the application is stopped meanwhile.
+	// drainTime limits those waits of a switch-over that may never succeed. It is short, because the application is
+	// stopped meanwhile.
 	drainTime = 5 * time.Second
 )
 

@@ -24,7 +24,7 @@ type slotSet [ring.Slots]bool
 
 // A shard is a part of the source with its own replication stream: a single server, or a master of a Redis Cluster.
 type shard struct {
-	source    Source        // at the time of discovery
+	source    Source        // the address of the shard's master when it was discovered
 	slots     *slotSet      // nil outside of a cluster
 	nodes     []clusterNode // all nodes of the cluster
 	endpoints endpointType
@@ -112,7 +112,7 @@ const (
 // preferredEndpoints provokes a redirection to learn how the cluster wants its nodes to be reached.
 func preferredEndpoints(c *conn, nodes []clusterNode) endpointType {
 	i := slices.IndexFunc(nodes, func(n clusterNode) bool { return n.asked == nil && n.slots != nil })
-	if i < 0 { // only a failover leads to another node, so follow the user's choice
+	if i < 0 { // there is no other master to redirect to, so use the kind of address that the user gave
 		if host, _, _ := net.SplitHostPort(c.source.Address); net.ParseIP(host) == nil {
 			return byHostname
 		}
@@ -135,7 +135,7 @@ func preferredEndpoints(c *conn, nodes []clusterNode) endpointType {
 	return byIP
 }
 
-// source returns how to connect to a node, given how to connect to another one.
+// source returns the connection settings for a node, derived from the settings for another node of the same cluster.
 func (n clusterNode) source(other Source, endpoints endpointType) Source {
 	if n.asked != nil {
 		return *n.asked

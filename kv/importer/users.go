@@ -92,8 +92,8 @@ func unparenthesized(rule string) string {
 	return strings.TrimSuffix(strings.TrimPrefix(rule, "("), ")")
 }
 
-// explainRules completes a sentence about a user whose rules were refused. It names the rule at fault, unless that may
-// be a password.
+// explainRules returns why a user's rules were refused, as text that follows the user's name in a sentence. It names
+// the rule at fault, unless that rule may be a password.
 func explainRules(rules []string) string {
 	if size := len(strings.Join(rules, " ")); size >= acl.MaxBytes {
 		return fmt.Sprintf("has %s of rules, which exceed the limit of %d KiB", Count(int64(size), "byte"), acl.MaxBytes>>10)

@@ -37,14 +37,14 @@ func (w *writer) writeKey(it *rdb.Item) error {
 	return w.endKey(k.key)
 }
 
-// A keyWriter writes one key. A failure is kept by the writer.
+// A keyWriter writes one key. Its methods return no error, because the writer remembers the first failure.
 type keyWriter struct {
 	*writer
 	db  uint8
 	key []byte
 }
 
-// next queues an operation after it has made room for it.
+// next waits until the writer has room, and then queues an operation on the key.
 func (k keyWriter) next(op kv.Op) {
 	op.DB, op.Key = k.db, k.key
 	if k.pace(k.key) == nil {
@@ -110,7 +110,7 @@ func (k keyWriter) writeElements(command string, c collection.Collection) {
 }
 
 func (k keyWriter) writeFieldDeadlines(h *collection.Hash) {
-	const latest = 1<<46 - 1 // that HPEXPIREAT accepts, in the year 4199
+	const latest = 1<<46 - 1 // the latest deadline that HPEXPIREAT accepts, in the year 4199
 	if h.FirstDeadline() == 0 {
 		return
 	}

@@ -11,8 +11,8 @@ type writeWatch struct {
 	im    *Importer
 	shard *shard
 
-	master  role     // at the start
-	control *control // to the master
+	master  role     // the master when the scan began
+	control *control // the connection to that master
 	last    activity
 	problem error // the first reason to doubt the scan
 	rival   error // a reason to doubt the master's role at the end
@@ -54,7 +54,8 @@ func (w *writeWatch) start(ctx context.Context) {
 	}()
 }
 
-// connect finds the master and takes its first activity. It then waits until the scanned server has all earlier writes.
+// connect finds the master and records its activity for later comparison. It then waits until the scanned server has
+// all earlier writes.
 func (w *writeWatch) connect(ctx context.Context) error {
 	_, master, err := w.askMaster(ctx)
 	if err != nil {

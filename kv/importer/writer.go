@@ -46,8 +46,8 @@ type batch struct {
 	ends   []int // the positions of the operations that complete a key
 }
 
-// An operation weighs its bytes and its struct. A batch is sent from minBatch on, and grows to maxBatch while its
-// partition is busy.
+// The weight of an operation is its bytes plus opWeight. A batch is sent once it weighs minBatch. While its partition
+// is busy, it keeps growing up to maxBatch.
 const (
 	opWeight     = int(unsafe.Sizeof(kv.Op{}))
 	minBatch     = 256 << 10
