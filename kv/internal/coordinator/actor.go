@@ -37,18 +37,18 @@ func (l Leadership) String() string {
 type Actor struct {
 	routerConfig router.ActorConfig
 	scale        scale.Percent
-	ctx          actors.Context // of the message or flush at hand
+	ctx          actors.Context // the context of the current Receive or Flush
 	leadership   Leadership
 	gate         peer.Gate
 
 	router     *router.Actor // nil until this node first leads
 	program    *kv.Program
 	initial    int         // the partition count of a cluster in which no key has moved
-	layout     ring.Layout // in force while the epoch lasts
+	layout     ring.Layout // the committed layout; valid only while an epoch is open
 	mover      mover
 	partitions []*partition // all groups that a round may have used
 	epoch      uint64       // zero until it has been opened
-	rounds     uint64       // of the epoch
+	rounds     uint64       // the number of rounds in this epoch
 	openAfter  time.Duration
 
 	task        *task  // opens an epoch or runs a round; or nil
@@ -60,13 +60,14 @@ type Actor struct {
 	downloads   peer.Downloads
 	slowReplies peer.SlowReplies
 	ticking     bool
-	progressed  bool // since the last tick
-	releasesDue bool // some have failed, and are sent again at the next tick
+	progressed  bool // a partition has answered a round since the last tick
+	releasesDue bool // some releases have failed, and are sent again at the next tick
 	counts      wire.CoordinatorStatus
 	load        load
 }
 
-// tick is what the actor sends itself while it has calls, and nextTurn while its task is suspended for other actors.
+// The actor sends itself a tick periodically while it has calls. It sends itself nextTurn to resume a task that has
+// yielded to other actors.
 type (
 	tick     struct{}
 	nextTurn struct{}
@@ -75,8 +76,8 @@ type (
 // tickInterval is half of the time after which a client looks for another coordinator.
 const tickInterval = 100 * time.Millisecond
 
-// New returns the coordinator of a cluster with an initial partition count. Its own calls go through a router with the given
-// settings, of which it fills in the nodes. Their scale also applies to its rounds.
+// New returns the coordinator of a cluster with the given initial partition count. It reaches the partitions through a
+// router with the settings c, in which it fills in the nodes. The scale in c also applies to its rounds.
 func New(partitions int, c router.ActorConfig) *Actor {
 	return &Actor{routerConfig: c, scale: c.Scale, initial: partitions}
 }

@@ -19,7 +19,7 @@ type heldAnswers struct {
 // published is a message of a call.
 type published struct {
 	call      *call
-	op        int // of the call's command: the PUBLISH, or a script that has called it
+	op        int // the index in the call's command of the PUBLISH, or of the script that has called it
 	partition int
 }
 

@@ -18,20 +18,21 @@ type attempt struct {
 	messages   []published // in order
 	shares     shares
 
-	// Of the part at hand.
-	first       bool // it has the round's whole budget
+	// These fields describe the part that is running.
+	first       bool // the part is the first of the round, and has the round's whole budget
 	hurried     bool // the round has no time left for it, so it may not try anything
-	unreachable bool // it needs a partition that is
+	unreachable bool // it needs a partition that is unreachable
 	overworked  bool // it needs more time or tries than it may have
-	replies     int  // that it has needed from tries
-	wary        int  // how many more of its operations are tried although only an error would matter
+	replies     int  // how many results it has needed from tries
+	wary        int  // how many more of its operations are tried instead of guessed, because of a recent error
 }
 
 const (
-	// sharedAttempts is for how many attempts a wrong guess may hold up the calls behind it.
+	// sharedAttempts is the number of attempts after which only the first call of a round may still run scripts and
+	// tries.
 	sharedAttempts = 3
-	// A call may need any number of attempts, since each gets further. But all other calls wait for it, so it fails once
-	// the round has had both minAttempts and maxRoundSteps. An attempt counts as at least attemptSteps.
+	// A call may need any number of attempts, since each attempt gets further. But all other calls wait for it, so it
+	// fails once the round has exceeded both minAttempts and maxRoundSteps. An attempt counts as at least attemptSteps.
 	minAttempts   = 24
 	maxRoundSteps = 1 << 28
 	attemptSteps  = maxRoundSteps >> 8

@@ -15,7 +15,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/network"
 )
 
-// A cost is the tries of some rounds, and the attempts of the longest.
+// A cost is the total number of tries in some rounds, and the highest number of attempts in one of them.
 type cost struct{ tries, attempts int }
 
 // measure returns the cost of the rounds from now on.
@@ -118,14 +118,14 @@ func slowWorld(t *testing.T) *world {
 
 const slowScript = "lua for i = 1, 13 do local _ = redis.call('get', '{a}' .. i) end redis.call('incr', 'b') return 1"
 
-// slowCall is longer than slowScript takes by itself.
+// slowCall is an upper bound on the time that slowScript takes without other calls.
 const slowCall = 500 * time.Millisecond
 
 func TestSlowCallsAreAnsweredAndLetOthersPass(t *testing.T) {
 	const calls = 30
 	blind, asking := [2]string{"MSET {a}x 1 d 2", "[OK]"}, [2]string{"MSETNX {a}y 1 {d}y 2", "[1]"}
 	for _, test := range []struct {
-		texts      int // of the slow scripts
+		texts      int // the number of different texts among the slow scripts
 		limit      time.Duration
 		bystanders [][2]string
 	}{

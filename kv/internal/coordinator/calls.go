@@ -19,14 +19,14 @@ type call struct {
 	bytes   int
 	number  uint64 // in the order of arrival
 	shape   shape
-	arrived time.Duration // or when its client was last told to keep waiting
+	arrived time.Duration // when the call arrived, or when its client was last told to keep waiting
 	preset  []byte        // its reply, if that does not depend on any data
 
-	// Of its round.
+	// These fields are set when the call joins a round.
 	round     kv.StepID
 	seed      uint64
-	parts     int       // of its command that still run in this round
-	reply     []byte    // of the last attempt
+	parts     int       // how many parts of its command still run in this round
+	reply     []byte    // the encoded reply from the last attempt
 	stepBytes int       // how much it has added to the steps of the last attempt
 	counted   *kv.Reply // nil, or that reply with the numbers of receivers of its messages
 }
@@ -40,17 +40,17 @@ type callKey struct {
 
 // A callQueue holds all calls that are not answered.
 type callQueue struct {
-	waiting []*call // for a round, the oldest first
+	waiting []*call // the calls that wait for a round, the oldest first
 	byKey   map[callKey]*call
 	bytes   int
-	count   uint64 // of all calls that have arrived
+	count   uint64 // the number of calls that have ever arrived
 }
 
 const (
 	maxCalls      = 1 << 14
 	maxQueueBytes = 1 << 30
-	// maxQueueTime is how long a call waits for a round while the coordinator is not getting on. Its client then sends
-	// it again, if it still wants it.
+	// maxQueueTime is how long a call waits for a round while the coordinator makes no progress. The call is then
+	// refused, and its client may send it again.
 	maxQueueTime = 700 * time.Millisecond
 )
 

@@ -11,13 +11,13 @@ import "time"
 
 // A gathering decides whether a round waits for more callers. A batch has one caller for each part.
 type gathering struct {
-	expected     int // callers that end the current wait, or zero
-	arrived      int // since the wait or the last round began
+	expected     int // the number of callers that ends the current wait, or zero
+	arrived      int // the number of callers since the wait or the last round began
 	since, until time.Duration
 	waited       bool // the current round has waited, and its callers have returned
 
 	pauseRounds int // the length of the last pause
-	skipRounds  int // what is left of it
+	skipRounds  int // the rounds that are left of that pause
 }
 
 // gatheringEnds is what the actor sends itself to begin a round although callers are missing.

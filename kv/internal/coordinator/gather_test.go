@@ -9,8 +9,8 @@ func TestRoundsWaitOnlyForCallersThatReturn(t *testing.T) {
 	const rounds, callers = 2000, 64
 	for _, c := range []struct {
 		name                    string
-		duringWait, duringRound int // arrivals
-		least, most             int // rounds that wait
+		duringWait, duringRound int // the number of callers that arrive in each phase
+		least, most             int // the bounds on the number of rounds that wait
 	}{
 		{"clients wait for their replies", callers, 0, rounds, rounds},
 		{"calls arrive at a steady rate", callers, callers / 2, 1, rounds / 100},

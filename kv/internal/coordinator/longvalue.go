@@ -19,7 +19,7 @@ type longCopy struct {
 type copiedValue struct {
 	version  uint64
 	next     int64 // the position of the next piece
-	bytes    int   // of the pieces so far
+	bytes    int   // the total length of the pieces so far
 	complete bool
 }
 

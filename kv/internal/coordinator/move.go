@@ -24,7 +24,7 @@ type mover struct {
 	long      longCopy // see longvalue.go
 	paused    string   // see [wire.CoordinatorStatus]
 
-	goal ring.Resize // of the last move; the pause and the pace say nothing about another goal
+	goal ring.Resize // the goal of the last move; paused and pace apply only to this goal
 	pace pace
 }
 
@@ -45,7 +45,7 @@ type move struct {
 	span     int  // the number of partitions that take part
 }
 
-// isMoveDue reports whether the next range should move now. A map that is older than the layout has no say.
+// isMoveDue reports whether the next range should move now. It ignores a map that is older than the layout.
 func (a *Actor) isMoveDue() bool {
 	m := a.router.Map()
 	wanted := m.Resize.Epoch > a.layout.Epoch || (m.Resize.Epoch == a.layout.Epoch && a.layout.Changing())

@@ -8,8 +8,8 @@ import "time"
 // grows with the progress of the change.
 
 const (
-	// moveBytes is about how much one round moves, and maxMoveBytes is how much it moves at most when it has to gain. The latter
-	// keeps steps below the limits on commands, so simulations do not scale it.
+	// moveBytes is about how much one round moves, and maxMoveBytes is the most that it moves when the change has to
+	// catch up with writers. maxMoveBytes keeps steps below the limits on commands, so simulations do not scale it.
 	moveBytes, maxMoveBytes = 2 << 20, 32 << 20
 	// keyBytes is the least that a key counts on average, because a round of many small keys is slow.
 	keyBytes = 1536
@@ -41,10 +41,10 @@ type allowance struct {
 type pace struct {
 	hurry  int // the rest is halved this often
 	growth int // rounds are doubled this often
-	// debt is the work by which the backlog has fallen short of that quarter, and has yet to make up for. Setbacks counts
-	// the windows that have added to it.
+	// debt is the work by which the backlog has fallen less than that quarter, and which it has yet to make up.
+	// setbacks counts the windows that have added to the debt.
 	debt, setbacks int
-	rate           uint64 // at which the keys of the backlog have recently become fewer, per second
+	rate           uint64 // how many keys per second the backlog has recently lost
 
 	// While writers are held back, commands in one partition may add half of the work that is done, and calls across
 	// partitions a quarter.
@@ -56,7 +56,7 @@ type pace struct {
 	open    bool
 	began   time.Duration
 	before  backlog
-	done    int // work
+	done    int // the work of the rounds in this window
 	slowest time.Duration
 	pressed bool // writers have used up their share, so they would gain again if they were let go
 }
@@ -64,13 +64,13 @@ type pace struct {
 // holdsWriters reports whether rounds lock the whole backlog, and its writers are throttled.
 func (p *pace) holdsWriters() bool { return p.setbacks > maxHurry }
 
-// noteMove is told each round that has been committed.
+// noteMove records a round that has been committed.
 func (p *pace) noteMove(work int, took time.Duration) {
 	p.done += work
 	p.slowest = max(p.slowest, took)
 }
 
-// earn is told the work of each round, and of each piece of a long value.
+// earn credits the writers for the work of a round, or of one piece of a long value.
 func (p *pace) earn(work int) {
 	if p.holdsWriters() {
 		p.unshared += work / 2
@@ -110,10 +110,10 @@ func (p *pace) shareAllowance(partitions int) []allowance {
 	return p.allowances
 }
 
-// interrupt is told that a partition has not answered. Writers may have overloaded it, so they stay held back.
+// interrupt is called when a partition has not answered. Writers may have overloaded it, so they stay held back.
 func (p *pace) interrupt() { p.growth, p.overdrawn, p.rate = 0, 0, 0 }
 
-// noteBacklog is told the backlog before each round.
+// noteBacklog records the backlog before a round, and adjusts the pace at the end of a window.
 func (p *pace) noteBacklog(now time.Duration, b backlog) {
 	isIdle := p.done == 0 && b.work <= p.before.work // writers that keep every round from committing still count
 	if p.open && (now-p.began < paceWindow || isIdle) {

@@ -10,12 +10,12 @@ import (
 // A partition is what the coordinator knows about one partition beyond a round.
 type partition struct {
 	committed kv.StepID
-	// session has seen the last step, so that no replica without that step is asked for a guess.
+	// session has observed the last step, so that a try never goes to a replica that lacks that step.
 	session *router.Session
 	// failedUntil keeps rounds from using a partition whose leader has just failed to run a step.
 	failedUntil time.Duration
-	reusableOps []kv.Op  // of the last step, to be used again
-	release     *release // the newest, until it has succeeded
+	reusableOps []kv.Op  // the memory of the last step's operations, for the next step
+	release     *release // the newest release, until it has succeeded
 }
 
 // A release is sent until it has succeeded or a later one has replaced it, even if this node no longer leads. It cannot
@@ -23,7 +23,7 @@ type partition struct {
 type release struct {
 	header kv.StepHeader
 	due    bool
-	held   *heldAnswers // that wait for it, or nil
+	held   *heldAnswers // the answers that wait for the release, or nil
 
 	// The next round's step may overtake the release, and then settles the committed step in its place.
 	nextStep  *request // nil until that step is sent

@@ -16,16 +16,16 @@ import (
 // are not known, and sends the partitions their steps. The round is decided when an attempt has needed no guess.
 type round struct {
 	*Actor
-	id         kv.StepID // of the attempt at hand
+	id         kv.StepID // the ID of the current attempt
 	time       int64
 	timeFloor  int64 // see continueTime
 	began      time.Duration
 	seed       uint64
 	calls      []*call
-	postponed  []*call // to the next round
+	postponed  []*call // the calls that were postponed to the next round
 	steps      []*step // by partition; nil if the round has not used it
 	used       []*step // the same, in the order of their first use
-	long       bool    // it counts as getting on for as long as it lasts
+	long       bool    // the round is large or slow, and counts as making progress for as long as it lasts
 	work       int     // steps of all attempts
 	deciding   bool    // a decision has been sent, and its outcome is not known
 	tryRequest request // used again for each try
@@ -99,7 +99,7 @@ func (r *round) takeCalls() {
 	q.waiting = slices.DeleteFunc(q.waiting, func(c *call) bool { return c.round == r.id })
 }
 
-// readTime asks the leader of partition 0 for the time of day, which is more reliable than this node's wall clock.
+// readTime asks the leader of partition 0 for the wall-clock time, which is more reliable than this node's own clock.
 func (r *round) readTime() bool {
 	q := r.submit(0, kv.StepHeader{}.Op(kv.Try))
 	r.awaitOrGiveUp(q)

@@ -41,12 +41,13 @@ func shapeOf(ops []kv.Op) shape {
 }
 
 const (
-	// An attempt begins no further slow call of a shape that has had sliceTime or sliceTries. A pipeline that has begun
-	// continues up to pipelineTries.
+	// Once the calls of a shape have used sliceTime or sliceTries, an attempt begins no further slow call of that
+	// shape. A pipeline that has begun continues up to pipelineTries.
 	sliceTime     = 100 * time.Millisecond
 	sliceTries    = 512
 	pipelineTries = 4096
-	// maxSlices is how many slices all shapes with scripts have together in an attempt. The others have as many.
+	// maxSlices is how many slices all shapes with scripts may use together in an attempt. The shapes without scripts
+	// have a separate limit of the same size.
 	maxSlices = 4
 )
 
@@ -89,7 +90,8 @@ func (s *shares) charge(of shape, now time.Duration, tries int) {
 	total.tries += min(after.tries, sliceTries) - min(before.tries, sliceTries)
 }
 
-// isSpent reports whether a shape has had its time or the given tries, or its total has had all slices.
+// isSpent reports whether a shape has used up its time or the given number of tries, or the total that it counts toward
+// has reached maxSlices.
 func (s *shares) isSpent(of shape, tries int) bool {
 	own, total, sliceTries := s.byShape[of], s.total(of), s.scale.Count(sliceTries)
 	return own.time >= sliceTime || own.tries >= tries || total.time >= maxSlices*sliceTime || total.tries >= maxSlices*sliceTries
@@ -98,7 +100,7 @@ func (s *shares) isSpent(of shape, tries int) bool {
 // slowShapes remembers which shapes have used up their time in the last round that ran them.
 type slowShapes struct {
 	shapes    map[shape]bool
-	lastRound bool // had such a shape
+	lastRound bool // the last round had such a shape
 }
 
 // maxSlowShapes limits the memory of [slowShapes].

@@ -5,19 +5,19 @@ import "github.com/understudy-kv/understudy/kv"
 // A step is the share of one partition in a round.
 type step struct {
 	partition int
-	ops       []kv.Op // behind a place for the header
-	// results are the true results of the first of ops. The locks keep them true as long as the operations before them
-	// stay the same.
+	ops       []kv.Op // ops[0] is reserved for the header
+	// results holds the true results for a prefix of ops. The locks keep a result true as long as the operations before
+	// it stay the same.
 	results  []kv.Result
-	id       kv.StepID // under which it was last sent, or zero
+	id       kv.StepID // the ID under which the step was last sent, or zero
 	held     bool      // the partition holds exactly ops, under that ID
 	followed bool      // the answers of the round wait for its release
 
-	// Of the attempt at hand.
-	count       int // of ops, which the attempt has produced
-	bytes, args int // of those
-	tried       int // of those, which a replica has tried
-	misses      int // how often that replica has turned out to be another one
+	// These fields describe the current attempt.
+	count       int // how many of ops the attempt has produced
+	bytes, args int // the total length and the number of arguments of those operations
+	tried       int // how many of those operations a replica has tried
+	misses      int // how often a try has reached a replica that lacked the earlier tries
 }
 
 // opBytes is what a store adds to the size of each operation when it checks its limits.
@@ -124,8 +124,9 @@ func (r *round) guess(s *step, o *kv.Op, need kv.Need) kv.Result {
 	return result
 }
 
-// noteResult stops guessing success for a while after an error, because errors come in series and each wrong guess may
-// cost an attempt. That while grows with the attempts, so a few errors cost few tries, and many cost few attempts.
+// noteResult stops guessing success for some operations after an error, because errors come in series and each wrong
+// guess may cost an attempt. The number of those operations grows with the attempts. So a few errors cost few tries,
+// and many errors cost few attempts.
 func (r *round) noteResult(result *kv.Result) {
 	switch result.Code {
 	case kv.Failed, kv.WrongType, kv.NotANumber, kv.Overflow, kv.TooLarge:

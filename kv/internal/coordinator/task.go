@@ -15,8 +15,8 @@ type task struct {
 	stop      func()
 	yield     func(struct{}) bool
 	until     func() bool // what it waits for, or nil
-	requests  []*request  // that may not be done
-	steps     int         // since it last let other actors run
+	requests  []*request  // the requests that may still be open
+	steps     int         // the work since the task last yielded to other actors
 	rested    bool
 	cancelled bool
 }
@@ -79,7 +79,8 @@ func (a *Actor) await(condition func() bool) {
 	}
 }
 
-// pace is told of the work of the program. The program takes a cancellation for a bug, and then calls pace again.
+// pace counts the work of the program, and yields to other actors after each slice. It panics again after a
+// cancellation, because the program recovers the first panic as if it were a bug.
 func (a *Actor) pace(steps int) {
 	t := a.task
 	if t.cancelled {

@@ -11,7 +11,7 @@ import (
 // uploads are the pieces of long commands. Unlike a store, the coordinator keeps them in memory only. A client whose
 // pieces are gone sends them again, once a decision has shown that the command has not run.
 type uploads struct {
-	bySession map[kv.Session]*upload // without serials
+	bySession map[kv.Session]*upload // the keys have no serial numbers: see sessionOf
 	bytes     int
 }
 

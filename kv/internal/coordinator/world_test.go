@@ -74,7 +74,8 @@ func newScaledWorld(t *testing.T, s scale.Percent) *world {
 	return w
 }
 
-// A command is a Redis command or a script, and its reply: words, or the code of a failure. It is empty until then.
+// A command is a Redis command or a script, together with its reply. The reply is empty until the command has ended,
+// and then holds the words of the result or the code of a failure.
 type command struct {
 	router.Call
 	reply string
@@ -82,7 +83,7 @@ type command struct {
 
 var replyLengths = regexp.MustCompile(`[*$]\d+\r\n`)
 
-// parse takes a text that begins with "lua " for a script.
+// parse translates the text of a command. A text that begins with "lua " is a script.
 func (w *world) parse(text string) *command {
 	var t kv.Translation
 	args, problem := bytes.Fields([]byte(text)), ""
