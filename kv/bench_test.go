@@ -13,7 +13,7 @@ func benchKey(i uint64) []byte {
 	return fmt.Appendf(nil, "key:%012x", i*0x9e3779b97f4a7c15>>16)
 }
 
-// load puts values of 256 bytes under keys of 16.
+// load stores the given number of keys of 16 bytes, each with a value of 256 bytes.
 func load(s *Store, keys uint64) (stamp uint64) {
 	var b []byte
 	for i := range keys {
@@ -118,8 +118,7 @@ func BenchmarkDecodeCommand(b *testing.B) {
 	}
 }
 
-// BenchmarkMemory tells how many bytes a key costs: 16 of key, 256 of value and the
-// index of both.
+// BenchmarkMemory reports the memory per key, for keys of 16 bytes and values of 256 bytes, including the indexes.
 func BenchmarkMemory(b *testing.B) {
 	for _, keys := range []uint64{100_000, 150_000, 1_000_000} {
 		b.Run(fmt.Sprint("keys=", keys), func(b *testing.B) {

@@ -38,7 +38,7 @@ func (s *cappedStore) apply(command []byte) []byte {
 
 func (s *cappedStore) do(ops ...Op) { s.apply(s.encode(Command{Ops: ops})) }
 
-// capped applies a command that may add so many bytes, and describes its reply.
+// capped applies a command whose ceiling lets it add the given number of bytes, and describes its reply.
 func (s *cappedStore) capped(command []byte, headroom int, final bool) string {
 	encoded := s.apply(s.WithCeiling(command, s.SnapshotBytes()+headroom, final))
 	reply, _ := DecodeReply(encoded)

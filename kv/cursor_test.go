@@ -71,7 +71,7 @@ func TestLoggedScriptIgnoresScansOfReads(t *testing.T) {
 }
 
 func TestScriptCursorAvoidsKeyWithCursorOfLowerKey(t *testing.T) {
-	const partitions = 4096 // which leave 32 bits for the hash
+	const partitions = 4096 // this count leaves 32 bits of a cursor for the hash
 	seen := map[uint64]string{}
 	var low, high string
 	for i := 0; low == ""; i++ {

@@ -97,7 +97,7 @@ func TestDatabasesBelowTheirLevel(t *testing.T) {
 func TestWatchAcrossDatabases(t *testing.T) {
 	put, remove := op(Put, "k", ""), op(Delete, "k", "")
 	for name, row := range map[string]struct {
-		present bool // in databases 0 and 1, with one version
+		present bool // the key exists in databases 0 and 1, with the same version
 		between []Op
 		holds   bool
 	}{

@@ -19,7 +19,7 @@ func TestWithoutDiskGrowth(t *testing.T) {
 		{LargeLevel, []Op{remove}, "[ok]", false},
 		{LargeLevel, []Op{{Kind: Begin, Key: put.Key}, remove, put}, "[aborted aborted disk-full]", false},
 		{TypesLevel, []Op{put}, "[out-of-memory]", true}, // replicas of the earlier release must answer the same
-		{FirstLevel, []Op{put}, "[ok]", true},            // so the leader has to refuse it
+		{FirstLevel, []Op{put}, "[ok]", true},            // the first level has no marker, so the leader has to refuse the command itself
 	} {
 		s := New()
 		s.Apply(1, RaiseCommand(c.level))

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// everyField is a command with no field of the first level zero.
+// everyField is a command that sets every field of the first feature level.
 func everyField() Command {
 	return Command{
 		Session: Session{ID: 1, Born: 2, Serial: 300, Acked: 4},
@@ -23,7 +23,7 @@ func everyField() Command {
 	}
 }
 
-// everyType is a command with the fields of TypesLevel, which leaves a key of each type and a removed one.
+// everyType is a command that uses the fields of TypesLevel. It creates a key of each type, and deletes another key.
 func everyType() Command {
 	hset := redisOp("hset h a 1 b 2")
 	hset.RESP3 = true
@@ -108,7 +108,7 @@ func TestEncoding(t *testing.T) {
 	}
 }
 
-// The numbers are on disk: they may never change.
+// These numbers are stored in logs, so they must never change.
 func TestPinnedNumbers(t *testing.T) {
 	kinds := []Kind{Get, Exists, Length, Size, Scan, Put, Delete, Add, Append, Range, Overwrite}
 	for i, kind := range kinds {
@@ -153,7 +153,8 @@ func TestDecodingTellsAbsentFromEmpty(t *testing.T) {
 	}
 }
 
-// Bodies whose length was guessed one byte too short, and one too long.
+// The encoder reserves space for the length of a nested message. The test covers a reservation that is one byte too
+// short, and one that is one byte too long.
 func TestNestedLengthsAreMinimal(t *testing.T) {
 	for size := range 300 {
 		for _, o := range []Op{
@@ -285,7 +286,7 @@ func FuzzDecodeReply(f *testing.F) {
 	})
 }
 
-// Whatever the pieces hold, their join runs in slices as it does at once.
+// For any content of the pieces, a Join gives the same result in time slices as it does in one go.
 func FuzzJoin(f *testing.F) {
 	f.Add(Command{Large: true, Ops: everyType().Ops}.AppendTo(nil), uint8(20))
 	f.Add(Command{Ops: []Op{{Kind: Join}}}.AppendTo(nil), uint8(1))
@@ -306,7 +307,7 @@ func FuzzJoin(f *testing.F) {
 	})
 }
 
-// Whatever is in the log, a store answers it and a twin answers alike.
+// A store must answer any bytes in its log, and a second store must give the same answers.
 func FuzzApply(f *testing.F) {
 	f.Add(everyField().AppendTo(nil), Command{Ops: []Op{{Kind: Scan, Match: []byte("[")}}}.AppendTo(nil))
 	f.Add(Command{Session: Session{1, 0, 1, 0}, Ops: []Op{{Kind: Overwrite, Offset: 1 << 20, Value: []byte("x")}}}.AppendTo(nil),

@@ -10,7 +10,8 @@ func expiring(key string, ttl int64) Op {
 	return Op{Kind: PutExpiring, Key: []byte(key), Value: []byte("1"), TTL: ttl}
 }
 
-// at applies an entry whose leader's clock shows a millisecond. Stamps go on as they do.
+// at applies an entry whose leader's wall clock shows the given millisecond. The entry's stamp is independent of that
+// time.
 func (c *client) at(now uint64, ops ...Op) string {
 	c.stamp++
 	c.serial++
@@ -18,7 +19,7 @@ func (c *client) at(now uint64, ops ...Op) string {
 	return c.results(c.decode(c.store.Apply(c.stamp, WithTime(command, c.stamp, now*millisecond))))
 }
 
-// expectAt reads at a millisecond.
+// expectAt runs a read at the given millisecond, and checks its results.
 func (c *client) expectAt(now uint64, want string, o Op) {
 	c.t.Helper()
 	got := "waits"

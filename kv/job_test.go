@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// A largeClient sends large commands to a store of a level.
+// A largeClient sends large commands to a store at a given feature level.
 type largeClient struct {
 	store         *Store
 	stamp, serial uint64

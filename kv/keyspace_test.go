@@ -56,7 +56,7 @@ func TestParts(t *testing.T) {
 	for name, row := range map[string]struct {
 		parts   [][]Op
 		want    string
-		present bool // k, afterwards
+		present bool // whether the key k exists afterwards
 	}{
 		"in order":       {[][]Op{{get}, {put}, {get}}, "[absent ok ok]", true},
 		"transactions":   {[][]Op{{begin, absent, put}, {begin, absent, remove}, {get}}, "[ok ok ok aborted mismatch aborted ok]", true},
@@ -116,7 +116,7 @@ func TestWatchedKeyThatCameAndWent(t *testing.T) {
 	}
 }
 
-// An aborted transaction leaves the state of an empty one, and neither disturbs a snapshot under way.
+// An aborted transaction leaves the same state as an empty transaction, and does not affect a snapshot in progress.
 func TestUndo(t *testing.T) {
 	for seed := range uint64(15) {
 		r := rand.New(rand.NewPCG(seed, 0))

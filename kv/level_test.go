@@ -48,7 +48,7 @@ func TestOperationsWaitForTheirLevel(t *testing.T) {
 	}
 }
 
-// testdata/state-1 was written by the first release, which also computed the two numbers.
+// The first release wrote testdata/state-1, and computed the expected numbers of this test.
 func TestStateOfFirstRelease(t *testing.T) {
 	state, err := os.ReadFile("testdata/state-1")
 	if err != nil {

@@ -11,8 +11,8 @@ import (
 	"testing"
 )
 
-// small returns a store with a few of everything: an empty and a long key, empty, short
-// and long values, sessions with and without replies.
+// small returns a store with an empty key and a long key, with empty, short and long values, and with sessions that
+// have and lack replies.
 func small(t *testing.T) *Store {
 	c := newClient(t)
 	c.do(op(Put, "", "of the empty key"), op(Put, "empty", ""), op(Put, strings.Repeat("k", 200), "v"))
@@ -23,7 +23,7 @@ func small(t *testing.T) *Store {
 	return c.store
 }
 
-// stale applies command and acknowledges it: a session without replies.
+// stale applies a command and then acknowledges it, which leaves a session without replies.
 func (command Command) stale(c *client) Command {
 	c.verdict(Applied, command)
 	again := command
@@ -148,7 +148,7 @@ func TestLoadTrailingBytes(t *testing.T) {
 	}
 }
 
-// stated makes a state out of its parts, with the right checksum.
+// stated returns the encoded state that consists of the given parts, with a valid checksum.
 func stated(stamp, sessions, records uint64, rest ...byte) []byte {
 	b := append([]byte(stateMagic), 1, 0, 0, 0)
 	for _, v := range []uint64{stamp, 1, sessions, records} {
@@ -158,7 +158,7 @@ func stated(stamp, sessions, records uint64, rest ...byte) []byte {
 	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
 }
 
-// Rows that are right but for what they are about.
+// Each state is valid except for the one defect that its row names.
 func TestLoadInvalid(t *testing.T) {
 	entry := func(key string, version byte) []byte {
 		return append([]byte(string(rune(len(key)))+key), version, 0, 0, 0, 0, 0, 0, 0, 0)
@@ -229,7 +229,7 @@ func TestLoadManyRecords(t *testing.T) {
 	}
 }
 
-// Counts and lengths promise what never comes.
+// The state declares huge counts and lengths, but the data never arrives.
 func TestLoadAllocatesWhatArrives(t *testing.T) {
 	huge := stated(9, MaxSessions, 1<<60)
 	huge = huge[:len(huge)-stateSumBytes]
@@ -260,8 +260,8 @@ func TestLoadAllocatesWhatArrives(t *testing.T) {
 	}
 }
 
-// Whatever bytes come, cut anyhow: a loader answers them with an error, or they are
-// what a snapshot of the loaded store writes.
+// For any bytes, split at any position, a loader either returns an error, or loads a store whose snapshot has exactly
+// those bytes.
 func FuzzLoader(f *testing.F) {
 	c := newCouple(1, 20)
 	for range 100 {

@@ -40,7 +40,7 @@ func TestLongestRange(t *testing.T) {
 	}
 }
 
-// Three of them do not fit into one reply.
+// Three ranges of the maximum length do not fit into one reply.
 func TestRangesOfOneReply(t *testing.T) {
 	c, _ := long(t)
 	part := Op{Kind: Range, Key: []byte("k"), Until: MaxValueBytes}
@@ -113,7 +113,7 @@ func TestScanOfLongValue(t *testing.T) {
 	}
 }
 
-// What a Range returned is part of a reply: a later operation of the batch is not.
+// A later write in the same command must not change the bytes that a Range has returned.
 func TestReadBeforeWriteInOneCommand(t *testing.T) {
 	c := newClient(t)
 	c.do(op(Put, "k", "abcdef"))

@@ -15,8 +15,8 @@ import (
 	"github.com/understudy-kv/understudy/kv/redis"
 )
 
-// A model is a store in the plainest way: maps that are sorted and searched from end
-// to end. It knows nothing of encodings and shares no code with the store.
+// A model is the simplest possible store: it keeps maps, and sorts and searches them completely for each operation. It
+// has no encodings and shares no code with the real store.
 type model struct {
 	keys     map[string]modelRecord
 	sessions map[[2]uint64]*modelSession
@@ -32,7 +32,7 @@ type modelSession struct {
 	replies     map[uint64]string
 }
 
-// apply returns what the reply to c prints.
+// apply runs c, and returns its reply in printed form.
 func (m *model) apply(stamp uint64, c Command) string {
 	for name, s := range m.sessions {
 		if stamp-s.used > SessionTTL {
@@ -97,7 +97,7 @@ func (m *model) run(stamp uint64, o Op) Result {
 	return result
 }
 
-// modelRange looks at every position there is.
+// modelRange runs a Range by testing each position of the value.
 func modelRange(o Op, old modelRecord, existed bool) Result {
 	if !existed {
 		return Result{Code: Absent}
@@ -189,8 +189,8 @@ func (m *model) scan(o Op) Result {
 	return result
 }
 
-// full prints all there is to a reply. Next is left out where the model looks further
-// ahead than a store: to the next match instead of the next key.
+// full prints all fields of a reply. It leaves out Next where the model and a store may differ: the model continues at
+// the next matching key, and a store at the next key.
 func full(r Reply) string {
 	if r.Verdict != Applied {
 		return r.String()
@@ -208,7 +208,7 @@ type workload struct {
 	*rand.Rand
 	stamp    uint64
 	sessions []Session
-	keys     int // how many there are; zero: a few
+	keys     int // the number of distinct keys; zero selects a small number
 }
 
 func (w *workload) key() []byte {
@@ -246,8 +246,7 @@ func (w *workload) op() Op {
 	return o
 }
 
-// command draws a new command or, by drawing an old serial, what stands for a repeated
-// or a belated one.
+// command draws the next command. Sometimes it uses an old serial, to simulate a repeated or delayed command.
 func (w *workload) command() Command {
 	s := &w.sessions[w.IntN(len(w.sessions))]
 	if s.ID == 0 || w.IntN(50) == 0 {
@@ -271,7 +270,7 @@ func (w *workload) command() Command {
 	return c
 }
 
-// wait moves the stamp on, sometimes by about as much as a session lives.
+// wait advances the stamp, sometimes by about the TTL of a session.
 func (w *workload) wait() uint64 {
 	w.stamp += 1 + w.Uint64N(3)
 	if w.IntN(40) == 0 {

@@ -5,9 +5,9 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// Clients create and delete keys on both sides of a change of the partition count, so the keys that it has passed say
-// little about the work that is left. Each table therefore counts the keys in the range of its store's layout. The counts
-// are not replicated, and no log entry depends on them.
+// Clients keep creating and deleting keys while the partition count changes, so the number of keys that the change has
+// passed says little about the work that is left. Each table therefore keeps running totals for the range that its
+// store's layout has already placed. The totals are not replicated, and no log entry depends on them.
 
 // placedRange returns the range of a layout, which is zero unless the count is changing.
 func placedRange(l ring.Layout) table.Range { return table.Range{From: l.From, Until: l.Until} }

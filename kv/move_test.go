@@ -10,7 +10,7 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// A pair is a partition that holds all keys, and an added one.
+// A pair is two stores: partition 0, which holds all keys at first, and the newly added partition 1.
 type pair struct {
 	t      *testing.T
 	stores [2]*client
@@ -25,7 +25,7 @@ func newPair(t *testing.T, lines ...string) *pair {
 	p := &pair{t: t, layout: ring.Layout{Count: 1}}
 	for i := range p.stores {
 		c := newClient(t)
-		c.stamp += uint64(i) * 1000 // the steps of a round are stamped below its real runs
+		c.stamp += uint64(i) * 1000 // partition 1 runs ahead, so that the versions of moved keys are below its stamps
 		c.stamp++
 		c.store.Apply(c.stamp, RaisePartition(LayoutLevel, i, 1))
 		p.stores[i] = c

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// filled returns a store with keys and, as the value of each, the key itself.
+// filled returns a store with the given keys. The value of each key is its own name.
 func filled(t *testing.T, keys ...string) *client {
 	c := newClient(t)
 	for _, key := range keys {

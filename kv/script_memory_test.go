@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// makesGarbage allocates 100 MB, and never uses more than two of them.
+// makesGarbage is a script that allocates 100 MB in total, but never holds more than 2 MB.
 const makesGarbage = `redis.call('incr', '{b}n') for i = 1, 100 do string.rep('x', 1e6) end return redis.call('get', '{b}n')`
 
 // The same store runs each script before and after its level rises, so it has already compiled the text.
@@ -57,7 +57,7 @@ func TestLongScriptsWaitForTheirLevel(t *testing.T) {
 	}
 }
 
-// sameValue is partitions in which every key has that value.
+// sameValue implements [Participants] with partitions in which every key has the same value.
 type sameValue []byte
 
 func (v sameValue) Run(int, *Op, Need) Result { return Result{Code: OK, Value: v} }

@@ -35,7 +35,7 @@ func (c *client) eval(ops ...Op) Result {
 	return reply.Results[len(ops)-1]
 }
 
-// says checks the code of a result, and the beginning of its reply with spaces for line ends.
+// says checks the code of a result and the beginning of its reply, in which line ends are replaced by spaces.
 func (c *client) says(r Result, code Code, want string) {
 	c.t.Helper()
 	if got := strings.ReplaceAll(string(r.Value), "\r\n", " "); r.Code != code || !strings.HasPrefix(got, want) {

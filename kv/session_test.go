@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// count is a command that must not run twice.
+// count returns a command that increments a counter, which shows whether it has run twice.
 func count(id, born, serial, acked uint64) Command {
 	return Command{Session: Session{id, born, serial, acked}, Ops: []Op{add("n", 1)}}
 }
@@ -49,7 +49,7 @@ func TestSessionsByID(t *testing.T) {
 	c := newClient(t)
 	c.verdict(Applied, count(1, 1, 1, 0))
 	c.verdict(Applied, count(2, 1, 1, 0))
-	c.verdict(Applied, count(1, 2, 1, 0)) // the same client, born again
+	c.verdict(Applied, count(1, 2, 1, 0)) // the same ID with another Born is a new session
 	c.counted("3")
 }
 
@@ -99,10 +99,10 @@ func TestSessionExpires(t *testing.T) {
 	c := newClient(t)
 	c.verdict(Applied, count(1, 1000, 1, 0)) // at 1001
 	c.stamp = 1000 + SessionTTL
-	c.verdict(Applied, count(1, 1000, 1, 0)) // at its last moment: a repetition
+	c.verdict(Applied, count(1, 1000, 1, 0)) // a duplicate, at the last stamp before the session expires
 	c.counted("1")
 	c.stamp += SessionTTL - 1
-	c.verdict(Applied, count(1, 1000, 2, 0)) // used since, so alive
+	c.verdict(Applied, count(1, 1000, 2, 0)) // the duplicate has renewed the session
 	c.stamp += SessionTTL
 	c.verdict(SessionExpired, count(1, 1000, 2, 0))
 	c.verdict(SessionExpired, count(1, 1000, 3, 0))
@@ -176,8 +176,8 @@ func TestMaxSessions(t *testing.T) {
 	c.verdict(Applied, read(1))
 }
 
-// Short-lived clients fill a store for as long as stamps stand still. The leader makes room
-// by a later stamp: the session that was not used for longest expires, and its client learns that.
+// While stamps stand still, short-lived clients fill the store with sessions. The leader makes room by using a later
+// stamp. The least recently used session then expires, and its client is told so.
 func TestRoomAfter(t *testing.T) {
 	c := newClient(t)
 	used := map[uint64]uint64{}

@@ -24,7 +24,7 @@ func all(c *Snapshot, limit int) (b []byte) {
 	return b
 }
 
-// loaded returns the store that the pieces make, which must be equal to want.
+// loaded builds a store from the pieces of a snapshot, checks that it equals want, and returns it.
 func loaded(t *testing.T, want *Store, pieces ...[]byte) *Store {
 	t.Helper()
 	l := NewLoader()
@@ -66,7 +66,7 @@ func checkEqual(t *testing.T, s, want *Store) {
 type couple struct {
 	*workload
 	first, second *Store
-	behind        []func(*Store) // what the second has to apply
+	behind        []func(*Store) // the commands that the second store has yet to apply
 }
 
 func newCouple(seed uint64, keys int) *couple {
@@ -155,13 +155,13 @@ func TestSnapshotCopiesOnlyWhatIsNotEncoded(t *testing.T) {
 	}
 }
 
-// The one record is on its way out: its chunks are held, whatever happens to the record.
+// The snapshot is in the middle of its only record. It must keep the record's original chunks while the record changes.
 func TestSnapshotOfChangingValue(t *testing.T) {
 	c := newClient(t)
-	long := strings.Repeat("0123456789", table.ChunkBytes*6/10) // 5 chunks and more: their list has room
+	long := strings.Repeat("0123456789", table.ChunkBytes*6/10) // more than 5 chunks, so that the list of chunks has unused capacity
 	c.do(op(Put, "k", long))
 	want := all(c.store.Snapshot(), 1<<20)
-	for _, before := range []int{stateHeaderBytes, 2 * table.ChunkBytes} { // nothing of it is out, some is
+	for _, before := range []int{stateHeaderBytes, 2 * table.ChunkBytes} { // the change comes before the value is written, or in the middle
 		snapshot := c.store.Snapshot()
 		got, _ := snapshot.Next(before)
 		for i := range 5 {
@@ -217,7 +217,7 @@ func TestClosedSnapshot(t *testing.T) {
 	loaded(t, c.store, all(c.store.Snapshot(), 1))
 }
 
-// The last piece was handed out, so closing is late: another may be under way.
+// Closing a snapshot after its last piece must not affect a later snapshot that is in progress.
 func TestCloseFinishedSnapshot(t *testing.T) {
 	c := filled(t, "a", "b")
 	first := c.store.Snapshot()
@@ -264,9 +264,8 @@ func TestSnapshotPieceIsACopy(t *testing.T) {
 	}
 }
 
-// reportCPU begins to measure the CPU time of the process, the collection of garbage
-// included, and returns what ends it. On a machine with other work it says more than
-// the time that passes.
+// reportCPU starts measuring the CPU time of the process, including garbage collection, and returns the function that
+// reports it. On a busy machine, CPU time is more reliable than elapsed time.
 func reportCPU(b *testing.B) (end func()) {
 	before := cpuNanoseconds(b)
 	return func() { b.ReportMetric(float64(cpuNanoseconds(b)-before)/float64(b.N), "cpu-ns/op") }
@@ -287,8 +286,8 @@ var million = sync.OnceValue(func() *Store {
 	return s
 })
 
-// BenchmarkSnapshot measures the pause of a snapshot: of keys, and of sessions, whose
-// number is bounded.
+// BenchmarkSnapshot measures how long it takes to begin a snapshot, for a store with many keys and for a store with
+// many sessions.
 func BenchmarkSnapshot(b *testing.B) {
 	b.Run("keys=1000000", func(b *testing.B) { benchSnapshot(b, million()) })
 	b.Run(fmt.Sprint("sessions=", MaxSessions), func(b *testing.B) {
@@ -308,9 +307,8 @@ func benchSnapshot(b *testing.B, s *Store) {
 	}
 }
 
-// BenchmarkApplyPutDuringSnapshot overwrites keys in turn, without a snapshot and while
-// one is under way of which nothing is read, so that the first write of each key has to
-// keep the record.
+// BenchmarkApplyPutDuringSnapshot overwrites one key after another, with and without a snapshot in progress. The
+// snapshot is never read, so the first write of each key has to preserve its record.
 func BenchmarkApplyPutDuringSnapshot(b *testing.B) {
 	for _, withSnapshot := range []bool{false, true} {
 		b.Run(fmt.Sprint("snapshot=", withSnapshot), func(b *testing.B) { benchOverwrite(b, withSnapshot) })
@@ -343,7 +341,7 @@ func benchOverwrite(b *testing.B, withSnapshot bool) {
 	}
 }
 
-// pieceBytes is about what one message carries of a state.
+// pieceBytes is about how much of a snapshot one message carries.
 const pieceBytes = 256 << 10
 
 func BenchmarkSnapshotNext(b *testing.B) {

@@ -36,7 +36,7 @@ type Store struct {
 
 	// Buffers for the current command, which the next command reuses.
 	command     entry
-	settling    entry // the pending step that it runs
+	settling    entry // the pending step that the current command runs
 	env         redis.Env
 	replies     reply.Writer // the replies to its Dos
 	results     []Result

@@ -11,8 +11,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/redis"
 )
 
-// A client is one session of one store, whose commands are each answered before the
-// next.
+// A client sends commands to a store in one session, one command at a time.
 type client struct {
 	t      *testing.T
 	store  *Store
@@ -46,7 +45,7 @@ func (c *client) do(ops ...Op) string {
 	return c.results(reply)
 }
 
-// read is do for a query.
+// read runs operations as a query, and returns their results in one line.
 func (c *client) read(ops ...Op) string {
 	c.t.Helper()
 	return c.results(c.decode(c.store.Read(Command{Ops: ops}.AppendTo(nil))))
@@ -228,7 +227,7 @@ func TestCommandOfManyOps(t *testing.T) {
 	c.expect(`absent; ok "1" v1001`, op(Get, "a", ""), op(Get, "b", ""))
 }
 
-// Of three longest values two fit in a reply.
+// Only two of three values of the maximum length fit into one reply.
 func TestMaxReplyBytes(t *testing.T) {
 	c := newClient(t)
 	c.do(op(Put, "k", strings.Repeat("x", MaxValueBytes)))
@@ -247,7 +246,8 @@ func TestMaxReplyBytes(t *testing.T) {
 	}
 }
 
-// A batch of the most operations, each with the longest result without a value.
+// The reply must fit for the maximum number of operations, even if each has the longest possible result without a
+// value.
 func TestMaxOps(t *testing.T) {
 	c := newClient(t)
 	long := strings.Repeat("x", MaxValueBytes)
@@ -332,7 +332,7 @@ func TestRead(t *testing.T) {
 	}
 }
 
-// Sessions matter to writes only.
+// A read ignores its session.
 func TestReadIgnoresSession(t *testing.T) {
 	c := newClient(t)
 	query := Command{Session: Session{1, 0, 0, 0}, Ops: []Op{op(Get, "k", "")}}
@@ -380,7 +380,7 @@ func TestLongCommandIsReleased(t *testing.T) {
 	}
 }
 
-// The value and the reply; the key and its record are there already.
+// Overwriting an existing key allocates only the value and the reply.
 func TestPutAllocations(t *testing.T) {
 	s := New()
 	command := Command{Session: Session{1, 1, 1, 0}, Ops: []Op{op(Put, "key", "value")}}

@@ -28,9 +28,9 @@ func newOrderItem(id recordID, p prefix) orderItem { return orderItem{uint32(p >
 
 func (i orderItem) prefix() prefix { return prefix(i.high)<<32 | prefix(i.low) }
 
-// A Table holds records, by key and in the order of their keys. Both indexes hold numbers in place
-// of pointers. So they are small, and the garbage collector skips them and reads the records page
-// by page: collections are cheap enough to be frequent, which keeps the heap close to the data.
+// A Table holds records, by key and in the order of their keys. Both indexes hold record numbers instead of pointers.
+// So they are small, and the garbage collector skips them and scans only the pages of records. That makes garbage
+// collection cheap enough to run often, which keeps the heap close to the size of the data.
 type Table struct {
 	pages []*[pageRecords]Record
 	last  recordID   // the highest ID ever used

@@ -242,7 +242,7 @@ func (v *Value) frozen() Value {
 // Clone returns a value for another key or another store. Both values share their memory until one is changed.
 func (v *Value) Clone() Value {
 	c := v.frozen()
-	c.last = compact.Of(slices.Clip(c.last.Slice())) // the spare capacity belongs to the original
+	c.last = compact.Of(slices.Clip(c.last.Slice())) // the unused capacity belongs to the original
 	return c
 }
 
