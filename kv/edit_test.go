@@ -51,6 +51,10 @@ func drawCollectionWrite(r *rand.Rand, typ string) Op {
 // A store that changes collections in place answers like one whose collections are frozen before each command, also
 // when commands fail halfway, transactions abort, and snapshots are under way.
 func TestEditsInPlace(t *testing.T) {
+	steps := 500
+	if testing.Short() {
+		steps = 100
+	}
 	for _, typ := range []string{"list", "hash", "set", "zset", "stream"} {
 		t.Run(typ, func(t *testing.T) {
 			r := rand.New(rand.NewPCG(1, uint64(len(typ))))
@@ -61,7 +65,7 @@ func TestEditsInPlace(t *testing.T) {
 			}
 			var snapshot *Snapshot
 			var want, got []byte
-			for step := range 500 {
+			for step := range steps {
 				if snapshot == nil && r.IntN(20) == 0 {
 					want, got, snapshot = all(twin.store.Snapshot(), 1<<20), nil, c.store.Snapshot()
 				}

@@ -46,6 +46,9 @@ func decoded(t *testing.T, encoded []byte) Reply {
 
 // Each command works on n elements, so it takes at least n steps, and has to pause in proportion.
 func TestLongCommandsRunInSlicesWithTheSameResult(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it runs commands on 20,000 elements")
+	}
 	const n, slice = 20_000, 500
 	member, pair := func(i int) string { return fmt.Sprint("m", i) }, func(i int) string { return fmt.Sprint(i, " m", i) }
 	var commands [][]Op

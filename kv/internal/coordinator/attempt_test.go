@@ -183,6 +183,9 @@ func TestWriteThatTimesOutAtALockHasNoEffect(t *testing.T) {
 
 // A script follows a chain of keys. Another client extends the chain just before each step, which costs an attempt.
 func TestAttemptsAreLimitedByTheirWork(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it runs a round up to its work limit")
+	}
 	for links, want := range map[int]string{40: "[41]", 2000: "[-ERR the command was not complete after"} {
 		w, added := slowWorld(t), 0
 		w.onCommand(func(c kv.Command) {

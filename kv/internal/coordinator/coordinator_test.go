@@ -68,6 +68,9 @@ func TestWaitersMoveElementsAcrossPartitions(t *testing.T) {
 }
 
 func TestLongValuesCrossPartitions(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it sends long values through a simulated cluster")
+	}
 	w, long := newWorld(t), strings.Repeat("x", 5<<20)
 	w.do("MSET a "+long+" b y", "[OK]")
 	w.do("RENAME a c", "[OK]")

@@ -16,6 +16,9 @@ import (
 // Each writer sends its next value as soon as the last one is answered. At this scale, a value above 4 KiB is long, so a
 // round moves only one.
 func TestChangeEndsAlthoughWritersAddLongValuesInFrontOfIt(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it simulates a whole change of the partition count under load")
+	}
 	const writers = 4
 	for _, test := range []struct {
 		name, format string

@@ -10,6 +10,9 @@ import (
 )
 
 func TestCommittedRoundsCountAsLoad(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it simulates rounds for a whole window of the load")
+	}
 	w := newWorld(t)
 	var busy uint64
 	w.Observe(sim.KindsOf(sim.Sent), func(e *sim.Event) {
