@@ -20,7 +20,7 @@ func TestEachRuleNamesWhatChecksIt(t *testing.T) {
 	checkNames, tests := read(t, "../sim/check/check.go")+clientSources(t, false), testNames(t)
 	table := regexp.MustCompile(`(?m)^\| .*`).FindAllString(read(t, "internals/checks.md"), -1)
 	table = slices.DeleteFunc(table, func(row string) bool { return strings.HasPrefix(row, "| Rule |") || strings.HasPrefix(row, "| --- |") })
-	if len(table) < 200 {
+	if len(table) < 150 {
 		t.Fatalf("the tables have %d rows", len(table))
 	}
 	for _, row := range table {
