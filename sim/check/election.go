@@ -87,7 +87,7 @@ func (p *Protocol) mustCampaign(r *replica) {
 	if r.quiesced {
 		since, limit = max(r.waitsSince, r.quiescedAt, *p.packets.At(r.id, r.lastLeader)), atMost(3*p.election+slack)
 	}
-	if p.now()-since <= limit || r.quiescedGroup || r.commitsAlone() || !r.isVoter() {
+	if p.now()-since <= limit || r.quiescedGroup || r.isOwnQuorum() || !r.isVoter() {
 		return
 	}
 	r.waitsSince = p.now() // report it only once

@@ -63,7 +63,7 @@ func (p *Protocol) checkLeader(r *replica, m *raft.Message) {
 // mustHearFollowers checks that a leader steps down if it has received nothing for longer than the other replicas need
 // to elect a new leader.
 func (p *Protocol) mustHearFollowers(r *replica, m *raft.Message) {
-	if silence := p.now() - r.followerContact; silence > atMost(p.election) && !p.exempt[r.id] && !r.commitsAlone() {
+	if silence := p.now() - r.followerContact; silence > atMost(p.election) && !p.exempt[r.id] && !r.isOwnQuorum() {
 		r.followerContact = p.now() // report it only once
 		p.violate(LonelyLeaders, r, "is still leader of term %d although it has not heard from any other replica for %v", m.Term, silence)
 	}
@@ -437,7 +437,7 @@ func (p *Protocol) CommandRefused(id Group, n Node) {
 		f.since = now
 	}
 	f.last = now
-	if r.commitsAlone() {
+	if r.isOwnQuorum() {
 		return // no other replica sends acknowledgements to this leader
 	}
 	exempt := slices.ContainsFunc(p.replicas[id], func(r *replica) bool { return p.exempt[r.id] })

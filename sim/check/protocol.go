@@ -357,8 +357,8 @@ func (r *replica) hasQuorum(yes func(Node) bool) bool {
 	return slices.ContainsFunc(r.configurations(), func(c raft.Configuration) bool { return quorum(c, yes) })
 }
 
-// commitsAlone reports whether a replica may be a quorum by itself.
-func (r *replica) commitsAlone() bool { return r.hasQuorum(func(n Node) bool { return n == r.id }) }
+// isOwnQuorum reports whether a replica may be a quorum by itself.
+func (r *replica) isOwnQuorum() bool { return r.hasQuorum(func(n Node) bool { return n == r.id }) }
 
 // fromLeader reports whether only a leader sends m.
 func fromLeader(m *raft.Message) bool {

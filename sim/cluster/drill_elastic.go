@@ -16,8 +16,8 @@ import (
 // when the server of the stopped replica restarts.
 func (d *drill) replaceStopped(victim actors.NodeID, lastRunning time.Duration) {
 	m, grace := d.newestMap(), d.plan.Elastic.Grace
-	spare := func(o ring.Member) bool { return o.State == ring.Active && !o.Down && !m.Owns(o.ID, d.partition) }
-	if !d.needs(slices.ContainsFunc(m.Members, spare), "a node without a replica of the partition") {
+	canTakeOver := func(o ring.Member) bool { return o.State == ring.Active && !o.Down && !m.Owns(o.ID, d.partition) }
+	if !d.needs(slices.ContainsFunc(m.Members, canTakeOver), "a node without a replica of the partition") {
 		return
 	}
 	moves := func() bool { _, moves := d.newestMap().Move(d.partition); return moves }

@@ -35,7 +35,7 @@ type fleet struct {
 	nonces        uint64 // nonces used so far
 	commands      int    // commands sent so far
 	unanswered    int    // commands that are not answered yet
-	wasAlone      bool   // a fault was injected while the cluster had only one server
+	hadOneServer  bool   // a fault was injected while the cluster had only one server
 	// replaceFlags holds the --replace with which each server was first started.
 	replaceFlags map[actors.NodeID]ring.NodeID
 	// unwanted are the members that the operator has asked to drain, remove or replace. The displaced members have only

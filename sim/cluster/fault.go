@@ -113,7 +113,7 @@ var injectors = map[plan.FaultKind]func(r *run, s *plan.Strike, n actors.NodeID)
 // inject carries out one strike of the plan, and records in the strike which node it hit.
 func (r *run) inject(s *plan.Strike) {
 	if r.elastic() && len(r.servers) == 1 {
-		r.fleet.wasAlone = true
+		r.fleet.hadOneServer = true
 	}
 	for _, n := range r.targets(s) {
 		if lift := injectors[s.Kind](r, s, n); lift != nil {

@@ -46,7 +46,7 @@ func (r *run) keepAway() {
 		return
 	}
 	for i := range r.plan.Absent {
-		if a := &r.plan.Absent[i]; r.canSpare(actors.NodeID(a.Node)) {
+		if a := &r.plan.Absent[i]; r.canDoWithout(actors.NodeID(a.Node)) {
 			a.From = r.world.Now()
 			r.absent[actors.NodeID(a.Node)] = r.separate(*a)
 			r.world.Note(fmt.Sprintf("node %d stays away: %s", a.Node, a.How()))
@@ -67,8 +67,8 @@ func (r *run) mayNeedAll() bool {
 	return slices.ContainsFunc(r.plan.Strikes, changed) || moving || r.joining() || len(r.disksHit.identity)+len(r.disksHit.wiped) > 0
 }
 
-// canSpare reports whether n is a server, and every group can still commit if n is absent too.
-func (r *run) canSpare(n actors.NodeID) bool {
+// canDoWithout reports whether n is a server, and every group can still commit if n is absent too.
+func (r *run) canDoWithout(n actors.NodeID) bool {
 	healthy := slices.DeleteFunc(r.core(), func(o actors.NodeID) bool { return o == n || r.isStarved(o) })
 	isHealthy := func(o check.Node) bool { return slices.Contains(healthy, actors.NodeID(o)) }
 	for p := range r.groups() {

@@ -22,8 +22,8 @@ type diskCopy struct {
 	past check.DiskCopy
 	kept map[string]bool
 	life uint64 // the ID of the last run in which the node sent a heartbeat; a run lasts from a start to an exit
-	// alone means that the server may be the only voter of a group on this copy.
-	alone bool
+	// soleVoter means that the server may be the only voter of a group on this copy.
+	soleVoter bool
 }
 
 // diskCopies holds the disk copies of all servers.
@@ -120,7 +120,7 @@ func (r *run) staleDisk(s *plan.Strike, n actors.NodeID) func() {
 			newest := r.copyDisk(n)
 			r.copies.newest, r.monitor.onOldCopy = &newest, n
 			r.replaceDisk(n, r.copies.of[n][at])
-			if r.copies.of[n][at].alone {
+			if r.copies.of[n][at].soleVoter {
 				release = r.quarantine(n, newest.life)
 			}
 			supervise()
@@ -146,7 +146,7 @@ func (r *run) staleDisk(s *plan.Strike, n actors.NodeID) func() {
 			lift()
 		}
 		r.copies.shields = nil
-		if !r.copies.of[n][at].alone && node.CheckUsable(r.disks[n].Offline(), ring.NodeID(n)) == nil {
+		if !r.copies.of[n][at].soleVoter && node.CheckUsable(r.disks[n].Offline(), ring.NodeID(n)) == nil {
 			r.copies.of[n][at] = r.copyDisk(n) // the copy now includes the runs that the node had on it
 		}
 		r.replaceDisk(n, *r.copies.newest)
@@ -173,8 +173,8 @@ func (r *run) plansOldCopies() bool {
 	return r.plan.Disk.Files == plan.ModelFiles && slices.ContainsFunc(r.plan.Strikes, func(s plan.Strike) bool { return s.Kind == plan.StaleDisk })
 }
 
-// mayBeAlone reports whether n is the only voter of a group, or may have become the only voter through a move.
-func (r *run) mayBeAlone(n actors.NodeID) bool {
+// mayBeSoleVoter reports whether n is the only voter of a group, or may have become the only voter through a move.
+func (r *run) mayBeSoleVoter(n actors.NodeID) bool {
 	only := func(voters []raft.ID) bool { return slices.Equal(voters, []raft.ID{raft.ID(n)}) }
 	for p := range r.groups() {
 		c := r.monitor.consensus.Configuration(groupAt(p))
@@ -217,7 +217,7 @@ func (r *run) wellKnown(n actors.NodeID) bool {
 
 // copyDisk returns a copy of the disk of a node that is down.
 func (r *run) copyDisk(n actors.NodeID) diskCopy {
-	return diskCopy{r.disks[n].Copy(), r.monitor.consensus.CopyDisk(check.Node(n)), maps.Clone(r.observers[n].kept), r.copies.life(n), r.mayBeAlone(n)}
+	return diskCopy{r.disks[n].Copy(), r.monitor.consensus.CopyDisk(check.Node(n)), maps.Clone(r.observers[n].kept), r.copies.life(n), r.mayBeSoleVoter(n)}
 }
 
 // replaceDisk gives a node that is down a copy of its disk. What the node recorded about other nodes on the previous

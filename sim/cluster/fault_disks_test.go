@@ -16,11 +16,11 @@ import (
 // A save that was in progress when a node's disk was damaged does not prove that the disk is healthy, even if the save
 // survives the crash. Only the other nodes' copies count as intact.
 func TestSparedRepair(t *testing.T) {
-	spared := 0
+	survived := 0
 	for seed := range sim.Seed(10) {
-		spared += testDamage(t, seed)
+		survived += testDamage(t, seed)
 	}
-	if spared == 0 {
+	if survived == 0 {
 		t.Error("no crash spared anything: this shows nothing")
 	}
 }

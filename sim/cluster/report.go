@@ -234,7 +234,7 @@ func (r *run) neverHappened(k plan.FaultKind) bool {
 	case r.strikes[k] == 0:
 		return true
 	}
-	return r.strikes[k] >= frequent && !r.fleet.wasAlone && r.hadNoEffect(k)
+	return r.strikes[k] >= frequent && !r.fleet.hadOneServer && r.hadNoEffect(k)
 }
 
 // hadNoEffect reports whether a kind of network fault affected no packet.

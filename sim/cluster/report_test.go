@@ -32,15 +32,15 @@ func calmPlan(strikes ...plan.Strike) plan.Plan {
 func TestVacuousRun(t *testing.T) {
 	down := plan.Strike{At: 2 * time.Second, For: 7 * time.Second, Kind: plan.Crash, Target: plan.On(1)}
 	pauses := often(plan.Strike{For: time.Second, Kind: plan.Pause, Target: plan.On(1)})
-	alone := calmPlan(append([]plan.Strike{down}, pauses...)...)
-	alone.Cluster.Nodes, alone.Cluster.Replication = 1, 1
+	single := calmPlan(append([]plan.Strike{down}, pauses...)...)
+	single.Cluster.Nodes, single.Cluster.Replication = 1, 1
 	silent := calmPlan()
 	silent.Work.Only = []plan.Selection{{Client: 1, Operations: []plan.Range{{Min: 0, Max: 0}}}}
 	for name, c := range map[string]struct { // any order: the runs are independent
 		plan    plan.Plan
 		missing []string
 	}{
-		"a pause of a server that is down each time": {alone, []string{"pause"}},
+		"a pause of a server that is down each time": {single, []string{"pause"}},
 		"cuts that are over before a packet comes": {
 			calmPlan(often(plan.Strike{For: 1, Kind: plan.CutLink, Target: plan.On(1), To: 2})...), []string{"cut-link"},
 		},

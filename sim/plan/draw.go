@@ -244,12 +244,12 @@ func (d *drawing) leavesOut(s Scenario, fault int) bool {
 	kind := s.Faults[fault].Kind
 	return (d.plan.Servers() == 1 && kind.needsPeers()) ||
 		(s.Swarm && kind != ChangePartitions && d.seed.Stream("swarm fault", uint64(fault)).Chance(0.5)) ||
-		d.mustSpare(kind) || (kind == DriftClock && d.drift == 0) || (kind == ChangeMembers && d.plan.Elastic.Enabled())
+		d.isUnrecoverable(kind) || (kind == DriftClock && d.drift == 0) || (kind == ChangeMembers && d.plan.Elastic.Enabled())
 }
 
-// mustSpare reports whether a plan omits a fault because Raft could not recover from it. Besides the damaged replica, a
+// isUnrecoverable reports whether a plan omits a fault because Raft could not recover from it. Besides the damaged replica, a
 // group needs one intact copy of its committed entries, and enough voters for a quorum.
-func (d *drawing) mustSpare(k FaultKind) bool {
+func (d *drawing) isUnrecoverable(k FaultKind) bool {
 	if !k.DamagesDisk() {
 		return false
 	}
@@ -497,7 +497,7 @@ func (s *Scenario) add(o Scenario) {
 	}
 	s.Faults = append(s.Faults, o.Faults...)
 	// Disks are damaged only in plans without membership changes, so those changes are drawn first; see
-	// [drawing.mustSpare].
+	// [drawing.isUnrecoverable].
 	moves := func(f Fault) bool { return f.Kind == ChangeMembers }
 	stays := func(f Fault) bool { return !moves(f) }
 	s.Faults = slices.Concat(slices.DeleteFunc(slices.Clone(s.Faults), stays), slices.DeleteFunc(s.Faults, moves))

@@ -62,7 +62,7 @@ type drill struct {
 	durable  int
 	told     strings.Builder // a transcript of all answers
 
-	lost, spared, repaired int
+	lost, survived, repaired int
 }
 
 func (d *drill) open(t *testing.T) {
@@ -83,7 +83,7 @@ func (d *drill) check(t *testing.T, opened actors.LogOpened) {
 			len(got), opened.Err, len(d.appended), d.durable)
 	}
 	d.lost += len(d.appended) - len(got)
-	d.spared += len(got) - d.durable
+	d.survived += len(got) - d.durable
 	d.repaired += int(opened.Repaired)
 }
 
@@ -124,14 +124,14 @@ func runDrill(t *testing.T, seed uint64, segmentBytes int) *drill {
 
 func TestCrash(t *testing.T) {
 	for _, segmentBytes := range []int{300, 5000, 48 << 10} {
-		lost, spared, repaired := 0, 0, 0
+		lost, survived, repaired := 0, 0, 0
 		for seed := range uint64(8) {
 			d := runDrill(t, seed, segmentBytes)
-			lost, spared, repaired = lost+d.lost, spared+d.spared, repaired+d.repaired
+			lost, survived, repaired = lost+d.lost, survived+d.survived, repaired+d.repaired
 		}
-		if lost == 0 || spared == 0 || repaired == 0 {
-			t.Errorf("with segments of %d bytes %d records were lost, %d spared, and %d torn bytes cut",
-				segmentBytes, lost, spared, repaired)
+		if lost == 0 || survived == 0 || repaired == 0 {
+			t.Errorf("with segments of %d bytes %d records were lost, %d survived, and %d torn bytes cut",
+				segmentBytes, lost, survived, repaired)
 		}
 	}
 }
@@ -277,7 +277,7 @@ func TestFlipBit(t *testing.T) {
 // Damage to synced data is detected after every restart. Records whose damage recovery could mistake for a torn tail
 // are not damaged.
 func TestFlipRecord(t *testing.T) {
-	spared := 0
+	skipped := 0
 	for record := range 6 {
 		for seed := range uint64(10) {
 			r := newDisk(t, 200)
@@ -298,12 +298,12 @@ func TestFlipRecord(t *testing.T) {
 				}
 			}
 			if !flipped {
-				spared++
+				skipped++
 			}
 		}
 	}
-	if spared == 0 || spared > 20 {
-		t.Errorf("%d of 60 were spared: those that are not there, and perhaps the last", spared)
+	if skipped == 0 || skipped > 20 {
+		t.Errorf("%d of 60 were spared: those that are not there, and perhaps the last", skipped)
 	}
 }
 
