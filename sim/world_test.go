@@ -206,7 +206,11 @@ func TestCancelledTimers(t *testing.T) {
 		ctx.Send(ctx.Self(), n)
 	}))
 	l.Send(ref(1, "a"), note{})
-	l.Run(time.Second)
+	d := time.Second
+	if testing.Short() {
+		d /= 100
+	}
+	l.Run(d)
 	if items, timers := l.Load(); items > 3000 || timers > 3000 {
 		t.Errorf("%d items and %d timers wait", items, timers)
 	}

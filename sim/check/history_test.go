@@ -155,6 +155,9 @@ func TestLinearizability(t *testing.T) {
 // These writes have too many orders to try them all. Another key is linearizable only if its unanswered write takes
 // effect.
 func TestManyUnansweredWritesWithoutEffect(t *testing.T) {
+	if testing.Short() {
+		t.Skip("short: searches many orders")
+	}
 	var lines []line
 	for client := range 20 {
 		lines = append(lines, line{client + 1, 1, 0, overwrite(int64(client), "x"), done, false})

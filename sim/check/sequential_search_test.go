@@ -38,6 +38,9 @@ func (c smallCall) String() string {
 // The check must accept a history with some stamps if and only if the definition of sequential consistency does:
 // an exhaustive search finds an interleaving of the sessions that explains every read.
 func TestSequentialAgreesWithExhaustiveSearch(t *testing.T) {
+	if testing.Short() {
+		t.Skip("short: searches many orders")
+	}
 	consistent, inconsistent := 0, 0
 	eachHistory(nil, *searchedCalls, func(h smallHistory) {
 		want, accepted := h.interleaves(map[byte]string{}), false

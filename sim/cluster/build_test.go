@@ -19,6 +19,7 @@ import (
 
 // Each condition that lasts for a whole run has a visible effect, and causes no violation.
 func TestConditions(t *testing.T) {
+	skipIfShort(t)
 	for _, c := range []struct {
 		name   string
 		change func(*plan.Plan)
@@ -109,6 +110,7 @@ func (s *sights) see(e *sim.Event) {
 // Duplicates of a crashed leader's heartbeats keep arriving for longer than an election timeout. They must not delay
 // the election.
 func TestLateHeartbeats(t *testing.T) {
+	skipIfShort(t)
 	for seed := range sim.Seed(3) {
 		calm := leaderCrashes
 		calm.Faults, calm.Duration = nil, 30*time.Second
@@ -197,6 +199,7 @@ func (r *run) slowness() time.Duration {
 // The link between one client and one server is cut, for each server in turn, while all other links work. Any node
 // relays requests for any key, so the client is still served.
 func TestForwardRequests(t *testing.T) {
+	skipIfShort(t)
 	calm := leaderCrashes
 	calm.Faults = nil
 	relayed := 0

@@ -11,6 +11,7 @@ import (
 )
 
 func TestSlowCopies(t *testing.T) {
+	skipIfShort(t)
 	for _, c := range []struct {
 		name   string
 		change func(*snapshot.Piece)

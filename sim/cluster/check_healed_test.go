@@ -19,6 +19,7 @@ import (
 
 // A cluster that answers all requests can still fail by never becoming idle.
 func TestNeverIdle(t *testing.T) {
+	skipIfShort(t)
 	cases := []struct {
 		bug   string
 		plant func(*run)
@@ -72,6 +73,7 @@ func TestNeverIdle(t *testing.T) {
 // A delayed client message can arrive after the cluster has become idle, and wake it up. The checks must wait for such
 // messages. Otherwise about one in twelve of these runs would fail when the replicas report their status.
 func TestClientMessagesArrive(t *testing.T) {
+	skipIfShort(t)
 	slow := leaderCrashes
 	slow.Duration, slow.Faults = 5*time.Second, nil
 	slow.Network = plan.Network{Latency: 40 * time.Millisecond, Tail: 0.1}
@@ -105,6 +107,7 @@ func starving(replicas ...raft.ID) tamper {
 
 // When a healed cluster fails to recover, the report must name the fault that is still in force.
 func TestFaultsStillInForce(t *testing.T) {
+	skipIfShort(t)
 	cases := map[string]struct {
 		leave func(*run) // injects a fault that is never lifted
 		want  string
@@ -218,6 +221,7 @@ func TestExtraTime(t *testing.T) {
 }
 
 func TestMajorityNeedsReplicaThatLags(t *testing.T) {
+	skipIfShort(t)
 	calm := leaderCrashes
 	calm.Duration, calm.Faults = 8*time.Second, nil
 	p := plan.Draw(calm, 1)
@@ -232,6 +236,7 @@ func TestMajorityNeedsReplicaThatLags(t *testing.T) {
 
 // A damaged replica is repaired, and its group quiesces, while another member is down.
 func TestRepairWithoutAbsentMember(t *testing.T) {
+	skipIfShort(t)
 	calm := leaderCrashes
 	calm.Duration, calm.Faults = 4*time.Second, nil
 	calm.Cluster.Nodes, calm.Cluster.Replication = plan.Range{Min: 5, Max: 5}, plan.Range{Min: 5, Max: 5}
@@ -247,6 +252,7 @@ func TestRepairWithoutAbsentMember(t *testing.T) {
 // A replica that is removed and added again while it is far behind leaves the group when its log reaches the removal,
 // and then needs the whole log again. The check allows time for that, but not unlimited time.
 func TestReplicaThatStartsOver(t *testing.T) {
+	skipIfShort(t)
 	calm := leaderCrashes
 	calm.Duration, calm.Faults = 8*time.Second, nil
 	p := plan.Draw(calm, 1)
@@ -324,6 +330,7 @@ func TestIdleClient(t *testing.T) {
 }
 
 func TestLeadersStay(t *testing.T) {
+	skipIfShort(t)
 	calm := leaderCrashes
 	calm.Faults = nil
 	deposed := func(p plan.Plan) bool {

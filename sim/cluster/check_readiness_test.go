@@ -19,6 +19,7 @@ import (
 
 // Each plan passes with the real decisions of a process, and fails with a broken one.
 func TestDecisionsOfProcesses(t *testing.T) {
+	skipIfShort(t)
 	always := func(problems ...string) func(*parts) {
 		return func(p *parts) {
 			p.problems = func(*readiness.Tracker, ring.Map, wire.NodeStatus, []wire.NodeStatus) []string { return problems }

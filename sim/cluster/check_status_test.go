@@ -82,6 +82,7 @@ func TestStatusWithoutAnswer(t *testing.T) {
 
 // Servers keep as much log and journal as their settings allow. The checks fail if they assume lower limits.
 func TestLogNotCompacted(t *testing.T) {
+	skipIfShort(t)
 	small := plan.Limits{Snapshot: 5000, Trailing: 3000, Generation: 20000}
 	for _, c := range []struct {
 		name  string
@@ -121,6 +122,7 @@ func TestLogNotCompacted(t *testing.T) {
 // An entry that is larger than a generation makes the journal request snapshots before the entry is applied, so no
 // snapshot covers it.
 func TestEntryLargerThanGeneration(t *testing.T) {
+	skipIfShort(t)
 	long := leaderCrashes
 	long.Duration, long.Faults = 5*time.Second, nil
 	long.Workload.Pause, long.Workload.Reads, long.Workload.Long = 100*time.Millisecond, 0.2, 0.5

@@ -55,6 +55,7 @@ func observerOfVoter(report func(check.Violation)) diskObserver {
 // All servers crash at once, and must then replay a log that takes seconds to apply. They keep working as leaders and
 // followers meanwhile, unless they apply the whole log in one turn.
 func TestApplyTooMuch(t *testing.T) {
+	skipIfShort(t)
 	long := plan.Draw(leaderCrashes, 2)
 	long.Work.Reads, long.Limits.Apply, long.Limits.Turn = 0, 1500, 4096
 	long.Strikes = nil
@@ -82,6 +83,7 @@ func TestApplyTooMuch(t *testing.T) {
 
 // A replica whose state diverges is detected and stopped. The other replicas continue, even if it was their leader.
 func TestDivergedReplica(t *testing.T) {
+	skipIfShort(t)
 	for which := range 3 {
 		for seed := range sim.Seed(2) {
 			t.Run(fmt.Sprint("replica ", which, " seed ", seed), func(t *testing.T) { testAstray(t, seed, which) })

@@ -53,6 +53,7 @@ func plantWait(change func(*message.Request)) func(*parts) {
 }
 
 func TestPlantedBugsOfTypes(t *testing.T) {
+	skipIfShort(t)
 	place, renewals := uint64(1000), 0
 	for _, c := range []struct {
 		bug   string

@@ -11,6 +11,7 @@ import (
 )
 
 func TestLinkDrillsNoticeBugs(t *testing.T) {
+	skipIfShort(t)
 	scenario, err := library.Find("thin-links")
 	if err != nil {
 		t.Fatal(err)

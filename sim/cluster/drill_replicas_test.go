@@ -26,6 +26,7 @@ func drillPlans() (plans []plan.Plan) {
 
 // A drill that is skipped checks nothing.
 func TestEachDrillRuns(t *testing.T) {
+	skipIfShort(t)
 	missing := maps.Clone(drills)
 	for _, drawn := range drillPlans() {
 		p, err := plan.Parse("plan.yaml", drawn.Encode())

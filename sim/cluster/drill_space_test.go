@@ -63,6 +63,7 @@ func TestPlantedBugsOfSpace(t *testing.T) {
 
 // In this plan, a leader with a large volume gets a script of 132 KB while the volumes of both followers are full.
 func TestLongCommandForFullFollowers(t *testing.T) {
+	skipIfShort(t)
 	const file = "testdata/full-followers.yaml"
 	text, err := os.ReadFile(file)
 	if err != nil {
@@ -118,6 +119,7 @@ func TestLongRemainderOfRefusedCommand(t *testing.T) {
 
 // Commands that add no data still grow the journal. Here they arrive much faster than a snapshot is written.
 func TestShortCommandsLeaveSpaceForSnapshots(t *testing.T) {
+	skipIfShort(t)
 	for _, seed := range []sim.Seed{0, 1, 14, 34, 70} { // with the last seed, a follower fetches a snapshot that it cannot use
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { deleteOnFullVolumes(t, plan.Draw(leaderCrashes, seed)) })
 	}

@@ -35,6 +35,7 @@ faults: [%s]`, start, faults))
 
 // Each fault of the growth family has a visible effect on the final map.
 func TestGrowthEffects(t *testing.T) {
+	skipIfShort(t)
 	struck := map[plan.FaultKind]bool{}
 	for _, c := range []struct {
 		name         string
@@ -102,6 +103,7 @@ func summarize(m ring.Map) string {
 }
 
 func TestNeverSettled(t *testing.T) {
+	skipIfShort(t)
 	neverMoves := func(c *node.Config) { c.Controller.Debounce = time.Hour }
 	for _, c := range []struct {
 		rule, faults string

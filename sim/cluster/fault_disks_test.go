@@ -47,6 +47,7 @@ func testDamage(t *testing.T, seed sim.Seed) int {
 // A node that loses any single record of its log of disk IDs keeps its identity and its replicas, which have lost no
 // data.
 func TestLostDiskID(t *testing.T) {
+	skipIfShort(t)
 	calm := leaderCrashes
 	calm.Faults = nil
 	for lost := range uint64(4) {
@@ -71,6 +72,7 @@ func TestLostDiskID(t *testing.T) {
 // A leader discovers that its snapshot is damaged while a follower fetches it. The leader must write a new snapshot,
 // because nothing else would replace it in an idle group, and the follower would wait forever.
 func TestCorruptLeaderSnapshot(t *testing.T) {
+	skipIfShort(t)
 	quiet := leaderCrashes
 	quiet.Faults = nil
 	quiet.Sizes = plan.Sizes{Snapshot: plan.Range{Min: 1000, Max: 1000}, Trailing: plan.Range{Min: 1, Max: 1}}
@@ -123,6 +125,7 @@ func TestUnmetServers(t *testing.T) {
 // A node that has lost its disk restarts under its old ID while clients are active. It has forgotten its votes and
 // acknowledgements, so it must not send any message in any group.
 func TestWipedNode(t *testing.T) {
+	skipIfShort(t)
 	for _, c := range []struct {
 		name string
 		down int // how many of the other two nodes are down when it returns
@@ -176,6 +179,7 @@ func refuseToHear(t *testing.T, e *sim.Event, victim actors.NodeID) {
 
 // A crash that is aimed at an append finds unsynced data on the disk.
 func TestCrashAfterAppend(t *testing.T) {
+	skipIfShort(t)
 	calm := leaderCrashes
 	calm.Faults = nil
 	for effects := range 2 {

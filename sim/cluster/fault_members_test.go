@@ -44,6 +44,7 @@ func TestRepeatHostRequests(t *testing.T) {
 
 // The remaining servers keep working while some servers are absent.
 func TestAbsence(t *testing.T) {
+	skipIfShort(t)
 	for _, how := range []plan.AbsenceKind{plan.Down, plan.CutOff, plan.Deaf, plan.Mute} {
 		for node := 1; node <= 3; node++ { // one of these nodes is the leader
 			t.Run(fmt.Sprint(how, " ", node), func(t *testing.T) {
@@ -65,6 +66,7 @@ func TestAbsence(t *testing.T) {
 
 // If two servers cannot commit anything together, that shows only while the third server is absent.
 func TestAbsenceFindsDependence(t *testing.T) {
+	skipIfShort(t)
 	violations := func(absent ...plan.Absence) []check.Violation {
 		p := plan.Draw(leaderCrashes, 1)
 		p.Strikes, p.Absent = nil, absent
@@ -90,6 +92,7 @@ func TestAbsenceFindsDependence(t *testing.T) {
 }
 
 func TestNeededServersStay(t *testing.T) {
+	skipIfShort(t)
 	anything, never := func(*plan.Plan) {}, func(*run) {}
 	for _, c := range []struct {
 		name string

@@ -81,6 +81,9 @@ var effects = map[plan.FaultKind]effect{
 // Each kind of fault is injected by itself into a calm cluster, and must leave its evidence. The same evidence must not
 // appear without the fault.
 func TestFaultEffects(t *testing.T) {
+	if testing.Short() {
+		t.Skip("short: simulates many runs")
+	}
 	for _, kind := range plan.Kinds() {
 		if kind.Family() == plan.Growth {
 			continue // see TestGrowthEffects

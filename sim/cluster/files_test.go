@@ -66,6 +66,9 @@ func memory(t *testing.T) string {
 func sound(f cluster.Files) cluster.Files { return f }
 
 func TestRealFiles(t *testing.T) {
+	if testing.Short() {
+		t.Skip("short: simulates many runs")
+	}
 	dir := memory(t)
 	for seed := range sim.Seed(3) {
 		p := plan.Draw(wearing, seed)
@@ -165,6 +168,9 @@ func (f numb) Crash(dice disk.Random) ([]actors.LogOpened, []string, error) {
 }
 
 func TestBrokenRealFiles(t *testing.T) {
+	if testing.Short() {
+		t.Skip("short: simulates many runs")
+	}
 	dir := memory(t)
 	for _, c := range []struct {
 		bug   string

@@ -10,3 +10,11 @@ func TestMain(m *testing.M) {
 	debug.SetGCPercent(400)
 	m.Run()
 }
+
+// skipIfShort skips a test that takes more than about a second.
+func skipIfShort(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("short: simulates many runs")
+	}
+}

@@ -15,6 +15,7 @@ import (
 )
 
 func TestPartitionCounts(t *testing.T) {
+	skipIfShort(t)
 	const change = "kind: change-partitions, target: 1"
 	for _, c := range []struct{ name, faults, want string }{
 		{"up", "{at: 2s, partitions: 6, " + change + "}", "6 of 6"},
@@ -33,6 +34,7 @@ func TestPartitionCounts(t *testing.T) {
 }
 
 func TestAutomaticCounts(t *testing.T) {
+	skipIfShort(t)
 	for _, c := range []struct {
 		name, faults string
 		want         int
@@ -115,6 +117,7 @@ func garbleMeasurements(m actors.Message) actors.Message {
 }
 
 func TestFaultyMovesAreFound(t *testing.T) {
+	skipIfShort(t)
 	loseKey := func(kv.MovedKey) []kv.MovedKey { return nil }
 	lowerVersion := func(key kv.MovedKey) []kv.MovedKey {
 		key.Version--

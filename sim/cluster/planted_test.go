@@ -31,6 +31,7 @@ var leaderCrashes = plan.Scenario{
 }
 
 func TestNoPlantedBug(t *testing.T) {
+	skipIfShort(t)
 	for seed := range sim.Seed(5) {
 		if report := Run(plan.Draw(leaderCrashes, seed)); report.Verdict != check.Pass {
 			t.Errorf("%v", report)
@@ -39,6 +40,7 @@ func TestNoPlantedBug(t *testing.T) {
 }
 
 func TestPlantedBugs(t *testing.T) {
+	skipIfShort(t)
 	cases := []struct {
 		bug   string
 		plant func(*parts)
@@ -123,6 +125,7 @@ func TestPlantedBugs(t *testing.T) {
 
 // Some bugs are detected only in plans with particular features.
 func TestPlantedBugsInOtherWorlds(t *testing.T) {
+	skipIfShort(t)
 	repeating, wide, drifting, packed := leaderCrashes, leaderCrashes, leaderCrashes, leaderCrashes
 	packed.Workload.Together = 0.5
 	compacting := leaderCrashes
@@ -204,6 +207,7 @@ func TestPlantedBugsInOtherWorlds(t *testing.T) {
 
 // The checks detect a client that sends the calls of one stream concurrently instead of in order.
 func TestStreamOrder(t *testing.T) {
+	skipIfShort(t)
 	hasty := leaderCrashes
 	hasty.Workload.Ahead = 4
 	disorder := func(e *sim.Event) {
@@ -245,6 +249,7 @@ func TestGivenUpTooEarly(t *testing.T) {
 
 // A node that is absent when it is removed must learn of its removal later.
 func TestRemovedMemberNotTold(t *testing.T) {
+	skipIfShort(t)
 	moving := leaderCrashes
 	moving.Cluster.Nodes = plan.Range{Min: 5, Max: 5}
 	moving.Faults = []plan.Fault{

@@ -30,6 +30,7 @@ func calmPlan(strikes ...plan.Strike) plan.Plan {
 
 // A run in which the faults of its plan did not happen proves nothing.
 func TestVacuousRun(t *testing.T) {
+	skipIfShort(t)
 	down := plan.Strike{At: 2 * time.Second, For: 7 * time.Second, Kind: plan.Crash, Target: plan.On(1)}
 	pauses := often(plan.Strike{For: time.Second, Kind: plan.Pause, Target: plan.On(1)})
 	single := calmPlan(append([]plan.Strike{down}, pauses...)...)
@@ -63,6 +64,7 @@ func TestVacuousRun(t *testing.T) {
 
 // A fault that waits for a write does not count as injected if no write comes.
 func TestStrikeWithoutTarget(t *testing.T) {
+	skipIfShort(t)
 	written := calmPlan(often(plan.Strike{For: time.Second, Kind: plan.FailFile, Target: plan.On(1)})...)
 	written.Limits.Snapshot = 500
 	for name, c := range map[string]struct { // any order: the runs are independent
@@ -82,6 +84,7 @@ func TestStrikeWithoutTarget(t *testing.T) {
 
 // A strike that damages a snapshot picks a server that has a snapshot.
 func TestFaultSearchesTarget(t *testing.T) {
+	skipIfShort(t)
 	elsewhere := 0
 	for seed := range sim.Seed(5) {
 		wide := leaderCrashes

@@ -10,6 +10,7 @@ import (
 )
 
 func TestSearchEndsEarly(t *testing.T) {
+	skipIfShort(t)
 	p := plan.Draw(leaderCrashes, 1)
 	whole := Run(p)
 	if whole.Verdict != check.Pass {

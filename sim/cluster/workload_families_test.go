@@ -13,6 +13,7 @@ import (
 // Pipelines that keep their order only by key reorder their commands, even without faults. A client then sees a later
 // write without an earlier one, which only a check of several keys together can notice.
 func TestReorderedPipelinesAreFound(t *testing.T) {
+	skipIfShort(t)
 	s := leaderCrashes
 	s.Duration, s.Faults, s.Cluster.Partitions = time.Second, nil, plan.Range{Min: 4, Max: 4}
 	s.Workload.Ahead, s.Workload.Spanning, s.Workload.Ordered = 6, 1, 1

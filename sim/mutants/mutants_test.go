@@ -70,6 +70,9 @@ func TestIndex(t *testing.T) {
 
 // Building every mutant takes many minutes. Type-checking them is quick, and finds the same errors.
 func TestMutantsCompile(t *testing.T) {
+	if testing.Short() {
+		t.Skip("short: checks the types of every mutant")
+	}
 	changed, folders := map[string]map[string]string{}, map[string]bool{}
 	for _, m := range ours(t) {
 		sources, err := m.Sources()

@@ -247,8 +247,8 @@ func (d *drawing) leavesOut(s Scenario, fault int) bool {
 		d.isUnrecoverable(kind) || (kind == DriftClock && d.drift == 0) || (kind == ChangeMembers && d.plan.Elastic.Enabled())
 }
 
-// isUnrecoverable reports whether a plan omits a fault because Raft could not recover from it. Besides the damaged replica, a
-// group needs one intact copy of its committed entries, and enough voters for a quorum.
+// isUnrecoverable reports whether a plan omits a fault because Raft could not recover from it. Besides the damaged
+// replica, a group needs one intact copy of its committed entries, and enough voters for a quorum.
 func (d *drawing) isUnrecoverable(k FaultKind) bool {
 	if !k.DamagesDisk() {
 		return false

@@ -33,6 +33,9 @@ func TestFaultFamilies(t *testing.T) {
 
 // Omitting a family changes nothing else in the plan.
 func TestWithoutFamily(t *testing.T) {
+	if testing.Short() {
+		t.Skip("short: draws many plans")
+	}
 	for _, f := range plan.Families() {
 		all := everything(t)
 		if f == plan.Growth {

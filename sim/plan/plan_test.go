@@ -283,6 +283,9 @@ func TestLatencyWithSmallWindows(t *testing.T) {
 
 // Tiny sizes are drawn as often as large sizes.
 func TestSizesAreLogUniform(t *testing.T) {
+	if testing.Short() {
+		t.Skip("short: draws many plans")
+	}
 	s, plans := everything(t), 1000
 	s.Swarm = false
 	for name, c := range map[string]struct { // any order: the iterations are independent

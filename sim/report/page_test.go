@@ -95,6 +95,9 @@ func TestPageDeterminism(t *testing.T) {
 }
 
 func TestRecorderChangesNothing(t *testing.T) {
+	if testing.Short() {
+		t.Skip("short: simulates long runs")
+	}
 	s, err := library.Find("leader-crash")
 	if err != nil {
 		t.Fatal(err)
@@ -182,6 +185,9 @@ func TestPageIsSelfContained(t *testing.T) {
 
 // A split affects every node that lost a packet to it, not only its target.
 func TestCutOnPage(t *testing.T) {
+	if testing.Short() {
+		t.Skip("short: simulates long runs")
+	}
 	for seed := range sim.Seed(20) {
 		text, result := page(t, "partitioned", seed, 6*time.Second, nil)
 		for _, b := range headOf(t, text).Bands {

@@ -24,6 +24,7 @@ func caught(t *testing.T, message string) bool {
 	if os.Getenv(wrongVariable) != "" {
 		return false
 	}
+	skipIfShort(t)
 	command := exec.Command(os.Args[0], "-test.run=^"+strings.ReplaceAll(t.Name(), "/", "$/^")+"$")
 	command.Env = append(os.Environ(), wrongVariable+"=1")
 	out, err := command.Output()
@@ -63,3 +64,11 @@ func dial(c *simtest.Cluster, options ...func(*redis.Options)) *redis.Client {
 
 // once keeps go-redis from sending a command again when its connection breaks.
 func once(o *redis.Options) { o.MaxRetries = -1 }
+
+// skipIfShort skips a test that takes more than about a second.
+func skipIfShort(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("short: takes seconds")
+	}
+}

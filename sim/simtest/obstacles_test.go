@@ -213,6 +213,7 @@ func obstacles() []obstacle {
 // TestObstaclesAreNamed runs each obstacle in a separate process. That process must explain the problem within seconds,
 // and continue with other tests if it can.
 func TestObstaclesAreNamed(t *testing.T) {
+	skipIfShort(t)
 	if os.Getenv(obstacleVariable) != "" {
 		for _, o := range obstacles() {
 			t.Run(o.name, o.program)
@@ -252,6 +253,7 @@ func TestObstaclesAreNamed(t *testing.T) {
 
 // TestDeadlocksAreKept runs a program that waits forever, and checks that its replay page is saved.
 func TestDeadlocksAreKept(t *testing.T) {
+	skipIfShort(t)
 	if os.Getenv(wrongVariable) != "" {
 		simtest.Run(t, simtest.Config{Limit: time.Minute}, func(t *testing.T, c *simtest.Cluster) {
 			c.Client().Put(t.Context(), "a", nil)
@@ -268,6 +270,7 @@ func TestDeadlocksAreKept(t *testing.T) {
 // TestSlownessIsNoObstacle holds a mutex for longer than the watchdog needs to detect a deadlock. The wait ends in real
 // time, outside the simulation.
 func TestSlownessIsNoObstacle(t *testing.T) {
+	skipIfShort(t)
 	var late atomic.Bool
 	answered := make(chan struct{})
 	elsewhere := &stock{}

@@ -13,6 +13,7 @@ import (
 // TestNothingHappensTwice increments a counter with a library that never retries. It uses a scenario with short
 // sessions and duplicated messages, which must not make a command run twice.
 func TestNothingHappensTwice(t *testing.T) {
+	skipIfShort(t)
 	simtest.Run(t, simtest.Config{Scenario: "everything", Seeds: 8}, func(t *testing.T, c *simtest.Cluster) {
 		rdb := dial(c, once)
 		defer rdb.Close()

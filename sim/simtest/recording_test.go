@@ -41,6 +41,7 @@ var kept = regexp.MustCompile(`(?m)^ *(?:replay page|plan file): +(.*)$`)
 // With the flag -artifacts, the page and the plan of a failed run are saved. The flag does not change the run, and the
 // plan reproduces it.
 func TestRunsThatFailAreKept(t *testing.T) {
+	skipIfShort(t)
 	const test = "TestCounter/wrong-go-redis"
 	first := hashLines(runWrong(t, test))
 	out := runWrong(t, test, "-test.artifacts", "-test.outputdir="+t.TempDir())
@@ -88,6 +89,7 @@ func TestPanic(t *testing.T) {
 }
 
 func TestPanicsAreKept(t *testing.T) {
+	skipIfShort(t)
 	out := runWrong(t, "TestPanic", "-test.artifacts", "-test.outputdir="+t.TempDir())
 	files := kept.FindAllStringSubmatch(out, -1)
 	if len(files) != 2 {

@@ -46,6 +46,7 @@ func TestImpatient(t *testing.T) {
 const oddFolder = "it's $HOME; a folder"
 
 func TestShrink(t *testing.T) {
+	skipIfShort(t)
 	folder := filepath.Join(t.TempDir(), oddFolder)
 	if err := os.Mkdir(folder, 0o755); err != nil {
 		t.Fatal(err)
@@ -69,6 +70,7 @@ func TestShrink(t *testing.T) {
 }
 
 func TestShrinkPanic(t *testing.T) {
+	skipIfShort(t)
 	t.Setenv("TMPDIR", t.TempDir())
 	t.Setenv("SIMTEST_SHRINK", "20s")
 	out := runWrong(t, "TestPanic")
@@ -78,6 +80,7 @@ func TestShrinkPanic(t *testing.T) {
 }
 
 func TestShrinkInterrupted(t *testing.T) {
+	skipIfShort(t)
 	program := filepath.Join(t.TempDir(), "program")
 	if err := os.Symlink(os.Args[0], program); err != nil {
 		t.Skip(err)

@@ -18,6 +18,7 @@ import (
 // TestTypedWritesHappenOnce sends every kind of write of the Go client while faults are injected. Its consumers have
 // short timeouts, so their contexts often end while a pop is in progress.
 func TestTypedWritesHappenOnce(t *testing.T) {
+	skipIfShort(t)
 	for _, scenario := range []string{"leader-crash", "lossy-network"} {
 		t.Run(scenario, func(t *testing.T) {
 			simtest.Run(t, simtest.Config{Scenario: scenario, Seeds: 3}, writeThroughFaults)

@@ -21,12 +21,12 @@ const smallSegment = 150
 // part of the unsynced data. The result must open, and must hold all acknowledged data and nothing that was not
 // written.
 func TestCrashAnywhere(t *testing.T) {
+	if testing.Short() {
+		t.Skip("short: recovers real files after many crashes")
+	}
 	changes := recordRun(t)
 	random := chance{rand.New(rand.NewPCG(1, 2))}
-	samples := 6
-	if testing.Short() {
-		samples = 1
-	}
+	const samples = 6
 	images := 0
 	err := crashEverywhere(t, changes, newPromises(), nil, func(at int, image *tree, p *promises) error {
 		fates := []fate{nothing{}, everything{}}
@@ -49,6 +49,9 @@ func TestCrashAnywhere(t *testing.T) {
 
 // TestCrashDuringRecovery crashes a second time during the recovery from the first crash.
 func TestCrashDuringRecovery(t *testing.T) {
+	if testing.Short() {
+		t.Skip("short: recovers real files after many crashes")
+	}
 	changes := recordRun(t)
 	random := chance{rand.New(rand.NewPCG(3, 4))}
 	err := crashEverywhere(t, changes, newPromises(), nil, func(at int, image *tree, p *promises) error {

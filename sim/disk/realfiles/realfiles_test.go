@@ -123,6 +123,9 @@ func runDrill(t *testing.T, seed uint64, segmentBytes int) *drill {
 }
 
 func TestCrash(t *testing.T) {
+	if testing.Short() {
+		t.Skip("short: recovers real files after many crashes")
+	}
 	for _, segmentBytes := range []int{300, 5000, 48 << 10} {
 		lost, survived, repaired := 0, 0, 0
 		for seed := range uint64(8) {
