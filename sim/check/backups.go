@@ -46,8 +46,8 @@ func (b *Backup) Add(item *kv.Item) {
 	}
 }
 
-// Taken is called when the backup is complete. Its keys are compared at the end of the run, because a wrong cut may
-// only show in a later entry.
+// Taken records that the backup is complete. Its keys are compared at the end of the run, because a wrong cut may only
+// show in a later entry.
 func (b *Backup) Taken(cut raft.Stamp) {
 	q := b.check
 	b.cut, b.expired, q.backups = cut, q.latestClock, append(q.backups, b)
