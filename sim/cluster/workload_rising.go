@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"bytes"
 	"fmt"
 	"time"
 
@@ -17,6 +18,8 @@ const (
 	risingWindow = 3
 	// shortRisingTTL is in milliseconds.
 	shortRisingTTL = 300
+	// throttledValueBytes is long enough for leaders to throttle a write, at the scale of the scenario rising-keys.
+	throttledValueBytes = 500
 	// longestChase is how long a change of the partition count may keep moving keys after healing. It needs a few
 	// seconds to speed up.
 	longestChase = 15 * time.Second
@@ -31,8 +34,12 @@ func (r *run) startRisingWriter() {
 	chance := r.world.Stream("rising keys")
 	batch, series := 1+chance.IntN(1+int(r.plan.Work.Rising*risingBatch)), 1+chance.IntN(3)
 	ttl := int64(shortRisingTTL)
-	if chance.Chance(0.5) { // a large backlog makes the change throttle writers, but is slow to check
+	if chance.Chance(0.5) { // a large backlog makes the change hold writers back, but is slow to check
 		ttl = longestWatchedTTL
+	}
+	value := []byte("x")
+	if chance.Chance(0.5) {
+		value = bytes.Repeat(value, throttledValueBytes)
 	}
 	written := 0
 	// Each slot is busy until its batch is answered, or until a crash of its client must have lost the batch.
@@ -48,7 +55,7 @@ func (r *run) startRisingWriter() {
 		for i := range calls {
 			written++
 			key := fmt.Appendf(nil, "rising-%d-%08d", written%series, written)
-			op := kv.Op{Kind: kv.PutExpiring, Key: key, Value: []byte("x"), TTL: ttl}
+			op := kv.Op{Kind: kv.PutExpiring, Key: key, Value: value, TTL: ttl}
 			calls[i] = &router.Call{Ops: []kv.Op{op}, Timeout: usualTimeout, Done: done}
 		}
 		r.pushes.expiring++
