@@ -84,7 +84,7 @@ func (v Verdict) String() string {
 	return fmt.Sprintf("verdict(%d)", uint8(v))
 }
 
-// These are the names of the checks, each with the rule that it enforces. The manual has a summary.
+// These are the names of the checks, each with the rule that it enforces. docs/checks.md has a summary.
 //
 // The checks consider an entry committed once any replica has applied it. They do not trust a leader's commit index.
 const (

@@ -166,7 +166,7 @@ func (p *Protocol) mustHavePreVotes(r *replica, m raft.Message) {
 	}
 }
 
-// noteVote notes a vote, or a pre-vote, that reached a candidate.
+// noteVote records a vote or a pre-vote that reached a candidate.
 func noteVote(votes *map[Node]raft.Term, m *raft.Message) {
 	if *votes == nil {
 		*votes = map[Node]raft.Term{}

@@ -102,7 +102,7 @@ func (d *drill) meetExpiredFields() {
 	d.expect(numbers(results...) == "1 -2 1 0 2", check.ExpiredFieldsStayAbsent, "commands found expired fields: %v", results)
 }
 
-// watchExpiredFields replaces one hash in a transaction that watches a second hash. The transaction's entry removes
+// watchExpiredFields tries to replace one hash in a transaction that watches a second hash. The transaction's entry removes
 // expired fields only from the first hash.
 func (d *drill) watchExpiredFields() {
 	d.putExpiringFields("a", manyFields, promptly)
