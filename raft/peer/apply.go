@@ -19,8 +19,7 @@ type backlog struct {
 	job     runningJob
 	// yielding says that a turn has left committed entries, which wait for the [nextTurn]. If every batch of messages
 	// applied more of them, a busy mailbox would drain so slowly that heartbeats waited in it for seconds.
-	yielding   bool
-	savedFirst bool // the last turn has yielded to the journal
+	yielding bool
 }
 
 // hasWork reports whether another turn would apply an entry, continue a job or run a read.
@@ -32,25 +31,6 @@ func (p *Peer) hasWork() bool {
 // nextTurn is a message that a peer sends itself while it has more work than fits into a turn. It comes from a timer,
 // behind all messages that have arrived meanwhile, so that the node's other replicas and its network get their turns.
 type nextTurn struct{}
-
-// saveFirst makes a follower that has received entries apply nothing before its next turn. The journal then syncs the
-// new entries, for which the leader waits, while the follower applies the earlier ones.
-func (p *Peer) saveFirst(ctx actors.Context) {
-	b, bytes := &p.backlog, 0
-	for i := range p.input.Messages {
-		for _, e := range p.input.Messages[i].Entries {
-			bytes += len(e.Data)
-		}
-	}
-	b.savedFirst = bytes >= p.config.Scale.Bytes(saveFirstBytes) && !b.savedFirst && !b.yielding && !p.hasWork()
-	if b.savedFirst {
-		b.yielding = true
-		ctx.Send(ctx.Self(), nextTurn{})
-	}
-}
-
-// saveFirstBytes is the length of new entries from which saveFirst is worth another turn.
-const saveFirstBytes = 32 << 10
 
 // scheduleTurn sends a nextTurn if work is left. The argument more says that the replica has withheld committed
 // entries.

@@ -347,7 +347,6 @@ func (p *Peer) Flush(ctx actors.Context) {
 	}
 	p.proposeTurns(ctx)
 	p.submitReads()
-	p.saveFirst(ctx)
 	out := p.step(ctx)
 	if out.Removed != nil {
 		p.send(ctx, out.Messages)
