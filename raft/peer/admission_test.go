@@ -100,6 +100,26 @@ func TestStarvedFollowerSavesItsSpaceForSnapshots(t *testing.T) {
 	}
 }
 
+func TestRepeatedEntriesDoNotStayPending(t *testing.T) {
+	const bytes = 1000
+	s := follower(t, 1, 1, 2, 3)
+	s.turn(post{node, peer.DiskLimits{Share: 1}})
+	entries := []raft.Entry{word(2, 1, strings.Repeat("+", bytes))}
+	for range 5 {
+		s.turn(from(2, raft.Message{Kind: raft.AppendEntries, Term: 1, Index: 1, LogTerm: 1, Entries: entries}))
+		s.turn(post{node, peer.SpaceAnswer{Granted: true}})
+	}
+	var last peer.DiskUse
+	for _, sent := range s.take() {
+		if use, ok := sent.Message.(peer.DiskUse); ok {
+			last = use
+		}
+	}
+	if last.Pending < bytes || last.Pending >= 2*bytes {
+		t.Errorf("the replica reported %d pending bytes for one entry of %d bytes", last.Pending, bytes)
+	}
+}
+
 // A cappedTape undoes commands whose ceiling is below what it needs, and then reports an excess of 100 bytes.
 type cappedTape struct {
 	storedTape

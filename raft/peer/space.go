@@ -213,6 +213,11 @@ func (p *Peer) reportDiskUse(ctx actors.Context) {
 		ctx.Send(p.config.Snapshots, snapshot.Trim{Group: p.config.Group})
 	}
 	space.retire(s.appliedData(), !p.running() || p.status.Last == p.applied)
+	if share := space.limits.Share; share > 0 && space.pending > share {
+		// Repeated entries were admitted too, but took no space. If they kept counting, the follower might never get space
+		// for the entry that lets it apply its log.
+		space.pending = min(space.pending, p.replica.BytesAfter(p.applied))
+	}
 	estimate := p.estimateSnapshot()
 	u := DiskUse{Group: p.config.Group, Log: p.logBytes(), Pending: space.pending + space.funded, Growth: estimate - space.capturedBytes}
 	u.Growth = max(u.Growth, -s.newestBytes)
