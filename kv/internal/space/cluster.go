@@ -170,7 +170,8 @@ func (p *Planner) exceedsFollower(q *request, earlier int, reclaimingToo bool) b
 			// This credit already includes half of the slack. Without credit, the journal has taken more than that half.
 			return m.Credit <= noCredit || 3*bytes > m.Credit+slack/2
 		case !m.isFull():
-			return 2*bytes > m.Credit+slack
+			// Half of the slack may be in the credit already. Beyond the other half, only half of the base can be missed.
+			return 2*bytes > m.Credit+(slack+min(slack, maxBase))/2
 		case q.For == peer.NewGrowth:
 			return true
 		case q.For == peer.Upload:
