@@ -116,7 +116,8 @@ func (l *ledger) total() int64 { return l.available() + l.journal + l.data - l.g
 // reached the disk, and after it has been removed. Its space would then count twice, and the total would rise.
 func (l *ledger) reconcile(quiet *ledger) {
 	if quiet.Capacity > 0 {
-		if gained := l.total() - l.temporary() - quiet.total(); gained > l.slack() { // another program has freed space
+		// Another program may have freed space. During a compaction, the gain may instead be the old generation of the journal.
+		if gained := l.total() - l.temporary() - quiet.total(); gained > l.slack() && l.copied == 0 {
 			quiet.Free += gained
 		}
 		l.overstated = min(max(l.total()-(quiet.total()-quiet.pending), 0), l.temporary())
