@@ -111,6 +111,8 @@ func (p *Planner) judge(q *request, led int64, late bool) verdict {
 		return granted
 	case p.mustHold(int64(q.Bytes)):
 		return waitOrPostpone
+	case q.For == peer.NoGrowth && int64(q.Bytes) > l.journalRoom() && led > l.shortBytes():
+		return waitOrPostpone // a compaction will help once the pending entries are applied
 	}
 
 	bytes, cost := l.pending+int64(q.Bytes), p.costOfGrowth(q)
