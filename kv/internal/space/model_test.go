@@ -1,360 +1,288 @@
 package space
 
 import (
+	"flag"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
+	"testing"
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
-	"github.com/understudy-kv/understudy/raft/journal"
 	"github.com/understudy-kv/understudy/raft/peer"
-	"github.com/understudy-kv/understudy/raft/snapshot"
 )
 
-// A model is a node that follows its planner, reduced to the sizes of its files. It shares no arithmetic with the ledger.
-type model struct {
-	planner  *Planner
-	plan     Plan
-	now      time.Duration
-	capacity int
-	replicas []*modelReplica
-	journal  int // length of the current generation
-	renewing bool
-	obsolete int // snapshots that are still being sent
+// The model is a cluster of three nodes with unequal volumes of 4 MiB to 5 GiB. Each node runs a real planner, a real
+// snapshot manager and real peers, and all their messages are delayed. Only the data is left out: a command, a state and
+// the journal are reduced to their lengths. The model therefore reaches the sizes of real volumes, which the simulator
+// cannot.
+//
+//	model_test.go    a run and its checks
+//	client_test.go   the workloads
+//	node_test.go     the actor that owns a planner
+//	volume_test.go   files and the journal
+//	machine_test.go  the state machine
+//	world_test.go    time and messages
 
-	granted, refused int // requests that add data
-}
+var (
+	firstSeed = flag.Uint64("seed", 0, "first seed of the model")
+	seeds     = flag.Uint64("seeds", 0, "number of runs of the model (default 350, or 49 with -short)")
+)
 
-type modelReplica struct {
-	group    raft.GroupID
-	state    int // length of a snapshot that is taken now
-	snapshot int // length of the newest one
-	log      int // applied since
-
-	pending []write // admitted, and in the journal
-	parked  *write  // waits for an answer
-
-	capture *modelCapture // or nil
-}
-
-type modelCapture struct{ bytes, written, log int }
-
-// A write is an entry, and by how much it changes the state.
-type write struct {
-	bytes, growth   int
-	purpose         peer.Purpose
-	funded, ceiling int
-	grant           int // that the planner has given for its data
-}
-
-func newModel(capacity, partitions int) *model {
-	m := &model{capacity: capacity}
-	for i := range partitions {
-		m.replicas = append(m.replicas, &modelReplica{group: raft.GroupID(i + 1)})
+func TestNodeCanAlwaysRestartAndCompact(t *testing.T) {
+	runs := *seeds
+	if runs == 0 {
+		runs = 350
+		if testing.Short() {
+			runs = 49
+		}
 	}
-	m.restart()
+	var filled uint64
+	for seed := *firstSeed; seed < *firstSeed+runs; seed++ {
+		m := newModel(seed)
+		m.run()
+		if m.failure != nil {
+			t.Fatalf("seed %d (%s): %v", seed, m.workload.name, m.failure)
+		}
+		if m.filled {
+			filled++
+		}
+	}
+	t.Logf("%d of %d runs filled a node that was not excused", filled, runs)
+	if runs >= 49 && filled < runs/4 {
+		t.Error("too few runs check a full volume")
+	}
+}
+
+const (
+	nodes = 3
+	// commandsPerRun is enough to fill the smallest volume, often several times.
+	commandsPerRun = 150
+	// healLimit is how long a cluster may take for each step of its recovery.
+	healLimit = time.Minute
+)
+
+type model struct {
+	world
+	nodes      []*node // the first node has the smallest volume, and a replica of every partition
+	partitions []*partition
+	commands   commandTable
+
+	smallestVolume            int
+	pieceBytes, snapshotBytes int
+	workload                  workload
+
+	clients int  // how many were started
+	filled  bool // a node was full while all checks applied to it
+	warned  bool // a node has reported that its space is low
+	failure error
+}
+
+type partition struct {
+	group             raft.GroupID
+	voters            []raft.ID
+	preferred, leader actors.NodeID
+	sizes             []int // of the state after each committed entry, by index
+}
+
+func (p *partition) bytes() int { return p.sizes[len(p.sizes)-1] }
+
+func (m *model) partition(g raft.GroupID) *partition { return m.partitions[g-1] }
+
+func pick[T any](chance *rand.Rand, among ...T) T { return among[chance.IntN(len(among))] }
+
+func newModel(seed uint64) *model {
+	chance := rand.New(rand.NewPCG(seed, 0))
+	m := &model{world: world{chance: chance, running: map[actors.Ref]*process{}}}
+	m.workload = profiles[seed%uint64(len(profiles))].draw(chance)
+	m.smallestVolume = pick(chance, 4, 16, 64, 512) << 20
+	if m.workload.large {
+		m.smallestVolume = 512 << 20
+	}
+	m.smallestVolume += chance.IntN(m.smallestVolume)
+	m.pieceBytes = min(m.smallestVolume/32, actors.MaxPieceBytes)
+	m.snapshotBytes = pick(chance, 32<<20, m.smallestVolume/16)
+	m.mailboxDelay = pick(chance, 100*time.Microsecond, 2*time.Millisecond)
+	for from := 1; from <= nodes; from++ {
+		for to := 1; to <= nodes; to++ {
+			m.links[from][to].latency = m.upTo(20 * time.Millisecond)
+		}
+	}
+	partitions := pick(chance, 1, 2, 2, 3, 4)
+	for range nodes {
+		m.addNode(partitions)
+	}
+	replicas := pick(chance, m.workload.replicas...)
+	for range partitions {
+		m.addPartition(replicas)
+	}
 	return m
 }
 
-// restart applies the journal, and forgets everything that is not on the disk.
-func (m *model) restart() {
-	m.planner = New(Config{Self: 1, Partitions: len(m.replicas), PieceBytes: m.capacity / 256})
-	m.planner.SetMembers([]actors.NodeID{1})
-	m.renewing, m.obsolete = false, 0
-	for _, r := range m.replicas {
-		for len(r.pending) > 0 {
-			r.apply()
+func (m *model) addNode(partitions int) {
+	v := &volume{
+		capacity: m.smallestVolume, bytesPerSecond: m.smallestVolume * pick(m.chance, 1, 4, 16) / 2,
+		syncTime: m.mailboxDelay + m.upTo(5*time.Millisecond), files: map[string]*file{}, states: make([]raft.State, partitions+1),
+	}
+	if len(m.nodes) > 0 {
+		v.capacity += m.chance.IntN(pick(m.chance, 1, 4) * m.smallestVolume)
+	}
+	m.nodes = append(m.nodes, &node{
+		model: m, id: actors.NodeID(len(m.nodes) + 1), volume: v, excused: m.workload.overfills,
+		applied: make([]raft.Index, partitions+1), requested: make([]peer.Purpose, partitions+1),
+	})
+}
+
+func (m *model) addPartition(replicas int) {
+	p := &partition{group: raft.GroupID(len(m.partitions) + 1), sizes: []int{0}}
+	p.voters = []raft.ID{1, 2, 3}[:replicas]
+	p.preferred = 2
+	if !m.workload.oneLeader {
+		if replicas == 2 {
+			p.voters[1] = pick[raft.ID](m.chance, 2, 3)
 		}
-		r.parked, r.capture = nil, nil
-		m.planner.AddReplica(r.group)
-		m.planner.ReportReplica(m.now, m.volume(), r.use())
+		p.preferred = actors.NodeID(pick(m.chance, p.voters...))
 	}
-	m.planner.ReportJournal(m.now, journal.Size{Bytes: m.journal})
-	m.planner.Recovered()
-	m.replan()
+	for _, id := range p.voters {
+		m.nodes[id-1].groups = append(m.nodes[id-1].groups, p.group)
+	}
+	m.partitions = append(m.partitions, p)
 }
 
-func (m *model) used() int {
-	used := m.journal + m.obsolete
-	for _, r := range m.replicas {
-		used += r.snapshot
-		if r.capture != nil {
-			used += r.capture.written
+// run fills the volumes, perhaps with a fault on the way, and then empties them.
+func (m *model) run() {
+	for _, n := range m.nodes {
+		n.start()
+	}
+	leaderless := func(p *partition) bool { return p.leader == 0 }
+	m.require("no leader was elected", func() bool { return !slices.ContainsFunc(m.partitions, leaderless) })
+	m.send(commandsPerRun / 3)
+	if m.workload.faults {
+		pick(m.chance, m.restart, m.stayDown, m.crowd, m.crowd)(pick(m.chance, m.nodes[0], m.nodes[1]))
+	}
+	m.send(commandsPerRun * 2 / 3)
+	m.wait(time.Second)
+	m.empty()
+}
+
+// restart crashes a node and starts it at once. A follower then takes entries before it knows what its log adds.
+func (m *model) restart(n *node) {
+	n.excused = n.excused || len(m.partitions[0].voters) > 1
+	n.crash()
+	n.start()
+}
+
+// stayDown stops a node for so long that the others write without regard to it.
+func (m *model) stayDown(n *node) {
+	n.crash()
+	for _, other := range m.nodes {
+		other.excused = true
+	}
+	m.wait(2 * electionTimeout)
+	m.send(commandsPerRun / 3)
+	n.start()
+}
+
+// crowd lets another program take all free space. The reserve is too small for commands that are under way, and for any
+// number of deletions that free nothing, so there are none of either.
+func (m *model) crowd(n *node) {
+	m.wait(clientTimeout)
+	n.volume.foreignBytes = int(n.volume.Space().Free)
+	n.excused = true
+	m.workload.forms = slices.DeleteFunc(m.workload.forms, func(f form) bool { return f == absentKey })
+	m.wait(2 * TickInterval)
+}
+
+// empty checks that whatever has happened, a deletion reaches every replica, the space returns, and writes succeed again.
+func (m *model) empty() {
+	for m.failure == nil && slices.ContainsFunc(m.partitions, func(p *partition) bool { return p.bytes() > 0 }) {
+		for _, p := range m.partitions {
+			m.insist("a deletion", p, command{kind: deletion, bytes: 20, growth: -math.MaxInt})
 		}
+		m.wait(time.Second) // writes that were waiting for space may run now
 	}
-	return used
-}
-
-func (m *model) volume() actors.Space {
-	available := int64(m.capacity - m.used())
-	reserved := min(m.plan.Reserve.Bytes, available)
-	return actors.Space{Capacity: int64(m.capacity), Free: available - reserved, Reserved: reserved}
-}
-
-// survives returns an error unless the node could restart now, snapshot all its replicas and compact its journal, and
-// still log a few votes. It tries that with the least favourable order of snapshots.
-func (m *model) survives() error {
-	free, votes := m.capacity-m.journal, min(m.capacity/32, 8<<20)
-	if m.used() > m.capacity {
-		return fmt.Errorf("the files take %d bytes", m.used())
-	}
-	for _, r := range m.replicas {
-		free -= max(r.snapshot, r.finalState())
-	}
-	for _, r := range m.replicas {
-		if free < min(r.snapshot, r.finalState())+votes {
-			return fmt.Errorf("%d bytes are left to replace a snapshot of %d bytes by one of %d", free, r.snapshot, r.finalState())
+	for _, n := range m.nodes {
+		holdsData := func(g raft.GroupID) bool {
+			_, state := n.sizes(g)
+			return state > 0
 		}
+		m.require(fmt.Sprintf("the deletions do not reach node %v", n.id), func() bool { return !slices.ContainsFunc(n.groups, holdsData) })
 	}
-	return nil
-}
-
-func (r *modelReplica) finalState() int {
-	state := r.state
-	for _, w := range r.pending {
-		state = max(state+w.growth, 0)
+	for _, n := range m.nodes {
+		v := n.volume
+		v.foreignBytes = 0
+		m.require(fmt.Sprintf("the space of node %v does not return", n.id), func() bool {
+			return n.sent.Status.State == wire.DiskOK && v.available() > v.capacity*3/4
+		})
 	}
-	return state
-}
-
-// grants returns what the planner has given for the data of the pending commands. Later ceilings include it.
-func (r *modelReplica) grants() (bytes int) {
-	for _, w := range r.pending {
-		bytes += w.grant
-	}
-	return bytes
-}
-
-func (r *modelReplica) use() peer.DiskUse {
-	u := peer.DiskUse{Group: r.group, Log: r.log, Next: r.state, Growth: r.state - r.snapshot, Leads: true}
-	u.Debt = max(u.Growth, 0)
-	for _, w := range r.pending {
-		u.Pending += w.bytes + w.funded
-		u.Unclaimed = max(u.Unclaimed, w.ceiling-r.state)
-	}
-	u.Unclaimed = max(u.Unclaimed-r.grants(), 0)
-	if r.capture != nil {
-		u.Busy, u.Extra, u.Debt = true, r.capture.written, max(u.Debt, r.capture.bytes-r.snapshot)
-	}
-	return u
-}
-
-func (r *modelReplica) apply() {
-	w := r.pending[0]
-	r.pending, r.log, r.state = r.pending[1:], r.log+w.bytes, max(r.state+w.growth, 0)
-}
-
-func (m *model) report(r *modelReplica) {
-	if m.planner.ReportReplica(m.now, m.volume(), r.use()) {
-		m.replan()
+	for _, p := range m.partitions {
+		m.insist("a write", p, command{kind: write, bytes: 1000, growth: 1000})
 	}
 }
 
-func (m *model) replan() { m.carryOut(m.planner.Plan(m.now, m.volume())) }
-
-func (m *model) tick() {
-	m.now += TickInterval
-	m.carryOut(m.planner.Tick(m.now, m.volume()))
-}
-
-func (m *model) carryOut(plan *Plan) {
-	m.plan = *plan
-	m.renewing = m.renewing || plan.Renew
-	var changed []*modelReplica
-	for _, g := range plan.Snapshots {
-		r := m.replicas[g-1]
-		r.beginCapture()
-		changed = append(changed, r)
-	}
-	for _, a := range plan.Answers {
-		r := m.replicas[a.Group-1]
-		w := *r.parked
-		r.parked = nil
-		if a.Granted {
-			m.log(r, m.withLateCeiling(r, w))
+// await runs the cluster until done returns true, and checks all nodes after each event.
+func (m *model) await(done func() bool, limit time.Duration) bool {
+	return m.runUntil(func() bool {
+		for _, n := range m.nodes {
+			m.check(n)
 		}
-		if w.growth > 0 && a.Granted {
-			m.granted++
-		} else if w.growth > 0 {
-			m.refused++
-		}
-		changed = append(changed, r)
-	}
-	for _, r := range changed {
-		m.report(r)
+		return m.failure != nil || done()
+	}, limit)
+}
+
+func (m *model) wait(d time.Duration) { m.await(func() bool { return false }, d) }
+
+func (m *model) require(otherwise string, done func() bool) {
+	if !m.await(done, healLimit) {
+		m.failf("%s", otherwise)
 	}
 }
 
-func (r *modelReplica) beginCapture() {
-	if r.capture == nil && r.log > 0 {
-		r.capture = &modelCapture{bytes: r.state, log: r.log}
+func (m *model) failf(format string, args ...any) {
+	if m.failure == nil {
+		m.failure = fmt.Errorf("at %v, %s", m.now.Round(time.Millisecond), fmt.Sprintf(format, args...))
 	}
 }
 
-func (m *model) log(r *modelReplica, w write) {
-	r.pending, m.journal = append(r.pending, w), m.journal+w.bytes
+// check compares the files of a node with the planner's guarantees. It shares no arithmetic with the ledger.
+func (m *model) check(n *node) {
+	if n.volume.available() < 0 {
+		m.failf("the journal of node %v waits for space", n.id)
+	}
+	for _, g := range n.groups {
+		hasFetched := n.volume.states[g].Snapshot.Index > n.applied[g]
+		n.excused = n.excused || hasFetched // its group has committed that data without it
+	}
+	if left := n.leftAfterCompaction(); left < 0 && !n.excused {
+		m.failf("node %v lacks %d of %d bytes to restart and compact", n.id, -left, n.volume.capacity)
+	}
+	state := n.sent.Status.State
+	if state >= wire.DiskFull && m.workload.warns && !n.warned && !n.excused {
+		m.failf("node %v is %v without a warning", n.id, state)
+	}
+	m.filled = m.filled || (state >= wire.DiskFull && !n.excused)
+	n.warned = n.warned || state == wire.DiskLow
+	m.warned = m.warned || n.warned
 }
 
-// headroom returns how much data the entries of a replica may add without a grant.
-func (m *model) headroom() int {
-	if full := m.plan.Limits.Full; len(full) > 0 {
-		return full[0].Headroom
-	}
-	return m.plan.Limits.Share
+// sizes returns the length of a replica's newest snapshot, and of its state.
+func (n *node) sizes(g raft.GroupID) (snapshot, state int) {
+	sizes, index := n.model.partition(g).sizes, n.volume.states[g].Snapshot.Index
+	return sizes[index], sizes[max(index, n.applied[g])]
 }
 
-// withLateCeiling returns a write that has waited for an answer. A peer sets the ceiling when it proposes the write, and
-// the state may have shrunk since the request. A write that ends above its ceiling has no effect.
-func (m *model) withLateCeiling(r *modelReplica, w write) write {
-	if m.plan.Limits.Share == 0 || w.purpose == peer.AcceptedGrowth {
-		return w
+// leftAfterCompaction returns the least space that is left if the node restarts now, logs a few votes, and takes snapshots
+// of all replicas. The largest snapshot must then still be replaceable.
+func (n *node) leftAfterCompaction() int {
+	v, kept, largest := n.volume, 0, 0
+	for _, g := range n.groups {
+		snapshot, state := n.sizes(g)
+		kept += max(snapshot, state)
+		largest = max(largest, state)
 	}
-	if w.purpose == peer.NewGrowth || w.purpose == peer.Upload {
-		w.grant = w.bytes + w.funded
-	}
-	w.ceiling = r.state + r.grants() + w.grant + m.headroom()
-	if w.growth > w.grant && r.finalState()+w.growth > w.ceiling {
-		w.growth = 0
-	}
-	return w
-}
-
-// submit admits a write as a peer does. A write that adds more than its headroom asks for what it adds.
-func (m *model) submit(r *modelReplica, w write) {
-	limits, request, headroom := m.plan.Limits, w.bytes, m.headroom()
-	if w.purpose != peer.AcceptedGrowth {
-		w.ceiling = r.state + r.grants() + headroom
-	}
-	overCeiling := limits.Share > 0 && w.growth > 0 && r.finalState()+w.growth > r.state+headroom
-	switch {
-	case r.parked != nil:
-		return
-	case len(limits.Full) > 0 && (w.purpose == peer.NewGrowth || (overCeiling && w.purpose == peer.NoGrowth)):
-		m.refused++
-		return
-	case len(limits.Full) > 0 && w.purpose == peer.AcceptedGrowth:
-	case overCeiling && w.purpose != peer.AcceptedGrowth:
-		w.funded, request = max(w.growth-w.bytes, 0), max(w.growth, w.bytes)
-		if w.purpose == peer.NoGrowth {
-			w.purpose = peer.NewGrowth
-		}
-	case !limits.Hold && (limits.Share == 0 || r.use().Pending+w.bytes <= limits.Share):
-		m.log(r, w)
-		m.report(r)
-		return
-	case w.purpose == peer.NoGrowth: // the ceiling does not include such a grant
-		w.growth = min(w.growth, 0)
-	}
-	r.parked = &w
-	m.planner.Request(m.now, peer.SpaceRequest{Group: r.group, Bytes: request, For: w.purpose})
-	m.replan()
-}
-
-// work lets a replica apply an entry and write a part of its snapshot. The predecessor of a snapshot may be in transfer.
-func (m *model) work(r *modelReplica, pinned bool) {
-	if len(r.pending) > 0 {
-		r.apply()
-	}
-	if c := r.capture; c != nil {
-		piece := min(c.bytes-c.written, m.capacity/16)
-		c.written += piece
-		switch {
-		case int64(m.capacity-m.used()) < m.plan.Reserve.KeptFrom(int64(c.written)):
-			r.capture = nil
-		case c.written == c.bytes:
-			if pinned && m.obsolete == 0 {
-				defer m.setObsolete(r.snapshot)
-				m.obsolete = r.snapshot
-				m.planner.ReportTransfers(snapshot.Transfers{UseSpace: r.snapshot > 0, Obsolete: r.snapshot})
-			}
-			r.snapshot, r.log, r.capture = c.bytes, r.log-c.log, nil
-		}
-	}
-	m.report(r)
-}
-
-func (m *model) setObsolete(bytes int) {
-	m.obsolete = bytes
-	m.planner.ReportTransfers(snapshot.Transfers{UseSpace: bytes > 0, Obsolete: bytes})
-	m.replan()
-}
-
-// compact copies what the journal still needs, if that was asked for and fits.
-func (m *model) compact() {
-	live := 0
-	for _, r := range m.replicas {
-		live += r.log
-		for _, w := range r.pending {
-			live += w.bytes
-		}
-	}
-	renewed := m.renewing
-	if renewed && 2*live <= m.capacity-m.used() {
-		m.journal = live
-	}
-	m.renewing = false
-	m.planner.ReportJournal(m.now, journal.Size{Bytes: m.journal, Renewed: renewed})
-	m.replan()
-}
-
-// settle lets everything finish that is under way.
-func (m *model) settle() {
-	m.setObsolete(0)
-	for range 100 {
-		for _, r := range m.replicas {
-			m.work(r, false)
-		}
-		m.compact()
-		m.tick()
-	}
-}
-
-// drawWrite returns a write of any kind. Its sizes range from a few bytes to the whole volume.
-func (m *model) drawWrite(chance *rand.Rand, r *modelReplica, deletes float64) write {
-	size := func() int { return 1 + chance.IntN(m.capacity>>chance.IntN(12)) }
-	short, bytes := 1+chance.IntN(200), size()
-	if chance.Float64() < deletes {
-		return write{bytes: short, growth: -min(size(), r.state), purpose: peer.Deletion}
-	}
-	kinds := []write{
-		{bytes: bytes, growth: bytes, purpose: peer.NewGrowth},      // SET of a new key
-		{bytes: bytes, purpose: peer.NewGrowth},                     // SET of an old key
-		{bytes: short, growth: bytes, purpose: peer.NewGrowth},      // SETRANGE or COPY
-		{bytes: short, growth: bytes, purpose: peer.NoGrowth},       // a script that deletes first
-		{bytes: bytes, purpose: peer.NoGrowth},                      // PUBLISH
-		{bytes: bytes, growth: bytes, purpose: peer.Upload},         // a piece
-		{bytes: bytes, growth: bytes, purpose: peer.AcceptedGrowth}, // an entry of another leader
-	}
-	return kinds[chance.IntN(len(kinds))]
-}
-
-// step does one random thing. Some runs give the first replica most of the writes.
-func (m *model) step(chance *rand.Rand, skew, deletes float64) {
-	r := m.replicas[chance.IntN(len(m.replicas))]
-	switch n := chance.IntN(1000); {
-	case n < 450:
-		if chance.Float64() < skew {
-			r = m.replicas[0]
-		}
-		m.submit(r, m.drawWrite(chance, r, deletes))
-	case n < 900:
-		m.work(r, n < 480)
-	case n < 940:
-		m.compact()
-	case n < 980:
-		m.tick()
-	case n < 990:
-		m.setObsolete(0)
-	case n < 998: // the replica's own threshold
-		r.beginCapture()
-		m.report(r)
-	default:
-		m.restart()
-	}
-}
-
-func (m *model) isEmpty() bool {
-	return !slices.ContainsFunc(m.replicas, func(r *modelReplica) bool { return r.state > 0 })
+	votes := min(v.capacity/32, 8<<20)
+	return v.capacity - v.journalBytes - kept - largest - votes
 }

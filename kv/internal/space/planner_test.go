@@ -1,8 +1,6 @@
 package space
 
 import (
-	"flag"
-	"math/rand/v2"
 	"testing"
 
 	"github.com/understudy-kv/understudy/actors"
@@ -12,36 +10,6 @@ import (
 	"github.com/understudy-kv/understudy/raft/peer"
 	"github.com/understudy-kv/understudy/raft/snapshot"
 )
-
-var seeds = flag.Uint64("seeds", 2000, "number of random runs of TestNodeCanAlwaysRestartAndCompact")
-
-func TestNodeCanAlwaysRestartAndCompact(t *testing.T) {
-	granted, refused := 0, 0
-	for seed := range *seeds {
-		chance := rand.New(rand.NewPCG(seed, 0))
-		m := newModel(1<<(17+chance.IntN(14)), 1<<chance.IntN(5))
-		skew, deletes := chance.Float64(), chance.Float64()/4
-		for step := range 3000 {
-			m.step(chance, skew, deletes)
-			if err := m.survives(); err != nil {
-				t.Fatalf("seed %d, step %d, volume of %d bytes in state %v: %v", seed, step, m.capacity, m.plan.Status.State, err)
-			}
-		}
-		granted, refused = granted+m.granted, refused+m.refused
-
-		m.settle()
-		for _, r := range m.replicas {
-			m.submit(r, write{bytes: 100, growth: -r.state, purpose: peer.Deletion})
-		}
-		m.settle()
-		if state := m.plan.Status.State; !m.isEmpty() || state != wire.DiskOK || m.used() > m.capacity/4 {
-			t.Fatalf("seed %d: after deleting everything, the disk is %v and holds %d of %d bytes", seed, state, m.used(), m.capacity)
-		}
-	}
-	if least := int(*seeds); granted < least || refused < least {
-		t.Errorf("%d writes were granted and %d refused, so the runs do not reach the limit", granted, refused)
-	}
-}
 
 // In these cases the volume has 1,600 MB, so the base has 16 MiB and the slack 100 MB.
 const mb = 1_000_000
@@ -232,6 +200,21 @@ func TestRemovedSnapshotDoesNotCountTwice(t *testing.T) {
 	p.ReportReplica(0, s.volume(), s.replica)
 	if state := p.Plan(0, s.volume()).Status.State; state != wire.DiskFull {
 		t.Errorf("the disk is %v", state)
+	}
+}
+
+func TestRemovedGenerationIsNotTakenForFreedSpace(t *testing.T) {
+	s := situation{available: 600 * mb, replica: peer.DiskUse{Group: 1, Next: 500 * mb}, journal: 300 * mb}
+	p := s.planner()
+	p.Plan(0, s.volume())
+	s.available += 290 * mb // the volume already shows that the old generation is gone
+	p.ReportJournal(0, journal.Size{Bytes: s.journal, Extra: 10 * mb})
+	p.Plan(0, s.volume())
+
+	p.ReportReplica(0, s.volume(), peer.DiskUse{Group: 1, Next: 500 * mb, Busy: true, Extra: 100 * mb})
+	p.ReportJournal(0, journal.Size{Bytes: 10 * mb})
+	if room := p.Plan(0, s.volume()).Status.Room; room > 300*mb {
+		t.Errorf("the room is %d bytes, so it includes a snapshot that is not on the disk", room)
 	}
 }
 
