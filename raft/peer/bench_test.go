@@ -28,7 +28,7 @@ func (t *treadmill) Send(_ actors.Ref, m actors.Message) {
 
 func (t *treadmill) After(time.Duration, actors.Message) func() { return func() {} }
 
-// A mute machine applies and answers nothing.
+// A mute is a state machine that does nothing.
 type mute struct{ tape }
 
 func (*mute) Apply(raft.Entry) []byte        { return nil }

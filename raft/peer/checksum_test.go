@@ -162,7 +162,7 @@ func TestReplicaOfMajorityContinues(t *testing.T) {
 	s.mustRun("contradicted by its leader alone")
 	s.follow(2 * every)
 	s.mustRun("at the next checksum")
-	if s.logged != 2 { // twice: when it got there and when the time was over
+	if s.logged != 2 { // once when it reached the entry, and once when the time was over
 		t.Errorf("%d lines were logged", s.logged)
 	}
 }
@@ -267,7 +267,7 @@ func TestManyWrongChecksums(t *testing.T) {
 func TestReplicaStopsOnce(t *testing.T) {
 	s := follower(t, every, 1, 2, 3)
 	s.turn(tells(2, every, 1), tells(2, 2*every, 1), tells(3, 2*every, 1))
-	s.follow(2 * every) // there are two reasons now
+	s.follow(2 * every) // now two checksums contradict the replica
 	s.mustHaveStopped("contradicted twice")
 	if s.logged != 3 {
 		t.Errorf("%d lines were logged", s.logged)

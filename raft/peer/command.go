@@ -42,7 +42,7 @@ type loggedCommand struct {
 	noticeAt time.Duration // see [noticeRound.notify]
 }
 
-// longCommandBytes is the length from which a command is worth a search for an earlier copy, to spare the links another.
+// longCommandBytes is the length from which a command is worth a search for an earlier copy, which saves replicating it twice.
 const longCommandBytes = 16 << 10
 
 // receiveCommand proposes a command, unless it has to wait for a throttle or for disk space, or is refused.

@@ -47,12 +47,14 @@ func (p *Peer) Answer(ctx actors.Context, question actors.Message) bool {
 	return true
 }
 
-// mayReadInSession declines if the replica knows no leader, so that the router looks for a replica with newer data.
+// mayReadInSession reports whether a session read may run directly. It may not if the replica knows no leader, so that
+// the router looks for a replica with newer data.
 func (p *Peer) mayReadInSession(position raft.Stamp) bool {
 	return p.status.Leader != raft.None && p.hasReached(position)
 }
 
-// mayReadConfirmed declines if the state has been rebuilt since the confirmation, or if no leader's clock is at hand.
+// mayReadConfirmed reports whether a follower may answer a read whose commit index its leader has confirmed. It may not if
+// the state has been rebuilt since the confirmation, or if the leader's clock is unknown.
 func (p *Peer) mayReadConfirmed(stamp raft.Stamp) bool {
 	knowsTime := p.leadingTerm() != 0 || p.replica.LeaderTime() != 0
 	return p.appliedStamp >= stamp && knowsTime && p.sequential != nil

@@ -7,7 +7,7 @@
 // A request is a read, which needs no log entry, or a command. Both enter through Peer.receiveRequest. It answers
 // Refused if the request is invalid, and Overloaded if too many are pending or the feature level is too low for it.
 // A command that has run gets its result from Peer.completeCommand. Every other command, and every read, is answered
-// by Peer.respond, which alone decides between "no effect" and "unknown".
+// by Peer.respond, the only function that decides between "no effect" and "unknown".
 //
 // # Reads
 //

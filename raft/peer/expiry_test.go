@@ -11,7 +11,7 @@ import (
 	"github.com/understudy-kv/understudy/raft/peer"
 )
 
-// A slowTape has one item that an empty command ends, and each of its requests takes a second.
+// A slowTape has one expiring item, which an empty command deletes. Each of its requests takes a second.
 type slowTape struct {
 	tape
 	due, told raft.Stamp
@@ -138,8 +138,8 @@ func TestPrematureRequestIsNotLogged(t *testing.T) {
 func TestTimeOfCommands(t *testing.T) {
 	const later = 48 * time.Hour
 	for name, row := range map[string]struct {
-		restarted         bool          // with the clocks as they are then; otherwise they jump
-		own, others, want time.Duration // ahead of the time for stamps
+		restarted         bool          // the peer restarts with these clocks; otherwise the clocks jump while it runs
+		own, others, want time.Duration // how far each clock is ahead of the stage's time
 	}{
 		"old_log":     {true, later, later, later},
 		"wrong_start": {true, later, 0, 0},

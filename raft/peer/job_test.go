@@ -53,7 +53,7 @@ func leadSliced(t *testing.T) (*stage, *slicedTape) {
 	return s, m
 }
 
-// work lets turns of 10 ms pass beside obedient followers, and returns the responses.
+// work runs turns of 10 ms with followers that accept everything, and returns the responses.
 func (s *stage) work(d time.Duration) (answers []string) {
 	for end := s.Time + d; s.Time < end; s.Time += 10 * time.Millisecond {
 		s.turn()

@@ -36,7 +36,7 @@ type lockStatus struct {
 	locked   bool
 	lockedAt time.Duration
 
-	nextNotice time.Duration // about throttled commands
+	nextNotice time.Duration // when the clients of throttled commands get their next notices
 }
 
 // status returns the counts and the age of the locks.

@@ -41,13 +41,13 @@ func (n noticeRound) notify(to message.ReturnAddress, due *time.Duration) {
 // SlowReplies follows the long responses of one actor until they have arrived.
 type SlowReplies struct {
 	replies []slowReply
-	next    time.Duration // of the next check, if there are replies
+	next    time.Duration // when the next check is due, if there are replies
 }
 
 type slowReply struct {
 	to       message.ReturnAddress
 	transit  actors.Transit
-	download uint64 // of which it is a piece, or zero
+	download uint64 // the download that the response belongs to, or zero
 	noticeAt time.Duration
 }
 

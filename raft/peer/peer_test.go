@@ -233,7 +233,7 @@ func word(i raft.Index, term raft.Term, w string) raft.Entry {
 	return raft.Entry{Index: i, Term: term, Stamp: raft.Stamp(i), Kind: raft.Command, Data: []byte(w)}
 }
 
-// quiesced is a peer that its leader, replica 2, has quiesced.
+// quiesced returns a peer that its leader, replica 2, has quiesced.
 func quiesced(t *testing.T) *stage {
 	t.Helper()
 	s := start(t, raft.State{}, 1, 2, 3)
@@ -259,7 +259,7 @@ func TestQuiescentPeerHasNoTimer(t *testing.T) {
 }
 
 func TestLivenessWakesPeer(t *testing.T) {
-	for name, news := range map[string]peer.NodeLiveness{ // any order: each stands alone
+	for name, news := range map[string]peer.NodeLiveness{ // any order: the cases are independent
 		"its leader is silent":      {Node: 2, Silent: true},
 		"its leader has restarted":  {Node: 2},
 		"another node is silent":    {Node: 3, Silent: true},

@@ -42,9 +42,9 @@ func TestFollowerSendsItsLog(t *testing.T) {
 }
 
 func TestCompactedEntriesStayForAReader(t *testing.T) {
-	alone := few(t, 4)
-	alone.compact(4)
-	expect(t, "without a reader", alone.readLog(2), "snapshot 4, 0 entries, compacted 2, applied 4")
+	unread := few(t, 4)
+	unread.compact(4)
+	expect(t, "without a reader", unread.readLog(2), "snapshot 4, 0 entries, compacted 2, applied 4")
 
 	s := few(t, 4)
 	s.follow(1)

@@ -14,7 +14,7 @@ import (
 // others is a group without replica 1.
 var others = raft.Configuration{Voters: []raft.ID{2, 3}}
 
-// removed is a peer whose replica has learned that it was removed by entry 1.
+// removed returns a peer whose replica has learned that it was removed by entry 1.
 func removed(t *testing.T) *stage {
 	s := start(t, raft.State{}, 1, 2, 3)
 	s.turn(from(2, raft.Message{Kind: raft.AppendEntries, Term: 1, Entries: []raft.Entry{

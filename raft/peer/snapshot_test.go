@@ -53,7 +53,7 @@ func writes(sent []actorstest.Sent) (list []snapshot.Write) {
 	return list
 }
 
-// wrote is the answer to a Write.
+// wrote returns the answer to a Write.
 func wrote(w snapshot.Write) snapshot.Written {
 	return snapshot.Written{Group: w.Group, Snapshot: w.Snapshot, Pieces: w.Number + 1, Done: w.Last}
 }
@@ -82,7 +82,7 @@ func small(entries int) func(*peer.Config) {
 	return func(c *peer.Config) { c.SnapshotBytes = entries * 64 }
 }
 
-// few starts a follower of three that makes a snapshot every few entries.
+// few starts a follower in a group of three, which takes a snapshot every few entries.
 func few(t *testing.T, entries int) *stage {
 	s := startWith(t, raft.State{}, small(entries), 1, 2, 3)
 	s.blank = true
@@ -102,7 +102,7 @@ func TestLargeStateIsCapturedRarely(t *testing.T) {
 	s := few(t, 4)
 	s.follow(100) // in one turn, so the first snapshot is due at once and is large
 	last, _ := s.keep()
-	weight := 100 * len(last.Piece) / 64 // in entries, as the tape writes each as a piece
+	weight := 100 * len(last.Piece) / 64 // the snapshot's size in entries; the tape writes each entry as one piece
 	if weight < 8 {
 		t.Fatalf("a piece of %d bytes", len(last.Piece))
 	}
@@ -220,7 +220,7 @@ func TestCaptureInPieces(t *testing.T) {
 	s := startWith(t, raft.State{}, small(3), 1, 2)
 	s.elect()
 	s.take()
-	s.turn(command(1, ""), command(2, "")) // with the no-op entry, these are three
+	s.turn(command(1, ""), command(2, "")) // with the no-op entry, the log has three entries
 	s.saved()
 	s.accept(3)
 	first := s.take()
@@ -384,7 +384,7 @@ func TestStoppedReplicaBeginsNoCapture(t *testing.T) {
 	expect(t, "asked", asked(s.take()))
 }
 
-// state is the snapshot of a tape after i entries of term 1.
+// state returns the snapshot of a tape after i entries of term 1.
 func state(i raft.Index) raft.Snapshot {
 	return raft.Snapshot{Index: i, Term: 1, Stamp: raft.Stamp(i),
 		Configuration: raft.Configuration{Voters: []raft.ID{1, 2, 3}}}
@@ -399,7 +399,7 @@ func fetched(i raft.Index) snapshot.Fetched {
 	return snapshot.Fetched{Group: group, Snapshot: state(i)}
 }
 
-// piece is piece n of the snapshot of i entries: one entry.
+// piece returns piece n of the snapshot of i entries. Each piece holds one entry.
 func piece(i raft.Index, n int) snapshot.Loaded {
 	e := word(raft.Index(n+1), 1, fmt.Sprint("w", n+1))
 	return snapshot.Loaded{
@@ -819,7 +819,7 @@ func TestLostSnapshotDamagesReplica(t *testing.T) {
 		if now := s.raft(); !now.Damaged || now.Last != 0 || now.Snapshot != 0 || now.Vote.Term != 4 || s.status().Stopped != "" {
 			t.Errorf("%v: status %+v", lost, s.status())
 		}
-		if s.logged != 2 { // that the snapshot is lost, and that the replica is damaged
+		if s.logged != 2 { // one line for the lost snapshot, and one for the damaged replica
 			t.Errorf("%v: %d lines were logged", lost, s.logged)
 		}
 		expect(t, "asked", asked(sent))

@@ -101,7 +101,7 @@ type spaceState struct {
 	trimmed   bool // snapshots left by a crash have been removed
 	starved   bool // see DiskUse; it ends when the replica applies an entry after starvedAt
 	starvedAt raft.Index
-	asked     bool    // the owner waits for a report
+	asked     bool    // the owner waits for a DiskUse, even if nothing has changed
 	reported  DiskUse // as last sent to the owner
 	// restingAt is the applied index at which the disk use was last computed, if nothing was in progress then.
 	// Otherwise it is zero.
@@ -158,8 +158,8 @@ func (p *Peer) chooseLean(ctx actors.Context) {
 	})
 }
 
-// followerNeedsSnapshot reports whether to compact a long log for the sake of such a follower. Entries take more of
-// the follower's space than a snapshot does, and may hold data that has since been deleted.
+// followerNeedsSnapshot reports whether to compact a long log for a follower that chooseLean has selected. Entries take more
+// of the follower's space than a snapshot does, and may hold data that has since been deleted.
 func (p *Peer) followerNeedsSnapshot() bool {
 	if !p.input.Lean || p.leadingTerm() == 0 {
 		return false

@@ -40,7 +40,7 @@ type stage struct {
 	peer    *peer.Peer
 	machine *tape
 	newest  uint64 // number of the newest save
-	blank   bool   // entries of follow have no data
+	blank   bool   // the entries that follow sends have no data
 	logged  int
 	// nextTurn is the timer message that the next run begins with, or nil. A crowded mailbox holds it back.
 	nextTurn actors.Message
@@ -52,8 +52,8 @@ type stage struct {
 // A tape is a state machine that records the entries that it applies.
 type tape struct {
 	applied  []raft.Entry
-	words    []string // of the commands
-	captures int      // open ones
+	words    []string // the data of the applied commands
+	captures int      // how many captures are open
 	restored bool
 	room     raft.Stamp // what RoomAfter returns
 }
@@ -200,13 +200,13 @@ func obedience(m raft.Message) raft.Message {
 	return answer
 }
 
-// post is a message and who sent it.
+// A post is a message with its sender.
 type post struct {
 	from    actors.Ref
 	message actors.Message
 }
 
-// from is a message of another replica to replica 1.
+// from returns a message from another replica to replica 1.
 func from(id raft.ID, m raft.Message) post {
 	m.From, m.To = id, 1
 	return post{replica(id), m}

@@ -33,8 +33,8 @@ func (g Gate) Admits(self, from actors.NodeID) bool {
 
 // admits reports whether a request may be served, as far as its sender is concerned.
 func (p *Peer) admits(ctx actors.Context, from actors.Ref) bool {
-	isAlone := len(p.status.Configuration.Voters) == 1
-	return !isAlone || !p.config.Gated || Gate{p.outbox.members, p.outbox.unmet}.Admits(ctx.Self().Node, from.Node)
+	isOnlyVoter := len(p.status.Configuration.Voters) == 1
+	return !isOnlyVoter || !p.config.Gated || Gate{p.outbox.members, p.outbox.unmet}.Admits(ctx.Self().Node, from.Node)
 }
 
 // A heldMessage waits until its receiver is met. It is dropped when the replica sends or receives another message or

@@ -26,7 +26,7 @@ func TestMessagesToUnmetNodes(t *testing.T) {
 	for _, test := range []struct {
 		name   string
 		happen func(s *stage)
-		want   []raft.MessageKind // that replica 3 gets when its node is met
+		want   []raft.MessageKind // what replica 3 gets when its node is met
 	}{
 		{"nothing", func(*stage) {}, nil},
 		{"a request", func(s *stage) { s.pass(2 * election) }, []raft.MessageKind{raft.RequestPreVote}},

@@ -7,7 +7,21 @@ import (
 	"github.com/understudy-kv/understudy/raft/peer"
 )
 
-// A request waits for its answer.
+// A grant passes through these stages, and exactly one place accounts for it in each:
+//
+//  1. Requested: the replica has parked a write, and Planner.requests holds its request. The request ends here if it is
+//     denied or postponed.
+//  2. Granted: the answer is on its way. The bytes are in the ledger's copy of [peer.DiskUse.Pending]. A report that the
+//     replica has sent meanwhile lacks them, so Planner.granted adds them to that report.
+//  3. Admitted: the replica has logged the write, and reports the bytes as pending itself. The grant ends here if the write
+//     never reaches the log.
+//  4. Applied: the replica reports the entry as part of its log, and the new data as growth.
+//  5. Reclaimed: a snapshot holds the data, and a compaction has removed the entry.
+//
+// Followers learn what a command adds only in stage 4, and report it later still. The leader therefore also counts each
+// grant of new data against their reports, in cluster.unconfirmed.
+
+// A request is a [peer.SpaceRequest] that waits for its answer.
 type request struct {
 	peer.SpaceRequest
 	at time.Duration // when it arrived
@@ -20,7 +34,7 @@ const (
 	starvedTime = time.Second
 )
 
-// A verdict is what becomes of a request.
+// A verdict is the planner's decision about a request.
 type verdict uint8
 
 const (
@@ -38,7 +52,7 @@ func (p *Planner) Request(now time.Duration, q peer.SpaceRequest) {
 	}
 }
 
-// requested returns the bytes of the requests that wait.
+// requested returns the total size of the waiting requests.
 func (p *Planner) requested() (bytes int64) {
 	for i := range p.requests {
 		bytes += int64(p.requests[i].Bytes)
@@ -89,8 +103,8 @@ func (p *Planner) answerRequests() {
 	})
 }
 
-// judge decides about a request. The partitions that this node leads have led bytes pending. A late request does not wait
-// any longer.
+// judge decides about a request. The argument led is the sum of the pending bytes in the partitions that this node leads,
+// and late says that the request has waited for maxWait.
 func (p *Planner) judge(q *request, led int64, late bool) verdict {
 	l := &p.ledger
 	waitOrPostpone := waiting
@@ -133,10 +147,10 @@ func (p *Planner) judge(q *request, led int64, late bool) verdict {
 	case curable && p.reclaiming():
 		return waitOrPostpone
 	case q.For == peer.Upload:
-		fits = 2*bytes <= l.spare() && cost <= l.room()+l.slack()
+		fits = 2*bytes <= l.allowance() && cost <= l.room()+l.slack()
 	case q.For == peer.AcceptedGrowth:
 		fits = cost <= l.room()+l.slack()
-	case curable && !late: // the next pass is due
+	case curable && !late: // a pass is about to reclaim space
 		return waiting
 	default: // the last new write may reach into the slack, and so makes the node full
 		fits = 2*l.pending <= l.credit() && cost <= l.room()+l.slack()
@@ -158,9 +172,9 @@ func (p *Planner) costOfGrowth(q *request) int64 {
 	return after.pendingCost() + after.overlap()
 }
 
-// mustHold reports whether so many more bytes must wait for a snapshot transfer, or for a compaction that is running or
-// can begin. Even deletions grow the journal, and a node whose journal has taken the space for its largest snapshot could
-// never recover.
+// mustHold reports whether a write of the given length must wait for a snapshot transfer, or for a compaction that is
+// running or can begin. Even deletions grow the journal, and a node whose journal has taken the space for its largest
+// snapshot could never recover.
 func (p *Planner) mustHold(bytes int64) bool {
 	l := &p.ledger
 	if l.Capacity == 0 || bytes <= l.journalRoom() {

@@ -16,7 +16,7 @@ import (
 type Capacity struct {
 	// State is DiskOK unless the disk is full.
 	State wire.DiskState
-	// Credit is the room for writes, or on a full disk the spare part of the slack. It is rounded down to a power of
+	// Credit is the room for writes, or on a full disk the allowance for small additions. It is rounded down to a power of
 	// two, so that it rarely changes.
 	Credit uint64
 	// Slack is the size of the slack, or zero if the node runs a release that does not report it.
@@ -35,12 +35,12 @@ func (c Capacity) isExhausted() bool { return c.State == wire.DiskExhausted }
 // noCredit is what a node without credit reports, because zero would mean plenty.
 const noCredit = 1
 
-// plentyBytes is a credit that the writes under way cannot use up.
+// plentyBytes is the credit from which a node needs no limits, because the writes under way cannot use it up.
 const plentyBytes = 4 << 30
 
 // A cluster holds the capacities of the nodes that lack plenty of space, including this node.
 type cluster struct {
-	members int
+	members int // the number of nodes in the cluster
 	short   []member
 	// unconfirmed holds the new data that this node has granted as a leader, in this tick and in the one before. Followers
 	// apply an entry only when they hear that it is committed, so their capacities may not include this data yet.
@@ -85,7 +85,7 @@ func (p *Planner) capacity() Capacity {
 	if p.isFull() {
 		left := l.available() - l.pending - p.requested()
 		return Capacity{
-			State: p.plan.Status.State, Credit: uint64(roundDown(l.spare())), Slack: uint64(l.slack()),
+			State: p.plan.Status.State, Credit: uint64(roundDown(l.allowance())), Slack: uint64(l.slack()),
 			DeletionsOnly: p.plan.Status.State >= wire.DiskExhausted && left < l.forDeletions(),
 		}
 	}
@@ -113,7 +113,7 @@ func (c *cluster) window() int64 {
 		switch {
 		case !m.isFull():
 			least = min(least, m.Credit)
-		case m.isExhausted() && m.Slack > 0: // the entries under way must not use up what it keeps for deletions
+		case m.isExhausted() && m.Slack > 0: // the entries under way must not use up its space for deletions
 			least = min(least, m.Slack/2, maxBase/2)
 		}
 	}
@@ -138,10 +138,10 @@ func (p *Planner) shareSpace() {
 	var full []peer.FullDisk
 	for _, m := range p.cluster.short {
 		if m.isFull() {
-			spare := min(int64(min(m.Credit, plentyBytes)), maxBase/2)
+			allowance := min(int64(min(m.Credit, plentyBytes)), maxBase/2)
 			full = append(full, peer.FullDisk{
 				Node: m.id, Starved: m.State >= wire.DiskStarved, Exhausted: m.State >= wire.DiskExhausted,
-				DeletionsOnly: m.DeletionsOnly, Blocked: m.State >= wire.DiskBlocked, Headroom: int(spare / 4 / partitions),
+				DeletionsOnly: m.DeletionsOnly, Blocked: m.State >= wire.DiskBlocked, Headroom: int(allowance / 4 / partitions),
 			})
 		}
 	}
@@ -151,9 +151,9 @@ func (p *Planner) shareSpace() {
 	p.plan.Limits = limits
 }
 
-// exceedsFollower reports whether a command, together with so many earlier bytes, is too long for the node of another
-// replica. A leader cannot take an entry back, so an entry that its followers cannot store would block all commands behind it.
-// Nodes that are reclaiming space count only if reclaimingToo is set.
+// exceedsFollower reports whether a command, plus the earlier bytes that a follower's report may lack, is too long for that
+// follower's node. A leader cannot take an entry back, so an entry that its followers cannot store would block all commands
+// behind it. Nodes that are reclaiming space count only if reclaimingToo is set.
 func (p *Planner) exceedsFollower(q *request, earlier int, reclaimingToo bool) bool {
 	if q.Members == nil {
 		return false
@@ -170,7 +170,7 @@ func (p *Planner) exceedsFollower(q *request, earlier int, reclaimingToo bool) b
 			// This credit already includes half of the slack. Without credit, the journal has taken more than that half.
 			return m.Credit <= noCredit || 3*bytes > m.Credit+slack/2
 		case !m.isFull():
-			// Half of the slack may be in the credit already. Beyond the other half, only half of the base can be missed.
+			// Half of the slack may be in the credit already. A write may exceed the other half only by half of the base.
 			return 2*bytes > m.Credit+(slack+min(slack, maxBase))/2
 		case q.For == peer.NewGrowth:
 			return true

@@ -7,25 +7,26 @@ import (
 
 // idleness tracks whether a node is idle, and what it could free then.
 type idleness struct {
-	tickBytes int64 // by which logs and states have changed since the last tick
-	ticks     int   // in a row in which little has changed
+	tickBytes int64 // how much logs and states have changed since the last tick
+	ticks     int   // the number of consecutive ticks in which little has changed
 
-	// Since the last plan with Shrunk.
-	peakBytes  int64 // of logs and states
+	// These fields cover the time since the last plan with [Plan.Shrunk].
+	peakBytes  int64 // the greatest size of logs and states together
 	churnBytes int64 // the sum of tickBytes
 
-	peakDataBytes int64 // of states alone, since the node was last rested
+	peakDataBytes int64 // the greatest size of the states since the node was last idle for restedAfter ticks
 }
 
 const (
-	// A node is idle after idleAfter ticks, in each of which less than one idlePart of what it could free has changed.
+	// A node is idle after idleAfter quiet ticks. A tick is quiet if its changes are below 1/idlePart of what the node
+	// could free.
 	idleAfter = 8
 	idlePart  = 256
-	// restedAfter is how many such ticks must pass before a node frees what its next writes would need again: the
+	// restedAfter is how many quiet ticks must pass before a node frees what its next writes would need again: the
 	// memory of logs and garbage. A load that comes in bursts would otherwise pay for that after each pause.
 	restedAfter = 80
-	// maxIdleTickBytes limits that part, unless data was deleted. Otherwise a large node would count a steady load as
-	// idle, and its passes would multiply the cost of each write.
+	// maxIdleTickBytes limits the changes in a quiet tick, unless data was deleted. Otherwise a large node would count a
+	// steady load as idle, and its passes would multiply the cost of each write.
 	maxIdleTickBytes = 256 << 10
 	// maxIgnoredBytes is the most that an idle node does not bother to free.
 	maxIgnoredBytes = 4 << 20

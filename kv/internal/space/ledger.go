@@ -38,7 +38,7 @@ type ledger struct {
 	capturing   int64 // snapshots that are being written, and their predecessors until those are removed
 	transferred int64 // snapshots that are being fetched, and obsolete ones that are still being sent
 
-	captureTotal int64 // what capturing grows to
+	captureTotal int64 // the value of capturing once these snapshots are complete
 	unwritten    int64 // the part of capturing that may not have reached the disk yet
 	overstated   int64 // the part of the temporary files that is not on the disk: see reconcile
 }
@@ -94,11 +94,11 @@ func (l *ledger) forLogs() int64 {
 }
 
 // forDeletions returns the last space, which leaders give only to deletions. A follower that catches up may use half of it.
-// It must also take the snapshot that is left after the deletions, or they would free nothing.
+// This space must also hold the snapshot that is left after the deletions, or they would free nothing.
 func (l *ledger) forDeletions() int64 { return max(l.base(), min(l.largest, maxSnapshotReserve)) / 2 }
 
-// shortBytes is the length of the longest command that is granted whenever the journal can take it. Logs that are
-// shorter together are not worth a compaction.
+// shortBytes returns the length of the longest command that is granted although the journal has no room. Logs whose total
+// length is below it are not worth a compaction.
 func (l *ledger) shortBytes() int64 { return l.base() / 8 }
 
 // temporary returns the space of the temporary files. Transfers may take long, so they count only as far as they occupy
@@ -112,8 +112,9 @@ func (l *ledger) available() int64 { return l.Available() + l.temporary() - l.ov
 // space between its parts.
 func (l *ledger) total() int64 { return l.available() + l.journal + l.data - l.grown + l.deleted }
 
-// reconcile compares the ledger with the last one that had no temporary files. Such a file is reported before it has
-// reached the disk, and after it has been removed. Its space would then count twice, and the total would rise.
+// reconcile sets overstated by comparing the ledger with the last ledger that had no temporary files. A report may include
+// a temporary file before it has reached the disk, or after it has been removed. The file's space then counts twice, which
+// shows as a rise of the total.
 func (l *ledger) reconcile(quiet *ledger) {
 	if quiet.Capacity > 0 {
 		// Another program may have freed space. During a compaction, the gain may instead be the old generation of the journal.
@@ -130,21 +131,21 @@ func (l *ledger) room() int64 { return l.available() - l.base() - l.slack() - l.
 // reclaimable returns how much the room grows when all replicas take snapshots and the journal is compacted.
 func (l *ledger) reclaimable() int64 { return l.journal + l.deleted }
 
-// settledRoom returns the room after that.
+// settledRoom returns the room once all reclaimable space is free.
 func (l *ledger) settledRoom() int64 { return l.room() + l.reclaimable() }
 
 // credit returns the room that writes may use. It includes some that is yet to be reclaimed, so that deletions count at
 // once.
 func (l *ledger) credit() int64 { return l.room() + min(l.reclaimable(), l.slack()/2) }
 
-// curable reports whether reclaiming would raise the credit.
+// curable reports whether reclaiming would raise the credit, which already includes up to half a slack of reclaimable space.
 func (l *ledger) curable() bool { return l.reclaimable() > l.slack()/2 }
 
 // pendingCost returns how much room is gone if everything that is pending adds as much data as it may. Data counts
 // for the journal and for a snapshot, and once more if its replica is or becomes the largest.
 func (l *ledger) pendingCost() int64 { return 2*l.pending + l.unclaimed + l.largestAhead - l.largest }
 
-// admit records so many more pending bytes of a replica.
+// admit adds a grant to the pending bytes of a replica.
 func (l *ledger) admit(u *peer.DiskUse, bytes int) {
 	u.Pending += bytes
 	l.pending += int64(bytes)
@@ -166,9 +167,9 @@ func (l *ledger) losesSpace(u *peer.DiskUse) bool {
 	return l.Capacity > 0 && !l.canCompact() && u.Growth > 2*u.Log
 }
 
-// spare returns the part of the slack that a full node still lets data take. Commands that drain a queue or a stream
+// allowance returns the part of the slack that data may still take on a full node. Commands that drain a queue or a stream
 // may need a little. The rest of the slack is left to the journal.
-func (l *ledger) spare() int64 { return max(min(l.settledRoom(), 0)+l.slack()*3/4, 0) }
+func (l *ledger) allowance() int64 { return max(min(l.settledRoom(), 0)+l.slack()*3/4, 0) }
 
 // overlap returns how much more the temporary files take than the space that is kept for them.
 func (l *ledger) overlap() int64 {
@@ -176,8 +177,9 @@ func (l *ledger) overlap() int64 {
 	return l.copied + l.unwritten + max(snapshots-l.largest-l.debt, 0)
 }
 
-// state returns the state that follows an earlier one. A node that has no credit only until it has reclaimed its space
-// is not full. Its writes wait instead, so that the warning always comes before the first refusal.
+// state returns the state of the disk. A node leaves its previous state only by a margin, so that the state does not flap.
+// A node that lacks credit only until it has reclaimed its space is not full. Its writes wait instead, so that the warning
+// comes before the first refusal.
 func (l *ledger) state(before wire.DiskState, mayReclaim bool) wire.DiskState {
 	low := min(l.Capacity/5, max(l.data, lowBytes))
 	if before >= wire.DiskLow {

@@ -10,14 +10,14 @@
 //
 // Every write takes one of these ways through the planner:
 //
-//   - A command or an entry fits into its replica's share, or the replica sends a request (admission.go).
+//   - A command or an entry fits into its replica's share, or the replica requests a grant (admission.go).
 //   - What a command adds beyond its own length is capped by the replica's headroom, or is requested as well.
 //   - A snapshot that frees space is scheduled when it fits (reclaim.go).
 //   - A snapshot that is being fetched leaves [Plan.KeepFree] untouched.
 //
-// Another program can take the free space, and a follower must store what its group cannot do without. These are the
-// only ways to break the invariant. The node is then full, grants only short commands that add no data, and keeps its
-// last space for deletions.
+// The invariant can still break, for example when another program takes the free space, or a follower must store what its
+// group cannot do without; docs/internals/disk-space.md lists the cases. The node is then full, grants only short commands
+// that add no data, and keeps its last space for deletions.
 package space
 
 import (
@@ -36,7 +36,7 @@ import (
 // TickInterval is the interval between the calls of [Planner.Tick].
 const TickInterval = 250 * time.Millisecond
 
-// fetchRetryTime is longer than the pause between two tries to fetch a snapshot.
+// fetchRetryTime is how long a failed fetch makes a node count as starved. It is longer than the pause before the next try.
 const fetchRetryTime = 10 * time.Second
 
 // A Config describes the node of a planner.
@@ -59,19 +59,19 @@ type Planner struct {
 	journal      journal.Size
 	transfers    snapshot.Transfers
 	cluster      cluster
-	changedBytes int64 // of logs, states and snapshots, since the last plan
+	changedBytes int64 // how much logs, states and snapshots have changed since the last plan
 
-	requests     []request            // that wait, the oldest first
+	requests     []request            // the waiting requests, the oldest first
 	granted      map[raft.GroupID]int // the bytes of each grant that its replica may not have received yet
 	starvedUntil time.Duration        // see starvedTime
-	fetchFailed  time.Duration        // for lack of space, the last time
+	fetchFailed  time.Duration        // when a fetch last failed for lack of space
 	reclaimer    reclaimer
 	idleness     idleness
 
-	// Of the last plan.
+	// The inputs and the result of the last plan.
 	now    time.Duration
 	ledger ledger
-	quiet  ledger // the last one without temporary files
+	quiet  ledger // the last ledger without temporary files
 	plan   Plan
 }
 
@@ -86,13 +86,13 @@ type Plan struct {
 
 	// The node carries these fields out once.
 	Answers   []Answer
-	Snapshots []raft.GroupID // to take now
+	Snapshots []raft.GroupID // the replicas that must take a snapshot now
 	Renew     bool           // compact the journal
-	Began     Cause          // of a pass that has begun
-	Shrunk    bool           // the idle node has let go of much memory, or has left much garbage
+	Began     Cause          // why a pass has begun, or zero
+	Shrunk    bool           // the node is idle, and the process can return much memory to the system
 }
 
-// An Answer is for the replica of a group.
+// An Answer is the decision about the request of a group's replica.
 type Answer struct {
 	Group raft.GroupID
 	peer.SpaceAnswer
@@ -168,7 +168,7 @@ func (p *Planner) ReportReplica(now time.Duration, volume actors.Space, u peer.D
 // indexEntryBytes is what the index of a file adds to each piece.
 const indexEntryBytes = 8
 
-// fileBytes returns the disk space that so many bytes of a snapshot take. Without the index, the room would shrink while a
+// fileBytes returns the disk space of a snapshot of the given length. Without the index, the room would shrink while a
 // snapshot is written.
 func (p *Planner) fileBytes(bytes int) int { return bytes + bytes/p.config.PieceBytes*indexEntryBytes }
 

@@ -116,7 +116,7 @@ func TestAnswers(t *testing.T) {
 		{"a long deletion", full, peer.NoGrowth, 50 * mb, peer.SpaceAnswer{Granted: true}},
 		{"a deletion that would take the space of a snapshot", full, peer.NoGrowth, 200 * mb, peer.SpaceAnswer{}},
 		{"a piece of a deletion", full, peer.Upload, mb, peer.SpaceAnswer{Granted: true}},
-		{"pieces beyond the spare space", full, peer.Upload, 40 * mb, peer.SpaceAnswer{}},
+		{"pieces beyond the allowance", full, peer.Upload, 40 * mb, peer.SpaceAnswer{}},
 		{"a short command while a compaction needs the space", compacting, peer.NoGrowth, 100, peer.SpaceAnswer{Busy: true}},
 		{"a short deletion where compaction cannot help", crowded, peer.NoGrowth, 100, peer.SpaceAnswer{Granted: true}},
 		{"a pop that would use the last half of the base", nearlyBlocked, peer.NoGrowth, 100, peer.SpaceAnswer{}},

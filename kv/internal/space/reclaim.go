@@ -34,18 +34,18 @@ const (
 type reclaimer struct {
 	pass        *pass // or nil
 	pausedUntil time.Duration
-	pausedWith  ledger // clearly more space or longer logs end the pause
-	failed      bool   // the last pass was fair, and achieved nothing
+	pausedWith  ledger // at the start of the last futile pass; clearly more space or longer logs end the pause
+	failed      bool   // the last pass achieved nothing although it had a fair chance, so writes do not wait for the next pass
 	tooLarge    int64  // the length of the largest snapshot when it last did not fit, or zero
 }
 
 type pass struct {
-	todo      []raft.GroupID
+	todo      []raft.GroupID // the replicas that have yet to be asked for a snapshot
 	running   []passSnapshot
-	renewing  bool
-	began     ledger
-	fair      bool // it began with logs to replace, and no transfer has used space since
-	compacted bool // a log has become shorter since
+	renewing  bool   // the snapshots are done, and the journal is being compacted
+	began     ledger // at the start of the pass
+	fair      bool   // the pass began with logs to replace, and no transfer has competed for space
+	compacted bool   // a log has become shorter during the pass
 }
 
 // A passSnapshot is a snapshot that a pass has asked for.
@@ -53,7 +53,7 @@ type passSnapshot struct {
 	group     raft.GroupID
 	bytes     int64
 	at        time.Duration
-	confirmed bool
+	confirmed bool // the replica has reported that it began the snapshot
 }
 
 // reclaiming reports whether space is being freed.
@@ -67,8 +67,8 @@ func (p *Planner) mayBeginPass() bool {
 	return p.recovered && r.pass == nil && (p.now >= r.pausedUntil || (l.Capacity > 0 && changed))
 }
 
-// reclaimIfShort begins a pass when that would double the room, so the journal shrinks with the free space. It also
-// begins one when writes wait for it, and when a fetch has found no space beside the debt.
+// reclaimIfShort begins a pass when that would double the room, so passes become more frequent as the volume fills. It
+// also begins a pass when writes wait for it, and when a starved node could give the space of its debt to a fetch.
 func (p *Planner) reclaimIfShort() {
 	l := &p.ledger
 	if l.Capacity == 0 || !p.mayBeginPass() {
@@ -86,7 +86,7 @@ func (p *Planner) reclaimIfShort() {
 		replaced = max(replaced, p.replicas[i].Next-p.replicas[i].Debt)
 	}
 	allFit := l.debt+int64(replaced) <= l.available()-l.forLogs()
-	least := gain / int64(4*len(p.replicas)+1) // the logs that are copied instead are a quarter at most
+	least := gain / int64(4*len(p.replicas)+1) // shorter logs are copied instead, and total at most a quarter of the gain
 	p.beginPass(Short, func(u peer.DiskUse) bool {
 		return int64(u.Log+max(-u.Growth, 0)) > least && (allFit || u.Growth <= u.Log/8)
 	})
@@ -121,7 +121,7 @@ func (p *Planner) advancePass() {
 	}
 	for ; len(pass.todo) > 0 && len(pass.running) < passSnapshots; pass.todo = pass.todo[1:] {
 		u := p.replica(pass.todo[0])
-		if u == nil || u.Log == 0 { // it would keep the request, and take a snapshot at an unplanned time
+		if u == nil || u.Log == 0 { // a replica without a log would keep the request, and take its snapshot at an unplanned time
 			continue
 		}
 		if l.losesSpace(u) {
@@ -129,7 +129,7 @@ func (p *Planner) advancePass() {
 		}
 		bytes, kept := int64(u.Next), l.base()+l.slack()+l.pending
 		alone := len(pass.running) == 0 && l.capturing == 0
-		if alone { // only a snapshot by itself may use the reserve
+		if alone { // a snapshot may use the reserve only if no other snapshot is running
 			kept = p.plan.Reserve.KeptFrom(bytes)
 		}
 		if l.Capacity == 0 || bytes <= left-kept {
