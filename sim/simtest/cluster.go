@@ -203,3 +203,9 @@ func (c *Cluster) Heal() { c.driver.call(0, c.live.Heal) }
 func (c *Cluster) Faultless() {
 	time.Sleep(c.live.Duration() + time.Millisecond - c.driver.now())
 }
+
+// Marks returns how often the nodes and Go clients have reached each of their rarely executed code paths so far.
+func (c *Cluster) Marks() (counts map[string]int) {
+	c.driver.call(0, func() { counts = c.driver.world.Marks() })
+	return counts
+}

@@ -34,6 +34,7 @@ var (
 	repeatFlag    = flag.Float64("repeat", 0.05, "`fraction` of runs to repeat as a determinism check")
 	stopAfterFlag = flag.Int("stop-after", 0, "`number` of failed runs after which to stop; 0 means no limit")
 	completeFlag  = flag.Bool("complete", false, "stop when every command and every combination of features was tried, and fail if one was not")
+	marksFlag     = flag.Bool("marks", false, "print how many runs reached each mark (a rarely executed code path)")
 	jsonFlag      = flag.Bool("json", false, "print the summary as JSON")
 )
 

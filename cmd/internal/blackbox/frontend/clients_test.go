@@ -107,7 +107,9 @@ func runClients(t *testing.T, c *simtest.Cluster, p plan.Plan) {
 		t.Error(v)
 	}
 	if *summaryFlag {
-		line, err := json.Marshal(summarize(config, report, trace.Sum64()))
+		s := summarize(config, report, trace.Sum64())
+		s.Marks = c.Marks()
+		line, err := json.Marshal(s)
 		if err != nil {
 			t.Fatal(err)
 		}

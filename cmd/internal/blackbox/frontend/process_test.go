@@ -32,6 +32,7 @@ type summary struct {
 	Rejected  map[string]int
 	Table     []string
 	Met       map[string]map[string]int // by condition and way
+	Marks     map[string]int
 	Pauses    driver.Pauses
 	Trace     uint64           // a hash of all calls, with their times and outcomes
 	Violation *check.Violation // the first

@@ -13,6 +13,7 @@ import (
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
 	"github.com/understudy-kv/understudy/sim/campaign"
+	"github.com/understudy-kv/understudy/sim/cluster"
 )
 
 // A tally adds up the outcomes of a campaign.
@@ -27,7 +28,9 @@ type tally struct {
 	succeeded, rejected map[string]int
 	table               []string
 	met                 map[string]map[string]int
-	pauses              driver.Pauses
+	// marks counts the runs that have reached each mark.
+	marks  map[string]int
+	pauses driver.Pauses
 	// paused is the run with the longest pause while a majority was healthy.
 	paused job
 }
@@ -41,7 +44,7 @@ type failure struct {
 func newTally() *tally {
 	return &tally{
 		began: time.Now(), reported: time.Now(),
-		ran: map[string]int{}, vacuous: map[string]int{},
+		ran: map[string]int{}, vacuous: map[string]int{}, marks: map[string]int{},
 		succeeded: map[string]int{}, rejected: map[string]int{}, met: map[string]map[string]int{},
 	}
 }
@@ -64,6 +67,9 @@ func (t *tally) add(o outcome) {
 	}
 	for name, n := range o.Rejected {
 		t.rejected[name] += n
+	}
+	for name := range o.Marks {
+		t.marks[name]++
 	}
 	if o.Pauses.WithMajority > t.pauses.WithMajority {
 		t.paused = o.job
@@ -120,6 +126,12 @@ func (t *tally) print(out io.Writer) {
 		fmt.Fprintf(out, "\n%s\n", strings.TrimRight(f.first.output, "\n"))
 	}
 	t.printMeetings(out)
+	if *marksFlag {
+		fmt.Fprintln(out)
+		for _, m := range cluster.Marks() {
+			fmt.Fprintf(out, "%-40s %d\n", m.Name, t.marks[m.Name])
+		}
+	}
 	fmt.Fprintf(out, "\n%d runs with %d commands in %v; %d repeated; %d failed\n",
 		t.runs, t.calls, time.Since(t.began).Round(time.Second), t.repeated, t.failed)
 	if t.pauses.Longest > 0 {
@@ -168,7 +180,7 @@ func (t *tally) printJSON(out io.Writer) {
 	encoder := json.NewEncoder(out)
 	encoder.SetIndent("", "  ")
 	if err := encoder.Encode(map[string]any{
-		"runs": t.runs, "failures": failures, "vacuous": t.vacuous, "succeeded": t.succeeded, "met": t.met,
+		"runs": t.runs, "failures": failures, "vacuous": t.vacuous, "succeeded": t.succeeded, "met": t.met, "marks": t.marks,
 		"longestPauseSeconds": t.pauses.Longest.Seconds(), "longestPauseWithMajoritySeconds": t.pauses.WithMajority.Seconds(),
 	}); err != nil {
 		fmt.Fprintln(os.Stderr, "frontend:", err)
