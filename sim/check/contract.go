@@ -440,7 +440,12 @@ func (o *Operation) mustHaveRun(results []kv.Result) {
 	if c.Sequential != nil && c.Sequential.KeysMove {
 		c.Sequential.WriteAcknowledged(o.client.client, o.ops, ran.stamp)
 	} else if c.Sequential != nil {
-		for _, g := range append(c.Sequential.groupsOf(o.ops), group) {
+		// A script may end before it uses its keys in other partitions. It then runs without a round, and writes nothing there.
+		written := []Group{group}
+		if ran.ops != nil {
+			written = append(written, c.Sequential.groupsOf(o.ops)...)
+		}
+		for _, g := range written {
 			c.Sequential.Acknowledged(o.client.client, g, ran.stamp)
 		}
 	}
