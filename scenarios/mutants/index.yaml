@@ -412,6 +412,30 @@
   bug: a full follower has to replay a backlog that is longer than the snapshot
   package: sim/cluster
   checks: [TestShortCommandsLeaveSpaceForSnapshots]
+- id: D22
+  bug: a leader forgets its recent grants when it reads a follower's report
+  package: kv/internal/space
+  checks: [TestNodeCanAlwaysRestartAndCompact]
+- id: D23
+  bug: a replica's report erases a grant that is on its way to the replica
+  package: kv/internal/space
+  checks: [TestNodeCanAlwaysRestartAndCompact]
+- id: D24
+  bug: a leader counts the slack of a compacting follower twice
+  package: kv/internal/space
+  checks: [TestNodeCanAlwaysRestartAndCompact]
+- id: D25
+  bug: a leader counts the slack of a follower with a large volume twice
+  package: kv/internal/space
+  checks: [TestNodeCanAlwaysRestartAndCompact]
+- id: D26
+  bug: a burst of short commands takes the space for a compaction before it is applied
+  package: kv/internal/space
+  checks: [TestNodeCanAlwaysRestartAndCompact]
+- id: D27
+  bug: every copy of an entry stays pending at a follower
+  package: raft/peer
+  checks: [TestRepeatedEntriesDoNotStayPending]
 - id: RT01
   bug: a response that leaves a write in doubt counts as a refusal
   package: kv/router
