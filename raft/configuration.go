@@ -11,9 +11,7 @@ import (
 	"github.com/understudy-kv/understudy/raft/field"
 )
 
-// A Configuration lists the members of a group (
-//
-//	6). Its slices are sorted and immutable.
+// A Configuration lists the members of a group (§6). Its slices are sorted and immutable.
 type Configuration struct {
 	// Voters decide by majority.
 	Voters []ID
@@ -229,9 +227,7 @@ func union(a, b []ID) []ID {
 }
 
 // A configurationLog is the sequence of configurations in a log. A configuration takes effect as soon as its entry is
-// appended, committed or not (
-//
-//	6). It applies until the next one is appended or its entry is overwritten.
+// appended, committed or not (§6). It applies until the next one is appended or its entry is overwritten.
 type configurationLog struct {
 	base    Configuration // the configuration before the first change
 	changes []configurationEntry

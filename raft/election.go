@@ -6,9 +6,7 @@ import (
 )
 
 // preCampaign asks whether a majority would vote for this replica, so that a replica that cannot win does not disrupt
-// the leader (pre-vote,
-//
-//	9.6 of the dissertation).
+// the leader (pre-vote, §9.6 of the dissertation).
 func (r *Replica) preCampaign() {
 	p := &preCandidate{votes: map[ID]bool{r.config.ID: true}, until: r.now + r.electionTimeout()}
 	if r.quickRounds > 0 {
@@ -62,9 +60,9 @@ func (r *Replica) countPreVotes(p *preCandidate) {
 	}
 }
 
-// campaign starts a new term and requests votes (
-//
-//	5.2). The replica's vote for itself follows the usual rules: its vote lease must have expired, and the vote counts only once it is durable. A forced campaign, which the leader requests with TimeoutNow, overrides vote leases.
+// campaign starts a new term and requests votes (§5.2). The replica's vote for itself follows the usual rules: its vote
+// lease must have expired, and the vote counts only once it is durable. A forced campaign, which the leader requests
+// with TimeoutNow, overrides vote leases.
 func (r *Replica) campaign(forced bool) {
 	assert(forced || r.now >= r.voteLease, "the vote lease lasts until %v; campaigning at %v", r.voteLease, r.now)
 	assert(r.mayCampaign(), "%d votes in the last configurations; the newest is %v", r.config.ID, r.configuration())
@@ -75,9 +73,8 @@ func (r *Replica) campaign(forced bool) {
 	r.requestVotes(Message{Kind: RequestVote, Term: r.vote.Term, Forced: forced})
 }
 
-// receiveRequestVote grants at most one vote per term (
-//
-//	5.2). A repeated request from the same candidate is granted again, because the answer may have been lost.
+// receiveRequestVote grants at most one vote per term (§5.2). A repeated request from the same candidate is granted
+// again, because the answer may have been lost.
 func (r *Replica) receiveRequestVote(m Message) {
 	free := r.vote.For == None || r.vote.For == m.From
 	upToDate := r.upToDate(m.Index, m.LogTerm)
@@ -142,18 +139,15 @@ func (r *Replica) becomeLeader(clocks map[ID]clockReadings) {
 }
 
 // upToDate reports whether a log whose last entry has the given index and term is at least as up to date as this
-// replica's log (
-//
-//	5.4.1). The later last term wins, and then the longer log.
+// replica's log (§5.4.1). The later last term wins, and then the longer log.
 func (r *Replica) upToDate(index Index, term Term) bool {
 	last := r.log.last()
 	return term > r.log.term(last) || (term == r.log.term(last) && index >= last)
 }
 
 // mayCampaign reports whether this replica is healthy and is a voter in the last committed configuration or a later
-// one. A replica whose removal is not committed may have the longest log, and so be the only one that can be elected (
-//
-//	4.2.2 of the dissertation).
+// one. A replica whose removal is not committed may have the longest log, and so be the only one that can be elected
+// (§4.2.2 of the dissertation).
 func (r *Replica) mayCampaign() bool {
 	votes := func(c Configuration) bool { return c.Votes(r.config.ID) }
 	return r.healthy() && slices.ContainsFunc(r.members.from(r.commit), votes)

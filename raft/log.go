@@ -66,17 +66,15 @@ func (l *log) term(i Index) Term { return l.position(i).Term }
 func (l *log) stamp(i Index) Stamp { return l.position(i).Stamp }
 
 // matches reports whether this log agrees with the current leader's entry at index i, which has the given term. If so,
-// the logs are equal up to i (
-//
-//	5.3). Compacted entries always match, because they are committed and every leader has them. Index zero has term zero.
+// the logs are equal up to i (§5.3). Compacted entries always match, because they are committed and every leader has
+// them. Index zero has term zero.
 func (l *log) matches(i Index, term Term) bool {
 	return i < l.base.Index || (i <= l.last() && l.term(i) == term)
 }
 
 // findConflictByTerm returns the last index, at most i, whose entry has a term of at most term. That is the last index
-// at which this log could agree with a log that has that term at i, so probing skips whole terms (
-//
-//	5.3). If the index would be before the base, the result is some index before the base.
+// at which this log could agree with a log that has that term at i, so probing skips whole terms (§5.3). If the index
+// would be before the base, the result is some index before the base.
 func (l *log) findConflictByTerm(i Index, term Term) Index {
 	i = min(i, l.last())
 	if i < l.base.Index || l.base.Term > term {

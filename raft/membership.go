@@ -138,9 +138,7 @@ func (r *Replica) appendConfiguration(l *leader, c Configuration) {
 }
 
 // firstStep returns the first configuration on the way from c, which must not be joint, to goal. New voters start as
-// learners, so that the group never depends on a replica with an empty log (
-//
-//	4.2.1 of the dissertation).
+// learners, so that the group never depends on a replica with an empty log (§4.2.1 of the dissertation).
 func (c Configuration) firstStep(goal Configuration) Configuration {
 	joining := without(goal.Voters, c.Voters)
 	if len(joining) == 0 {
@@ -166,9 +164,7 @@ func (c Configuration) outcome() Configuration {
 }
 
 // step returns goal, or the joint configuration that must precede it. Adding or removing a single voter needs no joint
-// configuration, because any old and new majorities then overlap (
-//
-//	4.1 of the dissertation).
+// configuration, because any old and new majorities then overlap (§4.1 of the dissertation).
 func (c Configuration) step(goal Configuration) Configuration {
 	if len(without(goal.Voters, c.Voters))+len(without(c.Voters, goal.Voters)) > 1 {
 		goal.Outgoing = c.Voters
@@ -406,9 +402,7 @@ type Floor struct {
 }
 
 // ReachedBy reports whether a log whose last entry has the given index and term contains the entry f. Since f was
-// committed, every log that is at least as up to date as f contains it (
-//
-//	5.4.1).
+// committed, every log that is at least as up to date as f contains it (§5.4.1).
 func (f Floor) ReachedBy(last Index, term Term) bool {
 	return term > f.Term || (term == f.Term && last >= f.Index)
 }

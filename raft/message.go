@@ -14,8 +14,8 @@ type MessageKind uint8
 
 // The message kinds. Each comment lists the fields that the kind uses. From, To and Term are always set.
 const (
-	// RequestPreVote asks whether To would vote for From in Term, which From has not entered yet (
-	//	9.6 of the dissertation). Index and LogTerm identify the sender's last entry.
+	// RequestPreVote asks whether To would vote for From in Term, which From has not entered yet (§9.6 of the
+	// dissertation). Index and LogTerm identify the sender's last entry.
 	RequestPreVote MessageKind = iota + 1
 	// GrantPreVote grants a pre-vote. Term is the requested term.
 	GrantPreVote

@@ -22,9 +22,7 @@ const (
 	Anyone ID = math.MaxUint64
 )
 
-// A Term is a period with at most one leader (
-//
-//	5.1).
+// A Term is a period with at most one leader (§5.1).
 type Term uint64
 
 // An Index is a position in the log. The first entry has index 1.
@@ -51,9 +49,7 @@ const (
 	// Command is an entry for the state machine.
 	Command Kind = iota + 1
 	// NoOp is the empty entry that a leader appends at the start of its term. Until it is committed, the leader does
-	// not know which earlier entries are committed (
-	//	5.4.2,
-	//	8). [Input.NoOp] requests additional ones.
+	// not know which earlier entries are committed (§5.4.2, §8). [Input.NoOp] requests additional ones.
 	NoOp
 	// Membership is an entry that holds a configuration.
 	Membership
@@ -516,9 +512,7 @@ func (r *Replica) Deadline() time.Duration {
 	return r.role.deadline(r)
 }
 
-// receive handles one message. It rejects invalid messages and compares terms (
-//
-//	5.1) before it dispatches on the kind.
+// receive handles one message. It rejects invalid messages and compares terms (§5.1) before it dispatches on the kind.
 func (r *Replica) receive(m *Message) {
 	if !r.valid(m) {
 		r.refused++
@@ -537,10 +531,9 @@ func (r *Replica) receive(m *Message) {
 	}
 }
 
-// reconcileTerm applies the term rules of
-//
-//	5.1 to m and reports whether m should be handled. Pre-votes are exempt, because they refer to a term that no replica has entered. During a vote lease, vote requests are ignored (
-//	4.2.3 of the dissertation) unless they belong to a leadership transfer.
+// reconcileTerm applies the term rules of §5.1 to m and reports whether m should be handled. Pre-votes are exempt,
+// because they refer to a term that no replica has entered. During a vote lease, vote requests are ignored (§4.2.3 of
+// the dissertation) unless they belong to a leadership transfer.
 func (r *Replica) reconcileTerm(m *Message) bool {
 	switch {
 	case m.Kind == RequestPreVote || m.Kind == GrantPreVote:

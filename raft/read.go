@@ -2,9 +2,9 @@ package raft
 
 import "time"
 
-// reads holds a leader's linearizable reads (
-//
-//	6.4 of the dissertation). A new read waits for the current heartbeat round to end, is confirmed by the next round, and is served once its read index has been delivered. The number of reads is not limited here. Every read ends, since a leader that loses contact with the majority steps down.
+// reads holds a leader's linearizable reads (§6.4 of the dissertation). A new read waits for the current heartbeat
+// round to end, is confirmed by the next round, and is served once its read index has been delivered. The number of
+// reads is not limited here. Every read ends, since a leader that loses contact with the majority steps down.
 type reads struct {
 	waiting        []uint64
 	inRounds       []uint64 // reads that belong to rounds, in round order
@@ -70,9 +70,7 @@ func (r *Replica) MayRead(now time.Duration, applied Index) bool {
 }
 
 // readIndex returns the index that a new read must observe. It is at least the index of the no-op entry, because until
-// that entry is committed, the leader does not know which earlier entries are committed (
-//
-//	8).
+// that entry is committed, the leader does not know which earlier entries are committed (§8).
 func (r *Replica) readIndex(l *leader) Index { return max(r.commit, l.noOp) }
 
 // confirmReads ends the rounds that a majority has answered. If reads are waiting and no round is in progress, it

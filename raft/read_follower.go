@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// A follower serves linearizable reads from its own state (
-//	6.4 of the dissertation). For all reads of a step, it sends the leader one AskCommit message, called a question. Four conditions make that safe:
+// A follower serves linearizable reads from its own state (§6.4 of the dissertation). For all reads of a step, it sends
+// the leader one AskCommit message, called a question. Four conditions make that safe:
 //
 //  1. The leader has committed an entry of its term, so it knows what is committed.
 //  2. The leader has confirmed its leadership since the question arrived, by its lease or by a round of heartbeats.

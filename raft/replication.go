@@ -227,9 +227,7 @@ func (r *Replica) probeUnanswered(l *leader) {
 }
 
 // receiveAppendEntries appends the entries that the log lacks. If the log already has all of them, it is not truncated,
-// because the message may be older than others that arrived before it (
-//
-//	5.3).
+// because the message may be older than others that arrived before it (§5.3).
 func (r *Replica) receiveAppendEntries(m Message) {
 	f := r.receiveFromLeader(m)
 	if f == nil {
@@ -369,9 +367,7 @@ func (r *Replica) receiveRejectEntries(m Message) {
 }
 
 // advanceCommit commits the last entry that a majority has stored, if it is from the current term. An entry from an
-// older term can still be overwritten even though a majority has it (
-//
-//	5.4.2, figure 8).
+// older term can still be overwritten even though a majority has it (§5.4.2, figure 8).
 func (r *Replica) advanceCommit(l *leader) {
 	if r.commit == r.log.last() {
 		return

@@ -126,9 +126,7 @@ func (r *Replica) becomeFollower(leader ID) *follower {
 	return f
 }
 
-// electionTimeout returns a new random timeout, so that replicas rarely campaign at the same time (
-//
-//	5.2).
+// electionTimeout returns a new random timeout, so that replicas rarely campaign at the same time (§5.2).
 func (r *Replica) electionTimeout() time.Duration {
 	return r.config.ElectionTimeout + time.Duration(r.rand(int(r.config.ElectionTimeout)))
 }
@@ -155,9 +153,8 @@ func (r *Replica) timeout() {
 }
 
 // leaderTimeout sends heartbeats or an offer to quiesce. The leader steps down instead if it has lost contact with the
-// majority, so that clients do not wait forever (
-//
-//	6.2 of the dissertation). It also steps down if it is no longer a voter or its disk has stalled, and its attempt to transfer leadership has failed.
+// majority, so that clients do not wait forever (§6.2 of the dissertation). It also steps down if it is no longer a
+// voter or its disk has stalled, and its attempt to transfer leadership has failed.
 func (r *Replica) leaderTimeout(l *leader) {
 	l.transfer.sent = false // resend TimeoutNow, which may have been lost
 	failed := l.transfer.to != None && r.now >= l.transfer.until

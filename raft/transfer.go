@@ -6,9 +6,8 @@ import (
 	"time"
 )
 
-// A transfer is a leadership transfer in progress (
-//
-//	3.10 of the dissertation). It is abandoned after an election timeout.
+// A transfer is a leadership transfer in progress (§3.10 of the dissertation). It is abandoned after an election
+// timeout.
 type transfer struct {
 	to    ID // None if no transfer is in progress
 	until time.Duration

@@ -222,9 +222,8 @@ func (g *group) salvage(c Change) {
 }
 
 // merge adds the entries that connect to this log. before is the term of the entry that precedes them. Two logs with
-// the same term at the same index are equal up to that index (log matching,
-//
-//	5.3). So merge can tell whether the entries belong here even though earlier records are lost. It keeps existing entries that follow matching ones.
+// the same term at the same index are equal up to that index (log matching, §5.3). So merge can tell whether the
+// entries belong here even though earlier records are lost. It keeps existing entries that follow matching ones.
 func (g *group) merge(before raft.Term, entries []raft.Entry) {
 	for i, e := range entries {
 		known := e.Index <= g.state.Snapshot.Index || g.matchTerm(e.Index, e.Term)
