@@ -9,6 +9,7 @@ import (
 
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/journal"
+	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/raft/peer"
 )
 
@@ -142,6 +143,92 @@ func (*cappedTape) Excess(result []byte) int {
 		return 100
 	}
 	return 0
+}
+
+// A classifyingTape has the commands "write", "script", "pop" and "delete". It marks a final ceiling in the command.
+type classifyingTape struct{ cappedTape }
+
+func (*classifyingTape) Grows(c []byte) bool   { return string(c) == "write" }
+func (*classifyingTape) Deletes(c []byte) bool { return string(c) == "delete" }
+
+func (m *classifyingTape) WithoutDiskGrowth(c []byte) ([]byte, bool) {
+	if m.Grows(c) {
+		return []byte("marker"), true
+	}
+	return c, string(c) == "script"
+}
+
+func (*classifyingTape) WithCeiling(c []byte, _ int, final bool) []byte {
+	if final {
+		return []byte("final " + string(c))
+	}
+	return c
+}
+
+// These are the rows of the table in docs/internals/disk-space.md.
+func TestDiskStatesPermitWrites(t *testing.T) {
+	const asks, refused = "asks", "refused"
+	blocked := peer.FullDisk{Node: 2, Exhausted: true, Blocked: true}
+	for _, c := range []struct {
+		state string
+		full  []peer.FullDisk
+		want  []string // for a write, a script, a pop and a deletion
+	}{
+		{"ok", nil, []string{"write", "script", "pop", "delete"}},
+		{"full", []peer.FullDisk{{Node: 2}}, []string{"final marker", "final script", "final pop", "final delete"}},
+		{"starved", []peer.FullDisk{{Node: 2, Starved: true}}, []string{"final marker", "final script", "final pop", "final delete"}},
+		{"exhausted", []peer.FullDisk{{Node: 2, Exhausted: true}}, []string{refused, refused, asks, asks}},
+		{"last space", []peer.FullDisk{{Node: 2, Exhausted: true, DeletionsOnly: true}}, []string{refused, refused, refused, asks}},
+		{"blocked", []peer.FullDisk{blocked}, []string{"write", "script", "pop", "delete"}},
+	} {
+		var got []string
+		for _, body := range []string{"write", "script", "pop", "delete"} {
+			s := startWith(t, raft.State{}, func(c *peer.Config) { c.Machine = &classifyingTape{} }, 1, 2, 3)
+			s.elect()
+			s.take()
+			s.turn(post{node, peer.DiskLimits{Share: 1000, Full: c.full}}, command(1, body))
+			for _, sent := range s.take() {
+				switch m := sent.Message.(type) {
+				case journal.Append:
+					got = append(got, string(m.Save.Entries[0].Data))
+				case peer.SpaceRequest:
+					got = append(got, asks)
+				case message.Response:
+					got = append(got, refused)
+				}
+			}
+		}
+		expect(t, c.state, got, c.want...)
+	}
+}
+
+func TestFollowerLeavesItsLastSpaceToWhatItsGroupNeeds(t *testing.T) {
+	for _, c := range []struct {
+		name, entry   string
+		commit        raft.Index
+		deletionsOnly bool
+		want          peer.Purpose
+	}{
+		{"an uncommitted pop", "pop", 1, false, peer.Essential},
+		{"a committed pop", "pop", 2, false, peer.Backlog},
+		{"a committed deletion", "delete", 2, false, peer.Essential},
+		{"a deletion for the last space", "delete", 1, true, peer.Backlog},
+	} {
+		s := startWith(t, raft.State{}, func(c *peer.Config) { c.Machine = &classifyingTape{} }, 1, 2, 3)
+		s.follow(1)
+		s.turn(post{node, peer.DiskLimits{Share: 1, Hold: true, Full: []peer.FullDisk{{Node: 1, DeletionsOnly: c.deletionsOnly}}}})
+		entries := []raft.Entry{word(2, 1, c.entry)}
+		s.turn(from(2, raft.Message{Kind: raft.AppendEntries, Term: 1, Index: 1, LogTerm: 1, Commit: c.commit, Entries: entries}))
+		var got []peer.Purpose
+		for _, sent := range s.take() {
+			if q, is := sent.Message.(peer.SpaceRequest); is {
+				got = append(got, q.For)
+			}
+		}
+		if len(got) != 1 || got[0] != c.want {
+			t.Errorf("%s: it requested space for %v, want %v", c.name, got, c.want)
+		}
+	}
 }
 
 func TestGrantsGrowUntilCommandFits(t *testing.T) {
