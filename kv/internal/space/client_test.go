@@ -202,7 +202,8 @@ func (c *client) Receive(_ actors.Context, _ actors.Ref, received actors.Message
 	}
 	c.serial++
 	c.cancelTimeout()
-	switch m := c.model; {
+	m := c.model
+	switch {
 	case r.Outcome == message.Done && r.Body[0] == resultDone:
 		c.then(done)
 	case r.Outcome == message.Done, string(r.Body) == message.DiskFull:
