@@ -8,8 +8,7 @@
 // all acknowledged writes if one of two rules holds:
 //
 //  1. The witnesses are a quorum of the log's last configuration. They could then have elected the replica with that
-//     log, and a leader has all committed entries (
-//     5.4 of the Raft paper).
+//     log, and a leader has all committed entries (§5.4 of the Raft paper).
 //  2. The witnesses are half of the owners, so that every majority includes one, and the directory group has lost
 //     nothing and records no move of the group. Without that condition, half is not enough, because in a group of two
 //     the leader can remove the other voter without telling it. This rule also applies to the directory group itself,
