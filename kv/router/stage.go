@@ -42,7 +42,7 @@ type stageQueues [stageCount]list[*Call]
 
 // begin resets the state of a finished call, and puts the call in the routing stage.
 func (c *Call) begin(a *Actor) {
-	c.callState = callState{actor: a, stage: routing}
+	c.callState = callState{actor: a, kind: forCaller, stage: routing}
 	c.queue.value = c
 }
 
