@@ -436,6 +436,14 @@
   bug: every copy of an entry stays pending at a follower
   package: raft/peer
   checks: [TestRepeatedEntriesDoNotStayPending]
+- id: D28
+  bug: writes within their shares add data faster than a distant follower can report
+  package: kv/internal/space
+  checks: [TestSharesDoNotOutrunADistantFollower]
+- id: D29
+  bug: a leader grants the space of a deletion that later writes have already taken
+  package: kv/internal/space
+  checks: [TestGrowthWithoutAGrantCountsAgainstAFollowersReport]
 - id: RT01
   bug: a response that leaves a write in doubt counts as a refusal
   package: kv/router

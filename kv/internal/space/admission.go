@@ -19,7 +19,7 @@ import (
 //  5. Reclaimed: a snapshot holds the data, and a compaction has removed the entry.
 //
 // Followers learn what a command adds only in stage 4, and report it later still. The leader therefore also counts each
-// grant of new data against their reports, in cluster.unconfirmed.
+// grant of new data against their reports, in cluster.unconfirmed. It counts growth without a grant in cluster.grown.
 
 // A request is a [peer.SpaceRequest] that waits for its answer.
 type request struct {
@@ -65,7 +65,7 @@ func (p *Planner) answerRequests() {
 	if len(p.requests) == 0 {
 		return
 	}
-	window, led := p.cluster.window(), int64(0)
+	window, led := p.cluster.window(p.config.Self), int64(0)
 	for i := range p.replicas {
 		if u := &p.replicas[i]; u.Leads {
 			led += int64(u.Pending)
@@ -114,7 +114,7 @@ func (p *Planner) judge(q *request, led int64, late bool) verdict {
 	unconfirmed := 0
 	if q.For == peer.NewGrowth {
 		// Entries stay pending for as long as a follower that the group needs makes them wait for space.
-		unconfirmed = max(p.cluster.unconfirmed[0]+p.cluster.unconfirmed[1], int(led))
+		unconfirmed = max(p.cluster.unconfirmed[0]+p.cluster.unconfirmed[1], p.cluster.grown[0]+p.cluster.grown[1]+int(led))
 	}
 	switch {
 	case p.exceedsFollower(q, 0, false), q.For == peer.NewGrowth && p.isFull():

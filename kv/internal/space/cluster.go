@@ -45,6 +45,9 @@ type cluster struct {
 	// unconfirmed holds the new data that this node has granted as a leader, in this tick and in the one before. Followers
 	// apply an entry only when they hear that it is committed, so their capacities may not include this data yet.
 	unconfirmed [2]int
+	// grown holds how much the partitions that this node leads have grown in the same ticks. Some growth needs no grant,
+	// because it fits into a share or takes the place of data that was just deleted.
+	grown [2]int
 }
 
 type member struct {
@@ -106,13 +109,15 @@ func roundDown(n int64) int64 {
 
 // window returns how many bytes of new writes this node may have under way as a leader, or zero for any number. They go
 // to other nodes too, and so do the writes of all other leaders. Each byte may take space three times: in the journal,
-// in a snapshot, and beside the largest snapshot.
-func (c *cluster) window() int64 {
+// in a snapshot, and beside the largest snapshot. The credit of another node may not include the latest growth yet.
+func (c *cluster) window(self actors.NodeID) int64 {
 	least := uint64(plentyBytes)
 	for _, m := range c.short {
 		switch {
-		case !m.isFull():
+		case !m.isFull() && m.id == self:
 			least = min(least, m.Credit)
+		case !m.isFull():
+			least = min(least, m.Credit-min(3*uint64(c.grown[0]+c.grown[1]), m.Credit))
 		case m.isExhausted() && m.Slack > 0: // the entries under way must not use up its space for deletions
 			least = min(least, m.Slack/2, maxBase/2)
 		}
@@ -127,7 +132,7 @@ func (c *cluster) window() int64 {
 func (p *Planner) shareSpace() {
 	l, partitions := &p.ledger, int64(p.config.Partitions)
 	limits := peer.DiskLimits{Full: p.plan.Limits.Full, Hold: l.Capacity > 0 && l.journalRoom() < 0}
-	window := p.cluster.window()
+	window := p.cluster.window(p.config.Self)
 	if p.isFull() {
 		window = max(min(l.slack(), l.Available())/32, 1)
 	}

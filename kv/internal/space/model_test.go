@@ -42,7 +42,7 @@ func TestNodeCanAlwaysRestartAndCompact(t *testing.T) {
 	}
 	var filled uint64
 	for seed := *firstSeed; seed < *firstSeed+runs; seed++ {
-		m := newModel(seed)
+		m := newModel(seed, &profiles[seed%uint64(len(profiles))])
 		m.run()
 		if m.failure != nil {
 			t.Fatalf("seed %d (%s): %v", seed, m.workload.name, m.failure)
@@ -54,6 +54,31 @@ func TestNodeCanAlwaysRestartAndCompact(t *testing.T) {
 	t.Logf("%d of %d runs filled a node that was not excused", filled, runs)
 	if runs >= 49 && filled < runs/4 {
 		t.Error("too few runs check a full volume")
+	}
+}
+
+// The leader and its near follower commit many shares' worth of data before the small, distant follower can report any of it.
+func TestSharesDoNotOutrunADistantFollower(t *testing.T) {
+	small := profile{replicas: []int{3}, clients: []int{4}, parts: []int{512}, oneLeader: true, always: []form{shortWrite}}
+	filled := false
+	for seed := range uint64(4) {
+		m := newModel(seed, &small)
+		m.workload.pause, m.workload.deletes, m.mailboxDelay = 0, 0, 100*time.Microsecond
+		for _, n := range m.nodes {
+			n.volume.syncTime = m.mailboxDelay
+		}
+		m.links[2][3].latency, m.links[3][2].latency = 0, 0
+		m.links[2][1].latency, m.links[1][2].latency = 50*time.Millisecond, 50*time.Millisecond
+		m.start()
+		m.send(1000)
+		m.wait(time.Second)
+		if m.failure != nil {
+			t.Fatalf("seed %d: %v", seed, m.failure)
+		}
+		filled = filled || m.filled
+	}
+	if !filled {
+		t.Error("no run has filled a node")
 	}
 }
 
@@ -94,10 +119,10 @@ func (m *model) partition(g raft.GroupID) *partition { return m.partitions[g-1] 
 
 func pick[T any](chance *rand.Rand, among ...T) T { return among[chance.IntN(len(among))] }
 
-func newModel(seed uint64) *model {
+func newModel(seed uint64, profile *profile) *model {
 	chance := rand.New(rand.NewPCG(seed, 0))
 	m := &model{world: world{chance: chance, running: map[actors.Ref]*process{}}}
-	m.workload = profiles[seed%uint64(len(profiles))].draw(chance)
+	m.workload = profile.draw(chance)
 	m.smallestVolume = pick(chance, 4, 16, 64, 512) << 20
 	if m.workload.large {
 		m.smallestVolume = 512 << 20
@@ -152,13 +177,18 @@ func (m *model) addPartition(replicas int) {
 	m.partitions = append(m.partitions, p)
 }
 
-// run fills the volumes, perhaps with a fault on the way, and then empties them.
-func (m *model) run() {
+// start starts all nodes, and waits for the leaders.
+func (m *model) start() {
 	for _, n := range m.nodes {
 		n.start()
 	}
 	leaderless := func(p *partition) bool { return p.leader == 0 }
 	m.require("no leader was elected", func() bool { return !slices.ContainsFunc(m.partitions, leaderless) })
+}
+
+// run fills the volumes, perhaps with a fault on the way, and then empties them.
+func (m *model) run() {
+	m.start()
 	m.send(commandsPerRun / 3)
 	if m.workload.faults {
 		pick(m.chance, m.restart, m.stayDown, m.crowd, m.crowd)(pick(m.chance, m.nodes[0], m.nodes[1]))

@@ -136,7 +136,8 @@ func (p *Planner) replica(g raft.GroupID) *peer.DiskUse {
 }
 
 // ReportReplica takes the report of a replica. Reports are frequent, so it returns whether a new plan is due. That is
-// the case if something waits for the report, or as soon as a sixteenth of the credit may be gone.
+// the case if something waits for the report, if the shares may be too large for a follower, or as soon as a sixteenth of
+// the credit may be gone.
 func (p *Planner) ReportReplica(now time.Duration, volume actors.Space, u peer.DiskUse) (due bool) {
 	known := p.replica(u.Group)
 	if known == nil {
@@ -158,7 +159,13 @@ func (p *Planner) ReportReplica(now time.Duration, volume actors.Space, u peer.D
 	changed := int64(max(u.Log-old.Log, 0) + abs(u.Next-old.Next))
 	p.changedBytes += changed + int64(max(old.Extra-u.Extra, 0))
 	p.idleness.tickBytes += changed
-	if p.reclaimer.endsSnapshot(u) || len(p.requests) > 0 {
+	outgrowsWindow := false
+	if u.Leads && u.Next > old.Next {
+		p.cluster.grown[0] += u.Next - old.Next
+		window := p.cluster.window(p.config.Self)
+		outgrowsWindow = window > 0 && p.changedBytes > window
+	}
+	if p.reclaimer.endsSnapshot(u) || len(p.requests) > 0 || outgrowsWindow {
 		return true
 	}
 	taken := max(p.ledger.Available()-volume.Available(), 0)
@@ -211,6 +218,7 @@ func (p *Planner) Plan(now time.Duration, volume actors.Space) *Plan {
 // Tick is [Planner.Plan] for the regular calls, by which the planner also notices that its node is idle.
 func (p *Planner) Tick(now time.Duration, volume actors.Space) *Plan {
 	p.cluster.unconfirmed = [2]int{0, p.cluster.unconfirmed[0]}
+	p.cluster.grown = [2]int{0, p.cluster.grown[0]}
 	p.measure(now, volume)
 	p.reclaimIfIdle()
 	p.decide()

@@ -236,6 +236,27 @@ func TestBurstWaitsForTheReportOfASmallFollower(t *testing.T) {
 	}
 }
 
+// Writes that follow a deletion in the log may take its space without a grant. The follower may report in between.
+func TestGrowthWithoutAGrantCountsAgainstAFollowersReport(t *testing.T) {
+	s := situation{available: 1100 * mb, follower: Capacity{Credit: 8 * mb, Slack: mb}}
+	p := s.planner()
+	share := p.Plan(0, s.volume()).Limits.Share
+	if due := p.ReportReplica(0, s.volume(), peer.DiskUse{Group: 1, Leads: true, Next: 3 * mb}); !due {
+		t.Error("the growth does not make a plan due")
+	}
+	p.Request(0, peer.SpaceRequest{Group: 1, Bytes: 3 * mb, For: peer.NewGrowth, Members: &raft.Configuration{Voters: []raft.ID{1, 2}}})
+	if plan := p.Tick(TickInterval, s.volume()); len(plan.Answers) != 0 || plan.Limits.Share >= share {
+		t.Errorf("before the follower could report, the plan is %+v", plan)
+	}
+	if got := p.Tick(2*TickInterval, s.volume()).Answers; len(got) != 1 || !got[0].Granted {
+		t.Errorf("the write is answered %+v", got)
+	}
+	p.ReportReplica(2*TickInterval, s.volume(), peer.DiskUse{Group: 1, Leads: true, Next: 3 * mb}) // nothing is pending any more
+	if got := p.Plan(2*TickInterval, s.volume()).Limits.Share; got != share {
+		t.Errorf("the share has not returned to %d bytes, but is %d bytes", share, got)
+	}
+}
+
 func TestPassSkipsSnapshotThatCouldNotBeReplaced(t *testing.T) {
 	grown := peer.DiskUse{Next: 700 * mb, Growth: 200 * mb, Debt: 200 * mb, Log: 50 * mb}
 	written := grown
