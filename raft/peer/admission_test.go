@@ -75,6 +75,62 @@ func TestEntriesThatWaitedForSpaceDoNotDelayElections(t *testing.T) {
 	}
 }
 
+func TestFollowerLearnsOfALeaderWhoseEntriesWaitForSpace(t *testing.T) {
+	s := follower(t, 1, 1, 2, 3)
+	s.turn(post{node, peer.DiskLimits{Share: 1}})
+	s.turn(from(3, raft.Message{Kind: raft.AppendEntries, Term: 2, Index: 1, LogTerm: 1, Entries: []raft.Entry{word(2, 2, strings.Repeat("+", 1000))}}))
+	if status := s.raft(); status.Leader != 3 || status.Last != 1 {
+		t.Errorf("the leader is %v, and the log ends at %d", status.Leader, status.Last)
+	}
+}
+
+func TestWhichShortEntriesNeedAGrant(t *testing.T) {
+	full := []peer.FullDisk{{Node: 1}}
+	for _, c := range []struct {
+		name, entry string
+		limits      peer.DiskLimits
+		asks        bool
+	}{
+		{"a deletion beyond the share", "delete", peer.DiskLimits{Share: 1, Full: full}, false},
+		{"a write within the share", "write", peer.DiskLimits{Share: 1000}, false},
+		{"a write whose leader does not know that the disk is full", "write", peer.DiskLimits{Share: 1000, Full: full}, true},
+	} {
+		s := startWith(t, raft.State{}, func(c *peer.Config) { c.Machine = &classifyingTape{} }, 1, 2, 3)
+		s.follow(1)
+		s.turn(post{node, c.limits})
+		s.turn(from(2, raft.Message{Kind: raft.AppendEntries, Term: 1, Index: 1, LogTerm: 1, Entries: []raft.Entry{word(2, 1, c.entry)}}))
+		if waits := s.raft().Last == 1; waits != c.asks {
+			t.Errorf("%s: the log ends at %d", c.name, s.raft().Last)
+		}
+	}
+}
+
+// The estimate for collections is too high. If strings replace them, the snapshot grows although the estimate does not.
+func TestOverestimatedDataCountsAsDebt(t *testing.T) {
+	const bytes = 1000
+	s := startWith(t, raft.State{}, func(c *peer.Config) { c.Machine = &sizedTape{bytes: 100_000} }, 1)
+	s.elect()
+	s.turn(post{node, peer.DiskLimits{}}, post{node, journal.Compact{Group: group}})
+	done := wrote(writes(s.take())[0])
+	done.Done = true
+	s.turn(done)
+	s.turn(command(1, strings.Repeat("+", bytes)))
+	s.saved()
+	if use := lastDiskUse(s); use.Growth != 0 || use.Debt < bytes {
+		t.Errorf("the replica reported %+v", use)
+	}
+}
+
+// lastDiskUse takes the replica's messages, and returns the last report among them.
+func lastDiskUse(s *stage) (last peer.DiskUse) {
+	for _, sent := range s.take() {
+		if use, ok := sent.Message.(peer.DiskUse); ok {
+			last = use
+		}
+	}
+	return last
+}
+
 func TestStarvedFollowerSavesItsSpaceForSnapshots(t *testing.T) {
 	starved := peer.FullDisk{Node: 1, Starved: true, Exhausted: true}
 	for name, test := range map[string]struct {
@@ -110,12 +166,7 @@ func TestRepeatedEntriesDoNotStayPending(t *testing.T) {
 		s.turn(from(2, raft.Message{Kind: raft.AppendEntries, Term: 1, Index: 1, LogTerm: 1, Entries: entries}))
 		s.turn(post{node, peer.SpaceAnswer{Granted: true}})
 	}
-	var last peer.DiskUse
-	for _, sent := range s.take() {
-		if use, ok := sent.Message.(peer.DiskUse); ok {
-			last = use
-		}
-	}
+	last := lastDiskUse(s)
 	if last.Pending < bytes || last.Pending >= 2*bytes {
 		t.Errorf("the replica reported %d pending bytes for one entry of %d bytes", last.Pending, bytes)
 	}
@@ -250,12 +301,7 @@ func TestLongEntryDoesNotHideWhatItsCeilingPermits(t *testing.T) {
 	s.elect()
 	s.turn(post{node, peer.DiskLimits{Share: share}})
 	s.turn(command(1, strings.Repeat("-", share/2)))
-	var last peer.DiskUse
-	for _, sent := range s.take() {
-		if use, ok := sent.Message.(peer.DiskUse); ok {
-			last = use
-		}
-	}
+	last := lastDiskUse(s)
 	if last.Pending != share/2 || last.Unclaimed != share {
 		t.Errorf("the replica reported %d pending and %d unclaimed bytes, want %d and %d", last.Pending, last.Unclaimed, share/2, share)
 	}

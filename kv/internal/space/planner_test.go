@@ -69,7 +69,7 @@ func TestStates(t *testing.T) {
 		{"much room", situation{available: 1100 * mb, replica: data}, wire.DiskOK},
 		{"little room", situation{available: 700 * mb, replica: data}, wire.DiskLow},
 		{"the slack is in use", situation{available: 600 * mb, replica: data}, wire.DiskFull},
-		{"the base is in use until a compaction", situation{available: 510 * mb, replica: data, journal: 50 * mb}, wire.DiskFull},
+		{"the base is in use until a compaction", situation{available: 210 * mb, replica: peer.DiskUse{Next: 200 * mb}, journal: 50 * mb}, wire.DiskFull},
 		{"the base is in use", situation{available: 505 * mb / 2, replica: data}, wire.DiskExhausted},
 		{"a fetched snapshot is about to replace the data", situation{available: 600 * mb, replica: data, transfers: fetched(500 * mb)}, wire.DiskOK},
 		{"a fetched snapshot is new data", situation{available: 100 * mb, transfers: fetched(1500 * mb)}, wire.DiskFull},
@@ -83,12 +83,44 @@ func TestStates(t *testing.T) {
 	}
 }
 
+func TestStateImprovesOnlyByAMargin(t *testing.T) {
+	s := situation{replica: peer.DiskUse{Next: 500 * mb}}
+	p := s.planner()
+	for _, step := range []struct {
+		available int64
+		want      wire.DiskState
+	}{
+		{945 * mb, wire.DiskOK},
+		{625 * mb, wire.DiskLow},
+		{615 * mb, wire.DiskFull},
+		{625 * mb, wire.DiskFull},
+		{635 * mb, wire.DiskLow},
+		{945 * mb, wire.DiskLow},
+		{965 * mb, wire.DiskOK},
+	} {
+		s.available = step.available
+		if got := p.Plan(0, s.volume()).Status.State; got != step.want {
+			t.Errorf("with %d bytes available, the disk is %v, want %v", s.available, got, step.want)
+		}
+	}
+}
+
+// ask requests space for a command that both nodes have to store.
+func ask(p *Planner, purpose peer.Purpose, bytes int) {
+	p.Request(0, peer.SpaceRequest{Group: 1, Bytes: bytes, For: purpose, Members: &raft.Configuration{Voters: []raft.ID{1, 2}}})
+}
+
 func TestAnswers(t *testing.T) {
 	data := peer.DiskUse{Next: 500 * mb}
 	roomy := situation{available: 1100 * mb, replica: data}
 	full := situation{available: 600 * mb, replica: data}
 	compacting := situation{available: 512 * mb, replica: peer.DiskUse{Next: 500 * mb, Log: 90 * mb}, journal: 90 * mb}
 	barelyCompacting := situation{available: 504 * mb, replica: compacting.replica, journal: 90 * mb}
+	nearlyFull := situation{available: 700 * mb, replica: data}
+	nearlyFullCompacting := situation{available: 700 * mb, replica: peer.DiskUse{Next: 500 * mb, Log: 200 * mb}, journal: 200 * mb}
+	nearlyFullWriting := situation{available: 700 * mb, replica: peer.DiskUse{Next: 500 * mb, Pending: 50 * mb}}
+	underCeilings := situation{available: 1100 * mb, replica: peer.DiskUse{Next: 500 * mb, Unclaimed: 200 * mb}}
+	fetching := situation{available: 200 * mb, replica: data, transfers: fetched(100 * mb)}
 	nearlyBlocked := situation{available: 8 * mb, replica: data}
 	crowded := situation{available: 200 * mb, replica: data}
 	fullFollower := situation{available: 1100 * mb, replica: data, follower: Capacity{State: wire.DiskFull, Credit: 16 * mb}}
@@ -100,7 +132,7 @@ func TestAnswers(t *testing.T) {
 	nearlySpentFollower := reclaimingFollower
 	nearlySpentFollower.follower.Credit = 128
 	stalledFollower := smallFollower
-	stalledFollower.replica.Leads, stalledFollower.replica.Pending = true, 4*mb
+	stalledFollower.replica = peer.DiskUse{Leads: true, Pending: 4 * mb}
 	for _, c := range []struct {
 		name string
 		situation
@@ -111,12 +143,18 @@ func TestAnswers(t *testing.T) {
 		{"a write that fits", roomy, peer.NewGrowth, 100 * mb, peer.SpaceAnswer{Granted: true}},
 		{"a write whose snapshot would not fit", roomy, peer.NewGrowth, 250 * mb, peer.SpaceAnswer{}},
 		{"a write for which a follower's slack would count twice", nearlySpentFollower, peer.NewGrowth, mb / 3, peer.SpaceAnswer{Busy: true}},
+		{"a write whose space the ceilings of pending entries may take", underCeilings, peer.NewGrowth, 100 * mb, peer.SpaceAnswer{}},
+		{"a write that reaches into the slack", nearlyFull, peer.NewGrowth, 55 * mb, peer.SpaceAnswer{Granted: true}},
+		{"a second write that reaches into the slack", nearlyFullWriting, peer.NewGrowth, 5 * mb, peer.SpaceAnswer{}},
+		{"a write that needs the space of a running compaction", nearlyFullCompacting, peer.NewGrowth, 55 * mb, peer.SpaceAnswer{Busy: true}},
 		{"a write to a full disk", full, peer.NewGrowth, 1, peer.SpaceAnswer{}},
 		{"a write that the leader has accepted", full, peer.AcceptedGrowth, 10 * mb, peer.SpaceAnswer{Granted: true}},
 		{"a long deletion", full, peer.NoGrowth, 50 * mb, peer.SpaceAnswer{Granted: true}},
 		{"a deletion that would take the space of a snapshot", full, peer.NoGrowth, 200 * mb, peer.SpaceAnswer{}},
 		{"a piece of a deletion", full, peer.Upload, mb, peer.SpaceAnswer{Granted: true}},
 		{"pieces beyond the allowance", full, peer.Upload, 40 * mb, peer.SpaceAnswer{}},
+		{"pieces that fit into the slack, but not into the allowance", situation{available: 560 * mb, replica: data}, peer.Upload, 12 * mb, peer.SpaceAnswer{}},
+		{"a short command while a transfer needs the space", fetching, peer.Deletion, 100, peer.SpaceAnswer{Busy: true}},
 		{"a short command while a compaction needs the space", compacting, peer.NoGrowth, 100, peer.SpaceAnswer{Busy: true}},
 		{"a short deletion where compaction cannot help", crowded, peer.NoGrowth, 100, peer.SpaceAnswer{Granted: true}},
 		{"a pop that would use the last half of the base", nearlyBlocked, peer.NoGrowth, 100, peer.SpaceAnswer{}},
@@ -136,13 +174,47 @@ func TestAnswers(t *testing.T) {
 		{"a write behind uncommitted entries that need this credit", stalledFollower, peer.NewGrowth, mb, peer.SpaceAnswer{Busy: true}},
 		{"a long deletion for a follower that is compacting", reclaimingFollower, peer.Deletion, 10 * mb, peer.SpaceAnswer{Busy: true}},
 		{"a short command for a full follower", fullFollower, peer.NoGrowth, mb, peer.SpaceAnswer{Granted: true}},
+		{"pieces beyond the allowance of a full follower", fullFollower, peer.Upload, 10 * mb, peer.SpaceAnswer{}},
 		{"a long command for a full follower", fullFollower, peer.NoGrowth, 50 * mb, peer.SpaceAnswer{}},
 	} {
 		p := c.planner()
-		p.Request(0, peer.SpaceRequest{Group: 1, Bytes: c.bytes, For: c.purpose, Members: &raft.Configuration{Voters: []raft.ID{1, 2}}})
+		ask(p, c.purpose, c.bytes)
 		if got := p.Plan(maxWait, c.volume()).Answers; len(got) != 1 || got[0].SpaceAnswer != c.want {
 			t.Errorf("%s: the answers are %+v, want %+v", c.name, got, c.want)
 		}
+	}
+}
+
+func TestWritesWaitForPendingEntries(t *testing.T) {
+	// The other leaders write to this follower too, so this leader may have only a sixth of the credit under way.
+	sharedFollower := situation{available: 1100 * mb, replica: peer.DiskUse{Leads: true, Pending: mb}, follower: Capacity{Credit: 8 * mb, Slack: mb}}
+	nearlyFull := situation{available: 700 * mb, replica: peer.DiskUse{Next: 500 * mb, Pending: 50 * mb}}
+	for _, c := range []struct {
+		name string
+		situation
+		bytes int
+		waits bool
+	}{
+		{"a write within the leader's window", sharedFollower, mb / 4, false},
+		{"a write beyond the window", sharedFollower, mb, true},
+		{"a long write that shorter writes would keep out of the window", sharedFollower, 2 * mb, false},
+		{"a write that fits if the pending entries add nothing", nearlyFull, 5 * mb, true},
+	} {
+		p := c.planner()
+		ask(p, peer.NewGrowth, c.bytes)
+		if got := p.Plan(0, c.volume()).Answers; (len(got) == 0) != c.waits || (!c.waits && !got[0].Granted) {
+			t.Errorf("%s: the answers are %+v", c.name, got)
+		}
+	}
+}
+
+func TestLongWriteShrinksTheShares(t *testing.T) {
+	s := situation{available: 1100 * mb, replica: peer.DiskUse{Next: 500 * mb}}
+	p := s.planner()
+	before := p.Plan(0, s.volume()).Limits.Share
+	ask(p, peer.NewGrowth, 100*mb)
+	if after := p.Plan(0, s.volume()).Limits.Share; after >= before {
+		t.Errorf("the share was %d bytes, and is %d bytes beside a long write", before, after)
 	}
 }
 
@@ -164,6 +236,42 @@ func TestCapacityShowsThatCreditIsBeingReclaimed(t *testing.T) {
 		if got := s.planner().Plan(0, s.volume()).Capacity; got.Reclaiming != want {
 			t.Errorf("with a journal of %d bytes, the capacity is %+v", journal, got)
 		}
+	}
+}
+
+func TestCapacityExcludesTemporaryFiles(t *testing.T) {
+	s := situation{available: 100 * mb, replica: peer.DiskUse{Next: 100 * mb, Busy: true, Extra: 1000 * mb}} // after a large deletion
+	if got := s.planner().Plan(0, s.volume()).Capacity; got.isFull() || got.Credit > 100*mb {
+		t.Errorf("with %d bytes available, the capacity is %+v", s.available, got)
+	}
+}
+
+func TestReserveShrinksOnlyOnARunningNodeWithRoom(t *testing.T) {
+	for _, c := range []struct {
+		name      string
+		free      int64
+		recovered bool
+		shrinks   bool
+	}{
+		{"there is room", 500 * mb, true, true},
+		{"the node is starting", 500 * mb, false, false},
+		{"the node is full", 0, true, false},
+	} {
+		p := New(Config{Self: 1, Partitions: 1})
+		if c.recovered {
+			p.Recovered()
+		}
+		volume := actors.Space{Capacity: 1600 * mb, Free: c.free, Reserved: 100 * mb}
+		if got := p.Plan(0, volume).Reserve.Bytes; (got < volume.Reserved) != c.shrinks {
+			t.Errorf("%s: a reserve of %d bytes becomes %d bytes", c.name, volume.Reserved, got)
+		}
+	}
+}
+
+func TestFetchLeavesSpaceForRunningSnapshots(t *testing.T) {
+	s := situation{available: 1000 * mb, replica: peer.DiskUse{Next: 500 * mb, Busy: true, Extra: 100 * mb}}
+	if got := s.planner().Plan(0, s.volume()).KeepFree.ForCaptures; got < 400*mb {
+		t.Errorf("fetches must leave %d bytes", got)
 	}
 }
 
@@ -200,6 +308,20 @@ func TestRemovedSnapshotDoesNotCountTwice(t *testing.T) {
 	p.ReportReplica(0, s.volume(), s.replica)
 	if state := p.Plan(0, s.volume()).Status.State; state != wire.DiskFull {
 		t.Errorf("the disk is %v", state)
+	}
+}
+
+func TestFreedSpaceCountsWhileSnapshotsFollowEachOther(t *testing.T) {
+	s := situation{available: 300 * mb, replica: peer.DiskUse{Group: 1, Next: 500 * mb}}
+	p := s.planner()
+	p.Plan(0, s.volume())
+	for _, written := range []int{10 * mb, 500 * mb} {
+		s.available = 1000*mb - int64(written) // another program has freed 700 MB
+		s.replica.Busy, s.replica.Extra = true, written
+		p.ReportReplica(0, s.volume(), s.replica)
+		if state := p.Plan(0, s.volume()).Status.State; state != wire.DiskOK {
+			t.Errorf("with %d bytes of the snapshot written, the disk is %v", written, state)
+		}
 	}
 }
 
@@ -244,7 +366,7 @@ func TestGrowthWithoutAGrantCountsAgainstAFollowersReport(t *testing.T) {
 	if due := p.ReportReplica(0, s.volume(), peer.DiskUse{Group: 1, Leads: true, Next: 3 * mb}); !due {
 		t.Error("the growth does not make a plan due")
 	}
-	p.Request(0, peer.SpaceRequest{Group: 1, Bytes: 3 * mb, For: peer.NewGrowth, Members: &raft.Configuration{Voters: []raft.ID{1, 2}}})
+	ask(p, peer.NewGrowth, 3*mb)
 	if plan := p.Tick(TickInterval, s.volume()); len(plan.Answers) != 0 || plan.Limits.Share >= share {
 		t.Errorf("before the follower could report, the plan is %+v", plan)
 	}
@@ -268,6 +390,7 @@ func TestPassSkipsSnapshotThatCouldNotBeReplaced(t *testing.T) {
 	}{
 		{"the snapshot could be replaced", situation{available: 950 * mb, replica: grown, journal: 90 * mb}, 1},
 		{"the snapshot could not be replaced", situation{available: 800 * mb, replica: grown, journal: 90 * mb}, 0},
+		{"the snapshot fits only with most of the base", situation{available: 504 * mb, replica: peer.DiskUse{Next: 500 * mb, Log: 90 * mb}, journal: 90 * mb}, 1},
 		{"the log holds the new data", situation{available: 800 * mb, replica: written, journal: 200 * mb}, 1},
 	} {
 		if plan := c.planner().Plan(0, c.volume()); plan.Began != Short || len(plan.Snapshots) != c.want {

@@ -1,0 +1,102 @@
+package space
+
+import (
+	"testing"
+
+	"github.com/understudy-kv/understudy/raft/journal"
+	"github.com/understudy-kv/understudy/raft/peer"
+	"github.com/understudy-kv/understudy/raft/snapshot"
+)
+
+// withLog returns a situation with a snapshot of 500 MB, and a log that only overwrites its data.
+func withLog(available int64, log int) situation {
+	return situation{available: available, replica: peer.DiskUse{Group: 1, Next: 500 * mb, Log: log}, journal: log}
+}
+
+// vainPass returns a planner whose pass has ended at confirmTimeout, without a snapshot or a shorter journal.
+func (s situation) vainPass(t *testing.T, duringTransfer bool) *Planner {
+	t.Helper()
+	p := s.planner()
+	if plan := p.Plan(0, s.volume()); plan.Began != Short {
+		t.Fatalf("the first plan is %+v", plan)
+	}
+	if duringTransfer {
+		p.ReportTransfers(fetched(mb))
+		p.ReportTransfers(snapshot.Transfers{})
+	}
+	p.Plan(confirmTimeout, s.volume())
+	p.ReportJournal(confirmTimeout, journal.Size{Bytes: s.journal, Renewed: true})
+	return p
+}
+
+func TestWritesWaitForTheNextPassOnlyIfItCanHelp(t *testing.T) {
+	for _, c := range []struct {
+		name string
+		situation
+		duringTransfer bool
+		purpose        peer.Purpose
+		bytes          int
+		waits          bool
+	}{
+		{"a deletion after a pass has failed", withLog(504*mb, 90*mb), false, peer.Deletion, 100, false},
+		{"a deletion after a transfer has disturbed the pass", withLog(504*mb, 90*mb), true, peer.Deletion, 100, true},
+		{"a deletion while the snapshot does not fit", withLog(400*mb, 90*mb), true, peer.Deletion, 100, false},
+		{"a write that fits after the next pass", withLog(700*mb, 400*mb), false, peer.NewGrowth, 100 * mb, true},
+	} {
+		p := c.vainPass(t, c.duringTransfer)
+		ask(p, c.purpose, c.bytes)
+		if got := p.Plan(confirmTimeout, c.volume()).Answers; (len(got) == 0) != c.waits || (!c.waits && !got[0].Granted) {
+			t.Errorf("%s: the answers are %+v", c.name, got)
+		}
+	}
+}
+
+func TestFreedSpaceEndsThePauseAfterAVainPass(t *testing.T) {
+	s := withLog(400*mb, 90*mb)
+	p := s.vainPass(t, false)
+	s.available += 150 * mb
+	if plan := p.Plan(confirmTimeout, s.volume()); len(plan.Snapshots) != 1 {
+		t.Errorf("the plan for the freed space is %+v", plan)
+	}
+}
+
+func TestPassIsNotVainIfNewWritesTakeWhatItFrees(t *testing.T) {
+	s := withLog(520*mb, 90*mb)
+	s.replica.Growth = -10 * mb
+	p := s.planner()
+	p.Plan(0, s.volume())
+	s.replica.Busy = true
+	p.ReportReplica(0, s.volume(), s.replica)
+	s.replica.Busy, s.replica.Growth = false, 0 // the snapshot is complete, and the log is as long as before
+	p.ReportReplica(0, s.volume(), s.replica)
+	p.Plan(0, s.volume())
+	p.ReportJournal(0, journal.Size{Bytes: s.journal, Renewed: true})
+	if plan := p.Plan(0, s.volume()); len(plan.Snapshots) != 1 {
+		t.Errorf("the plan for the new log is %+v", plan)
+	}
+}
+
+// The journal holds new data until all replicas have taken snapshots. Moving a part of it only takes space from deletions.
+func TestPassMovesNewDataOnlyIfAllOfItFits(t *testing.T) {
+	written := peer.DiskUse{Group: 2, Next: 200 * mb, Growth: 200 * mb, Debt: 200 * mb, Log: 200 * mb}
+	for available, moves := range map[int64]bool{300 * mb: false, 450 * mb: true} {
+		s := situation{available: available, replica: written, journal: 400 * mb}
+		p := s.planner()
+		p.AddReplica(2)
+		p.ReportReplica(0, s.volume(), written)
+		if plan := p.Plan(0, s.volume()); (len(plan.Snapshots) > 0) != moves {
+			t.Errorf("with %d bytes available, the plan is %+v", available, plan)
+		}
+	}
+}
+
+// A fetch leaves the debt untouched, so it might never fit without a pass.
+func TestStarvedNodePaysItsDebt(t *testing.T) {
+	for _, starved := range []bool{false, true} {
+		written := peer.DiskUse{Next: 100 * mb, Growth: 100 * mb, Debt: 100 * mb, Log: 100 * mb, Starved: starved}
+		s := situation{available: 1100 * mb, replica: written, journal: 100 * mb}
+		if plan := s.planner().Plan(0, s.volume()); (len(plan.Snapshots) > 0) != starved {
+			t.Errorf("with starved set to %v, the plan is %+v", starved, plan)
+		}
+	}
+}
