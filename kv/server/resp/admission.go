@@ -89,14 +89,14 @@ func (c *conn) admit(spec *command, args [][]byte) (_ admitted, ok bool) {
 	return admitted{spec, args}, true
 }
 
-// admitAhead is [conn.admit] for the command that begins offset bytes into the unparsed input, after the command before.
+// admitAhead is [conn.admit] for the command that begins offset bytes into the unparsed input.
 // It returns where the command ends, or zero if it is incomplete, long or not admitted. The arguments use the memory of room.
-func (c *conn) admitAhead(before admitted, offset int, room [][]byte) (next admitted, end int) {
+func (c *conn) admitAhead(offset int, room [][]byte) (next admitted, end int) {
 	args, end := c.parser.Peek(room[:0], offset)
 	if end == 0 {
 		return admitted{}, 0
 	}
-	next, ok := c.admit(lookupAfter(before, args), args)
+	next, ok := c.admit(c.lookup(args), args)
 	if !ok {
 		return admitted{}, 0
 	}

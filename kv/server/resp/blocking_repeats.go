@@ -13,9 +13,8 @@ import (
 // offerRepeats counts the copies that follow a blocking command.
 func (c *conn) offerRepeats(b *blockedCall) {
 	var room [parser.MaxPeekedArgs][]byte
-	first, ok := c.admit(b.command, b.args)
-	for offset := 0; ok && b.Repeats < c.server.sizes.maxRepeats; {
-		next, end := c.admitAhead(first, offset, room[:])
+	for offset := 0; b.Repeats < c.server.sizes.maxRepeats; {
+		next, end := c.admitAhead(offset, room[:])
 		if end == 0 || !slices.EqualFunc(next.args, b.args, bytes.Equal) {
 			return
 		}

@@ -83,10 +83,10 @@ func register(c *command) {
 	byName[name].subs = append(byName[name].subs, c)
 }
 
-// lookupAfter is lookup for a command that probably has the same name as the command before it.
-func lookupAfter(before admitted, args [][]byte) *command {
-	if before.spec.Is(redis.Typed) && bytes.Equal(args[0], before.args[0]) { // typed commands have no subcommands
-		return before.spec
+// lookup is the function of that name, for a command that probably has the same name as the connection's last command.
+func (c *conn) lookup(args [][]byte) *command {
+	if last := c.lastCommand.Load(); last != nil && last.Is(redis.Typed) && redis.EqualFold(args[0], last.Name) {
+		return last // typed commands have no subcommands
 	}
 	return lookup(args)
 }

@@ -45,9 +45,9 @@ func (f *confirmer) cancel() { f.current = nil }
 
 func (f *confirmer) isExpected() bool { return f.allowed && f.expected > 0 && f.asked == 0 }
 
-// confirm waits for a confirmation of a command's partition, and of the partitions of the following reads. It reports whether the
+// confirm waits for a confirmation of a partition, and of the partitions of the following reads. It reports whether the
 // first partition is confirmed.
-func (c *conn) confirm(cmd admitted, partition int) bool {
+func (c *conn) confirm(partition int) bool {
 	f := &c.direct.confirmer
 	if f.asked >= freeConfirmations+f.served/readsPerConfirmation {
 		f.allowed, f.paused = false, guessedBatches
@@ -61,7 +61,7 @@ func (c *conn) confirm(cmd admitted, partition int) bool {
 		f.own.Done = func() { f.done <- struct{}{} }
 	}
 	f.cancel()
-	f.own.Partitions, f.own.Ordered = c.partitionsAhead(cmd, append(f.own.Partitions[:0], partition)), c.ordered
+	f.own.Partitions, f.own.Ordered = c.partitionsAhead(append(f.own.Partitions[:0], partition)), c.ordered
 	if len(c.pipeline.requests) > 0 || c.direct.count == 0 { // replies can wait, but neither calls nor an empty room should
 		c.submit()
 	}
@@ -80,13 +80,13 @@ func (c *conn) confirm(cmd admitted, partition int) bool {
 	return f.allowed
 }
 
-// partitionsAhead adds the partitions of the short reads that follow a command to a set.
-func (c *conn) partitionsAhead(cmd admitted, partitions []int) []int {
+// partitionsAhead adds the partitions of the short reads at the start of the unparsed input to a set.
+func (c *conn) partitionsAhead(partitions []int) []int {
 	var room [parser.MaxPeekedArgs][]byte
 	limit := c.server.config.Scale.Count(maxConfirmedAhead)
 	for n, end := 0, 0; n < limit && len(partitions) < c.direct.layout.Span(); n++ {
 		var next admitted
-		next, end = c.admitAhead(cmd, end, room[:])
+		next, end = c.admitAhead(end, room[:])
 		if end == 0 {
 			break
 		}

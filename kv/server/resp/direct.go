@@ -130,7 +130,7 @@ func (c *conn) locateShortRead(cmd admitted) (partition int, ok bool) {
 func (c *conn) readDirectly(cmd admitted) bool {
 	d := &c.direct
 	partition, ok := c.locateShortRead(cmd)
-	if !ok || (d.confirmer.isExpected() && !c.confirm(cmd, partition)) {
+	if !ok || (d.confirmer.isExpected() && !c.confirm(partition)) {
 		return false
 	}
 	if d.readRoom == nil {
@@ -149,7 +149,7 @@ func (c *conn) readDirectly(cmd admitted) bool {
 	d.read.Confirmation = d.confirmer.current
 	if !c.server.config.ReadDirect(partition, &d.read) {
 		if d.read.NeedsConfirmation() {
-			return c.confirm(cmd, partition) && c.readDirectly(cmd)
+			return c.confirm(partition) && c.readDirectly(cmd)
 		}
 		d.combines = false
 		return d.read.Combined && c.readDirectly(cmd)
@@ -210,7 +210,7 @@ func (c *conn) addFollowingReads() (end int) {
 	room := d.args[:]
 	// CLIENT CACHING applies to one command.
 	for d.combines && !c.tracking.caching && len(d.commands) < maxCombinedReads {
-		next, nextEnd := c.admitAhead(d.commands[len(d.commands)-1].admitted, end, room)
+		next, nextEnd := c.admitAhead(end, room)
 		if nextEnd == 0 || len(d.read.Ops)+len(next.args) > kv.MaxShortOps {
 			break
 		}

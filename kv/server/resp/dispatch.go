@@ -19,7 +19,7 @@ func (c *conn) run() {
 			if args == nil {
 				break
 			}
-			c.dispatch(lookup(args), args)
+			c.dispatch(c.lookup(args), args)
 		}
 		if receiveErr != nil {
 			c.receiveError(receiveErr)

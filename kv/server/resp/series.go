@@ -109,10 +109,10 @@ func (s *series) add(first *request, cmd admitted) bool {
 	return true
 }
 
-// suits reports whether a short write is one operation on one key, with a short reply. It must also be valid at the
-// cluster's feature level, because the other writes would fail or wait with it.
+// suits reports whether a short write is one operation on one key, with a short reply. Its key must not be too long, nor
+// its feature level too high, because the other writes would fail or wait with it.
 func (s *series) suits(spec *command, ops []kv.Op) bool {
-	if len(ops) != 1 || !ops[0].Batchable() || ops[0].Validate() != nil {
+	if len(ops) != 1 || !ops[0].Batchable() || len(ops[0].Key) > kv.MaxKeyBytes {
 		return false
 	}
 	hasManyKeys := spec.Is(redis.Typed) && ops[0].Kind == kv.Do
