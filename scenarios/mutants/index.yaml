@@ -342,8 +342,8 @@
   checks: [disk-is-limited]
 - id: D04
   bug: writes in progress do not count against free space
-  scenarios: [full-disks]
-  checks: [disk-is-limited]
+  package: kv/internal/space
+  checks: [TestNodeCanAlwaysRestartAndCompact]
 - id: D05
   bug: a node does not warn before its disk is full
   scenarios: [full-disks]
