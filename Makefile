@@ -34,7 +34,7 @@ ifeq ($(filter go1.26% go1.27%,$(GO_VERSION)),)
 frontend commands coverage mutants fastmutants: export GOTOOLCHAIN = $(CI_TOOLCHAIN)
 endif
 
-.PHONY: cross-check help build release dev test check foreground background fmt vet static unit schemas interop race sim frontend commands coverage mutants fastmutants zoo fastzoo fuzz suite hosts libraries apps record bench chart
+.PHONY: cross-check help build release dev test check foreground background fmt vet static unit long schemas interop race sim frontend commands coverage mutants fastmutants zoo fastzoo fuzz suite hosts libraries apps record bench chart
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-12s %s\n", $$1, $$2}' Makefile
@@ -67,7 +67,7 @@ check: fmt build ## the rest of CI: linters, the longest tests, the race detecto
 # print their output when they end. Emptying MAKEFLAGS keeps the stages of each group in sequence.
 # There is no stage for sim, because TestCampaignDeterminism checks seed 1 of every scenario.
 foreground:
-	@MAKEFLAGS= $(MAKE) --no-print-directory -o build unit frontend commands race CONCURRENT='$(SERVING)' RACE_SKIP='$(SEQUENTIAL)' \
+	@MAKEFLAGS= $(MAKE) --no-print-directory -o build long frontend commands race CONCURRENT='$(SERVING)' RACE_SKIP='$(SEQUENTIAL)' \
 		SEEDS=1 FLAGS='-repeat 0.5' \
 		SCENARIOS='leader-crash calm-features fallen-coordinators full-memory lost-nodes full-disks lasting-faults'
 
@@ -89,6 +89,12 @@ TESTSUM = $(TOOL) gotest.tools/gotestsum --format pkgname --format-hide-empty-pk
 
 unit: ## all tests, including those that make test skips or shortens
 	$(TESTSUM) ./...
+
+# make test runs all tests of the other packages. A test that depends on -short calls testing.Short or a SkipIfShort.
+SHORTENED = $(shell for dir in $$($(GO) list ./... | sed 's|^$(MODULE)|.|'); do grep -qs 'Short(' $$dir/*_test.go && echo $$dir; done)
+
+long: ## all tests of the packages in which make test skips or shortens some
+	$(TESTSUM) $(SHORTENED)
 
 schemas: ## check the Kubernetes manifests against the API types
 	cd docs/schemas && $(GO) test -count=1 -vet=off $(SCHEMA_FLAGS) .
