@@ -91,7 +91,7 @@ unit: ## all tests, including those that make test skips or shortens
 	$(TESTSUM) ./...
 
 # make test runs all tests of the other packages. A test that depends on -short calls testing.Short or a SkipIfShort.
-SHORTENED = $(shell for dir in $$($(GO) list ./... | sed 's|^$(MODULE)|.|'); do grep -qs 'Short(' $$dir/*_test.go && echo $$dir; done)
+SHORTENED = $(shell for dir in $$($(GO) list ./... | sed 's|^$(MODULE)|.|'); do grep -qs 'Short(.*)' $$dir/*_test.go && echo $$dir; done)
 
 long: ## all tests of the packages in which make test skips or shortens some
 	$(TESTSUM) $(SHORTENED)
