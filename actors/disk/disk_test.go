@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/actors/internal/testsize"
 )
 
 // This file holds the shared test helpers: a synchronous client, and functions that inspect, copy and damage the files
@@ -496,7 +497,7 @@ func TestLogAfterClose(t *testing.T) {
 
 // stride is the step of the tests that sweep over many cases, such as every byte of a file. With -short they take a sample.
 func stride() int {
-	if testing.Short() {
+	if testsize.Short() {
 		return 7
 	}
 	return 1

@@ -16,13 +16,14 @@ import (
 	"github.com/understudy-kv/understudy/actors/actorstest"
 	"github.com/understudy-kv/understudy/actors/disk"
 	"github.com/understudy-kv/understudy/actors/hollywood"
+	"github.com/understudy-kv/understudy/actors/internal/testsize"
 	"github.com/understudy-kv/understudy/actors/tcp"
 )
 
 // TestContract runs the conformance tests of package actors against this engine, package tcp and package disk.
 func TestContract(t *testing.T) {
 	actorstest.Run(t, func(t *testing.T) actorstest.World {
-		if testing.Short() && isRepeatedDiskCheck(t.Name()) {
+		if testsize.Short() && isRepeatedDiskCheck(t.Name()) {
 			t.Skip("package disk runs this check too")
 		}
 		return newWorld(t)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/actors/hollywood"
+	"github.com/understudy-kv/understudy/actors/internal/testsize"
 )
 
 // This test looks for lost wake-ups by sending each message just as the actor's previous turn ends. It sends one
@@ -121,7 +122,7 @@ var forwarder = script(func(ctx actors.Context, _ actors.Ref, m actors.Message) 
 func TestVisitorsLeaveNothingBehind(t *testing.T) {
 	const visitors = 3
 	rounds := 20_000
-	if testing.Short() {
+	if testsize.Short() {
 		rounds = 2000
 	}
 	var transport countingTransport

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/actors/internal/testsize"
 )
 
 // isolate runs the test again in new network and mount namespaces, where it has only a loopback interface
@@ -96,7 +97,7 @@ func TestSilentFirstDNSServer(t *testing.T) {
 
 // The DNS lookup takes longer than both the dial timeout and the timeout of the fallback lookup.
 func TestSlowOnlyDNSServer(t *testing.T) {
-	if testing.Short() {
+	if testsize.Short() {
 		t.Skip("waits a second for a slow DNS server")
 	}
 	if !isolate(t, "nameserver 127.0.0.2\n") {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/actors/internal/testsize"
 )
 
 // Both sides log the same reason for a refusal.
@@ -144,7 +145,7 @@ func TestIncarnationOfDialledPeer(t *testing.T) {
 // Closing a connection with unread data resets it. A dialler that has sent more than a hello must still be able to read
 // the refusal.
 func TestRefusalReachesTalkativeDialler(t *testing.T) {
-	if testing.Short() {
+	if testsize.Short() {
 		t.Skip("waits a second for a refused connection to close")
 	}
 	a := start(t, Config{Node: 1})
@@ -161,7 +162,7 @@ func TestRefusalReachesTalkativeDialler(t *testing.T) {
 }
 
 func TestSameNodeIsRefused(t *testing.T) {
-	if testing.Short() {
+	if testsize.Short() {
 		t.Skip("waits a second for a refused connection to close")
 	}
 	a := start(t, Config{Node: 1})
@@ -174,7 +175,7 @@ func TestSameNodeIsRefused(t *testing.T) {
 }
 
 func TestOtherVersionIsRefused(t *testing.T) {
-	if testing.Short() {
+	if testsize.Short() {
 		t.Skip("waits a second for a refused connection to close")
 	}
 	const want = "the connecting side speaks version 4 of the peer protocol, but the accepting side speaks version 3: run compatible releases"
@@ -198,7 +199,7 @@ func TestOtherVersionIsRefused(t *testing.T) {
 }
 
 func TestInvalidHellosAreRefused(t *testing.T) {
-	if testing.Short() {
+	if testsize.Short() {
 		t.Skip("waits a second for a refused connection to close")
 	}
 	a := start(t, Config{Node: 1})
@@ -263,7 +264,7 @@ func TestDiallerChecksAnswer(t *testing.T) {
 
 // Garbage on the peer port is logged once, and the node keeps working.
 func TestGarbageOnThePort(t *testing.T) {
-	if testing.Short() {
+	if testsize.Short() {
 		t.Skip("waits a second for a refused connection to close")
 	}
 	limits := quick
@@ -294,7 +295,7 @@ func TestGarbageOnThePort(t *testing.T) {
 }
 
 func TestReasonsOfRefusals(t *testing.T) {
-	if testing.Short() {
+	if testsize.Short() {
 		t.Skip("waits a second for a refused connection to close")
 	}
 	limits := quick

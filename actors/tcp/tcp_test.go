@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/actors/internal/testsize"
 )
 
 func TestMessagesArriveInOrder(t *testing.T) {
@@ -331,7 +332,7 @@ func breaking(t *testing.T, addr string, most int64, more <-chan bool) string {
 func TestBrokenConnectionRepeatsNothing(t *testing.T) {
 	const burst, bytes = 2000, 4 << 10
 	breaks := uint64(12)
-	if testing.Short() {
+	if testsize.Short() {
 		breaks = 6
 	}
 	more := make(chan bool, 1)
@@ -379,7 +380,7 @@ func TestBrokenConnectionRepeatsNothing(t *testing.T) {
 func TestSendersShareConnection(t *testing.T) {
 	const senders = 4
 	rounds := 2000
-	if testing.Short() {
+	if testsize.Short() {
 		rounds = 300
 	}
 	b := start(t, Config{Node: 2})

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/actors/internal/testsize"
 	"github.com/understudy-kv/understudy/actors/tcp/tcptest"
 )
 
@@ -124,7 +125,7 @@ func (c plainAlert) Read(b []byte) (int, error) {
 }
 
 func TestAlertOfOpenSSL(t *testing.T) {
-	if testing.Short() {
+	if testsize.Short() {
 		t.Skip("waits a second for a refused connection to close")
 	}
 	config := load(t, issue(t, tcptest.NewAuthority(t), local))
@@ -242,7 +243,7 @@ func TestReloadCertificates(t *testing.T) {
 
 // Both sides use the changed certificate files for new connections, without a restart.
 func TestConnectionsUseNewCertificates(t *testing.T) {
-	if testing.Short() {
+	if testsize.Short() {
 		t.Skip("waits a second for the files to be read again")
 	}
 	before, after := tcptest.NewAuthority(t), tcptest.NewAuthority(t)
