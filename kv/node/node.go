@@ -79,6 +79,9 @@ type Config struct {
 	Logs LogLimits
 	// MaxMemory, unless zero, limits the bytes of all stores together: see [kv.Store.MemoryBytes].
 	MaxMemory int
+	// MemoryBudget is the memory that the whole node may use, in bytes. It sizes the node's buffers. Zero means that it is
+	// unknown, and selects their largest sizes.
+	MemoryBudget int64
 	// PieceBytes is how much of a snapshot, or of a copy of the journal, is written at a
 	// time. Zero selects the default of each.
 	PieceBytes int

@@ -76,6 +76,7 @@ func (s *Server) open(ctx context.Context) (err error) {
 		ReadDirect: s.router.DirectReads(s.engine.WaitingAsker), Confirm: s.router.Confirm, OnDirectRead: onDirectRead,
 		PubSub:   pubsub.NewHub(func(m actors.Message) { s.engine.Send(actors.Ref{Node: self, Name: pubsub.Name}, m) }, nil),
 		Password: password, PasswordOptional: optional, MaxMemory: c.maxMemory, Users: users, Directory: s.router.Client,
+		MemoryBudget: c.memoryBudget,
 		Backup:       s.takeBackup,
 		WatchService: s.watchService,
 		DataBytes:    func() uint64 { return s.monitor.State().DataBytes() },
@@ -162,7 +163,7 @@ func (s *Server) assemble(c nodeConfig, peers net.Listener, limits tcp.Limits, u
 		return err
 	}
 	config := c.tuning.apply(node.Default(c.startMap()))
-	config.MaxMemory = int(c.maxMemory)
+	config.MaxMemory, config.MemoryBudget = int(c.maxMemory), c.memoryBudget
 	config.PeerPortOpen, config.RedisPortOpen = c.security.openPorts()
 	config.OnMap = func(m ring.Map) {
 		old.setMap(m)

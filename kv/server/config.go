@@ -87,6 +87,8 @@ type Config struct {
 	// MaxMemory limits the node's keys and values, in bytes. Beyond it, writes that need more memory are refused.
 	// Choose at most half of the memory that the node may use. The default is no limit.
 	MaxMemory int64
+	// MemoryBudget is the memory that the whole node may use, in bytes. The node sizes its buffers to stay within it.
+	MemoryBudget int64
 	// PipelineOrder says which commands of a Redis connection take effect in the order in which they were sent: all of
 	// them with "connection" (the default), or only those that share a key or hash tag with "key".
 	PipelineOrder string
@@ -168,6 +170,7 @@ type nodeConfig struct {
 	tuning        Tuning // with default timeouts filled in
 	electionGiven bool   // the user has set the election timeout, which then overrides the cluster map's
 	maxMemory     int64
+	memoryBudget  int64
 	keyOrder      bool
 	self          ring.Member
 	seeds         []string
@@ -229,7 +232,7 @@ func (c Config) resolve(reserved *reservedPorts) (n nodeConfig, err error) {
 	replica, standalone := c.optionalPorts()
 	n = nodeConfig{
 		tuning: c.Tuning.withDefaults(), electionGiven: c.Tuning.ElectionTimeout != 0, maxMemory: c.MaxMemory,
-		keyOrder: c.PipelineOrder == keyOrder,
+		memoryBudget: c.MemoryBudget, keyOrder: c.PipelineOrder == keyOrder,
 		self: ring.Member{
 			ID: c.ID, Replaces: c.Replace, Zone: c.Zone,
 			Address: c.Addr, Redis: c.RedisAddr, Replica: c.ReplicaAddr, Standalone: c.StandaloneAddr,

@@ -51,6 +51,9 @@ type Config struct {
 	Version string
 	// MaxMemory is the node's memory limit in bytes, or zero, for INFO and CONFIG GET.
 	MaxMemory int64
+	// MemoryBudget is the memory that the whole node may use, in bytes. The connections live within their share of it. Zero
+	// means that it is unknown, and selects the largest limits.
+	MemoryBudget int64
 	// DataBytes returns what counts towards that limit. It may be nil.
 	DataBytes func() uint64
 	// ExpiredKeys returns how many keys have expired in this node's replicas. It may be nil.
