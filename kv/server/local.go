@@ -52,6 +52,8 @@ type LocalConfig struct {
 	// Metrics is the [Config.Metrics] of each node.
 	Metrics func() admin.Exporter
 
+	// MemoryBudget is the memory that all nodes together may use. Each node gets an equal part as its [Config.MemoryBudget].
+	MemoryBudget int64
 	// MaxMemory, PipelineOrder, Security and Tuning apply to each node, as in [Config]. A certificate must name 127.0.0.1.
 	MaxMemory     int64
 	PipelineOrder string
@@ -170,7 +172,7 @@ func (c *Cluster) configure(l LocalConfig) (err error) {
 	log := localFields.logger(l.Process, cmp.Or(l.Logger, slog.New(slog.DiscardHandler)))
 	common := nodeConfig{
 		tuning: l.Tuning.withDefaults(), electionGiven: l.Tuning.ElectionTimeout != 0, maxMemory: l.MaxMemory,
-		keyOrder: l.PipelineOrder == keyOrder, autoGrow: autoGrow,
+		memoryBudget: l.MemoryBudget / int64(l.Nodes), keyOrder: l.PipelineOrder == keyOrder, autoGrow: autoGrow,
 		listen: shape.Members[0].Address, redis: shape.Members[0].Redis, metrics: l.Metrics, log: log, process: l.Process, local: true,
 	}
 	common.replica, common.standalone = new(Config).optionalPorts()

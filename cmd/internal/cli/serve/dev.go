@@ -103,14 +103,14 @@ func dev(ctx context.Context, f devFlags, out, errs io.Writer) error {
 	if err := cmp.Or(f.validate(), err); err != nil {
 		return cli.Usage(err)
 	}
-	process := newProcess(out, f.http, log)
+	process := newProcess(out, f.http, int64(f.settings.budget), log)
 	if !log.Enabled(ctx, slog.LevelWarn) { // the default level of dev would hide mistakes in security settings
 		process.Warnings, _ = logFlags{level: "warn", format: f.log.format}.logger(errs)
 	}
 	cluster, err := server.StartLocal(ctx, server.LocalConfig{
 		Nodes: f.nodes, Partitions: f.partitions, ReplicationFactor: f.replication, DataDir: cmp.Or(f.data, "."),
 		Port: f.port, HTTPAddr: f.http.value(), Metrics: metrics.New, MaxMemory: int64(f.settings.maxMemory),
-		PipelineOrder: f.settings.order, StandalonePort: f.standalone,
+		MemoryBudget: int64(f.settings.budget), PipelineOrder: f.settings.order, StandalonePort: f.standalone,
 		Security: securityOf(f.secret, f.settings.password, f.tls), Tuning: f.settings.tuning(), Logger: log, Process: process,
 	})
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"net"
 	"net/http"
 	_ "net/http/pprof" // for Process.Profiles
+	"runtime/debug"
 
 	"github.com/spf13/pflag"
 
@@ -39,7 +40,7 @@ func serve(ctx context.Context, f serveFlags, out, errs io.Writer) error {
 	}
 	c.Logger = log
 	slog.SetDefault(c.Logger) // for packages that are not given one
-	c.Process = newProcess(out, f.http, c.Logger)
+	c.Process = newProcess(out, f.http, c.MemoryBudget, c.Logger)
 	c.Process.Unnamed, c.Process.OnOpen = f.given("cluster"), record
 	s, err := server.Start(ctx, c)
 	if err == nil {
@@ -67,8 +68,8 @@ func (f serveFlags) config() (server.Config, error) {
 		StandaloneAddr: f.self.Standalone, StandaloneListenAddr: f.standalone,
 		HTTPAddr: f.http.value(), Metrics: metrics.New, Zone: f.self.Zone, Join: f.seeds, Replace: f.self.Replaces,
 		ID: f.self.ID, ReplicationFactor: f.replication, MaxMemory: int64(f.settings.maxMemory),
-		PipelineOrder: f.settings.order,
-		Security:      securityOf(f.secret, f.settings.password, f.tls), Tuning: f.settings.tuning(),
+		MemoryBudget: int64(f.settings.budget), PipelineOrder: f.settings.order,
+		Security: securityOf(f.secret, f.settings.password, f.tls), Tuning: f.settings.tuning(),
 	}
 	if f.given("cluster") {
 		c.ClusterName = f.cluster
@@ -85,8 +86,11 @@ func (f serveFlags) config() (server.Config, error) {
 }
 
 // newProcess prepares this process for running nodes, and returns its hooks.
-func newProcess(out io.Writer, f httpFlags, log *slog.Logger) *setup.Process {
+func newProcess(out io.Writer, f httpFlags, budget int64, log *slog.Logger) *setup.Process {
 	tuning.TuneCollector(log)
+	if budget != 0 {
+		debug.SetMemoryLimit(setup.MemoryShares(budget).RuntimeLimit())
+	}
 	return &setup.Process{
 		Version: cli.Version(), Out: out, DefaultHTTP: !cli.Given(f.flag), OnShrunk: tuning.ReturnMemory, OnLongJob: tuning.RelaxCollector,
 		Profiles: http.DefaultServeMux,

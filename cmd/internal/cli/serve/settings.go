@@ -23,6 +23,7 @@ type settings struct {
 	rate       int // MiB per second
 	generation int
 	maxMemory  memorySize
+	budget     memorySize
 	password   cli.PasswordPath
 	order      string
 
@@ -64,6 +65,7 @@ func (s *settings) add(flags *pflag.FlagSet) {
 		"journal growth, in MiB, that triggers compaction; a larger journal waits until it has tripled. Lower values shorten startup")
 	flags.Var(&s.maxMemory, "max-memory", "memory limit for this node's keys and values, such as 4GiB; writes that need more are rejected. "+
 		"Use at most half of the available RAM; 0 means no limit")
+	flags.Var(&s.budget, "memory-budget", "memory that the whole process may use, such as 4GiB")
 	flags.StringVar(&s.order, "pipeline-order", "connection", "which commands of a Redis pipeline keep their order: connection (all) or "+
 		"key (only those that share a key or hash tag, which is faster)")
 	flags.Var(&s.password, "password-file", "file containing the password that Redis clients use instead of the secret; protects only the "+
