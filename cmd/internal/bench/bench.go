@@ -30,14 +30,14 @@ type Options struct {
 	TLS        *tls.Config // for the benchmark's connections; nil without TLS
 	TLSFlags   []string    // the matching flags for the nodes
 
-	replicaPorts bool
+	replicaPorts, httpPorts bool
 }
 
 // start starts a cluster of the given size, and passes the flags in serve to every node.
 func (f Options) start(ctx context.Context, nodes int, serve ...string) (*processes.Cluster, error) {
 	flags := slices.Concat([]string{"--partitions", strconv.Itoa(f.Partitions)}, f.TLSFlags, serve)
 	p := &processes.Cluster{Program: f.Program, Data: f.Data, Flags: flags, TLS: f.TLS, Errors: os.Stderr, Commands: make([]*exec.Cmd, nodes)}
-	p.ReplicaPorts = f.replicaPorts
+	p.ReplicaPorts, p.HTTPPorts = f.replicaPorts, f.httpPorts
 	return p, p.Begin(ctx)
 }
 

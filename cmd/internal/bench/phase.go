@@ -220,3 +220,26 @@ func (w *observer) led(ctx context.Context, partitions int) error {
 	}
 	return nil
 }
+
+// applied reports whether the first n nodes hold the given number of partitions, and have applied every entry that any
+// replica knows to be committed.
+func (w *observer) applied(ctx context.Context, n, partitions int) bool {
+	views := w.views(ctx)
+	decided := map[raft.GroupID]raft.Index{}
+	for _, s := range views {
+		for _, replica := range s.Replicas {
+			decided[replica.Group] = max(decided[replica.Group], replica.Raft.Commit)
+		}
+	}
+	for i := range n {
+		if len(views[i].Replicas) < partitions {
+			return false
+		}
+		for _, replica := range views[i].Replicas {
+			if replica.Raft.Leader == raft.None || replica.Raft.Delivered < decided[replica.Group] {
+				return false
+			}
+		}
+	}
+	return true
+}

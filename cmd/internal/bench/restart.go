@@ -14,7 +14,6 @@ import (
 	"github.com/understudy-kv/understudy/client"
 	"github.com/understudy-kv/understudy/cmd/internal/processes"
 	"github.com/understudy-kv/understudy/cmd/internal/terminal"
-	"github.com/understudy-kv/understudy/raft"
 )
 
 // Restart measures how long nodes take to restart from their data on disk. Its fields are the flags of "bench restart".
@@ -266,7 +265,7 @@ func (r *restartRun) follow(ctx context.Context, n int, row *RestartRow) error {
 		if err == nil && s.Recovered && row.Recovered == 0 {
 			row.Recovered = time.Since(began).Seconds()
 		}
-		if row.Recovered > 0 && r.caughtUp(ctx, n) {
+		if row.Recovered > 0 && r.applied(ctx, n, len(r.probes)) {
 			break
 		}
 	}
@@ -278,26 +277,4 @@ func (r *restartRun) follow(ctx context.Context, n int, row *RestartRow) error {
 	}
 	row.Resident, row.Peak = r.cluster.Resident(0), r.cluster.ProcStatus(0, "VmHWM:")
 	return context.Cause(ctx)
-}
-
-// caughtUp reports whether the first n nodes have applied every entry that any replica knows to be committed.
-func (r *restartRun) caughtUp(ctx context.Context, n int) bool {
-	views := r.views(ctx)
-	decided := map[raft.GroupID]raft.Index{}
-	for _, s := range views {
-		for _, replica := range s.Replicas {
-			decided[replica.Group] = max(decided[replica.Group], replica.Raft.Commit)
-		}
-	}
-	for i := range n {
-		if len(views[i].Replicas) < len(r.probes) {
-			return false
-		}
-		for _, replica := range views[i].Replicas {
-			if replica.Raft.Leader == raft.None || replica.Raft.Delivered < decided[replica.Group] {
-				return false
-			}
-		}
-	}
-	return true
 }

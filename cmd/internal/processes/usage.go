@@ -59,6 +59,13 @@ func (p *Cluster) ProcStatus(i int, field string) int64 {
 	return kib << 10
 }
 
+// ResetPeak sets the peak resident size of node i, which is VmHWM in [Cluster.ProcStatus], to its current resident size.
+// The node must be running.
+func (p *Cluster) ResetPeak(i int) error {
+	const resetPeak = "5" // see proc_pid_clear_refs(5)
+	return os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", p.Commands[i].Process.Pid), []byte(resetPeak), 0)
+}
+
 // Written returns how many bytes the process of a node has written to disks since it was started, by the kernel's
 // count, or zero. The kernel counts whole pages of its cache, so the disk may receive less.
 func (p *Cluster) Written(i int) int64 { return p.ProcIO(i, "write_bytes") }
