@@ -2,6 +2,8 @@
 // share, and takes its limit from this file. The shares belong to the node, not to each partition or connection.
 package budget
 
+import "sort"
+
 const mib = 1 << 20
 
 const (
@@ -37,7 +39,7 @@ type Shares struct {
 // small and large divide the budgets of [MinBytes] and largeBytes. Budgets between them are interpolated, and the others are
 // divided in the proportions of the nearer one.
 var (
-	small = Shares{Data: 205 * mib, Clients: 104 * mib, Work: 64 * mib, Logs: 40 * mib, Peers: 16 * mib, Process: 40 * mib}
+	small = Shares{Data: 205 * mib, Clients: 104 * mib, Work: 84 * mib, Logs: 40 * mib, Peers: 16 * mib, Process: 32 * mib}
 	large = Shares{Data: 2048 * mib, Clients: 640 * mib, Work: 512 * mib, Logs: 256 * mib, Peers: 128 * mib, Process: 96 * mib}
 )
 
@@ -72,4 +74,18 @@ func Divide(total int64) Shares {
 func (s Shares) RuntimeLimit() int64 { return s.Total - s.Process }
 
 // CommandBytes returns the size of the largest command, and of the largest reply, that the shares can hold.
-func (s Shares) CommandBytes() int64 { return s.Work * 3 / 4 }
+// A replica holds such a command or reply twice.
+func (s Shares) CommandBytes() int64 { return s.Work / 2 }
+
+// FirstBytes returns how much memory a command may use without waiting for its turn. All partitions can use that at once.
+func (s Shares) FirstBytes() int64 { return s.CommandBytes() / 32 }
+
+// QueueBytes returns the limit of each queue of waiting commands or long replies.
+func (s Shares) QueueBytes() int64 { return s.Work / 4 }
+
+// For returns the smallest supported budget, in whole MiB, whose share for data holds a number of bytes.
+func For(dataBytes int64) int64 {
+	const mostMiB = 1 << 30
+	holds := func(n int) bool { return Divide(MinBytes+int64(n)*mib).Data >= dataBytes }
+	return MinBytes + int64(sort.Search(mostMiB, holds))*mib
+}
