@@ -48,6 +48,9 @@ func (s *Server) open(ctx context.Context) (err error) {
 	if s.ports, err = c.openPorts(); err != nil {
 		return err
 	}
+	if err := s.openDirectory(); err != nil {
+		return err
+	}
 	users := resp.NewUsers()
 	if err := s.assemble(*c, s.ports.peers, files.peers, users); err != nil {
 		return err
@@ -59,6 +62,7 @@ func (s *Server) open(ctx context.Context) (err error) {
 	}
 	s.oldClients.setSurvey(func() map[ring.NodeID]wire.NodeStatus { return status.Observe(s.life, s.router).Answers })
 	s.monitor = admin.StartMonitor(s.router, self, func() { s.engine.Send(actors.Ref{Node: self, Name: wire.Name}, node.CaughtUp{}) })
+	s.reportMemory()
 	s.running.Go(func() { s.discovery.watch(s.life, s.monitor) })
 	s.running.Go(func() { s.discovery.patrol(s.life) })
 	s.running.Go(func() { s.discovery.announce(s.life, s.router, s.monitor) })
@@ -133,9 +137,13 @@ func (s *Server) close() {
 	}
 }
 
-// assemble starts the node's actors on a real disk and a real network.
-func (s *Server) assemble(c nodeConfig, peers net.Listener, limits tcp.Limits, users *resp.Users) (err error) {
+// openDirectory locks the data directory, and updates the notes for the next start.
+func (s *Server) openDirectory() (err error) {
+	c := &s.config
 	if s.store, err = disk.Open(c.dir, disk.Identity{Cluster: c.stored.Cluster, Node: actors.NodeID(c.self.ID)}); err != nil {
+		return err
+	}
+	if err := c.chooseMemoryLimit(s.store); err != nil {
 		return err
 	}
 	if !c.embedded() && c.process.OnOpen != nil {
@@ -144,6 +152,11 @@ func (s *Server) assemble(c nodeConfig, peers net.Listener, limits tcp.Limits, u
 		}
 	}
 	c.recordAddresses(s.store)
+	return nil
+}
+
+// assemble starts the node's actors on a real disk and a real network.
+func (s *Server) assemble(c nodeConfig, peers net.Listener, limits tcp.Limits, users *resp.Users) (err error) {
 	if c.metrics != nil {
 		s.exporter = c.metrics()
 		s.store.Observe(s.exporter.ObserveSync)
@@ -179,6 +192,7 @@ func (s *Server) assemble(c nodeConfig, peers net.Listener, limits tcp.Limits, u
 		p := wire.ProcessStatus{
 			Version: version, Uptime: time.Since(started), SecretUser: reuse.user(), NoPasswordFile: password == nil || optional,
 			DirectoryDeleted: s.store.Deleted(), MissingFile: s.store.MissingFile(), Credentials: s.credentials.status(),
+			MemoryBudget: uint64(c.memoryBudget), AutomaticLimit: c.automaticLimit,
 		}
 		if redis := s.counted.Load(); redis != nil {
 			p.Commands, p.Failures = redis.Totals()

@@ -85,9 +85,11 @@ type Config struct {
 	ReplicationFactor int
 
 	// MaxMemory limits the node's keys and values, in bytes. Beyond it, writes that need more memory are refused.
-	// Choose at most half of the memory that the node may use. The default is no limit.
+	// Choose at most 40% of MemoryBudget, or half of a budget of 4 GiB or more. The default is no limit.
 	MaxMemory int64
-	// MemoryBudget is the memory that the whole node may use, in bytes. The node sizes its buffers to stay within it.
+	// MemoryBudget is the memory that the whole node may use, in bytes: at least 512 MiB in production. The node sizes its
+	// buffers to stay within it. It does not set the Go runtime's memory limit, which the program must do. By default, the
+	// buffers suit a large machine.
 	MemoryBudget int64
 	// PipelineOrder says which commands of a Redis connection take effect in the order in which they were sent: all of
 	// them with "connection" (the default), or only those that share a key or hash tag with "key".
@@ -166,29 +168,30 @@ const (
 
 // A nodeConfig is a validated configuration. [nodeConfig.identify] fills in the values that were not given.
 type nodeConfig struct {
-	shape         setup.Shape
-	tuning        Tuning // with default timeouts filled in
-	electionGiven bool   // the user has set the election timeout, which then overrides the cluster map's
-	maxMemory     int64
-	memoryBudget  int64
-	keyOrder      bool
-	self          ring.Member
-	seeds         []string
-	stored        ring.Map        // the newest map on the node's disk, or the initial map
-	users         directory.Users // saved with that map
-	usersDamaged  bool            // a newer map file is unreadable
-	dir           string
-	listen        string // the listen address for nodes and Go clients
-	redis         string
-	replica       optionalPort
-	standalone    optionalPort
-	http          httpAddress
-	metrics       func() admin.Exporter
-	security      security
-	log           *slog.Logger
-	process       *setup.Process
-	local         bool // all members of the shape run in this process
-	autoGrow      bool // a cluster that this node creates grows by itself
+	shape          setup.Shape
+	tuning         Tuning // with default timeouts filled in
+	electionGiven  bool   // the user has set the election timeout, which then overrides the cluster map's
+	maxMemory      int64
+	memoryBudget   int64
+	automaticLimit bool // maxMemory is taken from memoryBudget
+	keyOrder       bool
+	self           ring.Member
+	seeds          []string
+	stored         ring.Map        // the newest map on the node's disk, or the initial map
+	users          directory.Users // saved with that map
+	usersDamaged   bool            // a newer map file is unreadable
+	dir            string
+	listen         string // the listen address for nodes and Go clients
+	redis          string
+	replica        optionalPort
+	standalone     optionalPort
+	http           httpAddress
+	metrics        func() admin.Exporter
+	security       security
+	log            *slog.Logger
+	process        *setup.Process
+	local          bool // all members of the shape run in this process
+	autoGrow       bool // a cluster that this node creates grows by itself
 	// failed stops the node with an error.
 	failed func(error)
 }
@@ -248,7 +251,7 @@ func (c Config) resolve(reserved *reservedPorts) (n nodeConfig, err error) {
 		checked.ElectionTimeout = 2 * checked.Heartbeat // the cluster's timeout is not known yet
 	}
 	err = cmp.Or(err, c.checkNode(), checkPipelineOrder(c.PipelineOrder), checked.validate(c.MaxMemory), n.http.validate(1))
-	if err = cmp.Or(err, n.http.checkUnused(n.shape.Members, 1)); err != nil {
+	if err = cmp.Or(err, checkMemoryBudget(c.MemoryBudget), n.http.checkUnused(n.shape.Members, 1)); err != nil {
 		return n, invalid(err)
 	}
 	listed := n.shape.Listed(c.ID)

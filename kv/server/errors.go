@@ -54,7 +54,7 @@ var (
 		"--advertise-standalone": "StandaloneAddr", "--listen-standalone": "StandaloneListenAddr", "--standalone-port": "StandalonePort",
 		"--cluster": "ClusterName", "--members": "Members", "--node": "ID", "--partitions": "Partitions",
 		"--replication-factor": "ReplicationFactor", "--max-memory": "MaxMemory", "--pipeline-order": "PipelineOrder",
-		"--expect": "Expect", "--timeout": "Timeout", "--grace": "GracePeriod", "--nodes": "Nodes", "--port": "Port",
+		"--memory-budget": "MemoryBudget", "--expect": "Expect", "--timeout": "Timeout", "--grace": "GracePeriod", "--nodes": "Nodes", "--port": "Port",
 
 		"--secret-file": "Security.SecretFile", "--secret-optional": "Security.SecretOptional", "--secret-strict": "Security.SecretStrict",
 		"--password-file": "Security.PasswordFile", "--tls-cert": "Security.CertFile", "--tls-key": "Security.KeyFile",

@@ -32,6 +32,7 @@ func TestInvalidConfig(t *testing.T) {
 		"Config.RedisListenAddr cannot have port 0":         Config{DataDir: dir, ListenAddr: ":0"},
 		"Config.ID 2 is not listed in Config.Members":       Config{DataDir: dir, Members: members, ID: 2},
 		"Config.Members: ID 0":                              Config{DataDir: dir, Members: []Member{{}}},
+		"Config.MemoryBudget is 512 bytes":                  Config{DataDir: dir, MemoryBudget: 512},
 		"Config.MaxMemory is 512 bytes":                     Config{DataDir: dir, MaxMemory: 512},
 		"Config.Tuning.Heartbeat 100ns":                     Config{DataDir: dir, Tuning: Tuning{Heartbeat: 100}},
 		"Config.Security.KeyFile is missing":                Config{DataDir: dir, Security: Security{CertFile: "node.crt"}},

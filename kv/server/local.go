@@ -131,7 +131,7 @@ func (l LocalConfig) validate() error {
 		return fmt.Errorf("%s is the data directory of a node: run it with 'understudy serve', or choose another --data-dir", l.DataDir)
 	}
 	return errors.Join(checkPartitions(l.Partitions), setup.CheckReplication(l.ReplicationFactor, l.Nodes), checkPipelineOrder(l.PipelineOrder),
-		l.Tuning.withDefaults().validate(l.MaxMemory))
+		l.Tuning.withDefaults().validate(l.MaxMemory), checkMemoryBudget(l.MemoryBudget))
 }
 
 // configure chooses the addresses and directories of all nodes.

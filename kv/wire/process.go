@@ -26,6 +26,10 @@ type ProcessStatus struct {
 	// MissingFile is the path of a file that was deleted from the data directory, and that the next start would need.
 	MissingFile string
 	Credentials Credentials
+	// MemoryBudget is the memory that the whole node may use, in bytes. It is zero if the node does not know it.
+	MemoryBudget uint64
+	// AutomaticLimit reports that [NodeStatus.MaxMemory] is taken from the budget.
+	AutomaticLimit bool
 }
 
 // Credentials describes the certificates, secret and password of a node.
@@ -55,6 +59,8 @@ func (s ProcessStatus) AppendTo(b []byte) []byte {
 	b = field.AppendBool(b, 14, s.Credentials.CertificateExpiring)
 	b = field.AppendBool(b, 15, s.Credentials.CAExpiring)
 	b = field.AppendBool(b, 16, s.DirectoryDeleted)
+	b = field.AppendNumber(b, 30, s.MemoryBudget)
+	b = field.AppendBool(b, 31, s.AutomaticLimit)
 	return field.AppendBool(b, 6, s.NoPasswordFile)
 }
 
@@ -90,6 +96,10 @@ func readProcess(outer *field.Reader) (s ProcessStatus) {
 			s.Credentials.CAExpiring = d.Bool()
 		case 16:
 			s.DirectoryDeleted = d.Bool()
+		case 30:
+			s.MemoryBudget = d.Uint()
+		case 31:
+			s.AutomaticLimit = d.Bool()
 		}
 	}
 	outer.Check(!d.Failed())

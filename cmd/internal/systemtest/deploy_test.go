@@ -133,9 +133,8 @@ func TestComposeFile(t *testing.T) {
 		if slices.ContainsFunc(s.Ports, func(port string) bool { return !strings.HasPrefix(port, "127.0.0.1:") }) {
 			t.Errorf("%s has no password, but publishes %v", name, s.Ports)
 		}
-		data, limit := mebibytes(t, env["UNDERSTUDY_MAX_MEMORY"]), mebibytes(t, s.Memory)
-		if data == 0 || data > limit/2 {
-			t.Errorf("%s: --max-memory is %v of %v", name, data, limit)
+		if data := env["UNDERSTUDY_MAX_MEMORY"]; data != "auto" || mebibytes(t, s.Memory) < 512 {
+			t.Errorf("%s: --max-memory is %q of %s", name, data, s.Memory)
 		}
 	}
 }

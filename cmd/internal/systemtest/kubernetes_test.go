@@ -70,9 +70,8 @@ func TestKubernetesArguments(t *testing.T) {
 func TestKubernetesManifestIsSafe(t *testing.T) {
 	c, _ := readStatefulSet(t)
 	env := c.variables()
-	data, limit := mebibytes(t, env["UNDERSTUDY_MAX_MEMORY"]), mebibytes(t, c.Resources.Limits.Memory)
-	if data == 0 || data > limit/2 {
-		t.Errorf("--max-memory is %v MiB of %v", data, limit)
+	if data, limit := env["UNDERSTUDY_MAX_MEMORY"], c.Resources.Limits.Memory; data != "auto" || mebibytes(t, limit) < 512 {
+		t.Errorf("--max-memory is %q of %s", data, limit)
 	}
 	if env["UNDERSTUDY_SECRET_FILE"] == "" || env["UNDERSTUDY_SECRET_OPTIONAL"] != "" {
 		t.Error("the manifest does not require a secret")

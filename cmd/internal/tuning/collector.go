@@ -1,12 +1,10 @@
-// Package tuning adapts the Go runtime and the operating system to a process that holds a node's data: the garbage
-// collector, huge pages, timer slack and priority. These settings affect the whole process, so only the binary applies
-// them, and an embedded server does not.
+// Package tuning adapts the Go runtime and the operating system to a process that holds a node's data: the memory
+// budget, the garbage collector, huge pages, timer slack and priority. These settings affect the whole process, so only the
+// binary applies them, and an embedded server does not.
 package tuning
 
 import (
 	"context"
-	"log/slog"
-	"math"
 	"os"
 	"runtime"
 	"runtime/debug"
@@ -14,8 +12,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/KimMachineGun/automemlimit/memlimit"
 )
 
 const mib = 1 << 20
@@ -45,7 +41,7 @@ const (
 
 var (
 	pacing    sync.Once
-	paced     atomic.Bool  // neither GOGC nor GOMEMLIMIT is set, so this package controls the collector
+	paced     atomic.Bool  // GOGC is not set, so this package controls the collector
 	relaxed   atomic.Bool  // a long command has run since the last collection
 	starting  atomic.Bool  // the node is loading its data
 	longTurns atomic.Int64 // counts the turns of all long commands
@@ -53,22 +49,15 @@ var (
 	collected = make(chan struct{}, 1) // signals the end of a collection
 )
 
-// TuneCollector configures the garbage collector for a node, and keeps the heap below the container's memory limit, at
-// which the process would be killed. The variables GOGC and GOMEMLIMIT take precedence.
-func TuneCollector(log *slog.Logger) {
-	if os.Getenv("GOGC") == "" && os.Getenv("GOMEMLIMIT") == "" {
+// TuneCollector chooses how much garbage the heap may hold, unless GOGC is set. The runtime's memory limit takes precedence
+// over all headroom that this file grants.
+func TuneCollector() {
+	if os.Getenv("GOGC") == "" {
 		pacing.Do(func() {
 			paced.Store(true)
 			go mergePages(collected)
 			paceCollector(&heapPolicy{percent: defaultGCPercent})
 		})
-	}
-	switch limit, err := memlimit.Set(); {
-	case err != nil:
-		log.Debug("cannot determine the available memory", "error", err)
-	case limit < math.MaxInt64:
-		log.Info("the garbage collector's memory limit is GOMEMLIMIT, or 90% of the container's limit",
-			"MiB", limit/mib)
 	}
 }
 

@@ -50,12 +50,16 @@ const mergeInterval = time.Minute
 // as does a kernel without a free huge page.
 func (m mergeTimes) mergeResident(from, to uintptr) {
 	resident := make([]byte, hugePageBytes/os.Getpagesize())
+	mayLack := len(resident) / 16
+	if nearLimit.Load() { // a merge makes the missing pages resident, which the runtime does not count
+		mayLack = 0
+	}
 	for at := (from + hugePageBytes - 1) &^ (hugePageBytes - 1); at+hugePageBytes <= to; at += hugePageBytes {
 		if time.Since(m[at]) < mergeInterval {
 			continue
 		}
 		_, _, errno := unix.Syscall(unix.SYS_MINCORE, at, hugePageBytes, uintptr(unsafe.Pointer(&resident[0])))
-		if errno == 0 && bytes.Count(resident, []byte{0}) <= len(resident)/16 {
+		if errno == 0 && bytes.Count(resident, []byte{0}) <= mayLack {
 			unix.Syscall(unix.SYS_MADVISE, at, hugePageBytes, unix.MADV_COLLAPSE)
 			m[at] = time.Now()
 		}

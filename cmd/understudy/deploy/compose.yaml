@@ -28,7 +28,7 @@ x-environment: &environment
   UNDERSTUDY_JOIN: node1:7100,node2:7100,node3:7100
   UNDERSTUDY_LISTEN_STANDALONE: 0.0.0.0:6379
   UNDERSTUDY_HTTP: 0.0.0.0:7200
-  UNDERSTUDY_MAX_MEMORY: 1GiB # keys and values only; keep below half of mem_limit
+  UNDERSTUDY_MAX_MEMORY: auto # keys and values may use about half of mem_limit
 
 services:
   node1:

@@ -83,7 +83,7 @@ spec:
             - {name: UNDERSTUDY_DATA_DIR, value: /var/lib/understudy}
             - {name: UNDERSTUDY_SECRET_FILE, value: /etc/understudy/secret}
             - {name: UNDERSTUDY_SECRET_STRICT, value: "true"}
-            - {name: UNDERSTUDY_MAX_MEMORY, value: 1536MiB} # keys and values only; keep below half of limits.memory
+            - {name: UNDERSTUDY_MAX_MEMORY, value: auto} # keys and values may use about half of limits.memory
           ports:
             - {name: standalone, containerPort: 6379}
             - {name: redis, containerPort: 7000}

@@ -1,5 +1,5 @@
-// Package setup holds what package server shares with the understudy binary: address checks, credential files and
-// the hooks of a dedicated process. Programs that embed a node do not need it.
+// Package setup holds what package server shares with the understudy binary: address checks, credential files,
+// memory sizes and the hooks of a dedicated process. Programs that embed a node do not need it.
 //
 // Errors name command-line flags. Package server translates them to field names for other programs.
 package setup
@@ -37,6 +37,10 @@ type Process struct {
 	// OnOpen, unless nil, is called when the node has locked its data directory, before it answers anyone. An error
 	// ends the start.
 	OnOpen func(*disk.Store) error
+	// MemoryLimit applies to a node that has a memory budget, and no size as its memory limit.
+	MemoryLimit LimitChoice
+	// OnMemory, unless nil, is called once during the start of each node.
+	OnMemory func(NodeMemory)
 	// OnShrunk is called when an idle node has freed much memory, and OnLongJob while a long command runs. They
 	// may be nil, and must not block.
 	OnShrunk, OnLongJob func()

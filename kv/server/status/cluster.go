@@ -31,6 +31,8 @@ type Cluster struct {
 	GrowthCost string `json:"growthCost,omitempty"`
 	// CountAdvice describes a partition count that does not suit the nodes.
 	CountAdvice string `json:"partitionCountAdvice,omitempty"`
+	// MemoryNotes lists why nodes may exceed their memory budgets.
+	MemoryNotes []string `json:"memoryNotes,omitempty"`
 	// SentinelMaster is the node to which Sentinel clients are sent. It is zero until a client has asked.
 	SentinelMaster uint64 `json:"sentinelMaster,omitempty"`
 	// Links has the link between each pair of nodes. With more than 64 nodes, it has only the faulty and slow links.
@@ -98,7 +100,8 @@ type Node struct {
 	// Stuck reports that the node's disk does not respond.
 	Stuck bool `json:"stuck,omitempty"`
 	// Full reports that the node has reached --max-memory.
-	Full bool `json:"full,omitempty"`
+	Full   bool   `json:"full,omitempty"`
+	Memory Memory `json:"memory,omitzero"`
 	// Disk describes its volume.
 	Disk *Disk `json:"disk,omitempty"`
 	// Forgetful reports that the node's records of the other members' disk IDs are damaged. Forgotten lists the members
@@ -188,7 +191,7 @@ func Summarize(v View) Cluster {
 	}
 	links := v.links()
 	s.addLinks(links)
-	s.SentinelMaster = v.SentinelMaster
+	s.SentinelMaster, s.MemoryNotes = v.SentinelMaster, s.memoryNotes()
 	more := slices.Concat(linkWarnings(links), v.levelWarnings(), v.lockWarnings(), s.warnings(), v.lagWarnings())
 	s.Warnings = append(v.PlacementWarnings(), more...)
 	return s
@@ -224,7 +227,7 @@ func (v View) Node(m ring.Member) Node {
 	n.SlowDisk, n.SyncLatency = m.SlowDisk || answer.SlowDisk, Seconds(answer.SyncLatency.Seconds())
 	n.OutOfService, n.DirectoryDeleted = answer.Process.OutOfService, answer.Process.DirectoryDeleted
 	n.MissingFile, n.Credentials = answer.Process.MissingFile, newCredentials(answer.Process.Credentials)
-	n.Disk = newDiskStatus(answer.Disk)
+	n.Disk, n.Memory = newDiskStatus(answer.Disk), newMemory(answer)
 	for _, h := range answer.Hearings {
 		if h.Forgotten {
 			n.Forgotten = append(n.Forgotten, uint64(h.Node))

@@ -72,7 +72,8 @@ func (s Cluster) UpgradeNotes() []string {
 }
 
 // levelWarnings lists absent members that block the feature level, and memory limits that are not enforced. A
-// member that is up and runs an older release needs no attention: that is a rolling upgrade.
+// member that is up and runs an older release needs no attention: that is a rolling upgrade. Neither does a limit that the
+// operator has not set, until the data reaches it.
 func (v View) levelWarnings() (list []string) {
 	s := v.levelStatus()
 	if len(ring.Without(s.Silent, v.unreachable())) > 0 {
@@ -80,7 +81,7 @@ func (v View) levelWarnings() (list []string) {
 	}
 	var limited []ring.NodeID
 	for _, m := range v.Members {
-		if answer := v.Answers[m.ID]; answer.MaxMemory > 0 || answer.Full {
+		if answer := v.Answers[m.ID]; answer.Full || (answer.MaxMemory > 0 && !answer.Process.AutomaticLimit) {
 			limited = append(limited, m.ID)
 		}
 	}

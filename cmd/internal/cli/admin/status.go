@@ -88,7 +88,7 @@ func (shown portColumns) cells(replica, standalone string) (text string) {
 // printStatus writes the tables of status, optionally with a line for each replica.
 func printStatus(out io.Writer, s status.Cluster, replicas bool) error {
 	printWarnings(out, s.Warnings)
-	printRemarks(out, "NOTE", slices.Concat(s.LinkNotes(), s.UpgradeNotes(), s.PartitionNotes()))
+	printRemarks(out, "NOTE", slices.Concat(s.LinkNotes(), s.UpgradeNotes(), s.PartitionNotes(), s.MemoryNotes))
 	printWarnings(out, s.BypassWarnings())
 	printRemarks(out, "NOTE", s.OpenPortNotes())
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)

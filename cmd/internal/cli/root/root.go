@@ -5,7 +5,6 @@ package root
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"os"
 	"os/signal"
 	"runtime"
@@ -44,7 +43,8 @@ func tuneProcess(subcommand string) {
 		tuning.RaiseTimerSlack()
 	case "backup":
 		tuning.LowerPriority()
-		tuning.TuneCollector(slog.New(slog.DiscardHandler)) // it holds a partition in memory, as a node does
+		tuning.TuneCollector() // it holds a partition in memory, as a node does
+		tuning.LimitToContainer()
 	}
 }
 

@@ -50,6 +50,9 @@ is 400 above. If one of these two ports is taken, the node uses a free port inst
 Press Ctrl-C to stop the cluster. Closing the terminal also stops it, unless you started
 it with nohup. The data is kept for the next start with the same --data-dir.
 
+The nodes share the memory budget equally, and each node limits its keys and values to
+about half of its part. See --memory-budget and --max-memory.
+
 With --tls-cert, --tls-key and --tls-ca, all nodes use TLS with the same certificate,
 which must be valid for 127.0.0.1.`,
 		Example: `  understudy dev
@@ -103,27 +106,29 @@ func dev(ctx context.Context, f devFlags, out, errs io.Writer) error {
 	if err := cmp.Or(f.validate(), err); err != nil {
 		return cli.Usage(err)
 	}
-	process := newProcess(out, f.http, int64(f.settings.budget), log)
+	process := newProcess(out, f.http)
 	if !log.Enabled(ctx, slog.LevelWarn) { // the default level of dev would hide mistakes in security settings
 		process.Warnings, _ = logFlags{level: "warn", format: f.log.format}.logger(errs)
 	}
+	var memory string // StartLocal starts the nodes one by one
+	budget := f.settings.memory.limitProcess(process, cmp.Or(process.Warnings, log), func(description string) { memory = description })
 	cluster, err := server.StartLocal(ctx, server.LocalConfig{
 		Nodes: f.nodes, Partitions: f.partitions, ReplicationFactor: f.replication, DataDir: cmp.Or(f.data, "."),
-		Port: f.port, HTTPAddr: f.http.value(), Metrics: metrics.New, MaxMemory: int64(f.settings.maxMemory),
-		MemoryBudget: int64(f.settings.budget), PipelineOrder: f.settings.order, StandalonePort: f.standalone,
+		Port: f.port, HTTPAddr: f.http.value(), Metrics: metrics.New, MaxMemory: f.settings.memory.limit.bytes,
+		MemoryBudget: budget, PipelineOrder: f.settings.order, StandalonePort: f.standalone,
 		Security: securityOf(f.secret, f.settings.password, f.tls), Tuning: f.settings.tuning(), Logger: log, Process: process,
 	})
 	if err != nil {
 		return serverExit(err, errs)
 	}
-	printDev(out, f, cluster)
+	printDev(out, f, cluster, memory)
 	defer context.AfterFunc(ctx, func() { _ = cluster.Shutdown(ctx) })() // Wait returns the error
 	err = cluster.Wait()
 	fmt.Fprintln(out, "\nshutting down")
 	return serverExit(err, errs)
 }
 
-func printDev(out io.Writer, f devFlags, cluster *server.Cluster) {
+func printDev(out io.Writer, f devFlags, cluster *server.Cluster, memory string) {
 	fmt.Fprintf(out, "understudy %s: %d nodes, %s of %d replicas, data in %s\n\n",
 		cli.Version(), f.nodes, directory.CountName(cluster.Partitions()), cmp.Or(f.replication, min(directory.DefaultReplicas, f.nodes)), f.data)
 	var health []string
@@ -141,6 +146,7 @@ func printDev(out io.Writer, f devFlags, cluster *server.Cluster) {
 		fmt.Fprintf(out, "health and metrics: %s\n", strings.Join(health, " "))
 		fmt.Fprintf(out, "status page: %s/\n", health[0])
 	}
+	fmt.Fprintln(out, memory)
 	explainTLS(out, f.tls.TLSFlags)
 	explainSecret(out, f.secret)
 	fmt.Fprintf(out, "\nPress Ctrl-C to stop. The data is kept for the next start.\n")

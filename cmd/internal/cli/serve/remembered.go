@@ -105,7 +105,7 @@ func (f *serveFlags) complete(previous map[string]string) error {
 		f.secret.Strict = previous["secret-strict"] != ""
 	}
 	if size := previous["max-memory"]; size != "" && !f.given("max-memory") {
-		return f.settings.maxMemory.Set(size)
+		return f.settings.memory.limit.Set(size)
 	}
 	return nil
 }
@@ -145,7 +145,7 @@ func (f *serveFlags) remembered() (values map[string]string, err error) {
 	if f.tls.clients != defaultClientAuth {
 		values["tls-auth-clients"] = f.tls.clients
 	}
-	if size := f.settings.maxMemory; size != 0 {
+	if size := f.settings.memory.limit.bytes; size != 0 {
 		values["max-memory"] = strconv.FormatFloat(float64(size)/cli.MiB, 'f', -1, 64) + "MiB"
 	}
 	return values, nil

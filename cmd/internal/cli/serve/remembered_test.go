@@ -78,6 +78,7 @@ func TestRememberedSettings(t *testing.T) {
 		{[]string{certificates + " --tls-auth-clients no", "--tls-cert off", ""}, "CertFile: KeyFile: CAFile: RedisClientCerts:yes"},
 		{[]string{"--max-memory 1537KiB", "", ""}, "MaxMemory:1573888."},
 		{[]string{"--max-memory 1GiB", "--max-memory 0", ""}, "MaxMemory:0."},
+		{[]string{"--max-memory 1GiB", "--max-memory auto", ""}, "MaxMemory:0."},
 		{[]string{"--max-memory 1GiB", "--max-memory off", ""}, "MaxMemory:0."},
 	} {
 		dir, got := t.TempDir(), ""

@@ -55,6 +55,10 @@ its secret, password and TLS files. It refuses to start if such a file is missin
 a file or the limit, set its flag to "off". All other flags apply to one start, and --join
 helps the node find members whose addresses have changed.
 
+The node stays within its memory budget. A new data directory limits its keys and values
+to about half of the budget, and follows the budget at later starts. See --memory-budget
+and --max-memory.
+
 A new node that advertises the address of a member that is down replaces that member. To
 replace a member from a different address, use --replace.
 

@@ -11,7 +11,6 @@ import (
 	"net"
 	"net/http"
 	_ "net/http/pprof" // for Process.Profiles
-	"runtime/debug"
 
 	"github.com/spf13/pflag"
 
@@ -40,7 +39,8 @@ func serve(ctx context.Context, f serveFlags, out, errs io.Writer) error {
 	}
 	c.Logger = log
 	slog.SetDefault(c.Logger) // for packages that are not given one
-	c.Process = newProcess(out, f.http, c.MemoryBudget, c.Logger)
+	c.Process = newProcess(out, f.http)
+	c.MemoryBudget = f.settings.memory.limitProcess(c.Process, log, func(description string) { log.Info(description) })
 	c.Process.Unnamed, c.Process.OnOpen = f.given("cluster"), record
 	s, err := server.Start(ctx, c)
 	if err == nil {
@@ -67,9 +67,9 @@ func (f serveFlags) config() (server.Config, error) {
 		ReplicaAddr: f.self.Replica, ReplicaListenAddr: f.replica,
 		StandaloneAddr: f.self.Standalone, StandaloneListenAddr: f.standalone,
 		HTTPAddr: f.http.value(), Metrics: metrics.New, Zone: f.self.Zone, Join: f.seeds, Replace: f.self.Replaces,
-		ID: f.self.ID, ReplicationFactor: f.replication, MaxMemory: int64(f.settings.maxMemory),
-		MemoryBudget: int64(f.settings.budget), PipelineOrder: f.settings.order,
-		Security: securityOf(f.secret, f.settings.password, f.tls), Tuning: f.settings.tuning(),
+		ID: f.self.ID, ReplicationFactor: f.replication, MaxMemory: f.settings.memory.limit.bytes,
+		PipelineOrder: f.settings.order,
+		Security:      securityOf(f.secret, f.settings.password, f.tls), Tuning: f.settings.tuning(),
 	}
 	if f.given("cluster") {
 		c.ClusterName = f.cluster
@@ -86,11 +86,8 @@ func (f serveFlags) config() (server.Config, error) {
 }
 
 // newProcess prepares this process for running nodes, and returns its hooks.
-func newProcess(out io.Writer, f httpFlags, budget int64, log *slog.Logger) *setup.Process {
-	tuning.TuneCollector(log)
-	if budget != 0 {
-		debug.SetMemoryLimit(setup.MemoryShares(budget).RuntimeLimit())
-	}
+func newProcess(out io.Writer, f httpFlags) *setup.Process {
+	tuning.TuneCollector()
 	return &setup.Process{
 		Version: cli.Version(), Out: out, DefaultHTTP: !cli.Given(f.flag), OnShrunk: tuning.ReturnMemory, OnLongJob: tuning.RelaxCollector,
 		Profiles: http.DefaultServeMux,

@@ -1,9 +1,6 @@
 package serve
 
 import (
-	"fmt"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -22,8 +19,7 @@ type settings struct {
 	snapshots  int
 	rate       int // MiB per second
 	generation int
-	maxMemory  memorySize
-	budget     memorySize
+	memory     memoryFlags
 	password   cli.PasswordPath
 	order      string
 
@@ -63,40 +59,9 @@ func (s *settings) add(flags *pflag.FlagSet) {
 	flags.IntVar(&s.rate, "snapshot-rate", s.rate, "rate limit, in MiB per second, for sending snapshots to other nodes; 0 means no limit")
 	flags.IntVar(&s.generation, "journal-generation", s.generation,
 		"journal growth, in MiB, that triggers compaction; a larger journal waits until it has tripled. Lower values shorten startup")
-	flags.Var(&s.maxMemory, "max-memory", "memory limit for this node's keys and values, such as 4GiB; writes that need more are rejected. "+
-		"Use at most half of the available RAM; 0 means no limit")
-	flags.Var(&s.budget, "memory-budget", "memory that the whole process may use, such as 4GiB")
+	s.memory.add(flags)
 	flags.StringVar(&s.order, "pipeline-order", "connection", "which commands of a Redis pipeline keep their order: connection (all) or "+
 		"key (only those that share a key or hash tag, which is faster)")
 	flags.Var(&s.password, "password-file", "file containing the password that Redis clients use instead of the secret; protects only the "+
 		"Redis, standalone and replica ports")
 }
-
-// A memorySize is a flag in bytes, written as for Redis, Docker or Kubernetes. Units are powers of 1024, and a
-// number without one is MiB, as in the other flags.
-type memorySize int
-
-var memoryUnits = map[string]float64{"": cli.MiB, "k": 1 << 10, "m": cli.MiB, "g": 1 << 30, "t": 1 << 40}
-
-func (m *memorySize) Set(text string) error {
-	text = strings.ToLower(strings.TrimSpace(text))
-	if text == "off" {
-		text = "0"
-	}
-	number := strings.TrimRight(text, "kmgtib")
-	unit := text[len(number):]
-	if len(unit) > 1 {
-		unit = strings.TrimSuffix(strings.TrimSuffix(unit, "b"), "i")
-	}
-	n, err := strconv.ParseFloat(strings.TrimSpace(number), 64)
-	bytes := n * memoryUnits[unit]
-	if err != nil || (n != 0 && !(bytes >= cli.MiB && bytes <= cli.MaxSizeMiB*cli.MiB)) {
-		return fmt.Errorf("choose a size from 1MiB to %dMiB, such as 512MiB or 1GiB, or 0 for no limit; the default unit is MiB", cli.MaxSizeMiB)
-	}
-	*m = memorySize(bytes)
-	return nil
-}
-
-func (m memorySize) String() string { return strconv.Itoa(int(m) / cli.MiB) }
-
-func (memorySize) Type() string { return "size" }

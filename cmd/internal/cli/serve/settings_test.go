@@ -12,19 +12,6 @@ import (
 	"github.com/understudy-kv/understudy/kv/server"
 )
 
-func TestMemorySize(t *testing.T) {
-	const refused = -1
-	for text, want := range map[string]memorySize{
-		"0": 0, "512": 512 * cli.MiB, "100mb": 100 * cli.MiB, "2G": 2 << 30, "2Gi": 2 << 30, " 1.5 GiB\r": 3 << 29, "2048kb": 2 * cli.MiB,
-		"": refused, "-1": refused, "1kb": refused, "100b": refused, "2147483648": refused, "1gg": refused, "NaN": refused, "50%": refused,
-	} {
-		got := memorySize(refused)
-		if err := got.Set(text); got != want || (err != nil) != (want == refused) {
-			t.Errorf("%q is %d, %v; want %d", text, got, err, want)
-		}
-	}
-}
-
 func TestFlagsReachTuning(t *testing.T) {
 	for args, want := range map[string]server.Tuning{
 		"": {Heartbeat: 100 * time.Millisecond, ClockDrift: 0.2, SnapshotRate: 64 * cli.MiB, CompactionBytes: 256 * cli.MiB},
