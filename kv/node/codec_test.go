@@ -65,6 +65,10 @@ var pinned = []struct {
 		"09" + "8a030b" + "0a027631" + "10ac02" + "1802" + "2001",
 	},
 	{
+		wire.NodeStatus{Process: wire.ProcessStatus{MemoryBudget: 300, AutomaticLimit: true}},
+		"09" + "8a0307" + "f001ac02" + "f80101",
+	},
+	{
 		message.Status{
 			Group: 1,
 			Raft: raft.Status{

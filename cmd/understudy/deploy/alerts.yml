@@ -132,8 +132,20 @@ groups:
           summary: A node is close to its memory limit.
           description: "The data on {{ $labels.instance }} takes {{ $value | humanizePercentage }} of --max-memory. Raise the limit, add nodes, or delete keys."
 
+      - alert: UnderstudyDataExceedsBudget
+        expr: understudy_memory_used_bytes{share="data"} / understudy_memory_share_bytes{share="data"} > 1.1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: A node holds more data than its memory budget allows.
+          description: "The data on {{ $labels.instance }} takes {{ $value | humanizePercentage }} of its share of the budget. Add memory or nodes, or delete keys."
+
+      # A busy node may use all of its budget, so it is safe within a budget that its machine can hold.
       - alert: UnderstudyProcessMemoryHigh
-        expr: process_resident_memory_bytes / understudy_memory_capacity_bytes > 0.8
+        expr: |
+          process_resident_memory_bytes / understudy_memory_capacity_bytes > 0.8
+          unless (process_resident_memory_bytes <= understudy_memory_budget_bytes and understudy_memory_budget_bytes <= understudy_memory_capacity_bytes)
         for: 5m
         labels:
           severity: warning

@@ -146,8 +146,6 @@ var (
 	lockTimeouts    = newDesc("lock_timeouts_total", "Number of requests that were returned for a retry because a key stayed locked.")
 	lockAge         = newDesc("lock_age_seconds", "Age of the oldest lock in the partitions that this node leads.")
 	failures        = newDesc("redis_errors_total", "Number of error replies to Redis clients that the cluster caused, by error code.", "code")
-	maxMemory       = newDesc("max_memory_bytes", "Limit of the memory for keys and values, or zero if there is none.")
-	capacity        = newDesc("memory_capacity_bytes", "Memory of the machine, or the limit of the container if that is lower.")
 	statusWarnings  = newDesc("status_warnings", "Number of warnings of understudy status. Only the directory group's members report it.")
 	unavailable     = newDesc("partitions_unavailable", "Number of partitions without a leader or a majority. Only the directory group's "+
 		"members report it.")
@@ -155,7 +153,7 @@ var (
 		partitionLog, commands, connections, refused, dropped, deadLetters, sentBytes, receivedBytes, peerUp, diskFree, diskSize, expiry,
 		sessionReads, directReads, denied, mapEpoch, lastBackup, members, moves, underReplicated, pushConnections, pushUnsent, pushClosed,
 		rounds, roundAttempts, roundCalls, roundWaiting, lockWaits, lockTimeouts, lockAge,
-		failures, maxMemory, capacity, statusWarnings, unavailable}
+		failures, statusWarnings, unavailable}
 )
 
 // Metrics returns the registry of a node.
@@ -167,7 +165,7 @@ func Metrics(s Sources) *prometheus.Registry {
 
 // Describe implements prometheus.Collector.
 func (c collector) Describe(to chan<- *prometheus.Desc) {
-	for _, d := range slices.Concat(allMetrics, healthMetrics) {
+	for _, d := range slices.Concat(allMetrics, healthMetrics, memoryMetrics) {
 		to <- d
 	}
 }
@@ -198,10 +196,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	c.collectCluster(s, gauge)
 	c.collectStatus(s, gauge)
 	collectHealth(s, gauge)
-	gauge(maxMemory, float64(s.MaxMemory))
-	if bytes, known := memoryCapacity(); known {
-		gauge(capacity, float64(bytes))
-	}
+	collectMemory(s, gauge)
 	for _, h := range s.Hearings {
 		gauge(peerUp, boolValue(!h.Silent), strconv.FormatUint(uint64(h.Node), 10))
 	}

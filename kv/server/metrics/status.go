@@ -6,7 +6,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/KimMachineGun/automemlimit/memlimit"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/understudy-kv/understudy/kv/server/admin"
@@ -40,14 +39,4 @@ func (c collector) collectStatus(s *admin.State, gauge func(*prometheus.Desc, fl
 	change := cmp.Or(o.Summary.Resize, new(status.Resize))
 	gauge(changeKeysLeft, float64(change.KeysLeft))
 	gauge(changePaused, boolValue(change.Reason != ""))
-}
-
-// memoryCapacity returns the memory of the machine, or the limit of the container if that is lower.
-func memoryCapacity() (bytes uint64, known bool) {
-	for _, source := range []memlimit.Provider{memlimit.FromSystem, memlimit.FromCgroup} {
-		if limit, err := source(); err == nil && (!known || limit < bytes) {
-			bytes, known = limit, true
-		}
-	}
-	return bytes, known
 }

@@ -261,11 +261,32 @@ tests:
               summary: A node is close to its memory limit.
               description: "The data on a takes 90% of --max-memory. Raise the limit, add nodes, or delete keys."
 
-  - name: a process nears the memory of its machine
+  - name: data outgrows its share, and garbage may exceed its share
+    interval: 1m
+    input_series:
+      - {series: 'understudy_memory_used_bytes{job="understudy", instance="a", share="data"}', values: 105x6 120x6}
+      - {series: 'understudy_memory_share_bytes{job="understudy", instance="a", share="data"}', values: 100x13}
+      - {series: 'understudy_memory_used_bytes{job="understudy", instance="a", share="garbage"}', values: 90x13}
+      - {series: 'understudy_memory_share_bytes{job="understudy", instance="a", share="garbage"}', values: 20x13}
+    alert_rule_test:
+      - {alertname: UnderstudyDataExceedsBudget, eval_time: 6m, exp_alerts: []}
+      - alertname: UnderstudyDataExceedsBudget
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: understudy, instance: a, share: data}
+            exp_annotations:
+              summary: A node holds more data than its memory budget allows.
+              description: "The data on a takes 120% of its share of the budget. Add memory or nodes, or delete keys."
+
+  - name: a process nears the memory of its machine with too high a budget, and another stays within its budget
     interval: 1m
     input_series:
       - {series: 'process_resident_memory_bytes{job="understudy", instance="a"}', values: 79x6 90x6}
       - {series: 'understudy_memory_capacity_bytes{job="understudy", instance="a"}', values: 100x13}
+      - {series: 'understudy_memory_budget_bytes{job="understudy", instance="a"}', values: 200x13}
+      - {series: 'process_resident_memory_bytes{job="understudy", instance="b"}', values: 95x13}
+      - {series: 'understudy_memory_capacity_bytes{job="understudy", instance="b"}', values: 100x13}
+      - {series: 'understudy_memory_budget_bytes{job="understudy", instance="b"}', values: 100x13}
     alert_rule_test:
       - {alertname: UnderstudyProcessMemoryHigh, eval_time: 6m, exp_alerts: []}
       - alertname: UnderstudyProcessMemoryHigh
