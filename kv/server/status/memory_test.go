@@ -11,8 +11,6 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-const mib = 1 << 20
-
 // withMemory returns the status of a node. The sizes are in MiB.
 func withMemory(budget, limit, data uint64) wire.NodeStatus {
 	s := wire.NodeStatus{MaxMemory: limit * mib, Process: wire.ProcessStatus{MemoryBudget: budget * mib}, Replicas: make([]message.Status, 1)}
