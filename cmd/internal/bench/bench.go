@@ -1,5 +1,3 @@
-// Package bench is the load generator and the benchmarks behind "understudy bench". Each benchmark is a
-// struct with a Measure method. The command sets its fields from flags and validates them.
 package bench
 
 import (

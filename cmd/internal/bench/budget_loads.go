@@ -26,7 +26,8 @@ type budgetLoad struct {
 	mayFail bool // clients may get errors
 }
 
-var budgetLoads = []budgetLoad{
+// basicLoads are the loads of a default run.
+var basicLoads = []budgetLoad{
 	{name: "fill", summary: "Write values of 100 KB up to 94% of the data limit.", run: (*budgetRun).firstFill, empty: true},
 	{name: "paused-follower", summary: "20 writers, while a follower is paused and then catches up.", run: (*budgetRun).pauseFollower},
 	{name: "writes", summary: "200 writers with pipelines of 8.", run: (*budgetRun).manyWrites},
@@ -41,25 +42,29 @@ var budgetLoads = []budgetLoad{
 	{name: "partitions", summary: "The partition count doubles, with 4 writers.", run: (*budgetRun).doublePartitions, last: true},
 }
 
-// BudgetLoads returns the names of the loads of [Budget].
-func BudgetLoads() (names []string) {
-	for _, load := range budgetLoads {
-		names = append(names, load.name)
+// BudgetLoads returns the names of the basic loads of [Budget], and of the extra loads.
+func BudgetLoads() (basic, extra []string) {
+	for _, load := range basicLoads {
+		basic = append(basic, load.name)
 	}
-	return names
+	for _, load := range extraLoads {
+		extra = append(extra, load.name)
+	}
+	return basic, extra
 }
 
-// DescribeBudgetLoads returns a line of help for each load of [Budget].
-func DescribeBudgetLoads() string {
+// DescribeBudgetLoads returns a line of help for each of the named loads.
+func DescribeBudgetLoads(names []string) string {
 	var text strings.Builder
-	for _, load := range budgetLoads {
-		fmt.Fprintf(&text, "  %s %s\n", loadName(load.name), load.summary)
+	for _, name := range names {
+		fmt.Fprintf(&text, "  %s %s\n", loadName(name), findBudgetLoad(name).summary)
 	}
 	return text.String()
 }
 
 func findBudgetLoad(name string) budgetLoad {
-	return budgetLoads[slices.IndexFunc(budgetLoads, func(l budgetLoad) bool { return l.name == name })]
+	all := slices.Concat(basicLoads, extraLoads)
+	return all[slices.IndexFunc(all, func(l budgetLoad) bool { return l.name == name })]
 }
 
 func (r *budgetRun) firstFill(ctx context.Context) error {

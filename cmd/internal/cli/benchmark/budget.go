@@ -16,18 +16,22 @@ import (
 func newBudget() *cobra.Command {
 	f := bench.Budget{Budget: 512 * cli.MiB}
 	common := clusterFlags{Options: &f.Options}
+	basic, extra := bench.BudgetLoads()
 	cmd := &cobra.Command{
 		Use:   "budget",
 		Short: "Measure the peak memory of nodes against their memory budget",
 		Long: `Start three processes with a memory budget, fill them nearly to the data limit that the budget
 allows, and run loads on them. The report shows each node's peak resident size, the CPU time
-of the busiest node, the rate, and the errors that clients saw. The loads are:
+of the busiest node, the rate, and the errors that clients saw. The basic loads are:
 
-` + bench.DescribeBudgetLoads() + `
+` + bench.DescribeBudgetLoads(basic) + `
+The extra loads are:
+
+` + bench.DescribeBudgetLoads(extra) + `
 The command fails if a peak exceeds the budget, or if clients get errors where backpressure
 is guaranteed. It stops a load when a node is 512 MiB above its budget. It needs Linux, and
 free memory for three such nodes.`,
-		Example: `  understudy bench budget
+		Example: `  understudy bench budget --loads all
   understudy bench budget --budget 4GiB --json
   understudy bench budget --loads writes,follower-reads --duration 2s --profiles heap`,
 		Args: cli.Exactly(0),
@@ -35,7 +39,7 @@ free memory for three such nodes.`,
 	}
 	flags := cmd.Flags()
 	flags.Var(&f.Budget, "budget", "memory budget of each node")
-	flags.StringSliceVar(&f.Loads, "loads", nil, "comma-separated loads to run, in this order (default: all)")
+	flags.StringSliceVar(&f.Loads, "loads", []string{"basic"}, "comma-separated loads to run in this order, or basic, extra or all")
 	flags.DurationVar(&f.Duration, "duration", 5*time.Second, "time for which a load sends commands")
 	flags.DurationVar(&f.Limit, "limit", 5*time.Minute, "time limit for each load")
 	flags.StringVar(&f.Profiles, "profiles", "", "`directory` for a heap profile of each node at its peak in each load")
@@ -46,16 +50,24 @@ free memory for three such nodes.`,
 }
 
 func validateBudget(f *bench.Budget, tls cli.TLSFlags) error {
-	known := bench.BudgetLoads()
-	if len(f.Loads) == 0 {
-		f.Loads = known
-	}
-	for _, load := range f.Loads {
-		if !slices.Contains(known, load) {
-			return fmt.Errorf("--loads %q: choose from %s", load, strings.Join(known, ", "))
+	basic, extra := bench.BudgetLoads()
+	all := slices.Concat(basic, extra)
+	groups := map[string][]string{"basic": basic, "extra": extra, "all": all}
+	var loads []string
+	for _, name := range f.Loads {
+		switch {
+		case groups[name] != nil:
+			loads = append(loads, groups[name]...)
+		case slices.Contains(all, name):
+			loads = append(loads, name)
+		default:
+			return fmt.Errorf("--loads %q: choose basic, extra, all, or some of %s", name, strings.Join(all, ", "))
 		}
 	}
+	f.Loads = loads
 	switch {
+	case len(loads) == 0:
+		return errors.New("--loads is empty: choose basic, extra, all, or the names of loads")
 	case f.Budget < 512*cli.MiB:
 		return fmt.Errorf("--budget %v: choose 512MiB or more", f.Budget)
 	case f.Duration <= 0 || f.Limit <= 0:
