@@ -274,6 +274,11 @@ const (
 	// [StandaloneLevel].
 	SetNotifications
 	GetNotifications
+
+	// SetEviction replaces parts of the setting of eviction, and GetEviction returns the setting: see [SetEvictionOp] and
+	// [Result.Eviction]. Each is the only operation of its caller. They need [AvailabilityLevel].
+	SetEviction
+	GetEviction
 )
 
 // A Condition decides whether a write happens. If it fails, the result is [Mismatch] with the key's current Version,
@@ -339,7 +344,7 @@ func (o Op) IsWrite() bool { return isWrite(o.Kind, o.Args) }
 func isWrite(kind Kind, args [][]byte) bool {
 	switch kind {
 	case Put, Delete, Add, Append, Overwrite, PutExpiring, Clear, withheld, Piece, Join, Swap, Eval, LoadScript, FlushScripts,
-		OpenEpoch, Decide, Step, Import, OrderMessages, ReserveTime, ImportKeys, SetLayout, KeepPiece, SetNotifications:
+		OpenEpoch, Decide, Step, Import, OrderMessages, ReserveTime, ImportKeys, SetLayout, KeepPiece, SetNotifications, SetEviction:
 		return true
 	case Do:
 		return redis.Lookup(args).Is(redis.Write)

@@ -38,6 +38,7 @@
 //
 //   - memory.go and disk.go estimate the size of a store.
 //   - refusal.go refuses operations while a node is full, and ceiling.go undoes a command that adds too much.
+//   - eviction.go holds the setting of eviction, chooses victims for a leader, and removes them.
 //
 // # Snapshots
 //

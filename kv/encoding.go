@@ -119,6 +119,7 @@ type entry struct {
 	args [][]byte // the arguments of all its operations
 
 	ceiling     ceiling // see WithCeiling
+	victims     []byte  // see [Store.ChooseVictims]
 	dryRunLevel uint64  // of a pending step, if the feature level has risen since
 
 	busyFor int // how many more short commands may follow before the buffers of a long batch are dropped
@@ -164,6 +165,8 @@ func (c *entry) decodePaced(b []byte, p pacer) error {
 			c.After = readPosition(&r, c.After)
 		case 13:
 			c.Assumes = r.Uint()
+		case victimsField:
+			c.victims = r.Bytes()
 		case dryRunLevelField:
 			c.dryRunLevel = r.Uint()
 		}

@@ -50,7 +50,12 @@ type change struct {
 
 // find returns the record of a key, or nil. A command of the log removes one that has expired.
 func (k *keyspace) find(key []byte) *table.Record {
-	r := k.records.Get(key)
+	var r *table.Record
+	if k.records.HasMarks() {
+		r = k.records.Use(key, k.reading.active)
+	} else {
+		r = k.records.Get(key)
+	}
 	if r != nil && k.snapshot != nil && r.Version <= k.snapshot.stamp {
 		r.Value.FreezeCollection() // the snapshot may not have written all of it yet
 	}

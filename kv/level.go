@@ -34,7 +34,7 @@ const (
 	// StandaloneLevel closes gaps to a standalone Redis. It has keyspace notifications, the order of small hashes and
 	// integer sets, and more commands. The directory group records standalone ports.
 	StandaloneLevel = 11
-	// AvailabilityLevel has no new operations. The directory group records which members should not lead.
+	// AvailabilityLevel has eviction. The directory group records which members should not lead.
 	AvailabilityLevel = 12
 	// Level is the highest level that this release supports.
 	Level = AvailabilityLevel
@@ -44,7 +44,7 @@ const (
 var lastKind = [Level + 1]Kind{
 	1: Overwrite, 2: Overwrite, TypesLevel: withheld, LargeLevel: Join, SessionLevel: Join, ApplicationLevel: FindScript,
 	KeyspaceLevel: Import, MigrationLevel: Import, CorrectionLevel: ReserveTime, LayoutLevel: KeepPiece,
-	StandaloneLevel: GetNotifications, AvailabilityLevel: GetNotifications,
+	StandaloneLevel: GetNotifications, AvailabilityLevel: GetEviction,
 }
 
 // lastType returns the last type of collections that a level has.

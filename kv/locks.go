@@ -61,7 +61,7 @@ func (l *locks) clear() {
 // isAboutAllKeys reports whether o reads or changes keys that it does not name.
 func (o *Op) isAboutAllKeys() bool {
 	switch o.Kind {
-	case Size, Scan, RandomKey, Clear, Swap, SetNotifications, GetNotifications:
+	case Size, Scan, RandomKey, Clear, Swap, SetNotifications, GetNotifications, SetEviction:
 		return true
 	}
 	return false
@@ -79,6 +79,9 @@ func (s *Store) meetsLock(c *Command) bool {
 	}
 	for i := range c.Ops {
 		if c.Ops[i].isAboutAllKeys() || (c.Ops[i].Publishes() && s.mustWaitToPublish()) {
+			return true
+		}
+		if c.Ops[i].Kind == GetEviction && (s.locks.all || s.locks.keyRange != nil) { // the round may change the setting
 			return true
 		}
 		for key := range c.Ops[i].Keys() {

@@ -232,6 +232,10 @@ func (s *Store) runOne(o *Op) Result {
 		return s.setNotifications(o.notifications())
 	case GetNotifications:
 		return notificationsResult(s.events.flags)
+	case SetEviction:
+		return s.changeEviction(o)
+	case GetEviction:
+		return Result{Code: OK, Value: s.eviction.encoded}
 	}
 	switch old := s.find(o.Key); {
 	case o.Kind == PutExpiring && o.TTL > math.MaxInt64-s.clock:

@@ -82,11 +82,20 @@ func (p *Program) SetLayout(l ring.Layout) { p.layout = l }
 // MaySpan reports whether a [Program] can run the operations of a valid command.
 func MaySpan(ops []Op) bool {
 	for i := range ops {
-		if o := &ops[i]; o.Keyless() && o.Kind != Size && o.Kind != Clear && o.Kind != Swap && o.Kind != SetNotifications {
+		if o := &ops[i]; o.Keyless() && !o.runsEverywhere() {
 			return false
 		}
 	}
 	return true
+}
+
+// runsEverywhere reports whether a program runs o in all partitions.
+func (o *Op) runsEverywhere() bool {
+	switch o.Kind {
+	case Size, Clear, Swap, SetNotifications, SetEviction:
+		return true
+	}
+	return false
 }
 
 // BeginAttempt prepares for a run of all calls of a round, at a time in milliseconds of Unix time.
@@ -193,7 +202,8 @@ func (p *Program) run(o *Op) Result {
 		return p.store.refusalOf(o)
 	case Require:
 		return p.send(p.partitionOf(o.Key), o, Doubtful)
-	case Size, Clear, Swap, SetNotifications:
+	}
+	if o.runsEverywhere() {
 		return p.sendEverywhere(o)
 	}
 	if p.store.env.AnyKey {

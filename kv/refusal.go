@@ -118,7 +118,7 @@ func (o *Op) refusedFor(why Code) bool {
 // longer name. A ceiling limits that on a full disk.
 func (o *Op) grows() bool {
 	switch o.Kind {
-	case OpenEpoch, Decide, Step, OrderMessages, ReserveTime, SetLayout, LoadScript, FlushScripts, SetNotifications:
+	case OpenEpoch, Decide, Step, OrderMessages, ReserveTime, SetLayout, LoadScript, FlushScripts, SetNotifications, SetEviction:
 		return false
 	case Do:
 		return redis.Lookup(o.Args).Is(redis.DenyOOM)

@@ -14,7 +14,8 @@ const (
 	layoutSection        = 6
 	stagingSection       = 7
 	notificationsSection = 8
-	lastSection          = notificationsSection
+	evictionSection      = 9
+	lastSection          = evictionSection
 )
 
 // A section is a part of a [Snapshot]. It holds its state as it was when the snapshot began.
@@ -32,7 +33,7 @@ func (s *Store) sections() (all []section) {
 	all = append(all, s.scriptSections()...)
 	all = append(all, s.publishedSections()...)
 	all = append(all, new(partsSection(s.roundState())), new(partsSection(s.layoutParts())))
-	return append(all, new(s.notificationSection()), &encodedSection{endOfSections})
+	return append(all, new(s.notificationSection()), new(s.evictionSection()), &encodedSection{endOfSections})
 }
 
 // An encodedSection is short enough to be encoded when the snapshot begins.
@@ -79,6 +80,8 @@ func (l *Loader) takeSection(r *stateReader) {
 		l.takeStagedPiece(r)
 	case tag == notificationsSection:
 		l.takeNotifications(r)
+	case tag == evictionSection:
+		l.takeEviction(r)
 	default:
 		l.fail("unknown section %d", tag)
 	}

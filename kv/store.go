@@ -28,6 +28,7 @@ type Store struct {
 	place       placement
 	staged      staging
 	throttle    throttle
+	eviction    evictionState
 	scale       scale.Percent
 	participant participant
 	decisions   decisions
@@ -117,6 +118,9 @@ func (s *Store) Digest() uint64 {
 	if s.events.flags != 0 {
 		h = mix.Word(h, uint64(s.events.flags))
 	}
+	if len(s.eviction.encoded) > 0 {
+		h = mix.Bytes(h, s.eviction.encoded)
+	}
 	if s.level >= ApplicationLevel {
 		h = s.scripts.digest(mix.Word(h, s.place.number()))
 	}
@@ -179,6 +183,9 @@ func (s *Store) execute(command []byte) []byte {
 	}
 	if s.level >= TypesLevel {
 		s.advanceClock(c)
+	}
+	if s.eviction.tracker != nil {
+		s.evictFor(c)
 	}
 	s.setCeiling(c.ceiling)
 	s.bulk = len(c.Ops) >= s.scale.Count(bulkOps)
@@ -348,6 +355,7 @@ func (c *entry) release() {
 	}
 	busy := c.busyFor > 0
 	c.Ops, c.args, c.Parts, c.Scripts = recycleBusy(c.Ops, keptOps, busy), recycleBusy(c.args, keptArgs, busy), nil, nil
+	c.victims = nil
 }
 
 // encode returns the encoding of r in newly allocated memory.

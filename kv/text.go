@@ -21,6 +21,7 @@ var kindNames = [...]string{
 	ExportRange: "export-range", ImportKeys: "import-keys", SetLayout: "set-layout",
 	MeasureRange: "measure-range", ExportPiece: "export-piece", KeepPiece: "keep-piece",
 	SetNotifications: "set-notifications", GetNotifications: "get-notifications",
+	SetEviction: "set-eviction", GetEviction: "get-eviction",
 }
 
 var conditionNames = [...]string{

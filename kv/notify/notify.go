@@ -9,7 +9,7 @@ import (
 // Flags are the value of the setting notify-keyspace-events. Their bits are part of the formats of logs and snapshots.
 type Flags uint16
 
-// The classes of events, and the two kinds of channels. Events of modules and evictions never occur.
+// The classes of events, and the two kinds of channels. Events of modules never occur.
 const (
 	generic Flags = 1 << iota
 	strs
@@ -93,6 +93,7 @@ var events = byName(map[Flags]string{
 	sets:        "sadd srem spop sinterstore sunionstore sdiffstore",
 	hashes:      "hset hincrby hincrbyfloat hdel hexpire hpersist hexpired",
 	expirations: "expired",
+	evictions:   "evicted",
 	creations:   "new",
 	sortedSets: "zadd zincr zrem zremrangebyscore zremrangebyrank zremrangebylex zpopmin zpopmax " +
 		"zinterstore zunionstore zdiffstore zrangestore georadiusstore geosearchstore",

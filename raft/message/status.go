@@ -52,6 +52,10 @@ type Summary struct {
 	MemoryBytes uint64
 	// Expired counts the items that have expired since this replica was loaded.
 	Expired uint64
+	// Evicted counts the items that were evicted since this replica was loaded.
+	Evicted uint64
+	// Eviction is the encoded setting of eviction. Only partition 0 reports it.
+	Eviction string
 	// Placed counts the items in the slots that a change of the partition count has already processed.
 	Placed uint64
 }
@@ -89,6 +93,8 @@ func (s Status) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 30, s.Locks.Timeouts)
 	b = field.AppendNumber(b, 31, s.Summary.Expired)
 	b = field.AppendNumber(b, 32, s.Summary.Placed)
+	b = field.AppendNumber(b, 50, s.Summary.Evicted)
+	b = field.AppendBytes(b, 51, []byte(s.Summary.Eviction))
 	b = field.AppendNumber(b, 40, uint64(s.Raft.LeaderCommit))
 	return field.AppendNumber(b, 27, s.SessionReads.Redirected)
 }
@@ -165,6 +171,10 @@ func DecodeStatus(b []byte) (Status, error) {
 			s.Locks.Waits = d.Uint()
 		case 30:
 			s.Locks.Timeouts = d.Uint()
+		case 50:
+			s.Summary.Evicted = d.Uint()
+		case 51:
+			s.Summary.Eviction = string(d.Bytes())
 		case 40:
 			s.Raft.LeaderCommit = raft.Index(d.Uint())
 		}

@@ -53,6 +53,7 @@ type Table struct {
 	bytes         int                     // see [Table.MemoryBytes]
 	unstoredBytes int                     // the part of bytes that [Table.StoredBytes] leaves out
 	tracked       tally                   // see [Table.Track]
+	usage         *usage                  // nil unless its keys may be evicted: see usage.go
 }
 
 // New returns an empty table that tracks the given range: see [Table.Track].
@@ -192,23 +193,28 @@ func (t *Table) Update(r *Record, v Value, expires int64) {
 		t.deadlines.ReplaceOrInsert(Deadline{due, r})
 	}
 	t.expiring += int(min(expires, 1) - min(r.Expires, 1))
+	w := t.beginWrite(r)
 	t.count(r, -1)
 	r.Value, r.Expires = v, expires
 	t.count(r, 1)
+	t.endWrite(w)
 }
 
 // Overwrite writes a copy of b at a position of a record's string. A string that is too short grows, and is padded with
 // zeros up to that position.
 func (t *Table) Overwrite(r *Record, at int, b []byte) {
-	before := r.Value.Len()
+	w, before := t.beginWrite(r), r.Value.Len()
 	r.Value.overwrite(at, b)
 	t.countGrowth(r, r.Value.Len()-before)
+	t.endWrite(w)
 }
 
 // Append appends a copy of b to a record's string, and reserves space for more bytes that are expected to follow.
 func (t *Table) Append(r *Record, b []byte, more int) {
+	w := t.beginWrite(r)
 	r.Value.append(b, more)
 	t.countGrowth(r, len(b))
+	t.endWrite(w)
 }
 
 func (t *Table) countGrowth(r *Record, bytes int) {
@@ -269,6 +275,9 @@ func (t *Table) Delete(key []byte) {
 	t.order.Delete(item)
 	r := t.at(id)
 	t.count(r, -1)
+	if t.usage != nil {
+		t.usage.remove(id, r)
+	}
 	if r.Due() != 0 {
 		t.deadlines.Delete(Deadline{r.Due(), r})
 		t.expiring -= int(min(r.Expires, 1))

@@ -381,7 +381,7 @@ func clientReply(r *request) {
 	}
 }
 
-// CLIENT NO-EVICT ON|OFF, CLIENT NO-TOUCH ON|OFF: nothing here is evicted.
+// CLIENT NO-EVICT ON|OFF, CLIENT NO-TOUCH ON|OFF: connections are never evicted, and every lookup counts as a use.
 func clientSwitch(r *request) {
 	if !isOneOf(r.args[2], "on", "off") {
 		r.fail(redis.SyntaxError)

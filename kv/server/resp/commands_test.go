@@ -180,7 +180,9 @@ func TestServerCommands(t *testing.T) {
 		{"CONFIG SET list-max-ziplist-size 5 appendonly YES", "+OK\r\n", ""},
 		{"CONFIG SET list-max-ziplist-size 6 appendonly no", "-ERR CONFIG SET failed (possibly related to argument 'appendonly') - every write is synced on a majority of its replicas\r\n", ""},
 		{"CONFIG GET list-max-listpack-size", "*2\r\n$22\r\nlist-max-listpack-size\r\n$1\r\n5\r\n", "%1\r\n$22\r\nlist-max-listpack-size\r\n$1\r\n5\r\n"},
-		{"CONFIG SET maxmemory-policy allkeys-lru", "-ERR CONFIG SET failed (possibly related to argument 'maxmemory-policy') - keys are never evicted\r\n", ""},
+		{"CONFIG SET maxmemory-policy lru", "-ERR CONFIG SET failed (possibly related to argument 'maxmemory-policy') - argument(s) must be one " +
+			"of the following: volatile-lru, volatile-lfu, volatile-random, volatile-ttl, volatile-lrm, allkeys-lru, allkeys-lfu, " +
+			"allkeys-random, allkeys-lrm, noeviction\r\n", ""},
 		{"CONFIG SET hz x", "-ERR CONFIG SET failed (possibly related to argument 'hz') - argument couldn't be parsed into an integer\r\n", ""},
 		{"CONFIG SET activedefrag 1", "-ERR CONFIG SET failed (possibly related to argument 'activedefrag') - argument must be 'yes' or 'no'\r\n", ""},
 		{"CONFIG SET dir x", "-ERR Unknown option or number of arguments for CONFIG SET - 'dir'\r\n", ""},

@@ -186,7 +186,7 @@ func infoMemory(b *strings.Builder, c *conn) {
 	}
 	fmt.Fprintf(b, "maxmemory:%d\r\n", c.server.config.MaxMemory)
 	fmt.Fprintf(b, "maxmemory_human:%s\r\n", humanBytes(uint64(c.server.config.MaxMemory)))
-	fmt.Fprintf(b, "maxmemory_policy:noeviction\r\n")
+	fmt.Fprintf(b, "maxmemory_policy:%v\r\n", c.readPolicy())
 	fmt.Fprintf(b, "mem_allocator:go\r\n")
 }
 

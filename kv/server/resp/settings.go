@@ -31,6 +31,7 @@ type settings struct {
 	tunables map[string]tunable // never changed
 
 	notifications atomic.Uint64 // see notifySetting
+	policy        atomic.Uint64 // see evictionSetting
 }
 
 // A tunable is a numeric setting that takes effect.
@@ -73,7 +74,7 @@ func defaultSettings(c Config) []setting {
 		{"latency-tracking", "no", untracked},
 		{"maxclients", strconv.Itoa(c.MaxConnections), immutable},
 		{"maxmemory", strconv.FormatInt(c.MaxMemory, 10), "start the node with --max-memory"},
-		{"maxmemory-policy", "noeviction", "keys are never evicted"},
+		{name: evictionSetting},
 		{name: notifySetting},
 		{"proto-max-bulk-len", strconv.Itoa(MaxBulkBytes), immutable},
 		{"save", "", noFiles},
@@ -85,13 +86,18 @@ func defaultSettings(c Config) []setting {
 		{name: "hash-max-listpack-entries", value: "512"},
 		{name: "hash-max-listpack-value", value: "64"},
 		{name: "hz", value: "10"},
+		{name: "lazyfree-lazy-eviction", value: "no"},
 		{name: "lazyfree-lazy-expire", value: "no"},
 		{name: "lazyfree-lazy-server-del", value: "no"},
 		{name: "lazyfree-lazy-user-del", value: "no"},
 		{name: "lazyfree-lazy-user-flush", value: "no"},
+		{name: "lfu-decay-time", value: "1"},
+		{name: "lfu-log-factor", value: "10"},
 		{name: "list-compress-depth", value: "0"},
 		{name: "list-max-listpack-size", value: "-2"},
 		{name: "lua-time-limit", value: "5000"}, // it only decides when Redis begins to reply BUSY
+		{name: "maxmemory-eviction-tenacity", value: "10"},
+		{name: "maxmemory-samples", value: "5"},
 		{name: "set-max-intset-entries", value: "512"},
 		{name: "stream-node-max-bytes", value: "4096"},
 		{name: "stream-node-max-entries", value: "100"},
@@ -128,6 +134,8 @@ func (c *conn) valueOf(s setting) string {
 		return "no"
 	case s.name == notifySetting:
 		return c.readNotifications()
+	case s.name == evictionSetting:
+		return c.readPolicy().String()
 	}
 	return s.value
 }
@@ -146,12 +154,15 @@ func matchesAny(patterns [][]byte, name string) bool {
 
 // CONFIG SET parameter value [parameter value ...]
 //
-// It sets all parameters or none.
+// It sets no parameter unless all are valid.
 func configSet(r *request) {
 	s := &r.conn.server.settings
 	values, problem := s.parse(r.args[2:])
 	if value, given := values[notifySetting]; given {
 		problem = r.setNotifications(value)
+	}
+	if value, given := values[evictionSetting]; given && problem == "" {
+		problem = r.setPolicy(value)
 	}
 	if problem == "" {
 		s.change(values)
@@ -175,6 +186,8 @@ func (s *settings) parse(pairs [][]byte) (values map[string]string, problem stri
 		if name == notifySetting {
 			value = string(pair[1])
 			_, reason = notify.Parse(value)
+		} else if name == evictionSetting {
+			reason = checkPolicy(value)
 		}
 		if reason != "" {
 			return nil, "ERR CONFIG SET failed (possibly related to argument '" + name + "') - " + reason
@@ -191,7 +204,7 @@ func (s *settings) change(values map[string]string) {
 	s.list = slices.Clone(s.list)
 	for i, old := range s.list {
 		value, given := values[old.name]
-		if !given || value == old.value || old.name == notifySetting {
+		if !given || value == old.value || old.name == notifySetting || old.name == evictionSetting {
 			continue
 		}
 		s.list[i].value = value

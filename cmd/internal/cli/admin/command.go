@@ -32,6 +32,7 @@ type adminFlags struct {
 type adminClient interface {
 	admin.Nodes
 	Admin(context.Context, directory.Command) (ring.Map, error)
+	Submit([]*client.Call)
 }
 
 // An adminRun is one invocation of such a subcommand. Results go to out, and progress to errs.

@@ -35,6 +35,14 @@ type scriptedCluster struct {
 	laterAt time.Time
 }
 
+// Submit fails all calls, because a scripted cluster has no stores.
+func (*scriptedCluster) Submit(calls []*client.Call) {
+	for _, call := range calls {
+		call.Err = client.ErrUnavailable
+		call.Done(call)
+	}
+}
+
 // newScriptedCluster returns a cluster with four nodes and four partitions.
 func newScriptedCluster(t *testing.T) *scriptedCluster {
 	var members []ring.Member

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"regexp"
@@ -27,11 +28,17 @@ replication factor, the cluster adds or drops replicas in the background. It is 
 interrupt or repeat the command. Raise the factor before you add the nodes for it, so that
 the cluster does not spread its data over more partitions first.
 
+An eviction policy removes keys when a node's memory is nearly full. Confine it to the
+databases or key prefixes of your cache, so that locks and queues are safe. With both, a
+key must be in one of the databases and have one of the prefixes. The flags of one command
+take effect together, and the other parts of the setting stay as they are.
+
 Only command-line flags change settings. Their environment variables are ignored here.`,
 		Example: `  understudy settings
   understudy settings --replication-factor 5 --wait
   understudy settings --grace 2h   # before long maintenance on a machine
-  understudy settings --sentinel-names mymaster,gitlab-redis`,
+  understudy settings --sentinel-names mymaster,gitlab-redis
+  understudy settings --eviction-policy allkeys-lru --eviction-prefix cache:`,
 	}
 	var s ring.Settings
 	flags := cmd.Flags()
@@ -39,9 +46,12 @@ Only command-line flags change settings. Their environment variables are ignored
 	flags.DurationVar(&s.Grace, "grace", 0, "time that a node may be down before its replicas are rebuilt on other nodes")
 	flags.StringVar(&s.SentinelNames, "sentinel-names", "", "master `names` under which Sentinel clients find the cluster, separated by commas")
 	cli.NotFromEnvironment(flags, "replication-factor", "grace", "sentinel-names")
+	var evictionFlags evictionFlags
+	var change evictionChange
+	evictionFlags.add(flags)
 	return adminCommand{
 		until: "all replicas are on their assigned nodes",
-		validate: func() error {
+		validate: func() (err error) {
 			switch {
 			case flags.Changed("replication-factor") && (s.Replicas < 1 || s.Replicas > ring.MaxVoters):
 				return fmt.Errorf("--replication-factor %d: choose 1 to %d", s.Replicas, ring.MaxVoters)
@@ -51,9 +61,16 @@ Only command-line flags change settings. Their environment variables are ignored
 				return fmt.Errorf("--sentinel-names %q: use letters, digits and the characters ._:- with commas between names, up to %d bytes",
 					s.SentinelNames, ring.MaxTextBytes)
 			}
-			return nil
+			change, err = evictionFlags.parse(flags)
+			if err == nil && change.parts != 0 && s != (ring.Settings{}) {
+				return errors.New("change eviction and the other settings in separate commands, because one change may fail without the other")
+			}
+			return err
 		},
 		do: func(ctx context.Context, r adminRun, _ []string) error {
+			if change.parts != 0 {
+				return r.setEviction(ctx, change)
+			}
 			if s == (ring.Settings{}) {
 				return r.showSettings(ctx)
 			}
@@ -72,13 +89,34 @@ Only command-line flags change settings. Their environment variables are ignored
 	}.command(cmd)
 }
 
-func (r adminRun) showSettings(ctx context.Context) error {
+func (r adminRun) showSettings(ctx context.Context) error { return r.printSettings(ctx, nil) }
+
+func (r adminRun) setEviction(ctx context.Context, change evictionChange) error {
+	setting, err := r.changeEviction(ctx, change)
+	if err != nil {
+		return err
+	}
+	changed := newEvictionStatus(setting)
+	changed.warn(r.errs)
+	return r.printSettings(ctx, changed)
+}
+
+// printSettings prints the settings. Unless changed is nil, it replaces the setting of eviction that the nodes report.
+func (r adminRun) printSettings(ctx context.Context, changed *EvictionStatus) error {
 	v, err := r.await(ctx, clusterView.untilComplete)
 	if err == nil && !v.Elastic() {
 		return client.ErrNoDirectory
 	}
 	result := newMembership(v, v.untilComplete())
+	if changed != nil {
+		result.Settings.Eviction, result.DryRun = changed, r.dryRun
+	} else if setting, known := v.eviction(); known {
+		result.Settings.Eviction = newEvictionStatus(setting)
+	}
 	return r.report(ctx, err, result, func(out io.Writer) error {
+		if result.DryRun {
+			fmt.Fprintln(out, "dry run: nothing was changed")
+		}
 		_, err := fmt.Fprint(out, result.Settings)
 		return err
 	})
@@ -94,6 +132,8 @@ type SettingsStatus struct {
 	Grace   status.Seconds `json:"graceSeconds"`
 
 	SentinelNames []string `json:"sentinelNames,omitempty"`
+	// Eviction is nil unless the partitions were asked for it, because the cluster map does not hold it.
+	Eviction *EvictionStatus `json:"eviction,omitempty"`
 }
 
 // NewSettingsStatus returns the settings in a cluster map, or the zero value if the cluster has a fixed map.
@@ -102,7 +142,7 @@ func NewSettingsStatus(m ring.Map) SettingsStatus {
 		return SettingsStatus{}
 	}
 	return SettingsStatus{
-		m.Name, m.Partitions(), m.Settings.Replicas, m.Replicas, status.Seconds(m.Settings.Grace.Seconds()), m.Settings.MasterNames(),
+		m.Name, m.Partitions(), m.Settings.Replicas, m.Replicas, status.Seconds(m.Settings.Grace.Seconds()), m.Settings.MasterNames(), nil,
 	}
 }
 
@@ -118,6 +158,10 @@ func (s SettingsStatus) String() string {
 	case s.InForce%2 == 0:
 		factor += fmt.Sprintf(" (tolerates no more failures than %d)", s.InForce-1)
 	}
-	return fmt.Sprintf("cluster             %s\npartitions          %d\nreplication factor  %s\ngrace period        %v\nSentinel names      %s\n",
+	text := fmt.Sprintf("cluster             %s\npartitions          %d\nreplication factor  %s\ngrace period        %v\nSentinel names      %s\n",
 		textCell(s.Name), s.Partitions, factor, s.Grace, textCell(strings.Join(s.SentinelNames, ",")))
+	if s.Eviction != nil {
+		text += s.Eviction.String()
+	}
+	return text
 }
