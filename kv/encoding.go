@@ -118,9 +118,10 @@ type entry struct {
 	time uint64   // see WithTime; zero means the time of the entry's stamp
 	args [][]byte // the arguments of all its operations
 
-	ceiling     ceiling // see WithCeiling
-	victims     []byte  // see [Store.ChooseVictims]
-	dryRunLevel uint64  // of a pending step, if the feature level has risen since
+	ceiling     ceiling   // see WithCeiling
+	allowance   allowance // see WithAllowance
+	victims     []byte    // see [Store.ChooseVictims]
+	dryRunLevel uint64    // of a pending step, if the feature level has risen since
 
 	busyFor int // how many more short commands may follow before the buffers of a long batch are dropped
 }
@@ -154,6 +155,10 @@ func (c *entry) decodePaced(b []byte, p pacer) error {
 			c.time = r.Fixed64()
 		case ceilingField:
 			c.ceiling.bytes = int(min(r.Uint(), math.MaxInt))
+		case firstAllowanceField:
+			c.allowance.first = int(min(r.Uint(), MaxAllowance))
+		case fullAllowanceField:
+			c.allowance.full = int(min(r.Uint(), MaxAllowance))
 		case finalCeilingField:
 			c.ceiling.final = r.Bool()
 		case 5:

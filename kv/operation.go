@@ -52,6 +52,9 @@ func (s *Store) runWithin(c *Command, steps, room int) Reply {
 	}
 	s.commit()
 	s.steps += uint64(steps - s.env.Steps)
+	if s.allowance.first > 0 && s.env.OverAllowance {
+		return Reply{Verdict: OverCeiling}
+	}
 	reply := Reply{Verdict: Applied, Results: s.results}
 	if len(s.events.Messages) > 0 {
 		reply.Published = s.placeMessages(c)
@@ -80,6 +83,7 @@ func (s *Store) setBudget(c *Command, steps, room int) (scripted bool) {
 	if s.scale > 0 && s.reading.active && l == &usualLimits && s.level >= LargeLevel { // a router repeats the read as a large one
 		s.valueBytes = s.scale.Bytes(s.valueBytes)
 	}
+	s.applyAllowance()
 	return scripted
 }
 
@@ -121,10 +125,14 @@ func (s *Store) runOps(ops []Op, undoable bool) {
 		if i%table.PrefetchKeys == 0 && i+1 < len(ops) {
 			s.prefetch(ops[i:])
 		}
-		s.undoable = undoable || transaction || ops[i].Kind == Do || s.ceiling.bytes > 0
+		s.undoable = undoable || transaction || ops[i].Kind == Do || s.ceiling.bytes > 0 || s.allowance.first > 0
 		s.pace(stepsPerOperation)
 		earlier := len(s.changes)
 		result := s.runOne(&ops[i])
+		if s.exceedsFirstAllowance(&ops[i], &result) {
+			s.abort(from, from+len(ops), TooLarge)
+			return
+		}
 		if transaction && aborts(&ops[i], result.Code) {
 			s.abort(from, from+len(ops), Aborted)
 			s.results[from+i] = result
@@ -464,6 +472,10 @@ func (s *Store) add(o *Op, old *table.Record) Result {
 // writeAt runs an Append or an Overwrite.
 func (s *Store) writeAt(o *Op, old *table.Record, offset int64) Result {
 	size, ok := s.overwrite(o.Key, old, offset, o.Value, o.maxValueBytes())
+	if !ok && s.env.PaddingAllowed && offset+int64(len(o.Value)) <= int64(o.maxValueBytes()) {
+		s.env.OverAllowance = true
+		return Result{Code: TooLarge, Number: overAllowance}
+	}
 	if !ok {
 		return Result{Code: TooLarge}
 	}

@@ -79,6 +79,9 @@ func NewProgram(partitions int, participants Participants, pace func(steps int))
 // SetLayout says where the keys of the following rounds are.
 func (p *Program) SetLayout(l ring.Layout) { p.layout = l }
 
+// SetAllowance limits the memory of each call, as [Store.WithAllowance] does. Zero limits nothing.
+func (p *Program) SetAllowance(bytes int) { p.store.allowance = allowance{full: bytes} }
+
 // MaySpan reports whether a [Program] can run the operations of a valid command.
 func MaySpan(ops []Op) bool {
 	for i := range ops {

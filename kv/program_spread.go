@@ -68,6 +68,7 @@ func (p *Program) split(row *redis.Command, o *Op) Result {
 func (c *spreadCommand) run() Result {
 	s, outer := c.scratch, c.program.store
 	s.pacer, c.redisKeyspace = outer.pacer, redisKeyspace{&s.keyspace}
+	s.allowance = outer.allowance
 	s.setBudget(&Command{Large: true}, outer.env.Steps, MaxLargeReplyBytes)
 	s.env.Keyspace, s.env.Databases, s.env.Remote, s.env.Random = c, c, c, outer.env.Random
 	s.env.Notifier, s.env.AnyKey, s.undoable = c, outer.env.AnyKey, true

@@ -184,7 +184,8 @@ func (s *Store) runForReal(pending []byte) (steps uint64) {
 	}
 	h, _ := e.Ops[0].StepHeader()
 	defer s.setTime(h.Time)()
-	left := s.env.Steps
+	left, allowed := s.env.Steps, s.allowance
+	s.allowance = allowance{} // the dry run has kept to its allowance
 	s.setBudget(&e.Command, largeLimits.steps, MaxLargeReplyBytes)
 	s.env.Level = cmp.Or(e.dryRunLevel, s.level)
 	seeds := seeder{seed: h.Seed}
@@ -203,7 +204,7 @@ func (s *Store) runForReal(pending []byte) (steps uint64) {
 			s.removeIfExpired(o.Key)
 		}
 	}
-	s.env.Level = s.level
+	s.env.Level, s.allowance = s.level, allowed
 	s.work += uint64(len(e.Ops))
 	steps, s.env.Steps = uint64(largeLimits.steps-s.env.Steps), left
 	return steps

@@ -190,7 +190,7 @@ func (r *scriptRun) runOps(ops []Op) (problem string) {
 		return redis.SyntaxError
 	}
 	clear(room.results) // otherwise the results of a longer command would keep their values alive
-	room.results, s.env.ReplyBytes = room.results[:0], maxScriptReplyBytes
+	room.results, s.env.ReplyBytes = room.results[:0], s.allowance.scriptLimit()
 	for i := range ops {
 		o := &ops[i]
 		result := r.runOp(o)
@@ -200,6 +200,10 @@ func (r *scriptRun) runOps(ops []Op) (problem string) {
 		case result.Code == OutOfMemory: // only in a round, where the leaders of its keys decide
 			result.decodeRefusal()
 			panic(scriptAbort{result.Code, refusalTexts[result.Code]})
+		case s.exceedsFirstAllowance(o, &result), result.Code == TooLarge && s.env.OverAllowance:
+			panic(s.abortOverAllowance())
+		case s.env.ReplyAllowed && o.Kind != Do && aborts(o, result.Code) && result.Code != Elsewhere:
+			panic(s.abortOverAllowance())
 		case aborts(o, result.Code) || (s.running.shared && result.Code == TooLarge):
 			panic(scriptAbort{TooLarge, scriptCallTooLarge})
 		}
@@ -237,6 +241,9 @@ func (r *scriptRun) runOp(o *Op) Result {
 	}
 	if s.running.written += max(created, o.Bytes()); s.running.written > maxScriptWriteBytes {
 		panic(scriptAbort{TooLarge, scriptWroteTooMuch})
+	}
+	if s.running.written > s.allowance.limit(maxScriptWriteBytes) {
+		panic(s.abortOverAllowance())
 	}
 	return result
 }

@@ -14,11 +14,12 @@ import (
 // Replicas hash and remember the errors of scripts, and scripts can read most of them. So their wording is part of
 // the format of the log.
 const (
-	scriptReplyTooLong = "ERR the script's reply exceeds the limit of its command or transaction, and the script had no effect"
-	scriptReplyNoRoom  = "OVERLOADED the partition has no room to keep another large reply; nothing happened, so it may be tried again"
-	scriptCallTooLarge = "ERR a command in the script exceeds the work limit or the reply limit of scripts, and the script had no effect"
-	scriptWroteTooMuch = "ERR the scripts of one command or transaction exceed the limit of 256 MiB of written data, and had no effect"
-	scriptElsewhere    = "CROSSSLOT Script attempted to access %s outside of its partition, and had no effect: " +
+	scriptReplyTooLong  = "ERR the script's reply exceeds the limit of its command or transaction, and the script had no effect"
+	scriptReplyNoRoom   = "OVERLOADED the partition has no room to keep another large reply; nothing happened, so it may be tried again"
+	scriptCallTooLarge  = "ERR a command in the script exceeds the work limit or the reply limit of scripts, and the script had no effect"
+	scriptWroteTooMuch  = "ERR the scripts of one command or transaction exceed the limit of 256 MiB of written data, and had no effect"
+	scriptOverAllowance = "ERR the script needs more memory than a node can spare, and had no effect; split the work, or raise --memory-budget"
+	scriptElsewhere     = "CROSSSLOT Script attempted to access %s outside of its partition, and had no effect: " +
 		"declare a key and give all keys a common hash tag, or create the cluster with --partitions 1"
 )
 
@@ -63,7 +64,9 @@ func (s *Store) eval(o *Op) Result {
 	out.RESP3 = o.RESP3
 
 	// The script's commands have their own budget and their own reply buffer.
-	steps, replyBytes, crowded := s.env.Steps, s.env.ReplyBytes, s.env.Crowded
+	steps, replyBytes, crowded, replyAllowed := s.env.Steps, s.env.ReplyBytes, s.env.Crowded, s.env.ReplyAllowed
+	limit := s.allowance.scriptLimit()
+	s.env.ReplyAllowed, r.room.machine.MemoryLimit = limit < lua.MaxMemoryBytes, limit
 	budget := min(steps, MaxScriptSteps)
 	s.env.Steps, s.env.Crowded, s.replies = budget, false, r.room.replies
 	s.undoable = true
@@ -71,6 +74,7 @@ func (s *Store) eval(o *Op) Result {
 	s.pace(0) // run mistakes a job's cancellation for a bug; this resumes the cancellation
 	used := budget - s.env.Steps
 	s.env.Steps, s.env.ReplyBytes, s.env.Crowded, r.room.replies = steps-used, replyBytes, crowded, s.replies
+	s.env.ReplyAllowed = replyAllowed
 	r.room.release()
 	s.use(o.DB)
 	if s.program != nil {
@@ -79,7 +83,10 @@ func (s *Store) eval(o *Op) Result {
 
 	if end.text == "" && len(out.Buf)-start > replyBytes {
 		end = (scriptAbort{TooLarge, scriptReplyTooLong})
-		if crowded {
+		switch {
+		case replyAllowed:
+			end = s.abortOverAllowance()
+		case crowded:
 			end.text = scriptReplyNoRoom
 		}
 	}
@@ -131,8 +138,17 @@ func (r *scriptRun) run(out *reply.Writer) (end scriptAbort) {
 		}
 		return scriptAbort{code: Failed}
 	default:
+		if err == lua.ErrMemory && r.room.machine.MemoryLimit < lua.MaxMemoryBytes {
+			return s.abortOverAllowance()
+		}
 		return scriptAbort{TooLarge, err.Error()}
 	}
+}
+
+// abortOverAllowance records that a script has exceeded the allowance of its command, and returns its end.
+func (s *Store) abortOverAllowance() scriptAbort {
+	s.env.OverAllowance = true
+	return scriptAbort{TooLarge, scriptOverAllowance}
 }
 
 // admit applies the flags of a script's first line.

@@ -35,6 +35,8 @@ type Store struct {
 	trial       *trial   // or nil
 	program     *Program // nil unless this is the store of a program
 
+	readAllowance allowance // see AllowReads
+
 	// Buffers for the current command, which the next command reuses.
 	command     entry
 	settling    entry // the pending step that the current command runs
@@ -44,6 +46,7 @@ type Store struct {
 	buffer      []byte
 	running     commandScripts
 	ceiling     ceiling
+	allowance   allowance
 	excess      int         // what it would have added, if it was undone for its ceiling
 	metLock     bool        // one of its scripts has met a lock, and was undone
 	scriptRoom  *scriptRoom // nil until the first script
@@ -188,6 +191,7 @@ func (s *Store) execute(command []byte) []byte {
 		s.evictFor(c)
 	}
 	s.setCeiling(c.ceiling)
+	s.setAllowance(c.allowance, &c.Command, len(command))
 	s.bulk = len(c.Ops) >= s.scale.Count(bulkOps)
 	s.env.Now, s.env.Random, s.env.Summing = s.clock, mix.Word(s.hash, s.stamp), s.level >= LargeLevel
 	if s.level >= LargeLevel {
@@ -214,7 +218,7 @@ func (s *Store) execute(command []byte) []byte {
 		return s.encode(Reply{Verdict: verdict})
 	}
 	if s.level >= LargeLevel {
-		longRoom = s.sessions.longRoom(s.level) // with what this command has acknowledged
+		longRoom = s.replyRoom(s.sessions.longRoom(s.level)) // with what this command has acknowledged
 	}
 	if reply, known := session.replies[c.Session.Serial]; known {
 		s.duplicates++
@@ -229,6 +233,9 @@ func (s *Store) execute(command []byte) []byte {
 	if isJoin && !s.join(pieces) {
 		return s.encode(Reply{Verdict: Invalid})
 	}
+	if s.ceiling.bytes == 0 {
+		pieces = nil // they cannot be needed again, so their memory is freed before the command runs
+	}
 	room, longest := MaxLargeReplyBytes, longRoom
 	// Such a command may remove what it returns, so its reply has to fit and is never forgotten.
 	if len(c.Parts) > 0 || has(c.Ops, Do) || HasScript(c.Ops) || c.isOfRound() {
@@ -239,7 +246,7 @@ func (s *Store) execute(command []byte) []byte {
 		s.restorePieces(session, pieces)
 		return overCeilingReply(s.excess)
 	}
-	if !IsLockedReply(reply) {
+	if !IsLockedReply(reply) && !NeedsMemory(reply) {
 		s.sessions.remember(session, c.Session.Serial, reply, longest, s.level)
 	}
 	return reply
@@ -282,6 +289,7 @@ func (s *Store) ReadAt(query []byte, now uint64) (reply []byte, ok bool) {
 		return s.encode(Reply{Verdict: Invalid}), true
 	}
 	s.beginRead(now)
+	s.setAllowance(s.readAllowance, &c.Command, len(query))
 	results := s.run(&c.Command, MaxLargeReplyBytes)
 	if !s.endRead() {
 		return nil, false
@@ -340,7 +348,7 @@ func recycleBusy[T any](s []T, kept int, busy bool) []T {
 // release drops the references that the current command and its results hold.
 func (s *Store) release() {
 	s.command.release()
-	s.ceiling = ceiling{}
+	s.ceiling, s.allowance = ceiling{}, allowance{}
 	s.results = recycleBusy(s.results, 2*keptOps, s.command.busyFor > 0)
 	if s.replies.Buf = s.replies.Buf[:0]; cap(s.replies.Buf) > keptBytes {
 		s.replies.Buf = nil

@@ -71,6 +71,8 @@ func renderLength(w *reply.Writer, t *Translation, results []Result) {
 	switch op := &t.Ops[0]; {
 	case results[0].Code != TooLarge:
 		renderNumber(w, t, results)
+	case results[0].Number == overAllowance:
+		w.Error(redis.OverAllowance)
 	case op.Kind == Append || op.Offset > int64(MaxLongBytes-len(op.Value)):
 		w.Error("ERR string exceeds maximum allowed size (proto-max-bulk-len)")
 	default:
@@ -133,10 +135,10 @@ func ErrorText(c Code) string {
 			"node's volume"
 	case TooLarge:
 		return "ERR the reply exceeds the limit of " + limitByLevel(MaxLargeReplyBytes, MaxReplyBytes) +
-			", and the command had no effect"
+			" or what --memory-budget can hold, and the command had no effect"
 	case OnlyRanges:
 		return "ERR the value exceeds the limit of " + limitByLevel(MaxLargeValueBytes, MaxValueBytes) +
-			" for this command, which had no effect; use GET or GETRANGE outside of MULTI"
+			" or what --memory-budget can hold for this command, which had no effect; use GET or GETRANGE outside of MULTI"
 	}
 	return "ERR not done: " + c.String()
 }

@@ -21,6 +21,7 @@ type machine struct {
 var (
 	_ peer.CompleteMachine = (*machine)(nil)
 	_ peer.Throttling      = (*machine)(nil)
+	_ peer.Budgeted        = (*machine)(nil)
 )
 
 // NewMachine returns the empty state machine of a partition. Its sessions expire after ttl, which
@@ -165,6 +166,20 @@ func (m *machine) Excess(result []byte) int { return kv.Excess(result) }
 
 // ReplyBytes implements [peer.Capped].
 func (m *machine) ReplyBytes() int { return m.store.RememberedBytes() }
+
+// WithAllowance implements [peer.Budgeted].
+func (m *machine) WithAllowance(command []byte, first, full int) []byte {
+	return m.store.WithAllowance(command, first, full)
+}
+
+// AllowReads implements [peer.Budgeted].
+func (m *machine) AllowReads(first, full int) { m.store.AllowReads(first, full) }
+
+// NeedsMemory implements [peer.Budgeted].
+func (m *machine) NeedsMemory(result []byte) bool { return kv.NeedsMemory(result) }
+
+// UploadOf implements [peer.Budgeted].
+func (m *machine) UploadOf(command []byte) (session uint64, bytes int) { return kv.UploadOf(command) }
 
 // Bug implements [peer.Metered].
 func (m *machine) Bug() error { return m.store.Bug() }

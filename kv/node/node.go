@@ -151,6 +151,7 @@ type Node struct {
 	self         actors.NodeID
 	startedAt    time.Duration
 	joined       bool
+	work         workLedger
 	joinedAt     time.Duration
 	recovered    bool
 	damaged      bool           // the journal has lost records at some time, perhaps whole groups
@@ -254,6 +255,8 @@ func (n *Node) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		n.leaderChanged(ctx, m)
 	case peer.LogSize:
 		n.logGrew(ctx, m)
+	case peer.WorkClaims:
+		n.workClaimed(ctx, m)
 	case peer.MemoryUse:
 		n.memoryChanged(ctx, m)
 	case capacity:
@@ -337,7 +340,7 @@ func (n *Node) start(ctx actors.Context) {
 		ctx.Spawn(heartbeatsName, newHeartbeats(ctx.Self(), n.config))
 		ctx.Spawn(wire.FeedName, feed.New(cmp.Or(n.config.FeedBytes, feed.DefaultBytes), n.config.Scale))
 		ctx.Spawn(pubsub.Name, pubsub.NewActor(pubsub.Config{Maps: ctx.Self(), TrackingBytes: n.config.TrackingBytes, Scale: n.config.Scale}))
-		ctx.Spawn(wire.CoordinatorName, coordinator.New(n.config.Map.InitialPartitions(), n.config.Router))
+		ctx.Spawn(wire.CoordinatorName, coordinator.New(n.config.Map.InitialPartitions(), n.config.Router, n.workLimits()))
 		n.receiveSpace(ctx, spaceTick{})
 		n.startUsers(ctx)
 	}
@@ -424,6 +427,7 @@ func (n *Node) spawn(ctx actors.Context, group raft.GroupID, s raft.State) {
 		PieceBytes:    n.config.PieceBytes,
 		MemoryStep:    n.memoryStep(),
 		Full:          n.full,
+		Work:          n.workLimits(),
 		Unmet:         n.unmet,
 		Members:       n.members,
 		Gated:         group != wire.DirectoryGroup, // a node with a new address must announce that before it can be met
@@ -438,6 +442,7 @@ func (n *Node) spawn(ctx actors.Context, group raft.GroupID, s raft.State) {
 	}
 	if group == wire.DirectoryGroup {
 		c.Label, c.SnapshotBytes = slog.String("group", "directory"), min(c.SnapshotBytes, directorySnapshotBytes)
+		c.Work = peer.WorkLimits{}
 	}
 	ref := ctx.Spawn(message.PeerName(group), peer.New(c))
 	i, _ := n.find(group)

@@ -95,6 +95,9 @@ func (f bitField) set(c *call, n int64) {
 	c.chargeUpdate(min(length, chunks*chunkBytes))
 	c.charge(length / chunkBytes)
 	if !c.keys.Overwrite(c.args[1], at, window) {
+		if c.env.PaddingAllowed {
+			c.exceedAllowance()
+		}
 		c.overBudget(gapTooLong, largeGapLimit)
 	}
 	c.chargeUpdate(max(at-length, 0))
@@ -305,6 +308,7 @@ func bitop(c *call) {
 	}
 	const combinedBytesPerStep = 16
 	c.chargeEach(len(sources)+1, lookupSteps+longest/combinedBytesPerStep)
+	c.reserve(longest)
 	var initial byte
 	if operator == "and" || operator == "not" {
 		initial = 0xff

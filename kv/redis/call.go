@@ -2,6 +2,7 @@ package redis
 
 import (
 	"fmt"
+	"math"
 	"math/bits"
 
 	"github.com/understudy-kv/understudy/kv/collection"
@@ -67,6 +68,13 @@ type Env struct {
 	Steps, ReplyBytes int
 	// Crowded means that ReplyBytes is temporarily lower than usual.
 	Crowded bool
+	// Allowance, unless zero, limits the memory that commands take besides their arguments and replies. Reserved is how much
+	// of it the writes so far have kept.
+	Allowance, Reserved int
+	// ReplyAllowed and PaddingAllowed mean that the allowance has lowered the limit for replies, or for gaps in strings.
+	ReplyAllowed, PaddingAllowed bool
+	// OverAllowance is set when a command fails because of the allowance.
+	OverAllowance bool
 	// Large means that the command has the budget of a large command.
 	Large bool
 	// Pace, unless nil, is called with the number of steps as work proceeds. It may suspend the command.
@@ -123,6 +131,7 @@ const (
 func (c *Command) Run(env *Env, args [][]byte, out *reply.Writer) (Outcome, error) {
 	start := len(out.Buf)
 	env.Resolved = nil
+	reserved := env.Reserved
 	env.call = call{command: c, args: args, env: env, keys: env.Keyspace, out: output{out, env}, replyEnd: start + env.ReplyBytes}
 	end := attempt(&env.call, func(call *call) {
 		if env.Remote != nil && remoteCommands[c.Name] != nil {
@@ -138,6 +147,9 @@ func (c *Command) Run(env *Env, args [][]byte, out *reply.Writer) (Outcome, erro
 		out.Error(loggedText(end.text, end.detail))
 	case env.call.wouldBlock:
 		end.outcome = WouldBlock
+	}
+	if env.Reserved != reserved && !c.Is(Write) {
+		env.Reserved = reserved // only a write keeps what it has built
 	}
 	env.call = call{}
 	return end.outcome, end.bug
@@ -210,6 +222,28 @@ func (c *call) charge(steps int) {
 	c.env.pace(steps)
 }
 
+// elementBytes is about the memory that an element takes in a map or a new collection, besides its bytes.
+const elementBytes = 64
+
+// reserve deducts memory from the allowance, before it is allocated. It ends the command if too little remains.
+func (c *call) reserve(bytes int) {
+	if c.env.Allowance == 0 {
+		return
+	}
+	if bytes > c.env.Allowance-c.env.Reserved {
+		c.exceedAllowance()
+	}
+	c.env.Reserved += bytes
+}
+
+// reserveEach reserves n times bytes, and guards against an overflow of the product.
+func (c *call) reserveEach(n, bytes int) { c.reserve(int(min(int64(n)*int64(bytes), math.MaxInt32))) }
+
+func (c *call) exceedAllowance() {
+	c.env.OverAllowance = true
+	panic(abort{outcome: OverBudget, text: OverAllowance})
+}
+
 // pace lets the command be suspended. Work that was charged in advance calls it regularly.
 func (e *Env) pace(steps int) {
 	if e.Pace != nil {
@@ -232,6 +266,9 @@ func (c *call) overBudget(usual, large string) {
 
 // refuseReply ends a command whose reply does not fit.
 func (c *call) refuseReply() {
+	if c.env.ReplyAllowed {
+		c.exceedAllowance()
+	}
 	if c.env.Crowded {
 		panic(abort{outcome: OverBudget, text: noRoomForReply})
 	}

@@ -142,6 +142,7 @@ func (c *call) readPayload(payload []byte) rdb.Value {
 		excess := max(bytes-allowance, 0)
 		allowance -= bytes - excess
 		c.charge(steps + 2*bytes/bytesPerStep + excess)
+		c.reserve(steps + bytes) // an element takes about one byte for each of its steps
 	}
 	c.charge(2 * len(payload) / bytesPerStep)
 	newest := rdb.TemplateVersion

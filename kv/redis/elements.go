@@ -258,6 +258,7 @@ func (c *call) sample(n int, count int64) []int {
 	}
 	size := int(min(max(-count, min(count, int64(n))), math.MaxInt))
 	c.chargeEach(size, c.scaled(lookupSteps))
+	c.reserveEach(size, elementBytes/4)
 	positions := make([]int, size)
 	moved := map[int]int{} // a Fisher-Yates shuffle that stores only what differs: place i holds i+moved[i]
 	for i := range positions {

@@ -227,6 +227,7 @@ func (s *geoSearch) collect(c *call) (matches []geoMatch) {
 			}
 			c.charge(testSteps)
 			if meters, inside := area.Contains(p); inside {
+				c.reserve(elementBytes / 2)
 				matches = field.Push(matches, geoMatch{scored{member, score}, meters}, c.env.Pace)
 				if s.any && len(matches) == s.count {
 					return matches

@@ -70,6 +70,9 @@ func copyKey(c *call) {
 	}
 	c.require(db != c.selected() || !bytes.Equal(c.args[1], c.args[2]), sameObject)
 	copied := c.copyValue(db, c.args[2], replace)
+	if copied { // the copy shares the source's memory, but only until the next restart
+		c.reserve(c.keys.Lookup(c.args[1]).MemoryBytes)
+	}
 	if copied {
 		// The copy shares memory with the original, but a snapshot stores both in full, and so does a replica that
 		// loads it.

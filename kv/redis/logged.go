@@ -138,6 +138,10 @@ var loggedErrors = []loggedError{
 	{tooFewPairs, "ERR wrong number of key-value pairs"},
 	{badCondition, "ERR Invalid condition. Use IFEQ or IFNE"},
 	{conditionOnCollection, "ERR Key should be of string type if conditions are specified"},
+
+	// Level 12. A read gets this error at any level, so earlier releases must be able to show it.
+	{OverAllowance, "ERR the command or its reply needs more memory than a node can spare, and had no effect; " +
+		"ask for less, or raise --memory-budget on all nodes"},
 }
 
 type loggedError struct{ wording, logged string }

@@ -143,6 +143,7 @@ func (operator setOperator) store(c *call) {
 	result := c.pacer().CollectSet(func(yield func(string) bool) {
 		for member := range operator(c, c.findSets(c.args[2:])) {
 			c.charge(collectSteps(len(member)))
+			c.reserve(elementBytes + len(member))
 			if !yield(member) {
 				return
 			}
@@ -214,7 +215,11 @@ func inAny(c *call, sets []*collection.Set) iter.Seq[string] {
 		for _, set := range sets {
 			for member := range set.Elements(0) {
 				c.charge(lookupSteps + len(member)/bytesPerStep)
-				if !seen[member] && !yield(member) {
+				if seen[member] {
+					continue
+				}
+				c.reserve(elementBytes / 2)
+				if !yield(member) {
 					return
 				}
 				seen[member] = true

@@ -150,6 +150,7 @@ func sortKey(c *call) {
 			switch value, found := c.lookupPattern(pattern, item.name); {
 			case s.store:
 				c.chargeUpdate(len(value))
+				c.reserve(elementBytes/4 + len(value))
 				list.Insert(list.Len(), []byte(value))
 			case found:
 				c.replyElement(value)
@@ -173,6 +174,7 @@ func (s sortOptions) order(c *call, source collection.Collection) []sortItem {
 	}
 	// The charge does not count actual comparisons, because their number may differ between Go releases.
 	c.chargeEach(source.Len()+source.Bytes()/bytesPerStep, 1+bits.Len(uint(source.Len())))
+	c.reserveEach(source.Len(), elementBytes)
 	items := make([]sortItem, 0, source.Len())
 	for name := range c.names(source) {
 		c.env.pace(filterSteps)
@@ -186,6 +188,7 @@ func (s sortOptions) order(c *call, source collection.Collection) []sortItem {
 		case s.alpha && !found:
 			item.number = -1
 		case s.alpha:
+			c.reserve(len(weight))
 			item.text = weight
 		case found:
 			item.number = c.sortNumber(weight)

@@ -51,6 +51,7 @@ func (op operator) reply(c *call) {
 	var members []scored
 	for m := range q.members {
 		c.chargeLookup(len(m.member)) // pays for sorting this member
+		c.reserve(elementBytes / 2)
 		members = field.Push(members, m, c.env.Pace)
 	}
 	slices.SortFunc(members, func(a, b scored) int {
@@ -177,6 +178,7 @@ func (q *combination) unite() (all []scored) {
 			if i, found := positions[m.member]; found {
 				all[i].score = q.aggregate(all[i].score, m.score)
 			} else {
+				q.call.reserve(elementBytes)
 				positions[m.member], all = len(all), field.Push(all, m, q.call.env.Pace)
 			}
 		}

@@ -83,7 +83,14 @@ func (c *call) newSortedSet(parts ...iter.Seq[scored]) *collection.SortedSet {
 
 // storeMembers stores the members at the command's first key, and replies with their number.
 func (c *call) storeMembers(members iter.Seq[scored]) {
-	z := c.newSortedSet(members)
+	z := c.newSortedSet(func(yield func(scored) bool) {
+		for m := range members {
+			c.reserve(2 * (elementBytes + len(m.member)))
+			if !yield(m) {
+				return
+			}
+		}
+	})
 	c.replace(c.args[1], z, c.command.Name)
 	c.out.Count(z.Len())
 }

@@ -143,6 +143,7 @@ func lcs(c *call) {
 		c.fail(lcsLimit)
 	}
 	c.chargeEach(first.Length+1, second.Length/cellsPerStep+1)
+	c.reserveEach(first.Length+1, 2*(second.Length+1))
 	a, b := c.substring(c.args[1], 0, first.Length), c.substring(c.args[2], 0, second.Length)
 	runs := c.commonRuns(a, b)
 	var common []byte

@@ -34,6 +34,7 @@ type preparation struct {
 	partition    int
 	layout       uint64 // the number of the layout that has determined the partition
 	level        uint64
+	memoryBytes  int // what the command needs in a store; zero for the coordinator's commands, which it limits itself
 	write, grows bool
 	refusal      kv.Code // see [kv.Op.Refusal]
 	command      []byte  // encoded as large, without a session
@@ -60,10 +61,17 @@ func (c *Call) prepare(m *ring.Map) {
 		command := kv.Command{Ops: c.Ops, Large: true, Scripts: kv.ScriptTexts(c.Ops, true)}
 		bytes, _ := sizeOf(c.Ops)
 		p.level, p.write, p.grows = command.Level(), command.IsWrite(), command.Grows()
-		p.refusal = refusalOfPieces(c.Ops)
+		p.refusal, p.memoryBytes = refusalOfPieces(c.Ops), memoryOf(c.Ops)
 		p.command = command.AppendTo(field.MakeLong(bytes + len(c.Ops)*opBytes))
 	}
 	c.prepared = p
+}
+
+func memoryOf(ops []kv.Op) (bytes int) {
+	for i := 0; i < len(ops) && ops[0].Kind < kv.OpenEpoch; i++ {
+		bytes += ops[i].MemoryBytes()
+	}
+	return bytes
 }
 
 // refusalOfPieces returns the [kv.Op.Refusal] for the pieces of a command.
@@ -169,7 +177,7 @@ func (p *partition) continueUpload(c *Call) {
 		rest := u.command[u.sent*u.pieceBytes:]
 		u.sent++
 		op := kv.PieceOp(rest[:min(len(rest), u.pieceBytes)], c.prepared.level)
-		op.Grows, op.Refusal = c.prepared.grows, c.prepared.refusal
+		op.Grows, op.Refusal, op.Offset = c.prepared.grows, c.prepared.refusal, int64(c.prepared.memoryBytes)
 		piece := p.ownWrite(pieceOfUpload, kv.Command{Session: u.header(u.sent, 0), Ops: []kv.Op{op}})
 		piece.owner, piece.Done = c, u.pieceDone
 		piece.moveTo(throttled)

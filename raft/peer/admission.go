@@ -122,7 +122,7 @@ func (p *Peer) park(ctx actors.Context, w parked) bool {
 	for i := range s.parked {
 		waiting += s.parked[i].memoryBytes()
 	}
-	if waiting >= p.config.Scale.Bytes(maxParkedBytes) {
+	if waiting >= p.queueBytes(maxParkedBytes) {
 		return false
 	}
 	ctx.Mark(markParked)

@@ -25,7 +25,7 @@ type backlog struct {
 // hasWork reports whether another turn would apply an entry, continue a job or run a read.
 func (p *Peer) hasWork() bool {
 	mayRead := p.reads.waiting(forBacklog) || (p.reads.waiting(forSlowTurn) && !p.downloadsFull())
-	return len(p.backlog.entries) > 0 || p.backlog.job.Job != nil || mayRead
+	return len(p.backlog.entries) > 0 || p.backlog.job.Job != nil || mayRead || p.mayRunHeavyRead()
 }
 
 // nextTurn is a message that a peer sends itself while it has more work than fits into a turn. It comes from a timer,
@@ -91,6 +91,7 @@ func (p *Peer) apply(ctx actors.Context, committed []raft.Entry) {
 		if !p.running() {
 			return
 		}
+		p.trackUpload(&e)
 		holdForFeed := p.emit(ctx, e, result)
 		p.completeCommand(ctx, e, result, holdForFeed)
 		if p.waitlist != nil {

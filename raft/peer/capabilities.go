@@ -9,7 +9,7 @@ import (
 )
 
 // A CompleteMachine implements every optional interface that affects requests, which is all of them except
-// [Publisher] and [Throttling]. A peer never asks for this interface. It exists for compile-time assertions, because a
+// [Publisher], [Throttling] and [Budgeted]. A peer never asks for this interface. It exists for compile-time assertions, because a
 // machine or a wrapper that misses one method would silently lose a whole feature.
 type CompleteMachine interface {
 	StateMachine
@@ -43,6 +43,7 @@ type capabilities struct {
 	emitting  Emitting
 	locking   Locking
 	throttle  Throttling
+	budgeted  Budgeted
 
 	// These are nil if the machine lacks them, because the peer then has to act differently.
 	expiring   Expiring     // without it, reads use Read, and the leader proposes no ticks
@@ -64,6 +65,7 @@ func capabilitiesOf(m StateMachine) capabilities {
 		emitting:  orDefault[Emitting](m),
 		locking:   orDefault[Locking](m),
 		throttle:  orDefault[Throttling](m),
+		budgeted:  orDefault[Budgeted](m),
 	}
 	c.expiring, _ = m.(Expiring)
 	c.stored, _ = m.(Stored)
@@ -126,3 +128,10 @@ func (defaults) Locked() bool                       { return false }
 
 func (defaults) Admit([]byte, time.Duration) bool { return true }
 func (defaults) Throttles(time.Duration) bool     { return false }
+
+// Budgeted: no request needs much memory.
+
+func (defaults) WithAllowance(command []byte, _, _ int) []byte { return command }
+func (defaults) AllowReads(_, _ int)                           {}
+func (defaults) NeedsMemory([]byte) bool                       { return false }
+func (defaults) UploadOf([]byte) (session uint64, bytes int)   { return 0, 0 }

@@ -45,19 +45,19 @@ type loggedCommand struct {
 // longCommandBytes is the length from which a command is worth a search for an earlier copy, which saves replicating it twice.
 const longCommandBytes = 16 << 10
 
-// receiveCommand proposes a command, unless it has to wait for a throttle or for disk space, or is refused.
+// receiveCommand proposes a command, unless it has to wait for memory, a throttle or disk space, or is refused.
 func (p *Peer) receiveCommand(ctx actors.Context, q message.Request, c client, step, release bool) {
 	if len(q.Body) > p.config.Scale.Bytes(longCommandBytes) && p.leadingTerm() != 0 && p.dropsCopy(ctx, &c) {
 		return
 	}
-	if !p.admitThrottled(ctx, &q, &c) || !p.admitToDisk(ctx, &q, &c) {
+	if !p.admitToMemory(ctx, &q, &c) || !p.admitThrottled(ctx, &q, &c) || !p.admitToDisk(ctx, &q, &c) {
 		return
 	}
 	if p.memoryFull() {
 		q.Body = p.metered.WithoutGrowth(q.Body)
 	}
 	c.isStep = step
-	data := p.withCeiling(q.Body, &c)
+	data := p.withCeiling(p.withAllowance(q.Body, &c), &c)
 	p.propose(&c, raft.Proposal{After: q.Seen, Data: data})
 	if release {
 		p.proposeAgain(ctx)
@@ -110,7 +110,7 @@ func (p *Peer) clientOf(e raft.Entry) *client {
 }
 
 // completeCommand answers the client that proposed the applied entry at this replica, if any. A command whose entry had
-// no effect waits again, for disk space or for a release.
+// no effect waits again, for memory, for disk space or for a release.
 func (p *Peer) completeCommand(ctx actors.Context, e raft.Entry, result []byte, holdForFeed bool) {
 	if p.clientOf(e) == nil {
 		return
@@ -123,6 +123,11 @@ func (p *Peer) completeCommand(ctx actors.Context, e raft.Entry, result []byte, 
 	p.commands.logged = p.commands.logged[1:]
 	c.client.mayTakeEffect = false // the result says whether it did
 	if p.requestExcess(ctx, c.client, result) {
+		return
+	}
+	if p.budgeted.NeedsMemory(result) {
+		p.space.releaseFunds(&c.client)
+		p.awaitMemory(ctx, c.client)
 		return
 	}
 	if p.locking.MetLock(result) {

@@ -25,6 +25,8 @@
 //     the replica stops leading.
 //   - forExpiry: the read waits for a tick, which is an empty command that deletes expired keys. It runs again when the
 //     tick is answered, whether or not the tick was applied.
+//   - forMemory: the read has exceeded its first allowance, and runs again when the node grants the full allowance. The
+//     answer is Overloaded after maxThrottleWait.
 //
 // A readEvent moves a read to another queue, and Peer.moveRead chooses the queue:
 //
@@ -37,8 +39,9 @@
 //	metLock              (running)                     forUnlock
 //	metExpiredKey        (running)                     forExpiry
 //	tickAnswered         forExpiry                     forBacklog
+//	neededMemory         (running)                     forMemory
 //
-// Peer.runRead runs a read from forBacklog, forSlowTurn or forUnlock. A long read runs as a [Job], over several turns.
+// Peer.runRead runs a read from forBacklog, forSlowTurn, forUnlock or forMemory. A long read runs as a [Job].
 // The answer is NotLeader if a read meets a lock or an expired key at a follower, if a linearizable read needs
 // the clock of a replica that no longer leads, or if the replica stops. The outcome of a read is never Unknown.
 //
@@ -53,6 +56,7 @@
 //   - proposed: the command is in the input of the next step.
 //   - logged: the command's entry is in the log, and is not completely applied.
 //   - locked: the entry met a lock and had no effect, or a [Throttling] machine has delayed the command. It waits for a release.
+//     A command that waits for working memory is in this stage too: see work.go.
 //
 // These functions of Peer move a command:
 //
@@ -60,15 +64,15 @@
 //	receiveWait      (new)     waiting; as if new, if its turn is over; Parked if it has no turn yet; NotLeader
 //	proposeTurns     waiting   as if new, when its turn has come; Parked if earlier waiters are late
 //	closeWaitlist    waiting   NotLeader, when the leader's term has ended
-//	receiveCommand   (new)     proposed; locked if it is throttled; parked if it needs more disk space; Overloaded if there is none
+//	receiveCommand   (new)     proposed; locked if it is throttled or lacks memory; parked if it needs more disk space; Overloaded if there is none
 //	resumeParked     parked    as if new, when the node has answered; Overloaded if the node is busy; NotLeader
 //	rejectOverdue    parked    Overloaded after maxParkedTime, if it adds data
 //	trackAccepted    proposed  logged; NotLeader or Overloaded if the log did not take it
-//	completeCommand  logged    Done; locked if its entry met a lock; parked if its entry exceeded its ceiling
+//	completeCommand  logged    Done; locked if its entry met a lock or needs memory; parked if its entry exceeded its ceiling
 //	abandonCommands  logged    Unknown, when the leader's term has ended
 //	failPending      proposed  Unknown, when the replica stops
 //	failPending      logged    Unknown, when the replica stops
-//	proposeAgain     locked    as if new, behind a release or when no lock is left
+//	proposeAgain     locked    as if new, behind a release, when no lock is left, or when memory is granted
 //	endLockWaits     locked    Overloaded after maxLockWait or maxThrottleWait; NotLeader when the leader's term has ended
 //
 // The stages waiting, parked and locked have memory limits, beyond which the answer is Overloaded. The outcome Parked is
@@ -100,7 +104,7 @@
 //  2. While it is true, the only answer is Unknown; Peer.respond enforces this. NotLeader, Overloaded and Refused
 //     therefore mean that this copy had no effect and never will.
 //  3. While it is true, the command is not proposed again; Peer.propose asserts this. A command is proposed again only
-//     after a lock or a ceiling has left its entry without effect, so at most one entry of a copy takes effect.
+//     after a lock, an allowance or a ceiling has left its entry without effect, so at most one entry of a copy takes effect.
 //  4. Done carries the result of the copy's own entry. Peer.completeCommand asserts that the applied entry has the index
 //     and the term with which the command was logged.
 //  5. A command is recorded as logged before its entry is applied. An entry is not durable, and therefore not committed,

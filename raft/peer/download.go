@@ -107,11 +107,15 @@ func (ds Downloads) deadline() time.Duration {
 	return next
 }
 
+// Bytes returns the total length of the downloads.
+func (ds Downloads) Bytes() (total int) {
+	for _, d := range ds {
+		total += len(d.body)
+	}
+	return total
+}
+
 // downloadsFull reports whether the downloads take so much memory that slow reads have to wait.
 func (p *Peer) downloadsFull() bool {
-	bytes := 0
-	for _, d := range p.downloads {
-		bytes += len(d.body)
-	}
-	return bytes >= p.config.Scale.Bytes(maxDownloadBytes)
+	return p.downloads.Bytes() >= p.queueBytes(maxDownloadBytes)
 }

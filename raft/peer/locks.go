@@ -75,7 +75,7 @@ func (p *Peer) awaitRelease(ctx actors.Context, c client) {
 		p.locks.counts.Waits++
 	}
 	ctx.Mark(markMetLock)
-	if len(p.commands.locked) >= p.config.MaxPending || p.commands.lockedBytes >= p.config.Scale.Bytes(maxLockWaitBytes) {
+	if len(p.commands.locked) >= p.config.MaxPending || p.commands.lockedBytes >= p.queueBytes(maxLockWaitBytes) {
 		p.locks.counts.Timeouts++
 		p.respond(ctx, c, blocked)
 		return
@@ -100,9 +100,10 @@ func (p *Peer) admitThrottled(ctx actors.Context, q *message.Request, c *client)
 	return false
 }
 
-// notifyThrottled keeps the clients of throttled commands waiting. It returns when it has to be called again.
+// notifyThrottled keeps the clients of throttled commands, and of requests that wait for memory, waiting. It returns when it
+// has to be called again.
 func (p *Peer) notifyThrottled(ctx actors.Context) time.Duration {
-	if !slices.ContainsFunc(p.commands.locked, func(c client) bool { return !c.admitted }) {
+	if !p.reads.waiting(forMemory) && !slices.ContainsFunc(p.commands.locked, func(c client) bool { return !c.admitted }) {
 		return raft.Never
 	}
 	if p.input.Now >= p.locks.nextNotice {
@@ -112,6 +113,9 @@ func (p *Peer) notifyThrottled(ctx actors.Context) time.Duration {
 			if c := &p.commands.locked[i]; !c.admitted {
 				round.notify(c.ReturnAddress, &c.noticeAt)
 			}
+		}
+		for _, r := range p.reads.queues[forMemory] {
+			round.notify(r.client.ReturnAddress, &r.noticeAt)
 		}
 	}
 	return p.locks.nextNotice
@@ -131,13 +135,20 @@ func (p *Peer) proposeAgain(ctx actors.Context) {
 func (p *Peer) isUnlocked() bool { return !p.halfApplied() && !p.locking.Locked() }
 
 // mayProposeAgain reports whether commands are waiting although no lock is left and no step is pending. A pending step
-// would lock them out again, and its release proposes them. Throttled commands also need a new allowance.
+// would lock them out again, and its release proposes them. Throttled commands also need new credit. Commands that wait
+// for memory do not wait for locks, because they may be the pieces of a step.
 func (p *Peer) mayProposeAgain(now time.Duration) bool {
 	isStep := func(c *client) bool { return c.isStep }
-	if len(p.commands.locked) == 0 || !p.isUnlocked() || p.commands.anyPending(isStep) {
+	switch {
+	case len(p.commands.locked) == 0:
+		return false
+	case p.hasGrantedCommands():
+		return true
+	case !p.isUnlocked() || p.commands.anyPending(isStep):
 		return false
 	}
-	return !p.throttle.Throttles(now) || slices.ContainsFunc(p.commands.locked, func(c client) bool { return c.admitted })
+	throttles := p.throttle.Throttles(now)
+	return slices.ContainsFunc(p.commands.locked, func(c client) bool { return c.admitted || (!throttles && c.memory != awaitingGrant) })
 }
 
 // serveUnlocked serves the reads and the waiters that have met a lock, if no lock is left. It is called between two
@@ -156,7 +167,7 @@ func (p *Peer) serveUnlocked(ctx actors.Context) {
 // endLockWaits answers the commands and reads that cannot wait for a lock any longer. It returns when the next one is due.
 func (p *Peer) endLockWaits(ctx actors.Context) (next time.Duration) {
 	next = raft.Never
-	if len(p.commands.locked) == 0 && !p.reads.waiting(forUnlock) {
+	if len(p.commands.locked) == 0 && !p.reads.waiting(forUnlock) && !p.reads.waiting(forMemory) {
 		return next
 	}
 	waitEnds := func(deadline time.Duration) (message.Response, bool) {
@@ -188,6 +199,13 @@ func (p *Peer) endLockWaits(ctx actors.Context) (next time.Duration) {
 			p.answerRead(ctx, r, response)
 		}
 		return over
+	})
+	p.reads.removeIf(forMemory, func(r *read) bool {
+		deadline := r.lockedAt + maxThrottleWait
+		if p.input.Now >= deadline {
+			p.answerRead(ctx, r, overloaded)
+		}
+		return p.input.Now >= deadline
 	})
 	return min(next, p.notifyThrottled(ctx))
 }

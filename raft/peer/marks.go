@@ -25,6 +25,8 @@ const (
 	markFollowerRead     = "peer/follower-read"
 	markMetLock          = "peer/met-lock"
 	markThrottled        = "peer/throttled"
+	markAwaitsMemory     = "peer/awaits-memory"
+	markUploadRefused    = "peer/upload-refused"
 	markAbandoned        = "peer/commands-abandoned"
 	markRefusedRestoring = "peer/turned-away"
 	markChangeAnswered   = "peer/change-done-already"
@@ -48,6 +50,8 @@ func Marks() []actors.Mark {
 		{Name: MarkStateRebuilt, Meaning: "a follower rebuilt the state that it had dropped, because a fetched snapshot was not installed"},
 		{Name: markFollowerRead, Meaning: "a follower answered a linearizable read from its own state"},
 		{Name: markThrottled, Meaning: "a leader delayed a command, because clients were outrunning a change of the partition count"},
+		{Name: markAwaitsMemory, Meaning: "a large request waited for its turn to use the node's working memory"},
+		{Name: markUploadRefused, Meaning: "a leader refused a command that can never fit into the node's working memory"},
 		{Name: markOverCeiling, Meaning: "a command added more data than its entry permitted, so the leader asked for disk space"},
 		{Name: markCopyDropped, Meaning: "a leader did not log a second copy of a command, because it was long or disk space was short"},
 		{Name: markRefusedUnlogged, Meaning: "a write was rejected without a log entry, because a disk had no space even for the entry"},

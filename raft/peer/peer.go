@@ -36,7 +36,7 @@ type Config struct {
 	Snapshots actors.Ref
 	// Feed receives the events of an [Emitting] state machine.
 	Feed actors.Ref
-	// Owner receives [LeaderInfo], [ClockOffset], [LogSize], [MemoryUse] and [Removed].
+	// Owner receives [LeaderInfo], [ClockOffset], [LogSize], [MemoryUse], [WorkClaims] and [Removed].
 	Owner actors.Ref
 	// Unmet lists the nodes that have not yet recorded that this node runs a new process. The peer sends nothing to
 	// their replicas, so that they cannot rely on votes or acknowledgements that the earlier process's disk may have
@@ -66,6 +66,8 @@ type Config struct {
 	// reports off. Full is the content of the last [FullNodes] message.
 	MemoryStep int
 	Full       FullNodes
+	// Work holds the limits that the node's working memory sets.
+	Work WorkLimits
 	// OnLongJob, unless nil, is called in each turn of a [Job] that has lasted for a while. It must not block.
 	OnLongJob func()
 	// Scale reduces the peer's page sizes, buffers and checksum interval. It is for simulations, and must be the same
@@ -157,6 +159,7 @@ type Peer struct {
 	feed     feedState
 	readers  logReaders
 	space    spaceState
+	work     workState
 
 	leadingSince time.Duration // when the replica last began or ceased to lead
 
@@ -233,6 +236,9 @@ func (p *Peer) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		return
 	case nextTurn:
 		p.backlog.yielding = false
+		return
+	case WorkGrant:
+		p.work.granted = m.Until
 		return
 	case FullNodes:
 		p.config.Full = m
@@ -393,11 +399,12 @@ func (p *Peer) Flush(ctx actors.Context) {
 	p.maybeCapture(ctx)
 	p.reportLogSize(ctx)
 	p.notifyOwner(ctx)
+	uploadEnds := p.reportWork(ctx)
 	p.scheduleTurn(ctx, out.More)
 	nextTick := p.maybeTick(ctx)
 	nextCall := p.callWaiters(ctx)
 	logReadersEnd := p.readers.expire(p.input.Now)
-	nextNotice := min(p.notifyOfCommands(ctx), p.slowReplies.deadline())
+	nextNotice := min(p.notifyOfCommands(ctx), p.slowReplies.deadline(), uploadEnds)
 	p.timer.set(ctx, min(p.replica.Deadline(), p.downloads.deadline(), lockWaitEnds, nextTick, nextCall, logReadersEnd, nextNotice))
 }
 
@@ -556,6 +563,7 @@ func (p *Peer) shutDown(ctx actors.Context, why string) {
 	p.closeWaitlist(ctx)
 	p.endLockWaits(ctx)
 	p.failPending(ctx)
+	p.releaseWork(ctx)
 	p.wakeOthers(ctx)
 	if p.leaderInfo.Leader != raft.None {
 		p.leaderInfo.Leader = raft.None

@@ -19,7 +19,7 @@ type read struct {
 	reached      raft.Stamp // the session's position, or zero
 	linearizable bool
 	at           raft.Stamp    // the wall clock at its first attempt, or zero
-	lockedAt     time.Duration // when it last met a lock
+	lockedAt     time.Duration // when it last met a lock, or began to wait for memory
 	noticeAt     time.Duration // see [noticeRound.notify]
 }
 
@@ -36,6 +36,7 @@ const (
 	forSlowTurn                      // the read is slow, so quick reads may overtake it
 	forUnlock                        // a key is locked
 	forExpiry                        // a key is past its TTL, and only an entry can delete it
+	forMemory                        // the read has exceeded its first allowance
 	waitReasons                      // the number of reasons
 )
 
@@ -51,6 +52,7 @@ const (
 	metLock
 	metExpiredKey
 	tickAnswered
+	neededMemory
 )
 
 // moveRead chooses what a read waits for after an event, and puts the read into that queue. The caller has taken it out
@@ -70,6 +72,8 @@ func (p *Peer) moveRead(r *read, e readEvent) {
 		reason = forUnlock
 	case e == metExpiredKey:
 		reason = forExpiry
+	case e == neededMemory:
+		reason = forMemory
 	default:
 		broken("unknown read event %d", e)
 	}
@@ -186,6 +190,9 @@ func (p *Peer) serveReads(ctx actors.Context, confirmed []uint64) {
 			p.setSlowReadsAside()
 		}
 		// The turn in which a job ends begins no other, so that entries which are about to arrive get their turn.
+		if !continued && p.mayRunHeavyRead() {
+			p.runHeavyRead(ctx)
+		}
 		if !continued {
 			p.serveQueue(ctx, forSlowTurn)
 		}
@@ -263,6 +270,7 @@ func (p *Peer) runRead(ctx actors.Context, r *read) {
 		if r.at == 0 || now < r.at {
 			r.at = now
 		}
+		p.allowRead(r)
 		if j := p.sliced.StartRead(r.query, r.at); j != nil {
 			p.beginJob(j, r)
 			p.continueRead(ctx)
@@ -277,6 +285,10 @@ func (p *Peer) runRead(ctx actors.Context, r *read) {
 // met an expired key.
 func (p *Peer) finishRead(ctx actors.Context, r *read, result []byte, ok bool) {
 	switch {
+	case ok && p.budgeted.NeedsMemory(result):
+		ctx.Mark(markAwaitsMemory)
+		r.lockedAt = p.input.Now
+		p.moveRead(r, neededMemory)
 	case ok && !p.locking.MetLock(result):
 		response := message.Response{Outcome: message.Done, Body: result}
 		if r.inSession() {

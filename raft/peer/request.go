@@ -17,6 +17,8 @@ type client struct {
 
 	command []byte // as it was received, to propose it again
 	funds   funds
+	upload  uint64 // the session of its upload, if it is a piece
+	memory  memoryStage
 
 	// mayTakeEffect is true from the moment that the request is added to the replica's input until the replica has
 	// rejected it or its entry is applied. See [Peer.respond].

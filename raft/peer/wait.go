@@ -20,6 +20,7 @@ func (p *Peer) receiveWait(ctx actors.Context, q message.Request, c client) {
 		return
 	case p.waitlist == nil:
 		p.waitlist = waitlist.New(p.awaitable, p.halfApplied, p.leadingTerm(), p.leadingSince, p.config.Scale)
+		p.waitlist.MaxBytes = p.config.Work.QueueBytes
 	}
 	p.serveWaitlist(ctx, p.waitlist.Receive(ctx.Now(), q, c.ReturnAddress))
 }

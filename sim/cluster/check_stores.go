@@ -40,6 +40,7 @@ type store interface {
 	peer.Emitting
 	peer.Locking
 	peer.Throttling
+	peer.Budgeted
 	IsLocked(key string) bool
 }
 
@@ -55,6 +56,7 @@ var (
 	_ store                = (interface {
 		peer.CompleteMachine
 		peer.Throttling
+		peer.Budgeted
 	})(nil)
 )
 

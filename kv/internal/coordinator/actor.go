@@ -64,6 +64,7 @@ type Actor struct {
 	releasesDue bool // some releases have failed, and are sent again at the next tick
 	counts      wire.CoordinatorStatus
 	load        load
+	allowance   int // the memory that one call may use, or zero
 }
 
 // The actor sends itself a tick periodically while it has calls. It sends itself nextTurn to resume a task that has
@@ -78,9 +79,15 @@ const tickInterval = 100 * time.Millisecond
 
 // New returns the coordinator of a cluster with the given initial partition count. It reaches the partitions through a
 // router with the settings c, in which it fills in the nodes. The scale in c also applies to its rounds.
-func New(partitions int, c router.ActorConfig) *Actor {
-	return &Actor{routerConfig: c, scale: c.Scale, initial: partitions}
+func New(partitions int, c router.ActorConfig, work peer.WorkLimits) *Actor {
+	return &Actor{routerConfig: c, scale: c.Scale, initial: partitions, allowance: work.FullBytes}
 }
+
+// limit returns a built-in limit of memory, reduced to the allowance.
+func (a *Actor) limit(builtIn int) int { return min(builtIn, cmp.Or(a.allowance, builtIn)) }
+
+// hasRoomForReplies reports whether clients have fetched enough long replies for another round to begin.
+func (a *Actor) hasRoomForReplies() bool { return a.downloads.Bytes() < a.limit(maxReplyBytes)/2 }
 
 // Receive handles one message.
 func (a *Actor) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
@@ -186,7 +193,7 @@ func (a *Actor) advance() bool {
 		a.addPartitions(len(a.router.Map().Owners))
 	case a.epoch != 0 && a.isMoveDue():
 		a.startTask(a.runMove)
-	case a.epoch != 0 && len(a.calls.waiting) > 0 && !a.gathering.waits(a.ctx.Now()):
+	case a.epoch != 0 && len(a.calls.waiting) > 0 && !a.gathering.waits(a.ctx.Now()) && a.hasRoomForReplies():
 		a.startTask(a.runRound)
 	default:
 		return false

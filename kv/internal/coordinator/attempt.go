@@ -24,6 +24,7 @@ type attempt struct {
 	unreachable bool // it needs a partition that is unreachable
 	overworked  bool // it needs more time or tries than it may have
 	replies     int  // how many results it has needed from tries
+	memoryBytes int  // the memory of its operations and their results
 	wary        int  // how many more of its operations are tried instead of guessed, because of a recent error
 }
 
@@ -145,7 +146,7 @@ func (r *round) runCall(c *call) fate {
 	}
 	c.reply = r.program.EndCall(ran, !r.guessed)
 	switch first := c == r.calls[0]; {
-	case first && len(c.reply) > maxReplyBytes:
+	case first && len(c.reply) > r.limit(maxReplyBytes):
 		r.rollBack(before)
 		c.preset = tooLarge(&c.command, kv.ErrorText(kv.TooLarge))
 		c.reply = c.preset
@@ -209,7 +210,8 @@ func (r *round) runParts(c *call) (ran int, _ fate) {
 
 // runPart runs the operations of one caller, and charges them to the share of the call at hand.
 func (r *round) runPart(ops []kv.Op, hurried bool) kv.PartOutcome {
-	r.hurried, r.unreachable, r.overworked, r.replies, r.wary = hurried, false, false, 0, 0
+	r.hurried, r.unreachable, r.overworked = hurried, false, false
+	r.replies, r.wary, r.memoryBytes = 0, 0, 0
 	if hurried && kv.HasScript(ops) {
 		r.overworked = true
 		return kv.PartOutcome{}

@@ -9,6 +9,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
+	"github.com/understudy-kv/understudy/raft/peer"
 )
 
 // A call is a client's command that has not been answered.
@@ -88,7 +89,7 @@ func (a *Actor) receiveCommand(from message.ReturnAddress, body []byte) {
 		return
 	}
 	if len(command.Ops) == 1 && command.Ops[0].Kind == kv.Piece {
-		a.respond(from, message.Response{Outcome: message.Done, Body: a.uploads.keep(&command, a.ctx.Now())})
+		a.respond(from, a.receivePiece(&command, body))
 		return
 	}
 	c := &call{key: keyOf(from, command.Session), client: from, command: command, bytes: len(body), arrived: a.ctx.Now()}
@@ -97,7 +98,7 @@ func (a *Actor) receiveCommand(from message.ReturnAddress, body []byte) {
 		earlier.client = from
 		return
 	}
-	if len(q.byKey) >= maxCalls || q.bytes >= maxQueueBytes {
+	if len(q.byKey) >= maxCalls || q.bytes >= a.limit(maxQueueBytes) {
 		a.respond(from, message.Response{Outcome: message.Overloaded})
 		return
 	}
@@ -116,6 +117,15 @@ func (a *Actor) receiveCommand(from message.ReturnAddress, body []byte) {
 	a.gathering.arrive(c.arrived, max(len(c.command.Parts), 1))
 	c.number, c.shape = q.count, shapeOf(c.command.Ops)
 	q.waiting, q.byKey[c.key], q.bytes = append(q.waiting, c), c, q.bytes+c.bytes
+}
+
+// receivePiece keeps a [kv.Piece], unless its command can never fit.
+func (a *Actor) receivePiece(c *kv.Command, body []byte) message.Response {
+	_, bytes := kv.UploadOf(body)
+	if a.allowance > 0 && bytes > a.allowance {
+		return peer.RefuseUpload(bytes, a.allowance)
+	}
+	return message.Response{Outcome: message.Done, Body: a.uploads.keep(c, bytes, a.limit(maxUploadBytes), a.ctx.Now())}
 }
 
 func keyOf(c message.ReturnAddress, s kv.Session) callKey {

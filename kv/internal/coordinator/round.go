@@ -54,6 +54,7 @@ const failurePause = 200 * time.Millisecond
 func (a *Actor) runRound() {
 	if a.program == nil {
 		a.program = kv.NewProgram(a.initial, participants{a}, a.pace)
+		a.program.SetAllowance(a.allowance)
 	}
 	a.program.SetLayout(a.layout)
 	r := a.beginRound()
@@ -133,6 +134,9 @@ func (r *round) exchangeSteps() (requests []*request) {
 	for _, s := range r.used {
 		if s.needsSending() {
 			s.ops[0], s.id, s.results = r.header(s.partition).Op(kv.Step), r.id, nil
+			if r.allowance > 0 {
+				s.ops[0].SetSteps(len(r.used))
+			}
 			r.long = r.long || s.bytes > r.scale.Bytes(longBytes)
 			r.work += s.bytes / bytesPerStep
 			requests = append(requests, r.submitStep(s.partition, s.ops))

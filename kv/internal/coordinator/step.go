@@ -89,6 +89,9 @@ func (p participants) Run(partition int, o *kv.Op, need kv.Need) kv.Result {
 	if len(r.emitted) >= maxOps || s.bytes+opBytes+o.Bytes() > kv.MaxLargeCommandBytes || s.args+len(o.Args) > kv.MaxLargeArgs {
 		return overLimit
 	}
+	if r.memoryBytes += o.MemoryBytes(); r.allowance > 0 && r.memoryBytes > r.allowance {
+		return overLimit
+	}
 	r.emitted = append(r.emitted, s)
 	known := s.add(o)
 	if (known == nil || known.Code == kv.OK) && o.Publishes() {
@@ -96,11 +99,13 @@ func (p participants) Run(partition int, o *kv.Op, need kv.Need) kv.Result {
 	}
 	if known != nil {
 		r.noteResult(known)
+		r.memoryBytes += len(known.Value)
 		return *known
 	}
 	r.guessed = true
 	result := r.guess(s, o, need)
 	r.noteResult(&result)
+	r.memoryBytes += len(result.Value)
 	return result
 }
 

@@ -18,12 +18,14 @@ type uploads struct {
 type upload struct {
 	pieces map[uint64][]byte // by serial
 	bytes  int
+	needed int // the memory of the whole command
 	usedAt time.Duration
 }
 
 const (
-	maxUploadBytes = 1 << 30
-	uploadTimeout  = 30 * time.Second
+	maxUploadBytes   = 1 << 30
+	uploadTimeout    = 30 * time.Second
+	silentUploadTime = 2 * time.Second
 )
 
 var (
@@ -34,10 +36,12 @@ var (
 
 func sessionOf(s kv.Session) kv.Session { return kv.Session{ID: s.ID, Born: s.Born} }
 
-// keep takes a command that is a [kv.Piece], and returns its reply.
-func (us *uploads) keep(c *kv.Command, now time.Duration) []byte {
+// keep takes a [kv.Piece] of a command that needs the given memory, and returns its reply. The first piece reserves that
+// memory within the limit, so that half-finished uploads cannot block each other.
+func (us *uploads) keep(c *kv.Command, needed, limit int, now time.Duration) []byte {
 	piece, u := c.Ops[0].Value, us.bySession[sessionOf(c.Session)]
-	if us.bytes+len(piece) > maxUploadBytes || (u == nil && len(us.bySession) >= maxCalls) {
+	lacksRoom := len(us.bySession) >= maxCalls || us.reservedBytes(now)+needed > limit
+	if us.bytes+len(piece) > maxUploadBytes || (u == nil && lacksRoom) {
 		return crowdedReply
 	}
 	if us.bySession == nil {
@@ -47,11 +51,22 @@ func (us *uploads) keep(c *kv.Command, now time.Duration) []byte {
 		u = &upload{pieces: map[uint64][]byte{}}
 		us.bySession[sessionOf(c.Session)] = u
 	}
-	u.usedAt = now
+	u.usedAt, u.needed = now, needed
 	if u.pieces[c.Session.Serial] == nil {
 		u.pieces[c.Session.Serial], u.bytes, us.bytes = piece, u.bytes+len(piece), us.bytes+len(piece)
 	}
 	return pieceKept
+}
+
+// reservedBytes returns the memory that the uploads need. The client of a silent upload has probably died, so that upload
+// does not keep other commands waiting until it expires.
+func (us *uploads) reservedBytes(now time.Duration) (bytes int) {
+	for _, u := range us.bySession { // any order: it is a sum
+		if now < u.usedAt+silentUploadTime {
+			bytes += u.needed
+		}
+	}
+	return bytes
 }
 
 // join replaces the [kv.Join] of a call by the command that its pieces hold.

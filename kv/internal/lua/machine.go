@@ -43,6 +43,9 @@ var (
 // A Machine runs one script at a time. It keeps buffers between runs, but nothing that a script can observe. The zero
 // value is ready to use.
 type Machine struct {
+	// MemoryLimit, unless zero, lowers [MaxMemoryBytes] for the following runs.
+	MemoryLimit int
+
 	run
 
 	// The run has been charged for the length of stack. Values beyond that length are nil.
@@ -123,7 +126,7 @@ func (m *Machine) Run(s *Script, host Host, keys, args [][]byte, out *reply.Writ
 		}
 		m.reset()
 	}()
-	m.edition, m.host, m.json, m.threshold = s.Edition, host, defaultJSON, MaxMemoryBytes
+	m.edition, m.host, m.json, m.threshold = s.Edition, host, defaultJSON, m.maxMemory()
 	m.reserve(initialStack)
 	m.keys, m.argv = m.stringList(keys), m.stringList(args)
 	m.held = 0

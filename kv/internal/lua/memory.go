@@ -1,6 +1,7 @@
 package lua
 
 import (
+	"cmp"
 	"maps"
 	"math"
 )
@@ -89,16 +90,18 @@ const slackPerStep = 4
 // reclaim measures the memory in use, so that garbage no longer counts. It ends the run if the allocation still does
 // not fit.
 func (m *Machine) reclaim(bytes int64) {
-	if m.edition == FirstEdition || bytes > MaxMemoryBytes {
+	if m.edition == FirstEdition || bytes > int64(m.maxMemory()) {
 		m.exhaustMemory()
 	}
 	inUse, steps := m.measure()
 	needed := inUse + int(bytes)
-	if needed > MaxMemoryBytes {
+	if needed > m.maxMemory() {
 		m.exhaustMemory()
 	}
-	m.memory, m.threshold = inUse, max(MaxMemoryBytes, needed+slackPerStep*steps)
+	m.memory, m.threshold = inUse, max(m.maxMemory(), needed+slackPerStep*steps)
 }
+
+func (m *Machine) maxMemory() int { return cmp.Or(m.MemoryLimit, MaxMemoryBytes) }
 
 func (m *Machine) exhaustMemory() {
 	if m.edition == FirstEdition {

@@ -250,7 +250,7 @@ func (m *Machine) join(parts []value) value {
 	for _, part := range parts {
 		s, _ := m.toString(part)
 		texts, length = append(texts, s), length+len(s)
-		if length > MaxMemoryBytes {
+		if length > m.maxMemory() {
 			m.exhaustMemory()
 		}
 	}
@@ -273,7 +273,7 @@ func (m *Machine) joinLong(in block, texts []string, length int) value {
 	} else {
 		b = &appendBuffer{room: length}
 		if continues {
-			b.room += min(length/2, (m.threshold-m.memory)/8, MaxMemoryBytes-length)
+			b.room += min(length/2, (m.threshold-m.memory)/8, m.maxMemory()-length)
 		}
 		m.allocate(b.room)
 		b.text.Grow(b.room)

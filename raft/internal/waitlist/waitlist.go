@@ -52,6 +52,9 @@ const (
 // A List holds the waiters of a leader, for one term: see [message.Wait]. It is not
 // replicated. Clients notice when it is lost, and join again with their places.
 type List struct {
+	// MaxBytes, unless zero, lowers the limit for the memory of the waiters.
+	MaxBytes int
+
 	lines
 	registrations []*registration
 	byClient      map[actors.Ref]*registration
@@ -193,7 +196,7 @@ func (wl *List) add(c message.ReturnAddress, q *message.Wait, now time.Duration)
 	if q.Conditions != nil {
 		bytes += message.WaiterBytes(q.Conditions)
 	}
-	if int64(wl.bytes)+int64(bytes+len(wl.byKey)*lineBytes) >= maxWaiterBytes {
+	if int64(wl.bytes)+int64(bytes+len(wl.byKey)*lineBytes) >= min(cmp.Or(int64(wl.MaxBytes), maxWaiterBytes), maxWaiterBytes) {
 		return nil
 	}
 	wl.bytes += bytes

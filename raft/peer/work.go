@@ -1,0 +1,290 @@
+package peer
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/message"
+)
+
+// All replicas of a node share its working memory. Two kinds of requests need much of it: an upload, whose pieces every
+// replica keeps, and a heavy request, which has exceeded its first allowance. A peer reports these needs to its owner as
+// claims. The owner grants the oldest claims that fit, and the other requests wait.
+//
+// An upload's age is the stamp of its first piece, so all nodes put uploads into the same order without talking to each
+// other. Only a leader delays commands. A follower's claims keep the leaders on its node from adding to its load.
+
+// A Budgeted [StateMachine] limits the memory of each request to an allowance.
+type Budgeted interface {
+	// WithAllowance returns a command that may use full bytes. If first is not zero, the command has no effect if it needs
+	// more than that.
+	WithAllowance(command []byte, first, full int) []byte
+	// AllowReads sets the allowance of the following reads.
+	AllowReads(first, full int)
+	// NeedsMemory reports whether a result says that its request has exceeded its first allowance.
+	NeedsMemory(result []byte) bool
+	// UploadOf returns the session of a command. If the command is a piece of an upload, it also returns the memory that
+	// the whole upload needs. Any other command ends the upload of its session.
+	UploadOf(command []byte) (session uint64, bytes int)
+}
+
+// WorkLimits describe the working memory of a node. The zero value limits nothing.
+type WorkLimits struct {
+	// FirstBytes is the allowance that each request gets without a claim, and FullBytes the highest allowance.
+	FirstBytes, FullBytes int
+	// QueueBytes limits each queue of one replica: its downloads, and its blocked, locked and parked commands.
+	QueueBytes int
+}
+
+// WorkClaims reports to a peer's owner how much working memory the peer holds and needs.
+type WorkClaims struct {
+	Group raft.GroupID
+	// HeldBytes is the size of the downloads.
+	HeldBytes int
+	// Claims is shared and never modified.
+	Claims []WorkClaim
+}
+
+// A WorkClaim is the need of one upload, or of the peer's next heavy request.
+type WorkClaim struct {
+	Since raft.Stamp
+	Bytes int
+}
+
+// WorkGrant comes from a peer's owner, and grants all claims up to a stamp.
+type WorkGrant struct{ Until raft.Stamp }
+
+const (
+	// workCopies is how often a request holds its allowance: as pieces and joined, or as a result and encoded.
+	workCopies = 2
+	// uploadTimeout is how long an upload keeps its claim without a new piece.
+	uploadTimeout = 5 * time.Second
+)
+
+// workState is what a peer knows about the working memory of its node.
+type workState struct {
+	uploads    []upload   // the oldest first
+	heavySince raft.Stamp // the claim of the next or the running heavy request, or zero
+	heavyRuns  bool
+	heavyRead  uint64 // the number of the last read that was granted the full allowance
+	reported   WorkClaims
+	granted    raft.Stamp
+}
+
+// A memoryStage says where a request stands with its claim.
+type memoryStage uint8
+
+const (
+	unclaimed     memoryStage = iota
+	awaitingGrant             // it is a heavy request, or a piece of an upload
+	granted                   // it is the heavy request that has the full allowance
+)
+
+// awaitsFullAllowance reports whether c is a heavy command that waits for its turn.
+func (c client) awaitsFullAllowance() bool { return c.memory == awaitingGrant && c.upload == 0 }
+
+type upload struct {
+	WorkClaim
+	session uint64
+	expires time.Duration
+}
+
+// queueBytes returns the limit of a queue whose built-in limit is given.
+func (p *Peer) queueBytes(builtIn int) int {
+	return min(p.config.Scale.Bytes(builtIn), cmp.Or(p.config.Work.QueueBytes, builtIn))
+}
+
+// firstAllowance returns the first allowance of a request, which is zero if the request gets the full allowance.
+func (p *Peer) firstAllowance(isFinal bool) int {
+	if isFinal {
+		return 0
+	}
+	return p.config.Work.FirstBytes
+}
+
+// withAllowance returns what to propose for an admitted command. A waiter's command cannot wait a second time.
+func (p *Peer) withAllowance(command []byte, c *client) []byte {
+	if p.config.Work.FullBytes == 0 {
+		return command
+	}
+	first := p.firstAllowance(c.memory == granted || c.turn != nil)
+	return p.budgeted.WithAllowance(command, first, p.config.Work.FullBytes)
+}
+
+// admitToMemory reports whether to propose a command now. Otherwise the command waits, or has been refused.
+func (p *Peer) admitToMemory(ctx actors.Context, q *message.Request, c *client) bool {
+	full := p.config.Work.FullBytes
+	if full == 0 || p.leadingTerm() == 0 {
+		return true
+	}
+	session, bytes := p.budgeted.UploadOf(q.Body)
+	if bytes > full {
+		ctx.Mark(markUploadRefused)
+		p.respond(ctx, *c, RefuseUpload(bytes, full))
+		return false
+	}
+	if bytes > 0 {
+		c.upload = session
+	}
+	switch {
+	case !p.hasMemoryFor(c):
+		p.awaitMemory(ctx, *c)
+		return false
+	case c.awaitsFullAllowance():
+		c.memory, p.work.heavyRuns = granted, true
+	case c.upload != 0:
+		c.memory = unclaimed
+	}
+	return true
+}
+
+// RefuseUpload returns the response to a piece of a command that needs more memory than the full allowance.
+func RefuseUpload(bytes, full int) message.Response {
+	return refusal("the command needs %d MiB of memory, which exceeds the limit of %d MiB, and had no effect; "+
+		"split it, or raise --memory-budget on all nodes", bytes>>20+1, full>>20)
+}
+
+// awaitMemory keeps a command until its claim is granted. It waits like a throttled command.
+func (p *Peer) awaitMemory(ctx actors.Context, c client) {
+	ctx.Mark(markAwaitsMemory)
+	if c.memory != awaitingGrant {
+		c.memory, c.admitted, c.metLock, c.metLockAt = awaitingGrant, false, true, ctx.Now()
+	}
+	p.awaitRelease(ctx, c)
+}
+
+// hasMemoryFor reports whether a command may be proposed now.
+func (p *Peer) hasMemoryFor(c *client) bool {
+	if c.awaitsFullAllowance() {
+		reads := p.reads.queues[forMemory]
+		return p.mayStartHeavy() && (len(reads) == 0 || c.metLockAt <= reads[0].lockedAt)
+	}
+	if c.upload == 0 {
+		return true
+	}
+	if u := p.work.findUpload(c.upload); u != nil {
+		return u.Since <= p.work.granted
+	}
+	// The pieces of clients that have died stay until their sessions expire.
+	return p.capped.ReplyBytes() < workCopies*p.config.Work.FullBytes
+}
+
+// mayStartHeavy reports whether the claim for the next heavy request is granted.
+func (p *Peer) mayStartHeavy() bool {
+	w := &p.work
+	return w.heavySince != 0 && w.heavySince <= w.granted && !w.heavyRuns
+}
+
+// mayRunHeavyRead reports whether a read that waits for memory can run. Heavy commands and reads take turns by their age.
+func (p *Peer) mayRunHeavyRead() bool {
+	if !p.reads.waiting(forMemory) || !p.mayStartHeavy() || p.backlog.job.Job != nil {
+		return false
+	}
+	since := p.reads.queues[forMemory][0].lockedAt
+	return !slices.ContainsFunc(p.commands.locked, func(c client) bool { return c.awaitsFullAllowance() && c.metLockAt <= since })
+}
+
+// runHeavyRead runs the oldest read that waits for memory, with the full allowance.
+func (p *Peer) runHeavyRead(ctx actors.Context) {
+	queue := &p.reads.queues[forMemory]
+	r := (*queue)[0]
+	*queue = slices.Delete(*queue, 0, 1)
+	p.work.heavyRuns, p.work.heavyRead = true, r.number
+	p.runRead(ctx, r)
+}
+
+// allowRead sets the allowance of a read that is about to run.
+func (p *Peer) allowRead(r *read) {
+	if full := p.config.Work.FullBytes; full > 0 {
+		p.budgeted.AllowReads(p.firstAllowance(r.number == p.work.heavyRead), full)
+	}
+}
+
+// hasGrantedCommands reports whether a command that waits for memory may be proposed now.
+func (p *Peer) hasGrantedCommands() bool {
+	return slices.ContainsFunc(p.commands.locked, func(c client) bool { return c.memory == awaitingGrant && p.hasMemoryFor(&c) })
+}
+
+func (w *workState) findUpload(session uint64) *upload {
+	if i := slices.IndexFunc(w.uploads, func(u upload) bool { return u.session == session }); i >= 0 {
+		return &w.uploads[i]
+	}
+	return nil
+}
+
+// trackUpload records that an applied entry begins, continues or ends an upload.
+func (p *Peer) trackUpload(e *raft.Entry) {
+	if p.config.Work.FullBytes == 0 || e.Kind != raft.Command {
+		return
+	}
+	w := &p.work
+	session, bytes := p.budgeted.UploadOf(e.Data)
+	if bytes == 0 {
+		w.uploads = slices.DeleteFunc(w.uploads, func(u upload) bool { return u.session == session })
+		return
+	}
+	if w.findUpload(session) == nil {
+		w.uploads = append(w.uploads, upload{WorkClaim: WorkClaim{Since: e.Stamp}, session: session})
+	}
+	u := w.findUpload(session)
+	u.Bytes, u.expires = max(u.Bytes, workCopies*bytes), p.input.Now+uploadTimeout
+}
+
+// reportWork sends the owner a change of the claims. It returns when the next upload expires.
+func (p *Peer) reportWork(ctx actors.Context) (next time.Duration) {
+	w, next := &p.work, raft.Never
+	isIdle := len(w.uploads)+len(p.downloads)+len(p.commands.locked)+len(w.reported.Claims)+w.reported.HeldBytes == 0
+	if p.config.Work.FullBytes == 0 || (isIdle && !p.reads.waiting(forMemory)) {
+		return next
+	}
+	p.renewHeavyClaim()
+	// No piece can be applied in the middle of another entry.
+	w.uploads = slices.DeleteFunc(w.uploads, func(u upload) bool { return p.input.Now >= u.expires && !p.halfApplied() })
+	report := WorkClaims{Group: p.config.Group, HeldBytes: p.downloads.Bytes()}
+	for _, u := range w.uploads {
+		report.Claims, next = append(report.Claims, u.WorkClaim), min(next, max(u.expires, p.input.Now+noticeInterval))
+	}
+	if w.heavySince != 0 {
+		report.Claims = append(report.Claims, WorkClaim{w.heavySince, workCopies * p.config.Work.FullBytes})
+	}
+	if report.HeldBytes != w.reported.HeldBytes || !slices.Equal(report.Claims, w.reported.Claims) {
+		w.reported = report
+		ctx.Send(p.config.Owner, report)
+	}
+	return next
+}
+
+// renewHeavyClaim ends the claim of a heavy request that has run. The next one gets a new claim, behind those of the other
+// replicas.
+func (p *Peer) renewHeavyClaim() {
+	w := &p.work
+	if w.heavyRuns && p.reads.byNumber[w.heavyRead] == nil && !p.hasHeavyCommand() {
+		w.heavyRuns, w.heavySince = false, 0
+	}
+	waits := p.reads.waiting(forMemory) || slices.ContainsFunc(p.commands.locked, client.awaitsFullAllowance)
+	switch {
+	case w.heavyRuns:
+	case !waits:
+		w.heavySince = 0
+	case w.heavySince == 0:
+		w.heavySince = max(p.input.Wall, p.appliedStamp, w.granted+1)
+	}
+}
+
+// hasHeavyCommand reports whether a command with the full allowance is in any stage.
+func (p *Peer) hasHeavyCommand() bool {
+	return p.commands.anyPending(func(c *client) bool { return c.memory == granted }) ||
+		slices.ContainsFunc(p.commands.locked, func(c client) bool { return c.memory == granted }) ||
+		slices.ContainsFunc(p.space.parked, func(w parked) bool { return w.client.memory == granted })
+}
+
+// releaseWork gives up the claims of a replica that stops.
+func (p *Peer) releaseWork(ctx actors.Context) {
+	if r := p.work.reported; r.HeldBytes > 0 || len(r.Claims) > 0 {
+		ctx.Send(p.config.Owner, WorkClaims{Group: p.config.Group})
+	}
+	p.work = workState{}
+}
