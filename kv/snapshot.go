@@ -96,6 +96,26 @@ func (c *Snapshot) Next(limit int) (piece []byte, more bool) {
 	return piece, len(c.buffer) > 0 || !c.written
 }
 
+// PreservedBytes estimates the memory of the old values that only the snapshot still needs. The argument is the length of
+// the commands that the store has applied since the snapshot began.
+func (c *Snapshot) PreservedBytes(written int) int {
+	if c.store == nil {
+		return 0
+	}
+	own, shared, copied := 0, 0, written
+	for _, t := range &c.tables {
+		if t == nil {
+			continue
+		}
+		p := t.Preserved()
+		own, shared, copied = own+p.Own, shared+p.Shared, copied+p.Copied
+		if !slices.Contains(c.store.tables[:], t) { // it was flushed, and new data takes its place
+			shared += t.MemoryBytes()
+		}
+	}
+	return own + min(shared, copied)
+}
+
 // Close discards what was not read. It does nothing after the last piece, or when it is called again.
 func (c *Snapshot) Close() {
 	c.release()

@@ -7,7 +7,8 @@ type Snapshot struct {
 	next    string // all records before this key have been read
 	passed  bool   // all records have been read
 	// kept holds the original content of the records that were changed before they were read.
-	kept map[*Record]Record
+	kept      map[*Record]Record
+	preserved Preserved
 }
 
 // Freeze begins a snapshot in constant time. No record may have a higher version than the given one, and every later
@@ -28,7 +29,7 @@ func (t *Table) Thaw() {
 }
 
 // Preserve must be called before a record is changed. A deletion does not need it, because a deleted record keeps its
-// content until [Table.Thaw].
+// content until the snapshot has read it.
 func (t *Table) Preserve(r *Record) {
 	if t.snapshot != nil {
 		t.snapshot.keep(r)
@@ -36,9 +37,10 @@ func (t *Table) Preserve(r *Record) {
 }
 
 func (s *Snapshot) keep(r *Record) {
-	if r.Version <= s.version && r.Key >= s.next && !s.passed {
-		s.kept[r] = r.Frozen()
+	if s.awaits(r) {
+		s.setKept(r, r.Frozen())
 	}
+	s.preserved.Copied += r.Value.copiedByChange()
 }
 
 // Preserved returns how many copies of changed records the snapshot holds.
@@ -62,6 +64,7 @@ func (s *Snapshot) Continue(take func(Record) bool) {
 		}
 		if hasChanged {
 			delete(s.kept, now)
+			s.preserved.count(&original, -1)
 		}
 		return true
 	})

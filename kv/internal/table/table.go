@@ -285,6 +285,7 @@ func (t *Table) Delete(key []byte) {
 	if t.frozen != nil {
 		if same, _ := t.frozen.Get(item); same.id == id {
 			t.held = append(t.held, id)
+			t.snapshot.hold(r)
 			return
 		}
 	}
