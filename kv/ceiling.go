@@ -44,7 +44,8 @@ func (s *Store) WithCeiling(command []byte, bytes int, final bool) []byte {
 }
 
 // WithoutExcess returns an encoded [Step] without its forced operations that add data, if those are longer than a
-// headroom. Its ceiling would refuse them too, but only after they have taken space in the journal.
+// headroom. Its ceiling would refuse them too, but only after they have taken space in the journal. Keys that move stay: see
+// [Store.borrowsSpace].
 func WithoutExcess(command []byte, headroom int) []byte {
 	const shortBytes = 256
 	if step, _ := IsStep(command); !step || len(command) <= headroom+shortBytes {
@@ -56,7 +57,7 @@ func WithoutExcess(command []byte, headroom int) []byte {
 	}
 	forcedBytes := 0
 	for i := range c.Ops {
-		if o := &c.Ops[i]; o.Forced && o.grows() {
+		if o := &c.Ops[i]; o.Forced && o.grows() && o.Kind != ImportKeys {
 			forcedBytes += o.Bytes()
 			*o = markFor(DiskFull)
 		}
