@@ -16,3 +16,12 @@ func (d *databases) shrink() {
 		}
 	}
 }
+
+// compact frees a part of the memory of deleted keys. It runs between commands, when nothing points into the tables.
+func (d *databases) compact() {
+	for _, t := range d.tables[:d.highest+1] {
+		if t != nil {
+			t.Compact()
+		}
+	}
+}

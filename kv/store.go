@@ -159,6 +159,7 @@ func (s *Store) Apply(stamp uint64, command []byte) []byte {
 		s.hashResults()
 	}
 	s.release()
+	s.compact()
 	return reply
 }
 

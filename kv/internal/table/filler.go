@@ -69,10 +69,10 @@ func (f *Filler) Flush() {
 	f.hashes, f.items = f.hashes[:0], f.items[:0]
 }
 
-// Shrunk returns a copy of the table without the space of deleted records, because pages and maps never release memory.
+// Shrunk returns a copy of the table without the space of deleted records, because the hash index never releases memory.
 // It returns t itself unless most of its space is unused. The table must not be frozen.
 func (t *Table) Shrunk() *Table {
-	if int(t.last) < 4*max(t.Len(), fewRecords) {
+	if int(t.peak) < 4*max(t.Len(), fewRecords) {
 		return t
 	}
 	small := New(t.tracked.keys)

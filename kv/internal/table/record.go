@@ -1,6 +1,6 @@
 package table
 
-// A Record is a key with its current value. It keeps its address until the key is deleted.
+// A Record is a key with its current value. It keeps its address until the key is deleted, or until [Table.Compact].
 //
 // The caller sets Version. It changes Value and Expires only through the record's [Table], which keeps the indexes and
 // totals, and calls [Table.Preserve] before any change.

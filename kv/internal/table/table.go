@@ -33,8 +33,9 @@ func (i orderItem) prefix() prefix { return prefix(i.high)<<32 | prefix(i.low) }
 // collection cheap enough to run often, which keeps the heap close to the size of the data.
 type Table struct {
 	pages []*[pageRecords]Record
-	last  recordID   // the highest ID ever used
-	free  []recordID // the IDs of deleted records, for reuse
+	last  recordID   // the highest ID in the pages that has been used
+	peak  recordID   // the highest ID ever used
+	free  []recordID // the IDs of deleted records, for reuse; [Table.Compact] has dropped those above last
 	held  []recordID // the IDs of deleted records that the frozen index still refers to
 
 	byHash   map[uint32]recordID
@@ -247,9 +248,11 @@ func (t *Table) Pick(seed uint64) *Record {
 }
 
 func (t *Table) allocate() (id recordID) {
-	if n := len(t.free); n > 0 {
+	for n := len(t.free); n > 0; n-- {
 		id, t.free = t.free[n-1], t.free[:n-1]
-		return id
+		if id <= t.last {
+			return id
+		}
 	}
 	if t.last++; t.last == pivot {
 		panic("kv: a partition has 2^32 keys")
@@ -257,6 +260,7 @@ func (t *Table) allocate() (id recordID) {
 	if t.last%pageRecords == 0 {
 		t.pages = append(t.pages, new([pageRecords]Record))
 	}
+	t.peak = max(t.peak, t.last)
 	return t.last
 }
 

@@ -176,7 +176,7 @@ func (v *Value) AppendChunks(list [][]byte) [][]byte {
 }
 
 // append appends a copy of b, and reserves space in the last chunk for the bytes expected to follow (more). The
-// last chunk's capacity doubles as it grows, so that it is not copied on every append.
+// capacity grows by a fifth, so that the chunk is not copied on every append. The memory limit does not count that room.
 func (v *Value) append(b []byte, more int) {
 	for len(b) > 0 {
 		if v.last.Len() == ChunkBytes {
@@ -185,8 +185,8 @@ func (v *Value) append(b []byte, more int) {
 		last := v.last.Slice()
 		n := min(len(b), ChunkBytes-len(last))
 		if len(last)+n > cap(last) {
-			room := max(len(last)+len(b)+more, 2*cap(last))
-			last = append(make([]byte, 0, min(room, ChunkBytes)), last...)
+			room := len(last) + max(len(b)+more, v.Len()/5)
+			last = append(slices.Grow([]byte(nil), min(room, ChunkBytes)), last...)
 		}
 		v.last = compact.Of(append(last, b[:n]...))
 		b = b[n:]
