@@ -183,6 +183,13 @@ func (s *Store) importKeys(o *Op) Result {
 	return Result{Code: OK}
 }
 
+// borrowsSpace reports whether o brings keys that a move to more partitions takes from another partition. Such a move
+// frees disk space in the end. So a final ceiling does not refuse o, but makes its leader request the space from the
+// allowance of the full disks.
+func (s *Store) borrowsSpace(o *Op) bool {
+	return s.level >= AvailabilityLevel && (o.Kind == ImportKeys || o.Kind == KeepPiece) && o.Forced && !o.Grows
+}
+
 // setLayout runs a [SetLayout]. It cannot fail, so a dry run does nothing.
 func (s *Store) setLayout(o *Op) Result {
 	if s.dry {

@@ -43,7 +43,7 @@ func (s *Store) step(c *Command) {
 	} else if s.ceiling.bytes > 0 {
 		var growth int
 		growth, refused = s.measureStep(c.Ops[1:], h)
-		if growth > 0 && !s.ceiling.final {
+		if growth > 0 && (!s.ceiling.final || s.borrowsSpace(&c.Ops[1])) {
 			s.excess = growth
 			return
 		}

@@ -37,7 +37,9 @@ func (n *Node) receiveSpace(ctx actors.Context, m actors.Message) {
 	planner, now, volume := n.space.planner, ctx.Now(), actors.SpaceOf(ctx.Disk())
 	switch m := m.(type) {
 	case spaceTick:
+		change := n.config.Map.Resize
 		planner.SetMembers(n.members)
+		planner.SetSpreading(n.config.Map.Resizing() && change.Epoch != 0 && change.Partitions > change.From)
 		n.carryOut(ctx, planner.Tick(now, volume))
 		ctx.After(space.TickInterval, spaceTick{})
 		return

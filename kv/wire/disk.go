@@ -33,6 +33,11 @@ type DiskStatus struct {
 	// Capacity and Free are the volume's total and free space, in bytes. Room estimates how much more data the node
 	// will accept.
 	Capacity, Free, Room uint64
+	// Data is the length of the snapshots that the node's replicas would write now.
+	Data uint64
+	// Spare is Room plus the space that the node keeps for writes in flight, which a full node may still have. It is
+	// zero only if the node does not report it.
+	Spare uint64
 }
 
 // AppendTo appends the encoding of s to b.
@@ -40,7 +45,9 @@ func (s DiskStatus) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 1, uint64(s.State))
 	b = field.AppendNumber(b, 2, s.Capacity)
 	b = field.AppendNumber(b, 3, s.Free)
-	return field.AppendNumber(b, 4, s.Room)
+	b = field.AppendNumber(b, 4, s.Room)
+	b = field.AppendNumber(b, 5, s.Data)
+	return field.AppendNumber(b, 6, s.Spare)
 }
 
 func readDisk(outer *field.Reader) (s DiskStatus) {
@@ -55,6 +62,10 @@ func readDisk(outer *field.Reader) (s DiskStatus) {
 			s.Free = d.Uint()
 		case 4:
 			s.Room = d.Uint()
+		case 5:
+			s.Data = d.Uint()
+		case 6:
+			s.Spare = d.Uint()
 		}
 	}
 	outer.Check(!d.Failed())

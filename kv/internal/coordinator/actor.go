@@ -102,6 +102,8 @@ func (a *Actor) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		a.receiveRequest(from, m)
 	case message.Response:
 		a.receiveResponse(from, m)
+	case wire.NodeStatus:
+		a.mover.survey.receive(ring.NodeID(from.Node), m)
 	case StatusRequest:
 		ctx.Send(from, a.status())
 	case tick:

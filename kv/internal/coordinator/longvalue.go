@@ -65,7 +65,7 @@ func (a *Actor) restartCopy(db uint8) {
 func (a *Actor) copyPiece(m move, db uint8) error {
 	c, key := &a.mover.long, []byte(m.keys.From)
 	v := &c.values[db]
-	export := kv.ExportPieceOp(db, key, v.next, a.scale.Bytes(moveBytes))
+	export := kv.ExportPieceOp(db, key, v.next, a.mover.survey.roundBytes(a.scale.Bytes(moveBytes)))
 	read := a.submit(a.layout.Locate(key), export)
 	a.awaitOrGiveUp(read)
 	if read.Err != nil {
@@ -78,6 +78,12 @@ func (a *Actor) copyPiece(m move, db uint8) error {
 		return read.failure()
 	}
 	destination := ring.Layout{Count: m.count}
+	memory := make([]int, m.span)
+	memory[destination.Locate(key)] = len(piece.Bytes)
+	gained := gainsOf(a.router.Map().Map, memory)
+	if err := a.mover.survey.checkCopy(a.router.Map().Map, gained, read.Partition, c.bytes()+len(piece.Bytes)); err != nil && !m.reversal {
+		return err
+	}
 	write := a.submit(destination.Locate(key), m.force(kv.KeepPieceOp(&export, result, a.layout.Number)))
 	a.awaitOrGiveUp(write)
 	if err := write.failure(); err != nil {
@@ -85,6 +91,7 @@ func (a *Actor) copyPiece(m move, db uint8) error {
 		return err
 	}
 	a.noteProgress()
+	a.mover.survey.add(gained)
 	a.mover.pace.earn(len(piece.Bytes))
 	*v = copiedValue{version: piece.Version, next: piece.Next, bytes: v.bytes + len(piece.Bytes), complete: piece.Next == 0}
 	return nil

@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -22,6 +23,7 @@ type mover struct {
 	lastRound uint64   // the number of the newest round when the last move ended
 	limit     int      // how many bytes one partition gives to a range; zero until the first range of a change
 	long      longCopy // see longvalue.go
+	survey    survey   // see room.go
 	paused    string   // see [wire.CoordinatorStatus]
 
 	goal ring.Resize // the goal of the last move; paused and pace apply only to this goal
@@ -85,9 +87,10 @@ func (m *move) endBefore(next []byte) {
 	}
 }
 
-// force lets an operation of a reversal exceed the memory limit, which may be the reason for the reversal.
+// force lets an operation pass the leader's check of the memory limit: see room.go. A move to more partitions frees disk
+// space, so it may also use what a full disk keeps for commands that add no data overall.
 func (m move) force(o kv.Op) kv.Op {
-	o.Forced, o.Grows = m.reversal, true
+	o.Forced, o.Grows = true, m.reversal || m.count < m.span
 	return o
 }
 
@@ -95,10 +98,14 @@ func (m move) force(o kv.Op) kv.Op {
 func (a *Actor) runMove() {
 	began, othersRan := a.ctx.Now(), a.rounds != a.mover.lastRound
 	if goal := a.router.Map().Resize; goal != a.mover.goal {
-		a.mover.goal, a.mover.paused = goal, ""
+		a.mover.goal, a.mover.paused, a.mover.survey = goal, "", survey{}
 		a.mover.slowDown()
 	}
+	limit := a.mover.limit
 	err := a.moveNext(a.mover.goal)
+	if errors.As(err, new(noRoom)) {
+		err = a.mover.shrinkRound(limit, err)
+	}
 	now := a.ctx.Now()
 	rest := a.mover.pace.restAfter(now-began, othersRan)
 	switch {
@@ -115,12 +122,21 @@ func (a *Actor) runMove() {
 		if errors.Is(err, errNoLeader) {
 			a.mover.limit = 0
 			a.mover.pace.interrupt()
-		} else {
-			a.mover.slowDown() // a smaller round may find room
 		}
 	}
 	a.mover.restUntil, a.mover.lastRound = now+rest, a.rounds
 	a.ctx.After(rest, nextMove{})
+}
+
+// shrinkRound is called when a move with the given limit has found no room. The change pauses only if not even the
+// smallest round fits.
+func (m *mover) shrinkRound(limit int, cause error) error {
+	m.pace = pace{}
+	m.limit = max(cmp.Or(limit, m.limit)/8, 1)
+	if limit == 1 {
+		return cause
+	}
+	return errInterrupted
 }
 
 // slowDown returns to the usual pace.
@@ -132,6 +148,9 @@ func (m *mover) slowDown() {
 }
 
 func (a *Actor) moveNext(goal ring.Resize) error {
+	if askedBefore := a.mover.survey.update(a.ctx, a.router.Map().Map); !askedBefore {
+		return errInterrupted // the nodes get a moment to answer
+	}
 	m := planMove(a.layout, goal.Partitions)
 	m.backlog = m.keys
 	a.addPartitions(m.span)
@@ -153,7 +172,7 @@ func (a *Actor) moveNext(goal ring.Resize) error {
 // has a long value that has to move.
 func (a *Actor) measure(m *move) (long []byte, err error) {
 	if a.mover.limit == 0 {
-		a.mover.limit = max(a.scale.Bytes(moveBytes)/m.span, 1)
+		a.mover.limit = max(a.mover.survey.roundBytes(a.scale.Bytes(moveBytes))/m.span, 1)
 	}
 	requests := make([]*request, m.span)
 	for p := range requests {
@@ -226,8 +245,12 @@ func (r *round) move(m move, goal ring.Resize) error {
 		passed += uint64(exported.Keys)
 		work += r.workOf(exported.Keys, len(exported.Moved))
 	}
-	imports, err := r.distribute(m)
+	imports, gained, err := r.distribute(m)
 	if err != nil {
+		return err
+	}
+	// The memory limit may be the reason for a reversal, so it does not stop one.
+	if err := r.mover.survey.check(r.router.Map().Map, gained); err != nil && !m.reversal {
 		return err
 	}
 	layout := m.after(r.layout, goal, passed)
@@ -247,15 +270,21 @@ func (r *round) move(m move, goal ring.Resize) error {
 		r.mover.long.forgetCopies()
 		return err
 	}
-	return r.commitLayout(layout, work)
+	if err := r.commitLayout(layout, work); err != nil {
+		return err
+	}
+	r.mover.survey.add(gained)
+	return nil
 }
 
 // exported returns what the first step of a move has read. Its [kv.ExportRange] follows the header.
 func (s *step) exported() kv.RangeExport { return s.results[1].RangeExport() }
 
-// distribute returns the encoded keys that each partition gains. It adjusts the size of the next range.
-func (r *round) distribute(m move) (imports [][]byte, err error) {
+// distribute returns the encoded keys that each partition gains, and the effect on the nodes' memory. It adjusts the size
+// of the next range.
+func (r *round) distribute(m move) (imports [][]byte, gained gains, err error) {
 	imports = make([][]byte, m.span)
+	memory := make([]int, m.span)
 	destination, bytes := ring.Layout{Count: m.count}, 0
 	exported := 0
 	for _, s := range r.used {
@@ -265,7 +294,7 @@ func (r *round) distribute(m move) (imports [][]byte, err error) {
 		imports[p] = field.MakeLong(exported / m.count)
 	}
 	grown := r.scale.Bytes(moveBytes) << r.mover.pace.growth
-	budget := min(grown, maxMoveBytes)
+	budget := r.mover.survey.roundBytes(min(grown, maxMoveBytes))
 	perKey := r.scale.Bytes(keyBytes) * budget / grown
 	for _, s := range r.used {
 		bytes += max(len(s.exported().Moved), perKey*s.exported().Keys)
@@ -275,16 +304,19 @@ func (r *round) distribute(m move) (imports [][]byte, err error) {
 			}
 			if len(moved.Value) == 0 {
 				if err := r.completeCopy(m, moved); err != nil {
-					return nil, err
+					return nil, nil, err
 				}
 			}
 			p := destination.Locate(moved.Key)
 			imports[p] = moved.AppendTo(imports[p])
+			size := len(moved.Key) + len(moved.Value) + recordBytes
+			memory[p] += size
+			memory[s.partition] -= size
 		}
 	}
 	fitting := r.mover.limit * budget / max(bytes, 1)
 	r.mover.limit = max(min(fitting, 2*r.mover.limit, budget), 1)
-	return imports, nil
+	return imports, gainsOf(r.router.Map().Map, memory), nil
 }
 
 // runEverywhere gives the first partitions a new step each, and fails unless all operations succeed.
@@ -359,10 +391,8 @@ func failureOf(partition int, results []kv.Result) error {
 	for i := range results {
 		switch code := results[i].Code; code {
 		case kv.OK:
-		case kv.OutOfMemory:
-			return fmt.Errorf("a node that holds partition %d has reached its memory limit", partition)
 		case kv.DiskFull:
-			return fmt.Errorf("the disk of a node that holds partition %d is full", partition)
+			return noRoom(fmt.Sprintf("the disk of a node that holds partition %d is full", partition))
 		case kv.Mismatch, kv.Absent:
 			return errInterrupted
 		default:

@@ -53,6 +53,7 @@ type Planner struct {
 	config    Config
 	recovered bool
 	lost      bool // see ReportLoss
+	spreading bool // see SetSpreading
 
 	// The latest measurements.
 	replicas     []peer.DiskUse // sorted by group
@@ -246,13 +247,30 @@ func (p *Planner) measure(now time.Duration, volume actors.Space) {
 
 	status := wire.DiskStatus{Capacity: uint64(l.Capacity), Free: uint64(l.Free)}
 	status.State = l.state(old.Status.State, p.reclaiming() || p.mayBeginPass())
+	if p.savesRoomForKeys(old.Status.State) {
+		status.State = max(status.State, wire.DiskFull)
+	}
 	if p.starved() {
 		status.State = max(status.State, wire.DiskStarved)
 	}
 	if l.Capacity > 0 && status.State < wire.DiskFull {
 		status.Room = uint64(l.settledRoom())
 	}
+	if l.Capacity > 0 {
+		status.Data, status.Spare = uint64(l.data), uint64(max(l.settledRoom()+l.slack(), 1))
+	}
 	p.plan.Status = status
+}
+
+// SetSpreading reports whether keys are moving to more partitions.
+func (p *Planner) SetSpreading(spreading bool) { p.spreading = spreading }
+
+// savesRoomForKeys reports whether a full node stays full for the sake of keys that move to more partitions. Each
+// compaction rewrites the largest snapshot, and lets only as many keys move as there is room. If clients took that room,
+// a large partition would be rewritten hundreds of times.
+func (p *Planner) savesRoomForKeys(before wire.DiskState) bool {
+	l := &p.ledger
+	return p.spreading && l.Capacity > 0 && before >= wire.DiskFull && l.settledRoom() < l.largest/4
 }
 
 func (p *Planner) decide() {
