@@ -57,7 +57,7 @@ func (r *round) prepareResize() {
 		return
 	}
 	if short := ResizeShortages(r.m, count, answers); len(short) > 0 {
-		r.resizeWaits(fmt.Sprintf("node %d lacks memory or disk space: raise --max-memory, free disk space, or delete keys", short[0].Node))
+		r.resizeWaits(fmt.Sprintf("node %d lacks memory or disk space: raise --max-memory, free disk space, add nodes, or delete keys", short[0].Node))
 		return
 	}
 	unprepared := r.unprepared(0, len(r.m.Owners))
@@ -162,7 +162,8 @@ func OldClients(m ring.Map, answers map[ring.NodeID]wire.NodeStatus) string {
 
 // ResizeShortages returns the nodes that lack the memory or disk space for a change to count partitions, based on the
 // members' statuses. It assumes that keys are spread evenly. A node's data then grows or shrinks steadily during the
-// change, so only its final size matters. A node that has not answered counts as unlimited.
+// change, so only its final size matters, and a full node is no obstacle unless its share grows. A node that has not
+// answered counts as unlimited.
 func ResizeShortages(m ring.Map, count int, answers map[ring.NodeID]wire.NodeStatus) (list []Shortage) {
 	var total weight
 	weights := partitionWeights(m, func(id ring.NodeID) wire.NodeStatus { return answers[id] })
@@ -170,6 +171,20 @@ func ResizeShortages(m ring.Map, count int, answers map[ring.NodeID]wire.NodeSta
 		total = total.plus(w)
 	}
 	before, after := sharesOf(m, m.Partitions()), sharesOf(m, count)
+	fillable := rebalanceShare
+	if count > m.Partitions() {
+		// The existing groups move to their places under the new count while the keys move.
+		placed := placedShares(m, count)
+		for _, member := range m.Members {
+			id, status := member.ID, answers[member.ID]
+			if placed != nil {
+				after[id] = min(after[id], placed[id])
+			}
+			if float64(status.DataBytes()) > rebalanceShare*float64(status.MaxMemory) && status.MaxMemory > 0 {
+				fillable = 1 // the change is the way to relieve this node
+			}
+		}
+	}
 	for _, member := range m.Members {
 		id, status := member.ID, answers[member.ID]
 		if after[id] == 0 {
@@ -177,15 +192,19 @@ func ResizeShortages(m ring.Map, count int, answers map[ring.NodeID]wire.NodeSta
 		}
 		memory := uint64(float64(total.memory) * after[id])
 		// A new snapshot is written before the previous one is removed, so a partition's growth counts twice.
-		share := max(after[id]-before[id], 0) + max(1/float64(count)-1/float64(m.Partitions()), 0)
+		largestGrowth := 1/float64(count) - 1/float64(m.Partitions())
+		share := max(after[id]-before[id], 0) + max(largestGrowth, 0)
+		if before[id] > 0 && largestGrowth < 0 {
+			share = max(share+largestGrowth, 0)
+		}
 		disk := uint64(float64(total.disk) * share)
 		var sizes string
 		switch {
-		case status.Full || status.Disk.State >= wire.DiskFull:
-			sizes = fmt.Sprintf("node %d is full, so its partitions cannot receive keys", id)
-		case status.MaxMemory > 0 && after[id] > before[id] && float64(memory) > rebalanceShare*float64(status.MaxMemory):
+		case status.Disk.State >= wire.DiskFull && count < m.Partitions():
+			sizes = fmt.Sprintf("the disk of node %d is full, and fewer partitions need more space", id)
+		case status.MaxMemory > 0 && after[id] > before[id] && float64(memory) > fillable*float64(status.MaxMemory):
 			sizes = fmt.Sprintf("node %d would need %s, which is more than %.0f%% of its --max-memory of %s (it holds %s now)",
-				id, mebibytes(memory), 100*rebalanceShare, mebibytes(status.MaxMemory), mebibytes(status.DataBytes()))
+				id, mebibytes(memory), 100*fillable, mebibytes(status.MaxMemory), mebibytes(status.DataBytes()))
 		case status.Disk.Capacity > 0 && disk > status.Disk.Room:
 			sizes = fmt.Sprintf("node %d would need %s more disk space, but its volume has room for only %s",
 				id, mebibytes(disk), mebibytes(status.Disk.Room))
@@ -207,8 +226,7 @@ func sharesOf(m ring.Map, count int) map[ring.NodeID]float64 {
 		}
 	}
 	if count > len(m.Owners) {
-		up := slices.DeleteFunc(slices.Clone(m.Members), func(member ring.Member) bool { return member.State != ring.Active || member.Down })
-		groups, _ := directory.NewGroups(m, count, up) // with too few nodes, the change waits anyway
+		groups, _ := directory.NewGroups(m, count, upMembers(m)) // with too few nodes, the change waits anyway
 		for _, g := range groups {
 			for _, id := range g.To {
 				held[id]++
@@ -220,4 +238,25 @@ func sharesOf(m ring.Map, count int) map[ring.NodeID]float64 {
 		shares[member.ID] = float64(held[member.ID]) / float64(count)
 	}
 	return shares
+}
+
+// placedShares is [sharesOf] for all groups in their target placement. It returns nil if too few members are up.
+func placedShares(m ring.Map, count int) map[ring.NodeID]float64 {
+	owners, err := ring.Place(ring.Config{Members: upMembers(m), Partitions: count, Replicas: m.Replicas})
+	if err != nil {
+		return nil
+	}
+	held := map[ring.NodeID]int{}
+	for _, id := range slices.Concat(owners...) {
+		held[id]++
+	}
+	shares := map[ring.NodeID]float64{}
+	for _, member := range m.Members {
+		shares[member.ID] = float64(held[member.ID]) / float64(count)
+	}
+	return shares
+}
+
+func upMembers(m ring.Map) []ring.Member {
+	return slices.DeleteFunc(slices.Clone(m.Members), func(member ring.Member) bool { return member.State != ring.Active || member.Down })
 }

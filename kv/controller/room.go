@@ -14,6 +14,10 @@ import (
 // for writes, because a full node stops all its partitions from growing.
 const rebalanceShare = 0.9
 
+// refillShare is the fraction of its memory limit to which a node may be filled with replicas that have no other place.
+// The data of a full cluster is a little above the limit, because writes are in flight when a node reaches it.
+const refillShare = 1.1
+
 // A weight is the memory and disk space that replicas use, in bytes.
 type weight struct{ memory, disk uint64 }
 
@@ -21,13 +25,17 @@ func (w weight) plus(other weight) weight {
 	return weight{w.memory + other.memory, w.disk + other.disk}
 }
 
-// indexBytes is the part of a key's memory that snapshots do not need.
+// indexBytes is the part of a key's memory that snapshots do not need. It is used for nodes that do not report their
+// snapshots' length.
 const indexBytes = 80
 
 // weightOf returns the weight of a node's replica of partition p, or zero if it has none.
 func weightOf(s wire.NodeStatus, p int) weight {
 	replica, _ := s.Replica(p)
 	memory := replica.Summary.MemoryBytes
+	if memory > 0 && s.Disk.Data > 0 {
+		return weight{memory, uint64(float64(s.Disk.Data) * float64(memory) / float64(s.DataBytes()))}
+	}
 	return weight{memory, memory - min(memory, replica.Summary.Items*indexBytes)}
 }
 
@@ -50,32 +58,64 @@ type ledger struct {
 	used map[ring.NodeID]uint64
 	// arriving is the additional disk space that these moves will use on each node.
 	arriving map[ring.NodeID]uint64
+	// largest is the disk space of each node's largest replica, including the replicas that are arriving.
+	largest map[ring.NodeID]uint64
+	// planned is each node's memory use in the target placement.
+	planned map[ring.NodeID]uint64
+	// anyFull is true if a node has reached its memory limit or has a full disk.
+	anyFull bool
 }
 
 func (r *round) newLedger() ledger {
 	l := ledger{
 		partitions: partitionWeights(r.m, func(id ring.NodeID) wire.NodeStatus { return r.nodes[id].status }),
 		used:       map[ring.NodeID]uint64{}, arriving: map[ring.NodeID]uint64{},
+		largest: map[ring.NodeID]uint64{}, planned: map[ring.NodeID]uint64{},
 	}
 	for _, member := range r.m.Members {
-		l.used[member.ID] = r.nodes[member.ID].status.DataBytes()
+		s := r.nodes[member.ID].status
+		l.used[member.ID], l.anyFull = s.DataBytes(), l.anyFull || isFull(s)
 	}
 	for p, whole := range l.partitions {
 		for _, id := range r.m.Holders(p) {
 			present := weightOf(r.nodes[id].status, p)
 			l.used[id] += whole.memory - present.memory
 			l.arriving[id] += whole.disk - present.disk
+			l.largest[id] = max(l.largest[id], present.disk)
+		}
+		for _, id := range r.goal.OwnersOf(p) {
+			l.planned[id] += whole.memory
+		}
+	}
+	for p := range l.partitions {
+		for _, id := range r.m.Holders(p) {
+			l.reserveLargest(p, id)
 		}
 	}
 	return l
 }
+
+func isFull(s wire.NodeStatus) bool { return s.Full || s.Disk.State >= wire.DiskFull }
 
 // reserve counts a new replica of the group p against a node.
 func (l ledger) reserve(p int, id ring.NodeID) {
 	if p != ring.Directory {
 		l.used[id] += l.partitions[p].memory
 		l.arriving[id] += l.partitions[p].disk
+		l.reserveLargest(p, id)
 	}
+}
+
+func (l ledger) reserveLargest(p int, id ring.NodeID) {
+	growth := l.largestGrowth(p, id)
+	l.arriving[id] += growth
+	l.largest[id] += growth
+}
+
+// largestGrowth returns by how much partition p exceeds a node's largest replica. The largest replica takes disk space
+// twice, because its new snapshot is written before the previous one is removed.
+func (l ledger) largestGrowth(p int, id ring.NodeID) uint64 {
+	return l.partitions[p].disk - min(l.partitions[p].disk, l.largest[id])
 }
 
 // fullness returns the fraction of its memory limit that a node would use with more additional bytes. An older release
@@ -93,7 +133,7 @@ func (r *round) fullness(id ring.NodeID, more uint64) float64 {
 // lacksRoom returns why a node has no room for a new replica of the group p, or "". The text holds no current
 // sizes, so that it is the same for all partitions and rounds.
 func (r *round) lacksRoom(p int, id ring.NodeID) string {
-	if p == ring.Directory {
+	if p == ring.Directory || r.m.Spare(p) { // these groups hold no keys
 		return ""
 	}
 	w := r.ledger.partitions[p]
@@ -104,6 +144,9 @@ func (r *round) lacksRoom(p int, id ring.NodeID) string {
 	if after < 1 && (after <= rebalanceShare || r.mustMove(p, after)) {
 		return ""
 	}
+	if r.mayOverfill(p, id) && r.fitsRefilled(id, w.memory) {
+		return ""
+	}
 	limit := "its --max-memory"
 	if bytes := r.nodes[id].status.MaxMemory; bytes > 0 {
 		limit += " of " + mebibytes(bytes)
@@ -112,31 +155,75 @@ func (r *round) lacksRoom(p int, id ring.NodeID) string {
 		"raise the memory limit, add nodes, or delete keys", id, limit)
 }
 
-// lacksDiskSpace reports whether a new replica of partition p would fill the volume of a node. The replica's size
-// counts twice, because a new snapshot is written before the previous one is removed.
+// lacksDiskSpace reports whether a new replica of partition p would fill the volume of a node.
 func (r *round) lacksDiskSpace(p int, id ring.NodeID) bool {
 	s := r.nodes[id].status
-	needed := r.ledger.arriving[id] + 2*r.ledger.partitions[p].disk
+	needed := r.ledger.arriving[id] + r.ledger.partitions[p].disk + r.ledger.largestGrowth(p, id)
+	if r.mayOverfill(p, id) && s.Disk.Spare > 0 {
+		return s.Disk.State >= wire.DiskStarved || needed > s.Disk.Spare
+	}
 	shortOfSpace := func(owner ring.NodeID) bool { return r.nodes[owner].status.Disk.State >= wire.DiskFull }
-	if !r.mustMove(p, 1) && !slices.ContainsFunc(ring.Without(r.m.Owners[p], r.target(p)), shortOfSpace) {
+	if !r.mustMove(p, 1) && !slices.ContainsFunc(r.leaving(p), shortOfSpace) {
 		needed += uint64((1 - rebalanceShare) * float64(min(s.Disk.Room+s.DataBytes(), s.Disk.Capacity)))
 	}
 	return s.Disk.State >= wire.DiskFull || (s.Disk.Capacity > 0 && needed > s.Disk.Room)
 }
 
-// mustMove reports whether a new replica of partition p is worth filling a node to the given share of its
-// memory limit: the partition lacks a replica, or the replica that it replaces cannot stay or is on a fuller node.
-func (r *round) mustMove(p int, fullness float64) bool {
-	owners, target := r.m.Owners[p], r.target(p)
-	return len(owners) < len(target) || slices.ContainsFunc(ring.Without(owners, target), func(id ring.NodeID) bool {
+// leaving returns the owners of partition p that are not in its target.
+func (r *round) leaving(p int) []ring.NodeID { return ring.Without(r.m.Owners[p], r.target(p)) }
+
+// needsReplica reports whether partition p lacks a replica, or has one that cannot stay.
+func (r *round) needsReplica(p int) bool {
+	return len(r.m.Owners[p]) < len(r.target(p)) || slices.ContainsFunc(r.leaving(p), func(id ring.NodeID) bool {
 		n := r.nodes[id]
-		return n.State != ring.Active || n.Down || r.stoppedForGrace(n, p) || r.fullness(id, 0) > fullness
+		return n.State != ring.Active || n.Down || r.stoppedForGrace(n, p)
 	})
+}
+
+// mustMove reports whether a new replica of partition p is worth filling a node to the given share of its
+// memory limit: the partition needs a replica, or the replica that it replaces is on a fuller node.
+func (r *round) mustMove(p int, fullness float64) bool {
+	return r.needsReplica(p) || slices.ContainsFunc(r.leaving(p), func(id ring.NodeID) bool { return r.fullness(id, 0) > fullness })
+}
+
+// mayOverfill reports whether a new replica of partition p is worth making a node full. A full node stops writes, so the
+// partition must need the replica, and writes must have stopped anyway, or the node must take the place of another.
+func (r *round) mayOverfill(p int, id ring.NodeID) bool {
+	return r.needsReplica(p) && (r.ledger.anyFull || slices.Contains(r.leaving(p), r.nodes[id].Replaces))
+}
+
+// fitsRefilled reports whether a node stays within its [refillBytes], both with more additional bytes and with its whole
+// share. Otherwise it would exceed its limit without restoring all copies.
+func (r *round) fitsRefilled(id ring.NodeID, more uint64) bool {
+	most := refillBytes(r.m, id, func(id ring.NodeID) wire.NodeStatus { return r.nodes[id].status })
+	return most > 0 && max(r.ledger.used[id]+more, r.ledger.planned[id]) <= most
+}
+
+// refillBytes returns how much data a node may hold for the sake of redundancy, or zero if it reports no memory limit.
+// If a burst of writes has taken another node with about the same limit above it, that node shows what such a node can hold.
+func refillBytes(m ring.Map, id ring.NodeID, status func(ring.NodeID) wire.NodeStatus) uint64 {
+	limit := status(id).MaxMemory
+	held := limit
+	for _, member := range m.Members {
+		other := status(member.ID)
+		difference := max(other.MaxMemory, limit) - min(other.MaxMemory, limit)
+		if member.ID != id && difference < limit/16 {
+			held = max(held, other.DataBytes())
+		}
+	}
+	return uint64(refillShare * float64(held))
 }
 
 // outgrown reports whether a node that receives a replica of the group p has run out of room since the move began.
 func (r *round) outgrown(p int, id ring.NodeID) bool {
-	return p != ring.Directory && (r.fullness(id, 0) >= 1 || r.nodes[id].status.Disk.State >= wire.DiskFull)
+	if p == ring.Directory || r.m.Spare(p) {
+		return false
+	}
+	memoryFull, disk := r.fullness(id, 0) >= 1, r.nodes[id].status.Disk.State
+	if r.needsReplica(p) {
+		return (memoryFull && !r.fitsRefilled(id, 0)) || disk >= wire.DiskStarved
+	}
+	return memoryFull || disk >= wire.DiskFull
 }
 
 // A Shortage is a node whose memory limit or disk is too small for the replicas that a placement gives it.
@@ -151,7 +238,9 @@ type Shortage struct {
 // Shortages returns the nodes that cannot receive all replicas that goal adds to m, based on the members' statuses. A
 // node that has not answered, or runs an older release, counts as unlimited.
 func Shortages(m, goal ring.Map, answers map[ring.NodeID]wire.NodeStatus) (list []Shortage) {
-	weights := partitionWeights(m, func(id ring.NodeID) wire.NodeStatus { return answers[id] })
+	answer := func(id ring.NodeID) wire.NodeStatus { return answers[id] }
+	weights := partitionWeights(m, answer)
+	anyFull := slices.ContainsFunc(m.Members, func(member ring.Member) bool { return isFull(answers[member.ID]) })
 	for _, member := range m.Members {
 		s, status := Shortage{Node: member.ID}, answers[member.ID]
 		var holds, needs weight
@@ -164,13 +253,17 @@ func Shortages(m, goal ring.Map, answers map[ring.NodeID]wire.NodeStatus) (list 
 				s.Incoming = append(s.Incoming, p)
 			}
 		}
+		most := weight{status.MaxMemory, status.Disk.Room}
+		if anyFull || member.Replaces != 0 { // see mayOverfill
+			most = weight{refillBytes(m, s.Node, answer), max(status.Disk.Room, status.Disk.Spare)}
+		}
 		switch {
 		case len(s.Incoming) == 0:
 			continue
-		case status.MaxMemory > 0 && needs.memory >= status.MaxMemory:
+		case status.MaxMemory > 0 && needs.memory >= most.memory:
 			s.Sizes = fmt.Sprintf("node %d would need %s, but its --max-memory is %s (it holds %s now)",
 				s.Node, mebibytes(needs.memory), mebibytes(status.MaxMemory), mebibytes(holds.memory))
-		case status.Disk.Capacity > 0 && needs.disk > holds.disk+status.Disk.Room:
+		case status.Disk.Capacity > 0 && needs.disk > holds.disk+most.disk:
 			s.Sizes = fmt.Sprintf("node %d would need %s more disk space, but its volume has room for only %s",
 				s.Node, mebibytes(needs.disk-holds.disk), mebibytes(status.Disk.Room))
 		default:

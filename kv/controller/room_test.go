@@ -118,7 +118,7 @@ func TestMovesWaitForDiskSpace(t *testing.T) {
 	w.alter = func(s *wire.NodeStatus) {
 		reportSizes(s)
 		if s.ID == 4 {
-			s.Disk = wire.DiskStatus{Capacity: capacity, Room: capacity - min(capacity, s.DataBytes())}
+			s.Disk = wire.DiskStatus{Capacity: capacity, Room: capacity - min(capacity, s.DataBytes()+min(s.DataBytes(), size))}
 		}
 		answers[ring.NodeID(s.ID)] = *s
 	}
@@ -129,7 +129,7 @@ func TestMovesWaitForDiskSpace(t *testing.T) {
 	}
 	w.wantWait("waiting for disk space on node 4")
 	goal, _ := directory.Goal(w.m)
-	if list := Shortages(w.m, goal, answers); len(list) != 1 || !strings.HasSuffix(list[0].Sizes, "has room for only 2.5 MiB") {
+	if list := Shortages(w.m, goal, answers); len(list) != 1 || !strings.HasSuffix(list[0].Sizes, "has room for only 1.5 MiB") {
 		t.Errorf("shortages: %+v", list)
 	}
 	capacity *= 4

@@ -35,10 +35,14 @@ func (d *Disk) warning() string {
 	sizes := fmt.Sprintf("%d of %d MiB free", d.Free/mib, d.Size/mib)
 	switch d.state {
 	case wire.DiskLow:
-		return fmt.Sprintf("its disk is nearly full (%s), and writes will be rejected after about %d MiB more: delete keys, or free space "+
-			"on the volume", sizes, d.Room/mib)
+		return fmt.Sprintf("its disk is nearly full (%s), and writes will be rejected after about %d MiB more: delete keys, add nodes, or "+
+			"free space on the volume", sizes, d.Room/mib)
 	case wire.DiskBlocked:
 		return fmt.Sprintf("its disk is full (%s) and its reserve is used up, so it cannot write at all: free space on the volume", sizes)
+	case wire.DiskStarved, wire.DiskExhausted: // keys cannot move to other partitions in these states
+		return fmt.Sprintf("its disk is full (%s), so its partitions reject writes that need more space: delete keys, free space on the "+
+			"volume, or replace the node", sizes)
 	}
-	return fmt.Sprintf("its disk is full (%s), so its partitions reject writes that need more space: delete keys, or free space on the volume", sizes)
+	return fmt.Sprintf("its disk is full (%s), so its partitions reject writes that need more space: delete keys, add nodes, or "+
+		"free space on the volume", sizes)
 }

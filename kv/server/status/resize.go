@@ -3,9 +3,12 @@ package status
 import (
 	"fmt"
 	"math"
+	"slices"
+	"strings"
 
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -181,8 +184,8 @@ func (z Resize) Progress() string {
 // String describes the change and its progress in one line.
 func (z Resize) String() string { return z.Title() + ": " + z.Progress() }
 
-// PartitionNotes describes a change of the partition count, a count that does not suit the nodes, and the cost of
-// automatic growth.
+// PartitionNotes describes a change of the partition count, a count that does not suit the nodes, the cost of
+// automatic growth, and what a full cluster needs in order to grow.
 func (s Cluster) PartitionNotes() (notes []string) {
 	if s.Resize != nil {
 		notes = append(notes, s.Resize.String())
@@ -192,6 +195,37 @@ func (s Cluster) PartitionNotes() (notes []string) {
 	}
 	if s.GrowthCost != "" {
 		notes = append(notes, s.GrowthCost)
+	}
+	return append(notes, s.fullNotes()...)
+}
+
+// fullNotes describes what a cluster with full nodes needs besides more nodes. The warning of each full node advises
+// adding some, which helps only if they can take over its data.
+func (s Cluster) fullNotes() (notes []string) {
+	var zones, fullZones []string
+	memoryFull, diskFull := false, false
+	for _, n := range s.Nodes {
+		hasFullDisk := n.Disk != nil && n.Disk.state >= wire.DiskFull && !n.DirectoryDeleted
+		memoryFull, diskFull = memoryFull || n.Full, diskFull || hasFullDisk
+		zones = append(zones, n.Zone)
+		if n.Full || hasFullDisk {
+			fullZones = append(fullZones, fmt.Sprintf("%q", n.Zone))
+		}
+	}
+	if len(fullZones) == 0 || s.Directory == nil || s.Resize != nil || len(s.Partitions) == 0 {
+		return nil
+	}
+	zones, fullZones = slices.Compact(slices.Sorted(slices.Values(zones))), slices.Compact(slices.Sorted(slices.Values(fullZones)))
+	if len(zones) > 1 && len(zones) <= len(s.Partitions[0].Replicas) {
+		notes = append(notes, "each zone holds all the data, so a new node relieves only its own zone: add a node to each zone with a "+
+			"full node ("+strings.Join(fullZones, ", ")+")")
+	}
+	if !s.AutomaticGrowth && len(s.Partitions) <= len(s.Nodes) && s.CountAdvice == "" {
+		notes = append(notes, "the partition count is fixed, and too low for new nodes to relieve the full nodes: after adding nodes, "+
+			"run 'understudy partitions auto'")
+	}
+	if diskFull && !memoryFull && len(s.Partitions) == 1 {
+		notes = append(notes, "a single partition can use less than half of a volume: 'understudy partitions 16' makes room without more nodes")
 	}
 	return notes
 }
