@@ -387,8 +387,16 @@ func (c *Controller) tookTooLong(v *view, move ring.Move, id ring.NodeID) bool {
 	goal, _ := directory.Goal(m)
 	member, _ := m.Member(id)
 	replica, _ := s.Replica(move.Partition)
-	well := serves(s) && !member.Down && replica.Stopped == "" && !replica.Raft.Damaged && s.MaxMemory == 0 && s.Disk.State == wire.DiskOK
-	return well && goal.Owns(id, move.Partition) && v.copying[[2]uint64{uint64(move.Partition), move.Epoch}] > c.times.Move/2
+	well := serves(s) && !member.Down && replica.Stopped == "" && !replica.Raft.Damaged && s.Disk.State == wire.DiskOK
+	return well && (s.MaxMemory == 0 || v.dataBytes() < s.MaxMemory) && goal.Owns(id, move.Partition) && v.copying[[2]uint64{uint64(move.Partition), move.Epoch}] > c.times.Move/2
+}
+
+// dataBytes returns the memory of the replicas on all nodes that have answered, which no single node can exceed.
+func (v *view) dataBytes() (bytes uint64) {
+	for _, s := range v.answers { // any order: the result is a sum
+		bytes += s.DataBytes()
+	}
+	return bytes
 }
 
 // mustAvoidSlowNodes checks that a new move does not go to a node whose last move has just timed out, if another node

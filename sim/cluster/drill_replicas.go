@@ -40,6 +40,10 @@ var drills = map[plan.Drill]func(*drill){
 	plan.FailedMoves:    (*drill).failMoves,
 	plan.EmptyMember:    (*drill).startEmptyMember,
 	plan.JoinBesideCopy: (*drill).joinBesideCopy,
+
+	plan.FullGrowth:      onFullCluster("full-", (*fullCluster).grow),
+	plan.UnevenGrowth:    onFullCluster("{full}-", (*fullCluster).growUnevenly),
+	plan.FullReplacement: onFullCluster("full-", (*fullCluster).replace),
 }
 
 // storeFaults are the faults that drills inject into state machines.
@@ -67,7 +71,7 @@ const (
 func (r *run) runDrill() {
 	if name := r.plan.Drill; name != "" {
 		r.play([]step{{string(name), func(d *drill) {
-			if d.needs(d.regular(), "two clients, and fast servers without small limits") {
+			if name.FillsCluster() || d.needs(d.regular(), "two clients, and fast servers without small limits") {
 				d.world.Note("drill: " + string(name))
 				drills[name](d)
 			}

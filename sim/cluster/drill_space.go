@@ -26,7 +26,7 @@ const largerVolumes = 3
 
 // volumeOf returns the size of the volume of a server. In half of the plans only the first server's volume is small.
 func (r *run) volumeOf(n actors.NodeID) int64 {
-	if n != 1 && r.plan.Seed.Stream("unequal volumes").Chance(0.5) {
+	if n != 1 && !r.plan.Drill.FillsCluster() && r.plan.Seed.Stream("unequal volumes").Chance(0.5) {
 		return largerVolumes * int64(r.plan.Volume())
 	}
 	return int64(r.plan.Volume())
@@ -60,11 +60,8 @@ const (
 
 // checkFullDisks fills all volumes with data, and then fills one volume with the files of another process.
 func (r *run) checkFullDisks() {
-	if r.plan.Volume() == 0 {
-		return
-	}
-	defer r.enlargeVolumes()
-	if r.plan.Limits.Memory > 0 { // the memory limit would refuse the writes first
+	// A memory limit would refuse the writes first.
+	if r.plan.Volume() == 0 || r.plan.Limits.Memory > 0 || r.plan.Drill.FillsCluster() {
 		return
 	}
 	f := &filling{run: r, valueBytes: r.plan.Volume() / valuesPerVolume, states: map[actors.NodeID]wire.DiskState{}}
@@ -88,21 +85,13 @@ func (r *run) checkFullDisks() {
 	}
 }
 
-// enlargeVolumes makes space for the data of the checks that follow.
-func (r *run) enlargeVolumes() {
-	for _, n := range r.servers {
-		r.disks[n].Resize(1 << 30)
-	}
-	r.world.RunUntil(r.over, time.Second)
+func (r *run) running() []actors.NodeID {
+	return slices.DeleteFunc(slices.Clone(r.servers), func(n actors.NodeID) bool { return !r.world.Up(n) })
 }
 
-func (f *filling) running() []actors.NodeID {
-	return slices.DeleteFunc(slices.Clone(f.servers), func(n actors.NodeID) bool { return !f.world.Up(n) })
-}
-
-func (f *filling) blockings() (sum int) {
-	for _, n := range f.running() {
-		sum += f.disks[n].Blockings()
+func (r *run) blockings() (sum int) {
+	for _, n := range r.running() {
+		sum += r.disks[n].Blockings()
 	}
 	return sum
 }

@@ -16,7 +16,7 @@ import (
 // memoryLimits records the exceptions to the plan's memory limit.
 type memoryLimits struct {
 	lifted     bool // the limit is lifted on all servers
-	small      actors.NodeID
+	small      []actors.NodeID
 	smallLimit int
 }
 
@@ -25,7 +25,7 @@ func (r *run) memoryLimit(n actors.NodeID, usual int) int {
 	switch {
 	case r.memory.lifted:
 		return 0
-	case n == r.memory.small:
+	case slices.Contains(r.memory.small, n):
 		return r.memory.smallLimit
 	}
 	return usual
@@ -40,10 +40,12 @@ func (r *run) resizeWaitsForRoom() bool {
 	return r.newestMap().Resizing() && (slices.ContainsFunc(r.monitor.waits, lacksMemory) || strings.Contains(r.monitor.paused, "memory limit"))
 }
 
-// makeRoom does what the operator of a healed cluster must do if the workload has filled it so far that replicas or keys
-// cannot move: it restarts the servers without a memory limit. [run.checkMemoryLimit] restores the limit.
+// makeRoom restarts the servers without a memory limit if the controller or the coordinator asks for room, and the data
+// really cannot fit. [run.checkMemoryLimit] restores the limit.
 func (r *run) makeRoom() {
-	if r.memory.small == 0 && (r.movesWaitForRoom() || r.resizeWaitsForRoom()) {
+	asked := r.movesWaitForRoom() || r.resizeWaitsForRoom()
+	if asked && !r.memory.lifted && len(r.memory.small) == 0 && r.nothingFits() {
+		r.world.Note("the data cannot fit, so the memory limit is lifted")
 		r.liftMemoryLimits(true)
 	}
 }
@@ -84,7 +86,7 @@ func (r *run) checkMovesFit() {
 		return
 	}
 	small, limit := actors.NodeID(r.newestMap().NextID), int(r.monitor.newest[groupAt(0)].Summary().MemoryBytes)*3/2
-	r.memory.small, r.memory.smallLimit = small, limit
+	r.memory.small, r.memory.smallLimit = []actors.NodeID{small}, limit
 	member := ring.Member{Address: r.newAddress()}
 	if r.plan.Seed.Stream("small server").Chance(0.5) {
 		member.Replaces = r.newestMap().Owners[0][0]

@@ -62,10 +62,26 @@ const (
 	StallingMaster Drill = "stalling-master"
 )
 
+// The drills that fill the memory or the volumes of an [Elastic] cluster with an automatic partition count.
+const (
+	// FullGrowth adds one server or three.
+	FullGrowth Drill = "full-growth"
+	// UnevenGrowth adds three small servers, although all keys belong to one partition.
+	UnevenGrowth Drill = "uneven-growth"
+	// FullReplacement replaces a server.
+	FullReplacement Drill = "full-replacement"
+)
+
+// FillsCluster reports whether the drill begins by filling the cluster.
+func (d Drill) FillsCluster() bool { return slices.Contains(fullDrills, d) }
+
 var (
 	linkDrills    = []Drill{Burst, ParallelBursts, LongWrites, CatchUp, SlowReads, SlowMessages, StalledBurst}
 	fixedDrills   = append([]Drill{Divergence, Panic, EarlyCommands, LongReplies, ManyWaiters, SplitPops, Restarts}, linkDrills...)
-	elasticDrills = []Drill{Divergence, FailedTransfer, FailedMoves, EmptyMember, JoinBesideCopy, FollowMaster, SlowMaster, StallingMaster}
+	fullDrills    = []Drill{FullGrowth, UnevenGrowth, FullReplacement}
+	elasticDrills = append([]Drill{
+		Divergence, FailedTransfer, FailedMoves, EmptyMember, JoinBesideCopy, FollowMaster, SlowMaster, StallingMaster,
+	}, fullDrills...)
 )
 
 func (d Drill) needsTypes() bool {

@@ -1,0 +1,12 @@
+name: growing-full-memory
+claim: A cluster at its memory limit grows and heals, and moves take no node far above the limit.
+duration: 2s
+cluster: {nodes: 3..4, partitions: 1, replication: 3, auto: true}
+elastic: {start: members, grace: 8s, spare: 3}
+workload: {clients: 2, keys: 4, pause: 200ms, reads: 0.3}
+network: {latency: 1ms}
+disk: {sync: 1ms, torn: 0.5}
+sizes: {snapshot: 20000..500000, trailing: 0..5000, memory: 100000..400000, scale: 20..60}
+faults:
+  - {kind: crash, target: any, every: 2s, for: 300ms}
+drills: [full-growth, full-replacement, uneven-growth]

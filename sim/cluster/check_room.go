@@ -1,0 +1,178 @@
+package cluster
+
+import (
+	"cmp"
+	"iter"
+	"slices"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// This file calculates whether data fits into the servers' memory. It uses the contents of the stores and the
+// percentages in the manual, and neither the nodes' reports nor the code of the controller or the coordinator.
+
+const (
+	// reservePercent is the part of a memory limit that moves may fill if nothing requires them.
+	reservePercent = 90
+	// overshootPercent is the part that they may fill to restore copies, or to finish a change of the partition count.
+	overshootPercent = 110
+	// longValuePercent is the part that the second copy of a long value may take beyond the limit.
+	longValuePercent = 25
+)
+
+// loads holds how many bytes of memory each server's data takes.
+type loads map[ring.NodeID]int
+
+func (l loads) add(servers []ring.NodeID, bytes int) {
+	for _, id := range servers {
+		l[id] += bytes
+	}
+}
+
+// partitionBytes returns the memory that one replica of a partition takes.
+func (r *run) partitionBytes(p int) int {
+	if store := r.monitor.newest[groupAt(p)]; store != nil {
+		return int(store.Summary().MemoryBytes)
+	}
+	return 0
+}
+
+// loadsOf returns the loads of a placement.
+func (r *run) loadsOf(owners [][]ring.NodeID) loads {
+	l := loads{}
+	for p := range owners {
+		l.add(owners[p], r.partitionBytes(p))
+	}
+	return l
+}
+
+func (r *run) runs(id ring.NodeID) bool { return slices.Contains(r.servers, actors.NodeID(id)) }
+
+// nothingFits reports whether replicas or keys have yet to move, and the memory limit leaves room for none of them.
+func (r *run) nothingFits() bool {
+	m := r.newestMap()
+	goal, err := directory.Goal(m)
+	if r.plan.Limits.Memory == 0 || err != nil || len(m.Moves) > 0 {
+		return false
+	}
+	waiting := m.Resizing()
+	for p := range m.Owners {
+		for _, id := range ring.Without(goal.Owners[p], m.Owners[p]) {
+			if !r.runs(id) {
+				continue
+			}
+			if r.replicaFits(m, goal, p, id) {
+				return false
+			}
+			waiting = true
+		}
+	}
+	return waiting && (!m.Resizing() || r.keysCannotFit(m))
+}
+
+// replicaFits reports whether a server has room for a replica of partition p, beside the replicas that it has.
+func (r *run) replicaFits(m, goal ring.Map, p int, id ring.NodeID) bool {
+	limit, held := r.memoryLimit(actors.NodeID(id), r.plan.Limits.Memory), r.loadsOf(m.Owners)
+	after := held[id] + r.partitionBytes(p)
+	member, _ := m.Member(id)
+	leaving := ring.Without(m.Owners[p], goal.Owners[p])
+	needed := len(m.Owners[p]) < len(goal.Owners[p]) || slices.ContainsFunc(leaving, func(o ring.NodeID) bool {
+		owner, _ := m.Member(o)
+		return owner.State != ring.Active || !r.runs(o)
+	})
+	relieves := slices.ContainsFunc(leaving, func(o ring.NodeID) bool { return held[o] > after })
+	// A node knows its own load to within one percent.
+	isFull := func(n actors.NodeID) bool { return 100*held[ring.NodeID(n)] >= 101*limit }
+	switch {
+	case m.Spare(p):
+		return true
+	case needed && (slices.Contains(leaving, member.Replaces) || slices.ContainsFunc(r.servers, isFull)):
+		return after < limit || 100*max(after, r.loadsOf(goal.Owners)[id]) <= overshootPercent*limit
+	case needed || relieves:
+		return after < limit
+	}
+	return 100*after <= reservePercent*limit
+}
+
+// keysCannotFit reports whether the change of the partition count would overfill a server.
+func (r *run) keysCannotFit(m ring.Map) bool {
+	if m.Resize.Epoch == 0 {
+		return r.evenSharesCannotFit(m)
+	}
+	layout, next, held := r.layout(), ring.Layout{Count: m.Resize.Partitions}, r.loadsOf(m.Owners)
+	for _, k := range r.storedKeys() {
+		from, to := m.Owners[layout.Locate(k.key)], m.Owners[next.Locate(k.key)]
+		for _, id := range to {
+			limit := r.memoryLimit(actors.NodeID(id), r.plan.Limits.Memory)
+			isCopied := layout.Locate(k.key) != next.Locate(k.key) && 100*k.bytes > longValuePercent*limit
+			gains := isCopied || !slices.Contains(from, id)
+			if gains && 100*(held[id]+k.bytes) > overshootPercent*limit {
+				return true
+			}
+		}
+		held.add(from, -k.bytes)
+		held.add(to, k.bytes)
+	}
+	return false
+}
+
+// evenSharesCannotFit is [run.keysCannotFit] for a change that has not begun. It assumes that all partitions get the
+// same amount, because nobody can know more without reading every key.
+func (r *run) evenSharesCannotFit(m ring.Map) bool {
+	count, limit, total := m.Resize.Partitions, r.plan.Limits.Memory, 0
+	for p := range m.Owners {
+		total += r.partitionBytes(p)
+	}
+	active := slices.DeleteFunc(slices.Clone(m.Members), func(o ring.Member) bool { return o.State != ring.Active || !r.runs(o.ID) })
+	owners, err := ring.Place(ring.Config{Members: active, Partitions: count, Replicas: m.Replicas})
+	if err != nil {
+		return false
+	}
+	if count < m.Partitions() { // the remaining groups stay where they are until the change has ended
+		owners = m.Owners[:count]
+	}
+	before, after, held := loads{}, loads{}, r.loadsOf(m.Owners)
+	for p := range m.Partitions() {
+		before.add(m.Owners[p], count)
+	}
+	for p := range count {
+		after.add(owners[p], m.Partitions())
+	}
+	percent := reservePercent
+	isNearlyFull := func(o ring.Member) bool { return 100*held[o.ID] > reservePercent*limit }
+	if count > m.Partitions() && slices.ContainsFunc(active, isNearlyFull) {
+		percent = 100
+	}
+	return slices.ContainsFunc(m.Members, func(o ring.Member) bool {
+		return after[o.ID] > before[o.ID] && 100*total*after[o.ID] > percent*limit*count*m.Partitions()
+	})
+}
+
+// A storedKey is a key with about the memory that it takes.
+type storedKey struct {
+	key   []byte
+	bytes int
+}
+
+// storedKeys returns the keys of all partitions, in the order in which they move.
+func (r *run) storedKeys() (keys []storedKey) {
+	const recordBytes = 100
+	for p := range r.partitions() {
+		store, lists := r.monitor.newest[groupAt(p)].(interface{ Items() iter.Seq[*kv.Item] })
+		if !lists || r.monitor.midEntry[groupAt(p)] != nil {
+			continue
+		}
+		for item := range store.Items() {
+			bytes := len(item.Key) + recordBytes + len(slices.Concat(item.Chunks...))
+			if item.Collection != nil {
+				bytes += item.Collection.Bytes()
+			}
+			keys = append(keys, storedKey{[]byte(item.Key), bytes})
+		}
+	}
+	slices.SortStableFunc(keys, func(a, b storedKey) int { return cmp.Compare(string(a.key), string(b.key)) })
+	return keys
+}
