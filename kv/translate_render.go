@@ -5,13 +5,12 @@ import (
 
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/reply"
-	"github.com/understudy-kv/understudy/raft/field"
 )
 
 // renderEncoded passes on the reply that a store has written.
 func renderEncoded(w *reply.Writer, _ *Translation, results []Result) {
 	if result := &results[0]; len(result.Value) > 0 {
-		w.Buf = field.AppendLong(w.Buf, result.Value, nil)
+		w.Raw(result.Value)
 	} else {
 		w.Error(ErrorText(result.Code))
 	}

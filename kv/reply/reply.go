@@ -15,6 +15,32 @@ import (
 type Writer struct {
 	Buf   []byte
 	RESP3 bool
+	// Sharing, unless nil, collects long strings instead of Buf.
+	Sharing *Sharing
+}
+
+// Sharing lets a [Writer] refer to long strings instead of copying them. They must not change until they have been sent.
+type Sharing struct {
+	MinBytes int // shorter strings are copied
+	Strings  []SharedString
+}
+
+// A SharedString belongs before the byte of [Writer.Buf] at Offset.
+type SharedString struct {
+	Offset int
+	Bytes  []byte
+}
+
+// Raw appends bytes as they are, such as a reply that another Writer has encoded. Their beginning is always in Buf.
+func (w *Writer) Raw(b []byte) {
+	const copiedBytes = 64
+	s := w.Sharing
+	if s == nil || len(b) < s.MinBytes || len(b) <= copiedBytes {
+		w.Buf = field.AppendLong(w.Buf, b, nil)
+		return
+	}
+	w.Buf = append(w.Buf, b[:copiedBytes]...)
+	s.Strings = append(s.Strings, SharedString{len(w.Buf), b[copiedBytes:]})
 }
 
 func (w *Writer) line(kind byte, text string) {
@@ -79,7 +105,11 @@ func FormatDouble(f float64) string {
 // Bulk appends a bulk string.
 func (w *Writer) Bulk(b []byte) {
 	w.Header('$', int64(len(b)))
-	w.Buf = field.AppendLong(w.Buf, b, nil)
+	if w.Sharing == nil {
+		w.Buf = field.AppendLong(w.Buf, b, nil)
+	} else {
+		w.Raw(b)
+	}
 	w.Buf = append(w.Buf, '\r', '\n')
 }
 

@@ -59,6 +59,9 @@ type ActorConfig struct {
 	// FlightBytes limits the unanswered bytes at a leader. The default is 32 MiB, which is half of a leader's limit on
 	// uncommitted entries.
 	FlightBytes int
+	// TotalFlightBytes, unless zero, holds long writes back while that much is unanswered at all leaders together. Each
+	// partition may still have one in flight.
+	TotalFlightBytes int
 	// PieceBytes is the longest piece of a reply. A write of more than twice that size is sent in pieces, too. The
 	// default is 2 MiB.
 	PieceBytes int
@@ -138,7 +141,7 @@ type Audit struct {
 // Holdings are what an [Actor] holds. Soon after the last call is done, all fields except Room are zero.
 type Holdings struct {
 	Calls     int // calls that are not done
-	Bytes     int // the size of their keys and values
+	Bytes     int // the size of their keys and values, and the spare memory that their replies may use
 	Sent      int // calls that a leader has not answered yet
 	SentBytes int // the size of their keys and values
 	Requests  int // requests whose responses would still be accepted
@@ -184,6 +187,8 @@ type Actor struct {
 	closed     bool
 
 	pending         int         // calls that are not done
+	sentBytes       int         // the total of every partition's inFlightLoad
+	lentBytes       int         // the spare memory of callers that requests may use for their replies
 	queues          stageQueues // calls that no partition can take yet
 	unroutedLoad    load        // the calls in awaitingMap
 	maps            mapCache
@@ -248,6 +253,8 @@ func (a *Actor) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		a.receive(ctx, from, m)
 	case *Confirmation:
 		a.submitConfirmation(m)
+	case Resume:
+		a.grantRoom(m)
 	case Unblock:
 		a.unblock(m.Call)
 	case Cancel:
@@ -416,7 +423,7 @@ func (a *Actor) holdings() Holdings {
 			h.Serials += int(p.session.last - p.session.acked)
 		}
 	}
-	h.Calls, h.Bytes = max(a.pending, queued.calls), queued.bytes
+	h.Calls, h.Bytes = max(a.pending, queued.calls), queued.bytes+a.lentBytes
 	h.Sent, h.SentBytes = sent.calls, sent.bytes
 	return h
 }

@@ -20,7 +20,9 @@ type batch struct {
 	parted   bool          // the command needs [kv.Command.Parts]
 	scripts  attachedTexts
 	observed raft.Stamp    // see [Call.observe]
-	refusal  restartReason // why a store has refused it as a whole, if it is misplaced or premature
+	refusal  restartReason // why a store has refused it as a whole, if it is misplaced, premature or too long
+
+	tooLongBytes int // the length of the reply that was too long
 }
 
 // A batchMember is a call and its part of the operations.
@@ -73,6 +75,7 @@ func (p *partition) newBatchFor(first *Call) *batch {
 	b.layout, b.needsLeader = first.layout, first.needsLeader
 	b.Pipelined, b.Timeout = first.Pipelined, first.Timeout
 	b.Session, b.Linearizable = first.Session, first.Linearizable
+	b.SpareBytes = first.SpareBytes
 	b.shareDeadline(first)
 	b.parted = p == a.coordinator // without parts, the coordinator would treat it as a single call
 	return b
@@ -108,6 +111,7 @@ func (b *batch) take(c *Call) {
 	}
 	b.members = append(b.members, batchMember{call: c, from: len(b.Ops), to: len(b.Ops) + len(c.Ops), series: c.isSpanningSeries()})
 	b.Ops, b.bytes, b.args = append(b.Ops, c.Ops...), b.bytes+c.bytes, b.args+c.args
+	b.ReplyBytes, b.unreservedBytes = b.ReplyBytes+c.ReplyBytes, b.unreservedBytes+c.unreservedBytes
 	b.scripts.add(c)
 	// If many replies are errors, a store may be unable to remember them.
 	manyReplies := b.write && b.args > 0 && len(b.Ops) > b.actor.config.Scale.Count(maxBatchOps)
@@ -148,6 +152,9 @@ func (c *Call) batchable(write bool) bool {
 	if c.Stream == 0 || c.unbatched || c.keyless() {
 		return false
 	}
+	if c.lackingBytes > 0 {
+		return false
+	}
 	s := c.actor.config.Scale
 	if len(c.Ops) > s.Count(maxBatchOps) || c.bytes > s.Bytes(maxPipelineBytes) || c.scriptBytes() > s.Bytes(maxBatchScriptBytes) {
 		return false
@@ -170,6 +177,9 @@ func (c *Call) fitsBehind(next *Call) bool {
 	if next.bounced && c.bytes+next.bytes > c.actor.config.Scale.Bytes(maxBatchBytes) {
 		return false // a long call that keeps running out of room would be logged again each time
 	}
+	if !c.repliesFit(next, true) {
+		return false
+	}
 	shareDeadline := c.Pipelined && next.Pipelined && next.deadline.tick <= c.deadline.tick
 	withinLimits := c.partition.fitsPipeline(len(c.Ops)+len(next.Ops), c.args+next.args, c.bytes+next.bytes)
 	return shareDeadline && withinLimits && next.batchable(c.write) && c.readsLike(next)
@@ -185,6 +195,9 @@ func (p *partition) fitsPipeline(ops, args, bytes int) bool {
 // fits reports whether the next call may share a command with c. They must end at the same time. Two writes
 // must not share a key, which would get two values of one version, unless neither relies on that version.
 func (c *Call) fits(next *Call) bool {
+	if !c.repliesFit(next, false) {
+		return false
+	}
 	endTogether := next.Pipelined == c.Pipelined && next.deadline.tick == c.deadline.tick
 	s := c.actor.config.Scale
 	withinLimits := len(c.Ops)+len(next.Ops) <= s.Count(maxBatchOps) && c.bytes+next.bytes <= s.Bytes(maxBatchBytes)
@@ -256,6 +269,9 @@ func (a *Actor) finishBatch(b *batch, err error) {
 			c.shareDeadline(&b.Call)
 			a.divide(c, b.appliedOf(m))
 		default:
+			if why == batchTooLong {
+				c.shrinkBatch(b)
+			}
 			if why == needsRoom {
 				a.note(markNoRoom)
 			}

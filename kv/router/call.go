@@ -53,6 +53,16 @@ type Call struct {
 	// Done is called once, when Results and Err are set. It must not block.
 	Done func(*Call)
 
+	// SpareBytes, unless nil, limits the reply of a read to ReplyBytes, which the caller has reserved, and a part of the
+	// unreserved memory that SpareBytes reports. If the reply is longer, the call waits without a timeout and reports the
+	// length to NeedsRoom. The caller then has to call [Call.Resume]. Neither function may block. Such a call also has no
+	// default timeout while an overloaded leader completes other calls.
+	SpareBytes func() int
+	NeedsRoom  func(bytes int)
+	ReplyBytes int
+	// Unreserved says that the caller has yet to reserve ReplyBytes. The call, which may be a write, then begins with NeedsRoom.
+	Unreserved bool
+
 	// Block lets a call whose only operation is a blocking Redis command, such as BLPOP, wait until the command's own
 	// timeout or until [Client.Unblock]. Its result then has the code [kv.Absent], and nothing was taken. Timeout
 	// limits each attempt to reach a leader. Stream does not order such a call, but among waiters that arrive within
@@ -81,6 +91,7 @@ type Call struct {
 	callState
 	ticket   *ticket      // set if the call is the pop of a waiter
 	prepared *preparation // set if the call is long
+	client   *Client      // set by [Client.Submit]
 }
 
 // A callState is what the actor knows about a call that is not done.
@@ -125,6 +136,9 @@ type form struct {
 	withScripts bool // the texts of its scripts are sent along
 	inRound     bool // the coordinator reads for it, because reading twice has failed
 	needsLeader bool // it is a read that a follower has declined, or that has met a replica with an outdated layout
+
+	lackingBytes    int // unless zero, the caller has to reserve this much for the reply before the call is sent
+	unreservedBytes int // how much longer than ReplyBytes the reply probably is
 }
 
 // submit begins a call.
@@ -132,6 +146,9 @@ func (a *Actor) submit(c *Call) {
 	c.begin(a)
 	c.bytes, c.args = sizeOf(c.Ops)
 	c.Results, c.Err, c.Errs, c.Repeated = nil, nil, nil, 0
+	if c.Unreserved {
+		c.lackingBytes = c.ReplyBytes
+	}
 	a.pending++
 	if err := c.validate(); err != nil {
 		a.reject(c, err)

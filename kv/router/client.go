@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -17,6 +18,7 @@ import (
 	"github.com/understudy-kv/understudy/actors/tcp"
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/internal/budget"
 	"github.com/understudy-kv/understudy/kv/pubsub"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/scale"
@@ -98,16 +100,19 @@ func New(ctx context.Context, c Config) (*Client, error) {
 	})
 }
 
-// attachedLimitBytes is above the memory that a Redis front end has for commands in flight. When writes wait for a slow
-// link, the front end therefore stops reading commands before the router rejects any.
-const attachedLimitBytes = 512 << 20
+// The limits of an attached client are above what a Redis front end keeps in flight. When writes wait for a slow link, the
+// front end therefore stops reading commands before the router rejects any.
+const attachedLimit, attachedLimitBytes = maxCalls / 2, 512 << 20
 
 // Attach returns a client that runs on the host of the cluster's node self. It returns once that node has sent the
 // cluster map, and ignores the addresses in c. Close the client before stopping the host.
 func Attach(ctx context.Context, h Host, self actors.NodeID, c Config) (*Client, error) {
 	client := &Client{host: h}
 	config := ActorConfig{Contacts: []actors.NodeID{self}, Home: self, ReadsAt: self, Once: true, Timeout: c.Timeout, Zone: c.Zone}
-	config.LimitBytes = attachedLimitBytes
+	config.Limit, config.LimitBytes = attachedLimit, attachedLimitBytes
+	if h, ok := h.(budgetedHost); ok {
+		config.TotalFlightBytes = int(min(budget.Divide(h.MemoryBudget()).Peers/4, math.MaxInt32))
+	}
 	if h, ok := h.(advertisingHost); ok {
 		config.MapForClients = h.MapForClients
 	}
@@ -117,6 +122,11 @@ func Attach(ctx context.Context, h Host, self actors.NodeID, c Config) (*Client,
 // An advertisingHost is a [Host] that provides [ActorConfig.MapForClients].
 type advertisingHost interface {
 	MapForClients(ring.Map) ring.Map
+}
+
+// A budgetedHost is a [Host] that knows the memory budget of its node.
+type budgetedHost interface {
+	MemoryBudget() int64
 }
 
 // On returns a client whose actor runs on a host with the configuration c. It returns once a node has sent the cluster
@@ -186,6 +196,7 @@ func LoadTLS(cert, key, ca string) (*tls.Config, error) {
 func (c *Client) Submit(calls []*Call) {
 	m := &c.newest.Load().Map
 	for _, call := range calls {
+		call.client = c
 		call.prepareIfLong(m, c.scale)
 	}
 	if c.notify != nil {

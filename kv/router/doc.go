@@ -22,6 +22,7 @@
 //	awaitingMap         the first cluster map             Actor.resume                routing
 //	awaitingToken       the check of its session token    Actor.verifyTokens          routing
 //	awaitingLevel       a higher feature level            Actor.resume                routing
+//	awaitingRoom        memory for its reply: room.go     Actor.grantRoom             routing
 //	headOfStream        the start of an ordered run       Actor.startRuns             routing
 //	queuedRead          a leader with room                partition.sendFrom          atLeader, batched, uploading
 //	queuedWrite         a leader with room, and a serial  partition.sendFrom          atLeader, batched, uploading, throttled
@@ -37,7 +38,7 @@
 //	resendingToReplica  the choice of a replica           partition.sendSessionReads  atReplica
 //
 // A call is ready when it has a partition and waits for no other call of its stream. Then partition.enqueue moves it to
-// awaitingLevel, readingParts, divided, awaitingFreshness, queuedForReplica, queuedRead or queuedWrite.
+// awaitingRoom, awaitingLevel, readingParts, divided, awaitingFreshness, queuedForReplica, queuedRead or queuedWrite.
 //
 // Actor.route moves a call that is not ready to awaitingMap, awaitingToken, awaitingLevel, blocking or awaitingStream. It
 // moves the first call of an ordered stream to headOfStream. Later, Actor.startRuns makes that call ready or batched.
@@ -80,7 +81,7 @@
 //
 //	Entry points          client.go, run.go, network.go, secret.go
 //	The actor             actor.go, timers.go, marks.go, list.go
-//	A call's life         call.go, kind.go, stage.go, finish.go, restart.go, errors.go
+//	A call's life         call.go, kind.go, stage.go, room.go, finish.go, restart.go, errors.go
 //	Order and batches     order.go, ordered.go, batch.go, series.go, gather.go
 //	Sending to a leader   partition.go, send.go, request.go, requesttable.go, response.go, answer.go, writesession.go, flow.go
 //	The cluster map       clustermap.go, level.go, layout.go, moving.go, service.go

@@ -105,6 +105,10 @@ func (c *Call) expire(actors.Context) {
 	if p := c.partition; p != nil && p.atLimit() { // noted now, because calls that expire first make room
 		p.noteOverload()
 	}
+	if c.isBehindCaller() || c.keepsTrying() {
+		c.actor.timers.set(&c.deadline, c, c.actor.deadlineAfter(c.Timeout))
+		return
+	}
 	c.actor.giveUp(c, c.timeoutCause())
 }
 

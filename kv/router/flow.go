@@ -61,6 +61,9 @@ func (p *partition) mustThrottle(c *Call, s stage) bool {
 		return false
 	}
 	isFull := p.inFlightLoad.bytes >= p.window() // also for a step, because its flow has to start again after a pause
+	if a := p.actor; a.config.TotalFlightBytes > 0 && a.sentBytes >= a.config.TotalFlightBytes {
+		isFull = isFull || p.inFlightLoad.bytes > a.config.Scale.Bytes(quickBytes)
+	}
 	return c.isLongWrite() && (isFull || (s != throttled && p.queues[throttled].count > 0))
 }
 
@@ -71,6 +74,9 @@ func (p *partition) strideBytes(usualBytes int) int {
 	window := p.window()
 	if !p.isFar() {
 		return min(window, usualBytes)
+	}
+	if total := p.actor.config.TotalFlightBytes; total > 0 {
+		window = min(window, max(total/4, usualBytes))
 	}
 	return min(window, p.actor.config.Scale.Bytes(maxFarBytes))
 }

@@ -36,9 +36,9 @@ type preparation struct {
 	level        uint64
 	memoryBytes  int // what the command needs in a store; zero for the coordinator's commands, which it limits itself
 	write, grows bool
-	refusal      kv.Code // see [kv.Op.Refusal]
-	command      []byte  // encoded as large, without a session
-	whole        bool    // the call is not uploaded in pieces; see [partition.sendWhole]
+	refusal      kv.Code  // see [kv.Op.Refusal]
+	command      [][]byte // encoded as large, without a session: the [kv.Command.Segments] of a write, or a whole read
+	whole        bool     // the call is not uploaded in pieces; see [partition.sendWhole]
 }
 
 // prepareBytes is the size from which a call is prepared.
@@ -59,10 +59,14 @@ func (c *Call) prepare(m *ring.Map) {
 	}
 	if p.invalid == nil {
 		command := kv.Command{Ops: c.Ops, Large: true, Scripts: kv.ScriptTexts(c.Ops, true)}
-		bytes, _ := sizeOf(c.Ops)
 		p.level, p.write, p.grows = command.Level(), command.IsWrite(), command.Grows()
 		p.refusal, p.memoryBytes = refusalOfPieces(c.Ops), memoryOf(c.Ops)
-		p.command = command.AppendTo(field.MakeLong(bytes + len(c.Ops)*opBytes))
+		if p.write {
+			p.command = command.Segments()
+		} else {
+			bytes, _ := sizeOf(c.Ops)
+			p.command = [][]byte{command.AppendTo(field.MakeLong(bytes + len(c.Ops)*opBytes))}
+		}
 	}
 	c.prepared = p
 }
@@ -123,14 +127,34 @@ func (c *Call) advanced() {
 // When all have arrived, the call itself is sent as their [kv.Join].
 type upload struct {
 	call       *Call
-	command    []byte
+	bytes      int      // the length of the command
+	segments   [][]byte // the segments that are not sent in full
+	offset     int      // how much of the first segment was sent
 	pieceBytes int
 	session    kv.Session // without a serial; zero until the first piece is sent
 	sent       int        // how many pieces were sent
 	open       []*Call    // pieces that are not answered
 }
 
-func (u *upload) pieces() int { return (len(u.command) + u.pieceBytes - 1) / u.pieceBytes }
+func (u *upload) pieces() int { return (u.bytes + u.pieceBytes - 1) / u.pieceBytes }
+
+// nextPiece returns the next bytes of the command. It copies them only if they lie in several segments.
+func (u *upload) nextPiece() (piece []byte) {
+	size := min(u.pieceBytes, u.bytes-u.sent*u.pieceBytes)
+	for len(piece) < size {
+		rest := u.segments[0][u.offset:]
+		n := min(len(rest), size-len(piece))
+		u.offset += n
+		if n == len(rest) {
+			u.segments, u.offset = u.segments[1:], 0
+		}
+		if n == size {
+			return rest[:n]
+		}
+		piece = append(slices.Grow(piece, size-len(piece)), rest[:n]...)
+	}
+	return piece
+}
 
 // needsUpload reports whether c is too long for one message. A read stays out of the log if at all possible.
 func (a *Actor) needsUpload(c *Call) bool {
@@ -159,10 +183,15 @@ func (p *partition) beginUpload(ctx actors.Context, c *Call) {
 		c.prepare(&a.maps.current.Map)
 	}
 	usualBytes := min(a.config.PieceBytes, a.config.Scale.Bytes(uploadPieceBytes))
+	bytes := 0
+	for _, segment := range c.prepared.command {
+		bytes += len(segment)
+	}
 	c.upload = &upload{
 		call:       c,
-		command:    c.prepared.command,
-		pieceBytes: max(usualBytes, len(c.prepared.command)/(kv.MaxSessionWindow-2)+1),
+		bytes:      bytes,
+		segments:   c.prepared.command,
+		pieceBytes: max(usualBytes, bytes/(kv.MaxSessionWindow-2)+1),
 		session:    kv.Session{ID: max(ctx.Rand(), 1), Born: uint64(a.lastStamp)},
 	}
 	c.moveTo(uploading)
@@ -174,9 +203,8 @@ func (p *partition) continueUpload(c *Call) {
 	u := c.upload
 	window := max(uploadWindow, p.strideBytes(0)/p.actor.config.Scale.Bytes(uploadPieceBytes)+1)
 	for len(u.open) < window && u.sent < u.pieces() {
-		rest := u.command[u.sent*u.pieceBytes:]
+		op := kv.PieceOp(u.nextPiece(), c.prepared.level)
 		u.sent++
-		op := kv.PieceOp(rest[:min(len(rest), u.pieceBytes)], c.prepared.level)
 		op.Grows, op.Refusal, op.Offset = c.prepared.grows, c.prepared.refusal, int64(c.prepared.memoryBytes)
 		piece := p.ownWrite(pieceOfUpload, kv.Command{Session: u.header(u.sent, 0), Ops: []kv.Op{op}})
 		piece.owner, piece.Done = c, u.pieceDone
@@ -219,7 +247,7 @@ func (u *upload) pieceDone(piece *Call) {
 		a.fail(c, errors.Unwrap(err))
 	case piece.Results[0].Code != kv.OK: // there is no space, but operations that need none still run
 		reduced := kv.Command{Ops: c.Ops, Large: true, Scripts: kv.ScriptTexts(c.Ops, true)}.Refusing(piece.Results[0].Code)
-		c.prepared.command, c.prepared.grows = reduced.AppendTo(nil), false
+		c.prepared.command, c.prepared.grows = reduced.Segments(), false
 		c.prepared.refusal = refusalOfPieces(reduced.Ops)
 		a.restart(c, uploadFailed)
 	default:

@@ -25,6 +25,7 @@ const (
 	markWaiterMoved      = "client/waiter-moved"
 	markPremature        = "client/partition-below-level"
 
+	markAwaitsRoom            = "client/reply-awaits-room"
 	markWritesGathered        = "client/writes-gathered"
 	markConfirmationsGathered = "client/confirmations-gathered"
 )
@@ -44,6 +45,7 @@ func Marks() []actors.Mark {
 		{Name: markWaiterMoved, Meaning: "a blocked client followed its keys to other partitions"},
 		{Name: markBlocked, Meaning: "a call was returned because it waited for a lock or for another partition"},
 		{Name: markPremature, Meaning: "a call was returned because its partition lacked a feature level that the map had"},
+		{Name: markAwaitsRoom, Meaning: "a call waited until its caller had memory for the reply"},
 		{Name: markWritesGathered, Meaning: "writes waited for more writes, to share a batch"},
 		{Name: markConfirmationsGathered, Meaning: "confirmations waited for the previous read at a follower, to share the next"},
 		{Name: markResent, Meaning: "a call was resent to a leader that was answering other calls"},

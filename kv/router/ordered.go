@@ -106,6 +106,8 @@ func (a *Actor) runFrom(first *Call) []*Call {
 func (a *Actor) mayJoinRun(first, c *Call) bool {
 	a.relocate(c)
 	switch {
+	case c.lackingBytes > 0 || c.unreservedBytes > 0:
+		return false
 	case c.unbatched || c.deadline.tick > first.deadline.tick || c.home.isUnreachable():
 		return false
 	case first.write:

@@ -28,6 +28,8 @@ type partition struct {
 	searchedLong bool          // the last search found no leader within [partition.searchPatience]
 	searchTime   time.Duration // how long the last search took; zero once the leader has answered a call quickly
 	writeTime    time.Duration // how long the leader took to answer the last write
+	writtenAt    time.Duration // when it last answered a write
+	readAt       time.Duration // when it last answered a read
 	wantedUntil  time.Duration // until then, the search for a leader continues without calls
 
 	queues       stageQueues
@@ -155,7 +157,9 @@ func (p *partition) noteAnswered(c *Call) {
 		p.adaptWindow(c)
 	}
 	if c.write {
-		p.flow.stalled = false
+		p.flow.stalled, p.writtenAt = false, p.actor.now
+	} else {
+		p.readAt = p.actor.now
 	}
 	if p.queues[throttled].count > 0 {
 		p.markDirty()

@@ -33,6 +33,8 @@ type request struct {
 	transit     actors.Transit // of the last copy
 	noCopyUntil time.Duration  // until then, the last copy is not overdue, because it has waited for the link
 
+	spareBytes int // see [Actor.replyLimit]
+
 	attempt  *readAttempt      // set for a session read
 	download *message.Response // the beginning of a long reply, while the rest is being fetched
 }
@@ -72,6 +74,9 @@ func (p *partition) nextCopy(c *Call, to actors.NodeID) (q message.Request, ok b
 			q.Wait = c.ticket.preparePop(c)
 		}
 		q.Read, q.Body = !c.write && c.upload == nil, c.body
+		if q.Read {
+			q.ReplyBytes = a.replyLimit(c)
+		}
 	}
 	c.sends++
 	c.sentTo, c.sentAt, c.leftAt = to, a.now, a.now
@@ -88,8 +93,8 @@ func (a *Actor) encode(c *Call) []byte {
 	const copiedBytes = 16 << 10
 	c.large = c.isLarge()
 	assumes := c.assumedLayout()
-	if c.large && c.prepared != nil && c.session == nil && assumes == 0 {
-		return c.prepared.command
+	if c.large && c.prepared != nil && len(c.prepared.command) == 1 && c.session == nil && assumes == 0 {
+		return c.prepared.command[0]
 	}
 	command := kv.Command{Ops: c.Ops, Large: c.large, Scripts: c.scriptTexts(), After: a.publishedBefore(c), Assumes: assumes}
 	if c.session != nil {

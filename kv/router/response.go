@@ -56,6 +56,10 @@ func (p *partition) handleResponse(ctx actors.Context, from actors.NodeID, c *Ca
 	}
 	switch answer {
 	case replied:
+		if r.Download == 0 && r.Length > 0 {
+			a.handleTooLong(c, r.Length)
+			return
+		}
 		complete := r.Download == 0
 		if !complete {
 			r, complete = p.receivePiece(c, r)

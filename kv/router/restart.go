@@ -38,6 +38,10 @@ const (
 	lacksGroups
 	// replicaBehind: the call is a session read, and the replica has yet to get the router's layout.
 	replicaBehind
+	// replyTooLong: the call is a read whose reply has exceeded [Call.ReplyBytes].
+	replyTooLong
+	// batchTooLong: that has happened to the call's batch.
+	batchTooLong
 )
 
 // restart gives up the request of a call, and queues the call for a new one. The call keeps its deadline and its place
@@ -83,6 +87,7 @@ func (a *Actor) endRequest(c *Call) {
 		c.partition.confirmations.gatherer.ended(c)
 		c.partition.writeGatherer.ended(c)
 	}
+	a.lentBytes, c.spareBytes = a.lentBytes-c.spareBytes, 0
 	if c.request.id != 0 {
 		a.requests.remove(c.request.id)
 	}

@@ -12,6 +12,8 @@ func (p *partition) enqueue(c *Call) {
 	p = c.partition
 	c.readyAt = p.actor.now
 	switch {
+	case c.lackingBytes > 0:
+		p.actor.awaitRoom(c)
 	case c.isSpanningSeries() && !p.actor.suitsRound(c):
 		p.actor.divide(c, nil)
 	case p == p.actor.coordinator && c.readsKeyspace():

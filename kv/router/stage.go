@@ -18,6 +18,7 @@ const (
 	awaitingMap
 	awaitingToken
 	awaitingLevel
+	awaitingRoom
 	headOfStream
 
 	// Each of these stages has a queue in every partition.
@@ -54,6 +55,7 @@ func (c *Call) moveTo(next stage) {
 		a.unroutedLoad.remove(c)
 	case atLeader:
 		p.inFlightLoad.remove(c)
+		a.sentBytes -= c.loadBytes()
 	case atReplica:
 		c.attempt.timer.remove()
 	}
@@ -70,6 +72,7 @@ func (c *Call) moveTo(next stage) {
 		a.unroutedLoad.add(c)
 	case atLeader:
 		p.inFlightLoad.add(c)
+		a.sentBytes += c.loadBytes()
 	}
 }
 

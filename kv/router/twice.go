@@ -66,6 +66,7 @@ func (p *partition) newReadPart(c *Call) (part *readPart) {
 	}
 	part.to, part.Stream, part.Pipelined, part.Timeout = p, c.Stream, c.Pipelined, c.Timeout
 	part.Session, part.Linearizable = c.Session, c.Linearizable
+	part.SpareBytes, part.ReplyBytes = c.SpareBytes, c.ReplyBytes
 	return part
 }
 
@@ -93,8 +94,17 @@ func (part *readPart) add(o *kv.Op, origin int) {
 func (d *doubleRead) partsDone() {
 	if d.checking {
 		d.end()
-	} else {
+		return
+	}
+	switch c, bytes := d.call, d.lackingBytes(); {
+	case bytes == 0:
 		d.check()
+	case c.isBatch():
+		c.fanOut = nil
+		c.actor.handleTooLong(c, bytes)
+	default:
+		c.lackingBytes = bytes
+		d.restart(replyTooLong)
 	}
 }
 
@@ -104,6 +114,7 @@ func (d *doubleRead) check() {
 	c.Stamp = d.oldestStamp()
 	d.checking = true
 	for _, part := range d.parts {
+		part.ReplyBytes = 0 // versions need no room
 		for i, origin := range part.origins {
 			o, result := &part.Ops[i], &part.Results[i]
 			if origin >= 0 {

@@ -38,6 +38,9 @@ type Request struct {
 	// PieceBytes, unless zero, is the longest Body that the client wants in one Response. Such a client also
 	// understands [Working].
 	PieceBytes int
+	// ReplyBytes, unless zero, is the longest result of a query that the client has memory for. A replica may answer a longer
+	// query with [Response.Length] alone.
+	ReplyBytes int
 	// Download, unless zero, makes this a request for the [Piece] at Offset of a long Response.
 	Download uint64
 	Offset   int
@@ -71,6 +74,7 @@ func (q Request) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 30, uint64(q.SnapshotFrom))
 	b = field.AppendBool(b, 31, q.AtFollower)
 	b = field.AppendNumber(b, 32, uint64(q.Close))
+	b = field.AppendNumber(b, 35, uint64(q.ReplyBytes))
 	return q.Wait.appendTo(appendRef(b, 6, q.Client))
 }
 
@@ -113,6 +117,8 @@ func DecodeRequest(b []byte) (Request, error) {
 			q.AtFollower = d.Bool()
 		case 32:
 			q.Close = raft.Stamp(d.Uint())
+		case 35:
+			q.ReplyBytes = d.Int(math.MaxInt32)
 		}
 	}
 	return q, d.Err("request")
@@ -158,7 +164,8 @@ type Response struct {
 	// this client's set of waiters at the leader, until the leader drops them. It is zero if there are none.
 	Place, Registration uint64
 	// Download, if not zero, means that Body is only the piece at Offset of a longer body, and identifies that body in
-	// further requests. The first piece has the outcome Done, and its Length is the total length.
+	// further requests. The first piece has the outcome Done, and its Length is the total length. A Length without a
+	// Download means that the result has exceeded [Request.ReplyBytes], and was dropped.
 	Download       uint64
 	Offset, Length int
 	// Observed is not zero if a query was answered as a session read. The result is the same in every state from this
