@@ -44,6 +44,18 @@ func (o *Op) EvictionChange() (eviction.Setting, eviction.Parts, error) {
 // Eviction decodes the result of a [GetEviction].
 func (r *Result) Eviction() (eviction.Setting, error) { return eviction.Decode(r.Value) }
 
+// WithEviction returns a [SetLayout] that copies an encoded setting of eviction along with [Op.WithNotifications].
+func (o Op) WithEviction(encoded []byte) Op {
+	o.Expected = encoded
+	return o
+}
+
+// copiedEviction is the inverse of [Op.WithEviction].
+func (o *Op) copiedEviction() eviction.Setting {
+	s, _ := eviction.Decode(o.Expected) // an invalid setting evicts nothing
+	return s
+}
+
 // ReportedEviction returns the encoded setting of eviction if this is partition 0, which reports it for the cluster.
 func (s *Store) ReportedEviction() string {
 	if s.place.partition != 0 {
@@ -235,4 +247,11 @@ func (s *Store) AddReads(encoded []byte) {
 	if s.eviction.tracker != nil && !s.halfApplied {
 		s.eviction.tracker.AddReads(encoded[:min(len(encoded), table.MaxReadsBytes)], s.tables[:])
 	}
+}
+
+// AddsData reports whether [Store.WithoutGrowth] would refuse an operation of an encoded command.
+func (s *Store) AddsData(command []byte) bool {
+	c := &s.inspected
+	defer c.release()
+	return c.decode(command) == nil && c.Validate() == nil && c.Grows()
 }

@@ -20,6 +20,7 @@ type keyspace struct {
 	level    uint64
 	events   eventLog
 	locks    locks
+	eviction evictionState
 
 	observer   func(key string)
 	observeAll func()

@@ -161,7 +161,7 @@ func (c *Command) validate(p pacer) error {
 // mustBeAlone reports whether o has to be the only operation of its command.
 func (o *Op) mustBeAlone() bool {
 	switch o.Kind {
-	case Scan, RandomKey, Piece, Join, MeasureRange, ExportPiece, KeepPiece, SetNotifications, GetNotifications:
+	case Scan, RandomKey, Piece, Join, MeasureRange, ExportPiece, KeepPiece, SetNotifications, GetNotifications, SetEviction, GetEviction:
 		return true
 	}
 	return o.managesScripts()
@@ -271,6 +271,9 @@ func (o *Op) validate() error {
 		return errors.New("kv: exactly one of TTL and ExpiresAt must be positive")
 	case (o.Kind == ExportRange || o.Kind == SetLayout || o.Kind == MeasureRange) && !o.hasValidRange():
 		return errRound
+	case o.Kind == SetEviction:
+		_, _, err := o.EvictionChange()
+		return err
 	case o.Kind == Do:
 		return o.validateArgs()
 	case o.IsScript():

@@ -89,7 +89,7 @@ func (s *Store) measureRange(o *Op) Result {
 // exportRange runs an [ExportRange].
 func (s *Store) exportRange(o *Op) Result {
 	records, next := s.limitRange(o)
-	export := RangeExport{Next: next, Keys: len(records), Notifications: s.events.flags}
+	export := RangeExport{Next: next, Keys: len(records), Notifications: s.events.flags, Eviction: s.eviction.encoded}
 	export.Moved = field.GrowLong(export.Moved, s.estimateExport(records), nil)
 	var buffer []byte
 	for _, r := range records {
@@ -204,6 +204,7 @@ func (s *Store) setLayout(o *Op) Result {
 	}
 	if flags, ok := o.copiedNotifications(); ok {
 		s.setNotifications(flags)
+		s.setEviction(o.copiedEviction())
 	}
 	for _, t := range &s.tables {
 		if t != nil {

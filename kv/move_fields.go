@@ -94,15 +94,21 @@ type RangeExport struct {
 	Next []byte
 	// Notifications is the partition's setting of keyspace notifications.
 	Notifications notify.Flags
+	// Eviction is its encoded setting of eviction.
+	Eviction []byte
 }
 
 func (e RangeExport) result() Result {
-	return Result{Code: OK, Value: e.Moved, Number: int64(e.Keys), Next: e.Next, Version: uint64(e.Notifications)}
+	r := Result{Code: OK, Value: e.Moved, Number: int64(e.Keys), Next: e.Next, Version: uint64(e.Notifications)}
+	if len(e.Eviction) > 0 {
+		r.Values = [][]byte{e.Eviction}
+	}
+	return r
 }
 
 // RangeExport decodes the result of an [ExportRange].
 func (r *Result) RangeExport() RangeExport {
-	return RangeExport{Moved: r.Value, Keys: int(r.Number), Next: r.Next, Notifications: notify.Flags(r.Version)}
+	return RangeExport{Moved: r.Value, Keys: int(r.Number), Next: r.Next, Notifications: notify.Flags(r.Version), Eviction: slices.Concat(r.Values...)}
 }
 
 // ImportKeysOp returns the [ImportKeys] of a series of encoded [MovedKey]s.

@@ -28,7 +28,6 @@ type Store struct {
 	place       placement
 	staged      staging
 	throttle    throttle
-	eviction    evictionState
 	scale       scale.Percent
 	participant participant
 	decisions   decisions

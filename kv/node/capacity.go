@@ -4,6 +4,7 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv/internal/space"
 	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/raft/peer"
 )
 
 // A capacity says how much more a node can store. A write takes memory and disk space on every replica, so heartbeats
@@ -12,6 +13,7 @@ import (
 type capacity struct {
 	Node       actors.NodeID
 	MemoryFull bool
+	Quota      peer.Quota
 	Disk       space.Capacity
 }
 
@@ -19,7 +21,7 @@ type capacity struct {
 func capacityOf(id actors.NodeID, b Heartbeat) capacity {
 	disk := space.Capacity{State: b.Disk, Credit: b.DiskCredit, Slack: b.DiskSlack, Reclaiming: b.DiskReclaiming}
 	disk.DeletionsOnly = b.DiskDeletionsOnly
-	return capacity{Node: id, MemoryFull: b.Full && b.Disk == wire.DiskOK, Disk: disk}
+	return capacity{Node: id, MemoryFull: b.Full && b.Disk == wire.DiskOK, Quota: b.Quota, Disk: disk}
 }
 
 // setCapacity records this node's capacity. The other members are informed immediately if the disk has changed its
@@ -28,6 +30,7 @@ func (h *heartbeats) setCapacity(ctx actors.Context, c capacity) {
 	old := h.capacity.Disk
 	stateChanged := c.Disk.State != old.State || c.Disk.DeletionsOnly != old.DeletionsOnly
 	urgent := stateChanged || c.Disk.Credit < old.Credit || (c.Disk.Reclaiming && !old.Reclaiming)
+	urgent = urgent || c.concernsWaitingWriters(h.capacity)
 	h.capacity = c
 	for i := 0; urgent && h.started && i < len(h.members); i++ {
 		h.send(ctx, h.members[i].id)
@@ -38,7 +41,7 @@ func (h *heartbeats) setCapacity(ctx actors.Context, c capacity) {
 // as having plenty of space, because it must not block the others.
 func (h *heartbeats) noteCapacity(ctx actors.Context, m *member, b Heartbeat) {
 	c := capacityOf(m.id, b)
-	if c.MemoryFull != m.capacity.MemoryFull || c.Disk != m.capacity.Disk {
+	if c.MemoryFull != m.capacity.MemoryFull || c.Quota != m.capacity.Quota || c.Disk != m.capacity.Disk {
 		m.capacity = c
 		ctx.Send(h.owner, c)
 	}

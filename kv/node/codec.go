@@ -22,6 +22,8 @@ func (c Codec) Append(b []byte, m actors.Message) ([]byte, error) {
 		return m.AppendTo(append(b, wire.TagHeartbeat)), nil
 	case peer.Checksum:
 		return m.AppendTo(append(b, wire.TagChecksum)), nil
+	case peer.RecentReads:
+		return m.AppendTo(append(b, wire.TagRecentReads)), nil
 	case snapshot.PieceRequest:
 		return m.AppendTo(append(b, wire.TagAskPiece)), nil
 	case snapshot.Piece:
@@ -42,6 +44,8 @@ func (c Codec) Decode(b []byte) (actors.Message, error) {
 		return wire.Checked(DecodeHeartbeat(body))
 	case wire.TagChecksum:
 		return wire.Checked(peer.DecodeChecksum(body))
+	case wire.TagRecentReads:
+		return wire.Checked(peer.DecodeRecentReads(body))
 	case wire.TagAskPiece:
 		return wire.Checked(snapshot.DecodePieceRequest(body))
 	case wire.TagPiece:

@@ -46,6 +46,8 @@ type Heartbeat struct {
 	Deaf bool
 	// Full reports that the sender has reached its memory limit.
 	Full bool
+	// Quota limits the evictable memory of the partitions that the sender holds.
+	Quota peer.Quota
 	// Disk is the state of the sender's disk if the disk is full. Full is then set too, for earlier releases.
 	Disk wire.DiskState
 	// DiskCredit is about how many more bytes that disk takes until it is full, or zero if it has plenty of space. On a
@@ -333,7 +335,7 @@ func (h *heartbeats) send(ctx actors.Context, to actors.NodeID) {
 	b.Revision, b.PastRevision, b.KnownRevision = revisions[runID(b.RunID)], revisions[runID(b.PastRun)], revisions[runID(b.KnownRun)]
 	b.DiskCredit, b.DiskSlack, b.Introduction = h.capacity.Disk.Credit, h.capacity.Disk.Slack, h.introduction(m)
 	b.DiskReclaiming, b.DiskDeletionsOnly = h.capacity.Disk.Reclaiming, h.capacity.Disk.DeletionsOnly
-	b.Clock = ctx.Now()
+	b.Clock, b.Quota = ctx.Now(), h.capacity.Quota
 	if m.run == b.KnownRun { // otherwise the clock is another process's
 		b.Echo = m.link.echo(ctx.Now())
 	}
@@ -482,6 +484,9 @@ func (b Heartbeat) AppendTo(buf []byte) []byte {
 	buf = field.AppendNumber(buf, 18, b.KnownRevision)
 	buf = field.AppendNumber(buf, 30, uint64(b.Clock))
 	buf = field.AppendNumber(buf, 31, uint64(b.Echo))
+	buf = field.AppendFixed64(buf, 40, b.Quota.Rules)
+	buf = field.AppendNumber(buf, 41, uint64(b.Quota.Bytes))
+	buf = field.AppendBool(buf, 42, b.Quota.Suffices)
 	if b.Introduction != "" {
 		buf = field.AppendElement(buf, 19, []byte(b.Introduction))
 	}
@@ -535,6 +540,12 @@ func DecodeHeartbeat(buf []byte) (Heartbeat, error) {
 			b.KnownRevision = d.Uint()
 		case 19:
 			b.Introduction = string(d.Bytes())
+		case 40:
+			b.Quota.Rules = d.Fixed64()
+		case 41:
+			b.Quota.Bytes = int(min(d.Uint(), math.MaxInt))
+		case 42:
+			b.Quota.Suffices = d.Bool()
 		case 30:
 			b.Clock = time.Duration(min(d.Uint(), math.MaxInt64))
 		case 31:

@@ -20,6 +20,7 @@ type machine struct {
 
 var (
 	_ peer.CompleteMachine = (*machine)(nil)
+	_ peer.Evicting        = (*machine)(nil)
 	_ peer.Throttling      = (*machine)(nil)
 	_ peer.Budgeted        = (*machine)(nil)
 )
@@ -136,6 +137,24 @@ func (m *machine) MemoryBytes() int { return m.store.MemoryBytes() }
 
 // WithoutGrowth implements [peer.Metered].
 func (m *machine) WithoutGrowth(command []byte) []byte { return m.store.WithoutGrowth(command) }
+
+// Evictable implements [peer.Evicting].
+func (m *machine) Evictable() (bytes int, rules uint64, complete bool) {
+	e := m.store.SurveyEvictable()
+	return e.Bytes, e.Setting, !e.Incomplete
+}
+
+// ChooseVictims implements [peer.Evicting].
+func (m *machine) ChooseVictims(bytes int) []byte { return m.store.ChooseVictims(bytes) }
+
+// TakeReads implements [peer.Evicting].
+func (m *machine) TakeReads() []byte { return m.store.TakeReads() }
+
+// AddReads implements [peer.Evicting].
+func (m *machine) AddReads(summary []byte) { m.store.AddReads(summary) }
+
+// AddsData implements [peer.Evicting].
+func (m *machine) AddsData(command []byte) bool { return m.store.AddsData(command) }
 
 // SnapshotBytes implements [peer.Stored].
 func (m *machine) SnapshotBytes() int { return m.store.SnapshotBytes() }

@@ -9,7 +9,8 @@ import (
 )
 
 // A node is full when its stores together use [Config.MaxMemory]. Its heartbeats report this, because a write takes
-// memory on every replica. All partitions that the node holds then refuse to grow, whichever node leads them.
+// memory on every replica. All partitions that the node holds then refuse to grow, whichever node leads them,
+// unless eviction can make room: see eviction.go.
 
 // fullWarningPause is the shortest time between two warnings, so that a node that stays at its limit does not flood the
 // log.
@@ -30,17 +31,17 @@ func (n *Node) memoryChanged(ctx actors.Context, m peer.MemoryUse) {
 	}
 }
 
-// checkMemory determines whether this node is full.
+// checkMemory determines whether this node is full, and how much evictable memory it allows.
 func (n *Node) checkMemory(ctx actors.Context) {
 	used := 0
 	for _, p := range n.peers {
 		used += p.memoryBytes
 	}
 	full := n.config.MaxMemory > 0 && used >= n.config.MaxMemory
-	if full == n.capacity.MemoryFull {
+	if changed := n.updateQuota(); !changed && full == n.capacity.MemoryFull {
 		return
 	}
-	if full && ctx.Now() >= n.nextFullWarning {
+	if full && !n.capacity.Quota.Suffices && ctx.Now() >= n.nextFullWarning {
 		n.nextFullWarning = ctx.Now() + fullWarningPause
 		ctx.Log().Warn("keys and values have reached --max-memory: this node's partitions reject writes that need more memory", "MiB", used>>20)
 	}
@@ -49,8 +50,9 @@ func (n *Node) checkMemory(ctx actors.Context) {
 	n.setFull(ctx, n.capacity)
 }
 
-// setFull informs the peers if the memory of a node has become full, or is no longer full.
+// setFull informs the peers if the memory of a node has become full, or is no longer full, and of its quota.
 func (n *Node) setFull(ctx actors.Context, c capacity) {
+	n.setQuota(ctx, c)
 	if c.MemoryFull == slices.Contains(n.full, c.Node) {
 		return
 	}

@@ -176,6 +176,7 @@ type Node struct {
 	users           usersState
 	coordination    coordination
 	full            peer.FullNodes
+	quotas          peer.Quotas
 	nextFullWarning time.Duration
 	space           diskSpace
 	syncs           syncMeter
@@ -190,8 +191,9 @@ type Node struct {
 type hostedPeer struct {
 	group       raft.GroupID
 	ref         actors.Ref
-	log         peer.LogSize // as last reported
-	memoryBytes int          // likewise
+	log         peer.LogSize         // as last reported
+	evictable   peer.EvictableMemory // likewise
+	memoryBytes int                  // likewise
 }
 
 // CaughtUp notifies a node that its replicas have caught up with their leaders, which [NodeStatus] then reports. The
@@ -259,6 +261,8 @@ func (n *Node) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		n.workClaimed(ctx, m)
 	case peer.MemoryUse:
 		n.memoryChanged(ctx, m)
+	case peer.EvictableMemory:
+		n.evictableChanged(ctx, m)
 	case capacity:
 		n.setFull(ctx, m)
 		n.receiveSpace(ctx, m)

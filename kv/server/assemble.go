@@ -84,6 +84,7 @@ func (s *Server) open(ctx context.Context) (err error) {
 		Backup:       s.takeBackup,
 		WatchService: s.watchService,
 		DataBytes:    func() uint64 { return s.monitor.State().DataBytes() },
+		EvictedKeys:  func() uint64 { return s.monitor.State().EvictedKeys() },
 		ExpiredKeys:  func() uint64 { return s.monitor.State().ExpiredKeys() },
 		Loading:      func() bool { return s.monitor.State().Loading() },
 		Hearings:     func() []wire.Hearing { return s.monitor.State().Hearings },

@@ -185,6 +185,14 @@ type NodeStatus struct {
 	SlowDisk bool
 }
 
+// EvictedKeys counts the keys that were evicted in all replicas since they were loaded.
+func (s NodeStatus) EvictedKeys() (n uint64) {
+	for _, r := range s.Replicas {
+		n += r.Summary.Evicted
+	}
+	return n
+}
+
 // ExpiredKeys counts the keys that have expired in all replicas since they were loaded.
 func (s NodeStatus) ExpiredKeys() (n uint64) {
 	for _, r := range s.Replicas {

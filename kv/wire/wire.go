@@ -32,6 +32,7 @@ const (
 	tagFeedBatch     = 41
 	tagCensusRequest = 42
 	tagCensus        = 43
+	TagRecentReads   = 50
 )
 
 // ErrUnknown is wrapped by the error for an unknown message type or tag.

@@ -9,7 +9,8 @@ import (
 )
 
 // A CompleteMachine implements every optional interface that affects requests, which is all of them except
-// [Publisher], [Throttling] and [Budgeted]. A peer never asks for this interface. It exists for compile-time assertions, because a
+// [Publisher], [Throttling], [Budgeted] and [Evicting]. A peer never asks for this interface. It exists for
+// compile-time assertions, because a
 // machine or a wrapper that misses one method would silently lose a whole feature.
 type CompleteMachine interface {
 	StateMachine
@@ -51,6 +52,7 @@ type capabilities struct {
 	awaitable  Awaitable    // without it, blocking commands are refused
 	sequential Sequential   // without it, session reads are linearizable reads
 	direct     DirectReader // without it, direct reads are declined
+	evicting   Evicting     // without it, nothing is evicted
 }
 
 func capabilitiesOf(m StateMachine) capabilities {
@@ -72,6 +74,7 @@ func capabilitiesOf(m StateMachine) capabilities {
 	c.awaitable, _ = m.(Awaitable)
 	c.sequential, _ = m.(Sequential)
 	c.direct, _ = m.(DirectReader)
+	c.evicting, _ = m.(Evicting)
 	return c
 }
 

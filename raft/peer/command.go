@@ -45,15 +45,18 @@ type loggedCommand struct {
 // longCommandBytes is the length from which a command is worth a search for an earlier copy, which saves replicating it twice.
 const longCommandBytes = 16 << 10
 
-// receiveCommand proposes a command, unless it has to wait for memory, a throttle or disk space, or is refused.
+// receiveCommand proposes a command, unless it has to wait for eviction, memory, a throttle or disk space, or is refused.
 func (p *Peer) receiveCommand(ctx actors.Context, q message.Request, c client, step, release bool) {
 	if len(q.Body) > p.config.Scale.Bytes(longCommandBytes) && p.leadingTerm() != 0 && p.dropsCopy(ctx, &c) {
+		return
+	}
+	if !p.admitToEviction(ctx, &q, &c, step) {
 		return
 	}
 	if !p.admitToMemory(ctx, &q, &c) || !p.admitThrottled(ctx, &q, &c) || !p.admitToDisk(ctx, &q, &c) {
 		return
 	}
-	if p.memoryFull() {
+	if p.memoryFull() && !p.expectsMemory(ctx.Now()) {
 		q.Body = p.metered.WithoutGrowth(q.Body)
 	}
 	c.isStep = step

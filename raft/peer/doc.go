@@ -49,9 +49,10 @@
 //
 // # Commands
 //
-// A command is in one of five stages. The commandTable in command.go holds the last three:
+// A command is in one of six stages. The commandTable in command.go holds the last three:
 //
 //   - waiting: a blocking command is in the waitlist until its waiter's turn has come.
+//   - awaiting eviction: a node is full, and the command is in evictionState.waiting until eviction has made room.
 //   - parked: the command is in admission.parked until the node has answered its [SpaceRequest].
 //   - proposed: the command is in the input of the next step.
 //   - logged: the command's entry is in the log, and is not completely applied.
@@ -65,6 +66,8 @@
 //	proposeTurns     waiting   as if new, when its turn has come; Parked if earlier waiters are late
 //	closeWaitlist    waiting   NotLeader, when the leader's term has ended
 //	receiveCommand   (new)     proposed; locked if it is throttled or lacks memory; parked if it needs more disk space; Overloaded if there is none
+//	admitToEviction  (new)     awaiting, if it adds data and eviction is going to make room
+//	manageEviction   awaiting  as if new, when no node is full or eviction cannot help; a step also after maxStepWait
 //	resumeParked     parked    as if new, when the node has answered; Overloaded if the node is busy; NotLeader
 //	rejectOverdue    parked    Overloaded after maxParkedTime, if it adds data
 //	trackAccepted    proposed  logged; NotLeader or Overloaded if the log did not take it
@@ -75,12 +78,13 @@
 //	proposeAgain     locked    as if new, behind a release, when no lock is left, or when memory is granted
 //	endLockWaits     locked    Overloaded after maxLockWait or maxThrottleWait; NotLeader when the leader's term has ended
 //
-// The stages waiting, parked and locked have memory limits, beyond which the answer is Overloaded. The outcome Parked is
+// The stages waiting, awaiting eviction, parked and locked have memory limits, beyond which the answer is Overloaded. The outcome Parked is
 // for blocking commands, and has nothing to do with the stage parked. While disk space is limited, Peer.admitToDisk
 // drops a copy of a command that is already proposed or logged, because the reply to the first copy answers both.
 // Peer.receiveCommand always drops such a copy of a long command.
 //
-// A tick begins in the stage proposed. A membership change waits in adminRequests for the next step, and is then logged.
+// A tick begins in the stage proposed, and an eviction begins as a new command whose client is the peer.
+// A membership change waits in adminRequests for the next step, and is then logged.
 //
 // # Replies
 //

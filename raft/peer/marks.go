@@ -24,6 +24,8 @@ const (
 	markCaptureObsolete  = "peer/capture-obsolete"
 	markFollowerRead     = "peer/follower-read"
 	markMetLock          = "peer/met-lock"
+	markEviction         = "peer/eviction"
+	markAwaitedEviction  = "peer/awaited-eviction"
 	markThrottled        = "peer/throttled"
 	markAwaitsMemory     = "peer/awaits-memory"
 	markUploadRefused    = "peer/upload-refused"
@@ -49,6 +51,8 @@ func Marks() []actors.Mark {
 		{Name: markStateDropped, Meaning: "a follower dropped its state before it loaded a fetched snapshot"},
 		{Name: MarkStateRebuilt, Meaning: "a follower rebuilt the state that it had dropped, because a fetched snapshot was not installed"},
 		{Name: markFollowerRead, Meaning: "a follower answered a linearizable read from its own state"},
+		{Name: markEviction, Meaning: "a leader proposed to evict keys"},
+		{Name: markAwaitedEviction, Meaning: "a command waited for eviction because a node was full"},
 		{Name: markThrottled, Meaning: "a leader delayed a command, because clients were outrunning a change of the partition count"},
 		{Name: markAwaitsMemory, Meaning: "a large request waited for its turn to use the node's working memory"},
 		{Name: markUploadRefused, Meaning: "a leader refused a command that can never fit into the node's working memory"},

@@ -154,6 +154,7 @@ type Peer struct {
 	outbox   outbox
 	backlog  backlog
 	expiry   expiry
+	eviction evictionState
 	locks    lockStatus
 	sessions sessionReads
 	feed     feedState
@@ -242,6 +243,9 @@ func (p *Peer) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		return
 	case FullNodes:
 		p.config.Full = m
+		return
+	case Quotas, RecentReads:
+		p.receiveEviction(m)
 		return
 	case DiskLimits, SpaceAnswer, snapshot.RemovalsDone:
 		p.receiveSpace(ctx, m)
@@ -401,7 +405,7 @@ func (p *Peer) Flush(ctx actors.Context) {
 	p.notifyOwner(ctx)
 	uploadEnds := p.reportWork(ctx)
 	p.scheduleTurn(ctx, out.More)
-	nextTick := p.maybeTick(ctx)
+	nextTick := min(p.manageEviction(ctx), p.maybeTick(ctx))
 	nextCall := p.callWaiters(ctx)
 	logReadersEnd := p.readers.expire(p.input.Now)
 	nextNotice := min(p.notifyOfCommands(ctx), p.slowReplies.deadline(), uploadEnds)

@@ -22,7 +22,8 @@ type client struct {
 
 	// mayTakeEffect is true from the moment that the request is added to the replica's input until the replica has
 	// rejected it or its entry is applied. See [Peer.respond].
-	mayTakeEffect bool
+	mayTakeEffect   bool
+	awaitedEviction bool // it has waited for eviction, and does not wait again
 
 	// These fields describe a command for a [Locking] machine.
 	isStep    bool
@@ -96,6 +97,7 @@ func (p *Peer) failPending(ctx actors.Context) {
 		}
 	}
 	p.commands.proposed, p.commands.logged, p.admin = nil, nil, adminRequests{}
+	p.refuseAwaitingEviction(ctx)
 	p.refuseAllReads(ctx)
 }
 

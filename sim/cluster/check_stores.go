@@ -41,6 +41,7 @@ type store interface {
 	peer.Locking
 	peer.Throttling
 	peer.Budgeted
+	peer.Evicting
 	IsLocked(key string) bool
 }
 
@@ -57,6 +58,7 @@ var (
 		peer.CompleteMachine
 		peer.Throttling
 		peer.Budgeted
+		peer.Evicting
 	})(nil)
 )
 

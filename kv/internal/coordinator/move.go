@@ -258,8 +258,8 @@ func (r *round) move(m move, goal ring.Resize) error {
 	for p := range m.span {
 		order.Partitions = append(order.Partitions, p)
 	}
-	notifications := r.stepOf(0).exported().Notifications // an unused or new group lacks this setting
-	completion := []kv.Op{m.keys.SetLayoutOp(layout).WithNotifications(notifications), order.Op(nil)}
+	settings := r.stepOf(0).exported() // an unused or new group lacks them
+	completion := []kv.Op{m.keys.SetLayoutOp(layout).WithNotifications(settings.Notifications).WithEviction(settings.Eviction), order.Op(nil)}
 	err = r.runEverywhere(m.span, func(p int) []kv.Op {
 		if len(imports[p]) == 0 {
 			return completion

@@ -58,3 +58,10 @@ func (r *request) setPolicy(value string) (problem string) {
 	r.conn.awaitAll(calls)
 	return ""
 }
+
+func (s *Server) evictedKeys() uint64 {
+	if s.config.EvictedKeys == nil {
+		return 0
+	}
+	return s.config.EvictedKeys()
+}

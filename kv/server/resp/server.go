@@ -58,6 +58,8 @@ type Config struct {
 	DataBytes func() uint64
 	// ExpiredKeys returns how many keys have expired in this node's replicas. It may be nil.
 	ExpiredKeys func() uint64
+	// EvictedKeys likewise returns how many keys were evicted.
+	EvictedKeys func() uint64
 	// Log may be nil.
 	Log *slog.Logger
 	// Loading reports whether the node is still reading its data from disk. If it is nil, the node is never loading.

@@ -30,8 +30,9 @@ type settings struct {
 	list     []setting          // replaced, never changed
 	tunables map[string]tunable // never changed
 
-	notifications atomic.Uint64 // see notifySetting
-	policy        atomic.Uint64 // see evictionSetting
+	notifications  atomic.Uint64 // see notifySetting
+	policy         atomic.Uint64 // see evictionSetting
+	evictedAtReset atomic.Uint64 // the count of evicted keys at the last CONFIG RESETSTAT
 }
 
 // A tunable is a numeric setting that takes effect.
@@ -250,5 +251,6 @@ func configResetStat(r *request) {
 		c.atReset.Store(c.Load())
 	}
 	s.stats.reset(s.expiredKeys())
+	s.settings.evictedAtReset.Store(s.evictedKeys())
 	r.out.OK()
 }

@@ -90,7 +90,7 @@ func connectionCommands() []*command {
 		define("client|no-evict ON | OFF", 3, loading|stale|noscript, noKeys, clientSwitch,
 			"Has no effect, because connections are never evicted."),
 		define("client|no-touch ON | OFF", 3, loading|stale|noscript, noKeys, clientSwitch,
-			"Has no effect, because keys are never evicted."),
+			"Has no effect: every lookup of a key counts as a use."),
 		define("client|pause timeout [WRITE | ALL]", -3, loading|stale|noscript, noKeys, clientPauseCommand,
 			"Delays the commands that this node receives, or only the writes."),
 		define("client|unpause", 2, loading|stale|noscript, noKeys, clientUnpause,

@@ -1,0 +1,98 @@
+package node
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/raft/peer"
+)
+
+// Under a policy of eviction, a node divides the memory that its other data leaves free among its replicas. All get the
+// same [peer.Quota], so the partitions with the most evictable data are evicted first. Heartbeats carry the quota
+// to the leaders.
+
+// evictionHeadroom is the fraction of the memory limit that eviction keeps free, so that writers rarely wait. It must
+// exceed the errors of the reports and of the quota, each of which is about a hundredth.
+const evictionHeadroom = 20
+
+func (n *Node) evictableChanged(ctx actors.Context, m peer.EvictableMemory) {
+	i, hosted := n.find(m.Group)
+	if !hosted {
+		return
+	}
+	if m.Rules != n.peers[i].evictable.Rules { // it may have started after the last change
+		ctx.Send(n.peers[i].ref, n.quotas)
+	}
+	n.peers[i].evictable = m
+	n.checkMemory(ctx)
+}
+
+// updateQuota determines this node's quota, and reports whether it has changed noticeably.
+func (n *Node) updateQuota() (changed bool) {
+	old, a := n.capacity.Quota, quotaOf(n.peers, n.config.MaxMemory)
+	moved := max(a.Bytes-old.Bytes, old.Bytes-a.Bytes) >= n.memoryStep() || a.Bytes == 0
+	if a == old || (!moved && a.Rules == old.Rules && a.Suffices == old.Suffices) {
+		return false
+	}
+	n.capacity.Quota = a
+	return true
+}
+
+// quotaOf returns the quota of a node with the given replicas and memory limit.
+func quotaOf(peers []hostedPeer, limit int) (a peer.Quota) {
+	largest := -1
+	for _, p := range peers { // an unused group may have outdated rules, but it is empty
+		if p.memoryBytes > largest && p.memoryBytes > 0 {
+			largest, a.Rules = p.memoryBytes, p.evictable.Rules
+		}
+	}
+	if a.Rules == 0 || limit == 0 {
+		return peer.Quota{}
+	}
+	sizes, evictable, fixed := make([]int, 0, len(peers)), 0, 0
+	for _, p := range peers {
+		m := p.evictable
+		if m.Rules != a.Rules { // it is about to apply the rules; the others must not be evicted in its place
+			m = peer.EvictableMemory{Evictable: p.memoryBytes}
+		}
+		sizes, evictable, fixed = append(sizes, m.Evictable), evictable+m.Evictable, fixed+m.Fixed
+	}
+	room := limit - limit/evictionHeadroom - fixed
+	a.Bytes, a.Suffices = levelOf(sizes, max(room, 0)), room > 0 || (fixed < limit && evictable > 0)
+	return a
+}
+
+// levelOf returns the level to which the largest sizes have to be cut so that all add up to room. If they add up to less,
+// it returns how far the largest can grow. It reorders the sizes.
+func levelOf(sizes []int, room int) int {
+	slices.Sort(sizes)
+	for len(sizes) > 1 && sizes[0] < room/len(sizes) {
+		room, sizes = room-sizes[0], sizes[1:]
+	}
+	return room / len(sizes)
+}
+
+// setQuota informs the peers if the quota of a node has changed.
+func (n *Node) setQuota(ctx actors.Context, c capacity) {
+	if n.quotas[c.Node] == c.Quota {
+		return
+	}
+	quotas := peer.Quotas{}
+	maps.Copy(quotas, n.quotas) // any order: the result is a map
+	quotas[c.Node] = c.Quota
+	if c.Quota.Rules == 0 {
+		delete(quotas, c.Node)
+	}
+	n.quotas = quotas
+	for _, p := range n.peers {
+		ctx.Send(p.ref, quotas)
+	}
+}
+
+// concernsWaitingWriters reports whether a change of capacity may begin or end waits for eviction, and so must not wait
+// for the next heartbeat.
+func (c capacity) concernsWaitingWriters(old capacity) bool {
+	a, b := c.Quota, old.Quota
+	return a.Rules != 0 && (c.MemoryFull != old.MemoryFull || a.Rules != b.Rules || a.Suffices != b.Suffices)
+}
