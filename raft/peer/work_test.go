@@ -1,0 +1,176 @@
+package peer_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/message"
+	"github.com/understudy-kv/understudy/raft/peer"
+)
+
+// A budgetedTape has heavy requests, which begin with "heavy" and need the full allowance. The command "piece" continues
+// an upload that "join" ends, and "huge" is a piece of an upload that can never fit.
+type budgetedTape struct {
+	lockingTape
+	readsAreFinal bool
+}
+
+const (
+	needsMemory   = "needs memory"
+	fullAllowance = 100
+)
+
+func (m *budgetedTape) Apply(e raft.Entry) []byte {
+	word, isFinal := strings.CutSuffix(string(e.Data), "!")
+	if strings.HasPrefix(word, "heavy") && !isFinal {
+		return []byte(needsMemory)
+	}
+	if word == "piece" { // a piece needs no key
+		return m.tape.Apply(e)
+	}
+	return m.lockingTape.Apply(e)
+}
+
+func (m *budgetedTape) Read(query []byte, _ raft.Stamp) []byte {
+	if strings.HasPrefix(string(query), "heavy") && !m.readsAreFinal {
+		return []byte(needsMemory)
+	}
+	return query
+}
+
+func (m *budgetedTape) WithTime(command []byte, _, _ raft.Stamp) []byte { return command }
+func (m *budgetedTape) Due() raft.Stamp                                 { return 0 }
+
+func (m *budgetedTape) ReadAt(query []byte, _ raft.Stamp) ([]byte, bool) {
+	return m.Read(query, 0), true
+}
+
+func (m *budgetedTape) WithAllowance(command []byte, first, _ int) []byte {
+	if first == 0 {
+		return []byte(string(command) + "!")
+	}
+	return command
+}
+
+func (m *budgetedTape) AllowReads(first, _ int)        { m.readsAreFinal = first == 0 }
+func (m *budgetedTape) NeedsMemory(result []byte) bool { return string(result) == needsMemory }
+
+func (m *budgetedTape) UploadOf(command []byte) (session uint64, bytes int) {
+	switch string(command) {
+	case "piece":
+		return 1, fullAllowance
+	case "huge":
+		return 2, fullAllowance + 1
+	case "join":
+		return 1, 0
+	}
+	return 3, 0
+}
+
+// A workStage is a leader with a limited working memory, and the last claims that it has reported.
+type workStage struct {
+	*stage
+	claims []peer.WorkClaim
+}
+
+func leadBudgeted(t *testing.T) *workStage {
+	s := startWith(t, raft.State{}, func(c *peer.Config) {
+		c.Machine, c.Work = &budgetedTape{}, peer.WorkLimits{FirstBytes: 1, FullBytes: fullAllowance, QueueBytes: 1000}
+	}, 1)
+	s.pass(2 * election)
+	s.saved()
+	s.saved()
+	s.take()
+	return &workStage{stage: s}
+}
+
+// run delivers messages, lets the log commit, and compares the responses, without notices.
+func (s *workStage) run(want string, messages ...actors.Message) {
+	s.t.Helper()
+	s.turn(messages...)
+	for range 3 {
+		s.saved()
+		s.pass(time.Millisecond)
+	}
+	var got []string
+	for _, sent := range s.take() {
+		switch m := sent.Message.(type) {
+		case peer.WorkClaims:
+			s.claims = m.Claims
+		case message.Response:
+			if m.Outcome != message.Working {
+				body, _, _ := strings.Cut(string(m.Body), "@")
+				got = append(got, m.Outcome.String()+" "+body[:min(len(body), 11)])
+			}
+		}
+	}
+	if strings.Join(got, ", ") != want {
+		s.t.Errorf("answered %q, want %q", got, want)
+	}
+}
+
+func (s *workStage) grant() peer.WorkGrant {
+	s.t.Helper()
+	if len(s.claims) != 1 {
+		s.t.Fatalf("the claims are %v, want one", s.claims)
+	}
+	return peer.WorkGrant{Until: s.claims[0].Since}
+}
+
+func (s *workStage) expectNoClaim() {
+	s.t.Helper()
+	if len(s.claims) > 0 {
+		s.t.Errorf("the claims %v remain", s.claims)
+	}
+}
+
+func TestEachHeavyRequestNeedsItsOwnGrant(t *testing.T) {
+	s := leadBudgeted(t)
+	s.run("Done a", command(1, "heavy1"), command(2, "a"))
+	s.run("Done q", query(3, "heavy2"), query(4, "q"))
+	s.run("", command(5, "heavy3"))
+	s.run("Done heavy1!", s.grant())
+	s.run("Done heavy2", s.grant())
+	s.run("Done heavy3!", s.grant())
+	s.expectNoClaim()
+}
+
+func TestHeavyRequestsGetNoticesAndTimeOut(t *testing.T) {
+	s := leadBudgeted(t)
+	write, read := command(1, "heavy"), query(2, "heavy")
+	write.PieceBytes, read.PieceBytes = 100, 100 // such a client understands notices
+	s.run("", write, read)
+	s.pass(time.Second)
+	if got := strings.Join(responses(s.take()), ","); !strings.Contains(got, "1 Working") || !strings.Contains(got, "2 Working") {
+		t.Errorf("while they wait, the clients get %q", got)
+	}
+	s.pass(20 * time.Second)
+	s.run("Overloaded " + message.Blocked[:min(len(message.Blocked), 11)] + ", Overloaded ")
+	s.expectNoClaim()
+}
+
+// The pieces may belong to a step, whose round holds the lock.
+func TestUploadContinuesWithItsGrantDespiteLocks(t *testing.T) {
+	s := leadBudgeted(t)
+	s.run("Done lock, Done piece", command(1, "lock"), command(2, "piece"))
+	s.run("", command(3, "piece"))
+	s.run("Done piece", s.grant())
+	s.run("Done unlock, Done join", command(4, "unlock"), command(5, "join"))
+	s.expectNoClaim()
+}
+
+func TestAbandonedUploadLosesItsClaim(t *testing.T) {
+	s := leadBudgeted(t)
+	s.run("Done piece", command(1, "piece"))
+	s.grant()
+	s.pass(6 * time.Second)
+	s.run("")
+	s.expectNoClaim()
+}
+
+func TestUploadThatCanNeverFitIsRefused(t *testing.T) {
+	leadBudgeted(t).run("Refused the command", command(1, "huge"))
+}
