@@ -140,7 +140,7 @@ func (s *Store) growUnderCeiling(ops []Op, growth int) {
 	switch {
 	case growth == 0 || !s.exceedsCeiling(growth):
 		s.runOps(ops, false)
-	case s.ceiling.final:
+	case s.ceiling.final && !s.borrowsSpace(&ops[0]):
 		s.results = append(s.results, diskFullResult(&ops[0]))
 	default:
 		s.excess = growth
