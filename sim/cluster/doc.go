@@ -43,6 +43,7 @@
 //   - replicas: divergence, panics, feature levels, long replies and restarts.
 //   - rounds, rounds_work: work across partitions.
 //   - elastic, leaders, directory_outage: the controller, and the loss of the directory group's majority.
+//   - full: growth and replacement in a cluster whose memory or disks are full.
 //   - links, space, write_methods: slow links, full disks, and the kinds of write that fill them.
 //
 // # Checks: check_*.go
@@ -51,6 +52,7 @@
 //
 //   - stores, jobs, sizes: wrappers that observe state machines and disks, and the true size of the data.
 //   - decisions, readiness, rounds, new_waiters, overload: controllers, readiness, locks, waiters and load limits.
+//   - room: whether the data can fit into the servers' memory.
 //   - availability: how long clients wait while servers are absent.
 //   - offline, quarantine: offline reads of a disk, and a server that runs by itself on an old copy of its disk.
 //   - healed, settled, copying: progress, convergence and idleness after healing, and the time allowed for them.

@@ -36,7 +36,8 @@ var order = []string{
 	"ordinary-failovers", "lasting-faults", "healthy-cores", "idle-cores", "loaded-cores",
 	"fallen-controllers", "fallen-coordinators", "backups", "changing-factors", "changing-users", "static-beginnings", "damaged-upgrades", "late-members", "rising-levels", "restored-keys", "late-old-members", "damaged-moves", "slow-moves", "crowded-moves", "elastic-drills", "placed-leaders", "leader-drills", "elastic-everything",
 	"changing-partitions", "moving-keys", "moving-values", "moving-channels", "moving-events", "rising-keys", "automatic-counts",
-	"crowded-resizes", "damaged-resizes", "resizing-everything", Large,
+	"crowded-resizes", "growing-full-memory", "growing-full-disks",
+	"damaged-resizes", "resizing-everything", Large,
 }
 
 // Combined is the scenario that merges other scenarios with a fixed map.

@@ -43,7 +43,8 @@ var scenarioGroups = []struct {
 		"dropped-states",
 	}},
 	{"Limits on memory, disk space and load", []string{
-		"full-disks", "tiny-ceilings", "full-memory", "tight-memory", "uneven-memory", "crowded-leaders",
+		"full-disks", "tiny-ceilings", "full-memory", "tight-memory", "uneven-memory",
+		"growing-full-memory", "growing-full-disks", "crowded-leaders",
 		"overloaded-clients", "small-thresholds",
 	}},
 	{"Data types and commands", []string{
