@@ -181,6 +181,8 @@ const (
 	TriedToTheEnd = "calls-are-tried-to-the-end"
 	// OverloadIsReal: a client is told to reduce its load only if a node or the client itself has just reached a limit.
 	OverloadIsReal = "overload-is-real"
+	// LogsWithinShare: the logs of a node stay within their share of its memory.
+	LogsWithinShare = "logs-within-share"
 	// Linearizability: the operations on each key have an order that explains every reply, including its versions. Keys
 	// with the same hash tag share one order, which includes scans, and in which each command is atomic. The keys of a
 	// family, which lie in several partitions, also share one order. That order preserves each ordered pipeline, which

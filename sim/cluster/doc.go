@@ -52,7 +52,7 @@
 //
 //   - stores, jobs, sizes: wrappers that observe state machines and disks, and the true size of the data.
 //   - decisions, readiness, rounds, new_waiters, overload: controllers, readiness, locks, waiters and load limits.
-//   - room: whether the data can fit into the servers' memory.
+//   - room, log_memory: whether the data can fit into the servers' memory, and the memory of the logs.
 //   - availability: how long clients wait while servers are absent.
 //   - offline, quarantine: offline reads of a disk, and a server that runs by itself on an old copy of its disk.
 //   - healed, settled, copying: progress, convergence and idleness after healing, and the time allowed for them.
