@@ -234,3 +234,17 @@ func TestBenchRolling(t *testing.T) {
 		t.Errorf("the steps were %v, not %v", steps, want)
 	}
 }
+
+func TestBenchEviction(t *testing.T) {
+	t.Setenv("UNDERSTUDY_ELECTION_TIMEOUT", "300ms")
+	out := benchmark(t, strings.Fields("eviction --max-memory 4MiB --value-bytes 1000 --duration 20ms --rounds 1 --json")...)
+	r := clitest.JSONLines[bench.EvictionReport](t, out)[0]
+	if len(r.Hits) != 3 || len(r.Writes) != 2 {
+		t.Fatalf("measured %+v", r)
+	}
+	for _, row := range r.Hits {
+		if row.Resident > r.Keys/3 || row.Percent < 50 {
+			t.Errorf("measured %+v with %d keys", row, r.Keys)
+		}
+	}
+}

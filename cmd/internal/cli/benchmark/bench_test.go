@@ -141,3 +141,18 @@ func TestBenchEndsWithoutReader(t *testing.T) {
 		t.Errorf("exit code %d: %s", code, &errs)
 	}
 }
+
+func TestMemoryBenchmarksRejectBadFlags(t *testing.T) {
+	for line, want := range map[string]string{
+		"budget --budget 100MiB":         "512MiB or more",
+		"budget --loads fill,nothing":    `"nothing": choose basic, extra, all, or some of fill,`,
+		"budget --duration 0":            "greater than 0",
+		"eviction --max-memory 1.5MiB":   "whole number of MiB",
+		"eviction --policy volatile-lru": "allkeys-lru",
+		"eviction --skew NaN":            "choose 0 to 2",
+	} {
+		if code, _, errs := understudy(t, strings.Fields("bench "+line)...); code != cli.ExitUsage || !strings.Contains(errs, want) {
+			t.Errorf("%s exits with %d: %s", line, code, errs)
+		}
+	}
+}
