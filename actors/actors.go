@@ -177,6 +177,8 @@ type LogOpened struct {
 	Log string
 	// Records are the log's records, in the order in which they were appended. Records with a bad checksum are omitted.
 	Records [][]byte
+	// Scanned is the number of records that [Rereader.ScanLog] has passed on instead.
+	Scanned int
 	// Repaired is the number of damaged, unsynced bytes that were truncated from the end of the log.
 	Repaired int64
 	// Holes are the positions at which synced records may be missing, in ascending order. The value k means that any

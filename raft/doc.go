@@ -51,6 +51,7 @@
 //	quiesce.go        stopping the heartbeats of an idle group
 //	repair.go         safe recovery of a replica that has lost data
 //	lane.go           the choice of connection for entries, and a window that adapts to slow links
+//	release.go        dropping the data of durable entries from memory
 //	spare.go          batching for followers that the majority does not need
 //	clock.go          the clock for entry stamps, which tolerates wrong wall clocks
 //	timeofday.go      the time of day on which a majority agrees

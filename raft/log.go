@@ -10,7 +10,7 @@ import (
 const EntryOverhead = 32
 
 // size returns the number of bytes that e counts toward size limits.
-func (e Entry) size() int { return len(e.Data) + EntryOverhead }
+func (e Entry) size() int { return e.Len() + EntryOverhead }
 
 // sizeOf returns the total size of entries.
 func sizeOf(entries []Entry) (n int) {
@@ -31,12 +31,17 @@ func (e Entry) position() position    { return position{e.Index, e.Term, e.Stamp
 func (s Snapshot) position() position { return position{s.Index, s.Term, s.Stamp} }
 
 // A log holds consecutive entries in memory. Earlier entries were committed and compacted, and only the position of the
-// last of them, the base, is kept. A new log has the zero base, before index 1. Slices that the log has returned never
-// change, because overwriting entries allocates a new array.
+// last of them, the base, is kept. A new log has the zero base, before index 1. Slices that the log has returned change
+// only by [Replica.Release], because overwriting entries allocates a new array.
 type log struct {
 	base    position
 	entries []Entry
 	bytes   int // the size of the entries
+
+	// These fields describe the long entries: see release.go.
+	longEntryBytes           int
+	longBytes, releasedBytes int
+	releasedTo               Index
 }
 
 // first returns the index that follows the base, which is the index of the first entry if there is one.
@@ -99,6 +104,7 @@ func (l *log) append(e Entry) {
 		l.position(l.last()), e.position())
 	l.entries = append(l.entries, e)
 	l.bytes += e.size()
+	l.count(e, 1)
 }
 
 // truncate removes the entries at index from and later.
@@ -106,6 +112,8 @@ func (l *log) truncate(from Index) {
 	assert(from >= l.first() && from <= l.last(), "log holds %v; truncating from %d",
 		[2]Index{l.first(), l.last()}, from)
 	n := from - l.first()
+	l.forget(l.entries[n:])
+	l.releasedTo = min(l.releasedTo, from-1)
 	l.bytes -= sizeOf(l.entries[n:])
 	l.entries = l.entries[:n:n] // clipped: the next append moves to a new array
 }
@@ -121,13 +129,14 @@ func (l *log) compact(to Index, trailing int) {
 	if to <= l.base.Index {
 		return
 	}
+	l.forget(l.slice(l.first(), to))
 	base := l.at(to).position()
 	l.entries = slices.Clone(l.entries[base.Index-l.base.Index:])
 	l.base, l.bytes = base, sizeOf(l.entries)
 }
 
 // reset removes all entries and sets the base.
-func (l *log) reset(base position) { *l = log{base: base} }
+func (l *log) reset(base position) { *l = log{base: base, longEntryBytes: l.longEntryBytes} }
 
 // slice returns the entries from first to last, inclusive.
 func (l *log) slice(first, last Index) []Entry {

@@ -55,13 +55,16 @@ const (
 	Membership
 )
 
-// An Entry is a log entry. Entries and their Data are immutable.
+// An Entry is a log entry. Its Data is immutable, and missing if the entry was released: see [Replica.Release].
 type Entry struct {
 	Index Index
 	Term  Term
 	Stamp Stamp
 	Kind  Kind
-	Data  []byte
+
+	releasedBytes uint32 // the length of the missing data; it fits into the padding after Kind
+
+	Data []byte
 }
 
 // A Vote is a replica's persistent election state: its current term and the candidate that it voted for in that term,
@@ -119,6 +122,8 @@ type Config struct {
 	LaggingBytes int
 	// CatchUpBytes is how much a leader keeps, at most, for a follower that is still receiving these entries on the bulk lane.
 	CatchUpBytes int
+	// LongEntryBytes is the length from which [Replica.Release] drops the data of a command. Zero means never.
+	LongEntryBytes int
 	// SmallLaneBytes limits the entries in flight to a follower on the transport's small lane (see lane.go). Use zero
 	// if the transport has no lanes.
 	SmallLaneBytes int
@@ -379,6 +384,7 @@ func New(c Config, s State, now time.Duration, rand func(n int) int) *Replica {
 		assert(r.members.base.Validate() == nil, "recovered %v; its members are %v", s.Snapshot, r.members.base)
 	}
 	r.snapshot, r.commit, r.delivered = s.Snapshot, s.Snapshot.Index, s.Snapshot.Index
+	r.log.longEntryBytes = c.LongEntryBytes
 	r.log.reset(s.Snapshot.position())
 	r.log.entries = make([]Entry, 0, len(s.Entries))
 	for _, e := range s.Entries {

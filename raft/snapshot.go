@@ -89,7 +89,7 @@ func (r *Replica) snapshotAt(i Index) Snapshot {
 // NewestSnapshot returns the last snapshot that was captured or installed, or the zero snapshot.
 func (r *Replica) NewestSnapshot() Snapshot { return r.snapshot }
 
-// Committed returns the entries from first to last, which the log must hold. They never change.
+// Committed returns the entries from first to last, which the log must hold. Only [Replica.Release] changes them.
 func (r *Replica) Committed(first, last Index) []Entry {
 	assert(last <= r.commit, "committed up to %d; wanted up to %d", r.commit, last)
 	return r.log.slice(first, last)

@@ -18,7 +18,32 @@ func (a *actor) openDisk() actors.Disk {
 	if a.node.disk == nil {
 		panic(fmt.Sprintf("%v uses its disk in a world without disks", a.context.self))
 	}
-	return &nodeDisk{actor: a, disk: a.node.disk.For(a.context.self, a.diskAnswered)}
+	d := &nodeDisk{actor: a, disk: a.node.disk.For(a.context.self, a.diskAnswered)}
+	if rereader, is := d.disk.(actors.Rereader); is {
+		return rereadingDisk{d, rereader}
+	}
+	return d
+}
+
+// A rereadingDisk is a nodeDisk whose disk is an [actors.Rereader].
+type rereadingDisk struct {
+	*nodeDisk
+	rereader actors.Rereader
+}
+
+// ScanLog implements [actors.Rereader].
+func (s rereadingDisk) ScanLog(log string, visit func(record []byte)) {
+	if s.actor.context.effect() {
+		s.record(Event{Kind: OpenAsked, Log: log}, 0)
+		s.rereader.ScanLog(log, visit)
+	}
+}
+
+// RereadLog implements [actors.Rereader].
+func (s rereadingDisk) RereadLog(log string, extents []actors.Extent) {
+	if s.ask("reread log", log) {
+		s.rereader.RereadLog(log, extents)
+	}
 }
 
 // OpenLog implements [actors.Logs].
@@ -153,7 +178,7 @@ func answerEvent(m actors.Message) (e Event, x uint64) {
 	switch m := m.(type) {
 	case actors.LogOpened:
 		e = Event{Kind: OpenDone, Log: m.Log, Err: m.Err}
-		x = mix(uint64(len(m.Records)), uint64(m.Repaired))
+		x = mix(uint64(len(m.Records)+m.Scanned), uint64(m.Repaired))
 		for _, hole := range m.Holes {
 			x = mix(x, uint64(hole))
 		}
@@ -161,6 +186,8 @@ func answerEvent(m actors.Message) (e Event, x uint64) {
 		e, x = Event{Kind: SyncDone, Log: m.Log, Err: m.Err, Mark: m.Mark}, m.Mark
 	case actors.LogRemoved:
 		e = Event{Kind: DiskDone, Log: m.Log, Err: m.Err}
+	case actors.LogReread:
+		e, x = Event{Kind: DiskDone, Log: m.Log, Err: m.Err}, uint64(len(m.Data))
 	case actors.LogsListed:
 		e, x = Event{Kind: DiskDone, Err: m.Err}, mixStrings(m.Logs)
 	case actors.FilesListed:

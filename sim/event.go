@@ -45,7 +45,7 @@ func (e *Event) String() string {
 		return fmt.Sprintf("%s %s %d bytes", head, e.Log, len(e.Record))
 	case OpenDone:
 		opened, _ := e.Message.(actors.LogOpened)
-		return fmt.Sprintf("%s %s records=%d repaired=%d%s", head, e.Log, len(opened.Records),
+		return fmt.Sprintf("%s %s records=%d repaired=%d%s", head, e.Log, len(opened.Records)+opened.Scanned,
 			opened.Repaired, errorText(e.Err))
 	case OpenAsked:
 		return head + " " + e.Log
@@ -97,6 +97,8 @@ func answerText(m actors.Message) string {
 		return fmt.Sprintf("logs=%v", m.Logs)
 	case actors.LogRemoved:
 		return "removed log " + m.Log
+	case actors.LogReread:
+		return fmt.Sprintf("reread log %s extents=%d", m.Log, len(m.Data))
 	case actors.FilesListed:
 		return fmt.Sprintf("files=%v", m.Files)
 	case actors.FileWritten:

@@ -155,8 +155,11 @@ func (v *view) Reserve(r actors.Reserve) { v.store.directory.reserve.want(r) }
 func (v *view) ListLogs() { v.post(actors.LogsListed{Logs: v.store.directory.Logs()}) }
 
 // OpenLog implements [actors.Logs].
-func (v *view) OpenLog(name string) {
-	l, err := v.store.ask(name, request{kind: toOpen, post: v.post})
+func (v *view) OpenLog(name string) { v.ScanLog(name, nil) }
+
+// ScanLog implements [actors.Rereader].
+func (v *view) ScanLog(name string, visit func(record []byte)) {
+	l, err := v.store.ask(name, request{kind: toOpen, visit: visit, post: v.post})
 	if err != nil {
 		v.post(actors.LogOpened{Log: name, Err: err})
 		return

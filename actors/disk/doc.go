@@ -26,6 +26,7 @@
 //	log.go            Log, with its open, append, sync and remove operations
 //	format.go         the frames in a segment file
 //	recover.go        scanning and repairing segments at startup
+//	reread.go         reading parts of records again
 //	writer.go         batched writes through the wal library
 //	walbuffer.go      reuse of the library's segment buffer
 //	abandon.go        closing the files of a failed log without a sync

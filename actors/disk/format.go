@@ -250,6 +250,7 @@ func corrupt(format string, args ...any) error {
 // A scan is the result of reading a segment.
 type scan struct {
 	records [][]byte // excludes seals; aliases the segment's content
+	starts  []int    // the offset of each record
 	next    uint64   // the number after the last intact frame
 	end     int      // the offset after the last intact frame
 }
@@ -265,7 +266,7 @@ func scanSegment(content []byte, salt, first uint64) scan {
 			break
 		}
 		if f.kind == recordKind {
-			s.records = append(s.records, f.body)
+			s.records, s.starts = append(s.records, f.body), append(s.starts, s.end+size-len(f.body))
 		}
 		s.end += size
 		s.next++

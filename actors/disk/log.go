@@ -26,14 +26,17 @@ func (d *Directory) Log(name string) *Log {
 }
 
 // Open recovers the log and returns its records. If the log is already open, all earlier writes are made durable first.
-func (l *Log) Open() actors.LogOpened {
+func (l *Log) Open() actors.LogOpened { return l.open(nil) }
+
+// open is like [Log.Open]. Unless visit is nil, it gets the records as in [actors.Rereader.ScanLog].
+func (l *Log) open(visit func(record []byte)) actors.LogOpened {
 	l.release()
 	l.clearCorrupt()
 	if l.err == nil {
-		found, err := l.recover()
+		found, err := l.recover(visit)
 		if err == nil {
 			l.listSegments()
-			return actors.LogOpened{Log: l.name, Records: found.records, Repaired: found.repaired}
+			return actors.LogOpened{Log: l.name, Records: found.records, Scanned: found.visited, Repaired: found.repaired}
 		}
 		l.fail(err)
 	}
@@ -43,11 +46,11 @@ func (l *Log) Open() actors.LogOpened {
 	return actors.LogOpened{Log: l.name, Err: l.err}
 }
 
-func (l *Log) recover() (found *recovered, err error) {
+func (l *Log) recover(visit func(record []byte)) (found *recovered, err error) {
 	d := l.directory
 	salt, listed := d.registry.find(l.name)
 	if listed {
-		found, err = recoverLog(d.logVolume(), l.path, salt, d.segmentBytes)
+		found, err = recoverLog(d.logVolume(), l.path, salt, d.segmentBytes, visit)
 	} else {
 		found, err = createLog(d.logVolume(), l.path)
 	}

@@ -78,7 +78,7 @@ func (o *Offline) ReadLog(name string) actors.LogOpened {
 	d := &Directory{path: o.path, registry: &registry{label: o.label}, segmentBytes: segmentBytes}
 	l := d.Log(name)
 	salt, _ := d.registry.find(name)
-	found, err := recoverLog(unchanged{}, l.path, salt, segmentBytes)
+	found, err := recoverLog(unchanged{}, l.path, salt, segmentBytes, nil)
 	l.fail(err)
 	switch {
 	case errors.Is(err, actors.ErrCorrupt):

@@ -18,6 +18,9 @@ import (
 type recovered struct {
 	floor    floor // covers all frames
 	records  [][]byte
+	visit    func(record []byte) // unless nil, it gets the records instead
+	visited  int
+	index    recordIndex
 	tail     segment // the last segment; zero if the log has no segments
 	size     int     // size of the last segment's intact frames, in bytes
 	repaired int64   // bytes truncated from the end
@@ -39,7 +42,8 @@ func createLog(v Volume, dir string) (*recovered, error) {
 }
 
 // recoverLog reads the log in dir, which must have the given salt, and repairs it so that the wal library can open it.
-func recoverLog(v Volume, dir string, salt uint64, segmentBytes int) (*recovered, error) {
+// Unless visit is nil, the records are passed to it and not returned.
+func recoverLog(v Volume, dir string, salt uint64, segmentBytes int, visit func(record []byte)) (*recovered, error) {
 	// 1. Remove what an interrupted recovery left.
 	err := removeLeftovers(v, dir)
 	if errors.Is(err, os.ErrNotExist) {
@@ -62,7 +66,7 @@ func recoverLog(v Volume, dir string, salt uint64, segmentBytes int) (*recovered
 		return nil, err
 	}
 	// 4. and 5. Read them.
-	r := &recovered{floor: floor{salt: promised.salt}}
+	r := &recovered{floor: floor{salt: promised.salt}, visit: visit}
 	tail, err := r.read(segments, promised, maxSegmentBytes(segmentBytes))
 	if err != nil {
 		return nil, err
@@ -148,7 +152,7 @@ func (r *recovered) read(segments []segment, promised floor, sizeMax int64) ([]b
 			return nil, err
 		}
 		found := scanSegment(content, promised.salt, s.first)
-		r.records = append(r.records, found.records...)
+		r.take(s, found)
 		r.floor.number = found.next - 1
 		r.tail, r.size = s, found.end
 		if found.end == len(content) {
@@ -162,6 +166,19 @@ func (r *recovered) read(segments []segment, promised floor, sizeMax int64) ([]b
 		}
 	}
 	return content, nil
+}
+
+// take keeps or passes on the records of a segment.
+func (r *recovered) take(s segment, found scan) {
+	for i, record := range found.records {
+		r.index.add(s.first, found.starts[i], len(record))
+		if r.visit != nil {
+			r.visit(record)
+			r.visited++
+		} else {
+			r.records = append(r.records, record)
+		}
+	}
 }
 
 // maxSegmentBytes returns the largest valid size of a segment, which is an almost full segment plus the largest record.

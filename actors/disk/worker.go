@@ -75,16 +75,19 @@ const (
 	toOpen kind = iota
 	toAppend
 	toSync
+	toReread
 	toRemove
 	toClose
 )
 
 // A request is one operation on a log.
 type request struct {
-	kind   kind
-	record []byte
-	mark   uint64
-	post   func(actors.Message)
+	kind    kind
+	record  []byte
+	mark    uint64
+	visit   func(record []byte)
+	extents []actors.Extent
+	post    func(actors.Message)
 }
 
 // A logWorker is the goroutine that performs a log's I/O. It handles requests in order. All requests that are queued
@@ -180,11 +183,13 @@ func (l *logWorker) carryOut(round []request) (ending bool) {
 			l.log.Append(r.record)
 		case toSync:
 			syncs = append(syncs, r)
+		case toReread:
+			l.reread(r)
 		case toOpen:
 			l.commit(syncs)
 			syncs = syncs[:0]
 			l.removed = false
-			r.post(l.log.Open())
+			r.post(l.log.open(r.visit))
 		case toRemove:
 			l.commit(syncs)
 			syncs = syncs[:0]

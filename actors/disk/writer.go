@@ -47,6 +47,7 @@ type writer struct {
 	dir          string
 	segmentBytes int
 	salt         uint64
+	index        recordIndex
 
 	wal     WAL
 	batch   wal.Batch // unwritten frames, which all belong to the last segment
@@ -73,7 +74,7 @@ type writer struct {
 // newWriter continues at the end of a log that has been recovered.
 func newWriter(v Volume, dir string, r *recovered, segmentBytes int) (*writer, error) {
 	w := &writer{
-		volume: v, dir: dir, segmentBytes: segmentBytes, salt: r.floor.salt,
+		volume: v, dir: dir, segmentBytes: segmentBytes, salt: r.floor.salt, index: r.index,
 		last: r.last(), written: r.last(), record: r.last(), claimed: r.last(), synced: r.last(), floor: r.last(),
 	}
 	first, size := max(r.tail.first, 1), r.size
@@ -117,6 +118,7 @@ func (w *writer) append(record []byte) error {
 		return fmt.Errorf("a record of %d bytes exceeds the limit of %d", len(record), MaxRecordBytes)
 	}
 	w.record = w.last + 1
+	w.index.add(w.first, w.size+w.pending+entrySize(frameHeader+len(record))-len(record), len(record))
 	return w.add(recordKind, record)
 }
 

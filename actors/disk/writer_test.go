@@ -406,7 +406,7 @@ func TestSegmentsAreThoseOfTheWAL(t *testing.T) {
 			}
 			must(w.close())
 			dropEmptyTail(t, ours)
-			r, err = recoverLog(OS{}, ours, r.floor.salt, segmentBytes)
+			r, err = recoverLog(OS{}, ours, r.floor.salt, segmentBytes, nil)
 			must(err)
 		}
 		must(l.Close())

@@ -183,6 +183,7 @@ func (t *Transport) addLink(conn net.Conn, theirs hello) *link {
 	for _, old := range t.connections.add(l) {
 		old.close()
 	}
+	t.noteConnections()
 	return l
 }
 
@@ -198,6 +199,7 @@ func (t *Transport) removeLink(l *link) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.connections.remove(l)
+	t.noteConnections()
 }
 
 func (t *Transport) refuse(conn net.Conn, err error) {

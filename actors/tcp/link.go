@@ -153,7 +153,12 @@ func (t *Transport) read(l *link) {
 	defer l.close()
 	r := reader{buf: make([]byte, readBytes)}
 	deliver := func() { t.deliver(l, &r) }
+	reserved := 0 // for the frame at the start of the buffer
+	defer func() { t.releaseFrame(reserved) }()
 	for {
+		if reserved == 0 {
+			reserved = t.reserveFrame(l, r.need)
+		}
 		n, err := l.conn.Read(r.space())
 		t.counters.receivedBytes.Add(uint64(n))
 		if broken := r.filled(n, t.config.Codec); broken != nil {
@@ -161,6 +166,11 @@ func (t *Transport) read(l *link) {
 		}
 		if len(r.arrived) > 0 {
 			t.config.Visit(deliver)
+			t.releaseFrame(reserved)
+			reserved = 0
+			if len(r.buf) > readBytes && r.end < readBytes && l.peer.Node.IsClient() && t.memory.crowded.Load() {
+				r.buf = append(make([]byte, 0, readBytes), r.buf[:r.end]...)[:readBytes]
+			}
 		}
 		if errors.Is(err, errFrame) {
 			t.counters.broken.Add(1)
@@ -193,6 +203,7 @@ type reader struct {
 	buf     []byte
 	begin   int // offset of the first byte that has not been decoded
 	end     int // offset after the last byte that has been read
+	need    int // the size of the incomplete frame, or 0 if that is unknown
 	arrived []arrival
 	names   map[string]string // interned actor names, so that each is allocated once
 }
@@ -215,6 +226,7 @@ func (r *reader) filled(n int, c Codec) error {
 			return err
 		}
 		if body == nil {
+			r.need = need
 			r.makeRoom(need)
 			return nil
 		}

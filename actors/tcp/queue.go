@@ -3,6 +3,7 @@ package tcp
 import (
 	"sync"
 	"sync/atomic"
+	"time"
 )
 
 // A queue holds encoded messages until a connection takes them as one batch. A full queue drops its oldest messages,
@@ -11,9 +12,14 @@ type queue struct {
 	maxMessages int
 	maxBytes    int
 	dropped     func(messages int)
+	crowded     *atomic.Bool // unless nil, see [memory.crowded]
 
 	mu      sync.Mutex
 	waiting batch
+
+	// Only [queue.stalledFor] uses these fields.
+	checkedWritten int64
+	checkedAt      time.Time
 
 	meter
 	wanted    atomic.Bool          // dial even though the queue is empty
@@ -97,6 +103,8 @@ func (q *queue) exchange(sent batch) batch {
 	sent.clear()
 	if cap(sent.buf) > keepBytes {
 		longBuffers.Put(new(sent.buf))
+		sent = batch{}
+	} else if cap(sent.buf) > readBytes && q.crowded != nil && q.crowded.Load() {
 		sent = batch{}
 	}
 	q.mu.Lock()

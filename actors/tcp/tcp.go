@@ -73,6 +73,7 @@ type Transport struct {
 	limits   Limits
 	warnings *warnings
 	counters counters
+	memory   memory
 	listener net.Listener // nil if it only dials
 	scratch  sync.Pool    // of *[]byte, to encode into
 
@@ -115,6 +116,7 @@ func open(c Config) (*Transport, error) {
 		scratch:     sync.Pool{New: func() any { return new([]byte) }},
 		peers:       make(map[actors.NodeID]*peer),
 		connections: newConnections(),
+		memory:      memory{readTurn: make(chan struct{}, 1), readDone: make(chan struct{}, 1)},
 	}
 	t.dialling, t.cancel = context.WithCancel(context.Background())
 	// any order: the peers are independent
@@ -221,6 +223,7 @@ func (t *Transport) Queue(from, to actors.Ref, m actors.Message) {
 		return
 	}
 	q.push(b[message:], b[:message])
+	t.noteQueued(len(b))
 	if !q.unflushed.Load() && !q.unflushed.Swap(true) {
 		t.flushing.Lock()
 		t.unflushed = append(t.unflushed, q)
@@ -309,7 +312,9 @@ func (t *Transport) newQueue(c class) *queue {
 	if c == bulk {
 		bytes = t.limits.BulkQueueBytes
 	}
-	return newQueue(t.limits.QueueMessages, bytes, t.drop)
+	q := newQueue(t.limits.QueueMessages, bytes, t.drop)
+	q.crowded = &t.memory.crowded
+	return q
 }
 
 func (t *Transport) drop(messages int) { t.counters.dropped.Add(uint64(messages)) }
@@ -382,6 +387,7 @@ type Limits struct {
 	QueueMessages  int           // queued for one connection; 16,384
 	QueueBytes     int           // queued for one connection of the small lane; 8 MiB
 	BulkQueueBytes int           // queued for one connection of the bulk lane; 64 MiB
+	TotalBytes     int           // queued for all connections together; no limit
 	Handshakes     int           // concurrent incoming handshakes; 1,024
 	Connections    int           // open accepted connections; 16,384
 	DialTimeout    time.Duration // after the name is resolved; 3 s
@@ -396,6 +402,7 @@ func (l Limits) withDefaults() Limits {
 		QueueMessages:  cmp.Or(l.QueueMessages, 16<<10),
 		QueueBytes:     cmp.Or(l.QueueBytes, 8<<20),
 		BulkQueueBytes: cmp.Or(l.BulkQueueBytes, 64<<20),
+		TotalBytes:     l.TotalBytes,
 		Handshakes:     cmp.Or(l.Handshakes, 1<<10),
 		Connections:    cmp.Or(l.Connections, 16<<10),
 		DialTimeout:    cmp.Or(l.DialTimeout, 3*time.Second),
@@ -421,6 +428,9 @@ type Stats struct {
 	Accepted      uint64 // incoming connections that completed the handshake
 	Refused       uint64 // incoming connections whose handshake was refused or failed
 	Broken        uint64 // connections closed because of undecodable data
+
+	// QueuedBytes is not a counter. It is the size of the messages that wait to be written, and of the long ones that clients are sending.
+	QueuedBytes uint64
 }
 
 type counters struct {
@@ -434,6 +444,7 @@ type counters struct {
 // Stats returns the counts so far.
 func (t *Transport) Stats() Stats {
 	c := &t.counters
+	_, queued, _ := t.heldQueues()
 	return Stats{
 		Sent:          c.sent.Load(),
 		SentBytes:     c.sentBytes.Load(),
@@ -448,6 +459,7 @@ func (t *Transport) Stats() Stats {
 		Accepted:      c.accepted.Load(),
 		Refused:       c.refused.Load(),
 		Broken:        c.broken.Load(),
+		QueuedBytes:   uint64(queued) + uint64(t.memory.reading.Load()),
 	}
 }
 

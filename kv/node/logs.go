@@ -51,13 +51,18 @@ func (n *Node) logGrew(ctx actors.Context, m peer.LogSize) {
 	// The logs are compared with half of the state. The chosen log counts only half its size, which is its average size
 	// between two snapshots. That matters on a node with few replicas.
 	worthwhile := 2*bytes-best.log.Bytes+best.log.Operations*operationWeight > stateBytes
-	// Logs are held in memory, so under a memory limit they are replaced even if that costs more.
-	crowded := n.config.MaxMemory > 0 && bytes > max(limits.Bytes, n.config.MaxMemory/2)
+	// Logs that are held in memory are replaced under a memory limit, even if that costs more.
+	crowded := n.logsOutgrowData() && bytes > max(limits.Bytes, n.config.MaxMemory/2)
 	if (beyondLimits && worthwhile) || crowded {
 		best.log.Operations, best.log.Bytes = 0, 0 // until it reports again
 		ctx.Mark(markLogsFull)
 		ctx.Send(best.ref, journal.Compact{Group: best.group})
 	}
+}
+
+// logsOutgrowData reports whether the budget would let the logs keep much more in memory than suits the memory limit.
+func (n *Node) logsOutgrowData() bool {
+	return n.config.MaxMemory > 0 && n.logMemory.shares.cached > n.config.MaxMemory/4
 }
 
 // shareTrailing returns c with one replica's share of the log entries that may be kept after a snapshot. Only a leader
@@ -76,7 +81,7 @@ func (n *Node) shareLinks(c raft.Config, partitions int) raft.Config {
 	if c.SmallLaneBytes > 0 {
 		c.SmallLaneBytes = n.config.Scale.Bytes(max(c.SmallLaneBytes*busyPartitions/max(partitions, busyPartitions), 1))
 	}
-	if n.config.MaxMemory > 0 {
+	if n.logsOutgrowData() {
 		c.CatchUpBytes = min(c.CatchUpBytes, n.config.MaxMemory/4)
 	}
 	c.CatchUpBytes /= partitions

@@ -20,6 +20,7 @@ const (
 	markReclaimedShort  = "node/reclaimed-short"
 	markReclaimedIdle   = "node/reclaimed-idle"
 	markLogsFull        = "node/logs-full"
+	markLogMemoryFull   = "node/log-memory-full"
 	markHandedOver      = "node/handed-over"
 	markKept            = "node/hand-over-incomplete"
 	markLedMeanwhile    = "node/led-while-leaving"
@@ -40,6 +41,7 @@ func Marks() []actors.Mark {
 		{Name: markDiskFull, Meaning: "a node's partitions rejected growth because its disk was full"},
 		{Name: markReclaimedShort, Meaning: "a node started to reclaim disk space because little was left"},
 		{Name: markReclaimedIdle, Meaning: "an idle node started to reclaim disk space from obsolete data"},
+		{Name: markLogMemoryFull, Meaning: "the logs filled their share of the memory, so one was selected for compaction"},
 		{Name: markLogsFull, Meaning: "a node's logs exceeded their total limit, so the longest was selected for compaction"},
 		{Name: markHandedOver, Meaning: "a node that was shutting down transferred all its leaderships"},
 		{Name: markKept, Meaning: "a node that was shutting down could not transfer all its leaderships"},

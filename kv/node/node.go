@@ -82,6 +82,8 @@ type Config struct {
 	// MemoryBudget is the memory that the whole node may use, in bytes. It sizes the node's buffers. Zero means that it is
 	// unknown, and selects their largest sizes.
 	MemoryBudget int64
+	// LogBytes, unless zero, replaces the part of MemoryBudget for logs and snapshots. It is for simulations.
+	LogBytes int
 	// PieceBytes is how much of a snapshot, or of a copy of the journal, is written at a
 	// time. Zero selects the default of each.
 	PieceBytes int
@@ -179,6 +181,7 @@ type Node struct {
 	quotas          peer.Quotas
 	nextFullWarning time.Duration
 	space           diskSpace
+	logMemory       logMemory
 	syncs           syncMeter
 	capacity        capacity // this node's capacity
 	// handover is nil unless this node is going to be stopped.
@@ -194,6 +197,8 @@ type hostedPeer struct {
 	log         peer.LogSize         // as last reported
 	evictable   peer.EvictableMemory // likewise
 	memoryBytes int                  // likewise
+	logMemory   peer.LogMemory       // likewise
+	logLimits   peer.LogLimits       // as last sent
 }
 
 // CaughtUp notifies a node that its replicas have caught up with their leaders, which [NodeStatus] then reports. The
@@ -237,6 +242,7 @@ func (n *Node) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		j := journal.New(journal.Config{
 			Owner: ctx.Self(), GenerationBytes: n.config.GenerationBytes, CopyBytes: n.config.PieceBytes, ReportSize: true,
 			SyncReportInterval: n.config.Controller.Interval, Scale: n.config.Scale,
+			LongEntryBytes: n.logMemory.longEntryBytes, BufferBytes: n.logMemory.shares.buffer,
 		})
 		n.expectAddedGroups(j, ring.NodeID(ctx.Self().Node))
 		ctx.Spawn(journal.Name, j)
@@ -259,6 +265,8 @@ func (n *Node) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		n.logGrew(ctx, m)
 	case peer.WorkClaims:
 		n.workClaimed(ctx, m)
+	case peer.LogMemory:
+		n.logMemoryChanged(ctx, m)
 	case peer.MemoryUse:
 		n.memoryChanged(ctx, m)
 	case peer.EvictableMemory:
@@ -336,13 +344,14 @@ func (n *Node) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 func (n *Node) start(ctx actors.Context) {
 	n.self, n.startedAt = ctx.Self().Node, ctx.Now()
 	n.capacity.Node = n.self
+	n.startLogMemory(ctx)
 	n.space.planner = space.New(space.Config{
 		Self: n.self, Partitions: n.config.Map.Span(), PieceBytes: n.config.PieceBytes, GenerationBytes: n.config.GenerationBytes,
 	})
 	if n.mayServe(ctx, n.config.Map) {
 		n.updateMembers()
 		ctx.Spawn(heartbeatsName, newHeartbeats(ctx.Self(), n.config))
-		ctx.Spawn(wire.FeedName, feed.New(cmp.Or(n.config.FeedBytes, feed.DefaultBytes), n.config.Scale))
+		ctx.Spawn(wire.FeedName, feed.New(n.config.feedBytes(), n.config.Scale))
 		ctx.Spawn(pubsub.Name, pubsub.NewActor(pubsub.Config{Maps: ctx.Self(), TrackingBytes: n.config.TrackingBytes, Scale: n.config.Scale}))
 		ctx.Spawn(wire.CoordinatorName, coordinator.New(n.config.Map.InitialPartitions(), n.config.Router, n.workLimits()))
 		n.receiveSpace(ctx, spaceTick{})
@@ -432,6 +441,7 @@ func (n *Node) spawn(ctx actors.Context, group raft.GroupID, s raft.State) {
 		MemoryStep:    n.memoryStep(),
 		Full:          n.full,
 		Work:          n.workLimits(),
+		Logs:          n.logLimits(0),
 		Unmet:         n.unmet,
 		Members:       n.members,
 		Gated:         group != wire.DirectoryGroup, // a node with a new address must announce that before it can be met
@@ -450,7 +460,7 @@ func (n *Node) spawn(ctx actors.Context, group raft.GroupID, s raft.State) {
 	}
 	ref := ctx.Spawn(message.PeerName(group), peer.New(c))
 	i, _ := n.find(group)
-	n.peers = slices.Insert(n.peers, i, hostedPeer{group: group, ref: ref})
+	n.peers = slices.Insert(n.peers, i, hostedPeer{group: group, ref: ref, logLimits: c.Logs})
 	n.space.planner.AddReplica(group)
 	ctx.Send(ref, n.space.limits)
 	for _, id := range n.silent {
@@ -467,6 +477,7 @@ func (n *Node) raftConfig(id raft.ID, partition int) raft.Config {
 		sharers = len(n.config.Map.Owners)
 	}
 	c := n.config.Logs.shareTrailing(n.shareLinks(n.config.Raft, sharers), sharers)
+	c = n.logMemory.shareMemory(c, sharers)
 	c.ID, c.Voters = id, nil
 	founders := raftIDs(n.config.Map.FoundersOf(partition))
 	if !slices.Contains(founders, id) {
@@ -552,6 +563,7 @@ func (n *Node) peerRemoved(ctx actors.Context, from actors.Ref, m peer.Removed) 
 		return
 	}
 	ctx.Stop(from)
+	n.logMemoryChanged(ctx, peer.LogMemory{Group: m.Group})
 	n.peers = slices.Delete(n.peers, i, i+1)
 	n.space.planner.RemoveReplica(m.Group)
 	n.addTombstone(ctx, m.Group, m.Tombstone)

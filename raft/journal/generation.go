@@ -20,12 +20,13 @@ type generation struct {
 	bytes       int    // total size of its records
 	copiedBytes int    // the part of bytes that was copied from earlier generations
 	announced   bool   // peers have been warned of the coming compaction
+	places      places
 }
 
 const logPrefix = "journal-"
 
 func newGeneration(number uint64) generation {
-	return generation{number: number, log: fmt.Sprintf("%s%d", logPrefix, number)}
+	return generation{number: number, log: fmt.Sprintf("%s%d", logPrefix, number), places: places{}}
 }
 
 // append writes one record.
@@ -34,13 +35,18 @@ func (g *generation) append(disk actors.Disk, record []byte) {
 	g.bytes += len(record)
 }
 
-// write appends records and returns their total size.
-func (g *generation) write(disk actors.Disk, records [][]byte) int {
-	before := g.bytes
+// write appends the records of a batcher, and returns them and their total size.
+func (g *generation) write(disk actors.Disk, b *batcher) (records [][]byte, bytes int) {
+	records, before := b.finish(), g.bytes
+	for _, e := range b.placed {
+		g.places.add(e, before)
+	}
+	clear(b.placed) // releases the entries
+	b.placed = b.placed[:0]
 	for _, record := range records {
 		g.append(disk, record)
 	}
-	return g.bytes - before
+	return records, g.bytes - before
 }
 
 // Exists reports whether the logs of a disk include a journal, even a damaged one.
@@ -151,9 +157,9 @@ func (j *Journal) growthLimit() int { return max(j.config.GenerationBytes, 2*j.c
 func (j *Journal) generationDue(appended int) bool {
 	g := &j.current
 	if appended >= j.growthLimit() {
-		return true
+		return appended >= 2*j.growthLimit() || !j.replacedAreNeeded()
 	}
-	if appended-g.checkedAt <= j.config.GenerationBytes/sizeChecks {
+	if appended-g.checkedAt <= j.config.GenerationBytes/sizeChecks || j.replacedAreNeeded() {
 		return false
 	}
 	g.checkedAt = appended
@@ -175,17 +181,26 @@ func (j *Journal) nextOpened(ctx actors.Context, m actors.LogOpened) {
 	n.open, n.todo = true, j.replay.ids()
 }
 
+// copyBuffers is how many times [Config.BufferBytes] a piece of the copy may have.
+const copyBuffers = 3
+
 // copyPiece copies some groups, or a part of one, and starts a sync. It is called only while no
 // append is pending, so replay holds exactly what was written.
 func (j *Journal) copyPiece(ctx actors.Context) {
 	n := j.next
-	room := max(j.config.CopyBytes, n.appendedBytes)
-	n.appendedBytes = 0
-	for room > 0 && len(n.todo) > 0 {
+	size := max(j.config.CopyBytes, n.appendedBytes)
+	if j.config.BufferBytes > 0 {
+		size = min(size, copyBuffers*j.config.BufferBytes)
+	}
+	var piece []Change
+	for room := size; len(n.todo) > 0; {
 		g := j.replay.groups[n.todo[0]]
 		if g == nil || n.holds(g) {
 			n.todo = n.todo[1:]
 			continue
+		}
+		if j.loadForCopy(ctx, n.todo[0], size) || room <= 0 { // the next piece is loaded while this one is synced
+			break
 		}
 		// A piece must fit in one record, because its floor is valid only once all its entries have been replayed.
 		c := g.nextPiece(n.todo[0], n.number, min(room, entryRoom(g.state.Snapshot, j.batcher.limit-1)))
@@ -194,8 +209,14 @@ func (j *Journal) copyPiece(ctx actors.Context) {
 		}
 		room -= sizeOf(c)
 		j.batcher.add(c)
+		piece = append(piece, c)
 	}
-	n.write(ctx.Disk(), j.batcher.finish())
+	if len(piece) == 0 && j.loadsForCopy {
+		return
+	}
+	n.appendedBytes = 0
+	n.write(ctx.Disk(), &j.batcher)
+	j.releaseCopied(piece)
 	n.lastSync++
 	if n.lastSync == 2 {
 		ctx.Mark(markCopiedInPieces)
@@ -205,7 +226,7 @@ func (j *Journal) copyPiece(ctx actors.Context) {
 }
 
 // nextPiece returns the next part of g to copy to the given generation. It holds as many of the remaining entries as
-// fit in room, but at least one.
+// fit in room and have their data, but at least one.
 func (g *group) nextPiece(id raft.GroupID, generation uint64, room int) Change {
 	if g.tombstone != nil {
 		g.copiedTo, g.fullyCopied = generation, true
@@ -221,7 +242,7 @@ func (g *group) nextPiece(id raft.GroupID, generation uint64, room int) Change {
 	rest := g.state.Entries[g.copied-g.state.Snapshot.Index:]
 	if len(rest) > 0 {
 		n := 1
-		for room -= sizeOfEntry(rest[0]); n < len(rest) && room >= sizeOfEntry(rest[n]); n++ {
+		for room -= sizeOfEntry(rest[0]); n < len(rest) && room >= sizeOfEntry(rest[n]) && !rest[n].IsReleased(); n++ {
 			room -= sizeOfEntry(rest[n])
 		}
 		c.Save.Entries, c.before = rest[:n], g.termAt(g.copied)

@@ -89,6 +89,10 @@ type Config struct {
 	// CopyBytes is how much a compaction copies between two batches of appends. It copies more if more was appended in
 	// the meantime. This bounds how long appends wait for the compaction.
 	CopyBytes int
+	// LongEntryBytes is [raft.Config.LongEntryBytes]. Unless it is zero, the disk must be an [actors.Rereader].
+	LongEntryBytes int
+	// BufferBytes, unless zero, is the usual limit of a record's size. It also limits the memory of compaction and recovery.
+	BufferBytes int
 	// ReportSize enables [Size] messages to the owner.
 	ReportSize bool
 	// SyncReportInterval is the minimum interval between [SyncTimes] messages to the owner. Zero disables them.
@@ -126,6 +130,9 @@ type Journal struct {
 	space        spaceState
 	sinceCompact int // bytes written since peers were last asked for snapshots
 
+	loads        []load // the oldest first
+	loadsForCopy bool   // one of them is for the next generation
+
 	pending  []pendingChange // not written yet, in the order received
 	batcher  batcher         // empty between two turns
 	reusable []byte          // the last record's buffer, which may be reused after its sync; or nil
@@ -159,7 +166,11 @@ type reply struct {
 
 // New returns a journal that opens its log when it is started.
 func New(c Config) *Journal {
-	return &Journal{config: c.withDefaults(), recovery: &recovery{}, batcher: batcher{limit: c.Scale.Bytes(MaxBatchBytes)}}
+	b := batcher{limit: c.Scale.Bytes(MaxBatchBytes), longEntryBytes: c.LongEntryBytes}
+	if c.BufferBytes > 0 {
+		b.limit = min(b.limit, c.BufferBytes)
+	}
+	return &Journal{config: c.withDefaults(), recovery: &recovery{}, batcher: b}
 }
 
 // Receive collects appends; [Journal.Flush] writes them.
@@ -175,6 +186,12 @@ func (j *Journal) Receive(ctx actors.Context, from actors.Ref, m actors.Message)
 		j.append(ctx, from, m)
 	case Remove:
 		j.remove(from, m)
+	case Release:
+		j.release(m)
+	case Load:
+		j.loads = append(j.loads, load{Load: m, to: from})
+	case actors.LogReread:
+		j.logReread(ctx, m)
 	case actors.LogSynced:
 		j.logSynced(ctx, m)
 	case actors.LogRemoved:
@@ -205,6 +222,7 @@ func (j *Journal) Flush(ctx actors.Context) {
 		j.abandonNext(ctx)
 	}
 	defer j.reportSize(ctx)
+	defer j.startLoads(ctx)
 	if len(j.pending) > 0 {
 		return
 	}
@@ -220,7 +238,7 @@ func (j *Journal) Flush(ctx actors.Context) {
 	case n == nil && j.recovery == nil && j.shouldBegin(ctx, appended):
 		ctx.Mark(markBegun)
 		j.openNext(ctx.Disk())
-	case !n.isOpen() || n.syncing || len(n.todo) == 0:
+	case !n.isOpen() || n.syncing || len(n.todo) == 0 || j.loadsForCopy:
 	case j.recovery == nil && !j.restFits(ctx):
 		j.abandonNext(ctx)
 	default:
@@ -243,6 +261,9 @@ func (j *Journal) append(ctx actors.Context, from actors.Ref, a Append) {
 	if isNew {
 		j.skipCopy(g)
 	}
+	if a.Save.Snapshot.Index > 0 && !g.needsReplaced { // the peer may keep some entries before the new snapshot
+		j.current.places.forget(a.Group, g.state.Snapshot.Index)
+	}
 	c := Change{Append: a, before: g.termBefore(a.Save)}
 	if err := g.save(c); err != nil {
 		panic(fmt.Sprintf("journal: group %d: save %d: %v", a.Group, a.Save.Number, err))
@@ -258,6 +279,7 @@ func (j *Journal) remove(from actors.Ref, m Remove) {
 	c := Change{Append: Append{Group: m.Group}, Tombstone: &m.Tombstone}
 	g := newTombstone(c)
 	j.replay.put(m.Group, g)
+	delete(j.current.places, m.Group)
 	j.skipCopy(g)
 	j.pending = append(j.pending, pendingChange{Change: c, from: from, both: j.next.isOpen()})
 }
@@ -280,12 +302,11 @@ func (j *Journal) write(ctx actors.Context) {
 	for _, c := range j.pending {
 		j.batcher.add(c.Change)
 	}
-	records := j.batcher.finish()
+	records, written := j.current.write(ctx.Disk(), &j.batcher)
 	j.reusable = nil
 	if _, copies := ctx.Disk().(copyingDisk); copies && len(records) == 1 && cap(records[0]) <= maxReusedBytes {
 		j.reusable = records[0]
 	}
-	written := j.current.write(ctx.Disk(), records)
 	j.sinceCompact += written
 	if n := j.next; n.isOpen() {
 		for _, c := range j.pending {
@@ -293,7 +314,7 @@ func (j *Journal) write(ctx actors.Context) {
 				j.batcher.add(c.Change)
 			}
 		}
-		if n.write(ctx.Disk(), j.batcher.finish()) > 0 {
+		if _, both := n.write(ctx.Disk(), &j.batcher); both > 0 {
 			ctx.Mark(markBoth)
 		}
 		n.appendedBytes += written

@@ -14,6 +14,7 @@ const (
 	markBoth                = "journal/both-written"
 	markCopiedInPieces      = "journal/copied-in-pieces"
 	markGroupCopiedInPieces = "journal/group-copied-in-pieces"
+	markLoadedForCopy       = "journal/loaded-for-copy"
 	markAsked               = "journal/snapshot-asked"
 	markLost                = "journal/group-lost"
 	markSyncFailed          = "journal/sync-failed"
@@ -32,6 +33,7 @@ func Marks() []actors.Mark {
 		{Name: markBoth, Meaning: "an append went to both generations because old records were still being copied"},
 		{Name: markCopiedInPieces, Meaning: "old records were copied in more than one piece"},
 		{Name: markGroupCopiedInPieces, Meaning: "the old records of one group were copied in more than one piece"},
+		{Name: markLoadedForCopy, Meaning: "entries that had left memory were read again to copy them"},
 		{Name: markAsked, Meaning: "a group was asked for a snapshot because its log takes up most of the space"},
 		{Name: markLost, Meaning: "a group restarted with an empty state because its snapshot was lost"},
 		{Name: markSyncFailed, Meaning: "a sync failed and the node stopped"},

@@ -20,9 +20,10 @@ func Read(disk LogReader) (Recovered, error) {
 	r := j.recovery
 	for _, g := range generations(disk.Logs()) {
 		log := disk.ReadLog(g.log)
-		content, replay, err := logContent{g, log.Records}, &Replay{}, log.Err
+		scan := j.newScan(g.number)
+		content, replay, err := logContent{g, log.Records}, &scan.replay, log.Err
 		if err == nil {
-			replay, err = j.replayLog(&content)
+			err = scan.finish(log.Records, len(r.opened) == 0)
 		}
 		switch {
 		case errors.Is(log.Err, actors.ErrCorrupt):

@@ -78,8 +78,8 @@ func appendHeader(b []byte, generation uint64, lossy bool) []byte {
 // appendComplete appends the record that marks the end of the data copied from the previous generation.
 func appendComplete(b []byte) []byte { return append(b, completeRecord) }
 
-// appendChange appends one change of a batch to b.
-func appendChange(b []byte, c Change) []byte {
+// appendChange appends one change of a batch to b. It calls appended with each entry and the position after its data.
+func appendChange(b []byte, c Change, appended func(e raft.Entry, end int)) []byte {
 	b = binary.AppendUvarint(b, uint64(c.Group))
 	if c.Tombstone != nil {
 		return appendSized(append(b, removedFlag), *c.Tombstone)
@@ -94,7 +94,7 @@ func appendChange(b []byte, c Change) []byte {
 	} else {
 		b = append(b, 0, 0, 0, 0)
 	}
-	return appendEntries(b, c.before, c.Save.Entries)
+	return appendEntries(b, c.before, c.Save.Entries, appended)
 }
 
 // flags returns the flags of a change that is not a removal.
@@ -111,13 +111,15 @@ func (c Change) flags() (flags byte) {
 	return flags
 }
 
-func appendEntries(b []byte, before raft.Term, entries []raft.Entry) []byte {
+func appendEntries(b []byte, before raft.Term, entries []raft.Entry, appended func(e raft.Entry, end int)) []byte {
 	b = binary.AppendUvarint(b, uint64(len(entries)))
 	if len(entries) > 0 {
 		b = binary.AppendUvarint(b, uint64(before))
 	}
 	for _, e := range entries {
+		assert(!e.IsReleased(), "an entry is written without its data")
 		b = appendSized(b, e)
+		appended(e, len(b))
 	}
 	return b
 }
@@ -156,7 +158,7 @@ func sizeOfMembers(c raft.Configuration) int {
 }
 
 // sizeOfEntry returns an upper bound of the encoded size of e.
-func sizeOfEntry(e raft.Entry) int { return maxSizeBytes + maxEntryOverhead + len(e.Data) }
+func sizeOfEntry(e raft.Entry) int { return maxSizeBytes + maxEntryOverhead + e.Len() }
 
 // A batcher packs changes, in order, into records of limited size. It works with upper bounds of their encoded sizes.
 type batcher struct {
@@ -165,13 +167,17 @@ type batcher struct {
 	records [][]byte // the finished records
 	batch   []Change // the changes for the next record
 	size    int      // upper bound of the encoded size of batch
+
+	longEntryBytes int
+	placed         []placedEntry // the long entries in the finished records
+	bytes          int           // the total size of the finished records
 }
 
 // finish returns the records, which the caller owns, and empties the batcher.
 func (b *batcher) finish() [][]byte {
 	b.seal()
 	records := b.records
-	b.records = nil
+	b.records, b.bytes = nil, 0
 	return records
 }
 
@@ -222,10 +228,14 @@ func (b *batcher) seal() {
 	}
 	record, b.buffer = append(record, batchRecord), nil
 	for _, c := range b.batch {
-		record = appendChange(record, c)
+		record = appendChange(record, c, func(e raft.Entry, end int) {
+			if e.IsLong(b.longEntryBytes) {
+				b.placed = append(b.placed, placedEntry{c.Group, e, b.bytes + end - len(e.Data)})
+			}
+		})
 	}
 	assert(len(record) <= 1+b.size, "a batch is longer than it was thought to be")
-	b.records = append(b.records, record)
+	b.records, b.bytes = append(b.records, record), b.bytes+len(record)
 	clear(b.batch) // releases the entries
 	b.batch, b.size = b.batch[:0], 0
 }
@@ -264,6 +274,10 @@ func DecodeBatch(record []byte) ([]Change, error) {
 // the entries' data aliases record.
 func decode(record []byte, see func(Change) error) (recordHead, error) {
 	d := decoder{rest: record}
+	return d.record(see)
+}
+
+func (d *decoder) record(see func(Change) error) (recordHead, error) {
 	h := recordHead{kind: d.byte()}
 	switch h.kind {
 	case headerRecord:
@@ -293,6 +307,8 @@ type decoder struct {
 	rest    []byte
 	failed  bool
 	scratch []raft.Entry // reused for the entries of each change
+	// following holds how many bytes of the record follow each of these entries, which end with their data.
+	following []int
 }
 
 func (d *decoder) changes(see func(Change) error) error {
@@ -345,9 +361,10 @@ func (d *decoder) entries() (before raft.Term, entries []raft.Entry) {
 		return 0, nil
 	}
 	before = raft.Term(d.uvarint())
-	d.scratch = slices.Grow(d.scratch[:0], int(count))
+	d.scratch, d.following = slices.Grow(d.scratch[:0], int(count)), slices.Grow(d.following[:0], int(count))
 	for ; count > 0 && !d.failed; count-- {
 		d.scratch = append(d.scratch, sized(d, raft.DecodeEntry))
+		d.following = append(d.following, len(d.rest))
 	}
 	return before, d.scratch
 }

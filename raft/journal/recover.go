@@ -3,6 +3,7 @@ package journal
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/raft"
@@ -23,6 +24,9 @@ type recovery struct {
 	unopened []generation // newest first
 	opened   []logContent // the incomplete or damaged logs and those needed to repair them; newest first
 	damage   error        // the corruption error of a log, or nil
+	scan     *scan        // of the log that is being opened
+	// whole says that the records of opened logs are kept, because they are needed to repair damage or the disk cannot scan.
+	whole bool
 }
 
 // A logContent is what was read from one log.
@@ -41,8 +45,29 @@ func (j *Journal) logsListed(ctx actors.Context, m actors.LogsListed) {
 		list = []generation{newGeneration(1)}
 	}
 	j.highest = list[0].number
-	j.recovery.unopened = list
-	ctx.Disk().OpenLog(list[0].log)
+	j.recovery.unopened, j.recovery.whole = list, j.config.LongEntryBytes == 0
+	j.openFirst(ctx.Disk())
+}
+
+// openFirst opens the newest generation that has not been opened.
+func (j *Journal) openFirst(disk actors.Disk) {
+	r := j.recovery
+	r.scan = j.newScan(r.unopened[0].number)
+	if r.whole {
+		disk.OpenLog(r.scan.log)
+	} else {
+		disk.(actors.Rereader).ScanLog(r.scan.log, r.scan.add)
+	}
+}
+
+// reopenWhole starts again with the logs that were only scanned.
+func (j *Journal) reopenWhole(disk actors.Disk) {
+	r := j.recovery
+	for _, content := range slices.Backward(r.opened) {
+		r.unopened = slices.Insert(r.unopened, 0, content.generation)
+	}
+	r.opened = nil
+	j.openFirst(disk)
 }
 
 // logOpened decides what to do with a log that was opened for recovery.
@@ -56,6 +81,13 @@ func (j *Journal) logOpened(ctx actors.Context, m actors.LogOpened) {
 		j.nextOpened(ctx, m)
 		return
 	}
+	if m.Err != nil && !r.whole {
+		r.whole = true
+		if len(r.opened) > 0 {
+			j.reopenWhole(ctx.Disk())
+			return
+		}
+	}
 	content := logContent{r.unopened[0], m.Records}
 	r.unopened = r.unopened[1:]
 	if m.Repaired > 0 {
@@ -68,20 +100,19 @@ func (j *Journal) logOpened(ctx actors.Context, m actors.LogOpened) {
 			"records", len(m.Records), "holes", len(m.Holes), "error", m.Err)
 		r.damage = m.Err
 	} else {
-		replay, err := j.replayLog(&content) // step 2
-		if err != nil {
+		if err := r.scan.finish(m.Records, len(r.opened) == 0); err != nil { // step 2
 			j.fail(ctx, fmt.Errorf("log %s: %w", m.Log, err))
 			return
 		}
-		if complete = replay.complete; complete && r.damage == nil { // step 3
-			j.useGeneration(ctx, content, replay)
+		if complete = r.scan.replay.complete; complete && r.damage == nil { // step 3
+			j.useGeneration(ctx, r.scan)
 			return
 		}
 	}
 	r.opened = append(r.opened, content)
 	switch {
 	case !complete && len(r.unopened) > 0: // step 4
-		ctx.Disk().OpenLog(r.unopened[0].log)
+		j.openFirst(ctx.Disk())
 	case r.damage != nil:
 		j.salvage(ctx)
 	default:
@@ -89,44 +120,20 @@ func (j *Journal) logOpened(ctx actors.Context, m actors.LogOpened) {
 	}
 }
 
-// replayLog replays the records of an intact log. If the only generation is number 1 and is empty, the journal is new
-// and counts as complete.
-func (j *Journal) replayLog(i *logContent) (*Replay, error) {
-	replay := &Replay{}
-	if len(i.records) == 0 {
-		replay.complete = i.number == 1 && len(j.recovery.opened) == 0
-		return replay, nil
-	}
-	for n, record := range i.records {
-		past := !replay.complete
-		if err := replay.Add(record); err != nil {
-			return nil, fmt.Errorf("record %d: %w", n+1, err)
-		}
-		i.bytes += len(record)
-		if past {
-			i.copiedBytes = i.bytes
-		}
-	}
-	if replay.generation != i.number {
-		return nil, fmt.Errorf("%w: it contains generation %d", ErrMalformed, replay.generation)
-	}
-	return replay, nil
-}
-
 // useGeneration finishes recovery with the newest complete generation. It removes the older generations, which are
 // obsolete, and the newer ones, which were never finished.
-func (j *Journal) useGeneration(ctx actors.Context, i logContent, replay *Replay) {
+func (j *Journal) useGeneration(ctx actors.Context, s *scan) {
 	if len(j.recovery.opened) > 0 {
 		ctx.Mark(markUnfinishedDropped)
 	}
 	if len(j.recovery.unopened) > 0 {
 		ctx.Mark(markReplacedLeft)
 	}
-	j.current, j.replay = i.generation, replay
+	j.current, j.replay = s.generation, &s.replay
 	j.obsolete = j.unusedLogs()
 	j.removeObsolete(ctx.Disk())
-	if len(i.records) == 0 {
-		j.current.append(ctx.Disk(), appendHeader(nil, i.number, false))
+	if s.records == 0 {
+		j.current.append(ctx.Disk(), appendHeader(nil, s.number, false))
 	}
 	j.finishRecovery(ctx)
 }

@@ -21,8 +21,11 @@ type Replay struct {
 
 // Add replays the next record. After an error the Replay cannot be used any more. The Replay retains record, which must
 // not be modified.
-func (r *Replay) Add(record []byte) error {
-	h, err := decode(record, r.apply)
+func (r *Replay) Add(record []byte) error { return r.add(&decoder{rest: record}, r.apply) }
+
+// add replays a record with a function that calls [Replay.apply].
+func (r *Replay) add(d *decoder, apply func(Change) error) error {
+	h, err := d.record(apply)
 	switch {
 	case err != nil:
 		return err
@@ -119,6 +122,10 @@ type group struct {
 	state     raft.State      // shares the data of entries with the peer
 	tombstone *raft.Tombstone // set if the replica was removed; state is then empty
 	bytes     int             // estimated size of its live data
+
+	// These fields hold the last [Release].
+	releasedTo    raft.Index
+	needsReplaced bool
 
 	// These fields describe the last append.
 	sender     actors.Ref
@@ -271,7 +278,7 @@ func (g *group) compact(s raft.Snapshot) {
 		g.copied = max(g.copied, s.Index)
 	} else {
 		g.drop(0, len(g.state.Entries))
-		g.copied = s.Index
+		g.copied, g.releasedTo = s.Index, s.Index
 	}
 	g.bytes += sizeOfSnapshot(s) - sizeOfSnapshot(g.state.Snapshot)
 	g.state.Snapshot = s
@@ -290,10 +297,11 @@ func (g *group) truncateAndAppend(entries []raft.Entry) {
 		g.bytes += entryBytes(e)
 	}
 	g.copied = min(g.copied, entries[0].Index-1)
+	g.releasedTo = min(g.releasedTo, entries[0].Index-1)
 }
 
 // entryBytes estimates the size of e on disk.
-func entryBytes(e raft.Entry) int { return len(e.Data) + 32 }
+func entryBytes(e raft.Entry) int { return e.Len() + 32 }
 
 // drop removes Entries[from:to] and releases their data.
 func (g *group) drop(from, to int) {

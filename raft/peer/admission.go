@@ -116,13 +116,19 @@ func (s *spaceState) withinShare(bytes int) bool {
 	return s.limits.Share == 0 || bytes <= tinyBytes || s.pending+bytes <= s.limits.Share
 }
 
+func (a *admission) parkedBytes() (bytes int) {
+	for i := range a.parked {
+		bytes += a.parked[i].memoryBytes()
+	}
+	return bytes
+}
+
 // park adds w to the queue for disk space. It reports false if the queue is full.
 func (p *Peer) park(ctx actors.Context, w parked) bool {
-	s, waiting := &p.space, 0
-	for i := range s.parked {
-		waiting += s.parked[i].memoryBytes()
-	}
-	if waiting >= p.queueBytes(maxParkedBytes) {
+	s, limits := &p.space, &p.memory.limits
+	waiting := s.parkedBytes()
+	exceedsShare := waiting > 0 && limits.Waiting > 0 && (waiting >= 2*limits.Waiting || limits.WaitingFull)
+	if waiting >= p.queueBytes(maxParkedBytes) || exceedsShare {
 		return false
 	}
 	ctx.Mark(markParked)

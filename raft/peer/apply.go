@@ -39,13 +39,17 @@ func (p *Peer) scheduleTurn(ctx actors.Context, more bool) {
 	if b.yielding { // a nextTurn is already scheduled
 		return
 	}
-	b.yielding = b.job.Job == nil && (more || len(b.entries) > 0)
+	waits := len(b.entries) > 0 && b.job.Job == nil && p.mustWait(b.entries[0]) // for a message, which causes a turn
+	b.yielding = !waits && b.job.Job == nil && (more || len(b.entries) > 0)
 	mayDeliver := (more || p.input.Busy) && p.hasState()
-	hasInput := p.reads.waiting(forLeadership) || p.mayProposeAgain(ctx.Now())
-	if mayDeliver || p.hasWork() || hasInput {
+	hasInput := p.reads.waiting(forLeadership) || p.mayProposeAgain(ctx.Now()) || p.mayResume()
+	if (!waits && (mayDeliver || p.hasWork())) || hasInput {
 		ctx.After(0, nextTurn{})
 	}
 }
+
+// mustWait reports whether an entry cannot be started before its data is loaded, or before the snapshot has advanced.
+func (p *Peer) mustWait(e raft.Entry) bool { return e.IsReleased() || p.captureFallsBehind() }
 
 // Each entry and each operation counts as this many bytes towards the next snapshot, in addition to its data. Replaying
 // it after a restart takes about as long as replaying that much data, so a log of short entries recovers no more slowly
@@ -70,7 +74,7 @@ func (p *Peer) apply(ctx actors.Context, committed []raft.Entry) {
 	}
 	enough := p.metered.Effort() + turnEffort
 	for i, e := range committed {
-		if p.metered.Effort() >= enough || p.backlog.job.read != nil {
+		if p.metered.Effort() >= enough || p.backlog.job.read != nil || (p.backlog.job.Job == nil && p.mustWait(e)) {
 			p.backlog.entries = slices.Clone(committed[i:])
 			break
 		}

@@ -2,6 +2,7 @@ package peer
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/raft"
@@ -67,5 +68,5 @@ func (p *Peer) finishRebuild(ctx actors.Context, r *restore, err error) {
 	p.snapshots.newestBytes = 0 // the snapshot replaces no other file
 	p.useRestored(ctx, r)
 	p.sessions.closed = 0
-	p.backlog.entries = p.replica.Committed(p.applied+1, p.status.Delivered)
+	p.backlog.entries = slices.Clone(p.replica.Committed(p.applied+1, p.status.Delivered))
 }

@@ -35,6 +35,12 @@ const (
 	markRemoved          = "peer/left"
 	markReAdded          = "peer/recalled"
 	markSliced           = "peer/job-suspended"
+	markDelayed          = "peer/delayed-for-memory"
+	markNoRoomForEntries = "peer/no-memory-for-entries"
+	markLoadedToSend     = "peer/loaded-to-send"
+	markLoadedToApply    = "peer/loaded-to-apply"
+	markWaitsForLink     = "peer/read-waits-for-link"
+	markReleasedGone     = "peer/released-entries-gone"
 	markDownloadGone     = "peer/download-gone"
 
 	// MarkStateRebuilt is reached when a running replica returns to its own snapshot, and applies entries a second time.
@@ -45,6 +51,12 @@ const (
 func Marks() []actors.Mark {
 	return append([]actors.Mark{
 		{Name: markBeginsDamaged, Meaning: "a replica started with corrupt or missing data"},
+		{Name: markDelayed, Meaning: "a command waited because the log or a snapshot had no memory for it"},
+		{Name: markNoRoomForEntries, Meaning: "a follower dropped entries because it had no memory for them"},
+		{Name: markLoadedToSend, Meaning: "a message to a follower waited for entries that had left memory"},
+		{Name: markLoadedToApply, Meaning: "entries that had left memory were read again to apply them"},
+		{Name: markWaitsForLink, Meaning: "a read with a long result waited because the link to its client was backed up"},
+		{Name: markReleasedGone, Meaning: "a follower needed entries that had left both memory and the journal"},
 		{Name: markSnapshotLost, Meaning: "the snapshot that a replica needed at startup was lost"},
 		{Name: markRestored, Meaning: "a fetched snapshot replaced the state machine"},
 		{Name: markRestoredInVain, Meaning: "the log had overtaken a fetched snapshot by the time the snapshot was loaded"},

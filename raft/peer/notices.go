@@ -94,6 +94,7 @@ func (s *SlowReplies) deadline() time.Duration {
 type slowCommands struct {
 	entries []entriesInTransit // in the order in which they were sent
 	applied raft.Index         // at the last check
+	movedAt time.Duration      // when a check last found progress
 	next    time.Duration
 }
 
@@ -151,6 +152,7 @@ func (p *Peer) notifyOfCommands(ctx actors.Context) time.Duration {
 	if !moves {
 		return s.next
 	}
+	s.movedAt = now
 	round := newNoticeRound(ctx, p.status.Leader)
 	for i := 0; i < len(logged) && now >= logged[i].since+noticeInterval; i++ {
 		round.notify(logged[i].client.ReturnAddress, &logged[i].noticeAt)

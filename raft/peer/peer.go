@@ -36,7 +36,7 @@ type Config struct {
 	Snapshots actors.Ref
 	// Feed receives the events of an [Emitting] state machine.
 	Feed actors.Ref
-	// Owner receives [LeaderInfo], [ClockOffset], [LogSize], [MemoryUse], [WorkClaims] and [Removed].
+	// Owner receives [LeaderInfo], [ClockOffset], [LogSize], [MemoryUse], [WorkClaims], [LogMemory] and [Removed].
 	Owner actors.Ref
 	// Unmet lists the nodes that have not yet recorded that this node runs a new process. The peer sends nothing to
 	// their replicas, so that they cannot rely on votes or acknowledgements that the earlier process's disk may have
@@ -68,6 +68,8 @@ type Config struct {
 	Full       FullNodes
 	// Work holds the limits that the node's working memory sets.
 	Work WorkLimits
+	// Logs is the content of the last [LogLimits] message.
+	Logs LogLimits
 	// OnLongJob, unless nil, is called in each turn of a [Job] that has lasted for a while. It must not block.
 	OnLongJob func()
 	// Scale reduces the peer's page sizes, buffers and checksum interval. It is for simulations, and must be the same
@@ -143,6 +145,7 @@ type Peer struct {
 	// These fields hold the requests and replies that wait: see the package comment.
 	reads     readTable
 	commands  commandTable
+	delayed   delayQueue
 	admin     adminRequests
 	waitlist  *waitlist.List // nil unless the replica leads and has received a blocking command
 	held      heldReplies
@@ -150,6 +153,7 @@ type Peer struct {
 
 	slowCommands slowCommands
 	slowReplies  SlowReplies
+	lanes        replyLanes
 
 	outbox   outbox
 	backlog  backlog
@@ -161,6 +165,8 @@ type Peer struct {
 	readers  logReaders
 	space    spaceState
 	work     workState
+	memory   memoryState
+	loads    loadQueue
 
 	leadingSince time.Duration // when the replica last began or ceased to lead
 
@@ -187,6 +193,7 @@ func New(c Config) *Peer {
 	p := &Peer{
 		config: c, reads: readTable{byNumber: map[uint64]*read{}},
 		leaderInfo: LeaderInfo{Group: c.Group, Voters: slices.Sorted(slices.Values(c.Raft.Voters))},
+		memory:     memoryState{limits: c.Logs},
 		outbox:     outbox{members: c.Members, unmet: c.Unmet},
 		input:      raft.Input{MovedTo: c.MovedTo, SharesJournal: c.SharesJournal},
 	}
@@ -247,6 +254,9 @@ func (p *Peer) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 	case Quotas, RecentReads:
 		p.receiveEviction(m)
 		return
+	case LogLimits:
+		p.memory.limits = m
+		return
 	case DiskLimits, SpaceAnswer, snapshot.RemovalsDone:
 		p.receiveSpace(ctx, m)
 		return
@@ -267,7 +277,7 @@ func (p *Peer) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 	}
 	switch m := m.(type) {
 	case raft.Message:
-		if p.admitEntries(ctx, from, m) {
+		if (len(m.Entries) == 0 || p.hasRoomForEntries(ctx)) && p.admitEntries(ctx, from, m) {
 			p.receiveRaft(ctx, from, m)
 		}
 	case message.Request:
@@ -285,7 +295,7 @@ func (p *Peer) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		case m.Wait != nil:
 			p.receiveWait(ctx, m, c)
 		default:
-			p.receiveRequest(ctx, m, c)
+			p.receiveOrDelay(ctx, m, c)
 		}
 	case message.ChangeRequest:
 		p.receiveChangeRequest(ctx, m, clientAt(from, m.ID))
@@ -298,6 +308,8 @@ func (p *Peer) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 	case journal.Saved:
 		p.input.Saved = m.Number
 		p.removeOldSnapshots(ctx, m.Number)
+	case journal.Loaded:
+		p.entriesLoaded(ctx, m)
 	case snapshot.Written:
 		p.pieceWritten(ctx, m)
 	case snapshot.Damaged:
@@ -355,6 +367,7 @@ func (p *Peer) Flush(ctx actors.Context) {
 	if p.mayProposeAgain(ctx.Now()) {
 		p.proposeAgain(ctx)
 	}
+	p.resumeDelayed(ctx)
 	p.proposeTurns(ctx)
 	p.submitReads()
 	out := p.step(ctx)
@@ -366,6 +379,7 @@ func (p *Peer) Flush(ctx actors.Context) {
 	if out.Marks != 0 {
 		markReplica(ctx, out.Marks)
 	}
+	p.tellJournal(ctx) // before a snapshot lets the journal drop entries
 	if s := &out.Save; s.Number > 0 {
 		ctx.Send(p.config.Journal, journal.Append{Group: p.config.Group, Save: *s})
 		if s.Snapshot.Index > 0 {
@@ -394,6 +408,7 @@ func (p *Peer) Flush(ctx actors.Context) {
 		p.expireDownloads(ctx)
 	}
 	p.releaseSessionReads(ctx, out.Closed)
+	p.pollLinks(ctx)
 	p.serveReads(ctx, out.Reads)
 	p.serveUnlocked(ctx)
 	p.refuseUnconfirmedReads(ctx, out.Refused)
@@ -401,6 +416,8 @@ func (p *Peer) Flush(ctx actors.Context) {
 	p.sendNotices(ctx)
 	p.fetch(ctx, out.Fetch)
 	p.maybeCapture(ctx)
+	p.loadBacklog(ctx)
+	p.limitMemory(ctx)
 	p.reportLogSize(ctx)
 	p.notifyOwner(ctx)
 	uploadEnds := p.reportWork(ctx)
@@ -408,7 +425,9 @@ func (p *Peer) Flush(ctx actors.Context) {
 	nextTick := min(p.manageEviction(ctx), p.maybeTick(ctx))
 	nextCall := p.callWaiters(ctx)
 	logReadersEnd := p.readers.expire(p.input.Now)
-	nextNotice := min(p.notifyOfCommands(ctx), p.slowReplies.deadline(), uploadEnds)
+	p.tellJournal(ctx)
+	nextNotice := min(p.notifyOfCommands(ctx), p.notifyDelayed(ctx), p.slowReplies.deadline(), p.linkDeadline(), uploadEnds)
+	p.reportLogMemory(ctx)
 	p.timer.set(ctx, min(p.replica.Deadline(), p.downloads.deadline(), lockWaitEnds, nextTick, nextCall, logReadersEnd, nextNotice))
 }
 
@@ -428,6 +447,7 @@ func (p *Peer) step(ctx actors.Context) *raft.Output {
 	out := p.replica.Step(&p.input)
 	p.ctx = nil
 	p.replica.FillStatus(&p.status)
+	p.memory.log, p.delayed.proposed = p.replica.LogMemory(), 0
 	if p.status.Role != role {
 		p.dropOutdated()
 	}
@@ -568,6 +588,8 @@ func (p *Peer) shutDown(ctx actors.Context, why string) {
 	p.endLockWaits(ctx)
 	p.failPending(ctx)
 	p.releaseWork(ctx)
+	p.rejectDelayed(ctx, notLeader)
+	p.reportLogMemory(ctx)
 	p.wakeOthers(ctx)
 	if p.leaderInfo.Leader != raft.None {
 		p.leaderInfo.Leader = raft.None

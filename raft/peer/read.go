@@ -21,6 +21,7 @@ type read struct {
 	at           raft.Stamp    // the wall clock at its first attempt, or zero
 	lockedAt     time.Duration // when it last met a lock, or began to wait for memory
 	noticeAt     time.Duration // see [noticeRound.notify]
+	replyBytes   int           // the length of its result, if it has waited for its link
 }
 
 // inSession reports whether r is a session read, which any replica may answer.
@@ -37,6 +38,7 @@ const (
 	forUnlock                        // a key is locked
 	forExpiry                        // a key is past its TTL, and only an entry can delete it
 	forMemory                        // the read has exceeded its first allowance
+	forLink                          // the result is long, and the link to the client is backed up
 	waitReasons                      // the number of reasons
 )
 
@@ -53,6 +55,8 @@ const (
 	metExpiredKey
 	tickAnswered
 	neededMemory
+	metFullLink
+	linkCleared
 )
 
 // moveRead chooses what a read waits for after an event, and puts the read into that queue. The caller has taken it out
@@ -68,6 +72,10 @@ func (p *Peer) moveRead(r *read, e readEvent) {
 		reason = forBacklog
 	case e == foundSlow, e == jobCancelled:
 		reason = forSlowTurn
+	case e == metFullLink:
+		reason = forLink
+	case e == linkCleared:
+		reason = forBacklog
 	case e == metLock:
 		reason = forUnlock
 	case e == metExpiredKey:
@@ -289,6 +297,8 @@ func (p *Peer) finishRead(ctx actors.Context, r *read, result []byte, ok bool) {
 		ctx.Mark(markAwaitsMemory)
 		r.lockedAt = p.input.Now
 		p.moveRead(r, neededMemory)
+	case ok && p.waitsForLink(ctx, r, len(result)):
+		p.moveRead(r, metFullLink)
 	case ok && !p.locking.MetLock(result):
 		response := message.Response{Outcome: message.Done, Body: result}
 		if r.inSession() {
@@ -342,6 +352,7 @@ func (p *Peer) refuseUnconfirmedReads(ctx actors.Context, numbers []uint64) {
 // refuseAllReads answers every read of a replica that stops.
 func (p *Peer) refuseAllReads(ctx actors.Context) {
 	clear(p.reads.queues[:])
+	p.lanes = replyLanes{}
 	for _, r := range p.reads.all() {
 		p.refuseRead(ctx, r)
 	}

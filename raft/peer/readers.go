@@ -5,6 +5,7 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/journal"
 	"github.com/understudy-kv/understudy/raft/message"
 )
 
@@ -14,13 +15,19 @@ type logReaders struct {
 	activeUntil time.Duration
 	dropped     []raft.Entry
 	keptUntil   time.Duration
+	anyReleased bool // the journal has the only copy of some dropped entries
 }
+
+// needReplaced reports whether the readers depend on entries that the journal may drop.
+func (r *logReaders) needReplaced() bool { return r.dropped != nil && r.anyReleased }
 
 const (
 	// readerTimeout is how long a reader of the log may be silent before its entries are dropped.
 	readerTimeout = 5 * time.Second
 	// logPageBytes limits the size of a page that has more than one entry.
 	logPageBytes = 1 << 20
+	// maxReaderLoads is the number of waiting loads from which readers add no more.
+	maxReaderLoads = 256
 )
 
 // sendLog answers a request with [message.Request.LogFrom]. Any replica can do so, because applied entries are
@@ -51,11 +58,22 @@ func (p *Peer) sendLog(ctx actors.Context, q message.Request, c client) {
 	if n := len(page.Entries); n > 0 && page.Entries[n-1].Index == p.applied && !p.halfApplied() {
 		page.Hash = p.machine.Summary().Hash
 	}
-	response := message.Response{
-		Outcome: message.Log, Leader: p.status.Leader, Body: page.AppendTo(nil), Stamp: p.appliedStamp, Position: p.applied,
+	response := message.Response{Outcome: message.Log, Leader: p.status.Leader, Stamp: p.appliedStamp, Position: p.applied}
+	send := func(ctx actors.Context, loaded journal.Loaded) {
+		page.Entries = loaded.Entries
+		if loaded.Gone {
+			page.Entries, page.Hash, page.Compacted = nil, 0, q.LogFrom
+		}
+		response.Body = page.AppendTo(nil)
+		c.Send(ctx, response)
+		p.slowReplies.Track(ctx, c.ReturnAddress, &response)
 	}
-	c.Send(ctx, response)
-	p.slowReplies.Track(ctx, c.ReturnAddress, &response)
+	switch {
+	case !anyReleased(page.Entries):
+		send(ctx, journal.Loaded{Entries: page.Entries})
+	case len(p.loads.list) < maxReaderLoads: // otherwise the reader asks again
+		p.addLoad(ctx, load{entries: page.Entries, done: send})
+	}
 }
 
 // captureForReader arranges for a snapshot that includes an index, and returns the [message.LogPage.Capturing]. It
@@ -79,7 +97,7 @@ func (p *Peer) captureForReader(wanted raft.Index) uint64 {
 func (p *Peer) firstPage(entries []raft.Entry) []raft.Entry {
 	bytes := 0
 	for i, e := range entries {
-		if bytes += len(e.Data) + raft.EntryOverhead; bytes > p.config.Scale.Bytes(logPageBytes) && i > 0 {
+		if bytes += e.Len() + raft.EntryOverhead; bytes > p.config.Scale.Bytes(logPageBytes) && i > 0 {
 			return entries[:i]
 		}
 	}
@@ -90,6 +108,7 @@ func (p *Peer) firstPage(entries []raft.Entry) []raft.Entry {
 func (p *Peer) keepForReaders(now time.Duration, upTo raft.Index) {
 	if r := &p.readers; now < r.activeUntil && upTo >= p.status.First {
 		r.dropped, r.keptUntil = p.replica.Committed(p.status.First, upTo), now+readerTimeout
+		r.anyReleased = p.memory.log.Released > 0
 	}
 }
 

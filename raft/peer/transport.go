@@ -59,6 +59,7 @@ func (p *Peer) receiveRaft(ctx actors.Context, from actors.Ref, m raft.Message) 
 	}
 	p.dropOutdated()
 	p.slowCommands.noteAccepted(&m)
+	m.Entries = detachShort(m.Entries, p.config.Raft.LongEntryBytes)
 	p.input.Messages = append(p.input.Messages, m)
 }
 
@@ -93,12 +94,19 @@ func (p *Peer) send(ctx actors.Context, messages []raft.Message) {
 		p.dropOutdated()
 	}
 	for i := range messages {
-		if p.holdBack(ctx, &messages[i]) {
-			continue
+		if !p.loadBeforeSending(ctx, &messages[i]) {
+			p.transmit(ctx, &messages[i])
 		}
-		ctx.Send(p.address(ctx, messages[i].To), messages[i])
-		p.trackEntries(ctx, &messages[i])
 	}
+}
+
+// transmit sends a message whose entries have their data.
+func (p *Peer) transmit(ctx actors.Context, m *raft.Message) {
+	if p.holdBack(ctx, m) {
+		return
+	}
+	ctx.Send(p.address(ctx, m.To), *m)
+	p.trackEntries(ctx, m)
 }
 
 // holdBack reports whether m must not be sent yet, and keeps it for later. Entries are not

@@ -25,11 +25,27 @@ func (r *run) watchOfflineReads() {
 		if !is {
 			return
 		}
-		if offline, read := r.offlineReads[e.Node]; read && !reflect.DeepEqual(withoutLostGroups(offline), withoutLostGroups(online)) {
+		offline, read := r.offlineReads[e.Node]
+		offline, online = withoutLostGroups(offline), withoutLostGroups(online)
+		releaseAlike(offline.States, online.States)
+		if read && !reflect.DeepEqual(offline, online) {
 			r.failf(check.Recovery, "node %v recovered something other than an offline read of its journal\noffline: %+v\nrecovered: %+v",
 				e.Node, offline, online)
 		}
 	})
+}
+
+// releaseAlike drops the data of the entries that the node has left on its disk, and keeps their lengths. Other checks compare
+// that data when the node applies or sends it.
+func releaseAlike(offline, online []journal.GroupState) {
+	for g := range min(len(offline), len(online)) {
+		entries, recovered := offline[g].State.Entries, online[g].State.Entries
+		for i := range min(len(entries), len(recovered)) {
+			if recovered[i].IsReleased() {
+				entries[i] = entries[i].WithoutData()
+			}
+		}
+	}
 }
 
 // withoutLostGroups drops the groups that new damage has destroyed completely. Only a running node knows that it must

@@ -255,10 +255,11 @@ func (t *Story) opened(e *sim.Event) {
 	if !ok {
 		return
 	}
-	if gone, crash := t.written[name]-len(found.Records), t.crashes[e.Node]; gone > 0 && crash != nil {
+	records := len(found.Records) + found.Scanned
+	if gone, crash := t.written[name]-records, t.crashes[e.Node]; gone > 0 && crash != nil {
 		crash.text += fmt.Sprintf("; after the crash, %s was missing %s", e.Log, countOf(gone, "record"))
 	}
-	t.written[name] = len(found.Records)
+	t.written[name] = records
 }
 
 // applied records committed entries, and adds a line for each configuration.

@@ -1,0 +1,159 @@
+package node
+
+import (
+	"cmp"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv/internal/budget"
+	"github.com/understudy-kv/understudy/kv/internal/feed"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/journal"
+	"github.com/understudy-kv/understudy/raft/peer"
+)
+
+// logShares divides [budget.Shares.Logs] among its uses, in bytes for all replicas together. The comments give the parts in
+// fortieths, which are MiB at the smallest budget. docs/internals/log-memory.md explains how the limits are kept.
+type logShares struct {
+	cached      int // 6: the data of long entries that were applied
+	replaceable int // 10: the rest of the applied entries that no snapshot covers
+	trailing    int // 2: the rest of the entries before the snapshots
+	capture     int // 8: what running snapshots add
+	pending     int // 4: the entries that are not applied, and 4 more for their commands or journal records
+	waiting     int // 4: the commands from other nodes that wait for these entries
+	buffer      int // 1: a record of the journal, and 1 more for its copies on the way to the disk
+
+	// data is [budget.Shares.Data]. Snapshots may use what the stores leave of it.
+	data int
+	// inflight is how much of [budget.Shares.Peers] the entries for one node may fill, and replies is the same for replies.
+	inflight, replies int
+}
+
+func (c *Config) logShares() logShares {
+	shares := budget.Divide(c.MemoryBudget)
+	if c.LogBytes > 0 {
+		shares.Logs, shares.Data = int64(c.LogBytes), 0
+	}
+	const mostReplyBytes = 16 << 20 // fills a fast link
+	replies := c.Scale.Bytes(int(min(shares.Peers/8, mostReplyBytes)))
+	unit := max(int(shares.Logs/40), 1)
+	return logShares{
+		cached: 6 * unit, replaceable: 10 * unit, trailing: 2 * unit, capture: 8 * unit, pending: 4 * unit, waiting: 4 * unit, buffer: unit,
+		data: int(shares.Data), inflight: int(shares.Peers / 4), replies: replies,
+	}
+}
+
+// feedBytes returns the memory for the feeds, which is a part of [budget.Shares.Peers].
+func (c *Config) feedBytes() int {
+	return cmp.Or(c.FeedBytes, int(min(budget.Divide(c.MemoryBudget).Peers/4, feed.DefaultBytes)))
+}
+
+// logMemory is what a node knows about the memory of its logs.
+type logMemory struct {
+	shares         logShares
+	longEntryBytes int            // see [raft.Config.LongEntryBytes]
+	sum            peer.LogMemory // of the replicas' reports
+	full           peer.LogLimits // only the flags are set
+}
+
+func (n *Node) startLogMemory(ctx actors.Context) {
+	n.logMemory.shares = n.config.logShares()
+	if _, rereads := ctx.Disk().(actors.Rereader); rereads {
+		n.logMemory.longEntryBytes = n.config.Scale.Bytes(actors.MinRereadBytes)
+		if n.config.LogBytes > 0 {
+			n.logMemory.longEntryBytes = min(n.logMemory.longEntryBytes, max(n.logMemory.shares.buffer/16, 1))
+		}
+	}
+}
+
+// logMemoryBytes returns the use of [budget.Shares.Logs], without the buffers of the journal.
+func (n *Node) logMemoryBytes() int { return n.logMemory.sum.Total }
+
+// logLimits returns the limits of a replica whose state takes the given memory.
+func (n *Node) logLimits(stateBytes int) peer.LogLimits {
+	m, replicas := &n.logMemory, max(len(n.peers)-1, n.config.Map.Span()) // the directory group needs little
+	limits := m.full
+	limits.Cached, limits.Trailing = m.shares.cached/replicas, m.shares.trailing/replicas
+	limits.Pending, limits.Waiting = m.shares.pending, m.shares.waiting
+	limits.Replies = m.shares.replies
+	limits.Step = max(m.shares.pending/4/replicas, 1)
+	// All replicas may take snapshots at once, so each gets a part in proportion to its state.
+	capture := m.shares.capture + max(m.shares.data-m.sum.State, 0)/2
+	proportion := float64(stateBytes+limits.Step) / float64(max(m.sum.State, stateBytes)+replicas*limits.Step)
+	limits.Capture = max(int(float64(capture)*proportion), 1)
+	return limits
+}
+
+// logMemoryChanged takes a replica's report, and keeps the sums within their limits.
+func (n *Node) logMemoryChanged(ctx actors.Context, report peer.LogMemory) {
+	i, hosted := n.find(report.Group)
+	if !hosted {
+		return
+	}
+	m, p := &n.logMemory, &n.peers[i]
+	m.count(p.logMemory, -1)
+	m.count(report, 1)
+	p.logMemory = report
+	// One replica keeps to these limits by itself. Each report may be wrong by a step, so the flags end below the limit.
+	isFull := func(was bool, bytes, limit int) bool { return bytes > limit+limit/2 || (was && bytes > limit) }
+	before := m.full
+	m.full.PendingFull = isFull(before.PendingFull, m.sum.Pending, m.shares.pending)
+	m.full.WaitingFull = isFull(before.WaitingFull, m.sum.Waiting, m.shares.waiting)
+	m.full.ReceivedFull = isFull(before.ReceivedFull, m.sum.Received, 2*m.shares.pending)
+	if m.full == before {
+		n.sendLogLimits(ctx, p)
+	} else {
+		for i := range n.peers {
+			n.sendLogLimits(ctx, &n.peers[i])
+		}
+	}
+	if m.sum.Replaceable > m.shares.replaceable {
+		n.compactForMemory(ctx)
+	}
+}
+
+// count adds a report to the sums, or subtracts it if sign is -1.
+func (m *logMemory) count(r peer.LogMemory, sign int) {
+	m.sum.Total += sign * r.Total
+	m.sum.Pending += sign * r.Pending
+	m.sum.Waiting += sign * r.Waiting
+	m.sum.Received += sign * r.Received
+	m.sum.Replaceable += sign * r.Replaceable
+	m.sum.State += sign * r.State
+}
+
+// sendLogLimits sends a replica its limits, unless they differ little from the last ones.
+func (n *Node) sendLogLimits(ctx actors.Context, p *hostedPeer) {
+	limits, old := n.logLimits(p.logMemory.State), p.logLimits.Capture
+	if max(limits.Capture-old, old-limits.Capture) < old/8 {
+		limits.Capture = old
+	}
+	if limits != p.logLimits {
+		p.logLimits = limits
+		ctx.Send(p.ref, limits)
+	}
+}
+
+// compactForMemory asks for the snapshot that frees the most memory in relation to its cost.
+func (n *Node) compactForMemory(ctx actors.Context) {
+	m := &n.logMemory
+	gain := func(r peer.LogMemory) float64 { return float64(r.Replaceable) / float64(r.State+m.shares.buffer) }
+	best := &n.peers[0]
+	for i := range n.peers {
+		if gain(n.peers[i].logMemory) > gain(best.logMemory) {
+			best = &n.peers[i]
+		}
+	}
+	m.sum.Replaceable -= best.logMemory.Replaceable
+	best.logMemory.Replaceable = 0 // until it reports again
+	ctx.Mark(markLogMemoryFull)
+	ctx.Send(best.ref, journal.Compact{Group: best.group})
+}
+
+// shareMemory returns c with one replica's share of the entries in flight.
+func (m *logMemory) shareMemory(c raft.Config, partitions int) raft.Config {
+	const busyPartitions = 4 // a node leads a part of the partitions, and not all of these fill their windows at once
+	c.LongEntryBytes = m.longEntryBytes
+	c.InflightBytes = min(c.InflightBytes, m.shares.inflight*busyPartitions/max(partitions, busyPartitions))
+	c.BatchBytes = min(c.BatchBytes, cmp.Or(c.InflightBytes/2, 1))
+	return c
+}

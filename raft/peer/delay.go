@@ -1,0 +1,157 @@
+package peer
+
+import (
+	"bytes"
+	"slices"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/message"
+)
+
+// A leader delays new commands while its log or its snapshot has no memory for them: see [LogLimits]. They wait in the order
+// of their arrival, and their clients get notices as long as the replica makes progress.
+
+// A delayedCommand waits for memory.
+type delayedCommand struct {
+	request  message.Request
+	client   client
+	noticeAt time.Duration // see [noticeRound.notify]
+}
+
+// delayQueue holds the delayed commands.
+type delayQueue struct {
+	list        []delayedCommand
+	remoteBytes int // the size of those from other nodes; the router of this node accounts for its own
+	proposed    int // the size of the commands that were let in since the last step
+
+	progress   uint64 // grows while the replica makes room
+	progressAt time.Duration
+	nextNotice time.Duration
+}
+
+// maxStall is how long delayed commands wait without any progress, before their clients are asked to send them again.
+const maxStall = time.Second
+
+// receiveOrDelay takes a request that has just arrived.
+func (p *Peer) receiveOrDelay(ctx actors.Context, q message.Request, c client) {
+	d := &p.delayed
+	switch {
+	case q.Read:
+	case p.leadingTerm() == 0 || (len(d.list) == 0 && p.hasRoomForCommand(len(q.Body))) || p.isRelease(q.Body):
+		d.proposed += len(q.Body)
+	default:
+		p.delay(ctx, q, c)
+		return
+	}
+	p.receiveRequest(ctx, q, c)
+}
+
+func (p *Peer) isRelease(command []byte) bool {
+	_, release := p.locking.IsStep(command)
+	return release
+}
+
+// hasRoomForCommand reports whether a command of that length may enter the log now. A busy node still lets in one short
+// command at a time, so that large writes to one partition do not hold up the others.
+func (p *Peer) hasRoomForCommand(length int) bool {
+	limits, pending := &p.memory.limits, p.memory.log.Undelivered+p.delayed.proposed
+	switch {
+	case limits.Pending == 0:
+		return true
+	case p.captureExcess() > 0:
+		return false
+	case limits.PendingFull:
+		return pending == 0 && length <= p.config.Scale.Bytes(longCommandBytes)
+	}
+	return pending == 0 || pending+length <= limits.Pending
+}
+
+// delay queues a command, unless a copy of it is waiting or the queue is full.
+func (p *Peer) delay(ctx actors.Context, q message.Request, c client) {
+	d, limits := &p.delayed, &p.memory.limits
+	isCopy := func(w delayedCommand) bool {
+		return w.client.ID == c.ID && w.client.Ref == c.Ref && bytes.Equal(w.request.Body, q.Body)
+	}
+	isLong, size := len(q.Body) > p.config.Scale.Bytes(longCommandBytes), remoteSize(ctx, &q, &c)
+	if isLong && slices.ContainsFunc(d.list, isCopy) {
+		return
+	}
+	isFull := size > 0 && (d.remoteBytes >= limits.Waiting || (limits.WaitingFull && isLong))
+	if isFull || len(d.list) >= p.config.MaxPending {
+		p.respond(ctx, c, overloaded)
+		return
+	}
+	ctx.Mark(markDelayed)
+	if len(d.list) == 0 {
+		d.progressAt, d.nextNotice = ctx.Now(), ctx.Now()+noticeInterval
+	}
+	d.list = append(d.list, delayedCommand{request: q, client: c})
+	d.remoteBytes += size
+}
+
+func remoteSize(ctx actors.Context, q *message.Request, c *client) int {
+	if c.Ref.Node == ctx.Self().Node {
+		return 0
+	}
+	return len(q.Body)
+}
+
+// mayResume reports whether the first delayed command may enter the log.
+func (p *Peer) mayResume() bool {
+	return len(p.delayed.list) > 0 && p.hasRoomForCommand(len(p.delayed.list[0].request.Body))
+}
+
+// resumeDelayed passes on the delayed commands for which there is room.
+func (p *Peer) resumeDelayed(ctx actors.Context) {
+	d := &p.delayed
+	for p.mayResume() {
+		w := d.list[0]
+		d.list[0] = delayedCommand{}
+		d.list, d.progressAt = d.list[1:], ctx.Now()
+		d.remoteBytes -= remoteSize(ctx, &w.request, &w.client)
+		d.proposed += len(w.request.Body)
+		p.receiveRequest(ctx, w.request, w.client)
+	}
+}
+
+// rejectDelayed answers all delayed commands, which have had no effect.
+func (p *Peer) rejectDelayed(ctx actors.Context, r message.Response) {
+	for _, w := range p.delayed.list {
+		p.respond(ctx, w.client, r)
+	}
+	p.delayed.list, p.delayed.remoteBytes = nil, 0
+}
+
+// notifyDelayed keeps the clients of delayed commands waiting, or ends their wait. It returns when it has to be called again.
+func (p *Peer) notifyDelayed(ctx actors.Context) time.Duration {
+	d, now := &p.delayed, p.input.Now
+	if len(d.list) == 0 {
+		return raft.Never
+	}
+	if p.leadingTerm() == 0 {
+		p.rejectDelayed(ctx, notLeader)
+		return raft.Never
+	}
+	if now < d.nextNotice {
+		return d.nextNotice
+	}
+	progress := uint64(p.applied)
+	if c := p.snapshots.capturing; c != nil {
+		progress += uint64(c.pieces)
+	}
+	if progress != d.progress || p.halfApplied() {
+		d.progress, d.progressAt = progress, now
+	}
+	if now-max(d.progressAt, p.slowCommands.movedAt) >= maxStall {
+		p.rejectDelayed(ctx, overloaded)
+		return raft.Never
+	}
+	round := newNoticeRound(ctx, p.status.Leader)
+	for i := range d.list {
+		round.notify(d.list[i].client.ReturnAddress, &d.list[i].noticeAt)
+	}
+	d.nextNotice = now + noticeInterval
+	return d.nextNotice
+}

@@ -1,0 +1,204 @@
+package peer
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/journal"
+)
+
+// A peer keeps its log and its snapshot within the limits that its owner sets. The limits only decide when something
+// happens, never what the replica computes: see docs/internals/log-memory.md.
+
+// LogLimits sets the memory that a peer may use for its log and its snapshots, in bytes. The zero value sets no limit.
+type LogLimits struct {
+	// Cached limits the data of long entries that stays in memory after the entries were applied.
+	Cached int
+	// Trailing limits the rest of the memory of the entries before the newest snapshot.
+	Trailing int
+	// Pending limits the entries that are not applied yet, and Waiting the commands from other nodes that wait behind them.
+	Pending, Waiting int
+	// Capture limits how much the memory may grow while a snapshot is written.
+	Capture int
+	// Replies limits the long replies to reads that are on their way to one node.
+	Replies int
+	// Step is how much a part of [LogMemory] must change before the peer sends a report.
+	Step int
+
+	// These flags say that the Pending, Waiting or Received memory of all replicas together has reached its limit.
+	PendingFull, WaitingFull, ReceivedFull bool
+}
+
+// LogMemory reports to a peer's owner the memory that its log and its snapshot use. The owner may answer with [LogLimits]
+// and [journal.Compact].
+type LogMemory struct {
+	Group raft.GroupID
+	// Total is all of that memory, including the parts below.
+	Total int
+	// Pending is the size of a leader's commands that are in the log and not applied yet.
+	Pending int
+	// Waiting is the size of the requests from other nodes that wait for memory or disk space.
+	Waiting int
+	// Received is the data of a follower's unapplied entries, as far as it exceeds [LogLimits.Cached].
+	Received int
+	// Long is the data of the long entries that is still in memory, whether or not they are applied.
+	Long int
+	// Unsynced says that the log has entries that are not durable yet, and so cannot be released.
+	Unsynced bool
+	// Replaceable is what a new snapshot would free. It is zero while a snapshot is written.
+	Replaceable int
+	// State is the memory of the state machine, which Total does not include.
+	State int
+}
+
+// A Preserving [Capture] keeps old parts of the state in memory while the state machine changes them.
+type Preserving interface {
+	// PreservedBytes estimates that memory, given the length of the entries that were applied since the capture began.
+	PreservedBytes(written int) int
+}
+
+// memoryState is what a peer knows about the memory of its log.
+type memoryState struct {
+	limits   LogLimits
+	log      raft.LogMemory // after the last step
+	reported LogMemory      // as last sent to the owner
+	release  journal.Release
+	told     journal.Release // as last sent to the journal
+}
+
+// backlogFactor is how many times [LogLimits.Pending] a follower may have on its disk without having applied it.
+const backlogFactor = 64
+
+// hasRoomForEntries reports whether to accept a leader's entries. Otherwise they are dropped, and the leader repeats them.
+// Every reason to drop them ends without further entries.
+func (p *Peer) hasRoomForEntries(ctx actors.Context) bool {
+	limits, s := &p.memory.limits, &p.status
+	if limits.Pending == 0 {
+		return true
+	}
+	unappliedFixed := int(s.Last-p.applied) * (raft.EntryMemoryBytes + p.config.Raft.LongEntryBytes/2)
+	isFarBehind := unappliedFixed > limits.Pending || s.LogBytes-p.logBytes() > backlogFactor*limits.Pending
+	if limits.ReceivedFull || (isFarBehind && s.Commit > p.applied) {
+		ctx.Mark(markNoRoomForEntries)
+		return false
+	}
+	return true
+}
+
+// detachShort returns the entries of a message such that the short ones do not keep the memory of the long ones alive.
+func detachShort(entries []raft.Entry, longEntryBytes int) []raft.Entry {
+	isLong := func(e raft.Entry) bool { return e.IsLong(longEntryBytes) }
+	isShort := func(e raft.Entry) bool { return !isLong(e) }
+	if len(entries) < 2 || !slices.ContainsFunc(entries, isLong) || !slices.ContainsFunc(entries, isShort) {
+		return entries
+	}
+	entries = slices.Clone(entries)
+	for i, e := range entries {
+		if isShort(e) {
+			entries[i].Data = bytes.Clone(e.Data)
+		}
+	}
+	return entries
+}
+
+// preservedBytes returns the old parts of the state that the running capture keeps alive.
+func (p *Peer) preservedBytes() int {
+	if c := p.snapshots.capturing; c != nil {
+		if state, preserves := c.state.(Preserving); preserves {
+			return state.PreservedBytes(p.snapshots.appliedData())
+		}
+	}
+	return 0
+}
+
+// captureExcess returns by how much the memory has grown faster than the running capture allows. Half of the limit becomes
+// available only as the capture advances, so that writes slow down instead of stopping until its end.
+func (p *Peer) captureExcess() int {
+	c, limit := p.snapshots.capturing, p.memory.limits.Capture
+	if c == nil || limit == 0 {
+		return 0
+	}
+	progress := min(float64(c.bytes)/float64(max(c.estimate, 1)), 1)
+	growth := p.preservedBytes() + p.fixedBytes(p.applied-c.snapshot.Index)
+	return max(growth-limit/2-int(float64(limit/2)*progress), 0)
+}
+
+// captureFallsBehind reports whether the next entry has to wait for the running capture. A leader delays commands before
+// that happens, because its reads would wait too.
+func (p *Peer) captureFallsBehind() bool {
+	if p.snapshots.capturing == nil {
+		return false
+	}
+	return p.captureExcess() > p.memory.limits.Pending
+}
+
+// fixedBytes estimates the part of [raft.LogMemory.Fixed] that a number of the log's entries take.
+func (p *Peer) fixedBytes(entries raft.Index) int {
+	return int(entries) * (p.memory.log.Fixed / int(max(p.status.Last+1-p.status.First, 1)))
+}
+
+// limitMemory releases and removes entries as the limits demand. It changes the entries in the step's output, so
+// these must have been passed on.
+func (p *Peer) limitMemory(ctx actors.Context) {
+	m, s := &p.memory, &p.status
+	if m.limits.Step == 0 {
+		return
+	}
+	if trailing := s.Snapshot + 1 - s.First; trailing > 0 && p.fixedBytes(trailing) > m.limits.Trailing {
+		p.replica.Trim(m.limits.Trailing / p.fixedBytes(1) / 2)
+		p.replica.FillStatus(s)
+		m.log = p.replica.LogMemory()
+	}
+	if m.log.Long > m.limits.Cached {
+		// Entries that are about to be applied stay if they can.
+		p.replica.Release(p.applied, m.limits.Cached)
+		keep := m.limits.Cached + m.limits.Pending
+		if m.limits.ReceivedFull && s.Role != raft.Leader {
+			keep = 0
+		}
+		m.release.UpTo, m.log = p.replica.Release(s.Durable, keep), p.replica.LogMemory()
+	}
+}
+
+// tellJournal sends a [journal.Release] if it has changed.
+func (p *Peer) tellJournal(ctx actors.Context) {
+	m := &p.memory
+	m.release.NeedsReplaced = (m.log.Released > 0 && p.replica.KeepsBacklog()) || p.readers.needReplaced()
+	if m.release != m.told {
+		m.told = m.release
+		ctx.Send(p.config.Journal, journal.Release{Group: p.config.Group, UpTo: m.told.UpTo, NeedsReplaced: m.told.NeedsReplaced})
+	}
+}
+
+// reportLogMemory sends the owner a [LogMemory] if a part has changed enough. A stopped replica reports that nothing waits.
+func (p *Peer) reportLogMemory(ctx actors.Context) {
+	m := &p.memory
+	if m.limits.Step == 0 {
+		return
+	}
+	now := LogMemory{Group: p.config.Group, State: m.reported.State}
+	if p.running() {
+		now.Pending, now.Waiting = m.log.Undelivered, p.delayed.remoteBytes+p.space.parkedBytes()
+		now.Long, now.Unsynced = m.log.Long, p.status.Durable < p.status.Last
+		if p.status.Role != raft.Leader {
+			now.Received = max(m.log.Long-m.limits.Cached, 0)
+		}
+		if p.snapshots.capturing == nil {
+			now.Replaceable = p.fixedBytes(p.applied - min(p.snapshots.newestIndex, p.applied))
+		}
+	}
+	now.Total = m.log.Long + m.log.Fixed + now.Pending + now.Waiting + p.preservedBytes()
+	old := &m.reported
+	moved := func(a, b int) bool { return max(a-b, b-a) >= m.limits.Step }
+	partMoved := moved(now.Pending, old.Pending) || moved(now.Waiting, old.Waiting) || moved(now.Received, old.Received)
+	if !partMoved && !moved(now.Total, old.Total) && !moved(now.Replaceable, old.Replaceable) {
+		return
+	}
+	if !p.halfApplied() {
+		now.State = p.metered.MemoryBytes()
+	}
+	*old = now
+	ctx.Send(p.config.Owner, now)
+}

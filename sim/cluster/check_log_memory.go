@@ -1,0 +1,42 @@
+package cluster
+
+import (
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/peer"
+	"github.com/understudy-kv/understudy/sim"
+	"github.com/understudy-kv/understudy/sim/check"
+)
+
+// watchLogMemory checks that the logs of each server stay within their share, if the plan sets one. It leaves out the entries
+// that are not durable and the values that a snapshot keeps, because one command of a plan may exceed the whole share. A full or failing
+// disk prevents the snapshots that free short entries, so there the check applies only to the data of long entries.
+func (r *run) watchLogMemory() {
+	share := logBytes(r.plan.Limits)
+	if share == 0 {
+		return
+	}
+	reports := map[actors.NodeID]map[raft.GroupID]peer.LogMemory{}
+	r.world.Observe(sim.KindsOf(sim.Restarted), func(e *sim.Event) { delete(reports, e.Node) })
+	r.world.Observe(sim.KindsOf(sim.Sent), func(e *sim.Event) {
+		report, is := e.Message.(peer.LogMemory)
+		if !is {
+			return
+		}
+		if reports[e.Node] == nil {
+			reports[e.Node] = map[raft.GroupID]peer.LogMemory{}
+		}
+		reports[e.Node][report.Group] = report
+		if !report.Unsynced && report.Long > share/4 {
+			r.failf(check.LogsWithinShare, "node %v keeps %d bytes of durable long entries of group %d in memory; all its logs may use %d bytes",
+				e.Node, report.Long, report.Group, share)
+		}
+		replaceable := 0
+		for _, m := range reports[e.Node] { // any order: a sum
+			replaceable += m.Replaceable
+		}
+		if replaceable > 4*share && r.plan.Volume() == 0 {
+			r.failf(check.LogsWithinShare, "node %v takes no snapshot although that would free %d bytes; its logs may use %d bytes", e.Node, replaceable, share)
+		}
+	})
+}
