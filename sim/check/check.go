@@ -295,6 +295,11 @@ const (
 	// MemoryLimited: a healed partition that is filled to sizes.memory soon rejects writes that add data. It still
 	// accepts deletions, and then accepts new data again.
 	MemoryLimited = "memory-is-limited"
+	// EvictionsPermitted: a key is evicted only if the setting at that moment covers it, no round has locked it, and it has
+	// not been written since the leader chose it.
+	EvictionsPermitted = "evictions-are-permitted"
+	// EvictionMakesRoom: in a healed cluster, no write is refused for lack of memory while keys can be evicted.
+	EvictionMakesRoom = "eviction-makes-room"
 	// DiskLimited: a node whose volume fills up warns before it rejects new data. Its log never waits for space that
 	// its own data occupies. It can restart, serves reads and deletions, and accepts new data again when space is free.
 	DiskLimited = "disk-is-limited"

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/eviction"
 	"github.com/understudy-kv/understudy/raft"
 )
 
@@ -30,7 +31,8 @@ type Contract struct {
 	sessions map[session]uint64   // the serial up to which each session's client has acknowledged replies
 	newest   map[Group]raft.Index // the newest entry that any node has applied
 	uploads  map[session]*upload
-	buffer   []byte // scratch space for hashing and comparing
+	eviction eviction.Setting // see evictions.go
+	buffer   []byte           // scratch space for hashing and comparing
 
 	firstStamp, lastStamp raft.Stamp // the lowest and highest stamps of all entries
 }
@@ -233,6 +235,7 @@ func (c *Contract) EntryApplied(g Group, e raft.Entry, reply []byte) {
 				c.Messages.Ran(g, run.Ops, answer.Results)
 			}
 			c.pieceAnswered(id, answer.Results)
+			c.noteEvictionSetting(run.Ops, answer.Results)
 			if len(run.Ops) == 1 {
 				if d, decides := run.Ops[0].Decision(); decides {
 					c.decided(g, e, d, answer.Results[0])

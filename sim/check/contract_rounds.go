@@ -54,6 +54,7 @@ func (c *Contract) decided(g Group, e raft.Entry, d kv.Decision, result kv.Resul
 			cmd.index, cmd.stamp, cmd.reply = e.Index, e.Stamp, bytes.Clone(c.encode(reply.Results))
 			c.mayRun(id, cmd)
 			c.sessions[id.session] = max(c.sessions[id.session], a.Session.Acked)
+			c.noteEvictionSetting(cmd.ops, reply.Results)
 			calls = append(calls, DecidedCall{cmd.ops, reply.Results})
 		}
 	}

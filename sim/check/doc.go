@@ -25,6 +25,7 @@
 //   - timeline.go, timeline_rounds.go: the state of each key at each stamp, replayed from the logs for Sequential.
 //   - backups.go: [Backup] compares a backup with those states.
 //   - messages.go, messages_order.go, notifications.go: [Messages] checks pub/sub and keyspace notifications.
+//   - evictions.go: the checks of [Contract] that only permitted keys are evicted.
 //
 // # The model of the store
 //

@@ -40,6 +40,14 @@ func (m *Messages) noteKeyEvents(op kv.Op, result kv.Result) {
 	m.keyEvents[key] = append(m.keyEvents[key], events...)
 }
 
+// noteEviction records that a key was evicted. It then does not expire.
+func (m *Messages) noteEviction(key string) {
+	if strings.HasPrefix(key, WatchedPrefix) {
+		history := slices.DeleteFunc(m.keyEvents[key], func(event string) bool { return event == "expired" })
+		m.keyEvents[key] = append(history, "evicted")
+	}
+}
+
 // noteFlush records the keys that a flush may have removed before they expired. As in Redis, a flush has no event.
 func (m *Messages) noteFlush() {
 	for key := range m.keyEvents { // any order: the iterations are independent

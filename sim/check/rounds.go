@@ -176,7 +176,7 @@ func (r *Rounds) firstRun(p *participant, e raft.Entry, reply []byte) ([]kv.Op, 
 
 func isAboutAllKeys(op kv.Op) bool {
 	return op.Kind == kv.Size || op.Kind == kv.Scan || op.Kind == kv.Clear || op.Kind == kv.Swap ||
-		op.Kind == kv.SetNotifications
+		op.Kind == kv.SetNotifications || op.Kind == kv.SetEviction
 }
 
 func (p *participant) meetsLock(op kv.Op) bool {

@@ -96,7 +96,14 @@ func (a Applied) String() string { return fmt.Sprintf("%v applies %v", check.Gro
 // Apply applies e and reports the resulting state to the checks.
 func (m *observedMachine) Apply(e raft.Entry) []byte {
 	m.beginEntry(e)
+	applied := func() {}
+	if m.group != check.DirectoryGroup && int(e.Index) > m.monitor.consensus.Committed(m.group) && e.Kind == raft.Command {
+		if store, is := m.StateMachine.(check.Store); is {
+			applied = m.monitor.contract.BeforeEntry(m.group, e, store)
+		}
+	}
 	result := m.applyCopy(e)
+	applied()
 	m.endEntry(e, result)
 	return result
 }

@@ -24,6 +24,7 @@
 //   - sessions, direct: reads in sessions, and direct reads.
 //   - pubsub, pubsub_order, notifications, bursts, tracking: subscribers, publishers and client-side caches.
 //   - backups, users, rising: backups, Redis users, and new keys that are written while keys move.
+//   - eviction: a cache that overfills the memory, and changes of the setting of eviction.
 //   - callers: steady users of each feature, for the availability check.
 //
 // # Faults: fault*.go

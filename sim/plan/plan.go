@@ -42,7 +42,7 @@ type Plan struct {
 // NeedsTypes reports whether p uses commands that need the feature level of typed keys.
 func (p Plan) NeedsTypes() bool {
 	w := &p.Work
-	return w.Typed()+w.Extended+w.Streams+w.Databases+w.Publishing+w.Tracking+w.Notifications+w.Rising+w.Families()+w.Ordered > 0 ||
+	return w.Typed()+w.Extended+w.Streams+w.Databases+w.Publishing+w.Tracking+w.Notifications+w.Rising+w.Evicting+w.Families()+w.Ordered > 0 ||
 		p.Limits.Memory > 0 || p.Volume() > 0 || p.Drill.needsTypes()
 }
 
@@ -110,6 +110,9 @@ type Work struct {
 	// Rising is how fast new keys are written in ascending order, as a share of 2,000 keys per second. It needs an
 	// elastic cluster.
 	Rising float64 `yaml:"rising,omitempty"`
+	// Evicting is the rate of commands on a cache that overfills the memory limit, as a share of the other commands. The
+	// setting of eviction then changes about once a second.
+	Evicting float64 `yaml:"evicting,omitempty"`
 	// Spanning is the share of pipelines on families of keys in several partitions, with commands on several keys.
 	Spanning float64 `yaml:"spanning,omitempty"`
 	// Transfers is the share of pipelines on accounts in several partitions, with transactions and scripts.
@@ -133,7 +136,7 @@ func (w *Work) shares(yield func(string, *float64) bool) {
 		yield("scripts", &w.Scripts) && yield("sessions", &w.Sessions) && yield("databases", &w.Databases) &&
 		yield("publishing", &w.Publishing) && yield("tracking", &w.Tracking) && yield("notifications", &w.Notifications) &&
 		yield("spanning", &w.Spanning) && yield("transfers", &w.Transfers) && yield("queues", &w.Queues) && yield("ordered", &w.Ordered) &&
-		yield("backups", &w.Backups) && yield("rising", &w.Rising)
+		yield("backups", &w.Backups) && yield("rising", &w.Rising) && yield("evicting", &w.Evicting)
 }
 
 // Typed returns the sum of the shares of commands that need more than strings.

@@ -102,6 +102,9 @@ type Workload struct {
 	// Rising is how fast new keys are written in ascending order, as a share of 2,000 keys per second. It needs an
 	// elastic cluster.
 	Rising float64 `yaml:"rising"`
+	// Evicting is the rate of commands on a cache that overfills the memory limit, as a share of the other commands. The
+	// setting of eviction then changes about once a second.
+	Evicting float64 `yaml:"evicting"`
 	// Spanning is the share of pipelines on families of keys in several partitions, with commands on several keys.
 	Spanning float64 `yaml:"spanning"`
 	// Transfers is the share of pipelines on accounts in several partitions, with transactions and scripts.
@@ -120,7 +123,7 @@ func (w Workload) work() Work {
 		Pause: w.Pause, Reads: w.Reads, Together: w.Together, Ahead: w.Ahead, Cancel: w.Cancel, Long: w.Long, Extended: w.Extended,
 		Streams: w.Streams, Dumps: w.Dumps,
 		Types: w.Types, Expiring: w.Expiring, Blocking: w.Blocking, Scripts: w.Scripts, Sessions: w.Sessions, Databases: w.Databases,
-		Publishing: w.Publishing, Tracking: w.Tracking, Notifications: w.Notifications, Rising: w.Rising,
+		Publishing: w.Publishing, Tracking: w.Tracking, Notifications: w.Notifications, Rising: w.Rising, Evicting: w.Evicting,
 		Spanning: w.Spanning, Transfers: w.Transfers, Queues: w.Queues, Ordered: w.Ordered, Backups: w.Backups,
 	}
 }

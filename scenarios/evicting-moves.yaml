@@ -1,0 +1,15 @@
+name: evicting-moves
+claim: Eviction keeps to its policy while keys move to other partitions and nodes.
+duration: 8s
+cluster: {nodes: 3..4, partitions: 1..3, replication: 3}
+init: true
+elastic: {start: members, grace: 5s, spare: 1}
+workload: {clients: 2, keys: 4, pause: 100ms, reads: 0.4, ahead: 2, types: 0.2, spanning: 0.1, tracking: 0.3, notifications: 0.3, evicting: 1}
+network: {latency: 2ms, loss: 0.01, duplicate: 0.02, reorder: 0.05}
+disk: {sync: 2ms, torn: 0.5}
+sizes: {snapshot: 5000..50000, trailing: 0..5000, memory: 20000..60000, scale: 30..75}
+faults:
+  - {kind: change-partitions, target: any, every: 2s, for: 1s}
+  - {kind: join, target: any, every: 8s, for: 1s}
+  - {kind: crash, target: any, every: 6s, for: 1s}
+  - {kind: transfer, target: any, every: 3s, for: 1s}

@@ -1,0 +1,142 @@
+package cluster
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/eviction"
+	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/sim"
+	"github.com/understudy-kv/understudy/sim/check"
+)
+
+// A cache fills the memory beside the other workloads, while an operator keeps changing the setting of eviction. Its scope
+// may include the keys that connections cache and watch, but never the keys of the lanes.
+
+const (
+	// The cache has two databases and two prefixes, so that a scope may cover only a part of it.
+	firstEvictedDB = counterDB + 1
+	evictedPrefix  = "evicted-"
+	// valuesPerLimit is how many of its values fill a node.
+	valuesPerLimit = 50
+	// evictedNames is the number of names under each prefix.
+	evictedNames = 30
+	// settingLife is the mean time between two changes of the setting.
+	settingLife = time.Second
+)
+
+var evictedPrefixes = []string{evictedPrefix + "a", evictedPrefix + "b", cachedPrefix, check.WatchedPrefix}
+
+func (r *run) startEviction() {
+	if r.plan.Work.Evicting == 0 {
+		return
+	}
+	r.repeat("evicted key", r.plan.Work.Evicting, r.useEvictedKeys)
+	chance := r.world.Stream("eviction setting")
+	var change func()
+	change = func() {
+		if r.world.Now() < r.plan.Duration {
+			r.changeEviction(chance)
+			r.world.After(1+chance.Exp(settingLife), change)
+		}
+	}
+	change()
+}
+
+// changeEviction draws a policy and a scope. Every change has prefixes, which keep the lanes' keys out of the scope.
+func (r *run) changeEviction(chance *sim.Stream) {
+	s := eviction.Setting{Policy: eviction.Policy(chance.IntN(int(eviction.AllKeysLRM) + 1))}
+	for _, prefix := range evictedPrefixes {
+		if chance.Chance(0.75) {
+			s.Prefixes = append(s.Prefixes, prefix)
+		}
+	}
+	if s.Prefixes == nil {
+		s.Prefixes = []string{evictedPrefix}
+	}
+	if chance.Chance(0.3) {
+		s.Databases = ^uint16(1 << (firstEvictedDB + chance.IntN(2)))
+	}
+	parts := eviction.AllParts
+	if chance.Chance(0.2) {
+		parts = eviction.PrefixesPart
+	}
+	r.submitAnywhere(chance, &router.Call{
+		Ops: []kv.Op{kv.SetEvictionOp(s, parts)}, Partition: router.Everywhere, Timeout: usualTimeout, Done: func(*router.Call) {},
+	})
+}
+
+// useEvictedKeys reads a key, or writes keys with a single command, in a script, or in a transaction that may span partitions.
+func (r *run) useEvictedKeys(chance *sim.Stream) {
+	db := uint8(firstEvictedDB + chance.IntN(2))
+	write := func() kv.Op {
+		key := fmt.Append(nil, evictedPrefixes[chance.IntN(2)], chance.IntN(evictedNames))
+		op := kv.Op{Kind: kv.Put, Key: key, Value: make([]byte, r.plan.Limits.Memory/valuesPerLimit)}
+		if chance.Chance(0.7) {
+			op.Kind, op.TTL = kv.PutExpiring, chance.Between(time.Second, time.Minute).Milliseconds()
+		}
+		return op
+	}
+	first := write()
+	ops := []kv.Op{first}
+	switch chance.IntN(8) {
+	case 0:
+		ops = []kv.Op{{Kind: kv.Begin, Key: first.Key}, first, write()}
+	case 1:
+		ops[0] = publishScript.Op([][]byte{first.Key, []byte("SET"), first.Key, first.Value}, 1, false)
+	case 2:
+		ops[0] = doOp("PERSIST", string(first.Key))
+	case 3, 4:
+		ops[0] = kv.Op{Kind: kv.Get, Key: first.Key}
+	}
+	kv.SetDB(ops, db)
+	r.submitAnywhere(chance, &router.Call{Ops: ops, Timeout: usualTimeout, Done: func(*router.Call) {}})
+}
+
+// checkEviction writes several times the memory limit to a healed cluster, in bursts that reach the limit. No write may be
+// refused, whether or not its key is in the scope. It leaves the cluster empty and without a policy.
+func (r *run) checkEviction() {
+	if r.plan.Work.Evicting == 0 {
+		return
+	}
+	everywhere := func(op kv.Op) { r.insist(check.EvictionMakesRoom, router.Everywhere, op, kv.OK) }
+	defer everywhere(kv.Op{Kind: kv.Clear})
+	defer everywhere(kv.SetEvictionOp(eviction.Setting{}, eviction.AllParts))
+	limit := r.plan.Limits.Memory
+	if limit == 0 || r.plan.Volume() > 0 {
+		return
+	}
+	everywhere(kv.Op{Kind: kv.Clear})
+	everywhere(kv.SetEvictionOp(eviction.Setting{Policy: eviction.AllKeysLRU, Prefixes: []string{evictedPrefix}}, eviction.AllParts))
+	r.world.RunUntil(r.over, time.Second) // the nodes may still count as full
+	const bursts, writesPerBurst = 8, 4
+	for burst := range bursts {
+		var calls []*router.Call
+		for i := range writesPerBurst {
+			put := kv.Op{Kind: kv.Overwrite, Key: fmt.Append(nil, evictedPrefix, burst, "-", i), Offset: int64(limit / 2), Value: []byte("x")}
+			calls = append(calls, &router.Call{Ops: []kv.Op{put}})
+		}
+		r.expectRoom(calls...)
+		key := []byte("queue")
+		r.expectRoom(&router.Call{Ops: []kv.Op{publishScript.Op([][]byte{key, []byte("RPUSH"), key, []byte("job")}, 1, false)}})
+	}
+	if jobs := r.ask(0, doOp("LLEN", "queue")); !r.over() && receivers(jobs) != bursts {
+		r.failf(check.EvictionMakesRoom, "a queue outside the scope has %q of its %d jobs", jobs.Value, bursts)
+	}
+}
+
+// expectRoom submits writes together, and checks that all succeed.
+func (r *run) expectRoom(calls ...*router.Call) {
+	unanswered := len(calls)
+	for _, c := range calls {
+		c.Timeout, c.Done = healLimit, func(*router.Call) { unanswered-- }
+	}
+	r.world.Send(r.clients[0], router.Submit{Calls: calls})
+	r.waitFor(func() bool { return unanswered == 0 }, healLimit)
+	for _, c := range calls {
+		if !r.over() && (len(c.Results) == 0 || outcomeOf(c.Results) != kv.OK) {
+			r.failf(check.EvictionMakesRoom, "a write failed although keys could be evicted: %v, %v\nrequest: %v", c.Results, c.Err, c)
+		}
+	}
+}
