@@ -46,7 +46,7 @@ func (im *Importer) copyServer(ctx context.Context, source Source, mode Mode) er
 	if err != nil {
 		return err
 	}
-	im.tally.update(func(r *Report) { r.Server = server })
+	im.tally.update(func(r *Report) { r.Server, r.EvictionPolicy = server.name, server.evictionPolicy })
 	if err := im.prepare(ctx); err != nil {
 		return err
 	}

@@ -20,6 +20,8 @@ type Report struct {
 	// Server is the program that the data comes from, such as "Redis 7.0.15", if that is known.
 	Server     string `json:"server,omitempty"`
 	RDBVersion int    `json:"rdbVersion,omitempty"`
+	// EvictionPolicy is the maxmemory-policy of a running server, if it reveals that. An import does not set it.
+	EvictionPolicy string `json:"evictionPolicy,omitempty"`
 	// Keys counts the keys of the file, snapshot or scan that the cluster can hold and that have not expired.
 	Keys      int64      `json:"keys"`
 	Databases []Database `json:"databases"`
@@ -106,7 +108,7 @@ type counts struct {
 func (t *tally) reset() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.counts = counts{Report: Report{Server: t.Server, Started: t.Started}, omissions: map[string]*Omission{}}
+	t.counts = counts{Report: Report{Server: t.Server, EvictionPolicy: t.EvictionPolicy, Started: t.Started}, omissions: map[string]*Omission{}}
 	clear(t.named)
 }
 

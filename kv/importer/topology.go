@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -34,24 +35,28 @@ type shard struct {
 // owns reports whether a key belongs to the shard.
 func (s *shard) owns(key []byte) bool { return s.slots == nil || s.slots[ring.Slot(key)] }
 
-// discover returns the shards of a source, and its name and version if it reveals them.
-func discover(ctx context.Context, source Source) (shards []*shard, server string, err error) {
+// A serverInfo is what a source reveals about itself. Each field may be empty.
+type serverInfo struct{ name, evictionPolicy string }
+
+// discover returns the shards of a source, and what it reveals about itself.
+func discover(ctx context.Context, source Source) (shards []*shard, server serverInfo, err error) {
 	c, err := source.dial(ctx)
 	if err != nil {
-		return nil, "", err
+		return nil, server, err
 	}
 	defer c.close()
 	info, err := c.do("INFO")
 	if err != nil && !isRefused(err) {
-		return nil, "", fmt.Errorf("cannot query Redis at %v: %w", source, err)
+		return nil, server, fmt.Errorf("cannot query Redis at %v: %w", source, err)
 	}
 	switch {
 	case infoField(info.Text, "server_name") == "understudy":
-		return nil, "", fmt.Errorf("%v is an Understudy node; to copy a cluster, pipe 'understudy backup -' into 'understudy import -'", source)
+		return nil, server, fmt.Errorf("%v is an Understudy node; to copy a cluster, pipe 'understudy backup -' into 'understudy import -'", source)
 	case cmp.Or(infoField(info.Text, "redis_mode"), infoField(info.Text, "server_mode")) == "sentinel":
-		return nil, "", fmt.Errorf("%v is a Sentinel; use the address that SENTINEL GET-MASTER-ADDR-BY-NAME returns", source)
+		return nil, server, fmt.Errorf("%v is a Sentinel; use the address that SENTINEL GET-MASTER-ADDR-BY-NAME returns", source)
 	}
-	server = serverName(infoField(info.Text, "redis_version"), infoField(info.Text, "valkey_version"))
+	server.evictionPolicy = policyName(infoField(info.Text, "maxmemory_policy"))
+	server.name = serverName(infoField(info.Text, "redis_version"), infoField(info.Text, "valkey_version"))
 	enabled := infoField(info.Text, "cluster_enabled")
 	if enabled == "0" {
 		return []*shard{{source: source}}, server, nil
@@ -60,7 +65,7 @@ func discover(ctx context.Context, source Source) (shards []*shard, server strin
 	if isRefused(err) && enabled == "" && !saysCluster(c) {
 		return []*shard{{source: source}}, server, nil
 	} else if err != nil {
-		return nil, "", fmt.Errorf("cannot list the masters of the Redis Cluster at %v: %w", source, err)
+		return nil, server, fmt.Errorf("cannot list the masters of the Redis Cluster at %v: %w", source, err)
 	}
 	endpoints := preferredEndpoints(c, nodes)
 	for _, n := range nodes {
@@ -69,10 +74,15 @@ func discover(ctx context.Context, source Source) (shards []*shard, server strin
 		}
 	}
 	if len(shards) == 0 {
-		return nil, "", fmt.Errorf("the Redis Cluster at %v has no master with slots", source)
+		return nil, server, fmt.Errorf("the Redis Cluster at %v has no master with slots", source)
 	}
 	return shards, server, nil
 }
+
+var policyNames = regexp.MustCompile(`^[\w-]{1,64}$`)
+
+// policyName returns the eviction policy that a server reports, unless the text is unfit to be shown.
+func policyName(reported string) string { return policyNames.FindString(reported) }
 
 // saysCluster asks for the server's mode with the one command that permissions cannot forbid.
 func saysCluster(c *conn) bool {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/cli"
+	"github.com/understudy-kv/understudy/kv/eviction"
 	"github.com/understudy-kv/understudy/kv/importer"
 )
 
@@ -53,6 +54,7 @@ func (r importResult) print(out io.Writer) error {
 	for _, warning := range r.Warnings {
 		fmt.Fprintf(&b, "Warning: %s\n", warning)
 	}
+	r.printEviction(&b)
 	data := importer.Count(r.Keys, "key")
 	if r.Users > 0 {
 		data += " and " + importer.Count(int64(r.Users), "user")
@@ -97,6 +99,20 @@ func (r importResult) print(out io.Writer) error {
 	}
 	_, err := io.WriteString(out, b.String())
 	return err
+}
+
+// printEviction reports a source that evicts keys. Its applications may rely on that to stay below the memory limit.
+func (r importResult) printEviction(out io.Writer) {
+	switch policy, known := eviction.ParsePolicy(r.EvictionPolicy); {
+	case r.EvictionPolicy == "":
+	case !known:
+		fmt.Fprintf(out, "The source has the eviction policy %s, which Understudy lacks; see 'understudy settings --help'.\n", r.EvictionPolicy)
+	case policy == eviction.None:
+		fmt.Fprintf(out, "The source has the eviction policy %v, which is also the default here.\n", policy)
+	default:
+		fmt.Fprintf(out, "The source has the eviction policy %[1]v, which an import does not copy. To set it, run\n"+
+			"'understudy settings --eviction-policy %[1]v', with --eviction-prefix or --eviction-databases to protect locks and queues.\n", policy)
+	}
 }
 
 func (r importResult) printMemory(out io.Writer) {
