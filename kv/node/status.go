@@ -128,10 +128,11 @@ func (n *Node) status() wire.NodeStatus {
 		Damaged:   n.newlyDamaged,
 		Leaving:   n.handover != nil,
 		Stuck:     n.stuck || (n.config.DiskStalled != nil && n.config.DiskStalled()),
-		Full:      slices.Contains(n.full, n.self),
+		Full:      slices.Contains(n.full, n.self) && !n.capacity.Quota.Suffices,
 		Disk:      n.space.planner.Current().Status,
 		CaughtUp:  n.caughtUp,
 		MaxMemory: uint64(n.config.MaxMemory),
+		Memory:    n.memoryUse(),
 	}
 	s.PeerPortOpen, s.RedisPortOpen = n.config.PeerPortOpen, n.config.RedisPortOpen && DefaultUserIsOpen(n.config.Users)
 	s.Users, s.UsersVersion = uint64(len(n.config.Users.List)), n.usersVersion()
@@ -161,4 +162,13 @@ func (n *Node) status() wire.NodeStatus {
 		s.Waits = n.directory.waits
 	}
 	return s
+}
+
+func (n *Node) memoryUse() wire.MemoryUse {
+	use := wire.MemoryUse{Work: n.work.usedBytes}
+	for _, p := range n.peers {
+		use.Logs += int64(p.log.Bytes)
+		use.Evictable += int64(p.evictable.Evictable)
+	}
+	return use
 }

@@ -131,7 +131,7 @@ type NodeStatus struct {
 	Leaving bool
 	// Stuck reports that the disk is not responding. Meanwhile the node acknowledges nothing and falls behind.
 	Stuck bool
-	// Full reports that the node's keys and values have reached its memory limit.
+	// Full reports that the node's keys and values have reached its memory limit, and that eviction cannot make room.
 	Full bool
 	// Hearings describes the heartbeats from each other node, in the order of the map's members.
 	Hearings []Hearing
@@ -183,6 +183,16 @@ type NodeStatus struct {
 	// SlowDisk reports that the node's sync times are persistently far worse than a majority's: see
 	// [ring.Member.SlowDisk].
 	SlowDisk bool
+	// Memory is not encoded, because only the node's own metrics need it.
+	Memory MemoryUse
+}
+
+// MemoryUse holds the sizes, in bytes, that only a node's root actor knows.
+type MemoryUse struct {
+	// Work and Logs count against those shares of the memory budget.
+	Work, Logs int64
+	// Evictable is the part of the keys and values that the eviction policy covers.
+	Evictable int64
 }
 
 // EvictedKeys counts the keys that were evicted in all replicas since they were loaded.

@@ -124,7 +124,8 @@ groups:
           description: "The volume of {{ $labels.instance }} has {{ $value | humanizePercentage }} free. Enlarge it, add nodes, or delete keys."
 
       - alert: UnderstudyMemoryNearlyFull
-        expr: understudy_data_bytes / (understudy_max_memory_bytes > 0) > 0.85
+        # Keys that can be evicted do not count. Older releases do not report them.
+        expr: (understudy_data_bytes - understudy_evictable_bytes or understudy_data_bytes) / (understudy_max_memory_bytes > 0) > 0.85
         for: 5m
         labels:
           severity: warning

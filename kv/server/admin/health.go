@@ -32,6 +32,8 @@ type State struct {
 	SessionReads message.SessionReads
 	// LockWaits and LockTimeouts are the sums of the counts in [message.Locks] over the same replicas.
 	LockWaits, LockTimeouts uint64
+	// Evictions counts the keys that the same replicas have evicted.
+	Evictions uint64
 }
 
 // OldLockAge is the age from which a lock needs attention.
@@ -81,14 +83,14 @@ func StartMonitor(nodes Nodes, self actors.NodeID, caughtUp func()) *Monitor {
 func (m *Monitor) run(ctx context.Context, r *Readiness, caughtUp func()) {
 	leaders, started := map[raft.GroupID]raft.ID{}, time.Now()
 	counted := map[raft.GroupID]message.SessionReads{}
-	locks := map[raft.GroupID]message.Locks{}
+	locks, evicted := map[raft.GroupID]message.Locks{}, map[raft.GroupID]uint64{}
 	for ctx.Err() == nil {
 		began := time.Now()
 		status, problems, err := r.Check(ctx)
 		last := m.State()
 		next := &State{
 			NodeStatus: status, Map: r.nodes.Map().Map, LastAnswer: time.Now(), Problems: problems, LeaderChanges: last.LeaderChanges,
-			SessionReads: last.SessionReads, LockWaits: last.LockWaits, LockTimeouts: last.LockTimeouts,
+			SessionReads: last.SessionReads, LockWaits: last.LockWaits, LockTimeouts: last.LockTimeouts, Evictions: last.Evictions,
 		}
 		if err != nil { // keeps the last known status
 			next.NodeStatus, next.LastAnswer = last.NodeStatus, last.LastAnswer
@@ -96,7 +98,8 @@ func (m *Monitor) run(ctx context.Context, r *Readiness, caughtUp func()) {
 		for _, s := range status.Replicas {
 			addSessionReads(&next.SessionReads, counted[s.Group], s.SessionReads)
 			next.addLocks(locks[s.Group], s.Locks)
-			counted[s.Group], locks[s.Group] = s.SessionReads, s.Locks
+			next.addEvictions(evicted[s.Group], s.Summary.Evicted)
+			counted[s.Group], locks[s.Group], evicted[s.Group] = s.SessionReads, s.Locks, s.Summary.Evicted
 			if now := s.Raft.Leader; now != raft.None && now != leaders[s.Group] {
 				if leaders[s.Group] != raft.None {
 					next.LeaderChanges++
@@ -137,6 +140,14 @@ func (s *State) addLocks(last, now message.Locks) {
 	}
 	s.LockWaits += now.Waits - last.Waits
 	s.LockTimeouts += now.Timeouts - last.Timeouts
+}
+
+// addEvictions is like addSessionReads, for the counter of evicted keys.
+func (s *State) addEvictions(last, now uint64) {
+	if now < last {
+		last = 0
+	}
+	s.Evictions += now - last
 }
 
 // State returns the newest state. It must not be changed.

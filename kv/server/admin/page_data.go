@@ -25,6 +25,7 @@ type pageData struct {
 	Partitions []pagePartition `json:"partitions"`
 	Directory  *pagePartition  `json:"directory,omitempty"`
 	Master     ring.NodeID     `json:"master,omitempty"`
+	Eviction   string          `json:"eviction,omitempty"` // the policy, if there is one
 	Links      []pageLink      `json:"links"`
 }
 
@@ -88,6 +89,9 @@ func encodePage(o *Observation, self actors.NodeID) []byte {
 		Warnings: slices.Concat(s.Warnings, s.BypassWarnings()),
 		Notes:    slices.Concat(s.LinkNotes(), s.UpgradeNotes(), s.PartitionNotes(), s.MemoryNotes, s.OpenPortNotes(), moveNotes(v)),
 		Nodes:    []pageNode{}, Partitions: []pagePartition{}, Master: s.SentinelMaster, Links: []pageLink{},
+	}
+	if e := s.Eviction; e != nil {
+		d.Eviction = e.Policy
 	}
 	for _, l := range s.Links {
 		d.Links = append(d.Links, pageLink{l.From, l.To, l.State, l.RoundTrip, l.Faulty(), l.Directed(), l.Describe()})

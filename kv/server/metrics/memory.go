@@ -15,12 +15,15 @@ var (
 	memoryBudget  = newDesc("memory_budget_bytes", "Memory that the whole node may use, or zero if it has no budget.")
 	shareSize     = newDesc("memory_share_bytes", "Size of each share of the memory budget.", "share")
 	shareUse      = newDesc("memory_used_bytes", "Memory in use, by the share of the budget that it counts against.", "share")
-	memoryMetrics = []*prometheus.Desc{maxMemory, capacity, memoryBudget, shareSize, shareUse}
+	evictable     = newDesc("evictable_bytes", "Estimated memory of the keys and values on this node that the eviction policy covers.")
+	evictedKeys   = newDesc("evicted_keys_total", "Number of keys that the replicas on this node have evicted.")
+	memoryMetrics = []*prometheus.Desc{evictable, evictedKeys, maxMemory, capacity, memoryBudget, shareSize, shareUse}
 )
 
 // collectMemory reports the node's limits, and the size and use of each share of its budget.
 func collectMemory(s *admin.State, gauge func(*prometheus.Desc, float64, ...string)) {
 	gauge(maxMemory, float64(s.MaxMemory))
+	gauge(evictable, float64(s.Memory.Evictable))
 	if bytes, known := memoryCapacity(); known {
 		gauge(capacity, float64(bytes))
 	}
@@ -32,6 +35,8 @@ func collectMemory(s *admin.State, gauge func(*prometheus.Desc, float64, ...stri
 		size, used int64
 	}{
 		{"data", shares.Data, int64(s.DataBytes())},
+		{"work", shares.Work, s.Memory.Work},
+		{"logs", shares.Logs, s.Memory.Logs},
 		{"garbage", shares.Garbage, process.Runtime - process.Needed},
 		{"process", shares.Process, process.Outside},
 	} {

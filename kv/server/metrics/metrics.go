@@ -192,6 +192,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	gauge(roundWaiting, float64(s.Coordinator.Waiting))
 	counter(lockWaits, s.LockWaits)
 	counter(lockTimeouts, s.LockTimeouts)
+	counter(evictedKeys, s.Evictions)
 	c.collectReplicas(s, gauge)
 	c.collectCluster(s, gauge)
 	c.collectStatus(s, gauge)

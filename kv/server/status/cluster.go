@@ -31,7 +31,9 @@ type Cluster struct {
 	GrowthCost string `json:"growthCost,omitempty"`
 	// CountAdvice describes a partition count that does not suit the nodes.
 	CountAdvice string `json:"partitionCountAdvice,omitempty"`
-	// MemoryNotes lists why nodes may exceed their memory budgets.
+	// Eviction is nil unless the cluster has an eviction policy.
+	Eviction *Eviction `json:"eviction,omitempty"`
+	// MemoryNotes lists why nodes may exceed their memory budgets, and what eviction may do unexpectedly.
 	MemoryNotes []string `json:"memoryNotes,omitempty"`
 	// SentinelMaster is the node to which Sentinel clients are sent. It is zero until a client has asked.
 	SentinelMaster uint64 `json:"sentinelMaster,omitempty"`
@@ -191,7 +193,8 @@ func Summarize(v View) Cluster {
 	}
 	links := v.links()
 	s.addLinks(links)
-	s.SentinelMaster, s.MemoryNotes = v.SentinelMaster, s.memoryNotes()
+	s.SentinelMaster, s.Eviction = v.SentinelMaster, v.evictionStatus()
+	s.MemoryNotes = slices.Concat(s.memoryNotes(), s.evictionNotes())
 	more := slices.Concat(linkWarnings(links), v.levelWarnings(), v.lockWarnings(), s.warnings(), v.lagWarnings())
 	s.Warnings = append(v.PlacementWarnings(), more...)
 	return s

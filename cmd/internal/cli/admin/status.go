@@ -99,6 +99,9 @@ func printStatus(out io.Writer, s status.Cluster, replicas bool) error {
 			ports.cells(n.ReplicaAddress, n.StandaloneAddress))
 	}
 	printMaster(w, s, ports.standalone)
+	if e := s.Eviction; e != nil {
+		fmt.Fprintf(w, "\nEviction: %s, for %s\n", e.Policy, textCell(e.Scope))
+	}
 	fmt.Fprintf(w, "\nPARTITION\tSLOTS\tLEADER\tTERM\tCOMMIT\tKEYS\tREPLICAS\n")
 	for _, p := range s.Groups() {
 		slots := fmt.Sprintf("%d-%d", p.FirstSlot, p.LastSlot)

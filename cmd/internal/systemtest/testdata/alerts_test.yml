@@ -244,13 +244,16 @@ tests:
               summary: A data volume is nearly full.
               description: "The volume of b has 55% free. Enlarge it, add nodes, or delete keys."
 
-  - name: data nears its limit, and a node without a limit does not fire
+  - name: data nears its limit, and neither a node without a limit nor a cache fires
     interval: 1m
     input_series:
       - {series: 'understudy_data_bytes{job="understudy", instance="a"}', values: 84x6 90x6}
       - {series: 'understudy_max_memory_bytes{job="understudy", instance="a"}', values: 100x13}
       - {series: 'understudy_data_bytes{job="understudy", instance="b"}', values: 90x13}
       - {series: 'understudy_max_memory_bytes{job="understudy", instance="b"}', values: 0x13}
+      - {series: 'understudy_data_bytes{job="understudy", instance="c"}', values: 95x13}
+      - {series: 'understudy_evictable_bytes{job="understudy", instance="c"}', values: 60x13}
+      - {series: 'understudy_max_memory_bytes{job="understudy", instance="c"}', values: 100x13}
     alert_rule_test:
       - {alertname: UnderstudyMemoryNearlyFull, eval_time: 6m, exp_alerts: []}
       - alertname: UnderstudyMemoryNearlyFull

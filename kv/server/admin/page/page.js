@@ -13,7 +13,7 @@ import { showLinks } from './links.js'
  *   move?: string, replicas: Replica[]}} Partition
  * @typedef {{name: string, self: number, at: number, lastBackup: number, level: number, warnings?: string[],
  *   notes?: string[], nodes: Member[], partitions: Partition[], directory?: Partition, master?: number,
- *   links: import('./links.js').Link[]}} Cluster
+ *   eviction?: string, links: import('./links.js').Link[]}} Cluster
  */
 
 const POLL_MS = 1500
@@ -150,12 +150,13 @@ function showTotals(c) {
   const lag = Math.max(0, ...[...replicasByNode(c).values()].map((n) => n.lag))
   const lagging = c.partitions.some((p) => p.replicas.some((r) => r.state === 'lagging'))
   const age = c.at / 1000 - c.lastBackup
+  const eviction = c.eviction ? `, evicted by ${c.eviction}` : ''
   update(find('#totals'), [
     tile('Nodes up', `${up} of ${c.nodes.length}`, `feature level ${c.level}`, up < c.nodes.length),
     tile('Commands per second', formatNumber(sum(c.nodes.map((n) => rate(n, 'commands')))), `${formatNumber(failures)} failed`, Boolean(failures)),
     tile('Commits per second', formatNumber(commitRate(c)), 'log entries'),
     tile('Largest lag', formatNumber(lag), lag === 1 ? 'log entry' : 'log entries', lagging),
-    tile('Keys', formatNumber(sum(c.partitions.map((p) => p.keys))), `in ${counted(c.partitions.length, 'partition', 'partitions')}`),
+    tile('Keys', formatNumber(sum(c.partitions.map((p) => p.keys))), `in ${counted(c.partitions.length, 'partition', 'partitions')}${eviction}`),
     c.lastBackup
       ? tile('Last backup', `${formatAge(age)} ago`, new Date(c.lastBackup * 1000).toLocaleString([], { dateStyle: 'short', timeStyle: 'short' }), age > BACKUP_MAX_AGE)
       : tile('Last backup', 'Never', 'see understudy backup', true),
@@ -198,7 +199,7 @@ function showNodes(c) {
     { title: 'Leads', numeric: true, cell: (n) => number(replicas.get(n.id)?.leads) },
     { title: 'Commands/s', numeric: true, cell: (n) => number(rate(n, 'commands')) },
     { title: 'Lag', numeric: true, cell: (n) => number(n.answered ? replicas.get(n.id)?.lag : undefined) },
-    { title: 'Data in memory', cell: (n) => (n.answered ? usage(n.dataBytes, n.maxMemory, MEMORY_NEARLY_FULL) : text('')) },
+    { title: 'Data in memory', cell: (n) => (n.answered ? usage(n.dataBytes, n.maxMemory, c.eviction ? 1 : MEMORY_NEARLY_FULL) : text('')) },
     { title: 'Disk used', cell: (n) => (n.diskSize ? usage(n.diskSize - n.diskFree, n.diskSize, DISK_NEARLY_FULL) : text('')) },
     { title: 'Sync', hidden: !c.nodes.some((n) => n.syncLatency), cell: syncLatency },
     { title: 'Uptime', cell: (n) => text(n.uptime ? formatAge(n.uptime) : '') },
