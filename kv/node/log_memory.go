@@ -47,6 +47,12 @@ func (c *Config) feedBytes() int {
 	return cmp.Or(c.FeedBytes, int(min(budget.Divide(c.MemoryBudget).Peers/4, feed.DefaultBytes)))
 }
 
+// trackingBytes returns the memory for the keys that clients track, which is a part of [budget.Shares.Clients].
+func (c *Config) trackingBytes() int {
+	const mostBytes = 128 << 20
+	return cmp.Or(c.TrackingBytes, int(min(budget.Divide(c.MemoryBudget).Clients/26, mostBytes)))
+}
+
 // logMemory is what a node knows about the memory of its logs.
 type logMemory struct {
 	shares         logShares

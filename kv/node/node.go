@@ -352,7 +352,7 @@ func (n *Node) start(ctx actors.Context) {
 		n.updateMembers()
 		ctx.Spawn(heartbeatsName, newHeartbeats(ctx.Self(), n.config))
 		ctx.Spawn(wire.FeedName, feed.New(n.config.feedBytes(), n.config.Scale))
-		ctx.Spawn(pubsub.Name, pubsub.NewActor(pubsub.Config{Maps: ctx.Self(), TrackingBytes: n.config.TrackingBytes, Scale: n.config.Scale}))
+		ctx.Spawn(pubsub.Name, pubsub.NewActor(pubsub.Config{Maps: ctx.Self(), TrackingBytes: n.config.trackingBytes(), Scale: n.config.Scale}))
 		ctx.Spawn(wire.CoordinatorName, coordinator.New(n.config.Map.InitialPartitions(), n.config.Router, n.workLimits()))
 		n.receiveSpace(ctx, spaceTick{})
 		n.startUsers(ctx)

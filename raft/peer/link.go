@@ -72,7 +72,7 @@ func (t *replyLanes) hasRoom(lane *replyLane, limit int, now time.Duration) bool
 func (p *Peer) waitsForLink(ctx actors.Context, r *read, resultBytes int) bool {
 	t, limit, node, now := &p.lanes, p.memory.limits.Replies, r.client.Ref.Node, p.input.Now
 	isLong := resultBytes > longReplyBytes && resultBytes <= mostRerunBytes
-	if !isLong || limit == 0 || r.replyBytes > 0 || node == ctx.Self().Node {
+	if !isLong || limit == 0 || r.heldBytes > 0 || node == ctx.Self().Node {
 		return false
 	}
 	if l := t.find(node); (l == nil || !t.hasRoom(l, limit, now)) && !p.reads.waiting(forLink) {
@@ -92,7 +92,7 @@ func (p *Peer) waitsForLink(ctx actors.Context, r *read, resultBytes int) bool {
 	}
 	ctx.Mark(markWaitsForLink)
 	l.waiting++
-	r.replyBytes = resultBytes
+	r.heldBytes = resultBytes
 	return true
 }
 
@@ -117,7 +117,7 @@ func (p *Peer) pollLinks(ctx actors.Context) {
 		}
 		switch {
 		case hasRoom:
-			l.pending, t.pause = l.pending+r.replyBytes, leastLinkPause
+			l.pending, t.pause = l.pending+r.heldBytes, leastLinkPause
 			p.moveRead(r, linkCleared)
 		case now-l.movedAt >= maxStall:
 			p.answerRead(ctx, r, overloaded)

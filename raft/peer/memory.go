@@ -47,7 +47,8 @@ type LogMemory struct {
 	Long int
 	// Unsynced says that the log has entries that are not durable yet, and so cannot be released.
 	Unsynced bool
-	// Replaceable is what a new snapshot would free. It is zero while a snapshot is written.
+	// Replaceable is what a new snapshot would free. It is zero while a snapshot is written, and starts from zero after a
+	// failure, so that the attempts do not keep a full disk busy.
 	Replaceable int
 	// State is the memory of the state machine, which Total does not include.
 	State int
@@ -185,8 +186,8 @@ func (p *Peer) reportLogMemory(ctx actors.Context) {
 		if p.status.Role != raft.Leader {
 			now.Received = max(m.log.Long-m.limits.Cached, 0)
 		}
-		if p.snapshots.capturing == nil {
-			now.Replaceable = p.fixedBytes(p.applied - min(p.snapshots.newestIndex, p.applied))
+		if s := &p.snapshots; s.capturing == nil {
+			now.Replaceable = p.fixedBytes(p.applied - min(max(s.newestIndex, s.begunIndex), p.applied))
 		}
 	}
 	now.Total = m.log.Long + m.log.Fixed + now.Pending + now.Waiting + p.preservedBytes()

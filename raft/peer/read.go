@@ -16,12 +16,13 @@ type read struct {
 	client       client
 	query        []byte
 	atFollower   bool       // see [message.Request.AtFollower]
+	replyBytes   int        // see [message.Request.ReplyBytes]
 	reached      raft.Stamp // the session's position, or zero
 	linearizable bool
 	at           raft.Stamp    // the wall clock at its first attempt, or zero
 	lockedAt     time.Duration // when it last met a lock, or began to wait for memory
 	noticeAt     time.Duration // see [noticeRound.notify]
-	replyBytes   int           // the length of its result, if it has waited for its link
+	heldBytes    int           // the length of its result, if it has waited for its link
 }
 
 // inSession reports whether r is a session read, which any replica may answer.
@@ -133,7 +134,7 @@ func (t *readTable) all() (reads []*read) {
 // receiveRead accepts a query.
 func (p *Peer) receiveRead(q *message.Request, c client) {
 	p.reads.lastNumber++
-	r := &read{number: p.reads.lastNumber, client: c, query: q.Body, atFollower: q.AtFollower}
+	r := &read{number: p.reads.lastNumber, client: c, query: q.Body, atFollower: q.AtFollower, replyBytes: q.ReplyBytes}
 	if p.sequential != nil {
 		r.reached, r.linearizable = max(q.Reached, q.Close), q.Reached == 0
 	}
@@ -292,15 +293,19 @@ func (p *Peer) runRead(ctx actors.Context, r *read) {
 // finishRead answers a read that has run, or makes it wait again. As in [Expiring.ReadAt], ok is false if the read has
 // met an expired key.
 func (p *Peer) finishRead(ctx actors.Context, r *read, result []byte, ok bool) {
+	isTooLong := r.replyBytes > 0 && len(result) > r.replyBytes
 	switch {
 	case ok && p.budgeted.NeedsMemory(result):
 		ctx.Mark(markAwaitsMemory)
 		r.lockedAt = p.input.Now
 		p.moveRead(r, neededMemory)
-	case ok && p.waitsForLink(ctx, r, len(result)):
+	case ok && !isTooLong && p.waitsForLink(ctx, r, len(result)):
 		p.moveRead(r, metFullLink)
 	case ok && !p.locking.MetLock(result):
 		response := message.Response{Outcome: message.Done, Body: result}
+		if isTooLong {
+			response.Body, response.Length = nil, len(result)
+		}
 		if r.inSession() {
 			response.Observed = p.recordSessionRead()
 		}

@@ -21,6 +21,7 @@ type LogSize struct {
 // snapshotState is what a peer knows about snapshots.
 type snapshotState struct {
 	newestIndex  raft.Index // the index of the newest snapshot that was captured or restored
+	begunIndex   raft.Index // the index of the last capture that began, even if it has failed
 	newestBytes  int        // the length of that snapshot
 	damagedIndex raft.Index // the index of the last snapshot that was found damaged
 	appliedBytes int        // applied since the last capture began, with overhead
@@ -119,6 +120,7 @@ func (p *Peer) maybeCapture(ctx actors.Context) {
 	s.capturing = &capture{snapshot: next, state: p.machine.Capture(), logBytes: s.appliedBytes, estimate: p.estimateSnapshot()}
 	p.space.retire(s.appliedData(), false)
 	p.space.olderLogBytes, p.space.retired = p.logBytes(), 0
+	s.begunIndex = next.Index
 	s.requested, s.appliedBytes = false, 0
 	s.capturedWork = s.countedWork
 	p.writePiece(ctx)

@@ -9,8 +9,7 @@ import (
 )
 
 // watchLogMemory checks that the logs of each server stay within their share, if the plan sets one. It leaves out the entries
-// that are not durable and the values that a snapshot keeps, because one command of a plan may exceed the whole share. A full or failing
-// disk prevents the snapshots that free short entries, so there the check applies only to the data of long entries.
+// that are not durable and the values that a snapshot keeps, because one command of a plan may exceed the whole share.
 func (r *run) watchLogMemory() {
 	share := logBytes(r.plan.Limits)
 	if share == 0 {
@@ -35,7 +34,7 @@ func (r *run) watchLogMemory() {
 		for _, m := range reports[e.Node] { // any order: a sum
 			replaceable += m.Replaceable
 		}
-		if replaceable > 4*share && r.plan.Volume() == 0 {
+		if replaceable > 4*share {
 			r.failf(check.LogsWithinShare, "node %v takes no snapshot although that would free %d bytes; its logs may use %d bytes", e.Node, replaceable, share)
 		}
 	})
