@@ -29,6 +29,9 @@ type Options struct {
 	StallTimeout time.Duration
 	// Progress, unless nil, is called several times a second, by one goroutine at a time. It must not block.
 	Progress func(Progress)
+	// BeforeReplay, unless nil, is called before the first partition is loaded into memory, and its error ends the backup. The
+	// backup of a single partition usually loads nothing.
+	BeforeReplay func() error
 }
 
 // Progress says how far a backup is.
@@ -76,7 +79,7 @@ func Write(ctx context.Context, cluster *router.Client, out *os.File, o Options)
 		return Result{}, err
 	}
 	newStore := func(int) *kv.Store { return kv.New() }
-	result, header, err := writeCut(ctx, cut, began, spool, newStore, &steadyWriter{file: out}, o.Progress)
+	result, header, err := writeCut(ctx, cut, began, spool, newStore, &steadyWriter{file: out}, o)
 	if err != nil {
 		return Result{}, err
 	}
@@ -90,7 +93,7 @@ func Write(ctx context.Context, cluster *router.Client, out *os.File, o Options)
 // simulated clusters, whose data is small. The other arguments are as for [Cut.Replay].
 func (c Cut) RDB(began time.Time, spool io.ReaderAt, empty func(partition int) *kv.Store) ([]byte, error) {
 	var file bytes.Buffer
-	_, header, err := writeCut(context.Background(), c, began, spool, empty, &file, func(Progress) {})
+	_, header, err := writeCut(context.Background(), c, began, spool, empty, &file, Options{Progress: func(Progress) {}})
 	if err != nil {
 		return nil, err
 	}
@@ -126,7 +129,7 @@ const (
 
 // writeCut converts a cut to the RDB format. The caller must overwrite the start of the output with the header.
 func writeCut(
-	ctx context.Context, cut Cut, began time.Time, spool io.ReaderAt, newStore func(int) *kv.Store, out io.Writer, progress func(Progress),
+	ctx context.Context, cut Cut, began time.Time, spool io.ReaderAt, newStore func(int) *kv.Store, out io.Writer, o Options,
 ) (result Result, header []byte, err error) {
 	result = Result{Time: began, Partitions: len(cut.Partitions)}
 	file := &countingWriter{to: out}
@@ -146,13 +149,13 @@ func writeCut(
 				result.Expiring++
 			}
 			if result.Keys++; result.Keys%keysPerCheck == 0 {
-				progress(Progress{true, partition, result.Partitions, file.bytes})
+				o.Progress(Progress{true, partition, result.Partitions, file.bytes})
 				if w.Err() != nil || ctx.Err() != nil {
 					break
 				}
 			}
 		}
-		progress(Progress{true, partition + 1, result.Partitions, file.bytes})
+		o.Progress(Progress{true, partition + 1, result.Partitions, file.bytes})
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
@@ -160,6 +163,9 @@ func writeCut(
 	}
 	spool = cancelableReader{ctx, spool}
 	streamed, err := cut.Stream(spool, empty, write)
+	if err == nil && !streamed && o.BeforeReplay != nil {
+		err = o.BeforeReplay()
+	}
 	if err == nil && !streamed {
 		err = cut.Replay(spool, empty, func(partition int, s *kv.Store) error {
 			wasLarge = s.MemoryBytes() > collectBytes

@@ -9,6 +9,7 @@ import (
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/journal"
 	"github.com/understudy-kv/understudy/raft/peer"
+	"github.com/understudy-kv/understudy/raft/snapshot"
 )
 
 // logShares divides [budget.Shares.Logs] among its uses, in bytes for all replicas together. The comments give the parts in
@@ -73,6 +74,12 @@ func (n *Node) startLogMemory(ctx actors.Context) {
 
 // logMemoryBytes returns the use of [budget.Shares.Logs], without the buffers of the journal.
 func (n *Node) logMemoryBytes() int { return n.logMemory.sum.Total }
+
+// snapshotPieceBytes returns a length at which the pieces fit into memory if all replicas write a snapshot at once.
+func (n *Node) snapshotPieceBytes() int {
+	const leastBytes, piecesPerSnapshot = 64 << 10, 2
+	return min(max(n.logMemory.shares.capture/piecesPerSnapshot/n.config.Map.Span(), leastBytes), snapshot.PieceBytes)
+}
 
 // logLimits returns the limits of a replica whose state takes the given memory.
 func (n *Node) logLimits(stateBytes int) peer.LogLimits {

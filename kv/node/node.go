@@ -437,7 +437,7 @@ func (n *Node) spawn(ctx actors.Context, group raft.GroupID, s raft.State) {
 		MaxPending:    n.config.MaxPending,
 		OnLongJob:     n.config.OnLongJob,
 		SnapshotBytes: n.config.SnapshotBytes,
-		PieceBytes:    n.config.PieceBytes,
+		PieceBytes:    cmp.Or(n.config.PieceBytes, n.snapshotPieceBytes()),
 		MemoryStep:    n.memoryStep(),
 		Full:          n.full,
 		Work:          n.workLimits(),

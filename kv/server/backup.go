@@ -12,6 +12,7 @@ import (
 	"strconv"
 
 	"github.com/understudy-kv/understudy/kv/backup"
+	"github.com/understudy-kv/understudy/kv/internal/budget"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/server/status"
 	"github.com/understudy-kv/understudy/kv/wire"
@@ -21,7 +22,12 @@ import (
 // I/O. Its files are unlinked temporary files in the data directory.
 func (s *Server) takeBackup(ctx context.Context) (io.ReadCloser, int64, error) {
 	c := &s.config
-	if err := checkRoomForBackup(s.partitionSizes(ctx), s.monitor.State().Disk, freeMemory()); err != nil {
+	sizes := s.partitionSizes(ctx)
+	memory := s.memoryForBackup()
+	if len(sizes) == 1 { // its keys are streamed, unless the backup calls BeforeReplay
+		memory = math.MaxUint64
+	}
+	if err := checkRoomForBackup(sizes, s.monitor.State().Disk, memory); err != nil {
 		return nil, 0, err
 	}
 	config := router.Config{TLS: c.security.peers.TLS, Secret: c.security.peers.Secret, SecretOptional: c.security.peers.SecretOptional, Log: c.log}
@@ -35,7 +41,9 @@ func (s *Server) takeBackup(ctx context.Context) (io.ReadCloser, int64, error) {
 	if err != nil {
 		return nil, 0, err
 	}
-	result, err := backup.Write(ctx, cluster, file.File, backup.Options{SpoolDir: c.dir})
+	result, err := backup.Write(ctx, cluster, file.File, backup.Options{
+		SpoolDir: c.dir, BeforeReplay: func() error { return checkRoomForBackup(sizes, wire.DiskStatus{}, s.memoryForBackup()) },
+	})
 	if err == nil {
 		_, err = file.Seek(0, io.SeekStart)
 	}
@@ -44,6 +52,14 @@ func (s *Server) takeBackup(ctx context.Context) (io.ReadCloser, int64, error) {
 		return nil, 0, err
 	}
 	return file, result.Bytes, nil
+}
+
+// memoryForBackup returns the free memory for [checkRoomForBackup], which lets a partition take a quarter of it. Within the
+// budget, a partition may take half of the share for work, and what the node's own data leaves of the share for data.
+func (s *Server) memoryForBackup() uint64 {
+	shares := budget.Divide(s.config.memoryBudget)
+	unused := uint64(shares.Data) - min(s.monitor.State().DataBytes(), uint64(shares.Data))
+	return min(freeMemory(), 4*(uint64(shares.Work/2)+unused))
 }
 
 // partitionSizes returns the memory that each partition takes on the nodes that answer.
