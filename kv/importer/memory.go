@@ -15,10 +15,3 @@ func dataBytes(it *rdb.Item) int64 {
 	}
 	return n + int64(it.Longest)
 }
-
-// nodeBytes estimates the memory of a node under sustained writes, by the table in docs/operations.md.
-func nodeBytes(data int64) int64 {
-	const leastLogs, leastGarbage, clients = 80 << 20, 200 << 20, 256 << 20
-	heap := data + max(data, leastLogs)
-	return heap + max(heap/3, leastGarbage) + clients
-}

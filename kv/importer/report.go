@@ -12,6 +12,7 @@ import (
 
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/collection"
+	"github.com/understudy-kv/understudy/kv/internal/budget"
 	"github.com/understudy-kv/understudy/kv/internal/rdb"
 )
 
@@ -30,7 +31,7 @@ type Report struct {
 	// NotSelected counts the keys of a file or snapshot that are outside the [Selection].
 	NotSelected int64 `json:"notSelected"`
 	// DataBytes estimates what the keys count toward the memory limit of a node that holds all of them. NodeBytes
-	// estimates the memory that such a node needs under load.
+	// is the smallest memory budget of such a node.
 	DataBytes int64 `json:"dataBytes"`
 	NodeBytes int64 `json:"nodeBytes"`
 	// Written counts the keys that the cluster has confirmed.
@@ -193,7 +194,7 @@ func (t *tally) report() Report {
 			r.Databases = append(r.Databases, d)
 		}
 	}
-	r.NodeBytes = nodeBytes(r.DataBytes)
+	r.NodeBytes = budget.For(r.DataBytes)
 	for _, what := range slices.Sorted(maps.Keys(t.omissions)) {
 		r.LeftOut = append(r.LeftOut, *t.omissions[what])
 	}

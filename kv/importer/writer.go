@@ -172,7 +172,7 @@ func (w *writer) flush() error {
 }
 
 var (
-	errMemoryFull = errors.New("a node has reached its memory limit; raise --max-memory or add nodes")
+	errMemoryFull = errors.New("a node has reached its memory limit; raise --max-memory or --memory-budget, or add nodes")
 	errDiskFull   = errors.New("the disk of a node is full; free some space or add nodes")
 )
 

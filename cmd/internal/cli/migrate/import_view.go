@@ -118,7 +118,7 @@ func (r importResult) printEviction(out io.Writer) {
 func (r importResult) printMemory(out io.Writer) {
 	if r.Keys > 0 {
 		fmt.Fprintf(out, "The keys need about %s of --max-memory on a node that holds all of them.\n", estimatedSize(r.DataBytes))
-		fmt.Fprintf(out, "Under load, such a node needs about %s of memory in total.\n", estimatedSize(r.NodeBytes))
+		fmt.Fprintf(out, "Such a node needs a memory budget of at least %s.\n", estimatedSize(r.NodeBytes))
 	}
 }
 
