@@ -34,7 +34,7 @@ ifeq ($(filter go1.26% go1.27%,$(GO_VERSION)),)
 frontend commands coverage mutants fastmutants: export GOTOOLCHAIN = $(CI_TOOLCHAIN)
 endif
 
-.PHONY: cross-check help build release dev test check foreground background fmt vet static unit long schemas interop race sim frontend commands coverage mutants fastmutants zoo fastzoo fuzz suite hosts libraries apps record bench chart
+.PHONY: cross-check help build release dev test check foreground background fmt vet static unit long schemas interop race sim frontend commands coverage mutants fastmutants zoo fastzoo fuzz suite hosts libraries apps record bench bench-memory chart
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-12s %s\n", $$1, $$2}' Makefile
@@ -198,6 +198,11 @@ bench: build ## drive clusters of three processes, in turns with redis-server if
 	bin/understudy bench --partitions 1,16 --routing leader --mix put,worker --connections 1 $(BESIDE_REDIS)
 	bin/understudy bench --partitions 1 --routing leader $(FILL) $(BESIDE_REDIS)
 	$(if $(BESIDE_REDIS),$(MAKE) cross-check FACTORS=3)
+
+bench-memory: build ## measure peak memory at budgets of 512 MiB and 4 GiB (needs 14 GiB), and eviction
+	bin/understudy bench budget --loads all
+	bin/understudy bench budget --budget 4GiB
+	bin/understudy bench eviction $(BESIDE_REDIS)
 	bin/understudy bench --partitions 1 --mix script,xadd,publish --connections 64 --value-bytes 16 $(BESIDE_REDIS)
 	bin/understudy bench keyspace
 	$(if $(BESIDE_REDIS),bin/understudy bench migration)
