@@ -102,6 +102,10 @@ func (s *server) serve(ctx context.Context) {
 	if err != nil {
 		return // the node has crashed
 	}
+	var memoryBudget int64
+	if config.Scale != 0 { // the scale reduces its parts further, so that a few clients have to wait for memory
+		memoryBudget = 512 << 20
+	}
 	redis := resp.New(resp.Config{
 		Store: preemptedStore{store, c}, ReadDirect: store.DirectReads(s.asker), Self: uint64(s.node), Version: "simulated", Users: s.users, Directory: store,
 		Confirm: store.Confirm, WatchService: store.WatchService,
@@ -109,7 +113,7 @@ func (s *server) serve(ctx context.Context) {
 		Backup:   s.takeBackup,
 		Hearings: func() []wire.Hearing { return s.hearings(ctx, store) },
 		KeyOrder: c.settings.KeyOrder,
-		Scale:    config.Scale,
+		Scale:    config.Scale, MemoryBudget: memoryBudget,
 		// These are zero, which selects the defaults, unless the plan limits the load.
 		MaxTotalInFlightBytes: config.LimitBytes, MaxTotalUnreadBytes: config.LimitBytes, MaxResultBytes: config.LimitBytes,
 		LongValueBytes: cmp.Or(c.settings.LongValueBytes, config.LimitBytes/64),

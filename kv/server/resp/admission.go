@@ -78,7 +78,7 @@ type admitted struct {
 func (c *conn) admit(spec *command, args [][]byte) (_ admitted, ok bool) {
 	o := &c.options
 	userIsCurrent := c.access.users == c.server.users.current.Load()
-	runsNow := c.tx == nil && !o.asking && c.incomingBytes == 0
+	runsNow := c.tx == nil && !o.asking && c.incoming.bytes == 0
 	hasPlainReply := !o.noReplies && o.skipReplies == 0 && !c.tracksReads()
 	if !userIsCurrent || !runsNow || !hasPlainReply {
 		return admitted{}, false

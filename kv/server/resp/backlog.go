@@ -1,10 +1,12 @@
 package resp
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/understudy-kv/understudy/actors/socket"
 	"github.com/understudy-kv/understudy/kv/reply"
 )
 
@@ -28,7 +30,7 @@ type backlog struct {
 
 	mu      sync.Mutex
 	buffers [][]byte
-	bytes   int64 // the size of the buffers, as reserved from server.unreadReplies
+	bytes   int64 // the size of the buffers, as reserved from commonPool
 	closed  bool  // nothing will be added, and the sending goroutine closes the connection
 	linger  bool  // the close lets the client read the last reply
 	broken  bool  // nothing more will be sent
@@ -44,6 +46,9 @@ const stuckTime = 20 * time.Millisecond
 func (w *replyWriter) handOver() {
 	since := w.sendingSince.Load()
 	if since == 0 || time.Now().UnixNano()-since < int64(stuckTime) {
+		return
+	}
+	if w.server.memory.pools[commonPool].free.Load() <= w.bytesToLeave() && !socket.MayHaveInput(w.socket) {
 		return
 	}
 	b := &w.backlog
@@ -65,6 +70,16 @@ func (w *replyWriter) handOver() {
 	}
 }
 
+// bytesToLeave returns how much of commonPool a backlog must leave free. A client that has sent everything can continue without
+// a backlog, so it gets only memory that is plentiful.
+func (w *replyWriter) bytesToLeave() int64 {
+	size := w.server.memory.pools[commonPool].size
+	if socket.MayHaveInput(w.socket) {
+		return size / 16
+	}
+	return size * 3 / 4
+}
+
 // sendBacklog writes the backlog until it is empty.
 func (w *replyWriter) sendBacklog() {
 	for {
@@ -75,7 +90,7 @@ func (w *replyWriter) sendBacklog() {
 		if buf == nil {
 			return
 		}
-		ok := w.write(buf, time.Now())
+		ok := w.write(buf)
 		w.releaseUnread(int64(cap(buf)))
 		if !ok {
 			w.backlog.abandon()
@@ -127,31 +142,40 @@ func (b *backlog) close(linger bool) bool {
 // active, in which case the caller can send the output itself.
 func (w *replyWriter) keep(out output) (result sendResult, kept bool) {
 	b := &w.backlog
-	if len(out.buf) == 0 || b.appendToLast(out.buf) {
+	isPlain := len(out.shared) == 0
+	if len(out.buf) == 0 || (isPlain && b.appendToLast(out.buf)) {
 		w.release(out)
-		w.encoder.Buf = out.buf[:0]
 		return sent, true
 	}
-	if len(out.buf) < w.server.sizes.flushBytes/2 {
+	if isPlain && len(out.buf) < w.server.sizes.flushBytes/2 {
 		out.buf = append(make([]byte, 0, w.server.sizes.flushBytes), out.buf...) // others will be appended
 	}
-	size := int64(cap(out.buf))
-	if !w.reserveUnread(size) {
-		if w.queue.broken.Load() {
+	var size int64
+	for part := range out.parts() {
+		size += int64(cap(part))
+	}
+	reserved := min(size, out.memory[commonPool]) // that memory moves to the backlog
+	if !w.reserveUnread(size, reserved) {
+		switch {
+		case w.queue.broken.Load():
 			return failed, true
+		case !b.active.Load():
+			return sent, false
 		}
 		w.overflow()
 		return overflowed, true
 	}
 	b.mu.Lock()
 	if kept = b.active.Load(); kept {
-		b.buffers = append(b.buffers, out.buf)
+		b.buffers = slices.AppendSeq(b.buffers, out.parts())
 	}
 	b.mu.Unlock()
 	if !kept {
-		w.releaseUnread(size)
+		w.countUnread(-size)
+		w.account.release(commonPool, size-reserved)
 		return sent, false
 	}
+	out.memory[commonPool] -= reserved
 	w.release(out)
 	return sent, true
 }
@@ -171,48 +195,46 @@ func (b *backlog) appendToLast(bytes []byte) bool {
 	return true
 }
 
-// reserveUnread reserves memory for unread replies. It waits as long as the client keeps reading, and reports false if
-// the client reads nothing.
-func (w *replyWriter) reserveUnread(bytes int64) bool {
+// reserveUnread reserves memory for unread replies, of which a part is reserved already. It waits as long as the client keeps
+// reading or sends nothing more. It also reports false once the backlog has been sent.
+func (w *replyWriter) reserveUnread(bytes, reserved int64) bool {
 	b, c := &w.backlog, &w.server.config
-	bytes = min(bytes, int64(c.MaxTotalUnreadBytes)) // more would never be granted
-	for {
-		written := b.written.Load()
-		b.mu.Lock()
-		allowed := b.bytes == 0 || b.bytes+bytes <= int64(c.MaxUnreadBytes)
-		if allowed {
-			b.bytes += bytes
+	written, readAt := b.written.Load(), time.Now()
+	for b.active.Load() && !w.queue.broken.Load() {
+		own, all := w.countUnread(bytes)
+		allowed := (own == bytes || own <= int64(c.MaxUnreadBytes)) && (all == bytes || all <= int64(c.MaxTotalUnreadBytes))
+		if allowed && (bytes == reserved || w.account.try(commonPool, bytes-reserved, w.bytesToLeave())) {
+			return true
 		}
-		b.mu.Unlock()
-		if allowed {
-			if w.server.unreadReplies.acquire(w.queue.abandoned, bytes, c.MemoryTimeout) {
-				return true
-			}
-			b.mu.Lock()
-			b.bytes -= bytes
-			b.mu.Unlock()
-		} else {
-			select {
-			case <-b.space:
-				continue // the signal may be older than this wait, so it does not end the client's time to read
-			case <-w.queue.abandoned:
-			case <-time.After(c.MemoryTimeout):
-			}
-		}
-		if w.queue.broken.Load() || (b.written.Load() == written && b.active.Load()) {
+		w.countUnread(-bytes)
+		if now := b.written.Load(); now != written || !socket.MayHaveInput(w.socket) {
+			written, readAt = now, time.Now()
+		} else if time.Since(readAt) >= c.MemoryTimeout {
 			return false
 		}
+		select {
+		case <-b.space:
+		case <-w.queue.abandoned:
+		case <-time.After(w.server.reclaimInterval() / 4):
+		}
 	}
+	return false
+}
+
+// countUnread adds to the size of the backlog, and returns that size and the total of all backlogs.
+func (w *replyWriter) countUnread(bytes int64) (own, all int64) {
+	b := &w.backlog
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.bytes += bytes
+	return b.bytes, w.server.memory.unreadBytes.Add(bytes)
 }
 
 // releaseUnread releases memory, and signals that the client is reading replies.
 func (w *replyWriter) releaseUnread(bytes int64) {
 	b := &w.backlog
-	bytes = min(bytes, int64(w.server.config.MaxTotalUnreadBytes))
-	b.mu.Lock()
-	b.bytes -= bytes
-	b.mu.Unlock()
-	w.server.unreadReplies.release(bytes)
+	w.countUnread(-bytes)
+	w.account.release(commonPool, bytes)
 	b.written.Add(1)
 	select {
 	case b.space <- struct{}{}:
@@ -224,16 +246,16 @@ func (w *replyWriter) releaseUnread(bytes int64) {
 // reads the error only after it has written all its commands, so the remaining commands are read and discarded.
 func (w *replyWriter) overflow() {
 	w.server.config.Log.Warn("closing a Redis connection: the client keeps sending commands without reading the replies",
-		"client", w.socket.RemoteAddr(), "bytes", w.backlog.bytes)
+		"client", w.socket.RemoteAddr(), "bytes", w.backlog.size())
 	var e reply.Writer
 	e.Error("ERR closing the connection because too many replies are unread: this command and later ones may or may not have taken effect. " +
-		"Read replies while sending a long pipeline")
+		"Read replies while sending a long pipeline, or raise --memory-budget")
 	b := &w.backlog
 	b.overflowed.Store(true)
-	w.server.unreadReplies.release(-int64(cap(e.Buf))) // this may exceed the budget by a few bytes
+	w.account.overdraw(int64(cap(e.Buf)))
+	w.countUnread(int64(cap(e.Buf)))
 	b.mu.Lock()
 	b.buffers = append(b.buffers, e.Buf)
-	b.bytes += int64(cap(e.Buf))
 	b.closed, b.linger = true, true
 	active := b.active.Load()
 	b.mu.Unlock()
@@ -255,13 +277,17 @@ func (w *replyWriter) overflow() {
 
 // extendWriteDeadline gives a client that sends commands more time to read replies.
 func (w *replyWriter) extendWriteDeadline(now time.Time) {
-	if w.backlog.active.Load() {
+	if !w.backlog.active.Load() {
+		return
+	}
+	w.extendedAt.Store(now.UnixNano())
+	if !w.repeatsWrites() {
 		_ = w.socket.SetWriteDeadline(now.Add(w.server.config.WriteTimeout))
 	}
 }
 
-// releaseBacklog releases the memory of replies that were never written. No other goroutine uses the backlog any more.
+// releaseBacklog drops the replies that were never written. No other goroutine uses the backlog any more.
 func (w *replyWriter) releaseBacklog() {
-	w.server.unreadReplies.release(w.backlog.bytes)
-	w.backlog.bytes, w.backlog.buffers = 0, nil
+	w.countUnread(-w.backlog.bytes)
+	w.backlog.buffers = nil
 }

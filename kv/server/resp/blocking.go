@@ -35,6 +35,7 @@ type blockedCall struct {
 	answered chan struct{}
 
 	repeatBytes int // the length of each copy that Repeats counts
+	keptBytes   int
 }
 
 // An unblockReason determines the reply of a command that is unblocked before its timeout.
@@ -59,11 +60,15 @@ func (r *request) block(op kv.Op) {
 		r.fail(fmt.Sprintf("ERR a blocking command of %d bytes exceeds the limit of %d", op.Bytes(), maxBlockingBytes))
 		return
 	}
-	// A blocked command must not hold memory that other connections wait for. The store limits the memory of all
-	// waiters.
-	r.bytes = min(op.Bytes(), r.conn.server.sizes.ownBytes)
+	// A blocked command must not hold memory that other connections wait for.
+	keptBytes := blockedBytes + 2*op.Bytes() + max(len(op.Args)-3, 0)*nameBytes
+	if !r.conn.account.keep(keptBytes) {
+		r.fail(noMemory)
+		return
+	}
+	r.bytes = 0
 	b, s := &blockedCall{command: r.spec, args: slices.Clone(r.args), answered: make(chan struct{})}, r.conn.server
-	b.Ops, b.Block = []kv.Op{op}, true
+	b.Ops, b.Block, b.keptBytes = []kv.Op{op}, true, keptBytes
 	r.conn.offerRepeats(b)
 	r.addCall(&b.Call)
 	b.Parked = func() {
@@ -75,10 +80,22 @@ func (r *request) block(op kv.Op) {
 			s.blocked.Add(-1)
 			r.disconnectIfOutOfService()
 		}
+		r.chargePopped()
 		r.callDone(s.uptime())
 	}
 	r.call.Ops, r.blocked, r.render = b.Ops, b, renderBlocked
 	r.conn.blocked.Store(b)
+}
+
+// chargePopped takes memory for the results of a blocking command. They are never dropped, because an element would be lost.
+func (r *request) chargePopped() {
+	bytes := 0
+	for i := range r.blocked.Results {
+		bytes += len(r.blocked.Results[i].Value)
+	}
+	if bytes > r.conn.server.ownBytes() && r.conn.account.overdraw(int64(bytes)) {
+		r.room[commonPool] += int64(bytes)
+	}
 }
 
 // renderBlocked writes the popped element, even if the command was unblocked in the meantime, or the reason why nothing
@@ -126,7 +143,7 @@ func (c *conn) receiveBlocked(b *blockedCall) error {
 		if c.replies.shuttingDown.Load() || !c.isOpen() {
 			return net.ErrClosed
 		}
-		if c.parser.UnparsedBytes() < ownBytes {
+		if c.parser.UnparsedBytes() < ownBytes && c.mayReceiveMore() {
 			if _, err := c.read(); err != nil && !b.isAnswered() {
 				return err
 			}
@@ -143,6 +160,7 @@ func (c *conn) receiveBlocked(b *blockedCall) error {
 	if unblockReason(b.reason.Load()) == asClosed {
 		return net.ErrClosed // the client would mistake the next reply for this command's reply
 	}
+	c.account.forget(b.keptBytes)
 	c.skipRepeats(b)
 	c.blocked.Store(nil)
 	return nil

@@ -23,6 +23,7 @@ type conn struct {
 	id       uint64
 	created  time.Time
 	parser   *parser.Parser
+	account  account
 	queue    queue
 	throttle throttle
 	replies  replyWriter
@@ -33,7 +34,7 @@ type conn struct {
 	options        clientOptions
 	tx             *transaction // since MULTI, or nil
 	watch          watch
-	incomingBytes  int  // the bytes of server.incoming that it holds
+	incoming       incoming
 	hasDeadline    bool // the socket has a deadline for the next read
 	closing        bool // nothing more is parsed
 	ordered        bool // all its commands keep their order: see order.go
@@ -48,6 +49,8 @@ type conn struct {
 	blocked     atomic.Pointer[blockedCall] // nothing is parsed until it is answered
 	lastActive  atomic.Int64                // when it last sent something, in nanoseconds of Unix time
 	lastCommand atomic.Pointer[command]     // for CLIENT LIST
+	progressAt  atomic.Int64                // when it last got memory for a command or sent progressBytes, in the same unit
+	awaitsRest  atomic.Bool                 // the reader holds memory for a command, and waits for the socket
 	queued      atomic.Int32                // commands since MULTI, or -1
 	info        connInfo
 
@@ -90,31 +93,56 @@ func newConn(s *Server, socket net.Conn) *conn {
 	c.lastActive.Store(c.created.UnixNano())
 	c.queued.Store(-1)
 	c.remoteAddr = sync.OnceValue(func() string { return socket.RemoteAddr().String() })
+	c.account.conn, c.parser.LimitNote = c, s.memory.limitNote
 	c.queue.init(s)
 	c.throttle.init(s)
-	c.queue.onStuck = c.replies.handOver
+	c.queue.writer, c.replies.account = &c.replies, &c.account
 	c.replies.server, c.replies.socket, c.replies.queue, c.replies.throttle = s, socket, &c.queue, &c.throttle
 	return c
 }
 
-// serve runs the connection until it ends.
+// serve begins the connection.
 func (c *conn) serve() {
-	defer c.server.removeConn(c)
 	c.replies.running.Add(1)
 	go c.replies.run()
-	if c.startLogin() == nil {
-		c.run()
+	c.closing = c.startLogin() != nil
+	go c.resume() // a handshake leaves a large stack
+}
+
+// resume runs the connection until it ends, or continues it in a new goroutine.
+func (c *conn) resume() {
+	for c.isOpen() {
+		c.runBatch(c.receive())
+		if c.isOpen() && c.server.memory.crowded.Load() {
+			c.shrink()
+			go c.resume() // the runtime would shrink this goroutine's stack only slowly
+			return
+		}
 	}
+	c.end()
+}
+
+// shrink gives up the buffers that a connection does not need while it waits for its client.
+func (c *conn) shrink() {
+	c.parser.Shrink()
+	c.pipeline.requests, c.pipeline.calls = nil, nil
+}
+
+// end releases everything after the last command.
+func (c *conn) end() {
+	defer c.server.removeConn(c)
 	c.server.unblock(c.blocked.Load(), asClosed)
 	c.endPushes()
 	c.queue.close()
 	c.replies.running.Wait()
+	c.queue.abandon()
+	c.replies.abandonRooms()
 	c.discardPushes()
 	c.replies.releaseBacklog()
 	c.queue.releaseShared()
 	c.throttle.close()
 	c.endTransaction()
-	c.releaseIncoming(0)
+	c.account.close()
 }
 
 // isOpen reports whether commands are still accepted, and their replies written.
@@ -124,6 +152,11 @@ func (c *conn) isOpen() bool { return !c.closing && !c.queue.broken.Load() }
 func (c *conn) receive() error {
 	if b := c.blocked.Load(); b != nil {
 		return c.receiveBlocked(b)
+	}
+	c.releaseIncoming()
+	if !c.mayReceiveMore() {
+		c.closeWithError(noMemory)
+		return net.ErrClosed
 	}
 	for {
 		if err := c.setReadDeadline(); err != nil {
@@ -137,7 +170,7 @@ func (c *conn) receive() error {
 		if n > 0 {
 			return err
 		}
-		waitsForReply := !c.queue.empty() && c.incomingBytes == 0 && !c.unauthenticated
+		waitsForReply := !c.queue.empty() && c.incoming.bytes == 0 && !c.unauthenticated
 		if !errors.Is(err, os.ErrDeadlineExceeded) || !(waitsForReply || admitted) {
 			return err
 		}
@@ -147,12 +180,18 @@ func (c *conn) receive() error {
 
 // read hands the parser what one read of the socket returns.
 func (c *conn) read() (int, error) {
+	c.parser.SetAllowance(c.server.ownBytes())
+	if c.incoming.bytes > 0 {
+		c.awaitsRest.Store(true)
+		defer c.awaitsRest.Store(false)
+	}
 	n, err := c.socket.Read(c.parser.Buffer())
 	if n > 0 {
 		now := time.Now()
 		c.lastActive.Store(now.UnixNano())
 		c.server.received.Add(uint64(n))
 		c.replies.extendWriteDeadline(now)
+		c.noteProgress(n, now)
 		c.parser.Received(n)
 	}
 	return n, err
@@ -183,7 +222,7 @@ func (c *conn) setReadDeadline() error {
 	if c.subscriptions.active || c.monitoring.Load() {
 		timeout = 0
 	}
-	if sending := c.server.config.WriteTimeout; c.incomingBytes > 0 && (timeout == 0 || sending < timeout) {
+	if sending := c.server.config.WriteTimeout; c.incoming.bytes > 0 && (timeout == 0 || sending < timeout) {
 		timeout = sending
 	}
 	if timeout == 0 {
@@ -243,37 +282,6 @@ func (c *conn) await(r *request, ops []kv.Op) bool {
 	}
 	r.call.Ops, r.call.Results, r.call.Err = ops, call.Results, call.Err
 	return true
-}
-
-// reserveIncoming reserves memory until the connection holds total bytes for commands that are not in flight: the
-// queued commands of a transaction, and the command that is being received. It never asks for more than the whole
-// budget, because it would wait forever.
-func (c *conn) reserveIncoming(total int) bool {
-	more := min(total, c.server.config.MaxTotalInFlightBytes) - c.incomingBytes
-	if more <= 0 {
-		return true
-	}
-	s, began := c.server, time.Now()
-	for !s.incoming.acquire(c.queue.abandoned, int64(more), s.config.MemoryTimeout) {
-		// Memory that complete commands hold is about to be freed.
-		if !s.inFlight.contended() || c.queue.broken.Load() || time.Since(began) > s.config.WriteTimeout {
-			return false
-		}
-	}
-	c.incomingBytes += more
-	return true
-}
-
-// releaseIncoming releases the reserved memory that neither the command being received nor a queued transaction needs.
-func (c *conn) releaseIncoming(receiving int) {
-	keep := receiving
-	if c.tx != nil {
-		keep += c.transactionBytes()
-	}
-	if excess := c.incomingBytes - keep; excess > 0 {
-		c.server.incoming.release(int64(excess))
-		c.incomingBytes = keep
-	}
 }
 
 // abort ends the connection immediately, from another goroutine.

@@ -3,6 +3,7 @@ package resp
 import (
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/understudy-kv/understudy/actors/socket"
@@ -19,9 +20,10 @@ import (
 // Any command that cannot be answered this way takes the normal route, including every error that does not come from a
 // store.
 type directReader struct {
-	partitions int         // by which pending divides the slots; zero until the map is known
-	layout     ring.Layout // when the commands arrived
-	*readRoom              // nil between two batches
+	partitions int           // by which pending divides the slots; zero until the map is known
+	layout     ring.Layout   // when the commands arrived
+	*readRoom                // nil between two batches
+	countedIn  *atomic.Int32 // the counter that includes the room, or nil
 	confirmer  confirmer
 	combines   bool // a command may take along the commands that follow it
 
@@ -133,8 +135,8 @@ func (c *conn) readDirectly(cmd admitted) bool {
 	if !ok || (d.confirmer.isExpected() && !c.confirm(partition)) {
 		return false
 	}
-	if d.readRoom == nil {
-		d.readRoom = readRooms.Get().(*readRoom)
+	if d.readRoom == nil && !c.takeRoom() {
+		return false
 	}
 	d.commands, d.read.Ops, d.read.Session = d.commands[:0], d.read.Ops[:0], c.session
 	if !c.addShortRead(cmd) {
@@ -154,6 +156,9 @@ func (c *conn) readDirectly(cmd admitted) bool {
 		d.combines = false
 		return d.read.Combined && c.readDirectly(cmd)
 	}
+	if !c.hasRoomForDirectResults() {
+		return false
+	}
 	c.parser.Skip(end)
 	d.confirmer.served += len(d.commands)
 	c.timeDirectRead(cmd, began)
@@ -164,10 +169,40 @@ func (c *conn) readDirectly(cmd admitted) bool {
 		results = results[n:]
 	}
 	c.parser.GiveBack()
-	if len(d.out.Buf) >= c.server.sizes.flushBytes {
+	if len(d.out.Buf) >= min(c.server.sizes.flushBytes, c.server.ownBytes()) {
 		c.submit()
 	}
 	return true
+}
+
+// maxCrowdedRooms limits the direct reads in progress while the server is crowded. Thousands of them could otherwise wait for
+// a busy replica, each with a room and a large stack.
+const maxCrowdedRooms = 64
+
+// takeRoom gives the connection a room, and reports false if there are too many.
+func (c *conn) takeRoom() bool {
+	d, s := &c.direct, c.server
+	if s.memory.crowded.Load() {
+		if s.roomsInUse.Add(1) > maxCrowdedRooms {
+			s.roomsInUse.Add(-1)
+			return false
+		}
+		d.countedIn = &s.roomsInUse
+	}
+	d.readRoom = readRooms.Get().(*readRoom)
+	return true
+}
+
+// hasRoomForDirectResults reports whether the results of a direct read could wait for a client that does not read them.
+func (c *conn) hasRoomForDirectResults() bool {
+	if !c.queue.shared.scarce() {
+		return true
+	}
+	bytes := 0
+	for i := range c.direct.read.Results {
+		bytes += len(c.direct.read.Results[i].Value)
+	}
+	return bytes <= c.server.ownBytes()
 }
 
 // timeDirectRead reports the duration of a read to the metrics and the slow log, as far as they want it. The duration
@@ -248,6 +283,10 @@ func (d *directReader) release() {
 		readRooms.Put(d.readRoom)
 		d.readRoom = nil
 	}
+	if d.countedIn != nil {
+		d.countedIn.Add(-1)
+		d.countedIn = nil
+	}
 }
 
 // sendDirectReplies writes the replies of direct reads, unless other replies come before them. It never waits: whatever
@@ -283,12 +322,11 @@ func (c *conn) queueDirectReplies() {
 	}
 }
 
-// addAnswered adds the replies to several commands to the pipeline, as one request that is ready. Like other short
-// results, they are limited by their number and not by their bytes.
+// addAnswered adds the replies to several commands to the pipeline, as one request that is ready.
 func (c *conn) addAnswered(replies []byte, count int) {
 	r := newRequest(c, nil, nil)
 	r.out.Buf = append(r.out.Buf, replies...)
-	r.weight, r.directReads = count, count
+	r.weight, r.directReads, r.bytes = count, count, len(replies)+c.server.sizes.requestBytes
 	c.queue.pushes.numberRequest(r)
 	c.pipeline.add(r)
 }

@@ -2,30 +2,27 @@ package resp
 
 // This file chooses the route of each command. docs/internals/request-path.md follows the routes to the store and back.
 
-// run is the connection's read loop. It receives, parses and submits commands until the connection ends. Replies are
-// written in the order in which commands are submitted.
+// runBatch parses and submits the commands that have been received. Replies are written in the order in which commands are
+// submitted.
 //
 // Commands that arrive together are submitted together, which makes pipelines fast. A pipeline is submitted before its
-// end only if the loop has to wait.
-func (c *conn) run() {
-	for c.isOpen() {
-		receiveErr := c.receive()
-		c.beginBatch()
-		if c.atReplicaPort() {
-			c.observeAnnounced()
-		}
-		for c.isOpen() && c.blocked.Load() == nil {
-			args := c.nextCommand()
-			if args == nil {
-				break
-			}
-			c.dispatch(c.lookup(args), args)
-		}
-		if receiveErr != nil {
-			c.receiveError(receiveErr)
-		}
-		c.submit()
+// end only if the connection has to wait.
+func (c *conn) runBatch(receiveErr error) {
+	c.beginBatch()
+	if c.atReplicaPort() {
+		c.observeAnnounced()
 	}
+	for c.isOpen() && c.blocked.Load() == nil {
+		args := c.nextCommand()
+		if args == nil {
+			break
+		}
+		c.dispatch(c.lookup(args), args)
+	}
+	if receiveErr != nil {
+		c.receiveError(receiveErr)
+	}
+	c.submit()
 }
 
 // nextCommand returns the arguments of the next command, or nil if it has not arrived in full or the connection ends.
@@ -41,7 +38,7 @@ func (c *conn) nextCommand() [][]byte {
 		}
 		// A long argument follows. Earlier commands must not wait for its memory, and may hold the memory that it needs.
 		c.submit()
-		c.parser.Reserve(c.reserveIncoming(c.incomingBytes + needBytes))
+		c.reserveArgument(needBytes)
 	}
 	return nil
 }
@@ -69,13 +66,27 @@ func (c *conn) dispatch(spec *command, args [][]byte) {
 			return
 		}
 	}
-	c.execute(spec, args)
+	if turns := c.reportTurns(spec); turns != nil {
+		c.executeInTurn(turns, spec, args)
+	} else {
+		c.execute(spec, args)
+	}
 	switch {
 	case c.blocked.Load() != nil: // receive waits for it
 	case alone:
 		c.drain()
 	default:
 		c.waitIfFull()
+	}
+}
+
+// executeInTurn executes and submits a command that needs one of [conn.reportTurns].
+func (c *conn) executeInTurn(turns *budget, spec *command, args [][]byte) {
+	c.drain()
+	if turns.acquire(c.queue.abandoned, 1, forever) {
+		c.execute(spec, args)
+		c.submit()
+		turns.release(1)
 	}
 }
 
@@ -120,7 +131,7 @@ func (c *conn) runsAlone(spec *command, args [][]byte) bool {
 func (c *conn) execute(spec *command, args [][]byte) {
 	c.queueDirectReplies()
 	r := newRequest(c, spec, args)
-	r.bytes = c.parser.CommandBytes + c.server.sizes.argumentsBytes(len(args))
+	r.bytes = c.parser.CommandBytes + c.server.sizes.argumentsBytes(len(args)) + c.server.sizes.requestBytes
 	r.unordered = c.runsAlone(spec, args)
 	r.isLast = c.parser.UnparsedBytes() == 0
 	if problem := c.validate(r); problem != "" {
@@ -136,13 +147,16 @@ func (c *conn) execute(spec *command, args [][]byte) {
 	}
 	c.orderPushes(r)
 	r.args = nil
-	r.bytes += len(r.out.Buf) + r.paddingBytes()
+	r.bytes += len(r.out.Buf)
+	c.moveLargeCommand(r)
+	r.bytes += r.paddingBytes()
 	r.weight = c.throttle.weigh(r)
 	o := &c.options
 	r.noReply = o.noReplies || o.skipReplies > 0
 	o.skipReplies = max(0, o.skipReplies-1)
 	o.asking = o.asking && spec != nil && spec.Name == "asking"
 	c.closing = c.closing || r.closeAfter
+	c.expectReply(r)
 	c.direct.notePending(r)
 	c.pipeline.add(r)
 }

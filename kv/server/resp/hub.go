@@ -33,7 +33,7 @@ func (r receiver) Message(m pubsub.Message) {
 	// Sentinel clients obey this channel, so only a node may write to them there.
 	forSentinels := r.conn.port == standalonePort && m.Kind != pubsub.Shard && string(m.Channel) == switchChannel
 	if m.Local == forSentinels {
-		r.conn.push(push{kind: messagePush, message: m})
+		r.conn.push(push{kind: messagePush, message: m, payload: r.conn.server.sharePayload(m.Payload)})
 	}
 }
 

@@ -253,7 +253,7 @@ func listKeys(r *request) {
 		r.fail(problem)
 		return
 	}
-	r.bytes += list.bytes
+	r.bytes += list.memoryBytes()
 	r.render = func(w *reply.Writer, _ *request) {
 		w.Buf = slices.Grow(w.Buf, parser.MaxHeaderBytes+list.bytes)
 		w.Array(list.count)
@@ -273,10 +273,10 @@ type keyList struct {
 }
 
 // collect scans all partitions to their ends, or returns the error reply. Meanwhile a long list takes its memory
-// from the budget for long values, so that many connections cannot exhaust the node together.
+// as a long command does.
 func (l *keyList) collect(r *request, op kv.Op, layout ring.Layout) (problem string) {
-	c, reserved := r.conn, 0
-	defer func() { c.server.longValues.release(int64(reserved)) }()
+	c := r.conn
+	pagesInFlight := min(c.server.sizes.keysPagesInFlight, max(c.server.memory.common/(32*kv.MaxScanBytes), 2))
 	scan := func(partition int, from []byte) *router.Call {
 		op.Key = from
 		return &router.Call{Ops: []kv.Op{op}, Partition: partition, Assumes: layout.Number + 1}
@@ -290,7 +290,7 @@ func (l *keyList) collect(r *request, op kv.Op, layout ring.Layout) (problem str
 		scanTogether()
 	}
 	for unread < partitions || len(calls) > 0 {
-		for ; unread < partitions && len(calls) < c.server.sizes.keysPagesInFlight; unread++ {
+		for ; unread < partitions && len(calls) < pagesInFlight; unread++ {
 			calls = append(calls, scan(unread, nil))
 		}
 		if !c.awaitAll(calls) {
@@ -314,15 +314,18 @@ func (l *keyList) collect(r *request, op kv.Op, layout ring.Layout) (problem str
 		if l.bytes > maxKeysBytes {
 			return fmt.Sprintf("ERR the reply of KEYS exceeds the limit of %d MiB: use SCAN, or a narrower pattern", maxKeysBytes>>20)
 		}
-		if more := l.bytes - c.server.sizes.ownResultBytes - reserved; more > 0 {
-			if !c.server.longValues.acquire(c.queue.abandoned, int64(more), longValueTimeout) {
-				return "OVERLOADED too many large replies are being read from this node: try again later, or use SCAN"
-			}
-			reserved += more
+		if l.memoryBytes() > c.server.memory.command {
+			return "ERR " + c.server.exceedsBudget("reply")
+		}
+		if !c.reserveIncoming(l.memoryBytes() - c.server.ownBytes()) {
+			return noMemory
 		}
 	}
 	return ""
 }
+
+// memoryBytes returns the memory of the pages and of the reply.
+func (l *keyList) memoryBytes() int { return 2*l.bytes + l.count*parser.SliceBytes }
 
 func (l *keyList) add(page [][]byte) {
 	if len(page) > 0 {

@@ -1,11 +1,6 @@
 package resp
 
 import (
-	"math"
-	"slices"
-	"sync"
-	"time"
-
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/server/resp/internal/parser"
@@ -31,14 +26,7 @@ const (
 
 // Values that are too long for one reply from the store are read in parts. Other traffic to or from the same node then
 // waits for at most one part.
-const (
-	partBytes        = 4 << 20
-	longValueTimeout = 5 * time.Second // how long a read waits for memory that other reads hold
-)
-
-// maxLongBytes is how much memory a server uses for assembling long values: enough for one value of the maximum length,
-// or several shorter values. Other reads wait.
-const maxLongBytes = kv.MaxLongBytes
+const partBytes = 4 << 20
 
 // A command or transaction with more than manyArguments runs alone on its connection. That keeps it in order with
 // the others at less cost than a queue for each of its keys would.
@@ -48,8 +36,11 @@ const manyArguments = parser.ManyArguments
 const (
 	discardBytes  = 64 << 10        // how much of the input of a connection that is ending is read at a time
 	flushBytes    = 64 << 10        // a reply buffer this long is written before more is added
-	ownBytes      = parser.OwnBytes // what a connection may have in flight regardless of other connections
+	ownBytes      = parser.OwnBytes // the largest allowance of a connection: see [Server.adaptAllowance]
+	leastOwnBytes = 2 << 10         // the smallest
 	argumentBytes = 256             // the overhead of an argument while it is in flight
+	requestBytes  = 1 << 10         // the overhead of a request
+	sharedBytes   = 256 << 10       // a string of a reply that is this long is sent without being copied
 )
 
 // The limits of a throttle.
@@ -63,8 +54,8 @@ const (
 	// writesAfterHeavy is how many slow writes of a connection are expected to be heavy after a heavy write.
 	writesAfterHeavy = 8
 
-	longResultBytes = 16 << 10 // shorter results of a call are not counted
-	ownResultBytes  = 4 << 20  // the long results that a connection may hold regardless of other connections
+	longResultBytes = 16 << 10 // longer replies are reserved from replyPool
+	ownResultBytes  = 4 << 20  // the results that a connection may hold regardless of [Config.MaxResultBytes]
 )
 
 // Commands that share a call are one entry of the log, which should not be so long that others wait for it.
@@ -78,7 +69,9 @@ const (
 type sizes struct {
 	partBytes, manyArguments        int
 	flushBytes                      int
-	ownBytes, argumentBytes         int
+	ownBytes, leastOwnBytes         int
+	argumentBytes, requestBytes     int
+	sharedBytes                     int
 	stepsInFlight                   int64
 	longResultBytes, ownResultBytes int
 	maxSeriesOps, maxSeriesBytes    int
@@ -91,7 +84,10 @@ func scaledSizes(s scale.Percent) sizes {
 		manyArguments:     s.Count(manyArguments),
 		flushBytes:        s.Bytes(flushBytes),
 		ownBytes:          s.Bytes(ownBytes),
+		leastOwnBytes:     s.Bytes(leastOwnBytes),
 		argumentBytes:     s.Count(argumentBytes),
+		requestBytes:      s.Count(requestBytes),
+		sharedBytes:       s.Bytes(sharedBytes),
 		stepsInFlight:     int64(s.Count(stepsInFlight)),
 		longResultBytes:   s.Bytes(longResultBytes),
 		ownResultBytes:    s.Bytes(ownResultBytes),
@@ -104,85 +100,5 @@ func scaledSizes(s scale.Percent) sizes {
 
 // argumentsBytes returns the memory overhead of n arguments while they are in flight.
 func (z *sizes) argumentsBytes(n int) int {
-	return min(n, kv.MaxOps)*z.argumentBytes + max(n-kv.MaxOps, 0)*parser.SliceBytes
-}
-
-// A budget is memory, or turns, that many connections share. Requests are granted in order, and it is safe for
-// concurrent use.
-type budget struct {
-	mu      sync.Mutex
-	free    int64
-	waiting []*waiter
-}
-
-// A waiter waits for its bytes.
-type waiter struct {
-	bytes   int64
-	granted chan struct{}
-}
-
-// forever is a timeout that never ends.
-const forever time.Duration = math.MaxInt64
-
-// acquire waits until the given number of bytes is free, and reports whether the caller got them. It gives up after the
-// timeout, or when abandoned is closed. abandoned may be nil. A request for more than the whole budget is never
-// granted.
-func (b *budget) acquire(abandoned <-chan struct{}, bytes int64, timeout time.Duration) bool {
-	b.mu.Lock()
-	if len(b.waiting) == 0 && bytes <= b.free {
-		b.free -= bytes
-		b.mu.Unlock()
-		return true
-	}
-	w := &waiter{bytes, make(chan struct{})}
-	b.waiting = append(b.waiting, w)
-	b.mu.Unlock()
-	timer := time.NewTimer(timeout)
-	defer timer.Stop()
-	select {
-	case <-w.granted:
-		return true
-	case <-abandoned:
-	case <-timer.C:
-	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	i := slices.Index(b.waiting, w)
-	if i < 0 {
-		return true // it has just been granted
-	}
-	b.waiting = slices.Delete(b.waiting, i, i+1)
-	b.grant() // it may have kept smaller requests waiting
-	return false
-}
-
-// available returns how much is free.
-func (b *budget) available() int64 {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.free
-}
-
-// contended reports whether anybody waits.
-func (b *budget) contended() bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return len(b.waiting) > 0
-}
-
-// release returns bytes to the budget.
-func (b *budget) release(bytes int64) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.free += bytes
-	b.grant()
-}
-
-// grant serves the waiters in order, as long as enough is free. The caller holds the lock.
-func (b *budget) grant() {
-	for len(b.waiting) > 0 && b.waiting[0].bytes <= b.free {
-		b.free -= b.waiting[0].bytes
-		close(b.waiting[0].granted)
-		b.waiting = b.waiting[1:]
-	}
+	return min(n, kv.MaxOps)*z.argumentBytes + max(n-kv.MaxOps, 0)*parser.ArgumentBytes
 }

@@ -100,12 +100,14 @@ func mustRestore(t *testing.T, s *Server) {
 	for s.Stats().Connections > 0 {
 		time.Sleep(time.Millisecond)
 	}
-	for _, r := range []*budget{&s.inFlight, &s.incoming} {
-		r.mu.Lock()
-		if want := int64(s.config.MaxTotalInFlightBytes); r.free != want || len(r.waiting) > 0 {
-			t.Errorf("%d of %d bytes are free, %d connections wait", r.free, want, len(r.waiting))
+	for p := range pools {
+		if b := &s.memory.pools[p]; b.used() != 0 || b.contended() {
+			t.Errorf("%d bytes of pool %d are taken, and %d connections wait", b.used(), p, b.waiters.Load())
 		}
-		r.mu.Unlock()
+	}
+	m := &s.memory
+	if kept, unread, results := m.keptBytes.Load(), m.unreadBytes.Load(), m.resultBytes.Load(); kept != 0 || unread != 0 || results != 0 {
+		t.Errorf("%d bytes are kept, %d unread and %d in results", kept, unread, results)
 	}
 }
 
@@ -119,36 +121,30 @@ func begin(t *testing.T, address, command string) *servertest.Conn {
 
 // waitForArrivals waits until the server has reserved the given number of bytes for partly received commands.
 func waitForArrivals(s *Server, bytes int) {
-	for {
-		s.incoming.mu.Lock()
-		free := s.incoming.free
-		s.incoming.mu.Unlock()
-		if int(free) <= s.config.MaxTotalInFlightBytes-bytes {
-			return
-		}
+	for s.memory.pools[incomingPool].used() < int64(bytes) {
 		time.Sleep(time.Millisecond)
 	}
 }
 
-// Partly received commands share one memory budget. A command that gets no memory fails with an error, and its
-// connection continues.
-func TestMemoryOfPartialCommandsIsBounded(t *testing.T) {
-	servertest.SkipIfShort(t, "waits for the memory timeout")
-	s, address := start(t, narrow(newFake()))
+// Partly received commands share one memory budget. Clients that stall with a part of it are closed when others need it.
+func TestStalledSendersMakeRoomForOthers(t *testing.T) {
+	config := narrow(newFake())
+	config.MemoryTimeout = 200 * time.Millisecond
+	s, address := start(t, config)
 	for _, key := range []string{"a", "b"} {
 		begin(t, address, setHalf(key))
 	}
-	waitForArrivals(s, 2*len(half))
-	got := servertest.Exchange(t, address, "SET before 1\r\n"+setHalf("c")+"SET small 1\r\n")
-	if want := "+OK\r\n-" + noMemory + "\r\n+OK\r\n"; got != want {
-		t.Errorf("%q, want %q", got, want)
+	waitForArrivals(s, 2*(len(half)-ownBytes))
+	got := servertest.Exchange(t, address, "SET before 1\r\n"+setHalf("c")+"EXISTS a b\r\n")
+	if closed := s.Stats().ClosedStalled; got != "+OK\r\n+OK\r\n:0\r\n" || closed != 1 {
+		t.Errorf("the replies are %q, and %d connections were closed", got, closed)
 	}
 }
 
 func TestCompletedCommandReleasesItsReservation(t *testing.T) {
 	s, address := start(t, narrow(newFake()))
 	first, _ := begin(t, address, setHalf("a")), begin(t, address, setHalf("b"))
-	waitForArrivals(s, 2*len(half))
+	waitForArrivals(s, 2*(len(half)-ownBytes))
 	go func() { _, _ = io.WriteString(first, "\n") }()
 	if got := servertest.Exchange(t, address, setHalf("c")); got != "+OK\r\n" {
 		t.Errorf("%q", got)
@@ -181,7 +177,8 @@ func TestStalledClientWithAReservationIsDisconnected(t *testing.T) {
 }
 
 func TestBudgetServesWaitersInOrder(t *testing.T) {
-	r := budget{free: 10}
+	var r budget
+	r.init(10)
 	if !r.acquire(nil, 10, time.Minute) {
 		t.Fatal("nothing was free")
 	}
@@ -195,13 +192,7 @@ func TestBudgetServesWaitersInOrder(t *testing.T) {
 				order <- n
 			}
 		}()
-		for { // until the goroutine is queued
-			r.mu.Lock()
-			waiting := len(r.waiting)
-			r.mu.Unlock()
-			if waiting == i+1 {
-				break
-			}
+		for int(r.waiters.Load()) <= i {
 			time.Sleep(time.Millisecond)
 		}
 	}
@@ -229,10 +220,7 @@ func TestResultsThatWaitAreBounded(t *testing.T) {
 			t.Errorf("%d times %q, want %d", n, text, want)
 		}
 	}
-	untilClosed(s)
-	if s.resultBytes.Load() != 0 {
-		t.Errorf("%d bytes are still held", s.resultBytes.Load())
-	}
+	mustRestore(t, s)
 }
 
 func TestExpensiveCommandsRunOneByOne(t *testing.T) {
@@ -283,9 +271,7 @@ func TestHeavyWritesTakeTurns(t *testing.T) {
 	}
 	turns := &s.heavyTurns[f.Map().Locate([]byte("a"))]
 	othersWait := func() bool {
-		turns.mu.Lock()
-		defer turns.mu.Unlock()
-		return len(held) == maxHeavyWrites && len(turns.waiting) == pool-maxHeavyWrites
+		return len(held) == maxHeavyWrites && turns.waiters.Load() == pool-maxHeavyWrites
 	}
 	if !eventually(othersWait) {
 		t.Errorf("%d heavy writes are under way", len(held))

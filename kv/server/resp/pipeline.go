@@ -10,6 +10,8 @@ type pipeline struct {
 	callCount int // their total number of calls
 	uncounted int // commands that are not in the statistics yet
 
+	expectsLong bool // a reply is expected to be long: see room.go
+
 	calls []*router.Call // scratch space for storeCalls
 }
 
@@ -55,9 +57,12 @@ func (c *conn) submit() {
 		return
 	}
 	if c.queue.reserve(p.bytes) {
-		c.releaseIncoming(c.parser.Reserved())
+		c.releaseIncoming()
 		c.server.commands.Add(uint64(p.uncounted))
 		if p.callCount > 0 {
+			if p.expectsLong {
+				c.reserveReplies()
+			}
 			p.stampSubmission(c.server.uptime())
 			c.registerTrackedKeys()
 			c.throttle.awaitTurn(p.requests, c.queue.abandoned)
@@ -73,6 +78,8 @@ func (c *conn) waitIfFull() {
 	if c.queue.full(c.pipeline.weight+c.direct.count, c.pipeline.bytes) {
 		c.submit()
 		c.queue.waitForRoom()
+	} else if c.queue.exceedsAllowance(c.pipeline.bytes) {
+		c.drain()
 	}
 }
 

@@ -18,8 +18,55 @@ type push struct {
 	kind    pushKind
 	encoded []byte
 	message pubsub.Message
-	keys    [][]byte // nil stands for all keys
-	after   uint64   // the number of the last request whose reply comes first
+	keys    [][]byte       // nil stands for all keys
+	after   uint64         // the number of the last request whose reply comes first
+	payload *sharedPayload // nil unless the message is long
+}
+
+// A sharedPayload counts the pushes that refer to one long message, whose memory is then taken only once.
+type sharedPayload struct {
+	first  *byte
+	bytes  int
+	pushes atomic.Int32
+}
+
+// sharePayload returns the same value for all subscribers of a long message, to whom the hub delivers it in a row. It returns
+// nil for a short message.
+func (s *Server) sharePayload(message []byte) *sharedPayload {
+	if len(message) < pushOverhead {
+		return nil
+	}
+	p := s.lastPayload.Load()
+	if p == nil || p.first != &message[0] || p.bytes != len(message) {
+		p = &sharedPayload{first: &message[0], bytes: len(message)}
+		s.lastPayload.Store(p)
+	}
+	return p
+}
+
+// chargePush takes the memory of a push, or returns it if count is -1.
+func (s *Server) chargePush(size int, payload *sharedPayload, count int32) {
+	if payload != nil {
+		size -= payload.bytes
+		if n := payload.pushes.Add(count); n == max(count, 0) { // this is the first push or the last
+			size += payload.bytes
+		}
+		if payload.pushes.Load() == 0 {
+			s.lastPayload.CompareAndSwap(payload, nil)
+		}
+	}
+	s.memory.pushBytes.Add(int64(size) * int64(count))
+	if count > 0 {
+		s.overdraw(int64(size))
+	} else {
+		s.memory.pools[commonPool].release(int64(size))
+	}
+}
+
+// A pushCharge is what chargePush needs to return the memory of a push.
+type pushCharge struct {
+	size    int
+	payload *sharedPayload
 }
 
 type pushKind uint8
@@ -78,11 +125,12 @@ type pushQueue struct {
 
 	mu       sync.Mutex
 	waiting  []push
-	next     int       // in waiting, the first push that is not encoded
-	unsent   int       // size of the pushes that wait or are being written
-	kept     int       // size of the pushes that may still be in the backlog
-	strained time.Time // when it began to exceed ownPushBytes, or zero
-	closed   bool      // further pushes are dropped
+	next     int          // in waiting, the first push that is not encoded
+	encoded  []pushCharge // the pushes that are being written
+	unsent   int          // size of the pushes that wait or are being written
+	kept     int          // size of the pushes that may still be in the backlog
+	strained time.Time    // when it began to exceed ownPushBytes, or zero
+	closed   bool         // further pushes are dropped
 }
 
 // numberRequest makes all later pushes wait for the reply to r.
@@ -159,7 +207,7 @@ func (c *conn) push(p push) bool {
 	}
 	p.after = q.numbered.Load()
 	q.waiting, q.unsent = append(q.waiting, p), q.unsent+size
-	s.pushBytes.Add(int64(size))
+	s.chargePush(size, p.payload, 1)
 	oldest := len(q.waiting)-q.next == 1
 	if oldest {
 		q.first.Store(p.after + 1)
@@ -181,13 +229,27 @@ func (c *conn) isTooFarBehind(size int) bool {
 	switch {
 	case behind > 0 && behind+size > maxPushBytes:
 		return true
-	case behind <= s.config.Scale.Bytes(ownPushBytes) || s.pushBytes.Load() <= int64(s.config.MaxTotalUnreadBytes):
+	case s.memory.isOverdrawn(0) && c.isToBlameForOverdraft(behind):
+		return true
+	case behind <= s.config.Scale.Bytes(ownPushBytes) || s.memory.pushBytes.Load() <= int64(s.config.MaxTotalUnreadBytes):
 		q.strained = time.Time{}
 		return false
 	case q.strained.IsZero():
 		q.strained = time.Now()
 	}
 	return time.Since(q.strained) > s.config.MemoryTimeout
+}
+
+// isToBlameForOverdraft reports whether a client that is behind by some bytes has to go, because pushes cannot wait for memory.
+// Clients that do not read go first. Those that merely have much to read go only if that does not help.
+func (c *conn) isToBlameForOverdraft(behind int) bool {
+	s := c.server
+	if behind <= s.ownBytes() || s.memory.pushBytes.Load() < int64(s.memory.common/8) {
+		return false
+	}
+	blockedAt := c.replies.blockedAt.Load()
+	isStuck := blockedAt != 0 && time.Now().UnixNano()-blockedAt >= int64(stuckTime)
+	return isStuck || s.memory.isOverdrawn(int64(s.memory.common/4))
 }
 
 // close drops all further pushes, and reports whether they were accepted until now.
@@ -205,15 +267,16 @@ func (q *pushQueue) due() bool {
 	return first != 0 && first-1 <= q.answered
 }
 
-// encodeDue writes the oldest push, which is due, and returns its size.
-func (q *pushQueue) encodeDue(w *reply.Writer) int {
+// encodeDue writes the oldest push, which is due, and returns its size. An empty queue keeps at most keptBytes.
+func (q *pushQueue) encodeDue(w *reply.Writer, keptBytes int) int {
 	q.mu.Lock()
 	p := q.waiting[q.next]
+	q.encoded = append(q.encoded, pushCharge{p.size(), p.payload})
 	if q.next++; 2*q.next >= len(q.waiting) {
 		rest := copy(q.waiting, q.waiting[q.next:])
 		clear(q.waiting[rest:])
 		q.waiting, q.next = q.waiting[:rest], 0
-		if rest == 0 && cap(q.waiting) > maxPooled {
+		if rest == 0 && cap(q.waiting)*pushOverhead > keptBytes {
 			q.waiting = nil
 		}
 	}
@@ -236,7 +299,7 @@ func (q *pushQueue) encodeDue(w *reply.Writer) int {
 		fallthrough
 	default:
 		if q.resp3 || p.kind != brokenRedirectPush {
-			w.Buf = append(w.Buf, p.encoded...)
+			w.Raw(p.encoded)
 		}
 	}
 	return p.size()
@@ -254,7 +317,19 @@ func (w *replyWriter) releasePushes(size int) {
 	if w.backlog.active.Load() {
 		q.kept += size
 	}
-	w.server.pushBytes.Add(-int64(size))
+	q.releaseEncoded(w.server)
+}
+
+// releaseEncoded returns the memory of the pushes that were encoded. The caller holds the lock.
+func (q *pushQueue) releaseEncoded(s *Server) {
+	for _, p := range q.encoded {
+		s.chargePush(p.size, p.payload, -1)
+	}
+	clear(q.encoded)
+	q.encoded = q.encoded[:0]
+	if s.memory.crowded.Load() {
+		q.encoded = nil
+	}
 }
 
 // discardPushes is called when the connection's writer has ended.
@@ -262,14 +337,17 @@ func (c *conn) discardPushes() {
 	q := &c.queue.pushes
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	c.server.pushBytes.Add(-int64(q.unsent))
+	q.releaseEncoded(c.server)
+	for _, p := range q.waiting[q.next:] {
+		c.server.chargePush(p.size(), p.payload, -1)
+	}
 	q.waiting, q.next, q.unsent, q.closed = nil, 0, 0, true
 }
 
 // PushStats describes the connections that receive pushes.
 type PushStats struct {
 	Subscribers, Tracking, Monitors int    // connections now
-	UnsentBytes                     int    // the size of all waiting pushes
+	UnsentBytes                     int    // the memory of all waiting pushes
 	ClosedSlow                      uint64 // connections that were closed because they did not read their pushes
 	ClosedGap                       uint64 // connections that were closed because the node may have missed a message
 }
@@ -277,6 +355,6 @@ type PushStats struct {
 func (s *Server) pushStats() PushStats {
 	return PushStats{
 		Subscribers: int(s.subscribers.Load()), Tracking: int(s.trackers.Load()), Monitors: len(s.monitors.all()),
-		UnsentBytes: int(s.pushBytes.Load()), ClosedSlow: s.slowClients.Load(), ClosedGap: s.lostClients.Load(),
+		UnsentBytes: int(s.memory.pushBytes.Load()), ClosedSlow: s.slowClients.Load(), ClosedGap: s.lostClients.Load(),
 	}
 }

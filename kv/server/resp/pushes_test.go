@@ -288,8 +288,9 @@ func TestASlowSubscriberIsClosed(t *testing.T) {
 		hub := &scriptedHub{}
 		s, address := start(t, hub.serve(test.config))
 		slow, fast := resp3(t, address, "SUBSCRIBE c"), resp3(t, address, "SUBSCRIBE c")
-		m, sent := message(strings.Repeat("x", 1<<20)), 0
+		sent := 0
 		for ; s.Stats().Pushes.ClosedSlow == 0 && sent <= test.most; sent++ {
+			m := message(strings.Repeat("x", 1<<20))
 			hub.receiver(0).Message(m)
 			hub.receiver(1).Message(m)
 			if got := fast.ReceiveRaw(); len(got) < len(m.Payload) {

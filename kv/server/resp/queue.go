@@ -10,40 +10,43 @@ import (
 // commands, and the writer, which answers them. Its size is limited by making the reader wait.
 type queue struct {
 	maxCount, maxBytes int
-	shared             *budget // the budget of all connections, for bytes beyond ownBytes
-	ownBytes           int
-	maxSharedBytes     int
+	server             *Server
+	writer             *replyWriter
+	shared             *budget // inFlightPool, for the bytes beyond ownBytes
 
 	// pushedCount and pushedBytes are count and bytes after the last push. Both can only have fallen since. They belong
 	// to the reader.
 	pushedCount, pushedBytes int
 
-	mu          sync.Mutex
-	room        sync.Cond // for the reader
-	waiting     []*request
-	count       int  // the weight of all unanswered requests, including those that the writer holds
-	bytes       int  // the size of their arguments, including requests that are about to be pushed
-	sharedBytes int  // taken or requested from shared
-	idle        bool // the writer found nothing and sleeps
-	closed      bool // nothing more will be pushed
+	mu           sync.Mutex
+	room         sync.Cond // for the reader
+	waiting      []*request
+	count        int  // the weight of all unanswered requests, including those that the writer holds
+	bytes        int  // the size of their arguments, including requests that are about to be pushed
+	ownBytes     int  // the connection's allowance at the last reservation
+	sharedBytes  int  // taken or requested from shared
+	awaitedBytes int  // the part of sharedBytes that is only requested
+	idle         bool // the writer found nothing and sleeps
+	closed       bool // nothing more will be pushed
 
 	broken    atomic.Bool   // no reply will be written any more
 	abandoned chan struct{} // closed when broken is set
 
 	awaited atomic.Pointer[request] // the sleeping writer is woken when it is done
 	wake    chan struct{}
-	pushes  pushQueue // the writer is also woken for these
+	parked  atomic.Bool // the writer has no goroutine, and gets a new one when it is woken
+	pushes  pushQueue   // the writer is also woken for these
 
-	// onStuck is called repeatedly while the reader waits, since the writer may wait for the client, and the client for
-	// the reader.
-	onStuck     func()
+	// stuckTimer calls [replyWriter.handOver] repeatedly while the reader waits, since the writer may wait for the client, and
+	// the client for the reader.
+	stuckChecks atomic.Int32
 	stuckTimer  *time.Timer
 	readerWaits atomic.Bool
 }
 
 func (q *queue) init(s *Server) {
 	q.maxCount, q.maxBytes = s.config.MaxInFlight, s.config.MaxInFlightBytes
-	q.shared, q.ownBytes, q.maxSharedBytes = &s.inFlight, s.sizes.ownBytes, s.config.MaxTotalInFlightBytes
+	q.server, q.shared = s, &s.memory.pools[inFlightPool]
 	q.abandoned = make(chan struct{})
 	q.room.L = &q.mu
 	q.wake = make(chan struct{}, 1)
@@ -56,35 +59,62 @@ func (q *queue) init(s *Server) {
 // always end.
 func (q *queue) reserve(bytes int) bool {
 	q.mu.Lock()
-	if q.bytes+bytes-q.ownBytes > q.maxSharedBytes {
+	if int64(q.bytes+bytes-q.allowance()) > q.shared.size {
 		// The connection will need the whole budget, so the calls that end would return none of it. Two connections that
 		// each kept a part would wait for each other.
 		q.mu.Unlock()
 		q.waitUntilEmpty()
 		q.mu.Lock()
 	}
-
-	q.bytes += bytes
+	q.bytes, q.ownBytes = q.bytes+bytes, q.allowance()
 	need := q.needShared() - q.sharedBytes
-	q.sharedBytes = q.needShared()
-	q.mu.Unlock()
-	if need <= 0 {
+	q.sharedBytes += need
+	if need < 0 {
+		q.shared.release(int64(-need))
+	}
+	if need <= 0 || (!q.shared.contended() && q.shared.try(int64(need), 0)) {
+		q.mu.Unlock()
 		return true
 	}
+	q.awaitedBytes = need
+	q.mu.Unlock()
+	return q.awaitShared(need)
+}
+
+func (q *queue) awaitShared(need int) bool {
 	q.startStuckTimer()
 	defer q.stopStuckTimer()
-	if q.shared.acquire(q.abandoned, int64(need), forever) {
+	granted := q.shared.await(q.abandoned, int64(need), priorityOf(4*int64(need)), q.server.reclaimInterval(), func() bool {
+		q.server.reclaim(inFlightPool)
 		return true
+	})
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.awaitedBytes = 0
+	if !granted {
+		q.sharedBytes -= need
+	}
+	return granted
+}
+
+// allowance returns what the connection may have in flight regardless of others. That is always enough for a short command.
+func (q *queue) allowance() int {
+	return max(q.server.ownBytes(), 2*q.server.sizes.leastOwnBytes)
+}
+
+// exceedsAllowance reports whether the additional bytes need shared memory while that is scarce.
+func (q *queue) exceedsAllowance(bytes int) bool {
+	if q.pushedBytes+bytes <= q.allowance() || !q.shared.scarce() {
+		return false
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.sharedBytes -= need
-	return false
+	return q.bytes+bytes > q.allowance()
 }
 
 // needShared returns how much must be taken from the shared budget. That is never more than the whole budget, or it
 // would never be granted.
-func (q *queue) needShared() int { return min(max(q.bytes-q.ownBytes, 0), q.maxSharedBytes) }
+func (q *queue) needShared() int { return min(max(q.bytes-q.ownBytes, 0), int(q.shared.size)) }
 
 // push adds requests whose bytes have been reserved. If the writer sleeps it is woken when the first of them is done,
 // which may be now.
@@ -139,13 +169,14 @@ func (q *queue) waitUntil(count, bytes int) {
 func (q *queue) startStuckTimer() {
 	if q.stuckTimer == nil {
 		q.stuckTimer = time.AfterFunc(time.Hour, func() {
-			q.onStuck()
+			q.writer.handOver()
 			if q.readerWaits.Load() {
-				q.stuckTimer.Reset(stuckTime)
+				q.stuckTimer.Reset(stuckTime << min(q.stuckChecks.Add(1), 4)) // thousands of readers may be waiting
 			}
 		})
 	}
 	q.readerWaits.Store(true)
+	q.stuckChecks.Store(0)
 	q.stuckTimer.Reset(stuckTime)
 }
 
@@ -167,18 +198,48 @@ func (q *queue) close() {
 
 // take returns all requests that wait, in exchange for an empty slice to collect more in. While there are none it
 // sleeps; it returns no requests only when a push is due, or when there will be no more requests, or no more replies.
-func (q *queue) take(empty []*request) []*request {
+// It reports false if the writer should park instead of sleeping.
+func (q *queue) take(empty []*request) (_ []*request, awake bool) {
 	for {
 		q.mu.Lock()
 		if len(q.waiting) > 0 || q.closed || q.broken.Load() || q.pushes.due() {
 			taken := q.waiting
 			q.waiting = empty
 			q.mu.Unlock()
-			return taken
+			return taken, true
 		}
 		q.idle = true
+		if q.server.memory.crowded.Load() {
+			q.waiting = nil
+		}
 		q.mu.Unlock()
+		if !q.sleep() {
+			return nil, false
+		}
+	}
+}
+
+// sleep waits until the writer is woken. While the server is crowded it does not wait, but reports false.
+func (q *queue) sleep() bool {
+	if !q.server.memory.crowded.Load() {
 		<-q.wake
+		return true
+	}
+	select {
+	case <-q.wake:
+		return true
+	default:
+		return false
+	}
+}
+
+// park is the last thing that a goroutine of the writer does if sleep has reported false.
+func (q *queue) park() {
+	q.parked.Store(true)
+	select {
+	case <-q.wake:
+		q.wakeWriter()
+	default:
 	}
 }
 
@@ -189,12 +250,15 @@ func (q *queue) noneWaiting() bool {
 	return len(q.waiting) == 0
 }
 
-// waitFor sleeps until r is done or a push is due. It reports false if nothing more will be written.
-func (q *queue) waitFor(r *request) bool {
-	for q.wakeWhenDone(r); !r.ready() && !q.broken.Load() && !q.pushes.due(); {
-		<-q.wake
+// waitFor sleeps until r needs the writer, a push is due or nothing more will be written. It reports false if the writer
+// should park instead.
+func (q *queue) waitFor(r *request) (awake bool) {
+	for q.wakeWhenDone(r); !r.needsWriter() && !q.broken.Load() && !q.pushes.due(); {
+		if !q.sleep() {
+			return false
+		}
 	}
-	return !q.broken.Load()
+	return true
 }
 
 // answered records that replies have been written, and lets the reader continue once half of the allowance is free.
@@ -203,7 +267,7 @@ func (q *queue) answered(count, bytes int) {
 	defer q.mu.Unlock()
 	q.count -= count
 	q.bytes -= bytes
-	if excess := q.sharedBytes - q.needShared(); excess > 0 {
+	if excess := min(q.sharedBytes-q.needShared(), q.sharedBytes-q.awaitedBytes); excess > 0 {
 		q.sharedBytes -= excess
 		q.shared.release(int64(excess))
 	}
@@ -216,7 +280,7 @@ func (q *queue) answered(count, bytes int) {
 
 func (q *queue) wakeWhenDone(r *request) {
 	q.awaited.Store(r)
-	if r.ready() {
+	if r.needsWriter() {
 		q.wakeWriter()
 	}
 }
@@ -234,6 +298,9 @@ func (q *queue) wakeWriter() {
 	case q.wake <- struct{}{}:
 	default: // it is being woken already
 	}
+	if q.parked.Load() && q.parked.Swap(false) {
+		go q.writer.run()
+	}
 }
 
 // abandon records that no more replies will be written, even for requests in flight. Any goroutine may call it, any
@@ -250,6 +317,8 @@ func (q *queue) abandon() {
 
 // releaseShared returns the shared memory after both the reader and the writer have ended.
 func (q *queue) releaseShared() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
 	q.shared.release(int64(q.sharedBytes))
 	q.sharedBytes = 0
 }

@@ -9,9 +9,10 @@ import (
 func TestConnectionsThatNeedTheWholeBudgetTakeTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const total, small = 100, 10
-		s := &Server{config: Config{MaxInFlight: 10, MaxInFlightBytes: 10 * total, MaxTotalInFlightBytes: total}}
-		s.inFlight.free = total
-		queues := []*queue{{onStuck: func() {}}, {onStuck: func() {}}}
+		s := New(Config{MaxInFlight: 10, MaxInFlightBytes: 10 * total, MaxTotalInFlightBytes: total})
+		s.sizes.leastOwnBytes = 0
+		s.memory.allowance.Store(0)
+		queues := []*queue{{writer: new(replyWriter)}, {writer: new(replyWriter)}}
 		for _, q := range queues {
 			q.init(s)
 			q.reserve(small)

@@ -3,8 +3,11 @@ package resp
 import (
 	"cmp"
 	"errors"
+	"iter"
 	"net"
+	"os"
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -23,6 +26,7 @@ import (
 type replyWriter struct {
 	server       *Server
 	socket       net.Conn
+	account      *account
 	queue        *queue
 	throttle     *throttle
 	session      *router.Session // the connection's session, or nil
@@ -33,6 +37,8 @@ type replyWriter struct {
 	taken          []*request // from the queue
 	next           int        // the index in taken of the first unanswered request
 	encoder        reply.Writer
+	sharing        reply.Sharing // of encoder
+	parks          bool          // there is nothing to do, and the goroutine ends
 	closeAfter     bool          // the connection ends after the encoded replies, which the client must be able to read
 	loggedPipeline time.Duration // when the last short command in the slow log was submitted
 
@@ -41,16 +47,41 @@ type replyWriter struct {
 	sending      output
 	sendingSince atomic.Int64
 	backlog      backlog
+
+	// These are in nanoseconds of Unix time.
+	blockedAt  atomic.Int64 // when the socket last accepted a part of the current write, or zero between writes
+	extendedAt atomic.Int64 // see extendWriteDeadline
 }
 
 // An output is a batch of replies that are written together.
 type output struct {
 	buf       []byte
-	commands  int   // the number of commands that it answers
-	weight    int   // their weight
-	bytes     int   // the size of their arguments
-	longBytes int64 // taken from server.longValues
-	pushBytes int   // size of its pushes
+	shared    []reply.SharedString // long strings that belong into buf
+	commands  int                  // the number of commands that it answers
+	weight    int                  // their weight
+	bytes     int                  // the size of their arguments
+	memory    amounts              // of long replies and large commands
+	pushBytes int                  // size of its pushes
+}
+
+// parts returns the bytes of o in their order. No part has spare capacity, unless it is the only one.
+func (o *output) parts() iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		if len(o.shared) == 0 {
+			yield(o.buf)
+			return
+		}
+		from := 0
+		for _, s := range o.shared {
+			if !yield(slices.Clip(o.buf[from:s.Offset])) || !yield(slices.Clip(s.Bytes)) {
+				return
+			}
+			from = s.Offset
+		}
+		if from < len(o.buf) {
+			yield(slices.Clip(o.buf[from:]))
+		}
+	}
 }
 
 // A sendResult is the outcome of sending an output.
@@ -63,35 +94,51 @@ const (
 	overflowed                   // not sent: the connection ends without the caller
 )
 
-// run answers commands until the last one, or until another goroutine encodes.
+// run is a goroutine of the writer. If it parks, the next one takes its place in running.
 func (w *replyWriter) run() {
-	defer w.running.Done()
+	if parks := w.answer(); parks {
+		w.queue.park()
+	} else {
+		w.running.Done()
+	}
+}
+
+// answer answers commands until the last one, until another goroutine encodes, or until the writer parks.
+func (w *replyWriter) answer() (parks bool) {
 	for more := true; more; {
 		var out output
 		out, more = w.encodeReplies()
+		if w.parks {
+			w.parks, w.encoder.Buf = false, nil
+			return true
+		}
 		switch w.send(out) {
 		case handedOver:
 			w.sendBacklog()
-			return
+			return false
 		case failed:
 			w.closeSocket(false)
-			return
+			return false
 		case overflowed:
-			return
+			return false
 		}
 	}
 	if !w.backlog.close(w.closeAfter) {
 		w.closeSocket(w.closeAfter)
 	}
+	return false
 }
 
 // encodeReplies answers commands until there is enough to send, or until it would have to wait for the next result. It
 // reports false after the last reply of the connection.
 func (w *replyWriter) encodeReplies() (out output, more bool) {
 	hits, misses, pushes := 0, 0, &w.queue.pushes
-	for more = true; more && len(w.encoder.Buf) < w.server.sizes.flushBytes; {
+	w.encoder.Sharing = &w.sharing
+	flushBytes := min(w.server.sizes.flushBytes, w.server.ownBytes())
+	for more = true; more && len(w.encoder.Buf) < flushBytes && len(w.sharing.Strings) == 0; {
 		if pushes.due() {
-			out.pushBytes += pushes.encodeDue(&w.encoder)
+			w.sharing.MinBytes = flushBytes // thousands of subscribers may get the same message
+			out.pushBytes += pushes.encodeDue(&w.encoder, flushBytes/4)
 			continue
 		}
 		if w.next == len(w.taken) {
@@ -102,8 +149,9 @@ func (w *replyWriter) encodeReplies() (out output, more bool) {
 				w.closeAfter = true
 			}
 			clear(w.taken)
-			w.taken, w.next = w.queue.take(w.taken[:0]), 0
-			if len(w.taken) == 0 && (!pushes.due() || w.queue.broken.Load()) {
+			taken, awake := w.queue.take(w.taken[:0])
+			w.taken, w.next, w.parks = taken, 0, !awake
+			if len(w.taken) == 0 && (w.parks || !pushes.due() || w.queue.broken.Load()) {
 				return output{}, false
 			}
 			continue
@@ -116,8 +164,11 @@ func (w *replyWriter) encodeReplies() (out output, more bool) {
 			if out.commands > 0 || out.pushBytes > 0 {
 				break
 			}
-			if !w.queue.waitFor(r) {
+			if w.parks = !w.queue.waitFor(r); w.parks || w.queue.broken.Load() {
 				return output{}, false
+			}
+			if r.lackingBytes.Load() > 0 && !r.ready() {
+				w.makeRoom(r)
 			}
 			continue
 		}
@@ -126,6 +177,7 @@ func (w *replyWriter) encodeReplies() (out output, more bool) {
 			break // it is sent by itself
 		}
 		w.next++
+		w.sharing.MinBytes = w.server.sizes.sharedBytes
 		r.isLast = r.isLast && w.next == len(w.taken) && !w.mayBeFollowed(r)
 		if r.series != nil {
 			w.encodeSeries(r)
@@ -134,7 +186,7 @@ func (w *replyWriter) encodeReplies() (out output, more bool) {
 		}
 		begin := len(w.encoder.Buf)
 		if long {
-			out.longBytes = w.encodeLongValue(r)
+			w.encodeLongValue(r)
 		} else if !r.noReply {
 			r.encodeReply(&w.encoder)
 		}
@@ -150,6 +202,8 @@ func (w *replyWriter) encodeReplies() (out output, more bool) {
 		out.commands += r.commands()
 		out.weight += r.weight
 		out.bytes += r.bytes
+		out.memory.add(&r.room)
+		out.memory[commonPool] += int64(r.commandBytes)
 		if r.closeAfter {
 			w.closeAfter, more = true, false
 		}
@@ -159,10 +213,15 @@ func (w *replyWriter) encodeReplies() (out output, more bool) {
 		r.recycle()
 	}
 	w.server.countLookups(hits, misses)
-	if out.commands > 0 {
-		w.throttle.replyBytes.Store(int64(len(w.encoder.Buf) / out.commands))
-	}
 	out.buf, w.encoder.Buf = w.encoder.Buf, nil
+	out.shared, w.sharing.Strings = w.sharing.Strings, nil
+	if out.commands > 0 {
+		bytes := -out.pushBytes
+		for part := range out.parts() {
+			bytes += len(part)
+		}
+		w.throttle.replyBytes.Store(int64(max(bytes, 0) / out.commands))
+	}
 	return out, more
 }
 
@@ -203,9 +262,12 @@ func (w *replyWriter) send(out output) sendResult {
 	now := time.Now()
 	w.sending = out
 	w.sendingSince.Store(now.UnixNano())
-	ok := w.write(out.buf, now)
+	ok := true
+	for part := range out.parts() {
+		ok = ok && w.write(part)
+	}
 	if !w.sendingSince.CompareAndSwap(now.UnixNano(), 0) { // see handOver
-		w.server.longValues.release(out.longBytes)
+		w.account.releaseAll(&out.memory)
 		if !ok {
 			w.backlog.abandon()
 		}
@@ -213,7 +275,7 @@ func (w *replyWriter) send(out output) sendResult {
 	}
 	w.sending = output{}
 	w.release(out)
-	if cap(out.buf) <= 2*w.server.sizes.flushBytes {
+	if cap(out.buf) <= 2*w.server.ownBytes() {
 		w.encoder.Buf = out.buf[:0]
 	}
 	if !ok {
@@ -228,29 +290,55 @@ func (w *replyWriter) release(out output) {
 		w.queue.answered(out.weight, out.bytes)
 	}
 	w.releasePushes(out.pushBytes)
-	if out.longBytes > 0 {
-		w.server.longValues.release(out.longBytes)
-	}
+	w.account.releaseAll(&out.memory)
 }
 
 // write reports false if the client does not accept the bytes.
-func (w *replyWriter) write(b []byte, now time.Time) bool {
+func (w *replyWriter) write(b []byte) bool {
 	const piece = 256 << 10 // each piece has a deadline of its own
 	w.server.sent.Add(uint64(len(b)))
-	for b = socket.TryWrite(w.socket, b); len(b) > 0; {
-		n := min(len(b), piece)
-		if err := w.socket.SetWriteDeadline(now.Add(w.server.config.WriteTimeout)); err != nil {
+	if b = socket.TryWrite(w.socket, b); len(b) == 0 {
+		return true
+	}
+	defer w.blockedAt.Store(0)
+	for part := range slices.Chunk(b, piece) {
+		if !w.writePiece(part) {
 			return false
-		}
-		if _, err := w.socket.Write(b[:n]); err != nil {
-			return false
-		}
-		if b = b[n:]; len(b) > 0 {
-			now = time.Now()
-			w.backlog.written.Add(1) // the client is reading
 		}
 	}
 	return true
+}
+
+// writePiece waits until the socket has accepted b. The kernel wakes a writer only when much of its buffer is free. So the
+// write is repeated now and then, where that is possible, to notice a client that reads slowly.
+func (w *replyWriter) writePiece(b []byte) bool {
+	config, began := &w.server.config, time.Now()
+	w.blockedAt.Store(began.UnixNano())
+	for now := began; ; {
+		deadline := time.Unix(0, max(began.UnixNano(), w.extendedAt.Load())).Add(config.WriteTimeout)
+		patience := deadline.Sub(now)
+		if w.repeatsWrites() {
+			patience = min(patience, w.server.reclaimInterval()/2)
+		}
+		if patience <= 0 || w.socket.SetWriteDeadline(now.Add(patience)) != nil {
+			return false
+		}
+		n, err := w.socket.Write(b)
+		b, now = b[n:], time.Now()
+		if n > 0 {
+			w.blockedAt.Store(now.UnixNano())
+			w.backlog.written.Add(1)
+		}
+		if !errors.Is(err, os.ErrDeadlineExceeded) || !w.repeatsWrites() {
+			return err == nil
+		}
+	}
+}
+
+// repeatsWrites reports whether a write may continue after its deadline, which TLS does not allow.
+func (w *replyWriter) repeatsWrites() bool {
+	_, plain := w.socket.(*socket.Conn)
+	return plain
 }
 
 // How long, and for how many reads, a connection lingers at its end.
@@ -291,13 +379,9 @@ func (w *replyWriter) discardInput() {
 }
 
 // A long value is one that a store returns only in parts. The replyWriter assembles it, so a connection has one in
-// memory at a time, and server.longValues limits the total of all connections.
+// memory at a time.
 
-// The reasons why a long value could not be assembled. In both cases the command had no effect.
-var (
-	errChanged           = errors.New("the value is read in parts because it is large, and it changed during the read")
-	errTooManyLongValues = errors.New("too many large values are being read from this node")
-)
+var errChanged = errors.New("the value is read in parts because it is large, and it changed during the read")
 
 // isLong reports whether the value that was asked for has to be assembled from parts.
 func (r *request) isLong() bool {
@@ -308,13 +392,13 @@ func (r *request) isLong() bool {
 	return code == kv.OnlyRanges || code == kv.TooLarge
 }
 
-// encodeLongValue assembles a long value as it was at one moment, or encodes an error. It returns how much it has taken
-// from server.longValues. The encoder must be empty.
-func (w *replyWriter) encodeLongValue(r *request) (taken int64) {
+// encodeLongValue assembles a long value as it was at one moment, or encodes an error. The encoder must be empty.
+func (w *replyWriter) encodeLongValue(r *request) {
 	from, to := byteRange(&r.call.Ops[0], r.result().Number)
-	if !w.server.longValues.acquire(nil, to-from, longValueTimeout) {
-		w.encodeLongError(r, errTooManyLongValues)
-		return 0
+	w.account.releaseAll(&r.room)
+	if failure := w.reserveReply(r, to-from); failure != nil {
+		w.encodeLongError(r, failure)
+		return
 	}
 	value := reply.Writer{Buf: make([]byte, 0, to-from+parser.MaxHeaderBytes)}
 	value.Header('$', to-from)
@@ -325,14 +409,12 @@ func (w *replyWriter) encodeLongValue(r *request) (taken int64) {
 			err = errChanged
 		}
 		if err != nil {
-			w.server.longValues.release(to - from)
 			w.encodeLongError(r, err)
-			return 0
+			return
 		}
 		value.Buf = append(value.Buf, part.Value...)
 	}
 	w.encoder.Buf = append(value.Buf, '\r', '\n')
-	return to - from
 }
 
 // byteRange returns the range that op reads from a value of size bytes.

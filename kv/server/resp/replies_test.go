@@ -42,9 +42,7 @@ func TestClientMayWriteAWholePipelineBeforeReading(t *testing.T) {
 	if got != want {
 		t.Errorf("%d bytes, want %d", len(got), len(want))
 	}
-	if !untilClosed(s) || s.unreadReplies.free != int64(s.config.MaxTotalUnreadBytes) || s.inFlight.free != int64(s.config.MaxTotalInFlightBytes) {
-		t.Errorf("%d bytes of replies and %d of commands are free", s.unreadReplies.free, s.inFlight.free)
-	}
+	mustRestore(t, s)
 }
 
 func TestLongValuesAndBarriersWorkWithUnreadReplies(t *testing.T) {
@@ -98,9 +96,7 @@ func TestTooManyUnreadRepliesCloseTheConnectionWithAnError(t *testing.T) {
 		if n := f.opsSoFar(); n == 600 {
 			t.Errorf("%s: all commands were run", name)
 		}
-		if !untilClosed(s) || s.unreadReplies.free != int64(s.config.MaxTotalUnreadBytes) {
-			t.Errorf("%s: %d bytes are free", name, s.unreadReplies.free)
-		}
+		mustRestore(t, s)
 	}
 }
 
@@ -296,9 +292,7 @@ func TestUnreadLongValueReleasesItsMemory(t *testing.T) {
 	if !untilClosed(s) {
 		t.Fatal("the connection stays")
 	}
-	if !s.longValues.acquire(nil, maxLongBytes, 0) {
-		t.Error("its memory is not free")
-	}
+	mustRestore(t, s)
 }
 
 func TestLongRepliesArriveComplete(t *testing.T) {

@@ -24,6 +24,11 @@ type request struct {
 	turn    *budget      // the turn that it holds as a heavy write, or nil
 	timing  timing
 
+	lackingBytes atomic.Int64 // unless zero, its call waits for this much memory: see room.go
+	room         amounts      // the memory for its reply
+	commandBytes int          // the part of commonPool that it holds as a large command
+	resumed      bool         // the router may refer to its call even after that is done
+
 	spec *command
 	args [][]byte // the command's arguments, including its name; valid while the handler runs
 	db   uint8    // the database that is selected for it
@@ -60,25 +65,33 @@ type request struct {
 	op     [1]kv.Op
 	calls  []*router.Call // all calls
 	onDone func(*router.Call)
+	onLack func(bytes int)
 }
 
 // maxPooled is the longest reply buffer or list of calls that is reused, so that one long command does not hold memory
 // forever.
 const maxPooled = 1 << 10
 
-var requestPool = sync.Pool{New: func() any {
+var requestPool sync.Pool
+
+// newPooledRequest returns a request whose callbacks are allocated once.
+func newPooledRequest() *request {
 	r := new(request)
 	r.timing.args = r.timing.fewArgs[:0]
+	r.onLack = r.needsRoom
 	r.onDone = func(call *router.Call) {
 		r.limitResults(call)
 		r.callDone(r.conn.server.uptime())
 	}
 	return r
-}}
+}
 
 // newRequest returns a request without calls.
 func newRequest(c *conn, spec *command, args [][]byte) *request {
-	r := requestPool.Get().(*request)
+	r, pooled := requestPool.Get().(*request)
+	if !pooled {
+		r = newPooledRequest()
+	}
 	r.conn, r.spec, r.args, r.db = c, spec, args, c.options.db
 	r.out.RESP3, r.resp3After = c.options.resp3, c.options.resp3
 	r.weight = 1
@@ -87,6 +100,9 @@ func newRequest(c *conn, spec *command, args [][]byte) *request {
 
 // recycle returns r to the pool. Its reply must be written, and all its calls must be done.
 func (r *request) recycle() {
+	if r.resumed {
+		return
+	}
 	buf := r.out.Buf
 	if cap(buf) > maxPooled {
 		buf = nil
@@ -102,10 +118,11 @@ func (r *request) recycle() {
 	if r.series != nil {
 		r.series.recycle()
 	}
-	onDone, logged := r.onDone, r.timing.args
+	onDone, onLack, logged := r.onDone, r.onLack, r.timing.args
 	clear(logged)
 	*r = request{}
 	r.out.Buf, r.calls, r.onDone, r.timing.args = buf[:0], calls[:0], onDone, logged[:0]
+	r.onLack = onLack
 	requestPool.Put(r)
 }
 
@@ -185,6 +202,9 @@ func (r *request) commands() int {
 // ready reports whether the reply can be written.
 func (r *request) ready() bool { return r.pending.Load() == 0 }
 
+// needsWriter reports whether the writer can either write the reply or make room for it.
+func (r *request) needsWriter() bool { return r.ready() || r.lackingBytes.Load() > 0 }
+
 // encodeReply writes the reply of a request that is ready.
 func (r *request) encodeReply(w *reply.Writer) {
 	if r.render == nil {
@@ -199,10 +219,20 @@ func (r *request) encodeReply(w *reply.Writer) {
 	if r.split && r.blocked == nil {
 		r.joinResults()
 	}
-	if r.resultBytes > 0 {
-		w.Buf = field.GrowLong(w.Buf, r.resultBytes+len(r.call.Results)*parser.MaxHeaderBytes, nil)
+	if r.room != (amounts{}) && w.Sharing != nil {
+		w.Buf = field.GrowLong(w.Buf, r.copiedBytes(w.Sharing.MinBytes), nil)
 	}
 	r.render(w, r)
+}
+
+// copiedBytes returns about how much the reply adds to a buffer, if values of sharedBytes or more are not copied.
+func (r *request) copiedBytes(sharedBytes int) (bytes int) {
+	for i := range r.call.Results {
+		if n := len(r.call.Results[i].Value); n < sharedBytes {
+			bytes += n
+		}
+	}
+	return bytes + len(r.call.Results)*parser.MaxHeaderBytes
 }
 
 // err returns the first error of the calls. A write to several partitions counts as having no effect only if it had no
@@ -233,8 +263,8 @@ const (
 	crossPartition = crossSlot + ": give them a common hash tag, as in {user1}name, or upgrade all nodes of the cluster"
 	stillLoading   = "LOADING Understudy is loading the dataset of this node"
 	noMap          = "CLUSTERDOWN The cluster map is not known yet; nothing happened"
-	noMemory       = "OVERLOADED this node has no memory left for incoming commands; nothing happened, so it may be tried again later, " +
-		"with less load"
+	noMemory       = "OVERLOADED this node has no memory left for the command; nothing happened, so it may be tried again later, " +
+		"with less load or a higher --memory-budget"
 )
 
 // explain returns the error reply for a call that failed. The code in capitals says

@@ -18,7 +18,7 @@ import (
 // transaction or pipeline is too late for the client. It remembers the texts that it has seen, and otherwise asks the
 // stores. SCRIPT LOAD keeps a text in partition 0, where all nodes find it.
 
-// frontScriptBytes limits the texts that a front end remembers.
+// frontScriptBytes limits the texts that a front end remembers, unless its memory budget allows less.
 const frontScriptBytes = 16 << 20
 
 const noScript = "NOSCRIPT No matching script. Please use EVAL."
@@ -49,8 +49,15 @@ func scriptCommands() []*command {
 
 // knownScripts are the scripts that a front end has seen. They all compile.
 type knownScripts struct {
-	mu    sync.Mutex
-	cache scriptcache.Cache[*kv.Script]
+	mu       sync.Mutex
+	cache    scriptcache.Cache[*kv.Script]
+	maxBytes int
+}
+
+func (k *knownScripts) size() int {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.cache.Bytes()
 }
 
 func (k *knownScripts) find(hash []byte) *kv.Script {
@@ -72,7 +79,7 @@ func (k *knownScripts) learn(text []byte) (s *kv.Script, problem string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.cache.Add(s.Hash(), s, len(text))
-	k.cache.Trim(frontScriptBytes)
+	k.cache.Trim(k.maxBytes)
 	return s, ""
 }
 

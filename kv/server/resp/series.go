@@ -66,6 +66,9 @@ func (c *conn) openSeries() *request {
 	if r.series != nil {
 		return r
 	}
+	if r.call.Unreserved { // its reply is expected to be long
+		return nil
+	}
 	if len(r.calls) != 1 || !r.spec.shortWrite || r.split || r.unordered || r.noReply {
 		return nil
 	}

@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"math"
 	"net"
-	"runtime/debug"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -84,30 +83,28 @@ type Config struct {
 	LoginTimeout time.Duration
 
 	// MaxConnections is how many clients may be connected: 10000 by default, as in
-	// Redis.
+	// Redis. MemoryBudget may allow fewer.
 	MaxConnections int
 	// MaxInFlight is how many commands of one connection may wait for their replies,
 	// 1024 by default. Beyond it the connection is not read from.
 	MaxInFlight int
-	// MaxInFlightBytes is the corresponding limit for the size of their arguments, 32 MiB by default. A single command
-	// may exceed it.
+	// MaxInFlightBytes is the corresponding limit for their memory. A single command may exceed it. The defaults of this and the
+	// next four limits follow from MemoryBudget.
 	MaxInFlightBytes int
-	// MaxTotalInFlightBytes limits the total size of all connections' commands in flight, 256 MiB by default, in
-	// addition to each connection's own 64 KiB. Beyond it connections wait for one another. A single command may exceed
-	// it. The same limit applies separately to commands that are partly received or not in flight yet.
+	// MaxTotalInFlightBytes limits the memory of all connections' commands in flight, in addition to a small allowance for
+	// each connection. Beyond it connections wait for one another. The same limit applies separately to commands that are
+	// partly received or not in flight yet. Commands of more than half that size use other memory.
 	MaxTotalInFlightBytes int
-	// MaxUnreadBytes is how many bytes of replies are kept for a client that sends commands and
-	// does not read, 512 MiB by default. Beyond it the connection ends.
+	// MaxUnreadBytes is how many bytes of replies are kept for a client that sends commands and does not read. Beyond it the
+	// connection ends.
 	MaxUnreadBytes int
-	// MaxTotalUnreadBytes is the corresponding limit for all clients together: by default 1 GiB, or a quarter of the
-	// memory limit of the Go runtime if that is less.
+	// MaxTotalUnreadBytes is the corresponding limit for all clients together.
 	MaxTotalUnreadBytes int
-	// MaxResultBytes limits the results that may wait to be encoded after those replies. One client may use half of it.
-	// It has the same default as MaxTotalUnreadBytes. Beyond it commands are answered with an error.
+	// MaxResultBytes limits the unexpectedly long results that wait to be encoded. One client may use half of it. Beyond it
+	// commands are answered with an error.
 	MaxResultBytes int
-	// MemoryTimeout is how long a connection waits for memory for a command that it is about to receive, or for replies
-	// that its client does not read: 2 seconds by default. The connection may already hold memory for the start of that
-	// command, which other connections may be waiting for, so it must not wait forever.
+	// MemoryTimeout is how long a client may stall, neither reading its replies nor sending the rest of a command, while it holds
+	// memory that is needed: 2 seconds by default. After that its connection is closed.
 	MemoryTimeout time.Duration
 	// TurnTimeout is how long an expensive write waits for the expensive writes of other connections: 10 seconds by
 	// default.
@@ -147,11 +144,11 @@ func (c Config) withDefaults() Config {
 	orDefault(&c.levelTimeout, 5*time.Second)
 	orDefault(&c.MaxConnections, 10_000)
 	orDefault(&c.MaxInFlight, 1024)
-	orDefault(&c.MaxInFlightBytes, 32<<20)
-	orDefault(&c.MaxTotalInFlightBytes, 256<<20)
-	forReplies := int(min(1<<30, debug.SetMemoryLimit(-1)/4))
-	orDefault(&c.MaxTotalUnreadBytes, forReplies)
-	orDefault(&c.MaxResultBytes, forReplies)
+	share := divide(c.MemoryBudget)
+	orDefault(&c.MaxInFlightBytes, min(32<<20, share.commands/2))
+	orDefault(&c.MaxTotalInFlightBytes, c.Scale.Bytes(min(256<<20, share.commands)))
+	orDefault(&c.MaxTotalUnreadBytes, min(1<<30, share.common))
+	orDefault(&c.MaxResultBytes, 2*min(512<<20, share.common))
 	orDefault(&c.MaxUnreadBytes, min(512<<20, c.MaxTotalUnreadBytes))
 	orDefault(&c.MemoryTimeout, 2*time.Second)
 	orDefault(&c.TurnTimeout, 10*time.Second)
@@ -182,12 +179,9 @@ type Server struct {
 	userChanges budget // one at a time
 	denials     denialLog
 
-	// Memory that all connections share.
-	incoming      budget // for commands that are being received, or wait for memory of inFlight
-	inFlight      budget // for commands
-	longValues    budget
-	unreadReplies budget
-	resultBytes   atomic.Int64 // the total of all throttles
+	memory     memory
+	spareBytes func() int   // spareReplyBytes, which would be allocated for each call
+	roomsInUse atomic.Int32 // see [conn.takeRoom]
 
 	heavyTurns [heavyQueues]budget // by partition
 
@@ -212,11 +206,13 @@ type Server struct {
 
 	slowLog     slowLog
 	monitors    monitorList
-	pushBytes   atomic.Int64 // the total of all push queues
 	subscribers atomic.Int64 // connections
 	trackers    atomic.Int64 // connections with tracking on
 	slowClients counter      // closed because they did not read their pushes
 	lostClients counter      // closed because they may have missed a message
+
+	stalledClients counter                       // closed because others needed their memory
+	lastPayload    atomic.Pointer[sharedPayload] // of the latest long message
 
 	mu              sync.Mutex
 	listeners       map[net.Listener]struct{}
@@ -235,15 +231,15 @@ func New(c Config) *Server {
 		sizes:           scaledSizes(c.Scale),
 		started:         time.Now(),
 		users:           c.Users,
-		userChanges:     budget{free: 1},
-		longValues:      budget{free: maxLongBytes},
-		inFlight:        budget{free: int64(c.MaxTotalInFlightBytes)},
-		incoming:        budget{free: int64(c.MaxTotalInFlightBytes)},
-		unreadReplies:   budget{free: int64(c.MaxTotalUnreadBytes)},
 		listeners:       map[net.Listener]struct{}{},
 		conns:           map[*conn]struct{}{},
 		unauthenticated: loginList{max: max(c.MaxConnections/loginShare, minLogins)},
 	}
+	s.memory.init(&c)
+	s.adaptAllowance()
+	s.spareBytes = s.spareReplyBytes
+	s.userChanges.init(1)
+	s.scripts.maxBytes, s.slowLog.maxBytes = min(frontScriptBytes, s.memory.scripts), s.memory.slowLog
 	s.stats.init()
 	s.sentinel.init(&s.config)
 	s.users.server.Store(s)
@@ -253,7 +249,7 @@ func New(c Config) *Server {
 	}
 	s.settings.init(c, tunables)
 	for i := range s.heavyTurns {
-		s.heavyTurns[i].free = maxHeavyWrites
+		s.heavyTurns[i].init(maxHeavyWrites)
 	}
 	if c.WatchService != nil {
 		c.WatchService(s.serviceChanged)
@@ -337,8 +333,14 @@ func (s *Server) accept(socket net.Conn, port portKind) {
 		_ = socket.Close()
 		return
 	}
-	if len(s.conns) < s.config.MaxConnections {
+	_, encrypted := socket.(tlsConn)
+	bytes := connectionBytes
+	if encrypted {
+		bytes += tlsBytes
+	}
+	if len(s.conns) < s.config.MaxConnections && c.account.keep(bytes) {
 		s.conns[c] = struct{}{}
+		s.adaptAllowance()
 		s.running.Add(1)
 		s.accepted.Add(1)
 		if port == standalonePort {
@@ -350,7 +352,7 @@ func (s *Server) accept(socket net.Conn, port portKind) {
 	}
 	s.mu.Unlock()
 	s.rejected.Add(1)
-	if _, encrypted := socket.(tlsConn); encrypted {
+	if encrypted {
 		_ = socket.Close() // an error reply needs a handshake, which would delay other connections
 		return
 	}
@@ -364,6 +366,7 @@ func (s *Server) accept(socket net.Conn, port portKind) {
 func (s *Server) removeConn(c *conn) {
 	s.mu.Lock()
 	delete(s.conns, c)
+	s.adaptAllowance()
 	s.unauthenticated.remove(c)
 	s.mu.Unlock()
 	s.running.Done()
@@ -430,7 +433,12 @@ type Stats struct {
 	Failures    Failures
 	// HeldBytes is the shared memory that commands, replies and pushes hold. It is zero after [Server.Close].
 	HeldBytes int64
-	Pushes    PushStats
+	// MemoryBytes is what counts against the clients' share of [Config.MemoryBudget]: HeldBytes, the connections with their
+	// subscriptions and watched keys, the cached scripts and the slow log.
+	MemoryBytes int64
+	// ClosedStalled counts the connections that were closed because their clients had stalled while others needed their memory.
+	ClosedStalled uint64
+	Pushes        PushStats
 	// OutOfService is [Server.OutOfService].
 	OutOfService bool
 }
@@ -447,15 +455,11 @@ func (s *Server) Stats() Stats {
 		DirectReads: s.directReads.Load(),
 		Denied:      s.denials.count(),
 		Failures:    s.failures.load(),
-		HeldBytes:   s.heldBytes(),
+		HeldBytes:   s.memory.used() - s.memory.keptBytes.Load(),
+		MemoryBytes: s.memory.used() + int64(s.scripts.size()+s.slowLog.size()),
 		Pushes:      s.pushStats(),
 
-		OutOfService: s.OutOfService(),
+		ClosedStalled: s.stalledClients.Load(),
+		OutOfService:  s.OutOfService(),
 	}
-}
-
-func (s *Server) heldBytes() int64 {
-	total := 2*int64(s.config.MaxTotalInFlightBytes) + int64(s.config.MaxTotalUnreadBytes) + maxLongBytes
-	free := s.incoming.available() + s.inFlight.available() + s.unreadReplies.available() + s.longValues.available()
-	return total - free + s.resultBytes.Load() + s.pushBytes.Load()
 }

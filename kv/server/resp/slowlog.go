@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/kv/redis"
+	"github.com/understudy-kv/understudy/kv/server/resp/internal/parser"
 )
 
 // A slowLog holds the latest commands that took at least a threshold on this node. A command's time runs from its
@@ -16,10 +17,11 @@ import (
 type slowLog struct {
 	threshold atomic.Int64 // a time.Duration; forever if the log is off
 
-	mu      sync.Mutex
-	entries []slowEntry // the oldest first
-	maxLen  int
-	nextID  int64
+	mu              sync.Mutex
+	entries         []slowEntry // the oldest first
+	maxLen          int
+	bytes, maxBytes int // the memory of the entries
+	nextID          int64
 }
 
 type slowEntry struct {
@@ -66,11 +68,29 @@ func (l *slowLog) setMaxLen(n int64) {
 	l.trim()
 }
 
-// trim drops the entries beyond the limit. The caller holds the lock.
+// trim drops the entries beyond the limits. The caller holds the lock.
 func (l *slowLog) trim() {
-	excess := max(len(l.entries)-l.maxLen, 0)
-	clear(l.entries[:excess])
-	l.entries = l.entries[excess:]
+	for len(l.entries) > l.maxLen || l.bytes > l.maxBytes {
+		l.bytes -= l.entries[0].size()
+		l.entries[0] = slowEntry{}
+		l.entries = l.entries[1:]
+	}
+}
+
+// size returns the memory of an entry.
+func (e *slowEntry) size() int {
+	const entryBytes = 160
+	bytes := entryBytes + len(e.name)
+	for _, arg := range e.args {
+		bytes += parser.SliceBytes + len(arg)
+	}
+	return bytes
+}
+
+func (l *slowLog) size() int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.bytes
 }
 
 func (l *slowLog) isSlow(took time.Duration) bool { return int64(took) >= l.threshold.Load() }
@@ -96,7 +116,7 @@ func (l *slowLog) add(c *conn, spec *command, args [][]byte, count int, took tim
 	defer l.mu.Unlock()
 	e.id = l.nextID
 	l.nextID++
-	l.entries = append(l.entries, e)
+	l.entries, l.bytes = append(l.entries, e), l.bytes+e.size()
 	l.trim()
 }
 
@@ -213,6 +233,6 @@ func slowLogReset(r *request) {
 	l := &r.conn.server.slowLog
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.entries = nil
+	l.entries, l.bytes = nil, 0
 	r.out.OK()
 }

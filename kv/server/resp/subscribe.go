@@ -99,6 +99,9 @@ func (s *subscriptions) set(kind pubsub.Kind, name string, subscribed bool) bool
 
 func (s *subscriptions) total() int { return len(s.names[0]) + len(s.names[1]) + len(s.names[2]) }
 
+// keptBytes returns the memory of the names, here and in the hub.
+func (s *subscriptions) keptBytes() int { return s.bytes + s.total()*nameBytes }
+
 // confirm writes the confirmation for one name, or for none if it is nil. Shard channels are counted separately.
 func (s *subscriptions) confirm(w *reply.Writer, spec *command, kind pubsub.Kind, name *string) {
 	beginPush(w, spec.Name, 2)
@@ -142,6 +145,15 @@ func subscribe(r *request, kind pubsub.Kind) {
 		r.closeAfter = c.server.config.PubSub != nil
 		return
 	}
+	needed, before := 0, s.keptBytes()
+	for _, name := range r.args[1:] {
+		needed += nameBytes + len(name)
+	}
+	if !c.account.keep(needed) {
+		r.refuse(noMemory)
+		return
+	}
+	defer func() { c.account.forget(before + needed - s.keptBytes()) }()
 	var added []string
 	confirmations := reply.Writer{RESP3: c.options.resp3}
 	for _, name := range copyTexts(r.args[1:]) {
@@ -242,9 +254,18 @@ func (c *conn) unsubscribeSilently() {
 
 // leave returns when the hub has delivered the last message for some names. If the hub fails, it delivers none at all.
 func (c *conn) leave(kind pubsub.Kind, names []string) {
+	c.account.forget(namesBytes(names))
 	if len(names) > 0 {
 		_ = c.awaitHub(func(done func(error)) { c.hub.Unsubscribe(kind, names, done) })
 	}
+}
+
+// namesBytes returns the memory of subscriptions or tracked prefixes.
+func namesBytes(names []string) (bytes int) {
+	for _, name := range names {
+		bytes += nameBytes + len(name)
+	}
+	return bytes
 }
 
 // confirmLeaving pushes the confirmations. It reports false if they were dropped because the connection is closing.

@@ -58,7 +58,7 @@ func sendBackup(r *request) {
 	defer file.Close()
 	r.closeAfter = true
 	buffer := fmt.Appendf(make([]byte, 0, 256<<10), "$%d\r\n", length)
-	for c.replies.write(buffer, time.Now()) {
+	for c.replies.write(buffer) {
 		n, err := file.Read(buffer[:cap(buffer)])
 		buffer = buffer[:n]
 		if err == io.EOF {
@@ -83,8 +83,8 @@ func (c *conn) awaitBackup() (io.ReadCloser, int64, error) {
 				return
 			case <-c.queue.abandoned:
 				return
-			case now := <-ticks:
-				if c.replies.shuttingDown.Load() || !c.replies.write([]byte("\n"), now) {
+			case <-ticks:
+				if c.replies.shuttingDown.Load() || !c.replies.write([]byte("\n")) {
 					return
 				}
 			}

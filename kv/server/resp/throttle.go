@@ -129,10 +129,10 @@ func (r *request) steps() (steps int64) {
 	return steps
 }
 
-var errUnread = errors.New("the reply was dropped because this client has too many unread large replies")
+var errUnread = errors.New("the reply was dropped because too many large replies are unread; read them sooner, or raise --memory-budget")
 
-// limitResults replaces the results of a call by an error if there is no memory for them. The store
-// calls it, and cannot wait.
+// limitResults replaces the results of a call by an error if they are longer than was reserved, and there is no memory for
+// the rest. The store calls it, and cannot wait.
 func (r *request) limitResults(call *router.Call) {
 	bytes := 0
 	for i := range call.Results {
@@ -141,11 +141,12 @@ func (r *request) limitResults(call *router.Call) {
 	if limit := r.conn.server.config.LongValueBytes; limit > 0 && bytes > limit && r.deferValue(call) {
 		return
 	}
-	if bytes < r.conn.server.sizes.longResultBytes {
+	unexpected := bytes - call.ReplyBytes
+	if unexpected <= len(call.Results)*r.conn.server.sizes.argumentBytes {
 		return
 	}
 	write, s := kv.Command{Ops: call.Ops}.IsWrite(), r.conn.server.config.Scale
-	if r.conn.throttle.hold(r, bytes, !write && bytes > s.Bytes(kv.MaxReplyBytes)) {
+	if r.conn.throttle.hold(r, unexpected, !write && bytes > s.Bytes(kv.MaxReplyBytes)) {
 		return
 	}
 	if bytes > s.Bytes(kv.MaxValueBytes) && r.deferValue(call) {
@@ -168,15 +169,24 @@ func (r *request) deferValue(call *router.Call) bool {
 	return true
 }
 
-// hold accounts for the results of r until they are encoded, and reports false if they exceed the limit. Even then a
+// hold takes memory for the results of r, and reports false if they exceed a limit. Even then a
 // connection may hold its first results, except for very long results that can be requested again.
 func (t *throttle) hold(r *request, bytes int, dispensable bool) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	limit := t.server.config.MaxResultBytes
-	tooMany := t.resultBytes > limit/2 || t.server.resultBytes.Load() > int64(limit)
+	tooMany := t.resultBytes > limit/2 || t.server.memory.resultBytes.Load() > int64(limit)
 	if t.closed || (tooMany && (t.resultBytes > t.server.sizes.ownResultBytes || dispensable)) {
 		return false
+	}
+	a, m := &r.conn.account, &t.server.memory
+	switch {
+	case a.try(replyPool, int64(bytes), a.pool(replyPool).size/2):
+		r.room[replyPool] += int64(bytes)
+	case m.isOverdrawn(int64(m.common/4)) && t.resultBytes+bytes > t.server.ownBytes():
+		return false
+	case a.overdraw(int64(bytes)):
+		r.room[commonPool] += int64(bytes)
 	}
 	r.resultBytes += bytes
 	t.add(bytes)
@@ -194,5 +204,5 @@ func (t *throttle) close() {
 // add counts bytes of results. The caller holds the lock.
 func (t *throttle) add(bytes int) {
 	t.resultBytes += bytes
-	t.server.resultBytes.Add(int64(bytes))
+	t.server.memory.resultBytes.Add(int64(bytes))
 }

@@ -67,6 +67,14 @@ func (m *trackingMode) redirectID() int64 {
 	return m.redirect
 }
 
+// keptBytes returns the memory of the prefixes, which is zero if tracking is off.
+func (m *trackingMode) keptBytes() int {
+	if m == nil {
+		return 0
+	}
+	return namesBytes(m.prefixes)
+}
+
 func (c *conn) setTrackingMode(mode *trackingMode) {
 	if old := c.tracking.mode.Swap(mode); old == nil && mode != nil {
 		c.server.trackers.Add(1)
@@ -327,6 +335,9 @@ func (c *conn) startTracking(r *request, mode *trackingMode) (problem string) {
 		mode.prefixes = nil
 	}
 	mode.prefixes = slices.Compact(slices.Sorted(slices.Values(slices.Concat(mode.prefixes, added))))
+	if !c.account.keep(mode.keptBytes() - old.keptBytes()) {
+		return noMemory
+	}
 	c.queue.pushes.numberRequest(r)
 	c.setTrackingMode(mode)
 	c.tracking.caching = false
@@ -334,6 +345,7 @@ func (c *conn) startTracking(r *request, mode *trackingMode) (problem string) {
 		return ""
 	}
 	if err := c.awaitHub(func(done func(error)) { c.hub.Broadcast(added, done) }); err != nil {
+		c.account.forget(mode.keptBytes() - old.keptBytes())
 		c.setTrackingMode(old)
 		return c.hubProblem(err)
 	}
@@ -344,6 +356,7 @@ func (c *conn) startTracking(r *request, mode *trackingMode) (problem string) {
 func (c *conn) stopTracking() {
 	if c.tracking.mode.Load() != nil {
 		_ = c.awaitHub(c.hub.Untrack) // if the hub fails, it delivers nothing more
+		c.account.forget(c.tracking.mode.Load().keptBytes())
 		c.setTrackingMode(nil)
 		c.tracking.caching, c.tracking.unregistered = false, nil
 	}

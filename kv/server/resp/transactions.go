@@ -54,6 +54,8 @@ type watch struct {
 	// failure is the error of a WATCH that was refused. The next transaction is not run, because it would not be
 	// guarded.
 	failure string
+	// keptBytes is the memory that the keys take.
+	keptBytes int
 }
 
 const (
@@ -101,12 +103,13 @@ func (c *conn) endTransaction() {
 }
 
 func (c *conn) forgetTransaction() {
-	c.tx, c.watch = nil, watch{}
+	c.tx = nil
+	c.unwatch()
 	c.queued.Store(-1)
 }
 
 // transactionBytes returns the memory that must be reserved for the transaction, beyond the connection's own allowance.
-func (c *conn) transactionBytes() int { return max(c.tx.bytes-c.server.sizes.ownBytes, 0) }
+func (c *conn) transactionBytes() int { return max(c.tx.bytes-c.server.ownBytes(), 0) }
 
 // release recycles all commands.
 func (t *transaction) release() {
@@ -147,6 +150,7 @@ func (c *conn) queueCommand(r *request) {
 		return
 	}
 	c.queued.Add(1)
+	r.bytes = c.server.sizes.requestBytes // the transaction holds the memory of the arguments
 	r.out.Status("QUEUED")
 }
 
@@ -183,6 +187,8 @@ func (c *conn) addToTransaction(r *request) (problem string) {
 	switch {
 	case t.ops > maxTransactionOps || t.args > MaxArguments || t.size > MaxRequestBytes:
 		return transactionTooLarge
+	case t.bytes > c.server.memory.command:
+		return "ERR " + c.server.exceedsBudget("transaction")
 	case !c.reserveIncoming(c.transactionBytes()):
 		return noMemory
 	}
@@ -375,6 +381,16 @@ func watchKeys(r *request) {
 		c.failWatch(r, transactionTooLarge)
 		return
 	}
+	needed := 0
+	for _, key := range keys {
+		needed += watchedBytes(key)
+	}
+	if !c.account.keep(needed) {
+		c.failWatch(r, noMemory)
+		return
+	}
+	before := c.watch.keptBytes
+	defer func() { c.account.forget(before + needed - c.watch.keptBytes) }()
 	calls := c.versionReads(r.db, keys)
 	if !c.awaitAll(calls) {
 		return
@@ -422,11 +438,19 @@ func (w *watch) add(key watchedKey) {
 	}
 	if name := kv.QualifiedKey(key.db, string(key.key)); !w.seen[name] {
 		w.keys, w.seen[name] = append(w.keys, key), true
+		w.keptBytes += watchedBytes(key.key)
 	}
+}
+
+func watchedBytes(key []byte) int { return watchedKeyBytes + 2*len(key) }
+
+func (c *conn) unwatch() {
+	c.account.forget(c.watch.keptBytes)
+	c.watch = watch{}
 }
 
 // UNWATCH
 func unwatch(r *request) {
-	r.conn.watch = watch{}
+	r.conn.unwatch()
 	r.out.OK()
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -170,33 +171,30 @@ func TestStoreFailureFailsTheWholeTransaction(t *testing.T) {
 	}
 }
 
-// Commands that are queued for EXEC count against a memory budget that all connections share.
-func TestOpenTransactionsShareAMemoryBudget(t *testing.T) {
-	s, address := start(t, Config{MaxTotalInFlightBytes: 1 << 20, MemoryTimeout: 1})
+// Long transactions take turns, so that they cannot fill the memory together and then wait for each other.
+func TestLongTransactionsTakeTurns(t *testing.T) {
+	s, address := start(t, Config{MaxTotalInFlightBytes: 1 << 20, MemoryTimeout: time.Hour})
+	const writes = 18
+	queue := "MULTI\r\n" + strings.Repeat(servertest.Encode("SET", "k", strings.Repeat("v", 60_000)), writes)
 	one := servertest.Dial(t, address)
-	one.DoInline("MULTI")
-	value := strings.Repeat("v", 60_000)
-	for range 18 {
-		if got := one.DoInline("SET k " + value); got != "+QUEUED\r\n" {
-			t.Fatalf("%q", got)
-		}
+	one.SendRaw(queue)
+	for range 1 + writes {
+		one.ReceiveRaw()
 	}
-	other := servertest.Dial(t, address)
-	other.DoInline("MULTI")
-	other.DoInline("SET k " + value)
-	if got := other.DoInline("SET k "+value) + other.DoInline("EXEC"); got != "-"+noMemory+"\r\n-"+execAborted+noMemory+"\r\n" {
-		t.Errorf("beside another: %q", got)
+	other := make(chan string)
+	go func() { other <- servertest.Exchange(t, address, queue+"EXEC\r\n") }()
+	if !eventually(s.memory.pools[largeTurn].contended) {
+		t.Error("the second transaction does not wait")
+	}
+	if got := servertest.Exchange(t, address, "MULTI\r\nSET k v\r\nEXEC\r\n"); !strings.HasSuffix(got, "*1\r\n+OK\r\n") {
+		t.Errorf("a short transaction gets %q", got)
 	}
 	one.DoInline("DISCARD")
-	if got := other.DoInline("MULTI") + other.DoInline("SET k "+value) + other.DoInline("SET k "+value) + other.DoInline("EXEC"); !strings.HasSuffix(got, "*2\r\n+OK\r\n+OK\r\n") {
-		t.Errorf("after the other: %q", got)
+	if got := <-other; !strings.HasSuffix(got, strings.Repeat("+OK\r\n", writes)) {
+		t.Errorf("the second transaction gets %q", got)
 	}
 	one.Close()
-	other.Close()
-	untilClosed(s)
-	if s.incoming.free != 1<<20 || s.inFlight.free != 1<<20 {
-		t.Errorf("%d and %d bytes are free, of 1 MiB", s.incoming.free, s.inFlight.free)
-	}
+	mustRestore(t, s)
 }
 
 func TestGoRedisRunsTransactions(t *testing.T) {

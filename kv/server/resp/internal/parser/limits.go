@@ -27,12 +27,14 @@ const (
 	MaxCommandName = 32
 )
 
-// The memory of a connection. A command may have OwnBytes and ManyArguments regardless of other connections. Each further
-// argument needs a reservation for its bytes, and beyond ManyArguments for SliceBytes more.
+// The memory of a connection. A command may take its allowance, at most OwnBytes, regardless of other connections. The rest
+// needs a reservation.
 const (
 	OwnBytes      = 64 << 10
 	ManyArguments = 16 << 10
 	SliceBytes    = 32
+	// ArgumentBytes is the overhead of an argument: its header, and its slices in the parser, an operation and a store.
+	ArgumentBytes = 96
 )
 
 // The socket is read into chunks of these sizes, unless one argument is longer.
@@ -44,6 +46,7 @@ const (
 // sizes holds the thresholds of the same names, which a simulation scales down.
 type sizes struct {
 	ownBytes, manyArguments      int
+	argumentBytes                int
 	minChunkBytes, maxChunkBytes int
 }
 
@@ -51,6 +54,7 @@ func scaledSizes(s scale.Percent) sizes {
 	return sizes{
 		ownBytes:      s.Bytes(OwnBytes),
 		manyArguments: s.Count(ManyArguments),
+		argumentBytes: s.Count(ArgumentBytes),
 		minChunkBytes: s.Bytes(minChunkBytes),
 		maxChunkBytes: s.Bytes(maxChunkBytes),
 	}

@@ -16,10 +16,11 @@ import (
 // chunks that the socket is read into. Arguments remain valid as long as they are referenced, because a chunk is reused
 // only after all its commands were given back.
 //
-// Its memory is bounded by [MaxRequestBytes] and by twice what was received, so a length that is only announced takes
-// no memory.
+// Its memory is bounded by [MaxRequestBytes] and by a multiple of what was received, so a length that is only announced
+// takes no memory.
 type Parser struct {
-	sizes       sizes
+	sizes       sizes // with the allowance applied
+	scaled      sizes
 	chunk       []byte // the bytes received; further bytes are appended, up to its capacity
 	pos         int    // in chunk, the first byte that is not parsed
 	chunkBytes  int    // capacity of the next chunk
@@ -33,12 +34,14 @@ type Parser struct {
 	argBytes      int // length of the next argument, or unknownLength
 	skipBytes     int // the remaining bytes of a dropped argument, which is empty in args
 	CommandBytes  int // the length of all arguments that are not dropped
-	reservedBytes int // the part of CommandBytes that has reserved memory beyond ownBytes
+	overheadBytes int // of all arguments that the header has announced
+	reservedBytes int // the part of these two that has reserved memory beyond ownBytes
 
 	TooLarge string // the error for a limit that the command exceeds; its further arguments are dropped
 	NoMemory bool   // an argument was dropped because there was no memory for it
 
-	Unauthenticated bool // only short commands are accepted
+	LimitNote       string // is added to the error for a fixed limit
+	Unauthenticated bool   // only short commands are accepted
 }
 
 // unknownLength is the length of an argument whose header has not been read.
@@ -47,8 +50,32 @@ const unknownLength = -1
 // New returns the parser of a new connection. A simulation passes a scale that reduces the thresholds.
 func New(s scale.Percent) *Parser {
 	z := scaledSizes(s)
-	return &Parser{sizes: z, chunkBytes: z.minChunkBytes, argBytes: unknownLength}
+	return &Parser{sizes: z, scaled: z, chunkBytes: z.minChunkBytes, argBytes: unknownLength}
 }
+
+// SetAllowance sets how much memory a command may take without a reservation, and how much is read at a time.
+func (p *Parser) SetAllowance(bytes int) {
+	if z := &p.sizes; bytes != z.ownBytes {
+		z.ownBytes, z.maxChunkBytes, z.minChunkBytes = bytes, min(bytes, p.scaled.maxChunkBytes), min(bytes, p.scaled.minChunkBytes)
+		p.chunkBytes = max(min(p.chunkBytes, z.maxChunkBytes), z.minChunkBytes)
+	}
+}
+
+// Shrink replaces the buffers by one that holds a short command, unless more input is expected at once.
+func (p *Parser) Shrink() {
+	idleBytes := p.sizes.minChunkBytes / 4
+	isFull := len(p.chunk) == cap(p.chunk) && cap(p.chunk) > 0
+	if p.InCommand() || p.UnparsedBytes() > 0 || isFull {
+		return
+	}
+	if p.lent > 0 || cap(p.chunk) != idleBytes {
+		p.chunk = make([]byte, 0, idleBytes)
+	}
+	p.chunk, p.pos, p.lent, p.burstBytes, p.args = p.chunk[:0], 0, 0, 0, nil
+}
+
+// InCommand reports whether a command that is sent as an array has begun, but not ended.
+func (p *Parser) InCommand() bool { return p.missingArgs > 0 }
 
 // Buffer returns the buffer for the next read. The caller reports the bytes read to Received.
 func (p *Parser) Buffer() []byte {
@@ -56,11 +83,11 @@ func (p *Parser) Buffer() []byte {
 	switch {
 	case p.lent == 0 && len(rest) == 0 && p.missingArgs == 0 && cap(p.chunk) == p.chunkBytes:
 		p.chunk, p.pos = p.chunk[:0], 0
-	case p.argBytes >= p.sizes.maxChunkBytes/2 && p.argBytes <= 2*p.provenBytes && len(rest) < whole:
-		// A connection that has sent long arguments before is trusted, and the next argument is read directly into its
-		// final buffer.
+	case p.argBytes >= p.sizes.maxChunkBytes/2 && p.argBytes <= max(2*p.provenBytes, 16*len(rest)) && len(rest) < whole:
+		// A connection that has sent long arguments before, or a good part of this one, is trusted. The argument is read
+		// directly into its final buffer.
 		if cap(rest) < whole {
-			p.chunk, p.pos, p.lent = append(make([]byte, 0, whole), rest...), 0, 0
+			p.chunk, p.pos, p.lent = field.AppendLong(field.MakeLong(whole)[:0:whole], rest, nil), 0, 0
 		}
 	case cap(p.chunk)-len(p.chunk) < p.sizes.minChunkBytes/8:
 		// For an incomplete argument, expect as many bytes as have already arrived, so that chunks double.
@@ -100,7 +127,7 @@ func (p *Parser) UnparsedBytes() int { return len(p.chunk) - p.pos }
 // an error there is nothing more to parse.
 //
 // If it returns needBytes instead, the next argument makes the command longer than a connection's own allowance. The
-// caller must then try to reserve that much memory, and report the outcome to Reserve before it calls Next again.
+// caller must then try to reserve that much memory, and report the outcome to Reserve or Refuse before it calls Next again.
 func (p *Parser) Next() (args [][]byte, needBytes int, err error) {
 	for {
 		if p.missingArgs == 0 {
@@ -113,11 +140,8 @@ func (p *Parser) Next() (args [][]byte, needBytes int, err error) {
 				if known, err := p.parseLength(); !known {
 					return nil, 0, err
 				}
-				if need := p.sharedBytes(); need > 0 && p.TooLarge == "" {
-					if !p.NoMemory {
-						return nil, need, nil
-					}
-					p.dropArgument()
+				if need := p.sharedBytes(); need > 0 && !p.isRefused() {
+					return nil, need, nil
 				}
 				p.CommandBytes += p.argBytes
 			}
@@ -135,19 +159,13 @@ func (p *Parser) Next() (args [][]byte, needBytes int, err error) {
 // GiveBack declares that nothing refers to the arguments that Next has just returned.
 func (p *Parser) GiveBack() { p.lent-- }
 
-// sharedBytes returns what the next argument needs beyond the memory that each connection has to itself.
+// sharedBytes returns what the next argument needs beyond the allowance and the reserved memory.
 func (p *Parser) sharedBytes() int {
-	switch {
-	case len(p.args) >= p.sizes.manyArguments:
-		return p.argBytes + SliceBytes
-	case p.CommandBytes+p.argBytes > p.sizes.ownBytes:
-		return p.argBytes
-	}
-	return 0
+	return p.CommandBytes + p.overheadBytes + p.argBytes - p.sizes.ownBytes - p.reservedBytes
 }
 
-// Reserve records whether memory was granted for the argument that Next asked about. If not, the argument is discarded
-// as it arrives, and so are the command's later arguments that do not fit into ownBytes.
+// Reserve records whether memory was granted for the argument that Next asked about. If not, the command's arguments are
+// discarded as they arrive.
 func (p *Parser) Reserve(granted bool) {
 	if granted {
 		p.reservedBytes += p.sharedBytes()
@@ -157,6 +175,14 @@ func (p *Parser) Reserve(granted bool) {
 	}
 	p.CommandBytes += p.argBytes
 }
+
+// Refuse is Reserve for a command that is too large ever to get its memory. The problem becomes TooLarge.
+func (p *Parser) Refuse(problem string) {
+	p.TooLarge = problem
+	p.dropArgument()
+}
+
+func (p *Parser) isRefused() bool { return p.TooLarge != "" || p.NoMemory }
 
 // Reserved returns the memory that is reserved for a partly received command.
 func (p *Parser) Reserved() int {
@@ -169,7 +195,7 @@ func (p *Parser) Reserved() int {
 // parseHeader reads the header of a command, or a whole command if it is inline or short. It reports
 // false if that has not arrived in full.
 func (p *Parser) parseHeader() (bool, error) {
-	if cap(p.args) > p.sizes.minChunkBytes {
+	if cap(p.args)*SliceBytes > p.sizes.ownBytes {
 		p.args = nil // one long command must not hold memory forever
 	}
 	p.args, p.CommandBytes = p.args[:0], 0
@@ -197,12 +223,13 @@ func (p *Parser) parseHeader() (bool, error) {
 		return false, Error("invalid multibulk length")
 	}
 	if count > MaxArguments {
-		p.TooLarge = fmt.Sprintf("ERR the command has %d arguments; the limit is %d", count, MaxArguments)
+		p.TooLarge = fmt.Sprintf("ERR the command has %d arguments; the limit is %d", count, MaxArguments) + p.LimitNote
 	}
 	if p.Unauthenticated && count > loginArguments {
 		return false, ErrLoginArguments
 	}
 	p.missingArgs = int(max(count, 0))
+	p.overheadBytes = min(p.missingArgs, MaxArguments) * p.sizes.argumentBytes
 	return true, nil
 }
 
@@ -230,17 +257,28 @@ func (p *Parser) parseLength() (bool, error) {
 	case p.TooLarge != "":
 	case p.argBytes > MaxBulkBytes:
 		p.TooLarge = fmt.Sprintf("ERR an argument has %d bytes; the limit is %d (%d MiB). "+
-			"Use APPEND or SETRANGE for longer strings", p.argBytes, MaxBulkBytes, MaxBulkBytes>>20)
+			"Use APPEND or SETRANGE for longer strings", p.argBytes, MaxBulkBytes, MaxBulkBytes>>20) + p.LimitNote
 	case p.CommandBytes+p.argBytes > MaxRequestBytes:
 		p.TooLarge = fmt.Sprintf("ERR the arguments of the command exceed the limit of %d MiB", MaxRequestBytes>>20)
 	}
-	if p.TooLarge != "" && (len(p.args) > 0 || p.argBytes > MaxCommandName) { // the name is kept, to recognize an EXEC
+	if p.isRefused() {
 		p.dropArgument()
 	}
 	return true, nil
 }
 
-func (p *Parser) dropArgument() { p.skipBytes, p.argBytes = p.argBytes, 0 }
+// dropArgument skips the next argument of a refused command, and lets go of the earlier ones. The name is kept, to recognize an
+// EXEC.
+func (p *Parser) dropArgument() {
+	if len(p.args) > 0 || p.argBytes > MaxCommandName {
+		p.skipBytes, p.argBytes = p.argBytes, 0
+	}
+	if p.reservedBytes > 0 && len(p.args) > 0 {
+		name := p.args[0]
+		p.args = [][]byte{bytes.Clone(name[:min(len(name), MaxCommandName)])}
+	}
+	p.reservedBytes, p.CommandBytes = 0, 0
+}
 
 // parseArgument reads a bulk string after its header.
 func (p *Parser) parseArgument() (bool, error) {
@@ -256,7 +294,7 @@ func (p *Parser) parseArgument() (bool, error) {
 	if p.chunk[end] != '\r' || p.chunk[end+1] != '\n' {
 		return false, Error("expected CRLF after a bulk string")
 	}
-	if refused := p.TooLarge != "" || p.NoMemory; !refused || len(p.args) < p.sizes.manyArguments {
+	if !p.isRefused() || len(p.args) < MaxPeekedArgs {
 		p.args = field.Push(p.args, p.chunk[p.pos:end:end], nil)
 	}
 	p.provenBytes = max(p.provenBytes, p.argBytes)

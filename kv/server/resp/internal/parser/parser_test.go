@@ -129,10 +129,10 @@ func TestArgumentsWithoutMemoryAreDropped(t *testing.T) {
 	var asked []int
 	got, err := feedWith(p, []byte(input), 1<<20, func(bytes int) bool {
 		asked = append(asked, bytes)
-		return bytes == OwnBytes
+		return len(asked) == 1
 	})
-	want := fmt.Sprintf("%q", []string{"a", strings.Repeat("a", OwnBytes), "", "", "", ""})
-	if err != nil || len(got) != 1 || got[0] != want || !slices.Equal(asked, []int{OwnBytes, OwnBytes + 1}) {
+	want := fmt.Sprintf("%q", []string{"a", "", "", "", ""}) // the second argument is let go, too
+	if err != nil || len(got) != 1 || got[0] != want || !slices.Equal(asked, []int{1 + 6*ArgumentBytes, OwnBytes + 1}) {
 		t.Errorf("%d commands, asked for %d bytes, %v", len(got), asked, err)
 	}
 	if !p.NoMemory || p.TooLarge == "" {
