@@ -165,9 +165,8 @@ func (n *Node) status() wire.NodeStatus {
 }
 
 func (n *Node) memoryUse() wire.MemoryUse {
-	use := wire.MemoryUse{Work: n.work.usedBytes}
+	use := wire.MemoryUse{Work: n.work.usedBytes, Logs: int64(n.logMemoryBytes())}
 	for _, p := range n.peers {
-		use.Logs += int64(p.log.Bytes)
 		use.Evictable += int64(p.evictable.Evictable)
 	}
 	return use

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"net"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/understudy-kv/understudy/actors/hollywood"
 	"github.com/understudy-kv/understudy/actors/tcp"
 	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/internal/budget"
 	"github.com/understudy-kv/understudy/kv/node"
 	"github.com/understudy-kv/understudy/kv/pubsub"
 	"github.com/understudy-kv/understudy/kv/router"
@@ -45,6 +47,7 @@ func (s *Server) open(ctx context.Context) (err error) {
 		return err
 	}
 	files.warn(c.log)
+	files.peers.TotalBytes = int(min(budget.Divide(c.memoryBudget).Peers, math.MaxInt))
 	if s.ports, err = c.openPorts(); err != nil {
 		return err
 	}
@@ -56,7 +59,7 @@ func (s *Server) open(ctx context.Context) (err error) {
 		return err
 	}
 	self := actors.NodeID(c.self.ID)
-	s.router = &nodeRouter{Engine: s.engine, mapForClients: c.mapForClients}
+	s.router = &nodeRouter{Engine: s.engine, mapForClients: c.mapForClients, memoryBudget: c.memoryBudget}
 	if s.router.Client, err = router.Attach(ctx, s.router, self, router.Config{Timeout: c.tuning.RedisTimeout}); err != nil {
 		return err
 	}
@@ -315,6 +318,7 @@ type nodeRouter struct {
 	*hollywood.Engine
 	actor         actors.Ref
 	mapForClients func(ring.Map) ring.Map
+	memoryBudget  int64
 }
 
 // Spawn implements [router.Host].
@@ -325,6 +329,9 @@ func (r *nodeRouter) Spawn(name string, a actors.Actor) actors.Ref {
 
 // MapForClients applies [nodeConfig.mapForClients] to the maps that arrive from other nodes.
 func (r *nodeRouter) MapForClients(m ring.Map) ring.Map { return r.mapForClients(m) }
+
+// MemoryBudget lets the router fit its writes in flight to the node's budget.
+func (r *nodeRouter) MemoryBudget() int64 { return r.memoryBudget }
 
 // submitAdmin sends a command to the directory group. Unlike [router.Client.Admin], it returns as soon as ctx ends,
 // because the actor of a failed node would never confirm the cancellation.

@@ -4,8 +4,10 @@ import (
 	"github.com/KimMachineGun/automemlimit/memlimit"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/understudy-kv/understudy/actors/tcp"
 	"github.com/understudy-kv/understudy/kv/internal/budget"
 	"github.com/understudy-kv/understudy/kv/server/admin"
+	"github.com/understudy-kv/understudy/kv/server/resp"
 	"github.com/understudy-kv/understudy/kv/server/setup"
 )
 
@@ -15,13 +17,14 @@ var (
 	memoryBudget  = newDesc("memory_budget_bytes", "Memory that the whole node may use, or zero if it has no budget.")
 	shareSize     = newDesc("memory_share_bytes", "Size of each share of the memory budget.", "share")
 	shareUse      = newDesc("memory_used_bytes", "Memory in use, by the share of the budget that it counts against.", "share")
+	stalled       = newDesc("connections_stalled_total", "Number of Redis connections closed because they stalled while others needed their memory.")
 	evictable     = newDesc("evictable_bytes", "Estimated memory of the keys and values on this node that the eviction policy covers.")
 	evictedKeys   = newDesc("evicted_keys_total", "Number of keys that the replicas on this node have evicted.")
-	memoryMetrics = []*prometheus.Desc{evictable, evictedKeys, maxMemory, capacity, memoryBudget, shareSize, shareUse}
+	memoryMetrics = []*prometheus.Desc{stalled, evictable, evictedKeys, maxMemory, capacity, memoryBudget, shareSize, shareUse}
 )
 
 // collectMemory reports the node's limits, and the size and use of each share of its budget.
-func collectMemory(s *admin.State, gauge func(*prometheus.Desc, float64, ...string)) {
+func collectMemory(s *admin.State, redis resp.Stats, peers tcp.Stats, gauge func(*prometheus.Desc, float64, ...string)) {
 	gauge(maxMemory, float64(s.MaxMemory))
 	gauge(evictable, float64(s.Memory.Evictable))
 	if bytes, known := memoryCapacity(); known {
@@ -35,8 +38,10 @@ func collectMemory(s *admin.State, gauge func(*prometheus.Desc, float64, ...stri
 		size, used int64
 	}{
 		{"data", shares.Data, int64(s.DataBytes())},
+		{"clients", shares.Clients, redis.MemoryBytes},
 		{"work", shares.Work, s.Memory.Work},
 		{"logs", shares.Logs, s.Memory.Logs},
+		{"peers", shares.Peers, int64(peers.QueuedBytes)},
 		{"garbage", shares.Garbage, process.Runtime - process.Needed},
 		{"process", shares.Process, process.Outside},
 	} {

@@ -115,7 +115,7 @@ var (
 	sessionReads    = newDesc("session_reads_total", "Number of session read requests to the replicas on this node, by outcome.", "outcome")
 	dataBytes       = newDesc("data_bytes", "Estimated memory used by the keys and values on this node.")
 	partitionKeys   = newDesc("partition_keys", "Number of keys in a partition. Only the leader reports it.", "partition")
-	partitionLog    = newDesc("partition_log_bytes", "Size of a partition's in-memory log. Only the leader reports it.", "partition")
+	partitionLog    = newDesc("partition_log_bytes", "Size of a partition's log. Only the leader reports it.", "partition")
 	commands        = newDesc("commands_total", "Number of commands received from Redis clients.")
 	denied          = newDesc("redis_denied_total", "Number of Redis commands and logins that users' rules or passwords did not permit.")
 	directReads     = newDesc("direct_reads_total", "Number of commands that a replica on this node answered without a message.")
@@ -197,7 +197,6 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	c.collectCluster(s, gauge)
 	c.collectStatus(s, gauge)
 	collectHealth(s, gauge)
-	collectMemory(s, gauge)
 	for _, h := range s.Hearings {
 		gauge(peerUp, boolValue(!h.Silent), strconv.FormatUint(uint64(h.Node), 10))
 	}
@@ -207,6 +206,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 		}
 	}
 	redis, peers := c.Redis(), c.Peers()
+	collectMemory(s, redis, peers, gauge)
 	gauge(outOfService, boolValue(redis.OutOfService))
 	counter(commands, redis.Commands)
 	counter(directReads, redis.DirectReads)
@@ -221,6 +221,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	gauge(pushUnsent, float64(redis.Pushes.UnsentBytes))
 	counter(pushClosed, redis.Pushes.ClosedSlow, "slow")
 	counter(pushClosed, redis.Pushes.ClosedGap, "gap")
+	counter(stalled, redis.ClosedStalled)
 	counter(refused, redis.Rejected, "redis")
 	counter(refused, peers.Refused, "node")
 	counter(dropped, peers.Dropped, "queue")

@@ -149,7 +149,7 @@ type Replica struct {
 	// because the nodes answer at different moments. Lagging reports that the replica does not keep up.
 	Lag     uint64 `json:"lag,omitempty"`
 	Lagging bool   `json:"lagging,omitempty"`
-	// Snapshot is the log index of the newest snapshot, or zero. LogBytes is the size of the log in memory.
+	// Snapshot is the log index of the newest snapshot, or zero. LogBytes is the size of the log.
 	Snapshot uint64 `json:"snapshot"`
 	LogBytes int    `json:"logBytes"`
 	// Members describes the replica's Raft configuration, if that differs from the cluster map.
