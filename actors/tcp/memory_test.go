@@ -1,0 +1,61 @@
+package tcp
+
+import (
+	"net"
+	"strings"
+	"testing"
+
+	"github.com/understudy-kv/understudy/actors"
+)
+
+func TestQueuesShareTheTotalLimit(t *testing.T) {
+	const totalBytes, messageBytes = 2 << 20, 100 << 10
+	good := start(t, Config{Node: 2})
+	silent := host(t, func(net.Conn) {})
+	a := start(t, Config{
+		Node: 1, Peers: map[actors.NodeID]string{2: good.addr(), 3: silent, 4: silent, 5: silent}, Limits: Limits{TotalBytes: totalBytes},
+	})
+	long := strings.Repeat("x", messageBytes)
+	for range 40 {
+		for node := actors.NodeID(3); node <= 5; node++ {
+			a.Send(a.ref("x"), actors.Ref{Node: node, Name: "y"}, long)
+		}
+		a.Send(a.ref("x"), good.ref("y"), long)
+		if got := good.receive(); got.m != long {
+			t.Fatalf("got %.20v", got.m)
+		}
+		if queued := a.Stats().QueuedBytes; queued > totalBytes+3*messageBytes {
+			t.Fatalf("%d bytes are queued; the limit is %d", queued, totalBytes)
+		}
+	}
+}
+
+func TestClientThatStopsReadingIsClosed(t *testing.T) {
+	const client = actors.ClientBit | 5
+	a := start(t, Config{Node: 1, Limits: Limits{TotalBytes: 256 << 10}})
+	welcomed(t, a.addr(), hello{Identity: Identity{Node: client}, version: Version, class: bulk})
+	long := strings.Repeat("x", 512<<10)
+	eventually(t, "the client to be closed", func() bool {
+		a.Send(a.ref("x"), actors.Ref{Node: client, Name: "y"}, long)
+		return !a.Connected(client)
+	})
+	a.logs("the client has stopped reading")
+}
+
+func TestLongFramesOfClientsTakeTurns(t *testing.T) {
+	const clients, messages = 4, 5
+	a := start(t, Config{Node: 1, Limits: Limits{TotalBytes: 1 << 20}})
+	long := strings.Repeat("x", 300<<10) // more than may be read at once
+	for i := range actors.NodeID(clients) {
+		c := start(t, Config{Node: actors.ClientBit | (i + 1), Peers: map[actors.NodeID]string{1: a.addr()}})
+		for range messages {
+			c.Send(c.ref("x"), a.ref("y"), long)
+		}
+	}
+	for range clients * messages {
+		if got := a.receive(); got.m != long {
+			t.Fatalf("got %.20v", got.m)
+		}
+	}
+	eventually(t, "the memory to be returned", func() bool { return a.Stats().QueuedBytes == 0 })
+}

@@ -1,0 +1,121 @@
+package peer_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/journal"
+	"github.com/understudy-kv/understudy/raft/message"
+	"github.com/understudy-kv/understudy/raft/peer"
+	"github.com/understudy-kv/understudy/raft/snapshot"
+)
+
+// ample limits nothing in these tests.
+var ample = peer.LogLimits{Cached: 1 << 20, Trailing: 1 << 20, Pending: 1 << 20, Waiting: 1 << 20, Capture: 1 << 20, Step: 1 << 20}
+
+func TestCommandsWaitForMemory(t *testing.T) {
+	s := lead(t, 1)
+	limits := ample
+	limits.Pending, limits.Waiting = 1, 2
+	s.turn(limits, command(1, "a"), command(2, "b"), command(3, "c"), command(4, "d"))
+	expect(t, "beyond the queue", responses(s.take()), "4 Overloaded ")
+	for _, want := range []string{"1 Done a@2", "2 Done b@3", "3 Done c@4"} {
+		s.saved()
+		expect(t, "after a sync", responses(s.take()), want)
+		s.turn()
+	}
+}
+
+func TestDelayedCommandsEndWithoutProgress(t *testing.T) {
+	s := lead(t, 1)
+	limits := ample
+	limits.Pending = 1
+	s.turn(limits, command(1, "a"), message.Request{ID: 2, Body: []byte("b"), PieceBytes: 100})
+	s.pass(1100 * time.Millisecond)
+	expect(t, "behind a stalled disk", slices.Compact(responses(s.take())), "2 Working ", "2 Overloaded ")
+}
+
+// A preservingTape's captures keep as much alive as the test says.
+type preservingTape struct {
+	tape
+	preserved int
+}
+
+type preservingCapture struct {
+	peer.Capture
+	machine *preservingTape
+}
+
+func (m *preservingTape) Capture() peer.Capture    { return preservingCapture{m.tape.Capture(), m} }
+func (c preservingCapture) PreservedBytes(int) int { return c.machine.preserved }
+
+func TestWritesWaitForSnapshot(t *testing.T) {
+	machine := &preservingTape{}
+	s := startWith(t, raft.State{}, func(c *peer.Config) { c.Machine, c.Logs = machine, ample }, 1)
+	s.elect()
+	s.turn(journal.Compact{Group: group})
+	var write snapshot.Write
+	for _, e := range s.take() {
+		if w, is := e.Message.(snapshot.Write); is {
+			write = w
+		}
+	}
+	s.turn(command(1, "a"))
+	machine.preserved = 3 * ample.Capture
+	s.turn(command(2, "b"))
+	s.saved()
+	if last := s.raft().Last; last != 2 || len(machine.words) > 0 || s.nextTurn != nil {
+		t.Fatalf("the log ends with %d, %q were applied, and the next turn is %v; want one waiting entry", last, machine.words, s.nextTurn)
+	}
+	s.turn(snapshot.Written{Group: group, Snapshot: write.Snapshot, Pieces: 1, Done: true})
+	s.saved()
+	expect(t, "after the snapshot", responses(s.take()), "1 Done a@2", "2 Done b@3")
+}
+
+// A linkedStage has a bulk lane to alice, which carries only what the test says.
+type linkedStage struct {
+	*stage
+	lane actors.Lane
+}
+
+func (s *linkedStage) BulkLane(actors.NodeID) actors.Lane { return s.lane }
+
+func (s *linkedStage) Send(to actors.Ref, m actors.Message) {
+	if r, is := m.(message.Response); is && len(r.Body) > 1000 {
+		s.lane.Queued += uint64(len(r.Body))
+		s.lane.Pending += uint64(len(r.Body))
+	}
+	s.stage.Send(to, m)
+}
+
+// run delivers messages from alice, lets time pass, and returns the start of each response.
+func (s *linkedStage) run(d time.Duration, messages ...actors.Message) (started []string) {
+	turn := func(messages ...actors.Message) {
+		for _, m := range messages {
+			s.peer.Receive(s, alice, m)
+		}
+		s.peer.Flush(s)
+	}
+	turn(messages...)
+	s.Pass(d, func(m actors.Message) { turn(m) })
+	for _, r := range responses(s.take()) {
+		started = append(started, strings.Join(strings.Fields(r)[:2], " "))
+	}
+	return started
+}
+
+func TestLongRepliesWaitForTheirLink(t *testing.T) {
+	s := &linkedStage{stage: lead(t, 1)}
+	limits, long := ample, strings.Repeat("x", 2000)
+	limits.Replies = 1500
+	s.turn(limits)
+	got := s.run(50*time.Millisecond, query(1, long), query(2, long), query(3, long), query(4, "short"))
+	expect(t, "with a full lane", got, "1 Done", "4 Done")
+	s.lane.Pending, s.lane.Carried = 0, s.lane.Queued
+	expect(t, "after the first reply has arrived", s.run(50*time.Millisecond), "2 Done")
+	expect(t, "after the lane has stalled", s.run(1100*time.Millisecond), "3 Overloaded")
+}
