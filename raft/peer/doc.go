@@ -27,6 +27,8 @@
 //     tick is answered, whether or not the tick was applied.
 //   - forMemory: the read has exceeded its first allowance, and runs again when the node grants the full allowance. The
 //     answer is Overloaded after maxThrottleWait.
+//   - forLink: the result is long, and the link to the client is backed up. The read runs again when the link has room. The
+//     answer is Overloaded if the link carries nothing for maxStall.
 //
 // A readEvent moves a read to another queue, and Peer.moveRead chooses the queue:
 //
@@ -40,6 +42,8 @@
 //	metExpiredKey        (running)                     forExpiry
 //	tickAnswered         forExpiry                     forBacklog
 //	neededMemory         (running)                     forMemory
+//	metFullLink          (running)                     forLink
+//	linkCleared          forLink                       forBacklog
 //
 // Peer.runRead runs a read from forBacklog, forSlowTurn, forUnlock or forMemory. A long read runs as a [Job].
 // The answer is NotLeader if a read meets a lock or an expired key at a follower, if a linearizable read needs

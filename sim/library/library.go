@@ -30,7 +30,7 @@ var order = []string{
 	"all-types", "typed-pipelines", "large-commands", "full-memory", "tight-memory", "expiring-keys", "expiry-and-clocks", "blocking-pops",
 	"expiring-fields", "lua-scripts", "streams", "databases", "subscribers", "key-events", "evicting-caches",
 	"sessions", "leaderless-reads", "contested-sessions", "transfers", "ordered-pipelines", "hot-queues", "uneven-memory",
-	"small-thresholds", "tiny-ceilings", "overloaded-clients", "drills", "everything", Combined,
+	"small-thresholds", "small-logs", "tiny-ceilings", "overloaded-clients", "drills", "everything", Combined,
 	"calm-features", "long-outages", "single-backups", "dropped-states", "resized-backups",
 	"growing-clusters", "leaving-nodes", "lost-nodes", "lost-volumes", "replaced-nodes", "old-copies", "short-absences", "long-absences", "ailing-nodes", "split-witnesses",
 	"ordinary-failovers", "lasting-faults", "healthy-cores", "idle-cores", "loaded-cores",
