@@ -53,8 +53,9 @@
 //
 // # Commands
 //
-// A command is in one of six stages. The commandTable in command.go holds the last three:
+// A command is in one of seven stages. The commandTable in command.go holds the last three:
 //
+//   - delayed: the command is in the delayQueue until the log and a running snapshot have memory for it: see delay.go.
 //   - waiting: a blocking command is in the waitlist until its waiter's turn has come.
 //   - awaiting eviction: a node is full, and the command is in evictionState.waiting until eviction has made room.
 //   - parked: the command is in admission.parked until the node has answered its [SpaceRequest].
@@ -66,6 +67,9 @@
 // These functions of Peer move a command:
 //
 //	Function         From      To
+//	receiveOrDelay   (new)     delayed, if the log lacks memory; Overloaded if the queue is full
+//	resumeDelayed    delayed   as if new
+//	notifyDelayed    delayed   Overloaded after maxStall without progress; NotLeader
 //	receiveWait      (new)     waiting; as if new, if its turn is over; Parked if it has no turn yet; NotLeader
 //	proposeTurns     waiting   as if new, when its turn has come; Parked if earlier waiters are late
 //	closeWaitlist    waiting   NotLeader, when the leader's term has ended

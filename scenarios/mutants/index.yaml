@@ -2262,3 +2262,37 @@
   scenarios: [calm-features]
   checks: [loads-apply-once]
   frontend: true
+
+# Eviction
+- id: EV01
+  bug: a replica evicts a victim that the setting no longer covers
+  scenarios: [evicting-caches]
+  checks: [evictions-are-permitted]
+- id: EV02
+  bug: a replica evicts a key that was written after the leader chose it
+  scenarios: [evicting-caches]
+  checks: [evictions-are-permitted]
+- id: EV03
+  bug: an eviction does not invalidate client-side caches
+  scenarios: [evicting-caches]
+  checks: [caches-are-coherent]
+- id: EV04
+  bug: a snapshot lacks the setting of eviction
+  scenarios: [evicting-caches]
+  checks: [replicas-agree]
+- id: EV05
+  bug: a move does not copy the setting of eviction to new partitions
+  scenarios: [evicting-moves]
+  checks: [evictions-are-permitted]
+- id: EV06
+  bug: writers are refused instead of waiting for eviction
+  scenarios: [evicting-caches]
+  checks: [eviction-makes-room]
+- id: EV07
+  bug: an eviction is announced as a deletion
+  scenarios: [evicting-caches]
+  checks: [key-events-in-order]
+- id: EV08
+  bug: a leader ignores the reads at its followers when it chooses victims
+  package: kv/node
+  checks: [TestLeadersEvictForAFollower]
