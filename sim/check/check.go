@@ -296,7 +296,7 @@ const (
 	// accepts deletions, and then accepts new data again.
 	MemoryLimited = "memory-is-limited"
 	// EvictionsPermitted: a key is evicted only if the setting at that moment covers it, no round has locked it, and it has
-	// not been written since the leader chose it.
+	// not been written since the leader chose it. After healing, all partitions have the last setting.
 	EvictionsPermitted = "evictions-are-permitted"
 	// EvictionMakesRoom: in a healed cluster, no write is refused for lack of memory while keys can be evicted.
 	EvictionMakesRoom = "eviction-makes-room"

@@ -22,6 +22,9 @@ func (c *Contract) noteEvictionSetting(ops []kv.Op, results []kv.Result) {
 	}
 }
 
+// Eviction returns the setting that the committed commands have left.
+func (c *Contract) Eviction() eviction.Setting { return c.eviction }
+
 // A victimState is what a store held for a victim before its entry.
 type victimState struct {
 	kv.Victim

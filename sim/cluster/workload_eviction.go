@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"fmt"
+	"reflect"
 	"time"
 
 	"github.com/understudy-kv/understudy/kv"
@@ -34,9 +35,13 @@ func (r *run) startEviction() {
 	}
 	r.repeat("evicted key", r.plan.Work.Evicting, r.useEvictedKeys)
 	chance := r.world.Stream("eviction setting")
+	until := r.plan.Duration
+	if chance.Chance(0.4) { // a later change would repair a setting that a move has failed to copy
+		until /= 4
+	}
 	var change func()
 	change = func() {
-		if r.world.Now() < r.plan.Duration {
+		if r.world.Now() < until {
 			r.changeEviction(chance)
 			r.world.After(1+chance.Exp(settingLife), change)
 		}
@@ -100,6 +105,7 @@ func (r *run) checkEviction() {
 	if r.plan.Work.Evicting == 0 {
 		return
 	}
+	r.checkEvictionSettings()
 	everywhere := func(op kv.Op) { r.insist(check.EvictionMakesRoom, router.Everywhere, op, kv.OK) }
 	defer everywhere(kv.Op{Kind: kv.Clear})
 	defer everywhere(kv.SetEvictionOp(eviction.Setting{}, eviction.AllParts))
@@ -110,12 +116,24 @@ func (r *run) checkEviction() {
 	everywhere(kv.Op{Kind: kv.Clear})
 	everywhere(kv.SetEvictionOp(eviction.Setting{Policy: eviction.AllKeysLRU, Prefixes: []string{evictedPrefix}}, eviction.AllParts))
 	r.world.RunUntil(r.over, time.Second) // the nodes may still count as full
+	halfLimit := func(name ...any) *router.Call {
+		key := fmt.Append([]byte(evictedPrefix), name...)
+		return &router.Call{Ops: []kv.Op{{Kind: kv.Overwrite, Key: key, Offset: int64(limit / 2), Value: []byte("x")}}}
+	}
+	r.expectRoom(halfLimit("tracked"))
+	c := r.connect(r.servers[0])
+	defer c.close()
+	c.cache = &cache{}
+	cached := c.read(kv.Op{Kind: kv.Get, Key: []byte(evictedPrefix + "tracked")}, func(call *router.Call) {
+		r.world.Send(r.clients[0], router.Submit{Calls: []*router.Call{call}})
+	})
+	r.waitFor(func() bool { return cached.replied }, usualTimeout)
+
 	const bursts, writesPerBurst = 8, 4
 	for burst := range bursts {
 		var calls []*router.Call
 		for i := range writesPerBurst {
-			put := kv.Op{Kind: kv.Overwrite, Key: fmt.Append(nil, evictedPrefix, burst, "-", i), Offset: int64(limit / 2), Value: []byte("x")}
-			calls = append(calls, &router.Call{Ops: []kv.Op{put}})
+			calls = append(calls, halfLimit(burst, "-", i))
 		}
 		r.expectRoom(calls...)
 		key := []byte("queue")
@@ -123,6 +141,25 @@ func (r *run) checkEviction() {
 	}
 	if jobs := r.ask(0, doOp("LLEN", "queue")); !r.over() && receivers(jobs) != bursts {
 		r.failf(check.EvictionMakesRoom, "a queue outside the scope has %q of its %d jobs", jobs.Value, bursts)
+	}
+	if !r.eventually(healLimit, func() bool { return c.ended || c.findStale() == nil }) {
+		r.failf(check.CachesCoherent, "%s still caches a key %v after it was evicted", c.name, healLimit)
+	}
+}
+
+// checkEvictionSettings checks that every partition has the setting that clients have last committed.
+func (r *run) checkEvictionSettings() {
+	for p := range r.partitions() {
+		var got, want eviction.Setting
+		agrees := func() bool {
+			result := r.ask(p, kv.Op{Kind: kv.GetEviction})
+			got, _ = result.Eviction()
+			want = r.monitor.contract.Eviction()
+			return result.Code == kv.OK && reflect.DeepEqual(got, want)
+		}
+		if !r.eventually(healLimit, agrees) {
+			r.failf(check.EvictionsPermitted, "%v has the policy %v for %s instead of %v for %s", groupAt(p), got.Policy, got.Scope(), want.Policy, want.Scope())
+		}
 	}
 }
 
