@@ -3,6 +3,7 @@ package cluster
 import (
 	"fmt"
 	"reflect"
+	"slices"
 	"time"
 
 	"github.com/understudy-kv/understudy/kv"
@@ -142,7 +143,11 @@ func (r *run) checkEviction() {
 	if jobs := r.ask(0, doOp("LLEN", "queue")); !r.over() && receivers(jobs) != bursts {
 		r.failf(check.EvictionMakesRoom, "a queue outside the scope has %q of its %d jobs", jobs.Value, bursts)
 	}
-	if !r.eventually(healLimit, func() bool { return c.ended || c.findStale() == nil }) {
+	isCoherent := func() bool {
+		exists := r.peek(r.locate(cached.read.Key), kv.Op{Kind: kv.Exists, Key: cached.read.Key}) // its value may be too long for a peek
+		return c.ended || !cached.replied || cached.value == nil || exists.Number == 1 || !slices.Contains(c.cache.entries, cached)
+	}
+	if !r.eventually(healLimit, isCoherent) {
 		r.failf(check.CachesCoherent, "%s still caches a key %v after it was evicted", c.name, healLimit)
 	}
 }

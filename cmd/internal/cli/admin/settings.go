@@ -110,7 +110,7 @@ func (r adminRun) printSettings(ctx context.Context, changed *EvictionStatus) er
 	result := newMembership(v, v.untilComplete())
 	if changed != nil {
 		result.Settings.Eviction, result.DryRun = changed, r.dryRun
-	} else if setting, known := v.eviction(); known {
+	} else if setting, known := v.EvictionSetting(); known {
 		result.Settings.Eviction = newEvictionStatus(setting)
 	}
 	return r.report(ctx, err, result, func(out io.Writer) error {

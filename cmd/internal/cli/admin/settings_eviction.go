@@ -16,7 +16,6 @@ import (
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/eviction"
 	"github.com/understudy-kv/understudy/kv/router"
-	"github.com/understudy-kv/understudy/raft"
 )
 
 // evictionFlags are the flags of settings that change eviction.
@@ -115,18 +114,6 @@ func parsePrefix(text string) (string, error) {
 	default:
 		return prefix, nil
 	}
-}
-
-// eviction returns the setting in the most advanced replica of partition 0. It reports false if no replica has answered.
-func (v clusterView) eviction() (setting eviction.Setting, known bool) {
-	var newest raft.Index
-	for _, m := range v.Members {
-		if r, runs := v.Answers[m.ID].Replica(0); runs && r.Stopped == "" && r.Raft.Delivered >= newest {
-			decoded, err := eviction.Decode([]byte(r.Summary.Eviction))
-			setting, known, newest = decoded, err == nil, r.Raft.Delivered
-		}
-	}
-	return setting, known
 }
 
 // changeEviction changes the setting in all partitions at once, and returns it. With --dry-run it only returns it.
