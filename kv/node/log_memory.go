@@ -88,7 +88,8 @@ func (n *Node) logLimits(stateBytes int) peer.LogLimits {
 	limits.Cached, limits.Trailing = m.shares.cached/replicas, m.shares.trailing/replicas
 	limits.Pending, limits.Waiting = m.shares.pending, m.shares.waiting
 	limits.Replies = m.shares.replies
-	limits.Step = max(m.shares.pending/4/replicas, 1)
+	const mostStepBytes = 1 << 20 // keeps the metrics accurate
+	limits.Step = min(max(m.shares.pending/4/replicas, 1), mostStepBytes)
 	// All replicas may take snapshots at once, so each gets a part in proportion to its state.
 	capture := m.shares.capture + max(m.shares.data-m.sum.State, 0)/2
 	proportion := float64(stateBytes+limits.Step) / float64(max(m.sum.State, stateBytes)+replicas*limits.Step)

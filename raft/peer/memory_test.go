@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/actors/actorstest"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/journal"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -58,12 +59,7 @@ func TestWritesWaitForSnapshot(t *testing.T) {
 	s := startWith(t, raft.State{}, func(c *peer.Config) { c.Machine, c.Logs = machine, ample }, 1)
 	s.elect()
 	s.turn(journal.Compact{Group: group})
-	var write snapshot.Write
-	for _, e := range s.take() {
-		if w, is := e.Message.(snapshot.Write); is {
-			write = w
-		}
-	}
+	write := lastWrite(s.take())
 	s.turn(command(1, "a"))
 	machine.preserved = 3 * ample.Capture
 	s.turn(command(2, "b"))
@@ -118,4 +114,62 @@ func TestLongRepliesWaitForTheirLink(t *testing.T) {
 	s.lane.Pending, s.lane.Carried = 0, s.lane.Queued
 	expect(t, "after the first reply has arrived", s.run(50*time.Millisecond), "2 Done")
 	expect(t, "after the lane has stalled", s.run(1100*time.Millisecond), "3 Overloaded")
+}
+
+func loads(sent []actorstest.Sent) (list []journal.Load) {
+	for _, e := range sent {
+		if l, is := e.Message.(journal.Load); is {
+			list = append(list, l)
+		}
+	}
+	return list
+}
+
+// lagBehindReleased returns a leader that has released its entry 2, which replica 3 then asks for.
+func lagBehindReleased(t *testing.T, afterRelease func(*stage)) (*stage, journal.Load) {
+	limits := ample
+	limits.Cached = 0
+	s := startWith(t, raft.State{}, func(c *peer.Config) { c.Logs, c.Raft.LongEntryBytes, c.Raft.TrailingBytes = limits, 4, 1<<10 }, 1, 2, 3)
+	s.elect()
+	s.turn(command(1, "long"))
+	s.saved()
+	s.turn(from(2, raft.Message{Kind: raft.AcceptEntries, Term: s.term(), Index: 2}))
+	afterRelease(s)
+	s.take()
+	s.turn(from(3, raft.Message{Kind: raft.RejectEntries, Term: s.term(), Index: 2, Hint: 1, LogTerm: s.term()}))
+	sent := s.take()
+	if len(loads(sent)) != 1 || len(messages(sent)) > 0 {
+		t.Fatalf("sent %q; want a load, and no message yet", kinds(sent))
+	}
+	return s, loads(sent)[0]
+}
+
+func TestReleasedEntriesAreLoadedForFollower(t *testing.T) {
+	s, load := lagBehindReleased(t, func(*stage) {})
+	s.turn(journal.Loaded{Group: group, Entries: []raft.Entry{load.Entries[0].WithData([]byte("long"))}})
+	if sent := messages(s.take()); len(sent) != 1 || sent[0].To != 3 || string(sent[0].Entries[0].Data) != "long" {
+		t.Errorf("sent %v; want the entry with its data", sent)
+	}
+}
+
+func TestFollowerGetsSnapshotIfReleasedEntriesAreGone(t *testing.T) {
+	s, load := lagBehindReleased(t, func(s *stage) {
+		s.turn(journal.Compact{Group: group})
+		s.turn(snapshot.Written{Group: group, Snapshot: lastWrite(s.take()).Snapshot, Pieces: 1, Done: true})
+	})
+	s.turn(journal.Loaded{Group: group, Entries: load.Entries, Gone: true})
+	s.pass(3 * heartbeat)
+	isOffer := func(m raft.Message) bool { return m.Kind == raft.OfferSnapshot && m.To == 3 }
+	if sent := messages(s.take()); !slices.ContainsFunc(sent, isOffer) {
+		t.Errorf("sent %v; want the offer of a snapshot", sent)
+	}
+}
+
+func lastWrite(sent []actorstest.Sent) (write snapshot.Write) {
+	for _, e := range sent {
+		if w, is := e.Message.(snapshot.Write); is {
+			write = w
+		}
+	}
+	return write
 }

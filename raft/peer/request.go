@@ -75,7 +75,8 @@ func (p *Peer) receiveRequest(ctx actors.Context, q message.Request, c client) {
 // pendingRequests returns the number of requests that count towards [Config.MaxPending]. Parked and locked commands
 // have their own limits.
 func (p *Peer) pendingRequests() int {
-	return len(p.commands.proposed) + len(p.commands.logged) + len(p.reads.byNumber)
+	waitForLinks := min(len(p.reads.queues[forLink]), p.config.MaxPending) // one slow client must not shut out the others
+	return len(p.commands.proposed) + len(p.commands.logged) + len(p.reads.byNumber) - waitForLinks
 }
 
 func refusal(format string, args ...any) message.Response {

@@ -231,7 +231,7 @@ func publishFor(f *filling, d time.Duration, burst, messageBytes int) (refused i
 			refused++
 		}
 	}
-	for end := f.world.Now() + d; f.world.Now() < end; {
+	for end := f.world.Now() + d; f.world.Now() < end && !f.over(); { // the time stands still once the run is over
 		for i := range burst {
 			call := &router.Call{Ops: []kv.Op{publish}, Done: done}
 			f.world.Send(f.clients[i%len(f.clients)], router.Submit{Calls: []*router.Call{call}})
