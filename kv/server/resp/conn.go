@@ -58,8 +58,8 @@ type conn struct {
 	subscriptions subscriptions
 	tracking      tracking
 	monitoring    atomic.Bool
-	remoteAddr    func() string // formats the address once
-	lastWrite     *command      // the last command that may have written
+	address       atomic.Pointer[string] // see remoteAddr
+	lastWrite     *command               // the last command that may have written
 }
 
 // clientOptions are the options that a client has set on its connection.
@@ -92,13 +92,20 @@ func newConn(s *Server, socket net.Conn) *conn {
 	}
 	c.lastActive.Store(c.created.UnixNano())
 	c.queued.Store(-1)
-	c.remoteAddr = sync.OnceValue(func() string { return socket.RemoteAddr().String() })
 	c.account.conn, c.parser.LimitNote = c, s.memory.limitNote
 	c.queue.init(s)
 	c.throttle.init(s)
 	c.queue.writer, c.replies.account = &c.replies, &c.account
 	c.replies.server, c.replies.socket, c.replies.queue, c.replies.throttle = s, socket, &c.queue, &c.throttle
 	return c
+}
+
+// remoteAddr returns the client's address, which it formats only when it is first needed.
+func (c *conn) remoteAddr() string {
+	if c.address.Load() == nil {
+		c.address.Store(new(c.socket.RemoteAddr().String()))
+	}
+	return *c.address.Load()
 }
 
 // serve begins the connection.

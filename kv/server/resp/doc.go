@@ -36,17 +36,15 @@
 //
 // A connection's commands in flight are limited in number and in bytes. Beyond either limit the server stops reading,
 // so TCP slows the client down. If a client writes all its commands before it reads, its replies are buffered up to a
-// limit (see backlog). The total in flight for all connections is limited too, apart from a small allowance for each
-// connection. Beyond that limit connections wait for one another. The total size of partly received commands is also
-// limited. A connection asks for memory when an argument's length is announced. If it gets none in time, the command's
-// bytes are discarded and the reply is OVERLOADED. No memory is allocated for a length that is only announced.
+// limit (see backlog). Apart from a small allowance for each connection, all memory comes from the pools in memory.go, for
+// which connections wait. A connection asks for memory when an argument's length is announced (see incoming.go), and
+// before it sends a read (see room.go). While very many connections are open, the writer has a goroutine only when it has work.
 //
 // Commands count for more while their replies are long or their work is expensive (see throttle). A blocking command
 // delays only the later commands of its own connection (see blocking.go).
 //
 // A value that is too long for one reply of a store is read in parts by the connection's writer, which sends it only if
-// all parts have the same version. So a connection holds one such value in memory at a time, and the server limits the
-// total of all connections.
+// all parts have the same version. So a connection holds one such value in memory at a time.
 //
 // Published messages, invalidations and the lines of MONITOR are pushes. They wait in a queue of their
 // own, which the writer merges with the replies (see pushQueue).
@@ -72,6 +70,7 @@
 //
 //	Connections       server.go, conn.go, login.go, setup.go, limits.go, service.go, standalone.go, replica.go
 //	A command's way   dispatch.go, admission.go, request.go, pipeline.go, order.go, throttle.go, queue.go, replies.go, backlog.go
+//	Memory            memory.go, budget.go, incoming.go, room.go
 //	Fast paths        series.go, direct.go, confirm.go
 //	Command table     commands.go, table.go, describe.go, keyflags.go
 //	Data commands     blocking*.go, transactions.go, scripts.go, as_script.go, keyspace*.go, databases.go, hyperloglog.go

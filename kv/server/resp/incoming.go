@@ -3,8 +3,6 @@ package resp
 import (
 	"fmt"
 	"time"
-
-	"github.com/understudy-kv/understudy/kv/server/resp/internal/parser"
 )
 
 // A connection asks for memory when an argument's length is announced, and does not read the socket until it has that memory.
@@ -140,15 +138,16 @@ func (c *conn) moveLargeCommand(r *request) {
 // commands behind a blocked one.
 func (c *conn) mayReceiveMore() bool {
 	in := &c.incoming
-	needed := !c.parser.InCommand() && c.parser.UnparsedBytes() >= c.server.ownBytes()
-	switch {
-	case needed && in.keptBytes == 0 && c.account.keep(2*parser.MaxInlineBytes):
-		in.keptBytes = 2 * parser.MaxInlineBytes
-	case !needed:
-		c.account.forget(in.keptBytes)
-		in.keptBytes = 0
+	needed := 0
+	if unparsed := c.parser.UnparsedBytes(); unparsed >= c.server.ownBytes() && !c.parser.InCommand() {
+		needed = unparsed + c.server.ownBytes()
 	}
-	return !needed || in.keptBytes > 0
+	if needed > in.keptBytes && !c.account.keep(needed-in.keptBytes) {
+		return false
+	}
+	c.account.forget(in.keptBytes - needed)
+	in.keptBytes = needed
+	return true
 }
 
 // noteProgress is called for each read of the socket.

@@ -102,8 +102,10 @@ func (q *queue) allowance() int {
 	return max(q.server.ownBytes(), 2*q.server.sizes.leastOwnBytes)
 }
 
-// exceedsAllowance reports whether the additional bytes need shared memory while that is scarce.
+// exceedsAllowance reports whether the additional bytes and one more command need shared memory while that is scarce. That
+// command is better not parsed yet, because it would take memory while it waits.
 func (q *queue) exceedsAllowance(bytes int) bool {
+	bytes += q.server.sizes.requestBytes
 	if q.pushedBytes+bytes <= q.allowance() || !q.shared.scarce() {
 		return false
 	}
@@ -211,6 +213,7 @@ func (q *queue) take(empty []*request) (_ []*request, awake bool) {
 		q.idle = true
 		if q.server.memory.crowded.Load() {
 			q.waiting = nil
+			q.awaited.Store(nil)
 		}
 		q.mu.Unlock()
 		if !q.sleep() {

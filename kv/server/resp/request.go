@@ -101,6 +101,7 @@ func newRequest(c *conn, spec *command, args [][]byte) *request {
 // recycle returns r to the pool. Its reply must be written, and all its calls must be done.
 func (r *request) recycle() {
 	if r.resumed {
+		r.call.Results = nil
 		return
 	}
 	buf := r.out.Buf
