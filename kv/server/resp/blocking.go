@@ -80,20 +80,25 @@ func (r *request) block(op kv.Op) {
 			s.blocked.Add(-1)
 			r.disconnectIfOutOfService()
 		}
-		r.chargePopped()
+		r.chargeBlocked()
 		r.callDone(s.uptime())
 	}
 	r.call.Ops, r.blocked, r.render = b.Ops, b, renderBlocked
 	r.conn.blocked.Store(b)
 }
 
-// chargePopped takes memory for the results of a blocking command. They are never dropped, because an element would be lost.
-func (r *request) chargePopped() {
-	bytes := 0
-	for i := range r.blocked.Results {
-		bytes += len(r.blocked.Results[i].Value)
+// chargeBlocked takes memory for the results of a blocking command. Those of a pop are never dropped, because an element would be
+// lost. But one entry of a stream may wake any number of readers.
+func (r *request) chargeBlocked() {
+	b, s, bytes := r.blocked, r.conn.server, 0
+	for i := range b.Results {
+		bytes += len(b.Results[i].Value)
 	}
-	if bytes > r.conn.server.ownBytes() && r.conn.account.overdraw(int64(bytes)) {
+	switch {
+	case bytes <= s.ownBytes():
+	case s.memory.isExhausted() && !b.command.Is(redis.Write):
+		b.Results, b.Err = nil, &router.Error{Code: router.Overloaded, Err: errUnread}
+	case r.conn.account.overdraw(int64(bytes)):
 		r.room[commonPool] += int64(bytes)
 	}
 }

@@ -288,6 +288,7 @@ func (c *conn) await(r *request, ops []kv.Op) bool {
 		return false
 	}
 	r.call.Ops, r.call.Results, r.call.Err = ops, call.Results, call.Err
+	r.limitResults(&r.call)
 	return true
 }
 

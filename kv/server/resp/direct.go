@@ -157,6 +157,7 @@ func (c *conn) readDirectly(cmd admitted) bool {
 		return d.read.Combined && c.readDirectly(cmd)
 	}
 	if !c.hasRoomForDirectResults() {
+		d.combines = false
 		return false
 	}
 	c.parser.Skip(end)

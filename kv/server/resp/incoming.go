@@ -55,12 +55,14 @@ func (c *conn) reserveIncoming(total int) bool {
 	usual := a.pool(incomingPool)
 	isUsual := in.commonBytes == 0 && int64(total) <= usual.size/2
 	switch {
-	case isUsual && in.bytes > 0 && usual.try(more, 0):
+	case isUsual && in.bytes > 0 && usual.try(more, -usual.size/2): // new commands would otherwise leave no room to grow
 		a.record(incomingPool, more)
 	case isUsual && in.bytes == 0:
 		if !a.try(incomingPool, more, 0) && !c.awaitIncoming(incomingPool, more, priorityOf(more)) {
 			return false
 		}
+	case !c.server.memory.leavesRoomFor(int64(total)):
+		return false
 	case in.commonBytes > 0:
 		if !c.awaitIncoming(commonPool, more, urgent) {
 			return false

@@ -117,6 +117,12 @@ func (m *memory) used() (bytes int64) {
 	return bytes
 }
 
+// leavesRoomFor reports whether commonPool could give some bytes, beside what connections keep.
+func (m *memory) leavesRoomFor(bytes int64) bool { return bytes <= int64(m.common)-m.keptBytes.Load() }
+
+// isExhausted reports whether the overdraft has reached its limit.
+func (m *memory) isExhausted() bool { return m.isOverdrawn(int64(m.common / 4)) }
+
 // isOverdrawn reports whether replies and pushes, which cannot wait, have taken more than commonPool has.
 func (m *memory) isOverdrawn(tolerance int64) bool {
 	common := &m.pools[commonPool]
@@ -180,7 +186,7 @@ func (a *account) overdraw(bytes int64) bool {
 // if the pool has served nobody for [Config.WriteTimeout].
 func (a *account) await(p pool, bytes int64, class priority) bool {
 	s, b := a.conn.server, a.pool(p)
-	fits := func() bool { return p != commonPool || bytes <= b.size-s.memory.keptBytes.Load() }
+	fits := func() bool { return p != commonPool || s.memory.leavesRoomFor(bytes) }
 	if !fits() {
 		return false
 	}

@@ -249,7 +249,7 @@ func (c *conn) isToBlameForOverdraft(behind int) bool {
 	}
 	blockedAt := c.replies.blockedAt.Load()
 	isStuck := blockedAt != 0 && time.Now().UnixNano()-blockedAt >= int64(stuckTime)
-	return isStuck || s.memory.isOverdrawn(int64(s.memory.common/4))
+	return isStuck || s.memory.isExhausted()
 }
 
 // close drops all further pushes, and reports whether they were accepted until now.

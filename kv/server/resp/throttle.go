@@ -183,7 +183,7 @@ func (t *throttle) hold(r *request, bytes int, dispensable bool) bool {
 	switch {
 	case a.try(replyPool, int64(bytes), a.pool(replyPool).size/2):
 		r.room[replyPool] += int64(bytes)
-	case m.isOverdrawn(int64(m.common/4)) && t.resultBytes+bytes > t.server.ownBytes():
+	case m.isExhausted() && t.resultBytes+bytes > t.server.ownBytes():
 		return false
 	case a.overdraw(int64(bytes)):
 		r.room[commonPool] += int64(bytes)
