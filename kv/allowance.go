@@ -2,7 +2,6 @@ package kv
 
 import (
 	"slices"
-	"unsafe"
 
 	"github.com/understudy-kv/understudy/kv/internal/lua"
 	"github.com/understudy-kv/understudy/raft/field"
@@ -152,11 +151,11 @@ func (s *Store) replyRoom(room int) int {
 	return min(room, max(2*s.allowance.full-s.sessions.bytes, MaxRememberedReply))
 }
 
-// The memory that a store needs for each operation and each argument of a command, besides their bytes. These numbers only
-// admit commands, so replicas need not agree on them.
+// The memory that a store needs for each operation and each argument of a command, besides their bytes. They match a 64-bit
+// processor.
 const (
-	memoryPerOp  = int(unsafe.Sizeof(Op{}) + unsafe.Sizeof(Result{}))
-	memoryPerArg = int(unsafe.Sizeof([]byte{}))
+	memoryPerOp  = 408 // an Op and a Result
+	memoryPerArg = 24
 )
 
 // MemoryBytes estimates the memory that o takes in a store while its command runs.

@@ -69,7 +69,8 @@ func (s *Store) EvictedKeys() uint64 { return s.eviction.evicted }
 
 // changeEviction runs a valid [SetEviction]. It cannot fail, so a dry run does nothing.
 func (s *Store) changeEviction(o *Op) Result {
-	if change, parts, _ := o.EvictionChange(); !s.dry {
+	if !s.dry {
+		change, parts, _ := o.EvictionChange()
 		s.setEviction(s.eviction.setting.With(change, parts))
 	}
 	return Result{Code: OK}

@@ -63,7 +63,8 @@ func (s *scan) apply(c Change, recordBytes int, following []int) error {
 		}
 	}
 	err := s.replay.apply(c)
-	if g := s.replay.groups[c.Group]; err == nil && s.releases {
+	if err == nil && s.releases {
+		g := s.replay.groups[c.Group]
 		g.release(g.last(), s.longEntryBytes)
 	}
 	return err

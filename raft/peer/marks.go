@@ -28,6 +28,7 @@ const (
 	markAwaitedEviction  = "peer/awaited-eviction"
 	markThrottled        = "peer/throttled"
 	markAwaitsMemory     = "peer/awaits-memory"
+	markReadAwaitsMemory = "peer/read-awaits-memory"
 	markUploadRefused    = "peer/upload-refused"
 	markAbandoned        = "peer/commands-abandoned"
 	markRefusedRestoring = "peer/turned-away"
@@ -66,7 +67,8 @@ func Marks() []actors.Mark {
 		{Name: markEviction, Meaning: "a leader proposed to evict keys"},
 		{Name: markAwaitedEviction, Meaning: "a command waited for eviction because a node was full"},
 		{Name: markThrottled, Meaning: "a leader delayed a command, because clients were outrunning a change of the partition count"},
-		{Name: markAwaitsMemory, Meaning: "a large request waited for its turn to use the node's working memory"},
+		{Name: markAwaitsMemory, Meaning: "a large command waited for its turn to use the node's working memory"},
+		{Name: markReadAwaitsMemory, Meaning: "a large read waited for its turn to use the node's working memory"},
 		{Name: markUploadRefused, Meaning: "a leader refused a command that can never fit into the node's working memory"},
 		{Name: markOverCeiling, Meaning: "a command added more data than its entry permitted, so the leader asked for disk space"},
 		{Name: markCopyDropped, Meaning: "a leader did not log a second copy of a command, because it was long or disk space was short"},

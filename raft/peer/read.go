@@ -296,7 +296,7 @@ func (p *Peer) finishRead(ctx actors.Context, r *read, result []byte, ok bool) {
 	isTooLong := r.replyBytes > 0 && len(result) > r.replyBytes
 	switch {
 	case ok && p.budgeted.NeedsMemory(result):
-		ctx.Mark(markAwaitsMemory)
+		ctx.Mark(markReadAwaitsMemory)
 		r.lockedAt = p.input.Now
 		p.moveRead(r, neededMemory)
 	case ok && !isTooLong && p.waitsForLink(ctx, r, len(result)):

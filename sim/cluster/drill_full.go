@@ -180,7 +180,7 @@ func (f *fullCluster) grow() {
 	}
 	if f.chance.Chance(0.3) { // the operator raises the count before there are servers for it
 		f.request(directory.Command{Kind: directory.Resize, Partitions: directory.CountFor(servers, safeFactor)})
-		f.sleep(time.Duration(f.chance.IntN(int(3 * time.Second))))
+		f.sleep(time.Duration(f.chance.IntN(3000)) * time.Millisecond)
 	}
 	f.addServers(servers - len(f.servers))
 	f.disturb()

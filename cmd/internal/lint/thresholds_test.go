@@ -23,17 +23,18 @@ var unscaled = map[string]string{
 	"commands or connections beyond it are refused": `
 		kv.MaxCommandBytes kv.MaxKeyBytes kv.MaxLargeArgs kv.MaxLargeCommandBytes kv.MaxLargeOps kv.MaxLargeReplyBytes
 		kv.MaxLargeValueBytes kv.MaxOps kv.MaxPatternBytes kv.MaxSessionWindow kv.MaxSessions kv.maxAttachedBytes
-		kv.maxScriptRoundBytes kv.maxScriptWriteBytes kv.shortScriptBytes coordinator.maxCalls coordinator.maxQueueBytes
+		kv.maxScriptRoundBytes kv.maxScriptWriteBytes kv.shortScriptBytes coordinator.maxCalls
 		coordinator.maxRoundSteps coordinator.minAttempts coordinator.maxUploadBytes node.maxAskers peer.MaxBodyBytes
 		parser.MaxInlineBytes resp.MaxNameBytes parser.MaxSkippedBytes parser.loginArguments parser.loginBulkBytes
 		resp.maxBlockingBytes resp.maxKeysBytes resp.maxPrefixes resp.maxPushBytes resp.maxSubscriptionBytes
 		resp.maxSubscriptions router.maxAdminCalls router.maxCalls router.maxConditionBytes router.maxWaiterKeys
-		raft.maxQuestions snapshot.maxUploads snapshot.maxUploadsPerNode waitlist.maxWaiterBytes`,
+		raft.maxQuestions snapshot.maxUploads snapshot.maxUploadsPerNode`,
 	"a smaller value would weaken a documented guarantee": `
 		kv.MaxCensusBytes kv.MaxTimeLead pubsub.MaxCensusBytes router.maxPublished`,
 	"it is part of a format or of the protocol": `
 		kv.FirstLevel kv.TypesLevel kv.LargeLevel kv.SessionLevel kv.ApplicationLevel kv.KeyspaceLevel kv.CorrectionLevel
-		kv.LayoutLevel kv.StandaloneLevel kv.databaseSection kv.maxSerial kv.minHashBits kv.removalBuckets kv.stateSumBytes kv.stepIDBytes
+		kv.LayoutLevel kv.StandaloneLevel kv.AvailabilityLevel table.readBytes
+		kv.databaseSection kv.maxSerial kv.minHashBits kv.removalBuckets kv.stateSumBytes kv.stepIDBytes
 		message.maxListed message.maxNameBytes raft.maxMembers raft.maxMessageEntries parser.MaxCommandName
 		parser.MaxHeaderBytes
 		snapshot.maxPieces space.noCredit`,
@@ -42,11 +43,13 @@ var unscaled = map[string]string{
 		coordinator.maxHurry
 		coordinator.maxRestarts peer.keptChecksums peer.tinyBytes resp.maxCombinedReads router.leastGathered router.leastRunChanges
 		resp.lingerReads router.closestKeys router.silentRequests snapshot.maxRequests snapshot.maxWindow space.idleAfter
-		node.roundTripSamples node.unstableLapses space.passSnapshots space.plentyBytes space.restedAfter waitlist.maxSilentSweeps`,
+		node.roundTripSamples node.unstableLapses space.passSnapshots space.plentyBytes space.restedAfter waitlist.maxSilentSweeps
+		parser.MaxPeekedArgs peer.longReplyBytes resp.lightBytes resp.progressBytes`,
 	"it only decides which memory is kept, or how it is copied": `
 		coordinator.keptOps coordinator.maxSlowShapes field.longBytes field.longItems table.fillBatch kv.maxPrefetchedBytes kv.keptBytes kv.keptLocks
 		peer.maxReused journal.maxReusedBytes resp.maxPooled router.maxFreeBatches router.maxFreePartOps router.maxFreeParts
-		waitlist.keptKeys`,
+		waitlist.keptKeys kv.sharedBytes table.fewSlots table.leastMovedBytes table.maxCompactedPages table.sharedChunks
+		resp.pushOverhead resp.maxCrowdedRooms router.maxSharedReplyBytes peer.maxReaderLoads peer.mostRerunBytes`,
 	"it only affects logs and error texts": `
 		kv.shown resp.maxErrorCodes resp.maxShownBytes resp.maxSlowLogArgs resp.microseconds router.longest`,
 	"it applies only while leaders run an older release": `

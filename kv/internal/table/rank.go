@@ -172,7 +172,8 @@ func (u *usage) appendSample(sample []candidate, n int) []candidate {
 		}
 		n -= int(page.count)
 		for i, mark := range &page.marks {
-			if id := recordID(u.hand*pageRecords + i); mark != 0 {
+			if mark != 0 {
+				id := recordID(u.hand*pageRecords + i)
 				sample = append(sample, candidate{uint64(u.worth(mark))<<32 | mix.Word(seed, uint64(id))>>32, id, u.db})
 			}
 		}
