@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/understudy-kv/understudy/kv/eviction"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -17,6 +18,10 @@ const rebalanceShare = 0.9
 // refillShare is the fraction of its memory limit to which a node may be filled with replicas that have no other place.
 // The data of a full cluster is a little above the limit, because writes are in flight when a node reaches it.
 const refillShare = 1.1
+
+// evictingShare is the fraction of its memory limit to which a replica may fill a node that then evicts keys. Eviction
+// keeps a node just below its limit, so it never makes room in advance.
+const evictingShare = 1.15
 
 // A weight is the memory and disk space that replicas use, in bytes.
 type weight struct{ memory, disk uint64 }
@@ -64,13 +69,15 @@ type ledger struct {
 	planned map[ring.NodeID]uint64
 	// anyFull is true if a node has reached its memory limit or has a full disk.
 	anyFull bool
+	// evicts is true if the cluster has an eviction policy, and has found keys to evict.
+	evicts bool
 }
 
 func (r *round) newLedger() ledger {
 	l := ledger{
 		partitions: partitionWeights(r.m, func(id ring.NodeID) wire.NodeStatus { return r.nodes[id].status }),
 		used:       map[ring.NodeID]uint64{}, arriving: map[ring.NodeID]uint64{},
-		largest: map[ring.NodeID]uint64{}, planned: map[ring.NodeID]uint64{},
+		largest: map[ring.NodeID]uint64{}, planned: map[ring.NodeID]uint64{}, evicts: r.evicts(),
 	}
 	for _, member := range r.m.Members {
 		s := r.nodes[member.ID].status
@@ -93,6 +100,20 @@ func (r *round) newLedger() ledger {
 		}
 	}
 	return l
+}
+
+func (r *round) evicts() bool {
+	hasPolicy, hasEvicted := false, false
+	for _, member := range r.m.Members {
+		for _, replica := range r.nodes[member.ID].status.Replicas {
+			hasEvicted = hasEvicted || replica.Summary.Evicted > 0
+			if encoded := replica.Summary.Eviction; encoded != "" {
+				setting, _ := eviction.Decode([]byte(encoded)) // an unknown setting counts as none
+				hasPolicy = hasPolicy || setting.Policy != eviction.None
+			}
+		}
+	}
+	return hasPolicy && hasEvicted
 }
 
 func isFull(s wire.NodeStatus) bool { return s.Full || s.Disk.State >= wire.DiskFull }
@@ -144,7 +165,7 @@ func (r *round) lacksRoom(p int, id ring.NodeID) string {
 	if after < 1 && (after <= rebalanceShare || r.mustMove(p, after)) {
 		return ""
 	}
-	if r.mayOverfill(p, id) && r.fitsRefilled(id, w.memory) {
+	if (r.mayOverfill(p, id) && r.fitsRefilled(id, w.memory)) || (r.evictsFor(id, w.memory) && r.mustMove(p, rebalanceShare)) {
 		return ""
 	}
 	limit := "its --max-memory"
@@ -199,6 +220,11 @@ func (r *round) fitsRefilled(id ring.NodeID, more uint64) bool {
 	return most > 0 && max(r.ledger.used[id]+more, r.ledger.planned[id]) <= most
 }
 
+// evictsFor reports whether a node can take more additional bytes, and return to its memory limit by evicting keys.
+func (r *round) evictsFor(id ring.NodeID, more uint64) bool {
+	return r.ledger.evicts && r.fullness(id, more) <= evictingShare
+}
+
 // refillBytes returns how much data a node may hold for the sake of redundancy, or zero if it reports no memory limit.
 // If a burst of writes has taken another node with about the same limit above it, that node shows what such a node can hold.
 func refillBytes(m ring.Map, id ring.NodeID, status func(ring.NodeID) wire.NodeStatus) uint64 {
@@ -219,7 +245,7 @@ func (r *round) outgrown(p int, id ring.NodeID) bool {
 	if p == ring.Directory || r.m.Spare(p) {
 		return false
 	}
-	memoryFull, disk := r.fullness(id, 0) >= 1, r.nodes[id].status.Disk.State
+	memoryFull, disk := r.fullness(id, 0) >= 1 && !r.evictsFor(id, 0), r.nodes[id].status.Disk.State
 	if r.needsReplica(p) {
 		return (memoryFull && !r.fitsRefilled(id, 0)) || disk >= wire.DiskStarved
 	}

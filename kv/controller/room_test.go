@@ -1,11 +1,13 @@
 package controller
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/eviction"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/ring"
@@ -45,20 +47,7 @@ func TestMovesWaitForRoom(t *testing.T) {
 		}, 5, 15, 14},
 		{"removal", func(w *model) { w.command(directory.Command{Kind: directory.Remove, Nodes: []ring.NodeID{4}}) }, 1, 30, 29},
 		{"higher factor", func(w *model) { factor(w, 4) }, 1, 30, 29},
-		{"healing", func(w *model) {
-			reportSizes := w.alter
-			w.alter = func(s *wire.NodeStatus) {
-				reportSizes(s)
-				if s.ID == 4 {
-					*s = wire.NodeStatus{ID: 4, Request: s.Request, Epoch: s.Epoch}
-				}
-			}
-			for _, g := range w.groups {
-				if g.Leader == 4 {
-					g.Leader = g.Configuration.Voters[1]
-				}
-			}
-		}, 1, 30, 29},
+		{"healing", func(w *model) { w.stop(4) }, 1, 30, 29},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			w, limits := newModel(t, "", "", "", ""), map[ring.NodeID]uint64{c.node: c.limit * size}
@@ -73,6 +62,75 @@ func TestMovesWaitForRoom(t *testing.T) {
 			w.run(grace)
 			if len(w.waits) > 0 {
 				t.Errorf("with a higher limit: %v", w.waits)
+			}
+		})
+	}
+}
+
+// stop makes a node report that it does not serve.
+func (w *model) stop(id ring.NodeID) {
+	alter := w.alter
+	w.alter = func(s *wire.NodeStatus) {
+		alter(s)
+		if ring.NodeID(s.ID) == id {
+			*s = wire.NodeStatus{ID: s.ID, Request: s.Request, Epoch: s.Epoch}
+		}
+	}
+	for _, g := range w.groups {
+		if g.Leader == raft.ID(id) {
+			g.Leader = slices.DeleteFunc(slices.Clone(g.Configuration.Voters), func(v raft.ID) bool { return v == g.Leader })[0]
+		}
+	}
+}
+
+func TestFullClusterRestoresCopies(t *testing.T) {
+	const size = 1 << 20
+	replace := func(w *model) {
+		w.command(directory.Command{Kind: directory.Join, Member: ring.Member{Nonce: 9, Replaces: 3}})
+	}
+	for _, c := range []struct {
+		name            string
+		nodes           int
+		limit, newLimit uint64 // in multiples of size; there are 32 partitions
+		evicts          bool
+		then            func(*model)
+		restored        bool
+	}{
+		{"a successor takes what its predecessor held", 3, 31, 31, false, replace, true},
+		{"so does an additional node", 3, 31, 31, false, func(w *model) { w.join("") }, true},
+		{"also if a burst has taken the others far above the limit", 3, 20, 20, false, replace, true},
+		{"a smaller node stays below its limit", 3, 31, 20, false, replace, false},
+		{"the others are not overfilled in vain", 4, 26, 0, false, func(*model) {}, false},
+		{"the others stay writable", 4, 30, 0, false, func(*model) {}, false},
+		{"the others evict", 4, 30, 0, true, func(*model) {}, true},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			w := newModel(t, make([]string, c.nodes)...)
+			w.alter = func(s *wire.NodeStatus) {
+				s.MaxMemory = c.limit * size
+				if int(s.ID) > c.nodes {
+					s.MaxMemory = c.newLimit * size
+				}
+				for i, r := range s.Replicas {
+					if r.Raft.Configuration.Votes(raft.ID(s.ID)) {
+						s.Replicas[i].Summary.MemoryBytes = size
+					}
+					if c.evicts {
+						s.Replicas[i].Summary.Evicted = 1
+						s.Replicas[i].Summary.Eviction = string((&eviction.Setting{Policy: eviction.AllKeysLRU}).AppendTo(nil))
+					}
+				}
+				s.Full = s.DataBytes() >= s.MaxMemory
+				if wasFull := c.nodes == 3 && s.ID <= 3; s.DataBytes() > s.MaxMemory && !wasFull && !c.restored {
+					t.Fatalf("node %d was filled with %d bytes", s.ID, s.DataBytes())
+				}
+			}
+			w.stop(3)
+			c.then(w)
+			w.run(3 * grace)
+			lacksCopy := func(owners []ring.NodeID) bool { return len(ring.Without(owners, []ring.NodeID{3})) < 3 }
+			if slices.ContainsFunc(w.m.Owners, lacksCopy) == c.restored {
+				t.Errorf("the owners are %v; the controller reports %v", w.m.Owners, w.waits)
 			}
 		})
 	}
