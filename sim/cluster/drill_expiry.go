@@ -113,12 +113,14 @@ func (d *drill) writeWhenDue() {
 // expireIdly checks that keys are removed from the memory of a quiesced group, neither early nor late.
 func (d *drill) expireIdly() {
 	const ttl = 3 * time.Second
-	keys, before, began := manyKeys, d.stored(), d.world.Now()
+	keys := manyKeys
 	// With a tiny message size, sending this many keys would take longer than their TTL.
 	tinyPieces := d.plan.Limits.Message > 0 && d.plan.Limits.Message < 4<<10
 	if d.plan.Seed.Stream("many keys").Chance(0.5) && !tinyPieces {
 		keys = veryManyKeys
 	}
+	d.makeSpace(keys, len(d.key("1000")))
+	before, began := d.stored(), d.world.Now()
 	d.putExpiring(keys, ttl)
 	due, entries := d.world.Now()+ttl, d.monitor.consensus.Committed(d.group())
 	if followers := d.followers(); len(followers) > 0 && d.plan.Seed.Stream("idle leader").Chance(0.5) {

@@ -10,7 +10,7 @@
 // The other files are named after their topics:
 //
 //   - Failures and restarts: kill, shutdown, ready, damage, space, limits and recover.
-//   - Membership and upgrades: join, join_copies, elastic, partitions and released.
+//   - Membership and upgrades: join, join_copies, elastic, partitions, full and released.
 //   - Security: security, secret_hash, tls, users and remembered.
 //   - Status and monitoring: status, status_check, status_rounds, monitoring, page and browser.
 //   - The deployment files and the manual's instructions: deploy, install and kubernetes.
