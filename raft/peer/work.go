@@ -241,11 +241,10 @@ func (p *Peer) reportWork(ctx actors.Context) (next time.Duration) {
 		return next
 	}
 	p.renewHeavyClaim()
-	// No piece can be applied in the middle of another entry.
-	w.uploads = slices.DeleteFunc(w.uploads, func(u upload) bool { return p.input.Now >= u.expires && !p.halfApplied() })
+	p.expireUploads()
 	report := WorkClaims{Group: p.config.Group, HeldBytes: p.downloads.Bytes()}
 	for _, u := range w.uploads {
-		report.Claims, next = append(report.Claims, u.WorkClaim), min(next, max(u.expires, p.input.Now+noticeInterval))
+		report.Claims, next = append(report.Claims, u.WorkClaim), min(next, u.expires)
 	}
 	if w.heavySince != 0 {
 		report.Claims = append(report.Claims, WorkClaim{w.heavySince, workCopies * p.config.Work.FullBytes})
@@ -255,6 +254,20 @@ func (p *Peer) reportWork(ctx actors.Context) (next time.Duration) {
 		ctx.Send(p.config.Owner, report)
 	}
 	return next
+}
+
+// expireUploads drops the claims of uploads whose clients have fallen silent. An upload is not silent while its next piece
+// waits for a grant, or for another entry.
+func (p *Peer) expireUploads() {
+	w := &p.work
+	for i := range w.uploads {
+		u := &w.uploads[i]
+		isWaiting := func(c client) bool { return c.upload == u.session }
+		if p.halfApplied() || slices.ContainsFunc(p.commands.locked, isWaiting) {
+			u.expires = p.input.Now + uploadTimeout
+		}
+	}
+	w.uploads = slices.DeleteFunc(w.uploads, func(u upload) bool { return p.input.Now >= u.expires })
 }
 
 // renewHeavyClaim ends the claim of a heavy request that has run. The next one gets a new claim, behind those of the other

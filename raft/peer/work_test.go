@@ -171,6 +171,16 @@ func TestAbandonedUploadLosesItsClaim(t *testing.T) {
 	s.expectNoClaim()
 }
 
+func TestWaitingUploadKeepsItsPlace(t *testing.T) {
+	s := leadBudgeted(t)
+	s.run("Done piece", command(1, "piece"))
+	place := s.grant()
+	s.run("", command(2, "piece"))
+	s.pass(6 * time.Second)
+	s.run("")
+	s.run("Done piece", place)
+}
+
 func TestUploadThatCanNeverFitIsRefused(t *testing.T) {
 	leadBudgeted(t).run("Refused the command", command(1, "huge"))
 }
