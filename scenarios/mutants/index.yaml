@@ -2296,3 +2296,25 @@
   bug: a leader ignores the reads at its followers when it chooses victims
   package: kv/node
   checks: [TestLeadersEvictForAFollower]
+
+# The memory of Redis clients
+- id: CM01
+  bug: a call times out while it waits for the memory of its reply
+  package: kv/router
+  checks: [TestLongReplyWaitsForRoomAndKeepsItsPlace]
+- id: CM02
+  bug: a write without memory for its reply is sent in the batch of an earlier write
+  package: kv/router
+  checks: [TestUnreservedWriteIsNotSentBeforeItHasRoom]
+- id: CM03
+  bug: a command that can never fit is accepted
+  package: kv/server/resp
+  checks: [TestWhatCanNeverFitIsRefusedWithoutEffect]
+- id: CM04
+  bug: a stalled client keeps memory that others wait for
+  package: kv/server/resp
+  checks: [TestStalledReaderIsClosedOnlyWhenItsMemoryIsNeeded]
+- id: CM05
+  bug: later commands of a pipeline overtake a read that waits for memory
+  package: kv/router
+  checks: [TestLongReplyWaitsForRoomAndKeepsItsPlace]
