@@ -2318,3 +2318,29 @@
   bug: later commands of a pipeline overtake a read that waits for memory
   package: kv/router
   checks: [TestLongReplyWaitsForRoomAndKeepsItsPlace]
+
+# Growth and healing of full clusters
+- id: FC01
+  bug: a full node refuses the keys that move between its own partitions
+  scenarios: [growing-full-memory]
+  checks: [partition-changes-end]
+- id: FC02
+  bug: moving keys take a node far above its memory limit
+  scenarios: [growing-full-memory]
+  checks: [moves-fit-in-memory]
+- id: FC03
+  bug: the successor of a node in a full cluster is not refilled
+  scenarios: [growing-full-memory, growing-full-disks]
+  checks: [the-dead-are-replaced]
+- id: FC04
+  bug: a move cannot borrow space on a full disk
+  scenarios: [growing-full-disks]
+  checks: [partition-changes-end]
+- id: FC05
+  bug: a node is filled beyond its limit although its share does not fit
+  package: kv/controller
+  checks: [TestFullClusterRestoresCopies]
+- id: FC06
+  bug: a change of the partition count waits while any node is full
+  scenarios: [growing-full-disks]
+  checks: [partition-changes-end]
