@@ -19,7 +19,7 @@ type Release struct {
 	// UpTo is the index up to which the peer has released all long entries.
 	UpTo raft.Index
 	// NeedsReplaced says that the peer is still sending released entries that its snapshot has replaced. The journal then
-	// postpones its compaction for a while, unless it is asked for one.
+	// postpones its compaction for a while, unless disk space is short.
 	NeedsReplaced bool
 }
 

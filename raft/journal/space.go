@@ -27,12 +27,15 @@ type spaceState struct {
 	reported  Size
 }
 
+// ampleBytes is the free space from which a [Renew] waits for [Release.NeedsReplaced] to end.
+const ampleBytes = 1<<31 - 1
+
 // shouldBegin reports whether to start the next generation, given the bytes appended to the current one. The copy must
 // leave room for concurrent appends, because a log blocks when the volume is full.
 func (j *Journal) shouldBegin(ctx actors.Context, appended int) bool {
 	s := &j.space
-	asked := s.renew
-	s.renew, s.renewing = false, s.renewing || asked
+	asked := s.renew && !(j.replacedAreNeeded() && fits(ctx, ampleBytes))
+	s.renew, s.renewing = s.renew && !asked, s.renewing || asked
 	due := j.generationDue(appended)
 	if !due && !asked {
 		return false

@@ -26,7 +26,7 @@ type delayQueue struct {
 	remoteBytes int // the size of those from other nodes; the router of this node accounts for its own
 	proposed    int // the size of the commands that were let in since the last step
 
-	progress   uint64 // grows while the replica makes room
+	progress   uint64 // [Peer.progress] at the last check
 	progressAt time.Duration
 	nextNotice time.Duration
 }
@@ -85,7 +85,7 @@ func (p *Peer) delay(ctx actors.Context, q message.Request, c client) {
 	}
 	ctx.Mark(markDelayed)
 	if len(d.list) == 0 {
-		d.progressAt, d.nextNotice = ctx.Now(), ctx.Now()+noticeInterval
+		d.progress, d.progressAt, d.nextNotice = p.progress(), ctx.Now(), ctx.Now()+noticeInterval
 	}
 	d.list = append(d.list, delayedCommand{request: q, client: c})
 	d.remoteBytes += size
@@ -137,21 +137,25 @@ func (p *Peer) notifyDelayed(ctx actors.Context) time.Duration {
 	if now < d.nextNotice {
 		return d.nextNotice
 	}
-	progress := uint64(p.applied)
-	if c := p.snapshots.capturing; c != nil {
-		progress += uint64(c.pieces)
-	}
-	if progress != d.progress || p.halfApplied() {
-		d.progress, d.progressAt = progress, now
-	}
-	if now-max(d.progressAt, p.slowCommands.movedAt) >= maxStall {
+	switch entriesMove := now-p.slowCommands.movedAt <= noticeInterval; {
+	case p.progress() != d.progress || p.halfApplied() || entriesMove:
+		d.progress, d.progressAt = p.progress(), now
+		round := newNoticeRound(ctx, p.status.Leader)
+		for i := range d.list {
+			round.notify(d.list[i].client.ReturnAddress, &d.list[i].noticeAt)
+		}
+	case now-d.progressAt >= maxStall:
 		p.rejectDelayed(ctx, overloaded)
 		return raft.Never
 	}
-	round := newNoticeRound(ctx, p.status.Leader)
-	for i := range d.list {
-		round.notify(d.list[i].client.ReturnAddress, &d.list[i].noticeAt)
-	}
 	d.nextNotice = now + noticeInterval
 	return d.nextNotice
+}
+
+// progress returns a number that changes while the replica makes room for commands.
+func (p *Peer) progress() uint64 {
+	if c := p.snapshots.capturing; c != nil {
+		return uint64(p.applied) + uint64(c.pieces)
+	}
+	return uint64(p.applied)
 }

@@ -122,7 +122,7 @@ func (p *Peer) pollLinks(ctx actors.Context) {
 		case now-l.movedAt >= maxStall:
 			p.answerRead(ctx, r, overloaded)
 		default:
-			if round.ctx != nil {
+			if round.ctx != nil && now-l.movedAt < linkStall {
 				round.notify(r.client.ReturnAddress, &r.noticeAt)
 			}
 			return false

@@ -37,7 +37,7 @@ func TestDelayedCommandsEndWithoutProgress(t *testing.T) {
 	limits.Pending = 1
 	s.turn(limits, command(1, "a"), message.Request{ID: 2, Body: []byte("b"), PieceBytes: 100})
 	s.pass(1100 * time.Millisecond)
-	expect(t, "behind a stalled disk", slices.Compact(responses(s.take())), "2 Working ", "2 Overloaded ")
+	expect(t, "behind a stalled disk", responses(s.take()), "2 Overloaded ")
 }
 
 // A preservingTape's captures keep as much alive as the test says.
