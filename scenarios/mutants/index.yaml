@@ -2344,3 +2344,17 @@
   bug: a change of the partition count waits while any node is full
   scenarios: [growing-full-disks]
   checks: [partition-changes-end]
+
+# Working memory
+- id: WM01
+  bug: a session remembers that a command has exceeded its first allowance, so the command never runs
+  package: kv
+  checks: [TestCommandBeyondItsFirstAllowanceRunsAgain]
+- id: WM02
+  bug: a command that exceeds its first allowance keeps its writes, and runs again
+  scenarios: [working-memory]
+  checks: [linearizability]
+- id: WM03
+  bug: one grant of working memory serves all heavy requests of a replica
+  package: raft/peer
+  checks: [TestEachHeavyRequestNeedsItsOwnGrant]

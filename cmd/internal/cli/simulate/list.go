@@ -45,7 +45,8 @@ var scenarioGroups = []struct {
 	{"Limits on memory, disk space and load", []string{
 		"full-disks", "tiny-ceilings", "full-memory", "tight-memory", "uneven-memory",
 		"growing-full-memory", "growing-full-disks", "crowded-leaders",
-		"overloaded-clients", "small-thresholds", "small-logs", "evicting-caches", "evicting-moves",
+		"overloaded-clients", "small-thresholds", "small-logs", "working-memory",
+		"evicting-caches", "evicting-moves",
 	}},
 	{"Data types and commands", []string{
 		"all-types", "typed-pipelines", "large-commands", "expiring-keys", "expiry-and-clocks", "expiring-fields",
