@@ -2358,3 +2358,21 @@
   bug: one grant of working memory serves all heavy requests of a replica
   package: raft/peer
   checks: [TestEachHeavyRequestNeedsItsOwnGrant]
+
+# The memory of logs
+- id: LM01
+  bug: a follower keeps the data of all its entries in memory
+  scenarios: [small-logs]
+  checks: [logs-within-share]
+- id: LM02
+  bug: a node takes no snapshot when short entries fill the share of its logs
+  scenarios: [small-logs]
+  checks: [logs-within-share]
+- id: LM03
+  bug: an entry is applied without the data that has left memory
+  scenarios: [small-logs]
+  checks: [replicas-agree, linearizability]
+- id: LM04
+  bug: a leader admits writes however many old values its snapshot keeps
+  package: raft/peer
+  checks: [TestWritesWaitForSnapshot]
