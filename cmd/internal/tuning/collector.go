@@ -31,7 +31,7 @@ const (
 const scanBytesPerAllocation = 96
 
 // A starting node has more headroom. Most of what it allocates is long-lived, so frequent collections would free
-// little.
+// little. It loses that headroom at half of its memory limit, so that garbage does not take it to the edge of its budget.
 const (
 	startHeadroomBytes = 512 * mib
 	// maxStartTime limits how long a node keeps that headroom. A node may serve clients without becoming ready, as when
@@ -123,7 +123,7 @@ func (p *heapPolicy) keepPeak(now time.Time, liveBytes uint64, percent int) int 
 // paceCollector sets GOGC, now and after each collection.
 func paceCollector(p *heapPolicy) {
 	heap := sampleHeap()
-	percent := p.keepPeak(time.Now(), heap.liveBytes, p.nextPercent(heap, starting.Load()))
+	percent := p.keepPeak(time.Now(), heap.liveBytes, p.nextPercent(heap, starting.Load() && !nearLimit.Load()))
 	if relaxed.Swap(false) {
 		p.percent = defaultGCPercent
 	} else if percent != p.percent {
