@@ -9,6 +9,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/eviction"
 	"github.com/understudy-kv/understudy/kv/node"
 	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/peer"
 	"github.com/understudy-kv/understudy/sim/check"
 	"github.com/understudy-kv/understudy/sim/plan"
 )
@@ -20,6 +21,9 @@ type (
 )
 
 func (neverEvicting) Evictable() (int, uint64, bool) { return 0, 0, true }
+
+// StartApply leaves every entry to Apply.
+func (alwaysEvicting) StartApply(raft.Entry) peer.Job { return nil }
 
 // Apply replaces every setting by one that covers the whole cache.
 func (s alwaysEvicting) Apply(e raft.Entry) []byte {
