@@ -39,8 +39,8 @@ type Shares struct {
 // small and large divide the budgets of [MinBytes] and largeBytes. Budgets between them are interpolated, and the others are
 // divided in the proportions of the nearer one.
 var (
-	small = Shares{Data: 205 * mib, Clients: 104 * mib, Work: 84 * mib, Logs: 40 * mib, Peers: 16 * mib, Process: 32 * mib}
-	large = Shares{Data: 2048 * mib, Clients: 640 * mib, Work: 512 * mib, Logs: 256 * mib, Peers: 128 * mib, Process: 96 * mib}
+	small = Shares{Data: 205 * mib, Clients: 104 * mib, Work: 84 * mib, Logs: 40 * mib, Peers: 16 * mib, Process: 48 * mib}
+	large = Shares{Data: 2048 * mib, Clients: 640 * mib, Work: 512 * mib, Logs: 256 * mib, Peers: 128 * mib, Process: 128 * mib}
 )
 
 // Divide returns the shares of a budget. Zero means that the budget is unknown, as for an embedded node.
