@@ -55,8 +55,8 @@ type Call struct {
 
 	// SpareBytes, unless nil, limits the reply of a read to ReplyBytes, which the caller has reserved, and a part of the
 	// unreserved memory that SpareBytes reports. If the reply is longer, the call waits without a timeout and reports the
-	// length to NeedsRoom. The caller then has to call [Call.Resume]. Neither function may block. Such a call also has no
-	// default timeout while an overloaded leader completes other calls.
+	// length to NeedsRoom. The caller then has to call [Call.Resume]. Neither function may block. Such a call also has a
+	// longer default timeout while an overloaded leader completes other calls.
 	SpareBytes func() int
 	NeedsRoom  func(bytes int)
 	ReplyBytes int
@@ -111,6 +111,8 @@ type callState struct {
 	readyAt   time.Duration // when it last became ready, or began to wait for its token
 	blockedAt time.Duration // when the coordinator first returned it, or zero
 	obstacle  answer        // why a leader last could not take it, or noAnswer; this explains a timeout
+
+	extensions int // see [Call.keepsTrying]
 
 	// announcements is the count of [Session.CatchUp] that a session read has to cover.
 	announcements uint64

@@ -21,6 +21,8 @@ const (
 	maxSharedReplyBytes = 256 << 10
 	// resultBytes is at least what the encoding of a result adds to its value.
 	resultBytes = 64
+	// maxExtensions is how often the timeout of a call starts again at an overloaded leader, which may never have room for it.
+	maxExtensions = 5
 )
 
 // Resume, sent to an [Actor] of the same process, continues a call that has reported [Call.NeedsRoom]. ReplyBytes is what
@@ -137,14 +139,15 @@ func (d *doubleRead) lackingBytes() (bytes int) {
 }
 
 // keepsTrying reports whether a call at its deadline is only waiting for its turn at an overloaded leader, which still
-// completes calls of its kind. A caller that limits its memory takes that as backpressure.
+// completes calls of its kind. A caller that limits its memory takes that as backpressure, up to maxExtensions.
 func (c *Call) keepsTrying() bool {
-	if !c.limitsReply() || c.Timeout > 0 || !c.heldUp() {
+	if !c.limitsReply() || c.Timeout > 0 || c.extensions >= maxExtensions || !c.heldUp() {
 		return false
 	}
 	answeredAt := c.partition.readAt
 	if c.write {
 		answeredAt = c.partition.writtenAt
 	}
+	c.extensions++
 	return answeredAt > 0 && c.actor.now-answeredAt < c.actor.config.Resend
 }

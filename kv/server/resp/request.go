@@ -102,6 +102,7 @@ func newRequest(c *conn, spec *command, args [][]byte) *request {
 func (r *request) recycle() {
 	if r.resumed {
 		r.call.Results = nil
+		r.conn.queue.awaited.CompareAndSwap(r, nil)
 		return
 	}
 	buf := r.out.Buf

@@ -198,6 +198,9 @@ func (p *Parser) parseHeader() (bool, error) {
 	if cap(p.args)*SliceBytes > p.sizes.ownBytes {
 		p.args = nil // one long command must not hold memory forever
 	}
+	if p.CommandBytes > p.sizes.minChunkBytes {
+		clear(p.args)
+	}
 	p.args, p.CommandBytes = p.args[:0], 0
 	if p.pos == len(p.chunk) {
 		return false, nil
