@@ -150,6 +150,9 @@ func (p *Planner) ReportReplica(now time.Duration, volume actors.Space, u peer.D
 	u = p.withIndexes(u)
 	old := *known
 	*known = u
+	if u.Busy {
+		p.reclaimer.admittedUntil = 0
+	}
 	if u.Starved {
 		p.fetchFailed = now
 	}

@@ -37,6 +37,8 @@ type reclaimer struct {
 	pausedWith  ledger // at the start of the last futile pass; clearly more space or longer logs end the pause
 	failed      bool   // the last pass achieved nothing although it had a fair chance, so writes do not wait for the next pass
 	tooLarge    int64  // the length of the largest snapshot when it last did not fit, or zero
+
+	admittedUntil time.Duration // until then, the replica of the last admitted snapshot may not have reported it
 }
 
 type pass struct {
@@ -59,6 +61,21 @@ type passSnapshot struct {
 // reclaiming reports whether space is being freed.
 func (p *Planner) reclaiming() bool {
 	return p.reclaimer.pass != nil || p.ledger.capturing+p.ledger.copied > 0
+}
+
+// AdmitSnapshot reports whether a replica may begin a snapshot that the planner has not asked for. Without room, the volume
+// holds only one new snapshot at a time. Two would take each other's space, and both would fail again and again.
+func (p *Planner) AdmitSnapshot(now time.Duration, g raft.GroupID) bool {
+	r, u := &p.reclaimer, p.replica(g)
+	if u == nil || p.ledger.Capacity == 0 || int64(u.Next) <= p.ledger.room() {
+		return true
+	}
+	isBusy := func(other peer.DiskUse) bool { return other.Busy }
+	if r.pass != nil || now < r.admittedUntil || slices.ContainsFunc(p.replicas, isBusy) {
+		return false
+	}
+	r.admittedUntil = now + TickInterval
+	return true
 }
 
 func (p *Planner) mayBeginPass() bool {
