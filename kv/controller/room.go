@@ -75,9 +75,9 @@ type ledger struct {
 
 func (r *round) newLedger() ledger {
 	l := ledger{
-		partitions: partitionWeights(r.m, func(id ring.NodeID) wire.NodeStatus { return r.nodes[id].status }),
+		partitions: partitionWeights(r.m, r.statusOf),
 		used:       map[ring.NodeID]uint64{}, arriving: map[ring.NodeID]uint64{},
-		largest: map[ring.NodeID]uint64{}, planned: map[ring.NodeID]uint64{}, evicts: r.evicts(),
+		largest: map[ring.NodeID]uint64{}, planned: map[ring.NodeID]uint64{}, evicts: evicts(r.m, r.statusOf),
 	}
 	for _, member := range r.m.Members {
 		s := r.nodes[member.ID].status
@@ -102,10 +102,12 @@ func (r *round) newLedger() ledger {
 	return l
 }
 
-func (r *round) evicts() bool {
+func (r *round) statusOf(id ring.NodeID) wire.NodeStatus { return r.nodes[id].status }
+
+func evicts(m ring.Map, status func(ring.NodeID) wire.NodeStatus) bool {
 	hasPolicy, hasEvicted := false, false
-	for _, member := range r.m.Members {
-		for _, replica := range r.nodes[member.ID].status.Replicas {
+	for _, member := range m.Members {
+		for _, replica := range status(member.ID).Replicas {
 			hasEvicted = hasEvicted || replica.Summary.Evicted > 0
 			if encoded := replica.Summary.Eviction; encoded != "" {
 				setting, _ := eviction.Decode([]byte(encoded)) // an unknown setting counts as none
@@ -216,7 +218,7 @@ func (r *round) mayOverfill(p int, id ring.NodeID) bool {
 // fitsRefilled reports whether a node stays within its [refillBytes], both with more additional bytes and with its whole
 // share. Otherwise it would exceed its limit without restoring all copies.
 func (r *round) fitsRefilled(id ring.NodeID, more uint64) bool {
-	most := refillBytes(r.m, id, func(id ring.NodeID) wire.NodeStatus { return r.nodes[id].status })
+	most := refillBytes(r.m, id, r.statusOf)
 	return most > 0 && max(r.ledger.used[id]+more, r.ledger.planned[id]) <= most
 }
 
@@ -262,11 +264,12 @@ type Shortage struct {
 }
 
 // Shortages returns the nodes that cannot receive all replicas that goal adds to m, based on the members' statuses. A
-// node that has not answered, or runs an older release, counts as unlimited.
+// node that has not answered, or runs an older release, counts as unlimited. So does memory while the cluster evicts keys.
 func Shortages(m, goal ring.Map, answers map[ring.NodeID]wire.NodeStatus) (list []Shortage) {
 	answer := func(id ring.NodeID) wire.NodeStatus { return answers[id] }
 	weights := partitionWeights(m, answer)
 	anyFull := slices.ContainsFunc(m.Members, func(member ring.Member) bool { return isFull(answers[member.ID]) })
+	makesRoom := evicts(m, answer)
 	for _, member := range m.Members {
 		s, status := Shortage{Node: member.ID}, answers[member.ID]
 		var holds, needs weight
@@ -286,7 +289,7 @@ func Shortages(m, goal ring.Map, answers map[ring.NodeID]wire.NodeStatus) (list 
 		switch {
 		case len(s.Incoming) == 0:
 			continue
-		case status.MaxMemory > 0 && needs.memory >= most.memory:
+		case status.MaxMemory > 0 && !makesRoom && needs.memory >= most.memory:
 			s.Sizes = fmt.Sprintf("node %d would need %s, but its --max-memory is %s (it holds %s now)",
 				s.Node, mebibytes(needs.memory), mebibytes(status.MaxMemory), mebibytes(holds.memory))
 		case status.Disk.Capacity > 0 && needs.disk > holds.disk+most.disk:
