@@ -205,6 +205,7 @@ func (s Cluster) fullNotes() (notes []string) {
 	var zones, fullZones []string
 	memoryFull, diskFull := false, false
 	for _, n := range s.Nodes {
+		n.Full = n.Full && s.Level.Level >= kv.TypesLevel // a lower level does not enforce the limit
 		hasFullDisk := n.Disk != nil && n.Disk.state >= wire.DiskFull && !n.DirectoryDeleted
 		memoryFull, diskFull = memoryFull || n.Full, diskFull || hasFullDisk
 		zones = append(zones, n.Zone)
