@@ -81,6 +81,10 @@ func (a *Actor) runFrom(first *Call) []*Call {
 	for c := first; c != nil && a.mayJoinRun(first, c); c = c.next() {
 		ops, args, bytes = ops+len(c.Ops), args+c.args, bytes+c.bytes
 		if !a.coordinator.fitsPipeline(ops, args, bytes) {
+			// Far from the leaders, each run costs a round trip. The coordinator's window grows only if it is used.
+			if changes > 0 && first.write && first.home.isFar() {
+				changes = leastRunChanges
+			}
 			break
 		}
 		if len(run) > 0 && c.home != run[len(run)-1].home {
