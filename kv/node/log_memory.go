@@ -157,6 +157,9 @@ func (n *Node) compactForMemory(ctx actors.Context) {
 			best = &n.peers[i]
 		}
 	}
+	if !n.space.planner.AdmitSnapshot(ctx.Now(), best.group) {
+		return
+	}
 	m.sum.Replaceable -= best.logMemory.Replaceable
 	best.logMemory.Replaceable = 0 // until it reports again
 	ctx.Mark(markLogMemoryFull)

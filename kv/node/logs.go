@@ -53,7 +53,7 @@ func (n *Node) logGrew(ctx actors.Context, m peer.LogSize) {
 	worthwhile := 2*bytes-best.log.Bytes+best.log.Operations*operationWeight > stateBytes
 	// Logs that are held in memory are replaced under a memory limit, even if that costs more.
 	crowded := n.logsOutgrowData() && bytes > max(limits.Bytes, n.config.MaxMemory/2)
-	if (beyondLimits && worthwhile) || crowded {
+	if ((beyondLimits && worthwhile) || crowded) && n.space.planner.AdmitSnapshot(ctx.Now(), best.group) {
 		best.log.Operations, best.log.Bytes = 0, 0 // until it reports again
 		ctx.Mark(markLogsFull)
 		ctx.Send(best.ref, journal.Compact{Group: best.group})
