@@ -89,7 +89,7 @@ func (a *Actor) receiveCommand(from message.ReturnAddress, body []byte) {
 		return
 	}
 	if len(command.Ops) == 1 && command.Ops[0].Kind == kv.Piece {
-		a.respond(from, a.receivePiece(&command, body))
+		a.receivePiece(from, &command, body)
 		return
 	}
 	c := &call{key: keyOf(from, command.Session), client: from, command: command, bytes: len(body), arrived: a.ctx.Now()}
@@ -119,13 +119,18 @@ func (a *Actor) receiveCommand(from message.ReturnAddress, body []byte) {
 	q.waiting, q.byKey[c.key], q.bytes = append(q.waiting, c), c, q.bytes+c.bytes
 }
 
-// receivePiece keeps a [kv.Piece], unless its command can never fit.
-func (a *Actor) receivePiece(c *kv.Command, body []byte) message.Response {
+// receivePiece keeps a [kv.Piece], unless its command has to wait for other uploads or can never fit.
+func (a *Actor) receivePiece(from message.ReturnAddress, c *kv.Command, body []byte) {
 	_, bytes := kv.UploadOf(body)
-	if a.allowance > 0 && bytes > a.allowance {
-		return peer.RefuseUpload(bytes, a.allowance)
+	switch now := a.ctx.Now(); {
+	case a.allowance > 0 && bytes > a.allowance:
+		a.respond(from, peer.RefuseUpload(bytes, a.allowance))
+	case a.allowance > 0 && !a.uploads.hasRoom(c.Session, bytes, a.allowance, now):
+		from.SendWorking(a.ctx, a.leader()) // so that the client keeps trying
+		a.respond(from, message.Response{Outcome: message.Done, Body: crowdedReply})
+	default:
+		a.respond(from, message.Response{Outcome: message.Done, Body: a.uploads.keep(c, bytes, now)})
 	}
-	return message.Response{Outcome: message.Done, Body: a.uploads.keep(c, bytes, a.limit(maxUploadBytes), a.ctx.Now())}
 }
 
 func keyOf(c message.ReturnAddress, s kv.Session) callKey {

@@ -17,6 +17,7 @@ type uploads struct {
 
 type upload struct {
 	pieces map[uint64][]byte // by serial
+	whole  []byte            // the joined pieces, or nil
 	bytes  int
 	needed int // the memory of the whole command
 	usedAt time.Duration
@@ -36,12 +37,10 @@ var (
 
 func sessionOf(s kv.Session) kv.Session { return kv.Session{ID: s.ID, Born: s.Born} }
 
-// keep takes a [kv.Piece] of a command that needs the given memory, and returns its reply. The first piece reserves that
-// memory within the limit, so that half-finished uploads cannot block each other.
-func (us *uploads) keep(c *kv.Command, needed, limit int, now time.Duration) []byte {
+// keep takes a [kv.Piece] of a command that needs the given memory, and returns its reply.
+func (us *uploads) keep(c *kv.Command, needed int, now time.Duration) []byte {
 	piece, u := c.Ops[0].Value, us.bySession[sessionOf(c.Session)]
-	lacksRoom := len(us.bySession) >= maxCalls || us.reservedBytes(now)+needed > limit
-	if us.bytes+len(piece) > maxUploadBytes || (u == nil && lacksRoom) {
+	if us.bytes+len(piece) > maxUploadBytes || (u == nil && len(us.bySession) >= maxCalls) {
 		return crowdedReply
 	}
 	if us.bySession == nil {
@@ -58,15 +57,20 @@ func (us *uploads) keep(c *kv.Command, needed, limit int, now time.Duration) []b
 	return pieceKept
 }
 
-// reservedBytes returns the memory that the uploads need. The client of a silent upload has probably died, so that upload
-// does not keep other commands waiting until it expires.
-func (us *uploads) reservedBytes(now time.Duration) (bytes int) {
+// hasRoom reports whether the upload of a session may begin or continue. Its first piece reserves the memory of the whole
+// command, so that half-finished uploads cannot block each other. A round holds its command several times, so only a single
+// upload may take more than half of the limit. The client of a silent upload has probably died, so that upload does not count.
+func (us *uploads) hasRoom(s kv.Session, needed, limit int, now time.Duration) bool {
+	if us.bySession[sessionOf(s)] != nil {
+		return true
+	}
+	reserved := 0
 	for _, u := range us.bySession { // any order: it is a sum
 		if now < u.usedAt+silentUploadTime {
-			bytes += u.needed
+			reserved += u.needed
 		}
 	}
-	return bytes
+	return reserved == 0 || reserved+needed <= limit/2
 }
 
 // join replaces the [kv.Join] of a call by the command that its pieces hold.
@@ -78,10 +82,7 @@ func (us *uploads) join(c *call, now time.Duration) {
 		return
 	}
 	u.usedAt = now
-	whole := field.MakeLong(u.bytes)
-	for serial := range session.Acked {
-		whole = field.AppendLong(whole, u.pieces[serial+1], nil)
-	}
+	whole := u.joined(session.Acked)
 	command, err := kv.DecodeCommand(whole)
 	command.Session = session
 	if err != nil || len(whole) != u.bytes || command.Validate() != nil {
@@ -90,6 +91,22 @@ func (us *uploads) join(c *call, now time.Duration) {
 	}
 	command.After = c.command.After
 	c.command, c.bytes = command, len(whole)
+}
+
+// joined returns the first n pieces as one command. The pieces then refer to that copy, so that the memory is held once.
+func (u *upload) joined(n uint64) []byte {
+	if u.whole != nil && len(u.whole) == u.bytes {
+		return u.whole
+	}
+	u.whole = field.MakeLong(u.bytes)
+	for serial := uint64(1); serial <= n; serial++ {
+		start := len(u.whole)
+		u.whole = field.AppendLong(u.whole, u.pieces[serial], nil)
+		if u.pieces[serial] != nil {
+			u.pieces[serial] = u.whole[start:]
+		}
+	}
+	return u.whole
 }
 
 // drop frees the pieces of a session, which its client has acknowledged.
