@@ -2,6 +2,7 @@ package router
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/understudy-kv/understudy/kv"
 )
@@ -93,8 +94,10 @@ func (a *Actor) replyLimit(c *Call) int {
 
 // handleTooLong handles a read whose reply has exceeded its limit.
 func (a *Actor) handleTooLong(c *Call, length int) {
+	a.tooLongAt = a.now
 	switch {
 	case c.isBatch():
+		c.advanced()
 		c.batch.refusal, c.batch.tooLongBytes = batchTooLong, length
 		a.disband(c.batch)
 	case c.kind == partOfRead: // see [doubleRead.lackingBytes]
@@ -138,16 +141,23 @@ func (d *doubleRead) lackingBytes() (bytes int) {
 	return bytes
 }
 
-// keepsTrying reports whether a call at its deadline is only waiting for its turn at an overloaded leader, which still
-// completes calls of its kind. A caller that limits its memory takes that as backpressure, up to maxExtensions.
+// keepsTrying reports whether a call at its deadline only waits for its turn at a busy replica. A caller that limits its memory
+// takes that as backpressure, up to maxExtensions. Either the leader is overloaded but completes calls of the same kind, or
+// replicas are working through a burst of reads whose replies turn out too long.
 func (c *Call) keepsTrying() bool {
-	if !c.limitsReply() || c.Timeout > 0 || c.extensions >= maxExtensions || !c.heldUp() {
+	if !c.limitsReply() || c.Timeout > 0 || c.extensions >= maxExtensions {
 		return false
 	}
-	answeredAt := c.partition.readAt
-	if c.write {
-		answeredAt = c.partition.writtenAt
-	}
 	c.extensions++
-	return answeredAt > 0 && c.actor.now-answeredAt < c.actor.config.Resend
+	a := c.actor
+	isRecent := func(at time.Duration) bool { return at > 0 && a.now-at < a.config.Resend }
+	switch {
+	case isRecent(a.tooLongAt) && (!c.write || c.stage == awaitingStream):
+		return true
+	case !c.heldUp():
+		return false
+	case c.write:
+		return isRecent(c.partition.writtenAt)
+	}
+	return isRecent(c.partition.readAt)
 }

@@ -118,3 +118,25 @@ func TestLimitedCallOutlastsOverloadWhileOthersComplete(t *testing.T) {
 		t.Errorf("the call ends with %v", c.Err)
 	}
 }
+
+func TestReadOutlastsABurstOfLongReplies(t *testing.T) {
+	s := newLargeHarness(t)
+	var lacks []int
+	c := s.submit(limited(get("late"), &lacks))[0]
+	late := s.request()
+	for stream := range uint64(100) {
+		other := limited(get("long"), &lacks)
+		other.Stream = 2 + stream
+		s.submit(other)
+		for _, q := range s.requests() {
+			if q.ID != late.ID {
+				s.tooLong(q, 50_000)
+			}
+		}
+		s.pass(100 * time.Millisecond)
+	}
+	s.apply(late)
+	if codeOf(t, c) != 0 {
+		t.Errorf("the read ends with %v", c.Err)
+	}
+}
