@@ -91,7 +91,7 @@ func (n *Node) logLimits(stateBytes int) peer.LogLimits {
 	const mostStepBytes = 1 << 20 // keeps the metrics accurate
 	limits.Step = min(max(m.shares.pending/4/replicas, 1), mostStepBytes)
 	// All replicas may take snapshots at once, so each gets a part in proportion to its state.
-	capture := m.shares.capture + max(m.shares.data-m.sum.State, 0)/2
+	capture := m.stretch(m.shares.capture) + max(m.shares.data-m.sum.State, 0)/2
 	proportion := float64(stateBytes+limits.Step) / float64(max(m.sum.State, stateBytes)+replicas*limits.Step)
 	limits.Capture = max(int(float64(capture)*proportion), 1)
 	return limits
@@ -120,9 +120,16 @@ func (n *Node) logMemoryChanged(ctx actors.Context, report peer.LogMemory) {
 			n.sendLogLimits(ctx, &n.peers[i])
 		}
 	}
-	if m.sum.Replaceable > m.shares.replaceable {
+	if m.sum.Replaceable > m.stretch(m.shares.replaceable) {
 		n.compactForMemory(ctx)
 	}
+}
+
+// stretch raises a limit that determines how often snapshots are written, if the stores are far larger than the budget allows.
+// Such a node cannot keep its budget anyway, and would otherwise spend nearly all its time on snapshots.
+func (m *logMemory) stretch(limit int) int {
+	const mostStatePerReplaceable = 40 // twice the ratio of the shares at the smallest budget
+	return int(float64(limit) * max(float64(m.sum.State)/float64(mostStatePerReplaceable*m.shares.replaceable), 1))
 }
 
 // count adds a report to the sums, or subtracts it if sign is -1.

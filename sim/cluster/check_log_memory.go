@@ -30,11 +30,11 @@ func (r *run) watchLogMemory() {
 			r.failf(check.LogsWithinShare, "node %v keeps %d bytes of durable long entries of group %d in memory; all its logs may use %d bytes",
 				e.Node, report.Long, report.Group, share)
 		}
-		replaceable := 0
+		replaceable, state := 0, 0
 		for _, m := range reports[e.Node] { // any order: a sum
-			replaceable += m.Replaceable
+			replaceable, state = replaceable+m.Replaceable, state+m.State
 		}
-		if replaceable > 4*share {
+		if replaceable > max(4*share, state/10) { // the limit grows with stores that are far too large for the share
 			r.failf(check.LogsWithinShare, "node %v takes no snapshot although that would free %d bytes; its logs may use %d bytes", e.Node, replaceable, share)
 		}
 	})
