@@ -113,7 +113,8 @@ func (p *partition) noteMoving(c *Call) {
 	}
 }
 
-// extendThrottled restarts the timeouts of the throttled calls, because a call ahead of them has made progress.
+// extendThrottled restarts the timeouts of the throttled calls and the waiting uploads, because a call ahead of them has
+// made progress.
 func (p *partition) extendThrottled() {
 	a, f := p.actor, &p.flow
 	if a.now-f.extendedAt < a.config.Silence/2 {
@@ -122,6 +123,11 @@ func (p *partition) extendThrottled() {
 	f.extendedAt = a.now
 	for k := p.queues[throttled].first; k != nil; k = k.next {
 		k.value.advanced()
+	}
+	for _, u := range p.uploads {
+		if u.sent == 0 {
+			u.call.advanced()
+		}
 	}
 }
 

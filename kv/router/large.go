@@ -131,7 +131,7 @@ type upload struct {
 	segments   [][]byte // the segments that are not sent in full
 	offset     int      // how much of the first segment was sent
 	pieceBytes int
-	session    kv.Session // without a serial; zero until the first piece is sent
+	session    kv.Session // without a serial
 	sent       int        // how many pieces were sent
 	open       []*Call    // pieces that are not answered
 }
@@ -192,10 +192,33 @@ func (p *partition) beginUpload(ctx actors.Context, c *Call) {
 		bytes:      bytes,
 		segments:   c.prepared.command,
 		pieceBytes: max(usualBytes, bytes/(kv.MaxSessionWindow-2)+1),
-		session:    kv.Session{ID: max(ctx.Rand(), 1), Born: uint64(a.lastStamp)},
+		session:    kv.Session{ID: max(ctx.Rand(), 1)},
 	}
 	c.moveTo(uploading)
-	p.continueUpload(c)
+	p.uploads = append(p.uploads, c.upload)
+	p.startUploads()
+}
+
+// startUploads sends the first pieces of the oldest uploads. Long uploads take turns, because a leader may hold back the pieces of
+// a newer one, which would then fill the window that the older one needs.
+func (p *partition) startUploads() {
+	ahead := 0
+	for i := 0; i < len(p.uploads) && ahead < p.actor.config.Scale.Bytes(prepareBytes) && !p.actor.closed; i++ {
+		u := p.uploads[i]
+		ahead += max(u.bytes, u.call.prepared.memoryBytes)
+		if u.sent == 0 {
+			u.session.Born = uint64(p.actor.lastStamp)
+			p.continueUpload(u.call)
+		}
+	}
+}
+
+// endTurn lets the next uploads begin, because u has no more pieces to send.
+func (p *partition) endTurn(u *upload) {
+	if i := slices.Index(p.uploads, u); i >= 0 {
+		p.uploads = slices.Delete(p.uploads, i, i+1)
+		p.startUploads()
+	}
 }
 
 // continueUpload sends the next pieces, or the Join after the last.
@@ -216,6 +239,7 @@ func (p *partition) continueUpload(c *Call) {
 		join.After, join.Assumes = p.actor.publishedBefore(c), c.assumedLayout()
 		c.body = join.AppendTo(nil)
 		p.retry(c)
+		p.endTurn(u)
 	}
 }
 
@@ -253,6 +277,7 @@ func (u *upload) pieceDone(piece *Call) {
 	default:
 		c.obstacle = noAnswer
 		c.advanced()
+		p.extendThrottled()
 		p.continueUpload(c)
 	}
 }
@@ -270,7 +295,10 @@ func (a *Actor) endUpload(c *Call) {
 		piece.moveTo(routing) // an answered piece would restart the timeout of c, which may be ending
 		a.finish(piece, nil)
 	}
-	c.partition.acknowledge(u.header(u.pieces()+2, u.pieces()+1))
+	if u.sent > 0 {
+		c.partition.acknowledge(u.header(u.pieces()+2, u.pieces()+1))
+	}
+	c.partition.endTurn(u)
 }
 
 // sendWhole restarts an upload as a single message, because its partition has yet to reach [kv.LargeLevel]. It reports

@@ -33,9 +33,10 @@ type partition struct {
 	wantedUntil  time.Duration // until then, the search for a leader continues without calls
 
 	queues       stageQueues
-	blockedPause timer // ends the wait of the calls in awaitingLock
-	pending      load  // calls that are not done, in any stage
-	inFlightLoad load  // the calls in atLeader
+	uploads      []*upload // those that have pieces to send or to wait for, the oldest first
+	blockedPause timer     // ends the wait of the calls in awaitingLock
+	pending      load      // calls that are not done, in any stage
+	inFlightLoad load      // the calls in atLeader
 
 	replicas []replicaState // for session reads
 	fresh    freshness
