@@ -103,7 +103,7 @@ func (p *Peer) admitThrottled(ctx actors.Context, q *message.Request, c *client)
 // notifyThrottled keeps the clients of throttled commands, and of requests that wait for memory, waiting. It returns when it
 // has to be called again.
 func (p *Peer) notifyThrottled(ctx actors.Context) time.Duration {
-	if !p.reads.waiting(forMemory) && !slices.ContainsFunc(p.commands.locked, func(c client) bool { return !c.admitted }) {
+	if !p.readsAwaitMemory() && !slices.ContainsFunc(p.commands.locked, func(c client) bool { return !c.admitted }) {
 		return raft.Never
 	}
 	if p.input.Now >= p.locks.nextNotice {
@@ -114,7 +114,7 @@ func (p *Peer) notifyThrottled(ctx actors.Context) time.Duration {
 				round.notify(c.ReturnAddress, &c.noticeAt)
 			}
 		}
-		for _, r := range p.reads.queues[forMemory] {
+		for _, r := range slices.Concat(p.reads.queues[forMemory], p.reads.queues[forSlowTurn]) {
 			round.notify(r.client.ReturnAddress, &r.noticeAt)
 		}
 	}
@@ -167,7 +167,7 @@ func (p *Peer) serveUnlocked(ctx actors.Context) {
 // endLockWaits answers the commands and reads that cannot wait for a lock any longer. It returns when the next one is due.
 func (p *Peer) endLockWaits(ctx actors.Context) (next time.Duration) {
 	next = raft.Never
-	if len(p.commands.locked) == 0 && !p.reads.waiting(forUnlock) && !p.reads.waiting(forMemory) {
+	if len(p.commands.locked) == 0 && !p.reads.waiting(forUnlock) && !p.readsAwaitMemory() {
 		return next
 	}
 	waitEnds := func(deadline time.Duration) (message.Response, bool) {

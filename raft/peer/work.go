@@ -178,6 +178,11 @@ func (p *Peer) mayStartHeavy() bool {
 	return w.heavySince != 0 && w.heavySince <= w.granted && !w.heavyRuns
 }
 
+// readsAwaitMemory reports whether reads wait for a grant, or for downloads to be fetched.
+func (p *Peer) readsAwaitMemory() bool {
+	return p.reads.waiting(forMemory) || (p.config.Work.FullBytes > 0 && p.reads.waiting(forSlowTurn) && p.downloadsFull())
+}
+
 // mayRunHeavyRead reports whether a read that waits for memory can run. Heavy commands and reads take turns by their age.
 func (p *Peer) mayRunHeavyRead() bool {
 	if !p.reads.waiting(forMemory) || !p.mayStartHeavy() || p.backlog.job.Job != nil {
