@@ -313,6 +313,18 @@ func (p *partition) sendWhole(c *Call) bool {
 	return true
 }
 
+// isFetching reports whether a call is fetching the download that a response announces.
+func (a *Actor) isFetching(r *message.Response) bool {
+	entry := a.requests.find(r.ID)
+	return entry.call != nil && entry.call.download != nil && entry.call.download.Download == r.Download
+}
+
+// dropDownload frees the memory of a reply that nobody needs, as after a repeated read. Other long replies would wait until it
+// expires. Fetching the last byte ends a download.
+func dropDownload(ctx actors.Context, holder actors.Ref, r *message.Response) {
+	ctx.Send(holder, message.Request{ID: r.ID, Download: r.Download, Offset: max(r.Length-1, 0), PieceBytes: 1})
+}
+
 // receivePiece takes the first or a further piece of a reply. It returns the whole response after the last.
 func (p *partition) receivePiece(c *Call, r message.Response) (whole message.Response, complete bool) {
 	d := c.download

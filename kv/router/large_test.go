@@ -227,3 +227,20 @@ func TestReadBeyondTheUsualLimitsIsRepeatedAndDownloaded(t *testing.T) {
 	}
 	s.holdsNothing()
 }
+
+// The leader may delay the other read until the download has been fetched.
+func TestDownloadContinuesBesideAWaitingCallAfterAnOverload(t *testing.T) {
+	s := newLargeHarness(t)
+	var requests []sentRequest
+	for _, key := range []string{"a", "b", "c"} {
+		s.submit(get(key))
+		requests = append(requests, s.request())
+	}
+	s.deliver(1, message.Response{ID: requests[0].ID, Outcome: message.Overloaded})
+	s.pass(s.actor.config.Silence / 2)
+	body := make([]byte, 2*testPieceBytes)
+	s.deliver(1, message.Response{ID: requests[1].ID, Outcome: message.Done, Body: body[:testPieceBytes], Download: 7, Length: len(body)})
+	if q := s.request(); q.Download != 7 {
+		t.Errorf("sent %v instead of a fetch", q.Request)
+	}
+}

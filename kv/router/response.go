@@ -39,6 +39,9 @@ func (a *Actor) receive(ctx actors.Context, peer actors.Ref, r message.Response)
 	default:
 		a.note(markLate)
 	}
+	if r.Outcome == message.Done && r.Download != 0 && !a.isFetching(&r) {
+		dropDownload(ctx, peer, &r)
+	}
 }
 
 // handleResponse ends a call or sends it again, depending on the response.
@@ -239,9 +242,12 @@ func (c *Call) isWith(n actors.NodeID) bool { return c.stage == atLeader && c.se
 
 // retry queues another copy of a call's request. The copy has the same serial.
 func (p *partition) retry(c *Call) {
-	if c.attempt != nil {
+	switch {
+	case c.attempt != nil:
 		c.moveTo(resendingToReplica)
-	} else {
+	case c.download != nil: // the calls that wait for room must not hold it up
+		c.moveToFront(resending)
+	default:
 		c.moveTo(resending)
 	}
 	p.markDirty()

@@ -83,7 +83,7 @@ func (p *partition) sendFrom(ctx actors.Context, s stage) {
 			continue
 		}
 		window := p.maxInFlight
-		if c.ticket != nil { // the leader may be holding the answers to the calls in flight until this pop has run
+		if c.mayBeAwaited() {
 			window = a.config.Limit
 		}
 		if !p.inFlightLoad.hasRoom(c, window, a.config.FlightBytes) {
@@ -97,6 +97,12 @@ func (p *partition) sendFrom(ctx actors.Context, s stage) {
 		}
 		p.send(ctx, c)
 	}
+}
+
+// mayBeAwaited reports whether the leader may be holding back the calls in flight until c has run. That is so for a pop, and
+// for the parts of a download or an upload, which hold memory.
+func (c *Call) mayBeAwaited() bool {
+	return c.ticket != nil || c.download != nil || c.upload != nil || c.isPiece()
 }
 
 // queued counts the calls that could be sent.
