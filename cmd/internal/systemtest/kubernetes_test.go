@@ -107,7 +107,7 @@ func newPods(t *testing.T, n int) (pods []*pod) {
 		local := map[string]string{
 			domain + ":7100": strings.Join(records[:3], ","), "$(POD)." + domain + ":7100": p.address,
 			"$(POD)." + domain + ":7000": p.redis, "0.0.0.0:7200": p.http, c.Mounts[0].Path: p.dir,
-			c.Mounts[1].Path + "/secret": secret, "1536MiB": "1536MiB", "$(POD)." + domain + ":6379": unusedAddress(t),
+			c.Mounts[1].Path + "/secret": secret, "auto": "auto", "$(POD)." + domain + ":6379": unusedAddress(t),
 			"true": "true",
 		}
 		for _, v := range c.Env {
