@@ -60,8 +60,10 @@ func (n *node) reaches(other ring.NodeID) (reaches, knows bool) {
 // observeNodes drops outdated answers, and updates how long each node has been serving or absent. A node that only the
 // controller cannot reach counts as neither.
 func (r *round) observeNodes() {
+	// An answer that has just missed its round is freshIntervals old at the end of the next one, and a timer may be late.
+	maxAge := freshIntervals*r.config.Interval + r.config.Interval/2
 	for _, member := range r.m.Members {
-		if n := r.nodes[member.ID]; n.silent || r.now-n.askedAt > freshIntervals*r.config.Interval {
+		if n := r.nodes[member.ID]; n.silent || r.now-n.askedAt > maxAge {
 			n.status = wire.NodeStatus{}
 		}
 	}
