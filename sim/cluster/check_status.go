@@ -20,6 +20,8 @@ const (
 	// maxLiveGenerations is how many generations a journal may fill with entries that no snapshot covers. The journal
 	// asks for snapshots after each generation's worth of entries, and groups take time to write them.
 	maxLiveGenerations = 4
+	// backupPatience is a little longer than a journal postpones its compaction for a backup that has stopped reading.
+	backupPatience = 6 * time.Second
 )
 
 // checkJournals checks that no server keeps more old data than its settings allow. Data that is never dropped shows in
@@ -39,16 +41,23 @@ func (r *run) checkJournal(n actors.NodeID) {
 		r.failf(check.JournalsCompacted, "node %v has %d bytes of entries that no snapshot covers; the journal generation size is %d",
 			n, live, generation)
 	}
+	if !r.eventually(backupPatience, func() bool { return r.overgrownJournal(n) == "" }) {
+		r.failf(check.JournalsCompacted, "node %v has not compacted %s", n, r.overgrownJournal(n))
+	}
+}
+
+// overgrownJournal describes a generation of a server's journal that is due for compaction, or returns "".
+func (r *run) overgrownJournal(n actors.NodeID) string {
 	for _, log := range r.disks[n].Logs() {
 		if !strings.HasPrefix(log, journal.Name+"-") {
 			continue
 		}
 		past, grown := growth(r.disks[n].Durable(log))
-		if limit := max(generation, 2*past); grown > limit {
-			r.failf(check.JournalsCompacted, "node %v has not compacted %s, which has grown by %d bytes; the limit is %d",
-				n, log, grown, limit)
+		if limit := max(r.settings().GenerationBytes, 2*past); grown > limit {
+			return fmt.Sprintf("%s, which has grown by %d bytes; the limit is %d", log, grown, limit)
 		}
 	}
+	return ""
 }
 
 // liveBytes returns the size of the entries in a server's journal that no snapshot covers. A group may keep as many
