@@ -169,8 +169,9 @@ func (r *run) prepare(n actors.NodeID, c node.Config) node.Config {
 	}
 	c.OnMap = func(m ring.Map) {
 		before, _ := process.m.Member(ring.NodeID(n))
-		if now, isMember := m.Member(ring.NodeID(n)); isMember && now.Address == "" && before.Address != "" {
-			r.world.After(0, func() { r.announce(n) }) // a delayed command of another node has taken this node's address
+		if now, isMember := m.Member(ring.NodeID(n)); isMember && now.Address != before.Address && now.Address != r.fleet.addresses[n] {
+			// A delayed command has changed this node's address. It came from another node, or from an earlier process.
+			r.world.After(0, func() { r.announce(n) })
 		}
 		process.m = m
 		if judged {
