@@ -97,6 +97,7 @@ func TestCrowdedConnectionsKeepOneGoroutineEach(t *testing.T) {
 			expect(t, c, fmt.Sprintf("SET k%d %s\r\nGET k%[1]d\r\n", i, long), fmt.Sprintf("+OK\r\n$%d\r\n%s\r\n", len(long), long))
 			if i%2 == 1 {
 				_, _ = io.WriteString(c, "BLPOP queue 0\r\n")
+				synctest.Wait() // so that the connections wait in this order
 			}
 		}
 		synctest.Wait()
