@@ -262,13 +262,13 @@ func (p *Peer) reportWork(ctx actors.Context) (next time.Duration) {
 }
 
 // expireUploads drops the claims of uploads whose clients have fallen silent. An upload is not silent while its next piece
-// waits for a grant, or for another entry.
+// waits for a grant.
 func (p *Peer) expireUploads() {
 	w := &p.work
 	for i := range w.uploads {
 		u := &w.uploads[i]
 		isWaiting := func(c client) bool { return c.upload == u.session }
-		if p.halfApplied() || slices.ContainsFunc(p.commands.locked, isWaiting) {
+		if slices.ContainsFunc(p.commands.locked, isWaiting) {
 			u.expires = p.input.Now + uploadTimeout
 		}
 	}
