@@ -5,7 +5,8 @@ import "github.com/understudy-kv/understudy/kv"
 // The calls of a stream with [Call.Ordered] stand in one queue, and one run of them is under way at a time. A run is
 // the calls at the front of that queue, within the limits of a batch:
 //
-//   - Calls of one partition are an ordinary batch. If the partition changes once, there are two such runs.
+//   - Calls of one partition are an ordinary batch. If the partition changes once, there are two such runs, except
+//     for long writes to distant leaders.
 //   - Reads of more partitions are read twice: see twice.go.
 //   - Anything else is one command for the coordinator. While that is unreachable, runs go partition by partition.
 
