@@ -12,11 +12,15 @@ import (
 // [MissingScript] before it runs any operation of that caller, and the session remembers that like any other reply.
 // The caller then sends the text along, under a new serial.
 
-// How much of each kind of script a store keeps. The first two are part of the format of the log.
+// How much of each kind of script a store keeps. All but the last are part of the format of the log.
 const (
-	loadedScriptBytes   = 16 << 20
-	attachedScriptBytes = 4 << 20
-	compiledScriptBytes = 2 << 20 // measured by the length of their texts
+	loadedScriptBytes      = 16 << 20
+	attachedScriptBytes    = 4 << 20
+	minAttachedScriptBytes = 256 << 10
+	// attachedScriptShare is the part of a command's full allowance that the attached scripts of all partitions may take.
+	attachedScriptShare = 8
+	// compiledScriptFactor is how many times the limit for attached scripts the compiled programs may take.
+	compiledScriptFactor = 2
 )
 
 // scriptState is what a store keeps for scripts. The jobs that read the store share it.
@@ -79,8 +83,23 @@ func (s *Store) endScripts() {
 		}
 	}
 	s.running = commandScripts{}
-	s.scripts.attached.Trim(s.scale.Bytes(attachedScriptBytes))
-	s.scripts.compiled.Trim(s.scale.Bytes(compiledScriptBytes))
+	if s.reading.active {
+		s.scripts.compiled.Trim(compiledScriptFactor * s.attachedScriptLimit(s.readAllowance))
+		return
+	}
+	limit := s.attachedScriptLimit(s.command.allowance)
+	s.scripts.attached.Trim(limit)
+	s.scripts.compiled.Trim(compiledScriptFactor * limit)
+}
+
+// attachedScriptLimit returns how much of the attached scripts this partition keeps after a command with an allowance.
+func (s *Store) attachedScriptLimit(a allowance) int {
+	limit := s.scale.Bytes(attachedScriptBytes)
+	if a.full == 0 || s.level < AvailabilityLevel {
+		return limit
+	}
+	share := a.full / attachedScriptShare / s.place.current().Span()
+	return min(limit, max(share, s.scale.Bytes(minAttachedScriptBytes)))
 }
 
 // scriptText returns the text that has a hash.
@@ -125,7 +144,11 @@ func (s *Store) compile(hash []byte) (*lua.Script, error) {
 	program, err := lua.Compile(text, edition, s.pacer)
 	s.steps += uint64(lua.CompileSteps(len(text)))
 	s.scripts.compiled.Remove(hash)
-	s.scripts.compiled.Add(string(hash), compiledScript{edition, program, err}, len(text))
+	size := len(text)
+	if err == nil {
+		size += program.Bytes()
+	}
+	s.scripts.compiled.Add(string(hash), compiledScript{edition, program, err}, size)
 	return program, err
 }
 

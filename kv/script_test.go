@@ -191,6 +191,34 @@ func TestScriptEviction(t *testing.T) {
 	}
 }
 
+func TestScriptCachesFollowAllowance(t *testing.T) {
+	const full = 8 << 20
+	c := newScriptClient(t)
+	c.store.Apply(c.stamp+1, RaisePartition(AvailabilityLevel, 0, 2))
+	limit := c.store.attachedScriptLimit(allowance{full: full})
+	if limit > full/attachedScriptShare {
+		t.Fatalf("the limit is %d bytes", limit)
+	}
+	generated := func(i int) Op { return script(strings.Repeat("redis.log(0, 'x') ", 1000) + fmt.Sprint("return ", i)) }
+	for i := range 100 {
+		command := c.next(true, generated(i))
+		c.store.Apply(c.store.stamp+1, c.store.WithAllowance(command.AppendTo(nil), 0, full))
+	}
+	attached, compiled := &c.store.scripts.attached, &c.store.scripts.compiled
+	if attached.Bytes() > limit || attached.Bytes() < limit/2 {
+		t.Errorf("the texts take %d bytes with a limit of %d", attached.Bytes(), limit)
+	}
+	if compiled.Bytes() > compiledScriptFactor*limit || compiled.Len() == 0 || compiled.Len() >= attached.Len() {
+		t.Errorf("%d of %d scripts stay compiled, in %d bytes", compiled.Len(), attached.Len(), compiled.Bytes())
+	}
+	before := c.store.Hash()
+	c.store.AllowReads(0, 1)
+	c.store.Read(Command{Ops: []Op{generated(99).Script.Op(nil, 0, true)}}.AppendTo(nil))
+	if c.store.Hash() != before {
+		t.Error("a read with a small allowance has evicted texts")
+	}
+}
+
 func TestScriptsWithoutSpace(t *testing.T) {
 	onDisk := func(s *Store, command []byte) []byte {
 		reduced, _ := s.WithoutDiskGrowth(command)

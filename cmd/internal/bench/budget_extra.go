@@ -21,6 +21,7 @@ var extraLoads = []budgetLoad{
 	{name: "collections", summary: "60 connections read whole collections of 10 MB.", run: (*budgetRun).readCollections},
 	{name: "transactions", summary: "30 connections send transactions of 20 MB.", run: (*budgetRun).transactions, mayFail: true},
 	{name: "scripts", summary: "Scripts build long strings, and each has a new text.", run: (*budgetRun).scripts, mayFail: true},
+	{name: "generated", summary: "50 connections run generated scripts, each of them once.", run: (*budgetRun).generatedScripts},
 	{name: "copies", summary: "Short commands make much data, beyond the data limit.", run: (*budgetRun).copies, mayFail: true, last: true},
 	{name: "subscribers", summary: "300 subscribers do not read messages of 100 KB.", run: (*budgetRun).slowSubscribers, mayFail: true},
 	{name: "subscriptions", summary: "100 connections subscribe to ever more channels.", run: (*budgetRun).subscriptions, mayFail: true},
@@ -135,6 +136,14 @@ func (r *budgetRun) scripts(ctx context.Context) error {
 		return words("EVAL", fmt.Sprint("return ", rand.Uint32(), " ", comment), 1, r.anyKey())
 	}}
 	return r.drive(ctx, novel, repeating(6, "EVAL", hoard, 1, r.anyKey(), 200), repeating(1, "EVAL", hoard, 1, r.anyKey(), 10_000))
+}
+
+// generatedScripts sends texts that consist of code, and so take much more memory once they are compiled.
+func (r *budgetRun) generatedScripts(ctx context.Context) error {
+	body := strings.Repeat("if ARGV[1] then redis.call('SET', KEYS[1], ARGV[1]) end ", 200)
+	return r.drive(ctx, crowd{node: everyNode, connections: 50, command: func(int) net.Buffers {
+		return words("EVAL", fmt.Sprint(body, "return ", rand.Uint32()), 1, r.anyKey())
+	}})
 }
 
 func (r *budgetRun) copies(ctx context.Context) error {

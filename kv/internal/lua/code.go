@@ -23,6 +23,17 @@ type prototype struct {
 	argTable bool
 }
 
+// bytes estimates the memory of the code, including that of the nested functions.
+func (p *prototype) bytes() int {
+	const fixedBytes, instructionBytes, lineBytes, constantBytes, captureBytes, originBytes = 256, 16, 4, 48, 16, 40
+	total := fixedBytes + instructionBytes*cap(p.code) + lineBytes*cap(p.lines) + constantBytes*cap(p.constants)
+	total += captureBytes*cap(p.captures) + originBytes*cap(p.origins)
+	for _, nested := range p.functions {
+		total += nested.bytes()
+	}
+	return total
+}
+
 // A chunk is the text that a function came from.
 type chunk struct {
 	name  string

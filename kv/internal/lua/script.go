@@ -74,6 +74,9 @@ type Script struct {
 	main *prototype
 }
 
+// Bytes estimates the memory of the compiled code. Its strings may also keep a copy of the text alive.
+func (s *Script) Bytes() int { return s.main.bytes() }
+
 // Hash returns the name of a script: its SHA-1 in lowercase hexadecimal.
 func Hash(text []byte) string {
 	sum := sha1.Sum(text)
