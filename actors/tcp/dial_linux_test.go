@@ -109,3 +109,29 @@ func TestSlowOnlyDNSServer(t *testing.T) {
 	limits := Limits{DialTimeout: silenceTimeout}
 	start(t, Config{Node: 2, Limits: limits, Peers: map[actors.NodeID]string{1: "node.test:" + port}}).talk(a, "found by name")
 }
+
+// blackHole returns a loopback address at which a dial gets no answer, as if its packets were lost. Linux ignores new
+// connections while a listener's queue is full.
+func blackHole(t *testing.T) string {
+	l := listen(t, "127.0.0.1:0")
+	t.Cleanup(func() { l.Close() })
+	socket, err := l.(*net.TCPListener).SyscallConn()
+	if err == nil {
+		_ = socket.Control(func(fd uintptr) { err = unix.Listen(int(fd), 0) })
+	}
+	for i := 0; i < 10 && err == nil; i++ {
+		var conn net.Conn
+		if conn, err = net.DialTimeout("tcp", l.Addr().String(), 200*time.Millisecond); err == nil {
+			t.Cleanup(func() { conn.Close() })
+		}
+	}
+	if timeout, ok := errors.AsType[net.Error](err); !ok || !timeout.Timeout() {
+		t.Fatalf("a dial should time out, but returns %v", err)
+	}
+	return l.Addr().String()
+}
+
+func TestUnreachablePeerDelaysNoOther(t *testing.T) {
+	t.Parallel()
+	mustDelayNoOther(t, blackHole(t))
+}

@@ -436,30 +436,34 @@ func TestBadPeerDelaysNoOther(t *testing.T) {
 			defer l.Close()
 			return l.Addr().String()
 		},
-		"cannot be routed": func(*testing.T) string { return "192.0.2.1:7000" },
 	}
 	// any order: the cases are independent
 	for name, bad := range peers {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			good := start(t, Config{Node: 2})
-			a := start(t, Config{
-				Node:   1,
-				Peers:  map[actors.NodeID]string{2: good.addr(), 3: bad(t)},
-				Limits: Limits{QueueMessages: 100, QueueBytes: 1 << 20, BackoffMin: time.Millisecond},
-			})
-			long := strings.Repeat("x", BulkBytes)
-			for i := range 300 {
-				a.Send(a.ref("x"), actors.Ref{Node: 3, Name: "y"}, long)
-				a.Send(a.ref("x"), good.ref("y"), fmt.Sprint(i))
-				if got := good.receive(); got.m != fmt.Sprint(i) {
-					t.Fatalf("got %v, want %d", got.m, i)
-				}
-			}
-			if s := a.Stats(); s.Dropped == 0 {
-				t.Errorf("a full queue dropped nothing: %+v", s)
-			}
+			mustDelayNoOther(t, bad(t))
 		})
+	}
+}
+
+// mustDelayNoOther sends messages to a bad peer and to a healthy peer in turn.
+func mustDelayNoOther(t *testing.T, bad string) {
+	good := start(t, Config{Node: 2})
+	a := start(t, Config{
+		Node:   1,
+		Peers:  map[actors.NodeID]string{2: good.addr(), 3: bad},
+		Limits: Limits{QueueMessages: 100, QueueBytes: 1 << 20, BackoffMin: time.Millisecond},
+	})
+	long := strings.Repeat("x", BulkBytes)
+	for i := range 300 {
+		a.Send(a.ref("x"), actors.Ref{Node: 3, Name: "y"}, long)
+		a.Send(a.ref("x"), good.ref("y"), fmt.Sprint(i))
+		if got := good.receive(); got.m != fmt.Sprint(i) {
+			t.Fatalf("got %v, want %d", got.m, i)
+		}
+	}
+	if s := a.Stats(); s.Dropped == 0 {
+		t.Errorf("a full queue dropped nothing: %+v", s)
 	}
 }
 
