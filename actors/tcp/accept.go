@@ -160,7 +160,7 @@ func (t *Transport) checkHello(conn net.Conn, theirs hello, proved *proof, faile
 	}
 	room := t.limits.Connections
 	if theirs.Node.IsClient() {
-		room -= int(classes-small) * len(t.peers) // reserved for peers
+		room = t.roomForClients()
 	}
 	if answer.verdict == Accepted && len(t.connections.links) >= room {
 		answer.verdict = TooManyConnections
@@ -178,6 +178,7 @@ func (t *Transport) addLink(conn net.Conn, theirs hello) *link {
 	var q *queue
 	if theirs.Node.IsClient() || t.sharesConnection(theirs.Node, theirs.class) {
 		q = t.newQueue(theirs.class)
+		q.keptBytes = func() int { return t.keptBytes(theirs.Node) }
 	}
 	l := newLink(conn, theirs.Identity, theirs.class, q)
 	for _, old := range t.connections.add(l) {

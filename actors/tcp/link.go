@@ -151,7 +151,7 @@ func (t *Transport) warnStuck(l *link, err error) {
 // read delivers incoming messages until the link closes.
 func (t *Transport) read(l *link) {
 	defer l.close()
-	r := reader{buf: make([]byte, readBytes)}
+	r := reader{buf: make([]byte, min(t.keptBytes(l.peer.Node), readBytes))}
 	deliver := func() { t.deliver(l, &r) }
 	reserved := 0 // for the frame at the start of the buffer
 	defer func() { t.releaseFrame(reserved) }()
@@ -168,8 +168,8 @@ func (t *Transport) read(l *link) {
 			t.config.Visit(deliver)
 			t.releaseFrame(reserved)
 			reserved = 0
-			if len(r.buf) > readBytes && r.end < readBytes && l.peer.Node.IsClient() && t.memory.crowded.Load() {
-				r.buf = append(make([]byte, 0, readBytes), r.buf[:r.end]...)[:readBytes]
+			if l.peer.Node.IsClient() {
+				r.shrink(t.keptBytes(l.peer.Node))
 			}
 		}
 		if errors.Is(err, errFrame) {
@@ -215,6 +215,13 @@ type arrival struct {
 
 // space returns the free part of the buffer, which is never empty.
 func (r *reader) space() []byte { return r.buf[r.end:] }
+
+// shrink replaces a buffer that is longer than size, if what it holds leaves room in the shorter buffer.
+func (r *reader) shrink(size int) {
+	if len(r.buf) > size && r.end < size {
+		r.buf = append(make([]byte, 0, size), r.buf[:r.end]...)[:size]
+	}
+}
 
 // filled records that n bytes were read into the buffer, and decodes all complete frames into r.arrived. Messages that
 // precede an error are kept.

@@ -2,10 +2,13 @@ package tcp
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/understudy-kv/understudy/actors"
 )
 
 // [Limits.TotalBytes] is shared by all connections. Senders keep their data in flight below it, so the transport drops
@@ -19,12 +22,17 @@ const (
 	// overdraftPause is how long the long frames of clients wait for others before one more may begin. A client that stalls in
 	// the middle of a frame therefore only slows the others down.
 	overdraftPause = 100 * time.Millisecond
+
+	// idleBytes is the size of the buffers that a client's connection keeps while there are many connections.
+	idleBytes = 2 << 10
+	// clientBytes is the cost of such a connection, with its two goroutines. TLS adds a buffer for the longest record.
+	clientBytes, tlsBytes = 16 << 10, 32 << 10
 )
 
 // memory is the state that keeps a transport within [Limits.TotalBytes].
 type memory struct {
 	unchecked atomic.Int64 // bytes queued since the last check
-	crowded   atomic.Bool  // there are too many connections for each to keep its large buffers
+	accepted  atomic.Int64 // the number of accepted connections
 	checking  sync.Mutex
 
 	readTurn chan struct{} // holds a token while a reader waits for memory, so that readers are served in order
@@ -115,16 +123,38 @@ func (q *queue) shed(bytes, keep int) (shed int) {
 }
 
 // noteConnections is called with the transport's mutex when the number of accepted connections has changed.
-func (t *Transport) noteConnections() {
-	limit := t.limits.TotalBytes
-	t.memory.crowded.Store(limit > 0 && len(t.connections.links) > limit/keepBytes)
+func (t *Transport) noteConnections() { t.memory.accepted.Store(int64(len(t.connections.links))) }
+
+// keptBytes returns the size of the longest buffer that a connection to a node may keep between messages.
+func (t *Transport) keptBytes(node actors.NodeID) int {
+	limit, connections := t.limits.TotalBytes, int(t.memory.accepted.Load())
+	switch {
+	case limit == 0 || connections <= limit/keepBytes:
+		return math.MaxInt
+	case node.IsClient() && connections > limit/(4*readBytes):
+		return idleBytes
+	}
+	return readBytes
+}
+
+// roomForClients returns the number of accepted connections at which clients are refused. The caller holds the transport's mutex.
+func (t *Transport) roomForClients() int {
+	ofPeers := int(classes-small) * len(t.peers)
+	room, bytes := t.limits.Connections-ofPeers, clientBytes
+	if t.config.TLS != nil {
+		bytes += tlsBytes
+	}
+	if t.limits.TotalBytes > 0 {
+		room = min(room, t.limits.TotalBytes/bytes+ofPeers)
+	}
+	return room
 }
 
 // reserveFrame waits until a client may send a frame that is longer than its read buffer, or the link has closed. It returns
 // the bytes to pass to releaseFrame.
 func (t *Transport) reserveFrame(l *link, frame int) int {
 	m, limit := &t.memory, int64(t.limits.TotalBytes/4)
-	if limit == 0 || frame <= readBytes || !l.peer.Node.IsClient() {
+	if limit == 0 || !l.peer.Node.IsClient() || frame <= min(t.keptBytes(l.peer.Node), readBytes) {
 		return 0
 	}
 	select {

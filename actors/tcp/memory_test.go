@@ -1,7 +1,9 @@
 package tcp
 
 import (
+	"io"
 	"net"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -58,4 +60,42 @@ func TestLongFramesOfClientsTakeTurns(t *testing.T) {
 		}
 	}
 	eventually(t, "the memory to be returned", func() bool { return a.Stats().QueuedBytes == 0 })
+}
+
+func TestConnectionsOfClientsFitTheTotalLimit(t *testing.T) {
+	const totalBytes = 8 << 20
+	a := start(t, Config{Node: 1, Limits: Limits{TotalBytes: totalBytes}})
+	greeting := func(n int) hello {
+		return hello{Identity: Identity{Node: actors.ClientBit | actors.NodeID(n)}, version: Version, class: small}
+	}
+	long := strings.Repeat("x", readBytes/2)
+	message, _ := text{}.Append(nil, long)
+	frame := append(appendPacketHead(make([]byte, headerBytes), "x", "y", len(message)), message...)
+	seal(frame)
+	heapBytes := func() int64 {
+		var stats runtime.MemStats
+		runtime.GC() // pools are emptied only by the second collection
+		runtime.GC()
+		runtime.ReadMemStats(&stats)
+		return int64(stats.HeapAlloc)
+	}
+	before := heapBytes()
+	var conns []net.Conn
+	for n := range totalBytes / clientBytes {
+		conns = append(conns, welcomed(t, a.addr(), greeting(n+1)))
+	}
+	for _, conn := range conns {
+		_, _ = conn.Write(frame)
+		got := a.receive()
+		a.Send(a.ref("x"), got.from, got.m)
+		if _, err := io.CopyN(io.Discard, conn, int64(len(frame))); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if grown := heapBytes() - before; grown > totalBytes {
+		t.Errorf("%d idle connections hold %d bytes", len(conns), grown)
+	}
+	if answer, err := spoken.readHello(raw(t, a.addr(), greeting(len(conns)+1).append(nil))); answer.verdict != TooManyConnections {
+		t.Errorf("one more client gets %+v, %v", answer, err)
+	}
 }

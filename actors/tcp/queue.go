@@ -12,7 +12,7 @@ type queue struct {
 	maxMessages int
 	maxBytes    int
 	dropped     func(messages int)
-	crowded     *atomic.Bool // unless nil, see [memory.crowded]
+	keptBytes   func() int // unless nil, see [Transport.keptBytes]
 
 	mu      sync.Mutex
 	waiting batch
@@ -104,7 +104,7 @@ func (q *queue) exchange(sent batch) batch {
 	if cap(sent.buf) > keepBytes {
 		longBuffers.Put(new(sent.buf))
 		sent = batch{}
-	} else if cap(sent.buf) > readBytes && q.crowded != nil && q.crowded.Load() {
+	} else if cap(sent.buf) > idleBytes && q.keptBytes != nil && cap(sent.buf) > q.keptBytes() {
 		sent = batch{}
 	}
 	q.mu.Lock()

@@ -313,7 +313,7 @@ func (t *Transport) newQueue(c class) *queue {
 		bytes = t.limits.BulkQueueBytes
 	}
 	q := newQueue(t.limits.QueueMessages, bytes, t.drop)
-	q.crowded = &t.memory.crowded
+	q.keptBytes = func() int { return t.keptBytes(0) } // as for any server
 	return q
 }
 
@@ -387,7 +387,7 @@ type Limits struct {
 	QueueMessages  int           // queued for one connection; 16,384
 	QueueBytes     int           // queued for one connection of the small lane; 8 MiB
 	BulkQueueBytes int           // queued for one connection of the bulk lane; 64 MiB
-	TotalBytes     int           // queued for all connections together; no limit
+	TotalBytes     int           // queued for all connections together, and again what clients' connections keep; no limit
 	Handshakes     int           // concurrent incoming handshakes; 1,024
 	Connections    int           // open accepted connections; 16,384
 	DialTimeout    time.Duration // after the name is resolved; 3 s
