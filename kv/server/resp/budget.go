@@ -33,10 +33,21 @@ const (
 	priorities
 )
 
-// A waiter waits for its bytes.
+// A waiter is a place in the line of a budget. It needs no goroutine.
 type waiter struct {
-	bytes   int64
-	granted chan struct{}
+	bytes int64
+	class priority
+	since time.Duration // the server's uptime when a claim began
+	wake  func()        // is called when the budget ends the wait, and must not block
+
+	granted bool
+	ended   atomic.Bool // granted is final
+}
+
+func (w *waiter) end(granted bool) {
+	w.granted = granted
+	w.ended.Store(true)
+	w.wake()
 }
 
 // forever is a timeout that never ends.
@@ -74,34 +85,63 @@ func (b *budget) await(abandoned <-chan struct{}, bytes int64, p priority, inter
 	if !b.contended() && b.try(bytes, 0) {
 		return true
 	}
-	w := &waiter{bytes, make(chan struct{})}
-	b.mu.Lock()
-	b.waiting[p] = append(b.waiting[p], w)
-	b.waiters.Add(1)
-	b.grant()
-	b.mu.Unlock()
+	ended := make(chan struct{})
+	w := &waiter{bytes: bytes, class: p, wake: func() { close(ended) }}
+	b.join(w)
 	timer := time.NewTimer(interval)
 	defer timer.Stop()
 	for waits := true; waits; timer.Reset(interval) {
 		select {
-		case <-w.granted:
-			return true
+		case <-ended:
+			waits = false
 		case <-abandoned:
 			waits = false
 		case <-timer.C:
 			waits = continues()
 		}
 	}
+	return b.leave(w)
+}
+
+// join adds a waiter to its line.
+func (b *budget) join(w *waiter) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	i := slices.Index(b.waiting[p], w)
-	if i < 0 {
-		return true // it has just been granted
+	b.waiting[w.class] = append(b.waiting[w.class], w)
+	b.waiters.Add(1)
+	b.grant()
+}
+
+// leave removes a waiter from its line, unless its wait has ended, and reports whether it has got its bytes.
+func (b *budget) leave(w *waiter) bool {
+	if w.ended.Load() {
+		return w.granted
 	}
-	b.waiting[p] = slices.Delete(b.waiting[p], i, i+1)
-	b.waiters.Add(-1)
-	b.grant() // it may have kept smaller requests waiting
-	return false
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if i := slices.Index(b.waiting[w.class], w); i >= 0 {
+		b.waiting[w.class] = slices.Delete(b.waiting[w.class], i, i+1)
+		b.waiters.Add(-1)
+		b.grant() // it may have kept smaller requests waiting
+	}
+	return w.granted
+}
+
+// refuse ends the waits for which hopeless returns true.
+func (b *budget) refuse(hopeless func(*waiter) bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for class, line := range b.waiting {
+		b.waiting[class] = slices.DeleteFunc(line, func(w *waiter) bool {
+			if !hopeless(w) {
+				return false
+			}
+			b.waiters.Add(-1)
+			w.end(false)
+			return true
+		})
+	}
+	b.grant()
 }
 
 // contended reports whether anybody waits.
@@ -147,6 +187,7 @@ func (b *budget) grant() {
 		if !b.serve(b.waiting[p][0]) {
 			return
 		}
+		b.waiting[p][0] = nil // it refers to its connection
 		b.waiting[p], b.lightNext = b.waiting[p][1:], p == heavy
 	}
 }
@@ -158,6 +199,6 @@ func (b *budget) serve(w *waiter) bool {
 	}
 	b.waiters.Add(-1)
 	b.grants.Add(1)
-	close(w.granted)
+	w.end(true)
 	return true
 }

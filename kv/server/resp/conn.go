@@ -36,6 +36,7 @@ type conn struct {
 	watch          watch
 	incoming       incoming
 	hasDeadline    bool // the socket has a deadline for the next read
+	drainsLater    bool // nothing is parsed until all commands are answered: see waitIfFull
 	closing        bool // nothing more is parsed
 	ordered        bool // all its commands keep their order: see order.go
 	partitionOrder bool // see orderByPartition
@@ -113,6 +114,9 @@ func (c *conn) serve() {
 	c.replies.running.Add(1)
 	go c.replies.run()
 	c.closing = c.startLogin() != nil
+	if c.server.memory.crowded.Load() {
+		c.shrink()
+	}
 	go c.resume() // a handshake leaves a large stack
 }
 
@@ -131,6 +135,7 @@ func (c *conn) resume() {
 
 // shrink gives up the buffers that a connection does not need while it waits for its client.
 func (c *conn) shrink() {
+	c.parser.SetAllowance(c.server.ownBytes())
 	c.parser.Shrink()
 	c.pipeline.requests, c.pipeline.calls = nil, nil
 }
@@ -155,8 +160,12 @@ func (c *conn) end() {
 // isOpen reports whether commands are still accepted, and their replies written.
 func (c *conn) isOpen() bool { return !c.closing && !c.queue.broken.Load() }
 
-// receive reads once from the socket, whatever has arrived.
+// receive reads once from the socket, whatever has arrived, unless the last batch has been interrupted.
 func (c *conn) receive() error {
+	if c.drainsLater {
+		c.finishDrain()
+		return nil
+	}
 	if b := c.blocked.Load(); b != nil {
 		return c.receiveBlocked(b)
 	}

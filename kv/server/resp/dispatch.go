@@ -18,6 +18,13 @@ func (c *conn) runBatch(receiveErr error) {
 			break
 		}
 		c.dispatch(c.lookup(args), args)
+		if !c.drainsLater {
+			continue
+		}
+		if receiveErr == nil && c.isOpen() && c.server.memory.crowded.Load() {
+			return // receive waits in a new goroutine, and then the rest is a new batch
+		}
+		c.finishDrain()
 	}
 	if receiveErr != nil {
 		c.receiveError(receiveErr)
@@ -58,6 +65,9 @@ func (c *conn) dispatch(spec *command, args [][]byte) {
 	}
 	if !c.ordered && !c.partitionOrder && spec != nil && spec.Is(script) {
 		c.orderByPartition()
+	}
+	if c.server.memory.crowded.Load() {
+		c.reserveTransaction(spec)
 	}
 	alone := c.isBarrier(spec, args) || c.runsAlone(spec, args)
 	if alone || c.publishesBehindWrite(spec) {

@@ -70,7 +70,7 @@
 //
 //	Connections       server.go, conn.go, login.go, setup.go, limits.go, service.go, standalone.go, replica.go
 //	A command's way   dispatch.go, admission.go, request.go, pipeline.go, order.go, throttle.go, queue.go, replies.go, backlog.go
-//	Memory            memory.go, budget.go, incoming.go, room.go
+//	Memory            memory.go, budget.go, claim.go, incoming.go, room.go
 //	Fast paths        series.go, direct.go, confirm.go
 //	Command table     commands.go, table.go, describe.go, keyflags.go
 //	Data commands     blocking*.go, transactions.go, scripts.go, as_script.go, keyspace*.go, databases.go, hyperloglog.go

@@ -23,6 +23,8 @@ const (
 	lightBytes = 256 << 10
 	// progressBytes is how much a client must send to count as not stalled.
 	progressBytes = 16 << 10
+	// usualCommands is how many requests a transaction is expected to need.
+	usualCommands = 8
 )
 
 // exceedsBudget returns the error for a command, a transaction or a reply that can never fit.
@@ -82,6 +84,20 @@ func (c *conn) reserveIncoming(total int) bool {
 	in.bytes += int(more)
 	c.progressAt.Store(time.Now().UnixNano())
 	return true
+}
+
+// reserveTransaction lets a transaction that is about to outgrow the allowance of a crowded server wait for its memory before
+// the command runs. Later, it would wait with several requests and a large stack.
+func (c *conn) reserveTransaction(spec *command) {
+	if spec == nil || c.incoming.bytes > 0 {
+		return
+	}
+	begins := spec.Name == "multi" && c.parser.UnparsedBytes() > 0
+	grows := c.tx != nil && len(c.tx.commands) > 0 && !spec.Is(direct)
+	if begins || grows {
+		c.submit()
+		c.reserveIncoming(usualCommands * c.server.sizes.requestBytes) // if it fails, the command asks again
+	}
 }
 
 func priorityOf(bytes int64) priority {

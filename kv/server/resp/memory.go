@@ -86,6 +86,7 @@ type memory struct {
 	resultBytes atomic.Int64 // the total of all throttles
 	pushBytes   atomic.Int64 // the total of all push queues
 
+	watched     [pools]atomic.Bool  // see [Server.watchClaims]
 	reclaimedAt [pools]atomic.Int64 // the server's uptime
 	reports     budget              // see [conn.reportTurns]
 	scans       budget
@@ -180,25 +181,6 @@ func (a *account) try(p pool, bytes, leave int64) bool {
 func (a *account) overdraw(bytes int64) bool {
 	a.conn.server.overdraw(bytes)
 	return a.record(commonPool, bytes)
-}
-
-// await waits for bytes of a pool. It reports false if the connection ends, if what connections keep leaves no room, or
-// if the pool has served nobody for [Config.WriteTimeout].
-func (a *account) await(p pool, bytes int64, class priority) bool {
-	s, b := a.conn.server, a.pool(p)
-	fits := func() bool { return p != commonPool || s.memory.leavesRoomFor(bytes) }
-	if !fits() {
-		return false
-	}
-	grants, movedAt := b.grants.Load(), s.uptime()
-	continues := func() bool {
-		s.reclaim(p)
-		if now := b.grants.Load(); now != grants || p == largeTurn { // the holder of the turn either continues or is closed
-			grants, movedAt = now, s.uptime()
-		}
-		return fits() && s.uptime()-movedAt < max(s.config.WriteTimeout, 2*s.config.MemoryTimeout)
-	}
-	return b.await(a.conn.queue.abandoned, bytes, class, s.reclaimInterval(), continues) && a.record(p, bytes)
 }
 
 // release returns bytes to a pool.

@@ -73,14 +73,22 @@ func (c *conn) submit() {
 	p.clear()
 }
 
-// waitIfFull submits the pipeline and waits for replies to be written if too much is in flight.
+// waitIfFull submits the pipeline and waits for replies to be written if too much is in flight. It leaves a wait for shared
+// memory to runBatch, because thousands of connections may be in that state, and need a small stack.
 func (c *conn) waitIfFull() {
 	if c.queue.full(c.pipeline.weight+c.direct.count, c.pipeline.bytes) {
 		c.submit()
 		c.queue.waitForRoom()
 	} else if c.queue.exceedsAllowance(c.pipeline.bytes) {
-		c.drain()
+		c.submit()
+		c.drainsLater = true
 	}
+}
+
+// finishDrain waits until all commands are answered, as [conn.waitIfFull] has decided.
+func (c *conn) finishDrain() {
+	c.drainsLater = false
+	c.queue.waitUntilEmpty()
 }
 
 // drain submits the pipeline, and waits until all commands are answered or the connection is broken.

@@ -169,17 +169,22 @@ func (q *queue) waitUntil(count, bytes int) {
 }
 
 func (q *queue) startStuckTimer() {
+	const maxDoublings = 4 // thousands of readers may be waiting, and each check takes a goroutine
 	if q.stuckTimer == nil {
 		q.stuckTimer = time.AfterFunc(time.Hour, func() {
 			q.writer.handOver()
 			if q.readerWaits.Load() {
-				q.stuckTimer.Reset(stuckTime << min(q.stuckChecks.Add(1), 4)) // thousands of readers may be waiting
+				q.stuckTimer.Reset(stuckTime << min(q.stuckChecks.Add(1), maxDoublings))
 			}
 		})
 	}
 	q.readerWaits.Store(true)
-	q.stuckChecks.Store(0)
-	q.stuckTimer.Reset(stuckTime)
+	var doublings int32
+	if q.server.memory.crowded.Load() {
+		doublings = maxDoublings
+	}
+	q.stuckChecks.Store(doublings)
+	q.stuckTimer.Reset(stuckTime << doublings)
 }
 
 func (q *queue) stopStuckTimer() {

@@ -36,6 +36,7 @@ type replyWriter struct {
 	// These fields belong to the goroutine that encodes.
 	taken          []*request // from the queue
 	next           int        // the index in taken of the first unanswered request
+	claim          *claim     // for that request's reply, or nil: see makeRoom
 	encoder        reply.Writer
 	sharing        reply.Sharing // of encoder
 	parks          bool          // there is nothing to do, and the goroutine ends
@@ -132,6 +133,9 @@ func (w *replyWriter) answer() (parks bool) {
 // encodeReplies answers commands until there is enough to send, or until it would have to wait for the next result. It
 // reports false after the last reply of the connection.
 func (w *replyWriter) encodeReplies() (out output, more bool) {
+	if w.parks = w.claim != nil && !w.makeRoom(w.taken[w.next]); w.parks {
+		return output{}, false
+	}
 	hits, misses, pushes := 0, 0, &w.queue.pushes
 	w.encoder.Sharing = &w.sharing
 	flushBytes := min(w.server.sizes.flushBytes, w.server.ownBytes())
@@ -167,8 +171,8 @@ func (w *replyWriter) encodeReplies() (out output, more bool) {
 			if w.parks = !w.queue.waitFor(r); w.parks || w.queue.broken.Load() {
 				return output{}, false
 			}
-			if r.lackingBytes.Load() > 0 && !r.ready() {
-				w.makeRoom(r)
+			if w.parks = r.lackingBytes.Load() > 0 && !r.ready() && !w.makeRoom(r); w.parks {
+				return output{}, false
 			}
 			continue
 		}

@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"cmp"
 	"errors"
 	"net"
 
@@ -91,22 +92,41 @@ func (w *replyWriter) abandonRooms() {
 	}
 }
 
-// makeRoom takes the third step for the first unanswered request.
-func (w *replyWriter) makeRoom(r *request) {
-	bytes := r.lackingBytes.Load()
-	w.account.releaseAll(&r.room)
-	failure := w.reserveReply(r, bytes)
+// makeRoom takes the third step for the first unanswered request. It reports false if the writer should park, and call it
+// again when it is woken.
+func (w *replyWriter) makeRoom(r *request) (awake bool) {
+	var failure *router.Error
+	if w.claim == nil {
+		w.account.releaseAll(&r.room)
+		failure = w.claimReply(r, r.lackingBytes.Load())
+	}
+	for w.awaitsClaim() {
+		if !w.queue.sleep() {
+			return false
+		}
+	}
+	failure = cmp.Or(failure, w.settleClaim(r))
 	if w.queue.broken.Load() || r.lackingBytes.Swap(0) == 0 {
-		return // see abandonRoom
+		return true // see abandonRoom
 	}
 	r.resumed = true
 	r.call.Resume(int(r.room[replyPool]+r.room[commonPool]), failure)
+	return true
 }
 
 var errNoReplyMemory = errors.New("this node has no memory left for the reply within --memory-budget")
 
 // reserveReply waits for the memory of a request's reply, or returns why there is none.
 func (w *replyWriter) reserveReply(r *request, bytes int64) *router.Error {
+	failure := w.claimReply(r, bytes)
+	for w.awaitsClaim() {
+		<-w.queue.wake
+	}
+	return cmp.Or(failure, w.settleClaim(r))
+}
+
+// claimReply takes the memory of a request's reply, or sets w.claim, or returns why the reply can never fit.
+func (w *replyWriter) claimReply(r *request, bytes int64) *router.Error {
 	s, a := w.server, w.account
 	if bytes > int64(s.memory.command)+ownBytes {
 		return &router.Error{Code: router.Invalid, Err: errors.New(s.exceedsBudget("reply"))}
@@ -129,9 +149,24 @@ func (w *replyWriter) reserveReply(r *request, bytes int64) *router.Error {
 		r.room[commonPool] += bytes
 		return nil
 	}
-	if !a.await(p, bytes, class) {
+	w.claim = a.claim(p, bytes, class, w.queue.wakeWriter)
+	return nil
+}
+
+func (w *replyWriter) awaitsClaim() bool {
+	return w.claim != nil && !w.claim.ended.Load() && !w.queue.broken.Load()
+}
+
+// settleClaim gives the request the memory of the writer's claim, if it has one, or returns why there is no memory.
+func (w *replyWriter) settleClaim(r *request) *router.Error {
+	c := w.claim
+	if c == nil {
+		return nil
+	}
+	w.claim = nil
+	if !w.account.settle(c) {
 		return &router.Error{Code: router.Overloaded, Err: errNoReplyMemory}
 	}
-	r.room[p] += bytes
+	r.room[c.pool] += c.bytes
 	return nil
 }

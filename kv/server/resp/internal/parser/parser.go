@@ -68,10 +68,14 @@ func (p *Parser) Shrink() {
 	if p.InCommand() || p.UnparsedBytes() > 0 || isFull {
 		return
 	}
-	if p.lent > 0 || cap(p.chunk) != idleBytes {
-		p.chunk = make([]byte, 0, idleBytes)
+	hasRoom := cap(p.chunk)-len(p.chunk) >= max(idleBytes/2, p.burstBytes+1)
+	switch {
+	case cap(p.chunk) != idleBytes || (p.lent > 0 && !hasRoom):
+		p.chunk, p.pos, p.lent = make([]byte, 0, idleBytes), 0, 0
+	case p.lent == 0:
+		p.chunk, p.pos = p.chunk[:0], 0
 	}
-	p.chunk, p.pos, p.lent, p.burstBytes, p.args = p.chunk[:0], 0, 0, 0, nil
+	p.burstBytes, p.args = 0, nil
 }
 
 // InCommand reports whether a command that is sent as an array has begun, but not ended.
