@@ -173,7 +173,7 @@ func (q *queue) startStuckTimer() {
 	if q.stuckTimer == nil {
 		q.stuckTimer = time.AfterFunc(time.Hour, func() {
 			q.writer.handOver()
-			if q.readerWaits.Load() {
+			if q.readerWaits.Load() && !q.empty() {
 				q.stuckTimer.Reset(stuckTime << min(q.stuckChecks.Add(1), maxDoublings))
 			}
 		})
