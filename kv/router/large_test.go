@@ -96,6 +96,16 @@ func (s *harness) applyUntil(kind kv.Kind) sentRequest {
 	return sentRequest{}
 }
 
+// The call in flight may be waiting for the memory that the upload holds.
+func TestJoinNeedsNoRoomForItsData(t *testing.T) {
+	s := newLargeHarness(t)
+	s.actor.config.FlightBytes = 5 * testPieceBytes
+	s.submit(put("waiting"))
+	s.request()
+	s.submit(longPut(10 * testPieceBytes))
+	s.applyUntil(kv.Join)
+}
+
 func TestUploadStartsAgainInANewSession(t *testing.T) {
 	for verdict, kind := range map[kv.Verdict]kv.Kind{kv.SessionExpired: kv.Piece, kv.PiecesLost: kv.Join} {
 		s := newLargeHarness(t)

@@ -72,6 +72,9 @@ func (p *partition) handleResponse(ctx actors.Context, from actors.NodeID, c *Ca
 		}
 	case working:
 		p.noteMoving(c)
+		if c.session != nil {
+			c.session.noteWorking(c.serial)
+		}
 		if c.isWith(from) {
 			c.sentAt = a.now
 			c.moveTo(atLeader) // the queue is in the order of sentAt
@@ -245,7 +248,7 @@ func (p *partition) retry(c *Call) {
 	switch {
 	case c.attempt != nil:
 		c.moveTo(resendingToReplica)
-	case c.download != nil: // the calls that wait for room must not hold it up
+	case c.download != nil || c.upload != nil: // the calls that wait for room must not hold it up
 		c.moveToFront(resending)
 	default:
 		c.moveTo(resending)

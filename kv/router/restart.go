@@ -92,8 +92,7 @@ func (a *Actor) endRequest(c *Call) {
 		a.requests.remove(c.request.id)
 	}
 	if c.session != nil {
-		c.session.end(c.serial)
-		c.partition.markDirty() // the session may have room for other writes now
+		c.partition.endSerial(c.session, c.serial)
 	}
 	a.endUpload(c)
 }

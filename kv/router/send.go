@@ -1,6 +1,8 @@
 package router
 
 import (
+	"math"
+
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv"
 )
@@ -82,11 +84,14 @@ func (p *partition) sendFrom(ctx actors.Context, s stage) {
 			p.markDirty()
 			continue
 		}
-		window := p.maxInFlight
+		calls, bytes := p.maxInFlight, a.config.FlightBytes
 		if c.mayBeAwaited() {
-			window = a.config.Limit
+			calls = a.config.Limit
 		}
-		if !p.inFlightLoad.hasRoom(c, window, a.config.FlightBytes) {
+		if c.upload != nil { // its data has arrived in pieces, and only the Join is left
+			bytes = math.MaxInt
+		}
+		if !p.inFlightLoad.hasRoom(c, calls, bytes) {
 			return
 		}
 		if isNewWrite && !c.isPiece() && !p.numberWrite(ctx, c) {

@@ -20,6 +20,9 @@ type writeSession struct {
 	acked uint64
 	ended [window]bool // for the serials above acked, indexed modulo window
 
+	slowSerial uint64 // see [writeSession.noteWorking]
+	retired    bool   // another session has replaced it, because a slow write has held it up
+
 	usedAt    time.Duration // when a serial was last given out, on our clock
 	usedStamp raft.Stamp    // the newest stamp that had been seen at usedAt
 }
@@ -33,8 +36,14 @@ const window = kv.MaxSessionWindow
 // A session that the store may be about to forget is replaced. The new session is born at the wall-clock time that a
 // node has recently reported. With an older birth, a store would consider the session expired, and after a lost reply
 // nobody could know whether the write had run.
+//
+// A session is also replaced if a few slow writes hold it up. A leader may keep a write waiting for many seconds, for
+// working memory or for a change of the partition count, and the other writes must not wait with it.
 func (p *partition) numberWrite(ctx actors.Context, c *Call) bool {
 	a := p.actor
+	if s := p.session; s != nil && s.waitsForSlowWrites(a.config.Scale) {
+		s.retired, p.session = true, nil
+	}
 	if s := p.session; s == nil || (s.idle() && s.stale(a.now, a.lastStamp, a.config.SessionTTL)) {
 		if !p.mayBeginSession(ctx) {
 			return false
@@ -49,6 +58,17 @@ func (p *partition) numberWrite(ctx actors.Context, c *Call) bool {
 		p.session.usedAt, p.session.usedStamp = a.now, a.lastStamp
 	}
 	return true
+}
+
+// endSerial records that a serial will never be sent again. No further write acknowledges the serials of a retired session,
+// so the store would keep their replies until the session expires.
+func (p *partition) endSerial(s *writeSession, serial uint64) {
+	acked := s.acked
+	s.end(serial)
+	if s.retired && s.acked > acked {
+		p.acknowledge(s.header(s.last + 1))
+	}
+	p.markDirty() // the session may have room for other writes now
 }
 
 // mayBeginSession raises the actor's stamp to the wall-clock time. If that time is unknown, it requests the time and
@@ -124,6 +144,28 @@ func (s *writeSession) full(by scale.Percent) bool { return s.last-s.acked >= ui
 // isHeldUpBy reports whether an open serial has let half of the window fill.
 func (s *writeSession) isHeldUpBy(serial uint64, by scale.Percent) bool {
 	return s.last-serial >= uint64(by.Count(window)/2)
+}
+
+// noteWorking is called when the leader has reported that a write is waiting or running. It records the oldest open serial.
+func (s *writeSession) noteWorking(serial uint64) {
+	if serial == s.acked+1 {
+		s.slowSerial = serial
+	}
+}
+
+// waitsForSlowWrites reports whether the session is full only because the leader is still working on a few writes. If many are
+// open, the leader is overloaded, and the window has to hold further writes back.
+func (s *writeSession) waitsForSlowWrites(by scale.Percent) bool {
+	if !s.full(by) || s.slowSerial != s.acked+1 {
+		return false
+	}
+	open := 0
+	for serial := s.acked + 1; serial <= s.last; serial++ {
+		if !s.ended[serial%window] {
+			open++
+		}
+	}
+	return open <= by.Count(window)/2
 }
 
 // idle reports whether nothing is outstanding.

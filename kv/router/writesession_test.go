@@ -75,6 +75,30 @@ func TestFullSessionHoldsWritesBack(t *testing.T) {
 	}
 }
 
+func TestSlowWriteHoldsNoOtherBack(t *testing.T) {
+	s := newHarness(t, ActorConfig{})
+	for range window + 1 {
+		s.submit(put("k"))
+	}
+	list := s.requests()
+	slow := list[0]
+	s.turnDown(slow, message.Working, 1)
+	s.quiet() // the leader has answered none of them
+	for _, q := range list[1:] {
+		s.apply(q)
+	}
+	next := s.request()
+	if next.Session.ID == slow.Session.ID || next.Session.Serial != 1 {
+		t.Errorf("after %v comes %v", slow.Session, next.Session)
+	}
+	s.apply(next)
+	s.quiet()
+	s.apply(slow)
+	if last := s.request(); last.Session.ID != slow.Session.ID || last.Session.Acked != window || len(last.Ops) > 0 {
+		t.Errorf("the old session ends with %v", last.Command)
+	}
+}
+
 func TestIdleSessionIsRenewed(t *testing.T) {
 	for name, idle := range map[string]func(*harness){
 		"by our clock": func(s *harness) { s.pass(time.Duration(kv.SessionTTL/2) + time.Second) },
