@@ -17,6 +17,8 @@ import (
 type delayedCommand struct {
 	request  message.Request
 	client   client
+	isRemote bool
+	isLong   bool
 	noticeAt time.Duration // see [noticeRound.notify]
 }
 
@@ -24,6 +26,7 @@ type delayedCommand struct {
 type delayQueue struct {
 	list        []delayedCommand
 	remoteBytes int // the size of those from other nodes; the router of this node accounts for its own
+	shortBytes  int // the part of remoteBytes that is in short commands
 	proposed    int // the size of the commands that were let in since the last step
 
 	progress   uint64 // [Peer.progress] at the last check
@@ -70,16 +73,16 @@ func (p *Peer) hasRoomForCommand(length int) bool {
 
 // delay queues a command, unless a copy of it is waiting or the queue is full.
 func (p *Peer) delay(ctx actors.Context, q message.Request, c client) {
-	d, limits := &p.delayed, &p.memory.limits
+	d := &p.delayed
 	isCopy := func(w delayedCommand) bool {
 		return w.client.ID == c.ID && w.client.Ref == c.Ref && bytes.Equal(w.request.Body, q.Body)
 	}
-	isLong, size := len(q.Body) > p.config.Scale.Bytes(longCommandBytes), remoteSize(ctx, &q, &c)
-	if isLong && slices.ContainsFunc(d.list, isCopy) {
+	w := delayedCommand{request: q, client: c, isRemote: c.Ref.Node != ctx.Self().Node}
+	w.isLong = len(q.Body) > p.config.Scale.Bytes(longCommandBytes)
+	if w.isLong && slices.ContainsFunc(d.list, isCopy) {
 		return
 	}
-	isFull := size > 0 && (d.remoteBytes >= limits.Waiting || (limits.WaitingFull && isLong))
-	if isFull || len(d.list) >= p.config.MaxPending {
+	if !p.mayDelay(&w) {
 		p.respond(ctx, c, overloaded)
 		return
 	}
@@ -87,15 +90,34 @@ func (p *Peer) delay(ctx actors.Context, q message.Request, c client) {
 	if len(d.list) == 0 {
 		d.progress, d.progressAt, d.nextNotice = p.progress(), ctx.Now(), ctx.Now()+noticeInterval
 	}
-	d.list = append(d.list, delayedCommand{request: q, client: c})
-	d.remoteBytes += size
+	d.list = append(d.list, w)
+	d.count(&w, 1)
 }
 
-func remoteSize(ctx actors.Context, q *message.Request, c *client) int {
-	if c.Ref.Node == ctx.Self().Node {
-		return 0
+// mayDelay reports whether the queue has room for a command. Short commands from other nodes have a reserve, so that long
+// commands cannot shut them out.
+func (p *Peer) mayDelay(w *delayedCommand) bool {
+	d, limits := &p.delayed, &p.memory.limits
+	switch {
+	case len(d.list) >= p.config.MaxPending:
+		return false
+	case !w.isRemote:
+		return true
+	case w.isLong:
+		return d.remoteBytes < limits.Waiting && !limits.WaitingFull
 	}
-	return len(q.Body)
+	return d.remoteBytes < limits.Waiting || d.shortBytes < limits.Waiting/8
+}
+
+// count adds a command to the sums, or subtracts it if sign is -1.
+func (d *delayQueue) count(w *delayedCommand, sign int) {
+	if !w.isRemote {
+		return
+	}
+	d.remoteBytes += sign * len(w.request.Body)
+	if !w.isLong {
+		d.shortBytes += sign * len(w.request.Body)
+	}
 }
 
 // mayResume reports whether the first delayed command may enter the log.
@@ -110,7 +132,7 @@ func (p *Peer) resumeDelayed(ctx actors.Context) {
 		w := d.list[0]
 		d.list[0] = delayedCommand{}
 		d.list, d.progressAt = d.list[1:], ctx.Now()
-		d.remoteBytes -= remoteSize(ctx, &w.request, &w.client)
+		d.count(&w, -1)
 		d.proposed += len(w.request.Body)
 		p.receiveRequest(ctx, w.request, w.client)
 	}
@@ -121,7 +143,7 @@ func (p *Peer) rejectDelayed(ctx actors.Context, r message.Response) {
 	for _, w := range p.delayed.list {
 		p.respond(ctx, w.client, r)
 	}
-	p.delayed.list, p.delayed.remoteBytes = nil, 0
+	p.delayed.list, p.delayed.remoteBytes, p.delayed.shortBytes = nil, 0, 0
 }
 
 // notifyDelayed keeps the clients of delayed commands waiting, or ends their wait. It returns when it has to be called again.

@@ -77,6 +77,9 @@ func (p *Peer) awaitRelease(ctx actors.Context, c client) {
 	ctx.Mark(markMetLock)
 	if len(p.commands.locked) >= p.config.MaxPending || p.commands.lockedBytes >= p.queueBytes(maxLockWaitBytes) {
 		p.locks.counts.Timeouts++
+		if !c.admitted { // it would get notices in the queue, and must not time out because it has to wait at its client instead
+			c.SendWorking(ctx, p.status.Leader)
+		}
 		p.respond(ctx, c, blocked)
 		return
 	}

@@ -31,6 +31,14 @@ func TestCommandsWaitForMemory(t *testing.T) {
 	}
 }
 
+func TestLongCommandsLeaveRoomForShortCommands(t *testing.T) {
+	s := lead(t, 1)
+	limits, long := ample, strings.Repeat("x", 20<<10)
+	limits.Pending, limits.Waiting = 1, 16
+	s.turn(limits, command(1, "a"), command(2, long), command(3, long), command(4, "b"), command(5, "c"), command(6, "d"))
+	expect(t, "beyond the queue and its reserve", responses(s.take()), "3 Overloaded ", "6 Overloaded ")
+}
+
 func TestDelayedCommandsEndWithoutProgress(t *testing.T) {
 	s := lead(t, 1)
 	limits := ample

@@ -152,6 +152,16 @@ func TestHeavyRequestsGetNoticesAndTimeOut(t *testing.T) {
 	s.expectNoClaim()
 }
 
+func TestCommandBeyondTheQueueGetsNotice(t *testing.T) {
+	s := leadBudgeted(t)
+	s.run("", command(1, "heavy"+strings.Repeat("x", 1000)))
+	write := command(2, "heavy")
+	write.PieceBytes = 100
+	s.turn(write)
+	s.saved()
+	expect(t, "with a full queue", responses(s.take()), "2 Working ", "2 Overloaded "+message.Blocked)
+}
+
 // The pieces may belong to a step, whose round holds the lock.
 func TestUploadContinuesWithItsGrantDespiteLocks(t *testing.T) {
 	s := leadBudgeted(t)
