@@ -13,7 +13,6 @@ import (
 	"github.com/understudy-kv/understudy/raft/internal/waitlist"
 	"github.com/understudy-kv/understudy/raft/journal"
 	"github.com/understudy-kv/understudy/raft/message"
-	"github.com/understudy-kv/understudy/raft/scale"
 	"github.com/understudy-kv/understudy/raft/snapshot"
 )
 
@@ -22,110 +21,6 @@ const MaxBodyBytes = 24 << 20
 
 // The compiler checks that the journal accepts every command that a peer accepts.
 const _ uint = journal.MaxDataBytes - MaxBodyBytes
-
-// A Config describes a peer.
-type Config struct {
-	Group raft.GroupID
-	Raft  raft.Config
-	// State is what the journal recovered for this group, or the zero State.
-	State raft.State
-	// Waited is how long the process had been running when the peer was spawned, if State is from an earlier process.
-	// It counts towards the vote lease after a restart.
-	Waited    time.Duration
-	Journal   actors.Ref
-	Snapshots actors.Ref
-	// Feed receives the events of an [Emitting] state machine.
-	Feed actors.Ref
-	// Owner receives [LeaderInfo], [ClockOffset], [LogSize], [MemoryUse], [WorkClaims], [LogMemory] and [Removed].
-	Owner actors.Ref
-	// Unmet lists the nodes that have not yet recorded that this node runs a new process. The peer sends nothing to
-	// their replicas, so that they cannot rely on votes or acknowledgements that the earlier process's disk may have
-	// lost. A [NodeLiveness] message brings a shorter list. The list is shared and never modified.
-	Unmet []actors.NodeID
-	// Members are the nodes of the cluster, sorted. Any other node is unmet, unless the list is nil.
-	Members []actors.NodeID
-	// Gated makes the replica apply a [Gate] while it is the only voter.
-	Gated bool
-	// LevelUnknown says that the node's disk does not tell whether its binary can read the group's log. Only a node that has
-	// met this process has checked that, so the replica takes committed state from no other node.
-	LevelUnknown bool
-	// MovedTo and SharesJournal are as in [raft.Input].
-	MovedTo       []raft.ID
-	SharesJournal bool
-	// Label names the group in logs. The default is the group's number.
-	Label slog.Attr
-	// Machine must be new and empty.
-	Machine StateMachine
-	// MaxPending limits the number of unanswered requests. Further requests are answered Overloaded.
-	MaxPending int
-	// SnapshotBytes is the minimum number of bytes that are applied between two snapshots.
-	SnapshotBytes int
-	// PieceBytes is the approximate length of a snapshot piece. The default is [snapshot.PieceBytes].
-	PieceBytes int
-	// MemoryStep is how much the state machine's memory must change before the peer sends [MemoryUse]. Zero turns these
-	// reports off. Full is the content of the last [FullNodes] message.
-	MemoryStep int
-	Full       FullNodes
-	// Work holds the limits that the node's working memory sets.
-	Work WorkLimits
-	// Logs is the content of the last [LogLimits] message.
-	Logs LogLimits
-	// OnLongJob, unless nil, is called in each turn of a [Job] that has lasted for a while. It must not block.
-	OnLongJob func()
-	// Scale reduces the peer's page sizes, buffers and checksum interval. It is for simulations, and must be the same
-	// for all replicas.
-	Scale scale.Percent
-	// Headroom, unless zero, is how many bytes the entries in the log may add to the state without a grant, even if
-	// disk space is plentiful. It is for simulations.
-	Headroom int
-}
-
-// MemoryUse reports the [Metered.MemoryBytes] of a peer's state machine to the peer's owner.
-type MemoryUse struct {
-	Group raft.GroupID
-	Bytes int
-}
-
-// FullNodes informs a peer of the nodes that have reached their memory limit. The list is shared and never modified.
-type FullNodes []actors.NodeID
-
-// LeaderInfo reports the group's leader, its term and its voters, as far as the peer knows them, to the peer's owner.
-// Leader is raft.None during an election. Voters is empty while the peer knows nothing about its group.
-type LeaderInfo struct {
-	Group  raft.GroupID
-	Leader raft.ID
-	Term   raft.Term
-	Voters []raft.ID
-}
-
-// ClockOffset reports to a peer's owner how far the group leader's wall clock is ahead of this node's monotonic clock.
-// This machine's own wall clock may differ.
-type ClockOffset struct {
-	Ahead time.Duration
-	// Applied is the stamp of the last applied entry. After a wrong clock, it may be far ahead of the leader's wall clock.
-	Applied raft.Stamp
-}
-
-// NodeLiveness informs a peer that another node has fallen silent, is heard again, or runs a new process. The peer's
-// own node sends it. A node that was never mentioned counts as alive.
-type NodeLiveness struct {
-	Node actors.NodeID
-	// Silent says that nothing has been received from Node for an election timeout.
-	Silent bool
-	// Unmet replaces [Config.Unmet].
-	Unmet []actors.NodeID
-}
-
-// NodeEnded is a hint that the process of another node has ended, as in [raft.Input]. A node passes it
-// on to its peers.
-type NodeEnded struct{ Node actors.NodeID }
-
-// MapChanged comes from a peer's node, and replaces the fields of the same names in the peer's [Config].
-type MapChanged struct {
-	Members, Unmet []actors.NodeID
-	MovedTo        []raft.ID
-	SharesJournal  bool
-}
 
 // A Peer is the actor that drives one replica. Create one with [New].
 type Peer struct {
@@ -321,37 +216,6 @@ func (p *Peer) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 	}
 }
 
-// start restores the state machine from the snapshot that the journal names. Without a snapshot, the replica starts at
-// once.
-func (p *Peer) start(ctx actors.Context) {
-	p.startedAt = ctx.Now() - p.config.Waited
-	if s := p.config.State.Snapshot; s.Index > 0 {
-		p.beginRestore(ctx, s)
-		return
-	}
-	p.startReplica(ctx)
-}
-
-// startReplica creates the replica once the state machine holds its snapshot. The replica counts as having waited for a
-// leader since Peer.startedAt, however long the restore took, because any lease that it granted began before then.
-func (p *Peer) startReplica(ctx actors.Context) {
-	s := p.config.State
-	if s.Snapshot.Index > 0 { // a crash may have left older snapshots
-		ctx.Send(p.config.Snapshots, snapshot.Keep{Group: p.config.Group, Index: s.Snapshot.Index, Term: s.Snapshot.Term})
-	}
-	p.reportedDamage = s.Damaged
-	if s.Damaged {
-		ctx.Mark(markBeginsDamaged)
-		ctx.Log().Error("replica data on disk is corrupt or missing; the replica cannot vote until it has been repaired",
-			p.config.Label)
-	}
-	p.ctx = ctx
-	p.replica = raft.New(p.config.Raft, s, p.startedAt, p.rand)
-	p.ctx = nil
-	p.status = p.replica.Status()
-	p.config.State = raft.State{} // the replica owns it now
-}
-
 // rand returns a random number in [0, n).
 func (p *Peer) rand(n int) int {
 	high, _ := bits.Mul64(p.ctx.Rand(), uint64(n))
@@ -485,54 +349,6 @@ func reuse[T any](list []T) []T {
 	return list[:0]
 }
 
-// reportMemory sends the owner a change of the memory use. A half-applied entry does not count, because it may be
-// rolled back.
-func (p *Peer) reportMemory(ctx actors.Context) {
-	if p.config.MemoryStep == 0 || p.halfApplied() {
-		return
-	}
-	if n := p.metered.MemoryBytes(); max(n-p.memoryBytes, p.memoryBytes-n) >= p.config.MemoryStep {
-		p.memoryBytes = n
-		ctx.Send(p.config.Owner, MemoryUse{p.config.Group, n})
-	}
-}
-
-// clockTolerance is how far the clock offset may move before it is reported to the owner.
-const clockTolerance = 10 * time.Second
-
-// reportClock sends a [ClockOffset] if the last report is outdated.
-func (p *Peer) reportClock(ctx actors.Context) {
-	offset, last := p.status.ClockOffset, p.clockOffset
-	if offset == 0 {
-		return
-	}
-	reported := max(raft.Stamp(max(ctx.Now()+last.Ahead, 0)), last.Applied)
-	if (offset-last.Ahead).Abs() > clockTolerance || p.appliedStamp > reported+raft.Stamp(clockTolerance) {
-		p.clockOffset = ClockOffset{Ahead: offset, Applied: p.appliedStamp}
-		ctx.Send(p.config.Owner, p.clockOffset)
-	}
-}
-
-// notifyOwner sends the owner what the state machine publishes, and any change of the memory use, the clock offset, the
-// leader or the voters. It also logs that a damaged replica has been repaired.
-func (p *Peer) notifyOwner(ctx actors.Context) {
-	if news := p.publisher.Publish(); news != nil {
-		ctx.Send(p.config.Owner, news)
-	}
-	p.reportMemory(ctx)
-	s := &p.status
-	p.reportClock(ctx)
-	if p.reportedDamage && !s.Damaged {
-		p.reportedDamage = false
-		ctx.Log().Warn("replica has been repaired and can vote again", p.config.Label)
-	}
-	sameLeader := s.Leader == p.leaderInfo.Leader && (s.Leader == raft.None || s.Vote.Term == p.leaderInfo.Term)
-	if !sameLeader || !slices.Equal(s.Configuration.Voters, p.leaderInfo.Voters) {
-		p.leaderInfo = LeaderInfo{Group: p.config.Group, Leader: s.Leader, Term: s.Vote.Term, Voters: s.Configuration.Voters}
-		ctx.Send(p.config.Owner, p.leaderInfo)
-	}
-}
-
 // A timer wakes a peer when its replica has work to do although no message has arrived. Every heartbeat postpones a
 // follower's deadline. The timer is not reset then. Instead, it fires early and is set to the current deadline.
 type timer struct {
@@ -564,69 +380,6 @@ func (p *Peer) leadingTerm() raft.Term {
 		return p.status.Vote.Term
 	}
 	return 0
-}
-
-// running reports whether the replica takes part in its group. It does not during its initial restore, or after it has
-// stopped.
-func (p *Peer) running() bool { return p.replica != nil && p.stopReason == "" }
-
-// stop shuts the replica down until its process restarts. Its state is neither read nor sent to other replicas, which
-// elect another leader.
-func (p *Peer) stop(ctx actors.Context, why string) {
-	ctx.Log().Error("replica stopped", p.config.Label, "why", why)
-	p.shutDown(ctx, why)
-}
-
-// shutDown ends all work of a replica that has stopped or was removed, and answers its requests.
-func (p *Peer) shutDown(ctx actors.Context, why string) {
-	p.stopReason = why
-	p.abortCapture(ctx)
-	p.cancelJob()
-	p.snapshots.restoring, p.downloads, p.readers.dropped = nil, nil, nil
-	p.input = raft.Input{}
-	p.closeWaitlist(ctx)
-	p.endLockWaits(ctx)
-	p.failPending(ctx)
-	p.releaseWork(ctx)
-	p.rejectDelayed(ctx, notLeader)
-	p.reportLogMemory(ctx)
-	p.wakeOthers(ctx)
-	if p.leaderInfo.Leader != raft.None {
-		p.leaderInfo.Leader = raft.None
-		ctx.Send(p.config.Owner, p.leaderInfo)
-	}
-}
-
-// wakeOthers ends the quiescence of a group whose leader has stopped. The followers would otherwise keep relying on the
-// leader's node, which still sends heartbeats. It sends them a refused vote, which is harmless because this replica
-// votes for none of them.
-func (p *Peer) wakeOthers(ctx actors.Context) {
-	if p.status.Role != raft.Leader {
-		return
-	}
-	for _, id := range p.status.Configuration.Members() {
-		if self := p.config.Raft.ID; id != self {
-			p.send(ctx, []raft.Message{{Kind: raft.RefuseVote, From: self, To: id, Term: p.status.Vote.Term}})
-		}
-	}
-}
-
-// statusResponse describes the replica. A replica that is not running reports no role and no leader.
-func (p *Peer) statusResponse(now time.Duration) message.Status {
-	s := message.Status{Group: p.config.Group, Raft: raft.Status{ID: p.config.Raft.ID}, Stopped: p.stopReason}
-	if p.replica != nil {
-		s.Raft, s.Summary = p.status, p.machine.Summary()
-		s.Raft.Refused += p.ignored
-		s.SessionReads, s.Locks = p.sessions.counts, p.locks.status(now)
-		s.Raft.Delivered = p.applied
-	}
-	switch {
-	case p.stopReason != "":
-		s.Raft.Role, s.Raft.Leader, s.Raft.TransferTarget = 0, raft.None, raft.None
-	case p.replica == nil:
-		s.Stopped = message.Restoring
-	}
-	return s
 }
 
 // assert panics if an invariant is broken, because continuing could violate a guarantee.
