@@ -7,9 +7,11 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/budget"
+	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/raft/peer"
+	"github.com/understudy-kv/understudy/ring"
 )
 
 // workLimits returns the limits that the node's replicas take from its budget.
@@ -22,7 +24,24 @@ func (n *Node) workLimits() peer.WorkLimits {
 	return peer.WorkLimits{
 		FirstBytes: n.config.Scale.Bytes(int(min(shares.FirstBytes(), full))),
 		FullBytes:  int(full),
+		HeavyBytes: int(min(shares.CommandBytes()/int64(heavyWriters(n.config.Map)), full)),
 		QueueBytes: int(min(shares.QueueBytes(), kv.MaxAllowance)),
+	}
+}
+
+// heavyWriters returns how many heavy writes a node is prepared to apply at once. Each node that leads a partition grants one
+// without asking the others. A limit above three would leave too little for each.
+func heavyWriters(m ring.Map) int { return max(min(m.Span(), len(m.Members), 3), 1) }
+
+// updateWorkLimits informs the replicas if the map has changed their limits.
+func (n *Node) updateWorkLimits(ctx actors.Context, old ring.Map) {
+	if heavyWriters(old) == heavyWriters(n.config.Map) {
+		return
+	}
+	for _, p := range n.peers {
+		if p.group != wire.DirectoryGroup {
+			ctx.Send(p.ref, n.workLimits())
+		}
 	}
 }
 

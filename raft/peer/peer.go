@@ -140,6 +140,9 @@ func (p *Peer) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 	case nextTurn:
 		p.backlog.yielding = false
 		return
+	case WorkLimits:
+		p.config.Work = m
+		return
 	case WorkGrant:
 		p.work.granted = m.Until
 		return

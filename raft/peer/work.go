@@ -31,10 +31,13 @@ type Budgeted interface {
 	UploadOf(command []byte) (session uint64, bytes int)
 }
 
-// WorkLimits describe the working memory of a node. The zero value limits nothing.
+// WorkLimits describe the working memory of a node. The zero value limits nothing. As a message from a peer's owner, they
+// replace [Config.Work].
 type WorkLimits struct {
 	// FirstBytes is the allowance that each request gets without a claim, and FullBytes the highest allowance.
 	FirstBytes, FullBytes int
+	// HeavyBytes, unless zero, replaces FullBytes for a heavy command, which followers apply without a grant.
+	HeavyBytes int
 	// QueueBytes limits each queue of one replica: its downloads, and its blocked, locked and parked commands.
 	QueueBytes int
 }
@@ -111,7 +114,11 @@ func (p *Peer) withAllowance(command []byte, c *client) []byte {
 		return command
 	}
 	first := p.firstAllowance(c.memory == granted || c.turn != nil)
-	return p.budgeted.WithAllowance(command, first, p.config.Work.FullBytes)
+	full := p.config.Work.FullBytes
+	if c.memory == granted {
+		full = cmp.Or(p.config.Work.HeavyBytes, full)
+	}
+	return p.budgeted.WithAllowance(command, first, full)
 }
 
 // admitToMemory reports whether to propose a command now. Otherwise the command waits, or has been refused.

@@ -1,6 +1,7 @@
 package peer_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -16,6 +17,7 @@ import (
 type budgetedTape struct {
 	lockingTape
 	readsAreFinal bool
+	allowances    []int // the full allowance of each proposed command
 }
 
 const (
@@ -48,7 +50,8 @@ func (m *budgetedTape) ReadAt(query []byte, _ raft.Stamp) ([]byte, bool) {
 	return m.Read(query, 0), true
 }
 
-func (m *budgetedTape) WithAllowance(command []byte, first, _ int) []byte {
+func (m *budgetedTape) WithAllowance(command []byte, first, full int) []byte {
+	m.allowances = append(m.allowances, full)
 	if first == 0 {
 		return []byte(string(command) + "!")
 	}
@@ -73,18 +76,20 @@ func (m *budgetedTape) UploadOf(command []byte) (session uint64, bytes int) {
 // A workStage is a leader with a limited working memory, and the last claims that it has reported.
 type workStage struct {
 	*stage
-	claims []peer.WorkClaim
+	machine *budgetedTape
+	claims  []peer.WorkClaim
 }
 
 func leadBudgeted(t *testing.T) *workStage {
+	machine := &budgetedTape{}
 	s := startWith(t, raft.State{}, func(c *peer.Config) {
-		c.Machine, c.Work = &budgetedTape{}, peer.WorkLimits{FirstBytes: 1, FullBytes: fullAllowance, QueueBytes: 1000}
+		c.Machine, c.Work = machine, peer.WorkLimits{FirstBytes: 1, FullBytes: fullAllowance, QueueBytes: 1000}
 	}, 1)
 	s.pass(2 * election)
 	s.saved()
 	s.saved()
 	s.take()
-	return &workStage{stage: s}
+	return &workStage{stage: s, machine: machine}
 }
 
 // run delivers messages, lets the log commit, and compares the responses, without notices.
@@ -136,6 +141,15 @@ func TestEachHeavyRequestNeedsItsOwnGrant(t *testing.T) {
 	s.run("Done heavy2", s.grant())
 	s.run("Done heavy3!", s.grant())
 	s.expectNoClaim()
+}
+
+func TestHeavyCommandGetsItsPartOfTheAllowance(t *testing.T) {
+	s := leadBudgeted(t)
+	s.run("", peer.WorkLimits{FirstBytes: 1, FullBytes: fullAllowance, HeavyBytes: 33, QueueBytes: 1000}, command(1, "heavy"))
+	s.run("Done heavy!", s.grant())
+	if got, want := s.machine.allowances, []int{fullAllowance, 33}; !slices.Equal(got, want) {
+		t.Errorf("the two runs get the allowances %v, want %v", got, want)
+	}
 }
 
 func TestHeavyRequestsGetNoticesAndTimeOut(t *testing.T) {
