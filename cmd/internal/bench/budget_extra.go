@@ -26,6 +26,10 @@ var extraLoads = []budgetLoad{
 	{name: "subscribers", summary: "300 subscribers do not read messages of 100 KB.", run: (*budgetRun).slowSubscribers, mayFail: true},
 	{name: "subscriptions", summary: "100 connections subscribe to ever more channels.", run: (*budgetRun).subscriptions, mayFail: true},
 	{name: "blocked", summary: "5,000 connections block on keys that total 50 KB each.", run: (*budgetRun).blocked, mayFail: true},
+	{name: "many-writers", summary: "10,000 connections at a follower write.", run: (*budgetRun).manyWriters},
+	{name: "pipelines", summary: "10,000 connections at a follower send pipelines of 32 short commands.", run: (*budgetRun).manyPipelines},
+	{name: "many-multis", summary: "10,000 connections at a follower send short transactions.", run: (*budgetRun).manyTransactions},
+	{name: "many-waiting", summary: "9,800 connections at a follower block or subscribe, and 200 read and write.", run: (*budgetRun).manyWaiting},
 	{name: "go-clients", summary: "10 Go clients read and write with 200 goroutines each.", run: (*budgetRun).goClients, mayFail: true},
 	{name: "small-keys", summary: "Small keys fill the data, and then most make way for values.", run: (*budgetRun).smallKeys, empty: true, last: true},
 }
@@ -188,6 +192,42 @@ func (r *budgetRun) blocked(ctx context.Context) error {
 	return r.drive(ctx, crowd{node: everyNode, connections: 5000, command: func(int) net.Buffers {
 		return words(append(newNames("BLPOP", 50, 1000), r.Duration.Seconds())...)
 	}})
+}
+
+func (r *budgetRun) manyWriters(ctx context.Context) error {
+	return r.drive(ctx, r.writers(r.follower, 10_000, 1))
+}
+
+// shortCommands returns a crowd of 10,000 connections at a follower. Each repeats the commands that it gets for its key.
+func (r *budgetRun) shortCommands(pipeline, replies int, commands func(key string) net.Buffers) crowd {
+	keys := make([]string, 1000)
+	for n := range keys {
+		keys[n] = fmt.Sprint("short:", n)
+	}
+	r.scratch = keys
+	return crowd{node: r.follower, connections: 10_000, pipeline: pipeline, replies: replies, command: func(n int) net.Buffers {
+		return commands(keys[n%len(keys)])
+	}}
+}
+
+func (r *budgetRun) manyPipelines(ctx context.Context) error {
+	return r.drive(ctx, r.shortCommands(16, 2, func(key string) net.Buffers {
+		return slices.Concat(words("SET", key, "value"), words("GET", key))
+	}))
+}
+
+func (r *budgetRun) manyTransactions(ctx context.Context) error {
+	return r.drive(ctx, r.shortCommands(1, 5, func(key string) net.Buffers {
+		return slices.Concat(words("MULTI"), words("INCR", key), words("EXPIRE", key, 60), words("GET", key), words("EXEC"))
+	}))
+}
+
+func (r *budgetRun) manyWaiting(ctx context.Context) error {
+	blocked := crowd{node: r.follower, connections: 4900, command: func(n int) net.Buffers {
+		return words("BLPOP", fmt.Sprint("queue:", n), r.Duration.Seconds())
+	}}
+	subscribed := crowd{node: r.follower, connections: 4900, stalls: true, command: func(n int) net.Buffers { return words("SUBSCRIBE", n) }}
+	return r.drive(ctx, blocked, subscribed, r.readers(r.follower, 100, 8), r.writers(r.follower, 100, 8))
 }
 
 func (r *budgetRun) goClients(ctx context.Context) error {
