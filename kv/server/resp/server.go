@@ -78,6 +78,8 @@ type Config struct {
 	Password func(password []byte) bool
 	// PasswordOptional lets clients work without logging in. A wrong password is still refused.
 	PasswordOptional bool
+	// SentinelLoginOptional lets clients of the Sentinel port find the master and receive events without logging in.
+	SentinelLoginOptional bool
 	// LoginTimeout closes a connection that needs longer to log in, or for its TLS
 	// handshake: 10 seconds by default.
 	LoginTimeout time.Duration
@@ -272,6 +274,7 @@ const (
 	redisPort portKind = iota
 	replicaPort
 	standalonePort
+	sentinelPort
 )
 
 func (s *Server) serve(l net.Listener, port portKind) error {
