@@ -27,14 +27,14 @@ const (
 	// maxStandaloneBytes is the maximum length of [Member.Standalone]. It fits any DNS name with a port.
 	maxStandaloneBytes = 260
 	// MaxMapBytes is the maximum size of an encoded map.
-	MaxMapBytes = 8 << 20
+	MaxMapBytes = 9 << 20
 )
 
 // Upper bounds of the encoded size of each part of a map.
 const (
 	maxVarintBytes = 10
 	maxHeadBytes   = 26*(2+maxVarintBytes) + 2*MaxTextBytes + maxLayoutBytes
-	maxMemberBytes = 3 + 9*(1+maxVarintBytes) + 4*(3+MaxTextBytes) + 3 + maxStandaloneBytes
+	maxMemberBytes = 3 + 9*(1+maxVarintBytes) + 4*(3+MaxTextBytes) + (3 + maxStandaloneBytes) + (4 + MaxTextBytes)
 	maxOwnersBytes = 2 * (2 + 4)
 	maxMoveBytes   = 3*(1+maxVarintBytes) + 2*(3+MaxVoters*maxVarintBytes)
 )
@@ -197,7 +197,8 @@ func (m Member) AppendTo(b []byte) []byte {
 	b = field.AppendBytes(b, 13, []byte(m.Replica))
 	b = field.AppendBytes(b, 14, []byte(m.Standalone))
 	b = field.AppendBool(b, 15, m.Avoided)
-	return field.AppendBool(b, 16, m.SlowDisk)
+	b = field.AppendBool(b, 16, m.SlowDisk)
+	return field.AppendBytes(b, 17, []byte(m.Sentinel))
 }
 
 // ReadMember decodes the current field of outer.
@@ -237,6 +238,8 @@ func ReadMember(outer *field.Reader) (m Member) {
 			m.Avoided = r.Bool()
 		case 16:
 			m.SlowDisk = r.Bool()
+		case 17:
+			m.Sentinel = r.Text(MaxTextBytes)
 		}
 	}
 	outer.Check(!r.Failed())

@@ -106,6 +106,9 @@ type Member struct {
 	// Standalone is the host:port at which the member looks like a standalone Redis. It is empty if the member has no
 	// such port, and below feature level 11.
 	Standalone string
+	// Sentinel is the host:port at which the member answers as a Redis Sentinel. It is empty if the member has no such
+	// port, and below feature level 12.
+	Sentinel string
 
 	// Nonce is the random number by which a joining node recognizes its own entry in the map. It is zero for the
 	// initial members.

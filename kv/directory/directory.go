@@ -44,6 +44,9 @@ const reinstatedLevel = 8
 // ReplicaPortLevel is the feature level from which the map records [ring.Member.Replica].
 const ReplicaPortLevel = 5
 
+// SentinelPortLevel is the feature level from which the map records [ring.Member.Sentinel].
+const SentinelPortLevel = 12
+
 // BackupLevel is the feature level from which the map records [ring.Map.LastBackup].
 const BackupLevel = 8
 
@@ -142,14 +145,19 @@ type draft struct{ ring.Map }
 // dropNewerFields clears the fields that the cluster's feature level does not support. Older releases skip these fields
 // in commands, and all replicas must compute the same map.
 func (d *draft) dropNewerFields() {
-	if d.Level >= StandaloneLevel {
-		return
+	if d.Level < StandaloneLevel {
+		d.Settings.SentinelNames = ""
 	}
-	d.Settings.SentinelNames = ""
 	for i := range d.Members {
-		d.Members[i].Standalone = ""
+		m := &d.Members[i]
+		if d.Level < SentinelPortLevel {
+			m.Sentinel = ""
+		}
+		if d.Level < StandaloneLevel {
+			m.Standalone = ""
+		}
 		if d.Level < ReplicaPortLevel {
-			d.Members[i].Replica = ""
+			m.Replica = ""
 		}
 	}
 }
@@ -226,7 +234,8 @@ func (d *draft) announce(node ring.Member) *Refusal {
 }
 
 func setAddresses(m *ring.Member, from ring.Member) {
-	m.Address, m.Redis, m.Replica, m.Standalone = from.Address, from.Redis, from.Replica, from.Standalone
+	m.Address, m.Redis = from.Address, from.Redis
+	m.Replica, m.Standalone, m.Sentinel = from.Replica, from.Standalone, from.Sentinel
 }
 
 // vacate sets nodes to Draining or Removing, unless their replicas could not be moved elsewhere.

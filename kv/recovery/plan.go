@@ -309,7 +309,7 @@ func (s survey) member(r Report) ring.Member {
 	old, _ := s.old.Member(r.Node)
 	return ring.Member{
 		ID: r.Node, Zone: old.Zone, Address: old.Address, Redis: old.Redis, Replica: old.Replica, Standalone: old.Standalone,
-		Token: old.Token, Nonce: uint64(r.fingerprint()),
+		Sentinel: old.Sentinel, Token: old.Token, Nonce: uint64(r.fingerprint()),
 	}
 }
 

@@ -8,7 +8,7 @@ func (r *run) addRedisAddresses(m *ring.Member) {
 	if r.redisAddress == nil {
 		return
 	}
-	m.Redis, m.Standalone = r.redisAddress(m.ID), StandaloneAddress(m.ID)
+	m.Redis, m.Standalone, m.Sentinel = r.redisAddress(m.ID), StandaloneAddress(m.ID), SentinelAddress(m.ID)
 	if r.plan.Limits.Scale != 0 {
 		m.Replica = ReplicaAddress(m.ID)
 	}
