@@ -83,7 +83,7 @@ func (s *Server) open(ctx context.Context) (err error) {
 		ReadDirect: s.router.DirectReads(s.engine.WaitingAsker), Confirm: s.router.Confirm, OnDirectRead: onDirectRead,
 		PubSub:   pubsub.NewHub(func(m actors.Message) { s.engine.Send(actors.Ref{Node: self, Name: pubsub.Name}, m) }, nil),
 		Password: password, PasswordOptional: optional, MaxMemory: c.maxMemory, Users: users, Directory: s.router.Client,
-		MemoryBudget: c.memoryBudget,
+		MemoryBudget: c.memoryBudget, SentinelLoginOptional: c.security.sentinelLoginOptional(),
 		Backup:       s.takeBackup,
 		WatchService: s.watchService,
 		DataBytes:    func() uint64 { return s.monitor.State().DataBytes() },
@@ -94,21 +94,20 @@ func (s *Server) open(ctx context.Context) (err error) {
 	})
 	s.counted.Store(s.redis)
 	s.serveHTTP(*c, s.ports.health, files.http)
-	s.serveRedis(s.ports.redis, s.redis.Serve)
-	if s.ports.replica != nil {
-		s.serveRedis(s.ports.replica, s.redis.ServeReplica)
-	}
-	if s.ports.standalone != nil {
-		s.serveRedis(s.ports.standalone, s.redis.ServeStandalone)
+	s.serveRedis(s.ports.redis, (*resp.Server).Serve)
+	for i, l := range s.ports.optional {
+		if l != nil {
+			s.serveRedis(l, optionalPorts[i].serve)
+		}
 	}
 	return nil
 }
 
 // serveRedis answers Redis clients at one port until the node stops.
-func (s *Server) serveRedis(l net.Listener, serve func(net.Listener) error) {
+func (s *Server) serveRedis(l net.Listener, serve func(*resp.Server, net.Listener) error) {
 	c := &s.config
 	s.running.Go(func() {
-		if err := serve(c.security.listener(l, c.log)); err != nil && !errors.Is(err, net.ErrClosed) {
+		if err := serve(s.redis, c.security.listener(l, c.log)); err != nil && !errors.Is(err, net.ErrClosed) {
 			c.failed(fmt.Errorf("serving Redis clients: %w", err))
 		}
 	})

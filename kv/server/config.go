@@ -46,12 +46,18 @@ type Config struct {
 	ReplicaAddr string
 	// ReplicaListenAddr is the address to bind, if it differs from ReplicaAddr.
 	ReplicaListenAddr string
-	// StandaloneAddr is where Redis clients reach this node's standalone port, which looks like a single Redis server and
-	// answers Sentinel clients. The default is the address of the previous start, or no standalone port. The value "off"
-	// closes the port. See docs/standalone.md.
+	// StandaloneAddr is where Redis clients reach this node's standalone port, which looks like a single Redis server.
+	// The default is the address of the previous start, or no standalone port. The value "off" closes the port. See
+	// docs/standalone.md.
 	StandaloneAddr string
 	// StandaloneListenAddr is the address to bind, if it differs from StandaloneAddr.
 	StandaloneListenAddr string
+	// SentinelAddr is where Redis clients reach this node's Sentinel port, which answers as a Redis Sentinel and sends them
+	// to a standalone port. The node needs a standalone port too. The default is the address of the previous start, or no
+	// Sentinel port. The value "off" closes the port. See docs/sentinel.md.
+	SentinelAddr string
+	// SentinelListenAddr is the address to bind, if it differs from SentinelAddr.
+	SentinelListenAddr string
 	// HTTPAddr is where the node serves its status page and the health checks /readyz, /servez and /livez. By default, it
 	// serves no HTTP.
 	HTTPAddr string
@@ -129,6 +135,9 @@ type Security struct {
 	CertFile, KeyFile, CAFile string
 	// RedisClientCerts says whether Redis clients need a certificate: "yes" (the default), "optional" or "no".
 	RedisClientCerts string
+	// SentinelLogin says whether clients of the Sentinel port must log in to find the master and receive events:
+	// "required" (the default) or "optional". Commands that change the cluster always need a login.
+	SentinelLogin string
 }
 
 // Tuning holds the settings that rarely need changing. Zero selects the default of each.
@@ -183,8 +192,7 @@ type nodeConfig struct {
 	dir            string
 	listen         string // the listen address for nodes and Go clients
 	redis          string
-	replica        optionalPort
-	standalone     optionalPort
+	optional       [optionalPortCount]portSetting
 	http           httpAddress
 	metrics        func() admin.Exporter
 	security       security
@@ -232,19 +240,15 @@ func (c Config) resolve(reserved *reservedPorts) (n nodeConfig, err error) {
 			return n, err
 		}
 	}
-	replica, standalone := c.optionalPorts()
 	n = nodeConfig{
 		tuning: c.Tuning.withDefaults(), electionGiven: c.Tuning.ElectionTimeout != 0, maxMemory: c.MaxMemory,
 		memoryBudget: c.MemoryBudget, keyOrder: c.PipelineOrder == keyOrder,
-		self: ring.Member{
-			ID: c.ID, Replaces: c.Replace, Zone: c.Zone,
-			Address: c.Addr, Redis: c.RedisAddr, Replica: c.ReplicaAddr, Standalone: c.StandaloneAddr,
-		},
+		self:  ring.Member{ID: c.ID, Replaces: c.Replace, Zone: c.Zone, Address: c.Addr, Redis: c.RedisAddr},
 		seeds: slices.Clone(c.Join), dir: c.DataDir, listen: c.ListenAddr, redis: c.RedisListenAddr,
-		replica: replica, standalone: standalone,
 		http: httpAddress{c.HTTPAddr, c.Process != nil && c.Process.DefaultHTTP}, metrics: c.Metrics,
 		log: configFields.logger(c.Process, c.Logger), process: c.Process,
 	}
+	c.takeOptionalPorts(&n)
 	n.shape, err = c.shape()
 	checked := n.tuning
 	if len(c.Members) == 0 && !n.electionGiven {
@@ -273,18 +277,22 @@ func (c Config) checkApplicable() error {
 		return invalid(errors.New("--listen and --listen-redis cannot have port 0: use it in --advertise or --advertise-redis"))
 	case (hasPortZero(c.Addr) && c.ListenAddr != "") || (hasPortZero(c.RedisAddr) && c.RedisListenAddr != ""):
 		return invalid(errors.New("an address with port 0 is used for listening too: remove --listen or --listen-redis, or choose a port"))
-	case hasPortZero(c.ReplicaListenAddr) || (hasPortZero(c.ReplicaAddr) && c.ReplicaListenAddr != ""):
-		return invalid(errors.New("for a free replica port, use port 0 in --advertise-replica and remove --listen-replica"))
-	case hasPortZero(c.StandaloneListenAddr) || (hasPortZero(c.StandaloneAddr) && c.StandaloneListenAddr != ""):
-		return invalid(errors.New("for a free standalone port, use port 0 in --advertise-standalone and remove --listen-standalone"))
+	}
+	for _, p := range optionalPorts {
+		if advertised, listen := p.options(&c); hasPortZero(listen) || (hasPortZero(*advertised) && listen != "") {
+			return invalid(fmt.Errorf("for a free %s port, use port 0 in --%s and remove --%s", p.name, p.advertiseFlag(), p.listenFlag()))
+		}
 	}
 	return nil
 }
 
 // choosePorts replaces port 0 with free ports.
 func (c *Config) choosePorts(reserved *reservedPorts) error {
-	advertised := map[string]string{
-		"advertise": c.Addr, "advertise-redis": c.RedisAddr, "advertise-replica": c.ReplicaAddr, "advertise-standalone": c.StandaloneAddr,
+	addresses := []*string{&c.Addr, &c.RedisAddr, &c.HTTPAddr}
+	advertised := map[string]string{"advertise": c.Addr, "advertise-redis": c.RedisAddr}
+	for _, p := range optionalPorts {
+		address, _ := p.options(c)
+		addresses, advertised[p.advertiseFlag()] = append(addresses, address), *address
 	}
 	for flag, address := range advertised {
 		if hasPortZero(address) && setup.IsUnspecified(address) {
@@ -294,7 +302,7 @@ func (c *Config) choosePorts(reserved *reservedPorts) error {
 	if hasPortZero(c.Addr) && c.RedisListenAddr == "" {
 		c.RedisAddr = cmp.Or(c.RedisAddr, c.Addr)
 	}
-	return invalid(reserved.choose(&c.Addr, &c.RedisAddr, &c.ReplicaAddr, &c.StandaloneAddr, &c.HTTPAddr))
+	return invalid(reserved.choose(addresses...))
 }
 
 // shape returns the cluster settings in c. Without Members, no defaults apply.
@@ -363,12 +371,9 @@ func (c Config) checkNode() error {
 		setup.CheckAddresses("join", setup.PeerPort, c.Join...),
 		checkAdvertised("advertise", setup.PeerPort, c.Addr),
 		checkAdvertised("advertise-redis", setup.RedisPort, c.RedisAddr),
-		checkAdvertised("advertise-replica", setup.ReplicaPort, c.ReplicaAddr),
-		checkAdvertised("advertise-standalone", setup.StandalonePort, c.StandaloneAddr),
 		checkOptional("listen", setup.PeerPort, c.ListenAddr),
 		checkOptional("listen-redis", setup.RedisPort, c.RedisListenAddr),
-		checkOptional("listen-replica", setup.ReplicaPort, c.ReplicaListenAddr),
-		checkOptional("listen-standalone", setup.StandalonePort, c.StandaloneListenAddr),
+		c.checkOptionalPorts(),
 	)
 }
 

@@ -378,8 +378,7 @@ func (c nodeConfig) correction(m ring.Map) directory.Command {
 		return directory.Command{Kind: directory.Configure, Settings: ring.Settings{ElectionTimeout: c.tuning.ElectionTimeout}}
 	case setup.IsUnspecified(c.self.Address): // a wildcard address from --members is useless to other nodes
 	case known.Address != c.self.Address || known.Redis != c.self.Redis || known.Zone != c.self.Zone,
-		known.Replica != c.self.Replica && m.Level >= directory.ReplicaPortLevel,
-		known.Standalone != c.self.Standalone && m.Level >= directory.StandaloneLevel:
+		c.hasUnrecordedPort(known, m.Level):
 		return directory.Command{Kind: directory.Announce, Member: c.self}
 	}
 	return directory.Command{}

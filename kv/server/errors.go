@@ -52,13 +52,14 @@ var (
 		"--listen-redis": "RedisListenAddr", "--http": "HTTPAddr", "--zone": "Zone", "--join": "Join", "--replace": "Replace",
 		"--advertise-replica": "ReplicaAddr", "--listen-replica": "ReplicaListenAddr",
 		"--advertise-standalone": "StandaloneAddr", "--listen-standalone": "StandaloneListenAddr", "--standalone-port": "StandalonePort",
+		"--advertise-sentinel": "SentinelAddr", "--listen-sentinel": "SentinelListenAddr", "--sentinel-port": "SentinelPort",
 		"--cluster": "ClusterName", "--members": "Members", "--node": "ID", "--partitions": "Partitions",
 		"--replication-factor": "ReplicationFactor", "--max-memory": "MaxMemory", "--pipeline-order": "PipelineOrder",
 		"--memory-budget": "MemoryBudget", "--expect": "Expect", "--timeout": "Timeout", "--grace": "GracePeriod", "--nodes": "Nodes", "--port": "Port",
 
 		"--secret-file": "Security.SecretFile", "--secret-optional": "Security.SecretOptional", "--secret-strict": "Security.SecretStrict",
 		"--password-file": "Security.PasswordFile", "--tls-cert": "Security.CertFile", "--tls-key": "Security.KeyFile",
-		"--tls-ca": "Security.CAFile", "--tls-auth-clients": "Security.RedisClientCerts",
+		"--tls-ca": "Security.CAFile", "--tls-auth-clients": "Security.RedisClientCerts", "--sentinel-login": "Security.SentinelLogin",
 
 		"--election-timeout": "Tuning.ElectionTimeout", "--heartbeat": "Tuning.Heartbeat", "--clock-drift": "Tuning.ClockDrift",
 		"--snapshot-every": "Tuning.SnapshotBytes", "--snapshot-rate": "Tuning.SnapshotRate",

@@ -170,7 +170,10 @@ func (c *nodeConfig) completeAddresses(known ring.Member) error {
 	}
 	c.listen, c.redis = cmp.Or(c.listen, setup.ListenAt(self.Address)), cmp.Or(c.redis, setup.ListenAt(self.Redis))
 	c.http = c.http.of(append(c.startMap().Members, *self), 0)
-	bound := ring.Member{ID: self.ID, Address: c.listen, Redis: c.redis, Replica: c.replica.listen, Standalone: c.standalone.listen}
+	bound := ring.Member{ID: self.ID, Address: c.listen, Redis: c.redis}
+	for i, p := range optionalPorts {
+		*p.address(&bound) = c.optional[i].listen
+	}
 	return invalid(c.http.checkUnused([]ring.Member{*self, bound}, 1))
 }
 
@@ -195,8 +198,9 @@ func withAddresses(m ring.Map, of func(ring.NodeID) ring.Member) ring.Map {
 	for i, old := range m.Members {
 		now := of(old.ID)
 		m.Members[i].Address, m.Members[i].Redis = cmp.Or(now.Address, old.Address), cmp.Or(now.Redis, old.Redis)
-		m.Members[i].Replica = cmp.Or(now.Replica, old.Replica)
-		m.Members[i].Standalone = cmp.Or(now.Standalone, old.Standalone)
+		for _, p := range optionalPorts {
+			*p.address(&m.Members[i]) = cmp.Or(*p.address(&now), *p.address(&old))
+		}
 	}
 	return m
 }

@@ -76,7 +76,7 @@ func answerAsWaiting(c nodeConfig) (stop func(), err error) {
 	if err != nil {
 		return nil, err
 	}
-	closeListeners(ports.redis, ports.replica, ports.standalone)
+	ports.closeClientPorts()
 	transport, err := tcp.NewWaiting(c.transportConfig(tcp.Config{Listener: ports.peers}))
 	if err != nil {
 		ports.close()

@@ -14,7 +14,11 @@ const addressesNote = "addresses"
 
 // announcedFields returns the fields of a member that a node chooses itself, by their names in the note.
 func announcedFields(m *ring.Member) map[string]*string {
-	return map[string]*string{"peer": &m.Address, "redis": &m.Redis, "replica": &m.Replica, "standalone": &m.Standalone, "zone": &m.Zone}
+	fields := map[string]*string{"peer": &m.Address, "redis": &m.Redis, "zone": &m.Zone}
+	for _, p := range optionalPorts {
+		fields[p.key()] = p.address(m)
+	}
+	return fields
 }
 
 // lastAddresses returns this node's addresses and zone during its previous start. It falls back to known, the node's

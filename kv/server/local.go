@@ -46,6 +46,11 @@ type LocalConfig struct {
 	// StandalonePort is the standalone port of node 1, which must be free. The other nodes use the following ports, or
 	// free ports if those are taken. By default, each standalone port is 400 above its Redis port, or a free port.
 	StandalonePort int
+	// Sentinel gives each node a Sentinel port, 500 above its Redis port or at a free port. See [Config.SentinelAddr].
+	Sentinel bool
+	// SentinelPort is the Sentinel port of node 1, which must be free. The other nodes use the following ports, or free
+	// ports if those are taken. It implies Sentinel.
+	SentinelPort int
 	// HTTPAddr is the [Config.HTTPAddr] of node 1. The other nodes use the following ports, or free ports if the
 	// port is 0.
 	HTTPAddr string
@@ -121,8 +126,13 @@ func (l LocalConfig) validate() error {
 	if last := l.Port + peerPortOffset + l.Nodes - 1; l.Port < 0 || last > 65535 {
 		return fmt.Errorf("--port %d: ports %d to %d must be between 1 and 65535", l.Port, l.Port, last)
 	}
-	if l.StandalonePort < 0 || l.StandalonePort > 65535 {
-		return fmt.Errorf("--standalone-port %d: choose a port between 1 and 65535", l.StandalonePort)
+	for i, port := range l.requestedPorts() {
+		if port < 0 || port > 65535 {
+			return fmt.Errorf("--%s-port %d: choose a port between 1 and 65535", optionalPorts[i].key(), port)
+		}
+	}
+	if l.Security.SentinelLogin == optionalLogin && !l.hasSentinel() {
+		return errors.New("--sentinel-login optional applies only with LocalConfig.Sentinel")
 	}
 	if l.Process == nil && l.Metrics != nil && l.HTTPAddr == "" {
 		return errors.New("LocalConfig.Metrics applies only with --http")
@@ -175,7 +185,7 @@ func (c *Cluster) configure(l LocalConfig) (err error) {
 		memoryBudget: l.MemoryBudget / int64(l.Nodes), keyOrder: l.PipelineOrder == keyOrder, autoGrow: autoGrow,
 		listen: shape.Members[0].Address, redis: shape.Members[0].Redis, metrics: l.Metrics, log: log, process: l.Process, local: true,
 	}
-	common.replica, common.standalone = new(Config).optionalPorts()
+	common.optional[sentinelPort].off = !l.hasSentinel() // an earlier start on the same data may have had the port
 	if l.Process != nil {
 		common.log = cmp.Or(l.Process.Warnings, log)
 	}
@@ -333,6 +343,17 @@ func (c *Cluster) ReplicaAddrs() (addresses []string) {
 func (c *Cluster) StandaloneAddrs() (addresses []string) {
 	for _, n := range c.configs {
 		addresses = append(addresses, n.self.Standalone)
+	}
+	return addresses
+}
+
+// SentinelAddrs returns the addresses of the nodes' Sentinel ports, in the order of their IDs. They never change. It
+// returns nil without [LocalConfig.Sentinel].
+func (c *Cluster) SentinelAddrs() (addresses []string) {
+	for _, n := range c.configs {
+		if n.self.Sentinel != "" {
+			addresses = append(addresses, n.self.Sentinel)
+		}
 	}
 	return addresses
 }

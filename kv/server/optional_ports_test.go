@@ -42,7 +42,7 @@ func TestReplicaAddressDefaults(t *testing.T) {
 		if err == nil {
 			err = n.completeAddresses(test.known)
 		}
-		got := fmt.Sprintf("at %s, on %s.", n.self.Replica, n.replica.listen)
+		got := fmt.Sprintf("at %s, on %s.", n.self.Replica, n.optional[replicaPort].listen)
 		if errors.Is(err, ErrInvalidConfig) {
 			got = err.Error()
 		}
@@ -106,7 +106,7 @@ func testOptionalPort(t *testing.T, option func(*Config) *string, address func(*
 func TestLocalReplicaPortsYield(t *testing.T) {
 	taken := must(net.Listen("tcp", loopback(0)))
 	defer taken.Close()
-	port := taken.Addr().(*net.TCPAddr).Port
+	port, replicaPortOffset := taken.Addr().(*net.TCPAddr).Port, optionalPorts[replicaPort].offset
 	for name, config := range map[string]LocalConfig{
 		"to another process":  {Port: port - replicaPortOffset},
 		"to the HTTP address": {Port: 21000, HTTPAddr: loopback(21000 + replicaPortOffset)},
@@ -153,7 +153,7 @@ func TestLocalStandalonePortYieldsUnlessItIsGiven(t *testing.T) {
 	var byDefault, given Cluster
 	defer byDefault.reserved.release()
 	defer given.reserved.release()
-	must(0, byDefault.configure(LocalConfig{Nodes: 1, DataDir: t.TempDir(), Port: port - standalonePortOffset}))
+	must(0, byDefault.configure(LocalConfig{Nodes: 1, DataDir: t.TempDir(), Port: port - optionalPorts[standalonePort].offset}))
 	if address := byDefault.StandaloneAddrs()[0]; address == loopback(port) || hasPortZero(address) {
 		t.Errorf("the standalone address is %s", address)
 	}

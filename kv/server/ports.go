@@ -16,20 +16,18 @@ import (
 // ports are the listeners of a node.
 type ports struct {
 	peers, redis net.Listener
-	replica      net.Listener // nil if the port is disabled
-	standalone   net.Listener // nil if the port is disabled
-	health       net.Listener // nil if the port is disabled
+	optional     [optionalPortCount]net.Listener // nil for a port that is disabled
+	health       net.Listener                    // nil if the port is disabled
 }
 
 func (c nodeConfig) openPorts() (p ports, err error) {
 	if p.peers, err = listenOn("listen", c.listen); err == nil {
 		p.redis, err = listenOn("listen-redis", c.redis)
 	}
-	if err == nil {
-		p.replica, err = c.replica.open()
-	}
-	if err == nil {
-		p.standalone, err = c.standalone.open()
+	for i, setting := range c.optional {
+		if err == nil && setting.listen != "" {
+			p.optional[i], err = listenOn(optionalPorts[i].listenFlag(), setting.listen)
+		}
 	}
 	if err == nil {
 		p.health, err = c.http.listen(c.log)
@@ -41,7 +39,12 @@ func (c nodeConfig) openPorts() (p ports, err error) {
 }
 
 // close closes all listeners. Closing a listener twice is harmless.
-func (p ports) close() { closeListeners(p.peers, p.redis, p.replica, p.standalone, p.health) }
+func (p ports) close() {
+	closeListeners(p.peers, p.health)
+	p.closeClientPorts()
+}
+
+func (p ports) closeClientPorts() { closeListeners(append(p.optional[:], p.redis)...) }
 
 func closeListeners(listeners ...net.Listener) {
 	for _, l := range listeners {
@@ -137,11 +140,10 @@ func (f httpAddress) checkUnused(members []ring.Member, nodes int) error {
 			if setup.Canonical(own) == setup.Canonical(m.Address) || setup.Canonical(own) == setup.Canonical(m.Redis) {
 				return fmt.Errorf("--http %s: node %d already uses %s as its peer or Redis address: choose another port", f.address, m.ID, own)
 			}
-			if m.Standalone != "" && setup.Canonical(own) == setup.Canonical(m.Standalone) {
-				return fmt.Errorf("--http %s: node %d already uses %s as its standalone address: choose another port", f.address, m.ID, own)
-			}
-			if m.Replica != "" && setup.Canonical(own) == setup.Canonical(m.Replica) {
-				return fmt.Errorf("--http %s: node %d already uses %s as its replica address: choose another port", f.address, m.ID, own)
+			for _, p := range optionalPorts {
+				if address := *p.address(&m); address != "" && setup.Canonical(own) == setup.Canonical(address) {
+					return fmt.Errorf("--http %s: node %d already uses %s as its %s address: choose another port", f.address, m.ID, own, p.name)
+				}
 			}
 		}
 	}
@@ -157,7 +159,11 @@ func (f httpAddress) of(members []ring.Member, i int) httpAddress {
 	}
 	taken := map[string]bool{}
 	for _, m := range members {
-		for _, address := range []string{m.Address, m.Redis, m.Replica, m.Standalone} {
+		addresses := []string{m.Address, m.Redis}
+		for _, p := range optionalPorts {
+			addresses = append(addresses, *p.address(&m))
+		}
+		for _, address := range addresses {
 			_, port, _ := net.SplitHostPort(address)
 			taken[port] = true
 		}

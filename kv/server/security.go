@@ -32,6 +32,9 @@ type security struct {
 // is where others dial the node, or empty if that is not known yet.
 func loadSecurity(files Security, address string, log *slog.Logger) (s security, err error) {
 	s.files = files
+	if login := files.SentinelLogin; login != "" && login != "required" && login != optionalLogin {
+		return s, fmt.Errorf("--sentinel-login %q: choose required or optional", login)
+	}
 	s.peers, err = setup.LoadSecret(files.SecretFile, files.SecretOptional, log)
 	if err == nil && files.SecretStrict {
 		s.peers, err = setup.Strict(s.peers)
@@ -54,6 +57,11 @@ func (s security) redisLogin() (check func([]byte) bool, optional bool) {
 	}
 	return s.peers.Secret.Matches, s.peers.SecretOptional
 }
+
+// optionalLogin is the value of [Security.SentinelLogin] that is not the default.
+const optionalLogin = "optional"
+
+func (s security) sentinelLoginOptional() bool { return s.files.SentinelLogin == optionalLogin }
 
 // profileLogin returns the check that protects profiles, or nil.
 func (s security) profileLogin() func([]byte) bool {
@@ -82,7 +90,11 @@ func (c nodeConfig) warnIfOpen() {
 	if peer && (protected || !setup.IsLoopback(c.listen)) {
 		names, addresses = append(names, "peer"), append(addresses, setup.Shown(c.listen))
 	}
-	for _, address := range []string{c.redis, c.replica.listen, c.standalone.listen} {
+	clientPorts := []string{c.redis}
+	for _, setting := range c.optional {
+		clientPorts = append(clientPorts, setting.listen)
+	}
+	for _, address := range clientPorts {
 		if redis && address != "" && (protected || !setup.IsLoopback(address)) {
 			names, addresses = slices.Compact(append(names, "redis")), append(addresses, setup.Shown(address))
 		}
@@ -99,12 +111,29 @@ func (c nodeConfig) warnIfOpen() {
 	c.log.Warn(setup.DescribeOpenPorts(names)+"; "+fix, "ports", strings.Join(addresses, " "))
 }
 
+// warnOfSentinelLogin warns if other machines can use the Sentinel port without the credentials that the other client
+// ports need.
+func (c nodeConfig) warnOfSentinelLogin() {
+	s, address := c.security, c.optional[sentinelPort].listen
+	_, redisOpen := s.openPorts()
+	allOpen := redisOpen && node.DefaultUserIsOpen(c.users) // warnIfOpen reports that
+	if !s.sentinelLoginOptional() || allOpen || s.auth == tls.RequireAndVerifyClientCert || setup.IsLoopback(address) {
+		return
+	}
+	c.log.Warn("anyone who reaches the Sentinel port can see the nodes' addresses and failovers, but no data; set --sentinel-login to "+
+		"required if all clients can log in there", "port", setup.Shown(address))
+}
+
 // warnOfRedisHost warns if Redis clients are redirected to a host that the certificate does not name.
 func (c nodeConfig) warnOfRedisHost() {
 	redis, _, _ := net.SplitHostPort(c.self.Redis)
-	replica, _, _ := net.SplitHostPort(cmp.Or(c.self.Replica, c.self.Redis))
-	standalone, _, _ := net.SplitHostPort(cmp.Or(c.self.Standalone, c.self.Redis))
-	for _, host := range slices.Compact([]string{standalone, redis, replica}) {
+	hosts := []string{redis}
+	for _, p := range optionalPorts {
+		if host, _, _ := net.SplitHostPort(*p.address(&c.self)); host != "" && !slices.Contains(hosts, host) {
+			hosts = append(hosts, host)
+		}
+	}
+	for _, host := range hosts {
 		if c.security.peers.TLS != nil && c.security.certificate().VerifyHostname(host) != nil {
 			c.log.Warn("the certificate is not valid for the host advertised to Redis clients, so clients that verify it will fail; add the "+
 				"host as a subjectAltName", "host", host, "certificate", c.security.files.CertFile)

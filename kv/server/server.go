@@ -69,17 +69,17 @@ func Start(ctx context.Context, c Config) (*Server, error) {
 	n = s.config
 	n.report("understudy %s: node %d of %d, Redis clients at %s, nodes and Go clients at %s",
 		n.version(), n.self.ID, len(n.stored.Members), setup.Shown(n.redis), setup.Shown(n.listen))
-	if n.standalone.listen != "" {
-		n.report("standalone Redis and Sentinel clients at %s", setup.Shown(n.standalone.listen))
-	}
-	if n.replica.listen != "" {
-		n.report("replica reads at %s", setup.Shown(n.replica.listen))
+	for i, setting := range n.optional {
+		if setting.listen != "" {
+			n.report("%s at %s", optionalPorts[i].purpose, setup.Shown(setting.listen))
+		}
 	}
 	if s.httpAddr != "" {
 		n.report("health and metrics at http://%s", s.httpAddr)
 	}
 	n.warnOfMembers()
 	n.warnIfOpen()
+	n.warnOfSentinelLogin()
 	n.warnOfRedisHost()
 	return s, nil
 }
@@ -131,6 +131,9 @@ func (s *Server) ReplicaAddr() string { return s.config.self.Replica }
 
 // StandaloneAddr returns the address of the standalone port, or "" if the node has none. See [Config.StandaloneAddr].
 func (s *Server) StandaloneAddr() string { return s.config.self.Standalone }
+
+// SentinelAddr returns the address of the Sentinel port, or "" if the node has none. See [Config.SentinelAddr].
+func (s *Server) SentinelAddr() string { return s.config.self.Sentinel }
 
 // HTTPAddr returns the address of the health checks, or "" if the node serves no HTTP.
 func (s *Server) HTTPAddr() string { return s.httpAddr }

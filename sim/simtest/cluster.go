@@ -27,6 +27,7 @@ type Cluster struct {
 	addresses  []string       // the Redis addresses of the initial nodes
 	replicas   []string       // their replica ports
 	standalone []string       // their standalone ports
+	sentinels  []string       // their Sentinel ports
 
 	mu          sync.Mutex
 	clients     []*client.Client
@@ -55,6 +56,7 @@ func open(t *testing.T, r *run, rec *recording) *Cluster {
 		c.addresses = append(c.addresses, cluster.RedisAddress(ring.NodeID(n)))
 		c.replicas = append(c.replicas, cluster.ReplicaAddress(ring.NodeID(n)))
 		c.standalone = append(c.standalone, cluster.StandaloneAddress(ring.NodeID(n)))
+		c.sentinels = append(c.sentinels, cluster.SentinelAddress(ring.NodeID(n)))
 	}
 	rec.follow(c.live.World())
 	c.driver = startDriver(c.live.World(), &r.watchdog.pulse, r.plan.Seed)
@@ -161,6 +163,10 @@ func (c *Cluster) ReplicaAddresses() []string { return slices.Clone(c.replicas) 
 // StandaloneAddresses returns the standalone ports of the initial nodes, in the order of [Cluster.Addresses]. Each looks
 // like a single Redis server, and is also a Sentinel for the master name "mymaster".
 func (c *Cluster) StandaloneAddresses() []string { return slices.Clone(c.standalone) }
+
+// SentinelAddresses returns the Sentinel ports of the initial nodes, in the order of [Cluster.Addresses]. Each answers as
+// a Redis Sentinel for the master name "mymaster", and sends clients to a standalone port.
+func (c *Cluster) SentinelAddresses() []string { return slices.Clone(c.sentinels) }
 
 // LargeBytes returns the size from which a value travels between nodes in pieces. It is 4 MiB, unless the scenario or
 // [Config.Scaled] reduces it.

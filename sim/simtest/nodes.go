@@ -5,8 +5,8 @@ import (
 	"github.com/understudy-kv/understudy/sim/cluster"
 )
 
-// A Node has the addresses of one node's Redis port, replica port and standalone port.
-type Node struct{ Address, ReplicaAddress, StandaloneAddress string }
+// A Node has the addresses of one node's Redis port, replica port, standalone port and Sentinel port.
+type Node struct{ Address, ReplicaAddress, StandaloneAddress, SentinelAddress string }
 
 // Nodes returns the current nodes, whether or not they are running. Unlike [Cluster.Addresses], it includes nodes that
 // have joined, and omits nodes that are permanently gone.
@@ -14,7 +14,7 @@ func (c *Cluster) Nodes() (nodes []Node) {
 	c.driver.call(0, func() {
 		for _, n := range c.live.Servers() {
 			id := ring.NodeID(n)
-			nodes = append(nodes, Node{cluster.RedisAddress(id), cluster.ReplicaAddress(id), cluster.StandaloneAddress(id)})
+			nodes = append(nodes, Node{cluster.RedisAddress(id), cluster.ReplicaAddress(id), cluster.StandaloneAddress(id), cluster.SentinelAddress(id)})
 		}
 	})
 	return nodes

@@ -31,6 +31,7 @@ type server struct {
 	cancel         context.CancelFunc
 	redis, replica *listener
 	standalone     *listener
+	sentinel       *listener
 	users          *resp.Users
 
 	// Only the driver's goroutine may use the remaining fields.
@@ -77,7 +78,7 @@ func (c *Cluster) startServer(n actors.NodeID, life uint64) {
 	s := &server{
 		cluster: c, node: n, life: life, cancel: cancel, users: resp.NewUsers(),
 		redis: listen(cluster.RedisAddress(ring.NodeID(n))), replica: listen(cluster.ReplicaAddress(ring.NodeID(n))),
-		standalone: listen(cluster.StandaloneAddress(ring.NodeID(n))),
+		standalone: listen(cluster.StandaloneAddress(ring.NodeID(n))), sentinel: listen(cluster.SentinelAddress(ring.NodeID(n))),
 	}
 	c.servers[n] = s
 	c.driver.wake(func() { c.running.Go(func() { s.serve(ctx) }) })
@@ -128,6 +129,7 @@ func (s *server) serve(ctx context.Context) {
 	c.driver.post(uint64(s.node), func() { s.listening = c.servers[s.node] == s })
 	c.running.Go(func() { redis.ServeReplica(s.replica) })
 	c.running.Go(func() { redis.ServeStandalone(s.standalone) })
+	c.running.Go(func() { redis.ServeSentinel(s.sentinel) })
 	redis.Serve(s.redis)
 }
 
@@ -225,8 +227,8 @@ func (l *listener) Close() error {
 func (l *listener) Addr() net.Addr { return l.address }
 
 // Dial opens a simulated connection to a Redis server. Pass it to your Redis library as the dialer.
-// The address of a node's Redis port, replica port or standalone port reaches that node. Any other address
-// reaches a load balancer, which chooses a running node.
+// The address of a node's Redis port, replica port, standalone port or Sentinel port reaches that node. Any other
+// address reaches a load balancer, which chooses a running node.
 func (c *Cluster) Dial(ctx context.Context, network, address string) (net.Conn, error) {
 	answer := make(chan *conn, 1)
 	c.driver.post(0, func() {
@@ -280,6 +282,8 @@ func (c *Cluster) request(address string, retry time.Duration, answer func(*conn
 			port = s.replica
 		case cluster.StandaloneAddress(ring.NodeID(to)):
 			port = s.standalone
+		case cluster.SentinelAddress(ring.NodeID(to)):
+			port = s.sentinel
 		}
 		near, far := c.connect(to, port.address)
 		s.conns = append(s.conns, far)
@@ -292,7 +296,7 @@ func (c *Cluster) request(address string, retry time.Duration, answer func(*conn
 func (c *Cluster) resolve(address string) actors.NodeID {
 	for _, n := range c.driver.world.Nodes() { // this includes nodes that are permanently gone
 		id := ring.NodeID(n)
-		ports := []string{cluster.RedisAddress(id), cluster.ReplicaAddress(id), cluster.StandaloneAddress(id)}
+		ports := []string{cluster.RedisAddress(id), cluster.ReplicaAddress(id), cluster.StandaloneAddress(id), cluster.SentinelAddress(id)}
 		if !n.IsClient() && slices.Contains(ports, address) {
 			return n
 		}

@@ -49,7 +49,7 @@ type SecretFlags struct {
 // Add declares the flags.
 func (f *SecretFlags) Add(flags *pflag.FlagSet) {
 	flags.Var(&f.File, "secret-file", "file containing the cluster's shared secret, or two secrets during a rotation; the secret protects "+
-		"the peer, Redis, standalone and replica ports")
+		"the peer port and the ports for Redis clients")
 	flags.BoolVar(&f.Optional, "secret-optional", false, "also accept nodes and clients without the secret; use this while adding a secret "+
 		"to a running cluster")
 	flags.BoolVar(&f.Strict, "secret-strict", false, "refuse the old proof of the secret, for which the secret's SHA-256 hash is enough; "+

@@ -16,6 +16,7 @@ type Node struct {
 	Address    string // for Redis clients
 	Replica    string // the replica port's address, if the cluster has replica ports
 	Standalone string // the standalone port's address, if the cluster has standalone ports
+	Sentinel   string // the Sentinel port's address, if the cluster has Sentinel ports
 }
 
 // A ClusterConfig describes a cluster of three processes.
@@ -23,6 +24,7 @@ type ClusterConfig struct {
 	Program         string // the path of the understudy binary
 	ReplicaPorts    bool
 	StandalonePorts bool
+	SentinelPorts   bool     // implies StandalonePorts
 	Flags           []string // further flags of serve
 }
 
@@ -45,9 +47,13 @@ func StartCluster(t *testing.T, c ClusterConfig) []Node {
 			nodes[i].Replica = freeAddress()
 			serve.Args = append(serve.Args, "--advertise-replica", nodes[i].Replica)
 		}
-		if c.StandalonePorts {
+		if c.StandalonePorts || c.SentinelPorts {
 			nodes[i].Standalone = freeAddress()
 			serve.Args = append(serve.Args, "--advertise-standalone", nodes[i].Standalone)
+		}
+		if c.SentinelPorts {
+			nodes[i].Sentinel = freeAddress()
+			serve.Args = append(serve.Args, "--advertise-sentinel", nodes[i].Sentinel)
 		}
 		Start(t, serve)
 		nodes[i].Process = serve.Process

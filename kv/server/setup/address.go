@@ -19,6 +19,7 @@ const (
 	RedisPort      = "7000"
 	ReplicaPort    = "7300"
 	StandalonePort = "6379"
+	SentinelPort   = "26379"
 )
 
 // schemes matches URL schemes such as "redis://".

@@ -23,6 +23,7 @@ type devFlags struct {
 	nodes       int
 	port        int
 	standalone  int
+	sentinel    int
 	data        string
 	partitions  int
 	replication int
@@ -44,8 +45,9 @@ func newDev() *cobra.Command {
 The first node serves Redis clients on --port, and the others use the following ports.
 Each node's peer port, for Go clients and subcommands, is 100 above its Redis port.
 Its replica port, where Redis clients read from any replica, is 300 above its Redis port.
-Its standalone port, which looks like a single Redis server and answers Sentinel clients,
-is 400 above. If one of these two ports is taken, the node uses a free port instead.
+Its standalone port, which looks like a single Redis server, is 400 above, and its
+Sentinel port is 500 above. If one of these three ports is taken, the node uses a free
+port instead.
 
 Press Ctrl-C to stop the cluster. Closing the terminal also stops it, unless you started
 it with nohup. The data is kept for the next start with the same --data-dir.
@@ -56,7 +58,7 @@ about half of its part. See --memory-budget and --max-memory.
 With --tls-cert, --tls-key and --tls-ca, all nodes use TLS with the same certificate,
 which must be valid for 127.0.0.1.`,
 		Example: `  understudy dev
-  understudy dev --standalone-port 6379   # where applications look for Redis by default
+  understudy dev --standalone-port 6379 --sentinel-port 26379   # the default ports of Redis
   understudy dev --nodes 5 --port 8000 --data-dir five-nodes`,
 		Args: cli.Exactly(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -75,6 +77,7 @@ which must be valid for 127.0.0.1.`,
 	flags.IntVar(&f.nodes, "nodes", 3, "number of nodes")
 	flags.IntVar(&f.port, "port", 7000, "Redis port of the first node")
 	flags.IntVar(&f.standalone, "standalone-port", 0, "standalone port of the first node (default: 400 above --port)")
+	flags.IntVar(&f.sentinel, "sentinel-port", 0, "Sentinel port of the first node (default: 500 above --port)")
 	flags.StringVar(&f.data, "data-dir", "understudy-data", "directory that holds the data of all nodes")
 	cli.SetVariables(flags, "data-dir", "UNDERSTUDY_DATA", "UNDERSTUDY_DATA_DIR")
 	f.http.add(flags, `listen address for the first node's status page, health checks and metrics, or "off"`)
@@ -115,8 +118,8 @@ func dev(ctx context.Context, f devFlags, out, errs io.Writer) error {
 	cluster, err := server.StartLocal(ctx, server.LocalConfig{
 		Nodes: f.nodes, Partitions: f.partitions, ReplicationFactor: f.replication, DataDir: cmp.Or(f.data, "."),
 		Port: f.port, HTTPAddr: f.http.value(), Metrics: metrics.New, MaxMemory: f.settings.memory.limit.bytes,
-		MemoryBudget: budget, PipelineOrder: f.settings.order, StandalonePort: f.standalone,
-		Security: securityOf(f.secret, f.settings.password, f.tls), Tuning: f.settings.tuning(), Logger: log, Process: process,
+		MemoryBudget: budget, PipelineOrder: f.settings.order, StandalonePort: f.standalone, Sentinel: true, SentinelPort: f.sentinel,
+		Security: securityOf(f.secret, f.settings, f.tls), Tuning: f.settings.tuning(), Logger: log, Process: process,
 	})
 	if err != nil {
 		return serverExit(err, errs)
@@ -140,7 +143,8 @@ func printDev(out io.Writer, f devFlags, cluster *server.Cluster, memory string)
 	}
 	standalone := cluster.StandaloneAddrs()
 	fmt.Fprintf(out, "\nRedis address for applications: %s\n", standalone[0])
-	fmt.Fprintf(out, "standalone and Sentinel ports: %s\n", strings.Join(standalone, " "))
+	fmt.Fprintf(out, "standalone ports: %s\n", strings.Join(standalone, " "))
+	fmt.Fprintf(out, "Sentinel ports: %s\n", strings.Join(cluster.SentinelAddrs(), " "))
 	fmt.Fprintf(out, "replica reads: %s\n", strings.Join(cluster.ReplicaAddrs(), " "))
 	if len(health) > 0 {
 		fmt.Fprintf(out, "health and metrics: %s\n", strings.Join(health, " "))

@@ -99,7 +99,7 @@ func (f initFlags) run(ctx context.Context, out io.Writer) error {
 		DataDir: f.data, ClusterName: f.cluster, Partitions: f.partitions, ReplicationFactor: f.settings.Replicas,
 		GracePeriod: f.settings.Grace, ElectionTimeout: f.settings.ElectionTimeout,
 		Addr: f.self.Address, RedisAddr: f.self.Redis, Zone: f.self.Zone, Join: f.seeds, Expect: f.expect, Timeout: f.timeout,
-		Security: securityOf(f.secret, "", nodeTLSFlags{TLSFlags: f.tls}), Process: &setup.Process{Out: out, Unnamed: true},
+		Security: securityOf(f.secret, settings{}, nodeTLSFlags{TLSFlags: f.tls}), Process: &setup.Process{Out: out, Unnamed: true},
 	})
 	if errors.Is(err, server.ErrInvalidConfig) {
 		return cli.Usage(err)

@@ -104,6 +104,10 @@ func (f *serveFlags) complete(previous map[string]string) error {
 	if !f.given("secret-strict") && f.secret.File != "" && !f.secret.Optional {
 		f.secret.Strict = previous["secret-strict"] != ""
 	}
+	// A start that names the Sentinel port describes it completely, so it gets the default, which is the stricter mode.
+	if login := previous["sentinel-login"]; login != "" && !f.given("sentinel-login") && !f.given("advertise-sentinel") {
+		f.settings.sentinelLogin = login
+	}
 	if size := previous["max-memory"]; size != "" && !f.given("max-memory") {
 		return f.settings.memory.limit.Set(size)
 	}
@@ -144,6 +148,9 @@ func (f *serveFlags) remembered() (values map[string]string, err error) {
 	}
 	if f.tls.clients != defaultClientAuth {
 		values["tls-auth-clients"] = f.tls.clients
+	}
+	if login := f.settings.sentinelLogin; login != "" && login != defaultSentinelLogin {
+		values["sentinel-login"] = login
 	}
 	if size := f.settings.memory.limit.bytes; size != 0 {
 		values["max-memory"] = strconv.FormatFloat(float64(size)/cli.MiB, 'f', -1, 64) + "MiB"

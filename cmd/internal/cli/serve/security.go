@@ -42,9 +42,9 @@ func explainSecret(out io.Writer, f cli.SecretFlags) {
 }
 
 // securityOf returns the security settings of a node with these flags.
-func securityOf(secret cli.SecretFlags, password cli.PasswordPath, tls nodeTLSFlags) server.Security {
+func securityOf(secret cli.SecretFlags, s settings, tls nodeTLSFlags) server.Security {
 	return server.Security{
-		SecretFile: string(secret.File), SecretOptional: secret.Optional, SecretStrict: secret.Strict, PasswordFile: string(password),
-		CertFile: tls.Cert, KeyFile: tls.Key, CAFile: tls.CA, RedisClientCerts: tls.clients,
+		SecretFile: string(secret.File), SecretOptional: secret.Optional, SecretStrict: secret.Strict, PasswordFile: string(s.password),
+		CertFile: tls.Cert, KeyFile: tls.Key, CAFile: tls.CA, RedisClientCerts: tls.clients, SentinelLogin: s.sentinelLogin,
 	}
 }

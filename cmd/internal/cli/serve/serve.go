@@ -28,6 +28,7 @@ type serveFlags struct {
 	redis       string
 	replica     string
 	standalone  string
+	sentinel    string
 	partitions  int
 	replication int
 	http        httpFlags
@@ -67,9 +68,14 @@ You can also create a cluster without init. Give every node the same --cluster, 
 is written as ID=ADDRESS/REDIS: its ID, the host:port for nodes and Go clients, and the
 host:port for Redis clients.
 
-With --advertise-standalone, the node opens a port that looks like a single Redis server
-and also answers Sentinel clients. Use it for applications that do not expect a cluster.
-The secret, the password, the users and TLS protect it as they do the Redis port.
+With --advertise-standalone, the node opens a port that looks like a single Redis server.
+Use it for applications that do not expect a cluster. The secret, the password, the users
+and TLS protect it as they do the Redis port.
+
+With --advertise-sentinel, the node opens a port that answers as a Redis Sentinel, usually
+26379. It serves no data, and sends clients to a standalone port, so the node needs one
+too. If your applications have no password for their Sentinels, add --sentinel-login
+optional. A start without --advertise-sentinel keeps both settings.
 
 With --advertise-replica, the node opens another port for Redis clients. Reads at that
 port are answered by any replica, even without a leader. A connection reads its own writes
@@ -119,9 +125,13 @@ func (f *serveFlags) add(flags *pflag.FlagSet) {
 		"(default: the previous value, or off)")
 	flags.StringVar(&f.replica, "listen-replica", "", "listen address for replica reads (default: the advertised replica address, or "+
 		"all interfaces if it is a host name)")
-	flags.StringVar(&f.self.Standalone, "advertise-standalone", "", `host:port for standalone Redis clients and Sentinel clients, or "off" `+
+	flags.StringVar(&f.self.Standalone, "advertise-standalone", "", `host:port for clients that expect a single Redis server, or "off" `+
 		"(default: the previous value, or off)")
 	flags.StringVar(&f.standalone, "listen-standalone", "", "listen address of the standalone port (default: its advertised address, or "+
+		"all interfaces if that is a host name)")
+	flags.StringVar(&f.self.Sentinel, "advertise-sentinel", "", `host:port for Sentinel clients, usually with port 26379, or "off" `+
+		"(default: the previous value, or off)")
+	flags.StringVar(&f.sentinel, "listen-sentinel", "", "listen address of the Sentinel port (default: its advertised address, or "+
 		"all interfaces if that is a host name)")
 	f.http.add(flags, `listen address for the status page, health checks and metrics, or "off"`)
 	flags.IntVar(&f.partitions, "partitions", cli.MembersPartitions, "number of partitions that --members creates; keep this value when "+

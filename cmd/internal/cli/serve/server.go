@@ -66,10 +66,11 @@ func (f serveFlags) config() (server.Config, error) {
 		DataDir: f.data, Addr: f.self.Address, RedisAddr: f.self.Redis, ListenAddr: f.listen, RedisListenAddr: f.redis,
 		ReplicaAddr: f.self.Replica, ReplicaListenAddr: f.replica,
 		StandaloneAddr: f.self.Standalone, StandaloneListenAddr: f.standalone,
+		SentinelAddr: f.self.Sentinel, SentinelListenAddr: f.sentinel,
 		HTTPAddr: f.http.value(), Metrics: metrics.New, Zone: f.self.Zone, Join: f.seeds, Replace: f.self.Replaces,
 		ID: f.self.ID, ReplicationFactor: f.replication, MaxMemory: f.settings.memory.limit.bytes,
 		PipelineOrder: f.settings.order,
-		Security:      securityOf(f.secret, f.settings.password, f.tls), Tuning: f.settings.tuning(),
+		Security:      securityOf(f.secret, f.settings, f.tls), Tuning: f.settings.tuning(),
 	}
 	if f.given("cluster") {
 		c.ClusterName = f.cluster

@@ -23,11 +23,15 @@ type settings struct {
 	password   cli.PasswordPath
 	order      string
 
+	sentinelLogin string
+
 	electionFlag, snapshotsFlag *pflag.Flag
 }
 
 const electionUsage = "time without a leader before a partition starts an election, randomized up to twice this value; must be the same on " +
 	"all nodes"
+
+const defaultSentinelLogin = "required"
 
 // defaults returns the settings of a node that is started without flags.
 func defaults() settings {
@@ -63,5 +67,7 @@ func (s *settings) add(flags *pflag.FlagSet) {
 	flags.StringVar(&s.order, "pipeline-order", "connection", "which commands of a Redis pipeline keep their order: connection (all) or "+
 		"key (only those that share a key or hash tag, which is faster)")
 	flags.Var(&s.password, "password-file", "file containing the password that Redis clients use instead of the secret; protects only the "+
-		"Redis, standalone and replica ports")
+		"ports for Redis clients")
+	flags.StringVar(&s.sentinelLogin, "sentinel-login", defaultSentinelLogin, "whether clients of the Sentinel port must log in to find the "+
+		"master and receive events: required or optional")
 }
