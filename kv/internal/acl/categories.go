@@ -56,7 +56,7 @@ var extraCategories = byCommand(map[Categories]string{
 	Category("admin") | Category("dangerous"): "acl|deluser acl|dryrun acl|getuser acl|list acl|load acl|log acl|save acl|setuser " +
 		"acl|users client|kill client|list client|no-evict client|unblock config|get config|resetstat config|set " +
 		"latency|histogram latency|history latency|latest latency|reset monitor role slowlog|get slowlog|len slowlog|reset " +
-		"client|pause client|unpause lastsave module|list pfdebug pfselftest replconf sync",
+		"client|pause client|unpause lastsave module|list pfdebug pfselftest replconf sync " + explicitCommands,
 	Category("dangerous"):                        "info keys restore",
 	Category("keyspace"):                         "dbsize",
 	Category("keyspace") | Category("dangerous"): "flushall flushdb swapdb restore-asking",
@@ -64,6 +64,10 @@ var extraCategories = byCommand(map[Categories]string{
 		"command|getkeysandflags command|help command|list",
 	write: "function|flush",
 })
+
+// explicitCommands are not granted by a rule that allows their container. Applications have +sentinel to find the master,
+// and must not be able to move it.
+const explicitCommands = "sentinel|failover sentinel|reset"
 
 // otherGroups holds the commands that do not have their group's category, and what they have instead.
 var otherGroups = byCommand(map[Categories]string{

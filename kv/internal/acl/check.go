@@ -119,10 +119,18 @@ func (s *Selector) allowsCommand(c *redis.Command, args [][]byte) bool {
 
 // names reports whether a rule names a command, its container, or the command with its first argument.
 func (r commandRule) names(command string, args [][]byte) bool {
-	if within(command, r.name) {
+	if r.covers(command) {
 		return true
 	}
 	return within(r.name, command) && len(args) > 1 && redis.EqualFold(args[1], r.name[len(command)+1:])
+}
+
+// covers reports whether a rule names a command or its container.
+func (r commandRule) covers(command string) bool {
+	if r.allow && r.name == "sentinel" && slices.Contains(strings.Fields(explicitCommands), command) {
+		return false
+	}
+	return within(command, r.name)
 }
 
 // within reports whether name is outer, or one of its subcommands.

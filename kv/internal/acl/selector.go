@@ -101,7 +101,7 @@ func (s *Selector) addCommands(rule commandRule, catalog Catalog) (problem strin
 		return problem
 	}
 	if catalog != nil {
-		s.commands = slices.DeleteFunc(s.commands, func(old commandRule) bool { return within(old.name, rule.name) })
+		s.commands = slices.DeleteFunc(s.commands, func(old commandRule) bool { return rule.covers(old.name) })
 	}
 	s.commands = append(s.commands, rule)
 	for len(s.commands) > 0 && s.commands[0].allow == s.allCommands {

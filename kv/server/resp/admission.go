@@ -13,20 +13,24 @@ import (
 // check returns the error if the connection may not run a command now. The denial is set if the user's rules are the
 // reason. It has no side effects, and expects the connection's user to be current.
 func (c *conn) check(spec *command, args [][]byte) (problem string, denial acl.Denial) {
+	isOpen := c.port == sentinelPort && c.isOpenToGuest(spec)
 	switch {
-	case c.unauthenticated && (spec == nil || !spec.Is(noauth)):
+	case c.unauthenticated && !isOpen && (spec == nil || !spec.Is(noauth)):
 		return noLogin, denial
 	case c.parser.TooLarge != "":
 		return c.parser.TooLarge, denial
 	case c.parser.NoMemory:
 		return noMemory, denial
 	case spec == nil || !c.offers(spec):
-		return unknownCommand(args), denial
+		return c.unknownCommand(args), denial
 	case !spec.Accepts(len(args)):
 		return spec.arityError(), denial
 	}
 	if problem = cmp.Or(c.checkPort(spec, args), spec.unknownSubcommandError(args)); problem != "" {
 		return problem, denial
+	}
+	if isOpen {
+		return c.checkMode(spec), denial
 	}
 	if denial = c.access.user.check(spec, args); denial.Reason != 0 {
 		return denialError(denial), denial

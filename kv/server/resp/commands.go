@@ -65,6 +65,7 @@ func init() {
 			whyRefused[name] = refusal.reason
 		}
 	}
+	fillSentinelTable()
 }
 
 // register adds a command to the table, or a subcommand to its container.
@@ -88,22 +89,26 @@ func (c *conn) lookup(args [][]byte) *command {
 	if last := c.lastCommand.Load(); last != nil && last.Is(redis.Typed) && redis.EqualFold(args[0], last.Name) {
 		return last // typed commands have no subcommands
 	}
-	return lookup(args)
+	_, index := c.commands()
+	return lookupIn(index, args)
 }
 
 // lookup returns the command that args name, or nil. If a subcommand is missing or unknown, it returns the container.
-func lookup(args [][]byte) *command {
+func lookup(args [][]byte) *command { return lookupIn(byName, args) }
+
+// lookupIn is lookup in the index of one port.
+func lookupIn(index map[string]*command, args [][]byte) *command {
 	var room [2*parser.MaxCommandName + 1]byte
 	name, ok := appendLower(room[:0], args[0])
 	if !ok {
 		return nil
 	}
-	c := byName[string(name)]
+	c := index[string(name)]
 	if c == nil || c.subs == nil || len(args) < 2 {
 		return c
 	}
 	if name, ok = appendLower(append(name, '|'), args[1]); ok {
-		if sub := byName[string(name)]; sub != nil {
+		if sub := index[string(name)]; sub != nil {
 			return sub
 		}
 	}
@@ -202,8 +207,8 @@ func renderData(w *reply.Writer, r *request) { r.translation.Render(w, r.results
 
 // unknownCommand is the error for a command that is not in the table. Libraries that have a fallback look for the
 // error's first words, so a refusal begins with them too.
-func unknownCommand(args [][]byte) string {
-	if reason := whyRefused[strings.ToLower(truncate(args[0]))]; reason != "" {
+func (c *conn) unknownCommand(args [][]byte) string {
+	if reason := whyRefused[strings.ToLower(truncate(args[0]))]; reason != "" && c.port != sentinelPort {
 		return fmt.Sprintf("ERR unknown command '%s': %s", args[0], reason)
 	}
 	var shown strings.Builder

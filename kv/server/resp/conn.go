@@ -230,7 +230,7 @@ func interruptRead(socket net.Conn) { _ = socket.SetReadDeadline(time.Unix(1, 0)
 // setReadDeadline sets the deadline of the next read. That is the login deadline, the time limit for sending a command
 // for which memory is reserved, or the idle timeout.
 func (c *conn) setReadDeadline() error {
-	if c.unauthenticated {
+	if c.unauthenticated && !c.isGuest() {
 		c.hasDeadline = true
 		return c.socket.SetReadDeadline(c.loginDeadline)
 	}
@@ -260,7 +260,7 @@ func (c *conn) receiveError(err error) {
 	case !c.unauthenticated || !late || c.closing || c.loginUndecided():
 	case c.evicted.Load():
 		c.closeWithError(tooManyLogins)
-	case !c.replies.shuttingDown.Load():
+	case !c.replies.shuttingDown.Load() && !c.isGuest():
 		c.closeWithError(loginTimedOut)
 	}
 	c.closing = true

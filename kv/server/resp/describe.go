@@ -21,6 +21,7 @@ func commandRoot(r *request) {
 }
 
 func commandAll(r *request) {
+	table, _ := r.conn.commands()
 	r.out.Array(len(table))
 	for _, c := range table {
 		r.encodeCommand(c)
@@ -28,7 +29,10 @@ func commandAll(r *request) {
 }
 
 // COMMAND COUNT
-func commandCount(r *request) { r.out.Integer(int64(len(table))) }
+func commandCount(r *request) {
+	table, _ := r.conn.commands()
+	r.out.Count(len(table))
+}
 
 // COMMAND LIST [FILTERBY MODULE name | ACLCAT category | PATTERN pattern]
 func commandList(r *request) {
@@ -44,6 +48,7 @@ func commandList(r *request) {
 			return (kind == "pattern" && redis.Match(value, c.Name)) || (kind == "aclcat" && c.categories()&acl.Category(string(value)) != 0)
 		}
 	}
+	_, byName := r.conn.commands()
 	names := slices.DeleteFunc(slices.Sorted(maps.Keys(byName)), func(name string) bool { return !keep(byName[name]) })
 	writeTexts(&r.out, names...)
 }
@@ -56,7 +61,7 @@ func commandInfo(r *request) {
 	}
 	r.out.Array(len(r.args) - 2)
 	for _, name := range r.args[2:] {
-		if c := lookupName(name); c != nil {
+		if c := r.conn.lookupName(name); c != nil {
 			r.encodeCommand(c)
 		} else {
 			r.out.Null()
@@ -66,11 +71,11 @@ func commandInfo(r *request) {
 
 // COMMAND DOCS [name ...]
 func commandDocs(r *request) {
-	list := table
+	list, _ := r.conn.commands()
 	if len(r.args) > 2 {
 		list = nil
 		for _, name := range r.args[2:] {
-			if c := lookupName(name); c != nil {
+			if c := r.conn.lookupName(name); c != nil {
 				list = append(list, c)
 			}
 		}
@@ -84,7 +89,7 @@ func commandGetKeys(r *request) { r.listKeysOf(func(key []byte, _ acl.Access) { 
 // listKeysOf replies with an item for each key of the command that follows the subcommand.
 func (r *request) listKeysOf(item func(key []byte, access acl.Access)) {
 	args := r.args[2:]
-	c := lookup(args)
+	c := r.conn.lookup(args)
 	switch {
 	case c == nil:
 		r.fail("ERR Invalid command specified")
@@ -107,10 +112,11 @@ func (r *request) listKeysOf(item func(key []byte, access acl.Access)) {
 }
 
 // lookupName returns the command, or container|subcommand, of that name, or nil.
-func lookupName(name []byte) *command {
+func (c *conn) lookupName(name []byte) *command {
 	if len(name) > 2*parser.MaxCommandName {
 		return nil
 	}
+	_, byName := c.commands()
 	return byName[strings.ToLower(string(name))]
 }
 

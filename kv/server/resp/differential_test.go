@@ -40,6 +40,8 @@ var notDrawn = strings.Fields(`acl asking auth client cluster command config fun
 // notInRedis are the commands that Redis 7.0 does not have.
 var notInRedis = strings.Fields(`cas client|capa client|no-touch client|setinfo cluster|myshardid waitaof
 	sentinel|get-master-addr-by-name sentinel|master sentinel|masters sentinel|replicas sentinel|sentinels sentinel|slaves
+	sentinel|ckquorum sentinel|config sentinel|failover sentinel|flushconfig sentinel|is-master-down-by-addr sentinel|myid
+	sentinel|pending-scripts sentinel|reset
 	hexpire hexpireat hexpiretime hpersist hpexpire hpexpireat hpexpiretime hpttl httl delex delifeq hgetdel hgetex hsetex msetex`)
 
 // withoutNewerOptions removes from a usage the options that Redis 7.0 does not have.

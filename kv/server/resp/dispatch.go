@@ -140,6 +140,9 @@ func (c *conn) runsAlone(spec *command, args [][]byte) bool {
 // execute is the normal route. It turns a command into a request, which holds either its reply or calls for submit to send.
 func (c *conn) execute(spec *command, args [][]byte) {
 	c.queueDirectReplies()
+	if c.port == sentinelPort {
+		c.server.sentinelCounters.commands.Add(1)
+	}
 	r := newRequest(c, spec, args)
 	r.bytes = c.parser.CommandBytes + c.server.sizes.argumentsBytes(len(args)) + c.server.sizes.requestBytes
 	r.unordered = c.runsAlone(spec, args)

@@ -23,6 +23,11 @@
 // A connection that [Server.ServeStandalone] accepts sees a single Redis server, which is also a Sentinel (see
 // standalone.go and sentinel.go). The port turns its clients away while the node cannot serve them (see service.go).
 //
+// # The Sentinel port
+//
+// A connection that [Server.ServeSentinel] accepts sees a Redis Sentinel, with its own command table and channels (see
+// sentinel_port.go). It shares the choice of the master, the replies of SENTINEL and the events with the standalone port.
+//
 // # Pipelines
 //
 // A connection has two goroutines. The reader parses everything that has arrived, turns it into calls and submits them

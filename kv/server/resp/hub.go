@@ -30,8 +30,8 @@ type receiver struct{ conn *conn }
 
 // Message implements [pubsub.Receiver].
 func (r receiver) Message(m pubsub.Message) {
-	// Sentinel clients obey this channel, so only a node may write to them there.
-	forSentinels := r.conn.port == standalonePort && m.Kind != pubsub.Shard && string(m.Channel) == switchChannel
+	// Sentinel clients obey these channels, so only a node may write to them there.
+	forSentinels := r.conn.port == standalonePort && isEventChannel(m.Channel)
 	if m.Local == forSentinels {
 		r.conn.push(push{kind: messagePush, message: m, payload: r.conn.server.sharePayload(m.Payload)})
 	}

@@ -131,6 +131,7 @@ func (c *conn) login(name, password []byte) (problem string) {
 		return wrongPassword
 	}
 	c.become(users, u)
+	c.access.loggedIn.Store(true)
 	c.finishLogin()
 	return ""
 }
@@ -180,7 +181,7 @@ func hello(r *request) {
 			problem = "ERR Syntax error in HELLO option '" + truncate(rest[0]) + "'"
 		}
 	}
-	if problem == "" && r.conn.unauthenticated {
+	if problem == "" && r.conn.unauthenticated && !r.conn.isGuest() {
 		problem = noLoginHello
 	}
 	if problem != "" {
@@ -218,7 +219,11 @@ func (r *request) helloVersion() (version int64, problem string) {
 
 func (r *request) encodeHello(version int64) {
 	w := &r.out
-	w.Map(7)
+	if r.conn.port == sentinelPort {
+		w.Map(6) // a Sentinel has no role here
+	} else {
+		w.Map(7)
+	}
 	w.Text("server")
 	w.Text("redis")
 	w.Text("version")
@@ -229,10 +234,11 @@ func (r *request) encodeHello(version int64) {
 	w.Integer(int64(r.conn.id))
 	w.Text("mode")
 	w.Text(r.conn.mode())
-	w.Text("role")
 	if r.conn.atReplicaPort() {
+		w.Text("role")
 		w.Text("replica")
-	} else {
+	} else if r.conn.port != sentinelPort {
+		w.Text("role")
 		w.Text("master")
 	}
 	w.Text("modules")

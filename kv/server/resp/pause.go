@@ -60,14 +60,14 @@ func (s *Server) replacePause(next *clientPause) {
 	}
 }
 
-// awaitPause returns when no pause applies to a command. CLIENT UNPAUSE is never delayed.
+// awaitPause returns when no pause applies to a command. CLIENT UNPAUSE and the Sentinel port are never delayed.
 func (c *conn) awaitPause(spec *command) {
 	for p := c.server.pause.Load(); p != nil && c.isOpen(); p = c.server.pause.Load() {
 		if !time.Now().Before(p.until) {
 			c.server.pause.CompareAndSwap(p, nil)
 			continue
 		}
-		if spec == nil || spec.Is(noauth) || spec.Name == "client|unpause" || !(p.all || c.mayWrite(spec)) {
+		if spec == nil || c.port == sentinelPort || spec.Is(noauth) || spec.Name == "client|unpause" || !(p.all || c.mayWrite(spec)) {
 			return
 		}
 		c.submit()

@@ -20,6 +20,7 @@ type access struct {
 	user  *user
 
 	shared   atomic.Pointer[user] // user, for other goroutines
+	loggedIn atomic.Bool          // it has named a user with AUTH or HELLO
 	changing atomic.Bool          // the connection is changing users, and closes itself if it deletes its own
 }
 
@@ -73,7 +74,7 @@ func (c *conn) refreshUser() (problem string) {
 // connection is waiting for. Any goroutine may call it.
 func (c *conn) isRevoked(set *userSet) bool {
 	old := c.access.shared.Load()
-	if old == nil {
+	if old == nil || c.isGuest() {
 		return false
 	}
 	now := set.successor(old)

@@ -44,6 +44,9 @@ func (c *conn) serverName() string {
 	if c.atReplicaPort() {
 		return replicaName(c.server.config.Self)
 	}
+	if c.port == sentinelPort {
+		return sentinelName(c.server.config.Self)
+	}
 	return nodeName(c.server.config.Self)
 }
 

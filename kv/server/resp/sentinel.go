@@ -2,8 +2,6 @@ package resp
 
 import (
 	"context"
-	"fmt"
-	"net"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -21,8 +19,7 @@ import (
 // records, and replace it only when it cannot serve or is stopping. The leader of partition 0 is preferred, which saves a hop.
 
 const (
-	switchChannel = "+switch-master"
-	// watchInterval is how often a node with standalone clients checks the master.
+	// watchInterval is how often a node with standalone or Sentinel clients checks the master.
 	watchInterval = 100 * time.Millisecond
 	// switchTimeout is how long a client waits for the directory group. Libraries give Sentinels little time.
 	switchTimeout = 200 * time.Millisecond
@@ -34,15 +31,18 @@ const (
 
 // A sentinel chooses the master for Sentinel clients. It is safe for concurrent use.
 type sentinel struct {
-	config   *Config
-	life     context.Context
-	stop     context.CancelFunc
-	watching sync.Once
+	config    *Config
+	publishAt func(port portKind, channel, payload string)
+	life      context.Context
+	stop      context.CancelFunc
+	watching  sync.Once
 
-	mu      sync.Mutex
-	epoch   uint64        // of the newest map seen
-	members []ring.Member // of that map
-	master  ring.Member   // as last announced; zero until a client has asked some node
+	mu          sync.Mutex
+	epoch       uint64        // of the newest map seen
+	members     []ring.Member // of that map
+	master      ring.Member   // as last announced; zero until a client has asked some node
+	masterSince time.Time
+	announced   announced
 
 	cutOff        bool                      // see [router.Service.CutOff]
 	unreachableAt map[ring.NodeID]time.Time // since when a node is unreachable; replaced, never changed in place
@@ -50,10 +50,7 @@ type sentinel struct {
 
 	refusedAt map[ring.NodeID]time.Time // when a node last refused a connection
 
-	// listedFirst says that a client has asked this node in the way of redis-py. That library asks its Sentinels in a fixed
-	// order, and retries a dead one for seconds. So this node should not be the master, or both would fail together.
-	listedFirst atomic.Bool
-	lastDeputy  atomic.Uint64
+	handingOver atomic.Bool // SENTINEL FAILOVER is running
 }
 
 // NodeRefused reports that another node has refused a connection. If it is the Sentinel master, it counts as down at once.
@@ -67,21 +64,29 @@ func (s *Server) NodeRefused(id ring.NodeID) {
 func (s *sentinel) hasRefused(id ring.NodeID) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	return s.refusedRecently(id)
+}
+
+// refusedRecently is hasRefused for a caller that holds the mutex.
+func (s *sentinel) refusedRecently(id ring.NodeID) bool {
 	return time.Since(s.refusedAt[id]) < time.Second
 }
 
-func (s *sentinel) init(c *Config) {
-	s.config, s.refusedAt = c, map[ring.NodeID]time.Time{}
+func (s *sentinel) init(c *Config, publishAt func(port portKind, channel, payload string)) {
+	s.config, s.publishAt, s.refusedAt = c, publishAt, map[ring.NodeID]time.Time{}
 	s.life, s.stop = context.WithCancel(context.Background())
 }
 
 // A sentinelView is the cluster as one node sees it.
 type sentinelView struct {
 	wire.ClusterMap
-	silent  map[ring.NodeID]bool
-	cutOff  bool // this node reaches too few replicas to judge the master
-	master  ring.Member
-	avoided ring.NodeID // becomes the master only if no other node can
+	self   ring.NodeID
+	silent map[ring.NodeID]bool
+	cutOff bool // this node reaches too few replicas to judge the master
+	master ring.Member
+
+	masterSince   time.Time
+	unreachableAt map[ring.NodeID]time.Time
 
 	// These fields are set if this node cannot reach the master.
 	unreachableFor time.Duration
@@ -89,20 +94,17 @@ type sentinelView struct {
 }
 
 func (s *sentinel) view() sentinelView {
-	v := sentinelView{ClusterMap: s.config.Store.Map(), silent: map[ring.NodeID]bool{}}
+	v := sentinelView{ClusterMap: s.config.Store.Map(), self: s.config.Self, silent: map[ring.NodeID]bool{}}
 	v.master = s.adopt(v.Map)
 	s.mu.Lock()
-	unreachableAt := s.unreachableAt
+	v.unreachableAt, v.masterSince = s.unreachableAt, s.masterSince
 	v.cutOff = s.cutOff || len(v.Owners) == 0
 	s.mu.Unlock()
-	for id := range unreachableAt {
+	for id := range v.unreachableAt {
 		v.silent[id] = true
 	}
 	s.updateMembers(&v)
-	if s.listedFirst.Load() {
-		v.avoided = s.config.Self
-	}
-	since, unreachable := unreachableAt[v.master.ID]
+	since, unreachable := v.unreachableAt[v.master.ID]
 	if unreachable {
 		v.unreachableFor = time.Since(since)
 	}
@@ -137,7 +139,7 @@ func (s *sentinel) updateMembers(v *sentinelView) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.epoch > v.Epoch {
-		v.Members = s.members
+		v.Epoch, v.Members = s.epoch, s.members
 	}
 }
 
@@ -173,8 +175,6 @@ func (v sentinelView) candidates(preferred ring.Member) []ring.Member {
 	rank := func(m ring.Member) int {
 		switch {
 		case m.LeadsLast():
-			return 3
-		case m.ID == v.avoided:
 			return 2
 		case m.ID != preferred.ID:
 			return 1
@@ -187,12 +187,16 @@ func (v sentinelView) candidates(preferred ring.Member) []ring.Member {
 }
 
 // resolve returns the present view, after it has tried to replace a master that is down.
-func (s *sentinel) resolve() sentinelView {
-	v := s.view()
+func (s *sentinel) resolve() sentinelView { return s.repair(s.view()) }
+
+// repair tries to replace the master of a view if it is down, and returns the resulting view.
+func (s *sentinel) repair(v sentinelView) sentinelView {
 	if v.needsNewMaster() {
 		ctx, cancel := context.WithTimeout(s.life, switchTimeout)
 		defer cancel()
-		v.master = s.replace(ctx, v)
+		if next := s.replace(ctx, v); next.ID != v.master.ID {
+			v.master, v.masterSince, v.verdict, v.unreachableFor = next, time.Now(), undecided, 0
+		}
 		s.updateMembers(&v)
 	}
 	return v
@@ -214,23 +218,6 @@ func (s *sentinel) awaitMaster() sentinelView {
 		case <-time.After(watchInterval / 2):
 		}
 	}
-}
-
-// deputy returns the node that the master names to clients that must not lose their master and their Sentinel together. It
-// stays the same while it answers. If no other suitable node answers, it is the master.
-func (s *sentinel) deputy(v sentinelView) ring.Member {
-	last, _ := v.Member(ring.NodeID(s.lastDeputy.Load()))
-	for _, member := range v.candidates(last) {
-		if member.LeadsLast() {
-			break
-		}
-		if s.answers(s.life, member.ID) {
-			s.lastDeputy.Store(uint64(member.ID))
-			return member
-		}
-		v.silent[member.ID] = true
-	}
-	return v.master
 }
 
 // answers reports whether a node answers now.
@@ -281,16 +268,13 @@ func (s *sentinel) adopt(m ring.Map) ring.Member {
 	if m.Epoch < s.epoch || next.Standalone == "" {
 		return s.master
 	}
-	if old := s.master.Standalone; old != "" && old != next.Standalone && s.config.PubSub != nil {
+	if old := s.master.Standalone; old != "" && old != next.Standalone {
 		s.config.Log.Info("Sentinel clients are sent to another node", "from", old, "to", next.Standalone)
-		oldHost, oldPort, _ := net.SplitHostPort(old)
-		host, port, _ := net.SplitHostPort(next.Standalone)
-		for _, name := range m.Settings.MasterNames() {
-			s.config.PubSub.PublishLocally(switchChannel, fmt.Appendf(nil, "%s %s %s %s %s", name, oldHost, oldPort, host, port))
-		}
+		s.announceSwitch(m, next)
 	}
 	if next.ID != s.master.ID {
 		delete(s.refusedAt, next.ID) // it has started since then
+		s.masterSince = time.Now()
 	}
 	s.epoch, s.members, s.master = m.Epoch, m.Members, next
 	return next

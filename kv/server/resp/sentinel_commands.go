@@ -1,154 +1,215 @@
 package resp
 
 import (
-	"maps"
+	"fmt"
+	"net"
 	"slices"
-	"strconv"
-	"strings"
-	"time"
 
 	"github.com/understudy-kv/understudy/kv/redis"
+	"github.com/understudy-kv/understudy/kv/server/status"
 	"github.com/understudy-kv/understudy/ring"
 )
 
-const sentinelGroup = "sentinel"
+const (
+	sentinelGroup = "sentinel"
+	noSuchMaster  = "ERR No such master with that name"
+)
 
-// sentinelCommands lists what clients ask of a Sentinel. Only the standalone port has these commands.
+// sentinelCommands lists the subcommands of SENTINEL. Only the Sentinel port and the standalone port have them.
 func sentinelCommands() []*command {
 	const flags = loading | stale | redis.NoScript
 	var noKeys redis.KeySpec
 	return inGroup(sentinelGroup,
+		define("sentinel|ckquorum name", 3, flags, noKeys, named(checkQuorum),
+			"Checks that this node reaches enough nodes for a failover."),
+		define("sentinel|config GET pattern", -3, flags, noKeys, sentinelConfig,
+			"Returns the Sentinel settings whose names match a pattern."),
+		define("sentinel|failover name", 3, flags|barrier, noKeys, named(failOver),
+			"Moves the master to another node. With one partition, the leader follows."),
+		define("sentinel|flushconfig", 2, flags, noKeys, func(r *request) { r.out.OK() },
+			"Has no effect, because every change is saved at once."),
 		define("sentinel|get-master-addr-by-name name", 3, flags, noKeys, masterAddress,
 			"Returns the standalone port that clients should use."),
-		define("sentinel|master name", 3, flags, noKeys, withMasterName(describeMaster),
+		define("sentinel|is-master-down-by-addr ip port current-epoch runid", 6, flags, noKeys, isMasterDown,
+			"Reports whether an address is the master and counts as down. It casts no vote."),
+		define("sentinel|master name", 3, flags, noKeys, named(describeMaster),
 			"Describes the standalone port that clients should use."),
 		define("sentinel|masters", 2, flags, noKeys, describeMasters,
 			"Describes that port once for each of the cluster's master names."),
-		define("sentinel|replicas name", 3, flags, noKeys, withMasterName(describeReplicas),
+		define("sentinel|myid", 2, flags, noKeys, func(r *request) { r.out.Text(r.conn.serverName()) },
+			"Returns the ID of this Sentinel."),
+		define("sentinel|pending-scripts", 2, flags, noKeys, emptyList,
+			"Returns an empty list, because nodes run no notification scripts."),
+		define("sentinel|replicas name", 3, flags, noKeys, named(describeReplicas),
 			"Lists the replica ports."),
-		define("sentinel|slaves name", 3, flags, noKeys, withMasterName(describeReplicas),
+		define("sentinel|reset pattern", 3, flags, noKeys, resetMasters,
+			"Counts the matching master names, and publishes +reset-master for them."),
+		define("sentinel|sentinels name", 3, flags, noKeys, named(describeSentinels),
+			"Lists the other nodes' ports of the same kind as this port."),
+		define("sentinel|slaves name", 3, flags, noKeys, named(describeReplicas),
 			"Is an alias of SENTINEL REPLICAS."),
-		define("sentinel|sentinels name", 3, flags, noKeys, withMasterName(describeSentinels),
-			"Lists the standalone ports of the other nodes."),
 	)
 }
 
-// withMasterName returns a subcommand whose argument must be one of the cluster's master names.
-func withMasterName(describe func(r *request, v sentinelView, name string)) func(*request) {
+// named returns a subcommand whose argument must be one of the cluster's master names.
+func named(run func(r *request, name string)) func(*request) {
 	return func(r *request) {
-		v, name := r.conn.server.sentinel.resolve(), string(r.args[2])
-		switch {
-		case !slices.Contains(v.Settings.MasterNames(), name):
-			r.fail("ERR No such master with that name")
-		case v.master.ID == 0:
+		switch m, name := r.conn.server.config.Store.Map(), string(r.args[2]); {
+		case len(m.Owners) == 0: // the names are not known yet
 			r.refuse(hangUp)
+		case !slices.Contains(m.Settings.MasterNames(), name):
+			r.fail(noSuchMaster)
 		default:
-			describe(r, v, name)
+			run(r, name)
 		}
 	}
 }
 
+// requireMaster reports whether this node can name a master. Otherwise it closes the connection, so that the client asks
+// the next Sentinel.
+func (r *request) requireMaster(v sentinelView) bool {
+	hasStandalonePort := func(m ring.Member) bool { return m.Standalone != "" }
+	switch {
+	case !v.cutOff && v.master.ID != 0:
+		return true
+	case !v.cutOff && r.conn.port == sentinelPort && !slices.ContainsFunc(v.Members, hasStandalonePort):
+		r.fail("ERR there is no master, because no node has a standalone port: start the nodes with --advertise-standalone")
+	default:
+		r.refuse(hangUp)
+	}
+	return false
+}
+
 // SENTINEL GET-MASTER-ADDR-BY-NAME name
 //
-// A node that cannot name a master closes the connection, so that the client asks the next Sentinel. Null means that the
-// name is unknown, and makes some libraries give up.
+// Null means that the name is unknown, and makes some libraries give up.
 func masterAddress(r *request) {
-	v := r.conn.server.sentinel.awaitMaster()
-	switch {
-	case v.cutOff || v.master.ID == 0:
-		r.refuse(hangUp)
-		return
+	switch v := r.conn.server.sentinel.awaitMaster(); {
+	case !r.requireMaster(v):
 	case !slices.Contains(v.Settings.MasterNames(), string(r.args[2])):
 		r.out.NullArray()
-		return
+	default:
+		host, port := r.conn.endpoint(v.master.ID, v.master.Standalone)
+		writeTexts(&r.out, host, port)
 	}
-	host, port := r.conn.endpoint(v.master.ID, v.master.Standalone)
-	writeTexts(&r.out, host, port)
-	if v.master.ID == r.conn.server.config.Self && r.conn.racesSentinels() {
-		time.Sleep(watchInterval)
-	}
-}
-
-// racesSentinels reports whether the client is asking all Sentinels at once, to keep the first that answers. The master
-// should lose that race, because go-redis retries a dead Sentinel for over three seconds.
-func (c *conn) racesSentinels() bool {
-	c.info.Lock()
-	defer c.info.Unlock()
-	return strings.HasPrefix(c.info.library, "go-redis") && time.Since(c.created) < failoverTimeout
-}
-
-// retriesFirstSentinel reports whether the client would spend seconds on this node after its failure, before it asks the
-// next Sentinel. That is the default since redis-py 6.
-func (c *conn) retriesFirstSentinel() bool {
-	c.info.Lock()
-	defer c.info.Unlock()
-	major, _, _ := strings.Cut(c.info.version, ".")
-	version, err := strconv.Atoi(major)
-	return strings.HasPrefix(c.info.library, "redis-py") && err == nil && version >= 6
 }
 
 // SENTINEL MASTERS
+//
+// A node that is cut off answers too, for monitoring tools. Libraries skip a master that is flagged as down.
 func describeMasters(r *request) {
-	r.conn.server.sentinel.listedFirst.Store(true)
 	v := r.conn.server.sentinel.awaitMaster()
 	if v.master.ID == 0 {
 		r.out.Array(0)
 		return
 	}
-	if v.master.ID == r.conn.server.config.Self && r.conn.retriesFirstSentinel() {
-		v.master = r.conn.server.sentinel.deputy(v)
-	}
 	r.out.Array(len(v.Settings.MasterNames()))
 	for _, name := range v.Settings.MasterNames() {
-		describeMaster(r, v, name)
+		r.describeInstance(v, v.masterInstance(), name)
 	}
 }
 
-func describeMaster(r *request, v sentinelView, name string) {
-	s := r.conn.server
-	r.describeInstance(v.master.ID, v.master.Standalone, name,
-		"runid", nodeName(v.master.ID), "flags", instanceFlags("master", v.serves(v.master.ID) && !v.cutOff),
-		"role-reported", "master", "config-epoch", strconv.FormatUint(v.Epoch, 10),
-		"num-slaves", strconv.Itoa(len(s.replicaPorts(v.ClusterMap))),
-		"num-other-sentinels", strconv.Itoa(len(v.otherSentinels(s.config.Self))),
-		"quorum", strconv.Itoa(len(v.DirectoryOwners)/2+1))
-}
-
-func describeReplicas(r *request, v sentinelView, _ string) {
-	ports := r.conn.server.replicaPorts(v.ClusterMap)
-	host, port := r.conn.endpoint(v.master.ID, v.master.Standalone)
-	r.out.Array(len(ports))
-	for _, id := range slices.Sorted(maps.Keys(ports)) {
-		r.describeInstance(id, ports[id].Replica, ports[id].Replica, "runid", replicaName(id), "flags", "slave",
-			"role-reported", "slave", "master-link-status", "ok", "master-host", host, "master-port", port)
+// SENTINEL MASTER name
+func describeMaster(r *request, name string) {
+	if v := r.conn.server.sentinel.awaitMaster(); r.requireMaster(v) {
+		r.describeInstance(v, v.masterInstance(), name)
 	}
 }
 
-func describeSentinels(r *request, v sentinelView, _ string) {
-	others := v.otherSentinels(r.conn.server.config.Self)
-	r.out.Array(len(others))
-	for _, m := range others {
-		r.describeInstance(m.ID, m.Standalone, nodeName(m.ID), "runid", nodeName(m.ID), "flags", instanceFlags("sentinel", v.serves(m.ID)))
+// SENTINEL REPLICAS name
+//
+// A node that is cut off answers too, because replica ports serve reads without a majority.
+func describeReplicas(r *request, name string) {
+	if v := r.conn.server.sentinel.resolve(); v.master.ID != 0 || r.requireMaster(v) {
+		r.describeInstances(v, v.replicas(), name)
 	}
 }
 
-func (v sentinelView) otherSentinels(self ring.NodeID) []ring.Member {
-	return slices.DeleteFunc(slices.Clone(v.Members), func(m ring.Member) bool { return m.ID == self || m.Standalone == "" })
+// SENTINEL SENTINELS name
+func describeSentinels(r *request, name string) {
+	v := r.conn.server.sentinel.resolve()
+	r.describeInstances(v, v.otherSentinels(r.conn.port), name)
 }
 
-func instanceFlags(role string, up bool) string {
-	if up {
-		return role
+func (r *request) describeInstances(v sentinelView, list []instance, masterName string) {
+	r.out.Array(len(list))
+	for _, one := range list {
+		r.describeInstance(v, one, masterName)
 	}
-	return "s_down," + role + ",disconnected"
 }
 
-// describeInstance writes the map that describes one port, with further pairs of a field and its value.
-func (r *request) describeInstance(id ring.NodeID, address, name string, more ...string) {
-	host, port := r.conn.endpoint(id, address)
-	fields := append([]string{"name", name, "ip", host, "port", port}, more...)
-	r.out.Map(len(fields) / 2)
-	for _, text := range fields {
-		r.out.Text(text)
+// SENTINEL CKQUORUM name
+//
+// Every node counts as a Sentinel here, because it takes part in a failover whichever ports it has.
+func checkQuorum(r *request, _ string) {
+	v := r.conn.server.sentinel.view()
+	usable := v.countReached(status.MemberIDs(v.Map))
+	if v.cutOff || v.countReached(v.voters()) < v.quorum() {
+		r.fail(fmt.Sprintf("NOQUORUM %d usable Sentinels. Not enough available Sentinels to reach the specified quorum for this master. "+
+			"Not enough available Sentinels to reach the majority and authorize a failover", usable))
+		return
+	}
+	r.out.Status(fmt.Sprintf("OK %d usable Sentinels. Quorum and failover authorization can be reached", usable))
+}
+
+// SENTINEL IS-MASTER-DOWN-BY-ADDR ip port current-epoch runid
+func isMasterDown(r *request) {
+	_, isPort := redis.ParseInt(r.args[3])
+	_, isEpoch := redis.ParseInt(r.args[4])
+	if !isPort || !isEpoch {
+		r.fail(redis.NotAnInteger)
+		return
+	}
+	down, master := 0, r.conn.server.sentinel.view().masterInstance()
+	if master.health != up && master.address == net.JoinHostPort(string(r.args[2]), string(r.args[3])) {
+		down = 1
+	}
+	r.out.Array(3)
+	r.out.Count(down)
+	r.out.Text("*")
+	r.out.Integer(0)
+}
+
+// SENTINEL RESET pattern
+//
+// There is nothing to forget, because the cluster map lists the instances.
+func resetMasters(r *request) {
+	if problem := checkLengths("pattern", r.args[2:], MaxNameBytes); problem != "" {
+		r.fail(problem)
+		return
+	}
+	s := &r.conn.server.sentinel
+	v, count := s.resolve(), 0
+	for _, name := range v.Settings.MasterNames() {
+		if redis.Match(r.args[2], name) {
+			s.announceReset(name)
+			count++
+		}
+	}
+	r.out.Count(count)
+}
+
+// SENTINEL CONFIG GET pattern
+func sentinelConfig(r *request) {
+	if len(r.args) != 4 || !redis.EqualFold(r.args[2], "get") {
+		r.fail("ERR Only SENTINEL CONFIG GET <option> is supported: " + noSentinelSettings)
+		return
+	}
+	if problem := checkLengths("pattern", r.args[3:], MaxNameBytes); problem != "" {
+		r.fail(problem)
+		return
+	}
+	self, _ := r.conn.server.config.Store.Map().Member(r.conn.server.config.Self)
+	address := self.Standalone
+	if r.conn.port == sentinelPort {
+		address = self.Sentinel
+	}
+	host, port := r.conn.endpoint(self.ID, address)
+	settings := [][2]string{{"resolve-hostnames", "yes"}, {"announce-hostnames", "yes"}, {"announce-ip", host}, {"announce-port", port}}
+	settings = slices.DeleteFunc(settings, func(s [2]string) bool { return !redis.Match(r.args[3], s[0]) })
+	r.out.Map(len(settings))
+	for _, s := range settings {
+		r.out.Text(s[0])
+		r.out.Text(s[1])
 	}
 }

@@ -2,13 +2,13 @@ package resp
 
 import "time"
 
-// leaveTime is how long the clients of a former master have to obey switchChannel.
+// leaveTime is how long the clients of a former master have to obey +switch-master.
 const leaveTime = time.Second
 
-// watchMaster announces a new master and replaces a failed one although no client asks, until the server stops.
+// watchMaster publishes events, and replaces a failed master although no client asks, until the server stops.
 //
 // If this node has handed over the role because of an operator or its slow disk, it also disconnects its standalone
-// clients, as a Sentinel does. Libraries that ignore switchChannel would otherwise stay for ever. After a failover it keeps
+// clients, as a Sentinel does. Libraries that ignore +switch-master would otherwise stay for ever. After a failover it keeps
 // them, because the fault is over, and was too short to take the node out of service.
 func (s *Server) watchMaster() {
 	wasMaster := false
@@ -16,7 +16,9 @@ func (s *Server) watchMaster() {
 		if s.sentinel.adopt(s.config.Store.Map().Map).ID == 0 {
 			continue
 		}
-		v := s.sentinel.resolve()
+		v := s.sentinel.view()
+		s.sentinel.announceChanges(v)
+		v = s.sentinel.repair(v)
 		self, _ := v.Member(s.config.Self)
 		isMaster := v.master.ID == self.ID
 		if wasMaster && !isMaster {

@@ -192,6 +192,7 @@ type Server struct {
 	pause         atomic.Pointer[clientPause] // or nil
 	outOfService  atomic.Bool                 // this and the next are fields of [router.Service]
 	troubled      atomic.Bool
+	isolated      atomic.Bool // cut off or out of service
 	sendingBackup atomic.Bool
 	blocked       atomic.Int64 // connections that wait for an element
 	accepted      counter
@@ -201,6 +202,8 @@ type Server struct {
 	sent          counter // bytes
 	hits          counter // reads of keys that were present
 	misses        counter // reads of absent keys
+
+	sentinelCounters sentinelCounters
 
 	directReads counter
 	failures    failureCounters
@@ -243,7 +246,7 @@ func New(c Config) *Server {
 	s.userChanges.init(1)
 	s.scripts.maxBytes, s.slowLog.maxBytes = min(frontScriptBytes, s.memory.scripts), s.memory.slowLog
 	s.stats.init()
-	s.sentinel.init(&s.config)
+	s.sentinel.init(&s.config, s.publishEvent)
 	s.users.server.Store(s)
 	tunables := s.slowLog.init()
 	if c.PubSub != nil {
@@ -330,6 +333,7 @@ func (s *Server) accept(socket net.Conn, port portKind) {
 	if port == replicaPort {
 		c.startSession()
 	}
+	c.parser.Guest = c.isGuest()
 	s.mu.Lock()
 	if s.closed || (port == standalonePort && s.OutOfService()) {
 		s.mu.Unlock()
@@ -346,7 +350,10 @@ func (s *Server) accept(socket net.Conn, port portKind) {
 		s.adaptAllowance()
 		s.running.Add(1)
 		s.accepted.Add(1)
-		if port == standalonePort {
+		if port == sentinelPort {
+			s.sentinelCounters.accepted.Add(1)
+		}
+		if port == standalonePort || port == sentinelPort {
 			s.sentinel.watching.Do(func() { s.running.Go(s.watchMaster) })
 		}
 		go c.serve()
@@ -355,6 +362,9 @@ func (s *Server) accept(socket net.Conn, port portKind) {
 	}
 	s.mu.Unlock()
 	s.rejected.Add(1)
+	if port == sentinelPort {
+		s.sentinelCounters.rejected.Add(1)
+	}
 	if encrypted {
 		_ = socket.Close() // an error reply needs a handshake, which would delay other connections
 		return

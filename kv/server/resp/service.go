@@ -10,11 +10,16 @@ import (
 // service therefore closes its standalone connections, and closes new ones at once. It first answers the commands that
 // it has read, because libraries repeat a command that got no reply. The other ports stay open, so that operators can
 // get errors that name the cause, and so that session reads continue.
+//
+// The Sentinel port disconnects its subscribers as soon as the node is cut off, because they would miss the failover.
 
 // serviceChanged is called by the store, and must not block.
 func (s *Server) serviceChanged(next router.Service) {
 	s.sentinel.setService(next)
 	s.troubled.Store(next.Troubled)
+	if isolated := next.CutOff || next.OutOfService; s.isolated.Swap(isolated) != isolated && isolated {
+		go s.dismissSubscribers()
+	}
 	if s.outOfService.Swap(next.OutOfService) == next.OutOfService {
 		return
 	}
@@ -33,6 +38,12 @@ func (s *Server) serviceChanged(next router.Service) {
 			c.shutdown()
 		}
 	}()
+}
+
+func (s *Server) dismissSubscribers() {
+	for _, c := range s.eventSubscribers() {
+		c.shutdown()
+	}
 }
 
 func (s *Server) standaloneClients() []*conn {

@@ -11,25 +11,30 @@ func (s *Server) ServeStandalone(l net.Listener) error { return s.serve(l, stand
 
 // mode returns what HELLO and INFO call the server.
 func (c *conn) mode() string {
-	if c.port == standalonePort {
+	switch c.port {
+	case standalonePort:
 		return "standalone"
+	case sentinelPort:
+		return "sentinel"
 	}
 	return "cluster"
 }
 
-// offers reports whether the connection's port knows a command.
+// offers reports whether the connection's port knows a command of its table.
 func (c *conn) offers(spec *command) bool {
-	return c.port == standalonePort || spec.Group != sentinelGroup
+	return c.port == standalonePort || c.port == sentinelPort || spec.Group != sentinelGroup
 }
 
 // checkPort returns the error if the connection's port refuses a command.
 func (c *conn) checkPort(spec *command, args [][]byte) (problem string) {
 	switch {
+	case c.port == sentinelPort:
+		return c.checkSentinelPort(spec)
 	case c.port != standalonePort:
 	case spec.Group == "cluster":
 		return "ERR This instance has cluster support disabled"
-	case spec.Name == "publish" && string(args[1]) == switchChannel:
-		return "ERR only nodes may publish to " + switchChannel
+	case spec.publishes() && isEventChannel(args[1]):
+		return "ERR only nodes may publish to " + string(args[1])
 	}
 	return ""
 }

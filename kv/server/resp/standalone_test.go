@@ -76,33 +76,3 @@ func TestSentinelsAgreeOnAMasterUntilItStops(t *testing.T) {
 		servertest.Await(t, "the returning node to name its successor", func() bool { return masterAt(old) == next })
 	}
 }
-
-func TestMasterSendsRedisPyToAnotherNode(t *testing.T) {
-	servertest.SkipIfShort(t, "waits for the Sentinels to choose a master")
-	c := startLocal(t, 3, 1)
-	addresses := c.StandaloneAddrs()
-	var master int
-	servertest.Await(t, "a master", func() bool {
-		reply := dialEndpoint(t, addresses[0]).do("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster").items
-		if len(reply) == 2 {
-			master = slices.Index(addresses, net.JoinHostPort(reply[0].text, reply[1].text))
-		}
-		return len(reply) == 2
-	})
-	e := dialEndpoint(t, addresses[master])
-	e.expect("CLIENT SETINFO LIB-NAME redis-py", "OK")
-	namedTo := func(version string) int {
-		e.expect("CLIENT SETINFO LIB-VER "+version, "OK")
-		fields := e.do("SENTINEL", "MASTERS").items[0].items
-		return slices.Index(addresses, net.JoinHostPort(fields[3].text, fields[5].text))
-	}
-	if named := namedTo("5.2.1"); named != master {
-		t.Errorf("redis-py 5 is sent to node %d, but the master is node %d", named+1, master+1)
-	}
-	servertest.Await(t, "a deputy", func() bool { return namedTo("7.4.0") != master })
-	deputy := namedTo("7.4.0")
-	must(0, c.StopNode(deputy+1))(t)
-	if namedTo("7.4.0") == deputy {
-		t.Error("redis-py is sent to a node that has stopped")
-	}
-}

@@ -244,7 +244,8 @@ func inGroup(group string, commands ...*command) []*command {
 }
 
 const (
-	noFiles = "every write is on disk before it is acknowledged, and 'understudy backup' saves an RDB file"
+	noFiles            = "every write is on disk before it is acknowledged, and 'understudy backup' saves an RDB file"
+	noSentinelSettings = "the cluster monitors only itself; use 'understudy settings' and the flags of 'understudy serve'"
 )
 
 // refusals explain why some Redis commands are not in the table. A container stands for all its subcommands that are
@@ -256,5 +257,6 @@ var refusals = []struct{ reason, names string }{
 	{noFiles, "save bgsave bgrewriteaof"},
 	{"use the understudy binary to manage nodes and replicas", "shutdown failover replicaof slaveof psync " +
 		"config|rewrite cluster|meet cluster|forget cluster|failover cluster|replicate cluster|reset cluster|setslot"},
-	{"this Redis command is not supported", "debug memory|doctor"},
+	{noSentinelSettings, "sentinel|monitor sentinel|remove sentinel|set"},
+	{"this Redis command is not supported", "debug memory|doctor sentinel|debug sentinel|info-cache sentinel|simulate-failure"},
 }

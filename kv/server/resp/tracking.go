@@ -265,7 +265,7 @@ func (m *trackingMode) redirectTo(s *Server, arg []byte) (problem string) {
 	case !isNumber:
 		return redis.NotAnInteger
 	}
-	found := s.findClients(func(c *conn) bool { return c.id == uint64(id) })
+	found := s.findClients(func(c *conn) bool { return c.id == uint64(id) && c.port != sentinelPort })
 	if len(found) == 0 {
 		return "ERR The client ID you want redirect to does not exist"
 	}

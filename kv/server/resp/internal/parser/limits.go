@@ -18,6 +18,7 @@ const (
 const (
 	loginArguments = 10
 	loginBulkBytes = 16 << 10
+	guestArguments = 64 // see [Parser.Guest]
 )
 
 const (

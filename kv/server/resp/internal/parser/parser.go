@@ -42,6 +42,7 @@ type Parser struct {
 
 	LimitNote       string // is added to the error for a fixed limit
 	Unauthenticated bool   // only short commands are accepted
+	Guest           bool   // an unauthenticated client may send enough arguments to subscribe to all Sentinel events
 }
 
 // unknownLength is the length of an argument whose header has not been read.
@@ -232,7 +233,7 @@ func (p *Parser) parseHeader() (bool, error) {
 	if count > MaxArguments {
 		p.TooLarge = fmt.Sprintf("ERR the command has %d arguments; the limit is %d", count, MaxArguments) + p.LimitNote
 	}
-	if p.Unauthenticated && count > loginArguments {
+	if p.Unauthenticated && count > loginArguments && (!p.Guest || count > guestArguments) {
 		return false, ErrLoginArguments
 	}
 	p.missingArgs = int(max(count, 0))
