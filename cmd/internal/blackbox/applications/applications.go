@@ -3,7 +3,7 @@
 // out, whatever errors it returns. Only then does it ask a Sentinel or its load balancer for a node.
 //
 // The ways to find a node are in discovery.go, the workers that block for a long time in idle.go, and the checks in
-// check.go.
+// check.go. events.go has the subscribers and the operator of the Sentinel port, with their checks.
 package applications
 
 import (
@@ -64,11 +64,17 @@ func Run(w *driver.Workload) {
 	w.Spawn(driver.Options{Steady: true}, a.deploy)
 	idle := &idleWorkers{applications: a}
 	w.Spawn(driver.Options{Steady: true}, idle.employ)
+	if !w.Conditions.Calm && w.Rand.IntN(3) == 0 { // the other runs allow no switch without a fault
+		w.Spawn(driver.Options{Steady: true}, a.orderFailovers)
+	}
 
 	a.awaitEnd(w)
 	w.Join()
 	w.Spawn(driver.Options{Steady: true}, idle.findJobs)
 	w.Join()
+	for _, f := range a.failovers {
+		a.faults.List = append(a.faults.List, driver.Fault{Period: f.Period, Effect: driver.Election})
+	}
 	w.Fail(a.check()...)
 	w.Report.Pauses = a.longestPauses()
 	w.Require(slices.ContainsFunc(a.tracks, func(t *serviceTrack) bool { return len(t.served) > 0 }), "no application was served")
@@ -90,6 +96,10 @@ func (a *applications) deploy(c *driver.Client) {
 			}
 			known[node] = true
 			w.Spawn(driver.Options{Steady: true}, func(c *driver.Client) { a.pollHealth(c, b, node) })
+			if node.SentinelAddress != "" {
+				o := driver.Options{Steady: true, DialTimeout: patient, Address: func() string { return node.SentinelAddress }}
+				w.Spawn(o, func(c *driver.Client) { a.followEvents(c, node) })
+			}
 			if len(known) <= maxNodes {
 				locate := a.throughSentinels(w, driver.Pick(c.Rand, []sentinelStyle{asking, listing}))
 				a.start(w, &application{name: fmt.Sprint("sentinel-", len(known)), timeout: anyTimeout(), first: node.StandaloneAddress, locate: locate})

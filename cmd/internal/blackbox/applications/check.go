@@ -46,6 +46,9 @@ type serviceHistory struct {
 	breaks  []brokenConnection
 	answers []sentinelAnswer // in the order of their arrival
 	waits   []idleWait
+
+	visits    []sentinelVisit
+	failovers []failover
 }
 
 // A serviceTrack is the history of one connection of an application.
@@ -96,7 +99,7 @@ func (h *serviceHistory) check() (violations []check.Violation) {
 			violations = append(violations, h.checkServed(track, period)...)
 		}
 	}
-	return slices.Concat(violations, h.checkWaits(), h.checkBreaks(), h.checkMasters())
+	return slices.Concat(violations, h.checkWaits(), h.checkBreaks(), h.checkMasters(), h.checkVisits(), h.checkFailovers())
 }
 
 // pauses returns the periods in which a connection was not served.
@@ -151,11 +154,12 @@ func (t *serviceTrack) lastFailure(p driver.Period) string {
 func rounded(d time.Duration) time.Duration { return d.Round(time.Millisecond) }
 
 // checkBreaks requires a reason for each connection that a node has closed. A subscriber may also be disconnected after
-// two faults in quick succession, because their elections add up.
+// two faults in quick succession, because their elections add up. After SENTINEL FAILOVER, the former master
+// disconnects its clients.
 func (h *serviceHistory) checkBreaks() (violations []check.Violation) {
 	for _, b := range h.breaks {
 		recent := driver.Period{From: b.at - serviceTime, To: b.at}
-		isExcused := b.subscribes && h.faults.Beginnings(recent) > 1
+		isExcused := (b.subscribes && h.faults.Beginnings(recent) > 1) || h.orderedFailover(recent)
 		if b.at > startTime && !isExcused && h.faults.LeaveHealthy(b.node, recent) && h.faults.KeepMajority(recent) {
 			violations = append(violations, driver.NewViolation(ConnectionsKept, b.at,
 				"%s closed the connection of %s, although that node and a majority were healthy", b.node, b.who))
@@ -182,7 +186,7 @@ func (h *serviceHistory) checkMasters() (violations []check.Violation) {
 			before = whole
 		}
 		wereHealthy := len(h.faults.Of(old.sentinel, before)) == 0 && h.faults.LeaveHealthy(old.master, whole)
-		if old.From > startTime && wereHealthy && h.faults.KeepMajority(whole) {
+		if old.From > startTime && wereHealthy && h.faults.KeepMajority(whole) && !h.orderedFailover(whole) {
 			violations = append(violations, driver.NewViolation(MasterKept, next.To,
 				"the Sentinel %s replaced the master %s with %s, although that master and a majority were healthy",
 				next.sentinel, old.master, next.master))

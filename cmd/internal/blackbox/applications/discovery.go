@@ -34,9 +34,10 @@ const (
 	questionTimeout = 1500 * time.Millisecond
 )
 
-// throughSentinels returns a function that asks the Sentinels for the master.
+// throughSentinels returns a function that asks for the master, at either the Sentinel ports or the standalone ports.
 func (a *applications) throughSentinels(w *driver.Workload, style sentinelStyle) func(*driver.Client) string {
 	first := w.Rand.IntN(math.MaxInt16) // modulo the number of nodes
+	usesSentinelPort := w.Rand.IntN(3) > 0
 	return func(c *driver.Client) string {
 		nodes := c.Nodes()
 		if style == trusting {
@@ -44,7 +45,12 @@ func (a *applications) throughSentinels(w *driver.Workload, style sentinelStyle)
 		}
 		start := first
 		for i := range nodes {
-			master, isNull := a.askSentinel(c, nodes[(start+i)%len(nodes)], style)
+			node := nodes[(start+i)%len(nodes)]
+			address := node.StandaloneAddress
+			if usesSentinelPort && node.SentinelAddress != "" {
+				address = node.SentinelAddress
+			}
+			master, isNull := a.askSentinel(c, address, style)
 			if master != "" && style == listing {
 				first = start + i
 			}
@@ -56,21 +62,21 @@ func (a *applications) throughSentinels(w *driver.Workload, style sentinelStyle)
 	}
 }
 
-// newVisitor returns a client for one question to the standalone port of a node.
-func newVisitor(c *driver.Client, node driver.Node) *driver.Client {
-	o := driver.Options{Steady: true, DialTimeout: questionTimeout, Address: func() string { return node.StandaloneAddress }}
-	return c.SecondConnection(o, questionTimeout)
+// visit sends one command on a new connection. The command may fail.
+func visit(c *driver.Client, address string, command driver.Command) driver.Result {
+	o := driver.Options{Steady: true, DialTimeout: questionTimeout, Address: func() string { return address }}
+	visitor := c.SecondConnection(o, questionTimeout)
+	defer visitor.Disconnect()
+	return visitor.Do(command.MayFail())
 }
 
 // askSentinel returns the address of the master, or "" if the node names none.
-func (a *applications) askSentinel(asker *driver.Client, node driver.Node, style sentinelStyle) (master string, isNull bool) {
-	c := newVisitor(asker, node)
-	defer c.Disconnect()
+func (a *applications) askSentinel(c *driver.Client, address string, style sentinelStyle) (master string, isNull bool) {
 	question := driver.Read("SENTINEL", "GET-MASTER-ADDR-BY-NAME", masterName)
 	if style == listing {
 		question = driver.Read("SENTINEL", "MASTERS")
 	}
-	r := c.Do(question.MayFail())
+	r := visit(c, address, question)
 	switch {
 	case !r.OK() || len(r.Items) == 0:
 		return "", r.Null
@@ -82,7 +88,8 @@ func (a *applications) askSentinel(asker *driver.Client, node driver.Node, style
 		c.Failf(driver.RepliesWellFormed, "%s returned %s", question, driver.Show(r.Value))
 	}
 	if master != "" {
-		answer := sentinelAnswer{Period: driver.Period{From: r.Began, To: r.Ended}, sentinel: node.Address, master: c.NodeOf(master).Address}
+		answer := sentinelAnswer{Period: driver.Period{From: r.Began, To: r.Ended}, sentinel: c.NodeOf(address).Address}
+		answer.master = c.NodeOf(master).Address
 		a.answers = append(a.answers, answer)
 	}
 	return master, false
@@ -148,9 +155,7 @@ func (b *balancer) next(*driver.Client) string {
 // passesHealthCheck reports whether a node answers its health path with status 200 in time, or PING if it has no such path.
 func passesHealthCheck(c *driver.Client, node driver.Node) (passed bool) {
 	if node.HealthAddress == "" {
-		visitor := newVisitor(c, node)
-		defer visitor.Disconnect()
-		return visitor.Do(driver.Read("PING")).OK()
+		return visit(c, node.StandaloneAddress, driver.Read("PING")).OK()
 	}
 	c.Wait(func() {
 		ctx, cancel := context.WithTimeout(c.Ctx, questionTimeout)

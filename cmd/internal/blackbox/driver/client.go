@@ -273,7 +273,7 @@ func (c *Client) Patience(blocks time.Duration) time.Duration {
 // NodeOf returns the node that has an address. If no current node has it, the result contains only that address.
 func (c *Client) NodeOf(address string) Node {
 	for _, n := range c.Nodes() {
-		if n.Address == address || n.ReplicaAddress == address || n.StandaloneAddress == address {
+		if slices.Contains([]string{n.Address, n.ReplicaAddress, n.StandaloneAddress, n.SentinelAddress}, address) {
 			return n
 		}
 	}

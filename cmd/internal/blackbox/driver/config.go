@@ -21,6 +21,8 @@ type Cluster interface {
 type Node struct {
 	// Address is the Redis port, which also names the node.
 	Address, ReplicaAddress, StandaloneAddress string
+	// SentinelAddress is the Sentinel port. If it is empty, Sentinel clients ask the standalone port.
+	SentinelAddress string
 	// HealthAddress is the HTTP port. If it is empty, load balancers send PING to the standalone port instead.
 	HealthAddress string
 }

@@ -175,7 +175,9 @@ type simulated struct{ cluster *simtest.Cluster }
 
 func (s simulated) Nodes() (nodes []blackbox.Node) {
 	for _, n := range s.cluster.Nodes() {
-		nodes = append(nodes, blackbox.Node{Address: n.Address, ReplicaAddress: n.ReplicaAddress, StandaloneAddress: n.StandaloneAddress})
+		nodes = append(nodes, blackbox.Node{
+			Address: n.Address, ReplicaAddress: n.ReplicaAddress, StandaloneAddress: n.StandaloneAddress, SentinelAddress: n.SentinelAddress,
+		})
 	}
 	return nodes
 }

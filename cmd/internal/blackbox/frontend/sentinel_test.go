@@ -28,17 +28,22 @@ func TestSimulatedSentinelClientFailsOver(t *testing.T) {
 		allowed time.Duration
 		// onlyMaster gives the client only the master's Sentinel, from which it learns the others.
 		onlyMaster bool
+		standalone bool // the client asks the standalone ports
 	}{
-		{"crash", plan.Strike{Kind: plan.Crash}, guarantee, false},
-		{"cut from its peers", plan.Strike{Kind: plan.Isolate}, guarantee, false},
-		{"cut together with its Sentinel", plan.Strike{Kind: plan.Isolate}, guarantee, true},
-		{"silent", plan.Strike{Kind: plan.Isolate, Clients: true}, guarantee + timeout, false},
-		{"paused", plan.Strike{Kind: plan.Pause}, guarantee + timeout, false},
+		{"crash", plan.Strike{Kind: plan.Crash}, guarantee, false, false},
+		{"cut from its peers", plan.Strike{Kind: plan.Isolate}, guarantee, false, false},
+		{"cut together with its Sentinel", plan.Strike{Kind: plan.Isolate}, guarantee, true, false},
+		{"cut together with its standalone Sentinel", plan.Strike{Kind: plan.Isolate}, guarantee, true, true},
+		{"silent", plan.Strike{Kind: plan.Isolate, Clients: true}, guarantee + timeout, false, false},
+		{"paused", plan.Strike{Kind: plan.Pause}, guarantee + timeout, false, false},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			simtest.Run(t, simtest.Config{Scenario: "testdata/three-nodes.yaml", Seeds: 2}, func(t *testing.T, c *simtest.Cluster) {
 				time.Sleep(5 * time.Second)
-				master, sentinels := findMaster(t, c), c.StandaloneAddresses()
+				master, sentinels := findMaster(t, c), c.SentinelAddresses()
+				if test.standalone {
+					sentinels = c.StandaloneAddresses()
+				}
 				if test.onlyMaster {
 					sentinels = sentinels[master-1 : master]
 				}

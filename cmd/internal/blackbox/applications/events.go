@@ -1,0 +1,154 @@
+package applications
+
+import (
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
+	"github.com/understudy-kv/understudy/kv/reply"
+	"github.com/understudy-kv/understudy/sim/check"
+)
+
+// The checks of the Sentinel port. The rules are in docs/sentinel.md.
+const (
+	// EventsConsistent requires that a subscriber of the Sentinel port receives only events, and that these lead from each
+	// master that its node names to the next.
+	EventsConsistent = "sentinel-events-consistent"
+	// SentinelsLeft requires that a node that is cut off keeps no subscriber at its Sentinel port.
+	SentinelsLeft = "cut-off-sentinels-left"
+	// FailoversObeyed requires that a successful SENTINEL FAILOVER changes the master.
+	FailoversObeyed = "failovers-obeyed"
+)
+
+// An eventTrail follows the master through the events of one subscription.
+type eventTrail struct {
+	// masters lists the standalone ports that the events have named since the last question. The last is the present master.
+	masters []string
+}
+
+// add takes the next event, and returns what is wrong with it.
+func (t *eventTrail) add(channel, payload string) (problem string) {
+	const addressWords = 2
+	words := strings.Fields(payload)
+	var named []string // the master before the event, and after it if that differs
+	switch at := slices.Index(words, "@"); {
+	case channel == "+new-epoch":
+		return ""
+	case channel == "+switch-master" && len(words) == 5:
+		named = words[1:]
+	case at > 0 && len(words) == at+4:
+		named = words[at+2:]
+	case len(words) >= 4 && words[0] == "master":
+		named = words[2:4]
+	default:
+		return "is not a Sentinel event"
+	}
+	if len(t.masters) > 0 && t.masters[len(t.masters)-1] != net.JoinHostPort(named[0], named[1]) {
+		problem = "contradicts the earlier events, which name the master " + t.masters[len(t.masters)-1]
+	}
+	for address := range slices.Chunk(named, addressWords) {
+		t.masters = append(t.masters, net.JoinHostPort(address[0], address[1]))
+	}
+	return problem
+}
+
+// A sentinelVisit is a time at which a node has answered a subscriber of its Sentinel port.
+type sentinelVisit struct {
+	node string
+	at   time.Duration // when the subscriber asked
+}
+
+// followEvents keeps a subscription to all channels of one Sentinel port, and compares the events with that port's answers.
+func (a *applications) followEvents(c *driver.Client, node driver.Node) {
+	for c.Timeout = patient; a.continues(c); c.SleepAbout(time.Second) {
+		var trail eventTrail
+		handle := func(v reply.Value) (isReply bool) {
+			texts := driver.Texts(v)
+			if len(texts) != 4 || texts[0] != "pmessage" {
+				return true
+			}
+			if problem := trail.add(texts[2], texts[3]); problem != "" {
+				c.Failf(EventsConsistent, "the message %q on %s from %s %s", texts[3], texts[2], node.SentinelAddress, problem)
+			}
+			return false
+		}
+		if !c.Connect() || !c.Converse(handle, driver.Read("PSUBSCRIBE", "*")) {
+			continue
+		}
+		visit(c, node.SentinelAddress, driver.Read("SENTINEL", "RESET", masterName)) // its event names the master
+		for c.Conn != nil && a.continues(c) {
+			c.Listen(pollTime, handle)
+			trail.masters = trail.masters[max(len(trail.masters)-1, 0):]
+			knowsMaster := len(trail.masters) > 0
+			master, _ := a.askSentinel(c, node.SentinelAddress, asking)
+			asked := c.Now()
+			if !c.Converse(handle, driver.Read("PING")) { // its reply follows the events that preceded the answer
+				break
+			}
+			a.visits = append(a.visits, sentinelVisit{node.Address, asked})
+			if knowsMaster && master != "" && !slices.Contains(trail.masters, master) {
+				c.Failf(EventsConsistent, "%s names the master %s, but has announced only %v", node.SentinelAddress, master, trail.masters)
+			}
+		}
+	}
+}
+
+// A failover is a SENTINEL FAILOVER that may have had an effect.
+type failover struct {
+	driver.Period
+	sentinel string
+	// ignored is set if it has succeeded, and its Sentinel has named the same master before and after.
+	ignored bool
+}
+
+// orderFailovers sends SENTINEL FAILOVER now and then, until the faults end.
+func (a *applications) orderFailovers(c *driver.Client) {
+	const pause = 15 * time.Second
+	for c.SleepAbout(pause); a.continues(c) && c.Now() < c.Duration; c.SleepAbout(pause) {
+		node := driver.Pick(c.Rand, c.Nodes())
+		if node.SentinelAddress == "" {
+			continue
+		}
+		began := c.Now()
+		before, _ := a.askSentinel(c, node.SentinelAddress, asking)
+		r := visit(c, node.SentinelAddress, driver.Write("SENTINEL", "FAILOVER", masterName))
+		if r.IsError() && slices.Contains([]string{"NOGOODSLAVE", "ERR"}, driver.ErrorCode(r.Value)) {
+			continue
+		}
+		after, _ := a.askSentinel(c, node.SentinelAddress, asking)
+		ignored := r.OK() && before != "" && before == after
+		a.failovers = append(a.failovers, failover{driver.Period{From: began, To: c.Now()}, node.Address, ignored})
+	}
+}
+
+// orderedFailover reports whether an operator has asked for a failover in a period.
+func (h *serviceHistory) orderedFailover(p driver.Period) bool {
+	return slices.ContainsFunc(h.failovers, func(f failover) bool { return f.Within(p).Length() >= 0 })
+}
+
+// checkFailovers allows the former master to return only because of a fault.
+func (h *serviceHistory) checkFailovers() (violations []check.Violation) {
+	for _, f := range h.failovers {
+		recent := h.faults.During(driver.Period{From: f.From - serviceTime, To: f.To})
+		if f.ignored && !slices.ContainsFunc(recent, func(one driver.Fault) bool { return one.Effect != driver.Election }) {
+			violations = append(violations, driver.NewViolation(FailoversObeyed, f.To,
+				"%s accepted SENTINEL FAILOVER, but still names the same master", f.sentinel))
+		}
+	}
+	return violations
+}
+
+func (h *serviceHistory) checkVisits() []check.Violation {
+	for _, v := range h.visits {
+		for _, f := range h.faults.List {
+			isLongCut := f.Effect == driver.CutOff && !f.Silent && f.Node == v.node && v.at >= f.From+staleTime && v.at+patient < f.To
+			if isLongCut && h.faults.KeepMajority(driver.Period{From: f.From, To: v.at}) {
+				return []check.Violation{driver.NewViolation(SentinelsLeft, v.at,
+					"%s still had a subscriber at its Sentinel port %v after it had been cut off", v.node, rounded(v.at-f.From))}
+			}
+		}
+	}
+	return nil
+}
