@@ -12,5 +12,5 @@ COPY --from=build /understudy /bin/understudy
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/ca-certificates.crt
 RUN mkdir -p /var/lib/understudy && chown 65532:65532 /var/lib/understudy
 USER 65532:65532
-EXPOSE 6379 7000 7100 7200
+EXPOSE 6379 7000 7100 7200 26379
 ENTRYPOINT ["understudy"]

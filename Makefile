@@ -45,12 +45,15 @@ build: ## build bin/understudy
 release: ## build archives, deb and rpm packages and checksums in bin/release; TARGETS=linux/amd64 builds only that one
 	GO='$(GO)' GOGC=400 cmd/release/release.sh bin/release $(TARGETS)
 
-# Redis's default port, unless something answers there.
-FREE_REDIS_PORT = $(shell bash -c ': </dev/tcp/127.0.0.1/6379' 2>/dev/null || echo 6379)
+# The default ports of Redis and Sentinel, unless something answers there.
+if-free = $(shell bash -c ': </dev/tcp/127.0.0.1/$(1)' 2>/dev/null || echo $(1))
+FREE_REDIS_PORT = $(call if-free,6379)
+FREE_SENTINEL_PORT = $(call if-free,26379)
 
-dev: build ## start NODES nodes in one process; applications connect to 6379 if it is free, and cluster clients to PORT
+dev: build ## start NODES nodes in one process; applications connect to 6379 or 26379 if they are free, and cluster clients to PORT
 	@echo "Port 6379 is $(if $(FREE_REDIS_PORT),free: applications can keep their default Redis address,taken: give applications the address below)."
-	bin/understudy dev --nodes $(NODES) --port $(PORT) --data-dir $(DATA) $(addprefix --standalone-port ,$(FREE_REDIS_PORT))
+	bin/understudy dev --nodes $(NODES) --port $(PORT) --data-dir $(DATA) $(addprefix --standalone-port ,$(FREE_REDIS_PORT)) \
+		$(addprefix --sentinel-port ,$(FREE_SENTINEL_PORT))
 
 # The tests have small heaps and make much garbage, so they too run faster with fewer collections.
 test check: export GOGC = 400

@@ -125,6 +125,28 @@ func TestEncoding(t *testing.T) {
 	}
 }
 
+// portsExample returns the example map with all optional ports of its first member.
+func portsExample() Map {
+	m := example()
+	m.Members[0].Replica, m.Members[0].Standalone, m.Members[0].Sentinel = "h:3", "h:4", "h:5"
+	return m
+}
+
+func TestEncodingOfPorts(t *testing.T) {
+	encoded := portsExample().Members[0].AppendTo(nil)
+	want := []byte{
+		13<<3 | 2, 3, 'h', ':', '3', // replica
+		14<<3 | 2, 3, 'h', ':', '4', // standalone
+		0x8a, 1, 3, 'h', ':', '5', // sentinel, field 17
+	}
+	if !slices.Equal(encoded[len(encoded)-len(want):], want) {
+		t.Errorf("encoded\n%v, the spec says that it ends in\n%v", encoded, want)
+	}
+	if got, err := DecodeMap(portsExample().AppendTo(nil)); err != nil || !reflect.DeepEqual(got, portsExample()) {
+		t.Errorf("decoded %+v, %v", got, err)
+	}
+}
+
 func TestDecoding(t *testing.T) {
 	for _, want := range []Map{example(), movedExample()} {
 		m, err := DecodeMap(want.AppendTo(nil))
@@ -182,6 +204,7 @@ func ids(n int) (list []NodeID) {
 func FuzzDecodeMap(f *testing.F) {
 	f.Add(example().AppendTo(nil))
 	f.Add(movedExample().AppendTo(nil))
+	f.Add(portsExample().AppendTo(nil))
 	f.Add([]byte{4<<3 | 2, 3, 1<<3 | 2, 1, 0x80})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		m, err := DecodeMap(b)

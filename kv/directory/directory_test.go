@@ -193,6 +193,17 @@ func TestBootstrapDropsReplicaPorts(t *testing.T) {
 	}
 }
 
+// Below its feature level, a replica that runs an older release would skip the Sentinel port.
+func TestSentinelPortNeedsItsLevel(t *testing.T) {
+	member := ring.Member{ID: 1, Address: "a1", Standalone: "a1:6379", Sentinel: "a1:26379"}
+	for level, want := range map[uint64]string{SentinelPortLevel - 1: "", SentinelPortLevel: member.Sentinel} {
+		m, refusal := Apply(cluster(t, 2, steps(Steps{Level: level})), Command{Kind: Announce, Member: member})
+		if got := m.Members[0]; refusal != nil || got.Sentinel != want || got.Standalone != member.Standalone {
+			t.Errorf("level %d: the member is %+v, %v", level, got, refusal)
+		}
+	}
+}
+
 // A node at address b starts with an empty disk and --replace 3. If it has already replaced node 3 once, as node 4, it
 // now replaces node 4.
 func TestLeftoverReplace(t *testing.T) {

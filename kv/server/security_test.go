@@ -100,7 +100,7 @@ func TestOpenPortsWarning(t *testing.T) {
 
 func TestOpenReplicaPortWarning(t *testing.T) {
 	var said strings.Builder
-	nodeConfig{listen: "127.0.0.1:7100", redis: "127.0.0.1:7000", replica: optionalPort{listen: ":7300"}, log: slog.New(slog.NewTextHandler(&said, nil))}.warnIfOpen()
+	nodeConfig{listen: "127.0.0.1:7100", redis: "127.0.0.1:7000", optional: [optionalPortCount]portSetting{replicaPort: {listen: ":7300"}}, log: slog.New(slog.NewTextHandler(&said, nil))}.warnIfOpen()
 	if !strings.Contains(said.String(), "ports=*:7300") {
 		t.Errorf("said %q", said.String())
 	}

@@ -31,6 +31,9 @@ const replicaPortOffset = 300
 // standalonePortOffset is the distance from a node's Redis port to its standalone port.
 const standalonePortOffset = 400
 
+// sentinelPortOffset is the distance from a node's Redis port to its Sentinel port.
+const sentinelPortOffset = 500
+
 // nodeDir returns the data directory of a node in a dev cluster.
 func nodeDir(data string, id ring.NodeID) string { return filepath.Join(data, fmt.Sprint("node-", id)) }
 
@@ -121,7 +124,7 @@ func devPort(t *testing.T) int {
 }
 
 func reserveDevPorts(first int) bool {
-	for _, offset := range []int{0, peerPortOffset, replicaPortOffset, standalonePortOffset} {
+	for _, offset := range []int{0, peerPortOffset, replicaPortOffset, standalonePortOffset, sentinelPortOffset} {
 		for i := range 3 {
 			if !processes.Reserve(first + offset + i) {
 				return false

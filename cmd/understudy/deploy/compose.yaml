@@ -27,6 +27,7 @@ x-environment: &environment
   UNDERSTUDY_DATA_DIR: /var/lib/understudy
   UNDERSTUDY_JOIN: node1:7100,node2:7100,node3:7100
   UNDERSTUDY_LISTEN_STANDALONE: 0.0.0.0:6379
+  UNDERSTUDY_LISTEN_SENTINEL: 0.0.0.0:26379 # not published, because it answers with names of the Compose network
   UNDERSTUDY_HTTP: 0.0.0.0:7200
   UNDERSTUDY_MAX_MEMORY: auto # keys and values may use about half of mem_limit
 

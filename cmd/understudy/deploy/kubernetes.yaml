@@ -1,6 +1,6 @@
 # A three-node cluster. docs/kubernetes.md explains how to start, scale and update it.
 
-# Gives each pod a DNS name, so that nodes and Go clients can find it.
+# Gives each pod a DNS name, so that nodes, Go clients and Sentinel clients can find it.
 apiVersion: v1
 kind: Service
 metadata:
@@ -11,6 +11,7 @@ spec:
   selector: {app.kubernetes.io/name: understudy}
   ports:
     - {name: nodes, port: 7100, targetPort: nodes}
+    - {name: sentinel, port: 26379, targetPort: sentinel}
 ---
 # For Redis clients: any ready node answers for any key.
 apiVersion: v1
@@ -21,6 +22,7 @@ spec:
   selector: {app.kubernetes.io/name: understudy}
   ports:
     - {name: standalone, port: 6379, targetPort: standalone}
+    - {name: sentinel, port: 26379, targetPort: sentinel} # for Sentinel clients that accept only one address
     - {name: redis, port: 7000, targetPort: redis} # for cluster clients
 ---
 apiVersion: policy/v1
@@ -79,6 +81,8 @@ spec:
             - {name: UNDERSTUDY_ADVERTISE, value: "$(POD).understudy-nodes.$(NAMESPACE).svc:7100"}
             - {name: UNDERSTUDY_ADVERTISE_REDIS, value: "$(POD).understudy-nodes.$(NAMESPACE).svc:7000"}
             - {name: UNDERSTUDY_ADVERTISE_STANDALONE, value: "$(POD).understudy-nodes.$(NAMESPACE).svc:6379"}
+            - {name: UNDERSTUDY_ADVERTISE_SENTINEL, value: "$(POD).understudy-nodes.$(NAMESPACE).svc:26379"}
+            - {name: UNDERSTUDY_SENTINEL_LOGIN, value: required} # or optional, if clients have no password for their Sentinels
             - {name: UNDERSTUDY_HTTP, value: "0.0.0.0:7200"}
             - {name: UNDERSTUDY_DATA_DIR, value: /var/lib/understudy}
             - {name: UNDERSTUDY_SECRET_FILE, value: /etc/understudy/secret}
@@ -86,6 +90,7 @@ spec:
             - {name: UNDERSTUDY_MAX_MEMORY, value: auto} # keys and values may use about half of limits.memory
           ports:
             - {name: standalone, containerPort: 6379}
+            - {name: sentinel, containerPort: 26379}
             - {name: redis, containerPort: 7000}
             - {name: nodes, containerPort: 7100}
             - {name: http, containerPort: 7200}

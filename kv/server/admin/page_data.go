@@ -43,6 +43,7 @@ type pageNode struct {
 	ID       ring.NodeID `json:"id"`
 	Address  string      `json:"address"`
 	Redis    string      `json:"redis"`
+	Sentinel string      `json:"sentinel,omitempty"` // the address of its Sentinel port
 	Zone     string      `json:"zone"`
 	State    string      `json:"state"`
 	Answered bool        `json:"answered"`
@@ -99,7 +100,8 @@ func encodePage(o *Observation, self actors.NodeID) []byte {
 	for _, n := range s.Nodes {
 		a, answered := v.Answers[n.ID]
 		d.Nodes = append(d.Nodes, pageNode{
-			ID: n.ID, Address: n.Address, Redis: n.Redis, Zone: n.Zone, State: n.DescribeWithMarks(), Answered: answered, Up: n.State == "up",
+			ID: n.ID, Address: n.Address, Redis: n.Redis, Sentinel: n.SentinelAddress, Zone: n.Zone,
+			State: n.DescribeWithMarks(), Answered: answered, Up: n.State == "up",
 			Version: a.Process.Version, Uptime: a.Process.Uptime.Seconds(), Commands: a.Process.Commands, Failures: a.Process.Failures,
 			DataBytes: a.DataBytes(), MaxMemory: a.MaxMemory, DiskFree: a.Disk.Free, DiskSize: a.Disk.Capacity,
 			SyncLatency: n.SyncLatency, SlowDisk: n.SlowDisk, Lagging: n.Lagging,

@@ -72,7 +72,9 @@ type Node struct {
 	ReplicaAddress string `json:"replicaAddress,omitempty"`
 	// StandaloneAddress is the address of its standalone port, if it has one.
 	StandaloneAddress string `json:"standaloneAddress,omitempty"`
-	State             string `json:"state"` // up, leaving, recovering, waiting, or no answer
+	// SentinelAddress is the address of its Sentinel port, if it has one.
+	SentinelAddress string `json:"sentinelAddress,omitempty"`
+	State           string `json:"state"` // up, leaving, recovering, waiting, or no answer
 	// Unreachable reports that the node gave no answer although other nodes hear it.
 	Unreachable bool `json:"unreachable,omitempty"`
 	// Lagging reports that one of its replicas does not keep up with its leader.
@@ -206,7 +208,8 @@ const NoAnswer = "no answer"
 // Node describes one member.
 func (v View) Node(m ring.Member) Node {
 	n := Node{
-		ID: m.ID, Address: m.Address, Redis: m.Redis, ReplicaAddress: m.Replica, StandaloneAddress: m.Standalone, State: "up",
+		ID: m.ID, Address: m.Address, Redis: m.Redis, State: "up",
+		ReplicaAddress: m.Replica, StandaloneAddress: m.Standalone, SentinelAddress: m.Sentinel,
 		Zone: m.Zone, Membership: m.State.String(), Replaces: m.Replaces, Down: m.Down, Dead: v.Dead(m), Avoided: m.Avoided,
 	}
 	if n.Down && !n.Dead {

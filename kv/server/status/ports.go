@@ -27,6 +27,7 @@ func (s Cluster) OpenPortNotes() (notes []string) {
 	for _, n := range s.Nodes {
 		local := setup.IsLoopback(n.Address) && setup.IsLoopback(n.Redis) && (!n.HasReplicaPort() || setup.IsLoopback(n.ReplicaAddress))
 		local = local && (!n.HasStandalonePort() || setup.IsLoopback(n.StandaloneAddress))
+		local = local && (n.SentinelAddress == "" || setup.IsLoopback(n.SentinelAddress))
 		if len(n.OpenPorts) == 0 || (len(n.OpenPorts) == 2 && local) {
 			continue
 		}

@@ -126,7 +126,7 @@ func resolveNodes(m ring.Map, names []string) (ids []ring.NodeID, _ error) {
 		var found []ring.NodeID
 		isNamed := func(address string) bool { return setup.Canonical(address) == setup.Canonical(name) }
 		for _, member := range m.Members {
-			if slices.ContainsFunc([]string{member.Address, member.Redis, member.Replica, member.Standalone}, isNamed) {
+			if slices.ContainsFunc([]string{member.Address, member.Redis, member.Replica, member.Standalone, member.Sentinel}, isNamed) {
 				found = append(found, member.ID)
 			}
 		}
@@ -327,7 +327,11 @@ func (v clusterView) members() []memberStatus {
 func (s membership) print(out io.Writer) error {
 	printWarnings(out, s.Warnings)
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	ports := portColumns{slices.ContainsFunc(s.Nodes, memberStatus.HasReplicaPort), slices.ContainsFunc(s.Nodes, memberStatus.HasStandalonePort)}
+	var nodes []status.Node
+	for _, n := range s.Nodes {
+		nodes = append(nodes, n.Node)
+	}
+	ports := portColumnsOf(nodes)
 	hasRoles := slices.ContainsFunc(s.Nodes, func(n memberStatus) bool { return n.roles() != "" })
 	rolesCell := func(text string) string {
 		if !hasRoles {
@@ -339,7 +343,7 @@ func (s membership) print(out io.Writer) error {
 	for _, n := range s.Nodes {
 		fmt.Fprintf(w, "%d\t%s\t%s\t%d\t%d\t%d\t%d\t%s\t%s%s\n", n.ID, textCell(n.Address), textCell(n.Zone),
 			n.Replicas, n.Leads, n.Incoming, n.Outgoing, textCell(n.Directory), n.Describe(),
-			ports.cells(n.ReplicaAddress, n.StandaloneAddress)+rolesCell(n.roles()))
+			ports.cells(n.Node)+rolesCell(n.roles()))
 	}
 	printMoves(w, s.Moves)
 	return w.Flush()

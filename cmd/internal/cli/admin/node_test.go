@@ -224,6 +224,10 @@ func TestAdminVerbs(t *testing.T) {
 		{name: "avoid all", first: healthy, do: change(avoid, "1", "2", "3"), flags: wait, changes: true, says: "partition 0: the leader may stay"},
 		{name: "allow", first: single(func(c *scriptedCluster) { c.m.Members[1].Avoided = true }), do: change(allow, "2"), changes: true,
 			says: "node 2 may lead again"},
+		{name: "Sentinel port", first: single(func(c *scriptedCluster) { c.m.Members[1].Sentinel = "n2:26379" }), do: list(0),
+			says: "STANDALONE-PORT…SENTINEL-PORT…n2:6379…n2:26379"},
+		{name: "named by its Sentinel port", first: single(func(c *scriptedCluster) { c.m.Members[0].Sentinel = "n1:26379" }),
+			do: change(lead, "n1:26379"), says: "node 1 is the leader"},
 		{name: "roles", first: single(func(c *scriptedCluster) { c.m.Members[1].Avoided, c.m.Members[2].SlowDisk = true, true }), do: list(0),
 			says: "ROLES…master\n2…avoided\n3…slow disk\n4"},
 

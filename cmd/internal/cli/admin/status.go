@@ -69,18 +69,38 @@ func (r statusReport) print(out io.Writer, s status.Cluster) error {
 	return printLinks(out, s.Links)
 }
 
-// portColumns selects the optional ports that a table of nodes shows. They come last, so that the other columns keep
-// their positions for scripts.
-type portColumns struct{ replica, standalone bool }
+// A portColumn shows the nodes' addresses of one optional port.
+type portColumn struct {
+	heading string
+	address func(status.Node) string
+}
 
-func (shown portColumns) headings() string { return shown.cells("REPLICA-PORT", "STANDALONE-PORT") }
+// portColumns are the optional ports that a table of nodes shows. They come last, so that the other columns keep their
+// positions for scripts.
+type portColumns []portColumn
 
-func (shown portColumns) cells(replica, standalone string) (text string) {
-	if shown.replica {
-		text += "\t" + textCell(replica)
+// portColumnsOf returns the columns of the ports that at least one node has.
+func portColumnsOf(nodes []status.Node) portColumns {
+	all := portColumns{
+		{"REPLICA-PORT", func(n status.Node) string { return n.ReplicaAddress }},
+		{"STANDALONE-PORT", func(n status.Node) string { return n.StandaloneAddress }},
+		{"SENTINEL-PORT", func(n status.Node) string { return n.SentinelAddress }},
 	}
-	if shown.standalone {
-		text += "\t" + textCell(standalone)
+	return slices.DeleteFunc(all, func(column portColumn) bool {
+		return !slices.ContainsFunc(nodes, func(n status.Node) bool { return column.address(n) != "" })
+	})
+}
+
+func (shown portColumns) headings() (text string) {
+	for _, column := range shown {
+		text += "\t" + column.heading
+	}
+	return text
+}
+
+func (shown portColumns) cells(n status.Node) (text string) {
+	for _, column := range shown {
+		text += "\t" + textCell(column.address(n))
 	}
 	return text
 }
@@ -92,13 +112,12 @@ func printStatus(out io.Writer, s status.Cluster, replicas bool) error {
 	printWarnings(out, s.BypassWarnings())
 	printRemarks(out, "NOTE", s.OpenPortNotes())
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	ports := portColumns{slices.ContainsFunc(s.Nodes, status.Node.HasReplicaPort), slices.ContainsFunc(s.Nodes, status.Node.HasStandalonePort)}
+	ports := portColumnsOf(s.Nodes)
 	fmt.Fprintf(w, "NODE\tADDRESS\tREDIS\tSTATE%s\n", ports.headings())
 	for _, n := range s.Nodes {
-		fmt.Fprintf(w, "%d\t%s\t%s\t%s%s\n", n.ID, textCell(n.Address), textCell(n.Redis), n.DescribeWithMarks(),
-			ports.cells(n.ReplicaAddress, n.StandaloneAddress))
+		fmt.Fprintf(w, "%d\t%s\t%s\t%s%s\n", n.ID, textCell(n.Address), textCell(n.Redis), n.DescribeWithMarks(), ports.cells(n))
 	}
-	printMaster(w, s, ports.standalone)
+	printMaster(w, s, slices.ContainsFunc(s.Nodes, status.Node.HasStandalonePort))
 	if e := s.Eviction; e != nil {
 		fmt.Fprintf(w, "\nEviction: %s, for %s\n", e.Policy, textCell(e.Scope))
 	}

@@ -7,7 +7,7 @@ import { showLinks } from './links.js'
 /**
  * @typedef {{id: number, address: string, redis: string, zone: string, state: string, answered: boolean, up: boolean,
  *   version: string, uptime: number, commands: number, failures: number, dataBytes: number, maxMemory: number,
- *   diskFree: number, diskSize: number, syncLatency: number, slowDisk: boolean, lagging: boolean}} Member
+ *   diskFree: number, diskSize: number, syncLatency: number, slowDisk: boolean, lagging: boolean, sentinel?: string}} Member
  * @typedef {{node: number, state: string, lag?: number, moving?: 'in' | 'out'}} Replica
  * @typedef {{id: number, slots: [number, number], available: boolean, leader: number, keys: number, commit: number,
  *   move?: string, replicas: Replica[]}} Partition
@@ -194,6 +194,7 @@ function showNodes(c) {
     { title: 'State', cell: (n) => el('td', { class: !n.answered ? 'bad' : !n.up || n.lagging || n.slowDisk ? 'warn' : '' }, n.state) },
     { title: 'Sentinel', hidden: !c.master, cell: (n) => text(n.id === c.master ? 'master' : '') },
     { title: 'Address', cell: (n) => el('td', { class: 'text', title: `${n.address}; Redis clients: ${n.redis}` }, n.address) },
+    { title: 'Sentinel port', hidden: !c.nodes.some((n) => n.sentinel), cell: (n) => text(n.sentinel ?? '') },
     { title: 'Zone', hidden: !c.nodes.some((n) => n.zone), cell: (n) => text(n.zone) },
     { title: 'Replicas', numeric: true, cell: (n) => number(replicas.get(n.id)?.holds) },
     { title: 'Leads', numeric: true, cell: (n) => number(replicas.get(n.id)?.leads) },
