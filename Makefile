@@ -176,11 +176,14 @@ libraries: build ## client libraries against three processes whose leader is kil
 	cd kv/internal/compat/libraries && npm ci --ignore-scripts --no-audit --no-fund && $(GO) vet . && \
 		$(STATICCHECK) . && $(GO) test -count=1 -v .
 
+# How many runs of Sentinel clients share the machine. They mostly wait.
+PARALLEL ?= 10
+
 apps: build ## real applications, or only APP, against three processes whose leader is killed; see docs/internals/testing.md
 	kv/internal/compat/apps/install.sh
 	cd kv/internal/compat/apps && $(GO) vet ./... && $(STATICCHECK) ./... && \
 		$(GO) build -o $(CURDIR)/bin/apps/driver ./drivers && \
-		$(GO) test -count=1 -timeout 90m -v -run 'TestApps/$(APP)' . $(if $(PARTITIONS),-partitions '$(PARTITIONS)')
+		$(GO) test -count=1 -timeout 90m -parallel $(PARALLEL) -v -run 'TestApps/$(APP)' . $(if $(PARTITIONS),-partitions '$(PARTITIONS)')
 
 record: ## record golden traces and summaries anew; read the diff before committing
 	$(GO) test ./raft ./sim/campaign -rewrite
