@@ -37,6 +37,7 @@ const (
 	noKeyOrGroup    = "NOGROUP No such key %s"
 	noGroup         = "NOGROUP No such consumer group %s"
 	groupGone       = "NOGROUP the consumer group this client was blocked on no longer exists"
+	streamGone      = "UNBLOCKED the stream key no longer exists"
 	groupExists     = "BUSYGROUP Consumer Group name already exists"
 	badEntriesRead  = "ERR value for ENTRIESREAD must be positive or -1"
 	badSubcommand   = "ERR unknown subcommand or wrong number of arguments for %s"

@@ -1,6 +1,8 @@
 package redis
 
 import (
+	"bytes"
+	"fmt"
 	"math"
 	"slices"
 	"time"
@@ -312,17 +314,38 @@ func Available(c collection.Collection, condition string, limit int) int {
 	return 0
 }
 
-// AfterWaiting adjusts the reply of a command that has waited for streams. If its group existed when the command began
-// and is now missing, the error says that the group is gone, whether or not the key still exists.
+// AfterWaiting adjusts the reply of a command that has waited for streams, and whose group existed when it began. The error
+// then says that the stream has been replaced, or that the group is gone.
 func (c *Command) AfterWaiting(encoded []byte) []byte {
 	v, _, err := reply.First(encoded)
-	if text := string(v.Text); err != nil || !v.IsError() || !c.Is(Write) || (text != WrongType && !isNoKeyOrGroup(text)) {
+	var w reply.Writer
+	switch text := string(v.Text); {
+	case err != nil || !v.IsError() || !c.Is(Write):
+		return encoded
+	case text == WrongType:
+		w.Error(streamGone)
+	case isNoKeyOrGroup(text):
+		w.Error(groupGone)
+	default:
 		return encoded
 	}
-	var w reply.Writer
-	w.Error(groupGone)
 	return w.Buf
 }
+
+// KeyWithoutGroup returns the key whose group is missing, if that is the error in a reply of XREADGROUP. The error does not
+// show whether the key still exists.
+func KeyWithoutGroup(keys [][]byte, encoded []byte) (key []byte, found bool) {
+	for _, key := range keys {
+		named := "-" + fmt.Sprintf(noKeyOrGroup, fmt.Sprintf("'%s' or consumer group '", key))
+		if bytes.HasPrefix(encoded, []byte(named)) {
+			return key, true
+		}
+	}
+	return nil, false
+}
+
+// StreamGoneReply returns the error for a consumer whose stream was deleted while it waited.
+func StreamGoneReply() []byte { return []byte("-" + streamGone + "\r\n") }
 
 func isNoKeyOrGroup(text string) bool {
 	_, matches := loggedError{logged: noKeyOrGroup}.match(text)

@@ -341,7 +341,7 @@ func (t *ticket) popDone(pop *Call) {
 		t.joined = pop.ticket == nil // otherwise the leader has seen the result, and needs no Leave
 		results := servedResults(pop.Results)
 		w.call.Repeated = len(results) - 1
-		w.finish(w.afterWaiting(results), nil)
+		w.finishWithPop(results)
 		return
 	case pop.Err == errParked && w.step == message.Try: // it has served as a Join
 		t.sentAt = p.actor.now

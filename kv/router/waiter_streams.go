@@ -75,10 +75,27 @@ func (l *line) conditionBytes() int {
 	return message.WaiterBytes(l.conditions)
 }
 
-// afterWaiting returns the results for the caller of a waiter whose pop has ended it.
-func (w *waiter) afterWaiting(results []kv.Result) []kv.Result {
-	if w.resolved != nil && results[0].Code == kv.Failed {
-		results[0].Value = redis.Lookup(w.resolved).AfterWaiting(results[0].Value)
+// finishWithPop ends a waiter with the results of its pop. If a consumer's group is gone, the error depends on whether its
+// stream still exists, which takes another read.
+func (w *waiter) finishWithPop(results []kv.Result) {
+	if w.resolved == nil || results[0].Code != kv.Failed {
+		w.finish(results, nil)
+		return
 	}
-	return results
+	command := redis.Lookup(w.resolved)
+	wait, _ := command.Wait(w.resolved)
+	key, groupIsGone := redis.KeyWithoutGroup(wait.Keys, results[0].Value)
+	results[0].Value = command.AfterWaiting(results[0].Value)
+	if !groupIsGone {
+		w.finish(results, nil)
+		return
+	}
+	w.pop = w.newPop(kv.Op{Kind: kv.Exists, DB: w.call.Ops[0].DB, Key: key}, func(read *Call) {
+		w.pop = nil
+		if len(read.Results) == 1 && read.Results[0].Type != collection.StreamType {
+			results[0].Value = redis.StreamGoneReply()
+		}
+		w.finish(results, nil)
+	})
+	w.call.actor.submit(w.pop)
 }

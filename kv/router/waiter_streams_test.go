@@ -69,6 +69,10 @@ func TestAGroupReaderLearnsThatItsGroupIsGone(t *testing.T) {
 		w.do(eve, "XGROUP CREATE b g $ MKSTREAM", "+OK")
 		reader := w.do(ann, "XREADGROUP GROUP g c BLOCK 0 STREAMS b >", "parked")
 		w.start(eve, command)
-		w.expect(3*time.Second, reader, "-NOGROUP the consumer group this client was blocked on no longer exists")
+		want := "-UNBLOCKED the stream key no longer exists"
+		if command == "XGROUP DESTROY b g" {
+			want = "-NOGROUP the consumer group this client was blocked on no longer exists"
+		}
+		w.expect(3*time.Second, reader, want)
 	}
 }

@@ -87,7 +87,7 @@ func (l *lane) watchStreams(e *operation) {
 					l.fail(check.WaitersServed, fmt.Sprintf("client %d missed the entry 1-%d while it was blocked\nrequest: %v", l.clientNumber(), e.unseen, c))
 				}
 			}
-			if bytes.Contains(result.Value, []byte("was blocked on")) { // the checks compare the reply with the store's
+			if bytes.Contains(result.Value, []byte("no longer exists")) { // the checks compare the reply with the store's
 				result.Value = fmt.Appendf(nil, "-NOGROUP No such key '%s' or consumer group 'g' in XREADGROUP with GROUP option\r\n", op.Key)
 			}
 		}

@@ -326,11 +326,15 @@ func (s *streams) wakeFollowers(c *driver.Client, some []*streamHistory, waiters
 
 // dismissConsumer deletes the group or the stream of a blocked consumer, which must receive the error of docs/streams.md.
 func dismissConsumer(c *driver.Client, some []*streamHistory, w *driver.Waiter, running *sync.WaitGroup) {
-	const dismissed = "NOGROUP the consumer group this client was blocked on no longer exists"
+	const groupGone = "NOGROUP the consumer group this client was blocked on no longer exists"
+	const streamGone = "UNBLOCKED the stream key no longer exists"
+	deletesKey := c.Rand.IntN(2) == 0
 	seen, one := &driver.WaitControl{}, consumeStreams(w.Client, some, []string{"BLOCK", "0"}).Command
 	w.Block(running, one, seen, func(r driver.Result) {
-		if r.OK() || (r.Outcome == driver.Rejected && string(r.Text) != dismissed) {
-			w.Failf(driver.WaitsEnd, "%s returned %s instead of %q", one, driver.Show(r.Value), dismissed)
+		// If the node cannot read the key's type in time, it reports only that the group is gone.
+		isRight := string(r.Text) == groupGone || (deletesKey && string(r.Text) == streamGone)
+		if r.OK() || (r.Outcome == driver.Rejected && !isRight) {
+			w.Failf(driver.WaitsEnd, "%s returned %s instead of the error for a deleted group or stream", one, driver.Show(r.Value))
 		}
 	})
 	w.AwaitParked()
@@ -339,7 +343,10 @@ func dismissConsumer(c *driver.Client, some []*streamHistory, w *driver.Waiter, 
 	}
 	c.Linger()
 	key := driver.Pick(c.Rand, some).key
-	removal := driver.Pick(c.Rand, []driver.Command{driver.Write("DEL", key), driver.Write("XGROUP", "DESTROY", key, streamGroup)})
+	removal := driver.Write("XGROUP", "DESTROY", key, streamGroup)
+	if deletesKey {
+		removal = driver.Write("DEL", key)
+	}
 	if c.Send(c.DrawWay(), removal)[0].OK() && !c.Eventually(func() bool { return !w.Blocked }) {
 		c.Failf(driver.WaitsEnd, "client %s is still blocked in %s after %s", w.Name, one, removal)
 	}
