@@ -41,6 +41,7 @@ type Status struct {
 	Delivered Index // the last entry returned in Output.Committed
 	Durable   Index
 	Last      Index
+	LastTerm  Term  // of the entry at Last
 	Snapshot  Index // index of the newest snapshot; zero if there is none
 	First     Index // index of the log's first entry, if the log is not empty
 	// LogBytes is the size of the log, including the entries kept for Config.TrailingBytes.
@@ -78,6 +79,7 @@ func (r *Replica) Status() (s Status) {
 func (r *Replica) FillStatus(s *Status) {
 	s.ID, s.Role, s.Vote, s.Leader = r.config.ID, r.role.kind(), r.vote, r.role.leader(r.config.ID)
 	s.Commit, s.Delivered, s.Durable, s.Last = r.commit, r.delivered, r.saves.durable, r.log.last()
+	s.LastTerm = r.log.term(s.Last)
 	s.Snapshot, s.First, s.LogBytes = r.snapshot.Index, r.log.first(), r.log.bytes
 	s.Damaged, s.Refused = r.damagedOnDisk(), r.refused
 	s.Configuration, s.Configured = r.configuration(), r.members.lastChange()

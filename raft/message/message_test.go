@@ -75,7 +75,7 @@ func fullStatus() message.Status {
 			ID: 2, Role: raft.Leader, Vote: raft.Vote{Term: 3, For: 4}, Leader: 5, Commit: 6, Delivered: 7, Durable: 8,
 			Last: 9, Snapshot: 10, First: 11, LogBytes: 12,
 			Configuration: raft.Configuration{Voters: []raft.ID{1, 2}, Learners: []raft.ID{3}},
-			Configured:    13, TransferTarget: 14, Damaged: true, Quiesced: true, Refused: 15, LeaderCommit: 21,
+			Configured:    13, TransferTarget: 14, Damaged: true, Quiesced: true, Refused: 15, LeaderCommit: 21, LastTerm: 22,
 		},
 		Summary: message.Summary{Items: 16, Hash: 17},
 		Stopped: "why", SessionReads: message.SessionReads{AsFollower: 18, AsLeader: 19, Redirected: 20},

@@ -95,6 +95,7 @@ func (s Status) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 32, s.Summary.Placed)
 	b = field.AppendNumber(b, 50, s.Summary.Evicted)
 	b = field.AppendBytes(b, 51, []byte(s.Summary.Eviction))
+	b = field.AppendNumber(b, 41, uint64(s.Raft.LastTerm))
 	b = field.AppendNumber(b, 40, uint64(s.Raft.LeaderCommit))
 	return field.AppendNumber(b, 27, s.SessionReads.Redirected)
 }
@@ -175,6 +176,8 @@ func DecodeStatus(b []byte) (Status, error) {
 			s.Summary.Evicted = d.Uint()
 		case 51:
 			s.Summary.Eviction = string(d.Bytes())
+		case 41:
+			s.Raft.LastTerm = raft.Term(d.Uint())
 		case 40:
 			s.Raft.LeaderCommit = raft.Index(d.Uint())
 		}

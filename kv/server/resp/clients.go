@@ -10,7 +10,6 @@ import (
 
 	"github.com/understudy-kv/understudy/kv/pubsub"
 	"github.com/understudy-kv/understudy/kv/redis"
-	"github.com/understudy-kv/understudy/ring"
 )
 
 // RESET
@@ -70,42 +69,6 @@ func readWrite(r *request) {
 func asking(r *request) {
 	r.conn.options.asking = true
 	r.out.OK()
-}
-
-// WAIT numreplicas timeout
-//
-// Every acknowledged write is already on a majority of its replicas, so there is nothing to wait for.
-func wait(r *request) {
-	_, okCount := redis.ParseInt(r.args[1])
-	timeout, okTimeout := redis.ParseInt(r.args[2])
-	switch {
-	case !okCount:
-		r.fail(redis.NotAnInteger)
-	case !okTimeout:
-		r.fail("ERR timeout is not an integer or out of range")
-	case timeout < 0:
-		r.fail("ERR timeout is negative")
-	default:
-		r.out.Integer(int64(r.conn.ackedReplicas()))
-	}
-}
-
-// ackedReplicas returns how many replicas other than the leader are guaranteed to hold every acknowledged write.
-func (c *conn) ackedReplicas() int {
-	m := c.server.config.Store.Map()
-	if m.Partitions() == 0 {
-		return 0
-	}
-	least := len(m.Owners[0])
-	for _, o := range m.Owners {
-		least = min(least, len(o))
-	}
-	for _, move := range m.Moves { // the move may already be complete
-		if move.Partition != ring.Directory {
-			least = min(least, len(move.To))
-		}
-	}
-	return least / 2
 }
 
 // setInfo changes what CLIENT LIST shows of a client.
@@ -249,11 +212,24 @@ func (c *conn) infoLine(now time.Time) string {
 	flags, queued, counts := c.flags(), c.queued.Load(), c.subscriptions.counts()
 	idle := now.Sub(time.Unix(0, c.lastActive.Load()))
 	return fmt.Sprintf("id=%d addr=%s laddr=%s fd=-1 name=%s age=%d idle=%d flags=%s db=%d sub=%d psub=%d ssub=%d "+
-		"multi=%d cmd=%s user=%s redir=%d resp=%d lib-name=%s lib-ver=%s\n",
+		"multi=%d %s cmd=%s user=%s redir=%d resp=%d lib-name=%s lib-ver=%s\n",
 		c.id, c.socket.RemoteAddr(), c.socket.LocalAddr(), name,
 		int64(now.Sub(c.created).Seconds()), max(0, int64(idle.Seconds())), flags, db,
-		counts[pubsub.Channel], counts[pubsub.Pattern], counts[pubsub.Shard], queued, current, c.userName(),
+		counts[pubsub.Channel], counts[pubsub.Pattern], counts[pubsub.Shard], queued, c.describeMemory(), current, c.userName(),
 		c.tracking.mode.Load().redirectID(), protocol, library, version)
+}
+
+// describeMemory returns the fields of CLIENT LIST about memory. A connection's small buffers count only in the total.
+func (c *conn) describeMemory() string {
+	c.queue.mu.Lock()
+	arguments, replies := c.queue.bytes, len(c.queue.waiting)
+	c.queue.mu.Unlock()
+	c.account.mu.Lock()
+	held, kept := c.account.held, c.account.keptBytes
+	c.account.mu.Unlock()
+	input, output := held[incomingPool], held[replyPool]+held[commonPool]-kept
+	return fmt.Sprintf("qbuf=%d qbuf-free=0 argv-mem=%d obl=0 oll=%d omem=%d tot-mem=%d",
+		input, arguments, replies, output, input+int64(arguments)+output+kept)
 }
 
 // flags returns the letters with which CLIENT LIST describes the state of a connection.

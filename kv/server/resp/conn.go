@@ -205,6 +205,7 @@ func (c *conn) read() (int, error) {
 	if n > 0 {
 		now := time.Now()
 		c.lastActive.Store(now.UnixNano())
+		c.server.sampleRates(now)
 		c.server.received.Add(uint64(n))
 		c.replies.extendWriteDeadline(now)
 		c.noteProgress(n, now)

@@ -82,5 +82,5 @@
 //	Pushes            pushes.go, hub.go, subscribe.go, notifications.go, tracking*.go, monitor.go
 //	Users             permissions.go, users.go, acl*.go
 //	Finding a node    cluster.go, replication.go, sentinel*.go
-//	Administration    clients.go, pause.go, settings.go, eviction.go, info.go, stats.go, failures.go, slowlog.go, sync.go
+//	Administration    clients.go, pause.go, settings.go, eviction.go, info.go, stats.go, rates.go, failures.go, slowlog.go, sync.go, wait.go
 package resp

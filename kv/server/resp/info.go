@@ -2,6 +2,7 @@ package resp
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"net"
 	"os"
@@ -13,8 +14,10 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/server/resp/internal/parser"
+	"github.com/understudy-kv/understudy/kv/wire"
 )
 
 // INFO [section [section ...]]
@@ -119,12 +122,32 @@ func infoPersistence(b *strings.Builder, c *conn) {
 	fmt.Fprintf(b, "rdb_bgsave_in_progress:0\r\n")
 	fmt.Fprintf(b, "rdb_last_save_time:%d\r\n", time.Now().Unix())
 	fmt.Fprintf(b, "aof_enabled:1\r\n")
+	fmt.Fprintf(b, "aof_rewrite_in_progress:0\r\n")
+	status := c.server.diskStatus()
+	for _, name := range []string{"rdb_last_bgsave_status", "aof_last_bgrewrite_status", "aof_last_write_status"} {
+		fmt.Fprintf(b, "%s:%s\r\n", name, status)
+	}
+}
+
+// diskStatus returns "err" while the node's disk is full or does not respond, and otherwise "ok".
+func (s *Server) diskStatus() string {
+	if s.config.Directory == nil {
+		return "ok"
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), infoTimeout)
+	defer cancel()
+	node, _ := s.config.Directory.Status(ctx, actors.NodeID(s.config.Self)) // a busy node is no failure of its disk
+	if node.Stuck || node.Disk.State >= wire.DiskFull {
+		return "err"
+	}
+	return "ok"
 }
 
 func infoStats(b *strings.Builder, c *conn) {
 	s := c.server
 	fmt.Fprintf(b, "total_connections_received:%d\r\n", s.accepted.sinceReset())
 	fmt.Fprintf(b, "total_commands_processed:%d\r\n", s.commands.sinceReset())
+	infoRates(b, s)
 	fmt.Fprintf(b, "total_net_input_bytes:%d\r\n", s.received.sinceReset())
 	fmt.Fprintf(b, "total_net_output_bytes:%d\r\n", s.sent.sinceReset())
 	fmt.Fprintf(b, "rejected_connections:%d\r\n", s.rejected.sinceReset())
@@ -151,6 +174,9 @@ func infoReplication(b *strings.Builder, c *conn) {
 		fmt.Fprintf(b, "role:master\r\n")
 	}
 	fmt.Fprintf(b, "connected_slaves:0\r\n")
+	fmt.Fprintf(b, "master_failover_state:no-failover\r\n")
+	fmt.Fprintf(b, "master_repl_offset:0\r\n") // as in a Redis without replicas, because each partition has its own log
+	fmt.Fprintf(b, "repl_backlog_active:0\r\n")
 }
 
 func infoCluster(b *strings.Builder, c *conn) {

@@ -1,10 +1,6 @@
 package resp
 
-import (
-	"strconv"
-
-	"github.com/understudy-kv/understudy/kv/redis"
-)
+import "strconv"
 
 // ROLE
 //
@@ -31,30 +27,4 @@ func role(r *request) {
 	w.Count(port)
 	w.Text(state)
 	w.Integer(0)
-}
-
-// WAITAOF numlocal numreplicas timeout
-//
-// Every acknowledged write has been synced by a majority of its replicas, so there is nothing to wait for. One member
-// of that majority counts as the local copy.
-func waitAOF(r *request) {
-	local, okLocal := redis.ParseInt(r.args[1])
-	replicas, okReplicas := redis.ParseInt(r.args[2])
-	timeout, okTimeout := redis.ParseInt(r.args[3])
-	switch {
-	case !okLocal:
-		r.fail(redis.NotAnInteger)
-	case local != 0 && local != 1:
-		r.fail("ERR value is out of range, value must between 0 and 1")
-	case !okReplicas || replicas < 0:
-		r.fail("ERR value is out of range, must be positive")
-	case !okTimeout:
-		r.fail("ERR timeout is not an integer or out of range")
-	case timeout < 0:
-		r.fail("ERR timeout is negative")
-	default:
-		r.out.Array(2)
-		r.out.Integer(1)
-		r.out.Count(r.conn.ackedReplicas())
-	}
 }

@@ -15,6 +15,7 @@ import (
 type commandStats struct {
 	byCommand      []callCounts // by [command.number]
 	expiredAtReset atomic.Uint64
+	rates          rates
 
 	mu     sync.Mutex
 	errors map[string]uint64 // by error code

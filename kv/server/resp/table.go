@@ -45,9 +45,9 @@ func genericCommands() []*command {
 		define("scan cursor [MATCH pattern] [COUNT count] [TYPE type]", -2, readonly|barrier, noKeys, scanKeys,
 			"Iterates over the keys in the database."),
 		define("wait numreplicas timeout", 3, 0, noKeys, wait,
-			"Returns the minimum number of replicas that hold the connection's writes."),
+			"Waits until a number of replicas hold the connection's writes."),
 		define("waitaof numlocal numreplicas timeout", 4, noscript, noKeys, waitAOF,
-			"Returns 1, and the minimum number of other replicas that have synced the connection's writes."),
+			"Waits until a number of other replicas have synced the connection's writes."),
 		define("randomkey", 1, readonly|barrier, noKeys, randomKey,
 			"Returns a random key from the database."),
 	)
