@@ -175,7 +175,7 @@ func clientList(r *request) {
 	}
 	var b strings.Builder
 	now := time.Now()
-	for _, c := range r.conn.server.findClients(keep) {
+	for _, c := range r.conn.findVisible(keep) {
 		if !c.queue.broken.Load() { // a killed client is gone at once, although its goroutines may still run
 			b.WriteString(c.infoLine(now))
 		}
@@ -256,7 +256,7 @@ func clientKill(r *request) {
 		return
 	}
 	s := r.conn.server
-	found := s.findClients(func(c *conn) bool { return filter.matches(c) && (c != r.conn || !filter.skipCaller) })
+	found := r.conn.findVisible(func(c *conn) bool { return filter.matches(c) && (c != r.conn || !filter.skipCaller) })
 	for _, c := range found {
 		if c == r.conn {
 			r.closeAfter = true
