@@ -208,10 +208,11 @@ const (
 	// kind and the following ones need [ApplicationLevel].
 	Swap
 
-	// Eval runs a script: see [Script.Op], [Op.ScriptHash], [Op.ScriptKeys], [Op.ScriptArgs] and [Op.SetCensus]. Unless
-	// it is in a transaction, it is the only operation of its caller. The result's Value is the reply, as for a Do, and
-	// may be an error even if the code is OK. The result also has [Result.DeniedCall], [Result.ListedReads] and
-	// [Result.ListedCalls]. This kind and the following ones need [ApplicationLevel].
+	// Eval runs a script: see [Script.Op], [Op.ScriptHash], [Op.ScriptKeys], [Op.ScriptArgs], [Op.AddCount] and
+	// [Op.SetCensus]. Unless it is in a transaction, it is the only operation of its caller. The result's Value is the
+	// reply, as for a Do, and may be an error even if the code is OK. The result also has [Result.DeniedCall],
+	// [Result.ListedReads], [Result.ListedCalls] and [Result.MissingCount].
+	// This kind and the following ones need [ApplicationLevel].
 	Eval
 	// EvalReadOnly is an Eval of a script that must not write.
 	EvalReadOnly
@@ -490,5 +491,5 @@ const (
 	Internal           // the code of the Redis command has a bug
 	DiskFull           // it may need more disk space, and a node has none
 	MissingScript      // the store lacks the text of a script, and has run no operation of that caller
-	Elsewhere          // a script has used a key of another partition
+	Elsewhere          // a script has used a key of another partition, or needs a [Result.MissingCount]
 )

@@ -34,7 +34,8 @@ const (
 	// StandaloneLevel closes gaps to a standalone Redis. It has keyspace notifications, the order of small hashes and
 	// integer sets, and more commands. The directory group records standalone ports.
 	StandaloneLevel = 11
-	// AvailabilityLevel has eviction. The directory group records which members should not lead.
+	// AvailabilityLevel has eviction, and PUBLISH counts its receivers in scripts.
+	// The directory group records which members should not lead.
 	AvailabilityLevel = 12
 	// Level is the highest level that this release supports.
 	Level = AvailabilityLevel

@@ -16,7 +16,8 @@ type Program struct {
 	layout       ring.Layout
 	lastTime     int64 // scriptState.lastTime when the round began
 	scans        programScans
-	attempts     int // of the round so far
+	attempts     int                // of the round so far
+	counter      func(Audience) int // or nil
 
 	ops int // the number of operations in the current call
 

@@ -110,7 +110,7 @@ func HasScript(ops []Op) bool {
 }
 
 // UsesOtherPartition reports whether the results of one caller say that a script was undone, because it needs keys of
-// another partition.
+// another partition, or a [Result.MissingCount].
 func UsesOtherPartition(results []Result) bool {
 	return slices.ContainsFunc(results, func(r Result) bool { return r.Code == Elsewhere })
 }

@@ -51,6 +51,10 @@ func (r *scriptRun) Call(args [][]byte, resp3 bool) []byte {
 		w.Error(problem)
 		return w.Buf
 	}
+	if row.Publishes() && r.hasCounts() && !r.room.machine.ResultUnused() {
+		r.publish(row, t.Ops, w)
+		return w.Buf
+	}
 	if problem := r.runOps(t.Ops); problem != "" {
 		w.Error(problem)
 		return w.Buf

@@ -5,12 +5,11 @@ import (
 	"encoding/binary"
 	"math"
 
-	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/reply"
 )
 
-// Replicas do not know the subscribers. The front end therefore counts them just before it submits a script that may ask,
-// and the counts travel with the script through the log.
+// At [StandaloneLevel], the front end counts the subscribers of all channels just before it submits a script that may ask
+// for them, and that census travels with the script through the log. Later levels use script_counts.go instead.
 
 // MaxCensusBytes limits the counts that one script carries.
 const MaxCensusBytes = 64 << 10
@@ -34,21 +33,18 @@ func (o *Op) SetCensus(channels []string, counts []int) {
 // census returns the encoded counts of [Op.SetCensus], or nothing.
 func (o *Op) census() []byte { return o.Expected }
 
-// pubsub answers PUBSUB NUMSUB.
-func (r *scriptRun) pubsub(args [][]byte, w *reply.Writer) {
+// answerFromCensus answers PUBSUB NUMSUB.
+func (r *scriptRun) answerFromCensus(channels [][]byte, w *reply.Writer) {
 	census := r.op.census()
-	switch {
-	case !redis.EqualFold(args[1], "numsub"):
-		w.Error("ERR This Redis command is not allowed from script")
-	case len(census) == 0:
+	if len(census) == 0 {
 		w.Error("ERR PUBSUB NUMSUB needs a script from a Redis client that has NUMSUB in its text, and at most 64 KiB of subscribed channel names")
-	default:
-		w.Array(2 * len(args[2:]))
-		for _, channel := range args[2:] {
-			r.charge(1 + (len(census)+len(channel))/8)
-			w.Bulk(channel)
-			w.Integer(subscribersIn(census, channel))
-		}
+		return
+	}
+	w.Array(2 * len(channels))
+	for _, channel := range channels {
+		r.charge(1 + (len(census)+len(channel))/8)
+		w.Bulk(channel)
+		w.Integer(subscribersIn(census, channel))
 	}
 }
 

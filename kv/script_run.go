@@ -34,7 +34,8 @@ type scriptRun struct {
 	flags    lua.Flags
 	refusal  Code // the code that refuses commands which need more space, until the first write; or zero
 
-	firstDenial acl.Denial // see [Result.DeniedCall]
+	firstDenial  acl.Denial // see [Result.DeniedCall]
+	missingCount Audience   // see [Result.MissingCount]
 }
 
 // A scriptRoom is memory that successive scripts reuse.
@@ -97,6 +98,7 @@ func (s *Store) eval(o *Op) Result {
 	}
 	result := Result{Code: end.code, Value: out.Buf[start:], Steps: int32(used)}
 	result.setDeniedCall(r.firstDenial)
+	result.setMissingCount(r.missingCount)
 	s.replies = out
 	if len(out.Buf) > table.ChunkBytes {
 		s.replies.Buf = nil // the result keeps it

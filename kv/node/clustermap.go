@@ -55,7 +55,7 @@ func (n *Node) adopt(ctx actors.Context, m ring.Map) {
 	n.config.Map, n.owners = m, m.Owners
 	n.leaders = slices.Concat(n.leaders, make([]ring.NodeID, len(m.Owners)-len(n.leaders)))
 	n.space.planner.SetPartitions(m.Span())
-	if len(m.Owners) > 1 {
+	if needsCoordinator(&m) {
 		to := n.local(wire.CoordinatorName)
 		ctx.Send(to, n.clusterMap(ctx, to))
 	}

@@ -194,6 +194,7 @@ var pinned = []struct {
 		"29" + "a00101" + "a80102" + "5801" + "980101",
 	},
 	{wire.CensusRequest{ID: 1, Names: []string{"a", ""}, Kind: 2, Pattern: "*"}, "2a" + "0801" + "120161" + "1200" + "1802" + "22012a"},
+	{wire.CensusRequest{ID: 1, Names: []string{"pa"}, Kind: wire.ClusterAudiences}, "2a" + "0801" + "12027061" + "1804"},
 	{wire.Census{ID: 1, Names: []string{"a"}, Counts: []uint64{0, 2}}, "2b" + "0801" + "120161" + "1a020002"},
 }
 

@@ -31,7 +31,8 @@ const (
 	mapInterval = 500 * time.Millisecond
 )
 
-// An Actor serves the requests of a [Hub]. It sets no timer and sends nothing while it has no subscribers.
+// An Actor serves the requests of a [Hub]. It sets no timer and sends nothing while it has no subscribers, unless
+// it is counting the subscribers of other nodes.
 type Actor struct {
 	config      Config
 	now         time.Duration
@@ -53,6 +54,7 @@ type Actor struct {
 	tracking      tracking
 	recent        recentChanges
 	censuses      []*census
+	late          []actors.NodeID // see audiences.go
 }
 
 // A connState is the part of a [Conn] that belongs to the actor.
@@ -101,9 +103,13 @@ func (a *Actor) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 	case *census:
 		a.beginCensus(ctx, m)
 	case wire.CensusRequest:
-		ctx.Send(from, a.answer(m))
+		if m.Kind == wire.ClusterAudiences {
+			a.countEverywhere(ctx, from, m)
+		} else {
+			ctx.Send(from, a.answer(m))
+		}
 	case wire.Census:
-		a.receiveCensus(from.Node, m)
+		a.receiveCensus(ctx, from.Node, m)
 	case statsRequest:
 		s, t := &a.subscriptions, &a.tracking
 		m.done(Stats{len(s[Channel].list), len(s[Pattern].list), len(s[Shard].list), t.keys, t.items, len(t.prefixes.list)})
@@ -129,7 +135,7 @@ func (a *Actor) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		a.progress = false
 		a.waiting = slices.DeleteFunc(a.waiting, func(c *Conn) bool { return a.advance(ctx, c) })
 	}
-	if len(a.waiting)+len(a.censuses) > 0 {
+	if len(a.waiting)+len(a.censuses)+len(a.late) > 0 {
 		a.setTimer(ctx)
 	}
 }
@@ -147,7 +153,8 @@ func (a *Actor) tick(ctx actors.Context) {
 		a.maintain(ctx, a.changes[p], a.tracking.follows(p))
 	}
 	a.deliverPending(ctx) // a cursor that blocked pending messages may have been stopped
-	a.finishCensuses()
+	a.finishCensuses(ctx)
+	a.probeLateNodes(ctx)
 	a.narrowSelection()
 }
 

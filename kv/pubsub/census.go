@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/wire"
 )
@@ -21,6 +22,9 @@ const (
 type census struct {
 	Question
 	done func(Answer)
+	// In a census for scripts, the answer goes to an actor instead of done: see audiences.go.
+	asker   actors.Ref
+	askerID uint64
 
 	request  wire.CensusRequest
 	answer   Answer
@@ -33,20 +37,23 @@ func (c *census) String() string { return fmt.Sprintf("Ask %d %q", c.About, c.Na
 
 func (a *Actor) beginCensus(ctx actors.Context, c *census) {
 	c.request, c.deadline = wire.CensusRequest{ID: ctx.Rand(), Kind: uint8(c.Kind), Pattern: "*"}, a.now+censusTimeout
+	if c.isForScripts() {
+		c.request.Kind, c.request.Pattern = wire.NodeAudiences, ""
+	}
 	if c.About == Counts {
 		c.request.Names, c.answer.Counts = c.Names, make([]int, len(c.Names))
 	} else if c.Pattern != nil {
 		c.request.Pattern = *c.Pattern
 	}
 	if c.About == Counts && len(c.Names) == 0 {
-		c.done(c.answer)
+		a.finishCensus(ctx, c)
 		return
 	}
 	c.add(a.answer(c.request))
 	a.censuses = append(a.censuses, c)
 	if c.Local {
 		c.sent = true
-		a.finishCensuses()
+		a.finishCensuses(ctx)
 		return
 	}
 	ctx.Send(a.config.Maps, wire.MapRequest{})
@@ -58,16 +65,25 @@ func (a *Actor) sendCensuses(ctx actors.Context) {
 	for _, c := range a.censuses {
 		for _, m := range a.clusterMap.Members {
 			if node := actors.NodeID(m.ID); !c.sent && a.enabled() && node != ctx.Self().Node && !m.Down {
-				c.awaited = append(c.awaited, node)
+				if !c.isForScripts() || !slices.Contains(a.late, node) {
+					c.awaited = append(c.awaited, node)
+				}
 				ctx.Send(actors.Ref{Node: node, Name: Name}, c.request)
 			}
 		}
 		c.sent = true
 	}
-	a.finishCensuses()
+	a.finishCensuses(ctx)
 }
 
 func (a *Actor) answer(q wire.CensusRequest) wire.Census {
+	if q.Kind == wire.NodeAudiences {
+		m := wire.Census{ID: q.ID, Counts: make([]uint64, len(q.Names))}
+		for i, name := range q.Names {
+			m.Counts[i] = a.sizeOf(kv.Audience(name))
+		}
+		return m
+	}
 	s, m := &a.subscriptions[q.Kind], wire.Census{ID: q.ID}
 	if len(q.Names) > 0 {
 		m.Counts = make([]uint64, len(q.Names))
@@ -87,14 +103,15 @@ func (a *Actor) answer(q wire.CensusRequest) wire.Census {
 	return m
 }
 
-func (a *Actor) receiveCensus(from actors.NodeID, m wire.Census) {
+func (a *Actor) receiveCensus(ctx actors.Context, from actors.NodeID, m wire.Census) {
+	a.late = slices.DeleteFunc(a.late, func(node actors.NodeID) bool { return node == from })
 	for _, c := range a.censuses {
 		if i := slices.Index(c.awaited, from); i >= 0 && c.request.ID == m.ID {
 			c.awaited = slices.Delete(c.awaited, i, i+1)
 			c.add(m)
 		}
 	}
-	a.finishCensuses()
+	a.finishCensuses(ctx)
 }
 
 func (c *census) add(m wire.Census) {
@@ -105,14 +122,22 @@ func (c *census) add(m wire.Census) {
 }
 
 // finishCensuses answers the questions that are complete or out of time.
-func (a *Actor) finishCensuses() {
+func (a *Actor) finishCensuses(ctx actors.Context) {
 	a.censuses = slices.DeleteFunc(a.censuses, func(c *census) bool {
 		if (!c.sent || len(c.awaited) > 0) && a.now < c.deadline {
 			return false
 		}
-		slices.Sort(c.answer.Names)
-		c.answer.Names = slices.Compact(c.answer.Names)
-		c.done(c.answer)
+		a.finishCensus(ctx, c)
 		return true
 	})
+}
+
+func (a *Actor) finishCensus(ctx actors.Context, c *census) {
+	if c.isForScripts() {
+		a.answerAsker(ctx, c)
+		return
+	}
+	slices.Sort(c.answer.Names)
+	c.answer.Names = slices.Compact(c.answer.Names)
+	c.done(c.answer)
 }

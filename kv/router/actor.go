@@ -206,6 +206,7 @@ type Actor struct {
 	waiters         list[*waiter]
 	waiting         waitingLoad
 	service         serviceState
+	counts          countState
 
 	requests  requestTable
 	streams   streamOrder
@@ -252,6 +253,8 @@ func (a *Actor) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		}
 	case message.Response:
 		a.receive(ctx, from, m)
+	case wire.Census:
+		a.receiveCounts(m)
 	case *Confirmation:
 		a.submitConfirmation(m)
 	case Resume:
@@ -333,6 +336,7 @@ func (a *Actor) Flush(ctx actors.Context) {
 	a.timers.advance(ctx, a.now)
 	a.refreshMap(ctx)
 	a.verifyTokens(ctx)
+	a.askForCounts(ctx)
 	a.startRuns()
 	for i := 0; i < len(a.dirty); i++ { // it may grow meanwhile
 		a.dirty[i].dirty = false
@@ -417,7 +421,7 @@ func (a *Actor) holdings() Holdings {
 	for _, p := range a.destinations() {
 		queued.calls, queued.bytes = queued.calls+p.pending.calls, queued.bytes+p.pending.bytes
 		sent.calls, sent.bytes = sent.calls+p.inFlightLoad.calls, sent.bytes+p.inFlightLoad.bytes
-		if p != a.coordinator || a.layout.Span() > 1 { // a single partition needs no coordinator
+		if p != a.coordinator || a.layout.Span() > 1 { // a single partition rarely needs the coordinator
 			h.Room = min(h.Room, p.maxInFlight)
 		}
 		if p.session != nil {

@@ -152,7 +152,7 @@ func (c *Call) batchable(write bool) bool {
 	if c.Stream == 0 || c.unbatched || c.keyless() {
 		return false
 	}
-	if c.lackingBytes > 0 {
+	if c.lackingBytes > 0 || c.awaitsCounts() {
 		return false
 	}
 	s := c.actor.config.Scale

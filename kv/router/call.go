@@ -128,6 +128,8 @@ type callState struct {
 	upload  *upload // set from uploading until the Join has ended
 	owner   *Call   // set for a piece: the call that is being uploaded
 	singles []*Call // set in divided
+
+	counted *countedCall // nil unless its scripts need numbers of subscribers
 }
 
 // A form is what earlier requests of a call have shown about how to send it. Restarts change it, and it lasts until the
@@ -231,6 +233,7 @@ func (a *Actor) route(c *Call) {
 	if c.Stream != 0 && !c.keyless() {
 		a.streams.add(c, a.orderScope(c))
 	}
+	a.predictCounts(c)
 	if c.blockedBy == 0 {
 		a.release(c)
 	} else {

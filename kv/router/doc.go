@@ -23,6 +23,7 @@
 //	awaitingToken       the check of its session token    Actor.verifyTokens          routing
 //	awaitingLevel       a higher feature level            Actor.resume                routing
 //	awaitingRoom        memory for its reply: room.go     Actor.grantRoom             routing
+//	awaitingCounts      subscriber counts: counts.go      Actor.endQuestion           headOfStream, or see below
 //	headOfStream        the start of an ordered run       Actor.startRuns             routing
 //	queuedRead          a leader with room                partition.sendFrom          atLeader, batched, uploading
 //	queuedWrite         a leader with room, and a serial  partition.sendFrom          atLeader, batched, uploading, throttled
@@ -38,7 +39,8 @@
 //	resendingToReplica  the choice of a replica           partition.sendSessionReads  atReplica
 //
 // A call is ready when it has a partition and waits for no other call of its stream. Then partition.enqueue moves it to
-// awaitingRoom, awaitingLevel, readingParts, divided, awaitingFreshness, queuedForReplica, queuedRead or queuedWrite.
+// awaitingCounts, awaitingRoom, awaitingLevel, readingParts, divided, awaitingFreshness, queuedForReplica, queuedRead or
+// queuedWrite.
 //
 // Actor.route moves a call that is not ready to awaitingMap, awaitingToken, awaitingLevel, blocking or awaitingStream. It
 // moves the first call of an ordered stream to headOfStream. Later, Actor.startRuns makes that call ready or batched.
@@ -87,6 +89,6 @@
 //	The cluster map       clustermap.go, level.go, layout.go, moving.go, service.go
 //	Reads at replicas     direct.go, confirmation.go, follower.go, replicas.go, readsession.go, staleness.go, token.go, watermark.go
 //	Across partitions     spanning.go, fanout.go, twice.go, scan.go, published.go
-//	Special commands      large.go, script.go, waiter*.go, tickets.go
+//	Special commands      large.go, script.go, counts.go, audiences.go, waiter*.go, tickets.go
 //	Administration        admincall.go, inquiry.go
 package router

@@ -65,6 +65,7 @@ func (a *Actor) finish(c *Call, err error) {
 	}
 	a.pending--
 	c.dependent.remove()
+	c.forgetCounts()
 	if c.home != nil {
 		c.home.pending.remove(c)
 	}

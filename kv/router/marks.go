@@ -21,6 +21,8 @@ const (
 	markReadChanged      = "client/changed-between-reads"
 	markBlocked          = "client/blocked"
 	markScriptAttached   = "client/script-attached"
+	markCountMissing     = "client/script-lacks-count"
+	markUnpredictable    = "client/script-unpredictable"
 	markMisplaced        = "client/misplaced"
 	markWaiterMoved      = "client/waiter-moved"
 	markPremature        = "client/partition-below-level"
@@ -40,6 +42,8 @@ func Marks() []actors.Mark {
 		{Name: markUploaded, Meaning: "a large command was sent in pieces"},
 		{Name: markScriptAttached, Meaning: "a call was resent with the text of a script that its store lacked"},
 		{Name: markScriptSpans, Meaning: "a script was resent to the coordinator because it used a key of another partition"},
+		{Name: markCountMissing, Meaning: "a script was undone and resent because it needed a number of subscribers"},
+		{Name: markUnpredictable, Meaning: "a router gave up predicting the channels of a script, and used the coordinator"},
 		{Name: markReadChanged, Meaning: "a key changed between the two passes of a read across partitions"},
 		{Name: markMisplaced, Meaning: "a call reached a partition from which one of its keys had moved"},
 		{Name: markWaiterMoved, Meaning: "a blocked client followed its keys to other partitions"},

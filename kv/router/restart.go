@@ -22,6 +22,8 @@ const (
 	lacksScript
 	// spansPartitions: a store has undone a script that used a key of another partition. That is final, too.
 	spansPartitions
+	// lacksCount: a store has undone a script that needed a number of subscribers. That is final, too.
+	lacksCount
 	// keysChanged: a key has changed between the two passes of a [doubleRead].
 	keysChanged
 	// sessionExpired: the store has forgotten the write session, and [Call.neverRanBefore] holds.
@@ -53,6 +55,9 @@ func (a *Actor) restart(c *Call, why restartReason) {
 	case needsRoom:
 		c.bounced = true
 		c.unbatched = c.unbatched || c.blockedBy == 0
+		a.predictCounts(c) // an earlier member of its batch may have shown what its scripts need
+	case lacksCount:
+		a.recount(c)
 	case batchLacksLevel:
 		c.unbatched = c.unbatched || c.blockedBy == 0
 	case lacksScript:
@@ -70,8 +75,8 @@ func (a *Actor) restart(c *Call, why restartReason) {
 		c.moveTo(awaitingStream)
 	case why == lacksGroups || why == lacksLevel:
 		a.holdBack(c)
-	case why == lacksScript || why == spansPartitions || why == misplaced: // it may share a command with the calls behind it
-		a.release(c)
+	case why == lacksScript || why == spansPartitions || why == lacksCount || why == misplaced:
+		a.release(c) // it may share a command with the calls behind it
 	case why == sessionExpired: // it has waited longer than the writes that were never sent
 		c.moveToFront(queuedWrite)
 	default:
@@ -105,7 +110,7 @@ func (c *Call) restartReason(results []kv.Result) restartReason {
 	case c.isBatch(): // each member has a reason of its own
 		return noRestart
 	case c.needsCoordinator(results):
-		return spansPartitions
+		return c.whyUndone(results)
 	case c.needsScripts(results):
 		return lacksScript
 	case hadUsualLimits && a.maps.current.Level >= kv.LargeLevel && slices.ContainsFunc(results, a.needsMoreRoom):
@@ -125,7 +130,7 @@ func (b *batch) restartReason(m batchMember) restartReason {
 	sharedLimits := b.parted || !b.write
 	switch {
 	case c.needsCoordinator(results) && stoppedBehind:
-		return spansPartitions
+		return c.whyUndone(results)
 	case c.needsScripts(results):
 		return lacksScript
 	case c.blockedBy > 0: // a member before it has been restarted

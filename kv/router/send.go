@@ -14,6 +14,8 @@ func (p *partition) enqueue(c *Call) {
 	p = c.partition
 	c.readyAt = p.actor.now
 	switch {
+	case c.awaitsCounts():
+		c.moveTo(awaitingCounts)
 	case c.lackingBytes > 0:
 		p.actor.awaitRoom(c)
 	case c.isSpanningSeries() && !p.actor.suitsRound(c):

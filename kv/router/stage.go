@@ -19,6 +19,7 @@ const (
 	awaitingToken
 	awaitingLevel
 	awaitingRoom
+	awaitingCounts
 	headOfStream
 
 	// Each of these stages has a queue in every partition.

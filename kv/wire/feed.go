@@ -277,8 +277,15 @@ func readFeedHead(d *field.Reader, feed *FeedID, id *uint64, from, to *Cursor) {
 // MaxCensusNames is the maximum number of names in a [CensusRequest] or a [Census].
 const MaxCensusNames = 1 << 20
 
+// The kinds of a [CensusRequest] whose names are each a [kv.Audience]. They need [kv.AvailabilityLevel].
+const (
+	NodeAudiences    = 3 // the node counts its own subscriptions
+	ClusterAudiences = 4 // the node asks all nodes, and adds up their counts
+)
+
 // A CensusRequest asks a node about its subscriptions of one kind: 0 for channels, 1 for patterns and 2 for shard
-// channels. It asks for the number of subscribers of each of Names, or else for all names that match Pattern.
+// channels. It asks for the number of subscribers of each of Names, or else for all names that match Pattern. The kind
+// may also be [NodeAudiences] or [ClusterAudiences].
 type CensusRequest struct {
 	ID      uint64
 	Kind    uint8
@@ -303,7 +310,7 @@ func DecodeCensusRequest(b []byte) (q CensusRequest, err error) {
 		case 2:
 			q.Names = readName(&d, q.Names)
 		case 3:
-			q.Kind = uint8(d.Int(2))
+			q.Kind = uint8(d.Int(ClusterAudiences))
 		case 4:
 			q.Pattern = string(d.Bytes())
 		}

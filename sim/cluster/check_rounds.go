@@ -18,9 +18,6 @@ const markCoordinatorBug = "coordinator/command-panicked"
 
 // watchRounds adds the checks of work across partitions.
 func (r *run) watchRounds() {
-	if r.places.Partitions() == 1 && !r.elastic() {
-		return
-	}
 	r.monitor.rounds = check.NewRounds(r.monitor.contract, r.places.Partitions(), func(partition int) check.Store {
 		return r.withFirstLevel(newMachine(r.plan), partition).(check.Store)
 	})
@@ -37,7 +34,7 @@ func (r *run) watchRounds() {
 
 // lockedPartition returns a partition whose log has left a key locked, or -1.
 func (r *run) lockedPartition() int {
-	for p := 0; r.monitor.rounds != nil && p < len(r.groupMap().Owners); p++ {
+	for p := 0; p < len(r.groupMap().Owners); p++ {
 		if r.monitor.rounds.Locked(p) {
 			return p
 		}

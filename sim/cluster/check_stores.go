@@ -127,7 +127,7 @@ func (m *observedMachine) endEntry(e raft.Entry, result []byte) {
 	switch {
 	case m.group != check.DirectoryGroup:
 		m.monitor.contract.EntryApplied(m.group, e, result)
-		if first && m.monitor.rounds != nil {
+		if first {
 			m.monitor.rounds.EntryCommitted(m.group, e, result)
 		}
 	case first:

@@ -31,7 +31,8 @@ const (
 
 // checkRoundDrills runs the drills for work across partitions.
 func (r *run) checkRoundDrills() {
-	if r.plan.Work.Families() > 0 && r.monitor.rounds != nil && r.plan.Volume() == 0 && r.runsDrills() {
+	maySpan := r.places.Partitions() > 1 || r.elastic()
+	if r.plan.Work.Families() > 0 && maySpan && r.plan.Volume() == 0 && r.runsDrills() {
 		r.play(r.roundDrills())
 	}
 }

@@ -13,7 +13,7 @@
 //   - generator.go generates the load, with the mixes of spanning.go and worker.go. redisbenchmark.go uses
 //     redis-benchmark instead.
 //   - report.go prints the results, and chart.go draws them.
-//   - keyspace.go compares work across partitions with its baselines.
+//   - keyspace.go compares work across partitions with its baselines. publishing.go has its scripts that publish.
 //
 // # Memory and disk
 //

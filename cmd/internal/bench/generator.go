@@ -84,12 +84,16 @@ type generator []*loadConn
 
 // newGenerator opens a connection for each route. They are closed when ctx ends.
 func newGenerator(ctx context.Context, t *target, routes []route, w workload) (g generator, err error) {
-	reads, err := ReadShare(w.Mix)
+	reads := 0
+	script, publishes := publishingScripts[w.Mix]
+	if !publishes {
+		script = map[string]string{scriptMix: limiterScript, jobMix: jobScript}[w.Mix]
+		reads, err = ReadShare(w.Mix)
+	}
 	if err != nil {
 		return nil, err
 	}
 	value := processes.AppendBulk(nil, randomValue(w.ValueBytes))
-	script := map[string]string{scriptMix: limiterScript, jobMix: jobScript}[w.Mix]
 	for i, r := range routes {
 		c, err := processes.DialAs(ctx, r.address, t.tls, t.password)
 		if err == nil && script != "" {
@@ -99,6 +103,9 @@ func newGenerator(ctx context.Context, t *target, routes []route, w workload) (g
 			return nil, err
 		}
 		g = append(g, &loadConn{conn: c, workload: w, route: r, reads: reads, value: value})
+		if publishes {
+			g[i].call = publishingCall(w.Mix)
+		}
 		if w.Mix == moveMix {
 			g[i].mover = newMover(i, w.Pipeline)
 		}
@@ -192,6 +199,7 @@ type loadConn struct {
 	route     route
 	reads     int    // percent
 	value     []byte // encoded, and shared by all connections
+	call      []byte // only in the mixes whose scripts publish
 	mover     *mover // only in the mixes lmove and worker
 	unwritten []int  // the keys that are left in the mix fill
 
@@ -267,6 +275,8 @@ func (c *loadConn) encode() {
 		case moveMix, workerMix:
 			text = append(text, c.mover.move...)
 			continue
+		case notifyMix, countMix, sequenceMix:
+			text = processes.AppendBulk(append(text, c.call...), key)
 		case jobMix:
 			text = append(text, jobCall...)
 		default:

@@ -3,6 +3,7 @@ package bench
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -12,7 +13,7 @@ import (
 // Keyspace measures what order and atomicity across partitions cost. Each load takes turns with its baseline.
 type Keyspace struct {
 	Options
-	From        string   // the binary of another release, to compare single commands with; none if empty
+	From        string   // the binary of another release, for the groups single and publish; none if empty
 	Loads       []string // a subset of [KeyspaceLoads]
 	Connections int
 	Pipeline    int
@@ -22,7 +23,7 @@ type Keyspace struct {
 }
 
 // KeyspaceLoads are the groups of rows that [Keyspace] can measure.
-var KeyspaceLoads = []string{"single", "pipeline", msetMix, moveMix, jobMix}
+var KeyspaceLoads = []string{"single", "pipeline", msetMix, moveMix, jobMix, publishingLoads}
 
 // A KeyspaceRow compares a load with its baseline.
 type KeyspaceRow struct {
@@ -52,6 +53,14 @@ func (f *Keyspace) pairs() []keyspacePair {
 		{msetMix, "MSET of 2 keys", "SET", msetMix, 1, nil},
 		{moveMix, "LMOVE, hot list", "SET", moveMix, 1, nil},
 		{jobMix, "script, 25 calls", "SET", jobMix, 1, nil},
+		{publishingLoads, "no PUBLISH", "other release", scriptMix, 1, older},
+		{publishingLoads, "no PUBLISH, piped", "other release", scriptMix, f.Pipeline, older},
+		{publishingLoads, "count discarded", "other release", notifyMix, 1, older},
+		{publishingLoads, "discarded, piped", "other release", notifyMix, f.Pipeline, older},
+		{publishingLoads, "count used", "other release", countMix, 1, older},
+		{publishingLoads, "used, piped", "other release", countMix, f.Pipeline, older},
+		{publishingLoads, "name from INCR", "other release", sequenceMix, 1, older},
+		{publishingLoads, "INCR, piped", "other release", sequenceMix, f.Pipeline, older},
 	}, func(p keyspacePair) bool {
 		return !slices.Contains(f.Loads, p.group) || (p.other == older && f.From == "")
 	})
@@ -89,9 +98,19 @@ func (f *Keyspace) Measure(ctx context.Context, out, progress io.Writer) error {
 		fmt.Fprintln(out, "The last column is the CPU time of the busiest node, in microseconds per operation.")
 		fmt.Fprintf(out, line, "load", "op/s", "p99 ms", "CPU", "baseline", "op/s", "CPU", "ratio", "CPU ratio", "busiest")
 	}
+	subscribed := false
 	for _, p := range pairs {
 		load := single
 		load.Mix, load.Pipeline = p.mix, p.pipeline
+		if p.group == publishingLoads {
+			load.Keys = subscribedChannels
+		}
+		if p.group == publishingLoads && !subscribed { // these rows come last, so the subscribers affect no others
+			subscribed = true
+			if err := errors.Join(sides[current].subscribe(ctx), sides[p.other].subscribe(ctx)); err != nil {
+				return err
+			}
+		}
 		measured, baseline := contender{sides[current], load}, contender{sides[current], single}
 		if p.other != nil {
 			baseline = contender{sides[p.other], load}

@@ -104,6 +104,10 @@ func (a *Actor) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		a.receiveResponse(from, m)
 	case wire.NodeStatus:
 		a.mover.survey.receive(ring.NodeID(from.Node), m)
+	case wire.Census:
+		if a.round != nil {
+			a.round.audiences.receive(m)
+		}
 	case StatusRequest:
 		ctx.Send(from, a.status())
 	case tick:

@@ -29,6 +29,7 @@ type round struct {
 	work       int     // steps of all attempts
 	deciding   bool    // a decision has been sent, and its outcome is not known
 	tryRequest request // used again for each try
+	audiences  audiences
 	attempt
 }
 
@@ -57,6 +58,9 @@ func (a *Actor) runRound() {
 		a.program.SetAllowance(a.allowance)
 	}
 	a.program.SetLayout(a.layout)
+	if a.router.Map().Level >= kv.AvailabilityLevel {
+		a.program.SetCounter(a.countAudience)
+	}
 	r := a.beginRound()
 	a.gathering.end()
 	if a.gathering.waited {
@@ -120,13 +124,16 @@ func (r *round) isConfirmed() bool {
 	return !r.guessed && (r.void || !slices.ContainsFunc(r.used, (*step).needsSending))
 }
 
-// sendSteps has the partitions lock the keys of the attempt and return the true results.
+// sendSteps has the partitions lock the keys of the attempt and return the true results. Meanwhile, the node
+// counts the audiences that the attempt has guessed.
 func (r *round) sendSteps() {
 	r.counts.Attempts++
 	if r.id.Attempt > 1 {
 		r.ctx.Mark(markWrongGuess)
 	}
+	r.askForCounts()
 	r.exchangeSteps()
+	r.awaitCounts()
 }
 
 // exchangeSteps sends the steps that the partitions do not hold yet, and returns their requests when all are done.

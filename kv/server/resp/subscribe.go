@@ -368,9 +368,10 @@ func (r *request) askHub(question pubsub.Question) (answer pubsub.Answer, ok boo
 	return c.awaitAnswer(question)
 }
 
-// addCensus gives a script the subscribers of all channels. Without that, its PUBSUB NUMSUB returns an error.
+// addCensus gives a script the subscribers of all channels, which its PUBSUB NUMSUB needs at [kv.StandaloneLevel]. At later
+// levels, the router supplies the counts.
 func (c *conn) addCensus(script *kv.Op) {
-	if config := &c.server.config; config.PubSub == nil || config.Store.Map().Level < kv.StandaloneLevel {
+	if config := &c.server.config; config.PubSub == nil || config.Store.Map().Level != kv.StandaloneLevel {
 		return
 	}
 	channels, ok := c.awaitAnswer(pubsub.Question{About: pubsub.Names})

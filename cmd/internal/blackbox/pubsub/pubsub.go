@@ -109,13 +109,13 @@ func (p *pubsub) record(c *driver.Client, how string, one publication, r driver.
 	p.history.Commands = append(p.history.Commands, one.Command)
 }
 
-// countReceivers records how many receivers each message had, from the results of the steps. It does not apply to
-// scripts, in which the count is always zero.
-func (one publication) countReceivers(results []driver.Result) {
+// countReceivers records how many receivers each message had, from the results of the steps.
+func (one publication) countReceivers(results []driver.Result, inScript bool) {
 	messages := one.Messages
 	for i, step := range one.steps {
 		if step.Name() != "RPUSH" {
 			messages[0].Receivers, messages[0].Counted = int(driver.Number(results[i].Value)), results[i].OK()
+			messages[0].InScript = inScript
 			messages = messages[1:]
 		}
 	}
@@ -130,9 +130,7 @@ func (p *pubsub) operate(c *driver.Client) {
 	case w.Atomic():
 		one := p.drawPublication(c)
 		results := c.Send(w, one.steps...)
-		if w != driver.Scripted {
-			one.countReceivers(results)
-		}
+		one.countReceivers(results, w == driver.Scripted)
 		p.record(c, string(w), one, results[0])
 	default:
 		p.publishSeries(c, w)
@@ -156,7 +154,9 @@ func (p *pubsub) publishSeries(c *driver.Client, w driver.Way) {
 			continue
 		case 2, 3:
 			one = p.drawPublication(c)
-			commands = append(commands, driver.AsScript(one.Keys[:c.Rand.IntN(len(one.Keys)+1)], one.steps...))
+			script := driver.AsScript(one.Keys[:c.Rand.IntN(len(one.Keys)+1)], one.steps...)
+			script.Words[1] = driver.Pick(c.Rand, []string{driver.GroupScript, unpredictableScript})
+			commands = append(commands, script)
 		case 4:
 			one = p.drawPublication(c)
 			commands = slices.Concat(commands, []driver.Command{driver.Read("MULTI")}, one.steps, []driver.Command{driver.Write("EXEC")})
@@ -171,11 +171,16 @@ func (p *pubsub) publishSeries(c *driver.Client, w driver.Way) {
 	for i, one := range series {
 		r := results[last[i]]
 		if one.Single {
-			one.countReceivers([]driver.Result{r})
+			one.countReceivers([]driver.Result{r}, false)
+		} else if commands[last[i]].Name() == "EVAL" {
+			one.countReceivers(c.Unpack(one.steps, r), true)
 		}
 		p.record(c, fmt.Sprint(w, " ", commands[last[i]].Name()), one, r)
 	}
 }
+
+// unpredictableScript also asks about a channel whose name changes with every run, so the coordinator has to run it.
+const unpredictableScript = "redis.call('pubsub', 'numsub', 'pubsub:at:' .. redis.call('time')[2])" + driver.GroupScript
 
 // A script that raises an error keeps its effects, and one that exceeds a limit is undone (docs/scripts.md).
 var (

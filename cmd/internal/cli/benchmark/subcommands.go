@@ -373,7 +373,8 @@ Clients send to any node. Each load takes turns with its baseline:
   mset      MSET of two random keys, against single SET commands
   lmove     LMOVE from one list to a list of each connection, against SET
   job       a job queue's script of 25 calls that uses the results of 12, against SET
-  single    single SET and GET commands, against the release in --from, if it is given`,
+  single    single SET and GET commands, against the release in --from, if it is given
+  publish   scripts that publish while 10,000 channels have subscribers, also against --from`,
 		Example: `  understudy bench keyspace
   understudy bench keyspace --loads single,job --from ./understudy-old`,
 		Args: cli.Exactly(0),
@@ -381,7 +382,7 @@ Clients send to any node. Each load takes turns with its baseline:
 	}
 	flags := cmd.Flags()
 	flags.StringSliceVar(&f.Loads, "loads", bench.KeyspaceLoads, "loads to measure")
-	flags.StringVar(&f.From, "from", "", "path of another release's binary to compare single commands with")
+	flags.StringVar(&f.From, "from", "", "path of another release's binary to compare the loads single and publish with")
 	flags.IntVar(&f.Connections, "connections", 64, "number of connections")
 	flags.IntVar(&f.Pipeline, "pipeline", 16, "number of commands in a pipeline")
 	flags.IntVar(&f.Keys, "keys", 100_000, "number of keys, each with a value of 256 bytes")
@@ -398,8 +399,8 @@ func validateKeyspace(f *bench.Keyspace) error {
 		}
 	}
 	switch {
-	case f.From == "" && !slices.ContainsFunc(f.Loads, func(load string) bool { return load != "single" }):
-		return errors.New("nothing to measure: give --from, or other --loads than single")
+	case f.From == "" && !slices.ContainsFunc(f.Loads, func(load string) bool { return load != "single" && load != "publish" }):
+		return errors.New("nothing to measure: give --from, or other --loads than single and publish")
 	case f.Duration <= 0:
 		return errors.New("--duration must be greater than 0")
 	}

@@ -38,6 +38,9 @@ func (c *checker) checkReceiversOf(p published, inboxes []*inbox) {
 			}
 		}
 	}
+	if p.InScript {
+		certain, possible = c.subscribersDuring(p.command.Began, ended, func(t Topic) bool { return t.Matches(p.Target) })
+	}
 	switch {
 	case !p.Counted:
 	case p.Receivers > possible:
@@ -53,21 +56,27 @@ func (c *checker) mayLinger(s *Subscriber, at time.Duration) bool {
 	return !c.Calm || at < s.Closed+time.Second
 }
 
-func (c *checker) checkCounts() {
-	for _, count := range c.Counts {
-		certain, possible := 0, 0
-		for _, subscriber := range c.Subscribers {
-			for _, s := range subscriber.Subscriptions {
-				isOver := (s.Ended != 0 && s.Ended < count.Began) || !c.mayLinger(subscriber, count.Began)
-				if s.Topic != count.Topic || s.Requested > count.Ended || isOver {
-					continue
-				}
-				possible++
-				if s.covers(count.Began, count.Ended) && subscriber.Closed > count.Ended {
-					certain++
-				}
+// subscribersDuring returns how many subscriptions to some topics have certainly existed for a whole period, and how many
+// may have existed at some time in it.
+func (c *checker) subscribersDuring(began, ended time.Duration, selects func(Topic) bool) (certain, possible int) {
+	for _, subscriber := range c.Subscribers {
+		for _, s := range subscriber.Subscriptions {
+			isOver := (s.Ended != 0 && s.Ended < began) || !c.mayLinger(subscriber, began)
+			if !selects(s.Topic) || s.Requested > ended || isOver {
+				continue
+			}
+			possible++
+			if s.covers(began, ended) && subscriber.Closed > ended {
+				certain++
 			}
 		}
+	}
+	return certain, possible
+}
+
+func (c *checker) checkCounts() {
+	for _, count := range c.Counts {
+		certain, possible := c.subscribersDuring(count.Began, count.Ended, func(t Topic) bool { return t == count.Topic })
 		if count.AtMostOne {
 			certain, possible = min(certain, 1), min(possible, 1)
 		}

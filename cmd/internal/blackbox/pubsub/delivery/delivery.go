@@ -76,6 +76,8 @@ type Message struct {
 	// Receivers is the reply, if Counted is set.
 	Receivers int
 	Counted   bool
+	// InScript says that the receivers were counted before the message was sent, at some time during the command.
+	InScript bool
 }
 
 // A Command publishes at least one message. It is a single command, a transaction or a script.
