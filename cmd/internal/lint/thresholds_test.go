@@ -33,14 +33,14 @@ var unscaled = map[string]string{
 		kv.MaxCensusBytes kv.MaxTimeLead pubsub.MaxCensusBytes router.maxPublished`,
 	"it is part of a format or of the protocol": `
 		kv.FirstLevel kv.TypesLevel kv.LargeLevel kv.SessionLevel kv.ApplicationLevel kv.KeyspaceLevel kv.CorrectionLevel
-		kv.LayoutLevel kv.StandaloneLevel kv.AvailabilityLevel table.readBytes
+		kv.LayoutLevel kv.StandaloneLevel kv.AvailabilityLevel table.readBytes kv.MaxAudienceBytes
 		kv.databaseSection kv.maxSerial kv.minHashBits kv.removalBuckets kv.stateSumBytes kv.stepIDBytes
 		message.maxListed message.maxNameBytes raft.maxMembers raft.maxMessageEntries parser.MaxCommandName
 		parser.MaxHeaderBytes
 		snapshot.maxPieces space.noCredit`,
 	"it is small already, or workloads with long values and small volumes reach it": `
 		coordinator.shortCallBytes kv.MaxShortOps kv.attemptsForRefusals table.ChunkBytes table.keysPerStem table.tiesPerStem kv.tries
-		coordinator.maxHurry
+		coordinator.maxHurry coordinator.guessingAttempts router.maxRecounts
 		coordinator.maxRestarts peer.keptChecksums peer.tinyBytes resp.maxCombinedReads router.leastGathered router.leastRunChanges
 		resp.lingerReads router.closestKeys router.silentRequests snapshot.maxRequests snapshot.maxWindow space.idleAfter
 		node.roundTripSamples node.unstableLapses space.passSnapshots space.plentyBytes space.restedAfter waitlist.maxSilentSweeps
