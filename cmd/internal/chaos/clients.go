@@ -25,7 +25,9 @@ type access struct {
 func (a *access) update(members []*node) {
 	var nodes []blackbox.Node
 	for _, n := range members {
-		nodes = append(nodes, blackbox.Node{Address: n.redis, ReplicaAddress: n.replica, StandaloneAddress: n.standalone, HealthAddress: n.health})
+		nodes = append(nodes, blackbox.Node{
+			Address: n.redis, ReplicaAddress: n.replica, StandaloneAddress: n.standalone, SentinelAddress: n.sentinel, HealthAddress: n.health,
+		})
 	}
 	if len(nodes) > 0 {
 		a.nodes.Store(&nodes)
@@ -37,7 +39,7 @@ func (a *access) Nodes() []blackbox.Node { return *a.nodes.Load() }
 // Dial refuses addresses outside the run, wherever a redirect may point.
 func (a *access) Dial(ctx context.Context, address string) (net.Conn, error) {
 	for _, m := range a.machines {
-		if slices.Contains([]string{m.redis, m.replica, m.standalone, m.health}, address) {
+		if slices.Contains([]string{m.redis, m.replica, m.standalone, m.sentinel, m.health}, address) {
 			return a.network.dial(ctx, m, address)
 		}
 	}

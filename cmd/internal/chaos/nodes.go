@@ -20,13 +20,13 @@ import (
 
 // A machine holds the addresses of a node. A node that replaces a lost volume reuses its predecessor's machine.
 type machine struct {
-	peer                               string // advertised, and served by a proxy
-	redis, replica, standalone, health string
-	listenPort                         int // behind the proxy
-	clientPorts                        []int
+	peer                                         string // advertised, and served by a proxy
+	redis, replica, standalone, sentinel, health string
+	listenPort                                   int // behind the proxy
+	clientPorts                                  []int
 }
 
-const portsPerMachine = 6
+const portsPerMachine = 7
 
 func newMachines(count int) ([]*machine, error) {
 	ports, err := processes.FreePorts(portsPerMachine * count)
@@ -34,7 +34,7 @@ func newMachines(count int) ([]*machine, error) {
 	for p := range slices.Chunk(ports, portsPerMachine) {
 		machines = append(machines, &machine{
 			peer: loopback(p[0]), listenPort: p[1], clientPorts: p[2:],
-			redis: loopback(p[2]), replica: loopback(p[3]), standalone: loopback(p[4]), health: loopback(p[5]),
+			redis: loopback(p[2]), replica: loopback(p[3]), standalone: loopback(p[4]), health: loopback(p[5]), sentinel: loopback(p[6]),
 		})
 	}
 	return machines, err
@@ -137,8 +137,8 @@ func (r *run) launch(n *node) error {
 	}
 	r.cluster.Program, r.cluster.Output, r.cluster.Errors = n.program, input, input
 	addresses := []string{"--listen", loopback(n.listenPort), "--advertise-replica", n.replica}
-	if r.From == "" { // an old binary may have no standalone port
-		addresses = append(addresses, "--advertise-standalone", n.standalone, "--http", n.health)
+	if r.From == "" { // an old binary may have no standalone port and no Sentinel port
+		addresses = append(addresses, "--advertise-standalone", n.standalone, "--advertise-sentinel", n.sentinel, "--http", n.health)
 	}
 	if err := r.cluster.StartWith(n.slot, slices.Concat(n.member, addresses)...); err != nil {
 		p.proxy.Close()

@@ -23,6 +23,7 @@ const (
 	peerPort       = 7100
 	httpPort       = 7200
 	replicaPort    = 7300
+	sentinelPort   = 26379
 )
 
 // A cluster has a node on each host. It implements [blackbox.Cluster].
@@ -63,7 +64,8 @@ func (c *cluster) start(h host) {
 	}
 	defer log.Close()
 	cmd := h.command(*program, "serve", "--data-dir", h.String(), "--join", c.peers(), "--advertise", h.address(peerPort),
-		"--advertise-standalone", h.address(standalonePort), "--advertise-replica", h.address(replicaPort), "--http", h.address(httpPort))
+		"--advertise-standalone", h.address(standalonePort), "--advertise-sentinel", h.address(sentinelPort),
+		"--advertise-replica", h.address(replicaPort), "--http", h.address(httpPort))
 	cmd.Stderr = log
 	if err := cmd.Start(); err != nil {
 		c.t.Fatal(err)
@@ -103,7 +105,7 @@ func (c *cluster) Nodes() (nodes []blackbox.Node) {
 	for _, h := range c.hosts {
 		nodes = append(nodes, blackbox.Node{
 			Address: h.address(redisPort), ReplicaAddress: h.address(replicaPort),
-			StandaloneAddress: h.address(standalonePort), HealthAddress: h.address(httpPort),
+			StandaloneAddress: h.address(standalonePort), SentinelAddress: h.address(sentinelPort), HealthAddress: h.address(httpPort),
 		})
 	}
 	return nodes
