@@ -1868,6 +1868,31 @@
   checks: [applications-served, connections-kept]
   frontend: true
 
+# The Sentinel port
+- id: SN01
+  bug: a switch of the master is announced only at the standalone port
+  scenarios: [lasting-faults]
+  checks: [sentinel-events-consistent]
+  frontend: true
+- id: SN02
+  bug: a node that is cut off keeps the subscribers of its Sentinel port
+  scenarios: [lasting-faults]
+  checks: [cut-off-sentinels-left]
+  frontend: true
+- id: SN03
+  bug: SENTINEL FAILOVER chooses the present master
+  scenarios: [lasting-faults]
+  checks: [failovers-obeyed]
+  frontend: true
+- id: SN04
+  bug: clients can forge all events except +switch-master at the standalone port
+  package: kv/server/resp
+  checks: [TestSimulatedClientsCannotForgeEvents]
+- id: SN05
+  bug: a client without a login may use every command of the Sentinel port
+  package: kv/server/resp
+  checks: [TestGuestsOnlyDiscoverAndListen]
+
 # Blocking commands, backups and cluster connections in the front end
 - id: BQ01
   bug: CLIENT UNBLOCK drops the element of a pop that is already running

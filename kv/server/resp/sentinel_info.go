@@ -37,7 +37,7 @@ func sentinelInfo(r *request) {
 		b.WriteString("# " + section.title + "\r\n")
 		section.write(&b, r.conn)
 	}
-	r.out.Verbatim(b.String())
+	r.out.Text(b.String()) // Sentinel sends a bulk string even in RESP3
 }
 
 func infoSentinelClients(b *strings.Builder, c *conn) {
