@@ -1,6 +1,7 @@
 package applications
 
 import (
+	"fmt"
 	"net"
 	"slices"
 	"strings"
@@ -24,18 +25,19 @@ const (
 
 // An eventTrail follows the master through the events of one subscription.
 type eventTrail struct {
+	sentinel string
 	// masters lists the standalone ports that the events have named since the last question. The last is the present master.
 	masters []string
 }
 
-// add takes the next event, and returns what is wrong with it.
-func (t *eventTrail) add(channel, payload string) (problem string) {
+// add takes and checks the next event.
+func (t *eventTrail) add(now time.Duration, channel, payload string) (violations []check.Violation) {
 	const addressWords = 2
 	words := strings.Fields(payload)
 	var named []string // the master before the event, and after it if that differs
 	switch at := slices.Index(words, "@"); {
 	case channel == "+new-epoch":
-		return ""
+		return nil
 	case channel == "+switch-master" && len(words) == 5:
 		named = words[1:]
 	case at > 0 && len(words) == at+4:
@@ -43,15 +45,27 @@ func (t *eventTrail) add(channel, payload string) (problem string) {
 	case len(words) >= 4 && words[0] == "master":
 		named = words[2:4]
 	default:
-		return "is not a Sentinel event"
+		return t.violation(now, "sent %q on %s, which is not a Sentinel event", payload, channel)
 	}
 	if len(t.masters) > 0 && t.masters[len(t.masters)-1] != net.JoinHostPort(named[0], named[1]) {
-		problem = "contradicts the earlier events, which name the master " + t.masters[len(t.masters)-1]
+		violations = t.violation(now, "sent %q on %s, but its earlier events name the master %s", payload, channel, t.masters[len(t.masters)-1])
 	}
 	for address := range slices.Chunk(named, addressWords) {
 		t.masters = append(t.masters, net.JoinHostPort(address[0], address[1]))
 	}
-	return problem
+	return violations
+}
+
+// checkAnswer checks a master that the Sentinel has named.
+func (t *eventTrail) checkAnswer(now time.Duration, master string) []check.Violation {
+	if slices.Contains(t.masters, master) {
+		return nil
+	}
+	return t.violation(now, "names the master %s, but has announced only %v", master, t.masters)
+}
+
+func (t *eventTrail) violation(now time.Duration, format string, args ...any) []check.Violation {
+	return []check.Violation{driver.NewViolation(EventsConsistent, now, "the Sentinel %s %s", t.sentinel, fmt.Sprintf(format, args...))}
 }
 
 // A sentinelVisit is a time at which a node has answered a subscriber of its Sentinel port.
@@ -63,15 +77,13 @@ type sentinelVisit struct {
 // followEvents keeps a subscription to all channels of one Sentinel port, and compares the events with that port's answers.
 func (a *applications) followEvents(c *driver.Client, node driver.Node) {
 	for c.Timeout = patient; a.continues(c); c.SleepAbout(time.Second) {
-		var trail eventTrail
+		trail := eventTrail{sentinel: node.SentinelAddress}
 		handle := func(v reply.Value) (isReply bool) {
 			texts := driver.Texts(v)
 			if len(texts) != 4 || texts[0] != "pmessage" {
 				return true
 			}
-			if problem := trail.add(texts[2], texts[3]); problem != "" {
-				c.Failf(EventsConsistent, "the message %q on %s from %s %s", texts[3], texts[2], node.SentinelAddress, problem)
-			}
+			c.Fail(trail.add(c.Now(), texts[2], texts[3])...)
 			return false
 		}
 		if !c.Connect() || !c.Converse(handle, driver.Read("PSUBSCRIBE", "*")) {
@@ -88,8 +100,8 @@ func (a *applications) followEvents(c *driver.Client, node driver.Node) {
 				break
 			}
 			a.visits = append(a.visits, sentinelVisit{node.Address, asked})
-			if knowsMaster && master != "" && !slices.Contains(trail.masters, master) {
-				c.Failf(EventsConsistent, "%s names the master %s, but has announced only %v", node.SentinelAddress, master, trail.masters)
+			if knowsMaster && master != "" {
+				c.Fail(trail.checkAnswer(c.Now(), master)...)
 			}
 		}
 	}

@@ -1,8 +1,10 @@
 package applications
 
 import (
-	"strings"
 	"testing"
+
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver/drivertest"
 )
 
 func TestEventsMustLeadFromMasterToMaster(t *testing.T) {
@@ -13,12 +15,27 @@ func TestEventsMustLeadFromMasterToMaster(t *testing.T) {
 		{"+new-epoch", "7", ""},
 		{"+switch-master", "mymaster a 1 b 1", ""},
 		{"+slave", "slave a:1 a 1 @ mymaster b 1", ""},
-		{"news", "hello", "not a Sentinel event"},
-		{"+switch-master", "mymaster a 1 c 1", "contradicts"},
-		{"-sdown", "sentinel id a 2 @ mymaster b 1", "contradicts"},
+		{"news", "hello", EventsConsistent},
+		{"+switch-master", "mymaster a 1 c 1", EventsConsistent},
+		{"-sdown", "sentinel id a 2 @ mymaster b 1", EventsConsistent},
 	} {
-		if got := trail.add(event[0], event[1]); (got == "") != (event[2] == "") || !strings.Contains(got, event[2]) {
-			t.Errorf("%q: %q", event, got)
-		}
+		drivertest.ExpectOnly(t, event[2], trail.add(0, event[0], event[1]))
+	}
+	drivertest.ExpectOnly(t, "", trail.checkAnswer(0, "b:1"))
+	drivertest.ExpectOnly(t, EventsConsistent, trail.checkAnswer(0, "d:1"))
+}
+
+func TestCutOffSentinelsMustLoseTheirSubscribers(t *testing.T) {
+	for at, want := range map[float64]string{12: "", 20: SentinelsLeft, 45: ""} {
+		h := historyWith(faultOn("a", driver.CutOff, 10, 40))
+		h.visits = []sentinelVisit{{"b", seconds(20)}, {"a", seconds(at)}}
+		drivertest.ExpectOnly(t, want, h.check())
+	}
+}
+
+func TestOnlyAFaultExcusesAnIgnoredFailover(t *testing.T) {
+	for want, h := range map[string]*serviceHistory{FailoversObeyed: historyWith(), "": historyWith(faultOn("b", driver.Down, 19, 25))} {
+		h.failovers = []failover{{between(20, 21), "a", true}}
+		drivertest.ExpectOnly(t, want, h.check())
 	}
 }
