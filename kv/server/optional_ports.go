@@ -137,12 +137,13 @@ func (c *nodeConfig) completePort(p optionalPort, s *portSetting, known ring.Mem
 
 // checkSentinelPort refuses a Sentinel port that would have no master to name, and an option for a closed port.
 func (c *nodeConfig) checkSentinelPort() error {
+	recalled := !c.embedded() && c.process.RecalledSentinelLogin
 	switch {
 	case c.self.Sentinel != "" && c.self.Standalone == "":
 		host, _, _ := net.SplitHostPort(c.self.Sentinel)
 		return fmt.Errorf("the Sentinel port at %s sends clients to standalone ports, but this node has none: set --advertise-standalone "+
 			"to an address such as %s, or set --advertise-sentinel to %s", c.self.Sentinel, net.JoinHostPort(host, setup.StandalonePort), portOff)
-	case c.self.Sentinel == "" && c.security.sentinelLoginOptional():
+	case c.self.Sentinel == "" && c.security.sentinelLoginOptional() && !recalled:
 		return errors.New("--sentinel-login optional applies only to a Sentinel port: open one with --advertise-sentinel, or set " +
 			"--sentinel-login to required")
 	}

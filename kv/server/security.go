@@ -117,7 +117,8 @@ func (c nodeConfig) warnOfSentinelLogin() {
 	s, address := c.security, c.optional[sentinelPort].listen
 	_, redisOpen := s.openPorts()
 	allOpen := redisOpen && node.DefaultUserIsOpen(c.users) // warnIfOpen reports that
-	if !s.sentinelLoginOptional() || allOpen || s.auth == tls.RequireAndVerifyClientCert || setup.IsLoopback(address) {
+	reachable := address != "" && !setup.IsLoopback(address)
+	if !reachable || !s.sentinelLoginOptional() || allOpen || s.auth == tls.RequireAndVerifyClientCert {
 		return
 	}
 	c.log.Warn("anyone who reaches the Sentinel port can see the nodes' addresses and failovers, but no data; set --sentinel-login to "+

@@ -14,6 +14,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/internal/servertest"
 	"github.com/understudy-kv/understudy/kv/node"
+	"github.com/understudy-kv/understudy/kv/server/setup"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -39,6 +40,7 @@ func TestSentinelPortOptions(t *testing.T) {
 		{Config{SentinelAddr: both.Redis}, standalone, "give --advertise-sentinel a port of its own"},
 		{Config{HTTPAddr: both.Sentinel}, both, "as its Sentinel address"},
 		{Config{Security: Security{SentinelLogin: "optional"}}, standalone, "applies only to a Sentinel port"},
+		{Config{Security: Security{SentinelLogin: "optional"}, Process: &setup.Process{RecalledSentinelLogin: true}}, standalone, "at , on ."},
 		{Config{Security: Security{SentinelLogin: "no"}}, both, "choose required or optional"},
 	} {
 		test.config.DataDir, test.config.Logger = t.TempDir(), quiet
@@ -78,6 +80,7 @@ func TestSentinelLoginWarning(t *testing.T) {
 		"optional":    {Security{SecretFile: secretFile, SentinelLogin: "optional"}, ":26379", true},
 		"required":    {Security{SecretFile: secretFile}, ":26379", false},
 		"loopback":    {Security{SecretFile: secretFile, SentinelLogin: "optional"}, loopback(26379), false},
+		"closed":      {Security{SecretFile: secretFile, SentinelLogin: "optional"}, "", false},
 		"unprotected": {Security{SentinelLogin: "optional"}, ":26379", false},
 		"certificates": {
 			Security{CertFile: certificates.Cert, KeyFile: certificates.Key, CAFile: certificates.CA, SentinelLogin: "optional"}, ":26379", false,

@@ -34,6 +34,9 @@ type Process struct {
 	Profiles http.Handler
 	// Unnamed makes an empty cluster name count as the name, instead of selecting the default.
 	Unnamed bool
+	// RecalledSentinelLogin reports that the Sentinel login option comes from the previous start. It is then no error that
+	// the node has no Sentinel port, because an earlier release may have run in between and closed it.
+	RecalledSentinelLogin bool
 	// OnOpen, unless nil, is called when the node has locked its data directory, before it answers anyone. An error
 	// ends the start.
 	OnOpen func(*disk.Store) error

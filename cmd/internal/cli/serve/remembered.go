@@ -105,7 +105,8 @@ func (f *serveFlags) complete(previous map[string]string) error {
 		f.secret.Strict = previous["secret-strict"] != ""
 	}
 	// A start that names the Sentinel port describes it completely, so it gets the default, which is the stricter mode.
-	if login := previous["sentinel-login"]; login != "" && !f.given("sentinel-login") && !f.given("advertise-sentinel") {
+	namesSentinelPort := f.given("advertise-sentinel") || f.given("listen-sentinel")
+	if login := previous["sentinel-login"]; login != "" && !f.given("sentinel-login") && !namesSentinelPort {
 		f.settings.sentinelLogin = login
 	}
 	if size := previous["max-memory"]; size != "" && !f.given("max-memory") {

@@ -79,6 +79,7 @@ func TestRememberedSettings(t *testing.T) {
 		{[]string{"--advertise-sentinel a:26379 --sentinel-login optional", "", ""}, "SentinelLogin:optional"},
 		{[]string{"--advertise-sentinel a:26379 --sentinel-login optional", "--sentinel-login required", ""}, "SentinelLogin:required"},
 		{[]string{"--advertise-sentinel a:26379 --sentinel-login optional", "--advertise-sentinel a:26379", ""}, "SentinelLogin:required"},
+		{[]string{"--advertise-sentinel a:26379 --sentinel-login optional", "--listen-sentinel :26379"}, "SentinelLogin:required"},
 		{[]string{"--max-memory 1537KiB", "", ""}, "MaxMemory:1573888."},
 		{[]string{"--max-memory 1GiB", "--max-memory 0", ""}, "MaxMemory:0."},
 		{[]string{"--max-memory 1GiB", "--max-memory auto", ""}, "MaxMemory:0."},

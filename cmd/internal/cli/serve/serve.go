@@ -75,7 +75,7 @@ and TLS protect it as they do the Redis port.
 With --advertise-sentinel, the node opens a port that answers as a Redis Sentinel, usually
 26379. It serves no data, and sends clients to a standalone port, so the node needs one
 too. If your applications have no password for their Sentinels, add --sentinel-login
-optional. A start without --advertise-sentinel keeps both settings.
+optional. A start without any of the Sentinel flags keeps the address and that option.
 
 With --advertise-replica, the node opens another port for Redis clients. Reads at that
 port are answered by any replica, even without a leader. A connection reads its own writes

@@ -42,6 +42,7 @@ func serve(ctx context.Context, f serveFlags, out, errs io.Writer) error {
 	c.Process = newProcess(out, f.http)
 	c.MemoryBudget = f.settings.memory.limitProcess(c.Process, log, func(description string) { log.Info(description) })
 	c.Process.Unnamed, c.Process.OnOpen = f.given("cluster"), record
+	c.Process.RecalledSentinelLogin = !f.given("sentinel-login")
 	s, err := server.Start(ctx, c)
 	if err == nil {
 		defer context.AfterFunc(ctx, func() { _ = s.Shutdown(context.Background()) })() // Wait returns the error
