@@ -71,6 +71,7 @@ func startOwnSentinels(t *testing.T) watchedMaster {
 // These commands have the same replies as in Sentinel, apart from numbers and IDs.
 var sentinelQuestions = []string{
 	"PING", "PING text", "ROLE", "CLIENT SETNAME me", "CLIENT GETNAME", "CLIENT ID", "ACL WHOAMI", "AUTH password", "AUTH nobody password",
+	"CLIENT TRACKING ON OPTIN", "CLIENT CACHING YES", "CLIENT TRACKING OFF", "CLIENT TRACKING MAYBE", "CLIENT NO-EVICT ON",
 	"SENTINEL MASTERS", "SENTINEL MASTER mymaster", "SENTINEL REPLICAS mymaster", "SENTINEL SLAVES mymaster", "SENTINEL SENTINELS mymaster",
 	"SENTINEL GET-MASTER-ADDR-BY-NAME mymaster", "SENTINEL CKQUORUM mymaster", "SENTINEL MYID", "SENTINEL FLUSHCONFIG",
 	"SENTINEL PENDING-SCRIPTS", "SENTINEL CONFIG GET announce-port", "SENTINEL RESET other*",

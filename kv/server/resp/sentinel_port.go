@@ -20,12 +20,13 @@ func (s *Server) ServeSentinel(l net.Listener) error { return s.serve(l, sentine
 var (
 	// guestCommands need no login under [Config.SentinelLoginOptional].
 	guestCommands = strings.Fields(`auth hello quit ping role info subscribe psubscribe unsubscribe punsubscribe
-		client client|getname client|id client|info client|reply client|setinfo client|setname
+		client client|caching client|getname client|id client|info client|no-evict client|no-touch
+		client|reply client|setinfo client|setname client|tracking
 		command command|count command|docs command|getkeys command|getkeysandflags command|info command|list
 		sentinel sentinel|ckquorum sentinel|get-master-addr-by-name sentinel|master sentinel|masters sentinel|myid
 		sentinel|replicas sentinel|sentinels sentinel|slaves`)
 	// The port cannot change users. A script that restricts the users of a Sentinel would restrict the whole cluster.
-	loginCommands = strings.Fields(`publish client|kill client|list client|no-evict
+	loginCommands = strings.Fields(`publish client|kill client|list
 		acl acl|cat acl|dryrun acl|genpass acl|getuser acl|list acl|log acl|users acl|whoami
 		sentinel|config sentinel|failover sentinel|flushconfig sentinel|is-master-down-by-addr sentinel|pending-scripts
 		sentinel|reset`)
@@ -47,6 +48,9 @@ func fillSentinelTable() {
 		"psubscribe":   func(r *request) { subscribeToEvents(r, pubsub.Pattern) },
 		"unsubscribe":  func(r *request) { unsubscribeFromEvents(r, pubsub.Channel) },
 		"punsubscribe": func(r *request) { unsubscribeFromEvents(r, pubsub.Pattern) },
+		// Some libraries turn tracking on for every connection. This port has no keys to track.
+		"client|tracking": func(r *request) { r.okUnless(checkTrackingSwitch(r.args[2])) },
+		"client|caching":  func(r *request) { r.out.OK() },
 	}
 	for _, name := range slices.Sorted(slices.Values(slices.Concat(guestCommands, loginCommands))) {
 		c := *byName[name]
@@ -62,6 +66,13 @@ func fillSentinelTable() {
 			sentinelTable = append(sentinelTable, &c)
 		}
 	}
+}
+
+func checkTrackingSwitch(arg []byte) (problem string) {
+	if !isOneOf(arg, "on", "off") {
+		return redis.SyntaxError
+	}
+	return ""
 }
 
 // commands returns the table of the connection's port, and its index.
