@@ -10,8 +10,8 @@ import (
 
 // Replicas do not know the subscribers, so a script's operation carries the counts that its router expects it to need.
 // A store undoes a script that needs another count, and answers [Elsewhere]. The router then adds that count, or sends
-// the script to the coordinator, which can ask for any count while the script runs. A script that discards the reply of
-// PUBLISH needs no count. All of this applies from [AvailabilityLevel] on.
+// the script to the coordinator, which can ask for any count while the script runs. A script needs no count if it discards
+// the reply of PUBLISH, or only returns it. All of this applies from [AvailabilityLevel] on.
 
 // An Audience names the subscriptions that one count covers. It is an [AudienceKind] followed by a channel's name.
 type Audience string
@@ -121,6 +121,11 @@ func (r *scriptRun) publish(row *redis.Command, ops []Op, w *reply.Writer) {
 	}
 	if result := &r.room.results[0]; result.Code != OK {
 		w.Buf = append(w.Buf, result.Value...)
+		return
+	}
+	if s := r.store; s.program == nil && r.room.machine.ResultReturned() {
+		s.events.Messages[len(s.events.Messages)-1].countFor = len(s.results) + 1 // see [WithReceivers]
+		w.Count(0)
 		return
 	}
 	kind := ChannelReceivers

@@ -16,16 +16,17 @@ func TestScriptsUseTheCountsOfTheirOperation(t *testing.T) {
 		reply   string
 		missing Audience
 	}{
-		{Level, `return redis.call('publish', 'c', 'm')`, ":3 ", ""},
-		{Level, `return redis.pcall('SPUBLISH', 'c', 'm')`, ":2 ", ""},
+		{Level, `return 0 + redis.call('publish', 'c', 'm')`, ":3 ", ""},
+		{Level, `return (redis.pcall('SPUBLISH', 'c', 'm'))`, ":2 ", ""},
 		{Level, `return redis.call('pubsub', 'numsub', 'c')`, "*2 $1 c :1 ", ""},
 		{Level, `redis.call('publish', 'other', 'm') return 7`, ":7 ", ""},
 		{Level, `return redis.call('publish', string.rep('c', 20000), 'm')`, "-ERR", ""},
-		{Level, `return redis.call('publish', 'other', 'm')`, "", "pother"},
+		{Level, `return {redis.call('publish', 'other', 'm')}`, "", "pother"},
 		{Level, `local function send() return redis.call('spublish', '', 'm') end return send() + 1`, "", "s"},
 		{Level, `return select(2, pcall(redis.call, 'pubsub', 'numsub', 'c', 'd'))`, "", "nd"},
-		{StandaloneLevel, `return redis.call('publish', 'c', 'm')`, ":0 ", ""},
-		{StandaloneLevel, `return redis.call('publish', 'other', 'm')`, ":0 ", ""},
+		{Level, `return pcall(redis.call, 'publish', 'd', 'm')`, "", "pd"},
+		{StandaloneLevel, `return 0 + redis.call('publish', 'c', 'm')`, ":0 ", ""},
+		{StandaloneLevel, `return 0 + redis.call('publish', 'other', 'm')`, ":0 ", ""},
 		{StandaloneLevel, `return redis.call('pubsub', 'numsub', 'c')`, "-ERR PUBSUB NUMSUB needs", ""},
 	} {
 		c := newCountingClient(t, row.level)
@@ -45,6 +46,19 @@ func TestScriptsUseTheCountsOfTheirOperation(t *testing.T) {
 			t.Errorf("%s: the undone script has published %v", row.call, events.Messages)
 		}
 		c.says(c.eval(script(`return redis.call('exists', 'runs')`)), OK, ":0 ")
+	}
+}
+
+func TestAReturnedCountIsThatOfTheDeliveredMessage(t *testing.T) {
+	for level, want := range map[uint64]string{StandaloneLevel: ":0 ", Level: ":5 "} {
+		c := newCountingClient(t, level)
+		op := script(`redis.call('publish', 'first', 'm') return redis.call('publish', 'c', 'm')`)
+		encoded := c.apply(c.next(true, Op{Kind: Begin}, op)).AppendTo(nil)
+		counted, err := DecodeReply(WithReceivers(encoded, c.store.TakeEvents().Messages, []uint64{9, 5}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.says(counted.Results[1], OK, want)
 	}
 }
 

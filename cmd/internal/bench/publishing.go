@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/processes"
+	"github.com/understudy-kv/understudy/kv/reply"
 )
 
 // publishingLoads is the group of rows in which scripts publish to channels that have subscribers.
@@ -16,7 +17,7 @@ const publishingLoads = "publish"
 // The mixes of that group. Each script writes key:N, and publishes the value.
 const (
 	notifyMix   = "notify"   // the script discards the number of receivers
-	countMix    = "count"    // the script returns that number, and computes the channel's name from its key
+	countMix    = "count"    // the script uses that number, and computes the channel's name from its key
 	sequenceMix = "sequence" // the same, but the name comes from a counter, so it cannot be predicted
 )
 
@@ -52,8 +53,13 @@ func (t *target) subscribe(ctx context.Context) error {
 		for n := i; n < subscribedChannels; n += len(t.addresses) {
 			command = append(command, "changed:"+string(appendKey(nil, n)))
 		}
-		if err := c.Do(commandOf(command...), len(command)-1); err != nil {
-			return fmt.Errorf("subscribing at %s: %w", address, err)
+		if _, err := c.Write(commandOf(command...)); err != nil {
+			return err
+		}
+		for range command[1:] {
+			if v, err := reply.Read(c.Replies); err != nil || !v.IsAggregate() {
+				return fmt.Errorf("subscribing: %w", c.Refusal(v, err))
+			}
 		}
 		if err := c.SetDeadline(time.Time{}); err != nil {
 			return err

@@ -88,6 +88,12 @@ func redisCall(c call, raises bool) {
 // ResultUnused reports, during [Host.Call], whether the script discards the reply unless that is an error.
 func (m *Machine) ResultUnused() bool { return m.frames[m.depth-1].want == 0 }
 
+// ResultReturned reports, during [Host.Call], whether the script ends by returning the reply as its own.
+func (m *Machine) ResultReturned() bool {
+	outermost := m.frames[0]
+	return m.depth == 2 && outermost.closure.prototype.code[outermost.pc-1].op == opTailCall
+}
+
 func redisCheckCommand(c call) {
 	args, problem := c.command()
 	if problem != "" {

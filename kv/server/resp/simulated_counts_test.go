@@ -57,13 +57,15 @@ func TestSimulatedScriptsCountReceivers(t *testing.T) {
 			messages int // that match the pattern
 		}{
 			{"return redis.call(ARGV[1], ARGV[2], 'm')", 3, 1},
-			{"return redis.call('spublish', ARGV[2], 'm')", 1, 0},
-			{"return redis.call('publish', ARGV[2] .. ':' .. KEYS[1], 'm')", 1, 1},
-			{"return redis.call('publish', 'nobody', 'm')", 0, 0},
-			{"redis.call('mset', 'a', 1, 'b', 1) return redis.call('publish', 'c', 'm')", 3, 1},
-			{"return redis.call('publish', 'c' .. redis.call('time')[2], 'm')", 1, 1},
-			{"return redis.call('publish', 'c' .. math.random(1e9), 'm')", 1, 1},
-			{"return redis.call('publish', string.rep('c', 1000), 'm')", 1, 1},
+			{"return redis.call('publish', 'c' .. redis.call('incr', 'n'), 'm')", 1, 1},
+			{"return 0 + redis.call(ARGV[1], ARGV[2], 'm')", 3, 1},
+			{"return 0 + redis.call('spublish', ARGV[2], 'm')", 1, 0},
+			{"return 0 + redis.call('publish', ARGV[2] .. ':' .. KEYS[1], 'm')", 1, 1},
+			{"return 0 + redis.call('publish', 'nobody', 'm')", 0, 0},
+			{"redis.call('mset', 'a', 1, 'b', 1) return 0 + redis.call('publish', 'c', 'm')", 3, 1},
+			{"return 0 + redis.call('publish', 'c' .. redis.call('time')[2], 'm')", 1, 1},
+			{"return 0 + redis.call('publish', 'c' .. math.random(1e9), 'm')", 1, 1},
+			{"return 0 + redis.call('publish', string.rep('c', 1000), 'm')", 1, 1},
 			{"local n = 0 for i = 1, 300 do n = n + redis.call('publish', 'c' .. i, 'm') end return n", 300, 300},
 			{"local n = 0 for i = 1, 30 do n = n + redis.call('publish', 'c' .. n, 'm') end return n", 30, 30},
 			{"#!lua flags=no-writes\nreturn redis.call('pubsub', 'numsub', 'c', 'c' .. math.random(1e9))[2]", 2, 0},
@@ -150,7 +152,7 @@ func TestSimulatedScriptsWaitForASilentNodeOnlyOnce(t *testing.T) {
 		defer near.Close()
 		expect := func(want int) {
 			t.Helper()
-			if got, err := publisher.Eval(ctx, "return redis.call('publish', 'c', 'm')", nil).Int(); got != want || err != nil {
+			if got, err := publisher.Eval(ctx, "return 0 + redis.call('publish', 'c', 'm')", nil).Int(); got != want || err != nil {
 				t.Errorf("got %d and %v, want %d", got, err, want)
 			}
 		}
