@@ -2401,3 +2401,25 @@
   bug: a leader admits writes however many old values its snapshot keeps
   package: raft/peer
   checks: [TestWritesWaitForSnapshot]
+- id: PS24
+  bug: a script's PUBLISH does not count pattern subscribers
+  scenarios: [calm-features]
+  checks: [subscribers-counted]
+  frontend: true
+- id: PS25
+  bug: a round keeps its guess of a number of subscribers
+  scenarios: [calm-features]
+  checks: [subscribers-counted]
+  frontend: true
+- id: PS26
+  bug: scripts never again count the subscribers of a node that was late once
+  checks: [TestSimulatedScriptsWaitForASilentNodeOnlyOnce]
+  package: kv/server/resp
+- id: PS27
+  bug: every script that counts subscribers waits for a silent node
+  checks: [TestSimulatedScriptsWaitForASilentNodeOnlyOnce]
+  package: kv/server/resp
+- id: PS28
+  bug: later commands overtake a script that is run again for a number of subscribers
+  checks: [TestSimulatedPipelinesCountChangingChannels]
+  package: kv/server/resp
