@@ -1860,7 +1860,7 @@
 - id: AP06
   bug: a node that cannot reach the master replaces it without asking witnesses
   scenarios: [lasting-faults]
-  checks: [master-kept]
+  checks: [master-kept, applications-served]
   frontend: true
 - id: AP07
   bug: a node stops serving when it loses one of its two peers

@@ -140,11 +140,16 @@ func (h *serviceHistory) orderedFailover(p driver.Period) bool {
 	return slices.ContainsFunc(h.failovers, func(f failover) bool { return f.Within(p).Length() >= 0 })
 }
 
-// checkFailovers allows the former master to return only because of a fault.
+// checkFailovers allows the former master to return only because of a fault that has just begun or ended.
 func (h *serviceHistory) checkFailovers() (violations []check.Violation) {
 	for _, f := range h.failovers {
-		recent := h.faults.During(driver.Period{From: f.From - serviceTime, To: f.To})
-		if f.ignored && !slices.ContainsFunc(recent, func(one driver.Fault) bool { return one.Effect != driver.Election }) {
+		recent := driver.Period{From: f.From - serviceTime, To: f.To}
+		interferes := func(one driver.Fault) bool {
+			isUnsteady := one.Effect == driver.Impaired || one.Effect == driver.Unbounded
+			changes := recent.Contains(one.From) || recent.Contains(one.To)
+			return isUnsteady || (changes && one.Effect != driver.Election)
+		}
+		if f.ignored && !slices.ContainsFunc(h.faults.During(recent), interferes) {
 			violations = append(violations, driver.NewViolation(FailoversObeyed, f.To,
 				"%s accepted SENTINEL FAILOVER, but still names the same master", f.sentinel))
 		}
