@@ -1,24 +1,17 @@
 // Package apps_test runs unmodified Redis applications against three server processes, first undisturbed and then
 // while the leader of partition 0, which is also the coordinator, is killed. It does both with fixed partition counts,
-// and while the count changes. It is a separate module so that the product does not depend on the applications. Run it
-// with make apps.
+// and while the count changes. It also takes the master away from Sentinel clients, and compares their pauses with
+// those on Redis. It is a separate module so that the product does not depend on the applications. Run it with make apps.
 package apps_test
 
 import (
-	"bufio"
-	"context"
 	"flag"
 	"net"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
-
-	"github.com/understudy-kv/understudy/kv/internal/servertest"
 )
 
 var (
@@ -104,41 +97,20 @@ func testApp(t *testing.T, command []string, count string, failover bool) {
 }
 
 // drive runs a driver against an address, and calls disturb in the middle of its work. The resizer is nil if the
-// partition count is fixed. It returns the longest time between two steps after the disturbance.
-func drive(t *testing.T, command []string, address string, r *resizer, disturb func()) (pause time.Duration) {
-	servertest.NeedProgram(t, command[0])
+// partition count is fixed.
+func drive(t *testing.T, command []string, address string, r *resizer, disturb func()) {
 	_, port, err := net.SplitHostPort(address)
 	check(t, err)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	cmd := exec.CommandContext(ctx, command[0], append(command[1:], port)...)
-	cmd.Env, cmd.Stderr = append(os.Environ(), "PYTHONDONTWRITEBYTECODE=1"), t.Output()
+	var variables []string
 	if r != nil {
-		cmd.Env = append(cmd.Env, "PARTITION_COUNT_CHANGES=1")
+		variables = append(variables, "PARTITION_COUNT_CHANGES=1")
 	}
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // some drivers start workers
-	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
-	cmd.WaitDelay = time.Second
-	input, err := cmd.StdinPipe()
-	check(t, err)
-	output, err := cmd.StdoutPipe()
-	check(t, err)
-	check(t, cmd.Start())
-	defer cmd.Cancel()
+	d := startDriver(t, command, port, variables...)
 
-	endsOfHalves := []func(){disturb, func() { input.Close() }}
+	endsOfHalves := []func(){disturb, func() { d.input.Close() }}
 	var done, doneBefore, changesBefore int
-	var lastStep time.Time
-	for lines := bufio.NewScanner(output); lines.Scan(); {
-		if lines.Text() != "step" {
-			t.Log(lines.Text())
-			continue
-		}
+	for range d.steps {
 		done++
-		if doneBefore > 0 {
-			pause = max(pause, time.Since(lastStep))
-		}
-		lastStep = time.Now()
 		if done == 1 {
 			changesBefore = r.completed()
 		}
@@ -149,9 +121,8 @@ func drive(t *testing.T, command []string, address string, r *resizer, disturb f
 			doneBefore, changesBefore = done, r.completed()
 		}
 	}
-	if err := cmd.Wait(); err != nil || len(endsOfHalves) > 0 {
+	if err := d.finish(); err != nil || len(endsOfHalves) > 0 {
 		t.Fatalf("the driver exited after %d steps and %d changes of the partition count: %v", done, r.completed(), err)
 	}
 	t.Logf("%d steps, %d changes of the partition count", done, r.completed())
-	return pause
 }

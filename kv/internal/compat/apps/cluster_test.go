@@ -10,12 +10,12 @@ import (
 	"github.com/understudy-kv/understudy/kv/internal/servertest"
 )
 
-func startCluster(t *testing.T, count string, flags ...string) []servertest.Node {
+func startCluster(t *testing.T, count string) []servertest.Node {
 	if count == changing {
 		count = "1"
 	}
 	return servertest.StartCluster(t, servertest.ClusterConfig{
-		Program: built("understudy"), StandalonePorts: true, Flags: append(flags, "--partitions", count),
+		Program: built("understudy"), StandalonePorts: true, Flags: []string{"--partitions", count},
 	})
 }
 

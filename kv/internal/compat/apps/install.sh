@@ -11,7 +11,8 @@ done
 # Debian replaces a package's revision with each security update, so only upstream versions are pinned.
 missing=()
 for package in 'ruby-sidekiq=6.4.1*' 'python3-channels-redis=4.0.0*' 'php-cli=2:8.2*' 'php-redis=5.3.7*' 'redis-tools=5:7.0.15*' \
-	'prometheus-redis-exporter=1.45.0*'; do
+	'prometheus-redis-exporter=1.45.0*' 'php-predis=1.1.10*' 'haproxy=2.6.12*' 'redis-sentinel=5:7.0.15*' 'redis-server=5:7.0.15*' \
+	'iproute2=6.1.0*' 'nftables=1.0.6*'; do
 	[[ $(dpkg-query --show --showformat '${Package}=${Version}' "${package%=*}" 2>/dev/null) == $package ]] || missing+=("$package")
 done
 if [[ ${#missing[@]} -gt 0 ]]; then

@@ -1,16 +1,24 @@
 """The tasks that driver.py sends to a Celery worker."""
 
 import os
+import socket
 
 from celery import Celery
 
 app = Celery("celery_tasks", broker=os.environ["REDIS_URL"], backend=os.environ["REDIS_URL"])
 if "SENTINELS" in os.environ:
-    sentinel_kwargs: dict[str, str | None] = {"password": os.environ["PASSWORD"]}
-    if "LOSES_FIRST_SENTINEL" in os.environ:  # each new connection would retry the dead node: see docs/standalone.md
-        sentinel_kwargs["retry"] = None
+    sentinel_kwargs = {"password": os.environ["SENTINEL_PASSWORD"], "socket_timeout": 0.5, "retry": None}
     options = {"master_name": "mymaster", "sentinel_kwargs": sentinel_kwargs}
-    app.conf.update(broker_transport_options=options, result_backend_transport_options=options)
+    timeouts = {"socket_timeout": 2, "socket_connect_timeout": 1}
+    # The worker waits for tasks without a timeout, so only the kernel notices a silent host.
+    keepalive = {socket.TCP_KEEPIDLE: 1, socket.TCP_KEEPINTVL: 1, socket.TCP_USER_TIMEOUT: 3000}
+    app.conf.update(
+        broker_transport_options=options | timeouts | {"socket_keepalive": True, "socket_keepalive_options": keepalive},
+        result_backend_transport_options=options,
+        redis_socket_timeout=2,
+        result_backend_always_retry=True,
+        redis_socket_connect_timeout=1,
+    )
 
 
 @app.task

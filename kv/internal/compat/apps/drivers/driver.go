@@ -8,7 +8,6 @@ import (
 	"log"
 	"os"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
@@ -26,7 +25,8 @@ var ctx = context.Background()
 type app func(address string) (step func(i int), verify func(steps int))
 
 var apps = map[string]app{
-	"asynq": asynqJobs, "redsync": locks, "rueidis": cachedReads, "go-redis-groups": consumerGroup, "sentinel-go-redis": sentinelWrites,
+	"asynq": asynqJobs, "redsync": locks, "rueidis": cachedReads, "go-redis-groups": consumerGroup,
+	"sentinel-go-redis": goRedisWrites, "sentinel-go-redis-subscriber": goRedisSubscriber, "sentinel-rueidis": rueidisWrites,
 }
 
 func main() {
@@ -81,19 +81,6 @@ func locks(address string) (func(int), func(int)) {
 		require(must(mutex.Extend()) && must(mutex.Unlock()), "the lock was lost")
 	}
 	return step, func(steps int) { require(must(client.Get(ctx, "count").Int()) == steps, "the counter is wrong") }
-}
-
-func sentinelWrites(string) (func(int), func(int)) {
-	password := os.Getenv("PASSWORD")
-	options := &redis.FailoverOptions{MasterName: "mymaster", Password: password, SentinelPassword: password}
-	for port := range strings.FieldsSeq(os.Getenv("SENTINELS")) {
-		options.SentinelAddrs = append(options.SentinelAddrs, "127.0.0.1:"+port)
-	}
-	client := redis.NewFailoverClient(options)
-	step := func(i int) {
-		await("the write succeeds", func() bool { return client.Set(ctx, strconv.Itoa(i), i, 0).Err() == nil })
-	}
-	return step, func(steps int) { require(must(client.DBSize(ctx).Result()) == int64(steps), "a write is lost") }
 }
 
 func cachedReads(address string) (func(int), func(int)) {

@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer } from "node:http";
-import { setTimeout as sleep } from "node:timers/promises";
 
 import KeyvRedis from "@keyv/redis";
 import { createAdapter } from "@socket.io/redis-adapter";
@@ -17,32 +16,10 @@ import Redlock from "redlock";
 import { Server } from "socket.io";
 import { io } from "socket.io-client";
 
+import { repeat, waitUntil } from "./steps.js";
+
 const connection = { host: "127.0.0.1", port: Number(process.argv[3]) };
 const url = `redis://${connection.host}:${connection.port}`;
-
-/**
- * Repeats a step until the input is closed, and returns the number of steps.
- * @param {(i: number) => Promise<unknown>} step
- * @returns {Promise<number>}
- */
-async function repeat(step) {
-  let i = 0;
-  for (process.stdin.resume(); !process.stdin.readableEnded; await sleep(10)) {
-    await step(i++);
-    console.log("step");
-  }
-  return i;
-}
-
-/**
- * @param {string} what
- * @param {() => boolean | Promise<boolean>} done
- */
-async function waitUntil(what, done) {
-  for (const deadline = Date.now() + 90_000; !(await done()); await sleep(5)) {
-    assert(Date.now() < deadline, `timed out waiting until ${what}`);
-  }
-}
 
 /** @type {Record<string, () => Promise<void>>} */
 const apps = {
@@ -78,15 +55,6 @@ const apps = {
     if (jobs <= 512) { // their IDs are a small set of integers
       assert.deepEqual((await queue.getJobs("succeeded", { size: jobs })).map((job) => job.data.number), results);
     }
-  },
-
-  async "sentinel-ioredis"() {
-    const sentinels = process.env.SENTINELS.split(" ").map((port) => ({ host: connection.host, port: Number(port) }));
-    const password = process.env.PASSWORD;
-    const client = new Redis({ sentinels, name: "mymaster", password, sentinelPassword: password });
-    client.on("error", (error) => console.log(error.message));
-    const writes = await repeat((i) => client.set(String(i), i));
-    assert.equal(await client.dbsize(), writes);
   },
 
   async "socket.io"() {

@@ -223,42 +223,7 @@ def exporter(url: str) -> None:
         wait_until("all keys count as expired", lambda: reports(f"redis_expired_keys_total {i + 1}", 'redis_db_keys{db="db0"} 1'))
 
 
-def repeat_until_connected(call: Callable[[], Any]) -> Any:
-    from kombu.exceptions import OperationalError
-    from redis import ConnectionError
-
-    while True:
-        try:
-            return call()
-        except (ConnectionError, OperationalError):
-            time.sleep(0.01)
-
-
-def sentinel_redis_py(_: str) -> None:
-    from redis import Sentinel
-
-    login = {"password": os.environ["PASSWORD"]}
-    sentinels = [("127.0.0.1", int(port)) for port in os.environ["SENTINELS"].split()]
-    client = Sentinel(sentinels, sentinel_kwargs=login).master_for("mymaster", **login)
-    writes = [repeat_until_connected(lambda: client.set(i, i)) for i in steps()]
-    assert client.dbsize() == len(writes), "a write is lost"
-
-
-def sentinel_celery(_: str) -> None:
-    ports = os.environ["SENTINELS"].split()
-    os.environ["REDIS_URL"] = ";".join(f"sentinel://:{os.environ['PASSWORD']}@127.0.0.1:{port}" for port in ports)
-    from celery_tasks import add, app
-
-    with worker("celery", "--quiet", "--app", "celery_tasks", "worker", "--concurrency", "2"):
-        wait_until("the worker answers a broadcast", app.control.ping)
-        results = []
-        for i in steps():  # a step ends with its result, so the pause includes the worker's failover
-            results.append(repeat_until_connected(lambda: add.delay(i, 1)))
-            wait_until(f"task {i} is done", lambda: repeat_until_connected(results[i].ready))
-        assert [app.AsyncResult(r.id).get(timeout=90) for r in results] == list(range(1, len(results) + 1))
-
-
 if __name__ == "__main__":
     APPS = celery, rq, django_cache, django_redis, redis_py, redis_py_cache, channels_redis, redis_cli, redis_benchmark
-    APPS += traefik, exporter, sentinel_redis_py, sentinel_celery
+    APPS += traefik, exporter
     {app.__name__.replace("_", "-"): app for app in APPS}[sys.argv[1]](f"redis://127.0.0.1:{sys.argv[2]}")
