@@ -76,8 +76,11 @@ func (r *request) block(op kv.Op) {
 		s.blocked.Add(1)
 	}
 	b.Done = func(*router.Call) {
-		if b.parked.Swap(false) {
+		waited := b.parked.Swap(false)
+		if waited {
 			s.blocked.Add(-1)
+		}
+		if waited || r.conn.port == standalonePort { // workers survive a lost connection, but not always an error
 			r.disconnectIfOutOfService()
 		}
 		r.chargeBlocked()

@@ -61,8 +61,9 @@ func (c *conn) submitCalls(calls []*router.Call) {
 	c.server.config.Store.Submit(calls)
 }
 
-// disconnectIfOutOfService is called when a blocking command that has waited is done. If the node has given it up, the
-// connection ends, so that the client waits at another node. It gets a reply only if its pop may have taken an element.
+// disconnectIfOutOfService is called when a blocking command is done that has waited, or came to the standalone port. If the
+// node has given it up, the connection ends, so that the client waits at another node. It gets a reply only if its pop may
+// have taken an element.
 func (r *request) disconnectIfOutOfService() {
 	if b := r.blocked; errors.Is(b.Err, router.ErrOutOfService) {
 		b.reason.Store(int32(asClosed))

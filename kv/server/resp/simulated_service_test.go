@@ -111,12 +111,17 @@ func TestSimulatedClientsLeaveANodeThatCannotServe(t *testing.T) {
 			runThreeNodes(t, func(t *testing.T, c *simtest.Cluster, master, second, _ int) {
 				standalone := c.StandaloneAddresses()[master-1]
 				idle, writer, operator := dialProbe(t, c, standalone), dialProbe(t, c, standalone), dialProbe(t, c, c.Addresses()[master-1])
+				worker := dialProbe(t, c, standalone)
 				outage(c, master, 15*time.Second)
 				time.Sleep(2 * time.Second)
+				worker.send("BRPOP jobs 10")
 				dialProbe(t, c, standalone).send("SENTINEL GET-MASTER-ADDR-BY-NAME mymaster").expect(time.Second/2, closed)
 				idle.expect(time.Second, waiting)
 				writer.send("INCR k").expect(2*time.Second, "out of service").expect(2*time.Second, closed)
 				idle.expect(time.Second/10, closed)
+				if got := worker.read(time.Second / 10); got != closed && !strings.Contains(got, "UNKNOWN") {
+					t.Errorf("a worker whose pop had no effect got %s", got)
+				}
 				dialProbe(t, c, standalone).send("PING").expect(time.Second, closed)
 				if masterNamedBy(t, c, second) == master {
 					t.Error("the master was not replaced")
