@@ -49,7 +49,8 @@ func TestSimulatedSentinelClientFailsOver(t *testing.T) {
 				}
 				rdb := redis.NewFailoverClient(&redis.FailoverOptions{
 					MasterName: "mymaster", SentinelAddrs: sentinels, Dialer: c.Dial,
-					DialTimeout: time.Second, ReadTimeout: timeout, MaxRetries: -1,
+					// go-redis asks its Sentinel while it dials, and leaves a silent Sentinel only if the read times out first.
+					DialTimeout: timeout + time.Second, ReadTimeout: timeout, MaxRetries: -1,
 				})
 				defer rdb.Close()
 				w := &setWriter{t: t, rdb: rdb}
