@@ -63,6 +63,7 @@ func (c *conn) validate(r *request) string {
 	}
 	if problem = c.checkAndLog(r.spec, r.args); problem != "" {
 		r.closeAfter = isBrowser(r.args[0])
+		c.noteSentinelProbe(r.spec)
 		return problem
 	}
 	if r.spec.subs != nil {

@@ -55,6 +55,8 @@ type conn struct {
 	queued      atomic.Int32                // commands since MULTI, or -1
 	info        connInfo
 
+	probedSentinel atomic.Bool // see noteSentinelProbe
+
 	hub           hubConn // nil until the first subscription or tracked key
 	subscriptions subscriptions
 	tracking      tracking

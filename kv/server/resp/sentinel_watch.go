@@ -1,6 +1,10 @@
 package resp
 
-import "time"
+import (
+	"time"
+
+	"github.com/understudy-kv/understudy/ring"
+)
 
 // leaveTime is how long the clients of a former master have to obey +switch-master.
 const leaveTime = time.Second
@@ -11,7 +15,7 @@ const leaveTime = time.Second
 // clients, as a Sentinel does. Libraries that ignore +switch-master would otherwise stay for ever. After a failover it keeps
 // them, because the fault is over, and was too short to take the node out of service.
 func (s *Server) watchMaster() {
-	wasMaster := false
+	var former ring.NodeID
 	for s.sentinel.sleep(watchInterval) {
 		if s.sentinel.adopt(s.config.Store.Map().Map).ID == 0 {
 			continue
@@ -20,12 +24,14 @@ func (s *Server) watchMaster() {
 		s.sentinel.announceChanges(v)
 		v = s.sentinel.repair(v)
 		self, _ := v.Member(s.config.Self)
-		isMaster := v.master.ID == self.ID
-		if wasMaster && !isMaster {
+		if former != 0 && former != v.master.ID && !s.sentinel.hasRefused(former) {
+			s.disconnectProbingClients()
+		}
+		if former == self.ID && v.master.ID != self.ID {
 			clients := s.standaloneClients()
 			s.running.Go(func() { s.dismiss(clients, self.LeadsLast()) })
 		}
-		wasMaster = isMaster
+		former = v.master.ID
 	}
 }
 

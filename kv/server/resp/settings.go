@@ -131,7 +131,7 @@ func configGet(r *request) {
 // valueOf returns the value that a setting has for this connection.
 func (c *conn) valueOf(s setting) string {
 	switch {
-	case s.name == "cluster-enabled" && c.port == standalonePort:
+	case s.name == "cluster-enabled" && c.hidesCluster():
 		return "no"
 	case s.name == notifySetting:
 		return c.readNotifications()

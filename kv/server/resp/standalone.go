@@ -9,12 +9,15 @@ import "net"
 // redirects, and also answers Sentinel clients. All ports of a server share its password and its limits.
 func (s *Server) ServeStandalone(l net.Listener) error { return s.serve(l, standalonePort) }
 
+// hidesCluster reports whether the connection's probes find no cluster.
+func (c *conn) hidesCluster() bool { return c.port == standalonePort || c.probedSentinel.Load() }
+
 // mode returns what HELLO and INFO call the server.
 func (c *conn) mode() string {
-	switch c.port {
-	case standalonePort:
+	switch {
+	case c.hidesCluster():
 		return "standalone"
-	case sentinelPort:
+	case c.port == sentinelPort:
 		return "sentinel"
 	}
 	return "cluster"
@@ -30,10 +33,9 @@ func (c *conn) checkPort(spec *command, args [][]byte) (problem string) {
 	switch {
 	case c.port == sentinelPort:
 		return c.checkSentinelPort(spec)
-	case c.port != standalonePort:
-	case spec.Group == "cluster":
+	case spec.Group == "cluster" && c.hidesCluster():
 		return "ERR This instance has cluster support disabled"
-	case spec.publishes() && isEventChannel(args[1]):
+	case c.port == standalonePort && spec.publishes() && isEventChannel(args[1]):
 		return "ERR only nodes may publish to " + string(args[1])
 	}
 	return ""
