@@ -25,9 +25,9 @@ var unscaled = map[string]string{
 		kv.MaxLargeValueBytes kv.MaxOps kv.MaxPatternBytes kv.MaxSessionWindow kv.MaxSessions kv.maxAttachedBytes
 		kv.maxScriptRoundBytes kv.maxScriptWriteBytes kv.shortScriptBytes coordinator.maxCalls
 		coordinator.maxRoundSteps coordinator.minAttempts coordinator.maxUploadBytes node.maxAskers peer.MaxBodyBytes
-		parser.MaxInlineBytes resp.MaxNameBytes parser.MaxSkippedBytes parser.loginArguments parser.loginBulkBytes
+		parser.MaxInlineBytes resp.MaxNameBytes parser.MaxSkippedBytes parser.loginArguments parser.guestArguments parser.loginBulkBytes
 		resp.maxBlockingBytes resp.maxKeysBytes resp.maxPrefixes resp.maxPushBytes resp.maxSubscriptionBytes
-		resp.maxSubscriptions router.maxAdminCalls router.maxCalls router.maxConditionBytes router.maxWaiterKeys
+		resp.maxSubscriptions resp.maxEventSubscriptions router.maxAdminCalls router.maxCalls router.maxConditionBytes router.maxWaiterKeys
 		raft.maxQuestions snapshot.maxUploads snapshot.maxUploadsPerNode`,
 	"a smaller value would weaken a documented guarantee": `
 		kv.MaxCensusBytes kv.MaxTimeLead pubsub.MaxCensusBytes router.maxPublished`,

@@ -181,7 +181,7 @@ func infoReplication(b *strings.Builder, c *conn) {
 
 func infoCluster(b *strings.Builder, c *conn) {
 	enabled := 1
-	if c.port == standalonePort {
+	if c.hidesCluster() {
 		enabled = 0
 	}
 	fmt.Fprintf(b, "cluster_enabled:%d\r\n", enabled)
