@@ -41,12 +41,12 @@ const (
 
 func (l sentinelList) order(hosts []*host, master int) []*host {
 	switch l {
-	case masterOnly:
-		return hosts[master : master+1]
+	case masterFirst:
+		return slices.Concat(hosts[master:], hosts[:master])
 	case masterLast:
 		return slices.Concat(hosts[master+1:], hosts[:master+1])
 	}
-	return slices.Concat(hosts[master:], hosts[:master])
+	return hosts[master : master+1]
 }
 
 var (
