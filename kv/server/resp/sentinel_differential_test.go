@@ -63,7 +63,7 @@ func startOwnSentinels(t *testing.T) watchedMaster {
 	})
 	sentinel := c.SentinelAddrs()[(master+1)%3]
 	servertest.Await(t, "all ports in the map", func() bool {
-		return strings.Contains(dialEndpoint(t, sentinel).do("INFO", "sentinel").text, "slaves=3,sentinels=3")
+		return strings.Contains(dialEndpoint(t, sentinel).do("INFO", "sentinel").text, "slaves=2,sentinels=3")
 	})
 	return watchedMaster{sentinel, func() { must(0, c.StopNode(master+1))(t) }}
 }

@@ -108,7 +108,7 @@ func (s *sentinel) announceHealth(v sentinelView, now health) {
 
 // announceSwitch publishes the failover from the present master to the next master, which a map names.
 func (s *sentinel) announceSwitch(m ring.Map, next ring.Member) {
-	v := sentinelView{silent: map[ring.NodeID]bool{}}
+	v := sentinelView{silent: map[ring.NodeID]bool{}, master: next}
 	v.Map = m
 	for id := range s.unreachableAt {
 		v.silent[id] = true

@@ -3,6 +3,7 @@ package resp
 import (
 	"cmp"
 	"net"
+	"slices"
 	"strconv"
 	"time"
 
@@ -45,14 +46,18 @@ func (v sentinelView) healthOf(m ring.Member) health {
 	return up
 }
 
-// replicas returns the replica ports. Other standalone ports cannot stand in for them, because libraries check the role.
+// replicas returns the replica ports, without the master's unless it is the only one. Other standalone ports cannot stand
+// in for them, because libraries check the role.
 func (v sentinelView) replicas() (list []instance) {
 	for _, m := range v.Members {
 		if m.Replica != "" {
 			list = append(list, instance{"slave", m.ID, m.Replica, replicaName(m.ID), v.healthOf(m)})
 		}
 	}
-	return list
+	if len(list) == 1 {
+		return list
+	}
+	return slices.DeleteFunc(list, func(i instance) bool { return i.node == v.master.ID })
 }
 
 // otherSentinels returns the ports of one kind that the other nodes have.

@@ -41,9 +41,11 @@ func TestReplicaPortServesAClientThatProbesForSentinel(t *testing.T) {
 		return s.sentinel.announced.others != nil
 	})
 	store.mu.Lock()
-	store.nodes.SentinelMaster = 3
+	store.nodes.SentinelMaster = 1
 	store.nodes.Epoch++
 	store.mu.Unlock()
 	probing.AwaitClose()
+	expectParts(t, open(s.ServeReplica), "SENTINEL MASTERS", "unknown command", "INFO replication", "role:master",
+		"INFO server", "redis_mode:standalone")
 	expectParts(t, other, "INFO server", "redis_mode:cluster", "CLUSTER NODES", "myself")
 }

@@ -24,7 +24,7 @@ func (s *Server) watchMaster() {
 		s.sentinel.announceChanges(v)
 		v = s.sentinel.repair(v)
 		self, _ := v.Member(s.config.Self)
-		if former != 0 && former != v.master.ID && !s.sentinel.hasRefused(former) {
+		if former != 0 && former != v.master.ID {
 			s.disconnectProbingClients()
 		}
 		if former == self.ID && v.master.ID != self.ID {

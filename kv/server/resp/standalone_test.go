@@ -30,7 +30,7 @@ func TestOnlyTheStandalonePortHidesTheCluster(t *testing.T) {
 		{"MSET a 1 b 2 c 3", "OK", "CROSSSLOT"},
 		{"SENTINEL MASTERS", "mymaster", "unknown command"},
 		{"SENTINEL MASTER other", "No such master", "unknown command"},
-		{"SENTINEL REPLICAS mymaster", c.ReplicaAddrs()[1], "unknown command"},
+		{"SENTINEL REPLICAS mymaster", `"flags" $"slave"`, "unknown command"},
 		{"PUBLISH +switch-master x", "only nodes", `:"0"`},
 	} {
 		standalone.expect(probe[0], probe[1])
