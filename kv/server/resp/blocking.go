@@ -80,7 +80,7 @@ func (r *request) block(op kv.Op) {
 		if waited {
 			s.blocked.Add(-1)
 		}
-		if waited || r.conn.port == standalonePort { // workers survive a lost connection, but not always an error
+		if waited || r.conn.port == standalonePort {
 			r.disconnectIfOutOfService()
 		}
 		r.chargeBlocked()

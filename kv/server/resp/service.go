@@ -63,11 +63,12 @@ func (c *conn) submitCalls(calls []*router.Call) {
 
 // disconnectIfOutOfService is called when a blocking command is done that has waited, or came to the standalone port. If the
 // node has given it up, the connection ends, so that the client waits at another node. It gets a reply only if its pop may
-// have taken an element.
+// have taken an element, and never at the standalone port: workers expect a failover to close the connection, and some exit
+// on an error.
 func (r *request) disconnectIfOutOfService() {
 	if b := r.blocked; errors.Is(b.Err, router.ErrOutOfService) {
 		b.reason.Store(int32(asClosed))
 		r.closeAfter = true
-		r.noReply = r.noReply || errors.Is(b.Err, router.ErrUnavailable)
+		r.noReply = r.noReply || errors.Is(b.Err, router.ErrUnavailable) || r.conn.port == standalonePort
 	}
 }

@@ -119,9 +119,7 @@ func TestSimulatedClientsLeaveANodeThatCannotServe(t *testing.T) {
 				idle.expect(time.Second, waiting)
 				writer.send("INCR k").expect(2*time.Second, "out of service").expect(2*time.Second, closed)
 				idle.expect(time.Second/10, closed)
-				if got := worker.read(time.Second / 10); got != closed && !strings.Contains(got, "UNKNOWN") {
-					t.Errorf("a worker whose pop had no effect got %s", got)
-				}
+				worker.expect(time.Second/10, closed)
 				dialProbe(t, c, standalone).send("PING").expect(time.Second, closed)
 				if masterNamedBy(t, c, second) == master {
 					t.Error("the master was not replaced")

@@ -17,7 +17,6 @@ if "SENTINELS" in os.environ:
         result_backend_transport_options=options,
         redis_socket_timeout=2,
         result_backend_always_retry=True,
-        broker_channel_error_retry=True,
         redis_socket_connect_timeout=1,
     )
 
