@@ -81,7 +81,8 @@ func (r *round) checkDisk(n *node, standard diskStandard) (p int, slow bool) {
 	}
 	faster := func(id ring.NodeID) bool {
 		other := &r.nodes[id].status
-		comparable := n.SlowDisk || (other.SyncLatency > 0 && !other.Stuck && !standard.slower(other, &n.status))
+		// With the lower standard, a suspicion against n would make the other disk look slow too, and so clear itself.
+		comparable := n.SlowDisk || (other.SyncLatency > 0 && !other.Stuck && !becomesSlow.slower(other, &n.status))
 		return id != n.ID && comparable && standard.slower(&n.status, other)
 	}
 	partitions := slices.DeleteFunc(r.m.PartitionsOf(n.ID), r.m.Spare)
