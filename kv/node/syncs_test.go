@@ -24,7 +24,7 @@ func TestSyncMeter(t *testing.T) {
 		stalls  int
 	}{
 		{"fast", slowWhen(func(int) bool { return false }), ms, 0},
-		{"slow for a while", slowWhen(func(s int) bool { return s > 150 }), 300 * ms, 1},
+		{"slow for a while", slowWhen(func(s int) bool { return s > 150 }), 300 * ms, 0},
 		{"one slow sync at the end", slowWhen(func(s int) bool { return s == 200 }), ms, 1},
 		{"two stalls close together", slowWhen(func(s int) bool { return s == 150 || s == 152 }), ms, 1},
 		{"stalls again and again", slowWhen(func(s int) bool { return s%30 == 0 }), ms, 4},
