@@ -114,7 +114,8 @@ func (d *drill) slowMaster() {
 		var lifts []func()
 		for _, n := range nodes {
 			d.monitor.inexact(check.Node(n))
-			lifts = append(lifts, d.disks[n].Slow(slowFactor))
+			// Slowed down, the rare long syncs would take seconds. A disk with three of them is rightly marked as stalling.
+			lifts = append(lifts, d.disks[n].Slow(slowFactor), d.disks[n].Steady())
 		}
 		return func() {
 			for _, lift := range lifts {
@@ -130,6 +131,7 @@ func (d *drill) slowMaster() {
 	lift := slow(d.servers...)
 	requireUnmarked("all disks are slow")
 	lift()
+	requireUnmarked("all disks have recovered")
 	d.world.After(controllerTimes.Stable/3, slow(master))
 	requireUnmarked("it was slow only briefly")
 

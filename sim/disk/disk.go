@@ -141,6 +141,7 @@ type Disk struct {
 type faults struct {
 	capacity int64    // 0: no limit
 	slow     int      // the factor by which the slow faults in force multiply latencies
+	steady   int      // the number of callers for which the latencies have no tail
 	stuck    int      // how many stuck faults are in force
 	held     []func() // completions that wait until the disk is no longer stuck
 	// exhausted counts the faults in force that prevent files from being opened. unopened holds the operations that
@@ -309,7 +310,7 @@ func (d *Disk) settle(l *log, end int) {
 // later calls f when an operation that begins now completes, unless the node crashes first.
 func (d *Disk) later(lat Latency, f func()) {
 	wait := lat.Floor + d.config.LatencyStream.Exp(lat.Mean)
-	if d.config.LatencyStream.Chance(lat.TailChance) {
+	if d.config.LatencyStream.Chance(lat.TailChance) && d.steady == 0 {
 		wait += d.config.LatencyStream.Exp(lat.Tail)
 	}
 	if d.slow > 1 {

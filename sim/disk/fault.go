@@ -47,6 +47,12 @@ func (d *Disk) Slow(factor int) (lift func()) {
 	return once(func() { d.slow /= factor })
 }
 
+// Steady removes the rare long latencies of future operations. It returns the function that restores them.
+func (d *Disk) Steady() (lift func()) {
+	d.steady++
+	return once(func() { d.steady-- })
+}
+
 // Stick prevents all operations from completing. It returns the function that lifts the fault.
 func (d *Disk) Stick() (lift func()) {
 	d.stuck++
