@@ -225,9 +225,9 @@ func (c *conn) describeMemory() string {
 	arguments, replies := c.queue.bytes, len(c.queue.waiting)
 	c.queue.mu.Unlock()
 	c.account.mu.Lock()
-	held, kept := c.account.held, c.account.keptBytes
+	held, kept := c.account.held, c.account.keptBytes.Load()
 	c.account.mu.Unlock()
-	input, output := held[incomingPool], held[replyPool]+held[commonPool]-kept
+	input, output := held[incomingPool], held[replyPool]+max(held[commonPool]-kept, 0)
 	return fmt.Sprintf("qbuf=%d qbuf-free=0 argv-mem=%d obl=0 oll=%d omem=%d tot-mem=%d",
 		input, arguments, replies, output, input+int64(arguments)+output+kept)
 }

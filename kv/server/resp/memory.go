@@ -153,7 +153,7 @@ type account struct {
 
 	mu        sync.Mutex
 	held      amounts
-	keptBytes int64 // the part of commonPool that lasts longer than a command
+	keptBytes atomic.Int64 // the part of commonPool that lasts longer than a command
 	closed    bool
 }
 
@@ -209,21 +209,21 @@ func (a *account) releaseAll(h *amounts) {
 func (a *account) keep(bytes int) bool {
 	m, n := &a.conn.server.memory, int64(bytes)
 	limit := int64(m.kept)
-	if a.keptBytes+n > modestBytes {
+	if a.keptBytes.Load()+n > modestBytes {
 		limit /= 2
 	}
 	if m.keptBytes.Add(n) > limit && n > 0 {
 		m.keptBytes.Add(-n)
 		return false
 	}
-	a.keptBytes += n
+	a.keptBytes.Add(n)
 	return a.overdraw(n)
 }
 
 // forget undoes keep. Only the connection's reader calls the two.
 func (a *account) forget(bytes int) {
 	if bytes > 0 {
-		a.keptBytes -= int64(bytes)
+		a.keptBytes.Add(-int64(bytes))
 		a.conn.server.memory.keptBytes.Add(-int64(bytes))
 		a.release(commonPool, int64(bytes))
 	}
@@ -231,7 +231,7 @@ func (a *account) forget(bytes int) {
 
 // close returns everything.
 func (a *account) close() {
-	a.forget(int(a.keptBytes))
+	a.forget(int(a.keptBytes.Load()))
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for p := range pools {
