@@ -125,7 +125,7 @@ func (d *drill) expireIdly() {
 	due, entries := d.world.Now()+ttl, d.monitor.consensus.Committed(d.group())
 	if followers := d.followers(); len(followers) > 0 && d.plan.Seed.Stream("idle leader").Chance(0.5) {
 		d.changeLeader(followers[0])
-		if d.group() == groupAt(0) && d.partitions() > 1 {
+		if d.group() == groupAt(0) && (d.partitions() > 1 || d.allPartitionsHave(kv.AvailabilityLevel)) {
 			entries += 2 // the new coordinator opens an epoch and releases the partition
 		}
 	}
