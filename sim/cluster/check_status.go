@@ -98,6 +98,11 @@ func growth(records [][]byte) (past, grown int) {
 // observed. The status is requested twice at once, so that the second request arrives while the node is asking its
 // replicas.
 func (r *run) checkStatus() {
+	// On an ordered link, one late packet holds up all heartbeats, and the receiver is then right to report a silent node.
+	if n := r.plan.Network; n.Tail > 0 && n.Lanes > 0 {
+		r.endOutliers()
+		r.waitFor(func() bool { return false }, min(1000*n.Latency, healLimit))
+	}
 	asked, answers, over := 0, 0, false
 	defer func() { over = true }()
 	r.world.Observe(sim.KindsOf(sim.Sent), func(e *sim.Event) {
