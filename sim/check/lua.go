@@ -24,8 +24,8 @@ local total = redis.call('HINCRBY', KEYS[2], field, amount)
 if ending == 'raise' then error('raised') end
 if ending == 'exhaust' then pcall(string.rep, 'x', 2^30) end
 if ending == 'hoard' or ending:find('litter') then
-  local text, kept = (' '):rep(1e5), {}
-  for i = 1, 12 do kept[ending == 'hoard' and i or 1] = loadstring(text) end
+  local text, kept = (' '):rep(4e4), {}
+  for i = 1, 30 do kept[ending == 'hoard' and i or 1] = loadstring(text) end
 end
 if ending == 'stray' then pcall(redis.pcall, 'GET', ARGV[4]) end
 return {left, total}
