@@ -449,7 +449,9 @@ func (l *lane) done(e *operation, c *router.Call) {
 		e.recordAnswer(l.world.Now(), c.Results)
 		l.remember(c)
 		l.hasTypes = l.hasTypes || c.Ops[0].Kind == kv.Do || c.Ops[0].IsScript()
-		l.hasKeyspace = l.hasKeyspace || (e.spans() && l.neededCoordinator(e))
+		// A read across partitions needs no round, so it also succeeds while the stores are below the map's level.
+		ranInRound := e.spans() && l.neededCoordinator(e) && slices.ContainsFunc(e.ops, kv.Op.IsWrite)
+		l.hasKeyspace = l.hasKeyspace || ranInRound
 	case outcomeUnknown(c):
 		if !slices.ContainsFunc(e.ops, kv.Op.IsWrite) {
 			l.fail(check.DefiniteFailure, fmt.Sprintf("client %d received an unknown outcome for a read\nrequest: %v", l.clientNumber(), c))
