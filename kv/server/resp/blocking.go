@@ -30,6 +30,7 @@ type blockedCall struct {
 	command  *command // with args, to check it again when its user changes
 	args     [][]byte
 	parked   atomic.Bool  // it has found nothing, and waits
+	followed atomic.Bool  // more of its pipeline has arrived while it waits
 	reason   atomic.Int32 // the first unblockReason that was set
 	mu       sync.Mutex   // makes closing answered and interrupting the reader one atomic step
 	answered chan struct{}
@@ -148,6 +149,7 @@ func (c *conn) receiveBlocked(b *blockedCall) error {
 		return err
 	}
 	for !b.isAnswered() {
+		b.followed.Store(c.parser.UnparsedBytes() > 0)
 		if c.replies.shuttingDown.Load() || !c.isOpen() {
 			return net.ErrClosed
 		}

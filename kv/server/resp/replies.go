@@ -471,6 +471,9 @@ func (w *replyWriter) encodeLongError(r *request, cause error) {
 // mayBeFollowed reports whether the client may have sent more after the last request that the writer has taken. A reader
 // that waits cannot see such commands, or has yet to queue them. It always waits behind a barrier, so that says nothing.
 func (w *replyWriter) mayBeFollowed(r *request) bool {
+	if r.blocked != nil && r.blocked.followed.Load() {
+		return true
+	}
 	isBarrier := r.spec != nil && r.spec.Is(barrier)
 	return !w.queue.noneWaiting() || (w.queue.readerWaits.Load() && !isBarrier)
 }
