@@ -12,19 +12,22 @@ import (
 // raiseLevel raises the feature level in two steps. First the map is raised to the level that the binaries of all
 // members support. Then the partitions are raised, once every member's data directory refuses to start with an older
 // binary. A new cluster does not wait for members that have never started, because the others refuse them if they
-// arrive with an older binary.
+// arrive with an older binary. If a member holds the level, the first step is left to the operator.
 func (r *round) raiseLevel() {
 	known, onDisk := uint64(kv.Level), r.m.Level
-	knownIfNew, onDiskIfNew := known, onDisk
+	knownIfNew, onDiskIfNew, isHeld := known, onDisk, false
 	for _, member := range r.m.Members {
 		n := r.nodes[member.ID]
 		known, onDisk = min(known, n.status.Level), min(onDisk, n.status.DiskLevel)
+		isHeld = isHeld || n.status.HoldsLevel
 		if !r.neverStarted(member) {
 			knownIfNew, onDiskIfNew = min(knownIfNew, n.status.Level), min(onDiskIfNew, n.status.DiskLevel)
 		}
 	}
 	if r.m.Level == kv.FirstLevel {
 		known = knownIfNew
+	} else if isHeld {
+		known = min(known, r.m.Level)
 	}
 	if known > r.m.Level {
 		r.steps.Level = known

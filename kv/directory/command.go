@@ -48,7 +48,7 @@ const (
 	Keep
 	// Configure applies the nonzero fields of Settings.
 	Configure
-	// Reconcile applies the controller's Steps.
+	// Reconcile applies the controller's Steps. An operator also sends it, to raise a feature level that a member holds.
 	Reconcile
 	// Upgrade is sent to each node, and not to the directory group. It lets the directory group start even though Nodes
 	// have not been seen running a binary that supports it.

@@ -79,6 +79,8 @@ type Config struct {
 	// MaxLevel is the highest feature level that the node supports. Zero selects [kv.Level]. The simulator sets a
 	// lower one to run a node as an older release.
 	MaxLevel uint64
+	// HoldLevel keeps the cluster at its feature level until an operator raises it. A new cluster is raised anyway.
+	HoldLevel bool
 	// Machine returns a new, empty state machine for a group. If nil, it is [NewMachine] with [kv.SessionTTL], or
 	// [NewDirectory].
 	Machine func(raft.GroupID) peer.StateMachine

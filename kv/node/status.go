@@ -138,7 +138,7 @@ func (n *Node) status() wire.NodeStatus {
 	s.Users, s.UsersVersion = uint64(len(n.config.Users.List)), n.usersVersion()
 	s.Coordinator = n.coordination.status
 	self, _ := n.config.Map.Member(ring.NodeID(n.self))
-	s.SlowDisk = self.SlowDisk
+	s.SlowDisk, s.HoldsLevel = self.SlowDisk, n.config.HoldLevel
 	if n.config.OldClients != nil {
 		s.OldClients, s.StaleClients = n.config.OldClients()
 	}

@@ -100,8 +100,11 @@ type Config struct {
 	// PipelineOrder says which commands of a Redis connection take effect in the order in which they were sent: all of
 	// them with "connection" (the default), or only those that share a key or hash tag with "key".
 	PipelineOrder string
-	Security      Security
-	Tuning        Tuning
+	// HoldLevel keeps the cluster at its feature level after an upgrade, so that all nodes can still return to the earlier
+	// release. The command 'understudy upgrade --finish' raises the level.
+	HoldLevel bool
+	Security  Security
+	Tuning    Tuning
 	// Logger receives the node's log. The default is [slog.Default].
 	Logger *slog.Logger
 
@@ -184,6 +187,7 @@ type nodeConfig struct {
 	memoryBudget   int64
 	automaticLimit bool // maxMemory is taken from memoryBudget
 	keyOrder       bool
+	holdLevel      bool
 	self           ring.Member
 	seeds          []string
 	stored         ring.Map        // the newest map on the node's disk, or the initial map
@@ -242,7 +246,7 @@ func (c Config) resolve(reserved *reservedPorts) (n nodeConfig, err error) {
 	}
 	n = nodeConfig{
 		tuning: c.Tuning.withDefaults(), electionGiven: c.Tuning.ElectionTimeout != 0, maxMemory: c.MaxMemory,
-		memoryBudget: c.MemoryBudget, keyOrder: c.PipelineOrder == keyOrder,
+		memoryBudget: c.MemoryBudget, keyOrder: c.PipelineOrder == keyOrder, holdLevel: c.HoldLevel,
 		self:  ring.Member{ID: c.ID, Replaces: c.Replace, Zone: c.Zone, Address: c.Addr, Redis: c.RedisAddr},
 		seeds: slices.Clone(c.Join), dir: c.DataDir, listen: c.ListenAddr, redis: c.RedisListenAddr,
 		http: httpAddress{c.HTTPAddr, c.Process != nil && c.Process.DefaultHTTP}, metrics: c.Metrics,

@@ -183,6 +183,8 @@ type NodeStatus struct {
 	// SlowDisk reports that the node's sync times are persistently far worse than a majority's: see
 	// [ring.Member.SlowDisk].
 	SlowDisk bool
+	// HoldsLevel reports that the node keeps the controller from raising the feature level.
+	HoldsLevel bool
 	// Memory is not encoded, because only the node's own metrics need it.
 	Memory MemoryUse
 }
@@ -336,6 +338,7 @@ func (s NodeStatus) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 60, uint64(s.SyncLatency))
 	b = field.AppendNumber(b, 61, uint64(s.SyncStalls))
 	b = field.AppendBool(b, 62, s.SlowDisk)
+	b = field.AppendBool(b, 63, s.HoldsLevel)
 	return field.AppendBool(b, 17, s.Full)
 }
 
@@ -414,6 +417,8 @@ func DecodeNodeStatus(b []byte) (NodeStatus, error) {
 			s.SyncStalls = d.Int(math.MaxInt32)
 		case 62:
 			s.SlowDisk = d.Bool()
+		case 63:
+			s.HoldsLevel = d.Bool()
 		}
 	}
 	return s, d.Err("node status")

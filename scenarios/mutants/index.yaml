@@ -2423,3 +2423,7 @@
   bug: later commands overtake a script that is run again for a number of subscribers
   checks: [TestSimulatedPipelinesCountChangingChannels]
   package: kv/server/resp
+- id: UP01
+  bug: only the last member can hold the feature level
+  checks: [TestOneMemberHoldsTheLevelUntilTheOperatorRaisesIt]
+  package: kv/controller

@@ -17,6 +17,8 @@ type Level struct {
 	// Silent members do not answer, and Older members run an older release. Both are empty at the newest level.
 	Silent []ring.NodeID `json:"blockedBySilent,omitempty"`
 	Older  []ring.NodeID `json:"blockedByOlder,omitempty"`
+	// Holding members leave it to the operator to raise the level. It is empty once that has been done.
+	Holding []ring.NodeID `json:"heldBy,omitempty"`
 }
 
 func (v View) levelStatus() Level {
@@ -32,6 +34,7 @@ func (v View) levelStatus() Level {
 	}
 	if s.Level < s.Newest {
 		s.Older, s.Silent = v.Below(s.Newest)
+		s.Holding = v.Holding(s.Newest)
 	}
 	return s
 }
@@ -64,11 +67,33 @@ func (s Level) String() string {
 }
 
 // UpgradeNotes describes a rolling upgrade that is in progress.
-func (s Cluster) UpgradeNotes() []string {
+func (s Cluster) UpgradeNotes() (notes []string) {
 	if len(s.Level.Older) > 0 && len(s.Level.Silent) == 0 {
-		return []string{s.Level.String()}
+		notes = append(notes, s.Level.String())
 	}
-	return nil
+	if len(s.Level.Holding) > 0 {
+		notes = append(notes, DescribeTrial(s.Level.Holding, s.Level.Level))
+	}
+	return notes
+}
+
+// DescribeTrial says that some members hold the feature level, and how to end that.
+func DescribeTrial(holding []ring.NodeID, level uint64) string {
+	return fmt.Sprintf("the upgrade is on trial: --hold-level on %s keeps feature level %d, so nodes can still be downgraded; "+
+		"make it permanent with 'understudy upgrade --finish'", directory.NodeNames(holding), level)
+}
+
+// Holding returns the members that keep the cluster map from reaching a feature level. None can hold the first level.
+func (v View) Holding(level uint64) (holding []ring.NodeID) {
+	if v.Level <= kv.FirstLevel || v.Level >= level {
+		return nil
+	}
+	for _, m := range v.Members {
+		if v.Answers[m.ID].HoldsLevel {
+			holding = append(holding, m.ID)
+		}
+	}
+	return holding
 }
 
 // levelWarnings lists absent members that block the feature level, and memory limits that are not enforced. A

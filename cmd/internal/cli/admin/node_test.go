@@ -28,11 +28,17 @@ type scriptedCluster struct {
 	m           ring.Map
 	silent, old []ring.NodeID
 	damaged     ring.NodeID
+	holding     ring.NodeID
 	behind, cut ring.NodeID // cut hears no other node
 	waits       []wire.Wait
 	// If later is not nil, it is called once, after the time laterAt.
 	later   func(*scriptedCluster)
 	laterAt time.Time
+}
+
+// onTrial returns a change that makes node 2 hold the cluster at the level before the newest.
+func onTrial(old []ring.NodeID, silent ...ring.NodeID) func(*scriptedCluster) {
+	return func(c *scriptedCluster) { c.m.Level, c.holding, c.old, c.silent = kv.Level-1, 2, old, silent }
 }
 
 // Submit fails all calls, because a scripted cluster has no stores.
@@ -71,7 +77,7 @@ func (c *scriptedCluster) Status(_ context.Context, node actors.NodeID) (wire.No
 		return s, client.ErrUnavailable
 	}
 	if !slices.Contains(c.old, id) {
-		s.Level = kv.Level
+		s.Level, s.HoldsLevel = kv.Level, id == c.holding
 	}
 	for _, other := range c.m.Members {
 		if other.ID != id && (id == c.cut || other.ID == c.cut) {
@@ -255,6 +261,13 @@ func TestAdminVerbs(t *testing.T) {
 		{name: "old nodes", first: static([]ring.NodeID{2, 3}), do: upgrade(), says: "level 1 of…older release is running on nodes 2 and 3"},
 		{name: "upgrade ends", do: upgrade(), flags: wait, later: func(c *scriptedCluster) { c.m.Level = kv.Level },
 			says: "raising partitions 0-3…is complete"},
+		{name: "trial", first: onTrial(nil), do: upgrade(), flags: wait, says: "current, with --hold-level…on trial: --hold-level on node 2"},
+		{name: "finish", first: onTrial(nil), do: adminRun.finishUpgrade, flags: wait, changes: true, says: "trial has ended…is complete"},
+		{name: "finish, dry", first: onTrial(nil), do: adminRun.finishUpgrade, flags: dry, says: "would rise…on trial"},
+		{name: "finish too early", first: onTrial([]ring.NodeID{3}), do: adminRun.finishUpgrade, code: 1, says: "older release is running on node 3"},
+		{name: "finish with a node down", first: onTrial(nil, 4), do: adminRun.finishUpgrade, code: 1, says: "no answer from node 4"},
+		{name: "finish twice", first: func(c *scriptedCluster) { c.m.Level, c.holding = kv.Level, 2 }, do: adminRun.finishUpgrade,
+			says: "no upgrade is on trial…is complete"},
 		{name: "without", first: static(nil, 3), do: upgrade("3"), flags: wait, changes: true, says: "started without node 3…replace or remove them"},
 		{name: "without, dry", first: static(nil, 3), do: upgrade("3"), flags: dry, says: "would start"},
 		{name: "without one that runs", first: static([]ring.NodeID{3}), do: upgrade("3"), code: 1, says: "older release is running on node 3"},

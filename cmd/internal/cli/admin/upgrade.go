@@ -3,10 +3,12 @@ package admin
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
 	"text/tabwriter"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -19,30 +21,47 @@ import (
 
 func newUpgrade() *cobra.Command {
 	var without []string
+	var finish bool
 	cmd := adminCommand{
-		until:    "the upgrade is complete",
-		validate: func() error { return checkNodeNames(without) },
-		do:       func(ctx context.Context, r adminRun, _ []string) error { return r.upgrade(ctx, without) },
+		until: "the upgrade is complete or on trial",
+		validate: func() error {
+			if finish && len(without) > 0 {
+				return errors.New("--finish and --without cannot be used together")
+			}
+			return checkNodeNames(without)
+		},
+		do: func(ctx context.Context, r adminRun, _ []string) error {
+			if finish {
+				return r.finishUpgrade(ctx)
+			}
+			return r.upgrade(ctx, without)
+		},
 	}.command(&cobra.Command{
 		Use:   "upgrade",
-		Short: "Show the progress of a rolling upgrade",
+		Short: "Show the progress of a rolling upgrade, or finish a trial",
 		Long: `Show which nodes still run an older release, and the cluster's feature level. The cluster
 raises its feature level automatically once every member supports the next one. After
 that, older releases can no longer start.
+
+If a node runs with --hold-level, the level does not rise, and every node can still be
+downgraded. Use --finish to end that trial. It cannot be undone.
 
 A cluster at feature level 1 has no directory group, which 'understudy node' needs. The
 group starts when every member has been upgraded. If a member is permanently lost, use
 --without to start the group anyway.`,
 		Example: `  understudy upgrade --wait
+  understudy upgrade --finish --wait
   understudy upgrade --without 3`,
 	})
 	cmd.Flags().Var(cli.List(&without), "without", "comma-separated nodes that are down; the directory group starts without waiting for them")
+	cmd.Flags().BoolVar(&finish, "finish", false, "raise the feature level although nodes run with --hold-level; this rules out a downgrade")
 	cli.NotFromEnvironment(cmd.Flags(), "without")
+	cli.NotFromEnvironment(cmd.Flags(), "finish")
 	return cmd
 }
 
 func (r adminRun) upgrade(ctx context.Context, without []string) error {
-	remains, note := clusterView.untilUpgraded, ""
+	remains, note := clusterView.untilUpgradedOrHeld, ""
 	if len(without) > 0 {
 		v := observe(ctx, r.cluster)
 		excepted, err := resolveNodes(v.Map, without)
@@ -69,6 +88,42 @@ func (r adminRun) upgrade(ctx context.Context, without []string) error {
 			return b
 		}
 	}
+	return r.reportUpgrade(ctx, remains, note)
+}
+
+// finishUpgrade raises the feature level of the cluster map, as the controller does unless a node holds the level.
+func (r adminRun) finishUpgrade(ctx context.Context) error {
+	for end := time.Now().Add(r.Timeout); ; {
+		m, err := r.send(ctx, directory.Command{})
+		if err != nil {
+			return err
+		}
+		v := observe(ctx, r.cluster)
+		v.Map = m // the client's own map may be older
+		level := v.newestLevel()
+		switch old, silent := v.Below(level); {
+		case m.Level >= level:
+			return r.reportUpgrade(ctx, clusterView.untilUpgraded, "no upgrade is on trial\n\n")
+		case len(old) > 0:
+			return fmt.Errorf("an older release is running on %s: upgrade there first", directory.NodeNames(old))
+		case len(silent) > 0:
+			return fmt.Errorf("no answer from %s: start, replace or remove the missing nodes first", directory.NodeNames(silent))
+		case r.dryRun:
+			return r.reportUpgrade(ctx, clusterView.untilUpgradedOrHeld, fmt.Sprintf("dry run: the feature level would rise to %d\n\n", level))
+		}
+		// The epoch ensures that no node has joined since the members were checked.
+		_, err = r.cluster.Admin(ctx, directory.Command{Kind: directory.Reconcile, Steps: directory.Steps{Epoch: m.Epoch, Level: level}})
+		if err == nil {
+			return r.reportUpgrade(ctx, clusterView.untilUpgraded, "the trial has ended, and nodes can no longer be downgraded\n\n")
+		}
+		if refusal, refused := errors.AsType[*directory.Refusal](err); !refused || refusal.Code != directory.TryAgain || !pollPause(ctx, end) {
+			return err
+		}
+	}
+}
+
+// reportUpgrade prints a note and the levels, after it has waited if that was requested.
+func (r adminRun) reportUpgrade(ctx context.Context, remains func(clusterView) backlog, note string) error {
 	v, err := r.await(ctx, remains)
 	result := newUpgradeStatus(v)
 	result.DryRun = r.dryRun
@@ -108,6 +163,15 @@ func (v clusterView) newestLevel() uint64 {
 	return level
 }
 
+// untilUpgradedOrHeld is [clusterView.untilUpgraded], but nothing remains once only the operator can continue.
+func (v clusterView) untilUpgradedOrHeld() backlog {
+	level := v.newestLevel()
+	if old, silent := v.Below(level); len(old)+len(silent) == 0 && len(v.Holding(level)) > 0 {
+		return backlog{}
+	}
+	return v.untilUpgraded()
+}
+
 // untilUpgraded returns what remains until all partitions are at the newest level.
 func (v clusterView) untilUpgraded() backlog {
 	level := v.newestLevel()
@@ -130,6 +194,8 @@ func (v clusterView) untilUpgraded() backlog {
 		return backlog{activity: noAnswer + "replace or remove them"}
 	case !v.Bootstrapped():
 		return backlog{activity: "the directory group is starting"}
+	case len(v.Holding(level)) > 0:
+		return backlog{activity: status.DescribeTrial(v.Holding(level), v.Level)}
 	}
 	return backlog{activity: fmt.Sprintf("raising %s to feature level %d", status.GroupNames(behind), level)}
 }
@@ -149,6 +215,7 @@ type nodeLevel struct {
 	ID      uint64 `json:"id"`
 	Address string `json:"address"`
 	Level   uint64 `json:"level"` // the highest feature level that the node supports; zero if it does not answer
+	Holds   bool   `json:"holdsLevel,omitempty"`
 }
 
 func newUpgradeStatus(v clusterView) upgradeStatus {
@@ -160,7 +227,7 @@ func newUpgradeStatus(v clusterView) upgradeStatus {
 	for _, m := range v.Members {
 		n := nodeLevel{ID: m.ID, Address: m.Address}
 		if answer, answered := v.Answers[m.ID]; answered {
-			n.Level = max(answer.Level, kv.FirstLevel)
+			n.Level, n.Holds = max(answer.Level, kv.FirstLevel), answer.HoldsLevel
 		}
 		s.Nodes = append(s.Nodes, n)
 	}
@@ -177,6 +244,9 @@ func (s upgradeStatus) print(out io.Writer) error {
 			level, release = "-", status.NoAnswer
 		case s.NewestLevel:
 			release = "current"
+		}
+		if n.Holds {
+			release += ", with --hold-level"
 		}
 		fmt.Fprintf(w, "%d\t%s\t%s\t%s\n", n.ID, textCell(n.Address), level, release)
 	}

@@ -37,6 +37,7 @@ type serveFlags struct {
 	secret      cli.SecretFlags
 	log         logFlags
 	retiredExit uint8
+	holdLevel   bool
 	given       func(flag string) bool
 }
 
@@ -141,6 +142,8 @@ func (f *serveFlags) add(flags *pflag.FlagSet) {
 	f.tls.add(flags)
 	f.secret.Add(flags)
 	f.log.add(flags, "info")
+	flags.BoolVar(&f.holdLevel, "hold-level", false, "keep the cluster's feature level until 'understudy upgrade --finish', so that "+
+		"all nodes can still be downgraded")
 	flags.Uint8Var(&f.retiredExit, "retired-exit-code", cli.ExitFailure, "exit code of a node that was removed or whose data is an outdated "+
 		"copy, so that a service manager can stop restarting it")
 }
