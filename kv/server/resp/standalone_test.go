@@ -36,6 +36,14 @@ func TestOnlyTheStandalonePortHidesTheCluster(t *testing.T) {
 		standalone.expect(probe[0], probe[1])
 		clustered.expect(probe[0], probe[2])
 	}
+	master := masterAt(t, c.StandaloneAddrs()[0])
+	listed := standalone.do("SENTINEL", "REPLICAS", "mymaster").String()
+	for i, replica := range c.ReplicaAddrs() {
+		isMaster := c.StandaloneAddrs()[i] == master
+		if strings.Contains(listed, `"`+replica+`"`) == isMaster {
+			t.Errorf("the replica port %s, whose node is the master: %v, and the list %s", replica, isMaster, listed)
+		}
+	}
 }
 
 func TestSentinelsAgreeOnAMasterUntilItStops(t *testing.T) {
