@@ -33,7 +33,7 @@ const (
 // Upper bounds of the encoded size of each part of a map.
 const (
 	maxVarintBytes = 10
-	maxHeadBytes   = 26*(2+maxVarintBytes) + 2*MaxTextBytes + maxLayoutBytes
+	maxHeadBytes   = 27*(2+maxVarintBytes) + 2*MaxTextBytes + maxLayoutBytes
 	maxMemberBytes = 3 + 9*(1+maxVarintBytes) + 4*(3+MaxTextBytes) + (3 + maxStandaloneBytes) + (4 + MaxTextBytes)
 	maxOwnersBytes = 2 * (2 + 4)
 	maxMoveBytes   = 3*(1+maxVarintBytes) + 2*(3+MaxVoters*maxVarintBytes)
@@ -85,7 +85,8 @@ func (m Map) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 54, uint64(m.Founding))
 	b = field.AppendBool(b, 55, m.AutoGrow)
 	b = field.AppendNumber(b, 56, m.SentinelMaster)
-	return field.AppendBool(b, 57, m.AutoShrink)
+	b = field.AppendBool(b, 57, m.AutoShrink)
+	return field.AppendNumber(b, 58, m.LastArchive)
 }
 
 func appendOwners(b []byte, number protowire.Number, partitions [][]NodeID) []byte {
@@ -157,6 +158,8 @@ func DecodeMap(b []byte) (Map, error) {
 			m.SentinelMaster = r.Uint()
 		case 57:
 			m.AutoShrink = r.Bool()
+		case 58:
+			m.LastArchive = r.Uint()
 		}
 	}
 	if r.Failed() {

@@ -43,6 +43,9 @@ type Map struct {
 	UsersVersion uint64
 	// LastBackup is when the last successful backup was taken, in seconds of Unix time, or zero.
 	LastBackup uint64
+	// LastArchive is the time up to which the cluster's archive is complete, in seconds of Unix time. It is zero if the
+	// cluster has no archive, and below feature level 12.
+	LastArchive uint64
 
 	// Layout is the result of the last completed change of the partition count, or zero. The partitions' stores hold
 	// the current layout, and a client's map holds the newest layout that the client has seen. See [Map.Placement].

@@ -72,13 +72,15 @@ const (
 	Avoid
 	// Allow clears [ring.Member.Avoided] for Nodes.
 	Allow
+	// RecordArchive sets [ring.Map.LastArchive] to Time. Zero declares that the cluster is no longer archived.
+	RecordArchive
 )
 
 // String names the kind.
 func (k Kind) String() string {
 	names := [...]string{
 		"read", "bootstrap", "join", "announce", "drain", "remove", "keep", "configure", "reconcile", "upgrade", "change users",
-		"record backup", "export users", "resize", "switch master", "lead", "avoid", "allow",
+		"record backup", "export users", "resize", "switch master", "lead", "avoid", "allow", "record archive",
 	}
 	if int(k) < len(names) {
 		return names[k]
@@ -94,6 +96,8 @@ func (k Kind) CheckLevel(level uint64) *Refusal {
 		return refuse(Rejected, "users need feature level %d, but the cluster is at level %d: upgrade all nodes", UsersLevel, level)
 	case k == RecordBackup && level < BackupLevel:
 		return refuse(Rejected, "recording a backup needs feature level %d, but the cluster is at level %d", BackupLevel, level)
+	case k == RecordArchive && level < ArchiveLevel:
+		return refuse(Rejected, "recording the archive's age needs feature level %d, but the cluster is at level %d", ArchiveLevel, level)
 	case k == Resize && level < ResizeLevel:
 		return refuse(Rejected, "changing the partition count needs feature level %d, but the cluster is at level %d: upgrade all nodes", ResizeLevel, level)
 	case k == SwitchMaster && level < StandaloneLevel:

@@ -50,6 +50,9 @@ const SentinelPortLevel = 12
 // BackupLevel is the feature level from which the map records [ring.Map.LastBackup].
 const BackupLevel = 8
 
+// ArchiveLevel is the feature level from which the map records [ring.Map.LastArchive].
+const ArchiveLevel = 12
+
 // AvailabilityLevel is the feature level from which the map records which members should not lead.
 const AvailabilityLevel = 12
 
@@ -117,6 +120,8 @@ func Apply(m ring.Map, c Command) (ring.Map, *Refusal) {
 		refusal = d.avoid(c.Kind, c.Nodes)
 	case RecordBackup:
 		d.LastBackup, refusal = c.Time, c.Kind.CheckLevel(d.Level)
+	case RecordArchive:
+		d.LastArchive, refusal = c.Time, c.Kind.CheckLevel(d.Level)
 	default:
 		refusal = refuse(Rejected, "the directory group does not support command %v", c.Kind)
 	}

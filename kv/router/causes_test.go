@@ -18,7 +18,12 @@ import (
 
 // An older leader would answer that it does not know the kind of the command.
 func TestAdminCommandAboveTheLevelIsNotSent(t *testing.T) {
-	for kind, level := range map[directory.Kind]uint64{directory.ChangeUsers: directory.UsersLevel, directory.RecordBackup: directory.BackupLevel} {
+	levels := map[directory.Kind]uint64{
+		directory.ChangeUsers:   directory.UsersLevel,
+		directory.RecordBackup:  directory.BackupLevel,
+		directory.RecordArchive: directory.ArchiveLevel,
+	}
+	for kind, level := range levels {
 		s, c := startAdmin(t, 2, directory.Command{Kind: kind})
 		m := elasticMap(2, 1, 2, 3).Map
 		m.Level = level - 1
