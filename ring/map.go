@@ -1,6 +1,7 @@
 package ring
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -163,6 +164,16 @@ func (m Map) Elastic() bool { return len(m.DirectoryOwners) > 0 }
 // Bootstrapped reports whether m comes from the directory group. Each initial member computes the map of epoch 1 by
 // itself. All later maps are identical on every node.
 func (m Map) Bootstrapped() bool { return m.Elastic() && m.Epoch > 1 }
+
+// OnlyArchiveDiffers reports whether m has another LastArchive than other, and is otherwise the same except for its
+// epoch. An archived cluster gets such a map several times a minute.
+func (m Map) OnlyArchiveDiffers(other Map) bool {
+	if m.LastArchive == other.LastArchive {
+		return false
+	}
+	m.Epoch, m.LastArchive = other.Epoch, other.LastArchive
+	return bytes.Equal(m.AppendTo(nil), other.AppendTo(nil))
+}
 
 // Dead reports whether a member is down and has used up its grace period.
 func (m Map) Dead(member Member) bool { return member.Down && member.Downtime >= m.Settings.Grace }

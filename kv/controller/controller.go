@@ -122,6 +122,10 @@ func (c *Controller) Receive(ctx actors.Context, from actors.Ref, m actors.Messa
 		c.adopt(ctx, c.m)
 		c.ask(ctx)
 	case ring.Map:
+		if m.OnlyArchiveDiffers(c.m) {
+			c.m = m // for the epoch of the next steps
+			return
+		}
 		c.adopt(ctx, m)
 		c.ask(ctx)
 	case Liveness:

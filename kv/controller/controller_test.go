@@ -353,3 +353,20 @@ func TestAddedGroupGetsTheLevelOfTheOthersWithoutAllMembers(t *testing.T) {
 		t.Errorf("the group got the commands %x, want %x", w.raises, want)
 	}
 }
+
+func TestArchiveReportsStartNoRounds(t *testing.T) {
+	plain, archived := newModel(t, "", "", ""), newModel(t, "", "", "")
+	for i := range uint64(20) {
+		archived.command(directory.Command{Kind: directory.RecordArchive, Time: 1 + i})
+		archived.run(15 * time.Second)
+		plain.run(15 * time.Second)
+	}
+	if archived.rounds != plain.rounds {
+		t.Errorf("%d rounds with an archive, and %d without", archived.rounds, plain.rounds)
+	}
+	archived.alter = func(s *wire.NodeStatus) { s.Recovered = s.ID != 3 }
+	archived.run(30 * time.Second)
+	if !archived.m.Members[2].Down {
+		t.Error("the controller has not marked node 3 down")
+	}
+}

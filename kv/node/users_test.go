@@ -96,10 +96,11 @@ func TestMapFileWithEveryField(t *testing.T) {
 	c := newElastic(t, 1)
 	c.changeUsers(directory.UserChange{Set: manyUsers("old", 100)})
 	c.command(directory.Command{Kind: directory.RecordBackup, Time: 1 << 31})
+	c.command(directory.Command{Kind: directory.RecordArchive, Time: 1 << 32})
 	c.world.Run(time.Second)
 	c.wantSavedUsers(1, 100)
-	if m, err := node.LoadMap(c.disks[1].Offline()); err != nil || m.LastBackup != 1<<31 {
-		t.Errorf("last backup %d, %v", m.LastBackup, err)
+	if m, err := node.LoadMap(c.disks[1].Offline()); err != nil || m.LastBackup != 1<<31 || m.LastArchive != 1<<32 {
+		t.Errorf("last backup %d, archive %d, %v", m.LastBackup, m.LastArchive, err)
 	}
 }
 

@@ -27,8 +27,9 @@ type Tracker struct {
 	targets  map[raft.GroupID]target
 	epoch    uint64 // the newest map epoch that the node or its leaders had when they were first asked
 	caughtUp map[raft.GroupID]bool
-	missing  map[raft.GroupID]uint64 // replicas that were missing from the last status, with the map's epoch at that time
-	goal     ring.Map                // the target placement, cached per epoch
+	missing  map[raft.GroupID]bool // replicas that were missing from the last status
+	checked  ring.Map              // the map at that time
+	goal     ring.Map              // the target placement, cached per epoch
 }
 
 // A target is the index that a replica must reach to count as caught up: the leader's last index when it was first
@@ -158,7 +159,10 @@ func replaces(self, old ring.Member) bool {
 // groupProblems lists the groups that keep the node from being ready, by reason.
 func (t *Tracker) groupProblems(m ring.Map, s wire.NodeStatus) (list []string) {
 	missedBefore := t.missing
-	t.missing = map[raft.GroupID]uint64{}
+	if m.Epoch != t.checked.Epoch && !m.OnlyArchiveDiffers(t.checked) {
+		missedBefore = nil
+	}
+	t.missing, t.checked = map[raft.GroupID]bool{}, m
 	partitions := map[string][]int{}
 	var texts []string // in the order found
 	for p := range m.Groups() {
@@ -171,10 +175,10 @@ func (t *Tracker) groupProblems(m ring.Map, s wire.NodeStatus) (list []string) {
 		case p == ring.Directory && !m.Bootstrapped() && answered:
 			text = unstartedDirectoryProblem(m, replica)
 		case !CountsOn(m, p, s) && !t.mayVote(m, p, s):
-		case !answered && t.wasReady && m.Bootstrapped() && missedBefore[g] != m.Epoch:
-			t.missing[g] = m.Epoch // a replica may leave a moment before the map with its move arrives
+		case !answered && t.wasReady && m.Bootstrapped() && !missedBefore[g]:
+			t.missing[g] = true // a replica may leave a moment before the map with its move arrives
 		case !answered:
-			t.missing[g], text = m.Epoch, "the replica is not responding"
+			t.missing[g], text = true, "the replica is not responding"
 		default:
 			text = t.replicaProblem(replica, len(m.OwnersOf(p)) > 1)
 		}

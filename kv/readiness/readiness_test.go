@@ -162,6 +162,27 @@ func TestDestinationAsksLeader(t *testing.T) {
 	}
 }
 
+// A missing replica is excused once per map, because the map with its move may be on the way. A probe that is slower
+// than the archive's reports sees a new epoch every time, and must still find the replica missing.
+func TestMissingReplicaOnArchivedCluster(t *testing.T) {
+	m := ring.Map{
+		Epoch: 9, Members: []ring.Member{{ID: 1}, {ID: 2}, {ID: 3}, {ID: 4}}, Replicas: 3,
+		Owners: [][]ring.NodeID{{1, 2, 4}}, DirectoryOwners: []ring.NodeID{1, 2, 3},
+	}
+	s := wire.NodeStatus{ID: 4, Recovered: true, CaughtUp: true}
+	var tracker Tracker
+	for i, step := range []struct {
+		archive, backup uint64
+		ready           bool
+	}{{15, 0, true}, {30, 0, false}, {45, 0, false}, {60, 1, true}, {75, 1, false}} {
+		m.Epoch, m.LastArchive, m.LastBackup = m.Epoch+1, step.archive, step.backup
+		tracker.Observe(s)
+		if problems := tracker.Problems(m, s, nil); (len(problems) == 0) != step.ready {
+			t.Errorf("probe %d: problems: %q", i, problems)
+		}
+	}
+}
+
 // A failed replacement leaves Replaces set on node 9. Whatever happens to the two nodes later, the stale field must
 // never make node 9 ready earlier, and may delay it only until node 3 has no replicas left.
 func TestFailedReplacement(t *testing.T) {
