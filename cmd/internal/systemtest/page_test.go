@@ -66,6 +66,7 @@ func newLargeCluster() clitest.FakeCluster {
 	const nodes = 30
 	c := clitest.FakeCluster{Answers: map[ring.NodeID]wire.NodeStatus{}, Layout: ring.Map{
 		Name: markup, Replicas: 3, Settings: ring.Settings{Replicas: 3}, LastBackup: uint64(time.Now().Add(-3 * time.Hour).Unix()),
+		LastArchive: uint64(time.Now().Add(-2 * time.Minute).Unix()),
 	}}
 	for id := ring.NodeID(1); id <= nodes; id++ {
 		c.Layout.Members = append(c.Layout.Members, ring.Member{ID: id, Address: markup, Redis: markup, Zone: markup})
@@ -108,7 +109,7 @@ func viewLargeCluster(t *testing.T, b *browser) {
 	b.sees(`text('.reported span').split('\n')[0]`, "node 14, partition 1002: replica stopped: "+markup)
 	b.sees(`all('img[src=x]').length`, 0)
 	b.sees(`text('#messages .critical span')`, "1 of 1,024 partitions cannot serve requests.")
-	b.sees(`/Largest lag4,000.*Last backup3 h ago/.test(text('#totals'))`, true)
+	b.sees(`/Largest lag4,000.*Last backup3 h ago.*Archive age[23] min/.test(text('#totals'))`, true)
 	b.sees(`document.documentElement.scrollWidth <= document.documentElement.clientWidth`, true)
 	b.sees(`getComputedStyle(document.body).backgroundColor.match(/\d+/g).every((part) => part < 50)`, true)
 	b.sees(`all('#matrix')[0].scrollWidth <= all('#matrix')[0].clientWidth`, true)

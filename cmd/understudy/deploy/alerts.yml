@@ -207,6 +207,15 @@ groups:
           summary: The cluster has never been backed up.
           description: "{{ $labels.job }} has run for 26 hours without a backup. Schedule `understudy backup`."
 
+      - alert: UnderstudyArchiveTooOld
+        expr: time() - (max by (job) (understudy_archive_last_success_timestamp_seconds) > 0) > 5 * 60
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: The archive is more than 5 minutes old.
+          description: "The archive of {{ $labels.job }} is {{ $value | humanizeDuration }} old. Check the service that runs `understudy archive follow`."
+
       - alert: UnderstudyMixedVersions
         # last_over_time keeps a restart from resetting the day.
         expr: count by (job) (count by (job, version) (last_over_time(understudy_build_info[15m]))) > 1

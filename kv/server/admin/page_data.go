@@ -26,6 +26,7 @@ type pageData struct {
 	Directory  *pagePartition  `json:"directory,omitempty"`
 	Master     ring.NodeID     `json:"master,omitempty"`
 	Eviction   string          `json:"eviction,omitempty"` // the policy, if there is one
+	Archive    *status.Archive `json:"archive,omitempty"`
 	Links      []pageLink      `json:"links"`
 }
 
@@ -89,7 +90,7 @@ func encodePage(o *Observation, self actors.NodeID) []byte {
 		Name: v.Name, Self: ring.NodeID(self), At: o.At.UnixMilli(), LastBackup: v.LastBackup, Level: s.Level.Level,
 		Warnings: slices.Concat(s.Warnings, s.BypassWarnings()),
 		Notes:    slices.Concat(s.LinkNotes(), s.UpgradeNotes(), s.PartitionNotes(), s.MemoryNotes, s.OpenPortNotes(), moveNotes(v)),
-		Nodes:    []pageNode{}, Partitions: []pagePartition{}, Master: s.SentinelMaster, Links: []pageLink{},
+		Nodes:    []pageNode{}, Partitions: []pagePartition{}, Master: s.SentinelMaster, Links: []pageLink{}, Archive: s.Archive,
 	}
 	if e := s.Eviction; e != nil {
 		d.Eviction = e.Policy

@@ -131,6 +131,7 @@ var (
 	expiry          = newDesc("certificate_expiry_timestamp_seconds", "Expiry time of the certificate in use, as a Unix timestamp.", "file")
 	mapEpoch        = newDesc("map_epoch", "Epoch of this node's cluster map.")
 	lastBackup      = newDesc("backup_last_success_timestamp_seconds", "Time of the cluster's last successful backup as a Unix timestamp, or 0.")
+	lastArchive     = newDesc("archive_last_success_timestamp_seconds", "Time up to which the cluster's archive is complete as a Unix timestamp, or 0.")
 	members         = newDesc("members", "Number of cluster members, by state.", "state")
 	moves           = newDesc("moves", "Number of groups whose replicas are moving to other nodes.")
 	underReplicated = newDesc("partitions_under_replicated", "Number of partitions with fewer live replicas than the configured "+
@@ -151,7 +152,7 @@ var (
 		"members report it.")
 	allMetrics = []*prometheus.Desc{buildInfo, readyNow, outOfService, warning, replicas, replicaLag, leaderChanges, dataBytes, partitionKeys,
 		partitionLog, commands, connections, refused, dropped, deadLetters, sentBytes, receivedBytes, peerUp, diskFree, diskSize, expiry,
-		sessionReads, directReads, denied, mapEpoch, lastBackup, members, moves, underReplicated, pushConnections, pushUnsent, pushClosed,
+		sessionReads, directReads, denied, mapEpoch, lastBackup, lastArchive, members, moves, underReplicated, pushConnections, pushUnsent, pushClosed,
 		rounds, roundAttempts, roundCalls, roundWaiting, lockWaits, lockTimeouts, lockAge,
 		failures, statusWarnings, unavailable}
 )
@@ -324,6 +325,7 @@ func (c collector) collectCluster(s *admin.State, gauge func(*prometheus.Desc, f
 		gauge(partitionTarget, float64(m.Partitions()))
 	}
 	gauge(lastBackup, float64(m.LastBackup))
+	gauge(lastArchive, float64(m.LastArchive))
 	gauge(moves, float64(len(m.Moves)))
 	gauge(underReplicated, float64(short))
 	gauge(warning, boolValue(states["down"] > 0), "node_down")

@@ -33,6 +33,8 @@ type Cluster struct {
 	CountAdvice string `json:"partitionCountAdvice,omitempty"`
 	// Eviction is nil unless the cluster has an eviction policy.
 	Eviction *Eviction `json:"eviction,omitempty"`
+	// Archive is nil unless the cluster is archived.
+	Archive *Archive `json:"archive,omitempty"`
 	// MemoryNotes lists why nodes may exceed their memory budgets, and what eviction may do unexpectedly.
 	MemoryNotes []string `json:"memoryNotes,omitempty"`
 	// SentinelMaster is the node to which Sentinel clients are sent. It is zero until a client has asked.
@@ -195,9 +197,9 @@ func Summarize(v View) Cluster {
 	}
 	links := v.links()
 	s.addLinks(links)
-	s.SentinelMaster, s.Eviction = v.SentinelMaster, v.evictionStatus()
+	s.SentinelMaster, s.Eviction, s.Archive = v.SentinelMaster, v.evictionStatus(), v.archiveStatus()
 	s.MemoryNotes = slices.Concat(s.memoryNotes(), s.evictionNotes())
-	more := slices.Concat(linkWarnings(links), v.levelWarnings(), v.lockWarnings(), s.warnings(), v.lagWarnings())
+	more := slices.Concat(linkWarnings(links), v.levelWarnings(), v.lockWarnings(), s.warnings(), v.lagWarnings(), s.archiveWarnings())
 	s.Warnings = append(v.PlacementWarnings(), more...)
 	return s
 }

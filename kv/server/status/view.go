@@ -39,6 +39,8 @@ type View struct {
 
 	// lagging holds the sorted groups in which each node does not keep up. It is nil unless the view is from [Examine].
 	lagging map[ring.NodeID][]int
+	// observedAt is when the nodes were asked. It is zero unless the view is from [Observe] or Examine.
+	observedAt time.Time
 }
 
 // Observe asks all members for their status, including the members that it discovers through their answers.
@@ -53,7 +55,7 @@ func Observe(ctx context.Context, nodes Nodes) View {
 	}
 	m := nodes.Map().Map
 	Ask(ctx, nodes, ring.Without(MemberIDs(m), MemberIDs(first)), answers)
-	return View{Answers: answers}.WithMap(m)
+	return View{Answers: answers, observedAt: time.Now()}.WithMap(m)
 }
 
 // Ask queries the nodes concurrently, so that a node that is down does not use up the others' timeout.

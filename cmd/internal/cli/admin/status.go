@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"text/tabwriter"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -120,6 +121,9 @@ func printStatus(out io.Writer, s status.Cluster, replicas bool) error {
 	printMaster(w, s, slices.ContainsFunc(s.Nodes, status.Node.HasStandalonePort))
 	if e := s.Eviction; e != nil {
 		fmt.Fprintf(w, "\nEviction: %s, for %s\n", e.Policy, textCell(e.Scope))
+	}
+	if a := s.Archive; a != nil {
+		fmt.Fprintf(w, "\nArchive: complete up to %s, %v ago\n", a.CompleteUntil.Format(time.RFC3339), a.Age)
 	}
 	fmt.Fprintf(w, "\nPARTITION\tSLOTS\tLEADER\tTERM\tCOMMIT\tKEYS\tREPLICAS\n")
 	for _, p := range s.Groups() {

@@ -126,3 +126,31 @@ func TestStatusOldLocks(t *testing.T) {
 		}
 	}
 }
+
+func TestStatusOfArchive(t *testing.T) {
+	const midnight = 946684800 // when the clock of synctest starts
+	for _, c := range []struct {
+		last       uint64
+		text, json string
+		fails      bool
+	}{
+		{last: 0},
+		{midnight - 12, "Archive: complete up to 1999-12-31T23:59:48Z, 12s ago\n", `"archive":{"completeUntil":"1999-12-31T23:59:48Z","ageSeconds":12}`, false},
+		{midnight + 60, ", 0s ago\n", `"ageSeconds":0}`, false},
+		{midnight - 300, ", 5m0s ago\n", `"ageSeconds":300}`, false},
+		{midnight - 301, "WARNING  the archive is 5m1s old", `"ageSeconds":301,"tooOld":true}`, true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			cluster := newScriptedCluster(t)
+			cluster.m.LastArchive = c.last
+			for asJSON, want := range map[bool]string{false: c.text, true: c.json} {
+				var out strings.Builder
+				err := statusReport{asJSON: asJSON, check: true}.run(t.Context(), &out, cluster)
+				mentioned := strings.Contains(strings.ToLower(out.String()), "archive")
+				if (err != nil) != c.fails || !strings.Contains(out.String(), want) || mentioned != (c.last != 0) {
+					t.Errorf("%+v: %v\n%s", c, err, &out)
+				}
+			}
+		})
+	}
+}

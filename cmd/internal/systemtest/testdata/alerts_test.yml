@@ -396,3 +396,22 @@ tests:
             exp_annotations:
               summary: A certificate expires within two days, or has expired.
               description: "Renew node.pem on c now. Nodes and clients refuse an expired certificate."
+
+  - name: an archive stops and resumes, and a current, forgotten or absent archive does not fire
+    interval: 1m
+    input_series:
+      - {series: 'understudy_archive_last_success_timestamp_seconds{job="understudy", instance="a"}', values: 60x11 700}
+      - {series: 'understudy_archive_last_success_timestamp_seconds{job="current", instance="b"}', values: 1+60x12}
+      - {series: 'understudy_archive_last_success_timestamp_seconds{job="current", instance="cut-off"}', values: 1x12}
+      - {series: 'understudy_archive_last_success_timestamp_seconds{job="forgotten", instance="c"}', values: 60x4 0x7}
+      - {series: 'understudy_archive_last_success_timestamp_seconds{job="absent", instance="d"}', values: 0x12}
+    alert_rule_test:
+      - {alertname: UnderstudyArchiveTooOld, eval_time: 8m, exp_alerts: []}
+      - alertname: UnderstudyArchiveTooOld
+        eval_time: 9m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: understudy}
+            exp_annotations:
+              summary: The archive is more than 5 minutes old.
+              description: "The archive of understudy is 8m 0s old. Check the service that runs `understudy archive follow`."
+      - {alertname: UnderstudyArchiveTooOld, eval_time: 12m, exp_alerts: []}

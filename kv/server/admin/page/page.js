@@ -13,7 +13,8 @@ import { showLinks } from './links.js'
  *   move?: string, replicas: Replica[]}} Partition
  * @typedef {{name: string, self: number, at: number, lastBackup: number, level: number, warnings?: string[],
  *   notes?: string[], nodes: Member[], partitions: Partition[], directory?: Partition, master?: number,
- *   eviction?: string, links: import('./links.js').Link[]}} Cluster
+ *   eviction?: string, archive?: {completeUntil: string, ageSeconds: number, tooOld?: boolean},
+ *   links: import('./links.js').Link[]}} Cluster
  */
 
 const POLL_MS = 1500
@@ -151,6 +152,9 @@ function showTotals(c) {
   const lagging = c.partitions.some((p) => p.replicas.some((r) => r.state === 'lagging'))
   const age = c.at / 1000 - c.lastBackup
   const eviction = c.eviction ? `, evicted by ${c.eviction}` : ''
+  /** @type {(time: number | string) => string} */
+  const when = (time) => new Date(time).toLocaleString([], { dateStyle: 'short', timeStyle: 'short' })
+  const archive = c.archive ? [tile('Archive age', formatAge(c.archive.ageSeconds), `up to ${when(c.archive.completeUntil)}`, c.archive.tooOld)] : []
   update(find('#totals'), [
     tile('Nodes up', `${up} of ${c.nodes.length}`, `feature level ${c.level}`, up < c.nodes.length),
     tile('Commands per second', formatNumber(sum(c.nodes.map((n) => rate(n, 'commands')))), `${formatNumber(failures)} failed`, Boolean(failures)),
@@ -158,8 +162,9 @@ function showTotals(c) {
     tile('Largest lag', formatNumber(lag), lag === 1 ? 'log entry' : 'log entries', lagging),
     tile('Keys', formatNumber(sum(c.partitions.map((p) => p.keys))), `in ${counted(c.partitions.length, 'partition', 'partitions')}${eviction}`),
     c.lastBackup
-      ? tile('Last backup', `${formatAge(age)} ago`, new Date(c.lastBackup * 1000).toLocaleString([], { dateStyle: 'short', timeStyle: 'short' }), age > BACKUP_MAX_AGE)
+      ? tile('Last backup', `${formatAge(age)} ago`, when(c.lastBackup * 1000), age > BACKUP_MAX_AGE)
       : tile('Last backup', 'Never', 'see understudy backup', true),
+    ...archive,
   ])
 }
 
