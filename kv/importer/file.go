@@ -207,11 +207,16 @@ func (im *Importer) pass(ctx context.Context, files []*File, phase Phase, owners
 	}
 	im.begin(phase, size)
 	for _, f := range files {
-		l := im.newLoader(nil)
+		var w *writer
 		if phase == Loading {
-			l.writer = im.newWriter(1)
-		} else {
-			l.validateOnly = im.options.Cluster != nil
+			w = im.newWriter(1)
+		}
+		l := im.newLoader(w)
+		l.validateOnly = phase != Loading && im.options.Cluster != nil
+		if im.options.KeepExisting && f.section == nil {
+			// The commands would be found only after the outdated keys were written, and another import would keep those.
+			l.ifAOF = fmt.Errorf("%s begins an append-only file (AOF), so commands that change its keys may follow; %s",
+				f.name, adviceForAOF(""))
 		}
 		if owners != nil {
 			l.claim = owners.claimsOf(f)
@@ -230,7 +235,7 @@ func (im *Importer) readFile(ctx context.Context, f *File, l *loader) error {
 	}
 	end, err := l.readRDB(ctx, in)
 	if _, malformed := errors.AsType[*rdb.Error](err); malformed {
-		return fmt.Errorf("cannot read %s %w", name, err)
+		return badFile{fmt.Errorf("cannot read %s %w", name, err)}
 	} else if err != nil {
 		return err
 	}
@@ -250,10 +255,18 @@ func (im *Importer) readFile(ctx context.Context, f *File, l *loader) error {
 	if err := l.readTrailer(in, end, plainPath); ctx.Err() != nil && err != nil {
 		return ErrInterrupted
 	} else if err != nil {
-		return fmt.Errorf("%s %w", name, err)
+		return badFile{fmt.Errorf("%s %w", name, err)}
 	}
 	return nil
 }
+
+// ErrBadFile matches the errors about a file that turns out to be damaged or not a plain RDB file. Some keys of a stream
+// may have been written by then.
+var ErrBadFile = errors.New("the file is not a valid RDB file")
+
+type badFile struct{ error }
+
+func (e badFile) Unwrap() []error { return []error{e.error, ErrBadFile} }
 
 // keyOwners finds keys that occur in two files. One of the two values would be lost, and nothing says which is newer.
 type keyOwners struct {
@@ -273,7 +286,8 @@ func (o *keyOwners) claimsOf(f *File) func(*rdb.Item) error {
 		hash := maphash.Bytes(o.seed, it.Key) + uint64(it.DB)
 		if other, taken := o.owner[hash]; taken && other != index {
 			return fmt.Errorf("the key %s of database %d is in both %s and %s; name one file for each shard, or import the files "+
-				"one by one with --replace, so that the last one wins", quote(it.Key), it.DB, o.files[other].name, f.name)
+				"one by one: the last one wins with --replace, and the first one with --keep-existing",
+				quote(it.Key), it.DB, o.files[other].name, f.name)
 		}
 		o.owner[hash] = index
 		return nil

@@ -32,6 +32,10 @@ type Options struct {
 	Cluster Cluster
 	// Replace allows a cluster that holds keys. Each imported key replaces the key of that name, and other keys stay.
 	Replace bool
+	// KeepExisting allows a cluster that holds keys and is in use. A key is written atomically and only if it is absent,
+	// and is skipped if it is too large for that. The writes of large keys have the timeout of Cluster instead of Timeout.
+	// It applies only to files, and excludes Replace.
+	KeepExisting bool
 	// Selection limits the import to some keys. The cluster may then hold other keys without Replace.
 	Selection Selection
 	// Timeout is how long the cluster or a source may be unavailable. The default is one minute.
@@ -58,18 +62,22 @@ type Importer struct {
 // New returns an importer.
 func New(o Options) *Importer {
 	o.Timeout = cmp.Or(o.Timeout, time.Minute)
-	return &Importer{options: o, size: -1}
+	im := &Importer{options: o, size: -1}
+	if o.KeepExisting {
+		im.tally.KeepExisting = &Outcomes{TooLargeNames: []string{}}
+	}
+	return im
 }
 
 // ErrInterrupted means that the context ended before all keys were written.
 var ErrInterrupted = errors.New("the import was interrupted")
 
-// A NotEmptyError refuses a cluster that holds keys, unless [Options.Replace] is set.
+// A NotEmptyError refuses a cluster that holds keys, unless [Options.Replace] or [Options.KeepExisting] is set.
 type NotEmptyError struct{ Keys int64 }
 
 func (e *NotEmptyError) Error() string {
 	return fmt.Sprintf("the cluster already holds %s; add --replace to overwrite the keys that are imported and keep the others, "+
-		"or run FLUSHALL first", Count(e.Keys, "key"))
+		"add --keep-existing to import only the keys of a file that the cluster lacks, or run FLUSHALL first", Count(e.Keys, "key"))
 }
 
 // A selectionNotEmpty does not advise FLUSHALL, which would also delete the keys that are not selected.
@@ -77,7 +85,8 @@ type selectionNotEmpty struct{ *NotEmptyError }
 
 func (e selectionNotEmpty) Error() string {
 	return fmt.Sprintf("the cluster already holds %s that --db and --match select; add --replace to overwrite the keys that are "+
-		"imported and keep the others, or delete the selected keys first", Count(e.Keys, "key"))
+		"imported and keep the others, add --keep-existing to import only the keys of a file that the cluster lacks, "+
+		"or delete the selected keys first", Count(e.Keys, "key"))
 }
 
 func (e selectionNotEmpty) Unwrap() error { return e.NotEmptyError }
@@ -162,10 +171,13 @@ const levelTimeout = 10 * time.Second
 
 // prepare checks that the cluster can take an import.
 func (im *Importer) prepare(ctx context.Context) error {
+	if im.options.KeepExisting && (im.options.Replace || im.options.Cluster == nil) {
+		return errors.New("the option KeepExisting needs a Cluster, and excludes Replace")
+	}
 	if err := im.options.Selection.Validate(); err != nil || im.options.Cluster == nil {
 		return err
 	}
-	if err := im.awaitLevel(ctx); err != nil {
+	if err := im.awaitLevel(ctx); err != nil || im.options.KeepExisting {
 		return err
 	}
 	var keys int64

@@ -38,6 +38,9 @@ func (im *Importer) Redis(ctx context.Context, source Source, mode Mode) (Report
 }
 
 func (im *Importer) copyServer(ctx context.Context, source Source, mode Mode) error {
+	if im.options.KeepExisting {
+		return errors.New("the option KeepExisting applies only to files, because a server's later writes would change existing keys")
+	}
 	im.tally.countOnce()
 	if im.options.Cluster != nil { // the operator must not learn of this only after the switch-over
 		im.tally.firstOmission = func(what, name string) { im.notify("Not supported, and left out: %s, such as %s.", what, name) }

@@ -19,20 +19,35 @@ import (
 type loader struct {
 	tally     *tally
 	selection Selection
-	writer    *writer // nil to write nothing
+	writer    destination // nil to write nothing
 	// validateOnly saves the work of building collections, which writing and the memory estimate need.
 	validateOnly bool
 	// visit, unless nil, sees each key first, and reports whether it belongs to the import.
 	visit func(*rdb.Item) bool
 	// claim, unless nil, sees each key that is about to be counted and written, and can end the import.
 	claim func(*rdb.Item) error
+	// ifAOF, unless nil, is the error for data that declares itself the beginning of an append-only file.
+	ifAOF error
 
 	aux     map[string]string // the auxiliary fields that matter here
 	started bool
 }
 
+// A destination is a writer, which replaces keys, or a keeper.
+type destination interface {
+	writeKey(*rdb.Item) error
+	flush() error
+}
+
+// newLoader returns a loader that writes with w, unless w is nil.
 func (im *Importer) newLoader(w *writer) *loader {
-	return &loader{tally: &im.tally, selection: im.options.Selection, writer: w}
+	l := &loader{tally: &im.tally, selection: im.options.Selection}
+	if w != nil && im.options.KeepExisting {
+		l.writer = im.newKeeper(w)
+	} else if w != nil {
+		l.writer = w
+	}
+	return l
 }
 
 const readBufferBytes = 256 << 10
@@ -78,7 +93,12 @@ func (l *loader) flush() error {
 // load takes one item.
 func (l *loader) load(it *rdb.Item) error {
 	if it.Kind == rdb.Aux {
-		switch name, value := string(it.Key), it.Value.Chunks[0]; name {
+		name, value := string(it.Key), it.Value.Chunks[0]
+		beginsAOF := (name == "aof-base" || name == "aof-preamble") && string(value) == "1"
+		if beginsAOF && l.ifAOF != nil {
+			return l.ifAOF
+		}
+		switch name {
 		case "redis-ver", "valkey-ver", "repl-stream-db", "aof-base":
 			l.aux[name] = string(value)
 		}

@@ -46,6 +46,21 @@ type Report struct {
 	Masters []string `json:"masters,omitempty"`
 	// Followed is set if the import has followed a server's writes.
 	Followed *Followed `json:"followed,omitempty"`
+	// KeepExisting is set with [Options.KeepExisting].
+	KeepExisting *Outcomes `json:"keepExisting,omitempty"`
+}
+
+// Outcomes counts what has become of the keys with [Options.KeepExisting]. After a success, the counts add up to
+// [Report.Keys].
+type Outcomes struct {
+	// Restored counts the keys that were absent and have been written, like [Report.Written].
+	Restored int64 `json:"restored"`
+	// Kept counts the keys that the cluster already had.
+	Kept int64 `json:"kept"`
+	// TooLarge counts the absent keys that the cluster cannot write atomically. TooLargeNames has them in the form of
+	// [Omission.Names].
+	TooLarge      int64    `json:"tooLarge"`
+	TooLargeNames []string `json:"tooLargeNames"`
 }
 
 // A Database counts the keys of one database.
@@ -105,11 +120,12 @@ type counts struct {
 	omissions map[string]*Omission
 }
 
-// reset forgets what an earlier pass has counted.
+// reset forgets what an earlier pass has counted. Only the last pass has outcomes.
 func (t *tally) reset() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.counts = counts{Report: Report{Server: t.Server, EvictionPolicy: t.EvictionPolicy, Started: t.Started}, omissions: map[string]*Omission{}}
+	lasting := Report{Server: t.Server, EvictionPolicy: t.EvictionPolicy, Started: t.Started, KeepExisting: t.KeepExisting}
+	t.counts = counts{Report: lasting, omissions: map[string]*Omission{}}
 	clear(t.named)
 }
 
@@ -167,16 +183,21 @@ func (t *tally) omit(what string, db int, name []byte) {
 		t.omissions[what] = o
 	}
 	o.Count++
-	switch {
-	case len(o.Names) == maxNames:
-	case db == 0:
-		o.Names = append(o.Names, quote(name))
-	default:
-		o.Names = append(o.Names, fmt.Sprintf("%s in database %d", quote(name), db))
-	}
+	o.Names = appendName(o.Names, db, name)
 	if o.Count == 1 && t.firstOmission != nil {
 		t.firstOmission(what, o.Names[0])
 	}
+}
+
+// appendName extends a list in the form of [Omission.Names], unless the list is full.
+func appendName(names []string, db int, name []byte) []string {
+	switch {
+	case len(names) == maxNames:
+		return names
+	case db == 0:
+		return append(names, quote(name))
+	}
+	return append(names, fmt.Sprintf("%s in database %d", quote(name), db))
 }
 
 func (t *tally) report() Report {

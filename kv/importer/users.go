@@ -187,6 +187,9 @@ func LacksDefaultPassword(users []directory.User) bool {
 
 // SetUsers creates or replaces users, all in one change. Other users stay.
 func (im *Importer) SetUsers(ctx context.Context, users []directory.User) error {
+	if im.options.KeepExisting {
+		return errors.New("the option KeepExisting applies only to keys; importing users would replace existing users")
+	}
 	if err := im.awaitLevel(ctx); err != nil {
 		return err
 	}

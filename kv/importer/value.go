@@ -14,42 +14,43 @@ import (
 // it neither exceeds the limits of a command nor holds up its partition.
 const wholeBytes, pieceBytes = 1 << 20, 128 << 10
 
+func isSmall(it *rdb.Item) bool {
+	if c := it.Value.Collection; c != nil {
+		return c.Bytes() <= wholeBytes
+	}
+	return it.Longest <= wholeBytes
+}
+
 // writeKey queues the operations that replace a key. The first one discards the old value, so a repeated import never
 // appends to it. It keeps none of the item's memory.
 func (w *writer) writeKey(it *rdb.Item) error {
 	k := keyWriter{w, uint8(it.DB), bytes.Clone(it.Key)}
 	switch c := it.Value.Collection; {
-	case c == nil && it.Longest <= wholeBytes:
+	case !isSmall(it):
+		k.writeInPieces(it)
+	case c == nil:
 		op := kv.Op{Kind: kv.Put, DB: k.db, Key: k.key, Value: bytes.Clone(it.Value.Chunks[0]), ExpiresAt: it.ExpiresAt}
 		if it.ExpiresAt != 0 {
 			op.Kind = kv.PutExpiring
 		}
 		w.add(op)
-	case c != nil && c.Bytes() <= wholeBytes:
-		k.restore(c, it.ExpiresAt)
 	default:
-		// The deadline comes last. Otherwise the key could expire midway, and the remaining pieces would stay for ever.
-		k.writePieces(it.Value)
-		if it.ExpiresAt != 0 {
-			k.do(k.command("pexpireat", decimal(it.ExpiresAt)))
-		}
+		k.restore(c, it.ExpiresAt)
 	}
 	return w.endKey(k.key)
 }
 
-// A keyWriter writes one key. Its methods return no error, because the writer remembers the first failure.
+// A keyWriter writes one key. Its methods return no error, because its destination remembers the first failure.
 type keyWriter struct {
-	*writer
+	to  interface{ queue(kv.Op) } // a writer or a transaction
 	db  uint8
 	key []byte
 }
 
-// next waits until the writer has room, and then queues an operation on the key.
+// next queues an operation on the key.
 func (k keyWriter) next(op kv.Op) {
 	op.DB, op.Key = k.db, k.key
-	if k.pace(k.key) == nil {
-		k.add(op)
-	}
+	k.to.queue(op)
 }
 
 func (k keyWriter) command(name string, args ...[]byte) [][]byte {
@@ -64,7 +65,16 @@ func (k keyWriter) restore(c collection.Collection, deadline int64) {
 	k.do(k.command("restore", decimal(deadline), rdb.Payload(rdb.Value{Collection: c}), []byte("replace"), []byte("absttl")))
 }
 
-func (k keyWriter) writePieces(v rdb.Value) {
+// writeInPieces writes the deadline last. Otherwise the key could expire midway, and the remaining pieces would stay
+// for ever.
+func (k keyWriter) writeInPieces(it *rdb.Item) {
+	k.writeValue(it.Value)
+	if it.ExpiresAt != 0 {
+		k.do(k.command("pexpireat", decimal(it.ExpiresAt)))
+	}
+}
+
+func (k keyWriter) writeValue(v rdb.Value) {
 	if s, is := v.Collection.(*collection.Stream); is {
 		k.writeStream(s)
 		return

@@ -24,6 +24,8 @@ type writer struct {
 	timeout time.Duration
 	budget  int           // the weight that may be queued or in flight
 	written *atomic.Int64 // counts the keys whose last operation has succeeded
+	// settle acts on the results of a batch. Its error stops the writer.
+	settle func(*batch) error
 
 	lanes    []lane
 	done     chan *batch
@@ -57,9 +59,18 @@ const (
 
 func newWriter(cluster Cluster, timeout time.Duration, budget int, written *atomic.Int64) *writer {
 	partitions := cluster.Map().Partitions()
-	return &writer{
+	w := &writer{
 		cluster: cluster, timeout: timeout, budget: budget, written: written,
 		lanes: make([]lane, partitions), done: make(chan *batch, partitions),
+	}
+	w.settle = w.countWritten
+	return w
+}
+
+// queue waits until the writer has room, and then adds an operation.
+func (w *writer) queue(op kv.Op) {
+	if w.pace(op.Key) == nil {
+		w.add(op)
 	}
 }
 
@@ -77,6 +88,16 @@ func (w *writer) add(op kv.Op) {
 	}
 	b := l.queue[len(l.queue)-1]
 	b.Ops, b.weight, w.held = append(b.Ops, op), b.weight+weight, w.held+weight
+}
+
+// requeue makes some operations of a finished batch the next batch of their lane.
+func (w *writer) requeue(l *lane, ops []kv.Op) {
+	b := &batch{lane: l}
+	b.Ops = ops
+	for i := range ops {
+		b.weight += opWeight + ops[i].Bytes()
+	}
+	l.queue, w.held = slices.Insert(l.queue, 0, b), w.held+b.weight
 }
 
 // endKey counts a key as written when its last operation has succeeded, and sends what is due.
@@ -143,8 +164,20 @@ func (w *writer) sendAll() {
 
 func (w *writer) finish(b *batch) {
 	w.held, w.inFlight, b.lane.busy = w.held-b.weight, w.inFlight-1, false
-	succeeded, err := 0, explainCall(b.Err)
-	for ; err == nil && succeeded < len(b.Ops); succeeded++ {
+	err := explainCall(b.Err)
+	if err == nil {
+		err = w.settle(b)
+	}
+	if w.err == nil {
+		w.err = err
+	}
+	w.send(b.lane)
+}
+
+// countWritten counts the keys of a batch up to its first failure, which it returns.
+func (w *writer) countWritten(b *batch) (err error) {
+	succeeded := 0
+	for ; succeeded < len(b.Ops); succeeded++ {
 		if r := b.Results[succeeded]; r.Code != kv.OK {
 			err = explainResult(&b.Ops[succeeded], r)
 			break
@@ -155,10 +188,7 @@ func (w *writer) finish(b *batch) {
 		keys++
 	}
 	w.written.Add(int64(keys))
-	if w.err == nil {
-		w.err = err
-	}
-	w.send(b.lane)
+	return err
 }
 
 // flush sends everything and waits for it. After a failure, it only waits for what is in flight.

@@ -20,12 +20,14 @@ import (
 	"github.com/understudy-kv/understudy/kv/importer"
 )
 
-// exitLeftOut is the exit code of an import that has succeeded except for data that the cluster cannot hold.
+// exitLeftOut is the exit code of an import that has succeeded except for data that the cluster cannot hold, or cannot
+// write atomically with --keep-existing.
 const exitLeftOut = 3
 
 type importFlags struct {
 	cli.ClientFlags
 	check, replace, once, scan, json bool
+	keepExisting                     bool
 	users                            string
 	databases, patterns              []string
 	passwordFile, ca, cert, key      string // the credentials for the source
@@ -38,7 +40,8 @@ func newImport() *cobra.Command {
 		Aliases: []string{"restore"},
 		Short:   "Load RDB files, a backup or users, or copy a running Redis",
 		Long: `Load the data of Redis, Valkey or an Understudy backup into the cluster, with all
-databases and expiry times. The cluster must be empty, unless you add --replace.
+databases and expiry times. The cluster must be empty, unless you add --replace or
+--keep-existing.
 
 A FILE is an RDB file, which may be compressed with gzip. Name one file for each shard. All
 files are checked completely before anything is written. With -, the file is read from
@@ -53,14 +56,20 @@ If the server refuses replication, its keys are scanned once instead.
 --db and --match import only some keys. The cluster may then hold other keys, which stay
 unchanged. --users without a FILE or URL imports only users.
 
+--keep-existing returns lost keys from files to a cluster that is in use. Each key appears
+atomically with its expiry time, and only if it is absent. A key that is too large for one
+transaction is skipped and named.
+
 The exit code is 0 only if the cluster holds what the files or the source's current master
-hold. It is 3 if something that Understudy cannot hold was left out, 130 if the import was
-interrupted before it was complete, and 1 if it failed or writes may be missing.`,
+hold, apart from keys that were kept. It is 3 if something was left out because it is
+unsupported or too large, 130 if the import was interrupted before it was complete, and 1
+if it failed or writes may be missing.`,
 		Example: `  understudy import --check dump.rdb     # count the keys and estimate their memory
   understudy import dump.rdb --addr 10.0.0.1:7100
   understudy import shard1.rdb shard2.rdb shard3.rdb
   understudy import backup.rdb --users backup.rdb.acl
   understudy import backup.rdb --db 2 --match 'cart:*' --replace
+  understudy import backup.rdb --keep-existing
   understudy import --users users.acl
   understudy import -                    # from a pipe, such as zstd -dc dump.rdb.zst
   understudy import redis://10.0.0.9:6379`,
@@ -74,6 +83,7 @@ interrupted before it was complete, and 1 if it failed or writes may be missing.
 	timeout.DefValue, timeout.Usage = f.Timeout.String(), "time for which the cluster or the source may be unavailable"
 	flags.BoolVar(&f.check, "check", false, "only read the source, and report what it holds and the memory that it needs; needs no cluster")
 	flags.BoolVar(&f.replace, "replace", false, "allow a cluster that holds keys; imported keys overwrite those of the same name, and others stay")
+	flags.BoolVar(&f.keepExisting, "keep-existing", false, "allow a cluster that is in use; write only the keys that it lacks, each atomically")
 	flags.Var(cli.List(&f.databases), "db", "comma-separated `numbers` of the databases to import (default: all)")
 	flags.StringArrayVar(&f.patterns, "match", nil, "glob-style `pattern` of the keys to import, as for SCAN; may be repeated (default: all keys)")
 	flags.StringVar(&f.users, "users", "", "ACL file whose users to create or replace after the keys, such as FILE.acl of a backup")
@@ -84,7 +94,7 @@ interrupted before it was complete, and 1 if it failed or writes may be missing.
 	flags.StringVar(&f.ca, "source-tls-ca", "", "PEM file of the CA that signed the source's certificate (default: the system's CAs)")
 	flags.StringVar(&f.cert, "source-tls-cert", "", "PEM file of the client certificate for the source")
 	flags.StringVar(&f.key, "source-tls-key", "", "PEM file of the private key for --source-tls-cert")
-	cli.NotFromEnvironment(flags, "check", "replace", "users", "once", "scan", "db", "match")
+	cli.NotFromEnvironment(flags, "check", "replace", "keep-existing", "users", "once", "scan", "db", "match")
 	return cmd
 }
 
@@ -128,7 +138,9 @@ type importPlan struct {
 // work imports the keys and then the users, and prints the result. The client is nil for a check.
 func (f *importFlags) work(ctx context.Context, cmd *cobra.Command, c *client.Client, plan importPlan) error {
 	progress := newImportProgress(cmd.ErrOrStderr(), f.json)
-	options := importer.Options{Replace: f.replace, Selection: plan.selection, Timeout: f.Timeout, Notify: progress.notify}
+	options := importer.Options{
+		Replace: f.replace, KeepExisting: f.keepExisting, Selection: plan.selection, Timeout: f.Timeout, Notify: progress.notify,
+	}
 	if c != nil {
 		options.Cluster = c
 	}
@@ -186,6 +198,16 @@ func (f *importFlags) checkCombination(sources []string) error {
 	switch {
 	case len(sources) == 0 && f.users == "":
 		return errors.New("nothing to import: name RDB files or a redis:// URL, or give --users")
+	case f.keepExisting && f.replace:
+		return errors.New("--keep-existing and --replace exclude each other; choose whether the cluster's keys or the file's keys win")
+	case f.keepExisting && f.check:
+		return errors.New("--keep-existing has no effect with --check, which does not look at the cluster")
+	case f.keepExisting && f.users != "":
+		return errors.New("--keep-existing cannot be combined with --users, which replaces existing users; " +
+			"to restore lost users, import a file with only their lines separately")
+	case f.keepExisting && isURL:
+		return errors.New("--keep-existing applies only to RDB files, because the writes of a running Redis would change existing keys; " +
+			"save a file with 'redis-cli --rdb FILE' and import that")
 	case len(sources) == 0 && (f.replace || f.isSelective()):
 		return errors.New("--replace, --db and --match apply only to keys; name an RDB file or a redis:// URL")
 	case f.check && f.replace:
@@ -257,6 +279,8 @@ func (f *importFlags) withOutcome(r importer.Report, err error) error {
 		return err
 	case !r.Started:
 		return fmt.Errorf("%w\nNothing was written", err)
+	case r.KeepExisting != nil:
+		return withKeepOutcome(*r.KeepExisting, err)
 	case errors.Is(err, importer.ErrUnconfirmedMaster):
 		return fmt.Errorf("%w\nCheck which server your clients wrote to, for example with ROLE on each server named above. If they wrote "+
 			"only to %s, no write is missing and they can switch over. Otherwise, %s and import again from the current master",
@@ -273,12 +297,24 @@ func (f *importFlags) withOutcome(r importer.Report, err error) error {
 		err, importer.Count(r.Written, "key"), undo)
 }
 
+// withKeepOutcome is withOutcome for --keep-existing. It never advises --replace or FLUSHALL, which would destroy newer keys.
+func withKeepOutcome(o importer.Outcomes, err error) error {
+	advice := "To finish, run the same command again"
+	if errors.Is(err, importer.ErrBadFile) {
+		advice = "Check those keys, because their data could not be verified, and another import with --keep-existing would keep them"
+	}
+	return fmt.Errorf("%w\nThe import has restored at least %s, and changed no existing key. %s", err, importer.Count(o.Restored, "key"), advice)
+}
+
 // finish prints the result, and returns the error that sets the exit code.
 func (f *importFlags) finish(out io.Writer, result importResult, failure error) error {
 	var err error
-	result.Complete = failure == nil && len(result.LeftOut) == 0
+	result.Complete = failure == nil && len(result.LeftOut) == 0 && result.tooLarge() == 0
 	if failure != nil {
 		result.Error = failure.Error()
+	}
+	if result.tooLarge() > 0 {
+		result.Advice = tooLargeAdvice
 	}
 	if f.json {
 		err = json.NewEncoder(out).Encode(result)

@@ -95,7 +95,7 @@ func (f *importFlags) openFile(ctx context.Context, errs io.Writer, name string,
 			return nil, errors.New("standard input is a terminal; pipe an RDB file into it, or name the file")
 		}
 		name = "standard input"
-	} else if _, err := os.Stat(name + ".acl"); err == nil && f.users == "" && !f.json {
+	} else if _, err := os.Stat(name + ".acl"); err == nil && f.users == "" && !f.json && !f.keepExisting {
 		fmt.Fprintf(errs, "The users in %[1]s.acl are not imported unless you add --users %[1]s.acl\n", name)
 	}
 	return importer.OpenFile(ctx, name, r)

@@ -46,6 +46,13 @@ func TestImportCommand(t *testing.T) {
 		{"import --check DIR/partial", exitLeftOut, `"c\x1b" in database 17`},
 		{"restore DIR/good --users DIR/good.acl", cli.ExitOK, "Imported 1 key and 1 user in"},
 		{"import DIR/good", cli.ExitFailure, "already holds 1 key; add --replace"},
+		{"import DIR/good", cli.ExitFailure, "add --keep-existing"},
+		{"import DIR/good --keep-existing", cli.ExitOK, "Restored 0 keys and kept 1 existing key in"},
+		{"import DIR/other --keep-existing --match x --json", cli.ExitOK, `"keepExisting":{"restored":1,"kept":0,"tooLarge":0,`},
+		{"import DIR/good --keep-existing --replace", cli.ExitUsage, "exclude each other"},
+		{"import DIR/good --keep-existing --check", cli.ExitUsage, "no effect with --check"},
+		{"import DIR/good --keep-existing --users DIR/good.acl", cli.ExitUsage, "replaces existing users"},
+		{"import redis://" + nodes.RedisAddrs()[0] + " --keep-existing", cli.ExitUsage, "applies only to RDB files"},
 		{"import DIR/partial --replace", exitLeftOut, "Left out 1 item"},
 		{"get a", cli.ExitOK, "b"},
 		{"import DIR/good DIR/other --replace", cli.ExitOK, "Imported 3 keys"},
@@ -77,6 +84,26 @@ func TestImportCommand(t *testing.T) {
 	_, out, _ := understudy(t, "import", dir+"/partial", "--replace", "--json", addr)
 	if err := json.Unmarshal([]byte(out), &result); err != nil || result.Complete || result.Written != 1 || len(result.LeftOut) != 1 {
 		t.Errorf("--json printed %s (%v)", out, err)
+	}
+}
+
+func TestKeepExistingReportsWhatIsMissing(t *testing.T) {
+	report := importer.Report{Started: true, KeepExisting: &importer.Outcomes{Restored: 2, TooLarge: 1, TooLargeNames: []string{`"big"`}}}
+	for want, f := range map[string]importFlags{
+		"Skipped 1 missing key too large to write atomically:\n  \"big\"\nRaise --memory-budget": {},
+		`"complete":false,"advice":"Raise --memory-budget`:                                       {json: true},
+	} {
+		var out strings.Builder
+		exit, is := errors.AsType[*cli.ExitError](f.finish(&out, importResult{Report: report}, nil))
+		if !is || exit.Code != exitLeftOut || !strings.Contains(out.String(), want) {
+			t.Errorf("got the exit %v and the output %s", exit, &out)
+		}
+	}
+	for want, failure := range map[string]error{"run the same command again": importer.ErrInterrupted, "Check those keys": importer.ErrBadFile} {
+		text := new(importFlags).withOutcome(report, failure).Error()
+		if !strings.Contains(text, want) || strings.Contains(text, "FLUSHALL") || strings.Contains(text, "--replace") {
+			t.Errorf("after %v, the advice is %q", failure, text)
+		}
 	}
 }
 

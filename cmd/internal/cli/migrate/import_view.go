@@ -24,6 +24,8 @@ type importResult struct {
 	// Complete is true if nothing has failed and nothing was left out.
 	Complete bool   `json:"complete"`
 	Error    string `json:"error,omitempty"`
+	// Advice says what to do about keys that are too large for --keep-existing.
+	Advice string `json:"advice,omitempty"`
 
 	usersOnly, selective bool
 }
@@ -71,6 +73,10 @@ func (r importResult) print(out io.Writer) error {
 	case r.Check:
 		fmt.Fprintf(&b, "The data is valid. An import would write %s.\n", data)
 		r.printMemory(&b)
+	case r.KeepExisting != nil:
+		fmt.Fprintf(&b, "Restored %s and kept %s in %v.\n",
+			importer.Count(r.KeepExisting.Restored, "key"), importer.Count(r.KeepExisting.Kept, "existing key"), took)
+		r.printTooLarge(&b)
 	case r.Followed == nil:
 		fmt.Fprintf(&b, "Imported %s in %v.\n", data, took)
 	default:
@@ -100,6 +106,33 @@ func (r importResult) print(out io.Writer) error {
 	_, err := io.WriteString(out, b.String())
 	return err
 }
+
+func (r importResult) tooLarge() int64 {
+	if r.KeepExisting == nil {
+		return 0
+	}
+	return r.KeepExisting.TooLarge
+}
+
+// printTooLarge names all the keys that it can, because each needs a decision.
+func (r importResult) printTooLarge(out io.Writer) {
+	if r.tooLarge() == 0 {
+		return
+	}
+	fmt.Fprintf(out, "Skipped %s too large to write atomically:\n", importer.Count(r.tooLarge(), "missing key"))
+	names := r.KeepExisting.TooLargeNames
+	for _, name := range names {
+		fmt.Fprintf(out, "  %s\n", name)
+	}
+	if more := r.tooLarge() - int64(len(names)); more > 0 {
+		fmt.Fprintf(out, "  and %s more\n", importer.Digits(more))
+	}
+	fmt.Fprintln(out, strings.ReplaceAll(r.Advice, ". ", ".\n"))
+}
+
+const tooLargeAdvice = "Raise --memory-budget on all nodes, which helps up to 8 GiB, and run the same command again. " +
+	"Or stop the clients that use such a key, and import it with --db N --match KEY --replace. " +
+	"That writes the key in pieces and overwrites any newer value."
 
 // printEviction reports a source that evicts keys. Its applications may rely on that to stay below the memory limit.
 func (r importResult) printEviction(out io.Writer) {
