@@ -453,11 +453,13 @@ const (
 // A Result answers one operation. As in an [Op], the comment of a field gives its own meaning. A [Kind] that stores other
 // data in these fields names the accessors to use instead.
 type Result struct {
-	Code    Code
-	Type    collection.Type // for Exists: the type of the key; zero for a string
-	Steps   int32           // for Do and scripts: the work that it took
-	Number  int64           // the count, length or sum that the operation returns
-	Version uint64          // the stamp of the key's last write; zero when it is absent
+	Code Code
+	Type collection.Type // for Exists: the type of the key; zero for a string
+	// Flushed, for a script, has a bit for each database that the script has flushed. It needs [AvailabilityLevel].
+	Flushed uint16
+	Steps   int32  // for Do and scripts: the work that it took
+	Number  int64  // the count, length or sum that the operation returns
+	Version uint64 // the stamp of the key's last write; zero when it is absent
 	// Value holds the bytes that the operation returns. It is nil if there is no value. An empty value is not nil.
 	Value  []byte
 	Keys   [][]byte // for Scan: the keys found

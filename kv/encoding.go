@@ -3,6 +3,7 @@ package kv
 import (
 	"errors"
 	"fmt"
+	"iter"
 	"math"
 	"slices"
 
@@ -110,6 +111,20 @@ func DecodeCommand(b []byte) (Command, error) {
 	var c entry
 	err := c.decode(b)
 	return c.Command, err
+}
+
+// KindsIn returns the kinds of the operations of an encoded command. It is much faster than [DecodeCommand].
+func KindsIn(command []byte) iter.Seq[Kind] {
+	return func(yield func(Kind) bool) {
+		for r := field.NewReader(command); r.Next(); {
+			if r.Number != 2 {
+				continue
+			}
+			if op := field.NewReader(r.Bytes()); op.Next() && op.Number == 1 && !yield(Kind(op.Byte())) {
+				return
+			}
+		}
+	}
 }
 
 // An entry is a command as it is in the log.
@@ -356,7 +371,8 @@ func (r *Result) appendTo(b []byte, p pacer) []byte {
 	}
 	b = field.AppendNumber(b, 9, uint64(r.Type))
 	b = appendSigned(b, 10, r.Expiring)
-	return field.AppendNumber(b, 11, uint64(r.Steps))
+	b = field.AppendNumber(b, 11, uint64(r.Steps))
+	return field.AppendNumber(b, 12, uint64(r.Flushed))
 }
 
 // bytes returns the total length of r's variable-length fields.
@@ -438,6 +454,8 @@ func decodeResult(outer *field.Reader) (result Result) {
 			result.Expiring = signed(&r)
 		case 11:
 			result.Steps = int32(r.Int(math.MaxInt32))
+		case 12:
+			result.Flushed = uint16(r.Int(math.MaxUint16))
 		}
 	}
 	result.decodeRefusal()

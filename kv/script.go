@@ -36,14 +36,17 @@ type Script struct {
 	readOnly   bool // it declares the flag no-writes
 
 	countsSubscribers bool
+	namesFlush        bool
 }
 
 // NewScript returns the script with a copy of the text. A syntax error is reported when the script runs.
 func NewScript(text []byte) *Script {
 	flags, _ := lua.ParseFlags(text)
+	lower := bytes.ToLower(text)
 	return &Script{
 		text: bytes.Clone(text), hash: []byte(lua.Hash(text)), readOnly: flags&lua.NoWrites != 0,
-		countsSubscribers: bytes.Contains(bytes.ToLower(text), []byte("numsub")),
+		countsSubscribers: bytes.Contains(lower, []byte("numsub")),
+		namesFlush:        bytes.Contains(lower, []byte("flushall")) || bytes.Contains(lower, []byte("flushdb")),
 	}
 }
 
@@ -52,6 +55,9 @@ func (s *Script) Hash() string { return string(s.hash) }
 
 // Len returns the length of the text in bytes.
 func (s *Script) Len() int { return len(s.text) }
+
+// NamesFlush reports whether the text contains FLUSHALL or FLUSHDB. Only [Result.Flushed] shows what a run has done.
+func (s *Script) NamesFlush() bool { return s.namesFlush }
 
 // Op returns the operation that runs the script. The first keys arguments become KEYS, and the others ARGV. It is a
 // read if readOnly is set, or if the script declares the flag no-writes.

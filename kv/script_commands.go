@@ -98,7 +98,16 @@ func (r *scriptRun) flush(args [][]byte, w *reply.Writer) {
 	}
 	r.mustOwnMatches(nil)
 	r.charge(removalBuckets * Databases)
-	okUnless(w, r.runOps([]Op{{Kind: Clear, OnlyDB: redis.EqualFold(args[0], "flushdb")}}))
+	onlyDB := redis.EqualFold(args[0], "flushdb")
+	problem := r.runOps([]Op{{Kind: Clear, OnlyDB: onlyDB}})
+	okUnless(w, problem)
+	switch {
+	case problem != "" || r.store.level < AvailabilityLevel:
+	case onlyDB:
+		r.flushed |= 1 << r.db
+	default:
+		r.flushed = 1<<Databases - 1
+	}
 }
 
 // mustOwnMatches ends the script unless all keys that match a pattern are in this partition. That takes a single

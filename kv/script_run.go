@@ -36,6 +36,7 @@ type scriptRun struct {
 
 	firstDenial  acl.Denial // see [Result.DeniedCall]
 	missingCount Audience   // see [Result.MissingCount]
+	flushed      uint16     // see [Result.Flushed]
 }
 
 // A scriptRoom is memory that successive scripts reuse.
@@ -93,10 +94,11 @@ func (s *Store) eval(o *Op) Result {
 	}
 	if end.text != "" {
 		s.undoPart()
+		r.flushed = 0
 		out.Buf = out.Buf[:start]
 		out.Error(end.text)
 	}
-	result := Result{Code: end.code, Value: out.Buf[start:], Steps: int32(used)}
+	result := Result{Code: end.code, Value: out.Buf[start:], Steps: int32(used), Flushed: r.flushed}
 	result.setDeniedCall(r.firstDenial)
 	result.setMissingCount(r.missingCount)
 	s.replies = out

@@ -277,6 +277,18 @@ func (t *Transport) BulkLane(to actors.NodeID) actors.Lane {
 // Connected reports whether a client has a connection to this server.
 func (t *Transport) Connected(client actors.NodeID) bool { return t.route(client, small) != nil }
 
+// ClientAddr returns the address from which a client is connected to this server, or nil.
+func (t *Transport) ClientAddr(client actors.NodeID) net.Addr {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	for _, c := range [...]class{small, bulk} {
+		if l := t.connections.links[linkKey{client, c}]; l != nil {
+			return l.conn.RemoteAddr()
+		}
+	}
+	return nil
+}
+
 // route returns the queue for messages of a class to a node, or nil.
 func (t *Transport) route(to actors.NodeID, c class) *queue {
 	t.mu.RLock()

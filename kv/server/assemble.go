@@ -133,6 +133,7 @@ func (s *Server) close() {
 	}
 	if s.transport != nil {
 		s.transport.Close()
+		s.flushes.close()
 	}
 	s.ports.close()
 	if s.store != nil {
@@ -259,6 +260,7 @@ func (s *Server) connect(c nodeConfig, peers net.Listener, limits tcp.Limits, ol
 	for _, m := range withAddresses(c.stored, c.shape.Listed).Members {
 		addresses[actors.NodeID(m.ID)] = m.Address
 	}
+	s.flushes = newFlushWatch(c.log)
 	old.mu.Lock() // messages may arrive before old.network is set
 	defer old.mu.Unlock()
 	s.transport, err = tcp.New(c.transportConfig(tcp.Config{
@@ -272,6 +274,7 @@ func (s *Server) connect(c nodeConfig, peers net.Listener, limits tcp.Limits, ol
 		Codec:       node.Codec{},
 		Deliver: func(from, to actors.Ref, m actors.Message) {
 			if old.admit(from, to, m) {
+				s.flushes.received(from.Node, to, m)
 				s.engine.Deliver(from, to, m)
 			}
 		},
@@ -285,7 +288,7 @@ func (s *Server) connect(c nodeConfig, peers net.Listener, limits tcp.Limits, ol
 	}))
 	if err == nil {
 		old.network = s.transport
-		s.engine.SetTransport(s.transport)
+		s.engine.SetTransport(s.flushes.attach(s.transport))
 		s.discovery = newDiscovery(c, s.transport, func(m actors.Message) {
 			s.engine.Send(actors.Ref{Node: actors.NodeID(c.self.ID), Name: wire.Name}, m)
 		})

@@ -41,6 +41,7 @@ type Server struct {
 	discovery   *discovery
 	oldClients  *oldClients
 	router      *nodeRouter
+	flushes     *flushWatch
 	redis       *resp.Server
 	counted     atomic.Pointer[resp.Server] // the field redis, for the node's actor and the transport, which start before it is set
 	exporter    admin.Exporter              // may be nil

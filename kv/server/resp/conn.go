@@ -296,7 +296,8 @@ func (c *conn) closeWithError(text string) {
 func (c *conn) await(r *request, ops []kv.Op) bool {
 	c.registerTrackedKeys()
 	call := &router.Call{Ops: ops, Partition: r.call.Partition, Linearizable: c.tracksReads()}
-	if !c.awaitAll([]*router.Call{call}) {
+	caller := c.access.user
+	if !c.awaitEach([]*router.Call{call}, func(*router.Call) { c.logFlushes(caller, call, call.Err) }) {
 		return false
 	}
 	r.call.Ops, r.call.Results, r.call.Err = ops, call.Results, call.Err

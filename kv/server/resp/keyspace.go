@@ -68,6 +68,7 @@ func flush(r *request) {
 		return
 	}
 	r.runEverywhere(kv.Op{Kind: kv.Clear, DB: r.db, OnlyDB: r.spec.Name == "flushdb"}, renderOK)
+	r.watchFlushes()
 }
 
 func isFlushMode(args [][]byte) bool {
@@ -340,10 +341,17 @@ func (l *keyList) add(page [][]byte) {
 }
 
 // awaitAll runs calls for a barrier. It reports false if the connection ends first.
-func (c *conn) awaitAll(calls []*router.Call) bool {
+func (c *conn) awaitAll(calls []*router.Call) bool { return c.awaitEach(calls, func(*router.Call) {}) }
+
+// awaitEach is [conn.awaitAll] with a function that the store calls when a call ends, even after the connection has ended.
+func (c *conn) awaitEach(calls []*router.Call, ended func(*router.Call)) bool {
 	done := make(chan struct{}, len(calls))
 	for _, call := range calls {
-		call.Session, call.Done = c.session, func(*router.Call) { done <- struct{}{} }
+		call.Session = c.session
+		call.Done = func(call *router.Call) {
+			ended(call)
+			done <- struct{}{}
+		}
 	}
 	c.submitCalls(slices.Clone(calls))
 	for range calls {

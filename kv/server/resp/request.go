@@ -21,8 +21,10 @@ type request struct {
 	// callDone runs on another processor, so the fields that it uses share a cache line.
 	conn    *conn
 	pending atomic.Int32 // calls that are not done
-	turn    *budget      // the turn that it holds as a heavy write, or nil
-	timing  timing
+	// untilLogged counts the calls that must end before the request's flushes are logged: see flush_log.go.
+	untilLogged atomic.Int32
+	turn        *budget // the turn that it holds as a heavy write, or nil
+	timing      timing
 
 	lackingBytes atomic.Int64 // unless zero, its call waits for this much memory: see room.go
 	room         amounts      // the memory for its reply
@@ -54,7 +56,7 @@ type request struct {
 	// unsupported means that the reply is an error which Redis would not have returned.
 	unsupported bool
 	tx          *transaction // for EXEC
-	caller      *user        // for a script
+	caller      *user        // for a script, a flush or EXEC
 	queuedArgs  [][]byte     // for a command in a transaction, to check it again at EXEC
 	blocked     *blockedCall
 	series      *series // or nil
@@ -80,6 +82,9 @@ func newPooledRequest() *request {
 	r.timing.args = r.timing.fewArgs[:0]
 	r.onLack = r.needsRoom
 	r.onDone = func(call *router.Call) {
+		if r.untilLogged.Load() > 0 && r.untilLogged.Add(-1) == 0 {
+			r.logFlushes()
+		}
 		r.limitResults(call)
 		r.callDone(r.conn.server.uptime())
 	}

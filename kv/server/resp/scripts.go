@@ -129,6 +129,7 @@ func (r *request) submitScript(s *kv.Script, args [][]byte) {
 	r.slow = true
 	r.replyWithAll(t.Ops, renderScript)
 	r.conn.attachRules(r)
+	r.watchFlushes()
 }
 
 // findScript returns the script that has a hash, or the error. If this node does not know the script, the connection

@@ -251,6 +251,7 @@ func exec(r *request) {
 	r.slow = slices.ContainsFunc(t.commands, func(part *request) bool { return part.slow })
 	if len(ops) > 0 && !t.barrier {
 		r.replyWithAll(ops, renderExec)
+		r.watchFlushes()
 		return
 	}
 	// Server commands take effect only if the data commands have.
