@@ -2425,5 +2425,5 @@
   package: kv/server/resp
 - id: UP01
   bug: only the last member can hold the feature level
-  checks: [TestOneMemberHoldsTheLevelUntilTheOperatorRaisesIt]
-  package: kv/controller
+  scenarios: [trial-upgrades]
+  checks: [levels-wait-for-all]

@@ -485,7 +485,7 @@ const (
 	LeadersFit = "only-fit-nodes-lead"
 	// LevelsAgreed: the map's feature level rises only when all members run a release that supports the new level, and
 	// it never falls. A partition's level rises only when all members have stored a map with that level. Initial
-	// members that have never started do not count.
+	// members that have never started do not count. While a member holds the level, only the operator raises it.
 	LevelsAgreed = "levels-wait-for-all"
 	// FirstLevelReached: an undisturbed new cluster reaches the newest feature level within seconds, even if an initial
 	// member has never started.

@@ -114,6 +114,14 @@ func TestDecisionChecks(t *testing.T) {
 
 		{"all support a level", "", func(s test) { s.round(well); s.levels.RiseProposed(kv.Level) }},
 		{"an older release", check.LevelsAgreed, func(s test) { s.round(func(n *wire.NodeStatus) { n.Level-- }); s.levels.RiseProposed(kv.Level) }},
+		{"a held level", check.LevelsAgreed, func(s test) { s.raiseMap(); s.levels.Holds(2, true); s.raiseMapAgain() }},
+		{"a finished trial", "", func(s test) {
+			s.raiseMap()
+			s.levels.Holds(2, true)
+			s.levels.Finished(s.Map().Epoch)
+			s.raiseMapAgain()
+		}},
+		{"the first level is not held", "", func(s test) { s.levels.Holds(2, true); s.raiseMap() }},
 		{"a map on all disks", "", func(s test) { s.raiseMap(1, 2, 3, 4); s.log(raise, 0); s.log(typed, kv.TypesLevel) }},
 		{"a disk without the map", check.LevelsAgreed, func(s test) { s.raiseMap(1, 2, 3); s.log(raise, 0) }},
 		{"a command before its level", check.LevelsKept, func(s test) { s.raiseMap(); s.log(typed, 0) }},
@@ -128,4 +136,11 @@ func TestDecisionChecks(t *testing.T) {
 			}
 		})
 	}
+}
+
+// raiseMapAgain raises the map by one feature level.
+func (s *decisionTest) raiseMapAgain() {
+	before := s.Map()
+	s.change(func(m *ring.Map) { m.Level++ })
+	s.levels.MapChanged(before, s.Map())
 }

@@ -20,6 +20,8 @@ type Levels struct {
 	offered   map[Node]map[uint64]time.Duration // when each node last reported that it supports a level
 	began     map[Node]time.Duration            // when each node sent its first Raft message
 	started   map[Node]uint64                   // the newest epoch with which each node has started
+	holds     map[Node]bool                     // the nodes whose latest process holds the level
+	finished  map[uint64]bool                   // the epochs for which the operator has asked for a rise
 }
 
 // A levelRise records the first map that has a given level.
@@ -36,6 +38,7 @@ func NewLevels(d *Directory) *Levels {
 	return &Levels{
 		directory: d, first: d.newest.Level, stores: map[Group]uint64{},
 		offered: map[Node]map[uint64]time.Duration{}, began: map[Node]time.Duration{}, started: map[Node]uint64{},
+		holds: map[Node]bool{}, finished: map[uint64]bool{},
 	}
 }
 
@@ -58,6 +61,12 @@ func (l *Levels) TakesPart(n Node) {
 
 // Started records the epoch of the map on n's disk when its process starts.
 func (l *Levels) Started(n Node, epoch uint64) { l.started[n] = max(l.started[n], epoch) }
+
+// Holds records whether the process of n holds the level, when that process starts.
+func (l *Levels) Holds(n Node, holds bool) { l.holds[n] = holds }
+
+// Finished is called when the operator asks to raise the level of the map of an epoch, although members may hold it.
+func (l *Levels) Finished(epoch uint64) { l.finished[epoch] = true }
 
 // RiseProposed is called when a controller proposes a higher level for the newest map. The argument serving lists the
 // members that have just reported to the controller that they are running.
@@ -83,8 +92,22 @@ func (l *Levels) MapChanged(before, after ring.Map) {
 	switch {
 	case after.Level > before.Level:
 		l.rises = append(l.rises, levelRise{after, l.now()})
+		l.mustNotBeHeld(before, after.Level)
 	case after.Level < before.Level:
 		l.directory.violate(LevelsAgreed, 0, "the feature level of the cluster map fell from %d to %d", before.Level, after.Level)
+	}
+}
+
+// mustNotBeHeld checks that only the operator raises a map of which a member holds the level.
+func (l *Levels) mustNotBeHeld(m ring.Map, level uint64) {
+	if m.Level == kv.FirstLevel || l.finished[m.Epoch] {
+		return
+	}
+	for _, member := range m.Members {
+		if n := Node(member.ID); l.holds[n] {
+			l.directory.violate(LevelsAgreed, n, "the cluster map was raised to feature level %d while node %d holds level %d", level, n, m.Level)
+			return
+		}
 	}
 }
 

@@ -95,7 +95,7 @@ func (p *probes) noteTolerance(m ring.Map) {
 			wanted = len(active)
 		}
 		move, moves := m.Move(g)
-		if moves && m.Level < kv.LargeLevel && (p.strikes[plan.RollBack] > 0 || p.newestLevel() < kv.LargeLevel) {
+		if moves && m.Level < kv.LargeLevel && (p.strikes[plan.RollBack]+p.strikes[plan.Trial] > 0 || p.newestLevel() < kv.LargeLevel) {
 			wanted = min(wanted, len(move.To))
 		}
 		p.tolerant[g] = wanted >= safeFactor && (p.tolerant[g] || (!moves && len(m.OwnersOf(g)) >= safeFactor))

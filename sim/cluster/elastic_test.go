@@ -61,6 +61,7 @@ func TestGrowthEffects(t *testing.T) {
 		{"volume returns elsewhere", plan.FromMembers, "{at: 1s, kind: lose-volume, target: 2, brief: true, pick: 600000001}", "3 on 1, 2, 3, 4, 5 for 2"},
 		{"wiped founder", plan.FromMembers, "{at: 1s, kind: wipe, target: 2}", "3 on 1, 2 active and dead, 3, 4"},
 		{"an older release", plan.FromMembers, "{at: 1ms, for: 5s, kind: roll-back, target: 2}", "3 on 1, 2, 3, 4"},
+		{"an upgrade on trial", plan.FromMembers, "{at: 1ms, for: 7s, kind: trial, target: 2}", "3 on 1, 2, 3, 4"},
 		{"a user", plan.FromMembers, "{at: 1s, kind: change-users, target: 1}", "3 on 1, 2, 3, 4"},
 		{"partitions", plan.FromMembers, "{at: 2s, kind: change-partitions, target: 1, partitions: 6}", "3 on 1, 2, 3, 4"},
 		{"lead", plan.FromMembers, "{at: 1s, kind: change-partitions, target: 1, partitions: 1}, {at: 7s, kind: lead, target: 2}", "3 on 1, 2 master, 3, 4"},

@@ -31,6 +31,7 @@ type injected struct {
 	returned int // how many absent servers were brought back
 	bands    []check.Annotation
 	struck   []*plan.Strike // see [Live.Injected]
+	trial    *trial         // nil unless an upgrade has been on trial
 }
 
 func newInjected() injected {
@@ -107,6 +108,7 @@ var injectors = map[plan.FaultKind]func(r *run, s *plan.Strike, n actors.NodeID)
 	plan.SwitchMaster:     (*run).switchMaster,
 	plan.Avoid:            (*run).avoid,
 	plan.RollBack:         (*run).rollBack,
+	plan.Trial:            (*run).tryUpgrade,
 	plan.Upgrade:          (*run).upgrade,
 }
 
@@ -195,6 +197,8 @@ func (r *run) annotate(s *plan.Strike, n actors.NodeID) {
 	switch s.Kind {
 	case plan.Join:
 		text = "join a new server"
+	case plan.Trial:
+		text = fmt.Sprintf("upgrade on trial for %v", s.For)
 	case plan.ChangeUsers:
 		text = "add a user"
 	case plan.ChangeFactor:

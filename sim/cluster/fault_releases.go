@@ -18,26 +18,31 @@ const oldestRelease = 2
 // rollBack restarts a server with a binary that supports a lower feature level. If the cluster is beyond that
 // level, the server must exit, and it stays down until the fault is lifted.
 func (r *run) rollBack(s *plan.Strike, n actors.NodeID) func() {
-	releases := r.monitor.releases
-	if releases[n] != 0 || r.fleet.static[n] {
+	if r.monitor.releases[n] != 0 || r.fleet.static[n] {
 		return nil
 	}
-	install := func(level uint64) {
-		runs := r.world.Up(n) || r.monitor.refusedLevel[n]
-		releases[n], r.monitor.refusedLevel[n] = level, false
-		if runs {
-			r.world.Crash(n)
-			r.boot(n)
-		}
+	r.install(n, oldestRelease+s.Pick%(kv.Level-oldestRelease))
+	return func() { r.install(n, 0) }
+}
+
+// install gives a server the binary of a feature level, or the newest binary for level zero. It restarts the server,
+// unless another fault keeps it down.
+func (r *run) install(n actors.NodeID, level uint64) {
+	runs := r.world.Up(n) || r.monitor.refusedLevel[n]
+	r.monitor.releases[n], r.monitor.refusedLevel[n] = level, false
+	if runs {
+		r.world.Crash(n)
+		r.boot(n)
 	}
-	install(oldestRelease + s.Pick%(kv.Level-oldestRelease))
-	return func() { install(0) }
 }
 
 // newNode returns the root actor of a server that starts.
 func (r *run) newNode(n actors.NodeID, c node.Config) actors.Actor {
 	if r.elastic() {
 		r.monitor.decisions.levels.Started(check.Node(n), c.Map.Epoch)
+	}
+	if r.trial != nil {
+		c.HoldLevel = r.trial.starts(n)
 	}
 	c.MaxLevel = cmp.Or(r.monitor.releases[n], r.newestLevel())
 	return node.New(c)

@@ -277,7 +277,7 @@ func (d *drawing) strikes(fault uint64, f Fault) (list []Strike) {
 		at := times.Exp(f.Every) + time.Millisecond
 		if n > 0 {
 			at += list[len(list)-1].At
-		} else if f.Kind == RollBack {
+		} else if f.Kind == RollBack || f.Kind == Trial {
 			at = time.Millisecond
 		}
 		if at >= d.plan.Duration {
@@ -369,7 +369,7 @@ func (d *drawing) complete(s *Strike, from *sim.Stream) {
 		s.To = from.IntN(d.plan.Servers() + 1)
 	case ChangeMembers:
 		s.Voters, s.Learners = d.members(from)
-	case Corrupt, CorruptSnapshot, RotSnapshot, Misdirect, LoseSnapshot, StaleDisk, RollBack:
+	case Corrupt, CorruptSnapshot, RotSnapshot, Misdirect, LoseSnapshot, StaleDisk, RollBack, Trial:
 		s.Pick = from.Uint64()
 	case Join, Replace, LoseVolume:
 		if from.Chance(0.25) {

@@ -177,6 +177,10 @@ const (
 	// RollBack restarts a server with a release of a lower feature level [Pick], if its map allows that. The
 	// first strike of a scenario comes at the start, before the level has risen.
 	RollBack FaultKind = "roll-back"
+	// Trial starts a new cluster with an older release [Pick]. An operator then upgrades all servers, of which at least
+	// the target holds the feature level, and downgrades some or all, again and again. When the strike is lifted, the
+	// operator keeps the new release and lets the level rise. Only a strike at the start has an effect.
+	Trial FaultKind = "trial"
 	// ChangeUsers asks the directory group to add a Redis user.
 	ChangeUsers FaultKind = "change-users"
 	// Lead asks the directory group to make a server the leader and the Sentinel master.
@@ -193,7 +197,7 @@ var kinds = []FaultKind{
 	Crash, Stop, Pause, Stall, SlowNode, CrashClient, CloseClient, Isolate, Split, CutLink, CutPair, CutClient, Swizzle, Clog, ClogLink,
 	SlowDisk, StickDisk, ExhaustFiles, FailSync, FailAppend, FailFile, FailRead, FillDisk, CrowdDisk, Corrupt, CorruptSnapshot, RotSnapshot,
 	Misdirect, LoseLog, LoseSnapshot, Wipe, StaleDisk, JumpClock, DriftClock, Transfer, ChangeMembers,
-	Join, Drain, Remove, Keep, Replace, LoseNode, LoseVolume, ChangeFactor, ChangePartitions, Upgrade, RollBack, ChangeUsers,
+	Join, Drain, Remove, Keep, Replace, LoseNode, LoseVolume, ChangeFactor, ChangePartitions, Upgrade, RollBack, Trial, ChangeUsers,
 	Lead, SwitchMaster, Avoid,
 }
 
@@ -407,7 +411,7 @@ var families = []struct {
 	{name: Transfers, kinds: []FaultKind{Transfer}},
 	{name: Members, kinds: []FaultKind{ChangeMembers}},
 	{name: Growth, kinds: []FaultKind{
-		Join, Drain, Remove, Keep, Replace, LoseNode, LoseVolume, ChangeFactor, ChangePartitions, Upgrade, RollBack, ChangeUsers,
+		Join, Drain, Remove, Keep, Replace, LoseNode, LoseVolume, ChangeFactor, ChangePartitions, Upgrade, RollBack, Trial, ChangeUsers,
 		Lead, SwitchMaster, Avoid,
 	}},
 	{name: SmallSizes, conditions: "limits smaller than the production defaults",

@@ -86,6 +86,7 @@ var faultTexts = map[plan.FaultKind]func(plan.Strike) string{
 	plan.ChangePartitions: tellResize,
 	plan.ChangeUsers:      func(plan.Strike) string { return "an operator asked to add a user" },
 	plan.Upgrade:          tellUpgrade,
+	plan.Trial:            lastingFaultText("an upgrade ran on trial, with %s holding the feature level"),
 	plan.RollBack:         func(s plan.Strike) string { return nodeName(s) + " ran an older release" + during(s) },
 }
 

@@ -99,6 +99,8 @@ func (c Config) whyNot(k plan.FaultKind) string {
 		return needsClock
 	case k.Family() == plan.SlowDisks || k.Family() == plan.FailingDisks:
 		return needsDisk
+	case k == plan.Trial:
+		return "needs simulated releases"
 	case k == plan.Upgrade:
 		return "real clusters are elastic from the start"
 	}

@@ -73,7 +73,7 @@ var scenarioGroups = []struct {
 		"slow-moves", "crowded-moves",
 	}},
 	{"Upgrades", []string{
-		"static-beginnings", "damaged-upgrades", "rising-levels", "late-old-members",
+		"static-beginnings", "damaged-upgrades", "rising-levels", "trial-upgrades", "late-old-members",
 	}},
 	{"Changing the partition count", []string{
 		"changing-partitions", "moving-keys", "moving-values", "moving-channels", "moving-events", "rising-keys",
