@@ -104,7 +104,7 @@ func (k *keyspace) size(db uint8) Result {
 func (k *keyspace) clear(o *Op) {
 	for db := range uint8(Databases) {
 		if old := k.tables[db]; old != nil && (db == o.DB || !o.OnlyDB) {
-			k.noteRemoval(change{db: db, table: old, removed: true})
+			k.noteRemoval(change{db: db, table: old, removed: true, flush: db == o.DB, onlyDB: o.OnlyDB})
 			k.replaceTable(db, k.emptyTable())
 		}
 	}

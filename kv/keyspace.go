@@ -21,6 +21,7 @@ type keyspace struct {
 	events   eventLog
 	locks    locks
 	eviction evictionState
+	flushes  flushLog
 
 	observer   func(key string)
 	observeAll func()
@@ -46,6 +47,8 @@ type change struct {
 	table   *table.Table // the previous table, if the database was cleared or swapped; was.version then holds the previous swap
 	db      uint8
 	removed bool
+	flush   bool // this is the one change that stands for a Clear in the flushLog
+	onlyDB  bool
 	writer  uint64 // see [Op.Writer]
 }
 
@@ -167,6 +170,9 @@ func (k *keyspace) noteRemoval(c change) {
 		k.changes = field.Push(k.changes, c, k.pacer)
 	case c.table != nil:
 		k.removals.noteAll(c.db, c.table, k.stamp)
+		if c.flush {
+			k.flushes.add(k.stamp, c.db, c.onlyDB)
+		}
 	case k.level >= TypesLevel:
 		k.removals.note(c.db, &c.was)
 	}

@@ -83,6 +83,9 @@ func (l *Loader) Store() (*Store, error) {
 	if l.err == nil && l.step != loadNothing {
 		l.fail("it is truncated")
 	}
+	if l.err == nil {
+		l.store.flushes.after = l.store.stamp
+	}
 	return l.store, l.err
 }
 

@@ -48,6 +48,9 @@ func (s *Store) decide(o *Op) Result {
 		for len(s.decisions.committed) <= step.Partition {
 			s.decisions.committed = append(s.decisions.committed, StepID{})
 		}
+		if step.Partition == 0 && step.ID != s.decisions.committed[0] {
+			s.flushes.decided = s.stamp
+		}
 		s.decisions.committed[step.Partition] = step.ID
 	}
 	return Result{Code: OK}

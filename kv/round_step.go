@@ -188,6 +188,7 @@ func (s *Store) runForReal(pending []byte) (steps uint64) {
 	s.allowance = allowance{} // the dry run has kept to its allowance
 	s.setBudget(&e.Command, largeLimits.steps, MaxLargeReplyBytes)
 	s.env.Level = cmp.Or(e.dryRunLevel, s.level)
+	s.flushes.settling = true
 	seeds := seeder{seed: h.Seed}
 	for i := 1; i < len(e.Ops); i++ {
 		if i%table.PrefetchKeys == 1 {
@@ -204,7 +205,7 @@ func (s *Store) runForReal(pending []byte) (steps uint64) {
 			s.removeIfExpired(o.Key)
 		}
 	}
-	s.env.Level, s.allowance = s.level, allowed
+	s.env.Level, s.allowance, s.flushes.settling = s.level, allowed, false
 	s.work += uint64(len(e.Ops))
 	steps, s.env.Steps = uint64(largeLimits.steps-s.env.Steps), left
 	return steps

@@ -23,6 +23,7 @@ var (
 	_ peer.Evicting        = (*machine)(nil)
 	_ peer.Throttling      = (*machine)(nil)
 	_ peer.Budgeted        = (*machine)(nil)
+	_ peer.Annotating      = (*machine)(nil)
 )
 
 // NewMachine returns the empty state machine of a partition. Its sessions expire after ttl, which
@@ -260,6 +261,11 @@ func (m *machine) LastMessage() raft.Stamp { return raft.Stamp(m.store.LastPubli
 
 // RecordChanges implements [peer.Emitting].
 func (m *machine) RecordChanges(on bool) { m.store.RecordChanges(on) }
+
+// Notes implements [peer.Annotating] with [kv.Flushes].
+func (m *machine) Notes(first, last raft.Stamp) []byte {
+	return m.store.Flushes(uint64(first), uint64(last)).AppendTo(nil)
+}
 
 // IsStep implements [peer.Locking].
 func (m *machine) IsStep(command []byte) (step, release bool) { return kv.IsStep(command) }

@@ -22,6 +22,12 @@ type LogPage struct {
 	// Capturing is not zero while the replica works on the snapshot of [Request.SnapshotFrom], and changes as that work
 	// advances. It is zero if the newest snapshot suffices, or if the replica declines.
 	Capturing uint64
+	// Previous and PreviousStamp identify the entry before the requested index. They are zero if the replica does not
+	// know that entry.
+	Previous      raft.Index
+	PreviousStamp raft.Stamp
+	// Notes is what the state machine reports about the entries, in its own encoding.
+	Notes []byte
 }
 
 // AppendTo appends the encoding of p to b.
@@ -36,10 +42,13 @@ func (p LogPage) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 4, uint64(p.Compacted))
 	b = field.AppendFixed64(b, 5, p.Hash)
 	b = field.AppendNumber(b, 6, uint64(p.SnapshotStamp))
-	return field.AppendNumber(b, 7, p.Capturing)
+	b = field.AppendNumber(b, 7, p.Capturing)
+	b = field.AppendNumber(b, 8, uint64(p.Previous))
+	b = field.AppendNumber(b, 9, uint64(p.PreviousStamp))
+	return field.AppendBytes(b, 10, p.Notes)
 }
 
-// DecodeLogPage is the inverse of [LogPage.AppendTo]. The entries alias b.
+// DecodeLogPage is the inverse of [LogPage.AppendTo]. The entries and the notes alias b.
 func DecodeLogPage(b []byte) (LogPage, error) {
 	var p LogPage
 	d := field.NewReader(b)
@@ -61,6 +70,12 @@ func DecodeLogPage(b []byte) (LogPage, error) {
 			p.SnapshotStamp = raft.Stamp(d.Uint())
 		case 7:
 			p.Capturing = d.Uint()
+		case 8:
+			p.Previous = raft.Index(d.Uint())
+		case 9:
+			p.PreviousStamp = raft.Stamp(d.Uint())
+		case 10:
+			p.Notes = d.Bytes()
 		}
 	}
 	return p, d.Err("log page")

@@ -55,14 +55,12 @@ func (p *Peer) sendLog(ctx actors.Context, q message.Request, c client) {
 	default:
 		page.Compacted = from
 	}
-	if n := len(page.Entries); n > 0 && page.Entries[n-1].Index == p.applied && !p.halfApplied() {
-		page.Hash = p.machine.Summary().Hash
-	}
+	p.describePage(&page, q.LogFrom)
 	response := message.Response{Outcome: message.Log, Leader: p.status.Leader, Stamp: p.appliedStamp, Position: p.applied}
 	send := func(ctx actors.Context, loaded journal.Loaded) {
 		page.Entries = loaded.Entries
 		if loaded.Gone {
-			page.Entries, page.Hash, page.Compacted = nil, 0, q.LogFrom
+			page.Entries, page.Hash, page.Notes, page.Compacted = nil, 0, nil, q.LogFrom
 		}
 		response.Body = page.AppendTo(nil)
 		c.Send(ctx, response)
@@ -73,6 +71,25 @@ func (p *Peer) sendLog(ctx actors.Context, q message.Request, c client) {
 		send(ctx, journal.Loaded{Entries: page.Entries})
 	case len(p.loads.list) < maxReaderLoads: // otherwise the reader asks again
 		p.addLoad(ctx, load{entries: page.Entries, done: send})
+	}
+}
+
+// describePage adds what lets a reader check the page from an index, and the state machine's notes.
+func (p *Peer) describePage(page *message.LogPage, from raft.Index) {
+	if previous := from - 1; previous >= p.status.First && previous <= p.applied {
+		page.Previous, page.PreviousStamp = previous, p.replica.Committed(previous, previous)[0].Stamp
+	} else if newest := p.replica.NewestSnapshot(); previous == newest.Index {
+		page.Previous, page.PreviousStamp = previous, newest.Stamp
+	}
+	if len(page.Entries) == 0 {
+		return
+	}
+	first, last := page.Entries[0], page.Entries[len(page.Entries)-1]
+	if last.Index == p.applied && !p.halfApplied() {
+		page.Hash = p.machine.Summary().Hash
+	}
+	if m, annotates := p.machine.(Annotating); annotates {
+		page.Notes = m.Notes(first.Stamp, last.Stamp)
 	}
 }
 

@@ -32,6 +32,12 @@ type Marker interface {
 	Reached() []string
 }
 
+// An Annotating machine is a [StateMachine] that adds [message.LogPage.Notes] to the pages of its log.
+type Annotating interface {
+	// Notes describes what the applied entries with stamps from first to last have done.
+	Notes(first, last raft.Stamp) []byte
+}
+
 // A Publisher is a [StateMachine] that reports its state to the owner of its peer.
 type Publisher interface {
 	// Publish returns a message for the owner, or nil if nothing has changed since the last call.

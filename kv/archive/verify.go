@@ -1,0 +1,85 @@
+package archive
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/understudy-kv/understudy/kv"
+)
+
+// VerifyOptions say how an archive is verified.
+type VerifyOptions struct {
+	// Empty returns the store of a partition before its first entry.
+	Empty func(partition int) *kv.Store
+	// Progress, unless nil, returns the progress of a step: checking the files of a base, or replaying them.
+	Progress func(base, bases int, replaying bool) Progress
+}
+
+// Verified says how much [Archive.Verify] has replayed.
+type Verified struct {
+	Bytes  int64
+	Hashes int
+}
+
+// Verify checks every checksum, replays each generation to its last checkpoint, and compares the hashes that the replicas
+// have sent. What it finds then shows in [Archive.Problems], [Archive.Ranges] and [Archive.Flushes]. It returns an error
+// only if it could not do its work.
+func (a *Archive) Verify(o VerifyOptions) (Verified, error) {
+	if o.Progress == nil {
+		o.Progress = func(int, int, bool) Progress { return nil }
+	}
+	var total Verified
+	usable := a.usable()
+	for i, g := range usable {
+		m, err := g.indexAll(a.files, o.Progress(i+1, len(usable), false))
+		if err != nil {
+			return total, err
+		}
+		if m == nil {
+			continue
+		}
+		var interrupted error
+		if progress := o.Progress(i+1, len(usable), true); progress != nil {
+			m.Observe(func(done, total int64) error {
+				interrupted = progress(done, total)
+				return interrupted
+			})
+		}
+		err = m.Cut.Replay(m, o.Empty, func(partition int, s *kv.Store) error {
+			if partition == 0 {
+				g.addFlushes(s)
+			}
+			return nil
+		})
+		m.Close()
+		switch {
+		case interrupted != nil:
+			return total, interrupted
+		case err != nil:
+			g.problem, g.state.start = fmt.Errorf("the replay of the files %06d-%08x-* has failed: %w", g.id.number, g.id.tag, err), 0
+		default:
+			total.Bytes, total.Hashes = total.Bytes+m.Bytes, total.Hashes+m.Hashes
+		}
+	}
+	return total, nil
+}
+
+// indexAll indexes as much of a generation as is intact, and returns nil if its base is not.
+func (g *generation) indexAll(files Files, progress Progress) (*Moment, error) {
+	m, err := g.index(files, maxStamp, maxStamp, progress)
+	if _, isFileError := errors.AsType[*FileError](err); !isFileError {
+		return m, err
+	}
+	if g.state.start == 0 {
+		return nil, nil
+	}
+	return g.index(files, maxStamp, maxStamp, nil) // the generation now ends before the damage
+}
+
+// addFlushes adds the flushes that the replay of partition 0 has run.
+func (g *generation) addFlushes(s *kv.Store) {
+	replayed := s.Flushes(uint64(g.state.start)+1, uint64(maxStamp))
+	if g.flushes = append(g.flushes, replayed.List...); replayed.Complete {
+		g.state.unnoted = 0
+	}
+}
