@@ -3,7 +3,8 @@
 // An [Actor] copies the newest snapshot of each partition, and the log that follows it, into a spool. When it has all of
 // them, it chooses a stamp and has every partition close it. [Cut.Replay] then replays one partition at a time up to that
 // stamp. A cluster with one partition needs only a new snapshot, which [Cut.Stream] reads. All of these are deterministic,
-// and also run in the simulator. [Write] wraps them for a real cluster.
+// and also run in the simulator. [Write] wraps them for a real cluster. For an archive, an actor can also keep
+// [Following] the logs.
 // docs/internals/backup.md explains why the cut is consistent.
 package backup
 
@@ -34,6 +35,10 @@ type ActorConfig struct {
 	Maps actors.Ref
 	// Spool receives everything that is copied. The [Cut] refers to it by offsets.
 	Spool io.Writer
+	// Recorder, unless nil, takes the place of the spool. The actor then always copies all groups with their logs.
+	Recorder Recorder
+	// Following, unless nil, is the copy that the actor continues. It needs a Recorder.
+	Following *Following
 	// StallTimeout is how long the backup may make no progress before it fails. Zero means no limit.
 	StallTimeout time.Duration
 	// FetchTimeout is as in [snapshot.Config]. Zero stands for its default.
@@ -70,6 +75,8 @@ const (
 	maxCopying = 4
 	// maxRestarts is how often the copy of one partition may start again because the replica has compacted its log.
 	maxRestarts = 20
+	// maxPages is how many pages are requested at once. It limits the memory for answers that wait for the disk.
+	maxPages = 32
 )
 
 // An Actor takes one backup. It must run on a client's node.
@@ -88,6 +95,9 @@ type Actor struct {
 	cut     raft.Stamp // the stamp of the cut; zero until all partitions are copied
 	cuts    uint64     // how many cuts have been chosen
 	open    int        // partitions whose log is not known to be complete up to the cut
+	pages   int        // partitions that wait for a page
+
+	follower follower
 
 	spooled      int64
 	progressedAt time.Duration
@@ -117,11 +127,16 @@ func (a *Actor) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 	switch m := m.(type) {
 	case actors.Started:
 		a.firstID, a.progressedAt, a.askedForMap = ctx.Rand(), a.now, a.now-time.Second
+		if a.isFollowing() {
+			a.follower.beganAt, a.follower.beganWall = a.now, ctx.Wall()
+		}
 		a.tick()
 	case tick:
 		a.tick()
 	case Cancel:
 		a.end(Cut{}, m.Cause)
+	case Cover:
+		a.follower.wanted = max(a.follower.wanted, m.Stamp)
 	case wire.ClusterMap:
 		a.adopt(m.Map)
 	case message.Response:
@@ -145,7 +160,8 @@ func (a *Actor) adopt(m ring.Map) {
 	a.m = m
 	switch {
 	case len(a.parts) == 0:
-		a.single = m.Span() == 1 && !m.Layout.Changing() // a router may learn of a change from a store, before its map has it
+		// A router may learn of a change from a store, before its map has it.
+		a.single = a.config.Recorder == nil && m.Span() == 1 && !m.Layout.Changing()
 	case m.Span() > 1 || m.Layout.Number != before.Layout.Number:
 		a.copyAllGroups()
 	}
@@ -163,6 +179,9 @@ func (a *Actor) addParts() {
 	}
 	for n := len(a.parts); n < groups; n++ {
 		a.parts = append(a.parts, &part{number: n, target: actors.NodeID(a.m.Holders(n)[0]), dueAt: a.now})
+		if a.isFollowing() {
+			a.resume(a.parts[n])
+		}
 		a.ask(a.parts[n])
 	}
 }
@@ -180,12 +199,15 @@ func (a *Actor) tick() {
 	if len(a.parts) == 0 {
 		a.askForMap()
 	}
+	if a.isFollowing() {
+		a.beginCutIfDue()
+	}
 	copied := 0
 	for _, p := range a.parts {
 		if p.fetch != nil {
 			a.checkFetch(p)
 		}
-		if a.now >= p.dueAt && !a.ended {
+		if a.now >= p.dueAt {
 			if p.waiting {
 				a.silent[p.target] = a.now
 				p.silences++
@@ -256,6 +278,10 @@ func (a *Actor) follow(p *part, leader raft.ID) bool {
 
 // ask sends the request that a partition needs next.
 func (a *Actor) ask(p *part) {
+	if a.ended {
+		return
+	}
+	a.endWait(p)
 	if p.stage == confirmedStage && a.mayBegin(p) {
 		p.stage, a.copying = copyingStage, append(a.copying, p)
 	}
@@ -264,13 +290,16 @@ func (a *Actor) ask(p *part) {
 	case p.stage == unconfirmedStage:
 		q.ID, q.Relay = a.requestID(p, confirmRequest), true
 	case p.stage == confirmedStage:
-		p.waiting, p.dueAt = false, a.now+tickInterval
+		a.askAfter(p, tickInterval)
 		return
 	case p.stage == copiedStage && a.cut != 0:
 		q.ID, q.Relay, q.Reached = a.requestID(p, closeRequest), true, a.cut
 		if p.number == 0 {
 			q.Body = a.layoutQuery()
 		}
+	case a.pages >= maxPages:
+		a.askAfter(p, tickInterval)
+		return
 	case p.next == 0: // a page without entries, which names the snapshot
 		q.ID, q.LogFrom, q.SnapshotFrom = a.requestID(p, logRequest), endOfLog, a.wantedSnapshot(p)
 	default:
@@ -278,7 +307,25 @@ func (a *Actor) ask(p *part) {
 		q.PieceBytes = math.MaxInt32 // asks the replica for Working notices while it sends a long page
 	}
 	p.waiting, p.dueAt = true, a.now+answerTimeout<<min(p.silences, maxDoublings)
+	if q.LogFrom != 0 {
+		p.awaitsPage = true
+		a.pages++
+	}
 	a.ctx.Send(actors.Ref{Node: p.target, Name: message.PeerName(wire.Group(p.number))}, q)
+}
+
+// endWait is called when a partition no longer waits for the answer to its last request.
+func (a *Actor) endWait(p *part) {
+	if p.awaitsPage {
+		a.pages--
+	}
+	p.waiting, p.awaitsPage = false, false
+}
+
+// askAfter lets a partition pause before its next request.
+func (a *Actor) askAfter(p *part, pause time.Duration) {
+	a.endWait(p)
+	p.dueAt = a.now + pause
 }
 
 // mayBegin reports whether there is room to copy another partition from its target.
@@ -320,16 +367,20 @@ func (a *Actor) receiveResponse(from actors.NodeID, r message.Response) {
 		if !followed && from == p.target {
 			a.tryNext(p)
 		}
-		p.waiting, p.dueAt = false, a.now+tickInterval
+		a.askAfter(p, tickInterval)
 	case kind == logRequest, kind == closeRequest && r.Observed == 0: // an older release ignores the fields of these requests
 		a.end(Cut{}, fmt.Errorf("node %v: %w", from, ErrOldRelease))
+	case kind == confirmRequest && a.isFollowing():
+		if p.stage == unconfirmedStage && cuts == a.cuts {
+			a.confirmEnd(p, r)
+		}
 	case kind == confirmRequest && p.stage == unconfirmedStage:
 		a.newest, p.confirmed = max(a.newest, r.Stamp), r.Position
 		a.advance(p, confirmedStage)
 		a.ask(p)
 	case kind == closeRequest && a.needsNewerMap(r.Body):
 		a.askForMap()
-		p.waiting, p.dueAt = false, a.now+answerTimeout
+		a.askAfter(p, answerTimeout)
 	case kind == closeRequest && a.single:
 		if a.cut != 0 && cuts == a.cuts {
 			a.finishWholeCut(r.Body)
@@ -387,7 +438,15 @@ func (a *Actor) beginOthers() {
 	// The cut is at least the stamp of every linearizable read, so it includes all acknowledged writes. It is also at
 	// least the stamp of every copied snapshot.
 	a.cut, a.cuts, a.open = a.newest, a.cuts+1, len(a.parts)
+	if a.isFollowing() {
+		a.cut = max(a.follower.wanted, 1) // zero would mean that there is no cut
+	}
 	for _, p := range a.parts {
+		if a.needsNoClosing(p) {
+			p.stage = completeStage
+			a.open--
+			continue
+		}
 		a.ask(p)
 	}
 }
@@ -399,7 +458,7 @@ func (a *Actor) restart(p *part) {
 	a.endFetch(p)
 	a.copying = slices.DeleteFunc(a.copying, func(other *part) bool { return other == p })
 	p.stage, p.next, p.copy, p.wholeCut = confirmedStage, 0, Copy{}, 0
-	p.waiting, p.dueAt = false, a.now+tickInterval
+	a.askAfter(p, tickInterval)
 	a.abandonCut()
 }
 
@@ -452,7 +511,18 @@ func (a *Actor) spool(data []byte) Extent {
 	return Extent{a.spooled - int64(len(data)), len(data)}
 }
 
+// recorded ends the actor if its [Recorder] has failed.
+func (a *Actor) recorded(err error) {
+	if err != nil {
+		a.end(Cut{}, err)
+	}
+}
+
 func (a *Actor) succeed() {
+	if a.isFollowing() {
+		a.reachCut()
+		return
+	}
 	cut := Cut{Stamp: a.cut}
 	for _, p := range a.parts {
 		cut.Partitions = append(cut.Partitions, p.copy)

@@ -110,7 +110,7 @@ func (r *spoolReader) apply(s *kv.Store, pages []Extent, cut raft.Stamp) error {
 			}
 		}
 		if page.Hash != 0 && page.Hash != s.Hash() {
-			return ErrDiverged
+			return fmt.Errorf("at timestamp %d, %w", page.Entries[len(page.Entries)-1].Stamp, ErrDiverged)
 		}
 	}
 	return nil

@@ -7,6 +7,7 @@ const (
 	markCutAbandoned = "backup/cut-abandoned"
 	markOnlySnapshot = "backup/only-snapshot"
 	markKeysMoved    = "backup/keys-moved"
+	markMissed       = "backup/entries-missed"
 )
 
 // Marks lists the rare branches of this package.
@@ -16,5 +17,6 @@ func Marks() []actors.Mark {
 		{Name: markCutAbandoned, Meaning: "A backup had to choose its cut again"},
 		{Name: markOnlySnapshot, Meaning: "A backup of a single partition needed a snapshot and no log"},
 		{Name: markKeysMoved, Meaning: "A backup discarded the snapshot of a single partition, because keys had begun to move"},
+		{Name: markMissed, Meaning: "An archive needed entries that the replicas had removed"},
 	}
 }

@@ -37,14 +37,21 @@ type part struct {
 	capturing uint64     // the last [message.LogPage.Capturing]
 	wholeCut  raft.Stamp // the stamp of the snapshot if that is the whole backup, and otherwise zero
 
-	target   actors.NodeID // the node that receives the partition's requests
-	waiting  bool          // a request has been sent and not answered
-	dueAt    time.Duration // when to ask again
-	silences int           // the number of consecutive requests without an answer
-	outrun   int           // how often a replica had already removed the needed entries or snapshot
-	outrunAt time.Duration // when that first happened
+	target     actors.NodeID // the node that receives the partition's requests
+	waiting    bool          // a request has been sent and not answered
+	awaitsPage bool          // that request is for a page
+	dueAt      time.Duration // when to ask again
+	silences   int           // the number of consecutive requests without an answer
+	outrun     int           // how often a replica had already removed the needed entries or snapshot
+	outrunAt   time.Duration // when that first happened
 
 	missing map[actors.NodeID]missingSnapshot // the last snapshot that each node could not send
+
+	// The remaining fields are for an actor that follows the cluster.
+	lastStamp    raft.Stamp      // the stamp of the entry before next, or zero if it is unknown
+	floor        raft.Index      // the end of the copy when the linearizable read was first sent
+	lacking      []actors.NodeID // the replicas that have removed the entry at next
+	lackingSince time.Duration
 }
 
 // A missingSnapshot is a snapshot that a node could not send. If its file is damaged, the replica keeps naming it until
@@ -66,7 +73,9 @@ func (a *Actor) receivePage(p *part, from actors.NodeID, r message.Response) {
 	}
 	a.newest, p.silences = max(a.newest, r.Stamp), 0
 	switch n := len(page.Entries); {
-	case p.stage < copyingStage:
+	case a.isFollowing() && !a.continuesCopy(p, &page):
+		return
+	case p.stage < copyingStage && !a.isFollowing():
 		return
 	case p.next == 0 && page.Capturing != 0:
 		a.awaitSnapshot(p, page)
@@ -74,16 +83,22 @@ func (a *Actor) receivePage(p *part, from actors.NodeID, r message.Response) {
 	case p.next == 0 && page.SnapshotIndex == p.missing[from].index && a.now < p.missing[from].retryAt:
 		p.target = from
 		a.tryNext(p)
-		p.waiting, p.dueAt = false, a.now+tickInterval
+		a.askAfter(p, tickInterval)
 		return
 	case p.next == 0 && a.isWholeCut(p, page):
 		a.fetchWholeCut(p, from, page)
 	case p.next == 0:
 		a.copyAllGroups()
 		p.next, p.goal = page.SnapshotIndex+1, r.Position
-		if page.SnapshotIndex > 0 {
+		if a.config.Recorder != nil {
+			a.recorded(a.config.Recorder.Begin(p.number, page.SnapshotIndex))
+		}
+		if page.SnapshotIndex > 0 && !a.ended {
 			a.beginFetch(p, from, page)
 		}
+	case page.Compacted == p.next && a.isFollowing():
+		a.askOtherReplica(p, from)
+		return
 	case page.Compacted == p.next:
 		a.outrun(p)
 		return
@@ -92,21 +107,51 @@ func (a *Actor) receivePage(p *part, from actors.NodeID, r message.Response) {
 		if p.next <= p.goal && !awaitsSnapshot {
 			a.progressedAt = a.now
 		}
-		p.next, p.copy.Log = page.Entries[n-1].Index+1, append(p.copy.Log, a.spool(r.Body))
+		a.addPage(p, &page, r.Body)
 	case n > 0: // a repeated answer
 		return
 	case r.Position < p.goal && from == p.target: // the replica is behind, and knows no leader that answers
 		a.tryNext(p)
-		p.waiting, p.dueAt = false, a.now+tickInterval
+		a.askAfter(p, tickInterval)
+		return
+	case a.isFollowing() && r.Leader == raft.None && from == p.target: // the replica may be cut off from the others
+		a.tryNext(p)
+	}
+	if a.ended {
 		return
 	}
 	a.review(p)
 	switch {
-	case a.ended, p.stage == copiedStage && a.cut != 0: // the partition has already been asked to close the cut
+	case a.ended, p.stage == unconfirmedStage:
+	case p.stage == copiedStage && a.cut != 0: // the partition has already been asked to close the cut
 	case p.next <= r.Position:
 		a.ask(p)
 	default:
-		p.waiting, p.dueAt = false, a.now+min(pollInterval*time.Duration(1+(len(a.parts)-1)/pollGroup), maxPollInterval)
+		a.askAfter(p, min(pollInterval*time.Duration(1+(len(a.parts)-1)/pollGroup), maxPollInterval))
+	}
+}
+
+// addPage stores the next entries of a partition.
+func (a *Actor) addPage(p *part, page *message.LogPage, encoded []byte) {
+	p.next = page.Entries[len(page.Entries)-1].Index + 1
+	if a.isFollowing() {
+		a.noteEntries(p, page.Entries)
+	}
+	if a.config.Recorder != nil {
+		a.recorded(a.config.Recorder.Page(p.number, page, encoded))
+		return
+	}
+	p.copy.Log = append(p.copy.Log, a.spool(encoded))
+}
+
+// addPiece stores the next piece of a partition's snapshot.
+func (a *Actor) addPiece(p *part, data []byte) {
+	switch {
+	case a.ended:
+	case a.config.Recorder != nil:
+		a.recorded(a.config.Recorder.Piece(p.number, data))
+	default:
+		p.copy.Snapshot = append(p.copy.Snapshot, a.spool(data))
 	}
 }
 
@@ -202,7 +247,7 @@ func (a *Actor) receivePiece(p *part, from actors.NodeID, m snapshot.Piece) {
 	}
 	for f.early[m.Number] = m.Data; f.early[f.next] != nil; f.next++ {
 		if f.next > 0 {
-			p.copy.Snapshot = append(p.copy.Snapshot, a.spool(f.early[f.next]))
+			a.addPiece(p, f.early[f.next])
 		}
 		delete(f.early, f.next)
 		a.progressedAt = a.now

@@ -31,7 +31,7 @@ func (a *Actor) awaitSnapshot(p *part, page message.LogPage) {
 	if page.Capturing != p.capturing {
 		p.capturing, a.progressedAt = page.Capturing, a.now
 	}
-	p.waiting, p.dueAt = false, a.now+tickInterval
+	a.askAfter(p, tickInterval)
 }
 
 // isWholeCut reports whether the snapshot that a page names is a backup by itself.

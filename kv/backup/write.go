@@ -32,6 +32,8 @@ type Options struct {
 	// BeforeReplay, unless nil, is called before the first partition is loaded into memory, and its error ends the backup. The
 	// backup of a single partition usually loads nothing.
 	BeforeReplay func() error
+	// Select, unless nil, reports whether a key belongs in the file.
+	Select func(db int, key string) bool
 }
 
 // Progress says how far a backup is.
@@ -78,8 +80,16 @@ func Write(ctx context.Context, cluster *router.Client, out *os.File, o Options)
 	if err != nil {
 		return Result{}, err
 	}
+	return cut.WriteFile(ctx, began, spool, out, o)
+}
+
+// WriteFile writes the cut to an empty file, as the backup of the given time.
+func (c Cut) WriteFile(ctx context.Context, at time.Time, spool io.ReaderAt, out *os.File, o Options) (Result, error) {
+	if o.Progress == nil {
+		o.Progress = func(Progress) {}
+	}
 	newStore := func(int) *kv.Store { return kv.New() }
-	result, header, err := writeCut(ctx, cut, began, spool, newStore, &steadyWriter{file: out}, o)
+	result, header, err := writeCut(ctx, c, at, spool, newStore, &steadyWriter{file: out}, o)
 	if err != nil {
 		return Result{}, err
 	}
@@ -144,6 +154,9 @@ func writeCut(
 	}
 	write := func(partition int, items iter.Seq[*kv.Item]) error {
 		for item := range items {
+			if o.Select != nil && !o.Select(int(item.DB), item.Key) {
+				continue
+			}
 			w.Key(item.DB, item.Key, item.ExpiresAt, rdb.Value{Chunks: item.Chunks, Collection: item.Collection})
 			if item.ExpiresAt != 0 {
 				result.Expiring++
