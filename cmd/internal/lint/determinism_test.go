@@ -23,7 +23,7 @@ var deterministic = []string{
 	"raft/internal/waitlist", "kv/directory", "kv/controller", "kv/readiness", "kv/redis", "kv/reply", "kv/notify", "kv/internal/acl",
 	"kv/internal/portable", "kv/internal/geo", "kv/internal/hyperloglog", "kv/internal/rdb", "raft/scale",
 	"kv/internal/table", "kv/internal/mix",
-	"kv/internal/lua", "kv/pubsub", "kv/internal/feed", "kv/internal/coordinator", "kv/internal/space", "kv/backup",
+	"kv/internal/lua", "kv/pubsub", "kv/internal/feed", "kv/internal/coordinator", "kv/internal/space", "kv/backup", "kv/archive",
 	"sim", "sim/network", "sim/disk", "sim/check", "sim/plan", "sim/shrink", "sim/cluster", "sim/campaign", "sim/report",
 }
 
@@ -31,7 +31,8 @@ var deterministic = []string{
 // clocks, because they wrap a deterministic actor for callers who do.
 var shells = []string{"kv/router/client.go", "kv/router/network.go", "kv/router/run.go", "kv/router/watermark.go",
 	"kv/pubsub/announced.go",
-	"kv/backup/write.go", "kv/backup/file.go", "kv/backup/file_linux.go", "sim/campaign/runner.go", "sim/shrink/runner.go"}
+	"kv/backup/write.go", "kv/backup/file.go", "kv/backup/file_linux.go", "kv/archive/directory.go", "kv/archive/follow.go",
+	"sim/campaign/runner.go", "sim/shrink/runner.go"}
 
 // forbiddenImports lead to clocks, chance, scheduling or the outside.
 var forbiddenImports = []string{
