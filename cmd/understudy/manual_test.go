@@ -25,6 +25,7 @@ func TestManualListsFlags(t *testing.T) {
 	root, known := newRoot(), []string{}
 	for _, verb := range []string{"init", "serve", "dev", "status", "ready", "get", "put", "del", "incr", "cas",
 		"node list", "node drain", "node remove", "node keep", "settings", "partitions", "upgrade", "backup",
+		"archive follow", "archive list", "archive restore", "archive verify", "archive forget",
 		"recover inspect", "recover plan", "recover apply", "recover undo"} {
 		cmd, _, err := root.Find(strings.Fields(verb))
 		if err != nil {

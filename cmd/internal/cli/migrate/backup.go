@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/understudy-kv/understudy/cmd/internal/cli"
 	"github.com/understudy-kv/understudy/cmd/internal/cli/admin"
@@ -18,6 +19,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/importer"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/raft"
 )
 
 type backupFlags struct {
@@ -63,12 +65,17 @@ has one partition. Besides the file, it needs temporary disk space for up to twi
 	flags := cmd.Flags()
 	f.client.Add(flags)
 	flags.Lookup("timeout").Usage = "time limit for connecting, and for reading the users"
-	flags.StringVar(&f.spool, "spool", "", "`directory` for temporary data (default: FILE's directory, or the temporary directory for -)")
-	flags.StringVar(&f.metadata, "metadata", "", "`path` to which .acl and .json are appended, to save the users and settings (default: FILE)")
+	f.addOutput(flags)
 	flags.IntVar(&f.keep, "keep", 0, "`number` of backups to keep if FILE is a directory; 0 keeps all")
 	flags.DurationVar(&f.stallTimeout, "stall-timeout", backup.DefaultStallTimeout, "time without progress after which the backup fails")
-	flags.BoolVar(&f.asJSON, "json", false, "print the result as JSON")
 	return cmd
+}
+
+// addOutput declares the flags that every subcommand has that writes a backup.
+func (f *backupFlags) addOutput(flags *pflag.FlagSet) {
+	flags.StringVar(&f.spool, "spool", "", "`directory` for temporary data (default: FILE's directory, or the temporary directory for -)")
+	flags.StringVar(&f.metadata, "metadata", "", "`path` to which .acl and .json are appended, to save the users and settings (default: FILE)")
+	flags.BoolVar(&f.asJSON, "json", false, "print the result as JSON")
 }
 
 // A backupReport is the JSON output, and the content of FILE.json.
@@ -87,8 +94,17 @@ type backupReport struct {
 	Settings   admin.SettingsStatus `json:"settings"`
 	Warnings   []string             `json:"warnings"`
 	Removed    []string             `json:"removed,omitempty"`
+	// Position is the cut of a backup that was restored from an archive.
+	Position raft.Stamp `json:"position,omitempty,string"`
 
 	usersFile string // empty if no users were saved
+}
+
+func newBackupReport(file string, result backup.Result) *backupReport {
+	return &backupReport{
+		File: file, Time: result.Time, Keys: result.Keys, Expiring: result.Expiring, Bytes: result.Bytes,
+		RDBVersion: result.Version, Version: cli.Version(), Warnings: []string{},
+	}
 }
 
 func (r *backupReport) warn(format string, args ...any) {
@@ -111,7 +127,7 @@ func (f *backupFlags) run(ctx context.Context, name string, out, errs io.Writer)
 	if target.path == "" {
 		awaitNewName(ctx, target.dir)
 	}
-	cluster, secret, err := f.connect(ctx, errs)
+	cluster, secret, err := connectForBackup(ctx, &f.client, errs)
 	if err != nil {
 		return err
 	}
@@ -126,12 +142,27 @@ func (f *backupFlags) run(ctx context.Context, name string, out, errs io.Writer)
 		return fmt.Errorf("the backup failed, and no file was replaced: %w", explainBackupSpace(err))
 	}
 	m := cluster.Map().Map
-	report := &backupReport{
-		File: target.name(result.Time), Time: result.Time, Keys: result.Keys, Expiring: result.Expiring, Bytes: result.Bytes,
-		RDBVersion: result.Version, Version: cli.Version(), Level: m.Level, Nodes: len(m.Members), Settings: admin.NewSettingsStatus(m), Warnings: []string{},
-	}
+	report := newBackupReport(target.name(result.Time), result)
+	report.Level, report.Nodes, report.Settings = m.Level, len(m.Members), admin.NewSettingsStatus(m)
 	report.Settings.Partitions = result.Partitions
 	users, known := readUsers(ctx, cluster, secret, report)
+	if err := f.save(ctx, target, report, began, users, known); err != nil {
+		return err
+	}
+	f.record(ctx, cluster, report)
+	if f.keep > 0 {
+		if err := removeOldBackups(target.dir, f.keep, known, report); err != nil {
+			report.warn("cannot remove old backups: %v", err)
+		}
+	}
+	if target.isStandardOutput() {
+		out = errs
+	}
+	return report.print(out, errs, f.asJSON)
+}
+
+// save gives the complete file its name, and writes the users and settings beside it.
+func (f *backupFlags) save(ctx context.Context, target *backupTarget, report *backupReport, began time.Time, users []byte, known bool) error {
 	if replaced := sizeOfBackup(report.File); target.real != "" && replaced.dwarfs(backupSize{report.Keys, report.Bytes}) {
 		report.warn("this backup has %s in %s, and replaces one with %s. To keep earlier backups, give a directory and --keep",
 			importer.Count(report.Keys, "key"), fileSize(report.Bytes), replaced)
@@ -153,16 +184,7 @@ func (f *backupFlags) run(ctx context.Context, name string, out, errs io.Writer)
 	} else if report.Users > 0 {
 		report.warn("the users are not saved, because the backup is not a file; use --metadata")
 	}
-	f.record(ctx, cluster, report)
-	if f.keep > 0 {
-		if err := removeOldBackups(target.dir, f.keep, known, report); err != nil {
-			report.warn("cannot remove old backups: %v", err)
-		}
-	}
-	if target.isStandardOutput() {
-		out = errs
-	}
-	return report.print(out, errs, f.asJSON)
+	return nil
 }
 
 // explainBackupSpace adds advice to an error that is a lack of disk space.
@@ -174,9 +196,9 @@ func explainBackupSpace(err error) error {
 	return err
 }
 
-// connect returns a client for the backup, which the caller must close, and its secret, if any.
-func (f *backupFlags) connect(ctx context.Context, errs io.Writer) (*router.Client, *router.Secret, error) {
-	c, err := f.client.Config(errs)
+// connectForBackup returns a client that can receive snapshots, which the caller must close, and its secret, if any.
+func connectForBackup(ctx context.Context, flags *cli.ClientFlags, errs io.Writer) (*router.Client, *router.Secret, error) {
+	c, err := flags.Config(errs)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -220,6 +242,9 @@ func (r *backupReport) print(out, errs io.Writer, asJSON bool) error {
 	readers := map[int]string{9: "5", 10: "7.0", 12: "7.4"}[r.RDBVersion]
 	_, err := fmt.Fprintf(out, "saved %s to %s in %.1f s\ncomplete up to   %s\nformat           RDB %d, for Redis %s and later\nsize             %s\n",
 		importer.Count(r.Keys, "key"), describeTarget(r.File), r.Seconds, r.Time.Format("2006-01-02 15:04:05.000 MST"), r.RDBVersion, readers, fileSize(r.Bytes))
+	if r.Position != 0 {
+		fmt.Fprintln(out, "position        ", uint64(r.Position))
+	}
 	if r.usersFile != "" {
 		fmt.Fprintln(out, "users           ", r.usersFile)
 	}

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/signal"
 	"runtime"
+	"slices"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -25,9 +26,7 @@ import (
 // Main runs the program with the arguments and signals of this process, and exits. It passes deployment to [New].
 func Main(deployment ...*cobra.Command) {
 	cli.Program = os.Args[0]
-	if len(os.Args) > 1 {
-		tuneProcess(os.Args[1])
-	}
+	tuneProcess(os.Args[1:])
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop) // a second signal ends the process at once
 	code := cli.Run(ctx, New(deployment...), os.Args[1:], os.Stdout, os.Stderr)
@@ -37,11 +36,12 @@ func Main(deployment ...*cobra.Command) {
 
 // tuneProcess prepares the process for a subcommand. The subcommands cannot do this themselves, because tests run them
 // inside their own process, which must not be re-executed or lose priority.
-func tuneProcess(subcommand string) {
-	switch subcommand {
-	case "serve", "dev":
+func tuneProcess(args []string) {
+	is := func(words ...string) bool { return len(args) >= len(words) && slices.Equal(args[:len(words)], words) }
+	switch {
+	case is("serve"), is("dev"):
 		tuning.RaiseTimerSlack()
-	case "backup":
+	case is("backup"), is("archive", "restore"), is("archive", "verify"):
 		tuning.LowerPriority()
 		tuning.TuneCollector() // it holds a partition in memory, as a node does
 		tuning.LimitToContainer()

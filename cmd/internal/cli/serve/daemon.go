@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"log/slog"
 	"os"
 	"os/signal"
 	"sync"
@@ -13,7 +12,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"github.com/understudy-kv/understudy/cmd/internal/cli"
 )
@@ -114,30 +112,4 @@ func (o *asyncWriter) close() {
 	case <-o.ended:
 	case <-time.After(flushTime):
 	}
-}
-
-// logFlags set the level and format of a node's log.
-type logFlags struct {
-	level  string
-	format string
-}
-
-func (f *logFlags) add(flags *pflag.FlagSet, level string) {
-	flags.StringVar(&f.level, "log-level", level, "minimum log level: debug, info, warn or error")
-	flags.StringVar(&f.format, "log-format", "text", "log format: text or json")
-}
-
-func (f logFlags) logger(w io.Writer) (*slog.Logger, error) {
-	var level slog.Level
-	if err := level.UnmarshalText([]byte(f.level)); err != nil {
-		return nil, fmt.Errorf("--log-level %q: choose debug, info, warn or error", f.level)
-	}
-	options := &slog.HandlerOptions{Level: level}
-	switch f.format {
-	case "text":
-		return slog.New(slog.NewTextHandler(w, options)), nil
-	case "json":
-		return slog.New(slog.NewJSONHandler(w, options)), nil
-	}
-	return nil, fmt.Errorf("--log-format %q: choose text or json", f.format)
 }

@@ -31,7 +31,7 @@ type devFlags struct {
 	settings    settings
 	tls         nodeTLSFlags
 	secret      cli.SecretFlags
-	log         logFlags
+	log         cli.LogFlags
 
 	partitionsFlag *pflag.Flag
 }
@@ -87,7 +87,7 @@ which must be valid for 127.0.0.1.`,
 	f.settings.add(flags)
 	f.tls.add(flags)
 	f.secret.Add(flags)
-	f.log.add(flags, "error") // the nodes start one by one, and would warn that the others are unreachable
+	f.log.Add(flags, "error") // the nodes start one by one, and would warn that the others are unreachable
 	return cmd
 }
 
@@ -105,13 +105,13 @@ func (f devFlags) validate() error {
 }
 
 func dev(ctx context.Context, f devFlags, out, errs io.Writer) error {
-	log, err := f.log.logger(errs)
+	log, err := f.log.Logger(errs)
 	if err := cmp.Or(f.validate(), err); err != nil {
 		return cli.Usage(err)
 	}
 	process := newProcess(out, f.http)
 	if !log.Enabled(ctx, slog.LevelWarn) { // the default level of dev would hide mistakes in security settings
-		process.Warnings, _ = logFlags{level: "warn", format: f.log.format}.logger(errs)
+		process.Warnings, _ = cli.LogFlags{Level: "warn", Format: f.log.Format}.Logger(errs)
 	}
 	var memory string // StartLocal starts the nodes one by one
 	budget := f.settings.memory.limitProcess(process, cmp.Or(process.Warnings, log), func(description string) { memory = description })

@@ -35,7 +35,7 @@ type serveFlags struct {
 	settings    settings
 	tls         nodeTLSFlags
 	secret      cli.SecretFlags
-	log         logFlags
+	log         cli.LogFlags
 	retiredExit uint8
 	holdLevel   bool
 	given       func(flag string) bool
@@ -141,7 +141,7 @@ func (f *serveFlags) add(flags *pflag.FlagSet) {
 	f.settings.add(flags)
 	f.tls.add(flags)
 	f.secret.Add(flags)
-	f.log.add(flags, "info")
+	f.log.Add(flags, "info")
 	flags.BoolVar(&f.holdLevel, "hold-level", false, "keep the cluster's feature level until 'understudy upgrade --finish', so that "+
 		"all nodes can still be downgraded")
 	flags.Uint8Var(&f.retiredExit, "retired-exit-code", cli.ExitFailure, "exit code of a node that was removed or whose data is an outdated "+

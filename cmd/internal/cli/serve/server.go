@@ -25,7 +25,7 @@ import (
 
 // serve runs one node until it fails or ctx ends.
 func serve(ctx context.Context, f serveFlags, out, errs io.Writer) error {
-	log, err := f.log.logger(errs)
+	log, err := f.log.Logger(errs)
 	if err != nil {
 		return cli.Usage(err)
 	}
