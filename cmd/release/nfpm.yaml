@@ -20,6 +20,7 @@ contents:
   - {src: deploy/understudy.service, dst: /usr/lib/systemd/system/understudy.service}
   - {src: deploy/understudy-backup.service, dst: /usr/lib/systemd/system/understudy-backup.service}
   - {src: deploy/understudy-backup.timer, dst: /usr/lib/systemd/system/understudy-backup.timer}
+  - {src: deploy/understudy-archive.service, dst: /usr/lib/systemd/system/understudy-archive.service}
   - {dst: /usr/share/understudy, type: dir}
   - {src: deploy/alerts.yml, dst: /usr/share/understudy/alerts.yml}
   - {src: deploy/dashboard.json, dst: /usr/share/understudy/dashboard.json}

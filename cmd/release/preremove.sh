@@ -8,8 +8,8 @@ remove | 0) ;; # from dpkg, or from rpm
 esac
 
 if [ -d /run/systemd/system ]; then
-	systemctl stop understudy-backup.timer understudy-backup.service understudy.service || true
+	systemctl stop understudy-archive.service understudy-backup.timer understudy-backup.service understudy.service || true
 fi
 if command -v systemctl >/dev/null; then
-	systemctl --no-reload --quiet disable understudy-backup.timer understudy.service || true
+	systemctl --no-reload --quiet disable understudy-archive.service understudy-backup.timer understudy.service || true
 fi

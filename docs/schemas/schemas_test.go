@@ -25,6 +25,7 @@ const (
 	jobFile     = "../examples/kubernetes-job.yaml"
 	clusterFile = "../../cmd/understudy/deploy/kubernetes.yaml"
 	backupFile  = "../../cmd/understudy/deploy/cronjob.yaml"
+	archiveFile = "../../cmd/understudy/deploy/archive.yaml"
 )
 
 func TestManifests(t *testing.T) {
@@ -35,6 +36,9 @@ func TestManifests(t *testing.T) {
 		t.Error(err)
 	}
 	if err := checkBackup(read(t, backupFile), read(t, clusterFile)); err != nil {
+		t.Error(err)
+	}
+	if err := checkArchive(read(t, archiveFile), read(t, clusterFile)); err != nil {
 		t.Error(err)
 	}
 }
@@ -48,6 +52,22 @@ func TestBackupMistakes(t *testing.T) {
 		{"{name: backups, mountPath", "{name: data, mountPath", "no volume data"},
 	} {
 		err := checkBackup(strings.Replace(read(t, backupFile), c.right, c.wrong, 1), read(t, clusterFile))
+		if err == nil || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%s: got %v, want %q", c.wrong, err, c.want)
+		}
+	}
+}
+
+func TestArchiveMistakes(t *testing.T) {
+	for _, c := range []struct{ right, wrong, want string }{
+		{"volumeClaimTemplates", "volumeClaims", "unknown field"},
+		{"replicas: 1", "replicas: 2", "one writer"},
+		{"name: understudy-archive}", "name: other}", "selects no pod"},
+		{" labels: {app.kubernetes.io/name: understudy-archive}", " labels: {app.kubernetes.io/name: understudy}", "selected as a node"},
+		{"limits: {memory: 384Mi}", "limits: {memory: 256Mi}", "memory limit"},
+		{"{name: data, mountPath", "{name: archive, mountPath", "no volume archive"},
+	} {
+		err := checkArchive(strings.Replace(read(t, archiveFile), c.right, c.wrong, 1), read(t, clusterFile))
 		if err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: got %v, want %q", c.wrong, err, c.want)
 		}
@@ -128,7 +148,7 @@ func checkCluster(text string) error {
 		}
 	}
 	for _, s := range selectors {
-		if !labels.SelectorFromSet(s.MatchLabels).Matches(labels.Set(set.Template.Labels)) {
+		if !selects(s, set.Template) {
 			return fmt.Errorf("%v selects no pod", s.MatchLabels)
 		}
 	}
@@ -143,20 +163,55 @@ func checkCluster(text string) error {
 	return nil
 }
 
-// checkBackup also checks that the CronJob finds its volumes, and that the cluster does not take its pod for a node.
+// checkBackup also checks that the CronJob finds its claim, and applies checkClientPod.
 func checkBackup(text, clusterText string) error {
 	objects, err := decode(text + "\n---\n" + clusterText)
 	if err != nil {
 		return err
 	}
 	claim, pod := objects[0].(*core.PersistentVolumeClaim), objects[1].(*batch.CronJob).Spec.JobTemplate.Spec.Template
-	if nodes := objects[len(objects)-1].(*apps.StatefulSet).Spec.Selector; labels.SelectorFromSet(nodes.MatchLabels).Matches(labels.Set(pod.Labels)) {
-		return errors.New("the backup pod is selected as a node")
-	}
 	for _, v := range pod.Spec.Volumes {
 		if c := v.PersistentVolumeClaim; c != nil && c.ClaimName != claim.Name {
 			return fmt.Errorf("there is no claim %s", c.ClaimName)
 		}
+	}
+	return checkClientPod(pod, objects[len(objects)-1].(*apps.StatefulSet))
+}
+
+// checkArchive also checks that the archive has one writer, with its volumes and enough memory.
+func checkArchive(text, clusterText string) error {
+	const followMemory = 256 << 20
+	objects, err := decode(text + "\n---\n" + clusterText)
+	if err != nil {
+		return err
+	}
+	set := objects[0].(*apps.StatefulSet).Spec
+	pod := set.Template
+	for _, claim := range set.VolumeClaimTemplates {
+		pod.Spec.Volumes = append(pod.Spec.Volumes, core.Volume{Name: claim.Name})
+	}
+	if err := checkClientPod(pod, objects[len(objects)-1].(*apps.StatefulSet)); err != nil {
+		return err
+	}
+	switch limit := pod.Spec.Containers[0].Resources.Limits.Memory(); {
+	case *set.Replicas != 1:
+		return errors.New("an archive must have one writer")
+	case !selects(set.Selector, pod):
+		return fmt.Errorf("%v selects no pod", set.Selector.MatchLabels)
+	case limit.Value() <= followMemory:
+		return fmt.Errorf("the memory limit %v leaves no room beside the writer", limit)
+	}
+	return nil
+}
+
+func selects(s *meta.LabelSelector, pod core.PodTemplateSpec) bool {
+	return labels.SelectorFromSet(s.MatchLabels).Matches(labels.Set(pod.Labels))
+}
+
+// checkClientPod checks that a pod has the volumes that it mounts, and that the cluster does not take it for a node.
+func checkClientPod(pod core.PodTemplateSpec, nodes *apps.StatefulSet) error {
+	if selects(nodes.Spec.Selector, pod) {
+		return errors.New("the pod is selected as a node")
 	}
 	for _, m := range pod.Spec.Containers[0].VolumeMounts {
 		if !slices.ContainsFunc(pod.Spec.Volumes, func(v core.Volume) bool { return v.Name == m.Name }) {

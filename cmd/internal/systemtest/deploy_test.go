@@ -84,19 +84,28 @@ func TestNodeUnit(t *testing.T) {
 	}
 }
 
-func TestBackupUnit(t *testing.T) {
-	unit, node, env := assignments(deployFile(t, "understudy-backup.service")), assignments(deployFile(t, "understudy.service")), assignments(deployFile(t, "understudy.env"))
-	for _, command := range []string{unit["ExecStartPre"], unit["ExecStart"]} {
-		checkCommand(t, strings.Fields(os.Expand(command, func(name string) string { return env[name] })), nil)
-	}
-	if !slices.Contains(strings.Fields(unit["ExecStart"]), "/var/lib/"+unit["StateDirectory"]) {
-		t.Errorf("%q does not write to the unit's only writable directory", unit["ExecStart"])
-	}
-	shared := regexp.MustCompile(`^(User|Group|EnvironmentFile|UMask|Capability|Lock|Memory|NoNew|Private|Protect|Restrict|SystemCall)`)
-	for name, want := range node {
-		if got, set := unit[name]; shared.MatchString(name) && (!set || got != want) {
-			t.Errorf("%s is %q for the node, but %q for the backup", name, want, got)
+func TestBackupAndArchiveUnits(t *testing.T) {
+	node, env := assignments(deployFile(t, "understudy.service")), assignments(deployFile(t, "understudy.env"))
+	shared := regexp.MustCompile(`^(User|Group|EnvironmentFile|UMask|StateDirectoryMode|Capability|Lock|Memory|NoNew|Private|Protect|Restrict|SystemCall)`)
+	for file, commands := range map[string][]string{
+		"understudy-backup.service":  {"ExecStartPre", "ExecStart"},
+		"understudy-archive.service": {"ExecStart"},
+	} {
+		unit := assignments(deployFile(t, file))
+		for _, command := range commands {
+			checkCommand(t, strings.Fields(os.Expand(unit[command], func(name string) string { return env[name] })), nil)
 		}
+		if !slices.Contains(strings.Fields(unit["ExecStart"]), "/var/lib/"+unit["StateDirectory"]) {
+			t.Errorf("%q does not write to the unit's only writable directory", unit["ExecStart"])
+		}
+		for name, want := range node {
+			if got, set := unit[name]; shared.MatchString(name) && (!set || got != want) {
+				t.Errorf("%s is %q for the node, but %q in %s", name, want, got, file)
+			}
+		}
+	}
+	if unit := assignments(deployFile(t, "understudy-archive.service")); unit["Restart"] != "always" || unit["StartLimitIntervalSec"] != "0" {
+		t.Error("systemd may stop restarting the archive service")
 	}
 }
 
@@ -139,23 +148,26 @@ func TestComposeFile(t *testing.T) {
 	}
 }
 
-func TestCronJobArguments(t *testing.T) {
-	var job struct {
-		Spec struct{ Containers []container }
-	}
-	documents := strings.Split(deployFile(t, "cronjob.yaml"), "\n---\n")
-	template, err := yaml.PathString("$.spec.jobTemplate.spec.template")
-	if err := cmp.Or(err, template.Read(strings.NewReader(documents[len(documents)-1]), &job)); err != nil {
-		t.Fatal(err)
-	}
-	backup := job.Spec.Containers[0]
-	checkCommand(t, backup.Command, backup.variables())
+func TestBackupAndArchivePods(t *testing.T) {
 	node, _ := readStatefulSet(t)
-	if got, want := backup.variables()["UNDERSTUDY_ADDR"], node.variables()["UNDERSTUDY_JOIN"]; got != want {
-		t.Errorf("the backup connects to %s, but the nodes are at %s", got, want)
-	}
-	if !slices.Contains(backup.Command, backup.Mounts[0].Path) || path.Dir(backup.variables()["UNDERSTUDY_SECRET_FILE"]) != backup.Mounts[1].Path {
-		t.Errorf("the backups or the secret are not on the volumes %v", backup.Mounts)
+	for file, templatePath := range map[string]string{"cronjob.yaml": "$.spec.jobTemplate.spec.template", "archive.yaml": "$.spec.template"} {
+		var pod struct {
+			Spec struct{ Containers []container }
+		}
+		documents := strings.Split(deployFile(t, file), "\n---\n")
+		template, err := yaml.PathString(templatePath)
+		if err := cmp.Or(err, template.Read(strings.NewReader(documents[len(documents)-1]), &pod)); err != nil {
+			t.Fatal(err)
+		}
+		c := pod.Spec.Containers[0]
+		checkCommand(t, c.Command, c.variables())
+		if got, want := c.variables()["UNDERSTUDY_ADDR"], node.variables()["UNDERSTUDY_JOIN"]; got != want {
+			t.Errorf("%s connects to %s, but the nodes are at %s", file, got, want)
+		}
+		onVolume := func(argument string) bool { return strings.HasPrefix(argument+"/", c.Mounts[0].Path+"/") }
+		if !slices.ContainsFunc(c.Command, onVolume) || path.Dir(c.variables()["UNDERSTUDY_SECRET_FILE"]) != c.Mounts[1].Path {
+			t.Errorf("%s: the files or the secret are not on the volumes %v", file, c.Mounts)
+		}
 	}
 }
 
@@ -185,14 +197,15 @@ func TestPackageContents(t *testing.T) {
 	}
 	unit := assignments(deployFile(t, "understudy.service"))
 	for file, want := range map[string]string{
-		strings.Fields(unit["ExecStart"])[0]:                "",
-		unit["EnvironmentFile"]:                             "config|noreplace", // an upgrade keeps the operator's settings
-		"/usr/lib/systemd/system/understudy.service":        "",
-		"/usr/lib/systemd/system/understudy-backup.service": "",
-		"/usr/lib/systemd/system/understudy-backup.timer":   "",
-		"/usr/share/bash-completion/completions/understudy": "",
-		"/usr/share/doc/understudy/LICENSE":                 "",
-		"/usr/share/doc/understudy/docs":                    "tree",
+		strings.Fields(unit["ExecStart"])[0]:                 "",
+		unit["EnvironmentFile"]:                              "config|noreplace", // an upgrade keeps the operator's settings
+		"/usr/lib/systemd/system/understudy.service":         "",
+		"/usr/lib/systemd/system/understudy-backup.service":  "",
+		"/usr/lib/systemd/system/understudy-backup.timer":    "",
+		"/usr/lib/systemd/system/understudy-archive.service": "",
+		"/usr/share/bash-completion/completions/understudy":  "",
+		"/usr/share/doc/understudy/LICENSE":                  "",
+		"/usr/share/doc/understudy/docs":                     "tree",
 	} {
 		if got, found := installed[file]; !found || got != want {
 			t.Errorf("the packages lack %s with the type %q", file, want)
