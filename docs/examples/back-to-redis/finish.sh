@@ -34,7 +34,7 @@ await() {
 # Replies quote their keys in the syntax that commands accept, so any key is safe on one line.
 run() {
 	local replies
-	replies=$(redis-cli --no-auth-warning --no-raw -u "$1" -n "$2" "${@:3}" 2>&1) || fail "$replies"
+	replies=$(redis-cli -e --no-auth-warning --no-raw -u "$1" -n "$2" "${@:3}" 2>&1) || fail "$replies"
 	if grep -m 1 -E '^(\(error\)|Error|Could not connect)' <<<"$replies" >&2; then
 		exit 1
 	fi

@@ -179,6 +179,11 @@ func TestLimits(t *testing.T) {
 		}
 		m.expect(switchOver, 1, "the subscription may have been disconnected")
 	})
+	t.Run("missing password", func(t *testing.T) {
+		m := following(t, *redis7)
+		doAll(t, m.target, "CONFIG SET requirepass secret")
+		m.expect(switchOver, 1, "NOAUTH")
+	})
 	t.Run("database 12", func(t *testing.T) {
 		m := following(t, *redis7, "SELECT 12", "SET k v", "SELECT 0")
 		m.expect(switchOver, 1, "database 12: Redis lacks 1 keys")
