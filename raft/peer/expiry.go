@@ -13,6 +13,7 @@ import (
 type expiry struct {
 	ticking   bool          // a tick has been proposed and is not answered yet
 	notBefore time.Duration // the earliest time for the next tick, after one was refused
+	lastAt    time.Duration // when the last tick was proposed
 }
 
 const (
@@ -23,6 +24,8 @@ const (
 	followedExpiryLag = 100 * time.Millisecond
 	// longestExpiryWait is the longest time until a leader notices that its wall clock was changed.
 	longestExpiryWait = time.Minute
+	// sessionExpiryInterval is the time between the ticks that let abandoned uploads expire.
+	sessionExpiryInterval = 2 * time.Second
 )
 
 // maybeTick proposes a tick in the next step if one is needed. It returns when the peer needs a turn for that.
@@ -34,6 +37,8 @@ func (p *Peer) maybeTick(ctx actors.Context) (deadline time.Duration) {
 		return raft.Never
 	case p.reads.waiting(forExpiry):
 		deadline = now // a replica that no longer leads refuses the tick, and then the reads
+	case now >= e.lastAt+sessionExpiryInterval && p.uploadsAwaitExpiry():
+		deadline = now
 	case p.leadingTerm() == 0 || m.Due() == 0:
 		return raft.Never
 	default:
@@ -47,7 +52,7 @@ func (p *Peer) maybeTick(ctx actors.Context) (deadline time.Duration) {
 	if deadline = max(deadline, e.notBefore); deadline > now {
 		return deadline
 	}
-	e.ticking = true
+	e.ticking, e.lastAt = true, now
 	p.propose(new(clientAt(ctx.Self(), 0)), raft.Proposal{})
 	return now
 }

@@ -179,6 +179,14 @@ func (p *Peer) hasMemoryFor(c *client) bool {
 	return p.capped.ReplyBytes() < workCopies*p.config.Work.FullBytes
 }
 
+// uploadsAwaitExpiry reports whether a new upload waits for the pieces of others to go. Sessions expire only when an entry
+// is applied, which might never happen in an idle group.
+func (p *Peer) uploadsAwaitExpiry() bool {
+	return slices.ContainsFunc(p.commands.locked, func(c client) bool {
+		return c.upload != 0 && p.work.findUpload(c.upload) == nil && !p.hasMemoryFor(&c)
+	})
+}
+
 // mayStartHeavy reports whether the claim for the next heavy request is granted.
 func (p *Peer) mayStartHeavy() bool {
 	w := &p.work

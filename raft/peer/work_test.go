@@ -82,6 +82,10 @@ type workStage struct {
 
 func leadBudgeted(t *testing.T) *workStage {
 	machine := &budgetedTape{}
+	return leadWithWork(t, machine, machine)
+}
+
+func leadWithWork(t *testing.T, machine peer.StateMachine, tape *budgetedTape) *workStage {
 	s := startWith(t, raft.State{}, func(c *peer.Config) {
 		c.Machine, c.Work = machine, peer.WorkLimits{FirstBytes: 1, FullBytes: fullAllowance, QueueBytes: 1000}
 	}, 1)
@@ -89,7 +93,7 @@ func leadBudgeted(t *testing.T) *workStage {
 	s.saved()
 	s.saved()
 	s.take()
-	return &workStage{stage: s, machine: machine}
+	return &workStage{stage: s, machine: tape}
 }
 
 // run delivers messages, lets the log commit, and compares the responses, without notices.
@@ -193,6 +197,38 @@ func TestAbandonedUploadLosesItsClaim(t *testing.T) {
 	s.pass(6 * time.Second)
 	s.run("")
 	s.expectNoClaim()
+}
+
+// An abandonedTape holds the pieces of dead clients until it applies a tick.
+type abandonedTape struct {
+	budgetedTape
+	peer.Capped
+	hasTicked bool
+}
+
+func (m *abandonedTape) Apply(e raft.Entry) []byte {
+	m.hasTicked = m.hasTicked || (e.Kind == raft.Command && len(e.Data) == 0)
+	return m.budgetedTape.Apply(e)
+}
+
+func (m *abandonedTape) Excess([]byte) int { return 0 }
+
+func (m *abandonedTape) ReplyBytes() int {
+	if m.hasTicked {
+		return 0
+	}
+	return 10 * fullAllowance
+}
+
+func TestIdleGroupLetsAbandonedPiecesExpire(t *testing.T) {
+	machine := &abandonedTape{}
+	s := leadWithWork(t, machine, &machine.budgetedTape)
+	s.pass(3 * time.Second)
+	s.take()
+	if machine.hasTicked {
+		t.Error("an idle group without a waiting upload has ticked")
+	}
+	s.run("Done piece", command(1, "piece"))
 }
 
 func TestWaitingUploadKeepsItsPlace(t *testing.T) {
