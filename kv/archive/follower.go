@@ -31,11 +31,19 @@ type Config struct {
 	Metadata Metadata
 	Tuning   Tuning
 	Log      *slog.Logger
-	// Reached, unless nil, is called after each checkpoint of the newest generation. The archive then holds all entries
-	// up to the cut, and all writes that were acknowledged before the confirmed time.
-	Reached func(cut raft.Stamp, confirmed time.Time)
+	// Reached, unless nil, is called after each checkpoint of the newest generation.
+	Reached func(Checkpoint)
 	// Done is called once, with nil after a [Stop]. The actor then stops.
 	Done func(error)
+}
+
+// A Checkpoint says how far an archive is. It holds all entries up to the cut, and all writes that were acknowledged
+// before the confirmed time of the follower's clock.
+type Checkpoint struct {
+	Cut       raft.Stamp
+	Confirmed time.Time
+	// IsBase is set for the first checkpoint of a generation. It confirms only the time at which the base began.
+	IsBase bool
 }
 
 // Tuning holds the intervals and sizes that only tests and simulations change. Zero stands for a default.
@@ -62,6 +70,8 @@ const (
 	tickInterval = 100 * time.Millisecond
 	// idleSegmentAge is when a segment without entries is completed.
 	idleSegmentAge = time.Hour
+	// handoverSegmentBytes replaces [Tuning.SegmentBytes] once a generation has a successor, so that its segment stays open.
+	handoverSegmentBytes = 1 << 30
 	// stallTimeout is how long the logs may make no progress before that is logged.
 	stallTimeout = 30 * time.Second
 	// basePause is how long the logs are followed without a new base, after the disk has refused one.
@@ -147,7 +157,8 @@ func (f *Follower) adopt(m ring.Map) {
 	if m.Partitions() == 0 || m.Epoch < f.m.Epoch {
 		return
 	}
-	if f.m = m; f.hasBegun() {
+	f.m = m
+	if f.hasBegun() {
 		return
 	}
 	if err := f.begin(); err != nil {
@@ -238,7 +249,7 @@ func (f *Follower) review() {
 			f.finish(t, replaced)
 		case successor > t.covered:
 			t.covered = successor
-			t.writer.openSegment() // shows readers that this generation has not lost its last file
+			t.writer.segmentBytes = handoverSegmentBytes
 			f.deliver(t, actors.Ref{}, backup.Cover{Stamp: successor})
 		}
 	}
@@ -277,6 +288,9 @@ func (f *Follower) beginBase() {
 func (f *Follower) endBase(t *task, o outcome) {
 	w := t.writer
 	if o.err == nil {
+		o.err = f.openSegments()
+	}
+	if o.err == nil {
 		o.err = w.addCheckpoint(f.checkpoint(o.cut, w.header.created))
 	}
 	if o.err == nil {
@@ -292,6 +306,18 @@ func (f *Follower) endBase(t *task, o outcome) {
 	f.history.add(w.id.generationID, o.cut, w.id.sequence)
 	f.report(t)
 	f.follow(t)
+}
+
+// openSegments is called before a base is complete. From then on, an older generation that has neither ended nor an open
+// segment would seem to have lost its last file.
+func (f *Follower) openSegments() error {
+	for _, t := range f.tasks {
+		t.writer.openSegment()
+		if t.writer.err != nil {
+			return t.writer.err
+		}
+	}
+	return nil
 }
 
 func (f *Follower) abandonBase(t *task, cause error) {
@@ -352,7 +378,7 @@ func (f *Follower) checkpoint(cut raft.Stamp, confirmed time.Time) checkpoint {
 func (f *Follower) report(t *task) {
 	if f.config.Reached != nil && t.writer.id.number+1 == f.nextNumber {
 		last := t.writer.state.last
-		f.config.Reached(last.cut, TimeOf(last.confirmed))
+		f.config.Reached(Checkpoint{Cut: last.cut, Confirmed: TimeOf(last.confirmed), IsBase: t.isBase})
 	}
 }
 

@@ -53,7 +53,8 @@ func (a *Archive) At(at raft.Stamp, progress Progress) (*Moment, error) {
 func (a *Archive) explainAbsence(at raft.Stamp) error {
 	ranges := a.Ranges()
 	after := slices.IndexFunc(ranges, func(r Range) bool { return r.From > at })
-	switch n := len(a.generations); {
+	n := len(a.generations)
+	switch {
 	case len(ranges) == 0:
 		return withProblem(ErrEmpty, a.generations[:min(n, 1)])
 	case after == 0:
@@ -114,7 +115,8 @@ func (g *generation) index(files Files, at, cut raft.Stamp, progress Progress) (
 		s, err := openSegment(files, id)
 		if err == nil {
 			_, err = s.scan(&x.state, func(r *record) error {
-				if x.add(id, r); isEnough() {
+				x.add(id, r)
+				if isEnough() {
 					return errStop
 				}
 				if progress == nil {

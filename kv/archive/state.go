@@ -69,7 +69,8 @@ func (s *state) add(r *record) error {
 		if !ok || c.cut == 0 || c.cut < s.last.cut {
 			return errors.New("a checkpoint is invalid")
 		}
-		if s.last = c; s.start == 0 {
+		s.last = c
+		if s.start == 0 {
 			s.start = c.cut
 		}
 	case metadataRecord:

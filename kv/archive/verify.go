@@ -79,7 +79,8 @@ func (g *generation) indexAll(files Files, progress Progress) (*Moment, error) {
 // addFlushes adds the flushes that the replay of partition 0 has run.
 func (g *generation) addFlushes(s *kv.Store) {
 	replayed := s.Flushes(uint64(g.state.start)+1, uint64(maxStamp))
-	if g.flushes = append(g.flushes, replayed.List...); replayed.Complete {
+	g.flushes = append(g.flushes, replayed.List...)
+	if replayed.Complete {
 		g.state.unnoted = 0
 	}
 }

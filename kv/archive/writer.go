@@ -68,7 +68,8 @@ func (w *writer) add(r record) error {
 	if len(r.body) > maxBodyBytes {
 		return fmt.Errorf("a record of %d bytes exceeds the limit of %d", len(r.body), maxBodyBytes)
 	}
-	if w.openSegment(); w.err != nil {
+	w.openSegment()
+	if w.err != nil {
 		return w.err
 	}
 	if err := w.state.add(&r); err != nil {
@@ -117,7 +118,8 @@ func (w *writer) completeSegment() error {
 	w.writeRecord(record{kind: summaryRecord, body: w.state.encode()})
 	w.writeRecord(record{kind: footerRecord, body: binary.BigEndian.AppendUint32(nil, uint32(summaryAt))})
 	w.sync()
-	if w.close(); w.err == nil {
+	w.close()
+	if w.err == nil {
 		w.err = w.files.Rename(w.id.name(openExtension), w.id.name(completeExtension))
 	}
 	return w.err

@@ -54,7 +54,8 @@ func FuzzDecodeResponse(f *testing.F) {
 
 func FuzzDecodeLogPage(f *testing.F) {
 	entries := []raft.Entry{{Index: 4, Term: 2, Stamp: 300, Kind: raft.Command, Data: []byte("ab")}, {Index: 5, Term: 2, Stamp: 301, Kind: raft.Command}}
-	fuzz(f, message.DecodeLogPage, message.LogPage{SnapshotIndex: 3, SnapshotTerm: 2, Entries: entries, Hash: 7}, message.LogPage{Compacted: 300})
+	fuzz(f, message.DecodeLogPage, message.LogPage{SnapshotIndex: 3, SnapshotTerm: 2, Entries: entries, Hash: 7}, message.LogPage{Compacted: 300},
+		message.LogPage{Previous: 3, PreviousStamp: 299, Entries: entries, Notes: []byte("ab")})
 }
 
 func FuzzDecodeStatus(f *testing.F) { fuzz(f, message.DecodeStatus, fullStatus()) }

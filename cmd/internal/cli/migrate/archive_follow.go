@@ -21,7 +21,6 @@ import (
 	"github.com/understudy-kv/understudy/kv/backup"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/router"
-	"github.com/understudy-kv/understudy/raft"
 )
 
 type followFlags struct {
@@ -96,16 +95,20 @@ func (f *followFlags) run(ctx context.Context, name string, errs io.Writer) erro
 	users := metadataReader{cluster: cluster, secret: secret, log: log}
 	config := archive.Config{
 		Files: dir, Keep: time.Duration(f.keep), BaseEvery: f.basePeriod(), NewBase: f.newBase, Metadata: users.readIfChanged(ctx), Log: log,
-		Reached: func(_ raft.Stamp, at time.Time) { confirmed.Store(at.Unix()) },
+		Reached: func(c archive.Checkpoint) {
+			if !c.IsBase || confirmed.Load() == 0 {
+				confirmed.Store(c.Confirmed.Unix())
+			}
+		},
 	}
 	changes := make(chan archive.Metadata)
 	running, stop := context.WithCancel(ctx)
-	var helpers sync.WaitGroup
-	helpers.Go(func() { users.watch(running, changes) })
-	helpers.Go(func() { recordProgress(running, cluster, &confirmed, log) })
+	var background sync.WaitGroup
+	background.Go(func() { users.watch(running, changes) })
+	background.Go(func() { recordProgress(running, cluster, &confirmed, log) })
 	err = archive.Follow(ctx, cluster, config, changes)
 	stop()
-	helpers.Wait()
+	background.Wait()
 	if err != nil {
 		return explainFollow(err, dir)
 	}

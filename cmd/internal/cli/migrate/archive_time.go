@@ -177,11 +177,13 @@ func (w *wallTime) setClock(groups []string) (valid bool) {
 		if w.hour < 1 || w.hour > 12 {
 			return false
 		}
-		if w.hour %= 12; half == "p" {
+		w.hour %= 12
+		if half == "p" {
 			w.hour += 12
 		}
 	}
-	switch offset := number(9)*3600 + number(10)*60; {
+	offset := number(9)*3600 + number(10)*60
+	switch {
 	case groups[7] != "":
 		w.location = time.UTC
 	case groups[8] == "+":
