@@ -1697,6 +1697,38 @@
   checks: [round-stamps-ascend]
 
 # Backups
+- id: AR01
+  bug: an archive hides the gap after a generation
+  scenarios: [archives]
+  checks: [archives-restore]
+- id: AR02
+  bug: a generation ends before it has reached the next base
+  scenarios: [archives]
+  checks: [archives-continue]
+- id: AR03
+  bug: a restore runs the pending steps of a round that was not decided
+  scenarios: [archives]
+  checks: [archives-restore]
+- id: AR04
+  bug: a restore lacks the steps of a round that was decided just before its moment
+  scenarios: [archives]
+  checks: [archives-restore]
+- id: AR05
+  bug: an archive does not follow the groups to which keys move
+  scenarios: [resized-archives]
+  checks: [archives-restore, backups-are-complete]
+- id: AR06
+  bug: a checkpoint is written before all partitions have closed its cut
+  scenarios: [archives]
+  checks: [archives-restore]
+- id: AR07
+  bug: an archive removes a base that its period still needs
+  scenarios: [archives]
+  checks: [archives-restore]
+- id: AR08
+  bug: a checkpoint is written before the records that it covers are durable
+  scenarios: [archives]
+  checks: [archives-restore]
 - id: BK01
   bug: a backup lacks the decided steps that have not run for real
   scenarios: [backups]

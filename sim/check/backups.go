@@ -19,6 +19,7 @@ import (
 // client had seen.
 type Backup struct {
 	check     *Sequential
+	isRestore bool // it was restored from an archive
 	began     time.Duration
 	committed []raft.Stamp // the newest entry of each partition when the backup began
 	cut       raft.Stamp
@@ -33,6 +34,11 @@ func (q *Sequential) BeginBackup() *Backup {
 		b.committed = append(b.committed, q.partition(g).newest())
 	}
 	return b
+}
+
+// BeginRestore records that a backup is restored from an archive. It may be of any earlier moment.
+func (q *Sequential) BeginRestore() *Backup {
+	return &Backup{check: q, isRestore: true, began: q.now(), keys: map[string]cell{}}
 }
 
 // Add records one key of the backup.
@@ -51,6 +57,12 @@ func (b *Backup) Add(item *kv.Item) {
 func (b *Backup) Taken(cut raft.Stamp) {
 	q := b.check
 	b.cut, b.expired, q.backups = cut, q.latestClock, append(q.backups, b)
+	b.CheckComplete(cut)
+}
+
+// CheckComplete checks that a cut includes everything that was committed before the backup began.
+func (b *Backup) CheckComplete(cut raft.Stamp) {
+	b.cut = cut
 	for p, committed := range b.committed {
 		if committed > cut {
 			b.violate(BackupsComplete, groupOfPartition(p), "", "lacks the entry with timestamp %d, which was committed before it began", committed)
@@ -152,8 +164,12 @@ func (c *cell) addStream(s *collection.Stream) {
 }
 
 func (b *Backup) violate(check string, g Group, key, format string, args ...any) {
+	what := "backup"
+	if b.isRestore {
+		what, check = "restore", ArchivesRestore
+	}
 	b.check.report(Violation{
 		Check: check, At: b.check.now(), About: About{Group: g, Key: key},
-		Text: fmt.Sprintf("%v: the backup that began at %.3f s, with its cut at timestamp %d, %s", g, b.began.Seconds(), b.cut, fmt.Sprintf(format, args...)),
+		Text: fmt.Sprintf("%v: the %s that began at %.3f s, with its cut at timestamp %d, %s", g, what, b.began.Seconds(), b.cut, fmt.Sprintf(format, args...)),
 	})
 }

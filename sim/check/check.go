@@ -541,4 +541,9 @@ const (
 	BackupsConsistent = "backups-are-consistent"
 	// BackupsFinish: a backup survives all faults, and ends once they have healed.
 	BackupsFinish = "backups-finish"
+	// ArchivesRestore: an archive restores every moment that it lists, as the state of all partitions at that timestamp,
+	// and keeps listing it for as long as it should.
+	ArchivesRestore = "archives-restore"
+	// ArchivesContinue: an archive survives all faults and catches up. Only removed entries leave a gap in it.
+	ArchivesContinue = "archives-continue"
 )

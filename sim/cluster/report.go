@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv/archive"
 	"github.com/understudy-kv/understudy/kv/backup"
 	"github.com/understudy-kv/understudy/kv/node"
 	"github.com/understudy-kv/understudy/kv/router"
@@ -176,7 +177,7 @@ func (r *run) ambientFaults() (list []Count) {
 
 // Marks returns the marks of everything that runs in a cluster, by package.
 func Marks() []actors.Mark {
-	return slices.Concat(peer.Marks(), journal.Marks(), snapshot.Marks(), node.Marks(), router.Marks(), backup.Marks())
+	return slices.Concat(peer.Marks(), journal.Marks(), snapshot.Marks(), node.Marks(), router.Marks(), backup.Marks(), archive.Marks())
 }
 
 // marks counts the marks that were reached in this run, in the order of [Marks].

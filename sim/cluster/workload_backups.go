@@ -3,6 +3,7 @@ package cluster
 import (
 	"bytes"
 	"errors"
+	"io"
 	"iter"
 	"time"
 
@@ -35,7 +36,8 @@ func (r *run) startBackups() {
 		if r.world.Now() >= r.plan.Duration {
 			return
 		}
-		if client := r.clients[chance.IntN(len(r.clients))]; r.backups.running == 0 && r.world.Up(client.Node) {
+		// A node has only one actor that receives snapshots.
+		if client := r.clients[chance.IntN(len(r.clients))]; r.backups.running == 0 && r.world.Up(client.Node) && client != r.archiving.client {
 			r.takeBackup(client)
 		}
 		r.world.After(1+chance.Exp(mean), turn)
@@ -66,7 +68,7 @@ func (r *run) takeBackup(client actors.Ref) {
 }
 
 // readCut passes each key of a backup's cut to add. It reads the keys in the same way as a real backup.
-func (r *run) readCut(cut backup.Cut, spool *bytes.Reader, add func(*kv.Item)) error {
+func (r *run) readCut(cut backup.Cut, spool io.ReaderAt, add func(*kv.Item)) error {
 	use := func(_ int, items iter.Seq[*kv.Item]) error {
 		for item := range items {
 			add(item)

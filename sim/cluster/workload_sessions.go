@@ -41,7 +41,7 @@ const longestStaleness = 4 * time.Second
 
 // watchSessions adds the check of sequential consistency, if the workload has sessions or backups.
 func (r *run) watchSessions() {
-	if r.plan.Work.Sessions+r.plan.Work.Backups == 0 {
+	if r.plan.Work.Sessions+r.plan.Work.Backups+r.plan.Work.Restores == 0 {
 		return
 	}
 	q := check.NewSequential(r.world.Now, r.addViolation)

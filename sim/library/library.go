@@ -32,7 +32,7 @@ var order = []string{
 	"sessions", "leaderless-reads", "contested-sessions", "transfers", "ordered-pipelines", "hot-queues", "uneven-memory",
 	"small-thresholds", "small-logs", "working-memory",
 	"tiny-ceilings", "overloaded-clients", "drills", "everything", Combined,
-	"calm-features", "long-outages", "single-backups", "dropped-states", "resized-backups",
+	"calm-features", "long-outages", "single-backups", "dropped-states", "resized-backups", "archives", "resized-archives",
 	"growing-clusters", "leaving-nodes", "lost-nodes", "lost-volumes", "replaced-nodes", "old-copies", "short-absences", "long-absences", "ailing-nodes", "split-witnesses",
 	"ordinary-failovers", "lasting-faults", "healthy-cores", "idle-cores", "loaded-cores",
 	"fallen-controllers", "fallen-coordinators", "backups", "changing-factors", "changing-users", "static-beginnings", "damaged-upgrades", "late-members", "rising-levels", "trial-upgrades", "restored-keys", "late-old-members", "damaged-moves", "slow-moves", "crowded-moves", "elastic-drills", "placed-leaders", "leader-drills", "elastic-everything",

@@ -123,6 +123,8 @@ type Work struct {
 	Ordered float64 `yaml:"ordered,omitempty"`
 	// Backups is how many backups begin per second. Only one runs at a time.
 	Backups float64 `yaml:"backups,omitempty"`
+	// Restores is how many moments per second are restored from an archive, which one client then writes.
+	Restores float64 `yaml:"restores,omitempty"`
 	// Only, unless empty, lists the operations to run. Each lane numbers its operations from 1. An omitted operation
 	// still takes its turn.
 	Only []Selection `yaml:"only,omitempty"`
@@ -136,7 +138,7 @@ func (w *Work) shares(yield func(string, *float64) bool) {
 		yield("scripts", &w.Scripts) && yield("sessions", &w.Sessions) && yield("databases", &w.Databases) &&
 		yield("publishing", &w.Publishing) && yield("tracking", &w.Tracking) && yield("notifications", &w.Notifications) &&
 		yield("spanning", &w.Spanning) && yield("transfers", &w.Transfers) && yield("queues", &w.Queues) && yield("ordered", &w.Ordered) &&
-		yield("backups", &w.Backups) && yield("rising", &w.Rising) && yield("evicting", &w.Evicting)
+		yield("backups", &w.Backups) && yield("rising", &w.Rising) && yield("evicting", &w.Evicting) && yield("restores", &w.Restores)
 }
 
 // Typed returns the sum of the shares of commands that need more than strings.

@@ -115,6 +115,8 @@ type Workload struct {
 	Ordered float64 `yaml:"ordered"`
 	// Backups is how many backups begin per second. Only one runs at a time.
 	Backups float64 `yaml:"backups"`
+	// Restores is how many moments per second are restored from an archive, which one client then writes.
+	Restores float64 `yaml:"restores"`
 }
 
 // work returns the settings that are the same in every plan drawn from w.
@@ -124,7 +126,7 @@ func (w Workload) work() Work {
 		Streams: w.Streams, Dumps: w.Dumps,
 		Types: w.Types, Expiring: w.Expiring, Blocking: w.Blocking, Scripts: w.Scripts, Sessions: w.Sessions, Databases: w.Databases,
 		Publishing: w.Publishing, Tracking: w.Tracking, Notifications: w.Notifications, Rising: w.Rising, Evicting: w.Evicting,
-		Spanning: w.Spanning, Transfers: w.Transfers, Queues: w.Queues, Ordered: w.Ordered, Backups: w.Backups,
+		Spanning: w.Spanning, Transfers: w.Transfers, Queues: w.Queues, Ordered: w.Ordered, Backups: w.Backups, Restores: w.Restores,
 	}
 }
 

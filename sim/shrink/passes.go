@@ -209,6 +209,7 @@ var simplifications = []func(*plan.Plan){
 	func(p *plan.Plan) { p.Work.Queues = 0 },
 	func(p *plan.Plan) { p.Work.Ordered = 0 },
 	func(p *plan.Plan) { p.Work.Backups = 0 },
+	func(p *plan.Plan) { p.Work.Restores = 0 },
 	func(p *plan.Plan) { p.Limits.Feed, p.Limits.Tracked = 0, 0 },
 	func(p *plan.Plan) { p.Cluster.Leases = false },
 	func(p *plan.Plan) {
@@ -248,11 +249,11 @@ func unchanged(p plan.Plan, change func(*plan.Plan)) bool {
 }
 
 // traits returns the settings of a plan that simplifications can change.
-func traits(p plan.Plan) [28]any {
+func traits(p plan.Plan) [29]any {
 	w := p.Work
 	return [...]any{p.Network, p.Disk, p.Limits, p.Cluster, p.Elastic, w.Together, w.Ahead, w.Cancel, w.Long, w.Types, w.Expiring, w.Blocking, w.Scripts, w.Streams, w.Sessions,
 		w.Databases, w.Publishing, w.Tracking, w.Extended, w.Spanning, w.Transfers, w.Queues, w.Ordered, w.Backups, w.Dumps,
-		w.Notifications, w.Rising, w.Evicting}
+		w.Notifications, w.Rising, w.Evicting, w.Restores}
 }
 
 // An operation identifies one operation of a lane.

@@ -62,7 +62,7 @@ var scenarioGroups = []struct {
 		"transfers", "ordered-pipelines", "hot-queues", "fallen-coordinators",
 	}},
 	{"Backups", []string{
-		"backups", "single-backups", "resized-backups",
+		"backups", "single-backups", "resized-backups", "archives", "resized-archives",
 	}},
 	{"Members of a Raft group", []string{
 		"moving-members", "quick-returns", "early-hosts", "slow-joiners", "dying-members", "crashing-leavers",
