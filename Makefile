@@ -215,6 +215,7 @@ bench-memory: build ## measure peak memory at budgets of 512 MiB and 4 GiB (need
 	bin/understudy bench eviction $(BESIDE_REDIS)
 	bin/understudy bench --partitions 1 --mix script,xadd,publish --connections 64 --value-bytes 16 $(BESIDE_REDIS)
 	bin/understudy bench keyspace
+	bin/understudy bench archive --partitions 1
 	$(if $(BESIDE_REDIS),bin/understudy bench migration)
 
 chart: build ## measure replication factors 1, 3 and 5 against redis-server, and draw a chart in bin/throughput.svg

@@ -96,7 +96,7 @@ workloads.`,
 	f.common.addCommon(cmd)
 	f.given = flags.Changed
 	cmd.AddCommand(newCatchUp(), newRestart(), newRolling(), newFailover(), newReclaim(), newWriteCost(), newMemory(), newLarge(), newKeyspace(),
-		newMigration(), newBenchPartitions(), newBudget(), newEviction())
+		newMigration(), newArchive(), newBenchPartitions(), newBudget(), newEviction())
 	return cmd
 }
 
