@@ -1,10 +1,6 @@
 package collection
 
-import (
-	"sort"
-
-	"github.com/cespare/xxhash/v2"
-)
+import "github.com/cespare/xxhash/v2"
 
 // A Hash maps fields to values. Its positions and cursors follow the hashes of the fields. A small hash also remembers
 // an order of insertion, which [Hash.Elements] follows.
@@ -191,13 +187,14 @@ func (t *table) Scan(cursor uint64, count int, visit func(name, value string)) (
 func (t *tree) find(key uint64, name []byte) (position int, value string, found bool) {
 	n := &t.root
 	for n.branch != nil {
-		// Find the last child that does not begin after the element.
-		i := sort.Search(len(n.children)-1, func(i int) bool {
+		// Find the last child that does not begin after the element. The counts before it are needed anyway.
+		i := 0
+		for ; i+1 < len(n.children); i++ {
 			next := &n.children[i+1]
-			return next.key > key || (next.key == key && next.page.first().name > string(name))
-		})
-		for j := range i {
-			position += n.children[j].count
+			if next.key > key || (next.key == key && next.page.first().name > string(name)) {
+				break
+			}
+			position += n.children[i].count
 		}
 		n = &n.children[i]
 	}

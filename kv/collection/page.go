@@ -115,13 +115,19 @@ func (p page) first() (e element) {
 	return e
 }
 
-// skip returns p without its first n elements.
+// skip returns p without its first n elements. It reads only their headers.
 func (p page) skip(n int) page {
-	var e element
+	at := 0
 	for range n {
-		p = p.next(&e)
+		var head, valueBytes int
+		if head, at = p.uvarint(at); head&hasValue != 0 {
+			if valueBytes, at = p.uvarint(at); valueBytes == 0 {
+				valueBytes = scoreBytes
+			}
+		}
+		at += head>>flagBits + valueBytes + (head&hasKey)*keyBytes
 	}
-	return p
+	return p[at:]
 }
 
 // detach returns a part of p in a form that does not keep the rest of p in memory.

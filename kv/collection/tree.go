@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// Nodes are small because each change copies or saves the whole path from the root. No result depends on these
-// constants.
+// Nodes are small because each change copies a page, and the first change after a snapshot copies the whole path from the
+// root. No result depends on these constants.
 const (
 	maxPageBytes    = 512 // a longer element has a page to itself, which its neighbours never copy
 	maxPageElements = 64
@@ -142,13 +142,13 @@ func (n *node) ascend(from int, yield func(element) bool) bool {
 // descend yields the elements backward from a position. It begins with the last element if from is beyond the end.
 func (n *node) descend(from int, yield func(name, value string) bool) bool {
 	if n.branch == nil {
-		var buffer [maxPageElements]element
-		elements, p := buffer[:min(from+1, n.count)], n.page
-		for i := range elements {
-			p = p.next(&elements[i])
+		var buffer [maxPageElements]uint16 // a page of several elements is short
+		starts := buffer[:min(from+1, n.count)]
+		for i := 1; i < len(starts); i++ {
+			starts[i] = uint16(len(n.page) - len(n.page[starts[i-1]:].skip(1)))
 		}
-		for _, e := range slices.Backward(elements) {
-			if !yield(e.name, e.value) {
+		for _, start := range slices.Backward(starts) {
+			if e := n.page[start:].first(); !yield(e.name, e.value) {
 				return false
 			}
 		}
@@ -169,11 +169,15 @@ func (t *tree) splice(from, to int, add page) {
 		panic("collection: a frozen collection is changed")
 	}
 	t.checkRange(from, to)
-	if from == to && add == "" {
+	if (from == to && add == "") || t.spliceInLeaf(from, to, add) {
 		return
 	}
 	var buffer [3]node
-	top := t.spliceChildren(append(buffer[:0], t.root), from, to, add)
+	t.setRoot(t.spliceChildren(append(buffer[:0], t.root), from, to, add))
+}
+
+// setRoot makes a tree of the nodes that replace the root.
+func (t *tree) setRoot(top []node) {
 	for len(top) == 1 && top[0].branch != nil && len(top[0].children) == 1 {
 		top = top[0].children
 	}
@@ -197,7 +201,12 @@ func (t *tree) spliceChildren(row []node, from, to int, add page) []node {
 		row, beyond = t.spliceChild(row, i+1, 0, n, ""), beyond-n
 	}
 	row = t.spliceChild(row, i, from, min(to, row[i].count), add)
-	for seam := len(row) - others; seam >= i; seam-- {
+	return t.mergeAround(row, i, len(row)-others)
+}
+
+// mergeAround merges the nodes of row[from:to] with each other and with their neighbors, where they fit together.
+func (t *tree) mergeAround(row []node, from, to int) []node {
+	for seam := to; seam >= from; seam-- {
 		row = t.merge(row, seam)
 	}
 	return row
@@ -214,12 +223,19 @@ func (t *tree) spliceChild(row []node, i, from, to int, add page) []node {
 	}
 	b := t.own(n.branch)
 	b.children = t.spliceChildren(b.children, from, to, add)
-	if len(b.children) > maxChildren {
-		half := len(b.children) / 2
-		return slices.Replace(row, i, i+1, t.newBranch(b.children[:half]).summary(), t.newBranch(b.children[half:]).summary())
+	return slices.Replace(row, i, i+1, t.appendBranch(nil, b)...)
+}
+
+// appendBranch appends the nodes for a branch whose children have changed. It is dropped if it is empty, and split if it
+// has too many.
+func (t *tree) appendBranch(row []node, b *branch) []node {
+	switch n := len(b.children); {
+	case n == 0:
+		return row
+	case n > maxChildren:
+		return append(row, t.newBranch(b.children[:n/2]).summary(), t.newBranch(b.children[n/2:]).summary())
 	}
-	*n = b.summary()
-	return row
+	return append(row, b.summary())
 }
 
 // spliceLeaf is spliceChild for a leaf. A page that overflows is cut on both sides of the new
@@ -247,20 +263,25 @@ func spliceLeaf(row []node, i, from, to int, add page) []node {
 
 // merge makes one node of row[i-1] and row[i], if both exist and fit into one.
 func (t *tree) merge(row []node, i int) []node {
-	if i == 0 || i == len(row) {
+	if i == 0 || i == len(row) || !fitTogether(&row[i-1], &row[i]) {
 		return row
 	}
-	switch left, right := &row[i-1], &row[i]; {
-	case left.branch == nil && fitsPage(left.count+right.count, left.bytes+right.bytes):
+	if left, right := &row[i-1], &row[i]; left.branch == nil {
 		*left = leaf(left.page+right.page, left.count+right.count)
-	case left.branch != nil && len(left.children)+len(right.children) <= maxChildren:
+	} else {
 		b := t.own(left.branch)
 		b.children = t.merge(slices.Concat(b.children, right.children), len(b.children))
 		*left = b.summary()
-	default:
-		return row
 	}
 	return slices.Delete(row, i, i+1)
+}
+
+// fitTogether reports whether two siblings fit into one node.
+func fitTogether(left, right *node) bool {
+	if left.branch == nil {
+		return fitsPage(left.count+right.count, left.bytes+right.bytes)
+	}
+	return len(left.children)+len(right.children) <= maxChildren
 }
 
 func fitsPage(count, bytes int) bool { return count <= maxPageElements && bytes <= maxPageBytes }

@@ -112,11 +112,15 @@ func (s side) take(c *call, key []byte, list *collection.List, n int) {
 	}
 	c.charge(updateSteps)
 	from, left := s.start(list, n), n
-	for _, element := range s.walk(list) {
+	reply := func(element, _ string) bool {
 		c.replyElement(element)
-		if left--; left == 0 {
-			break
-		}
+		left--
+		return left > 0
+	}
+	if s == right { // unlike walk, these direct calls allocate nothing
+		list.Backward(list.Len() - 1)(reply)
+	} else {
+		list.Elements(0)(reply)
 	}
 	rest := collection.Edit(list, c.env.Undo)
 	rest.RemoveRange(from, from+n)

@@ -36,7 +36,17 @@ type large struct {
 	fields     fieldDeadlines        // for a hash
 }
 
-func chunksBody(full [][]byte) *body { return &body{large: &large{full: full}} }
+// largeBody allocates a body together with its large part.
+func largeBody(l large) *body {
+	both := &struct {
+		body
+		rest large
+	}{rest: l}
+	both.large = &both.rest
+	return &both.body
+}
+
+func chunksBody(full [][]byte) *body { return largeBody(large{full: full}) }
 
 // ChunkValue returns the string of one chunk, which it keeps.
 func ChunkValue(chunk []byte) Value { return Value{last: compact.Of(chunk)} }
@@ -50,7 +60,7 @@ func CollectionValue(c collection.Collection) Value {
 	if hash, ok := c.(*collection.Hash); ok {
 		return hashValue(hash)
 	}
-	return Value{body: &body{large: &large{collection: c}}}
+	return Value{body: largeBody(large{collection: c})}
 }
 
 // fieldDeadlines summarizes a hash. Unlike the hash, it stays valid while a command overwrites the hash.
@@ -61,7 +71,7 @@ type fieldDeadlines struct {
 
 // hashValue returns the value of a hash that is not packed. The hash may be a view.
 func hashValue(h *collection.Hash) Value {
-	return Value{body: &body{large: &large{collection: h.AsOf(0), fields: fieldDeadlines{h.FirstDeadline(), h.FinalDeadline()}}}}
+	return Value{body: largeBody(large{collection: h.AsOf(0), fields: fieldDeadlines{h.FirstDeadline(), h.FinalDeadline()}})}
 }
 
 func (v *Value) fieldDeadlines() fieldDeadlines {
