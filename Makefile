@@ -34,7 +34,7 @@ ifeq ($(filter go1.26% go1.27%,$(GO_VERSION)),)
 frontend commands coverage mutants fastmutants: export GOTOOLCHAIN = $(CI_TOOLCHAIN)
 endif
 
-.PHONY: cross-check help build release dev test check foreground background fmt vet static unit long schemas interop race sim frontend commands coverage mutants fastmutants zoo fastzoo fuzz suite hosts libraries apps redisshake record bench bench-memory chart
+.PHONY: cross-check everyday help build release dev test check foreground background fmt vet static unit long schemas interop race sim frontend commands coverage mutants fastmutants zoo fastzoo fuzz suite hosts libraries apps redisshake record bench bench-memory chart
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-12s %s\n", $$1, $$2}' Makefile
@@ -197,7 +197,14 @@ FILL = --mix fill --keys 3000000 --connections 16 --pipeline 64 --value-bytes 20
 FACTORS = 1,3,5
 BY_REDIS_BENCHMARK = bin/understudy bench --redis-server redis-server --redis-benchmark redis-benchmark $(FLAGS)
 
-cross-check: build ## measure GET and SET with redis-benchmark, for the replication factors FACTORS
+AT_THE_LEADER = $(BY_REDIS_BENCHMARK) --partitions 1 --routing leader --keys 20000 --duration 2s
+
+everyday: build ## measure the commands of queues, locks and counters with redis-benchmark
+	$(AT_THE_LEADER) --connections 50 --value-bytes 100 --pipeline 16 --mix put,counters,hashes,push,pop,range,scores,events,limiter
+	$(AT_THE_LEADER) --connections 50 --value-bytes 100 --mix jobs,format
+	$(AT_THE_LEADER) --connections 20 --value-bytes 100000 --mix put --keys 500
+
+cross-check: build everyday ## measure GET and SET with redis-benchmark, for the replication factors FACTORS, and everyday commands
 	for cluster in '1 --routing leader,follower' '16 --routing any'; do for load in '1,64' '50 --pipeline 16'; do \
 		$(BY_REDIS_BENCHMARK) --replication-factor $(FACTORS) --partitions $$cluster --connections $$load \
 			--mix get,put --keys 20000 --duration 4s || exit; done; done

@@ -22,6 +22,9 @@ const fillKeyspace = 32
 // turn.
 func prepareRedisBenchmark(ctx context.Context, t *target, routes []route, w workload, d time.Duration) (func() (turn, error), error) {
 	address, requests := routes[0].address, w.Keys
+	if load := findEverydayLoad(w.Mix); load != nil {
+		return load.prepare(ctx, t, address, w, d)
+	}
 	drive := func() (turn, error) { return runRedisBenchmark(ctx, address, w, requests) }
 	if w.Mix == FillMix {
 		w.Keys = fillKeyspace * min(w.Keys, math.MaxInt32/fillKeyspace)
@@ -41,17 +44,21 @@ func prepareRedisBenchmark(ctx context.Context, t *target, routes []route, w wor
 	return drive, err
 }
 
-func runRedisBenchmark(ctx context.Context, address string, w workload, requests int) (turn, error) {
+// runRedisBenchmark sends a command, or the workload's built-in test if none is given.
+func runRedisBenchmark(ctx context.Context, address string, w workload, requests int, command ...string) (turn, error) {
 	host, port, _ := net.SplitHostPort(address)
-	args := fmt.Sprintf("--csv -h %s -p %s -t %s -c %d -P %d -d %d -r %d -n %d",
-		host, port, RedisBenchmarkTests[w.Mix], w.Connections, w.Pipeline, w.ValueBytes, w.Keys, requests)
-	out, err := exec.CommandContext(ctx, w.redisBenchmark, strings.Fields(args)...).CombinedOutput()
+	args := fmt.Sprintf("--csv -h %s -p %s -c %d -P %d -d %d -r %d -n %d", host, port, w.Connections, w.Pipeline, w.ValueBytes, w.Keys, requests)
+	if len(command) == 0 {
+		args += " -t " + RedisBenchmarkTests[w.Mix]
+	}
+	out, err := exec.CommandContext(ctx, w.redisBenchmark, append(strings.Fields(args), command...)...).CombinedOutput()
 	out = bytes.TrimSpace(out)
 	t := turn{operations: requests}
 	var rate, other float64
 	if err == nil {
-		_, row, _ := bytes.Cut(out[bytes.LastIndexByte(out, '\n')+1:], []byte(","))
-		_, err = fmt.Sscanf(string(row), `"%f","%f","%f","%f","%f","%f"`, &rate, &other, &other, &t.p50, &other, &t.p99)
+		const figures = 7 // they follow the test's name, which is the command and may hold commas
+		cells := strings.Split(string(out[bytes.LastIndexByte(out, '\n')+1:]), ",")
+		_, err = fmt.Sscanf(strings.Join(cells[max(len(cells)-figures, 0):], ","), `"%f","%f","%f","%f","%f","%f"`, &rate, &other, &other, &t.p50, &other, &t.p99)
 	}
 	if err != nil {
 		return t, fmt.Errorf("%s %s: %w; it printed %.300q", w.redisBenchmark, args, err, out)

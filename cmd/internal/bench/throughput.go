@@ -77,7 +77,7 @@ func (f *Throughput) workloads() (all []workload) {
 		}
 	}
 	if f.RedisBenchmark != "" {
-		all = slices.DeleteFunc(all, func(w workload) bool { return RedisBenchmarkTests[w.Mix] == "" })
+		all = slices.DeleteFunc(all, func(w workload) bool { return RedisBenchmarkTests[w.Mix] == "" && findEverydayLoad(w.Mix) == nil })
 	}
 	for i, w := range all {
 		all[i].Keys, all[i].redisBenchmark = f.Keys, f.RedisBenchmark

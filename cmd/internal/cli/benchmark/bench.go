@@ -9,6 +9,7 @@ import (
 	"io"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -51,6 +52,10 @@ sets two keys, lmove moves from {key:0}:bench to key:N:moved, and job runs a job
 script of 25 calls on key:job and key:job:*. The last two delete their keys. In the mix
 worker, each connection takes, reads and finishes the jobs of a queue at {key:0}:bench*. The
 mix fill writes --keys new keys in each turn, and empties the servers before and afterwards.
+
+With --redis-benchmark, there are also mixes for the work of queues, locks and counters. Each
+begins with empty servers: counters (INCR), hashes (HSET of three fields), push, pop and range
+(one list), scores (ZADD), events (XADD with MAXLEN), and the scripts limiter, jobs and format.
 
 Absolute figures depend on the machine, so the command can also compare servers. Use
 --against for a running server, --redis-server to start Redis, or give several values of
@@ -118,7 +123,11 @@ func (f *benchFlags) validate() error {
 		return errors.New("--chart needs a comparison: add --redis-server or --against")
 	}
 	for _, mix := range f.Mixes {
-		if _, err := bench.ReadShare(mix); err != nil {
+		isEveryday := slices.Contains(bench.EverydayMixes(), mix)
+		if isEveryday && f.RedisBenchmark == "" {
+			return fmt.Errorf("--mix %s needs --redis-benchmark", mix)
+		}
+		if _, err := bench.ReadShare(mix); err != nil && !isEveryday {
 			return err
 		}
 	}
@@ -150,7 +159,9 @@ func (f *benchFlags) validate() error {
 // validateLoad rejects the loads that cannot run on the chosen servers or with the chosen generator.
 func (f *benchFlags) validateLoad() error {
 	running := len(f.Addresses) > 0 || f.Against != ""
-	unknown := func(mix string) bool { return bench.RedisBenchmarkTests[mix] == "" }
+	unknown := func(mix string) bool {
+		return bench.RedisBenchmarkTests[mix] == "" && !slices.Contains(bench.EverydayMixes(), mix)
+	}
 	byKey := slices.Contains(f.Routings, bench.LeaderKnown) || slices.Contains(f.Routings, bench.Follower)
 	switch {
 	case running && slices.Contains(f.Mixes, bench.FillMix):
@@ -161,7 +172,7 @@ func (f *benchFlags) validateLoad() error {
 	case running || len(f.common.tls.Arguments()) > 0:
 		return errors.New("--redis-benchmark cannot be used with --addr, --against or TLS: run redis-benchmark yourself")
 	case f.given("mix") && slices.ContainsFunc(f.Mixes, unknown):
-		return errors.New("--redis-benchmark supports only the mixes get, put and fill")
+		return fmt.Errorf("--redis-benchmark supports only the mixes get, put, fill, %s", strings.Join(bench.EverydayMixes(), ", "))
 	case byKey && slices.Max(f.PartitionCounts) > 1:
 		return errors.New("--redis-benchmark drives one node, so --routing leader and follower need --partitions 1")
 	}
