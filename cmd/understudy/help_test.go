@@ -1,6 +1,7 @@
 package main
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -31,13 +32,15 @@ func TestHelpWidth(t *testing.T) {
 	})
 }
 
+var shellWord = regexp.MustCompile(`'[^']*'|\S+`)
+
 func TestHelpExamples(t *testing.T) {
 	examples := 0
 	everyCommand(newRoot(), func(cmd *cobra.Command) {
 		for line := range strings.Lines(cmd.Example) {
 			line, _, _ = strings.Cut(line, "#")
 			line, _, _ = strings.Cut(line, "|")
-			words := strings.Fields(line)
+			words := shellWord.FindAllString(line, -1)
 			if len(words) == 0 {
 				continue
 			}

@@ -215,7 +215,8 @@ func FuzzArchive(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, file uint8, resealed bool, content []byte) {
 		name := names[int(file)%len(names)]
-		if id, _, _ := parseName(name); resealed {
+		id, _, _ := parseName(name)
+		if resealed {
 			content = reseal(id, content)
 		}
 		original := edit(t, dir, name, func([]byte) []byte { return content })

@@ -21,7 +21,8 @@ func (t *tree) spliceInLeaf(from, to int, add page) bool {
 	for n.branch != nil {
 		child, within := locate(n.children, from)
 		path, n = append(path, step{n, child}), &n.children[child]
-		if from, to = within, within+to-from; to > n.count {
+		from, to = within, within+to-from
+		if to > n.count {
 			return false
 		}
 	}

@@ -20,7 +20,7 @@ import (
 const examples = "../../../../docs/examples"
 
 func TestExamplesAreTested(t *testing.T) {
-	files, err := filepath.Glob(filepath.Join(examples, "*"))
+	files, err := filepath.Glob(filepath.Join(examples, "*.*")) // make redisshake runs the directory back-to-redis
 	if err != nil || len(files) != 2 {
 		t.Errorf("%v (%v): each has a test below", files, err)
 	}
