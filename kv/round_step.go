@@ -187,8 +187,8 @@ func (s *Store) runForReal(pending []byte) (steps uint64) {
 	left, allowed := s.env.Steps, s.allowance
 	s.allowance = allowance{} // the dry run has kept to its allowance
 	s.setBudget(&e.Command, largeLimits.steps, MaxLargeReplyBytes)
-	s.env.Level = cmp.Or(e.dryRunLevel, s.level)
 	s.flushes.settling = true
+	s.env.Level = cmp.Or(e.dryRunLevel, s.level)
 	seeds := seeder{seed: h.Seed}
 	for i := 1; i < len(e.Ops); i++ {
 		if i%table.PrefetchKeys == 1 {

@@ -105,7 +105,8 @@ func (g *generation) index(files Files, at, cut raft.Stamp, progress Progress) (
 	x := indexer{Moment: Moment{Cut: backup.Cut{Stamp: cut}, files: files, id: g.id}, at: at}
 	isWhole := at == maxStamp && g.problem == nil
 	isEnough := func() bool { return !isWhole && (x.state.last.cut >= at || x.state.last == g.state.last) }
-	segments := min(len(g.cuts), 1+indexOfFirst(g.cuts, at))
+	covering, _ := slices.BinarySearch(g.cuts, at)
+	segments := min(len(g.cuts), 1+covering)
 	var done, total int64
 	for _, size := range g.sizes[:segments] {
 		total += size
@@ -141,12 +142,6 @@ func (g *generation) index(files Files, at, cut raft.Stamp, progress Progress) (
 		return nil, fmt.Errorf("the cluster was at feature level %d, and this release supports only level %d; use the nodes' release", level, kv.Level)
 	}
 	return &x.Moment, nil
-}
-
-// indexOfFirst returns the index of the first stamp that is at least the given one.
-func indexOfFirst(sorted []raft.Stamp, at raft.Stamp) int {
-	i, _ := slices.BinarySearch(sorted, at)
-	return i
 }
 
 func (x *indexer) add(id segmentID, r *record) {

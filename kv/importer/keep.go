@@ -135,7 +135,7 @@ func (k *keeper) writeLarge(it *rdb.Item) (outcome, error) {
 func (k *keeper) attempt(ops []kv.Op) (outcome, error) {
 	slow := time.AfterFunc(k.im.options.Timeout, func() {
 		k.im.notify("Still writing the large key %s. If earlier imports were killed, their unfinished writes can delay it for "+
-			"ten minutes, and then until another write reaches its partition.", quote(ops[0].Key))
+			"ten minutes.", quote(ops[0].Key))
 	})
 	results, err := k.run(ops)
 	slow.Stop()
