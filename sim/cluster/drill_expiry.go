@@ -208,6 +208,7 @@ func (d *drill) jumpAndReturn() {
 	present := func() bool {
 		return len(d.peek(d.partition, kv.Op{Kind: kv.Scan, Key: key(10), End: key(0)}).Keys) > 0 || d.holds(strconv.Itoa(veryManyKeys-10))
 	}
+	d.makeSpace(veryManyKeys, len(d.key("1000")))
 	d.putExpiring(veryManyKeys, longTTL)
 	undo, entries := d.shiftClocks(wrongBy, d.servers...), d.monitor.consensus.Committed(d.group())
 	d.submit(d.clients[0], d.newRequest(kv.Op{Kind: kv.Delete, Key: d.key("other")}))
