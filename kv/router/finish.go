@@ -103,7 +103,8 @@ func (c *Call) expire(actors.Context) {
 		c.shareDeadline(ahead)
 		return
 	}
-	if p := c.partition; p != nil && p.atLimit() { // noted now, because calls that expire first make room
+	// An overload is noted now, because calls that expire first make room.
+	if p := c.partition; p != nil && p.atLimit() && c.actor.now >= p.backlogUntil {
 		p.noteOverload()
 	}
 	if c.isBehindCaller() || c.keepsTrying() {

@@ -56,7 +56,9 @@ type partition struct {
 	pausedUntil time.Duration // until then, nothing is sent to the leader
 	// Until overloadedUntil, the last overload counts as the cause of timeouts: see [Call.heldUp].
 	overloadedUntil time.Duration
-	timeAsked       timer // runs while writes wait for the wall-clock time
+	// Until backlogUntil, full windows hold the calls that have waited for a leader, which is not a sign of load.
+	backlogUntil time.Duration
+	timeAsked    timer // runs while writes wait for the wall-clock time
 
 	timer timer
 	dirty bool // in Actor.dirty
@@ -220,6 +222,7 @@ func (p *partition) setLeader(leader actors.NodeID, relayed bool) {
 	reelected := leader == p.search.deposed
 	p.givenUp = 0
 	p.searchTime = p.actor.now - p.search.startedAt
+	p.backlogUntil = p.actor.now + min(p.searchTime, p.actor.config.Resend)
 	p.endSearch()
 	p.leader, p.relayed, p.lastHeard, p.searchedLong = leader, relayed, p.actor.now, false
 	for k := p.queues[atLeader].first; k != nil; {
