@@ -54,8 +54,11 @@ func (t followerTimer) expire(actors.Context) {
 	c := t.call
 	a, p := c.actor, c.partition
 	patience := a.config.Silence
-	if c.sentAt > c.leftAt { // it is working on a long read, or sending its reply
+	switch {
+	case c.sentAt > c.leftAt: // it is working on a long read, or sending its reply
 		patience = a.config.Resend
+	case p.replica(a.config.ReadsAt).lastHeard > c.sentAt: // its first notice may be behind the replies to other reads
+		patience = 2 * a.config.Silence
 	}
 	if due := c.sentAt + patience; due > a.now {
 		a.timers.set(&c.attempt.timer, t, due)
