@@ -183,6 +183,23 @@ func TestAClockThatIsAheadHidesNoGap(t *testing.T) {
 	}
 }
 
+func TestANewBaseThatIsBehindHidesNoWrite(t *testing.T) {
+	dir, s := Directory(t.TempDir()), newSource(t)
+	old := s.base(dir, 1, 10)
+	s.follow(old, 20, 30)
+	s.check(old.end(replaced))
+	behind := newSource(t)
+	behind.put(10)
+	w := behind.base(dir, 2, 20)
+	s.check(w.addCheckpoint(checkpoint{cut: 20, confirmed: 50})) // the follower's clock is ahead
+	w.close()
+	for _, at := range []raft.Stamp{30, 50} {
+		if keys, _, err := keysAt(mustOpen(t, dir), at); keys != "k10 k20 k30" {
+			t.Errorf("at %d: got %q and %v", at, keys, err)
+		}
+	}
+}
+
 func TestRetentionKeepsTheLastBaseBeforeItsPeriod(t *testing.T) {
 	for _, c := range []struct {
 		from   raft.Stamp

@@ -42,12 +42,18 @@ type Progress func(done, total int64) error
 
 // At checks the files up to a moment, and finds its cut. The progress may be nil.
 func (a *Archive) At(at raft.Stamp, progress Progress) (*Moment, error) {
-	for i, g := range slices.Backward(a.generations) {
-		if g.state.start != 0 && g.state.start <= at && at <= a.endOf(i) {
-			return g.index(a.files, at, min(at, g.state.last.cut), progress)
+	if !slices.ContainsFunc(a.Ranges(), func(r Range) bool { return r.From <= at && at <= r.To }) {
+		return nil, a.explainAbsence(at)
+	}
+	// A new generation may still be behind the one that it replaces, so the newest one wins only a tie.
+	var best *generation
+	var cut raft.Stamp
+	for _, g := range a.usable() {
+		if reached := min(at, g.state.last.cut); g.state.start <= at && reached >= cut {
+			best, cut = g, reached
 		}
 	}
-	return nil, a.explainAbsence(at)
+	return best.index(a.files, at, cut, progress)
 }
 
 func (a *Archive) explainAbsence(at raft.Stamp) error {
