@@ -200,6 +200,36 @@ func TestANewBaseThatIsBehindHidesNoWrite(t *testing.T) {
 	}
 }
 
+// A loggedWriter records the kinds of the records that are written, and the syncs.
+type loggedWriter struct {
+	Writer
+	log *[]string
+}
+
+func (w loggedWriter) Write(b []byte) (int, error) {
+	*w.log = append(*w.log, map[recordKind]string{pageRecord: "page", checkpointRecord: "checkpoint"}[recordKind(b[4])])
+	return w.Writer.Write(b)
+}
+
+func (w loggedWriter) Sync() error {
+	*w.log = append(*w.log, "sync")
+	return w.Writer.Sync()
+}
+
+// A torn page before an intact checkpoint would look like damage.
+func TestACheckpointFollowsASync(t *testing.T) {
+	s := newSource(t)
+	w := s.base(Directory(t.TempDir()), 1, 10)
+	defer w.close()
+	var log []string
+	w.openSegment()
+	w.file = loggedWriter{w.file, &log}
+	s.follow(w, 20)
+	if got := strings.Join(log, " "); got != "page sync checkpoint sync" {
+		t.Error(got)
+	}
+}
+
 func TestRetentionKeepsTheLastBaseBeforeItsPeriod(t *testing.T) {
 	for _, c := range []struct {
 		from   raft.Stamp

@@ -1727,8 +1727,8 @@
   checks: [archives-restore]
 - id: AR08
   bug: a checkpoint is written before the records that it covers are durable
-  scenarios: [archives]
-  checks: [archives-restore]
+  package: kv/archive
+  checks: [TestACheckpointFollowsASync]
 - id: BK01
   bug: a backup lacks the decided steps that have not run for real
   scenarios: [backups]
