@@ -30,6 +30,18 @@ const (
 // with pointers.
 const scanBytesPerAllocation = 96
 
+// A collection also has a cost that does not depend on the heap: it stops all goroutines twice, scans their stacks and
+// empties the allocator's caches. A busy node with little data would pay that cost many times per second. So the
+// headroom holds at least what the node allocates in busyInterval, up to busyHeadroomBytes.
+const (
+	busyInterval      = 500 * time.Millisecond
+	busyHeadroomBytes = 32 * mib
+)
+
+// minimumHeapBytes is the heap size below which the runtime does not collect at the default GOGC. The runtime scales it
+// by GOGC too.
+const minimumHeapBytes = 4 * mib
+
 // A starting node has more headroom. Most of what it allocates is long-lived, so frequent collections would free
 // little. It loses that headroom at half of its memory limit, so that garbage does not take it to the edge of its budget.
 const (
@@ -63,6 +75,7 @@ func TuneCollector() {
 
 // A heapSample describes the heap after a collection.
 type heapSample struct {
+	at                   time.Time
 	liveBytes, scanBytes uint64
 	allocated            allocations // since the process started
 }
@@ -75,12 +88,14 @@ func sampleHeap() heapSample {
 		{Name: "/gc/heap/allocs:bytes"}, {Name: "/gc/heap/allocs:objects"},
 	}
 	metrics.Read(s)
-	return heapSample{s[0].Value.Uint64(), s[1].Value.Uint64(), allocations{s[2].Value.Uint64(), s[3].Value.Uint64()}}
+	allocated := allocations{s[2].Value.Uint64(), s[3].Value.Uint64()}
+	return heapSample{time.Now(), s[0].Value.Uint64(), s[1].Value.Uint64(), allocated}
 }
 
 // A heapPolicy chooses GOGC.
 type heapPolicy struct {
 	percent int         // the current GOGC
+	lastAt  time.Time   // when the last collection ended
 	total   allocations // at the last collection
 	recent  allocations // a moving sum, in which older collections count less
 
@@ -93,7 +108,8 @@ func (p *heapPolicy) nextPercent(heap heapSample, starting bool) int {
 	const collections = 16 // so that the large pieces of one snapshot do not dominate the average
 	p.recent.bytes += heap.allocated.bytes - p.total.bytes - p.recent.bytes/collections
 	p.recent.count += heap.allocated.count - p.total.count - p.recent.count/collections
-	p.total = heap.allocated
+	busyPercent := p.busyPercent(heap)
+	p.total, p.lastAt = heap.allocated, heap.at
 	averageBytes := p.recent.bytes / max(p.recent.count, 1)
 	headroom := min(headroomBytes, averageBytes*heap.scanBytes/scanBytesPerAllocation)
 	switch {
@@ -102,7 +118,15 @@ func (p *heapPolicy) nextPercent(heap heapSample, starting bool) int {
 	case heap.liveBytes == 0: // nothing was collected yet
 		headroom = headroomBytes
 	}
-	return int(min(max(100*headroom/max(heap.liveBytes, 1), leastGCPercent), defaultGCPercent))
+	percent := min(max(100*headroom/max(heap.liveBytes, 1), leastGCPercent), defaultGCPercent)
+	return max(int(percent), busyPercent)
+}
+
+// busyPercent returns the GOGC at which collections would be busyInterval apart, at the rate of allocation since the last one.
+func (p *heapPolicy) busyPercent(heap heapSample) int {
+	intervals := max(heap.at.Sub(p.lastAt), time.Millisecond).Seconds() / busyInterval.Seconds()
+	headroom := min(float64(heap.allocated.bytes-p.total.bytes)/intervals, busyHeadroomBytes)
+	return int(100 * headroom / float64(max(heap.liveBytes, minimumHeapBytes)))
 }
 
 // peakTime is how long the highest heap goal is kept.
@@ -117,13 +141,13 @@ func (p *heapPolicy) keepPeak(now time.Time, liveBytes uint64, percent int) int 
 		p.peakGoal, p.peakAt = goal, now
 	}
 	headroom := min(p.peakGoal-liveBytes, headroomBytes)
-	return max(percent, int(100*headroom/max(liveBytes, mib)))
+	return max(percent, int(100*headroom/max(liveBytes, minimumHeapBytes)))
 }
 
 // paceCollector sets GOGC, now and after each collection.
 func paceCollector(p *heapPolicy) {
 	heap := sampleHeap()
-	percent := p.keepPeak(time.Now(), heap.liveBytes, p.nextPercent(heap, starting.Load() && !nearLimit.Load()))
+	percent := p.keepPeak(heap.at, heap.liveBytes, p.nextPercent(heap, starting.Load() && !nearLimit.Load()))
 	if relaxed.Swap(false) {
 		p.percent = defaultGCPercent
 	} else if percent != p.percent {

@@ -10,16 +10,18 @@ import (
 type steadyHeap struct {
 	heapPolicy
 	heapSample
+	interval time.Duration // between collections
 }
 
 func newSteadyHeap(liveMiB, scanMiB uint64) *steadyHeap {
-	return &steadyHeap{heapSample: heapSample{liveBytes: liveMiB * mib, scanBytes: scanMiB * mib}}
+	return &steadyHeap{heapSample: heapSample{liveBytes: liveMiB * mib, scanBytes: scanMiB * mib}, interval: time.Minute}
 }
 
 // collect runs collections after allocations of an average size, and returns the last GOGC.
 func (h *steadyHeap) collect(collections int, averageBytes uint64) (percent int) {
 	const garbageBytes = 32 * mib
 	for range collections {
+		h.at = h.at.Add(h.interval)
 		h.allocated.bytes += garbageBytes
 		h.allocated.count += garbageBytes / averageBytes
 		percent = h.nextPercent(h.heapSample, starting.Load())
@@ -46,6 +48,27 @@ func TestGCPercent(t *testing.T) {
 	} {
 		if got := newSteadyHeap(c.liveMiB, c.scanMiB).collect(20, c.averageBytes); got != c.want {
 			t.Errorf("%s: the heap may grow by %d %%, want %d", c.name, got, c.want)
+		}
+	}
+}
+
+func TestBusyNodeWithLittleDataCollectsRarely(t *testing.T) {
+	for _, c := range []struct {
+		name     string
+		liveMiB  uint64
+		interval time.Duration
+		want     int
+	}{
+		{"light load", 8, time.Minute, leastGCPercent},
+		{"moderate load", 8, 2 * time.Second, 100},
+		{"full load", 8, 25 * time.Millisecond, 400},
+		{"less than the runtime's minimum heap", 1, 25 * time.Millisecond, 800},
+		{"much data", 1000, 25 * time.Millisecond, leastGCPercent},
+	} {
+		h := newSteadyHeap(c.liveMiB, 0)
+		h.interval = c.interval
+		if got := h.collect(20, 64); got != c.want {
+			t.Errorf("%s: GOGC is %d, want %d", c.name, got, c.want)
 		}
 	}
 }
