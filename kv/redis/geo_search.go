@@ -211,10 +211,7 @@ func (s *geoSearch) collect(c *call) (matches []geoMatch) {
 		area, testSteps = geo.Box(s.center, float64(s.width*s.unit), float64(s.height*s.unit)), 2*distanceSteps
 	}
 	for _, r := range area.Ranges() {
-		from := s.index.Search(func(_ string, score float64) bool {
-			c.charge(lookupSteps)
-			return score >= r.From
-		})
+		from := c.chargeSearch(s.index, s.index.CountBelow(r.From))
 		for member, value := range s.index.Elements(from) {
 			score := collection.Score(value)
 			if score >= r.To {

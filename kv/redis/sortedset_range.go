@@ -3,6 +3,7 @@ package redis
 import (
 	"bytes"
 	"iter"
+	"sort"
 
 	"github.com/understudy-kv/understudy/kv/collection"
 )
@@ -189,36 +190,51 @@ func (c *call) findWindow(args [][]byte, by rangeKind, d direction) window {
 	}
 	lower, upper := parse(low, false), parse(high, true)
 	z := find[collection.SortedSet](c, args[0])
-	from := z.Search(lower)
-	return window{z, from, max(from, z.Search(upper)), d}
+	from := lower(z)
+	return window{z, from, max(from, upper(z)), d}
 }
 
-// A bound is an end of a range, which lies between members. It reports whether a member is above it.
-type bound func(member string, score float64) bool
+// A bound is an end of a range, which lies between members. It returns the rank of the first member above it.
+type bound func(z *collection.SortedSet) int
 
 // scoreBound reads a score, which "(" excludes.
 func (c *call) scoreBound(arg []byte, upper bool) bound {
 	arg, excluded := bytes.CutPrefix(arg, []byte("("))
 	end := c.lenientFloat(arg, badScoreBound)
-	return func(_ string, score float64) bool {
-		c.charge(lookupSteps)
-		return score > end || (score == end && excluded == upper)
+	return func(z *collection.SortedSet) int {
+		if excluded == upper {
+			return c.chargeSearch(z, z.CountBelow(end))
+		}
+		return c.chargeSearch(z, z.CountUpTo(end))
 	}
+}
+
+// chargeSearch charges for each rank that a bisection of z would probe to find a rank, and returns that rank. Replicas
+// of all releases must agree on this cost.
+func (c *call) chargeSearch(z *collection.SortedSet, rank int) int {
+	return sort.Search(z.Len(), func(probe int) bool {
+		c.charge(lookupSteps)
+		return probe >= rank
+	})
 }
 
 // lexBound reads "-", "+", or a name that "[" includes or "(" excludes.
 func (c *call) lexBound(arg []byte, upper bool) bound {
 	if sign, _, _ := bytes.Cut(arg, []byte{0}); string(sign) == "-" || string(sign) == "+" {
-		return func(string, float64) bool {
-			c.charge(lookupSteps)
-			return sign[0] == '-'
+		return func(z *collection.SortedSet) int {
+			if sign[0] == '-' {
+				return c.chargeSearch(z, 0)
+			}
+			return c.chargeSearch(z, z.Len())
 		}
 	}
 	c.require(len(arg) > 0 && (arg[0] == '[' || arg[0] == '('), badLexBound)
 	end, excluded := arg[1:], arg[0] == '('
-	return func(member string, _ float64) bool {
-		c.chargeLookup(min(len(member), len(end)))
-		return member > string(end) || (member == string(end) && excluded == upper)
+	return func(z *collection.SortedSet) int {
+		return z.Search(func(member string, _ float64) bool {
+			c.chargeLookup(min(len(member), len(end)))
+			return member > string(end) || (member == string(end) && excluded == upper)
+		})
 	}
 }
 
