@@ -58,7 +58,7 @@ var (
 	starting  atomic.Bool  // the node is loading its data
 	longTurns atomic.Int64 // counts the turns of all long commands
 
-	collected = make(chan struct{}, 1) // signals the end of a collection
+	collected = make(chan struct{}, 1) // signals the end of a collection of a heap that gains from huge pages
 )
 
 // TuneCollector chooses how much garbage the heap may hold, unless GOGC is set. The runtime's memory limit takes precedence
@@ -90,6 +90,13 @@ func sampleHeap() heapSample {
 	metrics.Read(s)
 	allocated := allocations{s[2].Value.Uint64(), s[3].Value.Uint64()}
 	return heapSample{time.Now(), s[0].Value.Uint64(), s[1].Value.Uint64(), allocated}
+}
+
+// gainsFromHugePages reports whether the heap holds many objects with pointers, which lookups visit at random. A heap of
+// a few large values is read in sequence, and merging its pages would only copy them.
+func (h heapSample) gainsFromHugePages() bool {
+	const manyPointersBytes, leastShare = 16 * mib, 32
+	return h.scanBytes >= min(manyPointersBytes, h.liveBytes/leastShare)
 }
 
 // A heapPolicy chooses GOGC.
@@ -154,9 +161,11 @@ func paceCollector(p *heapPolicy) {
 		p.percent = percent
 		debug.SetGCPercent(percent)
 	}
-	select {
-	case collected <- struct{}{}:
-	default:
+	if heap.gainsFromHugePages() {
+		select {
+		case collected <- struct{}{}:
+		default:
+		}
 	}
 	runtime.AddCleanup(new(*byte), paceCollector, p) // the object is unreachable, so this runs after the next collection
 }
