@@ -90,6 +90,20 @@ func TestUnsentCallIsOverloadedOnlyUnderLoad(t *testing.T) {
 	}
 }
 
+func TestBacklogAfterAnElectionIsNotOverload(t *testing.T) {
+	s := newHarness(t, ActorConfig{Once: true, FlightBytes: 100})
+	first, unsent := large("a", 100), large("b", 100)
+	first.Timeout, unsent.Timeout = time.Minute, 3*time.Second
+	s.submit(first)
+	s.turnDown(s.request(), message.NotLeader, 0)
+	s.submit(unsent)
+	s.pass(unsent.Timeout - 50*time.Millisecond)
+	search := s.requests()
+	s.lead(search[len(search)-3:], 2)
+	s.pass(100 * time.Millisecond)
+	s.expectCode(Unavailable, unsent)
+}
+
 func TestSessionReadOfALockedKeyIsNotOverloaded(t *testing.T) {
 	s := newSessionHarness(t)
 	c := s.submitIn(NewSession(SessionConfig{}), get("k"))

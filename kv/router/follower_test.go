@@ -53,6 +53,21 @@ func TestAReadLeavesAFollowerThatDeclinesOrIsSilent(t *testing.T) {
 	s.holdsNothing()
 }
 
+func TestAReadWaitsLongerForAFollowerThatAnswersOtherReads(t *testing.T) {
+	s := newFollowerHarness(t, kv.StandaloneLevel)
+	s.submit(get("a"))
+	earlier := s.requestTo(3)
+	later := s.submit(get("a"))
+	s.requestTo(3)
+	s.pass(150 * time.Millisecond)
+	s.apply(earlier)
+	s.pass(200 * time.Millisecond)
+	s.quiet()
+	s.pass(100 * time.Millisecond)
+	s.apply(s.requestTo(1))
+	s.expectCode(0, later...)
+}
+
 func TestLateConfirmationsShareTheNextRead(t *testing.T) {
 	s, done := newFollowerHarness(t, kv.StandaloneLevel), 0
 	confirm := func() { s.deliver(0, &Confirmation{Partitions: []int{0}, Done: func() { done++ }}) }
