@@ -44,7 +44,7 @@ func baseAssert(c call) {
 func baseError(c call) {
 	v, level := c.arg(1), optional(c, 2, call.intArg, 1)
 	if v.isText() && level > 0 {
-		v = c.join([]value{{p: c.position(level)}, v})
+		v = c.join([]value{constant(c.position(level)), v})
 	}
 	c.raise(v)
 }
@@ -109,7 +109,7 @@ func baseLoadString(c call) {
 func baseLoad(c call) {
 	name, reader := optional(c, 2, call.stringArg, "=(load)"), c.functionArg(1)
 	text := buffer{m: c.Machine}
-	for text.text.Len() <= c.edition.MaxTextBytes() {
+	for text.length <= c.edition.MaxTextBytes() {
 		at := c.top
 		c.push(reader)
 		if !c.protect(at, 1) {
@@ -129,7 +129,7 @@ func baseLoad(c call) {
 		}
 		text.add(piece)
 	}
-	c.load(text.text.String(), name)
+	c.load(text.String(), name)
 }
 
 // compiledBytes is the memory that is charged for each byte of source text that a script compiles. Constants that
@@ -141,7 +141,7 @@ const compiledBytes = 64
 func (c call) load(text, name string) {
 	if len(text) > c.edition.MaxTextBytes() {
 		c.push(value{})
-		c.push(value{p: "chunk is too long"})
+		c.push(constant("chunk is too long"))
 		return
 	}
 	bytes := 8<<10 + compiledBytes*len(text)
@@ -171,7 +171,7 @@ func baseProtectedCall(c call) {
 	// Redis replaces the error table of redis.call with its message.
 	problem := c.raised.value
 	if _, ok := problem.p.(*table); ok {
-		if message := c.index(problem, value{p: "err"}); message.isText() {
+		if message := c.index(problem, errField); message.isText() {
 			problem = message
 		}
 	}
@@ -197,11 +197,11 @@ func baseHandledCall(c call) {
 			return
 		}
 	}
-	c.push(value{p: "error in error handling"})
+	c.push(constant("error in error handling"))
 }
 
 func baseSelect(c call) {
-	if s, ok := c.arg(1).p.(string); ok && byteAt(s, 0) == '#' {
+	if s, ok := c.arg(1).asString(); ok && byteAt(s, 0) == '#' {
 		c.push(integer(c.args - 1))
 		return
 	}
@@ -236,7 +236,7 @@ func baseToNumber(c call) {
 
 // parseInteger converts a string as C's strtoul does.
 func (m *Machine) parseInteger(s string, base int) (float64, bool) {
-	s = s[span(s, isSpace, m.step):]
+	s = s[span(s, spaces, m.step):]
 	s, negative := strings.CutPrefix(s, "-")
 	if !negative {
 		s = strings.TrimPrefix(s, "+")
@@ -257,7 +257,7 @@ func (m *Machine) parseInteger(s string, base int) (float64, bool) {
 	} else if negative {
 		n = -n
 	}
-	return float64(n), i > 0 && byteAt(s, i+span(s[i:], isSpace, m.step)) == 0
+	return float64(n), i > 0 && byteAt(s, i+span(s[i:], spaces, m.step)) == 0
 }
 
 func baseToString(c call) {
@@ -269,17 +269,18 @@ func baseToString(c call) {
 	c.push(c.substringOf(v, c.plainString(v)))
 }
 
+var nilName, numberName, stringName, tableName = constant("nil"), constant("number"), constant("string"), constant("table")
+
 func baseType(c call) {
-	// Returning constant strings avoids an allocation.
 	switch c.anyArg(1).p.(type) {
 	case nil:
-		c.push(value{p: "nil"})
+		c.push(nilName)
 	case numeric:
-		c.push(value{p: "number"})
-	case string:
-		c.push(value{p: "string"})
+		c.push(numberName)
+	case *string:
+		c.push(stringName)
 	case *table:
-		c.push(value{p: "table"})
+		c.push(tableName)
 	default:
 		c.push(c.substring(c.arg(1).typeName()))
 	}

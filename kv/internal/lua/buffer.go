@@ -40,37 +40,81 @@ func enlarged[T any](m *Machine, s []T, capacity int) []T {
 
 // A buffer builds a string and charges for it as it grows.
 type buffer struct {
-	m    *Machine
-	text strings.Builder
+	m      *Machine
+	length int
 	// room is the capacity that was asked for. The actual capacity depends on the release of Go.
 	room int
+	// The bytes are in short while that has enough room, and then in long.
+	short [shortStringBytes]byte
+	long  strings.Builder
 }
+
+func (b *buffer) isShort() bool { return b.room <= len(b.short) }
 
 func (b *buffer) add(s string) {
 	b.grow(len(s))
-	b.m.write(&b.text, s)
+	if !b.isShort() {
+		b.m.write(&b.long, s)
+	} else if s != "" {
+		copy(b.short[b.length:], s)
+	}
+	b.length += len(s)
 }
 
 // addBytes appends a few bytes.
 func (b *buffer) addBytes(s []byte) {
 	b.grow(len(s))
-	b.text.Write(s)
+	if b.isShort() {
+		copy(b.short[b.length:], s)
+	} else {
+		b.long.Write(s)
+	}
+	b.length += len(s)
 }
 
 func (b *buffer) addByte(c byte) {
 	b.grow(1)
-	b.text.WriteByte(c)
+	b.put(c)
+}
+
+// put appends a byte for which [buffer.grow] has made room.
+func (b *buffer) put(c byte) {
+	if b.isShort() {
+		b.short[b.length] = c
+	} else {
+		b.long.WriteByte(c)
+	}
+	b.length++
 }
 
 // grow charges for n more bytes and makes room for them.
 func (b *buffer) grow(n int) {
 	b.m.allocate(n)
-	if old := b.text.String(); len(old)+n > b.room {
-		b.room = max(2*len(old)+n, 16)
-		b.text.Reset()
-		b.text.Grow(b.room)
-		b.m.write(&b.text, old)
+	if b.length+n > b.room {
+		b.enlarge(max(2*b.length+n, 16))
 	}
 }
 
-func (b *buffer) value() value { return b.m.builtString(b.text.String()) }
+func (b *buffer) enlarge(room int) {
+	switch {
+	case !b.isShort():
+		old := b.long.String()
+		b.long.Reset()
+		b.long.Grow(room)
+		b.m.write(&b.long, old)
+	case room > len(b.short):
+		b.long.Grow(room)
+		b.long.Write(b.short[:b.length])
+	}
+	b.room = room
+}
+
+// String returns the bytes that have been added.
+func (b *buffer) String() string {
+	if b.isShort() {
+		return b.m.stringOf(b.short[:b.length])
+	}
+	return b.long.String()
+}
+
+func (b *buffer) value() value { return b.m.builtString(b.String()) }

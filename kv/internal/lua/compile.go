@@ -91,7 +91,7 @@ func position(placeholder string) int {
 	return n
 }
 
-func (c *compilation) name(placeholder string) string { return c.literal(placeholder).p.(string) }
+func (c *compilation) name(placeholder string) string { return *c.literal(placeholder).p.(*string) }
 
 func (c *compilation) token() token { return c.tokens[max(c.at, 1)-1] }
 

@@ -16,7 +16,7 @@
 // The other files support the interpreter:
 //
 //   - Values: value.go, table.go, number.go, and buffer.go for building strings.
-//   - The memory budget: memory.go.
+//   - The memory budget: memory.go. Objects that runs reuse: pool.go.
 //   - Calls of library functions: library.go.
 //   - Lua's libraries: base.go, string.go, format.go, pattern.go, table_library.go and math.go.
 //   - Redis's libraries: redis.go, replies.go, bit.go, struct.go, json.go, json_decode.go and msgpack.go.

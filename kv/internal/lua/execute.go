@@ -1,7 +1,5 @@
 package lua
 
-import "slices"
-
 const callSteps = 4
 
 // call calls the value in a slot with the values above it as arguments. The results replace the function and its
@@ -88,7 +86,7 @@ func (m *Machine) enterClosure(f *closure, at, want int) {
 		t := m.newTable(len(extra), 1)
 		m.held = held
 		copy(t.array, extra)
-		m.set(t, value{p: "n"}, integer(len(extra)))
+		m.set(t, constant("n"), integer(len(extra)))
 		m.stack[base+f.parameters] = value{p: t}
 	}
 	m.pushFrame(frame{closure: f, at: at, base: base, want: want})
@@ -286,7 +284,7 @@ func (m *Machine) perform(f *frame, in *instruction) {
 		}
 		return
 	case opGlobal:
-		result = m.global(k[^in.b].p.(string))
+		result = m.global(*k[^in.b].p.(*string))
 	case opIndex:
 		result = m.index(*operand(r, k, in.b), *operand(r, k, in.c))
 	case opMethod:
@@ -350,7 +348,7 @@ func (m *Machine) startCounting(state []value) {
 
 func (m *Machine) newClosure(f *frame, p *prototype) *closure {
 	m.allocate(closureBytes + 8*len(p.captures))
-	c := &closure{prototype: p, upvalues: make([]*upvalue, len(p.captures))}
+	c := m.emptyClosure(p)
 	for i, from := range p.captures {
 		if from.register {
 			c.upvalues[i] = m.capture(f.base + from.index)
@@ -371,8 +369,12 @@ func (m *Machine) capture(slot int) *upvalue {
 		}
 	}
 	m.allocate(upvalueBytes)
-	m.open = slices.Insert(m.open, i, &upvalue{slot: slot})
-	return m.open[i]
+	u := m.openUpvalue(slot)
+	m.open = append(m.open, u)
+	for j := len(m.open) - 1; j > i; j-- {
+		m.open[j], m.open[j-1] = m.open[j-1], u
+	}
+	return u
 }
 
 func (m *Machine) variable(u *upvalue) *value {

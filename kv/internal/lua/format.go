@@ -8,13 +8,18 @@ import (
 
 // A directive is a conversion of string.format, such as %-5.2f.
 type directive struct {
-	flags     string
+	flags     uint32 // see [flagBit]
 	width     int
 	precision int // or -1
 	verb      byte
 }
 
-func (d directive) has(flag byte) bool { return strings.IndexByte(d.flags, flag) >= 0 }
+var formatFlags = classOf(func(c byte) bool { return strings.IndexByte("-+ #0", c) >= 0 })
+
+// flagBit returns the bit of one of formatFlags.
+func flagBit(flag byte) uint32 { return 1 << (flag - ' ') }
+
+func (d directive) has(flag byte) bool { return d.flags&flagBit(flag) != 0 }
 
 func stringFormat(c call) {
 	format, out := c.stringArg(1), buffer{m: c.Machine}
@@ -42,7 +47,7 @@ func stringFormat(c call) {
 
 // directive parses what follows a %, and returns the rest of the format.
 func (c call) directive(s string) (directive, string) {
-	i := span(s, func(c byte) bool { return strings.IndexByte("-+ #0", c) >= 0 }, c.step)
+	i := span(s, formatFlags, c.step)
 	if i > 5 {
 		c.fail("invalid format (repeated flags)")
 	}
@@ -52,7 +57,10 @@ func (c call) directive(s string) (directive, string) {
 		}
 		return n
 	}
-	d := directive{flags: s[:i], precision: -1}
+	d := directive{precision: -1}
+	for _, flag := range []byte(s[:i]) {
+		d.flags |= flagBit(flag)
+	}
 	d.width = twoDigits()
 	if byteAt(s, i) == '.' {
 		i++
@@ -67,8 +75,9 @@ func (c call) directive(s string) (directive, string) {
 func (c call) convert(out *buffer, d directive, arg int) {
 	switch d.verb {
 	case 'd', 'i':
+		var digits [20]byte
 		n := c.longArg(arg)
-		d.integer(out, d.sign(n < 0), strings.TrimPrefix(strconv.FormatInt(n, 10), "-"))
+		d.integer(out, d.sign(n < 0), strings.TrimPrefix(string(strconv.AppendInt(digits[:0], n, 10)), "-"))
 	case 'u':
 		d.integer(out, "", strconv.FormatUint(toUint64(c.numberArg(arg)), 10))
 	case 'o':
@@ -137,6 +146,9 @@ func (d directive) pad(out *buffer, prefix, body string, zeros bool) {
 	case zeros && d.has('0'):
 		out.add(prefix + strings.Repeat("0", missing))
 		out.add(body)
+	case missing == 0:
+		out.add(prefix)
+		out.add(body)
 	default:
 		out.add(strings.Repeat(" ", missing) + prefix)
 		out.add(body)
@@ -147,7 +159,9 @@ func (d directive) integer(out *buffer, prefix, digits string) {
 	if d.precision == 0 && digits == "0" {
 		digits = ""
 	}
-	digits = strings.Repeat("0", max(d.precision-len(digits), 0)) + digits
+	if d.precision > len(digits) {
+		digits = strings.Repeat("0", d.precision-len(digits)) + digits
+	}
 	if d.verb == 'o' && d.has('#') && byteAt(digits, 0) != '0' {
 		digits = "0" + digits
 	}

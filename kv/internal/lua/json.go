@@ -101,7 +101,7 @@ func (c call) switchSetting(setting *int, last int) {
 		*setting = i
 	}
 	if *setting == switchNull {
-		c.push(value{p: "null"})
+		c.push(constant("null"))
 	} else {
 		c.push(boolean(*setting == switchOn))
 	}
@@ -133,8 +133,8 @@ func (e *jsonEncoder) encode(v value, depth int) {
 		e.add(e.m.plainString(v))
 	case numeric:
 		e.number(v)
-	case string:
-		e.quoted(p)
+	case *string:
+		e.quoted(*p)
 	case *table:
 		e.m.recurse(depth)
 		if depth > e.encodeDepth {
@@ -178,8 +178,8 @@ func (e *jsonEncoder) object(t *table, depth int) {
 	for key, v := range e.m.all(t) {
 		e.add(separator)
 		switch p := key.p.(type) {
-		case string:
-			e.quoted(p)
+		case *string:
+			e.quoted(*p)
 		case numeric:
 			e.addByte('"')
 			e.number(key)
@@ -212,10 +212,12 @@ const (
 	jsonEscapes = "\"\\/bfnrt"
 )
 
+var jsonUnescaped = classOf(func(c byte) bool { return c >= ' ' && c != '"' && c != '\\' && c != '/' && c != 127 })
+
 func (e *jsonEncoder) quoted(s string) {
 	e.addByte('"')
 	for {
-		plain := span(s, func(c byte) bool { return c >= ' ' && c != '"' && c != '\\' && c != '/' && c != 127 }, e.m.step)
+		plain := span(s, jsonUnescaped, e.m.step)
 		e.add(s[:plain])
 		if plain == len(s) {
 			break

@@ -27,6 +27,11 @@ var jsonPunctuation = [256]string{
 	0: jsonEnd,
 }
 
+var (
+	jsonSpaces = classOf(func(c byte) bool { return c == ' ' || c == '\t' || c == '\n' || c == '\r' })
+	jsonPlain  = classOf(func(c byte) bool { return c != '"' && c != '\\' && c != 0 })
+)
+
 type jsonDecoder struct {
 	m *Machine
 	*jsonSettings
@@ -101,7 +106,7 @@ func (d *jsonDecoder) decode(depth int) value {
 
 func (d *jsonDecoder) next() {
 	d.m.step(4)
-	d.at += span(d.text[d.at:], func(c byte) bool { return c == ' ' || c == '\t' || c == '\n' || c == '\r' }, d.m.step)
+	d.at += span(d.text[d.at:], jsonSpaces, d.m.step)
 	d.start, d.value = d.at, value{}
 	rest := d.text[d.at:]
 	switch c := byteAt(rest, 0); {
@@ -148,14 +153,14 @@ func (d *jsonDecoder) quoted() {
 	out := buffer{m: d.m}
 	for d.at++; ; {
 		rest := d.text[d.at:]
-		plain := rest[:span(rest, func(c byte) bool { return c != '"' && c != '\\' && c != 0 }, d.m.step)]
+		plain := rest[:span(rest, jsonPlain, d.m.step)]
 		d.at += len(plain)
 		problem := "unexpected end of string"
 		switch byteAt(d.text, d.at) {
 		case '"':
-			if out.text.Len() > 0 {
+			if out.length > 0 {
 				out.add(plain)
-				plain = out.text.String()
+				plain = out.String()
 			}
 			d.kind, d.value, d.at = jsonString, d.m.substring(plain), d.at+1
 			return

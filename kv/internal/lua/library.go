@@ -52,23 +52,21 @@ func init() {
 
 func newLibrary(members []member) *table {
 	t := &table{readonly: true, room: int32(len(members))}
-	if len(members) > linearEntries {
-		t.index = new(index)
-	}
-	for i, member := range members {
-		e := entry{value{p: member.name}, value{p: member.value}}
+	t.indexed = len(members) > linearEntries
+	for _, member := range members {
+		e := entry{constant(member.name), value{p: member.value}}
 		switch v := member.value.(type) {
 		case func(call):
 			e.value = value{p: &builtin{run: v}}
 		case float64:
 			e.value = number(v)
+		case string:
+			e.value = constant(v)
 		case value:
 			e.value = v
 		}
 		t.entries = append(t.entries, e)
-		if t.index != nil {
-			t.index.add(e.key, i+1)
-		}
+		t.indexLast()
 	}
 	return t
 }
@@ -96,7 +94,7 @@ func (m *Machine) makeGlobals() {
 		m.set(m.globals, e.key, e.value)
 	}
 	for _, name := range [...]string{"KEYS", "ARGV", "_G"} {
-		m.set(m.globals, value{p: name}, m.global(name))
+		m.set(m.globals, constant(name), m.global(name))
 	}
 	m.globals.meta, m.globals.readonly = globalsMetatable, true
 }

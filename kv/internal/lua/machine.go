@@ -54,6 +54,8 @@ type Machine struct {
 	// open holds the captured variables that are still on the stack, in the order of the stack.
 	open []*upvalue
 
+	pools pools
+
 	commandArgs  [][]byte
 	commandBytes []byte
 }
@@ -130,7 +132,7 @@ func (m *Machine) Run(s *Script, host Host, keys, args [][]byte, out *reply.Writ
 	m.reserve(initialStack)
 	m.keys, m.argv = m.stringList(keys), m.stringList(args)
 	m.held = 0
-	m.push(value{p: &closure{prototype: s.main}})
+	m.push(value{p: m.emptyClosure(s.main)})
 	if m.protect(0, 1) {
 		m.writeReply(out, m.stack[0], 1)
 	} else {
@@ -149,6 +151,7 @@ func (m *Machine) reset() {
 		*f = frame{}
 	}
 	m.run = run{}
+	m.pools.recycle()
 	m.stack, m.open, m.commandArgs = emptied(m.stack), emptied(m.open), emptied(m.commandArgs)
 	if len(m.frames) > keptElements {
 		m.frames = nil

@@ -58,7 +58,7 @@ func (b block) serial() int { return int((b &^ blockSign) >> blockSizeBits) }
 func (b block) bytes() int  { return int(b & (1<<blockSizeBits - 1)) }
 
 // value returns the value of a string that lies in the block.
-func (b block) value(s string) value { return value{s, math.Float64frombits(uint64(b))} }
+func (b block) value(s *string) value { return value{s, math.Float64frombits(uint64(b))} }
 
 // block returns the block of a string, or zero for any other value.
 func (v value) block() block {
@@ -128,6 +128,7 @@ const objectSteps = 4
 // measure returns the memory that is in use, and the steps that finding it has cost.
 func (m *Machine) measure() (bytes, steps int) {
 	m.measurements++
+	m.pools = pools{}
 	m.clearDeadSlots()
 	w := measurement{m: m, number: m.measurements, blocks: make([]uint64, m.blocks/64+1)}
 	w.bytes = m.held + len(m.stack)*valueBytes
@@ -181,7 +182,7 @@ func (w *measurement) visitAll(values []value) {
 func (w *measurement) visit(v value) {
 	w.step(1)
 	switch p := v.p.(type) {
-	case string:
+	case *string:
 		if b := v.block(); !w.reachedBlock(b) {
 			w.blocks[b.serial()/64] |= 1 << (b.serial() % 64)
 			w.bytes += b.bytes()
@@ -220,7 +221,7 @@ func (w *measurement) visitContent(object any) {
 	switch p := object.(type) {
 	case *table:
 		w.bytes += tableBytes + len(p.array)*valueBytes + int(p.room)*entryBytes
-		if p.index != nil {
+		if p.indexed {
 			w.bytes += len(p.entries) * indexBytes
 		}
 		w.visitTable(p.meta)

@@ -85,9 +85,9 @@ func (p *packer) pack(v value, depth int) {
 		}
 	case numeric:
 		p.number(v.n)
-	case string:
-		p.header(len(x), packShortString, 32, packString, 1)
-		p.add(x)
+	case *string:
+		p.header(len(*x), packShortString, 32, packString, 1)
+		p.add(*x)
 	case *table:
 		p.table(x, depth)
 	default:

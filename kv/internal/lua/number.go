@@ -93,15 +93,15 @@ func nonFinite(n float64) string {
 
 // parseNumber converts a string that holds one number and any surrounding space.
 func parseNumber(s string, step func(int)) (float64, bool) {
-	s = s[span(s, isSpace, step):]
+	s = s[span(s, spaces, step):]
 	n, length := scanNumber(s, step)
-	return n, length > 0 && byteAt(s, length+span(s[length:], isSpace, step)) == 0
+	return n, length > 0 && byteAt(s, length+span(s[length:], spaces, step)) == 0
 }
 
 // span returns the number of leading bytes of s that are in a class.
-func span(s string, in func(byte) bool, step func(int)) int {
+func span(s string, in *byteClass, step func(int)) int {
 	i := 0
-	for i < len(s) && in(s[i]) {
+	for i < len(s) && in[s[i]] {
 		if i++; i%chargeInterval == 0 {
 			step(chargeInterval)
 		}
@@ -142,9 +142,9 @@ func scanNumber(s string, step func(int)) (n float64, length int) {
 		}
 		return 0, 0
 	}
-	i, digit, exponent := start, isDigit, byte('e')
+	i, digit, exponent := start, decimalDigits, byte('e')
 	if hasPrefixFold(s[i:], "0x") && (isHex(byteAt(s, i+2)) || (byteAt(s, i+2) == '.' && isHex(byteAt(s, i+3)))) {
-		i, digit, exponent = i+2, isHex, 'p'
+		i, digit, exponent = i+2, hexDigits, 'p'
 	}
 	digits := span(s[i:], digit, step)
 	if i += digits; byteAt(s, i) == '.' {
@@ -160,7 +160,7 @@ func scanNumber(s string, step func(int)) (n float64, length int) {
 		if c := byteAt(s, j); c == '-' || c == '+' {
 			j++
 		}
-		if count := span(s[j:], isDigit, step); count > 0 {
+		if count := span(s[j:], decimalDigits, step); count > 0 {
 			i = j + count
 		}
 	}

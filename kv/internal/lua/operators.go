@@ -21,7 +21,7 @@ func metatable(v value) *table {
 	switch p := v.p.(type) {
 	case *table:
 		return p.meta
-	case string:
+	case *string:
 		return stringMetatable
 	}
 	return nil
@@ -136,8 +136,8 @@ func (m *Machine) arithmetic(op opcode, x, y value) value {
 
 func (m *Machine) lengthOf(v value) value {
 	switch p := v.p.(type) {
-	case string:
-		return integer(len(p))
+	case *string:
+		return integer(len(*p))
 	case *table:
 		return integer(m.length(p))
 	}
@@ -149,13 +149,13 @@ func (m *Machine) rawEqual(x, y value) bool {
 	switch s := x.p.(type) {
 	case numeric:
 		return x.n == y.n && y.isNumber()
-	case string:
-		t, ok := y.p.(string)
-		if !ok || len(s) != len(t) {
+	case *string:
+		t, ok := y.asString()
+		if !ok || len(*s) != len(t) {
 			return false
 		}
-		m.scanned(len(s))
-		return s == t
+		m.scanned(len(t))
+		return *s == t
 	}
 	return x.p == y.p
 }
@@ -172,8 +172,8 @@ func (m *Machine) compare(op opcode, x, y value) bool {
 	if x.isNumber() && y.isNumber() {
 		return x.n < y.n || (op == opLessEqual && x.n == y.n)
 	}
-	if s, ok := x.p.(string); ok {
-		if t, ok := y.p.(string); ok {
+	if s, ok := x.asString(); ok {
+		if t, ok := y.asString(); ok {
 			m.scanned(min(len(s), len(t)))
 			return s < t || (op == opLessEqual && s == t)
 		}
@@ -204,7 +204,7 @@ func (m *Machine) compareBy(event string, x, y value) (holds, ok bool) {
 }
 
 func (v value) isText() bool {
-	_, ok := v.p.(string)
+	_, ok := v.asString()
 	return ok || v.isNumber()
 }
 
@@ -255,10 +255,14 @@ func (m *Machine) join(parts []value) value {
 		}
 	}
 	m.step(2 * len(parts))
-	if length < longConcatenation {
-		return m.newString(strings.Join(texts, ""))
+	if length >= longConcatenation {
+		return m.joinLong(parts[0].block(), texts, length)
 	}
-	return m.joinLong(parts[0].block(), texts, length)
+	joined := make([]byte, 0, longConcatenation)
+	for _, s := range texts {
+		joined = append(joined, s...)
+	}
+	return m.shortString(joined)
 }
 
 // joinLong concatenates texts whose total length is known. The first lies in the given block.
@@ -294,5 +298,5 @@ func (m *Machine) joinLong(in block, texts []string, length int) value {
 		m.appendable = map[block]*appendBuffer{}
 	}
 	m.appendable[in] = b
-	return in.value(b.text.String())
+	return in.value(m.boxed(b.text.String()))
 }

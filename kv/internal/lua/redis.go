@@ -29,14 +29,22 @@ func redisLibrary() []member {
 	}
 }
 
+// The fields that name the type of a reply.
+var (
+	okField, errField                       = constant("ok"), constant("err")
+	doubleField, bigNumberField             = constant("double"), constant("big_number")
+	mapField, setField                      = constant("map"), constant("set")
+	verbatimField, stringField, formatField = constant("verbatim_string"), constant("string"), constant("format")
+)
+
 // wrap returns a table with one field, such as {ok="OK"}.
-func (m *Machine) wrap(name any, v value) value {
+func (m *Machine) wrap(name, v value) value {
 	t := m.newTable(0, 1)
-	t.entries = append(t.entries, entry{value{p: name}, v})
+	t.entries = append(t.entries, entry{name, v})
 	return value{p: t}
 }
 
-func (m *Machine) errorTable(text string) value { return m.wrap("err", m.newString(text)) }
+func (m *Machine) errorTable(text string) value { return m.wrap(errField, m.newString(text)) }
 
 // reject raises an error of the redis library, which is a table.
 func (m *Machine) reject(text string) { m.raise(m.errorTable("ERR " + text)) }
@@ -51,7 +59,7 @@ func (c call) command() (args [][]byte, problem string) {
 	for _, v := range c.stack[c.base : c.base+c.args] {
 		start := len(bytes)
 		// Although the buffer is used again, the bytes are charged, because the command may copy them.
-		switch s, ok := v.p.(string); {
+		switch s, ok := v.asString(); {
 		case ok:
 			c.allocate(len(s))
 			bytes = c.appendString(bytes, s)
@@ -109,7 +117,7 @@ func redisCheckCommand(c call) {
 // replyText returns the argument of redis.error_reply or redis.status_reply. If it is wrong, replyText returns the
 // error to the script.
 func (c call) replyText() (string, bool) {
-	text, ok := c.arg(1).p.(string)
+	text, ok := c.arg(1).asString()
 	if ok = ok && c.args == 1; !ok {
 		c.push(c.errorTable("ERR wrong number or type of arguments"))
 	}
@@ -118,7 +126,7 @@ func (c call) replyText() (string, bool) {
 
 func redisStatusReply(c call) {
 	if _, ok := c.replyText(); ok {
-		c.push(c.wrap("ok", c.arg(1)))
+		c.push(c.wrap(okField, c.arg(1)))
 	}
 }
 
@@ -177,7 +185,7 @@ func redisLog(c call) {
 		}
 	}
 	c.step(logSteps)
-	c.host.Log(int(level), clipped(message.text.String()))
+	c.host.Log(int(level), clipped(message.String()))
 }
 
 func redisSetProtocol(c call) {

@@ -15,18 +15,18 @@ func (m *Machine) readReply(encoded []byte) (value, []byte) {
 	kind, text, rest := encoded[0], encoded[1:end-1], encoded[end+1:]
 	switch kind {
 	case '+':
-		return m.wrap("ok", m.copyString(text)), rest
+		return m.wrap(okField, m.copyString(text)), rest
 	case '-':
-		return m.wrap("err", m.copyString(text)), rest
+		return m.wrap(errField, m.copyString(text)), rest
 	case '_':
 		return value{}, rest
 	case '#':
 		return boolean(text[0] == 't'), rest
 	case ',':
 		n, _ := parseNumber(string(text), m.step)
-		return m.wrap("double", number(n)), rest
+		return m.wrap(doubleField, number(n)), rest
 	case '(':
-		return m.wrap("big_number", m.copyString(text)), rest
+		return m.wrap(bigNumberField, m.copyString(text)), rest
 	}
 	n, err := strconv.ParseInt(string(text), 10, 64)
 	switch {
@@ -39,9 +39,9 @@ func (m *Machine) readReply(encoded []byte) (value, []byte) {
 		return m.copyString(rest[:n]), rest[n+2:]
 	case kind == '=':
 		t := m.newTable(0, 2)
-		m.set(t, value{p: "string"}, m.copyString(rest[len("txt:"):n]))
-		m.set(t, value{p: "format"}, m.copyString(rest[:len("txt")]))
-		return m.wrap("verbatim_string", value{p: t}), rest[n+2:]
+		m.set(t, stringField, m.copyString(rest[len("txt:"):n]))
+		m.set(t, formatField, m.copyString(rest[:len("txt")]))
+		return m.wrap(verbatimField, value{p: t}), rest[n+2:]
 	case kind == '*':
 		t := m.newTable(int(n), 0)
 		for i := range t.array {
@@ -56,7 +56,7 @@ func (m *Machine) readReply(encoded []byte) (value, []byte) {
 			v, rest = m.readReply(rest)
 			m.set(t, key, v)
 		}
-		return m.wrap("map", value{p: t}), rest
+		return m.wrap(mapField, value{p: t}), rest
 	case kind == '~':
 		t := m.newTable(0, int(n))
 		for range n {
@@ -64,7 +64,7 @@ func (m *Machine) readReply(encoded []byte) (value, []byte) {
 			key, rest = m.readReply(rest)
 			m.set(t, key, boolean(true))
 		}
-		return m.wrap("set", value{p: t}), rest
+		return m.wrap(setField, value{p: t}), rest
 	}
 	panic(fmt.Sprintf("lua: the host sent a reply that begins with %q", encoded[:end]))
 }
@@ -80,10 +80,10 @@ func (m *Machine) writeReply(out *reply.Writer, v value, depth int) {
 	m.step(2)
 	m.allocate(headerBytes)
 	switch p := v.p.(type) {
-	case string:
-		m.allocate(len(p))
-		out.Header('$', int64(len(p)))
-		out.Buf = append(m.appendString(out.Buf, p), "\r\n"...)
+	case *string:
+		m.allocate(len(*p))
+		out.Header('$', int64(len(*p)))
+		out.Buf = append(m.appendString(out.Buf, *p), "\r\n"...)
 	case numeric:
 		out.Integer(toInt64(v.n))
 	case bool:
@@ -123,14 +123,14 @@ func (m *Machine) writeArray(out *reply.Writer, t *table, depth int) {
 
 // writeTyped writes a table that names its type with a field, such as {ok="OK"}. It reports false for other tables.
 func (m *Machine) writeTyped(out *reply.Writer, t *table, depth int) bool {
-	if text, ok := m.field(t, "err").p.(string); ok {
+	if text, ok := m.field(t, "err").asString(); ok {
 		out.Error(m.replyLine(text))
-	} else if text, ok := m.field(t, "ok").p.(string); ok {
+	} else if text, ok := m.field(t, "ok").asString(); ok {
 		out.Status(m.replyLine(text))
 	} else if v := m.field(t, "double"); v.isNumber() {
 		var digits [32]byte
 		writeNumeral(out, ',', string(m.appendNumber(digits[:0], v.n, 17)))
-	} else if text, ok := m.field(t, "big_number").p.(string); ok {
+	} else if text, ok := m.field(t, "big_number").asString(); ok {
 		writeNumeral(out, '(', m.replyLine(text))
 	} else if m.writeVerbatim(out, m.field(t, "verbatim_string")) {
 		return true
@@ -173,8 +173,8 @@ func (m *Machine) writeVerbatim(out *reply.Writer, v value) bool {
 	if !ok {
 		return false
 	}
-	format, hasFormat := m.field(t, "format").p.(string)
-	text, hasText := m.field(t, "string").p.(string)
+	format, hasFormat := m.field(t, "format").asString()
+	text, hasText := m.field(t, "string").asString()
 	if !hasFormat || !hasText {
 		return false
 	}

@@ -69,7 +69,10 @@ func (s *scanner) end() token { return token{kind: endToken, line: s.line, text:
 
 func (s *scanner) since(start int) token { return token{line: s.line, text: s.text[start:s.at]} }
 
-func isNamePart(c byte) bool { return isLetter(c) || isDigit(c) || c == '_' }
+var (
+	nameParts  = classOf(func(c byte) bool { return isLetter(c) || isDigit(c) || c == '_' })
+	withinLine = classOf(func(c byte) bool { return c != '\n' && c != '\r' })
+)
 
 func (s *scanner) token() token {
 	s.skipSpace()
@@ -82,15 +85,15 @@ func (s *scanner) token() token {
 	switch c := s.peek(0); {
 	case isDigit(c) || (c == '.' && isDigit(s.peek(1))):
 		kind, v = numberToken, s.number()
-	case isNamePart(c):
-		s.at += span(s.text[s.at:], isNamePart, s.pace)
+	case nameParts[c]:
+		s.at += span(s.text[s.at:], nameParts, s.pace)
 		if word := s.text[start:s.at]; !keywords[word] {
-			kind, v = nameToken, value{p: word}
+			kind, v = nameToken, constant(word)
 		}
 	case c == '"' || c == '\'':
-		kind, v = stringToken, value{p: s.quoted()}
+		kind, v = stringToken, constant(s.quoted())
 	case s.longBracket() >= 0:
-		kind, v = stringToken, value{p: s.long("string")}
+		kind, v = stringToken, constant(s.long("string"))
 	default:
 		s.operator()
 	}
@@ -125,7 +128,7 @@ func (s *scanner) skipSpace() {
 			if s.longBracket() >= 0 {
 				s.long("comment")
 			} else {
-				s.at += span(s.text[s.at:], func(c byte) bool { return c != '\n' && c != '\r' }, s.pace)
+				s.at += span(s.text[s.at:], withinLine, s.pace)
 			}
 		default:
 			return
@@ -155,7 +158,7 @@ func (s *scanner) number() value {
 	if s.peek(0)|0x20 == 'e' && (s.peek(1) == '+' || s.peek(1) == '-') {
 		s.at += 2
 	}
-	s.at += span(s.text[s.at:], isNamePart, s.pace)
+	s.at += span(s.text[s.at:], nameParts, s.pace)
 	n, ok := parseNumber(s.text[start:s.at], s.pace)
 	if !ok {
 		s.since(start).fail("malformed number")

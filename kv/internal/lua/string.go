@@ -85,7 +85,7 @@ func (c call) pushGenerated(length int, at func(i int) byte) {
 	out.grow(length)
 	for i := range length {
 		c.step(1)
-		out.text.WriteByte(at(i))
+		out.put(at(i))
 	}
 	c.push(out.value())
 }
@@ -137,9 +137,11 @@ func search(c call, find bool) {
 	c.push(value{})
 }
 
+// ordinaryBytes have no special meaning in a pattern.
+var ordinaryBytes = classOf(func(c byte) bool { return c != 0 && strings.IndexByte("^$*+?.([%-", c) < 0 })
+
 func (m *Machine) isPlain(pattern string) bool {
-	ordinary := func(c byte) bool { return c != 0 && strings.IndexByte("^$*+?.([%-", c) < 0 }
-	return byteAt(pattern, span(pattern, ordinary, m.step)) == 0
+	return byteAt(pattern, span(pattern, ordinaryBytes, m.step)) == 0
 }
 
 // findPlain is strings.Index with a charge for every comparison.
@@ -195,7 +197,7 @@ func stringReplace(c call) {
 			} else {
 				out.add(p.lookUp(replacement, at, end))
 			}
-			c.held = held + out.text.Len() // the captures no longer count as held memory
+			c.held = held + out.length // the captures no longer count as held memory
 		}
 		at = max(end, at+1)
 	}

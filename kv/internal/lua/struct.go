@@ -108,7 +108,7 @@ func (l *layout) shift(i int) int {
 func structPack(c call) {
 	l, out := newLayout(c), buffer{m: c.Machine}
 	for arg := 2; l.next(); arg++ {
-		for range l.padding(int64(out.text.Len())) {
+		for range l.padding(int64(out.length)) {
 			out.addByte(0)
 		}
 		var word uint64

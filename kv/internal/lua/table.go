@@ -7,12 +7,16 @@ type table struct {
 	array []value
 	// A removed entry keeps its key, so that a traversal can continue from it.
 	entries []entry
-	index   *index // nil while there are few entries
+	index   *index // nil up to searchedEntries
 	meta    *table
 	// room is the capacity of entries that has been charged.
 	room     int32
 	mark     uint32 // see [measurement]
 	readonly bool
+	// indexed is set once the table is charged for an index, which may be long before it needs one.
+	indexed bool
+	// hasNumbers is set if the table is indexed and the key of an entry is a number.
+	hasNumbers bool
 }
 
 type entry struct{ key, value value }
@@ -25,23 +29,26 @@ type index struct {
 }
 
 const (
-	entryBytes    = 2 * valueBytes
-	indexBytes    = 40 // for each entry
-	linearEntries = 8
+	entryBytes = 2 * valueBytes
+	indexBytes = 40 // for each entry
+	// A table with more than linearEntries is charged for an index, and one with more than searchedEntries has one.
+	linearEntries   = 8
+	searchedEntries = 16
 	// A table with more entries misses the processor's caches.
 	cachedEntries = 1 << 14
 )
 
 func (m *Machine) newTable(items, entries int) *table {
 	m.allocate(tableBytes)
-	t := &table{room: int32(entries)}
+	t := m.emptyTable()
+	t.room = int32(entries)
 	if items > 0 {
 		m.allocateEach(items, valueBytes)
-		t.array = make([]value, items)
+		t.array = resized(t.array, items)
 	}
 	if entries > 0 {
 		m.allocateEach(entries, entryBytes)
-		t.entries = make([]entry, 0, entries)
+		t.entries = resized(t.entries, entries)[:0]
 	}
 	return t
 }
@@ -62,7 +69,7 @@ func (t *table) findString(key string) int {
 		return int(t.index.strings[key]) - 1
 	}
 	for i := range t.entries {
-		if s, ok := t.entries[i].key.p.(string); ok && s == key {
+		if s, ok := t.entries[i].key.p.(*string); ok && *s == key {
 			return i
 		}
 	}
@@ -78,7 +85,7 @@ func (m *Machine) find(t *table, key value) int {
 	if len(t.entries) > cachedEntries {
 		m.steps += 16
 	}
-	if s, ok := key.p.(string); ok {
+	if s, ok := key.asString(); ok {
 		m.scanned(len(s) * min(len(t.entries), linearEntries) / 2)
 		return t.findString(s)
 	}
@@ -169,7 +176,7 @@ func (m *Machine) growArray(t *table, size int) {
 		t.array = enlarged(m, t.array, max(size, 4))
 	}
 	t.array = t.array[:size]
-	if len(t.entries) == 0 || (t.index != nil && t.index.numbers == nil) {
+	if len(t.entries) == 0 || (t.indexed && !t.hasNumbers) {
 		return
 	}
 	for i := old; i < size; i++ {
@@ -186,9 +193,9 @@ func (m *Machine) insert(t *table, key, v value) {
 	}
 	t.entries = append(t.entries, entry{key, v})
 	switch {
-	case t.index != nil:
+	case t.indexed:
 		m.allocate(indexBytes)
-		t.index.add(key, len(t.entries))
+		t.indexLast()
 	case len(t.entries) > linearEntries:
 		m.allocateEach(len(t.entries), indexBytes)
 		m.reindex(t)
@@ -207,7 +214,10 @@ func (m *Machine) makeRoom(t *table) {
 	if 2*live >= len(t.entries) {
 		room := max(2*len(t.entries), 2)
 		m.allocateEach(room-int(t.room), entryBytes)
-		t.entries, t.room = enlarged(m, t.entries, room), int32(room)
+		if room > cap(t.entries) {
+			t.entries = enlarged(m, t.entries, room)
+		}
+		t.room = int32(room)
 		return
 	}
 	kept := t.entries[:0]
@@ -219,25 +229,46 @@ func (m *Machine) makeRoom(t *table) {
 	}
 	clear(t.entries[live:])
 	t.entries = kept
-	if t.index != nil {
+	if t.indexed {
 		m.reindex(t)
 	}
 }
 
 func (m *Machine) reindex(t *table) {
-	t.index = new(index)
+	t.index, t.indexed, t.hasNumbers = nil, true, false
+	if len(t.entries) > searchedEntries {
+		t.index = new(index)
+	}
 	for i, e := range t.entries {
-		s, _ := e.key.p.(string)
+		s, _ := e.key.asString()
 		m.step(10 + len(s)/bytesPerStep)
-		t.index.add(e.key, i+1)
+		t.hasNumbers = t.hasNumbers || e.key.isNumber()
+		if t.index != nil {
+			t.index.add(e.key, i+1)
+		}
+	}
+}
+
+// indexLast makes the index cover an entry that has just been appended.
+func (t *table) indexLast() {
+	key := t.entries[len(t.entries)-1].key
+	t.hasNumbers = t.hasNumbers || key.isNumber()
+	switch {
+	case t.index != nil:
+		t.index.add(key, len(t.entries))
+	case len(t.entries) > searchedEntries:
+		t.index = new(index)
+		for i, e := range t.entries {
+			t.index.add(e.key, i+1)
+		}
 	}
 }
 
 // add records a position, counted from 1.
 func (x *index) add(key value, position int) {
 	switch p := key.p.(type) {
-	case string:
-		put(&x.strings, p, position)
+	case *string:
+		put(&x.strings, *p, position)
 	case numeric:
 		put(&x.numbers, key.n, position)
 	default:

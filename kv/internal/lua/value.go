@@ -6,8 +6,9 @@ import (
 	"strings"
 )
 
-// A value is a Lua value. The type of p is nil, bool, numeric, string, *table, *closure, *builtin or null. A number
-// is kept in n, so that it needs no allocation. A string keeps its [block] there. In other values n is zero.
+// A value is a Lua value. The type of p is nil, bool, numeric, *string, *table, *closure, *builtin or null. A number
+// is kept in n, so that it needs no allocation. A string keeps its [block] there. In other values n is zero. Equal
+// strings may have different pointers.
 type value struct {
 	p any
 	n float64
@@ -37,6 +38,17 @@ func number(n float64) value { return value{numeric{}, n} }
 func integer(n int) value    { return number(float64(n)) }
 func boolean(b bool) value   { return value{p: b} }
 
+// constant returns a string that is not charged.
+func constant(s string) value { return value{p: &s} }
+
+// asString returns the bytes of a value that is a string.
+func (v value) asString() (string, bool) {
+	if s, ok := v.p.(*string); ok {
+		return *s, true
+	}
+	return "", false
+}
+
 func (v value) isNil() bool { return v.p == nil }
 
 func (v value) isNumber() bool {
@@ -57,7 +69,7 @@ func (v value) typeName() string {
 		return "boolean"
 	case numeric:
 		return "number"
-	case string:
+	case *string:
 		return "string"
 	case *table:
 		return "table"
@@ -70,13 +82,13 @@ func (v value) typeName() string {
 // newString charges for a short string that has just been made.
 func (m *Machine) newString(s string) value {
 	m.allocate(stringBytes + len(s))
-	return m.newBlock(len(s)).value(s)
+	return m.newBlock(len(s)).value(m.boxed(s))
 }
 
 // builtString makes a value of new bytes that have already been charged.
 func (m *Machine) builtString(s string) value {
 	m.allocate(stringBytes)
-	return m.newBlock(len(s)).value(s)
+	return m.newBlock(len(s)).value(m.boxed(s))
 }
 
 // substring returns a value for a part of another string. A measurement counts only the part, but sharing its bytes
@@ -90,12 +102,12 @@ func (m *Machine) substring(s string) value {
 	var text strings.Builder
 	text.Grow(len(s))
 	m.write(&text, s)
-	return m.newBlock(len(s)).value(text.String())
+	return m.newBlock(len(s)).value(m.boxed(text.String()))
 }
 
 // substringOf is like substring, but returns the original value if the part is all of it.
 func (m *Machine) substringOf(original value, part string) value {
-	whole, isString := original.p.(string)
+	whole, isString := original.asString()
 	if !isString || len(part) < len(whole) || m.edition == FirstEdition {
 		return m.substring(part)
 	}
@@ -103,30 +115,36 @@ func (m *Machine) substringOf(original value, part string) value {
 	return original
 }
 
-func (m *Machine) copyString(b []byte) value {
+// shortString is copyString for at most pieceBytes.
+func (m *Machine) shortString(b []byte) value {
 	m.allocate(stringBytes + len(b))
+	return m.newBlock(len(b)).value(m.boxed(m.stringOf(b)))
+}
+
+func (m *Machine) copyString(b []byte) value {
 	if len(b) <= pieceBytes {
-		return m.newBlock(len(b)).value(string(b))
+		return m.shortString(b)
 	}
+	m.allocate(stringBytes + len(b))
 	var text strings.Builder
 	text.Grow(len(b))
 	for piece := range slices.Chunk(b, pieceBytes) {
 		m.scanned(len(piece))
 		text.Write(piece)
 	}
-	return m.newBlock(len(b)).value(text.String())
+	return m.newBlock(len(b)).value(m.boxed(text.String()))
 }
 
 // toString converts a string or a number.
 func (m *Machine) toString(v value) (string, bool) {
 	switch p := v.p.(type) {
-	case string:
-		return p, true
+	case *string:
+		return *p, true
 	case numeric:
 		var digits [32]byte
 		text := m.appendNumber(digits[:0], v.n, 14)
 		m.allocate(len(text))
-		return string(text), true
+		return m.stringOf(text), true
 	}
 	return "", false
 }
@@ -136,8 +154,8 @@ func (m *Machine) toNumber(v value) (float64, bool) {
 	switch p := v.p.(type) {
 	case numeric:
 		return v.n, true
-	case string:
-		n, ok := parseNumber(p, m.step)
+	case *string:
+		n, ok := parseNumber(*p, m.step)
 		return n, ok
 	}
 	return 0, false
@@ -153,7 +171,7 @@ func (m *Machine) plainString(v value) string {
 			return "true"
 		}
 		return "false"
-	case numeric, string:
+	case numeric, *string:
 		s, _ := m.toString(v)
 		return s
 	case null:
@@ -176,6 +194,19 @@ func isLower(c byte) bool  { return 'a' <= c && c <= 'z' }
 func isUpper(c byte) bool  { return 'A' <= c && c <= 'Z' }
 func isLetter(c byte) bool { return isLower(c) || isUpper(c) }
 func isHex(c byte) bool    { return digitValue(c) < 16 }
+
+// A byteClass is a set of bytes.
+type byteClass [256]bool
+
+func classOf(contains func(byte) bool) *byteClass {
+	var class byteClass
+	for c := range class {
+		class[c] = contains(byte(c))
+	}
+	return &class
+}
+
+var spaces, decimalDigits, hexDigits = classOf(isSpace), classOf(isDigit), classOf(isHex)
 
 // digitValue returns the value of a digit in base 36, or 36.
 func digitValue(c byte) int {
