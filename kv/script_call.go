@@ -13,6 +13,8 @@ import (
 // scriptBytesPerStep converts the bytes that a script's commands copy into steps.
 const scriptBytesPerStep = 64
 
+var scriptKeyTooLong = fmt.Sprintf("ERR key exceeds the limit of %d bytes", MaxKeyBytes)
+
 // Call implements [lua.Host].
 func (r *scriptRun) Call(args [][]byte, resp3 bool) []byte {
 	s, w := r.store, &r.room.rendered
@@ -45,6 +47,9 @@ func (r *scriptRun) Call(args [][]byte, resp3 bool) []byte {
 		}
 		defer func() { s.env.AnyKey = false }()
 	}
+	if !row.Is(redis.Typed) && !row.Publishes() {
+		return r.evaluate(row, args, w)
+	}
 	t := &r.room.translation
 	t.withoutIfEq = s.level < StandaloneLevel
 	if problem := t.Translate(row, args, resp3); problem != "" {
@@ -66,13 +71,42 @@ func (r *scriptRun) Call(args [][]byte, resp3 bool) []byte {
 	return w.Buf
 }
 
+// evaluate runs a command that is one [Do], and returns its reply. Unlike [scriptRun.runOps], it does not have to look
+// up the command again for each of its properties.
+func (r *scriptRun) evaluate(row *redis.Command, args [][]byte, w *reply.Writer) []byte {
+	s, o := r.store, &r.room.call[0]
+	*o = Op{Kind: Do, Args: args, DB: r.db, RESP3: w.RESP3}
+	for key := range row.Keys.In(args) {
+		if len(key) > MaxKeyBytes {
+			w.Error(scriptKeyTooLong)
+			return w.Buf
+		}
+		if o.Key == nil {
+			o.Key = key
+		}
+	}
+	if s.predates(r.room.call[:]) {
+		w.Error(redis.SyntaxError)
+		return w.Buf
+	}
+	s.env.ReplyBytes = s.allowance.scriptLimit()
+	var result Result
+	r.runOp(o, row.Is(redis.Write), row.Is(redis.DenyOOM), &result)
+	return result.Value
+}
+
+// predates reports whether operations need a later feature level than the store has.
+func (s *Store) predates(ops []Op) bool {
+	return s.level < Level && (Command{Ops: ops}).Level() > s.level
+}
+
 // reachAnyKey prepares for a SORT with patterns, or returns the error.
 func (r *scriptRun) reachAnyKey(row *redis.Command, args [][]byte) (problem string) {
 	if r.op.Rules != "" && !r.room.rules.decode(r.op.Rules).AllowsAnyKey(row, args) {
 		return "ERR BY and GET options of SORT denied due to insufficient ACL permissions: they need access to all keys"
 	}
 	if slices.ContainsFunc(args, func(arg []byte) bool { return len(arg) > MaxKeyBytes }) {
-		return fmt.Sprintf("ERR key exceeds the limit of %d bytes", MaxKeyBytes)
+		return scriptKeyTooLong
 	}
 	r.mustOwnMatches(nil)
 	r.store.env.AnyKey = true
@@ -181,58 +215,65 @@ func (r *scriptRun) awaitRelease() {
 }
 
 // runOps runs the operations of one command in the script's database, and leaves their results in the room. It returns
-// the error if they are invalid. A limit ends the script, for the same reason that it ends a transaction.
+// the error if they are invalid.
 func (r *scriptRun) runOps(ops []Op) (problem string) {
 	s, room := r.store, r.room
 	SetDB(ops, r.db)
 	for i := range ops {
 		if ops[i].validate() != nil { // everything else was checked with the arguments
-			return fmt.Sprintf("ERR key exceeds the limit of %d bytes", MaxKeyBytes)
+			return scriptKeyTooLong
 		}
 	}
-	if s.level < Level && (Command{Ops: ops}).Level() > s.level {
+	if s.predates(ops) {
 		return redis.SyntaxError
 	}
 	clear(room.results) // otherwise the results of a longer command would keep their values alive
 	room.results, s.env.ReplyBytes = room.results[:0], s.allowance.scriptLimit()
 	for i := range ops {
 		o := &ops[i]
-		result := r.runOp(o)
-		switch {
-		case result.Code == Internal:
-			panic(scriptAbort{Internal, redis.InternalError})
-		case result.Code == OutOfMemory: // only in a round, where the leaders of its keys decide
-			result.decodeRefusal()
-			panic(scriptAbort{result.Code, refusalTexts[result.Code]})
-		case s.exceedsFirstAllowance(o, &result), result.Code == TooLarge && s.env.OverAllowance:
-			panic(s.abortOverAllowance())
-		case s.env.ReplyAllowed && o.Kind != Do && aborts(o, result.Code) && result.Code != Elsewhere:
-			panic(s.abortOverAllowance())
-		case aborts(o, result.Code) || (s.running.shared && result.Code == TooLarge):
-			panic(scriptAbort{TooLarge, scriptCallTooLarge})
-		}
-		s.env.ReplyBytes -= len(result.Value)
-		if o.Kind != Do {
-			r.charge(stepsPerOperation/2 + (o.Bytes()+len(result.Value))/scriptBytesPerStep)
-		}
-		room.results = append(room.results, result)
+		room.results = append(room.results, Result{})
+		r.runOp(o, o.IsWrite(), o.grows(), &room.results[i])
 	}
 	return ""
 }
 
-// runOp runs one operation, and accounts for the data that a write creates. Values that it replaces count as
-// still there, because undo refers to them.
-func (r *scriptRun) runOp(o *Op) Result {
+// runOp runs one valid operation. A limit ends the script, for the same reason that it ends a transaction.
+func (r *scriptRun) runOp(o *Op, writes, grows bool, result *Result) {
 	s := r.store
 	o.Writer = r.op.Writer
-	if !o.IsWrite() {
-		return s.runOne(o)
+	if writes {
+		r.write(o, grows, result)
+	} else {
+		*result = s.runOne(o)
 	}
+	switch {
+	case result.Code == Internal:
+		panic(scriptAbort{Internal, redis.InternalError})
+	case result.Code == OutOfMemory: // only in a round, where the leaders of its keys decide
+		result.decodeRefusal()
+		panic(scriptAbort{result.Code, refusalTexts[result.Code]})
+	case s.exceedsFirstAllowance(o, result), result.Code == TooLarge && s.env.OverAllowance:
+		panic(s.abortOverAllowance())
+	case s.env.ReplyAllowed && o.Kind != Do && aborts(o, result.Code) && result.Code != Elsewhere:
+		panic(s.abortOverAllowance())
+	case aborts(o, result.Code) || (s.running.shared && result.Code == TooLarge):
+		panic(scriptAbort{TooLarge, scriptCallTooLarge})
+	}
+	s.env.ReplyBytes -= len(result.Value)
+	if o.Kind != Do {
+		r.charge(stepsPerOperation/2 + (o.Bytes()+len(result.Value))/scriptBytesPerStep)
+	}
+}
+
+// write runs a write, and accounts for the data that it creates. Values that it replaces count as still there, because
+// undo refers to them.
+func (r *scriptRun) write(o *Op, grows bool, result *Result) {
+	s := r.store
 	r.wrote = true
 	earlier, before := len(s.changes), s.MemoryBytes()
-	result := s.runOne(o)
+	*result = s.runOne(o)
 	created := 0
-	if !o.Forced && o.grows() {
+	if !o.Forced && grows {
 		created = s.MemoryBytes() - before
 		for i := earlier; i < len(s.changes); i++ {
 			if c := &s.changes[i]; c.removed && c.table == nil {
@@ -249,7 +290,6 @@ func (r *scriptRun) runOp(o *Op) Result {
 	if s.running.written > s.allowance.limit(maxScriptWriteBytes) {
 		panic(s.abortOverAllowance())
 	}
-	return result
 }
 
 // okUnless writes the error if there is one.

@@ -43,6 +43,7 @@ type scriptRun struct {
 type scriptRoom struct {
 	machine     lua.Machine
 	rules       decodedRules
+	call        [1]Op // the last command, if it needed no translation
 	translation Translation
 	results     []Result
 	replies     reply.Writer // the replies that the store has written for the script's commands
@@ -183,6 +184,7 @@ var refusalTexts = map[Code]string{
 
 // release drops the references that the last script's commands left behind.
 func (room *scriptRoom) release() {
+	room.call[0] = Op{}
 	room.translation.Ops = recycle(room.translation.Ops[:cap(room.translation.Ops)], keptOps)[:0]
 	room.results = recycle(room.results[:cap(room.results)], keptOps)[:0]
 	for _, w := range []*reply.Writer{&room.replies, &room.rendered} {
