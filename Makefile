@@ -34,7 +34,7 @@ ifeq ($(filter go1.26% go1.27%,$(GO_VERSION)),)
 frontend commands coverage mutants fastmutants: export GOTOOLCHAIN = $(CI_TOOLCHAIN)
 endif
 
-.PHONY: cross-check everyday help build release dev test check foreground background fmt vet static unit long schemas interop race sim frontend commands coverage mutants fastmutants zoo fastzoo fuzz suite hosts libraries apps redisshake record bench bench-memory chart
+.PHONY: cross-check everyday queues help build release dev test check foreground background fmt vet static unit long schemas interop race sim frontend commands coverage mutants fastmutants zoo fastzoo fuzz suite hosts libraries apps redisshake record bench bench-memory chart
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-12s %s\n", $$1, $$2}' Makefile
@@ -204,11 +204,22 @@ everyday: build ## measure the commands of queues, locks and counters with redis
 	$(AT_THE_LEADER) --connections 50 --value-bytes 100 --mix jobs,format
 	$(AT_THE_LEADER) --connections 20 --value-bytes 100000 --mix put --keys 500
 
-cross-check: build everyday ## measure GET and SET with redis-benchmark, for the replication factors FACTORS, and everyday commands
+APPS = kv/internal/compat/apps
+
+$(APPS)/node_modules: $(APPS)/package-lock.json
+	cd $(APPS) && npm ci --ignore-scripts --no-audit --no-fund
+
+queues: build $(APPS)/node_modules ## measure BullMQ and Sidekiq in jobs per second; needs npm and Sidekiq, which make apps installs
+	bin/understudy bench --redis-server redis-server --partitions 1 --routing leader --connections 50 --keys 20000 \
+		--driver $(APPS)/queues/bullmq.js,$(APPS)/queues/sidekiq.rb $(FLAGS)
+
+cross-check: build everyday ## measure GET and SET with redis-benchmark, for the replication factors FACTORS, everyday commands and queues
 	for cluster in '1 --routing leader,follower' '16 --routing any'; do for load in '1,64' '50 --pipeline 16'; do \
 		$(BY_REDIS_BENCHMARK) --replication-factor $(FACTORS) --partitions $$cluster --connections $$load \
 			--mix get,put --keys 20000 --duration 4s || exit; done; done
 	$(BY_REDIS_BENCHMARK) --partitions 1 --routing leader $(FILL)
+	@if command -v npm >/dev/null && command -v sidekiq >/dev/null; then $(MAKE) --no-print-directory -o build queues; \
+	else echo "queues: skipped, because npm or Sidekiq is not installed"; fi
 
 bench: build ## drive clusters of three processes, in turns with redis-server if there is one
 	bin/understudy bench --partitions 1,16 --routing any,leader,follower,replica $(BESIDE_REDIS)
@@ -220,6 +231,7 @@ bench-memory: build ## measure peak memory at budgets of 512 MiB and 4 GiB (need
 	bin/understudy bench budget --loads all
 	bin/understudy bench budget --budget 4GiB
 	bin/understudy bench eviction $(BESIDE_REDIS)
+	bin/understudy bench memory --types hash --elements 5000000 --sizes 5 $(BESIDE_REDIS)
 	bin/understudy bench --partitions 1 --mix script,xadd,publish --connections 64 --value-bytes 16 $(BESIDE_REDIS)
 	bin/understudy bench keyspace
 	bin/understudy bench archive --partitions 1

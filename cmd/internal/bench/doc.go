@@ -11,7 +11,7 @@
 //
 //   - throughput.go runs the benchmark, turns.go alternates the servers, and target.go describes one server.
 //   - generator.go generates the load, with the mixes of spanning.go and worker.go. redisbenchmark.go uses
-//     redis-benchmark instead.
+//     redis-benchmark instead, with the mixes of everyday.go, and driver.go uses a real application.
 //   - report.go prints the results, and chart.go draws them.
 //   - keyspace.go compares work across partitions with its baselines. publishing.go has its scripts that publish.
 //
@@ -25,5 +25,6 @@
 // # Operations
 //
 //   - failover.go, rolling.go, restart.go and catchup.go stop and start nodes.
+//   - soak.go restarts nodes under the long load of soak_load.go, and soak_drift.go compares its parts.
 //   - partitions.go changes the partition count, migration.go imports and backs up, and large.go sends large commands.
 package bench

@@ -22,9 +22,13 @@ type workload struct {
 	Keys        int    `json:"keys"`
 
 	redisBenchmark string // the binary that generates the load, or empty for the built-in generator
+	driver         string // the program that runs Keys jobs instead, or empty
 }
 
 func (w workload) String() string {
+	if w.driver != "" {
+		return fmt.Sprintf("%s, concurrency: %d, jobs: %d", w.Mix, w.Connections, w.Keys)
+	}
 	return fmt.Sprintf("%s, connections: %d, in flight: %d, value: %v, keys: %d",
 		w.Mix, w.Connections, w.Pipeline, ByteSize(w.ValueBytes), w.Keys)
 }

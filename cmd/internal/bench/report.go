@@ -153,7 +153,7 @@ type Conditions struct {
 	Cores       int      `json:"cores"`
 	BusyCores   float64  `json:"busyCores"` // cores that other programs were using before the run
 	Rounds      int      `json:"rounds"`
-	TurnSeconds float64  `json:"turnSeconds"`
+	TurnSeconds float64  `json:"turnSeconds"` // zero if a driver decides how long a turn takes
 	Fair        []string `json:"fair"`
 	Caveats     []string `json:"caveats"`
 }
@@ -237,7 +237,11 @@ func (t *benchTable) printConditions(c Conditions) {
 			figure("%d", s.Copies), figure("%d", s.Partitions), figure("%d", s.Processes))
 	}
 	fmt.Fprintf(t.out, "\nFair:\n  %s\nCaveats:\n  %s\n\n", strings.Join(c.Fair, "\n  "), strings.Join(c.Caveats, "\n  "))
-	fmt.Fprintf(t.out, "Ratios are relative to %s, over all rounds (lowest-highest round). Rounds: %d, with turns of %.3g s.\n", c.Servers[0].Name, c.Rounds, c.TurnSeconds)
+	fmt.Fprintf(t.out, "Ratios are relative to %s, over all rounds (lowest-highest round). Rounds: %d", c.Servers[0].Name, c.Rounds)
+	if c.TurnSeconds > 0 {
+		fmt.Fprintf(t.out, ", with turns of %.3g s", c.TurnSeconds)
+	}
+	fmt.Fprintln(t.out, ".")
 	fmt.Fprintln(t.out, "CPU is in seconds per 100,000 operations, for all of a server's processes and for the generator.")
 	fmt.Fprintln(t.out, "The last column is the CPU time of the server's busiest process, in microseconds per operation.")
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"time"
@@ -19,6 +20,7 @@ type Throughput struct {
 	AgainstPassword []byte
 	RedisServer     string
 	RedisBenchmark  string
+	Drivers         []string
 	PartitionCounts []int
 	Factors         []int
 	Nodes           int
@@ -66,6 +68,14 @@ var standardLoads = []workload{
 const maxDataBytes = 64 * mib
 
 func (f *Throughput) workloads() (all []workload) {
+	if len(f.Drivers) > 0 {
+		for _, driver := range f.Drivers {
+			for _, n := range f.Connections {
+				all = append(all, workload{Mix: filepath.Base(driver), Connections: n, Pipeline: 1, Keys: f.Keys, driver: driver})
+			}
+		}
+		return all
+	}
 	standard := f.Compares() && !f.LoadGiven
 	if standard {
 		all = slices.Clone(standardLoads)
@@ -96,6 +106,9 @@ func (f *Throughput) Measure(ctx context.Context, out, progress io.Writer) error
 	if f.Compares() {
 		b.rounds, b.busyCores = f.Rounds, busyCores(ctx)
 	}
+	if len(f.Drivers) > 0 {
+		b.duration = 0
+	}
 	defer b.stop()
 	for _, open := range f.targets() {
 		t, err := open(ctx)
@@ -117,7 +130,7 @@ func (f *Throughput) routings() []string {
 	switch {
 	case len(f.Routings) > 0:
 		return f.Routings
-	case !f.Compares() || f.RedisBenchmark != "":
+	case !f.Compares() || f.RedisBenchmark != "" || len(f.Drivers) > 0:
 		return []string{AnyNode}
 	case f.Program != "": // another release may have no replica port
 		return []string{AnyNode, LeaderKnown}

@@ -94,7 +94,7 @@ func (b *benchRun) run(ctx context.Context, workloads []workload, table *benchTa
 	table.begin(b.conditions())
 	filled := 0 // the size of the values in the servers
 	for i, w := range workloads {
-		if w.Mix == FillMix || w.redisBenchmark != "" {
+		if w.Mix == FillMix || w.redisBenchmark != "" || w.driver != "" {
 			filled = 0
 		} else if w.ValueBytes != filled && w.temporaryKeys() == nil && w.Mix != scriptMix {
 			if err := b.fill(ctx, w); err != nil {
@@ -190,6 +190,8 @@ func (s side) turn(ctx context.Context, w workload, d time.Duration) (t turn, er
 	prepare := prepareGenerator
 	if w.redisBenchmark != "" {
 		prepare = prepareRedisBenchmark
+	} else if w.driver != "" {
+		prepare = prepareDriver
 	}
 	drive, err := prepare(ctx, s.target, routes, w, d)
 	if err != nil {

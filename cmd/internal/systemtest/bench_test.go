@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"runtime"
 	"slices"
 	"strings"
@@ -213,6 +214,45 @@ func TestBenchMemory(t *testing.T) {
 	rows := clitest.JSONLines[bench.MemoryRow](t, benchmark(t, "memory", "--types", "hash", "--elements", "500", "--sizes", "250", "--idle", "0", "--json"))
 	if len(rows) != 1 || rows[0].Type != "hash" || rows[0].Usage < 14+8 || rows[0].Usage > 50 {
 		t.Errorf("%+v", rows)
+	}
+}
+
+func TestBenchDriver(t *testing.T) {
+	skipIfShort(t)
+	for _, c := range []struct{ script, want string }{
+		{`echo ready; cat; echo "{\"seconds\": 0.5, \"latencies\": [0.00$2, 0.00$2]}"`, `"operations":2,"perSecond":4,"p50ms":3`},
+		{`echo ready; cat; echo '{"seconds": 0.5, "latencies": [1]}'`, "reported 1 of 2 jobs"},
+		{`echo ready; cat; echo '{"seconds": 0.5, "latencies": [1, 1]}'; exit 3`, "exit status 3"},
+		{`echo no such library >&2`, "no such library"},
+	} {
+		driver := filepath.Join(t.TempDir(), "driver")
+		if err := os.WriteFile(driver, []byte("#!/bin/sh\n"+c.script), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		_, out, errs := understudy(t, strings.Fields("bench --replication-factor 1 --partitions 1 --connections 3 --keys 2 --json --driver "+driver)...)
+		if !strings.Contains(out+errs, c.want) {
+			t.Errorf("%s: want %s in: %s%s", c.script, c.want, out, errs)
+		}
+	}
+}
+
+// So short a run has no steady state, so it usually reports a drift.
+func TestBenchSoak(t *testing.T) {
+	skipIfShort(t)
+	if runtime.GOOS != "linux" {
+		t.Skip("the benchmark needs /proc")
+	}
+	code, out, errs := understudy(t, strings.Fields("bench soak --duration 4s --window 1s --rate 500 --partitions 2 --space-tolerance 0 --json")...)
+	summaries := clitest.JSONLines[struct{ Summary bench.SoakSummary }](t, out)
+	if len(summaries) != 5 || strings.Contains(errs, "unexpected") {
+		t.Fatalf("exit code %d: %s%s", code, out, errs)
+	}
+	summary := summaries[4].Summary
+	if (code == cli.ExitOK) != (len(summary.Failures) == 0) {
+		t.Errorf("exit code %d with the failures %q", code, summary.Failures)
+	}
+	if w := clitest.JSONLines[bench.SoakWindow](t, out)[1]; w.Restart != "kill 2" || w.Resident[0] == 0 || summary.Increments == 0 {
+		t.Errorf("want a restart, resident memory and increments: %s", out)
 	}
 }
 

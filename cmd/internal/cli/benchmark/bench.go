@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"os/exec"
 	"slices"
 	"strings"
 	"time"
@@ -57,6 +58,12 @@ With --redis-benchmark, there are also mixes for the work of queues, locks and c
 begins with empty servers: counters (INCR), hashes (HSET of three fields), push, pop and range
 (one list), scores (ZADD), events (XADD with MAXLEN), and the scripts limiter, jobs and format.
 
+With --driver, a program runs a real job queue on empty servers, and an operation is one
+job. Its arguments are a port of 127.0.0.1, --connections as its concurrency, and --keys as
+the number of jobs in a turn. It prints the line "ready", and starts when its input is
+closed. When all jobs have completed, it prints {"seconds": 1.5, "latencies": [0.002, ...]},
+with the seconds that it took to add each job. The generator's CPU time includes its startup.
+
 Absolute figures depend on the machine, so the command can also compare servers. Use
 --against for a running server, --redis-server to start Redis, or give several values of
 --partitions, --replication-factor or --routing. The servers take turns (A B, B A, ...),
@@ -82,6 +89,7 @@ workloads.`,
 	flags.Var(&f.againstPassword, "against-password-file", "file containing the password of the server at --against")
 	flags.StringVar(&f.RedisServer, "redis-server", "", "Redis `binary` to start with appendfsync always and compare with")
 	flags.StringVar(&f.RedisBenchmark, "redis-benchmark", "", "redis-benchmark `binary` that generates the load instead, at one node of each server")
+	flags.StringSliceVar(&f.Drivers, "driver", nil, "`programs` that run a job queue instead, at one node of each server; one workload is run for each")
 	flags.IntSliceVar(&f.PartitionCounts, "partitions", []int{16}, "partition counts; one cluster is started for each")
 	flags.IntSliceVar(&f.Factors, "replication-factor", []int{3}, "replication factors; one cluster is started for each")
 	flags.IntVar(&f.Nodes, "nodes", 0, "number of nodes in each cluster (default: the replication factor)")
@@ -96,12 +104,12 @@ workloads.`,
 	flags.DurationVar(&f.Duration, "duration", 5*time.Second, "measurement time for each row of the report")
 	flags.IntVar(&f.Rounds, "rounds", 4, "number of turns that a comparison divides --duration into")
 	flags.StringVar(&f.Chart, "chart", "", "SVG `file` to write a chart of a comparison to")
-	cli.NotFromEnvironment(flags, "chart", "against", "redis-server", "redis-benchmark", "nodes")
+	cli.NotFromEnvironment(flags, "chart", "against", "redis-server", "redis-benchmark", "driver", "nodes")
 	f.common.addProgram(cmd)
 	f.common.addCommon(cmd)
 	f.given = flags.Changed
 	cmd.AddCommand(newCatchUp(), newRestart(), newRolling(), newFailover(), newReclaim(), newWriteCost(), newMemory(), newLarge(), newKeyspace(),
-		newMigration(), newArchive(), newBenchPartitions(), newBudget(), newEviction())
+		newMigration(), newArchive(), newBenchPartitions(), newBudget(), newEviction(), newSoak())
 	return cmd
 }
 
@@ -168,6 +176,8 @@ func (f *benchFlags) validateLoad() error {
 		return errors.New("--mix fill deletes all keys, so it cannot be used with --addr or --against")
 	case running && slices.Contains(f.Routings, bench.Follower):
 		return errors.New("--routing follower cannot be used with --addr or --against: give a follower's address instead")
+	case len(f.Drivers) > 0:
+		return f.validateDrivers(running, byKey)
 	case f.RedisBenchmark == "":
 	case running || len(f.common.tls.Arguments()) > 0:
 		return errors.New("--redis-benchmark cannot be used with --addr, --against or TLS: run redis-benchmark yourself")
@@ -175,6 +185,26 @@ func (f *benchFlags) validateLoad() error {
 		return fmt.Errorf("--redis-benchmark supports only the mixes get, put, fill, %s", strings.Join(bench.EverydayMixes(), ", "))
 	case byKey && slices.Max(f.PartitionCounts) > 1:
 		return errors.New("--redis-benchmark drives one node, so --routing leader and follower need --partitions 1")
+	}
+	return nil
+}
+
+func (f *benchFlags) validateDrivers(running, byKey bool) error {
+	switch {
+	case running || len(f.common.tls.Arguments()) > 0:
+		return errors.New("--driver empties the servers and has no TLS, so it cannot be used with --addr, --against or TLS")
+	case byKey && slices.Max(f.PartitionCounts) > 1:
+		return errors.New("--driver uses one node, so --routing leader and follower need --partitions 1")
+	}
+	for _, flag := range []string{"redis-benchmark", "mix", "pipeline", "value-bytes", "duration"} {
+		if f.given(flag) {
+			return fmt.Errorf("--%s cannot be used with --driver: set the load with --connections, --keys and --rounds", flag)
+		}
+	}
+	for _, driver := range f.Drivers {
+		if _, err := exec.LookPath(driver); err != nil {
+			return fmt.Errorf("--driver: %w", err)
+		}
 	}
 	return nil
 }

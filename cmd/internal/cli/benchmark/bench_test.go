@@ -103,6 +103,7 @@ func TestBenchErrors(t *testing.T) {
 		{"--chart chart.svg", nil, cli.ExitUsage, "needs a comparison"},
 		{"--partitions 1,64", nil, cli.ExitUsage, "omit --addr"},
 		{"--replication-factor 5 --nodes 3", nil, cli.ExitUsage, "--nodes 3: choose 5 to 9"},
+		{"--driver true", nil, cli.ExitUsage, "--driver empties the servers"},
 		{"--rounds 0", nil, cli.ExitUsage, "--rounds 0"},
 		{"--redis-server " + filepath.Join(t.TempDir(), "absent"), nil, cli.ExitFailure, "no such file"},
 		{"", map[string]string{"GET": "-NOAUTH\r\n"}, cli.ExitFailure, "--password-file"},
@@ -150,6 +151,8 @@ func TestMemoryBenchmarksRejectBadFlags(t *testing.T) {
 		"eviction --max-memory 1.5MiB":   "whole number of MiB",
 		"eviction --policy volatile-lru": "allkeys-lru",
 		"eviction --skew NaN":            "choose 0 to 2",
+		"soak --duration 3m":             "fewer than four windows",
+		"soak --window 0":                "1s or more",
 	} {
 		if code, _, errs := understudy(t, strings.Fields("bench "+line)...); code != cli.ExitUsage || !strings.Contains(errs, want) {
 			t.Errorf("%s exits with %d: %s", line, code, errs)

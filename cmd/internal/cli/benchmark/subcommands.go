@@ -297,6 +297,7 @@ element. Elements are 14 bytes long, and hash values are 8 bytes long.
   idle RSS  Growth of the process after a pause, in which a node returns unused memory.`,
 		Example: `  understudy bench memory --redis-server redis-server
   understudy bench memory --redis-server redis-server --elements 10000000
+  understudy bench memory --redis-server redis-server --types hash --elements 5000000 --sizes 5
   understudy bench memory --types hash --elements 100000 --sizes 100 --json`,
 		Args: cli.Exactly(0),
 		RunE: common.run(func() error { return validateMemory(&f) }, f.Measure),
