@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/understudy-kv/understudy/kv/redis"
 )
@@ -296,6 +297,8 @@ func (o *Op) validateArgs() error {
 		return fmt.Errorf("kv: wrong number of arguments for %.64q", o.Args[0])
 	case c.DoLevel == 0:
 		return fmt.Errorf("kv: %.64q is a typed operation and cannot be a do; use Client.Command", o.Args[0])
+	case !slices.ContainsFunc(o.Args, func(arg []byte) bool { return len(arg) > MaxKeyBytes }):
+		return nil // which of them are keys does not matter
 	}
 	return o.validateKeys()
 }

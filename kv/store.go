@@ -350,7 +350,8 @@ func (s *Store) release() {
 	s.command.release()
 	s.ceiling, s.allowance = ceiling{}, allowance{}
 	s.results = recycleBusy(s.results, 2*keptOps, s.command.busyFor > 0)
-	if s.replies.Buf = s.replies.Buf[:0]; cap(s.replies.Buf) > keptBytes {
+	s.replies.Buf = s.replies.Buf[:0]
+	if cap(s.replies.Buf) > 8*keptBytes || (cap(s.replies.Buf) > keptBytes && s.command.busyFor == 0) {
 		s.replies.Buf = nil
 	}
 }
@@ -369,6 +370,11 @@ func (c *entry) release() {
 // encode returns the encoding of r in newly allocated memory.
 func (s *Store) encode(r Reply) []byte {
 	if size := r.bytes(); size > keptBytes {
+		// The bound is far too high for a batch of short results. If the guess is too low, a short reply is cheap to grow.
+		const usualResultBytes = 24
+		if size <= table.ChunkBytes {
+			size -= len(r.Results) * (maxResultBytes - usualResultBytes)
+		}
 		return r.appendPaced(field.MakeLong(size), s.pacer)
 	}
 	s.buffer = r.AppendTo(s.buffer[:0])

@@ -86,7 +86,9 @@ type Env struct {
 	// Resolved is set by an XREAD that would block at the ID $. It holds the IDs with which to repeat the command.
 	Resolved [][]byte
 
-	call call // reused by each command
+	// These are reused by each command.
+	call   call
+	idText [2*len("18446744073709551615") + 1]byte
 }
 
 // MaxSteps is the budget of one log entry. A step is roughly the work of iterating over one element.

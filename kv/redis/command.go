@@ -3,6 +3,7 @@ package redis
 import (
 	"iter"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/understudy-kv/understudy/kv/collection"
@@ -28,7 +29,8 @@ type Command struct {
 	DoLevel uint64
 
 	// optionLevel, unless zero, is the feature level from which the command accepts optional arguments.
-	optionLevel uint64
+	optionLevel  uint64
+	isSubcommand bool
 
 	run func(*call)
 	// wait parses the arguments of a Blocking command. It has no keyspace.
@@ -190,6 +192,7 @@ type nameIndex [2048]*Command
 func index(commands []*Command) *nameIndex {
 	x := new(nameIndex)
 	for _, c := range commands {
+		c.isSubcommand = strings.Contains(c.Name, "|")
 		*x.place([]byte(c.Name)) = c
 	}
 	return x
@@ -197,9 +200,9 @@ func index(commands []*Command) *nameIndex {
 
 // place returns the slot that holds the command with a name, or the empty slot where it belongs. It ignores case.
 func (x *nameIndex) place(name []byte) **Command {
-	h := uint(0)
-	for _, b := range name {
-		h = h*131 + uint(b|0x20)
+	h := uint(len(name))
+	if n := len(name); n > 1 { // four bytes tell nearly all names apart
+		h += uint((uint32(name[0])<<24 | uint32(name[1])<<16 | uint32(name[n/2])<<8 | uint32(name[n-1]) | 0x20202020) * 0x9e3779b1 >> 21)
 	}
 	for ; ; h++ {
 		if c := &x[h%uint(len(x))]; *c == nil || EqualFold(name, (*c).Name) {
@@ -228,11 +231,14 @@ func Lookup(args [][]byte) *Command {
 
 // Find returns the row of [Table] that args name, or nil. It does not check the number of arguments.
 func Find(args [][]byte) *Command {
-	if len(args) == 0 || len(args[0]) >= maxNameBytes || slices.Contains(args[0], '|') {
+	if len(args) == 0 || len(args[0]) >= maxNameBytes {
 		return nil
 	}
-	if c := *byName.place(args[0]); c != nil || len(args) == 1 || len(args[0])+1+len(args[1]) >= maxNameBytes {
+	if c := *byName.place(args[0]); c != nil && !c.isSubcommand {
 		return c
+	}
+	if len(args) == 1 || len(args[0])+1+len(args[1]) >= maxNameBytes {
+		return nil
 	}
 	name := append(append(make([]byte, 0, maxNameBytes), args[0]...), '|')
 	return *byName.place(append(name, args[1]...))

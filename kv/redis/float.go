@@ -30,6 +30,37 @@ func (n numeral) isZero() bool { return strings.Trim(n.mantissa, "+-0.xX") == ""
 
 func (c *call) numeral(text, problem string) numeral {
 	c.charge(len(text))
+	n, isWhole := wholeNumeral(text)
+	if !isWhole {
+		n = c.anyNumeral(text, problem)
+	}
+
+	// In the worst case, the time for correct rounding grows with the square of the binary exponent.
+	_, exp := math.Frexp(n.value)
+	if n.overflows || (n.value == 0 && !n.isZero()) {
+		exp = 1024
+	}
+	c.charge(exp * exp / 1024)
+	return n
+}
+
+// wholeNumeral parses the most common kind of score: digits, and so few that their value is exact.
+func wholeNumeral(text string) (n numeral, ok bool) {
+	const maxDigits = 15
+	if text == "" || len(text) > maxDigits {
+		return n, false
+	}
+	value := int64(0)
+	for _, digit := range []byte(text) {
+		if digit < '0' || digit > '9' {
+			return n, false
+		}
+		value = 10*value + int64(digit-'0')
+	}
+	return numeral{mantissa: text, value: float64(value)}, true
+}
+
+func (c *call) anyNumeral(text, problem string) numeral {
 	n, marks := numeral{mantissa: text}, "eE"
 	if strings.ContainsAny(text, "xX") {
 		if marks = "pP"; !strings.ContainsAny(text, marks) {
@@ -42,13 +73,6 @@ func (c *call) numeral(text, problem string) numeral {
 	value, err := strconv.ParseFloat(text, 64)
 	n.value, n.overflows = value, errors.Is(err, strconv.ErrRange)
 	c.require((err == nil || n.overflows) && !math.IsNaN(value) && !strings.Contains(text, "_"), problem)
-
-	// In the worst case, the time for correct rounding grows with the square of the binary exponent.
-	_, exp := math.Frexp(value)
-	if n.overflows || (value == 0 && !n.isZero()) {
-		exp = 1024
-	}
-	c.charge(exp * exp / 1024)
 	return n
 }
 

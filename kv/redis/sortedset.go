@@ -227,11 +227,15 @@ func (d direction) rank(c *call) {
 func (d direction) take(c *call, key []byte, z *collection.SortedSet, count int) (n int, members iter.Seq[scored]) {
 	const few = 64 // up to this many members are cheaper to copy than the tree's branches
 	taken := window{z, 0, z.Len(), d}.slice(0, min(count, z.Len()))
-	members = taken.members
 	if taken.len() <= few {
-		members = slices.Values(slices.Collect(members))
+		copies := make([]scored, 0, taken.len())
+		for m := range taken.members {
+			copies = append(copies, m)
+		}
+		members = slices.Values(copies)
 	} else {
 		z.Freeze()
+		members = taken.members
 	}
 	event := "zpopmax"
 	if d == ascending {

@@ -114,14 +114,15 @@ func (w window) slice(from, to int) window {
 }
 
 func (w window) members(yield func(scored) bool) {
-	elements, n := w.set.Elements(w.from), w.len()
-	if w.direction == descending {
-		elements = w.set.Backward(w.to - 1)
+	n := w.len()
+	visit := func(member, value string) bool {
+		n--
+		return n >= 0 && yield(scored{member, collection.Score(value)})
 	}
-	for member, value := range elements {
-		if n--; n < 0 || !yield(scored{member, collection.Score(value)}) {
-			return
-		}
+	if w.direction == descending { // these direct calls allocate nothing
+		w.set.Backward(w.to - 1)(visit)
+	} else {
+		w.set.Elements(w.from)(visit)
 	}
 }
 

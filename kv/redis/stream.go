@@ -130,9 +130,8 @@ func (c *call) intervalBound(arg []byte, sequence uint64, inward func(streamID) 
 func (c *call) count(arg []byte) int { return int(min(max(c.integer(arg), 0), math.MaxInt)) }
 
 func (c *call) replyID(id streamID) {
-	var buffer [2*len("18446744073709551615") + 1]byte
 	c.charge(2)
-	c.out.Bulk(id.AppendTo(buffer[:0]))
+	c.out.Bulk(id.AppendTo(c.env.idText[:0]))
 }
 
 func (c *call) replyEntry(e collection.StreamEntry) {

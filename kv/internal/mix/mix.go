@@ -21,9 +21,11 @@ func Bytes(h uint64, b []byte) uint64 {
 		b = b[8:]
 	}
 	if len(b) > 0 {
-		var tail [8]byte
-		copy(tail[:], b)
-		h = Word(h, binary.LittleEndian.Uint64(tail[:]))
+		tail := uint64(0)
+		for i, c := range b {
+			tail |= uint64(c) << (8 * i & 63)
+		}
+		h = Word(h, tail)
 	}
 	return h
 }
