@@ -86,7 +86,7 @@ func (k *keyspace) prefetch(ops []Op) {
 			hashes = append(hashes, table.Hash(key))
 		}
 	}
-	k.records.Prefetch(hashes, ops[0].Kind == Get)
+	k.records.Prefetch(hashes, ops[0].Kind == Get || ops[0].Kind == Do)
 }
 
 // bulkOps is the number of operations from which a command counts as part of a bulk load.

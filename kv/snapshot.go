@@ -137,8 +137,8 @@ func (c *Snapshot) release() {
 	c.sections, c.tables = nil, [Databases]*table.Table{}
 }
 
-// fill encodes until the buffer has limit bytes or the state ends. It may exceed the limit by one chunk, element or
-// reply.
+// fill encodes until the buffer has limit bytes or the state ends. It may exceed the limit by one chunk, element,
+// packed collection or reply.
 func (c *Snapshot) fill(limit int) {
 	const usualRecordBytes = 256 // a guess that saves growing the buffer in small steps
 	before := len(c.buffer)
@@ -182,11 +182,15 @@ func (c *recordSnapshot) appendTo(b []byte, limit int) []byte {
 	return b
 }
 
-// appendRecord writes a record. A collection, or a value of several chunks, is left for appendRest.
+// appendRecord writes a record. A large collection, or a value of several chunks, is left for appendRest.
 func (c *recordSnapshot) appendRecord(b []byte, r *table.Record) []byte {
 	b = binary.AppendUvarint(b, uint64(len(r.Key)))
 	b = append(b, r.Key...)
 	b = binary.LittleEndian.AppendUint64(b, r.Version)
+	if packed, ok := r.Value.Packed(); ok && c.typed {
+		b = append(binary.AppendUvarint(b, uint64(r.Expires)), byte(packed.Type()))
+		return packed.AppendEncoded(binary.AppendUvarint(b, uint64(packed.Len())))
+	}
 	kind := collection.None
 	c.elements, c.written = collection.Encoded(r.Value.Collection()), 0
 	if c.elements != nil {
@@ -219,15 +223,10 @@ func (c *recordSnapshot) appendRest(b []byte, limit int) []byte {
 }
 
 func (c *recordSnapshot) appendElements(b []byte, limit int) []byte {
-	for name, value := range c.elements.Elements(c.written) {
-		if len(b) >= limit {
-			return b
-		}
-		b = append(binary.AppendUvarint(b, uint64(len(name))), name...)
-		b = append(binary.AppendUvarint(b, uint64(len(value))), value...)
-		c.written++
+	b, c.written = collection.AppendEncoded(b, c.elements, c.written, limit)
+	if c.written == c.elements.Len() {
+		c.elements = nil
 	}
-	c.elements = nil
 	return b
 }
 

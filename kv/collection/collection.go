@@ -76,27 +76,3 @@ func New(t Type) Collection {
 	}
 	return nil
 }
-
-// A List holds elements in the order that its caller gives them.
-type List struct{ tree }
-
-// Type returns [ListType].
-func (*List) Type() Type { return ListType }
-
-// Clone returns a copy that may be changed.
-func (l *List) Clone() *List { return &List{l.clone()} }
-
-// Insert puts an element before position i, or at the end if i is Len.
-func (l *List) Insert(i int, element []byte) { l.splice(i, i, pack(0, element, nil)) }
-
-// Set replaces the element at position i.
-func (l *List) Set(i int, element []byte) { l.splice(i, i+1, pack(0, element, nil)) }
-
-// Load implements [Collection].
-func (l *List) Load(element, value []byte) bool {
-	if len(value) > 0 {
-		return false
-	}
-	l.Insert(l.Len(), element)
-	return true
-}

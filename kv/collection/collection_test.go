@@ -406,12 +406,21 @@ func TestCopies(t *testing.T) {
 
 // checkShape checks the invariants that keep a tree's height logarithmic.
 func checkShape(t *testing.T, c Collection) {
+	if h, ok := c.(*Hash); ok {
+		c = h.Indexed()
+	}
 	c.(interface{ check(*testing.T) int }).check(t)
 	if z, ok := c.(*SortedSet); ok {
 		expect(t, "has an index", z.byName != nil, z.needsIndex())
 		if z.byName != nil {
 			z.byName.check(t)
 			expect(t, "members by name", z.byName.Len(), z.Len())
+		}
+	}
+	if l, ok := c.(*List); ok && l.listEnds != nil {
+		for _, end := range []listEnd{l.front, l.back} {
+			expect(t, "elements at an end", end.page.count(), end.count)
+			expect(t, "the end fits", end.count == 1 || fitsPage(end.count, len(end.page)), true)
 		}
 	}
 }

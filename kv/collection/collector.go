@@ -93,7 +93,7 @@ func (c *Collector) End() Collection {
 	case SetType:
 		return &Set{byName}
 	case HashType:
-		return &Hash{byName, c.deadlines()}
+		return &Hash{table: byName, deadlines: c.deadlines()}
 	}
 	for i := range c.elements {
 		c.pace.step()

@@ -1,12 +1,17 @@
 package collection
 
+import (
+	"encoding/binary"
+	"math"
+)
+
 // EncodedBytes returns an upper bound for the size of a collection's elements in a snapshot, where each name and value
 // has a length prefix. It takes constant time, and overestimates by at most one byte per element.
 func EncodedBytes(c Collection) int {
 	const hashHeaderBytes, streamHeaderBytes = 10, 54
 	switch c := c.(type) {
 	case *List:
-		return c.encodedBytes(ListType)
+		return encodedBytes(ListType, c.Len(), c.pageBytes())
 	case *Set:
 		return c.encodedBytes(SetType)
 	case *SortedSet:
@@ -17,13 +22,50 @@ func EncodedBytes(c Collection) int {
 		if c.deadlines != nil { // a snapshot holds the keys of byTime as values
 			return hashHeaderBytes + c.encodedBytes(HashType) + c.deadlines.byTime.encodedBytes(ListType)
 		}
-		return c.encodedBytes(HashType)
+		return encodedBytes(HashType, c.root.count, c.tableBytes())
 	}
 	return 0
 }
 
 // EncodedBytes returns the [EncodedBytes] of the collection.
-func (p Packed) EncodedBytes() int { return encodedBytes(p.typ, int(p.count), len(p.page)) }
+func (p Packed) EncodedBytes() int {
+	if p.shape.form() == listedForm {
+		return encodedBytes(HashType, p.Len(), keyedBytes(p.Len(), len(p.page)))
+	}
+	return encodedBytes(p.Type(), p.Len(), len(p.page))
+}
+
+// AppendEncoded appends the elements of a collection as a snapshot holds them, from a position on, until b has limit bytes.
+// It returns the position at which it has stopped.
+func AppendEncoded(b []byte, c Collection, from, limit int) (_ []byte, next int) {
+	for name, value := range c.Elements(from) {
+		if len(b) >= limit {
+			break
+		}
+		b = appendEncoded(b, name, value)
+		from++
+	}
+	return b, from
+}
+
+// AppendEncoded is like the function [AppendEncoded] for all elements, but allocates nothing for most collections.
+func (p Packed) AppendEncoded(b []byte) []byte {
+	if p.shape.form() == HashType { // its page is not in the order of insertion
+		b, _ = AppendEncoded(b, p.Unpack(), 0, math.MaxInt)
+		return b
+	}
+	var e element
+	for rest := p.page; rest != ""; {
+		rest = rest.next(&e)
+		b = appendEncoded(b, e.name, e.value)
+	}
+	return b
+}
+
+func appendEncoded(b []byte, name, value string) []byte {
+	b = append(binary.AppendUvarint(b, uint64(len(name))), name...)
+	return append(binary.AppendUvarint(b, uint64(len(value))), value...)
+}
 
 func (t *tree) encodedBytes(typ Type) int { return encodedBytes(typ, t.root.count, t.root.bytes) }
 

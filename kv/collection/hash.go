@@ -1,19 +1,26 @@
 package collection
 
-import "github.com/cespare/xxhash/v2"
+import (
+	"iter"
+
+	"github.com/cespare/xxhash/v2"
+)
 
 // A Hash maps fields to values. Its positions and cursors follow the hashes of the fields. A small hash also remembers
 // an order of insertion, which [Hash.Elements] follows.
 type Hash struct {
 	table
 	deadlines *deadlines // nil unless a field expires
+	listed    bool       // see hash_listed.go; such a hash has no deadlines
 }
 
 // Type returns [HashType].
 func (*Hash) Type() Type { return HashType }
 
 // Clone returns a copy that may be changed.
-func (h *Hash) Clone() *Hash { return &Hash{table{h.clone()}, h.deadlines.derive((*tree).clone)} }
+func (h *Hash) Clone() *Hash {
+	return &Hash{table{h.clone()}, h.deadlines.derive((*tree).clone), h.listed}
+}
 
 // Len returns the number of fields.
 func (h *Hash) Len() int { return h.table.Len() - h.Expired() }
@@ -23,7 +30,19 @@ func (h *Hash) Bytes() int {
 	if d := h.deadlines; d != nil {
 		return h.table.Bytes() + d.byName.Bytes() + d.byTime.Bytes()
 	}
-	return h.table.Bytes()
+	return estimateBytes(h.root.count, h.tableBytes())
+}
+
+// At returns the field at position i. See [Hash.Indexed] for many calls.
+func (h *Hash) At(i int) (field, value string) { return h.Indexed().table.At(i) }
+
+// Backward yields the fields from a position down to the first, none if that is -1.
+func (h *Hash) Backward(from int) iter.Seq2[string, string] { return h.Indexed().table.Backward(from) }
+
+// RemoveRange removes the fields at a range of positions.
+func (h *Hash) RemoveRange(from, to int) {
+	h.makeTable()
+	h.table.RemoveRange(from, to)
 }
 
 // Freeze implements [Collection].
@@ -43,8 +62,21 @@ func (h *Hash) Get(field []byte) (value string, found bool) {
 	return h.get(field)
 }
 
+// get also returns a field that a view hides.
+func (h *Hash) get(field []byte) (value string, found bool) {
+	if h.listed {
+		return h.getListed(field)
+	}
+	return h.table.get(field)
+}
+
+func (h *Hash) holds(field []byte) bool {
+	_, found := h.get(field)
+	return found
+}
+
 // Has reports whether there is such a field.
-func (h *Hash) Has(field []byte) bool { return !h.deadlines.hides(field) && h.table.Has(field) }
+func (h *Hash) Has(field []byte) bool { return !h.deadlines.hides(field) && h.holds(field) }
 
 // Set gives a field a value without a deadline, and reports whether the field is new.
 func (h *Hash) Set(field, value []byte) (added bool) {
@@ -65,6 +97,26 @@ type PutOptions struct {
 
 // Put gives a field a value, and reports whether the field is new.
 func (h *Hash) Put(field, value []byte, o PutOptions) (added bool) {
+	return h.PutAll([][]byte{field, value}, o) > 0
+}
+
+// PutAll is [Hash.Put] for pairs of a field and a value, and counts the new fields. It copies a small hash only once.
+func (h *Hash) PutAll(pairs [][]byte, o PutOptions) (added int) {
+	if o.InOrder {
+		before := h.root.count
+		pairs = h.putListed(pairs)
+		added = h.root.count - before
+	}
+	for ; len(pairs) > 0; pairs = pairs[2:] {
+		h.makeTable()
+		if h.putInTable(pairs[0], pairs[1], o) {
+			added++
+		}
+	}
+	return added
+}
+
+func (h *Hash) putInTable(field, value []byte, o PutOptions) (added bool) {
 	if h.deadlines.hides(field) {
 		h.table.Delete(field)
 		h.removeDeadline(field)
@@ -78,6 +130,9 @@ func (h *Hash) Put(field, value []byte, o PutOptions) (added bool) {
 
 // Delete removes a field and reports whether there was one.
 func (h *Hash) Delete(field []byte) bool {
+	if h.listed {
+		return h.deleteListed(field)
+	}
 	if h.deadlines.hides(field) || !h.table.Delete(field) {
 		return false
 	}
@@ -96,7 +151,7 @@ func (h *Hash) Scan(cursor uint64, count int, visit func(field, value string)) (
 		return 0
 	}
 	if h.Expired() == 0 {
-		return h.table.Scan(cursor, count, visit)
+		return h.Indexed().table.Scan(cursor, count, visit)
 	}
 	return h.table.Scan(cursor, min(count, maxHiddenScan), func(field, value string) {
 		if !h.deadlines.hides([]byte(field)) {
@@ -110,6 +165,7 @@ const maxHiddenScan = 1024
 
 // Load implements [Collection].
 func (h *Hash) Load(field, value []byte) bool {
+	h.makeTable()
 	if h.lastRank() == 0 && h.load(field, value) {
 		return true
 	}
@@ -179,63 +235,4 @@ func (t *table) Scan(cursor uint64, count int, visit func(name, value string)) (
 		return true
 	})
 	return next
-}
-
-// The methods below are for trees that are sorted by key, and by name where keys are equal.
-
-// find returns the position that an element has or would have, and its value.
-func (t *tree) find(key uint64, name []byte) (position int, value string, found bool) {
-	n := &t.root
-	for n.branch != nil {
-		// Find the last child that does not begin after the element. The counts before it are needed anyway.
-		i := 0
-		for ; i+1 < len(n.children); i++ {
-			next := &n.children[i+1]
-			if next.key > key || (next.key == key && next.page.first().name > string(name)) {
-				break
-			}
-			position += n.children[i].count
-		}
-		n = &n.children[i]
-	}
-	var e element
-	for p := n.page; p != ""; position++ {
-		p = p.next(&e)
-		if e.key == key && e.name == string(name) {
-			return position, e.value, true
-		}
-		if e.key > key || (e.key == key && e.name > string(name)) {
-			break
-		}
-	}
-	return position, "", false
-}
-
-// put adds an element or replaces its value.
-func (t *tree) put(key uint64, name, value []byte) (old string, found bool) {
-	i, old, found := t.find(key, name)
-	if !found {
-		t.splice(i, i, pack(key, name, value))
-	} else if old != string(value) {
-		t.splice(i, i+1, pack(key, name, value))
-	}
-	return old, found
-}
-
-// putLast adds a packed element if it sorts after all others.
-func (t *tree) putLast(key uint64, name []byte, packed page) bool {
-	i, _, _ := t.find(key, name)
-	if i < t.Len() {
-		return false
-	}
-	t.splice(i, i, packed)
-	return true
-}
-
-func (t *tree) remove(key uint64, name []byte) (old string, found bool) {
-	i, old, found := t.find(key, name)
-	if found {
-		t.RemoveRange(i, i+1)
-	}
-	return old, found
 }

@@ -62,7 +62,7 @@ func (h *Hash) AsOf(now int64) *Hash {
 	view := *h.deadlines
 	view.now = now
 	view.expired, _, _ = view.byTime.find(uint64(now), nil)
-	return &Hash{h.table, &view}
+	return &Hash{table: h.table, deadlines: &view}
 }
 
 // Expired returns how many fields a view hides.
@@ -116,6 +116,7 @@ func (h *Hash) SetDeadline(field []byte, at int64) {
 		return
 	}
 	if h.deadlines == nil {
+		h.makeTable()
 		h.deadlines = new(deadlines)
 	}
 	h.deadlines.byName.put(hashOf(field), field, encodeNumber(at))
@@ -177,7 +178,7 @@ func (d *deadlines) first(n int) iter.Seq[[]byte] {
 // number of hidden fields.
 func (p Pacer) Unexpired(view *Hash) *Hash {
 	const removalCost, lookupCost = 64, 8 // relative costs, in the unit that a Pacer counts
-	rest := &Hash{table: table{tree{root: view.root}}}
+	rest := &Hash{table: table{tree{root: view.root}}, listed: view.listed}
 	if view.Expired() == 0 {
 		return rest
 	}
@@ -260,6 +261,7 @@ func (l *hashLoader) add(name, value []byte) bool {
 		return len(name) == 0
 	}
 	if l.hash.deadlines == nil {
+		l.hash.makeTable()
 		l.hash.deadlines = new(deadlines)
 	}
 	d, at := l.hash.deadlines, uint64(decodeNumber(value))

@@ -23,7 +23,7 @@ func (h *Hash) Elements(from int) iter.Seq2[string, string] {
 // each is Elements. It reports whether yield has always returned true.
 func (h *Hash) each(from int, yield func(field, value string) bool) bool {
 	h.checkRange(from, h.table.Len())
-	if h.table.Len() > MaxOrderedFields {
+	if h.listed || h.table.Len() > MaxOrderedFields {
 		return h.root.ascend(from, func(e element) bool { return yield(e.name, e.value) })
 	}
 	var few [16]element
@@ -64,13 +64,15 @@ func (h *Hash) lastRank() (last uint16) {
 // putRanked adds a field, or replaces its value and keeps its rank. It reports whether the field is new.
 func (h *Hash) putRanked(field, value []byte, inOrder bool) (added bool) {
 	e := element{key: hashOf(field)}
-	i, old, found := h.find(e.key, field)
+	var at place
+	h.seek(e.key, field, &at)
 	switch n := h.table.Len(); {
-	case found && old == string(value):
+	case at.found && at.value == string(value):
 		return false
-	case n > MaxOrderedFields:
-	case found:
-		e.rank = h.pageFrom(i).first().rank
+	case at.found || n > MaxOrderedFields:
+		e.rank = at.rank
+		h.putAt(&at, e.packedKey(), field, value)
+		return !at.found
 	case n == MaxOrderedFields:
 		h.ForgetOrder()
 	case inOrder:
@@ -79,12 +81,8 @@ func (h *Hash) putRanked(field, value []byte, inOrder bool) (added bool) {
 	default:
 		h.ForgetOrder()
 	}
-	end := i
-	if found {
-		end++
-	}
-	h.splice(i, end, pack(e.packedKey(), field, value))
-	return !found
+	h.splice(at.position, at.position, pack(e.packedKey(), field, value)) // the tree may have been rebuilt
+	return true
 }
 
 // nextRank returns a rank above all others. If the ranks are used up, it first renumbers the fields to close the gaps
@@ -99,6 +97,7 @@ func (h *Hash) nextRank() uint16 {
 
 // ForgetOrder puts the fields into the order of their hashes.
 func (h *Hash) ForgetOrder() {
+	h.makeTable()
 	if h.lastRank() == 0 {
 		return
 	}
@@ -110,9 +109,7 @@ func (h *Hash) ForgetOrder() {
 }
 
 func (h *Hash) rebuild(fields []element) {
-	if h.frozen {
-		panic("collection: a frozen collection is changed")
-	}
+	h.mustBeChangeable()
 	h.tree = Pacer(nil).buildSorted(builder{}, fields)
 }
 

@@ -13,6 +13,10 @@ type Loader struct {
 	byName  table   // the index of a sorted set
 	stream  *Stream // a stream without its tree; nil until the header is loaded
 
+	// A hash is listed until a field does not fit.
+	isListed bool
+	listing  listing
+
 	// A small hash whose fields are not sorted has an order of insertion, and is built by unsorted.
 	isUnsorted bool
 	unsorted   *Collector
@@ -20,7 +24,9 @@ type Loader struct {
 
 // Begin starts a collection of the given type, which must not be [None].
 func (l *Loader) Begin(t Type) {
+	buffer := l.listing.page[:0]
 	*l = Loader{typ: t, builder: builder{open: l.builder.open[:0], scored: t == SortedSetType}, name: l.name[:0], unsorted: l.unsorted}
+	l.isListed, l.listing.page = t == HashType, buffer
 	if t == ExpiringHashType {
 		l.hash = new(hashLoader)
 	}
@@ -31,6 +37,9 @@ func (l *Loader) Begin(t Type) {
 func (l *Loader) Add(name, value []byte) bool {
 	if l.hash != nil {
 		return l.hash.add(name, value)
+	}
+	if l.isListed {
+		return l.addListed(name, value)
 	}
 	key, ok := uint64(0), len(value) == 0 || l.typ == HashType
 	switch l.typ {
@@ -63,6 +72,30 @@ func (l *Loader) Add(name, value []byte) bool {
 	return ok
 }
 
+// addListed adds a field to a hash that is listed so far.
+func (l *Loader) addListed(name, value []byte) bool {
+	if from, _, to := findListed(l.listing.page, name); from < to {
+		return false
+	}
+	if l.listing.page == nil {
+		l.listing.page = make([]byte, 0, maxListedBytes)
+	}
+	// A table may omit a key of zero, and then has another size than a listed hash reports.
+	if hashOf(name) != 0 {
+		if longer, fits := l.listing.with(name, value); fits {
+			l.listing = longer
+			return true
+		}
+	}
+	l.isListed = false
+	var e element
+	for p := page(l.listing.page); p != ""; {
+		p = p.next(&e)
+		l.Add([]byte(e.name), []byte(e.value)) // a few distinct fields are always accepted
+	}
+	return l.Add(name, value)
+}
+
 // addUnsorted adds a field to a small hash. End finds the fields that are repeated.
 func (l *Loader) addUnsorted(name, value []byte) bool {
 	if !l.isUnsorted {
@@ -86,6 +119,11 @@ func (l *Loader) End() Collection {
 	if l.hash != nil {
 		return l.hash.end()
 	}
+	if l.isListed {
+		h := new(Hash)
+		h.setListed(page(l.listing.page), l.listing.count)
+		return h
+	}
 	if l.isUnsorted {
 		if !l.unsorted.Distinct() {
 			return nil
@@ -95,7 +133,7 @@ func (l *Loader) End() Collection {
 	t := l.builder.finish()
 	switch {
 	case l.typ == ListType:
-		return &List{t}
+		return &List{tree: t}
 	case l.typ == SetType:
 		return &Set{table{t}}
 	case l.typ == HashType:

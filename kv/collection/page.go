@@ -49,12 +49,17 @@ func packScored(name, score []byte) page {
 
 const maxHeadBytes = 2*binary.MaxVarintLen64 + keyBytes
 
-func join(head, name, value []byte) page {
+func join(head, name, value []byte) page { return joinBetween("", head, name, value, "") }
+
+// joinBetween returns a page with one element, which is given in its three parts, between two runs of elements.
+func joinBetween(before page, head, name, value []byte, after page) page {
 	var b strings.Builder
-	b.Grow(len(head) + len(name) + len(value))
+	b.Grow(len(before) + len(head) + len(name) + len(value) + len(after))
+	b.WriteString(string(before))
 	b.Write(head)
 	b.Write(name)
 	b.Write(value)
+	b.WriteString(string(after))
 	return page(b.String())
 }
 
@@ -128,6 +133,14 @@ func (p page) skip(n int) page {
 		at += head>>flagBits + valueBytes + (head&hasKey)*keyBytes
 	}
 	return p[at:]
+}
+
+// count returns the number of elements.
+func (p page) count() (n int) {
+	for ; p != ""; n++ {
+		p = p.skip(1)
+	}
+	return n
 }
 
 // detach returns a part of p in a form that does not keep the rest of p in memory.

@@ -57,8 +57,8 @@ func (z *SortedSet) Bytes() int {
 	return n
 }
 
-// keyedBytes returns the size that the pages of the score tree would have if they stored their keys. Earlier releases
-// count the size this way, and all replicas must agree on it.
+// keyedBytes returns the size that the pages of a score tree or a listed hash would have if they stored their keys.
+// Earlier releases count the size this way, and all replicas must agree on it.
 func keyedBytes(count, pageBytes int) int { return pageBytes + count*keyBytes }
 
 func (t *tree) needsIndex() bool { return keyedBytes(t.root.count, t.root.bytes) > maxUnindexedBytes }
@@ -142,8 +142,9 @@ func (z *SortedSet) Set(member []byte, score float64) (added bool) {
 	if found {
 		z.remove(scoreKey(Score(old)), member)
 	}
-	i, _, _ := z.find(scoreKey(score), member)
-	z.splice(i, i, packScored(member, value))
+	var at place
+	z.seek(scoreKey(score), member, &at)
+	z.replaceAt(&at, appendScoredHead(make([]byte, 0, maxHeadBytes), len(member)), member, value)
 	z.fitIndex()
 	return !found
 }

@@ -125,7 +125,7 @@ func (s *Stream) Header() StreamHeader { return s.header }
 
 // SetHeader replaces the header. Its LastID must not be less than the ID of an entry.
 func (s *Stream) SetHeader(h StreamHeader) {
-	s.tree.splice(0, 0, "") // panics if the stream is frozen
+	s.tree.mustBeChangeable()
 	s.header = h
 }
 

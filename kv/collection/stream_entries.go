@@ -186,7 +186,16 @@ func (b *block) hasNames(fields [][]byte) bool {
 }
 
 // encode returns an entry as it is stored in b.
-func (b *block) encode(id StreamID, fields [][]byte, ownNames bool) string {
+func (b *block) encode(id StreamID, fields [][]byte) string {
+	var w strings.Builder
+	w.Grow(StreamEntryBytes(fields))
+	b.write(&w, id, fields)
+	return w.String()
+}
+
+// write is encode into a buffer.
+func (b *block) write(w *strings.Builder, id StreamID, fields [][]byte) {
+	ownNames := !b.hasNames(fields)
 	if id.Time == b.base.Time {
 		id.Sequence -= b.base.Sequence
 	}
@@ -194,15 +203,12 @@ func (b *block) encode(id StreamID, fields [][]byte, ownNames bool) string {
 	if ownNames {
 		size, flag = size+sizedBytes(everyOtherBytes(fields)), 1
 	}
-	var w strings.Builder
-	w.Grow(3*binary.MaxVarintLen64 + size)
-	writeNumbers(&w, id.Time-b.base.Time, id.Sequence, uint64(size)<<1|flag)
+	writeNumbers(w, id.Time-b.base.Time, id.Sequence, uint64(size)<<1|flag)
 	if ownNames {
-		writeNumbers(&w, uint64(everyOtherBytes(fields)))
-		writeEveryOther(&w, fields)
+		writeNumbers(w, uint64(everyOtherBytes(fields)))
+		writeEveryOther(w, fields)
 	}
-	writeEveryOther(&w, fields[1:])
-	return w.String()
+	writeEveryOther(w, fields[1:])
 }
 
 // Add appends an entry, whose ID must be greater than the header's LastID. The fields are one or more pairs of a name
@@ -214,16 +220,16 @@ func (s *Stream) Add(id StreamID, fields [][]byte) {
 	end := s.tree.Len()
 	var b block
 	if s.length > 0 {
-		b = s.blockAt(end - 1)
+		b = s.lastBlock()
 	}
 	if s.length > 0 && b.count < MaxBlockEntries && len(b.names)+len(b.entries)+StreamEntryBytes(fields) <= MaxBlockBytes {
-		s.extendLastBlock(b, b.encode(id, fields, !b.hasNames(fields)))
+		s.extendLastBlock(b, id, fields)
 	} else {
 		s.storeTail()
 		var names strings.Builder
 		writeEveryOther(&names, fields)
 		b = block{base: id, count: 1, names: names.String()}
-		s.putBlock(end, end, b, b.encode(id, fields, false))
+		s.putBlock(end, end, b, b.encode(id, fields))
 	}
 	s.length++
 	s.header.LastID = id
@@ -231,7 +237,15 @@ func (s *Stream) Add(id StreamID, fields [][]byte) {
 }
 
 // Blocks returns the number of blocks.
-func (s *Stream) Blocks() int { return s.tree.Len() - s.position([]byte{blockKind}) }
+func (s *Stream) Blocks() int { return s.tree.Len() - s.firstBlock() }
+
+// firstBlock returns the position of the first block, or the end if there is none.
+func (s *Stream) firstBlock() int {
+	if s.tree.Len() == 0 || s.tree.root.page.first().name[0] == blockKind {
+		return 0
+	}
+	return s.position([]byte{blockKind})
+}
 
 func blockName(base StreamID) []byte {
 	return appendID(append(make([]byte, 0, 1+idBytes), blockKind), base)
@@ -295,7 +309,7 @@ func (s *Stream) EntriesByBlock() iter.Seq[[]StreamEntry] {
 func (s *Stream) Backward(from StreamID) iter.Seq[StreamEntry] {
 	return func(yield func(StreamEntry) bool) {
 		var buffer [MaxBlockEntries]StreamEntry
-		first := s.position([]byte{blockKind})
+		first := s.firstBlock()
 		for i, ok := s.findBlock(from); ok && i >= first; i-- {
 			b, entries := s.blockAt(i), buffer[:0]
 			for d := (decoder{rest: b.entries}); d.rest != ""; {
@@ -321,7 +335,7 @@ func (s *Stream) First() StreamEntry {
 // Last returns the last entry, or the zero value if there is none.
 func (s *Stream) Last() (e StreamEntry) {
 	if s.length > 0 {
-		b := s.blockAt(s.tree.Len() - 1)
+		b := s.lastBlock()
 		for d := (decoder{rest: b.entries}); d.rest != ""; {
 			e = b.next(&d)
 		}
@@ -393,8 +407,11 @@ func (s *Stream) Trim(t StreamTrim, p Pacer) (removed int) {
 	if s.length <= t.MaxLength && t.MinID == (StreamID{}) {
 		return 0
 	}
-	from := s.position([]byte{blockKind})
-	boundary, _ := s.findBlock(t.MinID)
+	from := s.firstBlock()
+	boundary := -1 // the block in which MinID falls
+	if t.MinID != (StreamID{}) {
+		boundary, _ = s.findBlock(t.MinID)
+	}
 	to, rest := from, block{}
 	for ; to < s.tree.Len(); to++ {
 		b := s.blockAt(to)

@@ -10,30 +10,47 @@ type tail struct {
 	entries string
 	// buffer begins with the bytes of the field entries. Earlier versions of the stream share it, so it is only
 	// appended to. It may be nil.
-	buffer     *strings.Builder
+	buffer     *tailBuffer
 	addedBytes int // how much the block's page will grow when the tail is stored
 }
 
-// minTailStreamBytes is the size from which a stream gets a tail. The buffer would be a large part of a smaller stream.
-const minTailStreamBytes = 16 * MaxBlockBytes
+// A tailBuffer collects the entries of one block. It also holds the parts of the block that never change, so that adding an
+// entry need not read the tree.
+type tailBuffer struct {
+	strings.Builder
+	base  StreamID
+	names string
+}
 
-// extendLastBlock adds an encoded entry to b, which is the last block and has room for it.
-func (s *Stream) extendLastBlock(b block, entry string) {
+// minTailStreamBytes is the size from which a stream gets a tail. The buffer would be a large part of a smaller stream.
+const minTailStreamBytes = 4 * MaxBlockBytes
+
+// lastBlock returns the last block of a stream that has entries.
+func (s *Stream) lastBlock() block {
+	if t := &s.tail; t.buffer != nil {
+		return block{t.buffer.base, t.count, t.buffer.names, t.entries}
+	}
+	return s.blockAt(s.tree.Len() - 1)
+}
+
+// extendLastBlock adds an entry to b, which is the last block and has room for it.
+func (s *Stream) extendLastBlock(b block, id StreamID, fields [][]byte) {
 	b.count++
 	if s.pageBytes() < minTailStreamBytes {
-		s.putBlock(s.tree.Len()-1, s.tree.Len(), b, entry)
+		s.putBlock(s.tree.Len()-1, s.tree.Len(), b, b.encode(id, fields))
 		return
 	}
-	s.tree.splice(0, 0, "") // panics if the stream is frozen
-	t := &s.tail
+	s.tree.mustBeChangeable()
+	t, before := &s.tail, b.valueBytes()
 	if t.buffer == nil || t.buffer.Len() != len(b.entries) { // a command that was rolled back has appended to it
-		t.buffer = new(strings.Builder)
+		t.buffer = &tailBuffer{base: b.base, names: b.names}
 		t.buffer.Grow(MaxBlockBytes)
 		t.buffer.WriteString(b.entries)
 	}
-	t.buffer.WriteString(entry)
-	t.count, t.entries = b.count, t.buffer.String()
-	t.addedBytes += sizedBytes(b.valueBytes()+len(entry)) - sizedBytes(b.valueBytes())
+	b.write(&t.buffer.Builder, id, fields)
+	b.entries = t.buffer.String()
+	t.count, t.entries = b.count, b.entries
+	t.addedBytes += sizedBytes(b.valueBytes()) - sizedBytes(before)
 }
 
 // storeTail moves the tail into the tree. It is called before another block follows the last block.

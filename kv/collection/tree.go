@@ -76,13 +76,19 @@ func (t *tree) At(i int) (name, value string) {
 
 // pageFrom returns the element at position i and the rest of its page.
 func (t *tree) pageFrom(i int) page {
+	leaf, within := t.leafAt(i)
+	return leaf.page.skip(within)
+}
+
+// leafAt returns the leaf that holds position i, and the position within that leaf.
+func (t *tree) leafAt(i int) (leaf *node, within int) {
 	t.checkRange(i, i+1)
 	n := &t.root
 	for n.branch != nil {
 		child, within := locate(n.children, i)
 		n, i = &n.children[child], within
 	}
-	return n.page.skip(i)
+	return n, i
 }
 
 // Elements yields the elements from a position on, none if that is Len.
@@ -104,9 +110,17 @@ func (t *tree) Backward(from int) iter.Seq2[string, string] {
 // RemoveRange removes the elements at a range of positions, in O(log n) however many they are.
 func (t *tree) RemoveRange(from, to int) { t.splice(from, to, "") }
 
-func (t *tree) checkRange(from, to int) {
-	if from < 0 || from > to || to > t.Len() {
-		panic(fmt.Sprintf("collection: range [%d, %d) of %d elements", from, to, t.Len()))
+func (t *tree) checkRange(from, to int) { checkRange(from, to, t.Len()) }
+
+func checkRange(from, to, elements int) {
+	if from < 0 || from > to || to > elements {
+		panic(fmt.Sprintf("collection: range [%d, %d) of %d elements", from, to, elements))
+	}
+}
+
+func (t *tree) mustBeChangeable() {
+	if t.frozen {
+		panic("collection: a frozen collection is changed")
 	}
 }
 
@@ -162,12 +176,9 @@ func (n *node) descend(from int, yield func(name, value string) bool) bool {
 	return true
 }
 
-// splice replaces a range of positions with add, which is one element or none. Every change of
-// a tree is a splice.
+// splice replaces a range of positions with add, which may be empty and must fit into one leaf.
 func (t *tree) splice(from, to int, add page) {
-	if t.frozen {
-		panic("collection: a frozen collection is changed")
-	}
+	t.mustBeChangeable()
 	t.checkRange(from, to)
 	if (from == to && add == "") || t.spliceInLeaf(from, to, add) {
 		return
@@ -239,19 +250,19 @@ func (t *tree) appendBranch(row []node, b *branch) []node {
 }
 
 // spliceLeaf is spliceChild for a leaf. A page that overflows is cut on both sides of the new
-// element, so that pushing at either end leaves full pages behind.
+// elements, so that pushing at either end leaves full pages behind.
 func spliceLeaf(row []node, i, from, to int, add page) []node {
-	p, kept := row[i].page, row[i].count-to
+	p, added, kept := row[i].page, add.count(), row[i].count-to
 	var rest page
 	if from < row[i].count { // otherwise the element is appended, and the page need not be decoded
 		rest = p.skip(from)
 	}
 	before, after := p[:len(p)-len(rest)], rest.skip(to-from)
-	if count := from + min(len(add), 1) + kept; fitsPage(count, len(before)+len(add)+len(after)) {
+	if count := from + added + kept; fitsPage(count, len(before)+len(add)+len(after)) {
 		row[i] = leaf(before+add+after, count)
 		return row
 	}
-	row[i] = leaf(add, 1)
+	row[i] = leaf(add, added)
 	if after != "" {
 		row = slices.Insert(row, i+1, leaf(p.detach(after), kept))
 	}

@@ -78,11 +78,11 @@ func (t *tree) successor(u *Undo) tree {
 	return tree{root: t.root, owner: t.owner}
 }
 
-func (l *List) edit(u *Undo) *List { return &List{l.successor(u)} }
+func (l *List) edit(u *Undo) *List { return l.withTree(l.successor(u)) }
 func (s *Set) edit(u *Undo) *Set   { return &Set{table{s.successor(u)}} }
 
 func (h *Hash) edit(u *Undo) *Hash {
-	return &Hash{table{h.successor(u)}, h.deadlines.derive(func(t *tree) tree { return t.successor(u) })}
+	return &Hash{table{h.successor(u)}, h.deadlines.derive(func(t *tree) tree { return t.successor(u) }), h.listed}
 }
 
 func (z *SortedSet) edit(u *Undo) *SortedSet {
@@ -121,6 +121,9 @@ func (u *Undo) saveChild(b *branch, i int) bool {
 	u.children = append(u.children, savedChild{&b.children[i], b.children[i]})
 	return true
 }
+
+// hasRoomFor reports whether n more children can be saved. A nil Undo saves nothing, and always has room.
+func (u *Undo) hasRoomFor(n int) bool { return u == nil || len(u.children)+n <= maxSavedChildren }
 
 // Mark returns a position for Rollback, which is zero if nothing is saved. It must not be taken between an [Edit] and the
 // changes of its result.

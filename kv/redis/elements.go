@@ -229,6 +229,9 @@ func randomElements[T any, P indexed[T]](option string, writeValue valueWriter) 
 			c.require(max(count, -count) <= math.MaxInt64/2, outOfRange)
 		}
 		found := P(findWhole[T](c, c.args[1]))
+		if hash, ok := any(found).(*collection.Hash); ok {
+			found = any(hash.Indexed()).(P)
+		}
 		positions := c.sample(found.Len(), count)
 		if withValues {
 			c.out.Pairs(len(positions))

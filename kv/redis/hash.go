@@ -46,39 +46,41 @@ var hashCommands = []*Command{
 		Usage: "key cursor [MATCH pattern] [COUNT count] [NOVALUES]", Summary: "Iterates over a hash."},
 }
 
-// field returns the value of the field that the arguments "key field" name, or a default.
-func (c *call) field(absent string) (value string, found bool) {
+// field returns the value of the field that the arguments "key field" name, or a default, and its hash.
+func (c *call) field(absent string) (hash *collection.Hash, value string, found bool) {
 	c.chargeLookup(len(c.args[2]))
-	if value, found = find[collection.Hash](c, c.args[1]).Get(c.args[2]); !found {
+	hash = find[collection.Hash](c, c.args[1])
+	if value, found = hash.Get(c.args[2]); !found {
 		value = absent
 	}
-	return value, found
+	return hash, value, found
 }
 
-// putField gives a field a value, and reports whether the field is new.
-func (c *call) putField(hash *collection.Hash, field, value []byte, keepTTL bool) (added bool) {
-	return hash.Put(field, value, collection.PutOptions{KeepDeadline: keepTTL, InOrder: c.env.Level >= standaloneLevel})
+func (c *call) putOptions(keepTTL bool) collection.PutOptions {
+	return collection.PutOptions{KeepDeadline: keepTTL, InOrder: c.env.Level >= standaloneLevel}
 }
 
 // setFields stores pairs of a field and a value at the command's key, and counts the new fields.
 func (c *call) setFields(pairs ...[]byte) (added int) {
 	c.requireArity(len(pairs)%2 == 0)
 	hash := collection.Edit(find[collection.Hash](c, c.args[1]), c.env.Undo)
-	for pair := range slices.Chunk(pairs, 2) {
-		c.chargeUpdate(len(pair[0]) + len(pair[1]))
-		if c.putField(hash, pair[0], pair[1], false) {
-			added++
+	const atOnce = 32 // a long command can be suspended between these runs of pairs
+	for run := range slices.Chunk(pairs, 2*atOnce) {
+		for pair := range slices.Chunk(run, 2) {
+			c.chargeUpdate(len(pair[0]) + len(pair[1]))
 		}
+		added += hash.PutAll(run, c.putOptions(false))
 	}
 	c.update(c.args[1], hash, "hset")
 	return added
 }
 
-// updateField stores a value for the arguments "key field", and keeps the TTL of the field.
-func (c *call) updateField(value []byte) {
-	hash := collection.Edit(find[collection.Hash](c, c.args[1]), c.env.Undo)
+// updateField stores a value for the arguments "key field", and keeps the TTL of the field. It overwrites hash.
+func (c *call) updateField(hash *collection.Hash, value []byte) {
+	c.charge(lookupSteps) // replicas count a second lookup of the key
+	hash = collection.Edit(hash, c.env.Undo)
 	c.chargeUpdate(len(c.args[2]) + len(value))
-	c.putField(hash, c.args[2], value, true)
+	hash.Put(c.args[2], value, c.putOptions(true))
 	c.update(c.args[1], hash, c.command.Name)
 }
 
@@ -90,7 +92,7 @@ func hmset(c *call) {
 }
 
 func hsetnx(c *call) {
-	if _, found := c.field(""); found {
+	if _, _, found := c.field(""); found {
 		c.out.Count(0)
 		return
 	}
@@ -122,7 +124,7 @@ func hmget(c *call) {
 }
 
 func hstrlen(c *call) {
-	value, _ := c.field("")
+	_, value, _ := c.field("")
 	c.out.Count(len(value))
 }
 
@@ -153,20 +155,20 @@ func hvals(c *call) {
 
 func hincrby(c *call) {
 	increment := c.integer(c.args[3])
-	value, _ := c.field("0")
+	hash, value, _ := c.field("0")
 	n, ok := ParseInt(value)
 	c.require(ok, fieldNotAnInteger)
 	sum := n + increment
 	c.require((sum < n) == (increment < 0), Overflow)
-	c.updateField(strconv.AppendInt(nil, sum, 10))
+	c.updateField(hash, strconv.AppendInt(make([]byte, 0, len("-9223372036854775808")), sum, 10))
 	c.out.Integer(sum)
 }
 
 func hincrbyfloat(c *call) {
 	increment := c.longDouble(string(c.args[3]), NotAFloat)
 	c.require(!increment.IsInf(), incrementNotFinite)
-	value, _ := c.field("0")
+	hash, value, _ := c.field("0")
 	sum := c.addLongDoubles(c.longDouble(value, fieldNotAFloat), increment)
-	c.updateField(sum)
+	c.updateField(hash, sum)
 	c.out.Bulk(sum)
 }

@@ -80,7 +80,7 @@ func hsetex(c *call) {
 	}
 	for pair := range slices.Chunk(a.fields, 2) {
 		c.chargeUpdate(len(pair[0]) + len(pair[1]))
-		c.putField(hash, pair[0], pair[1], a.noTime)
+		hash.Put(pair[0], pair[1], c.putOptions(a.noTime))
 	}
 	c.update(key, hash, "hset")
 	if a.expires {

@@ -117,9 +117,12 @@ func (s side) take(c *call, key []byte, list *collection.List, n int) {
 		left--
 		return left > 0
 	}
-	if s == right { // unlike walk, these direct calls allocate nothing
+	switch { // unlike walk, these direct calls allocate nothing
+	case n == 1:
+		reply(list.At(from))
+	case s == right:
 		list.Backward(list.Len() - 1)(reply)
-	} else {
+	default:
 		list.Elements(0)(reply)
 	}
 	rest := collection.Edit(list, c.env.Undo)
@@ -310,7 +313,7 @@ func linsert(c *call) {
 			i++
 		}
 		c.chargeUpdate(len(c.args[4]))
-		longer := list.Clone()
+		longer := collection.Edit(list, c.env.Undo) // the search ends here
 		longer.Insert(i, c.args[4])
 		c.update(c.args[1], longer, "linsert")
 		c.out.Count(longer.Len())
@@ -322,7 +325,11 @@ func linsert(c *call) {
 func lrem(c *call) {
 	count := c.integer(c.args[2])
 	list := find[collection.List](c, c.args[1])
-	from, rest, removed := side(count < 0), list.Clone(), 0
+	from, undo, removed := side(count < 0), c.env.Undo, 0
+	if max(count, -count) != 1 {
+		undo = nil // the search continues after a removal, so the list must not be overwritten
+	}
+	rest := collection.Edit(list, undo)
 	for i := range from.search(c, list, c.args[3], list.Len()) {
 		if from == left {
 			i -= removed

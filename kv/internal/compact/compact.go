@@ -28,3 +28,10 @@ func (b Bytes) Slice() []byte { return unsafe.Slice(b.data, b.capacity)[:b.lengt
 
 // Len returns the length of the slice.
 func (b Bytes) Len() int { return int(b.length) }
+
+// Carrying returns an empty slice that carries a string of less than 2 GiB in place of its spare capacity. Nothing must be
+// appended to it.
+func Carrying(s string) Bytes { return Of(unsafe.Slice(unsafe.StringData(s), len(s))[:0]) }
+
+// Carried returns the string that was passed to [Carrying].
+func (b Bytes) Carried() string { return unsafe.String(b.data, b.capacity) }

@@ -36,6 +36,9 @@ func (t *Table) prefetchRecords(ids []recordID, valueBytes int) (sum byte) {
 			sum += r.Key[0]
 		}
 		last := r.Value.last.Slice()
+		if len(last) == 0 {
+			last = last[:cap(last)] // the page of a packed collection
+		}
 		for i := 0; i < min(len(last), valueBytes); i += cacheLineBytes {
 			sum += last[i]
 		}

@@ -30,7 +30,7 @@ func (t *Table) Preserved() Preserved {
 // copiedByChange returns about how much of a large value a change copies, and zero for any other value.
 func (v *Value) copiedByChange() int {
 	switch {
-	case v.body == nil || v.body.large == nil:
+	case v.body == nil:
 		return 0
 	case v.body.collection != nil:
 		return nodeBytes

@@ -17,7 +17,7 @@ const ChunkBytes = 64 << 10
 // chunks or appends to them. So a chunk can still be read up to the length it had, for example by a snapshot.
 type Value struct {
 	body *body         // nil for a string of one chunk
-	last compact.Bytes // the last chunk, empty only if the string is; it may have room for more
+	last compact.Bytes // the last chunk, empty only if the string is; it may have room for more. See also packedBodies.
 }
 
 // zeros is the chunk that all gaps share.
@@ -25,28 +25,27 @@ var zeros [ChunkBytes]byte
 
 // A body holds the fields that most values do not need.
 type body struct {
-	packed collection.Packed // a small collection
-	*large                   // nil in that case
+	typ   collection.Type  // None for a string
+	shape collection.Shape // zero unless the collection is packed
+
+	full [][]byte // all chunks of a string but the last, ChunkBytes each
+
+	// A collection that cannot be packed.
+	collection          collection.Collection // sealed
+	fields              fieldDeadlines        // for a hash
+	bytes, encodedBytes int                   // its sizes, which a table needs several times for each change
 }
 
-// A large is a string of several chunks, or a collection that cannot be packed.
-type large struct {
-	full       [][]byte              // all chunks but the last, ChunkBytes each
-	collection collection.Collection // sealed; nil for a string
-	fields     fieldDeadlines        // for a hash
-}
+// packedBodies holds the body that all packed collections of a shape share. Their values carry the page in place of a last
+// chunk, so a small collection takes one allocation, as a short string does.
+var packedBodies = func() (bodies [collection.Shapes]body) {
+	for shape := range collection.Shapes {
+		bodies[shape] = body{typ: shape.With("").Type(), shape: shape}
+	}
+	return bodies
+}()
 
-// largeBody allocates a body together with its large part.
-func largeBody(l large) *body {
-	both := &struct {
-		body
-		rest large
-	}{rest: l}
-	both.large = &both.rest
-	return &both.body
-}
-
-func chunksBody(full [][]byte) *body { return largeBody(large{full: full}) }
+func chunksBody(full [][]byte) *body { return &body{full: full} }
 
 // ChunkValue returns the string of one chunk, which it keeps.
 func ChunkValue(chunk []byte) Value { return Value{last: compact.Of(chunk)} }
@@ -55,12 +54,22 @@ func ChunkValue(chunk []byte) Value { return Value{last: compact.Of(chunk)} }
 func CollectionValue(c collection.Collection) Value {
 	collection.Seal(c)
 	if packed, ok := collection.Pack(c); ok {
-		return Value{body: &body{packed: packed}}
+		shape, page := packed.Split()
+		return Value{&packedBodies[shape], compact.Carrying(page)}
 	}
-	if hash, ok := c.(*collection.Hash); ok {
-		return hashValue(hash)
+	b := &body{typ: c.Type(), collection: c, bytes: c.Bytes(), encodedBytes: collection.EncodedBytes(c)}
+	if h, ok := c.(*collection.Hash); ok { // it may be a view
+		b.collection, b.fields = h.AsOf(0), fieldDeadlines{h.FirstDeadline(), h.FinalDeadline()}
 	}
-	return Value{body: largeBody(large{collection: c})}
+	return Value{body: b}
+}
+
+// Packed returns the collection of v, if that is packed.
+func (v *Value) Packed() (p collection.Packed, ok bool) {
+	if v.body == nil || v.body.shape == 0 {
+		return p, false
+	}
+	return v.body.shape.With(v.last.Carried()), true
 }
 
 // fieldDeadlines summarizes a hash. Unlike the hash, it stays valid while a command overwrites the hash.
@@ -69,13 +78,8 @@ type fieldDeadlines struct {
 	final int64 // zero: some field never expires
 }
 
-// hashValue returns the value of a hash that is not packed. The hash may be a view.
-func hashValue(h *collection.Hash) Value {
-	return Value{body: largeBody(large{collection: h.AsOf(0), fields: fieldDeadlines{h.FirstDeadline(), h.FinalDeadline()}})}
-}
-
 func (v *Value) fieldDeadlines() fieldDeadlines {
-	if v.body == nil || v.body.large == nil {
+	if v.body == nil {
 		return fieldDeadlines{}
 	}
 	return v.body.fields
@@ -87,7 +91,8 @@ func (v *Value) FirstFieldDeadline() int64 { return v.fieldDeadlines().first }
 // ExpiringHash returns the hash of a value that has a [Value.FirstFieldDeadline].
 func (v *Value) ExpiringHash() *collection.Hash { return v.body.collection.(*collection.Hash) }
 
-// An Identity is equal for the values that come from one call of [CollectionValue].
+// An Identity is equal for the values that come from one call of [CollectionValue]. Packed collections of one shape also
+// share an identity.
 type Identity struct{ body *body }
 
 // Identity returns the identity of a collection's value.
@@ -98,24 +103,21 @@ func (v *Value) IsShort() bool { return v.body == nil }
 
 // Collection returns the collection, or nil for a string.
 func (v *Value) Collection() collection.Collection {
-	switch {
-	case v.body == nil:
+	if v.body == nil {
 		return nil
-	case v.body.large == nil:
-		return v.body.packed.Unpack()
+	}
+	if packed, ok := v.Packed(); ok {
+		return packed.Unpack()
 	}
 	return v.body.collection
 }
 
 // Type returns the type of the collection, or [collection.None] for a string.
 func (v *Value) Type() collection.Type {
-	switch {
-	case v.body == nil:
+	if v.body == nil {
 		return collection.None
-	case v.body.large == nil || v.body.collection == nil:
-		return v.body.packed.Type()
 	}
-	return v.body.collection.Type()
+	return v.body.typ
 }
 
 // IsCollection reports whether v is not a string.
@@ -126,18 +128,18 @@ func (v *Value) IsStream() bool { return v.Type() == collection.StreamType }
 
 // collectionBytes returns the [collection.Collection.Bytes] of a collection.
 func (v *Value) collectionBytes() int {
-	if v.body.large == nil {
-		return v.body.packed.Bytes()
+	if packed, ok := v.Packed(); ok {
+		return packed.Bytes()
 	}
-	return v.body.collection.Bytes()
+	return v.body.bytes
 }
 
 // encodedCollectionBytes returns the [collection.EncodedBytes] of a collection.
 func (v *Value) encodedCollectionBytes() int {
-	if v.body.large == nil {
-		return v.body.packed.EncodedBytes()
+	if packed, ok := v.Packed(); ok {
+		return packed.EncodedBytes()
 	}
-	return collection.EncodedBytes(v.body.collection)
+	return v.body.encodedBytes
 }
 
 // NewValue returns a value that holds a copy of b. It calls copied for each full chunk.
@@ -160,7 +162,7 @@ func (v *Value) Len() int { return v.ChunkCount()*ChunkBytes + v.last.Len() }
 
 // ChunkCount returns how many chunks there are before the last.
 func (v *Value) ChunkCount() int {
-	if v.body == nil || v.body.large == nil {
+	if v.body == nil {
 		return 0
 	}
 	return len(v.body.full)
@@ -252,7 +254,9 @@ func (v *Value) frozen() Value {
 // Clone returns a value for another key or another store. Both values share their memory until one is changed.
 func (v *Value) Clone() Value {
 	c := v.frozen()
-	c.last = compact.Of(slices.Clip(c.last.Slice())) // the unused capacity belongs to the original
+	if !c.IsCollection() {
+		c.last = compact.Of(slices.Clip(c.last.Slice())) // the unused capacity belongs to the original
+	}
 	return c
 }
 
@@ -307,7 +311,7 @@ func (v *Value) Equal(b []byte) bool {
 
 // FreezeCollection keeps later commands from changing the collection of v in place, if it has one.
 func (v *Value) FreezeCollection() {
-	if v.IsCollection() && v.body.large != nil {
+	if v.body != nil && v.body.collection != nil {
 		v.body.collection.Freeze()
 	}
 }
