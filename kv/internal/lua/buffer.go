@@ -52,10 +52,14 @@ type buffer struct {
 func (b *buffer) isShort() bool { return b.room <= len(b.short) }
 
 func (b *buffer) add(s string) {
+	if s == "" && b.m.memory <= b.m.threshold {
+		b.m.step(1) // all that grow would do
+		return
+	}
 	b.grow(len(s))
 	if !b.isShort() {
 		b.m.write(&b.long, s)
-	} else if s != "" {
+	} else {
 		copy(b.short[b.length:], s)
 	}
 	b.length += len(s)

@@ -35,7 +35,7 @@ func (m *Machine) enter(at, want int) bool {
 		m.enterClosure(f, at, want)
 		return true
 	case *builtin:
-		m.pushFrame(frame{at: at, base: at + 1, want: want})
+		m.pushFrame(nil, at, at+1, want)
 		first, held := m.top, m.held
 		f.run(call{m, at + 1, first - at - 1})
 		m.held = held
@@ -89,17 +89,18 @@ func (m *Machine) enterClosure(f *closure, at, want int) {
 		m.set(t, constant("n"), integer(len(extra)))
 		m.stack[base+f.parameters] = value{p: t}
 	}
-	m.pushFrame(frame{closure: f, at: at, base: base, want: want})
+	m.pushFrame(f, at, base, want)
 }
 
-func (m *Machine) pushFrame(f frame) {
+func (m *Machine) pushFrame(c *closure, at, base, want int) {
 	if m.depth == len(m.frames) {
 		if m.depth == maxCalls {
 			m.exhaust(ErrDepth)
 		}
 		m.frames = append(m.frames, new(frame))
 	}
-	*m.frames[m.depth] = f
+	f := m.frames[m.depth]
+	f.closure, f.at, f.base, f.pc, f.want, f.tail = c, at, base, 0, want, false
 	m.depth++
 }
 
@@ -112,6 +113,9 @@ func (m *Machine) leave(first, count int) {
 		want = count
 	}
 	m.top = f.at + want
+	if want == 0 {
+		return
+	}
 	if want == 1 && count > 0 {
 		m.stack[f.at] = m.stack[first]
 		return
@@ -154,6 +158,11 @@ func (m *Machine) execute() {
 			case opSetUpvalue:
 				*m.variable(f.closure.upvalues[in.a]) = *operand(r, k, in.b)
 				continue
+			case opGlobal:
+				f.pc, m.top = pc, f.base+f.closure.registers
+				m.step(1)
+				r[in.a] = m.global(*k[^in.b].p.(*string))
+				continue
 			case opNot:
 				r[in.a] = boolean(!operand(r, k, in.b).isTrue())
 				continue
@@ -162,7 +171,12 @@ func (m *Machine) execute() {
 				if !ok || t.meta != nil {
 					break simple
 				}
-				r[in.a] = m.get(t, *operand(r, k, in.c))
+				key := operand(r, k, in.c)
+				if slot := t.arraySlot(*key); slot != nil {
+					r[in.a] = *slot
+				} else {
+					r[in.a] = m.getEntry(t, *key)
+				}
 				continue
 			case opSetIndex:
 				t, ok := operand(r, k, in.a).p.(*table)
@@ -212,7 +226,13 @@ func (m *Machine) execute() {
 			}
 		}
 		f.pc = pc
-		m.perform(f, in)
+		if in.op == opCall && in.b != multiple {
+			at := f.base + int(in.a)
+			m.top = at + 1 + int(in.b)
+			m.enter(at, int(in.c))
+		} else {
+			m.perform(f, in)
+		}
 	}
 }
 
@@ -283,8 +303,6 @@ func (m *Machine) perform(f *frame, in *instruction) {
 			m.stack[at-1], f.pc = m.stack[at], int(in.a)
 		}
 		return
-	case opGlobal:
-		result = m.global(*k[^in.b].p.(*string))
 	case opIndex:
 		result = m.index(*operand(r, k, in.b), *operand(r, k, in.c))
 	case opMethod:
@@ -361,12 +379,13 @@ func (m *Machine) newClosure(f *frame, p *prototype) *closure {
 
 // capture returns the upvalue of a slot of the running function, which all closures share.
 func (m *Machine) capture(slot int) *upvalue {
-	i := len(m.open)
-	for ; i > 0 && m.open[i-1].slot >= slot; i-- {
-		m.steps++
-		if m.open[i-1].slot == slot {
-			return m.open[i-1]
-		}
+	open, i := m.open, len(m.open)
+	for i > 0 && open[i-1].slot >= slot {
+		i--
+	}
+	m.steps += len(open) - i
+	if i < len(open) && open[i].slot == slot {
+		return open[i]
 	}
 	m.allocate(upvalueBytes)
 	u := m.openUpvalue(slot)

@@ -24,11 +24,13 @@ func (d directive) has(flag byte) bool { return d.flags&flagBit(flag) != 0 }
 func stringFormat(c call) {
 	format, out := c.stringArg(1), buffer{m: c.Machine}
 	for arg := 1; ; {
-		literal, rest, found := strings.Cut(format, "%")
-		out.add(literal)
-		if !found {
+		end := strings.IndexByte(format, '%')
+		if end < 0 {
+			out.add(format)
 			break
 		}
+		out.add(format[:end])
+		rest := format[end+1:]
 		if byteAt(rest, 0) == '%' {
 			out.addByte('%')
 			format = rest[1:]
@@ -47,6 +49,9 @@ func stringFormat(c call) {
 
 // directive parses what follows a %, and returns the rest of the format.
 func (c call) directive(s string) (directive, string) {
+	if verb := byteAt(s, 0); isLetter(verb) {
+		return directive{precision: -1, verb: verb}, s[1:]
+	}
 	i := span(s, formatFlags, c.step)
 	if i > 5 {
 		c.fail("invalid format (repeated flags)")

@@ -69,18 +69,20 @@ func (v value) block() block {
 }
 
 // allocate counts memory, and the work of filling it, before it is allocated. It may clear the stack from m.top on.
-func (m *Machine) allocate(bytes int) { m.allocateEach(1, bytes) }
-
-func (m *Machine) allocateEach(count, bytes int) {
-	total := int64(count) * int64(bytes)
-	if total > int64(m.threshold-m.memory) {
-		m.reclaim(total)
+func (m *Machine) allocate(bytes int) {
+	if bytes > m.threshold-m.memory {
+		m.reclaim(bytes)
 	}
-	m.memory += int(total)
+	m.memory += bytes
 	if m.depth == 0 || m.frames[m.depth-1].closure == nil {
-		m.held += int(total)
+		m.held += bytes
 	}
-	m.step(1 + int(total)/(bytesPerStep/2))
+	m.step(1 + bytes/(bytesPerStep/2))
+}
+
+// allocateEach is allocate for a product that may overflow.
+func (m *Machine) allocateEach(count, bytes int) {
+	m.allocate(int(min(int64(count)*int64(bytes), math.MaxInt32)))
 }
 
 // slackPerStep is how many bytes a script may allocate for each step of a measurement before the next one is due.
@@ -89,12 +91,12 @@ const slackPerStep = 4
 
 // reclaim measures the memory in use, so that garbage no longer counts. It ends the run if the allocation still does
 // not fit.
-func (m *Machine) reclaim(bytes int64) {
-	if m.edition == FirstEdition || bytes > int64(m.maxMemory()) {
+func (m *Machine) reclaim(bytes int) {
+	if m.edition == FirstEdition || bytes > m.maxMemory() {
 		m.exhaustMemory()
 	}
 	inUse, steps := m.measure()
-	needed := inUse + int(bytes)
+	needed := inUse + bytes
 	if needed > m.maxMemory() {
 		m.exhaustMemory()
 	}

@@ -6,7 +6,7 @@ import "strings"
 // alive, which is safe only while all that the run has allocated is within the memory limit. So the first measurement
 // drops the pools, and the rest of that run leaves its objects to Go's collector. No charge depends on the pools.
 
-// The limits of the pools. Together they keep less than 100 KiB.
+// The limits of the pools. Together they keep at most about 120 KiB.
 const (
 	pooledTables    = 64
 	pooledFunctions = 128 // closures, and also upvalues

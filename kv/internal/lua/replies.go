@@ -28,7 +28,7 @@ func (m *Machine) readReply(encoded []byte) (value, []byte) {
 	case '(':
 		return m.wrap(bigNumberField, m.copyString(text)), rest
 	}
-	n, err := strconv.ParseInt(string(text), 10, 64)
+	n, err := parseReplyInteger(text)
 	switch {
 	case err != nil:
 	case kind == ':':
@@ -67,6 +67,18 @@ func (m *Machine) readReply(encoded []byte) (value, []byte) {
 		return m.wrap(setField, value{p: t}), rest
 	}
 	panic(fmt.Sprintf("lua: the host sent a reply that begins with %q", encoded[:end]))
+}
+
+// parseReplyInteger converts an integer or a length.
+func parseReplyInteger(text []byte) (n int64, err error) {
+	const safeDigits = 18
+	for i, c := range text {
+		if !isDigit(c) || i == safeDigits {
+			return strconv.ParseInt(string(text), 10, 64)
+		}
+		n = 10*n + int64(c-'0')
+	}
+	return n, nil
 }
 
 // maxReplyDepth leaves room for the array of EXEC within what readers of replies accept.

@@ -108,6 +108,11 @@ func (m *Machine) get(t *table, key value) value {
 	if slot := t.arraySlot(key); slot != nil {
 		return *slot
 	}
+	return m.getEntry(t, key)
+}
+
+// getEntry is like get, for a key that is not in the array.
+func (m *Machine) getEntry(t *table, key value) value {
 	if i := m.find(t, key); i >= 0 {
 		return t.entries[i].value
 	}
