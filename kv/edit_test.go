@@ -19,7 +19,11 @@ var collectionWrites = map[string][]string{
 		"lmpop 2 K O right count N", "lset K N M", "ltrim K N -N", "lrem K 0 M", "linsert K before M M", "sort K alpha store O",
 	},
 	"hash": {"hset K MANY M N", "hset K M M", "hsetnx K M N", "hdel K M M", "hincrby K M N", "hincrbyfloat K M N"},
-	"set":  {"sadd K MANY M", "sadd K M", "srem K M M", "spop K", "spop K N", "smove K O M", "smove K K M", "sunionstore K K O"},
+	"record": { // hashes that are small most of the time
+		"hset K N M N N", "hset K MANY N N", "hdel K N N N", "hincrby K N N", "hgetdel K fields 2 N N", "hpexpire K 100000 fields 1 N",
+		"hpersist K fields 1 N", "hsetex K fields 1 N M", "del K",
+	},
+	"set": {"sadd K MANY M", "sadd K M", "srem K M M", "spop K", "spop K N", "smove K O M", "smove K K M", "sunionstore K K O"},
 	"stream": {
 		"xadd K * MANY M M", "xadd K maxlen 2N * M M", "xtrim K maxlen N", "xgroup create K g 0 mkstream", "xgroup setid K g 0",
 		"xreadgroup group g N count N streams K O > >", "xautoclaim K g N 0 0", "xgroup delconsumer K g N", "xgroup destroy K N",
@@ -55,13 +59,13 @@ func TestEditsInPlace(t *testing.T) {
 	if testing.Short() {
 		steps = 100
 	}
-	for _, typ := range []string{"list", "hash", "set", "zset", "stream"} {
+	for _, typ := range []string{"list", "hash", "record", "set", "zset", "stream"} {
 		t.Run(typ, func(t *testing.T) {
 			r := rand.New(rand.NewPCG(1, uint64(len(typ))))
 			c, twin := newTypedClient(t), newTypedClient(t)
-			if typ == "stream" {
-				c.raise(ApplicationLevel)
-				twin.raise(ApplicationLevel)
+			if typ == "stream" || typ == "record" {
+				c.raise(Level)
+				twin.raise(Level)
 			}
 			var snapshot *Snapshot
 			var want, got []byte

@@ -1,7 +1,5 @@
 package collection
 
-import "slices"
-
 // Most hashes are small records, so a hash begins in a simpler form. A listed hash is one page that holds its fields in
 // the order of their insertion, without keys. A lookup compares names, and needs neither hashing nor sorting. The hash
 // becomes a table when it outgrows these limits or needs more than this form offers. No result depends on the form.
@@ -121,7 +119,7 @@ func (h *Hash) makeTable() {
 	if !h.listed {
 		return
 	}
-	fields := slices.Grow([]element(nil), h.root.count)
+	fields := make([]element, 0, h.root.count)
 	for name, value := range h.table.Elements(0) {
 		fields = append(fields, element{key: hashOf([]byte(name)), name: name, value: value})
 	}

@@ -73,15 +73,16 @@ const left, right side = false, true
 // walk yields the positions and elements of a list, starting at this side.
 func (s side) walk(list *collection.List) iter.Seq2[int, string] {
 	return func(yield func(int, string) bool) {
-		i, step, elements := 0, 1, list.Elements
-		if s == right {
-			i, step, elements = list.Len()-1, -1, list.Backward
-		}
-		for element := range elements(i) {
-			if !yield(i, element) {
-				return
-			}
+		i, step := 0, 1
+		visit := func(element, _ string) bool {
 			i += step
+			return yield(i-step, element)
+		}
+		if s == right { // these direct calls allocate nothing
+			i, step = list.Len()-1, -1
+			list.Backward(i)(visit)
+		} else {
+			list.Elements(i)(visit)
 		}
 	}
 }
@@ -111,19 +112,18 @@ func (s side) take(c *call, key []byte, list *collection.List, n int) {
 		return
 	}
 	c.charge(updateSteps)
-	from, left := s.start(list, n), n
-	reply := func(element, _ string) bool {
+	from := s.start(list, n)
+	if n == 1 { // a walk from the right would first find every element of the last page
+		element, _ := list.At(from)
 		c.replyElement(element)
-		left--
-		return left > 0
-	}
-	switch { // unlike walk, these direct calls allocate nothing
-	case n == 1:
-		reply(list.At(from))
-	case s == right:
-		list.Backward(list.Len() - 1)(reply)
-	default:
-		list.Elements(0)(reply)
+	} else {
+		left := n
+		for _, element := range s.walk(list) {
+			c.replyElement(element)
+			if left--; left == 0 {
+				break
+			}
+		}
 	}
 	rest := collection.Edit(list, c.env.Undo)
 	rest.RemoveRange(from, from+n)
