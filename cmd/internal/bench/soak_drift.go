@@ -25,13 +25,14 @@ func comparedQuarters(windows []SoakWindow) (early, last []SoakWindow) {
 	return windows[n : 2*n], windows[len(windows)-n:]
 }
 
-// drifts compares the medians of the windows, so that a short disturbance does not count. Disk use is a sawtooth whose
-// period may be several windows, so its peaks are compared.
-func (t Tolerances) drifts(windows []SoakWindow) (all []Drift) {
+// drifts compares the peaks of memory and disk use, because snapshots, compactions and restarts make them sawtooths that
+// span several windows. A journal may be compacted early, or only after it has grown by a generation, so disk use has
+// that much more room. For times, it compares the medians of the windows, so that a short disturbance does not count.
+func (f *Soak) drifts(windows []SoakWindow) (all []Drift) {
 	early, last := comparedQuarters(windows)
 	median := func(s spread) float64 { return s.Median }
 	peak := func(s spread) float64 { return s.Max }
-	compare := func(name string, percent int, summary func(spread) float64, of func(SoakWindow) float64) {
+	compare := func(name string, percent, slack int, summary func(spread) float64, of func(SoakWindow) float64) {
 		over := func(quarter []SoakWindow) float64 {
 			var figures []float64
 			for _, w := range quarter {
@@ -40,18 +41,18 @@ func (t Tolerances) drifts(windows []SoakWindow) (all []Drift) {
 			return summary(spreadOf(figures))
 		}
 		d := Drift{Figure: name, Early: over(early), Last: over(last)}
-		d.Limit = d.Early * float64(100+percent) / 100
+		d.Limit = d.Early*float64(100+percent)/100 + float64(slack)
 		d.Drifted = d.Last > d.Limit
 		all = append(all, d)
 	}
 	for i := range soakNodes {
-		compare(fmt.Sprintf("node %d RSS MiB", i+1), t.SpacePercent, median, func(w SoakWindow) float64 { return float64(w.Resident[i]) / mib })
+		compare(fmt.Sprintf("node %d RSS MiB", i+1), f.SpacePercent, 0, peak, func(w SoakWindow) float64 { return float64(w.Resident[i]) / mib })
 	}
 	for i := range soakNodes {
-		compare(fmt.Sprintf("node %d disk MiB", i+1), t.SpacePercent, peak, func(w SoakWindow) float64 { return float64(w.Disk[i]) / mib })
+		compare(fmt.Sprintf("node %d disk MiB", i+1), f.SpacePercent, f.Generation, peak, func(w SoakWindow) float64 { return float64(w.Disk[i]) / mib })
 	}
-	compare("p50 ms", t.LatencyPercent, median, func(w SoakWindow) float64 { return w.P50 })
-	compare("p99 ms", t.LatencyPercent, median, func(w SoakWindow) float64 { return w.P99 })
-	compare("CPU µs per command", t.CPUPercent, median, func(w SoakWindow) float64 { return w.CPU })
+	compare("p50 ms", f.LatencyPercent, 0, median, func(w SoakWindow) float64 { return w.P50 })
+	compare("p99 ms", f.LatencyPercent, 0, median, func(w SoakWindow) float64 { return w.P99 })
+	compare("CPU µs per command", f.CPUPercent, 0, median, func(w SoakWindow) float64 { return w.CPU })
 	return all
 }

@@ -20,6 +20,7 @@ func TestSoakVerdict(t *testing.T) {
 		{name: "warm-up", change: func(i int, w *SoakWindow) { w.Resident[0] = int64(min(i, 10)) * mib }},
 		{name: "within tolerance", change: func(i int, w *SoakWindow) { w.Resident[0] += int64(i) * mib / 2 }},
 		{name: "sawtooth", change: func(i int, w *SoakWindow) { w.Disk[0] = int64(i%9) * 10 * mib }},
+		{name: "late compaction", change: func(i int, w *SoakWindow) { w.Disk[1] += int64(i/39*25) * mib }},
 		{name: "one disturbance", change: func(i int, w *SoakWindow) { w.P99 += float64(i / 39 * 500) }},
 		{name: "restart", error: "CLUSTERDOWN"},
 		{name: "leak", change: func(i int, w *SoakWindow) { w.Resident[0] += int64(i) * 2 * mib }, want: "node 1 RSS"},
@@ -43,7 +44,7 @@ func TestSoakVerdict(t *testing.T) {
 		if c.error != "" {
 			load.fail(c.error, c.error)
 		}
-		f := Soak{Tolerances: Tolerances{SpacePercent: 20, LatencyPercent: 100, CPUPercent: 50}}
+		f := Soak{Generation: 8, Tolerances: Tolerances{SpacePercent: 20, LatencyPercent: 100, CPUPercent: 50}}
 		got := f.summarize(windows, &load).Failures
 		if len(got) != min(len(c.want), 1) || !strings.HasPrefix(strings.Join(got, ""), c.want) {
 			t.Errorf("%s: the failures are %q, want %q", c.name, got, c.want)

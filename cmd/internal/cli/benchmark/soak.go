@@ -29,14 +29,15 @@ that is two seconds behind skips commands, which lowers the reported rate. CPU i
 of all nodes per command. RSS and disk are the peaks of nodes 1, 2 and 3.
 
 The first quarter of the run is a warm-up. The last quarter is compared with the second: the
-peak for disk use, and the median of the windows for the other figures. A quarter must hold
-several snapshots and journal compactions, so the nodes get lower thresholds than usual, and
-a run should last at least ten minutes. Other programs on the machine affect latency.
+peaks of memory and disk use, and the median of the windows for times. Disk use may grow by
+one journal generation beyond its tolerance. A quarter should hold twelve windows and several
+journal compactions, so the nodes get lower thresholds than usual, and a run should last at
+least twelve minutes. Other programs on the machine affect latency and CPU time per command.
 
 The command fails if a figure grows by more than its tolerance, an acknowledged increment is
 lost, a node exits, or a client gets an error that a restart does not explain.`,
 		Example: `  understudy bench soak
-  understudy bench soak --duration 10m --window 15s --json
+  understudy bench soak --duration 12m --window 15s --json
   understudy bench soak --duration 12h --journal-generation 256 --snapshot-every 32`,
 		Args: cli.Exactly(0),
 		RunE: common.run(func() error { return validateSoak(&f) }, f.Measure),
@@ -46,7 +47,7 @@ lost, a node exits, or a client gets an error that a restart does not explain.`,
 	flags.DurationVar(&f.Window, "window", time.Minute, "time that each row of the report covers")
 	flags.IntVar(&f.Rate, "rate", 2000, "number of commands per second")
 	flags.IntVar(&f.SpacePercent, "space-tolerance", 20, "percentage by which memory and disk use may grow")
-	flags.IntVar(&f.LatencyPercent, "latency-tolerance", 100, "percentage by which latency may grow; raise it on a busy machine")
+	flags.IntVar(&f.LatencyPercent, "latency-tolerance", 100, "percentage by which latency may grow")
 	flags.IntVar(&f.CPUPercent, "cpu-tolerance", 100, "percentage by which CPU time per command may grow")
 	flags.IntVar(&f.Generation, "journal-generation", 32, "value of --journal-generation for the nodes, in MiB")
 	flags.IntVar(&f.Snapshots, "snapshot-every", 2, "value of --snapshot-every for the nodes, in MiB")
