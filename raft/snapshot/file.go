@@ -237,22 +237,31 @@ const namePrefix = "snapshot-"
 
 // name returns the file name of a snapshot.
 func (k key) name() string {
-	return fmt.Sprintf("%s%d-%d-%d", namePrefix, k.group, k.index, k.term)
+	var buffer [maxNameBytes]byte
+	return string(k.appendName(buffer[:0]))
+}
+
+// maxNameBytes is the length of a name with three numbers of 20 digits.
+const maxNameBytes = len(namePrefix) + 3*20 + 2
+
+func (k key) appendName(b []byte) []byte {
+	b = strconv.AppendUint(append(b, namePrefix...), uint64(k.group), 10)
+	b = strconv.AppendUint(append(b, '-'), uint64(k.index), 10)
+	return strconv.AppendUint(append(b, '-'), uint64(k.term), 10)
 }
 
 // parseName is the inverse of [key.name]. It reports whether name is a valid snapshot file name.
 func parseName(name string) (key, bool) {
 	rest, _ := strings.CutPrefix(name, namePrefix)
 	var numbers [3]uint64
-	parts := strings.Split(rest, "-")
-	if len(parts) != len(numbers) {
-		return key{}, false
-	}
-	for i, part := range parts {
-		numbers[i], _ = strconv.ParseUint(part, 10, 64)
+	for i := range numbers {
+		var digits string
+		digits, rest, _ = strings.Cut(rest, "-")
+		numbers[i], _ = strconv.ParseUint(digits, 10, 64)
 	}
 	k := key{raft.GroupID(numbers[0]), raft.Index(numbers[1]), raft.Term(numbers[2])}
-	return k, k.name() == name && k.group != 0 && k.index != 0
+	var buffer [maxNameBytes]byte
+	return k, string(k.appendName(buffer[:0])) == name && k.group != 0 && k.index != 0
 }
 
 // A read is a pending disk read of one piece.
