@@ -217,13 +217,22 @@ func (a *lane) remove(i int) waitingPacket {
 	p := a.waiting[i]
 	a.waiting[i] = a.waiting[0]
 	a.waiting[0] = waitingPacket{}
-	a.waiting, a.bytes = a.waiting[1:], a.bytes-p.size
+	a.waiting, a.bytes = withoutFirst(a.waiting), a.bytes-p.size
 	return p
+}
+
+// withoutFirst returns the rest of a queue. A queue that becomes empty keeps its last slot, so that a link that carries
+// one packet at a time allocates nothing.
+func withoutFirst[T any](queue []T) []T {
+	if len(queue) == 1 {
+		return queue[:0]
+	}
+	return queue[1:]
 }
 
 func (a *lane) acknowledge(now time.Duration) {
 	for len(a.unacknowledged) > 0 && a.unacknowledged[0].acknowledgedAt <= now {
-		a.unacknowledged = a.unacknowledged[1:]
+		a.unacknowledged = withoutFirst(a.unacknowledged)
 	}
 }
 
