@@ -55,8 +55,8 @@ func suspendMemoryProfile(t *testing.T) {
 // exact reports whether nothing that depends on real time may interrupt a run.
 func exact() bool { return Strict && os.Getenv(exactVariable) != "" }
 
-// avoidInterruptions turns off preemption, and garbage collection below a memory limit, while a test lasts. Either
-// would change the order in which goroutines run, at a moment that depends on the machine's load.
+// avoidInterruptions turns off preemption, and automatic garbage collection below a memory limit, while a test lasts.
+// Either would change the order in which goroutines run, at a moment that depends on the machine's load.
 func avoidInterruptions(t *testing.T) {
 	const memoryLimit = 1<<31 - 1
 	percent, limit := debug.SetGCPercent(-1), debug.SetMemoryLimit(memoryLimit)

@@ -51,7 +51,13 @@ type Cluster struct {
 func open(t *testing.T, r *run, rec *recording) *Cluster {
 	c := &Cluster{t: t, settings: r.settings, servers: map[actors.NodeID]*server{}, recording: rec}
 	c.preemptions = r.plan.Seed.Stream("simtest preemptions of " + r.plan.Scenario)
-	c.live = cluster.OpenAt(time.Now(), r.plan, c.tellFaults, c.recordMoves, rec.observe)
+	var observers []func(*sim.Event) // an observer of all events costs time at every step
+	if rec != nil {
+		observers = append(observers, rec.observe)
+	}
+	c.live = cluster.OpenAt(time.Now(), r.plan, observers...)
+	c.live.World().Observe(sim.KindsOf(sim.Noted), c.tellFaults)
+	c.live.World().Observe(sim.KindsOf(sim.Marked), c.recordMoves)
 	for _, n := range c.live.Servers() {
 		c.addresses = append(c.addresses, cluster.RedisAddress(ring.NodeID(n)))
 		c.replicas = append(c.replicas, cluster.ReplicaAddress(ring.NodeID(n)))
@@ -74,9 +80,7 @@ func open(t *testing.T, r *run, rec *recording) *Cluster {
 
 // tellFaults logs the faults of the cluster, interleaved with the test's own log lines.
 func (c *Cluster) tellFaults(e *sim.Event) {
-	if e.Kind == sim.Noted {
-		fmt.Fprintf(c.t.Output(), "%9.3fs  %s\n", e.At.Seconds(), manyDecimals.ReplaceAllString(e.Text, "$1"))
-	}
+	fmt.Fprintf(c.t.Output(), "%9.3fs  %s\n", e.At.Seconds(), manyDecimals.ReplaceAllString(e.Text, "$1"))
 }
 
 var manyDecimals = regexp.MustCompile(`(\.\d{3})\d+`)

@@ -30,9 +30,6 @@ func (c *Cluster) WaiterMoves(key string) (times []time.Time) {
 }
 
 func (c *Cluster) recordMoves(e *sim.Event) {
-	if e.Kind != sim.Marked || c.live == nil {
-		return
-	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	layout := c.live.Layout()

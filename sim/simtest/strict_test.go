@@ -4,9 +4,12 @@ package simtest_test
 
 import (
 	"math/rand/v2"
+	"runtime"
 	"slices"
+	"sync"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/understudy-kv/understudy/sim/simtest"
 )
@@ -60,5 +63,37 @@ func TestChanceIsTheSameAgain(t *testing.T) {
 	}
 	if !slices.Equal(drawn[0], drawn[1]) {
 		t.Errorf("two runs of a seed drew\n%x\n%x", drawn[0], drawn[1])
+	}
+}
+
+// TestCollectionsKeepTheRunTheSame runs long enough for the driver to collect garbage, while goroutines that only timers
+// wake draw random numbers.
+func TestCollectionsKeepTheRunTheSame(t *testing.T) {
+	t.Setenv("SIMTEST_EXACT", "1")
+	var drawn [2][]uint64
+	for i := range drawn {
+		simtest.Run(t, simtest.Config{}, func(t *testing.T, c *simtest.Cluster) {
+			c.Nodes() // the driver seeds the runtime when it answers
+			var before, after runtime.MemStats
+			runtime.ReadMemStats(&before)
+			var running sync.WaitGroup
+			for g := range 3 {
+				running.Go(func() {
+					time.Sleep(time.Duration(g) * time.Millisecond)
+					for range 300 {
+						time.Sleep(time.Second)
+						drawn[i] = append(drawn[i], rand.Uint64())
+					}
+				})
+			}
+			running.Wait()
+			runtime.ReadMemStats(&after)
+			if after.NumForcedGC == before.NumForcedGC {
+				t.Error("the driver collected no garbage")
+			}
+		})
+	}
+	if !slices.Equal(drawn[0], drawn[1]) {
+		t.Error("two runs of a seed drew different numbers")
 	}
 }
