@@ -91,8 +91,11 @@ func (s *Store) setBudget(c *Command, steps, room int) (scripted bool) {
 // continues with range reads that rely on the version, which a later part would not change.
 func (s *Store) runParts(c *Command) {
 	metLimit := func(r Result) bool { return r.Code == TooLarge || r.Code == OnlyRanges }
-	for _, n := range c.Parts {
+	for i, n := range c.Parts {
 		from, before := len(s.results), 0
+		if i%table.PrefetchKeys == 0 && i+1 < len(c.Parts) {
+			s.prefetch(c.Ops[from:])
+		}
 		if s.ceiling.bytes > 0 {
 			before = s.storedBytes()
 		}
