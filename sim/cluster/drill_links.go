@@ -60,7 +60,8 @@ func onSlowLinks(play func(*transfer)) func(*drill) {
 			return
 		}
 		t := &transfer{drill: d, chance: d.plan.Seed.Stream("slow link"), received: map[actors.NodeID]int{}}
-		links := []struct{ megabits, megabytes int }{{8, 9}, {8, 9}, {25, 18}, {100, 45}}
+		// The data may be one value, so it must be within the limit of 42 MiB that the smallest memory budget has.
+		links := []struct{ megabits, megabytes int }{{8, 9}, {8, 9}, {25, 18}, {100, 43}}
 		link := links[t.chance.IntN(len(links))]
 		t.perSecond, t.bytes = link.megabits*1_000_000/8, link.megabytes*1_000_000
 		t.latency = []time.Duration{0, 10 * time.Millisecond, 49 * time.Millisecond}[t.chance.IntN(3)]
