@@ -197,7 +197,7 @@ FILL = --mix fill --keys 3000000 --connections 16 --pipeline 64 --value-bytes 20
 FACTORS = 1,3,5
 BY_REDIS_BENCHMARK = bin/understudy bench --redis-server redis-server --redis-benchmark redis-benchmark $(FLAGS)
 
-AT_THE_LEADER = $(BY_REDIS_BENCHMARK) --partitions 1 --routing leader --keys 20000 --duration 2s
+AT_THE_LEADER = $(BY_REDIS_BENCHMARK) --replication-factor $(FACTORS) --partitions 1 --routing leader --keys 20000 --duration 2s
 
 everyday: build ## measure the commands of queues, locks and counters with redis-benchmark
 	$(AT_THE_LEADER) --connections 50 --value-bytes 100 --pipeline 16 --mix put,counters,hashes,push,pop,range,scores,events,limiter
@@ -210,8 +210,8 @@ $(APPS)/node_modules: $(APPS)/package-lock.json
 	cd $(APPS) && npm ci --ignore-scripts --no-audit --no-fund
 
 queues: build $(APPS)/node_modules ## measure BullMQ and Sidekiq in jobs per second; needs npm and Sidekiq, which make apps installs
-	bin/understudy bench --redis-server redis-server --partitions 1 --routing leader --connections 50 --keys 20000 \
-		--driver $(APPS)/queues/bullmq.js,$(APPS)/queues/sidekiq.rb $(FLAGS)
+	bin/understudy bench --redis-server redis-server --replication-factor $(FACTORS) --partitions 1 --routing leader \
+		--connections 50 --keys 20000 --driver $(APPS)/queues/bullmq.js,$(APPS)/queues/sidekiq.rb $(FLAGS)
 
 cross-check: build everyday ## measure GET and SET with redis-benchmark, for the replication factors FACTORS, everyday commands and queues
 	for cluster in '1 --routing leader,follower' '16 --routing any'; do for load in '1,64' '50 --pipeline 16'; do \
