@@ -102,7 +102,7 @@ func (r *Replica) startRound(l *leader) {
 	clock, closed := timeAt(r.now, r.clockOffset()), r.closeToNow(l)
 	for i := range l.followers {
 		p := &l.followers[i]
-		p.health.request(s.lastRound, r.now)
+		p.health.request(s.lastRound, r.now, r.config.ElectionTimeout)
 		held := r.log.position(p.match) // zero if it is compacted
 		r.send(Message{
 			Kind:      Heartbeat,
@@ -220,25 +220,35 @@ func (s *reads) idle() bool {
 // is damaged or has not reached its [Floor]. A heartbeat response may be delayed, and its sender may have been damaged
 // since. So a response is valid for one election timeout from when the heartbeat was sent.
 type healthLease struct {
-	round uint64        // the heartbeat round whose response is awaited; zero if none
-	sent  time.Duration // when that heartbeat was sent
-	until time.Duration // the follower counts as healthy until then
+	// awaited holds some unanswered heartbeat rounds, the oldest first. With only one, the lease would lapse between two
+	// responses whenever a round trip takes half an election timeout.
+	awaited [4]sentRound
+	count   int
+	until   time.Duration // the follower counts as healthy until then
 }
 
-// request starts waiting for the response to a round, unless an earlier round is still unanswered. In that case, a
-// response to the new round also counts for the earlier one.
-func (h *healthLease) request(round uint64, now time.Duration) {
-	if h.round == 0 {
-		h.round, h.sent = round, now
+type sentRound struct {
+	round uint64
+	at    time.Duration
+}
+
+// request starts waiting for the response to a round, unless a recent round or too many rounds are still unanswered. In
+// that case, a response to the new round counts for an earlier one.
+func (h *healthLease) request(round uint64, now, electionTimeout time.Duration) {
+	interval := electionTimeout / time.Duration(len(h.awaited))
+	if h.count == 0 || (h.count < len(h.awaited) && now >= h.awaited[h.count-1].at+interval) {
+		h.awaited[h.count] = sentRound{round, now}
+		h.count++
 	}
 }
 
 // renew updates the lease from the heartbeat response m.
 func (h *healthLease) renew(m Message, electionTimeout time.Duration) {
-	switch {
-	case m.Abstains:
+	if m.Abstains {
 		*h = healthLease{}
-	case h.round != 0 && m.Round >= h.round:
-		h.round, h.until = 0, h.sent+electionTimeout
+	}
+	for h.count > 0 && m.Round >= h.awaited[0].round {
+		h.until = h.awaited[0].at + electionTimeout
+		h.count = copy(h.awaited[:], h.awaited[1:h.count])
 	}
 }
