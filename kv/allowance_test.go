@@ -3,6 +3,7 @@ package kv
 import (
 	"bytes"
 	"fmt"
+	"math"
 	"strings"
 	"testing"
 
@@ -50,6 +51,17 @@ var heavyCommands = map[string][]Op{
 	"a script's writes": {scriptOp("for i = 1, 500 do redis.call('SET', 'key' .. i, string.rep('x', 100)) end")},
 	"a script's reads":  {scriptOp("redis.call('INCR', 'counter') return #redis.pcall('GET', 'string')")},
 	"a script's calls":  {scriptOp("redis.call('INCR', 'counter') return redis.pcall('SUNIONSTORE', 'copy', 'set')")},
+}
+
+func TestOffsetBeyondAnyStringIsNotALackOfMemory(t *testing.T) {
+	for _, offset := range []int64{MaxLongBytes, math.MaxInt64} {
+		s, unlimited := newCappedStore(Level), newCappedStore(Level)
+		command := s.encode(Command{Ops: []Op{{Kind: Overwrite, Key: []byte("k"), Offset: offset, Value: []byte("x"), Long: true}}})
+		unlimited.stamp = s.stamp
+		if got, want := s.apply(s.WithAllowance(command, 0, largeAllowance)), unlimited.apply(command); !bytes.Equal(got, want) {
+			t.Errorf("at offset %d, the reply is %q, want %q", offset, got, want)
+		}
+	}
 }
 
 func TestCommandBeyondItsFirstAllowanceRunsAgain(t *testing.T) {

@@ -475,7 +475,7 @@ func (s *Store) add(o *Op, old *table.Record) Result {
 // writeAt runs an Append or an Overwrite.
 func (s *Store) writeAt(o *Op, old *table.Record, offset int64) Result {
 	size, ok := s.overwrite(o.Key, old, offset, o.Value, o.maxValueBytes())
-	if !ok && s.env.PaddingAllowed && offset+int64(len(o.Value)) <= int64(o.maxValueBytes()) {
+	if !ok && s.env.PaddingAllowed && offset <= int64(o.maxValueBytes()-len(o.Value)) {
 		s.env.OverAllowance = true
 		return Result{Code: TooLarge, Number: overAllowance}
 	}
