@@ -99,7 +99,7 @@ func (d *doubleRead) partsDone() {
 	switch c, bytes := d.call, d.lackingBytes(); {
 	case bytes == 0:
 		d.check()
-	case c.isBatch():
+	case c.isBatch(), c.kind == partOfRead: // a part is divided again if its keys have moved apart
 		c.fanOut = nil
 		c.actor.handleTooLong(c, bytes)
 	default:
