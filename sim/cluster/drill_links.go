@@ -60,8 +60,7 @@ func onSlowLinks(play func(*transfer)) func(*drill) {
 			return
 		}
 		t := &transfer{drill: d, chance: d.plan.Seed.Stream("slow link"), received: map[actors.NodeID]int{}}
-		// The data may be one value, so it must be within the limit of 42 MiB that the smallest memory budget has.
-		links := []struct{ megabits, megabytes int }{{8, 9}, {8, 9}, {25, 18}, {100, 43}}
+		links := []struct{ megabits, megabytes int }{{8, 9}, {8, 9}, {25, 18}, {100, 45}}
 		link := links[t.chance.IntN(len(links))]
 		t.perSecond, t.bytes = link.megabits*1_000_000/8, link.megabytes*1_000_000
 		t.latency = []time.Duration{0, 10 * time.Millisecond, 49 * time.Millisecond}[t.chance.IntN(3)]
@@ -239,7 +238,14 @@ func (t *transfer) burstInParallel() {
 
 // burstOfLongValues writes one value that travels in pieces, or values that are just too short to be split.
 func (t *transfer) burstOfLongValues() {
-	t.burst(t.writes([]int{t.bytes, 3_000_000}[t.chance.IntN(2)]))
+	size := 3_000_000
+	if t.chance.IntN(2) == 0 {
+		if t.settings().MemoryBudget == smallestBudget { // it refuses a command of more than 42 MiB
+			t.bytes = min(t.bytes, 43_000_000)
+		}
+		size = t.bytes
+	}
+	t.burst(t.writes(size))
 }
 
 // catchUp restarts a follower that has missed the data. The plan's sizes decide whether it needs a snapshot.
