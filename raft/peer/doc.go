@@ -57,7 +57,8 @@
 //
 // Peer.runRead runs a read from forBacklog, forSlowTurn, forUnlock or forMemory. A long read runs as a [Job].
 // The answer is NotLeader if a read meets a lock or an expired key at a follower, if a linearizable read needs
-// the clock of a replica that no longer leads, or if the replica stops. The outcome of a read is never Unknown.
+// the clock of a replica that no longer leads, or if the replica stops. A follower also answers NotLeader to a session read
+// that waits for its entries while a job has run for noticeInterval. The outcome of a read is never Unknown.
 //
 // A direct read, which [Peer.Answer] serves between two turns, has no stages: it is answered at once or declined.
 //

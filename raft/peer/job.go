@@ -99,6 +99,7 @@ func (p *Peer) sendNotices(ctx actors.Context) {
 		return
 	}
 	j.nextNotice = p.input.Now + noticeInterval
+	p.redirectDelayedReads(ctx)
 	for _, c := range p.commands.logged {
 		c.client.SendWorking(ctx, p.status.Leader)
 	}
@@ -106,5 +107,22 @@ func (p *Peer) sendNotices(ctx actors.Context) {
 		if p.leadingTerm() != 0 || r.inSession() {
 			r.client.SendWorking(ctx, p.status.Leader)
 		}
+	}
+}
+
+// redirectDelayedReads sends the session reads that wait for a follower's entries to the leader. This follower may be
+// much slower than the other replicas, and notices would keep the clients here until it has caught up.
+func (p *Peer) redirectDelayedReads(ctx actors.Context) {
+	isFollower := p.leadingTerm() == 0 && p.status.Leader != 0
+	if !isFollower || len(p.backlog.entries) == 0 {
+		return
+	}
+	for _, reason := range []waitReason{forClosedStamp, forBacklog, forSlowTurn} {
+		p.reads.removeIf(reason, func(r *read) bool {
+			if r.inSession() {
+				p.redirectSessionRead(ctx, r)
+			}
+			return r.inSession()
+		})
 	}
 }

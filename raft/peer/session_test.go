@@ -1,6 +1,7 @@
 package peer_test
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -47,6 +48,20 @@ func TestSessionReadWaitsForFollowersBacklog(t *testing.T) {
 	m.mayEnd = true
 	s.turn()
 	s.expectResponses("1 Done quick")
+}
+
+func TestSlowFollowerRedirectsSessionReads(t *testing.T) {
+	s := startWith(t, raft.State{}, func(c *peer.Config) { c.Machine = &directTape{} }, 1, 2, 3)
+	s.follow(1)
+	s.turn(from(2, raft.Message{Kind: raft.AppendEntries, Term: 1, Index: 1, LogTerm: 1, Commit: 2, Entries: []raft.Entry{word(2, 1, "long")}}))
+	s.saved()
+	s.turn(inPieces(sessionQuery(1, 1)), inPieces(sessionQuery(2, raft.Stamp(time.Hour))))
+	s.expectResponses()
+	s.Time += 100 * time.Millisecond
+	s.turn()
+	got := responses(s.take())
+	slices.Sort(got)
+	expect(t, "behind a long entry", got, "1 NotLeader ", "2 NotLeader ")
 }
 
 // An earlySessionTape knows session reads, but its log has not enabled them.
