@@ -10,6 +10,7 @@ import (
 // A layoutPeriod is the time during which one layout was the newest.
 type layoutPeriod struct {
 	layout      ring.Layout
+	began       time.Time
 	waiterMoves []time.Time
 }
 
@@ -29,12 +30,24 @@ func (c *Cluster) WaiterMoves(key string) (times []time.Time) {
 	return times
 }
 
+// KeyMoves returns the approximate times at which a key or a shard channel has moved to another partition.
+func (c *Cluster) KeyMoves(key string) (times []time.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for i := 1; i < len(c.layouts); i++ {
+		if c.layouts[i].layout.Locate([]byte(key)) != c.layouts[i-1].layout.Locate([]byte(key)) {
+			times = append(times, c.layouts[i].began)
+		}
+	}
+	return times
+}
+
 func (c *Cluster) recordMoves(e *sim.Event) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	layout := c.live.Layout()
 	if len(c.layouts) == 0 || c.layouts[len(c.layouts)-1].layout != layout {
-		c.layouts = append(c.layouts, layoutPeriod{layout: layout})
+		c.layouts = append(c.layouts, layoutPeriod{layout: layout, began: time.Now()})
 	}
 	if e.Text == "client/waiter-moved" {
 		period := &c.layouts[len(c.layouts)-1]

@@ -52,6 +52,8 @@ type Config struct {
 	Refusals func() map[string][]Period
 	// WaiterMoves, unless nil, returns the times at which a blocked command may have followed a key to another partition.
 	WaiterMoves func(key string) []time.Time
+	// KeyMoves, unless nil, returns the approximate times at which a key or a shard channel has moved to another partition.
+	KeyMoves func(key string) []time.Time
 	// Observe, unless nil, receives every call when it ends. It is not called concurrently, and must not block.
 	Observe func(Call)
 }

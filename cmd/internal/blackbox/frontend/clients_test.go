@@ -78,7 +78,7 @@ func runClients(t *testing.T, c *simtest.Cluster, p plan.Plan) {
 	config := blackbox.Config{
 		Cluster: simulated{c}, GoClient: c.Client, Seed: blackbox.SeedOf(p), Duration: p.Duration, Healed: healed,
 		Pause: max(p.Duration, time.Second) / operationsPerClient, Bursts: blackbox.BurstsOf(p), Conditions: blackbox.ConditionsOf(p),
-		WaiterMoves: c.WaiterMoves, Faults: func() driver.Faults { return faultsOf(c, p) },
+		WaiterMoves: c.WaiterMoves, KeyMoves: c.KeyMoves, Faults: func() driver.Faults { return faultsOf(c, p) },
 		Refusals: func() map[string][]driver.Period { return refusalsOf(c) },
 		Observe: func(call driver.Call) {
 			fmt.Fprintln(trace, call.Client, call.Command, int64(call.Began), int64(call.Ended), uint8(call.Outcome))

@@ -46,12 +46,27 @@ func Run(w *driver.Workload) {
 	w.Join()
 	w.Spawn(driver.Options{}, func(c *driver.Client) {
 		if p.readLists(c) {
+			p.history.Moves = p.readMoves(c)
 			w.Fail(delivery.Check(&p.history)...)
 		}
 	})
 	w.Join()
 	received := func(s *delivery.Subscriber) bool { return len(s.Deliveries) > 0 }
 	w.Require(slices.ContainsFunc(p.history.Subscribers, received), "no message was received")
+}
+
+// readMoves returns the times at which the shard channels have moved.
+func (p *pubsub) readMoves(c *driver.Client) map[delivery.Topic][]time.Duration {
+	moves := map[delivery.Topic][]time.Duration{}
+	for _, target := range p.targets {
+		if target.Kind != delivery.Shard || c.KeyMoves == nil {
+			continue
+		}
+		for _, at := range c.KeyMoves(target.Name) {
+			moves[target] = append(moves[target], at.Sub(c.Start))
+		}
+	}
+	return moves
 }
 
 // A publication is a group of commands that publishes, together with its record.

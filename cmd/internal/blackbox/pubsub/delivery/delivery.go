@@ -138,6 +138,8 @@ type History struct {
 	Counts      []Count
 	// Lists holds the final content of each list in [Command.Keys], read after all subscribers had closed.
 	Lists map[string][]int
+	// Moves holds the times at which each shard channel has moved to another partition.
+	Moves map[Topic][]time.Duration
 	// Calm is set if the run had no faults.
 	Calm bool
 }
@@ -188,13 +190,28 @@ func Check(h *History) []check.Violation {
 		for _, missing := range h.missing(in, s.Settled) {
 			c.fail(Complete, s.Closed, "%s stayed connected, but never received %s", s.Name, missing)
 		}
-		if h.Calm && s.Dropped {
+		if h.Calm && s.Dropped && !h.closedByMove(s) {
 			c.fail(Connected, s.Closed, "%s was disconnected without a fault", s.Name)
 		}
 	}
 	c.checkReceivers(inboxes)
 	c.checkCounts()
 	return c.violations
+}
+
+// moveNotice is how far apart a move and the closing of its subscribers may be in a run without faults.
+const moveNotice = 100 * time.Millisecond
+
+// closedByMove reports whether a connection ended at the move of one of its shard channels, as the manual describes.
+func (h *History) closedByMove(s *Subscriber) bool {
+	for _, subscription := range s.Subscriptions {
+		for _, at := range h.Moves[subscription.Topic] {
+			if subscription.Ended == 0 && (s.Closed-at).Abs() <= moveNotice {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 func (c *checker) fail(rule string, at time.Duration, format string, args ...any) {

@@ -44,6 +44,15 @@ func TestCheck(t *testing.T) {
 			receive(s, 1)
 			h.Calm, s.Dropped, s.Settled = false, true, 0
 		}},
+		{"disconnected at the move of its channel", "", func(h *History, s *Subscriber) {
+			s.Dropped, h.Moves = true, map[Topic][]time.Duration{news: {s.Closed}}
+		}},
+		{"disconnected long before that move", Connected, func(h *History, s *Subscriber) {
+			s.Dropped, h.Moves = true, map[Topic][]time.Duration{news: {s.Closed + time.Second}}
+		}},
+		{"disconnected at the move of another channel", Connected, func(h *History, s *Subscriber) {
+			s.Dropped, h.Moves = true, map[Topic][]time.Duration{{Shard, "other"}: {s.Closed}}
+		}},
 		{"unknown outcome overtaken on its connection", "", func(h *History, s *Subscriber) {
 			receive(s, 1, 3, 2)
 			h.Commands[1].Outcome, h.Commands[1].Connection = Unknown, h.Commands[2].Connection
