@@ -146,6 +146,27 @@ func TestACommandThatAssumesAnotherLayoutIsMisplaced(t *testing.T) {
 	}
 }
 
+func TestAFullPartitionDoesNotRefuseAMisplacedWrite(t *testing.T) {
+	for key, want := range map[string]Verdict{leavingKey: Misplaced, "b": Applied} {
+		p := newPair(t)
+		p.prepare(KeyRange{})
+		p.release(true)
+		c := p.stores[0]
+		write := Command{Session: Session{ID: 7, Serial: 1}, Ops: []Op{{Kind: Put, Key: []byte(key), Value: []byte("1")}}}.AppendTo(nil)
+		forDisk, _ := c.store.WithoutDiskGrowth(write)
+		for i, reduced := range [][]byte{c.store.WithoutGrowth(write), forDisk} {
+			command, err := DecodeCommand(reduced)
+			if err != nil || !command.only(withheld) {
+				t.Fatalf("the write of %q was reduced to %v, %v", key, command, err)
+			}
+			command.Session.Serial += uint64(i)
+			if got := c.apply(command).Verdict; got != want {
+				t.Errorf("a refused write of %q is %v, want %v", key, got, want)
+			}
+		}
+	}
+}
+
 func TestAReplicaBeforeTheFirstMoveDoesNotReadForeignKeys(t *testing.T) {
 	c := newClient(t)
 	c.store.Apply(c.stamp+1, RaisePartition(MigrationLevel, 0, 2))

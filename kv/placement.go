@@ -87,6 +87,27 @@ func (s *Store) isMisplaced(c *Command) bool {
 	return false
 }
 
+// keepMisplaced lets a command with a key of another partition assume the previous layout. It is then [Misplaced] even if
+// a refusal replaces its keys by markers. Otherwise a full partition would refuse a write that belongs elsewhere, and the
+// router would not learn the layout.
+func (s *Store) keepMisplaced(c *Command) {
+	number := s.place.layout.Number
+	if number == 0 || c.isOfRound() {
+		return
+	}
+	for i := range c.Ops {
+		if kind := c.Ops[i].Kind; kind == Begin || kind == withheld {
+			continue
+		}
+		for key := range c.Ops[i].Keys() {
+			if !s.place.owns(key) {
+				c.Assumes = number
+				return
+			}
+		}
+	}
+}
+
 // layoutParts returns the items of the layout and staging sections of a snapshot.
 func (s *Store) layoutParts() [][]byte {
 	locked := s.locks.keyRange

@@ -22,6 +22,7 @@ func (s *Store) WithoutGrowth(command []byte) []byte {
 	if s.level < TypesLevel || c.decode(command) != nil || c.Validate() != nil {
 		return command
 	}
+	s.keepMisplaced(&c.Command)
 	if !refuseGrowth(c.Ops, OutOfMemory, true) {
 		return command
 	}
@@ -39,6 +40,7 @@ func (s *Store) WithoutDiskGrowth(command []byte) (reduced []byte, onlyGrowth bo
 	if s.level >= LargeLevel {
 		refusal = DiskFull
 	}
+	s.keepMisplaced(&c)
 	if refuseGrowth(c.Ops, refusal, true) && s.level >= TypesLevel {
 		command = c.AppendTo(nil)
 	}
