@@ -6,6 +6,7 @@ import (
 
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/raft/message"
+	"github.com/understudy-kv/understudy/ring"
 )
 
 // limited makes a call part of a pipeline whose caller has reserved 100 bytes for its reply, and records what it lacks.
@@ -70,6 +71,27 @@ func TestBatchWithALongReplyIsSplitUntilTheLongReadIsKnown(t *testing.T) {
 		t.Errorf("the long read ends with %v", long.Err)
 	}
 	s.holdsNothing()
+}
+
+func TestLongReplyOfADividedPartReachesTheCaller(t *testing.T) {
+	s := newNewestHarness(t, 4)
+	s.actor.layout = ring.Layout{Count: 2}
+	var lacks []int
+	c := limited(&Call{}, &lacks)
+	for _, key := range "abcdefgh" {
+		c.Ops = append(c.Ops, get(string(key)).Ops...)
+	}
+	s.submit(c)
+	grown := kv.Reply{Verdict: kv.Misplaced, Layout: &ring.Layout{Number: 1, Count: 4}}
+	for _, q := range s.requests() {
+		s.verdict(q, q.Seen+1, grown)
+	}
+	for open := s.requests(); len(open) > 0; open = append(open[1:], s.requests()...) {
+		s.tooLong(open[0], 50_000)
+	}
+	if len(lacks) != 1 || lacks[0] < 50_000 || done(c) {
+		t.Errorf("the read lacks %v bytes, and has ended with %v", lacks, c.Err)
+	}
 }
 
 func TestUnreservedWriteIsNotSentBeforeItHasRoom(t *testing.T) {
