@@ -27,6 +27,8 @@ const (
 	failoverTimeout = 2 * time.Second
 	// leaderPatience is how long the successor of an unreachable master is not chosen, while this node knows no leader.
 	leaderPatience = 3 * time.Second
+	// awakeInterval is well below the length of a pause that takes a node out of service.
+	awakeInterval = 2 * time.Second
 )
 
 // A sentinel chooses the master for Sentinel clients. It is safe for concurrent use.
@@ -44,7 +46,8 @@ type sentinel struct {
 	masterSince time.Time
 	announced   announced
 
-	cutOff        bool                      // see [router.Service.CutOff]
+	cutOff        bool                      // see [router.Service.CutOff] and [router.Service.OutOfService]
+	awakeAt       time.Time                 // when this node's router last answered: see [sentinel.awaitRouter]
 	unreachableAt map[ring.NodeID]time.Time // since when a node is unreachable; replaced, never changed in place
 	inquest       inquest
 
@@ -82,7 +85,7 @@ type sentinelView struct {
 	wire.ClusterMap
 	self   ring.NodeID
 	silent map[ring.NodeID]bool
-	cutOff bool // this node reaches too few replicas to judge the master
+	cutOff bool // this node reaches too few replicas to judge the master, or has just woken from a pause
 	master ring.Member
 
 	masterSince   time.Time
@@ -130,7 +133,7 @@ func (s *sentinel) setService(service router.Service) {
 		}
 		unreachableAt[ring.NodeID(node)] = since
 	}
-	s.cutOff, s.unreachableAt = service.CutOff, unreachableAt
+	s.cutOff, s.unreachableAt = service.CutOff || service.OutOfService, unreachableAt
 }
 
 // updateMembers gives a view the members of the newest map. The reply to a switch may be newer than the router's map, which
@@ -207,6 +210,7 @@ func (s *sentinel) repair(v sentinelView) sentinelView {
 func (s *sentinel) awaitMaster() sentinelView {
 	ctx, cancel := context.WithTimeout(s.life, failoverTimeout)
 	defer cancel()
+	s.awaitRouter(ctx)
 	for {
 		v := s.resolve()
 		if v.cutOff || (v.serves(v.master.ID) && (v.verdict == masterReached || s.answers(ctx, v.master.ID))) {
@@ -218,6 +222,24 @@ func (s *sentinel) awaitMaster() sentinelView {
 		case <-time.After(watchInterval / 2):
 		}
 	}
+}
+
+// awaitRouter lets the router run if it has not answered recently. After a pause of the process, a client's question may be
+// read before the router has noticed that pause. The node would then name itself, and close the client's next connection.
+func (s *sentinel) awaitRouter(ctx context.Context) {
+	asked := time.Now()
+	s.mu.Lock()
+	isRecent := asked.Sub(s.awakeAt) < awakeInterval
+	s.mu.Unlock()
+	if isRecent || s.config.Directory == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, switchTimeout)
+	defer cancel()
+	_, _ = s.config.Directory.Status(ctx, actors.NodeID(s.config.Self)) // only the router's turn matters
+	s.mu.Lock()
+	s.awakeAt = asked
+	s.mu.Unlock()
 }
 
 // answers reports whether a node answers now.

@@ -52,6 +52,21 @@ func TestSimulatedEventsLeadAwayFromAFrozenMaster(t *testing.T) {
 	})
 }
 
+// A master that wakes from a long pause has an outdated map, and closes its standalone connections.
+func TestSimulatedWakingMasterDoesNotNameItself(t *testing.T) {
+	runThreeNodes(t, func(t *testing.T, c *simtest.Cluster, master, _, _ int) {
+		oldHost, _, _ := strings.Cut(c.StandaloneAddresses()[master-1], ":")
+		client := dialSentinel(t, c, master).send("PING").expect(time.Second, "PONG")
+		pause(c, master, 10*time.Second)
+		time.Sleep(9 * time.Second)
+		outages["deaf"](c, master, 1200*time.Millisecond) // the question is read before the new map arrives
+		got := client.send("SENTINEL GET-MASTER-ADDR-BY-NAME mymaster").read(3 * time.Second)
+		if got == waiting || strings.Contains(got, oldHost+`"`) {
+			t.Errorf("the node has answered %s", got)
+		}
+	})
+}
+
 func TestSimulatedCutOffSentinelAnswersOnlyMonitors(t *testing.T) {
 	runThreeNodes(t, func(t *testing.T, c *simtest.Cluster, master, second, _ int) {
 		listener := dialSentinel(t, c, master).send("SUBSCRIBE +switch-master").expect(time.Second, "subscribe")
