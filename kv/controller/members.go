@@ -199,6 +199,9 @@ const downtimeSteps = 30
 func (r *round) withDowntime(n *node) ring.Member {
 	next, grace := n.Member, r.m.Settings.Grace
 	next.Down = !n.serves() && (n.Down || n.absence >= downIntervals*r.config.Interval)
+	if !n.serves() && n.counted < n.Downtime {
+		return next // the credit for its last uptime stays in counted, so that the map never shows an absent node recovering
+	}
 	step := max(grace/downtimeSteps, r.config.Interval)
 	if next.Down != n.Down || n.counted == 0 || n.counted == grace || (n.counted-n.Downtime).Abs() >= step {
 		next.Downtime = n.counted
