@@ -88,7 +88,7 @@ type Config struct {
 	// Redis. MemoryBudget may allow fewer.
 	MaxConnections int
 	// MaxInFlight is how many commands of one connection may wait for their replies,
-	// 1024 by default. Beyond it the connection is not read from.
+	// 2048 by default. Beyond it the connection is not read from.
 	MaxInFlight int
 	// MaxInFlightBytes is the corresponding limit for their memory. A single command may exceed it. The defaults of this and the
 	// next four limits follow from MemoryBudget.
@@ -145,7 +145,7 @@ func (c Config) withDefaults() Config {
 	}
 	orDefault(&c.levelTimeout, 5*time.Second)
 	orDefault(&c.MaxConnections, 10_000)
-	orDefault(&c.MaxInFlight, 1024)
+	orDefault(&c.MaxInFlight, 2048)
 	share := divide(c.MemoryBudget)
 	orDefault(&c.MaxInFlightBytes, min(32<<20, share.commands/2))
 	orDefault(&c.MaxTotalInFlightBytes, c.Scale.Bytes(min(256<<20, share.commands)))
