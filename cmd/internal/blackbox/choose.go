@@ -90,14 +90,19 @@ func SeedOf(p plan.Plan) uint64 { return driver.HashOf(p.Scenario) + uint64(p.Se
 func ConditionsOf(p plan.Plan) driver.Conditions {
 	const productionPieceBytes = 2 << 20
 	changesClock := func(s plan.Strike) bool { return s.Kind == plan.JumpClock || s.Kind == plan.DriftClock }
+	var farRoundTrip time.Duration
+	for _, link := range p.SlowLinks {
+		farRoundTrip = max(farRoundTrip, 2*link.Wait)
+	}
 	return driver.Conditions{
-		MemoryBytes: p.Limits.Memory,
-		VolumeBytes: p.Volume(),
-		WrongClocks: len(p.Clocks) > 0 || slices.ContainsFunc(p.Strikes, changesClock),
-		OldLevel:    slices.ContainsFunc(p.Strikes, func(s plan.Strike) bool { return s.Kind == plan.RollBack }),
-		SlowStart:   p.Disk.Open > 0,
-		Static:      !p.Elastic.Enabled(),
-		LargeBytes:  2 * cmp.Or(p.Limits.Message, productionPieceBytes),
+		FarRoundTrip: farRoundTrip,
+		MemoryBytes:  p.Limits.Memory,
+		VolumeBytes:  p.Volume(),
+		WrongClocks:  len(p.Clocks) > 0 || slices.ContainsFunc(p.Strikes, changesClock),
+		OldLevel:     slices.ContainsFunc(p.Strikes, func(s plan.Strike) bool { return s.Kind == plan.RollBack }),
+		SlowStart:    p.Disk.Open > 0,
+		Static:       !p.Elastic.Enabled(),
+		LargeBytes:   2 * cmp.Or(p.Limits.Message, productionPieceBytes),
 	}
 }
 

@@ -86,6 +86,8 @@ type Conditions struct {
 	LargeBytes int
 	// PartBytes is the length above which GET reads a string in parts, or zero if that is not known.
 	PartBytes int
+	// FarRoundTrip is the longest round trip on a slow link between two nodes, or zero.
+	FarRoundTrip time.Duration
 	// SnapshotPieceBytes is the size of the pieces in which snapshots travel, or zero for the default.
 	SnapshotPieceBytes int
 	// SnapshotRate is how many bytes of snapshots a node sends in a second, or zero for the default.

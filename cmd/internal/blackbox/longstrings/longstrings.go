@@ -48,6 +48,11 @@ func Run(w *driver.Workload) {
 	// The size is above the threshold for reading in parts when a simulation scales that down. Sometimes it also
 	// exceeds a chunk of the store.
 	size := driver.Pick(w.Rand, []int{200, 2000, 20_000, 140_000})
+	if roundTrip := w.Conditions.FarRoundTrip; roundTrip > 0 {
+		// A router fetches one piece per round trip, and a simulation may reduce the pieces to a kilobyte.
+		const maxReadTime = 10 * time.Second
+		size = min(size, w.Conditions.LargeBytes/2*max(int(maxReadTime/roundTrip), 4))
+	}
 	if large := w.Conditions.LargeBytes; w.GoClient != nil && large < driver.CheapLargeBytes { // so that a download has several parts
 		size = max(size, 2*large)
 	}
