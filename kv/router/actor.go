@@ -201,6 +201,7 @@ type Actor struct {
 	floors          []*floor                        // one for each partition; only appended to
 	published       []publication                   // the oldest first
 	silent          map[actors.NodeID]time.Duration // nodes that did not answer a session read, and when they were last probed
+	followerHeardAt time.Duration                   // when [ActorConfig.ReadsAt] last responded, for any partition
 	inquiries       list[*Inquiry]
 	adminCalls      list[*AdminCall]
 	waiters         list[*waiter]

@@ -57,7 +57,7 @@ func (t followerTimer) expire(actors.Context) {
 	switch {
 	case c.sentAt > c.leftAt: // it is working on a long read, or sending its reply
 		patience = a.config.Resend
-	case p.replica(a.config.ReadsAt).lastHeard > c.sentAt: // its first notice may be behind the replies to other reads
+	case a.followerHeardAt > c.sentAt: // its first notice may be behind other replies, also those of other partitions
 		patience = 2 * a.config.Silence
 	}
 	if due := c.sentAt + patience; due > a.now {

@@ -54,18 +54,20 @@ func TestAReadLeavesAFollowerThatDeclinesOrIsSilent(t *testing.T) {
 }
 
 func TestAReadWaitsLongerForAFollowerThatAnswersOtherReads(t *testing.T) {
-	s := newFollowerHarness(t, kv.StandaloneLevel)
-	s.submit(get("a"))
-	earlier := s.requestTo(3)
-	later := s.submit(get("a"))
-	s.requestTo(3)
-	s.pass(150 * time.Millisecond)
-	s.apply(earlier)
-	s.pass(200 * time.Millisecond)
-	s.quiet()
-	s.pass(100 * time.Millisecond)
-	s.apply(s.requestTo(1))
-	s.expectCode(0, later...)
+	for _, otherKey := range []string{"a", "b"} { // in the same partition, and in the other
+		s := newFollowerHarness(t, kv.StandaloneLevel)
+		s.submit(get(otherKey))
+		earlier := s.requestTo(3)
+		later := s.submit(get("a"))
+		s.requestTo(3)
+		s.pass(150 * time.Millisecond)
+		s.apply(earlier)
+		s.pass(200 * time.Millisecond)
+		s.quiet()
+		s.pass(100 * time.Millisecond)
+		s.apply(s.requestTo(1))
+		s.expectCode(0, later...)
+	}
 }
 
 func TestLateConfirmationsShareTheNextRead(t *testing.T) {

@@ -19,6 +19,9 @@ func (a *Actor) receive(ctx actors.Context, peer actors.Ref, r message.Response)
 		a.askForMapAt(ctx, from) // the leader has joined since the map was made
 	}
 	delete(a.silent, from)
+	if from == a.config.ReadsAt {
+		a.followerHeardAt = a.now
+	}
 	entry := a.requests.find(r.ID)
 	if entry.call != nil || entry.ticket != nil {
 		a.lastAnswer = max(a.lastAnswer, r.Stamp)
