@@ -122,20 +122,24 @@ func TestUploadStartsAgainInANewSession(t *testing.T) {
 	}
 }
 
-// A full leader replaces a piece by a marker, which meets the locks of the round's previous attempt.
-func TestUploadOfAStepDoesNotWaitForTheLocksOfItsRound(t *testing.T) {
-	s, m := newLargeHarness(t), testMap()
-	m.Epoch, m.Level = m.Epoch+1, kv.Level
-	s.deliver(1, m)
-	s.Sent = nil
-	header := kv.StepHeader{ID: kv.StepID{Epoch: 1, Round: 1, Attempt: 2}}
-	c := s.submit(&Call{Ops: append([]kv.Op{header.Op(kv.Step)}, longPut(10*testPieceBytes).Ops...)})[0]
-	s.respond(s.applyUntil(kv.Piece), refusal(message.Blocked))
-	if piece := s.applyUntil(kv.Piece); piece.Ops[0].Grows {
-		t.Errorf("the step is sent again with the write that was refused: %v", piece.Command)
-	}
-	if done(c) {
-		t.Errorf("the step has ended with %v, but its other operations have not run", c.Err)
+// Below [kv.CorrectionLevel], a full leader replaces a piece by a marker that meets the locks of the round's previous
+// attempt, so the step must continue without its writes. Later, a blocked piece has only waited for working memory.
+func TestBlockedPieceOfAStep(t *testing.T) {
+	for level, keepsWrites := range map[uint64]bool{kv.CorrectionLevel - 1: false, kv.Level: true} {
+		s, m := newLargeHarness(t), testMap()
+		m.Epoch, m.Level = m.Epoch+1, level
+		s.deliver(1, m)
+		s.Sent = nil
+		header := kv.StepHeader{ID: kv.StepID{Epoch: 1, Round: 1, Attempt: 2}}
+		c := s.submit(&Call{Ops: append([]kv.Op{header.Op(kv.Step)}, longPut(10*testPieceBytes).Ops...)})[0]
+		s.respond(s.applyUntil(kv.Piece), refusal(message.Blocked))
+		s.pass(100 * time.Millisecond)
+		if piece := s.applyUntil(kv.Piece); piece.Ops[0].Grows != keepsWrites {
+			t.Errorf("at level %d, the step continues with %v", level, piece.Command)
+		}
+		if done(c) {
+			t.Errorf("at level %d, the step has ended with %v, but its other operations have not run", level, c.Err)
+		}
 	}
 }
 

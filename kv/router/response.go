@@ -89,9 +89,10 @@ func (p *partition) handleResponse(ctx actors.Context, from actors.NodeID, c *Ca
 			a.finish(c, errParked)
 		}
 	case locked:
-		if c.isPieceOfStep() {
-			// A piece meets a lock only below [kv.CorrectionLevel], if a full leader has replaced it by the marker of its
-			// refusal. An earlier step of the same round may hold that lock, which would then never be released.
+		if c.isPieceOfStep() && a.maps.current.Level < kv.CorrectionLevel {
+			// A piece meets a lock only below that level, if a full leader has replaced it by the marker of its refusal.
+			// An earlier step of the same round may hold that lock, which would then never be released. At higher levels,
+			// this answer means that the piece has waited for working memory.
 			c.Results = []kv.Result{{Code: kv.OutOfMemory}}
 			a.finish(c, nil)
 		} else {
