@@ -83,7 +83,7 @@ func (a *Actor) runFrom(first *Call) []*Call {
 		ops, args, bytes = ops+len(c.Ops), args+c.args, bytes+c.bytes
 		if !a.coordinator.fitsPipeline(ops, args, bytes) {
 			// Far from the leaders, each run costs a round trip. The coordinator's window grows only if it is used.
-			if changes > 0 && first.write && first.home.isFar() {
+			if (changes > 0 || c.home != first.home) && first.write && first.home.isFar() {
 				changes = leastRunChanges
 			}
 			break
