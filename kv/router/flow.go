@@ -1,6 +1,7 @@
 package router
 
 import (
+	"slices"
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
@@ -14,7 +15,9 @@ import (
 // A flow is the state of the long writes to one partition.
 type flow struct {
 	window     int           // long writes wait while this many bytes are in flight
-	fastest    time.Duration // the lowest latency of a write since the window was reset, or zero
+	ceiling    int           // unless zero, the limit of the window since the leader has had no room for a write
+	fastest    time.Duration // the lowest latency of a write since the window was reset, or zero; see [flow.noteLatency]
+	nearAt     time.Duration // when a write last took less than farLatency
 	usedAt     time.Duration // when the window was reset, or a long write was last answered
 	extendedAt time.Duration // when the deadlines of the throttled calls were last restarted
 	slowUntil  time.Duration // until then, a long call is known to be on its way
@@ -30,6 +33,8 @@ const (
 	queueTime = 500 * time.Millisecond
 	// maxGrowth is how many times its own size the answers to one window may add to it.
 	maxGrowth = 3
+	// ceilingGrowth is how many bytes must be answered to raise the ceiling by one.
+	ceilingGrowth = 16
 	// flowPause is the time without long writes after which the window starts again, because the link may have changed.
 	flowPause = time.Second
 	// farLatency is the latency from which a pipeline needs longer batches, and an upload more pieces, to fill the link.
@@ -50,7 +55,7 @@ func (c *Call) isLong() bool { return c.bytes > c.actor.config.Scale.Bytes(quick
 func (p *partition) window() int {
 	a, f := p.actor, &p.flow
 	if f.window == 0 || (a.now-f.usedAt > flowPause && p.inFlightLoad.bytes < f.window/2) {
-		f.window, f.fastest, f.usedAt = a.config.Scale.Bytes(leastWindowBytes), 0, a.now
+		f.window, f.ceiling, f.fastest, f.usedAt = a.config.Scale.Bytes(leastWindowBytes), 0, 0, a.now
 	}
 	return f.window
 }
@@ -67,7 +72,38 @@ func (p *partition) mustThrottle(c *Call, s stage) bool {
 	return c.isLongWrite() && (isFull || (s != throttled && p.queues[throttled].count > 0))
 }
 
+// mustDelayCopy reports whether a long write that the leader had no room for has to wait for the window, too.
+func (p *partition) mustDelayCopy(c *Call) bool {
+	return c.overloads > 0 && c.isLongWrite() && p.inFlightLoad.bytes >= p.window()
+}
+
+// limitWindow is called when the leader has no room for a long write that is in flight. Its latency does not show that
+// limit, so the window would keep growing, and each refused write would cross the link again.
+func (p *partition) limitWindow(c *Call) {
+	f, window := &p.flow, p.window()
+	accepted := p.inFlightLoad.bytes - c.loadBytes()
+	f.ceiling = max(accepted*3/4, p.actor.config.Scale.Bytes(leastWindowBytes))
+	f.window = min(window, f.ceiling)
+}
+
+// noteLatency updates the fastest latency. A leader that was near becomes far if no write has been quick for a while,
+// because the leader or the link may change during a burst.
+func (f *flow) noteLatency(now, latency time.Duration) {
+	if latency < farLatency {
+		f.nearAt = now
+	}
+	switch {
+	case f.fastest == 0 || latency < f.fastest:
+		f.fastest = latency
+	case now-f.nearAt > flowPause:
+		f.fastest = max(f.fastest, farLatency)
+	}
+}
+
 func (p *partition) isFar() bool { return p.flow.fastest >= farLatency }
+
+// HasFarLeader reports whether the recent writes to some partition have all been slow, so that longer requests pay.
+func (a *Actor) HasFarLeader() bool { return slices.ContainsFunc(a.partitions, (*partition).isFar) }
 
 // strideBytes returns how much one pipeline or upload may have in flight, if that is usualBytes at a leader nearby.
 func (p *partition) strideBytes(usualBytes int) int {
@@ -85,19 +121,25 @@ func (p *partition) strideBytes(usualBytes int) int {
 func (p *partition) adaptWindow(c *Call) {
 	a, f := p.actor, &p.flow
 	window, latency := p.window(), a.now-c.leftAt
-	if f.fastest == 0 || latency < f.fastest {
-		f.fastest = latency
-	}
+	f.noteLatency(a.now, latency)
 	holdsBack := p.queues[throttled].count > 0
 	if !holdsBack && !c.isLong() {
 		return
 	}
 	f.usedAt = a.now
 	// The answers to one window together scale it by target/latency. A window that is not in use proves nothing by being quick.
-	target := queueTime + 2*min(f.fastest, queueTime)
+	unloaded := f.fastest
+	if p == a.coordinator { // a call waits for the running round, and then for its own
+		unloaded *= 2
+	}
+	target := queueTime + 2*min(unloaded, queueTime)
 	change := int(time.Duration(c.bytes) * (target - latency) / max(latency, target/maxGrowth))
 	if change < 0 || holdsBack || p.inFlightLoad.bytes >= window/2 {
 		f.window = max(min(window+change, a.config.FlightBytes), a.config.Scale.Bytes(leastWindowBytes))
+	}
+	if f.ceiling > 0 {
+		f.ceiling += c.bytes / ceilingGrowth
+		f.window = min(f.window, f.ceiling)
 	}
 }
 

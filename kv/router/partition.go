@@ -164,7 +164,7 @@ func (p *partition) noteAnswered(c *Call) {
 	} else {
 		p.readAt = p.actor.now
 	}
-	if p.queues[throttled].count > 0 {
+	if p.queues[throttled].count+p.queues[resending].count > 0 {
 		p.markDirty()
 	}
 	if c.isLongWrite() {

@@ -128,6 +128,9 @@ func (p *partition) handleOverload(ctx actors.Context, from actors.NodeID, c *Ca
 	case overloaded:
 		c.overloads++
 		p.noteOverload()
+		if c.isLongWrite() && c.isWith(from) {
+			p.limitWindow(c)
+		}
 	}
 	p.retryLater(ctx, from, c)
 }

@@ -78,6 +78,9 @@ func (p *partition) sendFrom(ctx actors.Context, s stage) {
 			c.moveTo(throttled)
 			continue
 		}
+		if s == resending && p.mustDelayCopy(c) {
+			return
+		}
 		if s != resending && !c.isBatch() && !c.isPiece() && a.needsUpload(c) {
 			if !p.mayBeginSession(ctx) {
 				return

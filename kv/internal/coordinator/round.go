@@ -38,6 +38,8 @@ const (
 	maxRoundCalls = 1024
 	maxRoundOps   = 8192
 	maxRoundBytes = 2 << 20
+	// maxFarRoundBytes replaces maxRoundBytes if leaders are far, because each round then waits for several round trips.
+	maxFarRoundBytes = 8 << 20
 	// longBytes is the size of a round from which its steps may travel in pieces.
 	longBytes = 256 << 10
 )
@@ -92,8 +94,12 @@ func (a *Actor) beginRound() *round {
 // takeCalls moves the oldest waiting calls into the round. After a slow round, the calls of other shapes come first.
 func (r *round) takeCalls() {
 	q, ops, bytes := &r.Actor.calls, 0, 0
+	maxBytes := r.scale.Bytes(maxRoundBytes)
+	if r.router.HasFarLeader() {
+		maxBytes = r.scale.Bytes(maxFarRoundBytes)
+	}
 	for n, c := range r.slowShapes.choose(q.waiting) {
-		fits := ops+len(c.command.Ops) <= r.scale.Count(maxRoundOps) && bytes+c.bytes <= r.scale.Bytes(maxRoundBytes)
+		fits := ops+len(c.command.Ops) <= r.scale.Count(maxRoundOps) && bytes+c.bytes <= maxBytes
 		if n > 0 && (n == r.scale.Count(maxRoundCalls) || !fits) {
 			break
 		}

@@ -1,0 +1,45 @@
+package router
+
+import (
+	"testing"
+	"time"
+
+	"github.com/understudy-kv/understudy/raft/message"
+)
+
+func TestLeaderBecomesFarWhenNoWriteIsQuick(t *testing.T) {
+	var f flow
+	for _, step := range []struct{ at, latency, want time.Duration }{
+		{0, time.Millisecond, time.Millisecond},
+		{flowPause, 100 * time.Millisecond, time.Millisecond},
+		{flowPause + 1, 100 * time.Millisecond, farLatency},
+		{2 * flowPause, 2 * time.Millisecond, 2 * time.Millisecond},
+	} {
+		f.noteLatency(step.at, step.latency)
+		if f.fastest != step.want {
+			t.Errorf("at %v, the fastest latency is %v, want %v", step.at, f.fastest, step.want)
+		}
+	}
+}
+
+func TestRefusedLongWriteWaitsForTheWindow(t *testing.T) {
+	s := newLargeHarness(t)
+	s.actor.config.PieceBytes = 2 << 20
+	p := s.actor.partitions[0]
+	p.flow = flow{window: 4 << 20, usedAt: s.actor.now}
+	var calls []*Call
+	for _, key := range "abcdefgh" {
+		calls = append(calls, large(string(key), leastWindowBytes))
+	}
+	s.submit(calls...)
+	sent := s.requests()
+	s.turnDown(sent[7], message.Overloaded, 0)
+	p.maxInFlight = len(calls) // so that only the window holds the copy back
+	s.pass(100 * time.Millisecond)
+	s.quiet()
+	for _, q := range sent[:7] {
+		s.apply(q)
+	}
+	s.apply(s.request())
+	s.expectCode(0, calls...)
+}
