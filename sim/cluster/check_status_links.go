@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"slices"
+	"time"
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv/server/status"
@@ -36,7 +37,7 @@ func (r *run) checkLinkReports() {
 	}
 	r.world.Note("cut for the status check: " + want.Describe())
 	defer r.network.Add("reported link", cut)()
-	r.waitFor(func() bool { return false }, 2*r.settings().Raft.ElectionTimeout)
+	r.awaitSilence(cut, 2*r.settings().Raft.ElectionTimeout)
 
 	s := status.Summarize(status.View{Answers: r.collectStatus(up)}.WithMap(m))
 	if r.over() {
@@ -45,6 +46,20 @@ func (r *run) checkLinkReports() {
 	silent := slices.DeleteFunc(s.Links, func(l status.Link) bool { return l.State != status.LinkCut && l.State != status.LinkOneWay })
 	if !slices.Equal(silent, []status.Link{want}) || s.Sound() {
 		r.failf(check.StatusTrue, "%s, but status reports the links %v and the warnings %q", want.Describe(), silent, s.Warnings)
+	}
+}
+
+// awaitSilence waits until nothing has crossed a cut for some time. Packets that were sent before the cut may arrive seconds
+// later, and their receiver then rightly reports that it hears their sender.
+func (r *run) awaitSilence(cut network.Cut, silence time.Duration) {
+	crossedAt := r.world.Now()
+	r.world.Observe(sim.KindsOf(sim.Delivered), func(e *sim.Event) {
+		if e.From.Node != e.To.Node && slices.Contains(cut.From, e.From.Node) && slices.Contains(cut.To, e.To.Node) {
+			crossedAt = r.world.Now()
+		}
+	})
+	for !r.over() && r.world.Now() < crossedAt+silence {
+		r.waitFor(func() bool { return false }, crossedAt+silence-r.world.Now())
 	}
 }
 
