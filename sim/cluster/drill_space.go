@@ -88,7 +88,7 @@ func (r *run) checkFullDisks() {
 // makeSpace enlarges the volumes that cannot hold a number of new keys in one partition. The keys are in the journal, in a
 // snapshot and in its successor at the same time, and a node keeps an eighth of its volume free.
 func (r *run) makeSpace(keys, keyBytes int) {
-	const recordBytes = 24 // the lengths, version, expiry time and short value of a key in a snapshot
+	const recordBytes = 16
 	enlarged := false
 	for _, n := range r.servers {
 		if volume := r.volumeOf(n); volume > 0 && int64(3*keys*(keyBytes+recordBytes)) > volume-volume/8 {
