@@ -26,7 +26,7 @@ type partition struct {
 	search       leaderSearch
 	givenUp      actors.NodeID // the silent leader that has caused the search, or zero
 	searchedLong bool          // the last search found no leader within [partition.searchPatience]
-	searchTime   time.Duration // how long the last search took; zero once the leader has answered a call quickly
+	searchTime   time.Duration // the longest search since the leader last answered a call quickly
 	writeTime    time.Duration // how long the leader took to answer the last write
 	writtenAt    time.Duration // when it last answered a write
 	readAt       time.Duration // when it last answered a read
@@ -142,14 +142,15 @@ func (p *partition) askOwners(ctx actors.Context) {
 }
 
 // searchPatience returns how long a search may take before the partition counts as unreachable. A distant leader is
-// silent for too long after every call, so the search has to allow for the time that the last one took. If the leader's
-// lease has run out since, it first has to hear from a majority, which takes as long as a write.
+// silent for too long after every call, so the search has to allow for the time that earlier ones took. If the leader's
+// lease has run out, it first has to hear from a majority, possibly after waiting for the confirmation of another read.
+// That takes up to twice as long as a write.
 func (p *partition) searchPatience() time.Duration {
 	config := &p.actor.config
 	if p.search.startedAt < p.flow.slowUntil { // a full link delays the search, too
 		return 2 * config.Resend
 	}
-	return max(config.Silence, min(max(2*p.searchTime, p.writeTime), 2*config.Resend))
+	return max(config.Silence, min(2*max(p.searchTime, p.writeTime), 2*config.Resend))
 }
 
 // noteAnswered resets the patience of searches if the leader has answered a call quickly, and notes the latency.
@@ -221,8 +222,9 @@ func (p *partition) setLeader(leader actors.NodeID, relayed bool) {
 	}
 	reelected := leader == p.search.deposed
 	p.givenUp = 0
-	p.searchTime = p.actor.now - p.search.startedAt
-	p.backlogUntil = p.actor.now + min(p.searchTime, p.actor.config.Resend)
+	searchTime := p.actor.now - p.search.startedAt
+	p.searchTime = max(p.searchTime, searchTime)
+	p.backlogUntil = p.actor.now + min(searchTime, p.actor.config.Resend)
 	p.endSearch()
 	p.leader, p.relayed, p.lastHeard, p.searchedLong = leader, relayed, p.actor.now, false
 	for k := p.queues[atLeader].first; k != nil; {
