@@ -15,6 +15,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -75,7 +76,11 @@ func (c *conn) redirect(slot uint16, spec *command) string {
 	}
 	m := c.server.config.Store.Map()
 	leader, known := leaderOf(m, slot)
-	if !known || c.server.leaders.isNew(m, m.Partition(slot)) || leader.ID == c.server.config.Self || leader.Redis == "" {
+	if !known {
+		return ""
+	}
+	changedAt := c.server.leaders.changedAt(m, m.Partition(slot))
+	if leader.ID == c.server.config.Self || leader.Redis == "" || time.Since(changedAt) < newLeaderTime {
 		return ""
 	}
 	host, port := c.endpoint(leader.ID, leader.Redis)
@@ -87,33 +92,34 @@ func (c *conn) redirect(slot uint16, spec *command) string {
 // back, and libraries give up after a few redirects.
 const newLeaderTime = time.Second
 
-// A leaderHistory records when each partition's leader last changed. Its clock is the stamp of the maps.
+// A leaderHistory records when each partition's leader last changed. It uses the monotonic clock, because the stamps of
+// the maps stand still after the cluster's wall clock was ahead.
 type leaderHistory struct{ newest atomic.Pointer[leadersSeen] }
 
 type leadersSeen struct {
-	at        time.Duration
+	stamp     raft.Stamp // of the map
 	leaders   []ring.NodeID
-	changedAt []time.Duration // zero if no change was seen
+	changedAt []time.Time // zero if no change was seen
 }
 
-// isNew records m, and reports whether the leader that it names for partition p is new.
-func (h *leaderHistory) isNew(m wire.ClusterMap, p int) bool {
-	seen, now := h.newest.Load(), time.Duration(m.Stamp)
+// changedAt records m, and returns when the leader that it names for partition p was first seen to replace another.
+func (h *leaderHistory) changedAt(m wire.ClusterMap, p int) time.Time {
+	seen := h.newest.Load()
 	before := seen
-	if seen == nil || seen.at != now || len(seen.leaders) != len(m.Leaders) || seen.leaders[p] != m.Leaders[p] {
-		seen = &leadersSeen{now, m.Leaders, make([]time.Duration, len(m.Leaders))}
+	if seen == nil || seen.stamp != m.Stamp || len(seen.leaders) != len(m.Leaders) || seen.leaders[p] != m.Leaders[p] {
+		seen = &leadersSeen{m.Stamp, m.Leaders, make([]time.Time, len(m.Leaders))}
 		for i, leader := range m.Leaders {
 			switch {
 			case before == nil || i >= len(before.leaders):
 			case before.leaders[i] == leader:
 				seen.changedAt[i] = before.changedAt[i]
 			default:
-				seen.changedAt[i] = now
+				seen.changedAt[i] = time.Now()
 			}
 		}
 		h.newest.Store(seen)
 	}
-	return seen.changedAt[p] != 0 && (now-seen.changedAt[p]).Abs() < newLeaderTime
+	return seen.changedAt[p]
 }
 
 // leaderOf returns the node that leads a slot, according to the map.

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/kv/internal/servertest"
-	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -197,29 +196,27 @@ func TestChangingMembers(t *testing.T) {
 	}
 }
 
-// A new leader may not know yet that it leads, and would send the client back.
+// A new leader may not know yet that it leads, and would send the client back. The stamp of the map stands still, as it
+// does after the wall clock was ahead.
 func TestMovedWaitsForNewLeader(t *testing.T) {
 	f := newFake()
 	_, address := start(t, Config{Store: f})
 	client := servertest.Dial(t, address)
 	client.DoInline("CLIENT CAPA redirect")
-	for _, step := range []struct {
-		at     time.Duration
-		leader ring.NodeID
-		moved  bool
-	}{
-		{0, 1, false},
-		{time.Minute, 2, false},
-		{time.Minute + newLeaderTime/2, 2, false},
-		{time.Minute + newLeaderTime, 2, true},
-		{time.Minute + newLeaderTime, 3, false},
-		{0, 3, true}, // the clock was set back
-	} {
+	isMovedTo := func(leader ring.NodeID) bool {
 		f.mu.Lock()
-		f.nodes.Stamp, f.nodes.Leaders = raft.Stamp(time.Hour+step.at), []ring.NodeID{step.leader, 1, 2, 3}
+		f.nodes.Leaders = []ring.NodeID{leader, 1, 2, 3}
 		f.mu.Unlock()
-		if got := client.DoInline("GET " + keyOf(0)); strings.HasPrefix(got, "-MOVED") != step.moved {
-			t.Errorf("%+v: %q", step, got)
-		}
+		return strings.HasPrefix(client.DoInline("GET "+keyOf(0)), "-MOVED")
+	}
+	if isMovedTo(1) || isMovedTo(2) {
+		t.Error("the client was sent to the node itself, or to a new leader")
+	}
+	time.Sleep(newLeaderTime)
+	if !isMovedTo(2) {
+		t.Errorf("the client was not sent to the leader after %v", newLeaderTime)
+	}
+	if isMovedTo(3) {
+		t.Error("the client was sent to the second new leader at once")
 	}
 }
