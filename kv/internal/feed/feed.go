@@ -62,6 +62,14 @@ type partition struct {
 	messages, changes feed
 	demand            peer.FeedDemand // the demand that was last sent to the peer
 	held              []heldResult    // in the order of the log
+	reports           []report        // the last report of each follower, while it may concern a held result
+}
+
+// A report records that a follower's receivers have been added for the messages before a position. It outlasts the
+// registration, because a follower that starts or stops using a relay registers again and repeats its last counts.
+type report struct {
+	follower uint64
+	until    wire.Cursor
 }
 
 type feed struct {
@@ -133,6 +141,7 @@ func (a *Actor) Flush(ctx actors.Context) {
 		a.sendDemand(ctx, f.partition) // before serve, so that it reaches the peer before the commands of a newly confirmed subscriber
 		f.serve(ctx, a.scale)
 		f.partition.release(ctx)
+		f.partition.forgetReports()
 		if len(f.followers) > 0 || len(f.partition.held) > 0 {
 			a.tickWithin(ctx, busyTick)
 		}
@@ -273,12 +282,20 @@ func (r *follower) awaitsBatch(ctx actors.Context, id wire.FeedID) bool {
 	return !r.transit.Ended()
 }
 
-// count adds the numbers of receivers that a follower reports to the held results of those messages.
+// count adds the numbers of receivers that a follower reports to the held results of those messages, at most once.
 func (p *partition) count(q wire.Follow) {
 	countsNotifications := q.Selection.Version == 0
 	if q.Counted.Before(p.messages.floor) || (countsNotifications && q.Counted.Before(p.messages.completeFrom)) {
 		return // the counts can no longer be matched with their messages
 	}
+	i := slices.IndexFunc(p.reports, func(r report) bool { return r.follower == q.ID })
+	if i < 0 {
+		i, p.reports = len(p.reports), append(p.reports, report{follower: q.ID})
+	}
+	if q.Counted.Before(p.reports[i].until) {
+		return
+	}
+	p.reports[i].until = q.Cursor
 	held, counts := p.held, q.Receivers
 	p.messages.each(q.Counted, func(at wire.Cursor, e *kv.Event) bool {
 		if e.Kind == kv.OrderEnd || (e.Notification && !countsNotifications) { // the follower reports no count for this event
@@ -325,6 +342,13 @@ func (p *partition) release(ctx actors.Context) {
 		*h = heldResult{}
 		p.held = p.held[1:]
 	}
+}
+
+// forgetReports drops the reports that cover no held result.
+func (p *partition) forgetReports() {
+	p.reports = slices.DeleteFunc(p.reports, func(r report) bool {
+		return len(p.held) == 0 || !(wire.Cursor{Stamp: p.held[0].stamp}).Before(r.until)
+	})
 }
 
 // awaits reports whether a result has to wait for a follower. A follower that misses the deadline is ignored until it

@@ -177,3 +177,42 @@ func TestMessagesOutlastABurstThatAFollowerReadsSlowly(t *testing.T) {
 		t.Errorf("after %v, the last batch has %d events, gap=%t and lost=%t", l.now, len(last.Events), last.Gap, last.NotificationsLost)
 	}
 }
+
+// Follower 2 reports three receivers for each of two messages of one entry, while follower 1 keeps the result held.
+func TestReceiversAreCountedOnce(t *testing.T) {
+	type request struct {
+		from   actors.Ref
+		follow wire.Follow
+	}
+	direct, relay := actors.Ref{Node: 2, Name: "pubsub"}, actors.Ref{Node: 3, Name: wire.FeedName}
+	start, middle, end := wire.CursorAfter(0), wire.Cursor{Stamp: 1, Ordinal: 1}, wire.CursorAfter(1)
+	begin, leave := wire.Follow{Cursor: start}, wire.Follow{Leave: true}
+	both := wire.Follow{Counted: start, Cursor: end, Receivers: []uint64{3, 3}}
+	first := wire.Follow{Counted: start, Cursor: middle, Receivers: []uint64{3}}
+	second := wire.Follow{Counted: middle, Cursor: end, Receivers: []uint64{3}}
+	for name, requests := range map[string][]request{
+		"a repeated report":          {{direct, begin}, {direct, both}, {direct, both}},
+		"a relay for one batch":      {{direct, begin}, {relay, begin}, {relay, both}, {relay, leave}, {direct, both}},
+		"a change to a relay":        {{direct, begin}, {relay, begin}, {direct, both}, {relay, both}},
+		"late copies after leaving":  {{relay, begin}, {relay, both}, {relay, leave}, {relay, begin}, {relay, both}},
+		"two batches for one result": {{direct, begin}, {relay, begin}, {relay, first}, {direct, first}, {direct, second}, {relay, second}},
+	} {
+		l := newLeader(selecting())
+		events := &kv.Events{Messages: []kv.Event{published("a"), published("b")}}
+		l.deliver(peer.Emitted{Group: wire.Group(0), Stamp: 1, Events: events, Result: []byte("result")})
+		for _, r := range requests {
+			r.follow.ID, r.follow.Selection = 2, selecting()
+			l.actor.Receive(l, r.from, r.follow)
+			l.actor.Flush(l)
+		}
+		p := l.actor.partition(0)
+		if got := p.held[0].receivers; !slices.Equal(got, []uint64{3, 3}) {
+			t.Errorf("%s: counted %v receivers, want 3 for each message", name, got)
+		}
+		l.now += holdTime
+		l.deliver(tick{})
+		if len(p.held)+len(p.reports) > 0 {
+			t.Errorf("%s: %d results and %d reports remain after the deadline", name, len(p.held), len(p.reports))
+		}
+	}
+}
