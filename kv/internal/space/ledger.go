@@ -112,17 +112,31 @@ func (l *ledger) available() int64 { return l.Available() + l.temporary() - l.ov
 // space between its parts.
 func (l *ledger) total() int64 { return l.available() + l.journal + l.data - l.grown + l.deleted }
 
-// reconcile sets overstated by comparing the ledger with the last ledger that had no temporary files. A report may include
-// a temporary file before it has reached the disk, or after it has been removed. The file's space then counts twice, which
-// shows as a rise of the total.
-func (l *ledger) reconcile(quiet *ledger) {
-	if quiet.Capacity > 0 {
-		// Another program may have freed space. During a compaction, the gain may instead be the old generation of the journal.
-		if gained := l.total() - l.temporary() - quiet.total(); gained > l.slack() && l.copied == 0 {
-			quiet.Free += gained
-		}
-		l.overstated = min(max(l.total()-(quiet.total()-quiet.pending), 0), l.temporary())
+// reconcile sets overstated by comparing the total with the total that is known from earlier ledgers, and returns the total
+// to compare the next ledger with. Zero means that no total is known.
+//
+// A report may include a temporary file before it has reached the disk, or after it has been removed. The file's space then
+// counts twice, which shows as a rise of the total. Only a ledger without temporary files can therefore measure the total.
+func (l *ledger) reconcile(known int64) int64 {
+	total, temporary := l.total(), l.temporary()
+	switch {
+	case l.Capacity == 0:
+		return 0
+	case temporary == 0 && abs(total-known) <= l.pending:
+		// The journal reports pending bytes before or after they reach the disk, which explains the difference. Subtracting
+		// them would hide that much space for as long as snapshots and compactions follow each other.
+		return known
+	case temporary == 0:
+		return total - l.pending
+	case known == 0:
+		return 0
 	}
+	// Another program may have freed space. During a compaction, the gain may instead be the old generation of the journal.
+	if total-temporary-known > l.slack() && l.copied == 0 {
+		known = max(known, total-temporary-l.pending)
+	}
+	l.overstated = min(max(total-known, 0), temporary)
+	return known
 }
 
 // room returns the space that is not needed for anything else.

@@ -72,7 +72,7 @@ type Planner struct {
 	// The inputs and the result of the last plan.
 	now    time.Duration
 	ledger ledger
-	quiet  ledger // the last ledger without temporary files
+	total  int64 // see ledger.reconcile
 	plan   Plan
 }
 
@@ -240,11 +240,7 @@ func (p *Planner) measure(now time.Duration, volume actors.Space) {
 	p.now, p.changedBytes = now, 0
 	p.ledger = newLedger(volume, p.journal, p.transfers, p.replicas, p.config.PieceBytes)
 	l, old := &p.ledger, p.plan
-	if l.temporary() == 0 {
-		p.quiet = *l
-	} else {
-		l.reconcile(&p.quiet)
-	}
+	p.total = l.reconcile(p.total)
 	p.reclaimer.noteLedger(l)
 	p.plan = Plan{Reserve: old.Reserve, KeepFree: old.KeepFree, Limits: old.Limits, Answers: old.Answers[:0], Snapshots: old.Snapshots[:0]}
 

@@ -311,6 +311,35 @@ func TestRemovedSnapshotDoesNotCountTwice(t *testing.T) {
 	}
 }
 
+func TestAppliedWriteHidesNoRoomDuringASnapshot(t *testing.T) {
+	const entry, written = 50 * mb, 200 * mb
+	for _, c := range []struct {
+		name            string
+		onDisk, journal int // how much of the entry each shows in the last plan before the snapshot
+	}{
+		{"the journal's report is current", entry, entry},
+		{"the journal's report is ahead", 0, entry},
+		{"the journal's report is behind", entry, 0},
+	} {
+		s := situation{available: 1000 * mb, replica: peer.DiskUse{Group: 1, Next: 500 * mb}}
+		p := s.planner()
+		want := p.Plan(0, s.volume()).Status.Room
+
+		s.available, s.replica.Pending = 1000*mb-int64(c.onDisk), entry
+		p.ReportReplica(0, s.volume(), s.replica)
+		p.ReportJournal(0, journal.Size{Bytes: c.journal})
+		p.Plan(0, s.volume())
+
+		// The entry has overwritten a value. The snapshot's report is ahead of the disk.
+		s.available = 1000*mb - entry - written
+		p.ReportReplica(0, s.volume(), peer.DiskUse{Group: 1, Next: 500 * mb, Log: entry, Busy: true, Extra: written + mb})
+		p.ReportJournal(0, journal.Size{Bytes: entry})
+		if got := p.Plan(0, s.volume()).Status.Room; got != want {
+			t.Errorf("%s: the room is %d bytes during the snapshot, want %d", c.name, got, want)
+		}
+	}
+}
+
 func TestFreedSpaceCountsWhileSnapshotsFollowEachOther(t *testing.T) {
 	s := situation{available: 300 * mb, replica: peer.DiskUse{Group: 1, Next: 500 * mb}}
 	p := s.planner()
