@@ -48,7 +48,9 @@ func (d *drill) putExpiring(keys int, ttl time.Duration) {
 		ops = append(ops, kv.Op{Kind: kv.PutExpiring, Key: d.key(strconv.Itoa(i)), Value: []byte("5"), TTL: ttl.Milliseconds()})
 	}
 	for some := range slices.Chunk(ops, perCommand) {
-		d.do(some...)
+		for _, r := range d.do(some...) {
+			d.expect(r.Code == kv.OK, check.Progress, "storing %d keys was refused: %v", keys, r.Code)
+		}
 	}
 	d.cleanup = append(d.cleanup, func() { d.do(kv.Op{Kind: kv.Delete, Key: d.key("0")}) })
 }
