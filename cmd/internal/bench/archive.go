@@ -254,13 +254,19 @@ func (f *Archive) replay(ctx context.Context, r *ArchiveReplay) error {
 		if err := writePipelines(ctx, c, max(r.Writes/pipeline/archiveConnections, 1), pipeline, 0); err != nil {
 			return err
 		}
-		if err := awaitArchive(ctx, archived, time.Now()); err != nil {
+		// Only a later write makes the archive pass this time promptly. If a checkpoint has already covered the last write,
+		// the next checkpoint is ten seconds away, and an idle node takes a snapshot after two seconds.
+		written := time.Now()
+		if err := c.Ready(ctx); err != nil {
+			return err
+		}
+		if err := awaitArchive(ctx, archived, written); err != nil {
 			return err
 		}
 		follower.Stop()
 		c.End(0, os.Kill)
 		if snapshots, _ := filepath.Glob(filepath.Join(c.Dir(0), "files", "snapshot-1-*")); len(snapshots) > 0 {
-			return fmt.Errorf("the node has taken a snapshot, so its restart would not replay all %d writes; lower --writes", r.Writes)
+			return snapshotError(r.Writes, time.Since(written))
 		}
 		restore := exec.CommandContext(ctx, c.Program, "archive", "restore", archived, filepath.Join(dir, "restored.rdb"), "--at", "latest")
 		if r.Restore, r.RestoreMiB, err = timeProcess(restore); err != nil {
@@ -274,4 +280,15 @@ func (f *Archive) replay(ctx context.Context, r *ArchiveReplay) error {
 		r.Restart = time.Since(began).Seconds()
 		return err
 	})
+}
+
+// snapshotError explains why the node of a replay has taken a snapshot, given how long it was idle after the writes.
+func snapshotError(writes int, idle time.Duration) error {
+	const snapshotAfter = 2 * time.Second // of idleness: see kv/internal/space
+	cause := "the log has outgrown the node's memory or disk space; lower --writes"
+	if idle >= snapshotAfter {
+		cause = fmt.Sprintf("the node was idle for %.1f s while the archive caught up, and the limit is %v; "+
+			"run the benchmark on a less busy machine", idle.Seconds(), snapshotAfter)
+	}
+	return fmt.Errorf("the node has taken a snapshot, so its restart would not replay all %d writes: %s", writes, cause)
 }
