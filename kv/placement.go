@@ -70,7 +70,12 @@ func (s *Store) isMisplaced(c *Command) bool {
 	}
 	// A session read may reach a replica that has yet to apply the first move, by which the router has placed the key.
 	mayBeAhead := s.reading.active && s.place.partitions > 1
-	if !(s.place.checksKeys() || mayBeAhead) || c.isOfRound() {
+	return (s.place.checksKeys() || mayBeAhead) && s.hasForeignKey(c, s.pacer)
+}
+
+// hasForeignKey reports whether a command that is not part of a round has a key of another partition.
+func (s *Store) hasForeignKey(c *Command, p pacer) bool {
+	if c.isOfRound() {
 		return false
 	}
 	for i := range c.Ops {
@@ -78,7 +83,7 @@ func (s *Store) isMisplaced(c *Command) bool {
 			continue
 		}
 		for key := range c.Ops[i].Keys() {
-			s.pace(1)
+			p.pace(1)
 			if !s.place.owns(key) {
 				return true
 			}
@@ -91,20 +96,9 @@ func (s *Store) isMisplaced(c *Command) bool {
 // a refusal replaces its keys by markers. Otherwise a full partition would refuse a write that belongs elsewhere, and the
 // router would not learn the layout.
 func (s *Store) keepMisplaced(c *Command) {
-	number := s.place.layout.Number
-	if number == 0 || c.isOfRound() {
-		return
-	}
-	for i := range c.Ops {
-		if kind := c.Ops[i].Kind; kind == Begin || kind == withheld {
-			continue
-		}
-		for key := range c.Ops[i].Keys() {
-			if !s.place.owns(key) {
-				c.Assumes = number
-				return
-			}
-		}
+	// The command is not being applied, so it must not use the pacer of a suspended job.
+	if number := s.place.layout.Number; number > 0 && s.hasForeignKey(c, nil) {
+		c.Assumes = number
 	}
 }
 
