@@ -40,7 +40,7 @@ type ActorConfig struct {
 	// Timeout is how long a call is retried unless it has its own timeout. The default is 5 s.
 	Timeout time.Duration
 	// Silence is how long a leader may leave its calls unanswered before all replicas of the partition are asked
-	// whether they lead. The default is 200 ms.
+	// whether they lead. A leader whose answers have been slow gets up to Resend. The default is 200 ms.
 	Silence time.Duration
 	// Resend is how long a call waits for the same leader before it is sent again. It doubles each time. The default is
 	// 1 s.

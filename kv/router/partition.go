@@ -131,7 +131,9 @@ func (p *partition) askOwners(ctx actors.Context) {
 		a.askForMap(ctx)
 		p.search.nextMap = a.now + pause
 	}
-	p.search.nextRound = a.now + min(pause, max(a.config.Silence/4, (a.now-p.search.startedAt)/searchPauseShare))
+	pause = min(pause, max(a.config.Silence/4, (a.now-p.search.startedAt)/searchPauseShare))
+	// More rounds do not make a distant leader answer sooner, and they compete with its heartbeats.
+	p.search.nextRound = a.now + max(pause, min(p.answerTime()/4, a.config.Silence))
 	if p.relayed {
 		p.search.nextRound = a.now + a.config.Resend
 	}
@@ -141,17 +143,19 @@ func (p *partition) askOwners(ctx actors.Context) {
 	}
 }
 
-// searchPatience returns how long a search may take before the partition counts as unreachable. A distant leader is
-// silent for too long after every call, so the search has to allow for the time that earlier ones took. If the leader's
-// lease has run out, it first has to hear from a majority, possibly after waiting for the confirmation of another read.
-// That takes up to twice as long as a write.
+// searchPatience returns how long a search may take before the partition counts as unreachable.
 func (p *partition) searchPatience() time.Duration {
 	config := &p.actor.config
 	if p.search.startedAt < p.flow.slowUntil { // a full link delays the search, too
 		return 2 * config.Resend
 	}
-	return max(config.Silence, min(2*max(p.searchTime, p.writeTime), 2*config.Resend))
+	return max(config.Silence, min(p.answerTime(), 2*config.Resend))
 }
+
+// answerTime returns how long a working leader may need for an answer, judging by earlier answers. If its lease has run
+// out, it first has to hear from a majority, possibly after waiting for the confirmation of another read. That takes up
+// to twice as long as a write.
+func (p *partition) answerTime() time.Duration { return 2 * max(p.searchTime, p.writeTime) }
 
 // noteAnswered resets the patience of searches if the leader has answered a call quickly, and notes the latency.
 func (p *partition) noteAnswered(c *Call) {
@@ -171,7 +175,8 @@ func (p *partition) noteAnswered(c *Call) {
 	if c.isLongWrite() {
 		p.extendThrottled()
 	}
-	if c.sentTo == p.leader && p.actor.now-c.sentAt < p.actor.config.Silence {
+	// If the call was sent twice, the answer may belong to the first copy.
+	if c.sentTo == p.leader && c.sends == 1 && p.actor.now-c.sentAt < p.actor.config.Silence {
 		p.searchTime = 0
 	}
 }
@@ -336,9 +341,12 @@ func (p *partition) setTimer() {
 	}
 }
 
-// silentAt returns when the leader will have been silent for too long. It requires a call in flight.
+// silentAt returns when the leader will have been silent for too long. It requires a call in flight. A slow or distant
+// leader gets more time, because searching again after every call would only add to its load.
 func (p *partition) silentAt() time.Duration {
-	return max(p.lastHeard, p.queues[atLeader].first.value.sentAt) + p.actor.config.Silence
+	config := &p.actor.config
+	silence := max(config.Silence, min(p.answerTime(), config.Resend))
+	return max(p.lastHeard, p.queues[atLeader].first.value.sentAt) + silence
 }
 
 // expire continues the search, gives up a silent leader and resends overdue calls. The next Flush sets the timer again.

@@ -12,7 +12,7 @@ func TestAQuickSearchDoesNotMakeADistantLeaderUnreachable(t *testing.T) {
 	for i, searchTime := range []time.Duration{3 * roundTrip, roundTrip, 3 * roundTrip} {
 		s.submit(get("a"))
 		read := s.request()
-		s.pass(s.actor.config.Silence)
+		s.passUntilSearch()
 		s.pass(searchTime)
 		if got, want := s.actor.Unreachable(0), i == 0; got != want {
 			t.Errorf("after search %d of %v, Unreachable is %v, want %v", i, searchTime, got, want)
@@ -20,5 +20,39 @@ func TestAQuickSearchDoesNotMakeADistantLeaderUnreachable(t *testing.T) {
 		s.lead(s.requests(), 1)
 		s.apply(read)
 		s.requests()
+	}
+}
+
+// passUntilSearch lets time pass until the actor gives up the leader, and returns how long that took.
+func (s *harness) passUntilSearch() time.Duration {
+	began := s.Time
+	for s.actor.partitions[0].leader != 0 {
+		s.pass(tick)
+	}
+	return s.Time - began
+}
+
+func TestSlowWritesPostponeAndSlowDownTheSearch(t *testing.T) {
+	for _, c := range []struct {
+		writeTime, silence time.Duration
+		maxRounds          int // in the first second of the search
+	}{
+		{0, 200 * time.Millisecond, 30},
+		{190 * time.Millisecond, 380 * time.Millisecond, 11},
+	} {
+		s := newHarness(t, ActorConfig{})
+		s.submit(put("a"))
+		first := s.request()
+		s.pass(c.writeTime)
+		s.apply(first)
+		s.submit(put("a"))
+		s.request()
+		if got := s.passUntilSearch(); (got - c.silence).Abs() > 2*tick {
+			t.Errorf("after a write of %v, the search began after %v, want %v", c.writeTime, got, c.silence)
+		}
+		s.pass(time.Second)
+		if rounds := len(s.requests()) / 3; rounds > c.maxRounds || rounds < c.maxRounds/2 {
+			t.Errorf("after a write of %v, the search had %d rounds, want about %d", c.writeTime, rounds, c.maxRounds)
+		}
 	}
 }
