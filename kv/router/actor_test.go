@@ -159,6 +159,21 @@ func TestRestartedLeaderRelays(t *testing.T) {
 	}
 }
 
+func TestIdleRouterLeavesTheRelay(t *testing.T) {
+	s := newHarness(t, ActorConfig{})
+	s.submit(put("k"))
+	s.request()
+	s.pass(450 * time.Millisecond)
+	s.deliver(2, message.Response{ID: s.requests()[0].ID, Outcome: message.Done, Leader: 3})
+	s.apply(s.request())
+	s.pass(s.actor.config.Resend + 2*tick)
+	s.lead(s.requests(), 3)
+	s.submit(get("k"))
+	if q := s.request(); q.to != 3 || q.Relay {
+		t.Errorf("sent %v, want a direct request to node 3", q)
+	}
+}
+
 func TestReelectedLeaderGetsLostCallsAtOnce(t *testing.T) {
 	s := newHarness(t, ActorConfig{})
 	s.submit(put("k"))

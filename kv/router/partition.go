@@ -116,7 +116,9 @@ func (p *partition) startSearch(ctx actors.Context) {
 // the map, which may be outdated.
 func (p *partition) askOwners(ctx actors.Context) {
 	a := p.actor
-	if p.idle() {
+	// Short calls are rarely under way when the search for a direct route is due, so its first round does not need one.
+	seeksDirectRoute := p.relayed && p.search.rounds == 0
+	if p.idle() && !seeksDirectRoute {
 		p.endSearch()
 		return
 	}
