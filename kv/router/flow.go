@@ -103,7 +103,9 @@ func (f *flow) noteLatency(now, latency time.Duration) {
 func (p *partition) isFar() bool { return p.flow.fastest >= farLatency }
 
 // HasFarLeader reports whether the recent writes to some partition have all been slow, so that longer requests pay.
-func (a *Actor) HasFarLeader() bool { return slices.ContainsFunc(a.partitions, (*partition).isFar) }
+func (a *Actor) HasFarLeader() bool {
+	return slices.ContainsFunc(a.partitions, func(p *partition) bool { return p.isFar() && a.now-p.writtenAt <= flowPause })
+}
 
 // strideBytes returns how much one pipeline or upload may have in flight, if that is usualBytes at a leader nearby.
 func (p *partition) strideBytes(usualBytes int) int {

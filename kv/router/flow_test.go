@@ -43,3 +43,18 @@ func TestRefusedLongWriteWaitsForTheWindow(t *testing.T) {
 	s.apply(s.request())
 	s.expectCode(0, calls...)
 }
+
+func TestIdlePartitionHasNoFarLeader(t *testing.T) {
+	s := newHarness(t, ActorConfig{})
+	s.submit(put("k"))
+	s.pass(2 * farLatency)
+	s.apply(s.request())
+	if !s.actor.HasFarLeader() {
+		t.Error("the leader is near after a slow write")
+	}
+	s.pass(2 * flowPause)
+	s.submit()
+	if s.actor.HasFarLeader() {
+		t.Error("the leader is still far after a pause")
+	}
+}
