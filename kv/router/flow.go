@@ -130,12 +130,16 @@ func (p *partition) adaptWindow(c *Call) {
 	}
 	f.usedAt = a.now
 	// The answers to one window together scale it by target/latency. A window that is not in use proves nothing by being quick.
-	unloaded := f.fastest
-	if p == a.coordinator { // a call waits for the running round, and then for its own
-		unloaded *= 2
+	unloaded := min(f.fastest, queueTime)
+	target := queueTime + 2*unloaded
+	windowTime := max(latency, target/maxGrowth)
+	if p == a.coordinator {
+		// A call waits for the running round, and then for its own. Most of that time is round trips, which a larger window
+		// does not lengthen. Scaling by the whole latency would take many rounds to fill the links.
+		target += 2 * unloaded
+		windowTime = max(latency-2*unloaded, (target-latency)/maxGrowth)
 	}
-	target := queueTime + 2*min(unloaded, queueTime)
-	change := int(time.Duration(c.bytes) * (target - latency) / max(latency, target/maxGrowth))
+	change := int(time.Duration(c.bytes) * (target - latency) / windowTime)
 	if change < 0 || holdsBack || p.inFlightLoad.bytes >= window/2 {
 		f.window = max(min(window+change, a.config.FlightBytes), a.config.Scale.Bytes(leastWindowBytes))
 	}

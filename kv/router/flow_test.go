@@ -58,3 +58,28 @@ func TestIdlePartitionHasNoFarLeader(t *testing.T) {
 		t.Error("the leader is still far after a pause")
 	}
 }
+
+func TestCoordinatorWindowDiscountsRoundTrips(t *testing.T) {
+	const round = 450 * time.Millisecond
+	for _, c := range []struct {
+		latency     time.Duration
+		least, most int // the new window, in percent of the old window
+	}{
+		{round, 400, 400},
+		{2 * round, 400, 400},
+		{4 * round, 150, 160},
+		{queueTime + 4*round, 100, 100},
+		{8 * round, 50, 55},
+	} {
+		const window = 4 << 20
+		s := newNewestHarness(t, 2)
+		p, now := s.actor.coordinator, s.actor.now
+		p.flow, p.inFlightLoad.bytes = flow{window: window, fastest: round, usedAt: now}, window
+		answered := put("k")
+		answered.actor, answered.bytes, answered.leftAt = s.actor, window, now-c.latency
+		p.adaptWindow(answered)
+		if percent := 100 * p.flow.window / window; percent < c.least || percent > c.most {
+			t.Errorf("a latency of %v scales the window to %d%%, want %d%% to %d%%", c.latency, percent, c.least, c.most)
+		}
+	}
+}
