@@ -72,6 +72,15 @@ func (p *partition) mustThrottle(c *Call, s stage) bool {
 	return c.isLongWrite() && (isFull || (s != throttled && p.queues[throttled].count > 0))
 }
 
+// windowsAhead estimates how many full windows a new write of that size would wait for. It takes the throttled writes to
+// be equally long. queuedBytes are about to be sent or throttled.
+func (p *partition) windowsAhead(bytes, queuedBytes int) int {
+	if bytes <= p.actor.config.Scale.Bytes(quickBytes) {
+		return 0
+	}
+	return (p.inFlightLoad.bytes + p.queues[throttled].count*bytes + queuedBytes) / p.window()
+}
+
 // mustDelayCopy reports whether a long write that the leader had no room for has to wait for the window, too.
 func (p *partition) mustDelayCopy(c *Call) bool {
 	return c.overloads > 0 && c.isLongWrite() && p.inFlightLoad.bytes >= p.window()

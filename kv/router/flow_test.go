@@ -83,3 +83,28 @@ func TestCoordinatorWindowDiscountsRoundTrips(t *testing.T) {
 		}
 	}
 }
+
+func TestPipelineAvoidsALongWaitForTheCoordinator(t *testing.T) {
+	for _, c := range []struct {
+		name           string
+		writes, length int
+		direct         int // how many of three pipelines go to a partition
+	}{
+		{"few long values", 5, 50_000, 1},
+		{"many short values", 500, 500, 0},
+	} {
+		s := newNewestHarness(t, 2)
+		var calls []*Call
+		for stream := range 3 {
+			for i := range c.writes {
+				call := putEach(string("ab"[i%2]))
+				call.Stream, call.Ops[0].Value = uint64(1+stream), make([]byte, c.length)
+				calls = append(calls, call)
+			}
+		}
+		s.submit(calls...)
+		if direct := s.actor.partitions[0].inFlightLoad.calls + s.actor.partitions[1].inFlightLoad.calls; direct != c.direct {
+			t.Errorf("%s: %d pipelines went to a partition, want %d", c.name, direct, c.direct)
+		}
+	}
+}

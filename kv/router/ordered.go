@@ -9,12 +9,17 @@ import "github.com/understudy-kv/understudy/kv"
 //     for long writes to distant leaders.
 //   - Reads of more partitions are read twice: see twice.go.
 //   - Anything else is one command for the coordinator. While that is unreachable, runs go partition by partition.
+//     So do long writes that would wait longer for the coordinator's window than their partitions need.
 
 // wholeStream stands for a key that all ordered calls of a stream share.
 const wholeStream = 1<<64 - 2
 
 // leastRunChanges is how often the partition must change for a run across partitions to pay.
 const leastRunChanges = 2
+
+// tripsPerWindow is about how many writes a partition completes in sequence while the coordinator completes one window of
+// calls. That takes two rounds, each of four round trips.
+const tripsPerWindow = 8
 
 // keepsOrder reports whether c is ordered with all others of its stream.
 func (a *Actor) keepsOrder(c *Call) bool {
@@ -46,18 +51,20 @@ func (c *Call) next() *Call {
 
 // startRuns begins a run for each call that has become the first of its stream.
 func (a *Actor) startRuns() {
+	startedBytes := 0 // the coordinator's window does not count these runs yet
 	for a.queues[headOfStream].first != nil {
 		first := a.queues[headOfStream].first.value
 		first.moveTo(routing)
 		first.partition = first.home
 		a.relocate(first)
-		run := a.runFrom(first)
+		run := a.runFrom(first, startedBytes)
 		switch {
 		case len(run) == 0:
 			first.partition.enqueue(first)
 		case first.write:
 			for _, c := range run {
 				c.partition = a.coordinator
+				startedBytes += c.bytes
 			}
 			a.coordinator.enqueue(first)
 		default:
@@ -73,18 +80,18 @@ func (a *Actor) startRuns() {
 }
 
 // runFrom returns the run that begins with first. It returns nil if ordinary batches serve those calls as well.
-func (a *Actor) runFrom(first *Call) []*Call {
+// startedBytes is the size of the runs that were started just before it.
+func (a *Actor) runFrom(first *Call, startedBytes int) []*Call {
 	if first.next() == nil {
 		return nil
 	}
 	run, changes := a.run[:0], 0
 	var ops, args, bytes int
 	for c := first; c != nil && a.mayJoinRun(first, c); c = c.next() {
-		ops, args, bytes = ops+len(c.Ops), args+c.args, bytes+c.bytes
-		if !a.coordinator.fitsPipeline(ops, args, bytes) {
+		if !a.coordinator.fitsPipeline(ops+len(c.Ops), args+c.args, bytes+c.bytes) {
 			// Far from the leaders, each run costs a round trip. The coordinator's window grows only if it is used.
 			if (changes > 0 || c.home != first.home) && first.write && first.home.isFar() {
-				changes = leastRunChanges
+				changes = max(changes, leastRunChanges)
 			}
 			break
 		}
@@ -97,10 +104,15 @@ func (a *Actor) runFrom(first *Call) []*Call {
 		if c.isSpanningSeries() {
 			changes++ // at least once within the series
 		}
+		ops, args, bytes = ops+len(c.Ops), args+c.args, bytes+c.bytes
 		c.partition, run = c.home, append(run, c)
 	}
 	a.run = run
-	if len(run) < 2 || (changes < leastRunChanges && first.home != a.coordinator) {
+	leastChanges := leastRunChanges
+	if first.write {
+		leastChanges += tripsPerWindow * a.coordinator.windowsAhead(bytes, startedBytes)
+	}
+	if len(run) < 2 || (changes < leastChanges && first.home != a.coordinator) {
 		clear(run)
 		return nil
 	}
