@@ -17,6 +17,7 @@ type flow struct {
 	window     int           // long writes wait while this many bytes are in flight
 	ceiling    int           // unless zero, the limit of the window since the leader has had no room for a write
 	fastest    time.Duration // the lowest latency of a write since the window was reset, or zero; see [flow.noteLatency]
+	far        bool          // fastest has reached farLatency; after a reset, this holds until the next write is answered
 	nearAt     time.Duration // when a write last took less than farLatency
 	usedAt     time.Duration // when the window was reset, or a long write was last answered
 	extendedAt time.Duration // when the deadlines of the throttled calls were last restarted
@@ -107,9 +108,10 @@ func (f *flow) noteLatency(now, latency time.Duration) {
 	case now-f.nearAt > flowPause:
 		f.fastest = max(f.fastest, farLatency)
 	}
+	f.far = f.fastest >= farLatency
 }
 
-func (p *partition) isFar() bool { return p.flow.fastest >= farLatency }
+func (p *partition) isFar() bool { return p.flow.far }
 
 // HasFarLeader reports whether the recent writes to some partition have all been slow, so that longer requests pay.
 func (a *Actor) HasFarLeader() bool {

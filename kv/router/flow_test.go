@@ -59,6 +59,23 @@ func TestIdlePartitionHasNoFarLeader(t *testing.T) {
 	}
 }
 
+func TestLeaderStaysFarWhenTheWindowStartsAgain(t *testing.T) {
+	s := newHarness(t, ActorConfig{})
+	p := s.actor.partitions[0]
+	s.submit(put("k"))
+	s.pass(2 * farLatency)
+	s.apply(s.request())
+	s.pass(2 * flowPause)
+	s.submit(large("k", 2*quickBytes))
+	if !p.isFar() {
+		t.Error("the leader is near although no write was quick")
+	}
+	s.apply(s.request())
+	if p.isFar() {
+		t.Error("the leader is far after a quick write")
+	}
+}
+
 func TestCoordinatorWindowDiscountsRoundTrips(t *testing.T) {
 	const round = 450 * time.Millisecond
 	for _, c := range []struct {
