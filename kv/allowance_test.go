@@ -135,6 +135,23 @@ func TestReadsKeepToTheirAllowance(t *testing.T) {
 	}
 }
 
+// Reads have an allowance at every feature level, but scripts report a lack of memory differently below CorrectionLevel.
+func TestReadOnlyScriptBeyondItsFirstAllowanceRunsAgain(t *testing.T) {
+	ops := []Op{NewScript([]byte("local t = {} for i = 1, 5000 do t[i] = i end return #t")).Op(nil, 0, true)}
+	query := Command{Ops: ops, Scripts: ScriptTexts(ops, true)}.AppendTo(nil)
+	for _, level := range []uint64{CorrectionLevel - 1, Level} {
+		s := newCappedStore(level)
+		s.AllowReads(smallAllowance, largeAllowance)
+		if got := s.Read(query); !NeedsMemory(got) {
+			t.Errorf("level %d: the first run returned %.100q", level, got)
+		}
+		s.AllowReads(0, largeAllowance)
+		if got, _ := DecodeReply(s.Read(query)); string(got.Results[0].Value) != ":5000\r\n" {
+			t.Errorf("level %d: the second run returned %v", level, got)
+		}
+	}
+}
+
 func TestUploadOf(t *testing.T) {
 	declared := PieceOp(make([]byte, 100), Level)
 	declared.Offset = 5000

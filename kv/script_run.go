@@ -143,7 +143,8 @@ func (r *scriptRun) run(out *reply.Writer) (end scriptAbort) {
 		}
 		return scriptAbort{code: Failed}
 	default:
-		if err == lua.ErrMemory && r.room.machine.MemoryLimit < lua.MaxMemoryBytes {
+		lacksMemory := err == lua.ErrMemory || err == lua.ErrAllocation
+		if lacksMemory && r.room.machine.MemoryLimit < lua.MaxMemoryBytes {
 			return s.abortOverAllowance()
 		}
 		return scriptAbort{TooLarge, err.Error()}
