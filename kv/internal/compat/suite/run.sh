@@ -3,7 +3,7 @@
 #
 #   run.sh PROGRAM SUITE PORT LOGS [UNIT...]
 #
-# It uses the ports PORT to PORT+302, and keeps the clusters' data below TMPDIR. Each unit runs once for each partition
+# It uses the ports PORT to PORT+502, and keeps the clusters' data below TMPDIR. Each unit runs once for each partition
 # count in PARTITIONS ("1 16"), and has LIMIT seconds (1200). See docs/internals/testing.md.
 set -euo pipefail
 
