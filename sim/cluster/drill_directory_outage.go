@@ -11,14 +11,29 @@ import (
 // checkWithoutDirectory stops a majority of the directory group in a settled cluster, provided that some partition
 // keeps its own majority. That partition must keep accepting writes. A quarter of the plans do this.
 func (r *run) checkWithoutDirectory() {
-	m := r.newestMap()
 	if !r.plan.Seed.Stream("outage").Chance(0.25) || len(r.violations) > 0 || !r.whole() || len(r.fleet.lost) > 0 {
 		return
 	}
+	locked := r.writeWithoutDirectory()
+	if locked >= 0 && len(r.violations) == 0 {
+		// The workload's last calls have timed out by now, so no round is left for a second outage to interrupt.
+		r.checkLocksReleased()
+		locked = r.writeWithoutDirectory()
+	}
+	if locked >= 0 {
+		r.failf(check.Progress, "%v has a majority, but stays locked while the directory group has no majority", groupAt(locked))
+	}
+}
+
+// writeWithoutDirectory runs one outage. If partition 0 loses its majority too, a round that is under way cannot release
+// its locks. It returns the partition that has refused the write while it held such locks, or -1.
+func (r *run) writeWithoutDirectory() (locked int) {
+	m := r.newestMap()
 	for p, owners := range m.Owners[:m.Partitions()] {
 		others := ring.Without(m.DirectoryOwners, owners)
 		stopped := slices.Concat(others, ring.Without(m.DirectoryOwners, others))[:(len(m.DirectoryOwners)+1)/2]
-		if 2*len(ring.Without(owners, stopped)) <= len(owners) {
+		keepsMajority := func(group []ring.NodeID) bool { return 2*len(ring.Without(group, stopped)) > len(group) }
+		if !keepsMajority(owners) {
 			continue
 		}
 		if r.plan.Resizes() { // with an outdated layout, a write may go to a group without a majority and have to wait
@@ -31,7 +46,12 @@ func (r *run) checkWithoutDirectory() {
 		r.world.RunUntil(r.over, idleTime)
 		writable := map[int]bool{}
 		r.probe(p, r.world.Now()+healLimit, writable)
-		if !r.waitFor(func() bool { return writable[p] }, healLimit) {
+		locked = -1
+		switch {
+		case r.waitFor(func() bool { return writable[p] }, healLimit):
+		case !keepsMajority(m.Owners[0]) && r.monitor.rounds.Locked(p):
+			locked = p
+		default:
 			r.failf(check.Progress, "%v has a majority, but accepts no writes while the directory group has no majority", groupAt(p))
 		}
 		for _, id := range stopped {
@@ -39,6 +59,7 @@ func (r *run) checkWithoutDirectory() {
 		}
 		r.world.RunUntil(r.over, idleTime)
 		r.checkSettled()
-		return
+		return locked
 	}
+	return -1
 }
