@@ -55,6 +55,7 @@ type Actor struct {
 	round       *round // or nil
 	calls       callQueue
 	slowShapes  slowShapes
+	turns       turns
 	gathering   gathering
 	uploads     uploads
 	downloads   peer.Downloads

@@ -77,7 +77,7 @@ func (r *round) runCalls() {
 		case postponed:
 			r.ctx.Mark(markPostponed)
 			r.remove(c)
-			r.postponed = append(r.postponed, c)
+			r.postponed, c.costly = append(r.postponed, c), true
 		case refused:
 			r.ctx.Mark(markUnreachable)
 			r.remove(c)

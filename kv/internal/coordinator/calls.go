@@ -22,6 +22,7 @@ type call struct {
 	shape   shape
 	arrived time.Duration // when the call arrived, or when its client was last told to keep waiting
 	preset  []byte        // its reply, if that does not depend on any data
+	costly  bool          // it may need several attempts, or a round of its own: see [turns]
 
 	// These fields are set when the call joins a round.
 	round     kv.StepID
@@ -116,6 +117,7 @@ func (a *Actor) receiveCommand(from message.ReturnAddress, body []byte) {
 	q.count++
 	a.gathering.arrive(c.arrived, max(len(c.command.Parts), 1))
 	c.number, c.shape = q.count, shapeOf(c.command.Ops)
+	c.costly = c.shape.scripted || slices.ContainsFunc(c.command.Ops, func(o kv.Op) bool { return o.Kind == kv.Begin })
 	q.waiting, q.byKey[c.key], q.bytes = append(q.waiting, c), c, q.bytes+c.bytes
 }
 

@@ -1,6 +1,7 @@
 package coordinator_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -45,6 +46,30 @@ func TestRoundsWaitForLeadersWithDistantFollowers(t *testing.T) {
 		w.do("MSET b 0 c 0", "[OK]")
 		for range 20 {
 			w.within(11*distance, "MSET b 1 c 1", "[OK]")
+		}
+	}
+}
+
+// Each of these scripts fails after a write, and so needs a round of its own.
+func TestPlainCallsTakeTurnsWithCostlyCallsAtADistance(t *testing.T) {
+	const distance, scripts = 150 * time.Millisecond, 12
+	w := newWorld(t)
+	for far := actors.NodeID(4); far <= 6; far++ {
+		for other := actors.NodeID(1); other < far; other++ {
+			w.net.Add("distance", network.Slow{A: other, B: far, Wait: distance})
+		}
+	}
+	w.do("MSET a 0 b 0", "[OK]")
+	var load []*command
+	for range scripts {
+		load = append(load, w.start("lua redis.call('incr', 'a') redis.call('incr', 'b') return string.rep('x', 2^30)")...)
+	}
+	w.Run(time.Second)
+	w.within(20*distance, "MSET {a}x 1 {b}x 1", "[OK]")
+	for _, c := range load {
+		w.RunUntil(func() bool { return c.reply != "" }, time.Minute)
+		if !strings.Contains(c.reply, "undone") {
+			t.Errorf("a script returned %s", c.reply)
 		}
 	}
 }

@@ -81,6 +81,7 @@ func (a *Actor) runRound() {
 			r.sendSteps()
 		}
 	}
+	a.turns.active = a.ctx.Now()-r.began >= slowRound && a.router.HasFarLeader()
 	r.end(nil)
 }
 
@@ -94,11 +95,11 @@ func (a *Actor) beginRound() *round {
 // takeCalls moves the oldest waiting calls into the round. After a slow round, the calls of other shapes come first.
 func (r *round) takeCalls() {
 	q, ops, bytes := &r.Actor.calls, 0, 0
-	maxBytes := r.scale.Bytes(maxRoundBytes)
+	chosen, maxBytes := r.turns.choose(r.slowShapes.choose(q.waiting)), r.scale.Bytes(maxRoundBytes)
 	if r.router.HasFarLeader() {
 		maxBytes = r.scale.Bytes(maxFarRoundBytes)
 	}
-	for n, c := range r.slowShapes.choose(q.waiting) {
+	for n, c := range chosen {
 		fits := ops+len(c.command.Ops) <= r.scale.Count(maxRoundOps) && bytes+c.bytes <= maxBytes
 		if n > 0 && (n == r.scale.Count(maxRoundCalls) || !fits) {
 			break

@@ -129,3 +129,26 @@ func (s *slowShapes) choose(waiting []*call) []*call {
 	}
 	return waiting
 }
+
+// turns makes costly calls and plain calls take turns while rounds wait for distant leaders. Each attempt then takes several
+// round trips. A plain call needs one attempt. In a round with costly calls, it would wait for all of their attempts, and
+// keep its keys locked meanwhile.
+type turns struct {
+	active bool // the last round was slow, and a leader is far
+	costly bool // the last round had a costly call
+}
+
+// slowRound is the duration of a round from which calls take turns.
+const slowRound = 500 * time.Millisecond
+
+// choose returns the calls for the next round. While turns are active, those are the calls of the other kind than in the
+// last round, if there are any.
+func (t *turns) choose(waiting []*call) []*call {
+	if t.active {
+		if others := slices.DeleteFunc(slices.Clone(waiting), func(c *call) bool { return c.costly == t.costly }); len(others) > 0 {
+			waiting = others
+		}
+	}
+	t.costly = slices.ContainsFunc(waiting, func(c *call) bool { return c.costly })
+	return waiting
+}
