@@ -26,7 +26,7 @@ type partition struct {
 	search       leaderSearch
 	givenUp      actors.NodeID // the silent leader that has caused the search, or zero
 	searchedLong bool          // the last search found no leader within [partition.searchPatience]
-	searchTime   time.Duration // the longest search since the leader last answered a call quickly
+	searchTime   time.Duration // the longest that the leader took to answer a search since it last answered a call quickly
 	writeTime    time.Duration // how long the leader took to answer the last write
 	writtenAt    time.Duration // when it last answered a write
 	readAt       time.Duration // when it last answered a read
@@ -69,7 +69,7 @@ type partition struct {
 // link to that leader may be cut for this client alone. The replica that returns an answer then acts as the leader
 // until the real leader responds.
 type leaderSearch struct {
-	requestID uint64 // shared by all its requests; zero while there is no search
+	requestID uint64 // zero while there is no search; each request has an alias, see [partition.searchRequestID]
 	rounds    int
 	startedAt time.Duration
 	nextRound time.Duration
@@ -189,20 +189,27 @@ func (p *partition) askNode(ctx actors.Context, n actors.NodeID) {
 	late := p.actor.now-p.search.startedAt >= p.actor.config.Silence && p.actor.now >= p.flow.slowUntil
 	ctx.Send(actors.Ref{Node: n, Name: p.peer},
 		message.Request{
-			ID: p.search.requestID, Read: true, Seen: p.actor.lastStamp, Relay: late && !p.relayed,
+			ID: p.searchRequestID(), Read: true, Seen: p.actor.lastStamp, Relay: late && !p.relayed,
 			PieceBytes: p.actor.config.PieceBytes,
 		})
+}
+
+// searchRequestID returns the ID for a request of the search. Its alias number is the age of the search in ticks, so
+// that a response shows when its request was sent.
+func (p *partition) searchRequestID() uint64 {
+	return p.actor.requests.alias(p.search.requestID, uint64((p.actor.now-p.search.startedAt)/tick))
 }
 
 // handleSearchResponse handles one response to a search.
 func (p *partition) handleSearchResponse(ctx actors.Context, from actors.NodeID, r message.Response) {
 	leader := actors.NodeID(r.Leader)
 	relayed := leader != 0 && leader != from // a leader names itself
+	askedAt := p.search.startedAt + time.Duration(aliasNumber(p.search.requestID, r.ID))*tick
 	switch answer := classify(&r); answer {
 	case replied, working:
-		p.setLeader(from, relayed)
+		p.setLeader(from, relayed, askedAt)
 	case overloaded, diskFull, locked, premature, handingOver: // only a leader gives these
-		p.setLeader(from, relayed)
+		p.setLeader(from, relayed, askedAt)
 		if answer == overloaded {
 			p.noteOverload()
 		}
@@ -223,15 +230,17 @@ func (p *partition) handleSearchResponse(ctx actors.Context, from actors.NodeID,
 
 // setLeader ends a search with a leader, or with a node that relays to the leader. Calls in flight to other nodes are
 // resent. So are the calls in flight to a node that now only relays or was elected again, because it may have restarted.
-func (p *partition) setLeader(leader actors.NodeID, relayed bool) {
+//
+// The leader has needed the time since askedAt for its answer. The search may have spent the time before that on an
+// election or a cut link, which says nothing about the leader's distance.
+func (p *partition) setLeader(leader actors.NodeID, relayed bool, askedAt time.Duration) {
 	if p.givenUp != 0 && p.givenUp != leader && !relayed {
 		p.actor.forgetLeader(p.givenUp)
 	}
 	reelected := leader == p.search.deposed
 	p.givenUp = 0
-	searchTime := p.actor.now - p.search.startedAt
-	p.searchTime = max(p.searchTime, searchTime)
-	p.backlogUntil = p.actor.now + min(searchTime, p.actor.config.Resend)
+	p.searchTime = max(p.searchTime, p.actor.now-askedAt)
+	p.backlogUntil = p.actor.now + min(p.actor.now-p.search.startedAt, p.actor.config.Resend)
 	p.endSearch()
 	p.leader, p.relayed, p.lastHeard, p.searchedLong = leader, relayed, p.actor.now, false
 	for k := p.queues[atLeader].first; k != nil; {
@@ -249,7 +258,7 @@ func (p *partition) setLeader(leader actors.NodeID, relayed bool) {
 func (p *partition) reinstate(from actors.NodeID, r *message.Response) {
 	searching := p.leader == 0 && p.search.requestID != 0
 	if searching && from == p.givenUp && from != p.search.deposed && from == actors.NodeID(r.Leader) {
-		p.setLeader(from, false)
+		p.setLeader(from, false, p.search.startedAt) // the write was sent before the search
 	}
 }
 

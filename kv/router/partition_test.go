@@ -23,6 +23,30 @@ func TestAQuickSearchDoesNotMakeADistantLeaderUnreachable(t *testing.T) {
 	}
 }
 
+// A search that outlasts an outage must not make a near leader look distant, or the next outage is noticed late.
+func TestAnOutageDoesNotPostponeUnreachable(t *testing.T) {
+	s := newHarness(t, ActorConfig{})
+	s.submit(put("a"))
+	s.request()
+	s.passUntilSearch()
+	s.pass(2 * time.Second)
+	s.requests()
+	var lastRound []sentRequest
+	for end := s.Time + time.Second; len(lastRound) == 0 && s.Time < end; lastRound = s.requests() {
+		s.pass(tick)
+	}
+	s.lead(lastRound, 2)
+	s.apply(s.request())
+
+	s.submit(put("a"))
+	s.request()
+	s.pass(500 * time.Millisecond)
+	s.lead(lastRound, 2) // a duplicate must not end the next search
+	if !s.actor.Unreachable(0) {
+		t.Error("the partition is not unreachable after 500 ms without an answer")
+	}
+}
+
 // passUntilSearch lets time pass until the actor gives up the leader, and returns how long that took.
 func (s *harness) passUntilSearch() time.Duration {
 	began := s.Time

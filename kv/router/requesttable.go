@@ -15,6 +15,7 @@ type requestTable struct {
 // A requestEntry names what awaits a response. Exactly one of its pointers is set while the entry is in use.
 type requestEntry struct {
 	generation uint64
+	aliases    uint64 // how many of the following generations also name this entry
 	call       *Call
 	search     *partition
 	admin      *AdminCall
@@ -41,18 +42,28 @@ func (t *requestTable) add(e requestEntry) uint64 {
 	return e.generation<<indexBits | uint64(i)
 }
 
-// find returns the entry of an ID, or an empty entry if the ID was removed.
+// alias returns the nth further ID of the entry that id names. It lets a response show which request it answers.
+func (t *requestTable) alias(id, n uint64) uint64 {
+	e := &t.entries[id&(1<<indexBits-1)]
+	e.aliases = max(e.aliases, n)
+	return id + n<<indexBits
+}
+
+// aliasNumber is the inverse of [requestTable.alias].
+func aliasNumber(id, alias uint64) uint64 { return (alias - id) >> indexBits }
+
+// find returns the entry of an ID or alias, or an empty entry if the ID was removed.
 func (t *requestTable) find(id uint64) requestEntry {
 	i := id & (1<<indexBits - 1)
-	if i >= uint64(len(t.entries)) || t.entries[i].generation<<indexBits != id&^(1<<indexBits-1) {
+	if i >= uint64(len(t.entries)) || aliasNumber(t.entries[i].generation<<indexBits, id) > t.entries[i].aliases {
 		return requestEntry{}
 	}
 	return t.entries[i]
 }
 
-// remove retires an ID.
+// remove retires an ID and its aliases.
 func (t *requestTable) remove(id uint64) {
 	i := id & (1<<indexBits - 1)
-	t.entries[i] = requestEntry{generation: t.entries[i].generation + 1}
+	t.entries[i] = requestEntry{generation: t.entries[i].generation + t.entries[i].aliases + 1}
 	t.free = append(t.free, uint32(i))
 }
