@@ -209,10 +209,15 @@ func TestMovedWaitsForNewLeader(t *testing.T) {
 		f.mu.Unlock()
 		return strings.HasPrefix(client.DoInline("GET "+keyOf(0)), "-MOVED")
 	}
+	began := time.Now()
 	if isMovedTo(1) || isMovedTo(2) {
 		t.Error("the client was sent to the node itself, or to a new leader")
 	}
-	time.Sleep(newLeaderTime)
+	time.Sleep(newLeaderTime / 2)
+	if isMovedTo(2) && time.Since(began) < newLeaderTime {
+		t.Errorf("the client was sent to the new leader within %v", newLeaderTime)
+	}
+	time.Sleep(newLeaderTime / 2)
 	if !isMovedTo(2) {
 		t.Errorf("the client was not sent to the leader after %v", newLeaderTime)
 	}
