@@ -27,16 +27,28 @@ type Options struct {
 	JSON       bool
 	TLS        *tls.Config // for the benchmark's connections; nil without TLS
 	TLSFlags   []string    // the matching flags for the nodes
+	// AwaitReady waits until the node at a peer address is ready.
+	AwaitReady func(ctx context.Context, address string) error
 
 	replicaPorts, httpPorts bool
 }
 
-// start starts a cluster of the given size, and passes the flags in serve to every node.
+// start starts a cluster of the given size, and passes the flags in serve to every node. It waits until all nodes are
+// ready, because a new cluster accepts SET before it has reached the feature level that most other commands need.
 func (f Options) start(ctx context.Context, nodes int, serve ...string) (*processes.Cluster, error) {
 	flags := slices.Concat([]string{"--partitions", strconv.Itoa(f.Partitions)}, f.TLSFlags, serve)
 	p := &processes.Cluster{Program: f.Program, Data: f.Data, Flags: flags, TLS: f.TLS, Errors: os.Stderr, Commands: make([]*exec.Cmd, nodes)}
 	p.ReplicaPorts, p.HTTPPorts = f.replicaPorts, f.httpPorts
-	return p, p.Begin(ctx)
+	if err := p.Begin(ctx); err != nil {
+		return p, err
+	}
+	for i := range nodes {
+		if err := f.AwaitReady(ctx, p.PeerAddress(i)); err != nil {
+			p.Stop()
+			return p, err
+		}
+	}
+	return p, nil
 }
 
 // with starts a cluster and connects a client, calls do, and then stops both.

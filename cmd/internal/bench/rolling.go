@@ -21,8 +21,6 @@ type Rolling struct {
 	Nodes   int
 	Clients int
 	Pause   time.Duration
-	// AwaitReady waits until the node at a peer address is ready.
-	AwaitReady func(ctx context.Context, address string) error
 	Options
 }
 
@@ -66,11 +64,6 @@ func (f *Rolling) Measure(ctx context.Context, out, _ io.Writer) error {
 		return err
 	}
 	return f.with(ctx, f.Nodes, nil, func(cluster *processes.Cluster, c *client.Client) error {
-		for i := range f.Nodes {
-			if err := f.AwaitReady(ctx, cluster.PeerAddress(i)); err != nil {
-				return err
-			}
-		}
 		load := &closedLoop{cluster: cluster, client: c}
 		stop := load.start(ctx, f.Clients)
 		defer stop()

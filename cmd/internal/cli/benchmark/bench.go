@@ -17,6 +17,7 @@ import (
 
 	"github.com/understudy-kv/understudy/cmd/internal/bench"
 	"github.com/understudy-kv/understudy/cmd/internal/cli"
+	"github.com/understudy-kv/understudy/cmd/internal/cli/admin"
 	"github.com/understudy-kv/understudy/kv/server/setup"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -271,12 +272,20 @@ func (f *clusterFlags) secure() (err error) {
 	return err
 }
 
+// awaitReady waits up to a minute until the node at a peer address is ready.
+func (f *clusterFlags) awaitReady(ctx context.Context, address string) error {
+	node := cli.ClientFlags{Addresses: []string{address}, Timeout: 3 * time.Second, TLS: f.tls}
+	_, err := admin.AwaitReady(ctx, node, time.Now().Add(time.Minute))
+	return err
+}
+
 // run returns the action of a benchmark command.
 func (f *clusterFlags) run(validate func() error, measure func(ctx context.Context, out, progress io.Writer) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, _ []string) error {
 		if err := cmp.Or(validate(), f.secure()); err != nil {
 			return cli.Usage(err)
 		}
+		f.AwaitReady = f.awaitReady
 		// The benchmark must stop its nodes however it ends. Nodes ignore SIGHUP and SIGPIPE, so they would outlive it.
 		ctx, stop := cli.UntilHangup(cmd.Context())
 		defer stop()

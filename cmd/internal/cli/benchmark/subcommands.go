@@ -2,7 +2,6 @@ package benchmark
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -13,7 +12,6 @@ import (
 
 	"github.com/understudy-kv/understudy/cmd/internal/bench"
 	"github.com/understudy-kv/understudy/cmd/internal/cli"
-	"github.com/understudy-kv/understudy/cmd/internal/cli/admin"
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/node"
 	"github.com/understudy-kv/understudy/ring"
@@ -127,11 +125,6 @@ func validateRestart(f *bench.Restart) error {
 func newRolling() *cobra.Command {
 	var f bench.Rolling
 	common := clusterFlags{Options: &f.Options}
-	f.AwaitReady = func(ctx context.Context, address string) error {
-		ready := cli.ClientFlags{Addresses: []string{address}, Timeout: 3 * time.Second, TLS: common.tls}
-		_, err := admin.AwaitReady(ctx, ready, time.Now().Add(time.Minute))
-		return err
-	}
 	cmd := &cobra.Command{
 		Use:   "rolling",
 		Short: "Measure how a rolling restart or upgrade affects clients",
