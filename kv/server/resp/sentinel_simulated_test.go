@@ -67,6 +67,36 @@ func TestSimulatedWakingMasterDoesNotNameItself(t *testing.T) {
 	})
 }
 
+// A node whose links return one at a time may reach most partitions before it reaches any other replica of partition 0.
+// The test cuts the links from each node to the master and to each third node, so it also covers that case.
+func TestSimulatedNodeWithTwoCutLinksKeepsTheMaster(t *testing.T) {
+	const nodes = 5
+	simtest.Run(t, simtest.Config{Scenario: "testdata/five-nodes.yaml", Seeds: simulatedSeeds()}, func(t *testing.T, c *simtest.Cluster) {
+		time.Sleep(5 * time.Second)
+		master := masterNamedBy(t, c, 1)
+		for node := 1; node <= nodes; node++ {
+			for third := 1; third <= nodes; third++ {
+				if node == master || third == master || third == node {
+					continue
+				}
+				for _, other := range []int{master, third} {
+					c.Strike(plan.Strike{Kind: plan.CutPair, Target: plan.On(node), To: other, For: 4 * time.Second})
+				}
+				time.Sleep(3 * time.Second)
+				// A node that has lost most partitions closes the connection instead of answering.
+				if dialSentinel(t, c, node).send("SENTINEL GET-MASTER-ADDR-BY-NAME mymaster").read(time.Second/2) == waiting {
+					t.Errorf("node %d does not answer while it cannot reach nodes %d and %d", node, master, third)
+				}
+				time.Sleep(3 * time.Second)
+				if named := masterNamedBy(t, c, node); named != master {
+					t.Fatalf("node %d is named instead of the healthy master %d, after node %d lost its links to the master and to node %d",
+						named, master, node, third)
+				}
+			}
+		}
+	})
+}
+
 func TestSimulatedCutOffSentinelAnswersOnlyMonitors(t *testing.T) {
 	runThreeNodes(t, func(t *testing.T, c *simtest.Cluster, master, second, _ int) {
 		listener := dialSentinel(t, c, master).send("SUBSCRIBE +switch-master").expect(time.Second, "subscribe")

@@ -11,7 +11,8 @@ import (
 )
 
 // A node that cannot reach the master does not know which of the two has the fault. Its own network may be about to fail,
-// or may be recovering one link at a time. So it asks the replicas of partition 0 whether they reach the master.
+// or may be recovering one link at a time. So it asks witnesses, usually the replicas of partition 0, whether they reach
+// the master.
 
 // A verdict is what the witnesses report about a master that this node cannot reach.
 type verdict uint8
@@ -50,30 +51,47 @@ func (s *sentinel) judgeMaster(v sentinelView) verdict {
 	return found
 }
 
-// askWitnesses returns the hearings of those replicas of partition 0 that answer.
+// askWitnesses returns the hearings of the replicas of partition 0 that answer. If none answers, it returns the hearings of
+// the first other member that does.
 func (s *sentinel) askWitnesses(v sentinelView) map[ring.NodeID][]wire.Hearing {
 	reports := map[ring.NodeID][]wire.Hearing{}
-	for _, id := range v.OwnersOf(0) {
+	ask := func(ctx context.Context, id ring.NodeID) {
 		if id == s.config.Self || v.silent[id] {
-			continue
+			return
 		}
-		ctx, cancel := context.WithTimeout(s.life, failoverTimeout/4)
-		status, err := s.config.Directory.Status(ctx, actors.NodeID(id))
-		cancel()
-		if err == nil && len(status.Hearings) > 0 {
+		ctx, cancel := context.WithTimeout(ctx, failoverTimeout/4)
+		defer cancel()
+		if status, err := s.config.Directory.Status(ctx, actors.NodeID(id)); err == nil && len(status.Hearings) > 0 {
 			reports[id] = status.Hearings
+		}
+	}
+	for _, id := range v.OwnersOf(0) {
+		ask(s.life, id)
+	}
+	// The other members share one timeout, so that a node that is losing its network does not wait for each of them.
+	ctx, cancel := context.WithTimeout(s.life, failoverTimeout/4)
+	defer cancel()
+	for _, m := range v.Members {
+		if len(reports) == 0 && ctx.Err() == nil && !v.Owns(m.ID, 0) {
+			ask(ctx, m.ID)
 		}
 	}
 	return reports
 }
 
 // weigh turns the reports of witnesses into a verdict. A replica without a report is assumed to reach the master, unless
-// it is dead: neither this node nor any witness reaches it.
+// it is dead: there are witnesses, and neither they nor this node reach it.
 func (v sentinelView) weigh(self ring.NodeID, reports map[ring.NodeID][]wire.Hearing) verdict {
 	owners := v.OwnersOf(0)
 	isWitnessed := func(id ring.NodeID) bool {
-		return slices.ContainsFunc(owners, func(witness ring.NodeID) bool { return reaches(reports[witness], id) })
+		for _, report := range reports {
+			if reaches(report, id) {
+				return true
+			}
+		}
+		return false
 	}
+	isDead := func(id ring.NodeID) bool { return v.silent[id] && len(reports) > 0 && !isWitnessed(id) }
 	supporters := 0
 	for _, id := range owners {
 		report, answered := reports[id]
@@ -81,7 +99,7 @@ func (v sentinelView) weigh(self ring.NodeID, reports map[ring.NodeID][]wire.Hea
 		case id == self:
 		case id == v.master.ID, reaches(report, v.master.ID):
 			supporters++
-		case !answered && (!v.silent[id] || isWitnessed(id)):
+		case !answered && !isDead(id):
 			supporters++
 		}
 	}

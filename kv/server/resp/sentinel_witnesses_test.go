@@ -24,6 +24,9 @@ func TestVerdictOnAnUnreachableMaster(t *testing.T) {
 		{"this node is losing its network", three, nodes{2}, nil, undecided},
 		{"this node is returning", nodes{1, 3, 4}, nodes{2, 4}, map[ring.NodeID]nodes{3: {}}, masterReached},
 		{"the master reaches only a minority", five, nodes{2}, map[ring.NodeID]nodes{3: {}, 4: {2}, 5: {2}}, masterLost},
+		{"this node reaches no replica and no witness", three, nodes{2, 3}, nil, undecided},
+		{"another member reaches the replicas", three, nodes{2, 3}, map[ring.NodeID]nodes{4: {}}, masterReached},
+		{"another member reaches no replica either", three, nodes{2, 3}, map[ring.NodeID]nodes{4: {2, 3}}, masterLost},
 		{"its majority needs a dead node", five, nodes{2, 5}, map[ring.NodeID]nodes{3: {5}, 4: {2, 5}}, masterLost},
 	} {
 		v := sentinelView{master: ring.Member{ID: 2}, silent: map[ring.NodeID]bool{}}
