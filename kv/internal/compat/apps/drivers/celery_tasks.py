@@ -7,7 +7,9 @@ from celery import Celery
 
 app = Celery("celery_tasks", broker=os.environ["REDIS_URL"], backend=os.environ["REDIS_URL"])
 if "SENTINELS" in os.environ:
-    sentinel_kwargs = {"password": os.environ["SENTINEL_PASSWORD"], "socket_timeout": 0.5, "retry": None}
+    # A worker recovers by opening more than ten connections in turn, and each one first tries the unreachable Sentinel.
+    sentinel_timeouts = {"socket_timeout": 0.5, "socket_connect_timeout": 0.1}
+    sentinel_kwargs = sentinel_timeouts | {"password": os.environ["SENTINEL_PASSWORD"], "retry": None}
     options = {"master_name": "mymaster", "sentinel_kwargs": sentinel_kwargs}
     timeouts = {"socket_timeout": 2, "socket_connect_timeout": 1}
     # The worker waits for tasks without a timeout, so only the kernel notices a silent host.
