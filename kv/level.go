@@ -37,15 +37,17 @@ const (
 	// AvailabilityLevel has eviction, and PUBLISH counts its receivers in scripts.
 	// The directory group records which members should not lead.
 	AvailabilityLevel = 12
+	// FencingLevel lets stores refuse the commands of a former Sentinel master.
+	FencingLevel = 13
 	// Level is the highest level that this release supports.
-	Level = AvailabilityLevel
+	Level = FencingLevel
 )
 
 // lastKind is the last kind of operations of each level.
 var lastKind = [Level + 1]Kind{
 	1: Overwrite, 2: Overwrite, TypesLevel: withheld, LargeLevel: Join, SessionLevel: Join, ApplicationLevel: FindScript,
 	KeyspaceLevel: Import, MigrationLevel: Import, CorrectionLevel: ReserveTime, LayoutLevel: KeepPiece,
-	StandaloneLevel: GetNotifications, AvailabilityLevel: GetEviction,
+	StandaloneLevel: GetNotifications, AvailabilityLevel: GetEviction, FencingLevel: GetEviction,
 }
 
 // lastType returns the last type of collections that a level has.

@@ -56,6 +56,9 @@ const ArchiveLevel = 12
 // AvailabilityLevel is the feature level from which the map records which members should not lead.
 const AvailabilityLevel = 12
 
+// FencingLevel is the feature level from which the map records the fencing token of the Sentinel master.
+const FencingLevel = 13
+
 // FirstMap returns the initial map of a new cluster. Zero settings get their defaults.
 func FirstMap(cluster uint64, name string, members []ring.Member, partitions int, s ring.Settings) (ring.Map, error) {
 	s.Replicas, s.Grace = cmp.Or(s.Replicas, DefaultReplicas), cmp.Or(s.Grace, DefaultGrace)

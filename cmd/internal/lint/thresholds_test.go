@@ -33,7 +33,7 @@ var unscaled = map[string]string{
 		kv.MaxCensusBytes kv.MaxTimeLead pubsub.MaxCensusBytes router.maxPublished`,
 	"it is part of a format or of the protocol": `
 		kv.FirstLevel kv.TypesLevel kv.LargeLevel kv.SessionLevel kv.ApplicationLevel kv.KeyspaceLevel kv.CorrectionLevel
-		kv.LayoutLevel kv.StandaloneLevel kv.AvailabilityLevel table.readBytes kv.MaxAudienceBytes
+		kv.LayoutLevel kv.StandaloneLevel kv.AvailabilityLevel kv.FencingLevel table.readBytes kv.MaxAudienceBytes
 		kv.databaseSection kv.maxSerial kv.minHashBits kv.removalBuckets kv.stateSumBytes kv.stepIDBytes
 		message.maxListed message.maxNameBytes raft.maxMembers raft.maxMessageEntries parser.MaxCommandName
 		parser.MaxHeaderBytes
