@@ -70,9 +70,9 @@ func named(run func(r *request, name string)) func(*request) {
 func (r *request) requireMaster(v sentinelView) bool {
 	hasStandalonePort := func(m ring.Member) bool { return m.Standalone != "" }
 	switch {
-	case !v.cutOff && v.master.ID != 0:
+	case !v.CutOff && v.Master.ID != 0:
 		return true
-	case !v.cutOff && r.conn.port == sentinelPort && !slices.ContainsFunc(v.Members, hasStandalonePort):
+	case !v.CutOff && r.conn.port == sentinelPort && !slices.ContainsFunc(v.Members, hasStandalonePort):
 		r.fail("ERR there is no master, because no node has a standalone port: start the nodes with --advertise-standalone")
 	default:
 		r.refuse(hangUp)
@@ -89,7 +89,7 @@ func masterAddress(r *request) {
 	case !slices.Contains(v.Settings.MasterNames(), string(r.args[2])):
 		r.out.NullArray()
 	default:
-		host, port := r.conn.endpoint(v.master.ID, v.master.Standalone)
+		host, port := r.conn.endpoint(v.Master.ID, v.Master.Standalone)
 		writeTexts(&r.out, host, port)
 	}
 }
@@ -99,7 +99,7 @@ func masterAddress(r *request) {
 // A node that is cut off answers too, for monitoring tools. Libraries skip a master that is flagged as down.
 func describeMasters(r *request) {
 	v := r.conn.server.sentinel.awaitMaster()
-	if v.master.ID == 0 {
+	if v.Master.ID == 0 {
 		r.out.Array(0)
 		return
 	}
@@ -120,7 +120,7 @@ func describeMaster(r *request, name string) {
 //
 // A node that is cut off answers too, because replica ports serve reads without a majority.
 func describeReplicas(r *request, name string) {
-	if v := r.conn.server.sentinel.resolve(); v.master.ID != 0 || r.requireMaster(v) {
+	if v := r.conn.server.sentinel.resolve(); v.Master.ID != 0 || r.requireMaster(v) {
 		r.describeInstances(v, v.replicas(), name)
 	}
 }
@@ -144,7 +144,7 @@ func (r *request) describeInstances(v sentinelView, list []instance, masterName 
 func checkQuorum(r *request, _ string) {
 	v := r.conn.server.sentinel.view()
 	usable := v.countReached(status.MemberIDs(v.Map))
-	if v.cutOff || v.countReached(v.voters()) < v.quorum() {
+	if v.CutOff || v.countReached(v.voters()) < v.quorum() {
 		r.fail(fmt.Sprintf("NOQUORUM %d usable Sentinels. Not enough available Sentinels to reach the specified quorum for this master. "+
 			"Not enough available Sentinels to reach the majority and authorize a failover", usable))
 		return

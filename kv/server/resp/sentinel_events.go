@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -49,7 +50,7 @@ func (i instance) describe(masterName, masterAddress string) string {
 func (s *sentinel) announceChanges(v sentinelView) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if v.master.ID != s.master.ID { // it has been replaced meanwhile
+	if v.Master.ID != s.master.ID { // it has been replaced meanwhile
 		return
 	}
 	s.announceHealth(v, v.masterInstance().health)
@@ -108,15 +109,9 @@ func (s *sentinel) announceHealth(v sentinelView, now health) {
 
 // announceSwitch publishes the failover from the present master to the next master, which a map names.
 func (s *sentinel) announceSwitch(m ring.Map, next ring.Member) {
-	v := sentinelView{silent: map[ring.NodeID]bool{}, master: next}
-	v.Map = m
-	for id := range s.unreachableAt {
-		v.silent[id] = true
-	}
-	if s.refusedRecently(s.master.ID) {
-		v.silent[s.master.ID] = true
-	}
-	if v.silent[s.master.ID] { // another node may have been quicker than the watcher
+	v := sentinelView{View: s.judge.LocalView(wire.ClusterMap{Map: m}, s.master)}
+	v.SetMaster(next)
+	if v.Silent[s.master.ID] { // another node may have been quicker than the watcher
 		s.announceHealth(v, objectivelyDown)
 	}
 	s.announced.master = up

@@ -39,9 +39,9 @@ func (s *sentinel) handOver() (problem string) {
 		return "ERR this cluster has no directory group, so its master cannot be moved"
 	case refusal != nil:
 		return "ERR " + refusal.Error()
-	case v.cutOff || v.master.ID == 0:
+	case v.CutOff || v.Master.ID == 0:
 		return noGoodReplica
-	case v.needsNewMaster() && len(v.candidates(ring.Member{})) > 0:
+	case v.NeedsNewMaster() && len(v.Candidates()) > 0:
 		return failoverInProgress
 	}
 	next, err := s.findHeir(ctx, v)
@@ -50,7 +50,7 @@ func (s *sentinel) handOver() (problem string) {
 		return noGoodReplica
 	}
 	// Unlike Lead, this command names the old master, so a delayed copy cannot undo a later failover.
-	m, err := s.config.Directory.Admin(ctx, directory.Command{Kind: directory.SwitchMaster, Nodes: []ring.NodeID{v.master.ID, next}})
+	m, err := s.config.Directory.Admin(ctx, directory.Command{Kind: directory.SwitchMaster, Nodes: []ring.NodeID{v.Master.ID, next}})
 	if err != nil {
 		return "UNKNOWN the directory group has not confirmed the failover, which may still happen: " + err.Error()
 	}
@@ -63,13 +63,12 @@ func (s *sentinel) handOver() (problem string) {
 
 // findHeir returns the most suitable node that 'understudy node lead' would accept.
 func (s *sentinel) findHeir(ctx context.Context, v sentinelView) (ring.NodeID, error) {
-	leader, _ := leaderOf(v.ClusterMap, 0)
-	candidates := v.candidates(leader)
+	candidates := s.judge.PlannedSuccessors(ctx, v.View)
 	if len(candidates) == 0 {
 		return 0, errors.New("no other node with a standalone port is reachable")
 	}
 	reports := status.View{Map: v.Map, Answers: map[ring.NodeID]wire.NodeStatus{}}
-	reachable := slices.DeleteFunc(status.MemberIDs(v.Map), func(id ring.NodeID) bool { return v.silent[id] })
+	reachable := slices.DeleteFunc(status.MemberIDs(v.Map), func(id ring.NodeID) bool { return v.Silent[id] })
 	status.Ask(ctx, reportingNodes{s.config.Store, s.config.Directory}, reachable, reports.Answers)
 	var reasons []error
 	for _, candidate := range candidates {

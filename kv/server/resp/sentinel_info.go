@@ -67,7 +67,7 @@ func infoSentinelStats(b *strings.Builder, c *conn) {
 func infoSentinel(b *strings.Builder, c *conn) {
 	v := c.server.sentinel.resolve()
 	names := v.Settings.MasterNames()
-	if v.master.ID == 0 {
+	if v.Master.ID == 0 {
 		names = nil
 	}
 	fmt.Fprintf(b, "sentinel_masters:%d\r\n", len(names))
@@ -75,7 +75,7 @@ func infoSentinel(b *strings.Builder, c *conn) {
 	b.WriteString("sentinel_tilt:0\r\nsentinel_tilt_since_seconds:-1\r\nsentinel_running_scripts:0\r\n")
 	b.WriteString("sentinel_scripts_queue_length:0\r\nsentinel_simulate_failure_flags:0\r\n")
 	status := [...]string{up: "ok", subjectivelyDown: "sdown", objectivelyDown: "odown"}[v.masterInstance().health]
-	host, port := c.endpoint(v.master.ID, v.master.Standalone)
+	host, port := c.endpoint(v.Master.ID, v.Master.Standalone)
 	for i, name := range names {
 		fmt.Fprintf(b, "master%d:name=%s,status=%s,address=%s:%s,slaves=%d,sentinels=%d\r\n",
 			i, name, status, host, port, len(v.replicas()), len(v.otherSentinels(c.port))+1)

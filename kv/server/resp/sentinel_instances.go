@@ -29,18 +29,18 @@ const (
 )
 
 func (v sentinelView) masterInstance() instance {
-	master := instance{role: "master", node: v.master.ID, address: v.master.Standalone, runID: nodeName(v.master.ID)}
+	master := instance{role: "master", node: v.Master.ID, address: v.Master.Standalone, runID: nodeName(v.Master.ID)}
 	switch {
-	case v.needsNewMaster() && !v.cutOff:
+	case v.NeedsNewMaster() && !v.CutOff:
 		master.health = objectivelyDown
-	case !v.serves(v.master.ID) || v.cutOff:
+	case !v.Serves(v.Master.ID) || v.CutOff:
 		master.health = subjectivelyDown
 	}
 	return master
 }
 
 func (v sentinelView) healthOf(m ring.Member) health {
-	if m.Down || v.silent[m.ID] {
+	if m.Down || v.Silent[m.ID] {
 		return subjectivelyDown
 	}
 	return up
@@ -57,7 +57,7 @@ func (v sentinelView) replicas() (list []instance) {
 	if len(list) == 1 {
 		return list
 	}
-	return slices.DeleteFunc(list, func(i instance) bool { return i.node == v.master.ID })
+	return slices.DeleteFunc(list, func(i instance) bool { return i.node == v.Master.ID })
 }
 
 // otherSentinels returns the ports of one kind that the other nodes have.
@@ -67,7 +67,7 @@ func (v sentinelView) otherSentinels(port portKind) (list []instance) {
 		if port == sentinelPort {
 			one.address, one.runID = m.Sentinel, sentinelName(m.ID)
 		}
-		if m.ID != v.self && one.address != "" {
+		if m.ID != v.Self && one.address != "" {
 			list = append(list, one)
 		}
 	}
@@ -87,7 +87,7 @@ func (v sentinelView) quorum() int { return len(v.voters())/2 + 1 }
 // countReached returns how many of some nodes this node reaches, including itself.
 func (v sentinelView) countReached(nodes []ring.NodeID) (count int) {
 	for _, id := range nodes {
-		if !v.silent[id] {
+		if !v.Silent[id] {
 			count++
 		}
 	}
@@ -135,7 +135,7 @@ func (f *instanceFields) duration(name string, d time.Duration) {
 func (r *request) describeInstance(v sentinelView, i instance, masterName string) {
 	downAfter := cmp.Or(v.Settings.ElectionTimeout, time.Second)
 	var downFor, silentFor time.Duration
-	if since, unreachable := v.unreachableAt[i.node]; unreachable {
+	if since, unreachable := v.UnreachableAt[i.node]; unreachable {
 		downFor = time.Since(since)
 		silentFor = downAfter + downFor
 	}
@@ -192,7 +192,7 @@ func (c *conn) addReplicaFields(f *instanceFields, v sentinelView, i instance, d
 	if member, _ := v.Member(i.node); member.Standalone == "" {
 		priority = 0 // it never becomes the master
 	}
-	host, port := c.endpoint(v.master.ID, v.master.Standalone)
+	host, port := c.endpoint(v.Master.ID, v.Master.Standalone)
 	f.duration("role-reported-time", time.Since(c.server.started))
 	f.duration("master-link-down-time", downFor)
 	f.text("master-link-status", link)

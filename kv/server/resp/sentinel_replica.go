@@ -23,7 +23,7 @@ func (c *conn) noteSentinelProbe(spec *command) {
 	}
 	c.probedSentinel.Store(true)
 	isListed := slices.ContainsFunc(v.replicas(), func(i instance) bool { return i.node == self.ID })
-	if v.master.ID == self.ID && !isListed && c.tx == nil {
+	if v.Master.ID == self.ID && !isListed && c.tx == nil {
 		c.drain()
 		c.session, c.replies.session = nil, nil
 	}

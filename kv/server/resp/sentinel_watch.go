@@ -24,14 +24,14 @@ func (s *Server) watchMaster() {
 		s.sentinel.announceChanges(v)
 		v = s.sentinel.repair(v)
 		self, _ := v.Member(s.config.Self)
-		if former != 0 && former != v.master.ID {
+		if former != 0 && former != v.Master.ID {
 			s.disconnectProbingClients()
 		}
-		if former == self.ID && v.master.ID != self.ID {
+		if former == self.ID && v.Master.ID != self.ID {
 			clients := s.standaloneClients()
 			s.running.Go(func() { s.dismiss(clients, self.LeadsLast()) })
 		}
-		former = v.master.ID
+		former = v.Master.ID
 	}
 }
 

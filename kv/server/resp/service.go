@@ -15,7 +15,7 @@ import (
 
 // serviceChanged is called by the store, and must not block.
 func (s *Server) serviceChanged(next router.Service) {
-	s.sentinel.setService(next)
+	s.sentinel.judge.SetService(next)
 	s.troubled.Store(next.Troubled)
 	if isolated := next.CutOff || next.OutOfService; s.isolated.Swap(isolated) != isolated && isolated {
 		go s.dismissSubscribers()

@@ -1,4 +1,4 @@
-package resp
+package failover
 
 import (
 	"context"
@@ -34,42 +34,42 @@ type inquest struct {
 const witnessLag = time.Second
 
 // judgeMaster returns the verdict on the master of a view.
-func (s *sentinel) judgeMaster(v sentinelView) verdict {
-	if s.config.Directory == nil {
+func (j *Judge) judgeMaster(v View) verdict {
+	if j.nodes == nil {
 		return masterLost
 	}
-	s.mu.Lock()
-	last := s.inquest
-	s.mu.Unlock()
-	if last.master == v.master.ID && time.Since(last.at) < watchInterval {
+	j.mu.Lock()
+	last := j.inquest
+	j.mu.Unlock()
+	if last.master == v.Master.ID && time.Since(last.at) < Interval {
 		return last.verdict
 	}
-	found := v.weigh(s.config.Self, s.askWitnesses(v))
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.inquest = inquest{v.master.ID, found, time.Now()}
+	found := v.weigh(j.self, j.askWitnesses(v))
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.inquest = inquest{v.Master.ID, found, time.Now()}
 	return found
 }
 
 // askWitnesses returns the hearings of the replicas of partition 0 that answer. If none answers, it returns the hearings of
 // the first other member that does.
-func (s *sentinel) askWitnesses(v sentinelView) map[ring.NodeID][]wire.Hearing {
+func (j *Judge) askWitnesses(v View) map[ring.NodeID][]wire.Hearing {
 	reports := map[ring.NodeID][]wire.Hearing{}
 	ask := func(ctx context.Context, id ring.NodeID) {
-		if id == s.config.Self || v.silent[id] {
+		if id == j.self || v.Silent[id] {
 			return
 		}
-		ctx, cancel := context.WithTimeout(ctx, failoverTimeout/4)
+		ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 		defer cancel()
-		if status, err := s.config.Directory.Status(ctx, actors.NodeID(id)); err == nil && len(status.Hearings) > 0 {
+		if status, err := j.nodes.Status(ctx, actors.NodeID(id)); err == nil && len(status.Hearings) > 0 {
 			reports[id] = status.Hearings
 		}
 	}
 	for _, id := range v.OwnersOf(0) {
-		ask(s.life, id)
+		ask(j.life, id)
 	}
 	// The other members share one timeout, so that a node that is losing its network does not wait for each of them.
-	ctx, cancel := context.WithTimeout(s.life, failoverTimeout/4)
+	ctx, cancel := context.WithTimeout(j.life, statusTimeout)
 	defer cancel()
 	for _, m := range v.Members {
 		if len(reports) == 0 && ctx.Err() == nil && !v.Owns(m.ID, 0) {
@@ -81,7 +81,7 @@ func (s *sentinel) askWitnesses(v sentinelView) map[ring.NodeID][]wire.Hearing {
 
 // weigh turns the reports of witnesses into a verdict. A replica without a report is assumed to reach the master, unless
 // it is dead: there are witnesses, and neither they nor this node reach it.
-func (v sentinelView) weigh(self ring.NodeID, reports map[ring.NodeID][]wire.Hearing) verdict {
+func (v View) weigh(self ring.NodeID, reports map[ring.NodeID][]wire.Hearing) verdict {
 	owners := v.OwnersOf(0)
 	isWitnessed := func(id ring.NodeID) bool {
 		for _, report := range reports {
@@ -91,13 +91,13 @@ func (v sentinelView) weigh(self ring.NodeID, reports map[ring.NodeID][]wire.Hea
 		}
 		return false
 	}
-	isDead := func(id ring.NodeID) bool { return v.silent[id] && len(reports) > 0 && !isWitnessed(id) }
+	isDead := func(id ring.NodeID) bool { return v.Silent[id] && len(reports) > 0 && !isWitnessed(id) }
 	supporters := 0
 	for _, id := range owners {
 		report, answered := reports[id]
 		switch {
 		case id == self:
-		case id == v.master.ID, reaches(report, v.master.ID):
+		case id == v.Master.ID, reaches(report, v.Master.ID):
 			supporters++
 		case !answered && !isDead(id):
 			supporters++
@@ -106,7 +106,7 @@ func (v sentinelView) weigh(self ring.NodeID, reports map[ring.NodeID][]wire.Hea
 	switch {
 	case 2*supporters <= len(owners):
 		return masterLost
-	case isWitnessed(v.master.ID):
+	case isWitnessed(v.Master.ID):
 		return masterReached
 	}
 	return undecided

@@ -1,4 +1,4 @@
-package resp
+package failover
 
 import (
 	"slices"
@@ -29,10 +29,10 @@ func TestVerdictOnAnUnreachableMaster(t *testing.T) {
 		{"another member reaches no replica either", three, nodes{2, 3}, map[ring.NodeID]nodes{4: {2, 3}}, masterLost},
 		{"its majority needs a dead node", five, nodes{2, 5}, map[ring.NodeID]nodes{3: {5}, 4: {2, 5}}, masterLost},
 	} {
-		v := sentinelView{master: ring.Member{ID: 2}, silent: map[ring.NodeID]bool{}}
+		v := View{Master: ring.Member{ID: 2}, Silent: map[ring.NodeID]bool{}}
 		v.Owners = [][]ring.NodeID{test.owners}
 		for _, id := range test.silent {
-			v.silent[id] = true
+			v.Silent[id] = true
 		}
 		reports := map[ring.NodeID][]wire.Hearing{}
 		for witness, unreachable := range test.unreachable {

@@ -1,4 +1,4 @@
-package resp
+package failover
 
 import (
 	"testing"
@@ -16,12 +16,12 @@ func TestSuccessorIsTheLeaderUnlessItShouldLeadLast(t *testing.T) {
 		{leader: ring.Member{SlowDisk: true}, want: 2},
 		{second: ring.Member{Down: true}, leader: ring.Member{Avoided: true}, want: 3},
 	} {
-		v := sentinelView{master: ring.Member{ID: 1}}
+		v := View{Master: ring.Member{ID: 1}}
 		v.Members, v.Owners, v.Leaders = []ring.Member{{}, test.second, test.leader}, [][]ring.NodeID{{1, 2, 3}}, []ring.NodeID{3}
 		for i := range v.Members {
 			v.Members[i].ID, v.Members[i].Standalone = ring.NodeID(i+1), "node:6379"
 		}
-		if next, _ := v.successor(); next.ID != test.want {
+		if next, _ := NewJudge(t.Context(), 1, nil).Successor(v); next.ID != test.want {
 			t.Errorf("%+v: the successor is node %d", test, next.ID)
 		}
 	}

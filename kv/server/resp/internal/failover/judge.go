@@ -1,0 +1,138 @@
+// Package failover decides when the master of Sentinel clients is lost, and which node should succeed it. It changes nothing:
+// package resp carries out the switch.
+//
+// Every node is a correct master, so the choice only decides where Sentinel clients connect. A switch is not free, because
+// clients have to reconnect. All nodes therefore name the master that the cluster map records, and replace it only when it
+// cannot serve or is stopping. The leader of partition 0 is preferred, which saves a hop.
+package failover
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+const (
+	// Interval is how often a node checks the master.
+	Interval = 100 * time.Millisecond
+	// statusTimeout is how long another node has to report its status.
+	statusTimeout = 500 * time.Millisecond
+)
+
+// Nodes asks the nodes of a cluster for their status.
+type Nodes interface {
+	Status(ctx context.Context, node actors.NodeID) (wire.NodeStatus, error)
+}
+
+// A Judge collects what one node knows about the health of the others. It is safe for concurrent use.
+type Judge struct {
+	life  context.Context
+	self  ring.NodeID
+	nodes Nodes
+
+	mu            sync.Mutex
+	cutOff        bool                      // see [router.Service.CutOff] and [router.Service.OutOfService]
+	unreachableAt map[ring.NodeID]time.Time // since when a node is unreachable; replaced, never changed in place
+	refusedAt     map[ring.NodeID]time.Time // when a node last refused a connection
+	inquest       inquest
+}
+
+// NewJudge returns the judge of node self, which asks other nodes until life ends. If nodes is nil, it judges alone.
+func NewJudge(life context.Context, self ring.NodeID, nodes Nodes) *Judge {
+	return &Judge{life: life, self: self, nodes: nodes, refusedAt: map[ring.NodeID]time.Time{}}
+}
+
+// SetService records which nodes this node reaches.
+func (j *Judge) SetService(service router.Service) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	unreachableAt := map[ring.NodeID]time.Time{}
+	for _, node := range service.Unreachable {
+		since, known := j.unreachableAt[ring.NodeID(node)]
+		if !known {
+			since = time.Now()
+		}
+		unreachableAt[ring.NodeID(node)] = since
+	}
+	j.cutOff, j.unreachableAt = service.CutOff || service.OutOfService, unreachableAt
+}
+
+// NoteRefusal records that a node has refused a connection. If it is the master, it is lost at once.
+func (j *Judge) NoteRefusal(id ring.NodeID) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.refusedAt[id] = time.Now()
+}
+
+// NoteSwitch records that a node has become the master.
+func (j *Judge) NoteSwitch(master ring.NodeID) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	delete(j.refusedAt, master) // it has started since then
+}
+
+// hasRefused reports whether a node has refused a connection within the last second.
+func (j *Judge) hasRefused(id ring.NodeID) bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return time.Since(j.refusedAt[id]) < time.Second
+}
+
+// LocalView returns what this node knows without asking another node. It does not block.
+func (j *Judge) LocalView(m wire.ClusterMap, master ring.Member) View {
+	v := View{ClusterMap: m, Self: j.self, Master: master, Silent: map[ring.NodeID]bool{}}
+	j.mu.Lock()
+	v.UnreachableAt = j.unreachableAt
+	v.CutOff = j.cutOff || len(v.Owners) == 0
+	j.mu.Unlock()
+	for id := range v.UnreachableAt {
+		v.Silent[id] = true
+	}
+	if since, unreachable := v.UnreachableAt[master.ID]; unreachable {
+		v.unreachableFor = time.Since(since)
+	}
+	if j.hasRefused(master.ID) {
+		v.Silent[master.ID], v.verdict = true, masterLost
+	}
+	return v
+}
+
+// View is [Judge.LocalView], but asks other nodes if the master is in doubt.
+func (j *Judge) View(m wire.ClusterMap, master ring.Member) View {
+	v := j.LocalView(m, master)
+	if v.Silent[master.ID] && v.verdict == undecided && !v.CutOff {
+		v.verdict = j.judgeMaster(v)
+		v.Silent[master.ID] = v.verdict != masterReached || v.unreachableFor < witnessLag
+	}
+	return v
+}
+
+// Confirm reports whether the master of a view serves, and has just answered this node or its witnesses.
+func (j *Judge) Confirm(ctx context.Context, v View) bool {
+	return v.Serves(v.Master.ID) && (v.verdict == masterReached || j.answers(ctx, v.Master.ID))
+}
+
+// answers reports whether a node answers now.
+func (j *Judge) answers(ctx context.Context, id ring.NodeID) bool {
+	if id == j.self || j.nodes == nil {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
+	asked := time.Now()
+	for ctx.Err() == nil {
+		attempt, cancel := context.WithTimeout(ctx, Interval+time.Since(asked))
+		_, err := j.nodes.Status(attempt, actors.NodeID(id))
+		timedOut := attempt.Err() != nil
+		cancel()
+		if !timedOut || j.hasRefused(id) {
+			return err == nil
+		}
+	}
+	return false
+}
