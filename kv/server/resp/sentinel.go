@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// watchInterval is how often a node with standalone or Sentinel clients checks the master.
+	// watchInterval is how often a node with a standalone or Sentinel port checks the master.
 	watchInterval = failover.Interval
 	// switchTimeout is how long a client waits for the directory group. Libraries give Sentinels little time.
 	switchTimeout = 200 * time.Millisecond

@@ -282,7 +282,7 @@ const (
 
 func (s *Server) serve(l net.Listener, port portKind) error {
 	defer l.Close()
-	if !s.addListener(l) {
+	if !s.addListener(l, port) {
 		return ErrClosed
 	}
 	defer s.removeListener(l)
@@ -304,13 +304,17 @@ func (s *Server) serve(l net.Listener, port portKind) error {
 	}
 }
 
-func (s *Server) addListener(l net.Listener) bool {
+func (s *Server) addListener(l net.Listener, port portKind) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.closed {
-		s.listeners[l] = struct{}{}
+	if s.closed {
+		return false
 	}
-	return !s.closed
+	s.listeners[l] = struct{}{}
+	if port == standalonePort || port == sentinelPort {
+		s.sentinel.watching.Do(func() { s.running.Go(s.watchMaster) })
+	}
+	return true
 }
 
 func (s *Server) removeListener(l net.Listener) {
@@ -352,9 +356,6 @@ func (s *Server) accept(socket net.Conn, port portKind) {
 		s.accepted.Add(1)
 		if port == sentinelPort {
 			s.sentinelCounters.accepted.Add(1)
-		}
-		if port == standalonePort || port == sentinelPort {
-			s.sentinel.watching.Do(func() { s.running.Go(s.watchMaster) })
 		}
 		go c.serve()
 		s.mu.Unlock()
