@@ -31,6 +31,10 @@ type Command struct {
 	// Assumes, unless zero, is one more than the number of the layout on which the command relies, because it is about
 	// keys that it does not name. Under another layout the command is [Misplaced].
 	Assumes uint64
+	// MasterEpoch, unless zero, is the [ring.Map.MasterEpoch] under which the Sentinel master has received the command. Once
+	// a store has applied a command with a higher one, the command is [Fenced]. Reads, commands without a session and stores
+	// below [FencingLevel] ignore it.
+	MasterEpoch uint64
 }
 
 // A Session makes a command run only once, even if it appears in the log several times. A session is identified by its
@@ -412,6 +416,8 @@ type Reply struct {
 	Published []MessagePosition
 	// Layout is the store's layout if Verdict is Misplaced.
 	Layout *ring.Layout
+	// MasterEpoch is the store's master epoch, if the command has one and has no operations.
+	MasterEpoch uint64
 }
 
 // A Verdict is the outcome of a command as a whole.
@@ -448,6 +454,8 @@ const (
 	// Misplaced: the store does not own one of its keys, or does not have the layout that it assumes. Final. Clients of
 	// earlier releases see Invalid.
 	Misplaced
+	// Fenced: it comes from a former Sentinel master, and no copy of it has run: see [Command.MasterEpoch]. Final.
+	Fenced
 )
 
 // A Result answers one operation. As in an [Op], the comment of a field gives its own meaning. A [Kind] that stores other

@@ -42,6 +42,7 @@ func (c Command) AppendTo(b []byte) []byte {
 	}
 	b = appendPositions(b, 10, c.After)
 	b = field.AppendNumber(b, 13, c.Assumes)
+	b = field.AppendNumber(b, masterEpochField, c.MasterEpoch)
 	return field.AppendBytes(b, 5, c.Parts)
 }
 
@@ -185,6 +186,8 @@ func (c *entry) decodePaced(b []byte, p pacer) error {
 			c.After = readPosition(&r, c.After)
 		case 13:
 			c.Assumes = r.Uint()
+		case masterEpochField:
+			c.MasterEpoch = r.Uint()
 		case victimsField:
 			c.victims = r.Bytes()
 		case dryRunLevelField:
@@ -343,6 +346,7 @@ func (r Reply) appendPaced(b []byte, p pacer) []byte {
 		b = r.Results[i].appendTo(b, p)
 		b = closeMessage(b, body, size)
 	}
+	b = field.AppendNumber(b, 6, r.MasterEpoch)
 	return appendPositions(b, publishedField, r.Published)
 }
 
@@ -419,6 +423,8 @@ func DecodeReply(b []byte) (Reply, error) {
 			reply.Published = readPosition(&r, reply.Published)
 		case 5:
 			reply.Layout = new(ring.ReadLayout(&r))
+		case 6:
+			reply.MasterEpoch = r.Uint()
 		}
 	}
 	if reply.Layout != nil {

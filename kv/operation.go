@@ -56,6 +56,9 @@ func (s *Store) runWithin(c *Command, steps, room int) Reply {
 		return Reply{Verdict: OverCeiling}
 	}
 	reply := Reply{Verdict: Applied, Results: s.results}
+	if len(c.Ops) == 0 && c.MasterEpoch != 0 {
+		reply.MasterEpoch = s.masterEpoch
+	}
 	if len(s.events.Messages) > 0 {
 		reply.Published = s.placeMessages(c)
 	}

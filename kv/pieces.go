@@ -85,6 +85,7 @@ func (s *Store) join(pieces [][]byte) bool {
 	c, outer := &s.command, s.command.Command
 	err := c.decodePaced(joinChunks(pieces, s.pacer), s.pacer)
 	c.Session, c.After, c.Assumes = outer.Session, outer.After, outer.Assumes
+	c.MasterEpoch = outer.MasterEpoch
 	s.setAllowance(allowance{full: s.allowance.full}, &c.Command, size)
 	nestedUpload := c.only(Piece) || c.only(Join)
 	return err == nil && len(c.Ops) > 0 && s.mayLog(&c.Command) && !nestedUpload

@@ -61,7 +61,8 @@ func (s *Store) step(c *Command) {
 		s.refuseAll(c, Aborted)
 		return
 	}
-	s.results = append(s.results, Result{Code: OK})
+	s.raiseMasterEpoch(c.Ops[0].masterEpoch())
+	s.results = append(s.results, stepResult(s.masterEpoch))
 	s.lock(c.Ops[1:], h.Time)
 	for _, i := range refused {
 		c.Ops[1+i] = markFor(DiskFull)

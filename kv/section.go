@@ -15,7 +15,8 @@ const (
 	stagingSection       = 7
 	notificationsSection = 8
 	evictionSection      = 9
-	lastSection          = evictionSection
+	masterSection        = 10
+	lastSection          = masterSection
 )
 
 // A section is a part of a [Snapshot]. It holds its state as it was when the snapshot began.
@@ -33,7 +34,7 @@ func (s *Store) sections() (all []section) {
 	all = append(all, s.scriptSections()...)
 	all = append(all, s.publishedSections()...)
 	all = append(all, new(partsSection(s.roundState())), new(partsSection(s.layoutParts())))
-	return append(all, new(s.notificationSection()), new(s.evictionSection()), &encodedSection{endOfSections})
+	return append(all, new(s.notificationSection()), new(s.evictionSection()), new(s.masterSection()), &encodedSection{endOfSections})
 }
 
 // An encodedSection is short enough to be encoded when the snapshot begins.
@@ -82,6 +83,8 @@ func (l *Loader) takeSection(r *stateReader) {
 		l.takeNotifications(r)
 	case tag == evictionSection:
 		l.takeEviction(r)
+	case tag == masterSection:
+		l.takeMasterEpoch(r)
 	default:
 		l.fail("unknown section %d", tag)
 	}

@@ -23,6 +23,8 @@ type ShortRead struct {
 	Ops []Op
 	// Combined says that the operations are those of several reads, which have a larger budget together.
 	Combined bool
+	// MasterEpoch, unless zero, makes a store decline the read until it has fenced all earlier masters.
+	MasterEpoch uint64
 	// Results are valid until the next use, also while the store changes. Their bytes must not be changed.
 	Results []Result
 	replies reply.Writer
@@ -40,6 +42,9 @@ func (s *Store) ReadShort(r *ShortRead, now uint64) (ok bool) {
 		if c.Ops[i].Keyless() || c.Ops[i].IsScript() {
 			return false
 		}
+	}
+	if s.lacksMasterEpoch(r.MasterEpoch) {
+		return false
 	}
 	s.beginRead(now)
 	if s.meetsLock(&c) || s.isMisplaced(&c) {

@@ -31,6 +31,7 @@ type Store struct {
 	scale       scale.Percent
 	participant participant
 	decisions   decisions
+	masterEpoch uint64   // see master.go
 	trial       *trial   // or nil
 	program     *Program // nil unless this is the store of a program
 
@@ -122,6 +123,9 @@ func (s *Store) Digest() uint64 {
 	}
 	if len(s.eviction.encoded) > 0 {
 		h = mix.Bytes(h, s.eviction.encoded)
+	}
+	if s.masterEpoch != 0 {
+		h = mix.Word(h, s.masterEpoch)
 	}
 	if s.level >= ApplicationLevel {
 		h = s.scripts.digest(mix.Word(h, s.place.number()))
@@ -227,6 +231,11 @@ func (s *Store) execute(command []byte) []byte {
 		}
 		return reply
 	}
+	// The session's memory comes first, because an earlier copy may have run before the master was fenced.
+	if c.IsFencedBy(s.masterEpoch) {
+		return s.encode(Reply{Verdict: Fenced})
+	}
+	s.raiseMasterEpoch(c.MasterEpoch)
 	if isPieceOnly {
 		return s.keepPiece(session, &c.Command)
 	}

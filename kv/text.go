@@ -40,7 +40,7 @@ var verdictNames = [...]string{
 	Applied: "applied", Invalid: "invalid", SessionExpired: "session-expired",
 	StaleSerial: "stale-serial", Forgotten: "forgotten", WindowFull: "window-full",
 	Crowded: "crowded", Early: "early", Locked: "locked", PiecesLost: "pieces-lost", OverCeiling: "over-ceiling",
-	Misplaced: "misplaced",
+	Misplaced: "misplaced", Fenced: "fenced",
 }
 
 // String names k in lower case.

@@ -33,7 +33,7 @@ const (
 // Upper bounds of the encoded size of each part of a map.
 const (
 	maxVarintBytes = 10
-	maxHeadBytes   = 27*(2+maxVarintBytes) + 2*MaxTextBytes + maxLayoutBytes
+	maxHeadBytes   = 29*(2+maxVarintBytes) + 2*MaxTextBytes + maxLayoutBytes
 	maxMemberBytes = 3 + 9*(1+maxVarintBytes) + 4*(3+MaxTextBytes) + (3 + maxStandaloneBytes) + (4 + MaxTextBytes)
 	maxOwnersBytes = 2 * (2 + 4)
 	maxMoveBytes   = 3*(1+maxVarintBytes) + 2*(3+MaxVoters*maxVarintBytes)
@@ -86,6 +86,8 @@ func (m Map) AppendTo(b []byte) []byte {
 	b = field.AppendBool(b, 55, m.AutoGrow)
 	b = field.AppendNumber(b, 56, m.SentinelMaster)
 	b = field.AppendBool(b, 57, m.AutoShrink)
+	b = field.AppendNumber(b, 70, m.OutgoingMaster)
+	b = field.AppendNumber(b, 71, m.MasterEpoch)
 	return field.AppendNumber(b, 58, m.LastArchive)
 }
 
@@ -160,6 +162,10 @@ func DecodeMap(b []byte) (Map, error) {
 			m.AutoShrink = r.Bool()
 		case 58:
 			m.LastArchive = r.Uint()
+		case 70:
+			m.OutgoingMaster = r.Uint()
+		case 71:
+			m.MasterEpoch = r.Uint()
 		}
 	}
 	if r.Failed() {

@@ -65,6 +65,20 @@ type Map struct {
 	// SentinelMaster is the node that standalone ports report as the master to Sentinel clients. It is zero until such
 	// a client has asked, or an operator has chosen a leader. With one partition, leadership follows it.
 	SentinelMaster NodeID
+	// OutgoingMaster, unless zero, is the node that remains the master until it has drained its clients, in a planned switch
+	// to SentinelMaster. It is zero below feature level 13.
+	OutgoingMaster NodeID
+	// MasterEpoch is the epoch at which the [Map.ActingMaster] took over, and is its fencing token. It is zero without a
+	// master, and below feature level 13.
+	MasterEpoch uint64
+}
+
+// ActingMaster returns the node that serves Sentinel clients now, or zero.
+func (m Map) ActingMaster() NodeID {
+	if m.OutgoingMaster != 0 {
+		return m.OutgoingMaster
+	}
+	return m.SentinelMaster
 }
 
 // Settings are what an operator has chosen for the whole cluster.

@@ -133,6 +133,7 @@ func Apply(m ring.Map, c Command) (ring.Map, *Refusal) {
 	}
 	d.dropNewerFields()
 	d.updateAutoShrink(m, c)
+	d.updateMasterEpoch(m)
 	_, alive := activeMembers(d.Map)
 	d.Replicas = min(max(d.Replicas, alive), d.Settings.Replicas)
 	encoded := d.AppendTo(nil)

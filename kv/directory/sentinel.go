@@ -20,3 +20,12 @@ func (d *draft) switchMaster(nodes []ring.NodeID) *Refusal {
 	}
 	return refusal
 }
+
+// updateMasterEpoch gives a new master its fencing token, which is the epoch of the new map. The master of an upgraded cluster
+// gets its first token when the feature level rises.
+func (d *draft) updateMasterEpoch(before ring.Map) {
+	needsToken := d.ActingMaster() != before.ActingMaster() || d.MasterEpoch == 0
+	if needsToken && d.ActingMaster() != 0 && d.Level >= FencingLevel {
+		d.MasterEpoch = d.Epoch + 1
+	}
+}

@@ -279,6 +279,9 @@ func margin(nodes, voters []ring.NodeID) int { return len(voters) - 2*len(ring.W
 func (s survey) newMap(partitions []Partition, layout ring.Layout) (ring.Map, error) {
 	m := s.old
 	m.Epoch += epochGap
+	if m.MasterEpoch != 0 { // the stores may have logged the master epoch of a newer map, which is lost
+		m.MasterEpoch, m.OutgoingMaster = m.Epoch, 0
+	}
 	if layout.Span() > len(m.Owners) {
 		return ring.Map{}, fmt.Errorf("keys have moved to %d partitions, but the newest surviving cluster map has only %d: add the report "+
 			"of another node, or restore a backup", layout.Span(), len(m.Owners))

@@ -207,6 +207,7 @@ type Actor struct {
 	waiters         list[*waiter]
 	waiting         waitingLoad
 	service         serviceState
+	masterEpochs    masterEpochs
 	counts          countState
 
 	requests  requestTable

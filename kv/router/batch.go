@@ -20,7 +20,7 @@ type batch struct {
 	parted   bool          // the command needs [kv.Command.Parts]
 	scripts  attachedTexts
 	observed raft.Stamp    // see [Call.observe]
-	refusal  restartReason // why a store has refused it as a whole, if it is misplaced, premature or too long
+	refusal  restartReason // why a store has refused it as a whole, if it is misplaced, premature, fenced or too long
 
 	tooLongBytes int // the length of the reply that was too long
 }
@@ -113,6 +113,7 @@ func (b *batch) take(c *Call) {
 	b.Ops, b.bytes, b.args = append(b.Ops, c.Ops...), b.bytes+c.bytes, b.args+c.args
 	b.ReplyBytes, b.unreservedBytes = b.ReplyBytes+c.ReplyBytes, b.unreservedBytes+c.unreservedBytes
 	b.scripts.add(c)
+	b.MasterEpoch = max(b.MasterEpoch, c.MasterEpoch)
 	// If many replies are errors, a store may be unable to remember them.
 	manyReplies := b.write && b.args > 0 && len(b.Ops) > b.actor.config.Scale.Count(maxBatchOps)
 	b.parted = b.parted || manyReplies || c.needsPart(b.write)
@@ -182,7 +183,7 @@ func (c *Call) fitsBehind(next *Call) bool {
 	}
 	shareDeadline := c.Pipelined && next.Pipelined && next.deadline.tick <= c.deadline.tick
 	withinLimits := c.partition.fitsPipeline(len(c.Ops)+len(next.Ops), c.args+next.args, c.bytes+next.bytes)
-	return shareDeadline && withinLimits && next.batchable(c.write) && c.readsLike(next)
+	return shareDeadline && withinLimits && next.batchable(c.write) && c.readsLike(next) && c.sharesMaster(next)
 }
 
 // fitsPipeline reports whether pipelined calls with these totals may share a command.
@@ -201,7 +202,7 @@ func (c *Call) fits(next *Call) bool {
 	endTogether := next.Pipelined == c.Pipelined && next.deadline.tick == c.deadline.tick
 	s := c.actor.config.Scale
 	withinLimits := len(c.Ops)+len(next.Ops) <= s.Count(maxBatchOps) && c.bytes+next.bytes <= s.Bytes(maxBatchBytes)
-	if !endTogether || !withinLimits || !next.batchable(c.write) || !c.readsLike(next) {
+	if !endTogether || !withinLimits || !next.batchable(c.write) || !c.readsLike(next) || !c.sharesMaster(next) {
 		return false
 	}
 	for i := 0; c.write && !c.Pipelined && i < len(next.Ops); i++ {
@@ -259,6 +260,8 @@ func (a *Actor) finishBatch(b *batch, err error) {
 			a.finish(c, c.newError(c.failureCode(), failure.Err))
 		case failure != nil:
 			a.finish(c, c.newError(failure.Code, failure.Err))
+		case why == batchFenced && c.MasterEpoch != 0:
+			a.failWith(c, Unavailable, ErrFenced)
 		case why == noRestart:
 			c.Results, c.Stamp = b.Results[m.from:m.to:m.to], b.Stamp
 			c.observe(b.observed)

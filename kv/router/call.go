@@ -50,6 +50,10 @@ type Call struct {
 	Linearizable bool
 	// NeedsService makes the call fail at once while its node is [Service.OutOfService]. Block implies that.
 	NeedsService bool
+	// MasterEpoch, unless zero, is the [ring.Map.MasterEpoch] under which the Sentinel master has received the call. Once the
+	// call has results, no call with a lower epoch changes its keys. Such a call fails with [ErrFenced]. Session reads do not
+	// give that guarantee.
+	MasterEpoch uint64
 	// Done is called once, when Results and Err are set. It must not block.
 	Done func(*Call)
 
@@ -165,6 +169,9 @@ func (a *Actor) submit(c *Call) {
 	case a.pending > maxCalls:
 		a.failOverloaded(c, errTooMany)
 		return
+	case a.isFenced(c):
+		a.fail(c, ErrFenced)
+		return
 	case c.dependsOnService() && a.service.OutOfService:
 		a.fail(c, ErrOutOfService)
 		return
@@ -172,6 +179,7 @@ func (a *Actor) submit(c *Call) {
 		c.dependent.value = c
 		a.service.dependents.pushBack(&c.dependent)
 	}
+	a.masterEpochs.newest = max(a.masterEpochs.newest, c.MasterEpoch)
 	a.timers.set(&c.deadline, c, a.deadlineAfter(c.Timeout))
 	a.route(c)
 }

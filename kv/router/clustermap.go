@@ -186,6 +186,7 @@ func (a *Actor) adoptMap(from actors.NodeID, m wire.ClusterMap) {
 			p.leader, p.lastHeard = actors.NodeID(m.Leaders[i]), a.now
 		}
 	}
+	a.fenceBelow(m.MasterEpoch)
 	if a.config.OnMap != nil {
 		a.config.OnMap(t.current)
 	}

@@ -54,6 +54,9 @@ var ErrToken = errors.New("invalid session token")
 // ErrOutOfService reports that the router's own node cannot serve: see [Service].
 var ErrOutOfService = errors.New("this node is out of service, because it is cut off from most replicas or was paused")
 
+// ErrFenced reports that the Sentinel master has changed since [Call.MasterEpoch]. The call had no effect.
+var ErrFenced = errors.New("this node is no longer the Sentinel master")
+
 // ErrClosed reports that the client was closed before the call ended.
 var ErrClosed = errors.New("the client is closed")
 

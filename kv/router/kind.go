@@ -20,6 +20,8 @@ const (
 
 	// acknowledgement lets a store free what it keeps for a write session.
 	acknowledgement
+	// fenceWrite logs a master epoch: see fence.go.
+	fenceWrite
 	// confirmationRead asks the replica on this node for a stamp that covers all acknowledged writes: see [Confirmation].
 	confirmationRead
 	// freshnessRead asks for such a stamp on behalf of session reads: see [partition.refresh].

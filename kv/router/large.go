@@ -237,6 +237,7 @@ func (p *partition) continueUpload(c *Call) {
 	if len(u.open) == 0 {
 		join := kv.Command{Large: true, Session: u.header(u.sent+1, u.sent), Ops: []kv.Op{{Kind: kv.Join}}}
 		join.After, join.Assumes = p.actor.publishedBefore(c), c.assumedLayout()
+		join.MasterEpoch = c.MasterEpoch
 		c.body = join.AppendTo(nil)
 		p.retry(c)
 		p.endTurn(u)

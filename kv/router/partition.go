@@ -50,6 +50,7 @@ type partition struct {
 	tickets tickets
 	part    *readPart // scratch space for readTwice
 	session *writeSession
+	fence   fence
 	// maxInFlight is how many calls may be in flight. An overloaded leader halves it, and each reply adds one.
 	maxInFlight int
 	overloads   int           // how often in a row the leader was overloaded

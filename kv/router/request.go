@@ -93,10 +93,11 @@ func (a *Actor) encode(c *Call) []byte {
 	const copiedBytes = 16 << 10
 	c.large = c.isLarge()
 	assumes := c.assumedLayout()
-	if c.large && c.prepared != nil && len(c.prepared.command) == 1 && c.session == nil && assumes == 0 {
+	if c.large && c.prepared != nil && len(c.prepared.command) == 1 && c.session == nil && assumes == 0 && c.MasterEpoch == 0 {
 		return c.prepared.command[0]
 	}
 	command := kv.Command{Ops: c.Ops, Large: c.large, Scripts: c.scriptTexts(), After: a.publishedBefore(c), Assumes: assumes}
+	command.MasterEpoch = c.MasterEpoch
 	if c.session != nil {
 		command.Session = c.session.header(c.serial)
 	}

@@ -153,6 +153,7 @@ func (p *partition) handleReply(ctx actors.Context, from actors.NodeID, c *Call,
 		if c.write {
 			p.reinstate(from, &r)
 		}
+		p.fence.logged = max(p.fence.logged, reply.MasterEpoch)
 		a.notePublished(reply.Published)
 		p.handleResults(c, r, reply.Results)
 	case kv.Invalid:
@@ -165,6 +166,8 @@ func (p *partition) handleReply(ctx actors.Context, from actors.NodeID, c *Call,
 		p.handleExpiredSession(c, r.Stamp)
 	case kv.Misplaced:
 		p.handleMisplaced(ctx, from, c, *reply.Layout)
+	case kv.Fenced:
+		p.handleFenced(ctx, from, c)
 	case kv.PiecesLost:
 		a.restart(c, uploadFailed)
 	case kv.Forgotten:

@@ -44,6 +44,8 @@ const (
 	replyTooLong
 	// batchTooLong: that has happened to the call's batch.
 	batchTooLong
+	// batchFenced: the call has no master epoch, but its batch was [kv.Fenced], which is the final outcome of the serial.
+	batchFenced
 )
 
 // restart gives up the request of a call, and queues the call for a new one. The call keeps its deadline and its place

@@ -28,7 +28,7 @@ func (p *partition) enqueue(c *Call) {
 		p.actor.readTwice(c)
 	case p.actor.isSessionRead(c):
 		p.enqueueSessionRead(c)
-	case p.isFollowerRead(c):
+	case p.isFollowerRead(c) && !p.needsFence():
 		c.moveTo(queuedForReplica)
 	case c.write:
 		c.moveTo(queuedWrite)
@@ -43,6 +43,7 @@ func (p *partition) sendQueued(ctx actors.Context) {
 	a := p.actor
 	p.queueConfirmations()
 	p.sendSessionReads(ctx)
+	p.writeFence()
 	if p.relayed && p.queued() > 0 {
 		p.startSearch(ctx)
 	}
@@ -52,7 +53,9 @@ func (p *partition) sendQueued(ctx actors.Context) {
 		p.startSearch(ctx)
 	case a.now >= p.pausedUntil:
 		p.sendFrom(ctx, resending)
-		p.sendFrom(ctx, queuedRead)
+		if !p.needsFence() {
+			p.sendFrom(ctx, queuedRead)
+		}
 		p.sendFrom(ctx, throttled)
 		if !p.gathersWrites() {
 			p.sendFrom(ctx, queuedWrite)

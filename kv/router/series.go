@@ -85,7 +85,7 @@ func (a *Actor) divide(c *Call, applied []kv.Result) {
 func (a *Actor) newSingle(series *Call, i int) *Call {
 	c := &Call{
 		Ops: series.Ops[i : i+1], Stream: series.Stream, Pipelined: true, Ordered: true,
-		Timeout: series.Timeout, Session: series.Session,
+		Timeout: series.Timeout, Session: series.Session, MasterEpoch: series.MasterEpoch,
 	}
 	c.begin(a)
 	c.bytes, c.args = sizeOf(c.Ops)

@@ -116,9 +116,20 @@ func (a *Actor) checkService(unreachable []actors.NodeID) {
 	}
 	s.Service = next
 	s.changed(next)
-	// The newest call fails first, because the end of an earlier call would release the later calls of its stream.
-	for s.OutOfService && s.dependents.last != nil {
-		a.cancel(s.dependents.last.value, ErrOutOfService)
+	if s.OutOfService {
+		a.cancelDependents(ErrOutOfService, func(*Call) bool { return true })
+	}
+}
+
+// cancelDependents fails the chosen calls among those that depend on the service. The newest call fails first, because the end
+// of an earlier call would release the later calls of its stream.
+func (a *Actor) cancelDependents(cause error, chosen func(*Call) bool) {
+	for k := a.service.dependents.last; k != nil; {
+		c := k.value
+		k = k.prev
+		if chosen(c) {
+			a.cancel(c, cause)
+		}
 	}
 }
 

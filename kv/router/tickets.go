@@ -170,7 +170,7 @@ func (p *partition) sendTickets(ctx actors.Context) {
 		ts.resend(&ts.sent, func(*ticket) bool { return true })
 		ts.resend(&ts.parked, func(*ticket) bool { return true })
 	}
-	for ts.unsent.first != nil && ts.sent.count < p.actor.config.Scale.Count(maxJoins) {
+	for ts.unsent.first != nil && ts.sent.count < p.actor.config.Scale.Count(maxJoins) && !p.needsFence() {
 		t := ts.unsent.first.value
 		t.moveTo(&ts.sent)
 		t.joined, t.sentAt = true, a.now

@@ -150,7 +150,7 @@ func (a *Actor) startWaiter(c *Call, wait redis.Wait, at *partition) {
 	case tickets[0].line.isForStreams():
 		w.startFirstRead()
 	// Where messages may be repeated, a pop that was turned away could still run.
-	case a.config.Once && !w.spans && len(tickets) == 1 && leaderIsFree:
+	case a.config.Once && !w.spans && len(tickets) == 1 && leaderIsFree && !p.needsFence():
 		w.startPop(&tickets[0], message.Try)
 	default:
 		for i := range tickets {
@@ -290,7 +290,7 @@ func (w *waiter) expire(actors.Context) { w.advance() }
 // newPop returns a call that runs the waiter's command once. Even in a session, only the leader may answer it.
 func (w *waiter) newPop(op kv.Op, done func(*Call)) *Call {
 	s := w.call.Session
-	return &Call{Ops: []kv.Op{op}, Timeout: w.call.Timeout, Session: s, Linearizable: s != nil, Done: done}
+	return &Call{Ops: []kv.Op{op}, Timeout: w.call.Timeout, Session: s, Linearizable: s != nil, MasterEpoch: w.call.MasterEpoch, Done: done}
 }
 
 // startPop sends the command of a ticket. The others leave their lines meanwhile, which they would hold up.
@@ -348,7 +348,7 @@ func (t *ticket) popDone(pop *Call) {
 		if !t.ready && t.link.list == nil {
 			t.moveTo(&p.tickets.sent)
 		}
-	case failure != nil && (!errors.Is(failure, ErrUnavailable) || errors.Is(failure, ErrDiskFull)):
+	case failure != nil && (!errors.Is(failure, ErrUnavailable) || errors.Is(failure, ErrDiskFull) || pop.WasFenced()):
 		w.noteFailedPop(pop, failure.Code)
 		w.finish(nil, failure)
 		return

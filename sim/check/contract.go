@@ -258,6 +258,10 @@ func (c *Contract) EntryApplied(g Group, e raft.Entry, reply []byte) {
 			c.violate(ExactlyOnce, g, "command %v ran at index %d, but was sent to another partition at %d", id, cmd.index, e.Index)
 		}
 		cmd.refused = answer.Verdict
+	case kv.Fenced:
+		if cmd.index != 0 {
+			c.violate(ExactlyOnce, g, "command %v ran at index %d, but was refused as fenced at %d", id, cmd.index, e.Index)
+		}
 	case kv.SessionExpired, kv.StaleSerial:
 		cmd.refused = answer.Verdict
 	}

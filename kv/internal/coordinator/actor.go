@@ -50,6 +50,8 @@ type Actor struct {
 	epoch      uint64       // zero until it has been opened
 	rounds     uint64       // the number of rounds in this epoch
 	openAfter  time.Duration
+	// masterEpoch is the highest master epoch of any call or step. Steps pass it on, so it also follows moved keys.
+	masterEpoch uint64
 
 	task        *task  // opens an epoch or runs a round; or nil
 	round       *round // or nil

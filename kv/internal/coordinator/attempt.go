@@ -125,6 +125,9 @@ func (r *round) isOutOfAttempts() bool {
 }
 
 func (r *round) runCall(c *call) fate {
+	if c.command.IsFencedBy(r.masterEpoch) { // if the call has run before, the decision returns its first reply instead
+		c.preset = fencedReply
+	}
 	c.reply = c.preset
 	if c.preset != nil {
 		return stays

@@ -59,6 +59,7 @@ const (
 var (
 	blocked      = message.Response{Outcome: message.Overloaded, Body: []byte(message.Blocked)}
 	invalidReply = kv.Reply{Verdict: kv.Invalid}.AppendTo(nil)
+	fencedReply  = kv.Reply{Verdict: kv.Fenced}.AppendTo(nil)
 )
 
 func (a *Actor) receiveRequest(from actors.Ref, q message.Request) {
@@ -114,6 +115,7 @@ func (a *Actor) receiveCommand(from message.ReturnAddress, body []byte) {
 	if q.byKey == nil {
 		q.byKey = map[callKey]*call{}
 	}
+	a.masterEpoch = max(a.masterEpoch, command.MasterEpoch)
 	q.count++
 	a.gathering.arrive(c.arrived, max(len(c.command.Parts), 1))
 	c.number, c.shape = q.count, shapeOf(c.command.Ops)

@@ -148,6 +148,7 @@ func (r *round) exchangeSteps() (requests []*request) {
 	for _, s := range r.used {
 		if s.needsSending() {
 			s.ops[0], s.id, s.results = r.header(s.partition).Op(kv.Step), r.id, nil
+			s.ops[0].SetMasterEpoch(r.masterEpoch)
 			if r.allowance > 0 {
 				s.ops[0].SetSteps(len(r.used))
 			}
@@ -169,6 +170,7 @@ func (r *round) exchangeSteps() (requests []*request) {
 			r.epoch = 0
 		case q.Results[0].Code == kv.OK:
 			s.results, s.held, s.followed = q.Results, true, q.Followed
+			r.masterEpoch = max(r.masterEpoch, q.Results[0].MasterEpoch())
 			p.readSession().Observe(raft.Stamp(q.Stamp))
 			for i := range s.results {
 				r.work += len(s.results[i].Value) / bytesPerStep

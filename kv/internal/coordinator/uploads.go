@@ -89,7 +89,7 @@ func (us *uploads) join(c *call, now time.Duration) {
 		c.preset = invalidReply
 		return
 	}
-	command.After = c.command.After
+	command.After, command.MasterEpoch = c.command.After, c.command.MasterEpoch
 	c.command, c.bytes = command, len(whole)
 }
 
