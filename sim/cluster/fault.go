@@ -135,6 +135,9 @@ func (r *run) targets(s *plan.Strike) (servers []actors.NodeID) {
 		return r.targetClient(actors.ClientBit | actors.NodeID(c))
 	}
 	n := actors.NodeID(s.Target.Node)
+	if s.Target.Master && !s.Kind.OfPartition() {
+		n = actors.NodeID(r.groupMap().SentinelMaster)
+	}
 	if n == 0 {
 		n = actors.NodeID(r.monitor.leaders[groupAt(r.groupOfTarget(s.Target))])
 	}
@@ -264,8 +267,12 @@ func (r *run) crash(s *plan.Strike, n actors.NodeID) func() {
 
 // stop makes a node hand over its leaderships and then ends its process, perhaps before the handover is complete.
 func (r *run) stop(s *plan.Strike, n actors.NodeID) func() {
-	r.monitor.protocol.Leaving(check.Node(n))
-	r.world.Send(actors.Ref{Node: n, Name: wire.Name}, node.Leave{})
+	if r.terminate != nil {
+		r.terminate(n)
+	} else {
+		r.monitor.protocol.Leaving(check.Node(n))
+		r.world.Send(actors.Ref{Node: n, Name: wire.Name}, node.Leave{})
+	}
 	r.liftAfter(s.Grace, func() {
 		if r.world.Up(n) {
 			r.world.Crash(n)

@@ -54,6 +54,10 @@ func Draw(s Scenario, seed sim.Seed) Plan {
 	}
 	slices.SortStableFunc(d.plan.Strikes, func(a, b Strike) int { return cmp.Compare(a.At, b.At) })
 	d.clearLastingPeriod()
+	if s.Planned {
+		d.plan.Planned = true
+		d.spacePlannedWork()
+	}
 	for _, f := range s.Without {
 		f.leaveOut(&d.plan)
 	}
@@ -304,6 +308,8 @@ func (d *drawing) targets(f Fault, number uint64, s *sim.Stream) []Target {
 		return []Target{{Phase: phases[s.IntN(len(phases))]}}
 	case f.Target == Leader || f.Kind.OfPartition():
 		return []Target{LeaderOf(partition)}
+	case f.Target == Master:
+		return []Target{{Master: true}}
 	case f.Target == Next:
 		return []Target{On(1 + int(number%uint64(nodes)))}
 	case f.Target == All && f.Kind != Split && f.Kind != Swizzle: // a split or a swizzle already affects all servers

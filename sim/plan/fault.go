@@ -30,9 +30,11 @@ const (
 	Controller TargetRule = "controller" // the leader of an elastic cluster's directory group
 	// Coordinator is the leader of partition 0, when it next reaches a [Phase] that is drawn for each strike.
 	Coordinator TargetRule = "coordinator"
+	// Master is the Sentinel master, or the leader of partition 0 while the cluster has none.
+	Master TargetRule = "master"
 )
 
-var targetRules = []TargetRule{Any, Leader, Next, All, Controller, Coordinator}
+var targetRules = []TargetRule{Any, Leader, Next, All, Controller, Coordinator, Master}
 
 // A Phase is a point in the coordinator's protocol.
 type Phase string
@@ -288,6 +290,8 @@ type Target struct {
 	Controller bool // the leader of the directory group instead
 	// Phase, unless empty, delays a strike on the leader of partition 0 until its coordinator reaches that phase.
 	Phase Phase
+	// Master selects the Sentinel master instead of a leader, if the cluster has one.
+	Master bool
 }
 
 // On returns the target for the server with the given number.
@@ -328,6 +332,8 @@ func (t Target) String() string {
 		return clientAt + strconv.Itoa(t.Client)
 	case t.Controller:
 		return string(Controller)
+	case t.Master:
+		return string(Master)
 	case t.Phase != "":
 		return inPhase + string(t.Phase)
 	}
@@ -338,6 +344,9 @@ func (t Target) String() string {
 func ParseTarget(text string) (Target, error) {
 	if text == string(Controller) {
 		return OnController(), nil
+	}
+	if text == string(Master) {
+		return Target{Master: true}, nil
 	}
 	if rest, aims := strings.CutPrefix(text, inPhase); aims {
 		if !slices.Contains(phases, Phase(rest)) {

@@ -37,6 +37,7 @@ type Plan struct {
 	Lasting   Period        `yaml:"lasting"` // when the absences are in force instead of strikes; zero means after healing
 	Strikes   []Strike      `yaml:"faults"`  // sorted by time
 	Drill     Drill         `yaml:"drill"`   // runs at the end, unless empty
+	Planned   bool          `yaml:"planned"` // the strikes are planned work, which must not harm applications
 }
 
 // NeedsTypes reports whether p uses commands that need the feature level of typed keys.

@@ -36,6 +36,8 @@ type Scenario struct {
 	// Lasting is the period in which those faults are in force, instead of all other faults. Zero means after healing.
 	Lasting Period  `yaml:"lasting"`
 	Faults  []Fault `yaml:"faults"`
+	// Planned makes the faults an operator's planned work: they follow one another, and no shutdown is cut short.
+	Planned bool `yaml:"planned"`
 	// Drills lists drills that the seeds use in rotation. Each run ends with one of them.
 	Drills []Drill `yaml:"drills"`
 	// Without lists the families that are removed from every plan. Everything else is drawn as if they were present, so

@@ -75,6 +75,7 @@ func (s Scenario) Validate() error {
 		s.Clock.validate(),
 		s.Hardware.validate(),
 		s.validateFaults(),
+		s.validatePlanned(),
 		validateCost(s.Duration, s.Workload.Clients.Max, s.Workload.work(), s.Network),
 		s.validateStrikes(),
 	)

@@ -439,6 +439,9 @@ func (p Plan) Encode() []byte {
 		line("lasting", p.Lasting)
 	}
 	encodeList(&b, "faults", p.Strikes)
+	if p.Planned {
+		b.WriteString("planned: true\n")
+	}
 	if p.Drill != "" {
 		fmt.Fprintf(&b, "drill: %s\n", p.Drill)
 	}

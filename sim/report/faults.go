@@ -129,9 +129,17 @@ func lastingFaultText(text string) func(plan.Strike) string {
 // nodeName names the node that a strike has hit, or else its target.
 func nodeName(s plan.Strike) string {
 	if s.Struck == 0 && s.Target.Dynamic() {
-		return "the leader of " + groupName(s.Target)
+		return roleName(s.Target)
 	}
 	return fmt.Sprintf("node %d", cmp.Or(s.Struck, s.Target.Node))
+}
+
+// roleName names the role by which a target selects its node.
+func roleName(t plan.Target) string {
+	if t.Master {
+		return "the Sentinel master"
+	}
+	return "the leader of " + groupName(t)
 }
 
 // groupName names the group whose leader a target selects.
@@ -159,7 +167,7 @@ func Faults(p plan.Plan) (lines []string) {
 		}
 		node := nodeName(s)
 		if s.Struck != 0 && s.Target.Dynamic() {
-			text = strings.Replace(text, node, fmt.Sprintf("%s, the leader of %s,", node, groupName(s.Target)), 1)
+			text = strings.Replace(text, node, fmt.Sprintf("%s, %s,", node, roleName(s.Target)), 1)
 		}
 		lines = append(lines, fmt.Sprintf("at %.3f s %s", s.At.Seconds(), text))
 	}

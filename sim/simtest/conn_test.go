@@ -2,6 +2,8 @@ package simtest_test
 
 import (
 	"errors"
+	"fmt"
+	"io"
 	"net"
 	"syscall"
 	"testing"
@@ -59,6 +61,46 @@ func TestRefusal(t *testing.T) {
 			if !errors.As(err, &failed) || failed.Op != "dial" || !errors.Is(err, syscall.ECONNREFUSED) {
 				t.Errorf("%s: %v", address, err)
 			}
+		}
+	})
+}
+
+// TestPausedNodeHasBacklog connects to a paused node, whose kernel keeps the connection and its data.
+func TestPausedNodeHasBacklog(t *testing.T) {
+	simtest.Run(t, simtest.Config{}, func(t *testing.T, c *simtest.Cluster) {
+		const pause = 500 * time.Millisecond
+		time.Sleep(3 * time.Second)
+		began := time.Now()
+		c.Strike(plan.Strike{Kind: plan.Pause, Target: plan.On(1), For: pause})
+		conn, err := c.Dial(t.Context(), "tcp", c.Addresses()[0])
+		if err != nil || time.Since(began) >= pause {
+			t.Fatalf("connecting took %v: %v", time.Since(began), err)
+		}
+		fmt.Fprint(conn, "PING\r\nQUIT\r\n")
+		replies, err := io.ReadAll(conn)
+		if string(replies) != "+PONG\r\n+OK\r\n" || err != nil || time.Since(began) < pause {
+			t.Errorf("got %q after %v: %v", replies, time.Since(began), err)
+		}
+	})
+}
+
+// TestStopIsGraceful checks that a stopping node closes its connections itself, long before it would be killed.
+func TestStopIsGraceful(t *testing.T) {
+	simtest.Run(t, simtest.Config{Duration: time.Minute}, func(t *testing.T, c *simtest.Cluster) {
+		time.Sleep(3 * time.Second)
+		conn, err := c.Dial(t.Context(), "tcp", c.Addresses()[0])
+		if err != nil {
+			t.Fatal(err)
+		}
+		fmt.Fprint(conn, "PING\r\n")
+		time.Sleep(time.Second)
+		c.Strike(plan.Strike{Kind: plan.Stop, Target: plan.On(1), For: time.Minute, Grace: time.Minute})
+		time.Sleep(15 * time.Second)
+		if replies, err := io.ReadAll(conn); string(replies) != "+PONG\r\n" || err != nil {
+			t.Errorf("got %q: %v", replies, err)
+		}
+		if _, err := c.Dial(t.Context(), "tcp", c.Addresses()[0]); !errors.Is(err, syscall.ECONNREFUSED) {
+			t.Errorf("connecting to the stopped node: %v", err)
 		}
 	})
 }

@@ -7,7 +7,6 @@ import (
 	"net"
 	"net/netip"
 	"slices"
-	"sync"
 	"syscall"
 	"time"
 
@@ -33,6 +32,7 @@ type server struct {
 	standalone     *listener
 	sentinel       *listener
 	users          *resp.Users
+	terminated     chan struct{} // signals a graceful shutdown
 
 	// Only the driver's goroutine may use the remaining fields.
 	listening bool
@@ -52,12 +52,17 @@ func (c *Cluster) superviseServers() {
 			c.driver.wake(func() { s.users.Set(users, admission) })
 		}
 	})
-	c.driver.world.Observe(sim.KindsOf(sim.Restarted, sim.Crashed, sim.Resumed), func(e *sim.Event) {
+	c.live.OnStop(c.terminate)
+	c.driver.world.Observe(sim.KindsOf(sim.Restarted, sim.Crashed, sim.Paused, sim.Resumed), func(e *sim.Event) {
 		if e.Node.IsClient() {
 			return
 		}
 		s := c.servers[e.Node]
 		switch e.Kind {
+		case sim.Paused:
+			if s != nil {
+				s.pause()
+			}
 		case sim.Resumed:
 			if s != nil {
 				s.resume()
@@ -76,16 +81,13 @@ func (c *Cluster) superviseServers() {
 func (c *Cluster) startServer(n actors.NodeID, life uint64) {
 	ctx, cancel := context.WithCancel(context.Background())
 	s := &server{
-		cluster: c, node: n, life: life, cancel: cancel, users: resp.NewUsers(),
+		cluster: c, node: n, life: life, cancel: cancel, users: resp.NewUsers(), terminated: make(chan struct{}, 1),
 		redis: listen(cluster.RedisAddress(ring.NodeID(n))), replica: listen(cluster.ReplicaAddress(ring.NodeID(n))),
 		standalone: listen(cluster.StandaloneAddress(ring.NodeID(n))), sentinel: listen(cluster.SentinelAddress(ring.NodeID(n))),
 	}
 	c.servers[n] = s
 	c.driver.wake(func() { c.running.Go(func() { s.serve(ctx) }) })
 }
-
-// backlog is how many connections may wait to be accepted.
-const backlog = 1024
 
 // serve does what 'understudy serve' does with a node.
 func (s *server) serve(ctx context.Context) {
@@ -120,7 +122,11 @@ func (s *server) serve(ctx context.Context) {
 		LongValueBytes: cmp.Or(c.settings.LongValueBytes, config.LimitBytes/64),
 	})
 	c.running.Go(func() {
-		<-ctx.Done()
+		select {
+		case <-ctx.Done():
+		case <-s.terminated:
+			s.shutDown(ctx, redis)
+		}
 		redis.Close()
 		if held := redis.Stats().HeldBytes; held != 0 {
 			c.t.Errorf("node %v holds %d bytes for connections that have ended, which is a bug in Understudy", s.node, held)
@@ -138,11 +144,7 @@ func (s *server) serve(ctx context.Context) {
 func (s *server) sendToHub(m actors.Message) {
 	c := s.cluster
 	c.preempt()
-	c.driver.post(uint64(s.node), func() {
-		if c.servers[s.node] == s {
-			c.driver.world.Send(actors.Ref{Node: s.node, Name: pubsub.Name}, m)
-		}
-	})
+	s.whileRunning(func() { c.driver.world.Send(actors.Ref{Node: s.node, Name: pubsub.Name}, m) })
 }
 
 // hearings asks the server's node which other nodes it hears. The result is empty if the node does not answer.
@@ -183,48 +185,27 @@ func (s *server) crash() {
 	s.conns = nil
 }
 
-// resume lets the server receive what has arrived while it was paused.
+func (s *server) listeners() []*listener {
+	return []*listener{s.redis, s.replica, s.standalone, s.sentinel}
+}
+
+// pause keeps the server from accepting connections. Its kernel still establishes them.
+func (s *server) pause() {
+	for _, l := range s.listeners() {
+		l.setPaused(true)
+	}
+}
+
+// resume lets the server find the connections, bytes and ends of streams that have arrived while it was paused.
 func (s *server) resume() {
 	for _, far := range s.conns {
 		far.peer.deliver()
 	}
-}
-
-// A listener is one port of a server.
-type listener struct {
-	address  *net.TCPAddr
-	accepted chan net.Conn
-	close    func()
-	closed   chan struct{}
-}
-
-func listen(address string) *listener {
-	l := &listener{
-		address:  net.TCPAddrFromAddrPort(netip.MustParseAddrPort(address)),
-		accepted: make(chan net.Conn, backlog), closed: make(chan struct{}),
-	}
-	l.close = sync.OnceFunc(func() { close(l.closed) })
-	return l
-}
-
-// Accept waits for the next connection.
-func (l *listener) Accept() (net.Conn, error) {
-	select {
-	case c := <-l.accepted:
-		return c, nil
-	case <-l.closed:
-		return nil, net.ErrClosed
+	for _, l := range s.listeners() {
+		l.setPaused(false)
+		s.cluster.driver.wake(l.signal)
 	}
 }
-
-// Close makes Accept return an error.
-func (l *listener) Close() error {
-	l.close()
-	return nil
-}
-
-// Addr returns the address on which the server listens.
-func (l *listener) Addr() net.Addr { return l.address }
 
 // Dial opens a simulated connection to a Redis server. Pass it to your Redis library as the dialer.
 // The address of a node's Redis port, replica port, standalone port or Sentinel port reaches that node. Any other
@@ -266,7 +247,7 @@ const minRetryDial = time.Second
 func (c *Cluster) request(address string, retry time.Duration, answer func(*conn)) {
 	w, to := c.driver.world, c.resolve(address)
 	delay, ok := c.travel(c.user, to, 0)
-	if !ok || c.paused(to) {
+	if !ok {
 		w.After(retry, func() { c.request(address, 2*retry, answer) })
 		return
 	}
@@ -286,8 +267,12 @@ func (c *Cluster) request(address string, retry time.Duration, answer func(*conn
 			port = s.sentinel
 		}
 		near, far := c.connect(to, port.address)
+		if !port.enqueue(far) {
+			c.driver.wake(func() { answer(nil) })
+			return
+		}
 		s.conns = append(s.conns, far)
-		c.driver.wake(func() { port.accepted <- far })
+		c.driver.wake(port.signal)
 		c.driver.wake(func() { answer(near) })
 	})
 }

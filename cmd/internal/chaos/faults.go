@@ -88,6 +88,9 @@ func (r *run) targets(s plan.Strike) (candidates []*node) {
 		return nil
 	}
 	id := ring.NodeID(s.Target.Node)
+	if s.Target.Master {
+		id = r.view.Map.SentinelMaster
+	}
 	if id == 0 {
 		id = r.leaders[s.Target.Group()]
 	}
