@@ -53,11 +53,9 @@ func Draw(s Scenario, seed sim.Seed) Plan {
 		d.plan.Strikes = append(d.plan.Strikes, d.strikes(uint64(i), f)...)
 	}
 	slices.SortStableFunc(d.plan.Strikes, func(a, b Strike) int { return cmp.Compare(a.At, b.At) })
+	d.plan.Planned = s.Planned
+	d.spaceStrikes()
 	d.clearLastingPeriod()
-	if s.Planned {
-		d.plan.Planned = true
-		d.spacePlannedWork()
-	}
 	for _, f := range s.Without {
 		f.leaveOut(&d.plan)
 	}

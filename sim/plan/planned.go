@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -9,9 +10,9 @@ import (
 // plannedKinds are the kinds of fault that stand for an operator's planned work.
 var plannedKinds = []FaultKind{Stop, Lead, Avoid, Join, Drain, Remove, Keep}
 
-// spacePlannedWork postpones strikes until they follow one another, and removes those that then do not fit into the run.
-// No shutdown is cut short.
-func (d *drawing) spacePlannedWork() {
+// spaceStrikes postpones planned work and strikes on the master until they follow one another, and removes those that
+// then do not fit into the run. Overlapping strikes on the master would mostly leave no majority to replace it.
+func (d *drawing) spaceStrikes() {
 	const (
 		formationTime = 4 * time.Second // for a new cluster to replicate its partitions
 		shutdownTime  = 5 * time.Second
@@ -20,8 +21,12 @@ func (d *drawing) spacePlannedWork() {
 	var spaced []Strike
 	earliest := formationTime
 	for _, s := range d.plan.Strikes {
+		if !d.plan.Planned && !s.Target.Master {
+			spaced = append(spaced, s)
+			continue
+		}
 		s.At = max(s.At, earliest)
-		if s.Kind == Stop {
+		if s.Kind == Stop && d.plan.Planned {
 			s.For = max(s.For, shutdownTime)
 			s.Grace = s.For
 		}
@@ -30,6 +35,7 @@ func (d *drawing) spacePlannedWork() {
 			earliest = s.At + s.For + restTime
 		}
 	}
+	slices.SortStableFunc(spaced, func(a, b Strike) int { return cmp.Compare(a.At, b.At) })
 	d.plan.Strikes = spaced
 }
 
