@@ -35,6 +35,8 @@ const (
 type availability struct {
 	now   func() time.Duration
 	waits []*wait
+	// started counts the waits, including those that have been removed.
+	started int
 	// period is nil unless the guarantee applies.
 	period *servicePeriod
 	pauses Pauses
@@ -83,6 +85,7 @@ type wait struct {
 func (a *availability) newWait(format string, args ...any) *wait {
 	w := &wait{availability: a, name: fmt.Sprintf(format, args...)}
 	a.waits = append(a.waits, w)
+	a.started++
 	return w
 }
 
@@ -156,6 +159,7 @@ func (r *run) endService() {
 		w.measure()
 	}
 	r.service.period = nil
+	r.service.waits = slices.DeleteFunc(r.service.waits, func(w *wait) bool { return !w.ofLane }) // the callers stop
 	for _, stop := range r.service.stops {
 		stop()
 	}
@@ -168,7 +172,7 @@ func (r *run) steadyLimit() time.Duration {
 	p := &r.plan
 	isSlow := func(a plan.Absence) bool { return a.Kind == plan.Distant || a.Kind == plan.SlowSyncs }
 	losesPackets := !r.monitor.healed && p.Network.Loss > 0
-	if r.isThrottled() || losesPackets || p.Network.Tail > 0 || len(p.Machines) > 0 || slices.ContainsFunc(p.Absent, isSlow) {
+	if r.isThrottled() || losesPackets || p.Network.Tail > 0 || len(p.Machines) > 0 || slices.ContainsFunc(r.currentAbsences(), isSlow) {
 		return serviceLimit
 	}
 	return min(steadyPause+steadyRoundTrips*r.roundTrip(), serviceLimit)
@@ -202,10 +206,8 @@ func (r *run) reportOverdue() bool {
 // failService reports a violation of the guarantee, with the absences.
 func (r *run) failService(format string, args ...any) {
 	var faults []string
-	for _, a := range r.plan.Absent {
-		if a.From > 0 {
-			faults = append(faults, fmt.Sprintf("node %d is %s since %v", a.Node, a.How(), a.From))
-		}
+	for _, a := range r.currentAbsences() {
+		faults = append(faults, fmt.Sprintf("node %d is %s since %v", a.Node, a.How(), a.From))
 	}
 	r.failf(check.Availability, "%s; %s", fmt.Sprintf(format, args...), strings.Join(faults, ", "))
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
 	"github.com/understudy-kv/understudy/sim/network"
@@ -15,10 +16,10 @@ import (
 
 // scheduleLasting schedules the absences of a plan that has a period of lasting faults.
 func (r *run) scheduleLasting() {
-	if period := r.plan.Lasting; period.Enabled() {
+	for _, period := range r.plan.LastingPeriods() {
 		r.world.At(period.From, func() {
 			if !r.monitor.healed {
-				r.keepAway()
+				r.keepAway(period)
 				r.watchService()
 			}
 		})
@@ -34,20 +35,25 @@ func (r *run) keepAwayAfterHealing() {
 	if r.plan.Lasting.Enabled() {
 		return
 	}
-	r.keepAway()
+	r.keepAway(plan.Period{})
 	if !r.isThrottled() { // a throttled plan starts this later, in checkServiceWithoutAbsent
 		r.watchService()
 	}
 }
 
-// keepAway makes servers absent as the plan says, provided that every group can still commit without them.
-func (r *run) keepAway() {
+// keepAway begins the absences of a period, provided that every group can still commit without their servers.
+func (r *run) keepAway(period plan.Period) {
 	if r.mayNeedAll() {
 		return
 	}
 	for i := range r.plan.Absent {
-		if a := &r.plan.Absent[i]; r.canDoWithout(actors.NodeID(a.Node)) {
-			a.From = r.world.Now()
+		a := &r.plan.Absent[i]
+		if r.plan.PeriodOf(*a) != period {
+			continue
+		}
+		*a = a.Resolve(r.groupMap(), func(p int) ring.NodeID { return ring.NodeID(r.leaderOf(p)) })
+		if r.canDoWithout(actors.NodeID(a.Node)) {
+			a.From, a.To = r.world.Now(), 0
 			r.absent[actors.NodeID(a.Node)] = r.separate(*a)
 			r.world.Note(fmt.Sprintf("node %d stays away: %s", a.Node, a.How()))
 		}
@@ -117,6 +123,11 @@ func (r *run) checkStarvedReport() {
 	}
 }
 
+// currentAbsences returns the absences that are in force.
+func (r *run) currentAbsences() []plan.Absence {
+	return slices.DeleteFunc(slices.Clone(r.plan.Absent), func(a plan.Absence) bool { return a.From == 0 || a.To != 0 })
+}
+
 // core returns the servers that are not absent.
 func (r *run) core() []actors.NodeID {
 	return slices.DeleteFunc(slices.Clone(r.servers), func(n actors.NodeID) bool { return r.absent[n] != nil })
@@ -127,7 +138,7 @@ func (r *run) core() []actors.NodeID {
 func (r *run) reachableServers() []actors.NodeID {
 	return slices.DeleteFunc(slices.Clone(r.servers), func(n actors.NodeID) bool {
 		isSilent := func(a plan.Absence) bool { return a.Node == int(n) && a.Kind == plan.Silent }
-		return !r.world.Up(n) || r.world.Paused(n) || (r.absent[n] != nil && slices.ContainsFunc(r.plan.Absent, isSilent))
+		return !r.world.Up(n) || r.world.Paused(n) || slices.ContainsFunc(r.currentAbsences(), isSilent)
 	})
 }
 
@@ -147,7 +158,7 @@ func (r *run) separate(a plan.Absence) (back func()) {
 		return r.stickDisk(nil, n)
 	}
 	r.monitor.protocol.FaultInjected()
-	return r.network.Add("absent, "+string(a.Kind), absentLinks{a, network.NewBandwidth(plan.DistantBandwidth, distantQueue)})
+	return r.network.Add("absent, "+string(a.Kind), absentLinks{a, network.NewBandwidth(plan.DistantBandwidth, distantQueue), r.world.Now})
 }
 
 // distantQueue is how many bytes may wait for a link of a distant server.
@@ -157,6 +168,7 @@ const distantQueue = 4 * plan.DistantBandwidth
 type absentLinks struct {
 	absence   plan.Absence
 	bandwidth *network.Bandwidth
+	now       func() time.Duration
 }
 
 // Judge implements [network.Rule].
@@ -168,6 +180,8 @@ func (l absentLinks) Judge(p network.Packet, s network.Stream) network.Decision 
 	switch {
 	case !l.absence.Affects(int(p.From), int(p.To)):
 		return network.Decision{}
+	case l.absence.Kind == plan.Flapping:
+		return network.Decision{Lost: (l.now()-l.absence.From)%(l.absence.Cut+l.absence.Gap) < l.absence.Cut}
 	case l.absence.Kind != plan.Distant:
 		return network.Decision{Lost: true}
 	}
@@ -187,7 +201,7 @@ func (r *run) returnAbsent() {
 		a := &r.plan.Absent[i]
 		n := actors.NodeID(a.Node)
 		back, absent := r.absent[n]
-		if !absent {
+		if !absent || a.From == 0 || a.To != 0 {
 			continue
 		}
 		back()

@@ -18,8 +18,9 @@ import (
 type caller struct {
 	*run
 	wait   *wait
-	client actors.Ref // the client on whose machine it runs
-	router actors.Ref // the client's router, or the caller's own router
+	period *servicePeriod // in which it runs
+	client actors.Ref     // the client on whose machine it runs
+	router actors.Ref     // the client's router, or the caller's own router
 	chance *sim.Stream
 	think  time.Duration // the longest time between two uses of the service
 }
@@ -64,20 +65,20 @@ func (r *run) startCallers() {
 
 func (r *run) newCaller(client actors.Ref, activity string) *caller {
 	c := &caller{
-		run: r, client: client, router: client, think: busyThink,
+		run: r, client: client, router: client, think: busyThink, period: r.service.period,
 		wait:   r.service.newWait("client %d, %s,", clientOf(client.Node), activity),
-		chance: r.world.Stream("caller", uint64(len(r.service.waits))),
+		chance: r.world.Stream("caller", uint64(r.service.started)),
 	}
 	if r.plan.Seed.Stream("idle callers").Chance(0.25) {
 		c.think = idleThink
 	}
 	if c.chance.Chance(0.5) {
-		c.router = r.world.Spawn(client.Node, fmt.Sprint("client/caller-", len(r.service.waits)), router.NewActor(r.drawClientConfig(c.chance)))
+		c.router = r.world.Spawn(client.Node, fmt.Sprint("client/caller-", r.service.started), router.NewActor(r.drawClientConfig(c.chance)))
 	}
 	return c
 }
 
-func (c *caller) stopped() bool { return c.service.period == nil }
+func (c *caller) stopped() bool { return c.service.period != c.period }
 
 // later calls f after the think time, unless the callers have stopped by then.
 func (c *caller) later(f func()) {

@@ -10,15 +10,30 @@ import (
 // which must serve all clients by itself. Absences last for the [Plan.Lasting] period. If the plan has no such period,
 // they begin when all other faults are healed, and last until the core has shown that it can work.
 type Absence struct {
-	Node int         `yaml:"node"`
+	Node int         `yaml:"node,omitempty"`
 	Kind AbsenceKind `yaml:"how"`
 	// Peer, unless zero, limits a fault of the links between servers to the link with that server. Both ends still
 	// reach all other servers.
 	Peer int `yaml:"peer,omitempty"`
+	// Cut and Gap are how long the links of a [Flapping] server fail each time, and how long they work in between.
+	Cut time.Duration `yaml:"cut,omitempty"`
+	Gap time.Duration `yaml:"gap,omitempty"`
+
+	// Role, unless empty, makes the absence an episode of the lasting period: see [Episodes]. Node and Peer then only record
+	// the result of [Absence.Resolve]. The next five fields need a role.
+	Role      Role          `yaml:"role,omitempty"`
+	Partition int           `yaml:"partition,omitempty"`
+	Links     Links         `yaml:"links,omitempty"`
+	Pick      uint64        `yaml:"pick,omitempty"`  // selects among servers that fit equally
+	After     time.Duration `yaml:"after,omitempty"` // counted from the start of the lasting period
+	For       time.Duration `yaml:"for,omitempty"`
+
 	// From and To record when the server was absent, once the plan has run. Both are zero if the other servers could
 	// not have worked without it.
 	From time.Duration `yaml:"-"`
 	To   time.Duration `yaml:"-"`
+
+	secondPeer int // for [TwoLinks]
 }
 
 // An AbsenceKind is the way in which a server is absent.
@@ -44,9 +59,19 @@ const (
 	SlowSyncs AbsenceKind = "slow-disk"
 	// FrozenDisk: its disk completes no operation, as with [StickDisk].
 	FrozenDisk AbsenceKind = "frozen-disk"
+	// Flapping: it is cut off and connected in turns.
+	Flapping AbsenceKind = "flapping"
 )
 
-var absenceKinds = []AbsenceKind{Down, CutOff, Deaf, Mute, Distant, Silent, Paused, SlowSyncs, FrozenDisk}
+var (
+	// steadyKinds are the kinds that [Scenario.Absent] draws from.
+	steadyKinds  = []AbsenceKind{Down, CutOff, Deaf, Mute, Distant, Silent, Paused, SlowSyncs, FrozenDisk}
+	absenceKinds = append(slices.Clip(steadyKinds), Flapping)
+	linkKinds    = []AbsenceKind{CutOff, Deaf, Mute, Distant, Flapping}
+)
+
+// minFlapTime is the lower limit for [Absence.Cut] and [Absence.Gap].
+const minFlapTime = 10 * time.Millisecond
 
 // The properties of each direction of a link to a [Distant] server.
 const (
@@ -55,18 +80,26 @@ const (
 )
 
 // ofLinks reports whether the fault affects only links between servers, so that it may have a Peer.
-func (k AbsenceKind) ofLinks() bool { return k == CutOff || k == Deaf || k == Mute || k == Distant }
+func (k AbsenceKind) ofLinks() bool { return slices.Contains(linkKinds, k) }
+
+// covers reports whether the absence includes the link between its server and another server.
+func (a Absence) covers(other int) bool {
+	if a.Links == AllButOneLink {
+		return other != a.Peer
+	}
+	return a.Peer == 0 || other == a.Peer || other == a.secondPeer
+}
 
 // Affects reports whether the absence cuts or slows the packets from one server to another.
 func (a Absence) Affects(from, to int) bool {
-	outbound := from == a.Node && (a.Peer == 0 || to == a.Peer)
-	inbound := to == a.Node && (a.Peer == 0 || from == a.Peer)
+	outbound := from == a.Node && a.covers(to)
+	inbound := to == a.Node && a.covers(from)
 	switch a.Kind {
 	case Deaf:
 		return inbound
 	case Mute:
 		return outbound
-	case CutOff, Distant, Silent:
+	case CutOff, Distant, Silent, Flapping:
 		return inbound || outbound
 	}
 	return false
@@ -74,10 +107,29 @@ func (a Absence) Affects(from, to int) bool {
 
 // How describes the fault, such as "deaf" or "deaf (only the link to node 2)".
 func (a Absence) How() string {
-	if a.Peer == 0 {
-		return string(a.Kind)
+	how := string(a.Kind)
+	if a.Kind == Flapping {
+		how += fmt.Sprintf(" %v/%v", a.Cut, a.Gap)
 	}
-	return fmt.Sprintf("%s (only the link to node %d)", a.Kind, a.Peer)
+	switch {
+	case a.Peer == 0 && a.Links == "":
+		return how
+	case a.Peer == 0 || (a.Links == TwoLinks && a.secondPeer == 0):
+		return fmt.Sprintf("%s (links: %s)", how, a.Links)
+	case a.Links == AllButOneLink:
+		return fmt.Sprintf("%s (except the link to node %d)", how, a.Peer)
+	case a.Links == TwoLinks:
+		return fmt.Sprintf("%s (only the links to nodes %d and %d)", how, a.Peer, a.secondPeer)
+	}
+	return fmt.Sprintf("%s (only the link to node %d)", how, a.Peer)
+}
+
+// who names the server, or its role.
+func (a Absence) who() string {
+	if a.Role != "" {
+		return fmt.Sprintf("the %s node", a.Role)
+	}
+	return fmt.Sprint("node ", a.Node)
 }
 
 // A Period is a part of the time in which the clients work. The zero value stands for no period.
@@ -107,7 +159,7 @@ func (d *drawing) drawAbsences(share float64, lasting Period) {
 		size, servers = d.plan.Cluster.Replication, d.plan.Cluster.Nodes
 	}
 	for range (size - 1) / 2 {
-		a := Absence{Node: 1 + s.IntN(servers), Kind: absenceKinds[s.IntN(len(absenceKinds))]}
+		a := Absence{Node: 1 + s.IntN(servers), Kind: steadyKinds[s.IntN(len(steadyKinds))]}
 		if a.Kind.ofLinks() && s.Chance(0.5) {
 			a.Peer = 1 + (a.Node+s.IntN(servers-1))%servers
 		}
@@ -149,7 +201,7 @@ func (p Period) validate(duration time.Duration) error {
 
 // validateLasting checks the lasting period of a scenario.
 func (s Scenario) validateLasting() error {
-	if s.Lasting.Enabled() && s.Absent == 0 {
+	if s.Lasting.Enabled() && s.Absent == 0 && !s.Episodes.Enabled() {
 		return badField("lasting", "has no effect without absent nodes; add a line such as absent: 1")
 	}
 	return s.Lasting.validate(s.Duration)
@@ -171,20 +223,44 @@ func (p Plan) validateLasting() error {
 func (p Plan) validateAbsences() error {
 	for i, a := range p.Absent {
 		path := fmt.Sprintf("absent[%d]", i)
-		if err := p.server(path+".node", a.Node); err != nil {
-			return err
-		}
+		var err error
 		switch {
 		case !slices.Contains(absenceKinds, a.Kind):
-			return badField(path+".how", "%q is not one of %v", a.Kind, absenceKinds)
-		case slices.ContainsFunc(p.Absent[:i], func(b Absence) bool { return b.Node == a.Node }):
-			return badField(path+".node", "%d is already listed as absent", a.Node)
-		case a.Peer == 0:
-		case !a.Kind.ofLinks():
-			return badField(path+".peer", "applies only to %s, %s, %s and %s", CutOff, Deaf, Mute, Distant)
-		case a.Peer == a.Node || p.server(path+".peer", a.Peer) != nil:
-			return badField(path+".peer", "must be another node in the range 1..%d, not %d", p.Servers(), a.Peer)
+			err = badField(path+".how", "%q is not one of %v", a.Kind, absenceKinds)
+		case a.Kind == Flapping && min(a.Cut, a.Gap) < minFlapTime:
+			err = badField(path, "needs a cut and a gap of at least %v, such as cut: 2s, gap: 2s", minFlapTime)
+		case a.Kind != Flapping && (a.Cut != 0 || a.Gap != 0):
+			err = badField(path, "has a cut or a gap, which apply only to %s", Flapping)
+		case (a.Role == "") != (p.Absent[0].Role == ""):
+			err = badField(path+".role", "must be set in all absences or in none")
+		case a.Role != "":
+			err = p.validateEpisode(path, i)
+		default:
+			err = p.validateAbsentNode(path, i)
 		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// validateAbsentNode checks the absence with index i, which names its server.
+func (p Plan) validateAbsentNode(path string, i int) error {
+	a := p.Absent[i]
+	if err := p.server(path+".node", a.Node); err != nil {
+		return err
+	}
+	switch {
+	case a.Partition != 0 || a.Links != "" || a.Pick != 0 || a.After != 0 || a.For != 0:
+		return badField(path+".role", "is missing; partition, links, pick, after and for need a role")
+	case slices.ContainsFunc(p.Absent[:i], func(b Absence) bool { return b.Node == a.Node }):
+		return badField(path+".node", "%d is already listed as absent", a.Node)
+	case a.Peer == 0:
+	case !a.Kind.ofLinks():
+		return badField(path+".peer", "applies only to %v", linkKinds)
+	case a.Peer == a.Node || p.server(path+".peer", a.Peer) != nil:
+		return badField(path+".peer", "must be another node in the range 1..%d, not %d", p.Servers(), a.Peer)
 	}
 	return nil
 }

@@ -45,6 +45,7 @@ func Draw(s Scenario, seed sim.Seed) Plan {
 	d.drawClocks(s.Clock)
 	d.drawHardware(s.Hardware)
 	d.drawAbsences(s.Absent, s.Lasting)
+	d.enumerateEpisodes(s.Episodes, s.Lasting)
 	for i, f := range s.Faults {
 		if d.leavesOut(s, i) {
 			continue
@@ -453,7 +454,7 @@ func (s Scenario) join(seed sim.Seed) Scenario {
 	whole := parts[0]
 	whole.Name, whole.Claim, whole.Duration = s.Name, s.Claim, s.Duration
 	whole.NodesOverride, whole.Without, whole.Init = s.NodesOverride, s.Without, s.Init
-	whole.Faults, whole.Lasting = nil, Period{}
+	whole.Faults, whole.Lasting, whole.Episodes = nil, Period{}, Episodes{}
 	names := make([]string, len(parts))
 	for i, p := range parts {
 		names[i] = p.Name

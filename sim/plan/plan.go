@@ -260,7 +260,7 @@ func (p Plan) perNodeConditions() (list []string) {
 		list = append(list, fmt.Sprintf("nodes %d and %d have %v of extra latency", l.A, l.B, l.Wait))
 	}
 	for _, a := range p.Absent {
-		list = append(list, fmt.Sprintf("node %d stays unavailable: %s", a.Node, a.How()))
+		list = append(list, fmt.Sprintf("%s stays unavailable: %s", a.who(), a.How()))
 	}
 	return list
 }

@@ -34,8 +34,10 @@ type Scenario struct {
 	// Absent is the share of plans in which a minority of the servers has lasting faults; see [Absence].
 	Absent float64 `yaml:"absent"`
 	// Lasting is the period in which those faults are in force, instead of all other faults. Zero means after healing.
-	Lasting Period  `yaml:"lasting"`
-	Faults  []Fault `yaml:"faults"`
+	Lasting Period `yaml:"lasting"`
+	// Episodes fills that period with enumerated faults, instead of the faults that Absent draws.
+	Episodes Episodes `yaml:"episodes"`
+	Faults   []Fault  `yaml:"faults"`
 	// Planned makes the faults an operator's planned work: they follow one another, and no shutdown is cut short.
 	Planned bool `yaml:"planned"`
 	// Drills lists drills that the seeds use in rotation. Each run ends with one of them.

@@ -72,6 +72,7 @@ func (s Scenario) Validate() error {
 		validateShare("disk.real", s.Disk.Real),
 		validateShare("absent", s.Absent),
 		s.validateLasting(),
+		s.validateEpisodes(),
 		s.Clock.validate(),
 		s.Hardware.validate(),
 		s.validateFaults(),

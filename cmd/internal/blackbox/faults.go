@@ -26,7 +26,7 @@ func FaultsOf(p plan.Plan, address func(node int) string) driver.Faults {
 		faults.List = append(faults.List, effectsOf(s, address)...)
 	}
 	for _, a := range p.Absent {
-		faults.List = append(faults.List, effectOfAbsence(a, address))
+		faults.List = append(faults.List, effectsOfAbsence(a, p.Servers(), address)...)
 	}
 	return faults
 }
@@ -80,11 +80,19 @@ func effectsOf(s plan.Strike, address func(node int) string) []driver.Fault {
 	return []driver.Fault{f}
 }
 
-func effectOfAbsence(a plan.Absence, address func(node int) string) driver.Fault {
+func effectsOfAbsence(a plan.Absence, servers int, address func(node int) string) (faults []driver.Fault) {
 	f := driver.Fault{Period: driver.Period{From: a.From, To: a.To}, Effect: driver.CutOff, Node: address(a.Node)}
 	switch {
 	case a.Peer != 0:
-		f.Effect, f.Peer = driver.BrokenLink, address(a.Peer)
+		for peer := 1; peer <= servers; peer++ {
+			if peer != a.Node && (a.Affects(a.Node, peer) || a.Affects(peer, a.Node)) {
+				f.Effect, f.Peer = driver.BrokenLink, address(peer)
+				faults = append(faults, f)
+			}
+		}
+		return faults
+	case a.Kind == plan.Flapping:
+		f.Effect, f.FlapTime = driver.Impaired, a.Cut
 	case a.Kind == plan.Down:
 		f.Effect = driver.Down
 	case a.Kind == plan.Silent || a.Kind == plan.Paused:
@@ -92,7 +100,7 @@ func effectOfAbsence(a plan.Absence, address func(node int) string) driver.Fault
 	case a.Kind == plan.Distant || a.Kind == plan.SlowSyncs || a.Kind == plan.FrozenDisk:
 		f.Effect = driver.Impaired
 	}
-	return f
+	return []driver.Fault{f}
 }
 
 // brokenLinksOf returns the links between the sides of a split.

@@ -3,6 +3,7 @@ package chaos
 import (
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/understudy-kv/understudy/ring"
@@ -15,25 +16,28 @@ const absence plan.FaultKind = "absence"
 // recoveryWait is how long a lasting fault waits for the nodes to recover from the faults that have just ended.
 const recoveryWait = 3 * time.Second
 
-// injectLastingFaults schedules the plan's absences for its lasting period.
-func (r *run) injectLastingFaults() {
-	period := r.Plan.Lasting
+// injectLastingFaults schedules the plan's absences for one of its lasting periods.
+func (r *run) injectLastingFaults(period plan.Period) {
 	r.after(period.From-r.now(), func() {
 		since := time.Now()
 		isSettled := func() bool { return r.view.asked.After(since) && r.findUnsettled() == nil }
 		r.when(isSettled, recoveryWait, func() {
 			if r.now() < period.To && !r.healing {
-				r.liftAfter(period.To-r.now(), r.keepAway())
+				r.liftAfter(period.To-r.now(), r.keepAway(period))
 			}
 		})
 	})
 }
 
-// keepAway injects the absences that the cluster can tolerate, and returns the function that lifts them.
-func (r *run) keepAway() (back func()) {
+// keepAway injects the absences of a period that the cluster can tolerate, and returns the function that lifts them.
+func (r *run) keepAway(period plan.Period) (back func()) {
 	var away []ring.NodeID
 	var lifts []func()
 	for _, a := range r.Plan.Absent {
+		if r.Plan.PeriodOf(a) != period {
+			continue
+		}
+		a = a.Resolve(r.view.Map, r.view.Leader)
 		f := &Fault{Strike: plan.Strike{Kind: absence}, Outcome: NoTarget, From: r.now(), Until: r.now(), absence: a}
 		r.faults = append(r.faults, f)
 		if needsSimulatedDisk(a) {
@@ -86,8 +90,28 @@ func (r *run) separate(n *node, a plan.Absence) (back func()) {
 		return r.crash(nil, n)
 	case plan.Paused:
 		return r.pause(nil, n)
+	case plan.Flapping:
+		return r.flap(a, affects)
 	case plan.Distant:
 		return r.network.lengthen(affects)
 	}
 	return r.network.cut(affects)
+}
+
+// flap cuts and restores some links in turns, until the returned function is called.
+func (r *run) flap(a plan.Absence, affects func(link) bool) (back func()) {
+	ended := false
+	var cut, restore func()
+	cut = func() {
+		if !ended {
+			restore = sync.OnceFunc(r.network.cut(affects))
+			r.after(a.Cut, restore)
+			r.after(a.Cut+a.Gap, cut)
+		}
+	}
+	cut()
+	return func() {
+		ended = true
+		restore()
+	}
 }

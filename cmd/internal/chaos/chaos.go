@@ -165,8 +165,8 @@ func (r *run) injectFaults() {
 	if r.needsBallast() {
 		r.background.Go(r.writeBallast)
 	}
-	if r.Plan.Lasting.Enabled() {
-		r.injectLastingFaults()
+	for _, period := range r.Plan.LastingPeriods() {
+		r.injectLastingFaults(period)
 	}
 	for _, s := range r.Plan.Strikes {
 		r.until(never, s.At-r.now())

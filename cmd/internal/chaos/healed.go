@@ -11,6 +11,7 @@ import (
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim/check"
+	"github.com/understudy-kv/understudy/sim/plan"
 )
 
 // healLimit is how long a healed cluster may take for each step of its recovery.
@@ -90,7 +91,7 @@ func (r *run) findUnfinishedResize() error {
 // check, unless they were already injected as lasting faults.
 func (r *run) checkProgressWithoutAbsent() {
 	if !r.Plan.Lasting.Enabled() && len(r.Plan.Absent) > 0 {
-		back := r.keepAway()
+		back := r.keepAway(plan.Period{})
 		defer func() {
 			back()
 			r.result.Healed = r.now()

@@ -33,6 +33,8 @@ type Fault struct {
 	Node, Peer string
 	// Silent is set if the node may leave its clients without an answer, and without closing their connections.
 	Silent bool
+	// FlapTime, unless zero, means that the node is cut off again and again, each time for this long.
+	FlapTime time.Duration
 }
 
 // Faults lists the faults that were injected into a cluster during a run.
