@@ -34,7 +34,7 @@ ifeq ($(filter go1.26% go1.27%,$(GO_VERSION)),)
 frontend commands coverage mutants fastmutants: export GOTOOLCHAIN = $(CI_TOOLCHAIN)
 endif
 
-.PHONY: cross-check everyday queues help build release dev test check foreground background fmt vet static unit long schemas interop race sim frontend commands coverage mutants fastmutants zoo fastzoo fuzz suite hosts libraries apps redisshake record bench bench-memory chart
+.PHONY: cross-check everyday queues help build release dev test check foreground background fmt vet static unit long schemas interop race sim frontend commands coverage mutants fastmutants zoo fastzoo fuzz suite hosts libraries apps switches redisshake record bench bench-memory chart
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-12s %s\n", $$1, $$2}' Makefile
@@ -184,6 +184,13 @@ apps: build ## real applications, or only APP, against three processes whose lea
 	cd kv/internal/compat/apps && $(GO) vet ./... && $(STATICCHECK) ./... && \
 		$(GO) build -o $(CURDIR)/bin/apps/driver ./drivers && \
 		$(GO) test -count=1 -timeout 90m -parallel $(PARALLEL) -v -run 'TestApps/$(APP)' . $(if $(PARTITIONS),-partitions '$(PARTITIONS)')
+
+SWITCHES ?= 20
+
+switches: build ## SWITCHES restarts and failovers, and other changes of the master, or only the case RUN, under three real libraries
+	$(APPS)/install.sh
+	cd $(APPS) && $(GO) test -count=1 -timeout 0 -v -run 'TestSwitches/$(RUN)' . \
+		-switches $(SWITCHES) -partitions '$(or $(PARTITIONS),1)' $(FLAGS)
 
 redisshake: build ## the steps of docs/back-to-redis.md, or only the tests RUN, with the binaries SHAKE and REDIS8; needs Redis 7.0
 	cd kv/internal/compat/apps/redisshake && $(GO) test -count=1 -timeout 1h -v -run '$(RUN)' . \

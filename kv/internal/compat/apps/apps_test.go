@@ -16,6 +16,7 @@ import (
 
 var (
 	partitions = flag.String("partitions", "1 16 "+changing, "partition counts to test, separated by spaces")
+	program    = flag.String("program", built("understudy"), "path of the binary to test")
 	onRedis    = flag.Bool("redis", false, "test the drivers themselves against redis-server")
 )
 

@@ -15,7 +15,7 @@ func startCluster(t *testing.T, count string) []servertest.Node {
 		count = "1"
 	}
 	return servertest.StartCluster(t, servertest.ClusterConfig{
-		Program: built("understudy"), StandalonePorts: true, Flags: []string{"--partitions", count},
+		Program: *program, StandalonePorts: true, Flags: []string{"--partitions", count},
 	})
 }
 

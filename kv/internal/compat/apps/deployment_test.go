@@ -18,6 +18,7 @@ const (
 	dataPort     = 6379
 	sentinelPort = 26379
 	peerPort     = 7100
+	httpPort     = 7200
 	masterName   = "mymaster"
 )
 
@@ -38,8 +39,8 @@ func (d *deployment) startUnderstudy(t *testing.T, partitions string) {
 	}
 	for i, h := range d.hosts {
 		serve := []string{
-			built("understudy"), "serve", "--node", strconv.Itoa(i + 1), "--members", strings.Join(members, ","),
-			"--data-dir", t.TempDir(), "--http", "off", "--log-level", "error", "--partitions", partitions,
+			*program, "serve", "--node", strconv.Itoa(i + 1), "--members", strings.Join(members, ","),
+			"--data-dir", t.TempDir(), "--http", h.address(httpPort), "--log-level", "error", "--partitions", partitions,
 			"--password-file", passwordFile, "--advertise-standalone", h.address(dataPort),
 		}
 		if d.sentinelPort != dataPort {
@@ -50,8 +51,8 @@ func (d *deployment) startUnderstudy(t *testing.T, partitions string) {
 		}
 		h.start(serve...)
 	}
-	run(t, built("understudy")+" ready --wait 1m --addr "+d.hosts[0].address(peerPort))
-	run(t, built("understudy")+" node list --wait 1m --addr "+d.hosts[0].address(peerPort))
+	run(t, *program+" ready --wait 1m --addr "+d.hosts[0].address(peerPort))
+	run(t, *program+" node list --wait 1m --addr "+d.hosts[0].address(peerPort))
 	d.awaitSentinels(t, 0)
 }
 

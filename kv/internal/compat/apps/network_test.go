@@ -1,6 +1,7 @@
 package apps_test
 
 import (
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -9,6 +10,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 )
 
 // insideVariable is set in the process that runs one test in new namespaces.
@@ -21,11 +23,16 @@ var framing = regexp.MustCompile(`(?m)^ *(=== |--- |PASS$|FAIL$).*\n`)
 
 // isolate runs the current test again in a new process, and returns its output. That process is the first one of new
 // namespaces, so it has no route out, and all that it starts ends with it.
-func isolate(t *testing.T) (output []byte, passed bool) {
+func isolate(t *testing.T, timeout time.Duration) (output []byte, passed bool) {
 	runtime.LockOSThread() // the new process is killed when this thread ends
 	defer runtime.UnlockOSThread()
 	pattern := "^" + strings.ReplaceAll(regexp.QuoteMeta(t.Name()), "/", "$/^") + "$"
-	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run", pattern, "-test.v", "-test.timeout", patience.String(), "-partitions", *partitions)
+	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run", pattern, "-test.v", "-test.timeout", timeout.String())
+	flag.Visit(func(f *flag.Flag) {
+		if !strings.HasPrefix(f.Name, "test.") {
+			cmd.Args = append(cmd.Args, fmt.Sprintf("-%s=%s", f.Name, f.Value))
+		}
+	})
 	cmd.Env = append(os.Environ(), insideVariable+"=1", "PATH="+os.Getenv("PATH")+":/usr/sbin", "TMPDIR="+t.TempDir())
 	cmd.SysProcAttr = &syscall.SysProcAttr{
 		Cloneflags:   syscall.CLONE_NEWUSER | syscall.CLONE_NEWNET | syscall.CLONE_NEWPID,
@@ -46,18 +53,18 @@ type host struct {
 	t         *testing.T
 	name      string
 	ip        string
-	processes []*os.Process
+	processes []*exec.Cmd
 }
 
-// newHosts creates three hosts. It must run in the process that isolate has started.
-func newHosts(t *testing.T) []*host {
+// newHosts creates n hosts. It must run in the process that isolate has started.
+func newHosts(t *testing.T, n int) []*host {
 	check(t, syscall.Mount("tmpfs", "/run", "tmpfs", 0, "")) // ip keeps the names of namespaces there
 	check(t, syscall.Mount("proc", "/proc", "proc", 0, ""))  // Sidekiq looks up its own process
 	run(t, "ip link set lo up")
 	run(t, "ip link add bridge0 address 02:00:00:00:00:01 up type bridge")
 	run(t, "ip address add 10.0.0.100/24 dev bridge0")
 	var hosts []*host
-	for i := 1; i <= 3; i++ {
+	for i := 1; i <= n; i++ {
 		h := &host{t: t, name: fmt.Sprint("host", i), ip: fmt.Sprint("10.0.0.", i)}
 		run(t, "ip netns add "+h.name)
 		run(t, fmt.Sprintf("ip link add %[1]s master bridge0 up type veth peer name eth0 netns %[1]s", h.name))
@@ -84,17 +91,32 @@ func (h *host) address(port int) string { return fmt.Sprint(h.ip, ":", port) }
 
 // start starts a server, which runs until the test ends.
 func (h *host) start(args ...string) {
-	cmd := exec.CommandContext(h.t.Context(), "ip", append([]string{"netns", "exec", h.name}, args...)...)
+	h.launch(append([]string{"ip", "netns", "exec", h.name}, args...))
+}
+
+func (h *host) launch(args []string) {
+	cmd := exec.CommandContext(h.t.Context(), args[0], args[1:]...)
 	cmd.Stderr = h.t.Output()
 	check(h.t, cmd.Start())
 	h.t.Cleanup(func() { _ = cmd.Wait() })
-	h.processes = append(h.processes, cmd.Process)
+	h.processes = append(h.processes, cmd)
+}
+
+// restart stops the host's servers gracefully, and starts them again.
+func (h *host) restart() {
+	h.signal(syscall.SIGTERM)
+	stopped := h.processes
+	h.processes = nil
+	for _, cmd := range stopped {
+		check(h.t, cmd.Wait())
+		h.launch(cmd.Args)
+	}
 }
 
 // signal sends a signal to all servers on the host.
 func (h *host) signal(s syscall.Signal) {
 	for _, p := range h.processes {
-		check(h.t, p.Signal(s))
+		check(h.t, p.Process.Signal(s))
 	}
 }
 

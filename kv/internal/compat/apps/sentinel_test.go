@@ -191,10 +191,10 @@ func measure(t *testing.T, c sentinelClient, f fault, servers string) (o outcome
 		t.Logf("longest pause: %v, all steps verified: %v", o.pause.Round(time.Millisecond), o.verified)
 		return o, false
 	}
-	output, passed := isolate(t)
+	output, passed := isolate(t, patience)
 	for repeats := 0; repeats < 3 && bytes.Contains(output, []byte(noFailover)); repeats++ {
 		t.Log(noFailover)
-		output, passed = isolate(t)
+		output, passed = isolate(t, patience)
 	}
 	_, _ = t.Output().Write(output)
 	match := outcomeLine.FindSubmatch(output)
@@ -208,7 +208,7 @@ func measure(t *testing.T, c sentinelClient, f fault, servers string) (o outcome
 
 // disturb starts the servers and the client, injects the fault, and heals it after the client has been served for a while.
 func disturb(t *testing.T, c sentinelClient, f fault, servers string) outcome {
-	d := deployment{hosts: newHosts(t), sentinelPort: sentinelPort, password: rand.Text()}
+	d := deployment{hosts: newHosts(t, 3), sentinelPort: sentinelPort, password: rand.Text()}
 	if !c.withoutLogin {
 		d.sentinelPassword = d.password
 	}
