@@ -50,6 +50,9 @@ func (c *serverConn) HandshakeContext(ctx context.Context) error {
 	return explain(err)
 }
 
+// NetConn returns the connection that the listener has accepted.
+func (c *serverConn) NetConn() net.Conn { return c.below.Conn }
+
 // CloseWrite shuts down the writing side of both TLS and the underlying connection.
 func (c *serverConn) CloseWrite() error {
 	err := c.Conn.CloseWrite()
@@ -193,6 +196,9 @@ func (l *secureListener) Accept() (net.Conn, error) {
 	}
 	return &secureConn{newServerConn(conn, l.config, l.plain), l.warnings}, nil
 }
+
+// NetListener returns the listener that accepts the plain connections.
+func (l *secureListener) NetListener() net.Listener { return l.Listener }
 
 type secureConn struct {
 	*serverConn

@@ -61,6 +61,13 @@ func (l *listener) SetDeadline(t time.Time) error {
 	return nil
 }
 
+// HasBacklog reports whether connections are waiting for Accept.
+func (l *listener) HasBacklog() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return len(l.backlog) > 0
+}
+
 // Close makes Accept return an error, and ends the connections in the backlog.
 func (l *listener) Close() error {
 	l.mu.Lock()

@@ -1,0 +1,82 @@
+package socket
+
+import (
+	"net"
+	"syscall"
+	"time"
+)
+
+// These functions look through TLS. Some also work on a simulated socket that has a method of the same name.
+
+// MayHaveInput reports whether the peer has sent bytes that have not been read from the kernel yet. It reports true if it
+// cannot tell. It does not wait for a concurrent Read.
+func MayHaveInput(c net.Conn) bool {
+	found := true
+	control(plainConn(c), func(fd uintptr) { found = mayHaveInput(fd) })
+	return found
+}
+
+// HasInput is [MayHaveInput], but reports false if it cannot tell.
+func HasInput(c net.Conn) (found bool) {
+	if simulated, ok := c.(interface{ HasInput() bool }); ok {
+		return simulated.HasInput()
+	}
+	control(plainConn(c), func(fd uintptr) { found = isReadable(fd) && mayHaveInput(fd) })
+	return found
+}
+
+// PeerClosed reports whether the peer is known to have closed its side of the connection. Only Linux reports that while there
+// are unread bytes.
+func PeerClosed(c net.Conn) (closed bool) {
+	if simulated, ok := c.(interface{ PeerClosed() bool }); ok {
+		return simulated.PeerClosed()
+	}
+	control(plainConn(c), func(fd uintptr) { closed = peerClosed(fd) })
+	return closed
+}
+
+// Cork makes Linux hold back short writes until the connection is closed or uncorked, for at most 200 ms. The peer then receives
+// the last bytes and the end of the stream in one packet. It does nothing on other systems.
+func Cork(c net.Conn, corked bool) {
+	control(plainConn(c), func(fd uintptr) { cork(fd, corked) })
+}
+
+// HasBacklog reports whether connections are known to be waiting for Accept.
+func HasBacklog(l net.Listener) (waiting bool) {
+	if simulated, ok := l.(interface{ HasBacklog() bool }); ok {
+		return simulated.HasBacklog()
+	}
+	control(plainListener(l), func(fd uintptr) { waiting = isReadable(fd) })
+	return waiting
+}
+
+// SetDeadline is [net.TCPListener.SetDeadline]. It reports false if the listener is closed or has no deadlines.
+func SetDeadline(l net.Listener, t time.Time) bool {
+	timed, ok := plainListener(l).(interface{ SetDeadline(time.Time) error })
+	return ok && timed.SetDeadline(t) == nil
+}
+
+func plainConn(c net.Conn) net.Conn {
+	if encrypted, ok := c.(interface{ NetConn() net.Conn }); ok {
+		return encrypted.NetConn()
+	}
+	return c
+}
+
+func plainListener(l net.Listener) net.Listener {
+	if encrypted, ok := l.(interface{ NetListener() net.Listener }); ok {
+		return encrypted.NetListener()
+	}
+	return l
+}
+
+// control calls f with the descriptor of a connection or listener, unless that is closed or has none.
+func control(socket any, f func(fd uintptr)) {
+	plain, ok := socket.(syscall.Conn)
+	if !ok {
+		return
+	}
+	if raw, err := plain.SyscallConn(); err == nil {
+		_ = raw.Control(f)
+	}
+}

@@ -1,0 +1,7 @@
+//go:build !linux
+
+package socket
+
+func peerClosed(fd uintptr) bool { return isReadable(fd) && !mayHaveInput(fd) }
+
+func cork(uintptr, bool) {}
