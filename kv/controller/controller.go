@@ -92,6 +92,8 @@ type Controller struct {
 	transfers map[int]transfer      // by group
 	waits     Waits
 	outgrew   time.Duration // how long the cluster has had too many nodes for its partition count
+	// handoverSince is when this controller first saw the map's outgoing master.
+	handoverSince time.Duration
 
 	// The ID of a status request is the time at which it was sent, plus this random number.
 	idOffset  uint64
@@ -117,7 +119,7 @@ func New(c Config, m ring.Map) *Controller {
 func (c *Controller) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 	switch m := m.(type) {
 	case actors.Started:
-		c.idOffset, c.decidedAt = ctx.Rand(), ctx.Now()
+		c.idOffset, c.decidedAt, c.handoverSince = ctx.Rand(), ctx.Now(), ctx.Now()
 		c.startedAt, c.newCluster = ctx.Now(), c.m.Level == kv.FirstLevel
 		c.adopt(ctx, c.m)
 		c.ask(ctx)
@@ -177,6 +179,9 @@ func (c *Controller) adopt(ctx actors.Context, m ring.Map) {
 	goal, err := directory.Goal(m)
 	if !slices.EqualFunc(goal.Owners, c.goal.Owners, slices.Equal[[]ring.NodeID]) {
 		c.goalSince = ctx.Now()
+	}
+	if m.OutgoingMaster != c.m.OutgoingMaster {
+		c.handoverSince = ctx.Now()
 	}
 	c.m, c.nodes, c.copying, c.goal, c.noGoal = m, nodes, copying, goal, err
 }

@@ -18,6 +18,8 @@ const (
 	// failedTransferPause is how long a node is not chosen again after a transfer to it has failed, as a multiple of
 	// Config.Stable.
 	failedTransferPause = 6
+	// handoverTimeout is how long an outgoing master has to drain its clients and finish its handover.
+	handoverTimeout = 4 * time.Second
 )
 
 // A transfer is a requested leadership transfer whose result the controller has not seen yet.
@@ -127,14 +129,18 @@ func (r *round) canLead(g group, n *node) bool {
 		leaderReaches, _ := r.nodes[g.leader].reaches(id) // even if the controller cannot reach it
 		return id != n.ID && !reaches && (leaderReaches || slices.Contains(g.healthy, id))
 	}
-	return n.uptime >= r.config.Stable && r.now >= n.noLeadersUntil &&
+	return n.uptime >= r.config.Stable && r.now >= n.noLeadersUntil && !n.status.Leaving &&
 		slices.Contains(g.healthy, n.ID) && !slices.ContainsFunc(r.m.Holders(g.p), cutOff)
 }
 
-// placeMaster replaces a Sentinel master that should not lead (see [ring.Member.LeadsLast]), and reports whether it has
-// proposed a replacement. With one partition, leadership moves first, so that clients switch only once, and to a node
+// placeMaster replaces a Sentinel master that should not lead (see [directory.MasterCandidates]), and reports whether a
+// replacement is under way. With one partition, leadership moves first, so that clients switch only once, and to a node
 // that has proved that it can lead.
 func (r *round) placeMaster() bool {
+	if r.m.OutgoingMaster != 0 {
+		r.superviseHandover()
+		return true
+	}
 	candidates := directory.MasterCandidates(r.m)
 	if len(candidates) == 0 {
 		return false
@@ -155,6 +161,17 @@ func (r *round) placeMaster() bool {
 	}
 	next := fit[max(slices.Index(fit, g.leader), 0)]
 	r.ctx.Log().Info("moving the Sentinel master off a node that should not lead", "from", r.m.SentinelMaster, "to", next)
-	r.propose(directory.Command{Kind: directory.SwitchMaster, Nodes: []ring.NodeID{r.m.SentinelMaster, next}})
+	r.propose(directory.PlannedSwitch(r.m, next))
 	return true
+}
+
+// superviseHandover ends a handover that the outgoing master has not finished in time.
+func (r *round) superviseHandover() {
+	r.watch()
+	if r.now-r.handoverSince < handoverTimeout {
+		return
+	}
+	isAvailable := func(id ring.NodeID) bool { return r.nodes[id] != nil && r.nodes[id].available() }
+	r.ctx.Log().Warn("the Sentinel master has not finished its handover in time", "from", r.m.OutgoingMaster, "to", r.m.SentinelMaster)
+	r.propose(directory.EndHandover(r.m, isAvailable(r.m.SentinelMaster) || !isAvailable(r.m.OutgoingMaster)))
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -162,8 +163,9 @@ func (r *round) updateMembers() {
 			next.Displaced, next.Prior = false, 0
 		}
 		awaited := next.Displaced && !next.Down // its replacement is about to be canceled
+		hasRole := n.leads() || (n.serves() && directory.AwaitsHandover(r.m, n.ID))
 		switch {
-		case next.State == ring.Joining && r.m.Dead(next), next.State == ring.Removing && r.held[n.ID] == 0 && !n.leads() && !awaited:
+		case next.State == ring.Joining && r.m.Dead(next), next.State == ring.Removing && r.held[n.ID] == 0 && !hasRole && !awaited:
 			r.steps.Forget = append(r.steps.Forget, n.ID)
 		case next != member:
 			r.steps.Members = append(r.steps.Members, next)

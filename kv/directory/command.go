@@ -63,10 +63,12 @@ const (
 	// during a change reverses that change. Force sets [ring.Resize.Forced]. From [AvailabilityLevel] on, Automatic
 	// turns AutoGrow on instead, and lets the count return to 1 if the cluster is small enough.
 	Resize
-	// SwitchMaster sets [ring.Map.SentinelMaster] to Nodes[1], provided that it is still Nodes[0].
+	// SwitchMaster makes Nodes[1] the master at once, provided that the [ring.Map.ActingMaster] is still Nodes[0]. If both are
+	// the same node, it cancels a handover.
 	SwitchMaster
 	// Lead sets [ring.Map.SentinelMaster] to the single node in Nodes, unless the map shows that it cannot lead. With
-	// one partition, the controller then moves leadership there. The sender checks that the node is caught up.
+	// one partition, the controller then moves leadership there. The sender checks that the node is caught up. From
+	// [FencingLevel] on, it begins a handover like [HandOver].
 	Lead
 	// Avoid sets [ring.Member.Avoided] for Nodes.
 	Avoid
@@ -74,6 +76,11 @@ const (
 	Allow
 	// RecordArchive sets [ring.Map.LastArchive] to Time. Zero declares that the cluster is no longer archived.
 	RecordArchive
+	// HandOver is [SwitchMaster] for planned work. The present master becomes the [ring.Map.OutgoingMaster], unless it is down
+	// or has no standalone port. The command has no effect during another handover.
+	HandOver
+	// FinishHandover ends the handover of the single node in Nodes, so that [ring.Map.SentinelMaster] takes over.
+	FinishHandover
 )
 
 // String names the kind.
@@ -81,6 +88,7 @@ func (k Kind) String() string {
 	names := [...]string{
 		"read", "bootstrap", "join", "announce", "drain", "remove", "keep", "configure", "reconcile", "upgrade", "change users",
 		"record backup", "export users", "resize", "switch master", "lead", "avoid", "allow", "record archive",
+		"hand over", "finish handover",
 	}
 	if int(k) < len(names) {
 		return names[k]
@@ -102,6 +110,8 @@ func (k Kind) CheckLevel(level uint64) *Refusal {
 		return refuse(Rejected, "changing the partition count needs feature level %d, but the cluster is at level %d: upgrade all nodes", ResizeLevel, level)
 	case k == SwitchMaster && level < StandaloneLevel:
 		return refuse(Rejected, "Sentinel failover needs feature level %d, but the cluster is at level %d: upgrade all nodes", StandaloneLevel, level)
+	case (k == HandOver || k == FinishHandover) && level < FencingLevel:
+		return refuse(Rejected, "a handover of the master needs feature level %d, but the cluster is at level %d", FencingLevel, level)
 	case (k == Lead || k == Avoid || k == Allow) && level < AvailabilityLevel:
 		return refuse(Rejected, "choosing where leaders run needs feature level %d, but the cluster is at level %d: upgrade all nodes", AvailabilityLevel, level)
 	}

@@ -115,8 +115,10 @@ func Apply(m ring.Map, c Command) (ring.Map, *Refusal) {
 		refusal = d.reconcile(c.Steps)
 	case Resize:
 		refusal = d.resize(c)
-	case SwitchMaster:
-		refusal = d.switchMaster(c.Nodes)
+	case SwitchMaster, HandOver:
+		refusal = d.switchMaster(c.Kind, c.Nodes)
+	case FinishHandover:
+		refusal = d.finishHandover(c.Nodes)
 	case Lead:
 		refusal = d.lead(c.Nodes)
 	case Avoid, Allow:

@@ -39,12 +39,13 @@ func AssignedLeader(m ring.Map, p int) ring.NodeID {
 	return 0
 }
 
-// MasterCandidates returns the members that could replace a Sentinel master for which [ring.Member.LeadsLast] is true.
-// It returns none for any other master. With one partition, it returns only owners of that partition, so that
-// leadership can follow.
+// MasterCandidates returns the members that could replace a Sentinel master for which [ring.Member.LeadsLast] is true,
+// or that is being drained or removed and has a standalone port. It returns none for any other master. With one partition,
+// it returns only owners of that partition, so that leadership can follow.
 func MasterCandidates(m ring.Map) (candidates []ring.NodeID) {
 	master, _ := m.Member(m.SentinelMaster)
-	if !master.LeadsLast() {
+	isVacated := (master.State == ring.Draining || master.State == ring.Removing) && master.Standalone != ""
+	if !master.LeadsLast() && !isVacated {
 		return nil
 	}
 	for _, member := range m.Members {
@@ -55,6 +56,11 @@ func MasterCandidates(m ring.Map) (candidates []ring.NodeID) {
 		}
 	}
 	return candidates
+}
+
+// AwaitsHandover reports whether a node is the master, and has yet to hand that role over.
+func AwaitsHandover(m ring.Map, id ring.NodeID) bool {
+	return m.ActingMaster() == id && (m.OutgoingMaster != 0 || len(MasterCandidates(m)) > 0)
 }
 
 // lead applies a [Lead] command.
@@ -92,7 +98,7 @@ func (d *draft) lead(nodes []ring.NodeID) *Refusal {
 		return refuse(Rejected, "node %d cannot lead, because leadership follows the Sentinel master and the node has no standalone port: "+
 			"start it with --advertise-standalone", m.ID)
 	}
-	d.SentinelMaster = m.ID
+	d.beginHandover(m.ID)
 	return nil
 }
 

@@ -63,6 +63,9 @@ func (n *Node) adopt(ctx actors.Context, m ring.Map) {
 	if n.config.OnMap != nil {
 		n.config.OnMap(m)
 	}
+	if m.MasterEpoch != old.MasterEpoch || m.SentinelMaster != old.SentinelMaster {
+		n.informWatcher(ctx)
+	}
 	logMembers(ctx, old, m)
 	logResize(ctx, old, m)
 	ctx.Send(n.local(mapWriterName), directory.State{Map: m, Users: n.config.Users})

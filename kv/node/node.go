@@ -57,7 +57,9 @@ type Node struct {
 	space           diskSpace
 	logMemory       logMemory
 	syncs           syncMeter
-	capacity        capacity // this node's capacity
+	capacity        capacity   // this node's capacity
+	watcher         actors.Ref // the router of the Redis front end: see [wire.WatchReach]
+	masterEpoch     uint64     // see [wire.MasterReport]
 	// handover is nil unless this node is going to be stopped.
 	handover *handover
 	// retired is the error with which the node halts as soon as its disk has recorded it.
@@ -182,7 +184,10 @@ func (n *Node) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		n.receiveStatus(ctx, from, m)
 	case wire.CoordinatorStatus:
 		n.coordination.status = m
+	case wire.MasterReport:
+		n.masterEpoch = m.Epoch
 	case wire.WatchReach:
+		n.watcher = from
 		ctx.Send(n.local(heartbeatsName), watchReach{from})
 	case hearings:
 		n.receiveHearings(ctx, m)

@@ -217,6 +217,9 @@ func (n *Node) leaderChanged(ctx actors.Context, m peer.LeaderInfo) {
 	}
 	n.leaders = slices.Clone(n.leaders)
 	n.leaders[p] = ring.NodeID(m.Leader)
+	if p == 0 && n.handover != nil { // a stopping master prefers the new leader as its successor
+		n.informWatcher(ctx)
+	}
 	var voters []ring.NodeID
 	for _, id := range m.Voters {
 		voters = append(voters, ring.NodeID(id))

@@ -21,3 +21,10 @@ func (h *heartbeats) reportReach(ctx actors.Context) {
 	}
 	ctx.Send(h.watcher, r)
 }
+
+// informWatcher sends the map to the router of the Redis front end, which otherwise asks for it only twice a second.
+func (n *Node) informWatcher(ctx actors.Context) {
+	if n.watcher != (actors.Ref{}) {
+		ctx.Send(n.watcher, n.clusterMap(ctx, n.watcher))
+	}
+}

@@ -139,6 +139,7 @@ func (n *Node) status() wire.NodeStatus {
 	s.Coordinator = n.coordination.status
 	self, _ := n.config.Map.Member(ring.NodeID(n.self))
 	s.SlowDisk, s.HoldsLevel = self.SlowDisk, n.config.HoldLevel
+	s.MasterEpoch = n.masterEpoch
 	if n.config.OldClients != nil {
 		s.OldClients, s.StaleClients = n.config.OldClients()
 	}

@@ -280,6 +280,10 @@ func (a *Actor) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		a.askForMap(ctx)
 	case WatchService:
 		a.watchService(ctx, m)
+	case streamClosed:
+		a.noteClosed(m.stream)
+	case wire.MasterReport:
+		ctx.Send(actors.Ref{Node: a.config.Home, Name: wire.Name}, m)
 	case wire.Reach:
 		a.checkService(m.Unreachable)
 	case Contact:

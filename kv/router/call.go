@@ -109,8 +109,9 @@ type callState struct {
 	partition *partition  // where it is sent: its home, or the coordinator for an ordered run
 	layout    uint64      // the number of the layout that has determined its home
 	write     bool
-	bytes     int // the size of its keys and values
-	args      int // the number of arguments in its Redis commands
+	abandoned bool // its client has closed the connection: see abandon.go
+	bytes     int  // the size of its keys and values
+	args      int  // the number of arguments in its Redis commands
 	deadline  timer
 	readyAt   time.Duration // when it last became ready, or began to wait for its token
 	blockedAt time.Duration // when the coordinator first returned it, or zero

@@ -190,6 +190,9 @@ func (a *Actor) adoptMap(from actors.NodeID, m wire.ClusterMap) {
 	if a.config.OnMap != nil {
 		a.config.OnMap(t.current)
 	}
+	if changed && a.service.always {
+		a.service.changed(a.service.Service)
+	}
 	a.resume(awaitingLevel)
 	a.resume(awaitingMap)
 }

@@ -86,7 +86,7 @@
 //	A call's life         call.go, kind.go, stage.go, room.go, finish.go, restart.go, errors.go
 //	Order and batches     order.go, ordered.go, batch.go, series.go, gather.go
 //	Sending to a leader   partition.go, send.go, request.go, requesttable.go, response.go, answer.go, writesession.go, flow.go
-//	The cluster map       clustermap.go, level.go, layout.go, moving.go, service.go, fence.go
+//	The cluster map       clustermap.go, level.go, layout.go, moving.go, service.go, fence.go, abandon.go
 //	Reads at replicas     direct.go, confirmation.go, follower.go, replicas.go, readsession.go, staleness.go, token.go, watermark.go
 //	Across partitions     spanning.go, fanout.go, twice.go, scan.go, published.go
 //	Special commands      large.go, script.go, counts.go, audiences.go, waiter*.go, tickets.go

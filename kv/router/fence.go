@@ -6,6 +6,7 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/wire"
 )
 
 // A router on the Sentinel master answers nothing from a partition before that partition has fenced all earlier masters. A
@@ -86,6 +87,9 @@ func (a *Actor) fenceBelow(epoch uint64) {
 func (c *Call) sharesMaster(next *Call) bool {
 	return c.MasterEpoch == next.MasterEpoch || c.MasterEpoch == 0 || next.MasterEpoch == 0
 }
+
+// ReportMasterEpoch sets the [wire.NodeStatus.MasterEpoch] of the client's own node.
+func (c *Client) ReportMasterEpoch(epoch uint64) { c.queue.sendNow(wire.MasterReport{Epoch: epoch}) }
 
 // WasFenced reports whether a call that is done, or any operation of a series, has failed with [ErrFenced].
 func (c *Call) WasFenced() bool {

@@ -37,6 +37,8 @@ func (s Service) equal(other Service) bool {
 type WatchService struct {
 	// Changed is called by the actor after each change. It must not block.
 	Changed func(Service)
+	// Always also has Changed called for each new map, and four times a second. A longer gap shows that the process was paused.
+	Always bool
 }
 
 const (
@@ -57,6 +59,8 @@ const (
 type serviceState struct {
 	Service
 	changed     func(Service) // nil unless the service is watched
+	always      bool
+	popsAfter   time.Duration // see [Actor.popsAfter]
 	dependents  list[*Call]   // the calls that fail when the service ends, the oldest first
 	checkedAt   time.Duration
 	cutTime     time.Duration
@@ -71,8 +75,13 @@ func (c *Client) WatchService(changed func(Service)) {
 	c.queue.sendNow(WatchService{Changed: func(s Service) { c.wake(func() { changed(s) }) }})
 }
 
+// TrackService is [Client.WatchService] with [WatchService.Always].
+func (c *Client) TrackService(checked func(Service)) {
+	c.queue.sendNow(WatchService{Changed: func(s Service) { c.wake(func() { checked(s) }) }, Always: true})
+}
+
 func (a *Actor) watchService(ctx actors.Context, m WatchService) {
-	a.service.changed, a.service.checkedAt = m.Changed, a.now
+	a.service.changed, a.service.always, a.service.checkedAt = m.Changed, m.Always, a.now
 	ctx.Send(actors.Ref{Node: a.config.Home, Name: wire.Name}, wire.WatchReach{})
 }
 
@@ -86,6 +95,7 @@ func (t serviceTimer) expire(actors.Context) { t.actor.checkService(t.actor.serv
 func (a *Actor) checkService(unreachable []actors.NodeID) {
 	s := &a.service
 	elapsed := a.now - s.checkedAt
+	s.popsAfter = a.popsAfter()
 	s.checkedAt = a.now
 	a.timers.set(&s.timer, serviceTimer{a}, a.now+serviceInterval)
 	if elapsed >= maxPause && len(a.maps.current.Members) > 1 { // the clients of a single node have nowhere to go
@@ -109,9 +119,10 @@ func (a *Actor) checkService(unreachable []actors.NodeID) {
 	next.OutOfService = atLimit || s.outages > 1 || a.now < s.wakingUntil
 	if next.CutOff || elapsed >= minStall {
 		s.calmAt = a.now + troubleTime
+		a.cancelAbandoned()
 	}
 	next.Troubled = a.now < s.calmAt
-	if next.equal(s.Service) {
+	if next.equal(s.Service) && !s.always {
 		return
 	}
 	s.Service = next

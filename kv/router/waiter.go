@@ -249,6 +249,8 @@ func (w *waiter) advance() {
 		w.finish([]kv.Result{{Code: kv.Absent}}, nil)
 	case ready != nil && overtakes && a.now < patience:
 		a.timers.set(&w.call.deadline, w, patience)
+	case ready != nil && a.now < a.popsAfter():
+		a.timers.set(&w.call.deadline, w, a.popsAfter())
 	case ready != nil && w.hasMoved():
 		w.follow()
 		w.advance()

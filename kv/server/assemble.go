@@ -86,6 +86,7 @@ func (s *Server) open(ctx context.Context) (err error) {
 		MemoryBudget: c.memoryBudget, SentinelLoginOptional: c.security.sentinelLoginOptional(),
 		Backup:       s.takeBackup,
 		WatchService: s.watchService,
+		Router:       s.router.Client,
 		DataBytes:    func() uint64 { return s.monitor.State().DataBytes() },
 		EvictedKeys:  func() uint64 { return s.monitor.State().EvictedKeys() },
 		ExpiredKeys:  func() uint64 { return s.monitor.State().ExpiredKeys() },
@@ -302,7 +303,7 @@ func (s *Server) serveHTTP(c nodeConfig, l net.Listener, connections int) {
 		return
 	}
 	config := admin.Config{Monitor: s.monitor, Password: c.security.profileLogin(), Connections: connections, Log: c.log}
-	config.OutOfService = s.redis.OutOfService
+	config.OutOfService, config.Stopping = s.redis.OutOfService, s.notice.FailsCheck
 	if s.exporter != nil {
 		config.Metrics = s.exporter.Handler(admin.Node{
 			Version: c.version(), Directory: c.dir, Monitor: s.monitor, Redis: s.redis.Stats, Peers: s.transport.Stats,

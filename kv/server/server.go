@@ -3,22 +3,19 @@ package server
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/actors/disk"
 	"github.com/understudy-kv/understudy/actors/hollywood"
 	"github.com/understudy-kv/understudy/actors/tcp"
-	"github.com/understudy-kv/understudy/kv/node"
 	"github.com/understudy-kv/understudy/kv/server/admin"
+	"github.com/understudy-kv/understudy/kv/server/internal/balancer"
 	"github.com/understudy-kv/understudy/kv/server/resp"
 	"github.com/understudy-kv/understudy/kv/server/setup"
-	"github.com/understudy-kv/understudy/kv/wire"
 )
 
 // A Server is one running node. Its methods are safe for concurrent use.
@@ -48,6 +45,7 @@ type Server struct {
 	monitor     *admin.Monitor
 	http        *admin.Server
 	httpAddr    string
+	notice      *balancer.Notice
 	running     sync.WaitGroup
 }
 
@@ -89,7 +87,7 @@ func start(ctx context.Context, c nodeConfig, fields fieldNames) (*Server, error
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
-	s := &Server{config: c, fields: fields, stopped: make(chan struct{})}
+	s := &Server{config: c, fields: fields, stopped: make(chan struct{}), notice: balancer.NewNotice()}
 	s.life, s.end = context.WithCancelCause(context.Background())
 	s.config.failed = s.end
 	detach := context.AfterFunc(ctx, func() { s.end(context.Cause(ctx)) })
@@ -163,119 +161,4 @@ func (s *Server) Ready(ctx context.Context) error {
 func (s *Server) Wait() error {
 	<-s.stopped
 	return s.err
-}
-
-// Shutdown stops the node gracefully. It transfers leadership to other nodes, answers the commands that it has
-// received, and closes its connections and files. This takes a few seconds at most.
-//
-// When ctx ends, Shutdown skips the remaining graceful steps and stops the node at once. That loses no acknowledged
-// write and is not an error. Shutdown returns what [Server.Wait] returns, and may be called more than once.
-func (s *Server) Shutdown(ctx context.Context) error {
-	detach := context.AfterFunc(ctx, s.stop)
-	defer detach()
-	s.draining.Do(func() {
-		if ctx.Err() == nil && s.life.Err() == nil {
-			s.transferLeadership()
-			s.drain()
-		}
-	})
-	s.stop()
-	return s.Wait()
-}
-
-// stop begins to stop the node at once.
-func (s *Server) stop() { s.end(ErrStopped) }
-
-// drain answers the Redis commands that were received. Clients that still wait after the timeout are disconnected.
-func (s *Server) drain() {
-	ctx, cancel := context.WithTimeout(s.life, s.config.stepTimeout())
-	defer cancel()
-	_ = s.redis.Shutdown(ctx)
-}
-
-// stepTimeout limits each step of a shutdown. The node itself gives up a leadership transfer after two election
-// timeouts.
-func (c nodeConfig) stepTimeout() time.Duration { return 3*c.tuning.ElectionTimeout + time.Second }
-
-// closeTimeout limits the last step of a shutdown. The binary exits after the timeout. A program that embeds a node
-// keeps running, so it waits longer for a slow disk.
-func (c nodeConfig) closeTimeout() time.Duration {
-	if c.embedded() {
-		return max(c.stepTimeout(), time.Minute)
-	}
-	return c.stepTimeout()
-}
-
-// redirectTime is how long a node keeps running after its leadership transfer, in order to redirect clients to the new
-// leaders. After that, clients have to detect that it is gone.
-const redirectTime = 500 * time.Millisecond
-
-// transferLeadership transfers the leadership of all groups while the node still serves, so that no client waits for an
-// election.
-func (s *Server) transferLeadership() {
-	if len(s.discovery.newest().Members) == 1 {
-		return
-	}
-	if !s.config.embedded() {
-		s.config.report("shutting down and transferring leadership; send another signal to exit immediately")
-	}
-	l := transferClient{make(chan node.Left, 1)}
-	s.engine.Spawn("leaver", l)
-	select {
-	case left := <-l.left:
-		s.config.report("%s", describeTransfers(left))
-		if left.Moved > 0 {
-			sleep(s.life, redirectTime)
-		}
-	case <-s.life.Done():
-	case <-time.After(s.config.stepTimeout()):
-	}
-}
-
-func describeTransfers(l node.Left) string {
-	switch {
-	case l.Kept > 0:
-		return fmt.Sprintf("transferred leadership of %d of %d partitions; no other node can lead the rest right now",
-			l.Moved, l.Moved+l.Kept)
-	case l.KeptDirectory:
-		return fmt.Sprintf("transferred leadership of %d partitions; no other node can lead the directory group right now", l.Moved)
-	case l.Moved == 0:
-		return "this node was not leading any partition"
-	}
-	return fmt.Sprintf("transferred leadership of %d partitions", l.Moved)
-}
-
-// A transferClient is an actor that asks the node to transfer its leadership, and passes on the answer.
-type transferClient struct {
-	left chan node.Left
-}
-
-// Receive implements [actors.Actor].
-func (l transferClient) Receive(ctx actors.Context, _ actors.Ref, m actors.Message) {
-	switch m := m.(type) {
-	case actors.Started:
-		ctx.Send(actors.Ref{Node: ctx.Self().Node, Name: wire.Name}, node.Leave{})
-	case node.Left:
-		l.left <- m
-	}
-}
-
-// errUnstopped is wrapped by the error of a node that could not be stopped in time.
-var errUnstopped = errors.New("the node did not stop")
-
-// stopWithin calls stop, and returns an error if that takes longer than the grace period. Only a hung disk can cause
-// that. The node is then abandoned until the process exits, which is as safe as a crash.
-func stopWithin(grace time.Duration, stop func()) error {
-	stopped := make(chan struct{})
-	go func() {
-		defer close(stopped)
-		stop()
-	}()
-	select {
-	case <-stopped:
-		return nil
-	case <-time.After(grace):
-		return fmt.Errorf("%w within %v, probably because its disk is not responding. No acknowledged write is lost, but check the disk "+
-			"before you start the node again", errUnstopped, grace)
-	}
 }

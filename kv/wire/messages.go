@@ -185,6 +185,9 @@ type NodeStatus struct {
 	SlowDisk bool
 	// HoldsLevel reports that the node keeps the controller from raising the feature level.
 	HoldsLevel bool
+	// MasterEpoch is the [ring.Map.MasterEpoch] that the Sentinel master gives its new connections. It is zero while the master
+	// drains its clients. Other nodes report the epoch once the master has reported it to them.
+	MasterEpoch uint64
 	// Memory is not encoded, because only the node's own metrics need it.
 	Memory MemoryUse
 }
@@ -339,6 +342,7 @@ func (s NodeStatus) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 61, uint64(s.SyncStalls))
 	b = field.AppendBool(b, 62, s.SlowDisk)
 	b = field.AppendBool(b, 63, s.HoldsLevel)
+	b = field.AppendNumber(b, 80, s.MasterEpoch)
 	return field.AppendBool(b, 17, s.Full)
 }
 
@@ -419,6 +423,8 @@ func DecodeNodeStatus(b []byte) (NodeStatus, error) {
 			s.SlowDisk = d.Bool()
 		case 63:
 			s.HoldsLevel = d.Bool()
+		case 80:
+			s.MasterEpoch = d.Uint()
 		}
 	}
 	return s, d.Err("node status")

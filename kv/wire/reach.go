@@ -3,7 +3,7 @@ package wire
 import "github.com/understudy-kv/understudy/actors"
 
 // WatchReach asks the root actor of the sender's own node for a [Reach], now and after every change. A node has one
-// watcher. Neither message crosses the network.
+// watcher, which is also sent each map that changes the Sentinel master. Neither message crosses the network.
 type WatchReach struct{}
 
 // A Reach lists the members with which a node cannot exchange heartbeats in both directions.
@@ -11,3 +11,6 @@ type Reach struct{ Unreachable []actors.NodeID }
 
 // Broken reports whether messages are lost in at least one direction between the two nodes.
 func (h Hearing) Broken() bool { return h.Silent || h.Deaf }
+
+// A MasterReport sets the [NodeStatus.MasterEpoch] of the sender's own node. It does not cross the network.
+type MasterReport struct{ Epoch uint64 }

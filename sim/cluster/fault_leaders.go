@@ -33,7 +33,7 @@ func (r *run) lead(_ *plan.Strike, n actors.NodeID) func() {
 }
 
 func (r *run) switchMaster(_ *plan.Strike, n actors.NodeID) func() {
-	r.requestRole(directory.SwitchMaster, r.newestMap().SentinelMaster, ring.NodeID(n))
+	r.requestRole(directory.SwitchMaster, r.newestMap().ActingMaster(), ring.NodeID(n))
 	return func() {}
 }
 

@@ -111,7 +111,7 @@ func (s *server) serve(ctx context.Context) {
 	}
 	redis := resp.New(resp.Config{
 		Store: preemptedStore{store, c}, ReadDirect: store.DirectReads(s.asker), Self: uint64(s.node), Version: "simulated", Users: s.users, Directory: store,
-		Confirm: store.Confirm, WatchService: store.WatchService,
+		Confirm: store.Confirm, WatchService: store.TrackService, Router: store,
 		PubSub:   pubsub.NewHub(s.sendToHub, c.driver.wake),
 		Backup:   s.takeBackup,
 		Hearings: func() []wire.Hearing { return s.hearings(ctx, store) },

@@ -26,7 +26,10 @@ func (c *Cluster) terminate(n actors.NodeID) {
 // shutDown takes the steps of Server.Shutdown in package kv/server, and then ends the node's process. The context ends if
 // the process is killed first.
 func (s *server) shutDown(ctx context.Context, redis *resp.Server) {
-	s.transferLeadership(ctx)
+	moved := s.transferLeadership(ctx)
+	if wasMaster := redis.Resign(ctx); wasMaster || moved {
+		sleep(ctx, redirectTime)
+	}
 	draining, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	_ = redis.Shutdown(draining) // Close disconnects the clients that remain
@@ -37,7 +40,8 @@ func (s *server) shutDown(ctx context.Context, redis *resp.Server) {
 	})
 }
 
-func (s *server) transferLeadership(ctx context.Context) {
+// transferLeadership reports whether any partition has a new leader.
+func (s *server) transferLeadership(ctx context.Context) (moved bool) {
 	d := s.cluster.driver
 	l := leaver{driver: d, left: make(chan node.Left, 1)}
 	s.whileRunning(func() {
@@ -46,12 +50,11 @@ func (s *server) transferLeadership(ctx context.Context) {
 	})
 	select {
 	case left := <-l.left:
-		if left.Moved > 0 {
-			sleep(ctx, redirectTime)
-		}
+		return left.Moved > 0
 	case <-ctx.Done():
 	case <-time.After(stepTimeout):
 	}
+	return false
 }
 
 func sleep(ctx context.Context, d time.Duration) {

@@ -98,6 +98,9 @@ spec:
             httpGet: {path: /servez, port: http}
             periodSeconds: 1
             failureThreshold: 2
+          lifecycle: # the Services stop sending clients to a terminating pod before the node drains the clients that it has
+            preStop:
+              sleep: {seconds: 3}
           livenessProbe:
             httpGet: {path: /livez, port: http}
             timeoutSeconds: 5

@@ -29,6 +29,8 @@ type Config struct {
 	Monitor *Monitor
 	// OutOfService, unless nil, is [resp.Server.OutOfService]. It makes /servez fail.
 	OutOfService func() bool
+	// Stopping, unless nil, is called for each request of /servez, and makes it fail. It may delay the answer.
+	Stopping func(*http.Request) bool
 	// Metrics serves /metrics, and Profiles serves /debug/pprof/. Either may be nil. This package imports neither
 	// Prometheus nor net/http/pprof, because both add handlers to [http.DefaultServeMux].
 	Metrics, Profiles http.Handler
@@ -111,6 +113,9 @@ func (c Config) handler() http.Handler {
 		s := *m.State()
 		if c.OutOfService != nil && c.OutOfService() {
 			s.Problems = append(slices.Clip(s.Problems), router.ErrOutOfService.Error())
+		}
+		if c.Stopping != nil && c.Stopping(r) && s.Ready() {
+			s.Problems = []string{"the node is shutting down"}
 		}
 		writeReadiness(w, r, &s)
 	})

@@ -154,7 +154,11 @@ func (c *conn) receiveBlocked(b *blockedCall) error {
 			return net.ErrClosed
 		}
 		if c.parser.UnparsedBytes() < ownBytes && c.mayReceiveMore() {
-			if _, err := c.read(); err != nil && !b.isAnswered() {
+			_, err := c.read()
+			if c.wasInterruptedByDrain(err) {
+				err = c.socket.SetReadDeadline(time.Time{})
+			}
+			if err != nil && !b.isAnswered() {
 				return err
 			}
 			continue

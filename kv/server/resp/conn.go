@@ -55,7 +55,8 @@ type conn struct {
 	queued      atomic.Int32                // commands since MULTI, or -1
 	info        connInfo
 
-	probedSentinel atomic.Bool // see noteSentinelProbe
+	probedSentinel atomic.Bool            // see noteSentinelProbe
+	tenure         atomic.Pointer[tenure] // nil unless it is a connection to the Sentinel master
 
 	hub           hubConn // nil until the first subscription or tracked key
 	subscriptions subscriptions
@@ -146,6 +147,7 @@ func (c *conn) shrink() {
 func (c *conn) end() {
 	defer c.server.removeConn(c)
 	c.server.unblock(c.blocked.Load(), asClosed)
+	c.reportIfAbandoned()
 	c.endPushes()
 	c.queue.close()
 	c.replies.running.Wait()
@@ -183,13 +185,16 @@ func (c *conn) receive() error {
 		if c.replies.shuttingDown.Load() || c.evicted.Load() { // perhaps since before the deadline was set
 			return net.ErrClosed
 		}
+		if !c.replies.drain.is(notDraining) {
+			return c.receiveDraining()
+		}
 		n, err := c.read()
 		admitted := c.decideLogin()
 		if n > 0 {
 			return err
 		}
 		waitsForReply := !c.queue.empty() && c.incoming.bytes == 0 && !c.unauthenticated
-		if !errors.Is(err, os.ErrDeadlineExceeded) || !(waitsForReply || admitted) {
+		if !errors.Is(err, os.ErrDeadlineExceeded) || !(waitsForReply || admitted || c.wasInterruptedByDrain(err)) {
 			return err
 		}
 		// A client that waits for replies is not idle, and one that needs no login has not missed its deadline.

@@ -139,6 +139,7 @@ func (c *conn) readDirectly(cmd admitted) bool {
 		return false
 	}
 	d.commands, d.read.Ops, d.read.Session = d.commands[:0], d.read.Ops[:0], c.session
+	d.read.MasterEpoch = c.masterEpoch()
 	if !c.addShortRead(cmd) {
 		return false
 	}

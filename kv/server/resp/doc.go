@@ -73,7 +73,8 @@
 //
 // To follow a command, start with dispatch.go. docs/internals/request-path.md lists its routes.
 //
-//	Connections       server.go, conn.go, login.go, setup.go, limits.go, service.go, standalone.go, replica.go
+//	Connections       server.go, listener.go, conn.go, login.go, setup.go, limits.go, standalone.go, replica.go
+//	Leaving a node    service.go, abandon.go, drain.go, master*.go
 //	A command's way   dispatch.go, admission.go, request.go, pipeline.go, order.go, throttle.go, queue.go, replies.go, backlog.go
 //	Memory            memory.go, budget.go, claim.go, incoming.go, room.go
 //	Fast paths        series.go, direct.go, confirm.go

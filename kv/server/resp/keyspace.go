@@ -345,6 +345,9 @@ func (c *conn) awaitAll(calls []*router.Call) bool { return c.awaitEach(calls, f
 
 // awaitEach is [conn.awaitAll] with a function that the store calls when a call ends, even after the connection has ended.
 func (c *conn) awaitEach(calls []*router.Call, ended func(*router.Call)) bool {
+	if c.endIfAbandoned() {
+		return false
+	}
 	done := make(chan struct{}, len(calls))
 	for _, call := range calls {
 		call.Session = c.session
@@ -360,6 +363,10 @@ func (c *conn) awaitEach(calls []*router.Call, ended func(*router.Call)) bool {
 		case <-c.queue.abandoned:
 			return false
 		}
+	}
+	if slices.ContainsFunc(calls, (*router.Call).WasFenced) {
+		c.abort()
+		return false
 	}
 	return true
 }

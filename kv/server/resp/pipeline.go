@@ -56,7 +56,7 @@ func (c *conn) submit() {
 	if len(p.requests) == 0 {
 		return
 	}
-	if c.queue.reserve(p.bytes) {
+	if !c.endIfAbandoned() && c.queue.reserve(p.bytes) {
 		c.releaseIncoming()
 		c.server.commands.Add(uint64(p.uncounted))
 		if p.callCount > 0 {

@@ -31,6 +31,7 @@ type replyWriter struct {
 	throttle     *throttle
 	session      *router.Session // the connection's session, or nil
 	shuttingDown atomic.Bool     // the connection ends after the commands received so far
+	drain        drainState
 	running      sync.WaitGroup
 
 	// These fields belong to the goroutine that encodes.
@@ -175,6 +176,10 @@ func (w *replyWriter) encodeReplies() (out output, more bool) {
 				return output{}, false
 			}
 			continue
+		}
+		if slices.ContainsFunc(r.calls, (*router.Call).WasFenced) { // libraries look for the new master only if the connection ends
+			w.closeAfter, more = true, false
+			break
 		}
 		long := !r.noReply && r.isLong()
 		if long && len(w.encoder.Buf) > 0 {
@@ -355,7 +360,11 @@ const (
 // input would make the kernel discard that reply.
 func (w *replyWriter) closeSocket(linger bool) {
 	half, ok := w.socket.(interface{ CloseWrite() error })
-	if linger && ok && half.CloseWrite() == nil {
+	linger = (linger || w.drain.busy.Load()) && ok && half.CloseWrite() == nil
+	if drainStage(w.drain.stage.Swap(int32(doneReplying))) != notDraining {
+		socket.Cork(w.socket, false) // with TLS, CloseWrite only writes a record
+	}
+	if linger {
 		w.discardInput()
 	}
 	w.queue.abandon()

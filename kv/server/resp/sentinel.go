@@ -31,13 +31,13 @@ type sentinel struct {
 	stop      context.CancelFunc
 	watching  sync.Once
 
-	mu          sync.Mutex
-	epoch       uint64        // of the newest map seen
-	members     []ring.Member // of that map
-	master      ring.Member   // as last announced; zero until a client has asked some node
-	masterSince time.Time
-	announced   announced
-	awakeAt     time.Time // when this node's router last answered: see [sentinel.awaitRouter]
+	mu             sync.Mutex
+	newest         ring.Map    // the newest map seen
+	master         ring.Member // of that map; zero until a client has asked some node
+	confirmedEpoch uint64      // see [sentinel.hasConfirmed]
+	masterSince    time.Time
+	announced      announced
+	awakeAt        time.Time // when this node's router last answered: see [sentinel.awaitRouter]
 
 	handingOver atomic.Bool // SENTINEL FAILOVER is running
 }
@@ -55,6 +55,7 @@ func (s *sentinel) init(c *Config, publishAt func(port portKind, channel, payloa
 type sentinelView struct {
 	failover.View
 	masterSince time.Time
+	unconfirmed bool // the master must not be named: see sentinel_epoch.go
 }
 
 func (s *sentinel) view() sentinelView {
@@ -64,16 +65,17 @@ func (s *sentinel) view() sentinelView {
 	s.mu.Lock()
 	masterSince := s.masterSince
 	s.mu.Unlock()
-	return sentinelView{s.judge.View(m, master), masterSince}
+	return sentinelView{View: s.judge.View(m, master), masterSince: masterSince}
 }
 
-// updateMembers gives a map the members of the newest map. The reply to a switch may be newer than the router's map, which
+// updateMembers gives a map the members and the master of the newest map. The reply to a switch may be newer than the router's map, which
 // in a new cluster still lacks the standalone ports of other nodes.
 func (s *sentinel) updateMembers(m *ring.Map) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.epoch > m.Epoch {
-		m.Epoch, m.Members = s.epoch, s.members
+	if s.newest.Epoch > m.Epoch {
+		m.Epoch, m.Members = s.newest.Epoch, s.newest.Members
+		m.SentinelMaster, m.OutgoingMaster, m.MasterEpoch = s.newest.SentinelMaster, s.newest.OutgoingMaster, s.newest.MasterEpoch
 	}
 }
 
@@ -88,13 +90,12 @@ func (s *sentinel) awaitMaster() sentinelView {
 	s.awaitRouter(ctx)
 	for {
 		v := s.resolve()
-		if v.CutOff || s.judge.Confirm(ctx, v.View) {
+		if v.CutOff || (s.judge.Confirm(ctx, v.View) && s.confirmEpoch(ctx, v)) {
 			return v
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep(ctx, watchInterval/4) {
+			v.unconfirmed = !s.hasConfirmed(v.MasterEpoch)
 			return v
-		case <-time.After(watchInterval / 2):
 		}
 	}
 }

@@ -70,7 +70,7 @@ func named(run func(r *request, name string)) func(*request) {
 func (r *request) requireMaster(v sentinelView) bool {
 	hasStandalonePort := func(m ring.Member) bool { return m.Standalone != "" }
 	switch {
-	case !v.CutOff && v.Master.ID != 0:
+	case !v.CutOff && v.Master.ID != 0 && !v.unconfirmed:
 		return true
 	case !v.CutOff && r.conn.port == sentinelPort && !slices.ContainsFunc(v.Members, hasStandalonePort):
 		r.fail("ERR there is no master, because no node has a standalone port: start the nodes with --advertise-standalone")

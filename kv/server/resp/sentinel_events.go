@@ -33,6 +33,7 @@ var answeringPorts = []portKind{sentinelPort, standalonePort}
 
 // An announced is what the subscribers of a node have been told.
 type announced struct {
+	member ring.Member // the master
 	master health
 	others map[portKind][]instance // the replicas and Sentinels that each port lists; nil before the first comparison
 }
@@ -50,7 +51,7 @@ func (i instance) describe(masterName, masterAddress string) string {
 func (s *sentinel) announceChanges(v sentinelView) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if v.Master.ID != s.master.ID { // it has been replaced meanwhile
+	if v.Master.ID != s.master.ID || v.Master.ID != s.announced.member.ID { // a switch is under way
 		return
 	}
 	s.announceHealth(v, v.masterInstance().health)
@@ -107,22 +108,31 @@ func (s *sentinel) announceHealth(v sentinelView, now health) {
 	}
 }
 
-// announceSwitch publishes the failover from the present master to the next master, which a map names.
+// announceMaster publishes a switch if the subscribers know of another master.
+func (s *sentinel) announceMaster() {
+	if old := s.announced.member.Standalone; old != "" && old != s.master.Standalone {
+		s.config.Log.Info("Sentinel clients are sent to another node", "from", old, "to", s.master.Standalone)
+		s.announceSwitch(s.newest, s.master)
+	}
+	s.announced.member = s.master
+}
+
+// announceSwitch publishes the failover from the announced master to the next master, which a map names.
 func (s *sentinel) announceSwitch(m ring.Map, next ring.Member) {
-	v := sentinelView{View: s.judge.LocalView(wire.ClusterMap{Map: m}, s.master)}
+	v := sentinelView{View: s.judge.LocalView(wire.ClusterMap{Map: m}, s.announced.member)}
 	v.SetMaster(next)
-	if v.Silent[s.master.ID] { // another node may have been quicker than the watcher
+	if v.Silent[s.announced.member.ID] { // another node may have been quicker than the watcher
 		s.announceHealth(v, objectivelyDown)
 	}
 	s.announced.master = up
 
 	s.publish("+new-epoch", strconv.FormatUint(m.Epoch, 10))
 	// Some libraries ignore +switch-master, and look for the master when the former master is announced as a replica.
-	followers := append(v.replicas(), instance{role: "slave", address: s.master.Standalone})
+	followers := append(v.replicas(), instance{role: "slave", address: s.announced.member.Standalone})
 	for _, name := range m.Settings.MasterNames() {
 		s.publish("+try-failover", s.describeMaster(name))
 		s.publish("+failover-end", s.describeMaster(name))
-		s.publish("+switch-master", name+" "+hostAndPort(s.master.Standalone)+" "+hostAndPort(next.Standalone))
+		s.publish("+switch-master", name+" "+hostAndPort(s.announced.member.Standalone)+" "+hostAndPort(next.Standalone))
 		for _, follower := range followers {
 			s.publish("+slave", follower.describe(name, next.Standalone))
 		}
@@ -132,14 +142,14 @@ func (s *sentinel) announceSwitch(m ring.Map, next ring.Member) {
 func (s *sentinel) announceReset(name string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.master.ID != 0 {
+	if s.announced.member.ID != 0 {
 		s.publish("+reset-master", s.describeMaster(name))
 	}
 }
 
-// describeMaster returns the payload of an event about the present master.
+// describeMaster returns the payload of an event about the announced master.
 func (s *sentinel) describeMaster(name string) string {
-	return instance{role: "master", address: s.master.Standalone}.describe(name, "")
+	return instance{role: "master", address: s.announced.member.Standalone}.describe(name, "")
 }
 
 func (s *sentinel) publish(channel, payload string) {

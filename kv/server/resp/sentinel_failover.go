@@ -41,7 +41,7 @@ func (s *sentinel) handOver() (problem string) {
 		return "ERR " + refusal.Error()
 	case v.CutOff || v.Master.ID == 0:
 		return noGoodReplica
-	case v.NeedsNewMaster() && len(v.Candidates()) > 0:
+	case v.OutgoingMaster != 0, v.NeedsNewMaster() && len(v.Candidates()) > 0:
 		return failoverInProgress
 	}
 	next, err := s.findHeir(ctx, v)
@@ -50,15 +50,22 @@ func (s *sentinel) handOver() (problem string) {
 		return noGoodReplica
 	}
 	// Unlike Lead, this command names the old master, so a delayed copy cannot undo a later failover.
-	m, err := s.config.Directory.Admin(ctx, directory.Command{Kind: directory.SwitchMaster, Nodes: []ring.NodeID{v.Master.ID, next}})
+	m, err := s.config.Directory.Admin(ctx, directory.PlannedSwitch(v.Map, next))
+	for err == nil && m.OutgoingMaster != 0 && m.SentinelMaster == next {
+		sleep(ctx, watchInterval/4)
+		m, err = s.config.Directory.Admin(ctx, directory.Command{})
+	}
 	if err != nil {
 		return "UNKNOWN the directory group has not confirmed the failover, which may still happen: " + err.Error()
 	}
 	s.adopt(m)
-	if m.SentinelMaster != next {
-		return failoverInProgress
+	switch m.SentinelMaster {
+	case next:
+		return ""
+	case v.Master.ID: // the master has found that its successor does not serve
+		return noGoodReplica
 	}
-	return ""
+	return failoverInProgress
 }
 
 // findHeir returns the most suitable node that 'understudy node lead' would accept.

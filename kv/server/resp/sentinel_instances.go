@@ -33,7 +33,7 @@ func (v sentinelView) masterInstance() instance {
 	switch {
 	case v.NeedsNewMaster() && !v.CutOff:
 		master.health = objectivelyDown
-	case !v.Serves(v.Master.ID) || v.CutOff:
+	case !v.Serves(v.Master.ID) || v.CutOff || v.unconfirmed:
 		master.health = subjectivelyDown
 	}
 	return master

@@ -23,7 +23,7 @@ func (c *conn) noteSentinelProbe(spec *command) {
 	}
 	c.probedSentinel.Store(true)
 	isListed := slices.ContainsFunc(v.replicas(), func(i instance) bool { return i.node == self.ID })
-	if v.Master.ID == self.ID && !isListed && c.tx == nil {
+	if c.joinTenure() && !isListed && c.tx == nil {
 		c.drain()
 		c.session, c.replies.session = nil, nil
 	}
@@ -32,7 +32,6 @@ func (c *conn) noteSentinelProbe(spec *command) {
 // disconnectProbingClients follows a switch, as Sentinel disconnects the clients of the replicas that it reconfigures.
 // That makes a library ask for the master even if it was listening to a Sentinel on the failed host.
 func (s *Server) disconnectProbingClients() {
-	for _, c := range s.findClients(func(c *conn) bool { return c.probedSentinel.Load() }) {
-		c.shutdown()
-	}
+	clients := s.findClients(func(c *conn) bool { return c.probedSentinel.Load() })
+	s.running.Go(func() { drainClients(s.sentinel.life, clients) })
 }

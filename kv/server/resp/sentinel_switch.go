@@ -28,45 +28,54 @@ func (s *sentinel) replace(ctx context.Context, v sentinelView) ring.Member {
 	if !found {
 		return v.Master
 	}
-	if !v.Elastic() || v.Level < directory.StandaloneLevel || s.config.Directory == nil { // each node has to choose for itself
-		v.SentinelMaster = next.ID
-		return s.adopt(v.Map)
-	}
-	m, err := s.config.Directory.Admin(ctx, directory.Command{Kind: directory.SwitchMaster, Nodes: []ring.NodeID{v.SentinelMaster, next.ID}})
+	master, err := s.switchTo(ctx, v.Map, v.ActingMaster(), next.ID)
 	switch {
 	case err == nil:
-		return s.adopt(m)
+		return master
 	case v.Master.ID == 0:
 		return next
 	}
 	return v.Master
 }
 
-// adopt takes the master from a map unless that is outdated, announces a change, and returns the master.
+// switchTo replaces a master at once, unless another node has done so first. It returns the master.
+func (s *sentinel) switchTo(ctx context.Context, m ring.Map, from, to ring.NodeID) (ring.Member, error) {
+	if !m.Elastic() || m.Level < directory.StandaloneLevel || s.config.Directory == nil { // each node has to choose for itself
+		m.SentinelMaster = to
+		return s.adopt(m), nil
+	}
+	m, err := s.config.Directory.Admin(ctx, directory.Command{Kind: directory.SwitchMaster, Nodes: []ring.NodeID{from, to}})
+	if err != nil {
+		return ring.Member{}, err
+	}
+	return s.adopt(m), nil
+}
+
+// adopt takes the master from a map unless that is outdated, and returns the master.
 func (s *sentinel) adopt(m ring.Map) ring.Member {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	next, _ := m.Member(m.SentinelMaster)
-	if m.Epoch < s.epoch || next.Standalone == "" {
+	next, _ := m.Member(m.ActingMaster())
+	if m.Epoch < s.newest.Epoch || next.Standalone == "" {
 		return s.master
-	}
-	if old := s.master.Standalone; old != "" && old != next.Standalone {
-		s.config.Log.Info("Sentinel clients are sent to another node", "from", old, "to", next.Standalone)
-		s.announceSwitch(m, next)
 	}
 	if next.ID != s.master.ID {
 		s.judge.NoteSwitch(next.ID)
 		s.masterSince = time.Now()
 	}
-	s.epoch, s.members, s.master = m.Epoch, m.Members, next
+	s.newest, s.master = m, next
+	if s.confirmedEpoch == m.MasterEpoch || !s.needsConfirmation(m.MasterEpoch) || s.announced.member.ID == 0 {
+		s.announceMaster()
+	}
 	return next
 }
 
-// resign names another master if this node is the master. It is called before the node closes its ports.
-func (s *sentinel) resign(ctx context.Context) {
-	if master := s.adopt(s.config.Store.Map().Map); master.ID != 0 && master.ID == s.config.Self {
-		ctx, cancel := context.WithTimeout(ctx, time.Second)
-		defer cancel()
-		s.replace(ctx, s.view())
+// chooseSuccessor returns the node that should take over from this stopping master, or the zero member if there is none.
+func (s *sentinel) chooseSuccessor(ctx context.Context) ring.Member {
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+	defer cancel()
+	if candidates := s.judge.PlannedSuccessors(ctx, s.view().View); len(candidates) > 0 {
+		return candidates[0]
 	}
+	return ring.Member{}
 }

@@ -2,7 +2,6 @@ package resp
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"math"
@@ -11,7 +10,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/understudy-kv/understudy/actors/socket"
 	"github.com/understudy-kv/understudy/kv/pubsub"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/wire"
@@ -28,6 +26,14 @@ type Store interface {
 	Map() wire.ClusterMap
 }
 
+// A Router passes on what a server knows about its clients to its own node. *router.Client implements it.
+type Router interface {
+	// ReportMasterEpoch sets the master epoch in the node's status.
+	ReportMasterEpoch(epoch uint64)
+	// StreamClosed reports that the client of a stream has closed its connection.
+	StreamClosed(stream uint64)
+}
+
 // A Config configures a [Server]. A zero number selects the default.
 type Config struct {
 	Store Store
@@ -38,6 +44,9 @@ type Config struct {
 	Confirm func(*router.Confirmation)
 	// WatchService is [router.Client.WatchService]. If it is nil, the node always counts as in service.
 	WatchService func(changed func(router.Service))
+	// Router, unless nil, needs [router.Client.TrackService] as WatchService. Without a Router, pauses go unnoticed, and a
+	// master is named although it may not know its fencing token yet. Either all nodes have one, or none.
+	Router Router
 	// PubSub serves subscriptions and client tracking. If it is nil, their commands are refused.
 	PubSub *pubsub.Hub
 	// OnDirectRead, unless nil, is called with the time that the first direct read of each batch of commands took.
@@ -175,6 +184,7 @@ type Server struct {
 	settings   settings
 	leaders    leaderHistory
 	sentinel   sentinel
+	mastership mastership
 	tlsWarning sync.Once
 
 	users       *Users
@@ -190,8 +200,9 @@ type Server struct {
 	lastID atomic.Uint64 // the last connection ID
 
 	pause         atomic.Pointer[clientPause] // or nil
-	outOfService  atomic.Bool                 // this and the next are fields of [router.Service]
-	troubled      atomic.Bool
+	outOfService  atomic.Bool                 // see [router.Service]
+	disturbances  disturbances
+	resigned      atomic.Bool // see [Server.Resign]
 	isolated      atomic.Bool // cut off or out of service
 	sendingBackup atomic.Bool
 	blocked       atomic.Int64 // connections that wait for an element
@@ -220,7 +231,7 @@ type Server struct {
 	lastPayload    atomic.Pointer[sharedPayload] // of the latest long message
 
 	mu              sync.Mutex
-	listeners       map[net.Listener]struct{}
+	listeners       []*listener
 	conns           map[*conn]struct{}
 	unauthenticated loginList
 	closed          bool
@@ -236,7 +247,6 @@ func New(c Config) *Server {
 		sizes:           scaledSizes(c.Scale),
 		started:         time.Now(),
 		users:           c.Users,
-		listeners:       map[net.Listener]struct{}{},
 		conns:           map[*conn]struct{}{},
 		unauthenticated: loginList{max: max(c.MaxConnections/loginShare, minLogins)},
 	}
@@ -247,6 +257,7 @@ func New(c Config) *Server {
 	s.scripts.maxBytes, s.slowLog.maxBytes = min(frontScriptBytes, s.memory.scripts), s.memory.slowLog
 	s.stats.init()
 	s.sentinel.init(&s.config, s.publishEvent)
+	s.mastership.init()
 	s.users.server.Store(s)
 	tunables := s.slowLog.init()
 	if c.PubSub != nil {
@@ -279,49 +290,6 @@ const (
 	standalonePort
 	sentinelPort
 )
-
-func (s *Server) serve(l net.Listener, port portKind) error {
-	defer l.Close()
-	if !s.addListener(l, port) {
-		return ErrClosed
-	}
-	defer s.removeListener(l)
-	for wait := time.Duration(0); ; {
-		accepted, err := l.Accept()
-		switch {
-		case err == nil:
-			wait = 0
-			s.accept(socket.Wrap(accepted), port)
-		case s.isClosed():
-			return ErrClosed
-		case errors.Is(err, net.ErrClosed):
-			return fmt.Errorf("resp: accept: %w", err)
-		default: // too many open files, for example
-			wait = min(2*wait+5*time.Millisecond, time.Second)
-			s.config.Log.Warn("cannot accept a Redis client", "error", err, "retry", wait)
-			time.Sleep(wait)
-		}
-	}
-}
-
-func (s *Server) addListener(l net.Listener, port portKind) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.closed {
-		return false
-	}
-	s.listeners[l] = struct{}{}
-	if port == standalonePort || port == sentinelPort {
-		s.sentinel.watching.Do(func() { s.running.Go(s.watchMaster) })
-	}
-	return true
-}
-
-func (s *Server) removeListener(l net.Listener) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	delete(s.listeners, l)
-}
 
 func (s *Server) isClosed() bool {
 	s.mu.Lock()
@@ -356,6 +324,9 @@ func (s *Server) accept(socket net.Conn, port portKind) {
 		s.accepted.Add(1)
 		if port == sentinelPort {
 			s.sentinelCounters.accepted.Add(1)
+		}
+		if port == standalonePort {
+			c.tenure.Store(s.mastership.admitting.Load())
 		}
 		go c.serve()
 		s.mu.Unlock()
@@ -394,12 +365,12 @@ func (s *Server) warnTLS(client net.Addr) {
 	})
 }
 
-// Shutdown closes all listeners, and closes each connection after answering the commands that have been read from it.
+// Shutdown calls [Server.Resign], closes all listeners, and closes each connection after answering its last pipeline.
 // It returns when all connections have ended, or when ctx ends. In that case, call [Server.Close] to end the remaining
 // connections.
 func (s *Server) Shutdown(ctx context.Context) error {
-	s.sentinel.resign(ctx)
-	s.stop((*conn).shutdown)
+	s.Resign(ctx)
+	drainClients(ctx, s.stop())
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
@@ -416,24 +387,24 @@ func (s *Server) Shutdown(ctx context.Context) error {
 // Close closes all listeners and connections and waits until they have ended. It does not wait for commands in flight,
 // which get no reply.
 func (s *Server) Close() error {
-	s.stop((*conn).abort)
+	for _, c := range s.stop() {
+		c.abort()
+	}
 	s.running.Wait()
 	return nil
 }
 
-// stop closes the listeners and calls end for every connection. The order is fixed, so that a simulation repeats.
-func (s *Server) stop(end func(*conn)) {
+// stop closes the listeners and returns all connections. Their order is fixed, so that a simulation repeats.
+func (s *Server) stop() []*conn {
 	s.sentinel.stop()
 	s.unpause()
 	s.mu.Lock()
 	s.closed = true
-	for l := range s.listeners {
+	for _, l := range s.listeners {
 		_ = l.Close()
 	}
 	s.mu.Unlock()
-	for _, c := range s.findClients(func(*conn) bool { return true }) {
-		end(c)
-	}
+	return s.findClients(func(*conn) bool { return true })
 }
 
 // Stats counts what a server has done since it started.

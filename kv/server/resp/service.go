@@ -16,7 +16,8 @@ import (
 // serviceChanged is called by the store, and must not block.
 func (s *Server) serviceChanged(next router.Service) {
 	s.sentinel.judge.SetService(next)
-	s.troubled.Store(next.Troubled)
+	s.noteCheck(next)
+	s.mastership.wake()
 	if isolated := next.CutOff || next.OutOfService; s.isolated.Swap(isolated) != isolated && isolated {
 		go s.dismissSubscribers()
 	}
@@ -50,13 +51,17 @@ func (s *Server) standaloneClients() []*conn {
 	return s.findClients(func(c *conn) bool { return c.port == standalonePort })
 }
 
+// HasStandaloneClients reports whether any client is connected to a standalone port.
+func (s *Server) HasStandaloneClients() bool { return len(s.standaloneClients()) > 0 }
+
 // OutOfService reports whether the server turns away standalone clients: see [router.Service].
 func (s *Server) OutOfService() bool { return s.outOfService.Load() }
 
 // submitCalls passes the calls of a connection to the store.
 func (c *conn) submitCalls(calls []*router.Call) {
+	epoch := c.masterEpoch()
 	for _, call := range calls {
-		call.NeedsService = c.port == standalonePort
+		call.NeedsService, call.MasterEpoch = c.port == standalonePort, epoch
 	}
 	c.server.config.Store.Submit(calls)
 }

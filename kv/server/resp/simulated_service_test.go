@@ -174,17 +174,19 @@ func TestSimulatedReturningNodePopsNothingForEarlierWaiters(t *testing.T) {
 	}
 }
 
+// Only a change of the master closes connections after a mild fault, and only at the former master.
 func TestSimulatedMildFaultsCloseNothing(t *testing.T) {
 	for name, fault := range map[string]func(c *simtest.Cluster, master, second, third int){
-		"short cut":   func(c *simtest.Cluster, master, _, _ int) { outages["isolated"](c, master, 3*time.Second) },
-		"short pause": func(c *simtest.Cluster, master, _, _ int) { pause(c, master, 3*time.Second) },
-		"restart of another node": func(c *simtest.Cluster, _, second, _ int) {
-			c.Strike(plan.Strike{Kind: plan.Crash, Target: plan.On(second), For: 6 * time.Second})
+		"short cut":                 func(c *simtest.Cluster, _, second, _ int) { outages["isolated"](c, second, 3*time.Second) },
+		"short pause":               func(c *simtest.Cluster, _, second, _ int) { pause(c, second, 3*time.Second) },
+		"short pause of the master": func(c *simtest.Cluster, master, _, _ int) { pause(c, master, 3*time.Second) },
+		"restart of another node": func(c *simtest.Cluster, _, _, third int) {
+			c.Strike(plan.Strike{Kind: plan.Crash, Target: plan.On(third), For: 6 * time.Second})
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			runThreeNodes(t, func(t *testing.T, c *simtest.Cluster, master, second, third int) {
-				worker := dialProbe(t, c, c.StandaloneAddresses()[master-1]).send("BLPOP list 0")
+				worker := dialProbe(t, c, c.StandaloneAddresses()[second-1]).send("BLPOP list 0")
 				time.Sleep(time.Second)
 				fault(c, master, second, third)
 				worker.expect(10*time.Second, waiting)

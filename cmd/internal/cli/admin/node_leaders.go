@@ -97,22 +97,25 @@ func endOfRoleChange(next ring.Map, c directory.Command) (remains func(clusterVi
 			outcome += " and the Sentinel master"
 		}
 	default:
-		until, outcome = func(clusterView) backlog { return backlog{} }, nodes+" is the Sentinel master; the leaders stay spread over the nodes"
+		until, outcome = func(v clusterView) backlog { return v.untilLedBy(c.Nodes[0]) }, nodes+" is the Sentinel master; the leaders stay spread over the nodes"
 	}
 	return func(v clusterView) backlog {
 		if v.Epoch < next.Epoch {
 			v = v.withMap(next)
 		}
+		if v.OutgoingMaster != 0 {
+			return backlog{activity: fmt.Sprintf("node %d is draining its Sentinel clients", v.OutgoingMaster)}
+		}
 		return until(v)
 	}, outcome
 }
 
-// untilLedBy returns what remains until a node that was made the Sentinel master leads the only partition.
+// untilLedBy returns what remains until a node that was made the Sentinel master leads the partition, if there is only one.
 func (v clusterView) untilLedBy(id ring.NodeID) backlog {
 	switch {
 	case v.SentinelMaster != id:
 		return backlog{activity: fmt.Sprintf("canceled by a failover or another command, which chose node %d", v.SentinelMaster), canceled: true}
-	case v.Leader(0) == id:
+	case v.Leader(0) == id || !directory.FollowsMaster(v.Map, 0):
 		return backlog{}
 	}
 	if err := v.CheckLeader(id); err != nil {

@@ -173,6 +173,8 @@ func (v clusterView) untilVacated(nodes []ring.NodeID, state ring.State) (b back
 		case held[id] > 0 || state == ring.Removing:
 			b.replicas += len(v.PartitionsOf(id))
 			b.activity = cmp.Or(v.untilPlaced().activity, fmt.Sprintf("node %d is handing over its replicas", id))
+		case directory.AwaitsHandover(v.Map, id):
+			b.activity = fmt.Sprintf("moving the Sentinel master off node %d", id)
 		}
 	}
 	return b

@@ -1,0 +1,76 @@
+package resp
+
+import (
+	"context"
+	"io"
+	"net"
+	"strings"
+	"testing"
+	"time"
+)
+
+// A slowListener makes connections wait in the backlog.
+type slowListener struct{ *net.TCPListener }
+
+func (l slowListener) Accept() (net.Conn, error) {
+	time.Sleep(10 * time.Millisecond)
+	return l.TCPListener.Accept()
+}
+
+// startMaster serves a standalone port as the master of a fake cluster. It returns a function that connects to the port.
+func startMaster(t *testing.T) (*Server, *fake, func() net.Conn) {
+	l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	f := newFake()
+	f.nodes.SentinelMaster, f.nodes.MasterEpoch = 1, f.nodes.Epoch
+	s, _ := start(t, Config{Store: f})
+	go s.ServeStandalone(slowListener{l})
+	for s.mastership.admitting.Load() == nil {
+		time.Sleep(time.Millisecond)
+	}
+	return s, f, func() net.Conn {
+		c, err := net.Dial("tcp", l.Addr().String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { c.Close() })
+		c.SetDeadline(time.Now().Add(10 * time.Second))
+		return c
+	}
+}
+
+func TestBacklogEndsWithTheTenure(t *testing.T) {
+	s, f, connect := startMaster(t)
+	var waiting []net.Conn
+	for range 20 {
+		waiting = append(waiting, connect())
+	}
+	f.mu.Lock()
+	f.nodes.Epoch++
+	f.nodes.SentinelMaster, f.nodes.MasterEpoch = 2, f.nodes.Epoch
+	f.mu.Unlock()
+	s.mastership.wake()
+	for i, c := range waiting {
+		if _, err := io.ReadAll(c); err != nil {
+			t.Fatalf("connection %d of the backlog was admitted without a token: %v", i, err)
+		}
+	}
+}
+
+func TestClientThatNeverReadsDoesNotHoldUpTheDrain(t *testing.T) {
+	s, _, connect := startMaster(t)
+	io.WriteString(connect(), "SETRANGE k 1000000 x\r\n"+strings.Repeat("GET k\r\n", 100))
+	for len(s.findClients(func(c *conn) bool { return !c.holdsUpDrain() })) == 0 {
+		if s.uptime() > 20*time.Second {
+			t.Fatal("a drain would wait for the client")
+		}
+		time.Sleep(10 * time.Millisecond)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
+	defer cancel()
+	if err := s.Shutdown(ctx); err != context.DeadlineExceeded {
+		t.Errorf("Shutdown returned %v, although replies are unsent", err)
+	}
+}
