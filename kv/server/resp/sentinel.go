@@ -39,6 +39,7 @@ type sentinel struct {
 	announced      announced
 	awakeAt        time.Time // when this node's router last answered: see [sentinel.awaitRouter]
 
+	troubled    atomic.Bool // see [router.Service]
 	handingOver atomic.Bool // SENTINEL FAILOVER is running
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -34,12 +35,25 @@ func (s *sentinel) confirmEpoch(ctx context.Context, v sentinelView) bool {
 	defer cancel()
 	if _, unreachable := v.UnreachableAt[v.Master.ID]; !unreachable {
 		status, err := s.config.Directory.Status(ctx, actors.NodeID(v.Master.ID))
+		if err == nil && v.Master.ID == v.Self && s.troubled.Load() {
+			err = s.refreshMap(ctx)
+		}
 		return err == nil && s.noteConfirmation(v, status.MasterEpoch == v.MasterEpoch)
 	}
 	if v.OutgoingMaster != 0 {
 		return false
 	}
 	return s.hasConfirmed(v.MasterEpoch) || s.noteConfirmation(v, s.othersConfirm(ctx, v))
+}
+
+// refreshMap reads the newest map. A master that was paused or cut off may be just about to learn of its successor. If it named
+// itself, the client would arrive after the tenure, and stay without a token.
+func (s *sentinel) refreshMap(ctx context.Context) error {
+	m, err := s.config.Directory.Admin(ctx, directory.Command{})
+	if err == nil {
+		s.adopt(m)
+	}
+	return err
 }
 
 // othersConfirm reports whether a node that this node reaches has confirmed the master of a view.

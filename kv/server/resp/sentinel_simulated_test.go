@@ -52,19 +52,23 @@ func TestSimulatedEventsLeadAwayFromAFrozenMaster(t *testing.T) {
 	})
 }
 
-// A master that wakes from a long pause has an outdated map, and closes its standalone connections.
+// A master that wakes from a pause has an outdated map. After the long pause, it also closes its standalone connections.
 func TestSimulatedWakingMasterDoesNotNameItself(t *testing.T) {
-	runThreeNodes(t, func(t *testing.T, c *simtest.Cluster, master, _, _ int) {
-		oldHost, _, _ := strings.Cut(c.StandaloneAddresses()[master-1], ":")
-		client := dialSentinel(t, c, master).send("PING").expect(time.Second, "PONG")
-		pause(c, master, 10*time.Second)
-		time.Sleep(9 * time.Second)
-		outages["deaf"](c, master, 1200*time.Millisecond) // the question is read before the new map arrives
-		got := client.send("SENTINEL GET-MASTER-ADDR-BY-NAME mymaster").read(3 * time.Second)
-		if got == waiting || strings.Contains(got, oldHost+`"`) {
-			t.Errorf("the node has answered %s", got)
-		}
-	})
+	for _, length := range []time.Duration{3 * time.Second, 10 * time.Second} {
+		t.Run(length.String(), func(t *testing.T) {
+			runThreeNodes(t, func(t *testing.T, c *simtest.Cluster, master, _, _ int) {
+				oldHost, _, _ := strings.Cut(c.StandaloneAddresses()[master-1], ":")
+				client := dialSentinel(t, c, master).send("PING").expect(time.Second, "PONG")
+				pause(c, master, length)
+				time.Sleep(length - time.Second)
+				outages["deaf"](c, master, 1200*time.Millisecond) // the question is read before the new map arrives
+				got := client.send("SENTINEL GET-MASTER-ADDR-BY-NAME mymaster").read(3 * time.Second)
+				if got == waiting || strings.Contains(got, oldHost+`"`) {
+					t.Errorf("the node has answered %s", got)
+				}
+			})
+		})
+	}
 }
 
 // A node whose links return one at a time may reach most partitions before it reaches any other replica of partition 0.

@@ -16,6 +16,7 @@ import (
 // serviceChanged is called by the store, and must not block.
 func (s *Server) serviceChanged(next router.Service) {
 	s.sentinel.judge.SetService(next)
+	s.sentinel.troubled.Store(next.Troubled)
 	s.noteCheck(next)
 	s.mastership.wake()
 	if isolated := next.CutOff || next.OutOfService; s.isolated.Swap(isolated) != isolated && isolated {
