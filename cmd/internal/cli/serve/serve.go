@@ -92,9 +92,10 @@ With --tls-cert, --tls-key and --tls-ca, all connections use TLS. A node's certi
 must cover its advertised host and any name used for it in --join. Nodes and Go clients
 always present certificates. Redis clients do too, unless you change --tls-auth-clients.
 
-SIGINT or SIGTERM shuts the node down gracefully: it transfers leadership, answers waiting
-clients and exits within a few seconds. A second signal exits immediately. No data is lost
-either way, but failover is slower. The node ignores SIGHUP and a closed standard output.`,
+SIGINT or SIGTERM shuts the node down gracefully: it gives load balancers notice, transfers
+leadership, answers waiting clients and exits within a few seconds. A second signal exits
+immediately. No data is lost either way, but failover is slower. The node ignores SIGHUP and a
+closed standard output.`,
 		Example: `  understudy serve --data-dir data --advertise 10.0.0.2:7100 --join 10.0.0.1:7100
   understudy serve --data-dir data --advertise 10.0.0.9:7100 --join 10.0.0.1:7100 --replace 2
 
