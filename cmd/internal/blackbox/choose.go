@@ -29,6 +29,11 @@ type workloadKind struct {
 	last func(*driver.Workload)
 }
 
+// needsAllMemory reports whether the workload counts OOM replies as an outage, which other workloads could cause.
+func (kind workloadKind) needsAllMemory(c driver.Conditions) bool {
+	return kind.name == ApplicationsWorkload && c.MemoryBytes > 0
+}
+
 // Workloads returns the names of all workloads.
 func Workloads() (names []string) {
 	for _, kind := range workloads {
@@ -46,11 +51,15 @@ func Choose(p plan.Plan, conditions driver.Conditions) (names []string) {
 		others = 3
 	}
 	r := rand.New(rand.NewPCG(SeedOf(p), driver.HashOf("workloads")))
+	if conditions.MemoryBytes > 0 && mayRunApplications(conditions) && r.IntN(2) == 0 {
+		return []string{ApplicationsWorkload}
+	}
 	drawn := 0
 	for _, i := range r.Perm(len(workloads)) {
 		switch kind := workloads[i]; {
 		case kind.possible != nil && !kind.possible(conditions):
 		case conditions.KeyOrder && !kind.allowsKeyOrder:
+		case kind.needsAllMemory(conditions):
 		case kind.alone:
 			if r.IntN(aloneOdds) == 0 && !p.Lasting.Enabled() { // lasting faults need the applications
 				return []string{kind.name}
@@ -77,6 +86,8 @@ func CheckChoice(names []string, conditions driver.Conditions) error {
 			return fmt.Errorf("the workload %s deletes the keys of other workloads, so it must run alone", kind.name)
 		case kind.possible != nil && !kind.possible(conditions):
 			return fmt.Errorf("the workload %s needs %s", kind.name, kind.needs)
+		case kind.needsAllMemory(conditions) && slices.ContainsFunc(names, isOther):
+			return fmt.Errorf("under a memory limit, the workload %s must run alone", kind.name)
 		}
 	}
 	return nil
@@ -95,6 +106,7 @@ func ConditionsOf(p plan.Plan) driver.Conditions {
 		farRoundTrip = max(farRoundTrip, 2*link.Wait)
 	}
 	return driver.Conditions{
+		LastingFrom:  p.Lasting.From,
 		FarRoundTrip: farRoundTrip,
 		MemoryBytes:  p.Limits.Memory,
 		VolumeBytes:  p.Volume(),

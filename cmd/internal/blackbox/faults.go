@@ -36,6 +36,7 @@ func isHealthy(p plan.Plan) bool {
 	const maxLoss, maxDelay, maxOpen = 0.01, 50 * time.Millisecond, 500 * time.Millisecond
 	limits := p.Limits // these limits make work more frequent, but do not hold it up
 	limits.Snapshot, limits.Trailing, limits.Generation, limits.Segment, limits.Scale, limits.Headroom = 0, 0, 0, 0, 0, 0
+	limits.Memory = 0 // the applications know when the memory is full
 	isDistant := func(l plan.SlowLink) bool { return l.Wait > maxDelay }
 	healthyLinks := p.Network.Loss <= maxLoss && p.Network.Latency <= maxDelay && !slices.ContainsFunc(p.SlowLinks, isDistant)
 	healthyNodes := p.Disk.Sync <= maxDelay && p.Disk.Open <= maxOpen && len(p.Machines) == 0

@@ -74,7 +74,7 @@ var workloads = []workloadKind{
 	{name: "slots", run: slots.Run, allowsKeyOrder: true},
 	{
 		name: ApplicationsWorkload, run: applications.Run, allowsKeyOrder: true,
-		possible: mayRunApplications, needs: "no memory or volume limit, and " + newestLevel,
+		possible: mayRunApplications, needs: "no volume limit, lasting faults if there is a memory limit, and " + newestLevel,
 		wanted: func(p plan.Plan) bool { return p.Lasting.Enabled() },
 	},
 }
@@ -84,4 +84,6 @@ func planLimitsSpace(p plan.Plan) bool { return ConditionsOf(p).LimitsSpace() }
 // mayHaveUsers is true for few plans, so the users workload runs in all of them.
 func mayHaveUsers(c driver.Conditions) bool { return c.AtNewestLevel() && !c.Static }
 
-func mayRunApplications(c driver.Conditions) bool { return c.AtNewestLevel() && !c.LimitsSpace() }
+func mayRunApplications(c driver.Conditions) bool {
+	return c.AtNewestLevel() && c.VolumeBytes == 0 && (c.MemoryBytes == 0 || c.LastingFrom > 0)
+}

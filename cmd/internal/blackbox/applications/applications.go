@@ -3,7 +3,8 @@
 // out, whatever errors it returns. Only then does it ask a Sentinel or its load balancer for a node.
 //
 // The ways to find a node are in discovery.go, the workers that block for a long time in idle.go, and the checks in
-// check.go. events.go has the subscribers and the operator of the Sentinel port, with their checks.
+// check.go. events.go has the subscribers of the Sentinel port and failovers.go its operator, with their checks.
+// ballast.go fills the memory of clusters that have a limit.
 package applications
 
 import (
@@ -22,6 +23,11 @@ type applications struct {
 	counters []string
 	// over is set when the clients must stop, which can be later than in other workloads.
 	over bool
+	// oneLibrary is set if all applications share one library's list of Sentinels. No client then visits the Sentinel port or
+	// the standalone port of a node that this library would not ask, because a visit might prompt the node to replace the master.
+	oneLibrary bool
+	// lastSentinel is the node that has last named a master to an application.
+	lastSentinel driver.Node
 }
 
 // An application has the settings that its connections share.
@@ -57,14 +63,23 @@ const Name = "applications"
 // Run runs the workload and checks its history.
 func Run(w *driver.Workload) {
 	const counters = 8
-	a := &applications{}
+	a := &applications{oneLibrary: w.Rand.IntN(2) == 0}
 	for i := range counters {
 		a.counters = append(a.counters, fmt.Sprint(w.Name, ":counter:", i))
 	}
-	w.Spawn(driver.Options{Steady: true}, a.deploy)
+	if a.oneLibrary {
+		w.Spawn(driver.Options{Steady: true}, a.deployOneLibrary)
+	} else {
+		w.Spawn(driver.Options{Steady: true}, a.deploy)
+	}
+	if w.Conditions.MemoryBytes > 0 {
+		w.Spawn(driver.Options{Steady: true}, a.carryBallast)
+	}
 	idle := &idleWorkers{applications: a}
-	w.Spawn(driver.Options{Steady: true}, idle.employ)
-	if !w.Conditions.Calm && w.Rand.IntN(3) == 0 { // the other runs allow no switch without a fault
+	if w.Conditions.MemoryBytes == 0 { // their queues would fill the memory
+		w.Spawn(driver.Options{Steady: true}, idle.employ)
+	}
+	if !w.Conditions.Calm && !a.oneLibrary && w.Rand.IntN(2) == 0 { // the other runs allow no switch without a fault
 		w.Spawn(driver.Options{Steady: true}, a.orderFailovers)
 	}
 
@@ -72,9 +87,6 @@ func Run(w *driver.Workload) {
 	w.Join()
 	w.Spawn(driver.Options{Steady: true}, idle.findJobs)
 	w.Join()
-	for _, f := range a.failovers {
-		a.faults.List = append(a.faults.List, driver.Fault{Period: f.Period, Effect: driver.Election})
-	}
 	w.Fail(a.check()...)
 	w.Report.Pauses = a.longestPauses()
 	w.Require(slices.ContainsFunc(a.tracks, func(t *serviceTrack) bool { return len(t.served) > 0 }), "no application was served")
@@ -96,15 +108,35 @@ func (a *applications) deploy(c *driver.Client) {
 			}
 			known[node] = true
 			w.Spawn(driver.Options{Steady: true}, func(c *driver.Client) { a.pollHealth(c, b, node) })
-			if node.SentinelAddress != "" {
-				o := driver.Options{Steady: true, DialTimeout: patient, Address: func() string { return node.SentinelAddress }}
-				w.Spawn(o, func(c *driver.Client) { a.followEvents(c, node) })
-			}
+			a.observe(w, node)
 			if len(known) <= maxNodes {
 				locate := a.throughSentinels(w, driver.Pick(c.Rand, []sentinelStyle{asking, listing}))
 				a.start(w, &application{name: fmt.Sprint("sentinel-", len(known)), timeout: anyTimeout(), first: node.StandaloneAddress, locate: locate})
 			}
 		}
+	}
+}
+
+// deployOneLibrary starts applications that ask the next Sentinel only if the previous one names no master.
+func (a *applications) deployOneLibrary(c *driver.Client) {
+	w := c.Workload
+	locate := a.throughSentinels(w, driver.Pick(c.Rand, []sentinelStyle{asking, listing}))
+	a.start(w, &application{name: "sentinel-patient", timeout: patient, locate: locate})
+	a.start(w, &application{name: "sentinel-impatient", timeout: impatient, locate: locate})
+	a.start(w, &application{name: "sentinel-per-request", timeout: patient, locate: locate, reconnects: true})
+	for observed := map[driver.Node]bool{}; a.continues(c); c.SleepAbout(time.Second) {
+		if node := a.lastSentinel; !observed[node] {
+			observed[node] = true
+			a.observe(w, node)
+		}
+	}
+}
+
+// observe starts a subscriber of a node's Sentinel port, if it has one.
+func (a *applications) observe(w *driver.Workload, node driver.Node) {
+	if node.SentinelAddress != "" {
+		o := driver.Options{Steady: true, DialTimeout: patient, Address: func() string { return node.SentinelAddress }}
+		w.Spawn(o, func(c *driver.Client) { a.followEvents(c, node) })
 	}
 }
 
@@ -143,6 +175,7 @@ type role struct {
 	app        *application
 	track      *serviceTrack
 	subscribes bool
+	lastNode   driver.Node
 }
 
 func (app *application) startRole(w *driver.Workload, name string, step func(*role)) {
@@ -174,7 +207,8 @@ func (r *role) chooseNode() string {
 
 // noteBreak records that a node has closed the connection of a client.
 func (a *applications) noteBreak(c *driver.Client, b brokenConnection) {
-	b.node, b.at = c.NodeOf(c.ConnectedTo).Address, c.Now()
+	node := c.NodeOf(c.ConnectedTo)
+	b.node, b.at, b.isStandalone = node.Address, c.Now(), c.ConnectedTo == node.StandaloneAddress
 	a.breaks = append(a.breaks, b)
 }
 
@@ -237,10 +271,21 @@ func (r *role) subscribe() {
 	}
 }
 
-func (r *role) noteService() { r.track.served = append(r.track.served, r.Now()) }
+func (r *role) noteService() {
+	r.track.served = append(r.track.served, r.Now())
+	r.track.servers = append(r.track.servers, r.node())
+}
+
+// node returns the node of the last connection.
+func (r *role) node() string {
+	if r.lastNode.StandaloneAddress != r.ConnectedTo {
+		r.lastNode = r.NodeOf(r.ConnectedTo)
+	}
+	return r.lastNode.Address
+}
 
 func (r *role) noteFailure(began time.Duration, failed driver.Result) {
-	f := serviceFailure{Period: driver.Period{From: began, To: r.Now()}, isReply: failed.IsError()}
+	f := serviceFailure{Period: driver.Period{From: began, To: r.Now()}, node: r.node(), isReply: failed.IsError()}
 	switch {
 	case f.isReply:
 		f.text = fmt.Sprintf("%s returned %s", r.ConnectedTo, driver.Show(failed.Value))

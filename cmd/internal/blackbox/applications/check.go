@@ -18,6 +18,8 @@ const (
 	ConnectionsKept = "connections-kept"
 	// MasterKept requires that Sentinels keep naming a healthy master.
 	MasterKept = "master-kept"
+	// FlappingNodesLeft requires that applications neither stay on a node whose links keep failing, nor return to it.
+	FlappingNodesLeft = "flapping-nodes-left"
 	// StaleWaitersDropped requires that a node that cannot serve disconnects its blocked clients, and never pops for them.
 	StaleWaitersDropped = "stale-waiters-dropped"
 )
@@ -31,6 +33,8 @@ const (
 	staleTime = 6 * time.Second
 	// startTime is how long a new cluster may take until its nodes know each other and their master.
 	startTime = 6 * time.Second
+	// noticedCutTime is the shortest cut that heartbeats certainly notice.
+	noticedCutTime = 1500 * time.Millisecond
 	// parkTime is how long a node may take from reading a blocking command until it has found the queue empty.
 	parkTime = 500 * time.Millisecond
 )
@@ -41,6 +45,8 @@ type serviceHistory struct {
 	end    time.Duration
 	// shortTimeout, busy and static are as in [driver.Conditions].
 	shortTimeout, busy, static bool
+	// fullUntil is when the ballast was deleted, or zero.
+	fullUntil time.Duration
 
 	tracks  []*serviceTrack
 	breaks  []brokenConnection
@@ -58,22 +64,23 @@ type serviceTrack struct {
 	began   time.Duration
 	// served has the times at which a request succeeded, or a job or a message arrived.
 	served   []time.Duration
+	servers  []string // the node of each of those times
 	failures []serviceFailure
 }
 
 // A serviceFailure is a request that has failed.
 type serviceFailure struct {
 	driver.Period
-	text    string
-	isReply bool // the node has returned an error
+	text, node string
+	isReply    bool // the node has returned an error
 }
 
 // A brokenConnection is a connection that the node closed. Here and in the following types, nodes are identified by
 // their [driver.Node.Address].
 type brokenConnection struct {
-	who, node  string
-	at         time.Duration
-	subscribes bool
+	who, node                string
+	at                       time.Duration
+	subscribes, isStandalone bool
 }
 
 // A sentinelAnswer records which master a Sentinel named.
@@ -99,7 +106,7 @@ func (h *serviceHistory) check() (violations []check.Violation) {
 			violations = append(violations, h.checkServed(track, period)...)
 		}
 	}
-	return slices.Concat(violations, h.checkWaits(), h.checkBreaks(), h.checkMasters(), h.checkVisits(), h.checkFailovers())
+	return slices.Concat(violations, h.checkWaits(), h.checkBreaks(), h.checkMasters(), h.checkFlapping(), h.checkVisits(), h.checkFailovers())
 }
 
 // pauses returns the periods in which a connection was not served.
@@ -120,7 +127,7 @@ func (h *serviceHistory) checkServed(t *serviceTrack, stable driver.Period) []ch
 	if slices.ContainsFunc(faults, func(f driver.Fault) bool { return f.Silent }) {
 		allowed += t.timeout
 	}
-	due, longest := stable.From+allowed, steadyPause
+	due, longest := max(stable.From+allowed, h.fullUntil+staleTime), steadyPause
 	if h.busy {
 		longest = allowed
 	}
@@ -132,7 +139,8 @@ func (h *serviceHistory) checkServed(t *serviceTrack, stable driver.Period) []ch
 		}
 	}
 	for _, f := range t.failures {
-		if f.From > due && f.To < stable.To && !h.busy && !(f.isReply && h.shortTimeout) {
+		isExcused := h.busy || (f.isReply && h.shortTimeout) || (!f.isReply && h.isClosedByFailover(f.node, f.Period))
+		if f.From > due && f.To < stable.To && !isExcused {
 			return []check.Violation{driver.NewViolation(ApplicationsServed, f.To,
 				"a request of %s failed, although a healthy majority existed and no fault had begun since %v: %s",
 				t.name, rounded(stable.From), f.text)}
@@ -155,11 +163,12 @@ func rounded(d time.Duration) time.Duration { return d.Round(time.Millisecond) }
 
 // checkBreaks requires a reason for each connection that a node has closed. A subscriber may also be disconnected after
 // two faults in quick succession, because their elections add up. After SENTINEL FAILOVER, the former master
-// disconnects its clients.
+// disconnects its standalone clients.
 func (h *serviceHistory) checkBreaks() (violations []check.Violation) {
 	for _, b := range h.breaks {
 		recent := driver.Period{From: b.at - serviceTime, To: b.at}
-		isExcused := (b.subscribes && h.faults.Beginnings(recent) > 1) || h.orderedFailover(recent)
+		isExcused := (b.subscribes && h.faults.Beginnings(recent) > 1) ||
+			(b.isStandalone && h.isClosedByFailover(b.node, driver.Period{From: b.at, To: b.at}))
 		if b.at > startTime && !isExcused && h.faults.LeaveHealthy(b.node, recent) && h.faults.KeepMajority(recent) {
 			violations = append(violations, driver.NewViolation(ConnectionsKept, b.at,
 				"%s closed the connection of %s, although that node and a majority were healthy", b.node, b.who))
@@ -172,6 +181,7 @@ func (h *serviceHistory) checkBreaks() (violations []check.Violation) {
 // cause, and a Sentinel that was not healthy may have named an outdated master.
 func (h *serviceHistory) checkMasters() (violations []check.Violation) {
 	previous := map[string]sentinelAnswer{}
+	spent := map[string]int{} // for each Sentinel, the number of failovers that can excuse no further change
 	for _, next := range h.answers {
 		old, known := previous[next.sentinel]
 		if known && next.From < old.To { // concurrent answers have no order
@@ -181,18 +191,41 @@ func (h *serviceHistory) checkMasters() (violations []check.Violation) {
 		if !known || old.master == next.master {
 			continue
 		}
+		explains := func(f failover) bool { return f.mayDepose(old.master, driver.Period{From: old.From, To: next.To}) }
+		if i := slices.IndexFunc(h.failovers[spent[next.sentinel]:], explains); i >= 0 {
+			spent[next.sentinel] += i + 1
+			continue
+		}
 		before, whole := driver.Period{From: old.From - serviceTime, To: old.To}, driver.Period{From: old.From - serviceTime, To: next.To}
 		if h.static { // no directory group records the master, so a Sentinel that restarts chooses again
 			before = whole
 		}
 		wereHealthy := len(h.faults.Of(old.sentinel, before)) == 0 && h.faults.LeaveHealthy(old.master, whole)
-		if old.From > startTime && wereHealthy && h.faults.KeepMajority(whole) && !h.orderedFailover(whole) {
+		if old.From > startTime && wereHealthy && h.faults.KeepMajority(whole) {
 			violations = append(violations, driver.NewViolation(MasterKept, next.To,
 				"the Sentinel %s replaced the master %s with %s, although that master and a majority were healthy",
 				next.sentinel, old.master, next.master))
 		}
 	}
 	return violations
+}
+
+// checkFlapping requires that a node serves no application once it has been flapping for serviceTime.
+func (h *serviceHistory) checkFlapping() []check.Violation {
+	for _, f := range h.faults.List {
+		if f.FlapTime < noticedCutTime || !h.faults.KeepMajority(f.Period) {
+			continue
+		}
+		for _, t := range h.tracks {
+			for i, node := range t.servers {
+				if at := t.served[i]; node == f.Node && at > f.From+serviceTime && at < f.To {
+					return []check.Violation{driver.NewViolation(FlappingNodesLeft, at,
+						"%s was using %s, whose links had been flapping for %v", t.name, node, rounded(at-f.From))}
+				}
+			}
+		}
+	}
+	return nil
 }
 
 // cutOff returns the faults that kept the node of a wait from serving for at least staleTime, after the command had
@@ -244,6 +277,7 @@ func (h *serviceHistory) longestPauses() (longest driver.Pauses) {
 		}
 		for _, pause := range pauses {
 			longest.Longest = max(longest.Longest, pause.Length())
+			pause.From = max(pause.From, h.fullUntil)
 			for _, period := range stable {
 				longest.WithMajority = max(longest.WithMajority, pause.Within(period).Length())
 			}

@@ -177,3 +177,48 @@ func TestBusyClusterKeepsOnlyTheGuarantee(t *testing.T) {
 		drivertest.ExpectOnly(t, want, h.check())
 	}
 }
+
+func TestFailoverExcusesOneSwitch(t *testing.T) {
+	names := func(masters ...string) (answers []sentinelAnswer) {
+		for i, master := range masters {
+			at := 20 + float64(i)/2
+			answers = append(answers, sentinelAnswer{between(at, at), "c", master})
+		}
+		return answers
+	}
+	closes := func(node string, at float64, isStandalone bool) []brokenConnection {
+		return []brokenConnection{{node: node, at: seconds(at), isStandalone: isStandalone}}
+	}
+	fails := func(isReply bool) []*serviceTrack {
+		return []*serviceTrack{trackWith(driver.Period{}, serviceFailure{Period: between(20, 21), node: "a", isReply: isReply})}
+	}
+	for _, test := range []struct {
+		name    string
+		history serviceHistory
+		want    string
+	}{
+		{"one switch", serviceHistory{answers: names("a", "b"), breaks: closes("a", 21, true), tracks: fails(false)}, ""},
+		{"a second switch", serviceHistory{answers: names("a", "b", "c")}, MasterKept},
+		{"another node closes", serviceHistory{breaks: closes("b", 21, true)}, ConnectionsKept},
+		{"another port closes", serviceHistory{breaks: closes("a", 21, false)}, ConnectionsKept},
+		{"a late close", serviceHistory{breaks: closes("a", 25, true)}, ConnectionsKept},
+		{"an error", serviceHistory{tracks: fails(true)}, ApplicationsServed},
+		{"an outage", serviceHistory{tracks: []*serviceTrack{trackWith(between(20, 25))}}, ApplicationsServed},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			h := test.history
+			h.end, h.failovers = time.Minute, []failover{{Period: between(20, 21), former: "a"}}
+			drivertest.ExpectOnly(t, test.want, h.check())
+		})
+	}
+}
+
+func TestFlappingNodesMustBeLeft(t *testing.T) {
+	flapping := faultOn("a", driver.Impaired, 10, 40)
+	flapping.FlapTime = 2 * time.Second
+	for at, want := range map[float64]string{15: "", 25: FlappingNodesLeft, 45: ""} {
+		h := historyWith(flapping)
+		h.tracks = []*serviceTrack{{served: []time.Duration{seconds(at), seconds(30)}, servers: []string{"a", "b"}}}
+		drivertest.ExpectOnly(t, want, h.checkFlapping())
+	}
+}

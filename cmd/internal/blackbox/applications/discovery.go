@@ -51,6 +51,9 @@ func (a *applications) throughSentinels(w *driver.Workload, style sentinelStyle)
 				address = node.SentinelAddress
 			}
 			master, isNull := a.askSentinel(c, address, style)
+			if master != "" {
+				a.lastSentinel = node
+			}
 			if master != "" && style == listing {
 				first = start + i
 			}
@@ -64,8 +67,12 @@ func (a *applications) throughSentinels(w *driver.Workload, style sentinelStyle)
 
 // visit sends one command on a new connection. The command may fail.
 func visit(c *driver.Client, address string, command driver.Command) driver.Result {
+	return visitWithin(c, questionTimeout, address, command)
+}
+
+func visitWithin(c *driver.Client, timeout time.Duration, address string, command driver.Command) driver.Result {
 	o := driver.Options{Steady: true, DialTimeout: questionTimeout, Address: func() string { return address }}
-	visitor := c.SecondConnection(o, questionTimeout)
+	visitor := c.SecondConnection(o, timeout)
 	defer visitor.Disconnect()
 	return visitor.Do(command.MayFail())
 }

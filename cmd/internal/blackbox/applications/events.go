@@ -19,8 +19,6 @@ const (
 	EventsConsistent = "sentinel-events-consistent"
 	// SentinelsLeft requires that a node that is cut off keeps no subscriber at its Sentinel port.
 	SentinelsLeft = "cut-off-sentinels-left"
-	// FailoversObeyed requires that a successful SENTINEL FAILOVER changes the master.
-	FailoversObeyed = "failovers-obeyed"
 )
 
 // An eventTrail follows the master through the events of one subscription.
@@ -105,56 +103,6 @@ func (a *applications) followEvents(c *driver.Client, node driver.Node) {
 			}
 		}
 	}
-}
-
-// A failover is a SENTINEL FAILOVER that may have had an effect.
-type failover struct {
-	driver.Period
-	sentinel string
-	// ignored is set if it has succeeded, and its Sentinel has named the same master before and after.
-	ignored bool
-}
-
-// orderFailovers sends SENTINEL FAILOVER now and then, until the faults end.
-func (a *applications) orderFailovers(c *driver.Client) {
-	const pause = 15 * time.Second
-	for c.SleepAbout(pause); a.continues(c) && c.Now() < c.Duration; c.SleepAbout(pause) {
-		node := driver.Pick(c.Rand, c.Nodes())
-		if node.SentinelAddress == "" {
-			continue
-		}
-		began := c.Now()
-		before, _ := a.askSentinel(c, node.SentinelAddress, asking)
-		r := visit(c, node.SentinelAddress, driver.Write("SENTINEL", "FAILOVER", masterName))
-		if r.IsError() && slices.Contains([]string{"NOGOODSLAVE", "ERR"}, driver.ErrorCode(r.Value)) {
-			continue
-		}
-		after, _ := a.askSentinel(c, node.SentinelAddress, asking)
-		ignored := r.OK() && before != "" && before == after
-		a.failovers = append(a.failovers, failover{driver.Period{From: began, To: c.Now()}, node.Address, ignored})
-	}
-}
-
-// orderedFailover reports whether an operator has asked for a failover in a period.
-func (h *serviceHistory) orderedFailover(p driver.Period) bool {
-	return slices.ContainsFunc(h.failovers, func(f failover) bool { return f.Within(p).Length() >= 0 })
-}
-
-// checkFailovers allows the former master to return only because of a fault that has just begun or ended.
-func (h *serviceHistory) checkFailovers() (violations []check.Violation) {
-	for _, f := range h.failovers {
-		recent := driver.Period{From: f.From - serviceTime, To: f.To}
-		interferes := func(one driver.Fault) bool {
-			isUnsteady := one.Effect == driver.Impaired || one.Effect == driver.Unbounded
-			changes := recent.Contains(one.From) || recent.Contains(one.To)
-			return isUnsteady || (changes && one.Effect != driver.Election)
-		}
-		if f.ignored && !slices.ContainsFunc(h.faults.During(recent), interferes) {
-			violations = append(violations, driver.NewViolation(FailoversObeyed, f.To,
-				"%s accepted SENTINEL FAILOVER, but still names the same master", f.sentinel))
-		}
-	}
-	return violations
 }
 
 func (h *serviceHistory) checkVisits() []check.Violation {

@@ -35,7 +35,7 @@ func TestCutOffSentinelsMustLoseTheirSubscribers(t *testing.T) {
 
 func TestOnlyAFaultExcusesAnIgnoredFailover(t *testing.T) {
 	for want, h := range map[string]*serviceHistory{FailoversObeyed: historyWith(), "": historyWith(faultOn("b", driver.Down, 19, 25))} {
-		h.failovers = []failover{{between(20, 21), "a", true}}
+		h.failovers = []failover{{Period: between(20, 21), sentinel: "a", ignored: true}}
 		drivertest.ExpectOnly(t, want, h.check())
 	}
 }

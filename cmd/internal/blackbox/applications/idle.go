@@ -34,7 +34,11 @@ func (all *idleWorkers) employ(c *driver.Client) {
 	for turn := 0; all.continues(c); turn++ {
 		nodes := c.Nodes()
 		node := nodes[turn%len(nodes)]
-		address := driver.Pick(c.Rand, []string{node.Address, node.ReplicaAddress, node.StandaloneAddress})
+		ports := []string{node.Address, node.ReplicaAddress}
+		if !all.oneLibrary {
+			ports = append(ports, node.StandaloneAddress)
+		}
+		address := driver.Pick(c.Rand, ports)
 		worker := &idleWorker{idleWait: idleWait{node: node.Address}}
 		o := driver.Options{Steady: true, Address: func() string { return address }}
 		o.OnBreak = func() { all.noteBreak(worker.Client, brokenConnection{who: "a blocked client"}) }

@@ -82,6 +82,8 @@ type Conditions struct {
 	ShortTimeout bool
 	// Busy is set if commands may take seconds without any fault, for example because the clients saturate the machine.
 	Busy bool
+	// LastingFrom is when the lasting faults begin, or zero if there are none.
+	LastingFrom time.Duration
 	// LargeBytes is the size from which a command is sent to its partition in pieces.
 	LargeBytes int
 	// PartBytes is the length above which GET reads a string in parts, or zero if that is not known.

@@ -1,0 +1,80 @@
+package applications
+
+import (
+	"slices"
+	"time"
+
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
+	"github.com/understudy-kv/understudy/sim/check"
+)
+
+// FailoversObeyed requires that a successful SENTINEL FAILOVER changes the master.
+const FailoversObeyed = "failovers-obeyed"
+
+// noticeTime is how long a healthy node may take to learn of a switch, and its client to notice a closed connection.
+const noticeTime = 2500 * time.Millisecond
+
+// A failover is a SENTINEL FAILOVER that may have had an effect. It excuses one switch: each Sentinel may change its answer
+// once, and the former master may close the standalone connections that it had as the master.
+type failover struct {
+	driver.Period
+	sentinel string
+	// former is the master before the command, or empty if that is not known.
+	former string
+	// ignored is set if it has succeeded, and its Sentinel has named the same master before and after.
+	ignored bool
+}
+
+// orderFailovers sends SENTINEL FAILOVER now and then, until the faults end.
+func (a *applications) orderFailovers(c *driver.Client) {
+	const pause = 15 * time.Second
+	for c.SleepAbout(pause); a.continues(c) && c.Now() < c.Duration; c.SleepAbout(pause) {
+		node := driver.Pick(c.Rand, c.Nodes())
+		if node.SentinelAddress == "" {
+			continue
+		}
+		f := failover{sentinel: node.Address}
+		before, _ := a.askSentinel(c, node.SentinelAddress, asking)
+		if before == "" {
+			continue
+		}
+		f.From, f.former = c.Now(), c.NodeOf(before).Address
+		r := visitWithin(c, patient, node.SentinelAddress, driver.Write("SENTINEL", "FAILOVER", masterName))
+		if r.IsError() && slices.Contains([]string{"NOGOODSLAVE", "ERR"}, driver.ErrorCode(r.Value)) {
+			continue
+		}
+		after, _ := a.askSentinel(c, node.SentinelAddress, asking)
+		f.To, f.ignored = c.Now(), r.OK() && before == after
+		if !r.OK() && !r.IsError() { // a paused node may run the command later
+			f.former = ""
+		}
+		a.failovers = append(a.failovers, f)
+	}
+}
+
+// mayDepose reports whether the failover may have taken the role of master from a node, with an effect in a period.
+func (f failover) mayDepose(node string, p driver.Period) bool {
+	return (f.former == "" || f.former == node) && f.From <= p.To && p.From <= f.To+noticeTime
+}
+
+// isClosedByFailover reports whether a failover explains the end of a standalone connection to a node in a period.
+func (h *serviceHistory) isClosedByFailover(node string, p driver.Period) bool {
+	return slices.ContainsFunc(h.failovers, func(f failover) bool { return f.mayDepose(node, p) })
+}
+
+// checkFailovers allows the former master to return only because of a fault that has just begun or ended.
+func (h *serviceHistory) checkFailovers() (violations []check.Violation) {
+	for _, f := range h.failovers {
+		recent := driver.Period{From: f.From - serviceTime, To: f.To}
+		interferes := func(one driver.Fault) bool {
+			isUnsteady := one.Effect == driver.Impaired || one.Effect == driver.Unbounded
+			changes := recent.Contains(one.From) || recent.Contains(one.To)
+			return isUnsteady || (changes && one.Effect != driver.Election)
+		}
+		if f.ignored && !slices.ContainsFunc(h.faults.During(recent), interferes) {
+			violations = append(violations, driver.NewViolation(FailoversObeyed, f.To,
+				"%s accepted SENTINEL FAILOVER, but still names the same master", f.sentinel))
+		}
+	}
+	return violations
+}
