@@ -9,6 +9,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/controller"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/internal/coordinator"
+	"github.com/understudy-kv/understudy/kv/internal/detour"
 	"github.com/understudy-kv/understudy/kv/internal/feed"
 	"github.com/understudy-kv/understudy/kv/internal/space"
 	"github.com/understudy-kv/understudy/kv/pubsub"
@@ -219,6 +220,7 @@ func (n *Node) start(ctx actors.Context) {
 	if n.mayServe(ctx, n.config.Map) {
 		n.updateMembers()
 		ctx.Spawn(heartbeatsName, newHeartbeats(ctx.Self(), n.config))
+		ctx.Spawn(detour.Name, detour.Actor{})
 		ctx.Spawn(wire.FeedName, feed.New(n.config.feedBytes(), n.config.Scale))
 		ctx.Spawn(pubsub.Name, pubsub.NewActor(pubsub.Config{Maps: ctx.Self(), TrackingBytes: n.config.trackingBytes(), Scale: n.config.Scale}))
 		ctx.Spawn(wire.CoordinatorName, coordinator.New(n.config.Map.InitialPartitions(), n.config.Router, n.workLimits()))

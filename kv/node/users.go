@@ -4,6 +4,7 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/internal/acl"
+	"github.com/understudy-kv/understudy/kv/internal/detour"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/ring"
@@ -58,6 +59,9 @@ func (n *Node) tickUsers(ctx actors.Context) {
 		for _, id := range m.Holders(ring.Directory) {
 			holder := actors.Ref{Node: actors.NodeID(id), Name: message.PeerName(wire.DirectoryGroup)}
 			ctx.Send(holder, message.Request{ID: u.readID, Read: true, Relay: true})
+		}
+		if u.late {
+			detour.AskHolders(ctx, &m, ring.Directory, message.Request{ID: u.readID, Read: true})
 		}
 	}
 	if n.lacksUsers() {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/internal/detour"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -171,6 +172,9 @@ func (a *Actor) outwaits(c *cursor) bool {
 // search asks all replicas for a read, which only a leader serves. Without a directory group, the map may never
 // learn that a partition has moved, so a search that has failed once asks all members.
 func (a *Actor) search(ctx actors.Context, c *cursor) {
+	if q := a.searchRequest(c); q.Relay {
+		detour.AskHolders(ctx, &a.clusterMap.Map, c.feed.Partition, q)
+	}
 	if c.searching && !a.clusterMap.Elastic() {
 		for _, m := range a.clusterMap.Members {
 			a.read(ctx, c, actors.NodeID(m.ID))
@@ -184,11 +188,15 @@ func (a *Actor) search(ctx actors.Context, c *cursor) {
 }
 
 func (a *Actor) read(ctx actors.Context, c *cursor, node actors.NodeID) {
+	ctx.Send(actors.Ref{Node: node, Name: message.PeerName(wire.Group(c.feed.Partition))}, a.searchRequest(c))
+}
+
+func (a *Actor) searchRequest(c *cursor) message.Request {
 	q := message.Request{ID: c.id, Read: true, Relay: c.searching && a.now-c.heardAt >= relayAfter}
 	if a.clusterMap.Level >= kv.KeyspaceLevel {
 		q.Body = fenceQuery
 	}
-	ctx.Send(actors.Ref{Node: node, Name: message.PeerName(wire.Group(c.feed.Partition))}, q)
+	return q
 }
 
 // fenceQuery asks a store which rounds are over, and for its layout.
@@ -206,7 +214,7 @@ func decodeFence(answer []byte) (kv.StepID, ring.Layout) {
 }
 
 func (a *Actor) receiveSearch(ctx actors.Context, from actors.Ref, r message.Response) {
-	group, _ := message.GroupOf(from.Name)
+	group, _ := message.GroupOf(detour.RouteOf(from, &r).To.Name)
 	c := a.find(wire.FeedID{Partition: wire.Partition(group)}, r.ID)
 	if c == nil {
 		c = a.find(wire.FeedID{Partition: wire.Partition(group), Changes: true}, r.ID)

@@ -1,6 +1,7 @@
 package router
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/internal/detour"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/ring"
@@ -99,6 +101,9 @@ func (c *AdminCall) beginRound(ctx actors.Context) {
 	for _, id := range m.Holders(ring.Directory) {
 		ctx.Send(directoryAt(actors.NodeID(id)), read)
 	}
+	if read.Relay {
+		detour.AskHolders(ctx, &m.Map, ring.Directory, read)
+	}
 	c.backOff(ctx)
 }
 
@@ -115,7 +120,7 @@ func (c *AdminCall) backOff(ctx actors.Context) {
 }
 
 // handleResponse handles the response to the read or to the command.
-func (c *AdminCall) handleResponse(ctx actors.Context, from actors.NodeID, r message.Response) {
+func (c *AdminCall) handleResponse(ctx actors.Context, route detour.Route, r message.Response) {
 	a, isRead := c.actor, r.ID == c.readID
 	switch {
 	case isRead && (c.awaitsReply || r.Outcome != message.Done):
@@ -142,13 +147,13 @@ func (c *AdminCall) handleResponse(ctx actors.Context, from actors.NodeID, r mes
 		}
 		c.awaitsReply = true
 		a.timers.set(&c.retry, adminTimer{c}, a.now+a.config.Resend)
-		ctx.Send(directoryAt(from), message.Request{ID: c.commandID, Body: c.Command.AppendTo(nil), Relay: true})
+		route.Send(ctx, message.Request{ID: c.commandID, Body: c.Command.AppendTo(nil), Relay: true})
 	default:
 		reply.Map = a.withAdvertisedAddresses(reply.Map)
 		if reply.Map.Epoch > a.maps.current.Epoch {
 			leaders := make([]ring.NodeID, len(reply.Map.Owners))
 			copy(leaders, a.maps.current.Leaders)
-			a.adoptMap(from, wire.ClusterMap{Map: reply.Map, Leaders: leaders})
+			a.adoptMap(cmp.Or(route.Via, route.To.Node), wire.ClusterMap{Map: reply.Map, Leaders: leaders})
 		}
 		c.Users = reply.Users
 		c.finish(reply.Map, nil)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/internal/detour"
 	"github.com/understudy-kv/understudy/raft/field"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/raft/scale"
@@ -322,8 +323,8 @@ func (a *Actor) isFetching(r *message.Response) bool {
 
 // dropDownload frees the memory of a reply that nobody needs, as after a repeated read. Other long replies would wait until it
 // expires. Fetching the last byte ends a download.
-func dropDownload(ctx actors.Context, holder actors.Ref, r *message.Response) {
-	ctx.Send(holder, message.Request{ID: r.ID, Download: r.Download, Offset: max(r.Length-1, 0), PieceBytes: 1})
+func dropDownload(ctx actors.Context, holder detour.Route, r *message.Response) {
+	holder.Send(ctx, message.Request{ID: r.ID, Download: r.Download, Offset: max(r.Length-1, 0), PieceBytes: 1})
 }
 
 // receivePiece takes the first or a further piece of a reply. It returns the whole response after the last.

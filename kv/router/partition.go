@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv/internal/detour"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -21,6 +22,7 @@ type partition struct {
 	// relayed means that leader only forwards calls to the real leader, which this client cannot reach. The search for
 	// a direct route continues meanwhile.
 	relayed      bool
+	detourTo     actors.NodeID // the real leader if the node that forwards holds no replica, and otherwise zero
 	lastHeard    time.Duration // when the leader last responded, or was found
 	redirects    int           // how often the leader changed since it last answered
 	search       leaderSearch
@@ -68,14 +70,15 @@ type partition struct {
 // A leaderSearch finds the leader of a partition, for all its calls. It sends every replica an empty read, which only a
 // confirmed leader serves. After ActorConfig.Silence, replicas may also forward the read to their leader, because the
 // link to that leader may be cut for this client alone. The replica that returns an answer then acts as the leader
-// until the real leader responds.
+// until the real leader responds. Replicas that do not answer are also asked on a detour, whose node may act as the leader too.
 type leaderSearch struct {
 	requestID uint64 // zero while there is no search; each request has an alias, see [partition.searchRequestID]
 	rounds    int
 	startedAt time.Duration
 	nextRound time.Duration
-	nextMap   time.Duration // from then on, the next round also asks for the map
-	deposed   actors.NodeID // the silent leader, once it has denied that it leads
+	nextMap   time.Duration   // from then on, the next round also asks for the map
+	deposed   actors.NodeID   // the silent leader, once it has denied that it leads
+	answered  []actors.NodeID // the nodes that have answered directly in this round
 }
 
 // An election may end at any moment. So the pause between two rounds of a search is at most this share of
@@ -144,6 +147,28 @@ func (p *partition) askOwners(ctx actors.Context) {
 	for _, owner := range p.owners {
 		p.askNode(ctx, actors.NodeID(owner))
 	}
+	if p.mayRelay() {
+		p.askOnDetour(ctx)
+	}
+	p.search.answered = p.search.answered[:0]
+}
+
+// askOnDetour asks the replicas that have not answered in the last round, through a node without a replica.
+func (p *partition) askOnDetour(ctx actors.Context) {
+	via := detour.Choose(ctx, p.actor.maps.current.Members, p.owners)
+	for _, owner := range p.owners {
+		if n := actors.NodeID(owner); via != 0 && !slices.Contains(p.search.answered, n) {
+			detour.Route{To: actors.Ref{Node: n, Name: p.peer}, Via: via}.Send(ctx, p.searchRequest())
+		}
+	}
+}
+
+// route returns the route of a request that is sent to a node.
+func (p *partition) route(n actors.NodeID) detour.Route {
+	if p.detourTo != 0 && n == p.leader {
+		return detour.Route{To: actors.Ref{Node: p.detourTo, Name: p.peer}, Via: n}
+	}
+	return detour.Route{To: actors.Ref{Node: n, Name: p.peer}}
 }
 
 // searchPatience returns how long a search may take before the partition counts as unreachable.
@@ -186,13 +211,18 @@ func (p *partition) noteAnswered(c *Call) {
 
 // askNode asks one node whether it leads.
 func (p *partition) askNode(ctx actors.Context, n actors.NodeID) {
-	// A detour would send all calls in flight again, so it is not tried while the direct link is known to work.
+	ctx.Send(actors.Ref{Node: n, Name: p.peer}, p.searchRequest())
+}
+
+func (p *partition) searchRequest() message.Request {
+	return message.Request{ID: p.searchRequestID(), Read: true, Seen: p.actor.lastStamp, Relay: p.mayRelay(), PieceBytes: p.actor.config.PieceBytes}
+}
+
+// mayRelay reports whether the search accepts a route through another node. Such a route would send all calls in flight
+// again, so it is not tried while the direct link is known to work.
+func (p *partition) mayRelay() bool {
 	late := p.actor.now-p.search.startedAt >= p.actor.config.Silence && p.actor.now >= p.flow.slowUntil
-	ctx.Send(actors.Ref{Node: n, Name: p.peer},
-		message.Request{
-			ID: p.searchRequestID(), Read: true, Seen: p.actor.lastStamp, Relay: late && !p.relayed,
-			PieceBytes: p.actor.config.PieceBytes,
-		})
+	return late && !p.relayed
 }
 
 // searchRequestID returns the ID for a request of the search. Its alias number is the age of the search in ticks, so
@@ -205,12 +235,18 @@ func (p *partition) searchRequestID() uint64 {
 func (p *partition) handleSearchResponse(ctx actors.Context, from actors.NodeID, r message.Response) {
 	leader := actors.NodeID(r.Leader)
 	relayed := leader != 0 && leader != from // a leader names itself
+	var detourTo actors.NodeID
+	if r.Target != nil {
+		relayed, detourTo = true, r.Target.Node
+	} else {
+		p.search.answered = append(p.search.answered, from)
+	}
 	askedAt := p.search.startedAt + time.Duration(aliasNumber(p.search.requestID, r.ID))*tick
 	switch answer := classify(&r); answer {
 	case replied, working:
-		p.setLeader(from, relayed, askedAt)
+		p.setLeader(from, relayed, detourTo, askedAt)
 	case overloaded, diskFull, locked, premature, handingOver: // only a leader gives these
-		p.setLeader(from, relayed, askedAt)
+		p.setLeader(from, relayed, detourTo, askedAt)
 		if answer == overloaded {
 			p.noteOverload()
 		}
@@ -234,7 +270,7 @@ func (p *partition) handleSearchResponse(ctx actors.Context, from actors.NodeID,
 //
 // The leader has needed the time since askedAt for its answer. The search may have spent the time before that on an
 // election or a cut link, which says nothing about the leader's distance.
-func (p *partition) setLeader(leader actors.NodeID, relayed bool, askedAt time.Duration) {
+func (p *partition) setLeader(leader actors.NodeID, relayed bool, detourTo actors.NodeID, askedAt time.Duration) {
 	if p.givenUp != 0 && p.givenUp != leader && !relayed {
 		p.actor.forgetLeader(p.givenUp)
 	}
@@ -244,6 +280,7 @@ func (p *partition) setLeader(leader actors.NodeID, relayed bool, askedAt time.D
 	p.backlogUntil = p.actor.now + min(p.actor.now-p.search.startedAt, p.actor.config.Resend)
 	p.endSearch()
 	p.leader, p.relayed, p.lastHeard, p.searchedLong = leader, relayed, p.actor.now, false
+	p.detourTo = detourTo
 	for k := p.queues[atLeader].first; k != nil; {
 		c := k.value
 		k = k.next
@@ -259,7 +296,7 @@ func (p *partition) setLeader(leader actors.NodeID, relayed bool, askedAt time.D
 func (p *partition) reinstate(from actors.NodeID, r *message.Response) {
 	searching := p.leader == 0 && p.search.requestID != 0
 	if searching && from == p.givenUp && from != p.search.deposed && from == actors.NodeID(r.Leader) {
-		p.setLeader(from, false, p.search.startedAt) // the write was sent before the search
+		p.setLeader(from, false, 0, p.search.startedAt) // the write was sent before the search
 	}
 }
 
@@ -298,7 +335,7 @@ func (p *partition) redirect(from, hint actors.NodeID) {
 
 // dropLeader forgets the leader. It also ends the search for a direct route to that leader.
 func (p *partition) dropLeader() {
-	p.leader, p.relayed = 0, false
+	p.leader, p.relayed, p.detourTo = 0, false, 0
 	if p.search.requestID != 0 {
 		p.endSearch()
 	}

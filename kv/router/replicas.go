@@ -13,7 +13,7 @@ import (
 // Session reads do not wait for the search for a leader. Each goes to the preferred replica of its partition. If that
 // replica is behind or silent, the read goes to the leader that the replica named, and then to the other replicas.
 // After such a round it pauses and starts again. In every second round followers relay the read to their leader, which
-// this router may be unable to reach.
+// this router may be unable to reach. If it reaches no such follower either, the read follows the detour of the other calls.
 
 // A replicaState is what the router has learned about one replica from session reads.
 type replicaState struct {
@@ -69,6 +69,7 @@ func (p *partition) sendSessionReads(ctx actors.Context) {
 		c.moveTo(atReplica)
 		if t.pausing = to == 0; t.pausing {
 			a.askForMap(ctx) // the replicas may have moved
+			p.seekDetour(t)
 			a.timers.set(&t.timer, t, a.now+a.backoff(ctx, t.round))
 			continue
 		}
@@ -81,7 +82,7 @@ func (p *partition) sendSessionReads(ctx actors.Context) {
 			q.Reached = max(q.Reached, p.fresh.stamp)
 		}
 		a.timers.set(&t.timer, t, a.now+t.patience())
-		ctx.Send(actors.Ref{Node: to, Name: p.peer}, q)
+		p.route(to).Send(ctx, q)
 	}
 }
 
@@ -104,7 +105,26 @@ func (p *partition) nextReplica(ctx actors.Context, t *readAttempt) (best actors
 	for _, owner := range p.owners {
 		p.probe(ctx, actors.NodeID(owner))
 	}
+	if _, silent := a.silent[best]; (silent || best == 0) && p.detourTo != 0 && !slices.Contains(t.tried, p.leader) {
+		return p.leader
+	}
 	return best
+}
+
+// seekDetour starts a search for the leader after a round in which no replica has served a read, if a detour could help.
+func (p *partition) seekDetour(t *readAttempt) {
+	a := p.actor
+	isSilent := func(id ring.NodeID) bool {
+		_, silent := a.silent[actors.NodeID(id)]
+		return silent
+	}
+	if len(a.maps.current.Members) <= len(p.owners) || !slices.ContainsFunc(p.owners, isSilent) {
+		return
+	}
+	if p.queues[atLeader].count == 0 && slices.Contains(t.tried, p.leader) { // no other call would notice its failure
+		p.dropLeader()
+	}
+	p.wantedUntil = max(p.wantedUntil, a.now+a.config.Resend)
 }
 
 // rank orders the replicas of a partition, lowest first: those that respond, then those with a leader, then by

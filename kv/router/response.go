@@ -6,6 +6,7 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/internal/detour"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/ring"
@@ -32,18 +33,18 @@ func (a *Actor) receive(ctx actors.Context, peer actors.Ref, r message.Response)
 	case entry.search != nil:
 		entry.search.handleSearchResponse(ctx, from, r)
 	case entry.admin != nil:
-		entry.admin.handleResponse(ctx, from, r)
+		entry.admin.handleResponse(ctx, detour.RouteOf(peer, &r), r)
 	case entry.ticket != nil:
 		entry.ticket.handleResponse(from, r)
 	case entry.renewal != nil:
 		entry.renewal.handleRenewal(from, r)
 	case r.Place != 0:
-		turnDown(ctx, peer, r.ID)
+		turnDown(ctx, detour.RouteOf(peer, &r), r.ID)
 	default:
 		a.note(markLate)
 	}
 	if r.Outcome == message.Done && r.Download != 0 && !a.isFetching(&r) {
-		dropDownload(ctx, peer, &r)
+		dropDownload(ctx, detour.RouteOf(peer, &r), &r)
 	}
 }
 

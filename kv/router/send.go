@@ -134,7 +134,7 @@ func (p *partition) send(ctx actors.Context, c *Call) {
 		q.Close = c.Session.Position()
 	}
 	c.moveTo(atLeader)
-	ctx.Send(actors.Ref{Node: p.leader, Name: p.peer}, q)
+	p.route(p.leader).Send(ctx, q)
 	c.transit = actors.TransitOf(ctx, p.leader, len(q.Body))
 }
 

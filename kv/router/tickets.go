@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv/internal/detour"
 	"github.com/understudy-kv/understudy/raft/message"
 )
 
@@ -184,7 +185,7 @@ func (p *partition) sendTickets(ctx actors.Context) {
 }
 
 func (p *partition) sendWait(ctx actors.Context, id uint64, wait *message.Wait) {
-	ctx.Send(actors.Ref{Node: p.leader, Name: p.peer}, message.Request{ID: id, Wait: wait, Relay: p.relayed})
+	p.route(p.leader).Send(ctx, message.Request{ID: id, Wait: wait, Relay: p.relayed})
 }
 
 // resend queues the lost tickets of a list again, ahead of tickets that were never sent.
@@ -252,8 +253,8 @@ func (t *ticket) called(r message.Response) {
 }
 
 // turnDown answers a leader's message about a waiter that has ended. The waiter's Leave may have been lost.
-func turnDown(ctx actors.Context, peer actors.Ref, id uint64) {
-	ctx.Send(peer, message.Request{ID: id, Wait: &message.Wait{Step: message.Leave, Waiter: id}, Relay: true})
+func turnDown(ctx actors.Context, leader detour.Route, id uint64) {
+	leader.Send(ctx, message.Request{ID: id, Wait: &message.Wait{Step: message.Leave, Waiter: id}, Relay: true})
 }
 
 // A renewalTimer sends the renewals of a partition, and gives up a leader that does not answer them.

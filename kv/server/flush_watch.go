@@ -77,6 +77,9 @@ func (w *flushWatch) received(from actors.NodeID, to actors.Ref, m actors.Messag
 		return
 	}
 	q, isRequest := m.(message.Request)
+	if q.Target != nil {
+		to = *q.Target
+	}
 	if !isRequest || q.Read || to.Name == directoryPeer {
 		return
 	}

@@ -33,6 +33,8 @@ type Request struct {
 	Relay bool
 	// Client is the client of a relayed request, or nil.
 	Client *actors.Ref
+	// Target, unless nil, is the replica to which a node without a replica should pass the request.
+	Target *actors.Ref
 	// Wait is nil unless the request is about a waiter. Such a request is answered as [Wait] describes.
 	Wait *Wait
 	// PieceBytes, unless zero, is the longest Body that the client wants in one Response. Such a client also
@@ -75,6 +77,7 @@ func (q Request) AppendTo(b []byte) []byte {
 	b = field.AppendBool(b, 31, q.AtFollower)
 	b = field.AppendNumber(b, 32, uint64(q.Close))
 	b = field.AppendNumber(b, 35, uint64(q.ReplyBytes))
+	b = appendRef(b, 50, q.Target)
 	return q.Wait.appendTo(appendRef(b, 6, q.Client))
 }
 
@@ -96,6 +99,8 @@ func DecodeRequest(b []byte) (Request, error) {
 			q.Relay = d.Bool()
 		case 6, 7:
 			readRef(&q.Client, &d, 6)
+		case 50, 51:
+			readRef(&q.Target, &d, 50)
 		case 8, 9, 10, 11, 12, 13, 14, 40:
 			if q.Wait == nil {
 				q.Wait = new(Wait)
@@ -160,6 +165,8 @@ type Response struct {
 	Position raft.Index
 	// Client is copied from the [Request].
 	Client *actors.Ref
+	// Target, unless nil, is the replica whose response a node passes back: see [Request.Target].
+	Target *actors.Ref
 	// Place is a waiter's position in the queues of its keys. The lowest place is served first. Registration identifies
 	// this client's set of waiters at the leader, until the leader drops them. It is zero if there are none.
 	Place, Registration uint64
@@ -191,6 +198,7 @@ func (p Response) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 21, uint64(p.Offset))
 	b = field.AppendNumber(b, 22, uint64(p.Length))
 	b = field.AppendBool(b, 24, p.Followed)
+	b = appendRef(b, 50, p.Target)
 	return field.AppendNumber(b, 23, uint64(p.Observed))
 }
 
@@ -228,6 +236,8 @@ func DecodeResponse(b []byte) (Response, error) {
 			p.Observed = raft.Stamp(d.Uint())
 		case 24:
 			p.Followed = d.Bool()
+		case 50, 51:
+			readRef(&p.Target, &d, 50)
 		}
 	}
 	return p, d.Err("response")

@@ -17,7 +17,7 @@ func (o *monitor) watchNewWaiters() {
 	o.world.Observe(sim.KindsOf(sim.Sent, sim.Delivered), func(e *sim.Event) {
 		switch m := e.Message.(type) {
 		case message.Request:
-			if e.Kind != sim.Delivered || m.Wait == nil || (m.Wait.Step != message.Join && m.Wait.Step != message.Try) {
+			if e.Kind != sim.Delivered || m.Wait == nil || m.Target != nil || (m.Wait.Step != message.Join && m.Wait.Step != message.Try) {
 				return
 			}
 			q := waiter(question(e.From, e.Node, m.Wait.Waiter, m.Client))
@@ -25,7 +25,7 @@ func (o *monitor) watchNewWaiters() {
 			o.consensus.ReadRequested(groupOf(e.To.Name), q)
 			o.protocol.ReadReceived(q)
 		case message.Response:
-			if e.Kind != sim.Sent || m.Outcome != message.Parked || m.Place == 0 || m.Leader != check.Node(e.Node) {
+			if e.Kind != sim.Sent || m.Outcome != message.Parked || m.Place == 0 || m.Target != nil || m.Leader != check.Node(e.Node) {
 				return
 			}
 			if q := waiter(question(e.To, e.Node, m.ID, m.Client)); !placed[q] {

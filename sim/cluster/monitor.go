@@ -212,6 +212,11 @@ func (o *monitor) sent(e *sim.Event) {
 		o.sentRaft(g, &m)
 		o.protocol.MessageSent(g, m)
 	case message.Request:
+		if m.Target != nil { // a detour is only a slower network
+			direct := *e
+			direct.To = *m.Target
+			e = &direct
+		}
 		if e.To.Name == wire.CoordinatorName {
 			if m.Client == nil {
 				o.contract.SentToCoordinator(clientOf(e.Node), m.Body)
@@ -222,7 +227,7 @@ func (o *monitor) sent(e *sim.Event) {
 	case message.Response:
 		if e.To == (actors.Ref{}) {
 			o.protocol.AdminAnswered(m.ID)
-		} else if e.From.Name != wire.Name && e.From.Name != wire.CoordinatorName {
+		} else if e.From.Name != wire.Name && e.From.Name != wire.CoordinatorName && m.Target == nil {
 			o.answered(e, m)
 		} else if e.From.Name == wire.CoordinatorName && m.Outcome == message.Done && m.Download == 0 {
 			o.rounds.CoordinatorAnswered(check.Node(e.Node), m.Body, m.Stamp)
