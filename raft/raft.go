@@ -231,6 +231,8 @@ type Input struct {
 	// Transfer asks a leader to transfer leadership to this voter. [Anyone] has no effect during a transfer. Proposals
 	// are rejected until the voter leads or an election timeout has passed.
 	Transfer ID
+	// LastResorts lists the voters that a Transfer to [Anyone] should avoid, for example because they are far away.
+	LastResorts []ID
 }
 
 // hasWork reports whether in contains a request that a leader must act on.
@@ -453,7 +455,7 @@ func (r *Replica) Step(in *Input) *Output {
 	r.startFollowerReads(in.FollowerReads)
 	if in.Change != nil || in.Transfer != None {
 		r.changeMembers(in.Change)
-		r.transfer(in.Transfer)
+		r.transfer(in.Transfer, in.LastResorts)
 	}
 
 	// Handle timeouts and advance pending work.

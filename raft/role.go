@@ -172,7 +172,7 @@ func (r *Replica) leaderTimeout(l *leader) {
 		l.transfer = transfer{}
 	case l.transfer.to == None && r.diskStalled():
 		r.note(stalledLeaderHandsOver)
-		r.transferTo(l, r.successor(l))
+		r.transferTo(l, r.successor(l, nil))
 	}
 	if r.countIdleHeartbeat(l) {
 		r.offerQuiesce(l)

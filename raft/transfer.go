@@ -15,14 +15,14 @@ type transfer struct {
 }
 
 // transfer handles [Input.Transfer]. It does nothing unless this replica is the leader.
-func (r *Replica) transfer(to ID) {
+func (r *Replica) transfer(to ID, lastResorts []ID) {
 	l, leading := r.role.(*leader)
 	if !leading || to == None {
 		return
 	}
 	others := without(r.configuration().Voters, []ID{r.config.ID})
 	if to == Anyone && l.transfer.to == None && len(others) > 0 {
-		to = r.successor(l)
+		to = r.successor(l, lastResorts)
 	}
 	if to != l.transfer.to && slices.Contains(others, to) {
 		r.transferTo(l, to)
@@ -37,8 +37,8 @@ func (r *Replica) transferTo(l *leader, to ID) {
 // successor chooses the target of a transfer. There must be another voter. It prefers recently active voters, and among
 // those the longest log. A voter that is reported silent does not count as active, because a new leader initially
 // treats every follower as recently active. In a tie, the previous leader comes last, because it would transfer
-// leadership back if its node is shutting down.
-func (r *Replica) successor(l *leader) ID {
+// leadership back if its node is shutting down. A last resort yields to any active voter that has all committed entries.
+func (r *Replica) successor(l *leader, lastResorts []ID) ID {
 	rank := func(yes bool) int {
 		if yes {
 			return 1
@@ -46,9 +46,11 @@ func (r *Replica) successor(l *leader) ID {
 		return 0
 	}
 	active := func(p *progress) int { return rank(r.recentlyActive(p) && !r.isSilent(p.id)) }
+	preferred := func(p *progress) int { return rank(p.match >= r.commit && !slices.Contains(lastResorts, p.id)) }
 	return slices.MaxFunc(without(r.configuration().Voters, []ID{r.config.ID}), func(a, b ID) int {
 		p, q := l.voter(a), l.voter(b)
-		return cmp.Or(cmp.Compare(active(p), active(q)), cmp.Compare(p.match, q.match), rank(b == r.lastLeader)-rank(a == r.lastLeader))
+		return cmp.Or(cmp.Compare(active(p), active(q)), preferred(p)-preferred(q),
+			cmp.Compare(p.match, q.match), rank(b == r.lastLeader)-rank(a == r.lastLeader))
 	})
 }
 
@@ -57,7 +59,7 @@ func (r *Replica) successor(l *leader) ID {
 func (r *Replica) transferIfRemoved(l *leader) {
 	if l.transfer.to == None && r.votesNoMore() {
 		r.note(removedLeaderHandsOver)
-		r.transferTo(l, r.successor(l))
+		r.transferTo(l, r.successor(l, nil))
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/internal/reach"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/ring"
@@ -93,8 +94,10 @@ func (r *round) betterLeaders(g group) []ring.NodeID {
 	switch {
 	case g.leader != 0 && r.nodes[g.leader].LeadsLast() && !slices.Contains(candidates, g.leader):
 		wanted = slices.Clone(candidates)
+		distant := r.distantFrom(g.leader, candidates)
 		slices.SortStableFunc(wanted, func(a, b ring.NodeID) int {
-			return cmp.Or(prefer(a == assigned, b == assigned), prefer(r.nodes[a].Standalone != "", r.nodes[b].Standalone != ""))
+			return cmp.Or(prefer(a == assigned, b == assigned), prefer(r.nodes[a].Standalone != "", r.nodes[b].Standalone != ""),
+				prefer(!slices.Contains(distant, a), !slices.Contains(distant, b)))
 		})
 	case g.p == ring.Directory:
 		wanted = filter(candidates, r.followsUnheardLeader)
@@ -105,6 +108,13 @@ func (r *round) betterLeaders(g group) []ring.NodeID {
 		wanted = []ring.NodeID{assigned}
 	}
 	return filter(wanted, func(id ring.NodeID) bool { return !r.nodes[id].Down && (!moves || slices.Contains(move.To, id)) })
+}
+
+// distantFrom returns the candidates that are clearly farther from the present holder of a role than the nearest candidate.
+func (r *round) distantFrom(holder ring.NodeID, candidates []ring.NodeID) []ring.NodeID {
+	return reach.Distant(candidates, func(id ring.NodeID) time.Duration {
+		return reach.HearingOf(r.nodes[id].status.Hearings, holder).RoundTrip
+	})
 }
 
 // followsUnheardLeader reports whether a node should take over the only partition from a leader that this controller
@@ -124,6 +134,9 @@ func (r *round) followsUnheardLeader(id ring.NodeID) bool {
 // canLead reports whether n is stable and healthy, and can reach the group's other holders as well as the current
 // leader can.
 func (r *round) canLead(g group, n *node) bool {
+	if reach.HearingOf(n.status.Hearings, g.leader).Flapping { // its outages may fall between two rounds
+		return false
+	}
 	cutOff := func(id ring.NodeID) bool {
 		reaches, _ := n.reaches(id)
 		leaderReaches, _ := r.nodes[g.leader].reaches(id) // even if the controller cannot reach it
@@ -156,6 +169,8 @@ func (r *round) placeMaster() bool {
 		keepsUp := slices.Contains(g.healthy, id) || !r.m.Owns(id, 0)
 		return n.available() && keepsUp && (id == g.leader || (reaches && n.uptime >= r.config.Stable))
 	})
+	distant := r.distantFrom(r.m.SentinelMaster, fit)
+	fit = filter(fit, func(id ring.NodeID) bool { return !slices.Contains(distant, id) })
 	if len(fit) == 0 {
 		return false
 	}

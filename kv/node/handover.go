@@ -74,10 +74,24 @@ func (n *Node) handOver(ctx actors.Context) {
 	if f.answered {
 		return
 	}
+	lastResorts := n.lastResorts()
 	for _, g := range f.led {
+		if len(lastResorts) > 0 {
+			ctx.Send(n.local(message.PeerName(g)), lastResorts)
+		}
 		ctx.Send(n.local(message.PeerName(g)), message.TransferRequest{ID: uint64(g)})
 	}
 	ctx.After(n.config.Raft.HeartbeatInterval, retryHandOver{})
+}
+
+// lastResorts returns the members that should take over only if no other member can.
+func (n *Node) lastResorts() (list peer.LastResorts) {
+	for _, m := range n.config.Map.Members {
+		if m.LeadsLast() || slices.Contains(n.distant, m.ID) {
+			list = append(list, raft.ID(m.ID))
+		}
+	}
+	return list
 }
 
 // answer sends [Left] to the asker, at most once.

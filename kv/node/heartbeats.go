@@ -44,6 +44,8 @@ type Heartbeat struct {
 	Epoch uint64
 	// Deaf reports that the sender does not hear the receiver. It is set only together with an Epoch.
 	Deaf bool
+	// Steady reports that the sender has reached a majority of the members for some time. It too needs an Epoch.
+	Steady bool
 	// Full reports that the sender has reached its memory limit.
 	Full bool
 	// Quota limits the evictable memory of the partitions that the sender holds.
@@ -116,6 +118,10 @@ type heartbeats struct {
 	checked   time.Duration         // time of the last tick
 	capacity  capacity              // this node's capacity
 
+	majority flapDetector   // of this node's contact with a majority of the members
+	flapping bool           // as last reported to the watcher
+	distant  distantMembers // as last reported to the owner
+
 	cluster   ring.Map
 	upgraded  upgraded        // as last reported to the owner
 	ahead     []actors.NodeID // nodes that have reported a higher epoch since the last tick
@@ -160,6 +166,7 @@ type member struct {
 	lastHeartbeat time.Duration
 	hearing       wire.Hearing
 	link          linkMeter
+	steady        bool   // as in its last heartbeat
 	upgraded      bool   // its last heartbeat had an epoch
 	level         uint64 // the feature level that its binary supports
 	capacity      capacity
@@ -298,6 +305,8 @@ func (h *heartbeats) tick(ctx actors.Context) {
 		}
 		h.send(ctx, m.id)
 	}
+	h.detectFlapping(ctx)
+	h.reportDistances(ctx)
 	h.fetchMap(ctx)
 	h.writeRevisions(ctx)
 	h.reportUpgraded(ctx)
@@ -341,6 +350,7 @@ func (h *heartbeats) send(ctx actors.Context, to actors.NodeID) {
 	}
 	if h.cluster.Elastic() {
 		b.Epoch, b.Deaf, b.Level = h.cluster.Epoch, m.hearing.Silent, h.maxLevel
+		b.Steady = h.majority.isSteady(ctx.Now())
 	}
 	ctx.Send(actors.Ref{Node: to, Name: heartbeatsName}, b)
 }
@@ -399,7 +409,7 @@ func (h *heartbeats) recordContact(ctx actors.Context, m *member, b Heartbeat) {
 		m.hearing.Deaf = b.Deaf
 		h.reportReach(ctx)
 	}
-	m.upgraded = b.Epoch > 0
+	m.upgraded, m.steady = b.Epoch > 0, b.Steady
 	h.reportUpgraded(ctx)
 	h.noteCapacity(ctx, m, b)
 	if m.run == b.RunID {
@@ -457,6 +467,10 @@ func (h *heartbeats) hearings(now time.Duration) hearings {
 		if !m.hearing.Silent {
 			h.describeLink(&m.hearing, &m, now)
 		}
+		m.hearing.Flapping = m.link.flaps.isFlapping(now)
+		if m.hearing.Broken() {
+			m.hearing.LastRoundTrip = m.link.roundTrip()
+		}
 		all.list = append(all.list, m.hearing)
 	}
 	return all
@@ -487,6 +501,7 @@ func (b Heartbeat) AppendTo(buf []byte) []byte {
 	buf = field.AppendFixed64(buf, 40, b.Quota.Rules)
 	buf = field.AppendNumber(buf, 41, uint64(b.Quota.Bytes))
 	buf = field.AppendBool(buf, 42, b.Quota.Suffices)
+	buf = field.AppendBool(buf, 50, b.Steady)
 	if b.Introduction != "" {
 		buf = field.AppendElement(buf, 19, []byte(b.Introduction))
 	}
@@ -546,6 +561,8 @@ func DecodeHeartbeat(buf []byte) (Heartbeat, error) {
 			b.Quota.Bytes = int(min(d.Uint(), math.MaxInt))
 		case 42:
 			b.Quota.Suffices = d.Bool()
+		case 50:
+			b.Steady = d.Bool()
 		case 30:
 			b.Clock = time.Duration(min(d.Uint(), math.MaxInt64))
 		case 31:

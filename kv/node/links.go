@@ -4,7 +4,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv/internal/reach"
 	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/ring"
 )
 
 const (
@@ -26,6 +29,7 @@ type linkMeter struct {
 	clock, arrived time.Duration
 	roundTrips     []time.Duration // oldest first
 	lapses         []time.Duration // when the member was heard again after a silence, oldest first
+	flaps          flapDetector
 }
 
 // receive measures a heartbeat. wasSilent reports that it ends a silence.
@@ -59,11 +63,37 @@ func (l *linkMeter) echo(now time.Duration) time.Duration {
 	return echo
 }
 
+// roundTrip returns the shortest recent round trip, or zero.
+func (l *linkMeter) roundTrip() time.Duration {
+	if len(l.roundTrips) == 0 {
+		return 0
+	}
+	return slices.Min(l.roundTrips)
+}
+
+// distantMembers reports to the heartbeats' owner which members are clearly farther away than the nearest working member.
+type distantMembers []ring.NodeID
+
+// reportDistances sends [distantMembers] if they have changed.
+func (h *heartbeats) reportDistances(ctx actors.Context) {
+	reached := make([]ring.NodeID, 0, len(h.members))
+	for i := range h.members {
+		if m := &h.members[i]; !m.hearing.Broken() {
+			reached = append(reached, ring.NodeID(m.id))
+		}
+	}
+	distant := reach.Distant(reached, func(id ring.NodeID) time.Duration { return h.member(actors.NodeID(id)).link.roundTrip() })
+	if !slices.Equal(distant, h.distant) {
+		h.distant = distant
+		ctx.Send(h.owner, h.distant)
+	}
+}
+
 // describeLink adds the measurements of the link to a member that is not silent to its hearing.
 func (h *heartbeats) describeLink(hearing *wire.Hearing, m *member, now time.Duration) {
 	hearing.Overdue = m.run == 0 || now-m.lastHeartbeat > overdueIntervals*h.interval
 	if samples := m.link.roundTrips; len(samples) > 0 && !hearing.Deaf {
-		hearing.RoundTrip = slices.Min(samples)
+		hearing.RoundTrip = m.link.roundTrip()
 		hearing.TooSlow = len(samples) == roundTripSamples && hearing.RoundTrip >= h.timeout/2
 	}
 	if lapses := m.link.lapses; len(lapses) == unstableLapses {

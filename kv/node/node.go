@@ -46,6 +46,7 @@ type Node struct {
 	clock   peer.ClockOffset // the latest offset and the highest stamp that a peer has reported
 	survey  survey
 	silent  []actors.NodeID // members that send no heartbeats
+	distant distantMembers
 	// members lists the map's members, sorted. unmet lists the members that have not recorded this node's current run.
 	// Both are replaced, never changed in place.
 	members, unmet  []actors.NodeID
@@ -190,6 +191,8 @@ func (n *Node) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 	case wire.WatchReach:
 		n.watcher = from
 		ctx.Send(n.local(heartbeatsName), watchReach{from})
+	case distantMembers:
+		n.distant = m
 	case hearings:
 		n.receiveHearings(ctx, m)
 	case surveyTimeout:

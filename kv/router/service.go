@@ -5,13 +5,13 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv/internal/reach"
 	"github.com/understudy-kv/understudy/kv/wire"
-	"github.com/understudy-kv/understudy/ring"
 )
 
 // A router that runs on a node decides whether that node can serve. It judges by links and not by leaders, so an election
 // changes nothing. That is sufficient: if a partition has a working majority, every other majority overlaps with it, and
-// so contains a replica that leads or can relay to the leader.
+// so contains a replica that leads or can relay to the leader. The node reaches the remaining partitions on detours.
 
 // A Service says whether the node of a router can serve its clients.
 type Service struct {
@@ -25,11 +25,13 @@ type Service struct {
 	OutOfService bool
 	// Troubled says that the node was recently cut off or paused, for long enough that others may have taken over its roles.
 	Troubled bool
+	// Flapping says that the node is out of service because of [wire.Reach.Flapping].
+	Flapping bool
 }
 
 func (s Service) equal(other Service) bool {
 	sameState := s.CutOff == other.CutOff && s.OutOfService == other.OutOfService && s.Troubled == other.Troubled
-	return sameState && slices.Equal(s.Unreachable, other.Unreachable)
+	return sameState && s.Flapping == other.Flapping && slices.Equal(s.Unreachable, other.Unreachable)
 }
 
 // WatchService asks an [Actor] with an [ActorConfig.Home] to keep track of its [Service]. Until then, the node always
@@ -64,7 +66,8 @@ type serviceState struct {
 	dependents  list[*Call]   // the calls that fail when the service ends, the oldest first
 	checkedAt   time.Duration
 	cutTime     time.Duration
-	outages     int // how often cuts have ended the service since cutTime was last zero
+	outages     int  // how often cuts have ended the service since cutTime was last zero
+	flapping    bool // as the heartbeats have last reported
 	wakingUntil time.Duration
 	calmAt      time.Duration // when it is no longer troubled
 	timer       timer
@@ -107,7 +110,7 @@ func (a *Actor) checkService(unreachable []actors.NodeID) {
 		s.cutTime = max(s.cutTime-elapsed, 0)
 	}
 
-	next := Service{Unreachable: unreachable, CutOff: a.isCutOff(unreachable)}
+	next := Service{Unreachable: unreachable, CutOff: reach.IsCutOff(&a.maps.current.Map, a.layout.Span(), unreachable), Flapping: s.flapping}
 	atLimit := next.CutOff && s.cutTime == maxCutTime
 	switch {
 	case s.cutTime == 0:
@@ -116,7 +119,7 @@ func (a *Actor) checkService(unreachable []actors.NodeID) {
 		s.outages++
 	}
 	// A node returns as soon as its links work. If they fail again at once, it waits until they have proved stable.
-	next.OutOfService = atLimit || s.outages > 1 || a.now < s.wakingUntil
+	next.OutOfService = atLimit || s.outages > 1 || next.Flapping || a.now < s.wakingUntil
 	if next.CutOff || elapsed >= minStall {
 		s.calmAt = a.now + troubleTime
 		a.cancelAbandoned()
@@ -142,32 +145,6 @@ func (a *Actor) cancelDependents(cause error, chosen func(*Call) bool) {
 			a.cancel(c, cause)
 		}
 	}
-}
-
-// isCutOff computes [Service.CutOff].
-func (a *Actor) isCutOff(unreachable []actors.NodeID) bool {
-	if len(unreachable) == 0 {
-		return false
-	}
-	m := &a.maps.current
-	partitions, lost := min(a.layout.Span(), len(m.Owners)), 0
-	for p := range partitions {
-		move, _ := m.Move(p) // the group may have completed it
-		if !reachesMajority(m.Owners[p], unreachable) && !reachesMajority(move.To, unreachable) {
-			lost++
-		}
-	}
-	return 2*lost > partitions
-}
-
-func reachesMajority(replicas []ring.NodeID, unreachable []actors.NodeID) bool {
-	reached := 0
-	for _, id := range replicas {
-		if !slices.Contains(unreachable, actors.NodeID(id)) {
-			reached++
-		}
-	}
-	return 2*reached > len(replicas)
 }
 
 // dependsOnService reports whether c fails while the node is out of service.

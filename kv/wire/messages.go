@@ -285,6 +285,10 @@ type Hearing struct {
 	ConnectError string
 	// LosesLargePackets reports that this node's small packets reach the other node, and its full-sized packets do not.
 	LosesLargePackets bool
+	// LastRoundTrip is the RoundTrip that a broken link had while it worked.
+	LastRoundTrip time.Duration
+	// Flapping reports that the link has just broken twice in quick succession. It is set earlier than Unstable, which warns operators.
+	Flapping bool
 }
 
 // Lateness holds the bucket bounds of [Hearing.Late], in heartbeat intervals. A punctual heartbeat arrives one interval
@@ -466,6 +470,8 @@ func (h Hearing) AppendTo(b []byte) []byte {
 	b = field.AppendBool(b, 13, h.Unstable)
 	b = field.AppendBytes(b, 14, []byte(h.ConnectError))
 	b = field.AppendBool(b, 15, h.LosesLargePackets)
+	b = field.AppendNumber(b, 16, uint64(h.LastRoundTrip))
+	b = field.AppendBool(b, 17, h.Flapping)
 	return field.AppendBool(b, 5, h.Deaf)
 }
 
@@ -499,6 +505,10 @@ func DecodeHearing(b []byte) (Hearing, error) {
 			h.ConnectError = string(d.Bytes())
 		case 15:
 			h.LosesLargePackets = d.Bool()
+		case 16:
+			h.LastRoundTrip = time.Duration(min(d.Uint(), math.MaxInt64))
+		case 17:
+			h.Flapping = d.Bool()
 		}
 	}
 	d.Check(h.Node != 0)

@@ -7,7 +7,11 @@ import "github.com/understudy-kv/understudy/actors"
 type WatchReach struct{}
 
 // A Reach lists the members with which a node cannot exchange heartbeats in both directions.
-type Reach struct{ Unreachable []actors.NodeID }
+type Reach struct {
+	Unreachable []actors.NodeID
+	// Flapping reports that the node has repeatedly lost most of its links, while a majority of the members has not.
+	Flapping bool
+}
 
 // Broken reports whether messages are lost in at least one direction between the two nodes.
 func (h Hearing) Broken() bool { return h.Silent || h.Deaf }

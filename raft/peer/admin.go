@@ -33,6 +33,9 @@ func (p *Peer) receiveChangeRequest(ctx actors.Context, q message.ChangeRequest,
 	}
 }
 
+// LastResorts sets a peer's [raft.Input.LastResorts] for all later transfers. It does not cross the network.
+type LastResorts []raft.ID
+
 // receiveTransferRequest accepts a request to transfer the leadership.
 func (p *Peer) receiveTransferRequest(ctx actors.Context, q message.TransferRequest, c client) {
 	switch {

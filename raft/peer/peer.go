@@ -152,6 +152,9 @@ func (p *Peer) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 	case Quotas, RecentReads:
 		p.receiveEviction(m)
 		return
+	case LastResorts:
+		p.input.LastResorts = m
+		return
 	case LogLimits:
 		p.memory.limits = m
 		return

@@ -34,6 +34,9 @@ func (s *Server) serviceChanged(next router.Service) {
 		if next.CutOff {
 			reason = "it cannot reach a majority of the replicas"
 		}
+		if next.Flapping {
+			reason = "its links to the other nodes keep failing"
+		}
 		s.config.Log.Warn("this node is out of service: it disconnects standalone clients and blocked clients",
 			"reason", reason, "unreachable", next.Unreachable)
 		for _, c := range s.standaloneClients() {

@@ -3,7 +3,7 @@
 //
 // Every node is a correct master, so the choice only decides where Sentinel clients connect. A switch is not free, because
 // clients have to reconnect. All nodes therefore name the master that the cluster map records, and replace it only when it
-// cannot serve or is stopping. The leader of partition 0 is preferred, which saves a hop.
+// cannot serve or is stopping. Among the healthy nodes near the master, the leader of partition 0 is preferred, which saves a hop.
 package failover
 
 import (
@@ -40,6 +40,8 @@ type Judge struct {
 	unreachableAt map[ring.NodeID]time.Time // since when a node is unreachable; replaced, never changed in place
 	refusedAt     map[ring.NodeID]time.Time // when a node last refused a connection
 	inquest       inquest
+	survey        survey
+	outdoneAt     time.Time // since when this master is cut off while a candidate is fit, or zero
 }
 
 // NewJudge returns the judge of node self, which asks other nodes until life ends. If nodes is nil, it judges alone.
@@ -60,6 +62,9 @@ func (j *Judge) SetService(service router.Service) {
 		unreachableAt[ring.NodeID(node)] = since
 	}
 	j.cutOff, j.unreachableAt = service.CutOff || service.OutOfService, unreachableAt
+	if !j.cutOff {
+		j.outdoneAt = time.Time{}
+	}
 }
 
 // NoteRefusal records that a node has refused a connection. If it is the master, it is lost at once.
@@ -74,6 +79,7 @@ func (j *Judge) NoteSwitch(master ring.NodeID) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	delete(j.refusedAt, master) // it has started since then
+	j.outdoneAt = time.Time{}
 }
 
 // hasRefused reports whether a node has refused a connection within the last second.
@@ -109,7 +115,33 @@ func (j *Judge) View(m wire.ClusterMap, master ring.Member) View {
 		v.verdict = j.judgeMaster(v)
 		v.Silent[master.ID] = v.verdict != masterReached || v.unreachableFor < witnessLag
 	}
+	switch {
+	case master.ID == 0:
+	case v.CutOff && master.ID == j.self && v.Elastic():
+		v.statuses = j.surveyCandidates(j.life, v)
+		v.verdict = j.judgeSelf(v)
+	case v.NeedsNewMaster() && v.mayChoose():
+		v.statuses = j.surveyCandidates(j.life, v)
+	}
 	return v
+}
+
+// judgeSelf returns the verdict of a master that cannot serve on itself. The nodes that still reach it see no fault, and the
+// others count only its links to partition 0. It gives up its role if a node that it reaches does better, for longer than
+// that node could need to notice the same fault.
+func (j *Judge) judgeSelf(v View) verdict {
+	candidates := v.Candidates()
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	switch {
+	case !j.cutOff || len(candidates) == 0 || !v.isFit(candidates[0].ID):
+		j.outdoneAt = time.Time{}
+	case j.outdoneAt.IsZero():
+		j.outdoneAt = time.Now()
+	case time.Since(j.outdoneAt) >= witnessLag:
+		return masterLost
+	}
+	return undecided
 }
 
 // Confirm reports whether the master of a view serves, and has just answered this node or its witnesses.

@@ -1,53 +1,132 @@
 package failover
 
 import (
+	"cmp"
 	"context"
 	"slices"
+	"sync"
 	"time"
 
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv/internal/reach"
+	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// leaderPatience is how long the successor of an unreachable master is not chosen, while this node knows no leader.
-const leaderPatience = 3 * time.Second
+const (
+	// leaderPatience is how long the successor of an unreachable master is not chosen, while this node knows no leader.
+	leaderPatience = 3 * time.Second
+	// maxSurveyed limits how many candidates are asked for their status, because every node may ask at the same time.
+	maxSurveyed = 8
+)
 
-// PlannedSuccessors returns the nodes that can take over from a healthy master, the most suitable first. It may ask other
+// A survey holds the statuses of the candidates that have answered. Clients and the watcher share it for a short time.
+type survey struct {
+	master   ring.NodeID
+	statuses map[ring.NodeID]wire.NodeStatus
+	at       time.Time
+}
+
+// PlannedSuccessors returns the nodes that can take over from a healthy master, the most suitable first. It asks other
 // nodes, so a caller that drains the master calls it before that.
-func (j *Judge) PlannedSuccessors(_ context.Context, v View) []ring.Member {
+func (j *Judge) PlannedSuccessors(ctx context.Context, v View) []ring.Member {
 	if v.CutOff {
 		return nil
 	}
-	return v.Candidates()
+	v.statuses = j.surveyCandidates(ctx, v)
+	return slices.DeleteFunc(v.Candidates(), func(m ring.Member) bool { return v.statuses[m.ID].Leaving })
 }
 
-// Successor returns the node that should replace a lost master. It reports false while partition 0 elects a leader.
+// Successor returns the node that should replace a lost master. It reports false if it is too early to choose.
 func (j *Judge) Successor(v View) (ring.Member, bool) {
-	leader, known := v.leader()
-	electing := !known || v.Silent[leader.ID]
-	if v.CutOff || (electing && v.unreachableFor < leaderPatience) {
-		return ring.Member{}, false
-	}
 	candidates := v.Candidates()
-	if len(candidates) == 0 {
+	if !v.mayChoose() || len(candidates) == 0 {
 		return ring.Member{}, false
 	}
 	return candidates[0], true
 }
 
-// Candidates returns the nodes other than the master to which clients can be sent, the most suitable first. The leader
-// wins among equals.
-func (v View) Candidates() []ring.Member {
-	preferred, _ := v.leader()
-	rank := func(m ring.Member) int {
-		switch {
-		case m.LeadsLast():
-			return 2
-		case m.ID != preferred.ID:
-			return 1
-		}
-		return 0
+// mayChoose reports whether this node knows enough to choose a successor. It usually waits for partition 0 to elect a leader.
+func (v View) mayChoose() bool {
+	if v.CutOff {
+		return v.Master.ID == v.Self && v.verdict == masterLost
 	}
+	leader, known := v.leader()
+	return (known && !v.Silent[leader.ID]) || v.unreachableFor >= leaderPatience
+}
+
+// Candidates returns the nodes other than the master to which clients can be sent, the most suitable first.
+//
+// Distance is measured from the master, even if it has failed. The clients are probably near it, and it will probably return
+// and then complete the nearest majority.
+func (v View) Candidates() []ring.Member {
 	list := slices.DeleteFunc(slices.Clone(v.Members), func(m ring.Member) bool { return m.ID == v.Master.ID || !v.Serves(m.ID) })
+	var suitable []ring.NodeID
+	for _, m := range list {
+		if v.isFit(m.ID) && m.State == ring.Active && !m.LeadsLast() {
+			suitable = append(suitable, m.ID)
+		}
+	}
+	distant := reach.Distant(suitable, func(id ring.NodeID) time.Duration {
+		h := reach.HearingOf(v.statuses[id].Hearings, v.Master.ID)
+		return cmp.Or(h.RoundTrip, h.LastRoundTrip)
+	})
+	leader, _ := v.leader()
+	rank := func(m ring.Member) (rank int) {
+		holdsNoReplica := len(v.Owners) > 0 && !v.Owns(m.ID, 0)
+		for _, isWorse := range []bool{
+			!v.isFit(m.ID), m.State != ring.Active, m.LeadsLast(), slices.Contains(distant, m.ID), m.ID != leader.ID, holdsNoReplica,
+		} {
+			rank <<= 1
+			if isWorse {
+				rank++
+			}
+		}
+		return rank
+	}
 	slices.SortStableFunc(list, func(a, b ring.Member) int { return rank(a) - rank(b) })
 	return list
+}
+
+// isFit reports whether a candidate has answered that it runs, is not stopping, and has enough reliable links to serve.
+func (v View) isFit(id ring.NodeID) bool {
+	status := v.statuses[id]
+	var unreliable []actors.NodeID
+	for _, h := range status.Hearings {
+		if h.Broken() || h.Flapping {
+			unreliable = append(unreliable, h.Node)
+		}
+	}
+	return status.Recovered && !status.Leaving && !reach.IsCutOff(&v.Map, v.Span(), unreliable)
+}
+
+// surveyCandidates returns the statuses of the most promising candidates. The result must not be modified.
+func (j *Judge) surveyCandidates(ctx context.Context, v View) map[ring.NodeID]wire.NodeStatus {
+	j.mu.Lock()
+	last := j.survey
+	j.mu.Unlock()
+	if j.nodes == nil || (last.master == v.Master.ID && time.Since(last.at) < Interval) {
+		return last.statuses
+	}
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
+	candidates, statuses := v.Candidates(), map[ring.NodeID]wire.NodeStatus{}
+	var asking sync.WaitGroup
+	for _, m := range candidates[:min(len(candidates), maxSurveyed)] {
+		if j.hasRefused(m.ID) {
+			continue
+		}
+		asking.Go(func() {
+			if status, err := j.nodes.Status(ctx, actors.NodeID(m.ID)); err == nil {
+				j.mu.Lock()
+				defer j.mu.Unlock()
+				statuses[m.ID] = status
+			}
+		})
+	}
+	asking.Wait()
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.survey = survey{v.Master.ID, statuses, time.Now()}
+	return statuses
 }

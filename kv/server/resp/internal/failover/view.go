@@ -22,6 +22,9 @@ type View struct {
 	// These fields are set if this node cannot reach the master.
 	unreachableFor time.Duration
 	verdict        verdict
+
+	// statuses is set if a successor is needed: see [survey].
+	statuses map[ring.NodeID]wire.NodeStatus
 }
 
 // SetMaster replaces the master, and discards the verdict on the former master.
