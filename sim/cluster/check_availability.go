@@ -27,6 +27,8 @@ const (
 	steadyRoundTrips = 60
 	// steadyTime is how long the absences after healing outlast serviceLimit.
 	steadyTime = 5 * time.Second
+	// noticedCutTime is the election timeout. Shorter cuts depose no leader, and only lose packets.
+	noticedCutTime = time.Second
 	// servicePoll is how often the check looks for waits that are overdue.
 	servicePoll = 100 * time.Millisecond
 )
@@ -171,7 +173,8 @@ func (r *run) endService() {
 func (r *run) steadyLimit() time.Duration {
 	p := &r.plan
 	isSlow := func(a plan.Absence) bool { return a.Kind == plan.Distant || a.Kind == plan.SlowSyncs }
-	losesPackets := !r.monitor.healed && p.Network.Loss > 0
+	isLossy := func(a plan.Absence) bool { return a.Kind == plan.Flapping && a.Cut < noticedCutTime }
+	losesPackets := (!r.monitor.healed && p.Network.Loss > 0) || slices.ContainsFunc(r.currentAbsences(), isLossy)
 	if r.isThrottled() || losesPackets || p.Network.Tail > 0 || len(p.Machines) > 0 || slices.ContainsFunc(r.currentAbsences(), isSlow) {
 		return serviceLimit
 	}

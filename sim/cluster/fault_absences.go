@@ -17,6 +17,7 @@ import (
 // scheduleLasting schedules the absences of a plan that has a period of lasting faults.
 func (r *run) scheduleLasting() {
 	for _, period := range r.plan.LastingPeriods() {
+		r.world.At(max(period.From-settleTime, 0), func() { r.separateRoles(period) })
 		r.world.At(period.From, func() {
 			if !r.monitor.healed {
 				r.keepAway(period)
@@ -27,6 +28,23 @@ func (r *run) scheduleLasting() {
 			r.endService()
 			r.returnAbsent()
 		})
+	}
+}
+
+func (r *run) resolveAbsence(a plan.Absence) plan.Absence {
+	return a.Resolve(r.groupMap(), func(p int) ring.NodeID { return ring.NodeID(r.leaderOf(p)) })
+}
+
+// separateRoles moves the leadership of the directory group off a server that is about to keep only one neighbor, so that
+// the controller can be that neighbor. In a new cluster, one server usually has all roles.
+func (r *run) separateRoles(period plan.Period) {
+	for _, a := range r.plan.Absent {
+		if r.plan.PeriodOf(a) != period || a.Links != plan.AllButOneLink || !r.elastic() || r.monitor.healed {
+			continue
+		}
+		if n := actors.NodeID(r.leaderOf(ring.Directory)); n != 0 && int(n) == r.resolveAbsence(a).Node {
+			r.transfer(&plan.Strike{Target: plan.Target{Controller: true}}, n)
+		}
 	}
 }
 
@@ -51,7 +69,7 @@ func (r *run) keepAway(period plan.Period) {
 		if r.plan.PeriodOf(*a) != period {
 			continue
 		}
-		*a = a.Resolve(r.groupMap(), func(p int) ring.NodeID { return ring.NodeID(r.leaderOf(p)) })
+		*a = r.resolveAbsence(*a)
 		if r.canDoWithout(actors.NodeID(a.Node)) {
 			a.From, a.To = r.world.Now(), 0
 			r.absent[actors.NodeID(a.Node)] = r.separate(*a)

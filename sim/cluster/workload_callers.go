@@ -10,6 +10,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/pubsub"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/sim"
+	"github.com/understudy-kv/understudy/sim/plan"
 )
 
 // A caller models a part of an application that uses one service repeatedly while servers are absent. It retries a call
@@ -177,6 +178,10 @@ type listener struct {
 // message arrives.
 func (c *caller) listen() {
 	l := &listener{caller: c, channel: fmt.Sprint(callerPrefix, clientOf(c.client.Node)), servers: c.reachableServers()}
+	// The front end sends clients away from a flapping server, and a listener has no front end.
+	for _, a := range c.currentAbsences() {
+		l.servers = slices.DeleteFunc(l.servers, func(n actors.NodeID) bool { return a.Kind == plan.Flapping && a.Node == int(n) })
+	}
 	l.next = c.chance.IntN(len(l.servers))
 	l.subscribe()
 	c.later(l.publish)

@@ -32,6 +32,7 @@ var scenarioGroups = []struct {
 	}},
 	{"Availability under lasting faults", []string{
 		"ordinary-failovers", "lasting-faults", "healthy-cores", "idle-cores", "loaded-cores", "ailing-nodes",
+		"roles-of-three", "roles-of-five", "roles-of-six", "roles-with-spares",
 		"split-witnesses",
 	}},
 	{"Disk faults", []string{
