@@ -81,7 +81,7 @@ func (s *sentinel) updateMembers(m *ring.Map) {
 }
 
 // resolve returns the present view, after it has tried to replace a master that is down.
-func (s *sentinel) resolve() sentinelView { return s.repair(s.view()) }
+func (s *sentinel) resolve() sentinelView { return s.repair(s.view(), switchTimeout) }
 
 // awaitMaster is resolve, but waits through a failover. Clients ask just after their master has died, before it counts as
 // down. If they are sent to it again, some pause for seconds, and others return an error.
@@ -91,7 +91,7 @@ func (s *sentinel) awaitMaster() sentinelView {
 	s.awaitRouter(ctx)
 	for {
 		v := s.resolve()
-		if v.CutOff || (s.judge.Confirm(ctx, v.View) && s.confirmEpoch(ctx, v)) {
+		if v.CutOff || s.confirmMaster(ctx, v) {
 			return v
 		}
 		if !sleep(ctx, watchInterval/4) {
@@ -99,6 +99,14 @@ func (s *sentinel) awaitMaster() sentinelView {
 			return v
 		}
 	}
+}
+
+// confirmMaster reports whether the master of a view may be named now.
+func (s *sentinel) confirmMaster(ctx context.Context, v sentinelView) bool {
+	if s.needsConfirmation(v.MasterEpoch) {
+		return v.Serves(v.Master.ID) && s.confirmEpoch(ctx, v)
+	}
+	return s.judge.Confirm(ctx, v.View)
 }
 
 // awaitRouter lets the router run if it has not answered recently. After a pause of the process, a client's question may be

@@ -34,7 +34,7 @@ func (s *sentinel) confirmEpoch(ctx context.Context, v sentinelView) bool {
 	ctx, cancel := context.WithTimeout(ctx, epochTimeout)
 	defer cancel()
 	if _, unreachable := v.UnreachableAt[v.Master.ID]; !unreachable {
-		status, err := s.config.Directory.Status(ctx, actors.NodeID(v.Master.ID))
+		status, err := s.judge.Status(ctx, v.Master.ID)
 		if err == nil && v.Master.ID == v.Self && s.troubled.Load() {
 			err = s.refreshMap(ctx)
 		}

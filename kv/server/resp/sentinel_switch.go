@@ -9,9 +9,9 @@ import (
 )
 
 // repair tries to replace the master of a view if it is down, and returns the resulting view.
-func (s *sentinel) repair(v sentinelView) sentinelView {
+func (s *sentinel) repair(v sentinelView, timeout time.Duration) sentinelView {
 	if v.NeedsNewMaster() {
-		ctx, cancel := context.WithTimeout(s.life, switchTimeout)
+		ctx, cancel := context.WithTimeout(s.life, timeout)
 		defer cancel()
 		if next := s.replace(ctx, v); next.ID != v.Master.ID {
 			v.SetMaster(next)

@@ -1,6 +1,10 @@
 package resp
 
-import "github.com/understudy-kv/understudy/ring"
+import (
+	"time"
+
+	"github.com/understudy-kv/understudy/ring"
+)
 
 // watchMaster publishes events, and replaces a failed master although no client asks, until the server stops.
 func (s *Server) watchMaster() {
@@ -11,7 +15,7 @@ func (s *Server) watchMaster() {
 		}
 		v := s.sentinel.view()
 		s.sentinel.announceChanges(v)
-		v = s.sentinel.repair(v)
+		v = s.sentinel.repair(v, time.Second) // long enough for a relay, or a distant directory group
 		isNamed := s.sentinel.hasConfirmed(v.MasterEpoch) || s.sentinel.confirmEpoch(life, v)
 		if isNamed && former != v.Master.ID {
 			s.mastership.wake()

@@ -156,15 +156,22 @@ func (j *Judge) answers(ctx context.Context, id ring.NodeID) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
-	asked := time.Now()
-	for ctx.Err() == nil {
-		attempt, cancel := context.WithTimeout(ctx, Interval+time.Since(asked))
-		_, err := j.nodes.Status(attempt, actors.NodeID(id))
-		timedOut := attempt.Err() != nil
+	_, err := j.Status(ctx, id)
+	return err == nil
+}
+
+// Status asks a node for its status. It gives up early if that node refuses connections or becomes unreachable.
+func (j *Judge) Status(ctx context.Context, id ring.NodeID) (wire.NodeStatus, error) {
+	for {
+		attempt, cancel := context.WithTimeout(ctx, Interval)
+		status, err := j.nodes.Status(attempt, actors.NodeID(id)) // a late answer to an earlier attempt counts too
+		timedOut := err != nil && attempt.Err() != nil
 		cancel()
-		if !timedOut || j.hasRefused(id) {
-			return err == nil
+		j.mu.Lock()
+		_, unreachable := j.unreachableAt[id]
+		j.mu.Unlock()
+		if !timedOut || ctx.Err() != nil || unreachable || j.hasRefused(id) {
+			return status, err
 		}
 	}
-	return false
 }

@@ -113,11 +113,8 @@ func (j *Judge) surveyCandidates(ctx context.Context, v View) map[ring.NodeID]wi
 	candidates, statuses := v.Candidates(), map[ring.NodeID]wire.NodeStatus{}
 	var asking sync.WaitGroup
 	for _, m := range candidates[:min(len(candidates), maxSurveyed)] {
-		if j.hasRefused(m.ID) {
-			continue
-		}
 		asking.Go(func() {
-			if status, err := j.nodes.Status(ctx, actors.NodeID(m.ID)); err == nil {
+			if status, err := j.Status(ctx, m.ID); err == nil {
 				j.mu.Lock()
 				defer j.mu.Unlock()
 				statuses[m.ID] = status
