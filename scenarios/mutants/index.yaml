@@ -1900,6 +1900,53 @@
   checks: [applications-served, connections-kept]
   frontend: true
 
+# Partial cuts, flapping links and distance
+- id: LF01
+  bug: a master that is cut off but still reaches a neighbor keeps its role
+  package: kv/server/resp
+  checks: [TestSimulatedMasterWithOneNeighborResigns]
+- id: LF02
+  bug: a node watches the master only after its first client
+  package: kv/server/resp
+  checks: [TestSimulatedNodesWithoutClientsReplaceTheMaster]
+- id: LF03
+  bug: only a partition's replicas relay commands
+  scenarios: [roles-of-six]
+  checks: [availability]
+- id: LF04
+  bug: only a partition's replicas relay subscriptions
+  package: kv/server/resp
+  checks: [TestSimulatedNodeServesAPartitionWhoseReplicasItCannotReach]
+- id: LF05
+  bug: session reads take no detour
+  package: kv/server/resp
+  checks: [TestSimulatedNodeServesAPartitionWhoseReplicasItCannotReach]
+- id: LF06
+  bug: a flapping node stays in service
+  scenarios: [roles-of-three]
+  checks: [flapping-nodes-left, applications-served]
+  frontend: true
+- id: LF07
+  bug: all nodes leave service when the whole network flaps
+  package: kv/server/resp
+  checks: [TestSimulatedNodesServeBetweenFailuresOfTheWholeNetwork]
+- id: LF08
+  bug: the controller returns leadership to a flapping node
+  scenarios: [roles-of-six]
+  checks: [availability]
+- id: LF09
+  bug: the master's successor may be distant
+  package: kv/server/resp
+  checks: [TestSimulatedRolesStayAwayFromADistantNode]
+- id: LF10
+  bug: a stopping leader hands over to a distant node
+  package: kv/server/resp
+  checks: [TestSimulatedRolesStayAwayFromADistantNode]
+- id: LF11
+  bug: the controller moves an avoided node's roles to a distant node
+  package: kv/server/resp
+  checks: [TestSimulatedRolesStayAwayFromADistantNode]
+
 # The Sentinel port
 - id: SN01
   bug: a switch of the master is announced only at the standalone port

@@ -72,7 +72,7 @@ func (r Route) Send(ctx actors.Context, q message.Request) {
 func Choose(ctx actors.Context, members []ring.Member, holders []ring.NodeID) actors.NodeID {
 	var others []actors.NodeID
 	for _, m := range members {
-		if id := actors.NodeID(m.ID); id != ctx.Self().Node && !m.Down && !slices.Contains(holders, m.ID) {
+		if id := actors.NodeID(m.ID); !slices.Contains(holders, m.ID) && !m.Down && id != ctx.Self().Node {
 			others = append(others, id)
 		}
 	}
