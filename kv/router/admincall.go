@@ -147,6 +147,7 @@ func (c *AdminCall) handleResponse(ctx actors.Context, route detour.Route, r mes
 		}
 		c.awaitsReply = true
 		a.timers.set(&c.retry, adminTimer{c}, a.now+a.config.Resend)
+		route.To = directoryAt(route.To.Node)
 		route.Send(ctx, message.Request{ID: c.commandID, Body: c.Command.AppendTo(nil), Relay: true})
 	default:
 		reply.Map = a.withAdvertisedAddresses(reply.Map)

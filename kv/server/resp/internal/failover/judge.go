@@ -163,9 +163,10 @@ func (j *Judge) answers(ctx context.Context, id ring.NodeID) bool {
 // Status asks a node for its status. It gives up early if that node refuses connections or becomes unreachable.
 func (j *Judge) Status(ctx context.Context, id ring.NodeID) (wire.NodeStatus, error) {
 	for {
+		asked := time.Now()
 		attempt, cancel := context.WithTimeout(ctx, Interval)
 		status, err := j.nodes.Status(attempt, actors.NodeID(id)) // a late answer to an earlier attempt counts too
-		timedOut := err != nil && attempt.Err() != nil
+		timedOut := err != nil && time.Since(asked) >= Interval
 		cancel()
 		j.mu.Lock()
 		_, unreachable := j.unreachableAt[id]
