@@ -77,6 +77,7 @@ func TestArchiveMistakes(t *testing.T) {
 func TestMistakes(t *testing.T) {
 	for _, c := range []struct{ right, wrong, want string }{
 		{"readinessProbe", "readinessprobe", "unknown field"},
+		{"preStop", "postStart", "does not wait"},
 		{"replicas: 3", "replicas: three", "cannot unmarshal string"},
 		{"minReadySeconds", "replicas", "already set"},
 		{"10Gi", "10GB", "quantities must match"},
@@ -156,6 +157,9 @@ func checkCluster(text string) error {
 		if !slices.ContainsFunc(container.Ports, func(p core.ContainerPort) bool { return p.Name == port.String() }) {
 			return fmt.Errorf("the container has no port %s", &port)
 		}
+	}
+	if l := container.Lifecycle; l == nil || l.PreStop == nil || l.PreStop.Sleep == nil {
+		return errors.New("a terminating pod does not wait for the services to drop it")
 	}
 	if !headless {
 		return errors.New("no headless service names the pods before they are ready")

@@ -170,3 +170,24 @@ func TestSlowDisks(t *testing.T) {
 		})
 	}
 }
+
+// The model has no front ends, so no master finishes its handover.
+func TestControllerEndsOverdueHandover(t *testing.T) {
+	for successorServes, want := range map[bool]ring.NodeID{true: 2, false: 1} {
+		w := newSmallModel(t)
+		for _, member := range w.m.Members {
+			member.Standalone = "host:6379"
+			w.command(directory.Command{Kind: directory.Announce, Member: member})
+		}
+		w.alter = func(s *wire.NodeStatus) { s.Leaving = s.ID == 2 && !successorServes }
+		w.order(directory.Lead, 2)
+		w.run(handoverTimeout - time.Second)
+		if w.m.OutgoingMaster != 1 {
+			t.Fatal("the master has had no time to drain its clients")
+		}
+		w.run(3 * time.Second)
+		if w.m.OutgoingMaster != 0 || w.m.SentinelMaster != want {
+			t.Errorf("node %d acts for node %d, want node %d", w.m.ActingMaster(), w.m.SentinelMaster, want)
+		}
+	}
+}

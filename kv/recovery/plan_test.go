@@ -191,3 +191,12 @@ func FuzzReport(f *testing.F) {
 		}
 	})
 }
+
+func TestRecoveredMasterOutranksLostMaps(t *testing.T) {
+	m := mapOf(1, 2, 3)
+	m.SentinelMaster, m.OutgoingMaster, m.MasterEpoch = 1, 2, m.Epoch
+	recovered := must(NewPlan(survivors{1: at(1, 9)}.reports(m), ring.Map{})).Map
+	if recovered.MasterEpoch < m.Epoch+epochGap || recovered.ActingMaster() != 1 {
+		t.Errorf("node %d is the master, with the master epoch %d", recovered.ActingMaster(), recovered.MasterEpoch)
+	}
+}

@@ -1948,6 +1948,42 @@
   checks: [TestSimulatedRolesStayAwayFromADistantNode]
 
 # The Sentinel port
+- id: MF01
+  bug: a snapshot omits the master epoch
+  package: kv
+  checks: [TestFormerMasterIsFenced]
+- id: MF02
+  bug: a round ignores the master epochs of its partitions
+  package: kv/internal/coordinator
+  checks: [TestAnyAnswerOfANewMasterFencesItsKeys]
+- id: MF03
+  bug: steps do not carry the master epoch, so a moved key leaves its fence behind
+  package: kv/internal/coordinator
+  checks: [TestFenceFollowsMovedKeys]
+- id: MF04
+  bug: the master's connections send no fencing token
+  package: kv/server/resp
+  checks: [TestSimulatedFormerMasterRunsNoAbandonedCommand]
+- id: MF05
+  bug: a former master admits its backlog without a token
+  package: kv/server/resp
+  checks: [TestBacklogEndsWithTheTenure]
+- id: MF06
+  bug: a Sentinel names a master that does not report its token
+  package: kv/server/resp
+  checks: [TestSimulatedPlannedSwitchAnswersWholePipelinesFirst]
+- id: MF07
+  bug: a draining connection ends in the middle of a pipeline
+  package: kv/server/resp
+  checks: [TestSimulatedPlannedSwitchAnswersWholePipelinesFirst]
+- id: MF08
+  bug: an isolated node later sends the commands of clients that have left
+  package: kv/server/resp
+  checks: [TestSimulatedRecoveringNodeStartsNothingForClosedClients]
+- id: MF09
+  bug: a stopping node gives load balancers no notice
+  package: kv/server
+  checks: [TestStoppingNodeServesThroughTwoFailedHealthChecks]
 - id: SN01
   bug: a switch of the master is announced only at the standalone port
   scenarios: [lasting-faults]

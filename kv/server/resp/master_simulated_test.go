@@ -110,3 +110,17 @@ func TestSimulatedMasterStaysIfItsSuccessorDoesNotServe(t *testing.T) {
 		}
 	})
 }
+
+func TestSimulatedMasterResumesIfItsHandoverFails(t *testing.T) {
+	runThreeNodes(t, func(t *testing.T, c *simtest.Cluster, master, second, third int) {
+		drained := dialStandalone(t, c, master)
+		c.Strike(plan.Strike{Kind: plan.Lead, Target: plan.On(second)})
+		drained.expect(2*time.Second, closed)
+		pause(c, second, 2500*time.Millisecond)
+		pause(c, third, 2500*time.Millisecond)
+		client := dialStandalone(t, c, master)
+		// The connection gets a token when the master resumes, so it ends with the switch that follows.
+		client.expect(2*time.Second, waiting).expect(15*time.Second, closed)
+		dialStandalone(t, c, masterNamedBy(t, c, third)).send("SET k 1").expect(time.Second, "OK")
+	})
+}
