@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/switches"
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
@@ -46,8 +47,11 @@ func Workloads() (names []string) {
 // others. Running several together shares the cost of the cluster, and different subsets load it in different ways.
 func Choose(p plan.Plan, conditions driver.Conditions) (names []string) {
 	const aloneOdds = 12
+	if conditions.Planned && maySwitch(conditions) { // other workloads pause clients and close their connections
+		return []string{switches.Name}
+	}
 	others := 7
-	if p.Lasting.Enabled() { // these runs are long, and mainly for the applications
+	if p.Lasting.Enabled() || strikesMaster(p) { // these runs are long, and mainly for the applications
 		others = 3
 	}
 	r := rand.New(rand.NewPCG(SeedOf(p), driver.HashOf("workloads")))
@@ -112,6 +116,7 @@ func ConditionsOf(p plan.Plan) driver.Conditions {
 		VolumeBytes:  p.Volume(),
 		WrongClocks:  len(p.Clocks) > 0 || slices.ContainsFunc(p.Strikes, changesClock),
 		OldLevel:     slices.ContainsFunc(p.Strikes, func(s plan.Strike) bool { return s.Kind == plan.RollBack }),
+		Planned:      p.Planned,
 		SlowStart:    p.Disk.Open > 0,
 		Static:       !p.Elastic.Enabled(),
 		LargeBytes:   2 * cmp.Or(p.Limits.Message, productionPieceBytes),

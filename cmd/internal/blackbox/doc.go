@@ -27,6 +27,7 @@
 //   - replicas: sessions at replica ports
 //   - slots: cluster connections and redirects
 //   - streams: streams and consumer groups
+//   - switches: commands that libraries abandon and repeat when the Sentinel master changes
 //   - times: TIME in scripts
 //   - twins: every data command, compared with the same command in one partition
 //   - users: restricted users whose rules change

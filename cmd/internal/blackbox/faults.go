@@ -54,6 +54,7 @@ func hasOneWayFault(p plan.Plan) bool {
 
 func effectsOf(s plan.Strike, address func(node int) string) []driver.Fault {
 	f := driver.Fault{Period: driver.Period{From: s.At, To: s.At + s.For}}
+	f.Unreachable = s.Kind == plan.Pause || (s.Kind == plan.Isolate && s.Clients)
 	onNode := func(effect driver.Effect, silent bool) []driver.Fault {
 		f.Effect, f.Node, f.Silent = effect, address(s.Struck), silent
 		return []driver.Fault{f}
@@ -97,7 +98,7 @@ func effectsOfAbsence(a plan.Absence, servers int, address func(node int) string
 	case a.Kind == plan.Down:
 		f.Effect = driver.Down
 	case a.Kind == plan.Silent || a.Kind == plan.Paused:
-		f.Silent = true
+		f.Silent, f.Unreachable = true, true
 	case a.Kind == plan.Distant || a.Kind == plan.SlowSyncs || a.Kind == plan.FrozenDisk:
 		f.Effect = driver.Impaired
 	}

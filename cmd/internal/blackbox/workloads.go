@@ -1,6 +1,8 @@
 package blackbox
 
 import (
+	"slices"
+
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/appends"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/applications"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/backups"
@@ -18,6 +20,7 @@ import (
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/replicas"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/slots"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/streams"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/switches"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/times"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/twins"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/users"
@@ -71,6 +74,10 @@ var workloads = []workloadKind{
 	{name: "backups", run: backups.Run, wanted: func(p plan.Plan) bool { return p.Work.Backups > 0 }},
 	{name: "streams", run: streams.Run, allowsKeyOrder: true, wanted: func(p plan.Plan) bool { return p.Work.Streams > 0 }},
 	{name: "expiry", run: expiry.Run, allowsKeyOrder: true, wanted: func(p plan.Plan) bool { return p.Work.Expiring+p.Work.Extended > 0 }},
+	{
+		name: switches.Name, run: switches.Run, allowsKeyOrder: true, wanted: strikesMaster,
+		possible: maySwitch, needs: "a directory group, no memory or volume limit, and " + newestLevel,
+	},
 	{name: "slots", run: slots.Run, allowsKeyOrder: true},
 	{
 		name: ApplicationsWorkload, run: applications.Run, allowsKeyOrder: true,
@@ -80,6 +87,12 @@ var workloads = []workloadKind{
 }
 
 func planLimitsSpace(p plan.Plan) bool { return ConditionsOf(p).LimitsSpace() }
+
+func strikesMaster(p plan.Plan) bool {
+	return slices.ContainsFunc(p.Strikes, func(s plan.Strike) bool { return s.Target.Master })
+}
+
+func maySwitch(c driver.Conditions) bool { return c.AtNewestLevel() && !c.Static && !c.LimitsSpace() }
 
 // mayHaveUsers is true for few plans, so the users workload runs in all of them.
 func mayHaveUsers(c driver.Conditions) bool { return c.AtNewestLevel() && !c.Static }

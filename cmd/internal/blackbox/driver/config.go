@@ -76,6 +76,8 @@ type Conditions struct {
 	KeyOrder bool
 	// Calm is set if the run has no faults and no stalls. Only a simulation can guarantee that.
 	Calm bool
+	// Planned is set if the only faults are an operator's planned work, such as graceful restarts.
+	Planned bool
 	// SlowStart is set if the cluster may take seconds to serve its first commands, even if it is calm.
 	SlowStart bool
 	// ShortTimeout is set if nodes give up on a command so soon that a lost packet can cause an error.

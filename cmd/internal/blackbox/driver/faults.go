@@ -35,6 +35,8 @@ type Fault struct {
 	Silent bool
 	// FlapTime, unless zero, means that the node is cut off again and again, each time for this long.
 	FlapTime time.Duration
+	// Unreachable is set if the node's process certainly receives nothing from clients.
+	Unreachable bool
 }
 
 // Faults lists the faults that were injected into a cluster during a run.

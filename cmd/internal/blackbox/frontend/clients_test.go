@@ -92,6 +92,10 @@ func runClients(t *testing.T, c *simtest.Cluster, p plan.Plan) {
 	// Unlike TCP, the simulated network does not retransmit a lost message, and the sender may wait a second before it
 	// retries. Pipelines, and replies that wait for a feed, can add up several such waits.
 	config.Conditions.Busy = p.Network.Loss > 0
+	// With the smallest thresholds, the load during planned work fills the log memory, and writes then wait for a second.
+	if p.Planned && c.LargeBytes() < 8<<10 {
+		config.Conditions.Busy = true
+	}
 	settings := tuner{}.Settings(p)
 	config.Conditions.KeyOrder, config.Conditions.PartBytes = settings.KeyOrder, settings.LongValueBytes
 	config.Conditions.LargeBytes, config.Conditions.ShortTimeout = c.LargeBytes(), settings.Timeout > 0
@@ -149,7 +153,7 @@ func (tuner) Settings(p plan.Plan) (s simtest.Settings) {
 	r := p.Seed.Stream("settings of " + p.Scenario)
 	s.KeyOrder = r.IntN(12) == 0 && *workloadsFlag == ""
 	isFast := len(p.SlowLinks)+len(p.Machines)+p.Limits.Bandwidth == 0 && p.Network.Latency+p.Disk.Sync < 10*time.Millisecond
-	if r.IntN(2) == 0 && isFast && !p.Lasting.Enabled() { // a distant node needs the default timeout
+	if r.IntN(2) == 0 && isFast && !p.Lasting.Enabled() && !p.Planned { // a distant node needs the default timeout
 		s.Timeout = r.Between(300*time.Millisecond, time.Second)
 	}
 	// Only plans without faults guarantee that all nodes have heard of a command before its reply.

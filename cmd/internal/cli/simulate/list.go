@@ -28,7 +28,7 @@ var scenarioGroups = []struct {
 	}},
 	{"Elections and leadership", []string{
 		"deposed-leaders", "returning-leaders", "fallen-leaders", "hand-overs", "dead-successors", "waking-groups",
-		"idle-groups", "placed-leaders",
+		"idle-groups", "placed-leaders", "frozen-masters", "moving-fences", "planned-switches",
 	}},
 	{"Availability under lasting faults", []string{
 		"ordinary-failovers", "lasting-faults", "healthy-cores", "idle-cores", "loaded-cores", "ailing-nodes",
