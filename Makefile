@@ -72,7 +72,7 @@ check: fmt build ## the rest of CI: linters, the longest tests, the race detecto
 foreground:
 	@MAKEFLAGS= $(MAKE) --no-print-directory -o build long frontend commands race CONCURRENT='$(SERVING)' RACE_SKIP='$(SEQUENTIAL)' \
 		SEEDS=1 FLAGS='-repeat 0.5' \
-		SCENARIOS='leader-crash calm-features fallen-coordinators full-memory lost-nodes full-disks lasting-faults'
+		SCENARIOS='leader-crash calm-features fallen-coordinators full-memory lost-nodes full-disks lasting-faults frozen-masters'
 
 background:
 	@output=$$(MAKEFLAGS= nice -n 15 $(MAKE) --no-print-directory -o build fastmutants schemas vet static interop 2>&1); \

@@ -1864,6 +1864,31 @@
   frontend: true
 
 # Availability of applications
+- id: SW01
+  bug: a store runs the commands of a former master
+  scenarios: [frozen-masters, moving-fences]
+  checks: [former-masters-fenced]
+  frontend: true
+- id: SW02
+  bug: a new master answers a read before the partition has logged its epoch
+  scenarios: [frozen-masters, moving-fences]
+  checks: [former-masters-fenced]
+  frontend: true
+- id: SW03
+  bug: a planned switch is announced while the master's clients have commands in flight
+  scenarios: [planned-switches]
+  checks: [planned-work-harmless]
+  frontend: true
+- id: SW04
+  bug: after a pause, a node runs the commands of clients that have left
+  scenarios: [frozen-masters]
+  checks: [closed-clients-ignored]
+  frontend: true
+- id: SW05
+  bug: a drained master waits for more than a second before the switch
+  scenarios: [planned-switches]
+  checks: [planned-pauses-short]
+  frontend: true
 - id: AP01
   bug: a node that cannot serve keeps its standalone connections
   scenarios: [lasting-faults]
