@@ -142,7 +142,7 @@ func (r *round) canLead(g group, n *node) bool {
 		leaderReaches, _ := r.nodes[g.leader].reaches(id) // even if the controller cannot reach it
 		return id != n.ID && !reaches && (leaderReaches || slices.Contains(g.healthy, id))
 	}
-	return n.uptime >= r.config.Stable && r.now >= n.noLeadersUntil && !n.status.Leaving &&
+	return n.uptime >= r.config.Stable && r.now >= n.noLeadersUntil &&
 		slices.Contains(g.healthy, n.ID) && !slices.ContainsFunc(r.m.Holders(g.p), cutOff)
 }
 

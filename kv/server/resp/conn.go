@@ -57,6 +57,7 @@ type conn struct {
 
 	probedSentinel atomic.Bool            // see noteSentinelProbe
 	tenure         atomic.Pointer[tenure] // nil unless it is a connection to the Sentinel master
+	switched       chan struct{}          // see [conn.awaitSwitch]
 
 	hub           hubConn // nil until the first subscription or tracked key
 	subscriptions subscriptions
@@ -116,7 +117,7 @@ func (c *conn) remoteAddr() string {
 func (c *conn) serve() {
 	c.replies.running.Add(1)
 	go c.replies.run()
-	c.closing = c.startLogin() != nil
+	c.closing = !c.awaitSwitch() || c.startLogin() != nil
 	if c.server.memory.crowded.Load() {
 		c.shrink()
 	}

@@ -365,6 +365,7 @@ func (c *conn) awaitEach(calls []*router.Call, ended func(*router.Call)) bool {
 		}
 	}
 	if slices.ContainsFunc(calls, (*router.Call).WasFenced) {
+		c.awaitEndOfTenure()
 		c.abort()
 		return false
 	}

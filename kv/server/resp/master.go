@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"context"
 	"sync/atomic"
 	"time"
 
@@ -25,6 +26,8 @@ type mastership struct {
 	changed chan struct{}
 	// admitting is the tenure that new connections join, or nil. It changes under the server's lock.
 	admitting atomic.Pointer[tenure]
+	// switched, unless nil, is closed when the connections that arrive during a handover may start. The server's lock guards it.
+	switched chan struct{}
 
 	// turn is a lock for the remaining fields. It is held while clients drain, which a mutex must not be in a simulation.
 	turn      chan struct{}
@@ -117,6 +120,15 @@ func (s *Server) beginAdmitting() {
 	s.reportMasterEpoch(t.epoch)
 }
 
+// admit takes a new standalone connection. The caller holds the server's lock.
+func (m *mastership) admit(c *conn) {
+	if t := m.admitting.Load(); t != nil {
+		c.tenure.Store(t)
+	} else {
+		c.switched = m.switched
+	}
+}
+
 // joinTenure makes c a connection to the master, if this node admits those. It reports whether c is one.
 func (c *conn) joinTenure() bool {
 	c.server.mu.Lock()
@@ -143,12 +155,23 @@ func (s *Server) endTenure() {
 	writers, subscribers := s.stopAdmitting()
 	s.mastership.current = nil
 	life := s.sentinel.life
-	s.running.Go(func() { drainClients(life, writers) })
-	s.running.Go(func() {
+	s.spawn(func() { drainClients(life, writers) })
+	s.spawn(func() {
 		if sleep(life, leaveTime) {
 			drainClients(life, subscribers)
 		}
 	})
+}
+
+// awaitEndOfTenure precedes the end of a fenced connection. The node may be about to receive the new map, and until then it would
+// give the old token to the client's next connection too.
+func (c *conn) awaitEndOfTenure() {
+	s := c.server
+	ctx, cancel := context.WithTimeout(s.sentinel.life, leaveTime)
+	defer cancel()
+	for s.mastership.admitting.Load() == c.tenure.Load() && ctx.Err() == nil {
+		sleep(ctx, quietTime/2)
+	}
 }
 
 // splitSubscribers separates the connections that can only listen, or that wait for +switch-master.

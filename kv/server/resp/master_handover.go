@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/actors/socket"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -17,6 +18,8 @@ const (
 	arrivalTime = 30 * time.Millisecond
 	// readTime is how long clients have to read their last replies before the switch.
 	readTime = 100 * time.Millisecond
+	// announceTime is how long after the switch a library may still be unaware of it.
+	announceTime = 3 * watchInterval
 	// stepTimeout limits each question to other nodes during a handover.
 	stepTimeout = time.Second
 )
@@ -27,6 +30,8 @@ func (s *Server) handOver(m ring.Map) {
 	serves := s.canTakeOver(life, m.SentinelMaster)
 	if serves {
 		s.holdSentinels(life)
+		release := s.holdArrivals()
+		defer release()
 		writers, _ := s.stopAdmitting()
 		drainBeforeSwitch(life, writers)
 	} else {
@@ -51,6 +56,34 @@ func (s *Server) canTakeOver(ctx context.Context, id ring.NodeID) bool {
 func (s *Server) holdSentinels(ctx context.Context) {
 	s.reportMasterEpoch(0)
 	sleep(ctx, arrivalTime)
+}
+
+// holdArrivals makes new connections without a token wait until announceTime after release is called. A library that remembers the
+// master's address returns at once when it is drained, and closes that connection when it hears of the switch.
+func (s *Server) holdArrivals() (release func()) {
+	switched := make(chan struct{})
+	s.mu.Lock()
+	s.mastership.switched = switched
+	s.mu.Unlock()
+	return func() { time.AfterFunc(announceTime, func() { close(switched) }) }
+}
+
+// awaitSwitch delays a connection that has arrived during a handover. It reports false if the client has left meanwhile.
+func (c *conn) awaitSwitch() bool {
+	if c.switched == nil {
+		return true
+	}
+	select {
+	case <-c.switched: // the handover was over before
+		return true
+	default:
+	}
+	select {
+	case <-c.switched:
+		return !socket.PeerClosed(c.socket)
+	case <-c.queue.abandoned:
+		return false
+	}
 }
 
 // drainBeforeSwitch returns when a library or a load balancer can close the connections without losing a reply.

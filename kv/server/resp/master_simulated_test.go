@@ -99,6 +99,19 @@ func TestSimulatedPlannedSwitchAnswersWholePipelinesFirst(t *testing.T) {
 	}
 }
 
+func TestSimulatedClientsThatReturnDuringAHandoverWaitForTheSwitch(t *testing.T) {
+	runThreeNodes(t, func(t *testing.T, c *simtest.Cluster, master, second, _ int) {
+		listener := dialSentinel(t, c, second).send("SUBSCRIBE +switch-master").expect(time.Second, "subscribe")
+		drained := dialStandalone(t, c, master)
+		c.Strike(plan.Strike{Kind: plan.Lead, Target: plan.On(second)})
+		drained.expect(2*time.Second, closed)
+		library, direct := dialStandalone(t, c, master).send("INCR k"), dialStandalone(t, c, master).send("INCR k")
+		listener.expect(time.Second, "+switch-master")
+		library.Close()
+		direct.expect(time.Second, `:"1"`).expect(5*time.Second, waiting).send("GET k").expect(time.Second, `"1"`)
+	})
+}
+
 func TestSimulatedMasterStaysIfItsSuccessorDoesNotServe(t *testing.T) {
 	runThreeNodes(t, func(t *testing.T, c *simtest.Cluster, master, second, third int) {
 		client := dialStandalone(t, c, master)

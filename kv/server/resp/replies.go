@@ -178,6 +178,7 @@ func (w *replyWriter) encodeReplies() (out output, more bool) {
 			continue
 		}
 		if slices.ContainsFunc(r.calls, (*router.Call).WasFenced) { // libraries look for the new master only if the connection ends
+			r.conn.awaitEndOfTenure()
 			w.closeAfter, more = true, false
 			break
 		}

@@ -33,5 +33,5 @@ func (c *conn) noteSentinelProbe(spec *command) {
 // That makes a library ask for the master even if it was listening to a Sentinel on the failed host.
 func (s *Server) disconnectProbingClients() {
 	clients := s.findClients(func(c *conn) bool { return c.probedSentinel.Load() })
-	s.running.Go(func() { drainClients(s.sentinel.life, clients) })
+	s.spawn(func() { drainClients(s.sentinel.life, clients) })
 }

@@ -291,6 +291,15 @@ const (
 	sentinelPort
 )
 
+// spawn runs f in a goroutine for which Close waits, unless the server is closed.
+func (s *Server) spawn(f func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.closed {
+		s.running.Go(f)
+	}
+}
+
 func (s *Server) isClosed() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -326,7 +335,7 @@ func (s *Server) accept(socket net.Conn, port portKind) {
 			s.sentinelCounters.accepted.Add(1)
 		}
 		if port == standalonePort {
-			c.tenure.Store(s.mastership.admitting.Load())
+			s.mastership.admit(c)
 		}
 		go c.serve()
 		s.mu.Unlock()

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/understudy-kv/understudy/kv/router"
 )
 
 // A slowListener makes connections wait in the backlog.
@@ -41,17 +43,22 @@ func startMaster(t *testing.T) (*Server, *fake, func() net.Conn) {
 	}
 }
 
+// replaceMaster gives the server a map in which another node is the master.
+func replaceMaster(s *Server, f *fake) {
+	f.mu.Lock()
+	f.nodes.Epoch++
+	f.nodes.SentinelMaster, f.nodes.MasterEpoch = 2, f.nodes.Epoch
+	f.mu.Unlock()
+	s.mastership.wake()
+}
+
 func TestBacklogEndsWithTheTenure(t *testing.T) {
 	s, f, connect := startMaster(t)
 	var waiting []net.Conn
 	for range 20 {
 		waiting = append(waiting, connect())
 	}
-	f.mu.Lock()
-	f.nodes.Epoch++
-	f.nodes.SentinelMaster, f.nodes.MasterEpoch = 2, f.nodes.Epoch
-	f.mu.Unlock()
-	s.mastership.wake()
+	replaceMaster(s, f)
 	for i, c := range waiting {
 		if _, err := io.ReadAll(c); err != nil {
 			t.Fatalf("connection %d of the backlog was admitted without a token: %v", i, err)
@@ -72,5 +79,25 @@ func TestClientThatNeverReadsDoesNotHoldUpTheDrain(t *testing.T) {
 	defer cancel()
 	if err := s.Shutdown(ctx); err != context.DeadlineExceeded {
 		t.Errorf("Shutdown returned %v, although replies are unsent", err)
+	}
+}
+
+func TestFencedClientReconnectsOnlyOnce(t *testing.T) {
+	s, f, connect := startMaster(t)
+	f.mu.Lock()
+	f.verdict = func(c *router.Call) error {
+		if c.MasterEpoch == 0 {
+			return nil
+		}
+		time.AfterFunc(100*time.Millisecond, func() { replaceMaster(s, f) })
+		return &router.Error{Code: router.Unavailable, Err: router.ErrFenced}
+	}
+	f.mu.Unlock()
+	for _, want := range []string{"", "+OK\r\n+OK\r\n"} {
+		c := connect()
+		io.WriteString(c, "SET k v\r\nQUIT\r\n")
+		if got, err := io.ReadAll(c); string(got) != want {
+			t.Errorf("the replies are %q (%v), want %q", got, err, want)
+		}
 	}
 }
