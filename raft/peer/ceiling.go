@@ -4,7 +4,6 @@ import (
 	"cmp"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/raft/message"
 )
 
 // While disk space is short, a leader gives each entry a ceiling for the size of the state: see [Capped]. The ceiling
@@ -64,7 +63,7 @@ func (p *Peer) requestExcess(ctx actors.Context, c client, result []byte) bool {
 	if c.funds.final { // a final ceiling refuses every command except a piece of an upload
 		purpose = Upload
 	}
-	p.parkCommand(ctx, message.Request{}, c, wanted, purpose)
+	p.parkCommand(ctx, c.request(), c, wanted, purpose)
 	return true
 }
 

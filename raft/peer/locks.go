@@ -130,7 +130,7 @@ func (p *Peer) proposeAgain(ctx actors.Context) {
 	waiting := p.commands.locked
 	p.commands.locked, p.commands.lockedBytes = nil, 0
 	for _, c := range waiting {
-		p.receiveRequest(ctx, message.Request{Body: c.command}, c)
+		p.receiveRequest(ctx, c.request(), c)
 	}
 }
 

@@ -15,7 +15,8 @@ type client struct {
 	message.ReturnAddress
 	turn *waitlist.Turn // the waiter's turn that ends with the response, or nil
 
-	command []byte // as it was received, to propose it again
+	command []byte     // as it was received, to propose it again
+	seen    raft.Stamp // see [message.Request.Seen]
 	funds   funds
 	upload  uint64 // the session of its upload, if it is a piece
 	memory  memoryStage
@@ -44,6 +45,9 @@ func clientAt(ref actors.Ref, id uint64) client {
 	return client{ReturnAddress: message.ReturnAddress{Ref: ref, ID: id}}
 }
 
+// request returns the request with which a command that has waited is proposed again.
+func (c *client) request() message.Request { return message.Request{Body: c.command, Seen: c.seen} }
+
 // receiveRequest checks a command or a read, and passes it to its first stage.
 func (p *Peer) receiveRequest(ctx actors.Context, q message.Request, c client) {
 	premature := p.metered.Premature(q.Body)
@@ -67,7 +71,7 @@ func (p *Peer) receiveRequest(ctx actors.Context, q message.Request, c client) {
 	case q.Read:
 		p.receiveRead(&q, c)
 	default:
-		c.command = q.Body
+		c.command, c.seen = q.Body, q.Seen
 		p.receiveCommand(ctx, q, c, step, release)
 	}
 }

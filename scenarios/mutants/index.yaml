@@ -2173,6 +2173,10 @@
   bug: an automatic count stays after a removal or a higher replication factor
   scenarios: [automatic-counts]
   checks: [partition-changes-end]
+- id: RS01
+  bug: a throttled write loses the timestamp that its client has seen
+  scenarios: [rising-keys]
+  checks: [session-order]
 - id: PC21
   bug: an automatic count falls without a command of the operator
   scenarios: [automatic-counts]

@@ -96,6 +96,7 @@ func (id commandID) String() string { return fmt.Sprintf("#%d of session %d", id
 // A command holds the observations of all copies that were sent with one ID.
 type command struct {
 	sent      bool       // its client has sent it
+	seen      raft.Stamp // the stamp that its first copy carried
 	ops       []kv.Op    // set only if it was sent to the coordinator
 	hash      uint64     // the hash of its operations
 	index     raft.Index // the index at which it ran, or zero
@@ -143,6 +144,12 @@ func (c *Contract) ClientRestarted(client Client) {
 
 // CommandSent records that a client sent an encoded command to a group.
 func (c *Contract) CommandSent(client Client, g Group, body []byte) {
+	c.CommandSentAfter(client, g, body, 0)
+}
+
+// CommandSentAfter is like [Contract.CommandSent], for a request that carries the highest stamp that its sender has seen. The
+// command must run above that stamp, whether or not it belongs to an [Operation].
+func (c *Contract) CommandSentAfter(client Client, g Group, body []byte, seen raft.Stamp) {
 	sent, err := kv.DecodeCommand(body)
 	if err != nil || sent.Session.ID == 0 {
 		return
@@ -152,7 +159,7 @@ func (c *Contract) CommandSent(client Client, g Group, body []byte) {
 	if cmd.sent {
 		return // this is a retry, so it cannot belong to an operation that began since
 	}
-	cmd.sent = true
+	cmd.sent, cmd.seen = true, seen
 	if c.pieceSent(id, sent.Ops) {
 		return
 	}
@@ -287,6 +294,10 @@ func (c *Contract) mayRun(id commandID, cmd *command) {
 	}
 	if acked := c.sessions[id.session]; id.serial <= acked {
 		c.violate(SessionOrder, id.group, "command %v ran at index %d after its client had acknowledged all commands up to %d", id, cmd.index, acked)
+	}
+	if cmd.stamp <= cmd.seen {
+		c.violate(SessionOrder, id.group, "command %v ran at index %d with timestamp %d, but its sender had already seen timestamp %d",
+			id, cmd.index, cmd.stamp, cmd.seen)
 	}
 	if cmd.failed && hadEffect(cmd.results()) {
 		c.violate(DefiniteFailure, id.group, "command %v ran at index %d after its client had received a definite failure", id, cmd.index)

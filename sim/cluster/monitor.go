@@ -305,7 +305,7 @@ func (o *monitor) asked(e *sim.Event, q message.Request) {
 		if e.Node.IsClient() {
 			sender = clientOf(e.Node)
 		}
-		o.contract.CommandSent(sender, g, q.Body)
+		o.contract.CommandSentAfter(sender, g, q.Body, q.Seen)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
@@ -23,6 +24,10 @@ const (
 	// longestChase is how long a change of the partition count may keep moving keys after healing. It needs a few
 	// seconds to speed up.
 	longestChase = 15 * time.Second
+	// Before some batches, the client has seen a timestamp that is ahead of the partitions, as if it came from a leader with a
+	// fast clock. A write must be stamped above it even after it has been throttled.
+	stampJumpChance = 0.25
+	stampJump       = 300 * time.Millisecond
 )
 
 // startRisingWriter writes new keys with a TTL, in one or several series of ascending names. A change of the partition
@@ -41,7 +46,7 @@ func (r *run) startRisingWriter() {
 	if chance.Chance(0.5) {
 		value = bytes.Repeat(value, throttledValueBytes)
 	}
-	written := 0
+	written, seen := 0, raft.Stamp(0)
 	// Each slot is busy until its batch is answered, or until a crash of its client must have lost the batch.
 	var busyUntil [risingWindow]time.Duration
 	write := func(slot int) {
@@ -60,7 +65,12 @@ func (r *run) startRisingWriter() {
 		}
 		r.pushes.expiring++
 		busyUntil[slot] = r.world.Now() + 2*usualTimeout
-		r.submitAnywhere(chance, calls...)
+		client := r.clients[chance.IntN(len(r.clients))]
+		if chance.Chance(stampJumpChance) {
+			seen = max(seen, raft.StampOf(r.world.Clock(r.servers[0]).Wall())) + raft.Stamp(stampJump)
+			r.world.Send(client, router.Observed{Stamp: uint64(seen)})
+		}
+		r.world.Send(client, router.Submit{Calls: calls})
 	}
 	var chased time.Duration // the time after healing during which ranges were still moving
 	var layout uint64
