@@ -79,6 +79,9 @@ func (r *DirectRead) Try(ask func(question actors.Message) bool) bool {
 	}
 	g := r.Confirmation.grantFor(r.Partition)
 	r.request = message.DirectRead{Query: &r.ShortRead, Reached: reached, Confirmed: g.confirmed}
+	for i := range r.Ops {
+		r.request.Timed = r.request.Timed || r.Ops[i].Kind == kv.Do // any Redis command may use the time, as XPENDING does
+	}
 	if !ask(&r.request) {
 		return false
 	}

@@ -7,6 +7,8 @@ import "github.com/understudy-kv/understudy/raft"
 type DirectRead struct {
 	// Query is the state machine's input, and also receives its result.
 	Query any
+	// Timed says that the result may depend on the wall clock even if nothing expires.
+	Timed bool
 	// Reached has the same meaning as [Request.Reached].
 	Reached raft.Stamp
 	// Confirmed, unless zero, is the Stamp of this replica's response to a linearizable query that was sent after the
