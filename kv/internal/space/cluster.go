@@ -174,6 +174,8 @@ func (p *Planner) exceedsFollower(q *request, earlier int, reclaimingToo bool) b
 		case m.Reclaiming && q.For == peer.NewGrowth:
 			// This credit already includes half of the slack. Without credit, the journal has taken more than that half.
 			return m.Credit <= noCredit || 3*bytes > m.Credit+slack/2
+		case !m.isFull() && q.For == peer.NewGrowth && 3*bytes > m.Credit+slack:
+			return true // the follower counts new data up to three times, and would starve
 		case !m.isFull():
 			// Half of the slack may be in the credit already. A write may exceed the other half only by half of the base.
 			return 2*bytes > m.Credit+(slack+min(slack, maxBase))/2
