@@ -75,6 +75,16 @@ func (r *Replica) Status() (s Status) {
 	return s
 }
 
+// Matched returns the last index that a leader knows to be durable on a follower. It is zero for any other replica.
+func (r *Replica) Matched(follower ID) Index {
+	if l, leading := r.role.(*leader); leading {
+		if p := l.progress(follower); p != nil {
+			return p.match
+		}
+	}
+	return 0
+}
+
 // FillStatus is [Replica.Status] without a copy, for callers that need it in every turn.
 func (r *Replica) FillStatus(s *Status) {
 	s.ID, s.Role, s.Vote, s.Leader = r.config.ID, r.role.kind(), r.vote, r.role.leader(r.config.ID)

@@ -24,6 +24,16 @@ func capacityOf(id actors.NodeID, b Heartbeat) capacity {
 	return capacity{Node: id, MemoryFull: b.Full && b.Disk == wire.DiskOK, Quota: b.Quota, Disk: disk}
 }
 
+// announceCapacity passes this node's capacity to the heartbeats. While its disk is frozen, the node neither stores nor
+// deletes data, so it sets no limits. A disk that is blocked for lack of space is still reported.
+func (n *Node) announceCapacity(ctx actors.Context) {
+	c := n.capacity
+	if n.stuck && c.Disk.State != wire.DiskBlocked {
+		c = capacity{Node: c.Node}
+	}
+	ctx.Send(n.local(heartbeatsName), c)
+}
+
 // setCapacity records this node's capacity. The other members are informed immediately if the disk has changed its
 // state, has less credit, or has begun to reclaim space.
 func (h *heartbeats) setCapacity(ctx actors.Context, c capacity) {
@@ -37,10 +47,13 @@ func (h *heartbeats) setCapacity(ctx actors.Context, c capacity) {
 	}
 }
 
-// noteCapacity informs the node if a heartbeat shows that the capacity of a member has changed. A silent member counts
-// as having plenty of space, because it must not block the others.
+// noteCapacity informs the node if a heartbeat shows that the capacity of a member has changed. A member that is silent,
+// or does not hear this node, counts as having plenty of space, because it must not block the others.
 func (h *heartbeats) noteCapacity(ctx actors.Context, m *member, b Heartbeat) {
 	c := capacityOf(m.id, b)
+	if b.Deaf {
+		c = capacity{Node: m.id}
+	}
 	if c.MemoryFull != m.capacity.MemoryFull || c.Quota != m.capacity.Quota || c.Disk != m.capacity.Disk {
 		m.capacity = c
 		ctx.Send(h.owner, c)

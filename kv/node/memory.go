@@ -46,7 +46,7 @@ func (n *Node) checkMemory(ctx actors.Context) {
 		ctx.Log().Warn("keys and values have reached --max-memory: this node's partitions reject writes that need more memory", "MiB", used>>20)
 	}
 	n.capacity.MemoryFull = full
-	ctx.Send(n.local(heartbeatsName), n.capacity)
+	n.announceCapacity(ctx)
 	n.setFull(ctx, n.capacity)
 }
 

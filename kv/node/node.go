@@ -120,6 +120,7 @@ func (n *Node) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		n.startPeers(ctx, m)
 	case journal.DiskStall:
 		n.stuck = m.Stalled
+		n.announceCapacity(ctx)
 	case journal.SyncTimes:
 		n.syncs.add(ctx.Now(), m)
 	case journal.Compact:

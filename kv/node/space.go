@@ -66,7 +66,7 @@ func (n *Node) carryOut(ctx actors.Context, plan *space.Plan) {
 	s := &n.space
 	if plan.Capacity != n.capacity.Disk {
 		n.capacity.Disk = plan.Capacity
-		ctx.Send(n.local(heartbeatsName), n.capacity)
+		n.announceCapacity(ctx)
 	}
 	n.logDiskState(ctx, plan.Status)
 	if meter, metered := ctx.Disk().(actors.SpaceMeter); metered && plan.Reserve != s.reserve {

@@ -20,7 +20,7 @@ type SpaceRequest struct {
 	Group raft.GroupID
 	Bytes int
 	For   Purpose
-	// Members is the configuration of the group if the request is for a command, which all members have to store.
+	// Members are the replicas that have to store the command, if the request is for a command.
 	Members *raft.Configuration
 }
 
@@ -275,7 +275,7 @@ func (p *Peer) disks() (g groupDisks) {
 			if slices.Contains(c.Voters, id) {
 				blocked++
 			}
-		case slices.Contains(c.Members(), id):
+		case slices.Contains(c.Members(), id) && !p.ignoresDiskOf(id):
 			if !g.full || d.Headroom < g.headroom {
 				g.headroom = d.Headroom
 			}
@@ -355,7 +355,7 @@ func (p *Peer) dropsCopy(ctx actors.Context, c *client) bool {
 
 // parkCommand makes a command wait until the node has answered a request for the given number of bytes.
 func (p *Peer) parkCommand(ctx actors.Context, q message.Request, c client, bytes int, purpose Purpose) {
-	request := SpaceRequest{Bytes: bytes, For: purpose, Members: new(p.status.Configuration)}
+	request := SpaceRequest{Bytes: bytes, For: purpose, Members: p.storingMembers()}
 	q.Body = c.command
 	if !p.park(ctx, parked{space: request, command: q, client: c}) {
 		p.respond(ctx, c, overloaded)

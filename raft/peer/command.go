@@ -75,12 +75,8 @@ func (p *Peer) propose(c *client, proposal raft.Proposal) {
 	p.input.Proposals = append(p.input.Proposals, proposal)
 }
 
-// memoryFull reports whether the node of any member has reached its memory limit.
-func (p *Peer) memoryFull() bool {
-	return slices.ContainsFunc(p.config.Full, func(id actors.NodeID) bool {
-		return slices.Contains(p.status.Configuration.Members(), raft.ID(id))
-	})
-}
+// memoryFull reports whether the node of any member has reached its memory limit. Stalled members do not count.
+func (p *Peer) memoryFull() bool { return slices.ContainsFunc(p.config.Full, p.heedsMemoryOf) }
 
 // trackAccepted records which proposals are in the log now, and answers the others. An entry is never accepted and
 // committed in the same step, because it is not durable here until a later [raft.Input.Saved]. Each command is

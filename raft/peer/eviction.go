@@ -178,7 +178,7 @@ func (p *Peer) proposeVictims(ctx actors.Context, bytes int) (deadline time.Dura
 	}
 	allowed := bytes
 	for _, id := range p.status.Configuration.Members() {
-		if a := e.quotas[actors.NodeID(id)]; a.Rules == e.rules {
+		if a := e.quotas[actors.NodeID(id)]; a.Rules == e.rules && !p.isStalled(id) {
 			allowed = min(allowed, a.Bytes)
 		}
 	}
@@ -208,7 +208,7 @@ func (p *Peer) expectsMemory(now time.Duration) bool {
 		return false
 	}
 	for _, id := range p.config.Full {
-		if a := e.quotas[id]; a.Rules == e.rules && !a.Suffices && p.status.Configuration.Has(raft.ID(id)) {
+		if a := e.quotas[id]; a.Rules == e.rules && !a.Suffices && p.heedsMemoryOf(id) {
 			return false
 		}
 	}

@@ -58,6 +58,7 @@ type Peer struct {
 	sessions sessionReads
 	feed     feedState
 	readers  logReaders
+	lags     followerLags
 	space    spaceState
 	work     workState
 	memory   memoryState
@@ -324,7 +325,9 @@ func (p *Peer) step(ctx actors.Context) *raft.Output {
 	if p.leadingTerm() != leading {
 		p.closeWaitlist(ctx)
 		p.leadingSince, p.slowCommands.entries = p.input.Now, nil
+		p.lags = followerLags{}
 	}
+	p.checkLags()
 	resetInput(&p.input)
 	return out
 }

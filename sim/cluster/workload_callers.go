@@ -48,6 +48,9 @@ func (r *run) startCallers() {
 			write, read := kv.Op{Kind: kv.Delete, Key: r.keyIn(p)}, kv.Op{Kind: kv.Get, Key: r.keyIn(p)}
 			r.newCaller(client, fmt.Sprint("writing to partition ", p)).cycle(nil, write)
 			r.newCaller(client, fmt.Sprint("reading partition ", p)).cycle(nil, read)
+			if hasFeatures && mayRefuseData {
+				r.newCaller(client, fmt.Sprint("adding data to partition ", p)).cycle(nil, kv.Op{Kind: kv.Put, Key: r.keyIn(p), Value: []byte("x")})
+			}
 			if w.Sessions > 0 {
 				r.newCaller(client, fmt.Sprint("using a session in partition ", p)).cycle(router.NewSession(router.SessionConfig{}), read, write)
 			}
@@ -96,13 +99,21 @@ func (c *caller) insist(client actors.Ref, session *router.Session, ops []kv.Op,
 		return
 	}
 	done := func(call *router.Call) {
-		if call.Err == nil && call.Results[0].Code != kv.DiskFull {
+		if call.Err == nil && c.isService(call) {
 			answered()
 		} else {
 			c.world.After(probeAgain, func() { c.insist(client, session, ops, answered) })
 		}
 	}
 	c.world.Send(client, router.Submit{Calls: []*router.Call{{Ops: ops, Session: session, Timeout: callerTimeout, Done: done}}})
+}
+
+// isService reports whether an answer counts as service. Only new data may be refused, and only for lack of room.
+func (c *caller) isService(call *router.Call) bool {
+	if call.Ops[0].Kind == kv.Put {
+		return !c.refusedDespiteRoom(call)
+	}
+	return call.Results[0].Code != kv.DiskFull
 }
 
 // use makes one call after the think time, and measures the wait for its answer.

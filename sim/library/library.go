@@ -30,6 +30,7 @@ var order = []string{
 	"all-types", "typed-pipelines", "large-commands", "full-memory", "tight-memory", "expiring-keys", "expiry-and-clocks", "blocking-pops",
 	"expiring-fields", "lua-scripts", "streams", "databases", "subscribers", "key-events", "evicting-caches",
 	"sessions", "leaderless-reads", "contested-sessions", "transfers", "ordered-pipelines", "hot-queues", "uneven-memory",
+	"full-minorities", "full-minority-disks",
 	"small-thresholds", "small-logs", "working-memory",
 	"tiny-ceilings", "overloaded-clients", "drills", "everything", Combined,
 	"calm-features", "long-outages", "single-backups", "dropped-states", "resized-backups", "archives", "resized-archives",

@@ -44,7 +44,7 @@ var scenarioGroups = []struct {
 		"dropped-states",
 	}},
 	{"Limits on memory, disk space and load", []string{
-		"full-disks", "tiny-ceilings", "full-memory", "tight-memory", "uneven-memory",
+		"full-disks", "tiny-ceilings", "full-memory", "tight-memory", "uneven-memory", "full-minorities", "full-minority-disks",
 		"growing-full-memory", "growing-full-disks", "crowded-leaders",
 		"overloaded-clients", "small-thresholds", "small-logs", "working-memory",
 		"evicting-caches", "evicting-moves",

@@ -1,0 +1,82 @@
+package node_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/eviction"
+	"github.com/understudy-kv/understudy/kv/node"
+	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/raft/journal"
+	"github.com/understudy-kv/understudy/raft/message"
+	"github.com/understudy-kv/understudy/raft/peer"
+	"github.com/understudy-kv/understudy/ring"
+	"github.com/understudy-kv/understudy/sim"
+	"github.com/understudy-kv/understudy/sim/network"
+)
+
+// Node 3 is full of keys that cannot be evicted, so its quota is zero. It misses their deletion.
+func TestStalledFollowerEvictsNothing(t *testing.T) {
+	for name, stall := range map[string]func(*cluster, *network.Network){
+		"deaf": func(_ *cluster, n *network.Network) {
+			n.Add("deaf", network.Cut{From: []actors.NodeID{1, 2}, To: []actors.NodeID{3}})
+		},
+		"frozen disk": func(c *cluster, _ *network.Network) { c.disks[3].Stick() },
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := network.New(func(purpose string, keys ...uint64) network.Stream { return sim.Seed(1).Stream(purpose, keys...) })
+			c := newClusterOn(t, n, 3, []ring.NodeID{1, 2, 3})
+			c.boot(1, same)
+			c.boot(2, same)
+			c.boot(3, func(c *node.Config) { c.MaxMemory = 1000 })
+			c.world.Run(5 * time.Second)
+			leader, serial := actors.Ref{Node: 1, Name: message.PeerName(wire.Group(0))}, uint64(0)
+			c.ask(leader, message.Request{Body: kv.RaiseCommand(kv.Level)})
+			born := uint64(c.clusterMap(1).Stamp)
+			run := func(op kv.Op) {
+				serial++
+				c.ask(leader, message.Request{Body: kv.Command{Session: kv.Session{ID: 2, Born: born, Serial: serial}, Ops: []kv.Op{op}}.AppendTo(nil)})
+				c.world.Run(3 * time.Second)
+			}
+			run(kv.SetEvictionOp(eviction.Setting{Policy: eviction.AllKeysLRU, Prefixes: []string{"cache"}}, eviction.AllParts))
+			run(kv.Op{Kind: kv.Put, Key: []byte("fixed"), Value: make([]byte, 2000)})
+			stall(c, n)
+			run(kv.Op{Kind: kv.Clear})
+			const keys = 3
+			for i := range keys {
+				run(kv.Op{Kind: kv.Put, Key: fmt.Append(nil, "cache", i)})
+			}
+			if got := c.status(1).Replicas[0].Summary.Items; got != keys {
+				t.Errorf("the leader holds %d of %d keys", got, keys)
+			}
+		})
+	}
+}
+
+// A leader cannot see these faults in its log if it logs nothing, as when it refuses writes for an exhausted disk.
+func TestFullDiskOfFaultyNodeSetsNoLimit(t *testing.T) {
+	for name, fault := range map[string]func(*elastic){
+		"deaf": func(c *elastic) {
+			c.network.Add("deaf", network.Cut{From: []actors.NodeID{1, 2}, To: []actors.NodeID{3}})
+		},
+		"frozen disk": func(c *elastic) { c.world.Send(root(3), journal.DiskStall{Stalled: true}) },
+	} {
+		c, full := newElastic(t, 3), 0
+		c.world.Observe(sim.KindsOf(sim.Sent), func(e *sim.Event) {
+			if limits, is := e.Message.(peer.DiskLimits); is && e.Node == 1 {
+				full = len(limits.Full)
+			}
+		})
+		c.world.Send(root(3), node.DiskLost{})
+		c.world.Run(time.Second)
+		before := full
+		fault(c)
+		c.world.Run(2 * time.Second)
+		if before != 1 || full != 0 {
+			t.Errorf("%s: node 1 heeds %d full disks before the fault, and %d during it", name, before, full)
+		}
+	}
+}
