@@ -126,6 +126,17 @@ func (p *Peer) captureExcess() int {
 	return max(growth-limit/2-int(float64(limit/2)*progress), 0)
 }
 
+// nextPieceBytes returns the length of the running capture's next piece. Each piece waits for the disk, so a capture that has
+// held up writes uses the longest pieces that its memory allows.
+func (p *Peer) nextPieceBytes() int {
+	c := p.snapshots.capturing
+	c.urgent = c.urgent || p.captureExcess() > 0
+	if !c.urgent {
+		return p.config.PieceBytes
+	}
+	return max(p.config.PieceBytes, min(p.memory.limits.Capture/2, actors.MaxPieceBytes))
+}
+
 // captureFallsBehind reports whether the next entry has to wait for the running capture. A leader delays commands before
 // that happens, because its reads would wait too.
 func (p *Peer) captureFallsBehind() bool {

@@ -51,7 +51,8 @@ func TestDelayedCommandsEndWithoutProgress(t *testing.T) {
 // A preservingTape's captures keep as much alive as the test says.
 type preservingTape struct {
 	tape
-	preserved int
+	preserved  int
+	pieceLimit int // of the last piece
 }
 
 type preservingCapture struct {
@@ -61,6 +62,24 @@ type preservingCapture struct {
 
 func (m *preservingTape) Capture() peer.Capture    { return preservingCapture{m.tape.Capture(), m} }
 func (c preservingCapture) PreservedBytes(int) int { return c.machine.preserved }
+
+func (c preservingCapture) Next(limit int) ([]byte, bool) {
+	c.machine.pieceLimit = limit
+	return c.Capture.Next(limit)
+}
+
+func TestSnapshotHurriesWhileWritesWait(t *testing.T) {
+	const usual = 10
+	for preserved, want := range map[int]int{0: usual, ample.Capture: ample.Capture / 2} {
+		machine := &preservingTape{preserved: preserved}
+		s := startWith(t, raft.State{}, func(c *peer.Config) { c.Machine, c.Logs, c.PieceBytes = machine, ample, usual }, 1)
+		s.elect()
+		s.turn(journal.Compact{Group: group})
+		if machine.pieceLimit != want {
+			t.Errorf("with %d preserved bytes, a piece may have %d bytes, want %d", preserved, machine.pieceLimit, want)
+		}
+	}
+}
 
 func TestWritesWaitForSnapshot(t *testing.T) {
 	machine := &preservingTape{}

@@ -46,10 +46,11 @@ type truncationPoint struct {
 type capture struct {
 	snapshot raft.Snapshot
 	state    Capture
-	pieces   int // how many were passed to the snapshot manager
-	bytes    int // their total length
-	logBytes int // applied between the previous capture and this one
-	estimate int // Stored.SnapshotBytes of its state
+	pieces   int  // how many were passed to the snapshot manager
+	bytes    int  // their total length
+	logBytes int  // applied between the previous capture and this one
+	estimate int  // Stored.SnapshotBytes of its state
+	urgent   bool // writes have had to wait for it
 }
 
 // requestSnapshot asks for a snapshot before it is due. A snapshot that is being written suffices, unless much has been
@@ -144,7 +145,7 @@ func (p *Peer) reportLogSize(ctx actors.Context) {
 
 func (p *Peer) writePiece(ctx actors.Context) {
 	c := p.snapshots.capturing
-	piece, more := c.state.Next(p.config.PieceBytes)
+	piece, more := c.state.Next(p.nextPieceBytes())
 	ctx.Send(p.config.Snapshots, snapshot.Write{
 		Group: p.config.Group, Snapshot: c.snapshot, Number: c.pieces, Piece: piece, Last: !more,
 	})
