@@ -37,6 +37,21 @@ func (s *Store) TakeEvents() *Events {
 	return &taken
 }
 
+// HasMessages reports whether an encoded command has a PUBLISH or an SPUBLISH, and does not belong to a round.
+func (s *Store) HasMessages(command []byte) bool {
+	c := &s.inspected
+	defer c.release()
+	if c.decode(command) != nil || c.Validate() != nil || c.isOfRound() {
+		return false
+	}
+	for i := range c.Ops {
+		if c.Ops[i].Publishes() {
+			return true
+		}
+	}
+	return false
+}
+
 // LastPublished returns the stamp of the newest command that has published a message, or zero. A subscriber that has
 // seen this command misses nothing when its replica starts from a snapshot.
 func (s *Store) LastPublished() uint64 { return s.events.lastPublished }

@@ -22,6 +22,7 @@ var (
 	_ peer.CompleteMachine = (*machine)(nil)
 	_ peer.Evicting        = (*machine)(nil)
 	_ peer.Throttling      = (*machine)(nil)
+	_ peer.Messaging       = (*machine)(nil)
 	_ peer.Budgeted        = (*machine)(nil)
 	_ peer.Annotating      = (*machine)(nil)
 )
@@ -278,6 +279,9 @@ func (m *machine) Locked() bool {
 	_, locked := m.store.LockedBy()
 	return locked
 }
+
+// HasMessages implements [peer.Messaging].
+func (m *machine) HasMessages(command []byte) bool { return m.store.HasMessages(command) }
 
 // Admit implements [peer.Throttling].
 func (m *machine) Admit(command []byte, now time.Duration) bool { return m.store.Admit(command, now) }

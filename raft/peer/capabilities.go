@@ -9,9 +9,8 @@ import (
 )
 
 // A CompleteMachine implements every optional interface that affects requests, which is all of them except
-// [Publisher], [Throttling], [Budgeted] and [Evicting]. A peer never asks for this interface. It exists for
-// compile-time assertions, because a
-// machine or a wrapper that misses one method would silently lose a whole feature.
+// [Publisher], [Throttling], [Messaging], [Budgeted] and [Evicting]. A peer never asks for this interface. It exists for
+// compile-time assertions, because a machine or a wrapper that misses one method would silently lose a whole feature.
 type CompleteMachine interface {
 	StateMachine
 	Marker
@@ -42,6 +41,7 @@ type capabilities struct {
 	sliced    Sliced
 	capped    Capped
 	emitting  Emitting
+	messaging Messaging
 	locking   Locking
 	throttle  Throttling
 	budgeted  Budgeted
@@ -65,6 +65,7 @@ func capabilitiesOf(m StateMachine) capabilities {
 		sliced:    orDefault[Sliced](m),
 		capped:    orDefault[Capped](m),
 		emitting:  orDefault[Emitting](m),
+		messaging: orDefault[Messaging](m),
 		locking:   orDefault[Locking](m),
 		throttle:  orDefault[Throttling](m),
 		budgeted:  orDefault[Budgeted](m),
@@ -115,10 +116,11 @@ func (defaults) Deletes([]byte) bool                              { return true 
 func (defaults) Excess([]byte) int                                { return 0 }
 func (defaults) ReplyBytes() int                                  { return 0 }
 
-// Emitting: there are no events.
+// Emitting and Messaging: there are no events.
 
 func (defaults) TakeEvents() any         { return nil }
 func (defaults) LastMessage() raft.Stamp { return 0 }
+func (defaults) HasMessages([]byte) bool { return false }
 func (defaults) RecordChanges(bool)      {}
 
 // Locking: nothing is ever locked.

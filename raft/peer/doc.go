@@ -16,7 +16,7 @@
 //	Requests            request.go, command.go, read.go, direct.go, session.go, wait.go, locks.go, admin.go
 //	Replies             reply.go, download.go, link.go, notices.go
 //	The log             snapshot.go, load.go, readers.go
-//	Memory              memory.go, delay.go, work.go, eviction.go
+//	Memory              memory.go, delay.go, work.go, eviction.go, stalled.go
 //	Disk space          space.go, admission.go, ceiling.go
 //
 // # Reads
@@ -72,7 +72,8 @@
 //   - parked: the command is in admission.parked until the node has answered its [SpaceRequest].
 //   - proposed: the command is in the input of the next step.
 //   - logged: the command's entry is in the log, and is not completely applied.
-//   - locked: the entry met a lock and had no effect, or a [Throttling] machine has delayed the command. It waits for a release.
+//   - locked: the entry met a lock and had no effect, or a [Throttling] machine or a full feed has delayed the command. It waits
+//     for a release.
 //     A command that waits for working memory is in this stage too: see work.go.
 //
 // These functions of Peer move a command:

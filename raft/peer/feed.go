@@ -18,6 +18,12 @@ type Emitting interface {
 	RecordChanges(on bool)
 }
 
+// A Messaging [Emitting] state machine recognizes commands that publish, so that its leader can pace them.
+type Messaging interface {
+	// HasMessages reports whether a command is known to publish before it runs. It is false for a step.
+	HasMessages(command []byte) bool
+}
+
 // Emitted carries the events of one entry to the feed.
 type Emitted struct {
 	Group  raft.GroupID
@@ -45,6 +51,10 @@ type FeedDemand struct {
 	Followed bool
 	// Changes asks for change events. Each time it becomes true, the peer answers with [FeedSkips].
 	Changes bool
+	// Paced makes a long command that publishes wait while the long commands in progress add up to Room bytes or more. A burst
+	// would otherwise displace messages that are still on their way over a slow link.
+	Paced bool
+	Room  int
 }
 
 // Delivered answers an [Emitted] that has a Result. It carries the result to send to the client instead.
@@ -68,6 +78,37 @@ func (p *Peer) receiveDemand(d FeedDemand) {
 		p.feed.recording = false
 		p.emitting.RecordChanges(false)
 	}
+}
+
+// admitToFeed reports whether a command may be proposed as far as the feed is concerned.
+func (p *Peer) admitToFeed(c *client) bool {
+	c.awaitsFeed = p.longBytes(c) > 0 && !p.feedHasRoom() && (c.awaitsFeed || p.messaging.HasMessages(c.command))
+	return !c.awaitsFeed
+}
+
+// feedHasRoom reports whether the feed can take another long command. Commands with held replies count as in progress,
+// because the feed's last demand may not include their messages.
+func (p *Peer) feedHasRoom() bool {
+	if !p.feed.demand.Paced {
+		return true
+	}
+	room := p.feed.demand.Room
+	for _, h := range p.held.list {
+		room -= h.longBytes
+	}
+	usesUpRoom := func(c *client) bool {
+		room -= p.longBytes(c)
+		return room <= 0
+	}
+	return room > 0 && !p.commands.anyPending(usesUpRoom)
+}
+
+// longBytes returns the length of a long command, and zero for a short command.
+func (p *Peer) longBytes(c *client) int {
+	if len(c.command) <= p.config.Scale.Bytes(longCommandBytes) {
+		return 0
+	}
+	return len(c.command)
 }
 
 // startRecording begins to record changes once the feed wants them and no entry is half applied.

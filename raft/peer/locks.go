@@ -94,7 +94,7 @@ func (p *Peer) admitThrottled(ctx actors.Context, q *message.Request, c *client)
 		return true
 	}
 	isExempt := c.turn != nil || q.Wait != nil || p.leadingTerm() == 0
-	if isExempt || p.throttle.Admit(q.Body, ctx.Now()) {
+	if isExempt || (p.admitToFeed(c) && p.throttle.Admit(q.Body, ctx.Now())) {
 		c.admitted, c.metLock = true, false
 		return true
 	}
@@ -150,8 +150,11 @@ func (p *Peer) mayProposeAgain(now time.Duration) bool {
 	case !p.isUnlocked() || p.commands.anyPending(isStep):
 		return false
 	}
-	throttles := p.throttle.Throttles(now)
-	return slices.ContainsFunc(p.commands.locked, func(c client) bool { return c.admitted || (!throttles && c.memory != awaitingGrant) })
+	throttles, feedIsFull := p.throttle.Throttles(now), !p.feedHasRoom()
+	return slices.ContainsFunc(p.commands.locked, func(c client) bool {
+		keepsWaiting := throttles || c.memory == awaitingGrant || (c.awaitsFeed && feedIsFull)
+		return c.admitted || !keepsWaiting
+	})
 }
 
 // serveUnlocked serves the reads and the waiters that have met a lock, if no lock is left. It is called between two

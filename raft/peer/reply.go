@@ -13,8 +13,9 @@ import (
 // A heldReply is a finished response that waits until other clients have seen the effects of its command. It has one or
 // both of two holds, which end in either order. It is sent when its last hold ends.
 type heldReply struct {
-	to       message.ReturnAddress
-	response message.Response
+	to        message.ReturnAddress
+	response  message.Response
+	longBytes int // see [Peer.longBytes]
 
 	forFeed    bool           // until the feed has delivered the entry's events
 	forWaiters *waitlist.Hold // until the waiters that the command woke are served, or nil
@@ -51,7 +52,7 @@ func (p *Peer) respondOrHold(ctx actors.Context, c *client, r *message.Response,
 	}
 	r.Stamp, r.Position = p.appliedStamp, p.applied
 	p.downloads.Cut(ctx, r, c.PieceBytes)
-	reply := heldReply{to: c.ReturnAddress, response: *r, forFeed: forFeed}
+	reply := heldReply{to: c.ReturnAddress, response: *r, longBytes: p.longBytes(c), forFeed: forFeed}
 	switch {
 	case c.isStep: // it is never held for waiters, because a waiter may need the coordinator's next round
 		reply.response.Followed = p.feed.recording

@@ -25,6 +25,7 @@ type client struct {
 	// rejected it or its entry is applied. See [Peer.respond].
 	mayTakeEffect   bool
 	awaitedEviction bool // it has waited for eviction, and does not wait again
+	awaitsFeed      bool // it is throttled until the feed has room for its messages
 
 	// These fields describe a command for a [Locking] machine.
 	isStep    bool

@@ -38,6 +38,7 @@ type store interface {
 	peer.Sequential
 	peer.DirectReader
 	peer.Emitting
+	peer.Messaging
 	peer.Locking
 	peer.Throttling
 	peer.Budgeted
@@ -57,6 +58,7 @@ var (
 	_ store                = (interface {
 		peer.CompleteMachine
 		peer.Throttling
+		peer.Messaging
 		peer.Budgeted
 		peer.Evicting
 	})(nil)

@@ -31,7 +31,8 @@ type buffer struct {
 	complete     []entry // the entries from completeFrom on
 
 	bytes             int
-	notificationBytes int // the part of bytes that notifications take
+	notificationBytes int   // the part of bytes that notifications take
+	published         int64 // the size of all events that were ever added, without notifications
 
 	// burstStamp and burstBytes describe the largest complete entry. After that entry is removed, only the entries that
 	// are added later are considered.
@@ -47,6 +48,7 @@ type entry struct {
 	bytes             int
 	notificationBytes int
 	added             time.Duration
+	offset            int64 // [buffer.published] before this entry
 }
 
 // position returns the position of an event, or the position after the entry if i is the number of events.
@@ -65,7 +67,7 @@ func (e entry) withoutNotifications() entry {
 	if e.notificationBytes == 0 {
 		return e
 	}
-	rest := entry{stamp: e.stamp, bytes: e.bytes - e.notificationBytes, added: e.added}
+	rest := entry{stamp: e.stamp, bytes: e.bytes - e.notificationBytes, added: e.added, offset: e.offset}
 	for i := 0; i < len(e.events) && rest.bytes > 0; i++ {
 		if !e.events[i].Notification {
 			rest.events = append(rest.events, e.events[i])
@@ -122,7 +124,10 @@ func (b *buffer) add(stamp raft.Stamp, events []kv.Event, now time.Duration) (by
 	if lastOrdered >= 0 {
 		events[lastOrdered].Ends = uint64(stamp)
 	}
-	b.complete = append(b.complete, entry{stamp: stamp, events: events, bytes: size.bytes, notificationBytes: size.notificationBytes, added: now})
+	b.complete = append(b.complete, entry{
+		stamp: stamp, events: events, bytes: size.bytes, notificationBytes: size.notificationBytes, added: now, offset: b.published,
+	})
+	b.published += int64(size.bytes - size.notificationBytes)
 	b.bytes += size.bytes
 	b.notificationBytes += size.notificationBytes
 	if size.bytes > b.burstBytes {
@@ -138,6 +143,16 @@ func (b *buffer) oldest() *entry {
 		return &b.thinned[0]
 	case len(b.complete) > 0:
 		return &b.complete[0]
+	}
+	return nil
+}
+
+// firstFrom returns the first entry with at least the given stamp, or nil.
+func (b *buffer) firstFrom(stamp raft.Stamp) *entry {
+	for _, entries := range [][]entry{b.thinned, b.complete} {
+		if i := sort.Search(len(entries), func(i int) bool { return entries[i].stamp >= stamp }); i < len(entries) {
+			return &entries[i]
+		}
 	}
 	return nil
 }

@@ -49,6 +49,7 @@ type Leads struct {
 type Actor struct {
 	scale        scale.Percent // reduces the batch size in simulations
 	limit, bytes int
+	backlog      int          // the sum over the partitions
 	partitions   []*partition // sorted by number
 	dirty        []*feed      // to be served in Flush
 	relays       map[relayKey]relay
@@ -61,6 +62,7 @@ type partition struct {
 	leading           bool
 	messages, changes feed
 	demand            peer.FeedDemand // the demand that was last sent to the peer
+	backlog           int             // as that demand has counted it: see [Actor.publishingRoom]
 	held              []heldResult    // in the order of the log
 	reports           []report        // the last report of each follower, while it may concern a held result
 }
@@ -90,8 +92,9 @@ type follower struct {
 	renew   bool // the follower has asked for an immediate batch, even an empty one
 	late    bool // the follower has missed the deadline of a held result, and has not caught up since
 
-	selection wire.Selection
-	transit   actors.Transit // of the last batch
+	advancedAt time.Duration // when it last acknowledged a batch
+	selection  wire.Selection
+	transit    actors.Transit // of the last batch
 }
 
 // A heldResult is the result of an entry with events. It waits until all followers have acknowledged them, so that a
@@ -268,6 +271,9 @@ func (a *Actor) follow(ctx actors.Context, from actors.Ref, q wire.Follow) {
 	if r.cursor == q.Counted && r.cursor != q.Cursor && !f.id.Changes {
 		f.partition.count(q)
 	}
+	if r.cursor != q.Cursor {
+		r.advancedAt = ctx.Now()
+	}
 	r.cursor, r.heardAt, r.sent, r.renew = q.Cursor, ctx.Now(), false, r.renew || q.Renew
 	r.late = r.late && r.cursor.Before(f.end())
 }
@@ -365,9 +371,14 @@ func (f *feed) awaits(h *heldResult, now time.Duration) bool {
 	return false
 }
 
-// sendDemand tells the peer when a feed has gained its first follower or lost its last one.
+// sendDemand tells the peer when a feed has gained its first follower or lost its last one, and when the room for
+// messages has changed.
 func (a *Actor) sendDemand(ctx actors.Context, p *partition) {
 	d := peer.FeedDemand{Followed: len(p.messages.followers)+len(p.changes.followers) > 0, Changes: len(p.changes.followers) > 0}
+	room := a.publishingRoom(p, ctx.Now())
+	if len(p.messages.followers) > 0 {
+		d.Paced, d.Room = true, room
+	}
 	if d == p.demand {
 		return
 	}

@@ -18,9 +18,10 @@ const testLimit = 100_000
 // A leader plays the node of a feed actor that leads partition 0, and one follower.
 type leader struct {
 	actors.Context
-	actor *Actor
-	stamp raft.Stamp
-	now   time.Duration
+	actor  *Actor
+	stamp  raft.Stamp
+	now    time.Duration
+	demand peer.FeedDemand // the last that was sent
 
 	follow  wire.Follow
 	batches []wire.FeedBatch // the batches that the follower has yet to read
@@ -38,8 +39,11 @@ func (*leader) Self() actors.Ref                           { return actors.Ref{}
 func (*leader) After(time.Duration, actors.Message) func() { return func() {} }
 
 func (l *leader) Send(_ actors.Ref, m actors.Message) {
-	if batch, is := m.(wire.FeedBatch); is {
-		l.batches = append(l.batches, batch)
+	switch m := m.(type) {
+	case wire.FeedBatch:
+		l.batches = append(l.batches, m)
+	case peer.FeedDemand:
+		l.demand = m
 	}
 }
 
@@ -215,4 +219,23 @@ func TestReceiversAreCountedOnce(t *testing.T) {
 			t.Errorf("%s: %d results and %d reports remain after the deadline", name, len(p.held), len(p.reports))
 		}
 	}
+}
+
+func TestOnlyAdvancingFollowersSlowPublishersDown(t *testing.T) {
+	l := newLeader(selecting())
+	expectRoom := func(when string, want bool) {
+		t.Helper()
+		if !l.demand.Paced || (l.demand.Room > 0) != want {
+			t.Errorf("%s, the demand is %+v", when, l.demand)
+		}
+	}
+	long := published(string(make([]byte, 2*testLimit)))
+	l.emit(long)
+	expectRoom("with a backlog", false)
+	l.catchUp()
+	expectRoom("after the backlog", true)
+	l.emit(long)
+	l.now += maxBatchTime
+	l.deliver(l.follow)
+	expectRoom("when the follower does not advance", true)
 }

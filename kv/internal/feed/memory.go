@@ -1,6 +1,9 @@
 package feed
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
 
 // overdraft is the factor by which the feeds may exceed their limit while followers have yet to receive the events. The
 // largest entry does not count toward this, because the replica had to hold all its events at once anyway.
@@ -66,4 +69,34 @@ func (f *feed) isAwaited() bool {
 		})
 	}
 	return slices.ContainsFunc(f.followers, func(r *follower) bool { return r.cursor.Stamp <= f.oldest().stamp })
+}
+
+// maxBatchTime is how long a follower may take for one batch and still slow publishers down. It allows for a link of 8 Mbit/s
+// that also carries the log.
+const maxBatchTime = 8 * time.Second
+
+// publishingRoom returns the [peer.FeedDemand.Room] of a partition. The backlogs of all partitions may take half of the
+// overdraft, because delivered events and short commands need memory too.
+func (a *Actor) publishingRoom(p *partition, now time.Duration) int {
+	step := max(a.limit/8, 1) // so that the demand rarely changes
+	backlog := p.messages.backlog(now) / step * step
+	a.backlog += backlog - p.backlog
+	p.backlog = backlog
+	room := overdraft*a.limit/2 - a.backlog
+	if backlog == 0 { // other partitions must not stop this one
+		return max(room, 1)
+	}
+	return max(room, 0)
+}
+
+// backlog returns the size of the published messages that the slowest follower has yet to acknowledge. A follower that makes
+// no progress does not count.
+func (f *feed) backlog(now time.Duration) (bytes int) {
+	for _, r := range f.followers {
+		next := f.firstFrom(r.cursor.Stamp)
+		if next != nil && !r.cursor.Before(f.floor) && now-max(r.advancedAt, next.added) < maxBatchTime {
+			bytes = max(bytes, int(f.published-next.offset))
+		}
+	}
+	return bytes
 }
