@@ -11,7 +11,7 @@ import (
 // watchLogMemory checks that the logs of each server stay within their share, if the plan sets one. It leaves out the entries
 // that are not durable and the values that a snapshot keeps, because one command of a plan may exceed the whole share.
 func (r *run) watchLogMemory() {
-	share := logBytes(r.plan)
+	share := logBytes(r.plan.Limits)
 	if share == 0 {
 		return
 	}
