@@ -75,6 +75,7 @@ func (s *Store) setBudget(c *Command, steps, room int) (scripted bool) {
 	if len(c.Parts) > 0 {
 		room = min(room, s.scale.Bytes(partsReplyBytes))
 	}
+	s.edits.Scale = s.scale
 	s.env.Keyspace, s.env.Undo, s.env.Steps = redisKeyspace{&s.keyspace}, &s.edits, steps
 	if s.level >= ApplicationLevel {
 		s.env.Databases = redisKeyspace{&s.keyspace}

@@ -1,5 +1,7 @@
 package collection
 
+import "github.com/understudy-kv/understudy/raft/scale"
+
 // Most hashes are small records, so a hash begins in a simpler form. A listed hash is one page that holds its fields in
 // the order of their insertion, without keys. A lookup compares names, and needs neither hashing nor sorting. The hash
 // becomes a table when it outgrows these limits or needs more than this form offers. No result depends on the form.
@@ -12,6 +14,7 @@ const (
 type listing struct {
 	page  []byte
 	count int
+	scale scale.Percent
 }
 
 // findListed returns the range of bytes that a field takes in the page of a listed hash, and where its value begins. For
@@ -48,12 +51,12 @@ func (l listing) with(field, value []byte) (_ listing, fits bool) {
 	from, _, to := findListed(l.page, field)
 	head := appendHead(make([]byte, 0, maxHeadBytes), 0, len(field), len(value))
 	end := from + len(head) + len(field) + len(value)
-	result := listing{count: l.count}
+	result := listing{count: l.count, scale: l.scale}
 	if from == to {
 		result.count++
 	}
 	rest := l.page[to:]
-	if result.count > maxListedFields || end+len(rest) > maxListedBytes {
+	if result.count > l.scale.Count(maxListedFields) || end+len(rest) > maxListedBytes {
 		return l, false
 	}
 	result.page = l.page[:end+len(rest)] // its capacity is at least maxListedBytes
@@ -72,7 +75,7 @@ func (h *Hash) putListed(pairs [][]byte) (rest [][]byte) {
 		return pairs
 	}
 	h.mustBeChangeable()
-	l := listing{append(make([]byte, 0, maxListedBytes), h.root.page...), h.root.count}
+	l := listing{append(make([]byte, 0, maxListedBytes), h.root.page...), h.root.count, h.scale}
 	for ; len(pairs) > 0; pairs = pairs[2:] {
 		var fits bool
 		if l, fits = l.with(pairs[0], pairs[1]); !fits {

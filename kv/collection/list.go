@@ -23,7 +23,7 @@ type listEnd struct {
 	count int
 }
 
-func (e listEnd) hasRoomFor(bytes int) bool { return fitsPage(e.count+1, len(e.page)+bytes) }
+func (l *List) hasRoomAt(e listEnd, bytes int) bool { return l.fitsPage(e.count+1, len(e.page)+bytes) }
 
 // Type returns [ListType].
 func (*List) Type() Type { return ListType }
@@ -133,12 +133,12 @@ func (l *List) Insert(i int, element []byte) {
 	bytes := len(head) + len(element)
 	switch {
 	case i == 0 && l.useEnds():
-		if !l.front.hasRoomFor(bytes) {
+		if !l.hasRoomAt(l.front, bytes) {
 			l.storeFront()
 		}
 		l.front = listEnd{joinBetween("", head, element, nil, l.front.page), l.front.count + 1}
 	case i == l.Len() && l.useEnds():
-		if !l.back.hasRoomFor(bytes) {
+		if !l.hasRoomAt(l.back, bytes) {
 			l.storeBack()
 		}
 		l.back = listEnd{joinBetween(l.back.page, head, element, nil, ""), l.back.count + 1}
@@ -166,7 +166,7 @@ func (l *List) RemoveRange(from, to int) {
 		l.storeEnds()
 		l.splice(from, to, "")
 	}
-	if fitsPage(l.Len(), l.pageBytes()) { // so that it can be packed
+	if l.fitsPage(l.Len(), l.pageBytes()) { // so that it can be packed
 		l.storeEnds()
 	}
 }

@@ -145,11 +145,11 @@ func (t *tree) resizableLeaf(at *place, moreElements, moreBytes int) *node {
 	}
 	resized := node{count: n.count + moreElements, bytes: n.bytes + moreBytes}
 	switch {
-	case resized.count == 0 || !fitsPage(resized.count, resized.bytes):
+	case resized.count == 0 || !t.fitsPage(resized.count, resized.bytes):
 		return nil
 	case at.depth > 0 && !t.owner.undo.hasRoomFor(at.depth):
 		return nil
-	case moreBytes < 0 && fitsNeighbor(row, child, &resized):
+	case moreBytes < 0 && t.fitsNeighbor(row, child, &resized):
 		return nil
 	}
 	return n

@@ -29,7 +29,7 @@ func (t *tree) spliceInLeaf(from, to int, add page) bool {
 	var buffer [3]node
 	parts := buffer[:0] // what replaces the child at each step
 	if to-from < n.count || add != "" {
-		parts = spliceLeaf(append(parts, *n), 0, from, to, add)
+		parts = t.spliceLeaf(append(parts, *n), 0, from, to, add)
 	}
 	if len(path) == 0 && len(parts) > 1 {
 		return false
@@ -38,7 +38,7 @@ func (t *tree) spliceInLeaf(from, to int, add page) bool {
 	for _, s := range slices.Backward(path) {
 		b, old := s.parent.branch, &s.parent.children[s.child]
 		count, bytes := s.parent.count-old.count, s.parent.bytes-old.bytes
-		keepsShape := len(parts) == 1 && !(mayMerge && fitsNeighbor(b.children, s.child, &parts[0]))
+		keepsShape := len(parts) == 1 && !(mayMerge && t.fitsNeighbor(b.children, s.child, &parts[0]))
 		mayMerge = !keepsShape
 		if keepsShape && t.ownChild(b, s.child) {
 			*old = parts[0]
@@ -54,8 +54,8 @@ func (t *tree) spliceInLeaf(from, to int, add page) bool {
 }
 
 // fitsNeighbor reports whether n, in the place of row[i], would have to be merged with a sibling.
-func fitsNeighbor(row []node, i int, n *node) bool {
-	return (i > 0 && fitTogether(&row[i-1], n)) || (i+1 < len(row) && fitTogether(n, &row[i+1]))
+func (t *tree) fitsNeighbor(row []node, i int, n *node) bool {
+	return (i > 0 && t.fitTogether(&row[i-1], n)) || (i+1 < len(row) && t.fitTogether(n, &row[i+1]))
 }
 
 // ownChild reports whether t may overwrite one child of b.

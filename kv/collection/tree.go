@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+
+	"github.com/understudy-kv/understudy/raft/scale"
 )
 
 // Nodes are small because each change copies a page, and the first change after a snapshot copies the whole path from the
@@ -12,6 +14,8 @@ const (
 	maxPageBytes    = 512 // a longer element has a page to itself, which its neighbours never copy
 	maxPageElements = 64
 	maxChildren     = 16
+	// minChildLimit keeps the height of a scaled tree logarithmic.
+	minChildLimit = 4
 )
 
 // A tree is a sequence of elements: a copy-on-write B+ tree whose leaves are pages and whose
@@ -24,6 +28,7 @@ type tree struct {
 	root   node
 	owner  *owner // marks the branches that no other tree shares; nil if there are none
 	frozen bool
+	scale  scale.Percent // reduces the nodes that an edit changes; the other nodes may be larger
 }
 
 // An owner is a token that identifies a tree and its successors, which may change its branches in place. See [Edit].
@@ -230,7 +235,7 @@ func (t *tree) spliceChild(row []node, i, from, to int, add page) []node {
 		return slices.Delete(row, i, i+1)
 	}
 	if n.branch == nil {
-		return spliceLeaf(row, i, from, to, add)
+		return t.spliceLeaf(row, i, from, to, add)
 	}
 	b := t.own(n.branch)
 	b.children = t.spliceChildren(b.children, from, to, add)
@@ -243,7 +248,7 @@ func (t *tree) appendBranch(row []node, b *branch) []node {
 	switch n := len(b.children); {
 	case n == 0:
 		return row
-	case n > maxChildren:
+	case n > t.childLimit():
 		return append(row, t.newBranch(b.children[:n/2]).summary(), t.newBranch(b.children[n/2:]).summary())
 	}
 	return append(row, b.summary())
@@ -251,14 +256,14 @@ func (t *tree) appendBranch(row []node, b *branch) []node {
 
 // spliceLeaf is spliceChild for a leaf. A page that overflows is cut on both sides of the new
 // elements, so that pushing at either end leaves full pages behind.
-func spliceLeaf(row []node, i, from, to int, add page) []node {
+func (t *tree) spliceLeaf(row []node, i, from, to int, add page) []node {
 	p, added, kept := row[i].page, add.count(), row[i].count-to
 	var rest page
 	if from < row[i].count { // otherwise the element is appended, and the page need not be decoded
 		rest = p.skip(from)
 	}
 	before, after := p[:len(p)-len(rest)], rest.skip(to-from)
-	if count := from + added + kept; fitsPage(count, len(before)+len(add)+len(after)) {
+	if count := from + added + kept; add == "" || t.fitsPage(count, len(before)+len(add)+len(after)) {
 		row[i] = leaf(before+add+after, count)
 		return row
 	}
@@ -274,7 +279,7 @@ func spliceLeaf(row []node, i, from, to int, add page) []node {
 
 // merge makes one node of row[i-1] and row[i], if both exist and fit into one.
 func (t *tree) merge(row []node, i int) []node {
-	if i == 0 || i == len(row) || !fitTogether(&row[i-1], &row[i]) {
+	if i == 0 || i == len(row) || !t.fitTogether(&row[i-1], &row[i]) {
 		return row
 	}
 	if left, right := &row[i-1], &row[i]; left.branch == nil {
@@ -288,14 +293,20 @@ func (t *tree) merge(row []node, i int) []node {
 }
 
 // fitTogether reports whether two siblings fit into one node.
-func fitTogether(left, right *node) bool {
+func (t *tree) fitTogether(left, right *node) bool {
 	if left.branch == nil {
-		return fitsPage(left.count+right.count, left.bytes+right.bytes)
+		return t.fitsPage(left.count+right.count, left.bytes+right.bytes)
 	}
-	return len(left.children)+len(right.children) <= maxChildren
+	return len(left.children)+len(right.children) <= t.childLimit()
 }
 
 func fitsPage(count, bytes int) bool { return count <= maxPageElements && bytes <= maxPageBytes }
+
+func (t *tree) fitsPage(count, bytes int) bool {
+	return count <= t.scale.Count(maxPageElements) && bytes <= maxPageBytes
+}
+
+func (t *tree) childLimit() int { return max(t.scale.Count(maxChildren), minChildLimit) }
 
 func leaf(p page, count int) node {
 	return node{page: p, key: p.first().key, count: count, bytes: len(p)}

@@ -1,6 +1,10 @@
 package collection
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/understudy-kv/understudy/raft/scale"
+)
 
 // An Undo lets commands change collections in place, and can roll those changes back. Before a command changes a
 // branch, it saves the one child that is overwritten, or else all children, in memory that it reuses. The zero value is
@@ -9,6 +13,9 @@ import "slices"
 // A collection may be changed in place only while nothing else needs its content. Code that keeps it beyond the next
 // command, such as a snapshot or a copy at another key, must call its Freeze method first.
 type Undo struct {
+	// Scale reduces the pages and branches of edited collections, so that a simulation builds trees from a few elements.
+	Scale scale.Percent
+
 	edit     uint64 // counts the calls of Edit
 	saved    []savedBranch
 	nodes    []node // the children of all saved branches
@@ -75,7 +82,7 @@ func (t *tree) successor(u *Undo) tree {
 	if t.owner != nil {
 		t.owner.undo = u
 	}
-	return tree{root: t.root, owner: t.owner}
+	return tree{root: t.root, owner: t.owner, scale: u.Scale}
 }
 
 func (l *List) edit(u *Undo) *List { return l.withTree(l.successor(u)) }
