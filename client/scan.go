@@ -30,6 +30,8 @@ type Entry struct {
 // Scan iterates over keys, one partition after another and in byte order within each. A key that exists throughout
 // the scan is returned exactly once. Keys that are created or deleted meanwhile may or may not be returned. The scan
 // ends after an error. If the partition count changes, the remaining keys come from all partitions in byte order.
+//
+// If a writer keeps adding keys in front of the scan, the scan reads ahead by up to 256 MiB in order to pass it.
 func (c *Client) Scan(ctx context.Context, r Range) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
 		layout := c.Map().Placement()
@@ -72,16 +74,46 @@ const (
 // scanPartition scans one partition, or all partitions together. If keys have moved between partitions, it returns the
 // key from which the scan must continue.
 func (c *Client) scanPartition(ctx context.Context, r Range, partition int, assumes uint64, yield func(Entry, error) bool) (string, scanEnd) {
-	for next := []byte(r.From); next != nil; {
-		op := kv.Op{Kind: kv.Scan, Key: next, End: []byte(r.To), Match: []byte(r.Match), WithValues: r.Values}
-		results, err := c.run(ctx, &Call{Ops: []kv.Op{op}, Partition: partition, Assumes: assumes})
+	op := kv.Op{Kind: kv.Scan, Key: []byte(r.From), End: []byte(r.To), Match: []byte(r.Match), WithValues: r.Values}
+	for op.Key != nil {
+		entries, moved, err := c.readPages(ctx, &op, partition, assumes)
+		for _, e := range entries {
+			if !yield(e, nil) {
+				return "", scanStopped
+			}
+		}
 		if err != nil {
 			yield(Entry{}, err)
 			return "", scanStopped
 		}
-		found := results[0]
+		if moved {
+			return string(op.Key), scanMoved
+		}
+	}
+	return "", scanComplete
+}
+
+const (
+	// maxReadAheadBytes limits the memory of the entries that a scan has read and not yielded.
+	maxReadAheadBytes = 256 << 20
+	// entryBytes is about the memory of an entry without its key and value.
+	entryBytes = 64
+	// cursorHashBits is the most that a [kv.Cursor] holds.
+	cursorHashBits = 63
+)
+
+// readPages reads the next page of a scan with its [kv.Result.ExtraKeys], and advances op. It also returns the entries that it
+// has read before a failure, or before keys have moved.
+func (c *Client) readPages(ctx context.Context, op *kv.Op, partition int, assumes uint64) (entries []Entry, moved bool, err error) {
+	extraKeys, bytes := 0, 0
+	for first := true; first || (op.Key != nil && extraKeys > 0 && bytes < maxReadAheadBytes); first = false {
+		results, err := c.run(ctx, &Call{Ops: []kv.Op{*op}, Partition: partition, Assumes: assumes})
+		if err != nil {
+			return entries, false, err
+		}
+		found := &results[0]
 		if found.Code == kv.Elsewhere {
-			return string(next), scanMoved
+			return entries, true, nil
 		}
 		for i, key := range found.Keys {
 			e := Entry{Key: string(key)}
@@ -91,11 +123,14 @@ func (c *Client) scanPartition(ctx context.Context, r Range, partition int, assu
 			if found.Code == kv.OnlyRanges {
 				e.Long = found.Number
 			}
-			if !yield(e, nil) {
-				return "", scanStopped
-			}
+			entries, bytes = append(entries, e), bytes+entryBytes+len(e.Key)+len(e.Value)
 		}
-		next = found.Next
+		if first {
+			extraKeys = found.ExtraKeys()
+		} else {
+			extraKeys -= max(len(found.Keys), 1)
+		}
+		op.Key, op.Cursor = found.Next, kv.Cursor(found.Next, cursorHashBits)
 	}
-	return "", scanComplete
+	return entries, false, nil
 }

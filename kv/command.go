@@ -133,7 +133,7 @@ type Op struct {
 	Type string
 	// Cursor, unless zero, makes a Scan begin at the key that it stands for, if that is later than Key and the store
 	// can find it: see [Cursor]. Older releases and commands in the log ignore it. From [LayoutLevel] on, the result
-	// reports that key: see [LocatedKey].
+	// reports that key: see [LocatedKey]. It also has [Result.ExtraKeys].
 	Cursor uint64
 }
 

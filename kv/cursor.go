@@ -2,7 +2,6 @@ package kv
 
 import (
 	"math/bits"
-	"slices"
 
 	"github.com/understudy-kv/understudy/kv/internal/mix"
 	"github.com/understudy-kv/understudy/kv/internal/table"
@@ -11,8 +10,8 @@ import (
 
 // A cursor stands for the key at which a Scan continues, for callers that can carry only a number. It is the low bits
 // of the key's hash below a leading one. So any replica finds the key again, also after a restart, through the hash
-// index of its table. For keys that are deleted between two calls, a store remembers where its latest scans ended. That
-// list is not part of the replicated state.
+// index of its table. For keys that are deleted between two calls, a store remembers where its latest scans ended: see
+// scan_memory.go.
 
 // Cursor returns the [Op.Cursor] of a key, using hashBits bits of its hash (32 to 63). Nodes of different releases
 // exchange cursors, so the hash must not change.
@@ -145,55 +144,8 @@ func (s *Store) mayResumeAt(r *table.Record) bool {
 	return !s.expired(r) && s.findCursor(position) == r.Key
 }
 
-// maxScanEnds is how many scans of a partition can continue at a key that has been deleted.
-const maxScanEnds = 256
-
-// A scanEnd is the key at which a recent scan is to continue.
-type scanEnd struct {
-	hash  uint64
-	key   string
-	db    uint8
-	stamp uint64 // the store's stamp when the scan ran
-}
-
-// rememberScanEnd records the Next of a scan.
-func (s *Store) rememberScanEnd(key []byte) {
-	if len(s.scanEnds) == s.scale.Count(maxScanEnds) {
-		s.scanEnds = slices.Delete(s.scanEnds, 0, len(s.scanEnds)/4)
-	}
-	s.scanEnds = append(s.scanEnds, scanEnd{mix.Bytes(0, key), string(key), s.db, s.stamp})
-}
-
-// resolveCursor returns the key that a cursor stands for, or the empty key, which is the first, if that is not
-// known. Of several keys that match it returns the lowest, so that none is skipped.
-func (s *Store) resolveCursor(cursor uint64) (key string) {
-	for _, end := range slices.Backward(s.scanEnds) {
-		if end.hasCursor(s.db, cursor) {
-			return end.key
-		}
-	}
-	return s.findCursor(cursor)
-}
-
-func (e *scanEnd) hasCursor(db uint8, cursor uint64) bool {
-	return e.db == db && cursorOf(e.hash, bits.Len64(cursor)-1) == cursor
-}
-
-// resolveScriptCursor is resolveCursor for a script. In the log it relies only on the last scan of its own entry, which
-// every replica has run.
-func (s *Store) resolveScriptCursor(cursor uint64) (key string) {
-	if s.reading.active {
-		return s.resolveCursor(cursor)
-	}
-	if len(s.scanEnds) > 0 {
-		if last := &s.scanEnds[len(s.scanEnds)-1]; last.stamp == s.stamp && last.hasCursor(s.db, cursor) {
-			return last.key
-		}
-	}
-	return s.findCursor(cursor)
-}
-
-// findCursor is resolveCursor for keys that are present, so its result is the same in all replicas.
+// findCursor returns the present key that a cursor stands for, or the empty key, which is the first. Of several keys that match
+// it returns the lowest, so that none is skipped. Its result is the same in all replicas.
 func (s *Store) findCursor(cursor uint64) (key string) {
 	hashBits, found := bits.Len64(cursor)-1, false
 	consider := func(candidate string) {

@@ -15,7 +15,7 @@ import (
 // of a cursor by itself.
 type programScans struct {
 	// keys holds the key of each cursor that the round has issued or looked up, so that all attempts agree on it.
-	keys  map[cursorIn]string
+	keys  map[cursorIn]cursorKey
 	ahead readAhead
 }
 
@@ -23,6 +23,12 @@ type programScans struct {
 type cursorIn struct {
 	db     uint8
 	cursor uint64
+}
+
+// A cursorKey is the key that a cursor stands for, with the [Result.ExtraKeys] of the page that begins there.
+type cursorKey struct {
+	key       string
+	extraKeys int
 }
 
 // A scanPosition is the key of a partition at which a scan continues.
@@ -87,13 +93,16 @@ func (p *Program) scan(r *scriptRun, f keyFilter, cursor uint64) (keys []string,
 		scan.Match = f.pattern
 	}
 	first, last := p.partitionsMatching(f.pattern)
-	at, size := p.locateCursor(cursorIn{r.db, cursor}), 0
+	var at scanPosition
+	at, f.extraKeys = p.locateCursor(cursorIn{r.db, cursor})
 	if at.partition < first && at.partition != AllPartitions {
 		at = scanPosition{partition: first}
 	}
-	for at.partition <= last && len(keys) < f.limit {
+	size := 0
+	keysLeft := func() int { return f.keysLeft(len(keys), size+len(keys)*scriptKeyOverhead) }
+	for at.partition <= last && keysLeft() > 0 {
 		var some [][]byte
-		some, at = p.readKeys(&scan, at, f.limit-len(keys))
+		some, at = p.readKeys(&scan, at, keysLeft())
 		for _, key := range some {
 			r.chargeMatch(f.pattern, len(key))
 			if size += len(key); size > maxScriptReplyBytes {
@@ -108,39 +117,47 @@ func (p *Program) scan(r *scriptRun, f keyFilter, cursor uint64) (keys []string,
 		return keys, 0
 	}
 	next = scriptCursor(p.layout, at.partition, at.key)
-	p.scans.remember(cursorIn{r.db, next}, at.key)
+	p.scans.remember(cursorIn{r.db, next}, cursorKey{key: at.key})
 	return keys, next
 }
 
-func (s *programScans) remember(c cursorIn, key string) {
+func (s *programScans) remember(c cursorIn, key cursorKey) {
 	if s.keys == nil {
-		s.keys = map[cursorIn]string{}
+		s.keys = map[cursorIn]cursorKey{}
 	}
 	s.keys[c] = key
 }
 
 // locateCursor returns the position that a cursor stands for. A step cannot look for its key, because only the leader
 // may remember a key that has been deleted. Any key up to the true one is a correct answer.
-func (p *Program) locateCursor(c cursorIn) scanPosition {
+func (p *Program) locateCursor(c cursorIn) (at scanPosition, extraKeys int) {
 	partition, position := ParseLayoutCursor(c.cursor, p.layout)
-	key, known := p.scans.keys[c]
-	if position == 0 || known {
-		return scanPosition{partition, key}
+	found, known := p.scans.keys[c]
+	if position != 0 && !known {
+		found = p.askForCursor(partition, c.db, position)
+		p.scans.remember(c, found)
 	}
+	return scanPosition{partition, found.key}, found.extraKeys
+}
+
+// askForCursor looks for the key of an [Op.Cursor] in one partition or in [AllPartitions].
+func (p *Program) askForCursor(partition int, db uint8, position uint64) cursorKey {
+	firstKey := Op{Kind: Scan, DB: db, Cursor: position, Limit: 1}
 	if partition == AllPartitions {
-		key = string(LocatedKey(p.scanEverywhere(LocateCursorOp(c.db, position), Advisory)))
-		p.scans.remember(c, key)
-		return scanPosition{partition, key}
+		results := p.scanEverywhere(LocateCursorOp(db, position), Advisory)
+		if LocatedKey(results) == nil { // the partitions have to learn that the scan starts again
+			results = p.scanEverywhere(firstKey, Advisory)
+		}
+		return cursorKey{string(LocatedKey(results)), MergedExtraKeys(results)}
 	}
-	found := p.participants.Run(partition, &Op{Kind: Scan, DB: c.db, Cursor: position, Limit: 1}, Advisory)
+	found := p.participants.Run(partition, &firstKey, Advisory)
 	if found.Code != OK {
 		panic(scriptAbort{TooLarge, scriptCallTooLarge})
 	}
-	if len(found.Keys) > 0 {
-		key = string(found.Keys[0])
+	if len(found.Value) == 0 && len(found.Keys) > 0 { // a store does not report the located key below [LayoutLevel]
+		return cursorKey{string(found.Keys[0]), found.ExtraKeys()}
 	}
-	p.scans.remember(c, key)
-	return scanPosition{partition, key}
+	return cursorKey{string(found.Value), found.ExtraKeys()}
 }
 
 // readKeys returns up to limit keys of one partition, and the position after them. While a script keeps continuing a

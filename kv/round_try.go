@@ -72,7 +72,7 @@ func (s *Store) newTrial(h StepHeader) *trial {
 
 // newScratch returns an empty store that runs operations at a given time, without a log.
 func newScratch(time int64) *Store {
-	s := &Store{keyspace: keyspace{level: Level, stamp: 1, clock: time}, scripts: new(scriptState)}
+	s := &Store{keyspace: keyspace{level: Level, stamp: 1, clock: time}, scripts: new(scriptState), scans: new(scanMemory)}
 	s.env.Now = time
 	s.use(0)
 	return s

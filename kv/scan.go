@@ -29,20 +29,34 @@ func (s *Store) scanRecords(o *Op, keys *keyspace, ascend func(from string, visi
 	if o.Limit > 0 {
 		w.limit = min(w.limit, o.Limit)
 	}
-	from := max(string(o.Key), w.prefix)
-	if s.reading.active && o.Cursor != 0 {
-		located := s.resolveCursor(o.Cursor)
+	from, hasCursor := string(o.Key), s.reading.active && o.Cursor != 0
+	if hasCursor {
+		located := s.resolveCursor(s.scans, o.Cursor)
 		from = max(from, located)
 		if located != "" && s.level >= LayoutLevel {
 			w.result.Value = []byte(located)
 		}
 	}
-	ascend(from, w.visit)
-	if (s.reading.active || s.dry) && w.result.Next != nil {
-		s.rememberScanEnd(w.result.Next)
+	remembers, extraKeys := s.reading.active || s.dry, 0
+	if remembers {
+		w.progress, extraKeys = s.beginPage(s.scans, from, hasCursor && !o.onlyLocates())
+	}
+	ascend(max(from, w.prefix), w.visit)
+	if remembers && w.result.Next != nil {
+		s.endPage(s.scans, string(w.result.Next), w.progress)
+	}
+	if hasCursor {
+		w.result.SetExtraKeys(extraKeys)
 	}
 	return w.result
 }
+
+// ExtraKeys returns how many more keys the caller of a [Scan] with a Cursor should read at once, before it spends time on the
+// keys that it has. Otherwise its scan may never end.
+func (r *Result) ExtraKeys() int { return int(min(r.Expiring, maxExtraKeys)) }
+
+// SetExtraKeys sets what [Result.ExtraKeys] returns.
+func (r *Result) SetExtraKeys(keys int) { r.Expiring = int64(keys) }
 
 // randomKey runs a RandomKey. The chosen key depends on the table's memory layout.
 func (s *Store) randomKey() Result {
@@ -65,6 +79,8 @@ type scanner struct {
 	work   int
 	bytes  int
 	result Result
+
+	progress scanProgress
 }
 
 // visit looks at the next key and reports whether to continue.
@@ -77,6 +93,7 @@ func (w *scanner) visit(r *table.Record) bool {
 		w.result.Next = []byte(key)
 		return false
 	}
+	w.progress.pass(r)
 	const perKey = 64 // about what a visit costs before the first byte is compared
 	w.work += perKey + len(key)*(1+len(w.op.Match))
 	if len(w.op.Match) > 0 && !redis.Match(w.op.Match, key) {

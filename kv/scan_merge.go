@@ -16,6 +16,17 @@ func LocateCursorOp(db uint8, cursor uint64) Op {
 	return Op{Kind: Scan, DB: db, Cursor: cursor, End: []byte{0}}
 }
 
+func (o *Op) onlyLocates() bool { return string(o.End) == "\x00" }
+
+// MergedExtraKeys returns the [Result.ExtraKeys] for a scan of all partitions, each of which has counted only its own keys.
+func MergedExtraKeys(results []Result) int {
+	most := 0
+	for i := range results {
+		most = max(most, min(results[i].ExtraKeys(), maxExtraKeys/len(results)))
+	}
+	return most * len(results)
+}
+
 // LocatedKey returns the key at which a scan continues, given the results of [LocateCursorOp] in all partitions.
 func LocatedKey(results []Result) (key []byte) {
 	for i := range results {

@@ -130,11 +130,11 @@ func (r *scriptRun) keys(args [][]byte, w *reply.Writer) {
 		writeKeys(w, p.allKeys(r, filter))
 		return
 	}
-	keys, _ := r.matchingKeys(filter, "")
+	keys, _ := r.matchingKeys(filter, "", new(scanProgress))
 	writeKeys(w, keys)
 }
 
-// scan answers SCAN. If the key of a cursor has been deleted, its partition is scanned again, which SCAN allows.
+// scan answers SCAN. If the key of a cursor has been deleted and forgotten, its partition is scanned again, which SCAN allows.
 func (r *scriptRun) scan(args [][]byte, w *reply.Writer) {
 	cursor, err := strconv.ParseUint(string(args[1]), 10, 64)
 	filter, problem := parseKeyFilter(args[2:])
@@ -173,14 +173,19 @@ func (r *scriptRun) scanPartition(f keyFilter, cursor uint64) (keys []string, ne
 		return nil, 0
 	}
 	s.use(r.db)
-	if partition == s.place.partition && position != 0 {
+	hasCursor := partition == s.place.partition && position != 0
+	if hasCursor {
 		from = s.resolveScriptCursor(position)
 	}
-	keys, key := r.matchingKeys(f, from)
+	progress := scanProgress{newFrom: s.stamp}
+	if s.reading.active || s.level >= FencingLevel {
+		progress, f.extraKeys = s.beginPage(s.scriptScans(), from, hasCursor)
+	}
+	keys, key := r.matchingKeys(f, from, &progress)
 	if key == "" {
 		return keys, 0
 	}
-	s.rememberScanEnd([]byte(key))
+	s.endPage(s.scriptScans(), key, progress)
 	return keys, scriptCursor(s.Layout(), s.place.partition, key)
 }
 
@@ -192,7 +197,7 @@ func (r *scriptRun) scanWithOldCursors(f keyFilter, cursor uint64) (keys []strin
 		r.store.use(r.db)
 		from = r.store.findCursor(cursor)
 	}
-	keys, key := r.matchingKeys(f, from)
+	keys, key := r.matchingKeys(f, from, new(scanProgress))
 	if key == "" {
 		return keys, 0
 	}
@@ -203,6 +208,22 @@ func (r *scriptRun) scanWithOldCursors(f keyFilter, cursor uint64) (keys []strin
 type keyFilter struct {
 	pattern, kind []byte
 	limit         int
+	extraKeys     int // see [Result.ExtraKeys]
+}
+
+const (
+	// scriptKeyOverhead is about the memory that a key takes in a script, apart from its name.
+	scriptKeyOverhead = 32
+	// maxGrownPageBytes is the size up to which a page may exceed its COUNT, so that the script still has memory for it.
+	maxGrownPageBytes = 4 << 20
+)
+
+// keysLeft returns how many keys may be added to a page that has the given number of keys and size.
+func (f *keyFilter) keysLeft(keys, bytes int) int {
+	if bytes >= maxGrownPageBytes {
+		return f.limit - keys
+	}
+	return f.limit + f.extraKeys - keys
 }
 
 func parseKeyFilter(options [][]byte) (f keyFilter, problem string) {
@@ -228,7 +249,7 @@ func parseKeyFilter(options [][]byte) (f keyFilter, problem string) {
 }
 
 // matchingKeys returns keys of the script's database starting at from, and the key at which to continue, if any.
-func (r *scriptRun) matchingKeys(f keyFilter, from string) (keys []string, next string) {
+func (r *scriptRun) matchingKeys(f keyFilter, from string, progress *scanProgress) (keys []string, next string) {
 	s, prefix, bytes := r.store, redis.MatchPrefix(f.pattern), 0
 	s.use(r.db)
 	s.observed = s.stamp
@@ -236,16 +257,17 @@ func (r *scriptRun) matchingKeys(f keyFilter, from string) (keys []string, next 
 		if !strings.HasPrefix(found.Key, prefix) {
 			return false
 		}
-		if len(keys) >= f.limit && (s.level < CorrectionLevel || s.mayResumeAt(found)) {
+		if f.keysLeft(len(keys), bytes) <= 0 && (s.level < CorrectionLevel || s.mayResumeAt(found)) {
 			next = found.Key
 			return false
 		}
+		progress.pass(found)
 		r.chargeMatch(f.pattern, len(found.Key))
 		if !redis.Match(f.pattern, found.Key) || s.expired(found) ||
 			(f.kind != nil && !redis.EqualFold(f.kind, TypeName(found.Value.Type()))) {
 			return true
 		}
-		if bytes += len(found.Key) + 32; bytes > maxScriptReplyBytes {
+		if bytes += len(found.Key) + scriptKeyOverhead; bytes > maxScriptReplyBytes {
 			panic(scriptAbort{TooLarge, scriptCallTooLarge})
 		}
 		keys = append(keys, found.Key)

@@ -16,7 +16,8 @@ const (
 	notificationsSection = 8
 	evictionSection      = 9
 	masterSection        = 10
-	lastSection          = masterSection
+	scanSection          = 11
+	lastSection          = scanSection
 )
 
 // A section is a part of a [Snapshot]. It holds its state as it was when the snapshot began.
@@ -34,7 +35,8 @@ func (s *Store) sections() (all []section) {
 	all = append(all, s.scriptSections()...)
 	all = append(all, s.publishedSections()...)
 	all = append(all, new(partsSection(s.roundState())), new(partsSection(s.layoutParts())))
-	return append(all, new(s.notificationSection()), new(s.evictionSection()), new(s.masterSection()), &encodedSection{endOfSections})
+	all = append(all, new(s.notificationSection()), new(s.evictionSection()), new(s.masterSection()))
+	return append(all, new(s.scanSection()), &encodedSection{endOfSections})
 }
 
 // An encodedSection is short enough to be encoded when the snapshot begins.
@@ -85,6 +87,8 @@ func (l *Loader) takeSection(r *stateReader) {
 		l.takeEviction(r)
 	case tag == masterSection:
 		l.takeMasterEpoch(r)
+	case tag == scanSection:
+		l.takeScans(r)
 	default:
 		l.fail("unknown section %d", tag)
 	}

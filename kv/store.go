@@ -16,12 +16,13 @@ import (
 type Store struct {
 	keyspace
 	sessions    sessions
-	scanEnds    []scanEnd
-	duplicates  uint64 // commands answered with a remembered reply
-	work        uint64 // operations of all commands applied
-	steps       uint64 // the work of all Redis commands, reads included
-	reads       uint64 // the number of reads, which seeds their random numbers
-	bug         error  // see Bug
+	scans       *scanMemory // of this replica
+	loggedScans scanMemory  // of the scripts in the log; this field is replicated
+	duplicates  uint64      // commands answered with a remembered reply
+	work        uint64      // operations of all commands applied
+	steps       uint64      // the work of all Redis commands, reads included
+	reads       uint64      // the number of reads, which seeds their random numbers
+	bug         error       // see Bug
 	hash        uint64
 	halfApplied bool // a job is suspended, or was cancelled
 	scripts     *scriptState
@@ -63,7 +64,7 @@ func New() *Store { return NewWithTTL(SessionTTL) }
 // of a store and all its clients must use the same TTL, because replies depend on it. It is meant for simulations,
 // which are too short for the default TTL.
 func NewWithTTL(ttl uint64) *Store {
-	s := &Store{keyspace: keyspace{level: FirstLevel}, sessions: newSessions(ttl), scripts: new(scriptState)}
+	s := &Store{keyspace: keyspace{level: FirstLevel}, sessions: newSessions(ttl), scripts: new(scriptState), scans: new(scanMemory)}
 	s.use(0)
 	return s
 }

@@ -10,8 +10,9 @@ import (
 // results, without locks. It starts again if a partition has another layout.
 type keyspaceRead struct {
 	fanOut
-	op       kv.Op // what each partition is asked for
-	locating bool  // the partitions are first asked for the key of the scan's cursor
+	op        kv.Op // what each partition is asked for
+	locating  bool  // the partitions are first asked for the key of the scan's cursor
+	extraKeys int   // see [kv.Result.ExtraKeys]
 }
 
 // readsKeyspace reports whether c needs a keyspaceRead.
@@ -60,7 +61,10 @@ func (k *keyspaceRead) partsDone() {
 		k.restart(misplaced)
 	case k.locating:
 		k.locating = false
-		k.op.Key, k.op.Cursor = []byte(max(string(k.op.Key), string(kv.LocatedKey(results)))), 0
+		k.extraKeys = kv.MergedExtraKeys(results)
+		if located := kv.LocatedKey(results); located != nil { // otherwise the cursor shows the partitions that the scan starts again
+			k.op.Key, k.op.Cursor = []byte(max(string(k.op.Key), string(located))), 0
+		}
 		k.askAll(k.op)
 	default:
 		k.combine(results)
@@ -73,6 +77,7 @@ func (k *keyspaceRead) combine(results []kv.Result) {
 	c.fanOut, c.Stamp = nil, k.oldestStamp()
 	if k.op.Kind == kv.Scan {
 		c.Results = []kv.Result{kv.MergeScans(results)}
+		c.Results[0].SetExtraKeys(max(k.extraKeys, kv.MergedExtraKeys(results)))
 	} else {
 		c.Results = []kv.Result{pickKey(results, uint64(c.actor.now))}
 	}

@@ -30,21 +30,21 @@ var unscaled = map[string]string{
 		resp.maxSubscriptions resp.maxEventSubscriptions router.maxAdminCalls router.maxCalls router.maxConditionBytes router.maxWaiterKeys
 		raft.maxQuestions snapshot.maxUploads snapshot.maxUploadsPerNode`,
 	"a smaller value would weaken a documented guarantee": `
-		kv.MaxCensusBytes kv.MaxTimeLead pubsub.MaxCensusBytes router.maxPublished`,
+		kv.MaxCensusBytes kv.MaxTimeLead kv.maxGrownPageBytes pubsub.MaxCensusBytes router.maxPublished`,
 	"it is part of a format or of the protocol": `
 		kv.FirstLevel kv.TypesLevel kv.LargeLevel kv.SessionLevel kv.ApplicationLevel kv.KeyspaceLevel kv.CorrectionLevel
 		kv.LayoutLevel kv.StandaloneLevel kv.AvailabilityLevel kv.FencingLevel table.readBytes kv.MaxAudienceBytes
 		kv.databaseSection kv.maxSerial kv.minHashBits kv.removalBuckets kv.stateSumBytes kv.stepIDBytes
 		message.maxListed message.maxNameBytes raft.maxMembers raft.maxMessageEntries parser.MaxCommandName
 		parser.MaxHeaderBytes
-		snapshot.maxPieces space.noCredit`,
+		snapshot.maxPieces space.noCredit kv.maxLoggedScanKeyBytes`,
 	"it is small already, or workloads with long values and small volumes reach it": `
 		coordinator.shortCallBytes kv.MaxShortOps kv.attemptsForRefusals table.ChunkBytes table.keysPerStem table.tiesPerStem kv.tries
 		coordinator.maxHurry coordinator.guessingAttempts router.maxRecounts
 		coordinator.maxRestarts peer.keptChecksums peer.tinyBytes resp.maxCombinedReads router.leastGathered router.leastRunChanges
 		resp.lingerReads router.closestKeys router.silentRequests snapshot.maxRequests snapshot.maxWindow space.idleAfter
 		node.roundTripSamples node.unstableLapses space.passSnapshots space.plentyBytes space.restedAfter waitlist.maxSilentSweeps
-		parser.MaxPeekedArgs peer.longReplyBytes resp.lightBytes resp.progressBytes router.maxExtensions`,
+		parser.MaxPeekedArgs peer.longReplyBytes resp.lightBytes resp.progressBytes resp.maxScanPages router.maxExtensions`,
 	"it only decides which memory is kept, or how it is copied": `
 		coordinator.keptOps coordinator.maxSlowShapes field.longBytes field.longItems table.fillBatch kv.maxPrefetchedBytes kv.keptBytes kv.keptLocks
 		peer.maxReused journal.maxReusedBytes resp.maxPooled router.maxFreeBatches router.maxFreePartOps router.maxFreeParts

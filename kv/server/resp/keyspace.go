@@ -122,13 +122,18 @@ func scanKeys(r *request) {
 // maxScanPages limits the partitions that one SCAN reads.
 const maxScanPages = 64
 
-// scanPages replies with the keys from a cursor on. It stops early if a partition has used up its budget of work.
+// scanPages replies with the keys from a cursor on. It stops early if a partition has used up its budget of work. If the
+// first page asks for extra keys, it reads them as far as the reply has memory.
 func (r *request) scanPages(op kv.Op, cursor uint64, layout ring.Layout) {
 	s, count := r.conn.server, op.Limit
 	var list keyList
-	for page := range maxScanPages {
+	extraKeys := 0
+	for page := 0; page < maxScanPages || extraKeys > 0; page++ {
 		call := &router.Call{Linearizable: r.conn.tracksReads()}
 		op.Key, op.Limit = s.cursors.get(cursor), count-list.count
+		if extraKeys > 0 {
+			op.Limit = min(extraKeys, kv.MaxScanKeys)
+		}
 		if cursor != 0 || op.End == nil { // every layout places the empty key in the first partition
 			call.Partition, op.Cursor = kv.ParseLayoutCursor(cursor, layout)
 			call.Assumes = layout.Number + 1
@@ -147,7 +152,16 @@ func (r *request) scanPages(op kv.Op, cursor uint64, layout ring.Layout) {
 		result := &call.Results[0]
 		list.add(result.Keys)
 		cursor = s.nextCursor(call, layout)
-		if cursor == 0 || result.Next != nil || result.Code != kv.OK || list.count >= count {
+		if page == 0 {
+			extraKeys = result.ExtraKeys()
+		} else {
+			extraKeys -= max(len(result.Keys), op.Limit/2, 1) // a page with few matches has advanced too
+		}
+		if result.Next == nil || (extraKeys > 0 && !list.reserveMore(r.conn)) {
+			extraKeys = 0
+		}
+		isComplete := extraKeys <= 0 && (result.Next != nil || list.count >= count)
+		if cursor == 0 || result.Code != kv.OK || isComplete {
 			break
 		}
 	}
@@ -266,7 +280,7 @@ func listKeys(r *request) {
 	}
 }
 
-// A keyList is the result of KEYS.
+// A keyList is the result of KEYS or SCAN.
 type keyList struct {
 	pages [][][]byte
 	count int
@@ -323,6 +337,11 @@ func (l *keyList) collect(r *request, op kv.Op, layout ring.Layout) (problem str
 		}
 	}
 	return ""
+}
+
+// reserveMore reserves the memory of a page of SCAN that is growing, and reports whether it may grow further.
+func (l *keyList) reserveMore(c *conn) bool {
+	return l.memoryBytes() <= min(c.server.memory.command, maxKeysBytes)/2 && c.reserveIncoming(l.memoryBytes()-c.server.ownBytes())
 }
 
 // memoryBytes returns the memory of the pages and of the reply.
