@@ -153,13 +153,17 @@ func (r *run) evenSharesCannotFit(m ring.Map) bool {
 
 // A storedKey is a key with about the memory that it takes.
 type storedKey struct {
-	key   []byte
-	bytes int
+	key    []byte
+	bytes  int
+	db     uint8
+	hasTTL bool
 }
+
+// recordBytes is about the memory that a key takes apart from its name and value.
+const recordBytes = 100
 
 // storedKeys returns the keys of all partitions, in the order in which they move.
 func (r *run) storedKeys() (keys []storedKey) {
-	const recordBytes = 100
 	for p := range r.partitions() {
 		store, lists := r.monitor.newest[groupAt(p)].(interface{ Items() iter.Seq[*kv.Item] })
 		if !lists || r.monitor.midEntry[groupAt(p)] != nil {
@@ -170,7 +174,7 @@ func (r *run) storedKeys() (keys []storedKey) {
 			if item.Collection != nil {
 				bytes += item.Collection.Bytes()
 			}
-			keys = append(keys, storedKey{[]byte(item.Key), bytes})
+			keys = append(keys, storedKey{[]byte(item.Key), bytes, item.DB, item.ExpiresAt != 0})
 		}
 	}
 	slices.SortStableFunc(keys, func(a, b storedKey) int { return cmp.Compare(string(a.key), string(b.key)) })

@@ -101,7 +101,8 @@ func (r *run) useEvictedKeys(chance *sim.Stream) {
 }
 
 // checkEviction writes several times the memory limit to a healed cluster, in bursts that reach the limit. No write may be
-// refused, whether or not its key is in the scope. It leaves the cluster empty and without a policy.
+// refused, whether or not its key is in the scope. It starts with the data that the faults have left, unless the keys outside
+// the scope fill the memory. It leaves the cluster empty and without a policy.
 func (r *run) checkEviction() {
 	if r.plan.Work.Evicting == 0 {
 		return
@@ -114,8 +115,12 @@ func (r *run) checkEviction() {
 	if limit == 0 || r.plan.Volume() > 0 {
 		return
 	}
-	everywhere(kv.Op{Kind: kv.Clear})
-	everywhere(kv.SetEvictionOp(eviction.Setting{Policy: eviction.AllKeysLRU, Prefixes: []string{evictedPrefix}}, eviction.AllParts))
+	r.checkRoomUnderLastSetting()
+	setting := eviction.Setting{Policy: eviction.AllKeysLRU, Prefixes: []string{evictedPrefix}}
+	if !r.leavesRoom(setting) {
+		everywhere(kv.Op{Kind: kv.Clear})
+	}
+	everywhere(kv.SetEvictionOp(setting, eviction.AllParts))
 	r.world.RunUntil(r.over, time.Second) // the nodes may still count as full
 	halfLimit := func(name ...any) *router.Call {
 		key := fmt.Append([]byte(evictedPrefix), name...)
@@ -150,6 +155,39 @@ func (r *run) checkEviction() {
 	if !r.eventually(healLimit, isCoherent) {
 		r.failf(check.CachesCoherent, "%s still caches a key %v after it was evicted", c.name, healLimit)
 	}
+}
+
+// checkRoomUnderLastSetting writes twice the memory limit into the scope that the workload has left. A new setting would make
+// the stores count their evictable keys again, and so repair the counts that a fault has made wrong.
+func (r *run) checkRoomUnderLastSetting() {
+	const writes = 16
+	setting := r.monitor.contract.Eviction()
+	if setting.Policy == eviction.None || !r.leavesRoom(setting) {
+		return
+	}
+	db := uint8(firstEvictedDB)
+	if !setting.CoversDatabase(db) {
+		db++
+	}
+	r.world.RunUntil(r.over, time.Second) // the nodes may still count as full
+	for i := range writes {
+		key, value := fmt.Append(nil, setting.Prefixes[0], "-late-", i), make([]byte, 2*r.plan.Limits.Memory/writes)
+		r.expectRoom(&router.Call{Ops: []kv.Op{{Kind: kv.PutExpiring, DB: db, Key: key, Value: value, TTL: time.Hour.Milliseconds()}}})
+	}
+}
+
+// leavesRoom reports whether the data that a setting cannot evict certainly leaves a fifth of the memory limit free.
+func (r *run) leavesRoom(s eviction.Setting) bool {
+	fixed := 0
+	for p := range r.partitions() {
+		fixed += r.partitionBytes(p)
+	}
+	for _, k := range r.storedKeys() {
+		if s.Covers(k.db, string(k.key), k.hasTTL) {
+			fixed -= k.bytes - recordBytes
+		}
+	}
+	return fixed < r.plan.Limits.Memory*4/5
 }
 
 // checkEvictionSettings checks that every partition has the setting that clients have last committed.

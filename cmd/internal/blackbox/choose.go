@@ -65,7 +65,8 @@ func Choose(p plan.Plan, conditions driver.Conditions) (names []string) {
 		case conditions.KeyOrder && !kind.allowsKeyOrder:
 		case kind.needsAllMemory(conditions):
 		case kind.alone:
-			if r.IntN(aloneOdds) == 0 && !p.Lasting.Enabled() { // lasting faults need the applications
+			isDrawn := r.IntN(aloneOdds) == 0 && !p.Lasting.Enabled() // lasting faults need the applications
+			if isDrawn || (kind.wanted != nil && kind.wanted(p)) {
 				return []string{kind.name}
 			}
 		case kind.wanted != nil && kind.wanted(p):

@@ -19,6 +19,7 @@
 //   - events: keyspace notifications
 //   - expiry: TTLs of keys and hash fields
 //   - fills: full memory and full disks
+//   - evictions: a cache that overfills the memory
 //   - keyspace: commands about whole databases, in the workloads keyspace and flushes
 //   - loads: pipelined writes that a node merges
 //   - longstrings: strings that are read in parts, in the workload strings

@@ -10,6 +10,7 @@ import (
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/connections"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/events"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/evictions"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/expiry"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/fills"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/keyspace"
@@ -49,6 +50,11 @@ var workloads = []workloadKind{
 		name: "fills", run: fills.Run, last: fills.EmptyAndWrite,
 		possible: driver.Conditions.LimitsSpace, needs: "a memory or volume limit",
 		wanted: planLimitsSpace,
+	},
+	{
+		name: "evictions", run: evictions.Run, alone: true, allowsKeyOrder: true,
+		possible: mayEvict, needs: "a memory limit of at least 20 KB, no volume limit, and " + newestLevel,
+		wanted: func(p plan.Plan) bool { return p.Work.Evicting > 0 && p.Seed%2 == 1 }, // the other seeds are left to the other workloads
 	},
 	{
 		name: "pubsub", run: pubsub.Run, possible: driver.Conditions.AtNewestLevel, needs: newestLevel,
@@ -93,6 +99,10 @@ func strikesMaster(p plan.Plan) bool {
 }
 
 func maySwitch(c driver.Conditions) bool { return c.AtNewestLevel() && !c.Static && !c.LimitsSpace() }
+
+func mayEvict(c driver.Conditions) bool {
+	return c.AtNewestLevel() && c.MemoryBytes >= evictions.MinMemoryBytes && c.VolumeBytes == 0
+}
 
 // mayHaveUsers is true for few plans, so the users workload runs in all of them.
 func mayHaveUsers(c driver.Conditions) bool { return c.AtNewestLevel() && !c.Static }
