@@ -2177,6 +2177,51 @@
   bug: a throttled write loses the timestamp that its client has seen
   scenarios: [rising-keys]
   checks: [session-order]
+- id: RS02
+  bug: a full follower that stores no entries makes its group refuse writes
+  scenarios: [full-minorities, full-minority-disks]
+  checks: [availability]
+- id: RS03
+  bug: a leader evicts for a follower that stores no entries
+  package: kv/node
+  checks: [TestStalledFollowerEvictsNothing]
+- id: RS04
+  bug: the full disk of a deaf node limits the other nodes
+  package: kv/node
+  checks: [TestFullDiskOfFaultyNodeSetsNoLimit]
+- id: RS05
+  bug: a leader admits data for which its follower has no space
+  scenarios: [full-minority-disks]
+  checks: [availability]
+- id: RS06
+  bug: a direct read gets the wall clock only if a key expires
+  package: kv/server/resp
+  checks: [TestSimulatedReadsAgreeOnAllRoutes]
+- id: RS07
+  bug: the pages of a scan do not grow while it follows a writer
+  package: kv/server/resp
+  checks: [TestSimulatedScansPassRisingKeys, TestSimulatedGoScanPassesRisingKeys]
+- id: RS08
+  bug: the pages of a scan do not grow while it keeps starting again
+  package: kv
+  checks: [TestPagesDoubleWhileScansStartAgain]
+- id: RS09
+  bug: a snapshot loses the scans of scripts
+  package: kv
+  checks: [TestLoggedScanContinuesAtDeletedKeyAfterSnapshot]
+- id: RS10
+  bug: a burst of messages displaces those that are on their way over a slow link
+  scenarios: [thin-links]
+  checks: [slow-links-cause-no-errors]
+- id: RS11
+  bug: a snapshot keeps its short pieces while writes wait for it
+  package: raft/peer
+  checks: [TestSnapshotHurriesWhileWritesWait]
+- id: RS12
+  bug: a volatile policy evicts keys without a TTL
+  scenarios: [evicting-caches]
+  checks: [only-the-cache-is-evicted, evictions-are-permitted]
+  frontend: true
 - id: PC21
   bug: an automatic count falls without a command of the operator
   scenarios: [automatic-counts]
