@@ -81,6 +81,8 @@ type brokenConnection struct {
 	who, node                string
 	at                       time.Duration
 	subscribes, isStandalone bool
+	// idleSince, unless zero, is when a client connected that then only waited.
+	idleSince time.Duration
 }
 
 // A sentinelAnswer records which master a Sentinel named.
@@ -167,7 +169,7 @@ func rounded(d time.Duration) time.Duration { return d.Round(time.Millisecond) }
 func (h *serviceHistory) checkBreaks() (violations []check.Violation) {
 	for _, b := range h.breaks {
 		recent := driver.Period{From: b.at - serviceTime, To: b.at}
-		isExcused := (b.subscribes && h.faults.Beginnings(recent) > 1) ||
+		isExcused := (b.subscribes && h.faults.Beginnings(recent) > 1) || h.wasClosedInSilence(b) ||
 			(b.isStandalone && h.isClosedByFailover(b.node, driver.Period{From: b.at, To: b.at}))
 		if b.at > startTime && !isExcused && h.faults.LeaveHealthy(b.node, recent) && h.faults.KeepMajority(recent) {
 			violations = append(violations, driver.NewViolation(ConnectionsKept, b.at,
@@ -175,6 +177,13 @@ func (h *serviceHistory) checkBreaks() (violations []check.Violation) {
 		}
 	}
 	return violations
+}
+
+// wasClosedInSilence reports whether a node may have closed a connection while its host was silent. TCP doubles the pause between
+// retransmissions, so a client that sends nothing may hear of that as long after the fault as the fault has lasted.
+func (h *serviceHistory) wasClosedInSilence(b brokenConnection) bool {
+	explains := func(f driver.Fault) bool { return f.Silent && b.at-f.To <= f.Length() }
+	return b.idleSince > 0 && slices.ContainsFunc(h.faults.Of(b.node, driver.Period{From: b.idleSince, To: b.at}), explains)
 }
 
 // checkMasters requires a reason whenever a Sentinel changes its answer. A switch may become known some time after its

@@ -222,3 +222,11 @@ func TestFlappingNodesMustBeLeft(t *testing.T) {
 		drivertest.ExpectOnly(t, want, h.checkFlapping())
 	}
 }
+
+func TestIdleClientHearsLateOfASilentHostsClose(t *testing.T) {
+	for connection, want := range map[driver.Period]string{between(9, 45): "", between(31, 45): ConnectionsKept, between(9, 51): ConnectionsKept} {
+		h := historyWith(silenced(faultOn("a", driver.CutOff, 10, 30)))
+		h.breaks = []brokenConnection{{node: "a", idleSince: connection.From, at: connection.To}}
+		drivertest.ExpectOnly(t, want, h.check())
+	}
+}

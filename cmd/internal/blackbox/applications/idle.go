@@ -41,7 +41,8 @@ func (all *idleWorkers) employ(c *driver.Client) {
 		address := driver.Pick(c.Rand, ports)
 		worker := &idleWorker{idleWait: idleWait{node: node.Address}}
 		o := driver.Options{Steady: true, Address: func() string { return address }}
-		o.OnBreak = func() { all.noteBreak(worker.Client, brokenConnection{who: "a blocked client"}) }
+		began := c.Now()
+		o.OnBreak = func() { all.noteBreak(worker.Client, brokenConnection{who: "a blocked client", idleSince: began}) }
 		c.Spawn(o, func(c *driver.Client) {
 			worker.Client = c
 			all.block(worker)
