@@ -130,7 +130,10 @@ func (h *serviceHistory) checkServed(t *serviceTrack, stable driver.Period) []ch
 		allowed += t.timeout
 	}
 	due, longest := max(stable.From+allowed, h.fullUntil+staleTime), steadyPause
-	if h.busy {
+	// Cuts that depose no leader are packet loss, and the simulated network does not retransmit the messages of nodes.
+	losesPackets := func(f driver.Fault) bool { return f.FlapTime > 0 && f.FlapTime < noticedCutTime }
+	isSlow := h.busy || slices.ContainsFunc(faults, losesPackets)
+	if isSlow {
 		longest = allowed
 	}
 	for _, pause := range t.pauses(h.end) {
@@ -141,7 +144,7 @@ func (h *serviceHistory) checkServed(t *serviceTrack, stable driver.Period) []ch
 		}
 	}
 	for _, f := range t.failures {
-		isExcused := h.busy || (f.isReply && h.shortTimeout) || (!f.isReply && h.isClosedByFailover(f.node, f.Period))
+		isExcused := isSlow || (f.isReply && h.shortTimeout) || (!f.isReply && h.isClosedByFailover(f.node, f.Period))
 		if f.From > due && f.To < stable.To && !isExcused {
 			return []check.Violation{driver.NewViolation(ApplicationsServed, f.To,
 				"a request of %s failed, although a healthy majority existed and no fault had begun since %v: %s",
