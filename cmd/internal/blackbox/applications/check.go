@@ -137,7 +137,7 @@ func (h *serviceHistory) checkServed(t *serviceTrack, stable driver.Period) []ch
 		longest = allowed
 	}
 	for _, pause := range t.pauses(h.end) {
-		if pause = pause.Within(stable); pause.To > due && pause.Length() > longest {
+		if pause = pause.Within(stable); pause.To > due && pause.Length() > longest+h.slowDrainTime(pause) {
 			return []check.Violation{driver.NewViolation(ApplicationsServed, pause.To,
 				"%s was not served for %v, although a healthy majority existed and no fault had begun since %v%s",
 				t.name, rounded(pause.Length()), rounded(stable.From), t.lastFailure(pause))}

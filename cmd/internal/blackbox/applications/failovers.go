@@ -62,6 +62,18 @@ func (h *serviceHistory) isClosedByFailover(node string, p driver.Period) bool {
 	return slices.ContainsFunc(h.failovers, func(f failover) bool { return f.mayDepose(node, p) })
 }
 
+// slowDrainTime returns how much of a pause was spent in SENTINEL FAILOVER while some node was slow. The switch waits for the
+// commands in flight, which then take seconds.
+func (h *serviceHistory) slowDrainTime(pause driver.Period) (total time.Duration) {
+	isSlow := func(f driver.Fault) bool { return f.Effect == driver.Impaired }
+	for _, f := range h.failovers {
+		if slices.ContainsFunc(h.faults.During(f.Period), isSlow) {
+			total += max(f.Within(pause).Length(), 0)
+		}
+	}
+	return total
+}
+
 // checkFailovers allows the former master to return only because of a fault that has just begun or ended.
 func (h *serviceHistory) checkFailovers() (violations []check.Violation) {
 	for _, f := range h.failovers {
