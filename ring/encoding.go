@@ -33,7 +33,7 @@ const (
 // Upper bounds of the encoded size of each part of a map.
 const (
 	maxVarintBytes = 10
-	maxHeadBytes   = 29*(2+maxVarintBytes) + 2*MaxTextBytes + maxLayoutBytes
+	maxHeadBytes   = 33*(2+maxVarintBytes) + 2*MaxTextBytes + maxLayoutBytes
 	maxMemberBytes = 3 + 9*(1+maxVarintBytes) + 4*(3+MaxTextBytes) + (3 + maxStandaloneBytes) + (4 + MaxTextBytes)
 	maxOwnersBytes = 2 * (2 + 4)
 	maxMoveBytes   = 3*(1+maxVarintBytes) + 2*(3+MaxVoters*maxVarintBytes)
@@ -79,6 +79,7 @@ func (m Map) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 13, m.Level)
 	b = field.AppendNumber(b, 45, m.UsersVersion)
 	b = field.AppendNumber(b, 47, m.LastBackup)
+	b = field.AppendBytes(b, 80, m.ArchiveGaps.AppendTo(nil))
 	b = field.AppendBytes(b, 51, m.Layout.AppendTo(nil))
 	b = field.AppendNumber(b, 52, uint64(m.Added))
 	b = field.AppendBytes(b, 53, m.Resize.AppendTo(nil))
@@ -146,6 +147,8 @@ func DecodeMap(b []byte) (Map, error) {
 			m.UsersVersion = r.Uint()
 		case 47:
 			m.LastBackup = r.Uint()
+		case 80:
+			m.ArchiveGaps = readArchiveGaps(&r)
 		case 51:
 			m.Layout = ReadLayout(&r)
 		case 52:

@@ -47,6 +47,8 @@ type Map struct {
 	// LastArchive is the time up to which the cluster's archive is complete, in seconds of Unix time. It is zero if the
 	// cluster has no archive, and below feature level 12.
 	LastArchive uint64
+	// ArchiveGaps is zero below feature level 13.
+	ArchiveGaps ArchiveGaps
 
 	// Layout is the result of the last completed change of the partition count, or zero. The partitions' stores hold
 	// the current layout, and a client's map holds the newest layout that the client has seen. See [Map.Placement].

@@ -2,7 +2,7 @@ package archive
 
 import (
 	"cmp"
-	"fmt"
+	"errors"
 	"slices"
 
 	"github.com/understudy-kv/understudy/kv"
@@ -17,8 +17,9 @@ type Archive struct {
 	Name    string
 
 	files       Files
-	generations []*generation // oldest first
+	generations []*generation // by number, which is not the order of time if the directory mixes histories
 	leftovers   []string      // the files of generations that were being removed, and of abandoned bases
+	conflicts   []error       // that [Archive.Verify] has found
 }
 
 // A generation is a base and the logs that follow it.
@@ -29,6 +30,8 @@ type generation struct {
 	segments uint32 // the highest sequence number
 	hasOpen  bool   // a name has the extension of an open segment
 	header   header
+	// began and reached are the first and the last cut that any file names, even behind damage. They are zero if unknown.
+	began, reached raft.Stamp
 
 	// These fields describe the generation up to its problem, if it has one.
 	state   state
@@ -44,32 +47,84 @@ type generation struct {
 // Open reads the table of contents of an archive. It reads only the two ends of each complete file, so it does not find
 // all damage. An empty directory is an archive without ranges.
 func Open(files Files) (*Archive, error) {
+	const mostAttempts = 10
+	for attempt := 1; ; attempt++ {
+		a, err := readCatalog(files)
+		if err != nil || attempt == mostAttempts || len(a.Problems()) == 0 || !a.hasLostFiles() {
+			return a, err
+		}
+	}
+}
+
+func readCatalog(files Files) (*Archive, error) {
 	found, err := listGenerations(files)
 	if err != nil {
 		return nil, err
 	}
 	a := &Archive{files: files}
-	hasBase := map[uint32]bool{}
-	var newest, oldestKept uint32
 	for _, g := range found {
 		g.read(files)
-		if err := a.adopt(g); err != nil {
-			return nil, err
-		}
-		if g.state.start != 0 {
-			hasBase[g.id.number], newest, oldestKept = true, g.id.number, max(oldestKept, g.state.last.oldest)
-		}
 	}
+	if err := a.identify(found); err != nil {
+		return nil, err
+	}
+	usable := usableOf(found)
 	for _, g := range found {
-		isExpired := g.id.number < oldestKept
-		isUnfinished := hasBase[g.id.number] || (g.problem == nil && g.id.number > newest)
-		if g.state.start == 0 && (isExpired || isUnfinished) {
+		if g.isLeftover(usable) {
 			a.leftovers = append(a.leftovers, g.names...)
-		} else {
-			a.generations = append(a.generations, g)
+			continue
 		}
+		if g.state.start == 0 && g.problem == nil {
+			g.problem = g.missingEnd()
+		}
+		a.generations = append(a.generations, g)
 	}
 	return a, nil
+}
+
+// hasLostFiles reports whether files were removed or renamed since they were listed, as a running follower does.
+func (a *Archive) hasLostFiles() bool {
+	list, _ := a.files.List() // the next attempt reports the error
+	present := map[string]bool{}
+	for _, file := range list {
+		present[file.Name] = true
+	}
+	isLost := func(name string) bool { return !present[name] }
+	return slices.ContainsFunc(a.generations, func(g *generation) bool { return slices.ContainsFunc(g.names, isLost) })
+}
+
+// isLeftover reports whether g is an unfinished base, or the rest of an expired generation. Only a later generation can
+// show that a damaged generation is of no use, because the numbers of an earlier history say nothing about it.
+func (g *generation) isLeftover(usable []*generation) bool {
+	if g.state.start != 0 {
+		return false
+	}
+	hasSuccessor := false
+	for _, other := range usable {
+		isRepeated := other.id.number == g.id.number && g.began == 0
+		isObsolete := isRepeated || other.state.last.oldest > g.id.number
+		if isObsolete && (g.problem == nil || g.precedes(other)) {
+			return true
+		}
+		hasSuccessor = hasSuccessor || (other.id.number > g.id.number && g.precedes(other))
+	}
+	return g.problem == nil && !hasSuccessor
+}
+
+// precedes reports whether g began before another generation, by the best evidence that their files hold.
+func (g *generation) precedes(other *generation) bool {
+	hasHeaders := g.header.cluster != 0 && other.header.cluster != 0
+	switch {
+	case g.began != 0 && other.began != 0 && g.began != other.began:
+		return g.began < other.began
+	case hasHeaders && !g.header.created.Equal(other.header.created):
+		return g.header.created.Before(other.header.created)
+	}
+	return g.id.number < other.id.number
+}
+
+func (g *generation) missingEnd() error {
+	return &FileError{segmentID{g.id, g.segments + 1}.name(completeExtension), ErrMissing}
 }
 
 // listGenerations groups the files of a directory, and ignores foreign ones.
@@ -96,27 +151,38 @@ func listGenerations(files Files) ([]*generation, error) {
 	return found, nil
 }
 
-// adopt takes the cluster's identity from a generation.
-func (a *Archive) adopt(g *generation) error {
-	switch h := g.header; {
-	case h.cluster == 0:
-	case a.Cluster != 0 && h.cluster != a.Cluster:
-		return fmt.Errorf("the directory mixes the archives of clusters %016x and %016x; move the files %06d-%08x-* elsewhere",
-			a.Cluster, h.cluster, g.id.number, g.id.tag)
-	default:
-		a.Cluster, a.Name = h.cluster, h.name
-	}
-	return nil
-}
-
 // read follows the segments of a generation to their end, or to the first problem.
 func (g *generation) read(files Files) {
 	for id := (segmentID{g.id, 1}); id.sequence <= g.segments && g.problem == nil; id.sequence++ {
 		if g.isOpen { // the directory is a copy, which was made while this segment was being completed
 			g.problem = &FileError{segmentID{g.id, id.sequence - 1}.name(completeExtension), ErrMissing}
-			return
+			break
 		}
 		g.problem = g.readSegment(files, id)
+	}
+	g.began, g.reached = g.state.start, g.state.last.cut
+	if g.problem != nil {
+		g.readBehindProblem(files)
+	}
+}
+
+// readBehindProblem finds out from the last intact files to which cluster and period a damaged generation belongs.
+func (g *generation) readBehindProblem(files Files) {
+	for _, name := range slices.Backward(g.names) {
+		id, _, _ := parseName(name)
+		s, err := openSegment(files, id)
+		if err != nil {
+			continue
+		}
+		if h, ok := s.readHeader(); ok {
+			g.header = h
+		}
+		_, summary, ok := s.readEnds()
+		s.Close()
+		if ok {
+			g.began, g.reached = cmp.Or(g.began, summary.start), max(g.reached, summary.last.cut)
+			return
+		}
 	}
 }
 
@@ -127,8 +193,12 @@ func (g *generation) readSegment(files Files, id segmentID) error {
 	}
 	defer s.Close()
 	if h, summary, ok := s.readEnds(); ok {
+		if !g.state.isContinuedBy(h) || !g.state.mayBecome(&summary) {
+			return &FileError{s.name, ErrSpliced}
+		}
 		g.header, g.state = h, summary
 	} else {
+		before := g.state
 		g.state.flushes = nil
 		g.intact, err = s.scan(&g.state, func(r *record) (err error) {
 			if r.kind == headerRecord {
@@ -139,6 +209,9 @@ func (g *generation) readSegment(files Files, id segmentID) error {
 			}
 			return nil
 		})
+		if errors.Is(err, ErrSpliced) {
+			g.state.start, g.state.last = before.start, before.last
+		}
 	}
 	g.isOpen, g.flushes = s.isOpen, append(g.flushes, g.state.flushes...)
 	g.sizes, g.cuts = append(g.sizes, s.size), append(g.cuts, g.state.last.cut)
@@ -153,9 +226,15 @@ func (a *Archive) Bytes() (bytes int64) {
 	return bytes
 }
 
-// usable returns the generations that have a complete base.
-func (a *Archive) usable() []*generation {
-	return slices.DeleteFunc(slices.Clone(a.generations), func(g *generation) bool { return g.state.start == 0 })
+func (a *Archive) usable() []*generation { return usableOf(a.generations) }
+
+// usableOf returns the generations that have a complete base, in the order of time.
+func usableOf(all []*generation) []*generation {
+	usable := slices.DeleteFunc(slices.Clone(all), func(g *generation) bool { return g.state.start == 0 })
+	slices.SortStableFunc(usable, func(x, y *generation) int {
+		return cmp.Or(cmp.Compare(x.state.start, y.state.start), x.header.created.Compare(y.header.created))
+	})
+	return usable
 }
 
 // Bases returns the number of complete bases.
@@ -164,28 +243,28 @@ func (a *Archive) Bases() int { return len(a.usable()) }
 // HasLeftovers reports whether the directory holds files that are of no use yet or any more, such as an incomplete base.
 func (a *Archive) HasLeftovers() bool { return len(a.leftovers) > 0 }
 
-// Problems returns what is known to be missing or damaged.
+// Problems returns what is known to be missing, damaged or contradictory.
 func (a *Archive) Problems() []error {
 	var problems []error
-	for i := range a.generations {
-		if err := a.problemAfter(i); err != nil {
-			problems = append(problems, err)
+	for _, g := range a.generations {
+		if g.problem != nil {
+			problems = append(problems, g.problem)
 		}
 	}
-	return problems
+	for _, r := range a.Ranges() {
+		if errors.Is(r.Gap, ErrMissing) && !slices.Contains(problems, r.Gap) {
+			problems = append(problems, r.Gap)
+		}
+	}
+	return append(problems, a.conflicts...)
 }
 
-// problemAfter returns what is wrong with a generation, or between it and the next.
-func (a *Archive) problemAfter(i int) error {
-	g := a.generations[i]
-	if g.problem != nil || i == len(a.generations)-1 {
-		return g.problem
-	}
-	switch next := a.generations[i+1]; {
-	case g.state.ending == notEnded && !g.hasOpen && (next.state.start == 0 || next.state.start > g.state.last.cut):
-		return &FileError{segmentID{g.id, g.segments + 1}.name(completeExtension), ErrMissing}
-	case next.id.number > g.id.number+1:
-		return &FileError{fmt.Sprintf("%06d-*", g.id.number+1), ErrMissing}
+// firstProblem returns the first problem among some generations, or nil.
+func (a *Archive) firstProblem(among func(*generation) bool) error {
+	for _, g := range a.generations {
+		if g.problem != nil && among(g) {
+			return g.problem
+		}
 	}
 	return nil
 }

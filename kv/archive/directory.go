@@ -22,7 +22,7 @@ const lockName = ".lock"
 
 // Lock creates the directory if it is missing, and makes this process its only writer until unlock is called.
 func (d Directory) Lock() (unlock func(), err error) {
-	if err := os.MkdirAll(string(d), 0o700); err != nil {
+	if err := d.create(Directory.sync); err != nil {
 		return nil, err
 	}
 	f, err := os.OpenFile(d.path(lockName), os.O_RDWR|os.O_CREATE, 0o600)
@@ -38,6 +38,27 @@ func (d Directory) Lock() (unlock func(), err error) {
 		return nil, fmt.Errorf("its file system cannot lock files: %w", err)
 	}
 	return func() { f.Close() }, nil
+}
+
+// create makes the directory and its missing parents, and syncs the parent of each. Otherwise a power failure could take
+// the whole archive.
+func (d Directory) create(sync func(Directory) error) error {
+	var parents []Directory
+	for path := filepath.Clean(string(d)); path != filepath.Dir(path); path = filepath.Dir(path) {
+		if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
+			break
+		}
+		parents = append(parents, Directory(filepath.Dir(path)))
+	}
+	if err := os.MkdirAll(string(d), 0o700); err != nil {
+		return err
+	}
+	for _, parent := range parents {
+		if err := sync(parent); err != nil && !errors.Is(err, fs.ErrPermission) { // a parent may be writable but not readable
+			return err
+		}
+	}
+	return nil
 }
 
 // List implements [Files].

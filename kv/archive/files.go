@@ -44,6 +44,9 @@ type Writer interface {
 // name is ever used for two contents.
 type generationID struct{ number, tag uint32 }
 
+// pattern matches the names of all files of a generation.
+func (g generationID) pattern() string { return fmt.Sprintf("%06d-%08x-*", g.number, g.tag) }
+
 // A segmentID identifies one file. The segments of a generation are numbered from 1.
 type segmentID struct {
 	generationID

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/raft"
@@ -15,12 +14,14 @@ import (
 
 // A source is a partition that writes one key with each entry.
 type source struct {
-	t     testing.TB
-	store *kv.Store
-	index raft.Index
+	t       testing.TB
+	store   *kv.Store
+	index   raft.Index
+	tag     uint32 // of its next generations
+	cluster uint64
 }
 
-func newSource(t testing.TB) *source { return &source{t: t, store: kv.New()} }
+func newSource(t testing.TB) *source { return &source{t: t, store: kv.New(), tag: 0xabc, cluster: 7} }
 
 func (s *source) check(err error) {
 	s.t.Helper()
@@ -46,8 +47,8 @@ func (s *source) put(stamp raft.Stamp) *message.LogPage {
 // base starts a generation with a snapshot, whose checkpoint is at a stamp.
 func (s *source) base(dir Directory, number uint32, stamp raft.Stamp) *writer {
 	w := &writer{
-		files: dir, segmentBytes: 1 << 20, id: segmentID{generationID: generationID{number, 0xabc}},
-		header: header{cluster: 7, name: "test", created: time.Unix(1, 0)},
+		files: dir, segmentBytes: 1 << 20, id: segmentID{generationID: generationID{number, s.tag}},
+		header: header{cluster: s.cluster, name: "test", created: TimeOf(stamp)},
 	}
 	s.put(stamp)
 	s.check(w.addMetadata(stamp, fmt.Append(nil, "users at ", uint64(stamp))))

@@ -33,6 +33,9 @@ type Config struct {
 	Log      *slog.Logger
 	// Reached, unless nil, is called after each checkpoint of the newest generation.
 	Reached func(Checkpoint)
+	// Gap, unless nil, is called for each period that cannot be restored, unless the cluster's map already records it. If to
+	// is zero, the gap lasts until the next call of Reached.
+	Gap func(from, to raft.Stamp)
 	// Done is called once, with nil after a [Stop]. The actor then stops.
 	Done func(error)
 }
@@ -55,6 +58,8 @@ type Tuning struct {
 	SegmentAge   time.Duration
 	// LogBytes is the least size at which the logs after a base cause a new one.
 	LogBytes uint64
+	// AuditInterval is the pause between two checks that the files still exist.
+	AuditInterval time.Duration
 	// FetchTimeout is as in [backup.ActorConfig].
 	FetchTimeout time.Duration
 }
@@ -62,7 +67,7 @@ type Tuning struct {
 func (t Tuning) withDefaults() Tuning {
 	t.Interval, t.IdleInterval = cmp.Or(t.Interval, 500*time.Millisecond), cmp.Or(t.IdleInterval, 10*time.Second)
 	t.SegmentBytes, t.SegmentAge = cmp.Or(t.SegmentBytes, 64<<20), cmp.Or(t.SegmentAge, time.Minute)
-	t.LogBytes = cmp.Or(t.LogBytes, 1<<30)
+	t.LogBytes, t.AuditInterval = cmp.Or(t.LogBytes, 1<<30), cmp.Or(t.AuditInterval, 2*time.Second)
 	return t
 }
 
@@ -97,7 +102,10 @@ type Follower struct {
 
 	tasks      []*task // the generations that are being written, oldest first
 	history    history
+	audit      audit
+	released   []release // by partition
 	nextNumber uint32
+	mixedUpTo  uint32        // the generations up to this number are of several histories, and do not replace each other
 	copiers    uint64        // how many have been started
 	baseAfter  time.Duration // no base begins before this time
 	cancelTick func()
@@ -151,6 +159,7 @@ func (f *Follower) tick() {
 	if err := f.history.removeSome(f.config.Files); err != nil {
 		f.config.Log.Error("cannot remove an old file of the archive", "error", err)
 	}
+	f.auditSome()
 }
 
 func (f *Follower) adopt(m ring.Map) {
@@ -188,8 +197,11 @@ func (f *Follower) begin() error {
 	for _, g := range a.generations {
 		f.nextNumber = g.id.number + 1
 		f.history.add(g.id, g.state.start, g.segments)
+		f.history.extend(segmentID{g.id, g.segments}, g.state.last)
+		f.history.find(g.id).isDamaged = g.problem != nil
 	}
 	if usable := a.usable(); len(usable) > 0 {
+		f.checkOrigin(usable)
 		f.expire(usable[len(usable)-1].state.last, firstUnended(a.generations))
 	}
 	for f.history.isRemoving() {
@@ -202,7 +214,25 @@ func (f *Follower) begin() error {
 			f.resume(g)
 		}
 	}
+	f.reportEarlierGaps(a)
 	return nil
+}
+
+// checkOrigin asks for a new base if the directory is not as one follower has left it. The names of that base's files are
+// new in every other copy of the directory.
+func (f *Follower) checkOrigin(usable []*generation) {
+	newest := usable[len(usable)-1]
+	isMixed := slices.ContainsFunc(usable, func(g *generation) bool { return g != newest && g.id.number >= newest.id.number })
+	isCurrent := slices.ContainsFunc(usable, func(g *generation) bool { return secondsOf(g.state.last.confirmed) >= f.m.LastArchive })
+	switch {
+	case isMixed:
+		f.config.Log.Warn("the directory holds the files of several followers, so a new base is needed")
+		f.config.NewBase, f.mixedUpTo = true, f.nextNumber-1
+	case !isCurrent:
+		f.config.Log.Warn("the cluster was archived further than this directory reaches, so a new base is needed",
+			"archived", time.Unix(int64(f.m.LastArchive), 0))
+		f.config.NewBase = true
+	}
 }
 
 // firstUnended returns the number of the oldest generation that can be continued, or a higher one than any.
@@ -238,7 +268,7 @@ func (f *Follower) resume(g *generation) {
 func (f *Follower) review() {
 	for i := len(f.tasks) - 1; i >= 0 && !f.ended; i-- {
 		t := f.tasks[i]
-		switch successor := f.history.startAfter(t.writer.id.number); {
+		switch successor := f.successorOf(t.writer.id.number); {
 		case t.isBase && t.outcome != nil:
 			f.endBase(t, *t.outcome)
 		case t.writer.err != nil:
@@ -258,6 +288,11 @@ func (f *Follower) review() {
 	}
 }
 
+// successorOf returns the start of the generation that replaces the generation with a number, or zero.
+func (f *Follower) successorOf(number uint32) raft.Stamp {
+	return f.history.startAfter(max(number, f.mixedUpTo))
+}
+
 func (f *Follower) isBaseDue() bool {
 	if f.ctx.Now() < f.baseAfter {
 		return false
@@ -273,7 +308,7 @@ func (f *Follower) isBaseDue() bool {
 	isOld := f.ctx.Wall().Sub(newest.writer.header.created).Abs() >= f.config.BaseEvery && s.newestCommand > s.start
 	isLong := s.logBytes >= max(f.config.Tuning.LogBytes, 2*s.baseBytes)
 	isSuperseded := newest.writer.id.number+1 != f.nextNumber // a later generation has ended or is damaged
-	return isOld || isLong || isSuperseded || f.config.NewBase
+	return isOld || isLong || isSuperseded || newest.isDamaged || f.config.NewBase
 }
 
 func (f *Follower) beginBase() {
@@ -361,6 +396,9 @@ func (f *Follower) reach(t *task, cut raft.Stamp, confirmed time.Time) error {
 		return err
 	}
 	f.report(t)
+	if t == f.tasks[0] {
+		f.releaseEntries(w.state.ends)
+	}
 	if w.hasPages {
 		t.completeAt = min(t.completeAt, now+f.config.Tuning.SegmentAge)
 	}
@@ -376,7 +414,7 @@ func (f *Follower) checkpoint(cut raft.Stamp, confirmed time.Time) checkpoint {
 }
 
 func (f *Follower) report(t *task) {
-	if f.config.Reached != nil && t.writer.id.number+1 == f.nextNumber {
+	if f.config.Reached != nil && t.writer.id.number+1 == f.nextNumber && !t.isDamaged {
 		last := t.writer.state.last
 		f.config.Reached(Checkpoint{Cut: last.cut, Confirmed: TimeOf(last.confirmed), IsBase: t.isBase})
 	}
@@ -409,6 +447,7 @@ func (f *Follower) endFollowing(t *task, cause error) {
 		return
 	}
 	f.config.Log.Error("the archive has a gap until the next base", "after", TimeOf(t.writer.state.last.cut), "cause", cause)
+	f.reportGap(t.writer.state.last.cut, f.successorOf(t.writer.id.number))
 	f.finish(t, reason)
 	f.baseAfter = 0
 }
@@ -420,7 +459,7 @@ func (f *Follower) finish(t *task, reason ending) {
 		t.writer.close()
 		f.end(err)
 	}
-	f.history.extend(t.writer.id)
+	f.history.extend(t.writer.id, t.writer.state.last)
 }
 
 func (f *Follower) addMetadata(t *task) {

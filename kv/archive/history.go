@@ -8,26 +8,36 @@ import (
 
 // A history is what a follower remembers of its generations, in order to remove the old ones.
 type history struct {
-	kept    []keptGeneration // oldest first
+	kept    []keptGeneration // by number
 	expired []string         // the files that have yet to be removed
 }
 
 type keptGeneration struct {
-	last  segmentID
-	start raft.Stamp // zero if the base is damaged
+	last      segmentID
+	start     raft.Stamp // zero if the base is damaged
+	end       raft.Stamp // of its writes, by the earlier of the two clocks
+	isDamaged bool
 }
 
 // removalsPerTick limits how long the removal of files delays the copying of logs.
 const removalsPerTick = 16
 
 func (h *history) add(id generationID, start raft.Stamp, segments uint32) {
-	h.kept = append(h.kept, keptGeneration{segmentID{id, segments}, start})
+	h.kept = append(h.kept, keptGeneration{last: segmentID{id, segments}, start: start})
 }
 
-// extend records the last segment of a generation.
-func (h *history) extend(last segmentID) {
-	if i := slices.IndexFunc(h.kept, func(g keptGeneration) bool { return g.last.generationID == last.generationID }); i >= 0 {
-		h.kept[i].last = last
+// find returns nil if a generation is not kept.
+func (h *history) find(id generationID) *keptGeneration {
+	if i := slices.IndexFunc(h.kept, func(g keptGeneration) bool { return g.last.generationID == id }); i >= 0 {
+		return &h.kept[i]
+	}
+	return nil
+}
+
+// extend records the last segment and the last checkpoint of a generation.
+func (h *history) extend(last segmentID, c checkpoint) {
+	if g := h.find(last.generationID); g != nil {
+		g.last, g.end = last, min(c.cut, c.confirmed)
 	}
 }
 
@@ -56,12 +66,21 @@ func (h *history) startAfter(number uint32) raft.Stamp {
 // expire gives up the generations before a number that no moment from a stamp on needs, and returns their numbers. It
 // keeps the newest one that starts by that stamp, even if a gap follows. After a long outage, that may be the only
 // state before a mistake.
+//
+// Generations expire in the order of their numbers. In a directory that mixes histories, a generation that is still needed
+// therefore also keeps older generations with higher numbers.
 func (h *history) expire(from raft.Stamp, before uint32) (numbers []uint32) {
 	needed := 0
+	var newestStart raft.Stamp // of the generations before g
 	for i, g := range h.kept {
-		if g.start != 0 && g.start <= from && g.last.number <= before {
+		replacesEarlier := i > 0 && g.last.number > h.kept[i-1].last.number && g.start >= newestStart
+		if replacesEarlier && g.start != 0 && !g.isDamaged && g.start <= from && g.last.number <= before {
 			needed = i
 		}
+		if g.end > from {
+			break
+		}
+		newestStart = max(newestStart, min(g.start, g.end))
 	}
 	for _, g := range h.kept[:needed] {
 		numbers, h.expired = append(numbers, g.last.number), append(h.expired, g.last.names()...)

@@ -23,6 +23,7 @@ type Moment struct {
 	// Hashes is how many hashes of replicas are in those bytes.
 	Hashes int
 
+	ends    []backup.LogEnd // the last entry of each partition up to the cut
 	files   Files
 	id      generationID
 	current *segment
@@ -48,37 +49,61 @@ func (a *Archive) At(at raft.Stamp, progress Progress) (*Moment, error) {
 	// A new generation may still be behind the one that it replaces, so the newest one wins only a tie.
 	var best *generation
 	var cut raft.Stamp
-	for _, g := range a.usable() {
+	usable := a.usable()
+	for _, g := range usable {
 		if reached := min(at, g.state.last.cut); g.state.start <= at && reached >= cut {
 			best, cut = g, reached
 		}
 	}
-	return best.index(a.files, at, cut, progress)
+	m, err := best.index(a.files, at, cut, progress)
+	isSubstitute := func(g *generation) bool { return g.state.start <= at && g.state.last.cut >= cut }
+	if isFileError(err) && best.state.last.cut < cut && slices.ContainsFunc(a.usable(), isSubstitute) {
+		return a.At(at, progress)
+	}
+	if err != nil {
+		return nil, err
+	}
+	for _, g := range usable {
+		if max(g.state.last.cut, g.state.last.confirmed) < at {
+			continue
+		}
+		if err := a.compare(best, g, at, progress); err != nil {
+			return nil, err
+		}
+	}
+	return m, nil
 }
 
 func (a *Archive) explainAbsence(at raft.Stamp) error {
 	ranges := a.Ranges()
-	after := slices.IndexFunc(ranges, func(r Range) bool { return r.From > at })
-	n := len(a.generations)
-	switch {
+	switch after := slices.IndexFunc(ranges, func(r Range) bool { return r.From > at }); {
 	case len(ranges) == 0:
-		return withProblem(ErrEmpty, a.generations[:min(n, 1)])
+		return withProblem(ErrEmpty, a.firstProblem(func(*generation) bool { return true }))
 	case after == 0:
-		return withProblem(ErrTooEarly, a.generations[:slices.Index(a.generations, a.usable()[0])])
+		oldest := a.usable()[0]
+		return withProblem(ErrTooEarly, a.firstProblem(func(g *generation) bool { return g.precedes(oldest) }))
 	case after > 0:
 		return fmt.Errorf("%w: %w", ErrGap, ranges[after-1].Gap)
 	}
-	return withProblem(ErrTooLate, a.generations[slices.Index(a.generations, a.usable()[a.Bases()-1]):])
+	return withProblem(ErrTooLate, a.problemAfter(ranges[len(ranges)-1].To))
 }
 
-// withProblem adds the first problem of some generations to an error.
-func withProblem(err error, generations []*generation) error {
-	for _, g := range generations {
-		if g.problem != nil {
-			return fmt.Errorf("%w, and %w", err, g.problem)
-		}
+// withProblem adds a problem, which may be nil, to an error.
+func withProblem(err, problem error) error {
+	if problem == nil {
+		return err
 	}
-	return err
+	return fmt.Errorf("%w, and %w", err, problem)
+}
+
+// problemAfter returns a problem that may hide moments after the end of the last range, or nil.
+func (a *Archive) problemAfter(end raft.Stamp) error {
+	usable := a.usable()
+	return a.firstProblem(func(g *generation) bool {
+		sharesNumber := slices.ContainsFunc(usable, func(other *generation) bool { return other.id.number == g.id.number })
+		isUndated := g.header.cluster == 0 && sharesNumber
+		return isUndated || g.reached > end || !g.precedes(usable[len(usable)-1])
+	})
 }
 
 // Latest returns the last moment that can be restored. It fails if a later part of the archive is damaged or missing,
@@ -88,10 +113,11 @@ func (a *Archive) Latest() (raft.Stamp, error) {
 	if len(ranges) == 0 {
 		return 0, a.explainAbsence(0)
 	}
-	if err := a.generations[len(a.generations)-1].problem; err != nil {
+	end := ranges[len(ranges)-1].To
+	if err := a.problemAfter(end); err != nil {
 		return 0, err
 	}
-	return ranges[len(ranges)-1].To, nil
+	return end, nil
 }
 
 // offsetBits is how many bits of a position in a [Moment] hold the offset in the segment. The others hold its sequence number.
@@ -107,10 +133,13 @@ type indexer struct {
 // index reads a generation up to the first checkpoint at or after a moment, or else to its last checkpoint. For maxStamp
 // it also reads the records after that, unless they are known to be damaged. If it meets damage, the generation is
 // shortened to the last checkpoint before that.
+//
+// It reads the last segment to its end, because only the summary may reveal that the segment is from another copy.
 func (g *generation) index(files Files, at, cut raft.Stamp, progress Progress) (*Moment, error) {
 	x := indexer{Moment: Moment{Cut: backup.Cut{Stamp: cut}, files: files, id: g.id}, at: at}
 	isWhole := at == maxStamp && g.problem == nil
-	isEnough := func() bool { return !isWhole && (x.state.last.cut >= at || x.state.last == g.state.last) }
+	var last checkpoint // of the indexed records
+	isEnough := func() bool { return !isWhole && (last.cut >= at || last == g.state.last) }
 	covering, _ := slices.BinarySearch(g.cuts, at)
 	segments := min(len(g.cuts), 1+covering)
 	var done, total int64
@@ -118,13 +147,13 @@ func (g *generation) index(files Files, at, cut raft.Stamp, progress Progress) (
 		total += size
 	}
 	for i := 0; i < len(g.sizes) && !isEnough(); i++ {
-		id := segmentID{g.id, uint32(i + 1)}
+		id, before := segmentID{g.id, uint32(i + 1)}, x.state
 		s, err := openSegment(files, id)
 		if err == nil {
 			_, err = s.scan(&x.state, func(r *record) error {
-				x.add(id, r)
-				if isEnough() {
-					return errStop
+				if !isEnough() {
+					x.add(id, r)
+					last = x.state.last
 				}
 				if progress == nil {
 					return nil
@@ -134,17 +163,22 @@ func (g *generation) index(files Files, at, cut raft.Stamp, progress Progress) (
 			done += s.size
 			s.Close()
 		}
-		if _, isFileError := errors.AsType[*FileError](err); isFileError {
+		switch {
+		case errors.Is(err, ErrSpliced):
+			g.problem, g.state.start, g.state.last = err, before.start, before.last
+		case isFileError(err) && isEnough():
+			err = nil
+		case isFileError(err):
 			g.problem, g.state.start, g.state.last = err, x.state.start, x.state.last
 		}
-		if err != nil && err != errStop {
+		if err != nil {
 			return nil, err
 		}
 	}
-	if x.state.last.cut < min(cut, g.state.last.cut) {
+	if last.cut < min(cut, g.state.last.cut) {
 		return nil, errors.New("the files have changed while they were read")
 	}
-	if level := uint64(x.state.last.level); level > kv.Level {
+	if level := uint64(last.level); level > kv.Level {
 		return nil, fmt.Errorf("the cluster was at feature level %d, and this release supports only level %d; use the nodes' release", level, kv.Level)
 	}
 	return &x.Moment, nil
@@ -155,6 +189,7 @@ func (x *indexer) add(id segmentID, r *record) {
 	switch r.kind {
 	case beginRecord:
 		*x.copyOf(r.partition) = backup.Copy{}
+		x.ends[r.partition] = x.state.ends[r.partition]
 	case pieceRecord:
 		c := x.copyOf(r.partition)
 		c.Snapshot, x.Bytes = append(c.Snapshot, extent), x.Bytes+int64(extent.Length)
@@ -167,6 +202,11 @@ func (x *indexer) add(id segmentID, r *record) {
 		if r.page.Hash != 0 {
 			x.Hashes++
 		}
+		for _, e := range r.page.Entries {
+			if e.Stamp <= x.Cut.Stamp {
+				x.ends[r.partition] = backup.LogEnd{Index: e.Index, Stamp: e.Stamp}
+			}
+		}
 	case metadataRecord:
 		if x.Metadata == nil || raft.Stamp(binary.BigEndian.Uint64(r.body)) <= x.at {
 			x.Metadata = bytes.Clone(r.body[metadataTimeBytes:])
@@ -177,6 +217,7 @@ func (x *indexer) add(id segmentID, r *record) {
 func (x *indexer) copyOf(partition int) *backup.Copy {
 	if missing := partition + 1 - len(x.Cut.Partitions); missing > 0 {
 		x.Cut.Partitions = append(x.Cut.Partitions, make([]backup.Copy, missing)...)
+		x.ends = append(x.ends, make([]backup.LogEnd, missing)...)
 	}
 	return &x.Cut.Partitions[partition]
 }

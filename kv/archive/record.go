@@ -85,6 +85,7 @@ type header struct {
 	cluster uint64
 	name    string
 	created time.Time // when the base began, by the follower's clock
+	follows uint32    // the checksum of the ends of the logs before this segment, or zero if it is unknown
 }
 
 const maxNameBytes = 1 << 10
@@ -92,7 +93,8 @@ const maxNameBytes = 1 << 10
 func (h header) encode() []byte {
 	b := field.AppendFixed64(nil, 1, h.cluster)
 	b = field.AppendBytes(b, 2, []byte(h.name))
-	return field.AppendNumber(b, 3, uint64(stampOf(h.created)))
+	b = field.AppendNumber(b, 3, uint64(stampOf(h.created)))
+	return field.AppendNumber(b, 4, uint64(h.follows))
 }
 
 func decodeHeader(b []byte) (h header, err error) {
@@ -105,6 +107,8 @@ func decodeHeader(b []byte) (h header, err error) {
 			h.name = r.Text(maxNameBytes)
 		case 3:
 			h.created = TimeOf(raft.Stamp(r.Uint()))
+		case 4:
+			h.follows = uint32(r.Uint())
 		}
 	}
 	return h, r.Err("header")

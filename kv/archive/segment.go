@@ -27,7 +27,13 @@ var (
 	ErrMissing = errors.New("is missing")
 	ErrDamaged = errors.New("is damaged")
 	ErrNewer   = errors.New("was written by a newer release")
+	ErrSpliced = errors.New("does not continue the file before it, because two followers have continued copies of one directory")
 )
+
+func isFileError(err error) bool {
+	_, is := errors.AsType[*FileError](err)
+	return is
+}
 
 // A segment is a file that is open for reading.
 type segment struct {
@@ -61,8 +67,6 @@ func (s *segment) damaged(offset int64, cause error) error {
 var (
 	errTruncated = errors.New("it ends too early")
 	errChecksum  = errors.New("a checksum is wrong")
-	// errStop, returned by the visitor of a scan, ends the scan without an error.
-	errStop = errors.New("stop")
 )
 
 // recordAt returns the record at an offset. It reports false if there is none of that kind, or if it cannot be read.
@@ -87,6 +91,12 @@ func (s *segment) readAt(b []byte, offset int64) bool {
 	return n == len(b)
 }
 
+func (s *segment) readHeader() (header, bool) {
+	first, found := s.recordAt(int64(prefixBytes), headerRecord)
+	h, err := decodeHeader(first.body)
+	return h, found && err == nil
+}
+
 // readEnds returns the header and the summary of a complete segment, without reading the records between them. If it
 // reports false, the caller must scan the segment.
 func (s *segment) readEnds() (h header, summary state, ok bool) {
@@ -94,15 +104,14 @@ func (s *segment) readEnds() (h header, summary state, ok bool) {
 	if s.isOpen || !s.readAt(prefix, 0) || string(prefix) != magic+string(rune(version)) {
 		return header{}, state{}, false
 	}
-	first, hasHeader := s.recordAt(int64(prefixBytes), headerRecord)
+	h, hasHeader := s.readHeader()
 	footer, hasFooter := s.recordAt(s.size-footerBytes, footerRecord)
 	if !hasHeader || !hasFooter || len(footer.body) != footerBytes-frameBytes {
 		return header{}, state{}, false
 	}
 	last, hasSummary := s.recordAt(int64(binary.BigEndian.Uint32(footer.body)), summaryRecord)
-	h, headerErr := decodeHeader(first.body)
 	summary, summaryErr := decodeState(last.body)
-	return h, summary, hasSummary && headerErr == nil && summaryErr == nil
+	return h, summary, hasSummary && summaryErr == nil
 }
 
 // scan checks each record, adds it to a state, and passes it to visit, which must not keep its body. It returns the
@@ -126,7 +135,10 @@ func (s *segment) scan(st *state, visit func(*record) error) (intact int64, err 
 		case rec.kind == footerRecord:
 			return intact, nil
 		}
-		if err := st.add(&rec); err != nil {
+		switch err := st.add(&rec); {
+		case errors.Is(err, errBrokenLog): // the checksum is right, so the record was written after other records than these
+			return intact, &FileError{s.name, ErrSpliced}
+		case err != nil:
 			return intact, s.damaged(rec.offset, err)
 		}
 		if err := visit(&rec); err != nil {

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"slices"
 
 	"github.com/understudy-kv/understudy/kv"
@@ -42,7 +43,7 @@ const (
 // minPageBytes is the least that a page counts towards the next base. This bounds the index that a restore builds.
 const minPageBytes = 256
 
-var errBrokenLog = errors.New("a page does not continue the log before it")
+var errBrokenLog = errors.New("a record does not continue the logs before it")
 
 // add checks that a record may come next, and updates the state. It leaves the state unchanged if it fails.
 func (s *state) add(r *record) error {
@@ -51,6 +52,9 @@ func (s *state) add(r *record) error {
 	}
 	switch r.kind {
 	case headerRecord:
+		if h, err := decodeHeader(r.body); err == nil && !s.isContinuedBy(h) {
+			return errBrokenLog
+		}
 		s.flushes = nil
 	case beginRecord:
 		if len(r.body) != 8 || s.start != 0 {
@@ -79,14 +83,37 @@ func (s *state) add(r *record) error {
 		}
 	case summaryRecord:
 		stored, err := decodeState(r.body)
-		if err != nil || stored.start != s.start || stored.last != s.last || !slices.Equal(stored.ends, s.ends) {
-			return errors.New("the summary differs from the records before it")
+		if err != nil {
+			return err
+		}
+		if stored.start != s.start || stored.last != s.last || !slices.Equal(stored.ends, s.ends) {
+			return errBrokenLog
 		}
 		s.ending = stored.ending
 	default:
 		return fmt.Errorf("a record has the unknown kind %d", r.kind)
 	}
 	return nil
+}
+
+// endsSum returns the [header.follows] of the next segment.
+func (s *state) endsSum() uint32 {
+	var b []byte
+	for _, end := range s.ends {
+		b = binary.BigEndian.AppendUint64(b, uint64(end.Index))
+		b = binary.BigEndian.AppendUint64(b, uint64(end.Stamp))
+	}
+	return crc32.Checksum(b, castagnoli)
+}
+
+// isContinuedBy reports whether a segment with this header may come next.
+func (s *state) isContinuedBy(h header) bool {
+	return s.ending == notEnded && (h.follows == 0 || h.follows == s.endsSum())
+}
+
+// mayBecome reports whether further records can lead to a later state.
+func (s *state) mayBecome(later *state) bool {
+	return later.last.cut >= s.last.cut && later.newestCommand >= s.newestCommand
 }
 
 // end returns the end of a partition's copy.
@@ -108,6 +135,10 @@ func (s *state) addPage(r *record) error {
 	var end backup.LogEnd
 	if r.partition < len(s.ends) {
 		end = s.ends[r.partition]
+	}
+	knowsPrevious := r.page.Previous == end.Index && r.page.PreviousStamp != 0 && end.Stamp != 0
+	if knowsPrevious && r.page.PreviousStamp != end.Stamp {
+		return errBrokenLog
 	}
 	var newestCommand raft.Stamp
 	for _, e := range r.page.Entries {

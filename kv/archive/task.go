@@ -22,6 +22,7 @@ type task struct {
 
 	covered    raft.Stamp    // the start of the next generation, once there is one
 	completeAt time.Duration // when the open segment is completed
+	isDamaged  bool          // a file was lost; the logs are still copied, because somebody may put it back
 }
 
 type outcome struct {

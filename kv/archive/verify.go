@@ -3,6 +3,7 @@ package archive
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/understudy-kv/understudy/kv"
 )
@@ -23,7 +24,7 @@ type Verified struct {
 
 // Verify checks every checksum, replays each generation to its last checkpoint, and compares the hashes that the replicas
 // have sent. What it finds then shows in [Archive.Problems], [Archive.Ranges] and [Archive.Flushes]. It returns an error
-// only if it could not do its work.
+// only if it could not do its work. It leaves out the generations that a running follower removes meanwhile.
 func (a *Archive) Verify(o VerifyOptions) (Verified, error) {
 	if o.Progress == nil {
 		o.Progress = func(int, int, bool) Progress { return nil }
@@ -56,24 +57,59 @@ func (a *Archive) Verify(o VerifyOptions) (Verified, error) {
 		case interrupted != nil:
 			return total, interrupted
 		case err != nil:
-			g.problem, g.state.start = fmt.Errorf("the replay of the files %06d-%08x-* has failed: %w", g.id.number, g.id.tag, err), 0
+			g.problem, g.state.start = fmt.Errorf("the replay of the files %s has failed: %w", g.id.pattern(), err), 0
 		default:
 			total.Bytes, total.Hashes = total.Bytes+m.Bytes, total.Hashes+m.Hashes
 		}
 	}
+	if err := a.findConflicts(o); err != nil || len(a.Problems()) == 0 {
+		return total, err
+	}
+	current, err := Open(a.files)
+	if err != nil {
+		return total, err
+	}
+	a.generations = slices.DeleteFunc(a.generations, current.hasExpired)
+	if len(a.generations) == 0 {
+		*a = *current
+		return a.Verify(o)
+	}
 	return total, nil
+}
+
+// findConflicts compares all generations that overlap.
+func (a *Archive) findConflicts(o VerifyOptions) error {
+	a.conflicts = nil
+	usable := a.usable()
+	for i, g := range usable {
+		progress := o.Progress(i+1, len(usable), false)
+		for _, later := range usable[i+1:] {
+			switch err := a.compare(g, later, maxStamp, progress); {
+			case errors.Is(err, ErrConflict):
+				a.conflicts = append(a.conflicts, err)
+			case err != nil:
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// hasExpired reports whether a follower has removed a generation of an earlier table of contents.
+func (a *Archive) hasExpired(g *generation) bool {
+	isSame := func(other *generation) bool { return other.id == g.id }
+	declaresExpiry := func(other *generation) bool { return other.state.last.oldest > g.id.number && g.precedes(other) }
+	return !slices.ContainsFunc(a.generations, isSame) && slices.ContainsFunc(a.generations, declaresExpiry)
 }
 
 // indexAll indexes as much of a generation as is intact, and returns nil if its base is not.
 func (g *generation) indexAll(files Files, progress Progress) (*Moment, error) {
-	m, err := g.index(files, maxStamp, maxStamp, progress)
-	if _, isFileError := errors.AsType[*FileError](err); !isFileError {
-		return m, err
+	for g.state.start != 0 { // each failure shortens the generation, or marks the damage after its end
+		if m, err := g.index(files, maxStamp, maxStamp, progress); !isFileError(err) {
+			return m, err
+		}
 	}
-	if g.state.start == 0 {
-		return nil, nil
-	}
-	return g.index(files, maxStamp, maxStamp, nil) // the generation now ends before the damage
+	return nil, nil
 }
 
 // addFlushes adds the flushes that the replay of partition 0 has run.

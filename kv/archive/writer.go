@@ -103,7 +103,7 @@ func (w *writer) reopen(bytes int64) {
 	}
 	w.file, w.size, w.synced, w.hasPages = file, bytes, 0, bytes > 0
 	if bytes == 0 {
-		w.state.flushes = nil
+		w.state.flushes, w.header.follows = nil, w.state.endsSum()
 		w.write(append([]byte(magic), version))
 		w.writeRecord(record{kind: headerRecord, body: w.header.encode()})
 	}

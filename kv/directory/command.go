@@ -20,6 +20,7 @@ type Command struct {
 	Steps    Steps
 	Users    UserChange
 	Time     uint64
+	GapFrom  uint64
 
 	Partitions int
 	Force      bool
@@ -75,6 +76,8 @@ const (
 	// Allow clears [ring.Member.Avoided] for Nodes.
 	Allow
 	// RecordArchive sets [ring.Map.LastArchive] to Time. Zero declares that the cluster is no longer archived.
+	// With GapFrom, which needs [ArchiveGapsLevel], it instead records a gap from then until Time. If Time is zero, the
+	// next RecordArchive ends the gap.
 	RecordArchive
 	// HandOver is [SwitchMaster] for planned work. The present master becomes the [ring.Map.OutgoingMaster], unless it is down
 	// or has no standalone port. The command has no effect during another handover.
@@ -183,6 +186,7 @@ func (c Command) AppendTo(b []byte) []byte {
 	b = field.AppendBytes(b, 7, c.Steps.appendTo(nil))
 	b = field.AppendBytes(b, 8, c.Users.appendTo(nil))
 	b = field.AppendNumber(b, 9, c.Time)
+	b = field.AppendNumber(b, 30, c.GapFrom)
 	b = field.AppendNumber(b, 10, uint64(c.Partitions))
 	b = field.AppendBool(b, 11, c.Force)
 	return field.AppendBool(b, 12, c.Automatic)
@@ -211,6 +215,8 @@ func DecodeCommand(b []byte) (c Command, err error) {
 			c.Users = readUserChange(&r)
 		case 9:
 			c.Time = r.Uint()
+		case 30:
+			c.GapFrom = r.Uint()
 		case 10:
 			c.Partitions = int(int64(r.Uint())) // an out-of-range count is rejected by Apply
 		case 11:

@@ -126,7 +126,7 @@ func Apply(m ring.Map, c Command) (ring.Map, *Refusal) {
 	case RecordBackup:
 		d.LastBackup, refusal = c.Time, c.Kind.CheckLevel(d.Level)
 	case RecordArchive:
-		d.LastArchive, refusal = c.Time, c.Kind.CheckLevel(d.Level)
+		refusal = d.recordArchive(c)
 	default:
 		refusal = refuse(Rejected, "the directory group does not support command %v", c.Kind)
 	}

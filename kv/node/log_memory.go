@@ -60,6 +60,8 @@ type logMemory struct {
 	longEntryBytes int            // see [raft.Config.LongEntryBytes]
 	sum            peer.LogMemory // of the replicas' reports
 	full           peer.LogLimits // only the flags are set
+	archiveBytes   int            // the last result of [Node.archiveMemory], or zero without an archive
+	growth         growthMeter
 }
 
 func (n *Node) startLogMemory(ctx actors.Context) {
@@ -148,6 +150,7 @@ func (n *Node) sendLogLimits(ctx actors.Context, p *hostedPeer) {
 	if max(limits.Capture-old, old-limits.Capture) < old/8 {
 		limits.Capture = old
 	}
+	limits.Archive = n.archiveLimits(p)
 	if limits != p.logLimits {
 		p.logLimits = limits
 		ctx.Send(p.ref, limits)

@@ -41,6 +41,7 @@ func (n *Node) receiveSpace(ctx actors.Context, m actors.Message) {
 		planner.SetMembers(n.members)
 		planner.SetSpreading(n.config.Map.Resizing() && change.Epoch != 0 && change.Partitions > change.From)
 		n.carryOut(ctx, planner.Tick(now, volume))
+		n.tickArchive(ctx)
 		ctx.After(space.TickInterval, spaceTick{})
 		return
 	case peer.DiskUse:
@@ -87,7 +88,7 @@ func (n *Node) carryOut(ctx actors.Context, plan *space.Plan) {
 		ctx.Send(n.local(message.PeerName(g)), journal.Compact{Group: g})
 	}
 	if plan.Renew {
-		ctx.Send(n.local(journal.Name), journal.Renew{})
+		ctx.Send(n.local(journal.Name), journal.Renew{Optional: plan.Optional})
 	}
 	if l := plan.Limits; l.Share != s.limits.Share || l.Hold != s.limits.Hold || !slices.Equal(l.Full, s.limits.Full) {
 		s.limits = l

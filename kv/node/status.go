@@ -159,6 +159,7 @@ func (n *Node) status() wire.NodeStatus {
 			s.DiskLevel = min(s.DiskLevel, heard.level)
 		}
 	}
+	s.ArchiveCover = n.archiveCover(s.Disk)
 	if n.directory.leads {
 		s.Waits = n.directory.waits
 	}

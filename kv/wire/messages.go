@@ -188,6 +188,9 @@ type NodeStatus struct {
 	// MasterEpoch is the [ring.Map.MasterEpoch] that the Sentinel master gives its new connections. It is zero while the master
 	// drains its clients. Other nodes report the epoch once the master has reported it to them.
 	MasterEpoch uint64
+	// ArchiveCover estimates for how long the node can keep entries for an archive that has stopped, at the present rate of
+	// writes. It is zero if that is unknown.
+	ArchiveCover time.Duration
 	// Memory is not encoded, because only the node's own metrics need it.
 	Memory MemoryUse
 }
@@ -347,6 +350,7 @@ func (s NodeStatus) AppendTo(b []byte) []byte {
 	b = field.AppendBool(b, 62, s.SlowDisk)
 	b = field.AppendBool(b, 63, s.HoldsLevel)
 	b = field.AppendNumber(b, 80, s.MasterEpoch)
+	b = field.AppendNumber(b, 95, uint64(s.ArchiveCover))
 	return field.AppendBool(b, 17, s.Full)
 }
 
@@ -429,6 +433,8 @@ func DecodeNodeStatus(b []byte) (NodeStatus, error) {
 			s.HoldsLevel = d.Bool()
 		case 80:
 			s.MasterEpoch = d.Uint()
+		case 95:
+			s.ArchiveCover = time.Duration(min(d.Uint(), math.MaxInt64))
 		}
 	}
 	return s, d.Err("node status")

@@ -157,9 +157,9 @@ func (j *Journal) growthLimit() int { return max(j.config.GenerationBytes, 2*j.c
 func (j *Journal) generationDue(appended int) bool {
 	g := &j.current
 	if appended >= j.growthLimit() {
-		return appended >= 2*j.growthLimit() || !j.replacedAreNeeded()
+		return appended >= 2*j.growthLimit() || !(j.replacedAreNeeded() || j.archiveIsBehind())
 	}
-	if appended-g.checkedAt <= j.config.GenerationBytes/sizeChecks || j.replacedAreNeeded() {
+	if appended-g.checkedAt <= j.config.GenerationBytes/sizeChecks || j.replacedAreNeeded() || j.archiveIsBehind() {
 		return false
 	}
 	g.checkedAt = appended

@@ -197,7 +197,7 @@ func (j *Journal) Receive(ctx actors.Context, from actors.Ref, m actors.Message)
 	case actors.LogRemoved:
 		j.logRemoved(ctx, m)
 	case Renew:
-		j.space.renew = true
+		j.space.renew, j.space.optional, j.space.postponed = true, m.Optional, false
 	case checkStall:
 		j.checkStall(ctx, m)
 	}
@@ -262,7 +262,7 @@ func (j *Journal) append(ctx actors.Context, from actors.Ref, a Append) {
 		j.skipCopy(g)
 	}
 	if a.Save.Snapshot.Index > 0 && !g.needsReplaced { // the peer may keep some entries before the new snapshot
-		j.current.places.forget(a.Group, g.state.Snapshot.Index)
+		j.current.places.forget(a.Group, g.lastUnneeded())
 	}
 	c := Change{Append: a, before: g.termBefore(a.Save)}
 	if err := g.save(c); err != nil {

@@ -21,6 +21,9 @@ type Release struct {
 	// NeedsReplaced says that the peer is still sending released entries that its snapshot has replaced. The journal then
 	// postpones its compaction for a while, unless disk space is short.
 	NeedsReplaced bool
+	// ArchiveFrom, unless zero, says that the archive lacks long entries from about this index on. The journal then also
+	// postpones its compaction, but never a [Renew] for lack of space.
+	ArchiveFrom raft.Index
 }
 
 // Load asks for the data of released entries. The reply is [Loaded].
@@ -99,7 +102,7 @@ func (g *group) release(upTo raft.Index, longEntryBytes int) {
 func (j *Journal) release(m Release) {
 	if g := j.replay.groups[m.Group]; g.exists() {
 		g.release(m.UpTo, j.config.LongEntryBytes)
-		g.needsReplaced = m.NeedsReplaced
+		g.needsReplaced, g.archiveFrom = m.NeedsReplaced, m.ArchiveFrom
 	}
 }
 
@@ -111,6 +114,24 @@ func (j *Journal) replacedAreNeeded() bool {
 		}
 	}
 	return false
+}
+
+// archiveIsBehind reports whether a compaction could remove entries that the archive lacks.
+func (j *Journal) archiveIsBehind() bool {
+	for _, g := range j.replay.groups { // any order: any such group will do
+		if g.exists() && g.archiveFrom != 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// lastUnneeded returns the last entry that the peer will not load after its next snapshot.
+func (g *group) lastUnneeded() raft.Index {
+	if g.archiveFrom != 0 {
+		return min(g.state.Snapshot.Index, g.archiveFrom-1)
+	}
+	return g.state.Snapshot.Index
 }
 
 // A load waits for the data of released entries. The journal reads for one load at a time.

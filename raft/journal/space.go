@@ -4,7 +4,10 @@ import "github.com/understudy-kv/understudy/actors"
 
 // Renew asks the journal to compact itself now, if the copy fits on the volume and frees enough space to be worthwhile.
 // The reply is a [Size] with Renewed set.
-type Renew struct{}
+type Renew struct {
+	// Optional says that nothing needs the space. The journal then keeps the entries that the archive lacks.
+	Optional bool
+}
 
 // Size reports the size of the journal's records to its owner. It is sent whenever the size has changed by more than
 // 1/32.
@@ -14,12 +17,16 @@ type Size struct {
 	Extra int
 	// Renewed reports that the journal has completed or declined a [Renew].
 	Renewed bool
+	// Postponed reports that it has declined for the sake of the archive.
+	Postponed bool
 }
 
 // spaceState is what a journal knows about its use of the volume.
 type spaceState struct {
 	renew     bool // a Renew has arrived and has not been considered yet
 	renewing  bool // a Renew has been considered and has not been answered yet
+	optional  bool // see [Renew.Optional]
+	postponed bool // see [Size.Postponed]
 	copyBytes int  // estimated live data when the compaction started
 	removals  int  // log removals in progress
 	replaced  int  // size of the old generation that is being removed
@@ -34,6 +41,9 @@ const ampleBytes = 1<<31 - 1
 // leave room for concurrent appends, because a log blocks when the volume is full.
 func (j *Journal) shouldBegin(ctx actors.Context, appended int) bool {
 	s := &j.space
+	if s.renew && s.optional && j.archiveIsBehind() {
+		s.renew, s.renewing, s.postponed = false, true, true
+	}
 	asked := s.renew && !(j.replacedAreNeeded() && fits(ctx, ampleBytes))
 	s.renew, s.renewing = s.renew && !asked, s.renewing || asked
 	due := j.generationDue(appended)
@@ -95,6 +105,7 @@ func (j *Journal) reportSize(ctx actors.Context) {
 	}
 	s := &j.space
 	m := Size{Bytes: j.current.bytes, Renewed: s.renewing && j.next == nil && len(j.obsolete)+s.removals == 0}
+	m.Postponed = m.Renewed && s.postponed
 	if len(j.obsolete)+s.removals == 0 {
 		s.replaced, s.abandoned = 0, 0
 	}

@@ -114,3 +114,38 @@ func TestRenewalEndsIfAnAppendDoesNotFitTwice(t *testing.T) {
 		}
 	}
 }
+
+func TestTheArchiveDelaysOnlyOptionalRenewals(t *testing.T) {
+	for _, c := range []struct {
+		archiveFrom raft.Index
+		optional    bool
+		want        string
+	}{
+		{1, true, "journal-1"},
+		{1, false, "journal-2"},
+		{0, true, "journal-2"},
+	} {
+		w := withGarbage(1 << 40)
+		w.turn(journal.Release{Group: 1, ArchiveFrom: c.archiveFrom})
+		w.turn(journal.Renew{Optional: c.optional})
+		w.settle()
+		size, _ := w.Sent[len(w.Sent)-1].Message.(journal.Size)
+		if !slices.Equal(w.names(), []string{c.want}) || !size.Renewed || size.Postponed != (c.want == "journal-1") {
+			t.Errorf("%+v: there are the logs %v, and the last report is %+v", c, w.names(), size)
+		}
+	}
+}
+
+func TestTheArchiveDelaysACompactionByOneGeneration(t *testing.T) {
+	w := create(journal.Config{GenerationBytes: 10_000})
+	w.turn(actors.Started{})
+	for i := raft.Index(1); i <= 25; i++ {
+		entry := raft.Entry{Index: i, Term: 1, Stamp: raft.Stamp(i), Kind: raft.Command, Data: make([]byte, 1000)}
+		w.turn(journal.Append{Group: 1, Save: raft.Save{Number: uint64(i), Vote: raft.Vote{Term: 1}, Entries: []raft.Entry{entry}}})
+		w.turn(journal.Release{Group: 1, ArchiveFrom: 1})
+		w.settle()
+		if isKept := slices.Contains(w.names(), "journal-1"); (i == 17 && !isKept) || (i == 25 && isKept) {
+			t.Errorf("after %d entries there are the logs %v", i, w.names())
+		}
+	}
+}

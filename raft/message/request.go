@@ -59,6 +59,9 @@ type Request struct {
 	LogFrom raft.Index
 	// SnapshotFrom, unless zero, also asks that replica for a snapshot that includes this index: see [LogPage.Capturing].
 	SnapshotFrom raft.Index
+	// Archived, unless zero, makes a request with LogFrom a notice that needs no answer. The archive holds the entries up
+	// to this index, so the replica need not keep them.
+	Archived raft.Index
 }
 
 // AppendTo appends the encoding of q to b.
@@ -74,6 +77,7 @@ func (q Request) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 23, uint64(q.Reached))
 	b = field.AppendNumber(b, 24, uint64(q.LogFrom))
 	b = field.AppendNumber(b, 30, uint64(q.SnapshotFrom))
+	b = field.AppendNumber(b, 95, uint64(q.Archived))
 	b = field.AppendBool(b, 31, q.AtFollower)
 	b = field.AppendNumber(b, 32, uint64(q.Close))
 	b = field.AppendNumber(b, 35, uint64(q.ReplyBytes))
@@ -118,6 +122,8 @@ func DecodeRequest(b []byte) (Request, error) {
 			q.LogFrom = raft.Index(d.Uint())
 		case 30:
 			q.SnapshotFrom = raft.Index(d.Uint())
+		case 95:
+			q.Archived = raft.Index(d.Uint())
 		case 31:
 			q.AtFollower = d.Bool()
 		case 32:

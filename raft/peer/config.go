@@ -22,7 +22,7 @@ type Config struct {
 	Snapshots actors.Ref
 	// Feed receives the events of an [Emitting] state machine.
 	Feed actors.Ref
-	// Owner receives [LeaderInfo], [ClockOffset], [LogSize], [MemoryUse], [WorkClaims], [LogMemory] and [Removed].
+	// Owner receives [LeaderInfo], [ClockOffset], [LogSize], [MemoryUse], [WorkClaims], [LogMemory], [LogGrowth] and [Removed].
 	Owner actors.Ref
 	// Unmet lists the nodes that have not yet recorded that this node runs a new process. The peer sends nothing to
 	// their replicas, so that they cannot rely on votes or acknowledgements that the earlier process's disk may have

@@ -15,7 +15,7 @@
 //	The state machine   statemachine.go, capabilities.go, apply.go, job.go, expiry.go, checksum.go, feed.go
 //	Requests            request.go, command.go, read.go, direct.go, session.go, wait.go, locks.go, admin.go
 //	Replies             reply.go, download.go, link.go, notices.go
-//	The log             snapshot.go, load.go, readers.go
+//	The log             snapshot.go, load.go, readers.go, archive.go
 //	Memory              memory.go, delay.go, work.go, eviction.go, stalled.go
 //	Disk space          space.go, admission.go, ceiling.go
 //

@@ -54,7 +54,7 @@ func (p *Peer) shutDown(ctx actors.Context, why string) {
 	p.abortCapture(ctx)
 	p.cancelJob()
 	p.snapshots.restoring, p.downloads, p.readers.dropped = nil, nil, nil
-	p.input = raft.Input{}
+	p.input, p.archive = raft.Input{}, archiveState{}
 	p.closeWaitlist(ctx)
 	p.endLockWaits(ctx)
 	p.failPending(ctx)

@@ -39,6 +39,7 @@ const (
 	markDelayed          = "peer/delayed-for-memory"
 	markNoRoomForEntries = "peer/no-memory-for-entries"
 	markLoadedToSend     = "peer/loaded-to-send"
+	markKeptForArchive   = "peer/kept-for-archive"
 	markLoadedToApply    = "peer/loaded-to-apply"
 	markWaitsForLink     = "peer/read-waits-for-link"
 	markReleasedGone     = "peer/released-entries-gone"
@@ -55,6 +56,7 @@ func Marks() []actors.Mark {
 		{Name: markDelayed, Meaning: "a command waited because the log or a snapshot had no memory for it"},
 		{Name: markNoRoomForEntries, Meaning: "a follower dropped entries because it had no memory for them"},
 		{Name: markLoadedToSend, Meaning: "a message to a follower waited for entries that had left memory"},
+		{Name: markKeptForArchive, Meaning: "a snapshot replaced entries that the archive lacked, so the replica kept them"},
 		{Name: markLoadedToApply, Meaning: "entries that had left memory were read again to apply them"},
 		{Name: markWaitsForLink, Meaning: "a read with a long result waited because the link to its client was backed up"},
 		{Name: markReleasedGone, Meaning: "a follower needed entries that had left both memory and the journal"},

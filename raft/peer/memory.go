@@ -26,6 +26,8 @@ type LogLimits struct {
 	Replies int
 	// Step is how much a part of [LogMemory] must change before the peer sends a report.
 	Step int
+	// Archive limits the entries that stay after a snapshot, because the archive lacks them.
+	Archive ArchiveLimits
 
 	// These flags say that the Pending, Waiting or Received memory of all replicas together has reached its limit.
 	PendingFull, WaitingFull, ReceivedFull bool
@@ -178,9 +180,12 @@ func (p *Peer) limitMemory(ctx actors.Context) {
 func (p *Peer) tellJournal(ctx actors.Context) {
 	m := &p.memory
 	m.release.NeedsReplaced = (m.log.Released > 0 && p.replica.KeepsBacklog()) || p.readers.needReplaced()
+	m.release.ArchiveFrom = p.archiveNeedsFrom()
 	if m.release != m.told {
 		m.told = m.release
-		ctx.Send(p.config.Journal, journal.Release{Group: p.config.Group, UpTo: m.told.UpTo, NeedsReplaced: m.told.NeedsReplaced})
+		ctx.Send(p.config.Journal, journal.Release{
+			Group: p.config.Group, UpTo: m.told.UpTo, NeedsReplaced: m.told.NeedsReplaced, ArchiveFrom: m.told.ArchiveFrom,
+		})
 	}
 }
 
@@ -201,7 +206,7 @@ func (p *Peer) reportLogMemory(ctx actors.Context) {
 			now.Replaceable = p.fixedBytes(p.applied - min(max(s.newestIndex, s.begunIndex), p.applied))
 		}
 	}
-	now.Total = m.log.Long + m.log.Fixed + now.Pending + now.Waiting + p.preservedBytes()
+	now.Total = m.log.Long + m.log.Fixed + now.Pending + now.Waiting + p.preservedBytes() + p.archive.bytes
 	old := &m.reported
 	moved := func(a, b int) bool { return max(a-b, b-a) >= m.limits.Step }
 	partMoved := moved(now.Pending, old.Pending) || moved(now.Waiting, old.Waiting) || moved(now.Received, old.Received)

@@ -59,6 +59,7 @@ type Peer struct {
 	feed     feedState
 	readers  logReaders
 	lags     followerLags
+	archive  archiveState
 	space    spaceState
 	work     workState
 	memory   memoryState
@@ -192,6 +193,8 @@ func (p *Peer) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 			p.nextPiece(ctx, m, c)
 		case !p.hasState():
 			p.respond(ctx, c, notLeader)
+		case m.Archived != 0:
+			p.archive.archived = m.Archived
 		case m.LogFrom != 0:
 			p.sendLog(ctx, m, c)
 		case m.Wait != nil:
@@ -289,6 +292,8 @@ func (p *Peer) Flush(ctx actors.Context) {
 	p.maybeCapture(ctx)
 	p.loadBacklog(ctx)
 	p.limitMemory(ctx)
+	p.limitKept()
+	p.reportGrowth(ctx)
 	p.reportLogSize(ctx)
 	p.notifyOwner(ctx)
 	uploadEnds := p.reportWork(ctx)

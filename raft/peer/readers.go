@@ -48,6 +48,8 @@ func (p *Peer) sendLog(ctx actors.Context, q message.Request, c client) {
 	}
 	switch from := q.LogFrom; {
 	case from > p.applied:
+	case p.archive.from(from) != nil:
+		page.Entries = p.firstPage(p.archive.from(from))
 	case from >= p.status.First:
 		page.Entries = p.firstPage(p.replica.Committed(from, p.applied))
 	case len(r.dropped) > 0 && from >= r.dropped[0].Index && from <= r.dropped[len(r.dropped)-1].Index:

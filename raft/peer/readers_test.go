@@ -7,7 +7,9 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/journal"
 	"github.com/understudy-kv/understudy/raft/message"
+	"github.com/understudy-kv/understudy/raft/peer"
 )
 
 // readLog asks for the log from an index on, and describes the answer.
@@ -87,4 +89,44 @@ func TestReaderDoesNotRepeatAFailedSnapshot(t *testing.T) {
 	failed.Err = errors.New("the disk is full")
 	s.turn(failed)
 	expect(t, "after the failure", s.wantSnapshot(3), "stamp 0, capturing 0")
+}
+
+func TestEntriesStayForTheArchive(t *testing.T) {
+	s := few(t, 4)
+	s.turn(peer.LogLimits{Archive: peer.ArchiveLimits{Bytes: 1 << 20, Reached: 1}})
+	s.compact(4)
+	s.compact(8)
+	s.pass(time.Minute)
+	expect(t, "before the time in the map", s.readLog(1), "snapshot 8, 0 entries, compacted 1, applied 8")
+	expect(t, "after two snapshots", s.readLog(2), "snapshot 8, 7 entries, compacted 0, applied 8")
+
+	s.turn(message.Request{Read: true, LogFrom: 1 << 40, Archived: 3})
+	expect(t, "an archived entry", s.readLog(3), "snapshot 8, 0 entries, compacted 3, applied 8")
+	expect(t, "the next entry", s.readLog(4), "snapshot 8, 5 entries, compacted 0, applied 8")
+
+	s.turn(peer.LogLimits{Archive: peer.ArchiveLimits{Bytes: 2 * raft.EntryMemoryBytes}})
+	expect(t, "beyond the memory limit", s.readLog(6), "snapshot 8, 0 entries, compacted 6, applied 8")
+	expect(t, "within the memory limit", s.readLog(7), "snapshot 8, 2 entries, compacted 0, applied 8")
+
+	s.turn(peer.LogLimits{})
+	expect(t, "when the archive is forgotten", s.readLog(8), "snapshot 8, 0 entries, compacted 8, applied 8")
+}
+
+func TestLongEntriesForTheArchiveAreLeftToTheJournal(t *testing.T) {
+	s := startWith(t, raft.State{}, func(c *peer.Config) { c.SnapshotBytes, c.Raft.LongEntryBytes = 4*64, 1 }, 1, 2, 3)
+	s.turn(peer.LogLimits{Archive: peer.ArchiveLimits{Bytes: 4 * raft.EntryMemoryBytes}})
+	s.follow(4)
+	_, sent := s.keep()
+	s.turn(message.Request{ID: 1, Read: true, LogFrom: 1})
+	s.turn(message.Request{Read: true, LogFrom: 1 << 40, Archived: 4})
+	var got []string
+	for _, e := range append(sent, s.take()...) {
+		switch m := e.Message.(type) {
+		case journal.Release:
+			got = append(got, fmt.Sprint("keep from ", m.ArchiveFrom))
+		case journal.Load:
+			got = append(got, fmt.Sprint("load ", len(m.Entries)))
+		}
+	}
+	expect(t, "the messages to the journal", got, "keep from 1", "load 4", "keep from 0")
 }

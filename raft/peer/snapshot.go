@@ -166,6 +166,7 @@ func (p *Peer) pieceWritten(ctx actors.Context, m snapshot.Written) {
 		p.endCapture()
 		p.replaceNewest(c.snapshot.Index, c.bytes, c.estimate)
 		p.keepForReaders(ctx.Now(), c.snapshot.Index)
+		p.keepForArchive(ctx, c.snapshot.Index)
 		p.input.Captured, p.input.CapturedBytes = c.snapshot, c.bytes
 	case p.isObsolete(c):
 		ctx.Mark(markCaptureObsolete)

@@ -1729,6 +1729,26 @@
   bug: a checkpoint is written before the records that it covers are durable
   package: kv/archive
   checks: [TestACheckpointFollowsASync]
+- id: AR09
+  bug: a replica keeps no entries for the archive
+  scenarios: [resized-archives]
+  checks: [archives-survive-outages]
+- id: AR10
+  bug: a follower does not report a gap
+  scenarios: [archives]
+  checks: [archives-continue]
+- id: AR11
+  bug: the entries that are kept for the archive ignore their memory limit
+  package: raft/peer
+  checks: [TestEntriesStayForTheArchive]
+- id: AR12
+  bug: the journal keeps entries for the archive although writes need the space
+  package: raft/journal
+  checks: [TestTheArchiveDelaysOnlyOptionalRenewals]
+- id: AR13
+  bug: an archive orders its generations by number instead of by time
+  package: kv/archive
+  checks: [TestMixedHistories]
 - id: BK01
   bug: a backup lacks the decided steps that have not run for real
   scenarios: [backups]

@@ -546,4 +546,6 @@ const (
 	ArchivesRestore = "archives-restore"
 	// ArchivesContinue: an archive survives all faults and catches up. Only removed entries leave a gap in it.
 	ArchivesContinue = "archives-continue"
+	// ArchivesSurviveOutages: while the nodes have room, they keep the entries for a known archive whose follower is down.
+	ArchivesSurviveOutages = "archives-survive-outages"
 )

@@ -25,9 +25,11 @@ type archiving struct {
 	wanted  bool // the follower should run
 	running bool
 
-	cuts     []raft.Stamp  // of all checkpoints that the follower has reported
-	previous *check.Backup // began at the running follower's last checkpoint
-	reached  int           // checkpoints since the follower has started
+	cuts       []raft.Stamp  // of all checkpoints that the follower has reported
+	gaps       []raft.Stamp  // the beginnings of the gaps that it has reported
+	isRecorded bool          // the directory group was asked to record the archive
+	previous   *check.Backup // began at the running follower's last checkpoint
+	reached    int           // checkpoints since the follower has started
 }
 
 const (
@@ -45,6 +47,7 @@ func (r *run) startArchive() {
 	a.client, a.chance, a.files.chance = r.clients[len(r.clients)-1], chance, chance
 	a.config = archive.Config{
 		Files: &a.files, Maps: a.client, Log: slog.New(slog.DiscardHandler), Reached: r.archiveReached, Done: r.archiveEnded,
+		Gap:  func(from, _ raft.Stamp) { a.gaps = append(a.gaps, from) },
 		Keep: []time.Duration{0, time.Second, 4 * time.Second}[chance.IntN(3)], BaseEvery: time.Duration(1+chance.IntN(8)) * time.Second,
 		Tuning: archive.Tuning{
 			Interval: 200 * time.Millisecond, IdleInterval: time.Second, SegmentBytes: 1000 << chance.IntN(8), SegmentAge: time.Second,
@@ -126,6 +129,10 @@ func (r *run) archiveReached(c archive.Checkpoint) {
 		a.previous.CheckComplete(c.Cut)
 	}
 	a.previous = r.sessions.check.BeginBackup()
+	if !a.isRecorded && r.canRecordArchive() {
+		a.isRecorded = true
+		r.recordArchive()
+	}
 }
 
 // openArchive checks what the table of contents promises. It returns nil after a violation.
@@ -145,6 +152,12 @@ func (r *run) openArchive() *archive.Archive {
 		if isKept && !slices.ContainsFunc(ranges, func(r archive.Range) bool { return r.From <= cut && cut <= r.To }) {
 			r.failf(check.ArchivesRestore, "the archive has lost the checkpoint at timestamp %d; its ranges are %v", cut, ranges)
 			return nil
+		}
+	}
+	for _, before := range ranges {
+		isReported := slices.ContainsFunc(a.gaps, func(from raft.Stamp) bool { return before.From <= from && from <= before.To })
+		if errors.Is(before.Gap, backup.ErrMissed) && !isReported {
+			r.failf(check.ArchivesContinue, "the follower has not reported the gap after timestamp %d", before.To)
 		}
 	}
 	return opened
@@ -241,6 +254,7 @@ func (r *run) checkArchiveContinues() {
 	if limit := healLimit + r.extraTime(); !r.whileCopying(func() bool { return r.waitFor(caughtUp, limit) }) {
 		r.failf(check.ArchivesContinue, "%v after healing, the archive has %d new checkpoints, and the ranges %v", limit, a.reached, ranges)
 	}
+	r.checkArchiveOutage()
 	r.endArchive()
 	r.verifyArchive()
 }

@@ -216,6 +216,14 @@ groups:
           summary: The archive is more than 5 minutes old.
           description: "The archive of {{ $labels.job }} is {{ $value | humanizeDuration }} old. Check the service that runs `understudy archive follow`."
 
+      - alert: UnderstudyArchiveGap
+        expr: max by (job) (understudy_archive_gaps) > min_over_time((max by (job) (understudy_archive_gaps))[1h:15s])
+        labels:
+          severity: warning
+        annotations:
+          summary: The archive has a new gap.
+          description: "A period of {{ $labels.job }} cannot be restored. `understudy archive list` shows the period and the cause."
+
       - alert: UnderstudyMixedVersions
         # last_over_time keeps a restart from resetting the day.
         expr: count by (job) (count by (job, version) (last_over_time(understudy_build_info[15m]))) > 1

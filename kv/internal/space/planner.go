@@ -89,6 +89,7 @@ type Plan struct {
 	Answers   []Answer
 	Snapshots []raft.GroupID // the replicas that must take a snapshot now
 	Renew     bool           // compact the journal
+	Optional  bool           // with Renew: see [journal.Renew.Optional]
 	Began     Cause          // why a pass has begun, or zero
 	Shrunk    bool           // the node is idle, and the process can return much memory to the system
 }
@@ -195,7 +196,9 @@ func (p *Planner) withIndexes(u peer.DiskUse) peer.DiskUse {
 // ReportJournal takes the size of the journal.
 func (p *Planner) ReportJournal(now time.Duration, size journal.Size) {
 	p.journal = size
-	if size.Renewed {
+	if size.Postponed { // the pass has not failed, so a pass for lack of space may follow at once
+		p.reclaimer.pass, p.idleness.ticks = nil, 0
+	} else if size.Renewed {
 		p.reclaimer.endPass(now, int64(size.Bytes))
 	}
 }

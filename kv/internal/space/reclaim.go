@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/peer"
 )
@@ -42,6 +43,7 @@ type reclaimer struct {
 }
 
 type pass struct {
+	cause     Cause
 	todo      []raft.GroupID // the replicas that have yet to be asked for a snapshot
 	running   []passSnapshot
 	renewing  bool   // the snapshots are done, and the journal is being compacted
@@ -114,7 +116,7 @@ func (p *Planner) reclaimIfShort() {
 func (p *Planner) beginPass(cause Cause, wanted func(peer.DiskUse) bool) {
 	uses := slices.DeleteFunc(slices.Clone(p.replicas), func(u peer.DiskUse) bool { return u.Log == 0 || !wanted(u) })
 	slices.SortStableFunc(uses, func(a, b peer.DiskUse) int { return cmp.Compare(a.Growth, b.Growth) })
-	next := &pass{began: p.ledger, fair: p.ledger.log > p.ledger.shortBytes() && !p.transfers.UseSpace}
+	next := &pass{cause: cause, began: p.ledger, fair: p.ledger.log > p.ledger.shortBytes() && !p.transfers.UseSpace}
 	for _, u := range uses {
 		next.todo = append(next.todo, u.Group)
 	}
@@ -159,6 +161,7 @@ func (p *Planner) advancePass() {
 	}
 	if len(pass.todo)+len(pass.running) == 0 {
 		pass.renewing, p.plan.Renew = true, true
+		p.plan.Optional = pass.cause == Idle && p.plan.Status.State == wire.DiskOK
 	}
 }
 

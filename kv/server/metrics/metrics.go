@@ -132,6 +132,8 @@ var (
 	mapEpoch        = newDesc("map_epoch", "Epoch of this node's cluster map.")
 	lastBackup      = newDesc("backup_last_success_timestamp_seconds", "Time of the cluster's last successful backup as a Unix timestamp, or 0.")
 	lastArchive     = newDesc("archive_last_success_timestamp_seconds", "Time up to which the cluster's archive is complete as a Unix timestamp, or 0.")
+	archiveGaps     = newDesc("archive_gaps", "Gaps that the cluster's archive has had.")
+	archiveCover    = newDesc("archive_covered_outage_seconds", "Estimated time for which this node can keep entries for a stopped archive, or 0.")
 	members         = newDesc("members", "Number of cluster members, by state.", "state")
 	moves           = newDesc("moves", "Number of groups whose replicas are moving to other nodes.")
 	underReplicated = newDesc("partitions_under_replicated", "Number of partitions with fewer live replicas than the configured "+
@@ -153,6 +155,7 @@ var (
 	allMetrics = []*prometheus.Desc{buildInfo, readyNow, outOfService, warning, replicas, replicaLag, leaderChanges, dataBytes, partitionKeys,
 		partitionLog, commands, connections, refused, dropped, deadLetters, sentBytes, receivedBytes, peerUp, diskFree, diskSize, expiry,
 		sessionReads, directReads, denied, mapEpoch, lastBackup, lastArchive, members, moves, underReplicated, pushConnections, pushUnsent, pushClosed,
+		archiveGaps, archiveCover,
 		rounds, roundAttempts, roundCalls, roundWaiting, lockWaits, lockTimeouts, lockAge,
 		failures, statusWarnings, unavailable}
 )
@@ -326,6 +329,8 @@ func (c collector) collectCluster(s *admin.State, gauge func(*prometheus.Desc, f
 	}
 	gauge(lastBackup, float64(m.LastBackup))
 	gauge(lastArchive, float64(m.LastArchive))
+	gauge(archiveGaps, float64(m.ArchiveGaps.Count))
+	gauge(archiveCover, s.ArchiveCover.Seconds())
 	gauge(moves, float64(len(m.Moves)))
 	gauge(underReplicated, float64(short))
 	gauge(warning, boolValue(states["down"] > 0), "node_down")

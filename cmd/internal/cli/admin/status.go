@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 	"text/tabwriter"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -109,7 +108,7 @@ func (shown portColumns) cells(n status.Node) (text string) {
 // printStatus writes the tables of status, optionally with a line for each replica.
 func printStatus(out io.Writer, s status.Cluster, replicas bool) error {
 	printWarnings(out, s.Warnings)
-	printRemarks(out, "NOTE", slices.Concat(s.LinkNotes(), s.UpgradeNotes(), s.PartitionNotes(), s.MemoryNotes))
+	printRemarks(out, "NOTE", slices.Concat(s.LinkNotes(), s.UpgradeNotes(), s.PartitionNotes(), s.MemoryNotes, s.ArchiveNotes()))
 	printWarnings(out, s.BypassWarnings())
 	printRemarks(out, "NOTE", s.OpenPortNotes())
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
@@ -123,7 +122,7 @@ func printStatus(out io.Writer, s status.Cluster, replicas bool) error {
 		fmt.Fprintf(w, "\nEviction: %s, for %s\n", e.Policy, textCell(e.Scope))
 	}
 	if a := s.Archive; a != nil {
-		fmt.Fprintf(w, "\nArchive: complete up to %s, %v ago\n", a.CompleteUntil.Format(time.RFC3339), a.Age)
+		fmt.Fprintf(w, "\nArchive: %v\n", a)
 	}
 	fmt.Fprintf(w, "\nPARTITION\tSLOTS\tLEADER\tTERM\tCOMMIT\tKEYS\tREPLICAS\n")
 	for _, p := range s.Groups() {

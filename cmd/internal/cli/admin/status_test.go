@@ -154,3 +154,21 @@ func TestStatusOfArchive(t *testing.T) {
 		})
 	}
 }
+
+func TestAGapOfTheArchiveIsOnlyANote(t *testing.T) {
+	const midnight = 946684800
+	for gaps, want := range map[ring.ArchiveGaps]string{
+		{Count: 1, From: midnight - 60}:                    "Archive: broken since 1999-12-31T23:59:00Z",
+		{Count: 2, From: midnight - 60, To: midnight - 30}: "the archive has had 2 gaps, most recently between 1999-12-31T23:59:00Z",
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			cluster := newScriptedCluster(t)
+			cluster.m.LastArchive, cluster.m.ArchiveGaps = midnight, gaps
+			var out strings.Builder
+			err := statusReport{check: true}.run(t.Context(), &out, cluster)
+			if err != nil || !strings.Contains(out.String(), want) || strings.Contains(out.String(), "complete") {
+				t.Errorf("%+v: %v\n%s", gaps, err, &out)
+			}
+		})
+	}
+}

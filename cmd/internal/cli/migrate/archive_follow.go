@@ -9,7 +9,6 @@ import (
 	"log/slog"
 	"reflect"
 	"sync"
-	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -41,8 +40,9 @@ func newArchiveFollow() *cobra.Command {
 		Short: "Copy all writes of a running cluster to a directory, until stopped",
 		Long: `Copy a base of the cluster's data to DIR, and then every committed write, about a second after
 it was made. The command runs until it is stopped, and continues where it left off when it
-starts again. It never delays the cluster. If the nodes have removed entries that it has not
-copied, it records a gap and takes a new base.
+starts again. It never delays the cluster. The nodes keep the entries that it has not copied
+while they have room, and 'understudy status' shows for how long. If entries or files are
+lost, it records a gap and takes a new base.
 
 Files that end in .seg never change, so you can copy them to object storage at any time.`,
 		Example: `  understudy archive follow /var/backups/archive --keep 7d --addr 10.0.0.1:7100,10.0.0.2:7100`,
@@ -91,21 +91,17 @@ func (f *followFlags) run(ctx context.Context, name string, errs io.Writer) erro
 	}
 	defer cluster.Close()
 
-	var confirmed atomic.Int64
+	progress := progressRecorder{cluster: cluster, log: log}
 	users := metadataReader{cluster: cluster, secret: secret, log: log}
 	config := archive.Config{
 		Files: dir, Keep: time.Duration(f.keep), BaseEvery: f.basePeriod(), NewBase: f.newBase, Metadata: users.readIfChanged(ctx), Log: log,
-		Reached: func(c archive.Checkpoint) {
-			if !c.IsBase || confirmed.Load() == 0 {
-				confirmed.Store(c.Confirmed.Unix())
-			}
-		},
+		Reached: progress.reached, Gap: progress.addGap,
 	}
 	changes := make(chan archive.Metadata)
 	running, stop := context.WithCancel(ctx)
 	var background sync.WaitGroup
 	background.Go(func() { users.watch(running, changes) })
-	background.Go(func() { recordProgress(running, cluster, &confirmed, log) })
+	background.Go(func() { progress.run(running) })
 	err = archive.Follow(ctx, cluster, config, changes)
 	stop()
 	background.Wait()
@@ -154,25 +150,6 @@ func explainFollow(err error, dir archive.Directory) error {
 		return withRanges(err, a)
 	}
 	return err
-}
-
-// recordInterval is how often the cluster is told up to when the archive is complete.
-const recordInterval = 15 * time.Second
-
-// recordProgress stores the archive's progress in the cluster, for its status and its metric.
-func recordProgress(ctx context.Context, cluster *router.Client, confirmed *atomic.Int64, log *slog.Logger) {
-	var recorded int64
-	for ctx.Err() == nil {
-		pause := time.Second
-		if at := confirmed.Load(); at != recorded && cluster.Map().Level >= directory.ArchiveLevel {
-			if _, err := cluster.Admin(ctx, directory.Command{Kind: directory.RecordArchive, Time: uint64(at)}); err == nil {
-				recorded, pause = at, recordInterval
-			} else {
-				log.Debug("cannot record the archive's progress in the cluster", "error", err)
-			}
-		}
-		cli.Sleep(ctx, pause)
-	}
 }
 
 // archivedMetadata is the content of an [archive.Metadata]. It supplies the FILE.acl and FILE.json of a restored backup.
@@ -237,7 +214,8 @@ func newArchiveForget() *cobra.Command {
 		Use:   "forget",
 		Short: "Stop the warning about an archive that is no longer written",
 		Long: `Make the cluster forget that it had an archive. Its status and its alert then no longer report
-that the archive is old. No file is changed. Stop 'archive follow' first.`,
+that the archive is old or has had gaps, and the nodes keep no entries for it. No file is
+changed. Stop 'archive follow' first.`,
 		Example: `  understudy archive forget --addr 10.0.0.1:7100`,
 		Args:    cli.Exactly(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -85,13 +85,13 @@ func (f *restoreFlags) run(ctx context.Context, dir, name string, out, errs io.W
 	defer bar.line.Clear()
 	moment, err := a.At(at, bar.step("step 1 of 2: checking"))
 	if err != nil {
-		return withRanges(fmt.Errorf("cannot restore %s: %w", formatStamp(at), err), a)
+		return explainRestore(fmt.Errorf("cannot restore %s: %w", formatStamp(at), err), a, dir, at)
 	}
 	defer moment.Close()
 	moment.Observe(bar.step("step 2 of 2: rebuilding"))
 	result, err := moment.Cut.WriteFile(ctx, archive.TimeOf(at).UTC(), moment, target.file, backup.Options{Select: f.selection()})
 	if err != nil {
-		return withRanges(fmt.Errorf("the restore failed, and no file was replaced: %w", err), a)
+		return explainRestore(fmt.Errorf("the restore failed, and no file was replaced: %w", err), a, dir, at)
 	}
 	bar.line.Clear()
 
@@ -108,6 +108,18 @@ func (f *restoreFlags) run(ctx context.Context, dir, name string, out, errs io.W
 		out = errs
 	}
 	return report.print(out, errs, f.output.asJSON)
+}
+
+// explainRestore adds to an error what the archive can restore, and whether a running follower has removed the moment.
+func explainRestore(err error, a *archive.Archive, dir string, at raft.Stamp) error {
+	if !errors.Is(err, archive.ErrMissing) {
+		return withRanges(err, a)
+	}
+	current, openErr := archive.Open(archive.Directory(dir))
+	if openErr == nil && len(current.Problems()) == 0 && current.Bases() > 0 && current.Ranges()[0].From > at {
+		return withRanges(fmt.Errorf("%w\nThe moment has just become older than --keep, so 'archive follow' has removed it", err), current)
+	}
+	return withRanges(err, a)
 }
 
 // find opens the archive, and resolves --at.

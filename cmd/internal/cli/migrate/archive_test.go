@@ -194,3 +194,30 @@ func TestArchiveCommands(t *testing.T) {
 		t.Errorf("failed restores have left %v", left)
 	}
 }
+
+// awaitStatus waits until the cluster's status contains a text.
+func (c *archivedCluster) awaitStatus(want string) {
+	c.t.Helper()
+	for end := time.Now().Add(time.Minute); ; time.Sleep(100 * time.Millisecond) {
+		_, out, errs := understudy(c.t, "status", "--addr", c.address)
+		if strings.Contains(out, want) {
+			return
+		}
+		if time.Now().After(end) {
+			c.t.Fatalf("the status lacks %q: %s%s", want, out, errs)
+		}
+	}
+}
+
+func TestALostBaseIsReportedAndReplaced(t *testing.T) {
+	t.Parallel()
+	c := startArchivedCluster(t, 1)
+	c.awaitStatus("the nodes cover an outage of about")
+	bases, _ := filepath.Glob(filepath.Join(c.dir, "*-000001.seg"))
+	if err := os.Remove(bases[0]); err != nil {
+		t.Fatal(err)
+	}
+	c.awaitStatus("Archive: continues after a gap")
+	c.do("SET", "key", "written-later")
+	c.await(func(archiveListing) bool { return c.restore([]string{"written-later"}, "--at", "latest") != "" })
+}

@@ -18,6 +18,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/understudy-kv/understudy/cmd/internal/cli"
+	"github.com/understudy-kv/understudy/cmd/internal/cli/admin"
 	"github.com/understudy-kv/understudy/cmd/internal/cli/clitest"
 	"github.com/understudy-kv/understudy/cmd/internal/cli/data"
 	"github.com/understudy-kv/understudy/kv/server"
@@ -26,7 +27,7 @@ import (
 // understudy runs a command line in this process.
 func understudy(t *testing.T, args ...string) (code int, out, errs string) {
 	t.Helper()
-	return clitest.Run(t, clitest.Root(append(Commands(), data.Commands()...)...), args...)
+	return clitest.Run(t, clitest.Root(slices.Concat(Commands(), data.Commands(), admin.Commands())...), args...)
 }
 
 func TestBackup(t *testing.T) {

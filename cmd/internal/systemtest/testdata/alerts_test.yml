@@ -415,3 +415,19 @@ tests:
               summary: The archive is more than 5 minutes old.
               description: "The archive of understudy is 8m 0s old. Check the service that runs `understudy archive follow`."
       - {alertname: UnderstudyArchiveTooOld, eval_time: 12m, exp_alerts: []}
+
+  - name: each new gap of the archive fires for an hour, and an old gap does not
+    interval: 1m
+    input_series:
+      - {series: 'understudy_archive_gaps{job="understudy", instance="a"}', values: 1x4 2x70}
+      - {series: 'understudy_archive_gaps{job="understudy", instance="cut-off"}', values: 0x75}
+    alert_rule_test:
+      - {alertname: UnderstudyArchiveGap, eval_time: 4m, exp_alerts: []}
+      - alertname: UnderstudyArchiveGap
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: understudy}
+            exp_annotations:
+              summary: The archive has a new gap.
+              description: "A period of understudy cannot be restored. `understudy archive list` shows the period and the cause."
+      - {alertname: UnderstudyArchiveGap, eval_time: 70m, exp_alerts: []}
