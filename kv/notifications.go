@@ -30,6 +30,9 @@ func notificationsResult(flags notify.Flags) Result { return Result{Code: OK, Ve
 // Notifications decodes the result of a [GetNotifications].
 func (r *Result) Notifications() notify.Flags { return notify.Flags(r.Version) }
 
+// Notifications returns the setting of keyspace notifications.
+func (s *Store) Notifications() notify.Flags { return s.events.flags }
+
 // withEvent returns a [Delete] or an [Import] that publishes the given event, because it does the work of another command.
 func (o Op) withEvent(event string) Op {
 	o.Type = event

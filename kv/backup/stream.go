@@ -12,21 +12,29 @@ import (
 func (c Cut) Stream(
 	spool io.ReaderAt, empty func(partition int) *kv.Store, use func(partition int, items iter.Seq[*kv.Item]) error,
 ) (streamed bool, err error) {
+	rest, err := c.streamKeys(spool, empty, use)
+	return rest != nil, err
+}
+
+// streamKeys is [Cut.Stream]. It returns a store with everything but the keys, or nil if it has not called use.
+func (c Cut) streamKeys(
+	spool io.ReaderAt, empty func(partition int) *kv.Store, use func(partition int, items iter.Seq[*kv.Item]) error,
+) (*kv.Store, error) {
 	if len(c.Partitions) != 1 || len(c.Partitions[0].Snapshot) == 0 || len(c.Partitions[0].Log) > 0 {
-		return false, nil
+		return nil, nil
 	}
 	r, pieces := spoolReader{spool: spool}, c.Partitions[0].Snapshot
 	// A pending step may change keys, but comes after them in the snapshot. The first pass also verifies the checksum.
 	rest, err := r.stream(empty(0), pieces, func(*kv.Item) bool { return true })
 	if err != nil || rest.HasPendingStep() {
-		return false, err
+		return nil, err
 	}
 	var readErr error
 	err = use(0, func(yield func(*kv.Item) bool) { _, readErr = r.stream(empty(0), pieces, yield) })
 	if err != nil {
-		return true, err
+		return rest, err
 	}
-	return true, readErr
+	return rest, readErr
 }
 
 // stream passes the keys of a snapshot to yield, and returns the store of [kv.Loader.Stream]. Once yield has returned

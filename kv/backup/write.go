@@ -15,6 +15,7 @@ import (
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/rdb"
 	"github.com/understudy-kv/understudy/kv/node"
+	"github.com/understudy-kv/understudy/kv/notify"
 	"github.com/understudy-kv/understudy/kv/router"
 )
 
@@ -54,6 +55,14 @@ type Result struct {
 	Bytes          int64
 	// Version is the version of the RDB format.
 	Version int
+	// Eviction, which is encoded, and Notifications are the settings at the cut. An RDB file has no place for them.
+	Eviction      string
+	Notifications notify.Flags
+}
+
+// takeSettings takes the settings from the store of partition 0.
+func (r *Result) takeSettings(s *kv.Store) {
+	r.Eviction, r.Notifications = s.ReportedEviction(), s.Notifications()
 }
 
 // Connect returns a client that can also receive snapshots.
@@ -175,12 +184,19 @@ func writeCut(
 		return w.Err()
 	}
 	spool = cancelableReader{ctx, spool}
-	streamed, err := cut.Stream(spool, empty, write)
+	rest, err := cut.streamKeys(spool, empty, write)
+	streamed := rest != nil
+	if streamed {
+		result.takeSettings(rest)
+	}
 	if err == nil && !streamed && o.BeforeReplay != nil {
 		err = o.BeforeReplay()
 	}
 	if err == nil && !streamed {
 		err = cut.Replay(spool, empty, func(partition int, s *kv.Store) error {
+			if partition == 0 {
+				result.takeSettings(s)
+			}
 			wasLarge = s.MemoryBytes() > collectBytes
 			return write(partition, s.Items())
 		})

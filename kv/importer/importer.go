@@ -38,6 +38,8 @@ type Options struct {
 	KeepExisting bool
 	// Selection limits the import to some keys. The cluster may then hold other keys without Replace.
 	Selection Selection
+	// MayEvict, unless nil, selects the keys that [Report.Evictable] counts. It may be called from several goroutines.
+	MayEvict func(db uint8, key string, hasTTL bool) bool
 	// Timeout is how long the cluster or a source may be unavailable. The default is one minute.
 	Timeout time.Duration
 	// Notify, unless nil, receives events that an operator should see. It may be called from several goroutines.
@@ -64,8 +66,9 @@ func New(o Options) *Importer {
 	o.Timeout = cmp.Or(o.Timeout, time.Minute)
 	im := &Importer{options: o, size: -1}
 	if o.KeepExisting {
-		im.tally.KeepExisting = &Outcomes{TooLargeNames: []string{}}
+		im.tally.KeepExisting = &Outcomes{TooLargeNames: []string{}, KeptNames: []string{}}
 	}
+	im.tally.mayEvict = o.MayEvict
 	return im
 }
 

@@ -172,6 +172,7 @@ func (k *keeper) record(db uint8, key []byte, o outcome) {
 			k.im.written.Add(1)
 		case kept:
 			counts.Kept++
+			counts.KeptNames = appendName(counts.KeptNames, int(db), key)
 		case tooLarge:
 			counts.TooLarge++
 			counts.TooLargeNames = appendName(counts.TooLargeNames, int(db), key)

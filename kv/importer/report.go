@@ -36,6 +36,8 @@ type Report struct {
 	NodeBytes int64 `json:"nodeBytes"`
 	// Written counts the keys that the cluster has confirmed.
 	Written int64 `json:"written"`
+	// Evictable counts the keys that [Options.MayEvict] has selected.
+	Evictable int64 `json:"evictable,omitempty"`
 	// Started says that the cluster may have been changed.
 	Started  bool       `json:"started"`
 	LeftOut  []Omission `json:"leftOut"`
@@ -61,6 +63,8 @@ type Outcomes struct {
 	// [Omission.Names].
 	TooLarge      int64    `json:"tooLarge"`
 	TooLargeNames []string `json:"tooLargeNames"`
+	// KeptNames has the kept keys in that form.
+	KeptNames []string `json:"keptNames"`
 }
 
 // A Database counts the keys of one database.
@@ -110,6 +114,7 @@ type tally struct {
 	seed  maphash.Seed
 	// firstOmission, unless nil, is called for the first omitted item of each kind.
 	firstOmission func(what, name string)
+	mayEvict      func(db uint8, key string, hasTTL bool) bool
 }
 
 type counts struct {
@@ -147,6 +152,9 @@ func (t *tally) addKey(it *rdb.Item) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.Keys++
+	if t.mayEvict != nil && t.mayEvict(uint8(it.DB), string(it.Key), it.ExpiresAt != 0) {
+		t.Evictable++
+	}
 	t.types[it.DB][it.Type]++
 	t.bytes[it.DB] += dataBytes(it)
 	if it.ExpiresAt != 0 {

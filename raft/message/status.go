@@ -56,9 +56,21 @@ type Summary struct {
 	Evicted uint64
 	// Eviction is the encoded setting of eviction. Only partition 0 reports it.
 	Eviction string
+	// Scope says whether that setting covers any item of this replica.
+	Scope ScopeState
 	// Placed counts the items in the slots that a change of the partition count has already processed.
 	Placed uint64
 }
+
+// A ScopeState says whether a replica has items that may be evicted.
+type ScopeState uint8
+
+// The states. Their numbers are part of the format.
+const (
+	ScopeInUse      ScopeState = iota // also without eviction, and for earlier releases
+	ScopeUnexamined                   // the replica is still examining its items
+	ScopeEmpty
+)
 
 // AppendTo appends the encoding of s to b.
 func (s Status) AppendTo(b []byte) []byte {
@@ -95,6 +107,7 @@ func (s Status) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 32, s.Summary.Placed)
 	b = field.AppendNumber(b, 50, s.Summary.Evicted)
 	b = field.AppendBytes(b, 51, []byte(s.Summary.Eviction))
+	b = field.AppendNumber(b, 80, uint64(s.Summary.Scope))
 	b = field.AppendNumber(b, 41, uint64(s.Raft.LastTerm))
 	b = field.AppendNumber(b, 40, uint64(s.Raft.LeaderCommit))
 	return field.AppendNumber(b, 27, s.SessionReads.Redirected)
@@ -176,6 +189,8 @@ func DecodeStatus(b []byte) (Status, error) {
 			s.Summary.Evicted = d.Uint()
 		case 51:
 			s.Summary.Eviction = string(d.Bytes())
+		case 80:
+			s.Summary.Scope = ScopeState(d.Byte())
 		case 41:
 			s.Raft.LastTerm = raft.Term(d.Uint())
 		case 40:

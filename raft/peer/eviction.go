@@ -69,7 +69,8 @@ func DecodeRecentReads(b []byte) (r RecentReads, err error) {
 // evictionState is what a peer knows about eviction.
 type evictionState struct {
 	quotas     Quotas
-	rules      uint64          // of the applied state
+	rules      uint64 // of the applied state
+	scope      message.ScopeState
 	reported   EvictableMemory // as last sent to the owner
 	nextChoice time.Duration   // the earliest time to look for victims again, after none were found
 	nextReads  time.Duration   // the earliest time to send [RecentReads]
@@ -122,6 +123,7 @@ func (p *Peer) manageEviction(ctx actors.Context) (deadline time.Duration) {
 		return p.resumeAwaitingEviction(ctx)
 	}
 	bytes, rules, complete := p.evicting.Evictable()
+	e.scope = scopeState(bytes, rules, complete)
 	if rules == 0 && e.rules == 0 {
 		return p.resumeAwaitingEviction(ctx)
 	}
@@ -135,6 +137,17 @@ func (p *Peer) manageEviction(ctx actors.Context) (deadline time.Duration) {
 		deadline = p.proposeVictims(ctx, bytes)
 	}
 	return min(deadline, p.resumeAwaitingEviction(ctx))
+}
+
+// scopeState interprets the results of [Evicting.Evictable].
+func scopeState(bytes int, rules uint64, complete bool) message.ScopeState {
+	switch {
+	case rules != 0 && !complete:
+		return message.ScopeUnexamined
+	case rules != 0 && bytes == 0:
+		return message.ScopeEmpty
+	}
+	return message.ScopeInUse
 }
 
 // reportEvictable sends the owner a change of the rules, or a change of the sizes by [Config.MemoryStep].

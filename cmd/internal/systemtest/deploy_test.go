@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"github.com/goccy/go-yaml"
+	"github.com/spf13/pflag"
 
 	"github.com/understudy-kv/understudy/cmd/internal/cli"
 	"github.com/understudy-kv/understudy/cmd/internal/cli/clitest"
@@ -47,12 +48,18 @@ func mebibytes(t *testing.T, size string) int {
 func checkCommand(t *testing.T, line []string, env map[string]string) {
 	t.Helper()
 	line = slices.Clone(line)
+	cmd, _, _ := root.New().Find(line[1:])
 	for variable, value := range env {
 		if name, ours := strings.CutPrefix(variable, cli.VariablePrefix); ours {
+			cmd.Flags().VisitAll(func(f *pflag.Flag) {
+				if slices.Contains(cli.VariablesOf(f), variable) {
+					name = f.Name
+				}
+			})
 			line = append(line, "--"+strings.ReplaceAll(strings.ToLower(name), "_", "-")+"="+value)
 		}
 	}
-	if cmd, _, _ := root.New().Find(line[1:]); path.Base(line[0]) != "understudy" || cmd.HasSubCommands() {
+	if path.Base(line[0]) != "understudy" || cmd.HasSubCommands() {
 		t.Errorf("%q runs no subcommand", line)
 	} else if err := clitest.Parse(root.New(), line); err != nil {
 		t.Errorf("%q: %v", line, err)
@@ -106,6 +113,15 @@ func TestBackupAndArchiveUnits(t *testing.T) {
 	}
 	if unit := assignments(deployFile(t, "understudy-archive.service")); unit["Restart"] != "always" || unit["StartLimitIntervalSec"] != "0" {
 		t.Error("systemd may stop restarting the archive service")
+	}
+}
+
+// A flag would override the operator's variable.
+func TestShippedRetentionIsAVariable(t *testing.T) {
+	for _, file := range []string{"understudy-backup.service", "understudy-archive.service", "cronjob.yaml", "archive.yaml"} {
+		if text := deployFile(t, file); strings.Contains(text, "--keep") || !strings.Contains(text, "_KEEP") {
+			t.Errorf("%s does not set its retention with a variable", file)
+		}
 	}
 }
 

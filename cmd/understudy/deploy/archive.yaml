@@ -29,13 +29,14 @@ spec:
           image: understudy:latest # replace with the image of the nodes, and update both together
           imagePullPolicy: IfNotPresent
           # A subdirectory is private, and leaves the rest of the volume for restored backups.
-          command: [understudy, archive, follow, /data/archive, --keep, 7d]
+          command: [understudy, archive, follow, /data/archive]
           env: # variables rather than flags, so that subcommands under kubectl exec inherit them
             - name: NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
             - {name: UNDERSTUDY_ADDR, value: "understudy-nodes.$(NAMESPACE).svc:7100"}
             - {name: UNDERSTUDY_SECRET_FILE, value: /etc/understudy/secret}
             - {name: UNDERSTUDY_SECRET_STRICT, value: "true"}
+            - {name: UNDERSTUDY_ARCHIVE_KEEP, value: 7d}
           resources:
             requests: {cpu: 250m, memory: 384Mi}
             limits: {memory: 384Mi} # follow needs up to 256 MiB; restore and verify also need the largest partition

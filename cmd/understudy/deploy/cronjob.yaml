@@ -41,13 +41,14 @@ spec:
               image: understudy:latest # replace with the image of the nodes, and update both together
               imagePullPolicy: IfNotPresent
               # Writes /backups/understudy-TIME.rdb, and then deletes all but the newest seven backups.
-              command: [understudy, backup, /backups, --keep, "7"]
+              command: [understudy, backup, /backups]
               env:
                 - name: NAMESPACE
                   valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
                 - {name: UNDERSTUDY_ADDR, value: "understudy-nodes.$(NAMESPACE).svc:7100"}
                 - {name: UNDERSTUDY_SECRET_FILE, value: /etc/understudy/secret}
                 - {name: UNDERSTUDY_SECRET_STRICT, value: "true"}
+                - {name: UNDERSTUDY_KEEP, value: "7"}
               resources:
                 requests: {cpu: 500m, memory: 1Gi}
                 limits: {memory: 1Gi} # must hold the largest partition

@@ -6,6 +6,7 @@ import (
 
 	"github.com/understudy-kv/understudy/kv/eviction"
 	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/message"
 )
 
 // Eviction describes the cluster's eviction policy.
@@ -15,6 +16,29 @@ type Eviction struct {
 	Databases []int    `json:"databases,omitempty"`
 	Prefixes  []string `json:"prefixes,omitempty"`
 	Scope     string   `json:"scope"`
+	// ScopeEmpty reports that the cluster has keys, but that the policy may evict none of them.
+	ScopeEmpty bool `json:"scopeEmpty,omitempty"`
+}
+
+// EvictionScope combines the reports of the partitions' leaders. The scope does not count as empty in a cluster without keys.
+func (v View) EvictionScope() message.ScopeState {
+	state, keys := message.ScopeEmpty, uint64(0)
+	for p := range v.Span() {
+		r, _ := v.Answers[v.Leader(p)].Replica(p)
+		state, keys = min(state, r.Summary.Scope), keys+r.Summary.Items
+	}
+	if keys == 0 {
+		return message.ScopeInUse
+	}
+	return state
+}
+
+// DescribeEmptyScope explains that a policy may evict none of the cluster's keys.
+func DescribeEmptyScope(policy, scope string) string {
+	if p, _ := eviction.ParsePolicy(policy); p.IsVolatile() {
+		scope += ", if they have a TTL"
+	}
+	return fmt.Sprintf("no key is in the scope of eviction, so a full node would reject writes: %s covers %s", policy, scope)
 }
 
 // EvictionSetting returns the setting of the most advanced replica of partition 0, if any has answered.
@@ -35,7 +59,10 @@ func (v View) evictionStatus() *Eviction {
 	if !known || s.Policy == eviction.None {
 		return nil
 	}
-	return &Eviction{Policy: s.Policy.String(), Databases: s.DatabaseList(), Prefixes: s.Prefixes, Scope: s.Scope()}
+	return &Eviction{
+		Policy: s.Policy.String(), Databases: s.DatabaseList(), Prefixes: s.Prefixes, Scope: s.Scope(),
+		ScopeEmpty: v.EvictionScope() == message.ScopeEmpty,
+	}
 }
 
 // evictionNotes lists what an operator may not expect of the eviction policy.
@@ -47,6 +74,9 @@ func (s Cluster) evictionNotes() (notes []string) {
 	if len(e.Databases) == 0 && len(e.Prefixes) == 0 {
 		notes = append(notes, fmt.Sprintf("the eviction policy %s has no scope, so locks can be evicted: confine it to your cache with "+
 			"'understudy settings --eviction-prefix PREFIX' or '--eviction-databases N'", e.Policy))
+	}
+	if e.ScopeEmpty {
+		notes = append(notes, DescribeEmptyScope(e.Policy, e.Scope))
 	}
 	mayHaveLimit := func(n Node) bool { return n.Memory.Limit > 0 || n.State == NoAnswer }
 	if !slices.ContainsFunc(s.Nodes, mayHaveLimit) {

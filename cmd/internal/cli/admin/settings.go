@@ -19,6 +19,11 @@ import (
 
 var masterNames = regexp.MustCompile(`^[\w.:-]+(,[\w.:-]+)*$`)
 
+// ValidSentinelNames reports whether a list with commas is a valid [ring.Settings.SentinelNames].
+func ValidSentinelNames(list string) bool {
+	return masterNames.MatchString(list) && len(list) <= ring.MaxTextBytes
+}
+
 func newSettings() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "settings",
@@ -57,7 +62,7 @@ Only command-line flags change settings. Their environment variables are ignored
 				return fmt.Errorf("--replication-factor %d: choose 1 to %d", s.Replicas, ring.MaxVoters)
 			case flags.Changed("grace") && s.Grace < directory.MinGrace:
 				return fmt.Errorf("--grace %v: choose %v or more", s.Grace, directory.MinGrace)
-			case flags.Changed("sentinel-names") && (!masterNames.MatchString(s.SentinelNames) || len(s.SentinelNames) > ring.MaxTextBytes):
+			case flags.Changed("sentinel-names") && !ValidSentinelNames(s.SentinelNames):
 				return fmt.Errorf("--sentinel-names %q: use letters, digits and the characters ._:- with commas between names, up to %d bytes",
 					s.SentinelNames, ring.MaxTextBytes)
 			}
@@ -96,8 +101,9 @@ func (r adminRun) setEviction(ctx context.Context, change evictionChange) error 
 	if err != nil {
 		return err
 	}
-	changed := newEvictionStatus(setting)
+	changed := NewEvictionStatus(setting)
 	changed.warn(r.errs)
+	r.warnOfEmptyScope(ctx, setting)
 	return r.printSettings(ctx, changed)
 }
 
@@ -111,7 +117,7 @@ func (r adminRun) printSettings(ctx context.Context, changed *EvictionStatus) er
 	if changed != nil {
 		result.Settings.Eviction, result.DryRun = changed, r.dryRun
 	} else if setting, known := v.EvictionSetting(); known {
-		result.Settings.Eviction = newEvictionStatus(setting)
+		result.Settings.Eviction = NewEvictionStatus(setting)
 	}
 	return r.report(ctx, err, result, func(out io.Writer) error {
 		if result.DryRun {
@@ -134,6 +140,8 @@ type SettingsStatus struct {
 	SentinelNames []string `json:"sentinelNames,omitempty"`
 	// Eviction is nil unless the partitions were asked for it, because the cluster map does not hold it.
 	Eviction *EvictionStatus `json:"eviction,omitempty"`
+	// Notifications is the value of notify-keyspace-events. Only a backup sets it.
+	Notifications *string `json:"notifyKeyspaceEvents,omitempty"`
 }
 
 // NewSettingsStatus returns the settings in a cluster map, or the zero value if the cluster has a fixed map.
@@ -142,7 +150,7 @@ func NewSettingsStatus(m ring.Map) SettingsStatus {
 		return SettingsStatus{}
 	}
 	return SettingsStatus{
-		m.Name, m.Partitions(), m.Settings.Replicas, m.Replicas, status.Seconds(m.Settings.Grace.Seconds()), m.Settings.MasterNames(), nil,
+		m.Name, m.Partitions(), m.Settings.Replicas, m.Replicas, status.Seconds(m.Settings.Grace.Seconds()), m.Settings.MasterNames(), nil, nil,
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/pflag"
 
@@ -16,6 +17,8 @@ import (
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/eviction"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/server/status"
+	"github.com/understudy-kv/understudy/raft/message"
 )
 
 // evictionFlags are the flags of settings that change eviction.
@@ -109,6 +112,8 @@ func parsePrefix(text string) (string, error) {
 	switch prefix := strings.TrimSuffix(text, "*"); {
 	case prefix == "":
 		return "", fmt.Errorf("--eviction-prefix %q would match every key: use --eviction-any-prefix if you mean that", text)
+	case strings.Contains(prefix, "*,"):
+		return "", fmt.Errorf("--eviction-prefix %q: lists are not supported; for several prefixes, repeat the flag", text)
 	case strings.Contains(prefix, "*"):
 		return "", fmt.Errorf("--eviction-prefix %q: patterns are not supported; put the prefix in double quotes if keys contain the *", text)
 	default:
@@ -137,6 +142,25 @@ func (r adminRun) changeEviction(ctx context.Context, c evictionChange) (evictio
 	}
 	setting, err := result.Eviction()
 	return setting.With(c.setting, c.parts), err
+}
+
+// warnOfEmptyScope reports that a new setting may evict no key, if the leaders find that out soon.
+func (r adminRun) warnOfEmptyScope(ctx context.Context, s eviction.Setting) {
+	if r.dryRun || s.Policy == eviction.None {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	_, err := r.call(ctx, kv.Op{Kind: kv.Size}, router.Everywhere) // waits until every leader has applied the setting
+	for ; err == nil && ctx.Err() == nil; cli.Sleep(ctx, 50*time.Millisecond) {
+		state := status.Observe(ctx, r.cluster).EvictionScope()
+		if state == message.ScopeEmpty {
+			fmt.Fprintln(r.errs, "understudy:", status.DescribeEmptyScope(s.Policy.String(), s.Scope()))
+		}
+		if state != message.ScopeUnexamined {
+			return
+		}
+	}
 }
 
 // call runs an operation without keys.
@@ -168,7 +192,8 @@ type EvictionStatus struct {
 	setting eviction.Setting
 }
 
-func newEvictionStatus(s eviction.Setting) *EvictionStatus {
+// NewEvictionStatus describes a setting.
+func NewEvictionStatus(s eviction.Setting) *EvictionStatus {
 	status := &EvictionStatus{Policy: s.Policy.String(), Databases: s.DatabaseList(), setting: s}
 	for _, prefix := range s.Prefixes {
 		if quoted := strconv.Quote(prefix); quoted[1:len(quoted)-1] != prefix || strings.Contains(prefix, "*") {
@@ -177,6 +202,29 @@ func newEvictionStatus(s eviction.Setting) *EvictionStatus {
 		status.Prefixes = append(status.Prefixes, prefix)
 	}
 	return status
+}
+
+// Setting is the inverse of [NewEvictionStatus], for a status that was decoded from JSON.
+func (s *EvictionStatus) Setting() (setting eviction.Setting, err error) {
+	policy, known := eviction.ParsePolicy(s.Policy)
+	if !known {
+		return setting, fmt.Errorf("the eviction policy %q is unknown", s.Policy)
+	}
+	setting.Policy = policy
+	for _, db := range s.Databases {
+		if db < 0 || db >= kv.Databases {
+			return setting, fmt.Errorf("there is no database %d", db)
+		}
+		setting.Databases |= 1 << db
+	}
+	for _, text := range s.Prefixes {
+		prefix, err := parsePrefix(text)
+		if err != nil {
+			return setting, err
+		}
+		setting.Prefixes = append(setting.Prefixes, prefix)
+	}
+	return setting, setting.Validate()
 }
 
 // String continues the lines of [SettingsStatus].
@@ -188,8 +236,13 @@ func (s *EvictionStatus) String() string {
 	return text
 }
 
-// warn reports that the policy can evict locks.
+// warn reports that the policy can evict locks, and the prefixes that look like lists.
 func (s *EvictionStatus) warn(errs io.Writer) {
+	for _, prefix := range s.setting.Prefixes {
+		if strings.ContainsAny(prefix, ",; ") {
+			fmt.Fprintf(errs, "understudy: %q is one prefix, not a list; for several prefixes, repeat --eviction-prefix\n", prefix)
+		}
+	}
 	if s.setting.Policy != eviction.None && !s.setting.HasScope() {
 		fmt.Fprintf(errs, "understudy: %s has no scope, so it can evict locks; confine it with --eviction-databases or --eviction-prefix\n", s.Policy)
 	}

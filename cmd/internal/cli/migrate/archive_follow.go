@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"os"
 	"reflect"
 	"sync"
 	"syscall"
@@ -29,6 +30,9 @@ type followFlags struct {
 	baseEvery period
 	newBase   bool
 }
+
+// keepVariable sets --keep. UNDERSTUDY_KEEP is a number of backups.
+const keepVariable = cli.VariablePrefix + "ARCHIVE_KEEP"
 
 // defaultBaseEvery applies unless --keep is shorter.
 const defaultBaseEvery = 24 * time.Hour
@@ -53,8 +57,8 @@ Files that end in .seg never change, so you can copy them to object storage at a
 	f.client.Add(flags)
 	f.log.Add(flags, "info")
 	flags.Lookup("timeout").Usage = "time limit for each attempt to connect"
-	flags.Var(&f.keep, "keep", "`period` for which every moment stays restorable, such as 36h or 7d; 0 keeps everything")
-	cli.SetVariables(flags, "keep", cli.VariablePrefix+"ARCHIVE_KEEP") // UNDERSTUDY_KEEP is a number of backups
+	flags.Var(&f.keep, "keep", "`period` for which every moment stays restorable, such as 36h, 7d or 1M for 30 days; 0 keeps everything")
+	cli.SetVariables(flags, "keep", keepVariable)
 	flags.Var(&f.baseEvery, "base-every", "`period` after which a new base is taken (default: 24h, or --keep if that is shorter)")
 	flags.BoolVar(&f.newBase, "new-base", false, "take a new base at once, as after 'archive verify' has found damage")
 	cli.NotFromEnvironment(flags, "new-base")
@@ -71,6 +75,19 @@ func (f *followFlags) basePeriod() time.Duration {
 	return defaultBaseEvery
 }
 
+// logPeriods logs how the flags were understood, before anything is removed.
+func (f *followFlags) logPeriods(log *slog.Logger) {
+	keep, baseEvery := f.keep.String(), period(f.basePeriod())
+	if f.keep == 0 {
+		keep = "everything"
+	}
+	log.Info("starting the archive", "keep", keep, "base_every", baseEvery.String())
+	variable := os.Getenv(keepVariable)
+	if d, _ := parsePeriod(variable); variable != "" && period(d) != f.keep {
+		log.Warn("--keep overrides "+keepVariable+"; remove the flag to use the variable", "keep", keep, "ignored", variable)
+	}
+}
+
 func (f *followFlags) run(ctx context.Context, name string, errs io.Writer) error {
 	log, err := f.log.Logger(errs)
 	if err = errors.Join(err, f.client.Validate()); err != nil {
@@ -79,6 +96,7 @@ func (f *followFlags) run(ctx context.Context, name string, errs io.Writer) erro
 	if name == "" {
 		return cli.Usage(errors.New("the directory name is empty"))
 	}
+	f.logPeriods(log)
 	dir := archive.Directory(name)
 	unlock, err := dir.Lock()
 	if err != nil {

@@ -99,7 +99,7 @@ func verifyArchive(ctx context.Context, dir string, out, errs io.Writer, asJSON 
 		return err
 	}
 	if len(listing.Problems) > 0 {
-		return errors.New("parts of the archive cannot be restored; copy the named files from a backup, or restart 'archive follow' with --new-base")
+		return errors.New("parts of the archive cannot be restored; copy missing or damaged files from a backup, or restart 'archive follow' with --new-base")
 	}
 	return nil
 }
@@ -172,6 +172,9 @@ func newArchiveListing(a *archive.Archive) *archiveListing {
 func (l *archiveListing) print(out, errs io.Writer, asJSON bool) error {
 	if asJSON {
 		return json.NewEncoder(out).Encode(l)
+	}
+	if err := checkLocalZone(); err != nil {
+		fmt.Fprintln(errs, "warning: the times are in UTC, because", err)
 	}
 	name := l.ClusterID
 	if l.Cluster != "" {

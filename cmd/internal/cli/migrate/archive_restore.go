@@ -38,7 +38,8 @@ with 'understudy import', or with Redis.
 TIME has one of these forms. Without a zone, it is in this machine's time zone.
   2026-03-14T15:09:26Z      RFC 3339
   '2026-03-14 15:09'        a date and time; also '14 Mar 2026 3:09pm' or 'yesterday 15:09 UTC'
-  '10m ago'                 also '2 hours ago'
+  '10m ago'                 also '2 hours ago' or -5m; a capital M is a month
+  now                       waits a few seconds for a running 'archive follow'
   latest                    the end of the archive
   1773500966535897931       a position from 'archive list'
 
@@ -68,7 +69,7 @@ output. The command needs memory for the largest partition.`,
 
 func (f *restoreFlags) run(ctx context.Context, dir, name string, out, errs io.Writer) error {
 	began := time.Now()
-	a, at, err := f.find(dir, began)
+	a, at, err := f.find(ctx, dir, began)
 	if err != nil {
 		return err
 	}
@@ -101,6 +102,10 @@ func (f *restoreFlags) run(ctx context.Context, dir, name string, out, errs io.W
 		report.warn("no key matches --match at that moment")
 	}
 	users, known := addMetadata(report, moment.Metadata)
+	report.addStoredSettings(result)
+	if missing := began.Sub(archive.TimeOf(at)); f.isNow() && missing > 0 {
+		report.warn("the archive ends %v before now, so later writes are missing", missing.Round(time.Second))
+	}
 	if err := f.output.save(ctx, target, report, began, users, known); err != nil {
 		return err
 	}
@@ -123,16 +128,16 @@ func explainRestore(err error, a *archive.Archive, dir string, at raft.Stamp) er
 }
 
 // find opens the archive, and resolves --at.
-func (f *restoreFlags) find(dir string, now time.Time) (*archive.Archive, raft.Stamp, error) {
+func (f *restoreFlags) find(ctx context.Context, dir string, now time.Time) (*archive.Archive, raft.Stamp, error) {
 	text := strings.TrimSpace(f.at)
 	if text == "" {
 		return nil, 0, cli.Usage(errors.New("--at is missing; give a time such as '10m ago', a position from 'archive list', or latest"))
 	}
-	isLatest := strings.EqualFold(text, "latest")
+	isLatest := strings.EqualFold(text, "latest") || f.isNow()
 	var at time.Time
 	if !isLatest {
 		var err error
-		if at, err = parseMoment(text, now); err != nil {
+		if at, err = parseLocalMoment(text, now); err != nil {
 			return nil, 0, cli.Usage(fmt.Errorf("--at %q: %w", text, err))
 		}
 	}
@@ -144,8 +149,20 @@ func (f *restoreFlags) find(dir string, now time.Time) (*archive.Archive, raft.S
 	if err != nil {
 		return nil, 0, withRanges(fmt.Errorf("cannot restore the latest moment: %w", err), a)
 	}
-	return a, latest, nil
+	if !f.isNow() {
+		return a, latest, nil
+	}
+	if end := archive.TimeOf(latest); end.Before(now) && time.Since(end) < followerSilence && ctx.Err() == nil {
+		cli.Sleep(ctx, 500*time.Millisecond)
+		return f.find(ctx, dir, now)
+	}
+	return a, min(latest, raft.Stamp(now.UnixNano())), nil
 }
+
+// followerSilence is the age of an archive's end from which no follower seems to run. An idle archive advances every ten seconds.
+const followerSilence = 15 * time.Second
+
+func (f *restoreFlags) isNow() bool { return strings.EqualFold(strings.TrimSpace(f.at), "now") }
 
 // describeMoment shows a moment in several ways, so that a misunderstanding stands out.
 func describeMoment(at raft.Stamp, now time.Time) string {

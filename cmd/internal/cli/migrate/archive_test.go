@@ -221,3 +221,19 @@ func TestALostBaseIsReportedAndReplaced(t *testing.T) {
 	c.do("SET", "key", "written-later")
 	c.await(func(archiveListing) bool { return c.restore([]string{"written-later"}, "--at", "latest") != "" })
 }
+
+func TestFollowLogsItsPeriod(t *testing.T) {
+	t.Setenv(keepVariable, "90d")
+	_, _, errs := understudy(t, "archive", "follow", filepath.Join(os.DevNull, "archive"), "--keep", "1M")
+	if !strings.Contains(errs, "keep=30d base_every=1d") || !strings.Contains(errs, "ignored=90d") {
+		t.Error(errs)
+	}
+}
+
+func TestNowInAStoppedArchiveIsItsEnd(t *testing.T) {
+	const stopped = "../../../../kv/archive/testdata/version-1"
+	code, _, errs := understudy(t, "archive", "restore", stopped, filepath.Join(t.TempDir(), "now.rdb"), "--at", "now")
+	if code != cli.ExitOK || !strings.Contains(errs, "before now, so later writes are missing") {
+		t.Error(code, errs)
+	}
+}

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// A period is the value of a flag that takes a duration, which may also be in days or weeks.
+// A period is the value of a flag that takes a duration, which may also be in days, weeks, months or years.
 type period time.Duration
 
 func (p *period) Type() string { return "period" }
@@ -19,6 +19,9 @@ func (p *period) Type() string { return "period" }
 func (p *period) String() string {
 	if *p == 0 {
 		return "0"
+	}
+	if d := time.Duration(*p); d%dayLength == 0 {
+		return fmt.Sprintf("%dd", d/dayLength)
 	}
 	return time.Duration(*p).String()
 }
@@ -32,7 +35,9 @@ func (p *period) Set(text string) error {
 	return nil
 }
 
-var periodPart = regexp.MustCompile(`^(\d+(?:\.\d+)?|an? )\s*([a-z]+)[\s,]*(?:and )?`)
+const dayLength = 24 * time.Hour
+
+var periodPart = regexp.MustCompile(`(?i)^(\d+(?:\.\d+)?|an? )\s*([a-z]+)[\s,]*(?:and )?`)
 
 var periodUnits = []struct {
 	length time.Duration
@@ -42,13 +47,15 @@ var periodUnits = []struct {
 	{time.Second, []string{"s", "sec", "secs", "second", "seconds"}},
 	{time.Minute, []string{"m", "min", "mins", "minute", "minutes"}},
 	{time.Hour, []string{"h", "hr", "hrs", "hour", "hours"}},
-	{24 * time.Hour, []string{"d", "day", "days"}},
-	{7 * 24 * time.Hour, []string{"w", "week", "weeks"}},
+	{dayLength, []string{"d", "day", "days"}},
+	{7 * dayLength, []string{"w", "week", "weeks"}},
+	{30 * dayLength, []string{"M", "mo", "month", "months"}},
+	{365 * dayLength, []string{"y", "yr", "yrs", "year", "years"}},
 }
 
-// parsePeriod accepts forms such as 1h30m, 7d and "10 minutes".
+// parsePeriod accepts forms such as 1h30m, 7d and "10 minutes". Case matters only for M, which is a month as in systemd and rclone.
 func parsePeriod(text string) (time.Duration, bool) {
-	rest := strings.ToLower(strings.TrimSpace(text))
+	rest := strings.TrimSpace(text)
 	if rest == "0" || rest == "" {
 		return 0, rest == "0"
 	}
@@ -61,6 +68,9 @@ func parsePeriod(text string) (time.Duration, bool) {
 		count, err := strconv.ParseFloat(part[1], 64)
 		if err != nil { // "a" or "an"
 			count = 1
+		}
+		if part[2] != "M" {
+			part[2] = strings.ToLower(part[2])
 		}
 		var length time.Duration
 		for _, unit := range periodUnits {
@@ -78,13 +88,15 @@ func parsePeriod(text string) (time.Duration, bool) {
 
 var errUnknownMoment = errors.New("this is not a time; use a form such as '2026-03-14 15:09', '10m ago' or latest")
 
-// parseMoment reads the value of --at, except for "latest". A time without a zone is in the location of now.
+// parseMoment reads the value of --at, except for "latest" and "now". A time without a zone is in the location of now.
 func parseMoment(text string, now time.Time) (t time.Time, err error) {
 	text = strings.Join(strings.Fields(text), " ") // also replaces the no-break spaces of copied times
-	ago, isRelative := strings.CutSuffix(strings.ToLower(text), "ago")
-	switch {
-	case isRelative:
-		d, ok := parsePeriod(ago)
+	for _, s := range spellings {
+		text = s.pattern.ReplaceAllString(text, s.usual)
+	}
+	switch relative := relativeTime.FindStringSubmatch(text); {
+	case relative != nil:
+		d, ok := parsePeriod(relative[1] + relative[2])
 		if !ok {
 			return time.Time{}, errUnknownMoment
 		}
@@ -100,16 +112,34 @@ func parseMoment(text string, now time.Time) (t time.Time, err error) {
 	return t, err
 }
 
-var unixTime = regexp.MustCompile(`^@?\d+$`)
+// spellings rewrites the forms that logs and other programs use.
+var spellings = []struct {
+	pattern *regexp.Regexp
+	usual   string
+}{
+	{regexp.MustCompile(`^time=`), ""}, // a node's log
+	{regexp.MustCompile(`(?i)^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)`), "$1-$2-$3 $4:$5:$6"}, // the basic format of ISO 8601
+	{regexp.MustCompile(`(?i)^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)`), "$1-$2-$3 $4:$5"},          // that format without seconds
+	{regexp.MustCompile(`(?i)^(\d\d)/([a-z]{3})/(\d{4}):`), "$1 $2 $3 "},                     // a web server's log
+	{regexp.MustCompile(`^(\d{13})-\d+$`), "$1"},                                             // the ID of a stream entry
+	{regexp.MustCompile(`(?i)\b(\d\d?)(?:st|nd|rd|th)\b`), "$1"},
+	{regexp.MustCompile(`(?i)\bnoon\b`), "12:00"},
+	{regexp.MustCompile(` @ `), " "},
+}
+
+var (
+	relativeTime = regexp.MustCompile(`(?i)^(?:(?:now ?)?-(.+)|(.+)ago)$`)
+	unixTime     = regexp.MustCompile(`^@?\d+(\.\d+)?$`)
+)
 
 // parseUnixTime reads a position, or a Unix time whose length shows its unit.
 func parseUnixTime(text string) (time.Time, error) {
 	const positionDigits = 19
-	digits := strings.TrimPrefix(text, "@")
+	digits, fraction, _ := strings.Cut(strings.TrimPrefix(text, "@"), ".")
 	if !slices.Contains([]int{10, 13, 16, positionDigits}, len(digits)) {
 		return time.Time{}, fmt.Errorf("a position has %d digits, and a Unix time in seconds has 10", positionDigits)
 	}
-	nanoseconds, err := strconv.ParseInt(digits+strings.Repeat("0", positionDigits-len(digits)), 10, 64)
+	nanoseconds, err := strconv.ParseInt((digits + fraction + strings.Repeat("0", positionDigits))[:positionDigits], 10, 64)
 	if err != nil {
 		return time.Time{}, errUnknownMoment
 	}
@@ -125,6 +155,7 @@ type wallTime struct {
 	hour, minute, second, nanosecond int
 	location                         *time.Location // nil if none was given
 	abbreviation                     string         // such as CET; it must be a name of the local zone
+	weekday                          string         // its first three letters, if one was given
 }
 
 func parseDateAndTime(text string, now time.Time) (time.Time, error) {
@@ -195,7 +226,7 @@ func (w *wallTime) setClock(groups []string) (valid bool) {
 }
 
 var (
-	fillerWord   = regexp.MustCompile(`(?i)^(at|mon(day)?|tue(sday)?|wed(nesday)?|thu(rsday)?|fri(day)?|sat(urday)?|sun(day)?)$`)
+	weekdayWord  = regexp.MustCompile(`(?i)^(mon(day)?|tue(sday)?|wed(nesday)?|thu(rsday)?|fri(day)?|sat(urday)?|sun(day)?)$`)
 	monthWord    = regexp.MustCompile(`(?i)^(jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec|today)`)
 	zoneName     = regexp.MustCompile(`^[A-Za-z]+(/[A-Za-z_+-]+\d*)+$`)
 	abbreviation = regexp.MustCompile(`^[A-Za-z]{3,5}$`)
@@ -205,12 +236,13 @@ var (
 // precedence over a zone's name.
 func (w *wallTime) takeZone(words []string) (date string, err error) {
 	var rest []string
-	hasOffset, hasWeekday := w.location != nil, false
+	hasOffset := w.location != nil
 	for _, word := range words {
 		isZone := zoneName.MatchString(word) || (abbreviation.MatchString(word) && !monthWord.MatchString(word))
 		switch upper := strings.ToUpper(word); {
-		case fillerWord.MatchString(word):
-			hasWeekday = hasWeekday || upper != "AT"
+		case upper == "AT":
+		case weekdayWord.MatchString(word):
+			w.weekday = upper[:3]
 		case !isZone:
 			rest = append(rest, word)
 		case hasOffset:
@@ -224,7 +256,7 @@ func (w *wallTime) takeZone(words []string) (date string, err error) {
 			w.abbreviation = upper
 		}
 	}
-	if hasWeekday && len(rest) == 0 {
+	if w.weekday != "" && len(rest) == 0 {
 		return "", errors.New("a weekday needs its date")
 	}
 	return strings.Join(rest, " "), nil
@@ -248,6 +280,9 @@ func parseDate(text string, today time.Time) (time.Time, error) {
 			if day.Month() > today.Month() || (day.Month() == today.Month() && day.Day() > today.Day()) {
 				year--
 			}
+			for day.AddDate(year, 0, 0).Day() != day.Day() { // 29 February
+				year--
+			}
 			return day.AddDate(year, 0, 0), nil
 		}
 	}
@@ -267,6 +302,9 @@ func parseDate(text string, today time.Time) (time.Time, error) {
 // on returns the moment at which the clock showed this time on a day. When daylight saving time begins or ends, there may
 // be no such moment, or two.
 func (w *wallTime) on(day time.Time) (time.Time, error) {
+	if w.weekday != "" && !strings.EqualFold(w.weekday, day.Format("Mon")) {
+		return time.Time{}, fmt.Errorf("%s is a %v", day.Format(time.DateOnly), day.Weekday())
+	}
 	year, month, date := day.Date()
 	guess := time.Date(year, month, date, w.hour, w.minute, w.second, w.nanosecond, w.location)
 	var matches []time.Time

@@ -1,10 +1,11 @@
 package migrate
 
 import (
+	"go/build"
+	"slices"
 	"strings"
 	"testing"
 	"time"
-	_ "time/tzdata" // the machine may have no time zones
 )
 
 func berlinNow(t testing.TB) time.Time {
@@ -50,6 +51,17 @@ var momentCases = [][2]string{
 	{"1773500966535897931", "2026-03-14 15:09:26.535897931"},
 	{"@1773500966", "2026-03-14 15:09:26"},
 	{"1773500966535", "2026-03-14 15:09:26.535"},
+	{"1773500966.123456", "2026-03-14 15:09:26.123456"},
+	{"1773500966535-0", "2026-03-14 15:09:26.535"},
+	{"Feb 29 10:00", "2024-02-29 09:00:00"},
+	{"-5m", "2026-03-14 15:25:00"},
+	{"now-1h", "2026-03-14 14:30:00"},
+	{"1M ago", "2026-02-12 15:30:00"},
+	{"20260314T150926Z", "2026-03-14 15:09:26"},
+	{"20260314T1609+0100", "2026-03-14 15:09:00"},
+	{"14/Mar/2026:15:09:26 +0000", "2026-03-14 15:09:26"},
+	{"time=2026-03-14T15:09:26.535Z", "2026-03-14 15:09:26.535"},
+	{"Mar 14th, 2026 @ noon", "2026-03-14 11:00:00"},
 
 	{"03/04/2026", "write 2026-03-04 or 2026-04-03"},
 	{"2025-10-26 02:30", "occurred twice; add +02:00 or +01:00"},
@@ -65,7 +77,8 @@ var momentCases = [][2]string{
 	{"2026-02-30", "not a time"},
 	{"10m", "not a time"},
 	{"10 ago", "not a time"},
-	{"now", "not a time"},
+	{"Mon 2026-03-14 10:15", "is a Saturday"},
+	{"Feb 29 2026", "not a time"},
 	{"UTC", "not a time"},
 }
 
@@ -101,10 +114,39 @@ func FuzzParseMoment(f *testing.F) {
 func TestParsePeriod(t *testing.T) {
 	for text, want := range map[string]time.Duration{
 		"0": 0, "90s": 90 * time.Second, "1.5h": 90 * time.Minute, "7d": 168 * time.Hour, "1w 1d": 192 * time.Hour, "2 Days": 48 * time.Hour,
-		"7": -1, "": -1, "-1h": -1, "1 month": -1,
+		"7": -1, "": -1, "-1h": -1, "1 moon": -1,
+		"1m": time.Minute, "1 MIN": time.Minute, "1M": 720 * time.Hour, "1 month": 720 * time.Hour, "1y": 8760 * time.Hour,
 	} {
 		if got, ok := parsePeriod(text); ok != (want >= 0) || (ok && got != want) {
 			t.Errorf("%q: got %v and %t, want %v", text, got, ok, want)
 		}
+	}
+}
+
+func TestAnUnknownLocalZoneIsNotUTC(t *testing.T) {
+	for _, c := range []struct {
+		zone, text string
+		refused    bool
+	}{
+		{"Europe/Berln", "15:09", true},
+		{"CET-1CEST", "2026-03-14", true},
+		{":/no/such/file", "15:09", true},
+		{"Europe/Berln", "15:09 UTC", false},
+		{"Europe/Berln", "10m ago", false},
+		{":Europe/Berlin", "15:09", false},
+		{"UTC0", "15:09", false},
+	} {
+		now := berlinNow(t)
+		t.Setenv("TZ", c.zone)
+		if _, err := parseLocalMoment(c.text, now); (err != nil) != c.refused {
+			t.Errorf("%+v: %v", c, err)
+		}
+	}
+}
+
+// A test cannot hide the machine's own time zones, so it looks for the import.
+func TestTimeZonesAreEmbedded(t *testing.T) {
+	if p, err := build.ImportDir(".", 0); err != nil || !slices.Contains(p.Imports, "time/tzdata") {
+		t.Error("the package does not import time/tzdata:", err)
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/understudy-kv/understudy/cmd/internal/cli/admin"
 	"github.com/understudy-kv/understudy/kv/backup"
 	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/eviction"
 	"github.com/understudy-kv/understudy/kv/importer"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/raft"
@@ -97,7 +98,8 @@ type backupReport struct {
 	// Position is the cut of a backup that was restored from an archive.
 	Position raft.Stamp `json:"position,omitempty,string"`
 
-	usersFile string // empty if no users were saved
+	usersFile    string // empty if no users were saved
+	settingsFile string // empty unless settings were saved that a new cluster lacks
 }
 
 func newBackupReport(file string, result backup.Result) *backupReport {
@@ -105,6 +107,12 @@ func newBackupReport(file string, result backup.Result) *backupReport {
 		File: file, Time: result.Time, Keys: result.Keys, Expiring: result.Expiring, Bytes: result.Bytes,
 		RDBVersion: result.Version, Version: cli.Version(), Warnings: []string{},
 	}
+}
+
+// addStoredSettings adds the settings that the partitions hold instead of the cluster map.
+func (r *backupReport) addStoredSettings(result backup.Result) {
+	setting, _ := eviction.Decode([]byte(result.Eviction)) // a store holds only valid settings
+	r.Settings.Eviction, r.Settings.Notifications = admin.NewEvictionStatus(setting), new(result.Notifications.String())
 }
 
 func (r *backupReport) warn(format string, args ...any) {
@@ -145,6 +153,7 @@ func (f *backupFlags) run(ctx context.Context, name string, out, errs io.Writer)
 	report := newBackupReport(target.name(result.Time), result)
 	report.Level, report.Nodes, report.Settings = m.Level, len(m.Members), admin.NewSettingsStatus(m)
 	report.Settings.Partitions = result.Partitions
+	report.addStoredSettings(result)
 	users, known := readUsers(ctx, cluster, secret, report)
 	if err := f.save(ctx, target, report, began, users, known); err != nil {
 		return err
@@ -174,6 +183,8 @@ func (f *backupFlags) save(ctx context.Context, target *backupTarget, report *ba
 		return fmt.Errorf("cannot save the backup: %w", explainBackupSpace(err))
 	}
 	report.Seconds = time.Since(began).Round(time.Millisecond).Seconds()
+	saved, _ := newAppSettings(report.Settings) // they come from a cluster, so they are valid
+	special := saved.missingFrom(appSettings{})
 	if prefix := cmp.Or(f.metadata, target.metadata(report.File)); prefix != "" {
 		if err := saveMetadata(prefix, report, users, known); err != nil {
 			return &cli.ExitError{Code: cli.ExitFailure, Cause: fmt.Errorf("the data is saved in %s, but not the users and settings: %w", report.File, err)}
@@ -181,7 +192,15 @@ func (f *backupFlags) save(ctx context.Context, target *backupTarget, report *ba
 		if len(users) > 0 {
 			report.usersFile = prefix + ".acl"
 		}
-	} else if report.Users > 0 {
+		if special != "" {
+			report.settingsFile = prefix + ".json"
+		}
+		return nil
+	}
+	if special != "" {
+		report.warn("these settings are not saved, because the backup is not a file: %s; use --metadata", special)
+	}
+	if report.Users > 0 {
 		report.warn("the users are not saved, because the backup is not a file; use --metadata")
 	}
 	return nil
@@ -247,6 +266,9 @@ func (r *backupReport) print(out, errs io.Writer, asJSON bool) error {
 	}
 	if r.usersFile != "" {
 		fmt.Fprintln(out, "users           ", r.usersFile)
+	}
+	if r.settingsFile != "" {
+		fmt.Fprintln(out, "settings        ", r.settingsFile)
 	}
 	for _, old := range r.Removed {
 		fmt.Fprintln(out, "removed         ", old)

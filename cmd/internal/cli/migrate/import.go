@@ -17,18 +17,20 @@ import (
 	"github.com/understudy-kv/understudy/client"
 	"github.com/understudy-kv/understudy/cmd/internal/cli"
 	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/eviction"
 	"github.com/understudy-kv/understudy/kv/importer"
+	"github.com/understudy-kv/understudy/kv/server/status"
 )
 
-// exitLeftOut is the exit code of an import that has succeeded except for data that the cluster cannot hold, or cannot
-// write atomically with --keep-existing.
+// exitLeftOut is the exit code of an import that has succeeded except for data that the cluster cannot hold, has evicted,
+// or cannot write atomically with --keep-existing.
 const exitLeftOut = 3
 
 type importFlags struct {
 	cli.ClientFlags
 	check, replace, once, scan, json bool
 	keepExisting                     bool
-	users                            string
+	users, settings                  string
 	databases, patterns              []string
 	passwordFile, ca, cert, key      string // the credentials for the source
 }
@@ -54,7 +56,7 @@ writers, wait until the lag is 0, press Ctrl-C, and start the clients on the new
 If the server refuses replication, its keys are scanned once instead.
 
 --db and --match import only some keys. The cluster may then hold other keys, which stay
-unchanged. --users without a FILE or URL imports only users.
+unchanged. --users and --settings also work without a FILE or URL.
 
 --keep-existing returns lost keys from files to a cluster that is in use. Each key appears
 atomically with its expiry time, and only if it is absent. A key that is too large for one
@@ -62,12 +64,12 @@ transaction is skipped and named.
 
 The exit code is 0 only if the cluster holds what the files or the source's current master
 hold, apart from keys that were kept. It is 3 if something was left out because it is
-unsupported or too large, 130 if the import was interrupted before it was complete, and 1
-if it failed or writes may be missing.`,
+unsupported or too large, or if imported keys may have been evicted. It is 130 if the import
+was interrupted before it was complete, and 1 if it failed or writes may be missing.`,
 		Example: `  understudy import --check dump.rdb     # count the keys and estimate their memory
   understudy import dump.rdb --addr 10.0.0.1:7100
   understudy import shard1.rdb shard2.rdb shard3.rdb
-  understudy import backup.rdb --users backup.rdb.acl
+  understudy import backup.rdb --users backup.rdb.acl --settings backup.rdb.json
   understudy import backup.rdb --db 2 --match 'cart:*' --replace
   understudy import backup.rdb --keep-existing
   understudy import --users users.acl
@@ -87,6 +89,7 @@ if it failed or writes may be missing.`,
 	flags.Var(cli.List(&f.databases), "db", "comma-separated `numbers` of the databases to import (default: all)")
 	flags.StringArrayVar(&f.patterns, "match", nil, "glob-style `pattern` of the keys to import, as for SCAN; may be repeated (default: all keys)")
 	flags.StringVar(&f.users, "users", "", "ACL file whose users to create or replace after the keys, such as FILE.acl of a backup")
+	flags.StringVar(&f.settings, "settings", "", "FILE.json of a backup, whose Sentinel names, eviction policy and notifications to set after the keys")
 	flags.BoolVar(&f.json, "json", false, "print the result as JSON, and progress as JSON lines on standard error")
 	flags.BoolVar(&f.once, "once", false, "with a URL, exit after catching up instead of following until interrupted")
 	flags.BoolVar(&f.scan, "scan", false, "with a URL, use SCAN and DUMP instead of replication")
@@ -94,7 +97,7 @@ if it failed or writes may be missing.`,
 	flags.StringVar(&f.ca, "source-tls-ca", "", "PEM file of the CA that signed the source's certificate (default: the system's CAs)")
 	flags.StringVar(&f.cert, "source-tls-cert", "", "PEM file of the client certificate for the source")
 	flags.StringVar(&f.key, "source-tls-key", "", "PEM file of the private key for --source-tls-cert")
-	cli.NotFromEnvironment(flags, "check", "replace", "keep-existing", "users", "once", "scan", "db", "match")
+	cli.NotFromEnvironment(flags, "check", "replace", "keep-existing", "users", "settings", "once", "scan", "db", "match")
 	return cmd
 }
 
@@ -120,7 +123,12 @@ func (f *importFlags) run(cmd *cobra.Command, sources []string) error {
 	} else if err != nil {
 		return cli.Usage(err)
 	}
-	plan := importPlan{job: job, selection: selection, users: users, usersOnly: len(sources) == 0}
+	plan := importPlan{job: job, selection: selection, users: users, sources: sources}
+	if f.settings != "" {
+		if plan.settings, err = readSavedSettings(f.settings); err != nil {
+			return cli.Usage(fmt.Errorf("--settings %s: %w", f.settings, err))
+		}
+	}
 	if f.check {
 		return f.work(ctx, cmd, nil, plan)
 	}
@@ -132,30 +140,54 @@ type importPlan struct {
 	job       importJob
 	selection importer.Selection
 	users     []directory.User
-	usersOnly bool
+	settings  appSettings
+	sources   []string
 }
 
-// work imports the keys and then the users, and prints the result. The client is nil for a check.
+// work imports the keys and then the users and settings, and prints the result. The client is nil for a check.
 func (f *importFlags) work(ctx context.Context, cmd *cobra.Command, c *client.Client, plan importPlan) error {
 	progress := newImportProgress(cmd.ErrOrStderr(), f.json)
 	options := importer.Options{
 		Replace: f.replace, KeepExisting: f.keepExisting, Selection: plan.selection, Timeout: f.Timeout, Notify: progress.notify,
 	}
+	var current appSettings
+	var before status.View
 	if c != nil {
 		options.Cluster = c
+	}
+	if c != nil && (len(plan.sources) > 0 || f.settings != "") {
+		var err error
+		if current, err = readClusterSettings(ctx, c); err != nil {
+			nothing, _ := importNoKeys(ctx, nil)
+			return f.finish(cmd.OutOrStdout(), importResult{Report: nothing}, f.withOutcome(nothing, fmt.Errorf("cannot read the cluster's settings: %w", err)))
+		}
+	}
+	if c != nil && (current.eviction.Policy != eviction.None || plan.settings.eviction.Policy != eviction.None) {
+		before = status.Observe(ctx, c)
+		options.MayEvict = func(db uint8, key string, hasTTL bool) bool {
+			return current.eviction.Covers(db, key, hasTTL) || plan.settings.eviction.Covers(db, key, hasTTL)
+		}
 	}
 	im := importer.New(options)
 	began := time.Now()
 	stop := progress.watch(ctx, cmd.Context(), im, f.once)
 	report, err := plan.job(ctx, im)
 	stop()
-	result := importResult{Report: report, Check: f.check, usersOnly: plan.usersOnly, selective: f.isSelective()}
+	result := importResult{Report: report, Check: f.check, usersOnly: len(plan.sources) == 0, selective: f.isSelective()}
 	hungUp := ctx.Err() != nil && cmd.Context().Err() == nil
 	err = f.withOutcome(report, cmp.Or(err, f.checkFollowed(report, hungUp)))
 	if err == nil && f.users != "" {
 		err = f.importUsers(context.WithoutCancel(ctx), im, c, plan.users, &result)
 	} else if errors.Is(err, importer.ErrUnconfirmedMaster) && f.users != "" {
 		result.Warnings = append(result.Warnings, "The users were not imported. Before clients switch over, run 'understudy import --users "+f.users+"'.")
+	}
+	if err == nil {
+		err = f.importSettings(context.WithoutCancel(ctx), c, plan, current, &result)
+	} else if f.settings != "" && report.Started {
+		err = fmt.Errorf("%w\nThe settings were not imported", err)
+	}
+	if options.MayEvict != nil && (report.Evictable > 0 || report.Followed != nil) {
+		result.Evicted = countEvictions(context.WithoutCancel(ctx), c, before)
 	}
 	result.Seconds = time.Since(began).Seconds()
 	return f.finish(cmd.OutOrStdout(), result, err)
@@ -188,16 +220,16 @@ func (f *importFlags) importUsers(ctx context.Context, im *importer.Importer, c 
 func hasOwnPassword(ctx context.Context, c *client.Client) bool {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	status, err := c.Status(ctx, c.First())
-	return err != nil || !status.Process.NoPasswordFile
+	node, err := c.Status(ctx, c.First())
+	return err != nil || !node.Process.NoPasswordFile
 }
 
 // checkCombination rejects flags that have no effect with the given sources.
 func (f *importFlags) checkCombination(sources []string) error {
 	isURL := slices.ContainsFunc(sources, urlPrefix.MatchString)
 	switch {
-	case len(sources) == 0 && f.users == "":
-		return errors.New("nothing to import: name RDB files or a redis:// URL, or give --users")
+	case len(sources) == 0 && f.users == "" && f.settings == "":
+		return errors.New("nothing to import: name RDB files or a redis:// URL, or give --users or --settings")
 	case f.keepExisting && f.replace:
 		return errors.New("--keep-existing and --replace exclude each other; choose whether the cluster's keys or the file's keys win")
 	case f.keepExisting && f.check:
@@ -309,7 +341,7 @@ func withKeepOutcome(o importer.Outcomes, err error) error {
 // finish prints the result, and returns the error that sets the exit code.
 func (f *importFlags) finish(out io.Writer, result importResult, failure error) error {
 	var err error
-	result.Complete = failure == nil && len(result.LeftOut) == 0 && result.tooLarge() == 0
+	result.Complete = failure == nil && len(result.LeftOut) == 0 && result.tooLarge() == 0 && result.Evicted == 0
 	if failure != nil {
 		result.Error = failure.Error()
 	}

@@ -48,6 +48,8 @@ func TestImportCommand(t *testing.T) {
 		{"import DIR/good", cli.ExitFailure, "already holds 1 key; add --replace"},
 		{"import DIR/good", cli.ExitFailure, "add --keep-existing"},
 		{"import DIR/good --keep-existing", cli.ExitOK, "Restored 0 keys and kept 1 existing key in"},
+		{"import DIR/good --keep-existing", cli.ExitOK, "what the file holds:\n  \"a\"\n"},
+		{"import --settings DIR/good", cli.ExitUsage, "not the FILE.json of a backup"},
 		{"import DIR/other --keep-existing --match x --json", cli.ExitOK, `"keepExisting":{"restored":1,"kept":0,"tooLarge":0,`},
 		{"import DIR/good --keep-existing --replace", cli.ExitUsage, "exclude each other"},
 		{"import DIR/good --keep-existing --check", cli.ExitUsage, "no effect with --check"},

@@ -21,7 +21,11 @@ type importResult struct {
 	Check   bool    `json:"check"`
 	Users   int     `json:"users"`
 	Seconds float64 `json:"seconds"`
-	// Complete is true if nothing has failed and nothing was left out.
+	// Settings is true if the cluster has received the settings of --settings.
+	Settings bool `json:"settings,omitempty"`
+	// Evicted counts the keys that the cluster has evicted meanwhile, if imported keys may be among them.
+	Evicted int64 `json:"evicted,omitempty"`
+	// Complete is true if nothing has failed, and nothing was left out or evicted.
 	Complete bool   `json:"complete"`
 	Error    string `json:"error,omitempty"`
 	// Advice says what to do about keys that are too large for --keep-existing.
@@ -66,6 +70,7 @@ func (r importResult) print(out io.Writer) error {
 	}
 	took := time.Duration(r.Seconds * float64(time.Second)).Round(time.Millisecond)
 	switch {
+	case r.usersOnly && r.Settings && r.Users == 0:
 	case r.usersOnly && r.Check:
 		fmt.Fprintf(&b, "The file is valid. An import would write %s.\n", importer.Count(int64(r.Users), "user"))
 	case r.usersOnly:
@@ -76,11 +81,19 @@ func (r importResult) print(out io.Writer) error {
 	case r.KeepExisting != nil:
 		fmt.Fprintf(&b, "Restored %s and kept %s in %v.\n",
 			importer.Count(r.KeepExisting.Restored, "key"), importer.Count(r.KeepExisting.Kept, "existing key"), took)
+		r.printKept(&b)
 		r.printTooLarge(&b)
 	case r.Followed == nil:
 		fmt.Fprintf(&b, "Imported %s in %v.\n", data, took)
 	default:
 		fmt.Fprintf(&b, "Imported %s, and then applied %s.\n", data, importer.Count(r.Followed.Commands, "command"))
+	}
+	if r.Settings {
+		b.WriteString("Imported the settings.\n")
+	}
+	if r.Evicted > 0 {
+		fmt.Fprintf(&b, "The cluster has evicted %s meanwhile, so up to that many imported keys are missing.\n"+
+			"To keep them all, raise --max-memory or add nodes, and import again.\n", importer.Count(r.Evicted, "key"))
 	}
 	if len(r.Masters) == 1 {
 		fmt.Fprintf(&b, "The data is from the master %s. Writes to any other server are not included.\n", r.Masters[0])
@@ -88,7 +101,7 @@ func (r importResult) print(out io.Writer) error {
 		fmt.Fprintf(&b, "The data is from the masters %s. Writes to any other server are not included.\n", strings.Join(r.Masters, ", "))
 	}
 	switch {
-	case r.Followed == nil || r.Error != "":
+	case r.Followed == nil || r.Error != "" || r.Evicted > 0:
 	case leftOut == 0 && r.selective:
 		b.WriteString("The selected keys were copied, and received no further writes. Their clients can switch over.\n")
 	case leftOut == 0:
@@ -120,14 +133,26 @@ func (r importResult) printTooLarge(out io.Writer) {
 		return
 	}
 	fmt.Fprintf(out, "Skipped %s too large to write atomically:\n", importer.Count(r.tooLarge(), "missing key"))
-	names := r.KeepExisting.TooLargeNames
+	printNames(out, r.KeepExisting.TooLargeNames, r.tooLarge())
+	fmt.Fprintln(out, strings.ReplaceAll(r.Advice, ". ", ".\n"))
+}
+
+// printKept names all the keys that it can, because a second import could not distinguish them from the restored keys.
+func (r importResult) printKept(out io.Writer) {
+	if o := r.KeepExisting; o.Kept > 0 {
+		fmt.Fprintln(out, "These keys were kept, so they may lack what the file holds:")
+		printNames(out, o.KeptNames, o.Kept)
+	}
+}
+
+// printNames prints the names of the first keys, and how many more there are.
+func printNames(out io.Writer, names []string, count int64) {
 	for _, name := range names {
 		fmt.Fprintf(out, "  %s\n", name)
 	}
-	if more := r.tooLarge() - int64(len(names)); more > 0 {
+	if more := count - int64(len(names)); more > 0 {
 		fmt.Fprintf(out, "  and %s more\n", importer.Digits(more))
 	}
-	fmt.Fprintln(out, strings.ReplaceAll(r.Advice, ". ", ".\n"))
 }
 
 const tooLargeAdvice = "Raise --memory-budget on all nodes, which helps up to 8 GiB, and run the same command again. " +

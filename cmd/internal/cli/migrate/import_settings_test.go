@@ -1,0 +1,78 @@
+package migrate
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/understudy-kv/understudy/cmd/internal/cli"
+	"github.com/understudy-kv/understudy/kv/server"
+)
+
+// expectOutput runs a command line, and returns its output, which must contain some texts.
+func expectOutput(t *testing.T, address, line string, wantCode int, wants ...string) string {
+	t.Helper()
+	code, out, errs := understudy(t, append(strings.Fields(line), "--addr", address)...)
+	for _, want := range wants {
+		if code != wantCode || !strings.Contains(out+errs, want) {
+			t.Fatalf("%s: got the exit code %d, want %d and %q:\n%s%s", line, code, wantCode, want, out, errs)
+		}
+	}
+	return out + errs
+}
+
+func startNode(t *testing.T, config server.LocalConfig) (address string) {
+	config.Nodes, config.Partitions = 1, 2
+	node, err := server.StartLocal(t.Context(), config)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { node.Shutdown(context.Background()) })
+	return node.Addrs()[0]
+}
+
+func TestSettingsAreRestored(t *testing.T) {
+	t.Parallel()
+	c, backup := startArchivedCluster(t, 1), filepath.Join(t.TempDir(), "backup.rdb")
+	expectOutput(t, c.address, "settings --sentinel-names one,two", cli.ExitOK, "one,two")
+	expectOutput(t, c.address, "settings --eviction-policy allkeys-lru --eviction-prefix cache:", cli.ExitOK, "allkeys-lru")
+	c.do("CONFIG", "SET", "notify-keyspace-events", "Ex")
+	expectOutput(t, c.address, "backup "+backup, cli.ExitOK, backup+".json")
+	c.await(func(archiveListing) bool {
+		c.do("INCR", "progress")
+		c.restore(nil, "--at", "latest")
+		saved, _ := readSavedSettings(c.restored + ".json")
+		return len(saved.sentinelNames) == 2 && saved.notifications != 0
+	})
+
+	const lacking = `Sentinel names one,two; eviction policy allkeys-lru for keys with the prefix "cache:" in all databases; notify-keyspace-events xE`
+	target := startNode(t, server.LocalConfig{})
+	expectOutput(t, target, "import "+backup, cli.ExitOK, lacking)
+	expectOutput(t, target, "import --replace "+c.restored, cli.ExitOK, lacking)
+	expectOutput(t, target, "import --settings "+c.restored+".json", cli.ExitOK, "Imported the settings.")
+	expectOutput(t, target, "settings", cli.ExitOK, "one,two", "allkeys-lru", `"cache:"`)
+	expectOutput(t, target, "import --replace --json "+backup, cli.ExitOK, `"warnings":[]`)
+}
+
+func TestEvictionIsReported(t *testing.T) {
+	t.Parallel()
+	target, file := startNode(t, server.LocalConfig{MaxMemory: 1 << 20}), filepath.Join(t.TempDir(), "cache.rdb")
+	content := []byte("REDIS0009")
+	for i := range 1500 {
+		content = fmt.Appendf(content, "\x00\x0acache:%04d\x48\x00%2048d", i, i)
+	}
+	if err := os.WriteFile(file, append(content, "\xff\x00\x00\x00\x00\x00\x00\x00\x00"...), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	const empty = "no key is in the scope"
+	expectOutput(t, target, "import --match cache:0001 "+file, cli.ExitOK, "Imported 1 key")
+	expectOutput(t, target, "settings --eviction-policy allkeys-lru --eviction-prefix cache:,page:", cli.ExitOK, "repeat --eviction-prefix", empty)
+	expectOutput(t, target, "status", cli.ExitOK, empty)
+	if out := expectOutput(t, target, "settings --eviction-prefix cache:", cli.ExitOK, `"cache:"`); strings.Contains(out, empty) {
+		t.Error(out)
+	}
+	expectOutput(t, target, "import --replace --json "+file, exitLeftOut, `"evicted":`, `"complete":false`)
+}
