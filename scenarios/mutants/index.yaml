@@ -1704,7 +1704,7 @@
 - id: AR02
   bug: a generation ends before it has reached the next base
   scenarios: [archives]
-  checks: [archives-continue]
+  checks: [archives-restore, archives-continue]
 - id: AR03
   bug: a restore runs the pending steps of a round that was not decided
   scenarios: [archives]
