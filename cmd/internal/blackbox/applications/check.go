@@ -143,7 +143,12 @@ func (h *serviceHistory) checkServed(t *serviceTrack, stable driver.Period) []ch
 				t.name, rounded(pause.Length()), rounded(stable.From), t.lastFailure(pause))}
 		}
 	}
+	handedOver := false
 	for _, f := range t.failures {
+		if !handedOver && f.From > due && h.isSlowMastersHandover(t, f) {
+			handedOver = true
+			continue
+		}
 		isExcused := isSlow || (f.isReply && h.shortTimeout) || (!f.isReply && h.isClosedByFailover(f.node, f.Period))
 		if f.From > due && f.To < stable.To && !isExcused {
 			return []check.Violation{driver.NewViolation(ApplicationsServed, f.To,
@@ -152,6 +157,15 @@ func (h *serviceHistory) checkServed(t *serviceTrack, stable driver.Period) []ch
 		}
 	}
 	return nil
+}
+
+// isSlowMastersHandover reports whether a failure is the close of a connection by a slow node that has just been the master.
+// The cluster needs longer than serviceTime to be sure that a disk is slow.
+func (h *serviceHistory) isSlowMastersHandover(t *serviceTrack, f serviceFailure) bool {
+	recent := driver.Period{From: f.To - serviceTime, To: f.To}
+	wasMaster := slices.ContainsFunc(h.answers, func(a sentinelAnswer) bool { return a.master == f.node && recent.Contains(a.To) })
+	isSlow := func(one driver.Fault) bool { return one.Effect == driver.Impaired && one.FlapTime == 0 }
+	return !f.isReply && f.Length() < t.timeout && wasMaster && slices.ContainsFunc(h.faults.Of(f.node, recent), isSlow)
 }
 
 // lastFailure returns a clause about the last failure in a period, if there is one.

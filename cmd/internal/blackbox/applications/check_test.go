@@ -230,3 +230,12 @@ func TestIdleClientHearsLateOfASilentHostsClose(t *testing.T) {
 		drivertest.ExpectOnly(t, want, h.check())
 	}
 }
+
+func TestSlowMasterMayCloseEachConnectionOnce(t *testing.T) {
+	closed := func(at float64) serviceFailure { return serviceFailure{Period: between(at, at+1), node: "a"} }
+	for want, failures := range map[string][]serviceFailure{"": {closed(30)}, ApplicationsServed: {closed(30), closed(33)}} {
+		h := historyWith(faultOn("a", driver.Impaired, 10, 50))
+		h.answers, h.tracks = []sentinelAnswer{{between(29, 29), "b", "a"}}, []*serviceTrack{trackWith(driver.Period{}, failures...)}
+		drivertest.ExpectOnly(t, want, h.check())
+	}
+}
