@@ -11,4 +11,4 @@ faults:
   - {kind: pause, target: master, every: 2s, for: 3s}
   - {kind: isolate, target: master, every: 4s, for: 3s}
   - {kind: clog, target: master, every: 15s, for: 3s}
-  - {kind: pause, target: any, every: 40s, for: 3s}
+  - {kind: pause, target: any, every: 12s, for: 1800ms}

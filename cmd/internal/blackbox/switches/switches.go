@@ -51,6 +51,12 @@ type history struct {
 	answered     int
 	expectations []expectation
 	unanswered   []unansweredWrite
+
+	// readsFirst is set if a new master gets only reads at first. Any write would fence its whole partition, and so hide a read
+	// that was answered too early.
+	readsFirst  bool
+	newest      master
+	newestSince time.Duration
 }
 
 // Run runs the workload and checks its history.
@@ -60,6 +66,7 @@ func Run(w *driver.Workload) {
 		w.Sleep(formationTime)
 	}
 	h, jobs := &history{}, &queue{key: w.Name + ":jobs", taken: map[int64]int{}}
+	h.readsFirst = !w.Conditions.Planned && w.Rand.IntN(3) == 0
 	for _, s := range styles {
 		l := newLibrary(w, s)
 		for range writersPerLibrary {
@@ -70,9 +77,10 @@ func Run(w *driver.Workload) {
 			l.spawn(w, jobs.consume)
 		}
 	}
-	if !w.Conditions.Planned {
+	if !w.Conditions.Planned && !h.readsFirst {
 		h.startBalancedClients(w)
-	} else if slices.Equal(w.Workloads, []string{Name}) { // other workloads expect no switch without a fault
+	}
+	if w.Conditions.Planned && slices.Equal(w.Workloads, []string{Name}) { // other workloads expect no switch without a fault
 		w.Spawn(driver.Options{Steady: true}, orderFailovers)
 	}
 	w.Join()

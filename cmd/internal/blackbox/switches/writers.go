@@ -64,9 +64,12 @@ type operation struct {
 func (h *history) write(c *connection) {
 	w := &writer{connection: c, history: h, values: map[key]int64{}}
 	for w.rest() {
+		if h.readsFirst && !w.hasSettledMaster() {
+			continue
+		}
 		o := w.drawOperation()
 		var ok bool
-		if w.Conditions.Planned || w.Rand.IntN(3) == 0 {
+		if w.Conditions.Planned || (!h.readsFirst && w.Rand.IntN(3) == 0) {
 			_, ok = w.repeat(o.way, o.commands...)
 		} else { // the application gets an error, and continues with another command
 			_, ok = w.try(o.way, o.commands...)
@@ -86,6 +89,19 @@ func (h *history) write(c *connection) {
 		w.abandoned = nil
 		clear(w.values)
 	}
+}
+
+// hasSettledMaster connects, and reports whether the master has had its role for so long that its predecessor is probably back.
+func (w *writer) hasSettledMaster() bool {
+	const settleTime = 2500 * time.Millisecond
+	if !w.open() {
+		return false
+	}
+	h := w.history
+	if w.master.replaces(h.newest) {
+		h.newest, h.newestSince = w.master, w.Now()
+	}
+	return w.Now() > h.newestSince+settleTime
 }
 
 // drawOperation returns a write to one key, or to two keys that may be in different partitions.
@@ -170,7 +186,7 @@ func (w *writer) expectOneRun(o operation) {
 // useOnceMore reads or writes a key after an abandoned write.
 func (w *writer) useOnceMore(k key) {
 	command := k.read()
-	if w.Rand.IntN(2) == 0 {
+	if !w.history.readsFirst && w.Rand.IntN(2) == 0 {
 		command = w.raise(k)
 	}
 	r, ok := w.repeat(driver.Pick(w.Rand, []driver.Way{driver.Plain, driver.Plain, driver.Transaction, driver.Scripted}), command)
