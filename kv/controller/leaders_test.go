@@ -105,6 +105,22 @@ func TestAvoidedNodeLeadsOnlyIfNoOtherCan(t *testing.T) {
 	w.wantRoles(3, 3, 2)
 }
 
+func TestAvoidedNodeHandsOverToANearNode(t *testing.T) {
+	for _, near := range []ring.NodeID{2, 3} {
+		w := newSmallModel(t)
+		w.alter = func(s *wire.NodeStatus) {
+			s.Hearings[0].RoundTrip = 60 * time.Millisecond
+			if ring.NodeID(s.ID) == near {
+				s.Hearings[0].RoundTrip = time.Millisecond
+			}
+		}
+		w.run(time.Minute)
+		w.order(directory.Avoid, 1)
+		w.run(10 * time.Second)
+		w.wantRoles(raft.ID(near), near, 2)
+	}
+}
+
 func TestAvoidWithSeveralPartitions(t *testing.T) {
 	w := newModel(t, "", "", "")
 	leads := func() (count [4]int) {

@@ -1989,8 +1989,8 @@
   checks: [TestSimulatedRolesStayAwayFromADistantNode]
 - id: LF11
   bug: the controller moves an avoided node's roles to a distant node
-  package: kv/server/resp
-  checks: [TestSimulatedRolesStayAwayFromADistantNode]
+  package: kv/controller
+  checks: [TestAvoidedNodeHandsOverToANearNode]
 
 # The Sentinel port
 - id: MF01
