@@ -2195,8 +2195,8 @@
   checks: [partition-changes-end]
 - id: RS01
   bug: a throttled write loses the timestamp that its client has seen
-  scenarios: [rising-keys]
-  checks: [session-order]
+  package: raft/peer
+  checks: [TestThrottledCommandKeepsItsTimestamp]
 - id: RS02
   bug: a full follower that stores no entries makes its group refuse writes
   scenarios: [full-minorities, full-minority-disks]
