@@ -163,6 +163,7 @@ func TestAdminVerbs(t *testing.T) {
 	single := func(then script) script {
 		return func(c *scriptedCluster) {
 			c.m.Level, c.m.SentinelMaster, c.m.Owners, c.m.DirectoryOwners = kv.Level, 1, [][]ring.NodeID{{1, 2, 3}}, []ring.NodeID{3, 2, 1}
+			c.m.MasterEpoch = c.m.Epoch
 			for i := range c.m.Members {
 				c.m.Members[i].Standalone = fmt.Sprintf("n%d:6379", i+1)
 			}
@@ -170,7 +171,9 @@ func TestAdminVerbs(t *testing.T) {
 		}
 	}
 	healthy := single(func(*scriptedCluster) {})
-	handOver := func(c *scriptedCluster) { c.m.Owners[0], c.m.SentinelMaster = []ring.NodeID{2, 1, 3}, 2 }
+	handOver := func(c *scriptedCluster) {
+		c.m.Owners[0], c.m.SentinelMaster, c.m.OutgoingMaster = []ring.NodeID{2, 1, 3}, 2, 0
+	}
 	reachGoal, loseNode4 := (*scriptedCluster).reachGoal, (*scriptedCluster).loseNode4
 	wait, dry := adminFlags{wait: waitLimit(10 * time.Second)}, adminFlags{dryRun: true, wait: forever}
 	for _, c := range []struct {
@@ -214,7 +217,7 @@ func TestAdminVerbs(t *testing.T) {
 		{name: "no directory", first: static(nil), do: change(drain, "4"), code: 1, says: "understudy upgrade…Nothing was changed"},
 
 		{name: "lead", first: healthy, do: change(lead, "n2:6379"), flags: wait, later: handOver, changes: true,
-			says: "moving leadership to node 2…node 2 is the leader and the Sentinel master"},
+			says: "node 1 is draining its Sentinel clients…node 2 is the leader and the Sentinel master"},
 		{name: "lead, dry", first: healthy, do: change(lead, "2"), flags: dry, says: "dry run…ROLES…n2:6379…master\n3"},
 		{name: "lead where it is", first: healthy, do: change(lead, "1"), says: "node 1 is the leader"},
 		{name: "lead, overtaken", first: healthy, do: change(lead, "3"), flags: wait, later: handOver, changes: true, code: 1, says: "canceled…node 2"},
