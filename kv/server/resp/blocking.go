@@ -37,6 +37,7 @@ type blockedCall struct {
 
 	repeatBytes int // the length of each copy that Repeats counts
 	keptBytes   int
+	inPipeline  bool // it follows other commands of a pipeline
 }
 
 // An unblockReason determines the reply of a command that is unblocked before its timeout.
@@ -70,6 +71,7 @@ func (r *request) block(op kv.Op) {
 	r.bytes = 0
 	b, s := &blockedCall{command: r.spec, args: slices.Clone(r.args), answered: make(chan struct{})}, r.conn.server
 	b.Ops, b.Block, b.keptBytes = []kv.Op{op}, true, keptBytes
+	b.inPipeline = r.conn.inPipeline
 	r.conn.offerRepeats(b)
 	r.addCall(&b.Call)
 	b.Parked = func() {

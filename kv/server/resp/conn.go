@@ -37,6 +37,7 @@ type conn struct {
 	incoming       incoming
 	hasDeadline    bool // the socket has a deadline for the next read
 	drainsLater    bool // nothing is parsed until all commands are answered: see waitIfFull
+	inPipeline     bool // the next command has arrived together with the previous command
 	closing        bool // nothing more is parsed
 	ordered        bool // all its commands keep their order: see order.go
 	partitionOrder bool // see orderByPartition

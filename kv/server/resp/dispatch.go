@@ -18,6 +18,7 @@ func (c *conn) runBatch(receiveErr error) {
 			break
 		}
 		c.dispatch(c.lookup(args), args)
+		c.inPipeline = c.parser.UnparsedBytes() > 0
 		if !c.drainsLater {
 			continue
 		}

@@ -17,7 +17,8 @@ import (
 //   - Libraries repeat a whole pipeline if one reply is missing. A connection therefore ends only where its client has stopped
 //     sending, and answers everything before that point.
 //   - Pools check a connection before they use it again. The end of the stream therefore arrives together with the last reply.
-//   - A waiter is withdrawn, and gets no reply unless it has taken an element. A null reply would be a false timeout.
+//   - A waiter is withdrawn, and gets no reply unless it has taken an element. A null reply would be a false timeout. That is
+//     the lesser harm only if the library would otherwise repeat earlier commands of the pipeline.
 
 const (
 	// quietTime is how long a client must send nothing for its pipeline to count as complete.
@@ -62,16 +63,27 @@ func drainClients(ctx context.Context, clients []*conn) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
 	defer cancel()
+	began := time.Now()
 	isDone := func(c *conn) bool { return c.replies.drain.is(doneReplying) }
 	for slices.ContainsFunc(clients, (*conn).holdsUpDrain) && sleep(ctx, quietTime/2) {
 		clients = slices.DeleteFunc(clients, isDone)
 		for _, c := range clients {
-			if c.parkedCall() != nil {
-				c.shutdown()
-			}
+			c.withdrawWaiter(time.Since(began) > maxGatherTime)
 		}
 	}
 	for _, c := range slices.DeleteFunc(clients, isDone) {
+		c.shutdown()
+	}
+}
+
+// withdrawWaiter ends the wait of a blocking command that has found nothing. Late in a drain, it does not wait for that result,
+// because a new leader holds back pops for a while.
+func (c *conn) withdrawWaiter(isLate bool) {
+	switch b := c.blocked.Load(); {
+	case b == nil:
+	case b.inPipeline && b.parked.Load():
+		c.server.unblock(b, asTimeout)
+	case !b.inPipeline && (b.parked.Load() || isLate):
 		c.shutdown()
 	}
 }

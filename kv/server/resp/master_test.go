@@ -101,3 +101,18 @@ func TestFencedClientReconnectsOnlyOnce(t *testing.T) {
 		}
 	}
 }
+
+func TestDrainAnswersAWaiterOnlyInAPipeline(t *testing.T) {
+	for request, want := range map[string]string{
+		"BLPOP jobs 0\r\n":                     "",
+		"INCR k\r\nBLPOP jobs 0\r\nINCR k\r\n": ":1\r\n*-1\r\n:2\r\n",
+	} {
+		s, _, connect := startMaster(t)
+		c := connect()
+		io.WriteString(c, request)
+		s.Resign(t.Context())
+		if got, err := io.ReadAll(c); string(got) != want {
+			t.Errorf("%q: the replies are %q (%v), want %q", request, got, err, want)
+		}
+	}
+}
