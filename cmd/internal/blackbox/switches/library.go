@@ -216,11 +216,13 @@ func (c *connection) try(way driver.Way, commands ...driver.Command) (first driv
 // repeat sends all commands again until all succeed. It gives up after the end of the run.
 func (c *connection) repeat(way driver.Way, commands ...driver.Command) (first driver.Result, ok bool) {
 	began, attempts := c.Now(), 0
+	var blocked time.Duration // the timeout of a blocking command begins again with each attempt
 	for !ok && !c.Canceled() && (c.Working() || c.Now() < began+defaultTimeout) {
 		first, ok = c.try(way, commands...)
 		attempts++
+		blocked += min(first.Ended-first.Began, commands[0].Blocks)
 	}
-	if pause := c.Now() - began - commands[0].Blocks; pause > maxPause && c.Conditions.Planned && !c.Conditions.Busy {
+	if pause := c.Now() - began - blocked; pause > maxPause && c.Conditions.Planned && !c.Conditions.Busy {
 		c.Failf(PlannedPausesShort, "%s of the %s client %s took %v and %d attempts", commands[0], c.library.style, c.Name, pause, attempts)
 	}
 	return first, ok
