@@ -1991,6 +1991,10 @@
   bug: the controller moves an avoided node's roles to a distant node
   package: kv/controller
   checks: [TestAvoidedNodeHandsOverToANearNode]
+- id: LF12
+  bug: a client that turns down some stray waiters keeps the others in their lines
+  package: raft/internal/waitlist
+  checks: [TestLeavesKeepNoStrayWaiter]
 
 # The Sentinel port
 - id: MF01

@@ -82,7 +82,7 @@ type List struct {
 type registration struct {
 	number  uint64
 	client  message.ReturnAddress // return address of the client's last request
-	silence int                   // sweeps since that request
+	silence int                   // sweeps since its last request other than a Leave
 	waiters map[uint64]*waiter
 }
 
@@ -123,7 +123,12 @@ func (wl *List) Receive(now time.Duration, q message.Request, c message.ReturnAd
 	var w *waiter
 	r := wl.byClient[c.Origin()]
 	if r != nil {
-		r.client, r.silence, w = c, 0, r.waiters[q.Wait.Waiter]
+		r.client, w = c, r.waiters[q.Wait.Waiter]
+		// A client without waiters sends no renewals, so it is never reminded of a stray waiter that holds up a line.
+		// Turning down other strays must not keep that waiter registered.
+		if q.Wait.Step != message.Leave {
+			r.silence = 0
+		}
 	}
 	switch q.Wait.Step {
 	case message.Join, message.Try:
