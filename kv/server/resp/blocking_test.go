@@ -78,7 +78,7 @@ func TestBlockedConnection(t *testing.T) {
 	t.Run("shutdown", func(t *testing.T) {
 		s, waiter, _ := startBlocked(t, Config{}, "BLPOP q 0\r\nPING")
 		go s.Shutdown(t.Context())
-		waiter.ExpectRest("")
+		waiter.ExpectRest("*-1\r\n+PONG\r\n") // the pipeline began with CLIENT ID, so it is completed
 		untilBlocked(t, s, 0)
 	})
 }
