@@ -85,6 +85,14 @@ func (s *Store) setCeiling(c ceiling) {
 	}
 }
 
+// excludePieces lowers a final ceiling by the pieces of a joined command, which the leader has counted as data. A full disk accepts
+// such pieces only because their command may add nothing, so the command must not keep their space. Moving keys borrow it.
+func (s *Store) excludePieces(c *Command, bytes int) {
+	if s.ceiling.final && s.level >= FencingLevel && !c.Grows() && !movesKeys(c.Ops) {
+		s.ceiling.bytes = max(s.ceiling.bytes-bytes, 1)
+	}
+}
+
 // dropCachedScripts frees the texts that came with earlier commands, if the disk is full or the store is being cleared.
 // Otherwise they could keep a node full that has no keys. Clients send a text again when it is needed.
 func (s *Store) dropCachedScripts(ops []Op) {

@@ -148,6 +148,20 @@ func TestUploadUnderCeiling(t *testing.T) {
 	}
 }
 
+// A script across partitions that deletes first has forced writes, so a full disk accepts the pieces of its step.
+func TestForcedUploadDoesNotKeepTheSpaceOfItsPieces(t *testing.T) {
+	for level, wantRefusal := range map[uint64]bool{FencingLevel - 1: false, FencingLevel: true} {
+		s := newCappedStore(level)
+		put := Op{Kind: Put, Key: []byte("k"), Value: make([]byte, 3000), Forced: true}
+		step := Command{Large: true, Ops: append(stepOps(stepID(1, 1), StepID{}), put)}.AppendTo(nil)
+		s.capped(Command{Session: Session{ID: 2, Born: 1, Serial: 1}, Ops: []Op{{Kind: Piece, Value: step}}}.AppendTo(nil), 100, true)
+		join := Command{Large: true, Session: Session{ID: 2, Born: 1, Serial: 2, Acked: 1}, Ops: []Op{{Kind: Join}}}
+		if got := s.capped(join.AppendTo(nil), 100, true); strings.Contains(got, DiskFull.String()) != wantRefusal {
+			t.Errorf("at level %d, the step was answered %q", level, got)
+		}
+	}
+}
+
 func TestCachedScriptsGiveWay(t *testing.T) {
 	for name, c := range map[string]struct {
 		op    Op
