@@ -22,6 +22,9 @@ func TestSimulatedSentinelClientFailsOver(t *testing.T) {
 		t.Skip("needs the strict build of simtest; run 'make commands'")
 	}
 	const guarantee, timeout, lasts = 10 * time.Second, 6 * time.Second, 25 * time.Second
+	// A paused host still accepts connections, so go-redis waits there for four timeouts in a row, as it does with Redis: one for its
+	// command, and three for that host's Sentinel. That case therefore has the timeout that docs/libraries.md recommends.
+	const shortTimeout = 2 * time.Second
 	for _, test := range []struct {
 		name    string
 		strike  plan.Strike
@@ -35,7 +38,7 @@ func TestSimulatedSentinelClientFailsOver(t *testing.T) {
 		{"cut together with its Sentinel", plan.Strike{Kind: plan.Isolate}, guarantee, true, false},
 		{"cut together with its standalone Sentinel", plan.Strike{Kind: plan.Isolate}, guarantee, true, true},
 		{"silent", plan.Strike{Kind: plan.Isolate, Clients: true}, guarantee + timeout, false, false},
-		{"paused", plan.Strike{Kind: plan.Pause}, guarantee + timeout, false, false},
+		{"paused", plan.Strike{Kind: plan.Pause}, guarantee, false, false},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			simtest.Run(t, simtest.Config{Scenario: "testdata/three-nodes.yaml", Seeds: 2}, func(t *testing.T, c *simtest.Cluster) {
@@ -47,10 +50,14 @@ func TestSimulatedSentinelClientFailsOver(t *testing.T) {
 				if test.onlyMaster {
 					sentinels = sentinels[master-1 : master]
 				}
+				readTimeout := timeout
+				if test.strike.Kind == plan.Pause {
+					readTimeout = shortTimeout
+				}
 				rdb := redis.NewFailoverClient(&redis.FailoverOptions{
 					MasterName: "mymaster", SentinelAddrs: sentinels, Dialer: c.Dial,
 					// go-redis asks its Sentinel while it dials, and leaves a silent Sentinel only if the read times out first.
-					DialTimeout: timeout + time.Second, ReadTimeout: timeout, MaxRetries: -1,
+					DialTimeout: timeout + time.Second, ReadTimeout: readTimeout, MaxRetries: -1,
 				})
 				defer rdb.Close()
 				w := &setWriter{t: t, rdb: rdb}
