@@ -11,7 +11,9 @@ function connect({ sentinels, port, password, timeout }) {
   const servers = sentinels
     ? { sentinels: sentinels.map((host) => ({ host, port })), name: "mymaster", sentinelPassword: password }
     : { host: "127.0.0.1", port };
-  const timeouts = timeout ? { socketTimeout: timeout } : {};
+  // ioredis discovers the Sentinel of a frozen host too, and socketTimeout does not apply to Sentinels.
+  const sentinelTimeouts = { sentinelCommandTimeout: 500, connectTimeout: 1000, disconnectTimeout: 500 };
+  const timeouts = timeout ? { socketTimeout: timeout, ...sentinelTimeouts } : {};
   // An error event reports a failed connection, which fails no command.
   return new Redis({ ...servers, ...timeouts, password }).on("error", () => {});
 }
