@@ -16,6 +16,7 @@ import (
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/raft/peer"
 	"github.com/understudy-kv/understudy/raft/snapshot"
+	"github.com/understudy-kv/understudy/raft/waits"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -56,6 +57,10 @@ var pinned = []struct {
 	{message.Response{Outcome: message.Done, Followed: true}, "03" + "1001" + "c00101"},
 	{message.StatusRequest{}, "04"},
 	{message.Status{Locks: message.Locks{Age: 300, Waits: 2, Timeouts: 1}}, "05" + "e001ac02" + "e80102" + "f00101"},
+	{
+		message.Status{Waits: waits.Tallies{waits.Lock: {Waiting: 1, Waits: 2, Time: 300, Busy: 4}}},
+		"05" + "d2050f" + "0a046c6f636b" + "1001" + "1802" + "20ac02" + "2804",
+	},
 	{
 		wire.NodeStatus{Coordinator: wire.CoordinatorStatus{Rounds: 1, Calls: 2, Attempts: 3, Blocked: 4, Waiting: 5, RoundAge: 300}},
 		"09" + "82030d" + "0801" + "1002" + "1803" + "2004" + "2805" + "30ac02",

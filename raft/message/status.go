@@ -6,6 +6,7 @@ import (
 
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/field"
+	"github.com/understudy-kv/understudy/raft/waits"
 )
 
 // A StatusRequest asks a peer for its [Status].
@@ -20,6 +21,8 @@ type Status struct {
 	Stopped      string
 	SessionReads SessionReads
 	Locks        Locks
+	// Waits counts and times the waits of requests since the replica started.
+	Waits waits.Tallies
 }
 
 // Locks describes the locks that cross-partition transactions hold in a replica.
@@ -108,6 +111,7 @@ func (s Status) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 50, s.Summary.Evicted)
 	b = field.AppendBytes(b, 51, []byte(s.Summary.Eviction))
 	b = field.AppendNumber(b, 80, uint64(s.Summary.Scope))
+	b = s.Waits.AppendFields(b, 90)
 	b = field.AppendNumber(b, 41, uint64(s.Raft.LastTerm))
 	b = field.AppendNumber(b, 40, uint64(s.Raft.LeaderCommit))
 	return field.AppendNumber(b, 27, s.SessionReads.Redirected)
@@ -191,6 +195,8 @@ func DecodeStatus(b []byte) (Status, error) {
 			s.Summary.Eviction = string(d.Bytes())
 		case 80:
 			s.Summary.Scope = ScopeState(d.Byte())
+		case 90:
+			d.Check(s.Waits.DecodeField(d.Bytes()) == nil)
 		case 41:
 			s.Raft.LastTerm = raft.Term(d.Uint())
 		case 40:

@@ -55,6 +55,17 @@ func (m *Meter) End(r Reason, now time.Duration) {
 	t.Waiting--
 }
 
+// Set records how many requests wait now. It replaces [Meter.End] for a caller that can count them. An increase counts as new
+// waits.
+func (m *Meter) Set(r Reason, waiting int, now time.Duration) {
+	if waiting == m.tallies[r].Waiting {
+		return
+	}
+	t := m.advance(r, now)
+	t.Waits += uint64(max(waiting-t.Waiting, 0))
+	t.Waiting = waiting
+}
+
 // Read returns the tallies at a moment.
 func (m *Meter) Read(now time.Duration) Tallies {
 	for r := range Reasons {

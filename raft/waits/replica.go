@@ -10,6 +10,7 @@ const (
 	DiskSpace
 	Lock
 	SlowLink
+	LongCommand
 	endOfReplica
 )
 
@@ -30,4 +31,6 @@ var replicaReasons = [endOfReplica]description{
 		"Give the keys of one transaction or script the same hash tag, or use fewer partitions."},
 	SlowLink: {"slow_link", "a link that is backed up with long replies",
 		"Check the bandwidth between the nodes and to Go clients, or read smaller values."},
+	LongCommand: {"long_command", "a long command of the same partition",
+		"Find it with SLOWLOG GET, and divide its work into smaller commands."},
 }
