@@ -1,19 +1,25 @@
 package resp
 
-import "time"
+import (
+	"time"
+
+	"github.com/understudy-kv/understudy/raft/waits"
+)
 
 // A claim is a connection's wait for bytes of a pool. Thousands of connections may wait at once, so a claim needs neither a
 // goroutine nor a timer. One timer for each pool looks for stalled clients, and refuses the claims that have no hope.
 type claim struct {
 	waiter
-	pool pool
+	pool   pool
+	reason waits.Reason
 }
 
 // claim asks for bytes of a pool. Unless the claim has ended when it is returned, wake is called when it does. The caller
 // must pass it to [account.settle].
-func (a *account) claim(p pool, bytes int64, class priority, wake func()) *claim {
+func (a *account) claim(p pool, bytes int64, class priority, reason waits.Reason, wake func()) *claim {
 	s, b := a.conn.server, a.pool(p)
-	c := &claim{waiter{bytes: bytes, class: class, since: s.uptime(), wake: wake}, p}
+	c := &claim{waiter{bytes: bytes, class: class, since: s.uptime(), wake: wake}, p, reason}
+	s.beginWait(reason)
 	if !s.memory.couldGive(p, bytes) {
 		c.end(false)
 		return c
@@ -25,6 +31,7 @@ func (a *account) claim(p pool, bytes int64, class priority, wake func()) *claim
 
 // settle withdraws a claim that still waits, and reports whether the connection has got its bytes.
 func (a *account) settle(c *claim) bool {
+	a.conn.server.endWait(c.reason)
 	return a.pool(c.pool).leave(&c.waiter) && a.record(c.pool, c.bytes)
 }
 
@@ -34,7 +41,7 @@ func (a *account) await(p pool, bytes int64, class priority) bool {
 		return true
 	}
 	ended := make(chan struct{})
-	c := a.claim(p, bytes, class, func() { close(ended) })
+	c := a.claim(p, bytes, class, waits.CommandMemory, func() { close(ended) })
 	select {
 	case <-ended:
 	case <-a.conn.queue.abandoned:

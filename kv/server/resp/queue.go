@@ -4,6 +4,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/understudy-kv/understudy/raft/waits"
 )
 
 // A queue holds the requests of one connection in the order of their replies, between the reader, which submits
@@ -84,6 +86,8 @@ func (q *queue) reserve(bytes int) bool {
 func (q *queue) awaitShared(need int) bool {
 	q.startStuckTimer()
 	defer q.stopStuckTimer()
+	q.server.beginWait(waits.CommandMemory)
+	defer q.server.endWait(waits.CommandMemory)
 	granted := q.shared.await(q.abandoned, int64(need), priorityOf(4*int64(need)), q.server.reclaimInterval(), func() bool {
 		q.server.reclaim(inFlightPool)
 		return true

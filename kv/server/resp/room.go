@@ -8,6 +8,7 @@ import (
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/raft/waits"
 )
 
 // A read is sent only with memory for its reply: see [router.Call.SpareBytes].
@@ -149,7 +150,7 @@ func (w *replyWriter) claimReply(r *request, bytes int64) *router.Error {
 		r.room[commonPool] += bytes
 		return nil
 	}
-	w.claim = a.claim(p, bytes, class, w.queue.wakeWriter)
+	w.claim = a.claim(p, bytes, class, waits.ReplyMemory, w.queue.wakeWriter)
 	return nil
 }
 

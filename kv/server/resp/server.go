@@ -192,6 +192,7 @@ type Server struct {
 	denials     denialLog
 
 	memory     memory
+	waits      waitMeter
 	spareBytes func() int   // spareReplyBytes, which would be allocated for each call
 	roomsInUse atomic.Int32 // see [conn.takeRoom]
 
