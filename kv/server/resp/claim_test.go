@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/raft/waits"
 )
 
 // crowd returns enough connections to make a server with tinyBudget crowded.
@@ -39,7 +40,7 @@ func TestClaimsEndInOrderOrAreRefused(t *testing.T) {
 		a, woken := &newConn(s, nil).account, make(chan time.Time, 3)
 		var claims []*claim
 		for range cap(woken) {
-			claims = append(claims, a.claim(replyPool, 100, light, func() { woken <- time.Now() }))
+			claims = append(claims, a.claim(replyPool, 100, light, waits.ReplyMemory, func() { woken <- time.Now() }))
 		}
 		if a.settle(claims[0]) {
 			t.Error("a claim that was withdrawn has memory")
