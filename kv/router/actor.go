@@ -209,6 +209,7 @@ type Actor struct {
 	service         serviceState
 	masterEpochs    masterEpochs
 	counts          countState
+	waits           waitMeter
 
 	requests  requestTable
 	streams   streamOrder
@@ -353,6 +354,7 @@ func (a *Actor) Flush(ctx actors.Context) {
 	clear(a.dirty)
 	a.dirty = a.dirty[:0]
 	a.reportMarks(ctx)
+	a.publishWaits()
 	a.setTimer(ctx)
 }
 
@@ -409,6 +411,7 @@ func (a *Actor) shut(ctx actors.Context, m Shut) {
 	for a.adminCalls.first != nil {
 		a.adminCalls.first.value.fail(ErrClosed)
 	}
+	a.publishWaits()
 	ctx.Stop(ctx.Self())
 	if m.Done != nil {
 		m.Done()

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/raft/waits"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -117,7 +118,8 @@ type callState struct {
 	blockedAt time.Duration // when the coordinator first returned it, or zero
 	obstacle  answer        // why a leader last could not take it, or noAnswer; this explains a timeout
 
-	extensions int // see [Call.keepsTrying]
+	extensions int          // see [Call.keepsTrying]
+	waitReason waits.Reason // or noWait: see waits.go
 
 	// announcements is the count of [Session.CatchUp] that a session read has to cover.
 	announcements uint64

@@ -22,6 +22,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/pubsub"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/scale"
+	"github.com/understudy-kv/understudy/raft/waits"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -74,6 +75,7 @@ type Client struct {
 	timeout time.Duration            // of a call without a deadline
 	floors  atomic.Pointer[[]*floor] // of the actor, once mapped is closed
 	scale   scale.Percent
+	waits   func() waits.Tallies // of the actor
 
 	subscribers     actors.Ref // the actor behind Hub, once that was called
 	subscribersOnce sync.Once
@@ -153,6 +155,7 @@ func (c *Client) start(ctx context.Context, config ActorConfig) (*Client, error)
 		c.wake(first)
 	}
 	actor = NewActor(config)
+	c.waits = actor.Waits
 	c.actor = c.host.Spawn(fmt.Sprintf("client/%d", random()), actor)
 	c.queue.send = func(m actors.Message) { c.host.Send(c.actor, m) }
 	select {
@@ -236,6 +239,10 @@ func (c *Client) Do(ctx context.Context, ops ...kv.Op) ([]kv.Result, error) {
 
 // Map returns the newest cluster map this client has seen. It must not be changed.
 func (c *Client) Map() wire.ClusterMap { return *c.newest.Load() }
+
+// Waits returns how often and how long calls have waited in this client, by reason. It does not wait for the actor. On a node, the
+// time of a wait that has not ended is at most [ActorConfig.Survey] behind.
+func (c *Client) Waits() waits.Tallies { return c.waits() }
 
 // First returns the node that answered at one of the addresses given to [New].
 func (c *Client) First() actors.NodeID { return c.first }

@@ -83,7 +83,7 @@
 //
 //	Entry points          client.go, run.go, network.go, secret.go
 //	The actor             actor.go, timers.go, marks.go, list.go
-//	A call's life         call.go, kind.go, stage.go, room.go, finish.go, restart.go, errors.go
+//	A call's life         call.go, kind.go, stage.go, waits.go, room.go, finish.go, restart.go, errors.go
 //	Order and batches     order.go, ordered.go, batch.go, series.go, gather.go
 //	Sending to a leader   partition.go, send.go, request.go, requesttable.go, response.go, answer.go, writesession.go, flow.go
 //	The cluster map       clustermap.go, level.go, layout.go, moving.go, service.go, fence.go, abandon.go

@@ -7,6 +7,7 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/raft/message"
+	"github.com/understudy-kv/understudy/raft/waits"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -70,6 +71,7 @@ func (p *partition) sendSessionReads(ctx actors.Context) {
 		if t.pausing = to == 0; t.pausing {
 			a.askForMap(ctx) // the replicas may have moved
 			p.seekDetour(t)
+			c.waitFor(waits.SessionReplica)
 			a.timers.set(&t.timer, t, a.now+a.backoff(ctx, t.round))
 			continue
 		}

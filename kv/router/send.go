@@ -62,6 +62,7 @@ func (p *partition) sendQueued(ctx actors.Context) {
 		}
 	}
 	p.sendTickets(ctx)
+	p.noteWaits()
 	p.setTimer()
 }
 

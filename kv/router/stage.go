@@ -48,7 +48,7 @@ func (c *Call) begin(a *Actor) {
 	c.queue.value = c
 }
 
-// moveTo changes the stage of a call, and moves the call to the end of the queue of that stage.
+// moveTo changes the stage of a call, moves the call to the end of the queue of that stage, and counts its wait there.
 func (c *Call) moveTo(next stage) {
 	a, p := c.actor, c.partition
 	switch c.stage {
@@ -61,6 +61,7 @@ func (c *Call) moveTo(next stage) {
 		c.attempt.timer.remove()
 	}
 	c.queue.remove()
+	c.waitFor(c.reasonIn(next))
 	c.stage = next
 	switch {
 	case next >= queuedRead:

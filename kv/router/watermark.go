@@ -1,12 +1,13 @@
 package router
 
 import (
+	"sync"
 	"sync/atomic"
 
 	"github.com/understudy-kv/understudy/raft"
 )
 
-// A watermark is a stamp that only rises. An [Actor] shares only watermarks and counters with other goroutines, which
+// A watermark is a stamp that only rises. An [Actor] shares watermarks and counters with other goroutines, which
 // lets them read a local replica without a call. In the simulator one goroutine does all of that.
 type watermark struct{ stamp atomic.Uint64 }
 
@@ -23,6 +24,24 @@ type counter struct{ atomic.Uint64 }
 
 // A shared value is replaced as a whole, and read by any goroutine.
 type shared[T any] struct{ atomic.Pointer[T] }
+
+// A guarded value is a [shared] value that changes too often to be allocated each time.
+type guarded[T any] struct {
+	mu    sync.Mutex
+	value T
+}
+
+func (g *guarded[T]) load() T {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.value
+}
+
+func (g *guarded[T]) store(value T) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.value = value
+}
 
 // A floor is what pooled sessions have to see in one partition.
 type floor struct {
