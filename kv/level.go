@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/understudy-kv/understudy/kv/collection"
+	"github.com/understudy-kv/understudy/kv/internal/level"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/raft/field"
 )
@@ -13,39 +14,39 @@ import (
 // they run different releases. A new operation, or one whose result changes, must be a new kind at a new level.
 const (
 	// FirstLevel is the level of an empty store.
-	FirstLevel = 1
+	FirstLevel = level.First
 	// TypesLevel has collections, expiry and transactions. Level 2 has the operations of level 1: it is the first level
 	// that releases without feature levels refuse.
-	TypesLevel = 3
+	TypesLevel = level.Types
 	// LargeLevel has large commands. Its hash and its random choices do not depend on the bytes of replies.
-	LargeLevel = 4
+	LargeLevel = level.Large
 	// SessionLevel has no new operations. Leaders close stamps, and every replica answers session reads.
-	SessionLevel = 5
+	SessionLevel = level.Session
 	// ApplicationLevel has scripts, pub/sub, streams, numbered databases, users and the expiry of hash fields.
-	ApplicationLevel = 6
+	ApplicationLevel = level.Application
 	// KeyspaceLevel has rounds, which run commands, transactions and scripts across partitions.
-	KeyspaceLevel = 7
+	KeyspaceLevel = level.Keyspace
 	// MigrationLevel has DUMP and RESTORE. The directory group records the time of the last backup.
-	MigrationLevel = 8
+	MigrationLevel = level.Migration
 	// CorrectionLevel corrects results of scripts and rounds. Entries of lower levels replay with their old results.
-	CorrectionLevel = 9
+	CorrectionLevel = level.Correction
 	// LayoutLevel lets the partition count change. Stores answer only for the keys that their [ring.Layout] gives them.
-	LayoutLevel = 10
+	LayoutLevel = level.Layout
 	// StandaloneLevel closes gaps to a standalone Redis. It has keyspace notifications, the order of small hashes and
 	// integer sets, and more commands. The directory group records standalone ports.
-	StandaloneLevel = 11
+	StandaloneLevel = level.Standalone
 	// AvailabilityLevel has eviction, and PUBLISH counts its receivers in scripts.
 	// The directory group records which members should not lead.
-	AvailabilityLevel = 12
+	AvailabilityLevel = level.Availability
 	// FencingLevel lets stores refuse the commands of a former Sentinel master.
-	FencingLevel = 13
+	FencingLevel = level.Fencing
 	// Level is the highest level that this release supports.
-	Level = FencingLevel
+	Level = level.Highest
 )
 
 // lastKind is the last kind of operations of each level.
 var lastKind = [Level + 1]Kind{
-	1: Overwrite, 2: Overwrite, TypesLevel: withheld, LargeLevel: Join, SessionLevel: Join, ApplicationLevel: FindScript,
+	FirstLevel: Overwrite, level.Directory: Overwrite, TypesLevel: withheld, LargeLevel: Join, SessionLevel: Join, ApplicationLevel: FindScript,
 	KeyspaceLevel: Import, MigrationLevel: Import, CorrectionLevel: ReserveTime, LayoutLevel: KeepPiece,
 	StandaloneLevel: GetNotifications, AvailabilityLevel: GetEviction, FencingLevel: GetEviction,
 }

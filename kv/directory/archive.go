@@ -2,9 +2,6 @@ package directory
 
 import "github.com/understudy-kv/understudy/ring"
 
-// ArchiveGapsLevel is the feature level from which the map records [ring.Map.ArchiveGaps].
-const ArchiveGapsLevel = 13
-
 func (d *draft) recordArchive(c Command) *Refusal {
 	switch gaps := &d.ArchiveGaps; {
 	case c.GapFrom != 0 && d.Level >= ArchiveGapsLevel:

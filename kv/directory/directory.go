@@ -21,6 +21,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/understudy-kv/understudy/kv/internal/level"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -35,36 +36,12 @@ const (
 // maxID is the highest node ID. Higher IDs belong to clients.
 const maxID = math.MaxInt64
 
-// displacedLevel is the feature level from which the map records that a replacement was inferred.
-const displacedLevel = 4
-
-// reinstatedLevel is the feature level from which a member that becomes active again has its replacement canceled.
-const reinstatedLevel = 8
-
-// ReplicaPortLevel is the feature level from which the map records [ring.Member.Replica].
-const ReplicaPortLevel = 5
-
-// SentinelPortLevel is the feature level from which the map records [ring.Member.Sentinel].
-const SentinelPortLevel = 12
-
-// BackupLevel is the feature level from which the map records [ring.Map.LastBackup].
-const BackupLevel = 8
-
-// ArchiveLevel is the feature level from which the map records [ring.Map.LastArchive].
-const ArchiveLevel = 12
-
-// AvailabilityLevel is the feature level from which the map records which members should not lead.
-const AvailabilityLevel = 12
-
-// FencingLevel is the feature level from which the map records the fencing token of the Sentinel master.
-const FencingLevel = 13
-
 // FirstMap returns the initial map of a new cluster. Zero settings get their defaults.
 func FirstMap(cluster uint64, name string, members []ring.Member, partitions int, s ring.Settings) (ring.Map, error) {
 	s.Replicas, s.Grace = cmp.Or(s.Replicas, DefaultReplicas), cmp.Or(s.Grace, DefaultGrace)
 	m := ring.Map{
 		Cluster: cluster, Epoch: 1, Members: members, Name: name,
-		Replicas: min(s.Replicas, len(members)), Settings: s, Level: 1,
+		Replicas: min(s.Replicas, len(members)), Settings: s, Level: level.First,
 	}
 	for _, member := range members {
 		m.NextID = max(m.NextID, member.ID+1)

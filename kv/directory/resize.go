@@ -8,9 +8,6 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// ResizeLevel is the feature level from which the partition count can change.
-const ResizeLevel = 10
-
 // NewGroups returns the groups that m lacks for count partitions, each with its initial voters among the members.
 func NewGroups(m ring.Map, count int, members []ring.Member) (groups []ring.Move, err error) {
 	owners, err := place(members, count, m.Replicas)

@@ -6,9 +6,6 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// StandaloneLevel is the feature level from which the map records standalone ports and the Sentinel settings.
-const StandaloneLevel = 11
-
 // PlannedSwitch returns the command that replaces a healthy master. The master drains its clients first if the feature level
 // permits that.
 func PlannedSwitch(m ring.Map, next ring.NodeID) Command {

@@ -10,9 +10,6 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// UsersLevel is the feature level from which the directory group stores users.
-const UsersLevel = 6
-
 // MaxUsersBytes limits the encoding of [Users].
 const MaxUsersBytes = 1 << 20
 

@@ -6,9 +6,6 @@ import (
 	"github.com/understudy-kv/understudy/raft/field"
 )
 
-// UsersDeltaLevel is the feature level from which nodes send and save only the users that have changed.
-const UsersDeltaLevel = 9
-
 // A UsersDelta turns one version of the users into the same or a later version.
 type UsersDelta struct {
 	// Base is the version to which the delta applies.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/kv/collection"
+	"github.com/understudy-kv/understudy/kv/internal/level"
 	"github.com/understudy-kv/understudy/kv/reply"
 )
 
@@ -143,8 +144,8 @@ func (k KeySpec) CountedStep() int {
 
 // table holds every data command. A new command belongs to the feature level that introduces it.
 var table = slices.Concat(
-	fromLevel(1, typedCommands),
-	fromLevel(3,
+	fromLevel(level.First, typedCommands),
+	fromLevel(level.Types,
 		keyCommands,
 		expiryCommands,
 		sortCommands,
@@ -157,16 +158,13 @@ var table = slices.Concat(
 		sortedSetRangeCommands,
 		sortedSetCombineCommands,
 	),
-	fromLevel(6, publishCommands),
-	fromLevel(6, databaseCommands),
-	fromLevel(6, hyperLogLogCommands, geoCommands, geoSearchCommands, hashExpiryCommands),
-	fromLevel(6, streamCommands, streamReadCommands, streamGroupCommands, streamInfoCommands),
-	fromLevel(8, dumpCommands),
-	fromLevel(standaloneLevel, hashAccessCommands, conditionalCommands),
+	fromLevel(level.Application, publishCommands),
+	fromLevel(level.Application, databaseCommands),
+	fromLevel(level.Application, hyperLogLogCommands, geoCommands, geoSearchCommands, hashExpiryCommands),
+	fromLevel(level.Application, streamCommands, streamReadCommands, streamGroupCommands, streamInfoCommands),
+	fromLevel(level.Migration, dumpCommands),
+	fromLevel(level.Standalone, hashAccessCommands, conditionalCommands),
 )
-
-// standaloneLevel is the feature level from which small hashes and integer sets have Redis's order.
-const standaloneLevel = 11
 
 var (
 	byName    = index(table)

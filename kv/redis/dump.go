@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/understudy-kv/understudy/kv/collection"
+	"github.com/understudy-kv/understudy/kv/internal/level"
 	"github.com/understudy-kv/understudy/kv/internal/rdb"
 )
 
@@ -70,7 +71,7 @@ func restore(c *call) {
 		at = format.parse(c, c.args[2], 1)
 	}
 	if hash, ok := value.Collection.(*collection.Hash); ok {
-		if c.env.Level < standaloneLevel {
+		if c.env.Level < level.Standalone {
 			hash.ForgetOrder()
 		}
 		value.Collection = c.withoutExpired(hash)
@@ -127,9 +128,6 @@ var restoreSteps = [...]int{
 	collection.HashType: updateSteps, collection.SortedSetType: 2 * updateSteps, collection.StreamType: rewriteSteps,
 }
 
-// templateLevel is the feature level from which RESTORE accepts the payloads of Redis 8.10.
-const templateLevel = 12
-
 // readPayload decodes a payload within the budget.
 //
 // Compression, and field names that the entries of a stream share, let a short payload expand to a huge value. So once
@@ -146,7 +144,7 @@ func (c *call) readPayload(payload []byte) rdb.Value {
 	}
 	c.charge(2 * len(payload) / bytesPerStep)
 	newest := rdb.TemplateVersion
-	if c.env.Level < templateLevel {
+	if c.env.Level < level.Availability { // which added the payloads of Redis 8.10
 		newest = rdb.ArrayVersion
 	}
 	c.require(!rdb.PayloadIsAfter(payload, newest), badFooter)

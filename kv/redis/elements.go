@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/understudy-kv/understudy/kv/collection"
+	"github.com/understudy-kv/understudy/kv/internal/level"
 )
 
 // This file holds the code that commands on different collection types share.
@@ -99,7 +100,7 @@ func (c *call) scansWhole(of collection.Collection) bool {
 	switch {
 	case of.Len() <= wholeScanElements && of.Bytes() <= wholeScanBytes:
 		return true
-	case c.env.Level < standaloneLevel:
+	case c.env.Level < level.Standalone:
 		return false
 	case of.Type() == collection.HashType:
 		return of.Len() <= collection.MaxOrderedFields && of.Bytes() <= wholeHashBytes
@@ -120,7 +121,7 @@ func scanElements[T any, P named[T]](writeValue valueWriter) func(*call) {
 				count = int(min(n, math.MaxInt))
 			case o.take("match", 1):
 				pattern = o.next()
-			case c.env.Level >= 6 && o.take("novalues", 0):
+			case c.env.Level >= level.Application && o.take("novalues", 0):
 				c.require(found.Type() == collection.HashType, noValuesWithoutHash)
 				writeValue = nil
 			default:

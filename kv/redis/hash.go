@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"github.com/understudy-kv/understudy/kv/collection"
+	"github.com/understudy-kv/understudy/kv/internal/level"
 )
 
 var hashCommands = []*Command{
@@ -57,7 +58,7 @@ func (c *call) field(absent string) (hash *collection.Hash, value string, found 
 }
 
 func (c *call) putOptions(keepTTL bool) collection.PutOptions {
-	return collection.PutOptions{KeepDeadline: keepTTL, InOrder: c.env.Level >= standaloneLevel}
+	return collection.PutOptions{KeepDeadline: keepTTL, InOrder: c.env.Level >= level.Standalone}
 }
 
 // setFields stores pairs of a field and a value at the command's key, and counts the new fields.

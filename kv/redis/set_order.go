@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/understudy-kv/understudy/kv/collection"
+	"github.com/understudy-kv/understudy/kv/internal/level"
 )
 
 // maxOrderedIntegers is the size up to which Redis returns a set of integers in ascending order.
@@ -25,7 +26,7 @@ func isSmallIntegerSet(set collection.Collection) bool {
 
 // inSetOrder yields members in ascending order if they are a small set of integers, and otherwise as they come.
 func (c *call) inSetOrder(members iter.Seq[string]) iter.Seq[string] {
-	if c.env.Level < standaloneLevel {
+	if c.env.Level < level.Standalone {
 		return members
 	}
 	type integer struct {

@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"github.com/understudy-kv/understudy/kv/collection"
+	"github.com/understudy-kv/understudy/kv/internal/level"
 	"github.com/understudy-kv/understudy/kv/reply"
 )
 
@@ -27,10 +28,10 @@ var sortedSetCommands = []*Command{
 	{Name: "zmscore", Arity: -3, Flags: ReadOnly | Fast | Short, Keys: oneKey, Group: "sorted-set", run: zmscore,
 		Usage: "key member [member ...]", Summary: "Returns the scores of several members."},
 	{Name: "zrank", Arity: -3, Flags: ReadOnly | Fast | Short, Keys: oneKey, Group: "sorted-set", run: ascending.rank,
-		optionLevel: 6,
+		optionLevel: level.Application,
 		Usage:       "key member [WITHSCORE]", Summary: "Returns a member's rank, counting from the lowest score."},
 	{Name: "zrevrank", Arity: -3, Flags: ReadOnly | Fast | Short, Keys: oneKey, Group: "sorted-set", run: descending.rank,
-		optionLevel: 6,
+		optionLevel: level.Application,
 		Usage:       "key member [WITHSCORE]", Summary: "Returns a member's rank, counting from the highest score."},
 	{Name: "zpopmin", Arity: -2, Flags: Write | Fast, Keys: oneKey, Group: "sorted-set", run: ascending.pop,
 		Usage: "key [count]", Summary: "Pops the lowest-scoring members of a sorted set."},

@@ -1,5 +1,7 @@
 package redis
 
+import "github.com/understudy-kv/understudy/kv/internal/level"
+
 // typedCommands become typed operations of the store, in package kv. With very many keys, those that have a run
 // function are evaluated here instead, which takes a tenth of the memory.
 var typedCommands = []*Command{
@@ -18,10 +20,10 @@ var typedCommands = []*Command{
 	{Name: "cas", Arity: 4, Flags: Typed | Write | DenyOOM | Fast, Keys: oneKey, Group: "string",
 		Usage: "key old new", Summary: "Sets a key to new only if its value is old. Returns 1 if it did, and 0 otherwise."},
 	{Name: "mget", Arity: -2, Flags: Typed | ReadOnly | Fast | Splittable, Keys: allKeys, Group: "string",
-		run: mget, DoLevel: 4,
+		run: mget, DoLevel: level.Large,
 		Usage: "key [key ...]", Summary: "Returns the values of several keys."},
 	{Name: "mset", Arity: -3, Flags: Typed | Write | DenyOOM, Keys: keysWithValues, Group: "string",
-		run: mset, DoLevel: 3,
+		run: mset, DoLevel: level.Types,
 		Usage: "key value [key value ...]", Summary: "Sets the values of several keys atomically."},
 	{Name: "append", Arity: 3, Flags: Typed | Write | DenyOOM | Fast, Keys: oneKey, Group: "string",
 		Usage: "key value", Summary: "Appends to the value of a key."},
@@ -41,18 +43,18 @@ var typedCommands = []*Command{
 		Usage: "key increment", Summary: "Increments the integer at a key."},
 	{Name: "decrby", Arity: 3, Flags: Typed | Write | DenyOOM | Fast, Keys: oneKey, Group: "string",
 		Usage: "key decrement", Summary: "Decrements the integer at a key."},
-	{Name: "setex", Arity: 4, Flags: Typed | Write | DenyOOM, Keys: oneKey, Group: "string", Level: 3,
+	{Name: "setex", Arity: 4, Flags: Typed | Write | DenyOOM, Keys: oneKey, Group: "string", Level: level.Types,
 		Usage: "key seconds value", Summary: "Sets the value of a key with a TTL in seconds."},
-	{Name: "psetex", Arity: 4, Flags: Typed | Write | DenyOOM, Keys: oneKey, Group: "string", Level: 3,
+	{Name: "psetex", Arity: 4, Flags: Typed | Write | DenyOOM, Keys: oneKey, Group: "string", Level: level.Types,
 		Usage: "key milliseconds value", Summary: "Sets the value of a key with a TTL in milliseconds."},
 
 	{Name: "del", Arity: -2, Flags: Typed | Write | Splittable, Keys: allKeys, Group: "generic",
-		run: del, DoLevel: 4,
+		run: del, DoLevel: level.Large,
 		Usage: "key [key ...]", Summary: "Deletes keys and returns how many existed."},
 	{Name: "unlink", Arity: -2, Flags: Typed | Write | Fast | Splittable, Keys: allKeys, Group: "generic",
 		Usage: "key [key ...]", Summary: "Is an alias of DEL."},
 	{Name: "exists", Arity: -2, Flags: Typed | ReadOnly | Fast | Splittable, Keys: allKeys, Group: "generic",
-		run: exists, DoLevel: 4,
+		run: exists, DoLevel: level.Large,
 		Usage: "key [key ...]", Summary: "Returns how many of the given keys exist."},
 	{Name: "touch", Arity: -2, Flags: Typed | ReadOnly | Fast | Splittable, Keys: allKeys, Group: "generic",
 		Usage: "key [key ...]", Summary: "Is an alias of EXISTS, because access times are not recorded."},

@@ -32,8 +32,7 @@ var unscaled = map[string]string{
 	"a smaller value would weaken a documented guarantee": `
 		kv.MaxCensusBytes kv.MaxTimeLead kv.maxGrownPageBytes pubsub.MaxCensusBytes router.maxPublished`,
 	"it is part of a format or of the protocol": `
-		kv.FirstLevel kv.TypesLevel kv.LargeLevel kv.SessionLevel kv.ApplicationLevel kv.KeyspaceLevel kv.CorrectionLevel
-		kv.LayoutLevel kv.StandaloneLevel kv.AvailabilityLevel kv.FencingLevel table.readBytes kv.MaxAudienceBytes
+		table.readBytes kv.MaxAudienceBytes
 		kv.databaseSection kv.maxSerial kv.minHashBits kv.removalBuckets kv.stateSumBytes kv.stepIDBytes
 		message.maxListed message.maxNameBytes raft.maxMembers raft.maxMessageEntries parser.MaxCommandName
 		parser.MaxHeaderBytes
