@@ -40,6 +40,8 @@ const (
 	AvailabilityLevel = level.Availability
 	// FencingLevel lets stores refuse the commands of a former Sentinel master.
 	FencingLevel = level.Fencing
+	// MemoryLevel changes the rules for the memory of commands, uploads and eviction.
+	MemoryLevel = level.Memory
 	// Level is the highest level that this release supports.
 	Level = level.Highest
 )
@@ -49,6 +51,7 @@ var lastKind = [Level + 1]Kind{
 	FirstLevel: Overwrite, level.Directory: Overwrite, TypesLevel: withheld, LargeLevel: Join, SessionLevel: Join, ApplicationLevel: FindScript,
 	KeyspaceLevel: Import, MigrationLevel: Import, CorrectionLevel: ReserveTime, LayoutLevel: KeepPiece,
 	StandaloneLevel: GetNotifications, AvailabilityLevel: GetEviction, FencingLevel: GetEviction,
+	MemoryLevel: GetEviction,
 }
 
 // lastType returns the last type of collections that a level has.

@@ -31,11 +31,13 @@ const (
 	Availability = 12
 	// Fencing lets stores refuse the commands of a former Sentinel master.
 	Fencing = 13
+	// Memory changes the rules for the memory of commands, uploads and eviction.
+	Memory = 14
 )
 
 const (
 	// Highest is the highest level that this source supports.
-	Highest = Fencing
+	Highest = Memory
 	// LastReleased is the level of the last release. What the levels up to it compute must not change.
 	LastReleased = Availability
 )

@@ -25,6 +25,7 @@ var levels = []struct {
 	{Standalone, 11, "aff5c41"},
 	{Availability, 12, "b6a3729"},
 	{Fencing, 13, ""},
+	{Memory, 14, ""},
 }
 
 func TestNumbersNeverChange(t *testing.T) {
