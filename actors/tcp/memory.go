@@ -127,7 +127,7 @@ func (t *Transport) noteConnections() { t.memory.accepted.Store(int64(len(t.conn
 
 // keptBytes returns the size of the longest buffer that a connection to a node may keep between messages.
 func (t *Transport) keptBytes(node actors.NodeID) int {
-	limit, connections := t.limits.TotalBytes, int(t.memory.accepted.Load())
+	limit, connections := t.limits.ClientBytes, int(t.memory.accepted.Load())
 	switch {
 	case limit == 0 || connections <= limit/keepBytes:
 		return math.MaxInt
@@ -144,8 +144,8 @@ func (t *Transport) roomForClients() int {
 	if t.config.TLS != nil {
 		bytes += tlsBytes
 	}
-	if t.limits.TotalBytes > 0 {
-		room = min(room, t.limits.TotalBytes/bytes+ofPeers)
+	if t.limits.ClientBytes > 0 {
+		room = min(room, t.limits.ClientBytes/bytes+ofPeers)
 	}
 	return room
 }
@@ -153,7 +153,7 @@ func (t *Transport) roomForClients() int {
 // reserveFrame waits until a client may send a frame that is longer than its read buffer, or the link has closed. It returns
 // the bytes to pass to releaseFrame.
 func (t *Transport) reserveFrame(l *link, frame int) int {
-	m, limit := &t.memory, int64(t.limits.TotalBytes/4)
+	m, limit := &t.memory, int64(t.limits.IncomingBytes)
 	if limit == 0 || !l.peer.Node.IsClient() || frame <= min(t.keptBytes(l.peer.Node), readBytes) {
 		return 0
 	}

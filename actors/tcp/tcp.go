@@ -399,7 +399,9 @@ type Limits struct {
 	QueueMessages  int           // queued for one connection; 16,384
 	QueueBytes     int           // queued for one connection of the small lane; 8 MiB
 	BulkQueueBytes int           // queued for one connection of the bulk lane; 64 MiB
-	TotalBytes     int           // queued for all connections together, and again what clients' connections keep; no limit
+	TotalBytes     int           // queued for all connections together; no limit
+	ClientBytes    int           // kept by the connections of all clients; TotalBytes
+	IncomingBytes  int           // in the long frames that clients are sending; a quarter of TotalBytes
 	Handshakes     int           // concurrent incoming handshakes; 1,024
 	Connections    int           // open accepted connections; 16,384
 	DialTimeout    time.Duration // after the name is resolved; 3 s
@@ -415,6 +417,8 @@ func (l Limits) withDefaults() Limits {
 		QueueBytes:     cmp.Or(l.QueueBytes, 8<<20),
 		BulkQueueBytes: cmp.Or(l.BulkQueueBytes, 64<<20),
 		TotalBytes:     l.TotalBytes,
+		ClientBytes:    cmp.Or(l.ClientBytes, l.TotalBytes),
+		IncomingBytes:  cmp.Or(l.IncomingBytes, l.TotalBytes/4),
 		Handshakes:     cmp.Or(l.Handshakes, 1<<10),
 		Connections:    cmp.Or(l.Connections, 16<<10),
 		DialTimeout:    cmp.Or(l.DialTimeout, 3*time.Second),

@@ -23,7 +23,7 @@ func (n *Node) archiveMemory() int {
 	if n.config.MaxMemory > 0 {
 		data = min(data, n.config.MaxMemory)
 	}
-	bytes := m.shares.cached + m.shares.replaceable + m.shares.trailing + m.shares.capture + max(data-n.stateBytes(), 0)/2
+	bytes := m.shares.Cached + m.shares.Replaceable + m.shares.Trailing + m.shares.Capture + max(data-n.stateBytes(), 0)/2
 	if n.config.MemoryBudget == 0 {
 		return min(bytes, unbudgetedBytes)
 	}
@@ -81,7 +81,7 @@ func (n *Node) archiveCover(disk wire.DiskStatus) time.Duration {
 	if period == 0 {
 		return 0
 	}
-	memory := m.archiveBytes - min(m.shares.cached+m.shares.trailing+m.shares.capture, m.archiveBytes*2/3)
+	memory := m.archiveBytes - min(m.shares.Cached+m.shares.Trailing+m.shares.Capture, m.archiveBytes*2/3)
 	journal := int64(n.config.GenerationBytes)
 	if disk.Capacity > 0 {
 		journal = min(journal, int64(disk.Room)/2)

@@ -5,53 +5,37 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv/internal/budget"
-	"github.com/understudy-kv/understudy/kv/internal/feed"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/journal"
 	"github.com/understudy-kv/understudy/raft/peer"
 	"github.com/understudy-kv/understudy/raft/snapshot"
 )
 
-// logShares divides [budget.Shares.Logs] among its uses, in bytes for all replicas together. The comments give the parts in
-// fortieths, which are MiB at the smallest budget. docs/internals/log-memory.md explains how the limits are kept.
+// logShares are the parts of the budget that limit the logs and their replication.
 type logShares struct {
-	cached      int // 6: the data of long entries that were applied
-	replaceable int // 10: the rest of the applied entries that no snapshot covers
-	trailing    int // 2: the rest of the entries before the snapshots
-	capture     int // 8: what running snapshots add
-	pending     int // 4: the entries that are not applied, and 4 more for their commands or journal records
-	waiting     int // 4: the commands from other nodes that wait for these entries
-	buffer      int // 1: a record of the journal, and 1 more for its copies on the way to the disk
-
+	budget.Logs
 	// data is [budget.Shares.Data]. Snapshots may use what the stores leave of it.
 	data int
-	// inflight is how much of [budget.Shares.Peers] the entries for one node may fill, and replies is the same for replies.
+	// inflight is [budget.Peers.Entries], and replies is [budget.Peers.Replies].
 	inflight, replies int
 }
 
 func (c *Config) logShares() logShares {
-	shares := budget.Divide(c.MemoryBudget)
+	shares, peers := budget.Divide(c.MemoryBudget), budget.DividePeers(c.MemoryBudget)
 	if c.LogBytes > 0 {
 		shares.Logs, shares.Data = int64(c.LogBytes), 0
 	}
-	const mostReplyBytes = 16 << 20 // fills a fast link
-	replies := c.Scale.Bytes(int(min(shares.Peers/8, mostReplyBytes)))
-	unit := max(int(shares.Logs/40), 1)
-	return logShares{
-		cached: 6 * unit, replaceable: 10 * unit, trailing: 2 * unit, capture: 8 * unit, pending: 4 * unit, waiting: 4 * unit, buffer: unit,
-		data: int(shares.Data), inflight: int(shares.Peers / 4), replies: replies,
-	}
+	return logShares{Logs: budget.DivideLogs(shares.Logs), data: int(shares.Data), inflight: peers.Entries, replies: c.Scale.Bytes(peers.Replies)}
 }
 
-// feedBytes returns the memory for the feeds, which is a part of [budget.Shares.Peers].
+// feedBytes returns the memory for the feeds.
 func (c *Config) feedBytes() int {
-	return cmp.Or(c.FeedBytes, int(min(budget.Divide(c.MemoryBudget).Peers/4, feed.DefaultBytes)))
+	return cmp.Or(c.FeedBytes, budget.DividePeers(c.MemoryBudget).Feeds)
 }
 
-// trackingBytes returns the memory for the keys that clients track, which is a part of [budget.Shares.Clients].
+// trackingBytes returns the memory for the keys that clients track.
 func (c *Config) trackingBytes() int {
-	const mostBytes = 128 << 20
-	return cmp.Or(c.TrackingBytes, int(min(budget.Divide(c.MemoryBudget).Clients/26, mostBytes)))
+	return cmp.Or(c.TrackingBytes, budget.DivideClients(c.MemoryBudget).Tracking)
 }
 
 // logMemory is what a node knows about the memory of its logs.
@@ -69,7 +53,7 @@ func (n *Node) startLogMemory(ctx actors.Context) {
 	if _, rereads := ctx.Disk().(actors.Rereader); rereads {
 		n.logMemory.longEntryBytes = n.config.Scale.Bytes(actors.MinRereadBytes)
 		if n.config.LogBytes > 0 {
-			n.logMemory.longEntryBytes = min(n.logMemory.longEntryBytes, max(n.logMemory.shares.buffer/16, 1))
+			n.logMemory.longEntryBytes = min(n.logMemory.longEntryBytes, max(n.logMemory.shares.Buffer/16, 1))
 		}
 	}
 }
@@ -80,20 +64,20 @@ func (n *Node) logMemoryBytes() int { return n.logMemory.sum.Total }
 // snapshotPieceBytes returns a length at which the pieces fit into memory if all replicas write a snapshot at once.
 func (n *Node) snapshotPieceBytes() int {
 	const leastBytes, piecesPerSnapshot = 64 << 10, 2
-	return min(max(n.logMemory.shares.capture/piecesPerSnapshot/n.config.Map.Span(), leastBytes), snapshot.PieceBytes)
+	return min(max(n.logMemory.shares.Capture/piecesPerSnapshot/n.config.Map.Span(), leastBytes), snapshot.PieceBytes)
 }
 
 // logLimits returns the limits of a replica whose state takes the given memory.
 func (n *Node) logLimits(stateBytes int) peer.LogLimits {
 	m, replicas := &n.logMemory, max(len(n.peers)-1, n.config.Map.Span()) // the directory group needs little
 	limits := m.full
-	limits.Cached, limits.Trailing = m.shares.cached/replicas, m.shares.trailing/replicas
-	limits.Pending, limits.Waiting = m.shares.pending, m.shares.waiting
+	limits.Cached, limits.Trailing = m.shares.Cached/replicas, m.shares.Trailing/replicas
+	limits.Pending, limits.Waiting = m.shares.Pending, m.shares.Waiting
 	limits.Replies = m.shares.replies
 	const mostStepBytes = 1 << 20 // keeps the metrics accurate
-	limits.Step = min(max(m.shares.pending/4/replicas, 1), mostStepBytes)
+	limits.Step = min(max(m.shares.Pending/4/replicas, 1), mostStepBytes)
 	// All replicas may take snapshots at once, so each gets a part in proportion to its state.
-	capture := m.stretch(m.shares.capture) + max(m.shares.data-m.sum.State, 0)/2
+	capture := m.stretch(m.shares.Capture) + max(m.shares.data-m.sum.State, 0)/2
 	proportion := float64(stateBytes+limits.Step) / float64(max(m.sum.State, stateBytes)+replicas*limits.Step)
 	limits.Capture = max(int(float64(capture)*proportion), 1)
 	return limits
@@ -112,9 +96,9 @@ func (n *Node) logMemoryChanged(ctx actors.Context, report peer.LogMemory) {
 	// One replica keeps to these limits by itself. Each report may be wrong by a step, so the flags end below the limit.
 	isFull := func(was bool, bytes, limit int) bool { return bytes > limit+limit/2 || (was && bytes > limit) }
 	before := m.full
-	m.full.PendingFull = isFull(before.PendingFull, m.sum.Pending, m.shares.pending)
-	m.full.WaitingFull = isFull(before.WaitingFull, m.sum.Waiting, m.shares.waiting)
-	m.full.ReceivedFull = isFull(before.ReceivedFull, m.sum.Received, 2*m.shares.pending)
+	m.full.PendingFull = isFull(before.PendingFull, m.sum.Pending, m.shares.Pending)
+	m.full.WaitingFull = isFull(before.WaitingFull, m.sum.Waiting, m.shares.Waiting)
+	m.full.ReceivedFull = isFull(before.ReceivedFull, m.sum.Received, 2*m.shares.Pending)
 	if m.full == before {
 		n.sendLogLimits(ctx, p)
 	} else {
@@ -122,7 +106,7 @@ func (n *Node) logMemoryChanged(ctx actors.Context, report peer.LogMemory) {
 			n.sendLogLimits(ctx, &n.peers[i])
 		}
 	}
-	if m.sum.Replaceable > m.stretch(m.shares.replaceable) {
+	if m.sum.Replaceable > m.stretch(m.shares.Replaceable) {
 		n.compactForMemory(ctx)
 	}
 }
@@ -131,7 +115,7 @@ func (n *Node) logMemoryChanged(ctx actors.Context, report peer.LogMemory) {
 // Such a node cannot keep its budget anyway, and would otherwise spend nearly all its time on snapshots.
 func (m *logMemory) stretch(limit int) int {
 	const mostStatePerReplaceable = 40 // twice the ratio of the shares at the smallest budget
-	return int(float64(limit) * max(float64(m.sum.State)/float64(mostStatePerReplaceable*m.shares.replaceable), 1))
+	return int(float64(limit) * max(float64(m.sum.State)/float64(mostStatePerReplaceable*m.shares.Replaceable), 1))
 }
 
 // count adds a report to the sums, or subtracts it if sign is -1.
@@ -160,7 +144,7 @@ func (n *Node) sendLogLimits(ctx actors.Context, p *hostedPeer) {
 // compactForMemory asks for the snapshot that frees the most memory in relation to its cost.
 func (n *Node) compactForMemory(ctx actors.Context) {
 	m := &n.logMemory
-	gain := func(r peer.LogMemory) float64 { return float64(r.Replaceable) / float64(r.State+m.shares.buffer) }
+	gain := func(r peer.LogMemory) float64 { return float64(r.Replaceable) / float64(r.State+m.shares.Buffer) }
 	best := &n.peers[0]
 	for i := range n.peers {
 		if gain(n.peers[i].logMemory) > gain(best.logMemory) {

@@ -62,7 +62,7 @@ func (n *Node) logGrew(ctx actors.Context, m peer.LogSize) {
 
 // logsOutgrowData reports whether the budget would let the logs keep much more in memory than suits the memory limit.
 func (n *Node) logsOutgrowData() bool {
-	return n.config.MaxMemory > 0 && n.logMemory.shares.cached > n.config.MaxMemory/4
+	return n.config.MaxMemory > 0 && n.logMemory.shares.Cached > n.config.MaxMemory/4
 }
 
 // shareTrailing returns c with one replica's share of the log entries that may be kept after a snapshot. Only a leader

@@ -109,7 +109,7 @@ func (n *Node) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		j := journal.New(journal.Config{
 			Owner: ctx.Self(), GenerationBytes: n.config.GenerationBytes, CopyBytes: n.config.PieceBytes, ReportSize: true,
 			SyncReportInterval: n.config.Controller.Interval, Scale: n.config.Scale,
-			LongEntryBytes: n.logMemory.longEntryBytes, BufferBytes: n.logMemory.shares.buffer,
+			LongEntryBytes: n.logMemory.longEntryBytes, BufferBytes: n.logMemory.shares.Buffer,
 		})
 		n.expectAddedGroups(j, ring.NodeID(ctx.Self().Node))
 		ctx.Spawn(journal.Name, j)

@@ -19,13 +19,12 @@ func (n *Node) workLimits() peer.WorkLimits {
 	if n.config.MemoryBudget == 0 {
 		return peer.WorkLimits{}
 	}
-	shares := budget.Divide(n.config.MemoryBudget)
-	full := min(shares.CommandBytes(), kv.MaxAllowance)
+	work := budget.DivideWork(n.config.MemoryBudget, heavyWriters(n.config.Map))
 	return peer.WorkLimits{
-		FirstBytes: n.config.Scale.Bytes(int(min(shares.FirstBytes(), full))),
-		FullBytes:  int(full),
-		HeavyBytes: int(min(shares.CommandBytes()/int64(heavyWriters(n.config.Map)), full)),
-		QueueBytes: int(min(shares.QueueBytes(), kv.MaxAllowance)),
+		FirstBytes: n.config.Scale.Bytes(min(work.First, kv.MaxAllowance)),
+		FullBytes:  min(work.Full, kv.MaxAllowance),
+		HeavyBytes: min(work.Heavy, kv.MaxAllowance),
+		QueueBytes: min(work.Queue, kv.MaxAllowance),
 	}
 }
 

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -113,7 +112,7 @@ func Attach(ctx context.Context, h Host, self actors.NodeID, c Config) (*Client,
 	config := ActorConfig{Contacts: []actors.NodeID{self}, Home: self, ReadsAt: self, Once: true, Timeout: c.Timeout, Zone: c.Zone}
 	config.Limit, config.LimitBytes = attachedLimit, attachedLimitBytes
 	if h, ok := h.(budgetedHost); ok {
-		config.TotalFlightBytes = int(min(budget.Divide(h.MemoryBudget()).Peers/4, math.MaxInt32))
+		config.TotalFlightBytes = budget.DividePeers(h.MemoryBudget()).Writes
 	}
 	if h, ok := h.(advertisingHost); ok {
 		config.MapForClients = h.MapForClients

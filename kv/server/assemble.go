@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"net"
 	"time"
 
@@ -47,7 +46,8 @@ func (s *Server) open(ctx context.Context) (err error) {
 		return err
 	}
 	files.warn(c.log)
-	files.peers.TotalBytes = int(min(budget.Divide(c.memoryBudget).Peers, math.MaxInt))
+	share := budget.DividePeers(c.memoryBudget)
+	files.peers.TotalBytes, files.peers.IncomingBytes, files.peers.ClientBytes = share.Queues, share.Incoming, share.Connections
 	if s.ports, err = c.openPorts(); err != nil {
 		return err
 	}

@@ -1,8 +1,14 @@
 // Package budget divides the memory that a node may use into fixed shares. Every large buffer of a node belongs to one
-// share, and takes its limit from this file. The shares belong to the node, not to each partition or connection.
+// share, and takes its limit from this package. The shares belong to the node, not to each partition or connection.
+//
+// [Clients], [Work], [Logs] and [Peers] divide four of the shares further. parts_test.go adds up each of them, and explains
+// every part that may exceed its share.
 package budget
 
-import "sort"
+import (
+	"math"
+	"sort"
+)
 
 const mib = 1 << 20
 
@@ -73,19 +79,12 @@ func Divide(total int64) Shares {
 // RuntimeLimit returns the memory limit for the Go runtime of a process that has these shares.
 func (s Shares) RuntimeLimit() int64 { return s.Total - s.Process }
 
-// CommandBytes returns the size of the largest command, and of the largest reply, that the shares can hold.
-// A replica holds such a command or reply twice.
-func (s Shares) CommandBytes() int64 { return s.Work / 2 }
-
-// FirstBytes returns how much memory a command may use without waiting for its turn. All partitions can use that at once.
-func (s Shares) FirstBytes() int64 { return s.CommandBytes() / 32 }
-
-// QueueBytes returns the limit of each queue of waiting commands or long replies.
-func (s Shares) QueueBytes() int64 { return s.Work / 4 }
-
 // For returns the smallest supported budget, in whole MiB, whose share for data holds a number of bytes.
 func For(dataBytes int64) int64 {
 	const mostMiB = 1 << 30
 	holds := func(n int) bool { return Divide(MinBytes+int64(n)*mib).Data >= dataBytes }
 	return MinBytes + int64(sort.Search(mostMiB, holds))*mib
 }
+
+// toInt converts a size, and leaves room to double it on a 32-bit machine.
+func toInt(bytes int64) int { return int(min(bytes, math.MaxInt/2)) }

@@ -23,9 +23,6 @@ import (
 	"github.com/understudy-kv/understudy/raft/scale"
 )
 
-// DefaultBytes is how much memory the feeds of a node share, apart from events that are still on their way.
-const DefaultBytes = 64 << 20
-
 const (
 	// retention is how long an event is kept if memory allows.
 	retention = time.Minute

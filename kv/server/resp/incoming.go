@@ -30,7 +30,7 @@ const (
 // exceedsBudget returns the error for a command, a transaction or a reply that can never fit.
 func (s *Server) exceedsBudget(what string) string {
 	return fmt.Sprintf("the %s needs more than %d MiB of memory, which is the most that this node's budget allows for one; "+
-		"split it, or raise --memory-budget on all nodes", what, s.memory.command>>20)
+		"split it, or raise --memory-budget on all nodes", what, s.memory.Command>>20)
 }
 
 // reserveArgument reserves memory for the next argument, or makes the parser discard the command.
@@ -40,7 +40,7 @@ func (c *conn) reserveArgument(needBytes int) {
 	if c.tx != nil {
 		total, what = total+c.transactionBytes(), "transaction"
 	}
-	if total > c.server.memory.command {
+	if total > c.server.memory.Command {
 		c.parser.Refuse("ERR " + c.server.exceedsBudget(what))
 		return
 	}

@@ -291,7 +291,7 @@ type keyList struct {
 // as a long command does.
 func (l *keyList) collect(r *request, op kv.Op, layout ring.Layout) (problem string) {
 	c := r.conn
-	pagesInFlight := min(c.server.sizes.keysPagesInFlight, max(c.server.memory.common/(32*kv.MaxScanBytes), 2))
+	pagesInFlight := min(c.server.sizes.keysPagesInFlight, max(c.server.memory.Common/(32*kv.MaxScanBytes), 2))
 	scan := func(partition int, from []byte) *router.Call {
 		op.Key = from
 		return &router.Call{Ops: []kv.Op{op}, Partition: partition, Assumes: layout.Number + 1}
@@ -329,7 +329,7 @@ func (l *keyList) collect(r *request, op kv.Op, layout ring.Layout) (problem str
 		if l.bytes > maxKeysBytes {
 			return fmt.Sprintf("ERR the reply of KEYS exceeds the limit of %d MiB: use SCAN, or a narrower pattern", maxKeysBytes>>20)
 		}
-		if l.memoryBytes() > c.server.memory.command {
+		if l.memoryBytes() > c.server.memory.Command {
 			return "ERR " + c.server.exceedsBudget("reply")
 		}
 		if !c.reserveIncoming(l.memoryBytes() - c.server.ownBytes()) {
@@ -341,7 +341,7 @@ func (l *keyList) collect(r *request, op kv.Op, layout ring.Layout) (problem str
 
 // reserveMore reserves the memory of a page of SCAN that is growing, and reports whether it may grow further.
 func (l *keyList) reserveMore(c *conn) bool {
-	return l.memoryBytes() <= min(c.server.memory.command, maxKeysBytes)/2 && c.reserveIncoming(l.memoryBytes()-c.server.ownBytes())
+	return l.memoryBytes() <= min(c.server.memory.Command, maxKeysBytes)/2 && c.reserveIncoming(l.memoryBytes()-c.server.ownBytes())
 }
 
 // memoryBytes returns the memory of the pages and of the reply.

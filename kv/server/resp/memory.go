@@ -3,7 +3,6 @@ package resp
 import (
 	"cmp"
 	"fmt"
-	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -39,28 +38,6 @@ func (h *amounts) add(other *amounts) {
 	}
 }
 
-// A division is the sizes of the parts of a share, in bytes.
-type division struct {
-	commands   int // incomingPool and inFlightPool each, and again the encoded copies of the commands in flight
-	replies    int
-	allowances int // what all connections together use without asking: see [Server.adaptAllowance]
-	scripts    int
-	slowLog    int
-	common     int
-	kept       int // the most that connections may keep, which is more than common
-	command    int // the largest command or reply
-}
-
-// divide divides the clients' share of a budget. The parts are MiB at the smallest supported budget.
-func divide(total int64) division {
-	shares := nodebudget.Divide(total)
-	part := int(min(shares.Clients, math.MaxInt/2) / 104)
-	return division{ // four parts are left for the keys that the hub tracks
-		commands: 4 * part, replies: 8 * part, allowances: 12 * part, scripts: 3 * part / 2, slowLog: part / 2,
-		common: 66 * part, kept: 90 * part, command: int(min(shares.CommandBytes(), math.MaxInt/2)),
-	}
-}
-
 // What a connection keeps, in bytes.
 const (
 	connectionBytes = 5 << 10  // its state and a small stack
@@ -74,7 +51,7 @@ const (
 
 // memory is the state of the share.
 type memory struct {
-	division
+	nodebudget.Clients
 	limitNote string // for a command beyond a fixed limit, if the budget allows even less
 	pools     [pools]budget
 	allowance atomic.Int64 // see [Server.adaptAllowance]
@@ -93,17 +70,17 @@ type memory struct {
 }
 
 func (m *memory) init(c *Config) {
-	m.division = divide(c.MemoryBudget)
-	m.replies, m.allowances = c.Scale.Bytes(m.replies), c.Scale.Bytes(m.allowances)
-	if m.command < MaxBulkBytes {
-		m.limitNote = fmt.Sprintf(". This node's --memory-budget allows only %d MiB for one command", m.command>>20)
+	m.Clients = nodebudget.DivideClients(c.MemoryBudget)
+	m.Replies, m.Own = c.Scale.Bytes(m.Replies), c.Scale.Bytes(m.Own)
+	if m.Command < MaxBulkBytes {
+		m.limitNote = fmt.Sprintf(". This node's --memory-budget allows only %d MiB for one command", m.Command>>20)
 	}
 	commands := int64(c.MaxTotalInFlightBytes)
-	sizes := amounts{incomingPool: commands, inFlightPool: commands, largeTurn: 1, replyPool: int64(m.replies), commonPool: int64(m.common)}
+	sizes := amounts{incomingPool: commands, inFlightPool: commands, largeTurn: 1, replyPool: int64(m.Replies), commonPool: int64(m.Common)}
 	for p, size := range sizes {
 		m.pools[p].init(size)
 	}
-	turns := int64(max(m.common>>23, 2))
+	turns := int64(max(m.Common>>23, 2))
 	m.reports.init(turns)
 	m.scans.init(turns)
 }
@@ -119,10 +96,10 @@ func (m *memory) used() (bytes int64) {
 }
 
 // leavesRoomFor reports whether commonPool could give some bytes, beside what connections keep.
-func (m *memory) leavesRoomFor(bytes int64) bool { return bytes <= int64(m.common)-m.keptBytes.Load() }
+func (m *memory) leavesRoomFor(bytes int64) bool { return bytes <= int64(m.Common)-m.keptBytes.Load() }
 
 // isExhausted reports whether the overdraft has reached its limit.
-func (m *memory) isExhausted() bool { return m.isOverdrawn(int64(m.common / 4)) }
+func (m *memory) isExhausted() bool { return m.isOverdrawn(int64(m.Common / 4)) }
 
 // isOverdrawn reports whether replies and pushes, which cannot wait, have taken more than commonPool has.
 func (m *memory) isOverdrawn(tolerance int64) bool {
@@ -134,7 +111,7 @@ func (m *memory) isOverdrawn(tolerance int64) bool {
 // once for input, once for commands in flight and once for output. The caller holds the server's lock.
 func (s *Server) adaptAllowance() {
 	m, z := &s.memory, &s.sizes
-	bytes := m.allowances / (3 * max(len(s.conns), 1))
+	bytes := m.Own / (3 * max(len(s.conns), 1))
 	crowded := bytes < z.ownBytes/8
 	if crowded {
 		bytes = z.leastOwnBytes
@@ -208,7 +185,7 @@ func (a *account) releaseAll(h *amounts) {
 // waits, because such memory may never return.
 func (a *account) keep(bytes int) bool {
 	m, n := &a.conn.server.memory, int64(bytes)
-	limit := int64(m.kept)
+	limit := int64(m.Kept)
 	if a.keptBytes.Load()+n > modestBytes {
 		limit /= 2
 	}

@@ -34,13 +34,10 @@ func expect(t *testing.T, c net.Conn, request, want string) {
 	}
 }
 
-func TestDivisionFitsTheShare(t *testing.T) {
+func TestShareHoldsTheLargestReplyAndBlockedClients(t *testing.T) {
 	for _, total := range []int64{nodebudget.MinBytes, 1 << 30, 4 << 30} {
-		d, share := divide(total), nodebudget.Divide(total).Clients
-		if sum := 3*d.commands + d.replies + d.allowances + d.scripts + d.slowLog + d.common; int64(sum) > share*100/104 {
-			t.Errorf("budget %d: the parts add up to %d of %d bytes", total, sum, share)
-		}
-		if d.command+d.command/16 > d.common || d.kept < 10_000*(connectionBytes+blockedBytes+100) {
+		d := nodebudget.DivideClients(total)
+		if d.Command+d.Command/16 > d.Common || d.Kept < 10_000*(connectionBytes+blockedBytes+100) {
 			t.Errorf("budget %d: %+v has no room for the largest reply or for 10,000 blocked clients", total, d)
 		}
 	}
@@ -49,7 +46,7 @@ func TestDivisionFitsTheShare(t *testing.T) {
 func TestWhatCanNeverFitIsRefusedWithoutEffect(t *testing.T) {
 	f := newFake()
 	s, address := start(t, Config{Store: f, MemoryBudget: tinyBudget})
-	limit := s.memory.command
+	limit := s.memory.Command
 	third := strings.Repeat("v", limit/3)
 	for name, request := range map[string]string{
 		"a long value":     servertest.Encode("SET", "k", strings.Repeat("v", limit+2*ownBytes)),
@@ -57,8 +54,8 @@ func TestWhatCanNeverFitIsRefusedWithoutEffect(t *testing.T) {
 		"many arguments":   servertest.Encode(append([]string{"RPUSH", "k"}, make([]string, limit/64)...)...),
 		"long commands":    "MULTI\r\n" + strings.Repeat(servertest.Encode("SET", "k", third), 4) + "EXEC\r\n",
 		"a long MULTI":     "MULTI\r\n" + strings.Repeat("INCR k\r\n", limit/requestBytes) + "EXEC\r\n",
-		"many watched":     servertest.Encode(append([]string{"WATCH"}, make([]string, s.memory.kept/watchedKeyBytes)...)...),
-		"many blocked-for": servertest.Encode(append(append([]string{"BLPOP"}, make([]string, s.memory.kept/nameBytes)...), "0")...),
+		"many watched":     servertest.Encode(append([]string{"WATCH"}, make([]string, s.memory.Kept/watchedKeyBytes)...)...),
+		"many blocked-for": servertest.Encode(append(append([]string{"BLPOP"}, make([]string, s.memory.Kept/nameBytes)...), "0")...),
 	} {
 		got := servertest.Exchange(t, address, request+"PING\r\n")
 		if !strings.Contains(got, " --memory-budget") || !strings.HasSuffix(got, "\r\n+PONG\r\n") || f.opsSoFar() > 0 {
@@ -75,7 +72,7 @@ func TestAnnouncedCommandThatCanNeverFitTakesNoMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := New(Config{Store: newFake(), MemoryBudget: tinyBudget})
 		defer s.Close()
-		_, _ = fmt.Fprintf(pipeTo(s), "*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$%d\r\n%s", 2*s.memory.command, make([]byte, s.memory.command))
+		_, _ = fmt.Fprintf(pipeTo(s), "*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$%d\r\n%s", 2*s.memory.Command, make([]byte, s.memory.Command))
 		synctest.Wait()
 		if held := s.Stats().HeldBytes; held != 0 {
 			t.Errorf("%d bytes are held", held)
@@ -112,10 +109,10 @@ func TestCrowdedConnectionsKeepOneGoroutineEach(t *testing.T) {
 func TestConnectionsBeyondTheBudgetAreRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := New(Config{Store: newFake(), MemoryBudget: tinyBudget / 8})
-		for range s.memory.kept/connectionBytes + 1 {
+		for range s.memory.Kept/connectionBytes + 1 {
 			pipeTo(s)
 		}
-		if stats := s.Stats(); stats.Rejected != 1 || stats.MemoryBytes > int64(s.memory.kept) {
+		if stats := s.Stats(); stats.Rejected != 1 || stats.MemoryBytes > int64(s.memory.Kept) {
 			t.Errorf("%+v", stats)
 		}
 		_ = s.Close()
@@ -128,7 +125,7 @@ func TestStalledReaderIsClosedOnlyWhenItsMemoryIsNeeded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := New(Config{Store: newFake(), MemoryBudget: tinyBudget, LongValueBytes: 1 << 20})
 		defer s.Close()
-		value := strings.Repeat("v", s.memory.command*9/10)
+		value := strings.Repeat("v", s.memory.Command*9/10)
 		stalled, other := pipeTo(s), pipeTo(s)
 		expect(t, stalled, servertest.Encode("SET", "k", value)+"GET k\r\n", "+OK\r\n$")
 		time.Sleep(10 * time.Second)

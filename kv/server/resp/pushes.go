@@ -244,7 +244,7 @@ func (c *conn) isTooFarBehind(size int) bool {
 // Clients that do not read go first. Those that merely have much to read go only if that does not help.
 func (c *conn) isToBlameForOverdraft(behind int) bool {
 	s := c.server
-	if behind <= s.ownBytes() || s.memory.pushBytes.Load() < int64(s.memory.common/8) {
+	if behind <= s.ownBytes() || s.memory.pushBytes.Load() < int64(s.memory.Common/8) {
 		return false
 	}
 	blockedAt := c.replies.blockedAt.Load()

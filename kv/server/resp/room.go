@@ -36,7 +36,7 @@ func (c *conn) expectReply(r *request) {
 		r.bytes += call.ReplyBytes
 		return
 	}
-	call.ReplyBytes, call.Unreserved = min(expected+expected/8, s.memory.replies/4), true
+	call.ReplyBytes, call.Unreserved = min(expected+expected/8, s.memory.Replies/4), true
 	c.pipeline.expectsLong = true
 }
 
@@ -129,7 +129,7 @@ func (w *replyWriter) reserveReply(r *request, bytes int64) *router.Error {
 // claimReply takes the memory of a request's reply, or sets w.claim, or returns why the reply can never fit.
 func (w *replyWriter) claimReply(r *request, bytes int64) *router.Error {
 	s, a := w.server, w.account
-	if bytes > int64(s.memory.command)+ownBytes {
+	if bytes > int64(s.memory.Command)+ownBytes {
 		return &router.Error{Code: router.Invalid, Err: errors.New(s.exceedsBudget("reply"))}
 	}
 	bytes += bytes / 16 // the value may grow before it is read again

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	nodebudget "github.com/understudy-kv/understudy/kv/internal/budget"
 	"github.com/understudy-kv/understudy/kv/pubsub"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/wire"
@@ -155,11 +156,11 @@ func (c Config) withDefaults() Config {
 	orDefault(&c.levelTimeout, 5*time.Second)
 	orDefault(&c.MaxConnections, 10_000)
 	orDefault(&c.MaxInFlight, 2048)
-	share := divide(c.MemoryBudget)
-	orDefault(&c.MaxInFlightBytes, min(32<<20, share.commands/2))
-	orDefault(&c.MaxTotalInFlightBytes, c.Scale.Bytes(min(256<<20, share.commands)))
-	orDefault(&c.MaxTotalUnreadBytes, min(1<<30, share.common))
-	orDefault(&c.MaxResultBytes, 2*min(512<<20, share.common))
+	share := nodebudget.DivideClients(c.MemoryBudget)
+	orDefault(&c.MaxInFlightBytes, min(32<<20, share.Commands/2))
+	orDefault(&c.MaxTotalInFlightBytes, c.Scale.Bytes(min(256<<20, share.Commands)))
+	orDefault(&c.MaxTotalUnreadBytes, min(1<<30, share.Common))
+	orDefault(&c.MaxResultBytes, 2*min(512<<20, share.Common))
 	orDefault(&c.MaxUnreadBytes, min(512<<20, c.MaxTotalUnreadBytes))
 	orDefault(&c.MemoryTimeout, 2*time.Second)
 	orDefault(&c.TurnTimeout, 10*time.Second)
@@ -255,7 +256,7 @@ func New(c Config) *Server {
 	s.adaptAllowance()
 	s.spareBytes = s.spareReplyBytes
 	s.userChanges.init(1)
-	s.scripts.maxBytes, s.slowLog.maxBytes = min(frontScriptBytes, s.memory.scripts), s.memory.slowLog
+	s.scripts.maxBytes, s.slowLog.maxBytes = min(frontScriptBytes, s.memory.Scripts), s.memory.SlowLog
 	s.stats.init()
 	s.sentinel.init(&s.config, s.publishEvent)
 	s.mastership.init()

@@ -187,7 +187,7 @@ func (c *conn) addToTransaction(r *request) (problem string) {
 	switch {
 	case t.ops > maxTransactionOps || t.args > MaxArguments || t.size > MaxRequestBytes:
 		return transactionTooLarge
-	case t.bytes > c.server.memory.command:
+	case t.bytes > c.server.memory.Command:
 		return "ERR " + c.server.exceedsBudget("transaction")
 	case !c.reserveIncoming(c.transactionBytes()):
 		return noMemory

@@ -1,0 +1,34 @@
+package budget
+
+// Clients are the parts of [Shares.Clients], in bytes. The comments give their MiB at the smallest budget.
+// docs/internals/request-path.md explains how the front end keeps to them.
+type Clients struct {
+	Commands int // 4 each for commands that are being received, commands in flight, and the router's copies of these
+	Replies  int // 8: long replies
+	Own      int // 12: what all connections together use without asking
+	Common   int // 66: large commands and replies, unread replies and pushes, and what connections keep
+	Tracking int // 4: the keys that clients track
+	Scripts  int // 1.5: the texts of scripts
+	SlowLog  int // 0.5
+
+	Kept    int // 90: the most that connections may keep, which they take from Common
+	Command int // 42: the largest command or reply, which is taken from Common
+}
+
+// DivideClients returns the parts of the clients' share of a budget.
+func DivideClients(total int64) Clients {
+	const mostTrackingBytes = 128 * mib
+	shares := Divide(total)
+	unit := toInt(shares.Clients) / 104
+	return Clients{
+		Commands: 4 * unit,
+		Replies:  8 * unit,
+		Own:      12 * unit,
+		Common:   66 * unit,
+		Tracking: toInt(min(shares.Clients/26, mostTrackingBytes)),
+		Scripts:  3 * unit / 2,
+		SlowLog:  unit / 2,
+		Kept:     90 * unit,
+		Command:  toInt(shares.CommandBytes()),
+	}
+}

@@ -1,0 +1,32 @@
+package budget
+
+// Work are the parts of [Shares.Work], in bytes. The comments give their MiB at the smallest budget.
+type Work struct {
+	Full   int // 42: the full allowance of a request. A replica holds such a command or reply twice.
+	Heavy  int // 14 to 42: the allowance of a write that followers apply without a grant
+	First  int // 1.3: the first allowance, which needs no grant
+	Queue  int // 21: each queue of waiting commands or long replies
+	Backup int // 42: the partition that a backup on the node is replaying
+}
+
+// DivideWork returns the parts of the share for work, for a node that may have to apply so many heavy writes at once.
+func DivideWork(total int64, heavyWriters int) Work {
+	shares := Divide(total)
+	return Work{
+		Full:   toInt(shares.CommandBytes()),
+		Heavy:  toInt(shares.CommandBytes() / int64(heavyWriters)),
+		First:  toInt(shares.FirstBytes()),
+		Queue:  toInt(shares.QueueBytes()),
+		Backup: toInt(shares.Work / 2),
+	}
+}
+
+// CommandBytes returns the size of the largest command, and of the largest reply, that the shares can hold.
+// A replica holds such a command or reply twice.
+func (s Shares) CommandBytes() int64 { return s.Work / 2 }
+
+// FirstBytes returns how much memory a command may use without waiting for its turn. All partitions can use that at once.
+func (s Shares) FirstBytes() int64 { return s.CommandBytes() / 32 }
+
+// QueueBytes returns the limit of each queue of waiting commands or long replies.
+func (s Shares) QueueBytes() int64 { return s.Work / 4 }
