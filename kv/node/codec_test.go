@@ -62,6 +62,10 @@ var pinned = []struct {
 		"05" + "d2050f" + "0a046c6f636b" + "1001" + "1802" + "20ac02" + "2804",
 	},
 	{
+		wire.NodeStatus{Coordinator: wire.CoordinatorStatus{Waits: waits.Tallies{waits.Round: {Waits: 2}}}},
+		"09" + "82030b" + "5a09" + "0a05726f756e64" + "1802",
+	},
+	{
 		wire.NodeStatus{Coordinator: wire.CoordinatorStatus{Rounds: 1, Calls: 2, Attempts: 3, Blocked: 4, Waiting: 5, RoundAge: 300}},
 		"09" + "82030d" + "0801" + "1002" + "1803" + "2004" + "2805" + "30ac02",
 	},

@@ -418,8 +418,8 @@ func (a *Actor) shut(ctx actors.Context, m Shut) {
 	}
 }
 
-// holdings adds up what the actor holds. Both the actor and its queues count calls. The larger count is reported, so
-// that a leak in either one shows.
+// holdings adds up what the actor holds. The actor, its queues and its meter of waits all count calls. The largest count is
+// reported, so that a leak in any of them shows.
 func (a *Actor) holdings() Holdings {
 	queued, sent := a.unroutedLoad, load{}
 	h := Holdings{
@@ -438,7 +438,7 @@ func (a *Actor) holdings() Holdings {
 			h.Serials += int(p.session.last - p.session.acked)
 		}
 	}
-	h.Calls, h.Bytes = max(a.pending, queued.calls), queued.bytes+a.lentBytes
+	h.Calls, h.Bytes = max(a.pending, queued.calls, a.waits.open), queued.bytes+a.lentBytes
 	h.Sent, h.SentBytes = sent.calls, sent.bytes
 	return h
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/understudy-kv/understudy/raft/field"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/raft/scale"
+	"github.com/understudy-kv/understudy/raft/waits"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -198,6 +199,9 @@ func (p *partition) beginUpload(ctx actors.Context, c *Call) {
 	c.moveTo(uploading)
 	p.uploads = append(p.uploads, c.upload)
 	p.startUploads()
+	if c.upload.sent == 0 {
+		c.waitFor(waits.WriteWindow)
+	}
 }
 
 // startUploads sends the first pieces of the oldest uploads. Long uploads take turns, because a leader may hold back the pieces of
@@ -209,6 +213,7 @@ func (p *partition) startUploads() {
 		ahead += max(u.bytes, u.call.prepared.memoryBytes)
 		if u.sent == 0 {
 			u.session.Born = uint64(p.actor.lastStamp)
+			u.call.waitFor(noWait)
 			p.continueUpload(u.call)
 		}
 	}

@@ -67,6 +67,9 @@ func (c *Call) reasonIn(s stage) waits.Reason {
 		if c.obstacle == premature {
 			return waits.FeatureLevel
 		}
+		if c.partition == c.actor.coordinator { // it returns the calls that need a partition which it cannot reach
+			return waits.Leader
+		}
 		return waits.LockRetry
 	case atReplica, resendingToReplica:
 		if t := c.attempt; t != nil && t.round > 0 {

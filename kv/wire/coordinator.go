@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/raft/field"
+	"github.com/understudy-kv/understudy/raft/waits"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -20,6 +21,8 @@ type CoordinatorStatus struct {
 	Waiting uint64
 	// RoundAge is how long the current round has been running, or zero.
 	RoundAge time.Duration
+	// Waits counts and times the waits for [waits.Round]. The usual wait for the end of a short round does not count.
+	Waits waits.Tallies
 
 	// Layout is the newest committed layout that the coordinator knows, or zero if no key has ever moved.
 	Layout ring.Layout
@@ -43,7 +46,8 @@ func (s CoordinatorStatus) AppendTo(b []byte) []byte {
 	b = field.AppendBytes(b, 7, s.Layout.AppendTo(nil))
 	b = field.AppendNumber(b, 8, s.KeysPerSecond)
 	b = field.AppendBytes(b, 9, []byte(s.Paused))
-	return field.AppendNumber(b, 10, s.BusyPercent)
+	b = field.AppendNumber(b, 10, s.BusyPercent)
+	return s.Waits.AppendFields(b, 11)
 }
 
 func readCoordinator(outer *field.Reader) (s CoordinatorStatus) {
@@ -70,6 +74,8 @@ func readCoordinator(outer *field.Reader) (s CoordinatorStatus) {
 			s.Paused = d.Text(ring.MaxTextBytes)
 		case 10:
 			s.BusyPercent = d.Uint()
+		case 11:
+			d.Check(s.Waits.DecodeField(d.Bytes()) == nil)
 		}
 	}
 	outer.Check(!d.Failed())

@@ -115,6 +115,7 @@ func (a *Actor) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		ctx.Send(from, a.status())
 	case tick:
 		a.ticking = false
+		a.calls.noteDelayed(ctx.Now()-tickInterval, ctx.Now())
 		a.sendNotices()
 		a.slowReplies.Notify(ctx, a.leader(), a.downloads)
 		a.repeatReleases()

@@ -10,6 +10,7 @@ import (
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/raft/peer"
+	"github.com/understudy-kv/understudy/raft/waits"
 )
 
 // A call is a client's command that has not been answered.
@@ -23,6 +24,7 @@ type call struct {
 	arrived time.Duration // when the call arrived, or when its client was last told to keep waiting
 	preset  []byte        // its reply, if that does not depend on any data
 	costly  bool          // it may need several attempts, or a round of its own: see [turns]
+	delayed bool          // its wait for a round is being counted: see [callQueue.noteDelayed]
 
 	// These fields are set when the call joins a round.
 	round     kv.StepID
@@ -46,6 +48,7 @@ type callQueue struct {
 	byKey   map[callKey]*call
 	bytes   int
 	count   uint64 // the number of calls that have ever arrived
+	waits   waits.Meter
 }
 
 const (
@@ -151,6 +154,31 @@ func (q *callQueue) forget(c *call) {
 	q.bytes -= c.bytes
 }
 
+// noteDelayed begins to count the waits of the calls that had arrived by a time. Under load, every call waits for the end of the
+// running round. So a wait counts only once a round has begun without the call, or a tick finds that it has lasted.
+func (q *callQueue) noteDelayed(by, now time.Duration) {
+	for _, c := range q.waiting {
+		if !c.delayed && c.arrived <= by {
+			c.delayed = true
+			q.waits.Begin(waits.Round, now)
+		}
+	}
+}
+
+// removeWaiting takes the calls for which leaves reports true out of the queue.
+func (q *callQueue) removeWaiting(now time.Duration, leaves func(*call) bool) {
+	q.waiting = slices.DeleteFunc(q.waiting, func(c *call) bool {
+		if !leaves(c) {
+			return false
+		}
+		if c.delayed {
+			c.delayed = false
+			q.waits.End(waits.Round, now)
+		}
+		return true
+	})
+}
+
 // answer ends a call that is not waiting for a round.
 func (a *Actor) answer(c *call, r message.Response) {
 	a.calls.forget(c)
@@ -169,7 +197,7 @@ func (a *Actor) respond(c message.ReturnAddress, r message.Response) {
 
 // refuseQueue answers the waiting calls that had arrived by a time.
 func (a *Actor) refuseQueue(r message.Response, by time.Duration) {
-	a.calls.waiting = slices.DeleteFunc(a.calls.waiting, func(c *call) bool {
+	a.calls.removeWaiting(a.ctx.Now(), func(c *call) bool {
 		if c.arrived <= by {
 			a.answer(c, r)
 		}

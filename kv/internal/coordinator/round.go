@@ -108,7 +108,8 @@ func (r *round) takeCalls() {
 		c.round, c.seed, c.parts = r.id, r.seed+uint64(n+1)*0x9e3779b97f4a7c15, max(len(c.command.Parts), 1)
 	}
 	r.long = bytes > r.scale.Bytes(longBytes)
-	q.waiting = slices.DeleteFunc(q.waiting, func(c *call) bool { return c.round == r.id })
+	q.removeWaiting(r.began, func(c *call) bool { return c.round == r.id })
+	q.noteDelayed(r.began, r.began)
 }
 
 // readTime asks the leader of partition 0 for the wall-clock time, which is more reliable than this node's own clock.

@@ -12,6 +12,7 @@ type StatusRequest struct{}
 func (a *Actor) status() wire.CoordinatorStatus {
 	s := a.counts
 	s.Waiting = uint64(len(a.calls.waiting))
+	s.Waits = a.calls.waits.Read(a.ctx.Now())
 	if a.layout.Number > 0 {
 		s.Layout = a.layout
 	}
