@@ -26,8 +26,8 @@
 //	awaitingCounts      subscriber counts: counts.go      Actor.endQuestion           headOfStream, or see below
 //	headOfStream        the start of an ordered run       Actor.startRuns             routing
 //	queuedRead          a leader with room                partition.sendFrom          atLeader, batched, uploading
-//	queuedWrite         a leader with room, and a serial  partition.sendFrom          atLeader, batched, uploading, throttled
-//	throttled           room in the window: see flow.go   partition.sendFrom          atLeader, batched, uploading
+//	queuedWrite         a leader with room, and a serial  partition.sendFrom          atLeader, batched, uploading, awaitingWindow
+//	awaitingWindow      room in the window: see flow.go   partition.sendFrom          atLeader, batched, uploading
 //	uploading           the replies to its pieces         partition.continueUpload    resending
 //	atLeader            a response                        partition.handleResponse    finished, resending, awaitingLock, expiring
 //	resending           a leader with room                partition.sendFrom          atLeader
@@ -56,10 +56,11 @@
 //   - A linearizable read that a follower does not answer moves from atReplica to resending: see follower.go.
 //   - A late reply to an earlier copy counts in any stage, as long as the call has that request.
 //   - A series moves from batched to divided if the coordinator has run only its first operations: see series.go.
-//   - Actor.abandonRuns moves an unsent run from queuedWrite or throttled back to headOfStream if the coordinator is unreachable.
+//   - Actor.abandonRuns moves an unsent run from queuedWrite or awaitingWindow back to headOfStream if the coordinator is
+//     unreachable.
 //
 // The router makes calls of its own, which pass through the same stages. The type callKind lists them. A piece of an upload
-// has its serial from the start, so it goes from routing straight to throttled.
+// has its serial from the start, so it goes from routing straight to awaitingWindow.
 //
 // # Why a write runs at most once
 //

@@ -9,7 +9,7 @@ import (
 )
 
 // Whatever a leader has accepted must cross the links to its followers before any later write can commit. A router therefore
-// holds long writes back in the stage throttled, where short writes overtake them. It keeps as much in flight as the
+// holds long writes back in the stage awaitingWindow, where short writes overtake them. It keeps as much in flight as the
 // partition completes in about a second. The waiting writes keep their deadlines ahead of them while data moves.
 
 // A flow is the state of the long writes to one partition.
@@ -20,7 +20,7 @@ type flow struct {
 	far        bool          // fastest has reached farLatency; after a reset, this holds until the next write is answered
 	nearAt     time.Duration // when a write last took less than farLatency
 	usedAt     time.Duration // when the window was reset, or a long write was last answered
-	extendedAt time.Duration // when the deadlines of the throttled calls were last restarted
+	extendedAt time.Duration // when the deadlines in awaitingWindow were last restarted
 	slowUntil  time.Duration // until then, a long call is known to be on its way
 	// stalled says that a long write is overdue, and that the leader has not reported progress with any write since. It
 	// then proves nothing that further requests reach the leader.
@@ -61,8 +61,8 @@ func (p *partition) window() int {
 	return f.window
 }
 
-// mustThrottle reports whether the first call of a stage has to wait for the window.
-func (p *partition) mustThrottle(c *Call, s stage) bool {
+// mustAwaitWindow reports whether the first call of a stage has to wait for the window.
+func (p *partition) mustAwaitWindow(c *Call, s stage) bool {
 	if !c.isLong() && !c.isPiece() {
 		return false
 	}
@@ -70,16 +70,16 @@ func (p *partition) mustThrottle(c *Call, s stage) bool {
 	if a := p.actor; a.config.TotalFlightBytes > 0 && a.sentBytes >= a.config.TotalFlightBytes {
 		isFull = isFull || p.inFlightLoad.bytes > a.config.Scale.Bytes(quickBytes)
 	}
-	return c.isLongWrite() && (isFull || (s != throttled && p.queues[throttled].count > 0))
+	return c.isLongWrite() && (isFull || (s != awaitingWindow && p.queues[awaitingWindow].count > 0))
 }
 
-// windowsAhead estimates how many full windows a new write of that size would wait for. It takes the throttled writes to
-// be equally long. queuedBytes are about to be sent or throttled.
+// windowsAhead estimates how many full windows a new write of that size would wait for. It takes the waiting writes to
+// be equally long. queuedBytes are about to be sent or held back.
 func (p *partition) windowsAhead(bytes, queuedBytes int) int {
 	if bytes <= p.actor.config.Scale.Bytes(quickBytes) {
 		return 0
 	}
-	return (p.inFlightLoad.bytes + p.queues[throttled].count*bytes + queuedBytes) / p.window()
+	return (p.inFlightLoad.bytes + p.queues[awaitingWindow].count*bytes + queuedBytes) / p.window()
 }
 
 // mustDelayCopy reports whether a long write that the leader had no room for has to wait for the window, too.
@@ -135,7 +135,7 @@ func (p *partition) adaptWindow(c *Call) {
 	a, f := p.actor, &p.flow
 	window, latency := p.window(), a.now-c.leftAt
 	f.noteLatency(a.now, latency)
-	holdsBack := p.queues[throttled].count > 0
+	holdsBack := p.queues[awaitingWindow].count > 0
 	if !holdsBack && !c.isLong() {
 		return
 	}
@@ -168,19 +168,19 @@ func (p *partition) noteMoving(c *Call) {
 	}
 	if c.write {
 		p.flow.stalled = false
-		p.extendThrottled()
+		p.extendWindowWaits()
 	}
 }
 
-// extendThrottled restarts the timeouts of the throttled calls and the waiting uploads, because a call ahead of them has
-// made progress.
-func (p *partition) extendThrottled() {
+// extendWindowWaits restarts the timeouts of the calls that wait for the window and of the waiting uploads, because a call
+// ahead of them has made progress.
+func (p *partition) extendWindowWaits() {
 	a, f := p.actor, &p.flow
 	if a.now-f.extendedAt < a.config.Silence/2 {
 		return
 	}
 	f.extendedAt = a.now
-	for k := p.queues[throttled].first; k != nil; k = k.next {
+	for k := p.queues[awaitingWindow].first; k != nil; k = k.next {
 		k.value.advanced()
 	}
 	for _, u := range p.uploads {

@@ -237,7 +237,7 @@ func (p *partition) continueUpload(c *Call) {
 		op.Grows, op.Refusal, op.Offset = c.prepared.grows, c.prepared.refusal, int64(c.prepared.memoryBytes)
 		piece := p.ownWrite(pieceOfUpload, kv.Command{Session: u.header(u.sent, 0), Ops: []kv.Op{op}})
 		piece.owner, piece.Done = c, u.pieceDone
-		piece.moveTo(throttled)
+		piece.moveTo(awaitingWindow)
 		u.open = append(u.open, piece)
 	}
 	if len(u.open) == 0 {
@@ -284,7 +284,7 @@ func (u *upload) pieceDone(piece *Call) {
 	default:
 		c.obstacle = noAnswer
 		c.advanced()
-		p.extendThrottled()
+		p.extendWindowWaits()
 		p.continueUpload(c)
 	}
 }

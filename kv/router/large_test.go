@@ -72,7 +72,7 @@ func TestAbandonedUploadLeavesNoTimer(t *testing.T) {
 	m.Level = kv.LargeLevel
 	s.deliver(1, m)
 	c := s.submit(longPut(8 << 20))[0]
-	if c.partition.queues[throttled].count == 0 || len(s.requests()) == 0 {
+	if c.partition.queues[awaitingWindow].count == 0 || len(s.requests()) == 0 {
 		t.Fatal("the upload needs one piece in flight, and one that waits for the window")
 	}
 	s.pass(c.actor.config.Silence * 3 / 4)

@@ -145,7 +145,7 @@ func (c *Call) publishes() bool {
 
 // abandonRuns takes back the runs that have not been sent to an unreachable coordinator.
 func (a *Actor) abandonRuns() {
-	for _, s := range [...]stage{throttled, queuedWrite} {
+	for _, s := range [...]stage{awaitingWindow, queuedWrite} {
 		for k := a.coordinator.queues[s].first; k != nil; {
 			c := k.value
 			k = k.next

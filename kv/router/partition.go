@@ -197,11 +197,11 @@ func (p *partition) noteAnswered(c *Call) {
 	} else {
 		p.readAt = p.actor.now
 	}
-	if p.queues[throttled].count+p.queues[resending].count > 0 {
+	if p.queues[awaitingWindow].count+p.queues[resending].count > 0 {
 		p.markDirty()
 	}
 	if c.isLongWrite() {
-		p.extendThrottled()
+		p.extendWindowWaits()
 	}
 	// If the call was sent twice, the answer may belong to the first copy.
 	if c.sentTo == p.leader && c.sends == 1 && p.actor.now-c.sentAt < p.actor.config.Silence {
@@ -361,7 +361,8 @@ func (p *partition) atLimit() bool {
 		return queue.first != nil && !p.inFlightLoad.hasRoom(queue.first.value, config.Limit, config.FlightBytes)
 	}
 	sessionFull := p.queues[queuedWrite].count > 0 && p.session != nil && p.session.full(p.actor.config.Scale)
-	return sessionFull || p.queues[throttled].count > 0 || lacksRoom(&p.queues[queuedRead]) || lacksRoom(&p.queues[queuedWrite])
+	windowFull := p.queues[awaitingWindow].count > 0
+	return sessionFull || windowFull || lacksRoom(&p.queues[queuedRead]) || lacksRoom(&p.queues[queuedWrite])
 }
 
 // noteOverload records a lack of room. If the overload lasts, the next refusal follows within the longest

@@ -56,7 +56,7 @@ func (p *partition) sendQueued(ctx actors.Context) {
 		if !p.needsFence() {
 			p.sendFrom(ctx, queuedRead)
 		}
-		p.sendFrom(ctx, throttled)
+		p.sendFrom(ctx, awaitingWindow)
 		if !p.gathersWrites() {
 			p.sendFrom(ctx, queuedWrite)
 		}
@@ -74,12 +74,12 @@ func (p *partition) sendFrom(ctx actors.Context, s stage) {
 			p.batchFirst(queue)
 		}
 		c := queue.first.value
-		isNewWrite := s == queuedWrite || s == throttled
-		if isNewWrite && p.mustThrottle(c, s) {
-			if s == throttled {
+		isNewWrite := s == queuedWrite || s == awaitingWindow
+		if isNewWrite && p.mustAwaitWindow(c, s) {
+			if s == awaitingWindow {
 				return
 			}
-			c.moveTo(throttled)
+			c.moveTo(awaitingWindow)
 			continue
 		}
 		if s == resending && p.mustDelayCopy(c) {
@@ -121,7 +121,7 @@ func (c *Call) mayBeAwaited() bool {
 
 // queued counts the calls that could be sent.
 func (p *partition) queued() int {
-	return p.queues[resending].count + p.queues[queuedRead].count + p.queues[queuedWrite].count + p.queues[throttled].count
+	return p.queues[resending].count + p.queues[queuedRead].count + p.queues[queuedWrite].count + p.queues[awaitingWindow].count
 }
 
 // send sends a call to the leader, for the first time or again.

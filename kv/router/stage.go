@@ -25,7 +25,7 @@ const (
 	// Each of these stages has a queue in every partition.
 	queuedRead
 	queuedWrite
-	throttled
+	awaitingWindow
 	uploading
 	atLeader
 	resending

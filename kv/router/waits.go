@@ -50,7 +50,7 @@ func (c *Call) waitFor(reason waits.Reason) {
 // reasonIn returns why a call will wait in a stage that it is about to enter.
 func (c *Call) reasonIn(s stage) waits.Reason {
 	switch s {
-	case queuedRead, queuedWrite, throttled, atLeader, resending: // see [partition.noteWaits]
+	case queuedRead, queuedWrite, awaitingWindow, atLeader, resending: // see [partition.noteWaits]
 		if first := c.partition.queues[s].first; first != nil {
 			return first.value.waitReason
 		}
@@ -82,7 +82,7 @@ func (c *Call) reasonIn(s stage) waits.Reason {
 // noteWaits is called when the partition has sent all that it can. It updates the reason in the stages where that depends on the
 // leader. All calls of such a stage share one reason, so they are visited only when it changes.
 func (p *partition) noteWaits() {
-	for _, s := range [...]stage{queuedRead, queuedWrite, throttled, atLeader, resending} {
+	for _, s := range [...]stage{queuedRead, queuedWrite, awaitingWindow, atLeader, resending} {
 		k := p.queues[s].first
 		if k == nil {
 			continue
@@ -103,7 +103,7 @@ func (p *partition) reasonIn(s stage) waits.Reason {
 		return noWait
 	case s == resending || a.now < p.pausedUntil:
 		return waits.BusyLeader
-	case s == throttled:
+	case s == awaitingWindow:
 		return waits.WriteWindow
 	case s == queuedWrite && p.timeAsked.list != nil: // only a group with a leader reports the wall-clock time
 		return waits.Leader
