@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/understudy-kv/understudy/kv/internal/category"
 	"github.com/understudy-kv/understudy/kv/internal/table"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/reply"
@@ -22,22 +23,22 @@ type scriptCommand struct {
 var scriptCommands []*scriptCommand
 
 func init() {
-	define := func(name string, arity int, flags redis.Flags, group string, run func(*scriptRun, [][]byte, *reply.Writer)) {
-		row := redis.Command{Name: name, Arity: arity, Flags: flags, Group: group}
+	const wholeKeyspace = category.Keyspace | category.Dangerous
+	define := func(name string, level uint64, arity int, flags redis.Flags, in category.Mask, run func(*scriptRun, [][]byte, *reply.Writer)) {
+		row := redis.Command{Name: name, Level: level, Arity: arity, Flags: flags, Categories: in}
 		scriptCommands = append(scriptCommands, &scriptCommand{row, run})
 	}
-	define("time", 1, redis.Fast, "server", (*scriptRun).time)
-	define("ping", -1, redis.Fast, "connection", (*scriptRun).ping)
-	define("echo", 2, redis.Fast, "connection", (*scriptRun).ping)
-	define("select", 2, redis.Fast, "connection", (*scriptRun).selectDB)
-	define("keys", 2, redis.ReadOnly, "generic", (*scriptRun).keys)
-	define("scan", -2, redis.ReadOnly, "generic", (*scriptRun).scan)
-	define("dbsize", 1, redis.ReadOnly|redis.Fast, "server", (*scriptRun).dbsize)
-	define("flushdb", -1, redis.Write, "server", (*scriptRun).flush)
-	define("flushall", -1, redis.Write, "server", (*scriptRun).flush)
-	define("info", -1, 0, "server", (*scriptRun).info)
-	define("pubsub", -2, 0, "server", (*scriptRun).pubsub)
-	scriptCommands[len(scriptCommands)-1].Level = StandaloneLevel
+	define("time", ApplicationLevel, 1, redis.Fast, 0, (*scriptRun).time)
+	define("ping", ApplicationLevel, -1, redis.Fast, category.Connection, (*scriptRun).ping)
+	define("echo", ApplicationLevel, 2, redis.Fast, category.Connection, (*scriptRun).ping)
+	define("select", ApplicationLevel, 2, redis.Fast, category.Connection, (*scriptRun).selectDB)
+	define("keys", ApplicationLevel, 2, redis.ReadOnly, wholeKeyspace, (*scriptRun).keys)
+	define("scan", ApplicationLevel, -2, redis.ReadOnly, category.Keyspace, (*scriptRun).scan)
+	define("dbsize", ApplicationLevel, 1, redis.ReadOnly|redis.Fast, category.Keyspace, (*scriptRun).dbsize)
+	define("flushdb", ApplicationLevel, -1, redis.Write, wholeKeyspace, (*scriptRun).flush)
+	define("flushall", ApplicationLevel, -1, redis.Write, wholeKeyspace, (*scriptRun).flush)
+	define("info", ApplicationLevel, -1, 0, category.Dangerous, (*scriptRun).info)
+	define("pubsub", StandaloneLevel, -2, 0, 0, (*scriptRun).pubsub)
 }
 
 // notInScripts names the other commands of the Redis port. RANDOMKEY depends on the layout of a replica's memory.

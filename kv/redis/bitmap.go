@@ -8,26 +8,33 @@ import (
 	"math/bits"
 	"slices"
 
+	"github.com/understudy-kv/understudy/kv/internal/level"
 	"github.com/understudy-kv/understudy/raft/field"
 )
 
 var bitmapCommands = []*Command{
-	{Name: "getbit", Arity: 3, Flags: ReadOnly | Fast | Short, Keys: oneKey, Group: "bitmap", run: getbit,
+	{Name: "getbit", Level: level.Types, Group: "bitmap", Arity: 3, Flags: ReadOnly | Fast | Short,
+		Keys: oneKey, Access: Reads, run: getbit,
 		Usage: "key offset", Summary: "Returns one bit of a string."},
-	{Name: "setbit", Arity: 4, Flags: Write | DenyOOM, Keys: oneKey, Group: "bitmap", run: setbit,
+	{Name: "setbit", Level: level.Types, Group: "bitmap", Arity: 4, Flags: Write | DenyOOM,
+		Keys: oneKey, Access: Reads | Updates, run: setbit,
 		Usage: "key offset value", Summary: "Sets or clears one bit of a string."},
-	{Name: "bitfield", Arity: -2, Flags: Write | DenyOOM, Keys: oneKey, Group: "bitmap", run: bitfield,
+	{Name: "bitfield", Level: level.Types, Group: "bitmap", Arity: -2, Flags: Write | DenyOOM,
+		Keys: oneKey, Access: Reads | Updates, accessWith: bitfieldAccess, run: bitfield,
 		Usage: "key [GET encoding offset | SET encoding offset value | INCRBY encoding offset increment | " +
 			"OVERFLOW <WRAP | SAT | FAIL> ...]",
 		Summary: "Reads and changes integers of any width within a string."},
-	{Name: "bitfield_ro", Arity: -2, Flags: ReadOnly | Fast, Keys: oneKey, Group: "bitmap", run: bitfield,
+	{Name: "bitfield_ro", Level: level.Types, Group: "bitmap", Arity: -2, Flags: ReadOnly | Fast,
+		Keys: oneKey, Access: Reads, run: bitfield,
 		Usage: "key [GET encoding offset ...]", Summary: "Reads integers of any width within a string."},
-	{Name: "bitcount", Arity: -2, Flags: ReadOnly, Keys: oneKey, Group: "bitmap", run: bitcount,
+	{Name: "bitcount", Level: level.Types, Group: "bitmap", Arity: -2, Flags: ReadOnly,
+		Keys: oneKey, Access: Reads, run: bitcount,
 		Usage: "key [start end [BYTE | BIT]]", Summary: "Counts the set bits in a string."},
-	{Name: "bitpos", Arity: -3, Flags: ReadOnly, Keys: oneKey, Group: "bitmap", run: bitpos,
+	{Name: "bitpos", Level: level.Types, Group: "bitmap", Arity: -3, Flags: ReadOnly,
+		Keys: oneKey, Access: Reads, run: bitpos,
 		Usage: "key bit [start [end [BYTE | BIT]]]", Summary: "Finds the first set or clear bit in a string."},
-	{Name: "bitop", Arity: -4, Flags: Write | DenyOOM, Keys: KeySpec{First: 2, Last: -1, Step: 1}, Group: "bitmap",
-		run:   bitop,
+	{Name: "bitop", Level: level.Types, Group: "bitmap", Arity: -4, Flags: Write | DenyOOM,
+		Keys: KeySpec{First: 2, Last: -1, Step: 1}, Access: ReplacesKey, OtherAccess: Reads, run: bitop,
 		Usage: "<AND | OR | XOR | NOT> destkey key [key ...]", Summary: "Combines strings bit by bit."},
 }
 
@@ -175,6 +182,21 @@ func bitfield(c *call) {
 	for _, op := range ops {
 		op.run(c)
 	}
+}
+
+// bitfieldAccess returns the access of a BITFIELD whose options are well formed and change nothing.
+func bitfieldAccess(args [][]byte) Access {
+	for rest := args[2:]; len(rest) > 0; {
+		switch {
+		case len(rest) >= 3 && EqualFold(rest[0], "get"):
+			rest = rest[3:]
+		case len(rest) >= 2 && EqualFold(rest[0], "overflow"):
+			rest = rest[2:]
+		default:
+			return 0
+		}
+	}
+	return Reads
 }
 
 func (op fieldOp) run(c *call) {

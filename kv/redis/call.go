@@ -136,8 +136,8 @@ func (c *Command) Run(env *Env, args [][]byte, out *reply.Writer) (Outcome, erro
 	reserved := env.Reserved
 	env.call = call{command: c, args: args, env: env, keys: env.Keyspace, out: output{out, env}, replyEnd: start + env.ReplyBytes}
 	end := attempt(&env.call, func(call *call) {
-		if env.Remote != nil && remoteCommands[c.Name] != nil {
-			remoteCommands[c.Name](call)
+		if env.Remote != nil && c.remote != nil {
+			c.remote(call)
 		} else {
 			c.run(call)
 		}

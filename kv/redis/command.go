@@ -1,12 +1,14 @@
 package redis
 
 import (
+	"cmp"
 	"iter"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/understudy-kv/understudy/kv/collection"
+	"github.com/understudy-kv/understudy/kv/internal/category"
 	"github.com/understudy-kv/understudy/kv/internal/level"
 	"github.com/understudy-kv/understudy/kv/reply"
 )
@@ -18,24 +20,36 @@ type Command struct {
 	// Usage shows the arguments after the name, in the notation of the Redis manual.
 	Usage string
 	// Arity is the number of arguments. A negative value -n means at least n.
-	Arity   int
-	Flags   Flags
-	Keys    KeySpec
-	Group   string
-	Summary string
+	Arity int
+	Flags Flags
+	Keys  KeySpec
+	// Access is what the command does with its first key. OtherAccess is what it does with its other keys, or zero if
+	// that is the same. Use [Command.AccessTo], because options may change them.
+	Access, OtherAccess Access
+	// Group is the command's section of the Redis manual. It implies a category for access rules, such as @hash.
+	Group string
+	// Categories, unless zero, replaces the category of Group. The categories that follow from Flags are added to it.
+	Categories category.Mask
+	Summary    string
 	// Level is the lowest feature level at which the command works. Its options or its size may need a higher one.
+	// A new command needs a level that no release supports.
 	Level uint64
 	// DoLevel is the lowest feature level at which replicas evaluate the command from the log, or zero if they
 	// never do. It differs from Level only for a [Typed] command.
 	DoLevel uint64
 
-	// optionLevel, unless zero, is the feature level from which the command accepts optional arguments.
+	// optionLevel, unless zero, is the feature level from which the command accepts optional arguments. Below it, the
+	// command's arity was exact.
 	optionLevel  uint64
 	isSubcommand bool
 
 	run func(*call)
 	// wait parses the arguments of a Blocking command. It has no keyspace.
 	wait func(*call) Wait
+	// remote, unless nil, replaces run if there is a [Remote].
+	remote func(*call)
+	// accessWith, unless nil, returns the access that replaces Access for these arguments, or zero if none does.
+	accessWith func(args [][]byte) Access
 }
 
 // Flags are the properties of a command.
@@ -61,6 +75,8 @@ const (
 	Splittable
 	// Asking commands are never redirected to another node. This flag also exists in Redis.
 	Asking
+	// Counted commands take a count after their key. Redis calls them Fast, however many elements that asks for.
+	Counted
 )
 
 // A KeySpec says which arguments are keys.
@@ -142,28 +158,17 @@ func (k KeySpec) CountedStep() int {
 	return 1
 }
 
-// table holds every data command. A new command belongs to the feature level that introduces it.
-var table = slices.Concat(
-	fromLevel(level.First, typedCommands),
-	fromLevel(level.Types,
-		keyCommands,
-		expiryCommands,
-		sortCommands,
-		stringCommands,
-		bitmapCommands,
-		hashCommands,
-		listCommands,
-		setCommands,
-		sortedSetCommands,
-		sortedSetRangeCommands,
-		sortedSetCombineCommands,
-	),
-	fromLevel(level.Application, publishCommands),
-	fromLevel(level.Application, databaseCommands),
-	fromLevel(level.Application, hyperLogLogCommands, geoCommands, geoSearchCommands, hashExpiryCommands),
-	fromLevel(level.Application, streamCommands, streamReadCommands, streamGroupCommands, streamInfoCommands),
-	fromLevel(level.Migration, dumpCommands),
-	fromLevel(level.Standalone, hashAccessCommands, conditionalCommands),
+// table holds every data command.
+var table = join(
+	typedCommands,
+	keyCommands, expiryCommands, sortCommands,
+	stringCommands, bitmapCommands,
+	hashCommands, listCommands, setCommands,
+	sortedSetCommands, sortedSetRangeCommands, sortedSetCombineCommands,
+	publishCommands, databaseCommands,
+	hyperLogLogCommands, geoCommands, geoSearchCommands, hashExpiryCommands,
+	streamCommands, streamReadCommands, streamGroupCommands, streamInfoCommands,
+	dumpCommands, hashAccessCommands, conditionalCommands,
 )
 
 var (
@@ -171,16 +176,40 @@ var (
 	evaluated = slices.DeleteFunc(slices.Clone(table), func(c *Command) bool { return c.run == nil })
 )
 
-// fromLevel concatenates groups of commands, and raises the feature level of each command to at least level.
-func fromLevel(level uint64, groups ...[]*Command) []*Command {
+// join concatenates groups of rows, and sets the fields that follow from others. It panics if a row is incomplete, so
+// that no program can start with one.
+func join(groups ...[]*Command) []*Command {
 	rows := slices.Concat(groups...)
 	for _, c := range rows {
-		c.Level = max(c.Level, level)
+		if problem := c.problem(); problem != "" {
+			panic("redis: the row of " + c.Name + " " + problem + "; see 'Adding a Redis command' in CONTRIBUTING.md")
+		}
 		if !c.Is(Typed) {
 			c.DoLevel = c.Level
 		}
 	}
 	return rows
+}
+
+// problem returns what is wrong with a row, or the empty string.
+func (c *Command) problem() string {
+	hasKeys := c.Keys != KeySpec{} && !c.Publishes() // a shard channel is only routed like a key
+	changes := (c.Access | c.OtherAccess).Change() != 0
+	switch {
+	case c.Level < level.First || c.Level > level.Highest:
+		return "needs a Level from kv/internal/level"
+	case c.Is(Write) == c.Is(ReadOnly):
+		return "needs either the flag Write or the flag ReadOnly"
+	case hasKeys && (!c.Access.isValid() || !cmp.Or(c.OtherAccess, c.Access).isValid()):
+		return "needs an Access that is Inspects, Reads, one kind of change, or Reads with one kind of change"
+	case changes && c.Is(ReadOnly):
+		return "is ReadOnly, but its Access changes a key"
+	case c.run == nil && !c.Is(Typed):
+		return "needs a run function"
+	case c.wait == nil && c.Is(Blocking):
+		return "is Blocking, and needs a wait function"
+	}
+	return ""
 }
 
 // A nameIndex is a hash table of commands, with linear probing. A command is looked up several times on each replica,
@@ -191,7 +220,11 @@ func index(commands []*Command) *nameIndex {
 	x := new(nameIndex)
 	for _, c := range commands {
 		c.isSubcommand = strings.Contains(c.Name, "|")
-		*x.place([]byte(c.Name)) = c
+		slot := x.place([]byte(c.Name))
+		if *slot != nil {
+			panic("redis: two rows have the name " + c.Name)
+		}
+		*slot = c
 	}
 	return x
 }

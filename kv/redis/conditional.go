@@ -4,16 +4,21 @@ import (
 	"bytes"
 	"slices"
 	"strconv"
+
+	"github.com/understudy-kv/understudy/kv/internal/level"
 )
 
 // These commands write or delete strings under a condition, for which lock libraries would otherwise need a script.
 var conditionalCommands = []*Command{
-	{Name: "msetex", Arity: -4, Flags: Write | DenyOOM | Short, Keys: KeySpec{CountAt: 1, Pairs: true}, Group: "string", run: msetex,
+	{Name: "msetex", Level: level.Standalone, Group: "string", Arity: -4, Flags: Write | DenyOOM | Short,
+		Keys: KeySpec{CountAt: 1, Pairs: true}, Access: ReplacesKey, run: msetex,
 		Usage:   "numkeys key value [key value ...] [NX | XX] [" + expiryUsage + " | KEEPTTL]",
 		Summary: "Sets the values and the TTL of several keys atomically. NX requires that none exists, and XX that all do."},
-	{Name: "delex", Arity: -2, Flags: Write | Fast | Short, Keys: oneKey, Group: "string", run: delex,
+	{Name: "delex", Level: level.Standalone, Group: "string", Arity: -2, Flags: Write | Fast | Short,
+		Keys: oneKey, Access: Deletes, run: delex,
 		Usage: "key [IFEQ value | IFNE value]", Summary: "Deletes a key, optionally only if its value is or is not the given one."},
-	{Name: "delifeq", Arity: 3, Flags: Write | Fast | Short, Keys: oneKey, Group: "string", run: delifeq,
+	{Name: "delifeq", Level: level.Standalone, Group: "string", Arity: 3, Flags: Write | Fast | Short,
+		Keys: oneKey, Access: Deletes, run: delifeq,
 		Usage: "key value", Summary: "Deletes a key only if it has the given value."},
 }
 

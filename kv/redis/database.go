@@ -1,6 +1,10 @@
 package redis
 
-import "math"
+import (
+	"math"
+
+	"github.com/understudy-kv/understudy/kv/internal/level"
+)
 
 // DatabaseCount is the number of databases.
 const DatabaseCount = 16
@@ -16,7 +20,8 @@ type Databases interface {
 }
 
 var databaseCommands = []*Command{
-	{Name: "move", Arity: 3, Flags: Write | Fast, Keys: oneKey, Group: "generic", run: move,
+	{Name: "move", Level: level.Application, Group: "generic", Arity: 3, Flags: Write | Fast,
+		Keys: oneKey, Access: Reads | Updates, run: move,
 		Usage: "key db", Summary: "Moves a key to another database, unless it exists there."},
 }
 

@@ -3,13 +3,14 @@
 //
 // A command's reply, effect and cost depend only on its arguments, the keyspace and the [Env]. They are part of the log
 // format, so adding a command or changing any of the three needs a new feature level. The wording of errors is the
-// exception: see errors.go.
+// exception: see errors.go. CONTRIBUTING.md explains how to add a command or an option.
 //
 // # Files
 //
 // The table, and how a command runs:
 //
-//   - command.go joins the rows of all files into the table. typed.go has the rows of the [Typed] commands.
+//   - command.go defines a row, and joins the rows of all files into the table. access.go says how a row uses its keys.
+//   - typed.go has the rows of the [Typed] commands.
 //   - call.go runs one command within its budget. output.go writes the reply, and notify.go sends keyspace notifications.
 //   - argument.go and float.go parse arguments. match.go matches glob patterns.
 //   - errors.go and stream_errors.go have the error texts. logged.go has the fixed texts that replicas store.

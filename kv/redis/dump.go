@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/understudy-kv/understudy/kv/collection"
+	"github.com/understudy-kv/understudy/kv/internal/category"
 	"github.com/understudy-kv/understudy/kv/internal/level"
 	"github.com/understudy-kv/understudy/kv/internal/rdb"
 )
@@ -11,11 +12,14 @@ import (
 const restoreUsage = "key ttl serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency]"
 
 var dumpCommands = []*Command{
-	{Name: "dump", Arity: 2, Flags: ReadOnly, Keys: oneKey, Group: "generic", run: dump,
+	{Name: "dump", Level: level.Migration, Group: "generic", Arity: 2, Flags: ReadOnly,
+		Keys: oneKey, Access: Reads, run: dump,
 		Usage: "key", Summary: "Returns a value in the serialization format of Redis."},
-	{Name: "restore", Arity: -4, Flags: Write | DenyOOM, Keys: oneKey, Group: "generic", run: restore,
+	{Name: "restore", Level: level.Migration, Group: "generic", Arity: -4, Flags: Write | DenyOOM,
+		Keys: oneKey, Access: ReplacesKey, Categories: category.Keyspace | category.Dangerous, run: restore,
 		Usage: restoreUsage, Summary: "Creates a key from a value that DUMP has returned."},
-	{Name: "restore-asking", Arity: -4, Flags: Write | DenyOOM | Asking, Keys: oneKey, Group: "server", run: restore,
+	{Name: "restore-asking", Level: level.Migration, Group: "server", Arity: -4, Flags: Write | DenyOOM | Asking,
+		Keys: oneKey, Access: ReplacesKey, Categories: category.Keyspace | category.Dangerous, run: restore,
 		Usage: restoreUsage, Summary: "Is RESTORE as MIGRATE sends it from a node of Redis Cluster."},
 }
 

@@ -3,28 +3,37 @@ package redis
 import (
 	"math"
 	"strings"
+
+	"github.com/understudy-kv/understudy/kv/internal/level"
 )
 
 var expiryCommands = []*Command{
-	{Name: "expire", Arity: -3, Flags: Write | Fast | Short, Keys: oneKey, Group: "generic", run: inSeconds.expire,
+	{Name: "expire", Level: level.Types, Group: "generic", Arity: -3, Flags: Write | Fast | Short,
+		Keys: oneKey, Access: Updates, run: inSeconds.expire,
 		Usage: "key seconds [NX | XX | GT | LT]", Summary: "Sets a key's TTL in seconds."},
-	{Name: "pexpire", Arity: -3, Flags: Write | Fast | Short, Keys: oneKey, Group: "generic", run: inMilliseconds.expire,
+	{Name: "pexpire", Level: level.Types, Group: "generic", Arity: -3, Flags: Write | Fast | Short,
+		Keys: oneKey, Access: Updates, run: inMilliseconds.expire,
 		Usage: "key milliseconds [NX | XX | GT | LT]", Summary: "Sets a key's TTL in milliseconds."},
-	{Name: "expireat", Arity: -3, Flags: Write | Fast | Short, Keys: oneKey, Group: "generic", run: unixSeconds.expire,
+	{Name: "expireat", Level: level.Types, Group: "generic", Arity: -3, Flags: Write | Fast | Short,
+		Keys: oneKey, Access: Updates, run: unixSeconds.expire,
 		Usage: "key unix-time-seconds [NX | XX | GT | LT]", Summary: "Sets a key's expiry time as a Unix timestamp in seconds."},
-	{Name: "pexpireat", Arity: -3, Flags: Write | Fast | Short, Keys: oneKey, Group: "generic",
-		run:   unixMilliseconds.expire,
+	{Name: "pexpireat", Level: level.Types, Group: "generic", Arity: -3, Flags: Write | Fast | Short,
+		Keys: oneKey, Access: Updates, run: unixMilliseconds.expire,
 		Usage: "key unix-time-milliseconds [NX | XX | GT | LT]", Summary: "Sets a key's expiry time as a Unix timestamp in milliseconds."},
-	{Name: "ttl", Arity: 2, Flags: ReadOnly | Fast | Short, Keys: oneKey, Group: "generic", run: inSeconds.ttl,
+	{Name: "ttl", Level: level.Types, Group: "generic", Arity: 2, Flags: ReadOnly | Fast | Short,
+		Keys: oneKey, Access: Reads, run: inSeconds.ttl,
 		Usage: "key", Summary: "Returns a key's TTL in seconds."},
-	{Name: "pttl", Arity: 2, Flags: ReadOnly | Fast | Short, Keys: oneKey, Group: "generic", run: inMilliseconds.ttl,
+	{Name: "pttl", Level: level.Types, Group: "generic", Arity: 2, Flags: ReadOnly | Fast | Short,
+		Keys: oneKey, Access: Reads, run: inMilliseconds.ttl,
 		Usage: "key", Summary: "Returns a key's TTL in milliseconds."},
-	{Name: "expiretime", Arity: 2, Flags: ReadOnly | Fast | Short, Keys: oneKey, Group: "generic", run: unixSeconds.ttl,
+	{Name: "expiretime", Level: level.Types, Group: "generic", Arity: 2, Flags: ReadOnly | Fast | Short,
+		Keys: oneKey, Access: Reads, run: unixSeconds.ttl,
 		Usage: "key", Summary: "Returns a key's expiry time as a Unix timestamp in seconds."},
-	{Name: "pexpiretime", Arity: 2, Flags: ReadOnly | Fast | Short, Keys: oneKey, Group: "generic",
-		run:   unixMilliseconds.ttl,
+	{Name: "pexpiretime", Level: level.Types, Group: "generic", Arity: 2, Flags: ReadOnly | Fast | Short,
+		Keys: oneKey, Access: Reads, run: unixMilliseconds.ttl,
 		Usage: "key", Summary: "Returns a key's expiry time as a Unix timestamp in milliseconds."},
-	{Name: "persist", Arity: 2, Flags: Write | Fast | Short, Keys: oneKey, Group: "generic", run: persist,
+	{Name: "persist", Level: level.Types, Group: "generic", Arity: 2, Flags: Write | Fast | Short,
+		Keys: oneKey, Access: Updates, run: persist,
 		Usage: "key", Summary: "Removes the expiry of a key."},
 }
 

@@ -9,18 +9,23 @@ import (
 
 	"github.com/understudy-kv/understudy/kv/collection"
 	"github.com/understudy-kv/understudy/kv/internal/geo"
+	"github.com/understudy-kv/understudy/kv/internal/level"
 )
 
 // A geospatial index is a sorted set whose scores encode points.
 var geoCommands = []*Command{
-	{Name: "geoadd", Arity: -5, Flags: Write | DenyOOM | Short, Keys: oneKey, Group: "geo", run: geoadd,
+	{Name: "geoadd", Level: level.Application, Group: "geo", Arity: -5, Flags: Write | DenyOOM | Short,
+		Keys: oneKey, Access: Updates, run: geoadd,
 		Usage:   "key [NX | XX] [CH] longitude latitude member [longitude latitude member ...]",
 		Summary: "Sets the positions of members in a geospatial index, and counts the new members."},
-	{Name: "geopos", Arity: -2, Flags: ReadOnly, Keys: oneKey, Group: "geo", run: geopos,
+	{Name: "geopos", Level: level.Application, Group: "geo", Arity: -2, Flags: ReadOnly,
+		Keys: oneKey, Access: Reads, run: geopos,
 		Usage: "key [member ...]", Summary: "Returns the longitude and latitude of members."},
-	{Name: "geohash", Arity: -2, Flags: ReadOnly, Keys: oneKey, Group: "geo", run: geohash,
+	{Name: "geohash", Level: level.Application, Group: "geo", Arity: -2, Flags: ReadOnly,
+		Keys: oneKey, Access: Reads, run: geohash,
 		Usage: "key [member ...]", Summary: "Returns the positions of members as geohash strings."},
-	{Name: "geodist", Arity: -4, Flags: ReadOnly | Short, Keys: oneKey, Group: "geo", run: geodist,
+	{Name: "geodist", Level: level.Application, Group: "geo", Arity: -4, Flags: ReadOnly | Short,
+		Keys: oneKey, Access: Reads, run: geodist,
 		Usage: "key member1 member2 [M | KM | FT | MI]", Summary: "Returns the distance between two members."},
 }
 

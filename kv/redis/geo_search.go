@@ -9,6 +9,7 @@ import (
 
 	"github.com/understudy-kv/understudy/kv/collection"
 	"github.com/understudy-kv/understudy/kv/internal/geo"
+	"github.com/understudy-kv/understudy/kv/internal/level"
 	"github.com/understudy-kv/understudy/raft/field"
 )
 
@@ -24,21 +25,27 @@ const (
 var keyAndDestination = KeySpec{First: 1, Last: 1, Step: 1, Store: true}
 
 var geoSearchCommands = []*Command{
-	{Name: "geosearch", Arity: -7, Flags: ReadOnly, Keys: oneKey, Group: "geo", run: geosearch,
+	{Name: "geosearch", Level: level.Application, Group: "geo", Arity: -7, Flags: ReadOnly,
+		Keys: oneKey, Access: Reads, run: geosearch,
 		Usage: "key " + geoAreaUsage + geoReplyUsage, Summary: "Lists the members in a circle or a box."},
-	{Name: "geosearchstore", Arity: -8, Flags: Write | DenyOOM, Keys: twoKeys, Group: "geo", run: geosearch,
+	{Name: "geosearchstore", Level: level.Application, Group: "geo", Arity: -8, Flags: Write | DenyOOM,
+		Keys: twoKeys, Access: ReplacesKey, OtherAccess: Reads, run: geosearch,
 		Usage:   "destination source " + geoAreaUsage + geoOrderUsage + " [STOREDIST]",
 		Summary: "Copies the members in a circle or a box to a key."},
-	{Name: "georadius", Arity: -6, Flags: Write | DenyOOM, Keys: keyAndDestination, Group: "geo", run: georadius,
+	{Name: "georadius", Level: level.Application, Group: "geo", Arity: -6, Flags: Write | DenyOOM,
+		Keys: keyAndDestination, Access: Reads, OtherAccess: ReplacesKey, run: georadius,
 		Usage:   "key longitude latitude" + geoRadiusUsage + geoReplyUsage + geoStoreUsage,
 		Summary: "Lists or stores the members within a distance of a point."},
-	{Name: "georadius_ro", Arity: -6, Flags: ReadOnly, Keys: oneKey, Group: "geo", run: georadius,
+	{Name: "georadius_ro", Level: level.Application, Group: "geo", Arity: -6, Flags: ReadOnly,
+		Keys: oneKey, Access: Reads, run: georadius,
 		Usage:   "key longitude latitude" + geoRadiusUsage + geoReplyUsage,
 		Summary: "Lists the members within a distance of a point."},
-	{Name: "georadiusbymember", Arity: -5, Flags: Write | DenyOOM, Keys: keyAndDestination, Group: "geo", run: georadiusByMember,
+	{Name: "georadiusbymember", Level: level.Application, Group: "geo", Arity: -5, Flags: Write | DenyOOM,
+		Keys: keyAndDestination, Access: Reads, OtherAccess: ReplacesKey, run: georadiusByMember,
 		Usage:   "key member" + geoRadiusUsage + geoReplyUsage + geoStoreUsage,
 		Summary: "Lists or stores the members within a distance of a member."},
-	{Name: "georadiusbymember_ro", Arity: -5, Flags: ReadOnly, Keys: oneKey, Group: "geo", run: georadiusByMember,
+	{Name: "georadiusbymember_ro", Level: level.Application, Group: "geo", Arity: -5, Flags: ReadOnly,
+		Keys: oneKey, Access: Reads, run: georadiusByMember,
 		Usage:   "key member" + geoRadiusUsage + geoReplyUsage,
 		Summary: "Lists the members within a distance of a member."},
 }

@@ -5,16 +5,20 @@ import (
 	"strings"
 
 	"github.com/understudy-kv/understudy/kv/collection"
+	"github.com/understudy-kv/understudy/kv/internal/level"
 )
 
 // These commands read or write hash fields, and change their TTLs or delete them in the same step.
 var hashAccessCommands = []*Command{
-	{Name: "hsetex", Arity: -6, Flags: Write | DenyOOM | Fast | Short, Keys: oneKey, Group: "hash", run: hsetex,
+	{Name: "hsetex", Level: level.Standalone, Group: "hash", Arity: -6, Flags: Write | DenyOOM | Fast | Short,
+		Keys: oneKey, Access: Updates, run: hsetex,
 		Usage:   "key [FNX | FXX] [" + expiryUsage + " | KEEPTTL] FIELDS numfields field value [field value ...]",
 		Summary: "Sets hash fields and their TTL. FNX requires that none of them exists, and FXX that all do."},
-	{Name: "hgetex", Arity: -5, Flags: Write | Fast, Keys: oneKey, Group: "hash", run: hgetex,
+	{Name: "hgetex", Level: level.Standalone, Group: "hash", Arity: -5, Flags: Write | Fast,
+		Keys: oneKey, Access: Reads | Updates, run: hgetex,
 		Usage: "key [" + expiryUsage + " | PERSIST]" + fieldsUsage, Summary: "Returns hash fields and changes their TTL."},
-	{Name: "hgetdel", Arity: -5, Flags: Write | Fast, Keys: oneKey, Group: "hash", run: hgetdel,
+	{Name: "hgetdel", Level: level.Standalone, Group: "hash", Arity: -5, Flags: Write | Fast,
+		Keys: oneKey, Access: Reads | Deletes, run: hgetdel,
 		Usage: "key" + fieldsUsage, Summary: "Returns hash fields and deletes them."},
 }
 

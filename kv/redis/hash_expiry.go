@@ -1,6 +1,9 @@
 package redis
 
-import "github.com/understudy-kv/understudy/kv/collection"
+import (
+	"github.com/understudy-kv/understudy/kv/collection"
+	"github.com/understudy-kv/understudy/kv/internal/level"
+)
 
 const (
 	fieldsUsage      = " FIELDS numfields field [field ...]"
@@ -9,25 +12,34 @@ const (
 
 // The replies of these commands have a number for each field.
 var hashExpiryCommands = []*Command{
-	{Name: "hexpire", Arity: -6, Flags: Write | DenyOOM | Fast | Short, Keys: oneKey, Group: "hash", run: inSeconds.expireFields,
+	{Name: "hexpire", Level: level.Application, Group: "hash", Arity: -6, Flags: Write | DenyOOM | Fast | Short,
+		Keys: oneKey, Access: Updates, run: inSeconds.expireFields,
 		Usage: "key seconds" + fieldExpiryUsage, Summary: "Sets the TTL of hash fields in seconds."},
-	{Name: "hpexpire", Arity: -6, Flags: Write | DenyOOM | Fast | Short, Keys: oneKey, Group: "hash", run: inMilliseconds.expireFields,
+	{Name: "hpexpire", Level: level.Application, Group: "hash", Arity: -6, Flags: Write | DenyOOM | Fast | Short,
+		Keys: oneKey, Access: Updates, run: inMilliseconds.expireFields,
 		Usage: "key milliseconds" + fieldExpiryUsage, Summary: "Sets the TTL of hash fields in milliseconds."},
-	{Name: "hexpireat", Arity: -6, Flags: Write | DenyOOM | Fast | Short, Keys: oneKey, Group: "hash", run: unixSeconds.expireFields,
+	{Name: "hexpireat", Level: level.Application, Group: "hash", Arity: -6, Flags: Write | DenyOOM | Fast | Short,
+		Keys: oneKey, Access: Updates, run: unixSeconds.expireFields,
 		Usage:   "key unix-time-seconds" + fieldExpiryUsage,
 		Summary: "Sets the expiry time of hash fields as a Unix timestamp in seconds."},
-	{Name: "hpexpireat", Arity: -6, Flags: Write | DenyOOM | Fast | Short, Keys: oneKey, Group: "hash", run: unixMilliseconds.expireFields,
+	{Name: "hpexpireat", Level: level.Application, Group: "hash", Arity: -6, Flags: Write | DenyOOM | Fast | Short,
+		Keys: oneKey, Access: Updates, run: unixMilliseconds.expireFields,
 		Usage:   "key unix-time-milliseconds" + fieldExpiryUsage,
 		Summary: "Sets the expiry time of hash fields as a Unix timestamp in milliseconds."},
-	{Name: "httl", Arity: -5, Flags: ReadOnly | Fast | Short, Keys: oneKey, Group: "hash", run: inSeconds.fieldTTLs,
+	{Name: "httl", Level: level.Application, Group: "hash", Arity: -5, Flags: ReadOnly | Fast | Short,
+		Keys: oneKey, Access: Reads, run: inSeconds.fieldTTLs,
 		Usage: "key" + fieldsUsage, Summary: "Returns the TTL of hash fields in seconds."},
-	{Name: "hpttl", Arity: -5, Flags: ReadOnly | Fast | Short, Keys: oneKey, Group: "hash", run: inMilliseconds.fieldTTLs,
+	{Name: "hpttl", Level: level.Application, Group: "hash", Arity: -5, Flags: ReadOnly | Fast | Short,
+		Keys: oneKey, Access: Reads, run: inMilliseconds.fieldTTLs,
 		Usage: "key" + fieldsUsage, Summary: "Returns the TTL of hash fields in milliseconds."},
-	{Name: "hexpiretime", Arity: -5, Flags: ReadOnly | Fast | Short, Keys: oneKey, Group: "hash", run: unixSeconds.fieldTTLs,
+	{Name: "hexpiretime", Level: level.Application, Group: "hash", Arity: -5, Flags: ReadOnly | Fast | Short,
+		Keys: oneKey, Access: Reads, run: unixSeconds.fieldTTLs,
 		Usage: "key" + fieldsUsage, Summary: "Returns the expiry time of hash fields as a Unix timestamp in seconds."},
-	{Name: "hpexpiretime", Arity: -5, Flags: ReadOnly | Fast | Short, Keys: oneKey, Group: "hash", run: unixMilliseconds.fieldTTLs,
+	{Name: "hpexpiretime", Level: level.Application, Group: "hash", Arity: -5, Flags: ReadOnly | Fast | Short,
+		Keys: oneKey, Access: Reads, run: unixMilliseconds.fieldTTLs,
 		Usage: "key" + fieldsUsage, Summary: "Returns the expiry time of hash fields as a Unix timestamp in milliseconds."},
-	{Name: "hpersist", Arity: -5, Flags: Write | Fast | Short, Keys: oneKey, Group: "hash", run: hpersist,
+	{Name: "hpersist", Level: level.Application, Group: "hash", Arity: -5, Flags: Write | Fast | Short,
+		Keys: oneKey, Access: Updates, run: hpersist,
 		Usage: "key" + fieldsUsage, Summary: "Removes the expiry of hash fields."},
 }
 

@@ -1,15 +1,24 @@
 package redis
 
-import "github.com/understudy-kv/understudy/kv/internal/hyperloglog"
+import (
+	"github.com/understudy-kv/understudy/kv/internal/category"
+	"github.com/understudy-kv/understudy/kv/internal/hyperloglog"
+	"github.com/understudy-kv/understudy/kv/internal/level"
+)
 
 var hyperLogLogCommands = []*Command{
-	{Name: "pfadd", Arity: -2, Flags: Write | DenyOOM | Fast | Short, Keys: oneKey, Group: "hyperloglog", run: pfadd,
+	{Name: "pfadd", Level: level.Application, Group: "hyperloglog", Arity: -2, Flags: Write | DenyOOM | Fast | Short,
+		Keys: oneKey, Access: Inserts, run: pfadd,
 		Usage: "key [element ...]", Summary: "Adds elements to a HyperLogLog. Returns 1 if that changed it."},
-	{Name: "pfcount", Arity: -2, Flags: ReadOnly, Keys: allKeys, Group: "hyperloglog", run: pfcount,
+	{Name: "pfcount", Level: level.Application, Group: "hyperloglog", Arity: -2, Flags: ReadOnly,
+		Keys: allKeys, Access: Reads, run: pfcount,
 		Usage: "key [key ...]", Summary: "Estimates the number of distinct elements in the union of HyperLogLogs."},
-	{Name: "pfmerge", Arity: -2, Flags: Write | DenyOOM, Keys: allKeys, Group: "hyperloglog", run: pfmerge,
+	{Name: "pfmerge", Level: level.Application, Group: "hyperloglog", Arity: -2, Flags: Write | DenyOOM,
+		Keys: allKeys, Access: Reads | Inserts, OtherAccess: Reads, run: pfmerge,
 		Usage: "destkey [source ...]", Summary: "Adds the elements of HyperLogLogs to another one."},
-	{Name: "pfdebug", Arity: 3, Flags: Write | DenyOOM, Keys: subcommandKey, Group: "hyperloglog", run: pfdebug,
+	{Name: "pfdebug", Level: level.Application, Group: "hyperloglog", Arity: 3, Flags: Write | DenyOOM,
+		Keys: subcommandKey, Access: Reads, Categories: category.HyperLogLog | category.Admin | category.Dangerous,
+		run:   pfdebug,
 		Usage: "<ENCODING | GETREG | TODENSE> key", Summary: "Returns the encoding or the registers of a HyperLogLog, or makes it dense."},
 }
 

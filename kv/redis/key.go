@@ -4,28 +4,33 @@ import (
 	"bytes"
 
 	"github.com/understudy-kv/understudy/kv/collection"
+	"github.com/understudy-kv/understudy/kv/internal/level"
 )
 
 var keyCommands = []*Command{
-	{Name: "rename", Arity: 3, Flags: Write, Keys: twoKeys, Group: "generic", run: rename,
+	{Name: "rename", Level: level.Types, Group: "generic", Arity: 3, Flags: Write,
+		Keys: twoKeys, Access: Reads | Deletes, OtherAccess: ReplacesKey, run: rename,
 		Usage: "key newkey", Summary: "Renames a key."},
-	{Name: "renamenx", Arity: 3, Flags: Write | Fast, Keys: twoKeys, Group: "generic", run: renamenx,
+	{Name: "renamenx", Level: level.Types, Group: "generic", Arity: 3, Flags: Write | Fast,
+		Keys: twoKeys, Access: Reads | Deletes, OtherAccess: CreatesKey, run: renamenx,
 		Usage: "key newkey", Summary: "Renames a key only if the new name does not exist."},
-	{Name: "copy", Arity: -3, Flags: Write | DenyOOM, Keys: twoKeys, Group: "generic", run: copyKey,
+	{Name: "copy", Level: level.Types, Group: "generic", Arity: -3, Flags: Write | DenyOOM,
+		Keys: twoKeys, Access: Reads, OtherAccess: ReplacesKey, run: copyKey,
 		Usage: "source destination [DB destination-db] [REPLACE]", Summary: "Copies a value to another key."},
-	{Name: "object|encoding", Arity: 3, Flags: ReadOnly, Keys: subcommandKey, Group: "generic",
-		run:   inspect(objectEncoding),
+	{Name: "object|encoding", Level: level.Types, Group: "generic", Arity: 3, Flags: ReadOnly,
+		Keys: subcommandKey, Access: Inspects, run: inspect(objectEncoding),
 		Usage: "key", Summary: "Returns the encoding that Redis would choose for a value."},
-	{Name: "object|refcount", Arity: 3, Flags: ReadOnly | Short, Keys: subcommandKey, Group: "generic",
-		run:   inspect(objectRefcount),
+	{Name: "object|refcount", Level: level.Types, Group: "generic", Arity: 3, Flags: ReadOnly | Short,
+		Keys: subcommandKey, Access: Inspects, run: inspect(objectRefcount),
 		Usage: "key", Summary: "Returns 1 for a key that exists."},
-	{Name: "object|idletime", Arity: 3, Flags: ReadOnly | Short, Keys: subcommandKey, Group: "generic",
-		run:   inspect(objectIdletime),
+	{Name: "object|idletime", Level: level.Types, Group: "generic", Arity: 3, Flags: ReadOnly | Short,
+		Keys: subcommandKey, Access: Inspects, run: inspect(objectIdletime),
 		Usage: "key", Summary: "Is not supported, because access times are not recorded."},
-	{Name: "object|freq", Arity: 3, Flags: ReadOnly | Short, Keys: subcommandKey, Group: "generic",
-		run:   inspect(objectFreq),
+	{Name: "object|freq", Level: level.Types, Group: "generic", Arity: 3, Flags: ReadOnly | Short,
+		Keys: subcommandKey, Access: Inspects, run: inspect(objectFreq),
 		Usage: "key", Summary: "Is not supported, because accesses are not counted."},
-	{Name: "memory|usage", Arity: -3, Flags: ReadOnly | Short, Keys: subcommandKey, Group: "server", run: memoryUsage,
+	{Name: "memory|usage", Level: level.Types, Group: "server", Arity: -3, Flags: ReadOnly | Short,
+		Keys: subcommandKey, Access: Inspects, run: memoryUsage,
 		Usage: "key [SAMPLES count]", Summary: "Estimates the memory that a key and its value use in one replica."},
 }
 

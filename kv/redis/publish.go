@@ -1,5 +1,7 @@
 package redis
 
+import "github.com/understudy-kv/understudy/kv/internal/level"
+
 // The longest channel name and the longest message that can be published.
 const (
 	MaxChannelBytes = 16 << 10
@@ -14,9 +16,11 @@ type Publisher interface {
 
 // Messages are ordered by a log, so these commands count as writes. A shard channel is routed like a key.
 var publishCommands = []*Command{
-	{Name: "publish", Arity: 3, Flags: Write | Fast | Short, Group: pubsubGroup, run: publish(false),
+	{Name: "publish", Level: level.Application, Group: pubsubGroup, Arity: 3, Flags: Write | Fast | Short,
+		run:   publish(false),
 		Usage: "channel message", Summary: "Sends a message to the subscribers of a channel."},
-	{Name: "spublish", Arity: 3, Flags: Write | Fast | Short, Keys: oneKey, Group: pubsubGroup, run: publish(true),
+	{Name: "spublish", Level: level.Application, Group: pubsubGroup, Arity: 3, Flags: Write | Fast | Short,
+		Keys: oneKey, run: publish(true),
 		Usage: "shardchannel message", Summary: "Sends a message to the subscribers of a shard channel."},
 }
 

@@ -24,16 +24,6 @@ type RemoteReply struct {
 	Resolved [][]byte // see [Env.Resolved]
 }
 
-// remoteCommands are used instead of the usual code when there is a [Remote].
-var remoteCommands = map[string]func(*call){
-	"mset": remoteMset, "msetnx": remoteMsetnx, "smove": remoteSmove,
-	"lmove": remoteLmove, "blmove": remoteLmove, "rpoplpush": remoteLmove, "brpoplpush": remoteLmove,
-	"blpop": remotePop, "brpop": remotePop, "bzpopmin": remotePop, "bzpopmax": remotePop,
-	"lmpop": remoteMultiPop(parseLmpop), "blmpop": remoteMultiPop(parseLmpop),
-	"zmpop": remoteMultiPop(parseZmpop), "bzmpop": remoteMultiPop(parseZmpop),
-	"xread": remoteXread, "xreadgroup": remoteXread,
-}
-
 // remote runs a smaller command, and fails with its error. It returns the reply and the reply's first value.
 func (c *call) remote(needed bool, args ...[]byte) (reply.Value, RemoteReply) {
 	c.charge(lookupSteps)

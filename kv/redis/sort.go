@@ -8,18 +8,24 @@ import (
 	"strings"
 
 	"github.com/understudy-kv/understudy/kv/collection"
+	"github.com/understudy-kv/understudy/kv/internal/category"
+	"github.com/understudy-kv/understudy/kv/internal/level"
 )
 
 // Patterns of BY and GET name keys that may lie in any partition. They are refused without [Env.AnyKey].
 var sortCommands = []*Command{
-	{Name: "sort", Arity: -2, Flags: Write | DenyOOM, Keys: KeySpec{First: 1, Last: 1, Step: 1, Store: true}, Group: "generic",
-		run:     sortKey,
+	{Name: "sort", Level: level.Types, Group: "generic", Arity: -2, Flags: Write | DenyOOM,
+		Keys: KeySpec{First: 1, Last: 1, Step: 1, Store: true}, Access: Reads, OtherAccess: ReplacesKey,
+		Categories: sortCategories, run: sortKey,
 		Usage:   "key [BY by-pattern] [LIMIT offset count] [GET get-pattern [GET get-pattern ...]] [ASC | DESC] [ALPHA] [STORE destination]",
 		Summary: "Returns or stores the elements of a list, set or sorted set in order."},
-	{Name: "sort_ro", Arity: -2, Flags: ReadOnly, Keys: oneKey, Group: "generic", run: sortKey,
+	{Name: "sort_ro", Level: level.Types, Group: "generic", Arity: -2, Flags: ReadOnly,
+		Keys: oneKey, Access: Reads, Categories: sortCategories, run: sortKey,
 		Usage:   "key [BY by-pattern] [LIMIT offset count] [GET get-pattern [GET get-pattern ...]] [ASC | DESC] [ALPHA]",
 		Summary: "Returns the elements of a list, set or sorted set in order."},
 }
+
+const sortCategories = category.Set | category.SortedSet | category.List | category.Dangerous
 
 type sortOptions struct {
 	descending, alpha, unsorted, store bool

@@ -7,30 +7,35 @@ import (
 	"strings"
 
 	"github.com/understudy-kv/understudy/kv/collection"
+	"github.com/understudy-kv/understudy/kv/internal/level"
 	"github.com/understudy-kv/understudy/raft/field"
 )
 
 var sortedSetCombineCommands = []*Command{
-	{Name: "zunion", Arity: -3, Flags: ReadOnly, Keys: KeySpec{CountAt: 1}, Group: "sorted-set", run: union.reply,
+	{Name: "zunion", Level: level.Types, Group: "sorted-set", Arity: -3, Flags: ReadOnly,
+		Keys: KeySpec{CountAt: 1}, Access: Reads, run: union.reply,
 		Usage:   "numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX>] [WITHSCORES]",
 		Summary: "Returns the union of sorted sets."},
-	{Name: "zinter", Arity: -3, Flags: ReadOnly, Keys: KeySpec{CountAt: 1}, Group: "sorted-set", run: intersection.reply,
+	{Name: "zinter", Level: level.Types, Group: "sorted-set", Arity: -3, Flags: ReadOnly,
+		Keys: KeySpec{CountAt: 1}, Access: Reads, run: intersection.reply,
 		Usage:   "numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX>] [WITHSCORES]",
 		Summary: "Returns the intersection of sorted sets."},
-	{Name: "zdiff", Arity: -3, Flags: ReadOnly, Keys: KeySpec{CountAt: 1}, Group: "sorted-set", run: difference.reply,
+	{Name: "zdiff", Level: level.Types, Group: "sorted-set", Arity: -3, Flags: ReadOnly,
+		Keys: KeySpec{CountAt: 1}, Access: Reads, run: difference.reply,
 		Usage: "numkeys key [key ...] [WITHSCORES]", Summary: "Returns the members of the first sorted set that are in none of the others."},
-	{Name: "zunionstore", Arity: -4, Flags: Write | DenyOOM, Keys: destinationAndCounted, Group: "sorted-set",
-		run:     union.store,
+	{Name: "zunionstore", Level: level.Types, Group: "sorted-set", Arity: -4, Flags: Write | DenyOOM,
+		Keys: destinationAndCounted, Access: ReplacesKey, OtherAccess: Reads, run: union.store,
 		Usage:   "destination numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX>]",
 		Summary: "Writes the result of ZUNION to a key."},
-	{Name: "zinterstore", Arity: -4, Flags: Write | DenyOOM, Keys: destinationAndCounted, Group: "sorted-set",
-		run:     intersection.store,
+	{Name: "zinterstore", Level: level.Types, Group: "sorted-set", Arity: -4, Flags: Write | DenyOOM,
+		Keys: destinationAndCounted, Access: ReplacesKey, OtherAccess: Reads, run: intersection.store,
 		Usage:   "destination numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX>]",
 		Summary: "Writes the result of ZINTER to a key."},
-	{Name: "zdiffstore", Arity: -4, Flags: Write | DenyOOM, Keys: destinationAndCounted, Group: "sorted-set",
-		run:   difference.store,
+	{Name: "zdiffstore", Level: level.Types, Group: "sorted-set", Arity: -4, Flags: Write | DenyOOM,
+		Keys: destinationAndCounted, Access: ReplacesKey, OtherAccess: Reads, run: difference.store,
 		Usage: "destination numkeys key [key ...]", Summary: "Writes the result of ZDIFF to a key."},
-	{Name: "zintercard", Arity: -3, Flags: ReadOnly, Keys: KeySpec{CountAt: 1}, Group: "sorted-set", run: zintercard,
+	{Name: "zintercard", Level: level.Types, Group: "sorted-set", Arity: -3, Flags: ReadOnly,
+		Keys: KeySpec{CountAt: 1}, Access: Reads, run: zintercard,
 		Usage: "numkeys key [key ...] [LIMIT limit]", Summary: "Counts the members in the intersection of sorted sets."},
 }
 

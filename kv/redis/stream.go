@@ -7,23 +7,31 @@ import (
 	"strings"
 
 	"github.com/understudy-kv/understudy/kv/collection"
+	"github.com/understudy-kv/understudy/kv/internal/level"
 )
 
 var streamCommands = []*Command{
-	{Name: "xadd", Arity: -5, Flags: Write | DenyOOM | Fast | Short, Keys: oneKey, Group: "stream", run: xadd,
+	{Name: "xadd", Level: level.Application, Group: "stream", Arity: -5, Flags: Write | DenyOOM | Fast | Short,
+		Keys: oneKey, Access: Updates, run: xadd,
 		Usage:   "key [NOMKSTREAM] [<MAXLEN | MINID> [= | ~] threshold [LIMIT count]] <* | id> field value [field value ...]",
 		Summary: "Appends an entry to a stream, and may trim the stream."},
-	{Name: "xtrim", Arity: -4, Flags: Write, Keys: oneKey, Group: "stream", run: xtrim,
+	{Name: "xtrim", Level: level.Application, Group: "stream", Arity: -4, Flags: Write,
+		Keys: oneKey, Access: Deletes, run: xtrim,
 		Usage: "key <MAXLEN | MINID> [= | ~] threshold [LIMIT count]", Summary: "Removes the oldest entries of a stream."},
-	{Name: "xdel", Arity: -3, Flags: Write | Fast | Short, Keys: oneKey, Group: "stream", run: xdel,
+	{Name: "xdel", Level: level.Application, Group: "stream", Arity: -3, Flags: Write | Fast | Short,
+		Keys: oneKey, Access: Deletes, run: xdel,
 		Usage: "key id [id ...]", Summary: "Removes entries from a stream."},
-	{Name: "xlen", Arity: 2, Flags: ReadOnly | Fast | Short, Keys: oneKey, Group: "stream", run: xlen,
+	{Name: "xlen", Level: level.Application, Group: "stream", Arity: 2, Flags: ReadOnly | Fast | Short,
+		Keys: oneKey, Access: Inspects, run: xlen,
 		Usage: "key", Summary: "Counts the entries of a stream."},
-	{Name: "xrange", Arity: -4, Flags: ReadOnly, Keys: oneKey, Group: "stream", run: xrange,
+	{Name: "xrange", Level: level.Application, Group: "stream", Arity: -4, Flags: ReadOnly,
+		Keys: oneKey, Access: Reads, run: xrange,
 		Usage: "key start end [COUNT count]", Summary: "Returns the entries of a stream within a range of IDs."},
-	{Name: "xrevrange", Arity: -4, Flags: ReadOnly, Keys: oneKey, Group: "stream", run: xrevrange,
+	{Name: "xrevrange", Level: level.Application, Group: "stream", Arity: -4, Flags: ReadOnly,
+		Keys: oneKey, Access: Reads, run: xrevrange,
 		Usage: "key end start [COUNT count]", Summary: "Returns the entries of a stream within a range of IDs, newest first."},
-	{Name: "xsetid", Arity: -3, Flags: Write | DenyOOM | Fast | Short, Keys: oneKey, Group: "stream", run: xsetid,
+	{Name: "xsetid", Level: level.Application, Group: "stream", Arity: -3, Flags: Write | DenyOOM | Fast | Short,
+		Keys: oneKey, Access: Updates, run: xsetid,
 		Usage:   "key last-id [ENTRIESADDED entries-added] [MAXDELETEDID max-deleted-id]",
 		Summary: "Sets the last ID and the counters of a stream."},
 }

@@ -6,30 +6,39 @@ import (
 	"strings"
 
 	"github.com/understudy-kv/understudy/kv/collection"
+	"github.com/understudy-kv/understudy/kv/internal/level"
 )
 
 var streamGroupCommands = []*Command{
-	{Name: "xgroup|create", Arity: -5, Flags: Write | DenyOOM, Keys: subcommandKey, Group: "stream", run: xgroupCreate,
+	{Name: "xgroup|create", Level: level.Application, Group: "stream", Arity: -5, Flags: Write | DenyOOM,
+		Keys: subcommandKey, Access: Inserts, run: xgroupCreate,
 		Usage: "key group <id | $> [MKSTREAM] [ENTRIESREAD entries-read]", Summary: "Creates a consumer group."},
-	{Name: "xgroup|setid", Arity: -5, Flags: Write, Keys: subcommandKey, Group: "stream", run: xgroupSetID,
+	{Name: "xgroup|setid", Level: level.Application, Group: "stream", Arity: -5, Flags: Write,
+		Keys: subcommandKey, Access: Updates, run: xgroupSetID,
 		Usage: "key group <id | $> [ENTRIESREAD entries-read]", Summary: "Sets the ID after which a consumer group reads."},
-	{Name: "xgroup|destroy", Arity: 4, Flags: Write, Keys: subcommandKey, Group: "stream", run: xgroupDestroy,
+	{Name: "xgroup|destroy", Level: level.Application, Group: "stream", Arity: 4, Flags: Write,
+		Keys: subcommandKey, Access: Deletes, run: xgroupDestroy,
 		Usage: "key group", Summary: "Deletes a consumer group."},
-	{Name: "xgroup|createconsumer", Arity: 5, Flags: Write | DenyOOM, Keys: subcommandKey, Group: "stream",
-		run:   xgroupCreateConsumer,
+	{Name: "xgroup|createconsumer", Level: level.Application, Group: "stream", Arity: 5, Flags: Write | DenyOOM,
+		Keys: subcommandKey, Access: Inserts, run: xgroupCreateConsumer,
 		Usage: "key group consumer", Summary: "Adds a consumer to a group."},
-	{Name: "xgroup|delconsumer", Arity: 5, Flags: Write, Keys: subcommandKey, Group: "stream", run: xgroupDelConsumer,
+	{Name: "xgroup|delconsumer", Level: level.Application, Group: "stream", Arity: 5, Flags: Write,
+		Keys: subcommandKey, Access: Deletes, run: xgroupDelConsumer,
 		Usage: "key group consumer", Summary: "Deletes a consumer and its pending entries."},
-	{Name: "xack", Arity: -4, Flags: Write | Fast | Short, Keys: oneKey, Group: "stream", run: xack,
+	{Name: "xack", Level: level.Application, Group: "stream", Arity: -4, Flags: Write | Fast | Short,
+		Keys: oneKey, Access: Updates, run: xack,
 		Usage: "key group id [id ...]", Summary: "Acknowledges pending entries of a consumer group."},
-	{Name: "xpending", Arity: -3, Flags: ReadOnly, Keys: oneKey, Group: "stream", run: xpending,
+	{Name: "xpending", Level: level.Application, Group: "stream", Arity: -3, Flags: ReadOnly,
+		Keys: oneKey, Access: Reads, run: xpending,
 		Usage:   "key group [[IDLE min-idle-time] start end count [consumer]]",
 		Summary: "Summarizes or lists the pending entries of a consumer group."},
-	{Name: "xclaim", Arity: -6, Flags: Write | Fast, Keys: oneKey, Group: "stream", run: xclaim,
+	{Name: "xclaim", Level: level.Application, Group: "stream", Arity: -6, Flags: Write | Fast,
+		Keys: oneKey, Access: Updates, run: xclaim,
 		Usage: "key group consumer min-idle-time id [id ...] [IDLE ms] [TIME unix-time-milliseconds] " +
 			"[RETRYCOUNT count] [FORCE] [JUSTID] [LASTID last-id]",
 		Summary: "Gives pending entries to another consumer."},
-	{Name: "xautoclaim", Arity: -6, Flags: Write | Fast, Keys: oneKey, Group: "stream", run: xautoclaim,
+	{Name: "xautoclaim", Level: level.Application, Group: "stream", Arity: -6, Flags: Write | Fast,
+		Keys: oneKey, Access: Deletes, run: xautoclaim,
 		Usage:   "key group consumer min-idle-time start [COUNT count] [JUSTID]",
 		Summary: "Finds idle pending entries and gives them to another consumer."},
 }

@@ -5,14 +5,18 @@ import (
 	"math"
 
 	"github.com/understudy-kv/understudy/kv/collection"
+	"github.com/understudy-kv/understudy/kv/internal/level"
 )
 
 var streamInfoCommands = []*Command{
-	{Name: "xinfo|stream", Arity: -3, Flags: ReadOnly, Keys: subcommandKey, Group: "stream", run: xinfoStream,
+	{Name: "xinfo|stream", Level: level.Application, Group: "stream", Arity: -3, Flags: ReadOnly,
+		Keys: subcommandKey, Access: Reads, run: xinfoStream,
 		Usage: "key [FULL [COUNT count]]", Summary: "Describes a stream."},
-	{Name: "xinfo|groups", Arity: 3, Flags: ReadOnly, Keys: subcommandKey, Group: "stream", run: xinfoGroups,
+	{Name: "xinfo|groups", Level: level.Application, Group: "stream", Arity: 3, Flags: ReadOnly,
+		Keys: subcommandKey, Access: Reads, run: xinfoGroups,
 		Usage: "key", Summary: "Describes the consumer groups of a stream."},
-	{Name: "xinfo|consumers", Arity: 4, Flags: ReadOnly, Keys: subcommandKey, Group: "stream", run: xinfoConsumers,
+	{Name: "xinfo|consumers", Level: level.Application, Group: "stream", Arity: 4, Flags: ReadOnly,
+		Keys: subcommandKey, Access: Reads, run: xinfoConsumers,
 		Usage: "key group", Summary: "Describes the consumers of a group."},
 }
 

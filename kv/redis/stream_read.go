@@ -8,16 +8,17 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/kv/collection"
+	"github.com/understudy-kv/understudy/kv/internal/level"
 	"github.com/understudy-kv/understudy/kv/reply"
 )
 
 var streamReadCommands = []*Command{
-	{Name: "xread", Arity: -4, Flags: ReadOnly | Blocking, Keys: KeySpec{Streams: true}, Group: "stream",
-		run: xread, wait: waitForEntries,
+	{Name: "xread", Level: level.Application, Group: "stream", Arity: -4, Flags: ReadOnly | Blocking,
+		Keys: KeySpec{Streams: true}, Access: Reads, run: xread, wait: waitForEntries, remote: remoteXread,
 		Usage:   "[COUNT count] [BLOCK milliseconds] STREAMS key [key ...] id [id ...]",
 		Summary: "Returns the entries of streams after the given IDs, and may block until there are some."},
-	{Name: "xreadgroup", Arity: -7, Flags: Write | Blocking, Keys: KeySpec{Streams: true}, Group: "stream",
-		run: xread, wait: waitForEntries,
+	{Name: "xreadgroup", Level: level.Application, Group: "stream", Arity: -7, Flags: Write | Blocking,
+		Keys: KeySpec{Streams: true}, Access: Reads, run: xread, wait: waitForEntries, remote: remoteXread,
 		Usage:   "GROUP group consumer [COUNT count] [BLOCK milliseconds] [NOACK] STREAMS key [key ...] id [id ...]",
 		Summary: "Delivers new entries to a consumer of a group, or repeats its pending entries. It may block."},
 }

@@ -4,18 +4,24 @@ import (
 	"bytes"
 	"iter"
 	"slices"
+
+	"github.com/understudy-kv/understudy/kv/internal/level"
 )
 
 // The other string commands are in typedCommands.
 var stringCommands = []*Command{
-	{Name: "getex", Arity: -2, Flags: Write | Fast, Keys: oneKey, Group: "string", run: getex,
+	{Name: "getex", Level: level.Types, Group: "string", Arity: -2, Flags: Write | Fast,
+		Keys: oneKey, Access: Reads | Updates, run: getex,
 		Usage:   "key [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | PERSIST]",
 		Summary: "Returns a string, and changes its expiry."},
-	{Name: "incrbyfloat", Arity: 3, Flags: Write | DenyOOM | Fast, Keys: oneKey, Group: "string", run: incrbyfloat,
+	{Name: "incrbyfloat", Level: level.Types, Group: "string", Arity: 3, Flags: Write | DenyOOM | Fast,
+		Keys: oneKey, Access: Reads | Updates, run: incrbyfloat,
 		Usage: "key increment", Summary: "Adds a float to a string."},
-	{Name: "msetnx", Arity: -3, Flags: Write | DenyOOM, Keys: keysWithValues, Group: "string", run: msetnx,
+	{Name: "msetnx", Level: level.Types, Group: "string", Arity: -3, Flags: Write | DenyOOM,
+		Keys: keysWithValues, Access: CreatesKey, run: msetnx, remote: remoteMsetnx,
 		Usage: "key value [key value ...]", Summary: "Sets several strings if none of the keys exists."},
-	{Name: "lcs", Arity: -3, Flags: ReadOnly, Keys: twoKeys, Group: "string", run: lcs,
+	{Name: "lcs", Level: level.Types, Group: "string", Arity: -3, Flags: ReadOnly,
+		Keys: twoKeys, Access: Reads, run: lcs,
 		Usage:   "key1 key2 [LEN] [IDX] [MINMATCHLEN len] [WITHMATCHLEN]",
 		Summary: "Finds the longest common subsequence of two strings."},
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/understudy-kv/understudy/kv/internal/category"
 	"github.com/understudy-kv/understudy/kv/redis"
 )
 
@@ -25,7 +26,7 @@ type Selector struct {
 // A commandRule allows or denies a category or a name.
 type commandRule struct {
 	allow    bool
-	category Categories
+	category category.Mask
 	// name is "command", "container|subcommand" or "command|first argument", in lowercase.
 	name string
 }
@@ -94,18 +95,18 @@ func (s *Selector) check(c *redis.Command, args [][]byte) (missing Reason, objec
 	if s.allKeys {
 		return 0, nil, 0
 	}
-	need, others := KeyAccess(c, args)
+	access, others := c.AccessTo(args)
 	for key := range c.Keys.In(args) {
-		if !s.allowsKey(key, need) {
+		if !s.allowsKey(key, Needed(access)) {
 			return Key, key, position
 		}
-		need, position = others, position+1
+		access, position = others, position+1
 	}
 	return 0, nil, 0
 }
 
 func (s *Selector) allowsCommand(c *redis.Command, args [][]byte) bool {
-	var categories Categories
+	var categories category.Mask
 	for _, rule := range slices.Backward(s.commands) {
 		if rule.category != 0 && categories == 0 {
 			categories = CategoriesOf(c)
@@ -124,6 +125,10 @@ func (r commandRule) names(command string, args [][]byte) bool {
 	}
 	return within(r.name, command) && len(args) > 1 && redis.EqualFold(args[1], r.name[len(command)+1:])
 }
+
+// explicitCommands are not granted by a rule that allows their container. Applications have +sentinel to find the master,
+// and must not be able to move it.
+const explicitCommands = "sentinel|failover sentinel|reset"
 
 // covers reports whether a rule names a command or its container.
 func (r commandRule) covers(command string) bool {

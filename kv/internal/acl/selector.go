@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"slices"
 	"strings"
+
+	"github.com/understudy-kv/understudy/kv/internal/category"
 )
 
 // The reasons for rejecting a rule. The texts are Redis's.
@@ -90,8 +92,8 @@ func (s *Selector) addChannels(pattern []byte, merge bool) (problem string) {
 
 // addCommands appends a rule, and removes the earlier rules that it overrides.
 func (s *Selector) addCommands(rule commandRule, catalog Catalog) (problem string) {
-	if category, is := strings.CutPrefix(rule.name, "@"); is {
-		if rule.category = Category(category); rule.category == 0 {
+	if name, is := strings.CutPrefix(rule.name, "@"); is {
+		if rule.category = category.Named(name); rule.category == 0 {
 			return unknownName
 		}
 	} else if catalog != nil {

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/understudy-kv/understudy/kv/internal/acl"
+	"github.com/understudy-kv/understudy/kv/internal/category"
 	"github.com/understudy-kv/understudy/kv/redis"
 )
 
@@ -20,25 +21,25 @@ func aclCommands() []*command {
 		define("acl|cat [category]", -2, flags, noKeys, aclCat,
 			"Lists the command categories, or the commands in one category."),
 		define("acl|deluser username [username ...]", -3, flags|barrier, noKeys, aclDelUser,
-			"Deletes users on all nodes, and closes their connections."),
+			"Deletes users on all nodes, and closes their connections.").withCategories(administrative),
 		define("acl|dryrun username command [arg ...]", -4, flags, noKeys, aclDryRun,
-			"Checks whether a user may run a command."),
+			"Checks whether a user may run a command.").withCategories(administrative),
 		define("acl|genpass [bits]", -2, flags, noKeys, aclGenPass,
 			"Returns a random password."),
 		define("acl|getuser username", 3, flags, noKeys, aclGetUser,
-			"Describes a user."),
+			"Describes a user.").withCategories(administrative),
 		define("acl|list", 2, flags, noKeys, aclList,
-			"Lists the users with their rules."),
+			"Lists the users with their rules.").withCategories(administrative),
 		define("acl|load", 2, flags, noKeys, aclFile,
-			"Is unnecessary and returns an error, because nodes load the users themselves."),
+			"Is unnecessary and returns an error, because nodes load the users themselves.").withCategories(administrative),
 		define("acl|log [count | RESET]", -2, flags|barrier, noKeys, aclLog,
-			"Lists the commands and logins that this node has denied recently."),
+			"Lists the commands and logins that this node has denied recently.").withCategories(administrative),
 		define("acl|save", 2, flags, noKeys, aclFile,
-			"Is unnecessary and returns an error, because every change is saved at once."),
+			"Is unnecessary and returns an error, because every change is saved at once.").withCategories(administrative),
 		define("acl|setuser username [rule [rule ...]]", -3, flags|barrier, noKeys, aclSetUser,
-			"Creates or changes a user on all nodes."),
+			"Creates or changes a user on all nodes.").withCategories(administrative),
 		define("acl|users", 2, flags, noKeys, aclUsers,
-			"Lists the names of the users."),
+			"Lists the names of the users.").withCategories(administrative),
 		define("acl|whoami", 2, flags, noKeys, func(r *request) { r.out.Text(r.conn.userName()) },
 			"Returns the user of the connection."),
 	)
@@ -54,23 +55,23 @@ func aclFile(r *request) {
 // ACL CAT [category]
 func aclCat(r *request) {
 	name := truncate(r.args[len(r.args)-1])
-	switch category := acl.Category(strings.ToLower(name)); {
+	switch wanted := category.Named(strings.ToLower(name)); {
 	case len(r.args) == 2:
-		writeTexts(&r.out, acl.AllCategories.Names()...)
+		writeTexts(&r.out, category.All.Names()...)
 	case len(r.args) > 3:
 		r.fail(r.subcommandSyntaxError())
-	case category == 0:
+	case wanted == 0:
 		r.fail("ERR Unknown category '" + name + "'")
 	default:
 		names := slices.Sorted(maps.Keys(byName))
-		writeTexts(&r.out, slices.DeleteFunc(names, func(name string) bool { return byName[name].categories()&category == 0 })...)
+		writeTexts(&r.out, slices.DeleteFunc(names, func(name string) bool { return byName[name].categories()&wanted == 0 })...)
 	}
 }
 
 // categories returns the categories of a command. A container leaves them to its subcommands.
-func (c *command) categories() acl.Categories {
+func (c *command) categories() category.Mask {
 	if c.subs != nil && c.Arity != -1 {
-		return acl.Category("slow")
+		return category.Slow
 	}
 	return acl.CategoriesOf(&c.Command)
 }

@@ -140,7 +140,7 @@ func (c *command) usesStore() bool { return c.Is(redis.Write|redis.ReadOnly|scri
 // canSplit reports whether the keys of the command may lie in several partitions below
 // [kv.KeyspaceLevel]. The store's client splits the blocking commands that pop from one of many keys.
 func (c *command) canSplit() bool {
-	return c.Is(redis.Splittable) || (c.Is(redis.Blocking) && (c.Keys.Last == -2 || strings.HasSuffix(c.Name, "mpop")))
+	return c.Is(redis.Splittable) || (c.Is(redis.Blocking) && (c.Keys.Last == -2 || c.Keys.CountAt > 0))
 }
 
 func (c *command) arityError() string {
@@ -151,9 +151,6 @@ func (c *command) arityError() string {
 func isOneOf(arg []byte, words ...string) bool {
 	return slices.ContainsFunc(words, func(word string) bool { return redis.EqualFold(arg, word) })
 }
-
-// popsWithCount are flagged as fast in Redis, however many elements they take.
-var popsWithCount = []string{"lpop", "rpop", "spop", "zpopmin", "zpopmax"}
 
 // runData runs a command of [redis.Table].
 func runData(r *request) {
@@ -200,7 +197,7 @@ func (r *request) growsWithCollection() bool {
 	if !r.spec.Is(redis.Fast | redis.Short) {
 		return true
 	}
-	return len(r.args) > 2 && slices.Contains(popsWithCount, r.spec.Name)
+	return len(r.args) > 2 && r.spec.Is(redis.Counted)
 }
 
 func renderData(w *reply.Writer, r *request) { r.translation.Render(w, r.results()) }

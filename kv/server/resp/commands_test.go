@@ -357,6 +357,9 @@ func TestEveryCommandIsDescribedAndCanBeRun(t *testing.T) {
 		if c.Keys.First > 0 && (c.Keys.Step == 0 || (!c.usesStore() && c.Name != "watch")) {
 			t.Errorf("%s has keys, but neither reads nor writes them", c.Name)
 		}
+		if c.Keys != (redis.KeySpec{}) && c.Access == 0 && !c.Publishes() {
+			t.Errorf("%s has keys, but does not state its access to them", c.Name)
+		}
 		if c.subs == nil && whyRefused[c.Name] != "" {
 			t.Errorf("%s is both served and refused", c.Name)
 		}

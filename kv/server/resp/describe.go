@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/understudy-kv/understudy/kv/internal/acl"
+	"github.com/understudy-kv/understudy/kv/internal/category"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/server/resp/internal/parser"
 )
@@ -45,7 +45,7 @@ func commandList(r *request) {
 	default:
 		kind, value := strings.ToLower(string(filter[1])), bytes.ToLower(filter[2])
 		keep = func(c *command) bool {
-			return (kind == "pattern" && redis.Match(value, c.Name)) || (kind == "aclcat" && c.categories()&acl.Category(string(value)) != 0)
+			return (kind == "pattern" && redis.Match(value, c.Name)) || (kind == "aclcat" && c.categories()&category.Named(string(value)) != 0)
 		}
 	}
 	_, byName := r.conn.commands()
@@ -84,10 +84,43 @@ func commandDocs(r *request) {
 }
 
 // COMMAND GETKEYS command [arg ...]
-func commandGetKeys(r *request) { r.listKeysOf(func(key []byte, _ acl.Access) { r.out.Bulk(key) }) }
+func commandGetKeys(r *request) { r.listKeysOf(func(key []byte, _ redis.Access) { r.out.Bulk(key) }) }
+
+// COMMAND GETKEYSANDFLAGS command [arg ...]
+func commandGetKeysAndFlags(r *request) {
+	r.listKeysOf(func(key []byte, access redis.Access) {
+		r.out.Array(2)
+		r.out.Bulk(key)
+		r.encodeNames(keyFlags(access))
+	})
+}
+
+// changeFlags holds Redis's key flags for each kind of change.
+var changeFlags = map[redis.Access]struct{ mode, change string }{
+	redis.Inserts:     {"RW", "insert"},
+	redis.Updates:     {"RW", "update"},
+	redis.Deletes:     {"RW", "delete"},
+	redis.CreatesKey:  {"OW", "insert"},
+	redis.ReplacesKey: {"OW", "update"},
+	redis.DeletesKey:  {"RM", "delete"},
+}
+
+// keyFlags returns Redis's flags for a key to which a command has the given access.
+func keyFlags(access redis.Access) []string {
+	switch flags := changeFlags[access.Change()]; {
+	case access == redis.Inspects:
+		return []string{"RO"}
+	case access == redis.Reads:
+		return []string{"RO", "access"}
+	case access&redis.Reads != 0:
+		return []string{"RW", "access", flags.change}
+	default:
+		return []string{flags.mode, flags.change}
+	}
+}
 
 // listKeysOf replies with an item for each key of the command that follows the subcommand.
-func (r *request) listKeysOf(item func(key []byte, access acl.Access)) {
+func (r *request) listKeysOf(item func(key []byte, access redis.Access)) {
 	args := r.args[2:]
 	c := r.conn.lookup(args)
 	switch {
@@ -100,7 +133,7 @@ func (r *request) listKeysOf(item func(key []byte, access acl.Access)) {
 	default:
 		if keys := c.NamedKeys(args); len(keys) > 0 {
 			r.out.Array(len(keys))
-			access, others := acl.KeyAccess(&c.Command, args)
+			access, others := c.AccessTo(args)
 			for _, key := range keys {
 				item(key, access)
 				access = others

@@ -37,7 +37,7 @@ func TestDifferentialACL(t *testing.T) {
 		for _, name := range rows {
 			categories := func(e *endpoint) string { return fmt.Sprint(e.do("COMMAND", "INFO", name).items[0].items[6]) }
 			if got, want := categories(ours), categories(redis); got != want {
-				t.Errorf("%s is in %s, but in Redis in %s: correct its group or flags, or see kv/internal/acl/categories.go", name, got, want)
+				t.Errorf("%s is in %s, but in Redis in %s: correct the group, flags or categories of its row", name, got, want)
 			}
 		}
 	})

@@ -78,7 +78,7 @@
 //	A command's way   dispatch.go, admission.go, request.go, pipeline.go, order.go, throttle.go, queue.go, replies.go, backlog.go
 //	Memory            memory.go, budget.go, claim.go, incoming.go, room.go
 //	Fast paths        series.go, direct.go, confirm.go
-//	Command table     commands.go, table.go, describe.go, keyflags.go
+//	Command table     commands.go, table.go, describe.go
 //	Data commands     blocking*.go, transactions.go, scripts.go, as_script.go, keyspace*.go, databases.go, hyperloglog.go
 //	Pushes            pushes.go, hub.go, subscribe.go, notifications.go, tracking*.go, monitor.go
 //	Users             permissions.go, users.go, acl*.go

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/kv"
-	"github.com/understudy-kv/understudy/kv/internal/acl"
+	"github.com/understudy-kv/understudy/kv/internal/category"
 	"github.com/understudy-kv/understudy/kv/redis"
 )
 
@@ -67,7 +67,7 @@ const maxMonitoredBytes = 256 << 10
 // showToMonitors reports a command that the connection has accepted. Like Redis, it omits administrative commands.
 func (c *conn) showToMonitors(spec *command, args [][]byte) {
 	monitors := c.server.monitors.all()
-	if len(monitors) == 0 || c.port == sentinelPort || spec.categories()&acl.Category("admin") != 0 {
+	if len(monitors) == 0 || c.port == sentinelPort || spec.categories()&category.Admin != 0 {
 		return
 	}
 	db := c.options.db

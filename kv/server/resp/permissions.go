@@ -118,7 +118,7 @@ func (u *user) check(spec *command, args [][]byte) acl.Denial {
 	case u.unrestricted || spec.Is(noauth):
 		return acl.Denial{}
 	case spec.subs != nil && len(args) > 1:
-		return u.Rules.Check(&redis.Command{Name: spec.Name + "|help", Group: spec.Group}, args)
+		return u.Rules.Check(&redis.Command{Name: spec.Name + "|help", Group: spec.Group, Categories: spec.Categories}, args)
 	}
 	return u.Rules.Check(&spec.Command, args)
 }

@@ -31,7 +31,7 @@ var seriesPool = sync.Pool{New: func() any { return new(series) }}
 
 // isShortWrite reports whether a command of the table may be part of a series, if its arguments suit [series.suits].
 func isShortWrite(c *redis.Command) bool {
-	hasOneKey := c.Keys.First == 1 && c.Keys.Last == 1 && c.Name != "spublish"
+	hasOneKey := c.Keys.First == 1 && c.Keys.Last == 1 && !c.Publishes()
 	return c.Is(redis.Write) && (c.Is(redis.Typed) || (c.Is(redis.Short) && hasOneKey))
 }
 

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/understudy-kv/understudy/kv/internal/category"
 	"github.com/understudy-kv/understudy/kv/redis"
 )
 
@@ -23,14 +24,14 @@ func ownCommands() []*command {
 		aclCommands(),
 		inGroup("hyperloglog",
 			define("pfselftest", 1, noscript, noKeys, testHyperLogLogs,
-				"Checks this node's implementation of HyperLogLogs."),
+				"Checks this node's implementation of HyperLogLogs.").withCategories(category.HyperLogLog|administrative),
 		),
 		clusterCommands(),
 		sentinelCommands(),
 		scriptCommands(),
 		inGroup("scripting",
 			define("function|flush [ASYNC | SYNC]", -2, noscript, noKeys, functionFlush,
-				"Has no effect, because functions are not supported."),
+				"Has no effect, because functions are not supported.").withCategories(category.Scripting|category.Write),
 		),
 	)
 }
@@ -41,13 +42,13 @@ func genericCommands() []*command {
 	noKeys := redis.KeySpec{}
 	return inGroup("generic",
 		define("keys pattern", 2, readonly|barrier, noKeys, listKeys,
-			"Returns the keys in the database that match a pattern."),
+			"Returns the keys in the database that match a pattern.").withCategories(category.Keyspace|category.Dangerous),
 		define("scan cursor [MATCH pattern] [COUNT count] [TYPE type]", -2, readonly|barrier, noKeys, scanKeys,
 			"Iterates over the keys in the database."),
 		define("wait numreplicas timeout", 3, 0, noKeys, wait,
-			"Waits until a number of replicas hold the connection's writes."),
+			"Waits until a number of replicas hold the connection's writes.").withCategories(category.Connection),
 		define("waitaof numlocal numreplicas timeout", 4, noscript, noKeys, waitAOF,
-			"Waits until a number of other replicas have synced the connection's writes."),
+			"Waits until a number of other replicas have synced the connection's writes.").withCategories(category.Connection),
 		define("randomkey", 1, readonly|barrier, noKeys, randomKey,
 			"Returns a random key from the database."),
 	)
@@ -84,17 +85,17 @@ func connectionCommands() []*command {
 		define("client|kill address | [ID id] [ADDR address] [LADDR address] [TYPE type] [USER username] [SKIPME YES | NO] "+
 			"[MAXAGE seconds]",
 			-3, loading|stale|noscript|barrier, noKeys, clientKill,
-			"Closes connections to this node."),
+			"Closes connections to this node.").withCategories(category.Connection|administrative),
 		define("client|list [TYPE type] [ID id [id ...]]", -2, loading|stale|noscript, noKeys, clientList,
-			"Describes all connections to this node."),
+			"Describes all connections to this node.").withCategories(category.Connection|administrative),
 		define("client|no-evict ON | OFF", 3, loading|stale|noscript, noKeys, clientSwitch,
-			"Has no effect, because connections are never evicted."),
+			"Has no effect, because connections are never evicted.").withCategories(category.Connection|administrative),
 		define("client|no-touch ON | OFF", 3, loading|stale|noscript, noKeys, clientSwitch,
 			"Has no effect: every lookup of a key counts as a use."),
 		define("client|pause timeout [WRITE | ALL]", -3, loading|stale|noscript, noKeys, clientPauseCommand,
-			"Delays the commands that this node receives, or only the writes."),
+			"Delays the commands that this node receives, or only the writes.").withCategories(category.Connection|administrative),
 		define("client|unpause", 2, loading|stale|noscript, noKeys, clientUnpause,
-			"Ends CLIENT PAUSE."),
+			"Ends CLIENT PAUSE.").withCategories(category.Connection|administrative),
 		define("client|reply ON | OFF | SKIP", 3, loading|stale|noscript|nomulti, noKeys, clientReply,
 			"Turns replies on or off."),
 		define("client|setinfo LIB-NAME name | LIB-VER version", 4, loading|stale|noscript, noKeys, clientSetInfo,
@@ -102,7 +103,7 @@ func connectionCommands() []*command {
 		define("client|setname name", 3, loading|stale|noscript, noKeys, clientSetName,
 			"Sets the name of the connection."),
 		define("client|unblock id [TIMEOUT | ERROR]", -3, loading|stale|noscript|barrier, noKeys, clientUnblock,
-			"Unblocks a connection to this node that is waiting in a blocking command."),
+			"Unblocks a connection to this node that is waiting in a blocking command.").withCategories(category.Connection|administrative),
 	)
 }
 
@@ -118,7 +119,7 @@ func transactionCommands() []*command {
 		define("discard", 1, fast|loading|stale|noscript|direct, noKeys, discard,
 			"Discards the queued commands."),
 		define("watch key [key ...]", -2, fast|loading|stale|noscript|direct|barrier, allKeys, watchKeys,
-			"Makes the next transaction fail if any of the keys changes before it runs."),
+			"Makes the next transaction fail if any of the keys changes before it runs.").withAccess(redis.Inspects),
 		define("unwatch", 1, fast|loading|stale|noscript, noKeys, unwatch,
 			"Stops watching all keys."),
 	)
@@ -130,72 +131,72 @@ func serverCommands() []*command {
 	noKeys := redis.KeySpec{}
 	return inGroup("server",
 		define("command", -1, loading|stale, noKeys, commandRoot,
-			"Describes all commands."),
+			"Describes all commands.").withCategories(category.Connection),
 		define("info [section [section ...]]", -1, loading|stale|barrier, noKeys, info,
-			"Returns information and statistics about this node."),
+			"Returns information and statistics about this node.").withCategories(category.Dangerous),
 		define("dbsize", 1, readonly|fast|barrier, noKeys, dbsize,
-			"Returns the number of keys in the database."),
+			"Returns the number of keys in the database.").withCategories(category.Keyspace),
 		define("flushall [ASYNC | SYNC]", -1, write|barrier, noKeys, flush,
-			"Deletes all keys in all databases."),
+			"Deletes all keys in all databases.").withCategories(category.Keyspace|category.Dangerous),
 		define("flushdb [ASYNC | SYNC]", -1, write|barrier, noKeys, flush,
-			"Deletes all keys in the database."),
+			"Deletes all keys in the database.").withCategories(category.Keyspace|category.Dangerous),
 		define("swapdb index1 index2", 3, write|fast|barrier, noKeys, swapDB,
-			"Exchanges the keys of two databases."),
+			"Exchanges the keys of two databases.").withCategories(category.Keyspace|category.Dangerous),
 		define("role", 1, fast|loading|stale|noscript, noKeys, role,
-			"Returns master on the Redis port, and slave on the replica port."),
+			"Returns master on the Redis port, and slave on the replica port.").withCategories(administrative),
 		define("lastsave", 1, fast|loading|stale, noKeys, func(r *request) { r.out.Integer(time.Now().Unix()) },
-			"Returns the current time, because every write is on disk before it is acknowledged."),
+			"Returns the current time, because every write is on disk before it is acknowledged.").withCategories(administrative),
 		define("lolwut [VERSION version]", -1, readonly|fast|local, noKeys, func(r *request) { r.out.Verbatim("Understudy for Redis ver. 7.4.0\n") },
 			"Returns the version of Redis that the node reports."),
 		define("memory|malloc-stats", 2, 0, noKeys, func(r *request) { r.out.Verbatim("Stats not supported for the current allocator") },
 			"Returns what Redis returns without jemalloc."),
 		define("module|list", 2, noscript, noKeys, emptyList,
-			"Returns an empty list, because modules are not supported."),
+			"Returns an empty list, because modules are not supported.").withCategories(administrative),
 		define("time", 1, fast|loading|stale, noKeys, timeOfDay,
 			"Returns this node's current time."),
 		define("command|count", 2, loading|stale, noKeys, commandCount,
-			"Returns the number of commands."),
+			"Returns the number of commands.").withCategories(category.Connection),
 		define("command|docs [name [name ...]]", -2, loading|stale, noKeys, commandDocs,
-			"Returns the documentation of commands."),
+			"Returns the documentation of commands.").withCategories(category.Connection),
 		define("command|getkeys command [arg ...]", -3, loading|stale, noKeys, commandGetKeys,
-			"Returns the keys among the arguments of a command."),
+			"Returns the keys among the arguments of a command.").withCategories(category.Connection),
 		define("command|getkeysandflags command [arg ...]", -3, loading|stale, noKeys, commandGetKeysAndFlags,
-			"Returns the keys among the arguments of a command, and how it uses them."),
+			"Returns the keys among the arguments of a command, and how it uses them.").withCategories(category.Connection),
 		define("command|info [name [name ...]]", -2, loading|stale, noKeys, commandInfo,
-			"Describes commands."),
+			"Describes commands.").withCategories(category.Connection),
 		define("command|list [FILTERBY <MODULE name | ACLCAT category | PATTERN pattern>]", -2, loading|stale, noKeys, commandList,
-			"Returns the names of commands and subcommands."),
+			"Returns the names of commands and subcommands.").withCategories(category.Connection),
 		define("config|get pattern [pattern ...]", -3, loading|stale|noscript|barrier, noKeys, configGet,
-			"Returns settings whose names match patterns."),
+			"Returns settings whose names match patterns.").withCategories(administrative),
 		define("config|resetstat", 2, loading|stale|noscript|barrier, noKeys, configResetStat,
-			"Resets the counters in INFO."),
+			"Resets the counters in INFO.").withCategories(administrative),
 		define("config|set parameter value [parameter value ...]", -4, loading|stale|noscript|barrier, noKeys, configSet,
-			"Changes the cluster's keyspace notifications, or this node's slow log and tracking settings."),
+			"Changes the cluster's keyspace notifications, or this node's slow log and tracking settings.").withCategories(administrative),
 		// The replies of LATENCY match a Redis server with the settings that CONFIG GET reports.
 		define("latency|histogram [command [command ...]]", -2, loading|stale|noscript, noKeys, func(r *request) { r.out.Map(0) },
-			"Returns an empty result."),
+			"Returns an empty result.").withCategories(administrative),
 		define("latency|history event", 3, loading|stale|noscript, noKeys, emptyList,
-			"Returns an empty result."),
+			"Returns an empty result.").withCategories(administrative),
 		define("latency|latest", 2, loading|stale|noscript, noKeys, emptyList,
-			"Returns an empty result."),
+			"Returns an empty result.").withCategories(administrative),
 		define("latency|reset [event [event ...]]", -2, loading|stale|noscript, noKeys, func(r *request) { r.out.Integer(0) },
-			"Returns 0."),
+			"Returns 0.").withCategories(administrative),
 		define("memory|purge", 2, 0, noKeys, func(r *request) { r.out.OK() },
 			"Has no effect, because free memory is returned to the system automatically."),
 		define("memory|stats", 2, 0, noKeys, memoryStats,
 			"Returns how much memory this node has allocated."),
 		define("monitor", 1, loading|stale|noscript|nomulti, noKeys, monitor,
-			"Streams the commands that this node receives."),
+			"Streams the commands that this node receives.").withCategories(administrative),
 		define("replconf [option value ...]", -1, stale|noscript|nomulti, noKeys, replconf,
-			"Accepts the options with which redis-cli --rdb asks for a backup."),
+			"Accepts the options with which redis-cli --rdb asks for a backup.").withCategories(administrative),
 		define("sync", 1, noscript|nomulti|barrier, noKeys, sendBackup,
-			"Sends a backup of the whole cluster to redis-cli --rdb."),
+			"Sends a backup of the whole cluster to redis-cli --rdb.").withCategories(administrative),
 		define("slowlog|get [count]", -2, loading|stale|barrier, noKeys, slowLogGet,
-			"Returns the latest slow commands of this node."),
+			"Returns the latest slow commands of this node.").withCategories(administrative),
 		define("slowlog|len", 2, loading|stale|barrier, noKeys, slowLogLen,
-			"Returns the number of entries in this node's slow log."),
+			"Returns the number of entries in this node's slow log.").withCategories(administrative),
 		define("slowlog|reset", 2, loading|stale|barrier, noKeys, slowLogReset,
-			"Clears this node's slow log."),
+			"Clears this node's slow log.").withCategories(administrative),
 	)
 }
 
@@ -205,11 +206,11 @@ func clusterCommands() []*command {
 	noKeys := redis.KeySpec{}
 	return inGroup("cluster",
 		define("readonly", 1, fast|loading|stale, noKeys, readOnly,
-			"Serves reads for slots that another node leads, instead of replying MOVED."),
+			"Serves reads for slots that another node leads, instead of replying MOVED.").withCategories(category.Connection),
 		define("readwrite", 1, fast|loading|stale, noKeys, readWrite,
-			"Reverts READONLY."),
+			"Reverts READONLY.").withCategories(category.Connection),
 		define("asking", 1, fast, noKeys, asking,
-			"Serves the next command instead of replying MOVED."),
+			"Serves the next command instead of replying MOVED.").withCategories(category.Connection),
 		define("cluster|info", 2, loading|stale, noKeys, clusterInfo,
 			"Returns information about the cluster."),
 		define("cluster|keyslot key", 3, loading|stale, noKeys, clusterKeySlot,
@@ -234,6 +235,21 @@ func define(syntax string, arity int, flags redis.Flags, keys redis.KeySpec, run
 		Command: redis.Command{Name: name, Usage: usage, Arity: arity, Flags: flags, Keys: keys, Summary: summary},
 		run:     run,
 	}
+}
+
+// administrative holds the categories of Redis's administrative commands.
+const administrative = category.Admin | category.Dangerous
+
+// withCategories gives a row categories instead of its group's category.
+func (c *command) withCategories(categories category.Mask) *command {
+	c.Categories = categories
+	return c
+}
+
+// withAccess states what a row with keys does with them.
+func (c *command) withAccess(access redis.Access) *command {
+	c.Access = access
+	return c
 }
 
 func inGroup(group string, commands ...*command) []*command {
