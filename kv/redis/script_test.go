@@ -82,7 +82,7 @@ func newReplicaAt(t testing.TB, level uint64) *replica {
 func (r *replica) apply(ops ...kv.Op) []kv.Result {
 	r.stamp, r.serial = r.stamp+1, r.serial+1
 	session := kv.Session{ID: 1, Born: startTime, Serial: r.serial, Acked: r.serial - 1}
-	return r.results(ops, r.store.Apply(r.stamp, kv.Command{Session: session, Ops: ops}.AppendTo(nil)))
+	return r.results(ops, r.store.Apply(r.stamp, kv.Command{Session: session, Ops: ops, Scripts: kv.ScriptTexts(ops, true)}.AppendTo(nil)))
 }
 
 // run runs an operation as a leader does: a write goes through the log, and a read does not.
