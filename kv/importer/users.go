@@ -16,6 +16,7 @@ import (
 
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/internal/acl"
+	"github.com/understudy-kv/understudy/kv/redis"
 )
 
 // maxUsersFileBytes leaves room for comments and for a form that is longer than the stored one.
@@ -144,15 +145,19 @@ func mayBePassword(rules []string, i int) bool {
 	return !slices.ContainsFunc(rules, func(rule string) bool { return startsWith(rule, ">#") || strings.EqualFold(rule, "nopass") })
 }
 
-// redisCommandList has every command and subcommand of Redis 6.2 to 8.10, Valkey 9.1 and Understudy.
+// redisCommandList has every command and subcommand of Redis 6.2 to 8.10 and Valkey 9.1.
 //
 //go:embed commands.txt
 var redisCommandList string
 
-// redisCommands maps each name in redisCommandList to whether it has subcommands.
+// redisCommands maps each name in redisCommandList and in [redis.Table] to whether it has subcommands.
 var redisCommands = sync.OnceValue(func() map[string]bool {
 	commands := map[string]bool{}
-	for name := range strings.FieldsSeq(redisCommandList) {
+	names := strings.Fields(redisCommandList)
+	for _, row := range redis.Table() {
+		names = append(names, row.Name)
+	}
+	for _, name := range names {
 		container, _, isSub := strings.Cut(name, "|")
 		commands[container] = commands[container] || isSub
 		if isSub {

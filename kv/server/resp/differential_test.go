@@ -11,7 +11,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/servertest"
+	kvredis "github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/redis/draw"
 )
 
@@ -37,12 +39,17 @@ var notDrawn = strings.Fields(`acl asking auth client cluster command config fun
 	memory|stats object|freq object|idletime quit readonly readwrite reset role slowlog time wait lastsave module lolwut memory|malloc-stats
 	replconf sync monitor publish spublish pubsub subscribe psubscribe ssubscribe unsubscribe punsubscribe sunsubscribe`)
 
-// notInRedis are the commands that Redis 7.0 does not have.
+// notInRedis are the commands that Redis 7.0 does not have, apart from those of [newerThanRedis].
 var notInRedis = strings.Fields(`cas client|capa client|no-touch client|setinfo cluster|myshardid waitaof
 	sentinel|get-master-addr-by-name sentinel|master sentinel|masters sentinel|replicas sentinel|sentinels sentinel|slaves
 	sentinel|ckquorum sentinel|config sentinel|failover sentinel|flushconfig sentinel|is-master-down-by-addr sentinel|myid
 	sentinel|pending-scripts sentinel|reset
-	hexpire hexpireat hexpiretime hpersist hpexpire hpexpireat hpexpiretime hpttl httl delex delifeq hgetdel hgetex hsetex msetex`)
+	hexpire hexpireat hexpiretime hpersist hpexpire hpexpireat hpexpiretime hpttl httl`)
+
+// newerThanRedis reports whether a data command was added after feature level 8, which completed the data commands of Redis 7.0.
+func newerThanRedis(name string) bool {
+	return slices.ContainsFunc(kvredis.Table(), func(c *kvredis.Command) bool { return c.Name == name && c.Level > kv.MigrationLevel })
+}
 
 // withoutNewerOptions removes from a usage the options that Redis 7.0 does not have.
 var withoutNewerOptions = strings.NewReplacer(" [WITHSCORE]", "", " [NOVALUES]", "", " | IFEQ value", "")
@@ -71,6 +78,11 @@ func TestDifferential(t *testing.T) {
 	})
 
 	t.Run("table", func(t *testing.T) {
+		for _, c := range kvredis.Table() {
+			if newerThanRedis(c.Name) && commandInfo(redis, c.Name) != "no row" {
+				t.Errorf("Redis has %s, so newerThanRedis must not exclude it from the comparison", c.Name)
+			}
+		}
 		for _, r := range rows {
 			if got, want := commandInfo(ours, r.Name), commandInfo(redis, r.Name); got != want && !slices.Contains(otherInfo, r.Name) {
 				t.Errorf("%s has %s; in Redis %s", r.Name, got, want)
@@ -198,7 +210,7 @@ func readRows(docs respValue) (rows []draw.Row) {
 		doc := commands[name].fields()
 		if subcommands, ok := doc["subcommands"]; ok {
 			rows = append(rows, readRows(subcommands)...)
-		} else if !slices.Contains(notInRedis, name) {
+		} else if !slices.Contains(notInRedis, name) && !newerThanRedis(name) {
 			row := draw.Row{Name: name, Group: doc["group"].text}
 			if arguments, ok := doc["arguments"]; ok {
 				row.Usage = withoutNewerOptions.Replace(arguments.items[0].fields()["name"].text)
