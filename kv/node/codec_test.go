@@ -78,6 +78,13 @@ var pinned = []struct {
 		"09" + "8a0307" + "f001ac02" + "f80101",
 	},
 	{
+		wire.NodeStatus{Process: wire.ProcessStatus{Waits: &wire.CommandWaits{
+			At: 1, Reads: wire.Latency{Count: 2, Time: 3}, Writes: wire.Latency{Count: 4, Time: 5},
+			Total: waits.Tallies{waits.Lock: {Waits: 6}}, Lasting: waits.Tallies{waits.Lock: {Waits: 7}},
+		}}},
+		"09" + "8a0321" + "c2021e" + "0801" + "1002" + "1803" + "2004" + "2805" + "3208" + "0a046c6f636b1806" + "3a08" + "0a046c6f636b1807",
+	},
+	{
 		message.Status{
 			Group: 1,
 			Raft: raft.Status{

@@ -93,6 +93,11 @@ func (s *Server) open(ctx context.Context) (err error) {
 		Loading:      func() bool { return s.monitor.State().Loading() },
 		Hearings:     func() []wire.Hearing { return s.monitor.State().Hearings },
 	})
+	meters := admin.Meters{FrontEnd: s.redis.Waits, Router: s.router.Waits}
+	if e, ok := s.exporter.(admin.LatencyExporter); ok {
+		meters.Latency = e.Latency
+	}
+	s.monitor.SetMeters(meters)
 	s.counted.Store(s.redis)
 	s.serveHTTP(*c, s.ports.health, files.http)
 	s.serveRedis(s.ports.redis, (*resp.Server).Serve)
@@ -203,6 +208,7 @@ func (s *Server) assemble(c nodeConfig, peers net.Listener, limits tcp.Limits, u
 		if redis := s.counted.Load(); redis != nil {
 			p.Commands, p.Failures = redis.Totals()
 			p.OutOfService = redis.OutOfService()
+			p.Waits = s.monitor.State().CommandWaits // the monitor starts before the front end
 		}
 		return p
 	}

@@ -30,6 +30,8 @@ type ProcessStatus struct {
 	MemoryBudget uint64
 	// AutomaticLimit reports that [NodeStatus.MaxMemory] is taken from the budget.
 	AutomaticLimit bool
+	// Waits is nil for an older release. It must not be changed.
+	Waits *CommandWaits
 }
 
 // Credentials describes the certificates, secret and password of a node.
@@ -61,6 +63,7 @@ func (s ProcessStatus) AppendTo(b []byte) []byte {
 	b = field.AppendBool(b, 16, s.DirectoryDeleted)
 	b = field.AppendNumber(b, 30, s.MemoryBudget)
 	b = field.AppendBool(b, 31, s.AutomaticLimit)
+	b = field.AppendBytes(b, 40, s.Waits.appendTo(nil))
 	return field.AppendBool(b, 6, s.NoPasswordFile)
 }
 
@@ -100,6 +103,8 @@ func readProcess(outer *field.Reader) (s ProcessStatus) {
 			s.MemoryBudget = d.Uint()
 		case 31:
 			s.AutomaticLimit = d.Bool()
+		case 40:
+			s.Waits = readCommandWaits(&d)
 		}
 	}
 	outer.Check(!d.Failed())

@@ -19,6 +19,14 @@ type Tally struct {
 	Busy time.Duration
 }
 
+// Mean returns the average duration of the waits, or zero if there were none.
+func (t Tally) Mean() time.Duration {
+	if t.Waits == 0 {
+		return 0
+	}
+	return time.Duration(uint64(t.Time) / t.Waits)
+}
+
 // Tallies holds a tally for each [Reason].
 type Tallies [Reasons]Tally
 

@@ -343,8 +343,13 @@ func checkInPrometheus(t *testing.T, p *localCluster) {
 		})
 	}
 	hasData(promQuery{owner: "the healthy cluster", expr: "count(understudy_status_warnings == 0 and understudy_partitions_unavailable == 0) == 3"})
+	var onlyWhileWaiting []promQuery
 	for _, q := range dashboardQueries(t) {
-		hasData(q)
+		if strings.Contains(q.expr, "by (layer, reason)") {
+			onlyWhileWaiting = append(onlyWhileWaiting, q)
+		} else {
+			hasData(q)
+		}
 	}
 
 	// The alerts become pending. The rule tests cover how long they wait.
@@ -354,4 +359,8 @@ func checkInPrometheus(t *testing.T, p *localCluster) {
 		hasData(promQuery{owner: "the cluster without a majority", expr: `ALERTS{alertname="Understudy` + name + `"}`})
 	}
 	hasData(promQuery{owner: "the cluster without a majority", expr: "understudy_partitions_unavailable == 4"})
+	hasData(promQuery{owner: "the cluster without a majority", expr: `understudy_wait_seconds_total{layer="router", reason="leader"} > 0.5`})
+	for _, q := range onlyWhileWaiting {
+		hasData(q)
+	}
 }

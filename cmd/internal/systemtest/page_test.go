@@ -1,6 +1,7 @@
 package systemtest
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
 	"net"
@@ -17,6 +18,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
+	"github.com/understudy-kv/understudy/raft/waits"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -25,6 +27,7 @@ func TestStatusPageInBrowser(t *testing.T) {
 	watchNodeFail(t, b)
 	viewLargeCluster(t, b)
 	viewLinks(t, b)
+	viewWaits(t, b)
 }
 
 func watchNodeFail(t *testing.T, b *browser) {
@@ -37,6 +40,7 @@ func watchNodeFail(t *testing.T, b *browser) {
 	b.sees(`all('#nodes tbody tr').map((row) => parseFloat(row.cells[5].textContent) > 0)`, "true,false,false")
 	b.sees(`/Commits per second[1-9].*Keys[1-9].*Last backupNever/.test(text('#totals'))`, true)
 	b.sees(`all('#nodes tbody tr').every((row) => row.textContent.includes(' of 64 MiB'))`, true)
+	b.sees(`/^reads .* m?s\nwrites .* m?s$/.test(text('#latency li'))`, true)
 
 	p.End(2, syscall.SIGKILL)
 	b.sees(`text('#matrix [data-node="3"] .down')`, "×\n×\n×\n×\n×")
@@ -147,4 +151,37 @@ func viewLinks(t *testing.T, b *browser) {
 	b.sees(`all('#network td.faulty').map((e) => e.dataset.link + e.textContent)`, "1-4×,2-3·,3-2→,4-1×")
 	b.sees(`[all('#network td.slow').length, text('#network [data-link="1-24"], #network [data-link="1-2"]')]`, "46,0.3\n40")
 	b.sees(`all('#network')[0].scrollWidth <= all('#network')[0].clientWidth`, true)
+}
+
+// A waitingCluster has a node 2 on which writes take 600 ms, and six of them wait for a lock at any time.
+type waitingCluster struct {
+	clitest.FakeCluster
+	started time.Time
+}
+
+func (c waitingCluster) Status(ctx context.Context, id actors.NodeID) (wire.NodeStatus, error) {
+	s, err := c.FakeCluster.Status(ctx, id)
+	if id == 2 {
+		at := time.Since(c.started).Truncate(100 * time.Millisecond)
+		count := uint64(at / (100 * time.Millisecond))
+		lock := waits.Tallies{waits.Lock: {Waits: count, Time: 6 * at}}
+		s.Process.Waits = &wire.CommandWaits{At: at, Writes: wire.Latency{Count: count, Time: 6 * at}, Total: lock, Lasting: lock}
+	}
+	return s, err
+}
+
+func viewWaits(t *testing.T, b *browser) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	monitor := admin.StartMonitor(waitingCluster{clitest.NewLinkedCluster(5), time.Now().Add(-time.Minute)}, 1, func() {})
+	defer monitor.Close()
+	defer admin.Config{Monitor: monitor, Log: slog.New(slog.DiscardHandler)}.Serve(l).Close()
+
+	b.open(l.Addr().String(), 380, "light")
+	b.sees(`text('.waits span').startsWith('node 2: commands wait about 0.6s for')`, true)
+	b.sees(`text('#charts li')`, "writes 600 ms\nlock 6")
+	b.sees(`text('#reasons tbody tr > *')`, "lock replica\n"+waits.Lock.Awaits()+"\n2\n10\n600 ms")
+	b.sees(`document.documentElement.scrollWidth <= document.documentElement.clientWidth`, true)
 }

@@ -34,6 +34,8 @@ type State struct {
 	LockWaits, LockTimeouts uint64
 	// Evictions counts the keys that the same replicas have evicted.
 	Evictions uint64
+	// CommandWaits covers the same replicas, and the [Meters]. It is nil until the first poll.
+	CommandWaits *wire.CommandWaits
 }
 
 // OldLockAge is the age from which a lock needs attention.
@@ -49,6 +51,7 @@ func (s *State) Loading() bool { return !s.Recovered }
 type Monitor struct {
 	newest      atomic.Pointer[State]
 	observation atomic.Pointer[Observation]
+	meters      atomic.Pointer[Meters]
 	wanted      chan struct{} // asks for a new observation
 	cancel      context.CancelFunc
 	ended       sync.WaitGroup
@@ -84,6 +87,7 @@ func (m *Monitor) run(ctx context.Context, r *Readiness, caughtUp func()) {
 	leaders, started := map[raft.GroupID]raft.ID{}, time.Now()
 	counted := map[raft.GroupID]message.SessionReads{}
 	locks, evicted := map[raft.GroupID]message.Locks{}, map[raft.GroupID]uint64{}
+	var history waitHistory
 	for ctx.Err() == nil {
 		began := time.Now()
 		status, problems, err := r.Check(ctx)
@@ -107,6 +111,7 @@ func (m *Monitor) run(ctx context.Context, r *Readiness, caughtUp func()) {
 				leaders[s.Group] = now
 			}
 		}
+		next.CommandWaits = history.record(time.Since(started), &next.NodeStatus, m.meters.Load())
 		m.newest.Store(next)
 		if next.Ready() {
 			caughtUp()

@@ -28,6 +28,7 @@ func handlePage(mux *http.ServeMux, m *Monitor) {
 		{"/page.js", "page.js", "text/javascript; charset=utf-8"},
 		{"/dom.js", "dom.js", "text/javascript; charset=utf-8"},
 		{"/links.js", "links.js", "text/javascript; charset=utf-8"},
+		{"/waits.js", "waits.js", "text/javascript; charset=utf-8"},
 		{"/icon.svg", "icon.svg", "image/svg+xml"},
 	} {
 		content, err := pageFiles.ReadFile("page/" + f.name)

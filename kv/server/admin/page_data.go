@@ -7,8 +7,10 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv/server/status"
+	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
+	"github.com/understudy-kv/understudy/raft/waits"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -20,6 +22,7 @@ type pageData struct {
 	LastBackup uint64          `json:"lastBackup"` // in seconds of Unix time, or zero
 	Level      uint64          `json:"level"`
 	Warnings   []string        `json:"warnings,omitempty"`
+	Slow       []string        `json:"slow,omitempty"` // the notes about waits
 	Notes      []string        `json:"notes,omitempty"`
 	Nodes      []pageNode      `json:"nodes"`
 	Partitions []pagePartition `json:"partitions"`
@@ -28,6 +31,25 @@ type pageData struct {
 	Eviction   string          `json:"eviction,omitempty"` // the policy, if there is one
 	Archive    *status.Archive `json:"archive,omitempty"`
 	Links      []pageLink      `json:"links"`
+	Reasons    []pageReason    `json:"reasons"`
+}
+
+type pageReason struct {
+	Name   string `json:"name"`
+	Layer  string `json:"layer"`
+	Awaits string `json:"awaits"`
+	Remedy string `json:"remedy"`
+}
+
+// pageWaits holds a counter for reads, for writes, and for each reason for which a command has waited.
+type pageWaits struct {
+	At       float64                `json:"at"` // in seconds of uptime
+	Counters map[string]pageCounter `json:"counters"`
+}
+
+type pageCounter struct {
+	Count   uint64  `json:"count"`
+	Seconds float64 `json:"seconds"`
 }
 
 type pageLink struct {
@@ -50,10 +72,11 @@ type pageNode struct {
 	Answered bool        `json:"answered"`
 	Up       bool        `json:"up"`
 
-	Version  string  `json:"version"`
-	Uptime   float64 `json:"uptime"` // in seconds; zero if the node does not report its counters
-	Commands uint64  `json:"commands"`
-	Failures uint64  `json:"failures"`
+	Version  string     `json:"version"`
+	Uptime   float64    `json:"uptime"` // in seconds; zero if the node does not report its counters
+	Commands uint64     `json:"commands"`
+	Failures uint64     `json:"failures"`
+	Waits    *pageWaits `json:"waits,omitempty"`
 
 	DataBytes uint64 `json:"dataBytes"`
 	MaxMemory uint64 `json:"maxMemory"`
@@ -88,12 +111,15 @@ func encodePage(o *Observation, self actors.NodeID) []byte {
 	v, s := o.View, o.Summary
 	d := pageData{
 		Name: v.Name, Self: ring.NodeID(self), At: o.At.UnixMilli(), LastBackup: v.LastBackup, Level: s.Level.Level,
-		Warnings: slices.Concat(s.Warnings, s.BypassWarnings()),
-		Notes:    slices.Concat(s.LinkNotes(), s.UpgradeNotes(), s.PartitionNotes(), s.MemoryNotes, s.ArchiveNotes(), s.OpenPortNotes(), moveNotes(v)),
-		Nodes:    []pageNode{}, Partitions: []pagePartition{}, Master: s.SentinelMaster, Links: []pageLink{}, Archive: s.Archive,
+		Warnings: slices.Concat(s.Warnings, s.BypassWarnings()), Slow: s.WaitNotes,
+		Notes: slices.Concat(s.LinkNotes(), s.UpgradeNotes(), s.PartitionNotes(), s.MemoryNotes, s.ArchiveNotes(), s.OpenPortNotes(), moveNotes(v)),
+		Nodes: []pageNode{}, Partitions: []pagePartition{}, Master: s.SentinelMaster, Links: []pageLink{}, Archive: s.Archive,
 	}
 	if e := s.Eviction; e != nil {
 		d.Eviction = e.Policy
+	}
+	for r := range waits.Reasons {
+		d.Reasons = append(d.Reasons, pageReason{r.String(), r.Layer(), r.Awaits(), r.Remedy()})
 	}
 	for _, l := range s.Links {
 		d.Links = append(d.Links, pageLink{l.From, l.To, l.State, l.RoundTrip, l.Faulty(), l.Directed(), l.Describe()})
@@ -105,7 +131,7 @@ func encodePage(o *Observation, self actors.NodeID) []byte {
 			State: n.DescribeWithMarks(), Answered: answered, Up: n.State == "up",
 			Version: a.Process.Version, Uptime: a.Process.Uptime.Seconds(), Commands: a.Process.Commands, Failures: a.Process.Failures,
 			DataBytes: a.DataBytes(), MaxMemory: a.MaxMemory, DiskFree: a.Disk.Free, DiskSize: a.Disk.Capacity,
-			SyncLatency: n.SyncLatency, SlowDisk: n.SlowDisk, Lagging: n.Lagging,
+			SyncLatency: n.SyncLatency, SlowDisk: n.SlowDisk, Lagging: n.Lagging, Waits: newPageWaits(a.Process.Waits),
 		})
 	}
 	moves := map[int]status.Move{}
@@ -125,6 +151,19 @@ func encodePage(o *Observation, self actors.NodeID) []byte {
 		panic(err) // d holds only strings and finite numbers
 	}
 	return text
+}
+
+func newPageWaits(w *wire.CommandWaits) *pageWaits {
+	if w == nil {
+		return nil
+	}
+	counters := map[string]pageCounter{"reads": {w.Reads.Count, w.Reads.Time.Seconds()}, "writes": {w.Writes.Count, w.Writes.Time.Seconds()}}
+	for r := range waits.Reasons {
+		if t := w.Total[r]; t.Waits > 0 {
+			counters[r.String()] = pageCounter{t.Waits, t.Time.Seconds()}
+		}
+	}
+	return &pageWaits{At: w.At.Seconds(), Counters: counters}
 }
 
 // moveNotes reports the partitions that are not on their assigned nodes. The matrix shows only the few that are moving

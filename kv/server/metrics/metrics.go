@@ -169,7 +169,7 @@ func Metrics(s Sources) *prometheus.Registry {
 
 // Describe implements prometheus.Collector.
 func (c collector) Describe(to chan<- *prometheus.Desc) {
-	for _, d := range slices.Concat(allMetrics, healthMetrics, memoryMetrics) {
+	for _, d := range slices.Concat(allMetrics, healthMetrics, memoryMetrics, waitMetrics) {
 		to <- d
 	}
 }
@@ -201,6 +201,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	c.collectCluster(s, gauge)
 	c.collectStatus(s, gauge)
 	collectHealth(s, gauge)
+	collectWaits(s.CommandWaits, to)
 	for _, h := range s.Hearings {
 		gauge(peerUp, boolValue(!h.Silent), strconv.FormatUint(uint64(h.Node), 10))
 	}

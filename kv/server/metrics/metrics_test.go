@@ -15,7 +15,7 @@ func TestTheManualListsEveryMetric(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, table, _ := strings.Cut(string(manual), "| Metric `understudy_…` |")
-	described := make(chan *prometheus.Desc, 100)
+	described := make(chan *prometheus.Desc, 200)
 	for _, c := range []prometheus.Collector{collector{}, NewSyncDurations(), NewTimedStore(nil).vector} {
 		c.Describe(described)
 	}

@@ -37,6 +37,8 @@ type Cluster struct {
 	Archive *Archive `json:"archive,omitempty"`
 	// MemoryNotes lists why nodes may exceed their memory budgets, and what eviction may do unexpectedly.
 	MemoryNotes []string `json:"memoryNotes,omitempty"`
+	// WaitNotes names each reason for which commands keep waiting, with the nodes and a remedy.
+	WaitNotes []string `json:"waitNotes,omitempty"`
 	// SentinelMaster is the node to which Sentinel clients are sent. It is zero until a client has asked.
 	SentinelMaster uint64 `json:"sentinelMaster,omitempty"`
 	// Links has the link between each pair of nodes. With more than 64 nodes, it has only the faulty and slow links.
@@ -108,6 +110,8 @@ type Node struct {
 	// Full reports that the node has reached --max-memory.
 	Full   bool   `json:"full,omitempty"`
 	Memory Memory `json:"memory,omitzero"`
+	// LastingWaits are the reasons for which commands keep waiting on it.
+	LastingWaits []LastingWait `json:"lastingWaits,omitempty"`
 	// Disk describes its volume.
 	Disk *Disk `json:"disk,omitempty"`
 	// Forgetful reports that the node's records of the other members' disk IDs are damaged. Forgotten lists the members
@@ -199,6 +203,7 @@ func Summarize(v View) Cluster {
 	s.addLinks(links)
 	s.SentinelMaster, s.Eviction, s.Archive = v.SentinelMaster, v.evictionStatus(), v.archiveStatus()
 	s.MemoryNotes = slices.Concat(s.memoryNotes(), s.evictionNotes())
+	s.WaitNotes = s.waitNotes()
 	more := slices.Concat(linkWarnings(links), v.levelWarnings(), v.lockWarnings(), s.warnings(), v.lagWarnings(), s.archiveWarnings())
 	s.Warnings = append(v.PlacementWarnings(), more...)
 	return s
@@ -236,6 +241,7 @@ func (v View) Node(m ring.Member) Node {
 	n.OutOfService, n.DirectoryDeleted = answer.Process.OutOfService, answer.Process.DirectoryDeleted
 	n.MissingFile, n.Credentials = answer.Process.MissingFile, newCredentials(answer.Process.Credentials)
 	n.Disk, n.Memory = newDiskStatus(answer.Disk), newMemory(answer)
+	n.LastingWaits = lastingWaits(answer.Process.Waits)
 	for _, h := range answer.Hearings {
 		if h.Forgotten {
 			n.Forgotten = append(n.Forgotten, uint64(h.Node))

@@ -108,7 +108,7 @@ func (shown portColumns) cells(n status.Node) (text string) {
 // printStatus writes the tables of status, optionally with a line for each replica.
 func printStatus(out io.Writer, s status.Cluster, replicas bool) error {
 	printWarnings(out, s.Warnings)
-	printRemarks(out, "NOTE", slices.Concat(s.LinkNotes(), s.UpgradeNotes(), s.PartitionNotes(), s.MemoryNotes, s.ArchiveNotes()))
+	printRemarks(out, "NOTE", slices.Concat(s.WaitNotes, s.LinkNotes(), s.UpgradeNotes(), s.PartitionNotes(), s.MemoryNotes, s.ArchiveNotes()))
 	printWarnings(out, s.BypassWarnings())
 	printRemarks(out, "NOTE", s.OpenPortNotes())
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
@@ -151,7 +151,7 @@ func printWarnings(out io.Writer, warnings []string) { printRemarks(out, "WARNIN
 
 func printRemarks(out io.Writer, kind string, texts []string) {
 	for _, text := range texts {
-		fmt.Fprintf(out, "%s  %s\n", kind, terminal.Printable(text))
+		fmt.Fprintln(out, terminal.Wrap(kind+"  ", terminal.Printable(text), terminal.Width(out)))
 	}
 	if len(texts) > 0 {
 		fmt.Fprintln(out)

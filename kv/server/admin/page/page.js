@@ -3,18 +3,20 @@
 
 import { el, find, update } from './dom.js'
 import { showLinks } from './links.js'
+import { recordWaits, showWaits } from './waits.js'
 
 /**
  * @typedef {{id: number, address: string, redis: string, zone: string, state: string, answered: boolean, up: boolean,
  *   version: string, uptime: number, commands: number, failures: number, dataBytes: number, maxMemory: number,
- *   diskFree: number, diskSize: number, syncLatency: number, slowDisk: boolean, lagging: boolean, sentinel?: string}} Member
+ *   diskFree: number, diskSize: number, syncLatency: number, slowDisk: boolean, lagging: boolean, sentinel?: string,
+ *   waits?: import('./waits.js').Reading}} Member
  * @typedef {{node: number, state: string, lag?: number, moving?: 'in' | 'out'}} Replica
  * @typedef {{id: number, slots: [number, number], available: boolean, leader: number, keys: number, commit: number,
  *   move?: string, replicas: Replica[]}} Partition
  * @typedef {{name: string, self: number, at: number, lastBackup: number, level: number, warnings?: string[],
  *   notes?: string[], nodes: Member[], partitions: Partition[], directory?: Partition, master?: number,
  *   eviction?: string, archive?: {completeUntil: string, ageSeconds: number, tooOld?: boolean},
- *   links: import('./links.js').Link[]}} Cluster
+ *   links: import('./links.js').Link[], slow?: string[], reasons: import('./waits.js').Reason[]}} Cluster
  */
 
 const POLL_MS = 1500
@@ -136,6 +138,7 @@ function showMessages(c) {
   }
   for (const text of c.warnings ?? []) list.push(message('warning reported', 'Warning', text))
   document.title = `${list.length > 0 ? '⚠ ' : ''}${c.name || 'Cluster'} · Understudy`
+  for (const text of c.slow ?? []) list.push(message('warning waits', 'Slow', text))
   if (list.length === 0) list.push(message('healthy', 'Healthy', 'All nodes are up, and there are no warnings.'))
   for (const text of c.notes ?? []) list.push(message('note', 'Note', text))
   update(find('#messages'), list)
@@ -307,6 +310,7 @@ function show(c) {
   showLinks(c) // before the matrix, whose width it decides
   showMatrix(c)
   showTotals(c)
+  showWaits(c)
   showNodes(c)
 }
 
@@ -335,6 +339,7 @@ async function refresh() {
   if (next.at !== last?.at) { // otherwise the node has repeated its observation
     view.before = last && last.at < next.at && next.at - last.at < MAX_RATE_GAP_MS ? last : undefined
     view.now = next
+    recordWaits(next)
   }
   view.answeredAt = Date.now()
   showConnection('')
@@ -357,7 +362,7 @@ filter.addEventListener('change', () => {
   view.page = 0
   if (view.now) showMatrix(view.now)
 })
-window.addEventListener('resize', () => view.now && showMatrix(view.now))
+window.addEventListener('resize', () => view.now && show(view.now))
 find('main').addEventListener('click', (event) => {
   const { page, partition } = event.target instanceof HTMLElement ? event.target.dataset : { page: undefined, partition: undefined }
   if (page) view.page = Number(page)
