@@ -59,7 +59,7 @@ func (p *Peer) respondAdmin(ctx actors.Context, change raft.ChangeResult) {
 	case asked.change == nil:
 	case change.Refusal == 0:
 		assert(change.Index > p.applied, "a change begins with entry %d after entry %d was applied", change.Index, p.applied)
-		p.commands.logged = append(p.commands.logged, loggedCommand{index: change.Index, term: p.status.Vote.Term, client: *asked.change, since: p.input.Now})
+		p.recordLogged(command{client: *asked.change}, change.Index, p.status.Vote.Term)
 	default:
 		asked.change.mayTakeEffect = false
 		p.respond(ctx, *asked.change, p.changeRefused(ctx, change.Refusal))

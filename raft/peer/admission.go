@@ -1,7 +1,6 @@
 package peer
 
 import (
-	"bytes"
 	"slices"
 	"time"
 
@@ -71,9 +70,9 @@ func (a *answeredRequest) addsData(final bool) bool {
 // A parked item waits for disk space. It is either a client's command or a leader's message with entries.
 type parked struct {
 	space   SpaceRequest
-	command message.Request
-	client  client
+	command command
 	entries *raft.Message
+	sender  actors.Ref // of the entries
 	since   time.Duration
 }
 
@@ -81,7 +80,7 @@ func (w *parked) memoryBytes() int {
 	if w.entries != nil {
 		return w.space.Bytes
 	}
-	return len(w.command.Body)
+	return len(w.command.request.Body)
 }
 
 const (
@@ -156,17 +155,17 @@ func (p *Peer) resumeParked(ctx actors.Context, m SpaceAnswer) {
 	s.parked, s.asked = slices.Delete(s.parked, 0, 1), true
 	switch {
 	case w.entries == nil && !p.running():
-		p.respond(ctx, w.client, notLeader)
+		p.respond(ctx, w.command.client, notLeader)
 	case w.entries == nil && m.Busy:
-		p.respond(ctx, w.client, overloaded)
+		p.respond(ctx, w.command.client, overloaded)
 	case w.entries == nil:
 		s.answered = &answeredRequest{w.space, m.Granted}
-		p.receiveRequest(ctx, w.command, w.client)
+		p.admit(ctx, &w.command)
 		s.answered = nil
 	case m.Granted && p.running():
 		s.pending, s.dropped = s.pending+w.space.Bytes, false
 		w.entries.Delayed = true
-		p.receiveRaft(ctx, w.client.Ref, *w.entries)
+		p.receiveRaft(ctx, w.sender, *w.entries)
 	default: // the entries behind these are useless without them
 		ctx.Mark(markEntriesDropped)
 		s.dropped = !m.Busy
@@ -183,7 +182,7 @@ func (p *Peer) rejectOverdue(ctx actors.Context) {
 	s.parked = slices.DeleteFunc(s.parked, func(w parked) bool {
 		overdue := w.space.For == NewGrowth && ctx.Now()-w.since >= maxParkedTime
 		if overdue {
-			p.respond(ctx, w.client, overloaded)
+			p.respond(ctx, w.command.client, overloaded)
 		}
 		return overdue
 	})
@@ -206,7 +205,7 @@ func (p *Peer) admitEntries(ctx actors.Context, from actors.Ref, m raft.Message)
 		return true
 	}
 	request := SpaceRequest{Bytes: size, For: p.purposeOfEntries(ctx.Now(), &m)}
-	p.park(ctx, parked{space: request, client: clientAt(from, 0), entries: new(m)})
+	p.park(ctx, parked{space: request, sender: from, entries: new(m)})
 	if m.Term > p.status.Vote.Term || p.status.Leader == raft.None { // the replica must learn of the new leader at once
 		m.Entries = nil
 		p.receiveRaft(ctx, from, m)
@@ -289,64 +288,62 @@ func (p *Peer) disks() (g groupDisks) {
 	return g
 }
 
-// admitToDisk reports whether to propose a command now. Otherwise it has parked, answered or dropped the command.
+// admitToDisk returns the body to propose if a command is admitted now. Otherwise it has parked, answered or dropped the command.
 //
 // If there is no space, it removes the operations that may add data from the command. Such a refusal is logged if
 // possible, because only then does it also hold for other copies of the request.
-func (p *Peer) admitToDisk(ctx actors.Context, q *message.Request, c *client) bool {
-	s, m := &p.space, p.stored
+func (p *Peer) admitToDisk(ctx actors.Context, c *command) (body []byte, isAdmitted bool) {
+	s, m, body := &p.space, p.stored, c.request.Body
 	disks, answered := p.disks(), s.answered
 	s.answered = nil // the answer does not apply to the locked commands that a release proposes again
 	unlimited := s.limits.Share == 0 && !disks.full && answered == nil
 	if unlimited || m == nil || p.leadingTerm() == 0 {
-		s.pending += len(q.Body)
-		return true
+		s.pending += len(body)
+		return body, true
 	}
-	if len(q.Body) > tinyBytes && p.dropsCopy(ctx, c) {
-		return false
+	if len(body) > tinyBytes && p.dropsCopy(ctx, c) {
+		return nil, false
 	}
 	denied := answered != nil && !answered.granted
-	takesLastSpace := disks.deletionsOnly && !p.capped.Deletes(q.Body)
+	takesLastSpace := disks.deletionsOnly && !p.capped.Deletes(body)
 	if takesLastSpace || (denied && answered.For != NewGrowth) {
-		p.refuseUnlogged(ctx, *c)
-		return false
+		p.refuseUnlogged(ctx, c.client)
+		return nil, false
 	}
 	c.funds.final = c.funds.final || disks.full || denied
 	if c.funds.final {
-		reduced, onlyGrowth := m.WithoutDiskGrowth(q.Body)
+		reduced, onlyGrowth := m.WithoutDiskGrowth(body)
 		// At an old feature level, the machine cannot mark a refusal in the command.
 		if onlyGrowth && (disks.exhausted || m.Grows(reduced)) {
-			p.refuseUnlogged(ctx, *c)
-			return false
+			p.refuseUnlogged(ctx, c.client)
+			return nil, false
 		}
-		q.Body = p.capped.WithoutExcess(reduced, p.headroom())
+		body = p.capped.WithoutExcess(reduced, p.headroom())
 	}
 	// What remains of a denied command may still be too long, so it needs another request.
-	mayPark := (answered == nil || denied) && q.Wait == nil && c.turn == nil
-	if mayPark && (disks.exhausted || !s.withinShare(len(q.Body))) {
+	mayPark := (answered == nil || denied) && !c.isBlocking()
+	if mayPark && (disks.exhausted || !s.withinShare(len(body))) {
 		purpose := NoGrowth
-		if !c.funds.final && m.Grows(q.Body) {
+		if !c.funds.final && m.Grows(body) {
 			purpose = NewGrowth
-		} else if p.capped.Deletes(q.Body) {
+		} else if p.capped.Deletes(body) {
 			purpose = Deletion
 		}
-		p.parkCommand(ctx, *q, *c, len(q.Body), purpose)
-		return false
+		p.parkCommand(ctx, c, len(body), purpose)
+		return nil, false
 	}
 	if grantsGrowth := answered != nil && answered.granted && answered.addsData(c.funds.final); grantsGrowth {
 		c.funds.bytes = answered.Bytes
 		s.funded += answered.Bytes
 	}
-	s.pending += len(q.Body)
-	return true
+	s.pending += len(body)
+	return body, true
 }
 
 // dropsCopy reports whether to drop a command because an earlier copy is proposed and not applied yet. The reply to that copy
 // answers both. A client repeats its command when replicas are slow, and every copy would take space on all of them.
-func (p *Peer) dropsCopy(ctx actors.Context, c *client) bool {
-	isInLog := c.turn == nil && p.commands.anyPending(func(other *client) bool {
-		return other.ID == c.ID && other.Ref == c.Ref && bytes.Equal(other.command, c.command)
-	})
+func (p *Peer) dropsCopy(ctx actors.Context, c *command) bool {
+	isInLog := c.turn == nil && p.commands.anyPending(c.isCopyOf)
 	if isInLog {
 		ctx.Mark(markCopyDropped)
 	}
@@ -354,11 +351,10 @@ func (p *Peer) dropsCopy(ctx actors.Context, c *client) bool {
 }
 
 // parkCommand makes a command wait until the node has answered a request for the given number of bytes.
-func (p *Peer) parkCommand(ctx actors.Context, q message.Request, c client, bytes int, purpose Purpose) {
+func (p *Peer) parkCommand(ctx actors.Context, c *command, bytes int, purpose Purpose) {
 	request := SpaceRequest{Bytes: bytes, For: purpose, Members: p.storingMembers()}
-	q.Body = c.command
-	if !p.park(ctx, parked{space: request, command: q, client: c}) {
-		p.respond(ctx, c, overloaded)
+	if !p.park(ctx, parked{space: request, command: *c}) {
+		p.respond(ctx, c.client, overloaded)
 	}
 }
 

@@ -28,47 +28,40 @@ func (p *Peer) headroom() int {
 	return cmp.Or(p.config.Headroom, max(p.space.limits.Share, leastHeadroom))
 }
 
-// withCeiling returns what to propose for an admitted command, and records the ceiling in its client.
-func (p *Peer) withCeiling(command []byte, c *client) []byte {
+// withCeiling returns what to propose for an admitted command, and records the ceiling in its funds.
+func (p *Peer) withCeiling(body []byte, c *command) []byte {
 	s := &p.space
 	if p.stored == nil || (s.limits.Share == 0 && p.config.Headroom == 0 && c.funds == funds{}) {
-		return command
+		return body
 	}
 	c.funds.ceiling = p.estimateSnapshot() + s.funded + p.headroom()
 	s.ceilings++
-	return p.capped.WithCeiling(command, c.funds.ceiling, c.funds.final)
+	return p.capped.WithCeiling(body, c.funds.ceiling, c.funds.final)
 }
 
 // highestCeiling returns how large the commands in the log may make the state, or zero if none has a ceiling.
 func (p *Peer) highestCeiling() (bytes int) {
 	for i := 0; p.space.ceilings > 0 && i < len(p.commands.logged); i++ {
-		bytes = max(bytes, p.commands.logged[i].client.funds.ceiling)
+		bytes = max(bytes, p.commands.logged[i].funds.ceiling)
 	}
 	return bytes
 }
 
-// requestExcess parks a command that had no effect because of its ceiling, and reports whether it did.
-func (p *Peer) requestExcess(ctx actors.Context, c client, result []byte) bool {
-	excess := p.capped.Excess(result)
-	if excess == 0 {
-		return false
-	}
+// requestExcess parks a command that had no effect because it exceeded its ceiling, despite the bytes granted to it.
+func (p *Peer) requestExcess(ctx actors.Context, c *command, excess, granted int) {
 	ctx.Mark(markOverCeiling)
 	// The excess does not include the state machine's metadata. If a grant was too small for the metadata, the same
 	// grant would fail again and again.
-	wanted := excess + 2*c.funds.bytes
-	p.space.releaseFunds(&c)
-	c.isStep = false // until it is admitted again
+	wanted := excess + 2*granted
 	purpose := NewGrowth
 	if c.funds.final { // a final ceiling refuses every command except a piece of an upload
 		purpose = Upload
 	}
-	p.parkCommand(ctx, c.request(), c, wanted, purpose)
-	return true
+	p.parkCommand(ctx, c, wanted, purpose)
 }
 
 // releaseFunds ends the grant of a command that has left the log.
-func (a *admission) releaseFunds(c *client) {
+func (a *admission) releaseFunds(c *command) {
 	if c.funds.ceiling > 0 {
 		a.ceilings--
 	}

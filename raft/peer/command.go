@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"bytes"
 	"slices"
 	"time"
 
@@ -9,24 +10,61 @@ import (
 	"github.com/understudy-kv/understudy/raft/message"
 )
 
+// A command is a write request on its way through the peer. Every stage holds this record, so no stage rebuilds a request.
+type command struct {
+	client
+	request   message.Request // as it was received
+	isRelease bool            // see [Locking]
+	funds     funds
+	upload    uint64 // the session of its upload, if it is a piece
+	memory    memoryStage
+	noticeAt  time.Duration // see [noticeRound.notify]
+
+	awaitedEviction bool // it has waited for eviction, and does not wait again
+	awaitsFeed      bool // it is throttled until the feed has room for its messages
+	admitted        bool // it has passed the throttle
+	metLock         bool
+	metLockAt       time.Duration // when it first met a lock, or was throttled
+}
+
+// longCommandBytes is the length from which a command is worth a search for an earlier copy, which saves replicating it twice.
+const longCommandBytes = 16 << 10
+
+func (p *Peer) newCommand(q message.Request, from client) *command {
+	c := &command{client: from, request: q}
+	c.isStep, c.isRelease = p.locking.IsStep(q.Body)
+	if len(q.Body) > p.config.Scale.Bytes(longCommandBytes) {
+		c.longBytes = len(q.Body)
+	}
+	return c
+}
+
+// isBlocking reports whether c is a blocking command, which has waited for its turn in the waitlist already.
+func (c *command) isBlocking() bool { return c.turn != nil || c.request.Wait != nil }
+
+// isCopyOf reports whether two commands are copies of one request.
+func (c *command) isCopyOf(other *command) bool {
+	return c.ID == other.ID && c.Ref == other.Ref && bytes.Equal(c.request.Body, other.request.Body)
+}
+
 // commandTable holds the commands that were admitted and are not answered yet. The package comment lists the stages.
 type commandTable struct {
-	proposed []client        // in the order of [raft.Input.Proposals]
+	proposed []command       // in the order of [raft.Input.Proposals]
 	logged   []loggedCommand // in the order of their indexes, and therefore of their terms
-	locked   []client        // the oldest first
+	locked   []command       // the oldest first
 
 	lockedBytes int // the length of the locked commands
 }
 
 // anyPending reports whether f is true for a command that is proposed or logged.
-func (t *commandTable) anyPending(f func(*client) bool) bool {
+func (t *commandTable) anyPending(f func(*command) bool) bool {
 	for i := range t.proposed {
 		if f(&t.proposed[i]) {
 			return true
 		}
 	}
 	for i := range t.logged {
-		if f(&t.logged[i].client) {
+		if f(&t.logged[i].command) {
 			return true
 		}
 	}
@@ -35,44 +73,43 @@ func (t *commandTable) anyPending(f func(*client) bool) bool {
 
 // A loggedCommand is in the log and has not been applied.
 type loggedCommand struct {
-	index    raft.Index
-	term     raft.Term
-	client   client
-	since    time.Duration
-	noticeAt time.Duration // see [noticeRound.notify]
+	command
+	index raft.Index
+	term  raft.Term
+	since time.Duration
 }
 
-// longCommandBytes is the length from which a command is worth a search for an earlier copy, which saves replicating it twice.
-const longCommandBytes = 16 << 10
-
-// receiveCommand proposes a command, unless it has to wait for eviction, memory, a throttle or disk space, or is refused.
-func (p *Peer) receiveCommand(ctx actors.Context, q message.Request, c client, step, release bool) {
-	if len(q.Body) > p.config.Scale.Bytes(longCommandBytes) && p.leadingTerm() != 0 && p.dropsCopy(ctx, &c) {
+// admit proposes a command, unless it has to wait for eviction, memory, a throttle or disk space, or is refused.
+func (p *Peer) admit(ctx actors.Context, c *command) {
+	if !p.mayAccept(ctx, &c.request, c.client, c.isRelease) {
 		return
 	}
-	if !p.admitToEviction(ctx, &q, &c, step) {
+	if c.longBytes > 0 && p.leadingTerm() != 0 && p.dropsCopy(ctx, c) {
 		return
 	}
-	if !p.admitToMemory(ctx, &q, &c) || !p.admitThrottled(ctx, &q, &c) || !p.admitToDisk(ctx, &q, &c) {
+	if !p.admitToEviction(ctx, c) || !p.admitToMemory(ctx, c) || !p.admitThrottled(ctx, c) {
+		return
+	}
+	body, isAdmitted := p.admitToDisk(ctx, c)
+	if !isAdmitted {
 		return
 	}
 	if p.memoryFull() && !p.expectsMemory(ctx.Now()) {
-		q.Body = p.metered.WithoutGrowth(q.Body)
+		body = p.metered.WithoutGrowth(body)
 	}
-	c.isStep = step
-	data := p.withCeiling(p.withAllowance(q.Body, &c), &c)
-	p.propose(&c, raft.Proposal{After: q.Seen, Data: data})
-	if release {
+	data := p.withCeiling(p.withAllowance(body, c), c)
+	p.propose(c, data)
+	if c.isRelease {
 		p.proposeAgain(ctx)
 	}
 }
 
-// propose adds a command to the input of the next step.
-func (p *Peer) propose(c *client, proposal raft.Proposal) {
+// propose adds the entry of a command to the input of the next step.
+func (p *Peer) propose(c *command, data []byte) {
 	assert(!c.mayTakeEffect, "a command is proposed again although its earlier entry may take effect")
 	c.mayTakeEffect = true
 	p.commands.proposed = append(p.commands.proposed, *c)
-	p.input.Proposals = append(p.input.Proposals, proposal)
+	p.input.Proposals = append(p.input.Proposals, raft.Proposal{After: c.request.Seen, Data: data})
 }
 
 // memoryFull reports whether the node of any member has reached its memory limit. Stalled members do not count.
@@ -88,16 +125,27 @@ func (p *Peer) trackAccepted(ctx actors.Context, a raft.Accepted, logFull bool) 
 		c.mayTakeEffect = i < a.Count
 		switch {
 		case c.mayTakeEffect:
-			p.commands.logged = append(p.commands.logged, loggedCommand{index: a.First + raft.Index(i), term: a.Term, client: c, since: p.input.Now})
+			p.recordLogged(c, a.First+raft.Index(i), a.Term)
 		case p.leadingTerm() == 0:
-			p.respond(ctx, c, notLeader)
+			p.failCommand(ctx, &c, notLeader)
 		case !logFull: // a transfer was under way, or the time was unknown
-			p.respond(ctx, c, message.Response{Outcome: message.Overloaded, Body: []byte(message.HandingOver)})
+			p.failCommand(ctx, &c, message.Response{Outcome: message.Overloaded, Body: []byte(message.HandingOver)})
 		default:
-			p.respond(ctx, c, overloaded)
+			p.failCommand(ctx, &c, overloaded)
 		}
 	}
 	p.commands.proposed = reuse(p.commands.proposed)
+}
+
+func (p *Peer) recordLogged(c command, index raft.Index, term raft.Term) {
+	c.noticeAt = 0
+	p.commands.logged = append(p.commands.logged, loggedCommand{command: c, index: index, term: term, since: p.input.Now})
+}
+
+// failCommand answers a proposed or logged command that gets no result.
+func (p *Peer) failCommand(ctx actors.Context, c *command, r message.Response) {
+	p.space.releaseFunds(c)
+	p.respond(ctx, c.client, r)
 }
 
 // clientOf returns the client that proposed the entry at this replica, or nil. The entry has just been applied.
@@ -120,21 +168,19 @@ func (p *Peer) completeCommand(ctx actors.Context, e raft.Entry, result []byte, 
 			e.Index, e.Term, c.index, c.term)
 	}
 	p.commands.logged = p.commands.logged[1:]
-	c.client.mayTakeEffect = false // the result says whether it did
-	if p.requestExcess(ctx, c.client, result) {
-		return
+	c.mayTakeEffect = false // the result says whether it did
+	grantedBytes := c.funds.bytes
+	p.space.releaseFunds(&c.command)
+	switch excess := p.capped.Excess(result); {
+	case excess > 0:
+		p.requestExcess(ctx, &c.command, excess, grantedBytes)
+	case p.budgeted.NeedsMemory(result):
+		p.awaitMemory(ctx, &c.command)
+	case p.locking.MetLock(result):
+		p.awaitRelease(ctx, &c.command)
+	default:
+		p.respondOrHold(ctx, &c.client, &message.Response{Outcome: message.Done, Body: result}, holdForFeed)
 	}
-	if p.budgeted.NeedsMemory(result) {
-		p.space.releaseFunds(&c.client)
-		p.awaitMemory(ctx, c.client)
-		return
-	}
-	if p.locking.MetLock(result) {
-		p.space.releaseFunds(&c.client)
-		p.awaitRelease(ctx, c.client)
-		return
-	}
-	p.respondOrHold(ctx, &c.client, &message.Response{Outcome: message.Done, Body: result}, holdForFeed)
 }
 
 // abandonCommands answers the clients of commands that were proposed in a term that this replica no longer leads. The
@@ -143,7 +189,7 @@ func (p *Peer) abandonCommands(ctx actors.Context) {
 	leading := p.leadingTerm()
 	for len(p.commands.logged) > 0 && p.commands.logged[0].term != leading {
 		ctx.Mark(markAbandoned)
-		p.respond(ctx, p.commands.logged[0].client, notLeader)
+		p.failCommand(ctx, &p.commands.logged[0].command, notLeader)
 		p.commands.logged = p.commands.logged[1:]
 	}
 }

@@ -1,7 +1,6 @@
 package peer
 
 import (
-	"bytes"
 	"slices"
 	"time"
 
@@ -15,10 +14,8 @@ import (
 
 // A delayedCommand waits for memory.
 type delayedCommand struct {
-	request  message.Request
-	client   client
+	command
 	isRemote bool
-	isLong   bool
 	noticeAt time.Duration // see [noticeRound.notify]
 }
 
@@ -37,23 +34,15 @@ type delayQueue struct {
 // maxStall is how long delayed commands wait without any progress, before their clients are asked to send them again.
 const maxStall = time.Second
 
-// receiveOrDelay takes a request that has just arrived.
-func (p *Peer) receiveOrDelay(ctx actors.Context, q message.Request, c client) {
-	d := &p.delayed
-	switch {
-	case q.Read:
-	case p.leadingTerm() == 0 || (len(d.list) == 0 && p.hasRoomForCommand(len(q.Body))) || p.isRelease(q.Body):
-		d.proposed += len(q.Body)
-	default:
-		p.delay(ctx, q, c)
+// receiveOrDelay takes a command that has just arrived.
+func (p *Peer) receiveOrDelay(ctx actors.Context, c *command) {
+	d, length := &p.delayed, len(c.request.Body)
+	if p.leadingTerm() == 0 || (len(d.list) == 0 && p.hasRoomForCommand(length)) || c.isRelease {
+		d.proposed += length
+		p.admit(ctx, c)
 		return
 	}
-	p.receiveRequest(ctx, q, c)
-}
-
-func (p *Peer) isRelease(command []byte) bool {
-	_, release := p.locking.IsStep(command)
-	return release
+	p.delay(ctx, c)
 }
 
 // hasRoomForCommand reports whether a command of that length may enter the log now. A busy node still lets in one short
@@ -72,18 +61,15 @@ func (p *Peer) hasRoomForCommand(length int) bool {
 }
 
 // delay queues a command, unless a copy of it is waiting or the queue is full.
-func (p *Peer) delay(ctx actors.Context, q message.Request, c client) {
+func (p *Peer) delay(ctx actors.Context, c *command) {
 	d := &p.delayed
-	isCopy := func(w delayedCommand) bool {
-		return w.client.ID == c.ID && w.client.Ref == c.Ref && bytes.Equal(w.request.Body, q.Body)
-	}
-	w := delayedCommand{request: q, client: c, isRemote: c.Ref.Node != ctx.Self().Node}
-	w.isLong = len(q.Body) > p.config.Scale.Bytes(longCommandBytes)
-	if w.isLong && slices.ContainsFunc(d.list, isCopy) {
+	isCopy := func(w delayedCommand) bool { return w.isCopyOf(c) }
+	w := delayedCommand{command: *c, isRemote: c.Ref.Node != ctx.Self().Node}
+	if c.longBytes > 0 && slices.ContainsFunc(d.list, isCopy) {
 		return
 	}
 	if !p.mayDelay(&w) {
-		p.respond(ctx, c, overloaded)
+		p.respond(ctx, c.client, overloaded)
 		return
 	}
 	ctx.Mark(markDelayed)
@@ -103,7 +89,7 @@ func (p *Peer) mayDelay(w *delayedCommand) bool {
 		return false
 	case !w.isRemote:
 		return true
-	case w.isLong:
+	case w.longBytes > 0:
 		return d.remoteBytes < limits.Waiting && !limits.WaitingFull
 	}
 	return d.remoteBytes < limits.Waiting || d.shortBytes < limits.Waiting/8
@@ -115,7 +101,7 @@ func (d *delayQueue) count(w *delayedCommand, sign int) {
 		return
 	}
 	d.remoteBytes += sign * len(w.request.Body)
-	if !w.isLong {
+	if w.longBytes == 0 {
 		d.shortBytes += sign * len(w.request.Body)
 	}
 }
@@ -134,7 +120,7 @@ func (p *Peer) resumeDelayed(ctx actors.Context) {
 		d.list, d.progressAt = d.list[1:], ctx.Now()
 		d.count(&w, -1)
 		d.proposed += len(w.request.Body)
-		p.receiveRequest(ctx, w.request, w.client)
+		p.admit(ctx, &w.command)
 	}
 }
 

@@ -85,9 +85,8 @@ type evictionState struct {
 
 // An awaitingEviction is a command that waits until eviction has made room.
 type awaitingEviction struct {
-	request message.Request
-	client  client
-	until   time.Duration
+	command
+	until time.Duration
 }
 
 const (
@@ -209,7 +208,7 @@ func (p *Peer) proposeVictims(ctx actors.Context, bytes int) (deadline time.Dura
 	}
 	ctx.Mark(markEviction)
 	p.expiry.ticking, e.giveUpAt = true, 0
-	p.receiveRequest(ctx, message.Request{Body: command}, clientAt(ctx.Self(), 0))
+	p.admit(ctx, p.newCommand(message.Request{Body: command}, clientAt(ctx.Self(), 0)))
 	return now
 }
 
@@ -233,22 +232,22 @@ func (p *Peer) expectsMemory(now time.Duration) bool {
 
 // admitToEviction reports whether to propose a command now. Otherwise the command waits for eviction, or was answered. A
 // blocking command has waited for its turn already.
-func (p *Peer) admitToEviction(ctx actors.Context, q *message.Request, c *client, isStep bool) bool {
+func (p *Peer) admitToEviction(ctx actors.Context, c *command) bool {
 	e := &p.eviction
-	isExempt := e.rules == 0 || c.turn != nil || q.Wait != nil || c.awaitedEviction
-	if isExempt || !p.memoryFull() || !p.expectsMemory(ctx.Now()) || !p.evicting.AddsData(q.Body) {
+	isExempt := e.rules == 0 || c.isBlocking() || c.awaitedEviction
+	if isExempt || !p.memoryFull() || !p.expectsMemory(ctx.Now()) || !p.evicting.AddsData(c.request.Body) {
 		return true
 	}
 	if len(e.waiting) >= p.config.MaxPending || e.waitingBytes >= p.queueBytes(maxLockWaitBytes) {
-		p.respond(ctx, *c, blocked)
+		p.respond(ctx, c.client, blocked)
 		return false
 	}
 	ctx.Mark(markAwaitedEviction)
-	w := awaitingEviction{request: *q, client: *c, until: raft.Never}
-	if isStep {
+	w := awaitingEviction{command: *c, until: raft.Never}
+	if c.isStep {
 		w.until = ctx.Now() + maxStepWait
 	}
-	e.waiting, e.waitingBytes = append(e.waiting, w), e.waitingBytes+len(q.Body)
+	e.waiting, e.waitingBytes = append(e.waiting, w), e.waitingBytes+len(c.request.Body)
 	return false
 }
 
@@ -272,8 +271,8 @@ func (p *Peer) resumeAwaitingEviction(ctx actors.Context) (deadline time.Duratio
 	})
 	for _, w := range resumed {
 		e.waitingBytes -= len(w.request.Body)
-		w.client.awaitedEviction = true
-		p.receiveRequest(ctx, w.request, w.client)
+		w.awaitedEviction = true
+		p.admit(ctx, &w.command)
 	}
 	if len(resumed) > 0 {
 		return now
@@ -282,7 +281,7 @@ func (p *Peer) resumeAwaitingEviction(ctx actors.Context) (deadline time.Duratio
 		e.nextNotice = now + noticeInterval
 		round := newNoticeRound(ctx, p.status.Leader)
 		for i := range e.waiting {
-			round.notify(e.waiting[i].client.ReturnAddress, &e.waiting[i].client.noticeAt)
+			round.notify(e.waiting[i].client.ReturnAddress, &e.waiting[i].noticeAt)
 		}
 	}
 	return min(deadline, e.nextNotice)

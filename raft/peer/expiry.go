@@ -53,7 +53,7 @@ func (p *Peer) maybeTick(ctx actors.Context) (deadline time.Duration) {
 		return deadline
 	}
 	e.ticking, e.lastAt = true, now
-	p.propose(new(clientAt(ctx.Self(), 0)), raft.Proposal{})
+	p.propose(&command{client: clientAt(ctx.Self(), 0)}, nil)
 	return now
 }
 

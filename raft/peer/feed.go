@@ -81,8 +81,8 @@ func (p *Peer) receiveDemand(d FeedDemand) {
 }
 
 // admitToFeed reports whether a command may be proposed as far as the feed is concerned.
-func (p *Peer) admitToFeed(c *client) bool {
-	c.awaitsFeed = p.longBytes(c) > 0 && !p.feedHasRoom() && (c.awaitsFeed || p.messaging.HasMessages(c.command))
+func (p *Peer) admitToFeed(c *command) bool {
+	c.awaitsFeed = c.longBytes > 0 && !p.feedHasRoom() && (c.awaitsFeed || p.messaging.HasMessages(c.request.Body))
 	return !c.awaitsFeed
 }
 
@@ -96,19 +96,11 @@ func (p *Peer) feedHasRoom() bool {
 	for _, h := range p.held.list {
 		room -= h.longBytes
 	}
-	usesUpRoom := func(c *client) bool {
-		room -= p.longBytes(c)
+	usesUpRoom := func(c *command) bool {
+		room -= c.longBytes
 		return room <= 0
 	}
 	return room > 0 && !p.commands.anyPending(usesUpRoom)
-}
-
-// longBytes returns the length of a long command, and zero for a short command.
-func (p *Peer) longBytes(c *client) int {
-	if len(c.command) <= p.config.Scale.Bytes(longCommandBytes) {
-		return 0
-	}
-	return len(c.command)
 }
 
 // startRecording begins to record changes once the feed wants them and no entry is half applied.

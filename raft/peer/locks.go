@@ -69,7 +69,7 @@ const (
 var blocked = message.Response{Outcome: message.Overloaded, Body: []byte(message.Blocked)}
 
 // awaitRelease keeps a command that has met a lock.
-func (p *Peer) awaitRelease(ctx actors.Context, c client) {
+func (p *Peer) awaitRelease(ctx actors.Context, c *command) {
 	if !c.metLock {
 		c.metLock, c.metLockAt = true, ctx.Now()
 		p.locks.counts.Waits++
@@ -80,33 +80,33 @@ func (p *Peer) awaitRelease(ctx actors.Context, c client) {
 		if !c.admitted { // it would get notices in the queue, and must not time out because it has to wait at its client instead
 			c.SendWorking(ctx, p.status.Leader)
 		}
-		p.respond(ctx, c, blocked)
+		p.respond(ctx, c.client, blocked)
 		return
 	}
-	p.commands.locked = append(p.commands.locked, c)
-	p.commands.lockedBytes += len(c.command)
+	p.commands.locked = append(p.commands.locked, *c)
+	p.commands.lockedBytes += len(c.request.Body)
 }
 
 // admitThrottled reports whether to propose a command now. Otherwise the command waits. A blocking command has waited
 // for its turn already.
-func (p *Peer) admitThrottled(ctx actors.Context, q *message.Request, c *client) bool {
+func (p *Peer) admitThrottled(ctx actors.Context, c *command) bool {
 	if c.admitted {
 		return true
 	}
-	isExempt := c.turn != nil || q.Wait != nil || p.leadingTerm() == 0
-	if isExempt || (p.admitToFeed(c) && p.throttle.Admit(q.Body, ctx.Now())) {
+	isExempt := c.isBlocking() || p.leadingTerm() == 0
+	if isExempt || (p.admitToFeed(c) && p.throttle.Admit(c.request.Body, ctx.Now())) {
 		c.admitted, c.metLock = true, false
 		return true
 	}
 	ctx.Mark(markThrottled)
-	p.awaitRelease(ctx, *c)
+	p.awaitRelease(ctx, c)
 	return false
 }
 
 // notifyThrottled keeps the clients of throttled commands, and of requests that wait for memory, waiting. It returns when it
 // has to be called again.
 func (p *Peer) notifyThrottled(ctx actors.Context) time.Duration {
-	if !p.readsAwaitMemory() && !slices.ContainsFunc(p.commands.locked, func(c client) bool { return !c.admitted }) {
+	if !p.readsAwaitMemory() && !slices.ContainsFunc(p.commands.locked, func(c command) bool { return !c.admitted }) {
 		return raft.Never
 	}
 	if p.input.Now >= p.locks.nextNotice {
@@ -130,7 +130,7 @@ func (p *Peer) proposeAgain(ctx actors.Context) {
 	waiting := p.commands.locked
 	p.commands.locked, p.commands.lockedBytes = nil, 0
 	for _, c := range waiting {
-		p.receiveRequest(ctx, c.request(), c)
+		p.admit(ctx, &c)
 	}
 }
 
@@ -141,7 +141,7 @@ func (p *Peer) isUnlocked() bool { return !p.halfApplied() && !p.locking.Locked(
 // would lock them out again, and its release proposes them. Throttled commands also need new credit. Commands that wait
 // for memory do not wait for locks, because they may be the pieces of a step.
 func (p *Peer) mayProposeAgain(now time.Duration) bool {
-	isStep := func(c *client) bool { return c.isStep }
+	isStep := func(c *command) bool { return c.isStep }
 	switch {
 	case len(p.commands.locked) == 0:
 		return false
@@ -151,7 +151,7 @@ func (p *Peer) mayProposeAgain(now time.Duration) bool {
 		return false
 	}
 	throttles, feedIsFull := p.throttle.Throttles(now), !p.feedHasRoom()
-	return slices.ContainsFunc(p.commands.locked, func(c client) bool {
+	return slices.ContainsFunc(p.commands.locked, func(c command) bool {
 		keepsWaiting := throttles || c.memory == awaitingGrant || (c.awaitsFeed && feedIsFull)
 		return c.admitted || !keepsWaiting
 	})
@@ -187,15 +187,15 @@ func (p *Peer) endLockWaits(ctx actors.Context) (next time.Duration) {
 		next = min(next, deadline)
 		return message.Response{}, false
 	}
-	p.commands.locked = slices.DeleteFunc(p.commands.locked, func(c client) bool {
+	p.commands.locked = slices.DeleteFunc(p.commands.locked, func(c command) bool {
 		limit := maxLockWait
 		if !c.admitted {
 			limit = maxThrottleWait
 		}
 		response, over := waitEnds(c.metLockAt + limit)
 		if over {
-			p.commands.lockedBytes -= len(c.command)
-			p.respond(ctx, c, response)
+			p.commands.lockedBytes -= len(c.request.Body)
+			p.respond(ctx, c.client, response)
 		}
 		return over
 	})

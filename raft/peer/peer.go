@@ -199,8 +199,10 @@ func (p *Peer) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 			p.sendLog(ctx, m, c)
 		case m.Wait != nil:
 			p.receiveWait(ctx, m, c)
+		case m.Read:
+			p.receiveRead(ctx, &m, c)
 		default:
-			p.receiveOrDelay(ctx, m, c)
+			p.receiveOrDelay(ctx, p.newCommand(m, c))
 		}
 	case message.ChangeRequest:
 		p.receiveChangeRequest(ctx, m, clientAt(from, m.ID))

@@ -132,7 +132,10 @@ func (t *readTable) all() (reads []*read) {
 }
 
 // receiveRead accepts a query.
-func (p *Peer) receiveRead(q *message.Request, c client) {
+func (p *Peer) receiveRead(ctx actors.Context, q *message.Request, c client) {
+	if !p.mayAccept(ctx, q, c, false) {
+		return
+	}
 	p.reads.lastNumber++
 	r := &read{number: p.reads.lastNumber, client: c, query: q.Body, atFollower: q.AtFollower, replyBytes: q.ReplyBytes}
 	if p.sequential != nil {

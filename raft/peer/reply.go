@@ -15,7 +15,7 @@ import (
 type heldReply struct {
 	to        message.ReturnAddress
 	response  message.Response
-	longBytes int // see [Peer.longBytes]
+	longBytes int // as in its client
 
 	forFeed    bool           // until the feed has delivered the entry's events
 	forWaiters *waitlist.Hold // until the waiters that the command woke are served, or nil
@@ -42,7 +42,6 @@ func (p *Peer) respond(ctx actors.Context, c client, r message.Response) {
 // respondOrHold completes a response, and sends it unless it has to be held. The waitlist may hold it for waiters. If
 // forFeed is set, it is held until the feed sends [Delivered].
 func (p *Peer) respondOrHold(ctx actors.Context, c *client, r *message.Response, forFeed bool) {
-	p.space.releaseFunds(c)
 	if c.Ref == ctx.Self() {
 		p.ticked(r.Outcome)
 		return
@@ -52,7 +51,7 @@ func (p *Peer) respondOrHold(ctx actors.Context, c *client, r *message.Response,
 	}
 	r.Stamp, r.Position = p.appliedStamp, p.applied
 	p.downloads.Cut(ctx, r, c.PieceBytes)
-	reply := heldReply{to: c.ReturnAddress, response: *r, longBytes: p.longBytes(c), forFeed: forFeed}
+	reply := heldReply{to: c.ReturnAddress, response: *r, longBytes: c.longBytes, forFeed: forFeed}
 	switch {
 	case c.isStep: // it is never held for waiters, because a waiter may need the coordinator's next round
 		reply.response.Followed = p.feed.recording

@@ -2,7 +2,6 @@ package peer
 
 import (
 	"fmt"
-	"time"
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/raft"
@@ -10,29 +9,16 @@ import (
 	"github.com/understudy-kv/understudy/raft/message"
 )
 
-// A client is the return address of a request, with the state that the request keeps until it is answered.
+// A client is the return address of a request, with what determines how its response is sent.
 type client struct {
 	message.ReturnAddress
 	turn *waitlist.Turn // the waiter's turn that ends with the response, or nil
 
-	command []byte     // as it was received, to propose it again
-	seen    raft.Stamp // see [message.Request.Seen]
-	funds   funds
-	upload  uint64 // the session of its upload, if it is a piece
-	memory  memoryStage
-
 	// mayTakeEffect is true from the moment that the request is added to the replica's input until the replica has
 	// rejected it or its entry is applied. See [Peer.respond].
-	mayTakeEffect   bool
-	awaitedEviction bool // it has waited for eviction, and does not wait again
-	awaitsFeed      bool // it is throttled until the feed has room for its messages
-
-	// These fields describe a command for a [Locking] machine.
-	isStep    bool
-	admitted  bool // it has passed the throttle
-	metLock   bool
-	metLockAt time.Duration // when it first met a lock, or was throttled
-	noticeAt  time.Duration // while it is throttled: see [noticeRound.notify]
+	mayTakeEffect bool
+	isStep        bool // the request is a step of a [Locking] machine
+	longBytes     int  // the length of a long command, and zero for any other request
 }
 
 // These responses have no body. Each says that the request had no effect.
@@ -46,16 +32,9 @@ func clientAt(ref actors.Ref, id uint64) client {
 	return client{ReturnAddress: message.ReturnAddress{Ref: ref, ID: id}}
 }
 
-// request returns the request with which a command that has waited is proposed again.
-func (c *client) request() message.Request { return message.Request{Body: c.command, Seen: c.seen} }
-
-// receiveRequest checks a command or a read, and passes it to its first stage.
-func (p *Peer) receiveRequest(ctx actors.Context, q message.Request, c client) {
+// mayAccept reports whether the peer can take a command or a read now. Otherwise it has answered the request.
+func (p *Peer) mayAccept(ctx actors.Context, q *message.Request, c client, isRelease bool) bool {
 	premature := p.metered.Premature(q.Body)
-	var step, release bool
-	if !q.Read {
-		step, release = p.locking.IsStep(q.Body)
-	}
 	switch {
 	case len(q.Body) > MaxBodyBytes:
 		p.respond(ctx, c, refusal("a request of %d bytes exceeds the limit of %d bytes", len(q.Body), MaxBodyBytes))
@@ -63,18 +42,16 @@ func (p *Peer) receiveRequest(ctx actors.Context, q message.Request, c client) {
 		p.respond(ctx, c, refusal("the request's timestamp %d exceeds the limit of %d", q.Seen, raft.MaxStamp))
 	case max(q.Reached, q.Close) > raft.MaxStamp:
 		p.respond(ctx, c, refusal("the session's position %d exceeds the limit of %d", max(q.Reached, q.Close), raft.MaxStamp))
-	case p.pendingRequests() >= p.config.MaxPending && !release: // the pending requests may be waiting for the release
+	case p.pendingRequests() >= p.config.MaxPending && !isRelease: // the pending requests may be waiting for the release
 		p.respond(ctx, c, overloaded)
 	case !p.hasState(), premature && p.leadingTerm() == 0:
 		p.respond(ctx, c, notLeader)
 	case premature:
 		p.respond(ctx, c, message.Response{Outcome: message.Overloaded, Body: []byte(message.Premature)})
-	case q.Read:
-		p.receiveRead(&q, c)
 	default:
-		c.command, c.seen = q.Body, q.Seen
-		p.receiveCommand(ctx, q, c, step, release)
+		return true
 	}
+	return false
 }
 
 // pendingRequests returns the number of requests that count towards [Config.MaxPending]. Parked and locked commands
@@ -92,10 +69,10 @@ func refusal(format string, args ...any) message.Response {
 // proposed command may be in its log, and [Peer.respond] answers it Unknown.
 func (p *Peer) failPending(ctx actors.Context) {
 	for _, c := range p.commands.proposed {
-		p.respond(ctx, c, notLeader)
+		p.failCommand(ctx, &c, notLeader)
 	}
 	for _, c := range p.commands.logged {
-		p.respond(ctx, c.client, notLeader)
+		p.failCommand(ctx, &c.command, notLeader)
 	}
 	for _, c := range []*client{p.admin.change, p.admin.transfer} {
 		if c != nil {

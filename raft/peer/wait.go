@@ -62,7 +62,12 @@ func (p *Peer) closeWaitlist(ctx actors.Context) {
 // serveWaitlist carries out the waitlist's output.
 func (p *Peer) serveWaitlist(ctx actors.Context, out waitlist.Output) {
 	for _, c := range out.Commands {
-		p.receiveRequest(ctx, c.Request, client{ReturnAddress: c.Client, turn: c.Turn})
+		waiter := client{ReturnAddress: c.Client, turn: c.Turn}
+		if c.Request.Read {
+			p.receiveRead(ctx, &c.Request, waiter)
+		} else {
+			p.admit(ctx, p.newCommand(c.Request, waiter))
+		}
 	}
 	for _, r := range out.Replies {
 		p.respond(ctx, client{ReturnAddress: r.Client}, r.Response)

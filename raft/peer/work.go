@@ -87,7 +87,7 @@ const (
 )
 
 // awaitsFullAllowance reports whether c is a heavy command that waits for its turn.
-func (c client) awaitsFullAllowance() bool { return c.memory == awaitingGrant && c.upload == 0 }
+func (c command) awaitsFullAllowance() bool { return c.memory == awaitingGrant && c.upload == 0 }
 
 type upload struct {
 	WorkClaim
@@ -109,28 +109,28 @@ func (p *Peer) firstAllowance(isFinal bool) int {
 }
 
 // withAllowance returns what to propose for an admitted command. A waiter's command cannot wait a second time.
-func (p *Peer) withAllowance(command []byte, c *client) []byte {
+func (p *Peer) withAllowance(body []byte, c *command) []byte {
 	if p.config.Work.FullBytes == 0 {
-		return command
+		return body
 	}
 	first := p.firstAllowance(c.memory == granted || c.turn != nil)
 	full := p.config.Work.FullBytes
 	if c.memory == granted {
 		full = cmp.Or(p.config.Work.HeavyBytes, full)
 	}
-	return p.budgeted.WithAllowance(command, first, full)
+	return p.budgeted.WithAllowance(body, first, full)
 }
 
 // admitToMemory reports whether to propose a command now. Otherwise the command waits, or has been refused.
-func (p *Peer) admitToMemory(ctx actors.Context, q *message.Request, c *client) bool {
+func (p *Peer) admitToMemory(ctx actors.Context, c *command) bool {
 	full := p.config.Work.FullBytes
 	if full == 0 || p.leadingTerm() == 0 {
 		return true
 	}
-	session, bytes := p.budgeted.UploadOf(q.Body)
+	session, bytes := p.budgeted.UploadOf(c.request.Body)
 	if bytes > full {
 		ctx.Mark(markUploadRefused)
-		p.respond(ctx, *c, RefuseUpload(bytes, full))
+		p.respond(ctx, c.client, RefuseUpload(bytes, full))
 		return false
 	}
 	if bytes > 0 {
@@ -138,7 +138,7 @@ func (p *Peer) admitToMemory(ctx actors.Context, q *message.Request, c *client) 
 	}
 	switch {
 	case !p.hasMemoryFor(c):
-		p.awaitMemory(ctx, *c)
+		p.awaitMemory(ctx, c)
 		return false
 	case c.awaitsFullAllowance():
 		c.memory, p.work.heavyRuns = granted, true
@@ -155,7 +155,7 @@ func RefuseUpload(bytes, full int) message.Response {
 }
 
 // awaitMemory keeps a command until its claim is granted. It waits like a throttled command.
-func (p *Peer) awaitMemory(ctx actors.Context, c client) {
+func (p *Peer) awaitMemory(ctx actors.Context, c *command) {
 	ctx.Mark(markAwaitsMemory)
 	if c.memory != awaitingGrant {
 		c.memory, c.admitted, c.metLock, c.metLockAt = awaitingGrant, false, true, ctx.Now()
@@ -164,7 +164,7 @@ func (p *Peer) awaitMemory(ctx actors.Context, c client) {
 }
 
 // hasMemoryFor reports whether a command may be proposed now.
-func (p *Peer) hasMemoryFor(c *client) bool {
+func (p *Peer) hasMemoryFor(c *command) bool {
 	if c.awaitsFullAllowance() {
 		reads := p.reads.queues[forMemory]
 		return p.mayStartHeavy() && (len(reads) == 0 || c.metLockAt <= reads[0].lockedAt)
@@ -182,7 +182,7 @@ func (p *Peer) hasMemoryFor(c *client) bool {
 // uploadsAwaitExpiry reports whether a new upload waits for the pieces of others to go. Sessions expire only when an entry
 // is applied, which might never happen in an idle group.
 func (p *Peer) uploadsAwaitExpiry() bool {
-	return slices.ContainsFunc(p.commands.locked, func(c client) bool {
+	return slices.ContainsFunc(p.commands.locked, func(c command) bool {
 		return c.upload != 0 && p.work.findUpload(c.upload) == nil && !p.hasMemoryFor(&c)
 	})
 }
@@ -204,7 +204,7 @@ func (p *Peer) mayRunHeavyRead() bool {
 		return false
 	}
 	since := p.reads.queues[forMemory][0].lockedAt
-	return !slices.ContainsFunc(p.commands.locked, func(c client) bool { return c.awaitsFullAllowance() && c.metLockAt <= since })
+	return !slices.ContainsFunc(p.commands.locked, func(c command) bool { return c.awaitsFullAllowance() && c.metLockAt <= since })
 }
 
 // runHeavyRead runs the oldest read that waits for memory, with the full allowance.
@@ -225,7 +225,7 @@ func (p *Peer) allowRead(r *read) {
 
 // hasGrantedCommands reports whether a command that waits for memory may be proposed now.
 func (p *Peer) hasGrantedCommands() bool {
-	return slices.ContainsFunc(p.commands.locked, func(c client) bool { return c.memory == awaitingGrant && p.hasMemoryFor(&c) })
+	return slices.ContainsFunc(p.commands.locked, func(c command) bool { return c.memory == awaitingGrant && p.hasMemoryFor(&c) })
 }
 
 func (w *workState) findUpload(session uint64) *upload {
@@ -282,7 +282,7 @@ func (p *Peer) expireUploads() {
 	w := &p.work
 	for i := range w.uploads {
 		u := &w.uploads[i]
-		isWaiting := func(c client) bool { return c.upload == u.session }
+		isWaiting := func(c command) bool { return c.upload == u.session }
 		if slices.ContainsFunc(p.commands.locked, isWaiting) {
 			u.expires = p.input.Now + uploadTimeout
 		}
@@ -297,7 +297,7 @@ func (p *Peer) renewHeavyClaim() {
 	if w.heavyRuns && p.reads.byNumber[w.heavyRead] == nil && !p.hasHeavyCommand() {
 		w.heavyRuns, w.heavySince = false, 0
 	}
-	waits := p.reads.waiting(forMemory) || slices.ContainsFunc(p.commands.locked, client.awaitsFullAllowance)
+	waits := p.reads.waiting(forMemory) || slices.ContainsFunc(p.commands.locked, command.awaitsFullAllowance)
 	switch {
 	case w.heavyRuns:
 	case !waits:
@@ -309,9 +309,9 @@ func (p *Peer) renewHeavyClaim() {
 
 // hasHeavyCommand reports whether a command with the full allowance is in any stage.
 func (p *Peer) hasHeavyCommand() bool {
-	return p.commands.anyPending(func(c *client) bool { return c.memory == granted }) ||
-		slices.ContainsFunc(p.commands.locked, func(c client) bool { return c.memory == granted }) ||
-		slices.ContainsFunc(p.space.parked, func(w parked) bool { return w.client.memory == granted })
+	return p.commands.anyPending(func(c *command) bool { return c.memory == granted }) ||
+		slices.ContainsFunc(p.commands.locked, func(c command) bool { return c.memory == granted }) ||
+		slices.ContainsFunc(p.space.parked, func(w parked) bool { return w.command.memory == granted })
 }
 
 // releaseWork gives up the claims of a replica that stops.
