@@ -319,8 +319,8 @@ const HandingOver = "handing over"
 // DiskFull is the Body of an Overloaded response to a command that may need more disk space than a member has.
 const DiskFull = "a disk is full"
 
-// Blocked is the Body of an Overloaded response to a request that waits for a lock, or for another group. Other requests
-// need not slow down.
+// Blocked is the Body of an Overloaded response to a request that has waited in vain, as for a lock, for its turn or for
+// another group. Other requests need not slow down.
 const Blocked = "a key is locked, or another partition is unreachable"
 
 // Premature is the Body of an Overloaded response to a request that needs a higher feature level than the group has.

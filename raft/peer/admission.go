@@ -46,14 +46,14 @@ type SpaceAnswer struct {
 
 // admission is the state of the commands and entries that use disk space or wait for it.
 type admission struct {
-	pending  int              // bytes that are admitted and not yet applied
-	retired  int              // snapshotState.appliedData when pending was last reduced
-	parked   []parked         // a queue; its first element waits for the node's answer
-	dropped  bool             // the last parked entries were dropped for lack of space
-	funded   int              // the sum of [funds.bytes] of the commands in the log
-	ceilings int              // how many of these commands have a ceiling
-	answered *answeredRequest // the answer for the parked command that is being resumed, or nil
-	asking   bool             // a SpaceRequest is outstanding
+	pending  int             // bytes that are admitted and not yet applied
+	retired  int             // snapshotState.appliedData when pending was last reduced
+	parked   []parkedEntries // the oldest first
+	dropped  bool            // the last parked entries were dropped for lack of space
+	funded   int             // the sum of [funds.bytes] of the commands in the log
+	ceilings int             // how many of these commands have a ceiling
+	asking   bool            // a SpaceRequest is outstanding
+	askedFor *waitingCommand // the command that it is for, or nil if it is for the first parked entries
 }
 
 // An answeredRequest is a [SpaceRequest] with the node's answer.
@@ -67,32 +67,17 @@ func (a *answeredRequest) addsData(final bool) bool {
 	return a.For == Upload || (a.For == NewGrowth && !final)
 }
 
-// A parked item waits for disk space. It is either a client's command or a leader's message with entries.
-type parked struct {
+// parkedEntries are a leader's message whose entries wait for disk space at a follower.
+type parkedEntries struct {
 	space   SpaceRequest
-	command command
-	entries *raft.Message
-	sender  actors.Ref // of the entries
-	since   time.Duration
-}
-
-func (w *parked) memoryBytes() int {
-	if w.entries != nil {
-		return w.space.Bytes
-	}
-	return len(w.command.request.Body)
+	message raft.Message
+	sender  actors.Ref
 }
 
 const (
 	// tinyBytes is the size up to which data is admitted beyond the share, so that elections and short deletions do not
 	// wait.
 	tinyBytes = 256
-	// maxParkedBytes limits the memory of parked commands and entries. Their senders repeat whatever does not fit.
-	maxParkedBytes = 32 << 20
-	// maxParkedTime is how long a command that adds data waits behind others. It is shorter than the time after which
-	// a client sends the command again. Without it, the queue fills with copies and with commands whose sessions have
-	// expired, and these use all the space that compaction frees.
-	maxParkedTime = 500 * time.Millisecond
 	// restartGrace is how long a restarted follower waits for other voters before it stores data that it has no room for.
 	// After a restart of the whole cluster, the first leader does not know which entries are committed.
 	restartGrace = 10 * time.Second
@@ -115,77 +100,73 @@ func (s *spaceState) withinShare(bytes int) bool {
 	return s.limits.Share == 0 || bytes <= tinyBytes || s.pending+bytes <= s.limits.Share
 }
 
-func (a *admission) parkedBytes() (bytes int) {
-	for i := range a.parked {
-		bytes += a.parked[i].memoryBytes()
+// parkedBytes returns the memory of the commands and entries that wait for disk space.
+func (p *Peer) parkedBytes() int {
+	bytes := p.waiting.queues[diskSpaceGate].bytes
+	for i := range p.space.parked {
+		bytes += p.space.parked[i].space.Bytes
 	}
 	return bytes
 }
 
-// park adds w to the queue for disk space. It reports false if the queue is full.
-func (p *Peer) park(ctx actors.Context, w parked) bool {
-	s, limits := &p.space, &p.memory.limits
-	waiting := s.parkedBytes()
-	exceedsShare := waiting > 0 && limits.Waiting > 0 && (waiting >= 2*limits.Waiting || limits.WaitingFull)
-	if waiting >= p.queueBytes(maxParkedBytes) || exceedsShare {
-		return false
-	}
-	ctx.Mark(markParked)
-	w.space.Group, w.since = p.config.Group, ctx.Now()
-	s.parked = append(s.parked, w)
-	p.askForSpace(ctx)
-	return true
+// isParkingFull reports whether no more commands or entries can wait for disk space. Their senders repeat them.
+func (p *Peer) isParkingFull() bool {
+	bytes, limits := p.parkedBytes(), &p.memory.limits
+	exceedsShare := limits.Waiting > 0 && (bytes >= 2*limits.Waiting || limits.WaitingFull)
+	return bytes > 0 && (exceedsShare || bytes >= p.maxWaitingBytes())
 }
 
-// askForSpace sends the request of the queue's first element, unless that request is outstanding.
+// askForSpace sends the request for the first entries or the first command that waits, unless a request is outstanding. The
+// command then waits for the answer without a timeout, so that the space is not freed in vain.
 func (p *Peer) askForSpace(ctx actors.Context) {
-	if s := &p.space; len(s.parked) > 0 && !s.asking {
+	s := &p.space
+	switch {
+	case s.asking:
+	case len(s.parked) > 0:
 		s.asking = true
 		ctx.Send(p.config.Owner, s.parked[0].space)
+	case p.waiting.has(diskSpaceGate):
+		w := p.waiting.queues[diskSpaceGate].commands[0]
+		s.asking, s.askedFor, w.deadline = true, w, raft.Never
+		ctx.Send(p.config.Owner, w.space)
 	}
 }
 
-// resumeParked passes the node's answer to the queue's first element, and sends the next request.
-func (p *Peer) resumeParked(ctx actors.Context, m SpaceAnswer) {
+// receiveSpaceAnswer passes the node's answer to the command or the entries that it is for, and sends the next request.
+func (p *Peer) receiveSpaceAnswer(ctx actors.Context, m SpaceAnswer) {
 	s := &p.space
-	if len(s.parked) == 0 {
+	if !s.asking {
 		return // the answer is for an earlier replica of this group
 	}
-	w := s.parked[0]
-	s.parked, s.asked = slices.Delete(s.parked, 0, 1), true
-	switch {
-	case w.entries == nil && !p.running():
-		p.respond(ctx, w.command.client, notLeader)
-	case w.entries == nil && m.Busy:
-		p.respond(ctx, w.command.client, overloaded)
-	case w.entries == nil:
-		s.answered = &answeredRequest{w.space, m.Granted}
-		p.admit(ctx, &w.command)
-		s.answered = nil
-	case m.Granted && p.running():
-		s.pending, s.dropped = s.pending+w.space.Bytes, false
-		w.entries.Delayed = true
-		p.receiveRaft(ctx, w.sender, *w.entries)
-	default: // the entries behind these are useless without them
-		ctx.Mark(markEntriesDropped)
-		s.dropped = !m.Busy
-		s.parked = slices.DeleteFunc(s.parked, func(w parked) bool { return w.entries != nil })
+	s.asked = true
+	switch w := s.askedFor; {
+	case w == nil:
+		p.resumeEntries(ctx, m)
+	case !slices.Contains(p.waiting.queues[diskSpaceGate].commands, w): // the replica has ceased to lead meanwhile
+	case m.Busy:
+		p.refuseWaiting(ctx, p.waiting.take(diskSpaceGate, 0))
+	default:
+		p.waiting.take(diskSpaceGate, 0)
+		w.funds.answered = &answeredRequest{w.space, m.Granted}
+		p.admit(ctx, &w.command, diskSpaceGate)
 	}
-	p.rejectOverdue(ctx)
-	s.asking = false
+	s.asking, s.askedFor = false, nil
 	p.askForSpace(ctx)
 }
 
-// rejectOverdue rejects the commands that have waited for maxParkedTime. Their clients back off and retry.
-func (p *Peer) rejectOverdue(ctx actors.Context) {
+// resumeEntries passes the first parked entries to the replica, or drops all of them.
+func (p *Peer) resumeEntries(ctx actors.Context, m SpaceAnswer) {
 	s := &p.space
-	s.parked = slices.DeleteFunc(s.parked, func(w parked) bool {
-		overdue := w.space.For == NewGrowth && ctx.Now()-w.since >= maxParkedTime
-		if overdue {
-			p.respond(ctx, w.command.client, overloaded)
-		}
-		return overdue
-	})
+	if !m.Granted || !p.running() { // the entries behind these are useless without them
+		ctx.Mark(markEntriesDropped)
+		s.parked, s.dropped = nil, !m.Busy
+		return
+	}
+	first := s.parked[0]
+	s.parked = slices.Delete(s.parked, 0, 1)
+	s.pending, s.dropped = s.pending+first.space.Bytes, false
+	first.message.Delayed = true
+	p.receiveRaft(ctx, first.sender, first.message)
 }
 
 // admitEntries reports whether a message may be passed to the replica now. Otherwise it parks the message. Entries keep
@@ -204,8 +185,12 @@ func (p *Peer) admitEntries(ctx actors.Context, from actors.Ref, m raft.Message)
 		s.pending += size
 		return true
 	}
-	request := SpaceRequest{Bytes: size, For: p.purposeOfEntries(ctx.Now(), &m)}
-	p.park(ctx, parked{space: request, sender: from, entries: new(m)})
+	if !p.isParkingFull() {
+		ctx.Mark(markParked)
+		request := SpaceRequest{Group: p.config.Group, Bytes: size, For: p.purposeOfEntries(ctx.Now(), &m)}
+		s.parked = append(s.parked, parkedEntries{space: request, message: m, sender: from})
+		p.askForSpace(ctx)
+	}
 	if m.Term > p.status.Vote.Term || p.status.Leader == raft.None { // the replica must learn of the new leader at once
 		m.Entries = nil
 		p.receiveRaft(ctx, from, m)
@@ -294,8 +279,8 @@ func (p *Peer) disks() (g groupDisks) {
 // possible, because only then does it also hold for other copies of the request.
 func (p *Peer) admitToDisk(ctx actors.Context, c *command) (body []byte, isAdmitted bool) {
 	s, m, body := &p.space, p.stored, c.request.Body
-	disks, answered := p.disks(), s.answered
-	s.answered = nil // the answer does not apply to the locked commands that a release proposes again
+	disks, answered := p.disks(), c.funds.answered
+	c.funds.answered = nil
 	unlimited := s.limits.Share == 0 && !disks.full && answered == nil
 	if unlimited || m == nil || p.leadingTerm() == 0 {
 		s.pending += len(body)
@@ -340,22 +325,11 @@ func (p *Peer) admitToDisk(ctx actors.Context, c *command) (body []byte, isAdmit
 	return body, true
 }
 
-// dropsCopy reports whether to drop a command because an earlier copy is proposed and not applied yet. The reply to that copy
-// answers both. A client repeats its command when replicas are slow, and every copy would take space on all of them.
-func (p *Peer) dropsCopy(ctx actors.Context, c *command) bool {
-	isInLog := c.turn == nil && p.commands.anyPending(c.isCopyOf)
-	if isInLog {
-		ctx.Mark(markCopyDropped)
-	}
-	return isInLog
-}
-
 // parkCommand makes a command wait until the node has answered a request for the given number of bytes.
 func (p *Peer) parkCommand(ctx actors.Context, c *command, bytes int, purpose Purpose) {
-	request := SpaceRequest{Bytes: bytes, For: purpose, Members: p.storingMembers()}
-	if !p.park(ctx, parked{space: request, command: *c}) {
-		p.respond(ctx, c.client, overloaded)
-	}
+	request := SpaceRequest{Group: p.config.Group, Bytes: bytes, For: purpose, Members: p.storingMembers()}
+	p.enqueue(ctx, &waitingCommand{command: *c, gate: diskSpaceGate, space: request})
+	p.askForSpace(ctx)
 }
 
 // refuseUnlogged rejects a command for lack of disk space, without a log entry.

@@ -28,11 +28,10 @@ func TestWaitForDiskSpaceIsLimited(t *testing.T) {
 	s.turn(command(1, write), command(2, write), command(3, deletion))
 	s.pass(time.Second)
 	s.turn(command(4, write))
-	expect(t, "while the first waits for space", responses(s.take()))
+	expect(t, "while the first waits for space", responses(s.take()), "2 Overloaded ")
 
 	grant := post{node, peer.SpaceAnswer{Granted: true}}
 	s.turn(grant)
-	expect(t, "once it has space", responses(s.take()), "2 Overloaded ")
 	s.turn(grant)
 	s.turn(grant)
 	s.saved()

@@ -42,7 +42,7 @@ func (p *Peer) scheduleTurn(ctx actors.Context, more bool) {
 	waits := len(b.entries) > 0 && b.job.Job == nil && p.mustWait(b.entries[0]) // for a message, which causes a turn
 	b.yielding = !waits && b.job.Job == nil && (more || len(b.entries) > 0)
 	mayDeliver := (more || p.input.Busy) && p.hasState()
-	hasInput := p.reads.waiting(forLeadership) || p.mayProposeAgain(ctx.Now()) || p.mayResume()
+	hasInput := p.reads.waiting(forLeadership) || p.mayResumeAny(ctx.Now())
 	if (!waits && (mayDeliver || p.hasWork())) || hasInput {
 		ctx.After(0, nextTurn{})
 	}

@@ -15,6 +15,8 @@ type funds struct {
 	bytes   int  // what the node has granted for the command
 	ceiling int  // the ceiling of the command's entry
 	final   bool // there is no more space, so the state machine must refuse what exceeds the ceiling
+
+	answered *answeredRequest // set from the node's answer until [Peer.admitToDisk] has seen it
 }
 
 // leastHeadroom leaves room for the short commands that are admitted beyond the share.

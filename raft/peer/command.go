@@ -16,23 +16,23 @@ type command struct {
 	request   message.Request // as it was received
 	isRelease bool            // see [Locking]
 	funds     funds
-	upload    uint64 // the session of its upload, if it is a piece
+	upload    uploadPart
 	memory    memoryStage
-	noticeAt  time.Duration // see [noticeRound.notify]
 
-	awaitedEviction bool // it has waited for eviction, and does not wait again
-	awaitsFeed      bool // it is throttled until the feed has room for its messages
-	admitted        bool // it has passed the throttle
-	metLock         bool
-	metLockAt       time.Duration // when it first met a lock, or was throttled
+	since       time.Duration // when it entered its queue or the log
+	firstLockAt time.Duration // when it first met a lock, or zero
+	noticeAt    time.Duration // see [noticeRound.notify]
 }
 
 // longCommandBytes is the length from which a command is worth a search for an earlier copy, which saves replicating it twice.
 const longCommandBytes = 16 << 10
 
-func (p *Peer) newCommand(q message.Request, from client) *command {
-	c := &command{client: from, request: q}
+func (p *Peer) newCommand(q message.Request, from client) command {
+	c := command{client: from, request: q}
 	c.isStep, c.isRelease = p.locking.IsStep(q.Body)
+	if p.config.Work.FullBytes > 0 {
+		c.upload.session, c.upload.bytes = p.budgeted.UploadOf(q.Body)
+	}
 	if len(q.Body) > p.config.Scale.Bytes(longCommandBytes) {
 		c.longBytes = len(q.Body)
 	}
@@ -47,13 +47,10 @@ func (c *command) isCopyOf(other *command) bool {
 	return c.ID == other.ID && c.Ref == other.Ref && bytes.Equal(c.request.Body, other.request.Body)
 }
 
-// commandTable holds the commands that were admitted and are not answered yet. The package comment lists the stages.
+// commandTable holds the commands that have passed all gates and are not answered yet.
 type commandTable struct {
 	proposed []command       // in the order of [raft.Input.Proposals]
 	logged   []loggedCommand // in the order of their indexes, and therefore of their terms
-	locked   []command       // the oldest first
-
-	lockedBytes int // the length of the locked commands
 }
 
 // anyPending reports whether f is true for a command that is proposed or logged.
@@ -76,38 +73,23 @@ type loggedCommand struct {
 	command
 	index raft.Index
 	term  raft.Term
-	since time.Duration
 }
 
-// admit proposes a command, unless it has to wait for eviction, memory, a throttle or disk space, or is refused.
-func (p *Peer) admit(ctx actors.Context, c *command) {
-	if !p.mayAccept(ctx, &c.request, c.client, c.isRelease) {
-		return
+// dropsCopy reports whether to drop a command because an earlier copy is proposed and not applied yet. The reply to that copy
+// answers both. A client repeats its command when replicas are slow, and every copy would take space on all of them.
+func (p *Peer) dropsCopy(ctx actors.Context, c *command) bool {
+	isInLog := c.turn == nil && p.commands.anyPending(c.isCopyOf)
+	if isInLog {
+		ctx.Mark(markCopyDropped)
 	}
-	if c.longBytes > 0 && p.leadingTerm() != 0 && p.dropsCopy(ctx, c) {
-		return
-	}
-	if !p.admitToEviction(ctx, c) || !p.admitToMemory(ctx, c) || !p.admitThrottled(ctx, c) {
-		return
-	}
-	body, isAdmitted := p.admitToDisk(ctx, c)
-	if !isAdmitted {
-		return
-	}
-	if p.memoryFull() && !p.expectsMemory(ctx.Now()) {
-		body = p.metered.WithoutGrowth(body)
-	}
-	data := p.withCeiling(p.withAllowance(body, c), c)
-	p.propose(c, data)
-	if c.isRelease {
-		p.proposeAgain(ctx)
-	}
+	return isInLog
 }
 
 // propose adds the entry of a command to the input of the next step.
 func (p *Peer) propose(c *command, data []byte) {
 	assert(!c.mayTakeEffect, "a command is proposed again although its earlier entry may take effect")
 	c.mayTakeEffect = true
+	p.memory.proposed += len(data)
 	p.commands.proposed = append(p.commands.proposed, *c)
 	p.input.Proposals = append(p.input.Proposals, raft.Proposal{After: c.request.Seen, Data: data})
 }
@@ -138,8 +120,8 @@ func (p *Peer) trackAccepted(ctx actors.Context, a raft.Accepted, logFull bool) 
 }
 
 func (p *Peer) recordLogged(c command, index raft.Index, term raft.Term) {
-	c.noticeAt = 0
-	p.commands.logged = append(p.commands.logged, loggedCommand{command: c, index: index, term: term, since: p.input.Now})
+	c.since, c.noticeAt = p.input.Now, 0
+	p.commands.logged = append(p.commands.logged, loggedCommand{command: c, index: index, term: term})
 }
 
 // failCommand answers a proposed or logged command that gets no result.
@@ -175,7 +157,8 @@ func (p *Peer) completeCommand(ctx actors.Context, e raft.Entry, result []byte, 
 	case excess > 0:
 		p.requestExcess(ctx, &c.command, excess, grantedBytes)
 	case p.budgeted.NeedsMemory(result):
-		p.awaitMemory(ctx, &c.command)
+		c.memory = awaitingGrant
+		p.wait(ctx, &c.command, workingMemoryGate)
 	case p.locking.MetLock(result):
 		p.awaitRelease(ctx, &c.command)
 	default:

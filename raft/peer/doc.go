@@ -4,7 +4,7 @@
 // carries out the step's output in a fixed order. Nothing in a turn blocks, so a request that cannot be answered yet is
 // stored in one of the stages below.
 //
-// A request is a read, which needs no log entry, or a command. Both enter through Peer.receiveRequest. It answers
+// A request is a read, which needs no log entry, or a command. Peer.mayAccept checks both. It answers
 // Refused if the request is invalid, and Overloaded if too many are pending or the feature level is too low for it.
 // A command that has run gets its result from Peer.completeCommand. Every other command, and every read, is answered
 // by Peer.respond, the only function that decides between "no effect" and "unknown".
@@ -14,9 +14,10 @@
 //	The actor           peer.go, config.go, lifecycle.go, owner.go, transport.go, removed.go, dropped.go, marks.go
 //	The state machine   statemachine.go, capabilities.go, apply.go, job.go, expiry.go, checksum.go, feed.go
 //	Requests            request.go, command.go, read.go, direct.go, session.go, wait.go, locks.go, admin.go
+//	Waiting commands    gates.go, waiting.go
 //	Replies             reply.go, download.go, link.go, notices.go
 //	The log             snapshot.go, load.go, readers.go, archive.go
-//	Memory              memory.go, delay.go, work.go, eviction.go, stalled.go
+//	Memory              memory.go, work.go, eviction.go, stalled.go
 //	Disk space          space.go, admission.go, ceiling.go
 //
 // # Reads
@@ -31,12 +32,12 @@
 //   - forBacklog: the read may run as soon as no committed entry is waiting and the turn has effort left.
 //   - forSlowTurn: as forBacklog, but the read also waits for a running job and for memory for downloads. Quick reads
 //     overtake it. The answer is Overloaded if that memory was held by a download that nobody fetched.
-//   - forUnlock: the read runs again when no lock is left. The answer is Overloaded after maxLockWait, and NotLeader if
+//   - forUnlock: the read runs again when no lock is left. The answer is Overloaded after briefWait, and NotLeader if
 //     the replica stops leading.
 //   - forExpiry: the read waits for a tick, which is an empty command that deletes expired keys. It runs again when the
 //     tick is answered, whether or not the tick was applied.
 //   - forMemory: the read has exceeded its first allowance, and runs again when the node grants the full allowance. The
-//     answer is Overloaded after maxThrottleWait.
+//     answer is Overloaded after longWait.
 //   - forLink: the result is long, and the link to the client is backed up. The read runs again when the link has room. The
 //     answer is Overloaded if the link carries nothing for maxStall.
 //
@@ -64,46 +65,35 @@
 //
 // # Commands
 //
-// A command is in one of seven stages. The commandTable in command.go holds the last three:
+// A command is one record from its arrival until its answer, and is in one of four stages:
 //
-//   - delayed: the command is in the delayQueue until the log and a running snapshot have memory for it: see delay.go.
-//   - waiting: a blocking command is in the waitlist until its waiter's turn has come.
-//   - awaiting eviction: a node is full, and the command is in evictionState.waiting until eviction has made room.
-//   - parked: the command is in admission.parked until the node has answered its [SpaceRequest].
+//   - in the waitlist: a blocking command waits until its waiter's turn has come.
+//   - at a gate: the command is in the waitTable. gates.go lists the gates, each with its time limit, its memory limit and
+//     its notices. [message.Status.Waits] counts and times these waits.
 //   - proposed: the command is in the input of the next step.
 //   - logged: the command's entry is in the log, and is not completely applied.
-//   - locked: the entry met a lock and had no effect, or a [Throttling] machine or a full feed has delayed the command. It waits
-//     for a release.
-//     A command that waits for working memory is in this stage too: see work.go.
 //
 // These functions of Peer move a command:
 //
-//	Function         From      To
-//	receiveOrDelay   (new)     delayed, if the log lacks memory; Overloaded if the queue is full
-//	resumeDelayed    delayed   as if new
-//	notifyDelayed    delayed   Overloaded after maxStall without progress; NotLeader
-//	receiveWait      (new)     waiting; as if new, if its turn is over; Parked if it has no turn yet; NotLeader
-//	proposeTurns     waiting   as if new, when its turn has come; Parked if earlier waiters are late
-//	closeWaitlist    waiting   NotLeader, when the leader's term has ended
-//	receiveCommand   (new)     proposed; locked if it is throttled or lacks memory; parked if it needs more disk space; Overloaded if there is none
-//	admitToEviction  (new)     awaiting, if it adds data and eviction is going to make room
-//	manageEviction   awaiting  as if new, when no node is full or eviction cannot help; a step also after maxStepWait
-//	resumeParked     parked    as if new, when the node has answered; Overloaded if the node is busy; NotLeader
-//	rejectOverdue    parked    Overloaded after maxParkedTime, if it adds data
-//	trackAccepted    proposed  logged; NotLeader or Overloaded if the log did not take it
-//	completeCommand  logged    Done; locked if its entry met a lock or needs memory; parked if its entry exceeded its ceiling
-//	abandonCommands  logged    Unknown, when the leader's term has ended
-//	failPending      proposed  Unknown, when the replica stops
-//	failPending      logged    Unknown, when the replica stops
-//	proposeAgain     locked    as if new, behind a release, when no lock is left, or when memory is granted
-//	endLockWaits     locked    Overloaded after maxLockWait or maxThrottleWait; NotLeader when the leader's term has ended
+//	Function            From      To
+//	receiveWait         (new)     the waitlist; admit, if its turn is over; Parked if it has no turn yet; NotLeader
+//	proposeTurns        waitlist  admit, when its turn has come; Parked if earlier waiters are late
+//	closeWaitlist       waitlist  NotLeader, when the leader's term has ended
+//	admit               (new)     proposed; the first gate that is closed; Overloaded if that gate's queue is full
+//	resumeAt            a gate    admit, when the gate has opened
+//	receiveSpaceAnswer  a gate    admit, when the node has answered a [SpaceRequest]; Overloaded if the node is busy
+//	endOverdueCommands  a gate    Overloaded or admit, after the gate's timeout
+//	abandonWaiting      a gate    NotLeader, when the leader's term has ended or the replica stops
+//	trackAccepted       proposed  logged; NotLeader or Overloaded if the log did not take it
+//	completeCommand     logged    Done; a gate, if its entry met a lock, needs memory or exceeded its ceiling
+//	abandonCommands     logged    Unknown, when the leader's term has ended
+//	failPending         proposed  Unknown, when the replica stops
+//	failPending         logged    Unknown, when the replica stops
 //
-// The stages waiting, awaiting eviction, parked and locked have memory limits, beyond which the answer is Overloaded. The outcome Parked is
-// for blocking commands, and has nothing to do with the stage parked. While disk space is limited, Peer.admitToDisk
-// drops a copy of a command that is already proposed or logged, because the reply to the first copy answers both.
-// Peer.receiveCommand always drops such a copy of a long command.
+// While disk space is limited, Peer.admitToDisk drops a copy of a command that is already proposed or logged, because the
+// reply to the first copy answers both. Peer.admit always drops such a copy of a long command.
 //
-// A tick begins in the stage proposed, and an eviction begins as a new command whose client is the peer.
+// A tick begins in the stage proposed, and an eviction begins at the last gate. The peer is the client of both.
 // A membership change waits in adminRequests for the next step, and is then logged.
 //
 // # Replies

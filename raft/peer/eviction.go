@@ -1,7 +1,6 @@
 package peer
 
 import (
-	"slices"
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
@@ -77,16 +76,6 @@ type evictionState struct {
 	// giveUpAt is when commands cease to wait for a full node, because eviction has made no progress. It is zero while no
 	// node is full.
 	giveUpAt time.Duration
-
-	waiting      []awaitingEviction // the oldest first
-	waitingBytes int
-	nextNotice   time.Duration
-}
-
-// An awaitingEviction is a command that waits until eviction has made room.
-type awaitingEviction struct {
-	command
-	until time.Duration
 }
 
 const (
@@ -96,10 +85,6 @@ const (
 	choicePause = 10 * time.Millisecond
 	// readsInterval is the least time between two [RecentReads].
 	readsInterval = 20 * time.Millisecond
-	// maxEvictionStall is how long commands wait for a full node while this group evicts nothing.
-	maxEvictionStall = 10 * time.Second
-	// maxStepWait is how long a step waits before it is admitted anyway. Its round may have locked all victims.
-	maxStepWait = 200 * time.Millisecond
 )
 
 // receiveEviction handles the messages of this file.
@@ -114,17 +99,17 @@ func (p *Peer) receiveEviction(m actors.Message) {
 	}
 }
 
-// manageEviction does the work of one turn: it reports the evictable memory, shares the reads, proposes victims, and
-// resumes the commands that have waited. It returns when the peer needs its next turn.
+// manageEviction does the work of one turn: it reports the evictable memory, shares the reads, and proposes victims. It
+// returns when the peer needs its next turn.
 func (p *Peer) manageEviction(ctx actors.Context) (deadline time.Duration) {
 	e, now := &p.eviction, p.input.Now
 	if p.evicting == nil || p.halfApplied() || !p.hasState() {
-		return p.resumeAwaitingEviction(ctx)
+		return raft.Never
 	}
 	bytes, rules, complete := p.evicting.Evictable()
 	e.scope = scopeState(bytes, rules, complete)
 	if rules == 0 && e.rules == 0 {
-		return p.resumeAwaitingEviction(ctx)
+		return raft.Never
 	}
 	if rules != e.rules || !p.memoryFull() {
 		e.rules, e.giveUpAt = rules, 0
@@ -135,7 +120,10 @@ func (p *Peer) manageEviction(ctx actors.Context) (deadline time.Duration) {
 	if complete {
 		deadline = p.proposeVictims(ctx, bytes)
 	}
-	return min(deadline, p.resumeAwaitingEviction(ctx))
+	if p.waiting.has(evictionGate) && p.awaitsEviction(now) {
+		return min(deadline, e.giveUpAt)
+	}
+	return deadline
 }
 
 // scopeState interprets the results of [Evicting.Evictable].
@@ -208,7 +196,8 @@ func (p *Peer) proposeVictims(ctx actors.Context, bytes int) (deadline time.Dura
 	}
 	ctx.Mark(markEviction)
 	p.expiry.ticking, e.giveUpAt = true, 0
-	p.admit(ctx, p.newCommand(message.Request{Body: command}, clientAt(ctx.Self(), 0)))
+	eviction := p.newCommand(message.Request{Body: command}, clientAt(ctx.Self(), 0))
+	p.admit(ctx, &eviction, diskSpaceGate) // it frees memory, so only a full disk can delay it
 	return now
 }
 
@@ -230,67 +219,5 @@ func (p *Peer) expectsMemory(now time.Duration) bool {
 	return now < e.giveUpAt
 }
 
-// admitToEviction reports whether to propose a command now. Otherwise the command waits for eviction, or was answered. A
-// blocking command has waited for its turn already.
-func (p *Peer) admitToEviction(ctx actors.Context, c *command) bool {
-	e := &p.eviction
-	isExempt := e.rules == 0 || c.isBlocking() || c.awaitedEviction
-	if isExempt || !p.memoryFull() || !p.expectsMemory(ctx.Now()) || !p.evicting.AddsData(c.request.Body) {
-		return true
-	}
-	if len(e.waiting) >= p.config.MaxPending || e.waitingBytes >= p.queueBytes(maxLockWaitBytes) {
-		p.respond(ctx, c.client, blocked)
-		return false
-	}
-	ctx.Mark(markAwaitedEviction)
-	w := awaitingEviction{command: *c, until: raft.Never}
-	if c.isStep {
-		w.until = ctx.Now() + maxStepWait
-	}
-	e.waiting, e.waitingBytes = append(e.waiting, w), e.waitingBytes+len(c.request.Body)
-	return false
-}
-
-// resumeAwaitingEviction admits the commands whose wait is over, and keeps the other clients waiting. It returns when the
-// peer needs its next turn.
-func (p *Peer) resumeAwaitingEviction(ctx actors.Context) (deadline time.Duration) {
-	e, now := &p.eviction, p.input.Now
-	if len(e.waiting) == 0 {
-		return raft.Never
-	}
-	keepsWaiting := p.memoryFull() && p.expectsMemory(now)
-	var resumed []awaitingEviction
-	deadline = e.giveUpAt
-	e.waiting = slices.DeleteFunc(e.waiting, func(w awaitingEviction) bool {
-		if keepsWaiting && now < w.until {
-			deadline = min(deadline, w.until)
-			return false
-		}
-		resumed = append(resumed, w)
-		return true
-	})
-	for _, w := range resumed {
-		e.waitingBytes -= len(w.request.Body)
-		w.awaitedEviction = true
-		p.admit(ctx, &w.command)
-	}
-	if len(resumed) > 0 {
-		return now
-	}
-	if now >= e.nextNotice {
-		e.nextNotice = now + noticeInterval
-		round := newNoticeRound(ctx, p.status.Leader)
-		for i := range e.waiting {
-			round.notify(e.waiting[i].client.ReturnAddress, &e.waiting[i].noticeAt)
-		}
-	}
-	return min(deadline, e.nextNotice)
-}
-
-// refuseAwaitingEviction answers the waiting commands of a replica that stops.
-func (p *Peer) refuseAwaitingEviction(ctx actors.Context) {
-	for _, w := range p.eviction.waiting {
-		p.respond(ctx, w.client, notLeader)
-	}
-	p.eviction.waiting, p.eviction.waitingBytes = nil, 0
-}
+// awaitsEviction reports whether commands that add data have to wait for eviction.
+func (p *Peer) awaitsEviction(now time.Duration) bool { return p.memoryFull() && p.expectsMemory(now) }

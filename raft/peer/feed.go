@@ -80,12 +80,6 @@ func (p *Peer) receiveDemand(d FeedDemand) {
 	}
 }
 
-// admitToFeed reports whether a command may be proposed as far as the feed is concerned.
-func (p *Peer) admitToFeed(c *command) bool {
-	c.awaitsFeed = c.longBytes > 0 && !p.feedHasRoom() && (c.awaitsFeed || p.messaging.HasMessages(c.request.Body))
-	return !c.awaitsFeed
-}
-
 // feedHasRoom reports whether the feed can take another long command. Commands with held replies count as in progress,
 // because the feed's last demand may not include their messages.
 func (p *Peer) feedHasRoom() bool {

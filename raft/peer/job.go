@@ -85,8 +85,20 @@ func (p *Peer) halfApplied() bool {
 	return j.Job != nil && j.read == nil
 }
 
-// sendNotices keeps clients from repeating or abandoning the requests that wait for a long job.
-func (p *Peer) sendNotices(ctx actors.Context) {
+// requestsBehindLongJob returns how many commands and reads wait for a job that has lasted for a while.
+func (p *Peer) requestsBehindLongJob(now time.Duration) int {
+	j, logged := &p.backlog.job, p.commands.logged
+	if j.Job == nil || now < j.began+longJobTime {
+		return 0
+	}
+	if p.halfApplied() && len(logged) > 0 && logged[0].index == p.applied+1 {
+		logged = logged[1:] // it is the job
+	}
+	return len(logged) + len(p.reads.queues[forBacklog]) + len(p.reads.queues[forSlowTurn])
+}
+
+// notifyOfJob keeps clients from repeating or abandoning the requests that wait for a long job.
+func (p *Peer) notifyOfJob(ctx actors.Context) {
 	j := &p.backlog.job
 	if j.Job == nil {
 		return

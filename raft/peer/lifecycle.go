@@ -56,10 +56,10 @@ func (p *Peer) shutDown(ctx actors.Context, why string) {
 	p.snapshots.restoring, p.downloads, p.readers.dropped = nil, nil, nil
 	p.input, p.archive = raft.Input{}, archiveState{}
 	p.closeWaitlist(ctx)
-	p.endLockWaits(ctx)
+	p.abandonWaiting(ctx)
 	p.failPending(ctx)
 	p.releaseWork(ctx)
-	p.rejectDelayed(ctx, notLeader)
+	p.meterWaits(ctx.Now())
 	p.reportLogMemory(ctx)
 	p.wakeOthers(ctx)
 	if p.leaderInfo.Leader != raft.None {

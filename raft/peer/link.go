@@ -30,12 +30,13 @@ type replyLane struct {
 	movedAt time.Duration
 }
 
+func (l *replyLane) moves(now time.Duration) bool { return now-l.movedAt < linkStall }
+
 // replyLanes holds what a peer knows about these lanes.
 type replyLanes struct {
-	list       []*replyLane
-	pause      time.Duration
-	nextPoll   time.Duration
-	nextNotice time.Duration
+	list     []*replyLane
+	pause    time.Duration
+	nextPoll time.Duration
 }
 
 func (t *replyLanes) find(node actors.NodeID) *replyLane {
@@ -61,7 +62,7 @@ func (t *replyLanes) measure(ctx actors.Context) {
 func (t *replyLanes) hasRoom(lane *replyLane, limit int, now time.Duration) bool {
 	total := 0
 	for _, l := range t.list {
-		if now-l.movedAt < linkStall {
+		if l.moves(now) {
 			total += l.pending
 		}
 	}
@@ -88,7 +89,7 @@ func (p *Peer) waitsForLink(ctx actors.Context, r *read, resultBytes int) bool {
 		return false
 	}
 	if !p.reads.waiting(forLink) {
-		t.pause, t.nextPoll, t.nextNotice = leastLinkPause, now+leastLinkPause, now+noticeInterval
+		t.pause, t.nextPoll = leastLinkPause, now+leastLinkPause
 	}
 	ctx.Mark(markWaitsForLink)
 	l.waiting++
@@ -96,7 +97,7 @@ func (p *Peer) waitsForLink(ctx actors.Context, r *read, resultBytes int) bool {
 	return true
 }
 
-// pollLinks lets the reads continue whose lanes have room. It keeps the clients of the others waiting while their lanes move.
+// pollLinks lets the reads continue whose lanes have room. It refuses the reads whose lanes have stalled.
 func (p *Peer) pollLinks(ctx actors.Context) {
 	t, now := &p.lanes, p.input.Now
 	if !p.reads.waiting(forLink) || now < t.nextPoll {
@@ -104,10 +105,6 @@ func (p *Peer) pollLinks(ctx actors.Context) {
 	}
 	t.measure(ctx)
 	t.pause = min(2*t.pause, mostLinkPause)
-	var round noticeRound
-	if now >= t.nextNotice {
-		round, t.nextNotice = newNoticeRound(ctx, p.status.Leader), now+noticeInterval
-	}
 	var l *replyLane
 	hasRoom := false
 	p.reads.removeIf(forLink, func(r *read) bool {
@@ -122,9 +119,6 @@ func (p *Peer) pollLinks(ctx actors.Context) {
 		case now-l.movedAt >= maxStall:
 			p.answerRead(ctx, r, overloaded)
 		default:
-			if round.ctx != nil && now-l.movedAt < linkStall {
-				round.notify(r.client.ReturnAddress, &r.noticeAt)
-			}
 			return false
 		}
 		l.waiting--

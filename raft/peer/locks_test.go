@@ -128,34 +128,3 @@ func TestReplyToStepDoesNotWaitForWaiters(t *testing.T) {
 	s.exchange("1 Parked", waiter(message.Join, 1, "k"))
 	s.exchange("2 Done k@2 1 Ready", command(2, "k"))
 }
-
-// A throttledTape admits no command while it is closed.
-type throttledTape struct {
-	lockingTape
-	closed bool
-}
-
-func (m *throttledTape) Admit([]byte, time.Duration) bool { return !m.closed }
-func (m *throttledTape) Throttles(time.Duration) bool     { return m.closed }
-
-func TestThrottledCommandKeepsItsTimestamp(t *testing.T) {
-	const seen = raft.Stamp(time.Hour)
-	m := &throttledTape{closed: true}
-	s := startWith(t, raft.State{}, func(c *peer.Config) { c.Machine = m }, 1, 2, 3)
-	s.elect()
-	s.turn(message.Request{ID: 1, Seen: seen, Body: []byte("a")})
-	if last := s.raft().Last; last != 1 {
-		t.Fatalf("the log has grown to entry %d although the command is throttled", last)
-	}
-	m.closed = false
-	s.turn()
-	s.pass(time.Millisecond)
-	s.saved()
-	s.accept(2)
-	for _, sent := range s.take() {
-		if r, is := sent.Message.(message.Response); is && r.Outcome == message.Done && r.Stamp > seen {
-			return
-		}
-	}
-	t.Errorf("the command was not stamped above %d, which its client had seen", seen)
-}

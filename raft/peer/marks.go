@@ -26,6 +26,7 @@ const (
 	markMetLock          = "peer/met-lock"
 	markEviction         = "peer/eviction"
 	markAwaitedEviction  = "peer/awaited-eviction"
+	markAwaitsFeed       = "peer/awaits-feed"
 	markThrottled        = "peer/throttled"
 	markAwaitsMemory     = "peer/awaits-memory"
 	markReadAwaitsMemory = "peer/read-awaits-memory"
@@ -68,6 +69,7 @@ func Marks() []actors.Mark {
 		{Name: markFollowerRead, Meaning: "a follower answered a linearizable read from its own state"},
 		{Name: markEviction, Meaning: "a leader proposed to evict keys"},
 		{Name: markAwaitedEviction, Meaning: "a command waited for eviction because a node was full"},
+		{Name: markAwaitsFeed, Meaning: "a long command that publishes waited until earlier messages were delivered"},
 		{Name: markThrottled, Meaning: "a leader delayed a command, because clients were outrunning a change of the partition count"},
 		{Name: markAwaitsMemory, Meaning: "a large command waited for its turn to use the node's working memory"},
 		{Name: markReadAwaitsMemory, Meaning: "a large read waited for its turn to use the node's working memory"},

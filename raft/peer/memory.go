@@ -66,9 +66,25 @@ type Preserving interface {
 type memoryState struct {
 	limits   LogLimits
 	log      raft.LogMemory // after the last step
+	proposed int            // the size of the entries that were proposed since then
 	reported LogMemory      // as last sent to the owner
 	release  journal.Release
 	told     journal.Release // as last sent to the journal
+}
+
+// hasRoomForCommand reports whether a command may enter the log now. A busy node still lets in one short command at a time, so
+// that large writes to one partition do not hold up the others.
+func (p *Peer) hasRoomForCommand(c *command) bool {
+	limits, pending := &p.memory.limits, p.memory.log.Undelivered+p.memory.proposed
+	switch {
+	case limits.Pending == 0:
+		return true
+	case p.captureExcess() > 0:
+		return false
+	case limits.PendingFull:
+		return pending == 0 && c.longBytes == 0
+	}
+	return pending == 0 || pending+len(c.request.Body) <= limits.Pending
 }
 
 // backlogFactor is how many times [LogLimits.Pending] a follower may have on its disk without having applied it.
@@ -197,7 +213,7 @@ func (p *Peer) reportLogMemory(ctx actors.Context) {
 	}
 	now := LogMemory{Group: p.config.Group, State: m.reported.State}
 	if p.running() {
-		now.Pending, now.Waiting = m.log.Undelivered, p.delayed.remoteBytes+p.space.parkedBytes()
+		now.Pending, now.Waiting = m.log.Undelivered, p.waiting.queues[logMemoryGate].remoteBytes+p.parkedBytes()
 		now.Long, now.Unsynced = m.log.Long, p.status.Durable < p.status.Last
 		if p.status.Role != raft.Leader {
 			now.Received = max(m.log.Long-m.limits.Cached, 0)

@@ -90,12 +90,12 @@ func (s *SlowReplies) deadline() time.Duration {
 	return s.next
 }
 
-// slowCommands is what a leader knows about the progress of its logged commands.
-type slowCommands struct {
+// noticeState is what a peer knows about the progress that its clients wait for.
+type noticeState struct {
 	entries []entriesInTransit // in the order in which they were sent
-	applied raft.Index         // at the last check
-	movedAt time.Duration      // when a check last found progress
-	next    time.Duration
+	applied raft.Index         // at the last round
+	pieces  int                // how many pieces the running snapshot had then
+	next    time.Duration      // the earliest time for the next round
 }
 
 // entriesInTransit are entries that were sent to a voter on the bulk lane, and that it has not acknowledged.
@@ -110,14 +110,14 @@ func (p *Peer) trackEntries(ctx actors.Context, m *raft.Message) {
 	if !m.Bulk || len(m.Entries) == 0 || !p.status.Configuration.Votes(m.To) {
 		return
 	}
-	s := &p.slowCommands
+	s := &p.notices
 	isRepeated := func(e entriesInTransit) bool { return e.to == m.To && e.last > m.Index }
 	last, transit := m.Index+raft.Index(len(m.Entries)), actors.TransitOf(ctx, actors.NodeID(m.To), math.MaxInt)
 	s.entries = append(slices.DeleteFunc(s.entries, isRepeated), entriesInTransit{m.To, last, transit})
 }
 
 // noteAccepted forgets the entries that a message acknowledges.
-func (s *slowCommands) noteAccepted(m *raft.Message) {
+func (s *noticeState) noteAccepted(m *raft.Message) {
 	if m.Kind == raft.AcceptEntries && len(s.entries) > 0 {
 		s.entries = slices.DeleteFunc(s.entries, func(e entriesInTransit) bool { return e.to == m.From && e.last <= m.Index })
 	}
@@ -125,7 +125,7 @@ func (s *slowCommands) noteAccepted(m *raft.Message) {
 
 // entriesMove reports whether the oldest unacknowledged entries of any voter are moving. If they have arrived, it is not
 // the link that delays the commit.
-func (s *slowCommands) entriesMove(ctx actors.Context) (moves bool) {
+func (s *noticeState) entriesMove(ctx actors.Context) (moves bool) {
 	var seen []raft.ID
 	for i := range s.entries {
 		if e := &s.entries[i]; !slices.Contains(seen, e.to) {
@@ -136,29 +136,93 @@ func (s *slowCommands) entriesMove(ctx actors.Context) (moves bool) {
 	return moves
 }
 
-// notifyOfCommands sends notices about the commands that have waited long, and about the reads that wait for an entry. It
-// does so only if entries are moving to a voter, or earlier entries were applied. It returns when it has to be called again.
-func (p *Peer) notifyOfCommands(ctx actors.Context) time.Duration {
-	s, logged, now := &p.slowCommands, p.commands.logged, p.input.Now
-	if len(logged) == 0 {
-		s.applied = p.applied
-		return raft.Never
+// noticesDue returns when the first unanswered request needs a notice, or [raft.Never].
+func (p *Peer) noticesDue(now time.Duration) time.Duration {
+	if p.reads.waiting(forMemory) || p.readsAwaitDownloads() {
+		return now
 	}
-	if due := max(s.next, logged[0].since+noticeInterval); now < due {
+	due := raft.Never
+	for g := gate(0); p.waiting.count > 0 && g < gates; g++ {
+		switch {
+		case !p.waiting.has(g):
+		case gateRules[g].notices == constantNotices:
+			return now
+		case gateRules[g].notices == noticesOnProgress:
+			due = min(due, p.waiting.queues[g].commands[0].since+noticeInterval)
+		}
+	}
+	if logged := p.commands.logged; len(logged) > 0 {
+		due = min(due, logged[0].since+noticeInterval)
+	}
+	if reads := p.reads.queues[forLink]; len(reads) > 0 {
+		due = min(due, reads[0].since+noticeInterval)
+	}
+	return due
+}
+
+// notifyClients sends a round of notices about the unanswered requests if it is due. It returns when the next round is.
+func (p *Peer) notifyClients(ctx actors.Context) time.Duration {
+	s, now := &p.notices, p.input.Now
+	due := p.noticesDue(now)
+	if due == raft.Never {
+		s.applied = p.applied
 		return due
 	}
-	moves := s.entriesMove(ctx) || p.applied > s.applied
-	s.applied, s.next = p.applied, now+noticeInterval
-	if !moves {
-		return s.next
+	if due = max(due, s.next); now < due {
+		return due
 	}
-	s.movedAt = now
+	pieces := 0
+	if c := p.snapshots.capturing; c != nil {
+		pieces = int(c.pieces)
+	}
+	logMoves := s.entriesMove(ctx) || p.applied > s.applied
+	makesRoom := logMoves || pieces != s.pieces || p.halfApplied()
+	s.applied, s.pieces, s.next = p.applied, pieces, now+noticeInterval
+
 	round := newNoticeRound(ctx, p.status.Leader)
-	for i := 0; i < len(logged) && now >= logged[i].since+noticeInterval; i++ {
-		round.notify(logged[i].client.ReturnAddress, &logged[i].noticeAt)
+	for i := range p.commands.logged {
+		if c := &p.commands.logged[i]; logMoves && now >= c.since+noticeInterval {
+			round.notify(c.ReturnAddress, &c.noticeAt)
+		}
 	}
-	for _, r := range slices.Concat(p.reads.queues[forExpiry], p.reads.queues[forClosedStamp]) {
+	p.notifyOfGates(round, makesRoom)
+	p.notifyOfReads(round, logMoves)
+	return s.next
+}
+
+// notifyOfGates sends the notices about waiting commands, as the rules of their gates say.
+func (p *Peer) notifyOfGates(round noticeRound, hasProgress bool) {
+	for g := range gates {
+		rule := &gateRules[g]
+		restartsTimeout := rule.notices == noticesOnProgress && hasProgress
+		if rule.notices != constantNotices && !restartsTimeout {
+			continue
+		}
+		for _, w := range p.waiting.queues[g].commands {
+			round.notify(w.ReturnAddress, &w.noticeAt)
+			if restartsTimeout {
+				w.deadline = p.input.Now + rule.timeout
+			}
+		}
+	}
+}
+
+// notifyOfReads sends the notices about the reads that wait for memory, or for an entry or a link that is moving.
+func (p *Peer) notifyOfReads(round noticeRound, logMoves bool) {
+	queues := &p.reads.queues
+	var reads []*read
+	if p.reads.waiting(forMemory) || p.readsAwaitDownloads() {
+		reads = slices.Concat(queues[forMemory], queues[forSlowTurn])
+	}
+	if logMoves && len(p.commands.logged) > 0 {
+		reads = slices.Concat(reads, queues[forExpiry], queues[forClosedStamp])
+	}
+	for _, r := range queues[forLink] {
+		if p.lanes.find(r.client.Ref.Node).moves(p.input.Now) {
+			reads = append(reads, r)
+		}
+	}
+	for _, r := range reads {
 		round.notify(r.client.ReturnAddress, &r.noticeAt)
 	}
-	return s.next
 }

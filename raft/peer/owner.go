@@ -87,6 +87,7 @@ func (p *Peer) statusResponse(now time.Duration) message.Status {
 		s.Raft, s.Summary = p.status, p.machine.Summary()
 		s.Raft.Refused += p.ignored
 		s.SessionReads, s.Locks = p.sessions.counts, p.locks.status(now)
+		s.Waits = p.waiting.meter.Read(now)
 		s.Raft.Delivered, s.Summary.Scope = p.applied, p.eviction.scope
 	}
 	switch {

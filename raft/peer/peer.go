@@ -39,16 +39,16 @@ type Peer struct {
 
 	// These fields hold the requests and replies that wait: see the package comment.
 	reads     readTable
+	waiting   waitTable
 	commands  commandTable
-	delayed   delayQueue
 	admin     adminRequests
 	waitlist  *waitlist.List // nil unless the replica leads and has received a blocking command
 	held      heldReplies
 	downloads Downloads
 
-	slowCommands slowCommands
-	slowReplies  SlowReplies
-	lanes        replyLanes
+	notices     noticeState
+	slowReplies SlowReplies
+	lanes       replyLanes
 
 	outbox   outbox
 	backlog  backlog
@@ -202,7 +202,7 @@ func (p *Peer) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		case m.Read:
 			p.receiveRead(ctx, &m, c)
 		default:
-			p.receiveOrDelay(ctx, p.newCommand(m, c))
+			p.receiveCommand(ctx, m, c)
 		}
 	case message.ChangeRequest:
 		p.receiveChangeRequest(ctx, m, clientAt(from, m.ID))
@@ -240,10 +240,8 @@ func (p *Peer) Flush(ctx actors.Context) {
 	if !p.running() {
 		return
 	}
-	if p.mayProposeAgain(ctx.Now()) {
-		p.proposeAgain(ctx)
-	}
-	p.resumeDelayed(ctx)
+	p.resumeCommands(ctx)
+	p.endOverdueCommands(ctx)
 	p.proposeTurns(ctx)
 	p.submitReads()
 	out := p.step(ctx)
@@ -288,8 +286,8 @@ func (p *Peer) Flush(ctx actors.Context) {
 	p.serveReads(ctx, out.Reads)
 	p.serveUnlocked(ctx)
 	p.refuseUnconfirmedReads(ctx, out.Refused)
-	lockWaitEnds := p.endLockWaits(ctx)
-	p.sendNotices(ctx)
+	waitEnds := p.endWaits(ctx)
+	p.notifyOfJob(ctx)
 	p.fetch(ctx, out.Fetch)
 	p.maybeCapture(ctx)
 	p.loadBacklog(ctx)
@@ -299,14 +297,18 @@ func (p *Peer) Flush(ctx actors.Context) {
 	p.reportLogSize(ctx)
 	p.notifyOwner(ctx)
 	uploadEnds := p.reportWork(ctx)
-	p.scheduleTurn(ctx, out.More)
 	nextTick := min(p.manageEviction(ctx), p.maybeTick(ctx))
+	p.scheduleTurn(ctx, out.More)
 	nextCall := p.callWaiters(ctx)
 	logReadersEnd := p.readers.expire(p.input.Now)
 	p.tellJournal(ctx)
-	nextNotice := min(p.notifyOfCommands(ctx), p.notifyDelayed(ctx), p.slowReplies.deadline(), p.linkDeadline(), uploadEnds)
+	nextNotice := min(p.notifyClients(ctx), p.slowReplies.deadline())
 	p.reportLogMemory(ctx)
-	p.timer.set(ctx, min(p.replica.Deadline(), p.downloads.deadline(), lockWaitEnds, nextTick, nextCall, logReadersEnd, nextNotice))
+	p.meterWaits(p.input.Now)
+	p.timer.set(ctx, min(
+		p.replica.Deadline(), waitEnds, nextNotice, nextTick, nextCall,
+		p.linkDeadline(), p.downloads.deadline(), uploadEnds, logReadersEnd,
+	))
 }
 
 // step passes the collected input to the replica, and returns the replica's output.
@@ -325,13 +327,13 @@ func (p *Peer) step(ctx actors.Context) *raft.Output {
 	out := p.replica.Step(&p.input)
 	p.ctx = nil
 	p.replica.FillStatus(&p.status)
-	p.memory.log, p.delayed.proposed = p.replica.LogMemory(), 0
+	p.memory.log, p.memory.proposed = p.replica.LogMemory(), 0
 	if p.status.Role != role {
 		p.dropOutdated()
 	}
 	if p.leadingTerm() != leading {
 		p.closeWaitlist(ctx)
-		p.leadingSince, p.slowCommands.entries = p.input.Now, nil
+		p.leadingSince, p.notices.entries = p.input.Now, nil
 		p.lags = followerLags{}
 	}
 	p.checkLags()

@@ -8,6 +8,7 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
+	"github.com/understudy-kv/understudy/raft/waits"
 )
 
 // A read is a query that has not been answered yet. The package comment lists its stages.
@@ -20,7 +21,7 @@ type read struct {
 	reached      raft.Stamp // the session's position, or zero
 	linearizable bool
 	at           raft.Stamp    // the wall clock at its first attempt, or zero
-	lockedAt     time.Duration // when it last met a lock, or began to wait for memory
+	since        time.Duration // when it began to wait for a lock, for memory or for its link
 	noticeAt     time.Duration // see [noticeRound.notify]
 	heldBytes    int           // the length of its result, if it has waited for its link
 }
@@ -300,10 +301,9 @@ func (p *Peer) finishRead(ctx actors.Context, r *read, result []byte, ok bool) {
 	switch {
 	case ok && p.budgeted.NeedsMemory(result):
 		ctx.Mark(markReadAwaitsMemory)
-		r.lockedAt = p.input.Now
-		p.moveRead(r, neededMemory)
+		p.beginReadWait(r, neededMemory, waits.WorkingMemory)
 	case ok && !isTooLong && p.waitsForLink(ctx, r, len(result)):
-		p.moveRead(r, metFullLink)
+		p.beginReadWait(r, metFullLink, waits.SlowLink)
 	case ok && !p.locking.MetLock(result):
 		response := message.Response{Outcome: message.Done, Body: result}
 		if isTooLong {
@@ -323,11 +323,17 @@ func (p *Peer) finishRead(ctx actors.Context, r *read, result []byte, ok bool) {
 		p.refuseRead(ctx, r)
 	case ok:
 		p.locks.counts.Waits++
-		r.lockedAt = p.input.Now
-		p.moveRead(r, metLock)
+		p.beginReadWait(r, metLock, waits.Lock)
 	default:
 		p.moveRead(r, metExpiredKey)
 	}
+}
+
+// beginReadWait moves a read into a queue whose waits are limited and counted.
+func (p *Peer) beginReadWait(r *read, e readEvent, reason waits.Reason) {
+	r.since = p.input.Now
+	p.waiting.meter.Begin(reason, r.since)
+	p.moveRead(r, e)
 }
 
 // answerRead ends a read that is in no queue. No other function removes a read from the table.

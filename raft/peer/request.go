@@ -54,8 +54,8 @@ func (p *Peer) mayAccept(ctx actors.Context, q *message.Request, c client, isRel
 	return false
 }
 
-// pendingRequests returns the number of requests that count towards [Config.MaxPending]. Parked and locked commands
-// have their own limits.
+// pendingRequests returns the number of requests that count towards [Config.MaxPending]. The queue of each gate
+// has a limit of its own.
 func (p *Peer) pendingRequests() int {
 	waitForLinks := min(len(p.reads.queues[forLink]), p.config.MaxPending) // one slow client must not shut out the others
 	return len(p.commands.proposed) + len(p.commands.logged) + len(p.reads.byNumber) - waitForLinks
@@ -80,7 +80,6 @@ func (p *Peer) failPending(ctx actors.Context) {
 		}
 	}
 	p.commands.proposed, p.commands.logged, p.admin = nil, nil, adminRequests{}
-	p.refuseAwaitingEviction(ctx)
 	p.refuseAllReads(ctx)
 }
 

@@ -261,6 +261,6 @@ func (p *Peer) receiveSpace(ctx actors.Context, m actors.Message) {
 	case snapshot.RemovalsDone:
 		space.releasedBytes = 0
 	case SpaceAnswer:
-		p.resumeParked(ctx, m)
+		p.receiveSpaceAnswer(ctx, m)
 	}
 }

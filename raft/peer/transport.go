@@ -58,7 +58,7 @@ func (p *Peer) receiveRaft(ctx actors.Context, from actors.Ref, m raft.Message) 
 		return // the log must not overtake the snapshot that is being loaded
 	}
 	p.dropOutdated()
-	p.slowCommands.noteAccepted(&m)
+	p.notices.noteAccepted(&m)
 	m.Entries = detachShort(m.Entries, p.config.Raft.LongEntryBytes)
 	p.input.Messages = append(p.input.Messages, m)
 }

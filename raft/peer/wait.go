@@ -65,9 +65,10 @@ func (p *Peer) serveWaitlist(ctx actors.Context, out waitlist.Output) {
 		waiter := client{ReturnAddress: c.Client, turn: c.Turn}
 		if c.Request.Read {
 			p.receiveRead(ctx, &c.Request, waiter)
-		} else {
-			p.admit(ctx, p.newCommand(c.Request, waiter))
+			continue
 		}
+		write := p.newCommand(c.Request, waiter)
+		p.admit(ctx, &write, workingMemoryGate) // it has waited for its turn already
 	}
 	for _, r := range out.Replies {
 		p.respond(ctx, client{ReturnAddress: r.Client}, r.Response)

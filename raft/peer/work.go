@@ -38,7 +38,7 @@ type WorkLimits struct {
 	FirstBytes, FullBytes int
 	// HeavyBytes, unless zero, replaces FullBytes for a heavy command, which followers apply without a grant.
 	HeavyBytes int
-	// QueueBytes limits each queue of one replica: its downloads, and its blocked, locked and parked commands.
+	// QueueBytes limits each queue of one replica: its downloads, and its blocked commands. Each gate gets half as much.
 	QueueBytes int
 }
 
@@ -77,17 +77,20 @@ type workState struct {
 	granted    raft.Stamp
 }
 
-// A memoryStage says where a request stands with its claim.
+// A memoryStage says which allowance a command runs with.
 type memoryStage uint8
 
 const (
-	unclaimed     memoryStage = iota
-	awaitingGrant             // it is a heavy request, or a piece of an upload
+	firstRun      memoryStage = iota
+	awaitingGrant             // it has exceeded its first allowance
 	granted                   // it is the heavy request that has the full allowance
 )
 
-// awaitsFullAllowance reports whether c is a heavy command that waits for its turn.
-func (c command) awaitsFullAllowance() bool { return c.memory == awaitingGrant && c.upload == 0 }
+// An uploadPart is the result of [Budgeted.UploadOf] for a command.
+type uploadPart struct {
+	session uint64
+	bytes   int // zero unless the command is a piece
+}
 
 type upload struct {
 	WorkClaim
@@ -121,30 +124,14 @@ func (p *Peer) withAllowance(body []byte, c *command) []byte {
 	return p.budgeted.WithAllowance(body, first, full)
 }
 
-// admitToMemory reports whether to propose a command now. Otherwise the command waits, or has been refused.
-func (p *Peer) admitToMemory(ctx actors.Context, c *command) bool {
+// refusesUpload refuses a piece of a command that can never fit, and reports whether it did.
+func (p *Peer) refusesUpload(ctx actors.Context, c *command) bool {
 	full := p.config.Work.FullBytes
-	if full == 0 || p.leadingTerm() == 0 {
-		return true
-	}
-	session, bytes := p.budgeted.UploadOf(c.request.Body)
-	if bytes > full {
-		ctx.Mark(markUploadRefused)
-		p.respond(ctx, c.client, RefuseUpload(bytes, full))
+	if c.upload.bytes <= full {
 		return false
 	}
-	if bytes > 0 {
-		c.upload = session
-	}
-	switch {
-	case !p.hasMemoryFor(c):
-		p.awaitMemory(ctx, c)
-		return false
-	case c.awaitsFullAllowance():
-		c.memory, p.work.heavyRuns = granted, true
-	case c.upload != 0:
-		c.memory = unclaimed
-	}
+	ctx.Mark(markUploadRefused)
+	p.respond(ctx, c.client, RefuseUpload(c.upload.bytes, full))
 	return true
 }
 
@@ -154,25 +141,28 @@ func RefuseUpload(bytes, full int) message.Response {
 		"split it, or raise --memory-budget on all nodes", bytes>>20+1, full>>20)
 }
 
-// awaitMemory keeps a command until its claim is granted. It waits like a throttled command.
-func (p *Peer) awaitMemory(ctx actors.Context, c *command) {
-	ctx.Mark(markAwaitsMemory)
-	if c.memory != awaitingGrant {
-		c.memory, c.admitted, c.metLock, c.metLockAt = awaitingGrant, false, true, ctx.Now()
+// takeWorkingMemory reports whether a command has the memory that it needs. A heavy command uses up the replica's grant.
+func (p *Peer) takeWorkingMemory(c *command) bool {
+	if !p.hasMemoryFor(c) {
+		return false
 	}
-	p.awaitRelease(ctx, c)
+	if c.memory == awaitingGrant {
+		c.memory, p.work.heavyRuns = granted, true
+	}
+	return true
 }
 
-// hasMemoryFor reports whether a command may be proposed now.
+// hasMemoryFor reports whether a command needs no claim, or its claim is granted. Heavy commands and reads take turns by
+// their age.
 func (p *Peer) hasMemoryFor(c *command) bool {
-	if c.awaitsFullAllowance() {
+	if c.memory == awaitingGrant {
 		reads := p.reads.queues[forMemory]
-		return p.mayStartHeavy() && (len(reads) == 0 || c.metLockAt <= reads[0].lockedAt)
+		return p.mayStartHeavy() && (len(reads) == 0 || c.since <= reads[0].since)
 	}
-	if c.upload == 0 {
+	if c.upload.bytes == 0 {
 		return true
 	}
-	if u := p.work.findUpload(c.upload); u != nil {
+	if u := p.work.findUpload(c.upload.session); u != nil {
 		return u.Since <= p.work.granted
 	}
 	// The pieces of clients that have died stay until their sessions expire.
@@ -182,8 +172,8 @@ func (p *Peer) hasMemoryFor(c *command) bool {
 // uploadsAwaitExpiry reports whether a new upload waits for the pieces of others to go. Sessions expire only when an entry
 // is applied, which might never happen in an idle group.
 func (p *Peer) uploadsAwaitExpiry() bool {
-	return slices.ContainsFunc(p.commands.locked, func(c command) bool {
-		return c.upload != 0 && p.work.findUpload(c.upload) == nil && !p.hasMemoryFor(&c)
+	return slices.ContainsFunc(p.waiting.queues[workingMemoryGate].commands, func(w *waitingCommand) bool {
+		return w.upload.bytes > 0 && p.work.findUpload(w.upload.session) == nil && !p.hasMemoryFor(&w.command)
 	})
 }
 
@@ -193,18 +183,28 @@ func (p *Peer) mayStartHeavy() bool {
 	return w.heavySince != 0 && w.heavySince <= w.granted && !w.heavyRuns
 }
 
-// readsAwaitMemory reports whether reads wait for a grant, or for downloads to be fetched.
-func (p *Peer) readsAwaitMemory() bool {
-	return p.reads.waiting(forMemory) || (p.config.Work.FullBytes > 0 && p.reads.waiting(forSlowTurn) && p.downloadsFull())
+// readsAwaitDownloads reports whether slow reads wait for downloads to be fetched.
+func (p *Peer) readsAwaitDownloads() bool {
+	return p.config.Work.FullBytes > 0 && p.reads.waiting(forSlowTurn) && p.downloadsFull()
 }
 
-// mayRunHeavyRead reports whether a read that waits for memory can run. Heavy commands and reads take turns by their age.
+// firstHeavyCommand returns the oldest command that waits for the full allowance, or nil.
+func (p *Peer) firstHeavyCommand() *waitingCommand {
+	for _, w := range p.waiting.queues[workingMemoryGate].commands {
+		if w.memory == awaitingGrant {
+			return w
+		}
+	}
+	return nil
+}
+
+// mayRunHeavyRead reports whether a read that waits for memory can run.
 func (p *Peer) mayRunHeavyRead() bool {
 	if !p.reads.waiting(forMemory) || !p.mayStartHeavy() || p.backlog.job.Job != nil {
 		return false
 	}
-	since := p.reads.queues[forMemory][0].lockedAt
-	return !slices.ContainsFunc(p.commands.locked, func(c command) bool { return c.awaitsFullAllowance() && c.metLockAt <= since })
+	w := p.firstHeavyCommand()
+	return w == nil || w.since > p.reads.queues[forMemory][0].since
 }
 
 // runHeavyRead runs the oldest read that waits for memory, with the full allowance.
@@ -221,11 +221,6 @@ func (p *Peer) allowRead(r *read) {
 	if full := p.config.Work.FullBytes; full > 0 {
 		p.budgeted.AllowReads(p.firstAllowance(r.number == p.work.heavyRead), full)
 	}
-}
-
-// hasGrantedCommands reports whether a command that waits for memory may be proposed now.
-func (p *Peer) hasGrantedCommands() bool {
-	return slices.ContainsFunc(p.commands.locked, func(c command) bool { return c.memory == awaitingGrant && p.hasMemoryFor(&c) })
 }
 
 func (w *workState) findUpload(session uint64) *upload {
@@ -256,7 +251,7 @@ func (p *Peer) trackUpload(e *raft.Entry) {
 // reportWork sends the owner a change of the claims. It returns when the next upload expires.
 func (p *Peer) reportWork(ctx actors.Context) (next time.Duration) {
 	w, next := &p.work, raft.Never
-	isIdle := len(w.uploads)+len(p.downloads)+len(p.commands.locked)+len(w.reported.Claims)+w.reported.HeldBytes == 0
+	isIdle := len(w.uploads)+len(p.downloads)+len(p.waiting.queues[workingMemoryGate].commands)+len(w.reported.Claims)+w.reported.HeldBytes == 0
 	if p.config.Work.FullBytes == 0 || (isIdle && !p.reads.waiting(forMemory)) {
 		return next
 	}
@@ -276,14 +271,14 @@ func (p *Peer) reportWork(ctx actors.Context) (next time.Duration) {
 	return next
 }
 
-// expireUploads drops the claims of uploads whose clients have fallen silent. An upload is not silent while its next piece
-// waits for a grant.
+// expireUploads drops the claims of uploads whose clients have fallen silent. An upload is not silent while its next command
+// waits at a gate.
 func (p *Peer) expireUploads() {
 	w := &p.work
 	for i := range w.uploads {
 		u := &w.uploads[i]
-		isWaiting := func(c command) bool { return c.upload == u.session }
-		if slices.ContainsFunc(p.commands.locked, isWaiting) {
+		isWaiting := func(w *waitingCommand) bool { return w.upload.session == u.session }
+		if p.waiting.any(isWaiting) {
 			u.expires = p.input.Now + uploadTimeout
 		}
 	}
@@ -297,10 +292,10 @@ func (p *Peer) renewHeavyClaim() {
 	if w.heavyRuns && p.reads.byNumber[w.heavyRead] == nil && !p.hasHeavyCommand() {
 		w.heavyRuns, w.heavySince = false, 0
 	}
-	waits := p.reads.waiting(forMemory) || slices.ContainsFunc(p.commands.locked, command.awaitsFullAllowance)
+	isWanted := p.reads.waiting(forMemory) || p.firstHeavyCommand() != nil
 	switch {
 	case w.heavyRuns:
-	case !waits:
+	case !isWanted:
 		w.heavySince = 0
 	case w.heavySince == 0:
 		w.heavySince = max(p.input.Wall, p.appliedStamp, w.granted+1)
@@ -310,8 +305,7 @@ func (p *Peer) renewHeavyClaim() {
 // hasHeavyCommand reports whether a command with the full allowance is in any stage.
 func (p *Peer) hasHeavyCommand() bool {
 	return p.commands.anyPending(func(c *command) bool { return c.memory == granted }) ||
-		slices.ContainsFunc(p.commands.locked, func(c command) bool { return c.memory == granted }) ||
-		slices.ContainsFunc(p.space.parked, func(w parked) bool { return w.command.memory == granted })
+		p.waiting.any(func(w *waitingCommand) bool { return w.memory == granted })
 }
 
 // releaseWork gives up the claims of a replica that stops.

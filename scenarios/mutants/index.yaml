@@ -2198,9 +2198,9 @@
   scenarios: [automatic-counts]
   checks: [partition-changes-end]
 - id: RS01
-  bug: a throttled write loses the timestamp that its client has seen
+  bug: a waiting write loses the timestamp that its client has seen
   package: raft/peer
-  checks: [TestThrottledCommandKeepsItsTimestamp]
+  checks: [TestGates]
 - id: RS02
   bug: a full follower that stores no entries makes its group refuse writes
   scenarios: [full-minorities, full-minority-disks]
