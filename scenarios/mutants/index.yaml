@@ -1261,6 +1261,18 @@
   bug: an operation in another database than 0 runs below its feature level
   scenarios: [drills]
   checks: [levels-are-kept]
+- id: LV01
+  bug: a command joins a feature level that was released without it
+  package: kv/redis
+  checks: [TestRowsAgreeWithReleasedLevels]
+- id: LV02
+  bug: an option of HSCAN works below its feature level
+  package: kv/redis
+  checks: [TestChangedCommandsWaitForTheirLevel]
+- id: LV03
+  bug: a store admits the optional argument of ZRANK below its feature level
+  package: kv/redis
+  checks: [TestChangedCommandsWaitForTheirLevel]
 - id: DB05
   bug: a snapshot keeps the old content of changed keys only in database 0
   scenarios: [databases]
