@@ -112,7 +112,7 @@ func TestRowsAgreeWithReleasedLevels(t *testing.T) {
 		case len(forms) == 0 && row.Level > level.LastReleased:
 		case len(forms) == 0:
 			t.Errorf("%s has level %d, which was released without it, so replicas of different releases would diverge. "+
-				"Give its row level %d from kv/internal/level.%s\nOnly the commit that releases level %d adds this line to %s:\n%v",
+				"Give its row level %d from kv/internal/level.%s\nIf your change is the release of level %d itself, add this line to %s instead:\n%v",
 				row.Name, row.Level, unreleasedLevel(), seeRecipe, row.Level, listPath(row.Level), now)
 		case forms[0].level != row.Level:
 			t.Errorf("%s exists from level %d on, but its row has level %d. A row keeps its level, also when it gets a new option.%s",
