@@ -348,6 +348,23 @@ func TestCommandDescribesTheTable(t *testing.T) {
 	})
 }
 
+func TestKeyFlagsFollowFromTheRow(t *testing.T) {
+	for command, want := range map[string]string{
+		"hlen a": "RO", "get a": "RO access", "lpush a x": "RW insert", "hset a f v": "RW update", "hdel a f": "RW delete",
+		"setnx a v": "OW insert", "set a v": "OW update", "set a v get": "RW access update", "del a": "RM delete",
+		"lpop a": "RW access delete", "bitfield a get u4 0": "RO access", "bitfield a set u4 0 1": "RW access update",
+	} {
+		var args [][]byte
+		for word := range strings.FieldsSeq(command) {
+			args = append(args, []byte(word))
+		}
+		access, _ := lookup(args).AccessTo(args)
+		if got := strings.Join(keyFlags(access), " "); got != want {
+			t.Errorf("%s: got the flags %s, want %s", command, got, want)
+		}
+	}
+}
+
 func TestEveryCommandIsDescribedAndCanBeRun(t *testing.T) {
 	_, address := start(t, Config{})
 	for _, c := range table {

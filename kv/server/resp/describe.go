@@ -107,16 +107,16 @@ var changeFlags = map[redis.Access]struct{ mode, change string }{
 
 // keyFlags returns Redis's flags for a key to which a command has the given access.
 func keyFlags(access redis.Access) []string {
-	switch flags := changeFlags[access.Change()]; {
+	flags := changeFlags[access.Change()]
+	switch {
 	case access == redis.Inspects:
 		return []string{"RO"}
 	case access == redis.Reads:
 		return []string{"RO", "access"}
 	case access&redis.Reads != 0:
 		return []string{"RW", "access", flags.change}
-	default:
-		return []string{flags.mode, flags.change}
 	}
+	return []string{flags.mode, flags.change}
 }
 
 // listKeysOf replies with an item for each key of the command that follows the subcommand.
