@@ -1,9 +1,11 @@
 package kv
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/understudy-kv/understudy/kv/internal/lua"
+	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/raft/field"
 )
 
@@ -19,6 +21,10 @@ import (
 type allowance struct {
 	first int // the limit of a first run, or zero if this run is final
 	full  int
+	// grows says that a single stored element or padded string may exceed it: see [redis.Env.AllowanceGrows].
+	grows bool
+	// heavy says that the leader has given a command its full allowance at once: see [Job.IsHeavy].
+	heavy bool
 }
 
 // The fields of an encoded command that hold its allowance.
@@ -30,7 +36,8 @@ const (
 // MaxAllowance is the highest allowance. The built-in limits bound a command well below it.
 const MaxAllowance = 1<<30 - 1
 
-// overAllowance is the Number of the [TooLarge] result of an [Overwrite] whose padding exceeds the allowance.
+// overAllowance is the Number of the [TooLarge] result of an [Overwrite] whose padding exceeds the allowance. From
+// [MemoryLevel] on, that Number is the allowance that the command needs.
 const overAllowance = 1
 
 // inputCopies is how many copies of its arguments a command may make beyond its first allowance.
@@ -52,9 +59,26 @@ func (a allowance) limit(builtIn int) int {
 	return min(builtIn, a.bytes())
 }
 
-// scriptLimit returns how much memory a script may use, and how long the reply to one of its commands may be. The store
-// holds several copies of such a reply.
-func (a allowance) scriptLimit() int { return max(a.limit(2*lua.MaxMemoryBytes)/2, 1) }
+// allowed returns a built-in limit, reduced to the allowance of the running command as it has grown so far.
+func (s *Store) allowed(builtIn int) int { return min(builtIn, cmp.Or(s.env.Allowance, builtIn)) }
+
+// scriptMemory returns the [lua.Machine.MemoryLimit]. A command may hold its allowance twice, and a script uses both parts.
+func (s *Store) scriptMemory() int {
+	if s.level < MemoryLevel {
+		return max(s.allowed(2*lua.MaxMemoryBytes)/2, 1)
+	}
+	return 2 * s.allowed(lua.MaxMemoryBytes)
+}
+
+// limitScriptReply sets how long the reply to the next command of a script may be.
+func (s *Store) limitScriptReply() {
+	limit, builtIn := s.scriptMemory(), lua.MaxMemoryBytes
+	if s.level >= MemoryLevel {
+		builtIn = redis.WithMargin(MaxLargeValueBytes)
+		limit = s.allowed(builtIn)
+	}
+	s.env.ReplyBytes, s.env.ReplyAllowed = limit, limit < builtIn
+}
 
 // WithAllowance returns an encoded command that may use up to full bytes of memory. If first is not zero, the command has
 // no effect if it needs more than that. Below [AvailabilityLevel], and if its length bounds its memory, the command is
@@ -78,7 +102,7 @@ func (s *Store) isPlainPut(command []byte) bool {
 }
 
 // AllowReads sets the allowance of the following reads, as [Store.WithAllowance] does for a command.
-func (s *Store) AllowReads(first, full int) { s.readAllowance = allowance{first, full} }
+func (s *Store) AllowReads(first, full int) { s.readAllowance = allowance{first: first, full: full} }
 
 var needsMemoryReply = Reply{Verdict: OverCeiling}.AppendTo(nil)
 
@@ -96,17 +120,22 @@ func (s *Store) setAllowance(a allowance, c *Command, length int) {
 	}
 	// A round holds locks, a Join has used up its pieces, and a final ceiling commits each operation by itself.
 	mayRunAgain := a.first > 0 && !c.isOfRound() && !c.only(Join) && !s.ceiling.final
-	s.allowance.full = a.full
-	if len(c.Ops) > 0 && c.Ops[0].Kind == Step && c.Ops[0].Delta > 2 {
-		s.allowance.full = max(int(2*int64(a.full)/c.Ops[0].Delta), a.first, 1)
-	}
-	if first := int64(a.first) + inputCopies*int64(length); mayRunAgain && first < int64(a.full) {
-		s.allowance.first = int(first)
+	first := int64(a.first) + inputCopies*int64(length)
+	switch {
+	case len(c.Ops) > 0 && c.Ops[0].Kind == Step && c.Ops[0].Delta > WholeSteps:
+		s.allowance.full = max(int(WholeSteps*int64(a.full)/c.Ops[0].Delta), a.first, 1)
+	case mayRunAgain && first < int64(a.full):
+		s.allowance = allowance{first: int(first), full: a.full}
+	default:
+		s.allowance = allowance{full: a.full, grows: s.level >= MemoryLevel, heavy: a.first == 0 && !c.isOfRound()}
 	}
 }
 
-// SetSteps records in a [Step] how many partitions take part in its round. The coordinator holds the results of all steps at
-// once, so each step gets twice an equal share of the allowance, but no more than all of it.
+// WholeSteps is how many steps with the full allowance a node can hold at once.
+const WholeSteps = 2
+
+// SetSteps records in a [Step] how many steps run at the same time. Up to [WholeSteps] get the full allowance each, and more
+// steps divide that memory among them.
 func (o *Op) SetSteps(n int) { o.Delta = int64(n) }
 
 func movesKeys(ops []Op) bool {
@@ -122,13 +151,21 @@ func movesKeys(ops []Op) bool {
 // applyAllowance reduces the budget of the current command to its allowance.
 func (s *Store) applyAllowance() {
 	e, a := &s.env, s.allowance
-	e.Allowance, e.Reserved, e.OverAllowance = a.bytes(), 0, false
+	if a.grows {
+		a.full = redis.WithMargin(a.full)
+	}
+	padding := a.bytes()
+	if a.grows { // gaps share one chunk of zeros, so they need memory only as data
+		padding = max(padding, MaxLargeValueBytes)
+	}
+	e.Allowance, e.AllowanceGrows, e.Reserved = a.bytes(), a.grows, 0
+	e.OverAllowance, e.NeededAllowance = false, 0
 	e.ReplyAllowed = a.full > 0 && a.bytes() < e.ReplyBytes
-	e.PaddingAllowed = a.full > 0 && a.bytes() < s.padding
+	e.PaddingAllowed = a.full > 0 && padding < s.padding
 	if a.full == 0 {
 		return
 	}
-	e.ReplyBytes, s.padding, s.valueBytes = a.limit(e.ReplyBytes), a.limit(s.padding), min(s.valueBytes, a.full)
+	e.ReplyBytes, s.padding, s.valueBytes = a.limit(e.ReplyBytes), min(s.padding, padding), min(s.valueBytes, a.full)
 }
 
 // exceedsFirstAllowance reports whether a command has to run again with its full allowance, after one of its operations

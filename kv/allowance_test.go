@@ -3,10 +3,12 @@ package kv
 import (
 	"bytes"
 	"fmt"
+	"maps"
 	"math"
 	"strings"
 	"testing"
 
+	"github.com/understudy-kv/understudy/kv/internal/budget"
 	"github.com/understudy-kv/understudy/kv/reply"
 )
 
@@ -81,7 +83,10 @@ func TestCommandBeyondItsFirstAllowanceRunsAgain(t *testing.T) {
 }
 
 func TestCommandBeyondItsFullAllowanceNamesTheSetting(t *testing.T) {
-	for name, ops := range heavyCommands {
+	commands := maps.Clone(heavyCommands) // a gap may always be as long as the longest value
+	commands["SETBIT"] = []Op{wordsOp("SETBIT copy 800000000 1")}
+	commands["SETRANGE"] = []Op{{Kind: Overwrite, Key: []byte("copy"), Offset: MaxLargeValueBytes + 1, Value: []byte("x"), Long: true}}
+	for name, ops := range commands {
 		s := newHeavyStore(Level)
 		command, before := s.encode(Command{Ops: ops, Large: true}), s.contents()
 		encoded := s.apply(s.WithAllowance(command, 0, smallAllowance))
@@ -168,6 +173,41 @@ func TestUploadOf(t *testing.T) {
 		command := Command{Session: Session{ID: 7, Born: 1, Serial: 6}, Ops: c.ops}.AppendTo(nil)
 		if session, got := UploadOf(command); session != 7 || got != c.want {
 			t.Errorf("%s: got session %d and %d bytes, want 7 and %d", c.name, session, got, c.want)
+		}
+	}
+}
+
+// smallestAllowance is the full allowance with the smallest memory budget.
+var smallestAllowance = int(budget.Divide(budget.MinBytes).CommandBytes())
+
+func TestWorkThatFitsTheSmallestBudget(t *testing.T) {
+	for _, o := range []Op{
+		wordsOp("SETBIT k 400000000 1"),
+		{Kind: Overwrite, Key: []byte("k"), Offset: 50_000_000, Value: []byte("x"), Long: true},
+		scriptOp("local t = {} for i = 1, 300000 do t['key:' .. i] = i end return 1"),
+	} {
+		for level, want := range map[uint64]Code{MemoryLevel - 1: TooLarge, MemoryLevel: OK} {
+			s := newCappedStore(level)
+			got, _ := DecodeReply(s.apply(s.WithAllowance(s.encode(Command{Ops: []Op{o}, Large: true}), 0, smallestAllowance)))
+			if got.Results[0].Code != want {
+				t.Errorf("%v at level %d: got %v, want %v", o, level, got.Results[0], want)
+			}
+		}
+	}
+}
+
+func TestErrorNamesABudgetThatHoldsTheCommand(t *testing.T) {
+	for _, o := range []Op{wordsOp("SETBIT k 1600000000 1"), scriptOp("redis.call('SETRANGE', 'k', 200000000, 'x')")} {
+		run := func(allowance int) Result {
+			s := newCappedStore(Level)
+			got, _ := DecodeReply(s.apply(s.WithAllowance(s.encode(Command{Ops: []Op{o}, Large: true}), 0, allowance)))
+			return got.Results[0]
+		}
+		if refused := run(smallestAllowance); !bytes.HasSuffix(refused.Value, []byte("--memory-budget on all nodes to at least 3008MiB\r\n")) {
+			t.Errorf("%v: got %s", o, refused.Value)
+		}
+		if got := run(int(budget.Divide(3008 << 20).CommandBytes())); got.Code != OK {
+			t.Errorf("%v with that budget: got %s", o, got.Value)
 		}
 	}
 }

@@ -15,6 +15,8 @@ type Job struct {
 	resume func() (struct{}, bool)
 	stop   func()
 	left   int // steps left in the current slice
+	store  *Store
+	worked int // steps so far, up to heavySteps
 
 	reply []byte
 	ok    bool
@@ -68,7 +70,7 @@ func isLarge(command []byte) bool {
 }
 
 func (s *Store) start(work func() ([]byte, bool)) *Job {
-	j := new(Job)
+	j := &Job{store: s}
 	j.resume, j.stop = iter.Pull(func(yield func(struct{}) bool) {
 		defer func() {
 			s.pacer = nil
@@ -106,7 +108,17 @@ func growStack(i int) byte {
 func (j *Job) Run(steps int) (done bool) {
 	j.left = steps
 	_, suspended := j.resume()
+	j.worked = min(j.worked+steps-j.left, heavySteps)
 	return !suspended
+}
+
+// heavySteps is the work that copies 1 MiB.
+const heavySteps = (1 << 20) / bytesPerStep
+
+// IsHeavy reports whether the job may go on to fill its full allowance, and has done enough work to hold much memory. A node
+// lets only one such job continue at a time.
+func (j *Job) IsHeavy() bool {
+	return j.store.allowance.heavy && j.worked >= j.store.scale.Count(heavySteps)
 }
 
 // Result returns the results of [Store.Apply] or [Store.ReadAt], once Run has reported the end.

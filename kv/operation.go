@@ -357,6 +357,7 @@ func (s *Store) readValue(r *table.Record) Result {
 	case size > s.env.ReplyBytes:
 		return Result{Code: TooLarge, Version: s.versionOf(r)}
 	}
+	s.copied(size) // so that a heavy job pauses before it allocates
 	return Result{Code: OK, Value: r.Value.Slice(0, size, s.copied), Version: s.versionOf(r)}
 }
 
@@ -481,6 +482,9 @@ func (s *Store) writeAt(o *Op, old *table.Record, offset int64) Result {
 	size, ok := s.overwrite(o.Key, old, offset, o.Value, o.maxValueBytes())
 	if !ok && s.env.PaddingAllowed && offset <= int64(o.maxValueBytes()-len(o.Value)) {
 		s.env.OverAllowance = true
+		if s.level >= MemoryLevel {
+			return Result{Code: TooLarge, Number: offset - int64(old.Size())}
+		}
 		return Result{Code: TooLarge, Number: overAllowance}
 	}
 	if !ok {

@@ -87,6 +87,7 @@ func (s *Store) join(pieces [][]byte) bool {
 	c.Session, c.After, c.Assumes = outer.Session, outer.After, outer.Assumes
 	c.MasterEpoch = outer.MasterEpoch
 	s.setAllowance(allowance{full: s.allowance.full}, &c.Command, size)
+	s.allowance.heavy = false // every replica has claimed the memory of an upload
 	s.excludePieces(&c.Command, size)
 	nestedUpload := c.only(Piece) || c.only(Join)
 	return err == nil && len(c.Ops) > 0 && s.mayLog(&c.Command) && !nestedUpload

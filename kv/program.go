@@ -18,8 +18,9 @@ type Program struct {
 	scans        programScans
 	attempts     int                // of the round so far
 	counter      func(Audience) int // or nil
+	allowance    allowance
 
-	ops int // the number of operations in the current call
+	ops []Op // of the current call
 
 	// The state of the current part.
 	partition int    // the partition of its first operation, or -1
@@ -81,7 +82,7 @@ func NewProgram(partitions int, participants Participants, pace func(steps int))
 func (p *Program) SetLayout(l ring.Layout) { p.layout = l }
 
 // SetAllowance limits the memory of each call, as [Store.WithAllowance] does. Zero limits nothing.
-func (p *Program) SetAllowance(bytes int) { p.store.allowance = allowance{full: bytes} }
+func (p *Program) SetAllowance(bytes int) { p.allowance = allowance{full: bytes, grows: bytes > 0} }
 
 // MaySpan reports whether a [Program] can run the operations of a valid command.
 func MaySpan(ops []Op) bool {
@@ -115,7 +116,9 @@ func (p *Program) BeginAttempt(time int64, first bool) {
 // BeginCall prepares for the parts of a command that [MaySpan].
 func (p *Program) BeginCall(c *Command, seed uint64) {
 	s := p.store
-	s.env.Random, s.results, p.ops = seed, s.results[:0], len(c.Ops)
+	s.env.Random, s.results, p.ops = seed, s.results[:0], c.Ops
+	s.allowance = p.allowance
+	s.referToLongStrings()
 	if s.setBudget(c, s.limitsOf(c).steps, MaxLargeReplyBytes) {
 		s.beginScripts(c)
 	}
@@ -182,9 +185,10 @@ func (p *Program) EndCall(ops int, wanted bool) (reply []byte) {
 		s.endScripts()
 	}
 	if wanted {
-		s.abort(ops, p.ops, TooLarge)
-		reply = s.encode(Reply{Verdict: Applied, Results: s.results})
+		s.abort(ops, len(p.ops), TooLarge)
+		reply, _ = s.encodeResults(Reply{Verdict: Applied, Results: s.results}, p.ops)
 	}
+	p.ops = nil
 	s.release()
 	return reply
 }

@@ -217,7 +217,11 @@ func (c *spreadCommand) Run(args [][]byte, needed bool) redis.RemoteReply {
 		results[i] = c.send(&t.Ops[i], need)
 	}
 	w := reply.Writer{RESP3: c.op.RESP3}
-	t.Render(&w, results)
+	if len(results) == 1 && t.Ops[0].Kind == Do && len(results[0].Value) > 0 {
+		w.Buf = results[0].Value // it may be long, and never changes
+	} else {
+		t.Render(&w, results)
+	}
 	if v, _, _ := reply.First(w.Buf); v.Null && !redis.EqualFold(args[0], "xreadgroup") {
 		p.writes = writes // a pop has found nothing
 	}

@@ -73,7 +73,7 @@ func (s *Store) admitAnswers(answers []Answer) (sessions []*session, objections 
 		case a.Session.Serial <= session.acked: // acknowledged by a later call of this round
 			instead = Reply{Verdict: StaleSerial}.AppendTo(nil)
 		case session.replies[a.Session.Serial] != nil:
-			instead = session.replies[a.Session.Serial]
+			instead = session.reply(a.Session.Serial, s.pacer)
 			s.duplicates++
 		case len(a.Reply) > max(room, MaxRememberedReply):
 			instead = Reply{Verdict: Crowded}.AppendTo(nil)

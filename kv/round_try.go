@@ -51,7 +51,7 @@ func (s *Store) try(c *Command) {
 	s.results = append(s.results, tryResult(s.env.Now))
 	steps := s.scale.Count(trySteps)
 	t.scratch.setBudget(c, steps, s.scale.Bytes(MaxTryBytes))
-	t.scratch.replies.Buf = t.scratch.replies.Buf[:0]
+	t.scratch.replies.Buf, t.scratch.env.LongStrings = t.scratch.replies.Buf[:0], s.env.LongStrings
 	for i := range ops {
 		s.results = append(s.results, s.tryOne(&ops[i], h))
 	}

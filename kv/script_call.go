@@ -18,7 +18,7 @@ var scriptKeyTooLong = fmt.Sprintf("ERR key exceeds the limit of %d bytes", MaxK
 // Call implements [lua.Host].
 func (r *scriptRun) Call(args [][]byte, resp3 bool) []byte {
 	s, w := r.store, &r.room.rendered
-	w.Buf, w.RESP3, s.replies.Buf = w.Buf[:0], resp3, s.replies.Buf[:0]
+	w.Buf, w.RESP3, s.replies.Buf = emptiedReply(w.Buf), resp3, s.replies.Buf[:0]
 	r.charge(stepsPerOperation)
 	if s.program != nil {
 		args = r.prepareRemote(args)
@@ -68,7 +68,17 @@ func (r *scriptRun) Call(args [][]byte, resp3 bool) []byte {
 		return results[0].Value
 	}
 	t.Render(w, r.room.results)
+	clear(r.room.results) // or a long value would be held a third time when the script copies its reply
 	return w.Buf
+}
+
+// emptiedReply returns the buffer of a reply for the next reply, unless that would keep much memory.
+func emptiedReply(b []byte) []byte {
+	const keptReplyBytes = 1 << 20
+	if cap(b) > keptReplyBytes {
+		return nil
+	}
+	return b[:0]
 }
 
 // evaluate runs a command that is one [Do], and returns its reply. Unlike [scriptRun.runOps], it does not have to look
@@ -89,7 +99,7 @@ func (r *scriptRun) evaluate(row *redis.Command, args [][]byte, w *reply.Writer)
 		w.Error(redis.SyntaxError)
 		return w.Buf
 	}
-	s.env.ReplyBytes = s.allowance.scriptLimit()
+	s.limitScriptReply()
 	var result Result
 	r.runOp(o, row.Is(redis.Write), row.Is(redis.DenyOOM), &result)
 	return result.Value
@@ -113,8 +123,8 @@ func (r *scriptRun) reachAnyKey(row *redis.Command, args [][]byte) (problem stri
 	return ""
 }
 
-// prepareRemote prepares the [Program] for the command that its script calls. It returns a copy of the arguments,
-// because the round keeps them.
+// prepareRemote prepares the [Program] for the command that its script calls. It returns arguments that never
+// change, because the round keeps them.
 func (r *scriptRun) prepareRemote(args [][]byte) [][]byte {
 	p := r.store.program
 	p.need, p.forced, p.whole = Needed, r.wrote, r.flags&lua.Shebang != 0
@@ -124,11 +134,16 @@ func (r *scriptRun) prepareRemote(args [][]byte) [][]byte {
 	if r.room.machine.ResultUnused() {
 		p.need = Unneeded
 	}
-	all, copied := joinChunks(args, r.store.pacer), make([][]byte, len(args))
+	isLong := func(arg []byte) bool { return r.store.env.LongStrings.Accepts(len(arg)) } // see [lua.Machine.LongStrings]
+	kept := append(make([][]byte, 0, len(args)), args...)
+	all := joinChunks(slices.DeleteFunc(kept, isLong), r.store.pacer)
 	for i, arg := range args {
-		copied[i], all = all[:len(arg):len(arg)], all[len(arg):]
+		kept[i] = arg
+		if !isLong(arg) {
+			kept[i], all = all[:len(arg):len(arg)], all[len(arg):]
+		}
 	}
-	return copied
+	return kept
 }
 
 // Permits implements [lua.Host].
@@ -228,7 +243,8 @@ func (r *scriptRun) runOps(ops []Op) (problem string) {
 		return redis.SyntaxError
 	}
 	clear(room.results) // otherwise the results of a longer command would keep their values alive
-	room.results, s.env.ReplyBytes = room.results[:0], s.allowance.scriptLimit()
+	room.results = room.results[:0]
+	s.limitScriptReply()
 	for i := range ops {
 		o := &ops[i]
 		room.results = append(room.results, Result{})
@@ -253,9 +269,9 @@ func (r *scriptRun) runOp(o *Op, writes, grows bool, result *Result) {
 		result.decodeRefusal()
 		panic(scriptAbort{result.Code, refusalTexts[result.Code]})
 	case s.exceedsFirstAllowance(o, result), result.Code == TooLarge && s.env.OverAllowance:
-		panic(s.abortOverAllowance())
+		panic(s.abortOverAllowance(max(s.env.NeededAllowance, int(result.Number))))
 	case s.env.ReplyAllowed && o.Kind != Do && aborts(o, result.Code) && result.Code != Elsewhere:
-		panic(s.abortOverAllowance())
+		panic(s.abortOverAllowance(int(result.Number)))
 	case aborts(o, result.Code) || (s.running.shared && result.Code == TooLarge):
 		panic(scriptAbort{TooLarge, scriptCallTooLarge})
 	}
@@ -287,8 +303,9 @@ func (r *scriptRun) write(o *Op, grows bool, result *Result) {
 	if s.running.written += max(created, o.Bytes()); s.running.written > maxScriptWriteBytes {
 		panic(scriptAbort{TooLarge, scriptWroteTooMuch})
 	}
-	if s.running.written > s.allowance.limit(maxScriptWriteBytes) {
-		panic(s.abortOverAllowance())
+	// A sorted set holds each member twice, and a script must be able to move one.
+	if needed := s.running.written - r.room.machine.LongestBytes(); needed > s.allowed(maxScriptWriteBytes) {
+		panic(s.abortOverAllowance(needed))
 	}
 }
 

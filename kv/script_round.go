@@ -27,8 +27,8 @@ func (h roundHost) Call(args [][]byte, resp3 bool) []byte {
 	if running.inRound > maxScriptRoundBytes {
 		panic(scriptAbort{TooLarge, scriptRoundTooLarge})
 	}
-	if running.inRound > h.store.allowance.limit(maxScriptRoundBytes) {
-		panic(h.store.abortOverAllowance())
+	if needed := running.inRound / WholeSteps; needed > h.store.allowed(maxScriptRoundBytes) {
+		panic(h.store.abortOverAllowance(needed))
 	}
 	return reply
 }

@@ -37,6 +37,7 @@ type scriptRun struct {
 	firstDenial  acl.Denial // see [Result.DeniedCall]
 	missingCount Audience   // see [Result.MissingCount]
 	flushed      uint16     // see [Result.Flushed]
+	savedBytes   int        // see [lua.Machine.SavedBytes]
 }
 
 // A scriptRoom is memory that successive scripts reuse.
@@ -68,14 +69,18 @@ func (s *Store) eval(o *Op) Result {
 
 	// The script's commands have their own budget and their own reply buffer.
 	steps, replyBytes, crowded, replyAllowed := s.env.Steps, s.env.ReplyBytes, s.env.Crowded, s.env.ReplyAllowed
-	limit := s.allowance.scriptLimit()
-	s.env.ReplyAllowed, r.room.machine.MemoryLimit = limit < lua.MaxMemoryBytes, limit
+	allowed := s.env.Allowance
+	s.limitScriptReply()
+	r.room.machine.MemoryLimit, r.room.machine.LongStrings = s.scriptMemory(), s.env.LongStrings
 	budget := min(steps, MaxScriptSteps)
 	s.env.Steps, s.env.Crowded, s.replies = budget, false, r.room.replies
 	s.undoable = true
 	end := r.run(&out)
 	s.pace(0) // run mistakes a job's cancellation for a bug; this resumes the cancellation
 	used := budget - s.env.Steps
+	if replyAllowed {
+		replyBytes += s.env.Allowance - allowed
+	}
 	s.env.Steps, s.env.ReplyBytes, s.env.Crowded, r.room.replies = steps-used, replyBytes, crowded, s.replies
 	s.env.ReplyAllowed = replyAllowed
 	r.room.release()
@@ -84,21 +89,22 @@ func (s *Store) eval(o *Op) Result {
 		s.program.need, s.program.forced, s.program.whole = Unneeded, false, false
 	}
 
-	if end.text == "" && len(out.Buf)-start > replyBytes {
+	if excess := len(out.Buf) - start + r.savedBytes - replyBytes; end.text == "" && excess > 0 {
 		end = (scriptAbort{TooLarge, scriptReplyTooLong})
 		switch {
 		case replyAllowed:
-			end = s.abortOverAllowance()
+			end = s.abortOverAllowance(s.env.Allowance + excess)
 		case crowded:
 			end.text = scriptReplyNoRoom
 		}
 	}
 	if end.text != "" {
 		s.undoPart()
-		r.flushed = 0
+		r.flushed, r.savedBytes = 0, 0
 		out.Buf = out.Buf[:start]
 		out.Error(end.text)
 	}
+	s.env.ReplyBytes -= r.savedBytes
 	result := Result{Code: end.code, Value: out.Buf[start:], Steps: int32(used), Flushed: r.flushed}
 	result.setDeniedCall(r.firstDenial)
 	result.setMissingCount(r.missingCount)
@@ -136,6 +142,7 @@ func (r *scriptRun) run(out *reply.Writer) (end scriptAbort) {
 	}
 	switch err := r.room.machine.Run(program, r.host(), o.ScriptKeys(), o.ScriptArgs(), out); err {
 	case nil:
+		r.savedBytes = r.room.machine.SavedBytes
 		return scriptAbort{code: OK}
 	case lua.ErrScript:
 		if r.wrote {
@@ -143,17 +150,19 @@ func (r *scriptRun) run(out *reply.Writer) (end scriptAbort) {
 		}
 		return scriptAbort{code: Failed}
 	default:
-		lacksMemory := err == lua.ErrMemory || err == lua.ErrAllocation
-		if lacksMemory && r.room.machine.MemoryLimit < lua.MaxMemoryBytes {
-			return s.abortOverAllowance()
+		if needed := r.room.machine.NeededBytes; needed > 0 {
+			return s.abortOverAllowance(needed / 2)
 		}
 		return scriptAbort{TooLarge, err.Error()}
 	}
 }
 
-// abortOverAllowance records that a script has exceeded the allowance of its command, and returns its end.
-func (s *Store) abortOverAllowance() scriptAbort {
+// abortOverAllowance records that a script needs at least the given allowance, which its command lacks, and returns its end.
+func (s *Store) abortOverAllowance(needed int) scriptAbort {
 	s.env.OverAllowance = true
+	if s.level >= MemoryLevel {
+		return scriptAbort{TooLarge, redis.NeedsAllowance(max(needed, s.env.Allowance+1))}
+	}
 	return scriptAbort{TooLarge, scriptOverAllowance}
 }
 

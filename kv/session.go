@@ -27,7 +27,39 @@ type session struct {
 	used    uint64 // the stamp of its last command
 	acked   uint64
 	replies map[uint64][]byte // by serial, for serials above acked
-	element *list.Element     // in sessions.lru
+	// tails holds the further segments of the replies that share memory with long strings. It is usually nil.
+	tails   map[uint64][][]byte
+	element *list.Element // in sessions.lru
+}
+
+// segments returns the remembered reply of a serial in consecutive slices.
+func (s *session) segments(serial uint64) [][]byte {
+	return append([][]byte{s.replies[serial]}, s.tails[serial]...)
+}
+
+// reply returns the remembered reply of a serial, or nil.
+func (s *session) reply(serial uint64, p pacer) []byte {
+	if s.tails[serial] == nil {
+		return s.replies[serial]
+	}
+	return joinChunks(s.segments(serial), p)
+}
+
+// replyBytes returns the length of the remembered reply of a serial.
+func (s *session) replyBytes(serial uint64) int {
+	bytes := len(s.replies[serial])
+	for _, segment := range s.tails[serial] {
+		bytes += len(segment)
+	}
+	return bytes
+}
+
+// useSegments replaces a remembered reply by the same bytes in segments.
+func (s *session) useSegments(serial uint64, segments [][]byte) {
+	if s.tails == nil {
+		s.tails = make(map[uint64][][]byte)
+	}
+	s.replies[serial], s.tails[serial] = segments[0], segments[1:]
 }
 
 func newSessions(ttl uint64) sessions {
@@ -42,8 +74,8 @@ func (ss *sessions) expire(stamp uint64) {
 		if stamp-old.used <= ss.ttl {
 			return
 		}
-		for _, reply := range old.replies { // any order: it is a sum
-			ss.bytes -= len(reply)
+		for serial := range old.replies { // any order: it is a sum
+			ss.bytes -= old.replyBytes(serial)
 		}
 		ss.lru.Remove(oldest)
 		delete(ss.byKey, old.key)
@@ -114,7 +146,7 @@ func (ss *sessions) writable(s *session) *session {
 		return s
 	}
 	owned := *s
-	owned.replies = maps.Clone(s.replies)
+	owned.replies, owned.tails = maps.Clone(s.replies), maps.Clone(s.tails)
 	ss.byKey[s.key] = &owned
 	s.element.Value = &owned
 	return &owned
@@ -127,8 +159,9 @@ func (ss *sessions) acknowledge(s *session, acked uint64) {
 		return
 	}
 	for serial := s.acked + 1; serial <= min(acked, s.acked+MaxSessionWindow); serial++ {
-		ss.bytes -= len(s.replies[serial])
+		ss.bytes -= s.replyBytes(serial)
 		delete(s.replies, serial)
+		delete(s.tails, serial)
 	}
 	s.acked = acked
 }
@@ -150,12 +183,14 @@ func (ss *sessions) longRoom(level uint64) int {
 }
 
 // remember keeps the reply to a command that ran, or at least that it ran. Short replies always have half of
-// MaxRememberedBytes beside the long ones.
-func (ss *sessions) remember(s *session, serial uint64, reply []byte, longest int, level uint64) {
+// MaxRememberedBytes beside the long ones. It reports whether it has kept the reply.
+func (ss *sessions) remember(s *session, serial uint64, reply []byte, longest int, level uint64) bool {
 	if len(reply) > longest || ss.bytes+len(reply) > longLimit(max(level, TypesLevel))+MaxRememberedBytes/2 {
-		reply = forgotten
+		ss.keep(s, serial, forgotten)
+		return false
 	}
 	ss.keep(s, serial, reply)
+	return true
 }
 
 func (ss *sessions) keep(s *session, serial uint64, reply []byte) {
@@ -173,8 +208,8 @@ func (ss *sessions) digest(h uint64) uint64 {
 		h = mix.Word(mix.Word(mix.Word(mix.Word(h, s.key.id), s.key.born), s.used), s.acked)
 		left := len(s.replies)
 		for serial := s.acked + 1; left > 0; serial++ {
-			if reply, known := s.replies[serial]; known {
-				h = mix.Bytes(mix.Word(h, serial), reply)
+			if _, known := s.replies[serial]; known {
+				h = mix.Bytes(mix.Word(h, serial), s.reply(serial, nil))
 				left--
 			}
 		}

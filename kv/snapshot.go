@@ -237,7 +237,7 @@ type sessionSnapshot struct {
 	begun   bool       // the first of them is partly written
 	serials []uint64   // the serials of all its replies
 	replies int        // how many of these replies have been started
-	rest    []byte     // the unwritten part of the last reply
+	rest    [][]byte   // the unwritten part of the last reply
 }
 
 // startSnapshot returns the sessions as they are; none of them was used after stamp.
@@ -265,8 +265,8 @@ func (c *sessionSnapshot) appendTo(b []byte, limit int) []byte {
 		for ; c.replies < len(c.serials) && len(b) < limit; c.replies++ {
 			serial := c.serials[c.replies]
 			b = binary.AppendUvarint(b, serial-s.acked)
-			b = binary.AppendUvarint(b, uint64(len(s.replies[serial])))
-			c.rest = s.replies[serial]
+			b = binary.AppendUvarint(b, uint64(s.replyBytes(serial)))
+			c.rest = s.segments(serial)
 			b = c.appendRest(b, limit)
 		}
 		if c.replies == len(c.serials) {
@@ -278,8 +278,13 @@ func (c *sessionSnapshot) appendTo(b []byte, limit int) []byte {
 }
 
 func (c *sessionSnapshot) appendRest(b []byte, limit int) []byte {
-	n := min(len(c.rest), max(limit-len(b), 0))
-	b, c.rest = append(b, c.rest[:n]...), c.rest[n:]
+	for len(c.rest) > 0 && len(b) < limit {
+		n := min(len(c.rest[0]), limit-len(b))
+		b, c.rest[0] = append(b, c.rest[0][:n]...), c.rest[0][n:]
+		if len(c.rest[0]) == 0 {
+			c.rest = c.rest[1:]
+		}
+	}
 	return b
 }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/understudy-kv/understudy/kv/internal/longstring"
 	"github.com/understudy-kv/understudy/kv/internal/mix"
 	"github.com/understudy-kv/understudy/kv/internal/table"
 	"github.com/understudy-kv/understudy/kv/redis"
@@ -42,7 +43,8 @@ type Store struct {
 	command     entry
 	settling    entry // the pending step that the current command runs
 	env         redis.Env
-	replies     reply.Writer // the replies to its Dos
+	replies     reply.Writer     // the replies to its Dos
+	longStrings longstring.Table // what those replies refer to
 	results     []Result
 	buffer      []byte
 	running     commandScripts
@@ -197,13 +199,15 @@ func (s *Store) execute(command []byte) []byte {
 	}
 	s.setCeiling(c.ceiling)
 	s.setAllowance(c.allowance, &c.Command, len(command))
+	s.referToLongStrings()
 	s.bulk = len(c.Ops) >= s.scale.Count(bulkOps)
 	s.env.Now, s.env.Random, s.env.Summing = s.clock, mix.Word(s.hash, s.stamp), s.level >= LargeLevel
 	if s.level >= LargeLevel {
 		s.env.Random = mix.Word(c.Session.ID, s.stamp)
 	}
 	if c.Session.ID == 0 {
-		return s.encode(s.run(&c.Command, MaxLargeReplyBytes))
+		reply, _ := s.encodeResults(s.run(&c.Command, MaxLargeReplyBytes), c.Ops)
+		return reply
 	}
 	var pieces [][]byte
 	isPieceOnly, isJoin := c.only(Piece), c.only(Join)
@@ -230,7 +234,7 @@ func (s *Store) execute(command []byte) []byte {
 		if isPiece(reply) {
 			return pieceAccepted
 		}
-		return reply
+		return session.reply(c.Session.Serial, s.pacer)
 	}
 	// The session's memory comes first, because an earlier copy may have run before the master was fenced.
 	if c.IsFencedBy(s.masterEpoch) {
@@ -251,13 +255,16 @@ func (s *Store) execute(command []byte) []byte {
 	if len(c.Parts) > 0 || has(c.Ops, Do) || HasScript(c.Ops) || c.isOfRound() {
 		room, longest = longRoom, s.limitsOf(&c.Command).replyBytes
 	}
-	reply := s.encode(s.run(&c.Command, room))
+	reply, segments := s.encodeResults(s.run(&c.Command, room), c.Ops)
 	if s.excess > 0 {
 		s.restorePieces(session, pieces)
 		return overCeilingReply(s.excess)
 	}
 	if !IsLockedReply(reply) && !NeedsMemory(reply) {
-		s.sessions.remember(session, c.Session.Serial, reply, longest, s.level)
+		kept := s.sessions.remember(session, c.Session.Serial, reply, longest, s.level)
+		if kept && segments != nil {
+			session.useSegments(c.Session.Serial, segments)
+		}
 	}
 	return reply
 }
@@ -300,11 +307,13 @@ func (s *Store) ReadAt(query []byte, now uint64) (reply []byte, ok bool) {
 	}
 	s.beginRead(now)
 	s.setAllowance(s.readAllowance, &c.Command, len(query))
+	s.referToLongStrings()
 	results := s.run(&c.Command, MaxLargeReplyBytes)
 	if !s.endRead() {
 		return nil, false
 	}
-	return s.encode(results), true
+	reply, _ = s.encodeResults(results, c.Ops)
+	return reply, true
 }
 
 func (s *Store) beginRead(now uint64) {
@@ -359,6 +368,7 @@ func recycleBusy[T any](s []T, kept int, busy bool) []T {
 func (s *Store) release() {
 	s.command.release()
 	s.ceiling, s.allowance = ceiling{}, allowance{}
+	s.releaseLongStrings()
 	s.results = recycleBusy(s.results, 2*keptOps, s.command.busyFor > 0)
 	s.replies.Buf = s.replies.Buf[:0]
 	if cap(s.replies.Buf) > 8*keptBytes || (cap(s.replies.Buf) > keptBytes && s.command.busyFor == 0) {

@@ -3,6 +3,7 @@ package kv
 import (
 	"fmt"
 
+	"github.com/understudy-kv/understudy/kv/internal/budget"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/reply"
 )
@@ -48,7 +49,7 @@ func renderValue(w *reply.Writer, _ *Translation, results []Result) {
 	case OK, Absent, Mismatch:
 		w.Value(results[0].Value)
 	default:
-		w.Error(ErrorText(code))
+		w.Error(results[0].ErrorText())
 	}
 }
 
@@ -72,6 +73,8 @@ func renderLength(w *reply.Writer, t *Translation, results []Result) {
 		renderNumber(w, t, results)
 	case results[0].Number == overAllowance:
 		w.Error(redis.OverAllowance)
+	case results[0].Number > overAllowance:
+		w.Error(redis.BudgetError(results[0].Number))
 	case op.Kind == Append || op.Offset > int64(MaxLongBytes-len(op.Value)):
 		w.Error("ERR string exceeds maximum allowed size (proto-max-bulk-len)")
 	default:
@@ -84,7 +87,7 @@ func renderLength(w *reply.Writer, t *Translation, results []Result) {
 func renderValues(w *reply.Writer, _ *Translation, results []Result) {
 	for i := range results {
 		if code := results[i].Code; code != OK && code != Absent && code != WrongType {
-			w.Error(ErrorText(code))
+			w.Error(results[i].ErrorText())
 			return
 		}
 	}
@@ -116,6 +119,15 @@ func renderType(w *reply.Writer, _ *Translation, results []Result) {
 	} else {
 		w.Status(TypeName(results[0].Type))
 	}
+}
+
+// ErrorText is like the function [ErrorText], but names the memory budget that a long value needs.
+func (r *Result) ErrorText() string {
+	needsBudget := r.Number > budget.Divide(budget.MinBytes).CommandBytes() && r.Number <= MaxLargeValueBytes
+	if r.Code == OnlyRanges && needsBudget {
+		return redis.BudgetError(r.Number)
+	}
+	return ErrorText(r.Code)
 }
 
 // ErrorText returns the Redis error for the code of an operation that was not done.

@@ -80,18 +80,44 @@ func (l *List) parts() [3]node {
 
 // At returns the element at position i.
 func (l *List) At(i int) (name, value string) {
+	return l.pageFrom(i).first().name, ""
+}
+
+// pageFrom returns the element at position i and the rest of its page.
+func (l *List) pageFrom(i int) page {
 	if l.listEnds == nil {
-		return l.tree.At(i)
+		return l.tree.pageFrom(i)
 	}
 	checkRange(i, i+1, l.Len())
 	switch within := i - l.front.count; {
 	case within < 0:
-		return l.front.page.skip(i).first().name, ""
+		return l.front.page.skip(i)
 	case within < l.root.count:
-		return l.tree.At(within)
+		return l.tree.pageFrom(within)
 	default:
-		return l.back.page.skip(within - l.root.count).first().name, ""
+		return l.back.page.skip(within - l.root.count)
 	}
+}
+
+// A ListElement is an element as a list holds it. It stays valid while the list changes.
+type ListElement struct{ page page }
+
+// Text returns the bytes of the element.
+func (e ListElement) Text() string { return e.page.first().name }
+
+// Equals reports whether the element consists of the given bytes. The zero value equals nothing.
+func (e ListElement) Equals(b []byte) bool { return e.page != "" && e.Text() == string(b) }
+
+// ElementAt returns the element at position i.
+func (l *List) ElementAt(i int) ListElement {
+	p := l.pageFrom(i)
+	return ListElement{p[:len(p)-len(p.skip(1))]}
+}
+
+// InsertElement is like [List.Insert], but does not copy an element that has a page to itself. It is slower for short elements.
+func (l *List) InsertElement(i int, e ListElement) {
+	l.storeEnds()
+	l.splice(i, i, e.page)
 }
 
 // Elements yields the elements from a position on, none if that is Len.

@@ -103,7 +103,7 @@ func (f bitField) set(c *call, n int64) {
 	c.charge(length / chunkBytes)
 	if !c.keys.Overwrite(c.args[1], at, window) {
 		if c.env.PaddingAllowed {
-			c.exceedAllowance()
+			c.exceedAllowance(max(at-length, c.env.Allowance+1))
 		}
 		c.overBudget(gapTooLong, largeGapLimit)
 	}

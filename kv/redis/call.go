@@ -2,10 +2,10 @@ package redis
 
 import (
 	"fmt"
-	"math"
 	"math/bits"
 
 	"github.com/understudy-kv/understudy/kv/collection"
+	"github.com/understudy-kv/understudy/kv/internal/longstring"
 	"github.com/understudy-kv/understudy/kv/reply"
 )
 
@@ -73,8 +73,17 @@ type Env struct {
 	Allowance, Reserved int
 	// ReplyAllowed and PaddingAllowed mean that the allowance has lowered the limit for replies, or for gaps in strings.
 	ReplyAllowed, PaddingAllowed bool
-	// OverAllowance is set when a command fails because of the allowance.
-	OverAllowance bool
+	// AllowanceGrows lets a reply raise Allowance and ReplyBytes to fit one of its LongStrings. Such an element is copied only
+	// once, so a node can return it even if it was stored under a larger budget.
+	AllowanceGrows bool
+	// OverAllowance is set when a command fails because of the allowance. NeededAllowance is then the least that it needs.
+	OverAllowance   bool
+	NeededAllowance int
+	// LongStrings, unless nil, lets replies refer to long elements. [Command.Run] deducts from ReplyBytes what that saves, so
+	// references change no limit.
+	LongStrings *longstring.Table
+	// MovingElement is the last of those elements that has left a list. A push of the same bytes shares its memory.
+	MovingElement collection.ListElement
 	// Large means that the command has the budget of a large command.
 	Large bool
 	// Pace, unless nil, is called with the number of steps as work proceeds. It may suspend the command.
@@ -141,7 +150,8 @@ func (c *Command) Run(env *Env, args [][]byte, out *reply.Writer) (Outcome, erro
 		} else {
 			c.run(call)
 		}
-		call.charge(len(args) + (len(out.Buf)-start)/bytesPerStep)
+		call.charge(len(args) + (len(out.Buf)-start+call.savedBytes)/bytesPerStep)
+		env.ReplyBytes -= call.savedBytes
 	})
 	switch {
 	case end.outcome != Done:
@@ -166,6 +176,7 @@ type call struct {
 	out     output
 
 	replyEnd   int  // the length that out may reach
+	savedBytes int  // how much longer the reply would be without references
 	uncached   bool // see cachedElements
 	wouldBlock bool // set by a blocking command that has found nothing
 	setBits    bool // the command has changed a bitmap, which sends only one notification
@@ -218,32 +229,10 @@ func (c *call) charge(steps int) {
 	}
 	if len(c.out.Buf) > c.replyEnd {
 		c.env.Steps = 0 // writing the oversized reply uses up the budget
-		c.refuseReply()
+		c.refuseReply(len(c.out.Buf) - c.replyEnd)
 	}
 	c.env.Steps -= steps
 	c.env.pace(steps)
-}
-
-// elementBytes is about the memory that an element takes in a map or a new collection, besides its bytes.
-const elementBytes = 64
-
-// reserve deducts memory from the allowance, before it is allocated. It ends the command if too little remains.
-func (c *call) reserve(bytes int) {
-	if c.env.Allowance == 0 {
-		return
-	}
-	if bytes > c.env.Allowance-c.env.Reserved {
-		c.exceedAllowance()
-	}
-	c.env.Reserved += bytes
-}
-
-// reserveEach reserves n times bytes, and guards against an overflow of the product.
-func (c *call) reserveEach(n, bytes int) { c.reserve(int(min(int64(n)*int64(bytes), math.MaxInt32))) }
-
-func (c *call) exceedAllowance() {
-	c.env.OverAllowance = true
-	panic(abort{outcome: OverBudget, text: OverAllowance})
 }
 
 // pace lets the command be suspended. Work that was charged in advance calls it regularly.
@@ -266,10 +255,10 @@ func (c *call) overBudget(usual, large string) {
 	panic(abort{outcome: OverBudget, text: usual})
 }
 
-// refuseReply ends a command whose reply does not fit.
-func (c *call) refuseReply() {
+// refuseReply ends a command whose reply is too long by at least excess bytes.
+func (c *call) refuseReply(excess int) {
 	if c.env.ReplyAllowed {
-		c.exceedAllowance()
+		c.exceedAllowance(c.env.Allowance + excess)
 	}
 	if c.env.Crowded {
 		panic(abort{outcome: OverBudget, text: noRoomForReply})

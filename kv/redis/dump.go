@@ -31,7 +31,7 @@ func dump(c *call) {
 		return
 	}
 	if v.Length > c.env.ReplyBytes {
-		c.refuseReply() // fails before the value is serialized
+		c.refuseReply(v.Length - c.env.ReplyBytes) // fails before the value is serialized
 	}
 	value := rdb.Value{Collection: v.Collection}
 	if v.Collection != nil {
@@ -42,7 +42,7 @@ func dump(c *call) {
 	}
 	c.out.Bulk(rdb.AppendPayload(nil, value, rdb.Meter{Passed: c.pacer(), Copied: c.env.copied, Grow: func(bytes int) {
 		if bytes > c.env.ReplyBytes {
-			c.refuseReply()
+			c.refuseReply(bytes - c.env.ReplyBytes)
 		}
 	}}))
 }

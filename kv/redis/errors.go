@@ -130,9 +130,11 @@ const (
 		"ask for less, for example with ranges, counts, HSCAN, SSCAN or ZSCAN"
 	largeGapLimit = "ERR string exceeds maximum allowed size: the limit is 512 MiB for a string, " +
 		"and for all gaps that one command or transaction fills"
-	// OverAllowance is the error of a command that exceeds [Env.Allowance].
+	// OverAllowance is the error of a command that exceeds [Env.Allowance] by an unknown amount: see [BudgetError].
 	OverAllowance = "ERR the command or its reply needs more memory than a node can spare, and had no effect; " +
 		"ask for less, or raise --memory-budget on all nodes"
+	needsBudget = "ERR the command or its reply needs more memory than a node can spare, and had no effect; " +
+		"ask for less, or raise --memory-budget on all nodes to at least %s"
 	matchLimit     = "ERR the pattern is too long for an element: the product of their lengths exceeds the limit of 134,217,728"
 	channelTooLong = "ERR the channel name exceeds the limit of 16 KiB"
 	messageTooLong = "ERR the message exceeds the limit of 16 MiB"

@@ -6,6 +6,7 @@ import (
 	"math"
 
 	"github.com/understudy-kv/understudy/kv/collection"
+	"github.com/understudy-kv/understudy/kv/internal/compact"
 	"github.com/understudy-kv/understudy/kv/internal/level"
 )
 
@@ -118,10 +119,24 @@ func (s side) add(c *call, key []byte, elements ...[]byte) int {
 	list := collection.Edit(find[collection.List](c, key), c.env.Undo)
 	for _, element := range elements {
 		c.chargeUpdate(len(element))
-		list.Insert(s.start(list, 0), element)
+		if moving := c.env.MovingElement; moving.Equals(element) {
+			list.InsertElement(s.start(list, 0), moving)
+		} else {
+			list.Insert(s.start(list, 0), element)
+		}
 	}
 	c.update(key, list, s.choose("lpush", "rpush"))
 	return list.Len()
+}
+
+// elementAt returns an element that is about to leave a list. A long one becomes [Env.MovingElement].
+func (c *call) elementAt(list *collection.List, i int) string {
+	element := list.ElementAt(i)
+	text := element.Text()
+	if c.env.LongStrings.Accepts(len(text)) {
+		c.env.MovingElement = element
+	}
+	return text
 }
 
 // take removes n elements of the list, which is at key, and replies with each. It overwrites list.
@@ -132,8 +147,7 @@ func (s side) take(c *call, key []byte, list *collection.List, n int) {
 	c.charge(updateSteps)
 	from := s.start(list, n)
 	if n == 1 { // a walk from the right would first find every element of the last page
-		element, _ := list.At(from)
-		c.replyElement(element)
+		c.replyElement(c.elementAt(list, from))
 	} else {
 		left := n
 		for _, element := range s.walk(list) {
@@ -229,9 +243,9 @@ func lmove(c *call) {
 		return
 	}
 	// The push comes first, so that a rotated list is never empty and keeps its expiry.
-	element, _ := list.At(from.start(list, 1))
+	element := c.elementAt(list, from.start(list, 1))
 	c.chargeLookup(len(element))
-	to.add(c, destination, []byte(element))
+	to.add(c, destination, compact.BytesOf(element))
 	from.take(c, source, find[collection.List](c, source), 1)
 }
 
@@ -255,7 +269,7 @@ func lindex(c *call) {
 	c.out.Text(element)
 }
 
-// choose returns the event for this end of a list.
+// choose returns the event or the command for this end of a list.
 func (s side) choose(atLeft, atRight string) string {
 	if s == left {
 		return atLeft

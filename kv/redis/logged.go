@@ -3,6 +3,7 @@ package redis
 import (
 	"bytes"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/understudy-kv/understudy/kv/reply"
@@ -142,6 +143,9 @@ var loggedErrors = []loggedError{
 	// Level 12. A read gets this error at any level, so earlier releases must be able to show it.
 	{OverAllowance, "ERR the command or its reply needs more memory than a node can spare, and had no effect; " +
 		"ask for less, or raise --memory-budget on all nodes"},
+
+	// Level 14. Go clients of earlier releases show this text. Its detail is the allowance that the command needs.
+	{needsBudget, "ERR the command needs at least %s bytes of working memory, and had no effect; raise --memory-budget on all nodes"},
 }
 
 type loggedError struct{ wording, logged string }
@@ -169,11 +173,19 @@ func Reword(encoded []byte) []byte {
 		}
 		if detail, matches := e.match(text); matches {
 			var w reply.Writer
-			w.Error(withDetail(e.wording, detail))
+			w.Error(e.reword(detail))
 			return w.Buf
 		}
 	}
 	return encoded
+}
+
+// reword returns the text for clients.
+func (e loggedError) reword(detail string) string {
+	if allowance, err := strconv.ParseInt(detail, 10, 64); err == nil && e.wording == needsBudget {
+		return BudgetError(allowance)
+	}
+	return withDetail(e.wording, detail)
 }
 
 // match reports whether a recorded text is this error, and returns its detail.

@@ -41,7 +41,26 @@ func (o output) Double(f float64) {
 }
 
 func (o output) Bulk(b []byte) { writeString(o, b, xxhash.Sum64) }
-func (o output) Text(s string) { writeString(o, s, xxhash.Sum64String) }
+
+// Text writes a stored string, or a reference to it if it is long.
+func (o output) Text(s string) {
+	if !o.env.LongStrings.Accepts(len(s)) {
+		writeString(o, s, xxhash.Sum64String)
+		return
+	}
+	c, saved := &o.env.call, 0
+	c.growAllowance(len(s))
+	o.Buf, saved = o.env.LongStrings.AppendReference(o.Buf, s)
+	c.replyEnd -= saved
+	c.savedBytes += saved
+	c.charge(0) // a reply that is too long is not worth hashing
+	for o.env.Summing && len(s) > 0 {
+		chunk := s[:min(len(s), chunkBytes)]
+		o.fold(xxhash.Sum64String(chunk))
+		o.env.copied(len(chunk))
+		s = s[len(chunk):]
+	}
+}
 
 // writeString writes a bulk string chunk by chunk, so that a long one can be suspended.
 func writeString[S string | []byte](o output, s S, hash func(S) uint64) {

@@ -89,34 +89,34 @@ func remoteMsetnx(c *call) {
 
 func remoteSmove(c *call) {
 	source, destination, member := c.args[1], c.args[2], c.args[3]
-	found := !isZero(c.ask("sismember", source, member))
+	c.checkDestination("scard", source, destination)
+	found := !isZero(c.ask("srem", source, member))
 	if found {
 		c.tell("sadd", destination, member)
-		c.tell("srem", source, member)
-	} else if !isZero(c.ask("scard", source)) {
-		c.tell("scard", destination) // a destination of the wrong type is an error even if nothing moves
 	}
 	c.out.Boolean(found)
+}
+
+// checkDestination fails if a move has a source with elements, and a destination of the wrong type. It uses the command that
+// counts the elements of that type. The move can then begin with the removal, so that a long element passes only twice.
+func (c *call) checkDestination(count string, source, destination []byte) {
+	probe := c.env.Remote.Run([][]byte{[]byte(count), destination}, false)
+	if probe.Encoded[0] == '-' && !isZero(c.ask(count, source)) {
+		c.tell(count, destination) // fails with the right error
+	}
 }
 
 func remoteLmove(c *call) {
 	from, to, _ := parseMove(c)
 	source, destination := c.args[1], c.args[2]
-	index, pop, push := "0", "lpop", "lpush"
-	if from == right {
-		index, pop = "-1", "rpop"
-	}
-	if to == right {
-		push = "rpush"
-	}
-	element := c.ask("lindex", source, []byte(index))
+	c.checkDestination("llen", source, destination)
+	element := c.ask(from.choose("lpop", "rpop"), source)
 	if element.Null {
 		c.wouldBlock = c.command.Is(Blocking)
 		c.out.Null()
 		return
 	}
-	c.tell(push, destination, element.Text)
-	c.tell(pop, source)
+	c.tell(to.choose("lpush", "rpush"), destination, element.Text)
 	c.out.Bulk(element.Text)
 }
 

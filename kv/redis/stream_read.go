@@ -263,8 +263,8 @@ func (c *call) reportLastIDs(ids [][]byte, after []streamID) {
 
 // requireRoom ends the command unless its reply may grow by the given number of bytes.
 func (c *call) requireRoom(bytes int) {
-	if len(c.out.Buf)+bytes > c.replyEnd {
-		c.refuseReply()
+	if excess := len(c.out.Buf) + bytes - c.replyEnd; excess > 0 {
+		c.refuseReply(excess)
 	}
 }
 

@@ -37,7 +37,7 @@ func (c *call) substring(key []byte, from, to int) []byte {
 // replyString replies with the whole string at key, which has that length.
 func (c *call) replyString(key []byte, length int) {
 	if length > c.env.ReplyBytes {
-		c.refuseReply() // before a long string is copied
+		c.refuseReply(length - c.env.ReplyBytes) // before a long string is copied
 	}
 	c.out.Bulk(c.substring(key, 0, length))
 }

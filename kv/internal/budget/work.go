@@ -1,5 +1,9 @@
 package budget
 
+import (
+	"sort"
+)
+
 // Work are the parts of [Shares.Work], in bytes. The comments give their MiB at the smallest budget.
 type Work struct {
 	Full   int // 42: the full allowance of a request. A replica holds such a command or reply twice.
@@ -30,3 +34,11 @@ func (s Shares) FirstBytes() int64 { return s.CommandBytes() / 32 }
 
 // QueueBytes returns the limit of each queue of waiting commands or long replies.
 func (s Shares) QueueBytes() int64 { return s.Work / 4 }
+
+// ForCommand returns the smallest supported budget whose [Shares.CommandBytes] is at least bytes. It rounds up to a multiple of
+// 64 MiB, because an error message suggests it to an operator.
+func ForCommand(bytes int64) int64 {
+	const unit, mostUnits = 64 * mib, 1 << 24
+	holds := func(n int) bool { return Divide(MinBytes+int64(n)*unit).CommandBytes() >= bytes }
+	return MinBytes + int64(sort.Search(mostUnits, holds))*unit
+}

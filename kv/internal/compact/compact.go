@@ -35,3 +35,6 @@ func Carrying(s string) Bytes { return Of(unsafe.Slice(unsafe.StringData(s), len
 
 // Carried returns the string that was passed to [Carrying].
 func (b Bytes) Carried() string { return unsafe.String(b.data, b.capacity) }
+
+// BytesOf returns the bytes of s without a copy. They must not be changed.
+func BytesOf(s string) []byte { return unsafe.Slice(unsafe.StringData(s), len(s)) }

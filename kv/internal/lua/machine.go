@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/understudy-kv/understudy/kv/internal/longstring"
 	"github.com/understudy-kv/understudy/kv/reply"
 )
 
@@ -43,8 +44,17 @@ var (
 // A Machine runs one script at a time. It keeps buffers between runs, but nothing that a script can observe. The zero
 // value is ready to use.
 type Machine struct {
-	// MemoryLimit, unless zero, lowers [MaxMemoryBytes] for the following runs.
+	// MemoryLimit, unless zero, lowers the memory limit of the following runs.
 	MemoryLimit int
+	// LongStrings, unless nil, keeps the following runs from copying the long strings that they get from their host: see
+	// long.go. The replies of commands and of the script may then contain references. Arguments that are long enough for
+	// the table stay valid after their [Host.Call].
+	LongStrings *longstring.Table
+
+	// NeededBytes is the least memory that the last run needed, if it has failed because of MemoryLimit, and otherwise zero.
+	NeededBytes int
+	// SavedBytes is how much longer the reply of the last run would be without references.
+	SavedBytes int
 
 	run
 
@@ -128,6 +138,7 @@ func (m *Machine) Run(s *Script, host Host, keys, args [][]byte, out *reply.Writ
 		}
 		m.reset()
 	}()
+	m.NeededBytes, m.SavedBytes = 0, 0
 	m.edition, m.host, m.json, m.threshold = s.Edition, host, defaultJSON, m.maxMemory()
 	m.reserve(initialStack)
 	m.keys, m.argv = m.stringList(keys), m.stringList(args)
@@ -172,7 +183,7 @@ func emptied[T any](s []T) []T {
 func (m *Machine) stringList(items [][]byte) *table {
 	t := m.newTable(len(items), 0)
 	for i, item := range items {
-		t.array[i] = m.copyString(item)
+		t.array[i] = m.hostString(item)
 	}
 	return t
 }

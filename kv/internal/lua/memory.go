@@ -32,6 +32,8 @@ type account struct {
 	// held is the memory of the reply and of the library functions in progress. It may be reachable only from Go
 	// variables, so a measurement cannot find it.
 	held int
+	// longestBytes is the length of the longest string from the host: see long.go.
+	longestBytes int
 
 	measurements uint32
 	blocks       int // the number of blocks created so far
@@ -54,7 +56,7 @@ func (m *Machine) newBlock(bytes int) block {
 	return blockSign | block(m.blocks)<<blockSizeBits | block(stringBytes+bytes)
 }
 
-func (b block) serial() int { return int((b &^ blockSign) >> blockSizeBits) }
+func (b block) serial() int { return int((b &^ (blockSign | blockFromHost)) >> blockSizeBits) }
 func (b block) bytes() int  { return int(b & (1<<blockSizeBits - 1)) }
 
 // value returns the value of a string that lies in the block.
@@ -93,19 +95,26 @@ const slackPerStep = 4
 // not fit.
 func (m *Machine) reclaim(bytes int) {
 	if m.edition == FirstEdition || bytes > m.maxMemory() {
-		m.exhaustMemory()
+		m.exhaustMemory(bytes)
 	}
 	inUse, steps := m.measure()
 	needed := inUse + bytes
 	if needed > m.maxMemory() {
-		m.exhaustMemory()
+		m.exhaustMemory(needed)
 	}
 	m.memory, m.threshold = inUse, max(m.maxMemory(), needed+slackPerStep*steps)
 }
 
-func (m *Machine) maxMemory() int { return cmp.Or(m.MemoryLimit, MaxMemoryBytes) }
+// builtInLimit returns the memory limit of the run, unless [Machine.MemoryLimit] is lower.
+func (m *Machine) builtInLimit() int { return MaxMemoryBytes + m.longestBytes }
 
-func (m *Machine) exhaustMemory() {
+func (m *Machine) maxMemory() int { return min(m.builtInLimit(), cmp.Or(m.MemoryLimit, math.MaxInt)) }
+
+// exhaustMemory ends a run that needs at least the given memory.
+func (m *Machine) exhaustMemory(needed int) {
+	if m.maxMemory() < m.builtInLimit() {
+		m.NeededBytes = max(min(needed, m.builtInLimit()), m.maxMemory()+1)
+	}
 	if m.edition == FirstEdition {
 		m.exhaust(ErrAllocation)
 	}

@@ -251,7 +251,7 @@ func (m *Machine) join(parts []value) value {
 		s, _ := m.toString(part)
 		texts, length = append(texts, s), length+len(s)
 		if length > m.maxMemory() {
-			m.exhaustMemory()
+			m.exhaustMemory(length)
 		}
 	}
 	m.step(2 * len(parts))

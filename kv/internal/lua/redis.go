@@ -4,6 +4,8 @@ import (
 	"crypto/sha1"
 	"encoding/hex"
 	"strings"
+
+	"github.com/understudy-kv/understudy/kv/internal/compact"
 )
 
 func redisLibrary() []member {
@@ -56,10 +58,20 @@ func (c call) command() (args [][]byte, problem string) {
 	}
 	clear(c.commandArgs) // they may refer to buffers that have been outgrown
 	bytes, args := c.commandBytes[:0], c.commandArgs[:0]
+	freeBytes := c.longestBytes // a command may store each argument, so one string cannot be free many times
 	for _, v := range c.stack[c.base : c.base+c.args] {
 		start := len(bytes)
 		// Although the buffer is used again, the bytes are charged, because the command may copy them.
 		switch s, ok := v.asString(); {
+		case ok && c.LongStrings.Accepts(len(s)):
+			if v.isFromHost() && len(s) <= freeBytes {
+				freeBytes -= len(s)
+				c.scanned(len(s))
+			} else {
+				c.allocate(len(s))
+			}
+			args = append(args, compact.BytesOf(s))
+			continue
 		case ok:
 			c.allocate(len(s))
 			bytes = c.appendString(bytes, s)
@@ -83,9 +95,7 @@ func redisCall(c call, raises bool) {
 		result = c.errorTable("ERR " + problem)
 	} else {
 		c.settle()
-		encoded := c.host.Call(args, c.resp3)
-		result, _ = c.readReply(encoded)
-		failed = encoded[0] == '-'
+		result, failed = c.callHost(args)
 	}
 	if failed && raises {
 		c.raise(result)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strconv"
 
+	"github.com/understudy-kv/understudy/kv/internal/longstring"
 	"github.com/understudy-kv/understudy/kv/reply"
 )
 
@@ -36,7 +37,9 @@ func (m *Machine) readReply(encoded []byte) (value, []byte) {
 	case n < 0:
 		return boolean(false), rest
 	case kind == '$':
-		return m.copyString(rest[:n]), rest[n+2:]
+		return m.hostString(rest[:n]), rest[n+2:]
+	case kind == longstring.Mark:
+		return m.referredString(int(n)), rest
 	case kind == '=':
 		t := m.newTable(0, 2)
 		m.set(t, stringField, m.copyString(rest[len("txt:"):n]))
@@ -93,6 +96,10 @@ func (m *Machine) writeReply(out *reply.Writer, v value, depth int) {
 	m.allocate(headerBytes)
 	switch p := v.p.(type) {
 	case *string:
+		if v.isFromHost() {
+			m.writeReference(out, *p)
+			return
+		}
 		m.allocate(len(*p))
 		out.Header('$', int64(len(*p)))
 		out.Buf = append(m.appendString(out.Buf, *p), "\r\n"...)

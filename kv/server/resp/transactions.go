@@ -338,7 +338,7 @@ func renderExec(w *reply.Writer, r *request) {
 	case cause != nil && len(cause.Value) > 0:
 		w.Error(execRefused(errorText(cause.Value)))
 	case cause != nil:
-		w.Error(execRefused(kv.ErrorText(cause.Code)))
+		w.Error(execRefused(cause.ErrorText()))
 	default:
 		results := r.results()[len(r.tx.guards):]
 		w.Array(len(r.tx.commands))
