@@ -75,7 +75,6 @@ func (n *Node) adopt(ctx actors.Context, m ring.Map) {
 	}
 	newMembers := n.updateMembers()
 	n.updateGate(ctx)
-	n.updateWorkLimits(ctx, old)
 	tell := func(g raft.GroupID) {
 		movedTo, shares := n.movedTo(m, g), sharesJournal(m, g)
 		if newMembers || shares != sharesJournal(old, g) || !slices.Equal(movedTo, n.movedTo(old, g)) {

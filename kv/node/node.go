@@ -133,6 +133,8 @@ func (n *Node) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		n.logGrew(ctx, m)
 	case peer.WorkClaims:
 		n.workClaimed(ctx, m)
+	case peer.PermitRequest:
+		n.permitRequested(ctx, m)
 	case peer.LogGrowth:
 		n.logMemory.growth.add(m)
 	case peer.LogMemory:

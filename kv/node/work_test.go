@@ -32,3 +32,15 @@ func TestOldestClaimsAreGranted(t *testing.T) {
 		}
 	}
 }
+
+func TestHeavyJobHoldsBackNewerClaims(t *testing.T) {
+	l := workLedger{accounts: []workAccount{{WorkClaims: peer.WorkClaims{Group: 1, Claims: []peer.WorkClaim{{Since: 5, Bytes: 1}}}}}}
+	l.queueJob(peer.PermitRequest{Group: 2, Stamp: 4})
+	if got := l.grant(budget.Shares{Work: 100}); got != 4 {
+		t.Errorf("while the job runs, claims up to %d are granted", got)
+	}
+	l.queueJob(peer.PermitRequest{Group: 2})
+	if got := l.grant(budget.Shares{Work: 100}); got != 5 {
+		t.Errorf("after the job, claims up to %d are granted", got)
+	}
+}

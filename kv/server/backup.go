@@ -57,7 +57,7 @@ func (s *Server) takeBackup(ctx context.Context) (io.ReadCloser, int64, error) {
 // memoryForBackup returns the free memory for [checkRoomForBackup], which lets a partition take a quarter of it. Within the
 // budget, a partition may take [budget.Work.Backup], and what the node's own data leaves of the share for data.
 func (s *Server) memoryForBackup() uint64 {
-	shares, work := budget.Divide(s.config.memoryBudget), budget.DivideWork(s.config.memoryBudget, 1)
+	shares, work := budget.Divide(s.config.memoryBudget), budget.DivideWork(s.config.memoryBudget)
 	unused := uint64(shares.Data) - min(s.monitor.State().DataBytes(), uint64(shares.Data))
 	return min(freeMemory(), 4*(uint64(work.Backup)+unused))
 }

@@ -40,6 +40,7 @@ func (p *Peer) scheduleTurn(ctx actors.Context, more bool) {
 		return
 	}
 	waits := len(b.entries) > 0 && b.job.Job == nil && p.mustWait(b.entries[0]) // for a message, which causes a turn
+	waits = waits || p.awaitsPermit()
 	b.yielding = !waits && b.job.Job == nil && (more || len(b.entries) > 0)
 	mayDeliver := (more || p.input.Busy) && p.hasState()
 	hasInput := p.reads.waiting(forLeadership) || p.mayResumeAny(ctx.Now())

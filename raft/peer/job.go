@@ -29,10 +29,11 @@ type runningJob struct {
 	Job
 	read              *read
 	began, nextNotice time.Duration
+	heavyStamp        raft.Stamp // the stamp of its entry, once it needs the node's permit
 }
 
 func (p *Peer) beginJob(j Job, r *read) {
-	p.backlog.job = runningJob{j, r, p.input.Now, p.input.Now + noticeInterval}
+	p.backlog.job = runningJob{Job: j, read: r, began: p.input.Now, nextNotice: p.input.Now + noticeInterval}
 }
 
 // applyEntry starts or continues to apply e. It reports false if e needs further turns.
@@ -45,7 +46,11 @@ func (p *Peer) applyEntry(e raft.Entry) (result []byte, done bool) {
 		}
 		p.beginJob(j, nil)
 	}
+	if p.awaitsPermit() {
+		return nil, false
+	}
 	if !b.job.Run(sliceEffort) {
+		p.noteHeavyJob(e)
 		return nil, false
 	}
 	result, _ = b.job.Result()

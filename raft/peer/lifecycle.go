@@ -59,6 +59,7 @@ func (p *Peer) shutDown(ctx actors.Context, why string) {
 	p.abandonWaiting(ctx)
 	p.failPending(ctx)
 	p.releaseWork(ctx)
+	p.requestPermit(ctx)
 	p.meterWaits(ctx.Now())
 	p.reportLogMemory(ctx)
 	p.wakeOthers(ctx)

@@ -62,6 +62,7 @@ type Peer struct {
 	archive  archiveState
 	space    spaceState
 	work     workState
+	permit   permitState
 	memory   memoryState
 	loads    loadQueue
 
@@ -147,6 +148,9 @@ func (p *Peer) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		return
 	case WorkGrant:
 		p.work.granted = m.Until
+		return
+	case Permit:
+		p.permit.granted = m.Stamp
 		return
 	case FullNodes:
 		p.config.Full = m
@@ -296,7 +300,7 @@ func (p *Peer) Flush(ctx actors.Context) {
 	p.reportGrowth(ctx)
 	p.reportLogSize(ctx)
 	p.notifyOwner(ctx)
-	uploadEnds := p.reportWork(ctx)
+	workDue := min(p.reportWork(ctx), p.requestPermit(ctx))
 	nextTick := min(p.manageEviction(ctx), p.maybeTick(ctx))
 	p.scheduleTurn(ctx, out.More)
 	nextCall := p.callWaiters(ctx)
@@ -307,7 +311,7 @@ func (p *Peer) Flush(ctx actors.Context) {
 	p.meterWaits(p.input.Now)
 	p.timer.set(ctx, min(
 		p.replica.Deadline(), waitEnds, nextNotice, nextTick, nextCall,
-		p.linkDeadline(), p.downloads.deadline(), uploadEnds, logReadersEnd,
+		p.linkDeadline(), p.downloads.deadline(), workDue, logReadersEnd,
 	))
 }
 

@@ -37,6 +37,8 @@ type WorkLimits struct {
 	// FirstBytes is the allowance that each request gets without a claim, and FullBytes the highest allowance.
 	FirstBytes, FullBytes int
 	// HeavyBytes, unless zero, replaces FullBytes for a heavy command, which followers apply without a grant.
+	//
+	// Deprecated: Leave it zero. A node applies one [HeavyJob] at a time, so each may have FullBytes.
 	HeavyBytes int
 	// QueueBytes limits each queue of one replica: its downloads, and its blocked commands. Each gate gets half as much.
 	QueueBytes int

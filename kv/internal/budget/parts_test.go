@@ -39,9 +39,8 @@ var divisions = []struct {
 			reason: "10,000 blocked clients must fit, and a blocked client has nothing in the pools for commands and replies",
 		},
 	}},
-	{"Work", func(total int64) any { return DivideWork(total, 3) }, []use{
+	{"Work", func(total int64) any { return DivideWork(total) }, []use{
 		{part: "Full", times: 2},
-		{part: "Heavy", within: "Full"},
 		{part: "First", excessMiB: 1.3125, reason: "a request that stays within it is not worth a grant, and each partition runs only one at a time"},
 		{part: "Queue", excessMiB: 21, reason: "a queue fills only while its commands do not run, so their working memory is free"},
 		{part: "Backup", excessMiB: 42, reason: "a backup on a node is rare, and is refused unless the process has that much free memory"},

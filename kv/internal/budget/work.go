@@ -7,18 +7,16 @@ import (
 // Work are the parts of [Shares.Work], in bytes. The comments give their MiB at the smallest budget.
 type Work struct {
 	Full   int // 42: the full allowance of a request. A replica holds such a command or reply twice.
-	Heavy  int // 14 to 42: the allowance of a write that followers apply without a grant
 	First  int // 1.3: the first allowance, which needs no grant
 	Queue  int // 21: each queue of waiting commands or long replies
 	Backup int // 42: the partition that a backup on the node is replaying
 }
 
-// DivideWork returns the parts of the share for work, for a node that may have to apply so many heavy writes at once.
-func DivideWork(total int64, heavyWriters int) Work {
+// DivideWork returns the parts of the share for work.
+func DivideWork(total int64) Work {
 	shares := Divide(total)
 	return Work{
 		Full:   toInt(shares.CommandBytes()),
-		Heavy:  toInt(shares.CommandBytes() / int64(heavyWriters)),
 		First:  toInt(shares.FirstBytes()),
 		Queue:  toInt(shares.QueueBytes()),
 		Backup: toInt(shares.Work / 2),
