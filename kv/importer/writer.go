@@ -135,6 +135,7 @@ func (w *writer) send(l *lane) {
 	l.queue[0], l.queue, l.busy = nil, l.queue[1:], true
 	b.sort()
 	b.Timeout, b.Done = w.timeout, func(*router.Call) { w.done <- b }
+	b.Imports = true
 	w.inFlight++
 	w.cluster.Submit([]*router.Call{&b.Call})
 }

@@ -55,6 +55,9 @@ type Call struct {
 	// call has results, no call with a lower epoch changes its keys. Such a call fails with [ErrFenced]. Session reads do not
 	// give that guarantee.
 	MasterEpoch uint64
+	// Imports says that the call stores data which another store has held. Its arguments count only half against the limit of
+	// the nodes' memory budget, so that any node can take the longest element.
+	Imports bool
 	// Done is called once, when Results and Err are set. It must not block.
 	Done func(*Call)
 

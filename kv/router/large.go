@@ -2,10 +2,12 @@ package router
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/internal/budget"
 	"github.com/understudy-kv/understudy/kv/internal/detour"
 	"github.com/understudy-kv/understudy/raft/field"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -63,6 +65,9 @@ func (c *Call) prepare(m *ring.Map) {
 		command := kv.Command{Ops: c.Ops, Large: true, Scripts: kv.ScriptTexts(c.Ops, true)}
 		p.level, p.write, p.grows = command.Level(), command.IsWrite(), command.Grows()
 		p.refusal, p.memoryBytes = refusalOfPieces(c.Ops), memoryOf(c.Ops)
+		if c.Imports { // the pieces take the place of the data that they become, which leaves one copy
+			p.memoryBytes /= 2
+		}
 		if p.write {
 			p.command = command.Segments()
 		} else {
@@ -271,7 +276,7 @@ func (u *upload) pieceDone(piece *Call) {
 	case errors.Is(err, errExpired): // the upload's session was created with an outdated stamp
 		a.restart(c, uploadFailed)
 	case errors.Is(err, ErrInvalid):
-		a.reject(c, errors.Unwrap(err))
+		a.reject(c, withNeededBudget(errors.Unwrap(err), c.prepared.memoryBytes))
 	case errors.Is(err, ErrOverloaded):
 		a.failOverloaded(c, errors.Unwrap(err))
 	case err != nil:
@@ -287,6 +292,15 @@ func (u *upload) pieceDone(piece *Call) {
 		p.extendWindowWaits()
 		p.continueUpload(c)
 	}
+}
+
+// withNeededBudget adds to the refusal of an upload which memory budget would hold it, if the smallest budget does not.
+func withNeededBudget(refusal error, memoryBytes int) error {
+	needed := budget.ForCommand(int64(memoryBytes))
+	if needed == budget.MinBytes {
+		return refusal
+	}
+	return fmt.Errorf("%w (the command needs a --memory-budget of at least %dMiB)", refusal, needed>>20)
 }
 
 // endUpload abandons the pieces of c that are in flight, and acknowledges their whole session. The store then frees the
