@@ -12,12 +12,13 @@ type Clients struct {
 	SlowLog  int // 0.5
 
 	Kept    int // 90: the most that connections may keep, which they take from Common
-	Command int // 42: the largest command or reply, which is taken from Common
+	Command int // 42: the largest command, which is taken from Common
+	Reply   int // 64: the longest reply, likewise. It holds any element, even one that was stored under a larger budget.
 }
 
 // DivideClients returns the parts of the clients' share of a budget.
 func DivideClients(total int64) Clients {
-	const mostTrackingBytes = 128 * mib
+	const mostTrackingBytes, longestElementBytes = 128 * mib, 64 * mib
 	shares := Divide(total)
 	unit := toInt(shares.Clients) / 104
 	return Clients{
@@ -30,5 +31,6 @@ func DivideClients(total int64) Clients {
 		SlowLog:  unit / 2,
 		Kept:     90 * unit,
 		Command:  toInt(shares.CommandBytes()),
+		Reply:    max(toInt(shares.CommandBytes()), min(64*unit, longestElementBytes)),
 	}
 }

@@ -33,7 +33,8 @@ var divisions = []struct {
 		{part: "Tracking", times: 1},
 		{part: "Scripts", times: 1},
 		{part: "SlowLog", times: 1},
-		{part: "Command", within: "Common"},
+		{part: "Command", within: "Reply"},
+		{part: "Reply", within: "Common"},
 		{
 			part: "Kept", excessMiB: 24, covered: func(total int64) int { return DivideClients(total).Common },
 			reason: "10,000 blocked clients must fit, and a blocked client has nothing in the pools for commands and replies",

@@ -37,7 +37,7 @@ func expect(t *testing.T, c net.Conn, request, want string) {
 func TestShareHoldsTheLargestReplyAndBlockedClients(t *testing.T) {
 	for _, total := range []int64{nodebudget.MinBytes, 1 << 30, 4 << 30} {
 		d := nodebudget.DivideClients(total)
-		if d.Command+d.Command/16 > d.Common || d.Kept < 10_000*(connectionBytes+blockedBytes+100) {
+		if d.Reply < MaxBulkBytes || d.Reply+ownBytes > d.Common || d.Kept < 10_000*(connectionBytes+blockedBytes+100) {
 			t.Errorf("budget %d: %+v has no room for the largest reply or for 10,000 blocked clients", total, d)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"net"
+	"strings"
 
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/redis"
@@ -129,10 +130,11 @@ func (w *replyWriter) reserveReply(r *request, bytes int64) *router.Error {
 // claimReply takes the memory of a request's reply, or sets w.claim, or returns why the reply can never fit.
 func (w *replyWriter) claimReply(r *request, bytes int64) *router.Error {
 	s, a := w.server, w.account
-	if bytes > int64(s.memory.Command)+ownBytes {
-		return &router.Error{Code: router.Invalid, Err: errors.New(s.exceedsBudget("reply"))}
+	longest := int64(s.memory.Reply) + ownBytes
+	if bytes > longest {
+		return &router.Error{Code: router.Invalid, Err: errors.New(strings.TrimPrefix(redis.BudgetError(bytes), "ERR "))}
 	}
-	bytes += bytes / 16 // the value may grow before it is read again
+	bytes = min(bytes+bytes/16, longest) // the value may grow before it is read again
 	class := priorityOf(bytes)
 	if r.commandBytes > 0 {
 		class = urgent
