@@ -12,6 +12,7 @@ type attempt struct {
 	emitted    []*step // the step of each operation, in order
 	guessed    bool    // some result is not known to be true
 	void       bool    // the first call has failed after a write, so the round commits nothing and ends with that call
+	enlarged   bool    // a step has got the whole allowance, and has to be sent again
 	tries      int
 	replyBytes int
 	current    *call
@@ -24,7 +25,9 @@ type attempt struct {
 	unreachable bool // it needs a partition that is unreachable
 	overworked  bool // it needs more time or tries than it may have
 	replies     int  // how many results it has needed from tries
-	memoryBytes int  // the memory of its operations and their results
+	opBytes     int  // the memory of its operations
+	resultBytes int  // the length of their results
+	neededBytes int  // the allowance that it needs, if it has exceeded the coordinator's allowance
 	wary        int  // how many more of its operations are tried instead of guessed, because of a recent error
 }
 
@@ -149,7 +152,11 @@ func (r *round) runCall(c *call) fate {
 	}
 	c.reply = r.program.EndCall(ran, !r.guessed)
 	switch first := c == r.calls[0]; {
-	case first && len(c.reply) > r.limit(maxReplyBytes):
+	case first && !r.requireAllowance(len(c.reply)):
+		r.rollBack(before)
+		c.preset = r.overAllowance(c)
+		c.reply = c.preset
+	case first && len(c.reply) > maxReplyBytes:
 		r.rollBack(before)
 		c.preset = tooLarge(&c.command, kv.ErrorText(kv.TooLarge))
 		c.reply = c.preset
@@ -170,6 +177,8 @@ func (r *round) runWhole(c *call) fate {
 		return refused
 	case !r.first && (outcome.Limited || outcome.Undone || r.overworked || r.isOutOfAttempts()):
 		return postponed
+	case r.neededBytes > 0:
+		c.preset = r.overAllowance(c)
 	case r.overworked:
 		c.preset = tooLarge(&c.command, tooManyReplies)
 	case r.isOutOfAttempts():
@@ -214,7 +223,8 @@ func (r *round) runParts(c *call) (ran int, _ fate) {
 // runPart runs the operations of one caller, and charges them to the share of the call at hand.
 func (r *round) runPart(ops []kv.Op, hurried bool) kv.PartOutcome {
 	r.hurried, r.unreachable, r.overworked = hurried, false, false
-	r.replies, r.wary, r.memoryBytes = 0, 0, 0
+	r.replies, r.wary = 0, 0
+	r.opBytes, r.resultBytes, r.neededBytes = 0, 0, 0
 	if hurried && kv.HasScript(ops) {
 		r.overworked = true
 		return kv.PartOutcome{}

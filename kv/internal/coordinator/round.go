@@ -151,7 +151,7 @@ func (r *round) exchangeSteps() (requests []*request) {
 			s.ops[0], s.id, s.results = r.header(s.partition).Op(kv.Step), r.id, nil
 			s.ops[0].SetMasterEpoch(r.masterEpoch)
 			if r.allowance > 0 {
-				s.ops[0].SetSteps(len(r.used))
+				r.allot(s)
 			}
 			r.long = r.long || s.bytes > r.scale.Bytes(longBytes)
 			r.work += s.bytes / bytesPerStep

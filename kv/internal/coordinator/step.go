@@ -12,6 +12,7 @@ type step struct {
 	id       kv.StepID // the ID under which the step was last sent, or zero
 	held     bool      // the partition holds exactly ops, under that ID
 	followed bool      // the answers of the round wait for its release
+	portion  portion
 
 	// These fields describe the current attempt.
 	count       int // how many of ops the attempt has produced
@@ -89,7 +90,7 @@ func (p participants) Run(partition int, o *kv.Op, need kv.Need) kv.Result {
 	if len(r.emitted) >= maxOps || s.bytes+opBytes+o.Bytes() > kv.MaxLargeCommandBytes || s.args+len(o.Args) > kv.MaxLargeArgs {
 		return overLimit
 	}
-	if r.memoryBytes += o.MemoryBytes(); r.allowance > 0 && r.memoryBytes > r.allowance {
+	if !r.countOperation(s, o) {
 		return overLimit
 	}
 	r.emitted = append(r.emitted, s)
@@ -99,13 +100,15 @@ func (p participants) Run(partition int, o *kv.Op, need kv.Need) kv.Result {
 	}
 	if known != nil {
 		r.noteResult(known)
-		r.memoryBytes += len(known.Value)
+		if !r.countResult(s, known) {
+			return overLimit
+		}
 		return *known
 	}
 	r.guessed = true
 	result := r.guess(s, o, need)
 	r.noteResult(&result)
-	r.memoryBytes += len(result.Value)
+	r.resultBytes += len(result.Value)
 	return result
 }
 
@@ -119,6 +122,7 @@ func (r *round) guess(s *step, o *kv.Op, need kv.Need) kv.Result {
 		return overLimit
 	}
 	result := r.try(s)
+	r.long = r.long || (result.Code == kv.TooLarge && !r.unreachable) // the step will return more than a try may
 	switch {
 	case result.Code != kv.TooLarge || r.unreachable:
 	case !needed:

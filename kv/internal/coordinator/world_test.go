@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -40,6 +41,11 @@ var client = actors.Ref{Node: actors.ClientBit | 1, Name: "client"}
 func newWorld(t *testing.T) *world { return newScaledWorld(t, 0) }
 
 func newScaledWorld(t *testing.T, s scale.Percent) *world {
+	return newWorldOf(t, s, [][]ring.NodeID{{1, 2, 3}, {2, 3, 1}, {3, 1, 2}, {4, 5, 6}}, 0)
+}
+
+// newWorldOf returns a world with other partitions, and with a memory budget unless that is zero.
+func newWorldOf(t *testing.T, s scale.Percent, owners [][]ring.NodeID, memoryBudget int64) *world {
 	const seed = sim.Seed(1)
 	w := &world{t: t, net: network.New(func(purpose string, keys ...uint64) network.Stream { return seed.Stream(purpose, keys...) })}
 	w.net.Add("delay", network.Delay{Floor: 100 * time.Microsecond})
@@ -50,13 +56,13 @@ func newScaledWorld(t *testing.T, s scale.Percent) *world {
 			w.disks = append(w.disks, d)
 			return d
 		}})
-	m := ring.Map{Cluster: 1, Epoch: 1, Level: kv.Level, Owners: [][]ring.NodeID{{1, 2, 3}, {2, 3, 1}, {3, 1, 2}, {4, 5, 6}}}
-	for id := range ring.NodeID(6) {
+	m := ring.Map{Cluster: 1, Epoch: 1, Level: kv.Level, Owners: owners}
+	for id := range slices.Max(slices.Concat(owners...)) {
 		m.Members = append(m.Members, ring.Member{ID: id + 1})
 	}
 	w.clusterMap = m
 	config := node.Default(m)
-	config.Scale, config.Router.Scale = s, s
+	config.Scale, config.Router.Scale, config.MemoryBudget = s, s, memoryBudget
 	config.Machine = func(g raft.GroupID) peer.StateMachine {
 		machine := node.NewMachine(time.Duration(kv.SessionTTL))
 		node.SetScale(machine, s)
