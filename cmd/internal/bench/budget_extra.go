@@ -23,6 +23,7 @@ var extraLoads = []budgetLoad{
 	{name: "scripts", summary: "Scripts build long strings, and each has a new text.", run: (*budgetRun).scripts, mayFail: true},
 	{name: "generated", summary: "50 connections run generated scripts, each of them once.", run: (*budgetRun).generatedScripts},
 	{name: "copies", summary: "Short commands make much data, beyond the data limit.", run: (*budgetRun).copies, mayFail: true, last: true},
+	{name: "large-jobs", summary: "Jobs of 40 MB are moved and popped in three partitions at once.", run: (*budgetRun).largeJobs, last: true},
 	{name: "subscribers", summary: "300 subscribers do not read messages of 100 KB.", run: (*budgetRun).slowSubscribers, mayFail: true},
 	{name: "subscriptions", summary: "100 connections subscribe to ever more channels.", run: (*budgetRun).subscriptions, mayFail: true},
 	{name: "blocked", summary: "5,000 connections block on keys that total 50 KB each.", run: (*budgetRun).blocked, mayFail: true},
@@ -162,6 +163,38 @@ func (r *budgetRun) copies(ctx context.Context) error {
 		crowd{node: everyNode, connections: 15, pipeline: 4, command: func(int) net.Buffers { return union() }},
 		crowd{node: everyNode, connections: 3, command: func(int) net.Buffers { return words("SORT", listKey, "ALPHA", "STORE", newKey()) }},
 	)
+}
+
+// largeJobs also moves the jobs across partitions, and runs scripts that fill most of their memory limit.
+func (r *budgetRun) largeJobs(ctx context.Context) error {
+	const (
+		move  = `local job = redis.call('RPOP', KEYS[1]) redis.call('LPUSH', KEYS[2], job) return job`
+		table = `local t = {} for i = 1, 300000 do t['key:' .. i] = i end return redis.call('LLEN', KEYS[1])`
+	)
+	job, queues := randomValue(40_000_000), []string{"{a}jobs", "{b}jobs", "{c}jobs"}
+	if err := r.makeRoom(ctx, int64(len(queues)*len(job))); err != nil {
+		return err
+	}
+	if err := changeCount(ctx, r.client, max(r.Partitions, len(queues))); err != nil {
+		return err
+	}
+	for _, command := range []func(queue, next string) net.Buffers{
+		func(queue, _ string) net.Buffers { return words("LPUSH", queue, job) },
+		func(queue, _ string) net.Buffers { return words("RPOPLPUSH", queue, queue+":taken") },
+		func(queue, _ string) net.Buffers { return words("EVAL", move, 2, queue+":taken", queue) },
+		func(queue, _ string) net.Buffers { return words("EVAL", table, 1, queue) },
+		func(queue, next string) net.Buffers { return words("RPOPLPUSH", queue, next+":taken") },
+		func(queue, _ string) net.Buffers { return words("BRPOP", queue+":taken", 1) },
+	} {
+		var commands []net.Buffers
+		for i, queue := range queues {
+			commands = append(commands, command(queue, queues[(i+1)%len(queues)]))
+		}
+		if err := r.once(ctx, everyNode, commands...); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (r *budgetRun) slowSubscribers(ctx context.Context) error {
