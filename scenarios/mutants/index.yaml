@@ -2608,6 +2608,30 @@
   bug: one grant of working memory serves all heavy requests of a replica
   package: raft/peer
   checks: [TestEachHeavyRequestNeedsItsOwnGrant]
+- id: WM11
+  bug: a node gives its permit to every heavy job that asks
+  package: kv/internal/coordinator
+  checks: [TestNodeAppliesOneHeavyWriteAtATime]
+- id: WM12
+  bug: a replica never returns its permit
+  scenarios: [working-memory]
+  checks: [progress]
+- id: WM13
+  bug: a step that needs more than an equal part of the allowance fails
+  package: kv/internal/coordinator
+  checks: [TestLongestElementComesOutInEveryWay]
+- id: WM14
+  bug: a repeated command gets only the first segment of a reply that shares a long element
+  package: kv
+  checks: [TestReferencesChangeNoReply]
+- id: WM15
+  bug: a reply can refer to any number of long elements, whatever its allowance
+  package: kv
+  checks: [TestOnlyOneElementMayExceedTheAllowance]
+- id: WM16
+  bug: a session keeps its own copy of a long element
+  package: kv
+  checks: [TestRememberedReplySharesItsElement]
 
 # The memory of logs
 - id: LM01
