@@ -435,7 +435,7 @@ const (
 	SessionExpired
 	// StaleSerial: its client had acknowledged the answer. Final.
 	StaleSerial
-	// Forgotten: the command ran earlier under the same serial, but its reply was too large to keep. Final.
+	// Forgotten: the command ran earlier under the same serial, but its reply was too large to keep, or was abandoned. Final.
 	Forgotten
 	// WindowFull: its serial is too far above what the client has acknowledged. Not final: retry under the same serial.
 	WindowFull
@@ -446,7 +446,7 @@ const (
 	Early
 	// Locked: a round holds the lock of one of its keys. Not final. A leader never returns it, but proposes the command again.
 	Locked
-	// PiecesLost: the coordinator no longer has the pieces that a [Join] names. Final.
+	// PiecesLost: the store or the coordinator no longer has the pieces that a [Join] names. Final.
 	PiecesLost
 	// OverCeiling: it adds more data than its entry permits. Not final. A leader never returns it, but asks its node for
 	// the disk space and proposes the command again.

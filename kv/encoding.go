@@ -137,6 +137,7 @@ type entry struct {
 	ceiling     ceiling   // see WithCeiling
 	allowance   allowance // see WithAllowance
 	victims     []byte    // see [Store.ChooseVictims]
+	abandoned   []byte    // see [Store.ChooseAbandoned]
 	dryRunLevel uint64    // of a pending step, if the feature level has risen since
 
 	busyFor int // how many more short commands may follow before the buffers of a long batch are dropped
@@ -190,6 +191,8 @@ func (c *entry) decodePaced(b []byte, p pacer) error {
 			c.MasterEpoch = r.Uint()
 		case victimsField:
 			c.victims = r.Bytes()
+		case abandonedField:
+			c.abandoned = r.Bytes()
 		case dryRunLevelField:
 			c.dryRunLevel = r.Uint()
 		}

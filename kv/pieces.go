@@ -6,7 +6,7 @@ package kv
 //  2. Serial n+1 is a [Join] that acknowledges them. The store runs the whole command in that one entry.
 //
 // The session holds each piece in place of its reply. So pieces are in snapshots, survive a change of leader, and are
-// freed when the client acknowledges them or the session expires.
+// freed when the client acknowledges them or has abandoned them.
 //
 // A piece needs the level of the whole command. Otherwise a store below that level would accept the pieces and
 // reject the Join as invalid, where the client should wait.

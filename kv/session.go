@@ -159,9 +159,7 @@ func (ss *sessions) acknowledge(s *session, acked uint64) {
 		return
 	}
 	for serial := s.acked + 1; serial <= min(acked, s.acked+MaxSessionWindow); serial++ {
-		ss.bytes -= s.replyBytes(serial)
-		delete(s.replies, serial)
-		delete(s.tails, serial)
+		ss.drop(s, serial)
 	}
 	s.acked = acked
 }
@@ -196,6 +194,12 @@ func (ss *sessions) remember(s *session, serial uint64, reply []byte, longest in
 func (ss *sessions) keep(s *session, serial uint64, reply []byte) {
 	s.replies[serial] = reply
 	ss.bytes += len(reply)
+}
+
+func (ss *sessions) drop(s *session, serial uint64) {
+	ss.bytes -= s.replyBytes(serial)
+	delete(s.replies, serial)
+	delete(s.tails, serial)
 }
 
 var forgotten = Reply{Verdict: Forgotten}.AppendTo(nil)

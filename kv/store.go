@@ -197,6 +197,9 @@ func (s *Store) execute(command []byte) []byte {
 	if s.eviction.tracker != nil {
 		s.evictFor(c)
 	}
+	if c.abandoned != nil {
+		s.freeAbandoned(c)
+	}
 	s.setCeiling(c.ceiling)
 	s.setAllowance(c.allowance, &c.Command, len(command))
 	s.referToLongStrings()
@@ -243,6 +246,9 @@ func (s *Store) execute(command []byte) []byte {
 	s.raiseMasterEpoch(c.MasterEpoch)
 	if isPieceOnly {
 		return s.keepPiece(session, &c.Command)
+	}
+	if isJoin && pieces == nil && s.level >= MemoryLevel {
+		return s.encode(Reply{Verdict: PiecesLost})
 	}
 	if isJoin && !s.join(pieces) {
 		return s.encode(Reply{Verdict: Invalid})
@@ -384,7 +390,7 @@ func (c *entry) release() {
 	}
 	busy := c.busyFor > 0
 	c.Ops, c.args, c.Parts, c.Scripts = recycleBusy(c.Ops, keptOps, busy), recycleBusy(c.args, keptArgs, busy), nil, nil
-	c.victims = nil
+	c.victims, c.abandoned = nil, nil
 }
 
 // encode returns the encoding of r in newly allocated memory.

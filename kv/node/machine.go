@@ -24,6 +24,7 @@ var (
 	_ peer.Throttling      = (*machine)(nil)
 	_ peer.Messaging       = (*machine)(nil)
 	_ peer.Budgeted        = (*machine)(nil)
+	_ peer.Reclaiming      = (*machine)(nil)
 	_ peer.Annotating      = (*machine)(nil)
 )
 
@@ -201,6 +202,11 @@ func (m *machine) NeedsMemory(result []byte) bool { return kv.NeedsMemory(result
 
 // UploadOf implements [peer.Budgeted].
 func (m *machine) UploadOf(command []byte) (session uint64, bytes int) { return kv.UploadOf(command) }
+
+// ChooseAbandoned implements [peer.Reclaiming].
+func (m *machine) ChooseAbandoned(now raft.Stamp, isActive func(session uint64) bool) []byte {
+	return m.store.ChooseAbandoned(uint64(now), isActive)
+}
 
 // Bug implements [peer.Metered].
 func (m *machine) Bug() error { return m.store.Bug() }

@@ -186,7 +186,7 @@ func (p *Peer) admitEntries(ctx actors.Context, from actors.Ref, m raft.Message)
 		return true
 	}
 	if !p.isParkingFull() {
-		ctx.Mark(markParked)
+		ctx.Mark(markEntriesParked)
 		request := SpaceRequest{Group: p.config.Group, Bytes: size, For: p.purposeOfEntries(ctx.Now(), &m)}
 		s.parked = append(s.parked, parkedEntries{space: request, message: m, sender: from})
 		p.askForSpace(ctx)

@@ -9,8 +9,8 @@ import (
 )
 
 // A CompleteMachine implements every optional interface that affects requests, which is all of them except
-// [Publisher], [Throttling], [Messaging], [Budgeted] and [Evicting]. A peer never asks for this interface. It exists for
-// compile-time assertions, because a machine or a wrapper that misses one method would silently lose a whole feature.
+// [Publisher], [Throttling], [Messaging], [Budgeted], [Reclaiming] and [Evicting]. A peer never asks for this interface.
+// It exists for compile-time assertions, because a machine or a wrapper that misses one method would silently lose a whole feature.
 type CompleteMachine interface {
 	StateMachine
 	Marker
@@ -33,18 +33,19 @@ type CompleteMachine interface {
 // capabilities are the optional interfaces of a state machine.
 type capabilities struct {
 	// These are never nil. If the machine lacks one, [defaults] takes its place.
-	marker    Marker
-	publisher Publisher
-	counter   WorkCounter
-	limited   Limited
-	metered   Metered
-	sliced    Sliced
-	capped    Capped
-	emitting  Emitting
-	messaging Messaging
-	locking   Locking
-	throttle  Throttling
-	budgeted  Budgeted
+	marker     Marker
+	publisher  Publisher
+	counter    WorkCounter
+	limited    Limited
+	metered    Metered
+	sliced     Sliced
+	capped     Capped
+	emitting   Emitting
+	messaging  Messaging
+	locking    Locking
+	throttle   Throttling
+	budgeted   Budgeted
+	reclaiming Reclaiming
 
 	// These are nil if the machine lacks them, because the peer then has to act differently.
 	expiring   Expiring     // without it, reads use Read, and the leader proposes no ticks
@@ -57,18 +58,19 @@ type capabilities struct {
 
 func capabilitiesOf(m StateMachine) capabilities {
 	c := capabilities{
-		marker:    orDefault[Marker](m),
-		publisher: orDefault[Publisher](m),
-		counter:   orDefault[WorkCounter](m),
-		limited:   orDefault[Limited](m),
-		metered:   orDefault[Metered](m),
-		sliced:    orDefault[Sliced](m),
-		capped:    orDefault[Capped](m),
-		emitting:  orDefault[Emitting](m),
-		messaging: orDefault[Messaging](m),
-		locking:   orDefault[Locking](m),
-		throttle:  orDefault[Throttling](m),
-		budgeted:  orDefault[Budgeted](m),
+		marker:     orDefault[Marker](m),
+		publisher:  orDefault[Publisher](m),
+		counter:    orDefault[WorkCounter](m),
+		limited:    orDefault[Limited](m),
+		metered:    orDefault[Metered](m),
+		sliced:     orDefault[Sliced](m),
+		capped:     orDefault[Capped](m),
+		emitting:   orDefault[Emitting](m),
+		messaging:  orDefault[Messaging](m),
+		locking:    orDefault[Locking](m),
+		throttle:   orDefault[Throttling](m),
+		budgeted:   orDefault[Budgeted](m),
+		reclaiming: orDefault[Reclaiming](m),
 	}
 	c.expiring, _ = m.(Expiring)
 	c.stored, _ = m.(Stored)
@@ -140,3 +142,7 @@ func (defaults) WithAllowance(command []byte, _, _ int) []byte { return command 
 func (defaults) AllowReads(_, _ int)                           {}
 func (defaults) NeedsMemory([]byte) bool                       { return false }
 func (defaults) UploadOf([]byte) (session uint64, bytes int)   { return 0, 0 }
+
+// Reclaiming: nothing is kept for clients.
+
+func (defaults) ChooseAbandoned(raft.Stamp, func(uint64) bool) []byte { return nil }

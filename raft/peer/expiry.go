@@ -13,7 +13,7 @@ import (
 type expiry struct {
 	ticking   bool          // a tick has been proposed and is not answered yet
 	notBefore time.Duration // the earliest time for the next tick, after one was refused
-	lastAt    time.Duration // when the last tick was proposed
+	nextSweep time.Duration // the earliest time for [Peer.sweep]
 }
 
 const (
@@ -24,37 +24,50 @@ const (
 	followedExpiryLag = 100 * time.Millisecond
 	// longestExpiryWait is the longest time until a leader notices that its wall clock was changed.
 	longestExpiryWait = time.Minute
-	// sessionExpiryInterval is the time between the ticks that let abandoned uploads expire.
-	sessionExpiryInterval = 2 * time.Second
 )
 
 // maybeTick proposes a tick in the next step if one is needed. It returns when the peer needs a turn for that.
 func (p *Peer) maybeTick(ctx actors.Context) (deadline time.Duration) {
-	m := p.expiring
 	e, now := &p.expiry, p.input.Now
-	switch {
-	case m == nil || e.ticking:
+	if p.expiring == nil || e.ticking {
 		return raft.Never
+	}
+	sweepAt := raft.Never
+	if p.needsSweep() {
+		sweepAt = e.nextSweep
+	}
+	switch deadline = max(min(p.expiryDue(), sweepAt), e.notBefore); {
+	case deadline > now:
+		return deadline
+	case sweepAt <= now:
+		p.sweep(ctx)
+	default:
+		p.tick(ctx, nil)
+	}
+	return now
+}
+
+// expiryDue returns when expired items need a tick, or [raft.Never].
+func (p *Peer) expiryDue() time.Duration {
+	m, now := p.expiring, p.input.Now
+	switch {
 	case p.reads.waiting(forExpiry):
-		deadline = now // a replica that no longer leads refuses the tick, and then the reads
-	case now >= e.lastAt+sessionExpiryInterval && p.uploadsAwaitExpiry():
-		deadline = now
+		return now // a replica that no longer leads refuses the tick, and then the reads
 	case p.leadingTerm() == 0 || m.Due() == 0:
 		return raft.Never
-	default:
-		wait := time.Duration(min(m.Due(), raft.MaxStamp)) - time.Duration(p.replica.TimeOfDay())
-		lag := expiryLag
-		if p.feed.demand.Followed {
-			lag = followedExpiryLag
-		}
-		deadline = now + min(wait, longestExpiryWait) + lag
 	}
-	if deadline = max(deadline, e.notBefore); deadline > now {
-		return deadline
+	wait := time.Duration(min(m.Due(), raft.MaxStamp)) - time.Duration(p.replica.TimeOfDay())
+	lag := expiryLag
+	if p.feed.demand.Followed {
+		lag = followedExpiryLag
 	}
-	e.ticking, e.lastAt = true, now
-	p.propose(&command{client: clientAt(ctx.Self(), 0)}, nil)
-	return now
+	return now + min(wait, longestExpiryWait) + lag
+}
+
+// tick proposes a command of the peer's own, which passes no gate.
+func (p *Peer) tick(ctx actors.Context, data []byte) {
+	p.expiry.ticking = true
+	p.propose(&command{client: clientAt(ctx.Self(), 0)}, data)
 }
 
 // ticked handles the outcome of a tick, and retries the reads that waited for it.

@@ -16,6 +16,7 @@ const (
 	markCopyDropped      = "peer/copy-dropped"
 	markRefusedUnlogged  = "peer/refused-unlogged"
 	markParked           = "peer/parked-for-space"
+	markEntriesParked    = "peer/entries-parked"
 	markEntriesDropped   = "peer/entries-dropped"
 	markFetchFailed      = "peer/fetch-failed"
 	markCapturedEarly    = "peer/captured-when-asked"
@@ -30,6 +31,7 @@ const (
 	markThrottled        = "peer/throttled"
 	markAwaitsMemory     = "peer/awaits-memory"
 	markReadAwaitsMemory = "peer/read-awaits-memory"
+	markSwept            = "peer/swept"
 	markUploadRefused    = "peer/upload-refused"
 	markAbandoned        = "peer/commands-abandoned"
 	markRefusedRestoring = "peer/turned-away"
@@ -73,11 +75,13 @@ func Marks() []actors.Mark {
 		{Name: markThrottled, Meaning: "a leader delayed a command, because clients were outrunning a change of the partition count"},
 		{Name: markAwaitsMemory, Meaning: "a large command waited for its turn to use the node's working memory"},
 		{Name: markReadAwaitsMemory, Meaning: "a large read waited for its turn to use the node's working memory"},
+		{Name: markSwept, Meaning: "a leader proposed to free the pieces or the long replies of silent clients"},
 		{Name: markUploadRefused, Meaning: "a leader refused a command that can never fit into the node's working memory"},
 		{Name: markOverCeiling, Meaning: "a command added more data than its entry permitted, so the leader asked for disk space"},
 		{Name: markCopyDropped, Meaning: "a leader did not log a second copy of a command, because it was long or disk space was short"},
 		{Name: markRefusedUnlogged, Meaning: "a write was rejected without a log entry, because a disk had no space even for the entry"},
 		{Name: markParked, Meaning: "a write waited until its node had granted disk space for it"},
+		{Name: markEntriesParked, Meaning: "a follower kept entries back until its node had granted disk space for them"},
 		{Name: markEntriesDropped, Meaning: "a follower ignored entries for which its disk had no space"},
 		{Name: markFetchFailed, Meaning: "a snapshot that a replica needed could not be fetched"},
 		{Name: markCapturedEarly, Meaning: "a snapshot was started early on request"},
@@ -101,6 +105,9 @@ func marksOfRaft() (list []actors.Mark) {
 	}
 	return list
 }
+
+// markGate leaves the mark of a gate at which a command begins to wait.
+func markGate(ctx actors.Context, rule *gateRule) { ctx.Mark(rule.mark) }
 
 // markReplica passes on the marks of the replica.
 func markReplica(ctx actors.Context, marks raft.Marks) {

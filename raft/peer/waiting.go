@@ -120,7 +120,7 @@ func (p *Peer) enqueue(ctx actors.Context, w *waitingCommand) {
 		p.refuseWaiting(ctx, w)
 		return
 	}
-	ctx.Mark(rule.mark)
+	markGate(ctx, rule)
 	p.waiting.meter.Begin(rule.reason, now)
 	w.since, w.deadline = now, raft.Never
 	if rule.timesOut == nil || rule.timesOut(w) {
@@ -241,7 +241,11 @@ func (p *Peer) meterWaits(now time.Duration) {
 	if p.readsAwaitDownloads() {
 		counts[waits.WorkingMemory] += len(p.reads.queues[forSlowTurn])
 	}
-	counts[waits.LongCommand] = p.requestsBehindLongJob(now)
+	if p.awaitsPermit() {
+		counts[waits.WorkingMemory] += 1 + p.requestsBehindLongJob(now)
+	} else {
+		counts[waits.LongCommand] = p.requestsBehindLongJob(now)
+	}
 	for reason, count := range counts {
 		p.waiting.meter.Set(waits.Reason(reason), count, now)
 	}

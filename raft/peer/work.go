@@ -31,6 +31,13 @@ type Budgeted interface {
 	UploadOf(command []byte) (session uint64, bytes int)
 }
 
+// A Reclaiming [Budgeted] state machine can free the pieces and replies that it keeps for clients that have died.
+type Reclaiming interface {
+	// ChooseAbandoned returns a command that does so for idle sessions that are not active, or nil. Now is the leader's wall
+	// clock. The command must be safe to apply to any later state.
+	ChooseAbandoned(now raft.Stamp, isActive func(session uint64) bool) []byte
+}
+
 // WorkLimits describe the working memory of a node. The zero value limits nothing. As a message from a peer's owner, they
 // replace [Config.Work].
 type WorkLimits struct {
@@ -67,6 +74,8 @@ const (
 	workCopies = 2
 	// uploadTimeout is how long an upload keeps its claim without a new piece.
 	uploadTimeout = 5 * time.Second
+	// sweepInterval is the time between two searches for abandoned sessions, while sessions hold too much.
+	sweepInterval = time.Second
 )
 
 // workState is what a peer knows about the working memory of its node.
@@ -167,16 +176,26 @@ func (p *Peer) hasMemoryFor(c *command) bool {
 	if u := p.work.findUpload(c.upload.session); u != nil {
 		return u.Since <= p.work.granted
 	}
-	// The pieces of clients that have died stay until their sessions expire.
+	// The pieces of clients that have died stay until a sweep frees them.
 	return p.capped.ReplyBytes() < workCopies*p.config.Work.FullBytes
 }
 
-// uploadsAwaitExpiry reports whether a new upload waits for the pieces of others to go. Sessions expire only when an entry
-// is applied, which might never happen in an idle group.
-func (p *Peer) uploadsAwaitExpiry() bool {
-	return slices.ContainsFunc(p.waiting.queues[workingMemoryGate].commands, func(w *waitingCommand) bool {
-		return w.upload.bytes > 0 && p.work.findUpload(w.upload.session) == nil && !p.hasMemoryFor(&w.command)
-	})
+// needsSweep reports whether the sessions hold so much that the next upload or long reply might not fit. Below that, even a
+// client whose pieces take many seconds to arrive keeps them.
+func (p *Peer) needsSweep() bool {
+	full := p.config.Work.FullBytes
+	return full > 0 && p.capped.ReplyBytes() > full && p.leadingTerm() != 0 && !p.halfApplied()
+}
+
+// sweep proposes a tick that frees the memory of abandoned sessions. Even an empty tick lets sessions expire.
+func (p *Peer) sweep(ctx actors.Context) {
+	hasClaim := func(session uint64) bool { return p.work.findUpload(session) != nil }
+	data := p.reclaiming.ChooseAbandoned(p.replica.TimeOfDay(), hasClaim)
+	if len(data) > 0 {
+		ctx.Mark(markSwept)
+	}
+	p.expiry.nextSweep = p.input.Now + sweepInterval
+	p.tick(ctx, data)
 }
 
 // mayStartHeavy reports whether the claim for the next heavy request is granted.

@@ -199,36 +199,42 @@ func TestAbandonedUploadLosesItsClaim(t *testing.T) {
 	s.expectNoClaim()
 }
 
-// An abandonedTape holds the pieces of dead clients until it applies a tick.
+// An abandonedTape holds the pieces of dead clients until it applies a sweep. The upload of session 1 is idle too.
 type abandonedTape struct {
 	budgetedTape
 	peer.Capped
-	hasTicked bool
+	bytes int
 }
 
 func (m *abandonedTape) Apply(e raft.Entry) []byte {
-	m.hasTicked = m.hasTicked || (e.Kind == raft.Command && len(e.Data) == 0)
+	if strings.HasPrefix(string(e.Data), "sweep") {
+		m.bytes = 0
+	}
 	return m.budgetedTape.Apply(e)
 }
 
 func (m *abandonedTape) Excess([]byte) int { return 0 }
+func (m *abandonedTape) ReplyBytes() int   { return m.bytes }
 
-func (m *abandonedTape) ReplyBytes() int {
-	if m.hasTicked {
-		return 0
+func (m *abandonedTape) ChooseAbandoned(_ raft.Stamp, isActive func(uint64) bool) []byte {
+	if isActive(1) {
+		return []byte("sweep all but 1")
 	}
-	return 10 * fullAllowance
+	return []byte("sweep all")
 }
 
-func TestIdleGroupLetsAbandonedPiecesExpire(t *testing.T) {
-	machine := &abandonedTape{}
-	s := leadWithWork(t, machine, &machine.budgetedTape)
-	s.pass(3 * time.Second)
-	s.take()
-	if machine.hasTicked {
-		t.Error("an idle group without a waiting upload has ticked")
-	}
+func TestLeaderSweepsOnlyWhileSessionsHoldTooMuch(t *testing.T) {
+	m := &abandonedTape{bytes: fullAllowance}
+	s := leadWithWork(t, m, &m.budgetedTape)
+	s.pass(time.Minute)
+	s.run("")
+	m.bytes = 10 * fullAllowance
 	s.run("Done piece", command(1, "piece"))
+	m.bytes = fullAllowance + 1
+	s.run("")
+	s.pass(time.Second)
+	s.run("")
+	expect(t, "applied", m.words, "sweep all", "piece", "sweep all but 1")
 }
 
 func TestWaitingUploadKeepsItsPlace(t *testing.T) {

@@ -2213,6 +2213,18 @@
   bug: a waiting write loses the timestamp that its client has seen
   package: raft/peer
   checks: [TestGates]
+- id: DC01
+  bug: a leader never frees the memory of dead clients
+  scenarios: [dead-clients]
+  checks: [dead-clients-are-forgotten]
+- id: DC02
+  bug: the long replies of dead clients stay until their sessions expire
+  scenarios: [dead-clients]
+  checks: [dead-clients-are-forgotten]
+- id: DC03
+  bug: a session loses its memory although it was used after the leader had chosen it
+  package: kv
+  checks: [TestSessionThatIsUsedAgainIsNotAbandoned]
 - id: RS02
   bug: a full follower that stores no entries makes its group refuse writes
   scenarios: [full-minorities, full-minority-disks]

@@ -439,6 +439,8 @@ const (
 	Backpressure = "slow-links-cause-no-errors"
 	// StallsTimeOut: calls whose data has stopped moving end at their deadlines.
 	StallsTimeOut = "stalled-calls-time-out"
+	// DeadClients: what a partition keeps for clients that have died delays other clients only for the documented time.
+	DeadClients = "dead-clients-are-forgotten"
 	// SilentSenders: a node that fetches a snapshot stops asking a sender that has not answered for twice the fetch
 	// timeout.
 	SilentSenders = "silent-senders-are-given-up"

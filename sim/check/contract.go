@@ -31,8 +31,10 @@ type Contract struct {
 	sessions map[session]uint64   // the serial up to which each session's client has acknowledged replies
 	newest   map[Group]raft.Index // the newest entry that any node has applied
 	uploads  map[session]*upload
-	eviction eviction.Setting // see evictions.go
-	buffer   []byte           // scratch space for hashing and comparing
+	// abandoned has the last entry that was entitled to discard the replies of a session.
+	abandoned map[session]raft.Index
+	eviction  eviction.Setting // see evictions.go
+	buffer    []byte           // scratch space for hashing and comparing
 
 	firstStamp, lastStamp raft.Stamp // the lowest and highest stamps of all entries
 }
@@ -113,6 +115,7 @@ func NewContract(now func() time.Duration, report func(Violation)) *Contract {
 	return &Contract{
 		now: now, report: report, commands: map[commandID]*command{}, sessions: map[session]uint64{},
 		clients: map[Client]*clientState{}, newest: map[Group]raft.Index{}, uploads: map[session]*upload{},
+		abandoned: map[session]raft.Index{},
 	}
 }
 
@@ -213,6 +216,7 @@ func (c *Contract) EntryApplied(g Group, e raft.Entry, reply []byte) {
 		return
 	}
 	if run.Session.ID == 0 {
+		c.noteAbandoned(g, e)
 		c.replay(g, e, run.Ops, answer)
 		return
 	}
@@ -256,7 +260,8 @@ func (c *Contract) EntryApplied(g Group, e raft.Entry, reply []byte) {
 		if cmd.index == 0 {
 			c.violate(ExactlyOnce, g, "command %v was answered as a duplicate at index %d, but it had never run", id, e.Index)
 		}
-		if slices.ContainsFunc(run.Ops, func(op kv.Op) bool { return op.Kind == kv.Do || op.IsScript() }) {
+		mayPop := slices.ContainsFunc(run.Ops, func(op kv.Op) bool { return op.Kind == kv.Do || op.IsScript() })
+		if mayPop && cmd.index > c.abandoned[id.session] {
 			c.violate(ExactlyOnce, g, "the reply to command %v was discarded at index %d, although it may contain popped elements", id, e.Index)
 		}
 		cmd.forgotten = true
@@ -269,8 +274,17 @@ func (c *Contract) EntryApplied(g Group, e raft.Entry, reply []byte) {
 		if cmd.index != 0 {
 			c.violate(ExactlyOnce, g, "command %v ran at index %d, but was refused as fenced at %d", id, cmd.index, e.Index)
 		}
-	case kv.SessionExpired, kv.StaleSerial:
+	case kv.SessionExpired, kv.StaleSerial, kv.PiecesLost:
 		cmd.refused = answer.Verdict
+	}
+}
+
+// noteAbandoned records the sessions whose replies an entry discards after they have been idle for the documented time.
+func (c *Contract) noteAbandoned(g Group, e raft.Entry) {
+	for a := range kv.AbandonedIn(e.Data) {
+		if time.Duration(uint64(e.Stamp)-a.Used) >= kv.AbandonedRepliesTime {
+			c.abandoned[session{g, a.ID, a.Born}] = e.Index
+		}
 	}
 }
 

@@ -42,6 +42,7 @@ type store interface {
 	peer.Locking
 	peer.Throttling
 	peer.Budgeted
+	peer.Reclaiming
 	peer.Evicting
 	IsLocked(key string) bool
 }
@@ -60,6 +61,7 @@ var (
 		peer.Throttling
 		peer.Messaging
 		peer.Budgeted
+		peer.Reclaiming
 		peer.Evicting
 	})(nil)
 )

@@ -26,6 +26,7 @@ var drills = map[plan.Drill]func(*drill){
 	plan.ManyWaiters:    (*drill).blockManyWaiters,
 	plan.SplitPops:      (*drill).popWithoutCoordinator,
 	plan.Restarts:       (*drill).restartOften,
+	plan.DeadClients:    (*drill).killClients,
 	plan.Burst:          onSlowLinks((*transfer).burstInOrder),
 	plan.ParallelBursts: onSlowLinks((*transfer).burstInParallel),
 	plan.LongWrites:     onSlowLinks((*transfer).burstOfLongValues),

@@ -21,7 +21,7 @@ var order = []string{
 	"calm", "busy", "pipelines", "deep-pipelines", "lossy-network", "leader-crash", "rolling-crash", "rolling-restart",
 	"long-replays", "slow-starts", "stopped-leaders", "partitioned", "wrong-clocks", "slewed-clocks", "clocks-and-members",
 	"short-sessions", "torn-disks", "real-files", "long-values", "small-windows", "compacted-logs",
-	"heavy-journals", "slow-captures", "slow-snapshots", "slow-links", "thin-links", "stalled-disks", "exhausted-files",
+	"heavy-journals", "slow-captures", "slow-snapshots", "slow-links", "thin-links", "dead-clients", "stalled-disks", "exhausted-files",
 	"stuck-leaders", "unequal-servers", "deposed-leaders", "returning-leaders",
 	"fallen-leaders", "crowded-leaders", "hand-overs", "dead-successors", "moving-members",
 	"quick-returns", "early-hosts", "slow-joiners", "dying-members", "crashing-leavers",

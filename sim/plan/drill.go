@@ -23,6 +23,8 @@ const (
 	SplitPops Drill = "split-pops"
 	// Restarts restarts a node again and again, with a few writes in between.
 	Restarts Drill = "restarts"
+	// DeadClients kills a client in the middle of long commands, on nodes with a tiny memory budget.
+	DeadClients Drill = "dead-clients"
 )
 
 // The drills for clusters with a fixed map whose links have lanes. They move data over slow links.
@@ -77,7 +79,7 @@ func (d Drill) FillsCluster() bool { return slices.Contains(fullDrills, d) }
 
 var (
 	linkDrills    = []Drill{Burst, ParallelBursts, LongWrites, CatchUp, SlowReads, SlowMessages, StalledBurst}
-	fixedDrills   = append([]Drill{Divergence, Panic, EarlyCommands, LongReplies, ManyWaiters, SplitPops, Restarts}, linkDrills...)
+	fixedDrills   = append([]Drill{Divergence, Panic, EarlyCommands, LongReplies, ManyWaiters, SplitPops, Restarts, DeadClients}, linkDrills...)
 	fullDrills    = []Drill{FullGrowth, UnevenGrowth, FullReplacement}
 	elasticDrills = append([]Drill{
 		Divergence, FailedTransfer, FailedMoves, EmptyMember, JoinBesideCopy, FollowMaster, SlowMaster, StallingMaster,
@@ -85,7 +87,7 @@ var (
 )
 
 func (d Drill) needsTypes() bool {
-	return d == Panic || d == LongReplies || d == ManyWaiters || d == SplitPops || slices.Contains(linkDrills, d)
+	return d == Panic || d == LongReplies || d == ManyWaiters || d == SplitPops || d == DeadClients || slices.Contains(linkDrills, d)
 }
 
 // validateDrills rejects drills that are unknown, or meant for the other kind of cluster.
