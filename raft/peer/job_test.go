@@ -11,6 +11,7 @@ import (
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/raft/peer"
 	"github.com/understudy-kv/understudy/raft/scale"
+	"github.com/understudy-kv/understudy/raft/waits"
 )
 
 // A slicedTape runs the entry and the query "long" as jobs, which last until the test lets them end.
@@ -84,10 +85,12 @@ func TestLeaderStaysDuringALongEntry(t *testing.T) {
 	if answers = slices.Compact(answers); !slices.Equal(answers, []string{"1 Working ", "3 Working "}) {
 		t.Errorf("in the middle of the entry the responses are %q", answers)
 	}
+	s.expectWaits(waits.LongCommand, 2, 2)
 	m.mayEnd = true
 	if answers = s.work(50 * time.Millisecond); len(answers) != 3 || s.raft().Role != raft.Leader || s.term() != term {
 		t.Errorf("the responses are %q, and the replica is %v", answers, s.raft())
 	}
+	s.expectWaits(waits.LongCommand, 0, 2)
 }
 
 func TestLongQueryHoldsEntriesBack(t *testing.T) {

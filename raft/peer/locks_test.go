@@ -7,6 +7,7 @@ import (
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/raft/peer"
+	"github.com/understudy-kv/understudy/raft/waits"
 )
 
 // A lockingTape has the step "lock", the release "unlock", and the release "stale", which comes too late to unlock
@@ -107,6 +108,7 @@ func TestDeposedLeaderAnswersLockedRequests(t *testing.T) {
 func TestLockedReadRunsBetweenReleaseAndNextStep(t *testing.T) {
 	s, _ := leadLocked(t)
 	s.exchange("", query(2, "q"))
+	s.expectWaits(waits.Lock, 1, 1)
 	s.exchange("3 Done unlock@3 2 Done q 4 Done lock@4", command(3, "unlock"), command(4, "lock"))
 }
 

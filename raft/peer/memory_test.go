@@ -13,6 +13,7 @@ import (
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/raft/peer"
 	"github.com/understudy-kv/understudy/raft/snapshot"
+	"github.com/understudy-kv/understudy/raft/waits"
 )
 
 // ample limits nothing in these tests.
@@ -138,9 +139,11 @@ func TestLongRepliesWaitForTheirLink(t *testing.T) {
 	s.turn(limits)
 	got := s.run(50*time.Millisecond, query(1, long), query(2, long), query(3, long), query(4, "short"))
 	expect(t, "with a full lane", got, "1 Done", "4 Done")
+	s.expectWaits(waits.SlowLink, 2, 2)
 	s.lane.Pending, s.lane.Carried = 0, s.lane.Queued
 	expect(t, "after the first reply has arrived", s.run(50*time.Millisecond), "2 Done")
 	expect(t, "after the lane has stalled", s.run(1100*time.Millisecond), "3 Overloaded")
+	s.expectWaits(waits.SlowLink, 0, 2)
 }
 
 func loads(sent []actorstest.Sent) (list []journal.Load) {

@@ -8,6 +8,7 @@ import (
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/raft/peer"
+	"github.com/understudy-kv/understudy/raft/waits"
 )
 
 // A permitTape runs the entry "long" as a heavy job of three slices.
@@ -63,6 +64,7 @@ func TestHeavyJobPausesUntilItHasThePermit(t *testing.T) {
 	if m.slices != 1 || len(requests) != 1 || len(outcomes) < 5 || slices.Contains(outcomes, message.Done) {
 		t.Fatalf("without the permit: %d slices, the requests %v and the responses %v", m.slices, requests, outcomes)
 	}
+	s.expectWaits(waits.WorkingMemory, 1, 1)
 	s.turn(peer.Permit{Stamp: requests[0]})
 	pass(10 * time.Millisecond)
 	if !slices.Contains(outcomes, message.Done) || !slices.Equal(requests[1:], []raft.Stamp{0}) {

@@ -15,6 +15,7 @@ import (
 	"github.com/understudy-kv/understudy/raft/journal"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/raft/peer"
+	"github.com/understudy-kv/understudy/raft/waits"
 )
 
 const (
@@ -265,6 +266,14 @@ func (s *stage) status() message.Status {
 	status := s.take()[0].Message.(message.Status)
 	s.Sent = kept
 	return status
+}
+
+// expectWaits checks how many requests wait for a reason now, and how many have begun to wait.
+func (s *stage) expectWaits(reason waits.Reason, waiting int, begun uint64) {
+	s.t.Helper()
+	if got := s.status().Waits[reason]; got.Waiting != waiting || got.Waits != begun {
+		s.t.Errorf("the tally of %v is %+v, want %d of %d requests to be waiting", reason, got, waiting, begun)
+	}
 }
 
 func (s *stage) Wall() time.Time { return s.Context.Wall().Add(s.ahead) }

@@ -10,6 +10,7 @@ import (
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/raft/peer"
+	"github.com/understudy-kv/understudy/raft/waits"
 )
 
 // A budgetedTape has heavy requests, which begin with "heavy" and need the full allowance. The command "piece" continues
@@ -165,6 +166,7 @@ func TestHeavyRequestsGetNoticesAndTimeOut(t *testing.T) {
 	if got := strings.Join(responses(s.take()), ","); !strings.Contains(got, "1 Working") || !strings.Contains(got, "2 Working") {
 		t.Errorf("while they wait, the clients get %q", got)
 	}
+	s.expectWaits(waits.WorkingMemory, 2, 2)
 	s.pass(20 * time.Second)
 	s.run("Overloaded " + message.Blocked[:min(len(message.Blocked), 11)] + ", Overloaded ")
 	s.expectNoClaim()
