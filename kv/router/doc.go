@@ -86,7 +86,8 @@
 //	The actor             actor.go, timers.go, marks.go, list.go
 //	A call's life         call.go, kind.go, stage.go, waits.go, room.go, finish.go, restart.go, errors.go
 //	Order and batches     order.go, ordered.go, batch.go, series.go, gather.go
-//	Sending to a leader   partition.go, send.go, request.go, requesttable.go, response.go, answer.go, writesession.go, flow.go
+//	Sending to a leader   partition.go, send.go, request.go, requesttable.go, response.go, answer.go, writesession.go
+//	Slow links            distance.go, flow.go
 //	The cluster map       clustermap.go, level.go, layout.go, moving.go, service.go, fence.go, abandon.go
 //	Reads at replicas     direct.go, confirmation.go, follower.go, replicas.go, readsession.go, staleness.go, token.go, watermark.go
 //	Across partitions     spanning.go, fanout.go, twice.go, scan.go, published.go

@@ -16,9 +16,7 @@ import (
 type flow struct {
 	window     int           // long writes wait while this many bytes are in flight
 	ceiling    int           // unless zero, the limit of the window since the leader has had no room for a write
-	fastest    time.Duration // the lowest latency of a write since the window was reset, or zero; see [flow.noteLatency]
-	far        bool          // fastest has reached farLatency; after a reset, this holds until the next write is answered
-	nearAt     time.Duration // when a write last took less than farLatency
+	inUse      bool          // a long write has been answered since the window was reset
 	usedAt     time.Duration // when the window was reset, or a long write was last answered
 	extendedAt time.Duration // when the deadlines in awaitingWindow were last restarted
 	slowUntil  time.Duration // until then, a long call is known to be on its way
@@ -36,11 +34,7 @@ const (
 	maxGrowth = 3
 	// ceilingGrowth is how many bytes must be answered to raise the ceiling by one.
 	ceilingGrowth = 16
-	// flowPause is the time without long writes after which the window starts again, because the link may have changed.
-	flowPause = time.Second
-	// farLatency is the latency from which a pipeline needs longer batches, and an upload more pieces, to fill the link.
-	farLatency = 20 * time.Millisecond
-	// maxFarBytes limits these batches and pieces.
+	// maxFarBytes limits the batches and pieces that fill the link to a far leader.
 	maxFarBytes = 12 << 20
 )
 
@@ -52,11 +46,12 @@ func (c *Call) isLongWrite() bool {
 
 func (c *Call) isLong() bool { return c.bytes > c.actor.config.Scale.Bytes(quickBytes) }
 
-// window returns the number of bytes in flight at which long writes wait.
+// window returns the number of bytes in flight at which long writes wait. It starts again after a pause in those writes,
+// because the link may have changed.
 func (p *partition) window() int {
 	a, f := p.actor, &p.flow
-	if f.window == 0 || (a.now-f.usedAt > flowPause && p.inFlightLoad.bytes < f.window/2) {
-		f.window, f.ceiling, f.fastest, f.usedAt = a.config.Scale.Bytes(leastWindowBytes), 0, 0, a.now
+	if f.window == 0 || (a.now-f.usedAt > sampleLifetime && p.inFlightLoad.bytes < f.window/2) {
+		f.window, f.ceiling, f.inUse, f.usedAt = a.config.Scale.Bytes(leastWindowBytes), 0, false, a.now
 	}
 	return f.window
 }
@@ -96,32 +91,17 @@ func (p *partition) limitWindow(c *Call) {
 	f.window = min(window, f.ceiling)
 }
 
-// noteLatency updates the fastest latency. A leader that was near becomes far if no write has been quick for a while,
-// because the leader or the link may change during a burst.
-func (f *flow) noteLatency(now, latency time.Duration) {
-	if latency < farLatency {
-		f.nearAt = now
-	}
-	switch {
-	case f.fastest == 0 || latency < f.fastest:
-		f.fastest = latency
-	case now-f.nearAt > flowPause:
-		f.fastest = max(f.fastest, farLatency)
-	}
-	f.far = f.fastest >= farLatency
-}
-
-func (p *partition) isFar() bool { return p.flow.far }
-
 // HasFarLeader reports whether the recent writes to some partition have all been slow, so that longer requests pay.
 func (a *Actor) HasFarLeader() bool {
-	return slices.ContainsFunc(a.partitions, func(p *partition) bool { return p.isFar() && a.now-p.writtenAt <= flowPause })
+	return slices.ContainsFunc(a.partitions, func(p *partition) bool {
+		return p.distance.isFar() && a.now-p.writtenAt <= sampleLifetime
+	})
 }
 
 // strideBytes returns how much one pipeline or upload may have in flight, if that is usualBytes at a leader nearby.
 func (p *partition) strideBytes(usualBytes int) int {
 	window := p.window()
-	if !p.isFar() {
+	if !p.distance.isFar() {
 		return min(window, usualBytes)
 	}
 	if total := p.actor.config.TotalFlightBytes; total > 0 {
@@ -130,18 +110,18 @@ func (p *partition) strideBytes(usualBytes int) int {
 	return min(window, p.actor.config.Scale.Bytes(maxFarBytes))
 }
 
-// adaptWindow is called when a write that was sent once has been answered.
+// adaptWindow is called when a write that was sent once has been answered. It also records the latency.
 func (p *partition) adaptWindow(c *Call) {
 	a, f := p.actor, &p.flow
 	window, latency := p.window(), a.now-c.leftAt
-	f.noteLatency(a.now, latency)
+	p.distance.noteWrite(a.now, c.sentTo, latency, f.inUse)
 	holdsBack := p.queues[awaitingWindow].count > 0
 	if !holdsBack && !c.isLong() {
 		return
 	}
-	f.usedAt = a.now
+	f.inUse, f.usedAt = true, a.now
 	// The answers to one window together scale it by target/latency. A window that is not in use proves nothing by being quick.
-	unloaded := min(f.fastest, queueTime)
+	unloaded := min(p.distance.unloaded(), queueTime)
 	target := queueTime + 2*unloaded
 	windowTime := max(latency, target/maxGrowth)
 	if p == a.coordinator {

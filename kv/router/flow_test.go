@@ -7,21 +7,6 @@ import (
 	"github.com/understudy-kv/understudy/raft/message"
 )
 
-func TestLeaderBecomesFarWhenNoWriteIsQuick(t *testing.T) {
-	var f flow
-	for _, step := range []struct{ at, latency, want time.Duration }{
-		{0, time.Millisecond, time.Millisecond},
-		{flowPause, 100 * time.Millisecond, time.Millisecond},
-		{flowPause + 1, 100 * time.Millisecond, farLatency},
-		{2 * flowPause, 2 * time.Millisecond, 2 * time.Millisecond},
-	} {
-		f.noteLatency(step.at, step.latency)
-		if f.fastest != step.want {
-			t.Errorf("at %v, the fastest latency is %v, want %v", step.at, f.fastest, step.want)
-		}
-	}
-}
-
 func TestRefusedLongWriteWaitsForTheWindow(t *testing.T) {
 	s := newLargeHarness(t)
 	s.actor.config.PieceBytes = 2 << 20
@@ -52,7 +37,7 @@ func TestIdlePartitionHasNoFarLeader(t *testing.T) {
 	if !s.actor.HasFarLeader() {
 		t.Error("the leader is near after a slow write")
 	}
-	s.pass(2 * flowPause)
+	s.pass(2 * sampleLifetime)
 	s.submit()
 	if s.actor.HasFarLeader() {
 		t.Error("the leader is still far after a pause")
@@ -65,13 +50,13 @@ func TestLeaderStaysFarWhenTheWindowStartsAgain(t *testing.T) {
 	s.submit(put("k"))
 	s.pass(2 * farLatency)
 	s.apply(s.request())
-	s.pass(2 * flowPause)
+	s.pass(2 * sampleLifetime)
 	s.submit(large("k", 2*quickBytes))
-	if !p.isFar() {
+	if !p.distance.isFar() {
 		t.Error("the leader is near although no write was quick")
 	}
 	s.apply(s.request())
-	if p.isFar() {
+	if p.distance.isFar() {
 		t.Error("the leader is far after a quick write")
 	}
 }
@@ -91,7 +76,8 @@ func TestCoordinatorWindowDiscountsRoundTrips(t *testing.T) {
 		const window = 4 << 20
 		s := newNewestHarness(t, 2)
 		p, now := s.actor.coordinator, s.actor.now
-		p.flow, p.inFlightLoad.bytes = flow{window: window, fastest: round, usedAt: now}, window
+		p.flow, p.inFlightLoad.bytes = flow{window: window, inUse: true, usedAt: now}, window
+		p.distance.noteWrite(now, 0, round, false)
 		answered := put("k")
 		answered.actor, answered.bytes, answered.leftAt = s.actor, window, now-c.latency
 		p.adaptWindow(answered)

@@ -42,30 +42,16 @@ type gatherTimer struct{ partition *partition }
 
 func (t gatherTimer) expire(actors.Context) { t.partition.markDirty() }
 
-// A writeGatherer gathers the writes of many Redis connections. Waiting pays only while the nodes are short of CPU or disk
-// time, which shows in a latency well above the lowest that the leader has had.
-type writeGatherer struct {
-	gatherer
-	leader       actors.NodeID
-	last, lowest time.Duration // latencies at that leader
-}
-
 // leastGathered is the number of calls in flight below which no write waits.
 const leastGathered = 4
 
-func (g *writeGatherer) answered(c *Call) {
-	g.last = c.actor.now - c.leftAt
-	if g.leader != c.sentTo || g.last < g.lowest {
-		g.leader, g.lowest = c.sentTo, g.last
-	}
-}
-
 // gathersWrites reports whether the queued writes should wait for more. They wait until they are as many as the calls
-// in flight. Clients that got their replies together thus stay in one batch, and two batches can overlap.
+// in flight. Clients that got their replies together thus stay in one batch, and two batches can overlap. Waiting pays only
+// while the nodes are short of CPU or disk time.
 func (p *partition) gathersWrites() bool {
 	g, queued, sent := &p.writeGatherer, p.queues[queuedWrite].count, 0
 	// A reply may be held until a pop has run. The coordinator gathers calls itself.
-	if queued == 0 || p.tickets.pops > 0 || p == p.actor.coordinator || g.last <= g.lowest*3/2 {
+	if queued == 0 || p.tickets.pops > 0 || p == p.actor.coordinator || !p.distance.isLoaded() {
 		return false
 	}
 	for k, n := p.queues[atLeader].first, 0; k != nil && n < maxBatchOps; k, n = k.next, n+1 {

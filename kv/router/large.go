@@ -173,7 +173,7 @@ func (a *Actor) needsUpload(c *Call) bool {
 		return false
 	case len(c.Ops) == 1 && c.Ops[0].Kind == kv.Step: // a leader must see that it releases locks, so it is never split
 		return false
-	case len(c.Ops) > 1 && c.Ops[0].Kind == kv.Step && c.partition.isFar(): // pieces would cost the round more round trips
+	case len(c.Ops) > 1 && c.Ops[0].Kind == kv.Step && c.partition.distance.isFar(): // pieces would cost the round more round trips
 		return size > max(2*a.config.PieceBytes, a.config.Scale.Bytes(maxFarBytes))
 	case c.write:
 		return size > 2*a.config.PieceBytes

@@ -90,7 +90,7 @@ func (a *Actor) runFrom(first *Call, startedBytes int) []*Call {
 	for c := first; c != nil && a.mayJoinRun(first, c); c = c.next() {
 		if !a.coordinator.fitsPipeline(ops+len(c.Ops), args+c.args, bytes+c.bytes) {
 			// Far from the leaders, each run costs a round trip. The coordinator's window grows only if it is used.
-			if (changes > 0 || c.home != first.home) && first.write && first.home.isFar() {
+			if (changes > 0 || c.home != first.home) && first.write && first.home.distance.isFar() {
 				changes = max(changes, leastRunChanges)
 			}
 			break

@@ -28,9 +28,8 @@ type partition struct {
 	search       leaderSearch
 	givenUp      actors.NodeID // the silent leader that has caused the search, or zero
 	searchedLong bool          // the last search found no leader within [partition.searchPatience]
-	searchTime   time.Duration // the longest that the leader took to answer a search since it last answered a call quickly
-	writeTime    time.Duration // how long the leader took to answer the last write
-	writtenAt    time.Duration // when it last answered a write
+	distance     distance
+	writtenAt    time.Duration // when the leader last answered a write
 	readAt       time.Duration // when it last answered a read
 	wantedUntil  time.Duration // until then, the search for a leader continues without calls
 
@@ -46,7 +45,7 @@ type partition struct {
 
 	followerPausedUntil time.Duration // until then, linearizable reads go to the leader
 	confirmations       confirmations
-	writeGatherer       writeGatherer
+	writeGatherer       gatherer
 	flow                flow
 
 	tickets tickets
@@ -139,7 +138,7 @@ func (p *partition) askOwners(ctx actors.Context) {
 	}
 	pause = min(pause, max(a.config.Silence/4, (a.now-p.search.startedAt)/searchPauseShare))
 	// More rounds do not make a distant leader answer sooner, and they compete with its heartbeats.
-	p.search.nextRound = a.now + max(pause, min(p.answerTime()/4, a.config.Silence))
+	p.search.nextRound = a.now + max(pause, min(p.distance.answerTime()/4, a.config.Silence))
 	if p.relayed {
 		p.search.nextRound = a.now + a.config.Resend
 	}
@@ -177,19 +176,12 @@ func (p *partition) searchPatience() time.Duration {
 	if p.search.startedAt < p.flow.slowUntil { // a full link delays the search, too
 		return 2 * config.Resend
 	}
-	return max(config.Silence, min(p.answerTime(), 2*config.Resend))
+	return max(config.Silence, min(p.distance.answerTime(), 2*config.Resend))
 }
 
-// answerTime returns how long a working leader may need for an answer, judging by earlier answers. If its lease has run
-// out, it first has to hear from a majority, possibly after waiting for the confirmation of another read. That takes up
-// to twice as long as a write.
-func (p *partition) answerTime() time.Duration { return 2 * max(p.searchTime, p.writeTime) }
-
-// noteAnswered resets the patience of searches if the leader has answered a call quickly, and notes the latency.
+// noteAnswered updates the distance and the window when the leader has answered a call.
 func (p *partition) noteAnswered(c *Call) {
 	if c.write && c.sends == 1 {
-		p.writeGatherer.answered(c)
-		p.writeTime = p.actor.now - c.leftAt
 		p.adaptWindow(c)
 	}
 	if c.write {
@@ -205,7 +197,7 @@ func (p *partition) noteAnswered(c *Call) {
 	}
 	// If the call was sent twice, the answer may belong to the first copy.
 	if c.sentTo == p.leader && c.sends == 1 && p.actor.now-c.sentAt < p.actor.config.Silence {
-		p.searchTime = 0
+		p.distance.noteQuickAnswer(p.actor.now)
 	}
 }
 
@@ -276,7 +268,7 @@ func (p *partition) setLeader(leader actors.NodeID, relayed bool, detourTo actor
 	}
 	reelected := leader == p.search.deposed
 	p.givenUp = 0
-	p.searchTime = max(p.searchTime, p.actor.now-askedAt)
+	p.distance.noteSearch(p.actor.now - askedAt)
 	p.backlogUntil = p.actor.now + min(p.actor.now-p.search.startedAt, p.actor.config.Resend)
 	p.endSearch()
 	p.leader, p.relayed, p.lastHeard, p.searchedLong = leader, relayed, p.actor.now, false
@@ -395,7 +387,7 @@ func (p *partition) setTimer() {
 // leader gets more time, because searching again after every call would only add to its load.
 func (p *partition) silentAt() time.Duration {
 	config := &p.actor.config
-	silence := max(config.Silence, min(p.answerTime(), config.Resend))
+	silence := max(config.Silence, min(p.distance.answerTime(), config.Resend))
 	return max(p.lastHeard, p.queues[atLeader].first.value.sentAt) + silence
 }
 
