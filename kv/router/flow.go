@@ -20,6 +20,7 @@ type flow struct {
 	usedAt     time.Duration // when the window was reset, or a long write was last answered
 	extendedAt time.Duration // when the deadlines in awaitingWindow were last restarted
 	slowUntil  time.Duration // until then, a long call is known to be on its way
+	onLink     bool          // a request may not have reached its node yet
 	// stalled says that a long write is overdue, and that the leader has not reported progress with any write since. It
 	// then proves nothing that further requests reach the leader.
 	stalled bool
@@ -170,12 +171,22 @@ func (p *partition) extendWindowWaits() {
 	}
 }
 
+// nextLookAtLink returns when [partition.followRequests] is due. That must be much sooner than Resend, even if the leader is slow.
+// Otherwise a request that has arrived since the last look would be overdue at the next.
+func (p *partition) nextLookAtLink() time.Duration {
+	if !p.flow.onLink {
+		return never
+	}
+	return p.actor.now + p.actor.config.Silence
+}
+
 // followRequests looks at the long requests that have not reached their node yet. Another copy would only wait behind
 // them. While they move, the leader does not count as silent.
 func (p *partition) followRequests(ctx actors.Context) {
 	a := p.actor
 	var to actors.NodeID
 	var lane actors.Lane
+	p.flow.onLink = false
 	k := p.queues[atLeader].first
 	for range p.queues[atLeader].count {
 		c := k.value
@@ -194,7 +205,7 @@ func (p *partition) followRequests(ctx actors.Context) {
 			c.moveTo(atLeader) // the queue is in the order of sentAt
 		}
 		if !c.transit.Ended() {
-			c.noCopyUntil = a.now + a.config.Resend
+			c.noCopyUntil, p.flow.onLink = a.now+a.config.Resend, true
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/raft/message"
 )
 
@@ -108,6 +109,36 @@ func TestPipelineAvoidsALongWaitForTheCoordinator(t *testing.T) {
 		s.submit(calls...)
 		if direct := s.actor.partitions[0].inFlightLoad.calls + s.actor.partitions[1].inFlightLoad.calls; direct != c.direct {
 			t.Errorf("%s: %d pipelines went to a partition, want %d", c.name, direct, c.direct)
+		}
+	}
+}
+
+// A laneHarness is a harness whose bulk lane carries one request in a given time.
+type laneHarness struct {
+	*harness
+	began, takes time.Duration
+}
+
+func (s *laneHarness) BulkLane(actors.NodeID) actors.Lane {
+	const bytes = 1 << 20
+	carried := uint64(bytes * min(s.Time-s.began, s.takes) / s.takes)
+	return actors.Lane{Queued: bytes, Pending: bytes - carried, Carried: carried}
+}
+
+func TestARequestThatHasJustArrivedIsNotSentAgain(t *testing.T) {
+	for takes := time.Second; takes < 3*time.Second; takes += 50 * time.Millisecond {
+		s := &laneHarness{harness: newHarness(t, ActorConfig{}), takes: takes}
+		deliver := func(m actors.Message) {
+			s.actor.Receive(s, self, m)
+			s.actor.Flush(s)
+		}
+		s.began = s.Time
+		s.actor.partitions[0].distance.noteWrite(s.Time, 1, takes, false)
+		deliver(Submit{[]*Call{large("k", 1<<20)}})
+		s.request()
+		s.Pass(takes+s.actor.config.Silence, deliver)
+		if sent := s.requests(); len(sent) > 0 || s.actor.partitions[0].queues[resending].count > 0 {
+			t.Fatalf("a request that took %v on the link is overdue as soon as it has arrived", takes)
 		}
 	}
 }

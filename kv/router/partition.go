@@ -364,8 +364,8 @@ func (p *partition) noteOverload() {
 	p.overloadedUntil = a.now + a.config.BackoffMax + a.config.Resend
 }
 
-// setTimer schedules p.expire for the next round of a search, the end of a pause, or the moment when the leader will
-// have been silent for too long.
+// setTimer schedules p.expire for the next round of a search, the end of a pause, or the next look at the calls in
+// flight.
 func (p *partition) setTimer() {
 	due, searching := never, p.search.requestID != 0
 	if searching {
@@ -376,7 +376,7 @@ func (p *partition) setTimer() {
 	case p.actor.now < p.pausedUntil && p.queued() > 0:
 		due = min(due, p.pausedUntil)
 	case p.queues[atLeader].count > 0:
-		due = min(due, p.silentAt())
+		due = min(due, p.silentAt(), p.nextLookAtLink())
 	}
 	if due < never && (p.timer.list == nil || due < time.Duration(p.timer.tick-1)*tick) {
 		p.actor.timers.set(&p.timer, p, due)

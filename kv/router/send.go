@@ -137,6 +137,7 @@ func (p *partition) send(ctx actors.Context, c *Call) {
 	c.moveTo(atLeader)
 	p.route(p.leader).Send(ctx, q)
 	c.transit = actors.TransitOf(ctx, p.leader, len(q.Body))
+	p.flow.onLink = p.flow.onLink || !c.transit.Ended()
 }
 
 // A load is a number of calls and the bytes of their keys and values.
