@@ -16,7 +16,7 @@ import (
 	"github.com/understudy-kv/understudy/cmd/internal/terminal"
 )
 
-// Budget measures the peak resident size of three nodes that have a memory budget and are nearly full of data. Its
+// Budget measures the peak memory of three nodes that have a memory budget and are nearly full of data. Its
 // fields are the flags of "bench budget".
 type Budget struct {
 	Budget   ByteSize
@@ -31,9 +31,10 @@ type Budget struct {
 type BudgetRow struct {
 	Load       string  `json:"load"`
 	Budget     int64   `json:"budgetBytes"`
-	Data       int64   `json:"dataBytes"` // the size of the data after the load, by the nodes' estimate
-	Peaks      []int64 `json:"peakBytes"` // by node
-	Leader     int     `json:"leader"`    // the ID of the node that led partition 0 when the load began
+	Data       int64   `json:"dataBytes"`   // the size of the data after the load, by the nodes' estimate
+	Peaks      []int64 `json:"peakBytes"`   // by node: the resident size, with the socket queues
+	Queued     int64   `json:"socketBytes"` // the most that one node had in its socket queues
+	Leader     int     `json:"leader"`      // the ID of the node that led partition 0 when the load began
 	Seconds    float64 `json:"seconds"`
 	CPU        float64 `json:"cpuSeconds"` // of the busiest node; of a restarted node, only its last process counts
 	Operations int     `json:"operations"` // the commands that succeeded
@@ -65,7 +66,7 @@ func (f *Budget) Measure(ctx context.Context, out, progress io.Writer) error {
 	if !f.JSON {
 		fmt.Fprintf(out, "The budget is %v and the data limit is %v. Sizes are in MiB, and * marks the leader of partition 0.\n",
 			f.Budget, ByteSize(f.dataLimit()))
-		printLine(out, budgetWidth, loadName("load"), "data", "node 1", "node 2", "node 3", "seconds", "CPU s", "op/s", "errors", "result")
+		printLine(out, budgetWidth, loadName("load"), "data", "node 1", "node 2", "node 3", "sockets", "seconds", "CPU s", "op/s", "errors", "result")
 	}
 	r := &budgetRun{Budget: f}
 	defer r.stop()
@@ -120,6 +121,7 @@ func (f *Budget) print(out io.Writer, row BudgetRow) {
 	if len(row.Failures) > 0 {
 		result = "FAILED"
 	}
+	cells = append(cells, (row.Queued+mib-1)/mib)
 	cells = append(cells, fmt.Sprintf("%.1f", row.Seconds), fmt.Sprintf("%.1f", row.CPU), figure("%.0f", row.PerSecond), count, result)
 	printLine(out, budgetWidth, cells...)
 	for _, e := range row.Errors {
@@ -146,6 +148,7 @@ type budgetRun struct {
 	missing          int               // the keys numbered below this do not exist
 	scratch          []string          // further keys, which are deleted before the next load
 	restarted        [budgetNodes]bool // by the current load
+	queued           int64             // see [BudgetRow.Queued]
 	tally            *tally
 	began            time.Time // the start of the part of the load whose rate is reported
 }
@@ -266,6 +269,7 @@ func (r *budgetRun) measure(ctx context.Context, load budgetLoad) (BudgetRow, er
 	err = cmp.Or(context.Cause(running), err)
 	row.Data = r.dataBytes(ctx)
 	row.Peaks, row.CPU, err = watch.finish(err)
+	row.Queued = r.queued
 	row.Operations, row.Errors = r.tally.result()
 	row.PerSecond = float64(row.Operations) / row.Seconds
 	if err != nil {

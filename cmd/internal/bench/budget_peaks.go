@@ -10,13 +10,15 @@ import (
 	"path/filepath"
 	"sync"
 	"time"
+
+	"github.com/understudy-kv/understudy/cmd/internal/processes"
 )
 
 // maxExcess is how far a node may exceed its budget before the load is stopped, to protect the machine.
 const maxExcess = 512 * mib
 
-// A peakWatch follows the memory of the nodes during one load. The kernel records the peaks, so none is missed. The
-// samples only keep the peaks of processes that the load kills, and trigger heap profiles.
+// A peakWatch follows the memory of the nodes during one load. The kernel records the peak resident size, so that is
+// never missed. The samples add the socket queues, keep the peaks of processes that the load kills, and trigger heap profiles.
 type peakWatch struct {
 	run      *budgetRun
 	cpu      [budgetNodes]time.Duration // at the start of the load
@@ -28,7 +30,7 @@ type peakWatch struct {
 // watchPeaks resets the peaks of the nodes, and starts to watch them. It calls abort if a node is far above its budget.
 func (r *budgetRun) watchPeaks(ctx context.Context, load string, abort func(error)) (*peakWatch, error) {
 	w := &peakWatch{run: r}
-	r.resident = make([]int64, budgetNodes)
+	r.resident, r.queued = make([]int64, budgetNodes), 0
 	for i := range budgetNodes {
 		if err := r.cluster.ResetPeak(i); err != nil {
 			return nil, fmt.Errorf("cannot reset the peak resident size, which needs Linux: %w", err)
@@ -44,6 +46,7 @@ func (r *budgetRun) watchPeaks(ctx context.Context, load string, abort func(erro
 				}
 			}
 		})
+		w.watchers.Go(func() { r.sampleSockets(ctx, i) })
 		if r.Profiles != "" {
 			file := filepath.Join(r.Profiles, fmt.Sprintf("%s-%d.pprof", load, i+1))
 			w.watchers.Go(func() { w.failures[i] = r.profile(ctx, i, file) })
@@ -69,7 +72,28 @@ func (w *peakWatch) finish(failure error) (peaks []int64, cpu float64, err error
 	return peaks, cpu, cmp.Or(failure, cmp.Or(w.failures[:]...))
 }
 
-// peak returns the highest resident size that any process of node i has had during the load.
+// sampleSockets raises the peak of node i to its resident size plus its socket queues, until ctx ends. With thousands of
+// connections a sample is slow, so the samples take at most a tenth of the time.
+func (r *budgetRun) sampleSockets(ctx context.Context, i int) {
+	for ctx.Err() == nil {
+		began, pid := time.Now(), 0
+		r.mu.Lock()
+		if cmd := r.cluster.Commands[i]; cmd != nil {
+			pid = cmd.Process.Pid
+		}
+		r.mu.Unlock()
+		if pid != 0 {
+			queued := processes.SocketQueues(pid)
+			r.mu.Lock()
+			r.resident[i] = max(r.resident[i], r.cluster.Resident(i)+queued)
+			r.queued = max(r.queued, queued)
+			r.mu.Unlock()
+		}
+		sleep(ctx, max(sampleEvery, 9*time.Since(began)))
+	}
+}
+
+// peak returns the most memory that any process of node i has had during the load.
 func (r *budgetRun) peak(i int) int64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()

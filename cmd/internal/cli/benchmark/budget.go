@@ -21,8 +21,9 @@ func newBudget() *cobra.Command {
 		Use:   "budget",
 		Short: "Measure the peak memory of nodes against their memory budget",
 		Long: `Start three processes with a memory budget, fill them nearly to the data limit that the budget
-allows, and run loads on them. The report shows each node's peak resident size, the CPU time
-of the busiest node, the rate, and the errors that clients saw. The basic loads are:
+allows, and run loads on them. The report shows the peak of each node's resident size and socket
+queues, the CPU time of the busiest node, the rate, and the errors that clients saw. The basic
+loads are:
 
 ` + bench.DescribeBudgetLoads(basic) + `
 The extra loads are:
