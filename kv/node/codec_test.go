@@ -74,8 +74,8 @@ var pinned = []struct {
 		"09" + "8a030b" + "0a027631" + "10ac02" + "1802" + "2001",
 	},
 	{
-		wire.NodeStatus{Process: wire.ProcessStatus{MemoryBudget: 300, AutomaticLimit: true}},
-		"09" + "8a0307" + "f001ac02" + "f80101",
+		wire.NodeStatus{Process: wire.ProcessStatus{MemoryBudget: 300, AutomaticLimit: true, ReducedMemory: 1}},
+		"09" + "8a030a" + "f001ac02" + "f80101" + "800201",
 	},
 	{
 		wire.NodeStatus{Process: wire.ProcessStatus{Waits: &wire.CommandWaits{

@@ -205,6 +205,9 @@ func (s *Server) assemble(c nodeConfig, peers net.Listener, limits tcp.Limits, u
 			DirectoryDeleted: s.store.Deleted(), MissingFile: s.store.MissingFile(), Credentials: s.credentials.status(),
 			MemoryBudget: uint64(c.memoryBudget), AutomaticLimit: c.automaticLimit,
 		}
+		if !c.embedded() && c.process.ReducedMemory != nil {
+			p.ReducedMemory = uint64(c.process.ReducedMemory())
+		}
 		if redis := s.counted.Load(); redis != nil {
 			p.Commands, p.Failures = redis.Totals()
 			p.OutOfService = redis.OutOfService()

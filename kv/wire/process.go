@@ -30,6 +30,8 @@ type ProcessStatus struct {
 	MemoryBudget uint64
 	// AutomaticLimit reports that [NodeStatus.MaxMemory] is taken from the budget.
 	AutomaticLimit bool
+	// ReducedMemory is the memory that the system grants the process, if that is below its budget. Otherwise it is zero.
+	ReducedMemory uint64
 	// Waits is nil for an older release. It must not be changed.
 	Waits *CommandWaits
 }
@@ -63,6 +65,7 @@ func (s ProcessStatus) AppendTo(b []byte) []byte {
 	b = field.AppendBool(b, 16, s.DirectoryDeleted)
 	b = field.AppendNumber(b, 30, s.MemoryBudget)
 	b = field.AppendBool(b, 31, s.AutomaticLimit)
+	b = field.AppendNumber(b, 32, s.ReducedMemory)
 	b = field.AppendBytes(b, 40, s.Waits.appendTo(nil))
 	return field.AppendBool(b, 6, s.NoPasswordFile)
 }
@@ -103,6 +106,8 @@ func readProcess(outer *field.Reader) (s ProcessStatus) {
 			s.MemoryBudget = d.Uint()
 		case 31:
 			s.AutomaticLimit = d.Bool()
+		case 32:
+			s.ReducedMemory = d.Uint()
 		case 40:
 			s.Waits = readCommandWaits(&d)
 		}

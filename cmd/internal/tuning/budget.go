@@ -2,6 +2,7 @@ package tuning
 
 import (
 	"math"
+	"os"
 	"runtime/debug"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
@@ -16,7 +17,7 @@ type Budget struct {
 	// Available is the container's limit or the machine's memory, whichever is lower. It is zero if neither is known.
 	Available int64
 
-	contained bool // Available is a limit at which the process is killed
+	contained bool // Available is a limit at which the process is killed or stalled
 }
 
 // memorySizes are the possible sources of a budget, in bytes. Each is zero if it is unknown or unlimited.
@@ -27,7 +28,8 @@ var variableLimit = debug.SetMemoryLimit(-1)
 
 // FindBudget returns the budget of this process. The argument is the value of --memory-budget, or zero.
 func FindBudget(flag int64) Budget {
-	sizes := memorySizes{flag: flag, container: sizeFrom(memlimit.FromCgroup), machine: sizeFrom(memlimit.FromSystem)}
+	sizes := memorySizes{flag: flag, machine: sizeFrom(memlimit.FromSystem)}
+	sizes.container = lowerLimit(sizeFrom(memlimit.FromCgroup), highLimit(os.DirFS("/")))
 	if variableLimit < math.MaxInt64 {
 		sizes.variable = min(max(variableLimit, mib), math.MaxInt)
 	}

@@ -44,6 +44,9 @@ type Process struct {
 	MemoryLimit LimitChoice
 	// OnMemory, unless nil, is called once during the start of each node.
 	OnMemory func(NodeMemory)
+	// ReducedMemory, unless nil, returns the memory that the system grants the process if that is below its budget, and
+	// otherwise zero. It must not block.
+	ReducedMemory func() int64
 	// OnShrunk is called when an idle node has freed much memory, and OnLongJob while a long command runs. They
 	// may be nil, and must not block.
 	OnShrunk, OnLongJob func()

@@ -17,6 +17,8 @@ type Memory struct {
 	// zero for an older release, and for an embedded node that has no budget.
 	Budget    int64 `json:"budgetBytes,omitempty"`
 	DataShare int64 `json:"dataShareBytes,omitempty"`
+	// Reduced is the memory that the system grants the process, if that is below the budget.
+	Reduced int64 `json:"reducedBytes,omitempty"`
 	// Limit is the memory limit for keys and values, or zero. Automatic reports that it follows the budget.
 	Limit     int64 `json:"limitBytes"`
 	Automatic bool  `json:"automaticLimit,omitempty"`
@@ -26,6 +28,7 @@ type Memory struct {
 
 func newMemory(s wire.NodeStatus) Memory {
 	m := Memory{Budget: int64(s.Process.MemoryBudget), Limit: int64(s.MaxMemory), Automatic: s.Process.AutomaticLimit, Data: int64(s.DataBytes())}
+	m.Reduced = int64(s.Process.ReducedMemory)
 	if m.Budget > 0 {
 		m.DataShare = budget.Divide(m.Budget).Data
 	}
@@ -40,6 +43,13 @@ type memoryConcern struct {
 }
 
 var memoryConcerns = []memoryConcern{
+	{
+		func(m Memory) bool { return m.Reduced > 0 },
+		func(m Memory) string {
+			return fmt.Sprintf("the machine or container allows only %s, which is less than the memory budget, so the system may kill the "+
+				"process: raise that limit, or restart with a lower --memory-budget", setup.FormatMemory(m.Reduced))
+		},
+	},
 	{
 		func(m Memory) bool { return m.Budget < budget.MinBytes },
 		func(m Memory) string {
@@ -112,11 +122,13 @@ func groupByBudget(all []Node) (groups [][]Node) {
 	return groups
 }
 
-// worstFigures returns the budget of the first node, which is the lowest of a group, with the highest limit and data size.
+// worstFigures returns the budget of the first node, which is the lowest of a group, with the highest limit and data size
+// and the least memory that the system grants.
 func worstFigures(nodes []Node) Memory {
 	m := nodes[0].Memory
 	for _, n := range nodes {
 		m.Limit, m.Data = max(m.Limit, n.Memory.Limit), max(m.Data, n.Memory.Data)
+		m.Reduced = min(m.Reduced, n.Memory.Reduced)
 	}
 	return m
 }

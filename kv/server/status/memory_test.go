@@ -20,6 +20,8 @@ func withMemory(budget, limit, data uint64) wire.NodeStatus {
 
 func TestMemoryNotes(t *testing.T) {
 	fine := withMemory(4096, 2048, 2050)
+	reduced := fine
+	reduced.Process.ReducedMemory = 3072 * mib
 	for _, c := range []struct {
 		name  string
 		nodes []wire.NodeStatus
@@ -33,6 +35,7 @@ func TestMemoryNotes(t *testing.T) {
 			"node 2: --max-memory 3GiB is more than the 2GiB that a memory budget of 4GiB can hold: restart with --max-memory auto, or with a budget of 6GiB",
 		}},
 		{"much data", []wire.NodeStatus{withMemory(4096, 2048, 2500), withMemory(4096, 2048, 3072)}, []string{"nodes 1-2: keys and values take 3GiB"}},
+		{"a lowered container", []wire.NodeStatus{fine, reduced}, []string{"node 2: the machine or container allows only 3GiB"}},
 		{"a small budget", []wire.NodeStatus{withMemory(256, 50, 0)}, []string{"node 1: the memory budget of 256MiB is below the supported 512MiB"}},
 		{"unequal budgets", []wire.NodeStatus{fine, withMemory(512, 100, 0), fine}, []string{"budgets differ (512MiB on node 2; 4GiB on nodes 1,3)"}},
 	} {

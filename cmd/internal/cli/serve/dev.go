@@ -114,7 +114,7 @@ func dev(ctx context.Context, f devFlags, out, errs io.Writer) error {
 		process.Warnings, _ = cli.LogFlags{Level: "warn", Format: f.log.Format}.Logger(errs)
 	}
 	var memory string // StartLocal starts the nodes one by one
-	budget := f.settings.memory.limitProcess(process, cmp.Or(process.Warnings, log), func(description string) { memory = description })
+	budget := f.settings.memory.limitProcess(ctx, process, cmp.Or(process.Warnings, log), func(description string) { memory = description })
 	cluster, err := server.StartLocal(ctx, server.LocalConfig{
 		Nodes: f.nodes, Partitions: f.partitions, ReplicationFactor: f.replication, DataDir: cmp.Or(f.data, "."),
 		Port: f.port, HTTPAddr: f.http.value(), Metrics: metrics.New, MaxMemory: f.settings.memory.limit.bytes,

@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -111,18 +112,18 @@ func parseSize(text string) (number, unit float64, ok bool) {
 }
 
 // limitProcess finds the budget of this process, keeps the process within it, and sets the hooks of p that concern memory.
-// It returns the budget in bytes. Each node that starts passes a description of its memory to report.
-func (f memoryFlags) limitProcess(p *setup.Process, log *slog.Logger, report func(description string)) int64 {
+// It returns the budget in bytes. Each node that starts passes a description of its memory to report. The available memory
+// is watched until ctx ends.
+func (f memoryFlags) limitProcess(ctx context.Context, p *setup.Process, log *slog.Logger, report func(description string)) int64 {
 	budget := tuning.FindBudget(int64(f.budget))
-	switch {
-	case budget.Bytes == 0:
+	if budget.Bytes == 0 {
 		log.Warn("cannot determine the available memory: set --memory-budget")
-	case budget.Available > 0 && budget.Bytes > budget.Available:
-		log.Warn("the memory budget exceeds the memory of the machine or container, so the system may kill the process: lower the budget",
-			"budget", setup.FormatMemory(budget.Bytes), "source", budget.Source, "available", setup.FormatMemory(budget.Available))
 	}
+	watch := &memoryWatch{budget: budget, log: log}
+	watch.check(budget.Available)
+	go watch.run(ctx, func() int64 { return tuning.FindBudget(0).Available })
 	limit := tuning.LimitMemory(budget)
-	p.MemoryLimit = f.limit.choice
+	p.MemoryLimit, p.ReducedMemory = f.limit.choice, watch.reduced.Load
 	p.OnMemory = func(node setup.NodeMemory) {
 		limit.AddNode(node)
 		report(describeMemory(budget, node))

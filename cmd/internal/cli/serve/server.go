@@ -40,7 +40,7 @@ func serve(ctx context.Context, f serveFlags, out, errs io.Writer) error {
 	c.Logger = log
 	slog.SetDefault(c.Logger) // for packages that are not given one
 	c.Process = newProcess(out, f.http)
-	c.MemoryBudget = f.settings.memory.limitProcess(c.Process, log, func(description string) { log.Info(description) })
+	c.MemoryBudget = f.settings.memory.limitProcess(ctx, c.Process, log, func(description string) { log.Info(description) })
 	c.Process.Unnamed, c.Process.OnOpen = f.given("cluster"), record
 	c.Process.RecalledSentinelLogin = !f.given("sentinel-login")
 	s, err := server.Start(ctx, c)
