@@ -67,6 +67,17 @@ func (s *Store) ReportedEviction() string {
 // EvictedKeys returns how many keys were evicted since the store was created or loaded.
 func (s *Store) EvictedKeys() uint64 { return s.eviction.evicted }
 
+// EvictableKeys returns how many keys the policy covers, as far as [Store.SurveyEvictable] has examined them.
+func (s *Store) EvictableKeys() (keys int) {
+	for _, t := range s.tables[:s.highest+1] {
+		if t != nil && s.eviction.tracker != nil {
+			k, _ := t.Evictable()
+			keys += k
+		}
+	}
+	return keys
+}
+
 // changeEviction runs a valid [SetEviction]. It cannot fail, so a dry run does nothing.
 func (s *Store) changeEviction(o *Op) Result {
 	if !s.dry {

@@ -56,6 +56,8 @@ var pinned = []struct {
 	{message.Response{Outcome: message.Ready, Place: 300, Registration: 2}, "03" + "1007" + "48ac02" + "5002"},
 	{message.Response{Outcome: message.Done, Followed: true}, "03" + "1001" + "c00101"},
 	{message.StatusRequest{}, "04"},
+	{message.Status{Summary: message.Summary{Evictable: 3}}, "05" + "a00303"},
+	{wire.NodeStatus{CacheLossAge: 300}, "09" + "8006ac02"},
 	{message.Status{Locks: message.Locks{Age: 300, Waits: 2, Timeouts: 1}}, "05" + "e001ac02" + "e80102" + "f00101"},
 	{
 		message.Status{Waits: waits.Tallies{waits.Lock: {Waiting: 1, Waits: 2, Time: 300, Busy: 4}}},

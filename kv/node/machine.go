@@ -324,6 +324,7 @@ func (m *machine) Summary() message.Summary {
 	s := message.Summary{Items: uint64(m.store.Len()), Hash: m.store.Hash(), MemoryBytes: uint64(m.store.MemoryBytes())}
 	s.Expired, s.Placed = m.store.ExpiredKeys(), uint64(m.store.PlacedKeys())
 	s.Evicted, s.Eviction = m.store.EvictedKeys(), m.store.ReportedEviction()
+	s.Evictable = uint64(m.store.EvictableKeys())
 	if level := m.store.Level(); level > kv.FirstLevel {
 		s.Level = level
 	}

@@ -55,6 +55,7 @@ type Node struct {
 	coordination    coordination
 	full            peer.FullNodes
 	quotas          peer.Quotas
+	cache           cacheWatch
 	nextFullWarning time.Duration
 	space           diskSpace
 	logMemory       logMemory

@@ -108,6 +108,7 @@ func (n *Node) reportIfComplete(ctx actors.Context) {
 func (n *Node) report(ctx actors.Context) {
 	status := n.status()
 	status.SyncLatency, status.SyncStalls = n.syncs.latency(), len(n.syncs.recentStalls(ctx.Now()))
+	status.CacheLossAge = n.watchCache(ctx, status.Replicas)
 	status.Raising = n.raising(ctx.Now(), status.Replicas)
 	for _, a := range n.survey.askers {
 		a.answer(ctx, status)

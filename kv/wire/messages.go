@@ -191,6 +191,8 @@ type NodeStatus struct {
 	// ArchiveCover estimates for how long the node can keep entries for an archive that has stopped, at the present rate of
 	// writes. It is zero if that is unknown.
 	ArchiveCover time.Duration
+	// CacheLossAge is how long ago eviction has removed most of the keys that it may remove. It is zero unless that was recent.
+	CacheLossAge time.Duration
 	// Memory is not encoded, because only the node's own metrics need it.
 	Memory MemoryUse
 }
@@ -337,6 +339,7 @@ func (s NodeStatus) AppendTo(b []byte) []byte {
 		b = field.AppendElement(b, 16, field.AppendBool(field.AppendBytes(group, 2, []byte(w.Reason)), 3, w.Resize))
 	}
 	b = field.AppendNumber(b, 24, s.MaxMemory)
+	b = field.AppendNumber(b, 96, uint64(s.CacheLossAge))
 	b = field.AppendBool(b, 25, s.Raising)
 	b = field.AppendNumber(b, 45, s.Users)
 	b = field.AppendNumber(b, 46, s.UsersVersion)
@@ -435,6 +438,8 @@ func DecodeNodeStatus(b []byte) (NodeStatus, error) {
 			s.MasterEpoch = d.Uint()
 		case 95:
 			s.ArchiveCover = time.Duration(min(d.Uint(), math.MaxInt64))
+		case 96:
+			s.CacheLossAge = time.Duration(min(d.Uint(), math.MaxInt64))
 		}
 	}
 	return s, d.Err("node status")

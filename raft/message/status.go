@@ -57,6 +57,8 @@ type Summary struct {
 	Expired uint64
 	// Evicted counts the items that were evicted since this replica was loaded.
 	Evicted uint64
+	// Evictable counts the items that may be evicted.
+	Evictable uint64
 	// Eviction is the encoded setting of eviction. Only partition 0 reports it.
 	Eviction string
 	// Scope says whether that setting covers any item of this replica.
@@ -110,6 +112,7 @@ func (s Status) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 32, s.Summary.Placed)
 	b = field.AppendNumber(b, 50, s.Summary.Evicted)
 	b = field.AppendBytes(b, 51, []byte(s.Summary.Eviction))
+	b = field.AppendNumber(b, 52, s.Summary.Evictable)
 	b = field.AppendNumber(b, 80, uint64(s.Summary.Scope))
 	b = s.Waits.AppendFields(b, 90)
 	b = field.AppendNumber(b, 41, uint64(s.Raft.LastTerm))
@@ -193,6 +196,8 @@ func DecodeStatus(b []byte) (Status, error) {
 			s.Summary.Evicted = d.Uint()
 		case 51:
 			s.Summary.Eviction = string(d.Bytes())
+		case 52:
+			s.Summary.Evictable = d.Uint()
 		case 80:
 			s.Summary.Scope = ScopeState(d.Byte())
 		case 90:

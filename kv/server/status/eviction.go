@@ -1,10 +1,13 @@
 package status
 
 import (
+	"cmp"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/understudy-kv/understudy/kv/eviction"
+	"github.com/understudy-kv/understudy/kv/server/setup"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
 )
@@ -82,5 +85,44 @@ func (s Cluster) evictionNotes() (notes []string) {
 	if !slices.ContainsFunc(s.Nodes, mayHaveLimit) {
 		notes = append(notes, "the eviction policy has no effect, because no node has a memory limit: restart the nodes with --max-memory auto")
 	}
-	return notes
+	return slices.Concat(notes, s.smallLimitNotes(), s.cacheLossNotes())
+}
+
+// smallLimitNotes names the nodes with the lowest memory limit, if another node could hold more. Limits within a tenth of each
+// other count as equal, as budgets do.
+func (s Cluster) smallLimitNotes() []string {
+	var limited, others []Node
+	lowest := int64(math.MaxInt64)
+	for _, n := range s.Nodes {
+		if n.Memory.Limit > 0 {
+			lowest = min(lowest, n.Memory.Limit)
+		}
+	}
+	for _, n := range s.Nodes {
+		if n.Memory.Limit > 0 && n.Memory.Limit-lowest <= lowest/10 {
+			limited = append(limited, n)
+		} else if n.State != NoAnswer {
+			others = append(others, n)
+		}
+	}
+	if len(limited) == 0 || len(others) == 0 {
+		return nil
+	}
+	setting := "--max-memory"
+	if limited[0].Memory.Automatic {
+		setting = "--memory-budget"
+	}
+	return []string{fmt.Sprintf("%s: the memory limit of %s is lower than on %s, and shrinks the cache of every replica, because all evict "+
+		"the same keys: restart with a higher %s", nodeNames(limited), setup.FormatMemory(lowest), nodeNames(others), setting)}
+}
+
+// cacheLossNotes reports the nodes on which eviction has recently removed most of the cache.
+func (s Cluster) cacheLossNotes() []string {
+	nodes := slices.DeleteFunc(slices.Clone(s.Nodes), func(n Node) bool { return n.Memory.CacheLossAge == 0 })
+	if len(nodes) == 0 {
+		return nil
+	}
+	newest := slices.MinFunc(nodes, func(a, b Node) int { return cmp.Compare(a.Memory.CacheLossAge, b.Memory.CacheLossAge) })
+	return []string{fmt.Sprintf("%s: eviction removed more than half of the cached keys %v ago: look for huge values, for growing keys "+
+		"outside its scope, or for a lowered memory limit", nodeNames(nodes), Seconds(math.Ceil(float64(newest.Memory.CacheLossAge))))}
 }

@@ -24,11 +24,13 @@ type Memory struct {
 	Automatic bool  `json:"automaticLimit,omitempty"`
 	// Data is the estimated size of the keys and values.
 	Data int64 `json:"dataBytes"`
+	// CacheLossAge is how long ago eviction has removed most of the cache, if that was in the last ten minutes.
+	CacheLossAge Seconds `json:"cacheLossAgeSeconds,omitempty"`
 }
 
 func newMemory(s wire.NodeStatus) Memory {
 	m := Memory{Budget: int64(s.Process.MemoryBudget), Limit: int64(s.MaxMemory), Automatic: s.Process.AutomaticLimit, Data: int64(s.DataBytes())}
-	m.Reduced = int64(s.Process.ReducedMemory)
+	m.Reduced, m.CacheLossAge = int64(s.Process.ReducedMemory), Seconds(s.CacheLossAge.Seconds())
 	if m.Budget > 0 {
 		m.DataShare = budget.Divide(m.Budget).Data
 	}
