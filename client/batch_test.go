@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -192,7 +193,11 @@ func TestFullMemory(t *testing.T) {
 	defer c.Close()
 	must(c.RPush(ctx, "jobs", "a", "b"))
 	lock := must(c.Lock(ctx, "lock", client.TTL(6*time.Second)))
-	must(0, c.Put(ctx, "ballast", make([]byte, 2<<20)))
+	if err := c.Put(ctx, "huge", make([]byte, 2<<20)); !errors.Is(err, client.ErrOutOfMemory) || !strings.Contains(err.Error(), "--max-memory") {
+		t.Errorf("a value above the limit gives %v", err)
+	}
+	must(0, c.Put(ctx, "ballast", make([]byte, 600<<10)))
+	must(0, c.Put(ctx, "more ballast", make([]byte, 600<<10)))
 	for !errors.Is(errOf(c.SAdd(ctx, "s", "x")), client.ErrOutOfMemory) && ctx.Err() == nil {
 		time.Sleep(10 * time.Millisecond)
 	}

@@ -54,7 +54,7 @@ const tooLarge = "string exceeds maximum allowed size"
 
 // Causes of an [Error] that concern the cluster or the client, for [errors.Is].
 var (
-	ErrOutOfMemory   = replyError(kv.ErrorText(kv.OutOfMemory)) // A node has reached its --max-memory.
+	ErrOutOfMemory   = replyError(kv.ErrorText(kv.OutOfMemory)) // A node has reached its --max-memory, or the write exceeds it.
 	ErrDiskFull      = router.ErrDiskFull                       // A node has no disk space for more data.
 	ErrNotUpgraded   = router.ErrNotUpgraded                    // The command needs a higher feature level.
 	ErrNoDirectory   = router.ErrNoDirectory                    // The directory group has not started.
@@ -90,6 +90,8 @@ func (e *RedisError) Is(target error) bool {
 		return strings.Contains(e.Message, "value is not an integer")
 	case ErrValueTooLarge:
 		return strings.HasPrefix(e.Message, tooLarge)
+	case ErrOutOfMemory:
+		return e.Code == "OOM"
 	case ErrDiskFull:
 		return e.Code == "MISCONF"
 	}

@@ -196,7 +196,7 @@ func (c *Client) one(ctx context.Context, op kv.Op) (kv.Result, error) {
 	case kv.WrongType:
 		cause = ErrWrongType
 	case kv.OutOfMemory:
-		return kv.Result{}, router.NewError(call, Overloaded, ErrOutOfMemory)
+		return kv.Result{}, router.NewError(call, Overloaded, replyError(results[0].ErrorText()))
 	case kv.DiskFull:
 		return kv.Result{}, router.NewError(call, Overloaded, ErrDiskFull)
 	case kv.OnlyRanges:

@@ -120,7 +120,7 @@ func (c *Client) commit(ctx context.Context, commands []*command, guards []kv.Op
 	case cause.Code == kv.OnlyRanges:
 		failure.Code, failure.Err = Invalid, ErrLong
 	default:
-		refusal := redisError(kv.ErrorText(cause.Code))
+		refusal := redisError(cause.ErrorText())
 		if v, _, _ := reply.Parse(cause.Value); v.IsError() {
 			refusal = redisError(string(v.Text))
 		}

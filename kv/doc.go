@@ -39,6 +39,7 @@
 //
 //   - memory.go and disk.go estimate the size of a store.
 //   - refusal.go refuses operations while a node is full, and ceiling.go undoes a command that adds too much.
+//     memory_limit.go undoes a write that alone exceeds the memory limit.
 //   - eviction.go holds the setting of eviction, chooses victims for a leader, and removes them.
 //
 // # Snapshots

@@ -136,6 +136,7 @@ type entry struct {
 
 	ceiling     ceiling   // see WithCeiling
 	allowance   allowance // see WithAllowance
+	memoryLimit int       // see WithMemoryLimit
 	victims     []byte    // see [Store.ChooseVictims]
 	abandoned   []byte    // see [Store.ChooseAbandoned]
 	dryRunLevel uint64    // of a pending step, if the feature level has risen since
@@ -176,6 +177,8 @@ func (c *entry) decodePaced(b []byte, p pacer) error {
 			c.allowance.first = int(min(r.Uint(), MaxAllowance))
 		case fullAllowanceField:
 			c.allowance.full = int(min(r.Uint(), MaxAllowance))
+		case memoryLimitField:
+			c.memoryLimit = int(min(r.Uint(), math.MaxInt))
 		case finalCeilingField:
 			c.ceiling.final = r.Bool()
 		case 5:

@@ -128,17 +128,30 @@ func (s *Store) runOps(ops []Op, undoable bool) {
 		s.abort(from, from+len(ops), MissingScript)
 		return
 	}
+	isLimited, mark := s.memoryLimit.bytes > 0, growthMark{}
+	s.memoryLimit.separate = isLimited && !isOneWrite(ops)
 	for i := range ops {
 		if i%table.PrefetchKeys == 0 && i+1 < len(ops) {
 			s.prefetch(ops[i:])
 		}
-		s.undoable = undoable || transaction || ops[i].Kind == Do || s.ceiling.bytes > 0 || s.allowance.first > 0
+		s.undoable = undoable || transaction || ops[i].Kind == Do || s.ceiling.bytes > 0 || s.allowance.first > 0 || isLimited
 		s.pace(stepsPerOperation)
+		if isLimited && (i == 0 || s.memoryLimit.separate) {
+			mark = s.markGrowth()
+		}
 		earlier := len(s.changes)
 		result := s.runOne(&ops[i])
 		if s.exceedsFirstAllowance(&ops[i], &result) {
 			s.abort(from, from+len(ops), TooLarge)
 			return
+		}
+		if isLimited && s.storesTooMuch(mark, earlier) {
+			if !transaction && !s.memoryLimit.separate {
+				s.refuseOverLimit(ops, from)
+				return
+			}
+			s.undo(mark.savepoint)
+			result = s.overLimitResult(&ops[i])
 		}
 		if transaction && aborts(&ops[i], result.Code) {
 			s.abort(from, from+len(ops), Aborted)
@@ -297,7 +310,7 @@ func (s *Store) evaluate(command *redis.Command, o *Op) Result {
 	if outcome >= redis.Failed {
 		s.pace(0) // Run mistakes a job's cancellation for a bug; this resumes the cancellation
 		s.undo(before)
-	} else if before.edits > 0 {
+	} else if before.edits > 0 && !s.memoryLimit.separate {
 		s.edits.Merge(before.edits)
 	}
 	if bug != nil {

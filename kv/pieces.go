@@ -88,6 +88,7 @@ func (s *Store) join(pieces [][]byte) bool {
 	c.MasterEpoch = outer.MasterEpoch
 	s.setAllowance(allowance{full: s.allowance.full}, &c.Command, size)
 	s.allowance.heavy = false // every replica has claimed the memory of an upload
+	s.setMemoryLimit(s.memoryLimit.bytes, &c.Command)
 	s.excludePieces(&c.Command, size)
 	nestedUpload := c.only(Piece) || c.only(Join)
 	return err == nil && len(c.Ops) > 0 && s.mayLog(&c.Command) && !nestedUpload

@@ -154,7 +154,7 @@ func (p *Program) RunPart(ops []Op) PartOutcome {
 		p.fail(ops, results, p.torn)
 	case s.env.ReplyBytes < 0:
 		p.fail(ops, results, Result{Code: TooLarge})
-	case refused >= 0 && p.spans && p.writes > 0: // only some of its partitions are full
+	case refused >= 0 && p.writes > 0 && (p.spans || results[refused].CanNeverFit()): // only some of its writes were refused
 		p.fail(ops, results, results[refused])
 	}
 	limited := func(r Result) bool { return r.Code == TooLarge || r.Code == OnlyRanges }

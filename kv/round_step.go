@@ -67,7 +67,7 @@ func (s *Store) step(c *Command) {
 	for _, i := range refused {
 		c.Ops[1+i] = markFor(DiskFull)
 	}
-	s.runDry(c.Ops[1:], h)
+	s.runDryWithinLimit(c.Ops[1:], h)
 	p.pending = s.encodeWrites(c)
 }
 
@@ -102,24 +102,30 @@ func (s *Store) setTime(time int64) (restore func()) {
 	return func() { s.clock, s.env.Now = clock, now }
 }
 
-// runDry appends the results of some operations, and undoes their changes.
-func (s *Store) runDry(ops []Op, h StepHeader) {
-	if areBlind(ops) {
+// runDry appends the results of some operations, and undoes their changes. It returns the indexes of the operations with which
+// the step would store more than the memory limit.
+func (s *Store) runDry(ops []Op, h StepHeader) (excessive []int) {
+	if areBlind(ops) && !s.mayStoreTooMuch(ops) {
 		for range ops {
 			s.results = append(s.results, Result{Code: OK})
 		}
-		return
+		return nil
 	}
 	defer s.setTime(h.Time)()
 	s.dry, s.undoable = true, true
-	seeds := seeder{seed: h.Seed}
+	seeds, mark := seeder{seed: h.Seed}, s.markGrowth()
 	for i := range ops {
-		earlier := len(s.changes)
+		earlier, before := len(s.changes), s.markGrowth()
 		s.results = append(s.results, s.runTentatively(&ops[i], &seeds))
+		if growth := s.markGrowth().memoryBytes - before.memoryBytes; growth > 0 && s.storesTooMuch(mark, earlier) {
+			excessive = append(excessive, i)
+			mark.memoryBytes += growth // so that the later callers of the step do not pay for it
+		}
 		s.forgetIntermediate(earlier)
 	}
 	s.undo(savepoint{})
 	s.dry = false
+	return excessive
 }
 
 // areBlind reports whether the operations succeed whatever the store holds.

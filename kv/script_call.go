@@ -265,6 +265,8 @@ func (r *scriptRun) runOp(o *Op, writes, grows bool, result *Result) {
 	switch {
 	case result.Code == Internal:
 		panic(scriptAbort{Internal, redis.InternalError})
+	case result.CanNeverFit():
+		panic(scriptAbort{OutOfMemory, result.ErrorText()})
 	case result.Code == OutOfMemory: // only in a round, where the leaders of its keys decide
 		result.decodeRefusal()
 		panic(scriptAbort{result.Code, refusalTexts[result.Code]})

@@ -49,6 +49,7 @@ type Store struct {
 	buffer      []byte
 	running     commandScripts
 	ceiling     ceiling
+	memoryLimit memoryLimit
 	allowance   allowance
 	excess      int         // what it would have added, if it was undone for its ceiling
 	metLock     bool        // one of its scripts has met a lock, and was undone
@@ -201,6 +202,7 @@ func (s *Store) execute(command []byte) []byte {
 		s.freeAbandoned(c)
 	}
 	s.setCeiling(c.ceiling)
+	s.setMemoryLimit(c.memoryLimit, &c.Command)
 	s.setAllowance(c.allowance, &c.Command, len(command))
 	s.referToLongStrings()
 	s.bulk = len(c.Ops) >= s.scale.Count(bulkOps)
@@ -373,7 +375,7 @@ func recycleBusy[T any](s []T, kept int, busy bool) []T {
 // release drops the references that the current command and its results hold.
 func (s *Store) release() {
 	s.command.release()
-	s.ceiling, s.allowance = ceiling{}, allowance{}
+	s.ceiling, s.allowance, s.memoryLimit = ceiling{}, allowance{}, memoryLimit{}
 	s.releaseLongStrings()
 	s.results = recycleBusy(s.results, 2*keptOps, s.command.busyFor > 0)
 	s.replies.Buf = s.replies.Buf[:0]

@@ -13,7 +13,7 @@ func renderEncoded(w *reply.Writer, _ *Translation, results []Result) {
 	if result := &results[0]; len(result.Value) > 0 {
 		w.Raw(result.Value)
 	} else {
-		w.Error(ErrorText(result.Code))
+		w.Error(result.ErrorText())
 	}
 }
 
@@ -29,7 +29,7 @@ func renderSet(w *reply.Writer, t *Translation, results []Result) {
 	case code == Mismatch:
 		w.Null()
 	default:
-		w.Error(ErrorText(code))
+		w.Error(results[0].ErrorText())
 	}
 }
 
@@ -39,7 +39,7 @@ func renderApplied(w *reply.Writer, _ *Translation, results []Result) {
 	case OK, Mismatch:
 		w.Boolean(code == OK)
 	default:
-		w.Error(ErrorText(code))
+		w.Error(results[0].ErrorText())
 	}
 }
 
@@ -56,7 +56,7 @@ func renderValue(w *reply.Writer, _ *Translation, results []Result) {
 // renderPart writes the part of a value that was found, which is empty for an absent key.
 func renderPart(w *reply.Writer, _ *Translation, results []Result) {
 	if code := results[0].Code; code != OK && code != Absent {
-		w.Error(ErrorText(code))
+		w.Error(results[0].ErrorText())
 		return
 	}
 	part := results[0].Value
@@ -99,7 +99,7 @@ func renderValues(w *reply.Writer, _ *Translation, results []Result) {
 
 func renderNumber(w *reply.Writer, _ *Translation, results []Result) {
 	if code := results[0].Code; code != OK {
-		w.Error(ErrorText(code))
+		w.Error(results[0].ErrorText())
 		return
 	}
 	w.Integer(results[0].Number)
@@ -121,11 +121,15 @@ func renderType(w *reply.Writer, _ *Translation, results []Result) {
 	}
 }
 
-// ErrorText is like the function [ErrorText], but names the memory budget that a long value needs.
+// ErrorText is like the function [ErrorText], but names the memory budget that a long value needs, and the memory limit that
+// a write can never fit under.
 func (r *Result) ErrorText() string {
 	needsBudget := r.Number > budget.Divide(budget.MinBytes).CommandBytes() && r.Number <= MaxLargeValueBytes
 	if r.Code == OnlyRanges && needsBudget {
 		return redis.BudgetError(r.Number)
+	}
+	if r.CanNeverFit() {
+		return neverFitsText(r.Number)
 	}
 	return ErrorText(r.Code)
 }

@@ -42,7 +42,8 @@ func TestStalledFollowerEvictsNothing(t *testing.T) {
 				c.world.Run(3 * time.Second)
 			}
 			run(kv.SetEvictionOp(eviction.Setting{Policy: eviction.AllKeysLRU, Prefixes: []string{"cache"}}, eviction.AllParts))
-			run(kv.Op{Kind: kv.Put, Key: []byte("fixed"), Value: make([]byte, 2000)})
+			run(kv.Op{Kind: kv.Put, Key: []byte("fixed"), Value: make([]byte, 700)})
+			run(kv.Op{Kind: kv.Put, Key: []byte("also fixed"), Value: make([]byte, 700)})
 			stall(c, n)
 			run(kv.Op{Kind: kv.Clear})
 			const keys = 3

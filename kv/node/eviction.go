@@ -21,9 +21,6 @@ func (n *Node) evictableChanged(ctx actors.Context, m peer.EvictableMemory) {
 	if !hosted {
 		return
 	}
-	if m.Rules != n.peers[i].evictable.Rules { // it may have started after the last change
-		ctx.Send(n.peers[i].ref, n.quotas)
-	}
 	n.peers[i].evictable = m
 	n.checkMemory(ctx)
 }
@@ -48,7 +45,7 @@ func quotaOf(peers []hostedPeer, limit int) (a peer.Quota) {
 		}
 	}
 	if a.Rules == 0 || limit == 0 {
-		return peer.Quota{}
+		return peer.Quota{WriteBytes: limit}
 	}
 	sizes, evictable, fixed := make([]int, 0, len(peers)), 0, 0
 	for _, p := range peers {
@@ -58,7 +55,8 @@ func quotaOf(peers []hostedPeer, limit int) (a peer.Quota) {
 		}
 		sizes, evictable, fixed = append(sizes, m.Evictable), evictable+m.Evictable, fixed+m.Fixed
 	}
-	room := limit - limit/evictionHeadroom - fixed
+	a.WriteBytes = limit - limit/evictionHeadroom
+	room := a.WriteBytes - fixed
 	a.Bytes, a.Suffices = levelOf(sizes, max(room, 0)), room > 0 || (fixed < limit && evictable > 0)
 	return a
 }
@@ -81,7 +79,7 @@ func (n *Node) setQuota(ctx actors.Context, c capacity) {
 	quotas := peer.Quotas{}
 	maps.Copy(quotas, n.quotas) // any order: the result is a map
 	quotas[c.Node] = c.Quota
-	if c.Quota.Rules == 0 {
+	if c.Quota == (peer.Quota{}) {
 		delete(quotas, c.Node)
 	}
 	n.quotas = quotas

@@ -48,7 +48,7 @@ type Heartbeat struct {
 	Steady bool
 	// Full reports that the sender has reached its memory limit.
 	Full bool
-	// Quota limits the evictable memory of the partitions that the sender holds.
+	// Quota limits the evictable memory and the writes of the partitions that the sender holds.
 	Quota peer.Quota
 	// Disk is the state of the sender's disk if the disk is full. Full is then set too, for earlier releases.
 	Disk wire.DiskState
@@ -501,6 +501,7 @@ func (b Heartbeat) AppendTo(buf []byte) []byte {
 	buf = field.AppendFixed64(buf, 40, b.Quota.Rules)
 	buf = field.AppendNumber(buf, 41, uint64(b.Quota.Bytes))
 	buf = field.AppendBool(buf, 42, b.Quota.Suffices)
+	buf = field.AppendNumber(buf, 43, uint64(b.Quota.WriteBytes))
 	buf = field.AppendBool(buf, 50, b.Steady)
 	if b.Introduction != "" {
 		buf = field.AppendElement(buf, 19, []byte(b.Introduction))
@@ -561,6 +562,8 @@ func DecodeHeartbeat(buf []byte) (Heartbeat, error) {
 			b.Quota.Bytes = int(min(d.Uint(), math.MaxInt))
 		case 42:
 			b.Quota.Suffices = d.Bool()
+		case 43:
+			b.Quota.WriteBytes = int(min(d.Uint(), math.MaxInt))
 		case 50:
 			b.Steady = d.Bool()
 		case 30:

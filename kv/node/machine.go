@@ -23,6 +23,7 @@ var (
 	_ peer.Evicting        = (*machine)(nil)
 	_ peer.Throttling      = (*machine)(nil)
 	_ peer.Messaging       = (*machine)(nil)
+	_ peer.MemoryLimited   = (*machine)(nil)
 	_ peer.Budgeted        = (*machine)(nil)
 	_ peer.Reclaiming      = (*machine)(nil)
 	_ peer.Annotating      = (*machine)(nil)
@@ -140,6 +141,11 @@ func (m *machine) MemoryBytes() int { return m.store.MemoryBytes() }
 
 // WithoutGrowth implements [peer.Metered].
 func (m *machine) WithoutGrowth(command []byte) []byte { return m.store.WithoutGrowth(command) }
+
+// WithMemoryLimit implements [peer.MemoryLimited].
+func (m *machine) WithMemoryLimit(command []byte, bytes int) []byte {
+	return m.store.WithMemoryLimit(command, bytes)
+}
 
 // Evictable implements [peer.Evicting].
 func (m *machine) Evictable() (bytes int, rules uint64, complete bool) {

@@ -12,7 +12,7 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// Node 3 has memory for one key. It is a follower in partition 0, and has no replica of partition 1.
+// Node 3 has memory for less than one key, which the feature level tolerates. It is a follower in partition 0, and has no replica of partition 1.
 func TestFullFollower(t *testing.T) {
 	c := newCluster(t, 3, []ring.NodeID{1, 2, 3}, []ring.NodeID{1, 2})
 	c.boot(1, same)
@@ -29,8 +29,8 @@ func TestFullFollower(t *testing.T) {
 			t.Errorf("a put in partition %d gave %v, want %v", partition, r, want)
 		}
 	}
-	send(0, kv.RaiseCommand(kv.Level))
-	send(1, kv.RaiseCommand(kv.Level))
+	send(0, kv.RaiseCommand(kv.AvailabilityLevel))
+	send(1, kv.RaiseCommand(kv.AvailabilityLevel))
 	expect(0, kv.OK)
 	expect(0, kv.OutOfMemory)
 	expect(1, kv.OK)

@@ -234,6 +234,7 @@ func (n *Node) start(ctx actors.Context) {
 		ctx.Spawn(pubsub.Name, pubsub.NewActor(pubsub.Config{Maps: ctx.Self(), TrackingBytes: n.config.trackingBytes(), Scale: n.config.Scale}))
 		ctx.Spawn(wire.CoordinatorName, coordinator.New(n.config.Map.InitialPartitions(), n.config.Router, n.workLimits()))
 		n.receiveSpace(ctx, spaceTick{})
+		n.checkMemory(ctx)
 		n.startUsers(ctx)
 	}
 }

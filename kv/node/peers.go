@@ -131,6 +131,9 @@ func (n *Node) spawn(ctx actors.Context, group raft.GroupID, s raft.State) {
 		c.Work = peer.WorkLimits{}
 	}
 	ref := ctx.Spawn(message.PeerName(group), peer.New(c))
+	if len(n.quotas) > 0 {
+		ctx.Send(ref, n.quotas)
+	}
 	i, _ := n.find(group)
 	n.peers = slices.Insert(n.peers, i, hostedPeer{group: group, ref: ref, logLimits: c.Logs})
 	n.space.planner.AddReplica(group)

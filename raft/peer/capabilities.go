@@ -9,8 +9,9 @@ import (
 )
 
 // A CompleteMachine implements every optional interface that affects requests, which is all of them except
-// [Publisher], [Throttling], [Messaging], [Budgeted], [Reclaiming] and [Evicting]. A peer never asks for this interface.
-// It exists for compile-time assertions, because a machine or a wrapper that misses one method would silently lose a whole feature.
+// [Publisher], [Throttling], [Messaging], [Budgeted], [Reclaiming], [MemoryLimited] and [Evicting]. A peer never asks for this
+// interface. It exists for compile-time assertions, because a machine or a wrapper that misses one method would silently lose a
+// whole feature.
 type CompleteMachine interface {
 	StateMachine
 	Marker
@@ -46,6 +47,7 @@ type capabilities struct {
 	throttle   Throttling
 	budgeted   Budgeted
 	reclaiming Reclaiming
+	bounded    MemoryLimited
 
 	// These are nil if the machine lacks them, because the peer then has to act differently.
 	expiring   Expiring     // without it, reads use Read, and the leader proposes no ticks
@@ -71,6 +73,7 @@ func capabilitiesOf(m StateMachine) capabilities {
 		throttle:   orDefault[Throttling](m),
 		budgeted:   orDefault[Budgeted](m),
 		reclaiming: orDefault[Reclaiming](m),
+		bounded:    orDefault[MemoryLimited](m),
 	}
 	c.expiring, _ = m.(Expiring)
 	c.stored, _ = m.(Stored)
@@ -135,6 +138,10 @@ func (defaults) Locked() bool                       { return false }
 
 func (defaults) Admit([]byte, time.Duration) bool { return true }
 func (defaults) Throttles(time.Duration) bool     { return false }
+
+// MemoryLimited: every write fits.
+
+func (defaults) WithMemoryLimit(command []byte, _ int) []byte { return command }
 
 // Budgeted: no request needs much memory.
 

@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"math"
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
@@ -29,6 +30,12 @@ type Evicting interface {
 	AddsData(command []byte) bool
 }
 
+// A MemoryLimited [StateMachine] refuses a write that alone exceeds the memory limit of a member.
+type MemoryLimited interface {
+	// WithMemoryLimit returns a command whose writes have no effect if they store more than the given bytes.
+	WithMemoryLimit(command []byte, bytes int) []byte
+}
+
 // EvictableMemory reports to a peer's owner how the memory of its state machine is divided.
 type EvictableMemory struct {
 	Group            raft.GroupID
@@ -38,11 +45,13 @@ type EvictableMemory struct {
 
 // A Quota is a node's limit for the evictable memory of each of its replicas.
 type Quota struct {
-	// Rules are the rules of eviction under which the node has measured its memory. Zero means no quota.
+	// Rules are the rules of eviction under which the node has measured its memory. Zero means that nothing is evicted for it.
 	Rules uint64
 	Bytes int
 	// Suffices says that eviction can keep the node below its memory limit.
 	Suffices bool
+	// WriteBytes is the most that one write can ever store on the node, or zero without a memory limit. It does not depend on Rules.
+	WriteBytes int
 }
 
 // Quotas informs a peer of the quotas of all nodes that have one. The map is shared and never modified.
@@ -199,6 +208,23 @@ func (p *Peer) proposeVictims(ctx actors.Context, bytes int) (deadline time.Dura
 	eviction := p.newCommand(message.Request{Body: command}, clientAt(ctx.Self(), 0))
 	p.admit(ctx, &eviction, diskSpaceGate) // it frees memory, so only a full disk can delay it
 	return now
+}
+
+// withMemoryLimit returns what to propose for a command, so that no write stores more than the smallest member can hold. Stalled
+// members do not count.
+func (p *Peer) withMemoryLimit(command []byte) []byte {
+	lowest, c := math.MaxInt, &p.status.Configuration
+	for _, ids := range [...][]raft.ID{c.Voters, c.Outgoing, c.Learners} {
+		for _, id := range ids {
+			if bytes := p.eviction.quotas[actors.NodeID(id)].WriteBytes; bytes > 0 && bytes < lowest && !p.isStalled(id) {
+				lowest = bytes
+			}
+		}
+	}
+	if lowest == math.MaxInt {
+		return command
+	}
+	return p.bounded.WithMemoryLimit(command, lowest)
 }
 
 // expectsMemory reports whether eviction is going to make room on all full members. It is called while there is one. A

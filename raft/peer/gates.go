@@ -140,7 +140,7 @@ func (p *Peer) admit(ctx actors.Context, c *command, first gate) {
 	if p.memoryFull() && !p.expectsMemory(ctx.Now()) {
 		body = p.metered.WithoutGrowth(body)
 	}
-	data := p.withCeiling(p.withAllowance(body, c), c)
+	data := p.withCeiling(p.withAllowance(p.withMemoryLimit(body), c), c)
 	p.propose(c, data)
 	if c.isRelease {
 		// Commands that directly follow a release are applied before the next step, so a busy coordinator cannot starve them.

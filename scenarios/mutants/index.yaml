@@ -2558,6 +2558,14 @@
   bug: a leader ignores the reads at its followers when it chooses victims
   package: kv/node
   checks: [TestLeadersEvictForAFollower]
+- id: EV09
+  bug: a value above the whole memory limit is accepted, and evicts every key
+  scenarios: [evicting-caches]
+  checks: [memory-is-limited]
+- id: EV10
+  bug: a transaction across partitions may store a value above the memory limit
+  scenarios: [evicting-caches]
+  checks: [memory-is-limited]
 
 # The memory of Redis clients
 - id: CM01

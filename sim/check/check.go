@@ -294,6 +294,7 @@ const (
 	FailuresContained = "failures-are-contained"
 	// MemoryLimited: a healed partition that is filled to sizes.memory soon rejects writes that add data. It still
 	// accepts deletions, and then accepts new data again.
+	// A single write above the limit is refused, and evicts nothing.
 	MemoryLimited = "memory-is-limited"
 	// EvictionsPermitted: a key is evicted only if the setting at that moment covers it, no round has locked it, and it has
 	// not been written since the leader chose it. After healing, all partitions have the last setting.

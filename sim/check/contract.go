@@ -34,6 +34,7 @@ type Contract struct {
 	// abandoned has the last entry that was entitled to discard the replies of a session.
 	abandoned map[session]raft.Index
 	eviction  eviction.Setting // see evictions.go
+	evictions int              // the keys that committed entries have evicted
 	buffer    []byte           // scratch space for hashing and comparing
 
 	firstStamp, lastStamp raft.Stamp // the lowest and highest stamps of all entries

@@ -73,6 +73,7 @@ func deadlinesIn(store Store) map[string]int64 {
 
 // evicted checks a key that an entry has evicted.
 func (c *Contract) evicted(g Group, e raft.Entry, v victimState) {
+	c.evictions++
 	var fault string
 	switch {
 	case !mayEvict(c.eviction, v):
@@ -89,6 +90,9 @@ func (c *Contract) evicted(g Group, e raft.Entry, v victimState) {
 		c.Messages.noteEviction(string(v.Key))
 	}
 }
+
+// Evictions returns how many keys the committed entries have evicted.
+func (c *Contract) Evictions() int { return c.evictions }
 
 // mayEvict is the model of a policy and its scope.
 func mayEvict(s eviction.Setting, v victimState) bool {

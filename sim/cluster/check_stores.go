@@ -43,6 +43,7 @@ type store interface {
 	peer.Throttling
 	peer.Budgeted
 	peer.Reclaiming
+	peer.MemoryLimited
 	peer.Evicting
 	IsLocked(key string) bool
 }
@@ -62,6 +63,7 @@ var (
 		peer.Messaging
 		peer.Budgeted
 		peer.Reclaiming
+		peer.MemoryLimited
 		peer.Evicting
 	})(nil)
 )

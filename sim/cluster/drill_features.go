@@ -122,8 +122,11 @@ func (r *run) checkMemoryLimit() {
 	r.clearStores(check.MemoryLimited)
 	for p := range r.partitions() {
 		key := r.keyIn(p)
-		fill, grow := kv.Op{Kind: kv.Overwrite, Key: key, Offset: int64(limit), Value: key}, kv.Op{Kind: kv.Append, Key: key}
+		grow := kv.Op{Kind: kv.Append, Key: key}
+		fill := kv.Op{Kind: kv.Overwrite, Key: key, Offset: int64(limit - 1), Value: []byte("x")} // the key's overhead exceeds the limit
+		half := kv.Op{Kind: kv.Overwrite, Key: key, Offset: int64(limit / 2), Value: key}
 		r.insist(check.MemoryLimited, p, grow, kv.OK)
+		r.insist(check.MemoryLimited, p, half, kv.OK)
 		r.insist(check.MemoryLimited, p, fill, kv.OK) // an earlier refusal may have come from another partition's outdated memory report
 		r.insist(check.MemoryLimited, p, fill, kv.OutOfMemory)
 		r.writeToFullMemory(p)

@@ -135,6 +135,8 @@ func (r *run) checkEviction() {
 	})
 	r.waitFor(func() bool { return cached.replied }, usualTimeout)
 
+	r.checkWritesThatNeverFit()
+
 	const bursts, writesPerBurst = 8, 4
 	for burst := range bursts {
 		var calls []*router.Call
@@ -154,6 +156,37 @@ func (r *run) checkEviction() {
 	}
 	if !r.eventually(healLimit, isCoherent) {
 		r.failf(check.CachesCoherent, "%s still caches a key %v after it was evicted", c.name, healLimit)
+	}
+}
+
+// checkWritesThatNeverFit writes more than the memory limit at once, in several ways. Each write must be refused, and must leave
+// the keys as they are.
+func (r *run) checkWritesThatNeverFit() {
+	r.world.RunUntil(r.over, time.Second) // earlier writes may still cause evictions
+	limit, key, other := r.plan.Limits.Memory, []byte(evictedPrefix+"{huge}a"), []byte(evictedPrefix+"{huge}b")
+	padded := func(key []byte, bytes int) kv.Op {
+		return kv.Op{Kind: kv.Overwrite, Key: key, Offset: int64(bytes), Value: []byte("x")}
+	}
+	put := func(key []byte, bytes int) kv.Op { return kv.Op{Kind: kv.Put, Key: key, Value: make([]byte, bytes)} }
+	elsewhere := put(r.keyIn(r.partitions()-1), 1)
+	for _, ops := range [][]kv.Op{
+		{put(key, 2*limit)},
+		{padded(key, 2*limit)},
+		{doOp("RPUSH", string(key), string(make([]byte, 2*limit)))},
+		{publishScript.Op([][]byte{key, []byte("SET"), key, make([]byte, 2*limit)}, 1, false)},
+		{{Kind: kv.Begin, Key: key}, padded(key, limit*3/4), padded(other, limit*3/4)},
+		{elsewhere, put(key, limit*3/4), put(other, limit*3/4)},
+		{{Kind: kv.Begin, Key: key}, elsewhere, padded(key, 2*limit)},
+	} {
+		evicted, call := r.monitor.contract.Evictions(), &router.Call{Ops: ops}
+		results := r.call(call)
+		if r.over() || len(results) == 0 {
+			continue
+		}
+		r.world.RunUntil(r.over, 200*time.Millisecond)
+		if evicted = r.monitor.contract.Evictions() - evicted; outcomeOf(results) != kv.OutOfMemory || evicted > 0 {
+			r.failf(check.MemoryLimited, "a write above the memory limit returned %v and evicted %d keys\nrequest: %v", outcomeOf(results), evicted, call)
+		}
 	}
 }
 

@@ -54,8 +54,10 @@ func TestFullMemoryIsShown(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	if _, err := c.Ask("SETRANGE k 2000000 x"); err != nil {
-		t.Fatal(err)
+	for _, key := range []string{"a", "b"} {
+		if _, err := c.Ask("SETRANGE " + key + " 1000000 x"); err != nil {
+			t.Fatal(err)
+		}
 	}
 	waitUntil(t, p.localCluster, "status and INFO tell it", func(s clusterStatus) bool {
 		info, _ := c.Ask("INFO memory")
