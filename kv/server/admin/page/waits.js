@@ -9,6 +9,7 @@ import { el, find, svg, update } from './dom.js'
  * @typedef {{at: number, counters: Record<string, Counter>}} Reading the counters are named by reason, or READS or WRITES
  * @typedef {{name: string, layer: string, awaits: string, remedy: string}} Reason
  * @typedef {Map<string, Counter & {nodes: number[]}>} Rates the increase of each counter per second
+ * @typedef {{reason: Reason, sum: Counter & {nodes: number[]}}} Row the sum of the rates of a reason over the history
  * @typedef {{at: number, rates: Rates}} Sample
  * @typedef {{name: string, colour: string, value: (rates: Rates) => number | undefined}} Series
  */
@@ -18,8 +19,9 @@ const WRITES = 'writes'
 const HISTORY_MS = 120_000
 /** A line is interrupted at a longer gap between samples, such as the time for which the page was hidden. */
 const MAX_GAP_MS = 15_000
-/** The number of classes for colours in page.css. */
-const COLOURS = 7
+/** The reasons with the longest waits get these classes of page.css. The other reasons share OTHERS. */
+const COLOURS = ['colour0', 'colour1', 'colour2', 'colour3', 'colour4', 'colour5']
+const OTHERS = 'others'
 /** The geometry of a chart. */
 const HEIGHT = 140
 const MARGIN = { left: 52, right: 4, top: 8, bottom: 20 }
@@ -28,8 +30,8 @@ const MARGIN = { left: 52, right: 4, top: 8, bottom: 20 }
 let history = []
 /** @type {Map<number, {reading: Reading, rates: [string, Counter][]}>} */
 let nodes = new Map()
-/** @type {Map<string, string>} A reason keeps its colour while the page is open. */
-const colours = new Map()
+/** @type {Map<string, string>} The colour of each reason that has its own. */
+let colours = new Map()
 
 /** @param {number} n */
 const formatCount = (n) => (n > 0 && n < 0.01 ? '<0.01' : n.toLocaleString('en', n < 10 ? { maximumSignificantDigits: 2 } : { maximumFractionDigits: 0 }))
@@ -150,23 +152,20 @@ function showChart(figure, now, series, { stacked, leastTop, format, empty }) {
   ])
 }
 
-/** @param {string} reason */
-function colourOf(reason) {
-  if (!colours.has(reason)) colours.set(reason, `colour${colours.size % COLOURS}`)
-  return colours.get(reason) ?? ''
+/**
+ * Gives a colour to each of the first reasons. A reason keeps the colour that it has.
+ * @param {Row[]} rows
+ */
+function assignColours(rows) {
+  const names = rows.slice(0, COLOURS.length).map((row) => row.reason.name)
+  const kept = new Map([...colours].filter(([name]) => names.includes(name)))
+  const free = COLOURS.filter((colour) => ![...kept.values()].includes(colour))
+  colours = new Map(names.map((name) => [name, kept.get(name) ?? free.shift() ?? OTHERS]))
 }
 
-/**
- * Shows the averages over the history for each reason, the longest total wait first.
- * @param {Reason[]} reasons
- * @param {Rates} sums
- */
-function showReasons(reasons, sums) {
+/** @param {Row[]} rows */
+function showReasons(rows) {
   const titles = ['Reason', 'Commands wait for', 'Nodes', 'Waits/s', 'Average wait']
-  const rows = reasons.flatMap((reason) => {
-    const sum = sums.get(reason.name)
-    return sum ? [{ reason, sum }] : []
-  }).sort((a, b) => b.sum.seconds - a.sum.seconds)
   /** @type {(i: number, text: string) => HTMLElement} */
   const cell = (i, text) => el('td', { class: i > 2 ? 'number' : '', 'data-label': titles[i] }, text)
   update(find('#reasons'), rows.length === 0 ? [] : [el('table', {},
@@ -174,7 +173,7 @@ function showReasons(reasons, sums) {
     el('tbody', {}, ...rows.map(({ reason, sum }) => {
       const mean = meanOf(sum)
       return el('tr', { title: reason.remedy },
-        el('th', { scope: 'row' }, el('span', { class: `swatch ${colourOf(reason.name)}` }), reason.name, el('small', {}, ` ${reason.layer}`)),
+        el('th', { scope: 'row' }, el('span', { class: `swatch ${colours.get(reason.name) ?? OTHERS}` }), reason.name, el('small', {}, ` ${reason.layer}`)),
         cell(1, reason.awaits),
         cell(2, sum.nodes.sort((a, b) => a - b).join(', ')),
         cell(3, formatCount(sum.count / history.length)),
@@ -190,10 +189,20 @@ export function showWaits(c) {
   for (const [name, rate] of history.flatMap((s) => [...s.rates])) addRate(sums, name, rate, rate.nodes)
   /** @type {Series[]} */
   const latencies = [READS, WRITES].filter((name) => sums.has(name)).map((name) => ({ name, colour: name, value: (rates) => meanOf(rates.get(name)) }))
+  const rows = c.reasons.flatMap((reason) => {
+    const sum = sums.get(reason.name)
+    return sum ? [{ reason, sum }] : []
+  }).sort((a, b) => b.sum.seconds - a.sum.seconds)
+  assignColours(rows)
   /** @type {Series[]} The seconds waited per second are the average number of waiting requests. */
-  const waiting = c.reasons.filter((r) => sums.has(r.name)).map(({ name }) => ({ name, colour: colourOf(name), value: (rates) => rates.get(name)?.seconds ?? 0 }))
+  const waiting = [...COLOURS, OTHERS].flatMap((colour) => {
+    const names = rows.map((row) => row.reason.name).filter((name) => (colours.get(name) ?? OTHERS) === colour)
+    /** @param {Rates} rates */
+    const value = (rates) => names.reduce((total, name) => total + (rates.get(name)?.seconds ?? 0), 0)
+    return names.length === 0 ? [] : [{ name: names.length > 1 ? 'others' : names[0], colour, value }]
+  })
   const starting = history.length === 0 ? 'Measuring…' : ''
   showChart(find('#latency'), c.at, latencies, { stacked: false, leastTop: 0.001, format: formatDuration, empty: starting || 'No commands were timed.' })
   showChart(find('#waiting'), c.at, waiting, { stacked: true, leastTop: 1, format: formatCount, empty: starting || 'No command has waited.' })
-  showReasons(c.reasons, sums)
+  showReasons(rows)
 }
