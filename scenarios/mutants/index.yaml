@@ -35,9 +35,9 @@
 - id: LK06
   bug: a router sends all long writes at once
   scenarios: [thin-links]
-  checks: [slow-links-cause-no-errors]
+  checks: [slow-links-cause-no-errors, data-is-sent-once]
 - id: LK07
-  bug: throttled writes time out although the writes ahead of them advance
+  bug: writes that wait for the window time out although the writes ahead of them advance
   scenarios: [thin-links]
   checks: [slow-links-cause-no-errors]
 - id: LK08
@@ -60,6 +60,10 @@
   bug: a node repeats a piece of a snapshot that is still on the link
   package: raft/snapshot
   checks: [TestPiecesCrossASlowLinkOnce]
+- id: LK13
+  bug: after a slow write, a router repeats a request that has just arrived
+  package: kv/router
+  checks: [TestARequestThatHasJustArrivedIsNotSentAgain]
 
 # Elections
 - id: M02.a
@@ -2503,6 +2507,10 @@
   bug: a write that waits for a feature level keeps its serial, and stops the later writes of its session
   package: kv/router
   checks: [TestPrematureCallsDelayNoOtherWrites]
+- id: AV12
+  bug: a call still counts as waiting after it has moved on
+  package: kv/router
+  checks: [TestEveryWaitIsCountedAndEnds]
 
 # Health reports
 - id: HE01
