@@ -2,8 +2,6 @@ package kv
 
 import (
 	"iter"
-	"maps"
-	"slices"
 	"time"
 
 	"github.com/understudy-kv/understudy/raft/field"
@@ -41,7 +39,7 @@ func (s *Store) ChooseAbandoned(now uint64, isActive func(id uint64) bool) []byt
 	}
 	var list []byte
 	now = max(now, s.stamp)
-	for place, count := s.sessions.lru.Front(), 0; place != nil && count < maxAbandoned; place = place.Next() {
+	for place, count := s.sessions.lru.Front(), 0; place != nil && count < s.scale.Count(maxAbandoned); place = place.Next() {
 		idle := place.Value.(*session)
 		idleTime := time.Duration(now - idle.used)
 		if idleTime < AbandonedPiecesTime {
@@ -102,10 +100,10 @@ func (s *Store) freeAbandoned(e *entry) {
 
 // empty drops the pieces of a session, and keeps of each reply only that its command has run.
 func (ss *sessions) empty(s *session) {
-	for _, serial := range slices.Sorted(maps.Keys(s.replies)) {
-		hasRun := !isPiece(s.replies[serial])
+	for serial := s.acked + 1; serial <= s.acked+MaxSessionWindow; serial++ {
+		reply, isKept := s.replies[serial]
 		ss.drop(s, serial)
-		if hasRun {
+		if isKept && !isPiece(reply) {
 			ss.keep(s, serial, forgotten)
 		}
 	}
