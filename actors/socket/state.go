@@ -11,6 +11,9 @@ import (
 // MayHaveInput reports whether the peer has sent bytes that have not been read from the kernel yet. It reports true if it
 // cannot tell. It does not wait for a concurrent Read.
 func MayHaveInput(c net.Conn) bool {
+	if simulated, ok := c.(interface{ HasInput() bool }); ok {
+		return simulated.HasInput()
+	}
 	found := true
 	control(plainConn(c), func(fd uintptr) { found = mayHaveInput(fd) })
 	return found

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/understudy-kv/understudy/actors/socket"
 	"github.com/understudy-kv/understudy/kv/server/setup"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -56,7 +57,7 @@ func closeListeners(listeners ...net.Listener) {
 
 // listenOn binds the address from a flag. If that fails, the error suggests a fix.
 func listenOn(flag, address string) (net.Listener, error) {
-	l, err := net.Listen("tcp", address)
+	l, err := socket.Listen(address)
 	switch {
 	case err == nil:
 		return l, nil
