@@ -26,18 +26,18 @@ var divisions = []struct {
 	uses  []use
 }{
 	{"Clients", func(total int64) any { return DivideClients(total) }, []use{
-		{part: "Commands", times: 3},
-		{part: "Replies", times: 1},
+		{part: "Pool", times: 1},
+		{part: "Window", times: 1},
 		{part: "Own", times: 1},
-		{part: "Common", times: 1},
 		{part: "Tracking", times: 1},
 		{part: "Scripts", times: 1},
 		{part: "SlowLog", times: 1},
 		{part: "Command", within: "Reply"},
-		{part: "Reply", within: "Common"},
+		{part: "Reply", within: "Pool"},
+		{part: "Sockets", excessMiB: 12, reason: "they lie outside the runtime's limit, in what the program's code leaves of the share for the process"},
 		{
-			part: "Kept", excessMiB: 24, covered: func(total int64) int { return DivideClients(total).Common },
-			reason: "10,000 blocked clients must fit, and a blocked client has nothing in the pools for commands and replies",
+			part: "Kept", excessMiB: 25, covered: func(total int64) int { return DivideClients(total).Pool / 82 * 65 },
+			reason: "10,000 blocked clients must fit, and they leave a fifth of the pool to commands and replies",
 		},
 	}},
 	{"Work", func(total int64) any { return DivideWork(total) }, []use{

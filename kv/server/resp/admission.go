@@ -19,6 +19,8 @@ func (c *conn) check(spec *command, args [][]byte) (problem string, denial acl.D
 		return noLogin, denial
 	case c.parser.TooLarge != "":
 		return c.parser.TooLarge, denial
+	case c.parser.OverBudget:
+		return c.overBudgetError(), denial
 	case c.parser.NoMemory:
 		return noMemory, denial
 	case spec == nil || !c.offers(spec):
@@ -36,6 +38,14 @@ func (c *conn) check(spec *command, args [][]byte) (problem string, denial acl.D
 		return denialError(denial), denial
 	}
 	return c.checkMode(spec), denial
+}
+
+// overBudgetError returns the error for a command that the parser has dropped because it can never fit.
+func (c *conn) overBudgetError() string {
+	if c.tx != nil {
+		return "ERR " + c.server.exceedsBudget("transaction", c.tx.offeredBytes+c.parser.AnnouncedBytes())
+	}
+	return "ERR " + c.server.exceedsBudget("command", c.parser.AnnouncedBytes())
 }
 
 // checkAndLog is [conn.check] for a command whose error is sent to the client. It records a denial in the ACL log.

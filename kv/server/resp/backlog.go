@@ -22,15 +22,19 @@ import (
 //  3. When the stuck write ends, its goroutine sends the backlog. Once the backlog is empty, that goroutine exits and
 //     the connection is back to normal.
 //
+// While memory is not plentiful, the backlog grows only by as many bytes as the client sends. If its replies are longer than its
+// commands, the server holds the commands instead: see readahead.go.
+//
 // A connection whose client keeps up with its replies does not use its backlog.
 type backlog struct {
-	active  atomic.Bool   // a goroutine is sending the backlog
-	written atomic.Uint64 // counts the buffers, and the pieces of long ones, that were written
-	space   chan struct{} // signals that a buffer was written
+	active atomic.Bool   // a goroutine is sending the backlog
+	full   atomic.Bool   // a reply waits for room in it
+	credit atomic.Int64  // the bytes that have arrived since it became active, less the replies that it has taken for them
+	space  chan struct{} // signals that there may be room
 
 	mu      sync.Mutex
 	buffers [][]byte
-	bytes   int64 // the size of the buffers, as reserved from commonPool
+	bytes   int64 // the final memory of the buffers, and of the input that was read ahead
 	closed  bool  // nothing will be added, and the sending goroutine closes the connection
 	linger  bool  // the close lets the client read the last reply
 	broken  bool  // nothing more will be sent
@@ -48,7 +52,7 @@ func (w *replyWriter) handOver() {
 	if since == 0 || time.Now().UnixNano()-since < int64(stuckTime) {
 		return
 	}
-	if w.server.memory.pools[commonPool].free.Load() <= w.bytesToLeave() && !socket.MayHaveInput(w.socket) {
+	if p := w.account.pool; p.free() <= p.plentifulBytes() && !socket.MayHaveInput(w.socket) {
 		return
 	}
 	b := &w.backlog
@@ -59,6 +63,7 @@ func (w *replyWriter) handOver() {
 		if b.space == nil {
 			b.space = make(chan struct{}, 1)
 		}
+		b.credit.Store(0)
 		b.active.Store(true)
 	}
 	b.mu.Unlock()
@@ -68,16 +73,6 @@ func (w *replyWriter) handOver() {
 		w.sending = output{}
 		go w.run()
 	}
-}
-
-// bytesToLeave returns how much of commonPool a backlog must leave free. A client that has sent everything can continue without
-// a backlog, so it gets only memory that is plentiful.
-func (w *replyWriter) bytesToLeave() int64 {
-	size := w.server.memory.pools[commonPool].size
-	if socket.MayHaveInput(w.socket) {
-		return size / 16
-	}
-	return size * 3 / 4
 }
 
 // sendBacklog writes the backlog until it is empty.
@@ -154,7 +149,7 @@ func (w *replyWriter) keep(out output) (result sendResult, kept bool) {
 	for part := range out.parts() {
 		size += int64(cap(part))
 	}
-	reserved := min(size, out.memory[commonPool]) // that memory moves to the backlog
+	reserved := min(size, out.memory[final]) // that memory moves to the backlog
 	if !w.reserveUnread(size, reserved) {
 		switch {
 		case w.queue.broken.Load():
@@ -172,10 +167,10 @@ func (w *replyWriter) keep(out output) (result sendResult, kept bool) {
 	b.mu.Unlock()
 	if !kept {
 		w.countUnread(-size)
-		w.account.release(commonPool, size-reserved)
+		w.account.release(final, size-reserved)
 		return sent, false
 	}
-	out.memory[commonPool] -= reserved
+	out.memory[final] -= reserved
 	w.release(out)
 	return sent, true
 }
@@ -196,29 +191,55 @@ func (b *backlog) appendToLast(bytes []byte) bool {
 }
 
 // reserveUnread reserves memory for unread replies, of which a part is reserved already. It waits as long as the client keeps
-// reading or sends nothing more. It also reports false once the backlog has been sent.
+// reading, is read from, or sends nothing more. It also reports false once the backlog has been sent.
 func (w *replyWriter) reserveUnread(bytes, reserved int64) bool {
-	b, c := &w.backlog, &w.server.config
-	written, readAt := b.written.Load(), time.Now()
+	b, pace := &w.backlog, &w.account.pace
+	defer b.full.Store(false)
+	moved, movedAt := pace.movedBytes.Load(), time.Now()
 	for b.active.Load() && !w.queue.broken.Load() {
-		own, all := w.countUnread(bytes)
-		allowed := (own == bytes || own <= int64(c.MaxUnreadBytes)) && (all == bytes || all <= int64(c.MaxTotalUnreadBytes))
-		if allowed && (bytes == reserved || w.account.try(commonPool, bytes-reserved, w.bytesToLeave())) {
+		if w.tryUnread(bytes, reserved, false) {
 			return true
 		}
-		w.countUnread(-bytes)
-		if now := b.written.Load(); now != written || !socket.MayHaveInput(w.socket) {
-			written, readAt = now, time.Now()
-		} else if time.Since(readAt) >= c.MemoryTimeout {
+		if b.credit.Load() >= bytes && w.tryUnread(bytes, reserved, true) {
+			b.credit.Add(-bytes)
+			return true
+		}
+		if now := pace.movedBytes.Load(); now != moved || !socket.MayHaveInput(w.socket) {
+			moved, movedAt = now, time.Now()
+		} else if time.Since(movedAt) >= w.server.config.MemoryTimeout {
 			return false
 		}
+		b.full.Store(true)
+		w.queue.interruptReader()
 		select {
 		case <-b.space:
 		case <-w.queue.abandoned:
-		case <-time.After(w.server.reclaimInterval() / 4):
+		case <-time.After(w.server.sampleInterval()):
 		}
 	}
 	return false
+}
+
+// tryUnread takes memory for the backlog if that stays within its limits. A part of the memory is reserved already. Unless the client
+// needs the memory to finish sending, it gets only memory that is plentiful.
+func (w *replyWriter) tryUnread(bytes, reserved int64, needed bool) (ok bool) {
+	c, a, p := &w.server.config, w.account, w.account.pool
+	own, all := w.countUnread(bytes)
+	switch {
+	case (own > bytes && own > int64(c.MaxUnreadBytes)) || (all > bytes && all > int64(c.MaxTotalUnreadBytes)):
+	case bytes == reserved:
+		ok = true
+	case !needed:
+		ok = a.try(final, bytes-reserved, p.plentifulBytes())
+	case p.isSmall(own): // the replies to a long transaction must fit while other clients use all memory
+		ok = a.tryBeforeOthers(bytes-reserved, -p.size/10)
+	default:
+		ok = a.tryBeforeOthers(bytes-reserved, p.size/16)
+	}
+	if !ok {
+		w.countUnread(-bytes)
+	}
+	return ok
 }
 
 // countUnread adds to the size of the backlog, and returns that size and the total of all backlogs.
@@ -230,12 +251,15 @@ func (w *replyWriter) countUnread(bytes int64) (own, all int64) {
 	return b.bytes, w.server.memory.unreadBytes.Add(bytes)
 }
 
-// releaseUnread releases memory, and signals that the client is reading replies.
+// releaseUnread releases memory of the backlog.
 func (w *replyWriter) releaseUnread(bytes int64) {
-	b := &w.backlog
 	w.countUnread(-bytes)
-	w.account.release(commonPool, bytes)
-	b.written.Add(1)
+	w.account.release(final, bytes)
+	w.backlog.signal()
+}
+
+// signal wakes a goroutine that waits for room in the backlog.
+func (b *backlog) signal() {
 	select {
 	case b.space <- struct{}{}:
 	default: // a signal is already pending
@@ -271,15 +295,16 @@ func (w *replyWriter) overflow() {
 		if _, err := w.socket.Read(dropped); err != nil {
 			return
 		}
-		w.extendWriteDeadline(now)
+		w.noteInput(0, now)
 	}
 }
 
-// extendWriteDeadline gives a client that sends commands more time to read replies.
-func (w *replyWriter) extendWriteDeadline(now time.Time) {
+// noteInput gives a client that has sent some bytes more room and more time for its unread replies.
+func (w *replyWriter) noteInput(bytes int, now time.Time) {
 	if !w.backlog.active.Load() {
 		return
 	}
+	w.backlog.credit.Add(int64(bytes))
 	w.extendedAt.Store(now.UnixNano())
 	if !w.repeatsWrites() {
 		_ = w.socket.SetWriteDeadline(now.Add(w.server.config.WriteTimeout))

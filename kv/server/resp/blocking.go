@@ -102,10 +102,10 @@ func (r *request) chargeBlocked() {
 	}
 	switch {
 	case bytes <= s.ownBytes():
-	case s.memory.isExhausted() && !b.command.Is(redis.Write):
+	case s.memory.pool.isExhausted() && !b.command.Is(redis.Write):
 		b.Results, b.Err = nil, &router.Error{Code: router.Overloaded, Err: errUnread}
 	case r.conn.account.overdraw(int64(bytes)):
-		r.room[commonPool] += int64(bytes)
+		r.room[final] += int64(bytes)
 	}
 }
 

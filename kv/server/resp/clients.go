@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -196,6 +197,13 @@ func (s *Server) findClients(keep func(*conn) bool) (conns []*conn) {
 	return conns
 }
 
+// allClients returns all connections, in no particular order.
+func (s *Server) allClients() []*conn {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.AppendSeq(make([]*conn, 0, len(s.conns)), maps.Keys(s.conns))
+}
+
 // infoLine is a line of CLIENT LIST.
 func (c *conn) infoLine(now time.Time) string {
 	c.info.Lock()
@@ -222,12 +230,10 @@ func (c *conn) infoLine(now time.Time) string {
 // describeMemory returns the fields of CLIENT LIST about memory. A connection's small buffers count only in the total.
 func (c *conn) describeMemory() string {
 	c.queue.mu.Lock()
-	arguments, replies := c.queue.bytes, len(c.queue.waiting)
+	arguments, pooled, replies := c.queue.bytes, c.queue.pooledBytes, len(c.queue.waiting)
 	c.queue.mu.Unlock()
-	c.account.mu.Lock()
-	held, kept := c.account.held, c.account.keptBytes.Load()
-	c.account.mu.Unlock()
-	input, output := held[incomingPool], held[replyPool]+max(held[commonPool]-kept, 0)
+	held, kept := c.account.holds(), c.account.keptBytes.Load()
+	input, output := max(held[pending]-int64(pooled), 0), held[final]
 	return fmt.Sprintf("qbuf=%d qbuf-free=0 argv-mem=%d obl=0 oll=%d omem=%d tot-mem=%d",
 		input, arguments, replies, output, input+int64(arguments)+output+kept)
 }

@@ -17,17 +17,18 @@ import (
 // A conn is one client. One goroutine receives its commands and submits them, in run; another writes the replies, in
 // replyWriter.run. Between them is a queue. Unless noted otherwise, the fields belong to the first goroutine.
 type conn struct {
-	server   *Server
-	socket   net.Conn
-	port     portKind
-	id       uint64
-	created  time.Time
-	parser   *parser.Parser
-	account  account
-	queue    queue
-	throttle throttle
-	replies  replyWriter
-	session  *router.Session // the session of all its calls, if it came to a replica port; never changes
+	server  *Server
+	socket  net.Conn
+	port    portKind
+	id      uint64
+	created time.Time
+	parser  *parser.Parser
+	account account
+	queue   queue
+	costs   costs
+	permits permits
+	replies replyWriter
+	session *router.Session // the session of all its calls, if it came to a replica port; never changes
 
 	direct         directReader
 	pipeline       pipeline
@@ -35,12 +36,15 @@ type conn struct {
 	tx             *transaction // since MULTI, or nil
 	watch          watch
 	incoming       incoming
-	hasDeadline    bool // the socket has a deadline for the next read
-	drainsLater    bool // nothing is parsed until all commands are answered: see waitIfFull
-	inPipeline     bool // the next command has arrived together with the previous command
-	closing        bool // nothing more is parsed
-	ordered        bool // all its commands keep their order: see order.go
-	partitionOrder bool // see orderByPartition
+	unparsed       [][]byte      // input that the parser does not have yet: see readahead.go
+	receiveLimit   int           // of its socket, or zero: see sockets.go
+	resumedAt      time.Duration // the server's uptime at the end of the reader's last wait
+	hasDeadline    bool          // the socket has a deadline for the next read
+	drainsLater    bool          // nothing is parsed until all commands are answered: see waitIfFull
+	inPipeline     bool          // the next command has arrived together with the previous command
+	closing        bool          // nothing more is parsed
+	ordered        bool          // all its commands keep their order: see order.go
+	partitionOrder bool          // see orderByPartition
 
 	access          access
 	unauthenticated bool // it has to log in before it can run commands
@@ -51,7 +55,6 @@ type conn struct {
 	blocked     atomic.Pointer[blockedCall] // nothing is parsed until it is answered
 	lastActive  atomic.Int64                // when it last sent something, in nanoseconds of Unix time
 	lastCommand atomic.Pointer[command]     // for CLIENT LIST
-	progressAt  atomic.Int64                // when it last got memory for a command or sent progressBytes, in the same unit
 	awaitsRest  atomic.Bool                 // the reader holds memory for a command, and waits for the socket
 	queued      atomic.Int32                // commands since MULTI, or -1
 	info        connInfo
@@ -98,11 +101,11 @@ func newConn(s *Server, socket net.Conn) *conn {
 	}
 	c.lastActive.Store(c.created.UnixNano())
 	c.queued.Store(-1)
-	c.account.conn, c.parser.LimitNote = c, s.memory.limitNote
+	c.account.server, c.account.pool, c.parser.LimitNote = s, &s.memory.pool, s.memory.limitNote
 	c.queue.init(s)
-	c.throttle.init(s)
-	c.queue.writer, c.replies.account = &c.replies, &c.account
-	c.replies.server, c.replies.socket, c.replies.queue, c.replies.throttle = s, socket, &c.queue, &c.throttle
+	c.costs.init(s)
+	c.queue.writer, c.queue.account, c.replies.account = &c.replies, &c.account, &c.account
+	c.replies.server, c.replies.socket, c.replies.queue, c.replies.costs = s, socket, &c.queue, &c.costs
 	return c
 }
 
@@ -116,6 +119,8 @@ func (c *conn) remoteAddr() string {
 
 // serve begins the connection.
 func (c *conn) serve() {
+	c.receiveLimit = int(c.server.memory.sockets.acceptedBytes.Load())
+	c.replies.limitUnsent()
 	c.replies.running.Add(1)
 	go c.replies.run()
 	c.closing = !c.awaitSwitch() || c.startLogin() != nil
@@ -140,7 +145,7 @@ func (c *conn) resume() {
 
 // shrink gives up the buffers that a connection does not need while it waits for its client.
 func (c *conn) shrink() {
-	c.parser.SetAllowance(c.server.ownBytes())
+	c.parser.SetOwnBytes(c.server.ownBytes())
 	c.parser.Shrink()
 	c.pipeline.requests, c.pipeline.calls = nil, nil
 }
@@ -157,8 +162,8 @@ func (c *conn) end() {
 	c.replies.abandonRooms()
 	c.discardPushes()
 	c.replies.releaseBacklog()
-	c.queue.releaseShared()
-	c.throttle.close()
+	c.permits.suspend()
+	c.costs.close()
 	c.endTransaction()
 	c.account.close()
 }
@@ -176,6 +181,7 @@ func (c *conn) receive() error {
 		return c.receiveBlocked(b)
 	}
 	c.releaseIncoming()
+	c.reserveInput()
 	if !c.mayReceiveMore() {
 		c.closeWithError(noMemory)
 		return net.ErrClosed
@@ -203,22 +209,36 @@ func (c *conn) receive() error {
 	}
 }
 
-// read hands the parser what one read of the socket returns.
-func (c *conn) read() (int, error) {
-	c.parser.SetAllowance(c.server.ownBytes())
+// read hands the parser what one read of the socket returns, or what was read ahead.
+func (c *conn) read() (n int, err error) {
+	c.parser.SetOwnBytes(c.server.ownBytes())
 	if c.incoming.bytes > 0 {
 		c.awaitsRest.Store(true)
 		defer c.awaitsRest.Store(false)
 	}
-	n, err := c.socket.Read(c.parser.Buffer())
+	if len(c.unparsed) > 0 {
+		n = c.takeUnparsed(c.parser.Buffer())
+	} else {
+		n, err = c.readSocket(c.parser.Buffer())
+	}
+	if n > 0 {
+		c.parser.Received(n)
+	}
+	return n, err
+}
+
+func (c *conn) readSocket(b []byte) (int, error) {
+	n, err := c.socket.Read(b)
 	if n > 0 {
 		now := time.Now()
 		c.lastActive.Store(now.UnixNano())
 		c.server.sampleRates(now)
 		c.server.received.Add(uint64(n))
-		c.replies.extendWriteDeadline(now)
-		c.noteProgress(n, now)
-		c.parser.Received(n)
+		c.account.pace.movedBytes.Add(int64(n))
+		c.replies.noteInput(n, now)
+		if c.receiveLimit != 0 {
+			c.relaxReceiving()
+		}
 	}
 	return n, err
 }

@@ -197,7 +197,7 @@ func (c *conn) takeRoom() bool {
 
 // hasRoomForDirectResults reports whether the results of a direct read could wait for a client that does not read them.
 func (c *conn) hasRoomForDirectResults() bool {
-	if !c.queue.shared.scarce() {
+	if !c.server.memory.isScarce() {
 		return true
 	}
 	bytes := 0
@@ -305,7 +305,7 @@ func (c *conn) sendDirectReplies() {
 	defer pushes.mu.Unlock()
 	// The queues are checked first, because the backlog becomes active before they become empty.
 	othersFirst := len(c.pipeline.requests) > 0 || pushes.unsent > 0 || !c.queue.empty()
-	if othersFirst || w.backlog.active.Load() || w.shuttingDown.Load() {
+	if othersFirst || w.backlog.active.Load() || w.shuttingDown.Load() || w.isCongested(len(d.out.Buf)) {
 		c.queueDirectReplies()
 		return
 	}

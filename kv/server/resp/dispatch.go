@@ -1,5 +1,7 @@
 package resp
 
+import "github.com/understudy-kv/understudy/raft/waits"
+
 // This file chooses the route of each command. docs/internals/request-path.md follows the routes to the store and back.
 
 // runBatch parses and submits the commands that have been received. Replies are written in the order in which commands are
@@ -35,20 +37,11 @@ func (c *conn) runBatch(receiveErr error) {
 
 // nextCommand returns the arguments of the next command, or nil if it has not arrived in full or the connection ends.
 func (c *conn) nextCommand() [][]byte {
-	for c.isOpen() {
-		args, needBytes, err := c.parser.Next()
-		if err != nil {
-			c.protocolError(err)
-			return nil
-		}
-		if needBytes == 0 {
-			return args
-		}
-		// A long argument follows. Earlier commands must not wait for its memory, and may hold the memory that it needs.
-		c.submit()
-		c.reserveArgument(needBytes)
+	args, err := c.parser.Next()
+	if err != nil {
+		c.protocolError(err)
 	}
-	return nil
+	return args
 }
 
 // dispatch runs one command on a fast path, or else on the normal route. The spec is nil if the command is unknown.
@@ -92,9 +85,9 @@ func (c *conn) dispatch(spec *command, args [][]byte) {
 }
 
 // executeInTurn executes and submits a command that needs one of [conn.reportTurns].
-func (c *conn) executeInTurn(turns *budget, spec *command, args [][]byte) {
+func (c *conn) executeInTurn(turns *semaphore, spec *command, args [][]byte) {
 	c.drain()
-	if turns.acquire(c.queue.abandoned, 1, forever) {
+	if c.acquire(turns, 1, forever, waits.ExpensiveCommands) {
 		c.execute(spec, args)
 		c.submit()
 		turns.release(1)
@@ -162,15 +155,17 @@ func (c *conn) execute(spec *command, args [][]byte) {
 	c.orderPushes(r)
 	r.args = nil
 	r.bytes += len(r.out.Buf)
-	c.moveLargeCommand(r)
-	r.bytes += r.paddingBytes()
-	r.weight = c.throttle.weigh(r)
+	r.weight = c.costs.weigh(r)
 	o := &c.options
 	r.noReply = o.noReplies || o.skipReplies > 0
 	o.skipReplies = max(0, o.skipReplies-1)
 	o.asking = o.asking && spec != nil && spec.Name == "asking"
 	c.closing = c.closing || r.closeAfter
 	c.expectReply(r)
+	c.pipeline.windowBytes += c.windowBytes(r)
+	if c.incoming.finalBytes > 0 {
+		c.moveWholeCommand(r)
+	}
 	c.direct.notePending(r)
 	c.pipeline.add(r)
 }

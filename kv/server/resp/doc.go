@@ -40,16 +40,17 @@
 // earlier command of the connection that it must follow is in flight (see directReader).
 //
 // A connection's commands in flight are limited in number and in bytes. Beyond either limit the server stops reading,
-// so TCP slows the client down. If a client writes all its commands before it reads, its replies are buffered up to a
-// limit (see backlog). Apart from a small allowance for each connection, all memory comes from the pools in memory.go, for
-// which connections wait. A connection asks for memory when an argument's length is announced (see incoming.go), and
-// before it sends a read (see room.go). While very many connections are open, the writer has a goroutine only when it has work.
+// so TCP slows the client down. If a client writes all its commands before it reads, the server buffers its replies or its
+// commands, whichever are shorter (see backlog). Apart from a few own bytes for each connection, all memory comes from one pool,
+// for which connections wait. A connection takes memory as the bytes of a command arrive (see incoming.go), and before it sends
+// a read (see room.go). Slow clients are closed when others need their memory (see slow_clients.go). While very many connections
+// are open, the writer has a goroutine only when it has work.
 //
-// Commands count for more while their replies are long or their work is expensive (see throttle). A blocking command
+// Commands count for more while their replies are long or their work is expensive (see costs). A blocking command
 // delays only the later commands of its own connection (see blocking.go).
 //
-// A value that is too long for one reply of a store is read in parts by the connection's writer, which sends it only if
-// all parts have the same version. So a connection holds one such value in memory at a time.
+// A value that is too long for one reply of a store is read in parts by the connection's writer, and all parts must
+// have the same version. A value that exceeds the memory for one command is also sent in parts.
 //
 // Published messages, invalidations and the lines of MONITOR are pushes. They wait in a queue of their
 // own, which the writer merges with the replies (see pushQueue).
@@ -75,8 +76,10 @@
 //
 //	Connections       server.go, listener.go, conn.go, login.go, setup.go, limits.go, standalone.go, replica.go
 //	Leaving a node    service.go, abandon.go, drain.go, master*.go
-//	A command's way   dispatch.go, admission.go, request.go, pipeline.go, order.go, throttle.go, queue.go, replies.go, backlog.go
-//	Memory            memory.go, budget.go, claim.go, incoming.go, room.go
+//	A command's way   dispatch.go, admission.go, request.go, pipeline.go, order.go, queue.go, replies.go, long_values.go
+//	Windows and waits costs.go, permits.go, semaphore.go, waits.go
+//	Memory            memory.go, pool.go, account.go, incoming.go, room.go
+//	Slow clients      slow_clients.go, backlog.go, readahead.go, sockets.go
 //	Fast paths        series.go, direct.go, confirm.go
 //	Command table     commands.go, table.go, describe.go
 //	Data commands     blocking*.go, transactions.go, scripts.go, as_script.go, keyspace*.go, databases.go, hyperloglog.go

@@ -139,24 +139,24 @@ func (c *conn) gather() (isLast bool, err error) {
 		case n > 0 && c.parser.UnparsedBytes() >= c.server.ownBytes():
 			return c.staysQuiet(), nil
 		case time.Since(began) > maxGatherTime:
-			return !socket.HasInput(c.socket), nil
+			return !c.hasInput(), nil
 		case n > 0, owedReplies && c.queue.empty(): // a client that has just been answered may be about to send more
 			quietAt = time.Now().Add(quietTime)
 		}
 	}
-	return !socket.HasInput(c.socket), nil // on a busy machine, a deadline may pass without an attempt to read
+	return !c.hasInput(), nil // on a busy machine, a deadline may pass without an attempt to read
 }
 
 // staysQuiet reports whether no more input arrives, for a connection that has no room to read it.
 func (c *conn) staysQuiet() bool {
 	const checks = 10
 	for range checks {
-		if socket.HasInput(c.socket) {
+		if c.hasInput() {
 			return false
 		}
 		time.Sleep(quietTime / checks)
 	}
-	return !socket.HasInput(c.socket)
+	return !c.hasInput()
 }
 
 // wasInterruptedByDrain reports whether a read may have failed only because a drain has begun.

@@ -2,12 +2,12 @@ package resp
 
 import (
 	"math/rand/v2"
-	"net"
 	"slices"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/understudy-kv/understudy/actors/socket"
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/wire"
@@ -205,7 +205,7 @@ func start(t testing.TB, c Config) (*Server, string) {
 	if c.Store == nil {
 		c.Store = newFake()
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := socket.Listen("127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}

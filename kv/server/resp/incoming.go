@@ -1,92 +1,112 @@
 package resp
 
-import (
-	"fmt"
-	"time"
-)
+import "github.com/understudy-kv/understudy/raft/waits"
 
-// A connection asks for memory when an argument's length is announced, and does not read the socket until it has that memory.
-// Only its first request for a command or transaction waits for incomingPool. When that pool cannot give more, the connection
-// waits for largeTurn and continues in commonPool. So no two connections wait for memory that the other one holds.
+// A connection takes memory for a command as its bytes arrive, and does not read its socket until it has the memory for the next
+// read. Once pending memory is used up, a command whose size is known takes all that it needs as final memory instead. So many
+// commands can finish at once, although others have filled their part of the pool halfway.
 
 // incoming is what a connection holds for commands that are not in flight: the queued commands of a transaction, and the
 // command that is being received.
 type incoming struct {
-	bytes       int
-	commonBytes int // the part of bytes that is from commonPool; the connection has largeTurn unless it is zero
-	keptBytes   int // for input that cannot be parsed yet: see [conn.mayReceiveMore]
-	newBytes    int // received since conn.progressAt
+	bytes      int
+	finalBytes int // the part of bytes that is final memory, for a whole command and its expected reply
+	keptBytes  int // for input that cannot be parsed yet: see [conn.mayReceiveMore]
 }
 
-const (
-	// lightBytes is the most that a connection with light priority asks for.
-	lightBytes = 256 << 10
-	// progressBytes is how much a client must send to count as not stalled.
-	progressBytes = 16 << 10
-	// usualCommands is how many requests a transaction is expected to need.
-	usualCommands = 8
-)
+// usualCommands is how many requests a transaction is expected to need.
+const usualCommands = 8
 
-// exceedsBudget returns the error for a command, a transaction or a reply that can never fit.
-func (s *Server) exceedsBudget(what string) string {
-	return fmt.Sprintf("the %s needs more than %d MiB of memory, which is the most that this node's budget allows for one; "+
-		"split it, or raise --memory-budget on all nodes", what, s.memory.Command>>20)
-}
-
-// reserveArgument reserves memory for the next argument, or makes the parser discard the command.
-func (c *conn) reserveArgument(needBytes int) {
-	total := c.parser.Reserved() + needBytes
-	what := "command"
-	if c.tx != nil {
-		total, what = total+c.transactionBytes(), "transaction"
-	}
-	if total > c.server.memory.Command {
-		c.parser.Refuse("ERR " + c.server.exceedsBudget(what))
+// reserveInput takes the memory for the next read of an unfinished command, or makes the parser discard that command.
+func (c *conn) reserveInput() {
+	p := c.parser
+	if !p.InCommand() || p.IsRefused() {
 		return
 	}
-	c.parser.Reserve(c.reserveIncoming(total))
+	queued, own := c.transactionBytes(), c.server.ownBytes()
+	whole := queued + p.AnnouncedBytes() - own
+	switch needed := queued + max(p.NeededBytes()-own, 0); {
+	case whole > c.server.memory.Command:
+		p.OverBudget = true
+	case needed <= c.incoming.bytes || c.incoming.finalBytes > 0:
+		return
+	case c.prefersWholeCommand(needed):
+		p.NoMemory = !c.reserveWholeCommand()
+	default:
+		p.NoMemory = !c.reservePending(needed, whole)
+	}
+	if p.IsRefused() {
+		p.Discard()
+		c.releaseIncoming()
+	}
+}
+
+// prefersWholeCommand reports whether the size of the command is known, and the needed bytes would exceed the pending limit. The
+// finisher does not need to change over, and might find no room to hold both kinds of memory.
+func (c *conn) prefersWholeCommand(needed int) bool {
+	isKnown := c.tx == nil && c.parser.InLastArgument()
+	return isKnown && int64(needed-c.incoming.bytes) > c.account.pool.pendingRoom() && !c.account.isFinisher()
+}
+
+// reserveWholeCommand exchanges the pending memory of a command for final memory, and reports whether it has.
+func (c *conn) reserveWholeCommand() bool {
+	c.drain()
+	in := &c.incoming
+	bytes := int64(c.parser.AnnouncedBytes() + c.expectedReplyBytes())
+	if !c.awaitMemory(demand{use: final, bytes: bytes, whole: bytes}) {
+		return false
+	}
+	c.account.release(pending, int64(in.bytes))
+	in.bytes, in.finalBytes, c.parser.Reserved = int(bytes), int(bytes), true
+	return true
 }
 
 // reserveIncoming waits until the connection holds at least total bytes, and reports whether it does.
 func (c *conn) reserveIncoming(total int) bool {
-	in, a := &c.incoming, &c.account
-	if total <= in.bytes {
-		return true
+	return total <= c.incoming.bytes || c.reservePending(total, total)
+}
+
+// reservePending is reserveIncoming for a command that is known to grow to whole bytes.
+func (c *conn) reservePending(total, whole int) bool {
+	in := &c.incoming
+	total += c.slackBytes(total)
+	if !c.account.try(pending, int64(total-in.bytes), 0) {
+		c.drain() // the replies to earlier commands may need memory
+		d := demand{use: pending, bytes: int64(total - in.bytes), whole: int64(max(total, whole))}
+		if !c.awaitMemory(d) {
+			return false
+		}
 	}
-	more := int64(total - in.bytes + c.server.sizes.requestBytes) // short arguments usually follow
-	usual := a.pool(incomingPool)
-	isUsual := in.commonBytes == 0 && int64(total) <= usual.size/2
-	switch {
-	case isUsual && in.bytes > 0 && usual.try(more, -usual.size/2): // new commands would otherwise leave no room to grow
-		a.record(incomingPool, more)
-	case isUsual && in.bytes == 0:
-		if !a.try(incomingPool, more, 0) && !c.awaitIncoming(incomingPool, more, priorityOf(more)) {
-			return false
-		}
-	case !c.server.memory.leavesRoomFor(int64(total)):
-		return false
-	case in.commonBytes > 0:
-		if !c.awaitIncoming(commonPool, more, urgent) {
-			return false
-		}
-		in.commonBytes += int(more)
-	default:
-		c.drain() // the replies to earlier commands may need commonPool
-		if !c.awaitIncoming(largeTurn, 1, priorityOf(int64(total))) {
-			return false
-		}
-		if !c.awaitIncoming(commonPool, more, heavy) {
-			a.release(largeTurn, 1)
-			return false
-		}
-		in.commonBytes = int(more)
-	}
-	in.bytes += int(more)
-	c.progressAt.Store(time.Now().UnixNano())
+	in.bytes = total
 	return true
 }
 
-// reserveTransaction lets a transaction that is about to outgrow the allowance of a crowded server wait for its memory before
+// awaitMemory waits for the memory of a command. It reports false if the claim is refused, or the connection ends.
+func (c *conn) awaitMemory(d demand) bool {
+	ended := make(chan struct{})
+	claim := c.account.claim(d, func() { close(ended) })
+	if !claim.ended.Load() {
+		c.pauseReading()
+		defer c.resumeReading()
+		c.server.beginWait(waits.CommandMemory)
+		defer c.server.endWait(waits.CommandMemory)
+		select {
+		case <-ended:
+		case <-c.queue.abandoned:
+		}
+	}
+	return c.account.settle(claim)
+}
+
+// slackBytes returns how much a connection that needs some bytes takes beyond them, because short arguments or commands follow.
+func (c *conn) slackBytes(needed int) int {
+	if c.tx == nil {
+		return c.server.sizes.requestBytes
+	}
+	return c.server.sizes.requestBytes + needed/32
+}
+
+// reserveTransaction lets a transaction that is about to outgrow the own bytes of a crowded server wait for its memory before
 // the command runs. Later, it would wait with several requests and a large stack.
 func (c *conn) reserveTransaction(spec *command) {
 	if spec == nil || c.incoming.bytes > 0 {
@@ -100,56 +120,48 @@ func (c *conn) reserveTransaction(spec *command) {
 	}
 }
 
-func priorityOf(bytes int64) priority {
-	if bytes <= lightBytes {
-		return light
-	}
-	return heavy
-}
-
-func (c *conn) awaitIncoming(p pool, bytes int64, class priority) bool {
-	c.queue.startStuckTimer()
-	defer c.queue.stopStuckTimer()
-	return c.account.await(p, bytes, class)
-}
-
-// releaseIncoming releases the reserved memory that neither the command being received nor a queued transaction needs.
-func (c *conn) releaseIncoming() {
+// takeSpareIncoming removes the pending memory that neither the command being received nor a queued transaction needs from what
+// is incoming. It becomes the caller's.
+func (c *conn) takeSpareIncoming() int {
 	in := &c.incoming
 	if in.bytes == 0 {
-		return
+		return 0
 	}
-	keep := c.parser.Reserved()
-	if c.tx != nil {
-		keep += c.transactionBytes()
+	needed := c.transactionBytes() + max(c.parser.NeededBytes()-c.server.ownBytes(), 0)
+	if needed > 0 {
+		needed += c.slackBytes(needed)
 	}
-	if keep > 0 {
-		keep += c.server.sizes.requestBytes
-	}
-	excess := max(in.bytes-keep, 0)
-	common := c.takeCommonBytes(excess)
-	c.account.release(commonPool, int64(common))
-	c.account.release(incomingPool, int64(excess-common))
-	in.bytes -= excess - common
+	spare := max(in.bytes-in.finalBytes-needed, 0)
+	in.bytes -= spare
+	return spare
 }
 
-// takeCommonBytes removes at most limit bytes of commonPool from what is incoming. They become the caller's.
-func (c *conn) takeCommonBytes(limit int) int {
-	in := &c.incoming
-	bytes := min(in.commonBytes, limit)
-	in.bytes, in.commonBytes = in.bytes-bytes, in.commonBytes-bytes
-	if bytes > 0 && in.commonBytes == 0 {
-		c.account.release(largeTurn, 1)
+// releaseIncoming returns the memory that takeSpareIncoming finds, and the final memory of a command that was discarded.
+func (c *conn) releaseIncoming() {
+	c.account.release(pending, int64(c.takeSpareIncoming()))
+	if c.parser.IsRefused() {
+		c.account.release(final, int64(c.takeFinalIncoming()))
 	}
+}
+
+func (c *conn) takeFinalIncoming() int {
+	in := &c.incoming
+	bytes := in.finalBytes
+	in.bytes, in.finalBytes = in.bytes-bytes, 0
 	return bytes
 }
 
-// moveLargeCommand passes the memory of a large command or transaction to its request, which then needs none of inFlightPool.
-func (c *conn) moveLargeCommand(r *request) {
-	if c.incoming.commonBytes > 0 && c.tx == nil && r.blocked == nil {
-		r.commandBytes = c.takeCommonBytes(c.incoming.commonBytes)
-		r.bytes = max(r.bytes-r.commandBytes, 0)
+// moveWholeCommand passes the final memory of a command to its request, which then needs no pending memory.
+func (c *conn) moveWholeCommand(r *request) {
+	bytes := c.takeFinalIncoming()
+	if r.blocked != nil { // the connection keeps its memory
+		c.account.release(final, int64(bytes))
+		return
 	}
+	if r.bytes > bytes && c.account.overdraw(int64(r.bytes-bytes)) {
+		bytes = r.bytes
+	}
+	r.commandBytes, r.bytes, r.call.Unreserved = bytes, 0, false
 }
 
 // mayReceiveMore reports whether there is memory for more input that needs no reservation: a long inline command, or the
@@ -168,17 +180,9 @@ func (c *conn) mayReceiveMore() bool {
 	return true
 }
 
-// noteProgress is called for each read of the socket.
-func (c *conn) noteProgress(bytes int, now time.Time) {
-	if c.incoming.newBytes += bytes; c.incoming.newBytes >= progressBytes {
-		c.incoming.newBytes = 0
-		c.progressAt.Store(now.UnixNano())
-	}
-}
-
 // reportTurns returns the turns that a command needs, or nil. The reply of such a command may be long, and exists before
 // memory is reserved for it. So the command keeps its turn until then.
-func (c *conn) reportTurns(spec *command) *budget {
+func (c *conn) reportTurns(spec *command) *semaphore {
 	if spec == nil || spec.shortRead || spec.shortWrite || c.tx != nil || c.incoming.bytes > 0 {
 		return nil
 	}

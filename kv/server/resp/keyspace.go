@@ -291,7 +291,7 @@ type keyList struct {
 // as a long command does.
 func (l *keyList) collect(r *request, op kv.Op, layout ring.Layout) (problem string) {
 	c := r.conn
-	pagesInFlight := min(c.server.sizes.keysPagesInFlight, max(c.server.memory.Common/(32*kv.MaxScanBytes), 2))
+	pagesInFlight := min(c.server.sizes.keysPagesInFlight, max(c.server.memory.Pool/(40*kv.MaxScanBytes), 2))
 	scan := func(partition int, from []byte) *router.Call {
 		op.Key = from
 		return &router.Call{Ops: []kv.Op{op}, Partition: partition, Assumes: layout.Number + 1}
@@ -330,7 +330,7 @@ func (l *keyList) collect(r *request, op kv.Op, layout ring.Layout) (problem str
 			return fmt.Sprintf("ERR the reply of KEYS exceeds the limit of %d MiB: use SCAN, or a narrower pattern", maxKeysBytes>>20)
 		}
 		if l.memoryBytes() > c.server.memory.Command {
-			return "ERR " + c.server.exceedsBudget("reply")
+			return "ERR " + c.server.exceedsBudget("reply", l.memoryBytes())
 		}
 		if !c.reserveIncoming(l.memoryBytes() - c.server.ownBytes()) {
 			return noMemory

@@ -36,14 +36,14 @@ const manyArguments = parser.ManyArguments
 const (
 	discardBytes  = 64 << 10        // how much of the input of a connection that is ending is read at a time
 	flushBytes    = 64 << 10        // a reply buffer this long is written before more is added
-	ownBytes      = parser.OwnBytes // the largest allowance of a connection: see [Server.adaptAllowance]
-	leastOwnBytes = 2 << 10         // the smallest
+	ownBytes      = parser.OwnBytes // the most that a connection may use without asking: see [Server.adaptOwnBytes]
+	leastOwnBytes = 2 << 10         // the least
 	argumentBytes = 256             // the overhead of an argument while it is in flight
 	requestBytes  = 1 << 10         // the overhead of a request
 	sharedBytes   = 256 << 10       // a string of a reply that is this long is sent without being copied
 )
 
-// The limits of a throttle.
+// The limits of a connection's costs.
 const (
 	// How many slow commands a connection has in flight at first, and at most.
 	firstSlowCommands, maxSlowCommands = 4, 32
@@ -54,7 +54,7 @@ const (
 	// writesAfterHeavy is how many slow writes of a connection are expected to be heavy after a heavy write.
 	writesAfterHeavy = 8
 
-	longResultBytes = 16 << 10 // longer replies are reserved from replyPool
+	longResultBytes = 16 << 10 // longer replies are reserved by themselves: see room.go
 	ownResultBytes  = 4 << 20  // the results that a connection may hold regardless of [Config.MaxResultBytes]
 )
 
@@ -72,6 +72,7 @@ type sizes struct {
 	ownBytes, leastOwnBytes         int
 	argumentBytes, requestBytes     int
 	sharedBytes                     int
+	fastBytes, readAheadBytes       int
 	stepsInFlight                   int64
 	longResultBytes, ownResultBytes int
 	maxSeriesOps, maxSeriesBytes    int
@@ -88,6 +89,8 @@ func scaledSizes(s scale.Percent) sizes {
 		argumentBytes:     s.Count(argumentBytes),
 		requestBytes:      s.Count(requestBytes),
 		sharedBytes:       s.Bytes(sharedBytes),
+		fastBytes:         s.Bytes(fastBytes),
+		readAheadBytes:    s.Bytes(readAheadBytes),
 		stepsInFlight:     int64(s.Count(stepsInFlight)),
 		longResultBytes:   s.Bytes(longResultBytes),
 		ownResultBytes:    s.Bytes(ownResultBytes),

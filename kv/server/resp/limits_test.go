@@ -14,10 +14,10 @@ import (
 	"github.com/understudy-kv/understudy/kv/router"
 )
 
-// half is a value that takes half of the memory budget of [narrow].
+// half is a value that takes half of the window of [narrow].
 var half = strings.Repeat("x", 512<<10)
 
-// narrow returns a configuration whose memory budget fits two commands with the value [half].
+// narrow returns a configuration whose window fits two commands with the value [half].
 func narrow(f *fake) Config {
 	return Config{Store: f, MaxInFlightBytes: len(half), MaxTotalInFlightBytes: 2 * len(half)}
 }
@@ -100,13 +100,11 @@ func mustRestore(t *testing.T, s *Server) {
 	for s.Stats().Connections > 0 {
 		time.Sleep(time.Millisecond)
 	}
-	for p := range pools {
-		if b := &s.memory.pools[p]; b.used() != 0 || b.contended() {
-			t.Errorf("%d bytes of pool %d are taken, and %d connections wait", b.used(), p, b.waiters.Load())
-		}
-	}
 	m := &s.memory
-	if kept, unread, results := m.keptBytes.Load(), m.unreadBytes.Load(), m.resultBytes.Load(); kept != 0 || unread != 0 || results != 0 {
+	if held, waiting := m.pool.heldBytes(), m.pool.waiters.Load(); held != 0 || waiting != 0 || m.window.free.Load() != m.window.size {
+		t.Errorf("%d bytes are held, %d connections wait, and %d bytes of the window are free", held, waiting, m.window.free.Load())
+	}
+	if kept, unread, results := m.pool.keptBytes.Load(), m.unreadBytes.Load(), m.resultBytes.Load(); kept != 0 || unread != 0 || results != 0 {
 		t.Errorf("%d bytes are kept, %d unread and %d in results", kept, unread, results)
 	}
 }
@@ -117,45 +115,6 @@ func begin(t *testing.T, address, command string) *servertest.Conn {
 	c := servertest.Dial(t, address)
 	c.SendRaw(command[:len(command)-1])
 	return c
-}
-
-// waitForArrivals waits until the server has reserved the given number of bytes for partly received commands.
-func waitForArrivals(s *Server, bytes int) {
-	for s.memory.pools[incomingPool].used() < int64(bytes) {
-		time.Sleep(time.Millisecond)
-	}
-}
-
-// Partly received commands share one memory budget. Clients that stall with a part of it are closed when others need it.
-func TestStalledSendersMakeRoomForOthers(t *testing.T) {
-	config := narrow(newFake())
-	config.MemoryTimeout = 200 * time.Millisecond
-	s, address := start(t, config)
-	for _, key := range []string{"a", "b"} {
-		begin(t, address, setHalf(key))
-	}
-	waitForArrivals(s, 2*(len(half)-ownBytes))
-	got := servertest.Exchange(t, address, "SET before 1\r\n"+setHalf("c")+"EXISTS a b\r\n")
-	if closed := s.Stats().ClosedStalled; got != "+OK\r\n+OK\r\n:0\r\n" || closed != 1 {
-		t.Errorf("the replies are %q, and %d connections were closed", got, closed)
-	}
-}
-
-func TestCompletedCommandReleasesItsReservation(t *testing.T) {
-	s, address := start(t, narrow(newFake()))
-	first, _ := begin(t, address, setHalf("a")), begin(t, address, setHalf("b"))
-	waitForArrivals(s, 2*(len(half)-ownBytes))
-	go func() { _, _ = io.WriteString(first, "\n") }()
-	if got := servertest.Exchange(t, address, setHalf("c")); got != "+OK\r\n" {
-		t.Errorf("%q", got)
-	}
-	if got := first.ReceiveRaw(); got != "+OK\r\n" {
-		t.Errorf("%q", got)
-	}
-	if err := s.Close(); err != nil {
-		t.Error(err)
-	}
-	mustRestore(t, s)
 }
 
 // A connection that has reserved memory for a command and does not send the rest is closed.
@@ -176,8 +135,8 @@ func TestStalledClientWithAReservationIsDisconnected(t *testing.T) {
 	mustRestore(t, s)
 }
 
-func TestBudgetServesWaitersInOrder(t *testing.T) {
-	var r budget
+func TestSemaphoreServesWaitersInOrder(t *testing.T) {
+	var r semaphore
 	r.init(10)
 	if !r.acquire(nil, 10, time.Minute) {
 		t.Fatal("nothing was free")

@@ -10,12 +10,12 @@ import (
 	"testing/synctest"
 	"time"
 
-	nodebudget "github.com/understudy-kv/understudy/kv/internal/budget"
+	"github.com/understudy-kv/understudy/kv/internal/budget"
 	"github.com/understudy-kv/understudy/kv/internal/servertest"
 )
 
 // tinyBudget allows commands of about 2.6 MiB, and makes a server crowded at 33 connections.
-const tinyBudget = nodebudget.MinBytes / 16
+const tinyBudget = budget.MinBytes / 16
 
 // pipeTo returns a connection to s without socket buffers.
 func pipeTo(s *Server) net.Conn {
@@ -35,9 +35,9 @@ func expect(t *testing.T, c net.Conn, request, want string) {
 }
 
 func TestShareHoldsTheLargestReplyAndBlockedClients(t *testing.T) {
-	for _, total := range []int64{nodebudget.MinBytes, 1 << 30, 4 << 30} {
-		d := nodebudget.DivideClients(total)
-		if d.Reply < MaxBulkBytes || d.Reply+ownBytes > d.Common || d.Kept < 10_000*(connectionBytes+blockedBytes+100) {
+	for _, total := range []int64{budget.MinBytes, 1 << 30, 4 << 30} {
+		d := budget.DivideClients(total)
+		if d.Reply < MaxBulkBytes || d.Reply+d.Reply/8 > d.Pool || d.Kept < 10_000*(connectionBytes+blockedBytes+100) {
 			t.Errorf("budget %d: %+v has no room for the largest reply or for 10,000 blocked clients", total, d)
 		}
 	}
@@ -65,6 +65,23 @@ func TestWhatCanNeverFitIsRefusedWithoutEffect(t *testing.T) {
 	}
 	if got := servertest.Exchange(t, address, servertest.Encode("RPUSH", "k", third, third)); got != ":2\r\n" {
 		t.Errorf("a command that fits gets %q", got)
+	}
+}
+
+func TestRefusalNamesABudgetThatIsEnough(t *testing.T) {
+	const size = 50 << 20
+	value := strings.Repeat("v", size/5)
+	for name, request := range map[string]string{
+		"a command":     servertest.Encode("RPUSH", "k", value+value+value+value+value[1<<20:], value),
+		"a transaction": "MULTI\r\n" + strings.Repeat(servertest.Encode("ECHO", value), 6) + "EXEC\r\n",
+	} {
+		_, address := start(t, Config{MemoryBudget: budget.MinBytes})
+		got := servertest.Exchange(t, address, request)
+		var mib int64
+		_, _ = fmt.Sscanf(got[max(strings.LastIndex(got, "--memory-budget"), 0):], "--memory-budget to %dMiB", &mib)
+		if bytes := budget.Divide(mib << 20).CommandBytes(); mib == 0 || bytes < int64(len(request)) || bytes > 2*size {
+			t.Errorf("%s gets %q", name, got)
+		}
 	}
 }
 
@@ -159,21 +176,22 @@ func TestSubscribersShareTheMemoryOfAMessage(t *testing.T) {
 
 func TestLightWaitersTakeTurnsWithHeavyOnes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var b budget
-		b.init(0)
+		var s semaphore
+		s.init(64)
+		s.try(64)
 		var order []string
-		for i, class := range []priority{heavy, heavy, heavy, light, urgent} {
+		for i, amount := range []int64{2, 2, 2, 1} {
 			go func() {
-				b.await(nil, 1, class, forever, nil)
+				s.acquire(nil, amount, forever)
 				order = append(order, fmt.Sprint(i))
 			}()
 			synctest.Wait()
 		}
-		for range 5 {
-			b.release(1)
+		for range 7 {
+			s.release(1)
 			synctest.Wait()
 		}
-		if got := strings.Join(order, " "); got != "4 0 3 1 2" {
+		if got := strings.Join(order, " "); got != "0 3 1 2" {
 			t.Errorf("the waiters were served in the order %s", got)
 		}
 	})

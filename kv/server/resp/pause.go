@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/kv/redis"
+	"github.com/understudy-kv/understudy/raft/waits"
 )
 
 // A clientPause delays the commands of all connections of one node. It never changes.
@@ -71,11 +72,15 @@ func (c *conn) awaitPause(spec *command) {
 			return
 		}
 		c.submit()
+		c.pauseReading()
+		c.server.beginWait(waits.ClientPause)
 		select {
 		case <-time.After(time.Until(p.until)):
 		case <-p.ended:
 		case <-c.queue.abandoned:
 		}
+		c.server.endWait(waits.ClientPause)
+		c.resumeReading()
 	}
 }
 
@@ -83,7 +88,7 @@ func (c *conn) awaitPause(spec *command) {
 func (c *conn) mayWrite(spec *command) bool {
 	writes := func(spec *command) bool { return spec.usesStore() && !spec.Is(redis.ReadOnly) }
 	if c.tx != nil {
-		return spec.Name == "exec" && slices.ContainsFunc(c.tx.commands, func(part *request) bool { return writes(part.spec) })
+		return spec.Name == "exec" && slices.ContainsFunc(c.tx.commands, func(part *queuedCommand) bool { return writes(part.spec) })
 	}
 	return writes(spec)
 }

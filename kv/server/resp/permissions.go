@@ -136,8 +136,10 @@ func denialError(denial acl.Denial) string {
 // run, as in Redis, and scripts get the current rules.
 func (c *conn) reauthorize(t *transaction) {
 	for i, part := range t.commands {
-		c.attachRules(part)
-		denial := c.access.user.check(part.spec, part.queuedArgs)
+		if part.request != nil {
+			c.attachRules(part.request)
+		}
+		denial := c.access.user.check(part.spec, part.args)
 		if denial.Reason == 0 {
 			continue
 		}
@@ -152,8 +154,8 @@ func (c *conn) reauthorize(t *transaction) {
 			acl.Key:     "no permission to touch the specified keys",
 			acl.Channel: "no permission to access one of the channels used as arguments",
 		}[denial.Reason])
-		t.commands[i] = refused
-		part.recycle()
+		t.commands[i] = newQueuedCommand(refused, nil)
+		part.release()
 	}
 }
 

@@ -1,14 +1,18 @@
 package resp
 
-import "github.com/understudy-kv/understudy/kv/router"
+import (
+	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/raft/waits"
+)
 
 // A pipeline holds the commands that have arrived together and are not submitted yet.
 type pipeline struct {
-	requests  []*request
-	bytes     int // the size of their arguments
-	weight    int // their total weight
-	callCount int // their total number of calls
-	uncounted int // commands that are not in the statistics yet
+	requests    []*request
+	bytes       int // the size of their arguments
+	windowBytes int // what they count in the node's window
+	weight      int // their total weight
+	callCount   int // their total number of calls
+	uncounted   int // commands that are not in the statistics yet
 
 	expectsLong bool // a reply is expected to be long: see room.go
 
@@ -30,6 +34,7 @@ func (p *pipeline) grow(r *request, bytes int) {
 	r.bytes += bytes
 	r.weight++
 	p.bytes += bytes
+	p.windowBytes += bytes
 	p.weight++
 	p.uncounted++
 }
@@ -56,43 +61,108 @@ func (c *conn) submit() {
 	if len(p.requests) == 0 {
 		return
 	}
-	if !c.endIfAbandoned() && c.queue.reserve(p.bytes) {
-		c.releaseIncoming()
+	if !c.endIfAbandoned() && c.reserveInFlight() && (p.callCount == 0 || c.startCalls()) {
 		c.server.commands.Add(uint64(p.uncounted))
-		if p.callCount > 0 {
-			if p.expectsLong {
-				c.reserveReplies()
-			}
-			p.stampSubmission(c.server.uptime())
-			c.registerTrackedKeys()
-			c.throttle.awaitTurn(p.requests, c.queue.abandoned)
-			c.submitCalls(p.storeCalls())
-		}
 		c.queue.push(p.requests, p.weight)
 	}
 	p.clear()
 }
 
+// reserveInFlight takes the memory of the pipeline, beginning with the memory in which it was received. It reports false if the
+// connection ends first.
+func (c *conn) reserveInFlight() bool {
+	p, q := &c.pipeline, &c.queue
+	taken := c.takeSpareIncoming()
+	if more := q.lacks(p.bytes) - taken; more > 0 && !q.empty() {
+		if c.account.tryAhead(int64(more)) {
+			taken += more
+		} else {
+			c.waitUntil(0, 0, true)
+		}
+	}
+	if more := int64(q.lacks(p.bytes) - taken); more > 0 {
+		d := demand{use: pending, bytes: more, whole: int64(p.bytes)}
+		switch {
+		case c.account.try(pending, more, 0) || c.awaitMemory(d):
+			taken += int(more)
+		case q.broken.Load():
+			return false
+		default: // the requests exist, and return their memory soonest by running
+			c.account.overdraw(more)
+			p.requests[len(p.requests)-1].commandBytes += int(more)
+		}
+	}
+	q.reserve(p.bytes, taken)
+	return true
+}
+
+// startCalls submits the calls of the pipeline when they have their turn. It reports false if the connection ends first.
+func (c *conn) startCalls() bool {
+	p := &c.pipeline
+	window, ok := c.enterWindow()
+	if !ok {
+		return false
+	}
+	if p.expectsLong {
+		c.reserveReplies()
+	}
+	p.stampSubmission(c.server.uptime())
+	c.registerTrackedKeys()
+	c.awaitTurn(p.requests)
+	c.holdWindow(window)
+	c.submitCalls(p.storeCalls())
+	return true
+}
+
 // waitIfFull submits the pipeline and waits for replies to be written if too much is in flight. It leaves a wait for shared
 // memory to runBatch, because thousands of connections may be in that state, and need a small stack.
 func (c *conn) waitIfFull() {
-	if c.queue.full(c.pipeline.weight+c.direct.count, c.pipeline.bytes) {
+	if q := &c.queue; q.full(c.pipeline.weight+c.direct.count, c.pipeline.bytes) {
 		c.submit()
-		c.queue.waitForRoom()
-	} else if c.queue.exceedsAllowance(c.pipeline.bytes) {
+		c.waitUntil(q.maxCount/2, q.maxBytes/2, true)
+	} else if q.exceedsOwnBytes(c.pipeline.bytes) {
 		c.submit()
 		c.drainsLater = true
+		c.account.noteDenial(int64(q.ownBytes()))
 	}
 }
 
 // finishDrain waits until all commands are answered, as [conn.waitIfFull] has decided.
 func (c *conn) finishDrain() {
 	c.drainsLater = false
-	c.queue.waitUntilEmpty()
+	c.waitUntil(0, 0, true)
 }
 
 // drain submits the pipeline, and waits until all commands are answered or the connection is broken.
 func (c *conn) drain() {
 	c.submit()
-	c.queue.waitUntilEmpty()
+	c.waitUntil(0, 0, false)
+}
+
+// waitUntil waits until at most the given weight and bytes are in flight, or the connection is broken. If the connection's window is
+// the reason, the wait is counted, except while the client does not read.
+func (c *conn) waitUntil(count, bytes int, forWindow bool) {
+	q := &c.queue
+	if q.holdsAtMost(count, bytes) {
+		return
+	}
+	if forWindow {
+		c.pauseReading()
+		defer c.resumeReading()
+	}
+	q.startStuckTimer()
+	defer q.stopStuckTimer()
+	for done := false; !done; {
+		isCounted := forWindow && c.replies.blockedAt.Load() == 0
+		if isCounted {
+			c.server.beginWait(waits.ConnectionWindow)
+		}
+		done = q.awaitRoom(count, bytes)
+		if isCounted {
+			c.server.endWait(waits.ConnectionWindow)
+		}
+		if !done && c.mustReadAhead() {
+			c.readAhead()
+		}
+	}
 }

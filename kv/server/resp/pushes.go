@@ -55,11 +55,11 @@ func (s *Server) chargePush(size int, payload *sharedPayload, count int32) {
 			s.lastPayload.CompareAndSwap(payload, nil)
 		}
 	}
-	s.memory.pushBytes.Add(int64(size) * int64(count))
+	s.memory.pool.pushBytes.Add(int64(size) * int64(count))
 	if count > 0 {
-		s.overdraw(int64(size))
+		s.watchMemory()
 	} else {
-		s.memory.pools[commonPool].release(int64(size))
+		s.memory.pool.reconsider()
 	}
 }
 
@@ -229,9 +229,9 @@ func (c *conn) isTooFarBehind(size int) bool {
 	switch {
 	case behind > 0 && behind+size > maxPushBytes:
 		return true
-	case s.memory.isOverdrawn(0) && c.isToBlameForOverdraft(behind):
+	case s.memory.pool.free() < 0 && c.isToBlameForOverdraft(behind):
 		return true
-	case behind <= s.config.Scale.Bytes(ownPushBytes) || s.memory.pushBytes.Load() <= int64(s.config.MaxTotalUnreadBytes):
+	case behind <= s.config.Scale.Bytes(ownPushBytes) || s.memory.pool.pushBytes.Load() <= int64(s.config.MaxTotalUnreadBytes):
 		q.strained = time.Time{}
 		return false
 	case q.strained.IsZero():
@@ -244,12 +244,17 @@ func (c *conn) isTooFarBehind(size int) bool {
 // Clients that do not read go first. Those that merely have much to read go only if that does not help.
 func (c *conn) isToBlameForOverdraft(behind int) bool {
 	s := c.server
-	if behind <= s.ownBytes() || s.memory.pushBytes.Load() < int64(s.memory.Common/8) {
+	if behind <= s.ownBytes() || s.memory.pool.pushBytes.Load() < s.memory.pool.size/10 {
 		return false
 	}
-	blockedAt := c.replies.blockedAt.Load()
-	isStuck := blockedAt != 0 && time.Now().UnixNano()-blockedAt >= int64(stuckTime)
-	return isStuck || s.memory.isExhausted()
+	return c.replies.isBlockedFor(stuckTime) || s.memory.pool.isExhausted()
+}
+
+// unsentBytes returns the size of the pushes that wait or are being written.
+func (q *pushQueue) unsentBytes() int {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.unsent
 }
 
 // close drops all further pushes, and reports whether they were accepted until now.
@@ -314,6 +319,7 @@ func (w *replyWriter) releasePushes(size int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.unsent -= size
+	w.account.pace.returnedBytes.Add(int64(size))
 	if w.backlog.active.Load() {
 		q.kept += size
 	}
@@ -355,6 +361,6 @@ type PushStats struct {
 func (s *Server) pushStats() PushStats {
 	return PushStats{
 		Subscribers: int(s.subscribers.Load()), Tracking: int(s.trackers.Load()), Monitors: len(s.monitors.all()),
-		UnsentBytes: int(s.memory.pushBytes.Load()), ClosedSlow: s.slowClients.Load(), ClosedGap: s.lostClients.Load(),
+		UnsentBytes: int(s.memory.pool.pushBytes.Load()), ClosedSlow: s.slowClients.Load(), ClosedGap: s.lostClients.Load(),
 	}
 }

@@ -4,8 +4,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/understudy-kv/understudy/raft/waits"
 )
 
 // A queue holds the requests of one connection in the order of their replies, between the reader, which submits
@@ -14,22 +12,21 @@ type queue struct {
 	maxCount, maxBytes int
 	server             *Server
 	writer             *replyWriter
-	shared             *budget // inFlightPool, for the bytes beyond ownBytes
+	account            *account
 
-	// pushedCount and pushedBytes are count and bytes after the last push. Both can only have fallen since. They belong
-	// to the reader.
+	// pushedCount and pushedBytes are count and bytes after the reader's last addition. Both can only have fallen since. They
+	// belong to the reader.
 	pushedCount, pushedBytes int
 
-	mu           sync.Mutex
-	room         sync.Cond // for the reader
-	waiting      []*request
-	count        int  // the weight of all unanswered requests, including those that the writer holds
-	bytes        int  // the size of their arguments, including requests that are about to be pushed
-	ownBytes     int  // the connection's allowance at the last reservation
-	sharedBytes  int  // taken or requested from shared
-	awaitedBytes int  // the part of sharedBytes that is only requested
-	idle         bool // the writer found nothing and sleeps
-	closed       bool // nothing more will be pushed
+	mu          sync.Mutex
+	room        sync.Cond // for the reader
+	waiting     []*request
+	count       int  // the weight of all unanswered requests, including those that the writer holds
+	bytes       int  // the size of their arguments, including requests that are about to be pushed
+	pooledBytes int  // the pending memory that the connection holds for the part of bytes beyond its own bytes
+	interrupted bool // see interruptReader
+	idle        bool // the writer found nothing and sleeps
+	closed      bool // nothing more will be pushed
 
 	broken    atomic.Bool   // no reply will be written any more
 	abandoned chan struct{} // closed when broken is set
@@ -39,8 +36,8 @@ type queue struct {
 	parked  atomic.Bool // the writer has no goroutine, and gets a new one when it is woken
 	pushes  pushQueue   // the writer is also woken for these
 
-	// stuckTimer calls [replyWriter.handOver] repeatedly while the reader waits, since the writer may wait for the client, and
-	// the client for the reader.
+	// stuckTimer calls [replyWriter.handOver] repeatedly while the reader waits for room, since the writer may wait for the
+	// client, and the client for the reader.
 	stuckChecks atomic.Int32
 	stuckTimer  *time.Timer
 	readerWaits atomic.Bool
@@ -48,7 +45,7 @@ type queue struct {
 
 func (q *queue) init(s *Server) {
 	q.maxCount, q.maxBytes = s.config.MaxInFlight, s.config.MaxInFlightBytes
-	q.server, q.shared = s, &s.memory.pools[inFlightPool]
+	q.server = s
 	q.abandoned = make(chan struct{})
 	q.room.L = &q.mu
 	q.wake = make(chan struct{}, 1)
@@ -56,71 +53,53 @@ func (q *queue) init(s *Server) {
 
 // The reader calls these.
 
-// reserve waits until the given number of additional bytes may be in flight. It reports false if the connection ends
-// first. It cannot deadlock with another waiting connection, because the budget is held only by calls in flight, which
-// always end.
-func (q *queue) reserve(bytes int) bool {
-	q.mu.Lock()
-	if int64(q.bytes+bytes-q.allowance()) > q.shared.size {
-		// The connection will need the whole budget, so the calls that end would return none of it. Two connections that
-		// each kept a part would wait for each other.
-		q.mu.Unlock()
-		q.waitUntilEmpty()
-		q.mu.Lock()
-	}
-	q.bytes, q.ownBytes = q.bytes+bytes, q.allowance()
-	need := q.needShared() - q.sharedBytes
-	q.sharedBytes += need
-	if need < 0 {
-		q.shared.release(int64(-need))
-	}
-	if need <= 0 || (!q.shared.contended() && q.shared.try(int64(need), 0)) {
-		q.mu.Unlock()
-		return true
-	}
-	q.awaitedBytes = need
-	q.mu.Unlock()
-	return q.awaitShared(need)
-}
-
-func (q *queue) awaitShared(need int) bool {
-	q.startStuckTimer()
-	defer q.stopStuckTimer()
-	q.server.beginWait(waits.CommandMemory)
-	defer q.server.endWait(waits.CommandMemory)
-	granted := q.shared.await(q.abandoned, int64(need), priorityOf(4*int64(need)), q.server.reclaimInterval(), func() bool {
-		q.server.reclaim(inFlightPool)
-		return true
-	})
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	q.awaitedBytes = 0
-	if !granted {
-		q.sharedBytes -= need
-	}
-	return granted
-}
-
-// allowance returns what the connection may have in flight regardless of others. That is always enough for a short command.
-func (q *queue) allowance() int {
+// ownBytes returns what the connection may have in flight regardless of others. That is always enough for a short command.
+func (q *queue) ownBytes() int {
 	return max(q.server.ownBytes(), 2*q.server.sizes.leastOwnBytes)
 }
 
-// exceedsAllowance reports whether the additional bytes and one more command need shared memory while that is scarce. That
+// lacks returns how much pending memory the additional bytes need.
+func (q *queue) lacks(bytes int) int {
+	if q.pushedBytes+bytes <= q.ownBytes() {
+		return 0
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.bytes + bytes - q.ownBytes() - q.pooledBytes
+}
+
+// reserve adds the bytes of requests that are about to be pushed, and the pending memory that the caller has taken for them.
+func (q *queue) reserve(bytes, taken int) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.bytes += bytes
+	q.pushedBytes = q.bytes
+	q.pooledBytes += taken
+	q.releaseExcess()
+}
+
+// releaseExcess returns the pending memory that the requests do not need. The caller holds the lock.
+func (q *queue) releaseExcess() {
+	if q.pooledBytes == 0 {
+		return
+	}
+	if excess := q.pooledBytes - max(q.bytes-q.ownBytes(), 0); excess > 0 {
+		q.pooledBytes -= excess
+		q.account.release(pending, int64(excess))
+	}
+}
+
+// exceedsOwnBytes reports whether the additional bytes and one more command need shared memory while that is scarce. That
 // command is better not parsed yet, because it would take memory while it waits.
-func (q *queue) exceedsAllowance(bytes int) bool {
+func (q *queue) exceedsOwnBytes(bytes int) bool {
 	bytes += q.server.sizes.requestBytes
-	if q.pushedBytes+bytes <= q.allowance() || !q.shared.scarce() {
+	if q.pushedBytes+bytes <= q.ownBytes() || !q.server.memory.isScarce() {
 		return false
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return q.bytes+bytes > q.allowance()
+	return q.bytes+bytes > q.ownBytes()
 }
-
-// needShared returns how much must be taken from the shared budget. That is never more than the whole budget, or it
-// would never be granted.
-func (q *queue) needShared() int { return min(max(q.bytes-q.ownBytes, 0), int(q.shared.size)) }
 
 // push adds requests whose bytes have been reserved. If the writer sleeps it is woken when the first of them is done,
 // which may be now.
@@ -153,23 +132,34 @@ func (q *queue) empty() bool {
 	return q.count == 0
 }
 
-// waitForRoom waits until half of what is allowed is free, or the connection is broken.
-func (q *queue) waitForRoom() { q.waitUntil(q.maxCount/2, q.maxBytes/2) }
-
-// waitUntilEmpty waits until nothing is in flight, or the connection is broken.
-func (q *queue) waitUntilEmpty() { q.waitUntil(0, 0) }
-
-func (q *queue) waitUntil(count, bytes int) {
+// holdsAtMost reports whether at most the given weight and bytes are in flight.
+func (q *queue) holdsAtMost(count, bytes int) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.count <= count && q.bytes <= bytes {
-		return
-	}
-	q.startStuckTimer()
-	defer q.stopStuckTimer()
+	return q.count <= count && q.bytes <= bytes
+}
+
+// awaitRoom waits until at most the given weight and bytes are in flight, or the connection is broken. It reports false if it was
+// interrupted first.
+func (q *queue) awaitRoom(count, bytes int) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
 	for !q.broken.Load() && (q.count > count || q.bytes > bytes) {
+		if q.interrupted {
+			q.interrupted = false
+			return false
+		}
 		q.room.Wait()
 	}
+	return true
+}
+
+// interruptReader makes a reader that waits for room look at the writer again. Any goroutine may call it.
+func (q *queue) interruptReader() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.interrupted = true
+	q.room.Signal()
 }
 
 func (q *queue) startStuckTimer() {
@@ -177,6 +167,9 @@ func (q *queue) startStuckTimer() {
 	if q.stuckTimer == nil {
 		q.stuckTimer = time.AfterFunc(time.Hour, func() {
 			q.writer.handOver()
+			if q.writer.blockedAt.Load() != 0 {
+				q.interruptReader()
+			}
 			if q.readerWaits.Load() && !q.empty() {
 				q.stuckTimer.Reset(stuckTime << min(q.stuckChecks.Add(1), maxDoublings))
 			}
@@ -273,16 +266,13 @@ func (q *queue) waitFor(r *request) (awake bool) {
 	return true
 }
 
-// answered records that replies have been written, and lets the reader continue once half of the allowance is free.
+// answered records that replies have been written, and lets the reader continue once half of the connection's window is free.
 func (q *queue) answered(count, bytes int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.count -= count
 	q.bytes -= bytes
-	if excess := min(q.sharedBytes-q.needShared(), q.sharedBytes-q.awaitedBytes); excess > 0 {
-		q.sharedBytes -= excess
-		q.shared.release(int64(excess))
-	}
+	q.releaseExcess()
 	if q.count <= q.maxCount/2 && q.bytes <= q.maxBytes/2 {
 		q.room.Signal()
 	}
@@ -325,12 +315,4 @@ func (q *queue) abandon() {
 	q.mu.Unlock()
 	q.room.Signal()
 	q.wakeWriter()
-}
-
-// releaseShared returns the shared memory after both the reader and the writer have ended.
-func (q *queue) releaseShared() {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	q.shared.release(int64(q.sharedBytes))
-	q.sharedBytes = 0
 }

@@ -1,7 +1,6 @@
 package resp
 
 import (
-	"cmp"
 	"errors"
 	"iter"
 	"net"
@@ -17,7 +16,6 @@ import (
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/reply"
 	"github.com/understudy-kv/understudy/kv/router"
-	"github.com/understudy-kv/understudy/kv/server/resp/internal/parser"
 )
 
 // A replyWriter writes the replies of a connection, in the order of the commands. One goroutine encodes and sends them
@@ -28,7 +26,7 @@ type replyWriter struct {
 	socket       net.Conn
 	account      *account
 	queue        *queue
-	throttle     *throttle
+	costs        *costs
 	session      *router.Session // the connection's session, or nil
 	shuttingDown atomic.Bool     // the connection ends after the commands received so far
 	drain        drainState
@@ -38,6 +36,8 @@ type replyWriter struct {
 	taken          []*request // from the queue
 	next           int        // the index in taken of the first unanswered request
 	claim          *claim     // for that request's reply, or nil: see makeRoom
+	claimWaits     bool       // the claim was not served at once
+	streamedBytes  int64      // how much of that reply was sent already: see encodeLongValue
 	encoder        reply.Writer
 	sharing        reply.Sharing // of encoder
 	parks          bool          // there is nothing to do, and the goroutine ends
@@ -50,9 +50,11 @@ type replyWriter struct {
 	sendingSince atomic.Int64
 	backlog      backlog
 
+	unsentLimit, uncheckedBytes atomic.Int64 // see sockets.go
+
 	// These are in nanoseconds of Unix time.
 	blockedAt  atomic.Int64 // when the socket last accepted a part of the current write, or zero between writes
-	extendedAt atomic.Int64 // see extendWriteDeadline
+	extendedAt atomic.Int64 // see noteInput
 }
 
 // An output is a batch of replies that are written together.
@@ -141,7 +143,7 @@ func (w *replyWriter) encodeReplies() (out output, more bool) {
 	w.encoder.Sharing = &w.sharing
 	flushBytes := min(w.server.sizes.flushBytes, w.server.ownBytes())
 	for more = true; more && len(w.encoder.Buf) < flushBytes && len(w.sharing.Strings) == 0; {
-		if pushes.due() {
+		if w.streamedBytes == 0 && pushes.due() {
 			w.sharing.MinBytes = flushBytes // thousands of subscribers may get the same message
 			out.pushBytes += pushes.encodeDue(&w.encoder, flushBytes/4)
 			continue
@@ -186,9 +188,8 @@ func (w *replyWriter) encodeReplies() (out output, more bool) {
 		if long && len(w.encoder.Buf) > 0 {
 			break // it is sent by itself
 		}
-		w.next++
 		w.sharing.MinBytes = w.server.sizes.sharedBytes
-		r.isLast = r.isLast && w.next == len(w.taken) && !w.mayBeFollowed(r)
+		r.isLast = r.isLast && w.next+1 == len(w.taken) && !w.mayBeFollowed(r)
 		if r.series != nil {
 			w.encodeSeries(r)
 		} else if r.blocked != nil {
@@ -196,24 +197,32 @@ func (w *replyWriter) encodeReplies() (out output, more bool) {
 		}
 		begin := len(w.encoder.Buf)
 		if long {
-			w.encodeLongValue(r)
+			if !w.encodeLongValue(r) {
+				out.memory.add(&r.room)
+				r.room, more = amounts{}, !w.queue.broken.Load()
+				break
+			}
+			if w.streamedBytes > 0 {
+				begin, w.streamedBytes = len(w.encoder.Buf), 0 // the last part is no error, however it begins
+			}
 		} else if !r.noReply {
 			r.encodeReply(&w.encoder)
 		}
+		w.next++
 		w.server.failures.count(w.encoder.Buf[begin:])
 		r.countCall(w.encoder.Buf[begin:])
 		if r.keyed && r.spec.Is(redis.ReadOnly) {
 			found := countHits(r.call.Results)
 			hits, misses = hits+found, misses+len(r.call.Results)-found
 		}
-		w.throttle.encoded(r)
+		w.costs.encoded(r)
 		w.logIfSlow(r)
 		pushes.answered, pushes.resp3 = max(pushes.answered, r.number), r.resp3After
 		out.commands += r.commands()
 		out.weight += r.weight
 		out.bytes += r.bytes
 		out.memory.add(&r.room)
-		out.memory[commonPool] += int64(r.commandBytes)
+		out.memory[final] += int64(r.commandBytes)
 		if r.closeAfter {
 			w.closeAfter, more = true, false
 		}
@@ -230,7 +239,7 @@ func (w *replyWriter) encodeReplies() (out output, more bool) {
 		for part := range out.parts() {
 			bytes += len(part)
 		}
-		w.throttle.replyBytes.Store(int64(max(bytes, 0) / out.commands))
+		w.costs.replyBytes.Store(int64(max(bytes, 0) / out.commands))
 	}
 	return out, more
 }
@@ -305,11 +314,20 @@ func (w *replyWriter) release(out output) {
 
 // write reports false if the client does not accept the bytes.
 func (w *replyWriter) write(b []byte) bool {
-	const piece = 256 << 10 // each piece has a deadline of its own
 	w.server.sent.Add(uint64(len(b)))
-	if b = socket.TryWrite(w.socket, b); len(b) == 0 {
+	rest := socket.TryWrite(w.socket, b)
+	w.account.pace.movedBytes.Add(int64(len(b) - len(rest)))
+	written := len(rest) == 0 || w.writeRest(rest)
+	if written && (!w.isCongested(len(b)) || w.awaitUncongested()) {
 		return true
 	}
+	socket.DiscardOnClose(w.socket)
+	return false
+}
+
+// writeRest waits until the socket has accepted b.
+func (w *replyWriter) writeRest(b []byte) bool {
+	const piece = 256 << 10 // each piece has a deadline of its own
 	defer w.blockedAt.Store(0)
 	for part := range slices.Chunk(b, piece) {
 		if !w.writePiece(part) {
@@ -319,16 +337,20 @@ func (w *replyWriter) write(b []byte) bool {
 	return true
 }
 
+// writeDeadline returns when a write that began at a moment fails.
+func (w *replyWriter) writeDeadline(began time.Time) time.Time {
+	return time.Unix(0, max(began.UnixNano(), w.extendedAt.Load())).Add(w.server.config.WriteTimeout)
+}
+
 // writePiece waits until the socket has accepted b. The kernel wakes a writer only when much of its buffer is free. So the
 // write is repeated now and then, where that is possible, to notice a client that reads slowly.
 func (w *replyWriter) writePiece(b []byte) bool {
-	config, began := &w.server.config, time.Now()
+	began := time.Now()
 	w.blockedAt.Store(began.UnixNano())
 	for now := began; ; {
-		deadline := time.Unix(0, max(began.UnixNano(), w.extendedAt.Load())).Add(config.WriteTimeout)
-		patience := deadline.Sub(now)
+		patience := w.writeDeadline(began).Sub(now)
 		if w.repeatsWrites() {
-			patience = min(patience, w.server.reclaimInterval()/2)
+			patience = min(patience, 2*w.server.sampleInterval())
 		}
 		if patience <= 0 || w.socket.SetWriteDeadline(now.Add(patience)) != nil {
 			return false
@@ -337,12 +359,18 @@ func (w *replyWriter) writePiece(b []byte) bool {
 		b, now = b[n:], time.Now()
 		if n > 0 {
 			w.blockedAt.Store(now.UnixNano())
-			w.backlog.written.Add(1)
+			w.account.pace.movedBytes.Add(int64(n))
 		}
 		if !errors.Is(err, os.ErrDeadlineExceeded) || !w.repeatsWrites() {
 			return err == nil
 		}
 	}
+}
+
+// isBlockedFor reports whether the socket has accepted nothing of the current write for some time.
+func (w *replyWriter) isBlockedFor(d time.Duration) bool {
+	blockedAt := w.blockedAt.Load()
+	return blockedAt != 0 && time.Now().UnixNano()-blockedAt >= int64(d)
 }
 
 // repeatsWrites reports whether a write may continue after its deadline, which TLS does not allow.
@@ -390,92 +418,6 @@ func (w *replyWriter) discardInput() {
 			_ = w.socket.SetReadDeadline(time.Now().Add(lingerTime))
 		}
 	}
-}
-
-// A long value is one that a store returns only in parts. The replyWriter assembles it, so a connection has one in
-// memory at a time.
-
-var errChanged = errors.New("the value is read in parts because it is large, and it changed during the read")
-
-// isLong reports whether the value that was asked for has to be assembled from parts.
-func (r *request) isLong() bool {
-	if !r.translation.MayBeLong || r.call.Err != nil {
-		return false
-	}
-	code := r.result().Code
-	return code == kv.OnlyRanges || code == kv.TooLarge
-}
-
-// encodeLongValue assembles a long value as it was at one moment, or encodes an error. The encoder must be empty.
-func (w *replyWriter) encodeLongValue(r *request) {
-	from, to := byteRange(&r.call.Ops[0], r.result().Number)
-	w.account.releaseAll(&r.room)
-	if failure := w.reserveReply(r, to-from); failure != nil {
-		w.encodeLongError(r, failure)
-		return
-	}
-	value := reply.Writer{Buf: make([]byte, 0, to-from+parser.MaxHeaderBytes)}
-	value.Header('$', to-from)
-	partBytes := int64(cmp.Or(w.server.config.LongValueBytes, w.server.sizes.partBytes))
-	for at := from; at < to; at += partBytes {
-		part, err := w.readPart(&r.call.Ops[0], at, min(at+partBytes, to))
-		if err == nil && (part.Code != kv.OK || part.Version != r.result().Version || w.queue.broken.Load()) {
-			err = errChanged
-		}
-		if err != nil {
-			w.encodeLongError(r, err)
-			return
-		}
-		value.Buf = append(value.Buf, part.Value...)
-	}
-	w.encoder.Buf = append(value.Buf, '\r', '\n')
-}
-
-// byteRange returns the range that op reads from a value of size bytes.
-func byteRange(op *kv.Op, size int64) (from, to int64) {
-	if op.Kind == kv.Get {
-		return 0, size
-	}
-	at := func(position int64) int64 {
-		if position < 0 {
-			position += size
-		}
-		return min(max(position, 0), size)
-	}
-	from, to = at(op.Offset), size
-	if op.Until != 0 {
-		to = max(from, at(op.Until))
-	}
-	return from, to
-}
-
-// readPart reads one part of the value that an operation names, and waits for it.
-func (w *replyWriter) readPart(whole *kv.Op, from, to int64) (kv.Result, error) {
-	done := make(chan struct{})
-	call := &router.Call{
-		Ops:     []kv.Op{{Kind: kv.Range, DB: whole.DB, Key: whole.Key, Offset: from, Until: to}},
-		Session: w.session,
-		Done:    func(*router.Call) { close(done) },
-	}
-	w.server.config.Store.Submit([]*router.Call{call})
-	select {
-	case <-done:
-	case <-w.queue.abandoned: // the store of a failed node never answers
-		return kv.Result{}, net.ErrClosed
-	}
-	if call.Err != nil {
-		return kv.Result{}, call.Err
-	}
-	return call.Results[0], nil
-}
-
-func (w *replyWriter) encodeLongError(r *request, cause error) {
-	var failure *router.Error
-	if !errors.As(cause, &failure) {
-		op := &r.call.Ops[0]
-		cause = &router.Error{Code: router.Unavailable, Op: op.Kind.String(), Key: string(op.Key), Err: cause}
-	}
-	w.encoder.Error(r.explain(cause))
 }
 
 // mayBeFollowed reports whether the client may have sent more after the last request that the writer has taken. A reader

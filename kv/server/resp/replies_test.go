@@ -325,3 +325,38 @@ func TestClientThatReadsNoRepliesIsDisconnected(t *testing.T) {
 		t.Errorf("%d commands were run for a client that takes no replies", calls)
 	}
 }
+
+func TestValueBeyondTheBudgetIsSentInParts(t *testing.T) {
+	store := newFakeAt(kv.TypesLevel)
+	_, roomy := start(t, Config{Store: store})
+	value := longValue(9 << 20)
+	grow(t.Context(), t, goRedis(t, roomy, 2), "long", value)
+	s, address := start(t, Config{Store: store, MemoryBudget: tinyBudget})
+	var most int64
+	ranges, changesAt := 0, 0
+	store.mu.Lock()
+	store.verdict = func(call *router.Call) error {
+		if call.Ops[0].Kind != kv.Range {
+			return nil
+		}
+		most = max(most, s.memory.pool.heldBytes())
+		if ranges++; ranges == changesAt {
+			store.run(&router.Call{Ops: []kv.Op{{Kind: kv.Overwrite, Key: []byte("long"), Value: []byte("x"), Long: true}}})
+		}
+		return nil
+	}
+	store.mu.Unlock()
+	const request = "PING\r\nGET long\r\nPING\r\n"
+	want := fmt.Sprintf("+PONG\r\n$%d\r\n%s\r\n+PONG\r\n", len(value), value)
+	got := servertest.Exchange(t, address, request)
+	store.mu.Lock()
+	if got != want || most > int64(s.memory.Command) {
+		t.Errorf("%d of %d bytes have arrived, and %d were held", len(got), len(want), most)
+	}
+	changesAt = ranges + 3
+	store.mu.Unlock()
+	if got := servertest.Exchange(t, address, request); len(got) >= len(value) || !strings.HasPrefix(want, got) {
+		t.Errorf("%d bytes have arrived of a value that has changed, and they end with %q", len(got), got[max(len(got)-100, 0):])
+	}
+	mustRestore(t, s)
+}

@@ -23,12 +23,12 @@ type request struct {
 	pending atomic.Int32 // calls that are not done
 	// untilLogged counts the calls that must end before the request's flushes are logged: see flush_log.go.
 	untilLogged atomic.Int32
-	turn        *budget // the turn that it holds as a heavy write, or nil
+	hasPermit   bool // see permits
 	timing      timing
 
 	lackingBytes atomic.Int64 // unless zero, its call waits for this much memory: see room.go
 	room         amounts      // the memory for its reply
-	commandBytes int          // the part of commonPool that it holds as a large command
+	commandBytes int          // the final memory that it holds for its command
 	resumed      bool         // the router may refer to its call even after that is done
 
 	spec *command
@@ -47,7 +47,7 @@ type request struct {
 	bytes       int  // the size of the arguments and of out
 	weight      int  // how many commands in flight it counts as
 	directReads int  // the number of direct reads whose replies out holds; they have been counted
-	resultBytes int  // the bytes that the throttle holds for it
+	resultBytes int  // see [costs.hold]
 	slow        bool // its work grows with a collection
 	unordered   bool // its connection runs nothing else at the same time
 	isLast      bool // no other command waits after it
@@ -57,7 +57,7 @@ type request struct {
 	unsupported bool
 	tx          *transaction // for EXEC
 	caller      *user        // for a script, a flush or EXEC
-	queuedArgs  [][]byte     // for a command in a transaction, to check it again at EXEC
+	isQueued    bool         // it is a command of a transaction
 	blocked     *blockedCall
 	series      *series // or nil
 	number      uint64  // see pushQueue; zero if pushes do not wait for it
@@ -190,8 +190,8 @@ func (r *request) addCall(call *router.Call) {
 func (r *request) callDone(now time.Duration) {
 	c := r.conn
 	r.timing.waiting.Store(int64(now - r.timing.submitted))
-	if r.turn != nil {
-		r.turn.release(1)
+	if r.hasPermit {
+		c.permits.release(r)
 	}
 	if r.pending.Add(-1) == 0 {
 		c.queue.requestDone(r)

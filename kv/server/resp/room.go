@@ -15,7 +15,7 @@ import (
 // A read is sent only with memory for its reply: see [router.Call.SpareBytes].
 //
 //  1. A reply is expected to be as long as the connection's last replies. A short one counts as a part of its command.
-//  2. A long one is reserved in advance, but only from the first half of replyPool, and without waiting.
+//  2. A long one is reserved in advance, as pending memory and without waiting.
 //  3. If that fails, or the reply is longer than expected, the call waits in the router. The connection's writer reserves
 //     the memory once it has sent all earlier replies. Such memory returns as soon as the client has read the reply.
 //
@@ -31,39 +31,48 @@ func (c *conn) expectReply(r *request) {
 	if r.spec.Is(redis.Typed) && r.spec.Is(redis.Write) && !call.Ops[0].ReturnOld {
 		return
 	}
-	expected := int(c.throttle.replyBytes.Load())
+	expected := int(c.costs.replyBytes.Load())
 	if 2*expected < s.sizes.longResultBytes || r.noReply {
 		call.ReplyBytes = min(max(2*expected, s.sizes.argumentBytes/2), s.sizes.longResultBytes)
 		r.bytes += call.ReplyBytes
 		return
 	}
-	call.ReplyBytes, call.Unreserved = min(expected+expected/8, s.memory.Replies/4), true
+	call.ReplyBytes, call.Unreserved = c.expectedReplyBytes(), true
 	c.pipeline.expectsLong = true
+}
+
+// expectedReplyBytes returns how much the connection reserves in advance for a long reply.
+func (c *conn) expectedReplyBytes() int {
+	expected := c.costs.replyBytes.Load()
+	return int(min(expected+expected/8, c.account.pool.laneBytes))
 }
 
 // reserveReplies takes the second step for the requests of the pipeline.
 func (c *conn) reserveReplies() {
-	half := c.account.pool(replyPool).size / 2
 	for _, r := range c.pipeline.requests {
 		if !r.call.Unreserved {
 			continue
 		}
-		if !c.account.try(replyPool, int64(r.call.ReplyBytes), half) {
+		if !c.account.tryAhead(int64(r.call.ReplyBytes)) {
 			return
 		}
-		r.call.Unreserved, r.room[replyPool] = false, int64(r.call.ReplyBytes)
+		r.call.Unreserved, r.room[pending] = false, int64(r.call.ReplyBytes)
 	}
 }
 
 // spareReplyBytes implements [router.Call.SpareBytes].
 func (s *Server) spareReplyBytes() int {
-	replies := &s.memory.pools[replyPool]
-	return int(replies.free.Load() - replies.size/2)
+	p := &s.memory.pool
+	if p.isScarce() {
+		return 0
+	}
+	return int(min(p.free(), 2*p.laneBytes))
 }
 
 // needsRoom implements [router.Call.NeedsRoom].
 func (r *request) needsRoom(bytes int) {
 	q := &r.conn.queue
+	r.conn.permits.suspend()
 	r.lackingBytes.Store(int64(bytes))
 	if q.broken.Load() {
 		r.abandonRoom()
@@ -77,9 +86,9 @@ func (r *request) abandonRoom() {
 	switch {
 	case r.lackingBytes.Swap(0) == 0:
 	case kv.Command{Ops: r.call.Ops}.IsWrite():
-		r.call.Resume(0, nil)
+		r.conn.server.config.resume(&r.call, 0, nil)
 	default:
-		r.call.Resume(0, &router.Error{Code: router.Unavailable, Err: net.ErrClosed})
+		r.conn.server.config.resume(&r.call, 0, &router.Error{Code: router.Unavailable, Err: net.ErrClosed})
 	}
 }
 
@@ -112,7 +121,8 @@ func (w *replyWriter) makeRoom(r *request) (awake bool) {
 		return true // see abandonRoom
 	}
 	r.resumed = true
-	r.call.Resume(int(r.room[replyPool]+r.room[commonPool]), failure)
+	r.conn.permits.resume()
+	w.server.config.resume(&r.call, int(r.room.sum()), failure)
 	return true
 }
 
@@ -130,29 +140,19 @@ func (w *replyWriter) reserveReply(r *request, bytes int64) *router.Error {
 // claimReply takes the memory of a request's reply, or sets w.claim, or returns why the reply can never fit.
 func (w *replyWriter) claimReply(r *request, bytes int64) *router.Error {
 	s, a := w.server, w.account
-	longest := int64(s.memory.Reply) + ownBytes
+	longest := int64(s.memory.Reply+s.memory.Reply/128) + ownBytes // with the framing of the longest element
 	if bytes > longest {
 		return &router.Error{Code: router.Invalid, Err: errors.New(strings.TrimPrefix(redis.BudgetError(bytes), "ERR "))}
 	}
 	bytes = min(bytes+bytes/16, longest) // the value may grow before it is read again
-	class := priorityOf(bytes)
-	if r.commandBytes > 0 {
-		class = urgent
-	} else if w.next+1 < len(w.taken) || !w.queue.noneWaiting() || w.queue.readerWaits.Load() {
-		class = heavy
-	}
-	p := replyPool
-	switch {
-	case bytes > a.pool(replyPool).size/3:
-		p = commonPool
-	case a.try(replyPool, bytes, 0):
-		r.room[replyPool] += bytes
-		return nil
-	case a.try(commonPool, bytes, a.pool(commonPool).size/2):
-		r.room[commonPool] += bytes
+	if a.try(final, bytes, 0) {
+		r.room[final] += bytes
 		return nil
 	}
-	w.claim = a.claim(p, bytes, class, waits.ReplyMemory, w.queue.wakeWriter)
+	w.claim = a.claim(demand{use: final, bytes: bytes, whole: bytes, urgent: r.commandBytes > 0}, w.queue.wakeWriter)
+	if w.claimWaits = !w.claim.ended.Load(); w.claimWaits {
+		s.beginWait(waits.ReplyMemory)
+	}
 	return nil
 }
 
@@ -167,9 +167,12 @@ func (w *replyWriter) settleClaim(r *request) *router.Error {
 		return nil
 	}
 	w.claim = nil
+	if w.claimWaits {
+		w.server.endWait(waits.ReplyMemory)
+	}
 	if !w.account.settle(c) {
 		return &router.Error{Code: router.Overloaded, Err: errNoReplyMemory}
 	}
-	r.room[c.pool] += c.bytes
+	r.room[final] += c.bytes
 	return nil
 }

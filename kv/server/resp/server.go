@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	nodebudget "github.com/understudy-kv/understudy/kv/internal/budget"
+	"github.com/understudy-kv/understudy/kv/internal/budget"
 	"github.com/understudy-kv/understudy/kv/pubsub"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/wire"
@@ -103,20 +103,19 @@ type Config struct {
 	// MaxInFlightBytes is the corresponding limit for their memory. A single command may exceed it. The defaults of this and the
 	// next four limits follow from MemoryBudget.
 	MaxInFlightBytes int
-	// MaxTotalInFlightBytes limits the memory of all connections' commands in flight, in addition to a small allowance for
-	// each connection. Beyond it connections wait for one another. The same limit applies separately to commands that are
-	// partly received or not in flight yet. Commands of more than half that size use other memory.
+	// MaxTotalInFlightBytes limits the commands of all connections that the store is working on, in addition to a few of each
+	// connection. Beyond it connections wait for one another. Commands of more than half that size do not count.
 	MaxTotalInFlightBytes int
-	// MaxUnreadBytes is how many bytes of replies are kept for a client that sends commands and does not read. Beyond it the
-	// connection ends.
+	// MaxUnreadBytes is how many bytes of replies and commands are kept for a client that sends commands and does not read.
+	// Beyond it the connection ends.
 	MaxUnreadBytes int
 	// MaxTotalUnreadBytes is the corresponding limit for all clients together.
 	MaxTotalUnreadBytes int
 	// MaxResultBytes limits the unexpectedly long results that wait to be encoded. One client may use half of it. Beyond it
 	// commands are answered with an error.
 	MaxResultBytes int
-	// MemoryTimeout is how long a client may stall, neither reading its replies nor sending the rest of a command, while it holds
-	// memory that is needed: 2 seconds by default. After that its connection is closed.
+	// MemoryTimeout is how long the server waits for a client that holds memory before that client counts as slow: 2 seconds by
+	// default. Slow clients are closed when others need their memory.
 	MemoryTimeout time.Duration
 	// TurnTimeout is how long an expensive write waits for the expensive writes of other connections: 10 seconds by
 	// default.
@@ -133,8 +132,9 @@ type Config struct {
 	// does above [kv.MaxLargeValueBytes]. It is for simulations.
 	LongValueBytes int
 
-	openHub      func(pubsub.Receiver) hubConn // PubSub.Open, except in tests
-	levelTimeout time.Duration                 // how long a connection waits for the feature level that the hub and users need
+	openHub      func(pubsub.Receiver) hubConn          // PubSub.Open, except in tests
+	resume       func(*router.Call, int, *router.Error) // [router.Call.Resume], except in tests
+	levelTimeout time.Duration                          // how long a connection waits for the feature level that the hub and users need
 }
 
 func (c Config) withDefaults() Config {
@@ -153,14 +153,17 @@ func (c Config) withDefaults() Config {
 	if c.openHub == nil {
 		c.openHub = func(r pubsub.Receiver) hubConn { return c.PubSub.Open(r) }
 	}
+	if c.resume == nil {
+		c.resume = (*router.Call).Resume
+	}
 	orDefault(&c.levelTimeout, 5*time.Second)
 	orDefault(&c.MaxConnections, 10_000)
 	orDefault(&c.MaxInFlight, 2048)
-	share := nodebudget.DivideClients(c.MemoryBudget)
-	orDefault(&c.MaxInFlightBytes, min(32<<20, share.Commands/2))
-	orDefault(&c.MaxTotalInFlightBytes, c.Scale.Bytes(min(256<<20, share.Commands)))
-	orDefault(&c.MaxTotalUnreadBytes, min(1<<30, share.Common))
-	orDefault(&c.MaxResultBytes, 2*min(512<<20, share.Common))
+	share := budget.DivideClients(c.MemoryBudget)
+	orDefault(&c.MaxInFlightBytes, min(32<<20, share.Window/2))
+	orDefault(&c.MaxTotalInFlightBytes, c.Scale.Bytes(min(256<<20, share.Window)))
+	orDefault(&c.MaxTotalUnreadBytes, min(1<<30, share.Pool))
+	orDefault(&c.MaxResultBytes, 2*min(512<<20, share.Pool))
 	orDefault(&c.MaxUnreadBytes, min(512<<20, c.MaxTotalUnreadBytes))
 	orDefault(&c.MemoryTimeout, 2*time.Second)
 	orDefault(&c.TurnTimeout, 10*time.Second)
@@ -189,7 +192,7 @@ type Server struct {
 	tlsWarning sync.Once
 
 	users       *Users
-	userChanges budget // one at a time
+	userChanges semaphore // one at a time
 	denials     denialLog
 
 	memory     memory
@@ -197,7 +200,7 @@ type Server struct {
 	spareBytes func() int   // spareReplyBytes, which would be allocated for each call
 	roomsInUse atomic.Int32 // see [conn.takeRoom]
 
-	heavyTurns [heavyQueues]budget // by partition
+	heavyTurns [heavyQueues]semaphore // by partition
 
 	lastID atomic.Uint64 // the last connection ID
 
@@ -253,7 +256,7 @@ func New(c Config) *Server {
 		unauthenticated: loginList{max: max(c.MaxConnections/loginShare, minLogins)},
 	}
 	s.memory.init(&c)
-	s.adaptAllowance()
+	s.adaptOwnBytes()
 	s.spareBytes = s.spareReplyBytes
 	s.userChanges.init(1)
 	s.scripts.maxBytes, s.slowLog.maxBytes = min(frontScriptBytes, s.memory.Scripts), s.memory.SlowLog
@@ -330,7 +333,7 @@ func (s *Server) accept(socket net.Conn, port portKind) {
 	}
 	if len(s.conns) < s.config.MaxConnections && c.account.keep(bytes) {
 		s.conns[c] = struct{}{}
-		s.adaptAllowance()
+		s.adaptOwnBytes()
 		s.running.Add(1)
 		s.accepted.Add(1)
 		if port == sentinelPort {
@@ -362,7 +365,7 @@ func (s *Server) accept(socket net.Conn, port portKind) {
 func (s *Server) removeConn(c *conn) {
 	s.mu.Lock()
 	delete(s.conns, c)
-	s.adaptAllowance()
+	s.adaptOwnBytes()
 	s.unauthenticated.remove(c)
 	s.mu.Unlock()
 	s.running.Done()
@@ -432,7 +435,7 @@ type Stats struct {
 	// MemoryBytes is what counts against the clients' share of [Config.MemoryBudget]: HeldBytes, the connections with their
 	// subscriptions and watched keys, the cached scripts and the slow log.
 	MemoryBytes int64
-	// ClosedStalled counts the connections that were closed because their clients had stalled while others needed their memory.
+	// ClosedStalled counts the connections that were closed because their clients were slow while others needed their memory.
 	ClosedStalled uint64
 	Pushes        PushStats
 	// OutOfService is [Server.OutOfService].
@@ -443,6 +446,7 @@ type Stats struct {
 func (s *Server) Stats() Stats {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	held := s.memory.pool.heldBytes()
 	return Stats{
 		Connections: len(s.conns),
 		Accepted:    s.accepted.Load(),
@@ -451,8 +455,8 @@ func (s *Server) Stats() Stats {
 		DirectReads: s.directReads.Load(),
 		Denied:      s.denials.count(),
 		Failures:    s.failures.load(),
-		HeldBytes:   s.memory.used() - s.memory.keptBytes.Load(),
-		MemoryBytes: s.memory.used() + int64(s.scripts.size()+s.slowLog.size()),
+		HeldBytes:   held,
+		MemoryBytes: held + s.memory.pool.keptBytes.Load() + int64(s.scripts.size()+s.slowLog.size()),
 		Pushes:      s.pushStats(),
 
 		ClosedStalled: s.stalledClients.Load(),

@@ -88,14 +88,13 @@ func (r *request) countCall(reply []byte) {
 }
 
 // countQueuedCall is countCall for a command of a transaction, whose time counts for EXEC.
-func (r *request) countQueuedCall(reply []byte) {
-	s := &r.conn.server.stats
-	if r.spec == refusedCommand {
+func (s *commandStats) countQueuedCall(spec *command, reply []byte) {
+	if spec == refusedCommand {
 		s.countError(nil, false, reply)
 		return
 	}
-	s.countCalls(r.spec, 1, 0)
-	s.countError(r.spec, true, reply)
+	s.countCalls(spec, 1, 0)
+	s.countError(spec, true, reply)
 }
 
 func (c *conn) countDirectCalls() {

@@ -301,7 +301,7 @@ func (c *conn) publishesBehindWrite(spec *command) bool {
 		return false
 	case c.tx == nil && (!spec.publishes() || spec == c.lastWrite):
 		return false
-	case c.tx != nil && (spec.Name != "exec" || !slices.ContainsFunc(c.tx.commands, func(r *request) bool { return r.spec.publishes() })):
+	case c.tx != nil && (spec.Name != "exec" || !slices.ContainsFunc(c.tx.commands, func(q *queuedCommand) bool { return q.spec.publishes() })):
 		return false
 	}
 	return c.server.config.Store.Map().Placement().Span() != 1

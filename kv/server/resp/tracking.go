@@ -112,7 +112,7 @@ func (c *conn) trackCommand(r *request, mode *trackingMode) {
 	case mode.broadcast || !c.tracksReads():
 	case inTransaction && c.tx.failure != "":
 	case r.spec.Is(script) && inTransaction:
-		c.trackScript(c.tx.commands[len(c.tx.commands)-1])
+		c.trackScript(c.tx.commands[len(c.tx.commands)-1].request)
 	case r.spec.Is(script):
 		c.trackScript(r)
 	case !r.spec.Is(redis.ReadOnly) || !r.keyed || r.blocked != nil:

@@ -16,12 +16,16 @@ import (
 // A transaction holds the commands that a connection has sent since MULTI. Nothing is sent to the store before EXEC,
 // which sends everything as one call. The transaction takes effect atomically or not at all.
 type transaction struct {
-	commands []*request // with the operations that they consist of
+	commands []*queuedCommand
 	ops      int
 	args     int
 	size     int   // the size of their arguments
 	bytes    int   // the memory that they take
 	db       uint8 // the database of the next command
+	// offeredBytes is the memory that all commands would take, including those after a failure.
+	offeredBytes int
+	// overBudget means that the failure is a lack of memory that waiting cannot end.
+	overBudget bool
 	location
 	// barrier means that some command names no keys, because it applies to all keys or to the server.
 	barrier bool
@@ -37,6 +41,68 @@ type transaction struct {
 	tracked []string
 	// marks are the marks of its tracked scripts.
 	marks []*scriptMark
+}
+
+// A queuedCommand is a command of a transaction. A request is several times as large as a short command, so a plain data command
+// keeps only its translation.
+type queuedCommand struct {
+	spec        *command
+	args        [][]byte // to check it again at EXEC
+	slow, resp3 bool
+	translation kv.Translation
+	request     *request // nil for a plain data command
+}
+
+// newQueuedCommand takes over a request that is prepared.
+func newQueuedCommand(r *request, args [][]byte) *queuedCommand {
+	q := &queuedCommand{spec: r.spec, args: args, slow: r.slow, resp3: r.out.RESP3}
+	if !r.spec.isPlain() || len(r.call.Ops) == 0 || r.call.Ops[0].IsScript() {
+		q.request = r
+		return q
+	}
+	q.translation = r.translation
+	q.translation.Ops = slices.Clone(r.call.Ops)
+	r.recycle()
+	return q
+}
+
+// isPlain reports whether a command is answered by its translation alone, unless it fails early or runs as a script.
+func (c *command) isPlain() bool { return c.shortRead || c.shortWrite }
+
+func (q *queuedCommand) ops() []kv.Op {
+	if q.request != nil {
+		return q.request.call.Ops
+	}
+	return q.translation.Ops
+}
+
+// encodeReply writes the reply for the results of its operations.
+func (q *queuedCommand) encodeReply(w *reply.Writer, results []kv.Result) {
+	if q.request != nil {
+		q.request.call.Results = results
+		q.request.encodeReply(w)
+		return
+	}
+	w.RESP3 = q.resp3
+	q.translation.Render(w, results)
+}
+
+func (q *queuedCommand) release() {
+	if q.request != nil {
+		q.request.recycle()
+	}
+}
+
+// queuedBytes returns the memory that the command of a request takes in a transaction, with its part of the call and its results.
+func (c *conn) queuedBytes(r *request) int {
+	z := &c.server.sizes
+	switch {
+	case c.parser.OverBudget:
+		return c.parser.AnnouncedBytes()
+	case r.spec != nil && r.spec.isPlain():
+		return c.parser.CommandBytes + max(z.argumentBytes+z.argumentsBytes(len(r.args)), z.requestBytes)
+	}
+	return c.parser.CommandBytes + z.argumentsBytes(len(r.args)) + z.requestBytes
 }
 
 // A watchedKey has changed if its version has changed. Version zero stands for an absent key.
@@ -108,13 +174,18 @@ func (c *conn) forgetTransaction() {
 	c.queued.Store(-1)
 }
 
-// transactionBytes returns the memory that must be reserved for the transaction, beyond the connection's own allowance.
-func (c *conn) transactionBytes() int { return max(c.tx.bytes-c.server.ownBytes(), 0) }
+// transactionBytes returns the memory that must be reserved for the transaction, if there is one, beyond the connection's own bytes.
+func (c *conn) transactionBytes() int {
+	if c.tx == nil {
+		return 0
+	}
+	return max(c.tx.bytes-c.server.ownBytes(), 0)
+}
 
 // release recycles all commands.
 func (t *transaction) release() {
 	for _, part := range t.commands {
-		part.recycle()
+		part.release()
 	}
 	t.commands, t.tracked, t.ops, t.args, t.size, t.bytes = nil, nil, 0, 0, 0, 0
 }
@@ -135,6 +206,8 @@ func (c *conn) reject(r *request, reason string) {
 		c.endTransaction()
 		reason = execRefused(reason)
 	case c.tx != nil:
+		c.tx.offeredBytes += c.queuedBytes(r)
+		c.tx.overBudget = c.tx.overBudget || (c.parser.OverBudget && c.tx.failure == "")
 		c.tx.abort(reason)
 	case r.spec == byName["watch"] && len(r.args) > 1:
 		c.watch.failure = reason
@@ -144,6 +217,7 @@ func (c *conn) reject(r *request, reason string) {
 
 // queueCommand keeps a command until EXEC. If the command cannot be queued, the whole transaction is aborted.
 func (c *conn) queueCommand(r *request) {
+	c.tx.offeredBytes += c.queuedBytes(r)
 	if reason := c.addToTransaction(r); reason != "" {
 		r.fail(reason)
 		c.tx.abort(reason)
@@ -169,26 +243,27 @@ func (c *conn) addToTransaction(r *request) (problem string) {
 			return problem
 		}
 	}
-	part := newRequest(c, r.spec, r.args)
-	part.bytes, part.db, part.queuedArgs = r.bytes, t.db, slices.Clone(r.args)
+	part, args := newRequest(c, r.spec, r.args), slices.Clone(r.args)
+	part.db, part.isQueued = t.db, true
 	t.followSelect(r)
 	if !r.spec.usesStore() {
-		part.args = part.queuedArgs // it runs with EXEC
+		part.args = args // it runs with EXEC
 		part.foreseeLoad()
 	} else if problem = part.prepare(); problem != "" {
 		part.recycle()
 		return problem
 	}
-	t.commands = append(t.commands, part)
 	t.ops += max(len(part.call.Ops), 1)
-	t.args, t.size, t.bytes = t.args+len(r.args), t.size+c.parser.CommandBytes, t.bytes+part.bytes
+	t.commands = append(t.commands, newQueuedCommand(part, args))
+	t.args, t.size, t.bytes = t.args+len(r.args), t.size+c.parser.CommandBytes, t.bytes+c.queuedBytes(r)
 	keepsItsPlace := r.keyed || (c.ordered && r.spec.publishes()) // the router orders it with the connection's other commands
 	t.barrier, t.everywhere, t.spans = t.barrier || !keepsItsPlace, t.everywhere || everywhere, t.spans || r.spans
 	switch {
 	case t.ops > maxTransactionOps || t.args > MaxArguments || t.size > MaxRequestBytes:
 		return transactionTooLarge
 	case t.bytes > c.server.memory.Command:
-		return "ERR " + c.server.exceedsBudget("transaction")
+		t.overBudget = true
+		return "ERR " + c.server.exceedsBudget("transaction", t.bytes)
 	case !c.reserveIncoming(c.transactionBytes()):
 		return noMemory
 	}
@@ -240,6 +315,9 @@ func exec(r *request) {
 		t.abort(transactionTooLarge)
 	}
 	if t.failure != "" {
+		if t.overBudget { // only now is its whole size known
+			t.failure = "ERR " + c.server.exceedsBudget("transaction", t.offeredBytes)
+		}
 		r.fail(execAborted + t.failure)
 		return
 	}
@@ -248,7 +326,7 @@ func exec(r *request) {
 	if t.everywhere {
 		r.call.Partition = router.Everywhere
 	}
-	r.slow = slices.ContainsFunc(t.commands, func(part *request) bool { return part.slow })
+	r.slow = slices.ContainsFunc(t.commands, func(part *queuedCommand) bool { return part.slow })
 	if len(ops) > 0 && !t.barrier {
 		r.replyWithAll(ops, renderExec)
 		r.watchFlushes()
@@ -273,7 +351,7 @@ func (t *transaction) operations(watched []watchedKey, level uint64) []kv.Op {
 	}
 	t.guards = ops
 	for _, part := range t.commands {
-		ops = append(ops, part.call.Ops...)
+		ops = append(ops, part.ops()...)
 	}
 	if len(ops) == 1 {
 		t.guards = nil
@@ -315,9 +393,10 @@ func firstLevelGuards(watched []watchedKey, ops []kv.Op) (guards []kv.Op, ok boo
 // runServerCommands runs the commands of a transaction that have no operations.
 func (r *request) runServerCommands() {
 	replyBytes := 0
-	for _, part := range r.tx.commands {
+	for _, queued := range r.tx.commands {
+		part := queued.request
 		switch {
-		case part.spec.usesStore():
+		case queued.spec.usesStore():
 		case replyBytes > kv.MaxReplyBytes:
 			part.fail(redis.ReplyTooLong)
 		default:
@@ -343,11 +422,10 @@ func renderExec(w *reply.Writer, r *request) {
 		results := r.results()[len(r.tx.guards):]
 		w.Array(len(r.tx.commands))
 		for _, part := range r.tx.commands {
-			n := len(part.call.Ops)
-			part.call.Results, results = results[:n:n], results[n:]
-			begin := len(w.Buf)
-			part.encodeReply(w)
-			part.countQueuedCall(w.Buf[begin:])
+			n, begin := len(part.ops()), len(w.Buf)
+			part.encodeReply(w, results[:n:n])
+			r.conn.server.stats.countQueuedCall(part.spec, w.Buf[begin:])
+			results = results[n:]
 		}
 	}
 }

@@ -5,13 +5,15 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
+	"unsafe"
 
 	"github.com/redis/go-redis/v9"
 
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/internal/budget"
 	"github.com/understudy-kv/understudy/kv/internal/servertest"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/server/resp/internal/parser"
 )
 
 func TestTransactions(t *testing.T) {
@@ -171,30 +173,27 @@ func TestStoreFailureFailsTheWholeTransaction(t *testing.T) {
 	}
 }
 
-// Long transactions take turns, so that they cannot fill the memory together and then wait for each other.
-func TestLongTransactionsTakeTurns(t *testing.T) {
-	s, address := start(t, Config{MaxTotalInFlightBytes: 1 << 20, MemoryTimeout: time.Hour})
-	const writes = 18
-	queue := "MULTI\r\n" + strings.Repeat(servertest.Encode("SET", "k", strings.Repeat("v", 60_000)), writes)
-	one := servertest.Dial(t, address)
-	one.SendRaw(queue)
-	for range 1 + writes {
-		one.ReceiveRaw()
+func TestTransactionOfManyShortWritesFitsTheSmallestBudget(t *testing.T) {
+	s, address := start(t, Config{MemoryBudget: budget.MinBytes})
+	const writes = 30_000
+	var request strings.Builder
+	for i := range writes {
+		request.WriteString(servertest.Encode("SET", fmt.Sprint("key:", i), strings.Repeat("v", 100)))
 	}
-	other := make(chan string)
-	go func() { other <- servertest.Exchange(t, address, queue+"EXEC\r\n") }()
-	if !eventually(s.memory.pools[largeTurn].contended) {
-		t.Error("the second transaction does not wait")
+	got := untilRead(t, address, "MULTI\r\n"+request.String()+"EXEC\r\n")
+	if !strings.HasSuffix(got, fmt.Sprintf("*%d\r\n", writes)+strings.Repeat("+OK\r\n", writes)) {
+		t.Errorf("the replies end with %q", got[max(len(got)-300, 0):])
 	}
-	if got := servertest.Exchange(t, address, "MULTI\r\nSET k v\r\nEXEC\r\n"); !strings.HasSuffix(got, "*1\r\n+OK\r\n") {
-		t.Errorf("a short transaction gets %q", got)
-	}
-	one.DoInline("DISCARD")
-	if got := <-other; !strings.HasSuffix(got, strings.Repeat("+OK\r\n", writes)) {
-		t.Errorf("the second transaction gets %q", got)
-	}
-	one.Close()
 	mustRestore(t, s)
+}
+
+// The estimate decides which transactions fit, so it must not be below the memory that they take.
+func TestEstimateOfAQueuedCommandCoversItsMemory(t *testing.T) {
+	const args = 3
+	size := unsafe.Sizeof(queuedCommand{}) + 2*unsafe.Sizeof(kv.Op{}) + unsafe.Sizeof(kv.Result{}) + args*parser.SliceBytes
+	if estimate := newConn(New(Config{}), nil).queuedBytes(&request{spec: byName["set"], args: make([][]byte, args)}); estimate < int(size) {
+		t.Errorf("a SET counts %d bytes, and takes %d", estimate, size)
+	}
 }
 
 func TestGoRedisRunsTransactions(t *testing.T) {

@@ -84,8 +84,7 @@ func (r *request) awaitReplicas(wanted int64, timeout time.Duration) int {
 	c, config := r.conn, &r.conn.server.config
 	m := config.Store.Map().Map
 	count := guaranteedReplicas(m)
-	inTransaction := r.queuedArgs != nil
-	if wanted <= int64(count) || inTransaction || config.Directory == nil {
+	if wanted <= int64(count) || r.isQueued || config.Directory == nil {
 		return count
 	}
 	c.drain()

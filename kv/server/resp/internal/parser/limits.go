@@ -28,7 +28,7 @@ const (
 	MaxCommandName = 32
 )
 
-// The memory of a connection. A command may take its allowance, at most OwnBytes, regardless of other connections. The rest
+// The memory of a connection. A command may take its own bytes, at most OwnBytes, regardless of other connections. The rest
 // needs a reservation.
 const (
 	OwnBytes      = 64 << 10
@@ -42,6 +42,8 @@ const (
 const (
 	minChunkBytes = 4 << 10
 	maxChunkBytes = 64 << 10
+	// trustedBytes is the longest argument that may get its whole chunk before half of it has arrived.
+	trustedBytes = 256 << 10
 )
 
 // sizes holds the thresholds of the same names, which a simulation scales down.
@@ -49,6 +51,7 @@ type sizes struct {
 	ownBytes, manyArguments      int
 	argumentBytes                int
 	minChunkBytes, maxChunkBytes int
+	trustedBytes                 int
 }
 
 func scaledSizes(s scale.Percent) sizes {
@@ -58,5 +61,6 @@ func scaledSizes(s scale.Percent) sizes {
 		argumentBytes: s.Count(ArgumentBytes),
 		minChunkBytes: s.Bytes(minChunkBytes),
 		maxChunkBytes: s.Bytes(maxChunkBytes),
+		trustedBytes:  s.Bytes(trustedBytes),
 	}
 }

@@ -16,10 +16,10 @@ import (
 // chunks that the socket is read into. Arguments remain valid as long as they are referenced, because a chunk is reused
 // only after all its commands were given back.
 //
-// Its memory is bounded by [MaxRequestBytes] and by a multiple of what was received, so a length that is only announced
+// Its memory is bounded by [MaxRequestBytes] and by about twice what was received, so a length that is only announced
 // takes no memory.
 type Parser struct {
-	sizes       sizes // with the allowance applied
+	sizes       sizes // with the own bytes applied
 	scaled      sizes
 	chunk       []byte // the bytes received; further bytes are appended, up to its capacity
 	pos         int    // in chunk, the first byte that is not parsed
@@ -29,16 +29,19 @@ type Parser struct {
 	lent        int    // commands that end in chunk and have not been given back
 
 	// The current command.
-	args          [][]byte
-	missingArgs   int
-	argBytes      int // length of the next argument, or unknownLength
-	skipBytes     int // the remaining bytes of a dropped argument, which is empty in args
-	CommandBytes  int // the length of all arguments that are not dropped
-	overheadBytes int // of all arguments that the header has announced
-	reservedBytes int // the part of these two that has reserved memory beyond ownBytes
+	args           [][]byte
+	missingArgs    int
+	argBytes       int // length of the next argument, or unknownLength
+	skipBytes      int // the remaining bytes of a dropped argument, which is empty in args
+	CommandBytes   int // the length of all arguments that are not dropped
+	announcedBytes int // see [Parser.AnnouncedBytes]
 
-	TooLarge string // the error for a limit that the command exceeds; its further arguments are dropped
-	NoMemory bool   // an argument was dropped because there was no memory for it
+	// The arguments of a command with one of these three problems are dropped. The caller may set the last two, and then calls Discard.
+	TooLarge   string // the error for a fixed limit that the command exceeds
+	OverBudget bool   // the command can never have its memory
+	NoMemory   bool   // the command cannot have its memory now
+	// Reserved says that the caller has memory for the whole command, so its buffer need not grow in steps.
+	Reserved bool
 
 	LimitNote       string // is added to the error for a fixed limit
 	Unauthenticated bool   // only short commands are accepted
@@ -54,8 +57,8 @@ func New(s scale.Percent) *Parser {
 	return &Parser{sizes: z, scaled: z, chunkBytes: z.minChunkBytes, argBytes: unknownLength}
 }
 
-// SetAllowance sets how much memory a command may take without a reservation, and how much is read at a time.
-func (p *Parser) SetAllowance(bytes int) {
+// SetOwnBytes sets how much memory a command may take without a reservation, and how much is read at a time.
+func (p *Parser) SetOwnBytes(bytes int) {
 	if z := &p.sizes; bytes != z.ownBytes {
 		z.ownBytes, z.maxChunkBytes, z.minChunkBytes = bytes, min(bytes, p.scaled.maxChunkBytes), min(bytes, p.scaled.minChunkBytes)
 		p.chunkBytes = max(min(p.chunkBytes, z.maxChunkBytes), z.minChunkBytes)
@@ -88,11 +91,9 @@ func (p *Parser) Buffer() []byte {
 	switch {
 	case p.lent == 0 && len(rest) == 0 && p.missingArgs == 0 && cap(p.chunk) == p.chunkBytes:
 		p.chunk, p.pos = p.chunk[:0], 0
-	case p.argBytes >= p.sizes.maxChunkBytes/2 && p.argBytes <= max(2*p.provenBytes, 16*len(rest)) && len(rest) < whole:
-		// A connection that has sent long arguments before, or a good part of this one, is trusted. The argument is read
-		// directly into its final buffer.
-		if cap(rest) < whole {
-			p.chunk, p.pos, p.lent = field.AppendLong(field.MakeLong(whole)[:0:whole], rest, nil), 0, 0
+	case p.inLongArgument():
+		if size := p.longChunkBytes(); size > cap(rest) {
+			p.chunk, p.pos, p.lent = field.AppendLong(field.MakeLong(size)[:0:size], rest, nil), 0, 0
 		}
 	case cap(p.chunk)-len(p.chunk) < p.sizes.minChunkBytes/8:
 		// For an incomplete argument, expect as many bytes as have already arrived, so that chunks double.
@@ -108,6 +109,27 @@ func (p *Parser) Buffer() []byte {
 		p.chunk, p.pos, p.lent = make([]byte, 0, p.chunkBytes), 0, 0
 	}
 	return p.chunk[len(p.chunk):cap(p.chunk)]
+}
+
+// inLongArgument reports whether the next read continues an argument that gets a chunk of its own.
+func (p *Parser) inLongArgument() bool {
+	return p.argBytes >= p.sizes.maxChunkBytes/2 && p.UnparsedBytes() < p.argBytes+len("\r\n")
+}
+
+// longChunkBytes returns the room that a long argument needs for the next read. Its chunk doubles whenever it is full, until it
+// fits exactly. A connection that has sent such arguments before saves these copies, unless the argument is very long.
+func (p *Parser) longChunkBytes() int {
+	size, room := p.argBytes+len("\r\n"), cap(p.chunk)-p.pos
+	switch {
+	case p.Reserved || p.argBytes <= min(2*p.provenBytes, p.sizes.trustedBytes):
+		return size
+	case len(p.chunk) < cap(p.chunk):
+		return min(room, size)
+	}
+	for size > max(2*room, p.sizes.maxChunkBytes) {
+		size = (size + 1) / 2
+	}
+	return size
 }
 
 // Received records that the first n bytes of Buffer have been read. Chunks grow until they hold three reads, and
@@ -130,33 +152,26 @@ func (p *Parser) UnparsedBytes() int { return len(p.chunk) - p.pos }
 // Next returns the arguments of the next command: at least one, or none if the command has
 // not arrived in full. The slice, not what it points to, is valid until the next call. After
 // an error there is nothing more to parse.
-//
-// If it returns needBytes instead, the next argument makes the command longer than a connection's own allowance. The
-// caller must then try to reserve that much memory, and report the outcome to Reserve or Refuse before it calls Next again.
-func (p *Parser) Next() (args [][]byte, needBytes int, err error) {
+func (p *Parser) Next() (args [][]byte, err error) {
 	for {
 		if p.missingArgs == 0 {
 			if begun, err := p.parseHeader(); !begun {
-				return nil, 0, err
+				return nil, err
 			}
 		}
 		for p.missingArgs > 0 {
 			if p.argBytes == unknownLength {
 				if known, err := p.parseLength(); !known {
-					return nil, 0, err
+					return nil, err
 				}
-				if need := p.sharedBytes(); need > 0 && !p.isRefused() {
-					return nil, need, nil
-				}
-				p.CommandBytes += p.argBytes
 			}
 			if complete, err := p.parseArgument(); !complete {
-				return nil, 0, err
+				return nil, err
 			}
 		}
 		if len(p.args) > 0 {
 			p.lent++
-			return p.args, 0, nil
+			return p.args, nil
 		}
 	}
 }
@@ -164,37 +179,35 @@ func (p *Parser) Next() (args [][]byte, needBytes int, err error) {
 // GiveBack declares that nothing refers to the arguments that Next has just returned.
 func (p *Parser) GiveBack() { p.lent-- }
 
-// sharedBytes returns what the next argument needs beyond the allowance and the reserved memory.
-func (p *Parser) sharedBytes() int {
-	return p.CommandBytes + p.overheadBytes + p.argBytes - p.sizes.ownBytes - p.reservedBytes
-}
+// AnnouncedBytes returns the memory that the current command will need, as far as its headers have arrived. That includes dropped
+// arguments. It is valid only for a command that is unfinished or refused.
+func (p *Parser) AnnouncedBytes() int { return p.announcedBytes }
 
-// Reserve records whether memory was granted for the argument that Next asked about. If not, the command's arguments are
-// discarded as they arrive.
-func (p *Parser) Reserve(granted bool) {
-	if granted {
-		p.reservedBytes += p.sharedBytes()
-	} else {
-		p.NoMemory = true
-		p.dropArgument()
-	}
-	p.CommandBytes += p.argBytes
-}
+// InLastArgument reports whether all headers of an unfinished command have arrived.
+func (p *Parser) InLastArgument() bool { return p.missingArgs == 1 && p.argBytes != unknownLength }
 
-// Refuse is Reserve for a command that is too large ever to get its memory. The problem becomes TooLarge.
-func (p *Parser) Refuse(problem string) {
-	p.TooLarge = problem
-	p.dropArgument()
-}
-
-func (p *Parser) isRefused() bool { return p.TooLarge != "" || p.NoMemory }
-
-// Reserved returns the memory that is reserved for a partly received command.
-func (p *Parser) Reserved() int {
-	if p.missingArgs == 0 {
+// NeededBytes returns the memory that an unfinished command holds once the next read is parsed, apart from one ordinary chunk.
+func (p *Parser) NeededBytes() int {
+	if !p.InCommand() || p.IsRefused() {
 		return 0
 	}
-	return p.reservedBytes
+	nextArgs := min(p.missingArgs, p.sizes.maxChunkBytes/len("$0\r\n\r\n"))
+	bytes := p.CommandBytes + (len(p.args)+nextArgs)*p.sizes.argumentBytes
+	if p.inLongArgument() {
+		bytes += p.longChunkBytes() - p.argBytes
+	}
+	return bytes
+}
+
+// IsRefused reports whether the arguments of the current command are dropped.
+func (p *Parser) IsRefused() bool { return p.TooLarge != "" || p.OverBudget || p.NoMemory }
+
+// Discard lets go of what has arrived of an unfinished command that the caller has just refused.
+func (p *Parser) Discard() {
+	p.dropArguments()
+	p.skip()
+	rest := p.chunk[p.pos:]
+	p.chunk, p.pos, p.lent = append(make([]byte, 0, len(rest)+p.sizes.minChunkBytes), rest...), 0, 0
 }
 
 // parseHeader reads the header of a command, or a whole command if it is inline or short. It reports
@@ -210,7 +223,7 @@ func (p *Parser) parseHeader() (bool, error) {
 	if p.pos == len(p.chunk) {
 		return false, nil
 	}
-	p.TooLarge, p.reservedBytes, p.NoMemory = "", 0, false
+	p.TooLarge, p.OverBudget, p.NoMemory, p.Reserved = "", false, false, false
 	if p.chunk[p.pos] != '*' {
 		return p.parseInline()
 	}
@@ -237,7 +250,7 @@ func (p *Parser) parseHeader() (bool, error) {
 		return false, ErrLoginArguments
 	}
 	p.missingArgs = int(max(count, 0))
-	p.overheadBytes = min(p.missingArgs, MaxArguments) * p.sizes.argumentBytes
+	p.announcedBytes = min(p.missingArgs, MaxArguments) * p.sizes.argumentBytes
 	return true, nil
 }
 
@@ -261,6 +274,7 @@ func (p *Parser) parseLength() (bool, error) {
 		return false, ErrLoginBulkBytes
 	}
 	p.argBytes = int(n)
+	p.announcedBytes = min(p.announcedBytes+p.argBytes, math.MaxInt/2)
 	switch {
 	case p.TooLarge != "":
 	case p.argBytes > MaxBulkBytes:
@@ -269,30 +283,37 @@ func (p *Parser) parseLength() (bool, error) {
 	case p.CommandBytes+p.argBytes > MaxRequestBytes:
 		p.TooLarge = fmt.Sprintf("ERR the arguments of the command exceed the limit of %d MiB", MaxRequestBytes>>20)
 	}
-	if p.isRefused() {
-		p.dropArgument()
+	if p.IsRefused() {
+		p.dropArguments()
 	}
+	p.CommandBytes += p.argBytes
 	return true, nil
 }
 
-// dropArgument skips the next argument of a refused command, and lets go of the earlier ones. The name is kept, to recognize an
+// dropArguments skips the next argument of a refused command, and lets go of the earlier ones. The name is kept, to recognize an
 // EXEC.
-func (p *Parser) dropArgument() {
-	if len(p.args) > 0 || p.argBytes > MaxCommandName {
+func (p *Parser) dropArguments() {
+	if p.argBytes != unknownLength && (len(p.args) > 0 || p.argBytes > MaxCommandName) {
 		p.skipBytes, p.argBytes = p.argBytes, 0
 	}
-	if p.reservedBytes > 0 && len(p.args) > 0 {
+	if p.CommandBytes > p.sizes.minChunkBytes && len(p.args) > 0 {
 		name := p.args[0]
 		p.args = [][]byte{bytes.Clone(name[:min(len(name), MaxCommandName)])}
 	}
-	p.reservedBytes, p.CommandBytes = 0, 0
+	p.CommandBytes = 0
+}
+
+// skip consumes what has arrived of a dropped argument, and reports whether that was all of it.
+func (p *Parser) skip() bool {
+	skipped := min(p.skipBytes, len(p.chunk)-p.pos)
+	p.pos += skipped
+	p.skipBytes -= skipped
+	return p.skipBytes == 0
 }
 
 // parseArgument reads a bulk string after its header.
 func (p *Parser) parseArgument() (bool, error) {
-	skipped := min(p.skipBytes, len(p.chunk)-p.pos)
-	p.pos += skipped
-	if p.skipBytes -= skipped; p.skipBytes > 0 {
+	if !p.skip() {
 		return false, nil
 	}
 	end := p.pos + p.argBytes
@@ -302,7 +323,7 @@ func (p *Parser) parseArgument() (bool, error) {
 	if p.chunk[end] != '\r' || p.chunk[end+1] != '\n' {
 		return false, Error("expected CRLF after a bulk string")
 	}
-	if !p.isRefused() || len(p.args) < MaxPeekedArgs {
+	if !p.IsRefused() || len(p.args) < MaxPeekedArgs {
 		p.args = field.Push(p.args, p.chunk[p.pos:end:end], nil)
 	}
 	p.provenBytes = max(p.provenBytes, p.argBytes)

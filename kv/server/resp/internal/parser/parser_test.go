@@ -13,24 +13,21 @@ import (
 // feed passes input to a parser in pieces of the given size. It returns the formatted commands, and the error that
 // stopped the parser.
 func feed(p *Parser, input []byte, piece int) (commands []string, err error) {
-	return feedWith(p, input, piece, func(int) bool { return true })
+	return feedWith(p, input, piece, func() {})
 }
 
-// feedWith is like feed, but calls grant to decide whether the parser gets the memory that it asks for.
-func feedWith(p *Parser, input []byte, piece int, grant func(bytes int) bool) (commands []string, err error) {
+// feedWith is like feed, but calls a function before each read.
+func feedWith(p *Parser, input []byte, piece int, beforeRead func()) (commands []string, err error) {
 	for len(input) > 0 {
+		beforeRead()
 		room := p.Buffer()
 		n := copy(room[:min(len(room), piece)], input)
 		p.Received(n)
 		input = input[n:]
 		for {
-			args, needBytes, err := p.Next()
+			args, err := p.Next()
 			if err != nil {
 				return commands, err
-			}
-			if needBytes > 0 {
-				p.Reserve(grant(needBytes))
-				continue
 			}
 			if args == nil {
 				break
@@ -126,14 +123,15 @@ func TestArgumentsWithoutMemoryAreDropped(t *testing.T) {
 	p := New(0)
 	argument := func(n int) string { return fmt.Sprintf("$%d\r\n%s\r\n", n, strings.Repeat("a", n)) }
 	input := "*6\r\n" + argument(1) + argument(OwnBytes) + argument(OwnBytes+1) + argument(MaxBulkBytes+1) + argument(0) + argument(2)
-	var asked []int
-	got, err := feedWith(p, []byte(input), 1<<20, func(bytes int) bool {
-		asked = append(asked, bytes)
-		return len(asked) == 1
+	got, err := feedWith(p, []byte(input), 1000, func() {
+		if p.NeededBytes() > OwnBytes*5/4 {
+			p.NoMemory = true
+			p.Discard()
+		}
 	})
 	want := fmt.Sprintf("%q", []string{"a", "", "", "", ""}) // the second argument is let go, too
-	if err != nil || len(got) != 1 || got[0] != want || !slices.Equal(asked, []int{1 + 6*ArgumentBytes, OwnBytes + 1}) {
-		t.Errorf("%d commands, asked for %d bytes, %v", len(got), asked, err)
+	if err != nil || len(got) != 1 || got[0] != want || p.AnnouncedBytes() != 6*ArgumentBytes+2*OwnBytes+MaxBulkBytes+5 {
+		t.Errorf("the commands are %.80q, and %d bytes were announced; %v", got, p.AnnouncedBytes(), err)
 	}
 	if !p.NoMemory || p.TooLarge == "" {
 		t.Errorf("no memory %v, too large %q", p.NoMemory, p.TooLarge)
@@ -153,8 +151,27 @@ func TestAnnouncedLengthsReserveNothing(t *testing.T) {
 	}
 }
 
+func TestMemoryOfALongArgumentFollowsWhatHasArrived(t *testing.T) {
+	const n, piece = 5_000_000, 70_000
+	p := New(0)
+	command := fmt.Appendf(nil, "*1\r\n$%d\r\n%s\r\n", n, make([]byte, n))
+	for range 2 { // a connection that has sent such an argument gets no advance either
+		arrived := 0
+		for part := range slices.Chunk(command, piece) {
+			_, _ = feedWith(p, part, piece, func() {
+				needed := p.NeededBytes()
+				p.Buffer()
+				if needed > 2*(arrived+piece) || (p.InCommand() && cap(p.chunk) > needed+maxChunkBytes) {
+					t.Fatalf("after %d bytes the parser needs %d, and holds %d", arrived, needed, cap(p.chunk))
+				}
+			})
+			arrived += len(part)
+		}
+	}
+}
+
 func TestLongArgumentIsReadIntoItsPlace(t *testing.T) {
-	const n = 1 << 20
+	const n = trustedBytes
 	p, value := New(0), strings.Repeat("abcd", n/4)
 	head := fmt.Sprintf("*1\r\n$%d\r\n", n)
 	feed(p, []byte(head+value+"\r\n"+head+value[:3]), 1000)
@@ -175,7 +192,7 @@ func TestLaterReadsDoNotOverwriteArguments(t *testing.T) {
 	var kept [][]byte
 	for i := range 10_000 {
 		p.Received(copy(p.Buffer(), fmt.Sprintf("*1\r\n$5\r\n%05d\r\n", i)))
-		args, _, err := p.Next()
+		args, err := p.Next()
 		if err != nil || len(args) != 1 {
 			t.Fatal(args, err)
 		}
@@ -196,7 +213,7 @@ func TestSteadyTrafficAllocatesChunksOnly(t *testing.T) {
 	input := []byte("*3\r\n$3\r\nSET\r\n$3\r\nkey\r\n$5\r\nvalue\r\n")
 	allocs := testing.AllocsPerRun(10_000, func() {
 		p.Received(copy(p.Buffer(), input))
-		if args, _, err := p.Next(); err != nil || len(args) != 3 {
+		if args, err := p.Next(); err != nil || len(args) != 3 {
 			t.Fatal(args, err)
 		}
 	})
@@ -268,7 +285,7 @@ func TestParserReusesOnlyReleasedMemory(t *testing.T) {
 	p := New(0)
 	receive := func(text string) [][]byte {
 		p.Received(copy(p.Buffer(), text))
-		args, _, _ := p.Next()
+		args, _ := p.Next()
 		return args
 	}
 	const get = "*2\r\n$3\r\nGET\r\n$5\r\nother\r\n"
@@ -301,8 +318,8 @@ func TestRepeatedPipelineIsReadAtOnce(t *testing.T) {
 				}
 				p.Received(n)
 				rest = rest[n:]
-				for args, _, _ := p.Next(); args != nil; {
-					args, _, _ = p.Next()
+				for args, _ := p.Next(); args != nil; {
+					args, _ = p.Next()
 				}
 			}
 		}
@@ -319,7 +336,7 @@ func BenchmarkParser(b *testing.B) {
 			p.Received(size)
 			rest = rest[size:]
 			for {
-				args, _, err := p.Next()
+				args, err := p.Next()
 				if err != nil {
 					b.Fatal(err)
 				}

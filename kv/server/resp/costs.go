@@ -9,10 +9,11 @@ import (
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/raft/waits"
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// A throttle keeps one connection from monopolizing a leader's time or its node's memory.
+// costs keeps one connection from monopolizing a leader's time or its node's memory.
 //
 // A command's cost is known only from its result: an LRANGE of 30 bytes may return 512 MiB. So the next commands are
 // expected to cost as much as the previous commands, and each gets a weight, which is how many of [Config.MaxInFlight]
@@ -21,7 +22,7 @@ import (
 //
 // A pool of connections could still put seconds of work into a log, which nothing overtakes. So heavy
 // writes of all connections take turns at their partition.
-type throttle struct {
+type costs struct {
 	server *Server
 
 	// The estimates, which the connection's writer sets and its reader uses.
@@ -34,15 +35,18 @@ type throttle struct {
 	closed      bool
 }
 
-func (t *throttle) init(s *Server) {
+func (t *costs) init(s *Server) {
 	t.server = s
 	t.steps.Store(s.sizes.stepsInFlight / firstSlowCommands)
 }
 
 // weigh returns the weight of a request: the share of what may be in flight that it is expected to take.
-func (t *throttle) weigh(r *request) int {
+func (t *costs) weigh(r *request) int {
 	config, z, weight := &t.server.config, &t.server.sizes, int64(1)
 	if bytes := t.replyBytes.Load(); bytes >= int64(z.longResultBytes) {
+		weight = max(weight, bytes*int64(config.MaxInFlight)/int64(config.MaxInFlightBytes))
+	}
+	if bytes := int64(r.paddingBytes()); bytes > 0 {
 		weight = max(weight, bytes*int64(config.MaxInFlight)/int64(config.MaxInFlightBytes))
 	}
 	if r.slow {
@@ -64,7 +68,7 @@ func (r *request) paddingBytes() (n int) {
 
 // encoded updates the estimates from a request whose reply is encoded. The expected work rises immediately, and falls
 // slowly.
-func (t *throttle) encoded(r *request) {
+func (t *costs) encoded(r *request) {
 	if r.resultBytes > 0 {
 		t.mu.Lock()
 		t.add(-r.resultBytes)
@@ -91,21 +95,22 @@ var errNoTurn = errors.New("too many expensive writes are waiting for this parti
 
 // awaitTurn waits until the last slow write among requests has its turn, if it is expected to be heavy. The turn ends
 // with its call. If no turn comes in time, the request is answered with an error instead of being submitted.
-func (t *throttle) awaitTurn(requests []*request, abandoned <-chan struct{}) {
-	if t.heavyWrites.Load() == 0 {
+func (c *conn) awaitTurn(requests []*request) {
+	s := c.server
+	if c.costs.heavyWrites.Load() == 0 {
 		return
 	}
 	for _, r := range slices.Backward(requests) {
 		if !r.isSlowWrite() {
 			continue
 		}
-		partitions := t.server.config.Store.Map().Partitions()
-		turns := &t.server.heavyTurns[ring.Partition(r.slot, partitions)%heavyQueues]
+		partitions := s.config.Store.Map().Partitions()
+		turns := &s.heavyTurns[ring.Partition(r.slot, partitions)%heavyQueues]
 		if r.spans {
-			turns = &t.server.heavyTurns[0] // there is one coordinator, at that partition
+			turns = &s.heavyTurns[0] // there is one coordinator, at that partition
 		}
-		if turns.acquire(abandoned, 1, t.server.config.TurnTimeout) {
-			r.turn = turns
+		if c.acquire(turns, 1, s.config.TurnTimeout, waits.ExpensiveCommands) {
+			c.permits.hold(r, turns, 1)
 		} else {
 			r.calls, r.call.Err = nil, &router.Error{Code: router.Overloaded, Err: errNoTurn}
 			r.pending.Store(0)
@@ -146,7 +151,7 @@ func (r *request) limitResults(call *router.Call) {
 		return
 	}
 	write, s := kv.Command{Ops: call.Ops}.IsWrite(), r.conn.server.config.Scale
-	if r.conn.throttle.hold(r, unexpected, !write && bytes > s.Bytes(kv.MaxReplyBytes)) {
+	if r.conn.costs.hold(r, unexpected, !write && bytes > s.Bytes(kv.MaxReplyBytes)) {
 		return
 	}
 	if bytes > s.Bytes(kv.MaxValueBytes) && r.deferValue(call) {
@@ -171,7 +176,7 @@ func (r *request) deferValue(call *router.Call) bool {
 
 // hold takes memory for the results of r, and reports false if they exceed a limit. Even then a
 // connection may hold its first results, except for very long results that can be requested again.
-func (t *throttle) hold(r *request, bytes int, dispensable bool) bool {
+func (t *costs) hold(r *request, bytes int, dispensable bool) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	limit := t.server.config.MaxResultBytes
@@ -179,14 +184,12 @@ func (t *throttle) hold(r *request, bytes int, dispensable bool) bool {
 	if t.closed || (tooMany && (t.resultBytes > t.server.sizes.ownResultBytes || dispensable)) {
 		return false
 	}
-	a, m := &r.conn.account, &t.server.memory
-	switch {
-	case a.try(replyPool, int64(bytes), a.pool(replyPool).size/2):
-		r.room[replyPool] += int64(bytes)
-	case m.isExhausted() && t.resultBytes+bytes > t.server.ownBytes():
+	a := &r.conn.account
+	if a.pool.isExhausted() && t.resultBytes+bytes > t.server.ownBytes() {
 		return false
-	case a.overdraw(int64(bytes)):
-		r.room[commonPool] += int64(bytes)
+	}
+	if a.overdraw(int64(bytes)) {
+		r.room[final] += int64(bytes)
 	}
 	r.resultBytes += bytes
 	t.add(bytes)
@@ -194,7 +197,7 @@ func (t *throttle) hold(r *request, bytes int, dispensable bool) bool {
 }
 
 // close records that no more replies are encoded.
-func (t *throttle) close() {
+func (t *costs) close() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.closed = true
@@ -202,7 +205,7 @@ func (t *throttle) close() {
 }
 
 // add counts bytes of results. The caller holds the lock.
-func (t *throttle) add(bytes int) {
+func (t *costs) add(bytes int) {
 	t.resultBytes += bytes
 	t.server.memory.resultBytes.Add(int64(bytes))
 }
