@@ -2589,13 +2589,39 @@
   package: kv/server/resp
   checks: [TestWhatCanNeverFitIsRefusedWithoutEffect]
 - id: CM04
-  bug: a stalled client keeps memory that others wait for
-  package: kv/server/resp
-  checks: [TestStalledReaderIsClosedOnlyWhenItsMemoryIsNeeded]
+  bug: a slow client keeps memory that others wait for
+  scenarios: [calm-features]
+  checks: [laggards-harm-nobody]
+  frontend: true
 - id: CM05
   bug: later commands of a pipeline overtake a read that waits for memory
   package: kv/router
   checks: [TestLongReplyWaitsForRoomAndKeepsItsPlace]
+- id: CM06
+  bug: a command takes its memory when its length is announced
+  scenarios: [calm-features]
+  checks: [laggards-harm-nobody]
+  frontend: true
+- id: CM07
+  bug: the calls behind a slow reader's reply hold the node's window
+  package: kv/server/resp
+  checks: [TestStalledReaderHoldsNoWindow]
+- id: CM08
+  bug: a client that moves a byte now and then counts as fast
+  package: kv/server/resp
+  checks: [TestBadClientsAreClosedWhenMemoryIsShort]
+- id: CM09
+  bug: a client that waits for the cluster in the middle of a transaction counts as slow
+  package: kv/server/resp
+  checks: [TestClientsThatWaitForASlowClusterAreNotClosed]
+- id: CM10
+  bug: unfinished commands fill the memory together, and wait for each other
+  package: kv/server/resp
+  checks: [TestFastClientsAreNeverClosedAndAlwaysFinish]
+- id: CM11
+  bug: small replies overtake a large reply for as long as they come
+  package: kv/server/resp
+  checks: [TestSmallClaimsNeitherStarveALargeClaimNorWaitForIt]
 
 # Growth and healing of full clusters
 - id: FC01

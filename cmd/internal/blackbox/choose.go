@@ -88,7 +88,7 @@ func CheckChoice(names []string, conditions driver.Conditions) error {
 		switch {
 		case !slices.Contains(names, kind.name):
 		case kind.alone && slices.ContainsFunc(names, isOther):
-			return fmt.Errorf("the workload %s deletes the keys of other workloads, so it must run alone", kind.name)
+			return fmt.Errorf("the workload %s disturbs other workloads, so it must run alone", kind.name)
 		case kind.possible != nil && !kind.possible(conditions):
 			return fmt.Errorf("the workload %s needs %s", kind.name, kind.needs)
 		case kind.needsAllMemory(conditions) && slices.ContainsFunc(names, isOther):

@@ -14,6 +14,7 @@ import (
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/expiry"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/fills"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/keyspace"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/laggards"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/loads"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/longstrings"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/pubsub"
@@ -46,6 +47,10 @@ var workloads = []workloadKind{
 	},
 	{name: "strings", run: longstrings.Run},
 	{name: "loads", run: loads.Run, allowsKeyOrder: true},
+	{
+		name: "laggards", run: laggards.Run, alone: true, allowsKeyOrder: true,
+		possible: mayTimeJobs, needs: "a simulation without faults, no memory or volume limit, and " + newestLevel,
+	},
 	{
 		name: "fills", run: fills.Run, last: fills.EmptyAndWrite,
 		possible: driver.Conditions.LimitsSpace, needs: "a memory or volume limit",
@@ -99,6 +104,10 @@ func strikesMaster(p plan.Plan) bool {
 }
 
 func maySwitch(c driver.Conditions) bool { return c.AtNewestLevel() && !c.Static && !c.LimitsSpace() }
+
+func mayTimeJobs(c driver.Conditions) bool {
+	return c.Calm && c.AtNewestLevel() && !c.LimitsSpace()
+}
 
 func mayEvict(c driver.Conditions) bool {
 	return c.AtNewestLevel() && c.MemoryBytes >= evictions.MinMemoryBytes && c.VolumeBytes == 0

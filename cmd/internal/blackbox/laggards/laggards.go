@@ -1,0 +1,188 @@
+// Package laggards is the workload for clients that send or read slowly, or stop, beside a job queue on the same node. At first they
+// hold almost no memory. Then two of them fill the memory for unfinished commands, if the run has small thresholds.
+package laggards
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
+	"github.com/understudy-kv/understudy/sim/check"
+)
+
+// LaggardsHarmNobody requires that slow clients delay nobody and stay connected while memory has room. Without room, they delay
+// others only until they are closed. A fast client is never closed (docs/limits.md).
+const LaggardsHarmNobody = "laggards-harm-nobody"
+
+const (
+	// slowTime is how long a node waits for a client before it may close it.
+	slowTime = 2 * time.Second
+	// usualTime is more than a step of a job takes in a run without faults.
+	usualTime = 1500 * time.Millisecond
+	// startTime is more than the first leaders hold back pops.
+	startTime = 3 * time.Second
+	// roomyTime is how long the laggards hold little.
+	roomyTime = 2 * slowTime
+	// hogs is how many laggards then hold much. A node may have to close one before it reads enough of the next.
+	hogs = 2
+	// crowdedTime is how long the jobs continue after that.
+	crowdedTime = (hogs + 1) * slowTime
+)
+
+// A step is what a fast client has seen of one pipeline.
+type step struct {
+	name   string
+	period driver.Period
+	lost   bool // its connection has ended
+	ok     bool
+}
+
+type workload struct {
+	*driver.Workload
+	options  driver.Options
+	value    string
+	hogsAt   time.Duration // when the hogs begin
+	steps    []step
+	valueKey string
+}
+
+// Run runs the workload and checks its history.
+func Run(base *driver.Workload) {
+	address := driver.Pick(base.Rand, base.NewClient(driver.Options{}).Nodes()).Address
+	w := &workload{Workload: base, options: driver.Options{Steady: true, Address: func() string { return address }}}
+	w.value, w.valueKey = strings.Repeat("v", min(w.Conditions.LargeBytes/4, 128<<10)), w.Name+":value"
+	first := w.NewClient(w.options)
+	_, ok := first.Insist(driver.Write("SET", w.valueKey, w.value))
+	first.Disconnect()
+	if !ok {
+		return
+	}
+	w.Sleep(startTime)
+	w.hogsAt = w.Now() + roomyTime
+	for range 3 {
+		w.Spawn(w.options, w.announce)
+	}
+	w.Spawn(w.options, w.readLate)
+	for range hogs {
+		w.Spawn(w.options, w.hog)
+	}
+	for range 2 {
+		w.Spawn(w.options, w.work)
+	}
+	w.Join()
+	w.Fail(judge(w.steps, w.hogsAt)...)
+	w.Require(len(w.steps) > 0, "no job has run")
+}
+
+// announce begins a command that would take much of the node's memory, and then sends a byte now and then.
+func (w *workload) announce(c *driver.Client) {
+	const bytes = 30 << 20
+	if c.Connect() && c.Transmit(fmt.Appendf(nil, "*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$%d\r\n", bytes)) {
+		w.trickle(c, w.hogsAt)
+		if !staysOpen(c) {
+			w.Failf(LaggardsHarmNobody, "client %s was closed although it had sent only a few bytes of its command", c.Name)
+		}
+	}
+}
+
+// staysOpen reports whether a connection that expects no reply is still open.
+func staysOpen(c *driver.Client) bool {
+	const listenTime = 10 * time.Millisecond
+	if c.Conn == nil {
+		return false
+	}
+	conn, in := c.Conn, c.In
+	var err error
+	c.Wait(func() {
+		_ = conn.SetReadDeadline(time.Now().Add(listenTime)) // a closed connection fails the read as well
+		_, err = in.Peek(1)
+	})
+	return errors.Is(err, os.ErrDeadlineExceeded)
+}
+
+// trickle sends single bytes of a value until a moment.
+func (w *workload) trickle(c *driver.Client, until time.Duration) {
+	for w.Now() < until && !w.Canceled() && c.Transmit([]byte("v")) {
+		c.SleepAbout(min(time.Second, until-w.Now()+time.Millisecond))
+	}
+}
+
+// readLate asks for a value, and reads it only when the hogs begin.
+func (w *workload) readLate(c *driver.Client) {
+	get := driver.Read("GET", w.valueKey)
+	if !c.Connect() || !c.Transmit(driver.Encode([]driver.Command{get})) {
+		return
+	}
+	w.Sleep(w.hogsAt - w.Now())
+	if got, arrived := c.AwaitReply(get); !arrived || string(got.Text) != w.value {
+		w.Failf(LaggardsHarmNobody, "client %s has read one reply late, and got %s", c.Name, driver.Show(got))
+	}
+}
+
+// hog queues a long transaction, and then either stalls or trickles.
+func (w *workload) hog(c *driver.Client) {
+	const writes = 64
+	w.Sleep(w.hogsAt - w.Now())
+	commands := []driver.Command{driver.Read("MULTI")}
+	for range writes {
+		commands = append(commands, driver.Write("SET", w.Name+":never", w.value[:min(len(w.value), 16<<10)]))
+	}
+	if !c.Connect() || !c.Transmit(append(driver.Encode(commands), "*2\r\n$4\r\nECHO\r\n$100\r\n"...)) {
+		return
+	}
+	if c.Rand.IntN(2) == 0 {
+		w.trickle(c, w.hogsAt+crowdedTime)
+	}
+	w.Sleep(w.hogsAt + crowdedTime + slowTime - w.Now())
+}
+
+// work passes jobs through a queue of its own.
+func (w *workload) work(c *driver.Client) {
+	const pause = 400 * time.Millisecond
+	queue := c.Name + ":jobs"
+	push := driver.Write("LPUSH", queue, w.value)
+	pushes := [][]driver.Command{
+		{push},
+		{driver.Read("MULTI"), push, driver.Write("INCR", c.Name+":count"), driver.Write("EXEC")},
+		{driver.Write("EVAL", "return redis.call('LPUSH', KEYS[1], ARGV[1])", 1, queue, w.value, "last")},
+	}
+	for w.Now() < w.hogsAt+crowdedTime && !w.Canceled() {
+		w.do(c, driver.Pick(c.Rand, pushes)...)
+		w.do(c, driver.Write("BRPOP", queue, 1).Blocking(time.Second))
+		c.SleepAbout(pause)
+	}
+}
+
+func (w *workload) do(c *driver.Client, commands ...driver.Command) {
+	results := c.Pipeline(commands...)
+	last := results[len(results)-1]
+	w.steps = append(w.steps, step{
+		name: commands[0].Name(), period: driver.Period{From: last.Began, To: last.Ended}, lost: c.Conn == nil, ok: last.OK() && !last.Null,
+	})
+}
+
+// judge checks the steps of the fast clients, given when the hogs have begun.
+func judge(steps []step, hogsAt time.Duration) (violations []check.Violation) {
+	for _, s := range steps {
+		limit := usualTime
+		if s.period.To > hogsAt && s.period.From > hogsAt-usualTime {
+			limit += hogs * (slowTime + slowTime/4)
+		}
+		problem := ""
+		switch {
+		case s.lost:
+			problem = "has lost its connection"
+		case !s.ok:
+			problem = "has failed"
+		case s.period.Length() > limit:
+			problem = fmt.Sprintf("has taken %v, and the limit is %v", s.period.Length(), limit)
+		default:
+			continue
+		}
+		violations = append(violations, driver.NewViolation(LaggardsHarmNobody, s.period.To, "%s of a fast client %s", s.name, problem))
+	}
+	return violations
+}

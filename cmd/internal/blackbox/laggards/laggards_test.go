@@ -1,0 +1,33 @@
+package laggards
+
+import (
+	"testing"
+	"time"
+
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
+)
+
+func TestJudge(t *testing.T) {
+	const hogsAt = 10 * time.Second
+	taking := func(from, length time.Duration) driver.Period { return driver.Period{From: from, To: from + length} }
+	for _, test := range []struct {
+		name string
+		step step
+		want string
+	}{
+		{"a prompt step", step{period: taking(0, time.Millisecond), ok: true}, ""},
+		{"a wait until the hogs are closed", step{period: taking(hogsAt, hogs*slowTime), ok: true}, ""},
+		{"a wait while memory has room", step{period: taking(0, slowTime), ok: true}, LaggardsHarmNobody},
+		{"a wait for hogs that stay", step{period: taking(hogsAt, crowdedTime+slowTime), ok: true}, LaggardsHarmNobody},
+		{"an error", step{period: taking(hogsAt, 0)}, LaggardsHarmNobody},
+		{"a closed connection", step{period: taking(hogsAt, 0), lost: true}, LaggardsHarmNobody},
+	} {
+		got := ""
+		for _, v := range judge([]step{test.step}, hogsAt) {
+			got = v.Check
+		}
+		if got != test.want {
+			t.Errorf("%s: got %q, want %q", test.name, got, test.want)
+		}
+	}
+}
