@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/actors/socket"
 )
 
 const (
@@ -179,6 +180,9 @@ func (t *Transport) addLink(conn net.Conn, theirs hello) *link {
 	if theirs.Node.IsClient() || t.sharesConnection(theirs.Node, theirs.class) {
 		q = t.newQueue(theirs.class)
 		q.keptBytes = func() int { return t.keptBytes(theirs.Node) }
+	}
+	if theirs.Node.IsClient() && t.limits.ClientBytes > 0 {
+		socket.LimitUnsent(socketOf(conn), clientUnsentBytes)
 	}
 	l := newLink(conn, theirs.Identity, theirs.class, q)
 	for _, old := range t.connections.add(l) {

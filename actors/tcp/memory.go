@@ -27,6 +27,9 @@ const (
 	idleBytes = 2 << 10
 	// clientBytes is the cost of such a connection, with its two goroutines. TLS adds a buffer for the longest record.
 	clientBytes, tlsBytes = 16 << 10, 32 << 10
+	// clientUnsentBytes is how much the kernel takes for a client that does not read. It would otherwise take several MiB, which
+	// count against the limit of a container. The rest stays in the queues, where the total limit applies.
+	clientUnsentBytes = 32 << 10
 )
 
 // memory is the state that keeps a transport within [Limits.TotalBytes].
@@ -90,7 +93,7 @@ func (t *Transport) noteQueued(bytes int) {
 		case q.client != nil && stalled >= clientStallTime:
 			t.warnings.warn("memory "+q.client.peer.Node.String(), "connection closed: the client has stopped reading, and the node has no memory for its replies",
 				"peer", describe(q.client.peer), "address", q.client.conn.RemoteAddr().String())
-			q.client.close()
+			q.client.reset()
 			total -= q.bytes
 		case q.client == nil && q.class == bulk:
 			total -= q.shed(total-limit, limit/max(servers, 2))

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/actors/socket"
 )
 
 func TestQueuesShareTheTotalLimit(t *testing.T) {
@@ -42,6 +43,32 @@ func TestClientThatStopsReadingIsClosed(t *testing.T) {
 		return !a.Connected(client)
 	})
 	a.logs("the client has stopped reading")
+}
+
+func TestKernelHoldsLittleForAClientThatDoesNotRead(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("only Linux limits the unsent bytes")
+	}
+	const client, messages, messageBytes = actors.ClientBit | 5, 16, 512 << 10
+	listener, err := socket.Listen("127.0.0.1:0") // as a node's ports
+	if err != nil {
+		t.Fatal(err)
+	}
+	a := start(t, Config{Node: 1, Listener: listener, Limits: Limits{TotalBytes: 16 << 20}})
+	conn := welcomed(t, a.addr(), hello{Identity: Identity{Node: client}, version: Version, class: bulk})
+	for range messages {
+		a.Send(a.ref("x"), actors.Ref{Node: client, Name: "y"}, strings.Repeat("x", messageBytes))
+	}
+	a.mu.RLock()
+	l := a.connections.links[linkKey{client, bulk}]
+	a.mu.RUnlock()
+	eventually(t, "the socket to be full", func() bool { return socket.IsCongested(socketOf(l.conn)) })
+	if bytes := inKernel(l.conn); bytes > 8*clientUnsentBytes {
+		t.Errorf("the kernel holds %d bytes", bytes)
+	}
+	if _, err := io.CopyN(io.Discard, conn, messages*messageBytes); err != nil {
+		t.Errorf("the client cannot read its messages later: %v", err)
+	}
 }
 
 func TestLongFramesOfClientsTakeTurns(t *testing.T) {

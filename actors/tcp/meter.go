@@ -35,13 +35,19 @@ func (q *queue) backlogExceeds(bytes int) bool {
 
 // inKernel returns how many bytes were written to a connection and have not arrived, or zero if that is not known.
 func inKernel(c net.Conn) int {
-	switch c := c.(type) {
-	case syscall.Conn:
+	if c, ok := socketOf(c).(syscall.Conn); ok {
 		return unacknowledged(c)
-	case *limited:
-		return inKernel(c.Conn)
-	case interface{ NetConn() net.Conn }: // TLS
-		return inKernel(c.NetConn())
 	}
 	return 0
+}
+
+// socketOf returns the connection below TLS and the other wrappers of c.
+func socketOf(c net.Conn) net.Conn {
+	switch c := c.(type) {
+	case *limited:
+		return socketOf(c.Conn)
+	case interface{ NetConn() net.Conn }:
+		return socketOf(c.NetConn())
+	}
+	return c
 }
