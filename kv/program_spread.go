@@ -72,6 +72,7 @@ func (c *spreadCommand) run() Result {
 	s.setBudget(&Command{Large: true}, outer.env.Steps, MaxLargeReplyBytes)
 	s.env.Keyspace, s.env.Databases, s.env.Remote, s.env.Random = c, c, c, outer.env.Random
 	s.env.Notifier, s.env.AnyKey, s.undoable = c, outer.env.AnyKey, true
+	s.env.LongStrings = outer.env.LongStrings
 	s.use(c.op.DB)
 	result := s.evaluate(redis.Lookup(c.op.Args), c.op)
 	outer.env.Steps = max(outer.env.Steps-int(result.Steps), 0)

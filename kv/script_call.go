@@ -72,9 +72,11 @@ func (r *scriptRun) Call(args [][]byte, resp3 bool) []byte {
 	return w.Buf
 }
 
+// keptReplyBytes is the size up to which the buffer of a command's reply is used again.
+const keptReplyBytes = 1 << 20
+
 // emptiedReply returns the buffer of a reply for the next reply, unless that would keep much memory.
 func emptiedReply(b []byte) []byte {
-	const keptReplyBytes = 1 << 20
 	if cap(b) > keptReplyBytes {
 		return nil
 	}

@@ -1,6 +1,10 @@
 package kv
 
-import "github.com/understudy-kv/understudy/kv/internal/lua"
+import (
+	"github.com/understudy-kv/understudy/kv/internal/compact"
+	"github.com/understudy-kv/understudy/kv/internal/lua"
+	"github.com/understudy-kv/understudy/kv/reply"
+)
 
 const scriptRoundTooLarge = "ERR the scripts of one command or transaction exceed the limit of 256 MiB of arguments and replies " +
 	"across partitions, and had no effect; split the work, or give its keys a common hash tag"
@@ -18,9 +22,9 @@ func (r *scriptRun) host() lua.Host {
 
 // Call implements [lua.Host].
 func (h roundHost) Call(args [][]byte, resp3 bool) []byte {
-	reply := h.scriptRun.Call(args, resp3)
+	encoded := h.scriptRun.Call(args, resp3)
 	running := &h.store.running
-	running.inRound += len(reply)
+	running.inRound += len(encoded)
 	for _, arg := range args {
 		running.inRound += len(arg)
 	}
@@ -30,5 +34,15 @@ func (h roundHost) Call(args [][]byte, resp3 bool) []byte {
 	if needed := running.inRound / WholeSteps; needed > h.store.allowed(maxScriptRoundBytes) {
 		panic(h.store.abortOverAllowance(needed))
 	}
-	return reply
+	return h.asReference(encoded)
+}
+
+// asReference keeps the script from copying a reply that is one very long string, which the round holds anyway.
+func (h roundHost) asReference(encoded []byte) []byte {
+	if len(encoded) <= keptReplyBytes || encoded[0] != '$' {
+		return encoded
+	}
+	v, _, _ := reply.First(encoded)
+	reference, _ := h.store.env.LongStrings.AppendReference(nil, compact.StringOf(v.Text))
+	return reference
 }

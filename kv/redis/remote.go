@@ -3,6 +3,7 @@ package redis
 import (
 	"slices"
 
+	"github.com/understudy-kv/understudy/kv/internal/compact"
 	"github.com/understudy-kv/understudy/kv/reply"
 )
 
@@ -20,7 +21,7 @@ type Remote interface {
 
 // A RemoteReply is the outcome of [Remote.Run].
 type RemoteReply struct {
-	Encoded  []byte
+	Encoded  []byte   // never changes
 	Resolved [][]byte // see [Env.Resolved]
 }
 
@@ -117,7 +118,7 @@ func remoteLmove(c *call) {
 		return
 	}
 	c.tell(to.choose("lpush", "rpush"), destination, element.Text)
-	c.out.Bulk(element.Text)
+	c.out.Text(compact.StringOf(element.Text))
 }
 
 // remotePop implements BLPOP and similar commands.

@@ -267,6 +267,19 @@ func (p *partition) acknowledge(s kv.Session) {
 	}
 }
 
+// acknowledgeLongReply lets the store free a reply that it has kept for a retry. Partition 0 keeps the coordinator's sessions.
+// An acknowledgement through the coordinator would wait for a round, while that round adds the next long reply.
+func (p *partition) acknowledgeLongReply(s *writeSession) {
+	a := p.actor
+	if p != a.coordinator || s.full(a.config.Scale) {
+		p.acknowledge(kv.Session{})
+		return
+	}
+	serial := s.begin()
+	a.partitions[0].acknowledge(s.header(serial))
+	s.end(serial) // it needs no reply
+}
+
 // pieceDone continues or ends the upload after one of its pieces has ended.
 func (u *upload) pieceDone(piece *Call) {
 	c, err := u.call, piece.Err

@@ -199,15 +199,15 @@ func (p *partition) handleResults(c *Call, r message.Response, results []kv.Resu
 		a.restart(c, why)
 		return
 	}
-	remembered := r.Download != 0 && c.session != nil // the store keeps the long reply until it is acknowledged
+	session := c.session
 	c.Results, c.Stamp, c.Followed = results, uint64(r.Stamp), r.Followed
 	if c.write {
 		p.noteWritten(c, r.Stamp)
 	}
 	c.observe(cmp.Or(r.Observed, r.Stamp))
 	a.finish(c, nil)
-	if remembered {
-		p.acknowledge(kv.Session{})
+	if r.Download != 0 && session != nil {
+		p.acknowledgeLongReply(session)
 	}
 }
 

@@ -38,3 +38,6 @@ func (b Bytes) Carried() string { return unsafe.String(b.data, b.capacity) }
 
 // BytesOf returns the bytes of s without a copy. They must not be changed.
 func BytesOf(s string) []byte { return unsafe.Slice(unsafe.StringData(s), len(s)) }
+
+// StringOf returns b as a string without a copy. The bytes must never change.
+func StringOf(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }

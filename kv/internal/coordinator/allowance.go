@@ -55,6 +55,17 @@ func (r *round) countResult(s *step, result *kv.Result) bool {
 	return true
 }
 
+// dropLongResults frees the operations and results of a confirmed attempt with a long reply, because the decision copies that
+// reply again. If the decision is refused, the next attempt sends the steps anew.
+func (r *round) dropLongResults() {
+	if len(r.calls[0].reply) <= r.scale.Bytes(maxRoundReplyBytes) {
+		return
+	}
+	for _, s := range r.used {
+		s.ops, s.results, s.held = make([]kv.Op, 1), nil, false
+	}
+}
+
 // requireAllowance reports whether the allowance holds some bytes. Otherwise it records that the part at hand needs them.
 func (r *round) requireAllowance(bytes int) bool {
 	if r.allowance == 0 || bytes <= redis.WithMargin(r.allowance) {

@@ -202,6 +202,7 @@ func (r *round) decide() {
 		return
 	}
 	d, remembered := r.decision()
+	r.dropLongResults()
 	q := r.submit(0, d.Op())
 	r.deciding = true
 	r.await(q.isDone)
