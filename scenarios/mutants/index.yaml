@@ -2669,7 +2669,7 @@
 - id: WM12
   bug: a replica never returns its permit
   scenarios: [working-memory]
-  checks: [progress]
+  checks: [convergence, groups-rest, leaders-take-work]
 - id: WM13
   bug: a step that needs more than an equal part of the allowance fails
   package: kv/internal/coordinator

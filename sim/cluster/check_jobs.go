@@ -75,6 +75,12 @@ func (j *observedJob) Run(effort time.Duration) bool {
 	return true
 }
 
+// IsHeavy implements [peer.HeavyJob].
+func (j *observedJob) IsHeavy() bool {
+	heavy, can := j.Job.(peer.HeavyJob)
+	return can && heavy.IsHeavy()
+}
+
 func (j *observedJob) Cancel() {
 	j.forget()
 	j.Job.Cancel()
