@@ -61,7 +61,8 @@ func TestReferencesChangeNoReply(t *testing.T) {
 		if !bytes.Equal(s.apply(command), encoded) || !bytes.Equal(restored.apply(command), encoded) {
 			t.Errorf("%s: a copy of the command gets another reply", name)
 		}
-		if s.do(); s.sessions.bytes > 100 {
+		s.do()
+		if s.sessions.bytes > 100 {
 			t.Errorf("%s: %d bytes are remembered after the acknowledgement", name, s.sessions.bytes)
 		}
 	}

@@ -32,7 +32,7 @@ var unscaled = map[string]string{
 	"a smaller value would weaken a documented guarantee": `
 		kv.MaxCensusBytes kv.MaxTimeLead kv.maxGrownPageBytes pubsub.MaxCensusBytes router.maxPublished`,
 	"it is part of a format or of the protocol": `
-		table.readBytes kv.MaxAudienceBytes
+		table.readBytes kv.MaxAudienceBytes kv.WholeSteps kv.overAllowance
 		kv.databaseSection kv.maxSerial kv.minHashBits kv.removalBuckets kv.stateSumBytes kv.stepIDBytes
 		message.maxListed message.maxNameBytes raft.maxMembers raft.maxMessageEntries parser.MaxCommandName
 		parser.MaxHeaderBytes
@@ -47,7 +47,7 @@ var unscaled = map[string]string{
 	"it only decides which memory is kept, or how it is copied": `
 		coordinator.keptOps coordinator.maxSlowShapes field.longBytes field.longItems table.fillBatch kv.maxPrefetchedBytes kv.keptBytes kv.keptLocks
 		peer.maxReused journal.maxReusedBytes resp.maxPooled router.maxFreeBatches router.maxFreePartOps router.maxFreeParts
-		waitlist.keptKeys kv.sharedBytes table.fewSlots table.leastMovedBytes table.maxCompactedPages table.sharedChunks
+		waitlist.keptKeys kv.keptReplyBytes kv.sharedBytes table.fewSlots table.leastMovedBytes table.maxCompactedPages table.sharedChunks
 		resp.pushOverhead resp.maxCrowdedRooms router.maxSharedReplyBytes peer.maxReaderLoads peer.mostRerunBytes`,
 	"it only affects logs and error texts": `
 		kv.shown resp.maxErrorCodes resp.maxShownBytes resp.maxSlowLogArgs resp.microseconds router.longest`,
