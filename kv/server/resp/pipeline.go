@@ -140,7 +140,7 @@ func (c *conn) drain() {
 }
 
 // waitUntil waits until at most the given weight and bytes are in flight, or the connection is broken. If the connection's window is
-// the reason, the wait is counted, except while the client does not read.
+// the reason, the wait is counted while it holds up another command, and the client reads.
 func (c *conn) waitUntil(count, bytes int, forWindow bool) {
 	q := &c.queue
 	if q.holdsAtMost(count, bytes) {
@@ -153,7 +153,7 @@ func (c *conn) waitUntil(count, bytes int, forWindow bool) {
 	q.startStuckTimer()
 	defer q.stopStuckTimer()
 	for done := false; !done; {
-		isCounted := forWindow && c.replies.blockedAt.Load() == 0
+		isCounted := forWindow && c.replies.blockedAt.Load() == 0 && c.hasNextCommand()
 		if isCounted {
 			c.server.beginWait(waits.ConnectionWindow)
 		}

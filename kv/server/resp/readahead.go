@@ -56,5 +56,10 @@ func (c *conn) takeUnparsed(b []byte) int {
 	return n
 }
 
+// hasNextCommand reports whether a command that has not been started is known to have arrived, at least in part.
+func (c *conn) hasNextCommand() bool {
+	return c.parser.UnparsedBytes() > 0 || c.parser.InCommand() || c.hasInput()
+}
+
 // hasInput reports whether bytes are known to have arrived that the parser does not have yet.
 func (c *conn) hasInput() bool { return len(c.unparsed) > 0 || socket.HasInput(c.socket) }

@@ -23,7 +23,7 @@ func TestEachWaitIsCountedUnderItsReason(t *testing.T) {
 		},
 		waits.ConnectionWindow: func(m *model) (job, func()) {
 			m.server.config.MaxInFlight, m.server.config.Store.(*modelStore).delay = 1, time.Second
-			return getsJob(1, 1), func() {}
+			return getsJob(2, 1), func() {}
 		},
 		waits.ExpensiveCommands: func(m *model) (job, func()) {
 			turns := &m.server.memory.reports
@@ -52,6 +52,18 @@ func TestEachWaitIsCountedUnderItsReason(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestAFullWindowIsNoWaitWithoutANextCommand(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newModel(t)
+		defer m.finish()
+		m.server.config.MaxInFlight, m.server.config.Store.(*modelStore).delay = 1, time.Second
+		m.do(m.connect(), getsJob(1, 1))
+		if tally := m.server.Waits()[waits.ConnectionWindow]; tally.Waits > 0 {
+			t.Errorf("got %+v", tally)
+		}
+	})
 }
 
 func TestWaitingForAClientOrAnElementIsNotCounted(t *testing.T) {
