@@ -40,11 +40,18 @@ func ReceiveLimit(c net.Conn) (bytes int) {
 	return bytes
 }
 
+// IsReceiveQueueFull reports whether the receive queue is known to be near its limit, so that the peer has had to stop.
+func IsReceiveQueueFull(c net.Conn) (full bool) {
+	control(plainConn(c), func(fd uintptr) { full = receivedBytes(fd) > receiveLimit(fd)/4*3 })
+	return full
+}
+
 // MinReceiveBytes is the lowest limit for [LimitReceiving]. A sender that has seen a larger window stalls if the window cannot hold
 // its largest packets.
 const MinReceiveBytes = 128 << 10
 
-// LimitReceiving fixes the memory of the receive queue. That also limits what the peer can send in each round trip.
+// LimitReceiving fixes the memory of the receive queue. That also limits what the peer can send in each round trip. Lower the
+// limit only while the queue is full. Otherwise the kernel drops packets that it has invited, and the peer backs off for seconds.
 func LimitReceiving(c net.Conn, bytes int) {
 	control(plainConn(c), func(fd uintptr) { limitReceiving(fd, max(bytes, MinReceiveBytes)) })
 }

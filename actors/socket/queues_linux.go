@@ -19,6 +19,11 @@ func receiveLimit(fd uintptr) int {
 	return max(bytes, 0)
 }
 
+func receivedBytes(fd uintptr) int {
+	bytes, _ := unix.GetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_MEMINFO) // its first field
+	return max(bytes, 0)
+}
+
 func limitReceiving(fd uintptr, bytes int) {
 	_ = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_RCVBUF, min(bytes, math.MaxInt32)/2) // the kernel doubles it
 }

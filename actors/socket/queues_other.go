@@ -8,6 +8,8 @@ func isCongested(uintptr) bool { return false }
 
 func receiveLimit(uintptr) int { return 0 }
 
+func receivedBytes(uintptr) int { return 0 }
+
 func limitReceiving(uintptr, int) {}
 
 func limitAccepted(uintptr, int) {}

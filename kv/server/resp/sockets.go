@@ -13,7 +13,7 @@ import (
 // The kernel's queues of a socket would grow to several MiB each. The server bounds them without limiting a connection that flows:
 //
 //   - A send queue takes about twice the connection's own bytes beyond what is on its way. The rest of a reply stays in the pool.
-//   - A receive queue fills only while the server does not read. The readers that wait divide the share for sockets.
+//   - A receive queue fills only while the server does not read. The readers that find it full divide the share for sockets.
 //   - Thousands of clients can fill their first windows at once, before any reader waits. So a crowded server gives each new
 //     connection its part of the share from the start.
 
@@ -46,20 +46,21 @@ func (s *Server) limitListeners() {
 	}
 }
 
-// pauseReading is called before the reader waits for the node, and limits what the client can send meanwhile.
-func (c *conn) pauseReading() {
+// pauseReading is called before the reader waits for the node.
+func (c *conn) pauseReading() { c.server.memory.sockets.waitingReaders.Add(1) }
+
+// resumeReading is called when that wait has ended. If the client has filled its receive queue meanwhile, and so may other
+// clients, the queue is limited.
+func (c *conn) resumeReading() {
 	s := c.server
-	bytes := max(s.partOfSockets(int(s.memory.sockets.waitingReaders.Add(1))), socket.MinReceiveBytes)
-	if (c.receiveLimit == 0 || bytes < c.receiveLimit) && socket.ReceiveLimit(c.socket) > bytes {
+	waiting := int(s.memory.sockets.waitingReaders.Add(-1)) + 1
+	bytes := max(s.partOfSockets(waiting), socket.MinReceiveBytes)
+	isLower := c.receiveLimit == 0 || bytes < c.receiveLimit
+	if waiting > 1 && isLower && socket.IsReceiveQueueFull(c.socket) {
 		socket.LimitReceiving(c.socket, bytes)
 		c.receiveLimit = bytes
 	}
-}
-
-// resumeReading is called when that wait has ended.
-func (c *conn) resumeReading() {
-	c.server.memory.sockets.waitingReaders.Add(-1)
-	c.resumedAt = c.server.uptime()
+	c.resumedAt = s.uptime()
 }
 
 // relaxReceiving lifts the limit of a connection that no longer needs it.

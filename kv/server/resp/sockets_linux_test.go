@@ -1,10 +1,12 @@
 package resp
 
 import (
+	"io"
 	"net"
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -39,33 +41,30 @@ func TestSendQueueOfAStalledReaderIsShort(t *testing.T) {
 	}
 }
 
-func TestWaitingReadersDivideTheShareForSockets(t *testing.T) {
-	f := newFake()
-	release := make(chan struct{})
-	defer close(release)
-	f.late = holding(release)
-	s, address := start(t, Config{Store: f, MemoryBudget: tinyBudget, MaxInFlight: 1})
-	const readers = 4
-	var clients []*servertest.Conn
-	for range readers {
-		clients = append(clients, servertest.Dial(t, address))
-		clients[len(clients)-1].DoInline("PING")
-	}
-	for _, c := range s.allClients() {
-		socket.LimitReceiving(c.socket, 3*socket.MinReceiveBytes) // as the kernel does for a fast connection
-	}
-	for _, c := range clients {
-		c.SendRaw("SET k v\r\n")
-	}
-	total := 0
-	if !eventually(func() bool {
-		total = 0
-		for _, c := range s.allClients() {
-			total += socket.ReceiveLimit(c.socket)
+// A limit below the window that a client has been offered would lose its packets.
+func TestOnlyAFullReceiveQueueIsLimited(t *testing.T) {
+	s, address := start(t, Config{MemoryBudget: tinyBudget})
+	const others, grownBytes = 10, 3 * socket.MinReceiveBytes
+	s.memory.sockets.waitingReaders.Add(others)
+	for _, unread := range []int{0, 2 * grownBytes} {
+		client := servertest.Dial(t, address)
+		client.DoInline("PING")
+		all := s.findClients(func(*conn) bool { return true })
+		c := all[len(all)-1]
+		socket.LimitReceiving(c.socket, grownBytes) // as the kernel does for a fast connection
+		client.DoInline("ECHO " + strings.Repeat("v", 60_000))
+		s.pauseClients(time.Hour, true)
+		client.SendRaw("PING\r\n")
+		isPaused := eventually(func() bool { return s.memory.sockets.waitingReaders.Load() > others })
+		go func() { _, _ = io.WriteString(client, strings.Repeat("\n", unread)) }()
+		if !isPaused || !eventually(func() bool { return socket.IsReceiveQueueFull(c.socket) == (unread > 0) }) {
+			t.Fatalf("the reader does not wait with %d unread bytes", unread)
 		}
-		return total <= readers*2*socket.MinReceiveBytes
-	}) {
-		t.Errorf("the receive queues may take %d bytes", total)
+		s.unpause()
+		client.ReceiveRaw()
+		if limit := socket.ReceiveLimit(c.socket); (limit < grownBytes) != (unread > 0) {
+			t.Errorf("with %d unread bytes, the queue may take %d", unread, limit)
+		}
 	}
 }
 
