@@ -130,8 +130,14 @@ func (c *modelClient) send(b []byte) error {
 	}
 	set(true)
 	defer set(false)
-	_, err := c.Write(b)
-	return err
+	const pieceBytes, pieceTime = 64 << 10, 100 * time.Microsecond // so that long commands arrive side by side
+	for piece := range slices.Chunk(b, pieceBytes) {
+		if _, err := c.Write(piece); err != nil {
+			return err
+		}
+		time.Sleep(pieceTime)
+	}
+	return nil
 }
 
 // A job is what a client sends at once.
@@ -238,10 +244,13 @@ type conduct struct {
 	pause                   time.Duration
 }
 
-// drawConduct returns a conduct that needs well over the memory timeout for some bytes.
-func drawConduct(r *rand.Rand, bytes int) conduct {
+// conductKinds is the number of ways to be bad.
+const conductKinds = 3
+
+// drawConduct returns a conduct of a kind that needs well over the memory timeout for some bytes.
+func drawConduct(r *rand.Rand, kind, bytes int) conduct {
 	c := conduct{promptBytes: r.IntN(bytes) * r.IntN(2), pause: 100 * time.Millisecond}
-	switch r.IntN(3) {
+	switch kind {
 	case 0: // slow
 		c.pieceBytes = (bytes-c.promptBytes)/100 + 1
 	case 1: // it trickles
@@ -260,13 +269,13 @@ func (c conduct) follow(bytes int, move func(from, to int) error) {
 }
 
 // misbehave starts a client that either sends or reads a job badly.
-func (m *model) misbehave(r *rand.Rand, j job) {
+func (m *model) misbehave(r *rand.Rand, kind int, j job) {
 	c, delay := m.connect(), time.Duration(r.IntN(2)*r.IntN(1000))*time.Millisecond
 	sending, reading := conduct{promptBytes: len(j.commands)}, conduct{promptBytes: j.replyBytes}
 	if r.IntN(len(j.commands)+j.replyBytes) < len(j.commands) {
-		sending = drawConduct(r, len(j.commands))
+		sending = drawConduct(r, kind, len(j.commands))
 	} else {
-		reading = drawConduct(r, j.replyBytes)
+		reading = drawConduct(r, kind, j.replyBytes)
 	}
 	m.running.Go(func() {
 		time.Sleep(delay)
@@ -320,7 +329,7 @@ func TestBadClientsDelayNobodyWhileMemoryHasRoom(t *testing.T) {
 		limit := int(m.server.memory.pool.pendingLimit())
 		for room := limit / 2; room > limit/16; {
 			j := drawJob(r, room/2)
-			m.misbehave(r, j)
+			m.misbehave(r, r.IntN(conductKinds), j)
 			room -= j.bytes
 		}
 		for range 3 { // what is only announced takes no memory
@@ -336,9 +345,10 @@ func TestBadClientsDelayNobodyWhileMemoryHasRoom(t *testing.T) {
 func TestBadClientsAreClosedWhenMemoryIsShort(t *testing.T) {
 	runModel(t, func(m *model, r *rand.Rand) {
 		memory := &m.server.memory
+		kinds := r.Perm(conductKinds)[:1+r.IntN(2)] // closing the clients of one kind must not make up for another kind
 		for room := 2 * memory.Pool; room > 0; {
 			j := drawJob(r, memory.Command>>r.IntN(2))
-			m.misbehave(r, j)
+			m.misbehave(r, kinds[r.IntN(len(kinds))], j)
 			room -= j.bytes
 		}
 		if took := m.work(r, 3, memory.Command*9/10); took > 5*m.server.config.MemoryTimeout {
@@ -349,7 +359,17 @@ func TestBadClientsAreClosedWhenMemoryIsShort(t *testing.T) {
 
 func TestFastClientsAreNeverClosedAndAlwaysFinish(t *testing.T) {
 	runModel(t, func(m *model, r *rand.Rand) {
-		took := m.work(r, 4+r.IntN(8), m.server.memory.Command*9/10)
+		const writes = 20
+		most := m.server.memory.Command * 9 / 10
+		var together sync.WaitGroup
+		for range 4 {
+			c, j := m.connect(), multiJob(writes, (most-r.IntN(most/2))/writes)
+			together.Go(func() { m.do(c, j) })
+		}
+		began := time.Now()
+		together.Wait()
+		took := time.Since(began)
+		took = max(took, m.work(r, 2+r.IntN(6), most))
 		if closed := m.server.Stats().ClosedStalled; took > 10*promptTime || closed > 0 {
 			m.Errorf("a job has taken %v, and %d connections were closed", took, closed)
 		}
@@ -390,8 +410,9 @@ func TestStalledReaderHoldsNoWindow(t *testing.T) {
 			m.running.Go(func() { _ = c.send(j.commands) })
 		}
 		time.Sleep(time.Second)
-		if took := m.do(m.connect(), write.then(write).then(write)); took > promptTime {
-			t.Errorf("the writes have taken %v", took)
+		window := &m.server.memory.window
+		if took := m.do(m.connect(), write.then(write).then(write)); took > promptTime || window.free.Load() != window.size {
+			t.Errorf("the writes have taken %v, and %d bytes of the window are free", took, window.free.Load())
 		}
 	})
 }
