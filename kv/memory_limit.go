@@ -10,7 +10,7 @@ import (
 
 // A write that alone exceeds the memory limit can never fit. It would leave its nodes full, or evict every key and then
 // itself. So the leader writes the lowest limit of the replicas into an entry, and the store undoes an operation or a
-// transaction that stores more. The result is [OutOfMemory], with the limit as its Number.
+// transaction that stores more. The result is [OutOfMemory], with the limit as its Number, which is always above onDisk.
 
 // memoryLimitField is the field of an encoded command that holds its memory limit.
 const memoryLimitField = 21
