@@ -15,8 +15,8 @@ import (
 // memoryLimitField is the field of an encoded command that holds its memory limit.
 const memoryLimitField = 21
 
-// ampleLimitBytes is the limit from which only a large command is checked. Other commands cannot store that much, so the usual
-// writes of the usual cluster pay nothing.
+// ampleLimitBytes is the limit from which only a large command is checked. Other commands are at most [MaxCommandBytes]
+// long and do little work. The usual writes of the usual cluster therefore pay nothing.
 const ampleLimitBytes = 128 << 20
 
 // A memoryLimit is the most that one operation or transaction of the current entry may store. The zero value limits nothing.

@@ -32,7 +32,7 @@ var unscaled = map[string]string{
 	"a smaller value would weaken a documented guarantee": `
 		kv.MaxCensusBytes kv.MaxTimeLead kv.maxGrownPageBytes pubsub.MaxCensusBytes router.maxPublished`,
 	"it is part of a format or of the protocol": `
-		table.readBytes kv.MaxAudienceBytes kv.WholeSteps kv.overAllowance
+		table.readBytes kv.MaxAudienceBytes kv.WholeSteps kv.onDisk kv.overAllowance
 		kv.databaseSection kv.maxSerial kv.minHashBits kv.removalBuckets kv.stateSumBytes kv.stepIDBytes
 		message.maxListed message.maxNameBytes raft.maxMembers raft.maxMessageEntries parser.MaxCommandName
 		parser.MaxHeaderBytes
@@ -50,7 +50,9 @@ var unscaled = map[string]string{
 		waitlist.keptKeys kv.keptReplyBytes kv.sharedBytes table.fewSlots table.leastMovedBytes table.maxCompactedPages table.sharedChunks
 		resp.pushOverhead resp.maxCrowdedRooms router.maxSharedReplyBytes peer.maxReaderLoads peer.mostRerunBytes`,
 	"it only affects logs and error texts": `
-		kv.shown resp.maxErrorCodes resp.maxShownBytes resp.maxSlowLogArgs resp.microseconds router.longest`,
+		kv.shown node.leastLostKeys resp.maxErrorCodes resp.maxShownBytes resp.maxSlowLogArgs resp.microseconds router.longest`,
+	"it only saves a check that the small limits of simulations need": `
+		kv.ampleLimitBytes`,
 	"it applies only while leaders run an older release": `
 		resp.maxCursorBytes resp.maxCursors`,
 }
