@@ -50,6 +50,7 @@ var workloads = []workloadKind{
 	{
 		name: "laggards", run: laggards.Run, alone: true, allowsKeyOrder: true,
 		possible: mayTimeJobs, needs: "a simulation without faults, no memory or volume limit, and " + newestLevel,
+		wanted: func(p plan.Plan) bool { return p.Seed%16 == 3 }, // so that a short campaign meets it
 	},
 	{
 		name: "fills", run: fills.Run, last: fills.EmptyAndWrite,
