@@ -77,6 +77,10 @@ func (r *budgetRun) connect(ctx context.Context, c crowd, n int) (*processes.Con
 	}
 	if c.connections > 1000 {
 		conn.Replies = bufio.NewReader(conn) // with a small buffer
+		// The clients share the kernel with the nodes. Their unsent commands would use up its memory for TCP.
+		if tcp, isPlain := conn.Conn.(*net.TCPConn); isPlain {
+			_ = tcp.SetWriteBuffer(8 << 10) // the load also works without it
+		}
 	}
 	return conn, conn.SetDeadline(time.Time{})
 }
