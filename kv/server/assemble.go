@@ -65,7 +65,6 @@ func (s *Server) open(ctx context.Context) (err error) {
 	}
 	s.oldClients.setSurvey(func() map[ring.NodeID]wire.NodeStatus { return status.Observe(s.life, s.router).Answers })
 	s.monitor = admin.StartMonitor(s.router, self, func() { s.engine.Send(actors.Ref{Node: self, Name: wire.Name}, node.CaughtUp{}) })
-	s.reportMemory()
 	s.running.Go(func() { s.discovery.watch(s.life, s.monitor) })
 	s.running.Go(func() { s.discovery.patrol(s.life) })
 	s.running.Go(func() { s.discovery.announce(s.life, s.router, s.monitor) })
@@ -93,6 +92,7 @@ func (s *Server) open(ctx context.Context) (err error) {
 		Loading:      func() bool { return s.monitor.State().Loading() },
 		Hearings:     func() []wire.Hearing { return s.monitor.State().Hearings },
 	})
+	s.reportMemory()
 	meters := admin.Meters{FrontEnd: s.redis.Waits, Router: s.router.Waits}
 	if e, ok := s.exporter.(admin.LatencyExporter); ok {
 		meters.Latency = e.Latency

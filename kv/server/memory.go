@@ -56,7 +56,8 @@ func (s *Server) reportMemory() {
 	}
 	c.process.OnMemory(setup.NodeMemory{
 		Shares: budget.Divide(c.memoryBudget), Limit: c.maxMemory, Automatic: c.automaticLimit,
-		DataBytes: func() uint64 { return monitor.State().DataBytes() },
+		DataBytes:   func() uint64 { return monitor.State().DataBytes() },
+		SocketBytes: s.redis.ReceiveQueueBytes,
 	})
 }
 

@@ -31,6 +31,17 @@ func TestBudgetSources(t *testing.T) {
 	}
 }
 
+func TestGarbageMakesWayForSockets(t *testing.T) {
+	l := newMemoryLimit(memorySizes{flag: 512 * mib, machine: 8192 * mib}.budget())
+	l.AddNode(setup.NodeMemory{DataBytes: func() uint64 { return 0 }, SocketBytes: func() int64 { return 50 * mib }})
+	usual, headroom := l.shares.RuntimeLimit(), l.shares.Garbage
+	for needed, want := range map[int64]int64{300 * mib: usual - 50*mib, 420 * mib: 420*mib + headroom, usual: usual} {
+		if got := l.choose(setup.ProcessMemory{Needed: needed}); got != want {
+			t.Errorf("with %d MiB in use, the limit is %d MiB, want %d MiB", needed/mib, got/mib, want/mib)
+		}
+	}
+}
+
 func TestRuntimeLimit(t *testing.T) {
 	shares := setup.DivideMemory(512 * mib)
 	usual := shares.RuntimeLimit()

@@ -92,7 +92,19 @@ func (l *MemoryLimit) choose(memory setup.ProcessMemory) int64 {
 	// Huge pages keep memory resident that the runtime has returned to the system. If that takes the part of the share that
 	// covers the runtime's delays, the garbage collector gives up some of its headroom.
 	excess := max(memory.Outside-l.shares.Process*3/4, 0)
-	return limit - min(excess, l.shares.Garbage/2)
+	limit -= min(excess, l.shares.Garbage/2)
+	// Garbage also makes way for the queues of sockets, as long as collections do not follow each other at once.
+	spare := max(limit-memory.Needed-l.shares.Garbage, 0)
+	return limit - min(l.socketBytes(), spare)
+}
+
+func (l *MemoryLimit) socketBytes() (bytes int64) {
+	for _, n := range l.nodes {
+		if n.SocketBytes != nil {
+			bytes += n.SocketBytes()
+		}
+	}
+	return bytes
 }
 
 // hasOutgrownShare reports whether a node's data exceeds its share by more than a burst of writes at the limit can add.

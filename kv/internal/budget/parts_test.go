@@ -34,7 +34,7 @@ var divisions = []struct {
 		{part: "SlowLog", times: 1},
 		{part: "Command", within: "Reply"},
 		{part: "Reply", within: "Pool"},
-		{part: "Sockets", excessMiB: 12, reason: "they lie outside the runtime's limit, in what the program's code leaves of the share for the process"},
+		{part: "Sockets", excessMiB: 12, reason: "they lie outside the runtime's limit, which is lowered for them while garbage can make way"},
 		{
 			part: "Kept", excessMiB: 25, covered: func(total int64) int { return DivideClients(total).Pool / 82 * 65 },
 			reason: "10,000 blocked clients must fit, and they leave a fifth of the pool to commands and replies",

@@ -31,6 +31,15 @@ func (s *Server) partOfSockets(connections int) int {
 	return 1 << (bits.Len(uint(s.memory.Sockets/max(connections, 1))|1) - 1)
 }
 
+// ReceiveQueueBytes estimates how much the clients can put into the kernel's receive queues before the server reads it. The
+// connections that came before a crowd keep their usual queues, so they may fill several times the share for sockets.
+func (s *Server) ReceiveQueueBytes() int64 {
+	const mostShares = 5
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return min(int64(len(s.conns))*socket.MinReceiveBytes, mostShares*int64(s.memory.Sockets))
+}
+
 // limitListeners is called when the number of connections has changed. The caller holds the server's lock.
 func (s *Server) limitListeners() {
 	const leastBytes = 4 << 10

@@ -37,6 +37,8 @@ type NodeMemory struct {
 	Automatic bool
 	// DataBytes returns the recent size of the keys and values. It is safe for concurrent use.
 	DataBytes func() uint64
+	// SocketBytes, unless nil, estimates what clients may queue in the kernel. It is safe for concurrent use.
+	SocketBytes func() int64
 }
 
 // ProcessMemory describes the memory of this process, in bytes.
