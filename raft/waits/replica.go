@@ -27,7 +27,7 @@ var replicaReasons = [endOfReplica]description{
 		"Long messages are published faster than they are delivered. Publish less, check the links, or raise --memory-budget."},
 	DiskSpace: {"disk_space", "disk space",
 		"A disk is nearly full. Enlarge it, or delete data."},
-	Lock: {"lock", "keys that work across partitions has locked",
+	Lock: {"lock", "keys that a command across partitions has locked",
 		"Give the keys of one transaction or script the same hash tag, or use fewer partitions."},
 	SlowLink: {"slow_link", "a link that is backed up with long replies",
 		"Check the bandwidth between the nodes and to Go clients, or read smaller values."},
