@@ -84,8 +84,9 @@ func (c *Client) Confirm(f *Confirmation) {
 
 // confirmations is the state of a partition's confirmations.
 type confirmations struct {
-	waiting []*Confirmation // for a read that has not been sent
-	newest  raft.Stamp      // of all answered reads
+	waiting  []*Confirmation // for a read that has not been sent
+	gatherer gatherer
+	newest   raft.Stamp // of all answered reads
 }
 
 func (a *Actor) submitConfirmation(f *Confirmation) {
@@ -110,6 +111,10 @@ func (p *partition) queueConfirmations() {
 	if len(s.waiting) == 0 {
 		return
 	}
+	if !p.actor.closed && s.gatherer.waits(p) {
+		p.actor.note(markConfirmationsGathered)
+		return
+	}
 	covered := s.waiting
 	s.waiting = make([]*Confirmation, 0, len(covered))
 	c := &Call{Done: func(c *Call) {
@@ -120,5 +125,6 @@ func (p *partition) queueConfirmations() {
 		}
 	}}
 	p.adopt(c, confirmationRead)
+	s.gatherer.sent(c)
 	c.moveTo(queuedForReplica)
 }

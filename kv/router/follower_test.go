@@ -70,25 +70,19 @@ func TestAReadWaitsLongerForAFollowerThatAnswersOtherReads(t *testing.T) {
 	}
 }
 
-func TestConfirmationsOfOneTurnShareARead(t *testing.T) {
+func TestLateConfirmationsShareTheNextRead(t *testing.T) {
 	s, done := newFollowerHarness(t, kv.StandaloneLevel), 0
-	confirm := func() { s.actor.Receive(s, self, &Confirmation{Partitions: []int{0}, Done: func() { done++ }}) }
-	var reads []sentRequest
-	for _, confirmations := range []int{1, 3} {
-		for range confirmations {
-			confirm()
-		}
-		s.actor.Flush(s)
-		reads = append(reads, s.requestTo(3))
+	confirm := func() { s.deliver(0, &Confirmation{Partitions: []int{0}, Done: func() { done++ }}) }
+	for range 4 {
+		confirm()
 	}
-	for i, want := range []int{1, 4} {
-		s.verdict(reads[i], 10, kv.Reply{Verdict: kv.Applied})
+	for _, want := range []int{1, 4} {
+		s.verdict(s.requestTo(3), 10, kv.Reply{Verdict: kv.Applied})
 		if done != want {
 			t.Fatalf("%d confirmations are done, want %d", done, want)
 		}
 	}
 	confirm()
-	s.actor.Flush(s)
 	confirm()
 	s.deliver(0, Shut{})
 	if done != 6 {

@@ -6,7 +6,7 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 )
 
-// A gatherer lets writes gather behind a request that is under way, because one larger request costs far less than many small
+// A gatherer lets work gather behind a request that is under way, because one larger request costs far less than many small
 // requests. The wait ends with the response, or after maxGatherTime if the leader is distant or slow.
 type gatherer struct {
 	inFlight *Call // the newest request, or nil once it has ended

@@ -27,8 +27,9 @@ const (
 	markWaiterMoved      = "client/waiter-moved"
 	markPremature        = "client/partition-below-level"
 
-	markAwaitsRoom     = "client/reply-awaits-room"
-	markWritesGathered = "client/writes-gathered"
+	markAwaitsRoom            = "client/reply-awaits-room"
+	markWritesGathered        = "client/writes-gathered"
+	markConfirmationsGathered = "client/confirmations-gathered"
 )
 
 // Marks returns the marks of a client.
@@ -50,6 +51,7 @@ func Marks() []actors.Mark {
 		{Name: markPremature, Meaning: "a call was returned because its partition lacked a feature level that the map had"},
 		{Name: markAwaitsRoom, Meaning: "a call waited until its caller had memory for the reply"},
 		{Name: markWritesGathered, Meaning: "writes waited for more writes, to share a batch"},
+		{Name: markConfirmationsGathered, Meaning: "confirmations waited for the previous read at a follower, to share the next"},
 		{Name: markResent, Meaning: "a call was resent to a leader that was answering other calls"},
 		{Name: markElsewhere, Meaning: "pending calls were resent to another node that turned out to be the leader"},
 		{Name: markLeaderOutsideMap, Meaning: "a hint named a leader that has no replica according to the cluster map"},

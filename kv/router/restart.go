@@ -91,6 +91,7 @@ func (a *Actor) restart(c *Call, why restartReason) {
 func (a *Actor) endRequest(c *Call) {
 	c.moveTo(routing)
 	if c.partition != nil {
+		c.partition.confirmations.gatherer.ended(c)
 		c.partition.writeGatherer.ended(c)
 	}
 	a.lentBytes, c.spareBytes = a.lentBytes-c.spareBytes, 0

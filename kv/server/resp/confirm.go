@@ -19,6 +19,8 @@ type confirmer struct {
 	asked   int           // confirmations of the current batch
 	served  int           // direct reads of the current batch
 	waited  time.Duration // for the last confirmation, until a read has accounted for it
+	// expected is the number of further batches that ask for a confirmation without first trying a read, which would fail.
+	expected int
 	// paused is the number of further batches that ask for none, because confirmations have not paid off.
 	paused int
 }
@@ -27,8 +29,8 @@ const (
 	// A batch may ask for freeConfirmations, and for one more after each readsPerConfirmation reads. Ordered reads of keys
 	// that keep changing would otherwise cost a round trip each.
 	freeConfirmations, readsPerConfirmation = 2, 8
-	// pausedBatches is how many batches ask for no confirmation after a batch has needed too many.
-	pausedBatches = 16
+	// guessedBatches is for how many batches the outcome of a confirmation is assumed to repeat.
+	guessedBatches = 16
 	// maxConfirmedAhead is how many commands are examined for the partitions to confirm.
 	maxConfirmedAhead = 64
 )
@@ -36,17 +38,19 @@ const (
 func (f *confirmer) beginBatch(supported bool) {
 	f.cancel()
 	f.allowed, f.asked, f.served, f.waited = supported && f.paused == 0, 0, 0, 0
-	f.paused = max(f.paused-1, 0)
+	f.paused, f.expected = max(f.paused-1, 0), max(f.expected-1, 0)
 }
 
 func (f *confirmer) cancel() { f.current = nil }
+
+func (f *confirmer) isExpected() bool { return f.allowed && f.expected > 0 && f.asked == 0 }
 
 // confirm waits for a confirmation of a partition, and of the partitions of the following reads. It reports whether the
 // first partition is confirmed.
 func (c *conn) confirm(partition int) bool {
 	f := &c.direct.confirmer
 	if f.asked >= freeConfirmations+f.served/readsPerConfirmation {
-		f.allowed, f.paused = false, pausedBatches
+		f.allowed, f.paused = false, guessedBatches
 	}
 	if !f.allowed {
 		return false
@@ -69,6 +73,9 @@ func (c *conn) confirm(partition int) bool {
 		f.allowed = f.own.Covers(partition)
 	case <-c.queue.abandoned: // the router of a failed node never answers
 		f.allowed = false
+	}
+	if f.expected == 0 && c.direct.combines {
+		f.expected = guessedBatches
 	}
 	return f.allowed
 }

@@ -132,7 +132,7 @@ func (c *conn) locateShortRead(cmd admitted) (partition int, ok bool) {
 func (c *conn) readDirectly(cmd admitted) bool {
 	d := &c.direct
 	partition, ok := c.locateShortRead(cmd)
-	if !ok {
+	if !ok || (d.confirmer.isExpected() && !c.confirm(partition)) {
 		return false
 	}
 	if d.readRoom == nil && !c.takeRoom() {
