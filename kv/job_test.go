@@ -193,7 +193,7 @@ func TestPiecesRunOnceInAnyOrderAndAcrossSnapshots(t *testing.T) {
 	if r := piece(2); r.Verdict != StaleSerial || c.store.sessions.bytes > 100 {
 		t.Errorf("a late piece: %v, and %d bytes are kept", r, c.store.sessions.bytes)
 	}
-	if r := apply(n+3, n+2, Op{Kind: Join}); r.Verdict != Invalid {
+	if r := apply(n+3, n+2, Op{Kind: Join}); r.Verdict != PiecesLost {
 		t.Errorf("a join without pieces: %v", r)
 	}
 }
