@@ -59,7 +59,13 @@ func TestAFullWindowIsNoWaitWithoutANextCommand(t *testing.T) {
 		m := newModel(t)
 		defer m.finish()
 		m.server.config.MaxInFlight, m.server.config.Store.(*modelStore).delay = 1, time.Second
-		m.do(m.connect(), getsJob(1, 1))
+		c, get := m.connect(), getsJob(1, 1)
+		if _, err := c.Write(get.commands); err != nil { // unlike send, this never looks like further input
+			t.Fatal(err)
+		}
+		if _, err := c.replies.Discard(get.replyBytes); err != nil {
+			t.Fatal(err)
+		}
 		if tally := m.server.Waits()[waits.ConnectionWindow]; tally.Waits > 0 {
 			t.Errorf("got %+v", tally)
 		}
