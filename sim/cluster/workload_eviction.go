@@ -162,6 +162,9 @@ func (r *run) checkEviction() {
 // checkWritesThatNeverFit writes more than the memory limit at once, in several ways. Each write must be refused, and must leave
 // the keys as they are.
 func (r *run) checkWritesThatNeverFit() {
+	if r.memory.lifted { // the servers no longer have a limit
+		return
+	}
 	r.world.RunUntil(r.over, time.Second) // earlier writes may still cause evictions
 	limit, key, other := r.plan.Limits.Memory, []byte(evictedPrefix+"{huge}a"), []byte(evictedPrefix+"{huge}b")
 	padded := func(key []byte, bytes int) kv.Op {
