@@ -163,6 +163,9 @@ func (c *Controller) adopt(ctx actors.Context, m ring.Map) {
 		if n.Downtime != member.Downtime {
 			n.counted = member.Downtime
 		}
+		if n.Down && !member.Down { // it has served, although perhaps only another controller could see that
+			n.absent, n.absence = false, 0
+		}
 		if n.SlowDisk != member.SlowDisk {
 			n.diskDoubted = false
 		}

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -28,5 +29,34 @@ func TestRecordedDowntimeFallsOnlyWhileANodeServes(t *testing.T) {
 		if got := r.withDowntime(n); got.Downtime != c.want || got.Down == c.serves {
 			t.Errorf("%s: Downtime is %v and Down is %v, want %v and %v", c.name, got.Downtime, got.Down, c.want, !c.serves)
 		}
+	}
+}
+
+// A deposed controller runs on for a moment, and may receive its successor's map.
+func TestOldAbsenceDoesNotMarkNodeDownAgain(t *testing.T) {
+	w := newModel(t, "", "", "", "")
+	isDown := func() bool {
+		member, _ := w.m.Member(4)
+		return member.Down
+	}
+	w.alter = func(s *wire.NodeStatus) {
+		s.Hearings[3].Silent, s.Recovered = true, s.ID != 4
+	}
+	w.deliver(Liveness{Node: 4, Silent: true})
+	w.run(5 * time.Second)
+	if !isDown() {
+		t.Fatal("a node that nobody reaches was not marked down")
+	}
+
+	w.alter = func(s *wire.NodeStatus) {
+		s.Hearings[3].Silent, s.Recovered = s.ID == 1, s.ID != 4
+	}
+	w.run(5 * time.Second)
+	member, _ := w.m.Member(4)
+	member.Down = false
+	w.command(directory.Command{Kind: directory.Reconcile, Steps: directory.Steps{Epoch: w.m.Epoch, Members: []ring.Member{member}}})
+	w.run(5 * time.Second)
+	if isDown() {
+		t.Error("a node that only the controller cannot reach was marked down again")
 	}
 }
