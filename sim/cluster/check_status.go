@@ -53,7 +53,11 @@ func (r *run) overgrownJournal(n actors.NodeID) string {
 			continue
 		}
 		past, grown := growth(r.disks[n].Durable(log))
-		if limit := max(r.settings().GenerationBytes, 2*past); grown > limit {
+		limit := max(r.settings().GenerationBytes, 2*past)
+		if r.groupMap().LastArchive != 0 {
+			limit *= 2 // the archive's follower has stopped, and the journal keeps the entries that it lacks
+		}
+		if grown > limit {
 			return fmt.Sprintf("%s, which has grown by %d bytes; the limit is %d", log, grown, limit)
 		}
 	}
