@@ -32,14 +32,14 @@ const (
 // noteWrite records the latency of a write that was sent once. While the router fills the link with long writes, most of a
 // latency is the wait behind them. Such a write can show that the leader has become far, but not how far.
 func (d *distance) noteWrite(now time.Duration, leader actors.NodeID, latency time.Duration, fillsLink bool) {
-	isCurrent := leader == d.leader && now < d.lowest.expires
+	isSameLeader := leader == d.leader
 	d.leader, d.newest = leader, sample{latency, now + sampleLifetime}
 	switch {
 	case latency <= d.lowest.latency:
 		d.lowest = d.newest
-	case isCurrent && latency < farLatency: // the leader is still near, so a lasting load must not pass for distance
+	case isSameLeader && latency < farLatency: // the leader is still near, so load must not pass for distance
 		d.lowest.expires = d.newest.expires
-	case isCurrent:
+	case isSameLeader && now < d.lowest.expires:
 	case fillsLink:
 		d.lowest = sample{min(latency, max(d.lowest.latency, farLatency)), d.newest.expires}
 	default:

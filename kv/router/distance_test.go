@@ -34,6 +34,7 @@ func TestDistanceFollowsItsSamples(t *testing.T) {
 			[]event{write(0, ms), write(expired-1, 5*ms), write(expired, 5*ms)},
 			estimate{ms, 10 * ms, false, true},
 		},
+		{"a load that starts after a pause", []event{write(0, ms), write(5*expired, 5*ms)}, estimate{ms, 10 * ms, false, true}},
 		{
 			"a burst shows only that a leader has become far",
 			[]event{write(0, ms), burstWrite(expired, 500*ms)},
