@@ -174,6 +174,7 @@ func (r *Replica) leaderTimeout(l *leader) {
 		r.note(stalledLeaderHandsOver)
 		r.transferTo(l, r.successor(l, nil))
 	}
+	r.probeDisk(l)
 	if r.countIdleHeartbeat(l) {
 		r.offerQuiesce(l)
 		return

@@ -8,10 +8,12 @@ type saveQueue struct {
 	issued       uint64 // number of the newest Save
 	completed    uint64 // number of the newest Save known to be durable
 	pending      []pendingSave
-	firstUnsaved Index  // the first entry that is not in any Save yet
-	durable      Index  // the log is durable up to here
-	voteSave     uint64 // number of the Save that holds the vote; may be the next one
-	snapshotSave uint64 // number of the Save that holds the snapshot; may be the next one
+	firstUnsaved Index         // the first entry that is not in any Save yet
+	durable      Index         // the log is durable up to here
+	voteSave     uint64        // number of the Save that holds the vote; may be the next one
+	snapshotSave uint64        // number of the Save that holds the snapshot; may be the next one
+	probeSave    uint64        // number of the last Save that only tests the disk; may be the next one
+	issuedAt     time.Duration // when the newest Save was issued
 	deferred     []deferredMessage
 }
 
@@ -103,7 +105,7 @@ func (q *saveQueue) truncate(from Index) {
 
 // needed reports whether the vote, the snapshot or any entry up to last is not in a Save yet.
 func (q *saveQueue) needed(last Index) bool {
-	return max(q.voteSave, q.snapshotSave) > q.issued || q.firstUnsaved <= last
+	return max(q.voteSave, q.snapshotSave, q.probeSave) > q.issued || q.firstUnsaved <= last
 }
 
 // current returns the number of the Save whose completion makes the current state durable. That Save may not have been
@@ -118,6 +120,7 @@ func (q *saveQueue) current(last Index) uint64 {
 // issue records a new Save of the entries up to last, and returns its number.
 func (q *saveQueue) issue(last Index, now time.Duration) uint64 {
 	q.issued++
+	q.issuedAt = now
 	q.pending = append(q.pending, pendingSave{number: q.issued, last: last, since: now})
 	q.firstUnsaved = last + 1
 	return q.issued

@@ -75,6 +75,14 @@ func (r *Replica) diskStalled() bool {
 	return r.saves.stalledFor(r.now) >= r.config.ElectionTimeout && hasQuorum(r.configuration(), others)
 }
 
+// probeDisk repeats a Save while the leader cannot commit its first entry. The cause may be its own disk, from which a
+// follower needs a snapshot. Clients propose nothing until that entry is committed, so no other Save would reveal a stall.
+func (r *Replica) probeDisk(l *leader) {
+	if q := &r.saves; r.commit < l.noOp && len(q.pending) == 0 && r.now >= q.issuedAt+r.config.ElectionTimeout {
+		q.probeSave = q.issued + 1
+	}
+}
+
 // sendTimeoutNow tells the target of a transfer to campaign, once it has the whole log. The other replicas may vote for
 // it despite their vote leases, so this leader cannot rely on its lease for the rest of the term, even if the transfer
 // fails.
