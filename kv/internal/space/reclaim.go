@@ -50,6 +50,9 @@ type pass struct {
 	began     ledger // at the start of the pass
 	fair      bool   // the pass began with logs to replace, and no transfer has competed for space
 	compacted bool   // a log has become shorter during the pass
+	// hopeless means that the pass follows a futile pass, and has no log to replace. Requests do not wait for it. They
+	// could otherwise be postponed forever, because such passes recur about as often as a request becomes late.
+	hopeless bool
 }
 
 // A passSnapshot is a snapshot that a pass has asked for.
@@ -62,7 +65,8 @@ type passSnapshot struct {
 
 // reclaiming reports whether space is being freed.
 func (p *Planner) reclaiming() bool {
-	return p.reclaimer.pass != nil || p.ledger.capturing+p.ledger.copied > 0
+	pass := p.reclaimer.pass
+	return (pass != nil && !pass.hopeless) || p.ledger.capturing+p.ledger.copied > 0
 }
 
 // AdmitSnapshot reports whether a replica may begin a snapshot that the planner has not asked for. Without room, the volume
@@ -120,6 +124,7 @@ func (p *Planner) beginPass(cause Cause, wanted func(peer.DiskUse) bool) {
 	for _, u := range uses {
 		next.todo = append(next.todo, u.Group)
 	}
+	next.hopeless = len(uses) == 0 && p.reclaimer.pausedUntil != 0
 	p.reclaimer.pass, p.plan.Began = next, cause
 }
 

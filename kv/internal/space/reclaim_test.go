@@ -100,3 +100,13 @@ func TestStarvedNodePaysItsDebt(t *testing.T) {
 		}
 	}
 }
+
+// The journal holds only uncommitted entries. They may wait for a node that in turn waits for this request.
+func TestLateRequestIsDecidedDuringAHopelessPass(t *testing.T) {
+	s := situation{available: 560 * mb, replica: peer.DiskUse{Next: 500 * mb, Pending: 80 * mb}, journal: 40 * mb}
+	p := s.vainPass(t, false)
+	ask(p, peer.AcceptedGrowth, 40*mb)
+	if plan := p.Plan(confirmTimeout+passPause, s.volume()); plan.Began != Short || len(plan.Answers) != 1 || plan.Answers[0].Busy {
+		t.Errorf("the plan is %+v", plan)
+	}
+}
