@@ -54,7 +54,7 @@ func (p *Peer) requestExcess(ctx actors.Context, c *command, excess, granted int
 	ctx.Mark(markOverCeiling)
 	// The excess does not include the state machine's metadata. If a grant was too small for the metadata, the same
 	// grant would fail again and again.
-	wanted := excess + 2*granted
+	wanted := max(excess, 2*granted)
 	purpose := NewGrowth
 	if c.funds.final { // a final ceiling refuses every command except a piece of an upload
 		purpose = Upload

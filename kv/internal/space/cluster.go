@@ -16,8 +16,8 @@ import (
 type Capacity struct {
 	// State is DiskOK unless the disk is full.
 	State wire.DiskState
-	// Credit is the room for writes, or on a full disk the allowance for small additions. It is rounded down to a power of
-	// two, so that it rarely changes.
+	// Credit is the room for writes, or on a full disk the allowance for small additions. It is rounded down, so that it
+	// rarely changes.
 	Credit uint64
 	// Slack is the size of the slack, or zero if the node runs a release that does not report it.
 	Slack uint64
@@ -94,7 +94,7 @@ func (p *Planner) capacity() Capacity {
 	}
 	// The journal cannot use the space of temporary files before they are gone.
 	if credit := min(l.credit(), l.Available()-l.base()); l.Capacity > 0 && credit < plentyBytes {
-		return Capacity{Credit: uint64(roundDown(max(credit, noCredit))), Slack: uint64(l.slack()), Reclaiming: l.curable() && p.reclaiming()}
+		return Capacity{Credit: uint64(roundCredit(max(credit, noCredit))), Slack: uint64(l.slack()), Reclaiming: l.curable() && p.reclaiming()}
 	}
 	return Capacity{}
 }
@@ -155,6 +155,10 @@ func (p *Planner) shareSpace() {
 	}
 	p.plan.Limits = limits
 }
+
+// roundCredit rounds down by less than a fifth. Leaders refuse what exceeds a follower's credit, so a power of two would
+// refuse writes that take only half of the room.
+func roundCredit(credit int64) int64 { return credit - credit%max(roundDown(credit)/4, 1) }
 
 // exceedsFollower reports whether a command, plus the earlier bytes that a follower's report may lack, is too long for that
 // follower's node. A leader cannot take an entry back, so an entry that its followers cannot store would block all commands
