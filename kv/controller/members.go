@@ -78,14 +78,15 @@ func (r *round) observeNodes() {
 			if n.uptime > 0 { // an outage during the pause between idle rounds would have caused a Liveness message
 				served = min(r.now-r.decidedAt, idleIntervals*r.config.Interval)
 			}
-			n.absence, n.uptime, n.counted = 0, n.uptime+served, max(n.counted-r.elapsed, 0)
+			n.absence, n.uptime, n.counted = 0, n.uptime+served, max(n.counted-served, 0)
 			n.noteStopped(r.now)
 		case n.absent && wasAbsent:
 			n.absence, n.counted = n.absence+r.elapsed, min(n.counted+r.elapsed, r.m.Settings.Grace)
 		case n.absent:
 			n.uptime, n.stopped = 0, nil // its next process starts those replicas again
 		}
-		if well, gone := n.serves() && n.counted == 0, n.absent && r.m.Dead(member); !well && !gone {
+		// Downtime that the map does not show can run out during idle rounds.
+		if well, gone := n.serves() && min(n.counted, n.Downtime) == 0, n.absent && r.m.Dead(member); !well && !gone {
 			r.watch()
 		}
 	}
