@@ -52,6 +52,12 @@ func (c *Client) Status(ctx context.Context, id actors.NodeID) (wire.NodeStatus,
 	return c.router.Status(ctx, id)
 }
 
+// StatusWithSizes is [Client.Status], and also asks the node to measure the keys with some prefixes, as it does for the
+// cluster's prefix rules.
+func (c *Client) StatusWithSizes(ctx context.Context, id actors.NodeID, prefixes []string) (wire.NodeStatus, error) {
+	return c.router.StatusWithSizes(ctx, id, prefixes)
+}
+
 // Admin changes the cluster's members or settings, and returns the resulting cluster map. The zero command only reads
 // the map. The error is a [*directory.Refusal] or an [*Error]. Every command is safe to repeat.
 func (c *Client) Admin(ctx context.Context, command directory.Command) (ring.Map, error) {

@@ -47,9 +47,10 @@ const (
 	countBits                         = 7
 )
 
-// scansTogether reports whether a new scan has to read [AllPartitions] at once.
+// scansTogether reports whether a new scan has to read [AllPartitions] at once. A cursor cannot name rules, and a change
+// of the rules may move keys into a partition that the scan has passed.
 func scansTogether(l ring.Layout) bool {
-	return l.Number > 0 && (l.Changing() || l.Count > 1<<countBits)
+	return l.Number > 0 && (!l.IsHashed() || l.Count > 1<<countBits)
 }
 
 // LayoutCursor is [ScanCursor] for a cluster whose partition count may change. The partition may be [AllPartitions].

@@ -42,6 +42,8 @@ const (
 	FencingLevel = level.Fencing
 	// MemoryLevel changes the rules for the memory of commands, uploads and eviction.
 	MemoryLevel = level.Memory
+	// RulesLevel lets a [ring.Layout] have rules.
+	RulesLevel = level.Rules
 	// Level is the highest level that this release supports.
 	Level = level.Highest
 )
@@ -51,7 +53,7 @@ var lastKind = [Level + 1]Kind{
 	FirstLevel: Overwrite, level.Directory: Overwrite, TypesLevel: withheld, LargeLevel: Join, SessionLevel: Join, ApplicationLevel: FindScript,
 	KeyspaceLevel: Import, MigrationLevel: Import, CorrectionLevel: ReserveTime, LayoutLevel: KeepPiece,
 	StandaloneLevel: GetNotifications, AvailabilityLevel: GetEviction, FencingLevel: GetEviction,
-	MemoryLevel: GetEviction,
+	MemoryLevel: GetEviction, RulesLevel: GetEviction,
 }
 
 // lastType returns the last type of collections that a level has.
@@ -111,6 +113,9 @@ func (c Command) Level() uint64 {
 		}
 		if c.Ops[i].ListReads {
 			level = max(level, CorrectionLevel)
+		}
+		if c.Ops[i].hasPrefixRules() {
+			level = max(level, RulesLevel)
 		}
 		if c.Ops[i].Kind == Piece {
 			level = max(level, c.Ops[i].pieceLevel())

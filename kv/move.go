@@ -41,7 +41,7 @@ func (s *Store) isLong(r *table.Record) bool { return r.MemoryBytes() > s.scale.
 // limitRange returns the records of an operation's range. If they exceed its limit, it returns only the first ones, and
 // the key that follows them. The first key of the range always fits, and no other key has a long value that leaves.
 func (s *Store) limitRange(o *Op) (records []dbRecord, next []byte) {
-	keys, after := o.KeyRange(), ring.Layout{Count: o.nextPartitions()}
+	keys, after := o.KeyRange(), o.destination()
 	for db, t := range &s.tables {
 		if t == nil {
 			continue

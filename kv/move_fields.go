@@ -28,8 +28,26 @@ func (k KeyRange) MeasureOp(partitions, bytes int, allowance uint64) Op {
 // KeyRange returns the range of a valid [MeasureRange], [ExportRange] or [SetLayout].
 func (o *Op) KeyRange() KeyRange { return KeyRange{string(o.Args[0]), string(o.Args[1])} }
 
-// nextPartitions returns the partition count by which a [MeasureRange] or [ExportRange] places its keys.
-func (o *Op) nextPartitions() int { return int(o.Offset) }
+// WithPrefixRules returns a [MeasureRange] or [ExportRange] that also places its keys by rules.
+func (o Op) WithPrefixRules(rules ring.Rules) Op {
+	o.Value = rules.AppendTo(nil)
+	return o
+}
+
+// hasPrefixRules reports whether o needs [RulesLevel].
+func (o *Op) hasPrefixRules() bool {
+	if o.Kind == SetLayout {
+		l := o.Layout()
+		return l.Rules.Len()+l.NextRules.Len() > 0
+	}
+	return (o.Kind == MeasureRange || o.Kind == ExportRange) && len(o.Value) > 0
+}
+
+// destination returns the layout by which a valid [MeasureRange] or [ExportRange] places its keys.
+func (o *Op) destination() ring.Layout {
+	rules, _ := ring.DecodeRules(o.Value)
+	return ring.Layout{Count: int(o.Offset), Rules: rules}
+}
 
 // byteLimit returns the limit of a [MeasureRange], [ExportRange] or [ExportPiece].
 func (o *Op) byteLimit() int { return o.Limit }
@@ -46,7 +64,8 @@ func (o *Op) hasValidRange() bool {
 		l, ok := ring.DecodeLayout(o.Value)
 		return ok && l.Number > 0
 	}
-	return o.Offset >= 1 && o.Offset <= ring.Slots
+	_, ok := ring.DecodeRules(o.Value)
+	return ok && o.Offset >= 1 && o.Offset <= ring.Slots
 }
 
 // A RangeMeasurement is the result of a [MeasureRange].

@@ -140,7 +140,11 @@ func (s *Store) runOps(ops []Op, undoable bool) {
 			mark = s.markGrowth()
 		}
 		earlier := len(s.changes)
+		s.sample(&ops[i], transaction && i > 0)
 		result := s.runOne(&ops[i])
+		if (!transaction || i == len(ops)-1) && result.Code != Elsewhere {
+			s.prefixes.sampler.End()
+		}
 		if s.exceedsFirstAllowance(&ops[i], &result) {
 			s.abort(from, from+len(ops), TooLarge)
 			return

@@ -47,8 +47,11 @@ func (p *placement) current() ring.Layout {
 }
 
 func (p *placement) owns(key []byte) bool {
-	l := p.current()
-	return l.Locate(key) == p.partition
+	if p.layout.Number > 0 {
+		return p.layout.Locate(key) == p.partition
+	}
+	first := ring.Layout{Count: p.partitions}
+	return first.Locate(key) == p.partition
 }
 
 // checksKeys reports whether a router with an outdated layout may send the store a key of another partition.

@@ -30,6 +30,7 @@ func (r *scriptRun) Call(args [][]byte, resp3 bool) []byte {
 	}
 	for key := range row.Keys.In(args) {
 		r.mustOwn(key)
+		s.prefixes.sampler.Touch(key)
 	}
 	if row.Publishes() && s.mustWaitToPublish() {
 		r.awaitRelease()

@@ -30,6 +30,7 @@ type Store struct {
 	place       placement
 	staged      staging
 	throttle    throttle
+	prefixes    prefixStats
 	scale       scale.Percent
 	participant participant
 	decisions   decisions

@@ -33,7 +33,7 @@ const (
 // Upper bounds of the encoded size of each part of a map.
 const (
 	maxVarintBytes = 10
-	maxHeadBytes   = 33*(2+maxVarintBytes) + 2*MaxTextBytes + maxLayoutBytes
+	maxHeadBytes   = 36*(2+maxVarintBytes) + 2*MaxTextBytes + maxLayoutBytes + 2*maxRulesBytes
 	maxMemberBytes = 3 + 9*(1+maxVarintBytes) + 4*(3+MaxTextBytes) + (3 + maxStandaloneBytes) + (4 + MaxTextBytes)
 	maxOwnersBytes = 2 * (2 + 4)
 	maxMoveBytes   = 3*(1+maxVarintBytes) + 2*(3+MaxVoters*maxVarintBytes)
@@ -89,6 +89,8 @@ func (m Map) AppendTo(b []byte) []byte {
 	b = field.AppendBool(b, 57, m.AutoShrink)
 	b = field.AppendNumber(b, 70, m.OutgoingMaster)
 	b = field.AppendNumber(b, 71, m.MasterEpoch)
+	b = field.AppendBytes(b, 81, m.Rules.AppendTo(nil))
+	b = field.AppendBool(b, 82, m.AutoRules)
 	return field.AppendNumber(b, 58, m.LastArchive)
 }
 
@@ -169,6 +171,10 @@ func DecodeMap(b []byte) (Map, error) {
 			m.OutgoingMaster = r.Uint()
 		case 71:
 			m.MasterEpoch = r.Uint()
+		case 81:
+			m.Rules = ReadRules(&r)
+		case 82:
+			m.AutoRules = r.Bool()
 		}
 	}
 	if r.Failed() {

@@ -7,9 +7,9 @@ import (
 	"github.com/understudy-kv/understudy/raft/field"
 )
 
-// A Layout maps each key to a partition. While the partition count is changing, the keys in one range are placed by the
-// new count, and all others by the old count. The change progresses by advancing the end of that range, and a reversal
-// by advancing its start. The range applies to all databases.
+// A Layout maps each key to a partition. During a change, the keys in one range are placed by the new partition count
+// and the new rules, and all others by the old count and rules. The change progresses by advancing the end of that range,
+// and a reversal by advancing its start. The range applies to all databases.
 type Layout struct {
 	// Number increases with each layout of a cluster. It is zero until the first keys have moved.
 	Number uint64
@@ -18,44 +18,59 @@ type Layout struct {
 	// Count is the number of partitions for the keys outside the range.
 	Count int
 
-	// Next is the number of partitions for the keys from From (inclusive) to Until (exclusive), in byte order. It and
-	// the following fields are zero unless the count is changing.
+	// Next is the number of partitions for the keys from From (inclusive) to Until (exclusive), in byte order. These
+	// fields, Passed and NextRules are zero unless the layout is changing.
 	Next        int
 	From, Until string
 	// Passed estimates how many keys have been found in the range while it was moved. It ignores later writes.
 	Passed uint64
+	// Rules applies to the keys outside the range, and NextRules to the keys in it. One partition needs no rules.
+	Rules, NextRules Rules
 }
 
 // MaxBoundBytes limits [Layout.From] and [Layout.Until]. It is the length of the longest key.
 const MaxBoundBytes = 16 << 10
 
 // maxLayoutBytes is the maximum size of an encoded layout.
-const maxLayoutBytes = 8*(2+maxVarintBytes) + 2*MaxBoundBytes
+const maxLayoutBytes = 10*(2+maxVarintBytes) + 2*MaxBoundBytes + 2*maxRulesBytes
 
-// Changing reports whether a change of the partition count is in progress, so that keys are placed by two counts.
+// Changing reports whether a change of the partition count or of the rules is in progress.
 func (l Layout) Changing() bool { return l.Next != 0 }
+
+// IsHashed reports whether the slot of a key alone determines its partition.
+func (l *Layout) IsHashed() bool { return l.Next == 0 && l.Rules.Len() == 0 }
 
 // Span returns the number of partitions that may hold keys.
 func (l Layout) Span() int { return max(l.Count, l.Next) }
 
 // Locate returns the partition that holds a key.
 func (l *Layout) Locate(key []byte) int {
-	count := l.Count
+	count, rules := l.Count, l.Rules
 	if l.Next != 0 && string(key) >= l.From && string(key) < l.Until {
-		count = l.Next
+		count, rules = l.Next, l.NextRules
 	}
 	if count <= 1 {
 		return 0
+	}
+	if rule, matches := rules.Match(key); matches {
+		return Partition(rule.Slot, count)
 	}
 	return Partition(Slot(key), count)
 }
 
 // String describes the layout in one line.
 func (l Layout) String() string {
-	if !l.Changing() {
-		return fmt.Sprintf("layout %d: %d partitions", l.Number, l.Count)
+	with := func(rules Rules) string {
+		if rules.Len() == 0 {
+			return ""
+		}
+		return " with the rules " + rules.String()
 	}
-	return fmt.Sprintf("layout %d: %d partitions, but %d from %.24q until %.24q", l.Number, l.Count, l.Next, l.From, l.Until)
+	text := fmt.Sprintf("layout %d: %d partitions%s", l.Number, l.Count, with(l.Rules))
+	if !l.Changing() {
+		return text
+	}
+	return fmt.Sprintf("%s, but %d%s from %.24q until %.24q", text, l.Next, with(l.NextRules), l.From, l.Until)
 }
 
 // AppendTo appends the encoding of l to b.
@@ -66,7 +81,9 @@ func (l Layout) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 4, uint64(l.Next))
 	b = field.AppendBytes(b, 5, []byte(l.From))
 	b = field.AppendBytes(b, 6, []byte(l.Until))
-	return field.AppendNumber(b, 7, l.Passed)
+	b = field.AppendNumber(b, 7, l.Passed)
+	b = field.AppendBytes(b, 8, l.Rules.AppendTo(nil))
+	return field.AppendBytes(b, 9, l.NextRules.AppendTo(nil))
 }
 
 // DecodeLayout is the inverse of [Layout.AppendTo]. It reports false if the bytes are neither a valid layout nor empty.
@@ -88,6 +105,10 @@ func DecodeLayout(b []byte) (l Layout, ok bool) {
 			l.Until = r.Text(MaxBoundBytes)
 		case 7:
 			l.Passed = r.Uint()
+		case 8:
+			l.Rules = ReadRules(&r)
+		case 9:
+			l.NextRules = ReadRules(&r)
 		}
 	}
 	return l, !r.Failed() && (l == Layout{} || (l.Count > 0 && l.From <= l.Until))
@@ -100,17 +121,25 @@ func ReadLayout(outer *field.Reader) Layout {
 	return l
 }
 
-// A Resize is the latest request to change the partition count.
+// A Resize is the latest request to change the partition count or the rules of the layout.
 type Resize struct {
 	// Partitions is the requested count, or zero if there has been no request.
 	Partitions int
 	// Epoch is the epoch of the map that allowed keys to start moving, or zero while the change is being prepared. The
 	// change is complete when a layout with this epoch is no longer changing.
 	Epoch uint64
-	// From is the count that the change starts from. For a reversal, it is the target of the reversed change.
+	// From is the count that the change starts from. For a reversal, it is the target of the reversed change. It
+	// equals Partitions if only the rules change.
 	From int
 	// Forced lets keys move although Go clients are connected that cannot follow the change.
 	Forced bool
+	// Rules are the rules of the requested layout. They are chosen together with Epoch.
+	Rules Rules
+}
+
+// Spreads reports whether the change from the layout l adds partitions, or removes a rule. Both shrink large partitions.
+func (z Resize) Spreads(l Layout) bool {
+	return z.Partitions > l.Count || (z.Partitions == l.Count && !z.Rules.Includes(l.Rules))
 }
 
 // AppendTo appends the encoding of z to b.
@@ -118,7 +147,8 @@ func (z Resize) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 1, uint64(z.Partitions))
 	b = field.AppendNumber(b, 2, z.Epoch)
 	b = field.AppendNumber(b, 3, uint64(z.From))
-	return field.AppendBool(b, 4, z.Forced)
+	b = field.AppendBool(b, 4, z.Forced)
+	return field.AppendBytes(b, 5, z.Rules.AppendTo(nil))
 }
 
 // ReadResize decodes the current field of outer.
@@ -134,6 +164,8 @@ func ReadResize(outer *field.Reader) (z Resize) {
 			z.From = r.Int(Slots)
 		case 4:
 			z.Forced = r.Bool()
+		case 5:
+			z.Rules = ReadRules(&r)
 		}
 	}
 	outer.Check(!r.Failed())
@@ -150,14 +182,19 @@ func (m Map) Placement() Layout {
 	return l
 }
 
-// Resizing reports whether a change of the partition count has been requested and is not complete.
+// Resizing reports whether a change of the partition count or of the rules has been requested and is not complete.
 func (m Map) Resizing() bool {
 	halfway := m.Resize.Epoch == m.Layout.Epoch && m.Layout.Changing() // happens only in a client's map
 	return m.Resize.Partitions != 0 && (m.Resize.Epoch == 0 || m.Resize.Epoch > m.Layout.Epoch || halfway)
 }
 
 // Reversing reports whether keys are returning to the count that the cluster had before an unfinished change.
-func (m Map) Reversing() bool { return m.Resizing() && m.Resize.Partitions == m.Partitions() }
+func (m Map) Reversing() bool {
+	return m.Resizing() && m.Resize.Partitions == m.Partitions() && !m.ChangingRules()
+}
+
+// ChangingRules reports whether keys are moving to follow other rules, while the partition count stays.
+func (m Map) ChangingRules() bool { return m.Resizing() && m.Resize.Partitions == m.Resize.From }
 
 // Span returns the number of partitions that may hold keys, in any layout that this map allows.
 func (m Map) Span() int {

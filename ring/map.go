@@ -64,6 +64,10 @@ type Map struct {
 	// AutoShrink lets the controller return to one partition, because an operator has left the cluster with no more nodes
 	// than replicas. It is false below feature level 12.
 	AutoShrink bool
+	// Rules are the rules that the cluster should have. The layout follows them while there are several partitions.
+	Rules Rules
+	// AutoRules lets the controller add and remove automatic rules, from feature level 15 on.
+	AutoRules bool
 	// SentinelMaster is the node that standalone ports report as the master to Sentinel clients. It is zero until such
 	// a client has asked, or an operator has chosen a leader. With one partition, leadership follows it.
 	SentinelMaster NodeID

@@ -29,6 +29,9 @@ func Tag(key []byte) []byte {
 	return key[open+1 : open+1+size]
 }
 
+// HasTag reports whether a key has a hash tag.
+func HasTag(key []byte) bool { return len(Tag(key)) < len(key) }
+
 // Partition returns the partition that slot belongs to when there are count partitions. Partitions are ranges of slots
 // whose sizes differ by at most one.
 func Partition(slot uint16, count int) int { return int(slot) * count / Slots }

@@ -18,6 +18,7 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/internal/related"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/ring"
@@ -91,6 +92,7 @@ type Controller struct {
 	copying   map[int]time.Duration // by group: how long its new replica has been catching up
 	transfers map[int]transfer      // by group
 	waits     Waits
+	rules     ruleHistory
 	outgrew   time.Duration // how long the cluster has had too many nodes for its partition count
 	// handoverSince is when this controller first saw the map's outgoing master.
 	handoverSince time.Duration
@@ -111,7 +113,10 @@ func New(c Config, m ring.Map) *Controller {
 	if c.MaxMoves <= 0 || c.MaxMoves > ring.MaxMoves {
 		c.MaxMoves = ring.MaxMoves
 	}
-	return &Controller{config: c, m: m, transfers: map[int]transfer{}, stopTimer: func() {}}
+	return &Controller{
+		config: c, m: m, transfers: map[int]transfer{}, stopTimer: func() {},
+		rules: ruleHistory{barredUntil: map[string]time.Duration{}},
+	}
 }
 
 // Receive handles one message. The controller does not rely on the responses to its proposals and requests, because the
@@ -195,8 +200,9 @@ func (c *Controller) ask(ctx actors.Context) {
 		return
 	}
 	c.asking, c.askedAt = true, ctx.Now()
+	request := wire.StatusRequest{ID: c.idOffset + uint64(c.askedAt), Query: related.Query(c.rules.candidates)}
 	for _, member := range c.m.Members {
-		ctx.Send(actors.Ref{Node: actors.NodeID(member.ID), Name: wire.Name}, wire.StatusRequest{ID: c.idOffset + uint64(c.askedAt)})
+		ctx.Send(actors.Ref{Node: actors.NodeID(member.ID), Name: wire.Name}, request)
 	}
 	c.setTimer(ctx, c.config.Interval)
 }
@@ -254,6 +260,7 @@ func (c *Controller) decide(ctx actors.Context) {
 		r.placeLeaders()
 		r.raiseLevel()
 		r.resize()
+		r.followRules()
 	} else {
 		r.propose(directory.Command{Kind: directory.Bootstrap, Map: c.m})
 	}

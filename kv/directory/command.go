@@ -25,6 +25,7 @@ type Command struct {
 	Partitions int
 	Force      bool
 	Automatic  bool
+	Rules      ring.Rules
 }
 
 // A Kind says what a command does.
@@ -84,6 +85,12 @@ const (
 	HandOver
 	// FinishHandover ends the handover of the single node in Nodes, so that [ring.Map.SentinelMaster] takes over.
 	FinishHandover
+	// AddRules adds the prefixes of Rules to [ring.Map.Rules]. The sender checks that their keys fit.
+	AddRules
+	// RemoveRules removes the prefixes of Rules from [ring.Map.Rules].
+	RemoveRules
+	// AutomateRules sets [ring.Map.AutoRules] to Automatic. Turning it off removes the automatic rules.
+	AutomateRules
 )
 
 // String names the kind.
@@ -91,7 +98,7 @@ func (k Kind) String() string {
 	names := [...]string{
 		"read", "bootstrap", "join", "announce", "drain", "remove", "keep", "configure", "reconcile", "upgrade", "change users",
 		"record backup", "export users", "resize", "switch master", "lead", "avoid", "allow", "record archive",
-		"hand over", "finish handover",
+		"hand over", "finish handover", "add rules", "remove rules", "automate rules",
 	}
 	if int(k) < len(names) {
 		return names[k]
@@ -115,6 +122,8 @@ func (k Kind) CheckLevel(level uint64) *Refusal {
 		return refuse(Rejected, "Sentinel failover needs feature level %d, but the cluster is at level %d: upgrade all nodes", StandaloneLevel, level)
 	case (k == HandOver || k == FinishHandover) && level < FencingLevel:
 		return refuse(Rejected, "a handover of the master needs feature level %d, but the cluster is at level %d", FencingLevel, level)
+	case (k == AddRules || k == RemoveRules || k == AutomateRules) && level < RulesLevel:
+		return refuse(Rejected, "prefix rules need feature level %d, but the cluster is at level %d: upgrade all nodes", RulesLevel, level)
 	case (k == Lead || k == Avoid || k == Allow) && level < AvailabilityLevel:
 		return refuse(Rejected, "choosing where leaders run needs feature level %d, but the cluster is at level %d: upgrade all nodes", AvailabilityLevel, level)
 	}
@@ -189,6 +198,7 @@ func (c Command) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 30, c.GapFrom)
 	b = field.AppendNumber(b, 10, uint64(c.Partitions))
 	b = field.AppendBool(b, 11, c.Force)
+	b = field.AppendBytes(b, 13, c.Rules.AppendTo(nil))
 	return field.AppendBool(b, 12, c.Automatic)
 }
 
@@ -223,6 +233,8 @@ func DecodeCommand(b []byte) (c Command, err error) {
 			c.Force = r.Bool()
 		case 12:
 			c.Automatic = r.Bool()
+		case 13:
+			c.Rules = ring.ReadRules(&r)
 		}
 	}
 	return c, r.Err("directory command")

@@ -92,6 +92,8 @@ func Apply(m ring.Map, c Command) (ring.Map, *Refusal) {
 		refusal = d.reconcile(c.Steps)
 	case Resize:
 		refusal = d.resize(c)
+	case AddRules, RemoveRules, AutomateRules:
+		refusal = d.editRules(c)
 	case SwitchMaster, HandOver:
 		refusal = d.switchMaster(c.Kind, c.Nodes)
 	case FinishHandover:

@@ -30,4 +30,6 @@ const (
 	ArchiveGapsLevel = level.Fencing
 	// FencingLevel is the feature level from which the map records the fencing token of the Sentinel master.
 	FencingLevel = level.Fencing
+	// RulesLevel is the feature level from which the map records [ring.Map.Rules].
+	RulesLevel = level.Rules
 )

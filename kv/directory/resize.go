@@ -17,13 +17,14 @@ func NewGroups(m ring.Map, count int, members []ring.Member) (groups []ring.Move
 	return groups, err
 }
 
-// A ResizeStep is the controller's next step in changing the partition count. Its Kind determines which of the other
+// A ResizeStep is the controller's next step in changing the layout. Its Kind determines which of the other
 // fields are used. The zero value does nothing.
 type ResizeStep struct {
 	Kind       ResizeStepKind
 	Partitions int
 	Groups     []ring.Move
 	Layout     ring.Layout
+	Rules      ring.Rules
 }
 
 // A ResizeStepKind says what a [ResizeStep] does.
@@ -37,12 +38,16 @@ const (
 	AddGroups
 	// GroupsStarted records that all groups have had a leader.
 	GroupsStarted
-	// MoveKeys sets [ring.Resize.Epoch], which lets the coordinator begin.
+	// MoveKeys sets [ring.Resize.Epoch] and the Rules of the new layout, which lets the coordinator begin.
 	MoveKeys
 	// Finish records the Layout with which the coordinator has completed the change.
 	Finish
 	// Return requests the count Partitions that [ReturnDue] names. It needs [AvailabilityLevel].
 	Return
+	// ChooseRules sets [ring.Map.Rules] to Rules, which may differ only in automatic rules.
+	ChooseRules
+	// PlaceRules starts a change to a layout with these Rules, or makes them the goal of the running change.
+	PlaceRules
 )
 
 // resize handles an operator's request for a partition count.
@@ -69,6 +74,9 @@ func (d *draft) requestCount(count int, force bool) *Refusal {
 		d.Resize = ring.Resize{Partitions: count, From: d.Partitions(), Forced: force}
 	case count == running.Partitions:
 		d.Resize.Forced = running.Forced || force
+	case d.ChangingRules():
+		return refuse(TryAgain, "cannot change the partition count to %d while keys are moving for a prefix rule: wait with "+
+			"'understudy rules --wait'", count)
 	case d.Reversing():
 		return refuse(Rejected, "cannot change the partition count to %d while it is returning from %d to %d: wait with "+
 			"'understudy partitions --wait'", count, running.From, running.Partitions)
@@ -78,7 +86,7 @@ func (d *draft) requestCount(count int, force bool) *Refusal {
 	case running.Epoch == 0: // no key has moved
 		d.Resize = ring.Resize{}
 	default: // a reversal starts immediately, because it is the way out of a change that has run out of space
-		d.Resize = ring.Resize{Partitions: count, Epoch: d.Epoch + 1, From: running.Partitions}
+		d.Resize = ring.Resize{Partitions: count, Epoch: d.Epoch + 1, From: running.Partitions, Rules: d.Layout.Rules}
 	}
 	return nil
 }
@@ -90,6 +98,8 @@ func (d *draft) advanceResize(s ResizeStep) *Refusal {
 	case s.Kind == 0:
 	case d.Level < ResizeLevel:
 		return Resize.CheckLevel(d.Level)
+	case s.Kind == ChooseRules || s.Kind == PlaceRules:
+		return d.advanceRules(s)
 	case s.Kind == Grow && d.AutoGrow && !d.Resizing() && s.Partitions > d.Partitions():
 		d.Resize = ring.Resize{Partitions: s.Partitions, From: d.Partitions()}
 	case s.Kind == Return && d.AutoGrow && d.Level >= AvailabilityLevel:
@@ -99,7 +109,7 @@ func (d *draft) advanceResize(s ResizeStep) *Refusal {
 	case s.Kind == GroupsStarted:
 		d.Founding = 0
 	case s.Kind == MoveKeys && preparing:
-		d.Resize.Epoch = d.Epoch + 1
+		d.Resize.Epoch, d.Resize.Rules = d.Epoch+1, s.Rules
 	case s.Kind == Finish && Completes(s.Layout, d.Resize):
 		d.Layout = s.Layout
 	default:
@@ -110,7 +120,7 @@ func (d *draft) advanceResize(s ResizeStep) *Refusal {
 
 // Completes reports whether l is the final layout of the change z.
 func Completes(l ring.Layout, z ring.Resize) bool {
-	return z.Epoch != 0 && l.Epoch == z.Epoch && !l.Changing() && l.Count == z.Partitions
+	return z.Epoch != 0 && l.Epoch == z.Epoch && !l.Changing() && l.Count == z.Partitions && l.Rules == z.Rules
 }
 
 func (d *draft) addGroups(groups []ring.Move) {
@@ -129,7 +139,8 @@ func (s ResizeStep) appendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 1, uint64(s.Kind))
 	b = field.AppendNumber(b, 2, uint64(s.Partitions))
 	b = appendAll(b, 3, s.Groups)
-	return field.AppendBytes(b, 4, s.Layout.AppendTo(nil))
+	b = field.AppendBytes(b, 4, s.Layout.AppendTo(nil))
+	return field.AppendBytes(b, 5, s.Rules.AppendTo(nil))
 }
 
 func readResizeStep(outer *field.Reader) (s ResizeStep) {
@@ -145,6 +156,8 @@ func readResizeStep(outer *field.Reader) (s ResizeStep) {
 			s.Groups = append(s.Groups, ring.ReadMove(&r))
 		case 4:
 			s.Layout = ring.ReadLayout(&r)
+		case 5:
+			s.Rules = ring.ReadRules(&r)
 		}
 	}
 	outer.Check(!r.Failed())

@@ -70,6 +70,8 @@ type Config struct {
 	PeerPortOpen, RedisPortOpen bool
 	// OldClients, unless nil, returns the [wire.NodeStatus.OldClients] and StaleClients. It must not block.
 	OldClients func() (connected uint64, stale []uint64)
+	// HashingClients, unless nil, returns the [wire.NodeStatus.HashingClients]. It must not block.
+	HashingClients func() uint64
 	// Process, unless nil, returns the [wire.NodeStatus.Process]. It must not block.
 	Process func() wire.ProcessStatus
 	// DiskStalled, unless nil, reports a stall that the journal cannot notice because it is idle. It must not block.

@@ -83,6 +83,10 @@ func (n *Node) expectAddedGroups(j *journal.Journal, self ring.NodeID) {
 // logResize logs how a change of the partition count has advanced between two maps.
 func logResize(ctx actors.Context, old, m ring.Map) {
 	switch {
+	case m.Layout.Epoch != old.Layout.Epoch && old.ChangingRules():
+		ctx.Log().Info("the change of the prefix rules is complete", "rules", m.Layout.Rules.Len())
+	case m.ChangingRules() && m.Resize.Epoch != old.Resize.Epoch:
+		ctx.Log().Info("the prefix rules are changing", "from", m.Layout.Rules.Len(), "to", m.Resize.Rules.Len())
 	case m.Layout.Epoch != old.Layout.Epoch:
 		ctx.Log().Info("the change of the partition count is complete", "partitions", m.Partitions())
 	case m.Resizing() && m.Resize.Epoch != 0 && m.Resize.Epoch != old.Resize.Epoch:

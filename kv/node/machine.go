@@ -27,6 +27,7 @@ var (
 	_ peer.Budgeted        = (*machine)(nil)
 	_ peer.Reclaiming      = (*machine)(nil)
 	_ peer.Annotating      = (*machine)(nil)
+	_ peer.Reporting       = (*machine)(nil)
 )
 
 // NewMachine returns the empty state machine of a partition. Its sessions expire after ttl, which
@@ -278,6 +279,11 @@ func (m *machine) RecordChanges(on bool) { m.store.RecordChanges(on) }
 // Notes implements [peer.Annotating] with [kv.Flushes].
 func (m *machine) Notes(first, last raft.Stamp) []byte {
 	return m.store.Flushes(uint64(first), uint64(last)).AppendTo(nil)
+}
+
+// Report implements [peer.Reporting].
+func (m *machine) Report(query string, now time.Duration) string {
+	return m.store.ReportPrefixes(query, now)
 }
 
 // IsStep implements [peer.Locking].

@@ -187,7 +187,7 @@ func (n *Node) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 	case controller.Waits:
 		n.directory.waits = m
 	case wire.StatusRequest:
-		n.receiveStatusRequest(ctx, asker{from, m.ID})
+		n.receiveStatusRequest(ctx, asker{from, m.ID, m.Query})
 	case message.Status:
 		n.receiveStatus(ctx, from, m)
 	case wire.CoordinatorStatus:

@@ -11,6 +11,7 @@ import (
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/raft/peer"
 	"github.com/understudy-kv/understudy/raft/snapshot"
+	"github.com/understudy-kv/understudy/ring"
 )
 
 // Package space makes all decisions about the disk. The node only passes measurements to it and carries out its plans.
@@ -39,7 +40,8 @@ func (n *Node) receiveSpace(ctx actors.Context, m actors.Message) {
 	case spaceTick:
 		change := n.config.Map.Resize
 		planner.SetMembers(n.members)
-		planner.SetSpreading(n.config.Map.Resizing() && change.Epoch != 0 && change.Partitions > change.From)
+		before := ring.Layout{Count: change.From, Rules: n.config.Map.Layout.Rules}
+		planner.SetSpreading(n.config.Map.Resizing() && change.Epoch != 0 && change.Spreads(before))
 		n.carryOut(ctx, planner.Tick(now, volume))
 		n.tickArchive(ctx)
 		ctx.After(space.TickInterval, spaceTick{})

@@ -6,6 +6,7 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/internal/related"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -28,10 +29,11 @@ type survey struct {
 	cancel   func()    // cancels the timer of surveyTimeout
 }
 
-// An asker is the sender of a status request, and the request's ID.
+// An asker is the sender of a status request, with the request's fields.
 type asker struct {
-	ref actors.Ref
-	id  uint64
+	ref   actors.Ref
+	id    uint64
+	query string
 }
 
 func (a asker) answer(ctx actors.Context, s wire.NodeStatus) {
@@ -57,9 +59,22 @@ func (n *Node) beginSurvey(ctx actors.Context) {
 	n.survey = survey{askers: n.survey.next, cancel: ctx.After(n.config.StatusTimeout, surveyTimeout{})}
 	n.surveyCoordinator(ctx)
 	ctx.Send(n.local(heartbeatsName), hearingsRequest{})
+	request := message.StatusRequest{Query: n.sizeQuery()}
 	for _, p := range n.peers {
-		ctx.Send(p.ref, message.StatusRequest{})
+		ctx.Send(p.ref, request)
 	}
+}
+
+// sizeQuery returns the prefixes that the running survey measures: the cluster's rules, and what its askers have named.
+func (n *Node) sizeQuery() string {
+	var prefixes []string
+	for rule := range n.config.Map.Rules.All() {
+		prefixes = append(prefixes, rule.Prefix)
+	}
+	for _, a := range n.survey.askers {
+		prefixes = append(prefixes, related.Queried(a.query)...)
+	}
+	return related.Query(prefixes)
 }
 
 // receiveHearings handles the heartbeats' answer.
@@ -143,6 +158,9 @@ func (n *Node) status() wire.NodeStatus {
 	s.MasterEpoch = n.masterEpoch
 	if n.config.OldClients != nil {
 		s.OldClients, s.StaleClients = n.config.OldClients()
+	}
+	if n.config.HashingClients != nil {
+		s.HashingClients = n.config.HashingClients()
 	}
 	if n.config.Process != nil {
 		s.Process = n.config.Process()

@@ -37,12 +37,12 @@ func withLayout(m ring.Map, l ring.Layout) ring.Map {
 		m.Layout, m.Resize = l, ring.Resize{}
 		return m
 	}
-	if m.Partitions() != l.Count {
-		m.Layout = ring.Layout{Number: m.Layout.Number + 1, Epoch: m.Layout.Epoch, Count: l.Count}
+	if m.Partitions() != l.Count || m.Layout.Rules != l.Rules {
+		m.Layout = ring.Layout{Number: m.Layout.Number + 1, Epoch: m.Layout.Epoch, Count: l.Count, Rules: l.Rules}
 	}
-	m.Resize = ring.Resize{Partitions: l.Next, From: l.Count, Epoch: m.Epoch}
+	m.Resize = ring.Resize{Partitions: l.Next, From: l.Count, Epoch: m.Epoch, Rules: l.NextRules}
 	if l.From != "" {
-		m.Resize.Partitions, m.Resize.From = l.Count, l.Next
+		m.Resize.Partitions, m.Resize.From, m.Resize.Rules = l.Count, l.Next, l.Rules
 	}
 	return m
 }

@@ -197,7 +197,7 @@ type Actor struct {
 	sample          *keySample                      // nil unless the layout is changing
 	partitions      []*partition                    // one for each group; empty until there is a map
 	coordinator     *partition                      // nil until there is a map
-	spanningScripts map[uint64]bool                 // see hasSpannedBefore
+	spanningScripts map[uint64]time.Duration        // see hasSpannedBefore
 	floors          []*floor                        // one for each partition; only appended to
 	published       []publication                   // the oldest first
 	silent          map[actors.NodeID]time.Duration // nodes that did not answer a session read, and when they were last probed

@@ -18,6 +18,7 @@ import (
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/internal/budget"
+	"github.com/understudy-kv/understudy/kv/internal/related"
 	"github.com/understudy-kv/understudy/kv/pubsub"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/scale"
@@ -155,7 +156,7 @@ func (c *Client) start(ctx context.Context, config ActorConfig) (*Client, error)
 	}
 	actor = NewActor(config)
 	c.waits = actor.Waits
-	c.actor = c.host.Spawn(fmt.Sprintf("client/%d", random()), actor)
+	c.actor = c.host.Spawn(fmt.Sprint(wire.RouterName, random()), actor)
 	c.queue.send = func(m actors.Message) { c.host.Send(c.actor, m) }
 	select {
 	case <-c.mapped:
@@ -248,8 +249,13 @@ func (c *Client) First() actors.NodeID { return c.first }
 
 // Status asks one node for the state of its replicas.
 func (c *Client) Status(ctx context.Context, id actors.NodeID) (wire.NodeStatus, error) {
+	return c.StatusWithSizes(ctx, id, nil)
+}
+
+// StatusWithSizes is [Client.Status], and also asks the node's leaders to measure the keys with some prefixes.
+func (c *Client) StatusWithSizes(ctx context.Context, id actors.NodeID, prefixes []string) (wire.NodeStatus, error) {
 	done := make(chan struct{})
-	q := &Inquiry{Node: id, Done: func(*Inquiry) { c.wake(func() { close(done) }) }}
+	q := &Inquiry{Node: id, query: related.Query(prefixes), Done: func(*Inquiry) { c.wake(func() { close(done) }) }}
 	if deadline, ok := ctx.Deadline(); ok {
 		q.Timeout = time.Until(deadline)
 	}

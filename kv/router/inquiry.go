@@ -17,6 +17,7 @@ type Inquiry struct {
 	Status wire.NodeStatus
 	Err    error // nil or an [*Error]
 
+	query    string // see [wire.StatusRequest]
 	queue    link[*Inquiry]
 	deadline timer
 	retry    timer
@@ -38,7 +39,7 @@ func (a *Actor) askStatus(ctx actors.Context, q *Inquiry) {
 }
 
 func (a *Actor) requestStatus(ctx actors.Context, q *Inquiry) {
-	ctx.Send(actors.Ref{Node: q.Node, Name: wire.Name}, wire.StatusRequest{})
+	ctx.Send(actors.Ref{Node: q.Node, Name: wire.Name}, wire.StatusRequest{Query: q.query})
 	a.timers.set(&q.retry, inquiryTimer{a, q}, a.now+a.config.Silence)
 }
 

@@ -28,6 +28,9 @@ func (a *Actor) learnLayout(l ring.Layout) bool {
 		return false
 	}
 	a.layout, a.maps.current.Layout = *newest, *newest
+	if !a.layout.Changing() {
+		a.spanningScripts = nil
+	}
 	a.raiseFloors(a.lastStamp) // a replica that is far behind may claim a key that was written elsewhere since
 	return true
 }

@@ -41,6 +41,10 @@ func MaySpan(m wire.ClusterMap) bool {
 // maxSpanningScripts limits how many scripts an actor remembers as having used undeclared keys of another partition.
 const maxSpanningScripts = 4096
 
+// spanningTime is how long an actor remembers such a script. A rule may have brought its keys together since, or only few
+// of its calls may need other partitions.
+const spanningTime = 5 * time.Second
+
 // scriptsOf identifies the scripts of a call, together with the slot of its first key.
 func scriptsOf(c *Call) (id uint64) {
 	for i := range c.Ops {
@@ -51,13 +55,13 @@ func scriptsOf(c *Call) (id uint64) {
 	return id + uint64(ring.Slot(c.Ops[0].Key))
 }
 
-// hasSpannedBefore reports whether the scripts of a call have needed the coordinator the last time. It is false for
+// hasSpannedBefore reports whether the scripts of a call have needed the coordinator recently. It is false for
 // calls whose order depends on their partition.
 func (a *Actor) hasSpannedBefore(c *Call) bool {
 	if len(a.spanningScripts) == 0 || a.hasOnePartition() {
 		return false
 	}
-	return (c.Ordered || !c.ByPartition) && kv.HasScript(c.Ops) && a.spanningScripts[scriptsOf(c)]
+	return (c.Ordered || !c.ByPartition) && kv.HasScript(c.Ops) && a.now < a.spanningScripts[scriptsOf(c)]
 }
 
 // needsCoordinator reports whether the results of a call say that its script was undone, because it used a key of
@@ -72,9 +76,9 @@ func (c *Call) needsCoordinator(results []kv.Result) bool {
 func (a *Actor) moveToCoordinator(c *Call) {
 	a.note(markScriptSpans)
 	if a.spanningScripts == nil || len(a.spanningScripts) >= a.config.Scale.Count(maxSpanningScripts) {
-		a.spanningScripts = map[uint64]bool{}
+		a.spanningScripts = map[uint64]time.Duration{}
 	}
-	a.spanningScripts[scriptsOf(c)] = true
+	a.spanningScripts[scriptsOf(c)] = a.now + spanningTime
 	c.layout = a.layout.Number
 	c.moveHome(a.coordinator)
 }

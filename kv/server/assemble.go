@@ -182,7 +182,9 @@ func (s *Server) assemble(c nodeConfig, peers net.Listener, limits tcp.Limits, u
 	s.store.SetVisit(s.engine.Visit)
 	old := newOldClients(c.stored, c.log)
 	s.oldClients = old
-	if err := s.connect(c, peers, limits, old); err != nil {
+	hashing := &hashingClients{clients: map[actors.NodeID]bool{}}
+	hashing.setMap(c.stored)
+	if err := s.connect(c, peers, limits, old, hashing); err != nil {
 		return err
 	}
 	config := c.tuning.apply(node.Default(c.startMap()))
@@ -191,9 +193,10 @@ func (s *Server) assemble(c nodeConfig, peers net.Listener, limits tcp.Limits, u
 	config.PeerPortOpen, config.RedisPortOpen = c.security.openPorts()
 	config.OnMap = func(m ring.Map) {
 		old.setMap(m)
+		hashing.setMap(m)
 		s.discovery.setMap(m)
 	}
-	config.OldClients = old.report
+	config.OldClients, config.HashingClients = old.report, hashing.report
 	s.links, s.credentials = tcp.NewLinkWatch(s.transport), newCredentialWatch(c)
 	config.TestLink, config.DiskStalled = s.addLinkFault, s.store.Stalled
 	version, started := c.version(), time.Now()
@@ -264,7 +267,7 @@ func (c nodeConfig) transportConfig(t tcp.Config) tcp.Config {
 }
 
 // connect creates the TCP transport and attaches it to the actor engine.
-func (s *Server) connect(c nodeConfig, peers net.Listener, limits tcp.Limits, old *oldClients) (err error) {
+func (s *Server) connect(c nodeConfig, peers net.Listener, limits tcp.Limits, old *oldClients, hashing *hashingClients) (err error) {
 	// The transport needs the addresses from the start, because it checks certificates against them.
 	addresses := map[actors.NodeID]string{}
 	for _, m := range withAddresses(c.stored, c.shape.Listed).Members {
@@ -273,6 +276,8 @@ func (s *Server) connect(c nodeConfig, peers net.Listener, limits tcp.Limits, ol
 	s.flushes = newFlushWatch(c.log)
 	old.mu.Lock() // messages may arrive before old.network is set
 	defer old.mu.Unlock()
+	hashing.mu.Lock()
+	defer hashing.mu.Unlock()
 	s.transport, err = tcp.New(c.transportConfig(tcp.Config{
 		Node:        actors.NodeID(c.self.ID),
 		Cluster:     c.network(),
@@ -283,7 +288,7 @@ func (s *Server) connect(c nodeConfig, peers net.Listener, limits tcp.Limits, ol
 		Peers:       addresses,
 		Codec:       node.Codec{},
 		Deliver: func(from, to actors.Ref, m actors.Message) {
-			if old.admit(from, to, m) {
+			if old.admit(from, to, m) && hashing.admit(from, to, m) {
 				s.flushes.received(from.Node, to, m)
 				s.engine.Deliver(from, to, m)
 			}
@@ -297,8 +302,8 @@ func (s *Server) connect(c nodeConfig, peers net.Listener, limits tcp.Limits, ol
 		},
 	}))
 	if err == nil {
-		old.network = s.transport
-		s.engine.SetTransport(s.flushes.attach(s.transport))
+		old.network, hashing.network = s.transport, s.transport
+		s.engine.SetTransport(explainingTransport{s.flushes.attach(s.transport), hashing})
 		s.discovery = newDiscovery(c, s.transport, func(m actors.Message) {
 			s.engine.Send(actors.Ref{Node: actors.NodeID(c.self.ID), Name: wire.Name}, m)
 		})

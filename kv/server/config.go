@@ -204,6 +204,7 @@ type nodeConfig struct {
 	process        *setup.Process
 	local          bool // all members of the shape run in this process
 	autoGrow       bool // a cluster that this node creates grows by itself
+	autoRules      bool // it also chooses prefix rules by itself
 	// failed stops the node with an error.
 	failed func(error)
 }

@@ -59,7 +59,7 @@ func (c nodeConfig) founderMap() (ring.Map, error) {
 	if err != nil {
 		return first, invalid(err)
 	}
-	first.AutoGrow = c.autoGrow
+	first.AutoGrow, first.AutoRules = c.autoGrow, c.autoRules
 	id, err := disk.Peek(c.dir)
 	if errors.Is(err, disk.ErrBlank) {
 		return first, nil
@@ -80,6 +80,7 @@ func (c nodeConfig) founderMap() (ring.Map, error) {
 	}
 	if !stored.Bootstrapped() {
 		first.AutoGrow = first.AutoGrow || stored.AutoGrow
+		first.AutoRules = first.AutoRules || stored.AutoRules
 		return first, nil
 	}
 	return stored, nil

@@ -94,7 +94,7 @@ func (c InitConfig) create(ctx context.Context) error {
 			Replicas: c.ReplicationFactor, Grace: c.GracePeriod,
 			ElectionTimeout: Tuning{ElectionTimeout: c.ElectionTimeout}.withDefaults().ElectionTimeout,
 		})
-	m.AutoGrow = c.Partitions == 0
+	m.AutoGrow, m.AutoRules = c.Partitions == 0, true
 	secured, unusable := loadSecurity(c.Security, "", slog.New(slog.DiscardHandler))
 	if err := cmp.Or(err, unusable); err != nil {
 		return invalid(err)

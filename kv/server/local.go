@@ -168,6 +168,7 @@ func (c *Cluster) configure(l LocalConfig) (err error) {
 	}
 	var autoGrow bool
 	shape.Partitions, autoGrow = l.initialPartitions(shape)
+	stored, _ := l.storedPartitions(shape)
 	if l.Process != nil && shape.Partitions == 1 && shape.Replicas() == l.Nodes {
 		if err := preferFirstMember(shape.Members); err != nil {
 			return invalid(err)
@@ -183,7 +184,8 @@ func (c *Cluster) configure(l LocalConfig) (err error) {
 	common := nodeConfig{
 		tuning: l.Tuning.withDefaults(), electionGiven: l.Tuning.ElectionTimeout != 0, maxMemory: l.MaxMemory,
 		memoryBudget: l.MemoryBudget / int64(l.Nodes), keyOrder: l.PipelineOrder == keyOrder, autoGrow: autoGrow,
-		listen: shape.Members[0].Address, redis: shape.Members[0].Redis, metrics: l.Metrics, log: log, process: l.Process, local: true,
+		autoRules: l.Process != nil && stored == 0,
+		listen:    shape.Members[0].Address, redis: shape.Members[0].Redis, metrics: l.Metrics, log: log, process: l.Process, local: true,
 	}
 	common.optional[sentinelPort].off = !l.hasSentinel() // an earlier start on the same data may have had the port
 	if l.Process != nil {

@@ -68,7 +68,7 @@ func (o *oldClients) setMap(m ring.Map) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.count, o.moved = m.Partitions(), m.Layout.Number > 0
-	o.moving = m.Resizing() && (m.Resize.Epoch != 0 || m.Resize.Forced)
+	o.moving = m.Resizing() && !m.ChangingRules() && (m.Resize.Epoch != 0 || m.Resize.Forced)
 }
 
 func (o *oldClients) setSurvey(survey func() map[ring.NodeID]wire.NodeStatus) {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/raft/field"
+	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/raft/waits"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -33,6 +34,10 @@ type CoordinatorStatus struct {
 	Paused string
 	// BusyPercent is the share of the recent time in which a round with calls was running.
 	BusyPercent uint64
+	// LacksRoomFor is the [ring.Resize.Epoch] of a change that is paused for lack of memory or disk space, or zero.
+	LacksRoomFor uint64
+	// Report is the encoded list of the prefixes that the keys of recent calls have shared.
+	Report string
 }
 
 // AppendTo appends the encoding of s to b.
@@ -47,6 +52,8 @@ func (s CoordinatorStatus) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 8, s.KeysPerSecond)
 	b = field.AppendBytes(b, 9, []byte(s.Paused))
 	b = field.AppendNumber(b, 10, s.BusyPercent)
+	b = field.AppendNumber(b, 12, s.LacksRoomFor)
+	b = field.AppendBytes(b, 13, []byte(s.Report))
 	return s.Waits.AppendFields(b, 11)
 }
 
@@ -76,6 +83,10 @@ func readCoordinator(outer *field.Reader) (s CoordinatorStatus) {
 			s.BusyPercent = d.Uint()
 		case 11:
 			d.Check(s.Waits.DecodeField(d.Bytes()) == nil)
+		case 12:
+			s.LacksRoomFor = d.Uint()
+		case 13:
+			s.Report = d.Text(message.MaxReportBytes)
 		}
 	}
 	outer.Check(!d.Failed())

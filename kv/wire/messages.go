@@ -99,17 +99,25 @@ type Host struct {
 type StatusRequest struct {
 	// ID is echoed in the answer, so that a delayed or duplicated answer to an earlier request can be recognized.
 	ID uint64
+	// Query is an encoded list of prefixes. Leaders report their sizes, in addition to the sizes of the cluster's rules.
+	Query string
 }
 
 // AppendTo appends the encoding of q to b.
-func (q StatusRequest) AppendTo(b []byte) []byte { return field.AppendNumber(b, 1, q.ID) }
+func (q StatusRequest) AppendTo(b []byte) []byte {
+	b = field.AppendNumber(b, 1, q.ID)
+	return field.AppendBytes(b, 2, []byte(q.Query))
+}
 
 // DecodeStatusRequest is the inverse of [StatusRequest.AppendTo].
 func DecodeStatusRequest(b []byte) (q StatusRequest, err error) {
 	d := field.NewReader(b)
 	for d.Next() {
-		if d.Number == 1 {
+		switch d.Number {
+		case 1:
 			q.ID = d.Uint()
+		case 2:
+			q.Query = d.Text(message.MaxReportBytes)
 		}
 	}
 	return q, d.Err("status request")
@@ -176,6 +184,8 @@ type NodeStatus struct {
 	OldClients uint64
 	// StaleClients are the IDs of such clients that the node has seen under another count.
 	StaleClients []uint64
+	// HashingClients is the number of connected Go clients that have used data and know no prefix rules.
+	HashingClients uint64
 	// SyncLatency is the typical duration of the journal's recent syncs, or zero if it is unknown. SyncStalls counts how
 	// often a sync has taken far longer in the last two minutes.
 	SyncLatency time.Duration
@@ -348,6 +358,7 @@ func (s NodeStatus) AppendTo(b []byte) []byte {
 	b = field.AppendBytes(b, 49, s.Process.AppendTo(nil))
 	b = field.AppendNumber(b, 50, s.OldClients)
 	b = field.AppendUints(b, 51, s.StaleClients)
+	b = field.AppendNumber(b, 52, s.HashingClients)
 	b = field.AppendNumber(b, 60, uint64(s.SyncLatency))
 	b = field.AppendNumber(b, 61, uint64(s.SyncStalls))
 	b = field.AppendBool(b, 62, s.SlowDisk)
@@ -424,6 +435,8 @@ func DecodeNodeStatus(b []byte) (NodeStatus, error) {
 			s.Process = readProcess(&d)
 		case 50:
 			s.OldClients = d.Uint()
+		case 52:
+			s.HashingClients = d.Uint()
 		case 51:
 			s.StaleClients = d.Uints(MaxStaleClients)
 		case 60:

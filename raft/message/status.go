@@ -10,7 +10,13 @@ import (
 )
 
 // A StatusRequest asks a peer for its [Status].
-type StatusRequest struct{}
+type StatusRequest struct {
+	// Query is passed to the state machine for its [Status.Report]. It is not encoded, so it works only within a node.
+	Query string
+}
+
+// MaxReportBytes limits a [Status.Report].
+const MaxReportBytes = 64 << 10
 
 // A Status describes one replica, for operators and tests. It is that replica's own view, and may be outdated.
 type Status struct {
@@ -23,6 +29,8 @@ type Status struct {
 	Locks        Locks
 	// Waits counts and times the waits of requests since the replica started.
 	Waits waits.Tallies
+	// Report holds local statistics of a leader's state machine, in the machine's own encoding.
+	Report string
 }
 
 // Locks describes the locks that cross-partition transactions hold in a replica.
@@ -115,6 +123,7 @@ func (s Status) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 52, s.Summary.Evictable)
 	b = field.AppendNumber(b, 80, uint64(s.Summary.Scope))
 	b = s.Waits.AppendFields(b, 90)
+	b = field.AppendBytes(b, 91, []byte(s.Report))
 	b = field.AppendNumber(b, 41, uint64(s.Raft.LastTerm))
 	b = field.AppendNumber(b, 40, uint64(s.Raft.LeaderCommit))
 	return field.AppendNumber(b, 27, s.SessionReads.Redirected)
@@ -200,6 +209,8 @@ func DecodeStatus(b []byte) (Status, error) {
 			s.Summary.Evictable = d.Uint()
 		case 80:
 			s.Summary.Scope = ScopeState(d.Byte())
+		case 91:
+			s.Report = d.Text(MaxReportBytes)
 		case 90:
 			d.Check(s.Waits.DecodeField(d.Bytes()) == nil)
 		case 41:

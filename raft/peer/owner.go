@@ -81,7 +81,7 @@ func (p *Peer) notifyOwner(ctx actors.Context) {
 }
 
 // statusResponse describes the replica. A replica that is not running reports no role and no leader.
-func (p *Peer) statusResponse(now time.Duration) message.Status {
+func (p *Peer) statusResponse(query string, now time.Duration) message.Status {
 	s := message.Status{Group: p.config.Group, Raft: raft.Status{ID: p.config.Raft.ID}, Stopped: p.stopReason}
 	if p.replica != nil {
 		s.Raft, s.Summary = p.status, p.machine.Summary()
@@ -95,6 +95,9 @@ func (p *Peer) statusResponse(now time.Duration) message.Status {
 		s.Raft.Role, s.Raft.Leader, s.Raft.TransferTarget = 0, raft.None, raft.None
 	case p.replica == nil:
 		s.Stopped = message.Restoring
+	}
+	if m, reports := p.machine.(Reporting); reports && s.Raft.Role == raft.Leader {
+		s.Report = m.Report(query, now)
 	}
 	return s
 }

@@ -118,7 +118,7 @@ func (p *Peer) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		p.start(ctx)
 		return
 	case message.StatusRequest:
-		ctx.Send(from, p.statusResponse(ctx.Now()))
+		ctx.Send(from, p.statusResponse(m.Query, ctx.Now()))
 		return
 	case message.Response:
 		if !message.RelayResponse(ctx, from, m) {

@@ -38,6 +38,12 @@ type Annotating interface {
 	Notes(first, last raft.Stamp) []byte
 }
 
+// A Reporting machine is a [StateMachine] that adds a [message.Status.Report] to the status of a leader.
+type Reporting interface {
+	// Report may be called while a job is suspended. It must not change what the machine computes.
+	Report(query string, now time.Duration) string
+}
+
 // A Publisher is a [StateMachine] that reports its state to the owner of its peer.
 type Publisher interface {
 	// Publish returns a message for the owner, or nil if nothing has changed since the last call.

@@ -77,14 +77,13 @@ func (a *Actor) copyPiece(m move, db uint8) error {
 		a.restartCopy(db)
 		return read.failure()
 	}
-	destination := ring.Layout{Count: m.count}
 	memory := make([]int, m.span)
-	memory[destination.Locate(key)] = len(piece.Bytes)
+	memory[m.to.Locate(key)] = len(piece.Bytes)
 	gained := gainsOf(a.router.Map().Map, memory)
 	if err := a.mover.survey.checkCopy(a.router.Map().Map, gained, read.Partition, c.bytes()+len(piece.Bytes)); err != nil && !m.reversal {
 		return err
 	}
-	write := a.submit(destination.Locate(key), m.force(kv.KeepPieceOp(&export, result, a.layout.Number)))
+	write := a.submit(m.to.Locate(key), m.force(kv.KeepPieceOp(&export, result, a.layout.Number)))
 	a.awaitOrGiveUp(write)
 	if err := write.failure(); err != nil {
 		*v = copiedValue{}

@@ -13,9 +13,9 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// While the cluster map asks for another partition count, the coordinator moves one range of keys after the other, each
-// in a round of its own. The layout holds all progress, so any successor continues. docs/internals/partitions.md
-// explains the protocol.
+// While the cluster map asks for another partition count or other rules, the coordinator moves one range of keys after
+// the other, each in a round of its own. The layout holds all progress, so any successor continues.
+// docs/internals/partitions.md explains the protocol.
 
 // A mover is what the coordinator knows about a change of the partition count beyond one round.
 type mover struct {
@@ -24,7 +24,7 @@ type mover struct {
 	limit     int      // how many bytes one partition gives to a range; zero until the first range of a change
 	long      longCopy // see longvalue.go
 	survey    survey   // see room.go
-	paused    string   // see [wire.CoordinatorStatus]
+	paused    error    // see [wire.CoordinatorStatus]
 
 	goal ring.Resize // the goal of the last move; paused and pace apply only to this goal
 	pace pace
@@ -38,15 +38,6 @@ var errInterrupted = errors.New("the move was interrupted")
 
 var errNoLeader = errors.New("no leader that answers")
 
-// A move places one range of keys by another partition count.
-type move struct {
-	keys     kv.KeyRange
-	backlog  kv.KeyRange // begins like keys, and ends where the change ends
-	count    int
-	reversal bool // the keys return to the count before the change
-	span     int  // the number of partitions that take part
-}
-
 // isMoveDue reports whether the next range should move now. It ignores a map that is older than the layout.
 func (a *Actor) isMoveDue() bool {
 	m := a.router.Map()
@@ -54,51 +45,11 @@ func (a *Actor) isMoveDue() bool {
 	return wanted && a.ctx.Now() >= a.mover.restUntil && max(m.Resize.Partitions, a.layout.Span()) <= len(m.Owners)
 }
 
-// planMove returns the move of all keys that stand between a layout and a partition count. A reversal that has begun is
-// completed first.
-func planMove(l ring.Layout, goal int) move {
-	if !l.Changing() || (l.Next == goal && l.From == "") {
-		return move{keys: kv.KeyRange{From: l.Until}, count: goal, span: max(l.Span(), goal)}
-	}
-	return move{keys: kv.KeyRange{From: l.From, Until: l.Until}, count: l.Count, reversal: true, span: l.Span()}
-}
-
-// after returns the layout that follows a move, whose range holds the given number of keys.
-func (m move) after(l ring.Layout, goal ring.Resize, passed uint64) ring.Layout {
-	l.Number++
-	if m.count == goal.Partitions {
-		l.Epoch = goal.Epoch
-	}
-	switch {
-	case m.reversal && m.keys.Until != l.Until:
-		l.From, l.Passed = m.keys.Until, l.Passed-min(passed, l.Passed)
-	case !m.reversal && m.keys.Until != "" && m.count != l.Count:
-		l.Next, l.Until, l.Passed = m.count, m.keys.Until, l.Passed+passed
-	default:
-		return ring.Layout{Number: l.Number, Epoch: l.Epoch, Count: m.count}
-	}
-	return l
-}
-
-// endBefore shortens the range, unless next is nil.
-func (m *move) endBefore(next []byte) {
-	if next != nil && m.keys.Holds(next) {
-		m.keys.Until = string(next)
-	}
-}
-
-// force lets an operation pass the leader's check of the memory limit: see room.go. A move to more partitions frees disk
-// space, so it may also use what a full disk keeps for commands that add no data overall.
-func (m move) force(o kv.Op) kv.Op {
-	o.Forced, o.Grows = true, m.reversal || m.count < m.span
-	return o
-}
-
 // runMove is the task that moves the next range, or copies the next piece of a long value.
 func (a *Actor) runMove() {
 	began, othersRan := a.ctx.Now(), a.rounds != a.mover.lastRound
 	if goal := a.router.Map().Resize; goal != a.mover.goal {
-		a.mover.goal, a.mover.paused, a.mover.survey = goal, "", survey{}
+		a.mover.goal, a.mover.paused, a.mover.survey = goal, nil, survey{}
 		a.mover.slowDown()
 	}
 	limit := a.mover.limit
@@ -110,15 +61,15 @@ func (a *Actor) runMove() {
 	rest := a.mover.pace.restAfter(now-began, othersRan)
 	switch {
 	case err == nil:
-		a.mover.paused = ""
+		a.mover.paused = nil
 	case errors.Is(err, errInterrupted):
 		rest = max(rest, tickInterval)
 	default:
 		a.ctx.Mark(markMovePaused)
-		if a.mover.paused == "" {
-			a.ctx.Log().Warn("the change of the partition count is paused", "reason", err)
+		if a.mover.paused == nil {
+			a.ctx.Log().Warn("the change of the partition count or the rules is paused", "reason", err)
 		}
-		a.mover.paused, rest = err.Error(), maxRest
+		a.mover.paused, rest = err, maxRest
 		if errors.Is(err, errNoLeader) {
 			a.mover.limit = 0
 			a.mover.pace.interrupt()
@@ -151,8 +102,7 @@ func (a *Actor) moveNext(goal ring.Resize) error {
 	if askedBefore := a.mover.survey.update(a.ctx, a.router.Map().Map); !askedBefore {
 		return errInterrupted // the nodes get a moment to answer
 	}
-	m := planMove(a.layout, goal.Partitions)
-	m.backlog = m.keys
+	m := planMove(a.layout, goal)
 	a.addPartitions(m.span)
 	long, err := a.measure(&m)
 	if err != nil {
@@ -183,7 +133,7 @@ func (a *Actor) measure(m *move) (long []byte, err error) {
 	allowances := a.mover.pace.shareAllowance(m.span)
 	for p := range requests {
 		allowance := uint64(allowances[p].total)
-		requests[p] = a.submit(p, m.backlog.MeasureOp(m.count, a.mover.limit, allowance))
+		requests[p] = a.submit(p, m.backlog.MeasureOp(m.to.Count, a.mover.limit, allowance).WithPrefixRules(m.to.Rules))
 	}
 	a.awaitOrGiveUp(requests...)
 	var left backlog
@@ -213,7 +163,7 @@ func (r *round) chargeCalls() {
 	if !r.mover.pace.holdsWriters() {
 		return
 	}
-	backlog := planMove(r.layout, r.mover.goal.Partitions).keys
+	backlog := planMove(r.layout, r.mover.goal).backlog
 	for _, c := range r.calls {
 		r.mover.pace.overdrawn += backlog.AddedBytes(c.command.Ops)
 	}
@@ -228,10 +178,10 @@ func (r *round) move(m move, goal ring.Resize) error {
 	if !r.readTime() {
 		return noLeader(0)
 	}
-	export := []kv.Op{m.keys.Op(kv.ExportRange, m.count, 2*r.mover.limit)}
+	export := []kv.Op{m.export(m.keys, 2*r.mover.limit)}
 	if r.mover.pace.holdsWriters() {
 		r.ctx.Mark(markWritersHeld)
-		export = append(export, m.backlog.Op(kv.ExportRange, m.count, 0)) // a step locks its last range
+		export = append(export, m.export(m.backlog, 0)) // a step locks its last range
 	}
 	err := r.runEverywhere(m.span, func(int) []kv.Op { return export })
 	if err != nil {
@@ -274,6 +224,9 @@ func (r *round) move(m move, goal ring.Resize) error {
 		return err
 	}
 	r.mover.survey.add(gained)
+	if m.keys.Until == m.backlog.Until { // the backlog of the next prefix says nothing about writers
+		r.mover.slowDown()
+	}
 	return nil
 }
 
@@ -285,13 +238,12 @@ func (s *step) exported() kv.RangeExport { return s.results[1].RangeExport() }
 func (r *round) distribute(m move) (imports [][]byte, gained gains, err error) {
 	imports = make([][]byte, m.span)
 	memory := make([]int, m.span)
-	destination, bytes := ring.Layout{Count: m.count}, 0
-	exported := 0
+	bytes, exported := 0, 0
 	for _, s := range r.used {
 		exported += len(s.exported().Moved)
 	}
-	for p := range m.count {
-		imports[p] = field.MakeLong(exported / m.count)
+	for p := range m.to.Count {
+		imports[p] = field.MakeLong(exported / m.to.Count)
 	}
 	grown := r.scale.Bytes(moveBytes) << r.mover.pace.growth
 	budget := r.mover.survey.roundBytes(min(grown, maxMoveBytes))
@@ -307,7 +259,7 @@ func (r *round) distribute(m move) (imports [][]byte, gained gains, err error) {
 					return nil, nil, err
 				}
 			}
-			p := destination.Locate(moved.Key)
+			p := m.to.Locate(moved.Key)
 			imports[p] = moved.AppendTo(imports[p])
 			size := len(moved.Key) + len(moved.Value) + recordBytes
 			memory[p] += size

@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"errors"
 	"time"
 
 	"github.com/understudy-kv/understudy/kv/wire"
@@ -17,7 +18,16 @@ func (a *Actor) status() wire.CoordinatorStatus {
 		s.Layout = a.layout
 	}
 	if a.router != nil && a.mover.goal == a.router.Map().Resize {
-		s.KeysPerSecond, s.Paused = a.mover.pace.rate, a.mover.paused
+		s.KeysPerSecond = a.mover.pace.rate
+		if a.mover.paused != nil {
+			s.Paused = a.mover.paused.Error()
+		}
+		if errors.As(a.mover.paused, new(noRoom)) {
+			s.LacksRoomFor = a.mover.goal.Epoch
+		}
+	}
+	if a.program != nil {
+		s.Report = a.program.ReportPrefixes(a.ctx.Now())
 	}
 	s.BusyPercent = a.load.percent(a.ctx.Now())
 	if a.round != nil {

@@ -33,11 +33,13 @@ const (
 	Fencing = 13
 	// Memory changes the rules for the memory of commands, uploads and eviction.
 	Memory = 14
+	// Rules has prefix rules, which keep related keys in one partition.
+	Rules = 15
 )
 
 const (
 	// Highest is the highest level that this source supports.
-	Highest = Memory
+	Highest = Rules
 	// LastReleased is the level of the last release. What the levels up to it compute must not change.
 	LastReleased = Availability
 )

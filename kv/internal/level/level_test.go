@@ -26,6 +26,7 @@ var levels = []struct {
 	{Availability, 12, "b6a3729"},
 	{Fencing, 13, ""},
 	{Memory, 14, ""},
+	{Rules, 15, ""},
 }
 
 func TestNumbersNeverChange(t *testing.T) {

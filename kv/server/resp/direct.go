@@ -121,7 +121,7 @@ func (c *conn) locateShortRead(cmd admitted) (partition int, ok bool) {
 	if !at.keyed || d.pending&onlyPartition(partition) != 0 || c.redirect(at.slot, spec) != "" {
 		return 0, false
 	}
-	if d.layout.Changing() {
+	if !d.layout.IsHashed() {
 		partition = d.layout.Locate(lastKey)
 	}
 	return partition, true

@@ -11,7 +11,6 @@ import (
 	"github.com/understudy-kv/understudy/kv/internal/scriptcache"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/router"
-	"github.com/understudy-kv/understudy/ring"
 )
 
 // The front end resolves every hash to its text before it submits a script, because a NOSCRIPT in the middle of a
@@ -147,8 +146,11 @@ func (r *request) findScript(hash []byte) (s *kv.Script, problem string) {
 		return s, ""
 	}
 	partitions := []int{0}
-	if p := ring.Partition(r.slot, server.config.Store.Map().Partitions()); r.keyed && p != 0 {
-		partitions = append(partitions, p)
+	for key := range r.spec.Keys.In(r.args) {
+		if p := server.config.Store.Map().Locate(key); p != 0 {
+			partitions = append(partitions, p)
+		}
+		break
 	}
 	calls, problem := r.runInPartitions(kv.FindScriptOp(hash), partitions...)
 	for _, call := range calls {

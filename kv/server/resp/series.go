@@ -17,8 +17,8 @@ type series struct {
 	ops    []kv.Op // one for each write
 
 	// These are from the cluster map.
-	level      uint64
-	partitions int
+	level  uint64
+	layout ring.Layout
 }
 
 // A seriesWrite is what the reply to one command of a series needs.
@@ -74,7 +74,7 @@ func (c *conn) openSeries() *request {
 	}
 	m := c.server.config.Store.Map()
 	s := seriesPool.Get().(*series)
-	s.level, s.partitions = m.Level, m.Partitions()
+	s.level, s.layout = m.Level, m.Placement()
 	if !s.suits(r.spec, r.call.Ops) {
 		s.recycle()
 		return nil
@@ -91,7 +91,11 @@ func (c *conn) sharesDestination(r *request, cmd admitted) bool {
 	if c.ordered {
 		return true
 	}
-	slot, partitions := ring.Slot(cmd.args[1]), r.series.partitions
+	layout := &r.series.layout
+	if !layout.IsHashed() && layout.Locate(cmd.args[1]) != layout.Locate(r.series.ops[0].Key) {
+		return false
+	}
+	slot, partitions := ring.Slot(cmd.args[1]), layout.Count
 	samePartition := partitions > 0 && ring.Partition(slot, partitions) == ring.Partition(r.slot, partitions)
 	return (slot == r.slot || samePartition) && c.redirect(slot, cmd.spec) == ""
 }

@@ -492,9 +492,9 @@ func watchKeys(r *request) {
 
 // versionReads returns a call for each partition of some keys, which reads their versions.
 func (c *conn) versionReads(db uint8, keys [][]byte) (calls []*router.Call) {
-	partitions, callOf := c.server.config.Store.Map().Partitions(), map[int]*router.Call{}
+	layout, callOf := c.server.config.Store.Map().Placement(), map[int]*router.Call{}
 	for _, key := range keys {
-		p := ring.Partition(ring.Slot(key), partitions)
+		p := layout.Locate(key)
 		if callOf[p] == nil {
 			callOf[p] = &router.Call{Linearizable: c.tracksReads()}
 			calls = append(calls, callOf[p])

@@ -31,6 +31,8 @@ type Cluster struct {
 	GrowthCost string `json:"growthCost,omitempty"`
 	// CountAdvice describes a partition count that does not suit the nodes.
 	CountAdvice string `json:"partitionCountAdvice,omitempty"`
+	// PrefixRules is not set by [Summarize], because the HTTP port shows that summary without a login.
+	PrefixRules PrefixRules `json:"prefixRules,omitzero"`
 	// Eviction is nil unless the cluster has an eviction policy.
 	Eviction *Eviction `json:"eviction,omitempty"`
 	// Archive is nil unless the cluster is archived.

@@ -25,7 +25,7 @@ const (
 	ResizePaused = "paused"
 )
 
-// A Resize is a change of the partition count that is in progress.
+// A Resize is a change of the partition count that is in progress. If From equals To, only the prefix rules change.
 type Resize struct {
 	From  int    `json:"from"`
 	To    int    `json:"to"`
@@ -35,7 +35,8 @@ type Resize struct {
 	// Automatic is set if the cluster chooses its count, and Reversal if keys return from an unfinished change.
 	Automatic bool `json:"automatic,omitempty"`
 	Reversal  bool `json:"reversal,omitempty"`
-	// Keys is the number of keys in the cluster, and KeysLeft how many of them the change has yet to place.
+	// Keys is the number of keys in the cluster, and KeysLeft how many of them the change has yet to place. If
+	// only the rules change, KeysLeft covers the prefix that is moving now.
 	Keys     uint64 `json:"keys"`
 	KeysLeft uint64 `json:"keysLeft"`
 	// KeysPerSecond is the recent rate at which KeysLeft falls, and Left the time that the change needs at that rate. Both
@@ -51,7 +52,7 @@ func (v View) ActiveResize() *Resize {
 	}
 	z := &Resize{
 		From: v.Resize.From, To: v.Resize.Partitions, State: ResizePreparing,
-		Automatic: v.AutoGrow, Reversal: v.Reversing(),
+		Automatic: v.AutoGrow && !v.ChangingRules(), Reversal: v.Reversing(),
 	}
 	z.Keys, z.KeysLeft = v.countKeys(z.To)
 	if v.Resize.Epoch == 0 {
@@ -84,6 +85,9 @@ func (v View) countKeys(goal int) (keys, left uint64) {
 			}
 		}
 		keys, placed = keys+newest.Items, placed+newest.Placed
+	}
+	if v.ChangingRules() {
+		return keys, placed
 	}
 	l := v.newestLayout()
 	if v.Level < kv.AvailabilityLevel { // earlier releases do not count
@@ -142,6 +146,8 @@ func (v View) resizeObstacle() string {
 	switch {
 	case z == nil || z.Reason == "":
 		return ""
+	case v.ChangingRules():
+		return fmt.Sprintf("the change of the prefix rules is paused, because %s: it continues once that is resolved", z.Reason)
 	case z.State == ResizeWaiting:
 		return fmt.Sprintf("the change to %s is waiting: %s", directory.CountName(z.To), z.Reason)
 	}
@@ -156,6 +162,8 @@ func (v View) resizeObstacle() string {
 func (z Resize) Title() string {
 	verb := "changing"
 	switch {
+	case z.From == z.To:
+		return "moving keys for the prefix rules"
 	case z.Reversal:
 		verb = "returning"
 	case z.Automatic && z.To < z.From:
@@ -172,6 +180,9 @@ func (z Resize) Progress() string {
 		return z.State
 	}
 	text := fmt.Sprintf("%d of %d keys left", z.KeysLeft, z.Keys)
+	if z.From == z.To {
+		text = fmt.Sprintf("%d keys left in the current prefix", z.KeysLeft)
+	}
 	switch {
 	case z.State == ResizePaused:
 		return "paused with " + text

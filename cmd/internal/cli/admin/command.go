@@ -11,11 +11,13 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/actors/tcp"
 	"github.com/understudy-kv/understudy/client"
 	"github.com/understudy-kv/understudy/cmd/internal/cli"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/server/admin"
+	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -32,6 +34,7 @@ type adminFlags struct {
 type adminClient interface {
 	admin.Nodes
 	Admin(context.Context, directory.Command) (ring.Map, error)
+	StatusWithSizes(context.Context, actors.NodeID, []string) (wire.NodeStatus, error)
 	Submit([]*client.Call)
 }
 

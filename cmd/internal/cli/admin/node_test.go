@@ -71,6 +71,10 @@ func (c *scriptedCluster) Map() wire.ClusterMap {
 	return wire.ClusterMap{Map: c.m}
 }
 
+func (c *scriptedCluster) StatusWithSizes(ctx context.Context, node actors.NodeID, _ []string) (wire.NodeStatus, error) {
+	return c.Status(ctx, node)
+}
+
 func (c *scriptedCluster) Status(_ context.Context, node actors.NodeID) (wire.NodeStatus, error) {
 	id, s := ring.NodeID(node), wire.NodeStatus{ID: node, Recovered: true, Waits: c.waits}
 	if slices.Contains(c.silent, id) {

@@ -99,6 +99,11 @@ func (r adminRun) resize(ctx context.Context, c directory.Command) error {
 	if err != nil {
 		return err
 	}
+	for end := time.Now().Add(max(r.Timeout, min(time.Duration(r.wait), time.Hour))); m.ChangingRules() && pollPause(ctx, end); {
+		if m, err = r.send(ctx, directory.Command{}); err != nil {
+			return err
+		}
+	}
 	next, refusal := directory.Apply(m, c)
 	if refusal != nil {
 		return refusal

@@ -307,7 +307,9 @@ func describeLoss(p recovery.Plan) (text string) {
 	line(recovery.MayLose, "acknowledged writes MAY BE LOST")
 	line(recovery.Empty, "no replica survives, ALL KEYS ARE LOST")
 	complete := len(p.With(recovery.Complete)) == p.Map.Span()
-	if p.Map.Resizing() {
+	if p.Map.ChangingRules() {
+		text += "a change of the prefix rules was under way, and continues after the recovery\n"
+	} else if p.Map.Resizing() {
 		z := p.Map.Resize
 		text += fmt.Sprintf("the change from %d to %s was under way, and continues after the recovery\n", z.From, directory.CountName(z.Partitions))
 	}

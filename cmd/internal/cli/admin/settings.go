@@ -142,6 +142,8 @@ type SettingsStatus struct {
 	Eviction *EvictionStatus `json:"eviction,omitempty"`
 	// Notifications is the value of notify-keyspace-events. Only a backup sets it.
 	Notifications *string `json:"notifyKeyspaceEvents,omitempty"`
+	// Rules is nil below the feature level of prefix rules.
+	Rules *RuleSettings `json:"prefixRules,omitempty"`
 }
 
 // NewSettingsStatus returns the settings in a cluster map, or the zero value if the cluster has a fixed map.
@@ -151,6 +153,7 @@ func NewSettingsStatus(m ring.Map) SettingsStatus {
 	}
 	return SettingsStatus{
 		m.Name, m.Partitions(), m.Settings.Replicas, m.Replicas, status.Seconds(m.Settings.Grace.Seconds()), m.Settings.MasterNames(), nil, nil,
+		newRuleSettings(m),
 	}
 }
 

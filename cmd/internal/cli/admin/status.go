@@ -52,7 +52,9 @@ stop a node. To check a single node, use 'understudy ready'.`,
 type statusReport struct{ asJSON, replicas, links, check bool }
 
 func (r statusReport) run(ctx context.Context, out io.Writer, nodes status.Nodes) error {
-	s := status.Summarize(status.Examine(ctx, nodes))
+	v := status.Examine(ctx, nodes)
+	s := status.Summarize(v)
+	s.PrefixRules = v.PrefixRules()
 	if err := r.print(out, s); err != nil || !r.check || s.Sound() {
 		return err
 	}
@@ -109,6 +111,7 @@ func (shown portColumns) cells(n status.Node) (text string) {
 func printStatus(out io.Writer, s status.Cluster, replicas bool) error {
 	printWarnings(out, s.Warnings)
 	printRemarks(out, "NOTE", slices.Concat(s.WaitNotes, s.LinkNotes(), s.UpgradeNotes(), s.PartitionNotes(), s.MemoryNotes, s.ArchiveNotes()))
+	printRemarks(out, "NOTE", s.PrefixRules.Notes)
 	printWarnings(out, s.BypassWarnings())
 	printRemarks(out, "NOTE", s.OpenPortNotes())
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
@@ -135,6 +138,7 @@ func printStatus(out io.Writer, s status.Cluster, replicas bool) error {
 	if len(s.Partitions) > 1 {
 		printRounds(w, s.Rounds)
 	}
+	printRules(w, s.PrefixRules.Rules)
 	printMoves(w, s.Moves)
 	if replicas {
 		fmt.Fprintf(w, "\nPARTITION\tNODE\tROLE\tTERM\tAPPLIED\tSNAPSHOT\tLOG BYTES\tKEYS\tHASH\tREMARKS\n")

@@ -25,6 +25,8 @@ import (
 // appSettings are the settings on which applications depend. Unlike the replication factor, they suit a cluster of any size.
 type appSettings struct {
 	sentinelNames []string
+	rules         ring.Rules
+	autoRules     *bool // nil if the backup has no such setting
 	// hasStored is false for the backup of an earlier release, which lacks the other fields.
 	hasStored     bool
 	eviction      eviction.Setting
@@ -35,6 +37,12 @@ func newAppSettings(saved admin.SettingsStatus) (s appSettings, err error) {
 	s.sentinelNames, s.hasStored = saved.SentinelNames, saved.Eviction != nil && saved.Notifications != nil
 	if names := strings.Join(s.sentinelNames, ","); len(s.sentinelNames) > 0 && !admin.ValidSentinelNames(names) {
 		return s, fmt.Errorf("the Sentinel names %q are invalid", names)
+	}
+	if saved.Rules != nil {
+		s.autoRules = &saved.Rules.Automatic
+		if s.rules, err = saved.Rules.Rules(); err != nil {
+			return s, fmt.Errorf("prefixRules: %w", err)
+		}
 	}
 	if !s.hasStored {
 		return s, nil
@@ -67,6 +75,7 @@ func readSavedSettings(path string) (appSettings, error) {
 func readClusterSettings(ctx context.Context, c *client.Client) (s appSettings, err error) {
 	m := c.Map()
 	s.sentinelNames, s.hasStored = m.Settings.MasterNames(), true
+	s.rules = m.Rules
 	if m.Level >= kv.StandaloneLevel {
 		result, err := runSettingOp(ctx, c, kv.Op{Kind: kv.GetNotifications}, 0)
 		if err != nil {
@@ -115,6 +124,9 @@ func (s appSettings) missingFrom(cluster appSettings) string {
 	if s.notifications != 0 && s.notifications != cluster.notifications {
 		list = append(list, "notify-keyspace-events "+s.notifications.String())
 	}
+	if !cluster.rules.Includes(s.rules) {
+		list = append(list, "prefix rules "+s.rules.String())
+	}
 	return strings.Join(list, "; ")
 }
 
@@ -137,6 +149,16 @@ func (s appSettings) apply(ctx context.Context, c *client.Client, current appSet
 	if s.hasStored && !reflect.DeepEqual(s.eviction, current.eviction) {
 		if _, err := runSettingOp(ctx, c, kv.SetEvictionOp(s.eviction, eviction.AllParts), router.Everywhere); err != nil {
 			return fmt.Errorf("the eviction policy: %w", err)
+		}
+	}
+	if !current.rules.Includes(s.rules) {
+		if _, err := c.Admin(ctx, directory.Command{Kind: directory.AddRules, Rules: s.rules}); err != nil {
+			return fmt.Errorf("the prefix rules: %w", err)
+		}
+	}
+	if s.autoRules != nil && *s.autoRules != c.Map().AutoRules {
+		if _, err := c.Admin(ctx, directory.Command{Kind: directory.AutomateRules, Automatic: *s.autoRules}); err != nil {
+			return fmt.Errorf("automatic rules: %w", err)
 		}
 	}
 	_, err := readClusterSettings(ctx, c) // waits until partition 0, whose status shows the settings, has applied them

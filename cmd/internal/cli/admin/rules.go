@@ -1,0 +1,259 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/server/status"
+	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+const untilRulesApply = "the keys have moved"
+
+func newRules() *cobra.Command {
+	cmd := newRulesList()
+	cmd.Use, cmd.Short = "rules", "Show or change the rules that keep related keys together"
+	cmd.Long = `A rule keeps all keys with a prefix in one partition, so that the scripts and
+transactions of a job queue stay fast when the cluster grows. Keys keep their
+names, and move while clients use them. A key with a hash tag follows its tag.
+
+A cluster from 'init' or 'dev' finds such prefixes by itself. Without a
+subcommand, this command lists the rules.`
+	cmd.Example = `  understudy rules
+  understudy rules add bull:mail: --dry-run
+  understudy rules add bull:mail: rq: --wait
+  understudy rules remove rq:
+  understudy rules auto on`
+	cmd.AddCommand(newRulesList(), newRulesAuto(),
+		newRulesEdit(directory.AddRules, &cobra.Command{
+			Use:   "add PREFIX...",
+			Short: "Keep the keys with each prefix in one partition",
+			Long: `Add a rule for each PREFIX, in all databases. A prefix is literal text, not a
+pattern. The command checks that the keys fit into one partition, and the
+cluster then moves them in the background. It is safe to interrupt or repeat.
+
+Your rule replaces the automatic rules that it overlaps. The cluster never
+removes it, even if its keys fill a node.`,
+		}),
+		newRulesEdit(directory.RemoveRules, &cobra.Command{
+			Use:   "remove PREFIX...",
+			Short: "Spread the keys with each prefix over all partitions again",
+			Long: `Remove the rule of each PREFIX. No key is deleted. While automatic rules are on,
+the cluster chooses a busy prefix again.`,
+		}))
+	return cmd
+}
+
+func newRulesList() *cobra.Command {
+	return adminCommand{
+		until: untilRulesApply, readOnly: true,
+		do: func(ctx context.Context, r adminRun, _ []string) error { return r.showRules(ctx) },
+	}.command(&cobra.Command{Use: "list", Short: "List the rules with their estimated sizes"})
+}
+
+func newRulesEdit(kind directory.Kind, cmd *cobra.Command) *cobra.Command {
+	c := directory.Command{Kind: kind}
+	return adminCommand{
+		until: untilRulesApply,
+		parse: func(args []string) (err error) {
+			c.Rules, err = parsePrefixes(args)
+			return err
+		},
+		do: func(ctx context.Context, r adminRun, _ []string) error { return r.editRules(ctx, c) },
+	}.command(cmd)
+}
+
+func newRulesAuto() *cobra.Command {
+	c := directory.Command{Kind: directory.AutomateRules}
+	return adminCommand{
+		until: untilRulesApply,
+		parse: func(args []string) error {
+			word := strings.ToLower(strings.Join(args, " "))
+			if word != "on" && word != "off" {
+				return fmt.Errorf("rules auto needs the argument on or off, but got %q", word)
+			}
+			c.Automatic = word == "on"
+			return nil
+		},
+		do: func(ctx context.Context, r adminRun, _ []string) error { return r.editRules(ctx, c) },
+	}.command(&cobra.Command{
+		Use:   "auto on|off",
+		Short: "Let the cluster choose rules by itself, or stop that",
+		Long: `With 'on', the cluster adds a rule for each prefix whose keys are often used
+together by scripts, transactions or moves. It drops such a rule only if the
+keys would fill a node.
+
+'off' removes all automatic rules. To keep one, first add it yourself.`,
+	})
+}
+
+func parsePrefixes(args []string) (ring.Rules, error) {
+	if len(args) == 0 {
+		return ring.Rules{}, errors.New("no prefix was given: specify one, such as bull:mail:")
+	}
+	var list []ring.Rule
+	for _, prefix := range slices.Compact(slices.Sorted(slices.Values(args))) {
+		if strings.HasSuffix(prefix, "*") {
+			return ring.Rules{}, fmt.Errorf("%q looks like a pattern, but a prefix is literal text: omit the *", prefix)
+		}
+		list = append(list, ring.Rule{Prefix: prefix})
+	}
+	return ring.NewRules(list...)
+}
+
+func (r adminRun) showRules(ctx context.Context) error {
+	v, err := r.await(ctx, clusterView.untilRulesApply)
+	result := newRulesStatus(v)
+	return r.report(ctx, err, result, result.print)
+}
+
+// editRules checks a command, sends it, and waits for its effect if asked to.
+func (r adminRun) editRules(ctx context.Context, c directory.Command) error {
+	m, _, err := r.awaitLevel(ctx, directory.RulesLevel)
+	if err != nil {
+		return err
+	}
+	next, refusal := directory.Apply(m, c)
+	if refusal != nil {
+		return fmt.Errorf("%w. Nothing was changed", refusal)
+	}
+	var added []string
+	for rule := range c.Rules.All() {
+		switch _, exists := m.Rules.Find(rule.Prefix); {
+		case exists:
+		case c.Kind == directory.AddRules:
+			added = append(added, rule.Prefix)
+		default:
+			fmt.Fprintf(r.errs, "understudy: there is no rule for %q\n", rule.Prefix)
+		}
+	}
+	preview, err := r.checkRuleRoom(ctx, next, added)
+	if err != nil {
+		return err
+	}
+	if r.dryRun {
+		preview.DryRun = true
+		return r.report(ctx, nil, preview, preview.print)
+	}
+	if _, err := r.send(ctx, c); err != nil {
+		return err
+	}
+	return r.showRules(ctx)
+}
+
+// checkRuleRoom describes the rules of the map next, and fails unless the keys of the added prefixes fit. The directory
+// group cannot check that, because it knows no sizes.
+func (r adminRun) checkRuleRoom(ctx context.Context, next ring.Map, added []string) (rulesStatus, error) {
+	for end := time.Now().Add(r.Timeout); ; {
+		preview := newRulesStatus(observe(ctx, measuringNodes{r.cluster, added}).withMap(next))
+		isMeasured := true
+		for _, rule := range preview.Rules {
+			if !slices.Contains(added, rule.Text) {
+				continue
+			}
+			if rule.Shortage != "" {
+				return preview, fmt.Errorf("the rule does not fit: %s. Nothing was changed; choose a longer prefix, or delete keys", rule.Shortage)
+			}
+			isMeasured = isMeasured && rule.Size != nil
+		}
+		if isMeasured {
+			return preview, nil
+		}
+		if !pollPause(ctx, end) {
+			return preview, errors.New("cannot measure the keys, because a partition has no leader. Nothing was changed; see 'understudy status'")
+		}
+	}
+}
+
+// measuringNodes report their status with the sizes of some prefixes.
+type measuringNodes struct {
+	adminClient
+	prefixes []string
+}
+
+func (n measuringNodes) Status(ctx context.Context, id actors.NodeID) (wire.NodeStatus, error) {
+	return n.StatusWithSizes(ctx, id, n.prefixes)
+}
+
+// untilRulesApply returns what remains until the layout follows the rules. An automatic rule may wait indefinitely.
+func (v clusterView) untilRulesApply() backlog {
+	if z := v.ActiveResize(); z != nil {
+		return backlog{activity: z.String()}
+	}
+	rules := v.PrefixRules()
+	for _, rule := range rules.Rules {
+		if rule.State != status.RuleActive && !rule.Automatic {
+			return backlog{activity: fmt.Sprintf("the keys of %q have yet to move", rule.Text)}
+		}
+	}
+	return backlog{}
+}
+
+// A rulesStatus is what rules prints as JSON.
+type rulesStatus struct {
+	DryRun bool `json:"dryRun,omitempty"`
+	// Done is true if --wait would return at once. Otherwise Pending describes what it would wait for.
+	Done    bool   `json:"done"`
+	Pending string `json:"pending,omitempty"`
+	status.PrefixRules
+	Change *status.Resize `json:"change,omitempty"`
+}
+
+func newRulesStatus(v clusterView) rulesStatus {
+	b := v.untilRulesApply()
+	return rulesStatus{Done: b == backlog{}, Pending: b.activity, PrefixRules: v.PrefixRules(), Change: v.ActiveResize()}
+}
+
+func (s rulesStatus) print(out io.Writer) error {
+	if s.DryRun {
+		fmt.Fprint(out, "dry run: nothing was changed; the result would be:\n\n")
+	}
+	printRemarks(out, "NOTE", s.Notes)
+	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	if s.Automatic {
+		fmt.Fprintln(w, "Automatic rules are on.")
+	} else {
+		fmt.Fprintln(w, "Automatic rules are off.")
+	}
+	if len(s.Rules) == 0 {
+		fmt.Fprintln(w, "There are no rules.")
+	}
+	printRules(w, s.Rules)
+	if !s.Done && !s.DryRun {
+		fmt.Fprintf(w, "\n%s\nfollow the change with 'understudy rules --wait'\n", s.Pending)
+	}
+	return w.Flush()
+}
+
+// printRules writes the table of rules. It quotes prefixes, which may hold any bytes.
+func printRules(w io.Writer, rules []status.Rule) {
+	if len(rules) > 0 {
+		fmt.Fprint(w, "\nPREFIX\tSOURCE\tSTATE\tPARTITION\tKEYS\tMiB\tCALLS/S\n")
+	}
+	for _, r := range rules {
+		source, partition, size := "operator", "-", "-\t-"
+		if r.Automatic {
+			source = "automatic"
+		} else if r.State == status.RuleLeaving {
+			source = "-"
+		}
+		if r.Partition != nil {
+			partition = fmt.Sprint(*r.Partition)
+		}
+		if r.Size != nil {
+			size = fmt.Sprintf("%d\t%.1f", r.Size.Keys, float64(r.Size.Bytes)/(1<<20))
+		}
+		fmt.Fprintf(w, "%q\t%s\t%s\t%s\t%s\t%d\n", r.Text, source, r.State, partition, size, r.CallsPerSecond)
+	}
+}

@@ -1,0 +1,66 @@
+package systemtest
+
+import (
+	"context"
+	"encoding/json"
+	"strings"
+	"testing"
+
+	"github.com/understudy-kv/understudy/cmd/internal/cli"
+	"github.com/understudy-kv/understudy/kv/server"
+	"github.com/understudy-kv/understudy/kv/server/status"
+)
+
+func TestOperatorChangesRules(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	const keys, odd = 200, "secret\x1b[2J\xff"
+	cluster, err := server.StartLocal(t.Context(), server.LocalConfig{Partitions: 4, DataDir: t.TempDir()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = cluster.Shutdown(context.Background()) }()
+	m := &testMachine{t: t, address: cluster.Addrs()[0]}
+	c := dialNode(t, m.address)
+	fillKeys(t, c, keys)
+	wantSpread := func(want int) {
+		t.Helper()
+		v, total, used := status.Observe(t.Context(), c), uint64(0), 0
+		for p := range v.Span() {
+			if r, _ := v.Answers[v.Leader(p)].Replica(p); r.Summary.Items > 0 {
+				total, used = total+r.Summary.Items, used+1
+			}
+		}
+		if total != keys || used != want {
+			t.Errorf("%d keys are in %d partitions, want %d in %d", total, used, keys, want)
+		}
+	}
+
+	m.ask(`"size":{"keys":200,`, "rules", "add", "key", "--dry-run", "--json")
+	m.ask("Automatic rules are off.\nThere are no rules.", "rules")
+	m.ask(`"prefixHex":"7365637265741b5b324aff"`, "rules", "add", "key", odd, "--wait", "1m", "--json")
+	m.ask(`"secret\x1b[2J\xff"  operator  active`, "status")
+	wantSpread(1)
+	if public, _ := json.Marshal(status.Summarize(status.Observe(t.Context(), c))); strings.Contains(string(public), `"prefix`) {
+		t.Errorf("the summary for the status page has prefixes: %s", public)
+	}
+	if code, _, errs := understudy(t, "rules", "add", "key1", "--addr", m.address); code != cli.ExitFailure || !strings.Contains(errs, "overlap") {
+		t.Errorf("an overlapping prefix: exit code %d, %s", code, errs)
+	}
+	m.ask("the cluster has 3 partitions", "partitions", "3", "--wait", "1m")
+	wantSpread(1)
+	m.ask("There are no rules.", "rules", "remove", "key", odd, "--wait", "1m")
+	wantSpread(3)
+	m.ask("Automatic rules are on.", "rules", "auto", "on")
+}
+
+func TestRulesWrongUse(t *testing.T) {
+	for want, args := range map[string][]string{
+		"no prefix was given": {"add"}, "is empty": {"add", ""}, "overlap": {"add", "a", "ab"}, "omit the *": {"add", "bull:*"},
+		"on or off": {"auto"},
+	} {
+		if code, _, errs := understudy(t, append([]string{"rules"}, args...)...); code != cli.ExitUsage || !strings.Contains(errs, want) {
+			t.Errorf("rules %q: exit code %d, want %q: %s", args, code, want, errs)
+		}
+	}
+}

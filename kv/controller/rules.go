@@ -1,0 +1,108 @@
+package controller
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/internal/rules"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// These constants are relative to Config.Interval.
+const (
+	// ruleIntervals is the longest pause between rounds while a layout has rules. A Go client that knows no rules waits
+	// for their withdrawal, and should not time out.
+	ruleIntervals = 3
+	// choiceIntervals is the least time between two additions of automatic rules.
+	choiceIntervals = 15
+)
+
+// A ruleHistory is what a controller remembers so that rules change rarely. Its successor starts without it.
+type ruleHistory struct {
+	candidates     []string                 // the prefixes whose sizes the next round asks for
+	nextChoice     time.Duration            // no automatic rule is added before this time
+	barredUntil    map[string]time.Duration // by prefix: when a rule that did not fit may return
+	withdrawnUntil time.Duration            // automatic rules stay out of the layout until this time
+}
+
+// followRules keeps the automatic rules up to date, and the layout in line with all rules. It runs after
+// [round.resize], and holds back or completes that function's step.
+func (r *round) followRules() {
+	step := &r.steps.Resize
+	hasRules := r.m.Rules.Len()+r.m.Layout.Rules.Len() > 0 || r.m.Resize.Rules.Len() > 0
+	startsMoving := step.Kind == directory.MoveKeys
+	if r.m.Level < directory.RulesLevel || (!hasRules && !r.m.AutoRules) || (step.Kind != 0 && !startsMoving) {
+		return
+	}
+	if r.m.Layout.Rules.Len() > 0 {
+		r.pause = min(r.pause, ruleIntervals*r.config.Interval)
+	}
+	s := rules.NewSurvey(r.m, r.goal, r.statusOf)
+	if !s.Supported {
+		return
+	}
+	if !s.HasSizes(r.m.Rules) { // a node has yet to receive the map
+		*step = directory.ResizeStep{}
+		r.watch()
+		return
+	}
+	if chosen := r.chooseRules(s); chosen != r.m.Rules {
+		*step = directory.ResizeStep{Kind: directory.ChooseRules, Rules: chosen}
+		return
+	}
+	placed, _ := s.Place(r.usableRules(s))
+	switch {
+	case startsMoving:
+		step.Rules = placed
+	case !r.m.Resizing() && placed != r.m.Layout.Rules, s.LacksRoom && !r.m.Reversing() && placed != r.m.Resize.Rules:
+		*step = directory.ResizeStep{Kind: directory.PlaceRules, Rules: placed}
+	}
+}
+
+// chooseRules returns the rules that the map should have.
+func (r *round) chooseRules(s rules.Survey) ring.Rules {
+	h := &r.rules
+	maps.DeleteFunc(h.barredUntil, func(_ string, until time.Duration) bool { return until <= r.now })
+	asked := h.candidates
+	h.candidates = nil
+	if r.m.AutoRules {
+		h.candidates = slices.DeleteFunc(s.Candidates(), func(prefix string) bool { return h.barredUntil[prefix] != 0 })
+	}
+	if r.m.AutoRules && (len(h.candidates) > len(asked) || s.HasNewPrefix()) {
+		r.watch()
+	}
+	candidates := h.candidates
+	if r.now < h.nextChoice || (r.m.Resizing() && r.m.Resize.Epoch != 0) {
+		candidates = nil
+	}
+	chosen, dropped := s.Choose(candidates)
+	for _, prefix := range dropped {
+		r.ctx.Log().Info("dropping an automatic rule, because its keys would fill a node", "prefix", prefix)
+		h.barredUntil[prefix] = r.now + r.config.Backoff
+	}
+	if chosen != r.m.Rules && len(dropped) == 0 && r.m.Partitions() > 1 { // with one partition, no key has to move
+		h.nextChoice = r.now + choiceIntervals*r.config.Interval
+	}
+	return chosen
+}
+
+// usableRules returns the rules of the map that the layout may have now.
+func (r *round) usableRules(s rules.Survey) ring.Rules {
+	hasHashingClients := len(s.HashingClients) > 0
+	if hasHashingClients && r.m.Layout.Rules.Len() > 0 {
+		r.rules.withdrawnUntil = r.now + r.config.Backoff // such a program may run every few minutes
+	}
+	return r.m.Rules.Without(func(rule ring.Rule) bool {
+		_, inForce := r.m.Layout.Rules.Find(rule.Prefix)
+		_, isMoving := r.m.Resize.Rules.Find(rule.Prefix)
+		switch {
+		case s.LacksRoom && !inForce && !isMoving: // another goal would start the paused change again
+			return true
+		case rule.Automatic:
+			return hasHashingClients || r.now < r.rules.withdrawnUntil
+		}
+		return hasHashingClients && !inForce
+	})
+}

@@ -1,0 +1,120 @@
+package rules
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/understudy-kv/understudy/kv/internal/related"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+const (
+	// MinCalls is the number of calls per minute that a prefix needs in two consecutive windows.
+	MinCalls = 120
+	// A prefix that contains longer busy prefixes needs 1/widePart of all their calls for itself. A call across
+	// partitions costs about that many calls within a partition.
+	widePart = 40
+	// When there is no room for another rule, a prefix needs displacingFactor times the calls of the quietest rule, and
+	// at least that multiple of MinCalls.
+	displacingFactor = 10
+)
+
+// Candidates returns the prefixes that deserve an automatic rule if their keys fit. The busiest prefix comes first, so
+// a prefix precedes the longer prefixes that it contains.
+func (s Survey) Candidates() (prefixes []string) {
+	rules, calls := slices.Collect(s.Map.Rules.All()), map[string]uint64{}
+	for _, rate := range s.Rates {
+		if min(rate.Last, rate.Before) < MinCalls || isTaken(rules, rate.Prefix) || len(prefixes) == ring.MaxRules {
+			continue
+		}
+		calls[rate.Prefix] = s.Calls(rate.Prefix)
+		if widePart*rate.Last >= calls[rate.Prefix] {
+			prefixes = append(prefixes, rate.Prefix)
+		}
+	}
+	slices.SortStableFunc(prefixes, func(a, b string) int { return cmp.Compare(calls[b], calls[a]) })
+	return prefixes
+}
+
+// isTaken reports whether a rule covers the prefix already, or an operator's rule lies within it.
+func isTaken(rules []ring.Rule, prefix string) bool {
+	return slices.ContainsFunc(rules, func(rule ring.Rule) bool {
+		return strings.HasPrefix(prefix, rule.Prefix) || (!rule.Automatic && rule.Overlaps(prefix))
+	})
+}
+
+// Choose returns the rules that the map should have. It drops the automatic rules that do not fit. If there are none, it
+// adds the candidates that have been measured and fit. An idle rule stays, because its queue may be busy again.
+func (s Survey) Choose(candidates []string) (chosen ring.Rules, dropped []string) {
+	_, shortages := s.Place(s.Map.Rules)
+	chosen = s.Map.Rules.Without(func(rule ring.Rule) bool {
+		_, inForce := s.Map.Layout.Rules.Find(rule.Prefix)
+		isStuck := s.LacksRoom && s.Map.ChangingRules() && !inForce // the estimate was too low
+		isShort := slices.ContainsFunc(shortages, func(short Shortage) bool { return short.Prefix == rule.Prefix })
+		if rule.Automatic && (isShort || isStuck) {
+			dropped = append(dropped, rule.Prefix)
+			return true
+		}
+		return false
+	})
+	if len(dropped) > 0 {
+		return chosen, dropped
+	}
+	for _, prefix := range candidates {
+		next, ok := s.with(chosen, prefix)
+		if !ok || !s.HasSizes(next) {
+			continue
+		}
+		if _, after := s.Place(next); len(after) <= len(shortages) {
+			chosen = next
+		}
+	}
+	return chosen, nil
+}
+
+// with adds an automatic rule in place of the automatic rules that it contains. It reports false if that is not possible.
+func (s Survey) with(rules ring.Rules, prefix string) (ring.Rules, bool) {
+	list := slices.Collect(rules.All())
+	if isTaken(list, prefix) {
+		return rules, false
+	}
+	list = slices.DeleteFunc(list, func(rule ring.Rule) bool { return rule.Overlaps(prefix) })
+	if len(list) == ring.MaxRules {
+		list = s.withoutQuietest(list, s.Calls(prefix)/displacingFactor)
+	}
+	next, err := ring.NewRules(append(list, ring.Rule{Prefix: prefix, Automatic: true})...)
+	return next, err == nil
+}
+
+// withoutQuietest removes the automatic rule with the fewest calls, if that rule and MinCalls are within the limit.
+func (s Survey) withoutQuietest(list []ring.Rule, limit uint64) []ring.Rule {
+	if limit < MinCalls {
+		return list
+	}
+	var quietest ring.Rule
+	for _, rule := range list {
+		if calls := s.Calls(rule.Prefix); rule.Automatic && calls <= limit {
+			quietest, limit = rule, calls
+		}
+	}
+	return slices.DeleteFunc(list, func(rule ring.Rule) bool { return rule == quietest })
+}
+
+// HasNewPrefix reports whether a prefix without a rule has just become busy, and may be a candidate after the next window.
+func (s Survey) HasNewPrefix() bool {
+	rules := slices.Collect(s.Map.Rules.All())
+	return slices.ContainsFunc(s.Rates, func(rate related.Rate) bool {
+		return rate.Last >= MinCalls && rate.Before < MinCalls && !isTaken(rules, rate.Prefix)
+	})
+}
+
+// Suggestions returns the candidates that no busier candidate contains.
+func (s Survey) Suggestions() (prefixes []string) {
+	for _, prefix := range s.Candidates() {
+		if !slices.ContainsFunc(prefixes, ring.Rule{Prefix: prefix}.Overlaps) {
+			prefixes = append(prefixes, prefix)
+		}
+	}
+	return prefixes
+}

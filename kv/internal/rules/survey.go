@@ -1,0 +1,133 @@
+// Package rules decides which prefix rules a cluster should have, and in which partitions. The decisions are pure
+// functions of the cluster map and the nodes' statuses. docs/internals/rules.md explains them.
+package rules
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/internal/related"
+	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/message"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// A Survey is what the nodes report about prefixes, and about their own room.
+type Survey struct {
+	Map ring.Map
+	// Owners is the target placement of the partitions that the cluster has, or is changing to.
+	Owners [][]ring.NodeID
+	// Rates has the calls of all partitions and the coordinator, and Spanning only the coordinator's calls. In both, the
+	// busiest prefix comes first.
+	Rates, Spanning []related.Rate
+	// Sizes has the prefixes that every partition has measured.
+	Sizes map[string]related.Size
+	// Bytes is the memory of one copy of all keys.
+	Bytes uint64
+	// Capacity is how much of that memory each node can hold, within its memory limit and its disk. Zero means no limit.
+	Capacity map[ring.NodeID]uint64
+	// Supported reports that each partition has a leader that has reached the feature level of rules.
+	Supported bool
+	// HashingClients lists the nodes whose data is used by Go clients that know no rules.
+	HashingClients []ring.NodeID
+	// LacksRoom reports that the running change is paused for lack of memory or disk space.
+	LacksRoom bool
+}
+
+// NewSurvey combines the statuses of the members of m. The argument goal is the target placement of m.
+func NewSurvey(m, goal ring.Map, statusOf func(ring.NodeID) wire.NodeStatus) Survey {
+	count := m.Partitions()
+	if m.Resizing() && m.Resize.Partitions <= len(m.Owners) {
+		count = m.Resize.Partitions
+	}
+	s := Survey{
+		Map: m, Owners: goal.Owners[:count], Supported: true,
+		Sizes: map[string]related.Size{}, Capacity: map[ring.NodeID]uint64{},
+	}
+	for _, member := range m.Members {
+		status := statusOf(member.ID)
+		s.Capacity[member.ID] = capacityOf(status)
+		if status.HashingClients > 0 {
+			s.HashingClients = append(s.HashingClients, member.ID)
+		}
+	}
+	var rates []related.Rate
+	sums, measured := map[string]related.Size{}, map[string]int{}
+	for p := range m.Span() {
+		leader := leaderOf(m, p, statusOf)
+		s.Supported = s.Supported && leader.Summary.Level >= directory.RulesLevel
+		s.Bytes += leader.Summary.MemoryBytes
+		report := related.DecodeReport(leader.Report)
+		rates = append(rates, report.Rates...)
+		for _, size := range report.Sizes {
+			size.Keys += sums[size.Prefix].Keys
+			size.Bytes += sums[size.Prefix].Bytes
+			sums[size.Prefix] = size
+			measured[size.Prefix]++
+			if measured[size.Prefix] == m.Span() {
+				s.Sizes[size.Prefix] = size
+			}
+		}
+		if p == 0 && leader.Raft.Role == raft.Leader {
+			coordinator := statusOf(ring.NodeID(leader.Raft.Leader)).Coordinator
+			s.Spanning = related.DecodeReport(coordinator.Report).Rates
+			s.LacksRoom = m.Resizing() && coordinator.LacksRoomFor != 0 && coordinator.LacksRoomFor == m.Resize.Epoch
+		}
+	}
+	s.Rates = sumByPrefix(append(rates, s.Spanning...))
+	return s
+}
+
+// leaderOf returns the status of the newest leader of a partition, or zero.
+func leaderOf(m ring.Map, p int, statusOf func(ring.NodeID) wire.NodeStatus) (leader message.Status) {
+	for _, id := range m.Holders(p) {
+		if s, _ := statusOf(id).Replica(p); s.Raft.Role == raft.Leader && s.Raft.Vote.Term > leader.Raft.Vote.Term {
+			leader = s
+		}
+	}
+	return leader
+}
+
+// capacityOf counts half of the room on disk, because a partition writes a new snapshot before it removes the last.
+func capacityOf(s wire.NodeStatus) uint64 {
+	onDisk := max(s.DataBytes()+s.Disk.Room/2, 1)
+	if s.Disk.Capacity > 0 && (s.MaxMemory == 0 || onDisk < s.MaxMemory) {
+		return onDisk
+	}
+	return s.MaxMemory
+}
+
+func sumByPrefix(rates []related.Rate) (sums []related.Rate) {
+	slices.SortFunc(rates, func(a, b related.Rate) int { return strings.Compare(a.Prefix, b.Prefix) })
+	for _, rate := range rates {
+		if len(sums) == 0 || sums[len(sums)-1].Prefix != rate.Prefix {
+			sums = append(sums, related.Rate{Prefix: rate.Prefix})
+		}
+		sums[len(sums)-1].Last += rate.Last
+		sums[len(sums)-1].Before += rate.Before
+	}
+	related.SortRates(sums)
+	return sums
+}
+
+// Calls returns the calls per minute that a rule with this prefix keeps within one partition.
+func (s Survey) Calls(prefix string) (calls uint64) {
+	for _, rate := range s.Rates {
+		if strings.HasPrefix(rate.Prefix, prefix) {
+			calls += rate.Last
+		}
+	}
+	return calls
+}
+
+// HasSizes reports whether all the given rules have been measured.
+func (s Survey) HasSizes(rules ring.Rules) bool {
+	for rule := range rules.All() {
+		if _, measured := s.Sizes[rule.Prefix]; !measured {
+			return false
+		}
+	}
+	return true
+}

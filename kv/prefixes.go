@@ -1,0 +1,101 @@
+package kv
+
+import (
+	"strings"
+	"time"
+
+	"github.com/understudy-kv/understudy/kv/internal/related"
+	"github.com/understudy-kv/understudy/kv/internal/table"
+	"github.com/understudy-kv/understudy/kv/redis"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// prefixStats holds the estimates from which the controller chooses rules. They are not replicated, and no result
+// depends on them.
+type prefixStats struct {
+	sampler related.Sampler
+	sizes   []related.Size // the last measurement
+}
+
+// sample passes the declared keys of an operation to the sampler. A script adds its other keys while it runs.
+func (s *Store) sample(o *Op, inTransaction bool) {
+	sampler := &s.prefixes.sampler
+	switch {
+	case inTransaction:
+	case relatesKeys(o) && (s.program == nil || s.program.attempts == 1):
+		sampler.Begin()
+	default:
+		sampler.Discard()
+	}
+	if sampler.IsSampling() && o.Kind != Begin {
+		for key := range o.Keys() {
+			sampler.Touch(key)
+		}
+	}
+}
+
+// relatesKeys reports whether o is a script, begins a transaction, or may move data between keys. The keys of commands
+// such as MSET and DEL are usually unrelated.
+func relatesKeys(o *Op) bool {
+	if o.Kind != Do {
+		return o.Kind == Begin || o.IsScript()
+	}
+	c := redis.Lookup(o.Args)
+	hasOneKey := c.Keys.First == 1 && c.Keys.Last == 1
+	return !hasOneKey && c.Is(redis.Write) && !c.Is(redis.Typed)
+}
+
+// ReportPrefixes returns an encoded report of the prefixes whose keys are used together, with the sizes that a query
+// asks for. The time is from a monotonic clock. While a job is suspended, it repeats the last sizes.
+func (s *Store) ReportPrefixes(query string, now time.Duration) string {
+	if !s.halfApplied {
+		s.prefixes.sizes = related.DecodeReport(query).Sizes
+		for _, t := range &s.tables {
+			for i := 0; t != nil && i < len(s.prefixes.sizes); i++ {
+				addSize(&s.prefixes.sizes[i], t)
+			}
+		}
+	}
+	return related.Report{Rates: s.prefixes.sampler.Rates(now), Sizes: s.prefixes.sizes}.Encode()
+}
+
+// ReportPrefixes is [Store.ReportPrefixes] for the calls of the program.
+func (p *Program) ReportPrefixes(now time.Duration) string { return p.store.ReportPrefixes("", now) }
+
+// sizeSamples is how many keys of a prefix are measured in order, and how many random keys stand for the others.
+const sizeSamples = 256
+
+// addSize adds the keys of one table. Random keys alone would miss a long list among many short strings.
+func addSize(size *related.Size, t *table.Table) {
+	applies := func(r *table.Record) bool {
+		return strings.HasPrefix(r.Key, size.Prefix) && !ring.HasTag([]byte(r.Key))
+	}
+	var keys, bytes, visited int
+	var last string
+	t.Ascend(size.Prefix, func(r *table.Record) bool {
+		if !strings.HasPrefix(r.Key, size.Prefix) {
+			return false
+		}
+		if applies(r) {
+			keys, bytes = keys+1, bytes+r.MemoryBytes()
+		}
+		visited, last = visited+1, r.Key
+		return visited < sizeSamples
+	})
+	var hits, hitBytes, otherBytes int
+	for i := 0; visited == sizeSamples && i < sizeSamples; i++ {
+		switch r := t.Pick(uint64(i)); {
+		case !applies(r):
+			otherBytes += r.MemoryBytes()
+		case r.Key > last:
+			hits, hitBytes = hits+1, hitBytes+r.MemoryBytes()
+		}
+	}
+	if hits > 0 {
+		// The table's total includes the few large collections that the sample has missed.
+		keys += hits * t.Len() / sizeSamples
+		bytes += int(float64(t.MemoryBytes()-bytes) * float64(hitBytes) / float64(hitBytes+otherBytes))
+	}
+	size.Keys += uint64(min(keys, t.Len()))
+	size.Bytes += uint64(bytes)
+}
