@@ -16,3 +16,4 @@ faults:
   - {kind: crash, target: any, every: 5s, for: 700ms}
   - {kind: cut-client, target: any, every: 4s, for: 1s}
   - {kind: transfer, target: any, every: 3s, for: 1s}
+  - {kind: change-rules, target: any, every: 3s, for: 1s}

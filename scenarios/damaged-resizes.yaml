@@ -20,3 +20,4 @@ faults:
   - {kind: lose-node, target: any, every: 12s, for: 3s}
   - {kind: replace, target: any, every: 10s, for: 1s}
   - {kind: crash, target: all, every: 15s, for: 500ms}
+  - {kind: change-rules, target: any, every: 3s, for: 1s}

@@ -13,3 +13,4 @@ faults:
   - {kind: join, target: any, every: 8s, for: 1s}
   - {kind: crash, target: any, every: 6s, for: 1s}
   - {kind: transfer, target: any, every: 3s, for: 1s}
+  - {kind: change-rules, target: any, every: 2s, for: 1s}

@@ -9,4 +9,4 @@ disk: {sync: 1ms, torn: 0.5}
 sizes: {snapshot: 20000..500000, trailing: 0..5000, volume: 600000..1200000, piece: 1000..8000, scale: 1..60}
 faults:
   - {kind: crash, target: any, every: 2s, for: 300ms}
-drills: [full-growth, full-replacement]
+drills: [full-growth, full-replacement, ruled-growth, ruled-replacement]

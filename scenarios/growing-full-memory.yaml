@@ -9,4 +9,4 @@ disk: {sync: 1ms, torn: 0.5}
 sizes: {snapshot: 20000..500000, trailing: 0..5000, memory: 100000..400000, scale: 20..60}
 faults:
   - {kind: crash, target: any, every: 2s, for: 300ms}
-drills: [full-growth, full-replacement, uneven-growth]
+drills: [full-growth, full-replacement, uneven-growth, ruled-growth, ruled-replacement]

@@ -15,3 +15,4 @@ faults:
   - {kind: cut-pair, target: leader, every: 6s, for: 2s}
   - {kind: slow-disk, target: any, every: 6s, for: 1s}
   - {kind: transfer, target: any, every: 3s, for: 1s}
+  - {kind: change-rules, target: any, every: 2s, for: 1s}

@@ -14,3 +14,4 @@ faults:
   - {kind: change-partitions, target: any, every: 2s, for: 1s}
   - {kind: crash, target: any, every: 10s, for: 100ms}
   - {kind: transfer, target: any, every: 4s, for: 1s}
+  - {kind: change-rules, target: any, every: 3s, for: 1s}

@@ -12,3 +12,4 @@ faults:
   - {kind: change-partitions, target: any, every: 1s, for: 1s}
   - {kind: crash, target: any, every: 5s, for: 500ms}
   - {kind: transfer, target: any, every: 3s, for: 1s}
+  - {kind: change-rules, target: any, every: 3s, for: 1s}

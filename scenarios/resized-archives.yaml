@@ -13,3 +13,4 @@ faults:
   - {kind: change-partitions, target: any, every: 1s, for: 1s}
   - {kind: crash, target: coordinator, every: 8s, for: 500ms}
   - {kind: cut-client, target: any, every: 4s, for: 1s}
+  - {kind: change-rules, target: any, every: 3s, for: 1s}

@@ -84,3 +84,4 @@ faults:
   - {kind: cut-client, target: any, every: 6s, for: 3s}
   - {kind: stale-disk, target: any, every: 24s, for: 3s}
   - {kind: roll-back, target: any, every: 8s, for: 4s}
+  - {kind: change-rules, target: any, every: 2s, for: 1s}

@@ -2730,3 +2730,37 @@
   bug: only the last member can hold the feature level
   scenarios: [trial-upgrades]
   checks: [levels-wait-for-all]
+
+# Prefix rules
+- id: PR01
+  bug: a store ignores the rules when it exports keys
+  scenarios: [changing-rules]
+  checks: [moved-keys-are-intact]
+- id: PR02
+  bug: a change of the rules ends after its first prefix
+  scenarios: [changing-rules]
+  checks: [keys-have-one-owner]
+- id: PR03
+  bug: a layout ignores its rules
+  scenarios: [changing-rules]
+  checks: [rules-are-followed]
+- id: PR04
+  bug: an automatic rule stays although it fills a node
+  scenarios: [growing-full-memory]
+  checks: [rules-are-followed]
+- id: PR05
+  bug: a scan keeps its cursor when the rules change
+  package: kv
+  checks: [TestScanStartsAgainWhenARuleArrives]
+- id: PR06
+  bug: the undeclared keys of scripts are not sampled
+  package: kv
+  checks: [TestWhichCallsRelateKeys]
+- id: PR07
+  bug: growth scatters a known queue
+  package: kv/server/resp
+  checks: [TestSimulatedQueuesStayFastWhenTheClusterGrows]
+- id: PR08
+  bug: automatic rules stay when an old Go client arrives
+  package: kv/controller
+  checks: [TestAutomaticRulesYieldToHashingClients]

@@ -509,6 +509,8 @@ const (
 	// ResizesEnd: within the time of [MovesEnd], the map and the logs have the partition count that was last requested,
 	// or an automatic count that suits the nodes.
 	ResizesEnd = "partition-changes-end"
+	// RulesFollowed: within the same time, the keys of each prefix rule are in one partition, and no removed rule is in force.
+	RulesFollowed = "rules-are-followed"
 	// CountKept: the controller lowers the partition count only after an operator has left no more nodes than replicas.
 	CountKept = "partition-count-is-kept"
 	// LeadersSpread: within the time of [MovesEnd], each of several partitions is led by the first of its owners that

@@ -102,7 +102,7 @@ func (r *run) keysCannotFit(m ring.Map) bool {
 	if m.Resize.Epoch == 0 {
 		return r.evenSharesCannotFit(m)
 	}
-	layout, next, held := r.layout(), ring.Layout{Count: m.Resize.Partitions}, r.loadsOf(m.Owners)
+	layout, next, held := r.layout(), ring.Layout{Count: m.Resize.Partitions, Rules: m.Resize.Rules}, r.loadsOf(m.Owners)
 	for _, k := range r.storedKeys() {
 		from, to := m.Owners[layout.Locate(k.key)], m.Owners[next.Locate(k.key)]
 		for _, id := range to {
@@ -153,10 +153,11 @@ func (r *run) evenSharesCannotFit(m ring.Map) bool {
 
 // A storedKey is a key with about the memory that it takes.
 type storedKey struct {
-	key    []byte
-	bytes  int
-	db     uint8
-	hasTTL bool
+	key       []byte
+	bytes     int
+	db        uint8
+	hasTTL    bool
+	partition int
 }
 
 // recordBytes is about the memory that a key takes apart from its name and value.
@@ -174,7 +175,7 @@ func (r *run) storedKeys() (keys []storedKey) {
 			if item.Collection != nil {
 				bytes += item.Collection.Bytes()
 			}
-			keys = append(keys, storedKey{[]byte(item.Key), bytes, item.DB, item.ExpiresAt != 0})
+			keys = append(keys, storedKey{[]byte(item.Key), bytes, item.DB, item.ExpiresAt != 0, p})
 		}
 	}
 	slices.SortStableFunc(keys, func(a, b storedKey) int { return cmp.Compare(string(a.key), string(b.key)) })

@@ -156,6 +156,9 @@ func (r *run) findWork() (rule string, err error) {
 			return check.UsersCurrent, err
 		}
 	}
+	if err := r.findBrokenRule(); err != nil {
+		return check.RulesFollowed, err
+	}
 	if err := r.findSlowDisk(m); err != nil {
 		return check.LeadersPlaced, err
 	}

@@ -45,6 +45,7 @@ type store interface {
 	peer.Reclaiming
 	peer.MemoryLimited
 	peer.Evicting
+	peer.Reporting
 	IsLocked(key string) bool
 }
 
@@ -65,6 +66,7 @@ var (
 		peer.Reclaiming
 		peer.MemoryLimited
 		peer.Evicting
+		peer.Reporting
 	})(nil)
 )
 

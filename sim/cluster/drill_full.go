@@ -54,6 +54,9 @@ func onFullCluster(prefix string, play func(*fullCluster)) func(*drill) {
 		d.liftMemoryLimits(false)
 		d.clearStores(f.rule)
 		f.blockedBefore = d.blockings()
+		if prefix == ruledPrefix {
+			f.awaitRule()
+		}
 		f.fill()
 		play(f)
 		f.stopped = true
@@ -188,6 +191,9 @@ func (f *fullCluster) grow() {
 	ended := f.eventually(2*settleLimit, func() bool { return spread() || (greedy && f.nothingFits()) })
 	if !f.require(ended, check.ResizesEnd, "the keys have not spread: %v; %v %s", f.layout(), f.monitor.waits, f.monitor.paused) {
 		return
+	}
+	if f.prefix == ruledPrefix && servers >= 2*safeFactor {
+		f.requireSpread()
 	}
 	if greedy {
 		resumed := f.eventually(settleLimit, func() bool { return len(f.stored) > before+before/20 || !f.relievesAll() })

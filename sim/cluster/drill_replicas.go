@@ -42,9 +42,11 @@ var drills = map[plan.Drill]func(*drill){
 	plan.EmptyMember:    (*drill).startEmptyMember,
 	plan.JoinBesideCopy: (*drill).joinBesideCopy,
 
-	plan.FullGrowth:      onFullCluster("full-", (*fullCluster).grow),
-	plan.UnevenGrowth:    onFullCluster("{full}-", (*fullCluster).growUnevenly),
-	plan.FullReplacement: onFullCluster("full-", (*fullCluster).replace),
+	plan.FullGrowth:       onFullCluster("full-", (*fullCluster).grow),
+	plan.UnevenGrowth:     onFullCluster("{full}-", (*fullCluster).growUnevenly),
+	plan.RuledGrowth:      onFullCluster(ruledPrefix, (*fullCluster).grow),
+	plan.RuledReplacement: onFullCluster(ruledPrefix, (*fullCluster).replace),
+	plan.FullReplacement:  onFullCluster("full-", (*fullCluster).replace),
 }
 
 // storeFaults are the faults that drills inject into state machines.

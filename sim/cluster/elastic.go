@@ -79,7 +79,7 @@ func (r *run) found(members []ring.Member) (ring.Map, error) {
 	first, err := directory.FirstMap(1, "simulated", members, p.Cluster.Partitions, ring.Settings{
 		Replicas: p.Cluster.Replication, Grace: p.Elastic.Grace, ElectionTimeout: electionTimeout,
 	})
-	first.AutoGrow = p.Cluster.Auto
+	first.AutoGrow, first.AutoRules = p.Cluster.Auto, p.Cluster.Auto
 	return first, err
 }
 

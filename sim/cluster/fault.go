@@ -103,6 +103,7 @@ var injectors = map[plan.FaultKind]func(r *run, s *plan.Strike, n actors.NodeID)
 	plan.LoseVolume:       (*run).loseVolume,
 	plan.ChangeFactor:     (*run).changeFactor,
 	plan.ChangePartitions: (*run).changePartitions,
+	plan.ChangeRules:      (*run).changeRules,
 	plan.ChangeUsers:      (*run).changeUsers,
 	plan.Lead:             (*run).lead,
 	plan.SwitchMaster:     (*run).switchMaster,
@@ -204,6 +205,8 @@ func (r *run) annotate(s *plan.Strike, n actors.NodeID) {
 		text = fmt.Sprintf("upgrade on trial for %v", s.For)
 	case plan.ChangeUsers:
 		text = "add a user"
+	case plan.ChangeRules:
+		text = "change a prefix rule"
 	case plan.ChangeFactor:
 		text = fmt.Sprintf("%s to %d", s.Kind, s.Factor)
 	case plan.ChangePartitions:

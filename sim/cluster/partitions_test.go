@@ -9,6 +9,7 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/sim/check"
 	"github.com/understudy-kv/understudy/sim/plan"
@@ -133,5 +134,20 @@ func TestFaultyMovesAreFound(t *testing.T) {
 		if found := r.execute(nil).Violations; len(found) == 0 || found[0].Check != rule {
 			t.Errorf("found %v, want a violation of %s", found, rule)
 		}
+	}
+}
+
+func TestIgnoredRuleIsFound(t *testing.T) {
+	r := elasticRun(t, plan.FromMembers, "{at: 2s, kind: change-rules, target: 1}")
+	r.goal.firstOnly = true
+	r.parts.codec = tamper(func(m actors.Message) actors.Message {
+		if s, is := m.(wire.NodeStatus); is {
+			s.HashingClients = 1
+			return s
+		}
+		return m
+	})
+	if found := r.execute(nil).Violations; len(found) == 0 || found[0].Check != check.RulesFollowed {
+		t.Errorf("found %v, want a violation of %s", found, check.RulesFollowed)
 	}
 }

@@ -41,7 +41,7 @@ var order = []string{
 	"changing-partitions", "moving-keys", "moving-values", "moving-channels", "moving-events", "rising-keys", "evicting-moves", "automatic-counts",
 	"frozen-masters", "moving-fences", "planned-switches",
 	"crowded-resizes", "growing-full-memory", "growing-full-disks",
-	"damaged-resizes", "resizing-everything", Large,
+	"damaged-resizes", "changing-rules", "resizing-everything", Large,
 }
 
 // Combined is the scenario that merges other scenarios with a fixed map.

@@ -242,11 +242,11 @@ func (d *drawing) distance(far time.Duration) time.Duration {
 }
 
 // leavesOut reports whether the plan omits a fault of the scenario. A swarm always keeps the changes of the partition
-// count, because other scenarios cover its faults without them.
+// count and of the rules, because other scenarios cover its faults without them.
 func (d *drawing) leavesOut(s Scenario, fault int) bool {
 	kind := s.Faults[fault].Kind
 	return (d.plan.Servers() == 1 && kind.needsPeers()) ||
-		(s.Swarm && kind != ChangePartitions && d.seed.Stream("swarm fault", uint64(fault)).Chance(0.5)) ||
+		(s.Swarm && !kind.movesKeys() && d.seed.Stream("swarm fault", uint64(fault)).Chance(0.5)) ||
 		d.isUnrecoverable(kind) || (kind == DriftClock && d.drift == 0) || (kind == ChangeMembers && d.plan.Elastic.Enabled())
 }
 
@@ -387,6 +387,8 @@ func (d *drawing) complete(s *Strike, from *sim.Stream) {
 		s.Then = followUps[from.IntN(len(followUps))]
 	case ChangeFactor:
 		s.Factor = d.factor(from)
+	case ChangeRules:
+		s.Pick, s.Reverts = from.Uint64(), sometimes
 	case ChangePartitions:
 		s.Partitions, s.Reverts = d.counts.Min+from.IntN(d.counts.Max-d.counts.Min+1), sometimes
 	}

@@ -70,6 +70,9 @@ const (
 	FullGrowth Drill = "full-growth"
 	// UnevenGrowth adds three small servers, although all keys belong to one partition.
 	UnevenGrowth Drill = "uneven-growth"
+	// RuledGrowth and RuledReplacement are FullGrowth and FullReplacement, after an automatic rule has covered all keys.
+	RuledGrowth      Drill = "ruled-growth"
+	RuledReplacement Drill = "ruled-replacement"
 	// FullReplacement replaces a server.
 	FullReplacement Drill = "full-replacement"
 )
@@ -80,7 +83,7 @@ func (d Drill) FillsCluster() bool { return slices.Contains(fullDrills, d) }
 var (
 	linkDrills    = []Drill{Burst, ParallelBursts, LongWrites, CatchUp, SlowReads, SlowMessages, StalledBurst}
 	fixedDrills   = append([]Drill{Divergence, Panic, EarlyCommands, LongReplies, ManyWaiters, SplitPops, Restarts, DeadClients}, linkDrills...)
-	fullDrills    = []Drill{FullGrowth, UnevenGrowth, FullReplacement}
+	fullDrills    = []Drill{FullGrowth, UnevenGrowth, FullReplacement, RuledGrowth, RuledReplacement}
 	elasticDrills = append([]Drill{
 		Divergence, FailedTransfer, FailedMoves, EmptyMember, JoinBesideCopy, FollowMaster, SlowMaster, StallingMaster,
 	}, fullDrills...)

@@ -52,11 +52,13 @@ const (
 // Servers returns how many servers a plan has, including the servers that faults may add.
 func (p Plan) Servers() int { return p.Cluster.Nodes + p.Elastic.Spare }
 
-// Resizes reports whether the plan asks for another partition count, or the cluster may choose one.
+// Resizes reports whether the plan asks for another partition count or other rules, or the cluster may choose them.
 func (p Plan) Resizes() bool {
 	mayChoose := p.Cluster.Auto && max(p.automaticCount(), p.Cluster.Partitions) > 1
-	return mayChoose || slices.ContainsFunc(p.Strikes, func(s Strike) bool { return s.Kind == ChangePartitions })
+	return mayChoose || slices.ContainsFunc(p.Strikes, func(s Strike) bool { return s.Kind.movesKeys() })
 }
+
+func (k FaultKind) movesKeys() bool { return k == ChangePartitions || k == ChangeRules }
 
 // MostPartitions returns the highest partition count that the cluster starts with, is asked for, or may choose.
 func (p Plan) MostPartitions() int {

@@ -173,6 +173,9 @@ const (
 	// ChangePartitions asks the directory group for another number of [Partitions]. When it is lifted, the operator may
 	// ask for the earlier count again [Reverts], which reverses a change that has not ended.
 	ChangePartitions FaultKind = "change-partitions"
+	// ChangeRules adds a prefix rule for the beginning of a stored key [Pick], or removes the rules that overlap that
+	// prefix. A new rule may be removed again when the strike is lifted [Reverts].
+	ChangeRules FaultKind = "change-rules"
 	// Upgrade restarts a server of a static cluster with a map that has a directory group. The server may be rolled
 	// back [Reverts] as long as some other server has never had such a map.
 	Upgrade FaultKind = "upgrade"
@@ -199,8 +202,8 @@ var kinds = []FaultKind{
 	Crash, Stop, Pause, Stall, SlowNode, CrashClient, CloseClient, Isolate, Split, CutLink, CutPair, CutClient, Swizzle, Clog, ClogLink,
 	SlowDisk, StickDisk, ExhaustFiles, FailSync, FailAppend, FailFile, FailRead, FillDisk, CrowdDisk, Corrupt, CorruptSnapshot, RotSnapshot,
 	Misdirect, LoseLog, LoseSnapshot, Wipe, StaleDisk, JumpClock, DriftClock, Transfer, ChangeMembers,
-	Join, Drain, Remove, Keep, Replace, LoseNode, LoseVolume, ChangeFactor, ChangePartitions, Upgrade, RollBack, Trial, ChangeUsers,
-	Lead, SwitchMaster, Avoid,
+	Join, Drain, Remove, Keep, Replace, LoseNode, LoseVolume, ChangeFactor, ChangePartitions, ChangeRules, Upgrade, RollBack, Trial,
+	ChangeUsers, Lead, SwitchMaster, Avoid,
 }
 
 // Kinds returns the kinds of fault in the order in which the documentation lists them.
@@ -420,8 +423,8 @@ var families = []struct {
 	{name: Transfers, kinds: []FaultKind{Transfer}},
 	{name: Members, kinds: []FaultKind{ChangeMembers}},
 	{name: Growth, kinds: []FaultKind{
-		Join, Drain, Remove, Keep, Replace, LoseNode, LoseVolume, ChangeFactor, ChangePartitions, Upgrade, RollBack, Trial, ChangeUsers,
-		Lead, SwitchMaster, Avoid,
+		Join, Drain, Remove, Keep, Replace, LoseNode, LoseVolume, ChangeFactor, ChangePartitions, ChangeRules, Upgrade, RollBack, Trial,
+		ChangeUsers, Lead, SwitchMaster, Avoid,
 	}},
 	{name: SmallSizes, conditions: "limits smaller than the production defaults",
 		off: func(p *Plan) { p.Limits = Limits{Bandwidth: p.Limits.Bandwidth, Queue: p.Limits.Queue} }},

@@ -61,7 +61,7 @@ type Cluster struct {
 	Partitions  int  `yaml:"partitions"`
 	Replication int  `yaml:"replication"`
 	Leases      bool `yaml:"leases"` // whether leaders may answer reads by lease
-	// Auto lets the cluster choose its partition count as it grows or shrinks, as after `understudy init`.
+	// Auto lets the cluster choose its partition count and its prefix rules, as after `understudy init`.
 	Auto bool `yaml:"auto,omitempty"`
 }
 

@@ -58,7 +58,7 @@ type ClusterSize struct {
 	Nodes       Range `yaml:"nodes"`
 	Partitions  Range `yaml:"partitions"`
 	Replication Range `yaml:"replication"` // capped at the number of nodes
-	// Auto lets the cluster choose its partition count after the start.
+	// Auto lets the cluster choose its partition count and its prefix rules after the start.
 	Auto bool `yaml:"auto"`
 }
 

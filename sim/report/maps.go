@@ -43,10 +43,19 @@ func tellMap(c cluster.MapChange) (news []string) {
 	if added := len(after.Owners) - len(before.Owners); added > 0 {
 		say("the cluster has %s", countOf(added, "new group"))
 	}
-	if z := after.Resize; z.Epoch != before.Resize.Epoch && z.Epoch != 0 {
+	if after.Rules != before.Rules {
+		say("the prefix rules are %v", after.Rules)
+	}
+	switch z := after.Resize; {
+	case z.Epoch == before.Resize.Epoch || z.Epoch == 0:
+	case after.ChangingRules():
+		say("keys are moving for the rules %v", z.Rules)
+	default:
 		say("keys are moving to %s", countOf(z.Partitions, "partition"))
 	}
-	if after.Layout != before.Layout {
+	if after.Layout != before.Layout && before.ChangingRules() {
+		say("the keys have moved")
+	} else if after.Layout != before.Layout {
 		say("the cluster has %s", countOf(after.Partitions(), "partition"))
 	}
 	for p := range after.Groups() {

@@ -78,7 +78,7 @@ var scenarioGroups = []struct {
 	}},
 	{"Changing the partition count", []string{
 		"changing-partitions", "moving-keys", "moving-values", "moving-channels", "moving-events", "rising-keys",
-		"automatic-counts", "crowded-resizes", "damaged-resizes",
+		"automatic-counts", "crowded-resizes", "damaged-resizes", "changing-rules",
 	}},
 	{"Drills with exact outcomes", []string{
 		"drills", "elastic-drills", "leader-drills",

@@ -1,0 +1,106 @@
+package cluster
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/ring"
+	"github.com/understudy-kv/understudy/sim/check"
+	"github.com/understudy-kv/understudy/sim/plan"
+)
+
+// changeRules adds a rule for the beginning of a stored key, or removes the operator's rules that are in its way. A prefix
+// may end anywhere, so it also separates keys that the workloads use together.
+func (r *run) changeRules(s *plan.Strike, _ actors.NodeID) func() {
+	keys := slices.DeleteFunc(r.storedKeys(), func(k storedKey) bool { return len(k.key) == 0 || ring.HasTag(k.key) })
+	if len(keys) == 0 || r.newestMap().Level < directory.RulesLevel {
+		return nil
+	}
+	const longest = 12
+	chance := r.world.Stream("rule", s.Pick)
+	key := keys[chance.IntN(len(keys))].key
+	prefix := string(key[:1+chance.IntN(min(len(key), longest))])
+	inTheWay := r.newestMap().Rules.Without(func(rule ring.Rule) bool { return rule.Automatic || !rule.Overlaps(prefix) })
+	if inTheWay.Len() > 0 {
+		r.request(directory.Command{Kind: directory.RemoveRules, Rules: inTheWay})
+		return func() {}
+	}
+	added, _ := ring.NewRules(ring.Rule{Prefix: prefix}) // the prefix is short, and has no tag
+	r.request(directory.Command{Kind: directory.AddRules, Rules: added})
+	return func() {
+		if s.Reverts {
+			r.request(directory.Command{Kind: directory.RemoveRules, Rules: added})
+		}
+	}
+}
+
+// findBrokenRule returns an error unless the stores follow the map's rules. It looks at where the keys really are. Only
+// a limit of memory or disk space may keep a rule out of the layout.
+func (r *run) findBrokenRule() error {
+	m, layout := r.newestMap(), r.layout()
+	for rule := range layout.Rules.All() {
+		if _, wanted := m.Rules.Find(rule.Prefix); !wanted {
+			return fmt.Errorf("the rule %q was removed, but the logs have %v", rule.Prefix, layout)
+		}
+	}
+	if m.Rules.Len() == 0 || layout.Count == 1 {
+		return nil
+	}
+	keys := r.storedKeys()
+	for rule := range m.Rules.All() {
+		_, inForce := layout.Rules.Find(rule.Prefix)
+		if !inForce && r.plan.Limits.Memory+r.plan.Volume() > 0 {
+			continue
+		}
+		var partitions []int
+		for _, k := range keys {
+			if bytes.HasPrefix(k.key, []byte(rule.Prefix)) && !ring.HasTag(k.key) && !slices.Contains(partitions, k.partition) {
+				partitions = append(partitions, k.partition)
+			}
+		}
+		if !inForce || len(partitions) > 1 {
+			return fmt.Errorf("the keys of the rule %q are in the partitions %v, and the logs have %v", rule.Prefix, partitions, layout)
+		}
+	}
+	return nil
+}
+
+// ruledPrefix begins the keys of the drills that fill a cluster under an automatic rule.
+const ruledPrefix = "ruled:"
+
+// awaitRule makes the cluster choose an automatic rule for all keys of the drill.
+func (f *fullCluster) awaitRule() {
+	f.keepRelating()
+	isChosen := func() bool {
+		_, found := f.newestMap().Rules.Find(f.prefix)
+		return found && !f.newestMap().Resizing()
+	}
+	f.require(f.eventually(time.Minute, isChosen), check.RulesFollowed, "transactions on %q have not led to a rule", f.prefix)
+}
+
+// requireSpread checks that the rule has given way. With its keys in one partition, the new servers would relieve nobody.
+func (f *fullCluster) requireSpread() {
+	isSpread := func() bool {
+		keys := f.storedKeys()
+		return slices.ContainsFunc(keys, func(k storedKey) bool { return k.partition != keys[0].partition })
+	}
+	f.require(f.eventually(settleLimit, isSpread), check.RulesFollowed, "the cluster is full, but keeps all keys together under %v", f.layout())
+}
+
+// keepRelating sends transactions on two keys with the drill's prefix, until the drill stops. They add no data.
+func (f *fullCluster) keepRelating() {
+	const pause = 100 * time.Millisecond
+	if f.stopped {
+		return
+	}
+	ops := []kv.Op{{Kind: kv.Begin}, {Kind: kv.Delete, Key: []byte(f.prefix + "active")}, {Kind: kv.Delete, Key: []byte(f.prefix + "wait")}}
+	f.world.Send(f.clients[0], router.Submit{Calls: []*router.Call{{Ops: ops, Timeout: refusalTimeout, Done: func(*router.Call) {
+		f.world.After(pause, f.keepRelating)
+	}}}})
+}
