@@ -34,7 +34,7 @@ ifeq ($(filter go1.26% go1.27%,$(GO_VERSION)),)
 frontend commands coverage mutants fastmutants: export GOTOOLCHAIN = $(CI_TOOLCHAIN)
 endif
 
-.PHONY: cross-check everyday queues help build release dev test check foreground background fmt vet static unit long schemas interop race sim frontend commands coverage mutants fastmutants zoo fastzoo fuzz suite hosts libraries apps switches redisshake record bench bench-memory chart
+.PHONY: cross-check everyday queues growth help build release dev test check foreground background fmt vet static unit long schemas interop race sim frontend commands coverage mutants fastmutants zoo fastzoo fuzz suite hosts libraries apps switches redisshake record bench bench-memory chart
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-12s %s\n", $$1, $$2}' Makefile
@@ -220,6 +220,9 @@ queues: build $(APPS)/node_modules ## measure BullMQ and Sidekiq in jobs per sec
 	bin/understudy bench --redis-server redis-server --replication-factor $(FACTORS) --partitions 1 --routing leader \
 		--connections 50 --keys 20000 --driver $(APPS)/queues/bullmq.js,$(APPS)/queues/sidekiq.rb $(FLAGS)
 
+growth: build $(APPS)/node_modules ## measure 3, 4, 6 and 12 nodes, also with BullMQ, and draw a chart in bin/growth.svg; needs npm
+	bin/understudy bench growth --driver $(APPS)/queues/bullmq.js --chart bin/growth.svg $(FLAGS)
+
 cross-check: build everyday ## measure GET and SET with redis-benchmark, for the replication factors FACTORS, everyday commands and queues
 	for cluster in '1 --routing leader,follower' '16 --routing any'; do for load in '1,64' '50 --pipeline 16'; do \
 		$(BY_REDIS_BENCHMARK) --replication-factor $(FACTORS) --partitions $$cluster --connections $$load \
@@ -233,6 +236,7 @@ bench: build ## drive clusters of three processes, in turns with redis-server if
 	bin/understudy bench --partitions 1,16 --routing leader --mix put,worker --connections 1 $(BESIDE_REDIS)
 	bin/understudy bench --partitions 1 --routing leader $(FILL) $(BESIDE_REDIS)
 	$(if $(BESIDE_REDIS),$(MAKE) cross-check FACTORS=3)
+	$(if $(shell command -v npm),$(MAKE) growth,bin/understudy bench growth)
 
 bench-memory: build ## measure peak memory at budgets of 512 MiB and 4 GiB (needs 14 GiB), and eviction
 	bin/understudy bench budget --loads all

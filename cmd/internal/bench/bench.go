@@ -30,7 +30,7 @@ type Options struct {
 	// AwaitReady waits until the node at a peer address is ready.
 	AwaitReady func(ctx context.Context, address string) error
 
-	replicaPorts, httpPorts bool
+	replicaPorts, standalonePorts, httpPorts bool
 }
 
 // start starts a cluster of the given size, and passes the flags in serve to every node. It waits until all nodes are
@@ -38,7 +38,7 @@ type Options struct {
 func (f Options) start(ctx context.Context, nodes int, serve ...string) (*processes.Cluster, error) {
 	flags := slices.Concat([]string{"--partitions", strconv.Itoa(f.Partitions)}, f.TLSFlags, serve)
 	p := &processes.Cluster{Program: f.Program, Data: f.Data, Flags: flags, TLS: f.TLS, Errors: os.Stderr, Commands: make([]*exec.Cmd, nodes)}
-	p.ReplicaPorts, p.HTTPPorts = f.replicaPorts, f.httpPorts
+	p.ReplicaPorts, p.StandalonePorts, p.HTTPPorts = f.replicaPorts, f.standalonePorts, f.httpPorts
 	if err := p.Begin(ctx); err != nil {
 		return p, err
 	}

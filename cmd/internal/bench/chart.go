@@ -18,6 +18,11 @@ const (
 	chartMargin = 12
 )
 
+// chartHeader is the format of the beginning of a chart, with its width and height.
+const chartHeader = `<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%d" font-family="sans-serif" font-size="12" fill="#1f2328">
+<rect width="100%%" height="100%%" fill="#fff"/>
+`
+
 var routingColors = map[string]string{AnyNode: "#8c959f", LeaderKnown: "#0072b2", ReplicaPort: "#009e73"}
 
 // chart draws the ratios of a comparison as an SVG image, with a group of bars for each workload.
@@ -41,9 +46,7 @@ func chart(loads [][]Cell) []byte {
 	line := func(x1 float64, y1 int, x2 float64, y2 int, color string) {
 		fmt.Fprintf(&b, `<line x1="%.0f" y1="%d" x2="%.0f" y2="%d" stroke="%s"/>`+"\n", x1, y1, x2, y2, color)
 	}
-	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%d" font-family="sans-serif" font-size="12" fill="#1f2328">
-<rect width="100%%" height="100%%" fill="#fff"/>
-`, chartWidth, height)
+	fmt.Fprintf(&b, chartHeader, chartWidth, height)
 	text(chartMargin, 22, `font-size="14" font-weight="bold"`, "Throughput relative to "+loads[0][0].Server+", with the range of the rounds")
 	for r := 0.0; r <= most; r += step {
 		line(x(r), chartTop-6, x(r), height, "#e1e4e8")

@@ -18,6 +18,7 @@ type Throughput struct {
 	Password        []byte
 	Against         string
 	AgainstPassword []byte
+	AgainstProgram  string
 	RedisServer     string
 	RedisBenchmark  string
 	Drivers         []string
@@ -47,7 +48,7 @@ func (f *Throughput) Clusters() int { return len(f.PartitionCounts) * len(f.Fact
 
 // Compares reports whether several sides are measured, so that the report has ratios.
 func (f *Throughput) Compares() bool {
-	return f.Against != "" || f.RedisServer != "" || f.Clusters() > 1 || len(f.Routings) > 1
+	return f.Against != "" || f.AgainstProgram != "" || f.RedisServer != "" || f.Clusters() > 1 || len(f.Routings) > 1
 }
 
 // standardLoads are the default workloads of a comparison. Large values come last, because they stay in the servers.
@@ -132,7 +133,7 @@ func (f *Throughput) routings() []string {
 		return f.Routings
 	case !f.Compares() || f.RedisBenchmark != "" || len(f.Drivers) > 0:
 		return []string{AnyNode}
-	case f.Program != "": // another release may have no replica port
+	case f.Program != "" || f.AgainstProgram != "": // another release may have no replica port
 		return []string{AnyNode, LeaderKnown}
 	}
 	return []string{AnyNode, LeaderKnown, ReplicaPort}
@@ -143,6 +144,9 @@ type opener func(context.Context) (*target, error)
 
 // targets returns an opener for each target. The first target is the baseline of all ratios.
 func (f *Throughput) targets() (all []opener) {
+	if f.AgainstProgram != "" {
+		all = append(all, f.startOtherProgram)
+	}
 	if f.Against != "" {
 		all = append(all, f.running(f.AgainstPassword, f.Against))
 	}
@@ -160,6 +164,17 @@ func (f *Throughput) targets() (all []opener) {
 		}
 	}
 	return all
+}
+
+// startOtherProgram starts a cluster of AgainstProgram, with the first replication factor and partition count.
+func (f *Throughput) startOtherProgram(ctx context.Context) (*target, error) {
+	other := *f
+	other.Program = f.AgainstProgram
+	t, err := other.startCluster(ctx, f.Factors[0], f.PartitionCounts[0], true)
+	if err == nil {
+		t.Name = fmt.Sprintf("other r%d p%d", t.Copies, t.Partitions)
+	}
+	return t, err
 }
 
 func (f *Throughput) running(password []byte, addresses ...string) opener {

@@ -37,6 +37,9 @@ type Cluster struct {
 	ReplicaPorts bool     // whether the nodes open replica ports
 	Replica      []string // the addresses of those ports
 
+	StandalonePorts bool     // whether the nodes open standalone ports
+	Standalone      []string // the addresses of those ports
+
 	HTTPPorts bool     // whether the nodes serve HTTP
 	HTTP      []string // the addresses of those ports
 
@@ -67,7 +70,7 @@ func (p *Cluster) Begin(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	ports, err := FreePorts(4 * nodes)
+	ports, err := FreePorts(5 * nodes)
 	if err != nil {
 		return err
 	}
@@ -76,6 +79,9 @@ func (p *Cluster) Begin(ctx context.Context) (err error) {
 		p.Members = append(p.Members, fmt.Sprintf("%d=%s/%s", i+1, Loopback(ports[2*i+1]), Loopback(ports[2*i])))
 		if p.ReplicaPorts {
 			p.Replica = append(p.Replica, Loopback(ports[2*nodes+i]))
+		}
+		if p.StandalonePorts {
+			p.Standalone = append(p.Standalone, Loopback(ports[4*nodes+i]))
 		}
 		if p.HTTPPorts {
 			p.HTTP = append(p.HTTP, Loopback(ports[3*nodes+i]))
@@ -102,6 +108,9 @@ func (p *Cluster) StartWith(i int, member ...string) error {
 	serve := []string{"serve", "--log-level", "error", "--data-dir", p.Dir(i)}
 	if i < len(p.Replica) {
 		serve = append(serve, "--advertise-replica", p.Replica[i])
+	}
+	if i < len(p.Standalone) {
+		serve = append(serve, "--advertise-standalone", p.Standalone[i])
 	}
 	if i < len(p.HTTP) {
 		serve = append(serve, "--http", p.HTTP[i])

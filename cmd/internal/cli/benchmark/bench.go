@@ -86,6 +86,8 @@ workloads.`,
 	flags := cmd.Flags()
 	flags.Var(cli.List(&f.Addresses), "addr", "comma-separated Redis addresses to measure, instead of starting a cluster")
 	flags.Var(&f.password, "password-file", "file containing the password of the servers at --addr")
+	flags.StringVar(&f.AgainstProgram, "against-program", "", "another understudy `binary` whose cluster is the baseline of all ratios")
+	cli.NotFromEnvironment(flags, "against-program")
 	flags.StringVar(&f.Against, "against", "", "`host:port` of a server or cluster node to compare with")
 	flags.Var(&f.againstPassword, "against-password-file", "file containing the password of the server at --against")
 	flags.StringVar(&f.RedisServer, "redis-server", "", "Redis `binary` to start with appendfsync always and compare with")
@@ -110,7 +112,7 @@ workloads.`,
 	f.common.addCommon(cmd)
 	f.given = flags.Changed
 	cmd.AddCommand(newCatchUp(), newRestart(), newRolling(), newFailover(), newReclaim(), newWriteCost(), newMemory(), newLarge(), newKeyspace(),
-		newMigration(), newArchive(), newBenchPartitions(), newBudget(), newEviction(), newSoak())
+		newMigration(), newArchive(), newBenchPartitions(), newGrowth(), newBudget(), newEviction(), newSoak())
 	return cmd
 }
 

@@ -1,0 +1,179 @@
+package bench
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/understudy-kv/understudy/client"
+	"github.com/understudy-kv/understudy/cmd/internal/processes"
+)
+
+// The kinds of client in [Growth].
+const (
+	sentinelClient = "sentinel" // all connections go to the master
+	spreadClient   = "spread"   // they go to all standalone ports, as behind a load balancer
+	clusterClient  = "cluster"  // each key goes to its leader
+	goClient       = "go"
+)
+
+// GrowthClients and GrowthLoads list the values of the flags of "bench growth".
+var (
+	GrowthClients = []string{sentinelClient, spreadClient, clusterClient, goClient}
+	GrowthLoads   = []string{"set", "get", "set-pipeline", "get-pipeline", "queues", "queue"}
+)
+
+const (
+	growthKeys, growthValueBytes = 20_000, 100
+	// Sentinel clients have masterConnections, and the other kinds have nodeConnections for each node.
+	masterConnections, nodeConnections = 50, 20
+)
+
+// A growthLoad sends GET, SET, or jobScript for some queues.
+type growthLoad struct {
+	writes   bool
+	pipeline int
+	queues   int
+}
+
+var growthLoads = map[string]growthLoad{
+	"set": {writes: true, pipeline: 1}, "set-pipeline": {writes: true, pipeline: 16},
+	"get": {pipeline: 1}, "get-pipeline": {pipeline: 16},
+	"queue": {pipeline: 1, queues: 1}, "queues": {pipeline: 1, queues: 8},
+}
+
+// suits reports whether a kind of client can send the load. A cluster client needs hash tags for a queue, and the Go
+// client batches concurrent calls by itself.
+func (l growthLoad) suits(kind string) bool {
+	return (kind != clusterClient || l.queues == 0) && (kind != goClient || l.pipeline == 1)
+}
+
+func queueKeys(queue int) (keys []string) {
+	for _, key := range jobKeys {
+		keys = append(keys, fmt.Sprint("queue", queue, strings.TrimPrefix(key, "key")))
+	}
+	return keys
+}
+
+// An exchange sends one pipeline of a load, and waits for its replies.
+type exchange func() error
+
+// prepareLoad is like [prepareGenerator]. The function that it returns closes the connections.
+func (g *growthCluster) prepareLoad(ctx context.Context, l growthLoad, kind string, d time.Duration) (func() (turn, error), error) {
+	routes, connections, err := g.routes(ctx, kind)
+	ctx, cancel := context.WithCancel(ctx)
+	exchanges := make([]exchange, connections)
+	for i := 0; i < connections && err == nil; i++ {
+		keys := queueKeys((i/len(routes) + i%len(routes)) % max(l.queues, 1)) // every node has clients of every queue
+		if kind == goClient {
+			exchanges[i] = l.throughGoClient(ctx, g.client, keys)
+		} else {
+			exchanges[i], err = g.connect(ctx, l, routes[i%len(routes)], keys)
+		}
+	}
+	if err == nil {
+		_, err = l.run(exchanges, d/10)
+	}
+	if err != nil {
+		cancel()
+		return nil, err
+	}
+	return func() (turn, error) {
+		defer cancel()
+		return l.run(exchanges, d)
+	}, nil
+}
+
+// routes returns the nodes that a kind of client connects to, and its number of connections.
+func (g *growthCluster) routes(ctx context.Context, kind string) (routes []route, connections int, err error) {
+	switch kind {
+	case sentinelClient:
+		return []route{{address: g.master}}, masterConnections, nil
+	case clusterClient:
+		routes, err = g.target().leaderRoutes(ctx, growthKeys)
+	default:
+		for _, address := range g.Standalone {
+			routes = append(routes, route{address: address})
+		}
+	}
+	return routes, nodeConnections * len(g.Commands), err
+}
+
+// connect opens a Redis connection. With a route that has keys, it acts as a cluster client.
+func (g *growthCluster) connect(ctx context.Context, l growthLoad, r route, queue []string) (exchange, error) {
+	c, err := processes.DialAs(ctx, r.address, g.TLS, nil)
+	if err != nil {
+		return nil, err
+	}
+	send := func(commands []byte) error {
+		return cmp.Or(c.SetDeadline(time.Now().Add(processes.ReplyTimeout)), c.Do(commands, l.pipeline))
+	}
+	value := randomValue(growthValueBytes)
+	if l.queues > 0 {
+		call := commandOf(slices.Concat([]string{"EVALSHA", queueScript.Hash(), fmt.Sprint(len(queue))}, queue, []string{string(value)})...)
+		return func() error { return send(call) }, send(commandOf("SCRIPT", "LOAD", jobScript))
+	}
+	if r.keys != nil {
+		_, err = c.Ask("CLUSTER NODES")
+	}
+	var commands, key []byte
+	return func() error {
+		commands = commands[:0]
+		for range l.pipeline {
+			n := rand.IntN(growthKeys)
+			if r.keys != nil {
+				n = r.keys[n%len(r.keys)]
+			}
+			key = appendKey(key[:0], n)
+			if l.writes {
+				commands = processes.AppendCommand(commands, []byte("SET"), key, value)
+			} else {
+				commands = processes.AppendCommand(commands, []byte("GET"), key)
+			}
+		}
+		return send(commands)
+	}, err
+}
+
+var queueScript = client.NewScript(jobScript)
+
+func (l growthLoad) throughGoClient(ctx context.Context, c *client.Client, queue []string) exchange {
+	value := randomValue(growthValueBytes)
+	return func() (err error) {
+		key := string(keyNumber(rand.IntN(growthKeys)))
+		switch {
+		case l.queues > 0:
+			_, err = c.Eval(ctx, queueScript, queue, value)
+		case l.writes:
+			err = c.Put(ctx, key, value)
+		default:
+			_, _, err = c.Get(ctx, key)
+		}
+		return err
+	}
+}
+
+// run repeats all exchanges concurrently for d, each at least once.
+func (l growthLoad) run(exchanges []exchange, d time.Duration) (turn, error) {
+	latencies, errs := make([][]time.Duration, len(exchanges)), make([]error, len(exchanges))
+	var running sync.WaitGroup
+	began := time.Now()
+	for i, exchange := range exchanges {
+		running.Go(func() {
+			for errs[i] == nil && (len(latencies[i]) == 0 || time.Since(began) < d) {
+				sent := time.Now()
+				errs[i] = exchange()
+				latencies[i] = append(latencies[i], time.Since(sent))
+			}
+		})
+	}
+	running.Wait()
+	t := turn{took: time.Since(began), latencies: slices.Concat(latencies...)}
+	t.operations = len(t.latencies) * l.pipeline
+	return t, cmp.Or(errs...)
+}
