@@ -12,11 +12,19 @@ import (
 // the stages of a session read, but has no session. If the follower declines it or takes too long, the same request goes
 // to the leader.
 
+// PrefersFollowers reports whether a node should read at its own follower instead of asking the leader. That pays if one
+// round trip confirms many reads. When the partitions are spread over more nodes than replicas, each has few of a node's
+// reads, and a pipeline needs other nodes anyway.
+func PrefersFollowers(m *ring.Map) bool {
+	return m.Partitions() <= 1 || len(m.Members) <= len(m.Owners[0])
+}
+
 // mayReadAtFollower reports whether the partition has a replica on ReadsAt that is worth asking.
 func (p *partition) mayReadAtFollower() bool {
 	a := p.actor
 	supported := a.maps.current.Level >= kv.StandaloneLevel || a.config.ReadsAtAnyLevel
-	return supported && a.now >= p.followerPausedUntil && !a.closed && slices.Contains(p.owners, ring.NodeID(a.config.ReadsAt))
+	isWanted := supported && !a.closed && PrefersFollowers(&a.maps.current.Map)
+	return isWanted && a.now >= p.followerPausedUntil && slices.Contains(p.owners, ring.NodeID(a.config.ReadsAt))
 }
 
 // isFollowerRead reports whether c should be tried at a follower. Scans stay at the leader, which remembers their cursors.

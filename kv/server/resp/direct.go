@@ -77,7 +77,7 @@ func (c *conn) beginBatch() {
 	if c.server.config.ReadDirect != nil {
 		m := c.server.config.Store.Map()
 		d.layout = m.Placement()
-		d.confirmer.beginBatch(c.server.config.Confirm != nil && m.Level >= kv.StandaloneLevel)
+		d.confirmer.beginBatch(c.server.config.Confirm != nil && m.Level >= kv.StandaloneLevel && router.PrefersFollowers(&m.Map))
 	}
 	d.combines = d.layout.Span() == 1 && !d.logged
 	if d.partitions != d.layout.Count {
