@@ -62,8 +62,12 @@ func (s *Store) ReportPrefixes(query string, now time.Duration) string {
 // ReportPrefixes is [Store.ReportPrefixes] for the calls of the program.
 func (p *Program) ReportPrefixes(now time.Duration) string { return p.store.ReportPrefixes("", now) }
 
-// sizeSamples is how many keys of a prefix are measured in order, and how many random keys stand for the others.
-const sizeSamples = 256
+const (
+	// sizeSamples is how many keys of a prefix are measured in order, and how many random keys stand for the others.
+	sizeSamples = 256
+	// A random key counts as at most outlierFactor average keys, or one long list would stand for many.
+	outlierFactor = 16
+)
 
 // addSize adds the keys of one table. Random keys alone would miss a long list among many short strings.
 func addSize(size *related.Size, t *table.Table) {
@@ -84,11 +88,13 @@ func addSize(size *related.Size, t *table.Table) {
 	})
 	var hits, hitBytes, otherBytes int
 	for i := 0; visited == sizeSamples && i < sizeSamples; i++ {
-		switch r := t.Pick(uint64(i)); {
+		r := t.Pick(uint64(i))
+		weight := min(r.MemoryBytes(), outlierFactor*t.MemoryBytes()/t.Len())
+		switch {
 		case !applies(r):
-			otherBytes += r.MemoryBytes()
+			otherBytes += weight
 		case r.Key > last:
-			hits, hitBytes = hits+1, hitBytes+r.MemoryBytes()
+			hits, hitBytes = hits+1, hitBytes+weight
 		}
 	}
 	if hits > 0 {

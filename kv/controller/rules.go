@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/internal/related"
 	"github.com/understudy-kv/understudy/kv/internal/rules"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -19,18 +20,25 @@ const (
 	choiceIntervals = 15
 )
 
+// settleTime is how long after a change of the layout the coordinator may still report calls from before its end.
+const settleTime = 5 * related.Window
+
 // A ruleHistory is what a controller remembers so that rules change rarely. Its successor starts without it.
 type ruleHistory struct {
 	candidates     []string                 // the prefixes whose sizes the next round asks for
 	nextChoice     time.Duration            // no automatic rule is added before this time
 	barredUntil    map[string]time.Duration // by prefix: when a rule that did not fit may return
 	withdrawnUntil time.Duration            // automatic rules stay out of the layout until this time
+	resizingAt time.Duration // when a round last saw a change of the layout
 }
 
 // followRules keeps the automatic rules up to date, and the layout in line with all rules. It runs after
 // [round.resize], and holds back or completes that function's step.
 func (r *round) followRules() {
 	step := &r.steps.Resize
+	if r.m.Resizing() {
+		r.rules.resizingAt = r.now
+	}
 	hasRules := r.m.Rules.Len()+r.m.Layout.Rules.Len() > 0 || r.m.Resize.Rules.Len() > 0
 	startsMoving := step.Kind == directory.MoveKeys
 	if r.m.Level < directory.RulesLevel || (!hasRules && !r.m.AutoRules) || (step.Kind != 0 && !startsMoving) {
@@ -40,6 +48,7 @@ func (r *round) followRules() {
 		r.pause = min(r.pause, ruleIntervals*r.config.Interval)
 	}
 	s := rules.NewSurvey(r.m, r.goal, r.statusOf)
+	s.Settled = r.now >= max(r.rules.resizingAt, r.startedAt)+settleTime
 	if !s.Supported {
 		return
 	}

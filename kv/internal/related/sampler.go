@@ -106,6 +106,14 @@ func (c *call) prefix() []byte {
 	return common[:bytes.LastIndexAny(common, separators)+1]
 }
 
+// Common returns the prefix under which a call with the keys a and b counts.
+func Common(a, b string) string {
+	var c call
+	c.add([]byte(a))
+	c.add([]byte(b))
+	return string(c.prefix())
+}
+
 // End counts the running call, if it has several keys with a common prefix.
 func (s *Sampler) End() {
 	if s.IsSampling() && s.call.keys > 1 {

@@ -24,7 +24,7 @@ const (
 // a prefix precedes the longer prefixes that it contains.
 func (s Survey) Candidates() (prefixes []string) {
 	rules, calls := slices.Collect(s.Map.Rules.All()), map[string]uint64{}
-	for _, rate := range s.Rates {
+	for _, rate := range sumByPrefix(append(s.pipelined(), s.Rates...)) {
 		if min(rate.Last, rate.Before) < MinCalls || isTaken(rules, rate.Prefix) || len(prefixes) == ring.MaxRules {
 			continue
 		}
@@ -35,6 +35,26 @@ func (s Survey) Candidates() (prefixes []string) {
 	}
 	slices.SortStableFunc(prefixes, func(a, b string) int { return cmp.Compare(calls[b], calls[a]) })
 	return prefixes
+}
+
+// pipelined returns the calls that need the coordinator despite their rules, under the prefix that those rules share. A
+// connection that uses several queues sends such calls, because its commands must take effect in order.
+func (s Survey) pipelined() (rates []related.Rate) {
+	if !s.Settled {
+		return nil
+	}
+	previous := ""
+	for rule := range s.Map.Layout.Rules.All() {
+		rate := sumWithin(s.Spanning, rule.Prefix)
+		if rate.Last == 0 {
+			continue
+		}
+		if rate.Prefix = related.Common(previous, rule.Prefix); rate.Prefix != "" {
+			rates = append(rates, rate)
+		}
+		previous = rule.Prefix
+	}
+	return rates
 }
 
 // isTaken reports whether a rule covers the prefix already, or an operator's rule lies within it.

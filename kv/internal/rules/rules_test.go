@@ -85,6 +85,16 @@ func TestChoose(t *testing.T) {
 	}
 }
 
+func TestQueuesThatShareAConnectionGetOneRule(t *testing.T) {
+	for settled, want := range map[bool]string{false: "q:a: q:b: r:", true: "q: r:"} {
+		s := newSurvey(t, "q:a: q:b: r:", numbers{"q:a:": 900, "q:b:": 900, "r:": 900}, numbers{"q:": 0})
+		s.Spanning, s.Settled = s.Rates, settled
+		if got, _ := s.Choose(s.Candidates()); got != parse(t, want) {
+			t.Errorf("settled %v: got %v, want %q", settled, got, want)
+		}
+	}
+}
+
 func TestBurstOrUnknownSizeGetsNoRule(t *testing.T) {
 	s := newSurvey(t, "", numbers{"burst:": 9000, "unknown:": 900}, nil)
 	s.Rates[0].Before = 0

@@ -34,6 +34,8 @@ type Survey struct {
 	HashingClients []ring.NodeID
 	// LacksRoom reports that the running change is paused for lack of memory or disk space.
 	LacksRoom bool
+	// Settled means that the layout is older than the calls in Spanning. Only the controller knows that, and sets it.
+	Settled bool
 }
 
 // NewSurvey combines the statuses of the members of m. The argument goal is the target placement of m.
@@ -113,13 +115,15 @@ func sumByPrefix(rates []related.Rate) (sums []related.Rate) {
 }
 
 // Calls returns the calls per minute that a rule with this prefix keeps within one partition.
-func (s Survey) Calls(prefix string) (calls uint64) {
-	for _, rate := range s.Rates {
+func (s Survey) Calls(prefix string) uint64 { return sumWithin(s.Rates, prefix).Last }
+
+func sumWithin(rates []related.Rate, prefix string) (sum related.Rate) {
+	for _, rate := range rates {
 		if strings.HasPrefix(rate.Prefix, prefix) {
-			calls += rate.Last
+			sum.Last, sum.Before = sum.Last+rate.Last, sum.Before+rate.Before
 		}
 	}
-	return calls
+	return sum
 }
 
 // HasSizes reports whether all the given rules have been measured.

@@ -180,7 +180,9 @@ func (z Resize) Progress() string {
 		return z.State
 	}
 	text := fmt.Sprintf("%d of %d keys left", z.KeysLeft, z.Keys)
-	if z.From == z.To {
+	if z.From == z.To && z.KeysLeft == 0 && z.State == ResizeMoving { // only a prefix that takes several rounds is counted
+		return "in progress"
+	} else if z.From == z.To {
 		text = fmt.Sprintf("%d keys left in the current prefix", z.KeysLeft)
 	}
 	switch {

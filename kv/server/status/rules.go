@@ -20,7 +20,7 @@ const (
 	RuleMoving = "moving"
 	// RuleWaiting means that its keys are still hashed.
 	RuleWaiting = "waiting"
-	// RuleLeaving means that the rule has been removed, and its keys are not yet hashed again.
+	// RuleLeaving means that the rule has been removed or withdrawn, and its keys are not yet hashed again.
 	RuleLeaving = "leaving"
 )
 
@@ -115,6 +115,8 @@ func (v View) describeRule(s rules.Survey, rule ring.Rule, shortages []rules.Sho
 		if p := ring.Partition(next.Slot, v.Resize.Partitions); r.Partition == nil || *r.Partition != p {
 			r.State, r.Partition = RuleMoving, &p
 		}
+	} else if r.State == RuleActive && v.ChangingRules() {
+		r.State = RuleLeaving
 	}
 	for _, short := range shortages {
 		if short.Prefix == rule.Prefix {
@@ -136,7 +138,7 @@ func (p PrefixRules) notes(hashingClients []ring.NodeID) (notes []string) {
 			directory.NodeNames(hashingClients)+". Automatic rules are withdrawn and new rules wait: upgrade or stop those programs")
 	}
 	if len(p.Spanning) > 0 {
-		notes = append(notes, "these prefixes load the coordinator, because their keys lie in several partitions: "+describePrefixes(p.Spanning))
+		notes = append(notes, "calls on these prefixes span partitions, and so load the coordinator: "+describePrefixes(p.Spanning))
 	}
 	if len(p.Suggested) > 0 {
 		notes = append(notes, "the keys of these prefixes are used together, which is fast only within one partition: "+
