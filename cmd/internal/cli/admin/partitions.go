@@ -99,10 +99,14 @@ func (r adminRun) resize(ctx context.Context, c directory.Command) error {
 	if err != nil {
 		return err
 	}
-	for end := time.Now().Add(max(r.Timeout, min(time.Duration(r.wait), time.Hour))); m.ChangingRules() && pollPause(ctx, end); {
-		if m, err = r.send(ctx, directory.Command{}); err != nil {
-			return err
+	if m.ChangingRules() { // such a change is usually short, and may have started by itself
+		patient := r
+		patient.wait = max(r.wait, waitLimit(r.Timeout))
+		v, err := patient.await(ctx, clusterView.untilResized)
+		if err != nil {
+			return fmt.Errorf("the partition count was not changed: %w", err)
 		}
+		m = v.Map
 	}
 	next, refusal := directory.Apply(m, c)
 	if refusal != nil {
