@@ -1710,7 +1710,7 @@
 - id: KS22
   bug: a release may be stamped below its decision
   scenarios: [transfers]
-  checks: [round-stamps-ascend]
+  checks: [round-stamps-ascend, session-order]
 
 # Backups
 - id: AR01
@@ -2735,7 +2735,7 @@
 - id: PR01
   bug: a store ignores the rules when it exports keys
   scenarios: [changing-rules]
-  checks: [moved-keys-are-intact]
+  checks: [keys-have-one-owner]
 - id: PR02
   bug: a change of the rules ends after its first prefix
   scenarios: [changing-rules]
