@@ -252,14 +252,14 @@ func (f *follower) applyAndRecord(ctx context.Context, units []unit) error {
 // The partition count may be outdated or changing. That costs only speed: groups share no key under any count, and the
 // router sends each group to wherever its keys are.
 func (f *follower) apply(units []unit) error {
-	partitions := f.options.Cluster.Map().Partitions()
+	layout := f.options.Cluster.Map().Placement()
 	groups := map[int][]unit{}
 	ownsAllKeys := f.shard.slots == nil && f.options.Selection.isEverything()
 	for i, u := range units {
 		if !ownsAllKeys && slices.ContainsFunc(u.commands, func(c command) bool { return c.isKeyless() }) {
 			return f.applyAroundFlush(units[:i], u, units[i+1:])
 		}
-		if p, some := u.partition(partitions); some {
+		if p, some := u.partition(&layout); some {
 			groups[p] = append(groups[p], u)
 		}
 	}
@@ -270,7 +270,7 @@ func (f *follower) apply(units []unit) error {
 }
 
 // partition returns the partition of all operations of u, or [router.Everywhere]. It reports false if there are none.
-func (u unit) partition(partitions int) (p int, some bool) {
+func (u unit) partition(layout *ring.Layout) (p int, some bool) {
 	for i := range u.commands {
 		c := &u.commands[i]
 		if c.ops == nil {
@@ -280,7 +280,7 @@ func (u unit) partition(partitions int) (p int, some bool) {
 			return router.Everywhere, true
 		}
 		for _, k := range c.keys {
-			of := ring.Partition(ring.Slot([]byte(k.name)), partitions)
+			of := layout.Locate([]byte(k.name))
 			if some && of != p {
 				return router.Everywhere, true
 			}

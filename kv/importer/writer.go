@@ -27,6 +27,7 @@ type writer struct {
 	// settle acts on the results of a batch. Its error stops the writer.
 	settle func(*batch) error
 
+	layout   ring.Layout // from the start, so that a key keeps its lane
 	lanes    []lane
 	done     chan *batch
 	held     int
@@ -58,10 +59,11 @@ const (
 )
 
 func newWriter(cluster Cluster, timeout time.Duration, budget int, written *atomic.Int64) *writer {
-	partitions := cluster.Map().Partitions()
+	layout := cluster.Map().Placement()
+	partitions := layout.Span()
 	w := &writer{
 		cluster: cluster, timeout: timeout, budget: budget, written: written,
-		lanes: make([]lane, partitions), done: make(chan *batch, partitions),
+		layout: layout, lanes: make([]lane, partitions), done: make(chan *batch, partitions),
 	}
 	w.settle = w.countWritten
 	return w
@@ -123,7 +125,7 @@ func (w *writer) pace(key []byte) error {
 }
 
 func (w *writer) laneOf(key []byte) *lane {
-	return &w.lanes[ring.Partition(ring.Slot(key), len(w.lanes))]
+	return &w.lanes[w.layout.Locate(key)]
 }
 
 // send submits the next batch of an idle lane, unless the batch should grow first.
