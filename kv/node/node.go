@@ -57,6 +57,7 @@ type Node struct {
 	quotas          peer.Quotas
 	cache           cacheWatch
 	nextFullWarning time.Duration
+	strandedSince   time.Duration // see stranded.go
 	space           diskSpace
 	logMemory       logMemory
 	syncs           syncMeter
@@ -186,6 +187,8 @@ func (n *Node) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		n.receiveUpgrade(ctx, from, m)
 	case controller.Waits:
 		n.directory.waits = m
+	case message.TransferRequest:
+		n.takeOver(ctx, from, m)
 	case wire.StatusRequest:
 		n.receiveStatusRequest(ctx, asker{from, m.ID, m.Query})
 	case message.Status:
