@@ -141,6 +141,8 @@ func (c *Controller) Receive(ctx actors.Context, from actors.Ref, m actors.Messa
 			n.silentAt = ctx.Now()
 			c.ask(ctx)
 		}
+	case wire.StatusRequest: // a node has urgent news
+		c.ask(ctx)
 	case wire.NodeStatus:
 		c.receiveStatus(ctx, ring.NodeID(from.Node), m)
 	case message.Response:

@@ -13,9 +13,9 @@ import (
 
 // These constants are relative to Config.Interval.
 const (
-	// ruleIntervals is the longest pause between rounds while a layout has rules. A Go client that knows no rules waits
-	// for their withdrawal, and should not time out.
-	ruleIntervals = 3
+	// ruleIntervals is the longest pause between rounds while a layout has rules, whose keys may be filling a node, or
+	// while a prefix may be about to get a rule.
+	ruleIntervals = 4
 	// choiceIntervals is the least time between two additions of automatic rules.
 	choiceIntervals = 15
 )
@@ -29,7 +29,7 @@ type ruleHistory struct {
 	nextChoice     time.Duration            // no automatic rule is added before this time
 	barredUntil    map[string]time.Duration // by prefix: when a rule that did not fit may return
 	withdrawnUntil time.Duration            // automatic rules stay out of the layout until this time
-	resizingAt time.Duration // when a round last saw a change of the layout
+	resizingAt     time.Duration            // when a round last saw a change of the layout
 }
 
 // followRules keeps the automatic rules up to date, and the layout in line with all rules. It runs after
@@ -79,8 +79,10 @@ func (r *round) chooseRules(s rules.Survey) ring.Rules {
 	if r.m.AutoRules {
 		h.candidates = slices.DeleteFunc(s.Candidates(), func(prefix string) bool { return h.barredUntil[prefix] != 0 })
 	}
-	if r.m.AutoRules && (len(h.candidates) > len(asked) || s.HasNewPrefix()) {
+	if len(h.candidates) > len(asked) {
 		r.watch()
+	} else if r.m.AutoRules && s.HasNewPrefix() {
+		r.pause = min(r.pause, ruleIntervals*r.config.Interval)
 	}
 	candidates := h.candidates
 	if r.now < h.nextChoice || (r.m.Resizing() && r.m.Resize.Epoch != 0) {

@@ -51,7 +51,8 @@ func TestAutomaticRulesYieldToHashingClients(t *testing.T) {
 	w.hashingClients = 0
 	w.wantRules(15*time.Second, 1)
 	w.hashingClients = 1
-	w.wantRules(4*time.Second, 0)
+	w.deliver(wire.StatusRequest{})
+	w.wantRules(100*time.Millisecond, 0)
 	w.hashingClients = 0
 	w.wantRules(14*time.Minute, 0)
 	w.wantRules(2*time.Minute, 1)

@@ -45,6 +45,7 @@ func (n *Node) receiveSpace(ctx actors.Context, m actors.Message) {
 		n.carryOut(ctx, planner.Tick(now, volume))
 		n.tickArchive(ctx)
 		n.rescueStranded(ctx)
+		n.reportHashingClients(ctx)
 		ctx.After(space.TickInterval, spaceTick{})
 		return
 	case peer.DiskUse:

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv/controller"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/internal/related"
 	"github.com/understudy-kv/understudy/kv/wire"
@@ -191,4 +192,22 @@ func (n *Node) memoryUse() wire.MemoryUse {
 		use.Evictable += int64(p.evictable.Evictable)
 	}
 	return use
+}
+
+// reportHashingClients makes the controller ask for the status at once, if a Go client is waiting for the withdrawal of
+// automatic rules. The controller runs on one of the directory group's members.
+func (n *Node) reportHashingClients(ctx actors.Context) {
+	m := &n.config.Map
+	if m.Layout.Rules.Len() == 0 || m.Resizing() || n.config.HashingClients == nil || n.config.HashingClients() == 0 {
+		return
+	}
+	isInTheWay := func(rule ring.Rule) bool {
+		_, inForce := m.Layout.Rules.Find(rule.Prefix)
+		return inForce && rule.Automatic
+	}
+	if slices.ContainsFunc(slices.Collect(m.Rules.All()), isInTheWay) {
+		for _, id := range m.DirectoryOwners {
+			ctx.Send(actors.Ref{Node: actors.NodeID(id), Name: controller.Name}, wire.StatusRequest{})
+		}
+	}
 }
