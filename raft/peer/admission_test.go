@@ -287,11 +287,11 @@ func TestGrantsGrowUntilCommandFits(t *testing.T) {
 	s.turn(post{node, peer.DiskLimits{Share: 1000}})
 	s.turn(command(1, "+"))
 	s.saved()
-	for range 4 {
+	for range 5 {
 		s.turn(post{node, peer.SpaceAnswer{Granted: true}})
 		s.saved()
 	}
-	expect(t, "the responses", responses(s.take()), "1 Done +@6")
+	expect(t, "the responses", responses(s.take()), "1 Done +@7")
 }
 
 func TestLongEntryDoesNotHideWhatItsCeilingPermits(t *testing.T) {

@@ -39,7 +39,7 @@ var unscaled = map[string]string{
 		snapshot.maxPieces space.noCredit kv.maxLoggedScanKeyBytes`,
 	"it is small already, or workloads with long values and small volumes reach it": `
 		coordinator.shortCallBytes kv.MaxShortOps kv.attemptsForRefusals table.ChunkBytes table.keysPerStem table.tiesPerStem kv.tries
-		coordinator.maxHurry coordinator.guessingAttempts router.maxRecounts kv.sizeSamples kv.outlierFactor
+		coordinator.maxHurry coordinator.guessingAttempts router.maxRecounts kv.sizeSamples
 		coordinator.maxRestarts peer.keptChecksums peer.tinyBytes resp.maxCombinedReads router.leastGathered router.leastRunChanges
 		resp.lingerReads router.closestKeys router.silentRequests snapshot.maxRequests snapshot.maxWindow space.idleAfter
 		node.roundTripSamples node.unstableLapses space.passSnapshots space.plentyBytes space.restedAfter waitlist.maxSilentSweeps
