@@ -15,6 +15,9 @@ import (
 const (
 	// batchBytes limits the size of a batch. The event that exceeds the limit is still included.
 	batchBytes = 1 << 20
+	// minBatchBytes is the least to which a simulation reduces batchBytes. A follower gets one batch per round trip, so a
+	// distant node would otherwise receive fewer than ten short messages per second.
+	minBatchBytes = 2 << 10
 	// batchSteps limits the work for a batch, which matters if the follower's selection excludes many events. Each
 	// event costs one step, plus one step for each pattern of the selection.
 	batchSteps = 1 << 17
@@ -231,9 +234,9 @@ func (b *buffer) fill(m *wire.FeedBatch, selection wire.Selection, s scale.Perce
 	}
 	m.NotificationsLost = incomplete
 	var size sizer
-	steps := 0
+	steps, maxBytes := 0, max(s.Bytes(batchBytes), minBatchBytes)
 	m.To = b.each(m.From, func(at wire.Cursor, e *kv.Event) bool {
-		if size.bytes >= s.Bytes(batchBytes) || len(m.Events) == s.Count(wire.MaxBatchEvents) || steps >= s.Count(batchSteps) {
+		if size.bytes >= maxBytes || len(m.Events) == s.Count(wire.MaxBatchEvents) || steps >= s.Count(batchSteps) {
 			return false
 		}
 		steps += 1 + len(selection.Patterns)
