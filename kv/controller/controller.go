@@ -101,6 +101,7 @@ type Controller struct {
 	idOffset  uint64
 	askedAt   time.Duration // when the newest round began
 	asking    bool          // the newest round is still waiting for answers
+	hasNews   bool          // a node's status may have changed since it answered that round
 	decidedAt time.Duration // when the last round ended
 	stopTimer func()
 
@@ -142,6 +143,7 @@ func (c *Controller) Receive(ctx actors.Context, from actors.Ref, m actors.Messa
 			c.ask(ctx)
 		}
 	case wire.StatusRequest: // a node has urgent news
+		c.hasNews = c.asking
 		c.ask(ctx)
 	case wire.NodeStatus:
 		c.receiveStatus(ctx, ring.NodeID(from.Node), m)
@@ -276,7 +278,10 @@ func (c *Controller) decide(ctx actors.Context) {
 	if c.newCluster && c.config.StartInterval > 0 && r.pause <= c.config.Interval {
 		r.pause = min(r.pause, max(c.config.StartInterval, (r.now-c.startedAt)/4))
 	}
-	c.asking, c.decidedAt = false, r.now
+	if c.hasNews {
+		r.watch()
+	}
+	c.asking, c.hasNews, c.decidedAt = false, false, r.now
 	c.setTimer(ctx, r.pause)
 }
 

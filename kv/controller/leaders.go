@@ -7,6 +7,7 @@ import (
 
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/internal/reach"
+	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/ring"
@@ -90,6 +91,7 @@ func (r *round) awaitTransfer(g group) bool {
 func (r *round) betterLeaders(g group) []ring.NodeID {
 	assigned, candidates := directory.AssignedLeader(r.m, g.p), directory.Candidates(r.m, g.p)
 	move, moves := r.m.Move(g.p)
+	remote := r.remoteReplicas(g)
 	var wanted []ring.NodeID
 	switch {
 	case g.leader != 0 && r.nodes[g.leader].LeadsLast() && !slices.Contains(candidates, g.leader):
@@ -101,13 +103,24 @@ func (r *round) betterLeaders(g group) []ring.NodeID {
 		})
 	case g.p == ring.Directory:
 		wanted = filter(candidates, r.followsUnheardLeader)
-	case assigned == 0 || assigned == g.leader:
+	case slices.Contains(remote, g.leader):
+		wanted = filter(candidates, func(id ring.NodeID) bool { return !slices.Contains(remote, id) })
+	case assigned == 0 || assigned == g.leader || slices.Contains(remote, assigned):
 	case directory.FollowsMaster(r.m, g.p):
 		wanted = []ring.NodeID{assigned}
 	case !moves && slices.Equal(g.owners, r.target(g.p)): // otherwise the first owner is about to change
 		wanted = []ring.NodeID{assigned}
 	}
 	return filter(wanted, func(id ring.NodeID) bool { return !r.nodes[id].Down && (!moves || slices.Contains(move.To, id)) })
+}
+
+// remoteReplicas returns the replicas that are too far from the others to lead one of several partitions. Work across
+// partitions holds its locks while it waits for such a leader, which delays the clients of all partitions.
+func (r *round) remoteReplicas(g group) []ring.NodeID {
+	if r.m.Span() == 1 {
+		return nil
+	}
+	return reach.Remote(g.owners, g.leader, func(id ring.NodeID) []wire.Hearing { return r.nodes[id].status.Hearings })
 }
 
 // distantFrom returns the candidates that are clearly farther from the present holder of a role than the nearest candidate.

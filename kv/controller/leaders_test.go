@@ -121,6 +121,34 @@ func TestAvoidedNodeHandsOverToANearNode(t *testing.T) {
 	}
 }
 
+func TestRemoteNodeLeadsNoneOfSeveralPartitions(t *testing.T) {
+	w := newModel(t, "", "", "")
+	for _, step := range []struct {
+		toNode1, betweenOthers time.Duration // round trips in milliseconds
+		leads                  bool
+	}{{150, 1, true}, {300, 300, true}, {300, 1, false}, {150, 1, false}, {50, 1, true}} {
+		w.alter = func(s *wire.NodeStatus) {
+			for i := range s.Hearings {
+				switch h := &s.Hearings[i]; {
+				case h.Node == s.ID:
+				case h.Node == 1 || s.ID == 1:
+					h.RoundTrip = step.toNode1 * time.Millisecond
+				default:
+					h.RoundTrip = step.betweenOthers * time.Millisecond
+				}
+			}
+		}
+		w.run(time.Minute)
+		leads := false
+		for p := range w.m.Owners {
+			leads = leads || w.groups[p].Leader == 1
+		}
+		if leads != step.leads {
+			t.Errorf("with round trips of %d and %d ms, node 1 leads: %v", step.toNode1, step.betweenOthers, leads)
+		}
+	}
+}
+
 func TestAvoidWithSeveralPartitions(t *testing.T) {
 	w := newModel(t, "", "", "")
 	leads := func() (count [4]int) {

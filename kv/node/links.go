@@ -30,6 +30,7 @@ type linkMeter struct {
 	roundTrips     []time.Duration // oldest first
 	lapses         []time.Duration // when the member was heard again after a silence, oldest first
 	flaps          flapDetector
+	isLong         bool // the round trip has reached [reach.RemoteDelay], and has not fallen to half of that since
 }
 
 // receive measures a heartbeat. wasSilent reports that it ends a silence.
@@ -74,12 +75,25 @@ func (l *linkMeter) roundTrip() time.Duration {
 // distantMembers reports to the heartbeats' owner which members are clearly farther away than the nearest working member.
 type distantMembers []ring.NodeID
 
-// reportDistances sends [distantMembers] if they have changed.
+// linkBecameLong reports to the heartbeats' owner that some replica may have become [reach.Remote].
+type linkBecameLong struct{}
+
+// becameLong updates isLong, and reports whether it has just been set.
+func (l *linkMeter) becameLong() bool {
+	wasLong, d := l.isLong, l.roundTrip()
+	l.isLong = d >= reach.RemoteDelay || (wasLong && d >= reach.RemoteDelay/2)
+	return l.isLong && !wasLong
+}
+
+// reportDistances sends [linkBecameLong], and [distantMembers] if they have changed.
 func (h *heartbeats) reportDistances(ctx actors.Context) {
 	reached := make([]ring.NodeID, 0, len(h.members))
 	for i := range h.members {
 		if m := &h.members[i]; !m.hearing.Broken() {
 			reached = append(reached, ring.NodeID(m.id))
+			if m.link.becameLong() {
+				ctx.Send(h.owner, linkBecameLong{})
+			}
 		}
 	}
 	distant := reach.Distant(reached, func(id ring.NodeID) time.Duration { return h.member(actors.NodeID(id)).link.roundTrip() })

@@ -202,6 +202,10 @@ func (n *Node) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		ctx.Send(n.local(heartbeatsName), watchReach{from})
 	case distantMembers:
 		n.distant = m
+	case linkBecameLong:
+		if n.config.Map.Span() > 1 {
+			n.alertController(ctx)
+		}
 	case hearings:
 		n.receiveHearings(ctx, m)
 	case surveyTimeout:

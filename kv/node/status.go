@@ -194,8 +194,7 @@ func (n *Node) memoryUse() wire.MemoryUse {
 	return use
 }
 
-// reportHashingClients makes the controller ask for the status at once, if a Go client is waiting for the withdrawal of
-// automatic rules. The controller runs on one of the directory group's members.
+// reportHashingClients alerts the controller if a Go client is waiting for the withdrawal of automatic rules.
 func (n *Node) reportHashingClients(ctx actors.Context) {
 	m := &n.config.Map
 	if m.Layout.Rules.Len() == 0 || m.Resizing() || n.config.HashingClients == nil || n.config.HashingClients() == 0 {
@@ -206,8 +205,13 @@ func (n *Node) reportHashingClients(ctx actors.Context) {
 		return inForce && rule.Automatic
 	}
 	if slices.ContainsFunc(slices.Collect(m.Rules.All()), isInTheWay) {
-		for _, id := range m.DirectoryOwners {
-			ctx.Send(actors.Ref{Node: actors.NodeID(id), Name: controller.Name}, wire.StatusRequest{})
-		}
+		n.alertController(ctx)
+	}
+}
+
+// alertController makes the controller ask for the status at once. It runs on one of the directory group's members.
+func (n *Node) alertController(ctx actors.Context) {
+	for _, id := range n.config.Map.DirectoryOwners {
+		ctx.Send(actors.Ref{Node: actors.NodeID(id), Name: controller.Name}, wire.StatusRequest{})
 	}
 }

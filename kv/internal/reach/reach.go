@@ -63,3 +63,40 @@ func Distant(nodes []ring.NodeID, roundTrip func(ring.NodeID) time.Duration) (di
 	}
 	return distant
 }
+
+// RemoteDelay is how much longer than another replica a remote replica needs to reach a majority.
+const RemoteDelay = 200 * time.Millisecond
+
+// Remote returns the replicas of a group whose round trip to a majority is far longer than that of the best placed replica.
+// Half of [RemoteDelay] is enough for a replica that does not lead, so that leadership does not move back and forth.
+func Remote(replicas []ring.NodeID, leader ring.NodeID, hearings func(ring.NodeID) []wire.Hearing) (remote []ring.NodeID) {
+	var shortest time.Duration
+	for _, id := range replicas {
+		if d := majorityRoundTrip(replicas, hearings(id)); d > 0 && (shortest == 0 || d < shortest) {
+			shortest = d
+		}
+	}
+	for _, id := range replicas {
+		extra := majorityRoundTrip(replicas, hearings(id)) - shortest
+		if extra >= RemoteDelay || (id != leader && extra >= RemoteDelay/2) {
+			remote = append(remote, id)
+		}
+	}
+	return remote
+}
+
+// majorityRoundTrip returns how long a replica with the given hearings needs to reach a majority, or zero if that is unknown.
+func majorityRoundTrip(replicas []ring.NodeID, hearings []wire.Hearing) time.Duration {
+	var known []time.Duration
+	for _, id := range replicas {
+		if d := HearingOf(hearings, id).RoundTrip; d > 0 {
+			known = append(known, d)
+		}
+	}
+	needed := len(replicas) / 2 // besides the replica itself
+	if needed == 0 || len(known) < needed {
+		return 0
+	}
+	slices.Sort(known)
+	return known[needed-1]
+}

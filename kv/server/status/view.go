@@ -12,6 +12,7 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/internal/reach"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/ring"
@@ -309,4 +310,10 @@ func GroupNames(groups []int) string {
 		return ring.GroupName(ring.Directory) + " and " + Numbered("partition", groups[:last])
 	}
 	return ring.GroupName(ring.Directory)
+}
+
+// IsRemote reports whether a node is so far from the other replicas of one of several partitions that it should not lead it.
+func (v View) IsRemote(id ring.NodeID, p int) bool {
+	hearings := func(id ring.NodeID) []wire.Hearing { return v.Answers[id].Hearings }
+	return v.Span() > 1 && slices.Contains(reach.Remote(v.OwnersOf(p), v.Leader(p), hearings), id)
 }

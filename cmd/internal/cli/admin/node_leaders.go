@@ -129,7 +129,7 @@ func (v clusterView) untilLedBy(id ring.NodeID) backlog {
 func (v clusterView) untilLeadersPlaced(concerned func(p int) bool) backlog {
 	misplaced := v.GroupsWhere(func(p int) bool {
 		assigned := directory.AssignedLeader(v.Map, p)
-		if member, _ := v.Member(assigned); assigned != 0 && !member.Down {
+		if member, _ := v.Member(assigned); assigned != 0 && !member.Down && !v.IsRemote(assigned, p) {
 			return concerned(p) && v.Leader(p) != assigned
 		}
 		return concerned(p) && !slices.Contains(directory.Candidates(v.Map, p), v.Leader(p))
