@@ -24,6 +24,7 @@ type Growth struct {
 	Loads    []string
 	Drivers  []string
 	Duration time.Duration
+	Rounds   int
 	NoRules  bool
 	Chart    string // the SVG file for a chart of the capacities; none if empty
 	Options
@@ -42,7 +43,7 @@ type GrowthRow struct {
 	// time of all nodes.
 	BusiestMicros float64 `json:"busiestMicroseconds"`
 	TotalMicros   float64 `json:"totalMicroseconds"`
-	// The ratios compare with the first cluster. Capacity is the inverse of BusiestMicros.
+	// The ratios compare with the adjacent turns of the first cluster. Capacity is the inverse of BusiestMicros.
 	RateRatio     float64 `json:"rateRatio"`
 	CapacityRatio float64 `json:"capacityRatio"`
 }
@@ -74,32 +75,32 @@ func (f *Growth) Measure(ctx context.Context, out, progress io.Writer) error {
 	if len(cases) == 0 {
 		return fmt.Errorf("the clients %v cannot send the loads %v: see --help", f.Clients, f.Loads)
 	}
-	series := make([][]GrowthRow, len(cases))
-	bar := terminal.NewCountBar(progress, len(cases)*len(f.Nodes), "measurements")
-	for _, nodes := range f.Nodes {
-		err := f.withCluster(ctx, nodes, func(g *growthCluster) error {
+	series, baselines := make([][]GrowthRow, len(cases)), make([]growthTotal, len(cases))
+	bar := terminal.NewCountBar(progress, len(cases)*len(f.Nodes[1:]), "comparisons")
+	for _, nodes := range f.Nodes[1:] {
+		compareAll := func(first, grown *growthCluster) error {
 			for i, c := range cases {
-				row, err := f.measure(ctx, g, c)
+				totals, err := f.alternate(ctx, c, first, grown)
 				if err != nil {
-					return fmt.Errorf("%s from %s clients on %d nodes: %w", c.load, c.client, nodes, err)
+					return fmt.Errorf("%s from %s clients on %d and %d nodes: %w", c.load, c.client, f.Nodes[0], nodes, err)
 				}
-				series[i] = append(series[i], row)
+				slices.Sort(totals[0].cpu) // each of the first clusters may have another leader
+				baselines[i].add(totals[0])
+				series[i] = append(series[i], totals[1].row(c, nodes, totals[0]))
 				_ = bar.Add(1)
 			}
 			return nil
+		}
+		err := f.withCluster(ctx, f.Nodes[0], func(first *growthCluster) error {
+			return f.withCluster(ctx, nodes, func(grown *growthCluster) error { return compareAll(first, grown) })
 		})
 		if err != nil {
 			return err
 		}
 	}
 	_ = bar.Finish()
-	for _, rows := range series {
-		for i := range rows {
-			rows[i].RateRatio = rows[i].PerSecond / rows[0].PerSecond
-			if rows[i].BusiestMicros > 0 {
-				rows[i].CapacityRatio = rows[0].BusiestMicros / rows[i].BusiestMicros
-			}
-		}
+	for i, total := range baselines {
+		series[i] = slices.Insert(series[i], 0, total.row(cases[i], f.Nodes[0], total))
 	}
 	if err := f.show(out, slices.Concat(series...)); err != nil || f.Chart == "" {
 		return err
@@ -110,7 +111,7 @@ func (f *Growth) Measure(ctx context.Context, out, progress io.Writer) error {
 // withCluster starts a filled cluster with the partition count and the rules that a cluster from init would choose.
 func (f *Growth) withCluster(ctx context.Context, nodes int, do func(*growthCluster) error) (err error) {
 	own := f.Options
-	own.Partitions, own.standalonePorts = directory.CountFor(nodes, directory.DefaultReplicas), true
+	own.Partitions, own.standalonePorts = partitionsFor(nodes), true
 	if own.Data, err = tempDirIn(f.Data); err != nil {
 		return err
 	}
@@ -129,48 +130,65 @@ func (f *Growth) withCluster(ctx context.Context, nodes int, do func(*growthClus
 	})
 }
 
-func (f *Growth) measure(ctx context.Context, g *growthCluster, c growthCase) (GrowthRow, error) {
-	ctx, cancel := context.WithCancel(ctx) // closes the connections
-	defer cancel()
-	prepare := func(d time.Duration, jobs int) (func() (turn, error), error) {
-		if c.driver == "" {
-			return g.prepareLoad(ctx, growthLoads[c.load], c.client, d)
-		}
-		w := workload{Connections: masterConnections, Keys: jobs, driver: c.driver}
-		return prepareDriver(ctx, g.target(), []route{{address: g.master}}, w, d)
-	}
+func partitionsFor(nodes int) int { return directory.CountFor(nodes, directory.DefaultReplicas) }
+
+// alternate measures clusters in turns, because the speed of a machine changes from minute to minute.
+func (f *Growth) alternate(ctx context.Context, c growthCase, clusters ...*growthCluster) ([]growthTotal, error) {
 	if usesRules := c.driver != "" || growthLoads[c.load].queues > 0; usesRules && !f.NoRules {
-		err := g.settleRules(ctx, c, func() error {
-			drive, err := prepare(time.Second, driverJobs/10)
-			if err == nil {
-				_, err = drive()
+		for _, g := range clusters {
+			if err := g.settleRules(ctx, c); err != nil {
+				return nil, err
 			}
-			return err
-		})
-		if err != nil {
-			return GrowthRow{}, err
 		}
 	}
-	drive, err := prepare(f.Duration, driverJobs)
-	if err != nil {
-		return GrowthRow{}, err
+	totals := make([]growthTotal, len(clusters))
+	for range f.Rounds {
+		for i, g := range clusters {
+			if err := g.measure(ctx, c, f.Duration, driverJobs, &totals[i]); err != nil {
+				return nil, err
+			}
+		}
 	}
-	before := g.cpuTimes()
-	t, err := drive()
-	if err != nil {
-		return GrowthRow{}, err
+	return totals, nil
+}
+
+// A growthTotal is the sum of some turns.
+type growthTotal struct {
+	turn
+	cpu []time.Duration // by node
+}
+
+func (t *growthTotal) add(other growthTotal) {
+	t.took += other.took
+	t.operations += other.operations
+	t.latencies = append(t.latencies, other.latencies...)
+	if t.cpu == nil {
+		t.cpu = make([]time.Duration, len(other.cpu))
 	}
+	for i, used := range other.cpu {
+		t.cpu[i] += used
+	}
+}
+
+func (t growthTotal) microsPerOperation(d time.Duration) float64 {
+	return float64(d.Microseconds()) / float64(t.operations)
+}
+
+func (t growthTotal) row(c growthCase, nodes int, baseline growthTotal) GrowthRow {
 	slices.Sort(t.latencies)
 	milliseconds := func(percent int) float64 { return t.latencies[len(t.latencies)*percent/100].Seconds() * 1000 }
 	row := GrowthRow{
-		Load: c.load, Client: c.client, Nodes: len(g.Commands), Partitions: g.client.Map().Partitions(),
-		PerSecond: t.perSecond(), P50: milliseconds(50), P99: milliseconds(99),
+		Load: c.load, Client: c.client, Nodes: nodes, Partitions: partitionsFor(nodes),
+		PerSecond: t.perSecond(), RateRatio: t.perSecond() / baseline.perSecond(), P50: milliseconds(50), P99: milliseconds(99),
+		BusiestMicros: t.microsPerOperation(slices.Max(t.cpu)),
 	}
-	for i, used := range g.cpuTimes() {
-		micros := float64((used - before[i]).Microseconds()) / float64(t.operations)
-		row.BusiestMicros, row.TotalMicros = max(row.BusiestMicros, micros), row.TotalMicros+micros
+	for _, used := range t.cpu {
+		row.TotalMicros += t.microsPerOperation(used)
 	}
-	return row, nil
+	if row.BusiestMicros > 0 {
+		row.CapacityRatio = baseline.microsPerOperation(slices.Max(baseline.cpu)) / row.BusiestMicros
+	}
+	return row
 }
 
 func (f *Growth) show(out io.Writer, rows []GrowthRow) error {

@@ -48,9 +48,33 @@ func (g *growthCluster) cpuTimes() (times []time.Duration) {
 	return times
 }
 
+// measure runs one turn, which lasts for d or, with a driver, for some jobs. It adds the result to total.
+func (g *growthCluster) measure(ctx context.Context, c growthCase, d time.Duration, jobs int, total *growthTotal) (err error) {
+	ctx, cancel := context.WithCancel(ctx) // closes the connections
+	defer cancel()
+	var drive func() (turn, error)
+	if c.driver == "" {
+		drive, err = g.prepareLoad(ctx, growthLoads[c.load], c.client, d)
+	} else {
+		w := workload{Connections: masterConnections, Keys: jobs, driver: c.driver}
+		drive, err = prepareDriver(ctx, g.target(), []route{{address: g.master}}, w, d)
+	}
+	if err != nil {
+		return err
+	}
+	before := g.cpuTimes()
+	t, err := drive()
+	used := g.cpuTimes()
+	for i := range used {
+		used[i] -= before[i]
+	}
+	total.add(growthTotal{t, used})
+	return err
+}
+
 // settleRules repeats a load until the cluster has found its rules and has moved the keys. The keys of a driver are
 // unknown and may have nothing in common, so any new rule counts, and so does the end of the time limit.
-func (g *growthCluster) settleRules(ctx context.Context, c growthCase, load func() error) error {
+func (g *growthCluster) settleRules(ctx context.Context, c growthCase) error {
 	const limit = 70 * time.Second
 	before := g.client.Map().Layout.Rules
 	for end := time.Now().Add(limit); time.Now().Before(end); {
@@ -66,7 +90,7 @@ func (g *growthCluster) settleRules(ctx context.Context, c growthCase, load func
 		if m.Partitions() == 1 || (found && !m.Resizing()) {
 			return nil
 		}
-		if err := load(); err != nil {
+		if err := g.measure(ctx, c, time.Second, driverJobs/10, new(growthTotal)); err != nil {
 			return err
 		}
 	}

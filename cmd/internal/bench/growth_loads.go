@@ -63,10 +63,9 @@ func queueKeys(queue int) (keys []string) {
 // An exchange sends one pipeline of a load, and waits for its replies.
 type exchange func() error
 
-// prepareLoad is like [prepareGenerator]. The function that it returns closes the connections.
+// prepareLoad is like [prepareGenerator]. The connections are closed when ctx ends.
 func (g *growthCluster) prepareLoad(ctx context.Context, l growthLoad, kind string, d time.Duration) (func() (turn, error), error) {
 	routes, connections, err := g.routes(ctx, kind)
-	ctx, cancel := context.WithCancel(ctx)
 	exchanges := make([]exchange, connections)
 	for i := 0; i < connections && err == nil; i++ {
 		keys := queueKeys((i/len(routes) + i%len(routes)) % max(l.queues, 1)) // every node has clients of every queue
@@ -79,14 +78,7 @@ func (g *growthCluster) prepareLoad(ctx context.Context, l growthLoad, kind stri
 	if err == nil {
 		_, err = l.run(exchanges, d/10)
 	}
-	if err != nil {
-		cancel()
-		return nil, err
-	}
-	return func() (turn, error) {
-		defer cancel()
-		return l.run(exchanges, d)
-	}, nil
+	return func() (turn, error) { return l.run(exchanges, d) }, err
 }
 
 // routes returns the nodes that a kind of client connects to, and its number of connections.

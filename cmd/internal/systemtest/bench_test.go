@@ -86,6 +86,23 @@ func TestBenchKeyspace(t *testing.T) {
 	}
 }
 
+func TestBenchGrowth(t *testing.T) {
+	t.Setenv("UNDERSTUDY_ELECTION_TIMEOUT", "300ms")
+	chart := filepath.Join(t.TempDir(), "growth.svg")
+	out := benchmark(t, strings.Fields("growth --nodes 3,4 --loads set,queue --no-rules --rounds 1 --duration 20ms --json --chart "+chart)...)
+	rows := clitest.JSONLines[bench.GrowthRow](t, out)
+	for i, r := range rows {
+		isFirst := i%2 == 0
+		if r.PerSecond <= 0 || r.P99 <= 0 || (r.Nodes == 3) != isFirst || (r.RateRatio == 1) != isFirst {
+			t.Errorf("measured %+v", r)
+		}
+	}
+	image, err := os.ReadFile(chart)
+	if lines := bytes.Count(image, []byte("<polyline")); len(rows) != 14 || lines != 7 {
+		t.Errorf("got %d rows and a chart with %d lines, want 14 and 7 (%v)", len(rows), lines, err)
+	}
+}
+
 func TestBenchWriteCost(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("only Linux counts the bytes that a process writes")

@@ -23,8 +23,9 @@ func newGrowth() *cobra.Command {
 		Long: `Start a cluster of each size, with three replicas, the default partition count
 and automatic rules, and send it the same loads. All nodes share this machine,
 so rates cannot rise with more nodes. The report therefore also shows capacity:
-the operations per CPU second of the busiest node, which needs Linux. Ratios are
-relative to the first size. The default run takes about seven minutes.
+the operations per CPU second of the busiest node, which needs Linux. Each size
+takes turns with the first size, to which its ratios refer. The default run takes
+about ten minutes.
 
 Clients:
   sentinel  50 connections to the master
@@ -46,7 +47,8 @@ loads, and the Go client sends no pipelines.`,
 	flags.StringSliceVar(&f.Clients, "clients", bench.GrowthClients, "kinds of client")
 	flags.StringSliceVar(&f.Loads, "loads", bench.GrowthLoads, "loads to send")
 	flags.StringSliceVar(&f.Drivers, "driver", nil, "`programs` that also run a real job queue at the master, as for 'understudy bench'")
-	flags.DurationVar(&f.Duration, "duration", 3*time.Second, "measurement time for each row of the report")
+	flags.DurationVar(&f.Duration, "duration", time.Second, "length of each turn")
+	flags.IntVar(&f.Rounds, "rounds", 3, "number of turns for each cluster and load")
 	flags.BoolVar(&f.NoRules, "no-rules", false, "leave automatic rules off; needed for a --program without rules")
 	flags.StringVar(&f.Chart, "chart", "", "SVG `file` to write a chart of the capacities to")
 	common.addCommon(cmd)
@@ -58,7 +60,11 @@ func validateGrowth(f *bench.Growth) error {
 	if f.Duration <= 0 {
 		return errors.New("--duration must be greater than 0")
 	}
+	if len(f.Nodes) < 2 {
+		return errors.New("--nodes needs at least two sizes to compare, such as 3,6")
+	}
 	return cmp.Or(
+		checkNumbers("rounds", 1, 1000, f.Rounds),
 		checkNumbers("nodes", 3, 64, f.Nodes...),
 		checkNames("clients", bench.GrowthClients, f.Clients),
 		checkNames("loads", bench.GrowthLoads, f.Loads),
