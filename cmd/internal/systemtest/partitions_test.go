@@ -11,7 +11,6 @@ import (
 	"github.com/understudy-kv/understudy/client"
 	"github.com/understudy-kv/understudy/cmd/internal/cli"
 	"github.com/understudy-kv/understudy/kv/server"
-	"github.com/understudy-kv/understudy/ring"
 )
 
 func dialNode(t *testing.T, address string) *client.Client {
@@ -96,8 +95,8 @@ func TestPartitionCountChangesUnderLoad(t *testing.T) {
 	}
 }
 
-// A partition that a recovery rebuilds as empty has no record of the earlier change of the count, but must still own
-// its keys.
+// A partition that a recovery rebuilds as empty has no record of the earlier changes of the count and the rules, but must
+// still own its keys.
 func TestRecoverAfterChangeOfCount(t *testing.T) {
 	t.Parallel()
 	const keys, count = 100, 4
@@ -108,9 +107,13 @@ func TestRecoverAfterChangeOfCount(t *testing.T) {
 	first.serve().says("node 1 of 1")
 	fillKeys(t, dialNode(t, first.address), keys)
 	second.serve("--join", first.address).settles(1, 2)
+	first.ask("active", "rules", "add", "key1", "key2")
 	first.ask("the cluster has 4 partitions", "partitions", fmt.Sprint(count), "--wait", "1m")
 	first.settles(1, 2)
 	before := first.storedMap()
+	if before.Owns(1, before.Locate([]byte("key1"))) == before.Owns(1, before.Locate([]byte("key2"))) || before.Layout.Rules.Len() != 2 {
+		t.Fatalf("each node should hold the keys of one rule: %v", before.Layout)
+	}
 	second.stop()
 	first.stop()
 
@@ -128,7 +131,7 @@ func TestRecoverAfterChangeOfCount(t *testing.T) {
 	c := dialNode(t, first.address)
 	for i := range keys {
 		key := fmt.Sprint("key", i)
-		kept := before.Owns(1, ring.Partition(ring.Slot([]byte(key)), count))
+		kept := before.Owns(1, before.Locate([]byte(key)))
 		if found, err := c.Exists(t.Context(), key); found != kept || err != nil {
 			t.Fatalf("%s exists: %v, want %v (%v)", key, found, kept, err)
 		}
