@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/internal/servertest"
+	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim/plan"
 	"github.com/understudy-kv/understudy/sim/simtest"
 )
@@ -59,9 +61,18 @@ func (q simulatedQueue) trickle(d time.Duration) {
 	}
 }
 
-// rate returns the jobs per simulated second of 50 workers.
+// rate returns the jobs per simulated second of 50 workers. It is a median, because the first bursts after a pause are slower.
 func (q simulatedQueue) rate() float64 {
-	const workers, jobs = 50, 20
+	rates := make([]float64, 7)
+	for i := range rates {
+		rates[i] = q.burst()
+	}
+	slices.Sort(rates)
+	return rates[len(rates)/2]
+}
+
+func (q simulatedQueue) burst() float64 {
+	const workers, jobs = 50, 8
 	var running sync.WaitGroup
 	began := time.Now()
 	for range workers {
@@ -88,8 +99,9 @@ func TestSimulatedQueuesStayFastWhenTheClusterGrows(t *testing.T) {
 		})
 		defer db.Close()
 		observer, early := c.Client(), simulatedQueue{t, db, "bull:mail:"}
-		early.trickle(20 * time.Second)
-		early.rate() // opens the connections
+		early.trickle(5 * time.Second)
+		must(observer.Admin(t.Context(), directory.Command{Kind: directory.Lead, Nodes: []ring.NodeID{1}}))(t) // the baseline has no extra hop
+		early.trickle(15 * time.Second)
 		before := early.rate()
 		for _, size := range []struct{ nodes, partitions int }{{4, 16}, {6, 16}, {12, 64}} {
 			for range size.nodes - len(c.Nodes()) {
