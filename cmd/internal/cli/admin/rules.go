@@ -100,7 +100,7 @@ keys would fill a node.
 
 func parsePrefixes(args []string) (ring.Rules, error) {
 	if len(args) == 0 {
-		return ring.Rules{}, errors.New("no prefix was given: specify one, such as bull:mail:")
+		return ring.Rules{}, errors.New("no prefix was given: specify one, such as 'bull:mail:'")
 	}
 	var list []ring.Rule
 	for _, prefix := range slices.Compact(slices.Sorted(slices.Values(args))) {
