@@ -54,14 +54,24 @@ func (r *run) overgrownJournal(n actors.NodeID) string {
 		}
 		past, grown := growth(r.disks[n].Durable(log))
 		limit := max(r.settings().GenerationBytes, 2*past)
-		if r.groupMap().LastArchive != 0 {
-			limit *= 2 // the archive's follower has stopped, and the journal keeps the entries that it lacks
+		if r.keepsEntriesForArchive(n) {
+			limit *= 2
 		}
 		if grown > limit {
 			return fmt.Sprintf("%s, which has grown by %d bytes; the limit is %d", log, grown, limit)
 		}
 	}
 	return ""
+}
+
+// keepsEntriesForArchive reports whether a server's journal postpones its compaction, because the archive lacks some of its entries.
+func (r *run) keepsEntriesForArchive(n actors.NodeID) bool {
+	for p := range r.groups() {
+		if r.monitor.keptForArchive[replicaName{n, raft.GroupID(groupAt(p))}] {
+			return r.groupMap().LastArchive != 0
+		}
+	}
+	return false
 }
 
 // liveBytes returns the size of the entries in a server's journal that no snapshot covers. A group may keep as many

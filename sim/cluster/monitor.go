@@ -22,6 +22,12 @@ import (
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
+// A replicaName identifies the replica of a group on a node.
+type replicaName struct {
+	node  actors.NodeID
+	group raft.GroupID
+}
+
 // A monitor translates the events of a world into calls of the checks. It sees packets as they are sent, records as
 // they become durable, and entries as they are applied.
 type monitor struct {
@@ -53,6 +59,8 @@ type monitor struct {
 	midEntry      map[check.Group]peer.StateMachine
 	answersBehind int    // answers to session reads from a state that lacked a committed entry
 	directReads   uint64 // the number of direct reads answered
+	// keptForArchive is true for the replicas that have asked their journal to keep entries that the archive lacks.
+	keptForArchive map[replicaName]bool
 	// healed is set once faults have ended.
 	healed      bool
 	storeFaults storeFaults
@@ -75,21 +83,22 @@ type monitor struct {
 
 func newMonitor(w *sim.World, snapshots snapshot.Config, report func(check.Violation)) *monitor {
 	o := &monitor{
-		world:        w,
-		consensus:    check.NewConsensus(w.Now, report),
-		contract:     check.NewContract(w.Now, report),
-		transfers:    check.NewTransfers(w.Now, report, snapshots.FetchTimeout, snapshots.IdleTimeout, snapshots.BytesPerSecond),
-		report:       report,
-		excused:      map[actors.NodeID]bool{},
-		releases:     map[actors.NodeID]uint64{},
-		refusedLevel: map[actors.NodeID]bool{},
-		newest:       map[check.Group]peer.StateMachine{},
-		midEntry:     map[check.Group]peer.StateMachine{},
-		atFollower:   map[check.ReadID]bool{},
-		relayed:      map[check.ReadID]int{},
-		leaders:      map[check.Group]check.Node{},
-		diskReports:  map[actors.NodeID]diskReport{},
-		leaderLives:  map[check.Group]uint64{},
+		keptForArchive: map[replicaName]bool{},
+		world:          w,
+		consensus:      check.NewConsensus(w.Now, report),
+		contract:       check.NewContract(w.Now, report),
+		transfers:      check.NewTransfers(w.Now, report, snapshots.FetchTimeout, snapshots.IdleTimeout, snapshots.BytesPerSecond),
+		report:         report,
+		excused:        map[actors.NodeID]bool{},
+		releases:       map[actors.NodeID]uint64{},
+		refusedLevel:   map[actors.NodeID]bool{},
+		newest:         map[check.Group]peer.StateMachine{},
+		midEntry:       map[check.Group]peer.StateMachine{},
+		atFollower:     map[check.ReadID]bool{},
+		relayed:        map[check.ReadID]int{},
+		leaders:        map[check.Group]check.Node{},
+		diskReports:    map[actors.NodeID]diskReport{},
+		leaderLives:    map[check.Group]uint64{},
 	}
 	o.consensus.Epoch = raft.StampOf(w.Epoch())
 	o.consensus.Clock = func(n check.Node) raft.Stamp { return raft.StampOf(w.Clock(actors.NodeID(n)).Wall()) }
@@ -234,6 +243,8 @@ func (o *monitor) sent(e *sim.Event) {
 		}
 	case journal.Append:
 		o.protocol.SaveRequested(check.Group(m.Group), check.Node(e.Node))
+	case journal.Release:
+		o.keptForArchive[replicaName{e.Node, m.Group}] = m.ArchiveFrom != 0
 	case node.Heartbeat:
 		o.copies.sentHeartbeat(e.Node, e.To.Node, &m)
 	case peer.NodeEnded:
