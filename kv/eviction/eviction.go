@@ -2,13 +2,10 @@
 package eviction
 
 import (
-	"errors"
 	"fmt"
-	"slices"
-	"strconv"
 	"strings"
 
-	"github.com/understudy-kv/understudy/raft/field"
+	"github.com/understudy-kv/understudy/kv/scope"
 )
 
 // A Policy says which keys are evicted first. Its numbers are part of the formats of logs and snapshots.
@@ -86,15 +83,14 @@ func (p Policy) IsVolatile() bool { return p != None && p < AllKeysLRU }
 
 // The limits of a scope.
 const (
-	MaxDatabases   = 16
-	MaxPrefixes    = 64
-	MaxPrefixBytes = 256
+	MaxDatabases   = scope.MaxDatabases
+	MaxPrefixes    = scope.MaxPrefixes
+	MaxPrefixBytes = scope.MaxPrefixBytes
 	// MaxEncodedBytes is the length of the longest encoded setting.
-	MaxEncodedBytes = 8 + MaxPrefixes*(3+MaxPrefixBytes)
+	MaxEncodedBytes = scope.MaxEncodedBytes
 )
 
-// A Setting is a policy with its scope. A key is in the scope if it is in one of the databases and has one of the
-// prefixes. The zero value evicts nothing.
+// A Setting is a policy with the fields of a [scope.Scope]. The zero value evicts nothing.
 type Setting struct {
 	Policy Policy
 	// Databases has a bit for each database. Zero stands for all databases.
@@ -103,66 +99,42 @@ type Setting struct {
 	Prefixes []string
 }
 
+// NewSetting returns the setting with a policy and a scope.
+func NewSetting(p Policy, keys scope.Scope) Setting { return Setting{p, keys.Databases, keys.Prefixes} }
+
+// Keys returns the scope of the setting.
+func (s *Setting) Keys() scope.Scope {
+	return scope.Scope{Databases: s.Databases, Prefixes: s.Prefixes}
+}
+
 // HasScope reports whether the setting confines eviction to some databases or prefixes.
-func (s *Setting) HasScope() bool { return s.Databases != 0 || len(s.Prefixes) > 0 }
+func (s *Setting) HasScope() bool { return !s.Keys().IsAll() }
 
 // CoversDatabase reports whether any key of a database may be evicted.
 func (s *Setting) CoversDatabase(db uint8) bool {
-	return s.Policy != None && (s.Databases == 0 || s.Databases&(1<<db) != 0)
+	return s.Policy != None && s.Keys().HoldsDatabase(db)
 }
 
 // Covers reports whether a key may be evicted.
 func (s *Setting) Covers(db uint8, key string, hasTTL bool) bool {
-	if !s.CoversDatabase(db) || (s.Policy.IsVolatile() && !hasTTL) {
-		return false
-	}
-	for _, prefix := range s.Prefixes {
-		if strings.HasPrefix(key, prefix) {
-			return true
-		}
-	}
-	return len(s.Prefixes) == 0
+	return s.Policy != None && (hasTTL || !s.Policy.IsVolatile()) && s.Keys().Holds(db, key)
 }
 
 // DatabaseList returns the numbers of the databases in the scope, or nil if all are.
-func (s *Setting) DatabaseList() (list []int) {
-	for db := range MaxDatabases {
-		if s.Databases&(1<<db) != 0 {
-			list = append(list, db)
-		}
-	}
-	return list
-}
+func (s *Setting) DatabaseList() []int { return s.Keys().DatabaseList() }
 
 // Scope describes the keys in the scope, as in `keys with the prefix "cache:" in database 1`. It escapes the prefixes.
-func (s *Setting) Scope() string {
-	var prefixes, databases []string
-	for _, prefix := range s.Prefixes {
-		prefixes = append(prefixes, strconv.Quote(prefix))
-	}
-	for _, db := range s.DatabaseList() {
-		databases = append(databases, strconv.Itoa(db))
-	}
-	keys, where := "all keys", "all databases"
-	if len(prefixes) > 0 {
-		keys = "keys with the prefix " + strings.Join(prefixes, " or ")
-	}
-	if len(databases) > 0 {
-		where = "database " + strings.Join(databases, " or ")
-	}
-	return keys + " in " + where
-}
+func (s *Setting) Scope() string { return s.Keys().String() }
 
-// Parts select fields of a [Setting]. Their bits are part of the format of logs.
-type Parts uint8
+// Parts select fields of a [Setting].
+type Parts = scope.Parts
 
 // The parts.
 const (
-	PolicyPart Parts = 1 << iota
-	DatabasesPart
-	PrefixesPart
-
-	AllParts = PrefixesPart<<1 - 1
+	PolicyPart    = scope.ValuePart
+	DatabasesPart = scope.DatabasesPart
+	PrefixesPart  = scope.PrefixesPart
+	AllParts      = scope.AllParts
 )
 
 // With returns s with some parts of another setting.
@@ -170,61 +142,22 @@ func (s Setting) With(other Setting, parts Parts) Setting {
 	if parts&PolicyPart != 0 {
 		s.Policy = other.Policy
 	}
-	if parts&DatabasesPart != 0 {
-		s.Databases = other.Databases
-	}
-	if parts&PrefixesPart != 0 {
-		s.Prefixes = other.Prefixes
-	}
-	return s
+	return NewSetting(s.Policy, s.Keys().With(other.Keys(), parts))
 }
 
 // Validate returns an error if the setting exceeds a limit.
 func (s *Setting) Validate() error {
-	switch {
-	case int(s.Policy) >= len(policies):
+	if int(s.Policy) >= len(policies) {
 		return fmt.Errorf("unknown eviction policy %d", uint8(s.Policy))
-	case len(s.Prefixes) > MaxPrefixes:
-		return fmt.Errorf("%d prefixes exceed the limit of %d", len(s.Prefixes), MaxPrefixes)
-	case slices.Contains(s.Prefixes, ""):
-		return errors.New("an empty prefix would match every key")
 	}
-	for _, prefix := range s.Prefixes {
-		if len(prefix) > MaxPrefixBytes {
-			return fmt.Errorf("a prefix of %d bytes exceeds the limit of %d", len(prefix), MaxPrefixBytes)
-		}
-	}
-	return nil
+	return s.Keys().Validate()
 }
 
 // AppendTo appends the encoding of s, as docs/internals/wire.md specifies it, to b. The zero value takes no bytes.
-func (s *Setting) AppendTo(b []byte) []byte {
-	b = field.AppendNumber(b, 1, uint64(s.Policy))
-	b = field.AppendNumber(b, 2, uint64(s.Databases))
-	for _, prefix := range s.Prefixes {
-		b = field.AppendElement(b, 3, []byte(prefix))
-	}
-	return b
-}
+func (s *Setting) AppendTo(b []byte) []byte { return scope.AppendSetting(b, uint8(s.Policy), s.Keys()) }
 
 // Decode is the inverse of [Setting.AppendTo]. It returns the zero value and an error unless the setting is valid.
 func Decode(b []byte) (Setting, error) {
-	var s Setting
-	r := field.NewReader(b)
-	for r.Next() {
-		switch r.Number {
-		case 1:
-			s.Policy = Policy(r.Byte())
-		case 2:
-			s.Databases = uint16(r.Int(1<<MaxDatabases - 1))
-		case 3:
-			r.Check(len(s.Prefixes) < MaxPrefixes)
-			s.Prefixes = append(s.Prefixes, r.Text(MaxPrefixBytes))
-		}
-	}
-	r.Check(s.Validate() == nil)
-	if err := r.Err("eviction setting"); err != nil {
-		return Setting{}, err
-	}
-	return s, nil
+	policy, keys, err := scope.DecodeSetting(b, "eviction setting", uint8(len(policies)-1))
+	return NewSetting(Policy(policy), keys), err
 }
