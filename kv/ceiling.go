@@ -201,7 +201,11 @@ func (s *Store) measureStep(ops []Op, h StepHeader) (growth int, refused []int) 
 	}
 	growth = s.growthOverCeiling(before)
 	s.undo(savepoint{})
+	trimmed := s.trimmed
 	s.commit() // or the dry run would also undo what locking removes
+	if s.level >= RedeliveryLevel {
+		s.trimmed = trimmed
+	}
 	s.dry, s.env.Steps, s.env.ReplyBytes = false, steps, replyBytes
 	if growth == 0 {
 		return 0, nil

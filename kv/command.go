@@ -98,6 +98,9 @@ type Op struct {
 	ListReads bool
 	// ListCalls makes a script report the commands that it calls: see [Result.ListedCalls]. It needs [StandaloneLevel].
 	ListCalls bool
+	// Redeliver is for a Do that is a [redis.ListPop]. If the setting of [Redelivery] covers the list, the popped elements return
+	// to it unless the caller confirms the [Result.Receipt] within [ConfirmationTime]. It needs [RedeliveryLevel].
+	Redeliver bool
 	// Forced lets an operation of a [Step] run while memory or a disk is full, because its script or command has begun.
 	// Together with Grows, it lifts only the memory limit.
 	Forced bool
@@ -284,6 +287,13 @@ const (
 	// [Result.Eviction]. Each is the only operation of its caller. They need [AvailabilityLevel].
 	SetEviction
 	GetEviction
+
+	// SetRedelivery and GetRedelivery do the same for redelivery: see [SetRedeliveryOp] and [Result.Redelivery]. These kinds and the
+	// following one need [RedeliveryLevel].
+	SetRedelivery
+	GetRedelivery
+	// ConfirmPops reports that popped elements have reached their clients: see [ConfirmPopsOp]. It is safe to repeat.
+	ConfirmPops
 )
 
 // A Condition decides whether a write happens. If it fails, the result is [Mismatch] with the key's current Version,
@@ -336,7 +346,7 @@ func (o *Op) Keyless() bool {
 	case Size, Scan, Clear, RandomKey, Piece, Join, LoadScript, FlushScripts, FindScript, Swap, OpenEpoch, Decide, Step, Try:
 		return true
 	}
-	return o.Kind >= ExportRange
+	return o.Kind >= ExportRange && o.Kind != ConfirmPops
 }
 
 // Publishes reports whether o is a PUBLISH or an SPUBLISH.
@@ -349,7 +359,8 @@ func (o Op) IsWrite() bool { return isWrite(o.Kind, o.Args) }
 func isWrite(kind Kind, args [][]byte) bool {
 	switch kind {
 	case Put, Delete, Add, Append, Overwrite, PutExpiring, Clear, withheld, Piece, Join, Swap, Eval, LoadScript, FlushScripts,
-		OpenEpoch, Decide, Step, Import, OrderMessages, ReserveTime, ImportKeys, SetLayout, KeepPiece, SetNotifications, SetEviction:
+		OpenEpoch, Decide, Step, Import, OrderMessages, ReserveTime, ImportKeys, SetLayout, KeepPiece, SetNotifications, SetEviction,
+		SetRedelivery, ConfirmPops:
 		return true
 	case Do:
 		return redis.Lookup(args).Is(redis.Write)
@@ -363,7 +374,7 @@ func isWrite(kind Kind, args [][]byte) bool {
 // read that is [TooLarge] in a batch has to be repeated alone.
 func (o *Op) Batchable() bool {
 	switch o.Kind {
-	case Get, Exists, Length, Range, Put, PutExpiring, Delete, Add, Append, Require:
+	case Get, Exists, Length, Range, Put, PutExpiring, Delete, Add, Append, Require, ConfirmPops:
 		return !o.ReturnOld
 	case Do:
 		return redis.Lookup(o.Args).Is(redis.Short | redis.ReadOnly)
@@ -401,7 +412,7 @@ func (o *Op) Equal(other *Op) bool {
 		o.RESP3 == other.RESP3 && o.Grows == other.Grows && o.Forced == other.Forced && o.Refusal == other.Refusal &&
 		o.Delta == other.Delta && o.Offset == other.Offset && o.Until == other.Until && o.TTL == other.TTL &&
 		o.ExpiresAt == other.ExpiresAt && o.Version == other.Version && o.Since == other.Since && o.Limit == other.Limit &&
-		o.Writer == other.Writer && o.ListReads == other.ListReads && o.ListCalls == other.ListCalls &&
+		o.Writer == other.Writer && o.ListReads == other.ListReads && o.ListCalls == other.ListCalls && o.Redeliver == other.Redeliver &&
 		o.Cursor == other.Cursor && o.Rules == other.Rules && o.Type == other.Type &&
 		bytes.Equal(o.Key, other.Key) && bytes.Equal(o.Value, other.Value) && bytes.Equal(o.Expected, other.Expected) &&
 		bytes.Equal(o.End, other.End) && bytes.Equal(o.Match, other.Match) && slices.EqualFunc(o.Args, other.Args, bytes.Equal)

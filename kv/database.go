@@ -12,6 +12,14 @@ import (
 // Databases is the number of databases. Each has its own keys. All but database 0 need [ApplicationLevel].
 const Databases = redis.DatabaseCount
 
+// Tables is the number of tables in a store. The tables of the databases are followed by a table for the unconfirmed elements of
+// each database: see redelivery.go. Snapshots and moves of keys treat those like further databases.
+const Tables = 2 * Databases
+
+func unconfirmedTable(db uint8) uint8 { return Databases + db }
+func isUnconfirmedTable(t uint8) bool { return t >= Databases }
+func databaseOf(t uint8) uint8        { return t % Databases }
+
 // SetDB directs operations to a database.
 func SetDB(ops []Op, db uint8) {
 	for i := range ops {
@@ -24,10 +32,10 @@ func SetDB(ops []Op, db uint8) {
 type databases struct {
 	records *table.Table // tables[db]
 	db      uint8
-	highest uint8                   // no later database has a table
-	tables  [Databases]*table.Table // nil until first used
+	highest uint8                // no later database has a table
+	tables  [Tables]*table.Table // nil until first used
 	// swapped holds the stamp of each database's last Swap, which counts as a write to all its keys.
-	swapped [Databases]uint64
+	swapped [Tables]uint64
 	placing table.Range // the range that each table tracks: see move_tally.go
 }
 
@@ -51,18 +59,13 @@ func (d *databases) setTable(db uint8, t *table.Table) {
 
 // isUsed reports whether a database has any state. Replicas differ in which empty tables they have created.
 func (d *databases) isUsed(db uint8) bool {
-	return d.swapped[db] != 0 || (d.tables[db] != nil && d.tables[db].Len() > 0)
+	return d.swapped[db] != 0 || d.hasRecords(db)
 }
 
-// totals returns the number of keys in all databases, and the memory that they take.
-func (d *databases) totals() (keys, bytes int) {
-	for _, t := range d.tables[:d.highest+1] {
-		if t != nil {
-			keys, bytes = keys+t.Len(), bytes+t.MemoryBytes()
-		}
-	}
-	return keys, bytes
-}
+func (d *databases) hasRecords(t uint8) bool { return d.tables[t] != nil && d.tables[t].Len() > 0 }
+
+// visibleTables returns the tables that clients see. Some may be nil.
+func (d *databases) visibleTables() []*table.Table { return d.tables[:min(d.highest+1, Databases)] }
 
 // versionOf returns the version that clients see for a record of the selected database, which is nil for an absent
 // key. Two databases may hold different values with one version, so a Swap has to raise it.
@@ -75,7 +78,7 @@ func (d *databases) versionOf(r *table.Record) uint64 {
 
 // digest folds the keys of all databases into h.
 func (d *databases) digest(h uint64) uint64 {
-	for db := range uint8(Databases) {
+	for db := range uint8(Tables) {
 		if !d.isUsed(db) {
 			continue
 		}
@@ -102,25 +105,33 @@ func (k *keyspace) size(db uint8) Result {
 
 // clear runs a Clear in constant time. A snapshot in progress continues with the old tables.
 func (k *keyspace) clear(o *Op) {
-	for db := range uint8(Databases) {
-		if old := k.tables[db]; old != nil && (db == o.DB || !o.OnlyDB) {
+	for db := range uint8(Tables) {
+		if old := k.tables[db]; old != nil && (databaseOf(db) == o.DB || !o.OnlyDB) {
 			k.noteRemoval(change{db: db, table: old, removed: true, flush: db == o.DB, onlyDB: o.OnlyDB})
 			k.replaceTable(db, k.emptyTable())
 		}
 	}
 }
 
-// swap exchanges the selected database with another.
+// swap exchanges the selected database with another, including their unconfirmed elements.
 func (k *keyspace) swap(other uint8) {
-	selected, first := k.db, k.records
-	if other == selected {
+	if other == k.db {
 		return
 	}
-	k.use(other)
+	k.swapTables(k.db, other)
+	if a, b := unconfirmedTable(k.db), unconfirmedTable(other); k.hasRecords(a) || k.hasRecords(b) {
+		k.swapTables(a, b)
+	}
+}
+
+func (k *keyspace) swapTables(a, b uint8) {
+	defer k.use(k.db)
+	k.use(a)
+	first := k.records
+	k.use(b)
 	second := k.records
-	k.swapIn(selected, second)
-	k.swapIn(other, first)
-	k.use(selected)
+	k.swapIn(a, second)
+	k.swapIn(b, first)
 }
 
 func (k *keyspace) swapIn(db uint8, t *table.Table) {

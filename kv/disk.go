@@ -5,9 +5,13 @@ package kv
 func (s *Store) SnapshotBytes() int {
 	const sessionBytes, bucketBytes, expiryBytes = 32, 9, 5
 	bytes := s.storedBytes() + s.scripts.attached.Bytes() + bucketBytes*s.removals.used
-	for _, t := range s.tables[:s.highest+1] {
-		if t != nil {
-			bytes += expiryBytes * t.Expiring()
+	for i, t := range s.tables[:s.highest+1] {
+		if t == nil {
+			continue
+		}
+		bytes += expiryBytes * t.Expiring()
+		if isUnconfirmedTable(uint8(i)) {
+			bytes += t.StoredBytes()
 		}
 	}
 	sessions := s.sessions.bytes + sessionBytes*len(s.sessions.byKey)
@@ -19,10 +23,10 @@ func (s *Store) SnapshotBytes() int {
 func (s *Store) RememberedBytes() int { return s.sessions.bytes }
 
 // storedBytes is the part of [Store.SnapshotBytes] that clients have stored: keys, values and loaded scripts. It
-// leaves out the deadlines of keys, so that EXPIRE works on a full disk.
+// leaves out the deadlines of keys and the unconfirmed elements, so that EXPIRE and pops work on a full disk.
 func (s *Store) storedBytes() int {
 	bytes := s.scripts.loaded.Bytes() + s.staged.bytes
-	for _, t := range s.tables[:s.highest+1] {
+	for _, t := range s.visibleTables() {
 		if t != nil {
 			bytes += t.StoredBytes()
 		}

@@ -34,6 +34,7 @@
 //     databases, and shrink.go frees the memory of deleted keys.
 //   - expiry.go and expiry_fields.go expire keys and hash fields by the time in the log.
 //   - removals.go remembers deleted keys for WATCH.
+//   - redelivery.go keeps popped elements until their delivery is confirmed, and redelivery_setting.go says for which lists.
 //
 // # Memory and disk space
 //

@@ -63,7 +63,8 @@ func (o *Op) appendTo(b []byte) []byte {
 		for _, arg := range o.Args {
 			b = field.AppendElement(b, 16, arg)
 		}
-		return field.AppendBool(b, 17, o.RESP3)
+		b = field.AppendBool(b, 17, o.RESP3)
+		return field.AppendBool(b, 44, o.Redeliver)
 	}
 	if o.hasArgs() {
 		for _, arg := range o.Args {
@@ -248,7 +249,8 @@ func decodeSession(outer *field.Reader) (s Session) {
 }
 
 func (c *entry) decodeOp(o *Op, outer *field.Reader, p pacer) {
-	first, resp3, maxArgs := len(c.args), false, c.limits().args
+	first, maxArgs := len(c.args), c.limits().args
+	var resp3, redeliver bool
 	if c.Large && len(outer.Bytes()) > keptBytes {
 		c.args = slices.Grow(c.args, min(countFields(outer.Bytes(), 16), maxArgs-first))
 	}
@@ -321,6 +323,8 @@ func (c *entry) decodeOp(o *Op, outer *field.Reader, p pacer) {
 			o.Writer = r.Fixed64()
 		case 43:
 			o.ListCalls = r.Bool()
+		case 44:
+			redeliver = r.Bool()
 		case 39:
 			o.OnlyDB = r.Bool()
 		}
@@ -329,6 +333,7 @@ func (c *entry) decodeOp(o *Op, outer *field.Reader, p pacer) {
 		db, forced, grows, writer := o.DB, o.Forced, o.Grows, o.Writer
 		*o = DoOp(slices.Clip(c.args[first:]))
 		o.DB, o.RESP3, o.Forced, o.Grows, o.Writer = db, resp3, forced, grows, writer
+		o.Redeliver = redeliver
 	} else if o.hasArgs() {
 		o.Args, o.RESP3 = slices.Clip(c.args[first:]), resp3
 	}

@@ -113,7 +113,7 @@ func (k *keyspace) noteChange(kind EventKind, key string, writer uint64) {
 func (k *keyspace) noteChanged(c *change) {
 	if c.table != nil {
 		k.noteChange(Flushed, "", 0)
-	} else {
+	} else if !isUnconfirmedTable(c.db) {
 		k.noteChange(KeyChanged, c.was.Key, c.writer)
 	}
 }

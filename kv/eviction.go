@@ -69,7 +69,7 @@ func (s *Store) EvictedKeys() uint64 { return s.eviction.evicted }
 
 // EvictableKeys returns how many keys the policy covers, as far as [Store.SurveyEvictable] has examined them.
 func (s *Store) EvictableKeys() (keys int) {
-	for _, t := range s.tables[:s.highest+1] {
+	for _, t := range s.visibleTables() {
 		if t != nil && s.eviction.tracker != nil {
 			k, _ := t.Evictable()
 			keys += k
@@ -198,7 +198,7 @@ func (s *Store) SurveyEvictable() Evictable {
 	s.mustBeWhole()
 	e.hasMarks = e.tracker != nil
 	found, pages := Evictable{Setting: e.hash}, s.scale.Count(pagesPerSurvey)+1
-	for db, t := range s.tables[:s.highest+1] {
+	for db, t := range s.visibleTables() {
 		if t != nil {
 			pages = t.Survey(e.tracker, uint8(db), pages)
 			_, bytes := t.Evictable()
@@ -221,7 +221,7 @@ const (
 // entry. It returns nil if it finds none. It must directly follow a complete [Store.SurveyEvictable].
 func (s *Store) ChooseVictims(bytes int) []byte {
 	keys, evictable := 0, 0
-	for _, t := range s.tables[:s.highest+1] {
+	for _, t := range s.visibleTables() {
 		if t != nil {
 			k, b := t.Evictable()
 			keys, evictable = keys+k, evictable+b
@@ -232,7 +232,7 @@ func (s *Store) ChooseVictims(bytes int) []byte {
 	}
 	left := min(bytes/(evictable/keys)+1, s.scale.Count(maxVictims))
 	var victims []byte
-	for db, r := range s.eviction.tracker.Victims(s.tables[:], left) {
+	for db, r := range s.eviction.tracker.Victims(s.visibleTables(), left) {
 		if !s.mayEvict(db, r) {
 			continue
 		}
@@ -257,7 +257,7 @@ func (s *Store) TakeReads() []byte {
 // AddReads counts the result of another replica's [Store.TakeReads] as uses of the keys.
 func (s *Store) AddReads(encoded []byte) {
 	if s.eviction.tracker != nil && !s.halfApplied {
-		s.eviction.tracker.AddReads(encoded[:min(len(encoded), table.MaxReadsBytes)], s.tables[:])
+		s.eviction.tracker.AddReads(encoded[:min(len(encoded), table.MaxReadsBytes)], s.visibleTables())
 	}
 }
 

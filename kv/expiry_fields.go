@@ -38,9 +38,12 @@ func (k *keyspace) visibleCollection(r *table.Record) collection.Collection {
 	return r.Value.Collection()
 }
 
-// removeDue removes the key of r if that has expired, and otherwise some of its expired fields. It is given and
-// returns an amount of work, counted in removals of keys.
+// removeDue removes the key of r if that has expired, and otherwise some of its expired fields. It sweeps a record of
+// unconfirmed elements. It is given and returns an amount of work, counted in removals of keys.
 func (k *keyspace) removeDue(r *table.Record, allowed int) (done int) {
+	if isUnconfirmedTable(k.db) {
+		return k.sweep(r, allowed)
+	}
 	if k.expired(r) {
 		k.removeExpired(r)
 		return 1
@@ -50,9 +53,6 @@ func (k *keyspace) removeDue(r *table.Record, allowed int) (done int) {
 	rest := table.CollectionValue(view.WithoutExpired(n))
 	k.set([]byte(r.Key), r, rest, r.Expires)
 	k.notify("hexpired", []byte(r.Key))
-	if k.trimmed == nil {
-		k.trimmed = map[table.Identity]bool{}
-	}
-	k.trimmed[rest.Identity()] = true
+	k.noteTrimmed(r)
 	return n * keysPerField
 }

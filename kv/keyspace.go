@@ -13,15 +13,16 @@ import (
 // snapshot, and can undo changes.
 type keyspace struct {
 	databases
-	stamp    uint64          // the stamp of the last command applied
-	clock    int64           // the time of the log, in milliseconds of Unix time: see expiry.go
-	snapshot *recordSnapshot // the snapshot in progress, or nil
-	removals removals        // from TypesLevel on
-	level    uint64
-	events   eventLog
-	locks    locks
-	eviction evictionState
-	flushes  flushLog
+	stamp      uint64          // the stamp of the last command applied
+	clock      int64           // the time of the log, in milliseconds of Unix time: see expiry.go
+	snapshot   *recordSnapshot // the snapshot in progress, or nil
+	removals   removals        // from TypesLevel on
+	level      uint64
+	events     eventLog
+	locks      locks
+	eviction   evictionState
+	redelivery redeliveryState
+	flushes    flushLog
 
 	observer   func(key string)
 	observeAll func()
@@ -38,7 +39,7 @@ type keyspace struct {
 	undoable   bool   // changes are recorded for undo
 	changes    []change
 	edits      collection.Undo         // the undo log of the collections in changes
-	trimmed    map[table.Identity]bool // the hashes from which its entry has removed expired fields before it ran
+	trimmed    map[table.Identity]bool // the collections that expiry has changed in its entry before it ran
 }
 
 // A change is an undo record.
@@ -60,9 +61,7 @@ func (k *keyspace) find(key []byte) *table.Record {
 	} else {
 		r = k.records.Get(key)
 	}
-	if r != nil && k.snapshot != nil && r.Version <= k.snapshot.stamp {
-		r.Value.FreezeCollection() // the snapshot may not have written all of it yet
-	}
+	k.protectFromEdits(r)
 	if r != nil && !k.expired(r) {
 		k.observed = max(k.observed, k.versionOf(r))
 		if !r.Value.IsShort() {
@@ -76,6 +75,14 @@ func (k *keyspace) find(key []byte) *table.Record {
 		k.removeExpired(r)
 	}
 	return nil
+}
+
+// protectFromEdits keeps commands from changing the collection of r in place, if a snapshot may not have written all of it yet.
+// r may be nil.
+func (k *keyspace) protectFromEdits(r *table.Record) {
+	if k.snapshot != nil && r != nil && r.Version <= k.snapshot.stamp {
+		r.Value.FreezeCollection()
+	}
 }
 
 // prefetch loads what the first of some operations will read into the CPU's cache.
@@ -168,6 +175,7 @@ func (k *keyspace) noteRemoval(c change) {
 	switch {
 	case k.undoable:
 		k.changes = field.Push(k.changes, c, k.pacer)
+	case isUnconfirmedTable(c.db):
 	case c.table != nil:
 		k.removals.noteAll(c.db, c.table, k.stamp)
 		if c.flush {
@@ -238,6 +246,17 @@ func (k *keyspace) forgetIntermediate(n int) {
 		return !c.removed && c.table == nil && c.was.Version == k.stamp && !k.trimmed[c.was.Value.Identity()]
 	})
 	k.changes = k.changes[:n+len(kept)]
+}
+
+// noteTrimmed exempts the value of a record that expiry has just changed from forgetIntermediate. r may be nil.
+func (k *keyspace) noteTrimmed(r *table.Record) {
+	if r == nil {
+		return
+	}
+	if k.trimmed == nil {
+		k.trimmed = map[table.Identity]bool{}
+	}
+	k.trimmed[r.Value.Identity()] = true
 }
 
 // commit makes the changes of the current command final.

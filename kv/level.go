@@ -44,6 +44,8 @@ const (
 	MemoryLevel = level.Memory
 	// RulesLevel lets a [ring.Layout] have rules.
 	RulesLevel = level.Rules
+	// RedeliveryLevel has [Redelivery].
+	RedeliveryLevel = level.Redelivery
 	// Level is the highest level that this release supports.
 	Level = level.Highest
 )
@@ -53,7 +55,7 @@ var lastKind = [Level + 1]Kind{
 	FirstLevel: Overwrite, level.Directory: Overwrite, TypesLevel: withheld, LargeLevel: Join, SessionLevel: Join, ApplicationLevel: FindScript,
 	KeyspaceLevel: Import, MigrationLevel: Import, CorrectionLevel: ReserveTime, LayoutLevel: KeepPiece,
 	StandaloneLevel: GetNotifications, AvailabilityLevel: GetEviction, FencingLevel: GetEviction,
-	MemoryLevel: GetEviction, RulesLevel: GetEviction,
+	MemoryLevel: GetEviction, RulesLevel: GetEviction, RedeliveryLevel: ConfirmPops,
 }
 
 // lastType returns the last type of collections that a level has.
@@ -116,6 +118,9 @@ func (c Command) Level() uint64 {
 		}
 		if c.Ops[i].hasPrefixRules() {
 			level = max(level, RulesLevel)
+		}
+		if c.Ops[i].needsRedeliveryLevel() {
+			level = max(level, RedeliveryLevel)
 		}
 		if c.Ops[i].Kind == Piece {
 			level = max(level, c.Ops[i].pieceLevel())

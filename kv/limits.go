@@ -162,7 +162,8 @@ func (c *Command) validate(p pacer) error {
 // mustBeAlone reports whether o has to be the only operation of its command.
 func (o *Op) mustBeAlone() bool {
 	switch o.Kind {
-	case Scan, RandomKey, Piece, Join, MeasureRange, ExportPiece, KeepPiece, SetNotifications, GetNotifications, SetEviction, GetEviction:
+	case Scan, RandomKey, Piece, Join, MeasureRange, ExportPiece, KeepPiece, SetNotifications, GetNotifications, SetEviction, GetEviction,
+		SetRedelivery, GetRedelivery:
 		return true
 	}
 	return o.managesScripts()
@@ -255,7 +256,7 @@ func (o *Op) validate() error {
 		return fmt.Errorf("kv: unknown operation %d", uint8(o.Kind))
 	case o.If > IfVersion:
 		return fmt.Errorf("kv: unknown condition %d", uint8(o.If))
-	case max(o.DB, o.OtherDB) >= Databases:
+	case max(o.DB, o.OtherDB) >= Databases && !o.copiesUnconfirmed():
 		return fmt.Errorf("kv: database %d does not exist; the highest is %d", max(o.DB, o.OtherDB), Databases-1)
 	case len(o.Key) > MaxKeyBytes || len(o.End) > MaxKeyBytes:
 		size := max(len(o.Key), len(o.End))
@@ -275,6 +276,13 @@ func (o *Op) validate() error {
 	case o.Kind == SetEviction:
 		_, _, err := o.EvictionChange()
 		return err
+	case o.Kind == SetRedelivery:
+		_, err := DecodeRedelivery(o.Value)
+		return err
+	case o.Kind == ConfirmPops && len(o.Value) > MaxReceipts*receiptBytes:
+		return fmt.Errorf("kv: %d receipts exceed the limit of %d", len(o.Value)/receiptBytes, MaxReceipts)
+	case o.Redeliver && (o.Kind != Do || !redis.Lookup(o.Args).Is(redis.ListPop)):
+		return errors.New("kv: Redeliver applies only to the commands that pop from a list")
 	case o.Kind == Do:
 		return o.validateArgs()
 	case o.IsScript():

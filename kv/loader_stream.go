@@ -3,8 +3,9 @@ package kv
 import "github.com/understudy-kv/understudy/kv/internal/table"
 
 // Stream makes the loader pass each key to yield instead of storing it, so that it needs memory only for the largest
-// value. It must be called before the first piece. The items are as from [Store.Items], but they come before the
-// snapshot's checksum is verified. The loaded store has no keys, and is good only for [Store.HasPendingStep].
+// value. It must be called before the first piece. The items are as from [Store.Items], but they lack the unconfirmed
+// elements, and come before the snapshot's checksum is verified. The loaded store has no keys. It is good only for its settings,
+// [Store.HasPendingStep] and [Store.WithUnconfirmed].
 func (l *Loader) Stream(yield func(*Item)) { l.stream = &itemStream{yield: yield} }
 
 // An itemStream is the state of [Loader.Stream].
@@ -17,7 +18,7 @@ type itemStream struct {
 
 // addRecord returns an empty record for the next key.
 func (l *Loader) addRecord(key []byte) *table.Record {
-	if s := l.stream; s != nil && l.section <= databaseSection {
+	if s := l.stream; s != nil && l.section <= databaseSection && !isUnconfirmedTable(l.store.db) {
 		s.record, s.open = table.Record{Key: string(key)}, true
 		return &s.record
 	}

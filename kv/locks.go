@@ -17,9 +17,15 @@ type locks struct {
 
 	// keyRange is the range of keys that the round moves, or nil.
 	keyRange *KeyRange
-	// overdue holds the locked keys, as a [QualifiedKey], whose deadlines have passed and are taken out of the order of
+	// overdue holds the locked keys whose deadlines have passed and are taken out of the order of
 	// expiry until the next step. It is not replicated: a store that lacks it finds the same keys again.
-	overdue []string
+	overdue []tableKey
+}
+
+// A tableKey is a key with the number of its table.
+type tableKey struct {
+	table uint8
+	key   string
 }
 
 func (l *locks) any() bool { return l.all || len(l.list) > 0 || l.keyRange != nil }
@@ -61,7 +67,7 @@ func (l *locks) clear() {
 // isAboutAllKeys reports whether o reads or changes keys that it does not name.
 func (o *Op) isAboutAllKeys() bool {
 	switch o.Kind {
-	case Size, Scan, RandomKey, Clear, Swap, SetNotifications, GetNotifications, SetEviction:
+	case Size, Scan, RandomKey, Clear, Swap, SetNotifications, GetNotifications, SetEviction, SetRedelivery:
 		return true
 	}
 	return false
@@ -81,7 +87,8 @@ func (s *Store) meetsLock(c *Command) bool {
 		if c.Ops[i].isAboutAllKeys() || (c.Ops[i].Publishes() && s.mustWaitToPublish()) {
 			return true
 		}
-		if c.Ops[i].Kind == GetEviction && (s.locks.all || s.locks.keyRange != nil) { // the round may change the setting
+		readsSetting := c.Ops[i].Kind == GetEviction || c.Ops[i].Kind == GetRedelivery
+		if readsSetting && (s.locks.all || s.locks.keyRange != nil) { // the round may change the setting
 			return true
 		}
 		for key := range c.Ops[i].Keys() {
@@ -154,16 +161,15 @@ func (s *Store) locksStopExpiry() bool { return s.locks.all || s.level < Correct
 func (s *Store) suspendDeadline(db uint8, d table.Deadline) {
 	s.pace(stepsPerOperation)
 	s.tables[db].SuspendDeadline(d)
-	s.locks.overdue = append(s.locks.overdue, QualifiedKey(db, d.Record.Key))
+	s.locks.overdue = append(s.locks.overdue, tableKey{db, d.Record.Key})
 }
 
 // resumeDeadlines undoes suspendDeadline. It must precede every change to a locked key.
 func (s *Store) resumeDeadlines() {
-	for _, qualified := range s.locks.overdue {
+	for _, due := range s.locks.overdue {
 		s.pace(stepsPerOperation)
-		db, key := SplitKey(qualified)
-		r := s.tables[db].Get([]byte(key))
-		s.tables[db].ResumeDeadline(r)
+		t := s.tables[due.table]
+		t.ResumeDeadline(t.Get([]byte(due.key)))
 	}
 	s.locks.overdue = nil
 }
@@ -175,7 +181,7 @@ func (s *Store) removeAllExpired() {
 }
 
 func (s *Store) removeIfExpired(key []byte) {
-	for db, t := range &s.tables {
+	for db, t := range s.tables[:s.highest+1] {
 		if t == nil || !t.HasDeadlines() {
 			continue
 		}

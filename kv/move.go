@@ -89,7 +89,9 @@ func (s *Store) measureRange(o *Op) Result {
 // exportRange runs an [ExportRange].
 func (s *Store) exportRange(o *Op) Result {
 	records, next := s.limitRange(o)
-	export := RangeExport{Next: next, Keys: len(records), Notifications: s.events.flags, Eviction: s.eviction.encoded}
+	export := RangeExport{
+		Next: next, Keys: len(records), Notifications: s.events.flags, Eviction: s.eviction.encoded, Redelivery: s.redelivery.encoded,
+	}
 	export.Moved = field.GrowLong(export.Moved, s.estimateExport(records), nil)
 	var buffer []byte
 	for _, r := range records {
@@ -124,7 +126,7 @@ func (s *Store) estimateExport(records []dbRecord) (bytes int) {
 
 // A MovedKey is a key on its way to another partition.
 type MovedKey struct {
-	DB      uint8
+	DB      uint8 // below [Tables]
 	Key     []byte
 	Version uint64
 	// Value is encoded with its deadline. It is empty for a long value, which [KeepPiece] has to bring beforehand.
@@ -145,7 +147,7 @@ func appendSized(b, content []byte) []byte {
 func MovedKeys(encoded []byte) iter.Seq[MovedKey] {
 	return func(yield func(MovedKey) bool) {
 		for r := (stateReader{rest: encoded}); len(r.rest) > 0; {
-			m := MovedKey{uint8(r.uvarint(Databases - 1)), r.sized(MaxKeyBytes), r.fixed64(), r.sized(MaxLargeCommandBytes)}
+			m := MovedKey{uint8(r.uvarint(Tables - 1)), r.sized(MaxKeyBytes), r.fixed64(), r.sized(MaxLargeCommandBytes)}
 			if !r.whole() || !yield(m) {
 				return
 			}
@@ -205,6 +207,7 @@ func (s *Store) setLayout(o *Op) Result {
 	if flags, ok := o.copiedNotifications(); ok {
 		s.setNotifications(flags)
 		s.setEviction(o.copiedEviction())
+		s.setRedelivery(o.copiedRedelivery())
 	}
 	for _, t := range &s.tables {
 		if t != nil {

@@ -115,6 +115,8 @@ type RangeExport struct {
 	Notifications notify.Flags
 	// Eviction is its encoded setting of eviction.
 	Eviction []byte
+	// Redelivery is its encoded setting of redelivery.
+	Redelivery []byte
 }
 
 func (e RangeExport) result() Result {
@@ -122,12 +124,18 @@ func (e RangeExport) result() Result {
 	if len(e.Eviction) > 0 {
 		r.Values = [][]byte{e.Eviction}
 	}
+	if len(e.Redelivery) > 0 {
+		r.Keys = [][]byte{e.Redelivery}
+	}
 	return r
 }
 
 // RangeExport decodes the result of an [ExportRange].
 func (r *Result) RangeExport() RangeExport {
-	return RangeExport{Moved: r.Value, Keys: int(r.Number), Next: r.Next, Notifications: notify.Flags(r.Version), Eviction: slices.Concat(r.Values...)}
+	return RangeExport{
+		Moved: r.Value, Keys: int(r.Number), Next: r.Next,
+		Notifications: notify.Flags(r.Version), Eviction: slices.Concat(r.Values...), Redelivery: slices.Concat(r.Keys...),
+	}
 }
 
 // ImportKeysOp returns the [ImportKeys] of a series of encoded [MovedKey]s.

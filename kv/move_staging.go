@@ -13,7 +13,7 @@ import (
 // staging holds the copies of one key.
 type staging struct {
 	key    string
-	values [Databases]stagedValue
+	values [Tables]stagedValue
 	bytes  int
 }
 
@@ -45,6 +45,11 @@ func (st *staging) begin(db uint8, key []byte) {
 		st.bytes -= len(piece)
 	}
 	st.values[db] = stagedValue{}
+}
+
+// copiesUnconfirmed reports whether o copies a piece of the unconfirmed elements of a key.
+func (o *Op) copiesUnconfirmed() bool {
+	return (o.Kind == ExportPiece || o.Kind == KeepPiece) && isUnconfirmedTable(o.DB) && o.DB < Tables
 }
 
 // exportPiece runs an [ExportPiece]. Positions count the bytes of a string, or the elements of a collection.
@@ -121,7 +126,7 @@ func (st *staging) snapshotParts() (parts [][]byte) {
 }
 
 func (l *Loader) takeStagedPiece(r *stateReader) {
-	db, key, version := uint8(r.uvarint(Databases-1)), r.sized(MaxKeyBytes), r.fixed64()
+	db, key, version := uint8(r.uvarint(Tables-1)), r.sized(MaxKeyBytes), r.fixed64()
 	next, piece := int64(r.uvarint(math.MaxInt64)), r.sized(MaxLargeCommandBytes)
 	st := &l.store.staged
 	switch {

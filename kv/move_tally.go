@@ -74,7 +74,7 @@ func (s *Store) measureRest(keys KeyRange) (records, bytes int) {
 // PlacedKeys returns how many keys of the store lie in the range that its layout places by the next partition count. While
 // only the rules change, it counts the keys in the [RuleBacklog].
 func (s *Store) PlacedKeys() (keys int) {
-	for _, t := range &s.tables {
+	for _, t := range s.visibleTables() {
 		if t != nil {
 			keys += t.TrackedLen()
 		}

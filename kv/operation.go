@@ -268,6 +268,12 @@ func (s *Store) runOne(o *Op) Result {
 		return s.changeEviction(o)
 	case GetEviction:
 		return Result{Code: OK, Value: s.eviction.encoded}
+	case SetRedelivery:
+		return s.changeRedelivery(o)
+	case GetRedelivery:
+		return Result{Code: OK, Value: s.redelivery.encoded}
+	case ConfirmPops:
+		return s.confirmPops(o)
 	}
 	switch old := s.find(o.Key); {
 	case o.Kind == PutExpiring && o.TTL > math.MaxInt64-s.clock:
@@ -297,6 +303,9 @@ var outcomeCodes = [...]Code{
 // do runs a Do.
 func (s *Store) do(o *Op) Result {
 	command := redis.Lookup(o.Args)
+	if o.Redeliver && s.redelivery.setting.On {
+		return s.popAndKeep(command, o)
+	}
 	result := s.evaluate(command, o)
 	if !command.Is(redis.Write) {
 		result.Version = s.versionOf(s.find(o.Key))

@@ -97,7 +97,7 @@ func MaySpan(ops []Op) bool {
 // runsEverywhere reports whether a program runs o in all partitions.
 func (o *Op) runsEverywhere() bool {
 	switch o.Kind {
-	case Size, Clear, Swap, SetNotifications, SetEviction:
+	case Size, Clear, Swap, SetNotifications, SetEviction, SetRedelivery:
 		return true
 	}
 	return false

@@ -21,6 +21,7 @@ type spreadCommand struct {
 	changed       []string
 	events        map[string]string // the keyspace event of each changed key
 	stop          Result            // has a code if an operation has met a limit, or was refused
+	receipt       Receipt           // of the pop that has found elements
 }
 
 // errStopped unwinds a command, which treats it as a bug.
@@ -85,6 +86,7 @@ func (c *spreadCommand) run() Result {
 		if failure := c.writeBack(); failure.Code != OK {
 			return failure
 		}
+		result.setReceipt(c.receipt)
 	}
 	return result
 }
@@ -215,7 +217,9 @@ func (c *spreadCommand) Run(args [][]byte, needed bool) redis.RemoteReply {
 	SetDB(t.Ops, c.op.DB)
 	results, writes := make([]Result, len(t.Ops)), p.writes
 	for i := range t.Ops {
+		t.Ops[i].Redeliver = c.op.Redeliver
 		results[i] = c.send(&t.Ops[i], need)
+		c.receipt, _ = results[i].Receipt(&t.Ops[i])
 	}
 	w := reply.Writer{RESP3: c.op.RESP3}
 	if len(results) == 1 && t.Ops[0].Kind == Do && len(results[0].Value) > 0 {

@@ -87,7 +87,7 @@ func Deletes(command []byte) bool {
 	c, err := DecodeCommand(command)
 	other := func(o Op) bool {
 		switch o.Kind {
-		case Delete, Clear, FlushScripts, Begin, OpenEpoch, Step, Decide, Join:
+		case Delete, Clear, FlushScripts, ConfirmPops, Begin, OpenEpoch, Step, Decide, Join:
 			return false
 		}
 		return true
@@ -120,7 +120,8 @@ func (o *Op) refusedFor(why Code) bool {
 // longer name. A ceiling limits that on a full disk.
 func (o *Op) grows() bool {
 	switch o.Kind {
-	case OpenEpoch, Decide, Step, OrderMessages, ReserveTime, SetLayout, LoadScript, FlushScripts, SetNotifications, SetEviction:
+	case OpenEpoch, Decide, Step, OrderMessages, ReserveTime, SetLayout, LoadScript, FlushScripts, SetNotifications, SetEviction,
+		SetRedelivery, ConfirmPops:
 		return false
 	case Do:
 		return redis.Lookup(o.Args).Is(redis.DenyOOM)

@@ -17,7 +17,8 @@ const (
 	evictionSection      = 9
 	masterSection        = 10
 	scanSection          = 11
-	lastSection          = scanSection
+	redeliverySection    = 12
+	lastSection          = redeliverySection
 )
 
 // A section is a part of a [Snapshot]. It holds its state as it was when the snapshot began.
@@ -36,7 +37,7 @@ func (s *Store) sections() (all []section) {
 	all = append(all, s.publishedSections()...)
 	all = append(all, new(partsSection(s.roundState())), new(partsSection(s.layoutParts())))
 	all = append(all, new(s.notificationSection()), new(s.evictionSection()), new(s.masterSection()))
-	return append(all, new(s.scanSection()), &encodedSection{endOfSections})
+	return append(all, new(s.scanSection()), new(s.redeliverySection()), &encodedSection{endOfSections})
 }
 
 // An encodedSection is short enough to be encoded when the snapshot begins.
@@ -89,6 +90,8 @@ func (l *Loader) takeSection(r *stateReader) {
 		l.takeMasterEpoch(r)
 	case tag == scanSection:
 		l.takeScans(r)
+	case tag == redeliverySection:
+		l.takeRedelivery(r)
 	default:
 		l.fail("unknown section %d", tag)
 	}
@@ -100,7 +103,7 @@ func (l *Loader) takeSection(r *stateReader) {
 // databaseSections returns an item for each database in use: its number, the stamp of its last swap, and its records.
 // Database 0 has an item only for that stamp, since its records precede the sections.
 func (s *Store) databaseSections() (items []section) {
-	for db := range uint8(Databases) {
+	for db := range uint8(Tables) {
 		header := encodedSection(binary.LittleEndian.AppendUint64([]byte{databaseSection, db}, s.swapped[db]))
 		switch {
 		case db == 0 && s.swapped[db] != 0:
@@ -116,11 +119,13 @@ func (s *Store) databaseSections() (items []section) {
 
 // takeDatabase reads the beginning of a database's item, and directs the following records to its table.
 func (l *Loader) takeDatabase(r *stateReader) {
-	db, swapped, records := uint8(r.uvarint(Databases-1)), r.fixed64(), r.uvarint(1<<32)
+	db, swapped, records := uint8(r.uvarint(Tables-1)), r.fixed64(), r.uvarint(1<<32)
 	switch {
 	case !r.whole():
 	case l.section == databaseSection && db <= l.store.db:
 		l.fail("database %d comes after database %d", db, l.store.db)
+	case isUnconfirmedTable(db) && l.store.level < RedeliveryLevel:
+		l.fail("database %d does not exist", db)
 	case swapped > l.store.stamp:
 		l.fail("database %d was swapped at %d, but the state's timestamp is %d", db, swapped, l.store.stamp)
 	case (swapped == 0 && records == 0) || (db == 0 && records != 0):

@@ -33,9 +33,9 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 type Snapshot struct {
 	store    *Store // nil when nothing more is to be read from it
 	sessions sessionSnapshot
-	records  *recordSnapshot         // the records of database 0
-	sections []section               // the sections that are not complete yet
-	tables   [Databases]*table.Table // as they were numbered when it began
+	records  *recordSnapshot      // the records of database 0
+	sections []section            // the sections that are not complete yet
+	tables   [Tables]*table.Table // as they were numbered when it began
 
 	buffer  []byte // encoded and not yet returned
 	sum     uint32 // the checksum of everything written
@@ -134,7 +134,7 @@ func (c *Snapshot) release() {
 	}
 	c.store.snapshot, c.store.sessions.snapshot = nil, nil
 	c.store, c.sessions, c.records = nil, sessionSnapshot{}, nil
-	c.sections, c.tables = nil, [Databases]*table.Table{}
+	c.sections, c.tables = nil, [Tables]*table.Table{}
 }
 
 // fill encodes until the buffer has limit bytes or the state ends. It may exceed the limit by one chunk, element,

@@ -51,7 +51,7 @@ func checkEqual(t *testing.T, s, want *Store) {
 		t.Fatalf("%d bytes, due at %d, want %d and %d", s.MemoryBytes(), s.Due(), want.MemoryBytes(), want.Due())
 	}
 	indexed := 0
-	for _, records := range s.tables {
+	for _, records := range s.visibleTables() {
 		if records != nil {
 			indexed += countIndexed(records)
 		}

@@ -78,8 +78,12 @@ func NewWithTTL(ttl uint64) *Store {
 func (s *Store) SetScale(p scale.Percent) { s.scale = p }
 
 // Len returns how many keys the store holds in all databases.
-func (s *Store) Len() int {
-	keys, _ := s.totals()
+func (s *Store) Len() (keys int) {
+	for _, t := range s.visibleTables() {
+		if t != nil {
+			keys += t.Len()
+		}
+	}
 	return keys
 }
 
@@ -128,6 +132,9 @@ func (s *Store) Digest() uint64 {
 	}
 	if len(s.eviction.encoded) > 0 {
 		h = mix.Bytes(h, s.eviction.encoded)
+	}
+	if len(s.redelivery.encoded) > 0 {
+		h = mix.Bytes(mix.Word(h, redeliverySection), s.redelivery.encoded)
 	}
 	if s.masterEpoch != 0 {
 		h = mix.Word(h, s.masterEpoch)

@@ -22,6 +22,7 @@ var kindNames = [...]string{
 	MeasureRange: "measure-range", ExportPiece: "export-piece", KeepPiece: "keep-piece",
 	SetNotifications: "set-notifications", GetNotifications: "get-notifications",
 	SetEviction: "set-eviction", GetEviction: "get-eviction",
+	SetRedelivery: "set-redelivery", GetRedelivery: "get-redelivery", ConfirmPops: "confirm-pops",
 }
 
 var conditionNames = [...]string{

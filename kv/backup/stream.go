@@ -30,7 +30,7 @@ func (c Cut) streamKeys(
 		return nil, err
 	}
 	var readErr error
-	err = use(0, func(yield func(*kv.Item) bool) { _, readErr = r.stream(empty(0), pieces, yield) })
+	err = use(0, rest.WithUnconfirmed(func(yield func(*kv.Item) bool) { _, readErr = r.stream(empty(0), pieces, yield) }))
 	if err != nil {
 		return rest, err
 	}

@@ -55,14 +55,16 @@ type Result struct {
 	Bytes          int64
 	// Version is the version of the RDB format.
 	Version int
-	// Eviction, which is encoded, and Notifications are the settings at the cut. An RDB file has no place for them.
+	// These are the settings at the cut, for which an RDB file has no place. Eviction and Redelivery are encoded.
 	Eviction      string
 	Notifications notify.Flags
+	Redelivery    string
 }
 
 // takeSettings takes the settings from the store of partition 0.
 func (r *Result) takeSettings(s *kv.Store) {
 	r.Eviction, r.Notifications = s.ReportedEviction(), s.Notifications()
+	r.Redelivery = s.ReportedRedelivery()
 }
 
 // Connect returns a client that can also receive snapshots.

@@ -337,6 +337,8 @@ func (m *machine) Summary() message.Summary {
 	s.Expired, s.Placed = m.store.ExpiredKeys(), uint64(m.store.PlacedKeys())
 	s.Evicted, s.Eviction = m.store.EvictedKeys(), m.store.ReportedEviction()
 	s.Evictable = uint64(m.store.EvictableKeys())
+	s.Redelivery = m.store.ReportedRedelivery()
+	s.Redelivered, s.Undeliverable = m.store.Redelivered()
 	if level := m.store.Level(); level > kv.FirstLevel {
 		s.Level = level
 	}

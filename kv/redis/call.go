@@ -53,6 +53,8 @@ type Env struct {
 	Publisher Publisher
 	// Notifier, unless nil, receives the keyspace notifications.
 	Notifier Notifier
+	// Keeper, unless nil, receives the elements that a [ListPop] command removes.
+	Keeper Keeper
 	// Remote is nil unless the command's keys lie in several partitions.
 	Remote Remote
 	// AnyKey lets SORT read the keys that its patterns name, although it has not declared them.

@@ -77,6 +77,8 @@ const (
 	Asking
 	// Counted commands take a count after their key. Redis calls them Fast, however many elements that asks for.
 	Counted
+	// ListPop commands remove elements from one end of a list, and only return them. A [Keeper] can keep those elements.
+	ListPop
 )
 
 // A KeySpec says which arguments are keys.

@@ -23,24 +23,24 @@ var listCommands = []*Command{
 	{Name: "rpushx", Level: level.Types, Group: "list", Arity: -3, Flags: Write | DenyOOM | Fast | Short,
 		Keys: oneKey, Access: Inserts, run: right.pushIfPresent,
 		Usage: "key element [element ...]", Summary: "Adds elements at the tail of a list that exists."},
-	{Name: "lpop", Level: level.Types, Group: "list", Arity: -2, Flags: Write | Fast | Counted,
+	{Name: "lpop", Level: level.Types, Group: "list", Arity: -2, Flags: Write | Fast | Counted | ListPop,
 		Keys: oneKey, Access: Reads | Deletes, run: left.pop,
 		Usage: "key [count]", Summary: "Pops elements from the head of a list."},
-	{Name: "rpop", Level: level.Types, Group: "list", Arity: -2, Flags: Write | Fast | Counted,
+	{Name: "rpop", Level: level.Types, Group: "list", Arity: -2, Flags: Write | Fast | Counted | ListPop,
 		Keys: oneKey, Access: Reads | Deletes, run: right.pop,
 		Usage: "key [count]", Summary: "Pops elements from the tail of a list."},
-	{Name: "blpop", Level: level.Types, Group: "list", Arity: -3, Flags: Write | NoScript | Blocking,
+	{Name: "blpop", Level: level.Types, Group: "list", Arity: -3, Flags: Write | NoScript | Blocking | ListPop,
 		Keys: keysBeforeTimeout, Access: Reads | Deletes,
 		run: left.blockingPop, wait: waitForAny(collection.ListType), remote: remotePop,
 		Usage: "key [key ...] timeout", Summary: "Pops the head of the first non-empty list, or blocks until there is one."},
-	{Name: "brpop", Level: level.Types, Group: "list", Arity: -3, Flags: Write | NoScript | Blocking,
+	{Name: "brpop", Level: level.Types, Group: "list", Arity: -3, Flags: Write | NoScript | Blocking | ListPop,
 		Keys: keysBeforeTimeout, Access: Reads | Deletes,
 		run: right.blockingPop, wait: waitForAny(collection.ListType), remote: remotePop,
 		Usage: "key [key ...] timeout", Summary: "Pops the tail of the first non-empty list, or blocks until there is one."},
-	{Name: "lmpop", Level: level.Types, Group: "list", Arity: -4, Flags: Write,
+	{Name: "lmpop", Level: level.Types, Group: "list", Arity: -4, Flags: Write | ListPop,
 		Keys: KeySpec{CountAt: 1}, Access: Reads | Deletes, run: lmpop, remote: remoteMultiPop(parseLmpop),
 		Usage: "numkeys key [key ...] <LEFT | RIGHT> [COUNT count]", Summary: "Pops elements from the first non-empty list."},
-	{Name: "blmpop", Level: level.Types, Group: "list", Arity: -5, Flags: Write | Blocking,
+	{Name: "blmpop", Level: level.Types, Group: "list", Arity: -5, Flags: Write | Blocking | ListPop,
 		Keys: KeySpec{CountAt: 2}, Access: Reads | Deletes,
 		run: lmpop, wait: func(c *call) Wait { return parseLmpop(c).Wait }, remote: remoteMultiPop(parseLmpop),
 		Usage:   "timeout numkeys key [key ...] <LEFT | RIGHT> [COUNT count]",
@@ -139,6 +139,14 @@ func (c *call) elementAt(list *collection.List, i int) string {
 	return text
 }
 
+// A Keeper keeps popped elements, so that they can return to their list if the reply is lost.
+type Keeper interface {
+	// Covers reports whether the elements of a key are kept.
+	Covers(key []byte) bool
+	// Keep receives a list that is about to lose its first or last n elements.
+	Keep(key []byte, list *collection.List, n int, fromTail bool)
+}
+
 // take removes n elements of the list, which is at key, and replies with each. It overwrites list.
 func (s side) take(c *call, key []byte, list *collection.List, n int) {
 	if n == 0 {
@@ -156,6 +164,10 @@ func (s side) take(c *call, key []byte, list *collection.List, n int) {
 				break
 			}
 		}
+	}
+	if keeper := c.env.Keeper; keeper != nil && keeper.Covers(key) {
+		c.charge(n * updateSteps)
+		keeper.Keep(key, list, n, s == right)
 	}
 	rest := collection.Edit(list, c.env.Undo)
 	rest.RemoveRange(from, from+n)

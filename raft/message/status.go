@@ -73,6 +73,11 @@ type Summary struct {
 	Scope ScopeState
 	// Placed counts the items in the slots that a change of the partition count has already processed.
 	Placed uint64
+	// Redelivery is the encoded setting of redelivery. Only partition 0 reports it.
+	Redelivery string
+	// Redelivered counts the popped elements that have returned to their lists since this replica was loaded. Undeliverable counts
+	// the elements that could not return, because their key had another type.
+	Redelivered, Undeliverable uint64
 }
 
 // A ScopeState says whether a replica has items that may be evicted.
@@ -124,6 +129,9 @@ func (s Status) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 80, uint64(s.Summary.Scope))
 	b = s.Waits.AppendFields(b, 90)
 	b = field.AppendBytes(b, 91, []byte(s.Report))
+	b = field.AppendBytes(b, 92, []byte(s.Summary.Redelivery))
+	b = field.AppendNumber(b, 93, s.Summary.Redelivered)
+	b = field.AppendNumber(b, 94, s.Summary.Undeliverable)
 	b = field.AppendNumber(b, 41, uint64(s.Raft.LastTerm))
 	b = field.AppendNumber(b, 40, uint64(s.Raft.LeaderCommit))
 	return field.AppendNumber(b, 27, s.SessionReads.Redirected)
@@ -209,6 +217,12 @@ func DecodeStatus(b []byte) (Status, error) {
 			s.Summary.Evictable = d.Uint()
 		case 80:
 			s.Summary.Scope = ScopeState(d.Byte())
+		case 92:
+			s.Summary.Redelivery = string(d.Bytes())
+		case 93:
+			s.Summary.Redelivered = d.Uint()
+		case 94:
+			s.Summary.Undeliverable = d.Uint()
 		case 91:
 			s.Report = d.Text(MaxReportBytes)
 		case 90:

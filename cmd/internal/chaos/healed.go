@@ -175,6 +175,7 @@ func (r *run) findDisagreement() error {
 			}
 			replica, runs := r.view.Answers[n.id].Replica(p)
 			replica.Summary.Expired, replica.Summary.Evicted = 0, 0 // statistics of one process, which a restart resets
+			replica.Summary.Redelivered, replica.Summary.Undeliverable = 0, 0
 			switch {
 			case !runs || replica.Raft.Damaged || replica.Stopped != "":
 				return fmt.Errorf("the replica of %s on %v is missing, damaged or stopped (%q)", ring.GroupName(p), n, replica.Stopped)

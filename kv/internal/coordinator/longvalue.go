@@ -13,7 +13,7 @@ type longCopy struct {
 	key      string
 	layout   uint64 // the number of the layout under which it is copied
 	restarts int    // how often a value has changed
-	values   [kv.Databases]copiedValue
+	values   [kv.Tables]copiedValue
 }
 
 type copiedValue struct {
@@ -42,7 +42,7 @@ func (c *longCopy) bytes() (bytes int) {
 }
 
 // forgetCopies is called when the destination may lack some pieces.
-func (c *longCopy) forgetCopies() { c.values = [kv.Databases]copiedValue{} }
+func (c *longCopy) forgetCopies() { c.values = [kv.Tables]copiedValue{} }
 
 // nextToCopy returns the first of some databases whose value should be copied before the round.
 func (c *longCopy) nextToCopy(databases []byte) (db uint8, some bool) {

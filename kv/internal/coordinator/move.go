@@ -209,7 +209,8 @@ func (r *round) move(m move, goal ring.Resize) error {
 		order.Partitions = append(order.Partitions, p)
 	}
 	settings := r.stepOf(0).exported() // an unused or new group lacks them
-	completion := []kv.Op{m.keys.SetLayoutOp(layout).WithNotifications(settings.Notifications).WithEviction(settings.Eviction), order.Op(nil)}
+	setLayout := m.keys.SetLayoutOp(layout).WithNotifications(settings.Notifications)
+	completion := []kv.Op{setLayout.WithEviction(settings.Eviction).WithRedelivery(settings.Redelivery), order.Op(nil)}
 	err = r.runEverywhere(m.span, func(p int) []kv.Op {
 		if len(imports[p]) == 0 {
 			return completion

@@ -35,11 +35,13 @@ const (
 	Memory = 14
 	// Rules has prefix rules, which keep related keys in one partition.
 	Rules = 15
+	// Redelivery returns popped elements to their lists unless their delivery is confirmed.
+	Redelivery = 16
 )
 
 const (
 	// Highest is the highest level that this source supports.
-	Highest = Rules
+	Highest = Redelivery
 	// LastReleased is the level of the last release. What the levels up to it compute must not change.
 	LastReleased = Availability
 )

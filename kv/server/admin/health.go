@@ -34,6 +34,8 @@ type State struct {
 	LockWaits, LockTimeouts uint64
 	// Evictions counts the keys that the same replicas have evicted.
 	Evictions uint64
+	// Redelivered and Undeliverable are the totals of the counters in [message.Summary].
+	Redelivered, Undeliverable uint64
 	// CommandWaits covers the same replicas, and the [Meters]. It is nil until the first poll.
 	CommandWaits *wire.CommandWaits
 }
@@ -86,7 +88,7 @@ func StartMonitor(nodes Nodes, self actors.NodeID, caughtUp func()) *Monitor {
 func (m *Monitor) run(ctx context.Context, r *Readiness, caughtUp func()) {
 	leaders, started := map[raft.GroupID]raft.ID{}, time.Now()
 	counted := map[raft.GroupID]message.SessionReads{}
-	locks, evicted := map[raft.GroupID]message.Locks{}, map[raft.GroupID]uint64{}
+	locks, summaries := map[raft.GroupID]message.Locks{}, map[raft.GroupID]message.Summary{}
 	var history waitHistory
 	for ctx.Err() == nil {
 		began := time.Now()
@@ -95,6 +97,7 @@ func (m *Monitor) run(ctx context.Context, r *Readiness, caughtUp func()) {
 		next := &State{
 			NodeStatus: status, Map: r.nodes.Map().Map, LastAnswer: time.Now(), Problems: problems, LeaderChanges: last.LeaderChanges,
 			SessionReads: last.SessionReads, LockWaits: last.LockWaits, LockTimeouts: last.LockTimeouts, Evictions: last.Evictions,
+			Redelivered: last.Redelivered, Undeliverable: last.Undeliverable,
 		}
 		if err != nil { // keeps the last known status
 			next.NodeStatus, next.LastAnswer = last.NodeStatus, last.LastAnswer
@@ -102,8 +105,8 @@ func (m *Monitor) run(ctx context.Context, r *Readiness, caughtUp func()) {
 		for _, s := range status.Replicas {
 			addSessionReads(&next.SessionReads, counted[s.Group], s.SessionReads)
 			next.addLocks(locks[s.Group], s.Locks)
-			next.addEvictions(evicted[s.Group], s.Summary.Evicted)
-			counted[s.Group], locks[s.Group], evicted[s.Group] = s.SessionReads, s.Locks, s.Summary.Evicted
+			next.addSummary(summaries[s.Group], s.Summary)
+			counted[s.Group], locks[s.Group], summaries[s.Group] = s.SessionReads, s.Locks, s.Summary
 			if now := s.Raft.Leader; now != raft.None && now != leaders[s.Group] {
 				if leaders[s.Group] != raft.None {
 					next.LeaderChanges++
@@ -147,12 +150,14 @@ func (s *State) addLocks(last, now message.Locks) {
 	s.LockTimeouts += now.Timeouts - last.Timeouts
 }
 
-// addEvictions is like addSessionReads, for the counter of evicted keys.
-func (s *State) addEvictions(last, now uint64) {
-	if now < last {
-		last = 0
+// addSummary is like addSessionReads, for the counters of a store.
+func (s *State) addSummary(last, now message.Summary) {
+	if now.Evicted < last.Evicted || now.Redelivered < last.Redelivered || now.Undeliverable < last.Undeliverable {
+		last = message.Summary{}
 	}
-	s.Evictions += now - last
+	s.Evictions += now.Evicted - last.Evicted
+	s.Redelivered += now.Redelivered - last.Redelivered
+	s.Undeliverable += now.Undeliverable - last.Undeliverable
 }
 
 // State returns the newest state. It must not be changed.

@@ -147,16 +147,18 @@ var (
 	roundWaiting    = newDesc("round_waiting_calls", "Number of calls that wait for a round at the coordinator.")
 	lockWaits       = newDesc("lock_waits_total", "Number of requests that have waited for a locked key on this node.")
 	lockTimeouts    = newDesc("lock_timeouts_total", "Number of requests that were returned for a retry because a key stayed locked.")
-	lockAge         = newDesc("lock_age_seconds", "Age of the oldest lock in the partitions that this node leads.")
-	failures        = newDesc("redis_errors_total", "Number of error replies to Redis clients that the cluster caused, by error code.", "code")
-	statusWarnings  = newDesc("status_warnings", "Number of warnings of understudy status. Only the directory group's members report it.")
-	unavailable     = newDesc("partitions_unavailable", "Number of partitions without a leader or a majority. Only the directory group's "+
+	redelivered     = newDesc("redelivered_elements_total", "Number of popped elements whose delivery was not confirmed, in the replicas on this node. They were "+
+		"returned to their list, or dropped because the key had another type.", "outcome")
+	lockAge        = newDesc("lock_age_seconds", "Age of the oldest lock in the partitions that this node leads.")
+	failures       = newDesc("redis_errors_total", "Number of error replies to Redis clients that the cluster caused, by error code.", "code")
+	statusWarnings = newDesc("status_warnings", "Number of warnings of understudy status. Only the directory group's members report it.")
+	unavailable    = newDesc("partitions_unavailable", "Number of partitions without a leader or a majority. Only the directory group's "+
 		"members report it.")
 	allMetrics = []*prometheus.Desc{buildInfo, readyNow, outOfService, warning, replicas, replicaLag, leaderChanges, dataBytes, partitionKeys,
 		partitionLog, commands, connections, refused, dropped, deadLetters, sentBytes, receivedBytes, peerUp, diskFree, diskSize, expiry,
 		sessionReads, directReads, denied, mapEpoch, lastBackup, lastArchive, members, moves, underReplicated, pushConnections, pushUnsent, pushClosed,
 		archiveGaps, archiveCover,
-		rounds, roundAttempts, roundCalls, roundWaiting, lockWaits, lockTimeouts, lockAge,
+		rounds, roundAttempts, roundCalls, roundWaiting, lockWaits, lockTimeouts, lockAge, redelivered,
 		failures, statusWarnings, unavailable}
 )
 
@@ -197,6 +199,8 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	counter(lockWaits, s.LockWaits)
 	counter(lockTimeouts, s.LockTimeouts)
 	counter(evictedKeys, s.Evictions)
+	counter(redelivered, s.Redelivered, "returned")
+	counter(redelivered, s.Undeliverable, "dropped")
 	c.collectReplicas(s, gauge)
 	c.collectCluster(s, gauge)
 	c.collectStatus(s, gauge)

@@ -8,7 +8,6 @@ import (
 
 	"github.com/understudy-kv/understudy/kv/eviction"
 	"github.com/understudy-kv/understudy/kv/server/setup"
-	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
 )
 
@@ -42,18 +41,6 @@ func DescribeEmptyScope(policy, scope string) string {
 		scope += ", if they have a TTL"
 	}
 	return fmt.Sprintf("no key is in the scope of eviction, so a full node would reject writes: %s covers %s", policy, scope)
-}
-
-// EvictionSetting returns the setting of the most advanced replica of partition 0, if any has answered.
-func (v View) EvictionSetting() (setting eviction.Setting, known bool) {
-	var newest raft.Index
-	for _, m := range v.Members {
-		if r, runs := v.Answers[m.ID].Replica(0); runs && r.Stopped == "" && r.Raft.Delivered >= newest {
-			decoded, err := eviction.Decode([]byte(r.Summary.Eviction))
-			setting, known, newest = decoded, err == nil, r.Raft.Delivered
-		}
-	}
-	return setting, known
 }
 
 // evictionStatus returns nil unless the cluster is known to evict keys.

@@ -1,0 +1,183 @@
+package kv
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/understudy-kv/understudy/kv/scope"
+)
+
+// afterReturn is a time by which the elements that were popped at roundTime have returned.
+const afterReturn = roundTime + 11_000
+
+// newQueue returns a store in which redelivery covers the list q, which holds a, b, c and d.
+func newQueue(t *testing.T) *client {
+	c := newClient(t)
+	c.raise(Level)
+	c.logAt(roundTime, SetRedeliveryOp(Redelivery{On: true, Scope: scope.Scope{Prefixes: []string{"q"}}}, scope.AllParts))
+	c.logAt(roundTime, lineOp("rpush q a b c d"))
+	return c
+}
+
+func coveredPop(line string) Op {
+	o := lineOp(line)
+	o.Redeliver = true
+	return o
+}
+
+func (c *client) pop(now uint64, line string) Receipt {
+	o := coveredPop(line)
+	receipt, _ := c.logAt(now, o).Results[0].Receipt(&o)
+	return receipt
+}
+
+// tickUntil applies the entries that an idle leader would append, each a second late.
+func (c *client) tickUntil(end uint64) {
+	for due := c.store.Due(); due != 0 && due/millisecond+999 <= end; due = c.store.Due() {
+		c.evict(max(due/millisecond+999, uint64(c.store.clock)), nil)
+	}
+}
+
+func describeLists(items func(func(*Item) bool)) string {
+	var words []string
+	for item := range items {
+		words = append(words, fmt.Sprintf("%d/%s:", item.DB, item.Key))
+		if item.Collection != nil {
+			for element := range item.Collection.Elements(0) {
+				words = append(words, element)
+			}
+		}
+	}
+	return strings.Join(words, " ")
+}
+
+func TestUnconfirmedElementsReturn(t *testing.T) {
+	swap := Op{Kind: Swap, OtherDB: 3}
+	for name, test := range map[string]struct {
+		pops      []string
+		meanwhile []Op
+		confirmed []int
+		want      string
+	}{
+		"both ends":            {pops: []string{"lpop q", "brpop none q 0", "lmpop 1 q left count 2"}, want: "0/q: a b c d"},
+		"some confirmed":       {pops: []string{"rpop q", "blmpop 0 2 none q right count 2", "rpop q"}, confirmed: []int{1}, want: "0/q: a d"},
+		"all confirmed, twice": {pops: []string{"lpop q 9"}, confirmed: []int{0, 0}},
+		"deleted":              {pops: []string{"rpop q"}, meanwhile: []Op{lineOp("del q")}, want: "0/q: d"},
+		"renamed":              {pops: []string{"rpop q"}, meanwhile: []Op{lineOp("rename q r")}, want: "0/q: d 0/r: a b c"},
+		"retyped":              {pops: []string{"rpop q"}, meanwhile: []Op{lineOp("set q 1")}, want: "0/q:"},
+		"flushed":              {pops: []string{"rpop q"}, meanwhile: []Op{{Kind: Clear, OnlyDB: true}}},
+		"other flushed":        {pops: []string{"rpop q"}, meanwhile: []Op{{Kind: Clear, OnlyDB: true, DB: 1}}, want: "0/q: a b c d"},
+		"flush undone":         {pops: []string{"rpop q"}, meanwhile: []Op{{Kind: Begin}, {Kind: Clear}, {Kind: Require, Version: 1}}, want: "0/q: a b c d"},
+		"swapped":              {pops: []string{"rpop q", "rpop q"}, meanwhile: []Op{swap}, confirmed: []int{1}, want: "3/q: a b d"},
+		"turned off":           {pops: []string{"rpop q"}, meanwhile: []Op{SetRedeliveryOp(Redelivery{}, scope.AllParts)}, want: "0/q: a b c d"},
+		"not covered":          {meanwhile: []Op{lineOp("rpop q"), lineOp("rename q r"), coveredPop("rpop r")}, want: "0/r: a b"},
+	} {
+		c := newQueue(t)
+		var receipts []Receipt
+		for _, line := range test.pops {
+			receipts = append(receipts, c.pop(roundTime, line))
+		}
+		c.logAt(roundTime, test.meanwhile...)
+		c.store = loaded(t, c.store, all(c.store.Snapshot(), 64))
+		c.tickUntil(roundTime + uint64(ConfirmationTime.Milliseconds()))
+		for _, i := range test.confirmed {
+			c.logAt(uint64(c.store.clock), ConfirmPopsOp(receipts[i]))
+		}
+		backup, streamed := describeLists(c.store.Items()), c.streamedLists()
+		c.tickUntil(afterReturn)
+		if got := describeLists(c.store.visibleItems()); got != test.want || backup != got || streamed != got || c.store.Due() != 0 {
+			t.Errorf("%s: got %q after the backups %q and %q, want %q; the next sweep is at %d", name, got, backup, streamed, test.want, c.store.Due())
+		}
+	}
+}
+
+// streamedLists describes the store as a backup of its snapshot would.
+func (c *client) streamedLists() string {
+	var items []*Item
+	l := NewLoader()
+	l.Stream(func(item *Item) { items = append(items, new(*item)) })
+	l.Add(all(c.store.Snapshot(), 64))
+	rest, err := l.Store()
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	return describeLists(rest.WithUnconfirmed(slices.Values(items)))
+}
+
+func TestLateConfirmationDoesNotCoverTheNextPop(t *testing.T) {
+	c := newQueue(t)
+	late := c.pop(roundTime, "rpop q")
+	c.tickUntil(afterReturn)
+	c.pop(afterReturn, "rpop q")
+	c.logAt(afterReturn, ConfirmPopsOp(late))
+	c.tickUntil(2 * afterReturn)
+	c.reads(":4", "llen q")
+	if returned, _ := c.store.Redelivered(); returned != 2 {
+		t.Errorf("%d returns were counted", returned)
+	}
+}
+
+func TestConfirmationMayFollowALongOutage(t *testing.T) {
+	const hour = 3_600_000
+	c := newQueue(t)
+	c.logAt(hour, ConfirmPopsOp(c.pop(roundTime, "rpop q")))
+	c.tickUntil(2 * hour)
+	c.reads(":3", "llen q")
+}
+
+func TestManyElementsReturnInOrder(t *testing.T) {
+	c := newQueue(t)
+	for i := range 2 * expiredPerEmptyEntry {
+		c.logAt(roundTime, lineOp(fmt.Sprint("rpush q ", i)))
+	}
+	want, bytes := describeLists(c.store.visibleItems()), c.store.MemoryBytes()
+	c.pop(roundTime, "lpop q 99999")
+	if c.store.Len() != 0 || c.store.MemoryBytes() < bytes {
+		t.Errorf("the unconfirmed elements count as %d keys and %d bytes", c.store.Len(), c.store.MemoryBytes())
+	}
+	c.tickUntil(afterReturn)
+	if got := describeLists(c.store.visibleItems()); got != want || c.store.MemoryBytes() != bytes {
+		t.Errorf("got %.40s with %d bytes, want %d bytes", got, c.store.MemoryBytes(), bytes)
+	}
+}
+
+// logOnFullDisk is logAt with a final ceiling that permits no growth.
+func (c *client) logOnFullDisk(now uint64, ops ...Op) Reply {
+	c.stamp++
+	c.serial++
+	command, _ := c.store.WithoutDiskGrowth(Command{Session: Session{1, 1, c.serial, c.serial - 1}, Ops: ops, Large: true}.AppendTo(nil))
+	return c.decode(c.store.Apply(c.stamp, WithTime(c.store.WithCeiling(command, 1, true), c.stamp, now*millisecond)))
+}
+
+func TestQueueDrainsOnAFullDisk(t *testing.T) {
+	c, pop := newQueue(t), coveredPop("rpop q 4")
+	receipt, _ := c.logOnFullDisk(roundTime, pop).Results[0].Receipt(&pop)
+	c.logOnFullDisk(roundTime, ConfirmPopsOp(receipt))
+	if bytes := c.store.MemoryBytes(); bytes != 0 {
+		t.Errorf("%d bytes are left", bytes)
+	}
+}
+
+// Expiry gives a collection the stamp of the entry before the entry's step runs.
+func TestDryRunIsUndoneAfterExpiryInItsEntry(t *testing.T) {
+	c := newQueue(t)
+	c.pop(roundTime, "rpop q")
+	c.logAt(roundTime, lineOp("hset h a 1 b 2"), lineOp("hpexpire h 10500 fields 1 a"))
+	c.tickUntil(afterReturn - 1500)
+	c.logOnFullDisk(afterReturn, stepOps(stepID(1, 1), StepID{}, "lpop q", "hpexpire h 50000 fields 1 b")...)
+	c.logAt(afterReturn, stepOps(stepID(2, 0), StepID{})...)
+	c.reads(":4", "llen q")
+	c.reads("*1 :-1", "httl h fields 1 b")
+}
+
+func FuzzDecodeRedelivery(f *testing.F) {
+	f.Add(Redelivery{On: true, Scope: scope.Scope{Databases: 5, Prefixes: []string{"queue:"}}}.AppendTo(nil))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		first, _ := DecodeRedelivery(b)
+		if again, err := DecodeRedelivery(first.AppendTo(nil)); err != nil || fmt.Sprint(again) != fmt.Sprint(first) {
+			t.Errorf("%v became %v: %v", first, again, err)
+		}
+	})
+}
