@@ -1,6 +1,7 @@
 package socket
 
 import (
+	"math"
 	"net"
 	"syscall"
 	"time"
@@ -36,6 +37,20 @@ func PeerClosed(c net.Conn) (closed bool) {
 	}
 	control(plainConn(c), func(fd uintptr) { closed = peerClosed(fd) })
 	return closed
+}
+
+// Unacknowledged returns how many of the written bytes the peer's host has not acknowledged, and whether it still may. After Close,
+// the count is [math.MaxInt64]. Only Linux reports acknowledgements. On other systems, all written bytes count as acknowledged.
+func Unacknowledged(c net.Conn) (bytes int64, isOpen bool) {
+	if simulated, ok := c.(interface{ Unacknowledged() (int64, bool) }); ok {
+		return simulated.Unacknowledged()
+	}
+	if _, isSocket := plainConn(c).(syscall.Conn); !isSocket {
+		return 0, true
+	}
+	bytes = math.MaxInt64
+	control(plainConn(c), func(fd uintptr) { bytes, isOpen = unacknowledged(fd) })
+	return bytes, isOpen
 }
 
 // Cork makes Linux hold back short writes until the connection is closed or uncorked, for at most 200 ms. The peer then receives

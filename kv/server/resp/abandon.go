@@ -47,6 +47,12 @@ func (s *Server) disturbedAt(now time.Duration) time.Duration {
 	return time.Duration(s.disturbances.lastAt.Load())
 }
 
+// isDisturbed reports whether the node was paused or cut off within some time before now.
+func (s *Server) isDisturbed(now, within time.Duration) bool {
+	at := s.disturbedAt(now)
+	return at != 0 && now < at+within
+}
+
 // endIfAbandoned ends the connection if its client has left during or just after a disturbance, and reports whether it has.
 func (c *conn) endIfAbandoned() bool {
 	if c.port != standalonePort {

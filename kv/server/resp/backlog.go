@@ -1,7 +1,6 @@
 package resp
 
 import (
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -33,7 +32,7 @@ type backlog struct {
 	space  chan struct{} // signals that there may be room
 
 	mu      sync.Mutex
-	buffers [][]byte
+	buffers []unsent
 	bytes   int64 // the final memory of the buffers, and of the input that was read ahead
 	closed  bool  // nothing will be added, and the sending goroutine closes the connection
 	linger  bool  // the close lets the client read the last reply
@@ -42,6 +41,14 @@ type backlog struct {
 	// overflowed reports that the connection ends in the middle of a pipeline, which the client may still be sending.
 	overflowed atomic.Bool
 }
+
+// An unsent buffer of a backlog has the deliveries whose replies end in it.
+type unsent struct {
+	buf        []byte
+	deliveries []delivery
+}
+
+func (u unsent) size() int64 { return int64(cap(u.buf)) + deliveriesBytes(u.deliveries) }
 
 // stuckTime is how long a write may take before later replies go to the backlog.
 const stuckTime = 20 * time.Millisecond
@@ -78,34 +85,36 @@ func (w *replyWriter) handOver() {
 // sendBacklog writes the backlog until it is empty.
 func (w *replyWriter) sendBacklog() {
 	for {
-		buf, closes, linger := w.backlog.next()
+		next, closes, linger := w.backlog.next()
 		if closes {
 			w.closeSocket(linger)
 		}
-		if buf == nil {
+		if next.buf == nil {
 			return
 		}
-		ok := w.write(buf)
-		w.releaseUnread(int64(cap(buf)))
-		if !ok {
+		ok := w.write(next.buf)
+		w.releaseUnread(next.size())
+		if ok {
+			w.noteWritten(next.deliveries)
+		} else {
 			w.backlog.abandon()
 		}
 	}
 }
 
-// next returns the next buffer to be written, or nil if the caller is done. In that case it also reports whether the
+// next returns the next buffer to be written, or zero if the caller is done. In that case it also reports whether the
 // caller must close the connection. That cannot be looked up later, when another goroutine may be sending the backlog.
-func (b *backlog) next() (buf []byte, closes, linger bool) {
+func (b *backlog) next() (next unsent, closes, linger bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.broken || len(b.buffers) == 0 {
 		b.active.Store(false)
-		return nil, b.broken || b.closed, b.linger && !b.broken
+		return unsent{}, b.broken || b.closed, b.linger && !b.broken
 	}
-	buf = b.buffers[0]
-	b.buffers[0] = nil
+	next = b.buffers[0]
+	b.buffers[0] = unsent{}
 	b.buffers = b.buffers[1:]
-	return buf, false, false
+	return next, false, false
 }
 
 // size returns how much memory the backlog holds.
@@ -137,7 +146,7 @@ func (b *backlog) close(linger bool) bool {
 // active, in which case the caller can send the output itself.
 func (w *replyWriter) keep(out output) (result sendResult, kept bool) {
 	b := &w.backlog
-	isPlain := len(out.shared) == 0
+	isPlain := len(out.shared) == 0 && len(out.deliveries) == 0
 	if len(out.buf) == 0 || (isPlain && b.appendToLast(out.buf)) {
 		w.release(out)
 		return sent, true
@@ -145,7 +154,7 @@ func (w *replyWriter) keep(out output) (result sendResult, kept bool) {
 	if isPlain && len(out.buf) < w.server.sizes.flushBytes/2 {
 		out.buf = append(make([]byte, 0, w.server.sizes.flushBytes), out.buf...) // others will be appended
 	}
-	var size int64
+	size := deliveriesBytes(out.deliveries)
 	for part := range out.parts() {
 		size += int64(cap(part))
 	}
@@ -162,7 +171,10 @@ func (w *replyWriter) keep(out output) (result sendResult, kept bool) {
 	}
 	b.mu.Lock()
 	if kept = b.active.Load(); kept {
-		b.buffers = slices.AppendSeq(b.buffers, out.parts())
+		for part := range out.parts() {
+			b.buffers = append(b.buffers, unsent{buf: part})
+		}
+		b.buffers[len(b.buffers)-1].deliveries = out.deliveries
 	}
 	b.mu.Unlock()
 	if !kept {
@@ -183,10 +195,10 @@ func (b *backlog) appendToLast(bytes []byte) bool {
 		return false
 	}
 	last := &b.buffers[len(b.buffers)-1]
-	if cap(*last)-len(*last) < len(bytes) {
+	if cap(last.buf)-len(last.buf) < len(bytes) {
 		return false
 	}
-	*last = append(*last, bytes...)
+	last.buf = append(last.buf, bytes...)
 	return true
 }
 
@@ -279,7 +291,7 @@ func (w *replyWriter) overflow() {
 	w.account.overdraw(int64(cap(e.Buf)))
 	w.countUnread(int64(cap(e.Buf)))
 	b.mu.Lock()
-	b.buffers = append(b.buffers, e.Buf)
+	b.buffers = append(b.buffers, unsent{buf: e.Buf})
 	b.closed, b.linger = true, true
 	active := b.active.Load()
 	b.mu.Unlock()

@@ -175,6 +175,7 @@ func runData(r *request) {
 	}
 	kv.SetDB(t.Ops, r.db)
 	r.conn.markOwnWrites(t.Ops)
+	t.Ops[0].Redeliver = r.asksForReceipt()
 	if r.conn.tx == nil && r.spec.Blocks(r.args) {
 		r.block(t.Ops[0])
 		return

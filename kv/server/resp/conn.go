@@ -335,6 +335,7 @@ func (c *conn) await(r *request, ops []kv.Op) bool {
 // abort ends the connection immediately, from another goroutine.
 func (c *conn) abort() {
 	c.queue.abandon()
+	c.replies.collectAcknowledged()
 	_ = c.socket.Close()
 }
 

@@ -19,6 +19,8 @@ const leaveTime = time.Second
 // commands, and because libraries that ignore +switch-master would otherwise stay for ever.
 type tenure struct {
 	epoch uint64 // the [ring.Map.MasterEpoch], which is zero below feature level 13
+	// isDrained says that the tenure ends in a planned switch, so that its clients read all their replies.
+	isDrained atomic.Bool
 }
 
 // mastership is this node's own part in the choice of the master.
@@ -109,6 +111,7 @@ func (s *Server) reportMasterEpoch(epoch uint64) {
 // a connection that it has opened earlier. A connection that has a token never gets a newer one.
 func (s *Server) beginAdmitting() {
 	t := s.mastership.current
+	t.isDrained.Store(false)
 	s.mu.Lock()
 	s.mastership.admitting.Store(t)
 	for c := range s.conns {

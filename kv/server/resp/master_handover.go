@@ -52,8 +52,10 @@ func (s *Server) canTakeOver(ctx context.Context, id ring.NodeID) bool {
 	return err == nil && status.Recovered && !status.Leaving
 }
 
-// holdSentinels keeps the Sentinels from naming this node, and waits for the clients that they have already sent.
+// holdSentinels begins a planned switch. It keeps the Sentinels from naming this node, and waits for the clients that they have
+// already sent.
 func (s *Server) holdSentinels(ctx context.Context) {
+	s.mastership.current.isDrained.Store(true)
 	s.reportMasterEpoch(0)
 	sleep(ctx, arrivalTime)
 }

@@ -46,9 +46,10 @@ type replyWriter struct {
 
 	// sending is what is being written, and sendingSince when that began, in nanoseconds of Unix time, or zero. The
 	// goroutine that sets sendingSince to zero continues encoding.
-	sending      output
-	sendingSince atomic.Int64
-	backlog      backlog
+	sending        output
+	sendingSince   atomic.Int64
+	backlog        backlog
+	unacknowledged unacknowledged
 
 	unsentLimit, uncheckedBytes atomic.Int64 // see sockets.go
 
@@ -59,13 +60,14 @@ type replyWriter struct {
 
 // An output is a batch of replies that are written together.
 type output struct {
-	buf       []byte
-	shared    []reply.SharedString // long strings that belong into buf
-	commands  int                  // the number of commands that it answers
-	weight    int                  // their weight
-	bytes     int                  // the size of their arguments
-	memory    amounts              // of long replies and large commands
-	pushBytes int                  // size of its pushes
+	buf        []byte
+	shared     []reply.SharedString // long strings that belong into buf
+	commands   int                  // the number of commands that it answers
+	weight     int                  // their weight
+	bytes      int                  // the size of their arguments
+	memory     amounts              // of long replies and large commands
+	pushBytes  int                  // size of its pushes
+	deliveries []delivery
 }
 
 // parts returns the bytes of o in their order. No part has spare capacity, unless it is the only one.
@@ -121,6 +123,7 @@ func (w *replyWriter) answer() (parks bool) {
 			w.sendBacklog()
 			return false
 		case failed:
+			w.queue.abandon()
 			w.closeSocket(false)
 			return false
 		case overflowed:
@@ -190,6 +193,7 @@ func (w *replyWriter) encodeReplies() (out output, more bool) {
 		}
 		w.sharing.MinBytes = w.server.sizes.sharedBytes
 		r.isLast = r.isLast && w.next+1 == len(w.taken) && !w.mayBeFollowed(r)
+		out.deliveries = r.appendDeliveries(out.deliveries)
 		if r.series != nil {
 			w.encodeSeries(r)
 		} else if r.blocked != nil {
@@ -285,6 +289,9 @@ func (w *replyWriter) send(out output) sendResult {
 	for part := range out.parts() {
 		ok = ok && w.write(part)
 	}
+	if ok {
+		w.noteWritten(out.deliveries)
+	}
 	if !w.sendingSince.CompareAndSwap(now.UnixNano(), 0) { // see handOver
 		w.account.releaseAll(&out.memory)
 		if !ok {
@@ -319,6 +326,7 @@ func (w *replyWriter) write(b []byte) bool {
 	w.account.pace.movedBytes.Add(int64(len(b) - len(rest)))
 	written := len(rest) == 0 || w.writeRest(rest)
 	if written && (!w.isCongested(len(b)) || w.awaitUncongested()) {
+		w.unacknowledged.writtenBytes.Add(int64(len(b)))
 		return true
 	}
 	socket.DiscardOnClose(w.socket)
@@ -396,6 +404,7 @@ func (w *replyWriter) closeSocket(linger bool) {
 	if linger {
 		w.discardInput()
 	}
+	w.awaitAcknowledgements()
 	w.queue.abandon()
 	_ = w.socket.Close()
 }

@@ -189,6 +189,7 @@ type Server struct {
 	leaders    leaderHistory
 	sentinel   sentinel
 	mastership mastership
+	receipts   receipts
 	tlsWarning sync.Once
 
 	users       *Users
@@ -263,6 +264,7 @@ func New(c Config) *Server {
 	s.stats.init()
 	s.sentinel.init(&s.config, s.publishEvent)
 	s.mastership.init()
+	s.receipts.init()
 	s.users.server.Store(s)
 	tunables := s.slowLog.init()
 	if c.PubSub != nil {
@@ -380,8 +382,8 @@ func (s *Server) warnTLS(client net.Addr) {
 }
 
 // Shutdown calls [Server.Resign], closes all listeners, and closes each connection after answering its last pipeline.
-// It returns when all connections have ended, or when ctx ends. In that case, call [Server.Close] to end the remaining
-// connections.
+// It returns when all connections have ended and their pops are confirmed, or when ctx ends. In that case, call [Server.Close] to
+// end the remaining connections.
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.Resign(ctx)
 	drainClients(ctx, s.stop())
@@ -401,6 +403,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 // Close closes all listeners and connections and waits until they have ended. It does not wait for commands in flight,
 // which get no reply.
 func (s *Server) Close() error {
+	s.receipts.cancel()
 	for _, c := range s.stop() {
 		c.abort()
 	}

@@ -25,6 +25,9 @@ func (s *Server) serviceChanged(next router.Service) {
 	if s.outOfService.Swap(next.OutOfService) == next.OutOfService {
 		return
 	}
+	if next.OutOfService {
+		s.receipts.outageAt.Store(int64(s.uptime()))
+	}
 	go func() {
 		if !next.OutOfService {
 			s.config.Log.Info("this node is back in service")
