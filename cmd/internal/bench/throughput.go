@@ -10,6 +10,11 @@ import (
 	"slices"
 	"strconv"
 	"time"
+
+	"github.com/understudy-kv/understudy/cmd/internal/processes"
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/scope"
 )
 
 // Throughput measures the throughput and latency of one or more servers. Its fields are the flags of "bench".
@@ -25,6 +30,7 @@ type Throughput struct {
 	PartitionCounts []int
 	Factors         []int
 	Nodes           int
+	Redeliver       bool
 	Options
 
 	Routings    []string
@@ -169,7 +175,7 @@ func (f *Throughput) targets() (all []opener) {
 // startOtherProgram starts a cluster of AgainstProgram, with the first replication factor and partition count.
 func (f *Throughput) startOtherProgram(ctx context.Context) (*target, error) {
 	other := *f
-	other.Program = f.AgainstProgram
+	other.Program, other.Redeliver = f.AgainstProgram, false
 	t, err := other.startCluster(ctx, f.Factors[0], f.PartitionCounts[0], true)
 	if err == nil {
 		t.Name = fmt.Sprintf("other r%d p%d", t.Copies, t.Partitions)
@@ -198,6 +204,9 @@ func (f *Throughput) startCluster(ctx context.Context, factor, partitions int, f
 	if err == nil {
 		err = awaitLeaders(ctx, cluster)
 	}
+	if err == nil && f.Redeliver {
+		err = turnOnRedelivery(ctx, cluster)
+	}
 	if err != nil {
 		cluster.Stop()
 		return nil, err
@@ -206,4 +215,16 @@ func (f *Throughput) startCluster(ctx context.Context, factor, partitions int, f
 		facts:     facts{Name: fmt.Sprintf("understudy r%d p%d", factor, partitions), Copies: factor, Partitions: partitions},
 		addresses: cluster.Redis, replicas: cluster.Replica, tls: f.TLS, cluster: cluster, stop: cluster.Stop,
 	}, nil
+}
+
+func turnOnRedelivery(ctx context.Context, cluster *processes.Cluster) error {
+	c, err := cluster.Dial(ctx)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	done := make(chan error, 1)
+	ops := []kv.Op{kv.SetRedeliveryOp(kv.Redelivery{On: true}, scope.AllParts)}
+	c.Submit([]*router.Call{{Ops: ops, Partition: router.Everywhere, Done: func(call *router.Call) { done <- call.Err }}})
+	return <-done
 }

@@ -12,7 +12,9 @@ import (
 
 	"github.com/understudy-kv/understudy/client"
 	"github.com/understudy-kv/understudy/cmd/internal/cli"
+	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/server/status"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -38,12 +40,17 @@ databases or key prefixes of your cache, so that locks and queues are safe. With
 key must be in one of the databases and have one of the prefixes. The flags of one command
 take effect together, and the other parts of the setting stay as they are.
 
+With redelivery, a job that was popped from a list returns to it if the reply may not have
+reached the worker, for example because a node failed. The job can then run twice. Turn it
+on for libraries that take jobs with BRPOP or a similar command, such as Sidekiq and Celery.
+
 Only command-line flags change settings. Their environment variables are ignored here.`,
 		Example: `  understudy settings
   understudy settings --replication-factor 5 --wait
   understudy settings --grace 2h   # before long maintenance on a machine
   understudy settings --sentinel-names mymaster,gitlab-redis
-  understudy settings --eviction-policy allkeys-lru --eviction-prefix cache:`,
+  understudy settings --eviction-policy allkeys-lru --eviction-prefix cache:
+  understudy settings --redeliver on --redeliver-prefix queue:`,
 	}
 	var s ring.Settings
 	flags := cmd.Flags()
@@ -54,6 +61,9 @@ Only command-line flags change settings. Their environment variables are ignored
 	var evictionFlags evictionFlags
 	var change evictionChange
 	evictionFlags.add(flags)
+	var redeliveryFlags redeliveryFlags
+	var redelivery redeliveryChange
+	redeliveryFlags.add(flags)
 	return adminCommand{
 		until: "all replicas are on their assigned nodes",
 		validate: func() (err error) {
@@ -66,15 +76,27 @@ Only command-line flags change settings. Their environment variables are ignored
 				return fmt.Errorf("--sentinel-names %q: use letters, digits and the characters ._:- with commas between names, up to %d bytes",
 					s.SentinelNames, ring.MaxTextBytes)
 			}
-			change, err = evictionFlags.parse(flags)
-			if err == nil && change.parts != 0 && s != (ring.Settings{}) {
-				return errors.New("change eviction and the other settings in separate commands, because one change may fail without the other")
+			if change, err = evictionFlags.parse(flags); err != nil {
+				return err
 			}
-			return err
+			if redelivery, err = redeliveryFlags.parse(flags); err != nil {
+				return err
+			}
+			const separately = "change %s and the other settings in separate commands, because one change may fail without the other"
+			switch changesMap := s != (ring.Settings{}); {
+			case change.parts != 0 && changesMap:
+				return fmt.Errorf(separately, "eviction")
+			case redelivery.parts != 0 && (changesMap || change.parts != 0):
+				return fmt.Errorf(separately, "redelivery")
+			}
+			return nil
 		},
 		do: func(ctx context.Context, r adminRun, _ []string) error {
 			if change.parts != 0 {
 				return r.setEviction(ctx, change)
+			}
+			if redelivery.parts != 0 {
+				return r.setRedelivery(ctx, redelivery)
 			}
 			if s == (ring.Settings{}) {
 				return r.showSettings(ctx)
@@ -96,28 +118,61 @@ Only command-line flags change settings. Their environment variables are ignored
 
 func (r adminRun) showSettings(ctx context.Context) error { return r.printSettings(ctx, nil) }
 
-func (r adminRun) setEviction(ctx context.Context, change evictionChange) error {
-	setting, err := r.changeEviction(ctx, change)
+// changeInPartitions changes a setting that the partitions hold, in all of them at once, and then reads it. With --dry-run it only
+// reads it.
+func (r adminRun) changeInPartitions(ctx context.Context, name string, change kv.Op, read kv.Kind) (kv.Result, error) {
+	level := kv.Command{Ops: []kv.Op{change}}.Level()
+	m, reached, err := r.awaitLevel(ctx, level)
 	if err != nil {
-		return err
+		return kv.Result{}, err
 	}
-	changed := NewEvictionStatus(setting)
-	changed.warn(r.errs)
-	r.warnOfEmptyScope(ctx, setting)
-	return r.printSettings(ctx, changed)
+	if !reached {
+		return kv.Result{}, fmt.Errorf("%s needs feature level %d, but the cluster is at level %d: upgrade all nodes. Nothing "+
+			"was changed; see 'understudy upgrade'", name, level, m.Level)
+	}
+	if !r.dryRun {
+		if _, err := r.call(ctx, change, router.Everywhere); err != nil {
+			return kv.Result{}, err
+		}
+	}
+	return r.call(ctx, kv.Op{Kind: read}, 0)
 }
 
-// printSettings prints the settings. Unless changed is nil, it replaces the setting of eviction that the nodes report.
-func (r adminRun) printSettings(ctx context.Context, changed *EvictionStatus) error {
+// call runs an operation without keys.
+func (r adminRun) call(ctx context.Context, op kv.Op, partition int) (kv.Result, error) {
+	done := make(chan struct{})
+	c := &client.Call{Ops: []kv.Op{op}, Partition: partition, Linearizable: true, Timeout: r.Timeout, Done: func(*client.Call) { close(done) }}
+	r.cluster.Submit([]*client.Call{c})
+	select {
+	case <-ctx.Done():
+		return kv.Result{}, ctx.Err()
+	case <-done:
+	}
+	switch {
+	case c.Err != nil:
+		return kv.Result{}, fmt.Errorf("%w. It is safe to repeat the command; see 'understudy status'", c.Err)
+	case c.Results[0].Code != kv.OK:
+		return kv.Result{}, errors.New(kv.ErrorText(c.Results[0].Code))
+	}
+	return c.Results[0], nil
+}
+
+// printSettings prints the settings. Unless override is nil, it adds a change that the nodes may not report yet.
+func (r adminRun) printSettings(ctx context.Context, override func(*SettingsStatus)) error {
 	v, err := r.await(ctx, clusterView.untilComplete)
 	if err == nil && !v.Elastic() {
 		return client.ErrNoDirectory
 	}
 	result := newMembership(v, v.untilComplete())
-	if changed != nil {
-		result.Settings.Eviction, result.DryRun = changed, r.dryRun
-	} else if setting, known := v.EvictionSetting(); known {
+	if setting, known := v.EvictionSetting(); known {
 		result.Settings.Eviction = NewEvictionStatus(setting)
+	}
+	if setting, known := v.Redelivery(); known {
+		result.Settings.Redelivery = NewRedeliveryStatus(setting)
+	}
+	if override != nil {
+		override(&result.Settings)
+		result.DryRun = r.dryRun
 	}
 	return r.report(ctx, err, result, func(out io.Writer) error {
 		if result.DryRun {
@@ -140,6 +195,8 @@ type SettingsStatus struct {
 	SentinelNames []string `json:"sentinelNames,omitempty"`
 	// Eviction is nil unless the partitions were asked for it, because the cluster map does not hold it.
 	Eviction *EvictionStatus `json:"eviction,omitempty"`
+	// Redelivery is nil in the same cases.
+	Redelivery *RedeliveryStatus `json:"redelivery,omitempty"`
 	// Notifications is the value of notify-keyspace-events. Only a backup sets it.
 	Notifications *string `json:"notifyKeyspaceEvents,omitempty"`
 	// Rules is nil below the feature level of prefix rules.
@@ -152,8 +209,8 @@ func NewSettingsStatus(m ring.Map) SettingsStatus {
 		return SettingsStatus{}
 	}
 	return SettingsStatus{
-		m.Name, m.Partitions(), m.Settings.Replicas, m.Replicas, status.Seconds(m.Settings.Grace.Seconds()), m.Settings.MasterNames(), nil, nil,
-		newRuleSettings(m),
+		Name: m.Name, Partitions: m.Partitions(), ReplicationFactor: m.Settings.Replicas, InForce: m.Replicas,
+		Grace: status.Seconds(m.Settings.Grace.Seconds()), SentinelNames: m.Settings.MasterNames(), Rules: newRuleSettings(m),
 	}
 }
 
@@ -173,6 +230,9 @@ func (s SettingsStatus) String() string {
 		textCell(s.Name), s.Partitions, factor, s.Grace, textCell(strings.Join(s.SentinelNames, ",")))
 	if s.Eviction != nil {
 		text += s.Eviction.String()
+	}
+	if s.Redelivery != nil {
+		text += s.Redelivery.String()
 	}
 	return text
 }

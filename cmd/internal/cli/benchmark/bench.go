@@ -87,7 +87,8 @@ workloads.`,
 	flags.Var(cli.List(&f.Addresses), "addr", "comma-separated Redis addresses to measure, instead of starting a cluster")
 	flags.Var(&f.password, "password-file", "file containing the password of the servers at --addr")
 	flags.StringVar(&f.AgainstProgram, "against-program", "", "another understudy `binary` whose cluster is the baseline of all ratios")
-	cli.NotFromEnvironment(flags, "against-program")
+	flags.BoolVar(&f.Redeliver, "redeliver", false, "turn redelivery on in the benchmark's clusters, but not in the cluster of --against-program")
+	cli.NotFromEnvironment(flags, "against-program", "redeliver")
 	flags.StringVar(&f.Against, "against", "", "`host:port` of a server or cluster node to compare with")
 	flags.Var(&f.againstPassword, "against-password-file", "file containing the password of the server at --against")
 	flags.StringVar(&f.RedisServer, "redis-server", "", "Redis `binary` to start with appendfsync always and compare with")
@@ -130,6 +131,8 @@ func (f *benchFlags) validate() error {
 		return errors.New("several values of --partitions or --replication-factor cannot be used with --addr: omit --addr")
 	case len(f.Addresses) > 0 && slices.Contains(f.Routings, bench.ReplicaPort):
 		return errors.New("--routing replica cannot be used with --addr: give the addresses of the replica ports in --addr instead")
+	case len(f.Addresses) > 0 && f.Redeliver:
+		return errors.New("--redeliver cannot be used with --addr: run 'understudy settings --redeliver on' instead")
 	case f.Chart != "" && !f.Compares():
 		return errors.New("--chart needs a comparison: add --redis-server or --against")
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/understudy-kv/understudy/cmd/internal/cli"
 	"github.com/understudy-kv/understudy/cmd/internal/cli/admin"
+	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/backup"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/eviction"
@@ -113,6 +114,8 @@ func newBackupReport(file string, result backup.Result) *backupReport {
 func (r *backupReport) addStoredSettings(result backup.Result) {
 	setting, _ := eviction.Decode([]byte(result.Eviction)) // a store holds only valid settings
 	r.Settings.Eviction, r.Settings.Notifications = admin.NewEvictionStatus(setting), new(result.Notifications.String())
+	redelivery, _ := kv.DecodeRedelivery([]byte(result.Redelivery))
+	r.Settings.Redelivery = admin.NewRedeliveryStatus(redelivery)
 }
 
 func (r *backupReport) warn(format string, args ...any) {

@@ -19,6 +19,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/importer"
 	"github.com/understudy-kv/understudy/kv/notify"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/scope"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -26,7 +27,8 @@ import (
 type appSettings struct {
 	sentinelNames []string
 	rules         ring.Rules
-	autoRules     *bool // nil if the backup has no such setting
+	autoRules     *bool          // nil if the backup has no such setting
+	redelivery    *kv.Redelivery // likewise
 	// hasStored is false for the backup of an earlier release, which lacks the other fields.
 	hasStored     bool
 	eviction      eviction.Setting
@@ -43,6 +45,13 @@ func newAppSettings(saved admin.SettingsStatus) (s appSettings, err error) {
 		if s.rules, err = saved.Rules.Rules(); err != nil {
 			return s, fmt.Errorf("prefixRules: %w", err)
 		}
+	}
+	if saved.Redelivery != nil {
+		setting, err := saved.Redelivery.Setting()
+		if err != nil {
+			return s, fmt.Errorf("redelivery: %w", err)
+		}
+		s.redelivery = &setting
 	}
 	if !s.hasStored {
 		return s, nil
@@ -75,7 +84,14 @@ func readSavedSettings(path string) (appSettings, error) {
 func readClusterSettings(ctx context.Context, c *client.Client) (s appSettings, err error) {
 	m := c.Map()
 	s.sentinelNames, s.hasStored = m.Settings.MasterNames(), true
-	s.rules = m.Rules
+	s.rules, s.redelivery = m.Rules, new(kv.Redelivery)
+	if m.Level >= kv.RedeliveryLevel {
+		result, err := runSettingOp(ctx, c, kv.Op{Kind: kv.GetRedelivery}, 0)
+		if err != nil {
+			return s, err
+		}
+		*s.redelivery, _ = result.Redelivery() // a store holds only valid settings
+	}
 	if m.Level >= kv.StandaloneLevel {
 		result, err := runSettingOp(ctx, c, kv.Op{Kind: kv.GetNotifications}, 0)
 		if err != nil {
@@ -121,6 +137,9 @@ func (s appSettings) missingFrom(cluster appSettings) string {
 	if s.eviction.Policy != eviction.None && !reflect.DeepEqual(s.eviction, cluster.eviction) {
 		list = append(list, fmt.Sprintf("eviction policy %v for %s", s.eviction.Policy, s.eviction.Scope()))
 	}
+	if s.redelivery != nil && s.redelivery.On && !reflect.DeepEqual(s.redelivery, cluster.redelivery) {
+		list = append(list, "redelivery for "+s.redelivery.Scope.String())
+	}
 	if s.notifications != 0 && s.notifications != cluster.notifications {
 		list = append(list, "notify-keyspace-events "+s.notifications.String())
 	}
@@ -149,6 +168,11 @@ func (s appSettings) apply(ctx context.Context, c *client.Client, current appSet
 	if s.hasStored && !reflect.DeepEqual(s.eviction, current.eviction) {
 		if _, err := runSettingOp(ctx, c, kv.SetEvictionOp(s.eviction, eviction.AllParts), router.Everywhere); err != nil {
 			return fmt.Errorf("the eviction policy: %w", err)
+		}
+	}
+	if s.redelivery != nil && !reflect.DeepEqual(s.redelivery, current.redelivery) {
+		if _, err := runSettingOp(ctx, c, kv.SetRedeliveryOp(*s.redelivery, scope.AllParts), router.Everywhere); err != nil {
+			return fmt.Errorf("redelivery: %w", err)
 		}
 	}
 	if !current.rules.Includes(s.rules) {

@@ -39,6 +39,9 @@ func TestSettingsAreRestored(t *testing.T) {
 	c, backup := startArchivedCluster(t, 1), filepath.Join(t.TempDir(), "backup.rdb")
 	expectOutput(t, c.address, "settings --sentinel-names one,two", cli.ExitOK, "one,two")
 	expectOutput(t, c.address, "settings --eviction-policy allkeys-lru --eviction-prefix cache:", cli.ExitOK, "allkeys-lru")
+	expectOutput(t, c.address, "settings --redeliver-prefix queue:*", cli.ExitOK, "add --redeliver on")
+	expectOutput(t, c.address, "settings --redeliver on --redeliver-databases 16", cli.ExitUsage, "list numbers from 0 to 15")
+	expectOutput(t, c.address, "settings --redeliver on --redeliver-databases 2", cli.ExitOK, `"queue:" in database 2`)
 	c.do("CONFIG", "SET", "notify-keyspace-events", "Ex")
 	expectOutput(t, c.address, "backup "+backup, cli.ExitOK, backup+".json")
 	c.await(func(archiveListing) bool {
@@ -48,12 +51,13 @@ func TestSettingsAreRestored(t *testing.T) {
 		return len(saved.sentinelNames) == 2 && saved.notifications != 0
 	})
 
-	const lacking = `Sentinel names one,two; eviction policy allkeys-lru for keys with the prefix "cache:" in all databases; notify-keyspace-events xE`
+	const lacking = `Sentinel names one,two; eviction policy allkeys-lru for keys with the prefix "cache:" in all databases; ` +
+		`redelivery for keys with the prefix "queue:" in database 2; notify-keyspace-events xE`
 	target := startNode(t, server.LocalConfig{})
 	expectOutput(t, target, "import "+backup, cli.ExitOK, lacking)
 	expectOutput(t, target, "import --replace "+c.restored, cli.ExitOK, lacking)
 	expectOutput(t, target, "import --settings "+c.restored+".json", cli.ExitOK, "Imported the settings.")
-	expectOutput(t, target, "settings", cli.ExitOK, "one,two", "allkeys-lru", `"cache:"`)
+	expectOutput(t, target, "settings", cli.ExitOK, "one,two", "allkeys-lru", `"cache:"`, `"queue:"`)
 	expectOutput(t, target, "import --replace --json "+backup, cli.ExitOK, `"warnings":[]`)
 }
 

@@ -1,0 +1,95 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"github.com/understudy-kv/understudy/cmd/internal/cli"
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/scope"
+)
+
+const redeliverFlag = "redeliver"
+
+// redeliveryFlags are the flags of settings that change redelivery.
+type redeliveryFlags struct {
+	state string
+	scope scopeFlags
+}
+
+// A redeliveryChange replaces some parts of the setting of redelivery. The zero value changes nothing.
+type redeliveryChange struct {
+	setting kv.Redelivery
+	parts   scope.Parts
+}
+
+func (f *redeliveryFlags) add(flags *pflag.FlagSet) {
+	flags.StringVar(&f.state, redeliverFlag, "", "`on|off`: whether a popped element returns to its list if the reply may not have reached the client")
+	cli.NotFromEnvironment(flags, redeliverFlag)
+	f.scope.add(flags, redeliverFlag, "get redelivery")
+}
+
+// parse returns the change that the flags ask for.
+func (f *redeliveryFlags) parse(flags *pflag.FlagSet) (c redeliveryChange, err error) {
+	c.setting.Scope, c.parts, err = f.scope.parse(flags)
+	if err != nil || !flags.Changed(redeliverFlag) {
+		return c, err
+	}
+	c.parts |= scope.ValuePart
+	c.setting.On = strings.EqualFold(f.state, "on")
+	if !c.setting.On && !strings.EqualFold(f.state, "off") {
+		return c, fmt.Errorf("--redeliver %q: choose on or off", f.state)
+	}
+	return c, nil
+}
+
+func (r adminRun) setRedelivery(ctx context.Context, c redeliveryChange) error {
+	result, err := r.changeInPartitions(ctx, "redelivery", kv.SetRedeliveryOp(c.setting, c.parts), kv.GetRedelivery)
+	if err != nil {
+		return err
+	}
+	setting, err := result.Redelivery()
+	if err != nil {
+		return err
+	}
+	setting = setting.With(c.setting, c.parts)
+	warnOfLists(r.errs, redeliverFlag, setting.Scope)
+	if !setting.On && c.parts&scope.ValuePart == 0 {
+		fmt.Fprintln(r.errs, "understudy: redelivery is off, so its scope has no effect; add --redeliver on")
+	}
+	return r.printSettings(ctx, func(s *SettingsStatus) { s.Redelivery = NewRedeliveryStatus(setting) })
+}
+
+// A RedeliveryStatus is the setting of redelivery, as settings prints it.
+type RedeliveryStatus struct {
+	On bool `json:"on"`
+	ScopeStatus
+
+	keys scope.Scope
+}
+
+// NewRedeliveryStatus describes a setting.
+func NewRedeliveryStatus(r kv.Redelivery) *RedeliveryStatus {
+	return &RedeliveryStatus{On: r.On, ScopeStatus: newScopeStatus(r.Scope), keys: r.Scope}
+}
+
+// Setting is the inverse of [NewRedeliveryStatus], for a status that was decoded from JSON.
+func (s *RedeliveryStatus) Setting() (kv.Redelivery, error) {
+	keys, err := s.scope(redeliverFlag)
+	return kv.Redelivery{On: s.On, Scope: keys}, err
+}
+
+// String continues the lines of [SettingsStatus].
+func (s *RedeliveryStatus) String() string {
+	text := "redelivery          off\n"
+	if s.On {
+		text = "redelivery          on\n"
+	}
+	if s.On || !s.keys.IsAll() {
+		text += "redelivery scope    " + s.keys.String() + "\n"
+	}
+	return text
+}
