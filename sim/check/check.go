@@ -301,6 +301,10 @@ const (
 	EvictionsPermitted = "evictions-are-permitted"
 	// EvictionMakesRoom: in a healed cluster, no write is refused for lack of memory while keys can be evicted.
 	EvictionMakesRoom = "eviction-makes-room"
+	// JobsKept: with redelivery, an acknowledged job is received by a worker or is in its queue again within 15 seconds.
+	JobsKept = "jobs-are-kept"
+	// JobsNotRepeated: a job that a worker has received returns to its queue only if a fault prevented its confirmation.
+	JobsNotRepeated = "jobs-repeat-only-near-faults"
 	// DiskLimited: a node whose volume fills up warns before it rejects new data. Its log never waits for space that
 	// its own data occupies. It can restart, serves reads and deletions, and accepts new data again when space is free.
 	DiskLimited = "disk-is-limited"

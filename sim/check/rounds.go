@@ -176,7 +176,7 @@ func (r *Rounds) firstRun(p *participant, e raft.Entry, reply []byte) ([]kv.Op, 
 
 func isAboutAllKeys(op kv.Op) bool {
 	return op.Kind == kv.Size || op.Kind == kv.Scan || op.Kind == kv.Clear || op.Kind == kv.Swap ||
-		op.Kind == kv.SetNotifications || op.Kind == kv.SetEviction
+		op.Kind == kv.SetNotifications || op.Kind == kv.SetEviction || op.Kind == kv.SetRedelivery
 }
 
 func (p *participant) meetsLock(op kv.Op) bool {
@@ -244,11 +244,12 @@ func (r *Rounds) stepped(p *participant, e raft.Entry, ops []kv.Op, results []kv
 	want, now := p.contentsOf(watched), max(p.clock(), h.Time)
 	last := p.pending
 	why := r.settle(p, e, h, want)
-	p.store.Apply(e)
+	returned := p.applyCountingReturns(e)
 	if last != nil && last.decidedAt != 0 && last.move != (keyMove{}) {
 		r.judgeMove(p, e, last.move)
 	}
 	next.before = p.contentsOf(watched)
+	want.acceptReturns(next.before, watched, returned)
 	if key, differs := want.differFrom(next.before, watched, max(now, p.clock())); differs {
 		r.violate(StepsAtomic, p, e, "%s\nkey %v holds %q, want %q", why, key, next.before[key], want[key])
 	}

@@ -7,10 +7,12 @@ import (
 	"iter"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/collection"
 	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/message"
 )
 
 // A Store is the state machine of a partition.
@@ -156,6 +158,46 @@ func (c contents) differFrom(other contents, keys []location, now int64) (key lo
 		}
 	}
 	return location{}, false
+}
+
+// applyCountingReturns applies an entry, and returns how many unconfirmed elements it has returned to their lists.
+func (r *replay) applyCountingReturns(e raft.Entry) int {
+	total := func() uint64 {
+		if store, ok := r.store.(interface{ Summary() message.Summary }); ok {
+			return store.Summary().Redelivered
+		}
+		return 0
+	}
+	before := total()
+	r.store.Apply(e)
+	return int(total() - before)
+}
+
+// acceptReturns takes the lists from after that have only grown at their ends, by at most the returned elements in all. Like
+// expiry, redelivery happens at the beginning of any entry.
+func (c contents) acceptReturns(after contents, keys []location, returned int) {
+	for _, key := range keys {
+		old, oldLength := listIn(c[key])
+		grown, length := listIn(after[key])
+		if added := length - oldLength; added > 0 && added <= returned && strings.Contains(grown, old) {
+			c[key] = after[key]
+			returned -= added
+		}
+	}
+}
+
+// listIn returns the encoded elements and the length of a list. For another type, it returns the whole content and zero.
+func listIn(content string) (elements string, length int) {
+	b := []byte(content)
+	_, n := binary.Uvarint(b)
+	if content == "" || collection.Type(b[n]) != collection.ListType {
+		return content, 0
+	}
+	for rest := b[n+1:]; len(rest) > 0; length++ {
+		size, sizeBytes := binary.Uvarint(rest)
+		rest = rest[sizeBytes+int(size)+1:] // an empty value follows each element
+	}
+	return content[n+1:], length
 }
 
 func isGone(content string, now int64) bool {

@@ -118,7 +118,9 @@ func (q *Sequential) cellsWrittenBy(op kv.Op, reached []string) []string {
 		return slices.Sorted(slices.Values(reached))
 	case changesDatabase(&op):
 		return swappableCells(reached)
-	case op.Kind == kv.KeepPiece || op.Kind == kv.SetNotifications || op.Kind == kv.SetEviction || q.domains[domainOfOp(&op)] == nil:
+	case op.Kind == kv.KeepPiece || op.Kind == kv.SetNotifications || op.Kind == kv.SetEviction || op.Kind == kv.SetRedelivery:
+		return nil
+	case q.domains[domainOfOp(&op)] == nil:
 		return nil
 	case op.Keyless():
 		return q.domains[domainOfOp(&op)]

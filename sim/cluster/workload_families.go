@@ -200,8 +200,8 @@ func (l *lane) drawOnFamily() *operation {
 
 // drawSpanning generates a command or a transaction on keys that mostly have the type of their family.
 func (l *lane) drawSpanning(e *operation) {
-	// Stream readers rely on a stream that only grows, so plans with streams do not flush.
-	if w := &l.plan.Work; w.Databases > 0 && w.Streams == 0 && l.outcomes.lostSwaps < maxLostSwaps && l.chance.Chance(flushAllShare) {
+	// Stream readers rely on a stream that only grows, and no job may vanish. So plans with those do not flush.
+	if w := &l.plan.Work; w.Databases > 0 && w.Streams+w.Jobs == 0 && l.outcomes.lostSwaps < maxLostSwaps && l.chance.Chance(flushAllShare) {
 		e.ops = []kv.Op{{Kind: kv.Clear, Key: e.name}}
 		return
 	}

@@ -39,6 +39,7 @@ var order = []string{
 	"roles-of-three", "roles-of-five", "roles-of-six", "roles-with-spares",
 	"fallen-controllers", "fallen-coordinators", "backups", "changing-factors", "changing-users", "static-beginnings", "damaged-upgrades", "late-members", "rising-levels", "trial-upgrades", "restored-keys", "late-old-members", "damaged-moves", "slow-moves", "crowded-moves", "elastic-drills", "placed-leaders", "leader-drills", "elastic-everything",
 	"changing-partitions", "moving-keys", "moving-values", "moving-channels", "moving-events", "rising-keys", "evicting-moves", "automatic-counts",
+	"lost-replies", "moving-jobs",
 	"frozen-masters", "moving-fences", "planned-switches",
 	"crowded-resizes", "growing-full-memory", "growing-full-disks",
 	"damaged-resizes", "changing-rules", "resizing-everything", Large,

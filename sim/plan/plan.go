@@ -43,7 +43,7 @@ type Plan struct {
 // NeedsTypes reports whether p uses commands that need the feature level of typed keys.
 func (p Plan) NeedsTypes() bool {
 	w := &p.Work
-	return w.Typed()+w.Extended+w.Streams+w.Databases+w.Publishing+w.Tracking+w.Notifications+w.Rising+w.Evicting+w.Families()+w.Ordered > 0 ||
+	return w.Typed()+w.Extended+w.Streams+w.Databases+w.Publishing+w.Tracking+w.Notifications+w.Rising+w.Evicting+w.Jobs+w.Families()+w.Ordered > 0 ||
 		p.Limits.Memory > 0 || p.Volume() > 0 || p.Drill.needsTypes()
 }
 
@@ -114,6 +114,8 @@ type Work struct {
 	// Evicting is the rate of commands on a cache that overfills the memory limit, as a share of the other commands. The
 	// setting of eviction then changes about once a second.
 	Evicting float64 `yaml:"evicting,omitempty"`
+	// Jobs is the rate of pushes and pops on queues with redelivery, as a share of the other commands.
+	Jobs float64 `yaml:"jobs,omitempty"`
 	// Spanning is the share of pipelines on families of keys in several partitions, with commands on several keys.
 	Spanning float64 `yaml:"spanning,omitempty"`
 	// Transfers is the share of pipelines on accounts in several partitions, with transactions and scripts.
@@ -139,7 +141,8 @@ func (w *Work) shares(yield func(string, *float64) bool) {
 		yield("scripts", &w.Scripts) && yield("sessions", &w.Sessions) && yield("databases", &w.Databases) &&
 		yield("publishing", &w.Publishing) && yield("tracking", &w.Tracking) && yield("notifications", &w.Notifications) &&
 		yield("spanning", &w.Spanning) && yield("transfers", &w.Transfers) && yield("queues", &w.Queues) && yield("ordered", &w.Ordered) &&
-		yield("backups", &w.Backups) && yield("rising", &w.Rising) && yield("evicting", &w.Evicting) && yield("restores", &w.Restores)
+		yield("backups", &w.Backups) && yield("rising", &w.Rising) && yield("evicting", &w.Evicting) && yield("restores", &w.Restores) &&
+		yield("jobs", &w.Jobs)
 }
 
 // Typed returns the sum of the shares of commands that need more than strings.

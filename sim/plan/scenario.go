@@ -109,6 +109,8 @@ type Workload struct {
 	// Evicting is the rate of commands on a cache that overfills the memory limit, as a share of the other commands. The
 	// setting of eviction then changes about once a second.
 	Evicting float64 `yaml:"evicting"`
+	// Jobs is the rate of pushes and pops on queues with redelivery, as a share of the other commands.
+	Jobs float64 `yaml:"jobs"`
 	// Spanning is the share of pipelines on families of keys in several partitions, with commands on several keys.
 	Spanning float64 `yaml:"spanning"`
 	// Transfers is the share of pipelines on accounts in several partitions, with transactions and scripts.
@@ -129,7 +131,7 @@ func (w Workload) work() Work {
 		Pause: w.Pause, Reads: w.Reads, Together: w.Together, Ahead: w.Ahead, Cancel: w.Cancel, Long: w.Long, Extended: w.Extended,
 		Streams: w.Streams, Dumps: w.Dumps,
 		Types: w.Types, Expiring: w.Expiring, Blocking: w.Blocking, Scripts: w.Scripts, Sessions: w.Sessions, Databases: w.Databases,
-		Publishing: w.Publishing, Tracking: w.Tracking, Notifications: w.Notifications, Rising: w.Rising, Evicting: w.Evicting,
+		Publishing: w.Publishing, Tracking: w.Tracking, Notifications: w.Notifications, Rising: w.Rising, Evicting: w.Evicting, Jobs: w.Jobs,
 		Spanning: w.Spanning, Transfers: w.Transfers, Queues: w.Queues, Ordered: w.Ordered, Backups: w.Backups, Restores: w.Restores,
 	}
 }

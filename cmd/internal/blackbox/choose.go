@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/jobs"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/switches"
 	"github.com/understudy-kv/understudy/sim/plan"
 )
@@ -48,7 +49,7 @@ func Workloads() (names []string) {
 func Choose(p plan.Plan, conditions driver.Conditions) (names []string) {
 	const aloneOdds = 12
 	if conditions.Planned && maySwitch(conditions) { // other workloads pause clients and close their connections
-		return []string{switches.Name}
+		return []string{jobs.Name, switches.Name}
 	}
 	others := 7
 	if p.Lasting.Enabled() || strikesMaster(p) { // these runs are long, and mainly for the applications

@@ -13,6 +13,7 @@ import (
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/evictions"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/expiry"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/fills"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/jobs"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/keyspace"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/laggards"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/loads"
@@ -83,6 +84,10 @@ var workloads = []workloadKind{
 		wanted: func(plan.Plan) bool { return true },
 	},
 	{name: "queues", run: queues.Run, allowsKeyOrder: true, wanted: func(p plan.Plan) bool { return p.Work.Blocking+p.Work.Queues > 0 }},
+	{
+		name: jobs.Name, run: jobs.Run, allowsKeyOrder: true, possible: driver.Conditions.AtNewestLevel, needs: newestLevel,
+		wanted: func(p plan.Plan) bool { return p.Work.Jobs > 0 || strikesMaster(p) },
+	},
 	{name: "backups", run: backups.Run, wanted: func(p plan.Plan) bool { return p.Work.Backups > 0 }},
 	{name: "streams", run: streams.Run, allowsKeyOrder: true, wanted: func(p plan.Plan) bool { return p.Work.Streams > 0 }},
 	{name: "expiry", run: expiry.Run, allowsKeyOrder: true, wanted: func(p plan.Plan) bool { return p.Work.Expiring+p.Work.Extended > 0 }},

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/understudy-kv/understudy/client"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
 	"github.com/understudy-kv/understudy/kv"
@@ -36,11 +37,27 @@ func (a *access) update(members []*node) {
 
 func (a *access) Nodes() []blackbox.Node { return *a.nodes.Load() }
 
-// Dial refuses addresses outside the run, wherever a redirect may point.
 func (a *access) Dial(ctx context.Context, address string) (net.Conn, error) {
+	m, err := a.machineAt(address)
+	if err != nil {
+		return nil, err
+	}
+	return a.network.dial(ctx, m, address)
+}
+
+// DialDirectly is for clients with [driver.Options.Direct], whose links have no faults.
+func (a *access) DialDirectly(ctx context.Context, address string) (net.Conn, error) {
+	if _, err := a.machineAt(address); err != nil {
+		return nil, err
+	}
+	return new(net.Dialer).DialContext(ctx, "tcp", address)
+}
+
+// machineAt refuses addresses outside the run, wherever a redirect may point.
+func (a *access) machineAt(address string) (*machine, error) {
 	for _, m := range a.machines {
 		if slices.Contains([]string{m.redis, m.replica, m.standalone, m.sentinel, m.health}, address) {
-			return a.network.dial(ctx, m, address)
+			return m, nil
 		}
 	}
 	return nil, fmt.Errorf("%s is not a client address of this cluster", address)
@@ -84,7 +101,7 @@ func (r *run) startClients(faults context.Context) (done func() bool) {
 	config := blackbox.Config{
 		Cluster: r.access, Seed: blackbox.SeedOf(p), Workloads: r.result.Workloads, Duration: p.Duration, Healed: goFinished,
 		Pause: p.Work.Pause, Bursts: blackbox.BurstsOf(p), Conditions: r.conditions(), Observe: r.result.timeline.add,
-		Faults: func() driver.Faults { return r.injected },
+		Faults: func() driver.Faults { return r.injected }, Operator: func() *client.Client { return r.operator },
 	}
 	r.background.Go(func() {
 		defer close(goFinished)

@@ -22,6 +22,8 @@ type Options struct {
 	ReplicaPort bool
 	// Address, unless nil, chooses the address of each connection. If it returns "", the attempt to connect fails.
 	Address func() string
+	// Direct bypasses a proxy that injects faults. Unlike a network, such a proxy acknowledges the bytes that it loses.
+	Direct bool
 	// DialTimeout, unless zero, replaces the default.
 	DialTimeout time.Duration
 	// Protocol is 2 or 3. If it is zero, each connection draws its version.
@@ -100,7 +102,11 @@ func (c *Client) Connect() bool {
 	defer cancel()
 	var conn net.Conn
 	var err error
-	c.Wait(func() { conn, err = c.Cluster.Dial(ctx, address) })
+	dial := c.Cluster.Dial
+	if proxied, ok := c.Cluster.(proxiedCluster); ok && c.Direct {
+		dial = proxied.DialDirectly
+	}
+	c.Wait(func() { conn, err = dial(ctx, address) })
 	if err != nil {
 		return false
 	}

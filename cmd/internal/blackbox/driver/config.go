@@ -17,6 +17,11 @@ type Cluster interface {
 	Dial(ctx context.Context, address string) (net.Conn, error)
 }
 
+// A proxiedCluster is a [Cluster] whose Dial leads through a proxy that injects faults.
+type proxiedCluster interface {
+	DialDirectly(ctx context.Context, address string) (net.Conn, error)
+}
+
 // A Node has the addresses of one node's ports.
 type Node struct {
 	// Address is the Redis port, which also names the node.
@@ -32,6 +37,8 @@ type Config struct {
 	Cluster Cluster
 	// GoClient, unless nil, returns a new Go client when it has reached the cluster. The caller of [Run] closes it.
 	GoClient func() *goclient.Client
+	// Operator returns a Go client for changing the settings of the cluster. The caller of [Run] closes it.
+	Operator func() *goclient.Client
 	Seed     uint64
 	// Workloads names the workloads that run concurrently.
 	Workloads []string
@@ -74,6 +81,8 @@ type Conditions struct {
 	Static bool
 	// KeyOrder is set if pipelined commands keep their order only if they share a key.
 	KeyOrder bool
+	// Simulated is set if no time passes while a client computes.
+	Simulated bool
 	// Calm is set if the run has no faults and no stalls. Only a simulation can guarantee that.
 	Calm bool
 	// Planned is set if the only faults are an operator's planned work, such as graceful restarts.

@@ -76,7 +76,7 @@ func runClients(t *testing.T, c *simtest.Cluster, p plan.Plan) {
 	}()
 	trace := fnv.New64a()
 	config := blackbox.Config{
-		Cluster: simulated{c}, GoClient: c.Client, Seed: blackbox.SeedOf(p), Duration: p.Duration, Healed: healed,
+		Cluster: simulated{c}, GoClient: c.Client, Operator: c.Client, Seed: blackbox.SeedOf(p), Duration: p.Duration, Healed: healed,
 		Pause: max(p.Duration, time.Second) / operationsPerClient, Bursts: blackbox.BurstsOf(p), Conditions: blackbox.ConditionsOf(p),
 		WaiterMoves: c.WaiterMoves, KeyMoves: c.KeyMoves, Faults: func() driver.Faults { return faultsOf(c, p) },
 		Refusals: func() map[string][]driver.Period { return refusalsOf(c) },
@@ -88,7 +88,7 @@ func runClients(t *testing.T, c *simtest.Cluster, p plan.Plan) {
 			}
 		},
 	}
-	config.Conditions.Calm = isCalm(p)
+	config.Conditions.Simulated, config.Conditions.Calm = true, isCalm(p)
 	// Unlike TCP, the simulated network does not retransmit a lost message, and the sender may wait a second before it
 	// retries. Pipelines, and replies that wait for a feed, can add up several such waits.
 	config.Conditions.Busy = p.Network.Loss > 0

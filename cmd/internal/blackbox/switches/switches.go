@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
+	redelivered "github.com/understudy-kv/understudy/cmd/internal/blackbox/jobs"
 )
 
 // Name is the name of the workload.
@@ -80,7 +81,8 @@ func Run(w *driver.Workload) {
 	if !w.Conditions.Planned && !h.readsFirst {
 		h.startBalancedClients(w)
 	}
-	if w.Conditions.Planned && slices.Equal(w.Workloads, []string{Name}) { // other workloads expect no switch without a fault
+	expectsNoSwitch := func(workload string) bool { return workload != Name && workload != redelivered.Name }
+	if w.Conditions.Planned && !slices.ContainsFunc(w.Workloads, expectsNoSwitch) {
 		w.Spawn(driver.Options{Steady: true}, orderFailovers)
 	}
 	w.Join()

@@ -60,7 +60,7 @@ var scenarioGroups = []struct {
 		"short-sessions", "sessions", "leaderless-reads", "contested-sessions",
 	}},
 	{"Transactions across partitions", []string{
-		"transfers", "ordered-pipelines", "hot-queues", "fallen-coordinators",
+		"transfers", "ordered-pipelines", "hot-queues", "lost-replies", "moving-jobs", "fallen-coordinators",
 	}},
 	{"Backups", []string{
 		"backups", "single-backups", "resized-backups", "archives", "resized-archives",

@@ -1,0 +1,43 @@
+package jobs
+
+import (
+	"testing"
+	"time"
+
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
+	"github.com/understudy-kv/understudy/sim/check"
+)
+
+func TestHistories(t *testing.T) {
+	seconds := func(from, to time.Duration) driver.Period {
+		return driver.Period{From: from * time.Second, To: to * time.Second}
+	}
+	down := func(node string, from, to time.Duration) driver.Fault {
+		return driver.Fault{Period: seconds(from, to), Effect: driver.Down, Node: node}
+	}
+	twice := job{deliveries: []delivery{{Period: seconds(20, 21)}, {Period: seconds(30, 31)}}}
+	late := job{absences: []driver.Period{seconds(20, 36)}}
+	for name, test := range map[string]struct {
+		job     job
+		faults  []driver.Fault
+		planned bool
+		want    string
+	}{
+		"received once":            {job: job{deliveries: twice.deliveries[:1], queuedAt: 20 * time.Second}},
+		"received and queued":      {job: job{deliveries: twice.deliveries[:1], queuedAt: time.Minute}, want: check.JobsNotRepeated},
+		"repeated at a crash":      {job: twice, faults: []driver.Fault{down("a", 21, 23)}},
+		"repeated before a crash":  {job: twice, faults: []driver.Fault{down("a", 25, 33)}, want: check.JobsNotRepeated},
+		"repeated in planned work": {job: twice, faults: []driver.Fault{down("a", 21, 23)}, planned: true, want: check.JobsNotRepeated},
+		"returned in time":         {job: job{absences: []driver.Period{seconds(20, 34)}}},
+		"late with a majority":     {job: late, faults: []driver.Fault{down("a", 19, 99)}, want: check.JobsKept},
+		"late without a majority":  {job: late, faults: []driver.Fault{down("a", 19, 99), down("b", 19, 99)}},
+	} {
+		h, got := history{pushed: []*job{&test.job}}, ""
+		for _, v := range h.check(driver.Faults{Tolerated: 1, List: test.faults}, driver.Conditions{Planned: test.planned}) {
+			got += v.Check
+		}
+		if got != test.want {
+			t.Errorf("%s: got %q, want %q", name, got, test.want)
+		}
+	}
+}

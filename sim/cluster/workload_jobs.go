@@ -1,0 +1,182 @@
+package cluster
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/reply"
+	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/scope"
+	"github.com/understudy-kv/understudy/sim"
+	"github.com/understudy-kv/understudy/sim/check"
+	"github.com/understudy-kv/understudy/sim/plan"
+)
+
+// Clients push unique jobs and pop them under redelivery. They act as front ends, which confirm most pops and lose the rest.
+
+const (
+	jobsDB    = ballastDB + 1
+	jobPrefix = "jobs-"
+	jobQueues = 4
+	// returnLimit is the documented time within which an unconfirmed element returns.
+	returnLimit = 15 * time.Second
+)
+
+// jobHistory is what the clients know about the jobs.
+type jobHistory struct {
+	serial int
+	pushed []string // the jobs whose pushes were acknowledged
+	// delivered has the jobs for which a confirmation was sent. settled has the jobs whose confirmation was applied in time.
+	delivered, settled map[string]bool
+}
+
+func jobQueue(i int) string { return fmt.Sprint(jobPrefix, i%jobQueues) }
+
+func jobOp(words ...string) kv.Op {
+	op := kv.DoOp(bytes.Fields([]byte(strings.Join(words, " "))))
+	op.DB = jobsDB
+	return op
+}
+
+// startJobs turns redelivery on, and then starts the work. The setting never changes again, so moves have to copy it.
+func (r *run) startJobs() {
+	if r.plan.Work.Jobs == 0 {
+		return
+	}
+	r.jobs = jobHistory{delivered: map[string]bool{}, settled: map[string]bool{}}
+	setting := kv.Redelivery{On: true, Scope: scope.Scope{Databases: 1 << jobsDB, Prefixes: []string{jobPrefix}}}
+	isOn, retryAt := false, time.Duration(0)
+	r.repeat("job", r.plan.Work.Jobs, func(chance *sim.Stream) {
+		switch {
+		case isOn && chance.Chance(0.5):
+			r.pushJob(chance)
+		case isOn:
+			r.popJobs(chance)
+		case r.world.Now() >= retryAt && r.allPartitionsHave(kv.RedeliveryLevel):
+			retryAt = r.world.Now() + time.Second
+			done := func(c *router.Call) { isOn = isOn || hasSucceeded(c) }
+			ops := []kv.Op{kv.SetRedeliveryOp(setting, scope.AllParts)}
+			r.submitAnywhere(chance, &router.Call{Ops: ops, Partition: router.Everywhere, Timeout: usualTimeout, Done: done})
+		}
+	})
+}
+
+func hasSucceeded(c *router.Call) bool { return c.Err == nil && c.Results[0].Code == kv.OK }
+
+func (r *run) pushJob(chance *sim.Stream) {
+	const longJobBytes = 3000
+	h := &r.jobs
+	h.serial++
+	job := fmt.Sprint("#", h.serial)
+	if chance.Chance(0.03) {
+		job += strings.Repeat(".", longJobBytes)
+	}
+	done := func(c *router.Call) {
+		if hasSucceeded(c) {
+			h.pushed = append(h.pushed, job)
+		}
+	}
+	push := jobOp("LPUSH", jobQueue(chance.IntN(jobQueues)), job)
+	r.submitAnywhere(chance, &router.Call{Ops: []kv.Op{push}, Timeout: usualTimeout, Done: done})
+}
+
+func (r *run) popJobs(chance *sim.Stream) {
+	const lostShare, meanDelay = 0.25, 100 * time.Millisecond
+	i, began := chance.IntN(jobQueues), r.world.Now()
+	a, b := jobQueue(i), jobQueue(i+1)
+	pops := []kv.Op{jobOp("RPOP", a), jobOp("LPOP", a, "2"), jobOp("LMPOP 2", a, b, "RIGHT COUNT 2"), jobOp("BRPOP", a, b, "1")}
+	pop := pops[chance.IntN(len(pops))]
+	pop.Redeliver = true
+	isLost, delay := chance.Chance(lostShare), 1+chance.Exp(meanDelay)
+	done := func(c *router.Call) {
+		if !hasSucceeded(c) {
+			return
+		}
+		jobs := r.seeJobs(&c.Results[0])
+		receipt, _ := c.Results[0].Receipt(&pop)
+		if receipt.Count != uint64(len(jobs)) {
+			r.failf(check.JobsKept, "a pop returned %d jobs, but its receipt is for %d\n%v", len(jobs), receipt.Count, pop)
+		} else if len(jobs) > 0 && !isLost {
+			r.world.After(delay, func() { r.confirmJobs(chance, receipt, jobs, began) })
+		}
+	}
+	r.submitAnywhere(chance, &router.Call{Ops: []kv.Op{pop}, Block: string(pop.Args[0]) == "BRPOP", Timeout: usualTimeout, Done: done})
+}
+
+func (r *run) confirmJobs(chance *sim.Stream, receipt kv.Receipt, jobs []string, poppedAfter time.Duration) {
+	for _, job := range jobs {
+		r.jobs.delivered[job] = true
+	}
+	done := func(c *router.Call) {
+		if !hasSucceeded(c) || r.world.Now()-poppedAfter > kv.ConfirmationTime/2 {
+			return
+		}
+		for _, job := range jobs {
+			r.jobs.settled[job] = true
+		}
+	}
+	r.submitAnywhere(chance, &router.Call{Ops: []kv.Op{kv.ConfirmPopsOp(receipt)}, Timeout: usualTimeout, Done: done})
+}
+
+// seeJobs returns the jobs in a reply, and checks that none of them has come back after its confirmation.
+func (r *run) seeJobs(result *kv.Result) (jobs []string) {
+	for rest := result.Value; len(rest) > 0; {
+		var v reply.Value
+		v, rest, _ = reply.First(rest)
+		if job := string(v.Text); strings.HasPrefix(job, "#") {
+			jobs = append(jobs, job)
+		}
+	}
+	if i := slices.IndexFunc(jobs, func(job string) bool { return r.jobs.settled[job] }); i >= 0 {
+		r.failf(check.JobsNotRepeated, "job %.8s has returned to its queue, although its pop was confirmed in time", jobs[i])
+	}
+	return jobs
+}
+
+// checkJobs requires that each job is delivered or queued. It leaves no job behind.
+func (r *run) checkJobs() {
+	if r.jobs.serial == 0 {
+		return
+	}
+	r.rescheduleSweeps()
+	r.world.RunUntil(r.over, returnLimit)
+	queued := map[string]bool{}
+	for i := range jobQueues {
+		var result kv.Result
+		r.eventually(healLimit, func() bool {
+			result = r.ask(0, jobOp("LRANGE", jobQueue(i), "0 -1"))
+			return result.Code == kv.OK
+		})
+		for _, job := range r.seeJobs(&result) {
+			if queued[job] {
+				r.failf(check.JobsNotRepeated, "job %.8s is queued twice", job)
+			}
+			queued[job] = true
+		}
+	}
+	for _, job := range r.jobs.pushed {
+		if !queued[job] && !r.jobs.delivered[job] {
+			r.failf(check.JobsKept, "job %.8s was acknowledged, but is neither delivered nor queued", job)
+		}
+	}
+	r.insist(check.JobsKept, router.Everywhere, kv.Op{Kind: kv.Clear, DB: jobsDB, OnlyDB: true}, kv.OK)
+}
+
+// rescheduleSweeps pops from each queue if clocks have jumped. Like a TTL, a sweep that a majority of wrong clocks has scheduled
+// may lie far in the future. The next pop corrects that.
+func (r *run) rescheduleSweeps() {
+	jumps := func(s plan.Strike) bool { return s.Kind == plan.JumpClock }
+	if len(r.plan.Clocks) == 0 && !slices.ContainsFunc(r.plan.Strikes, jumps) {
+		return
+	}
+	for i := range jobQueues {
+		pop := jobOp("LPOP", jobQueue(i))
+		pop.Redeliver = true
+		r.insist(check.JobsKept, 0, jobOp("LPUSH", jobQueue(i), "filler"), kv.OK)
+		r.insist(check.JobsKept, 0, pop, kv.OK)
+	}
+}
