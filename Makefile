@@ -34,7 +34,7 @@ ifeq ($(filter go1.26% go1.27%,$(GO_VERSION)),)
 frontend commands coverage mutants fastmutants: export GOTOOLCHAIN = $(CI_TOOLCHAIN)
 endif
 
-.PHONY: cross-check everyday queues growth help build release dev test check foreground background fmt vet static unit long schemas interop race sim frontend commands coverage mutants fastmutants zoo fastzoo fuzz suite hosts libraries apps switches redisshake record bench bench-memory chart
+.PHONY: cross-check everyday queues growth help build release dev test check foreground background fmt vet static unit long schemas interop race sim frontend commands coverage mutants fastmutants zoo fastzoo fuzz suite hosts libraries apps switches jobs redisshake record bench bench-memory chart
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-12s %s\n", $$1, $$2}' Makefile
@@ -191,6 +191,10 @@ switches: build ## SWITCHES restarts and failovers, and other changes of the mas
 	$(APPS)/install.sh
 	cd $(APPS) && $(GO) test -count=1 -timeout 0 -v -run 'TestSwitches/$(RUN)' . \
 		-switches $(SWITCHES) -partitions '$(or $(PARTITIONS),1)' $(FLAGS)
+
+jobs: build ## Sidekiq and Celery with redelivery through 30 kills, freezes and cuts of the master, or only the case RUN
+	$(APPS)/install.sh
+	cd $(APPS) && $(GO) test -count=1 -timeout 0 -parallel 4 -v -run 'TestJobs/$(RUN)' . $(FLAGS)
 
 redisshake: build ## the steps of docs/back-to-redis.md, or only the tests RUN, with the binaries SHAKE and REDIS8; needs Redis 7.0
 	cd kv/internal/compat/apps/redisshake && $(GO) test -count=1 -timeout 1h -v -run '$(RUN)' . \

@@ -22,8 +22,12 @@ type driver struct {
 
 // startDriver starts a driver with further environment variables. It is killed if it outlives the test's patience.
 func startDriver(t *testing.T, command []string, port string, variables ...string) *driver {
+	return startDriverFor(t, patience, command, port, variables...)
+}
+
+func startDriverFor(t *testing.T, limit time.Duration, command []string, port string, variables ...string) *driver {
 	servertest.NeedProgram(t, command[0])
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	t.Cleanup(cancel)
 	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
 	cmd.Args = append(cmd.Args, port)

@@ -1,6 +1,7 @@
 package apps_test
 
 import (
+	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -105,12 +106,18 @@ func (h *host) launch(args []string) {
 // restart stops the host's servers gracefully, and starts them again.
 func (h *host) restart() {
 	h.signal(syscall.SIGTERM)
+	check(h.t, h.relaunch())
+}
+
+// relaunch waits until the host's servers have exited, and starts them again. It returns how they have exited.
+func (h *host) relaunch() (err error) {
 	stopped := h.processes
 	h.processes = nil
 	for _, cmd := range stopped {
-		check(h.t, cmd.Wait())
+		err = errors.Join(err, cmd.Wait())
 		h.launch(cmd.Args)
 	}
+	return err
 }
 
 // signal sends a signal to all servers on the host.
