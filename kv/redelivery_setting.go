@@ -37,6 +37,12 @@ func SetRedeliveryOp(r Redelivery, parts scope.Parts) Op {
 	return Op{Kind: SetRedelivery, Value: r.AppendTo(nil), Version: uint64(parts)}
 }
 
+// redeliveryChange is the inverse of [SetRedeliveryOp], for a valid operation.
+func (o *Op) redeliveryChange() (Redelivery, scope.Parts) {
+	r, _ := DecodeRedelivery(o.Value)
+	return r, scope.Parts(o.Version)
+}
+
 // Redelivery decodes the result of a [GetRedelivery].
 func (r *Result) Redelivery() (Redelivery, error) { return DecodeRedelivery(r.Value) }
 
@@ -68,8 +74,7 @@ func (s *Store) ReportedRedelivery() string {
 // changeRedelivery runs a valid [SetRedelivery]. It cannot fail, so a dry run does nothing.
 func (s *Store) changeRedelivery(o *Op) Result {
 	if !s.dry {
-		change, _ := DecodeRedelivery(o.Value)
-		s.setRedelivery(s.redelivery.setting.With(change, scope.Parts(o.Version)))
+		s.setRedelivery(s.redelivery.setting.With(o.redeliveryChange()))
 	}
 	return Result{Code: OK}
 }

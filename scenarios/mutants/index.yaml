@@ -2764,3 +2764,44 @@
   bug: automatic rules stay when an old Go client arrives
   package: kv/controller
   checks: [TestAutomaticRulesYieldToHashingClients]
+
+# Redelivery
+- id: JB01
+  bug: a pop across partitions keeps nothing
+  scenarios: [lost-replies]
+  checks: [jobs-are-kept]
+- id: JB02
+  bug: a move does not copy the setting of redelivery
+  scenarios: [moving-jobs]
+  checks: [jobs-are-kept]
+- id: JB03
+  bug: a move leaves the unconfirmed elements behind
+  scenarios: [moving-jobs]
+  checks: [moved-keys-are-intact, keys-have-one-owner]
+- id: JB04
+  bug: a confirmation also removes the earlier elements
+  scenarios: [lost-replies]
+  checks: [jobs-are-kept]
+- id: JB05
+  bug: the first sweep returns the elements
+  scenarios: [lost-replies]
+  checks: [jobs-repeat-only-near-faults]
+- id: JB06
+  bug: a reply counts as delivered once it is written
+  scenarios: [lost-replies]
+  checks: [jobs-are-kept]
+  frontend: true
+- id: JB07
+  bug: a connection closes without waiting for its acknowledgements
+  scenarios: [planned-switches]
+  checks: [jobs-repeat-only-near-faults]
+  frontend: true
+- id: JB08
+  bug: elements return only after half a minute
+  scenarios: [lost-replies]
+  checks: [jobs-are-kept]
+  frontend: true
+- id: JB09
+  bug: a former master confirms its pops
+  package: kv/server/resp
+  checks: [TestOnlyDeliveredPopsAreConfirmed]

@@ -32,7 +32,7 @@ var unscaled = map[string]string{
 	"a smaller value would weaken a documented guarantee": `
 		kv.MaxCensusBytes kv.MaxTimeLead kv.maxGrownPageBytes pubsub.MaxCensusBytes router.maxPublished`,
 	"it is part of a format or of the protocol": `
-		table.readBytes kv.MaxAudienceBytes kv.WholeSteps kv.onDisk kv.overAllowance
+		table.readBytes kv.receiptBytes kv.MaxAudienceBytes kv.WholeSteps kv.onDisk kv.overAllowance
 		kv.databaseSection kv.maxSerial kv.minHashBits kv.removalBuckets kv.stateSumBytes kv.stepIDBytes
 		message.maxListed message.maxNameBytes raft.maxMembers raft.maxMessageEntries parser.MaxCommandName
 		parser.MaxHeaderBytes

@@ -112,7 +112,7 @@ func (s *Server) confirmBatch(batch []delivery) {
 	var calls []*router.Call
 	for len(batch) > 0 {
 		merged, n := []kv.Receipt{batch[0].Receipt}, 1
-		for ; n < len(batch) && batch[n].Key == batch[0].Key && len(merged) < kv.MaxReceipts; n++ {
+		for ; n < len(batch) && batch[n].Key == batch[0].Key && len(merged) < s.config.Scale.Count(kv.MaxReceipts); n++ {
 			if !merged[len(merged)-1].Extend(batch[n].Receipt) {
 				merged = append(merged, batch[n].Receipt)
 			}

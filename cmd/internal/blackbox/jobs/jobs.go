@@ -137,7 +137,8 @@ func (h *history) drawPop(c *driver.Client) driver.Command {
 func (h *history) leave(c *driver.Client) {
 	const times = 3
 	for i := 0; i < times && c.TakePause(); i++ {
-		if began := c.Now(); c.Connect() {
+		if c.Connect() {
+			began := c.Now()
 			c.Transmit(driver.Encode([]driver.Command{h.drawPop(c)}))
 			c.Disconnect()
 			h.unanswered = append(h.unanswered, driver.Period{From: began, To: c.Now()})

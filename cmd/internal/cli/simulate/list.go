@@ -51,7 +51,7 @@ var scenarioGroups = []struct {
 	}},
 	{"Data types and commands", []string{
 		"all-types", "typed-pipelines", "large-commands", "expiring-keys", "expiry-and-clocks", "expiring-fields",
-		"blocking-pops", "lua-scripts", "streams", "databases", "restored-keys", "changing-users",
+		"blocking-pops", "lua-scripts", "streams", "databases", "restored-keys", "changing-users", "lost-replies", "moving-jobs",
 	}},
 	{"Pub/sub and notifications", []string{
 		"subscribers", "key-events", "long-outages",
@@ -60,7 +60,7 @@ var scenarioGroups = []struct {
 		"short-sessions", "sessions", "leaderless-reads", "contested-sessions",
 	}},
 	{"Transactions across partitions", []string{
-		"transfers", "ordered-pipelines", "hot-queues", "lost-replies", "moving-jobs", "fallen-coordinators",
+		"transfers", "ordered-pipelines", "hot-queues", "fallen-coordinators",
 	}},
 	{"Backups", []string{
 		"backups", "single-backups", "resized-backups", "archives", "resized-archives",
