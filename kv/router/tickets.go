@@ -32,6 +32,8 @@ type tickets struct {
 	count int               // tickets that have an ID
 	pops  int               // pops that are under way
 	lines map[lineKey]*line // the shared lines
+	// newestTake is the last pop that was started for a turn, or nil once it has ended.
+	newestTake *Call
 
 	// A ticket is in none of these while it is held or ready, or its waiter has a pop.
 	unsent, sent, parked list[*ticket]
@@ -44,6 +46,13 @@ type tickets struct {
 	renewalID uint64        // shared by all renewals; zero while the timer does not run
 	renewing  bool          // the last renewal is unanswered
 	renewedAt time.Duration // when the oldest unanswered renewal was sent
+}
+
+func (ts *tickets) endPop(pop *Call) {
+	ts.pops--
+	if ts.newestTake == pop {
+		ts.newestTake = nil
+	}
 }
 
 // maxJoins limits the unanswered tickets at a leader, so that the network's queues do not overflow when all tickets move

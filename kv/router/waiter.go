@@ -313,6 +313,9 @@ func (w *waiter) startPop(t *ticket, step message.WaitStep) {
 		t.line.partition.tickets.pops++
 		w.pop = w.newPop(w.popOp(t.line), t.popDone)
 		w.pop.ticket = t
+		if step == message.Take {
+			t.line.partition.tickets.newestTake = w.pop
+		}
 	}
 	if step == message.Try && w.repeats() > 0 {
 		w.pop.Ops = slices.Repeat(w.pop.Ops, 1+w.repeats())
@@ -335,7 +338,7 @@ func (t *ticket) popDone(pop *Call) {
 	w, p := t.waiter, t.line.partition
 	w.pop = nil
 	if pop.ticket != nil {
-		p.tickets.pops--
+		p.tickets.endPop(pop)
 	}
 	failure, _ := pop.Err.(*Error)
 	switch {
@@ -390,7 +393,7 @@ func (w *waiter) cancel(cause error) {
 		w.noteFailedPop(pop, code)
 		pop.Done = nil
 		if pop.ticket != nil {
-			pop.ticket.line.partition.tickets.pops--
+			pop.ticket.line.partition.tickets.endPop(pop)
 		}
 		w.call.actor.finish(pop, nil)
 	}

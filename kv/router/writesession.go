@@ -38,10 +38,11 @@ const window = kv.MaxSessionWindow
 // nobody could know whether the write had run.
 //
 // A session is also replaced if a few slow writes hold it up. A leader may keep a write waiting for many seconds, for
-// working memory or for a change of the partition count, and the other writes must not wait with it.
+// working memory or for a change of the partition count, and the other writes must not wait with it. Nor may a pop wait
+// for a serial once it has its turn, because the leader holds the reply to the push until that pop has run.
 func (p *partition) numberWrite(ctx actors.Context, c *Call) bool {
 	a := p.actor
-	if s := p.session; s != nil && s.waitsForSlowWrites(a.config.Scale) {
+	if s := p.session; s != nil && (s.waitsForSlowWrites(a.config.Scale) || p.sessionBlocksTurn()) {
 		s.retired, p.session = true, nil
 	}
 	if s := p.session; s == nil || (s.idle() && s.stale(a.now, a.lastStamp, a.config.SessionTTL)) {
@@ -58,6 +59,12 @@ func (p *partition) numberWrite(ctx actors.Context, c *Call) bool {
 		p.session.usedAt, p.session.usedStamp = a.now, a.lastStamp
 	}
 	return true
+}
+
+// sessionBlocksTurn reports whether a pop whose turn has come is queued behind a full session.
+func (p *partition) sessionBlocksTurn() bool {
+	pop := p.tickets.newestTake
+	return pop != nil && pop.stage == queuedWrite && p.session.full(p.actor.config.Scale)
 }
 
 // endSerial records that a serial will never be sent again. No further write acknowledges the serials of a retired session,

@@ -1,6 +1,7 @@
 package router
 
 import (
+	"bytes"
 	"math/rand/v2"
 	"testing"
 	"time"
@@ -97,6 +98,23 @@ func TestSlowWriteHoldsNoOtherBack(t *testing.T) {
 	if last := s.request(); last.Session.ID != slow.Session.ID || last.Session.Acked != window || len(last.Ops) > 0 {
 		t.Errorf("the old session ends with %v", last.Command)
 	}
+}
+
+// The leader holds its replies to pushes until the pops that they cause have run.
+func TestAPopWithATurnPassesAFullSession(t *testing.T) {
+	s := newNewestHarness(t, 1)
+	s.actor.config.Once = false // the waiter then joins before it tries
+	s.submit(&Call{Ops: []kv.Op{kv.DoOp(bytes.Fields([]byte("blpop k 0")))}, Block: true})
+	join := s.expectSteps(message.Join)[0]
+	s.respond(join, message.Response{Outcome: message.Parked, Place: 7})
+	for range window + 1 {
+		s.submit(put("k"))
+	}
+	if sent := len(s.requests()); sent != window {
+		t.Fatalf("%d writes were sent, want %d", sent, window)
+	}
+	s.respond(join, message.Response{Outcome: message.Ready, Place: 7})
+	s.expectSteps(message.Take)
 }
 
 func TestIdleSessionIsRenewed(t *testing.T) {
