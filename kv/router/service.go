@@ -86,6 +86,9 @@ func (c *Client) TrackService(checked func(Service)) {
 func (a *Actor) watchService(ctx actors.Context, m WatchService) {
 	a.service.changed, a.service.always, a.service.checkedAt = m.Changed, m.Always, a.now
 	ctx.Send(actors.Ref{Node: a.config.Home, Name: wire.Name}, wire.WatchReach{})
+	if m.Always { // the process may be paused before the first report arrives
+		a.checkService(nil)
+	}
 }
 
 // A serviceTimer repeats the check. Timers expire before Flush sends anything, so a router that wakes from a long pause

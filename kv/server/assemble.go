@@ -51,6 +51,7 @@ func (s *Server) open(ctx context.Context) (err error) {
 	if s.ports, err = c.openPorts(); err != nil {
 		return err
 	}
+	openedAt := time.Now()
 	if err := s.openDirectory(); err != nil {
 		return err
 	}
@@ -86,6 +87,7 @@ func (s *Server) open(ctx context.Context) (err error) {
 		Backup:       s.takeBackup,
 		WatchService: s.watchService,
 		Router:       s.router.Client,
+		StartDelay:   time.Since(openedAt),
 		DataBytes:    func() uint64 { return s.monitor.State().DataBytes() },
 		EvictedKeys:  func() uint64 { return s.monitor.State().EvictedKeys() },
 		ExpiredKeys:  func() uint64 { return s.monitor.State().ExpiredKeys() },

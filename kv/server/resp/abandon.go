@@ -62,7 +62,7 @@ func (c *conn) endIfAbandoned() bool {
 	now := s.uptime()
 	at := s.disturbedAt(now)
 	isSuspect := at != 0 && now < at+suspectTime && c.created.Sub(s.started) < at+backlogTime
-	if !isSuspect || !socket.PeerClosed(c.socket) || len(s.config.Store.Map().Members) == 1 {
+	if !isSuspect || !socket.PeerClosed(c.socket) {
 		return false
 	}
 	c.abort()

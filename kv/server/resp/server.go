@@ -48,6 +48,8 @@ type Config struct {
 	// Router, unless nil, needs [router.Client.TrackService] as WatchService. Without a Router, pauses go unnoticed, and a
 	// master is named although it may not know its fencing token yet. Either all nodes have one, or none.
 	Router Router
+	// StartDelay is how long the listeners have been open already. Clients may have given up meanwhile, as during a pause.
+	StartDelay time.Duration
 	// PubSub serves subscriptions and client tracking. If it is nil, their commands are refused.
 	PubSub *pubsub.Hub
 	// OnDirectRead, unless nil, is called with the time that the first direct read of each batch of commands took.
@@ -273,6 +275,9 @@ func New(c Config) *Server {
 	s.settings.init(c, tunables)
 	for i := range s.heavyTurns {
 		s.heavyTurns[i].init(maxHeavyWrites)
+	}
+	if c.StartDelay >= minPause {
+		s.disturbances.lastAt.Store(int64(time.Nanosecond))
 	}
 	if c.WatchService != nil {
 		c.WatchService(s.serviceChanged)
