@@ -37,9 +37,10 @@ var shellWord = regexp.MustCompile(`'[^']*'|\S+`)
 func TestHelpExamples(t *testing.T) {
 	examples := 0
 	everyCommand(newRoot(), func(cmd *cobra.Command) {
-		for line := range strings.Lines(cmd.Example) {
+		for line := range strings.Lines(strings.ReplaceAll(cmd.Example, "\\\n", "")) {
 			line, _, _ = strings.Cut(line, "#")
 			line, _, _ = strings.Cut(line, "|")
+			line, _, _ = strings.Cut(line, " > ")
 			words := shellWord.FindAllString(line, -1)
 			if len(words) == 0 {
 				continue

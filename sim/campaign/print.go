@@ -69,7 +69,7 @@ func (s *Summary) printTotals(out io.Writer) {
 	}
 	fmt.Fprintf(w, "simulated\t%v in %.1fs: %.0f times real time\n", seconds(s.Simulated), s.Real, s.SpeedUp)
 	fmt.Fprintf(w, "events\t%d\n", s.Events)
-	fmt.Fprintf(w, "operations\t%d answered, %d failed, %d unknown\n", s.Answered, s.Failed, s.Unknown)
+	fmt.Fprintf(w, "operations\t%d answered, %d refused, %d with an unknown outcome\n", s.Answered, s.Failed, s.Unknown)
 	fmt.Fprintf(w, "longest pause\t%s\n", s.longestPause())
 	fmt.Fprintf(w, "committed\t%d entries in %d terms\n", s.Decided, s.Terms)
 	fmt.Fprintf(w, "faults\t%s\n", s.faults())
@@ -127,9 +127,23 @@ func seconds(s float64) time.Duration {
 func (t *Totals) faults() string {
 	var parts []string
 	for _, name := range t.faultNames {
-		parts = append(parts, fmt.Sprintf("%s %d", name, t.Faults[name]))
+		parts = append(parts, fmt.Sprintf("%s %d", FaultLabel(name), t.Faults[name]))
 	}
 	return orNone(parts)
+}
+
+// FaultLabel returns the name of a fault for people. Some of the names in JSON sound like a loss of data, although they count
+// only what the simulator has injected.
+func FaultLabel(name string) string {
+	switch name {
+	case "lost record":
+		return "dropped unsynced write"
+	case "torn record":
+		return "torn unsynced write"
+	case "loss":
+		return "message loss"
+	}
+	return name
 }
 
 // fewMarks is the most unreached marks that the summary lists. A campaign that misses more is probably not aiming for

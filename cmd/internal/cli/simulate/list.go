@@ -1,14 +1,20 @@
 package simulate
 
 import (
+	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/understudy-kv/understudy/cmd/internal/cli"
+	"github.com/understudy-kv/understudy/cmd/internal/terminal"
+	"github.com/understudy-kv/understudy/scenarios"
+	"github.com/understudy-kv/understudy/sim/campaign"
 	"github.com/understudy-kv/understudy/sim/library"
+	"github.com/understudy-kv/understudy/sim/plan"
 )
 
 // scenarioGroups arranges the built-in scenarios by purpose for 'sim list'. Every scenario is in exactly one group.
@@ -91,57 +97,92 @@ var scenarioGroups = []struct {
 func newSimList() *cobra.Command {
 	var names bool
 	cmd := &cobra.Command{
-		Use:   "list",
+		Use:   "list [WORD...]",
 		Short: "List the built-in scenarios",
-		Args:  cli.Exactly(0),
-		Run: func(cmd *cobra.Command, _ []string) {
-			if !names {
-				printScenarioGroups(cmd.OutOrStdout())
-				return
+		Long: `List the built-in scenarios with the claim that each one tests. With words, list only the
+scenarios that have all of them in their name, claim, group or kinds of faults.`,
+		Example: `  understudy sim list clock
+  understudy sim list --names full disk | xargs understudy sim run`,
+		Args: cobra.ArbitraryArgs,
+		RunE: func(cmd *cobra.Command, words []string) error {
+			out := cmd.OutOrStdout()
+			found := slices.DeleteFunc(library.All(), func(s plan.Scenario) bool { return !matches(s, words) })
+			switch {
+			case len(found) == 0:
+				return fmt.Errorf("no scenario matches %q; 'understudy sim list' lists all", strings.Join(words, " "))
+			case names:
+				for _, s := range found {
+					fmt.Fprintln(out, s.Name)
+				}
+			case len(words) == 0:
+				printScenarioGroups(out, found)
+				suggestStart(out, "leader-crash")
+				fmt.Fprintf(out, "To list only some scenarios:\n  %s\n", campaign.Command(cli.Program, "list", "clock"))
+			default:
+				printScenarioGroups(out, found)
+				suggestStart(out, found[0].Name)
 			}
-			for _, s := range library.All() {
-				fmt.Fprintln(cmd.OutOrStdout(), s.Name)
-			}
+			return nil
 		},
 	}
 	cmd.Flags().BoolVar(&names, "names", false, "print only the names")
 	return cmd
 }
 
-// printScenarioGroups prints each group's title, and the name and claim of its scenarios. Scripts rely on a name
-// being at the start of its line.
-func printScenarioGroups(out io.Writer) {
-	claims, nameWidth := map[string]string{}, 0
-	for _, s := range library.All() {
-		claims[s.Name] = s.Claim
-		nameWidth = max(nameWidth, len(s.Name))
+func matches(s plan.Scenario, words []string) bool {
+	text := fmt.Sprintln(s.Name, s.Claim, s.Kinds())
+	for _, group := range scenarioGroups {
+		if slices.Contains(group.names, s.Name) {
+			text += group.title
+		}
 	}
-	for i, group := range scenarioGroups {
-		if i > 0 {
-			fmt.Fprintln(out)
-		}
-		fmt.Fprintf(out, "%s\n%s\n", group.title, strings.Repeat("-", len(group.title)))
-		for _, name := range group.names {
-			label := name
-			for _, line := range folded(claims[name], claimWidth) {
-				fmt.Fprintf(out, "%-*s  %s\n", nameWidth, label, line)
-				label = ""
+	text = strings.ToLower(text)
+	return !slices.ContainsFunc(words, func(word string) bool { return !strings.Contains(text, strings.ToLower(word)) })
+}
+
+func suggestStart(out io.Writer, name string) {
+	fmt.Fprintf(out, "To begin:\n  %s\n", campaign.Command(cli.Program, "run", name, "--seeds", "10"))
+	fmt.Fprintf(out, "To edit a scenario:\n  %s > mine.yaml\n", campaign.Command(cli.Program, "show", name))
+}
+
+func newSimShow() *cobra.Command {
+	return &cobra.Command{
+		Use:   "show SCENARIO",
+		Short: "Print a built-in scenario, to read or edit it",
+		Long:  "Print the YAML file of a built-in scenario. docs/scenarios.md explains its fields.",
+		Example: `  understudy sim show leader-crash > mine.yaml
+  understudy sim run mine.yaml`,
+		Args:              cli.Exactly(1),
+		ValidArgsFunction: completeScenario,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			text, err := scenarios.Files.ReadFile(args[0] + ".yaml")
+			if err != nil {
+				_, err = library.Find(args[0]) // its error suggests a name
+				return cli.Usage(cmp.Or(err, fmt.Errorf("%s is a file, not a built-in scenario", args[0])))
 			}
-		}
+			_, err = cmd.OutOrStdout().Write(text)
+			return err
+		},
 	}
 }
 
-// claimWidth leaves room for the names of scenarios in a terminal of 80 columns.
-const claimWidth = 58
-
-// folded wraps a text into lines of at most width bytes. A longer word gets its own line.
-func folded(text string, width int) (lines []string) {
-	line := ""
-	for _, word := range strings.Fields(text) {
-		if line != "" && len(line)+1+len(word) > width {
-			lines, line = append(lines, line), ""
-		}
-		line = strings.TrimSpace(line + " " + word)
+// printScenarioGroups prints the names and claims of some scenarios, under the titles of their groups. Scripts rely on a name
+// being at the start of its line.
+func printScenarioGroups(out io.Writer, shown []plan.Scenario) {
+	claims, nameWidth := map[string]string{}, 0
+	for _, s := range shown {
+		claims[s.Name] = s.Claim
+		nameWidth = max(nameWidth, len(s.Name))
 	}
-	return append(lines, line)
+	for _, group := range scenarioGroups {
+		names := slices.DeleteFunc(slices.Clone(group.names), func(name string) bool { return claims[name] == "" })
+		if len(names) == 0 {
+			continue
+		}
+		fmt.Fprintf(out, "%s\n%s\n", group.title, strings.Repeat("-", len(group.title)))
+		for _, name := range names {
+			fmt.Fprintln(out, terminal.Wrap(fmt.Sprintf("%-*s  ", nameWidth, name), claims[name], textWidth))
+		}
+		fmt.Fprintln(out)
+	}
 }

@@ -28,3 +28,18 @@ func TestListShowsEveryScenarioOnce(t *testing.T) {
 		t.Errorf("%v are in no group", unlisted)
 	}
 }
+
+func TestListFiltersByAllWords(t *testing.T) {
+	if _, out, _ := understudy(t, "sim", "list", "--names", "CLOCKS", "chronyd"); out != "slewed-clocks\n" {
+		t.Errorf("the names are %q", out)
+	}
+	if code, _, errs := understudy(t, "sim", "list", "unicorns"); code != 1 || !strings.Contains(errs, "no scenario matches") {
+		t.Errorf("exit code %d with %q", code, errs)
+	}
+}
+
+func TestShowSuggestsAName(t *testing.T) {
+	if code, out, errs := understudy(t, "sim", "show", "leader-crsh"); code != 2 || out != "" || !strings.Contains(errs, "leader-crash") {
+		t.Errorf("exit code %d with %q and %q", code, out, errs)
+	}
+}

@@ -24,7 +24,8 @@ type replayFlags struct {
 	trace traceFlags
 	story bool
 
-	command string // the command line that replays the run
+	command       string // the command line that replays the run
+	shrinkCommand string // empty for a plan, which is usually the result of shrinking
 }
 
 func newSimReplay() *cobra.Command {
@@ -57,6 +58,9 @@ The exit codes are the same as for 'understudy sim run'.`,
 				return cli.Usage(err)
 			}
 			f.command = f.replayCommand(args[0], drawn)
+			if drawn {
+				f.shrinkCommand = campaign.Command(cli.Program, "shrink", f.arguments(args[0], drawn)...)
+			}
 			if err := f.trace.fits(p); err != nil {
 				return cli.Usage(err)
 			}
@@ -97,6 +101,8 @@ func simReplay(cmd *cobra.Command, p plan.Plan, f replayFlags, events *eventPrin
 		}
 	}
 	printReport(out, report)
+	runVerdict(report, f).print(out)
+	fmt.Fprintf(out, "\nverdict %v\ntrace %016x\n", report.Verdict, report.Hash) // scripts read the last lines
 	return exitFor(report.Verdict)
 }
 
@@ -157,9 +163,9 @@ func printReport(out io.Writer, r cluster.Report) {
 	fmt.Fprintf(out, "plan: %d nodes, %d partitions with %d replicas each, %d clients, %d keys, leases %v\n",
 		p.Cluster.Nodes, p.Cluster.Partitions, p.Cluster.Replication, p.Work.Clients, p.Work.Keys, p.Cluster.Leases)
 	for _, f := range r.Faults {
-		fmt.Fprintf(out, "fault: %s %d\n", f.Name, f.Count)
+		fmt.Fprintf(out, "fault: %s %d\n", campaign.FaultLabel(f.Name), f.Count)
 	}
-	fmt.Fprintf(out, "operations: %d answered, %d failed, %d unknown; %d entries committed in %d terms\n",
+	fmt.Fprintf(out, "operations: %d answered, %d refused, %d with an unknown outcome\ncommitted: %d entries in %d terms\n",
 		r.Answered, r.Failed, r.Unknown, r.Decided, r.Terms)
 	fmt.Fprintf(out, "longest pause: %v\n", r.Pauses)
 	for _, v := range r.Violations {
@@ -171,8 +177,6 @@ func printReport(out io.Writer, r cluster.Report) {
 	for _, m := range r.Missing {
 		fmt.Fprintf(out, "missing: %s\n", m)
 	}
-	fmt.Fprintf(out, "verdict %v\n", r.Verdict)
-	fmt.Fprintf(out, "trace %016x\n", r.Hash)
 }
 
 // interrupted returns the error for a run that a signal has stopped.

@@ -199,7 +199,11 @@ func simRun(cmd *cobra.Command, names []string, f runFlags) error {
 		failures = io.Discard
 	}
 	sum, failed := runCampaign(cmd.Context(), r, failures, cmd.ErrOrStderr())
-	return exitOf(sum, errors.Join(failed, f.write(sum, cmd.OutOrStdout(), junit)))
+	failed = errors.Join(failed, f.write(sum, cmd.OutOrStdout(), junit))
+	if !f.json {
+		campaignVerdict(sum, r.Work).print(cmd.OutOrStdout())
+	}
+	return exitOf(sum, failed)
 }
 
 // prepare creates the output files and directories, so that a bad path is reported before the campaign instead of hours

@@ -35,7 +35,7 @@ disk failures and crashes. A seed controls every random choice, so the same scen
 and seed produce exactly the same run on every machine.
 
 ` + simExitCodes,
-	}, newSimList(), newSimRun(), newSimReplay(), newSimShrink(), newSimMutants(), newSimRepeat())
+	}, newSimList(), newSimShow(), newSimRun(), newSimReplay(), newSimShrink(), newSimMutants(), newSimRepeat())
 }
 
 // simExitCodes is the section on exit codes in the help of sim and sim run.
