@@ -39,6 +39,7 @@ type call struct {
 	told    int           // the row in which it ended, or none
 	outcome Outcome
 	said    string
+	checked string // the text by which a check names the call
 	results string // the results without versions, if it was answered
 	text    int    // an index into calls.texts
 	answer  int    // an index into calls.texts
@@ -79,7 +80,7 @@ func (c *calls) observe(e *sim.Event, row int) {
 	case sim.Received:
 		c.last[e.Node] = acted{e.At, row}
 		for _, one := range submitted(e.Message) {
-			next := call{node: e.Node, begun: e.At, asked: row, said: one.String(), flying: one}
+			next := call{node: e.Node, begun: e.At, asked: row, said: describeCall(one), checked: one.String(), flying: one}
 			if len(one.Ops) > 0 { // a call without operations will fail
 				next.key = slices.Clone(one.Ops[0].Key)
 				for key := range one.Ops[0].Keys() {
@@ -158,7 +159,7 @@ func (c *calls) end(one *call, when acted) {
 func (c *calls) find(op string, asked time.Duration) (found int) {
 	found = -1
 	for i, one := range c.list {
-		if one.said == op && (found < 0 || (one.begun-asked).Abs() < (c.list[found].begun-asked).Abs()) {
+		if one.checked == op && (found < 0 || (one.begun-asked).Abs() < (c.list[found].begun-asked).Abs()) {
 			found = i
 		}
 	}

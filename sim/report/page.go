@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/understudy-kv/understudy/sim/campaign"
 	"github.com/understudy-kv/understudy/sim/check"
 	"github.com/understudy-kv/understudy/sim/cluster"
 )
@@ -215,14 +216,14 @@ func facts(r cluster.Report) []string {
 		fmt.Sprintf("%s, %s with %s, %s", countOf(r.Plan.Cluster.Nodes, "node"), countOf(r.Plan.Cluster.Partitions, "partition"),
 			countOf(r.Plan.Cluster.Replication, "replica"), countOf(r.Plan.Work.Clients, "client")),
 		fmt.Sprintf("%v simulated", r.Simulated.Round(time.Millisecond)),
-		fmt.Sprintf("%s answered, %d failed, %d unknown", countOf(r.Answered, "operation"), r.Failed, r.Unknown),
+		fmt.Sprintf("%s answered, %d refused, %d with an unknown outcome", countOf(r.Answered, "operation"), r.Failed, r.Unknown),
 		fmt.Sprintf("%d entries committed in %s", r.Decided, countOf(r.Terms, "term")),
 	}
 	if r.Plan.Elastic.Enabled() {
 		list = slices.Insert(list, 1, tellElastic(r.Plan.Elastic))
 	}
 	for _, f := range r.Faults {
-		list = append(list, fmt.Sprintf("%s × %d", f.Name, f.Count))
+		list = append(list, fmt.Sprintf("%s × %d", campaign.FaultLabel(f.Name), f.Count))
 	}
 	for _, m := range r.Missing {
 		list = append(list, "missing: "+m)

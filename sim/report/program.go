@@ -30,7 +30,7 @@ func isConnection(r actors.Ref) bool { return strings.HasPrefix(r.Name, connecti
 // the operation to the message that the node has just sent or received. The key, unless it is nil, determines the
 // operation's partition.
 func (r *Recorder) Begin(n actors.NodeID, at time.Duration, key []byte, text string) (operation int) {
-	return r.calls.begin(call{node: n, key: key, begun: at, asked: r.newest(n, at), said: text})
+	return r.calls.begin(call{node: n, key: key, begun: at, asked: r.newest(n, at), said: text, checked: text})
 }
 
 // End records the outcome of an operation, as the program saw it.

@@ -30,15 +30,20 @@ class App {
   }
 
   // follow shows the view that a link describes. For an empty link, or a link to another run, it shows
-  // the first violation.
+  // the first violation, or else the first failover.
   follow(hash) {
     const l = parseLink(hash, this.run)
-    if (!l) return this.run.head.violations.length ? this.jumpToViolation() : this.select({})
+    if (!l) return this.run.head.violations.length ? this.jumpToViolation() : this.openAtFailover()
     if (l.from !== undefined) this.view.set(l.from, l.to)
     this.refilter(() => Object.assign(this.filter, l.filter))
     this.find(l.query)
     this.select(l.selection, l.from === undefined)
     this.showLane()
+  }
+
+  openAtFailover() {
+    const { elections } = this.run
+    this.select({ election: elections.find((e) => e.failover) ?? elections[0] }, true)
   }
 
   // move changes the view and draws it.
@@ -86,8 +91,8 @@ class App {
       `${timeText(this.view.span, this.view.span / 1000)} in view · ${drawn.lines} messages${hidden} · ${events}`
   }
 
-  // select sets the selection to {row}, {call, row}, {copy, row}, {band}, {violation}, or nothing. If
-  // go is set, it also brings the selection into view.
+  // select sets the selection to {row}, {call, row}, {copy, row}, {band}, {violation}, {election}, or nothing.
+  // If go is set, it also brings the selection into view.
   select(what, go = false) {
     if (what.violation?.call !== undefined) what.call = what.violation.call
     if (what.call !== undefined && !what.row) what.row = this.run.callTold[what.call] || this.run.callAsked[what.call]
@@ -100,14 +105,15 @@ class App {
     drawing.trigger = new Set(chain)
     if (go) this.reveal(what)
     const some = what.row || what.call !== undefined || what.band || what.violation
-    some ? this.panel.event(what, drawing.past, chain) : this.panel.overview()
+    some ? this.panel.event(what, drawing.past, chain) : this.panel.overview(what.election)
     byId('run').hidden = !some
     byId('say').textContent = some ? this.panel.title(what) + (what.row ? ': ' + rowLine(run, what.row) : '') : ''
     this.changed()
   }
 
-  reveal({ row, band, violation, call }) {
+  reveal({ row, band, violation, call, election }) {
     if (violation) this.revealViolation(violation, row)
+    else if (election) this.revealElection(election)
     else if (band) this.view.show((band.from + band.to) / 2, Math.max(band.to - band.from, this.run.end / 100) * 3)
     else if (call !== undefined) this.view.show(this.run.callFrom[call])
     else if (row) this.view.show(this.run.at[row])
@@ -116,10 +122,10 @@ class App {
 
   // showLane scrolls to the selection's lane, if it has one.
   showLane() {
-    const { row, call, band } = this.selection
+    const { row, call, band, election } = this.selection
     const { run, drawing } = this
     const lane = band ? band.lanes[0] : row ? run.lane[row] : run.callLane[call]
-    const y = drawing.layout.anchor(lane, band ? 0 : run.group[row])
+    const y = election ? drawing.layout.anchor(election.lane, election.group) : drawing.layout.anchor(lane, band ? 0 : run.group[row])
     if (y !== null) drawing.show(y)
   }
 
@@ -139,6 +145,12 @@ class App {
     const from = healed && healed < violation.at ? healed : violation.at - run.end / 10
     const room = (violation.at - from) * 0.1
     view.set(from - room, violation.at + room)
+  }
+
+  // revealElection shows the votes that have elected a leader, and its first entries.
+  revealElection({ at, group }) {
+    if (this.filter.group && this.filter.group !== group) this.setGroup(0)
+    this.view.set(at - 2 * this.around(), at + 2 * this.around())
   }
 
   // step selects the next or previous event of the selected actor, or else among the events in view.

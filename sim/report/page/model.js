@@ -30,6 +30,7 @@ class Run {
     this.readRows(t)
     this.readCopies(t)
     this.readStates(t)
+    this.findElections()
     this.readCalls(t)
     this.words = head.names.words
     this.family = Uint8Array.from(this.words, (w) => familyOfWord[w] ?? 5)
@@ -127,6 +128,25 @@ class Run {
     for (const [key, list] of this.applies) {
       const group = Number(key.split(' ')[1])
       this.highest[group] = list.index.reduce((a, b) => Math.max(a, b), this.highest[group])
+    }
+  }
+
+  // findElections lists the moments at which a replica became the leader, in their order. An election
+  // is a failover if a fault affects the previous leader of its group.
+  findElections() {
+    this.elections = []
+    for (const { lane, group, at, role, term } of this.replicas.values()) {
+      role.forEach((r, i) => {
+        const isNew = role[i - 1] !== Role.leader || term[i - 1] !== term[i]
+        if (r === Role.leader && isNew) this.elections.push({ lane, group, at: at[i], term: term[i] })
+      })
+    }
+    this.elections.sort((a, b) => a.at - b.at)
+    const leaders = new Map()
+    for (const e of this.elections) {
+      const former = leaders.get(e.group)
+      e.failover = former !== e.lane && this.head.bands.some((b) => b.from <= e.at && e.at <= b.to && b.lanes.includes(former))
+      leaders.set(e.group, e.lane)
     }
   }
 

@@ -12,6 +12,7 @@ function el(tag, attributes = {}, ...children) {
 }
 
 const PAST_SHOWN = 120
+const ELECTIONS_SHOWN = 200
 
 class Panel {
   // choose is called with the clicked object: {row}, {call}, {band} or {violation}. find is called
@@ -20,8 +21,8 @@ class Panel {
     Object.assign(this, { box, run, choose, find })
   }
 
-  // overview shows the run as a whole.
-  overview() {
+  // overview shows the run as a whole, and names the election that is in view, if there is one.
+  overview(election) {
     const h = this.run.head
     const violations = this.run.ways().map(({ violation: v, like }) =>
       el('li', {}, el('button', { class: 'item bad', onclick: () => this.choose({ violation: v }) },
@@ -30,14 +31,25 @@ class Panel {
     const faults = [...h.bands].sort((a, b) => a.from - b.from).map((b) =>
       el('li', {}, el('button', { class: 'item', onclick: () => this.choose({ band: b }) },
         el('time', {}, clockText(b.from, 1e6)), ` ${b.kind} `, el('i', {}, bandNames(this.run, b)))))
+    const elections = this.run.elections.slice(0, ELECTIONS_SHOWN).map((e) =>
+      el('li', {}, el('button', { class: 'item', onclick: () => this.choose({ election: e }) },
+        el('time', {}, clockText(e.at, 1e6)), ' ', this.electionLine(e))))
     this.box.replaceChildren(
       el('h2', {}, 'The run'),
+      ...(election ? [el('p', { id: 'election' }, `At ${clockText(election.at, 1e6)}, ${this.electionLine(election)}. ` +
+        'Click an event to see what caused it, or press 0 for the whole run.')] : []),
       ...(violations.length ? [el('h3', {}, 'Violations'), el('ol', { class: 'list' }, ...violations)] : []),
       el('h3', {}, 'What happened'),
       el('ul', { class: 'facts' }, ...h.facts.map((f) => el('li', {}, f))),
       el('h3', {}, `Faults (${faults.length})`),
       faults.length ? el('ol', { class: 'list' }, ...faults) : el('p', { class: 'quiet' }, 'No faults were injected.'),
+      el('h3', {}, `Elections (${this.run.elections.length})`),
+      el('ol', { class: 'list', id: 'elections' }, ...elections),
     )
+  }
+
+  electionLine({ lane, group, term, failover }) {
+    return `${this.run.head.lanes[lane].name} ${failover ? 'takes over' : 'is elected in'} ${groupName(group)} (term ${term})`
   }
 
   // event shows one row, or the operation, message or fault that it stands for, with its causal past.

@@ -43,6 +43,11 @@ function beginning(p) {
   must(run.ways().length === 2 && run.ways()[0].like === 1, 'the ways to break promises:', JSON.stringify(run.ways()))
   must(panel.textContent.includes('1 more like it'), 'the like of a violation is not counted')
   must(panel.scrollWidth <= panel.clientWidth, 'the panel is too narrow for the run')
+  document.querySelector('#elections button').click()
+  must(app.view.from < run.elections[0].at && run.elections[0].at < app.view.to, 'the first election is not in view')
+  app.openAtFailover()
+  must(app.selection.election.failover && p.drawn().each, 'the first failover does not show its events')
+  press('Escape')
   press('0')
 }
 
@@ -295,7 +300,7 @@ function violation(p) {
   press('v')
   press('v')
   const { call } = app.selection
-  must(p.run.callLine(call).startsWith('put "probe-0"'), 'no order is about', p.run.callLine(call))
+  must(p.run.callLine(call).startsWith('SET "probe-0"'), 'no order is about', p.run.callLine(call))
   must(p.run.callFrom[call] > app.view.from && p.run.callTo[call] < app.view.to, 'what has no place is not in view')
   must(document.getElementById('panel').textContent.includes('it cannot include'), 'nothing tells what has no place')
   press('Escape')
