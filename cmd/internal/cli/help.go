@@ -22,7 +22,11 @@ func fitHelp(root *cobra.Command) {
 		if width < HelpWidth {
 			cmd.Long = reflow(cmd.Long, width)
 		}
-		cmd.SetUsageTemplate(strings.ReplaceAll(template, ".FlagUsages", fmt.Sprintf(".FlagUsagesWrapped %d", width)))
+		usage := template
+		if groups := FlagGroups(cmd); len(groups) > 1 {
+			usage = strings.Replace(usage, localFlagsTemplate, fmt.Sprintf("{{%q}}", groupedUsages(groups, width)), 1)
+		}
+		cmd.SetUsageTemplate(strings.ReplaceAll(usage, ".FlagUsages", fmt.Sprintf(".FlagUsagesWrapped %d", width)))
 		help(cmd, args)
 	})
 }

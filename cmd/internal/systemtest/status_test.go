@@ -33,7 +33,7 @@ func TestStatusNodeDown(t *testing.T) {
 		}
 	}
 	_, out, _ := understudy(t, "status", "--addr", member.Address)
-	if !strings.Contains(out, "no answer") || (!strings.Contains(out, "3:leader@") && !strings.Contains(out, "1:leader@")) {
+	if !strings.Contains(out, "no answer") || !strings.HasSuffix(out, "only 2 of 3 nodes are up.\n") {
 		t.Errorf("the table is\n%s", out)
 	}
 }

@@ -63,14 +63,15 @@ type pageLink struct {
 }
 
 type pageNode struct {
-	ID       ring.NodeID `json:"id"`
-	Address  string      `json:"address"`
-	Redis    string      `json:"redis"`
-	Sentinel string      `json:"sentinel,omitempty"` // the address of its Sentinel port
-	Zone     string      `json:"zone"`
-	State    string      `json:"state"`
-	Answered bool        `json:"answered"`
-	Up       bool        `json:"up"`
+	ID         ring.NodeID `json:"id"`
+	Address    string      `json:"address"`
+	Redis      string      `json:"redis"`
+	Sentinel   string      `json:"sentinel,omitempty"` // the address of its Sentinel port
+	Standalone string      `json:"standalone,omitempty"`
+	Zone       string      `json:"zone"`
+	State      string      `json:"state"`
+	Answered   bool        `json:"answered"`
+	Up         bool        `json:"up"`
 
 	Version  string     `json:"version"`
 	Uptime   float64    `json:"uptime"` // in seconds; zero if the node does not report its counters
@@ -127,7 +128,7 @@ func encodePage(o *Observation, self actors.NodeID) []byte {
 	for _, n := range s.Nodes {
 		a, answered := v.Answers[n.ID]
 		d.Nodes = append(d.Nodes, pageNode{
-			ID: n.ID, Address: n.Address, Redis: n.Redis, Sentinel: n.SentinelAddress, Zone: n.Zone,
+			ID: n.ID, Address: n.Address, Redis: n.Redis, Sentinel: n.SentinelAddress, Standalone: n.StandaloneAddress, Zone: n.Zone,
 			State: n.DescribeWithMarks(), Answered: answered, Up: n.State == "up",
 			Version: a.Process.Version, Uptime: a.Process.Uptime.Seconds(), Commands: a.Process.Commands, Failures: a.Process.Failures,
 			DataBytes: a.DataBytes(), MaxMemory: a.MaxMemory, DiskFree: a.Disk.Free, DiskSize: a.Disk.Capacity,

@@ -16,6 +16,7 @@ import (
 	"github.com/understudy-kv/understudy/cmd/internal/terminal"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/server/status"
+	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -27,8 +28,11 @@ func newStatus() *cobra.Command {
 		Short: "Show the state of the cluster's nodes, partitions and replicas",
 		Long: `Query every node and print the state of the cluster. Warnings come first, followed by the
 nodes, the partitions, the work across partitions and any replica moves in progress. The
-REPLICAS column shows each replica as NODE:ROLE@INDEX, where INDEX is the last log entry
-that it has applied.
+last line says whether the cluster is healthy.
+
+MEMORY is the size of a node's keys and values, and its limit for them. DISK-FREE is the
+free space of its whole volume. REPLICAS lists the nodes that run a replica of a partition.
+The row "directory" is the Raft group that holds the cluster map.
 
 With --check, the exit code is 1 if there is a warning or a node is not up. That includes
 nodes that cannot hear each other, lagging replicas and stalled disks, so run it before you
@@ -65,10 +69,37 @@ func (r statusReport) print(out io.Writer, s status.Cluster) error {
 	if r.asJSON {
 		return json.NewEncoder(out).Encode(s)
 	}
-	if err := printStatus(out, s, r.replicas); err != nil || !r.links {
-		return err
+	err := printStatus(out, s, r.replicas)
+	if err == nil && r.links {
+		err = printLinks(out, s.Links)
 	}
-	return printLinks(out, s.Links)
+	fmt.Fprintf(out, "\n%s\n", terminal.Wrap("", describeHealth(s), terminal.Width(out)))
+	return err
+}
+
+// describeHealth returns the conclusion of status, which agrees with the exit code of --check.
+func describeHealth(s status.Cluster) string {
+	up := len(slices.DeleteFunc(slices.Clone(s.Nodes), func(n status.Node) bool { return n.State != "up" }))
+	switch {
+	case up < len(s.Nodes):
+		return fmt.Sprintf("The cluster needs attention: only %d of %d nodes are up.", up, len(s.Nodes))
+	case !s.Sound():
+		return "The cluster needs attention: see the warnings above."
+	case len(s.Moves) > 0 || s.Resize != nil:
+		return "The cluster is healthy, and is moving data between its nodes."
+	}
+	replicas := up
+	for _, p := range s.Partitions {
+		replicas = min(replicas, len(p.Replicas))
+	}
+	switch tolerated := (replicas - 1) / 2; tolerated {
+	case 0:
+		return "The cluster is healthy, but has too few replicas to tolerate a node failure."
+	case 1:
+		return "The cluster is healthy, and tolerates the failure of one node."
+	default:
+		return fmt.Sprintf("The cluster is healthy, and tolerates the failure of %d nodes.", tolerated)
+	}
 }
 
 // A portColumn shows the nodes' addresses of one optional port.
@@ -115,12 +146,8 @@ func printStatus(out io.Writer, s status.Cluster, replicas bool) error {
 	printWarnings(out, s.BypassWarnings())
 	printRemarks(out, "NOTE", s.OpenPortNotes())
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	ports := portColumnsOf(s.Nodes)
-	fmt.Fprintf(w, "NODE\tADDRESS\tREDIS\tSTATE%s\n", ports.headings())
-	for _, n := range s.Nodes {
-		fmt.Fprintf(w, "%d\t%s\t%s\t%s%s\n", n.ID, textCell(n.Address), textCell(n.Redis), n.DescribeWithMarks(), ports.cells(n))
-	}
-	printMaster(w, s, slices.ContainsFunc(s.Nodes, status.Node.HasStandalonePort))
+	printNodeTables(w, s.Nodes)
+	printMaster(w, s, slices.ContainsFunc(s.Nodes, func(n status.Node) bool { return n.SentinelAddress != "" }))
 	if e := s.Eviction; e != nil {
 		fmt.Fprintf(w, "\nEviction: %s, for %s\n", e.Policy, textCell(e.Scope))
 	}
@@ -144,11 +171,39 @@ func printStatus(out io.Writer, s status.Cluster, replicas bool) error {
 		fmt.Fprintf(w, "\nPARTITION\tNODE\tROLE\tTERM\tAPPLIED\tSNAPSHOT\tLOG BYTES\tKEYS\tHASH\tREMARKS\n")
 		for _, p := range s.Groups() {
 			for _, r := range p.Replicas {
-				fmt.Fprintf(w, "%s\t%s\n", groupCell(p.Partition), replicaColumns(r))
+				fmt.Fprintf(w, "%s\t%s\n", groupCell(p.Partition), replicaColumns(p, r))
 			}
 		}
 	}
 	return w.Flush()
+}
+
+// printNodeTables writes the state of the nodes, and then their optional ports, which would not fit into the same lines.
+func printNodeTables(w *tabwriter.Writer, nodes []status.Node) {
+	fmt.Fprintln(w, "NODE\tADDRESS\tREDIS\tSTATE\tMEMORY\tDISK-FREE")
+	for _, n := range nodes {
+		free := "-"
+		if n.Disk != nil {
+			free = terminal.Size(int64(n.Disk.Free))
+		}
+		fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%s\t%s\n", n.ID, textCell(n.Address), textCell(n.Redis), n.DescribeWithMarks(), memoryCell(n.Memory), free)
+	}
+	if ports := portColumnsOf(nodes); len(ports) > 0 {
+		fmt.Fprintf(w, "\nNODE%s\n", ports.headings())
+		for _, n := range nodes {
+			fmt.Fprintf(w, "%d%s\n", n.ID, ports.cells(n))
+		}
+	}
+}
+
+func memoryCell(m status.Memory) string {
+	switch {
+	case m == status.Memory{}:
+		return "-"
+	case m.Limit == 0:
+		return terminal.Size(m.Data)
+	}
+	return terminal.Size(m.Data) + " of " + terminal.Size(m.Limit)
 }
 
 func printWarnings(out io.Writer, warnings []string) { printRemarks(out, "WARNING", warnings) }
@@ -197,25 +252,36 @@ func partitionColumns(p status.Partition) string {
 		name = fmt.Sprint(p.Leader)
 	}
 	if p.Leader != 0 && leader.Node == 0 { // the leader did not answer this client
-		return fmt.Sprintf("%s\t-\t-\t-\t%s", name, strings.Join(replicas, " "))
+		return fmt.Sprintf("%s\t-\t-\t-\t%s", name, strings.Join(replicas, ", "))
 	}
-	return fmt.Sprintf("%s\t%d\t%d\t%d\t%s", name, leader.Term, leader.Commit, leader.Keys, strings.Join(replicas, " "))
+	return fmt.Sprintf("%s\t%d\t%d\t%s\t%s", name, leader.Term, leader.Commit, keysCell(p, leader), strings.Join(replicas, ", "))
 }
 
-func replicaCell(r status.Replica) string {
-	text := fmt.Sprintf("%d:%s@%d", r.Node, r.Role, r.Applied)
-	if r.Damaged {
-		text += "(damaged)"
-	} else if r.Lagging {
-		text += "(lagging)"
+// keysCell is a dash for the directory group, whose items are not keys.
+func keysCell(p status.Partition, r status.Replica) string {
+	if p.Partition == ring.Directory {
+		return "-"
 	}
-	return text
+	return fmt.Sprint(r.Keys)
+}
+
+// replicaCell names the node of a replica, and its state if that is unusual.
+func replicaCell(r status.Replica) string {
+	switch {
+	case r.Damaged:
+		return fmt.Sprint(r.Node, " (damaged)")
+	case r.Lagging:
+		return fmt.Sprint(r.Node, " (lagging)")
+	case r.Role != raft.Leader.String() && r.Role != raft.Follower.String():
+		return fmt.Sprintf("%d (%s)", r.Node, r.Role)
+	}
+	return fmt.Sprint(r.Node)
 }
 
 // replicaColumns formats a replica's row for --replicas.
-func replicaColumns(r status.Replica) string {
-	return fmt.Sprintf("%d\t%s\t%d\t%d\t%d\t%d\t%d\t%s\t%s",
-		r.Node, r.Role, r.Term, r.Applied, r.Snapshot, r.LogBytes, r.Keys, r.Hash, textCell(replicaRemarks(r)))
+func replicaColumns(p status.Partition, r status.Replica) string {
+	return fmt.Sprintf("%d\t%s\t%d\t%d\t%d\t%d\t%s\t%s\t%s",
+		r.Node, r.Role, r.Term, r.Applied, r.Snapshot, r.LogBytes, keysCell(p, r), r.Hash, textCell(replicaRemarks(r)))
 }
 
 func replicaRemarks(r status.Replica) string {

@@ -29,7 +29,7 @@ func TestStatusPrintsWarningsFirst(t *testing.T) {
 	if !strings.HasPrefix(out.String(), "WARNING  first\nWARNING  second\n\n") {
 		t.Errorf("the output does not begin with the warnings:\n%s", out.String())
 	}
-	for _, row := range []string{"2:follower@5(damaged)", "2     follower", "damaged", "it has gone astray"} {
+	for _, row := range []string{"2 (damaged), 3 (stopped)", "2     follower", "damaged", "it has gone astray"} {
 		if !strings.Contains(out.String(), row) {
 			t.Errorf("the tables lack %q:\n%s", row, out.String())
 		}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/cli"
+	"github.com/understudy-kv/understudy/cmd/internal/terminal"
 	"github.com/understudy-kv/understudy/kv/eviction"
 	"github.com/understudy-kv/understudy/kv/importer"
 )
@@ -175,20 +176,9 @@ func (r importResult) printEviction(out io.Writer) {
 
 func (r importResult) printMemory(out io.Writer) {
 	if r.Keys > 0 {
-		fmt.Fprintf(out, "The keys need about %s of --max-memory on a node that holds all of them.\n", estimatedSize(r.DataBytes))
-		fmt.Fprintf(out, "Such a node needs a memory budget of at least %s.\n", estimatedSize(r.NodeBytes))
+		fmt.Fprintf(out, "The keys need about %s of --max-memory on a node that holds all of them.\n", terminal.Size(r.DataBytes))
+		fmt.Fprintf(out, "Such a node needs a memory budget of at least %s.\n", terminal.Size(r.NodeBytes))
 	}
-}
-
-// estimatedSize formats an estimate.
-func estimatedSize(bytes int64) string {
-	switch {
-	case bytes < 1<<20:
-		return fmt.Sprintf("%d KiB", (bytes+1023)>>10)
-	case bytes < 1<<30:
-		return fmt.Sprintf("%.1f MiB", float64(bytes)/(1<<20))
-	}
-	return fmt.Sprintf("%.1f GiB", float64(bytes)/(1<<30))
 }
 
 func (r importResult) printKeys(out io.Writer) {
@@ -202,7 +192,7 @@ func (r importResult) printKeys(out io.Writer) {
 		for _, name := range importer.TypeNames {
 			fmt.Fprintf(w, "%s\t", importer.Digits(d.Types[name]))
 		}
-		fmt.Fprintf(w, "%s\t%s\t\n", importer.Digits(d.Deadlines), estimatedSize(d.DataBytes))
+		fmt.Fprintf(w, "%s\t%s\t\n", importer.Digits(d.Deadlines), terminal.Size(d.DataBytes))
 	}
 	w.Flush()
 }

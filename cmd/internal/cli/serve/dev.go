@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"net"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -134,23 +135,16 @@ func dev(ctx context.Context, f devFlags, out, errs io.Writer) error {
 func printDev(out io.Writer, f devFlags, cluster *server.Cluster, memory string) {
 	fmt.Fprintf(out, "understudy %s: %d nodes, %s of %d replicas, data in %s\n\n",
 		cli.Version(), f.nodes, directory.CountName(cluster.Partitions()), cmp.Or(f.replication, min(directory.DefaultReplicas, f.nodes)), f.data)
-	var health []string
-	for i, address := range cluster.Addrs() {
-		fmt.Fprintf(out, "  node %d   redis-cli -p %d   understudy get KEY --addr %s\n", i+1, f.port+i, address)
-		if s := cluster.Node(i + 1); s != nil && s.HTTPAddr() != "" {
-			health = append(health, "http://"+s.HTTPAddr())
-		}
+	standalone, peer := cluster.StandaloneAddrs()[0], cluster.Addrs()[0]
+	_, port, _ := net.SplitHostPort(standalone)
+	fmt.Fprintf(out, "Redis address for applications: %s\n  redis-cli -p %s set greeting hello\n", standalone, port)
+	fmt.Fprintf(out, "Address for Go clients and subcommands: %s\n", peer)
+	fmt.Fprintf(out, "  %s get greeting --addr %s\n", cli.Program, peer)
+	fmt.Fprintf(out, "  %s status --addr %s    # lists all other ports\n", cli.Program, peer)
+	if s := cluster.Node(1); s != nil && s.HTTPAddr() != "" {
+		fmt.Fprintf(out, "Status page: http://%s/\n", s.HTTPAddr())
 	}
-	standalone := cluster.StandaloneAddrs()
-	fmt.Fprintf(out, "\nRedis address for applications: %s\n", standalone[0])
-	fmt.Fprintf(out, "standalone ports: %s\n", strings.Join(standalone, " "))
-	fmt.Fprintf(out, "Sentinel ports: %s\n", strings.Join(cluster.SentinelAddrs(), " "))
-	fmt.Fprintf(out, "replica reads: %s\n", strings.Join(cluster.ReplicaAddrs(), " "))
-	if len(health) > 0 {
-		fmt.Fprintf(out, "health and metrics: %s\n", strings.Join(health, " "))
-		fmt.Fprintf(out, "status page: %s/\n", health[0])
-	}
-	fmt.Fprintln(out, memory)
+	fmt.Fprintf(out, "\n%s\n", strings.Replace(memory, "; ", "\n", 1))
 	explainTLS(out, f.tls.TLSFlags)
 	explainSecret(out, f.secret)
 	fmt.Fprintf(out, "\nPress Ctrl-C to stop. The data is kept for the next start.\n")

@@ -46,61 +46,18 @@ func newServe() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "serve --data-dir DIR [--join ADDRESSES --advertise ADDRESS]",
 		Short: "Run one node of a cluster",
-		Long: `Run one node of a cluster.
-
-A node with an empty data directory joins the cluster at --join and receives its share of
-the data. If no cluster exists yet, the node waits until you run 'understudy init' on one
-machine.
+		Long: `Run one node of a cluster. A node with an empty data directory joins the cluster at --join.
+If no cluster exists yet, it waits until you run 'understudy init' on one machine.
 
 The node remembers its advertised addresses, its zone, its memory limit, and the paths of
-its secret, password and TLS files. It refuses to start if such a file is missing. To drop
-a file or the limit, set its flag to "off". All other flags apply to one start, and --join
-helps the node find members whose addresses have changed.
+its secret, password and TLS files. SIGINT or SIGTERM shuts it down gracefully.
+docs/configuration.md has the details.`,
+		Example: `  # Join a cluster, with a port that looks like a single Redis server:
+  understudy serve --data-dir data --join 10.0.0.1:7100 \
+    --advertise 10.0.0.2:7100 --advertise-standalone 10.0.0.2:6379
 
-The node stays within its memory budget. A new data directory limits its keys and values
-to about half of the budget, and follows the budget at later starts. See --memory-budget
-and --max-memory.
-
-A new node that advertises the address of a member that is down replaces that member. To
-replace a member from a different address, use --replace.
-
-You can also create a cluster without init. Give every node the same --cluster, --members,
---partitions, --replication-factor and --election-timeout, and its own --node. Each member
-is written as ID=ADDRESS/REDIS: its ID, the host:port for nodes and Go clients, and the
-host:port for Redis clients.
-
-With --advertise-standalone, the node opens a port that looks like a single Redis server.
-Use it for applications that do not expect a cluster. The secret, the password, the users
-and TLS protect it as they do the Redis port.
-
-With --advertise-sentinel, the node opens a port that answers as a Redis Sentinel, usually
-26379. It serves no data, and sends clients to a standalone port, so the node needs one
-too. If your applications have no password for their Sentinels, add --sentinel-login
-optional. A start without any of the Sentinel flags keeps the address and that option.
-
-With --advertise-replica, the node opens another port for Redis clients. Reads at that
-port are answered by any replica, even without a leader. A connection reads its own writes
-and never goes back in time, but may miss recent writes of others. The port is protected
-like the Redis port.
-
-With --secret-file, nodes, Go clients and subcommands must prove that they know the shared
-secret, and Redis clients use it as their password. Create a secret with
-'openssl rand -hex 32'. Changes to the file take effect without a restart. The secret does
-not encrypt traffic.
-
-With --tls-cert, --tls-key and --tls-ca, all connections use TLS. A node's certificate
-must cover its advertised host and any name used for it in --join. Nodes and Go clients
-always present certificates. Redis clients do too, unless you change --tls-auth-clients.
-
-SIGINT or SIGTERM shuts the node down gracefully: it gives load balancers notice, transfers
-leadership, answers waiting clients and exits within a few seconds. A second signal exits
-immediately. No data is lost either way, but failover is slower. The node ignores SIGHUP and a
-closed standard output.`,
-		Example: `  understudy serve --data-dir data --advertise 10.0.0.2:7100 --join 10.0.0.1:7100
-  understudy serve --data-dir data --advertise 10.0.0.9:7100 --join 10.0.0.1:7100 --replace 2
-
-  M=1=10.0.0.1:7100/10.0.0.1:7000,2=10.0.0.2:7100/10.0.0.2:7000,3=10.0.0.3:7100/10.0.0.3:7000
-  understudy serve --node 1 --members $M --data-dir data`,
+  # Start that node again, now also as a Sentinel:
+  understudy serve --data-dir data --advertise-sentinel 10.0.0.2:26379`,
 		Args: cli.Exactly(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return asServer(cmd, func(ctx context.Context, out, errs io.Writer) error {
@@ -110,7 +67,20 @@ closed standard output.`,
 		},
 	}
 	f.add(cmd.Flags())
+	cli.GroupFlags(cmd, serveGroups)
 	return cmd
+}
+
+var serveGroups = []cli.FlagGroup{
+	{Title: "The node and its cluster", Names: "data-dir advertise join cluster zone replace"},
+	{Title: "Ports for clients", Names: "advertise-standalone advertise-sentinel advertise-redis advertise-replica http"},
+	{Title: "Listen addresses (default: as advertised; all interfaces for a host name)",
+		Names: "listen listen-standalone listen-sentinel listen-redis listen-replica"},
+	{Title: "Memory", Names: "memory-budget max-memory"},
+	{Title: "Security", Names: "secret-file secret-strict secret-optional password-file sentinel-login tls-cert tls-key tls-ca tls-auth-clients"},
+	{Title: "Creating a cluster without init", Names: "members node partitions replication-factor"},
+	{Title: "Tuning", Names: "election-timeout heartbeat leases clock-drift pipeline-order snapshot-every snapshot-rate journal-generation"},
+	{Title: "Logs, upgrades and service managers", Names: "log-level log-format hold-level retired-exit-code"},
 }
 
 func (f *serveFlags) add(flags *pflag.FlagSet) {
@@ -119,22 +89,17 @@ func (f *serveFlags) add(flags *pflag.FlagSet) {
 	flags.Uint64Var(&f.self.Replaces, "replace", 0, "ID of the member that this node replaces when it joins; that member is removed")
 	flags.Uint64Var(&f.self.ID, "node", 0, "ID of this node in --members")
 	flags.Var(cli.List(&f.members), "members", "comma-separated initial members of a new cluster, each ID=ADDRESS/REDIS")
-	flags.StringVar(&f.listen, "listen", "", "listen address for nodes and Go clients (default: the advertised address, or all interfaces "+
-		"if it is a host name)")
-	flags.StringVar(&f.redis, "listen-redis", "", "listen address for Redis clients (default: the advertised Redis address, or all "+
-		"interfaces if it is a host name)")
+	flags.StringVar(&f.listen, "listen", "", "listen address for nodes and Go clients")
+	flags.StringVar(&f.redis, "listen-redis", "", "listen address for Redis clients")
 	flags.StringVar(&f.self.Replica, "advertise-replica", "", `host:port at which Redis clients read from any replica, or "off" `+
 		"(default: the previous value, or off)")
-	flags.StringVar(&f.replica, "listen-replica", "", "listen address for replica reads (default: the advertised replica address, or "+
-		"all interfaces if it is a host name)")
+	flags.StringVar(&f.replica, "listen-replica", "", "listen address for replica reads")
 	flags.StringVar(&f.self.Standalone, "advertise-standalone", "", `host:port for clients that expect a single Redis server, or "off" `+
 		"(default: the previous value, or off)")
-	flags.StringVar(&f.standalone, "listen-standalone", "", "listen address of the standalone port (default: its advertised address, or "+
-		"all interfaces if that is a host name)")
+	flags.StringVar(&f.standalone, "listen-standalone", "", "listen address of the standalone port")
 	flags.StringVar(&f.self.Sentinel, "advertise-sentinel", "", `host:port for Sentinel clients, usually with port 26379, or "off" `+
 		"(default: the previous value, or off)")
-	flags.StringVar(&f.sentinel, "listen-sentinel", "", "listen address of the Sentinel port (default: its advertised address, or "+
-		"all interfaces if that is a host name)")
+	flags.StringVar(&f.sentinel, "listen-sentinel", "", "listen address of the Sentinel port")
 	f.http.add(flags, `listen address for the status page, health checks and metrics, or "off"`)
 	flags.IntVar(&f.partitions, "partitions", cli.MembersPartitions, "number of partitions that --members creates; keep this value when "+
 		"'understudy partitions' changes the count")

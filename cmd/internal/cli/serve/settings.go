@@ -65,7 +65,7 @@ func (s *settings) add(flags *pflag.FlagSet) {
 		"journal growth, in MiB, that triggers compaction; a larger journal waits until it has tripled. Lower values shorten startup")
 	s.memory.add(flags)
 	flags.StringVar(&s.order, "pipeline-order", "connection", "which commands of a Redis pipeline keep their order: connection (all) or "+
-		"key (only those that share a key or hash tag, which is faster)")
+		"key (only those that share a key or hash tag)")
 	flags.Var(&s.password, "password-file", "file containing the password that Redis clients use instead of the secret; protects only the "+
 		"ports for Redis clients")
 	flags.StringVar(&s.sentinelLogin, "sentinel-login", defaultSentinelLogin, "whether clients of the Sentinel port must log in to find the "+

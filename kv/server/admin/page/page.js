@@ -8,7 +8,7 @@ import { recordWaits, showWaits } from './waits.js'
 /**
  * @typedef {{id: number, address: string, redis: string, zone: string, state: string, answered: boolean, up: boolean,
  *   version: string, uptime: number, commands: number, failures: number, dataBytes: number, maxMemory: number,
- *   diskFree: number, diskSize: number, syncLatency: number, slowDisk: boolean, lagging: boolean, sentinel?: string,
+ *   diskFree: number, diskSize: number, syncLatency: number, slowDisk: boolean, lagging: boolean, sentinel?: string, standalone?: string,
  *   waits?: import('./waits.js').Reading}} Member
  * @typedef {{node: number, state: string, lag?: number, moving?: 'in' | 'out'}} Replica
  * @typedef {{id: number, slots: [number, number], available: boolean, leader: number, keys: number, commit: number,
@@ -33,6 +33,7 @@ const DENSE_CELL_PX = 16
 const BACKUP_MAX_AGE = 26 * 3600
 const MEMORY_NEARLY_FULL = 0.85
 const DISK_NEARLY_FULL = 0.8
+const DEFAULT_NAME = 'understudy'
 
 /** @type {Record<string, string>} */
 const SYMBOLS = { leader: 'L', follower: 'F', learner: '+', lagging: '~', candidate: '?', starting: 'S', damaged: '!', down: '×' }
@@ -137,7 +138,7 @@ function showMessages(c) {
     list.push(message('warning absent', 'Not up', absent.map((n) => `node ${n.id} (${n.state})`).join(', ')))
   }
   for (const text of c.warnings ?? []) list.push(message('warning reported', 'Warning', text))
-  document.title = `${list.length > 0 ? '⚠ ' : ''}${c.name || 'Cluster'} · Understudy`
+  document.title = `${list.length > 0 ? '⚠ ' : ''}${c.name && c.name !== DEFAULT_NAME ? c.name : 'Cluster'} · Understudy`
   for (const text of c.slow ?? []) list.push(message('warning waits', 'Slow', text))
   if (list.length === 0) list.push(message('healthy', 'Healthy', 'All nodes are up, and there are no warnings.'))
   for (const text of c.notes ?? []) list.push(message('note', 'Note', text))
@@ -187,6 +188,20 @@ function usage(used, limit, nearlyFull) {
   return el('td', { class: warn }, el('span', { class: `bar ${warn}` }, fill), formatBytes(used), el('small', {}, ` of ${formatBytes(limit)}`))
 }
 
+/** @param {Member} n */
+function freeSpace(n) {
+  const warn = 1 - n.diskFree / n.diskSize > DISK_NEARLY_FULL ? 'warn' : ''
+  return el('td', { class: warn, title: 'of the whole volume, which other programs may share' },
+    formatBytes(n.diskFree), el('small', {}, ` of ${formatBytes(n.diskSize)}`))
+}
+
+/** @param {Member} n */
+function addresses(n) {
+  const ports = { standalone: n.standalone, Sentinel: n.sentinel, Redis: n.redis, peer: n.address }
+  const lines = Object.entries(ports).flatMap(([name, address]) => (address ? [el('div', {}, address, el('small', {}, ` ${name}`))] : []))
+  return el('td', {}, ...lines)
+}
+
 /** @param {Cluster} c */
 function showNodes(c) {
   const replicas = replicasByNode(c)
@@ -201,15 +216,14 @@ function showNodes(c) {
     { title: 'Node', cell: (n) => el('th', { scope: 'row' }, String(n.id)) },
     { title: 'State', cell: (n) => el('td', { class: !n.answered ? 'bad' : !n.up || n.lagging || n.slowDisk ? 'warn' : '' }, n.state) },
     { title: 'Sentinel', hidden: !c.master, cell: (n) => text(n.id === c.master ? 'master' : '') },
-    { title: 'Address', cell: (n) => el('td', { class: 'text', title: `${n.address}; Redis clients: ${n.redis}` }, n.address) },
-    { title: 'Sentinel port', hidden: !c.nodes.some((n) => n.sentinel), cell: (n) => text(n.sentinel ?? '') },
+    { title: 'Addresses', cell: addresses },
     { title: 'Zone', hidden: !c.nodes.some((n) => n.zone), cell: (n) => text(n.zone) },
     { title: 'Replicas', numeric: true, cell: (n) => number(replicas.get(n.id)?.holds) },
     { title: 'Leads', numeric: true, cell: (n) => number(replicas.get(n.id)?.leads) },
     { title: 'Commands/s', numeric: true, cell: (n) => number(rate(n, 'commands')) },
     { title: 'Lag', numeric: true, cell: (n) => number(n.answered ? replicas.get(n.id)?.lag : undefined) },
     { title: 'Data in memory', cell: (n) => (n.answered ? usage(n.dataBytes, n.maxMemory, c.eviction ? 1 : MEMORY_NEARLY_FULL) : text('')) },
-    { title: 'Disk used', cell: (n) => (n.diskSize ? usage(n.diskSize - n.diskFree, n.diskSize, DISK_NEARLY_FULL) : text('')) },
+    { title: 'Free on disk', cell: (n) => (n.diskSize ? freeSpace(n) : text('')) },
     { title: 'Sync', hidden: !c.nodes.some((n) => n.syncLatency), cell: syncLatency },
     { title: 'Uptime', cell: (n) => text(n.uptime ? formatAge(n.uptime) : '') },
     { title: 'Version', cell: (n) => text(n.version) },
@@ -303,7 +317,7 @@ function showMatrix(c) {
 
 /** @param {Cluster} c */
 function show(c) {
-  update(find('#name'), [c.name])
+  update(find('#name'), [c.name === DEFAULT_NAME ? '' : c.name])
   update(find('#source'), [`Seen from node ${c.self} at ${new Date(view.answeredAt).toLocaleTimeString()}`])
   find('main').hidden = false // first, because the matrix measures its width
   showMessages(c)
