@@ -34,7 +34,7 @@ ifeq ($(filter go1.26% go1.27%,$(GO_VERSION)),)
 frontend commands coverage mutants fastmutants: export GOTOOLCHAIN = $(CI_TOOLCHAIN)
 endif
 
-.PHONY: cross-check everyday queues growth help build release dev test check foreground background fmt vet static unit long schemas interop race sim frontend commands coverage mutants fastmutants zoo fastzoo fuzz suite hosts libraries apps switches jobs redisshake record bench bench-memory chart
+.PHONY: cross-check manual everyday queues growth help build release dev test check foreground background fmt vet static unit long schemas interop race sim frontend commands coverage mutants fastmutants zoo fastzoo fuzz suite hosts libraries apps switches jobs redisshake record bench bench-memory chart
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-12s %s\n", $$1, $$2}' Makefile
@@ -159,6 +159,9 @@ fastmutants: build ## hunt the known bugs that are caught soon
 zoo: mutants
 fastzoo: fastmutants
 
+manual: ## regenerate the lists of flags, metrics, commands and checks in docs
+	$(GO) test ./cmd/internal/manual -count=1 -rewrite
+
 fuzz: ## run every fuzz target for TIME
 	@for package in $$($(GO) list ./...); do \
 		for target in $$($(GO) test -list '^Fuzz' $$package | grep '^Fuzz'); do \
@@ -179,7 +182,7 @@ libraries: build ## client libraries against three processes whose leader is kil
 # How many runs of Sentinel clients share the machine. They mostly wait.
 PARALLEL ?= 10
 
-apps: build ## real applications, or only APP, against three processes whose leader is killed; see docs/internals/testing.md
+apps: build ## real applications, or only APP, against three processes whose leader is killed; see kv/internal/compat/README.md
 	kv/internal/compat/apps/install.sh
 	cd kv/internal/compat/apps && $(GO) vet ./... && $(STATICCHECK) ./... && \
 		$(GO) build -o $(CURDIR)/bin/apps/driver ./drivers && \

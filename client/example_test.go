@@ -38,6 +38,21 @@ func Example() {
 	// Output: ada true <nil>
 }
 
+// This example needs the cluster that 'make dev' starts.
+func ExampleClient_Put() {
+	ctx := context.Background()
+	c, err := client.New(ctx, client.Config{Addresses: []string{"127.0.0.1:7100"}})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer c.Close()
+	if err := c.Put(ctx, "greeting", []byte("hello")); err != nil {
+		log.Fatal(err)
+	}
+	value, found, err := c.Get(ctx, "greeting")
+	fmt.Println(string(value), found, err)
+}
+
 func ExampleClient_Set() {
 	c, ctx := connect(), context.Background()
 

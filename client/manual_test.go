@@ -10,13 +10,15 @@ import (
 func TestTheManualQuotesTheExamples(t *testing.T) {
 	normalize := func(code string) string { return strings.Join(strings.Fields(code), " ") }
 	examples := normalize(string(must(os.ReadFile("example_test.go"))))
-	blocks := regexp.MustCompile("(?s)```go\n(.*?)```").FindAllSubmatch(must(os.ReadFile("../docs/go.md")), -1)
+	goCode := regexp.MustCompile("(?s)```go\n(.*?)```")
+	blocks := goCode.FindAllSubmatch(must(os.ReadFile("../docs/go.md")), -1)
 	if len(blocks) == 0 {
 		t.Error("docs/go.md has no code")
 	}
+	blocks = append(blocks, goCode.FindSubmatch(must(os.ReadFile("../README.md"))))
 	for _, block := range blocks {
 		if !strings.Contains(examples, normalize(string(block[1]))) {
-			t.Errorf("docs/go.md has code that is in no example:\n%s", block[1])
+			t.Errorf("the manual has code that is in no example:\n%s", block[1])
 		}
 	}
 }

@@ -17,8 +17,8 @@ func TestEachRuleNamesWhatChecksIt(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	checkNames, tests := read(t, "../sim/check/check.go")+clientSources(t, false), testNames(t)
-	table := regexp.MustCompile(`(?m)^\| .*`).FindAllString(read(t, "internals/checks.md"), -1)
+	checkNames, tests := read(t, "../sim/check/names.go")+clientSources(t, false), testNames(t)
+	table := regexp.MustCompile(`(?m)^\| .*`).FindAllString(read(t, "../scenarios/mutants/README.md"), -1)
 	table = slices.DeleteFunc(table, func(row string) bool { return strings.HasPrefix(row, "| Rule |") || strings.HasPrefix(row, "| --- |") })
 	if len(table) < 150 {
 		t.Fatalf("the tables have %d rows", len(table))
@@ -46,38 +46,18 @@ func TestEachRuleNamesWhatChecksIt(t *testing.T) {
 	}
 }
 
-// Each check of the Redis clients is documented, and some test expects it to fail.
-func TestEachClientCheckIsDocumentedAndTested(t *testing.T) {
+// For each check of the Redis clients, some test expects it to fail.
+func TestEachClientCheckCanFail(t *testing.T) {
 	declared := regexp.MustCompile(`(?m)^(?:\t|const )([A-Z]\w+) += "([a-z]+(?:-[a-z]+)+)"`).FindAllStringSubmatch(clientSources(t, false), -1)
 	tests := clientSources(t, true)
-	_, documented := listedChecks(t)
 	for _, match := range declared {
-		if !slices.Contains(documented, match[2]) {
-			t.Errorf("checks.md has no row for %s", match[2])
-		}
 		if !regexp.MustCompile(`\b` + match[1] + `\b`).MatchString(tests) {
 			t.Errorf("no test shows that %s can fail", match[2])
 		}
 	}
-	if len(declared) != len(documented) {
-		t.Errorf("the code has %d checks, but checks.md has %d", len(declared), len(documented))
+	if len(declared) < 50 {
+		t.Errorf("only %d checks were found", len(declared))
 	}
-}
-
-// listedChecks returns the names in the tables of checks.md. A check of the Redis clients is followed by its workload.
-func listedChecks(t *testing.T) (simulator, clients []string) {
-	tables, _, _ := strings.Cut(read(t, "checks.md"), "\n## Real processes\n")
-	name := regexp.MustCompile("`([a-z-]+)`( \\()?")
-	for _, row := range rows(tables) {
-		for _, match := range name.FindAllStringSubmatch(row[0], -1) {
-			if match[2] == "" {
-				simulator = append(simulator, match[1])
-			} else {
-				clients = append(clients, match[1])
-			}
-		}
-	}
-	return simulator, clients
 }
 
 // clientSources returns the text of package blackbox and its subpackages: either their tests, or everything else.

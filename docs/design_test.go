@@ -25,16 +25,20 @@ func TestImportsAreThoseOfTheTable(t *testing.T) {
 			allowed, listed = table[dir+"/..."]
 		}
 		if !listed {
-			t.Errorf("package %s is not in the table of docs/internals/packages.md", pkg)
+			t.Errorf("package %s is not in docs/testdata/imports.txt", pkg)
 			continue
 		}
 		if allowed[0] != "anything" && !slices.Equal(imports, allowed) {
-			t.Errorf("%s imports %v; the table says %v", pkg, imports, allowed)
+			t.Errorf("%s imports %v; docs/testdata/imports.txt says %v", pkg, imports, allowed)
 		}
 	}
+	page := read(t, "internals/packages.md")
 	for pkg := range table {
+		if !strings.Contains(page, "|`"+pkg+"`|") {
+			t.Errorf("docs/internals/packages.md has no row for %s", pkg)
+		}
 		if code[strings.TrimSuffix(pkg, "/...")] == nil {
-			t.Errorf("the table of docs/internals/packages.md lists %s, which does not exist", pkg)
+			t.Errorf("docs/testdata/imports.txt lists %s, which does not exist", pkg)
 		}
 	}
 }
@@ -84,19 +88,14 @@ func TestTheClientLinksNoServer(t *testing.T) {
 	}
 }
 
-// readTable returns the rows of the table of packages, with the sorted names of the
-// last cell. A package that imports nothing of ours has one empty name.
+// readTable returns the sorted imports that each package may have. A package that imports nothing of ours has one empty name.
 func readTable(t *testing.T) map[string][]string {
 	t.Helper()
-	_, section, _ := strings.Cut(read(t, "internals/packages.md"), "\n## Packages and their imports\n")
-	section, _, _ = strings.Cut(section, "\n## ")
 	table := map[string][]string{}
-	for _, line := range strings.Split(section, "\n") {
-		cells := strings.Split(line, "|")
-		if len(cells) != 5 || !strings.HasPrefix(strings.TrimSpace(cells[1]), "`") {
-			continue
+	for line := range strings.Lines(read(t, "testdata/imports.txt")) {
+		if pkg, imports, found := strings.Cut(line, ":"); found {
+			table[pkg] = names(strings.Fields(imports))
 		}
-		table[strings.Trim(cells[1], " `")] = names(strings.Fields(strings.ReplaceAll(cells[3], "`", "")))
 	}
 	return table
 }

@@ -175,16 +175,27 @@ func missingLine(s step, output string) string {
 // connection takes the port of a node while it is down. They are above the ports that other packages' tests reserve.
 func withFreePorts(t *testing.T, page string) string {
 	t.Helper()
-	chosen, next := map[string]string{}, 31_000+rand.IntN(800)
-	return regexp.MustCompile(`\b7[01]0\d\b`).ReplaceAllStringFunc(page, func(port string) string {
-		for ; chosen[port] == ""; next++ {
-			if listener, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", next)); err == nil {
-				listener.Close()
-				chosen[port] = strconv.Itoa(next)
-			} else if next >= 31_999 {
-				t.Fatalf("no free port: %v", err)
+	chosen, next := map[string]string{}, 3100+rand.IntN(80)
+	return regexp.MustCompile(`\b7[0-5]0[\d$.]`).ReplaceAllStringFunc(page, func(port string) string {
+		prefix, lastDigit := port[:3], port[3:] // the page may compute the last digit
+		for ; chosen[prefix] == ""; next++ {
+			if areFree(next*10, 10) {
+				chosen[prefix] = strconv.Itoa(next)
+			} else if next >= 3199 {
+				t.Fatal("no free ports")
 			}
 		}
-		return chosen[port]
+		return chosen[prefix] + lastDigit
 	})
+}
+
+func areFree(firstPort, count int) bool {
+	for i := range count {
+		listener, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", firstPort+i))
+		if err != nil {
+			return false
+		}
+		listener.Close()
+	}
+	return true
 }

@@ -132,7 +132,7 @@ func TestComparePlacements(t *testing.T) {
 		fmt.Fprintf(&table, "| %-29s | %12v | %v | %v | %v |\n", row.name, fullest, add, remove, replace)
 	}
 	t.Logf("\n%s", &table)
-	if page, err := os.ReadFile("../docs/benchmarks.md"); !strings.Contains(string(page), table.String()) {
-		t.Errorf("docs/benchmarks.md does not have this table (%v)", err)
+	if page, err := os.ReadFile("../cmd/internal/bench/README.md"); !strings.Contains(string(page), table.String()) {
+		t.Errorf("cmd/internal/bench/README.md does not have this table (%v)", err)
 	}
 }

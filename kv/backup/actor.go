@@ -5,7 +5,7 @@
 // stamp. A cluster with one partition needs only a new snapshot, which [Cut.Stream] reads. All of these are deterministic,
 // and also run in the simulator. [Write] wraps them for a real cluster. For an archive, an actor can also keep
 // [Following] the logs.
-// docs/internals/backup.md explains why the cut is consistent.
+// kv/backup/README.md explains why the cut is consistent.
 package backup
 
 import (

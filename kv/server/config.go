@@ -48,7 +48,7 @@ type Config struct {
 	ReplicaListenAddr string
 	// StandaloneAddr is where Redis clients reach this node's standalone port, which looks like a single Redis server.
 	// The default is the address of the previous start, or no standalone port. The value "off" closes the port. See
-	// docs/standalone.md.
+	// docs/connecting.md.
 	StandaloneAddr string
 	// StandaloneListenAddr is the address to bind, if it differs from StandaloneAddr.
 	StandaloneListenAddr string

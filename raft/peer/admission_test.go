@@ -215,7 +215,7 @@ func (*classifyingTape) WithCeiling(c []byte, _ int, final bool) []byte {
 	return c
 }
 
-// These are the rows of the table in docs/internals/disk-space.md.
+// These are the rows of the table in kv/internal/space/README.md.
 func TestDiskStatesPermitWrites(t *testing.T) {
 	const asks, refused = "asks", "refused"
 	blocked := peer.FullDisk{Node: 2, Exhausted: true, Blocked: true}

@@ -246,11 +246,11 @@ func TestJUnitPass(t *testing.T) {
 }
 
 func TestJSONIsDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../docs/simulation.md")
+	page, err := os.ReadFile("../../docs/scenarios.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, section, _ := strings.Cut(string(page), "\n## Results\n")
+	_, section, _ := strings.Cut(string(page), "\n## Results as JSON\n")
 	section, _, _ = strings.Cut(section, "\n## ")
 	for _, of := range []any{campaign.Summary{}, campaign.Totals{}, campaign.ScenarioSummary{}, campaign.Failure{}, campaign.Share{}} {
 		for field := range fields(reflect.TypeOf(of)) {

@@ -5,7 +5,7 @@
 // trusted, but compared with those observations.
 //
 // Each checker is a type whose methods are named after the event that they record, such as [Consensus.Voted]. Package
-// sim/cluster calls them as the events happen. check.go has the name and the rule of every check, and the [Violation]
+// sim/cluster calls them as the events happen. names.go has the rule of every check, and check.go has the [Violation]
 // that a failed check reports.
 //
 // # Raft and storage

@@ -47,7 +47,7 @@ func TestIndex(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	checks := read(t, "../../sim/check/check.go") + `"nondeterminism"`
+	checks := read(t, "../../sim/check/names.go") + `"nondeterminism"`
 	clientChecks := read(t, "../../docs/checks.md") + "`crash`"
 	for _, m := range ours(t) {
 		patches = slices.DeleteFunc(patches, func(p string) bool { return p == m.ID+".patch" })

@@ -35,7 +35,7 @@ const ApplicationsWorkload = applications.Name
 
 const newestLevel = "the newest feature level from the start"
 
-// workloads lists every workload, in the order of docs/checks.md.
+// workloads lists every workload, in the order of README.md.
 var workloads = []workloadKind{
 	{name: "appends", run: appends.Run, allowsKeyOrder: true},
 	{name: "twins", run: twins.Run},

@@ -8,7 +8,7 @@ import (
 	"github.com/understudy-kv/understudy/kv"
 )
 
-// The messages of the lines. docs/monitoring.md lists them.
+// The messages of the lines. README.md lists them.
 const (
 	applied = "a client flushed keys"
 	unknown = "a client may have flushed keys: the outcome is unknown"

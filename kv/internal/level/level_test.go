@@ -48,7 +48,7 @@ func TestNumbersNeverChange(t *testing.T) {
 }
 
 func TestManualListsEveryLevel(t *testing.T) {
-	manual, err := os.ReadFile("../../../docs/upgrading.md")
+	manual, err := os.ReadFile("../../../docs/releases.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -61,7 +61,7 @@ func TestManualListsEveryLevel(t *testing.T) {
 			row = fmt.Sprintf("| %d | Current |", l.number)
 		}
 		if !strings.Contains(string(manual), "\n"+row) {
-			t.Errorf("docs/upgrading.md has no row that starts with %q", row)
+			t.Errorf("docs/releases.md has no row that starts with %q", row)
 		}
 	}
 }

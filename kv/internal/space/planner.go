@@ -16,7 +16,7 @@
 //   - A snapshot that is being fetched leaves [Plan.KeepFree] untouched.
 //
 // The invariant can still break, for example when another program takes the free space, or a follower must store what its
-// group cannot do without; docs/internals/disk-space.md lists the cases. The node is then full, grants only short commands
+// group cannot do without; kv/internal/space/README.md lists the cases. The node is then full, grants only short commands
 // that add no data, and keeps its last space for deletions.
 package space
 

@@ -18,7 +18,6 @@ var (
 	nodeLagging    = newDesc("node_lagging", "Whether a node has a replica that does not keep up. Only the directory group's members report it.", "node")
 	sentinelMaster = newDesc("sentinel_master", "Whether Sentinel clients are sent to this node.")
 	caExpiry       = newDesc("ca_expiry_timestamp_seconds", "Expiry time of the CA of the certificate in use, as a Unix timestamp.")
-	healthMetrics  = []*prometheus.Desc{linkHealthy, roundTrip, nodeLagging, sentinelMaster, caExpiry}
 )
 
 // collectHealth reports the node's links, its role for Sentinel clients, and the faults of its disk and credentials.

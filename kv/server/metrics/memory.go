@@ -12,15 +12,15 @@ import (
 )
 
 var (
-	maxMemory     = newDesc("max_memory_bytes", "Limit of the memory for keys and values, or zero if there is none.")
-	capacity      = newDesc("memory_capacity_bytes", "Memory of the machine, or the limit of the container if that is lower.")
-	memoryBudget  = newDesc("memory_budget_bytes", "Memory that the whole node may use, or zero if it has no budget.")
-	shareSize     = newDesc("memory_share_bytes", "Size of each share of the memory budget.", "share")
-	shareUse      = newDesc("memory_used_bytes", "Memory in use, by the share of the budget that it counts against.", "share")
-	stalled       = newDesc("connections_stalled_total", "Number of Redis connections closed because they stalled while others needed their memory.")
-	evictable     = newDesc("evictable_bytes", "Estimated memory of the keys and values on this node that the eviction policy covers.")
-	evictedKeys   = newDesc("evicted_keys_total", "Number of keys that the replicas on this node have evicted.")
-	memoryMetrics = []*prometheus.Desc{stalled, evictable, evictedKeys, maxMemory, capacity, memoryBudget, shareSize, shareUse}
+	maxMemory    = newDesc("max_memory_bytes", "Limit of the memory for keys and values, or zero if there is none.")
+	capacity     = newDesc("memory_capacity_bytes", "Memory of the machine, or the limit of the container if that is lower.")
+	memoryBudget = newDesc("memory_budget_bytes", "Memory that the whole node may use, or zero if it has no budget.")
+	shareSize    = newDesc("memory_share_bytes", "Size of each share of the memory budget: data, clients, work, logs, peers, garbage or process.", "share")
+	shareUse     = newDesc("memory_used_bytes", "Memory in use, by the share of the budget that it counts against. "+
+		"Garbage also uses whatever the other shares leave free.", "share")
+	stalled     = newDesc("connections_stalled_total", "Number of Redis connections closed because they stalled while others needed their memory.")
+	evictable   = newDesc("evictable_bytes", "Estimated memory of the keys and values on this node that the eviction policy covers.")
+	evictedKeys = newDesc("evicted_keys_total", "Number of keys that the replicas on this node have evicted.")
 )
 
 // collectMemory reports the node's limits, and the size and use of each share of its budget.

@@ -95,24 +95,30 @@ const maxPartitions = 1024
 // A collector turns the state of a node into metrics.
 type collector struct{ Sources }
 
+// allMetrics is complete once the package is initialized. 'make manual' lists them in docs/metrics.md.
+var allMetrics []*prometheus.Desc
+
 func newDesc(name, help string, labels ...string) *prometheus.Desc {
-	return prometheus.NewDesc("understudy_"+name, help, labels, nil)
+	d := prometheus.NewDesc("understudy_"+name, help, labels, nil)
+	allMetrics = append(allMetrics, d)
+	return d
 }
 
-// The metrics. docs/monitoring.md has the same table.
 var (
 	buildInfo       = newDesc("build_info", "Always 1, labeled with the version of the binary.", "version")
 	partitionCount  = newDesc("cluster_partitions", "Number of partitions; during a change, the number before that change.")
 	partitionTarget = newDesc("cluster_partitions_target", "Number of partitions when the change that is under way, if any, is complete.")
-	changeKeysLeft  = newDesc("partition_change_keys_left", "Keys that a change of the partition count has yet to place.")
-	changePaused    = newDesc("partition_change_paused", "Whether a change of the partition count is waiting or paused.")
+	changeKeysLeft  = newDesc("partition_change_keys_left", "Keys that a change of the partition count has yet to place. "+
+		"Only the directory group's members report it.")
+	changePaused = newDesc("partition_change_paused", "Whether a change of the partition count is waiting or paused. "+
+		"Only the directory group's members report it.")
 	readyNow        = newDesc("ready", "Whether the node is ready, as reported by /readyz.")
 	outOfService    = newDesc("out_of_service", "Whether the node turns away clients because it is cut off or was paused.")
 	warning         = newDesc("warning", "Whether a warning is active, by warning code.", "code")
-	replicas        = newDesc("replicas", "Number of replicas on this node, by state.", "state")
+	replicas        = newDesc("replicas", "Number of replicas on this node, by state: leader, follower, candidate, damaged or stopped.", "state")
 	replicaLag      = newDesc("replica_lag_entries", "Largest number of entries that a leader has committed and its replica on this node has not applied.")
 	leaderChanges   = newDesc("leader_changes_total", "Number of leader changes observed by the replicas on this node.")
-	sessionReads    = newDesc("session_reads_total", "Number of session read requests to the replicas on this node, by outcome.", "outcome")
+	sessionReads    = newDesc("session_reads_total", "Number of session reads that this node answered as a follower or leader, or redirected.", "outcome")
 	dataBytes       = newDesc("data_bytes", "Estimated memory used by the keys and values on this node.")
 	partitionKeys   = newDesc("partition_keys", "Number of keys in a partition. Only the leader reports it.", "partition")
 	partitionLog    = newDesc("partition_log_bytes", "Size of a partition's log. Only the leader reports it.", "partition")
@@ -120,7 +126,7 @@ var (
 	denied          = newDesc("redis_denied_total", "Number of Redis commands and logins that users' rules or passwords did not permit.")
 	directReads     = newDesc("direct_reads_total", "Number of commands that a replica on this node answered without a message.")
 	connections     = newDesc("connections", "Number of open Redis client connections.")
-	refused         = newDesc("connections_refused_total", "Number of refused connections.", "kind")
+	refused         = newDesc("connections_refused_total", "Number of refused connections, of the kind redis or node.", "kind")
 	dropped         = newDesc("messages_dropped_total", "Number of dropped messages to other nodes and Go clients.", "reason")
 	deadLetters     = newDesc("dead_letters_total", "Number of messages addressed to an actor of this node that did not exist.")
 	sentBytes       = newDesc("peer_sent_bytes_total", "Bytes of messages sent to other nodes and Go clients.")
@@ -134,32 +140,26 @@ var (
 	lastArchive     = newDesc("archive_last_success_timestamp_seconds", "Time up to which the cluster's archive is complete as a Unix timestamp, or 0.")
 	archiveGaps     = newDesc("archive_gaps", "Gaps that the cluster's archive has had.")
 	archiveCover    = newDesc("archive_covered_outage_seconds", "Estimated time for which this node can keep entries for a stopped archive, or 0.")
-	members         = newDesc("members", "Number of cluster members, by state.", "state")
+	members         = newDesc("members", "Number of cluster members, by state: active, joining, draining, removing, down or dead.", "state")
 	moves           = newDesc("moves", "Number of groups whose replicas are moving to other nodes.")
 	underReplicated = newDesc("partitions_under_replicated", "Number of partitions with fewer live replicas than the configured "+
 		"replication factor.")
-	pushConnections = newDesc("push_connections", "Number of Redis connections that subscribe, track keys or monitor.", "kind")
+	pushConnections = newDesc("push_connections", "Number of Redis connections of the kind subscriber, tracking or monitor.", "kind")
 	pushUnsent      = newDesc("push_unsent_bytes", "Bytes of messages, invalidations and monitor lines that wait for Redis clients.")
-	pushClosed      = newDesc("push_disconnects_total", "Number of Redis connections closed because they would have missed a push.", "reason")
+	pushClosed      = newDesc("push_disconnects_total", "Number of Redis connections closed for being slow, or to prevent a gap in their pushes.", "reason")
 	rounds          = newDesc("rounds_total", "Number of rounds of work across partitions that this node has committed as the coordinator.")
 	roundAttempts   = newDesc("round_attempts_total", "Number of times that the coordinator has sent the steps of a round.")
-	roundCalls      = newDesc("round_calls_total", "Number of calls that the coordinator has committed, or returned for a retry.", "outcome")
+	roundCalls      = newDesc("round_calls_total", "Number of calls that the coordinator has committed, or blocked and returned for a retry.", "outcome")
 	roundWaiting    = newDesc("round_waiting_calls", "Number of calls that wait for a round at the coordinator.")
 	lockWaits       = newDesc("lock_waits_total", "Number of requests that have waited for a locked key on this node.")
 	lockTimeouts    = newDesc("lock_timeouts_total", "Number of requests that were returned for a retry because a key stayed locked.")
 	redelivered     = newDesc("redelivered_elements_total", "Number of popped elements whose delivery was not confirmed, in the replicas on this node. They were "+
 		"returned to their list, or dropped because the key had another type.", "outcome")
 	lockAge        = newDesc("lock_age_seconds", "Age of the oldest lock in the partitions that this node leads.")
-	failures       = newDesc("redis_errors_total", "Number of error replies to Redis clients that the cluster caused, by error code.", "code")
+	failures       = newDesc("redis_errors_total", "Number of CLUSTERDOWN, LOADING, MISCONF, OOM, OVERLOADED and UNKNOWN replies.", "code")
 	statusWarnings = newDesc("status_warnings", "Number of warnings of understudy status. Only the directory group's members report it.")
 	unavailable    = newDesc("partitions_unavailable", "Number of partitions without a leader or a majority. Only the directory group's "+
 		"members report it.")
-	allMetrics = []*prometheus.Desc{buildInfo, readyNow, outOfService, warning, replicas, replicaLag, leaderChanges, dataBytes, partitionKeys,
-		partitionLog, commands, connections, refused, dropped, deadLetters, sentBytes, receivedBytes, peerUp, diskFree, diskSize, expiry,
-		sessionReads, directReads, denied, mapEpoch, lastBackup, lastArchive, members, moves, underReplicated, pushConnections, pushUnsent, pushClosed,
-		archiveGaps, archiveCover,
-		rounds, roundAttempts, roundCalls, roundWaiting, lockWaits, lockTimeouts, lockAge, redelivered,
-		failures, statusWarnings, unavailable}
 )
 
 // Metrics returns the registry of a node.
@@ -171,7 +171,7 @@ func Metrics(s Sources) *prometheus.Registry {
 
 // Describe implements prometheus.Collector.
 func (c collector) Describe(to chan<- *prometheus.Desc) {
-	for _, d := range slices.Concat(allMetrics, healthMetrics, memoryMetrics, waitMetrics) {
+	for _, d := range allMetrics {
 		to <- d
 	}
 }
@@ -381,7 +381,7 @@ type TimedStore struct {
 func NewTimedStore(store resp.Store) *TimedStore {
 	v := prometheus.NewHistogramVec(prometheus.HistogramOpts{
 		Name:    "understudy_command_duration_seconds",
-		Help:    "Latency of commands on keys. Only the first command of each pipelined batch is measured.",
+		Help:    "Latency of read and write commands. Only the first command of each pipelined batch is measured.",
 		Buckets: []float64{0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5},
 	}, []string{"kind"})
 	return &TimedStore{Store: store, vector: v, reads: v.WithLabelValues("read"), writes: v.WithLabelValues("write")}

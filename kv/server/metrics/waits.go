@@ -11,11 +11,10 @@ import (
 )
 
 var (
-	waitCount   = newDesc("waits_total", "Number of times that a request has begun to wait, by reason.", "layer", "reason")
-	waitTime    = newDesc("wait_seconds_total", "Time that requests have spent waiting, including unfinished waits.", "layer", "reason")
-	waitingNow  = newDesc("waiting_requests", "Number of requests that wait now.", "layer", "reason")
-	waitLasts   = newDesc("wait_lasting", "Whether understudy status has a note about waits for this reason on this node.", "layer", "reason")
-	waitMetrics = []*prometheus.Desc{waitCount, waitTime, waitingNow, waitLasts}
+	waitCount  = newDesc("waits_total", "Number of times that a request has begun to wait, by reason.", "layer", "reason")
+	waitTime   = newDesc("wait_seconds_total", "Time that requests have spent waiting, including unfinished waits.", "layer", "reason")
+	waitingNow = newDesc("waiting_requests", "Number of requests that wait now.", "layer", "reason")
+	waitLasts  = newDesc("wait_lasting", "Whether understudy status has a note about waits for this reason on this node.", "layer", "reason")
 )
 
 // collectWaits reports every reason, so that the first wait shows as an increase.

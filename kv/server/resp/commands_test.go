@@ -2,9 +2,6 @@ package resp
 
 import (
 	"fmt"
-	"os"
-	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -488,32 +485,5 @@ func TestInfoHasTheFieldsOfMonitoringTools(t *testing.T) {
 		if got := humanBytes(bytes); got != want {
 			t.Errorf("%d bytes are %s, want %s", bytes, got, want)
 		}
-	}
-}
-
-func TestTheManualListsEveryCommand(t *testing.T) {
-	text, err := os.ReadFile("../../../docs/redis.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, rest, _ := strings.Cut(string(text), "## Commands\n\n")
-	commands, _, _ := strings.Cut(rest, "\n\n")
-	var listed []string
-	for _, match := range regexp.MustCompile("`([^`]+)`").FindAllStringSubmatch(commands, -1) {
-		listed = append(listed, match[1])
-	}
-	var want []string
-	for _, c := range table {
-		if c.subs == nil || c.Accepts(1) {
-			want = append(want, c.displayName())
-		}
-		for _, sub := range c.subs {
-			want = append(want, sub.displayName())
-		}
-	}
-	slices.Sort(listed)
-	slices.Sort(want)
-	if !slices.Equal(listed, want) {
-		t.Errorf("the manual lists\n%s\nthe table\n%s", strings.Join(listed, "\n"), strings.Join(want, "\n"))
 	}
 }

@@ -65,7 +65,7 @@ var otherInfo = []string{
 	"sort_ro", // declares no keys for its patterns
 }
 
-// TestDifferential sends the same commands to a node and to Redis. See docs/internals/testing.md.
+// TestDifferential sends the same commands to a node and to Redis. See kv/internal/compat/README.md.
 func TestDifferential(t *testing.T) {
 	pairs := startPairs(t)
 	ours, redis := dialEndpoint(t, pairs[0].ours), dialEndpoint(t, pairs[0].redis)

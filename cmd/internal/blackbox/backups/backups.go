@@ -174,7 +174,7 @@ func (b *bank) takeBackup(c *driver.Client, impatient bool) bool {
 }
 
 // copyTime returns the extra time that a backup may take if snapshots travel in small pieces or at a low rate. A backup
-// has no time limit while it makes progress (docs/backup.md), and the workloads store a few hundred KiB.
+// has no time limit while it makes progress (docs/backup-reference.md), and the workloads store a few hundred KiB.
 func copyTime(conditions driver.Conditions) (extra time.Duration) {
 	const dataBytes, timePerPiece = 512 << 10, 50 * time.Millisecond
 	const sharedBytes = 2 << 20 // long values add to the data, and other transfers share the rate
@@ -215,7 +215,7 @@ const (
 	disconnectedBackup = "client: no node"  // the node cannot reach its own peer port, or has no map yet
 )
 
-// isBackupRefusal reports whether docs/backup.md allows an error that arrives after the given time.
+// isBackupRefusal reports whether docs/backup-reference.md allows an error that arrives after the given time.
 func isBackupRefusal(text string, after time.Duration) bool {
 	const shortestStall = 45 * time.Second // the stall timeout of a minute, measured by a fast clock
 	for _, allowed := range []string{busyWithBackup, noRoomForBackup, stoppedBackup, disconnectedBackup, "LOADING"} {

@@ -27,7 +27,7 @@ const (
 	ClosedClientsIgnored = "closed-clients-ignored"
 	// PlannedWorkHarmless requires that planned work doubles no write and loses no job.
 	PlannedWorkHarmless = "planned-work-harmless"
-	// PlannedPausesShort requires that planned work causes no error reply, and delays no command by more than maxPause.
+	// PlannedPausesShort requires that planned work causes no error reply, and delays no command by more than a second.
 	PlannedPausesShort = "planned-pauses-short"
 )
 

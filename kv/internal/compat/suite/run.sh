@@ -4,7 +4,7 @@
 #   run.sh PROGRAM SUITE PORT LOGS [UNIT...]
 #
 # It uses the ports PORT to PORT+502, and keeps the clusters' data below TMPDIR. Each unit runs once for each partition
-# count in PARTITIONS ("1 16"), and has LIMIT seconds (1200). See docs/internals/testing.md.
+# count in PARTITIONS ("1 16"), and has LIMIT seconds (1200). See kv/internal/compat/README.md.
 set -euo pipefail
 
 if [[ $# -lt 4 || ! -f $2/tests/test_helper.tcl ]] || ! command -v tclsh >/dev/null; then
