@@ -17,7 +17,8 @@ func (o *monitor) watchNewWaiters() {
 	o.world.Observe(sim.KindsOf(sim.Sent, sim.Delivered), func(e *sim.Event) {
 		switch m := e.Message.(type) {
 		case message.Request:
-			if e.Kind != sim.Delivered || m.Wait == nil || m.Target != nil || (m.Wait.Step != message.Join && m.Wait.Step != message.Try) {
+			hasArrived := e.Kind == sim.Delivered || e.To.Node == e.Node // no packet is delivered within a node
+			if !hasArrived || m.Wait == nil || m.Target != nil || (m.Wait.Step != message.Join && m.Wait.Step != message.Try) {
 				return
 			}
 			q := waiter(question(e.From, e.Node, m.Wait.Waiter, m.Client))
