@@ -222,7 +222,11 @@ func (c *connection) repeat(way driver.Way, commands ...driver.Command) (first d
 		attempts++
 		blocked += min(first.Ended-first.Began, commands[0].Blocks)
 	}
-	if pause := c.Now() - began - blocked; pause > maxPause && c.Conditions.Planned && !c.Conditions.Busy {
+	limit := maxPause
+	if way == driver.Large { // it also queues for memory behind the large commands of the other clients
+		limit += maxPause
+	}
+	if pause := c.Now() - began - blocked; pause > limit && c.Conditions.Planned && !c.Conditions.Busy {
 		c.Failf(PlannedPausesShort, "%s of the %s client %s took %v and %d attempts", commands[0], c.library.style, c.Name, pause, attempts)
 	}
 	return first, ok
