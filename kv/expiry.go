@@ -84,6 +84,7 @@ func (s *Store) advanceClock(e *entry) {
 		if !some || first.At >= s.clock {
 			if len(s.locks.overdue) == 0 {
 				s.clock = now
+				s.rescheduleSweeps(limit)
 			}
 			return
 		}

@@ -149,6 +149,40 @@ func (s *Store) confirmPops(o *Op) Result {
 	return Result{Code: OK}
 }
 
+// NeedsRescheduling reports whether a sweep is so far ahead of a wall-clock time that the clock must have been set back. Any entry
+// corrects that.
+func (s *Store) NeedsRescheduling(now uint64) bool {
+	r, _ := s.findDistantSweep(milliseconds(now))
+	return r != nil
+}
+
+func (s *Store) findDistantSweep(now int64) (_ *table.Record, db uint8) {
+	for t := unconfirmedTable(0); t <= s.highest; t++ {
+		if s.tables[t] == nil {
+			continue
+		}
+		if last, some := s.tables[t].LastDeadline(); some && last.At > now+2*sweepInterval {
+			return last.Record, t
+		}
+	}
+	return nil, 0
+}
+
+// rescheduleSweeps brings up to limit sweeps forward after the clock has gone back.
+func (s *Store) rescheduleSweeps(limit int) {
+	for range limit {
+		r, db := s.findDistantSweep(s.clock)
+		if r == nil || s.locks.holds([]byte(r.Key)) {
+			return
+		}
+		s.use(db)
+		key, pops := []byte(r.Key), s.editUnconfirmed(r, nil, 0)
+		s.storeUnconfirmed(key, r, pops.Close(), s.clock+sweepInterval)
+		s.noteTrimmed(s.records.Get(key))
+		s.use(0)
+	}
+}
+
 // sweep returns up to allowed overdue elements of a record whose time has come, and reports the work that it has done. The
 // record stays due until all of them have returned.
 func (k *keyspace) sweep(r *table.Record, allowed int) (done int) {

@@ -106,6 +106,20 @@ func (c *client) streamedLists() string {
 	return describeLists(rest.WithUnconfirmed(slices.Values(items)))
 }
 
+func TestElementsReturnAfterTheClockIsSetBack(t *testing.T) {
+	const day = 24 * 3600_000
+	c := newQueue(t)
+	c.pop(roundTime+day, "rpop q")
+	if !c.store.NeedsRescheduling(roundTime*millisecond) || c.store.NeedsRescheduling((roundTime+day)*millisecond) {
+		t.Error("only the earlier time must need an entry")
+	}
+	c.evict(roundTime, nil)
+	c.tickUntil(afterReturn)
+	if got := describeLists(c.store.visibleItems()); got != "0/q: a b c d" {
+		t.Errorf("the lists are %q", got)
+	}
+}
+
 func TestLateConfirmationDoesNotCoverTheNextPop(t *testing.T) {
 	c := newQueue(t)
 	late := c.pop(roundTime, "rpop q")

@@ -26,6 +26,7 @@ var (
 	_ peer.MemoryLimited   = (*machine)(nil)
 	_ peer.Budgeted        = (*machine)(nil)
 	_ peer.Reclaiming      = (*machine)(nil)
+	_ peer.Rescheduling    = (*machine)(nil)
 	_ peer.Annotating      = (*machine)(nil)
 	_ peer.Reporting       = (*machine)(nil)
 )
@@ -95,6 +96,11 @@ func (m *machine) Observed() raft.Stamp { return raft.Stamp(m.store.Observed()) 
 // ReadDirect implements [peer.DirectReader] for a [*kv.ShortRead].
 func (m *machine) ReadDirect(query any, now raft.Stamp) bool {
 	return m.store.ReadShort(query.(*kv.ShortRead), uint64(now))
+}
+
+// NeedsRescheduling implements [peer.Rescheduling].
+func (m *machine) NeedsRescheduling(now raft.Stamp) bool {
+	return m.store.NeedsRescheduling(uint64(now))
 }
 
 // Due implements [peer.Expiring].

@@ -50,12 +50,13 @@ type capabilities struct {
 	bounded    MemoryLimited
 
 	// These are nil if the machine lacks them, because the peer then has to act differently.
-	expiring   Expiring     // without it, reads use Read, and the leader proposes no ticks
-	stored     Stored       // without it, commands never wait for disk space
-	awaitable  Awaitable    // without it, blocking commands are refused
-	sequential Sequential   // without it, session reads are linearizable reads
-	direct     DirectReader // without it, direct reads are declined
-	evicting   Evicting     // without it, nothing is evicted
+	expiring     Expiring // without it, reads use Read, and the leader proposes no ticks
+	rescheduling Rescheduling
+	stored       Stored       // without it, commands never wait for disk space
+	awaitable    Awaitable    // without it, blocking commands are refused
+	sequential   Sequential   // without it, session reads are linearizable reads
+	direct       DirectReader // without it, direct reads are declined
+	evicting     Evicting     // without it, nothing is evicted
 }
 
 func capabilitiesOf(m StateMachine) capabilities {
@@ -76,6 +77,7 @@ func capabilitiesOf(m StateMachine) capabilities {
 		bounded:    orDefault[MemoryLimited](m),
 	}
 	c.expiring, _ = m.(Expiring)
+	c.rescheduling, _ = m.(Rescheduling)
 	c.stored, _ = m.(Stored)
 	c.awaitable, _ = m.(Awaitable)
 	c.sequential, _ = m.(Sequential)

@@ -33,7 +33,7 @@ func (p *Peer) maybeTick(ctx actors.Context) (deadline time.Duration) {
 		return raft.Never
 	}
 	sweepAt := raft.Never
-	if p.needsSweep() {
+	if p.needsSweep() || p.needsRescheduling() {
 		sweepAt = e.nextSweep
 	}
 	switch deadline = max(min(p.expiryDue(), sweepAt), e.notBefore); {
@@ -45,6 +45,10 @@ func (p *Peer) maybeTick(ctx actors.Context) (deadline time.Duration) {
 		p.tick(ctx, nil)
 	}
 	return now
+}
+
+func (p *Peer) needsRescheduling() bool {
+	return p.rescheduling != nil && p.leadingTerm() != 0 && !p.halfApplied() && p.rescheduling.NeedsRescheduling(p.replica.TimeOfDay())
 }
 
 // expiryDue returns when expired items need a tick, or [raft.Never].

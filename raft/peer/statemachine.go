@@ -75,6 +75,12 @@ type Expiring interface {
 	Due() raft.Stamp
 }
 
+// A Rescheduling machine is an [Expiring] machine with timers that must not wait longer because the wall clock was set back.
+type Rescheduling interface {
+	// NeedsRescheduling reports whether an entry with that time would bring such a timer forward.
+	NeedsRescheduling(now raft.Stamp) bool
+}
+
 // A Metered [StateMachine] has expensive requests, which take much more time or memory than their length suggests.
 type Metered interface {
 	// Premature reports whether a request has to wait until the log has raised the machine's feature level.

@@ -187,10 +187,13 @@ func (p *Peer) needsSweep() bool {
 	return full > 0 && p.capped.ReplyBytes() > full && p.leadingTerm() != 0 && !p.halfApplied()
 }
 
-// sweep proposes a tick that frees the memory of abandoned sessions. Even an empty tick lets sessions expire.
+// sweep proposes a tick that frees the memory of abandoned sessions. Even an empty tick lets sessions expire, and reschedules timers.
 func (p *Peer) sweep(ctx actors.Context) {
 	hasClaim := func(session uint64) bool { return p.work.findUpload(session) != nil }
-	data := p.reclaiming.ChooseAbandoned(p.replica.TimeOfDay(), hasClaim)
+	var data []byte
+	if p.needsSweep() {
+		data = p.reclaiming.ChooseAbandoned(p.replica.TimeOfDay(), hasClaim)
+	}
 	if len(data) > 0 {
 		ctx.Mark(markSwept)
 	}

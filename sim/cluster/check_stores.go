@@ -43,6 +43,7 @@ type store interface {
 	peer.Throttling
 	peer.Budgeted
 	peer.Reclaiming
+	peer.Rescheduling
 	peer.MemoryLimited
 	peer.Evicting
 	peer.Reporting
@@ -64,6 +65,7 @@ var (
 		peer.Messaging
 		peer.Budgeted
 		peer.Reclaiming
+		peer.Rescheduling
 		peer.MemoryLimited
 		peer.Evicting
 		peer.Reporting

@@ -13,7 +13,6 @@ import (
 	"github.com/understudy-kv/understudy/kv/scope"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
-	"github.com/understudy-kv/understudy/sim/plan"
 )
 
 // Clients push unique jobs and pop them under redelivery. They act as front ends, which confirm most pops and lose the rest.
@@ -142,7 +141,6 @@ func (r *run) checkJobs() {
 	if r.jobs.serial == 0 {
 		return
 	}
-	r.rescheduleSweeps()
 	r.world.RunUntil(r.over, returnLimit)
 	queued := map[string]bool{}
 	for i := range jobQueues {
@@ -164,19 +162,4 @@ func (r *run) checkJobs() {
 		}
 	}
 	r.insist(check.JobsKept, router.Everywhere, kv.Op{Kind: kv.Clear, DB: jobsDB, OnlyDB: true}, kv.OK)
-}
-
-// rescheduleSweeps pops from each queue if clocks have jumped. Like a TTL, a sweep that a majority of wrong clocks has scheduled
-// may lie far in the future. The next pop corrects that.
-func (r *run) rescheduleSweeps() {
-	jumps := func(s plan.Strike) bool { return s.Kind == plan.JumpClock }
-	if len(r.plan.Clocks) == 0 && !slices.ContainsFunc(r.plan.Strikes, jumps) {
-		return
-	}
-	for i := range jobQueues {
-		pop := jobOp("LPOP", jobQueue(i))
-		pop.Redeliver = true
-		r.insist(check.JobsKept, 0, jobOp("LPUSH", jobQueue(i), "filler"), kv.OK)
-		r.insist(check.JobsKept, 0, pop, kv.OK)
-	}
 }

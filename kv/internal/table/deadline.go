@@ -13,6 +13,9 @@ func (d Deadline) before(e Deadline) bool {
 // FirstDeadline returns the earliest deadline. The lowest key wins a tie. It reports false if the index is empty.
 func (t *Table) FirstDeadline() (Deadline, bool) { return t.deadlines.Min() }
 
+// LastDeadline is like [Table.FirstDeadline], for the latest deadline.
+func (t *Table) LastDeadline() (Deadline, bool) { return t.deadlines.Max() }
+
 // HasDeadlines reports whether [Table.FirstDeadline] would find a deadline.
 func (t *Table) HasDeadlines() bool { return t.deadlines.Len() > 0 }
 

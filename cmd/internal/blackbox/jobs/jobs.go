@@ -176,14 +176,6 @@ func (h *history) readQueues(c *driver.Client) (missing *job, ok bool) {
 
 // awaitReturns waits until every job is received or queued, and until every pop that was not confirmed must have returned.
 func (h *history) awaitReturns(c *driver.Client) {
-	if c.Conditions.WrongClocks { // a sweep that a majority of wrong clocks has scheduled is corrected only by the next pop
-		for _, queue := range h.queues {
-			results, _ := c.Insist(driver.Write("LPUSH", queue, "filler"))
-			if len(results) > 0 {
-				h.notePop(c.Do(driver.Write("LPOP", queue)), c.ConnectedTo)
-			}
-		}
-	}
 	end := c.Now() + returnLimit
 	var missing *job
 	c.Eventually(func() bool {
