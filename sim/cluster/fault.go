@@ -10,6 +10,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/node"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/sim/check"
 	"github.com/understudy-kv/understudy/sim/disk"
 	"github.com/understudy-kv/understudy/sim/network"
@@ -370,6 +371,9 @@ func (r *run) closeClient(s *plan.Strike, c actors.NodeID) func() {
 // jumpClock shifts a node's wall clock, perhaps only temporarily.
 func (r *run) jumpClock(s *plan.Strike, n actors.NodeID) func() {
 	clock := r.world.Clock(n)
+	if _, hasJumped := r.monitor.firstClocks[n]; !hasJumped {
+		r.monitor.firstClocks[n] = raft.StampOf(clock.Wall())
+	}
 	clock.ShiftWall(s.By)
 	if !s.Reverts {
 		return func() {}

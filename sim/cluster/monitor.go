@@ -31,6 +31,8 @@ type replicaName struct {
 // A monitor translates the events of a world into calls of the checks. It sees packets as they are sent, records as
 // they become durable, and entries as they are applied.
 type monitor struct {
+	firstClocks map[actors.NodeID]raft.Stamp // what each wall clock showed before its first jump
+
 	limitedDisks bool // volumes can fill up
 
 	world       *sim.World
@@ -98,10 +100,13 @@ func newMonitor(w *sim.World, snapshots snapshot.Config, report func(check.Viola
 		relayed:        map[check.ReadID]int{},
 		leaders:        map[check.Group]check.Node{},
 		diskReports:    map[actors.NodeID]diskReport{},
+		firstClocks:    map[actors.NodeID]raft.Stamp{},
 		leaderLives:    map[check.Group]uint64{},
 	}
 	o.consensus.Epoch = raft.StampOf(w.Epoch())
-	o.consensus.Clock = func(n check.Node) raft.Stamp { return raft.StampOf(w.Clock(actors.NodeID(n)).Wall()) }
+	o.consensus.Clock = func(n check.Node) raft.Stamp { // a replica keeps to its first clock for a minute after a jump
+		return max(raft.StampOf(w.Clock(actors.NodeID(n)).Wall()), o.firstClocks[actors.NodeID(n)])
+	}
 	o.protocol = check.NewProtocol(o.consensus, electionTimeout)
 	w.Observe(sim.KindsOf(sim.Sent), o.sent)
 	w.Observe(sim.KindsOf(sim.Delivered), o.delivered)

@@ -133,6 +133,7 @@ func (s *server) serve(ctx context.Context) {
 		}
 	})
 	c.driver.post(uint64(s.node), func() { s.listening = c.servers[s.node] == s })
+	context.AfterFunc(ctx, func() { s.standalone.Close() }) // a shutdown may be waiting for the backlog of a paused process
 	c.running.Go(func() { redis.ServeReplica(s.replica) })
 	c.running.Go(func() { redis.ServeStandalone(s.standalone) })
 	c.running.Go(func() { redis.ServeSentinel(s.sentinel) })
