@@ -8,6 +8,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/eviction"
 	"github.com/understudy-kv/understudy/kv/internal/mix"
 	"github.com/understudy-kv/understudy/kv/internal/table"
+	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/raft/field"
 )
 
@@ -94,6 +95,7 @@ func (s *Store) setEviction(setting eviction.Setting) {
 		return
 	}
 	e.setting, e.encoded, e.hash, e.tracker = setting, encoded, 0, nil
+	s.countsUses = setting.Policy.Order() == eviction.LeastFrequentlyUsed
 	if setting.Policy != eviction.None {
 		e.hash, e.tracker = mix.Bytes(0, encoded)|1, table.NewTracker(setting, s.clock)
 	}
@@ -266,4 +268,18 @@ func (s *Store) AddsData(command []byte) bool {
 	c := &s.inspected
 	defer c.release()
 	return c.decode(command) == nil && c.Validate() == nil && c.Grows()
+}
+
+// Usage implements [redis.UsageEstimator]. Marks differ between replicas, so a command of the log sees only the key's last write.
+func (k redisKeyspace) Usage(key []byte, now int64) (u redis.Usage, present bool) {
+	r := k.inspect(key)
+	if r == nil {
+		return u, false
+	}
+	u.IsCounted, u.IdleSeconds = k.countsUses, max(now-milliseconds(r.Version), 0)/1000
+	if k.reading.active {
+		idleSeconds, count := k.records.Estimate(key)
+		u.IdleSeconds, u.Frequency = min(u.IdleSeconds, idleSeconds), count
+	}
+	return u, true
 }

@@ -20,6 +20,7 @@ type keyspace struct {
 	level      uint64
 	events     eventLog
 	locks      locks
+	countsUses bool // the eviction policy is LFU
 	eviction   evictionState
 	redelivery redeliveryState
 	flushes    flushLog
@@ -55,12 +56,16 @@ type change struct {
 
 // find returns the record of a key, or nil. A command of the log removes one that has expired.
 func (k *keyspace) find(key []byte) *table.Record {
-	var r *table.Record
 	if k.records.HasMarks() {
-		r = k.records.Use(key, k.reading.active)
-	} else {
-		r = k.records.Get(key)
+		return k.unlessExpired(k.records.Use(key, k.reading.active))
 	}
+	return k.inspect(key)
+}
+
+// inspect is find, but does not count as a use of the key.
+func (k *keyspace) inspect(key []byte) *table.Record { return k.unlessExpired(k.records.Get(key)) }
+
+func (k *keyspace) unlessExpired(r *table.Record) *table.Record {
 	k.protectFromEdits(r)
 	if r != nil && !k.expired(r) {
 		k.observed = max(k.observed, k.versionOf(r))

@@ -308,7 +308,7 @@ func (s *Store) do(o *Op) Result {
 	}
 	result := s.evaluate(command, o)
 	if !command.Is(redis.Write) {
-		result.Version = s.versionOf(s.find(o.Key))
+		result.Version = s.versionOf(s.inspect(o.Key))
 	}
 	return result
 }

@@ -152,10 +152,28 @@ func (r *scriptRun) prepareRemote(args [][]byte) [][]byte {
 // Permits implements [lua.Host].
 func (r *scriptRun) Permits(args [][]byte) (permitted, known bool) {
 	row, _ := r.lookup(args)
+	if row == nil && r.store.level >= RedeliveryLevel {
+		row = evalRow(args[0])
+	}
 	if row == nil || !row.Accepts(len(args)) {
 		return false, false
 	}
 	return r.denial(row, args).Reason == 0, true
+}
+
+// evalRow describes a form of EVAL for access rules, or returns nil for another command.
+func evalRow(name []byte) *redis.Command {
+	for _, form := range []string{"eval", "evalsha", "eval_ro", "evalsha_ro"} {
+		if !redis.EqualFold(name, form) {
+			continue
+		}
+		row := &redis.Command{Name: form, Group: "scripting", Arity: -3, Keys: redis.KeySpec{CountAt: 2}, Access: redis.Reads}
+		if !strings.HasSuffix(form, "_ro") {
+			row.Access |= redis.Updates
+		}
+		return row
+	}
+	return nil
 }
 
 // lookup returns the row of the command that args name, or nil if there is none at the store's level. It also returns

@@ -336,6 +336,9 @@ func (s *Store) beginRead(now uint64) {
 	s.reads++
 	s.observed, s.reading = 0, reading{active: true, now: milliseconds(now)}
 	s.env.Now, s.env.Random, s.env.Summing = max(s.reading.now, s.clock), mix.Word(s.stamp, s.reads), false
+	if t := s.eviction.tracker; t != nil { // the clock stands still without writes
+		t.Now = s.env.Now
+	}
 }
 
 // endRead reports false if the read has to wait for the log to expire a key.

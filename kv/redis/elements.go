@@ -148,6 +148,8 @@ func scanElements[T any, P named[T]](writeValue valueWriter) func(*call) {
 			for member := range c.names(found) {
 				visit(member, "")
 			}
+		} else if c.env.Level >= level.Redelivery {
+			cursor = scanWithShortCursor(found.Scan, cursor, count, visit)
 		} else {
 			cursor = found.Scan(cursor, count, visit)
 		}
@@ -157,6 +159,20 @@ func scanElements[T any, P named[T]](writeValue valueWriter) func(*call) {
 			c.out.Array(replies)
 		})
 	}
+}
+
+// scanWithShortCursor returns only the upper bits of a collection's cursor, because Lua's tostring rounds to 14 digits. A page
+// therefore ends where those bits change. It also accepts a whole cursor from before an upgrade.
+func scanWithShortCursor(scan func(uint64, int, func(string, string)) uint64, cursor uint64, count int, visit func(string, string)) uint64 {
+	const keptBits, droppedBits = 30, 23
+	if cursor < 1<<keptBits {
+		cursor <<= droppedBits
+	}
+	next := scan(cursor, count-1, visit)
+	for last := next >> droppedBits; next != 0 && next>>droppedBits == last; {
+		next = scan(next, 1, visit)
+	}
+	return next >> droppedBits
 }
 
 // replyBefore inserts the output of write at an earlier offset of the reply. It is for a header whose count is known

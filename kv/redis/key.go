@@ -24,11 +24,11 @@ var keyCommands = []*Command{
 		Keys: subcommandKey, Access: Inspects, run: inspect(objectRefcount),
 		Usage: "key", Summary: "Returns 1 for a key that exists."},
 	{Name: "object|idletime", Level: level.Types, Group: "generic", Arity: 3, Flags: ReadOnly | Short,
-		Keys: subcommandKey, Access: Inspects, run: inspect(objectIdletime),
-		Usage: "key", Summary: "Is not supported, because access times are not recorded."},
+		Keys: subcommandKey, Access: Inspects, run: objectIdletime,
+		Usage: "key", Summary: "Estimates the seconds since the last use of a key."},
 	{Name: "object|freq", Level: level.Types, Group: "generic", Arity: 3, Flags: ReadOnly | Short,
-		Keys: subcommandKey, Access: Inspects, run: inspect(objectFreq),
-		Usage: "key", Summary: "Is not supported, because accesses are not counted."},
+		Keys: subcommandKey, Access: Inspects, run: objectFreq,
+		Usage: "key", Summary: "Estimates how often a key is used, under an LFU policy."},
 	{Name: "memory|usage", Level: level.Types, Group: "server", Arity: -3, Flags: ReadOnly | Short,
 		Keys: subcommandKey, Access: Inspects, run: memoryUsage,
 		Usage: "key [SAMPLES count]", Summary: "Estimates the memory that a key and its value use in one replica."},
@@ -165,12 +165,46 @@ func (c *call) stringEncoding(key []byte, length int) string {
 
 func objectRefcount(c *call, _ Value) { c.out.Count(1) }
 
-func objectIdletime(c *call, _ Value) {
-	c.fail(noIdleTime)
+// A Usage estimates how much a key is used.
+type Usage struct {
+	IdleSeconds int64
+	// Frequency is a logarithmic counter, which exists only if IsCounted.
+	Frequency int64
+	IsCounted bool
 }
 
-func objectFreq(c *call, _ Value) {
-	c.fail(noFrequency)
+// A UsageEstimator is a [Keyspace] that supports OBJECT IDLETIME and OBJECT FREQ.
+type UsageEstimator interface {
+	// Usage does not count as a use. For a command of the log, it depends only on the replicated state.
+	Usage(key []byte, now int64) (u Usage, present bool)
+}
+
+// usage reports false if it has answered the command. Earlier feature levels fail with the given error.
+func (c *call) usage(unsupported string) (u Usage, present bool) {
+	estimator, ok := c.keys.(UsageEstimator)
+	if ok && c.env.Level >= level.Redelivery {
+		c.chargeLookup(len(c.args[2]))
+		u, present = estimator.Usage(c.args[2], c.env.Now)
+	} else {
+		c.require(!c.lookup(c.args[2]).Present, unsupported)
+	}
+	if !present {
+		c.out.Null()
+	}
+	return u, present
+}
+
+func objectIdletime(c *call) {
+	if u, present := c.usage(noIdleTime); present {
+		c.out.Integer(u.IdleSeconds)
+	}
+}
+
+func objectFreq(c *call) {
+	if u, present := c.usage(noFrequency); present {
+		c.require(u.IsCounted, noFrequency)
+		c.out.Integer(u.Frequency)
+	}
 }
 
 func memoryUsage(c *call) {

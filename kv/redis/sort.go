@@ -175,7 +175,9 @@ func sortKey(c *call) {
 
 // order returns all elements in the order that the options ask for.
 func (s sortOptions) order(c *call, source collection.Collection) []sortItem {
-	if s.unsorted && s.store && source.Type() == collection.SetType {
+	// Redis sorts a set in scripts too. Outside them, only a set of integers has an order on which clients can rely.
+	isUnsortedSet := s.unsorted && source.Type() == collection.SetType
+	if isUnsortedSet && (s.store || (c.env.Level >= level.Redelivery && !isSmallIntegerSet(source))) {
 		s.unsorted, s.alpha, s.by = false, true, nil // a set has no order to keep
 	}
 	// The charge does not count actual comparisons, because their number may differ between Go releases.

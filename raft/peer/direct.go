@@ -32,7 +32,7 @@ func (p *Peer) Answer(ctx actors.Context, question actors.Message) bool {
 	var now raft.Stamp
 	if !inSession && p.leadingTerm() == 0 {
 		now = p.replica.LeaderTime()
-	} else if r.Timed || p.expiring.Due() != 0 { // other reads save the cost of the wall clock
+	} else if r.Timed || p.expiring.Due() != 0 || p.eviction.rules != 0 { // other reads save the cost of the wall clock
 		now = p.replica.TimeOfDayAt(ctx.Now(), raft.StampOf(ctx.Wall()))
 	}
 	if !p.direct.ReadDirect(r.Query, now) {

@@ -108,6 +108,23 @@ func (k *Tracker) afterRemoteRead(old uint32) uint32 {
 	return mark
 }
 
+// Estimate returns what the mark of an existing key says about its use. Without such a mark, the key is idle for ever.
+func (t *Table) Estimate(key []byte) (idleSeconds, count int64) {
+	var mark uint32
+	if t.usage != nil {
+		mark = *t.markOf(t.idOf(key))
+	}
+	switch {
+	case mark != 0 && t.usage.order == eviction.LeastFrequentlyUsed:
+		count, idle := t.usage.count(mark)
+		return int64(idle), int64(count)
+	case mark != 0 && t.usage.order == eviction.LeastRecentlyUsed:
+		ticks := int64(ticksOf(t.usage.Now)+futureTicks-mark) - futureTicks
+		return max(ticks, 0) * tickMilliseconds / 1000, 0
+	}
+	return math.MaxInt64, 0
+}
+
 // worth returns a number that is lowest for the keys to evict first.
 func (k *Tracker) worth(mark uint32) uint32 {
 	switch k.order {

@@ -79,7 +79,8 @@ func drawReads(g *draw.Generator) [][]string {
 
 // timeUnits has the commands that report durations.
 var timeUnits = map[string]time.Duration{
-	"ttl": time.Second, "httl": time.Second,
+	"object": time.Second,
+	"ttl":    time.Second, "httl": time.Second,
 	"pttl": time.Millisecond, "hpttl": time.Millisecond, "xpending": time.Millisecond, "xinfo": time.Millisecond,
 }
 

@@ -14,7 +14,7 @@ import (
 var conditions = []string{"pubsub", "events", "caches", "expiry", "replicas", "users", "OOM", "MISCONF"}
 
 // alwaysRejected are the commands that have no successful reply at the Redis port (docs/redis.md).
-var alwaysRejected = []string{"ACL LOAD", "ACL SAVE", "OBJECT FREQ", "OBJECT IDLETIME", "SCRIPT KILL", "SENTINEL"}
+var alwaysRejected = []string{"ACL LOAD", "ACL SAVE", "OBJECT FREQ", "SCRIPT KILL", "SENTINEL"}
 
 // gaps describes the commands that have never succeeded, and the combinations of features that were never tried.
 func (t *tally) gaps() (gaps []string) {

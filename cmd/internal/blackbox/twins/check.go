@@ -133,7 +133,7 @@ func (r twinReply) normalize(v reply.Value, prefix string) string {
 		if !v.IsError() && payloadHasTimes(v.Text) {
 			v.Text = nil
 		}
-	case "memory|usage": // an estimate (docs/redis.md)
+	case "memory|usage", "object|idletime", "object|freq": // estimates (docs/redis.md)
 		if v.Kind == ':' {
 			v.Text = nil
 		}
