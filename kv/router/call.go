@@ -79,6 +79,9 @@ type Call struct {
 	Block bool
 	// Parked, if not nil, is called at most once, before Done, when a blocking call starts to wait. It must not block.
 	Parked func()
+	// Popping, unless nil, is called with true before a call with Block tries to take an element, and with false if it then keeps
+	// waiting. It must not block.
+	Popping func(bool)
 	// Repeats is how many copies of a blocking command directly follow it in its pipeline. Those that need not wait may run
 	// with it. Repeated then says how many copies have a result after the command's own, or share its unknown outcome.
 	Repeats, Repeated int

@@ -204,12 +204,15 @@ func (c *Client) Submit(calls []*Call) {
 	}
 	if c.notify != nil {
 		for _, call := range calls {
-			done, parked := call.Done, call.Parked
+			done, parked, popping := call.Done, call.Parked, call.Popping
+			if popping != nil {
+				call.Popping = func(is bool) { c.notify(func() { popping(is) }) }
+			}
 			if parked != nil {
 				call.Parked = func() { c.notify(parked) }
 			}
 			call.Done = func(call *Call) {
-				call.Done, call.Parked = done, parked // its owner may use the call again
+				call.Done, call.Parked, call.Popping = done, parked, popping // its owner may use the call again
 				c.notify(func() { done(call) })
 			}
 		}

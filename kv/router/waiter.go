@@ -320,6 +320,7 @@ func (w *waiter) startPop(t *ticket, step message.WaitStep) {
 	if step == message.Try && w.repeats() > 0 {
 		w.pop.Ops = slices.Repeat(w.pop.Ops, 1+w.repeats())
 	}
+	w.reportPopping(true)
 	w.call.actor.submit(w.pop)
 }
 
@@ -366,7 +367,14 @@ func (t *ticket) popDone(pop *Call) {
 		}
 		w.rejoin()
 	}
+	w.reportPopping(false)
 	w.advance()
+}
+
+func (w *waiter) reportPopping(popping bool) {
+	if report := w.call.Popping; report != nil {
+		report(popping)
+	}
 }
 
 // errParked ends a pop that the leader has not proposed: it has no turn, or an earlier waiter is late.

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -45,7 +46,8 @@ func (s *Server) open(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	files.warn(c.log)
+	maxClients := cmp.Or(c.tuning.MaxClients, maxRedisClients)
+	files.warn(c.log, maxClients)
 	share := budget.DividePeers(c.memoryBudget)
 	files.peers.TotalBytes, files.peers.IncomingBytes, files.peers.ClientBytes = share.Queues, share.Incoming, share.Connections
 	if s.ports, err = c.openPorts(); err != nil {
@@ -79,7 +81,8 @@ func (s *Server) open(ctx context.Context) (err error) {
 		store, onDirectRead = s.exporter.ObserveCommands(store), s.exporter.ObserveDirectRead
 	}
 	s.redis = resp.New(resp.Config{
-		Store: store, Self: c.self.ID, Version: c.version(), Log: c.log, MaxConnections: files.redis, KeyOrder: c.keyOrder,
+		Store: store, Self: c.self.ID, Version: c.version(), Log: c.log, KeyOrder: c.keyOrder,
+		MaxConnections: min(maxClients, files.redis), ConnectionCeiling: files.redis, IdleTimeout: c.tuning.IdleTimeout,
 		ReadDirect: s.router.DirectReads(s.engine.WaitingAsker), Confirm: s.router.Confirm, OnDirectRead: onDirectRead,
 		PubSub:   pubsub.NewHub(func(m actors.Message) { s.engine.Send(actors.Ref{Node: self, Name: pubsub.Name}, m) }, nil),
 		Password: password, PasswordOptional: optional, MaxMemory: c.maxMemory, Users: users, Directory: s.router.Client,

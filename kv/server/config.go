@@ -158,6 +158,10 @@ type Tuning struct {
 	// RedisTimeout is how long the node retries a Redis client's command before it answers with an error. The
 	// default is 5 s.
 	RedisTimeout time.Duration
+	// IdleTimeout closes a Redis connection that has been idle for this long. By default, idle connections stay open.
+	IdleTimeout time.Duration
+	// MaxClients limits the Redis connections. The default is 10,000. The open file limit may allow fewer.
+	MaxClients int
 	// SnapshotBytes is how many bytes are written to a partition between two snapshots. The default is 32 MiB, or
 	// less when the logs of all partitions together are long.
 	SnapshotBytes int
@@ -411,6 +415,12 @@ func (t Tuning) withDefaults() Tuning {
 }
 
 func (t Tuning) validate(maxMemory int64) error {
+	if t.IdleTimeout < 0 {
+		return fmt.Errorf("--idle-timeout %v is negative", t.IdleTimeout)
+	}
+	if t.MaxClients < 0 {
+		return fmt.Errorf("--max-clients %d is negative", t.MaxClients)
+	}
 	if t.RedisTimeout < 0 {
 		return fmt.Errorf("Tuning.RedisTimeout %v is negative", t.RedisTimeout)
 	}

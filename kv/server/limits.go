@@ -50,7 +50,7 @@ func descriptorsOf(s setup.Shape, limit int) descriptors {
 	free := max(limit-ownDescriptors-linksOfPeer*len(s.Members)-snapshots, min(usualFree, limit/4))
 	return descriptors{
 		limit: limit,
-		redis: min(maxRedisClients, free-free/8-free/4),
+		redis: free - free/8 - free/4,
 		http:  admin.MaxConnections + min(1<<10, free/16),
 		peers: tcp.Limits{
 			Handshakes:  min(1<<10, max(free/16, 2)),
@@ -59,13 +59,13 @@ func descriptorsOf(s setup.Shape, limit int) descriptors {
 	}
 }
 
-// warn logs a warning if the limit allows fewer clients than usual.
-func (d descriptors) warn(log *slog.Logger) {
+// warn logs a warning if the limit allows fewer clients than wanted.
+func (d descriptors) warn(log *slog.Logger, clients int) {
 	switch {
 	case d.limit < leastDescriptors:
 		log.Error("the open file limit is too low for this node: raise it with 'ulimit -n'", "files", d.limit, "least", leastDescriptors)
-	case d.redis < maxRedisClients:
+	case d.redis < clients:
 		log.Warn("the open file limit reduces the maximum number of Redis clients: raise it with 'ulimit -n' if you need more",
-			"files", d.limit, "clients", d.redis, "usual", maxRedisClients)
+			"files", d.limit, "clients", d.redis, "usual", clients)
 	}
 }

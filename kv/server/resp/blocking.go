@@ -78,6 +78,12 @@ func (r *request) block(op kv.Op) {
 		b.parked.Store(true)
 		s.blocked.Add(1)
 	}
+	if c := r.conn; c.tracking.mode.Load() != nil {
+		b.Popping = func(popping bool) {
+			c.queue.pushes.held.Store(popping)
+			c.queue.wakeWriter()
+		}
+	}
 	b.Done = func(*router.Call) {
 		waited := b.parked.Swap(false)
 		if waited {

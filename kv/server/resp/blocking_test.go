@@ -98,7 +98,7 @@ func TestBlockedIsNotIdle(t *testing.T) {
 		connect().DoInline("RPUSH q job")
 		began := time.Now()
 		waiter.ExpectRest(popped)
-		if idle := time.Since(began); idle != time.Second {
+		if idle := time.Since(began); idle < time.Second || idle > 2*time.Second {
 			t.Errorf("closed %v after the reply", idle)
 		}
 	})

@@ -310,14 +310,14 @@ func TestCommandDescribesTheTable(t *testing.T) {
 		{"COMMAND COUNT", fmt.Sprintf(":%d\r\n", len(table)), ""},
 		{"COMMAND INFO mset nothing",
 			"*2\r\n*10\r\n$4\r\nmset\r\n:-3\r\n*2\r\n+write\r\n+denyoom\r\n:1\r\n:-1\r\n:2\r\n" +
-				"*3\r\n+@write\r\n+@string\r\n+@slow\r\n*0\r\n" +
-				"*1\r\n*6\r\n$5\r\nflags\r\n*1\r\n+RW\r\n" +
+				"*3\r\n+@write\r\n+@string\r\n+@slow\r\n*2\r\n$26\r\nrequest_policy:multi_shard\r\n$29\r\nresponse_policy:all_succeeded\r\n" +
+				"*1\r\n*6\r\n$5\r\nflags\r\n*2\r\n+OW\r\n+update\r\n" +
 				"$12\r\nbegin_search\r\n*4\r\n$4\r\ntype\r\n$5\r\nindex\r\n$4\r\nspec\r\n*2\r\n$5\r\nindex\r\n:1\r\n" +
 				"$9\r\nfind_keys\r\n*4\r\n$4\r\ntype\r\n$5\r\nrange\r\n$4\r\nspec\r\n*6\r\n$7\r\nlastkey\r\n:-1\r\n" +
 				"$7\r\nkeystep\r\n:2\r\n$5\r\nlimit\r\n:0\r\n*0\r\n$-1\r\n",
 			"*2\r\n*10\r\n$4\r\nmset\r\n:-3\r\n~2\r\n+write\r\n+denyoom\r\n:1\r\n:-1\r\n:2\r\n" +
-				"~3\r\n+@write\r\n+@string\r\n+@slow\r\n*0\r\n" +
-				"*1\r\n%3\r\n$5\r\nflags\r\n~1\r\n+RW\r\n" +
+				"~3\r\n+@write\r\n+@string\r\n+@slow\r\n*2\r\n$26\r\nrequest_policy:multi_shard\r\n$29\r\nresponse_policy:all_succeeded\r\n" +
+				"*1\r\n%3\r\n$5\r\nflags\r\n~2\r\n+OW\r\n+update\r\n" +
 				"$12\r\nbegin_search\r\n%2\r\n$4\r\ntype\r\n$5\r\nindex\r\n$4\r\nspec\r\n%1\r\n$5\r\nindex\r\n:1\r\n" +
 				"$9\r\nfind_keys\r\n%2\r\n$4\r\ntype\r\n$5\r\nrange\r\n$4\r\nspec\r\n%3\r\n$7\r\nlastkey\r\n:-1\r\n" +
 				"$7\r\nkeystep\r\n:2\r\n$5\r\nlimit\r\n:0\r\n*0\r\n_\r\n"},

@@ -54,6 +54,7 @@ type conn struct {
 
 	blocked     atomic.Pointer[blockedCall] // nothing is parsed until it is answered
 	lastActive  atomic.Int64                // when it last sent something, in nanoseconds of Unix time
+	isReceiving atomic.Bool                 // the reader waits for the next command
 	lastCommand atomic.Pointer[command]     // for CLIENT LIST
 	awaitsRest  atomic.Bool                 // the reader holds memory for a command, and waits for the socket
 	queued      atomic.Int32                // commands since MULTI, or -1
@@ -196,7 +197,9 @@ func (c *conn) receive() error {
 		if !c.replies.drain.is(notDraining) {
 			return c.receiveDraining()
 		}
+		c.isReceiving.Store(true)
 		n, err := c.read()
+		c.isReceiving.Store(false)
 		admitted := c.decideLogin()
 		if n > 0 {
 			return err
@@ -257,21 +260,14 @@ func (c *conn) receivesMore() bool {
 // interruptRead makes reads of a socket fail, including a read in progress, until the next deadline is set.
 func interruptRead(socket net.Conn) { _ = socket.SetReadDeadline(time.Unix(1, 0)) }
 
-// setReadDeadline sets the deadline of the next read. That is the login deadline, the time limit for sending a command
-// for which memory is reserved, or the idle timeout.
+// setReadDeadline sets the deadline of the next read. That is the login deadline, or the time limit for sending a command
+// for which memory is reserved.
 func (c *conn) setReadDeadline() error {
 	if c.unauthenticated && !c.isGuest() {
 		c.hasDeadline = true
 		return c.socket.SetReadDeadline(c.loginDeadline)
 	}
-	timeout := c.server.config.IdleTimeout
-	if c.subscriptions.active || c.monitoring.Load() {
-		timeout = 0
-	}
-	if sending := c.server.config.WriteTimeout; c.incoming.bytes > 0 && (timeout == 0 || sending < timeout) {
-		timeout = sending
-	}
-	if timeout == 0 {
+	if c.incoming.bytes == 0 {
 		if !c.hasDeadline {
 			return nil
 		}
@@ -279,7 +275,7 @@ func (c *conn) setReadDeadline() error {
 		return c.socket.SetReadDeadline(time.Time{})
 	}
 	c.hasDeadline = true
-	return c.socket.SetReadDeadline(time.Now().Add(timeout))
+	return c.socket.SetReadDeadline(time.Now().Add(c.server.config.WriteTimeout))
 }
 
 // receiveError ends the connection after a read error. A client that has not logged in gets an error reply if it took

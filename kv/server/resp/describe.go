@@ -131,7 +131,7 @@ func (r *request) listKeysOf(item func(key []byte, access redis.Access)) {
 	case !c.Accepts(len(args)):
 		r.fail("ERR Invalid number of arguments specified for command")
 	default:
-		if keys := c.NamedKeys(args); len(keys) > 0 {
+		if keys := c.NamedKeys(args); len(keys) > 0 || c.Is(script) {
 			r.out.Array(len(keys))
 			access, others := c.AccessTo(args)
 			for _, key := range keys {
@@ -160,11 +160,12 @@ func (r *request) encodeCommand(c *command) {
 	w.Text(c.Name)
 	w.Integer(int64(c.Arity))
 	r.encodeNames(c.flagNames())
-	w.Integer(int64(c.Keys.First))
-	w.Integer(int64(c.Keys.Last))
-	w.Integer(int64(c.Keys.Step))
+	keys := c.routedKeys()
+	w.Integer(int64(keys.First))
+	w.Integer(int64(keys.Last))
+	w.Integer(int64(keys.Step))
 	r.encodeNames(c.categoryNames())
-	w.Array(0) // tips
+	writeTexts(w, c.tips()...)
 	r.encodeKeySpecs(c)
 	w.Array(len(c.subs))
 	for _, sub := range c.subs {
@@ -179,39 +180,6 @@ func (r *request) encodeNames(names []string) {
 	}
 }
 
-// redisFlags are the flags that Redis has, in its order.
-var redisFlags = []struct {
-	flag redis.Flags
-	name string
-}{
-	{redis.Write, "write"},
-	{redis.ReadOnly, "readonly"},
-	{redis.DenyOOM, "denyoom"},
-	{redis.NoScript, "noscript"},
-	{redis.Blocking, "blocking"},
-	{loading, "loading"},
-	{stale, "stale"},
-	{redis.Asking, "asking"},
-	{redis.Fast, "fast"},
-	{noauth, "no_auth"},
-	{nomulti, "no_multi"},
-}
-
-// shows reports whether a flag is reported to clients. PUBLISH is logged like a write, but changes no data.
-func (c *command) shows(f redis.Flags) bool { return c.Is(f) && (f != redis.Write || !c.Publishes()) }
-
-func (c *command) flagNames() (names []string) {
-	for _, f := range redisFlags {
-		if c.shows(f.flag) {
-			names = append(names, f.name)
-		}
-	}
-	if c.Keys.CountAt > 0 || c.Keys.Store || c.Keys.Streams {
-		names = append(names, "movablekeys")
-	}
-	return names
-}
-
 // categoryNames returns the ACL categories of a command, each with "@".
 func (c *command) categoryNames() []string {
 	names := c.categories().Names()
@@ -219,79 +187,6 @@ func (c *command) categoryNames() []string {
 		names[i] = "@" + names[i]
 	}
 	return names
-}
-
-// encodeKeySpecs writes where the keys are, in the notation of Redis 7.
-func (r *request) encodeKeySpecs(c *command) {
-	w, keys, access := &r.out, c.Keys, "RO"
-	if c.Is(redis.Write) {
-		access = "RW"
-	}
-	begin := func(kind string, names []string, values ...int) {
-		w.Map(3)
-		w.Text("flags")
-		r.encodeNames([]string{access})
-		w.Text("begin_search")
-		r.encodeKeySpec(kind, names, values)
-		w.Text("find_keys")
-	}
-	specs := min(keys.First, 1) + min(keys.CountAt, 1)
-	if keys.Store || keys.Streams {
-		specs++
-	}
-	w.Array(specs)
-	if keys.First > 0 {
-		if keys.Last > 0 {
-			keys.Last -= keys.First // counted from the first key
-		}
-		begin("index", []string{"index"}, keys.First)
-		r.encodeKeySpec("range", []string{"lastkey", "keystep", "limit"}, []int{keys.Last, keys.Step, 0})
-	}
-	if keys.CountAt > 0 {
-		begin("index", []string{"index"}, keys.CountAt)
-		r.encodeKeySpec("keynum", []string{"keynumidx", "firstkey", "keystep"}, []int{0, 1, keys.CountedStep()})
-	}
-	if keys.Streams {
-		w.Map(3)
-		w.Text("flags")
-		r.encodeNames([]string{access})
-		w.Text("begin_search")
-		r.encodeStreamsKeyword(c)
-		w.Text("find_keys")
-		r.encodeKeySpec("range", []string{"lastkey", "keystep", "limit"}, []int{-1, 1, 2})
-	}
-	if keys.Store { // clients have to ask COMMAND GETKEYS
-		begin("unknown", nil)
-		r.encodeKeySpec("unknown", nil, nil)
-	}
-}
-
-// encodeStreamsKeyword writes where the search for the keys of XREAD or XREADGROUP begins.
-func (r *request) encodeStreamsKeyword(c *command) {
-	w := &r.out
-	w.Map(2)
-	writeEach := func(texts ...string) {
-		for _, text := range texts {
-			w.Text(text)
-		}
-	}
-	writeEach("type", "keyword", "spec")
-	w.Map(2)
-	writeEach("keyword", "STREAMS", "startfrom")
-	w.Count(-c.Arity - 3) // the shortest form ends with STREAMS, a key and an ID
-}
-
-func (r *request) encodeKeySpec(kind string, names []string, values []int) {
-	w := &r.out
-	w.Map(2)
-	w.Text("type")
-	w.Text(kind)
-	w.Text("spec")
-	w.Map(len(names))
-	for i, name := range names {
-		w.Text(name)
-		w.Integer(int64(values[i]))
-	}
 }
 
 // encodeDocs writes the COMMAND DOCS entries of commands.

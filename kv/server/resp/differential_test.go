@@ -43,7 +43,7 @@ var notDrawn = strings.Fields(`acl asking auth client cluster command config fun
 var notInRedis = strings.Fields(`cas client|capa client|no-touch client|setinfo cluster|myshardid waitaof
 	sentinel|get-master-addr-by-name sentinel|master sentinel|masters sentinel|replicas sentinel|sentinels sentinel|slaves
 	sentinel|ckquorum sentinel|config sentinel|failover sentinel|flushconfig sentinel|is-master-down-by-addr sentinel|myid
-	sentinel|pending-scripts sentinel|reset
+	sentinel|pending-scripts sentinel|reset sentinel|get-primary-addr-by-name sentinel|primary sentinel|primaries
 	hexpire hexpireat hexpiretime hpersist hpexpire hpexpireat hpexpiretime hpttl httl`)
 
 // newerThanRedis reports whether a data command was added after feature level 8, which completed the data commands of Redis 7.0.
@@ -59,10 +59,6 @@ var otherInfo = []string{
 	"command|getkeys",         // takes a command without arguments
 	"command|getkeysandflags", // likewise
 	"zrank", "zrevrank",       // have an option
-	"function|flush",             // writes nothing
-	"ssubscribe", "sunsubscribe", // have no keys, because every node serves every shard channel
-	"publish", "spublish", // are writes, because messages go through the log
-	"sort_ro", // declares no keys for its patterns
 }
 
 // TestDifferential sends the same commands to a node and to Redis. See kv/internal/compat/README.md.

@@ -2,6 +2,7 @@ package resp
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -105,7 +106,7 @@ func infoServer(b *strings.Builder, c *conn) {
 
 func infoClients(b *strings.Builder, c *conn) {
 	fmt.Fprintf(b, "connected_clients:%d\r\n", c.server.Stats().Connections)
-	fmt.Fprintf(b, "maxclients:%d\r\n", c.server.config.MaxConnections)
+	fmt.Fprintf(b, "maxclients:%d\r\n", c.server.clientLimits.maxConnections.Load())
 	fmt.Fprintf(b, "blocked_clients:%d\r\n", c.server.blocked.Load())
 	fmt.Fprintf(b, "pubsub_clients:%d\r\n", c.server.subscribers.Load())
 	fmt.Fprintf(b, "tracking_clients:%d\r\n", c.server.trackers.Load())
@@ -120,13 +121,18 @@ func infoPersistence(b *strings.Builder, c *conn) {
 	fmt.Fprintf(b, "loading:%d\r\n", loading)
 	fmt.Fprintf(b, "rdb_changes_since_last_save:0\r\n") // every write is on disk
 	fmt.Fprintf(b, "rdb_bgsave_in_progress:0\r\n")
-	fmt.Fprintf(b, "rdb_last_save_time:%d\r\n", time.Now().Unix())
+	fmt.Fprintf(b, "rdb_last_save_time:%d\r\n", c.server.lastSave())
 	fmt.Fprintf(b, "aof_enabled:1\r\n")
 	fmt.Fprintf(b, "aof_rewrite_in_progress:0\r\n")
 	status := c.server.diskStatus()
 	for _, name := range []string{"rdb_last_bgsave_status", "aof_last_bgrewrite_status", "aof_last_write_status"} {
 		fmt.Fprintf(b, "%s:%s\r\n", name, status)
 	}
+}
+
+// lastSave returns the Unix time of the last backup. Like Redis, it begins with the time of the start.
+func (s *Server) lastSave() int64 {
+	return cmp.Or(int64(s.config.Store.Map().LastBackup), s.started.Unix())
 }
 
 // diskStatus returns "err" while the node's disk is full or does not respond, and otherwise "ok".
@@ -161,24 +167,6 @@ func infoStats(b *strings.Builder, c *conn) {
 	infoHub(b, c)
 }
 
-// infoReplication describes a replica port as a replica that accepts writes, with the master that CLUSTER NODES names.
-func infoReplication(b *strings.Builder, c *conn) {
-	if c.atReplicaPort() {
-		fmt.Fprintf(b, "role:slave\r\n")
-		if master, known := mastersOfReplicas(c.server.config.Store.Map())[c.server.config.Self]; known {
-			host, port := c.endpoint(master.ID, master.Redis)
-			fmt.Fprintf(b, "master_host:%s\r\nmaster_port:%s\r\nmaster_link_status:up\r\n", host, port)
-		}
-		fmt.Fprintf(b, "slave_read_only:0\r\n")
-	} else {
-		fmt.Fprintf(b, "role:master\r\n")
-	}
-	fmt.Fprintf(b, "connected_slaves:0\r\n")
-	fmt.Fprintf(b, "master_failover_state:no-failover\r\n")
-	fmt.Fprintf(b, "master_repl_offset:0\r\n") // as in a Redis without replicas, because each partition has its own log
-	fmt.Fprintf(b, "repl_backlog_active:0\r\n")
-}
-
 func infoCluster(b *strings.Builder, c *conn) {
 	enabled := 1
 	if c.hidesCluster() {
@@ -187,9 +175,13 @@ func infoCluster(b *strings.Builder, c *conn) {
 	fmt.Fprintf(b, "cluster_enabled:%d\r\n", enabled)
 }
 
-// infoMemory reports the memory of the process, which covers several nodes if they run in one process.
+// infoMemory reports as used what the memory limit counts, because tools compare the two. The other figures describe the process.
 func infoMemory(b *strings.Builder, c *conn) {
-	used := heapInUse()
+	heap := heapInUse()
+	used := heap
+	if data := c.server.config.DataBytes; data != nil {
+		used = max(data(), 1) // tools divide by it
+	}
 	fmt.Fprintf(b, "used_memory:%d\r\n", used)
 	fmt.Fprintf(b, "used_memory_human:%s\r\n", humanBytes(used))
 	if peak := procKiB("/proc/self/status", "VmHWM:") << 10; peak > 0 { // Go does not record the peak of its heap
@@ -205,7 +197,7 @@ func infoMemory(b *strings.Builder, c *conn) {
 	if rss := procKiB("/proc/self/status", "VmRSS:") << 10; rss > 0 {
 		fmt.Fprintf(b, "used_memory_rss:%d\r\n", rss)
 		fmt.Fprintf(b, "used_memory_rss_human:%s\r\n", humanBytes(rss))
-		fmt.Fprintf(b, "mem_fragmentation_ratio:%.2f\r\n", float64(rss)/float64(max(used, 1)))
+		fmt.Fprintf(b, "mem_fragmentation_ratio:%.2f\r\n", float64(rss)/float64(max(heap, 1)))
 	}
 	if total := procKiB("/proc/meminfo", "MemTotal:") << 10; total > 0 {
 		fmt.Fprintf(b, "total_system_memory:%d\r\n", total)
@@ -214,6 +206,7 @@ func infoMemory(b *strings.Builder, c *conn) {
 	fmt.Fprintf(b, "maxmemory:%d\r\n", c.server.config.MaxMemory)
 	fmt.Fprintf(b, "maxmemory_human:%s\r\n", humanBytes(uint64(c.server.config.MaxMemory)))
 	fmt.Fprintf(b, "maxmemory_policy:%v\r\n", c.readPolicy())
+	fmt.Fprintf(b, "allocator_allocated:%d\r\n", heap)
 	fmt.Fprintf(b, "mem_allocator:go\r\n")
 }
 
@@ -258,6 +251,7 @@ func infoCPU(b *strings.Builder, _ *conn) {
 	}
 	fmt.Fprintf(b, "used_cpu_sys:%d.%06d\r\n", used.Stime.Sec, used.Stime.Usec)
 	fmt.Fprintf(b, "used_cpu_user:%d.%06d\r\n", used.Utime.Sec, used.Utime.Usec)
+	fmt.Fprintf(b, "used_cpu_sys_children:0.000000\r\nused_cpu_user_children:0.000000\r\n") // a node never forks
 }
 
 // emptyList answers tools that ask for logs that are not kept.

@@ -113,10 +113,11 @@ func beginPush(w *reply.Writer, name string, more int) {
 //
 // The reader numbers its requests, and a push is sent after the replies to all requests that had a number when it was
 // added. A tracked read gets its number before its keys are registered, so an invalidation cannot overtake the value
-// that it invalidates. A blocking command gets no number, so pushes overtake it.
+// that it invalidates. A blocking command gets no number, so pushes overtake it unless its pop is running.
 type pushQueue struct {
 	numbered atomic.Uint64 // the number of the newest request
 	first    atomic.Uint64 // one more than the field after of the oldest push, or zero if none waits
+	held     atomic.Bool   // the pushes wait for the pop of a blocking command, which may have caused them
 
 	// These fields belong to the goroutine that encodes.
 	answered   uint64 // the number of the last request whose reply is encoded
@@ -269,7 +270,7 @@ func (q *pushQueue) close() bool {
 // due reports whether a push must be encoded before the next reply.
 func (q *pushQueue) due() bool {
 	first := q.first.Load()
-	return first != 0 && first-1 <= q.answered
+	return first != 0 && first-1 <= q.answered && !q.held.Load()
 }
 
 // encodeDue writes the oldest push, which is due, and returns its size. An empty queue keeps at most keptBytes.

@@ -222,6 +222,9 @@ func (w *replyWriter) encodeReplies() (out output, more bool) {
 		w.costs.encoded(r)
 		w.logIfSlow(r)
 		pushes.answered, pushes.resp3 = max(pushes.answered, r.number), r.resp3After
+		if r.blocked != nil {
+			pushes.held.Store(false)
+		}
 		out.commands += r.commands()
 		out.weight += r.weight
 		out.bytes += r.bytes

@@ -42,7 +42,7 @@ func sentinelInfo(r *request) {
 
 func infoSentinelClients(b *strings.Builder, c *conn) {
 	fmt.Fprintf(b, "connected_clients:%d\r\n", len(c.findVisible(func(*conn) bool { return true })))
-	fmt.Fprintf(b, "maxclients:%d\r\n", c.server.config.MaxConnections)
+	fmt.Fprintf(b, "maxclients:%d\r\n", c.server.clientLimits.maxConnections.Load())
 	fmt.Fprintf(b, "blocked_clients:0\r\n")
 	fmt.Fprintf(b, "tracking_clients:0\r\n")
 }

@@ -24,7 +24,7 @@ var (
 		client|reply client|setinfo client|setname client|tracking
 		command command|count command|docs command|getkeys command|getkeysandflags command|info command|list
 		sentinel sentinel|ckquorum sentinel|get-master-addr-by-name sentinel|master sentinel|masters sentinel|myid
-		sentinel|replicas sentinel|sentinels sentinel|slaves`)
+		sentinel|replicas sentinel|sentinels sentinel|slaves sentinel|get-primary-addr-by-name sentinel|primary sentinel|primaries`)
 	// The port cannot change users. A script that restricts the users of a Sentinel would restrict the whole cluster.
 	loginCommands = strings.Fields(`publish client|kill client|list
 		acl acl|cat acl|dryrun acl|genpass acl|getuser acl|list acl|log acl|users acl|whoami

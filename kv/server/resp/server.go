@@ -99,6 +99,8 @@ type Config struct {
 	// MaxConnections is how many clients may be connected: 10000 by default, as in
 	// Redis. MemoryBudget may allow fewer.
 	MaxConnections int
+	// ConnectionCeiling is the value to which CONFIG SET may raise MaxConnections. By default, it can only lower it.
+	ConnectionCeiling int
 	// MaxInFlight is how many commands of one connection may wait for their replies,
 	// 2048 by default. Beyond it the connection is not read from.
 	MaxInFlight int
@@ -182,17 +184,18 @@ func orDefault[T int | time.Duration](v *T, otherwise T) {
 
 // A Server answers Redis clients. It is safe for concurrent use.
 type Server struct {
-	config     Config
-	sizes      sizes
-	started    time.Time
-	cursors    cursorKeys
-	scripts    knownScripts
-	settings   settings
-	leaders    leaderHistory
-	sentinel   sentinel
-	mastership mastership
-	receipts   receipts
-	tlsWarning sync.Once
+	config       Config
+	sizes        sizes
+	started      time.Time
+	cursors      cursorKeys
+	scripts      knownScripts
+	settings     settings
+	clientLimits clientLimits
+	leaders      leaderHistory
+	sentinel     sentinel
+	mastership   mastership
+	receipts     receipts
+	tlsWarning   sync.Once
 
 	users       *Users
 	userChanges semaphore // one at a time
@@ -272,6 +275,7 @@ func New(c Config) *Server {
 	if c.PubSub != nil {
 		tunables["tracking-table-max-keys"] = tunable{0, 0, math.MaxInt32, func(n int64) { c.PubSub.LimitTracking(int(n)) }}
 	}
+	s.initClientLimits(tunables)
 	s.settings.init(c, tunables)
 	for i := range s.heavyTurns {
 		s.heavyTurns[i].init(maxHeavyWrites)
@@ -338,7 +342,7 @@ func (s *Server) accept(socket net.Conn, port portKind) {
 	if encrypted {
 		bytes += tlsBytes
 	}
-	if len(s.conns) < s.config.MaxConnections && c.account.keep(bytes) {
+	if int64(len(s.conns)) < s.clientLimits.maxConnections.Load() && c.account.keep(bytes) {
 		s.conns[c] = struct{}{}
 		s.adaptOwnBytes()
 		s.running.Add(1)

@@ -73,13 +73,11 @@ func defaultSettings(c Config) []setting {
 		{"latency-monitor-threshold", "0", untracked},
 		{"hll-sparse-max-bytes", "3000", "all replicas must choose the same encoding"},
 		{"latency-tracking", "no", untracked},
-		{"maxclients", strconv.Itoa(c.MaxConnections), immutable},
 		{"maxmemory", strconv.FormatInt(c.MaxMemory, 10), "start the node with --max-memory"},
 		{name: evictionSetting},
 		{name: notifySetting},
 		{"proto-max-bulk-len", strconv.Itoa(MaxBulkBytes), immutable},
 		{"save", "", noFiles},
-		{"timeout", strconv.Itoa(int(c.IdleTimeout.Seconds())), immutable},
 
 		{name: "acllog-max-len", value: "128"}, // the only one that has an effect
 		{name: "activedefrag", value: "no"},
@@ -100,6 +98,8 @@ func defaultSettings(c Config) []setting {
 		{name: "maxmemory-eviction-tenacity", value: "10"},
 		{name: "maxmemory-samples", value: "5"},
 		{name: "set-max-intset-entries", value: "512"},
+		{name: "set-max-listpack-entries", value: "128"},
+		{name: "set-max-listpack-value", value: "64"},
 		{name: "stream-node-max-bytes", value: "4096"},
 		{name: "stream-node-max-entries", value: "100"},
 		{name: "zset-max-listpack-entries", value: "128"},

@@ -3,7 +3,6 @@ package resp
 import (
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/understudy-kv/understudy/kv/internal/category"
 	"github.com/understudy-kv/understudy/kv/redis"
@@ -32,6 +31,8 @@ func ownCommands() []*command {
 		inGroup("scripting",
 			define("function|flush [ASYNC | SYNC]", -2, noscript, noKeys, functionFlush,
 				"Has no effect, because functions are not supported.").withCategories(category.Scripting|category.Write),
+			define("function|list [LIBRARYNAME pattern] [WITHCODE]", -2, noscript, noKeys, emptyList,
+				"Returns an empty list, because functions are not supported."),
 		),
 	)
 }
@@ -61,7 +62,7 @@ func connectionCommands() []*command {
 	return inGroup("connection",
 		define("ping [message]", -1, fast, noKeys, ping,
 			"Returns PONG, or its argument."),
-		define("echo message", 2, fast, noKeys, echo,
+		define("echo message", 2, fast|loading|stale, noKeys, echo,
 			"Returns its argument."),
 		define("quit", -1, fast|loading|stale|noscript|noauth|direct, noKeys, quit,
 			"Closes the connection."),
@@ -144,8 +145,8 @@ func serverCommands() []*command {
 			"Exchanges the keys of two databases.").withCategories(category.Keyspace|category.Dangerous),
 		define("role", 1, fast|loading|stale|noscript, noKeys, role,
 			"Returns master on the Redis port, and slave on the replica port.").withCategories(administrative),
-		define("lastsave", 1, fast|loading|stale, noKeys, func(r *request) { r.out.Integer(time.Now().Unix()) },
-			"Returns the current time, because every write is on disk before it is acknowledged.").withCategories(administrative),
+		define("lastsave", 1, fast|loading|stale, noKeys, func(r *request) { r.out.Integer(r.conn.server.lastSave()) },
+			"Returns the time of the cluster's last backup, or of this node's start if there is none.").withCategories(administrative),
 		define("lolwut [VERSION version]", -1, readonly|fast|local, noKeys, func(r *request) { r.out.Verbatim("Understudy for Redis ver. 7.4.0\n") },
 			"Returns the version of Redis that the node reports."),
 		define("memory|malloc-stats", 2, 0, noKeys, func(r *request) { r.out.Verbatim("Stats not supported for the current allocator") },

@@ -9,7 +9,7 @@ var fixedReplies = []expectation{
 	{"PING hello", "$hello"},
 	{"PING a b", "-ERR wrong number of arguments for 'ping' command"},
 	{"TIME", "*[$… $…]"},
-	{"ROLE", "*[$master :0 *[]]"},
+	{"ROLE", "*[$master :0 *[…]]"},
 	{"READONLY", "+OK"},
 	{"READWRITE", "+OK"},
 	{"ASKING", "+OK"},

@@ -121,6 +121,11 @@ func (f initFlags) run(ctx context.Context, out io.Writer) error {
 	return nil
 }
 
+// SecurityOf returns the credentials of a client, for [server.Init].
+func SecurityOf(f cli.ClientFlags) server.Security {
+	return securityOf(f.Secret, settings{}, nodeTLSFlags{TLSFlags: f.TLS})
+}
+
 // giveToOwner hands the files that root has created in dir to the owner of dir. Otherwise "sudo understudy init" would
 // leave a service that runs as that owner unable to read its data.
 func giveToOwner(dir string) error {

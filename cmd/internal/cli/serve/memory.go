@@ -69,11 +69,13 @@ type limitSize struct {
 	choice setup.LimitChoice // applies if bytes is zero
 }
 
-// Set takes a number without a unit as MiB, as the other flags do.
+// Set takes a number without a unit as MiB, as the other flags do. A number that is too large for that is in bytes, as Redis prints it.
 func (l *limitSize) Set(text string) error {
 	text = normalSize(text)
 	number, unit, ok := parseSize(text)
-	if unit == 0 {
+	if unit == 0 && number > cli.MaxSizeMiB {
+		unit = 1
+	} else if unit == 0 {
 		unit = cli.MiB
 	}
 	switch bytes := number * unit; {

@@ -13,8 +13,8 @@ func TestLimitSize(t *testing.T) {
 	for text, want := range map[string]limitSize{
 		"0": {choice: setup.NoLimit}, "0GiB": {choice: setup.NoLimit}, "off": {choice: setup.NoLimit}, "Auto": {choice: setup.LimitFromBudget},
 		"512": {bytes: 512 * cli.MiB}, "100mb": {bytes: 100 * cli.MiB}, "2G": {bytes: 2 << 30}, "2Gi": {bytes: 2 << 30},
-		" 1.5 GiB\r": {bytes: 3 << 29}, "2048kb": {bytes: 2 * cli.MiB},
-		"": refused, "-1": refused, "1kb": refused, "100b": refused, "2147483648": refused, "1gg": refused, "1ib": refused, "NaN": refused,
+		" 1.5 GiB\r": {bytes: 3 << 29}, "2048kb": {bytes: 2 * cli.MiB}, "1073741824": {bytes: 1 << 30},
+		"": refused, "-1": refused, "1kb": refused, "100b": refused, "1gg": refused, "1ib": refused, "NaN": refused,
 		"50%": refused,
 	} {
 		got := refused

@@ -24,6 +24,7 @@ func Commands() []*cobra.Command {
 type serveFlags struct {
 	memberFlags
 	members     []string
+	zoneFile    string
 	listen      string
 	redis       string
 	replica     string
@@ -72,8 +73,8 @@ docs/configuration.md has the details.`,
 }
 
 var serveGroups = []cli.FlagGroup{
-	{Title: "The node and its cluster", Names: "data-dir advertise join cluster zone replace"},
-	{Title: "Ports for clients", Names: "advertise-standalone advertise-sentinel advertise-redis advertise-replica http"},
+	{Title: "The node and its cluster", Names: "data-dir advertise join cluster zone zone-file replace"},
+	{Title: "Ports for clients", Names: "advertise-standalone advertise-sentinel advertise-redis advertise-replica http max-clients idle-timeout"},
 	{Title: "Listen addresses (default: as advertised; all interfaces for a host name)",
 		Names: "listen listen-standalone listen-sentinel listen-redis listen-replica"},
 	{Title: "Memory", Names: "memory-budget max-memory"},
@@ -86,6 +87,7 @@ var serveGroups = []cli.FlagGroup{
 func (f *serveFlags) add(flags *pflag.FlagSet) {
 	f.given = flags.Changed
 	f.memberFlags.add(flags)
+	flags.StringVar(&f.zoneFile, "zone-file", "", "file from which to read the zone, if --zone is not set")
 	flags.Uint64Var(&f.self.Replaces, "replace", 0, "ID of the member that this node replaces when it joins; that member is removed")
 	flags.Uint64Var(&f.self.ID, "node", 0, "ID of this node in --members")
 	flags.Var(cli.List(&f.members), "members", "comma-separated initial members of a new cluster, each ID=ADDRESS/REDIS")

@@ -11,6 +11,8 @@ import (
 	"net"
 	"net/http"
 	_ "net/http/pprof" // for Process.Profiles
+	"os"
+	"strings"
 
 	"github.com/spf13/pflag"
 
@@ -32,6 +34,13 @@ func serve(ctx context.Context, f serveFlags, out, errs io.Writer) error {
 	record, err := f.recall(log)
 	if err != nil {
 		return err
+	}
+	if f.zoneFile != "" {
+		zone, err := os.ReadFile(f.zoneFile)
+		if err != nil {
+			return cli.Usage(fmt.Errorf("--zone-file: %w", err))
+		}
+		f.self.Zone = cmp.Or(f.self.Zone, strings.TrimSpace(string(zone)))
 	}
 	c, err := f.config()
 	if err != nil {
@@ -137,6 +146,7 @@ func (s settings) validate() error {
 
 func (s settings) tuning() server.Tuning {
 	t := server.Tuning{
+		IdleTimeout: s.idleTimeout, MaxClients: s.maxClients,
 		Heartbeat: s.heartbeat, DisableLeases: !s.leases, CompactionBytes: s.generation * cli.MiB,
 		// In these two flags, zero means no drift and no limit instead of the default.
 		ClockDrift: cmp.Or(s.drift, math.SmallestNonzeroFloat64), SnapshotRate: cmp.Or(s.rate*cli.MiB, -1),

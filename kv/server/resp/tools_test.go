@@ -1,0 +1,84 @@
+package resp_test
+
+import (
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestScriptsAsLibrariesWriteThem(t *testing.T) {
+	const scan = `for i = 1, 3000 do redis.call(ARGV[1], KEYS[1], i, 'm' .. i) end
+		local cursor, items = 0, 0
+		repeat
+			local page = redis.call(ARGV[2], KEYS[1], tostring(cursor))
+			cursor, items = tonumber(page[1]), items + #page[2]
+		until cursor == 0
+		return items`
+	e := dialEndpoint(t, startNode(t, 1))
+	for add, command := range map[string]string{"hset": "hscan", "sadd": "sscan", "zadd": "zscan"} {
+		if got := e.do("EVAL", scan, "1", add, add, command); got.text != "6000" {
+			t.Errorf("%s returned %v items", command, got)
+		}
+	}
+	e.expect("SADD s c a b", "3",
+		"EVAL return(table.concat(redis.call('sort','s','by','nosort'))) 0", "abc",
+		"EVAL return(redis.acl_check_cmd('eval','x',0)) 0", `:"1"`,
+		"COMMAND GETKEYS EVAL x 0", `*""`)
+}
+
+func TestOnlyReadsSeeEstimatesOfUse(t *testing.T) {
+	e := dialEndpoint(t, startNode(t, 1))
+	e.expect("MSET hot 1 cold 1", "OK", "OBJECT IDLETIME hot", `:"`, "OBJECT FREQ hot", "LFU",
+		"CONFIG SET maxmemory-policy allkeys-lfu", "OK", "OBJECT FREQ absent", "-1")
+	frequency := func(key string) int {
+		n, _ := strconv.Atoi(e.do("OBJECT", "FREQ", key).text)
+		return n
+	}
+	for range 500 {
+		e.do("GET", "hot")
+		frequency("cold")
+	}
+	if hot, cold := frequency("hot"), frequency("cold"); hot < 8 || cold > 5 {
+		t.Errorf("the frequencies are %d and %d", hot, cold)
+	}
+	e.expect("EVAL return(redis.call('set','copy',redis.call('object','freq','hot'))) 0", "OK", "GET copy", `$"0"`)
+}
+
+func TestAPopIsAnsweredBeforeItsOwnInvalidation(t *testing.T) {
+	address := startNode(t, 1)
+	worker, producer := dialEndpoint(t, address), dialEndpoint(t, address)
+	worker.expect("HELLO 3", "proto", "CLIENT TRACKING ON", "OK", "LLEN done", "0", "GET other", "_")
+	worker.Send("BLMOVE", "jobs", "done", "LEFT", "LEFT", "0")
+	for !strings.Contains(producer.do("INFO", "clients").text, "blocked_clients:1") {
+		time.Sleep(time.Millisecond)
+	}
+	producer.do("SET", "other", "1")
+	first := worker.next()
+	producer.do("LPUSH", "jobs", "job")
+	if second, third := worker.next(), worker.next(); first.kind != '>' || second.text != "job" || third.kind != '>' {
+		t.Errorf("the worker received %v, %v and %v", first, second, third)
+	}
+}
+
+func TestLimitsOfConnectionsCanBeSet(t *testing.T) {
+	address := startNode(t, 1)
+	operator, idle, worker := dialEndpoint(t, address), dialEndpoint(t, address), dialEndpoint(t, address)
+	idle.expect("DEL jobs", "0")
+	worker.expect("PING", "PONG")
+	worker.Send("BLPOP", "jobs", "0")
+	operator.expect("CONFIG SET maxclients 3", "OK", "CONFIG SET maxclients 2000000000", "must be between 1 and")
+	if got := dialEndpoint(t, address).next(); !strings.Contains(got.text, "max number of clients") {
+		t.Errorf("a fourth client received %v", got)
+	}
+	operator.expect("CONFIG SET timeout 2", "OK")
+	for end := time.Now().Add(time.Minute); strings.Contains(operator.do("CLIENT", "LIST").text, "cmd=del"); time.Sleep(20 * time.Millisecond) {
+		if time.Now().After(end) {
+			t.Fatal("the idle client is still connected")
+		}
+	}
+	operator.expect("LPUSH jobs job", "1")
+	if got := worker.next(); len(got.items) != 2 {
+		t.Errorf("the worker received %v", got)
+	}
+}
