@@ -34,7 +34,7 @@ ifeq ($(filter go1.26% go1.27%,$(GO_VERSION)),)
 frontend commands coverage mutants fastmutants: export GOTOOLCHAIN = $(CI_TOOLCHAIN)
 endif
 
-.PHONY: cross-check manual everyday queues growth help build release dev test check foreground background fmt vet static unit long schemas interop race sim frontend commands coverage mutants fastmutants zoo fastzoo fuzz suite hosts libraries apps switches jobs redisshake record bench bench-memory chart
+.PHONY: cross-check helm systemd manual everyday queues growth help build release dev test check foreground background fmt vet static unit long schemas interop race sim frontend commands coverage mutants fastmutants zoo fastzoo fuzz suite hosts libraries apps switches jobs redisshake record bench bench-memory chart
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-12s %s\n", $$1, $$2}' Makefile
@@ -174,6 +174,14 @@ suite: build ## the test suite of Redis in the directory SUITE, or UNITS of it, 
 hosts: build ## nodes in network namespaces, with cuts and limited links, or only the tests RUN; needs root, iproute2 and nftables
 	$(GO) test -c -o bin/hosts ./cmd/internal/hosts
 	bin/hosts -test.v -test.timeout 1h -test.run '$(RUN)' -program $(CURDIR)/bin/understudy -seed $(SEED) $(FLAGS)
+
+helm: ## install, upgrade and scale the chart; needs root, iproute2, helm, kubectl, etcd and the servers of Kubernetes
+	CGO_ENABLED=0 $(GO) build -trimpath -o bin/understudy-static ./cmd/understudy
+	$(GO) test -c -o bin/deployment ./cmd/internal/deployment
+	unshare --net --pid --fork --mount-proc --kill-child bin/deployment -test.v -test.timeout 30m -program $(CURDIR)/bin/understudy-static
+
+systemd: ## boot the deb package under systemd; needs root on Debian 12 for amd64, debootstrap, qemu-system-x86 and e2fsprogs
+	cmd/internal/deployment/systemd.sh
 
 libraries: build ## client libraries against three processes whose leader is killed; needs redis-cli and npm
 	cd kv/internal/compat/libraries && npm ci --ignore-scripts --no-audit --no-fund && $(GO) vet . && \

@@ -189,7 +189,9 @@ func (l *directoryLock) Close() error {
 func lockDirectory(dir string) (*directoryLock, error) {
 	path := filepath.Join(dir, lockFile)
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, fileMode)
-	if err != nil {
+	if errors.Is(err, os.ErrPermission) {
+		return nil, fmt.Errorf("data directory %s: %w. Use chown to give the directory to the user that runs the node", dir, err)
+	} else if err != nil {
 		return nil, fmt.Errorf("data directory %s: %w", dir, err)
 	}
 	err = syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)

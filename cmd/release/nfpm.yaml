@@ -17,6 +17,7 @@ contents:
   - {src: understudy, dst: /usr/bin/understudy}
   - {dst: /etc/understudy, type: dir}
   - {src: deploy/understudy.env, dst: /etc/understudy/understudy.env, type: config|noreplace}
+  - {src: needrestart.conf, dst: /etc/needrestart/conf.d/understudy.conf, type: config|noreplace, packager: deb}
   - {src: deploy/understudy.service, dst: /usr/lib/systemd/system/understudy.service}
   - {src: deploy/understudy-backup.service, dst: /usr/lib/systemd/system/understudy-backup.service}
   - {src: deploy/understudy-backup.timer, dst: /usr/lib/systemd/system/understudy-backup.timer}

@@ -72,7 +72,7 @@ build_target() {
 		gzip -n >"$work/out/$name.tar.gz"
 	[[ $GOOS == linux ]] || return 0
 	"$tar" -C "$work" -xzf "$work/out/$name.tar.gz" # fixes the times of the files, some of which nfpm copies
-	cp cmd/release/{copyright,lintian-overrides,*install.sh,*remove.sh} "$work/$name"
+	cp cmd/release/{copyright,lintian-overrides,needrestart.conf,*install.sh,*remove.sh} "$work/$name"
 	gzip -9n "$work/$name/understudy.1"
 	for format in deb rpm; do
 		(cd "$work/$name" && "$nfpm" package --config "$top/cmd/release/nfpm.yaml" --packager $format --target "$work/out" >/dev/null)

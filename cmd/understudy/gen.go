@@ -2,13 +2,17 @@ package main
 
 import (
 	"embed"
+	"io/fs"
+	"os"
 
 	"github.com/spf13/cobra"
 
 	"github.com/understudy-kv/understudy/cmd/internal/cli"
 )
 
-//go:embed deploy
+// deployFiles is also the Helm chart, whose templates read the alert rules and the dashboard.
+//
+//go:embed all:deploy
 var deployFiles embed.FS
 
 // generated lists the subcommands of gen, and the file in deploy that each prints.
@@ -28,7 +32,7 @@ var generated = []struct{ name, file, what string }{
 }
 
 func newGen() *cobra.Command {
-	var files []*cobra.Command
+	files := []*cobra.Command{newGenChart()}
 	for _, g := range generated {
 		files = append(files, &cobra.Command{
 			Use:   g.name,
@@ -52,4 +56,19 @@ so they match its flags and metrics. Save one, and adapt it as its comments desc
   understudy gen kubernetes    # set the image, then use kubectl apply
   understudy gen unit          # save as /etc/systemd/system/understudy.service`,
 	}, files...)
+}
+
+func newGenChart() *cobra.Command {
+	return &cobra.Command{
+		Use:   "chart DIR",
+		Short: "Write the Helm chart to a new directory",
+		Args:  cli.Exactly(1),
+		RunE: func(_ *cobra.Command, args []string) error {
+			chart, err := fs.Sub(deployFiles, "deploy")
+			if err != nil {
+				return err
+			}
+			return os.CopyFS(args[0], chart)
+		},
+	}
 }

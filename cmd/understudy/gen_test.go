@@ -20,7 +20,7 @@ func gen(t *testing.T, name string) string {
 }
 
 func TestGenPrintsEveryDeploymentFile(t *testing.T) {
-	var printed []string
+	printed := []string{"deploy/Chart.yaml", "deploy/templates", "deploy/values.schema.json", "deploy/values.yaml"} // see chart_test.go
 	for _, g := range generated {
 		if want, err := os.ReadFile("deploy/" + g.file); err != nil || gen(t, g.name) != string(want) {
 			t.Errorf("gen %s does not print %s: %v", g.name, g.file, err)

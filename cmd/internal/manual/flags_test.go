@@ -33,7 +33,7 @@ func TestFlags(t *testing.T) {
 	}
 	users := map[flagRow][]string{}
 	for _, cmd := range program.Commands() {
-		if !slices.Contains([]string{"sim", "chaos", "bench", "completion"}, cmd.Name()) {
+		if !slices.Contains([]string{"sim", "chaos", "bench", "kubernetes", "completion"}, cmd.Name()) {
 			collectFlags(cmd, users)
 		}
 	}

@@ -61,6 +61,12 @@ spec:
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway # DoNotSchedule is stricter, but needs a zone label on every machine
+          labelSelector:
+            matchLabels: {app.kubernetes.io/name: understudy}
       affinity:
         podAntiAffinity: # one pod per machine; remove this to test on a single machine
           requiredDuringSchedulingIgnoredDuringExecution:
@@ -77,6 +83,8 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+            - name: UNDERSTUDY_ZONE # empty unless Kubernetes copies this label from the machine to the pod
+              valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
             - {name: UNDERSTUDY_JOIN, value: "understudy-nodes.$(NAMESPACE).svc:7100"}
             - {name: UNDERSTUDY_ADVERTISE, value: "$(POD).understudy-nodes.$(NAMESPACE).svc:7100"}
             - {name: UNDERSTUDY_ADVERTISE_REDIS, value: "$(POD).understudy-nodes.$(NAMESPACE).svc:7000"}

@@ -213,6 +213,22 @@ func (v clusterView) untilComplete() backlog {
 	return cmp.Or(v.untilPlaced(), v.untilReplicated(anyGroup))
 }
 
+// ObstacleToRestart returns why the cluster cannot do without any one of its nodes now, or nothing. Unlike 'status --check', it accepts
+// warnings that a restart may cure, such as full memory.
+func ObstacleToRestart(view status.View) string {
+	const leastReplicas = 3
+	v := clusterView{view}
+	switch hazards := v.Hazards(); {
+	case len(hazards) > 0:
+		return hazards[0]
+	case v.Replicas < leastReplicas:
+		return fmt.Sprintf("a replication factor of %d tolerates no failure", v.Replicas)
+	case len(v.Moves) > 0 || v.Leader(ring.Directory) == 0:
+		return v.untilPlaced().activity
+	}
+	return v.untilReplicated(anyGroup).activity
+}
+
 // untilSettled returns what remains until the controller has nothing to do, and at least the expected number of nodes
 // are up.
 func (v clusterView) untilSettled(expected int) backlog {

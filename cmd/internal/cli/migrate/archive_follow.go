@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/understudy-kv/understudy/actors/tcp"
 	"github.com/understudy-kv/understudy/cmd/internal/cli"
 	"github.com/understudy-kv/understudy/cmd/internal/cli/admin"
 	"github.com/understudy-kv/understudy/kv/archive"
@@ -120,10 +122,15 @@ func (f *followFlags) run(ctx context.Context, name string, errs io.Writer) erro
 	var background sync.WaitGroup
 	background.Go(func() { users.watch(running, changes) })
 	background.Go(func() { progress.run(running) })
-	err = archive.Follow(ctx, cluster, config, changes)
+	var refusal error
+	background.Go(func() {
+		refusal = f.awaitRefusal(running, cluster)
+		stop()
+	})
+	err = archive.Follow(running, cluster, config, changes)
 	stop()
 	background.Wait()
-	if err != nil {
+	if err = cmp.Or(err, refusal); err != nil {
 		return explainFollow(err, dir)
 	}
 	log.Info("stopped")
@@ -147,6 +154,27 @@ func (f *followFlags) connect(ctx context.Context, dir archive.Directory, errs i
 		log.Warn("waiting for the cluster", "cause", err)
 		cli.Sleep(ctx, time.Second)
 	}
+}
+
+// awaitRefusal returns an error once the nodes refuse this process's secret, or nil when the context ends. The process must then exit,
+// so that its service manager starts it with the present settings.
+func (f *followFlags) awaitRefusal(ctx context.Context, cluster *router.Client) error {
+	const interval = 5 * time.Second
+	for cli.Sleep(ctx, interval); ctx.Err() == nil; cli.Sleep(ctx, interval) {
+		asking, cancel := context.WithTimeout(ctx, interval)
+		_, err := cluster.Admin(asking, directory.Command{})
+		cancel()
+		if err == nil {
+			continue
+		}
+		probe, _, err := connectForBackup(ctx, &f.client, io.Discard)
+		if err == nil {
+			probe.Close()
+		} else if errors.Is(err, tcp.ErrSecret) {
+			return err
+		}
+	}
+	return nil
 }
 
 func holdsArchive(dir archive.Directory) bool {

@@ -17,6 +17,7 @@ import (
 	"github.com/understudy-kv/understudy/cmd/internal/cli/admin"
 	"github.com/understudy-kv/understudy/cmd/internal/cli/benchmark"
 	"github.com/understudy-kv/understudy/cmd/internal/cli/data"
+	"github.com/understudy-kv/understudy/cmd/internal/cli/kubernetes"
 	"github.com/understudy-kv/understudy/cmd/internal/cli/migrate"
 	"github.com/understudy-kv/understudy/cmd/internal/cli/serve"
 	"github.com/understudy-kv/understudy/cmd/internal/cli/simulate"
@@ -80,7 +81,7 @@ additional exit codes; see 'understudy sim --help'.`,
 		}
 		subcommands = append(subcommands, commands...)
 	}
-	addGroup("Run a cluster:", append(serve.Commands(), deployment...))
+	addGroup("Run a cluster:", append(append(serve.Commands(), deployment...), kubernetes.Command()))
 	addGroup("Read and write keys:", data.Commands())
 	addGroup("Inspect and manage a cluster:", admin.Commands())
 	addGroup("Back up and import data:", migrate.Commands())

@@ -1,0 +1,114 @@
+package kubernetes
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path"
+	"strings"
+	"testing"
+
+	"github.com/understudy-kv/understudy/actors/disk"
+	"github.com/understudy-kv/understudy/kv/server"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// newRelease serves objects by their names. A POST adds the marker. Pod i holds node i+1.
+func newRelease(t *testing.T, pods int, objects map[string]string, cluster clusterState) release {
+	objects["db"] = fmt.Sprintf(`{"spec": {"replicas": %d}, "status": {"updateRevision": "new"}}`, pods)
+	for i := range pods {
+		cluster.members = append(cluster.members, ring.Member{ID: ring.NodeID(i + 1), Address: fmt.Sprintf("db-%d.db-nodes:7100", i)})
+	}
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch text := objects[path.Base(r.URL.Path)]; {
+		case r.Method == http.MethodPost:
+			objects["db-created"] = "{}"
+		case text == "":
+			w.WriteHeader(http.StatusNotFound)
+		case text == "error":
+			w.WriteHeader(http.StatusServiceUnavailable)
+		default:
+			io.WriteString(w, text)
+		}
+	}))
+	t.Cleanup(s.Close)
+	observe := func(context.Context) (clusterState, error) { return cluster, nil }
+	return release{"db", &api{s.Client(), s.URL, "default", os.DevNull}, io.Discard, observe}
+}
+
+func TestChoiceOfTheNextPod(t *testing.T) {
+	states := map[string]string{
+		"":        `"conditions": [{"type": "Ready", "status": "True"}]`,
+		"unready": `"containerStatuses": [{"name": "understudy", "state": {"running": {}}}]`,
+		"crashed": `"containerStatuses": [{"name": "understudy", "state": {"waiting": {}}}]`,
+	}
+	for _, test := range []struct{ pods, obstacle, want string }{
+		{"new new new", "", "done"},
+		{"old old old", "", "db-1"},
+		{"new new old", "", "db-2"},
+		{"old old old", "a link is cut", "wait"},
+		{"new new new", "replicas are missing", "wait"},
+		{"old new/crashed old", "", "wait"},
+		{"old/unready old old", "node 1 is damaged", "db-0"},
+		{"old/unready new/crashed old", "", "wait"},
+		{"old/unready old/crashed old", "", "db-1"},
+		{"old old", "", "wait"},
+	} {
+		objects := map[string]string{}
+		for i, pod := range strings.Fields(test.pods) {
+			revision, state, _ := strings.Cut(pod, "/")
+			name := fmt.Sprint("db-", i)
+			const format = `{"metadata": {"name": %q, "labels": {"controller-revision-hash": %q}}, "status": {%s}}`
+			objects[name] = fmt.Sprintf(format, name, revision, states[state])
+		}
+		pod, err := newRelease(t, 3, objects, clusterState{master: 3, obstacle: test.obstacle}).choosePod(t.Context())
+		got := "done"
+		if err != nil {
+			got = "wait"
+		} else if pod != nil {
+			got = pod.Metadata.Name
+		}
+		if got != test.want {
+			t.Errorf("%+v: got %s (%v)", test, got, err)
+		}
+	}
+}
+
+func TestFewerPodsThanMembersAreRefused(t *testing.T) {
+	objects := map[string]string{"data-db-3": "{}"}
+	r := newRelease(t, 5, objects, clusterState{})
+	if err := r.checkCount(t.Context(), 3); err == nil || !strings.Contains(err.Error(), "node remove 4 5 --wait") {
+		t.Errorf("with five members: %v", err)
+	}
+	delete(objects, "db")
+	if three, four := r.checkCount(t.Context(), 3), r.checkCount(t.Context(), 4); three == nil || four != nil {
+		t.Errorf("with four volumes: %v and %v", three, four)
+	}
+}
+
+func TestAClusterIsCreatedOnce(t *testing.T) {
+	objects := map[string]string{}
+	r := newRelease(t, 1, objects, clusterState{})
+	first := t.TempDir()
+	for _, step := range []struct {
+		pod, volume, marker      string
+		hasData, isMarked, fails bool
+	}{
+		{pod: "db-1", volume: t.TempDir()},
+		{pod: "db-0", volume: first, marker: "error", fails: true},
+		{pod: "db-0", volume: first, hasData: true, isMarked: true},
+		{pod: "db-0", volume: first, hasData: true, isMarked: true}, // it was interrupted before the marker
+		{pod: "db-0", volume: first, marker: "error", hasData: true},
+		{pod: "db-0", volume: t.TempDir(), marker: "{}", isMarked: true},
+	} {
+		objects["db-created"] = step.marker
+		err := preparation{pod: step.pod, cluster: server.InitConfig{DataDir: step.volume}}.run(t.Context(), r)
+		_, noData := disk.Peek(step.volume)
+		if (err != nil) != step.fails || (noData == nil) != step.hasData || (objects["db-created"] == "{}") != step.isMarked {
+			t.Errorf("%+v: error %v, data %v, marker %q", step, err, noData, objects["db-created"])
+		}
+	}
+}

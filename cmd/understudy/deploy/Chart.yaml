@@ -1,0 +1,6 @@
+apiVersion: v2
+name: understudy
+description: A replicated, linearizable key-value store that speaks the Redis protocol
+type: application
+version: 1.0.0
+kubeVersion: ">=1.30.0-0" # for the sleep before a pod stops

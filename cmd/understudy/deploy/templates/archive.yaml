@@ -1,0 +1,39 @@
+{{- /* ../archive.yaml gives the reasons for these settings. A test keeps both files equal. */ -}}
+{{- if .Values.archive.enabled }}
+{{- $name := printf "%s-archive" .Release.Name }}
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ $name }}
+spec:
+  replicas: 1
+  serviceName: {{ $name }}
+  selector:
+    matchLabels: {app.kubernetes.io/name: {{ $name }}}
+  template:
+    metadata:
+      labels: {app.kubernetes.io/name: {{ $name }}}
+    spec:
+      automountServiceAccountToken: false
+      {{- include "understudy.pod" . | nindent 6 }}
+      containers:
+        - name: archive
+          {{- include "understudy.container" . | nindent 10 }}
+          command: [understudy, archive, follow, /data/archive]
+          env:
+            {{- include "understudy.clientEnv" . | nindent 12 }}
+            - {name: UNDERSTUDY_ARCHIVE_KEEP, value: {{ .Values.archive.keep }}}
+          resources:
+            requests: {cpu: 250m, memory: {{ .Values.archive.memory }}}
+            limits: {memory: {{ .Values.archive.memory }}}
+          volumeMounts:
+            - {name: data, mountPath: /data}
+            {{- include "understudy.credentialsMounts" . | nindent 12 }}
+      volumes:
+        {{- include "understudy.credentialsVolumes" . | nindent 8 }}
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        {{- include "understudy.claim" (list . .Values.archive.storage) | nindent 8 }}
+{{- end }}

@@ -1,0 +1,81 @@
+{{- /*
+The job "check" runs before Helm applies anything, and "roll" afterwards. Helm's --wait ignores the pods of a StatefulSet with OnDelete,
+so "roll" also waits for a new cluster. The secret is not a template, because "helm template" would draw a new value each time.
+*/ -}}
+{{- if .Values.automation.enabled }}
+{{- range $step, $phase := dict "check" "pre" "roll" "post" }}
+{{- $release := $.Release.Name }}
+{{- $name := printf "%s-%s" $release $step }}
+{{- $createsSecret := and (eq $step "check") (not $.Values.existingSecret) }}
+{{- $events := printf "%s-install,%s-upgrade,%s-rollback" $phase $phase $phase }}
+{{- $hook := dict "helm.sh/hook" $events "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
+{{- $metadata := dict "name" $name "annotations" (merge (dict "helm.sh/hook-weight" "-1") $hook) | toJson }}
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata: {{ $metadata }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata: {{ $metadata }}
+rules:
+  - {apiGroups: [apps], resources: [statefulsets], resourceNames: [{{ $release }}], verbs: [get]}
+  {{- if eq $step "roll" }}
+  - apiGroups: [""]
+    resources: [pods]
+    verbs: [get, delete]
+    resourceNames:
+      {{- range until (int $.Values.replicas) }}
+      - {{ $release }}-{{ . }}
+      {{- end }}
+  {{- else }}
+  - {apiGroups: [""], resources: [persistentvolumeclaims], resourceNames: [data-{{ $release }}-{{ $.Values.replicas }}], verbs: [get]}
+  {{- end }}
+  {{- if $createsSecret }}
+  - {apiGroups: [""], resources: [secrets], verbs: [create]}
+  {{- end }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata: {{ $metadata }}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}}
+subjects: [{kind: ServiceAccount, name: {{ $name }}, namespace: {{ quote $.Release.Namespace }}}]
+---
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: {{ $name }}
+  annotations: {{ toJson $hook }}
+spec:
+  backoffLimit: 0
+  activeDeadlineSeconds: {{ add $.Values.automation.timeoutSeconds 120 }}
+  template:
+    metadata:
+      labels: {app.kubernetes.io/name: {{ $name }}}
+    spec:
+      restartPolicy: Never
+      serviceAccountName: {{ $name }}
+      {{- include "understudy.pod" $ | nindent 6 }}
+      containers:
+        - name: {{ $step }}
+          {{- include "understudy.container" $ | nindent 10 }}
+          command: [understudy, kubernetes, {{ $step }}, {{ quote $release }}]
+          args:
+            {{- if eq $step "roll" }}
+            - --wait={{ int $.Values.automation.timeoutSeconds }}s
+            {{- else }}
+            - --pods={{ $.Values.replicas }}
+            {{- end }}
+            {{- if $createsSecret }}
+            - --create-secret={{ $release }}
+            {{- end }}
+          env:
+            {{- include "understudy.clientEnv" $ | nindent 12 }}
+          terminationMessagePolicy: FallbackToLogsOnError
+          resources: {{ include "understudy.smallResources" $ }}
+          volumeMounts:
+            {{- include "understudy.credentialsMounts" $ | nindent 12 }}
+      volumes:
+        {{- include "understudy.credentialsVolumes" (dict "createsSecret" $createsSecret "Values" $.Values "Release" $.Release) | nindent 8 }}
+{{- end }}
+{{- end }}

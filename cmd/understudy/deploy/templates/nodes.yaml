@@ -1,0 +1,140 @@
+{{- /* ../kubernetes.yaml gives the reasons for these settings. A test keeps both files equal. */ -}}
+{{- $name := .Release.Name }}
+{{- $labels := dict "app.kubernetes.io/name" $name | toJson }}
+{{- $domain := printf "%s-nodes.$(NAMESPACE).svc" $name }}
+{{- $automated := .Values.automation.enabled }}
+{{- $findsZone := and $automated .Values.zones.lookup }}
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ $name }}
+spec:
+  replicas: {{ .Values.replicas }}
+  serviceName: {{ $name }}-nodes
+  podManagementPolicy: Parallel
+  updateStrategy: {type: OnDelete}
+  minReadySeconds: 5
+  selector:
+    matchLabels: {{ $labels }}
+  template:
+    metadata:
+      labels: {{ $labels }}
+      {{- with .Values.podAnnotations }}
+      annotations: {{ toJson . }}
+      {{- end }}
+    spec:
+      terminationGracePeriodSeconds: 30
+      automountServiceAccountToken: false
+      {{- include "understudy.pod" . | nindent 6 }}
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: {{ ternary "DoNotSchedule" "ScheduleAnyway" .Values.zones.required }}
+          labelSelector:
+            matchLabels: {{ $labels }}
+      {{- if .Values.onePodPerMachine }}
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels: {{ $labels }}
+      {{- end }}
+      {{- if $automated }}
+      serviceAccountName: {{ $name }}
+      initContainers:
+        - name: prepare
+          {{- include "understudy.container" . | nindent 10 }}
+          command: [understudy, kubernetes, prepare, {{ quote $name }}]
+          env:
+            {{- include "understudy.clientEnv" . | nindent 12 }}
+            - name: UNDERSTUDY_POD
+              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - {name: UNDERSTUDY_DATA_DIR, value: /var/lib/understudy}
+            - {name: UNDERSTUDY_REPLICATION_FACTOR, value: {{ quote .Values.replicationFactor }}}
+            {{- if $findsZone }}
+            - name: UNDERSTUDY_MACHINE
+              valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
+            - {name: UNDERSTUDY_ZONE_FILE, value: /run/understudy/zone}
+            {{- end }}
+          resources: {{ include "understudy.smallResources" . }}
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/understudy}
+            {{- include "understudy.credentialsMounts" . | nindent 12 }}
+            - {name: zone, mountPath: /run/understudy}
+            - {name: account, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
+      {{- end }}
+      containers:
+        - name: understudy
+          {{- include "understudy.container" . | nindent 10 }}
+          command: [understudy, serve]
+          env:
+            - name: POD
+              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - name: NAMESPACE
+              valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+            {{- if $findsZone }}
+            - {name: UNDERSTUDY_ZONE_FILE, value: /run/understudy/zone}
+            {{- else }}
+            - name: UNDERSTUDY_ZONE
+              valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
+            {{- end }}
+            - {name: UNDERSTUDY_JOIN, value: "{{ $domain }}:7100"}
+            - {name: UNDERSTUDY_ADVERTISE, value: "$(POD).{{ $domain }}:7100"}
+            - {name: UNDERSTUDY_ADVERTISE_REDIS, value: "$(POD).{{ $domain }}:7000"}
+            - {name: UNDERSTUDY_ADVERTISE_STANDALONE, value: "$(POD).{{ $domain }}:6379"}
+            - {name: UNDERSTUDY_ADVERTISE_SENTINEL, value: "$(POD).{{ $domain }}:26379"}
+            - {name: UNDERSTUDY_SENTINEL_LOGIN, value: {{ .Values.sentinelLogin }}}
+            - {name: UNDERSTUDY_HTTP, value: "0.0.0.0:7200"}
+            - {name: UNDERSTUDY_DATA_DIR, value: /var/lib/understudy}
+            {{- include "understudy.credentialsEnv" . | nindent 12 }}
+            {{- if .Values.tlsSecret }}
+            - {name: UNDERSTUDY_ADDR, value: "$(POD).{{ $domain }}:7100"} # the certificate need not name 127.0.0.1
+            {{- end }}
+            {{- range $variable, $value := merge (dict) .Values.env (dict "UNDERSTUDY_MAX_MEMORY" "auto") }}
+            - {name: {{ $variable }}, value: {{ quote $value }}}
+            {{- end }}
+          ports:
+            - {name: standalone, containerPort: 6379}
+            - {name: sentinel, containerPort: 26379}
+            - {name: redis, containerPort: 7000}
+            - {name: nodes, containerPort: 7100}
+            - {name: http, containerPort: 7200}
+          readinessProbe:
+            httpGet: {path: /servez, port: http}
+            periodSeconds: 1
+            failureThreshold: 2
+          lifecycle:
+            preStop:
+              sleep: {seconds: 3}
+          livenessProbe:
+            httpGet: {path: /livez, port: http}
+            timeoutSeconds: 5
+            failureThreshold: 6
+          resources:
+            requests: {cpu: {{ quote .Values.cpu }}, memory: {{ .Values.memory }}}
+            limits: {memory: {{ .Values.memory }}}
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/understudy}
+            {{- include "understudy.credentialsMounts" . | nindent 12 }}
+            {{- if $findsZone }}
+            - {name: zone, mountPath: /run/understudy, readOnly: true}
+            {{- end }}
+      volumes:
+        {{- include "understudy.credentialsVolumes" . | nindent 8 }}
+        {{- if $automated }}
+        - name: zone
+          emptyDir: {}
+        - name: account # only the init container gets the token
+          projected:
+            sources:
+              - serviceAccountToken: {path: token}
+              - configMap: {name: kube-root-ca.crt}
+              - downwardAPI:
+                  items: [{path: namespace, fieldRef: {fieldPath: metadata.namespace}}]
+        {{- end }}
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        {{- include "understudy.claim" (list . .Values.storage) | nindent 8 }}

@@ -1,0 +1,51 @@
+# docs/kubernetes.md explains how to install, update and scale this chart.
+
+image: understudy:latest # your image, built from the Dockerfile
+imagePullPolicy: IfNotPresent
+imagePullSecrets: [] # such as [{name: registry}]
+
+replicas: 3 # the number of pods; run "understudy node remove" before lowering it
+replicationFactor: 3 # of a new cluster; change it later with "understudy settings"
+
+cpu: "1"
+memory: 4Gi # about half of it holds keys and values
+storage: 10Gi
+storageClass: "" # of all volumes; empty selects the default class
+
+# A Secret with the key "secret", which is also the Redis password. By default, one is created under the name of the release.
+existingSecret: ""
+# A Secret with tls.crt, tls.key and ca.crt turns TLS on.
+tlsSecret: ""
+sentinelLogin: required # or optional, if clients have no password for their Sentinels
+env: {} # further settings of the nodes, such as {UNDERSTUDY_IDLE_TIMEOUT: 5m}
+
+onePodPerMachine: true # turn this off to test on a single machine
+zones:
+  required: false # leave a pod unscheduled rather than fill the zones unevenly
+  lookup: true # give each node the zone of its machine; this needs a ClusterRole that may read machines
+nodeSelector: {}
+tolerations: []
+podAnnotations: {}
+
+# Without automation, the chart needs no access to the Kubernetes API. You then create the secret, run init and restart pods yourself.
+automation:
+  enabled: true
+  timeoutSeconds: 3600 # for replacing all pods
+
+backup:
+  enabled: false
+  schedule: 0 3 * * * # in UTC
+  keep: 7
+  memory: 1Gi # must hold the largest partition
+  storage: 20Gi
+
+archive:
+  enabled: false
+  keep: 7d
+  memory: 384Mi
+  storage: 50Gi
+
+# A PodMonitor and alert rules for the Prometheus Operator, and a ConfigMap with the Grafana dashboard.
+monitoring:
+  enabled: false
+  labels: {} # by which your Prometheus selects them
