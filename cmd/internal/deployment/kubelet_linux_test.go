@@ -150,7 +150,8 @@ func (k *kubelet) report(p *pod, phase, state string, isReady bool) {
 		"conditions":        []fields{{"type": "Ready", "status": ready, "lastTransitionTime": time.Now()}},
 		"containerStatuses": []fields{{"name": p.Spec.Containers[0].Name, "ready": isReady, "state": fields{state: fields{}}}},
 	}
-	if err := k.request("PATCH", namespaced+"pods/"+p.Metadata.Name+"/status", fields{"status": status}, nil); p.life.Err() == nil {
+	err := k.request("PATCH", namespaced+"pods/"+p.Metadata.Name+"/status", fields{"status": status}, nil)
+	if p.life.Err() == nil {
 		check(err)
 	}
 }

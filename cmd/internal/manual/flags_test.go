@@ -70,7 +70,8 @@ func TestFlags(t *testing.T) {
 func collectFlags(cmd *cobra.Command, users map[flagRow][]string) {
 	_, name, _ := strings.Cut(cmd.CommandPath(), " ")
 	cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
-		if row := describeFlag(f); !f.Hidden && f.Name != "help" {
+		if !f.Hidden && f.Name != "help" {
+			row := describeFlag(f)
 			users[row] = append(users[row], name)
 		}
 	})
