@@ -86,8 +86,8 @@ stay_within_memory_max() {
 	local process=$(property MainPID) group=/sys/fs/cgroup/system.slice/understudy.service
 	systemctl stop understudy-archive
 	[[ $(<$group/memory.max) == $((512 << 20)) ]]
-	redis-benchmark -q -t set -d 100000 -r 1700 -n 6000 -c 20 >/dev/null
-	redis-benchmark -q -t set -d 100000 -r 100000 -n 6000 -c 20 2>&1 | grep -ao 'OOM command'
+	redis-benchmark -a "$REDISCLI_AUTH" -q -t set -d 100000 -r 1700 -n 6000 -c 20 >/dev/null
+	redis-benchmark -a "$REDISCLI_AUTH" -q -t set -d 100000 -r 100000 -n 6000 -c 20 2>&1 | grep -ao 'OOM command'
 	[[ $(property MainPID) == "$process" && $(redis-cli get greeting) == hello ]]
 	grep -x 'oom_kill 0' $group/memory.events
 	echo "result: $(grep VmHWM "/proc/$process/status")"

@@ -109,7 +109,9 @@ func TestDeploymentsWithSecretAreStrict(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, e := range entries {
-		files[e.Name()] = deployFile(t, e.Name())
+		if !e.IsDir() { // another test compares the templates of the chart with the manifests
+			files[e.Name()] = deployFile(t, e.Name())
+		}
 	}
 	strict := regexp.MustCompile(`UNDERSTUDY_SECRET_STRICT(=true|, value: "true")`)
 	for name, text := range files {

@@ -27,6 +27,7 @@ var levels = []struct {
 	{Fencing, 13, ""},
 	{Memory, 14, ""},
 	{Rules, 15, ""},
+	{Redelivery, 16, ""},
 }
 
 func TestNumbersNeverChange(t *testing.T) {

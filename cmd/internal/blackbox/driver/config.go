@@ -37,7 +37,7 @@ type Config struct {
 	Cluster Cluster
 	// GoClient, unless nil, returns a new Go client when it has reached the cluster. The caller of [Run] closes it.
 	GoClient func() *goclient.Client
-	// Operator returns a Go client for changing the settings of the cluster. The caller of [Run] closes it.
+	// Operator, unless nil, returns a Go client for changing the settings of the cluster. The caller of [Run] closes it.
 	Operator func() *goclient.Client
 	Seed     uint64
 	// Workloads names the workloads that run concurrently.

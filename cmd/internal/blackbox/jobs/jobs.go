@@ -29,6 +29,10 @@ const (
 
 // Run runs the workload and checks its history.
 func Run(w *driver.Workload) {
+	if w.Operator == nil {
+		w.Require(false, "no operator can turn redelivery on")
+		return
+	}
 	if !turnOnRedelivery(w) {
 		w.Failf(driver.ServiceResumes, "redelivery could not be turned on")
 		return
