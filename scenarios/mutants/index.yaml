@@ -2805,3 +2805,11 @@
   bug: a former master confirms its pops
   package: kv/server/resp
   checks: [TestOnlyDeliveredPopsAreConfirmed]
+- id: JB10
+  bug: a sweep stays in the future when the clock is set back
+  package: kv
+  checks: [TestElementsReturnAfterTheClockIsSetBack]
+- id: HK01
+  bug: a logged command sees the replica's own estimate of a key's use
+  package: kv/server/resp
+  checks: [TestOnlyReadsSeeEstimatesOfUse]

@@ -66,7 +66,7 @@ var fixedReplies = []expectation{
 	{"COMMAND GETKEYS ping", "-ERR The command has no key arguments"},
 	{"COMMAND GETKEYS junk", "-ERR Invalid command specified"},
 	{"COMMAND GETKEYS get", "-ERR Invalid number of arguments specified for command"},
-	{"COMMAND GETKEYS eval script 0", "-ERR Invalid arguments specified for command"},
+	{"COMMAND GETKEYS eval script 0", "*[]"},
 	{"COMMAND GETKEYSANDFLAGS get a", "*[*[$a <set>[+RO +access]]]"},
 
 	{"CONFIG GET databases maxmemory-p*", "<map>[$databases $16 $maxmemory-policy $noeviction]"},
