@@ -23,7 +23,10 @@ func everyCommand(cmd *cobra.Command, f func(*cobra.Command)) {
 func TestHelpWidth(t *testing.T) {
 	everyCommand(newRoot(), func(cmd *cobra.Command) {
 		_, out, _ := understudy(t, append(strings.Fields(cmd.CommandPath())[1:], "--help")...)
-		_, out, _ = strings.Cut(out, "\nFlags:\n")
+		_, out, hasFlags := strings.Cut(out, "\nFlags:\n")
+		if !hasFlags {
+			t.Errorf("%s: the help has no heading for its flags", cmd.CommandPath())
+		}
 		for line := range strings.Lines(out) {
 			if n := utf8.RuneCountInString(strings.TrimSuffix(line, "\n")); n > cli.HelpWidth {
 				t.Errorf("%s: a line of %d characters: %s", cmd.CommandPath(), n, line)

@@ -52,9 +52,11 @@ func FlagGroups(cmd *cobra.Command) (sets []*pflag.FlagSet) {
 	return sets
 }
 
+// groupedUsages keeps the heading "Flags", at which programs that read the help stop looking for subcommands.
 func groupedUsages(sets []*pflag.FlagSet, width int) string {
 	const shorthandColumn = "    " // it would be empty
 	var text strings.Builder
+	text.WriteString("Flags:\n")
 	for _, set := range sets {
 		fmt.Fprintf(&text, "\n%s:\n", set.Name())
 		for line := range strings.Lines(set.FlagUsagesWrapped(width + len(shorthandColumn))) {
