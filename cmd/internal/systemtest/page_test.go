@@ -109,7 +109,8 @@ func viewLargeCluster(t *testing.T, b *browser) {
 
 	b.open(l.Addr().String(), 380, "dark")
 	b.sees(`text('#name')`, markup)
-	b.sees(`all('#nodes tbody tr:first-child .text').map((e) => e.textContent)`, strings.Join([]string{markup, markup, "–", "–", markup}, ","))
+	b.sees(`all('#nodes tbody tr:first-child .text').map((e) => e.textContent)`, strings.Join([]string{markup, "–", "–", markup}, ","))
+	b.sees(`all('#nodes tbody tr:first-child [data-label=Addresses] div').at(-1).textContent`, markup+" peer")
 	b.sees(`text('.reported span').split('\n')[0]`, "node 14, partition 1002: replica stopped: "+markup)
 	b.sees(`all('img[src=x]').length`, 0)
 	b.sees(`text('#messages .critical span')`, "1 of 1,024 partitions cannot serve requests.")
