@@ -98,6 +98,7 @@ var fixedReplies = []expectation{
 	{"SLOWLOG GET 0", "*[]"},
 	{"SLOWLOG GET -2", "-ERR count should be greater than or equal to -1"},
 	{"SLOWLOG GET 1 junk", "-ERR unknown subcommand or wrong number of arguments for 'GET'…"},
+	{"FUNCTION LIST", "*[]"},
 	{"FUNCTION FLUSH", "+OK"},
 	{"FUNCTION FLUSH junk", "-ERR FUNCTION FLUSH only supports SYNC|ASYNC option"},
 	{"SCRIPT KILL", "-NOTBUSY …"},
