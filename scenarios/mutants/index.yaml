@@ -1234,7 +1234,7 @@
 - id: P02
   bug: a collection is changed in place while a snapshot is writing it
   scenarios: [all-types]
-  checks: [no-panic, state-machine-safety]
+  checks: [no-panic, recovery, state-machine-safety]
 - id: P03
   bug: COPY shares a value that is later changed in place
   scenarios: [all-types]
