@@ -84,7 +84,8 @@ func (a *api) get(ctx context.Context, resource, name string) (o object, err err
 	if err != nil {
 		return o, fmt.Errorf("%s/%s: %w", resource, name, err)
 	}
-	return o, json.Unmarshal(reply, &o)
+	err = json.Unmarshal(reply, &o)
+	return o, err
 }
 
 // createOnce leaves an existing object as it is.
