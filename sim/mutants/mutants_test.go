@@ -70,9 +70,6 @@ func TestIndex(t *testing.T) {
 
 // Building every mutant takes many minutes. Type-checking them is quick, and finds the same errors.
 func TestMutantsCompile(t *testing.T) {
-	if testing.Short() {
-		t.Skip("short: checks the types of every mutant")
-	}
 	changed, folders := map[string]map[string]string{}, map[string]bool{}
 	for _, m := range ours(t) {
 		sources, err := m.Sources()
@@ -83,6 +80,10 @@ func TestMutantsCompile(t *testing.T) {
 		for file := range sources {
 			folders["./"+path.Dir(file)] = true
 		}
+	}
+	// A short run has now checked that every patch applies.
+	if testing.Short() {
+		t.Skip("short: checks the types of every mutant")
 	}
 	loaded, err := packages.Load(&packages.Config{
 		Dir:  "../..",
