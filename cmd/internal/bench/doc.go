@@ -6,6 +6,7 @@
 //   - bench.go starts clusters and prints tables, and size.go parses sizes.
 //   - load.go has the writers that fill a cluster, and a steady load. tally.go counts replies and errors.
 //   - phase.go observes the nodes, leaders.go waits for their leaders, and datadir.go measures their files.
+//   - redis.go runs Redis, and systems.go gives it and a cluster the same operations.
 //
 // # Throughput
 //
@@ -14,6 +15,7 @@
 //     redis-benchmark instead, with the mixes of everyday.go, and driver.go uses a real application.
 //   - report.go prints the results, and chart.go draws them.
 //   - keyspace.go compares work across partitions with its baselines. publishing.go has its scripts that publish.
+//   - sweep.go measures every command, with the cases of sweep_cases.txt, which sweep_server.go runs.
 //
 // # Memory and disk
 //
@@ -24,6 +26,8 @@
 //
 // # Operations
 //
+//   - latency.go measures a steady load during routine work, with the keys of latency_data.go. latency_report.go prints and
+//     draws the results.
 //   - failover.go, rolling.go, restart.go and catchup.go stop and start nodes.
 //   - soak.go restarts nodes under the long load of soak_load.go, and soak_drift.go compares its parts.
 //   - partitions.go changes the partition count, migration.go imports and backs up, and large.go sends large commands.

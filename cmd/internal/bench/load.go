@@ -27,7 +27,8 @@ type keyWriter struct {
 	tls        *tls.Config
 	next       int
 	password   []byte
-	numbers    []int // the numbers of the keys; nil for 0 to keys-1
+	numbers    []int                   // the numbers of the keys; nil for 0 to keys-1
+	command    func(number int) []byte // unless nil, it replaces the SET
 }
 
 // A keyWriter uses fillConnections connections, which each pipeline up to fillBatch writes.
@@ -73,6 +74,10 @@ func (f *keyWriter) drive(ctx context.Context, address string, taken *atomic.Int
 			number := (f.next + first + k) % f.keys
 			if f.numbers != nil {
 				number = f.numbers[number]
+			}
+			if f.command != nil {
+				commands = append(commands, f.command(number)...)
+				continue
 			}
 			key = appendKey(key[:0], number)
 			commands = processes.AppendCommand(commands, []byte("SET"), key, value)
@@ -158,6 +163,7 @@ type openLoop struct {
 	value     []byte
 	interval  time.Duration // the pause between a connection's commands; zero means right after each reply
 	tls       *tls.Config
+	command   func(write bool) []byte // unless nil, it replaces SET and GET of the keys
 
 	cancel context.CancelFunc
 	wait   sync.WaitGroup
@@ -206,7 +212,7 @@ func (s *openLoop) drive(ctx context.Context, number int, write bool) {
 			c, err = processes.Dial(ctx, s.addresses[number/2%len(s.addresses)], s.tls)
 		}
 		if err == nil {
-			err = c.Do(setOrGet(s.keys[random.IntN(len(s.keys))], s.value, write), 1)
+			err = c.Do(s.nextCommand(random, write), 1)
 		}
 		if err == nil || ctx.Err() == nil {
 			s.note(sample{due: due, took: time.Since(due), write: write, failed: err != nil})
@@ -219,6 +225,13 @@ func (s *openLoop) drive(ctx context.Context, number int, write bool) {
 	if c != nil {
 		c.Close()
 	}
+}
+
+func (s *openLoop) nextCommand(random *rand.Rand, write bool) []byte {
+	if s.command != nil {
+		return s.command(write)
+	}
+	return setOrGet(s.keys[random.IntN(len(s.keys))], s.value, write)
 }
 
 // setOrGet encodes a SET of the value if write is true, and otherwise a GET.

@@ -1,19 +1,15 @@
 package bench
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
-	"os"
-	"os/exec"
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/processes"
@@ -52,45 +48,6 @@ type facts struct {
 	// Majority is true if a write is acknowledged only after a majority of the copies have it.
 	Majority bool `json:"waitsForMajority"`
 	Local    bool `json:"onThisMachine"`
-}
-
-// startRedis runs a Redis on the loopback interface that syncs each write, with its data in a
-// new directory in parent.
-func startRedis(ctx context.Context, program, parent string) (*target, error) {
-	ports, err := processes.FreePorts(1)
-	if err != nil {
-		return nil, err
-	}
-	dir, err := tempDirIn(parent)
-	if err != nil {
-		return nil, err
-	}
-	ctx, cancel := context.WithCancel(ctx)
-	cmd := exec.CommandContext(ctx, program, "--bind", "127.0.0.1", "--port", strconv.Itoa(ports[0]), "--dir", dir,
-		"--appendonly", "yes", "--appendfsync", "always", "--save", "", "--loglevel", "warning")
-	var log bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &log, &log
-	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) } // so that it stops its child processes
-	cmd.WaitDelay = 5 * time.Second
-	ended := make(chan error, 1)
-	go func() {
-		ended <- cmd.Run()
-		cancel()
-	}()
-	var exit error
-	t := &target{facts: facts{Name: "redis"}, addresses: []string{processes.Loopback(ports[0])}, stop: func() {
-		cancel()
-		exit = <-ended
-		os.RemoveAll(dir)
-	}}
-	for end := time.Now().Add(processes.ReplyTimeout); ctx.Err() == nil && time.Now().Before(end); sleep(ctx, 10*time.Millisecond) {
-		if c, err := processes.Dial(ctx, t.addresses[0], nil); err == nil {
-			c.Close()
-			return t, nil
-		}
-	}
-	t.stop()
-	return nil, fmt.Errorf("--redis-server %s accepted no connection: %w %s", program, cmp.Or(exit, errors.New("the process exited")), bytes.TrimSpace(log.Bytes()))
 }
 
 // inspect queries the target's version and configuration. Facts that the target refuses to report stay unknown.

@@ -113,7 +113,7 @@ workloads.`,
 	f.common.addCommon(cmd)
 	f.given = flags.Changed
 	cmd.AddCommand(newCatchUp(), newRestart(), newRolling(), newFailover(), newReclaim(), newWriteCost(), newMemory(), newLarge(), newKeyspace(),
-		newMigration(), newArchive(), newBenchPartitions(), newGrowth(), newBudget(), newEviction(), newSoak())
+		newMigration(), newArchive(), newBenchPartitions(), newGrowth(), newBudget(), newEviction(), newSoak(), newLatency(), newSweep())
 	return cmd
 }
 

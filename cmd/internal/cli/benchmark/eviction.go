@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"os/exec"
 	"strings"
 	"time"
 
@@ -61,10 +60,8 @@ func validateEviction(f *bench.Eviction) error {
 	case f.Duration <= 0:
 		return errors.New("--duration must be greater than 0")
 	}
-	if _, err := exec.LookPath(f.RedisServer); f.RedisServer != "" && err != nil {
-		return fmt.Errorf("--redis-server: %w", err)
-	}
 	return cmp.Or(
+		checkProgram("redis-server", f.RedisServer),
 		checkNumbers("value-bytes", 1, 64<<10, f.Value),
 		checkNumbers("rounds", 1, 1000, f.Rounds),
 		checkNumbers("partitions", 1, 512, f.Partitions),
