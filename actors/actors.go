@@ -109,7 +109,7 @@ type Context interface {
 
 // A Disk is the storage of one node. It has append-only logs and write-once files. Each call returns immediately, and
 // its completion is a message to the calling actor, with the zero [Ref] as its sender. Neither side may modify the data
-// that is passed to a disk or returned by it.
+// that is passed to a disk or returned by it, except as [PieceReleaser] and [FileRead.Recycler] allow.
 //
 // A name has 1 to 100 characters, which may be a-z, 0-9 and dash. Logs and files have separate namespaces.
 type Disk interface {
@@ -234,7 +234,20 @@ type FileRead struct {
 	// Err is not nil if there is no Data. It wraps [ErrNoFile] if no sealed file has that name, and [ErrCorrupt] if the
 	// piece is damaged. Other pieces of the file may still be intact.
 	Err error
+	// Recycler, unless nil, takes Data back if the reader wants to return it.
+	Recycler Recycler
 }
+
+// A PieceReleaser is a [Disk] that no longer refers to a piece once it has replied with [FileWritten]. The writer may then reuse
+// that memory.
+type PieceReleaser interface{ ReleasesPieces() }
+
+// A Recycler reuses memory to which nothing refers any more. It is safe for concurrent use.
+type Recycler interface{ Recycle([]byte) }
+
+// A Disposable is a message that is sent only once, and whose memory may be reused. A transport may call Dispose when it has
+// made a copy.
+type Disposable interface{ Dispose() }
 
 // FileRemoved answers [Files.RemoveFile]. If Err is nil, the removal is durable.
 type FileRemoved struct {

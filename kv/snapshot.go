@@ -1,7 +1,6 @@
 package kv
 
 import (
-	"bytes"
 	"encoding/binary"
 	"errors"
 	"hash/crc32"
@@ -81,13 +80,16 @@ func (c *Snapshot) header() {
 
 // Next returns the next piece, and whether more follow. Every piece but the last has limit bytes (at least one). After
 // the last piece or Close, it returns nothing. The caller owns the piece.
-func (c *Snapshot) Next(limit int) (piece []byte, more bool) {
+func (c *Snapshot) Next(limit int) (piece []byte, more bool) { return c.AppendNext(nil, limit) }
+
+// AppendNext is like [Snapshot.Next], but appends the piece to b.
+func (c *Snapshot) AppendNext(b []byte, limit int) (piece []byte, more bool) {
 	limit = max(limit, 1)
 	if len(c.buffer) < limit && !c.written {
 		c.fill(limit)
 	}
 	n := min(limit, len(c.buffer))
-	piece = bytes.Clone(c.buffer[:n])
+	piece = append(b, c.buffer[:n]...)
 	if rest := c.buffer[n:]; len(rest) > limit { // the remainder of a long element or reply
 		c.buffer = rest
 	} else {

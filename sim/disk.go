@@ -214,3 +214,6 @@ func mixStrings(list []string) uint64 {
 	}
 	return h
 }
+
+// ReleasesPieces implements [actors.PieceReleaser].
+func (*nodeDisk) ReleasesPieces() {}

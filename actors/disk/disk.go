@@ -223,6 +223,9 @@ func (v *view) WriteFile(name string, piece []byte) {
 	}
 }
 
+// ReleasesPieces implements [actors.PieceReleaser].
+func (*view) ReleasesPieces() {}
+
 // SealFile implements [actors.Files].
 func (v *view) SealFile(name string) {
 	seal := func() {
@@ -236,7 +239,12 @@ func (v *view) SealFile(name string) {
 
 // ReadFile implements [actors.Files].
 func (v *view) ReadFile(name string, piece int) {
-	if !v.store.reads.do(func() { v.post(v.store.directory.Files.Read(name, piece)) }) {
+	read := func() {
+		answer := v.store.directory.Files.Read(name, piece)
+		answer.Recycler = pieceRecycler{}
+		v.post(answer)
+	}
+	if !v.store.reads.do(read) {
 		v.post(actors.FileRead{File: name, Piece: piece, Err: errClosed})
 	}
 }

@@ -293,13 +293,29 @@ func (h *handle) load() error {
 	return nil
 }
 
+// sparePieces holds the memory of pieces that were read and returned. Sending a large snapshot would otherwise cause several
+// garbage collections.
+var sparePieces sync.Pool
+
+type pieceRecycler struct{}
+
+// Recycle implements [actors.Recycler].
+func (pieceRecycler) Recycle(piece []byte) { sparePieces.Put(&piece) }
+
+func newPiece(length int) []byte {
+	if spare, _ := sparePieces.Get().(*[]byte); spare != nil && len(*spare) == length {
+		return *spare
+	}
+	return make([]byte, length)
+}
+
 // read returns a piece.
 func (h *handle) read(number int) ([]byte, error) {
 	if number < 0 || number >= len(h.index.entries) {
 		return nil, fmt.Errorf("%s has no piece %d, only %d pieces", h.path, number, len(h.index.entries))
 	}
 	e := h.index.entries[number]
-	data := make([]byte, e.length)
+	data := newPiece(int(e.length))
 	if err := h.readAt(data, e.start); err != nil {
 		return nil, err
 	}

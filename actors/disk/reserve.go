@@ -35,6 +35,7 @@ type reserve struct {
 	measured   atomic.Pointer[actors.Space]
 	unmeasured atomic.Int64 // bytes written since the last measurement
 	blocked    atomic.Int32 // number of logs that are waiting for space
+	freeing    freeQueue
 
 	start, stop sync.Once
 	stopped     chan struct{}
@@ -315,6 +316,9 @@ func (v reservedVolume) RemoveAll(path string) error {
 	defer v.reserve.measure()
 	if err := v.reserve.recycle(v.Volume, path); err != nil {
 		return err
+	}
+	if v.Volume == (OS{}) && v.use != forStart && !v.reserve.nearlyFull() {
+		v.reserve.freeing.remove(v.reserve.dir, path)
 	}
 	return v.retry(0, 0, func() error { return v.Volume.RemoveAll(path) })
 }

@@ -38,3 +38,14 @@ func allocate(f *os.File, offset, bytes int64) error {
 // blockSize returns the unit of the block counts. Bsize is only the preferred size of a transfer, which is far larger
 // on some shared folders.
 func blockSize(s *syscall.Statfs_t) int64 { return int64(cmp.Or(s.Frsize, s.Bsize)) }
+
+// IsAbandoned reports whether a file has been unlinked and is not open anywhere else. It tests the latter with a write
+// lease, which the kernel grants only to the sole user of a file.
+func IsAbandoned(f *os.File) bool {
+	var info unix.Stat_t
+	if unix.Fstat(int(f.Fd()), &info) != nil || info.Nlink > 0 {
+		return false
+	}
+	_, err := unix.FcntlInt(f.Fd(), unix.F_SETLEASE, unix.F_WRLCK)
+	return err == nil
+}

@@ -19,3 +19,6 @@ func allocate(*os.File, int64, int64) error { return errors.ErrUnsupported }
 
 // blockSize returns the unit of the block counts.
 func blockSize(s *syscall.Statfs_t) int64 { return int64(s.Bsize) }
+
+// IsAbandoned reports false, because only Linux can tell that a file is not open anywhere else.
+func IsAbandoned(*os.File) bool { return false }

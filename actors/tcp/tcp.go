@@ -223,6 +223,9 @@ func (t *Transport) Queue(from, to actors.Ref, m actors.Message) {
 		return
 	}
 	q.push(b[message:], b[:message])
+	if d, is := m.(actors.Disposable); is {
+		d.Dispose()
+	}
 	t.noteQueued(len(b))
 	if !q.unflushed.Load() && !q.unflushed.Swap(true) {
 		t.flushing.Lock()

@@ -4,6 +4,8 @@ import (
 	"io"
 	"os"
 	"time"
+
+	"github.com/understudy-kv/understudy/actors/disk"
 )
 
 // A backup may share its disk with a node, which syncs every write. If the backup flushed or freed hundreds of
@@ -62,7 +64,7 @@ func Retire(path string, unlink func() error) error {
 	if err != nil {
 		return unlink()
 	}
-	if err = unlink(); err == nil && isAbandoned(old) {
+	if err = unlink(); err == nil && disk.IsAbandoned(old) {
 		Scratch{old}.Close()
 	} else {
 		old.Close()

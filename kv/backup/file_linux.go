@@ -15,14 +15,3 @@ func writeBack(f *os.File, offset, length int64) error {
 	}
 	return &os.PathError{Op: "write", Path: f.Name(), Err: err}
 }
-
-// isAbandoned reports whether a file has been unlinked and is not open anywhere else. It tests the latter with a write
-// lease, which the kernel grants only to the sole user of a file.
-func isAbandoned(f *os.File) bool {
-	var info unix.Stat_t
-	if unix.Fstat(int(f.Fd()), &info) != nil || info.Nlink > 0 {
-		return false
-	}
-	_, err := unix.FcntlInt(f.Fd(), unix.F_SETLEASE, unix.F_WRLCK)
-	return err == nil
-}

@@ -5,5 +5,3 @@ package backup
 import "os"
 
 func writeBack(*os.File, int64, int64) error { return nil }
-
-func isAbandoned(*os.File) bool { return false }

@@ -129,6 +129,10 @@ func (mgr *Manager) fileWritten(ctx actors.Context, m actors.FileWritten) {
 		f.pieces++
 		assert(m.Pieces == f.pieces, "file %s has %d pieces after %d were written", m.File, m.Pieces, f.pieces)
 		f.measure(f.pieces-1, f.pending.pieces[0])
+		_, isReleased := ctx.Disk().(actors.PieceReleaser)
+		if c := captureOf(f); c != nil && isReleased {
+			c.spare = f.pending.pieces[0][:0]
+		}
 		f.pending.pieces = f.pending.pieces[1:]
 		f.pending.writer.pieceWritten(ctx)
 	}

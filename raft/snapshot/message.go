@@ -64,6 +64,8 @@ type Written struct {
 	Done bool
 	// Err reports that the piece could not be written. The partial snapshot is removed, and the peer may start again.
 	Err error
+	// Spare, unless nil, is the empty memory of a written piece, which the peer may reuse.
+	Spare []byte
 }
 
 // Abandon cancels a capture and removes the partial snapshot. It has no reply.
@@ -233,6 +235,15 @@ type Piece struct {
 	// Pieces is the number of pieces in the file, and Data is the requested piece. Both are set only if Answer is Sent.
 	Pieces int
 	Data   []byte
+
+	recycler actors.Recycler // of Data, or nil
+}
+
+// Dispose implements [actors.Disposable].
+func (m Piece) Dispose() {
+	if m.recycler != nil {
+		m.recycler.Recycle(m.Data)
+	}
 }
 
 // String prints what identifies a piece, not its data.

@@ -216,7 +216,7 @@ func (mgr *Manager) sendPiece(ctx actors.Context, up *upload, m PieceRequest, r 
 		mgr.uploads.rate.spend(ctx.Now(), len(r.Data))
 		ctx.Send(actors.Ref{Node: up.node, Name: Name}, Piece{
 			Group: m.Group, Index: m.Index, Term: m.Term, Number: m.Number,
-			Copy: copy, Answer: Sent, Pieces: r.Pieces, Data: r.Data,
+			Copy: copy, Answer: Sent, Pieces: r.Pieces, Data: r.Data, recycler: r.Recycler,
 		})
 		up.noteSent(ctx, m, len(r.Data))
 	}

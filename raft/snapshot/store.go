@@ -14,7 +14,8 @@ type capture struct {
 	file     *file
 	to       actors.Ref // the peer
 	snapshot raft.Snapshot
-	pieces   int // received so far
+	pieces   int    // received so far
+	spare    []byte // see [Written.Spare]
 }
 
 // write handles the next piece of a capture. The first piece creates the file and its header.
@@ -82,7 +83,8 @@ func (c *capture) failed(ctx actors.Context, err error) {
 }
 
 func (c *capture) answer(ctx actors.Context, done bool, err error) {
-	ctx.Send(c.to, Written{Group: c.file.group, Snapshot: c.snapshot, Pieces: c.pieces, Done: done, Err: err})
+	ctx.Send(c.to, Written{Group: c.file.group, Snapshot: c.snapshot, Pieces: c.pieces, Done: done, Err: err, Spare: c.spare})
+	c.spare = nil
 }
 
 // abandon removes what was written of a capture.

@@ -1,7 +1,6 @@
 package disk
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
@@ -147,7 +146,6 @@ func (d *Disk) seal(name string, made result) (pieces int, err error) {
 		return 0, err
 	}
 	if err == nil {
-		f.verify(name)
 		delete(d.unsealed, name)
 		d.fix(name, f)
 	}
@@ -171,16 +169,6 @@ func (d *Disk) failSeal(name string, f *file, there bool) {
 		f.pieces = nil
 	}
 	f.err = failedFile(name, ErrIO)
-}
-
-// verify panics if an actor has modified a piece after passing it to the disk. A real disk might or might not have
-// written the modification.
-func (f *file) verify(name string) {
-	for i, p := range f.pieces {
-		if !p.sound() {
-			panic(fmt.Sprintf("piece %d of file %s was changed after it was written", i, name))
-		}
-	}
 }
 
 // size returns the length of a piece of a sealed file, or 0 if there is no such piece.

@@ -322,19 +322,22 @@ func TestStuckDiskFiles(t *testing.T) {
 	}
 }
 
-// A writer must not change a piece that it has passed to the disk.
+// A writer must not change a piece until the disk has answered.
 func TestChangedPiece(t *testing.T) {
 	r := newRig(1)
 	piece := []byte("mine")
 	r.WriteFile("f", piece)
 	r.world.Run(time.Second)
 	piece[0] = 'y'
+	r.seal()
+	r.WriteFile("g", piece)
+	piece[0] = 'n'
 	defer func() {
 		if recover() == nil {
-			t.Error("a changed piece was sealed")
+			t.Error("a changed piece was written")
 		}
 	}()
-	r.seal()
+	r.world.Run(time.Hour)
 }
 
 func TestWrongPieceSize(t *testing.T) {

@@ -101,8 +101,12 @@ func (h *handle) WriteFile(name string, piece []byte) {
 	d := h.disk
 	d.counts.Files.Writes++
 	d.counts.WrittenBytes += uint64(len(piece))
+	sum := checksum(piece)
 	d.queue(task{file: name, bytes: len(piece), do: func() {
-		pieces, err := d.write(name, piece)
+		if checksum(piece) != sum {
+			panic(fmt.Sprintf("a piece of file %s was changed before it was written", name))
+		}
+		pieces, err := d.write(name, slices.Clone(piece))
 		h.post(actors.FileWritten{File: name, Pieces: pieces, Err: err})
 	}})
 }
