@@ -12,6 +12,9 @@ import (
 // limit.
 const turnEffort = 5 * time.Millisecond
 
+// backgroundRest is the shortest pause between two pieces of a snapshot or of mass expiry.
+const backgroundRest = time.Millisecond
+
 // A backlog is the work that earlier turns have left unfinished. The replica delivers no more entries until the entries
 // in the backlog are applied.
 type backlog struct {

@@ -89,7 +89,9 @@ type evictionState struct {
 
 const (
 	// evictionBatch is the fraction of its quota that a leader evicts in addition, so that one entry serves many writes.
-	evictionBatch = 256
+	// It is at most maxBatchBytes, because commands wait while the entry is applied. A higher rate of writes still makes longer
+	// entries.
+	evictionBatch, maxBatchBytes = 256, 64 << 10
 	// choicePause is the time between two searches for victims while all of them are locked.
 	choicePause = 10 * time.Millisecond
 	// readsInterval is the least time between two [RecentReads].
@@ -198,7 +200,7 @@ func (p *Peer) proposeVictims(ctx actors.Context, bytes int) (deadline time.Dura
 	if earliest := max(e.nextChoice, p.expiry.notBefore+choicePause); now < earliest {
 		return earliest
 	}
-	command := p.evicting.ChooseVictims(bytes - allowed + allowed/evictionBatch)
+	command := p.evicting.ChooseVictims(bytes - allowed + min(allowed/evictionBatch, p.config.Scale.Bytes(maxBatchBytes)))
 	if command == nil {
 		e.nextChoice = now + choicePause
 		return e.nextChoice

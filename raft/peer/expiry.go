@@ -13,6 +13,7 @@ import (
 type expiry struct {
 	ticking   bool          // a tick has been proposed and is not answered yet
 	notBefore time.Duration // the earliest time for the next tick, after one was refused
+	restUntil time.Duration // the earliest time for a tick that no read waits for
 	nextSweep time.Duration // the earliest time for [Peer.sweep]
 }
 
@@ -65,7 +66,7 @@ func (p *Peer) expiryDue() time.Duration {
 	if p.feed.demand.Followed {
 		lag = followedExpiryLag
 	}
-	return now + min(wait, longestExpiryWait) + lag
+	return max(now+min(wait, longestExpiryWait)+lag, p.expiry.restUntil)
 }
 
 // tick proposes a command of the peer's own, which passes no gate.
@@ -80,6 +81,6 @@ func (p *Peer) ticked(outcome message.Outcome) {
 	if outcome != message.Done {
 		e.notBefore = p.input.Now + p.config.Raft.HeartbeatInterval
 	}
-	e.ticking = false
+	e.ticking, e.restUntil = false, p.input.Now+2*backgroundRest // the turn has begun before the tick was applied
 	p.retryExpiredReads()
 }

@@ -294,6 +294,7 @@ func (p *Peer) Flush(ctx actors.Context) {
 	p.notifyOfJob(ctx)
 	p.fetch(ctx, out.Fetch)
 	p.maybeCapture(ctx)
+	nextPiece := p.resumeCapture(ctx)
 	p.loadBacklog(ctx)
 	p.limitMemory(ctx)
 	p.limitKept()
@@ -311,7 +312,7 @@ func (p *Peer) Flush(ctx actors.Context) {
 	p.meterWaits(p.input.Now)
 	p.timer.set(ctx, min(
 		p.replica.Deadline(), waitEnds, nextNotice, nextTick, nextCall,
-		p.linkDeadline(), p.downloads.deadline(), workDue, logReadersEnd,
+		p.linkDeadline(), p.downloads.deadline(), workDue, logReadersEnd, nextPiece,
 	))
 }
 

@@ -46,11 +46,13 @@ type truncationPoint struct {
 type capture struct {
 	snapshot raft.Snapshot
 	state    Capture
-	pieces   int  // how many were passed to the snapshot manager
-	bytes    int  // their total length
-	logBytes int  // applied between the previous capture and this one
-	estimate int  // Stored.SnapshotBytes of its state
-	urgent   bool // writes have had to wait for it
+	pieces   int    // how many were passed to the snapshot manager
+	bytes    int    // their total length
+	logBytes int    // applied between the previous capture and this one
+	estimate int    // Stored.SnapshotBytes of its state
+	urgent   bool   // writes have had to wait for it
+	spare    []byte // memory for the next piece, or nil
+	pace     capturePace
 }
 
 // requestSnapshot asks for a snapshot before it is due. A snapshot that is being written suffices, unless much has been
@@ -143,9 +145,23 @@ func (p *Peer) reportLogSize(ctx actors.Context) {
 	p.reportDiskUse(ctx)
 }
 
+// An appending [Capture] reuses memory, so that a snapshot does not leave as much garbage as the state is large.
+type appending interface {
+	AppendNext(b []byte, limit int) (piece []byte, more bool)
+}
+
+func (c *capture) next(limit int) (piece []byte, more bool) {
+	if state, appends := c.state.(appending); appends {
+		return state.AppendNext(c.spare, limit)
+	}
+	return c.state.Next(limit)
+}
+
 func (p *Peer) writePiece(ctx actors.Context) {
 	c := p.snapshots.capturing
-	piece, more := c.state.Next(p.nextPieceBytes())
+	c.pace.pieceAt, c.pace.resumeAt = ctx.Now(), 0
+	piece, more := c.next(p.nextPieceBytes())
+	c.spare = nil
 	ctx.Send(p.config.Snapshots, snapshot.Write{
 		Group: p.config.Group, Snapshot: c.snapshot, Number: c.pieces, Piece: piece, Last: !more,
 	})
@@ -175,7 +191,8 @@ func (p *Peer) pieceWritten(ctx actors.Context, m snapshot.Written) {
 		p.endCapture()
 		p.snapshots.requested = true
 	default:
-		p.writePiece(ctx)
+		c.spare = m.Spare
+		p.restOrWrite(ctx, c)
 	}
 }
 

@@ -246,6 +246,32 @@ func TestCaptureInPieces(t *testing.T) {
 	}
 }
 
+func TestCaptureRestsOnlyUnderALightLoad(t *testing.T) {
+	for written, rests := range map[int]bool{0: false, 1: true, snapshot.PieceBytes: false} {
+		s := startWith(t, raft.State{}, func(c *peer.Config) { c.SnapshotBytes = 1 << 30 }, 1)
+		s.elect()
+		for id := range uint64(30) { // each entry becomes a piece
+			s.turn(command(id+1, ""))
+			s.saved()
+		}
+		s.turn(journal.Compact{Group: group})
+		for range 20 {
+			s.turn(wrote(lastWrite(s.take())))
+		}
+		pending := lastWrite(s.take())
+		if written > 0 {
+			s.turn(command(100, strings.Repeat("x", written)))
+			s.saved()
+		}
+		s.turn(wrote(pending))
+		before := len(writes(s.take()))
+		s.pass(10 * time.Millisecond)
+		if after := len(writes(s.take())); before+after != 1 || rests != (after == 1) {
+			t.Errorf("after a write of %d bytes: %d pieces at once, and %d later", written, before, after)
+		}
+	}
+}
+
 func TestCompletedSnapshotIsSaved(t *testing.T) {
 	s := few(t, 4)
 	s.follow(4)

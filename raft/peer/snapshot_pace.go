@@ -1,0 +1,51 @@
+package peer
+
+import (
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/raft"
+)
+
+// A capture leaves the processor and the disk to clients for as long as its last piece took. It rests only while it is much
+// faster than their writes, so it keeps up under any load.
+const (
+	longestCaptureRest = 10 * time.Millisecond
+	// captureLead is how many bytes a capture writes for each applied byte before it may rest.
+	captureLead = 8
+	// A capture does not rest during its first briefPieces, and for at most as many after a burst of writes.
+	briefPieces = 16
+)
+
+type capturePace struct {
+	pieceAt  time.Duration // when the last piece was begun
+	resumeAt time.Duration // when the rest ends; zero unless the capture rests
+	applied  int           // snapshotState.appliedBytes after the last piece
+	owed     int           // the bytes to write before the next rest
+}
+
+// restOrWrite continues a capture whose last piece has been written.
+func (p *Peer) restOrWrite(ctx actors.Context, c *capture) {
+	pace, applied, brief := &c.pace, p.snapshots.appliedBytes, p.config.Scale.Count(briefPieces)
+	owed := pace.owed + (applied-pace.applied)*captureLead - p.config.PieceBytes
+	pace.applied, pace.owed = applied, min(max(owed, 0), brief*p.config.PieceBytes)
+	isAwaited := c.urgent || len(p.space.limits.Full) > 0
+	if isAwaited || applied == 0 || pace.owed > 0 || c.pieces <= brief {
+		p.writePiece(ctx)
+		return
+	}
+	now := ctx.Now()
+	pace.resumeAt = now + min(now-pace.pieceAt+backgroundRest, longestCaptureRest)
+}
+
+// resumeCapture continues a capture after its rest. It returns when the peer needs a turn for that.
+func (p *Peer) resumeCapture(ctx actors.Context) (deadline time.Duration) {
+	switch c := p.snapshots.capturing; {
+	case c == nil || c.pace.resumeAt == 0:
+	case c.pace.resumeAt > p.input.Now:
+		return c.pace.resumeAt
+	default:
+		p.writePiece(ctx)
+	}
+	return raft.Never
+}
