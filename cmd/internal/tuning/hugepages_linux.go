@@ -17,9 +17,8 @@ const hugePageBytes = 2 * mib
 // translations, which is expensive in a virtual machine. Many systems use huge pages only on request, and the Go runtime
 // requests none. So the node has the kernel merge the parts of its memory that are resident anyway.
 
-// mergePages merges small pages into huge pages whenever collected signals a garbage collection. It sleeps in between,
-// so that it uses only a small share of the time. It returns at once if the system uses huge pages always or never, or
-// if GODEBUG turns them off.
+// mergePages merges small pages into huge pages whenever collected signals a garbage collection. It returns at once
+// if the system uses huge pages always or never, or if GODEBUG turns them off.
 func mergePages(collected <-chan struct{}) {
 	mode, _ := os.ReadFile("/sys/kernel/mm/transparent_hugepage/enabled")
 	if !bytes.Contains(mode, []byte("[madvise]")) || strings.Contains(os.Getenv("GODEBUG"), "disablethp=1") {
@@ -27,7 +26,6 @@ func mergePages(collected <-chan struct{}) {
 	}
 	merged := mergeTimes{}
 	for range collected {
-		began := time.Now()
 		maps, _ := os.ReadFile("/proc/self/maps")
 		for line := range strings.Lines(string(maps)) {
 			var from, to uintptr
@@ -35,7 +33,7 @@ func mergePages(collected <-chan struct{}) {
 				merged.mergeResident(from, to)
 			}
 		}
-		time.Sleep(max(time.Second, 20*time.Since(began)))
+		time.Sleep(time.Second)
 	}
 }
 
@@ -45,6 +43,10 @@ type mergeTimes map[uintptr]time.Time
 // mergeInterval is the shortest time between two merges of one page. The runtime keeps returning parts of the pages that
 // hold logs and buffers to the system, which splits those pages again.
 const mergeInterval = time.Minute
+
+// A merge occupies a core, and stalls the threads that touch its page. So each is followed by a rest that is restFactor times
+// as long, up to longestRest.
+const restFactor, longestRest = 20, 100 * time.Millisecond
 
 // mergeResident merges each huge page in an address range whose small pages are nearly all resident. Linux before 6.1 declines,
 // as does a kernel without a free huge page.
@@ -60,8 +62,12 @@ func (m mergeTimes) mergeResident(from, to uintptr) {
 		}
 		_, _, errno := unix.Syscall(unix.SYS_MINCORE, at, hugePageBytes, uintptr(unsafe.Pointer(&resident[0])))
 		if errno == 0 && bytes.Count(resident, []byte{0}) <= mayLack {
+			began := time.Now()
 			unix.Syscall(unix.SYS_MADVISE, at, hugePageBytes, unix.MADV_COLLAPSE)
 			m[at] = time.Now()
+			if rest := restFactor * time.Since(began); rest >= timerSlack { // otherwise the page was merged already
+				time.Sleep(min(rest, longestRest))
+			}
 		}
 	}
 }
