@@ -3,9 +3,11 @@ package collection
 import (
 	"cmp"
 	"iter"
+	"math/bits"
 	"slices"
 	"strings"
 
+	"github.com/understudy-kv/understudy/kv/internal/compact"
 	"github.com/understudy-kv/understudy/raft/field"
 )
 
@@ -22,12 +24,15 @@ func (p Pacer) step() {
 	}
 }
 
+// fewElements is the first capacity of a list of elements.
+const fewElements = 16
+
 // CollectSet returns the set of members, which must be distinct.
 func CollectSet(members iter.Seq[string]) *Set { return Pacer(nil).CollectSet(members) }
 
 // CollectSet is like the function [CollectSet], but reports its progress to p.
 func (p Pacer) CollectSet(members iter.Seq[string]) *Set {
-	var elements []element
+	elements := make([]element, 0, fewElements)
 	for member := range members {
 		elements = field.Push(elements, element{name: member}, p)
 	}
@@ -41,7 +46,7 @@ func CollectSortedSet(members iter.Seq2[string, float64]) *SortedSet {
 
 // CollectSortedSet is like the function [CollectSortedSet], but reports its progress to p.
 func (p Pacer) CollectSortedSet(members iter.Seq2[string, float64]) *SortedSet {
-	var elements []element
+	elements := make([]element, 0, fewElements)
 	for member, score := range members {
 		score = storedScore(score)
 		elements = field.Push(elements, element{key: scoreKey(score), name: member, value: string(encodeScore(score))}, p)
@@ -92,21 +97,63 @@ func (e element) compare(other element) int {
 func (p Pacer) buildTable(elements []element) table {
 	for i := range elements {
 		p.step()
-		elements[i].key = hashOf([]byte(elements[i].name))
+		elements[i].key = hashOf(compact.BytesOf(elements[i].name))
 	}
 	return table{p.buildSorted(builder{}, elements)}
 }
 
 func (p Pacer) buildSorted(b builder, elements []element) tree {
-	slices.SortFunc(elements, func(a, b element) int {
-		p.step()
-		return a.compare(b)
-	})
+	p.sort(elements)
 	for _, e := range elements {
 		p.step()
 		b.add(e)
 	}
 	return b.finish()
+}
+
+// sort puts elements into the order of a tree. It first divides many elements by the highest bits in which their keys differ,
+// as an American flag sort does, which needs no comparisons and no additional memory.
+func (p Pacer) sort(elements []element) {
+	const leastDivided, digitBits = 48, 8
+	var differing uint64
+	isSorted := true
+	for i := 1; i < len(elements); i++ {
+		p.step()
+		differing |= elements[i].key ^ elements[0].key
+		isSorted = isSorted && elements[i-1].key < elements[i].key
+	}
+	if isSorted {
+		return
+	}
+	if len(elements) < leastDivided || differing == 0 {
+		slices.SortFunc(elements, func(a, b element) int {
+			p.step()
+			return a.compare(b)
+		})
+		return
+	}
+	shift := max(bits.Len64(differing)-digitBits, 0)
+	var next, ends [1 << digitBits]int // of the part for each digit
+	for i := range elements {
+		p.step()
+		ends[uint8(elements[i].key>>shift)]++
+	}
+	for digit := 1; digit < len(ends); digit++ {
+		next[digit] = ends[digit-1]
+		ends[digit] += ends[digit-1]
+	}
+	start := 0
+	for digit, end := range ends {
+		for next[digit] < end {
+			p.step()
+			e := &elements[next[digit]]
+			place := &next[uint8(e.key>>shift)]
+			*e, elements[*place] = elements[*place], *e
+			*place++
+		}
+		p.sort(elements[start:end])
+		start = end
+	}
 }
 
 // A builder creates a tree from elements that arrive in order. On each level, all nodes but the last are full.
@@ -121,6 +168,9 @@ func (b *builder) add(e element) { addElement(b, e.packedKey(), e.name, e.value)
 
 func addElement[S string | []byte](b *builder, key uint64, name, value S) {
 	full := len(b.open)
+	if b.open == nil {
+		b.open = make([]byte, 0, maxPageBytes)
+	}
 	if b.scored {
 		b.open = appendScoredHead(b.open, len(name))
 	} else {

@@ -1,7 +1,6 @@
 package collection
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/understudy-kv/understudy/raft/field"
@@ -21,8 +20,8 @@ type Collector struct {
 func (c *Collector) Begin(t Type, p Pacer) {
 	const keptElements = 1024
 	reused := c.elements[:0]
-	if cap(reused) > keptElements {
-		reused = nil
+	if cap(reused) == 0 || cap(reused) > keptElements {
+		reused = make([]element, 0, fewElements)
 	}
 	c.typ, c.pace, c.elements, c.expiring = t, p, reused, nil
 }
@@ -68,10 +67,7 @@ func (c *Collector) Distinct() bool {
 	if c.typ == HashType && len(c.elements) <= MaxOrderedFields {
 		rankInOrder(c.elements)
 	}
-	slices.SortFunc(c.elements, func(a, b element) int {
-		c.pace.step()
-		return a.compare(b)
-	})
+	c.pace.sort(c.elements)
 	for i := 1; i < len(c.elements); i++ {
 		c.pace.step()
 		if c.elements[i-1].compare(c.elements[i]) == 0 {

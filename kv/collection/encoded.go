@@ -38,6 +38,46 @@ func (p Packed) EncodedBytes() int {
 // AppendEncoded appends the elements of a collection as a snapshot holds them, from a position on, until b has limit bytes.
 // It returns the position at which it has stopped.
 func AppendEncoded(b []byte, c Collection, from, limit int) (_ []byte, next int) {
+	e := encoder{b, from, limit}
+	switch c := c.(type) {
+	case *List:
+		for _, part := range c.parts() {
+			e.appendNode(&part, min(from, part.count))
+			from = max(from-part.count, 0)
+		}
+	case *Set:
+		e.appendNode(&c.root, from)
+	case *SortedSet:
+		e.appendNode(&c.root, from)
+	default:
+		return appendElements(b, c, from, limit)
+	}
+	return e.b, e.next
+}
+
+// An encoder is a faster appendElements for a collection whose elements are in the order of their pages.
+type encoder struct {
+	b           []byte
+	next, limit int
+}
+
+func (e *encoder) appendNode(n *node, from int) {
+	if n.branch != nil {
+		for i, from := locate(n.children, from); i < len(n.children) && len(e.b) < e.limit; i, from = i+1, 0 {
+			e.appendNode(&n.children[i], from)
+		}
+		return
+	}
+	var item element
+	b := e.b
+	for p := n.page.skip(from); p != "" && len(b) < e.limit; e.next++ {
+		p = p.next(&item)
+		b = appendEncoded(b, item.name, item.value)
+	}
+	e.b = b
+}
+
+func appendElements(b []byte, c Collection, from, limit int) (_ []byte, next int) {
 	for name, value := range c.Elements(from) {
 		if len(b) >= limit {
 			break

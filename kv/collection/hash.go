@@ -34,7 +34,12 @@ func (h *Hash) Bytes() int {
 }
 
 // At returns the field at position i. See [Hash.Indexed] for many calls.
-func (h *Hash) At(i int) (field, value string) { return h.Indexed().table.At(i) }
+func (h *Hash) At(i int) (field, value string) {
+	if h.listed {
+		return h.atListed(i)
+	}
+	return h.table.At(i)
+}
 
 // Backward yields the fields from a position down to the first, none if that is -1.
 func (h *Hash) Backward(from int) iter.Seq2[string, string] { return h.Indexed().table.Backward(from) }

@@ -1,6 +1,11 @@
 package collection
 
-import "github.com/understudy-kv/understudy/raft/scale"
+import (
+	"slices"
+
+	"github.com/understudy-kv/understudy/kv/internal/compact"
+	"github.com/understudy-kv/understudy/raft/scale"
+)
 
 // Most hashes are small records, so a hash begins in a simpler form. A listed hash is one page that holds its fields in
 // the order of their insertion, without keys. A lookup compares names, and needs neither hashing nor sorting. The hash
@@ -105,6 +110,24 @@ func (h *Hash) deleteListed(field []byte) bool {
 		h.setListed(p[:from]+p[to:], h.root.count-1)
 	}
 	return from < to
+}
+
+// atListed returns the field that would be at position i of a table.
+func (h *Hash) atListed(i int) (field, value string) {
+	h.checkRange(i, i+1)
+	const offsetBits = 64 - keyBits
+	order := make([]uint64, 0, maxListedFields) // the key of each field, followed by its offset
+	for p := h.root.page; p != ""; p = p.skip(1) {
+		order = append(order, hashOf(compact.BytesOf(p.firstName()))<<offsetBits|uint64(len(h.root.page)-len(p)))
+	}
+	slices.Sort(order)
+	for j := 1; j < len(order); j++ {
+		if order[j-1]>>offsetBits == order[j]>>offsetBits { // their names decide
+			return h.Indexed().table.At(i)
+		}
+	}
+	e := h.root.page[order[i]&(1<<offsetBits-1):].first()
+	return e.name, e.value
 }
 
 // Indexed returns h, or a copy of h in which positions are faster to find. The result is only for reading.

@@ -26,9 +26,31 @@ func (h *Hash) each(from int, yield func(field, value string) bool) bool {
 	if h.listed || h.table.Len() > MaxOrderedFields {
 		return h.root.ascend(from, func(e element) bool { return yield(e.name, e.value) })
 	}
-	var few [16]element
-	for _, e := range h.appendInOrder(few[:0])[from:] {
-		if !yield(e.name, e.value) {
+	return h.eachInOrder(func(e element) bool {
+		from--
+		return from >= 0 || yield(e.name, e.value)
+	})
+}
+
+// eachInOrder visits the fields of a small hash that is not listed. Ranks are distinct and small, so it needs no sorting.
+func (h *Hash) eachInOrder(yield func(element) bool) bool {
+	var byRank [maxRank + 1]uint16 // one more than the index in ranked
+	ranked, last := make([]page, 0, MaxOrderedFields), uint16(0)
+	var e element
+	for i := 0; i < h.root.count; {
+		for p := h.pageFrom(i); p != ""; i++ {
+			rest := p.next(&e)
+			if e.rank > 0 {
+				ranked = append(ranked, p)
+				byRank[e.rank], last = uint16(len(ranked)), max(last, e.rank)
+			} else if !yield(e) {
+				return false
+			}
+			p = rest
+		}
+	}
+	for _, number := range byRank[:last+1] {
+		if number > 0 && !yield(ranked[number-1].first()) {
 			return false
 		}
 	}
@@ -38,15 +60,9 @@ func (h *Hash) each(from int, yield func(field, value string) bool) bool {
 // appendInOrder appends the fields of a small hash to an empty list.
 func (h *Hash) appendInOrder(list []element) []element {
 	list = slices.Grow(list, h.table.Len())
-	h.root.ascend(0, func(e element) bool {
+	h.eachInOrder(func(e element) bool {
 		list = append(list, e)
 		return true
-	})
-	slices.SortFunc(list, func(a, b element) int {
-		if a.rank != b.rank {
-			return int(a.rank) - int(b.rank)
-		}
-		return a.compare(b)
 	})
 	return list
 }

@@ -17,19 +17,19 @@ type List struct {
 
 type listEnds struct{ front, back listEnd }
 
-// A listEnd is a page at one end of a list. It may be empty.
-type listEnd struct {
-	page  page
-	count int
-}
-
 func (l *List) hasRoomAt(e listEnd, bytes int) bool { return l.fitsPage(e.count+1, len(e.page)+bytes) }
 
 // Type returns [ListType].
 func (*List) Type() Type { return ListType }
 
 // Clone returns a copy that may be changed.
-func (l *List) Clone() *List { return l.withTree(l.clone()) }
+func (l *List) Clone() *List {
+	c := l.withTree(l.clone())
+	if c.listEnds != nil { // another goroutine may use the clone
+		c.front.buffer, c.back.buffer = nil, nil
+	}
+	return c
+}
 
 // withTree returns a list with a copy of the ends of l, around another tree.
 func (l *List) withTree(t tree) *List {
@@ -103,7 +103,7 @@ func (l *List) pageFrom(i int) page {
 type ListElement struct{ page page }
 
 // Text returns the bytes of the element.
-func (e ListElement) Text() string { return e.page.first().name }
+func (e ListElement) Text() string { return e.page.firstName() }
 
 // Equals reports whether the element consists of the given bytes. The zero value equals nothing.
 func (e ListElement) Equals(b []byte) bool { return e.page != "" && e.Text() == string(b) }
@@ -162,12 +162,12 @@ func (l *List) Insert(i int, element []byte) {
 		if !l.hasRoomAt(l.front, bytes) {
 			l.storeFront()
 		}
-		l.front = listEnd{joinBetween("", head, element, nil, l.front.page), l.front.count + 1}
+		l.front.push(head, element, true)
 	case i == l.Len() && l.useEnds():
 		if !l.hasRoomAt(l.back, bytes) {
 			l.storeBack()
 		}
-		l.back = listEnd{joinBetween(l.back.page, head, element, nil, ""), l.back.count + 1}
+		l.back.push(head, element, false)
 	default:
 		l.storeEnds()
 		l.splice(i, i, join(head, element, nil))
@@ -209,7 +209,7 @@ func (l *List) removeFromFront(n int) bool {
 	case kept == 0:
 		l.front = listEnd{}
 	default:
-		l.front = listEnd{l.front.page.skip(n), kept}
+		l.front = listEnd{page: l.front.page.skip(n), count: kept}
 	}
 	return true
 }
@@ -225,7 +225,7 @@ func (l *List) removeFromBack(n int) bool {
 	case kept == 0:
 		l.back = listEnd{}
 	default:
-		l.back = listEnd{p[:len(p)-len(p.skip(kept))], kept}
+		l.back = listEnd{page: p[:len(p)-len(p.skip(kept))], count: kept}
 	}
 	return true
 }
@@ -233,7 +233,7 @@ func (l *List) removeFromBack(n int) bool {
 // takeLeaf removes the leaf that holds a position from the tree.
 func (l *List) takeLeaf(position int) listEnd {
 	leaf, within := l.leafAt(position)
-	taken, from := listEnd{leaf.page, leaf.count}, position-within
+	taken, from := listEnd{page: leaf.page, count: leaf.count}, position-within
 	l.splice(from, from+taken.count, "")
 	return taken
 }
@@ -247,15 +247,9 @@ func (l *List) storeEnds() {
 	}
 }
 
-func (l *List) storeFront() {
-	l.splice(0, 0, l.front.page)
-	l.front = listEnd{}
-}
+func (l *List) storeFront() { l.splice(0, 0, l.front.take()) }
 
-func (l *List) storeBack() {
-	l.splice(l.root.count, l.root.count, l.back.page)
-	l.back = listEnd{}
-}
+func (l *List) storeBack() { l.splice(l.root.count, l.root.count, l.back.take()) }
 
 // Load implements [Collection].
 func (l *List) Load(element, value []byte) bool {

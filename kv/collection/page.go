@@ -106,6 +106,9 @@ func (p page) next(e *element) page {
 }
 
 func (p page) uvarint(at int) (n, end int) {
+	if p[at] < 0x80 {
+		return int(p[at]), at + 1
+	}
 	for shift := 0; ; shift += 7 {
 		b := p[at]
 		n, at = n|int(b&0x7f)<<shift, at+1
@@ -118,6 +121,16 @@ func (p page) uvarint(at int) (n, end int) {
 func (p page) first() (e element) {
 	p.next(&e)
 	return e
+}
+
+// firstName is a faster [page.first] for only the name.
+func (p page) firstName() string {
+	head, at := p.uvarint(0)
+	if head&hasValue != 0 {
+		_, at = p.uvarint(at)
+	}
+	at += (head & hasKey) * keyBytes
+	return string(p[at : at+head>>flagBits])
 }
 
 // skip returns p without its first n elements. It reads only their headers.

@@ -46,7 +46,7 @@ func chooseChild(row []node, key uint64, name []byte) (child, before int) {
 		return child, before
 	}
 	// Names are slow to compare, because they lie in the pages.
-	ties := sort.Search(len(rest), func(i int) bool { return rest[i].key > key || rest[i].page.first().name > string(name) })
+	ties := sort.Search(len(rest), func(i int) bool { return rest[i].key > key || rest[i].page.firstName() > string(name) })
 	for range ties {
 		before += row[child].count
 		child++

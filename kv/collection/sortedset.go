@@ -3,7 +3,6 @@ package collection
 import (
 	"encoding/binary"
 	"math"
-	"sort"
 )
 
 // A SortedSet holds distinct members, each with a score. Members are ordered by score, and by their bytes where scores
@@ -111,10 +110,30 @@ func (z *SortedSet) Rank(member []byte) (rank int, found bool) {
 // tree, so that the result does not depend on the tree's shape even if reached is not monotonic. That happens when a
 // client asks for a lexicographic range although the scores differ.
 func (z *SortedSet) Search(reached func(member string, score float64) bool) int {
-	return sort.Search(z.Len(), func(rank int) bool {
-		member, value := z.At(rank)
-		return reached(member, Score(value))
-	})
+	low, high := 0, z.Len()
+	part, first := z.root, 0 // holds the ranks from low to high, and begins with the rank first
+	for low < high {
+		for part.branch != nil {
+			child, within := locate(part.children, low-first)
+			if within+high-low > part.children[child].count {
+				break
+			}
+			part, first = part.children[child], low-within
+		}
+		middle := int(uint(low+high) >> 1)
+		leaf, within := part.leafAt(middle - first)
+		var e element
+		rest := leaf.page.skip(within).next(&e)
+		if reached(e.name, Score(e.value)) {
+			high = middle
+			continue
+		}
+		low = middle + 1
+		if part.branch == nil {
+			part.page, first = rest, low
+		}
+	}
+	return low
 }
 
 // Scan is like [Hash.Scan], but visits all remaining members of a small set at once, in the order of their ranks.

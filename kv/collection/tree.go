@@ -88,7 +88,10 @@ func (t *tree) pageFrom(i int) page {
 // leafAt returns the leaf that holds position i, and the position within that leaf.
 func (t *tree) leafAt(i int) (leaf *node, within int) {
 	t.checkRange(i, i+1)
-	n := &t.root
+	return t.root.leafAt(i)
+}
+
+func (n *node) leafAt(i int) (leaf *node, within int) {
 	for n.branch != nil {
 		child, within := locate(n.children, i)
 		n, i = &n.children[child], within
