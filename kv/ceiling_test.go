@@ -109,7 +109,7 @@ func TestStepUnderCeilingMeetsExpiredKey(t *testing.T) {
 	} {
 		s := newCappedStore(Level)
 		s.do(Op{Kind: PutExpiring, Key: []byte("key"), ExpiresAt: deadline})
-		for i := range 2 * expiredPerEntry { // so that the entry's own expiry does not reach the key
+		for i := range 2 * hurriedPerEntry { // so that the entry's own expiry does not reach the key
 			s.do(Op{Kind: PutExpiring, Key: fmt.Append(nil, i), ExpiresAt: deadline - 1})
 		}
 		s.clock = c.clock

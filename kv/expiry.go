@@ -18,12 +18,17 @@ import (
 //
 // So the presence of a key is linearizable, whatever the machines' clocks show.
 
-// These constants limit how many expired keys an entry removes. Every entry removes up to expiredPerEntry keys, plus
-// one for each operation, which may have added a key. An entry without operations, which a leader appends for this
-// purpose, removes up to expiredPerEmptyEntry.
+// These constants limit how many expired keys an entry removes, because other commands wait meanwhile. Every entry removes up to
+// expiredPerEntry keys, plus about as many as its operations may add. An entry without operations, which a leader appends for
+// this purpose, removes up to expiredPerEmptyEntry.
 const (
-	expiredPerEntry      = 64
-	expiredPerEmptyEntry = 4096
+	expiredPerEntry, expiredPerEmptyEntry = 8, 256
+	// expiredPerScript is a guess for an operation whose writes are unknown.
+	expiredPerScript = 64
+
+	// The higher limits apply below [PacingLevel], and once a key has been expired for hurryAfter milliseconds.
+	hurriedPerEntry, hurriedPerEmptyEntry = 64, 4096
+	hurryAfter                            = 60_000
 )
 
 const (
@@ -71,15 +76,42 @@ func (d *databases) firstDeadline() (first table.Deadline, db uint8, some bool) 
 	return first, db, some
 }
 
+// expiryLimit returns how many expired keys an entry may remove.
+func (s *Store) expiryLimit(e *entry) int {
+	first, _, some := s.firstDeadline()
+	perEntry, perEmptyEntry := expiredPerEntry, expiredPerEmptyEntry
+	if s.level < PacingLevel || (some && s.clock-first.At > hurryAfter) {
+		perEntry, perEmptyEntry = hurriedPerEntry, hurriedPerEmptyEntry
+	}
+	if len(e.Ops) == 0 {
+		return s.scale.Count(perEmptyEntry)
+	}
+	limit := s.scale.Count(perEntry) + len(e.Ops)
+	if s.level >= PacingLevel && some && first.At < s.clock {
+		limit += s.scale.Count(furtherDeadlines(e.Ops))
+	}
+	return limit
+}
+
+// furtherDeadlines estimates how many removals of keys some operations may cause later, beyond one for each.
+func furtherDeadlines(ops []Op) (n int) {
+	for i := 0; i < len(ops) && n < hurriedPerEmptyEntry; i++ {
+		switch o := &ops[i]; {
+		case o.Kind == Do:
+			const fixedArgs = 5 // as in HEXPIRE key seconds FIELDS count
+			n += keysPerField * max(len(o.Args)-fixedArgs, 0)
+		case o.IsScript() || o.Keyless():
+			n += expiredPerScript
+		}
+	}
+	return min(n, hurriedPerEmptyEntry)
+}
+
 // advanceClock sets the clock from an entry's time, and removes some of the keys that have expired.
 func (s *Store) advanceClock(e *entry) {
 	now := milliseconds(cmp.Or(e.time, s.stamp))
 	s.clock = max(s.clock, now)
-	limit := s.scale.Count(expiredPerEntry) + len(e.Ops)
-	if len(e.Ops) == 0 {
-		limit = s.scale.Count(expiredPerEmptyEntry)
-	}
-	for limit > 0 {
+	for limit, visited := s.expiryLimit(e), 0; limit > 0; visited++ {
 		first, db, some := s.firstDeadline()
 		if !some || first.At >= s.clock {
 			if len(s.locks.overdue) == 0 {
@@ -96,6 +128,9 @@ func (s *Store) advanceClock(e *entry) {
 			continue
 		}
 		s.use(db)
+		if visited%table.PrefetchKeys == 0 {
+			s.records.PrefetchDue(s.clock)
+		}
 		done := s.removeDue(first.Record, limit)
 		s.use(0)
 		limit -= done

@@ -81,7 +81,7 @@ func TestWritesAndExpiry(t *testing.T) {
 // More keys expire than an entry removes, and the clock of the next leader is behind.
 func TestExpiredKeysDoNotReturn(t *testing.T) {
 	c := newTypedClient(t)
-	for i := range 2 * expiredPerEmptyEntry {
+	for i := range 2 * hurriedPerEmptyEntry {
 		c.at(100, expiring(fmt.Sprint(i), 10))
 	}
 	c.at(100, expiring("y", 20), expiring("z", 20))

@@ -40,6 +40,7 @@ type keyspace struct {
 	undoable   bool   // changes are recorded for undo
 	changes    []change
 	edits      collection.Undo         // the undo log of the collections in changes
+	patches    []table.Patch           // the undo log of the strings in changes
 	trimmed    map[table.Identity]bool // the collections that expiry has changed in its entry before it ran
 }
 
@@ -147,6 +148,9 @@ func (k *keyspace) set(key []byte, old *table.Record, v table.Value, expires int
 	}
 }
 
+// leastPatchedBytes is the length from which a string is changed in place. No result depends on it.
+const leastPatchedBytes = 2000
+
 // overwrite writes b at an offset of a string, and returns the string's new length. It reports false if the string
 // would be longer than limit, or needs more padding than the command has left.
 func (k *keyspace) overwrite(key []byte, old *table.Record, offset int64, b []byte, limit int) (size int, ok bool) {
@@ -158,10 +162,19 @@ func (k *keyspace) overwrite(key []byte, old *table.Record, offset int64, b []by
 	}
 	k.padding -= int(padding)
 	r := k.writable(key, old)
+	if patch, inPlace := k.records.Patch(r, int(offset), b, k.undoable); inPlace {
+		if k.undoable {
+			k.patches = field.Push(k.patches, patch, k.pacer)
+		}
+		return size, true
+	}
 	if k.undoable {
 		r.Value.Detach(int(offset))
 	}
 	k.records.Overwrite(r, int(offset), b)
+	if len(b) > 0 && int(offset) < before && before >= k.edits.Scale.Count(leastPatchedBytes) {
+		r.Value.KeepPrivate(int(offset))
+	}
 	return size, true
 }
 
@@ -211,16 +224,20 @@ func (k *keyspace) removedInDryRun(key []byte, since uint64) bool {
 }
 
 // A savepoint is a state that undo can return to. The zero value is the state at the last commit.
-type savepoint struct{ changes, edits, messages int }
+type savepoint struct{ changes, edits, patches, messages int }
 
 func (k *keyspace) savepoint() savepoint {
-	return savepoint{len(k.changes), k.edits.Mark(), k.events.uncommitted()}
+	return savepoint{len(k.changes), k.edits.Mark(), len(k.patches), k.events.uncommitted()}
 }
 
 // undo reverts all changes since a savepoint.
 func (k *keyspace) undo(to savepoint) {
 	defer k.use(k.db)
 	k.edits.Rollback(to.edits)
+	for _, patch := range slices.Backward(k.patches[to.patches:]) {
+		patch.Undo()
+	}
+	k.patches = slices.Delete(k.patches, to.patches, len(k.patches))
 	k.events.undo(to.messages)
 	for _, c := range slices.Backward(k.changes[to.changes:]) {
 		k.pace(stepsPerOperation)
@@ -269,6 +286,9 @@ func (k *keyspace) commit() {
 	k.undoable, k.trimmed, k.writer = false, nil, 0
 	k.use(0)
 	k.edits.Commit()
+	if len(k.patches) > 0 {
+		k.patches = recycle(k.patches, keptOps)[:0]
+	}
 	k.events.commit(k.stamp)
 	for _, c := range k.changes {
 		k.pace(1)
@@ -317,12 +337,27 @@ func (k redisKeyspace) Bytes(key []byte, from, to int) []byte {
 	if from == to {
 		return []byte{}
 	}
-	return k.find(key).Value.Slice(from, to, k.copied)
+	return k.find(key).Value.View(from, to, k.copied)
 }
 
 func (k redisKeyspace) SetString(key, b []byte) {
 	old := k.find(key)
 	k.set(key, old, table.NewValue(b, k.copied), old.Expiry())
+}
+
+func (k redisKeyspace) SetChunks(key []byte, chunks [][]byte) {
+	old := k.find(key)
+	k.set(key, old, table.ChunksValue(chunks), old.Expiry())
+}
+
+// FinalVersion returns zero except in a read, because one entry can give several values the same version. Fields that expire
+// also change a value without a new version.
+func (k redisKeyspace) FinalVersion(key []byte) uint64 {
+	r := k.records.Get(key)
+	if !k.reading.active || k.dry || k.hidesFields(r) {
+		return 0
+	}
+	return k.versionOf(r)
 }
 
 func (k redisKeyspace) SetCollection(key []byte, c collection.Collection) {

@@ -46,6 +46,8 @@ const (
 	RulesLevel = level.Rules
 	// RedeliveryLevel has [Redelivery].
 	RedeliveryLevel = level.Redelivery
+	// PacingLevel removes expired keys in shorter entries, and charges fewer steps for some commands.
+	PacingLevel = level.Pacing
 	// Level is the highest level that this release supports.
 	Level = level.Highest
 )
@@ -55,7 +57,7 @@ var lastKind = [Level + 1]Kind{
 	FirstLevel: Overwrite, level.Directory: Overwrite, TypesLevel: withheld, LargeLevel: Join, SessionLevel: Join, ApplicationLevel: FindScript,
 	KeyspaceLevel: Import, MigrationLevel: Import, CorrectionLevel: ReserveTime, LayoutLevel: KeepPiece,
 	StandaloneLevel: GetNotifications, AvailabilityLevel: GetEviction, FencingLevel: GetEviction,
-	MemoryLevel: GetEviction, RulesLevel: GetEviction, RedeliveryLevel: ConfirmPops,
+	MemoryLevel: GetEviction, RulesLevel: GetEviction, RedeliveryLevel: ConfirmPops, PacingLevel: ConfirmPops,
 }
 
 // lastType returns the last type of collections that a level has.

@@ -167,6 +167,11 @@ func (c *spreadCommand) SetString(key, b []byte) {
 	c.redisKeyspace.SetString(key, b)
 }
 
+func (c *spreadCommand) SetChunks(key []byte, chunks [][]byte) {
+	c.modify(key)
+	c.redisKeyspace.SetChunks(key, chunks)
+}
+
 func (c *spreadCommand) SetCollection(key []byte, value collection.Collection) {
 	c.modify(key)
 	c.redisKeyspace.SetCollection(key, value)

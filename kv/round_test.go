@@ -197,7 +197,7 @@ func TestLockingRemovesExpiredKeys(t *testing.T) {
 		{"by the store's clock", 111, 100, "ok absent"},
 	} {
 		c := newParticipant(t)
-		for i := range 2 * expiredPerEntry { // so that the entry of the step does not get as far as k
+		for i := range 2 * hurriedPerEntry { // so that the entry of the step does not get as far as k
 			c.logAt(roundTime, expiring(strings.Repeat("x", i+1), 5))
 		}
 		c.logAt(roundTime, expiring("k", 10))

@@ -1,6 +1,7 @@
 package kv
 
 import (
+	"math"
 	"strings"
 
 	"github.com/understudy-kv/understudy/kv/internal/mix"
@@ -8,6 +9,10 @@ import (
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/raft/scale"
 )
+
+// A read that finds few matches visits as many keys as it may return, as in Redis, but at least leastScanVisits. Other
+// commands wait meanwhile.
+const leastScanVisits = 1024
 
 // scan runs a Scan.
 func (s *Store) scan(o *Op) Result { return s.scanRecords(o, &s.keyspace, s.records.Ascend) }
@@ -28,6 +33,10 @@ func (s *Store) scanRecords(o *Op, keys *keyspace, ascend func(from string, visi
 	}
 	if o.Limit > 0 {
 		w.limit = min(w.limit, o.Limit)
+	}
+	w.visitsLeft = math.MaxInt
+	if s.reading.active { // in the log, the end of a page is a replicated result
+		w.visitsLeft = max(w.limit, s.scale.Count(leastScanVisits))
 	}
 	from, hasCursor := string(o.Key), s.reading.active && o.Cursor != 0
 	if hasCursor {
@@ -80,7 +89,8 @@ type scanner struct {
 	bytes  int
 	result Result
 
-	progress scanProgress
+	progress   scanProgress
+	visitsLeft int
 }
 
 // visit looks at the next key and reports whether to continue.
@@ -94,6 +104,7 @@ func (w *scanner) visit(r *table.Record) bool {
 		return false
 	}
 	w.progress.pass(r)
+	w.visitsLeft--
 	const perKey = 64 // about what a visit costs before the first byte is compared
 	w.work += perKey + len(key)*(1+len(w.op.Match))
 	if len(w.op.Match) > 0 && !redis.Match(w.op.Match, key) {
@@ -112,7 +123,7 @@ func (w *scanner) visit(r *table.Record) bool {
 // isFull reports whether the scan must stop before the next key.
 func (w *scanner) isFull() bool {
 	return len(w.result.Keys) == w.limit || w.work >= w.scale.Bytes(MaxScanWork) || w.bytes >= w.scale.Bytes(MaxScanBytes) ||
-		w.result.Code == OnlyRanges
+		w.visitsLeft == 0 || w.result.Code == OnlyRanges
 }
 
 // takeLong handles a key whose value is too long to return. It leaves the key to the next Scan, or returns only the key

@@ -25,21 +25,25 @@ type ShortRead struct {
 	Combined bool
 	// MasterEpoch, unless zero, makes a store decline the read until it has fenced all earlier masters.
 	MasterEpoch uint64
+	// Assumes, unless zero, is as in a [Command], and allows operations about a whole database.
+	Assumes uint64
 	// Results are valid until the next use, also while the store changes. Their bytes must not be changed.
 	Results []Result
 	replies reply.Writer
 }
 
-// ReadShort is [Store.ReadAt] for a short read. It also reports false if the operations exceed the budget, have no
-// key, run a script, are invalid or misplaced, or meet a lock or a bug. ReadAt gives the answer in those cases.
+// ReadShort is [Store.ReadAt] for a short read. It also reports false if the operations exceed the budget, lack a
+// key or a layout, run a script, are invalid or misplaced, or meet a lock or a bug. ReadAt gives the answer in those cases.
 func (s *Store) ReadShort(r *ShortRead, now uint64) (ok bool) {
 	s.mustBeWhole()
-	c := Command{Ops: r.Ops}
+	c := Command{Ops: r.Ops, Assumes: r.Assumes}
 	if len(c.Ops) == 0 || len(c.Ops) > MaxShortOps || c.Ops[0].Kind == Begin || !s.valid(&c) {
 		return false // a write is invalid, since it has no session
 	}
 	for i := range c.Ops {
-		if c.Ops[i].Keyless() || c.Ops[i].IsScript() {
+		o := &c.Ops[i]
+		readsDatabase := r.Assumes != 0 && (o.Kind == Size || o.Kind == Scan || o.Kind == RandomKey)
+		if (o.Keyless() && !readsDatabase) || o.IsScript() {
 			return false
 		}
 	}
@@ -57,8 +61,10 @@ func (s *Store) ReadShort(r *ShortRead, now uint64) (ok bool) {
 	if r.Combined {
 		budgets = combinedBudgets
 	}
+	restartKeys := s.scans.restartKeys
 	s.runWithin(&c, budgets*s.scale.Count(shortSteps), budgets*s.scale.Bytes(MaxShortBytes))
-	ok = s.endRead()
+	s.scans.restartKeys = restartKeys                             // the caller repeats the page of a restarted scan as an ordinary read, which counts the restart
+	ok = s.endRead() && (r.Assumes == 0 || s.env.ReplyBytes >= 0) // a scan does not stop at that budget
 	s.results, r.Results = r.Results, s.results
 	s.replies.Buf, r.replies.Buf = r.replies.Buf, s.replies.Buf
 	for i := range r.Results {

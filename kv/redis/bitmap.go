@@ -9,7 +9,6 @@ import (
 	"slices"
 
 	"github.com/understudy-kv/understudy/kv/internal/level"
-	"github.com/understudy-kv/understudy/raft/field"
 )
 
 var bitmapCommands = []*Command{
@@ -42,7 +41,7 @@ const (
 	// maxBitOffset is the last bit of the longest string.
 	maxBitOffset = 1<<32 - 1
 	// chunkBytes is the size of the chunks in which a store keeps a string. A read within one chunk copies nothing. A
-	// write copies the chunk and the list of chunks.
+	// write is charged for a copy of the chunk and of the list of chunks, which it needs after a snapshot.
 	chunkBytes = 64 << 10
 )
 
@@ -99,7 +98,7 @@ func (f bitField) set(c *call, n int64) {
 		return
 	}
 	chunks := 1 + (at%chunkBytes+len(window)-1)/chunkBytes
-	c.chargeUpdate(min(length, chunks*chunkBytes))
+	c.chargeUpdate(min(length, chunks*chunkBytes) / c.revised(1, 8))
 	c.charge(length / chunkBytes)
 	if !c.keys.Overwrite(c.args[1], at, window) {
 		if c.env.PaddingAllowed {
@@ -251,13 +250,15 @@ func (c *call) chunks(key []byte, from, to int) iter.Seq2[int, []byte] {
 }
 
 // words yields the bits [from, to) of the string at the command's key, XORed with flip, 64 at a time and
-// each word with its offset. Bits outside of the range are zero.
+// each word with its offset. Bits outside of the range are zero. It may skip words that are zero.
 func (c *call) words(from, to int64, flip uint64) iter.Seq2[int64, uint64] {
 	const ones = uint64(math.MaxUint64)
 	return func(yield func(int64, uint64) bool) {
 		for offset, chunk := range c.chunks(c.args[1], int(from/64*8), int((to+7)/8)) {
 			c.charge(len(chunk) / bytesPerStep)
-			for at := int64(offset) * 8; len(chunk) > 0; at, chunk = at+64, chunk[8:] {
+			skipped := countLeading(chunk, byte(flip))
+			chunk = chunk[skipped:]
+			for at := int64(offset+skipped) * 8; len(chunk) > 0; at, chunk = at+64, chunk[8:] {
 				if len(chunk) < 8 {
 					chunk = slices.Concat(chunk, make([]byte, 8-len(chunk)))
 				}
@@ -268,6 +269,15 @@ func (c *call) words(from, to int64, flip uint64) iter.Seq2[int64, uint64] {
 			}
 		}
 	}
+}
+
+// countLeading returns how many bytes at the start of a chunk equal b, in whole blocks.
+func countLeading(chunk []byte, b byte) (n int) {
+	const blockBytes = 256
+	for n+blockBytes <= len(chunk) && chunk[n] == b && bytes.Equal(chunk[n:n+blockBytes-1], chunk[n+1:n+blockBytes]) {
+		n += blockBytes
+	}
+	return n
 }
 
 func bitcount(c *call) {
@@ -317,58 +327,5 @@ func bitpos(c *call) {
 		c.out.Integer(to) // the string counts as padded with zeros
 	} else {
 		c.out.Integer(-1)
-	}
-}
-
-func bitop(c *call) {
-	operator := c.oneOf(c.args[1], SyntaxError, "and", "or", "xor", "not")
-	destination, sources := c.args[2], c.args[3:]
-	c.require(operator != "not" || len(sources) == 1, notWithSeveralKeys)
-	longest := 0
-	for _, key := range sources {
-		longest = max(longest, c.findString(key).Length)
-	}
-	const combinedBytesPerStep = 16
-	c.chargeEach(len(sources)+1, lookupSteps+longest/combinedBytesPerStep)
-	c.reserve(longest)
-	var initial byte
-	if operator == "and" || operator == "not" {
-		initial = 0xff
-	}
-	result, filler := field.MakeLong(longest), bytes.Repeat([]byte{initial}, min(longest, chunkBytes))
-	for len(result) < longest {
-		result = field.AppendLong(result, filler[:min(len(filler), longest-len(result))], c.env.copied)
-	}
-	for _, key := range sources {
-		length := c.findString(key).Length
-		for at, chunk := range c.chunks(key, 0, length) {
-			combineBytes(operator, result[at:], chunk)
-		}
-		if operator == "and" {
-			clear(result[length:])
-		}
-	}
-	if longest == 0 {
-		c.remove(destination)
-	} else {
-		c.replaceString(destination, result, "set")
-	}
-	c.out.Count(longest)
-}
-
-func combineBytes(operator string, result, operand []byte) {
-	switch operator {
-	case "and":
-		for i, b := range operand {
-			result[i] &= b
-		}
-	case "or":
-		for i, b := range operand {
-			result[i] |= b
-		}
-	case "xor", "not":
-		for i, b := range operand {
-			result[i] ^= b
-		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"math/bits"
 
 	"github.com/understudy-kv/understudy/kv/collection"
+	"github.com/understudy-kv/understudy/kv/internal/level"
 	"github.com/understudy-kv/understudy/kv/internal/longstring"
 	"github.com/understudy-kv/understudy/kv/reply"
 )
@@ -13,7 +14,8 @@ import (
 // that it is given, and each change gives the key a new version, which WATCH notices.
 type Keyspace interface {
 	Lookup(key []byte) Value
-	// Bytes returns a part of the string at key, within its length. It must not be changed.
+	// Bytes returns a part of the string at key, within its length. It must not be changed, and is valid until the
+	// key changes.
 	Bytes(key []byte, from, to int) []byte
 	// SetString and SetCollection replace a value of any type, and keep its expiry. A collection must not
 	// be changed afterwards; an empty one deletes the key.
@@ -97,6 +99,8 @@ type Env struct {
 	// Resolved is set by an XREAD that would block at the ID $. It holds the IDs with which to repeat the command.
 	Resolved [][]byte
 
+	memo memo
+
 	// These are reused by each command.
 	call   call
 	idText [2*len("18446744073709551615") + 1]byte
@@ -121,6 +125,15 @@ const (
 	cachedElements = 100_000
 	uncachedFactor = 3
 )
+
+// revised chooses between a former cost and the cost from [level.Pacing] on. Steps decide how many commands share an entry and
+// when a snapshot is due, so a cost that is far too high slows a command down.
+func (c *call) revised(former, current int) int {
+	if c.env.Level < level.Pacing {
+		return former
+	}
+	return current
+}
 
 // An Outcome says how a command ended.
 type Outcome uint8

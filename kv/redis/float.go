@@ -110,10 +110,24 @@ func (c *call) longDouble(text, problem string) *big.Float {
 	exponent, _ := strconv.Atoi(n.exponent) // zero if there is none, extreme if it is too long
 	c.require(-maxExponent <= exponent && exponent <= maxExponent, problem)
 	c.charge(longDoubleSteps + 8*len(text) + max(exponent, -exponent))
+	if digits, divisor, ok := parseShortDecimal(text); ok {
+		return f.Quo(new(big.Float).SetInt64(digits), new(big.Float).SetInt64(divisor))
+	}
 	exact, _ := new(big.Rat).SetString(text) // big.Float would round twice
 	exp := f.SetRat(exact).MantExp(nil)
 	c.require(longDoubleMinExp <= exp && exp <= longDoubleMaxExp, problem)
 	return f
+}
+
+// parseShortDecimal reads a valid numeral such as "-1.25" as a fraction. It reports false for longer numerals and other forms.
+func parseShortDecimal(text string) (digits, divisor int64, ok bool) {
+	const maxDigits = 18
+	if len(text) > maxDigits {
+		return 0, 0, false
+	}
+	whole, decimals, _ := strings.Cut(text, ".")
+	digits, err := strconv.ParseInt(whole+decimals, 10, 64)
+	return digits, int64(math.Pow10(len(decimals))), err == nil
 }
 
 // addLongDoubles returns a sum as INCRBYFLOAT stores it: with up to 17 decimals, and no exponent.

@@ -182,8 +182,8 @@ func TestExpiredFieldsLeaveMemory(t *testing.T) {
 	for r.stamp += uint64(2 * time.Second); r.store.Due() != 0; entries++ {
 		r.apply()
 	}
-	if got, want := r.store.MemoryBytes(), expiringHash(t, 0).store.MemoryBytes(); got != want || entries != 3 {
-		t.Errorf("%d bytes are left after %d entries, want %d after 3", got, entries, want)
+	if got, want := r.store.MemoryBytes(), expiringHash(t, 0).store.MemoryBytes(); got != want || entries != 47 {
+		t.Errorf("%d bytes are left after %d entries, want %d after 47", got, entries, want)
 	}
 }
 

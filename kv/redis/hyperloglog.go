@@ -24,9 +24,10 @@ var hyperLogLogCommands = []*Command{
 
 // The cost of work on a HyperLogLog, in steps.
 const (
-	sketchSteps        = 256  // to clear a sketch, and to pass over its empty registers
-	estimateSteps      = 1024 // to count all registers
-	sketchBytesPerStep = 8    // to decode or encode
+	sketchSteps         = 256  // to clear a sketch, and to pass over its empty registers
+	estimateSteps       = 1024 // to count all registers
+	sketchBytesPerStep  = 8    // to decode or encode
+	countedBytesPerStep = 16   // to count the registers of one sketch without decoding it
 )
 
 // findSketch returns the encoded HyperLogLog at key, or nil. It must not be changed.
@@ -55,6 +56,9 @@ func (c *call) storeSketch(key, encoded []byte) {
 
 func pfadd(c *call) {
 	encoded := c.findSketch(c.args[1])
+	if c.addToSparse(encoded) {
+		return
+	}
 	changed := encoded == nil
 	addAll := func(add func(element []byte) bool) bool {
 		for _, element := range c.args[2:] {
@@ -81,21 +85,65 @@ func pfadd(c *call) {
 	c.out.Boolean(changed)
 }
 
+// addToSparse runs a PFADD of a few elements without decoding the whole sketch, and reports whether it could. Its feature level
+// is needed because it keeps the runs that Redis has written, which a full encoding would merge.
+func (c *call) addToSparse(encoded []byte) bool {
+	const fewElements = 4
+	elements, changed := c.args[2:], false
+	isSparse := encoded != nil && !hyperloglog.IsDense(encoded)
+	if !isSparse || c.env.Level < level.Pacing || len(elements) == 0 || len(elements) > fewElements {
+		return false
+	}
+	for _, element := range elements {
+		c.charge(lookupSteps + len(encoded)/sketchBytesPerStep + len(element)/bytesPerStep)
+		next, ok := hyperloglog.AddSparse(encoded, element)
+		if !ok {
+			return false
+		}
+		if next != nil {
+			encoded, changed = next, true
+		}
+	}
+	if changed {
+		c.storeSketch(c.args[1], encoded)
+		c.notify("pfadd", c.args[1])
+	}
+	c.out.Boolean(changed)
+	return true
+}
+
 // pfcount is a read, so unlike Redis it does not cache the estimate in the value.
 func pfcount(c *call) {
+	if len(c.args) == 2 {
+		c.out.Integer(c.estimateOne(c.args[1]))
+	} else {
+		c.out.Integer(c.estimateUnion(c.args[1:]))
+	}
+}
+
+func (c *call) estimateUnion(keys [][]byte) int64 {
 	var union hyperloglog.Sketch
-	for _, key := range c.args[1:] {
-		encoded := c.findSketch(key)
-		if len(c.args) == 2 && encoded != nil {
-			if estimate, valid := hyperloglog.CachedEstimate(encoded); valid {
-				c.out.Integer(estimate)
-				return
-			}
-		}
-		c.mergeSketch(&union, encoded)
+	for _, key := range keys {
+		c.mergeSketch(&union, c.findSketch(key))
 	}
 	c.charge(estimateSteps)
-	c.out.Integer(union.Estimate())
+	return union.Estimate()
+}
+
+func (c *call) estimateOne(key []byte) (estimate int64) {
+	if encoded := c.findSketch(key); encoded != nil {
+		if stored, valid := hyperloglog.CachedEstimate(encoded); valid {
+			return stored
+		}
+		c.charge(len(encoded) / c.revised(sketchBytesPerStep, countedBytesPerStep))
+		estimate = c.remember(key, len(encoded), func() int64 {
+			computed, valid := hyperloglog.Estimate(encoded)
+			c.require(valid, corruptHyperLogLog)
+			return computed
+		})
+	}
+	c.charge(c.revised(estimateSteps, lookupSteps))
+	return estimate
 }
 
 func pfmerge(c *call) {

@@ -126,10 +126,16 @@ func objectEncoding(c *call, v Value) {
 			return general
 		}
 		c.chargeEach(v.Collection.Len(), 2)
-		for name, value := range v.Collection.Elements(0) {
-			if !fits(name, value) {
-				return general
+		misfits := c.remember(c.args[2], v.Collection.Len(), func() (n int64) {
+			for name, value := range v.Collection.Elements(0) {
+				if !fits(name, value) {
+					n++
+				}
 			}
+			return n
+		})
+		if misfits > 0 {
+			return general
 		}
 		return compact
 	}

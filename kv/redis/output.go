@@ -64,11 +64,22 @@ func (o output) Text(s string) {
 
 // writeString writes a bulk string chunk by chunk, so that a long one can be suspended.
 func writeString[S string | []byte](o output, s S, hash func(S) uint64) {
+	o.beginString(len(s))
+	writeChunks(o, s, hash)
+	o.endString()
+}
+
+func (o output) beginString(length int) {
 	const framingBytes = 16
-	if cap(o.Buf)-len(o.Buf) < framingBytes+len(s) {
-		o.Buf = field.GrowLong(o.Buf, framingBytes+len(s), o.env.copied)
+	if cap(o.Buf)-len(o.Buf) < framingBytes+length {
+		o.Buf = field.GrowLong(o.Buf, framingBytes+length, o.env.copied)
 	}
-	o.Header('$', int64(len(s)))
+	o.Header('$', int64(length))
+}
+
+func (o output) endString() { o.Buf = append(o.Buf, '\r', '\n') }
+
+func writeChunks[S string | []byte](o output, s S, hash func(S) uint64) {
 	for len(s) > 0 {
 		chunk := s[:min(len(s), chunkBytes)]
 		if o.env.Summing {
@@ -77,7 +88,6 @@ func writeString[S string | []byte](o output, s S, hash func(S) uint64) {
 		o.Buf, s = append(o.Buf, chunk...), s[len(chunk):]
 		o.env.copied(len(chunk))
 	}
-	o.Buf = append(o.Buf, '\r', '\n')
 }
 
 // Label writes a bulk string that is not data, such as the name of an encoding, and leaves it out of [Env.Sum].

@@ -83,13 +83,15 @@ func sadd(c *call) { c.out.Count(c.addMembers(c.args[1], c.args[2:]...)) }
 
 func smove(c *call) {
 	source, destination, member := c.args[1], c.args[2], c.args[3]
-	set := find[collection.Set](c, source).Clone()
+	set := find[collection.Set](c, source)
 	if set.Len() > 0 {
 		find[collection.Set](c, destination) // a destination of the wrong type is an error even if nothing moves
 	}
 	c.chargeUpdate(len(member))
-	found := set.Delete(member)
+	found := set.Has(member)
 	if found && !bytes.Equal(source, destination) {
+		set = collection.Edit(set, c.env.Undo)
+		set.Delete(member)
 		c.update(source, set, "srem")
 		c.addMembers(destination, member)
 	}

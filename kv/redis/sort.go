@@ -173,7 +173,7 @@ func sortKey(c *call) {
 	c.out.Count(list.Len())
 }
 
-// order returns all elements in the order that the options ask for.
+// order returns the elements in the order that the options ask for, at least up to the end of LIMIT.
 func (s sortOptions) order(c *call, source collection.Collection) []sortItem {
 	// Redis sorts a set in scripts too. Outside them, only a set of integers has an order on which clients can rely.
 	isUnsortedSet := s.unsorted && source.Type() == collection.SetType
@@ -204,15 +204,55 @@ func (s sortOptions) order(c *call, source collection.Collection) []sortItem {
 		items = append(items, item)
 	}
 	if !s.unsorted {
-		slices.SortFunc(items, func(a, b sortItem) int {
-			c.env.pace(1)
-			return cmp.Or(cmp.Compare(a.number, b.number), strings.Compare(a.text, b.text), strings.Compare(a.name, b.name))
-		})
+		return s.sort(c, items)
 	}
 	if s.descending {
 		slices.Reverse(items)
 	}
 	return items
+}
+
+// sort returns the items in order. It may drop those after the end of LIMIT.
+func (s sortOptions) sort(c *call, items []sortItem) []sortItem {
+	compare := func(a, b sortItem) int {
+		c.env.pace(1)
+		if s.descending {
+			return b.compare(&a)
+		}
+		return a.compare(&b)
+	}
+	few := int64(len(items) / 8)
+	if s.count > 0 && s.count < few && s.offset < few {
+		items = keepLowest(items, int(max(s.offset, 0)+s.count), compare)
+	}
+	slices.SortFunc(items, compare)
+	return items
+}
+
+func (a *sortItem) compare(b *sortItem) int {
+	if a.number != b.number {
+		return cmp.Compare(a.number, b.number)
+	}
+	if order := strings.Compare(a.text, b.text); order != 0 {
+		return order
+	}
+	return strings.Compare(a.name, b.name)
+}
+
+// keepLowest returns fewer than 2n items, which include the lowest n. It overwrites items.
+func keepLowest(items []sortItem, n int, compare func(a, b sortItem) int) []sortItem {
+	kept := items[:n]
+	slices.SortFunc(kept, compare)
+	for _, item := range items[n:] {
+		if compare(item, kept[n-1]) < 0 {
+			kept = append(kept, item)
+		}
+		if len(kept) == 2*n {
+			slices.SortFunc(kept, compare)
+			kept = kept[:n]
+		}
+	}
+	return kept
 }
 
 // sortNumber parses a weight. It rejects values that strtod reports as out of range, which include subnormal numbers.

@@ -219,9 +219,13 @@ func (c *call) scoreBound(arg []byte, upper bool) bound {
 	}
 }
 
-// chargeSearch charges for each rank that a bisection of z would probe to find a rank, and returns that rank. Replicas
-// of all releases must agree on this cost.
+// chargeSearch charges for finding a rank, and returns that rank. Below [level.Pacing], it charges for each rank that a
+// bisection of z would probe.
 func (c *call) chargeSearch(z *collection.SortedSet, rank int) int {
+	if c.env.Level >= level.Pacing {
+		c.chargeLookup(0)
+		return rank
+	}
 	return sort.Search(z.Len(), func(probe int) bool {
 		c.charge(lookupSteps)
 		return probe >= rank
@@ -242,7 +246,7 @@ func (c *call) lexBound(arg []byte, upper bool) bound {
 	end, excluded := arg[1:], arg[0] == '('
 	return func(z *collection.SortedSet) int {
 		return z.Search(func(member string, _ float64) bool {
-			c.chargeLookup(min(len(member), len(end)))
+			c.charge(c.revised(c.scaled(lookupSteps), 2*filterSteps) + min(len(member), len(end))/bytesPerStep)
 			return member > string(end) || (member == string(end) && excluded == upper)
 		})
 	}

@@ -5,6 +5,8 @@ import (
 	"iter"
 	"slices"
 
+	"github.com/cespare/xxhash/v2"
+
 	"github.com/understudy-kv/understudy/kv/internal/level"
 )
 
@@ -39,7 +41,12 @@ func (c *call) replyString(key []byte, length int) {
 	if length > c.env.ReplyBytes {
 		c.refuseReply(length - c.env.ReplyBytes) // before a long string is copied
 	}
-	c.out.Bulk(c.substring(key, 0, length))
+	c.chargeLookup(len(key) + length)
+	c.out.beginString(length)
+	for at := 0; at < length; at += chunkBytes {
+		writeChunks(c.out, c.keys.Bytes(key, at, min(at+chunkBytes, length)), xxhash.Sum64)
+	}
+	c.out.endString()
 }
 
 // replaceString stores a string, and removes the key's TTL.

@@ -2813,3 +2813,27 @@
   bug: a logged command sees the replica's own estimate of a key's use
   package: kv/server/resp
   checks: [TestOnlyReadsSeeEstimatesOfUse]
+- id: IP01
+  bug: a rollback leaves a write in place
+  package: kv
+  checks: [TestWritesInPlaceAreInvisible]
+- id: IP02
+  bug: a copy or a snapshot shares a chunk that is changed in place
+  package: kv
+  checks: [TestWritesInPlaceAreInvisible]
+- id: IP03
+  bug: a result refers to a chunk that is changed in place
+  package: kv
+  checks: [TestWritesInPlaceAreInvisible]
+- id: IP04
+  bug: a logged command remembers an answer, although its entry changes the value again
+  package: kv
+  checks: [TestRememberedAnswersFollowTheirValues]
+- id: IP05
+  bug: two versions of a list extend the same end page
+  package: kv/collection
+  checks: [TestSuccessorsOfAListKeepTheirOwnEnds]
+- id: IP06
+  bug: a released log expires keys by the new limits
+  package: kv
+  checks: [TestHowManyKeysAnEntryExpires]

@@ -137,7 +137,12 @@ func (d *drill) expireIdly() {
 	d.sleep(due + expiryLag + promptly - d.world.Now())
 	d.expect(d.stored() == before, check.ExpiredRemoved, "%d keys are still stored %v after they expired", d.stored()-before, expiryLag+promptly)
 	entries = d.monitor.consensus.Committed(d.group()) - entries
-	d.expect(entries <= 4, check.ExpiredRemoved, "it took %d log entries to remove %d expired keys", entries, keys)
+	allowed := 4
+	if d.allPartitionsHave(kv.PacingLevel) {
+		const keysPerEntry, otherEntries = 256, 3
+		allowed = max(allowed, keys/keysPerEntry+otherEntries)
+	}
+	d.expect(int(entries) <= allowed, check.ExpiredRemoved, "it took %d log entries to remove %d expired keys", entries, keys)
 }
 
 func (d *drill) leadAhead() {

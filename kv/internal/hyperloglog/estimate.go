@@ -5,13 +5,42 @@ import "math"
 // Estimate returns the approximate number of distinct elements. It uses the improved raw estimator from Otmar Ertl,
 // "New cardinality estimation algorithms for HyperLogLog sketches" (2017). The result is the same on every processor.
 func (s *Sketch) Estimate() int64 {
-	var counts [64]int32 // of the registers with each rank
-	var odd [64]int32    // a second array, so that equal neighbours do not wait for each other
-	for i := 0; i < registers; i += 2 {
-		counts[s.ranks[i]&63]++
-		odd[s.ranks[i+1]&63]++
+	var h histogram
+	for r := s.ranks[:]; len(r) >= 4; r = r[4:] {
+		h.addFour(r[0], r[1], r[2], r[3])
 	}
-	count := func(rank int) float64 { return float64(counts[rank] + odd[rank]) }
+	return h.estimate()
+}
+
+// Estimate is [Sketch.Estimate] for one encoded sketch. It reports false if the encoding is corrupt.
+func Estimate(encoded []byte) (estimate int64, valid bool) {
+	var h histogram
+	if IsDense(encoded) {
+		for p := encoded[HeaderBytes:]; len(p) >= 3; p = p[3:] {
+			h.addFour(p[0], p[0]>>6|p[1]<<2, p[1]>>4|p[2]<<4, p[2]>>2)
+		}
+		return h.estimate(), true
+	}
+	h[0][0] = registers
+	valid = visitSparse(encoded, func(_ int, rank uint8) {
+		h[0][0]--
+		h[0][rank]++
+	})
+	return h.estimate(), valid
+}
+
+// A histogram counts the registers with each rank. It has four parts, so that equal neighbours do not wait for each other.
+type histogram [4][64]int32
+
+func (h *histogram) addFour(a, b, c, d uint8) {
+	h[0][a&63]++
+	h[1][b&63]++
+	h[2][c&63]++
+	h[3][d&63]++
+}
+
+func (h *histogram) estimate() int64 {
+	count := func(rank int) float64 { return float64(h[0][rank] + h[1][rank] + h[2][rank] + h[3][rank]) }
 
 	z := float64(registers * tau(1-count(maxRank)/registers))
 	for rank := maxRank - 1; rank > 0; rank-- {

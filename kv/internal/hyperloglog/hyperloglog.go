@@ -82,13 +82,18 @@ func (s *Sketch) Merge(encoded []byte) bool {
 		s.mergeDense(encoded[HeaderBytes:])
 		return true
 	}
+	return visitSparse(encoded, func(i int, rank uint8) { s.ranks[i] = max(s.ranks[i], rank) })
+}
+
+// visitSparse visits the registers of a sparse string that are not zero. It reports false if the encoding is corrupt.
+func visitSparse(encoded []byte, visit func(register int, rank uint8)) bool {
 	next := 0
 	for runs := encoded[HeaderBytes:]; len(runs) > 0 && next <= registers; runs = runs[1:] {
 		switch run := runs[0]; {
 		case run&0x80 != 0:
 			end := next + int(run&3) + 1
 			for ; next < min(end, registers); next++ {
-				s.ranks[next] = max(s.ranks[next], run>>2&31+1)
+				visit(next, run>>2&31+1)
 			}
 			next = end
 		case run&0x40 == 0:
@@ -137,7 +142,13 @@ func (s *Sketch) Encode() []byte {
 func (s *Sketch) encodeSparse() (b []byte, fits bool) {
 	b = make([]byte, HeaderBytes, 256)
 	writeHeader(b, sparse)
-	for rest := s.ranks[:]; len(rest) > 0; {
+	b, fits = appendRuns(b, s.ranks[:])
+	return b, fits && len(b) <= maxSparseBytes
+}
+
+// appendRuns appends the sparse encoding of some registers. It reports false if a rank is too high for that.
+func appendRuns(b []byte, ranks []uint8) (_ []byte, fits bool) {
+	for rest := ranks; len(rest) > 0; {
 		rank, n := rest[0], 1
 		switch {
 		case rank > maxSparseRank:
@@ -155,7 +166,7 @@ func (s *Sketch) encodeSparse() (b []byte, fits bool) {
 		}
 		rest = rest[n:]
 	}
-	return b, len(b) <= maxSparseBytes
+	return b, true
 }
 
 func leadingZeros(ranks []uint8) (n int) {

@@ -37,11 +37,13 @@ const (
 	Rules = 15
 	// Redelivery returns popped elements to their lists unless their delivery is confirmed.
 	Redelivery = 16
+	// Pacing removes expired keys in shorter entries, and charges fewer steps for some commands.
+	Pacing = 17
 )
 
 const (
 	// Highest is the highest level that this source supports.
-	Highest = Redelivery
+	Highest = Pacing
 	// LastReleased is the level of the last release. What the levels up to it compute must not change.
 	LastReleased = Availability
 )

@@ -27,3 +27,12 @@ func (t *Table) SuspendDeadline(d Deadline) { t.deadlines.Delete(d) }
 
 // ResumeDeadline undoes [Table.SuspendDeadline].
 func (t *Table) ResumeDeadline(r *Record) { t.deadlines.ReplaceOrInsert(Deadline{r.Due(), r}) }
+
+// removeDeadline needs no search for the earliest deadline. Keys often share a deadline, and a search would read many of them.
+func (t *Table) removeDeadline(d Deadline) {
+	if first, _ := t.deadlines.Min(); first == d {
+		t.deadlines.DeleteMin()
+	} else {
+		t.deadlines.Delete(d)
+	}
+}

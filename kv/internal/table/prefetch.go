@@ -21,6 +21,19 @@ func (t *Table) Prefetch(hashes []uint32, withValues bool) {
 	t.prefetchRecords(ids, valueBytes)
 }
 
+// PrefetchDue is [Table.Prefetch] for the records with the earliest deadlines before a time.
+func (t *Table) PrefetchDue(before int64) {
+	keys, hashes := make([]string, 0, PrefetchKeys), make([]uint32, 0, PrefetchKeys)
+	t.deadlines.Ascend(func(d Deadline) bool {
+		keys = append(keys, d.Record.Key)
+		return d.At < before && len(keys) < cap(keys)
+	})
+	for _, key := range keys {
+		hashes = append(hashes, Hash([]byte(key)))
+	}
+	t.Prefetch(hashes, false)
+}
+
 // prefetchRecords is [Table.Prefetch] for records with their keys and the first bytes of their values. The result only
 // keeps the compiler from removing the loads.
 //

@@ -283,7 +283,7 @@ func (t *Table) Delete(key []byte) {
 		t.usage.remove(id, r)
 	}
 	if r.Due() != 0 {
-		t.deadlines.Delete(Deadline{r.Due(), r})
+		t.removeDeadline(Deadline{r.Due(), r})
 		t.expiring -= int(min(r.Expires, 1))
 	}
 	if t.frozen != nil {

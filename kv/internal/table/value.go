@@ -13,10 +13,11 @@ import (
 // about this much.
 const ChunkBytes = 64 << 10
 
-// A Value is a string, kept in chunks, or a collection. Bytes that were written are never changed: a change replaces
-// chunks or appends to them. So a chunk can still be read up to the length it had, for example by a snapshot.
+// A Value is a string, kept in chunks, or a collection. Bytes that anything else refers to are never changed: a change
+// replaces chunks or appends to them. So a chunk can still be read up to the length it had, for example by a snapshot.
+// patch.go describes the chunks that are changed in place.
 type Value struct {
-	body *body         // nil for a string of one chunk
+	body *body         // nil for a string of one chunk that was never private
 	last compact.Bytes // the last chunk, empty only if the string is; it may have room for more. See also packedBodies.
 }
 
@@ -28,12 +29,17 @@ type body struct {
 	typ   collection.Type  // None for a string
 	shape collection.Shape // zero unless the collection is packed
 
-	full [][]byte // all chunks of a string but the last, ChunkBytes each
+	*chunks // nil for a collection
 
 	// A collection that cannot be packed.
 	collection          collection.Collection // sealed
 	fields              fieldDeadlines        // for a hash
 	bytes, encodedBytes int                   // its sizes, which a table needs several times for each change
+}
+
+type chunks struct {
+	full    [][]byte // all chunks of a string but the last, ChunkBytes each
+	private privateChunks
 }
 
 // packedBodies holds the body that all packed collections of a shape share. Their values carry the page in place of a last
@@ -45,7 +51,21 @@ var packedBodies = func() (bodies [collection.Shapes]body) {
 	return bodies
 }()
 
-func chunksBody(full [][]byte) *body { return &body{full: full} }
+func chunksBody(full [][]byte, private privateChunks) *body {
+	return &body{chunks: &chunks{full, private}}
+}
+
+func (v *Value) hasChunks() bool { return v.body != nil && v.body.chunks != nil }
+
+// ChunksValue returns the string of some chunks, which it keeps. All but the last have ChunkBytes, and none is empty.
+func ChunksValue(all [][]byte) Value {
+	last := len(all) - 1
+	v := ChunkValue(slices.Clip(all[last]))
+	if last > 0 {
+		v.body = chunksBody(all[:last], nil)
+	}
+	return v
+}
 
 // ChunkValue returns the string of one chunk, which it keeps.
 func ChunkValue(chunk []byte) Value { return Value{last: compact.Of(chunk)} }
@@ -98,7 +118,7 @@ type Identity struct{ body *body }
 // Identity returns the identity of a collection's value.
 func (v *Value) Identity() Identity { return Identity{v.body} }
 
-// IsShort reports whether v is a string of one chunk. It is faster than the other tests of a value's type.
+// IsShort reports whether v is a string of one chunk that was never private. It is faster than the other tests of a value's type.
 func (v *Value) IsShort() bool { return v.body == nil }
 
 // Collection returns the collection, or nil for a string.
@@ -162,13 +182,13 @@ func (v *Value) Len() int { return v.ChunkCount()*ChunkBytes + v.last.Len() }
 
 // ChunkCount returns how many chunks there are before the last.
 func (v *Value) ChunkCount() int {
-	if v.body == nil {
+	if !v.hasChunks() {
 		return 0
 	}
 	return len(v.body.full)
 }
 
-// Chunk returns chunk i. The last chunk has the index [Value.ChunkCount].
+// Chunk returns chunk i, which is valid until v changes. The last chunk has the index [Value.ChunkCount].
 func (v *Value) Chunk(i int) []byte {
 	if i < v.ChunkCount() {
 		return v.body.full[i]
@@ -181,6 +201,7 @@ func (v *Value) LastChunk() []byte { return v.last.Slice() }
 
 // AppendChunks appends all chunks of a string to a list. They stay valid while v changes.
 func (v *Value) AppendChunks(list [][]byte) [][]byte {
+	v.share()
 	if v.ChunkCount() > 0 {
 		list = append(list, v.body.full...)
 	}
@@ -236,7 +257,7 @@ func (v *Value) overwrite(at int, b []byte) {
 // seal begins a new last chunk.
 func (v *Value) seal() {
 	if v.body == nil {
-		v.body = chunksBody(nil)
+		v.body = chunksBody(nil, nil)
 	}
 	v.body.full = append(v.body.full, v.last.Slice())
 	v.last = compact.Bytes{}
@@ -245,10 +266,11 @@ func (v *Value) seal() {
 // frozen returns a copy of v that later changes to v do not affect.
 func (v *Value) frozen() Value {
 	v.FreezeCollection()
-	if v.ChunkCount() == 0 {
+	if !v.hasChunks() {
 		return *v
 	}
-	return Value{chunksBody(slices.Clone(v.body.full)), v.last}
+	v.share()
+	return Value{chunksBody(slices.Clone(v.body.full), nil), v.last}
 }
 
 // Clone returns a value for another key or another store. Both values share their memory until one is changed.
@@ -260,19 +282,17 @@ func (v *Value) Clone() Value {
 	return c
 }
 
-// Detach lets v be overwritten from a position on without affecting its shallow copies. Unlike a full copy, it takes
-// constant time if only the last chunk is affected.
-func (v *Value) Detach(at int) {
-	if at < v.ChunkCount()*ChunkBytes {
-		*v = v.frozen()
-	} else if v.body != nil {
-		v.body = chunksBody(v.body.full)
-	}
-}
-
 // Slice returns the bytes from one position to another, never nil. The caller must not change them. It calls
 // copied for each chunk that it has to copy.
 func (v *Value) Slice(from, to int, copied func(bytes int)) []byte {
+	if v.hasChunks() && from/ChunkBytes == (to-1)/ChunkBytes {
+		return bytes.Clone(v.View(from, to, nil))
+	}
+	return v.View(from, to, copied)
+}
+
+// View is like [Value.Slice], but the bytes are valid only until v changes.
+func (v *Value) View(from, to int, copied func(bytes int)) []byte {
 	if from == to {
 		return []byte{}
 	}
