@@ -23,6 +23,8 @@ type command struct {
 	subs []*command
 	// shortRead means that the command is first tried as a direct read, and shortWrite as part of a series.
 	shortRead, shortWrite bool
+	// keyspaceRead, unless nil, lets a command without keys be a direct read.
+	keyspaceRead *keyspaceRead
 	// number is its index among all commands and subcommands.
 	number int
 }
@@ -54,6 +56,7 @@ var (
 
 func init() {
 	for _, c := range ownCommands() {
+		c.keyspaceRead = keyspaceReads[c.Name]
 		register(c)
 	}
 	for _, row := range redis.Table() {

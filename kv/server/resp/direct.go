@@ -20,12 +20,13 @@ import (
 // Any command that cannot be answered this way takes the normal route, including every error that does not come from a
 // store.
 type directReader struct {
-	partitions int           // by which pending divides the slots; zero until the map is known
-	layout     ring.Layout   // when the commands arrived
-	*readRoom                // nil between two batches
-	countedIn  *atomic.Int32 // the counter that includes the room, or nil
-	confirmer  confirmer
-	combines   bool // a command may take along the commands that follow it
+	partitions    int           // by which pending divides the slots; zero until the map is known
+	layout        ring.Layout   // when the commands arrived
+	*readRoom                   // nil between two batches
+	countedIn     *atomic.Int32 // the counter that includes the room, or nil
+	confirmer     confirmer
+	combines      bool // a command may take along the commands that follow it
+	readsKeyspace bool // see direct_keyspace.go
 
 	// pending holds the partitions in which an earlier command of the connection may not have run yet. A read must not
 	// overtake that command. On an ordered connection it must not overtake any command.
@@ -77,6 +78,7 @@ func (c *conn) beginBatch() {
 	if c.server.config.ReadDirect != nil {
 		m := c.server.config.Store.Map()
 		d.layout = m.Placement()
+		d.readsKeyspace = d.layout.Span() == 1 && m.Level >= kv.LayoutLevel
 		d.confirmer.beginBatch(c.server.config.Confirm != nil && m.Level >= kv.StandaloneLevel && router.PrefersFollowers(&m.Map))
 	}
 	d.combines = d.layout.Span() == 1 && !d.logged
@@ -132,24 +134,12 @@ func (c *conn) locateShortRead(cmd admitted) (partition int, ok bool) {
 func (c *conn) readDirectly(cmd admitted) bool {
 	d := &c.direct
 	partition, ok := c.locateShortRead(cmd)
-	if !ok || (d.confirmer.isExpected() && !c.confirm(partition)) {
+	if !ok || !c.beginDirectRead(partition) || !c.addShortRead(cmd) {
 		return false
 	}
-	if d.readRoom == nil && !c.takeRoom() {
-		return false
-	}
-	d.commands, d.read.Ops, d.read.Session = d.commands[:0], d.read.Ops[:0], c.session
-	d.read.MasterEpoch = c.masterEpoch()
-	if !c.addShortRead(cmd) {
-		return false
-	}
-	var began time.Time
-	if !d.timed || d.logged {
-		began = time.Now()
-	}
+	began := d.startTimer()
 	end := c.addFollowingReads()
 	d.read.Combined = end > 0
-	d.read.Confirmation = d.confirmer.current
 	if !c.server.config.ReadDirect(partition, &d.read) {
 		if d.read.NeedsConfirmation() {
 			return c.confirm(partition) && c.readDirectly(cmd)
@@ -170,11 +160,39 @@ func (c *conn) readDirectly(cmd admitted) bool {
 		c.renderShortRead(&d.commands[i], results[:n])
 		results = results[n:]
 	}
+	c.endDirectRead()
+	return true
+}
+
+// beginDirectRead prepares a read without operations. It reports false if the command has to take the normal route.
+func (c *conn) beginDirectRead(partition int) bool {
+	d := &c.direct
+	if d.confirmer.isExpected() && !c.confirm(partition) {
+		return false
+	}
+	if d.readRoom == nil && !c.takeRoom() {
+		return false
+	}
+	d.commands, d.read.Ops, d.read.Session = d.commands[:0], d.read.Ops[:0], c.session
+	d.read.MasterEpoch, d.read.Confirmation = c.masterEpoch(), d.confirmer.current
+	d.read.Combined, d.read.Assumes = false, 0
+	d.out.RESP3 = c.options.resp3
+	return true
+}
+
+// startTimer returns the time if [conn.timeDirectRead] will need it.
+func (d *directReader) startTimer() (began time.Time) {
+	if !d.timed || d.logged {
+		began = time.Now()
+	}
+	return began
+}
+
+func (c *conn) endDirectRead() {
 	c.parser.GiveBack()
-	if len(d.out.Buf) >= min(c.server.sizes.flushBytes, c.server.ownBytes()) {
+	if len(c.direct.out.Buf) >= min(c.server.sizes.flushBytes, c.server.ownBytes()) {
 		c.submit()
 	}
-	return true
 }
 
 // maxCrowdedRooms limits the direct reads in progress while the server is crowded. Thousands of them could otherwise wait for
@@ -262,20 +280,26 @@ func (c *conn) addFollowingReads() (end int) {
 // renderShortRead appends the reply to a command, and counts it.
 func (c *conn) renderShortRead(r *shortRead, results []kv.Result) {
 	d := &c.direct
-	c.showToMonitors(r.spec, r.args)
-	c.tracking.caching = false
-	d.out.RESP3 = c.options.resp3
 	begin := len(d.out.Buf)
 	r.translation.Render(&d.out, results)
 	c.server.stats.countError(r.spec, true, d.out.Buf[begin:])
 	hits := countHits(results)
-	d.count, d.hits, d.misses = d.count+1, d.hits+hits, d.misses+len(results)-hits
-	if r.spec != d.counting {
+	d.hits, d.misses = d.hits+hits, d.misses+len(results)-hits
+	c.countDirectRead(r.admitted)
+}
+
+// countDirectRead records a command whose reply was appended.
+func (c *conn) countDirectRead(cmd admitted) {
+	d := &c.direct
+	c.showToMonitors(cmd.spec, cmd.args)
+	c.tracking.caching = false
+	d.count++
+	if cmd.spec != d.counting {
 		c.countDirectCalls()
-		d.counting = r.spec
+		d.counting = cmd.spec
 	}
 	d.calls++
-	c.noteCommand(r.spec)
+	c.noteCommand(cmd.spec)
 }
 
 // release gives up the room, whose replies have been taken. It may refer to the arguments and values of short reads

@@ -97,6 +97,32 @@ func TestWhichReadsAreDirect(t *testing.T) {
 	}
 }
 
+func TestReadsOfADatabaseAreDirectInOnePartition(t *testing.T) {
+	replies := func(commands string, declines bool) (string, uint64) {
+		l := newLeased(t, func(int64) bool { return declines })
+		l.nodes.Owners, l.nodes.Leaders = l.nodes.Owners[:1], l.nodes.Leaders[:1]
+		s, address := start(t, Config{Store: l, ReadDirect: l.readDirect})
+		fill := "MSET"
+		for i := range 2 * maxDirectKeys {
+			fill += fmt.Sprintf(" k%d v", i)
+		}
+		servertest.Exchange(t, address, fill+"\r\nSELECT 1\r\nSET only v\r\n")
+		return servertest.Exchange(t, address, strings.ReplaceAll(commands+"|", "|", "\r\n")), s.Stats().DirectReads
+	}
+	for commands, wantDirect := range map[string]uint64{
+		"DBSIZE|KEYS k11*|SCAN 0|SCAN 0 MATCH *99|SCAN 0 TYPE hash": 5,
+		"SELECT 1|RANDOMKEY|DBSIZE|SELECT 2|RANDOMKEY":              3,
+		"KEYS *|SCAN 0 COUNT 1000|SCAN x|SCAN 0 COUNT 0":            0,
+		"SET new v|DBSIZE":     0,
+		"MULTI|DBSIZE|DISCARD": 0,
+	} {
+		got, direct := replies(commands, false)
+		if want, _ := replies(commands, true); got != want || direct != wantDirect {
+			t.Errorf("%s: got %.200q with %d direct reads, want %.200q with %d", commands, got, direct, want, wantDirect)
+		}
+	}
+}
+
 func TestDirectReadsNeedALogin(t *testing.T) {
 	_, address := startLeased(t, Config{Password: func([]byte) bool { return false }}, nil)
 	if got := servertest.Exchange(t, address, "GET a\r\n"); got != "-"+noLogin+"\r\n" {

@@ -97,7 +97,7 @@ func (c *conn) executeInTurn(turns *semaphore, spec *command, args [][]byte) {
 // tryFastPath answers a short read directly, or adds a short write to a series. It reports false, and has changed
 // nothing that the client can see, if the command has to take the normal route.
 func (c *conn) tryFastPath(spec *command, args [][]byte) bool {
-	if spec == nil || !(spec.shortRead || spec.shortWrite) {
+	if spec == nil || !(spec.shortRead || spec.shortWrite || spec.keyspaceRead != nil) {
 		return false
 	}
 	cmd, ok := c.admit(spec, args)
@@ -106,6 +106,8 @@ func (c *conn) tryFastPath(spec *command, args [][]byte) bool {
 		return false
 	case spec.shortWrite:
 		return c.extendSeries(cmd)
+	case spec.keyspaceRead != nil:
+		return c.readKeyspaceDirectly(cmd)
 	default:
 		return c.readDirectly(cmd)
 	}

@@ -103,7 +103,7 @@ func scanKeys(r *request) {
 		r.fail("ERR invalid cursor")
 		return
 	}
-	op := kv.Op{Kind: kv.Scan, Limit: 10}
+	op := kv.Op{Kind: kv.Scan, Limit: defaultScanCount}
 	if problem := parseScanOptions(&op, r.args[2:]); problem != "" {
 		r.fail(problem)
 		return
@@ -118,6 +118,8 @@ func scanKeys(r *request) {
 		r.scanPages(op, cursor, m.Placement())
 	}
 }
+
+const defaultScanCount = 10
 
 // maxScanPages limits the partitions that one SCAN reads.
 const maxScanPages = 64

@@ -208,7 +208,7 @@ func TestHeavyWritesTakeTurns(t *testing.T) {
 	f := newFake()
 	s, address := start(t, Config{Store: f})
 	modest := servertest.Dial(t, address)
-	modest.DoInline("SETRANGE {a}long 3000000 x")
+	modest.DoInline("SETRANGE {a}long 6000000 x")
 	var greedy []*servertest.Conn
 	for i := range pool {
 		greedy = append(greedy, servertest.Dial(t, address))
@@ -245,7 +245,7 @@ func TestHeavyWriteWithoutTurn(t *testing.T) {
 	f := newFake()
 	s, address := start(t, Config{Store: f, TurnTimeout: time.Millisecond})
 	c := servertest.Dial(t, address)
-	c.DoInline("SETRANGE {a}long 3000000 x")
+	c.DoInline("SETRANGE {a}long 6000000 x")
 	c.DoInline("BITOP NOT {a}out {a}long")
 	s.heavyTurns[f.Map().Locate([]byte("a"))].acquire(nil, maxHeavyWrites, forever)
 	if got := c.DoInline("BITOP NOT {a}new {a}long") + c.DoInline("EXISTS {a}new"); !strings.HasPrefix(got, "-OVERLOADED") || !strings.Contains(got, ":0") {
