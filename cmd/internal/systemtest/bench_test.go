@@ -305,3 +305,23 @@ func TestBenchEviction(t *testing.T) {
 		}
 	}
 }
+
+// The benchmark fails if any case gets an error reply.
+func TestBenchCommands(t *testing.T) {
+	out := benchmark(t, strings.Fields("commands --sizes 100 --duration 1ms --rounds 1 --json")...)
+	if rows := clitest.JSONLines[bench.SweepRow](t, out); len(rows) != len(bench.SweptCommands()) || rows[0].PerSecond <= 0 {
+		t.Errorf("want a rate for each of %d commands:\n%s", len(bench.SweptCommands()), out)
+	}
+}
+
+func TestBenchLatency(t *testing.T) {
+	chart := filepath.Join(t.TempDir(), "latency.svg")
+	out := benchmark(t, "latency", "--keys=5000", "--type=hash", "--rate=500", "--pause=500ms", "--json", "--chart", chart)
+	rows := clitest.JSONLines[bench.LatencyRow](t, out)
+	if len(rows) != 7 || rows[1].Reads.Count == 0 || rows[6].Writes.P99 <= 0 {
+		t.Errorf("want seven phases with latencies:\n%s", out)
+	}
+	if svg, _ := os.ReadFile(chart); bytes.Count(svg, []byte("<polyline")) != 2*len(rows) {
+		t.Errorf("want two lines for each phase:\n%s", svg)
+	}
+}
