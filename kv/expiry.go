@@ -76,18 +76,17 @@ func (d *databases) firstDeadline() (first table.Deadline, db uint8, some bool) 
 	return first, db, some
 }
 
-// expiryLimit returns how many expired keys an entry may remove.
-func (s *Store) expiryLimit(e *entry) int {
-	first, _, some := s.firstDeadline()
+// expiryLimit returns how many expired keys an entry may remove, if the first has been expired for overdue milliseconds.
+func (s *Store) expiryLimit(e *entry, overdue int64) int {
 	perEntry, perEmptyEntry := expiredPerEntry, expiredPerEmptyEntry
-	if s.level < PacingLevel || (some && s.clock-first.At > hurryAfter) {
+	if s.level < PacingLevel || overdue > hurryAfter {
 		perEntry, perEmptyEntry = hurriedPerEntry, hurriedPerEmptyEntry
 	}
 	if len(e.Ops) == 0 {
 		return s.scale.Count(perEmptyEntry)
 	}
 	limit := s.scale.Count(perEntry) + len(e.Ops)
-	if s.level >= PacingLevel && some && first.At < s.clock {
+	if s.level >= PacingLevel && overdue > 0 {
 		limit += s.scale.Count(furtherDeadlines(e.Ops))
 	}
 	return limit
@@ -111,7 +110,7 @@ func furtherDeadlines(ops []Op) (n int) {
 func (s *Store) advanceClock(e *entry) {
 	now := milliseconds(cmp.Or(e.time, s.stamp))
 	s.clock = max(s.clock, now)
-	for limit, visited := s.expiryLimit(e), 0; limit > 0; visited++ {
+	for limit, visited := s.expiryLimit(e, 0), 0; limit > 0; {
 		first, db, some := s.firstDeadline()
 		if !some || first.At >= s.clock {
 			if len(s.locks.overdue) == 0 {
@@ -127,6 +126,10 @@ func (s *Store) advanceClock(e *entry) {
 			s.suspendDeadline(db, first)
 			continue
 		}
+		// A locked key must not decide the limit, because a replica that has loaded a snapshot meets it again.
+		if visited == 0 {
+			limit = s.expiryLimit(e, s.clock-first.At)
+		}
 		s.use(db)
 		if visited%table.PrefetchKeys == 0 {
 			s.records.PrefetchDue(s.clock)
@@ -134,6 +137,7 @@ func (s *Store) advanceClock(e *entry) {
 		done := s.removeDue(first.Record, limit)
 		s.use(0)
 		limit -= done
+		visited++
 		s.steps += uint64(done) * stepsPerOperation
 	}
 }

@@ -39,6 +39,27 @@ func TestHowManyKeysAnEntryExpires(t *testing.T) {
 	}
 }
 
+func TestALockedKeyDoesNotHurryExpiry(t *testing.T) {
+	const late = 200 + hurryAfter
+	c := newPacingClient(t)
+	c.at(100, expiring("locked", 10))
+	for i := range 2 * expiredPerEmptyEntry {
+		c.at(100, expiring(fmt.Sprint(i), late))
+	}
+	c.stamp++
+	step := Command{Large: true, Session: Session{2, 1, 1, 0}, Ops: []Op{StepHeader{ID: StepID{1, 1, 1}, Time: 100}.Op(Step), add("locked", 1)}}
+	c.store.Apply(c.stamp, WithTime(step.AppendTo(nil), c.stamp, 100*millisecond))
+	c.at(late)
+	restarted := *c
+	restarted.store = loaded(t, c.store, all(c.store.Snapshot(), 1<<20))
+	for _, replica := range []*client{c, &restarted} {
+		replica.at(late + 200)
+		if got := replica.store.Len(); got != expiredPerEmptyEntry+1 {
+			t.Errorf("%d keys are left, want %d", got, expiredPerEmptyEntry+1)
+		}
+	}
+}
+
 func TestScanWithoutMatchesEndsEarlyOnlyInReads(t *testing.T) {
 	c := newPacingClient(t)
 	for i := range 3000 {

@@ -35,7 +35,8 @@ func (s *Store) scanRecords(o *Op, keys *keyspace, ascend func(from string, visi
 		w.limit = min(w.limit, o.Limit)
 	}
 	w.visitsLeft = math.MaxInt
-	if s.reading.active { // in the log, the end of a page is a replicated result
+	// In the log, the end of a page is a replicated result, which a trial has to predict.
+	if isTrial := keys != &s.keyspace; s.reading.active && !isTrial {
 		w.visitsLeft = max(w.limit, s.scale.Count(leastScanVisits))
 	}
 	from, hasCursor := string(o.Key), s.reading.active && o.Cursor != 0

@@ -220,6 +220,9 @@ func (v *Value) append(b []byte, more int) {
 		if len(last)+n > cap(last) {
 			room := len(last) + max(len(b)+more, v.Len()/5)
 			last = append(slices.Grow([]byte(nil), min(room, ChunkBytes)), last...)
+			if v.hasChunks() {
+				delete(v.body.private, v.ChunkCount()) // it would keep the old chunk in memory
+			}
 		}
 		v.last = compact.Of(append(last, b[:n]...))
 		b = b[n:]
