@@ -34,7 +34,7 @@ ifeq ($(filter go1.26% go1.27%,$(GO_VERSION)),)
 frontend commands coverage mutants fastmutants: export GOTOOLCHAIN = $(CI_TOOLCHAIN)
 endif
 
-.PHONY: cross-check helm systemd manual everyday queues growth help build release dev test check foreground background fmt vet static unit long schemas interop race sim frontend commands coverage mutants fastmutants zoo fastzoo fuzz suite hosts libraries apps switches jobs redisshake record bench bench-memory chart
+.PHONY: cross-check helm systemd manual everyday queues growth latency help build release dev test check foreground background fmt vet static unit long schemas interop race sim frontend commands coverage mutants fastmutants zoo fastzoo fuzz suite hosts libraries apps switches jobs redisshake record bench bench-memory chart
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-12s %s\n", $$1, $$2}' Makefile
@@ -238,6 +238,10 @@ queues: build $(APPS)/node_modules ## measure BullMQ and Sidekiq in jobs per sec
 growth: build $(APPS)/node_modules ## measure 3, 4, 6 and 12 nodes, also with BullMQ, and draw a chart in bin/growth.svg; needs npm
 	bin/understudy bench growth --driver $(APPS)/queues/bullmq.js --chart bin/growth.svg $(FLAGS)
 
+latency: build ## measure latency with one and ten million keys (needs 10 GiB), and draw charts in bin
+	for keys in 1000000 10000000; do \
+		bin/understudy bench latency --keys $$keys --chart bin/latency-$$keys.svg $(BESIDE_REDIS) $(FLAGS) || exit; done
+
 cross-check: build everyday ## measure GET and SET with redis-benchmark, for the replication factors FACTORS, everyday commands and queues
 	for cluster in '1 --routing leader,follower' '16 --routing any'; do for load in '1,64' '50 --pipeline 16'; do \
 		$(BY_REDIS_BENCHMARK) --replication-factor $(FACTORS) --partitions $$cluster --connections $$load \
@@ -252,6 +256,8 @@ bench: build ## drive clusters of three processes, in turns with redis-server if
 	bin/understudy bench --partitions 1 --routing leader $(FILL) $(BESIDE_REDIS)
 	$(if $(BESIDE_REDIS),$(MAKE) cross-check FACTORS=3)
 	$(if $(shell command -v npm),$(MAKE) growth,bin/understudy bench growth)
+	bin/understudy bench commands $(BESIDE_REDIS)
+	bin/understudy bench latency $(BESIDE_REDIS)
 
 bench-memory: build ## measure peak memory at budgets of 512 MiB and 4 GiB (needs 14 GiB), and eviction
 	bin/understudy bench budget --loads all
