@@ -12,6 +12,17 @@ func newPacingClient(t *testing.T) *client {
 	return c
 }
 
+// load is like loaded, but compares the store with nothing.
+func load(t *testing.T, snapshot []byte) *Store {
+	loader := New().Loader()
+	_ = loader.Add(snapshot) // Store fails too
+	s, err := loader.Store()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
 func TestHowManyKeysAnEntryExpires(t *testing.T) {
 	const keys = 5000
 	fields := redisOp("hexpire h 1 fields 3 a b c")
@@ -51,7 +62,7 @@ func TestALockedKeyDoesNotHurryExpiry(t *testing.T) {
 	c.store.Apply(c.stamp, WithTime(step.AppendTo(nil), c.stamp, 100*millisecond))
 	c.at(late)
 	restarted := *c
-	restarted.store = loaded(t, c.store, all(c.store.Snapshot(), 1<<20))
+	restarted.store = load(t, all(c.store.Snapshot(), 1<<20))
 	for _, replica := range []*client{c, &restarted} {
 		replica.at(late + 200)
 		if got := replica.store.Len(); got != expiredPerEmptyEntry+1 {

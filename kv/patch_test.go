@@ -21,10 +21,8 @@ func TestWritesInPlaceAreInvisible(t *testing.T) {
 			digest, snapshot := c.store.Digest(), c.store.Snapshot()
 			start, _ := snapshot.Next(1 + r.IntN(2*length))
 			changeStrings(t, c, r, model)
-			loader := New().Loader()
-			_ = loader.Add(append(start, all(snapshot, 1<<20)...)) // Store repeats the error
-			if s, err := loader.Store(); err != nil || s.Digest() != digest {
-				t.Fatalf("seed %d: later writes have changed a snapshot (error: %v)", seed, err)
+			if load(t, append(start, all(snapshot, 1<<20)...)).Digest() != digest {
+				t.Fatalf("seed %d: later writes have changed a snapshot", seed)
 			}
 		}
 	}
