@@ -79,7 +79,7 @@ func (d *databases) firstDeadline() (first table.Deadline, db uint8, some bool) 
 // expiryLimit returns how many expired keys an entry may remove, if the first has been expired for overdue milliseconds.
 func (s *Store) expiryLimit(e *entry, overdue int64) int {
 	perEntry, perEmptyEntry := expiredPerEntry, expiredPerEmptyEntry
-	if s.level < PacingLevel || overdue > hurryAfter {
+	if s.level < PacingLevel || overdue > int64(s.scale.Count(hurryAfter)) {
 		perEntry, perEmptyEntry = hurriedPerEntry, hurriedPerEmptyEntry
 	}
 	if len(e.Ops) == 0 {
@@ -87,14 +87,14 @@ func (s *Store) expiryLimit(e *entry, overdue int64) int {
 	}
 	limit := s.scale.Count(perEntry) + len(e.Ops)
 	if s.level >= PacingLevel && overdue > 0 {
-		limit += s.scale.Count(furtherDeadlines(e.Ops))
+		limit += min(s.scale.Count(furtherDeadlines(e.Ops)), s.scale.Count(hurriedPerEmptyEntry))
 	}
 	return limit
 }
 
 // furtherDeadlines estimates how many removals of keys some operations may cause later, beyond one for each.
 func furtherDeadlines(ops []Op) (n int) {
-	for i := 0; i < len(ops) && n < hurriedPerEmptyEntry; i++ {
+	for i := range ops {
 		switch o := &ops[i]; {
 		case o.Kind == Do:
 			const fixedArgs = 5 // as in HEXPIRE key seconds FIELDS count
@@ -103,7 +103,7 @@ func furtherDeadlines(ops []Op) (n int) {
 			n += expiredPerScript
 		}
 	}
-	return min(n, hurriedPerEmptyEntry)
+	return n
 }
 
 // advanceClock sets the clock from an entry's time, and removes some of the keys that have expired.

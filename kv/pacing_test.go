@@ -12,8 +12,8 @@ func newPacingClient(t *testing.T) *client {
 	return c
 }
 
-// load is like loaded, but compares the store with nothing.
-func load(t *testing.T, snapshot []byte) *Store {
+// restored is like loaded, but compares the store with nothing.
+func restored(t *testing.T, snapshot []byte) *Store {
 	loader := New().Loader()
 	_ = loader.Add(snapshot) // Store fails too
 	s, err := loader.Store()
@@ -62,7 +62,7 @@ func TestALockedKeyDoesNotHurryExpiry(t *testing.T) {
 	c.store.Apply(c.stamp, WithTime(step.AppendTo(nil), c.stamp, 100*millisecond))
 	c.at(late)
 	restarted := *c
-	restarted.store = load(t, all(c.store.Snapshot(), 1<<20))
+	restarted.store = restored(t, all(c.store.Snapshot(), 1<<20))
 	for _, replica := range []*client{c, &restarted} {
 		replica.at(late + 200)
 		if got := replica.store.Len(); got != expiredPerEmptyEntry+1 {

@@ -21,7 +21,7 @@ func TestWritesInPlaceAreInvisible(t *testing.T) {
 			digest, snapshot := c.store.Digest(), c.store.Snapshot()
 			start, _ := snapshot.Next(1 + r.IntN(2*length))
 			changeStrings(t, c, r, model)
-			if load(t, append(start, all(snapshot, 1<<20)...)).Digest() != digest {
+			if restored(t, append(start, all(snapshot, 1<<20)...)).Digest() != digest {
 				t.Fatalf("seed %d: later writes have changed a snapshot", seed)
 			}
 		}
@@ -37,7 +37,8 @@ func changeStrings(t *testing.T, c *client, r *rand.Rand, model map[string][]byt
 		ops, next := []Op{begin}, map[string][]byte{"a": bytes.Clone(model["a"]), "b": bytes.Clone(model["b"])}
 		for range 1 + r.IntN(5) {
 			key := []string{"a", "a", "b"}[r.IntN(3)]
-			switch text := fmt.Sprint(r.IntN(1000)); r.IntN(12) {
+			text := fmt.Sprint(r.IntN(1000))
+			switch r.IntN(12) {
 			case 0:
 				ops, next["b"] = append(ops, redisOp("copy a b replace")), bytes.Clone(next["a"])
 			case 1:
