@@ -162,12 +162,12 @@ func (l *List) Insert(i int, element []byte) {
 		if !l.hasRoomAt(l.front, bytes) {
 			l.storeFront()
 		}
-		l.front.push(head, element, true)
+		l.push(&l.front, head, element)
 	case i == l.Len() && l.useEnds():
 		if !l.hasRoomAt(l.back, bytes) {
 			l.storeBack()
 		}
-		l.back.push(head, element, false)
+		l.push(&l.back, head, element)
 	default:
 		l.storeEnds()
 		l.splice(i, i, join(head, element, nil))

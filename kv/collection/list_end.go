@@ -22,13 +22,17 @@ type endBuffer struct {
 
 const endBufferBytes = maxPageBytes - 2 // so that the buffer fills one of Go's size classes
 
-// push adds an element, which is given in its two parts, at the front or the back of the page.
-func (e *listEnd) push(head, element []byte, atFront bool) {
+// leastBufferedBytes is the size from which the free parts of its buffers add little to the memory of a list.
+const leastBufferedBytes = 16 << 10
+
+// push adds an element, which is given in its two parts, to the page at one end of the list.
+func (l *List) push(e *listEnd, head, element []byte) {
+	atFront, isShort := e == &l.front, l.root.bytes < l.scale.Count(leastBufferedBytes)
 	const leastElements = 4 // a buffer for fewer elements saves no work
 	added := len(head) + len(element)
 	used := len(e.page) + added
 	e.count++
-	if used > endBufferBytes || added > endBufferBytes/leastElements {
+	if isShort || used > endBufferBytes || added > endBufferBytes/leastElements {
 		if atFront {
 			e.page = joinBetween("", head, element, nil, e.page)
 		} else {

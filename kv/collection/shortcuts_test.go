@@ -48,7 +48,7 @@ func TestSearchProbesTheRanksOfABisection(t *testing.T) {
 
 func TestSuccessorsOfAListKeepTheirOwnEnds(t *testing.T) {
 	original := new(List)
-	for i := range 300 {
+	for i := range 3000 {
 		original.Insert(i%2*i, []byte("element"))
 	}
 	original.Freeze()
