@@ -182,12 +182,15 @@ func (r *run) checkWritesThatNeverFit() {
 		{{Kind: kv.Begin, Key: key}, elsewhere, padded(key, 2*limit)},
 	} {
 		evicted, call := r.monitor.contract.Evictions(), &router.Call{Ops: ops}
+		layout := r.layout()
 		results := r.call(call)
 		if r.over() || len(results) == 0 {
 			continue
 		}
 		r.world.RunUntil(r.over, 200*time.Millisecond)
-		if evicted = r.monitor.contract.Evictions() - evicted; outcomeOf(results) != kv.OutOfMemory || evicted > 0 {
+		evicted = r.monitor.contract.Evictions() - evicted
+		keysMoved := r.layout().Number != layout.Number // they can take their new partition above its quota
+		if outcomeOf(results) != kv.OutOfMemory || (evicted > 0 && !keysMoved) {
 			r.failf(check.MemoryLimited, "a write above the memory limit returned %v and evicted %d keys\nrequest: %v", outcomeOf(results), evicted, call)
 		}
 	}
