@@ -111,14 +111,14 @@ func sortedReply(encoded []byte) string {
 // The test also undoes transactions and writes snapshots while such fields are being removed.
 func TestFieldsExpireAsInAModel(t *testing.T) {
 	if testing.Short() {
-		t.Skip("short: runs 2,000 random steps")
+		t.Skip("short: runs 3,000 random steps")
 	}
 	g, m, r := rand.New(rand.NewPCG(1, 1)), hashModel{"a": {}, "b": {}}, newReplica(t)
 	var snapshot *kv.Snapshot
 	var loader *kv.Loader
 	var digest uint64
 	var memory, hidden, restored int
-	for i := range 2000 {
+	for i := range 3000 {
 		r.stamp += uint64(g.IntN(4) / 3 * int(time.Millisecond))
 		now := r.stamp / uint64(time.Millisecond)
 		m.expire(now)
