@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"slices"
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
@@ -29,13 +30,21 @@ func (p *Peer) restOrWrite(ctx actors.Context, c *capture) {
 	pace, applied, brief := &c.pace, p.snapshots.appliedBytes, p.config.Scale.Count(briefPieces)
 	owed := pace.owed + (applied-pace.applied)*captureLead - p.config.PieceBytes
 	pace.applied, pace.owed = applied, min(max(owed, 0), brief*p.config.PieceBytes)
-	isAwaited := c.urgent || len(p.space.limits.Full) > 0
+	isAwaited := c.urgent || len(p.space.limits.Full) > 0 || p.followerMayFetch(c)
 	if isAwaited || applied == 0 || pace.owed > 0 || c.pieces <= brief {
 		p.writePiece(ctx)
 		return
 	}
 	now := ctx.Now()
 	pace.resumeAt = now + min(now-pace.pieceAt+backgroundRest, longestCaptureRest)
+}
+
+// followerMayFetch reports whether a follower lacks entries that a capture will replace. Until the capture is complete, that
+// follower may fetch the previous snapshot in vain.
+func (p *Peer) followerMayFetch(c *capture) bool {
+	return p.leadingTerm() != 0 && slices.ContainsFunc(p.status.Configuration.Members(), func(id raft.ID) bool {
+		return id != p.config.Raft.ID && p.replica.Matched(id) < c.snapshot.Index
+	})
 }
 
 // resumeCapture continues a capture after its rest. It returns when the peer needs a turn for that.
