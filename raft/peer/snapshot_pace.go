@@ -30,7 +30,7 @@ func (p *Peer) restOrWrite(ctx actors.Context, c *capture) {
 	pace, applied, brief := &c.pace, p.snapshots.appliedBytes, p.config.Scale.Count(briefPieces)
 	owed := pace.owed + (applied-pace.applied)*captureLead - p.config.PieceBytes
 	pace.applied, pace.owed = applied, min(max(owed, 0), brief*p.config.PieceBytes)
-	isAwaited := c.urgent || len(p.space.limits.Full) > 0 || p.followerMayFetch(c)
+	isAwaited := c.urgent || p.space.asking || len(p.space.limits.Full) > 0 || p.followerMayFetch(c)
 	if isAwaited || applied == 0 || pace.owed > 0 || c.pieces <= brief {
 		p.writePiece(ctx)
 		return

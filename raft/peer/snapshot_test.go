@@ -246,19 +246,35 @@ func TestCaptureInPieces(t *testing.T) {
 	}
 }
 
+// startLongCapture returns a leader whose capture is long enough to rest, and the piece that is being written.
+func startLongCapture(t *testing.T) (*stage, snapshot.Write) {
+	s := startWith(t, raft.State{}, func(c *peer.Config) { c.SnapshotBytes, c.Machine = 1<<30, &cappedTape{} }, 1)
+	s.elect()
+	for id := range uint64(30) { // each entry becomes a piece
+		s.turn(command(id+1, ""))
+		s.saved()
+	}
+	s.turn(journal.Compact{Group: group})
+	for range 20 {
+		s.turn(wrote(lastWrite(s.take())))
+	}
+	return s, lastWrite(s.take())
+}
+
+func TestCaptureDoesNotRestWhileACommandWaitsForSpace(t *testing.T) {
+	s, pending := startLongCapture(t)
+	s.turn(command(100, "x"))
+	s.saved()
+	s.turn(post{node, peer.DiskLimits{Share: 1, Hold: true}}, command(101, "x"))
+	s.turn(wrote(pending))
+	if got := len(writes(s.take())); got != 1 {
+		t.Errorf("wrote %d pieces at once, want 1", got)
+	}
+}
+
 func TestCaptureRestsOnlyUnderALightLoad(t *testing.T) {
 	for written, rests := range map[int]bool{0: false, 1: true, snapshot.PieceBytes: false} {
-		s := startWith(t, raft.State{}, func(c *peer.Config) { c.SnapshotBytes = 1 << 30 }, 1)
-		s.elect()
-		for id := range uint64(30) { // each entry becomes a piece
-			s.turn(command(id+1, ""))
-			s.saved()
-		}
-		s.turn(journal.Compact{Group: group})
-		for range 20 {
-			s.turn(wrote(lastWrite(s.take())))
-		}
-		pending := lastWrite(s.take())
+		s, pending := startLongCapture(t)
 		if written > 0 {
 			s.turn(command(100, strings.Repeat("x", written)))
 			s.saved()
