@@ -112,6 +112,9 @@ func (r Runner) Run(ctx context.Context, failed func(Outcome), every time.Durati
 			}
 		}
 	}
+	if err := ctx.Err(); err != nil { // the workers can see the end of ctx before it has reached its children
+		stop(err)
+	}
 	end, err := r.end(working, next)
 	sum.Finish(time.Since(began), end)
 	return sum, err

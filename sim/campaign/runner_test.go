@@ -225,3 +225,18 @@ func TestAwait(t *testing.T) {
 		})
 	}
 }
+
+// A slowContext has ended, but has not canceled its children yet. Every canceled context passes through this state.
+type slowContext struct{ context.Context }
+
+func (slowContext) Value(any) any                { return nil }
+func (slowContext) AfterFunc(func()) func() bool { return func() bool { return true } }
+
+func TestInterruptBeforeChildContextsEnd(t *testing.T) {
+	ctx, interrupt := context.WithCancel(t.Context())
+	defer interrupt()
+	sum, err := briefCampaign(t, 1000).Run(slowContext{ctx}, func(Outcome) {}, time.Millisecond, func(*Summary) { interrupt() })
+	if sum.End != Interrupted || err != nil {
+		t.Errorf("the campaign ended with %q and %v, want %q", sum.End, err, Interrupted)
+	}
+}
