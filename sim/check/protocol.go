@@ -134,6 +134,7 @@ func (p *Protocol) MessageReceived(id Group, m raft.Message) {
 	case raft.AcceptEntries:
 		if m.Index > r.refusals.acknowledged {
 			r.refusals.acknowledged, r.refusals.since = m.Index, now
+			r.refusals.freeing = nil
 		}
 		if m.Term == r.lead.term {
 			r.lead.acknowledged[m.From] = max(r.lead.acknowledged[m.From], m.Index)

@@ -573,6 +573,29 @@ var protocolCases = []struct {
 	{check.LeadersWork, true, func(d *protocolTest) { // the transfer makes no progress
 		d.refuseCommands(7*time.Second, func() { d.PieceDelivered(1, 1, 9, 3) })
 	}},
+	{check.LeadersWork, false, func(d *protocolTest) { // a slow snapshot is freeing disk space
+		piece := 0
+		d.refuseCommands(20*time.Second, func() {
+			piece++
+			d.AwaitsSpace(1, 1, true)
+			d.PieceWritten(2, 1, 9, piece)
+		})
+	}},
+	{check.LeadersWork, true, func(d *protocolTest) { // the leader does not need that space
+		piece := 0
+		d.refuseCommands(7*time.Second, func() {
+			piece++
+			d.PieceWritten(2, 1, 9, piece)
+		})
+	}},
+	{check.LeadersWork, true, func(d *protocolTest) { // one snapshot follows another, and none frees enough
+		snapshot := raft.Index(0)
+		d.refuseCommands(8*time.Second, func() {
+			snapshot++
+			d.AwaitsSpace(1, 1, true)
+			d.PieceWritten(2, 1, snapshot, int(snapshot))
+		})
+	}},
 	{check.LeadersWork, false, func(d *protocolTest) { // the leader is really overloaded
 		held := raft.Index(0)
 		d.refuseCommands(20*time.Second, func() {

@@ -113,6 +113,7 @@ func newMonitor(w *sim.World, snapshots snapshot.Config, report func(check.Viola
 	w.Observe(sim.KindsOf(sim.Restarted, sim.Halted, sim.Panicked), o.observe)
 	w.Observe(sim.KindsOf(sim.Crashed, sim.Halted, sim.Panicked, sim.Paused, sim.Restarted, sim.Resumed), o.nodeChanged)
 	w.Observe(sim.KindsOf(sim.Marked), o.marked)
+	w.Observe(sim.KindsOf(sim.DiskDone), o.diskDone)
 	o.watchNewWaiters()
 	o.pollChecks()
 	return o
@@ -256,6 +257,10 @@ func (o *monitor) sent(e *sim.Event) {
 		if g, isPeer := message.GroupOf(e.To.Name); isPeer {
 			o.protocol.HintReceived(check.Group(g), check.Node(e.Node), check.Node(m.Node))
 		}
+	case peer.SpaceRequest:
+		o.protocol.AwaitsSpace(check.Group(m.Group), check.Node(e.Node), true)
+	case peer.SpaceAnswer:
+		o.protocol.AwaitsSpace(groupOf(e.To.Name), check.Node(e.Node), false)
 	case snapshot.Keep:
 		o.consensus.SnapshotKept(check.Group(m.Group), check.Node(e.Node), m.Index)
 	case node.Left:
@@ -439,6 +444,19 @@ func (o *monitor) pieceResponse(kind sim.Kind, sender, by check.Node, m snapshot
 		o.transfers.BytesSent(sender, len(m.Data))
 	case m.Answer == snapshot.Gone:
 		o.transfers.RefusalSent(sender, by, file)
+	}
+}
+
+// diskDone reports the progress of snapshots on volumes that can fill up.
+func (o *monitor) diskDone(e *sim.Event) {
+	m, isPiece := e.Message.(actors.FileWritten)
+	if !isPiece || m.Err != nil || !o.limitedDisks {
+		return
+	}
+	var group check.Group
+	var index raft.Index
+	if _, err := fmt.Sscanf(m.File, "snapshot-%d-%d-", &group, &index); err == nil {
+		o.protocol.PieceWritten(group, check.Node(e.Node), index, m.Pieces)
 	}
 }
 
