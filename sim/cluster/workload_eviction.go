@@ -181,18 +181,27 @@ func (r *run) checkWritesThatNeverFit() {
 		{elsewhere, put(key, limit*3/4), put(other, limit*3/4)},
 		{{Kind: kv.Begin, Key: key}, elsewhere, padded(key, 2*limit)},
 	} {
-		evicted, call := r.monitor.contract.Evictions(), &router.Call{Ops: ops}
-		layout := r.layout()
-		results := r.call(call)
-		if r.over() || len(results) == 0 {
-			continue
-		}
-		r.world.RunUntil(r.over, 200*time.Millisecond)
-		evicted = r.monitor.contract.Evictions() - evicted
-		keysMoved := r.layout().Number != layout.Number // they can take their new partition above its quota
-		if outcomeOf(results) != kv.OutOfMemory || (evicted > 0 && !keysMoved) {
-			r.failf(check.MemoryLimited, "a write above the memory limit returned %v and evicted %d keys\nrequest: %v", outcomeOf(results), evicted, call)
-		}
+		r.expectNeverFits(ops)
+	}
+}
+
+// expectNeverFits checks that a write is refused and evicts nothing. Keys that move can take their new partition above its
+// quota, so the write is repeated if keys were evicted while the layout changed.
+func (r *run) expectNeverFits(ops []kv.Op) {
+	evicted, layout, call := r.monitor.contract.Evictions(), r.layout(), &router.Call{Ops: ops}
+	results := r.call(call)
+	if r.over() || len(results) == 0 {
+		return
+	}
+	r.world.RunUntil(r.over, 200*time.Millisecond)
+	evicted = r.monitor.contract.Evictions() - evicted
+	switch isRefused := outcomeOf(results) == kv.OutOfMemory; {
+	case isRefused && evicted == 0:
+	case isRefused && r.layout().Number != layout.Number:
+		r.world.RunUntil(r.over, time.Second)
+		r.expectNeverFits(ops)
+	default:
+		r.failf(check.MemoryLimited, "a write above the memory limit returned %v and evicted %d keys\nrequest: %v", outcomeOf(results), evicted, call)
 	}
 }
 
