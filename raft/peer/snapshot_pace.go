@@ -30,13 +30,21 @@ func (p *Peer) restOrWrite(ctx actors.Context, c *capture) {
 	pace, applied, brief := &c.pace, p.snapshots.appliedBytes, p.config.Scale.Count(briefPieces)
 	owed := pace.owed + (applied-pace.applied)*captureLead - p.config.PieceBytes
 	pace.applied, pace.owed = applied, min(max(owed, 0), brief*p.config.PieceBytes)
-	isAwaited := c.urgent || p.space.asking || len(p.space.limits.Full) > 0 || p.followerMayFetch(c)
+	isAwaited := c.urgent || p.isSpaceShort() || p.followerMayFetch(c)
 	if isAwaited || applied == 0 || pace.owed > 0 || c.pieces <= brief {
 		p.writePiece(ctx)
 		return
 	}
 	now := ctx.Now()
 	pace.resumeAt = now + min(now-pace.pieceAt+backgroundRest, longestCaptureRest)
+}
+
+// isSpaceShort reports whether writes to any partition may be waiting for the disk space that a capture frees. The shares of
+// all replicas shrink while requests wait.
+func (p *Peer) isSpaceShort() bool {
+	limits := &p.space.limits
+	hasSmallShare := limits.Share > 0 && limits.Share < p.config.PieceBytes
+	return p.space.asking || limits.Hold || hasSmallShare || len(limits.Full) > 0
 }
 
 // followerMayFetch reports whether a follower lacks entries that a capture will replace. Until the capture is complete, that

@@ -261,14 +261,16 @@ func startLongCapture(t *testing.T) (*stage, snapshot.Write) {
 	return s, lastWrite(s.take())
 }
 
-func TestCaptureDoesNotRestWhileACommandWaitsForSpace(t *testing.T) {
-	s, pending := startLongCapture(t)
-	s.turn(command(100, "x"))
-	s.saved()
-	s.turn(post{node, peer.DiskLimits{Share: 1, Hold: true}}, command(101, "x"))
-	s.turn(wrote(pending))
-	if got := len(writes(s.take())); got != 1 {
-		t.Errorf("wrote %d pieces at once, want 1", got)
+func TestCaptureDoesNotRestWhileSpaceIsShort(t *testing.T) {
+	for _, limits := range []peer.DiskLimits{{Share: 1}, {Share: 1 << 20, Hold: true}} {
+		s, pending := startLongCapture(t)
+		s.turn(command(100, "x"))
+		s.saved()
+		s.turn(post{node, limits})
+		s.turn(wrote(pending))
+		if got := len(writes(s.take())); got != 1 {
+			t.Errorf("with %+v: wrote %d pieces at once, want 1", limits, got)
+		}
 	}
 }
 
