@@ -6,15 +6,18 @@ const (
 	// fewSlots is the number of free slots that a table may keep in any case, so that a queue of keys that grows and
 	// shrinks does not move records.
 	fewSlots = 8192
-	// maxCompactedPages bounds the work of one call of [Table.Compact] to a few milliseconds.
-	maxCompactedPages = 32
+	// One call of [Table.Compact] frees minCompactedPages, and as many more as have been deleted since the last call. It
+	// therefore keeps up with deletions, but spreads the backlog that a snapshot leaves over many calls.
+	minCompactedPages, maxCompactedPages = 2, 32
 )
 
 // Compact frees some pages if deleted records take more than an eighth of [Table.MemoryBytes], which does not count them.
 // It moves the records of the last pages into free slots, so the caller must hold no pointer to a record. It does
 // nothing while the table is frozen.
 func (t *Table) Compact() {
-	for pages := 0; pages < maxCompactedPages && t.isSparse(); pages++ {
+	limit := min(minCompactedPages+t.deleted/pageRecords, maxCompactedPages)
+	t.deleted = 0
+	for pages := 0; pages < limit && t.isSparse(); pages++ {
 		t.completeOrder()
 		first := t.last - t.last%pageRecords
 		id := t.last

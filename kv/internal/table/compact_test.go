@@ -41,7 +41,11 @@ func TestCompactFreesPagesAndKeepsRecords(t *testing.T) {
 		t.Fatal("a frozen table was compacted")
 	}
 	records.Thaw()
-	for range pages/maxCompactedPages + 1 {
+	records.Compact()
+	if freed := pages - len(records.pages); freed != minCompactedPages {
+		t.Errorf("the first call after a snapshot freed %d pages, want %d", freed, minCompactedPages)
+	}
+	for range pages / minCompactedPages {
 		records.Compact()
 	}
 	if slots := len(records.pages) * pageRecords; slots > len(model)+fewSlots+pageRecords {
@@ -76,5 +80,22 @@ func TestCompactFreesPagesAndKeepsRecords(t *testing.T) {
 	if visited != len(model) || records.indexed() != len(model) || records.deadlines.Len() != len(model)-1 {
 		t.Errorf("%d keys have %d places in the order, %d in the hash index, and %d deadlines",
 			len(model), visited, records.indexed(), records.deadlines.Len())
+	}
+}
+
+func TestCompactKeepsUpWithDeletions(t *testing.T) {
+	const count, batch = 40_000, 4000
+	records := New(Range{})
+	for i := range count {
+		records.Insert(fmt.Append(nil, i))
+	}
+	for i := range count - batch {
+		records.Delete(fmt.Append(nil, i))
+		if (i+1)%batch == 0 {
+			records.Compact()
+		}
+	}
+	if records.isSparse() {
+		t.Errorf("%d slots remain for %d keys", records.last, records.Len())
 	}
 }

@@ -38,6 +38,8 @@ type Table struct {
 	free  []recordID // the IDs of deleted records, for reuse; [Table.Compact] has dropped those above last
 	held  []recordID // the IDs of deleted records that the frozen index still refers to
 
+	deleted int // the number of deletions since [Table.Compact]
+
 	byHash   map[uint32]recordID
 	collided map[string]recordID // keys whose hash was already taken when they were added, by chance or on purpose
 	order    *btree.BTreeG[orderItem]
@@ -277,6 +279,7 @@ func (t *Table) Delete(key []byte) {
 	}
 	item := t.item(id)
 	t.order.Delete(item)
+	t.deleted++
 	r := t.at(id)
 	t.count(r, -1)
 	if t.usage != nil {
