@@ -47,7 +47,7 @@ var unscaled = map[string]string{
 	"it only decides which memory is kept, or how it is copied": `
 		coordinator.keptOps coordinator.maxSlowShapes field.longBytes field.longItems table.fillBatch kv.maxPrefetchedBytes kv.keptBytes kv.keptLocks
 		peer.maxReused journal.maxReusedBytes resp.maxPooled router.maxFreeBatches router.maxFreePartOps router.maxFreeParts
-		waitlist.keptKeys kv.keptReplyBytes kv.sharedBytes table.fewSlots table.leastMovedBytes table.maxCompactedPages table.sharedChunks
+		waitlist.keptKeys kv.keptReplyBytes kv.sharedBytes table.fewSlots table.leastMovedBytes table.sharedChunks
 		resp.pushOverhead resp.maxCrowdedRooms router.maxSharedReplyBytes peer.maxReaderLoads peer.mostRerunBytes`,
 	"it only affects logs and error texts": `
 		kv.shown node.leastLostKeys resp.maxErrorCodes resp.maxShownBytes resp.maxSlowLogArgs resp.microseconds router.longest`,

@@ -1,5 +1,7 @@
 package table
 
+import "github.com/google/btree"
+
 // A Snapshot reads the records of a table as they were when [Table.Freeze] was called.
 type Snapshot struct {
 	table   *Table
@@ -9,6 +11,8 @@ type Snapshot struct {
 	// kept holds the original content of the records that were changed before they were read.
 	kept      map[*Record]Record
 	preserved Preserved
+	// held has the deleted records that the frozen index still refers to.
+	held *btree.BTreeG[orderItem]
 }
 
 // Freeze begins a snapshot in constant time. No record may have a higher version than the given one, and every later
@@ -16,16 +20,20 @@ type Snapshot struct {
 func (t *Table) Freeze(version uint64) *Snapshot {
 	t.completeOrder()
 	t.frozen = t.order.Clone()
-	t.snapshot = &Snapshot{table: t, version: version, kept: make(map[*Record]Record)}
+	t.snapshot = &Snapshot{table: t, version: version, kept: make(map[*Record]Record), held: btree.NewG(degree, t.less)}
 	return t.snapshot
 }
 
-// Thaw ends the table's snapshot, if it has one, and frees the records that were deleted meanwhile.
+// Thaw ends the table's snapshot, if it has one, and frees the deleted records that it has not read.
 func (t *Table) Thaw() {
-	for _, id := range t.held {
-		t.release(id)
+	if t.snapshot == nil {
+		return
 	}
-	t.frozen, t.held, t.snapshot = nil, nil, nil
+	t.snapshot.held.Ascend(func(item orderItem) bool {
+		t.release(item.id)
+		return true
+	})
+	t.frozen, t.snapshot = nil, nil
 }
 
 // Preserve must be called before a record is changed. A deletion does not need it, because a deleted record keeps its
@@ -68,6 +76,24 @@ func (s *Snapshot) Continue(take func(Record) bool) {
 		}
 		return true
 	})
+	s.releaseRead()
+}
+
+// releaseRead frees the deleted records that the snapshot has read. Freeing a million of them at its end would make
+// commands wait for tens of milliseconds.
+func (s *Snapshot) releaseRead() {
+	t := s.table
+	for s.held.Len() > 0 {
+		item, _ := s.held.Min()
+		r := t.at(item.id)
+		if !s.passed && r.Key >= s.next {
+			return
+		}
+		s.held.DeleteMin()
+		t.frozen.Delete(item)
+		s.preserved.Own -= r.MemoryBytes()
+		t.release(item.id)
+	}
 }
 
 // ascendFrozen is [Table.Ascend] for the records that existed when the snapshot began.

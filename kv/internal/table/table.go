@@ -36,14 +36,13 @@ type Table struct {
 	last  recordID   // the highest ID in the pages that has been used
 	peak  recordID   // the highest ID ever used
 	free  []recordID // the IDs of deleted records, for reuse; [Table.Compact] has dropped those above last
-	held  []recordID // the IDs of deleted records that the frozen index still refers to
 
 	deleted int // the number of deletions since [Table.Compact]
 
 	byHash   map[uint32]recordID
 	collided map[string]recordID // keys whose hash was already taken when they were added, by chance or on purpose
 	order    *btree.BTreeG[orderItem]
-	frozen   *btree.BTreeG[orderItem] // order as it was when the snapshot began, or nil
+	frozen   *btree.BTreeG[orderItem] // order as it was when the snapshot began, without released records; or nil
 	snapshot *Snapshot                // the snapshot for which the table is frozen, or nil
 
 	unordered []newKey // see [Table.InsertInBulk]
@@ -289,9 +288,9 @@ func (t *Table) Delete(key []byte) {
 		t.removeDeadline(Deadline{r.Due(), r})
 		t.expiring -= int(min(r.Expires, 1))
 	}
-	if t.frozen != nil {
+	if t.frozen != nil && !t.snapshot.passed {
 		if same, _ := t.frozen.Get(item); same.id == id {
-			t.held = append(t.held, id)
+			t.snapshot.held.ReplaceOrInsert(item)
 			t.snapshot.hold(r)
 			return
 		}

@@ -100,7 +100,7 @@ func (t *Table) markExisting(id recordID) {
 	if r.Version == 0 || t.usage.markAt(id) != 0 || !t.usage.covers(r) {
 		return
 	}
-	if isHeld := len(t.held) > 0 && t.Get([]byte(r.Key)) != r; !isHeld {
+	if isHeld := t.snapshot != nil && t.Get([]byte(r.Key)) != r; !isHeld {
 		t.usage.add(id, r, t.usage.ofOldRecord(r))
 	}
 }
