@@ -57,8 +57,17 @@ func (s *Server) reportMemory() {
 	c.process.OnMemory(setup.NodeMemory{
 		Shares: budget.Divide(c.memoryBudget), Limit: c.maxMemory, Automatic: c.automaticLimit,
 		DataBytes:   func() uint64 { return monitor.State().DataBytes() },
+		Activity:    s.activity,
 		SocketBytes: s.redis.ReceiveQueueBytes,
 	})
+}
+
+func (s *Server) activity() uint64 {
+	count, _ := s.redis.Totals()
+	for _, r := range s.monitor.State().Replicas {
+		count += uint64(r.Raft.Commit)
+	}
+	return count
 }
 
 // checkMemoryBudget accepts zero, which means that the budget is unknown. The lower limit catches sizes that were meant as

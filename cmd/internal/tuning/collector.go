@@ -188,16 +188,3 @@ func RelaxCollectorUntil(ctx context.Context, ready func(context.Context) error)
 	defer cancel()
 	_ = ready(ctx) // a failure ends the start, too
 }
-
-// ReturnMemory releases unused memory to the operating system, in the background. In an idle process, the runtime would
-// take minutes to do that.
-func ReturnMemory() {
-	go func() {
-		// A node that runs a long command only looks idle, and would need the memory again at once.
-		for seen := int64(-1); seen != longTurns.Load(); time.Sleep(time.Second) {
-			seen = longTurns.Load()
-		}
-		runtime.GC() // a sync.Pool frees its buffers only in the second collection
-		debug.FreeOSMemory()
-	}()
-}

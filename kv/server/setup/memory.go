@@ -37,6 +37,9 @@ type NodeMemory struct {
 	Automatic bool
 	// DataBytes returns the recent size of the keys and values. It is safe for concurrent use.
 	DataBytes func() uint64
+	// Activity, unless nil, returns a count that rises with each Redis command and each committed entry. It can also jump when a
+	// replica is added or removed. It is safe for concurrent use.
+	Activity func() uint64
 	// SocketBytes, unless nil, estimates what clients may queue in the kernel. It is safe for concurrent use.
 	SocketBytes func() int64
 }
