@@ -120,7 +120,7 @@ func (r *request) commitUsers(ctx context.Context, edit userEdit) (m ring.Map, p
 	for {
 		m, err := s.config.Directory.Admin(ctx, directory.Command{})
 		if err != nil {
-			return m, r.explain(err)
+			return m, r.explainAwaited(err)
 		}
 		users := s.users.await(ctx.Done(), func(set *userSet) bool { return set.stored.Version >= m.UsersVersion })
 		if users.stored.Version < m.UsersVersion {
@@ -143,7 +143,7 @@ func (r *request) commitUsers(ctx context.Context, edit userEdit) (m ring.Map, p
 		case err == nil:
 			return m, ""
 		case !refused:
-			return m, r.explain(err)
+			return m, r.explainAwaited(err)
 		case refusal.Code == directory.Forgotten:
 			return m, r.explain(&router.Error{Code: router.Unknown, Err: err})
 		case refusal.Code != directory.TryAgain:

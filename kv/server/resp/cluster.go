@@ -214,7 +214,7 @@ func (r *request) requireMap() (wire.ClusterMap, bool) {
 	r.conn.options.clusterAware = true
 	m := r.conn.server.config.Store.Map()
 	if m.Partitions() == 0 {
-		r.fail(noMap)
+		r.failWithoutMap()
 		return m, false
 	}
 	return m, true

@@ -41,6 +41,7 @@ type conn struct {
 	resumedAt      time.Duration // the server's uptime at the end of the reader's last wait
 	hasDeadline    bool          // the socket has a deadline for the next read
 	drainsLater    bool          // nothing is parsed until all commands are answered: see waitIfFull
+	behindBarrier  bool          // the next batch must first wait for the reply to a barrier
 	inPipeline     bool          // the next command has arrived together with the previous command
 	closing        bool          // nothing more is parsed
 	ordered        bool          // all its commands keep their order: see order.go
@@ -254,7 +255,7 @@ func (c *conn) receivesMore() bool {
 	if n > 0 && c.atReplicaPort() {
 		c.observeAnnounced()
 	}
-	return n > 0
+	return n > 0 || c.hasInput() // on a busy machine, the deadline can pass before the read begins
 }
 
 // interruptRead makes reads of a socket fail, including a read in progress, until the next deadline is set.
@@ -324,6 +325,9 @@ func (c *conn) await(r *request, ops []kv.Op) bool {
 		return false
 	}
 	r.call.Ops, r.call.Results, r.call.Err = ops, call.Results, call.Err
+	if call.Err != nil {
+		r.lookForMore()
+	}
 	r.limitResults(&r.call)
 	return true
 }

@@ -49,7 +49,7 @@ func swapDB(r *request) {
 	case min(dbs[0], dbs[1]) < 0 || max(dbs[0], dbs[1]) >= kv.Databases:
 		r.fail("ERR DB index is out of range")
 	case m.Partitions() == 0:
-		r.fail(noMap)
+		r.failWithoutMap()
 	case m.Partitions() > 1 && !router.MaySpan(m):
 		r.fail(swapNeedsUpgrade)
 	default:

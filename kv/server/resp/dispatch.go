@@ -10,6 +10,10 @@ import "github.com/understudy-kv/understudy/raft/waits"
 // Commands that arrive together are submitted together, which makes pipelines fast. A pipeline is submitted before its
 // end only if the connection has to wait.
 func (c *conn) runBatch(receiveErr error) {
+	if c.behindBarrier && c.parser.UnparsedBytes() > 0 {
+		c.behindBarrier = false
+		c.drain()
+	}
 	c.beginBatch()
 	if c.atReplicaPort() {
 		c.observeAnnounced()
@@ -75,8 +79,11 @@ func (c *conn) dispatch(spec *command, args [][]byte) {
 	} else {
 		c.execute(spec, args)
 	}
+	isPendingBarrier := alone && spec != nil && spec.Is(barrier) && c.pipeline.callCount > 0
 	switch {
 	case c.blocked.Load() != nil: // receive waits for it
+	case isPendingBarrier && c.parser.UnparsedBytes() == 0:
+		c.behindBarrier = true // the reader keeps receiving, so the writer can tell whether more commands follow
 	case alone:
 		c.drain()
 	default:

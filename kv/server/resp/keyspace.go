@@ -43,7 +43,7 @@ func (r *request) runEverywhere(op kv.Op, render func(*reply.Writer, *request)) 
 func (r *request) askAllPartitionsFor(ops []kv.Op, render func(*reply.Writer, *request)) {
 	partitions := r.conn.server.config.Store.Map().Placement().Span()
 	if partitions == 0 {
-		r.fail(noMap)
+		r.failWithoutMap()
 		return
 	}
 	r.replyWithAll(ops, render)
@@ -82,7 +82,7 @@ func randomKey(r *request) {
 		return
 	}
 	if r.conn.server.config.Store.Map().Partitions() == 0 {
-		r.fail(noMap)
+		r.failWithoutMap()
 		return
 	}
 	r.call.Partition = router.Everywhere
@@ -110,7 +110,7 @@ func scanKeys(r *request) {
 	}
 	switch m := r.conn.server.config.Store.Map(); {
 	case m.Partitions() == 0:
-		r.fail(noMap)
+		r.failWithoutMap()
 	case m.Level < kv.TypesLevel && op.Type != "" && op.Type != "string": // stores would ignore the type
 		renderPage(&r.out, 0, nil)
 	default:
@@ -145,7 +145,7 @@ func (r *request) scanPages(op kv.Op, cursor uint64, layout ring.Layout) {
 			return
 		}
 		if call.Err != nil && page == 0 {
-			r.fail(r.explain(call.Err))
+			r.fail(r.explainAwaited(call.Err))
 			return
 		}
 		if call.Err != nil {
@@ -260,7 +260,7 @@ func listKeys(r *request) {
 	}
 	layout := r.conn.server.config.Store.Map().Placement()
 	if layout.Count == 0 {
-		r.fail(noMap)
+		r.failWithoutMap()
 		return
 	}
 	op := kv.Op{Kind: kv.Scan, DB: r.db}
@@ -320,7 +320,7 @@ func (l *keyList) collect(r *request, op kv.Op, layout ring.Layout) (problem str
 		var next []*router.Call
 		for _, call := range calls {
 			if call.Err != nil {
-				return r.explain(call.Err)
+				return r.explainAwaited(call.Err)
 			}
 			l.add(call.Results[0].Keys)
 			if call.Results[0].Next != nil {

@@ -433,11 +433,12 @@ func (w *replyWriter) discardInput() {
 }
 
 // mayBeFollowed reports whether the client may have sent more after the last request that the writer has taken. A reader
-// that waits cannot see such commands, or has yet to queue them. It always waits behind a barrier, so that says nothing.
+// that waits cannot see such commands, or has yet to queue them. It always waits behind a barrier that it has run
+// itself, so that says nothing: see [request.lookForMore].
 func (w *replyWriter) mayBeFollowed(r *request) bool {
 	if r.blocked != nil && r.blocked.followed.Load() {
 		return true
 	}
-	isBarrier := r.spec != nil && r.spec.Is(barrier)
-	return !w.queue.noneWaiting() || (w.queue.readerWaits.Load() && !isBarrier)
+	ranInReader := r.spec != nil && r.spec.Is(barrier) && len(r.calls) == 0
+	return !w.queue.noneWaiting() || (w.queue.readerWaits.Load() && !ranInReader)
 }

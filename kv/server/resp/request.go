@@ -313,6 +313,25 @@ func (r *request) explain(err error) string {
 	}
 }
 
+// explainAwaited is [request.explain] for a call that the reader has waited for.
+func (r *request) explainAwaited(err error) string {
+	r.lookForMore()
+	return r.explain(err)
+}
+
+// failWithoutMap answers a command that needs the cluster map before the node has it.
+func (r *request) failWithoutMap() {
+	r.lookForMore()
+	if r.isLast {
+		r.fail(noMap)
+	} else {
+		r.fail("ERR The cluster map is not known yet; nothing happened, so it may be tried again")
+	}
+}
+
+// lookForMore updates isLast, because a read of the socket may have ended exactly after this command. Only the reader calls it.
+func (r *request) lookForMore() { r.isLast = r.isLast && !r.conn.receivesMore() }
+
 // isBrowser reports whether a web page may have made a browser connect. The data that follows may then contain commands
 // that the browser's user never meant to send.
 func isBrowser(command []byte) bool {

@@ -1,7 +1,10 @@
 package resp
 
 import (
+	"bufio"
 	"errors"
+	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -150,4 +153,34 @@ func TestFailureWhileTheConnectionDoesNotRead(t *testing.T) {
 	}()
 	c := servertest.Dial(t, address)
 	c.Expect("SET k v", "-ERR SET \"k\": cause; nothing happened, so it may be tried again\r\n")
+}
+
+// A read of the socket may end exactly after a barrier, so that the rest of its pipeline arrives while the barrier runs.
+func TestFailedBarrierAheadOfOthers(t *testing.T) {
+	for _, command := range []string{"SWAPDB 0 1", "FLUSHALL", "DBSIZE", "SCAN 0", "KEYS *", "WATCH k"} {
+		for rest, code := range map[string]string{"": "-CLUSTERDOWN ", "PING\r\n": "-ERR "} {
+			f, submitted := newFake(), make(chan []*router.Call, 1)
+			f.late = func(calls []*router.Call) { submitted <- slices.Clone(calls) }
+			s, address := start(t, Config{Store: f})
+			client, err := net.Dial("tcp", address)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer client.Close()
+			fmt.Fprint(client, command, "\r\n")
+			calls := <-submitted
+			fmt.Fprint(client, rest)
+			hasArrived := func(c *conn) bool {
+				return c.queue.readerWaits.Load() || (c.queue.empty() && calls[0].Stream == 0)
+			}
+			eventually(func() bool { return rest == "" || len(s.findClients(hasArrived)) > 0 })
+			for _, call := range calls {
+				call.Err = &router.Error{Code: router.Unavailable, Err: errors.New("cause")}
+			}
+			finish(calls)
+			if got, _ := bufio.NewReader(client).ReadString('\n'); !strings.HasPrefix(got, code) {
+				t.Errorf("%s before %q returned %q, want %s", command, rest, got, code)
+			}
+		}
+	}
 }

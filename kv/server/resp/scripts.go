@@ -174,7 +174,7 @@ func (r *request) runInPartitions(op kv.Op, partitions ...int) (calls []*router.
 	}
 	for _, call := range calls {
 		if call.Err != nil {
-			return calls, r.explain(call.Err)
+			return calls, r.explainAwaited(call.Err)
 		}
 		if code := call.Results[0].Code; code == kv.DiskFull {
 			return calls, kv.ErrorText(code)

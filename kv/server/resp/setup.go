@@ -21,7 +21,7 @@ func (r *request) refuse(problem string) {
 	case hangUp:
 		r.closeAfter = true
 	case usersUnconfirmed:
-		r.isLast = r.isLast && !r.conn.receivesMore() // a read of the socket may have ended exactly after this command
+		r.lookForMore()
 		r.failLoading(problem)
 	default:
 		r.fail(problem)

@@ -477,8 +477,7 @@ func watchKeys(r *request) {
 	for _, call := range calls {
 		if call.Err != nil {
 			r.call.Ops = call.Ops
-			r.isLast = r.isLast && !c.receivesMore()
-			c.failWatch(r, r.explain(call.Err))
+			c.failWatch(r, r.explainAwaited(call.Err))
 			return
 		}
 	}
