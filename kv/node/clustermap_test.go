@@ -258,6 +258,25 @@ func TestLateInitialMemberNeedsWitnesses(t *testing.T) {
 	}
 }
 
+// A map can arrive before a restarted member has read from its disk that it was admitted long ago.
+func TestAdmittedMemberNeedsNoWitnesses(t *testing.T) {
+	c := newElastic(t, 3)
+	c.join(4, 5, 6)
+	c.settle(1, 2, 3, 4, 5, 6)
+	c.world.Crash(3)
+	c.remove(1, 2)
+	c.world.Run(2 * grace)
+	c.world.Restart(3)
+	lift := c.disks[3].Stick()
+	c.world.Send(root(3), c.clusterMap(4).Map)
+	c.world.Run(100 * time.Millisecond)
+	lift()
+	c.world.Run(5 * time.Second)
+	if !c.up(3) {
+		t.Error("node 3 has not returned")
+	}
+}
+
 // Node 1 met node 3 when both were new, so it is enough as a witness after node 2 was removed.
 func TestWitnessFromNewClusterIsEnough(t *testing.T) {
 	c := newIncomplete(t, 3, 0)

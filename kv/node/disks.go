@@ -178,6 +178,9 @@ func (h *heartbeats) enoughWitnesses(noted, bothNew int) bool {
 // and acknowledged writes with only the removed members.
 func (h *heartbeats) haltWithoutWitnesses(ctx actors.Context, newer ring.Map) {
 	self := ctx.Self().Node
+	if !h.idDurable { // the log may yet show that this node has joined; otherwise the map is fetched again
+		return
+	}
 	if !h.isFounder() || h.disks.joined || h.isNoting(self) {
 		return
 	}
