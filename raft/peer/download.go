@@ -89,10 +89,10 @@ func (p *Peer) expireDownloads(ctx actors.Context) {
 	}
 	if p.downloadsFull() {
 		p.reads.removeIf(forSlowTurn, func(r *read) bool {
-			if r != waitlistRead {
+			if !r.isForWaitlist() {
 				p.answerRead(ctx, r, overloaded)
 			}
-			return r != waitlistRead
+			return !r.isForWaitlist()
 		})
 	}
 	p.downloads.Expire(p.input.Now)

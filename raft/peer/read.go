@@ -98,14 +98,18 @@ type readTable struct {
 	queues     [waitReasons][]*read // the oldest first
 }
 
-// waitlistRead stands for the linearizable read that confirms new waiters. It passes through the queues like any other
-// read, but it has no client, is not in readTable.byNumber, and is never modified.
-var waitlistRead = &read{number: 0}
+// waitlistFlag marks the number of the linearizable read that confirms new waiters. The other bits are the waitlist's term.
+// That read passes through the queues like any other, but it has no client, and is not in readTable.byNumber.
+const waitlistFlag = 1 << 63
+
+func waitlistReadNumber(term raft.Term) uint64 { return waitlistFlag | uint64(term) }
+
+func (r *read) isForWaitlist() bool { return r.number&waitlistFlag != 0 }
 
 // find returns the read with a number that the replica has returned.
 func (t *readTable) find(number uint64) *read {
-	if number == waitlistRead.number {
-		return waitlistRead
+	if number&waitlistFlag != 0 {
+		return &read{number: number}
 	}
 	r := t.byNumber[number]
 	assert(r != nil, "the replica returned a read that is not pending")
@@ -272,8 +276,8 @@ func (p *Peer) runRead(ctx actors.Context, r *read) {
 		mayDecide = now != 0
 	}
 	switch {
-	case r == waitlistRead:
-		p.confirmWaiters(ctx)
+	case r.isForWaitlist():
+		p.confirmWaiters(ctx, r)
 	case p.expiring == nil:
 		p.finishRead(ctx, r, p.machine.Read(r.query, p.appliedStamp), true)
 	case !mayDecide: // only a leader's clock may decide what has expired
@@ -357,7 +361,7 @@ func (p *Peer) redirectSessionRead(ctx actors.Context, r *read) {
 // refuseUnconfirmedReads answers the reads that the replica could not confirm.
 func (p *Peer) refuseUnconfirmedReads(ctx actors.Context, numbers []uint64) {
 	for _, number := range numbers {
-		if r := p.reads.find(number); r != waitlistRead {
+		if r := p.reads.find(number); !r.isForWaitlist() {
 			p.refuseRead(ctx, r)
 		}
 	}

@@ -32,9 +32,10 @@ func (p *Peer) proposeTurns(ctx actors.Context) {
 	}
 }
 
-// confirmWaiters runs the waitlist's read, which confirms to new waiters that their keys are empty.
-func (p *Peer) confirmWaiters(ctx actors.Context) {
-	if p.waitlist != nil {
+// confirmWaiters runs the waitlist's read, which confirms to new waiters that their keys are empty. A read from an
+// earlier term confirms nothing, because the state may lack what other leaders have added since.
+func (p *Peer) confirmWaiters(ctx actors.Context, r *read) {
+	if p.waitlist != nil && r.number == waitlistReadNumber(p.leadingTerm()) {
 		p.serveWaitlist(ctx, p.waitlist.Confirm())
 	}
 }
@@ -74,6 +75,6 @@ func (p *Peer) serveWaitlist(ctx actors.Context, out waitlist.Output) {
 		p.respond(ctx, client{ReturnAddress: r.Client}, r.Response)
 	}
 	if out.Read {
-		p.moveRead(waitlistRead, arrived)
+		p.moveRead(&read{number: waitlistReadNumber(p.leadingTerm())}, arrived)
 	}
 }

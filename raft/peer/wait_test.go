@@ -131,3 +131,36 @@ func TestWaitsThatAreRefused(t *testing.T) {
 	leadShelf(t).exchange("1 Refused WaitStep(9) is not supported", waiter(9, 1))
 	lead(t, 1).exchange("1 Refused this group does not support blocking commands", waiter(message.Join, 1, "k"))
 }
+
+// A slowShelf applies the command "long" as a job.
+type slowShelf struct{ slicedTape }
+
+func (*slowShelf) Peek(string) (uint8, int) { return 1, 0 }
+func (*slowShelf) Observe(func(string))     {}
+func (*slowShelf) Served([]byte) bool       { return true }
+
+// Another leader may have added elements between the two terms.
+func TestReadOfAnEarlierTermConfirmsNoWaiter(t *testing.T) {
+	m := &slowShelf{}
+	s := leadWithWaiters(t, m)
+	s.turn(command(1, "long"), waiter(message.Join, 2, "k"))
+	s.work(election / 10)
+	s.turn(from(2, raft.Message{Kind: raft.Heartbeat, Term: s.term() + 1, Round: 1}))
+	s.work(3 * election)
+	if s.raft().Role != raft.Leader {
+		t.Fatalf("not elected again: %+v", s.raft())
+	}
+	s.turn(waiter(message.Join, 3, "k"))
+	s.Time += 2 * time.Millisecond
+	s.turn()
+	m.mayEnd = true
+	for range 5 {
+		s.turn()
+	}
+	if got := responses(s.Sent); slices.Contains(got, "3 Parked ") {
+		t.Fatalf("answered %q without a majority", got)
+	}
+	if got := s.work(election / 2); !slices.Contains(got, "3 Parked ") {
+		t.Errorf("answered only %q with a majority", got)
+	}
+}
