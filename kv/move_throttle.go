@@ -17,6 +17,9 @@ const (
 	throttleTime = 10 * time.Second
 	// unthrottledBytes is the length up to which a command is never delayed. Rounds outweigh such commands anyway.
 	unthrottledBytes = 1 << 10
+	// maxDebtTime is how long clients wait for the rounds to make up for earlier commands. If keys move slowly, one very
+	// long command would otherwise stop the other writers for minutes.
+	maxDebtTime = 10 * time.Second
 )
 
 // A throttle limits what clients add to the keys that a change has yet to pass.
@@ -25,9 +28,16 @@ type throttle struct {
 	granted uint64 // the allowance of the last MeasureRange; zero if nothing is limited
 	credit  int    // the bytes that are left; negative after a long command
 
+	// lastLong is the last long command that was charged. It may meet a lock and be sent again, and must not then wait
+	// for its own debt.
+	lastLong commandID
+	creditAt time.Duration // when the credit was last positive
+
 	renewed bool // the change has made progress since until was set
 	until   time.Duration
 }
+
+type commandID struct{ session, serial uint64 }
 
 // grant takes the allowance of a [MeasureRange]. That is a running total, so a repeated read grants nothing. Unused credit
 // is not saved up.
@@ -53,6 +63,11 @@ func (s *Store) isThrottled(now time.Duration) bool {
 	if t.granted == 0 {
 		return false
 	}
+	if isNew := t.until == 0; isNew || t.credit > 0 {
+		t.creditAt = now
+	} else if now-t.creditAt >= maxDebtTime {
+		t.credit, t.creditAt = 1, now
+	}
 	if t.renewed || s.locks.keyRange != nil {
 		t.renewed, t.until = false, now+throttleTime
 	}
@@ -64,22 +79,29 @@ func (s *Store) Admit(command []byte, now time.Duration) bool {
 	if !s.isThrottled(now) {
 		return true
 	}
-	bytes := s.bytesForBacklog(command)
-	if bytes > s.scale.Bytes(unthrottledBytes) && s.throttle.credit <= 0 {
-		return false
+	t, c := &s.throttle, &s.inspected
+	defer c.release()
+	if c.decode(command) != nil || c.Validate() != nil || c.isOfRound() {
+		return true
 	}
-	s.throttle.credit -= bytes
+	id := commandID{c.Session.ID, c.Session.Serial}
+	if id.session != 0 && id == t.lastLong {
+		return true
+	}
+	bytes := s.bytesForBacklog(c)
+	if bytes > s.scale.Bytes(unthrottledBytes) {
+		if t.credit <= 0 {
+			return false
+		}
+		t.lastLong = id
+	}
+	t.credit -= bytes
 	return true
 }
 
 // bytesForBacklog returns about how much a client's command adds to the throttled keys. The content of a command in
 // pieces is not known before it runs, so all of it counts.
-func (s *Store) bytesForBacklog(command []byte) (bytes int) {
-	c := &s.inspected
-	defer c.release()
-	if c.decode(command) != nil || c.Validate() != nil || c.isOfRound() {
-		return 0
-	}
+func (s *Store) bytesForBacklog(c *entry) (bytes int) {
 	if !c.only(Join) {
 		return s.throttle.keys.AddedBytes(c.Ops)
 	}

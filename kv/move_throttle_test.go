@@ -70,12 +70,19 @@ func TestThrottleFollowsTheAllowance(t *testing.T) {
 		{6000, 0, true},
 		{6000, throttleTime - 1, false},
 		{6000, throttleTime, true}, // the change has stalled
-		{7000, throttleTime, false},
-		{0, throttleTime, true},
+		{7000, throttleTime, true}, // the debt is forgiven
+		{7100, throttleTime, false},
+		{7200, throttleTime + maxDebtTime - 1, false},
+		{7300, throttleTime + maxDebtTime, true},
+		{7400, throttleTime + maxDebtTime, false},
+		{0, throttleTime + maxDebtTime, true},
 	} {
 		grant(step.total)
-		if got := c.store.Admit(encodeWrite(longPut("z")), step.now); got != step.admitted {
-			t.Errorf("step %d, %+v: admitted is %t", i, step, got)
+		command := Command{Session: Session{1, 1, uint64(i + 1), 0}, Ops: []Op{longPut("z")}}.AppendTo(nil)
+		for attempt := range 2 { // a retry is not charged again
+			if got := c.store.Admit(command, step.now); got != step.admitted {
+				t.Errorf("step %d, %+v, attempt %d: admitted is %t", i, step, attempt, got)
+			}
 		}
 	}
 }
