@@ -82,14 +82,21 @@ func (c *conn) reserveInFlight() bool {
 	}
 	if more := int64(q.lacks(p.bytes) - taken); more > 0 {
 		d := demand{use: pending, bytes: more, whole: int64(p.bytes)}
+		if p.callCount == 0 { // the replies exist, so they need not wait until another connection's large command has ended
+			d.use = final
+		}
 		switch {
-		case c.account.try(pending, more, 0) || c.awaitMemory(d):
-			taken += int(more)
+		case c.account.try(d.use, more, 0) || c.awaitMemory(d):
 		case q.broken.Load():
 			return false
 		default: // the requests exist, and return their memory soonest by running
 			c.account.overdraw(more)
+			d.use = final
+		}
+		if d.use == final {
 			p.requests[len(p.requests)-1].commandBytes += int(more)
+		} else {
+			taken += int(more)
 		}
 	}
 	q.reserve(p.bytes, taken)

@@ -158,3 +158,18 @@ func TestCrowdedWritersWaitForRoomWithoutGoroutines(t *testing.T) {
 		}
 	})
 }
+
+// Another connection's large command may take long, and cluster clients need their map meanwhile.
+func TestFinishedReplyDoesNotWaitForPendingMemory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := New(Config{Store: newFake(), MemoryBudget: tinyBudget})
+		defer s.Close()
+		c := crowd(s)[0]
+		defer occupy(s, pending).close()
+		began := time.Now()
+		expect(t, c, "COMMAND\r\n", "*")
+		if took := time.Since(began); took > 0 {
+			t.Errorf("the reply waited for %v", took)
+		}
+	})
+}
