@@ -56,7 +56,15 @@ func (p *Peer) checkLags() {
 
 // isStalled reports whether the group commits entries while a voter has stopped storing them.
 func (p *Peer) isStalled(id raft.ID) bool {
-	return slices.ContainsFunc(p.lags.list, func(l followerLag) bool { return l.id == id && p.lags.checkedAt-l.since >= stallTime })
+	return slices.ContainsFunc(p.lags.list, func(l followerLag) bool {
+		return l.id == id && p.lags.checkedAt-l.since >= stallTime && !p.hasAdvanced(l)
+	})
+}
+
+// hasAdvanced reports whether a voter has stored an entry since the last check. One long write before the next check could
+// overfill that voter.
+func (p *Peer) hasAdvanced(l followerLag) bool {
+	return p.leadingTerm() != 0 && p.replica.Matched(l.id) > l.matched
 }
 
 // heedsMemoryOf reports whether the memory limit and the quota of a node apply to this group.
