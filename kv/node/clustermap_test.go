@@ -261,9 +261,10 @@ func TestLateInitialMemberNeedsWitnesses(t *testing.T) {
 // A map can arrive before a restarted member has read from its disk that it was admitted long ago.
 func TestAdmittedMemberNeedsNoWitnesses(t *testing.T) {
 	c := newElastic(t, 3)
+	c.world.Crash(3) // its stored map names only the members that are removed below
+	c.world.Run(5 * time.Second)
 	c.join(4, 5, 6)
-	c.settle(1, 2, 3, 4, 5, 6)
-	c.world.Crash(3)
+	c.world.Run(2 * grace)
 	c.remove(1, 2)
 	c.world.Run(2 * grace)
 	c.world.Restart(3)
