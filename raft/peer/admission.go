@@ -290,7 +290,7 @@ func (p *Peer) admitToDisk(ctx actors.Context, c *command) (body []byte, isAdmit
 		return nil, false
 	}
 	denied := answered != nil && !answered.granted
-	takesLastSpace := disks.deletionsOnly && !p.capped.Deletes(body)
+	takesLastSpace := disks.deletionsOnly && !p.capped.Deletes(body) && !p.commitsWithoutExhausted()
 	if takesLastSpace || (denied && answered.For != NewGrowth) {
 		p.refuseUnlogged(ctx, c.client)
 		return nil, false

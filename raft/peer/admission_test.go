@@ -228,7 +228,9 @@ func TestDiskStatesPermitWrites(t *testing.T) {
 		{"full", []peer.FullDisk{{Node: 2}}, []string{"final marker", "final script", "final pop", "final delete"}},
 		{"starved", []peer.FullDisk{{Node: 2, Starved: true}}, []string{"final marker", "final script", "final pop", "final delete"}},
 		{"exhausted", []peer.FullDisk{{Node: 2, Exhausted: true}}, []string{refused, refused, asks, asks}},
-		{"last space", []peer.FullDisk{{Node: 2, Exhausted: true, DeletionsOnly: true}}, []string{refused, refused, refused, asks}},
+		{"one follower's last space", []peer.FullDisk{lastSpace(2)}, []string{refused, refused, asks, asks}},
+		{"both followers' last space", []peer.FullDisk{lastSpace(2), lastSpace(3)}, []string{refused, refused, refused, asks}},
+		{"the leader's last space", []peer.FullDisk{lastSpace(1)}, []string{refused, refused, refused, asks}},
 		{"blocked", []peer.FullDisk{blocked}, []string{"write", "script", "pop", "delete"}},
 	} {
 		var got []string

@@ -56,7 +56,7 @@ type FullDisk struct {
 	Starved bool
 	// Exhausted says that the node is using up its reserve, so not even refusals are logged.
 	Exhausted bool
-	// DeletionsOnly says that the node's last space is left, so its groups log nothing but deletions.
+	// DeletionsOnly says that the node's last space is left, so the groups that need it log nothing but deletions.
 	DeletionsOnly bool
 	// Blocked says that the node cannot write at all.
 	Blocked bool

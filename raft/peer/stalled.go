@@ -19,6 +19,8 @@ const (
 	// stallCheckInterval is the least time between two checks. They need no timer, because a leader keeps sending
 	// heartbeats while a voter lags.
 	stallCheckInterval = 100 * time.Millisecond
+	// pauseTime is how long a voter may lack committed entries without storing any, before the leader stops relying on it.
+	pauseTime = 300 * time.Millisecond
 )
 
 // followerLags is what a leader knows about the voters that lack committed entries.
@@ -55,9 +57,11 @@ func (p *Peer) checkLags() {
 }
 
 // isStalled reports whether the group commits entries while a voter has stopped storing them.
-func (p *Peer) isStalled(id raft.ID) bool {
+func (p *Peer) isStalled(id raft.ID) bool { return p.hasLaggedFor(id, stallTime) }
+
+func (p *Peer) hasLaggedFor(id raft.ID, d time.Duration) bool {
 	return slices.ContainsFunc(p.lags.list, func(l followerLag) bool {
-		return l.id == id && p.lags.checkedAt-l.since >= stallTime && !p.hasAdvanced(l)
+		return l.id == id && p.lags.checkedAt-l.since >= d && !p.hasAdvanced(l)
 	})
 }
 
@@ -77,6 +81,24 @@ func (p *Peer) heedsMemoryOf(id actors.NodeID) bool {
 func (p *Peer) ignoresDiskOf(id raft.ID) bool {
 	isStarved := func(d FullDisk) bool { return raft.ID(d.Node) == id && d.Starved }
 	return p.isStalled(id) && !slices.ContainsFunc(p.space.limits.Full, isStarved)
+}
+
+// commitsWithoutExhausted reports whether this replica leads a majority of voters that store entries and are not exhausted.
+// An exhausted follower then protects its last space by dropping entries: see [Peer.purposeOfEntries].
+func (p *Peer) commitsWithoutExhausted() bool {
+	voters, storing := p.status.Configuration.Voters, 0
+	isExhausted := func(id raft.ID) bool {
+		return slices.ContainsFunc(p.space.limits.Full, func(d FullDisk) bool { return raft.ID(d.Node) == id && d.Exhausted })
+	}
+	if p.leadingTerm() == 0 || len(voters) <= 2 || isExhausted(p.config.Raft.ID) {
+		return false
+	}
+	for _, id := range voters {
+		if !isExhausted(id) && !p.hasLaggedFor(id, pauseTime) {
+			storing++
+		}
+	}
+	return 2*storing > len(voters)
 }
 
 // storingMembers returns the [SpaceRequest.Members] for a command.

@@ -1,0 +1,57 @@
+package peer_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/peer"
+)
+
+func lastSpace(id actors.NodeID) peer.FullDisk {
+	return peer.FullDisk{Node: id, Starved: true, Exhausted: true, DeletionsOnly: true}
+}
+
+// leadWithLaggingVoter returns the leader of three voters, with an entry that voter 3 has not received.
+func leadWithLaggingVoter(t *testing.T) *stage {
+	s := startWith(t, raft.State{}, func(c *peer.Config) { c.Machine = &classifyingTape{} }, 1, 2, 3)
+	s.elect()
+	s.turn(command(1, "write"))
+	s.saved()
+	return s
+}
+
+// passWithout3 lets time pass while only voter 2 answers.
+func (s *stage) passWithout3(d time.Duration) {
+	for ; d > 0; d -= heartbeat {
+		for _, m := range messages(s.take()) {
+			if answer := obedience(m); m.To == 2 && answer.Kind != 0 {
+				s.turn(from(2, answer))
+			}
+		}
+		s.pass(heartbeat)
+	}
+}
+
+// spaceRequestFor sends a command, and returns the request for disk space that it causes.
+func (s *stage) spaceRequestFor(body string) (peer.SpaceRequest, bool) {
+	s.turn(command(2, body))
+	for _, sent := range s.take() {
+		if q, is := sent.Message.(peer.SpaceRequest); is {
+			return q, true
+		}
+	}
+	return peer.SpaceRequest{}, false
+}
+
+func TestPopsSpareTheLastSpaceOfANeededFollower(t *testing.T) {
+	for exhausted, want := range map[actors.NodeID]bool{2: false, 3: true} {
+		s := leadWithLaggingVoter(t)
+		s.turn(post{node, peer.DiskLimits{Share: 1, Full: []peer.FullDisk{lastSpace(exhausted)}}})
+		s.passWithout3(time.Second)
+		if _, got := s.spaceRequestFor("pop"); got != want {
+			t.Errorf("with node %d exhausted, a pop requests space: %v, want %v", exhausted, got, want)
+		}
+	}
+}
