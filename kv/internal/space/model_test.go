@@ -232,7 +232,7 @@ func (m *model) empty() {
 		for _, p := range m.partitions {
 			m.insist("a deletion", p, command{kind: deletion, bytes: 20, growth: -math.MaxInt})
 		}
-		m.wait(time.Second) // writes that were waiting for space may run now
+		m.wait(3 * time.Second) // writes wait for space for up to two seconds, and may run now
 	}
 	for _, n := range m.nodes {
 		holdsData := func(g raft.GroupID) bool {
