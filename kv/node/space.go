@@ -1,7 +1,6 @@
 package node
 
 import (
-	"slices"
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
@@ -94,7 +93,7 @@ func (n *Node) carryOut(ctx actors.Context, plan *space.Plan) {
 	if plan.Renew {
 		ctx.Send(n.local(journal.Name), journal.Renew{Optional: plan.Optional})
 	}
-	if l := plan.Limits; l.Share != s.limits.Share || l.Hold != s.limits.Hold || !slices.Equal(l.Full, s.limits.Full) {
+	if l := plan.Limits; !l.Equal(s.limits) {
 		s.limits = l
 		for _, p := range n.peers {
 			ctx.Send(p.ref, l)

@@ -41,12 +41,20 @@ type Capped interface {
 type DiskLimits struct {
 	// Full lists the nodes whose disk is full. The list is shared and never modified.
 	Full []FullDisk
+	// Reclaiming lists the other nodes that are short of space and are compacting their data. It is shared too.
+	Reclaiming []actors.NodeID
 	// Share is how many unapplied bytes the replica may have in its log without a [SpaceRequest]. It is also how much
 	// data these entries may add. Zero means no limit.
 	Share int
 	// Hold makes the replica request space for every command, however short, because a snapshot needs the remaining
 	// space.
 	Hold bool
+}
+
+// Equal reports whether both limits have the same content.
+func (l DiskLimits) Equal(other DiskLimits) bool {
+	sameNodes := slices.Equal(l.Full, other.Full) && slices.Equal(l.Reclaiming, other.Reclaiming)
+	return sameNodes && l.Share == other.Share && l.Hold == other.Hold
 }
 
 // A FullDisk describes a node whose partitions must not grow.

@@ -41,7 +41,7 @@ func (p *Peer) checkLags() {
 	if p.leadingTerm() == 0 || now-l.checkedAt < stallCheckInterval {
 		return
 	}
-	before := l.list
+	before, checkedBefore := l.list, l.checkedAt
 	l.list, l.checkedAt = nil, now
 	for _, id := range p.status.Configuration.Voters {
 		lag := followerLag{id: id, matched: p.replica.Matched(id), since: now}
@@ -51,6 +51,11 @@ func (p *Peer) checkLags() {
 		// The index falls when the leader distrusts a follower, which is no progress.
 		if i := slices.IndexFunc(before, func(old followerLag) bool { return old.id == id && old.matched >= lag.matched }); i >= 0 {
 			lag.since = before[i].since
+		}
+		// A voter whose entries wait for its own compaction is about to continue, and must not be overfilled meanwhile.
+		wasStalled := checkedBefore-lag.since >= stallTime
+		if !wasStalled && slices.Contains(p.space.limits.Reclaiming, actors.NodeID(id)) {
+			lag.since = max(lag.since, now-stallTime+pauseTime)
 		}
 		l.list = append(l.list, lag)
 	}

@@ -55,3 +55,26 @@ func TestPopsSpareTheLastSpaceOfANeededFollower(t *testing.T) {
 		}
 	}
 }
+
+func TestReclaimingFollowerDoesNotBecomeStalled(t *testing.T) {
+	const long = 3 * time.Second
+	for _, c := range []struct {
+		name          string
+		before, after time.Duration // how long voter 3 lags before and after it reclaims space
+		wantHeeded    bool
+	}{
+		{"it has just finished", 0, heartbeat, true},
+		{"it stores nothing afterwards", 0, time.Second, false},
+		{"it was stalled before", long, 0, false},
+	} {
+		s := leadWithLaggingVoter(t)
+		s.passWithout3(c.before)
+		s.turn(post{node, peer.DiskLimits{Share: 1, Reclaiming: []actors.NodeID{3}}})
+		s.passWithout3(long)
+		s.turn(post{node, peer.DiskLimits{Share: 1, Hold: true}})
+		s.passWithout3(c.after)
+		if q, asked := s.spaceRequestFor("write"); !asked || q.Members.Has(3) != c.wantHeeded {
+			t.Errorf("%s: a write needs space on %v, want voter 3 included: %v", c.name, q.Members, c.wantHeeded)
+		}
+	}
+}

@@ -142,6 +142,9 @@ func (p *Planner) shareSpace() {
 	}
 	var full []peer.FullDisk
 	for _, m := range p.cluster.short {
+		if m.Reclaiming && m.id != p.config.Self {
+			limits.Reclaiming = append(limits.Reclaiming, m.id)
+		}
 		if m.isFull() {
 			allowance := min(int64(min(m.Credit, plentyBytes)), maxBase/2)
 			full = append(full, peer.FullDisk{

@@ -165,7 +165,7 @@ func (n *node) carryOut(ctx actors.Context, plan *Plan) {
 	if plan.Renew {
 		ctx.Send(n.ref(journal.Name), journal.Renew{})
 	}
-	if l := plan.Limits; l.Share != old.Limits.Share || l.Hold != old.Limits.Hold || !slices.Equal(l.Full, old.Limits.Full) {
+	if l := plan.Limits; !l.Equal(old.Limits) {
 		for _, g := range n.groups {
 			ctx.Send(n.ref(message.PeerName(g)), l)
 		}
