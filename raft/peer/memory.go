@@ -52,7 +52,8 @@ type LogMemory struct {
 	// Replaceable is what a new snapshot would free. It is zero while a snapshot is written, and starts from zero after a
 	// failure, so that the attempts do not keep a full disk busy.
 	Replaceable int
-	// State is the memory of the state machine, which Total does not include.
+	// State is the memory of the state machine, which Total does not include. It is at least the length of a snapshot,
+	// which also holds what no memory limit counts, such as the pieces of long commands.
 	State int
 }
 
@@ -230,7 +231,7 @@ func (p *Peer) reportLogMemory(ctx actors.Context) {
 		return
 	}
 	if !p.halfApplied() {
-		now.State = p.metered.MemoryBytes()
+		now.State = max(p.metered.MemoryBytes(), p.estimateSnapshot())
 	}
 	*old = now
 	ctx.Send(p.config.Owner, now)

@@ -203,3 +203,21 @@ func lastWrite(sent []actorstest.Sent) (write snapshot.Write) {
 	}
 	return write
 }
+
+func TestReportedStateCoversTheSnapshot(t *testing.T) {
+	machine := &sizedTape{bytes: 100_000}
+	limits := ample
+	limits.Step = 1
+	s := startWith(t, raft.State{}, func(c *peer.Config) { c.Machine, c.Logs = machine, limits }, 1)
+	s.elect()
+	s.turn(command(1, "a"))
+	var last peer.LogMemory
+	for _, sent := range s.take() {
+		if m, is := sent.Message.(peer.LogMemory); is {
+			last = m
+		}
+	}
+	if last.State != machine.bytes {
+		t.Errorf("it reports a state of %d bytes, want %d", last.State, machine.bytes)
+	}
+}
