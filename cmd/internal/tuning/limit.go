@@ -27,12 +27,14 @@ type MemoryLimit struct {
 var (
 	limiting    sync.Once
 	activeLimit atomic.Pointer[MemoryLimit]
-	nearLimit   atomic.Bool // the runtime uses more than half of its limit
+	newestLimit atomic.Pointer[MemoryLimit] // knows the nodes, even if it does not limit the runtime
+	nearLimit   atomic.Bool                 // the runtime uses more than half of its limit
 )
 
 // LimitMemory keeps the process within a budget from now on. With GOMEMLIMIT=off, it leaves the runtime without a limit.
 func LimitMemory(b Budget) *MemoryLimit {
 	l := newMemoryLimit(b)
+	newestLimit.Store(l)
 	if b.Bytes > 0 && os.Getenv("GOMEMLIMIT") != "off" {
 		activeLimit.Store(l)
 		l.adjust()

@@ -47,7 +47,7 @@ func awaitQuiet() {
 type nodeSample struct{ activity, dataBytes uint64 }
 
 func sampleNodes() (sum nodeSample) {
-	l := activeLimit.Load()
+	l := newestLimit.Load()
 	if l == nil {
 		return sum
 	}

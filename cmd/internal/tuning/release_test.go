@@ -1,6 +1,10 @@
 package tuning
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/understudy-kv/understudy/kv/server/setup"
+)
 
 func TestForcedCollectionYieldsToClients(t *testing.T) {
 	for _, c := range []struct {
@@ -17,5 +21,14 @@ func TestForcedCollectionYieldsToClients(t *testing.T) {
 		if got := mayForceCollection(before, now, heapSample{liveBytes: 1000 * mib, scanBytes: c.scanned}); got != c.want {
 			t.Errorf("%s: got %t, want %t", c.name, got, c.want)
 		}
+	}
+}
+
+func TestNodesAreSampledWithoutARuntimeLimit(t *testing.T) {
+	t.Setenv("GOMEMLIMIT", "off")
+	seven := func() uint64 { return 7 }
+	LimitMemory(Budget{Bytes: 512 * mib}).AddNode(setup.NodeMemory{DataBytes: seven, Activity: seven})
+	if got, want := sampleNodes(), (nodeSample{activity: 7, dataBytes: 7}); got != want {
+		t.Errorf("the sample is %+v, want %+v", got, want)
 	}
 }
