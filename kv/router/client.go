@@ -259,8 +259,9 @@ func (c *Client) Status(ctx context.Context, id actors.NodeID) (wire.NodeStatus,
 func (c *Client) StatusWithSizes(ctx context.Context, id actors.NodeID, prefixes []string) (wire.NodeStatus, error) {
 	done := make(chan struct{})
 	q := &Inquiry{Node: id, query: related.Query(prefixes), Done: func(*Inquiry) { c.wake(func() { close(done) }) }}
-	if deadline, ok := ctx.Deadline(); ok {
-		q.Timeout = time.Until(deadline)
+	var err error
+	if q.Timeout, err = timeLeft(ctx); err != nil {
+		return wire.NodeStatus{}, q.newError(err)
 	}
 	if !c.queue.sendNow(q) {
 		return wire.NodeStatus{}, q.newError(ErrClosed)
@@ -271,6 +272,20 @@ func (c *Client) StatusWithSizes(ctx context.Context, id actors.NodeID, prefixes
 	case <-ctx.Done():
 		return wire.NodeStatus{}, q.newError(context.Cause(ctx))
 	}
+}
+
+// timeLeft returns the time until a context's deadline, or zero if it has none. It fails if the context has ended.
+// At the deadline it waits for the context's timer, because a timeout of zero would select the default.
+func timeLeft(ctx context.Context) (time.Duration, error) {
+	deadline, limited := ctx.Deadline()
+	if !limited {
+		return 0, context.Cause(ctx)
+	}
+	if left := time.Until(deadline); left > 0 {
+		return left, context.Cause(ctx)
+	}
+	<-ctx.Done()
+	return 0, context.Cause(ctx)
 }
 
 // Admin gives a command to the directory of the cluster, and returns the map after it. The zero
@@ -289,11 +304,9 @@ func (c *Client) ExportUsers(ctx context.Context) (directory.State, error) {
 func (c *Client) admin(ctx context.Context, command directory.Command) (directory.State, error) {
 	done := make(chan struct{})
 	call := &AdminCall{Command: command, Done: func(*AdminCall) { c.wake(func() { close(done) }) }}
-	if err := context.Cause(ctx); err != nil {
+	var err error
+	if call.Timeout, err = timeLeft(ctx); err != nil {
 		return directory.State{}, call.newError(Unavailable, err)
-	}
-	if deadline, ok := ctx.Deadline(); ok {
-		call.Timeout = time.Until(deadline)
 	}
 	if !c.queue.sendNow(call) {
 		return directory.State{}, call.newError(Unavailable, ErrClosed)
