@@ -2837,3 +2837,43 @@
   bug: a released log expires keys by the new limits
   package: kv
   checks: [TestHowManyKeysAnEntryExpires]
+- id: SL01
+  bug: a read from an earlier term confirms waiters
+  package: raft/peer
+  checks: [TestReadOfAnEarlierTermConfirmsNoWaiter]
+- id: SL02
+  bug: a failed barrier ignores the commands that are still in the socket
+  package: kv/server/resp
+  checks: [TestFailedBarrierAheadOfOthers]
+- id: SL03
+  bug: a member exits for lack of witnesses before it has read its disk IDs
+  package: kv/node
+  checks: [TestAdmittedMemberNeedsNoWitnesses]
+- id: SL04
+  bug: the debt of a throttled write never ends
+  package: kv
+  checks: [TestThrottleFollowsTheAllowance]
+- id: SL05
+  bug: a finished reply waits for another connection's large command
+  package: kv/server/resp
+  checks: [TestFinishedReplyDoesNotWaitForPendingMemory]
+- id: SL06
+  bug: a snapshot frees all deleted records at its end
+  package: kv/internal/table
+  checks: [TestSnapshotFreesDeletedRecordsAsItReads]
+- id: SL07
+  bug: one follower without space stops all pops
+  package: raft/peer
+  checks: [TestPopsSpareTheLastSpaceOfANeededFollower]
+- id: SL08
+  bug: a leader relies on a voter that stores nothing
+  package: raft/peer
+  checks: [TestPopsSpareTheLastSpaceOfANeededFollower]
+- id: SL09
+  bug: a follower that waits for its compaction counts as stalled
+  package: raft/peer
+  checks: [TestReclaimingFollowerDoesNotBecomeStalled]
+- id: SL10
+  bug: the memory for a snapshot ignores uploaded pieces
+  package: raft/peer
+  checks: [TestReportedStateCoversTheSnapshot]
