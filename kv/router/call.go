@@ -263,6 +263,7 @@ func (a *Actor) locate(c *Call) (*partition, error) {
 	number, err := c.locate(&a.layout, len(a.partitions))
 	switch {
 	case err != nil:
+		a.maps.doubted = true // the partition may be new
 		return nil, err
 	case number != Everywhere && !a.hasSpannedBefore(c):
 		return a.partitions[number], nil

@@ -18,6 +18,7 @@ type mapCache struct {
 	current      wire.ClusterMap
 	confirmedAt  time.Duration // when a node last reported current
 	newestLayout ring.Layout   // that any node has reported; it may need groups that current lacks
+	doubted      bool          // a call has named a partition that current lacks
 	asking       bool
 	tries        int
 	unanswered   int // requests since the last map, also for calls that are done
@@ -46,7 +47,9 @@ func (a *Actor) refreshMap(ctx actors.Context) {
 	if m := &a.maps.current; m.Level < kv.KeyspaceLevel && MaySpan(*m) {
 		age = min(age, a.config.Survey)
 	}
-	if a.pending > 0 && len(a.partitions) > 0 && a.now-a.maps.confirmedAt > age {
+	isOld := len(a.partitions) > 0 && a.now-a.maps.confirmedAt > age
+	if a.maps.doubted || (isOld && a.pending > 0) {
+		a.maps.doubted = false
 		a.askForMap(ctx)
 	}
 }

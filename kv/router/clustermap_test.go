@@ -29,6 +29,15 @@ func TestMapIsRequestedWhenSearchFails(t *testing.T) {
 	}
 }
 
+func TestMapIsRequestedForAnUnknownPartition(t *testing.T) {
+	s := newHarness(t, ActorConfig{})
+	c := s.submit(&Call{Ops: []kv.Op{{Kind: kv.Size}}, Partition: 7})[0]
+	s.pass(time.Minute)
+	if n := s.mapRequests(); c.Err == nil || n != 1 {
+		t.Errorf("the call returned %v and caused %d requests for the map, want an error and one request", c.Err, n)
+	}
+}
+
 func TestNewMapMovesReplicas(t *testing.T) {
 	s := newHarness(t, ActorConfig{})
 	c := s.submit(put("k"))[0]
