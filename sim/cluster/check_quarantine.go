@@ -74,6 +74,9 @@ func (q *quarantine) read() {
 }
 
 func (q *quarantine) observe(e *sim.Event) {
+	if e.Kind == sim.Crashed && e.Node == q.node { // the workloads do not see the events of a hidden node
+		q.endConnections(q.node)
+	}
 	if q.over || e.Node != q.node {
 		return
 	}

@@ -87,6 +87,15 @@ func (c *connection) end() {
 	c.pushes.connections = slices.DeleteFunc(c.pushes.connections, func(other *connection) bool { return other == c })
 }
 
+// endConnections ends the connections of a server whose process has exited.
+func (r *run) endConnections(server actors.NodeID) {
+	for _, c := range slices.Clone(r.pushes.connections) {
+		if c.server == server {
+			c.end()
+		}
+	}
+}
+
 // Message checks a message, even while the connection is being closed.
 func (c *connection) Message(m pubsub.Message) {
 	c.received++
@@ -124,13 +133,7 @@ func (r *run) startPushes() {
 	if w.Publishing+w.Tracking+w.Notifications == 0 {
 		return
 	}
-	r.world.Observe(sim.KindsOf(sim.Crashed, sim.Halted, sim.Panicked), func(e *sim.Event) {
-		for _, c := range slices.Clone(r.pushes.connections) {
-			if c.server == e.Node {
-				c.end()
-			}
-		}
-	})
+	r.world.Observe(sim.KindsOf(sim.Crashed, sim.Halted, sim.Panicked), func(e *sim.Event) { r.endConnections(e.Node) })
 	if w.Publishing+w.Notifications > 0 {
 		r.watchMessages()
 	}
