@@ -304,8 +304,12 @@ func (s *subscriber) settle() {
 			continue
 		}
 		last := s.newPublication(publisher, nil, s.targets...)
+		began := s.Now()
 		s.pubsub.record(publisher, "final transaction", last, publisher.Send(driver.Transaction, last.steps...)[0])
 		settled := s.Now()
+		if s.record != nil {
+			s.record.BusyFrom, s.record.BusyUntil = began, settled
+		}
 		for s.Conn != nil && s.history.Awaits(s.record, settled) && s.Now() < settled+driver.RecoveryTime {
 			s.Listen(poll, s.handle)
 		}

@@ -117,6 +117,8 @@ type Subscriber struct {
 	// Closed is when the connection ended, and Dropped is set unless the client closed it.
 	Closed  time.Duration
 	Dropped bool
+	// From BusyFrom to BusyUntil, the client waited on another connection, and could not notice that this one had ended.
+	BusyFrom, BusyUntil time.Duration
 	// Settled, unless zero, is a time after the faults. The connection stayed open long enough to receive the messages of
 	// all commands that had ended by then.
 	Settled time.Duration
@@ -206,6 +208,9 @@ const moveNotice = 100 * time.Millisecond
 func (h *History) closedByMove(s *Subscriber) bool {
 	for _, subscription := range s.Subscriptions {
 		for _, at := range h.Moves[subscription.Topic] {
+			if s.BusyFrom < at && at < s.BusyUntil {
+				at = s.BusyUntil
+			}
 			if subscription.Ended == 0 && (s.Closed-at).Abs() <= moveNotice {
 				return true
 			}

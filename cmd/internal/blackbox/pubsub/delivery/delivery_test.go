@@ -47,6 +47,14 @@ func TestCheck(t *testing.T) {
 		{"disconnected at the move of its channel", "", func(h *History, s *Subscriber) {
 			s.Dropped, h.Moves = true, map[Topic][]time.Duration{news: {s.Closed}}
 		}},
+		{"busy since before that move", "", func(h *History, s *Subscriber) {
+			s.Dropped, h.Moves = true, map[Topic][]time.Duration{news: {s.Closed - time.Second}}
+			s.BusyFrom, s.BusyUntil = s.Closed-2*time.Second, s.Closed
+		}},
+		{"busy only after that move", Connected, func(h *History, s *Subscriber) {
+			s.Dropped, h.Moves = true, map[Topic][]time.Duration{news: {s.Closed - time.Second}}
+			s.BusyFrom, s.BusyUntil = s.Closed-time.Second/2, s.Closed
+		}},
 		{"disconnected long before that move", Connected, func(h *History, s *Subscriber) {
 			s.Dropped, h.Moves = true, map[Topic][]time.Duration{news: {s.Closed + time.Second}}
 		}},
