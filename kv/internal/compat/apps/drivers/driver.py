@@ -44,7 +44,12 @@ def running(*args: str) -> Iterator[None]:
         assert process.poll() is None, f"{args} has exited"
     finally:
         process.terminate()
-        process.wait()
+        try:
+            process.wait(timeout=30)
+        except subprocess.TimeoutExpired:  # Gitea can hang while it shuts down
+            print(f"killing {args}, which has not exited after SIGTERM", file=sys.stderr)
+            process.kill()
+            process.wait()
 
 
 def celery(url: str) -> None:
