@@ -10,8 +10,8 @@ import (
 
 // A leader keeps to the memory limits, eviction quotas and disk space of its followers. But a follower that stores no
 // entries never applies a deletion either, so it would stay full, and make the healthy majority refuse or evict data. Its
-// limits therefore do not count until it stores an entry again. The cause does not matter: it may be a link that works
-// in one direction or only for short packets, or a frozen disk.
+// limits therefore do not count until it stores an entry again. The cause may be a link that works in one direction or
+// only for short packets, or a frozen disk. A follower does not become stalled while its node reclaims disk space.
 
 const (
 	// stallTime is how long a voter may lack committed entries without storing any, before it counts as stalled.
