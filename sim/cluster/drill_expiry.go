@@ -121,7 +121,7 @@ func (d *drill) expireIdly() {
 	if d.plan.Seed.Stream("many keys").Chance(0.5) && !tinyPieces {
 		keys = veryManyKeys
 	}
-	d.makeSpace(keys, len(d.key("1000")))
+	d.makeSpace(loggedCopies, keys, len(d.key("1000")))
 	before, began := d.stored(), d.world.Now()
 	d.putExpiring(keys, ttl)
 	due, entries := d.world.Now()+ttl, d.monitor.consensus.Committed(d.group())
@@ -215,7 +215,7 @@ func (d *drill) jumpAndReturn() {
 	present := func() bool {
 		return len(d.peek(d.partition, kv.Op{Kind: kv.Scan, Key: key(10), End: key(0)}).Keys) > 0 || d.holds(strconv.Itoa(veryManyKeys-10))
 	}
-	d.makeSpace(veryManyKeys, len(d.key("1000")))
+	d.makeSpace(loggedCopies, veryManyKeys, len(d.key("1000")))
 	d.putExpiring(veryManyKeys, longTTL)
 	undo, entries := d.shiftClocks(wrongBy, d.servers...), d.monitor.consensus.Committed(d.group())
 	d.submit(d.clients[0], d.newRequest(kv.Op{Kind: kv.Delete, Key: d.key("other")}))

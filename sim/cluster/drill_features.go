@@ -120,7 +120,7 @@ func (r *run) checkMemoryLimit() {
 	}
 	r.liftMemoryLimits(false)
 	r.clearStores(check.MemoryLimited)
-	r.makeSpace(1, limit)
+	r.makeSpace(snapshotCopies, 1, limit) // short commands create the value
 	for p := range r.partitions() {
 		key := r.keyIn(p)
 		grow := kv.Op{Kind: kv.Append, Key: key}

@@ -85,13 +85,19 @@ func (r *run) checkFullDisks() {
 	}
 }
 
-// makeSpace enlarges the volumes that cannot hold a number of new keys in one partition. The keys are in the journal, in a
-// snapshot and in its successor at the same time, and a node keeps an eighth of its volume free.
-func (r *run) makeSpace(keys, keyBytes int) {
+// These are the copies of new data that a volume holds at the same time.
+const (
+	snapshotCopies = 2                  // in a snapshot and in its successor
+	loggedCopies   = snapshotCopies + 1 // and in the journal
+)
+
+// makeSpace enlarges the volumes that cannot hold several copies of a number of new keys in one partition, given that a
+// node keeps an eighth of its volume free.
+func (r *run) makeSpace(copies, keys, keyBytes int) {
 	const recordBytes = 16
 	enlarged := false
 	for _, n := range r.servers {
-		if volume := r.volumeOf(n); volume > 0 && int64(3*keys*(keyBytes+recordBytes)) > volume-volume/8 {
+		if volume := r.volumeOf(n); volume > 0 && int64(copies*keys*(keyBytes+recordBytes)) > volume-volume/8 {
 			r.disks[n].Resize(1 << 30)
 			enlarged = true
 		}
