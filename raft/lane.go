@@ -71,11 +71,23 @@ func (r *Replica) adaptWindow(p *progress, i Index) {
 	}
 }
 
-// isCatchingUp reports whether a follower is receiving a backlog of entries from before the index i.
-func (r *Replica) isCatchingUp(p *progress, i Index) bool {
+// backlogAfter returns the index after which a follower needs entries, and whether a long transfer to it is in progress.
+func (r *Replica) backlogAfter(p *progress) (after Index, inTransfer bool) {
 	const patience = 30 // election timeouts, which is enough for the longest entry on a slow link
-	advances := r.recentlyActive(p) && r.now-p.matchedAt < patience*r.config.ElectionTimeout
-	return p.bulk && p.replicating && advances && p.match >= r.log.base.Index && p.match < i
+	switch {
+	case r.needsSnapshot(p):
+		return p.offered, true
+	case !p.replicating: // the probe carries the first batch
+		return p.next - 1, p.bulk
+	}
+	return p.match, p.bulk && r.now-p.matchedAt < patience*r.config.ElectionTimeout
+}
+
+// isCatchingUp reports whether a follower is receiving a backlog of entries from before the index i, or is fetching the
+// snapshot that these entries follow.
+func (r *Replica) isCatchingUp(p *progress, i Index) bool {
+	after, inTransfer := r.backlogAfter(p)
+	return inTransfer && r.recentlyActive(p) && after >= r.log.base.Index && after < i
 }
 
 // catchUpBytes returns how much of the log up to entry i to keep for followers that are catching up. A follower counts
@@ -87,7 +99,8 @@ func (r *Replica) catchUpBytes(l *leader, i Index, snapshotBytes int) (keep int)
 		if !r.isCatchingUp(p, i) {
 			continue
 		}
-		lacks := r.log.sizeBetween(p.match, i)
+		after, _ := r.backlogAfter(p)
+		lacks := r.log.sizeBetween(after, i)
 		if lacks <= r.config.CatchUpBytes && lacks-p.inflightBytes <= snapshotBytes+snapshotBytes/4 {
 			keep = max(keep, lacks)
 		}

@@ -120,7 +120,8 @@ type Config struct {
 	// LaggingBytes replaces TrailingBytes on a leader if keeping up to this much avoids sending a snapshot to a
 	// follower.
 	LaggingBytes int
-	// CatchUpBytes is how much a leader keeps, at most, for a follower that is still receiving these entries on the bulk lane.
+	// CatchUpBytes is how much a leader keeps, at most, for a follower that is still receiving these entries on the bulk lane,
+	// or is fetching the snapshot before them.
 	CatchUpBytes int
 	// LongEntryBytes is the length from which [Replica.Release] drops the data of a command. Zero means never.
 	LongEntryBytes int

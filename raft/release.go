@@ -67,7 +67,7 @@ func (r *Replica) Release(last Index, keepBytes int) Index {
 	return l.releasedTo
 }
 
-// KeepsBacklog reports whether the log holds entries before the newest snapshot for a follower that is receiving them.
+// KeepsBacklog reports whether the log holds entries before the newest snapshot for a follower that is catching up.
 func (r *Replica) KeepsBacklog() bool { return r.keepsBacklog }
 
 // Trim removes the entries before the newest snapshot, except for the given number of the newest ones.

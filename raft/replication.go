@@ -11,6 +11,9 @@ type progress struct {
 	// to send, and is always greater than match.
 	match Index
 	next  Index
+	// offered is the snapshot that the follower is presumably fetching, if it needs one. A follower completes its fetch
+	// despite newer offers, so offered advances only when the entries after it have left the log.
+	offered Index
 	// replicating is true while entries are pipelined, and false while the leader is probing.
 	replicating   bool
 	probed        bool // a probe was sent and not answered

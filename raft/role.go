@@ -26,6 +26,8 @@ type follower struct {
 	yielded     bool          // it has postponed a quick round for another replica; see failover.go
 	clockOffset time.Duration // Status.ClockOffset, from the leader; zero: unknown
 	reads       followerReads
+	// offersStaleUntil ends the time after installing a snapshot in which the leader may not know about the installation.
+	offersStaleUntil time.Duration
 }
 
 // A preCandidate asks whether it would be elected, without disturbing the group.

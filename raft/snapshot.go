@@ -168,6 +168,9 @@ func (r *Replica) offerSnapshot(p *progress) {
 	assert(p.next <= r.snapshot.Index, "next to send is %d; offered is %v", p.next, r.snapshot)
 	p.probe(p.next)
 	p.probed = true
+	if p.offered < r.log.base.Index {
+		p.offered = r.snapshot.Index
+	}
 	r.send(Message{Kind: OfferSnapshot, To: p.id, Index: r.snapshot.Index, LogTerm: r.snapshot.Term})
 }
 
@@ -185,6 +188,8 @@ func (r *Replica) receiveOfferSnapshot(m Message) {
 		r.acceptEntries(m.From, m.Index)
 	case m.Index <= f.matched:
 		r.refused++ // contradicts an entry that this leader has already sent
+	case r.now < f.offersStaleUntil:
+		// The leader probably sends entries once the acknowledgment arrives. Otherwise it repeats the offer.
 	default:
 		r.out.Fetch = SnapshotOffer{From: m.From, Index: m.Index, Term: m.LogTerm}
 	}
@@ -217,6 +222,9 @@ func (r *Replica) installSnapshot(s Snapshot) {
 	r.commitTo(s.Index)
 	r.delivered = s.Index
 	r.out.Restored = s
+	if f, following := r.role.(*follower); following {
+		f.offersStaleUntil = r.now + r.config.ElectionTimeout
+	}
 	if leader := r.role.leader(r.config.ID); leader != None {
 		r.acceptEntries(leader, s.Index)
 	}

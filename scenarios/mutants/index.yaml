@@ -2877,3 +2877,15 @@
   bug: the memory for a snapshot ignores uploaded pieces
   package: raft/peer
   checks: [TestReportedStateCoversTheSnapshot]
+- id: SL11
+  bug: a leader drops the entries after a snapshot that a follower is fetching
+  package: raft
+  checks: [TestScripts]
+- id: SL12
+  bug: a leader drops the entries of a probe that crosses a slow link
+  package: raft
+  checks: [TestScripts]
+- id: SL13
+  bug: a follower fetches another snapshot because of an outdated offer
+  package: raft
+  checks: [TestScripts]

@@ -10,6 +10,9 @@ import (
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/pubsub"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/raft/journal"
+	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
 	"github.com/understudy-kv/understudy/sim/network"
@@ -257,6 +260,14 @@ func (t *transfer) catchUp() {
 	t.sleep(time.Second)
 	t.slowDown(follower)
 	t.boot(follower)
+	if t.chance.IntN(2) == 0 { // a new snapshot must not make the transfer start over
+		t.sleep(time.Second)
+		for p := range t.partitions() {
+			for _, n := range t.servers {
+				t.world.Send(actors.Ref{Node: n, Name: message.PeerName(wire.Group(p))}, journal.Compact{Group: wire.Group(p)})
+			}
+		}
+	}
 	t.awaitReplicas()
 	t.terms = t.sumOfTerms() // the follower may lead its partitions again
 	t.judge(1, 1)
