@@ -10,7 +10,7 @@ Sidekiq.redis = OPTIONS.dup
 
 def repeat_until_served
   yield
-rescue Redis::BaseError => e
+rescue Redis::BaseError, Errno::ECONNRESET => e # redis-rb does not wrap a reset that arrives while it connects
   puts e.message
   sleep 0.05
   retry
