@@ -43,6 +43,8 @@ type availability struct {
 	period *servicePeriod
 	pauses Pauses
 	stops  []func() // functions that end the blocking calls, subscriptions and link cuts of the period
+	// calls counts the unfinished calls of callers, which may outlast their period.
+	calls int
 }
 
 // A servicePeriod is a time in which absences are the only faults.

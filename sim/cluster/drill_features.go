@@ -107,6 +107,7 @@ func (r *run) checkWaitersServed() {
 
 // awaitLateCommands waits until no command of the workload can disturb the checks that follow.
 func (r *run) awaitLateCommands() {
+	r.waitFor(func() bool { return r.service.calls == 0 }, callerTimeout)
 	if r.plan.NeedsTypes() {
 		r.waitFor(r.clientMessagesArrived, deliveryLimit)
 	}

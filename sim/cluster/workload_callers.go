@@ -98,7 +98,9 @@ func (c *caller) insist(client actors.Ref, session *router.Session, ops []kv.Op,
 	if c.stopped() {
 		return
 	}
+	c.service.calls++
 	done := func(call *router.Call) {
+		c.service.calls--
 		if call.Err == nil && c.isService(call) {
 			answered()
 		} else {
