@@ -53,6 +53,9 @@ func TestSentinelsAgreeOnAMasterUntilItStops(t *testing.T) {
 	admin := must(client.New(t.Context(), client.Config{Addresses: c.Addrs()}))(t)
 	defer admin.Close()
 	must(admin.Admin(t.Context(), directory.Command{Kind: directory.Configure, Settings: ring.Settings{SentinelNames: "jobs,cache"}}))(t)
+	nodeIn := func(reply respValue) int {
+		return slices.Index(addresses, net.JoinHostPort(reply.items[0].text, reply.items[1].text))
+	}
 	masterAt := func(node int) int {
 		e := dialEndpoint(t, addresses[node])
 		var reply respValue
@@ -60,7 +63,7 @@ func TestSentinelsAgreeOnAMasterUntilItStops(t *testing.T) {
 			reply = e.do("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "cache")
 			return len(reply.items) == 2
 		})
-		return slices.Index(addresses, net.JoinHostPort(reply.items[0].text, reply.items[1].text))
+		return nodeIn(reply)
 	}
 	crash := func(node int) error { return c.StopNode(node + 1) }
 	shutDown := func(node int) error { return c.Node(node + 1).Shutdown(t.Context()) }
@@ -81,6 +84,11 @@ func TestSentinelsAgreeOnAMasterUntilItStops(t *testing.T) {
 		}
 		must(0, c.StartNode(t.Context(), old+1))(t)
 		must(0, c.Ready(t.Context()))(t)
-		servertest.Await(t, "the returning node to name its successor", func() bool { return masterAt(old) == next })
+		servertest.Await(t, "the returning node to name its successor", func() bool {
+			conn := servertest.Dial(t, addresses[old])
+			conn.Send("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "cache")
+			reply, err := conn.TryReceive() // a former master closes its connections when it learns of the switch
+			return err == nil && len(reply.Items) == 2 && nodeIn(respValueOf(reply)) == next
+		})
 	}
 }
