@@ -115,6 +115,8 @@ func (r *run) addOperator() {
 			continue
 		}
 		r.world.At(time.Duration(i+1)*min(joinPause, r.plan.Duration/time.Duration(joins+1)), func() {
+			// The clients' checks must know about the crash that a copy needs.
+			r.struck = append(r.struck, &plan.Strike{At: r.world.Now(), Kind: plan.Crash, Target: plan.On(1), Struck: 1})
 			r.keepCopy(1) // copies are taken before and between the joins
 			join()
 		})

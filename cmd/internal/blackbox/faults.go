@@ -17,7 +17,10 @@ func FaultsOf(p plan.Plan, address func(node int) string) driver.Faults {
 	// The directory group has three replicas, or five in a cluster of at least five nodes.
 	const replicasForTwo = 5
 	faults := driver.Faults{Tolerated: (min(p.Cluster.Replication, replicasForTwo) - 1) / 2}
-	isEarly := func(s plan.Strike) bool { return s.At < formationTime }
+	isEarly := func(s plan.Strike) bool {
+		isInstantRestart := s.Kind == plan.Crash && s.For == 0
+		return s.At < formationTime && !isInstantRestart
+	}
 	isUnformed := p.Elastic.Start == plan.FromInit && slices.ContainsFunc(p.Strikes, isEarly)
 	if !isHealthy(p) || isUnformed || (!p.Elastic.Enabled() && hasOneWayFault(p)) {
 		faults.List = append(faults.List, driver.Fault{Period: driver.Period{From: 0, To: driver.Endless}, Effect: driver.Unbounded})
