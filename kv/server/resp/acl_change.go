@@ -124,7 +124,7 @@ func (r *request) commitUsers(ctx context.Context, edit userEdit) (m ring.Map, p
 		}
 		users := s.users.await(ctx.Done(), func(set *userSet) bool { return set.stored.Version >= m.UsersVersion })
 		if users.stored.Version < m.UsersVersion {
-			return m, "ERR this node has not received the current users; nothing happened"
+			return m, "ERR this node has not received the current users; nothing happened, so it may be tried again"
 		}
 		if problem := r.reauthorizeChange(); problem != "" {
 			return m, problem

@@ -40,7 +40,7 @@ func (a *administrator) ask() {
 	one := driver.Write(strings.Fields(strings.ReplaceAll(question.command, "NAME", name))).MayFail()
 	r := a.Exchange(one)[0]
 	want := strings.ReplaceAll(question.want, "NAME", name)
-	if (r.OK() || r.Outcome == driver.Rejected) && !driver.Mentions(r.Value, want) && !driver.Mentions(r.Value, "nothing happened") {
+	if (r.OK() || r.Outcome == driver.Rejected) && !driver.Mentions(r.Value, want) {
 		a.Failf(driver.RepliesAsDocumented, "%s returned %s, which lacks %q", one, driver.Show(r.Value), want)
 	}
 }
