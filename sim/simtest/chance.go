@@ -1,12 +1,16 @@
 package simtest
 
 import (
+	"errors"
 	"flag"
+	"fmt"
 	"math/rand"
+	"net"
 	"os"
 	"runtime"
 	"runtime/debug"
 	"strings"
+	"sync"
 	"testing"
 	"testing/cryptotest"
 	"time"
@@ -59,6 +63,7 @@ func exact() bool { return Strict && os.Getenv(exactVariable) != "" }
 // Either would change the order in which goroutines run, at a moment that depends on the machine's load.
 func avoidInterruptions(t *testing.T) {
 	const memoryLimit = 1<<31 - 1
+	fillErrorCaches()
 	percent, limit := debug.SetGCPercent(-1), debug.SetMemoryLimit(memoryLimit)
 	runtime.GC() // this also finishes the work of the runtime's background goroutines
 	enlargeStacks()
@@ -69,6 +74,16 @@ func avoidInterruptions(t *testing.T) {
 		debug.SetGCPercent(percent)
 	})
 }
+
+// fillErrorCaches wraps errors until the type assertions of package fmt are cached for them. The runtime draws a random
+// number for each uncached assertion, and caches about one in a thousand. Packages wrap errors while they are initialized,
+// so some processes would begin with filled caches and draw fewer numbers than others.
+var fillErrorCaches = sync.OnceFunc(func() {
+	for range 1 << 15 {
+		_ = fmt.Errorf("%w", net.ErrClosed)
+		_ = fmt.Errorf("%w", errors.ErrUnsupported)
+	}
+})
 
 // suspendPreemption exists only in the strict build.
 var suspendPreemption func() (resume func())

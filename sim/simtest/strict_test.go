@@ -3,8 +3,11 @@
 package simtest_test
 
 import (
+	"fmt"
+	"io"
 	"math/rand/v2"
 	"runtime"
+	"runtime/debug"
 	"slices"
 	"sync"
 	"syscall"
@@ -16,28 +19,35 @@ import (
 
 var garbage []byte
 
-// TestSelectIsTheSameAgain allocates enough between its choices for the memory profiler to take samples.
+// TestSelectIsTheSameAgain does things between its choices for which the runtime would draw random numbers.
 func TestSelectIsTheSameAgain(t *testing.T) {
 	t.Setenv("SIMTEST_EXACT", "1")
-	var chosen [2]string
-	for i := range chosen {
+	choose := func(between func()) (chosen string) {
 		simtest.Run(t, simtest.Config{}, func(t *testing.T, c *simtest.Cluster) {
 			c.Nodes() // the driver seeds the runtime when it answers
 			ready := make(chan struct{})
 			close(ready)
 			for range 200 {
-				garbage = make([]byte, 64<<10)
+				between()
 				select {
 				case <-ready:
-					chosen[i] += "a"
+					chosen += "a"
 				case <-ready:
-					chosen[i] += "b"
+					chosen += "b"
 				}
 			}
 		})
+		return chosen
 	}
-	if chosen[0] != chosen[1] {
-		t.Errorf("two runs of a seed chose\n%s\n%s", chosen[0], chosen[1])
+	want := choose(func() {})
+	for name, between := range map[string]func(){
+		"allocations":    func() { garbage = make([]byte, 64<<10) },
+		"stack traces":   func() { garbage = debug.Stack() },
+		"wrapped errors": func() { _ = fmt.Errorf("wrapped: %w", io.EOF) },
+	} {
+		if got := choose(between); got != want {
+			t.Errorf("%s changed the choices from\n%s to\n%s", name, want, got)
+		}
 	}
 }
 

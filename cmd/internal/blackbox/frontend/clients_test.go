@@ -51,6 +51,13 @@ func TestClients(t *testing.T) {
 }
 
 func runScenario(t *testing.T, scenario string) {
+	// The parser must not run inside a run. Its type assertions are cached at random before the runtime is seeded, and each
+	// uncached assertion draws a random number.
+	var parsed plan.Scenario
+	p, drawn, err := library.Load(scenario, 0, func(s *plan.Scenario) { parsed = *s })
+	if err != nil {
+		t.Fatal(err)
+	}
 	// With more than one seed, simtest does not fail a single run in which no fault found a target.
 	config := simtest.Config{Scenario: scenario, Seeds: 2, Scaled: true, Tuner: tuner{}}
 	simtest.Run(t, config, func(t *testing.T, c *simtest.Cluster) {
@@ -60,9 +67,8 @@ func runScenario(t *testing.T, scenario string) {
 			t.Fatal(err)
 		}
 		// The clients follow the original plan, so they stay the same while simtest shrinks its faults.
-		p, _, err := library.Load(scenario, sim.Seed(seed), func(*plan.Scenario) {})
-		if err != nil {
-			t.Fatal(err)
+		if drawn {
+			p = plan.Draw(parsed, sim.Seed(seed))
 		}
 		runClients(t, c, p)
 	})
