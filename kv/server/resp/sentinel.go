@@ -48,9 +48,17 @@ func (s *Server) NodeRefused(id ring.NodeID) { s.sentinel.judge.NoteRefusal(id) 
 
 func (s *sentinel) init(c *Config, publishAt func(port portKind, channel, payload string)) {
 	s.config, s.publishAt = c, publishAt
-	s.life, s.stop = context.WithCancel(context.Background())
+	life, stop := context.WithCancel(context.Background())
+	s.life, s.stop = orderedContext{life}, stop
 	s.judge = failover.NewJudge(s.life, c.Self, c.Directory)
 }
+
+// An orderedContext has children that wait for its Done channel, and are woken in a fixed order, so that a simulation repeats.
+// An ordinary context cancels its children in map order.
+type orderedContext struct{ context.Context }
+
+// Value hides the wrapped context, with which children would otherwise register.
+func (orderedContext) Value(any) any { return nil }
 
 // A sentinelView is the cluster as one node sees it.
 type sentinelView struct {
