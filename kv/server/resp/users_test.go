@@ -97,6 +97,16 @@ func expectClosed(t *testing.T, c *servertest.Conn) {
 	}
 }
 
+func TestSetUserMayBeRetriedOnANodeWithOutdatedUsers(t *testing.T) {
+	t.Parallel() // it waits for changeTimeout
+	d, address := startWithUsers(t, Config{})
+	d.mu.Lock()
+	d.state.Map.UsersVersion++
+	d.mu.Unlock()
+	servertest.Dial(t, address).Expect("ACL SETUSER u on",
+		"-ERR this node has not received the current users; nothing happened, so it may be tried again\r\n")
+}
+
 func TestSetUserWaitsForTheLevelOfANewCluster(t *testing.T) {
 	startBelowLevel := func(timeout time.Duration) (*servertest.Conn, *fake, *fakeDirectory) {
 		f := newFakeAt(directory.UsersLevel - 1)
