@@ -91,6 +91,6 @@
 //	The cluster map       clustermap.go, level.go, layout.go, moving.go, service.go, fence.go, abandon.go
 //	Reads at replicas     direct.go, confirmation.go, follower.go, replicas.go, readsession.go, staleness.go, token.go, watermark.go
 //	Across partitions     spanning.go, fanout.go, twice.go, scan.go, published.go
-//	Special commands      large.go, script.go, counts.go, audiences.go, waiter*.go, tickets.go
+//	Special commands      large.go, download.go, script.go, counts.go, audiences.go, waiter*.go, tickets.go
 //	Administration        admincall.go, inquiry.go
 package router

@@ -8,9 +8,7 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/budget"
-	"github.com/understudy-kv/understudy/kv/internal/detour"
 	"github.com/understudy-kv/understudy/raft/field"
-	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/raft/scale"
 	"github.com/understudy-kv/understudy/raft/waits"
 	"github.com/understudy-kv/understudy/ring"
@@ -345,39 +343,4 @@ func (p *partition) sendWhole(c *Call) bool {
 	c.prepared.whole, c.obstacle = true, noAnswer
 	p.actor.restart(c, uploadFailed)
 	return true
-}
-
-// isFetching reports whether a call is fetching the download that a response announces.
-func (a *Actor) isFetching(r *message.Response) bool {
-	entry := a.requests.find(r.ID)
-	return entry.call != nil && entry.call.download != nil && entry.call.download.Download == r.Download
-}
-
-// dropDownload frees the memory of a reply that nobody needs, as after a repeated read. Other long replies would wait until it
-// expires. Fetching the last byte ends a download.
-func dropDownload(ctx actors.Context, holder detour.Route, r *message.Response) {
-	holder.Send(ctx, message.Request{ID: r.ID, Download: r.Download, Offset: max(r.Length-1, 0), PieceBytes: 1})
-}
-
-// receivePiece takes the first or a further piece of a reply. It returns the whole response after the last.
-func (p *partition) receivePiece(c *Call, r message.Response) (whole message.Response, complete bool) {
-	d := c.download
-	switch {
-	case r.Outcome == message.Done && d == nil && r.Length <= kv.MaxLargeReplyBytes:
-		d = new(r)
-		d.Body, c.download = field.MakeLong(r.Length), d
-	case d == nil || r.Outcome != message.Piece || r.Download != d.Download || r.Offset != len(d.Body):
-		return r, false // late or repeated
-	case len(r.Body) == 0: // the node has dropped the reply; a store answers a repeated write from its session
-		c.download = nil
-		p.retry(c)
-		return r, false
-	}
-	if d.Body = append(d.Body, r.Body...); len(d.Body) >= d.Length {
-		return *d, true
-	}
-	c.fetches++
-	c.advanced()
-	p.retry(c)
-	return r, false
 }

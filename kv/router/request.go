@@ -35,8 +35,8 @@ type request struct {
 
 	spareBytes int // see [Actor.replyLimit]
 
-	attempt  *readAttempt      // set for a session read
-	download *message.Response // the beginning of a long reply, while the rest is being fetched
+	attempt  *readAttempt // set for a session read
+	download *download    // the beginning of a long reply, while the rest is being fetched
 }
 
 // refused reports whether every copy is known to have had no effect. A refusal speaks for one copy only, so it proves
