@@ -23,12 +23,17 @@ type uploads struct {
 	queue   []*upload // in order of arrival; the first Config.Uploads run, and the others wait
 	turn    uint64    // counts the pieces that have been started
 	reading bool      // a piece is being read
+
+	// unserved are the uploads that ended before their turn, usually because a newer snapshot replaced theirs. The next
+	// upload to the same node takes such a place. It could otherwise be sent to the end of the queue again and again.
+	unserved []*upload
 }
 
 // An upload sends a snapshot to another node.
 type upload struct {
 	node       actors.NodeID
 	key        key
+	queuedAt   time.Duration // when the node began to wait
 	started    bool
 	requests   []PieceRequest // not answered yet, in the order received
 	lastActive time.Duration  // when the last request arrived or the last piece was sent
@@ -77,8 +82,8 @@ func (u *uploads) find(node actors.NodeID, k key) *upload {
 	return nil
 }
 
-// add puts a new upload at the end of the queue. It returns nil if the queue is full.
-func (u *uploads) add(node actors.NodeID, k key) *upload {
+// add queues a new upload behind those that run or have waited longer. It returns nil if the queue is full.
+func (u *uploads) add(node actors.NodeID, k key, now time.Duration) *upload {
 	sameNode := 0
 	for _, up := range u.queue {
 		if up.node == node {
@@ -88,13 +93,24 @@ func (u *uploads) add(node actors.NodeID, k key) *upload {
 	if sameNode >= maxUploadsPerNode || len(u.queue) >= maxUploads {
 		return nil
 	}
-	up := &upload{node: node, key: k}
-	u.queue = append(u.queue, up)
+	up := &upload{node: node, key: k, queuedAt: now}
+	if i := slices.IndexFunc(u.unserved, func(earlier *upload) bool { return earlier.node == node }); i >= 0 {
+		up.queuedAt = u.unserved[i].queuedAt
+		u.unserved = slices.Delete(u.unserved, i, i+1)
+	}
+	at := len(u.queue)
+	for at > 0 && !u.queue[at-1].started && u.queue[at-1].queuedAt > up.queuedAt {
+		at--
+	}
+	u.queue = slices.Insert(u.queue, at, up)
 	return up
 }
 
 func (u *uploads) remove(up *upload) {
 	u.queue = slices.DeleteFunc(u.queue, func(other *upload) bool { return other == up })
+	if up != nil && !up.started && len(u.unserved) < maxUploads {
+		u.unserved = append(u.unserved, up)
+	}
 }
 
 // pieceRequested queues a request from another node for [Manager.advanceUploads]. It replies immediately if the node
@@ -111,8 +127,11 @@ func (mgr *Manager) pieceRequested(ctx actors.Context, from actors.Ref, m PieceR
 		sendAnswer(ctx, from.Node, m, Gone)
 		mgr.reportDamage(ctx, f)
 		return
+	case up != nil && !up.started && f.removing: // the node should wait for the newer snapshot, or it would miss its turn
+		mgr.endUpload(ctx, up)
+		return
 	case up == nil:
-		up = mgr.uploads.add(from.Node, m.key())
+		up = mgr.uploads.add(from.Node, m.key(), ctx.Now())
 	}
 	if up != nil {
 		up.lastActive = ctx.Now()
@@ -138,7 +157,8 @@ func sendAnswer(ctx actors.Context, node actors.NodeID, m PieceRequest, a Answer
 func (mgr *Manager) advanceUploads(ctx actors.Context) {
 	u, now := &mgr.uploads, ctx.Now()
 	before := len(u.queue)
-	u.queue = slices.DeleteFunc(u.queue, func(up *upload) bool { return now >= up.lastActive+mgr.config.IdleTimeout })
+	isIdle := func(up *upload) bool { return now >= up.lastActive+mgr.config.IdleTimeout }
+	u.queue, u.unserved = slices.DeleteFunc(u.queue, isIdle), slices.DeleteFunc(u.unserved, isIdle)
 	if len(u.queue) < before {
 		ctx.Mark(markIdlePlace)
 	}

@@ -231,3 +231,29 @@ func TestPermanentReadErrorEndsFetch(t *testing.T) {
 	}
 	l.quiet()
 }
+
+// Otherwise a node would wait forever if snapshots are replaced faster than the queue moves.
+func TestWaitingNodeKeepsItsPlaceForANewerSnapshot(t *testing.T) {
+	old, newer, other := long(1, 7), long(1, 9), long(2, 7)
+	for name, running := range map[string]snapshot.Fetch{"removed": other.fetch(1), "still being sent": old.fetch(1)} {
+		t.Run(name, func(t *testing.T) {
+			l := newLab(t, 1, 4, snapshot.Config{Uploads: 1, BytesPerSecond: 2000})
+			l.capture(1, old)
+			l.capture(1, other)
+			for i, fetch := range []snapshot.Fetch{running, old.fetch(1), other.fetch(1)} {
+				l.order(actors.NodeID(i+2), fetch)
+				l.Run(10 * time.Millisecond)
+			}
+			l.capture(1, newer)
+			l.order(1, newer.keep())
+			if f := await[snapshot.Fetched](l, 3); f.Err == nil {
+				t.Fatal("the old snapshot was sent")
+			}
+			l.order(3, newer.fetch(1))
+			await[snapshot.Fetched](l, 4)
+			if !slices.ContainsFunc(l.given, func(g sentPiece) bool { return g.Index == 9 && g.Number == g.Pieces-1 }) {
+				t.Error("node 4 has overtaken node 3")
+			}
+		})
+	}
+}

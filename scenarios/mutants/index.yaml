@@ -2889,3 +2889,11 @@
   bug: a follower fetches another snapshot because of an outdated offer
   package: raft
   checks: [TestScripts]
+- id: SL14
+  bug: a node loses its place in the queue for snapshots when the snapshot is replaced
+  package: raft/snapshot
+  checks: [TestWaitingNodeKeepsItsPlaceForANewerSnapshot]
+- id: SL15
+  bug: a node waits for a replaced snapshot until it misses its turn
+  package: raft/snapshot
+  checks: [TestWaitingNodeKeepsItsPlaceForANewerSnapshot]
