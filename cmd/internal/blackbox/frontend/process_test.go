@@ -99,6 +99,9 @@ func (j job) execute(ctx context.Context) outcome {
 		return first
 	}
 	second := j.executeOnce(ctx)
+	if second.kind != "" && !second.interrupted {
+		return second
+	}
 	if !second.interrupted && (second.Trace != first.Trace || second.world != first.world) {
 		first.kind, first.signature = campaign.Nondeterminism, campaign.Nondeterminism+": two runs of one seed had different traces"
 	}
@@ -121,7 +124,7 @@ func (j job) executeOnce(ctx context.Context) outcome {
 	defer cancel()
 	process := exec.CommandContext(ctx, os.Args[0], arguments...)
 	process.Cancel = func() error { return process.Process.Signal(syscall.SIGQUIT) } // which prints the stacks
-	process.WaitDelay = time.Second
+	process.WaitDelay = time.Minute // this also limits reading the output after a normal exit, which is slow on a busy machine
 	process.Env = append(os.Environ(), "SIMTEST_HASH=1", "GOMAXPROCS=1")
 	printed, err := process.CombinedOutput()
 
