@@ -31,17 +31,14 @@ type mastership struct {
 	// switched, unless nil, is closed when the connections that arrive during a handover may start. The server's lock guards it.
 	switched chan struct{}
 
-	// turn is a lock for the remaining fields. It is held while clients drain, which a mutex must not be in a simulation.
-	turn      chan struct{}
+	// mu guards the remaining fields. It is held while clients drain.
+	mu        fairMutex
 	current   *tenure // or nil
 	reported  uint64  // see [wire.NodeStatus.MasterEpoch]
 	drainedAt uint64  // the epoch of the map whose handover was last tried
 }
 
-func (m *mastership) init() { m.changed, m.turn = make(chan struct{}, 1), make(chan struct{}, 1) }
-
-func (m *mastership) lock()   { m.turn <- struct{}{} }
-func (m *mastership) unlock() { <-m.turn }
+func (m *mastership) init() { m.changed, m.mu = make(chan struct{}, 1), newFairMutex() }
 
 // wake makes followMaster look at the map. It does not block.
 func (m *mastership) wake() {
@@ -62,9 +59,9 @@ func (c *conn) masterEpoch() uint64 {
 // followMaster keeps this node's tenure in step with the map until the server stops.
 func (s *Server) followMaster() {
 	for {
-		s.mastership.lock()
+		s.mastership.mu.Lock()
 		s.followMap(s.config.Store.Map().Map)
-		s.mastership.unlock()
+		s.mastership.mu.Unlock()
 		select {
 		case <-s.sentinel.life.Done():
 			return

@@ -99,8 +99,8 @@ func drainBeforeSwitch(ctx context.Context, clients []*conn) {
 // Resign closes the standalone port for good, and drains its clients. If this node is the Sentinel master, it then names a
 // successor, and Resign reports true. The other ports keep serving, so that clients can still ask for the new master.
 func (s *Server) Resign(ctx context.Context) (wasMaster bool) {
-	s.mastership.lock()
-	defer s.mastership.unlock()
+	s.mastership.mu.Lock()
+	defer s.mastership.mu.Unlock()
 	if s.resigned.Swap(true) {
 		return false
 	}

@@ -31,7 +31,7 @@ type sentinel struct {
 	stop      context.CancelFunc
 	watching  sync.Once
 
-	mu             sync.Mutex
+	mu             fairMutex   // held while events are published
 	newest         ring.Map    // the newest map seen
 	master         ring.Member // of that map; zero until a client has asked some node
 	confirmedEpoch uint64      // see [sentinel.hasConfirmed]
@@ -47,7 +47,7 @@ type sentinel struct {
 func (s *Server) NodeRefused(id ring.NodeID) { s.sentinel.judge.NoteRefusal(id) }
 
 func (s *sentinel) init(c *Config, publishAt func(port portKind, channel, payload string)) {
-	s.config, s.publishAt = c, publishAt
+	s.config, s.publishAt, s.mu = c, publishAt, newFairMutex()
 	life, stop := context.WithCancel(context.Background())
 	s.life, s.stop = orderedContext{life}, stop
 	s.judge = failover.NewJudge(s.life, c.Self, c.Directory)
