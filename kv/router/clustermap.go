@@ -180,7 +180,7 @@ func (a *Actor) adoptMap(from actors.NodeID, m wire.ClusterMap) {
 	}
 	for _, p := range a.destinations() {
 		i := max(p.number, 0)
-		p.owners = m.Holders(i)
+		p.adoptOwners(m.Holders(i), m.Elastic())
 		if changed && p.idle() && !slices.Contains(p.owners, ring.NodeID(p.leader)) {
 			p.dropLeader() // it may be gone, and the next call would wait for its silence
 		}
@@ -198,6 +198,19 @@ func (a *Actor) adoptMap(from actors.NodeID, m wire.ClusterMap) {
 	}
 	a.resume(awaitingLevel)
 	a.resume(awaitingMap)
+}
+
+// adoptOwners takes the replicas from a map. In a static cluster, they change without a new epoch, and a former replica
+// reports outdated ones. A search there keeps asking the nodes of earlier maps too.
+func (p *partition) adoptOwners(owners []ring.NodeID, elastic bool) {
+	if !elastic && p.search.requestID != 0 {
+		for _, known := range p.owners {
+			if !slices.Contains(owners, known) {
+				owners = append(slices.Clip(owners), known)
+			}
+		}
+	}
+	p.owners = owners
 }
 
 // resume lets the calls in a stage continue with a new map. A call may return to that stage.

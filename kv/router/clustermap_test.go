@@ -55,6 +55,20 @@ func TestNewMapMovesReplicas(t *testing.T) {
 	}
 }
 
+func TestOutdatedStaticMapDoesNotNarrowASearch(t *testing.T) {
+	s := newHarness(t, ActorConfig{})
+	s.submit(put("k"))
+	s.turnDown(s.request(), message.NotLeader, raft.None)
+	m := testMap()
+	m.Owners = [][]ring.NodeID{{1}}
+	s.deliver(2, m)
+	s.requests()
+	s.pass(s.actor.config.Silence / 2) // later rounds also send requests through nodes without a replica
+	if !slices.ContainsFunc(s.requests(), func(q sentRequest) bool { return q.to == 3 }) {
+		t.Error("the search no longer asks node 3")
+	}
+}
+
 func TestMapIsRefreshedOnlyWithCalls(t *testing.T) {
 	s := newHarness(t, ActorConfig{})
 	s.pass(time.Hour)
