@@ -124,7 +124,8 @@ func (j job) executeOnce(ctx context.Context) outcome {
 	defer cancel()
 	process := exec.CommandContext(ctx, os.Args[0], arguments...)
 	process.Cancel = func() error { return process.Process.Signal(syscall.SIGQUIT) } // which prints the stacks
-	process.WaitDelay = time.Minute // this also limits reading the output after a normal exit, which is slow on a busy machine
+	// The delay also limits reading the output after a normal exit, which is slow on a busy machine.
+	process.WaitDelay = time.Minute
 	process.Env = append(os.Environ(), "SIMTEST_HASH=1", "GOMAXPROCS=1")
 	printed, err := process.CombinedOutput()
 
