@@ -57,6 +57,14 @@ func (s *Store) Snapshot() *Snapshot {
 	return c
 }
 
+// ComparableSnapshot is [Store.Snapshot] without the replies that sessions remember, whose text may depend on the release that
+// has applied a command. Its bytes are equal in all sound replicas after the same entry. It cannot be loaded.
+func (s *Store) ComparableSnapshot() *Snapshot {
+	c := s.Snapshot()
+	c.sessions.omitsReplies = true
+	return c
+}
+
 // freezeTable begins the snapshot of a database's records.
 func (s *Store) freezeTable(db uint8) *recordSnapshot {
 	return &recordSnapshot{stamp: s.stamp, typed: s.level >= TypesLevel, source: s.tables[db].Freeze(s.stamp)}
@@ -240,6 +248,8 @@ type sessionSnapshot struct {
 	serials []uint64   // the serials of all its replies
 	replies int        // how many of these replies have been started
 	rest    [][]byte   // the unwritten part of the last reply
+
+	omitsReplies bool // only the serials of the replies are written
 }
 
 // startSnapshot returns the sessions as they are; none of them was used after stamp.
@@ -267,6 +277,9 @@ func (c *sessionSnapshot) appendTo(b []byte, limit int) []byte {
 		for ; c.replies < len(c.serials) && len(b) < limit; c.replies++ {
 			serial := c.serials[c.replies]
 			b = binary.AppendUvarint(b, serial-s.acked)
+			if c.omitsReplies {
+				continue
+			}
 			b = binary.AppendUvarint(b, uint64(s.replyBytes(serial)))
 			c.rest = s.segments(serial)
 			b = c.appendRest(b, limit)
