@@ -22,38 +22,16 @@
 // replication.go. A read goes through startReads and, if the leader has no lease, through startRound,
 // receiveAcceptHeartbeat and endRounds, in read.go.
 //
-// # Files
+// # Extensions
 //
-// The interface:
+// The package adds these mechanisms to the algorithm of the paper and the dissertation:
 //
-//	raft.go           Config, Input, Output, and Replica.Step
-//	message.go        the messages between replicas and their encoding
-//	configuration.go  voters, learners and quorums
-//	status.go         a replica's state, for monitoring
-//	mark.go           names of rarely executed branches, for coverage in tests and simulations
-//
-// The algorithm of the paper and the dissertation:
-//
-//	role.go           follower, pre-candidate, candidate and leader
-//	election.go       pre-votes and votes
-//	log.go            the log in memory
-//	save.go           pending disk writes, and the messages that wait for them
-//	replication.go    log replication, flow control and commitment
-//	read.go           heartbeats, leases and linearizable reads
-//	read_follower.go  linearizable reads at followers
-//	snapshot.go       log compaction and snapshot installation
-//	membership.go     membership changes
-//	transfer.go       leadership transfer
-//
-// Extensions:
-//
-//	failover.go       faster elections when the leader's process is known to have exited
-//	quiesce.go        stopping the heartbeats of an idle group
-//	repair.go         safe recovery of a replica that has lost data
-//	lane.go           the choice of connection for entries, and a window that adapts to slow links
-//	release.go        dropping the data of durable entries from memory
-//	spare.go          batching for followers that the majority does not need
-//	clock.go          the clock for entry stamps, which tolerates wrong wall clocks
-//	timeofday.go      the time of day on which a majority agrees
-//	close.go          closed timestamps, up to which followers can serve reads
+//   - Elections are faster when the leader's process is known to have exited.
+//   - An idle group stops its heartbeats.
+//   - A replica that has lost data recovers safely.
+//   - Entries travel on one of two connections, within a window that adapts to slow links.
+//   - The data of durable entries can be dropped from memory.
+//   - Entries are batched for followers that the majority does not need.
+//   - Entries have stamps from a clock that tolerates wrong wall clocks.
+//   - The leader closes timestamps, up to which followers can serve reads.
 package raft

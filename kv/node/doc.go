@@ -15,13 +15,4 @@
 //
 // From step 3 on it adopts each newer map, from its replica of the directory group or from a node whose heartbeat names
 // a higher epoch (clustermap.go).
-//
-// # Files
-//
-//	The actor       node.go, config.go, status.go, codec.go, marks.go
-//	Replicas        peers.go, groups.go, machine.go, handover.go, coordination.go, offline.go
-//	Other nodes     heartbeats.go, introductions.go, disks.go, runs.go, reach.go, links.go
-//	The cluster     clustermap.go, mapdelta.go, mapfile.go, directory.go, level.go, outdated.go, users.go
-//	Memory          memory.go, eviction.go, log_memory.go, work.go
-//	Disk            space.go, capacity.go, logs.go, syncs.go
 package node

@@ -79,18 +79,4 @@
 //     effect, neither have its members.
 //
 // An [AdminCall] has no stages and no serial. It goes to the directory group, and AdminCall.fail chooses its code.
-//
-// # Files
-//
-//	Entry points          client.go, run.go, network.go, secret.go
-//	The actor             actor.go, timers.go, marks.go, list.go
-//	A call's life         call.go, kind.go, stage.go, waits.go, room.go, finish.go, restart.go, errors.go
-//	Order and batches     order.go, ordered.go, batch.go, series.go, gather.go
-//	Sending to a leader   partition.go, send.go, request.go, requesttable.go, response.go, answer.go, writesession.go
-//	Slow links            distance.go, flow.go
-//	The cluster map       clustermap.go, level.go, layout.go, moving.go, service.go, fence.go, abandon.go
-//	Reads at replicas     direct.go, confirmation.go, follower.go, replicas.go, readsession.go, staleness.go, token.go, watermark.go
-//	Across partitions     spanning.go, fanout.go, twice.go, scan.go, published.go
-//	Special commands      large.go, download.go, script.go, counts.go, audiences.go, waiter*.go, tickets.go
-//	Administration        admincall.go, inquiry.go
 package router

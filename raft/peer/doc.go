@@ -9,17 +9,6 @@
 // A command that has run gets its result from Peer.completeCommand. Every other command, and every read, is answered
 // by Peer.respond, the only function that decides between "no effect" and "unknown".
 //
-// # Files
-//
-//	The actor           peer.go, config.go, lifecycle.go, owner.go, transport.go, removed.go, dropped.go, marks.go
-//	The state machine   statemachine.go, capabilities.go, apply.go, job.go, expiry.go, checksum.go, feed.go
-//	Requests            request.go, command.go, read.go, direct.go, session.go, wait.go, locks.go, admin.go
-//	Waiting commands    gates.go, waiting.go
-//	Replies             reply.go, download.go, link.go, notices.go
-//	The log             snapshot.go, load.go, readers.go, archive.go
-//	Memory              memory.go, work.go, eviction.go, stalled.go
-//	Disk space          space.go, admission.go, ceiling.go
-//
 // # Reads
 //
 // The readTable in read.go owns all reads, and has one queue for each waitReason:

@@ -10,40 +10,25 @@
 //
 // # Raft and storage
 //
-//   - consensus.go, committed.go, disk.go: [Consensus] checks Raft's safety properties, and durability.
-//   - closed.go, follower_reads.go: its checks of session reads, and of linearizable reads at followers.
-//   - protocol.go, election.go, leader.go: [Protocol] checks elections, leases and the duties of leaders.
-//   - transfers.go: [Transfers] checks the sending of snapshots.
-//   - links.go: a table with one value for each pair of servers.
+//   - [Consensus] checks Raft's safety properties, durability, session reads and linearizable reads at followers.
+//   - [Protocol] checks elections, leases and the duties of leaders.
+//   - [Transfers] checks the sending of snapshots.
 //
 // # Guarantees for clients
 //
-//   - contract.go, contract_rounds.go, pieces.go: [Contract] checks that each write runs once, and that its client
-//     sees the true outcome.
-//   - history.go, scans.go, moved_versions.go: [History] checks linearizability with Porcupine.
-//   - sequential.go, sequential_moves.go: [Sequential] checks the sequential consistency of sessions.
-//   - timeline.go, timeline_rounds.go: the state of each key at each stamp, replayed from the logs for Sequential.
-//   - backups.go: [Backup] compares a backup with those states.
-//   - messages.go, messages_order.go, notifications.go: [Messages] checks pub/sub and keyspace notifications.
-//   - evictions.go: the checks of [Contract] that only permitted keys are evicted.
+//   - [Contract] checks that each write runs once, that its client sees the true outcome, and that only permitted keys
+//     are evicted.
+//   - [History] checks linearizability with Porcupine.
+//   - [Sequential] checks the sequential consistency of sessions. It replays the state of each key at each stamp from the logs.
+//   - [Backup] compares a backup with those states.
+//   - [Messages] checks pub/sub and keyspace notifications.
+//   - [Rounds] checks two-phase commit against private replicas, and the keys that move when the partition count changes.
 //
-// # The model of the store
-//
-// History and Sequential compare results with a model, which shares no code with the store:
-//
-//   - model.go, cell.go: the state of a key, and the basic operations.
-//   - commands.go, fields.go, streams.go: Redis commands on collections, expiring hash fields and streams.
-//   - databases.go, payloads.go, lua.go: numbered databases, DUMP and RESTORE, and scripts.
-//   - families.go: commands that span partitions.
-//
-// # Work across partitions
-//
-//   - rounds.go, rounds_replay.go: [Rounds] checks two-phase commit against private replicas.
-//   - ownership.go: its checks of the keys that move when the partition count changes.
+// History and Sequential compare results with a model, which begins in model.go and shares no code with the store.
 //
 // # Elastic clusters
 //
-//   - directory.go, placement.go: [Directory] checks the cluster maps, their moves and the final placement.
-//   - controller.go, detector.go: [Controller] checks the controller's decisions, and [Detector] its failure detection.
-//   - levels.go, counts.go: [Levels] checks feature levels, and [Counts] the automatic partition count.
+//   - [Directory] checks the cluster maps, their moves and the final placement.
+//   - [Controller] checks the controller's decisions, and [Detector] its failure detection.
+//   - [Levels] checks feature levels, and [Counts] the automatic partition count.
 package check

@@ -7,12 +7,5 @@
 //   - machine_test.go runs serve inside the test's process.
 //   - dev_test.go runs dev inside the test's process.
 //
-// The other files are named after their topics:
-//
-//   - Failures and restarts: kill, shutdown, ready, damage, space, limits and recover.
-//   - Membership and upgrades: join, join_copies, elastic, partitions, full and released.
-//   - Security: security, secret_hash, tls, users and remembered.
-//   - Status and monitoring: status, status_check, status_rounds, monitoring, page and browser.
-//   - The deployment files and the manual's instructions: deploy, install and kubernetes.
-//   - Other subcommands: backup, bench, chaos, data, determinism and terminal.
+// The other files are named after their topics.
 package systemtest

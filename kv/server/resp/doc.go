@@ -71,22 +71,5 @@
 //
 // docs/redis.md lists the commands and how they differ from Redis.
 //
-// # Files
-//
 // To follow a command, start with dispatch.go. docs/internals/request-path.md lists its routes.
-//
-//	Connections       server.go, listener.go, conn.go, login.go, setup.go, limits.go, standalone.go, replica.go
-//	Leaving a node    service.go, abandon.go, drain.go, master*.go
-//	A command's way   dispatch.go, admission.go, request.go, pipeline.go, order.go, queue.go, replies.go, long_values.go
-//	Windows and waits costs.go, permits.go, semaphore.go, waits.go
-//	Memory            memory.go, pool.go, account.go, incoming.go, room.go
-//	Slow clients      slow_clients.go, backlog.go, readahead.go, sockets.go
-//	Fast paths        series.go, direct.go, confirm.go
-//	Command table     commands.go, table.go, describe.go
-//	Data commands     blocking*.go, transactions.go, scripts.go, as_script.go, keyspace*.go, databases.go, hyperloglog.go
-//	Redelivery        deliveries.go, deliveries_late.go, receipts.go
-//	Pushes            pushes.go, hub.go, subscribe.go, notifications.go, tracking*.go, monitor.go
-//	Users             permissions.go, users.go, acl*.go
-//	Finding a node    cluster*.go, strict*.go, replication.go, sentinel*.go
-//	Administration    clients.go, pause.go, settings.go, eviction.go, info.go, stats.go, rates.go, failures.go, slowlog.go, sync.go, wait.go
 package resp
