@@ -94,19 +94,19 @@ func (j *observedJob) forget() {
 // pushInSlices makes the leader answer other requests between the slices of a transaction that pushes. The push must
 // still wait for its pop.
 func (d *drill) pushInSlices() {
-	if d.plan.Limits.Slice == 0 {
+	if d.run.plan.Limits.Slice == 0 {
 		return
 	}
 	waiter, leader := d.wait(1, "BLPOP $a 0"), d.leader()
 	ops := []kv.Op{{Kind: kv.Begin, Key: d.key("a")}, d.op("RPUSH $a job-1")}
 	push := d.newRequest(append(ops, slices.Repeat([]kv.Op{d.op("LLEN $b")}, 10)...)...)
-	d.submit(d.clients[0], push)
+	d.submit(d.run.clients[0], push)
 	slicesSeen := 0
-	d.waitFor(func() bool {
-		for _, j := range d.monitor.jobs {
+	d.run.waitFor(func() bool {
+		for _, j := range d.run.monitor.jobs {
 			if j.store.node == check.Node(leader) && j.slices > slicesSeen {
 				slicesSeen = j.slices
-				d.world.Send(actors.Ref{Node: leader, Name: message.PeerName(raft.GroupID(d.group()))},
+				d.run.world.Send(actors.Ref{Node: leader, Name: message.PeerName(raft.GroupID(d.group()))},
 					message.Request{Wait: &message.Wait{Step: message.Renew}})
 			}
 		}

@@ -18,7 +18,7 @@ const overloadMemory = 3 * time.Second
 
 // An overloadWatch checks that clients are asked to reduce their load only if some limit has been reached.
 type overloadWatch struct {
-	*run
+	run       *run
 	refusedAt map[actors.NodeID]time.Duration // when each client last received an Overloaded response
 }
 
@@ -34,18 +34,20 @@ func (r *run) watchOverload() {
 
 // failed is called for each call that ends without effect.
 func (w *overloadWatch) failed(client actors.NodeID, c *router.Call) {
-	hasSmallWindows := w.clientLimit > 0 || w.plan.Limits.Scale+w.plan.Limits.Load > 0 // a client can reach its own limits without any Overloaded response
+	// A client can reach its own limits without any Overloaded response.
+	hasSmallWindows := w.run.clientLimit > 0 || w.run.plan.Limits.Scale+w.run.plan.Limits.Load > 0
 	if !failedWith(c, router.Overloaded) || errors.Is(c.Err, router.ErrDiskFull) || hasSmallWindows {
 		return
 	}
 	var reason string
 	switch at, refused := w.refusedAt[client]; {
-	case !refused || w.world.Now()-at > overloadMemory:
+	case !refused || w.run.world.Now()-at > overloadMemory:
 		reason = "no node has recently refused it for lack of room"
-	case w.plan.Limits.Uncommitted == 0 && w.plan.Volume() == 0:
+	case w.run.plan.Limits.Uncommitted == 0 && w.run.plan.Volume() == 0:
 		reason = "the nodes have the limits of production, which the workload cannot reach"
 	default:
 		return
 	}
-	w.fail(check.OverloadIsReal, fmt.Sprintf("client %d was told to reduce its load, but %s\nerror: %v", clientOf(client), reason, c.Err))
+	w.run.fail(check.OverloadIsReal, fmt.Sprintf("client %d was told to reduce its load, but %s\nerror: %v",
+		clientOf(client), reason, c.Err))
 }

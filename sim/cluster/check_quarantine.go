@@ -18,7 +18,7 @@ import (
 // the checks of the real history do not see it. Instead, the quarantine sends it reads, and checks that it stops
 // answering once a node that knew its newer state has contacted it.
 type quarantine struct {
-	*run
+	run    *run
 	node   actors.NodeID
 	newest uint64 // the ID of the server's newest run, which the other nodes know and the copy does not
 	over   bool
@@ -56,7 +56,7 @@ func (r *run) quarantine(n actors.NodeID, newest uint64) (release func()) {
 }
 
 func (q *quarantine) cutOff(others []actors.NodeID) {
-	q.lifts = append(q.lifts, q.network.Add("quarantine", network.Partition{{q.node}, others}))
+	q.lifts = append(q.lifts, q.run.network.Add("quarantine", network.Partition{{q.node}, others}))
 }
 
 // read sends a round of reads to all groups of the server.
@@ -64,18 +64,18 @@ func (q *quarantine) read() {
 	if q.over {
 		return
 	}
-	if q.world.Up(q.node) && !q.world.Paused(q.node) {
+	if q.run.world.Up(q.node) && !q.run.world.Paused(q.node) {
 		q.round++
-		for p := range q.groups() {
-			q.world.Send(peerOf(q.node, p), message.Request{ID: q.round, Read: true})
+		for p := range q.run.groups() {
+			q.run.world.Send(peerOf(q.node, p), message.Request{ID: q.round, Read: true})
 		}
 	}
-	q.world.After(quarantineRound, q.read)
+	q.run.world.After(quarantineRound, q.read)
 }
 
 func (q *quarantine) observe(e *sim.Event) {
 	if e.Kind == sim.Crashed && e.Node == q.node { // the workloads do not see the events of a hidden node
-		q.endConnections(q.node)
+		q.run.endConnections(q.node)
 	}
 	if q.over || e.Node != q.node {
 		return
@@ -87,10 +87,10 @@ func (q *quarantine) observe(e *sim.Event) {
 	case sim.Halted:
 		if text := e.Err.Error(); !q.recorded && strings.Contains(text, "older copy") && !strings.Contains(text, "has not recorded") {
 			q.recorded = true
-			q.cutOff(q.others(q.node)) // so that later processes have only their disk to rely on
+			q.cutOff(q.run.others(q.node)) // so that later processes have only their disk to rely on
 		}
 	case sim.Panicked:
-		q.monitor.observe(e)
+		q.run.monitor.observe(e)
 	case sim.Received:
 		if b, is := e.Message.(node.Heartbeat); is && q.started && !q.contacted && b.KnownRun == q.newest {
 			// If the server cannot verify the sender's history yet, the sender may be the outdated node.
@@ -115,7 +115,7 @@ func (q *quarantine) sent(e *sim.Event) {
 		}
 		q.judged, q.late = q.round, q.late+1
 		if q.late == 2 {
-			q.monitor.fail(check.OutdatedSilent, check.Node(q.node),
+			q.run.monitor.fail(check.OutdatedSilent, check.Node(q.node),
 				fmt.Sprintf("node %v served reads from an old copy of its disk after it was contacted by a node that knew its newer state", q.node))
 		}
 	}

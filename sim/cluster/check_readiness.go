@@ -22,7 +22,7 @@ import (
 // server's status and applies the rules of package readiness. It then compares the verdicts with the disks and the
 // logs.
 type probes struct {
-	*run
+	run       *run
 	processes map[actors.NodeID]*probed
 	round     uint64 // the ID of the status requests
 	stopped   bool
@@ -60,9 +60,9 @@ func newProbes(r *run) *probes {
 // started records that a process of n starts with the map m.
 func (p *probes) started(n actors.NodeID, m ring.Map) *probed {
 	process := &probed{m: m, problems: []string{"the node is starting"}, committed: map[int]int{}, voted: map[int]bool{}}
-	for g := range p.groups() {
-		process.committed[g] = p.monitor.consensus.Committed(groupAt(g))
-		process.voted[g] = p.monitor.consensus.Configuration(groupAt(g)).Votes(raft.ID(n))
+	for g := range p.run.groups() {
+		process.committed[g] = p.run.monitor.consensus.Committed(groupAt(g))
+		process.voted[g] = p.run.monitor.consensus.Configuration(groupAt(g)).Votes(raft.ID(n))
 	}
 	p.processes[n] = process
 	return process
@@ -95,7 +95,7 @@ func (p *probes) noteTolerance(m ring.Map) {
 			wanted = len(active)
 		}
 		move, moves := m.Move(g)
-		if moves && m.Level < kv.LargeLevel && (p.strikes[plan.RollBack]+p.strikes[plan.Trial] > 0 || p.newestLevel() < kv.LargeLevel) {
+		if moves && m.Level < kv.LargeLevel && (p.run.strikes[plan.RollBack]+p.run.strikes[plan.Trial] > 0 || p.run.newestLevel() < kv.LargeLevel) {
 			wanted = min(wanted, len(move.To))
 		}
 		p.tolerant[g] = wanted >= safeFactor && (p.tolerant[g] || (!moves && len(m.OwnersOf(g)) >= safeFactor))
@@ -117,45 +117,45 @@ func (p *probes) poll() {
 	if p.stopped {
 		return
 	}
-	for _, n := range p.servers {
+	for _, n := range p.run.servers {
 		if process := p.processes[n]; process != nil {
 			p.decide(n, process)
 		}
 	}
 	unsafe := p.findUnsafe()
 	if unsafe != "" && unsafe == p.unsafe {
-		p.fail(check.ReadyMeansSafe, unsafe)
+		p.run.fail(check.ReadyMeansSafe, unsafe)
 		p.stopped = true
 	}
 	p.unsafe = unsafe
 	p.round++
-	for _, n := range p.servers {
-		if process := p.processes[n]; process != nil && p.world.Up(n) {
+	for _, n := range p.run.servers {
+		if process := p.processes[n]; process != nil && p.run.world.Up(n) {
 			process.status = (wire.NodeStatus{})
-			if !p.world.Paused(n) && n != p.monitor.hidden {
-				p.world.Send(actors.Ref{Node: n, Name: wire.Name}, wire.StatusRequest{ID: p.round})
+			if !p.run.world.Paused(n) && n != p.run.monitor.hidden {
+				p.run.world.Send(actors.Ref{Node: n, Name: wire.Name}, wire.StatusRequest{ID: p.round})
 			}
 		}
 	}
-	p.world.After(probeRound, p.poll)
+	p.run.world.After(probeRound, p.poll)
 }
 
 // decide determines whether a server is ready.
 func (p *probes) decide(n actors.NodeID, process *probed) {
-	if process.status.ID == 0 || !p.world.Up(n) {
+	if process.status.ID == 0 || !p.run.world.Up(n) {
 		process.problems = []string{"the node is not responding"}
 		return
 	}
 	var leaders []wire.NodeStatus
 	for _, id := range process.tracker.Observe(process.status) {
-		if leader := p.processes[id]; leader != nil && slices.Contains(p.servers, id) && p.world.Up(id) {
+		if leader := p.processes[id]; leader != nil && slices.Contains(p.run.servers, id) && p.run.world.Up(id) {
 			leaders = append(leaders, leader.status)
 		}
 	}
-	process.problems = p.parts.problems(&process.tracker, process.m, process.status, leaders)
+	process.problems = p.run.parts.problems(&process.tracker, process.m, process.status, leaders)
 	if len(process.problems) == 0 && !process.wasReady {
 		process.wasReady = true
-		p.world.Send(actors.Ref{Node: n, Name: wire.Name}, node.CaughtUp{})
+		p.run.world.Send(actors.Ref{Node: n, Name: wire.Name}, node.CaughtUp{})
 		p.checkCaughtUp(n, process)
 	}
 	if len(process.problems) == 0 {
@@ -167,7 +167,7 @@ func (p *probes) decide(n actors.NodeID, process *probed) {
 // may start at any moment and rely on the server's replica, so that replica must not be damaged.
 func (p *probes) checkDirectoryIntact(n actors.NodeID, process *probed) {
 	if m := process.m; !m.Bootstrapped() && len(m.DirectoryOwners) > 1 && process.status.Directory.Raft.Damaged {
-		p.fail(check.ReadyMeansSafe, fmt.Sprintf("node %v reports ready while its replica of the directory group is damaged", n))
+		p.run.fail(check.ReadyMeansSafe, fmt.Sprintf("node %v reports ready while its replica of the directory group is damaged", n))
 	}
 }
 
@@ -175,7 +175,7 @@ func (p *probes) checkDirectoryIntact(n actors.NodeID, process *probed) {
 // removed, unless they voted when the process began and still do, and replicas whose leader has been deposed without
 // knowing it.
 func (p *probes) checkCaughtUp(n actors.NodeID, process *probed) {
-	consensus, m := p.monitor.consensus, p.newestMap()
+	consensus, m := p.run.monitor.consensus, p.run.newestMap()
 	for g := range m.Partitions() {
 		s, _ := process.status.Replica(g)
 		held := consensus.Replica(groupAt(g), check.Node(n))
@@ -188,7 +188,7 @@ func (p *probes) checkCaughtUp(n actors.NodeID, process *probed) {
 		mustCatchUp := (stays || (moves && votes)) && len(m.Owners[g]) > 1
 		hasCurrentLeader := s.Raft.Vote.Term == consensus.NewestTerm(groupAt(g))
 		if mustCatchUp && hasCurrentLeader && int(held.Last) < process.committed[g] {
-			p.fail(check.ReadyMeansSafe, fmt.Sprintf("node %v reported ready while its log of %v ended at %d, but %d entries were committed when it started",
+			p.run.fail(check.ReadyMeansSafe, fmt.Sprintf("node %v reported ready while its log of %v ended at %d, but %d entries were committed when it started",
 				n, groupAt(g), held.Last, process.committed[g]))
 		}
 	}
@@ -197,13 +197,13 @@ func (p *probes) checkCaughtUp(n actors.NodeID, process *probed) {
 // ready reports whether the operator sees a server as ready.
 func (p *probes) ready(id ring.NodeID) bool {
 	process := p.processes[actors.NodeID(id)]
-	return process != nil && len(process.problems) == 0 && slices.Contains(p.servers, actors.NodeID(id))
+	return process != nil && len(process.problems) == 0 && slices.Contains(p.run.servers, actors.NodeID(id))
 }
 
 // findUnsafe describes a group that could not tolerate a node failure although the operator sees all servers as ready.
 // An operator considers a member gone once its successor is ready.
 func (p *probes) findUnsafe() string {
-	m := p.newestMap()
+	m := p.run.newestMap()
 	var present []ring.NodeID
 	for _, member := range m.Members {
 		succeeds := func(o ring.Member) bool {
@@ -218,10 +218,10 @@ func (p *probes) findUnsafe() string {
 		}
 	}
 	for g := range m.Groups() {
-		c := p.monitor.consensus.Configuration(groupAt(g))
+		c := p.run.monitor.consensus.Configuration(groupAt(g))
 		for _, voters := range [][]raft.ID{c.Voters, c.Outgoing} {
 			healthy := slices.DeleteFunc(slices.Clone(voters), func(id raft.ID) bool {
-				return !slices.Contains(present, ring.NodeID(id)) || p.monitor.consensus.Replica(groupAt(g), id).Damaged
+				return !slices.Contains(present, ring.NodeID(id)) || p.run.monitor.consensus.Replica(groupAt(g), id).Damaged
 			})
 			if p.tolerant[g] && !m.Spare(g) && len(voters) > 0 && 2*(len(healthy)-1) <= len(voters) {
 				return fmt.Sprintf("all nodes report ready, but %v cannot tolerate a node failure: of voters %d, only %d are healthy", groupAt(g), voters, healthy)

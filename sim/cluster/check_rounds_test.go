@@ -107,9 +107,9 @@ func TestRoundWorkDrillsReachTheirEnd(t *testing.T) {
 	for _, next := range roundWorkDrills {
 		r := roundsRun(t, func(*parts) {})
 		r.play([]step{{next.name, func(d *drill) {
-			began := d.world.Now()
+			began := d.run.world.Now()
 			next.play(d)
-			if d.ended || d.world.Now() == began || len(r.violations) > 0 {
+			if d.ended || d.run.world.Now() == began || len(r.violations) > 0 {
 				t.Errorf("%s: was skipped or ended early: %v", d.name, r.violations)
 			}
 		}}})

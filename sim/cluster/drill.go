@@ -20,7 +20,7 @@ import (
 // check the rules about time and order that cannot be checked exactly under random faults. Most drills run if the
 // workload uses their feature. The others run only if [plan.Plan.Drill] names them.
 type drill struct {
-	*run
+	run       *run
 	name      string
 	tag       string // the hash tag of its keys
 	partition int
@@ -91,11 +91,11 @@ func (r *run) play(steps []step) {
 }
 
 func (d *drill) group() check.Group    { return groupAt(d.partition) }
-func (d *drill) leader() actors.NodeID { return actors.NodeID(d.leaderOf(d.partition)) }
+func (d *drill) leader() actors.NodeID { return actors.NodeID(d.run.leaderOf(d.partition)) }
 
 // followers returns the voters other than the leader.
 func (d *drill) followers() (nodes []actors.NodeID) {
-	voters := d.monitor.consensus.Configuration(d.group()).Voters
+	voters := d.run.monitor.consensus.Configuration(d.group()).Voters
 	for _, n := range voters {
 		if actors.NodeID(n) != d.leader() && len(voters) > 1 {
 			nodes = append(nodes, actors.NodeID(n))
@@ -104,7 +104,7 @@ func (d *drill) followers() (nodes []actors.NodeID) {
 	return nodes
 }
 
-func (d *drill) sleep(duration time.Duration) { d.world.RunUntil(d.over, max(duration, 0)) }
+func (d *drill) sleep(duration time.Duration) { d.run.world.RunUntil(d.run.over, max(duration, 0)) }
 
 // expect ends the drill unless ok is true. It also reports a violation, unless an election or a slow sync has voided
 // the drill.
@@ -114,8 +114,8 @@ func (d *drill) expect(ok bool, rule, format string, args ...any) {
 	}
 	d.ended = true
 	d.sleep(promptly) // a slow sync may be in progress
-	if !d.stalled && !d.over() && d.monitor.consensus.NewestTerm(d.group()) == d.term {
-		d.failf(rule, "%v, %s: %s", d.group(), d.name, fmt.Sprintf(format, args...))
+	if !d.stalled && !d.run.over() && d.run.monitor.consensus.NewestTerm(d.group()) == d.term {
+		d.run.failf(rule, "%v, %s: %s", d.group(), d.name, fmt.Sprintf(format, args...))
 	}
 }
 
@@ -153,13 +153,13 @@ func (d *drill) submit(by actors.Ref, requests ...*request) {
 	for _, q := range requests {
 		calls = append(calls, &q.Call)
 	}
-	d.world.Send(by, router.Submit{Calls: calls})
+	d.run.world.Send(by, router.Submit{Calls: calls})
 }
 
 // await waits for a request, and returns one result for each operation. If the request fails, the results are zero and
 // the drill ends.
 func (d *drill) await(q *request) []kv.Result {
-	d.waitFor(func() bool { return q.done }, 2*healLimit)
+	d.run.waitFor(func() bool { return q.done }, 2*healLimit)
 	d.expect(q.done && q.Err == nil, check.Progress, "%v failed: %v", &q.Call, q.Err)
 	if len(q.Results) == 0 {
 		return make([]kv.Result, len(q.Ops))
@@ -170,7 +170,7 @@ func (d *drill) await(q *request) []kv.Result {
 // do makes the first client run operations as one command.
 func (d *drill) do(ops ...kv.Op) []kv.Result {
 	q := d.newRequest(ops...)
-	d.submit(d.clients[0], q)
+	d.submit(d.run.clients[0], q)
 	return d.await(q)
 }
 
@@ -179,7 +179,7 @@ func (d *drill) write() { d.do(kv.Op{Kind: kv.Delete, Key: d.key("other")}) }
 
 // holds reports whether the log of the partition says that a key is present.
 func (d *drill) holds(name string) bool {
-	return d.peek(d.partition, kv.Op{Kind: kv.Exists, Key: d.key(name)}).Number == 1
+	return d.run.peek(d.partition, kv.Op{Kind: kv.Exists, Key: d.key(name)}).Number == 1
 }
 
 // changeLeader hands the partition to a follower, or crashes its leader if to is zero. It returns as soon as another
@@ -187,14 +187,14 @@ func (d *drill) holds(name string) bool {
 func (d *drill) changeLeader(to actors.NodeID) {
 	old := d.leader()
 	if to != 0 {
-		d.transfer(&plan.Strike{Target: plan.LeaderOf(d.partition), To: int(to)}, old)
+		d.run.transfer(&plan.Strike{Target: plan.LeaderOf(d.partition), To: int(to)}, old)
 	} else {
-		d.world.Crash(old)
+		d.run.world.Crash(old)
 		d.cleanup = append(d.cleanup, func() {
-			d.boot(old)
-			d.checkProgress() // the checks learn that a replica has loaded its snapshot only when it applies an entry
+			d.run.boot(old)
+			d.run.checkProgress() // the checks learn that a replica has loaded its snapshot only when it applies an entry
 		})
 	}
-	d.waitFor(func() bool { return d.leader() != old }, healLimit)
-	d.term = d.monitor.consensus.NewestTerm(d.group())
+	d.run.waitFor(func() bool { return d.leader() != old }, healLimit)
+	d.term = d.run.monitor.consensus.NewestTerm(d.group())
 }

@@ -20,18 +20,18 @@ const (
 // killClients kills the first client again and again, each time while a partition holds a long value for it: as the pieces of
 // a write, or as the reply to a pop. The second client must still be able to push and pop such values.
 func (d *drill) killClients() {
-	if message := d.plan.Limits.Message; !d.needs(message > 0 && message <= deadClientBytes/8, "sizes.message of at most 75000") {
+	if message := d.run.plan.Limits.Message; !d.needs(message > 0 && message <= deadClientBytes/8, "sizes.message of at most 75000") {
 		return
 	}
 	const kills = 4 // what they leave behind exceeds the working memory
-	chance, victim, value := d.plan.Seed.Stream("dead clients"), d.clients[0], make([]byte, deadClientBytes)
+	chance, victim, value := d.run.plan.Seed.Stream("dead clients"), d.run.clients[0], make([]byte, deadClientBytes)
 	push, pop := kv.DoOp([][]byte{[]byte("LPUSH"), d.key("queue"), value}), d.op("RPOP $queue")
 	doomed, limit := push, kv.AbandonedPiecesTime+sweepTime
 	if chance.Chance(0.5) {
 		doomed, limit = pop, kv.AbandonedRepliesTime+sweepTime
 	}
 	transferred := 0
-	d.world.Observe(sim.KindsOf(sim.Sent), func(e *sim.Event) {
+	d.run.world.Observe(sim.KindsOf(sim.Sent), func(e *sim.Event) {
 		if e.From == victim || e.To == victim {
 			transferred += e.Size
 		}
@@ -40,8 +40,8 @@ func (d *drill) killClients() {
 		d.succeedWithin(limit, push)
 		transferred = 0
 		d.submit(victim, d.newRequest(doomed))
-		d.waitFor(func() bool { return transferred > deadClientBytes*3/4 }, healLimit)
-		d.crashClient(nil, victim.Node)()
+		d.run.waitFor(func() bool { return transferred > deadClientBytes*3/4 }, healLimit)
+		d.run.crashClient(nil, victim.Node)()
 		if chance.Chance(0.3) {
 			d.changeLeader(d.followers()[0])
 		}
@@ -53,13 +53,14 @@ func (d *drill) killClients() {
 // succeedWithin makes the second client repeat a command until it succeeds. A pop that has no memory for its reply fails
 // without effect.
 func (d *drill) succeedWithin(limit time.Duration, op kv.Op) {
-	for deadline := d.world.Now() + limit; !d.ended && !d.over(); d.sleep(time.Second) {
+	for deadline := d.run.world.Now() + limit; !d.ended && !d.run.over(); d.sleep(time.Second) {
 		q := d.newRequest(op)
-		d.submit(d.clients[1], q)
-		d.waitFor(func() bool { return q.done }, max(deadline-d.world.Now(), promptly))
+		d.submit(d.run.clients[1], q)
+		d.run.waitFor(func() bool { return q.done }, max(deadline-d.run.world.Now(), promptly))
 		if q.done && q.Err == nil && q.Results[0].Code == kv.OK {
 			return
 		}
-		d.require(d.world.Now() < deadline, check.DeadClients, "%s has not succeeded for %v after another client died", op.Args[0], limit)
+		d.require(d.run.world.Now() < deadline, check.DeadClients,
+			"%s has not succeeded for %v after another client died", op.Args[0], limit)
 	}
 }

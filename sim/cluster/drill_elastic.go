@@ -15,23 +15,23 @@ import (
 // replaceStopped expects another node to replace a stopped replica after the grace period, and to hand the replica back
 // when the server of the stopped replica restarts.
 func (d *drill) replaceStopped(victim actors.NodeID, lastRunning time.Duration) {
-	m, grace := d.newestMap(), d.plan.Elastic.Grace
+	m, grace := d.run.newestMap(), d.run.plan.Elastic.Grace
 	canTakeOver := func(o ring.Member) bool { return o.State == ring.Active && !o.Down && !m.Owns(o.ID, d.partition) }
 	if !d.needs(slices.ContainsFunc(m.Members, canTakeOver), "a node without a replica of the partition") {
 		return
 	}
-	moves := func() bool { _, moves := d.newestMap().Move(d.partition); return moves }
-	d.waitFor(moves, grace+settleLimit)
-	waited := d.world.Now() - lastRunning
+	moves := func() bool { _, moves := d.run.newestMap().Move(d.partition); return moves }
+	d.run.waitFor(moves, grace+settleLimit)
+	waited := d.run.world.Now() - lastRunning
 	d.require(waited > grace*9/10, check.GraceKept, "moved %v after a replica stopped; the grace period is %v", waited, grace)
-	replaced := d.eventually(settleLimit, func() bool {
-		owners := d.newestMap().OwnersOf(d.partition)
-		return len(owners) == m.Replicas && !slices.Contains(owners, ring.NodeID(victim)) && d.monitor.directory.Reached(d.partition, owners) == nil
+	replaced := d.run.eventually(settleLimit, func() bool {
+		owners := d.run.newestMap().OwnersOf(d.partition)
+		return len(owners) == m.Replicas && !slices.Contains(owners, ring.NodeID(victim)) && d.run.monitor.directory.Reached(d.partition, owners) == nil
 	})
 	if d.require(replaced, check.DeadReplaced, "no node replaced the stopped replica on node %v", victim) {
-		d.world.Crash(victim)
-		d.boot(victim)
-		d.checkSettled()
+		d.run.world.Crash(victim)
+		d.run.boot(victim)
+		d.run.checkSettled()
 	}
 }
 
@@ -43,25 +43,25 @@ func (d *drill) failTransfer() {
 	if !d.needs(len(followers) > 0, "two replicas") {
 		return
 	}
-	if d.partitions() == 1 { // the leadership of the only partition returns only to the Sentinel master
-		d.requestRole(directory.Lead, ring.NodeID(preferred))
-		d.eventually(settleLimit, func() bool { return d.master() == preferred })
+	if d.run.partitions() == 1 { // the leadership of the only partition returns only to the Sentinel master
+		d.run.requestRole(directory.Lead, ring.NodeID(preferred))
+		d.run.eventually(settleLimit, func() bool { return d.master() == preferred })
 	}
 	d.changeLeader(followers[0])
-	d.waitFor(func() bool { return d.leader() == preferred }, settleLimit)
+	d.run.waitFor(func() bool { return d.leader() == preferred }, settleLimit)
 	d.changeLeader(followers[0])
-	d.checkSettled()
+	d.run.checkSettled()
 }
 
 // addServers adds count new servers, and returns when they are active.
 func (d *drill) addServers(count int) {
-	before := len(d.servers)
+	before := len(d.run.servers)
 	for range count {
-		d.joinAs(ring.Member{Address: d.newAddress()}, 0)
+		d.run.joinAs(ring.Member{Address: d.run.newAddress()}, 0)
 	}
 	joining := func(o ring.Member) bool { return o.State == ring.Joining }
-	active := d.eventually(settleLimit, func() bool {
-		return len(d.servers) == before+count && !slices.ContainsFunc(d.newestMap().Members, joining)
+	active := d.run.eventually(settleLimit, func() bool {
+		return len(d.run.servers) == before+count && !slices.ContainsFunc(d.run.newestMap().Members, joining)
 	})
 	d.require(active, check.JoinsSucceed, "new nodes did not become active within %v", settleLimit)
 }
@@ -69,57 +69,58 @@ func (d *drill) addServers(count int) {
 // startEmptyMember empties the disk of an initial member and adds servers, until most members have never met the old
 // disk. It then starts the member so that only the new servers can reach it. They must not admit it.
 func (d *drill) startEmptyMember() {
-	n := d.servers[0]
-	witnesses, start := d.others(n), d.wipe(nil, n)
+	n := d.run.servers[0]
+	witnesses, start := d.run.others(n), d.run.wipe(nil, n)
 	if !d.needs(start != nil, "several initial members, of which the first may be lost") {
 		return
 	}
 	d.addServers(len(witnesses) + 1)
-	d.cleanup = append(d.cleanup, d.network.Add(d.name, network.Partition{{n}, witnesses}))
+	d.cleanup = append(d.cleanup, d.run.network.Add(d.name, network.Partition{{n}, witnesses}))
 	start()
 	d.sleep(idleTime)
-	d.require(d.newestJournal(n) == "", check.DamagedAbstains, "node %v started replicas on an empty disk, although no other initial member admitted it", n)
+	d.require(d.run.newestJournal(n) == "", check.DamagedAbstains,
+		"node %v started replicas on an empty disk, although no other initial member admitted it", n)
 }
 
 // joinBesideCopy adds a server while a member runs on an old copy of its disk, which only the new server reaches.
 // At first the new server hears no other member. It must refuse the copy, and accept the member when it is back on its newest disk.
 func (d *drill) joinBesideCopy() {
-	n := d.servers[d.plan.Seed.Stream("copied server").IntN(len(d.servers))]
-	m, witnesses := d.newestMap(), d.others(n)
-	if !d.needs(d.canLose(n) && introducesMembers(m) && d.plan.Disk.Files == plan.ModelFiles, "three replicas, the newest feature level and simulated files") {
+	n := d.run.servers[d.run.plan.Seed.Stream("copied server").IntN(len(d.run.servers))]
+	m, witnesses := d.run.newestMap(), d.run.others(n)
+	if !d.needs(d.run.canLose(n) && introducesMembers(m) && d.run.plan.Disk.Files == plan.ModelFiles, "three replicas, the newest feature level and simulated files") {
 		return
 	}
-	restore := d.staleDisk(&plan.Strike{Kind: plan.StaleDisk, For: time.Second, Pick: uint64(len(d.copies.of[n]))}, n)
-	if !d.needs(restore != nil && d.waitFor(func() bool { return d.monitor.onOldCopy == n }, healLimit), "a server that all others have met") {
+	restore := d.run.staleDisk(&plan.Strike{Kind: plan.StaleDisk, For: time.Second, Pick: uint64(len(d.run.copies.of[n]))}, n)
+	if !d.needs(restore != nil && d.run.waitFor(func() bool { return d.run.monitor.onOldCopy == n }, healLimit), "a server that all others have met") {
 		return
 	}
-	mend := d.network.Add(d.name, network.Partition{{n}, witnesses})
-	d.world.After(idleTime, d.network.Add(d.name, network.Partition{{actors.NodeID(m.NextID)}, witnesses}))
+	mend := d.run.network.Add(d.name, network.Partition{{n}, witnesses})
+	d.run.world.After(idleTime, d.run.network.Add(d.name, network.Partition{{actors.NodeID(m.NextID)}, witnesses}))
 	d.addServers(1)
 	d.sleep(idleTime)
 	restore()
 	mend()
-	d.checkSettled()
+	d.run.checkSettled()
 }
 
 // failMoves replaces an owner of the partition, and crashes the new server each time a move to it begins. The
 // controller must try three times, then give the replica to another node, and later to the new server after all.
 func (d *drill) failMoves() {
 	const attempts = 3
-	m := d.newestMap()
+	m := d.run.newestMap()
 	// A controller counts failures only in memory, so the node that it runs on must not be replaced.
-	owners := ring.Without(m.OwnersOf(d.partition), []ring.NodeID{ring.NodeID(d.leaderOf(ring.Directory))})
-	if !d.needs(len(owners) > 1 && len(m.Members) > m.Replicas && d.whole() && len(d.fleet.lost) == 0, "three replicas and a spare node") {
+	owners := ring.Without(m.OwnersOf(d.partition), []ring.NodeID{ring.NodeID(d.run.leaderOf(ring.Directory))})
+	if !d.needs(len(owners) > 1 && len(m.Members) > m.Replicas && d.run.whole() && len(d.run.fleet.lost) == 0, "three replicas and a spare node") {
 		return
 	}
 	old, successor := owners[0], m.NextID
-	d.joinAs(ring.Member{Address: d.newAddress(), Replaces: old}, 0)
-	target := func() []ring.NodeID { move, _ := d.newestMap().Move(d.partition); return move.To }
+	d.run.joinAs(ring.Member{Address: d.run.newAddress(), Replaces: old}, 0)
+	target := func() []ring.NodeID { move, _ := d.run.newestMap().Move(d.partition); return move.To }
 	begun := func() bool { return len(ring.Without(target(), m.OwnersOf(d.partition))) > 0 }
 	toSuccessor := func() bool { return slices.Contains(target(), successor) }
 	var failedAt time.Duration
 	for failed := 0; ; failed++ {
-		if !d.require(d.waitFor(begun, settleLimit), check.MovesEnd, "no move has begun within %v", settleLimit) {
+		if !d.require(d.run.waitFor(begun, settleLimit), check.MovesEnd, "no move has begun within %v", settleLimit) {
 			return
 		}
 		if !d.require(toSuccessor() == (failed < attempts), check.MovesOrderly,
@@ -129,14 +130,14 @@ func (d *drill) failMoves() {
 		if failed == attempts {
 			break
 		}
-		d.world.Crash(actors.NodeID(successor))
-		cancelled := d.waitFor(func() bool { return !toSuccessor() }, settleLimit)
+		d.run.world.Crash(actors.NodeID(successor))
+		cancelled := d.run.waitFor(func() bool { return !toSuccessor() }, settleLimit)
 		d.require(cancelled, check.MovesOrderly, "the move to node %d, which is down, is not cancelled", successor)
-		failedAt = d.world.Now()
-		d.boot(actors.NodeID(successor))
+		failedAt = d.run.world.Now()
+		d.run.boot(actors.NodeID(successor))
 	}
-	d.waitFor(toSuccessor, settleLimit)
-	paused, want := d.world.Now()-failedAt, expectedTimes.Backoff
+	d.run.waitFor(toSuccessor, settleLimit)
+	paused, want := d.run.world.Now()-failedAt, expectedTimes.Backoff
 	d.require(paused > want*9/10 && paused < want*3/2, check.MovesOrderly, "other nodes took the share of node %d for %v instead of %v", successor, paused, want)
-	d.checkSettled()
+	d.run.checkSettled()
 }

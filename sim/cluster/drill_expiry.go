@@ -59,16 +59,16 @@ func (d *drill) putExpiring(keys int, ttl time.Duration) {
 func (d *drill) exists() bool { return d.do(kv.Op{Kind: kv.Exists, Key: d.key("0")})[0].Number == 1 }
 
 // stored returns how many keys take memory, expired or not.
-func (d *drill) stored() int64 { return int64(d.monitor.newest[d.group()].Summary().Items) }
+func (d *drill) stored() int64 { return int64(d.run.monitor.newest[d.group()].Summary().Items) }
 
 // shiftClocks moves the wall clocks of nodes until the function that it returns is called, or the drill ends.
 func (d *drill) shiftClocks(by time.Duration, nodes ...actors.NodeID) (undo func()) {
 	for _, n := range nodes {
-		d.world.Clock(n).ShiftWall(by)
+		d.run.world.Clock(n).ShiftWall(by)
 	}
 	undo = func() {
 		for _, n := range nodes {
-			d.world.Clock(n).ShiftWall(-by)
+			d.run.world.Clock(n).ShiftWall(-by)
 		}
 		nodes = nil
 	}
@@ -78,7 +78,7 @@ func (d *drill) shiftClocks(by time.Duration, nodes ...actors.NodeID) (undo func
 
 // readWhenDue checks that every kind of read misses an expired key, although no log entry has expired it yet.
 func (d *drill) readWhenDue() {
-	key, before := d.key("0"), d.peek(d.partition, kv.Op{Kind: kv.Size}).Number // in database 0
+	key, before := d.key("0"), d.run.peek(d.partition, kv.Op{Kind: kv.Size}).Number // in database 0
 	for _, c := range []struct {
 		read   kv.Op
 		misses func(kv.Result) bool
@@ -117,28 +117,28 @@ func (d *drill) expireIdly() {
 	const ttl = 3 * time.Second
 	keys := manyKeys
 	// With a tiny message size, sending this many keys would take longer than their TTL.
-	tinyPieces := d.plan.Limits.Message > 0 && d.plan.Limits.Message < 4<<10
-	if d.plan.Seed.Stream("many keys").Chance(0.5) && !tinyPieces {
+	tinyPieces := d.run.plan.Limits.Message > 0 && d.run.plan.Limits.Message < 4<<10
+	if d.run.plan.Seed.Stream("many keys").Chance(0.5) && !tinyPieces {
 		keys = veryManyKeys
 	}
-	d.makeSpace(loggedCopies, keys, len(d.key("1000")))
-	before, began := d.stored(), d.world.Now()
+	d.run.makeSpace(loggedCopies, keys, len(d.key("1000")))
+	before, began := d.stored(), d.run.world.Now()
 	d.putExpiring(keys, ttl)
-	due, entries := d.world.Now()+ttl, d.monitor.consensus.Committed(d.group())
-	if followers := d.followers(); len(followers) > 0 && d.plan.Seed.Stream("idle leader").Chance(0.5) {
+	due, entries := d.run.world.Now()+ttl, d.run.monitor.consensus.Committed(d.group())
+	if followers := d.followers(); len(followers) > 0 && d.run.plan.Seed.Stream("idle leader").Chance(0.5) {
 		d.changeLeader(followers[0])
-		if d.group() == groupAt(0) && (d.partitions() > 1 || d.allPartitionsHave(kv.AvailabilityLevel)) {
+		if d.group() == groupAt(0) && (d.run.partitions() > 1 || d.run.allPartitionsHave(kv.AvailabilityLevel)) {
 			entries += 2 // the new coordinator opens an epoch and releases the partition
 		}
 	}
-	d.sleep(began + ttl - time.Millisecond - d.world.Now())
+	d.sleep(began + ttl - time.Millisecond - d.run.world.Now())
 	d.expect(d.stored() == before+int64(keys), check.ExpiryOnTime, "keys were removed before they expired: %d of %d remain after %v",
-		d.stored()-before, keys, d.world.Now()-began)
-	d.sleep(due + expiryLag + promptly - d.world.Now())
+		d.stored()-before, keys, d.run.world.Now()-began)
+	d.sleep(due + expiryLag + promptly - d.run.world.Now())
 	d.expect(d.stored() == before, check.ExpiredRemoved, "%d keys are still stored %v after they expired", d.stored()-before, expiryLag+promptly)
-	entries = d.monitor.consensus.Committed(d.group()) - entries
+	entries = d.run.monitor.consensus.Committed(d.group()) - entries
 	allowed := 4
-	if d.allPartitionsHave(kv.PacingLevel) {
+	if d.run.allPartitionsHave(kv.PacingLevel) {
 		const keysPerEntry, otherEntries = 256, 3
 		allowed = max(allowed, keys/keysPerEntry+otherEntries)
 	}
@@ -168,7 +168,7 @@ func (d *drill) leadWrongly() {
 func (d *drill) electWrongClock() {
 	if followers := d.followers(); len(followers) >= 2 {
 		d.putExpiring(1, longTTL)
-		d.shiftClocks([]time.Duration{wrongBy, -wrongBy}[d.plan.Seed.Stream("wrong leader").IntN(2)], followers[0])
+		d.shiftClocks([]time.Duration{wrongBy, -wrongBy}[d.run.plan.Seed.Stream("wrong leader").IntN(2)], followers[0])
 		d.changeLeader(followers[0])
 		d.expectTrueTime()
 	}
@@ -208,18 +208,18 @@ func (d *drill) letLeaderHearClocks() {
 
 // jumpAndReturn lets more keys expire than one entry removes, and sets the clocks back before the next entry.
 func (d *drill) jumpAndReturn() {
-	if d.plan.Seed.Stream("many keys").Chance(0.5) {
+	if d.run.plan.Seed.Stream("many keys").Chance(0.5) {
 		return // the drill would cost as much as a short run; expireIdly covers this many keys instead
 	}
 	key := func(fromEnd int) []byte { return d.key(strconv.Itoa(veryManyKeys - fromEnd)) }
 	present := func() bool {
-		return len(d.peek(d.partition, kv.Op{Kind: kv.Scan, Key: key(10), End: key(0)}).Keys) > 0 || d.holds(strconv.Itoa(veryManyKeys-10))
+		return len(d.run.peek(d.partition, kv.Op{Kind: kv.Scan, Key: key(10), End: key(0)}).Keys) > 0 || d.holds(strconv.Itoa(veryManyKeys-10))
 	}
-	d.makeSpace(loggedCopies, veryManyKeys, len(d.key("1000")))
+	d.run.makeSpace(loggedCopies, veryManyKeys, len(d.key("1000")))
 	d.putExpiring(veryManyKeys, longTTL)
-	undo, entries := d.shiftClocks(wrongBy, d.servers...), d.monitor.consensus.Committed(d.group())
-	d.submit(d.clients[0], d.newRequest(kv.Op{Kind: kv.Delete, Key: d.key("other")}))
-	d.waitFor(func() bool { return d.monitor.consensus.Committed(d.group()) > entries }, healLimit)
+	undo, entries := d.shiftClocks(wrongBy, d.run.servers...), d.run.monitor.consensus.Committed(d.group())
+	d.submit(d.run.clients[0], d.newRequest(kv.Op{Kind: kv.Delete, Key: d.key("other")}))
+	d.run.waitFor(func() bool { return d.run.monitor.consensus.Committed(d.group()) > entries }, healLimit)
 	d.expect(!present(), check.MajorityTime, "keys still exist after they expired by every clock")
 	undo()
 	d.sleep(expiryLag + promptly)

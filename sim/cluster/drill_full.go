@@ -43,17 +43,17 @@ const (
 // onFullCluster fills the cluster for a drill, and afterwards checks that no key is lost.
 func onFullCluster(prefix string, play func(*fullCluster)) func(*drill) {
 	return func(d *drill) {
-		f := &fullCluster{drill: d, chance: d.world.Stream("full cluster"), prefix: prefix}
-		f.rule, f.capacity = check.MemoryLimited, d.plan.Limits.Memory
+		f := &fullCluster{drill: d, chance: d.run.world.Stream("full cluster"), prefix: prefix}
+		f.rule, f.capacity = check.MemoryLimited, d.run.plan.Limits.Memory
 		if f.capacity == 0 {
-			f.rule, f.capacity = check.DiskLimited, d.plan.Volume()
+			f.rule, f.capacity = check.DiskLimited, d.run.plan.Volume()
 		}
-		if !d.needs(f.capacity > 0 && d.plan.Cluster.Auto && d.plan.Elastic.Spare >= 3, "a limit, an automatic count and three spare servers") {
+		if !d.needs(f.capacity > 0 && d.run.plan.Cluster.Auto && d.run.plan.Elastic.Spare >= 3, "a limit, an automatic count and three spare servers") {
 			return
 		}
-		d.liftMemoryLimits(false)
-		d.clearStores(f.rule)
-		f.blockedBefore = d.blockings()
+		d.run.liftMemoryLimits(false)
+		d.run.clearStores(f.rule)
+		f.blockedBefore = d.run.blockings()
 		if prefix == ruledPrefix {
 			f.awaitRule()
 		}
@@ -62,14 +62,14 @@ func onFullCluster(prefix string, play func(*fullCluster)) func(*drill) {
 		f.stopped = true
 		for _, put := range f.stored {
 			if !d.ended {
-				found := func() bool { return len(d.ask(0, kv.Op{Kind: kv.Get, Key: put.Key}).Value) == len(put.Value) }
-				d.require(d.eventually(healLimit, found), check.Linearizability, "the key %s has lost its value", put.Key)
+				found := func() bool { return len(d.run.ask(0, kv.Op{Kind: kv.Get, Key: put.Key}).Value) == len(put.Value) }
+				d.require(d.run.eventually(healLimit, found), check.Linearizability, "the key %s has lost its value", put.Key)
 			}
 		}
-		d.require(d.blockings() <= f.blockedBefore, check.DiskLimited, "a log ran out of space")
+		d.require(d.run.blockings() <= f.blockedBefore, check.DiskLimited, "a log ran out of space")
 		if !d.ended {
-			d.clearStores(f.rule)
-			d.checkSettled()
+			d.run.clearStores(f.rule)
+			d.run.checkSettled()
 		}
 	}
 }
@@ -83,12 +83,12 @@ func (f *fullCluster) newPut() kv.Op {
 
 // fill writes until a key is refused twice, with time for a compaction in between.
 func (f *fullCluster) fill() {
-	for full := false; !full && !f.over() && f.require(f.tried < 2*mostValues, f.rule, "the cluster does not get full"); {
+	for full := false; !full && !f.run.over() && f.require(f.tried < 2*mostValues, f.rule, "the cluster does not get full"); {
 		put := f.newPut()
-		code := f.ask(0, put).Code
+		code := f.run.ask(0, put).Code
 		if code != kv.OK {
 			f.sleep(3 * time.Second)
-			code = f.ask(0, put).Code
+			code = f.run.ask(0, put).Code
 		}
 		if code == kv.OK {
 			f.stored = append(f.stored, put)
@@ -96,8 +96,8 @@ func (f *fullCluster) fill() {
 		full = code == kv.OutOfMemory || code == kv.DiskFull
 		f.sleep(writePause)
 	}
-	for _, n := range f.servers {
-		f.fullest = max(f.fullest, f.needed(f.newestMap(), ring.NodeID(n)))
+	for _, n := range f.run.servers {
+		f.fullest = max(f.fullest, f.needed(f.run.newestMap(), ring.NodeID(n)))
 	}
 }
 
@@ -105,7 +105,7 @@ func (f *fullCluster) fill() {
 func (f *fullCluster) needed(m ring.Map, id ring.NodeID) int {
 	sum, largest := 0, 0
 	for _, p := range m.PartitionsOf(id) {
-		sum, largest = sum+f.partitionBytes(p), max(largest, f.partitionBytes(p))
+		sum, largest = sum+f.run.partitionBytes(p), max(largest, f.run.partitionBytes(p))
 	}
 	if f.rule == check.DiskLimited {
 		return sum + largest
@@ -122,11 +122,11 @@ func (f *fullCluster) keepWriting(greedy bool) {
 	if greedy {
 		put = f.newPut()
 	}
-	f.world.Send(f.clients[0], router.Submit{Calls: []*router.Call{{Ops: []kv.Op{put}, Timeout: refusalTimeout, Done: func(c *router.Call) {
+	f.run.world.Send(f.run.clients[0], router.Submit{Calls: []*router.Call{{Ops: []kv.Op{put}, Timeout: refusalTimeout, Done: func(c *router.Call) {
 		if greedy && !f.stopped && c.Err == nil && c.Results[0].Code == kv.OK {
 			f.stored = append(f.stored, put)
 		}
-		f.world.After(writePause, func() { f.keepWriting(greedy) })
+		f.run.world.After(writePause, func() { f.keepWriting(greedy) })
 	}}}})
 }
 
@@ -138,15 +138,15 @@ func (f *fullCluster) disturb() {
 	between := func(least, most time.Duration) time.Duration {
 		return least + time.Duration(f.chance.IntN(int(most-least)))
 	}
-	for end := f.world.Now() + faultTime; f.world.Now() < end && !f.over(); {
+	for end := f.run.world.Now() + faultTime; f.run.world.Now() < end && !f.run.over(); {
 		f.sleep(between(100*time.Millisecond, 3*time.Second))
-		n := f.servers[f.chance.IntN(len(f.servers))]
-		lift := func() { f.boot(n) }
-		f.monitor.protocol.FaultInjected()
+		n := f.run.servers[f.chance.IntN(len(f.run.servers))]
+		lift := func() { f.run.boot(n) }
+		f.run.monitor.protocol.FaultInjected()
 		if f.chance.Chance(0.7) {
-			f.world.Crash(n)
+			f.run.world.Crash(n)
 		} else {
-			lift = f.network.Add(f.name, network.Partition{{n}, f.others(n)})
+			lift = f.run.network.Add(f.name, network.Partition{{n}, f.run.others(n)})
 		}
 		f.sleep(between(100*time.Millisecond, 1500*time.Millisecond))
 		lift()
@@ -158,64 +158,66 @@ func (f *fullCluster) watchMemory() {
 	if f.rule != check.MemoryLimited || f.stopped || f.ended {
 		return
 	}
-	m := f.newestMap()
-	for _, n := range f.servers {
+	m := f.run.newestMap()
+	for _, n := range f.run.servers {
 		// The statuses that the coordinator relies on may lack the last two rounds.
-		limit := f.memoryLimit(n, max(f.capacity, f.fullest))
+		limit := f.run.memoryLimit(n, max(f.capacity, f.fullest))
 		held, most := f.needed(m, ring.NodeID(n)), limit*overshootPercent/100+limit/16
 		f.require(held <= most, check.MovesFit, "moves brought %d bytes to node %v, whose memory limit is %d", held, n, limit)
 	}
-	f.world.After(writePause, f.watchMemory)
+	f.run.world.After(writePause, f.watchMemory)
 }
 
 func (f *fullCluster) addServers(count int) {
 	for range count {
-		f.joinAs(ring.Member{Address: f.newAddress()}, 0)
+		f.run.joinAs(ring.Member{Address: f.run.newAddress()}, 0)
 	}
 }
 
 // grow adds one server or three. The keys must spread, and writes must resume wherever that makes room.
 func (f *fullCluster) grow() {
-	greedy, before, servers := f.chance.Chance(0.5), len(f.stored), len(f.servers)+1+2*f.chance.IntN(2)
+	greedy, before, servers := f.chance.Chance(0.5), len(f.stored), len(f.run.servers)+1+2*f.chance.IntN(2)
 	f.keepWriting(greedy)
 	if !greedy { // a writer can exceed the limit of a node that is cut off
 		f.watchMemory()
 	}
 	if f.chance.Chance(0.3) { // the operator raises the count before there are servers for it
-		f.request(directory.Command{Kind: directory.Resize, Partitions: directory.CountFor(servers, safeFactor)})
+		f.run.request(directory.Command{Kind: directory.Resize, Partitions: directory.CountFor(servers, safeFactor)})
 		f.sleep(time.Duration(f.chance.IntN(3000)) * time.Millisecond)
 	}
-	f.addServers(servers - len(f.servers))
+	f.addServers(servers - len(f.run.servers))
 	f.disturb()
-	spread := func() bool { return len(f.servers) == servers && f.partitions() > 1 && !f.newestMap().Resizing() }
-	ended := f.eventually(2*settleLimit, func() bool { return spread() || (greedy && f.nothingFits()) })
-	if !f.require(ended, check.ResizesEnd, "the keys have not spread: %v; %v %s", f.layout(), f.monitor.waits, f.monitor.paused) {
+	spread := func() bool {
+		return len(f.run.servers) == servers && f.run.partitions() > 1 && !f.run.newestMap().Resizing()
+	}
+	ended := f.run.eventually(2*settleLimit, func() bool { return spread() || (greedy && f.run.nothingFits()) })
+	if !f.require(ended, check.ResizesEnd, "the keys have not spread: %v; %v %s", f.run.layout(), f.run.monitor.waits, f.run.monitor.paused) {
 		return
 	}
 	if f.prefix == ruledPrefix && servers >= 2*safeFactor {
 		f.requireSpread()
 	}
 	if greedy {
-		resumed := f.eventually(settleLimit, func() bool { return len(f.stored) > before+before/20 || !f.relievesAll() })
+		resumed := f.run.eventually(settleLimit, func() bool { return len(f.stored) > before+before/20 || !f.relievesAll() })
 		f.require(resumed, f.rule, "the cluster has grown, but stores only %d keys instead of %d", len(f.stored), before)
 		return
 	}
 	if f.rule == check.MemoryLimited {
 		var work error
-		settled := f.eventually(settleLimit, func() bool { _, work = f.findWork(); return work == nil || f.nothingFits() })
-		f.require(settled, check.MovesEnd, "%v; %v", work, f.monitor.waits)
+		settled := f.run.eventually(settleLimit, func() bool { _, work = f.run.findWork(); return work == nil || f.run.nothingFits() })
+		f.require(settled, check.MovesEnd, "%v; %v", work, f.run.monitor.waits)
 	}
-	for p := 0; p < f.partitions() && f.relievesAll() && !f.ended; p++ {
-		accepts := func() bool { return f.ask(p, kv.Op{Kind: kv.Put, Key: f.keyIn(p)}).Code == kv.OK }
-		f.require(f.eventually(settleLimit, accepts), f.rule, "%v still refuses writes; %v", groupAt(p), f.monitor.waits)
+	for p := 0; p < f.run.partitions() && f.relievesAll() && !f.ended; p++ {
+		accepts := func() bool { return f.run.ask(p, kv.Op{Kind: kv.Put, Key: f.run.keyIn(p)}).Code == kv.OK }
+		f.require(f.run.eventually(settleLimit, accepts), f.rule, "%v still refuses writes; %v", groupAt(p), f.run.monitor.waits)
 	}
 }
 
 // relievesAll reports whether the target placement gives every server clearly less than the fullest server had. That
 // may not hold for a single new server, because the partitions of a few hundred keys differ in size.
 func (f *fullCluster) relievesAll() bool {
-	goal, _ := directory.Goal(f.newestMap())
-	return !slices.ContainsFunc(f.servers, func(n actors.NodeID) bool { return f.needed(goal, ring.NodeID(n)) > f.fullest*95/100 })
+	goal, _ := directory.Goal(f.run.newestMap())
+	return !slices.ContainsFunc(f.run.servers, func(n actors.NodeID) bool { return f.needed(goal, ring.NodeID(n)) > f.fullest*95/100 })
 }
 
 // growUnevenly adds three servers that have room for their even share, although all keys have the same hash tag. The
@@ -224,44 +226,44 @@ func (f *fullCluster) growUnevenly() {
 	if !f.needs(f.rule == check.MemoryLimited, "a memory limit") {
 		return
 	}
-	next := actors.NodeID(f.newestMap().NextID)
-	f.memory.small, f.memory.smallLimit = []actors.NodeID{next, next + 1, next + 2}, f.capacity*7/10
+	next := actors.NodeID(f.run.newestMap().NextID)
+	f.run.memory.small, f.run.memory.smallLimit = []actors.NodeID{next, next + 1, next + 2}, f.capacity*7/10
 	f.watchMemory()
-	f.addServers(len(f.memory.small))
+	f.addServers(len(f.run.memory.small))
 	f.disturb()
-	f.monitor.paused = ""
-	ended := f.eventually(2*settleLimit, func() bool {
-		m := f.newestMap()
-		return (m.Partitions() > 1 && !m.Resizing()) || (f.resizeWaitsForRoom() && f.keysCannotFit(m))
+	f.run.monitor.paused = ""
+	ended := f.run.eventually(2*settleLimit, func() bool {
+		m := f.run.newestMap()
+		return (m.Partitions() > 1 && !m.Resizing()) || (f.run.resizeWaitsForRoom() && f.run.keysCannotFit(m))
 	})
-	f.require(ended, check.ResizesEnd, "the change has neither ended nor paused: %v; %v", f.layout(), f.monitor.waits)
+	f.require(ended, check.ResizesEnd, "the change has neither ended nor paused: %v; %v", f.run.layout(), f.run.monitor.waits)
 }
 
 // replace gives one server a successor with the same limits, which must receive all its replicas.
 func (f *fullCluster) replace() {
-	old, holdsAll := f.servers[f.chance.IntN(len(f.servers))], len(f.servers) == safeFactor
+	old, holdsAll := f.run.servers[f.chance.IntN(len(f.run.servers))], len(f.run.servers) == safeFactor
 	f.keepWriting(holdsAll) // otherwise new keys could outgrow the missing server
-	successor := ring.Member{Address: f.newAddress(), Replaces: ring.NodeID(old)}
+	successor := ring.Member{Address: f.run.newAddress(), Replaces: ring.NodeID(old)}
 	way := f.chance.IntN(4)
 	switch {
 	case way == 0: // an empty disk at the old address
-		successor = ring.Member{Address: f.fleet.addresses[old]}
+		successor = ring.Member{Address: f.run.fleet.addresses[old]}
 	case way == 1 && holdsAll: // an additional server, which takes over after the grace period
 		successor.Replaces = 0
 	}
 	const keepsRunning = 3
-	if way != keepsRunning && !f.needs(f.eventually(healLimit, func() bool { return f.lose(old) }), "a server that may be lost") {
+	if way != keepsRunning && !f.needs(f.run.eventually(healLimit, func() bool { return f.run.lose(old) }), "a server that may be lost") {
 		return
 	}
 	if !holdsAll {
 		f.watchMemory()
 	}
-	f.joinAs(successor, 0)
+	f.run.joinAs(successor, 0)
 	f.disturb()
-	refilled := f.eventually(2*settleLimit, func() bool {
-		m := f.newestMap()
+	refilled := f.run.eventually(2*settleLimit, func() bool {
+		m := f.run.newestMap()
 		lacksCopy := func(owners []ring.NodeID) bool { return len(owners) < m.Replicas }
-		return m.Held()[ring.NodeID(old)] == 0 && !slices.ContainsFunc(m.Owners, lacksCopy) && f.whole()
+		return m.Held()[ring.NodeID(old)] == 0 && !slices.ContainsFunc(m.Owners, lacksCopy) && f.run.whole()
 	})
-	f.require(refilled, check.DeadReplaced, "the successor of node %v has not received its replicas; %v", old, f.monitor.waits)
+	f.require(refilled, check.DeadReplaced, "the successor of node %v has not received its replicas; %v", old, f.run.monitor.waits)
 }

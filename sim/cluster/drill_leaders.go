@@ -23,34 +23,34 @@ const (
 
 // beginRoleDrill makes a follower the Sentinel master and the leader of the only partition, and returns it.
 func (d *drill) beginRoleDrill() (master actors.NodeID, ok bool) {
-	m := d.newestMap()
+	m := d.run.newestMap()
 	isPlain := !slices.ContainsFunc(m.Members, ring.Member.LeadsLast) && m.Level >= directory.AvailabilityLevel
 	if !d.needs(m.Partitions() == 1 && len(m.Owners[0]) == safeFactor && isPlain, "one partition with three replicas, and no avoided nodes") {
 		return 0, false
 	}
 	master = d.followers()[0]
-	d.requestRole(directory.Lead, ring.NodeID(master))
+	d.run.requestRole(directory.Lead, ring.NodeID(master))
 	return master, d.requireRoles(master, followLimit, "after the request to lead")
 }
 
 // requireRoles waits until n is both the master and the leader.
 func (d *drill) requireRoles(n actors.NodeID, limit time.Duration, when string) bool {
-	arrived := d.eventually(limit, func() bool { return d.leader() == n && d.master() == n })
+	arrived := d.run.eventually(limit, func() bool { return d.leader() == n && d.master() == n })
 	return d.require(arrived, check.LeadersPlaced, "node %v leads and node %v is the master %v %s; node %v should have both roles", d.leader(), d.master(), limit, when, n)
 }
 
-func (d *drill) master() actors.NodeID { return actors.NodeID(d.newestMap().SentinelMaster) }
+func (d *drill) master() actors.NodeID { return actors.NodeID(d.run.newestMap().SentinelMaster) }
 
 // requireSteady writes for a while, and requires that neither role moves.
 func (d *drill) requireSteady(when string) {
-	leader, master, term := d.leader(), d.master(), d.monitor.consensus.NewestTerm(d.group())
-	moved := d.writeUntil(holdTime, func() bool { return d.master() != master || d.monitor.consensus.NewestTerm(d.group()) != term })
+	leader, master, term := d.leader(), d.master(), d.run.monitor.consensus.NewestTerm(d.group())
+	moved := d.writeUntil(holdTime, func() bool { return d.master() != master || d.run.monitor.consensus.NewestTerm(d.group()) != term })
 	d.require(!moved, check.LeadersPlaced, "roles moved %s: the leader from node %v to %v, and the master from node %v to %v", when, leader, d.leader(), master, d.master())
 }
 
 // writeUntil writes several times a second until done holds, and reports whether it did in time.
 func (d *drill) writeUntil(limit time.Duration, done func() bool) bool {
-	for end := d.world.Now() + limit; !done() && !d.over() && !d.ended && d.world.Now() < end; d.sleep(promptly) {
+	for end := d.run.world.Now() + limit; !done() && !d.run.over() && !d.ended && d.run.world.Now() < end; d.sleep(promptly) {
 		d.write()
 	}
 	return done()
@@ -65,8 +65,8 @@ func (d *drill) followMaster() {
 	}
 	d.requireSteady("without a fault")
 	next, third := d.followers()[0], d.followers()[1]
-	d.monitor.protocol.FaultInjected()
-	repair := d.network.Add("cut link of the master", network.Partition{{master}, {third}})
+	d.run.monitor.protocol.FaultInjected()
+	repair := d.run.network.Add("cut link of the master", network.Partition{{master}, {third}})
 	d.sleep(3 * electionTimeout)
 	d.changeLeader(next)
 	d.sleep(promptly)
@@ -74,11 +74,11 @@ func (d *drill) followMaster() {
 	repair()
 	d.requireRoles(master, followLimit, "after its link was repaired")
 
-	if d.newestMap().Owns(ring.NodeID(master), ring.Directory) && d.newestMap().Owns(ring.NodeID(third), ring.Directory) {
-		d.transfer(&plan.Strike{Target: plan.OnController(), To: int(third)}, actors.NodeID(d.leaderOf(ring.Directory)))
+	if d.run.newestMap().Owns(ring.NodeID(master), ring.Directory) && d.run.newestMap().Owns(ring.NodeID(third), ring.Directory) {
+		d.run.transfer(&plan.Strike{Target: plan.OnController(), To: int(third)}, actors.NodeID(d.run.leaderOf(ring.Directory)))
 		d.sleep(promptly)
 		d.changeLeader(next)
-		repair = d.network.Add("cut link of the controller", network.Partition{{next}, {third}})
+		repair = d.run.network.Add("cut link of the controller", network.Partition{{next}, {third}})
 		d.requireRoles(master, followLimit, "after the controller lost its link to the leader")
 		repair()
 	}
@@ -87,9 +87,9 @@ func (d *drill) followMaster() {
 	d.changeLeader(d.followers()[0])
 	d.requireRoles(master, followLimit, "after it lost the leadership")
 
-	d.requestRole(directory.Avoid, ring.NodeID(master))
+	d.run.requestRole(directory.Avoid, ring.NodeID(master))
 	if d.requireHandOver(master, followLimit, "it was avoided") {
-		d.requestRole(directory.Allow, ring.NodeID(master))
+		d.run.requestRole(directory.Allow, ring.NodeID(master))
 		d.requireSteady("when a node was allowed again")
 	}
 }
@@ -98,7 +98,7 @@ func (d *drill) followMaster() {
 // either.
 func (d *drill) requireHandOver(n actors.NodeID, limit time.Duration, why string) bool {
 	left := d.writeUntil(limit, func() bool {
-		return d.leader() != n && d.master() == d.leader() && actors.NodeID(d.monitor.leaders[check.DirectoryGroup]) != n
+		return d.leader() != n && d.master() == d.leader() && actors.NodeID(d.run.monitor.leaders[check.DirectoryGroup]) != n
 	})
 	d.sleep(promptly)
 	return d.require(left, check.LeadersPlaced, "node %v has not handed over all roles %v after %s: node %v leads, and node %v is the master", n, limit, why, d.leader(), d.master())
@@ -107,15 +107,15 @@ func (d *drill) requireHandOver(n actors.NodeID, limit time.Duration, why string
 // slowMaster slows all disks, then the master's disk for a moment, and then the master's disk permanently.
 func (d *drill) slowMaster() {
 	master, ok := d.beginRoleDrill()
-	if !ok || !d.needs(d.plan.Disk.Sync == time.Millisecond, "syncs of 1 ms") {
+	if !ok || !d.needs(d.run.plan.Disk.Sync == time.Millisecond, "syncs of 1 ms") {
 		return
 	}
 	slow := func(nodes ...actors.NodeID) (lift func()) {
 		var lifts []func()
 		for _, n := range nodes {
-			d.monitor.inexact(check.Node(n))
+			d.run.monitor.inexact(check.Node(n))
 			// Slowed down, the rare long syncs would take seconds. A disk with three of them is rightly marked as stalling.
-			lifts = append(lifts, d.disks[n].Slow(slowFactor), d.disks[n].Steady())
+			lifts = append(lifts, d.run.disks[n].Slow(slowFactor), d.run.disks[n].Steady())
 		}
 		return func() {
 			for _, lift := range lifts {
@@ -125,14 +125,14 @@ func (d *drill) slowMaster() {
 	}
 	// The leader is not checked, because Raft itself hands over briefly if a single sync takes a second.
 	requireUnmarked := func(although string) {
-		marked := d.writeUntil(holdTime, func() bool { return slices.ContainsFunc(d.newestMap().Members, ring.Member.LeadsLast) })
+		marked := d.writeUntil(holdTime, func() bool { return slices.ContainsFunc(d.run.newestMap().Members, ring.Member.LeadsLast) })
 		d.require(!marked && d.master() == master, check.LeadersPlaced, "a disk was marked as slow although %s", although)
 	}
-	lift := slow(d.servers...)
+	lift := slow(d.run.servers...)
 	requireUnmarked("all disks are slow")
 	lift()
 	requireUnmarked("all disks have recovered")
-	d.world.After(controllerTimes.Stable/3, slow(master))
+	d.run.world.After(controllerTimes.Stable/3, slow(master))
 	requireUnmarked("it was slow only briefly")
 
 	lift = slow(master)
@@ -141,13 +141,13 @@ func (d *drill) slowMaster() {
 		return
 	}
 	isMarked := func() bool {
-		member, _ := d.newestMap().Member(ring.NodeID(master))
+		member, _ := d.run.newestMap().Member(ring.NodeID(master))
 		return member.SlowDisk
 	}
-	cleared := d.eventually(holdTime, func() bool { return !isMarked() })
+	cleared := d.run.eventually(holdTime, func() bool { return !isMarked() })
 	d.require(!cleared, check.LeadersPlaced, "node %v lost its mark although its disk is still slow", master)
 	lift()
-	cleared = d.eventually(settleLimit, func() bool { return !isMarked() })
+	cleared = d.run.eventually(settleLimit, func() bool { return !isMarked() })
 	d.require(cleared, check.LeadersPlaced, "node %v keeps its mark in an idle cluster although its disk has recovered", master)
 }
 
@@ -162,8 +162,8 @@ func (d *drill) stallMaster() {
 	var repeat func()
 	repeat = func() {
 		if stalling {
-			d.world.After(stall, d.stickDisk(nil, master))
-			d.world.After(every, repeat)
+			d.run.world.After(stall, d.run.stickDisk(nil, master))
+			d.run.world.After(every, repeat)
 		}
 	}
 	repeat()

@@ -59,10 +59,10 @@ type transfer struct {
 // a sender's timeouts.
 func onSlowLinks(play func(*transfer)) func(*drill) {
 	return func(d *drill) {
-		if !d.needs(d.queues != nil && len(d.followers()) == 2 && len(d.servers) == 3, "network.lanes and three nodes with three replicas") {
+		if !d.needs(d.run.queues != nil && len(d.followers()) == 2 && len(d.run.servers) == 3, "network.lanes and three nodes with three replicas") {
 			return
 		}
-		t := &transfer{drill: d, chance: d.plan.Seed.Stream("slow link"), received: map[actors.NodeID]int{}}
+		t := &transfer{drill: d, chance: d.run.plan.Seed.Stream("slow link"), received: map[actors.NodeID]int{}}
 		links := []struct{ megabits, megabytes int }{{8, 9}, {8, 9}, {25, 18}, {100, 45}}
 		link := links[t.chance.IntN(len(links))]
 		t.perSecond, t.bytes = link.megabits*1_000_000/8, link.megabytes*1_000_000
@@ -77,23 +77,23 @@ func (t *transfer) slowDown(nodes ...actors.NodeID) {
 		atEnd := slices.Contains(nodes, from) || slices.Contains(nodes, to)
 		return atEnd && (!from.IsClient() || slices.Contains(nodes, from)) && (!to.IsClient() || slices.Contains(nodes, to))
 	}
-	t.queues.Limit(func(from, to actors.NodeID) int {
+	t.run.queues.Limit(func(from, to actors.NodeID) int {
 		if isSlow(from, to) {
 			return t.perSecond
 		}
 		return 0
 	})
-	t.cleanup = append(t.cleanup, func() { t.queues.Limit(nil) })
-	for _, a := range append(t.clientNodes(), t.servers...) {
-		for _, b := range t.servers {
+	t.cleanup = append(t.cleanup, func() { t.run.queues.Limit(nil) })
+	for _, a := range append(t.run.clientNodes(), t.run.servers...) {
+		for _, b := range t.run.servers {
 			if (a.IsClient() || a < b) && isSlow(a, b) {
-				t.cleanup = append(t.cleanup, t.network.Add(farLink, network.Slow{A: a, B: b, Wait: t.latency}))
+				t.cleanup = append(t.cleanup, t.run.network.Add(farLink, network.Slow{A: a, B: b, Wait: t.latency}))
 			}
 		}
 	}
-	t.began, t.terms = t.world.Now(), t.sumOfTerms()
-	t.world.Observe(sim.KindsOf(sim.Sent), func(e *sim.Event) {
-		if e.From == t.clients[0] {
+	t.began, t.terms = t.run.world.Now(), t.sumOfTerms()
+	t.run.world.Observe(sim.KindsOf(sim.Sent), func(e *sim.Event) {
+		if e.From == t.run.clients[0] {
 			t.requested += e.Size
 		} else if !e.From.Node.IsClient() {
 			t.received[e.To.Node] += e.Size
@@ -103,8 +103,8 @@ func (t *transfer) slowDown(nodes ...actors.NodeID) {
 }
 
 func (t *transfer) sumOfTerms() (sum uint64) {
-	for p := range t.groups() {
-		sum += uint64(t.monitor.consensus.NewestTerm(groupAt(p)))
+	for p := range t.run.groups() {
+		sum += uint64(t.run.monitor.consensus.NewestTerm(groupAt(p)))
 	}
 	return sum
 }
@@ -114,13 +114,13 @@ func (t *transfer) writeShort() {
 	if t.finished {
 		return
 	}
-	q, began := t.newCall(kv.Op{Kind: kv.Put, Key: fmt.Append(nil, "short-", len(t.shortWrites)), Value: []byte("x")}), t.world.Now()
+	q, began := t.newCall(kv.Op{Kind: kv.Put, Key: fmt.Append(nil, "short-", len(t.shortWrites)), Value: []byte("x")}), t.run.world.Now()
 	q.Done = func(*router.Call) {
-		q.done, t.longestWait = true, max(t.longestWait, t.world.Now()-began)
-		t.world.After(shortWritePause, t.writeShort)
+		q.done, t.longestWait = true, max(t.longestWait, t.run.world.Now()-began)
+		t.run.world.After(shortWritePause, t.writeShort)
 	}
 	t.shortWrites = append(t.shortWrites, q)
-	t.submit(t.clients[1], q)
+	t.submit(t.run.clients[1], q)
 }
 
 // newCall returns a request with the default timeout.
@@ -160,8 +160,8 @@ func allDone(requests []*request) bool {
 
 // complete makes the first client run requests, which must all succeed.
 func (t *transfer) complete(requests []*request) {
-	t.submit(t.clients[0], requests...)
-	t.waitFor(func() bool { return allDone(requests) }, transferLimit)
+	t.submit(t.run.clients[0], requests...)
+	t.run.waitFor(func() bool { return allDone(requests) }, transferLimit)
 	t.requireSuccess("calls", requests)
 }
 
@@ -184,10 +184,10 @@ func (t *transfer) String() string {
 
 // awaitReplicas waits until every replica has applied what is committed now.
 func (t *transfer) awaitReplicas() {
-	for p := range t.groups() {
-		committed := t.monitor.consensus.Committed(groupAt(p))
-		for _, n := range t.servers {
-			t.waitFor(func() bool { return t.monitor.consensus.AppliedBy(groupAt(p), check.Node(n)) >= committed }, transferLimit)
+	for p := range t.run.groups() {
+		committed := t.run.monitor.consensus.Committed(groupAt(p))
+		for _, n := range t.run.servers {
+			t.run.waitFor(func() bool { return t.run.monitor.consensus.AppliedBy(groupAt(p), check.Node(n)) >= committed }, transferLimit)
 		}
 	}
 }
@@ -195,15 +195,15 @@ func (t *transfer) awaitReplicas() {
 // judge ends a transfer and checks its bytes and its duration. The argument copies is how often the data had to reach
 // each node, and hops is how many slow links it had to cross in sequence.
 func (t *transfer) judge(copies, hops int) {
-	took := t.world.Now() - t.began
+	took := t.run.world.Now() - t.began
 	t.finished = true
-	t.waitFor(func() bool { return allDone(t.shortWrites) }, transferLimit)
+	t.run.waitFor(func() bool { return allDone(t.shortWrites) }, transferLimit)
 	most := float64(t.requested) / float64(t.bytes)
-	for _, n := range append(t.clientNodes(), t.servers...) {
+	for _, n := range append(t.run.clientNodes(), t.run.servers...) {
 		most = max(most, float64(t.received[n])/float64(copies*t.bytes))
 	}
 	needed := time.Duration(hops*t.bytes) * time.Second / time.Duration(t.perSecond)
-	t.world.Note(fmt.Sprintf("%v sent %.2f times the data in %v and need %v; short writes took up to %v", t, most, took, needed, t.longestWait))
+	t.run.world.Note(fmt.Sprintf("%v sent %.2f times the data in %v and need %v; short writes took up to %v", t, most, took, needed, t.longestWait))
 	t.require(most <= maxAmplification, check.SentOnce, "%v carried %.1f times the data", t, most)
 	t.require(took <= time.Duration(maxSlowdown*float64(needed))+startupTime, check.LinksUsed, "%v took %v for data that needs %v", t, took, needed)
 	t.requireSuccess("short writes of another client", t.shortWrites)
@@ -218,10 +218,10 @@ func (t *transfer) burst(requests []*request) {
 	case 0:
 		t.slowDown(t.followers()[0])
 	case 1:
-		t.slowDown(append(slices.Clone(t.servers), t.clients[0].Node)...)
+		t.slowDown(append(slices.Clone(t.run.servers), t.run.clients[0].Node)...)
 		hops = 2
 	default:
-		t.slowDown(t.servers...)
+		t.slowDown(t.run.servers...)
 	}
 	t.complete(requests)
 	t.awaitReplicas()
@@ -243,7 +243,7 @@ func (t *transfer) burstInParallel() {
 func (t *transfer) burstOfLongValues() {
 	size := 3_000_000
 	if t.chance.IntN(2) == 0 {
-		if t.settings().MemoryBudget == smallestBudget { // it refuses a command of more than 42 MiB
+		if t.run.settings().MemoryBudget == smallestBudget { // it refuses a command of more than 42 MiB
 			t.bytes = min(t.bytes, 43_000_000)
 		}
 		size = t.bytes
@@ -254,17 +254,17 @@ func (t *transfer) burstOfLongValues() {
 // catchUp restarts a follower that has missed the data. The plan's sizes decide whether it needs a snapshot.
 func (t *transfer) catchUp() {
 	follower := t.followers()[0]
-	t.world.Crash(follower)
-	t.checkProgress()
+	t.run.world.Crash(follower)
+	t.run.checkProgress()
 	t.complete(pipelined(1, t.writes(100_000)))
 	t.sleep(time.Second)
 	t.slowDown(follower)
-	t.boot(follower)
+	t.run.boot(follower)
 	if t.chance.IntN(2) == 0 { // a new snapshot must not make the transfer start over
 		t.sleep(time.Second)
-		for p := range t.partitions() {
-			for _, n := range t.servers {
-				t.world.Send(actors.Ref{Node: n, Name: message.PeerName(wire.Group(p))}, journal.Compact{Group: wire.Group(p)})
+		for p := range t.run.partitions() {
+			for _, n := range t.run.servers {
+				t.run.world.Send(actors.Ref{Node: n, Name: message.PeerName(wire.Group(p))}, journal.Compact{Group: wire.Group(p)})
 			}
 		}
 	}
@@ -282,7 +282,7 @@ func (t *transfer) readSlowly() {
 	for i := range t.values {
 		reads = append(reads, t.newCall(kv.Op{Kind: kv.Get, Key: valueKey(i)}))
 	}
-	t.slowDown(t.clients[0].Node)
+	t.slowDown(t.run.clients[0].Node)
 	t.complete(reads)
 	t.judge(1, 1)
 }
@@ -303,10 +303,10 @@ func (t *transfer) publishSlowly() {
 	t.partition, t.bytes = 0, t.bytes/2/size*size
 	var subscriber tally
 	follower, subscribed := t.followers()[0], false
-	conn := t.newHub(follower).Open(&subscriber)
+	conn := t.run.newHub(follower).Open(&subscriber)
 	t.cleanup = append(t.cleanup, conn.Close)
 	conn.Subscribe(pubsub.Channel, []string{t.tag}, func(err error) { subscribed = err == nil })
-	if !t.require(t.waitFor(func() bool { return subscribed }, healLimit), check.SubscribersStay, "a connection could not subscribe") {
+	if !t.require(t.run.waitFor(func() bool { return subscribed }, healLimit), check.SubscribersStay, "a connection could not subscribe") {
 		return
 	}
 	var messages []*request
@@ -315,7 +315,7 @@ func (t *transfer) publishSlowly() {
 	}
 	t.slowDown(follower)
 	t.complete(messages)
-	t.waitFor(func() bool { return subscriber.messages == len(messages) || subscriber.lost != nil }, transferLimit)
+	t.run.waitFor(func() bool { return subscriber.messages == len(messages) || subscriber.lost != nil }, transferLimit)
 	t.require(subscriber.messages == len(messages), check.Backpressure, "a subscriber behind %v received %d of %d messages: %v",
 		t, subscriber.messages, len(messages), subscriber.lost)
 	t.awaitReplicas()
@@ -329,22 +329,22 @@ func (t *transfer) stallBurst() {
 		q.Ops[0].Key = t.key(fmt.Sprint(i))
 	}
 	t.finished = true // this stops the short writes
-	t.slowDown(t.servers...)
-	t.submit(t.clients[0], requests...)
+	t.slowDown(t.run.servers...)
+	t.submit(t.run.clients[0], requests...)
 	t.sleep(time.Second)
 	if t.chance.Chance(0.5) {
 		for _, n := range t.followers() {
-			t.cleanup = append(t.cleanup, t.stickDisk(nil, n))
+			t.cleanup = append(t.cleanup, t.run.stickDisk(nil, n))
 		}
 	} else {
-		t.queues.Limit(func(from, _ actors.NodeID) int {
-			if from == t.clients[0].Node {
+		t.run.queues.Limit(func(from, _ actors.NodeID) int {
+			if from == t.run.clients[0].Node {
 				return 100
 			}
 			return 0
 		})
 	}
 	const drainTime = 4 * time.Second // for the data that is on its way
-	ended := t.waitFor(func() bool { return allDone(requests) }, drainTime+defaultTimeout)
+	ended := t.run.waitFor(func() bool { return allDone(requests) }, drainTime+defaultTimeout)
 	t.require(ended, check.StallsTimeOut, "calls are still waiting %v after their data has stopped moving", drainTime+defaultTimeout)
 }

@@ -74,8 +74,8 @@ const (
 func (r *run) runDrill() {
 	if name := r.plan.Drill; name != "" {
 		r.play([]step{{string(name), func(d *drill) {
-			if name.FillsCluster() || d.needs(d.regular(), "two clients, and fast servers without small limits") {
-				d.world.Note("drill: " + string(name))
+			if name.FillsCluster() || d.needs(d.run.regular(), "two clients, and fast servers without small limits") {
+				d.run.world.Note("drill: " + string(name))
 				drills[name](d)
 			}
 		}}})
@@ -85,29 +85,29 @@ func (r *run) runDrill() {
 // needs reports whether a precondition of the drill holds, and adds a note to the trace if it does not.
 func (d *drill) needs(holds bool, what string) bool {
 	if !holds {
-		d.world.Note(drillSkipped + d.name + " needs " + what)
+		d.run.world.Note(drillSkipped + d.name + " needs " + what)
 	}
 	return holds
 }
 
 // require is like expect, for drills whose outcome does not depend on leaders or on timing.
 func (d *drill) require(ok bool, rule, format string, args ...any) bool {
-	if !ok && !d.ended && !d.over() {
+	if !ok && !d.ended && !d.run.over() {
 		d.ended = true
-		d.failf(rule, "%v, %s: %s", d.group(), d.name, fmt.Sprintf(format, args...))
+		d.run.failf(rule, "%v, %s: %s", d.group(), d.name, fmt.Sprintf(format, args...))
 	}
 	return ok
 }
 
 // call sends a message to an actor of a server, and returns the answer or nil.
 func (d *drill) call(to actors.Ref, m actors.Message) (answer actors.Message) {
-	d.world.Observe(sim.KindsOf(sim.Sent), func(e *sim.Event) {
+	d.run.world.Observe(sim.KindsOf(sim.Sent), func(e *sim.Event) {
 		if answer == nil && e.From == to && e.To == (actors.Ref{}) {
 			answer = e.Message
 		}
 	})
-	d.world.Send(to, m)
-	d.waitFor(func() bool { return answer != nil }, healLimit)
+	d.run.world.Send(to, m)
+	d.run.waitFor(func() bool { return answer != nil }, healLimit)
 	return answer
 }
 
@@ -125,11 +125,11 @@ func (d *drill) diverge() {
 	if !d.needs(len(voters) >= safeFactor, "three replicas") {
 		return
 	}
-	victim, faults := voters[d.plan.Seed.Stream("diverging replica").IntN(len(voters))], &d.monitor.storeFaults
+	victim, faults := voters[d.run.plan.Seed.Stream("diverging replica").IntN(len(voters))], &d.run.monitor.storeFaults
 	faults.corrupt = replicaID{d.group(), victim}
 	d.do(kv.Op{Kind: kv.Put, Key: d.key("a"), Value: []byte(soundValue)})
-	lastRunning, last := d.world.Now(), int(faults.corruptedAt)+documentedEntries
-	for now := lastRunning; d.monitor.consensus.Committed(d.group()) < last && !d.ended && !d.over(); now = d.world.Now() {
+	lastRunning, last := d.run.world.Now(), int(faults.corruptedAt)+documentedEntries
+	for now := lastRunning; d.run.monitor.consensus.Committed(d.group()) < last && !d.ended && !d.run.over(); now = d.run.world.Now() {
 		if d.stopped(victim) {
 			break
 		}
@@ -141,9 +141,9 @@ func (d *drill) diverge() {
 		d.require(n != victim || d.stopped(n), check.DivergedStop, "node %v has a different state but still participates %d entries later", n, documentedEntries)
 		d.require(n == victim || !d.stopped(n), check.DivergedStop, "the replica on node %v stopped, but the replica that diverged is on node %v", n, victim)
 	}
-	d.monitor.protocol.ReplicaRemoved(d.group(), check.Node(victim))
+	d.run.monitor.protocol.ReplicaRemoved(d.group(), check.Node(victim))
 	got := d.do(kv.Op{Kind: kv.Get, Key: d.key("a")})[0].Value
-	if d.require(string(got) == soundValue, check.DivergedStop, "a read returned %q after the diverged replica stopped", got) && d.elastic() {
+	if d.require(string(got) == soundValue, check.DivergedStop, "a read returned %q after the diverged replica stopped", got) && d.run.elastic() {
 		d.replaceStopped(victim, lastRunning)
 	}
 }
@@ -191,7 +191,7 @@ func (s observedStore) Premature(request []byte) bool {
 // panicInCommand makes LMOVE panic after it has changed both lists: by itself, between other writes, and in a
 // transaction. It must get an error and change nothing, on every replica.
 func (d *drill) panicInCommand() {
-	d.monitor.storeFaults.poisoned = string(d.key("poisoned"))
+	d.run.monitor.storeFaults.poisoned = string(d.key("poisoned"))
 	move, before, after := d.op("LMOVE $a $poisoned LEFT LEFT"), d.op("RPUSH $b before"), d.op("RPUSH $b after")
 	d.do(d.op("RPUSH $a first second"))
 	for _, c := range []struct {
@@ -209,19 +209,19 @@ func (d *drill) panicInCommand() {
 	}
 	others := d.do(d.op("LLEN $b"))[0].Value
 	d.require(string(others) == ":2\r\n", check.PanicsUndone, "a panic undid other commands in the same entry")
-	d.checkConvergence()
+	d.run.checkConvergence()
 }
 
 // logEarlyCommands takes a partition through all feature levels. At each level it bypasses the client and the leader's
 // check, and sends requests of every level. The store must run exactly the requests that its level supports.
 func (d *drill) logEarlyCommands() {
-	if !d.needs(d.level == 0, "a workload of strings only") {
+	if !d.needs(d.run.level == 0, "a workload of strings only") {
 		return
 	}
-	d.monitor.storeFaults.logsEarly = true
+	d.run.monitor.storeFaults.logsEarly = true
 	send := func(body []byte, read bool) kv.Verdict {
 		var response message.Response
-		d.eventually(healLimit, func() bool {
+		d.run.eventually(healLimit, func() bool {
 			response, _ = d.call(peerOf(d.leader(), d.partition), message.Request{Body: body, Read: read}).(message.Response)
 			return response.Outcome == message.Done
 		})
@@ -229,7 +229,7 @@ func (d *drill) logEarlyCommands() {
 		return reply.Verdict
 	}
 	first := d.newRequest(kv.Op{Kind: kv.Delete, Key: d.key("a")})
-	d.submit(d.clients[0], first)
+	d.submit(d.run.clients[0], first)
 	d.await(first)
 	session := kv.Session{ID: 1, Born: first.Stamp}
 	remove := kv.Op{Kind: kv.Delete, Key: d.key("a")}
@@ -277,7 +277,7 @@ func (d *drill) readLongReplies() {
 	for _, q := range requests {
 		q.Stream, q.Pipelined = 1, true
 	}
-	d.submit(d.clients[0], requests...)
+	d.submit(d.run.clients[0], requests...)
 	for i, q := range requests[:reads] {
 		result := d.await(q)[0]
 		d.require(result.Code != kv.Absent, check.StreamOrder, "read %d of a pipeline saw a later deletion", i+1)
@@ -291,15 +291,15 @@ func (d *drill) readLongReplies() {
 // relative to the waiters of another client, and must time out on time.
 func (d *drill) blockManyWaiters() {
 	const places, waiters = 64, 72
-	if !d.needs(d.partitions() > 1, "two partitions") {
+	if !d.needs(d.run.partitions() > 1, "two partitions") {
 		return
 	}
-	d.clientLimit = places
-	d.crashClient(nil, d.clients[1].Node)()
-	other := "{" + string(d.keyIn((d.partition+1)%d.partitions())) + "}list"
+	d.run.clientLimit = places
+	d.run.crashClient(nil, d.run.clients[1].Node)()
+	other := "{" + string(d.run.keyIn((d.partition+1)%d.run.partitions())) + "}list"
 	pop, known := "BLPOP $a "+other, map[uint64]bool{}
-	d.world.Observe(sim.KindsOf(sim.Sent), func(e *sim.Event) {
-		if q, is := e.Message.(message.Request); is && e.Node == d.clients[1].Node && q.Wait != nil {
+	d.run.world.Observe(sim.KindsOf(sim.Sent), func(e *sim.Event) {
+		if q, is := e.Message.(message.Request); is && e.Node == d.run.clients[1].Node && q.Wait != nil {
 			switch q.Wait.Step {
 			case message.Join:
 				known[q.Wait.Waiter] = true
@@ -319,18 +319,18 @@ func (d *drill) blockManyWaiters() {
 	}
 	var together []*request // these share one place in the queue, and keep their submission order
 	for range 8 {
-		together = append(together, d.newWaiter(d.clients[1], d.op(pop+" 0")))
+		together = append(together, d.newWaiter(d.run.clients[1], d.op(pop+" 0")))
 	}
-	d.submit(d.clients[1], together...)
-	d.waitFor(func() bool { return !slices.ContainsFunc(together, func(q *request) bool { return !q.parked }) }, healLimit)
+	d.submit(d.run.clients[1], together...)
+	d.run.waitFor(func() bool { return !slices.ContainsFunc(together, func(q *request) bool { return !q.parked }) }, healLimit)
 	line = append(line, together...)
 	const standIns = 4 // two for each key
 	d.expect(len(known) <= places+standIns, check.WaitingIsFree, "a client with a limit of %d waiters has %d queued at the leaders", places, len(known))
 
 	const timeout = 300 * time.Millisecond
-	began, brief := d.world.Now(), d.wait(1, fmt.Sprint(pop, " ", timeout.Seconds()))
+	began, brief := d.run.world.Now(), d.wait(1, fmt.Sprint(pop, " ", timeout.Seconds()))
 	d.await(brief)
-	late := d.world.Now() - began - timeout
+	late := d.run.world.Now() - began - timeout
 	d.expect(late >= 0 && late < promptly/2, check.WaitersTimeOut, "a waiter that its client held back timed out %v late", late)
 
 	for i := 0; i < len(line) && !d.ended; i++ {
@@ -344,7 +344,7 @@ func (d *drill) blockManyWaiters() {
 // answer.
 func (d *drill) popWithoutCoordinator() {
 	const rounds = 8
-	if !d.needs(d.partitions() > 1, "two partitions") {
+	if !d.needs(d.run.partitions() > 1, "two partitions") {
 		return
 	}
 	for i := 0; i < rounds && !d.ended; i++ {
@@ -357,21 +357,21 @@ func (d *drill) popWithoutCoordinator() {
 // compaction too.
 func (d *drill) restartOften() {
 	const maxGeneration, restarts = 100_000, 12
-	generation, followers := d.settings().GenerationBytes, d.followers()
+	generation, followers := d.run.settings().GenerationBytes, d.followers()
 	if !d.needs(generation <= maxGeneration && len(followers) > 1, "three replicas, and a sizes.generation of at most 100000") {
 		return
 	}
 	n := followers[0]
 	for range restarts {
-		d.world.Crash(n)
-		d.boot(n)
+		d.run.world.Crash(n)
+		d.run.boot(n)
 		for range 8 {
 			d.do(kv.Op{Kind: kv.Put, Key: d.key("a"), Value: make([]byte, generation/24)})
 			d.sleep(slowSync)
 		}
-		for _, log := range d.disks[n].Logs() {
+		for _, log := range d.run.disks[n].Logs() {
 			if strings.HasPrefix(log, journal.Name+"-") {
-				past, grown := growth(d.disks[n].Durable(log))
+				past, grown := growth(d.run.disks[n].Durable(log))
 				limit := max(generation, 2*past)
 				d.require(grown <= 2*limit, check.JournalsCompacted, "%s of node %v has grown by %d bytes over several restarts; the limit is %d", log, n, grown, limit)
 			}

@@ -49,7 +49,7 @@ func (r *run) roundDrills() []step {
 // counter returns an operation on the drill's counter in a partition.
 func (d *drill) counter(kind kv.Kind, partition int) kv.Op {
 	for i := 0; ; i++ {
-		if key := fmt.Appendf(nil, "%s %d", d.name, i); d.locate(key) == partition {
+		if key := fmt.Appendf(nil, "%s %d", d.name, i); d.run.locate(key) == partition {
 			if kind == kv.Add {
 				return kv.Op{Kind: kind, Key: key, Delta: 1}
 			}
@@ -72,40 +72,40 @@ func (d *drill) increment(by actors.Ref, partitions ...int) *request {
 // follow makes the drill void if the given partition has another election.
 func (d *drill) follow(partition int) {
 	d.partition = partition
-	d.term = d.monitor.consensus.NewestTerm(d.group())
+	d.term = d.run.monitor.consensus.NewestTerm(d.group())
 }
 
 // writeBetweenRounds writes a key that consecutive rounds keep locking.
 func (d *drill) writeBetweenRounds() {
 	const loadCalls, loadDepth = 48, 8
-	hot := 1 + d.plan.Seed.Stream("hot partition").IntN(d.partitions()-1)
+	hot := 1 + d.run.plan.Seed.Stream("hot partition").IntN(d.run.partitions()-1)
 	d.follow(hot)
-	d.await(d.increment(d.clients[0], 0, hot))
-	d.await(d.increment(d.clients[1], hot))
-	d.monitor.rounds.TakeLongestWait()
+	d.await(d.increment(d.run.clients[0], 0, hot))
+	d.await(d.increment(d.run.clients[1], hot))
+	d.run.monitor.rounds.TakeLongestWait()
 	// The load is finite, so that a starved command's wait is measured and does not end in a timeout.
 	var load []*request
-	single := d.increment(d.clients[1], hot)
+	single := d.increment(d.run.clients[1], hot)
 	for range loadCalls {
-		d.waitFor(func() bool {
+		d.run.waitFor(func() bool {
 			if single.done {
-				single = d.increment(d.clients[1], hot)
+				single = d.increment(d.run.clients[1], hot)
 			}
 			return len(load) < loadDepth || load[len(load)-loadDepth].done
 		}, healLimit)
-		load = append(load, d.increment(d.clients[0], 0, hot))
-		d.sleep(d.plan.Network.Latency) // so that calls arrive during a round, and the next round follows at once
+		load = append(load, d.increment(d.run.clients[0], 0, hot))
+		d.sleep(d.run.plan.Network.Latency) // so that calls arrive during a round, and the next round follows at once
 	}
 	for _, q := range append(load, single) {
 		d.await(q)
 	}
-	waited := d.monitor.rounds.TakeLongestWait()
+	waited := d.run.monitor.rounds.TakeLongestWait()
 	d.expect(waited <= maxRoundsWaited, check.LockWaitsShort, "a command waited for %d rounds", waited)
 }
 
 // popRandomMember pops a member of a set in a round. The real run must remove the member that the dry run has returned.
 func (d *drill) popRandomMember() {
-	other := (d.partition + 1) % d.partitions()
+	other := (d.partition + 1) % d.run.partitions()
 	results := d.do(d.op("SADD $set a b c d e f g h"), d.op("SPOP $set"), d.counter(kv.Add, other))
 	popped := strings.TrimSpace(strings.TrimPrefix(string(results[1].Value), "$1"))
 	left := d.do(d.op("SISMEMBER $set " + cmp.Or(popped, "none")))
@@ -119,12 +119,12 @@ func (d *drill) persistUnderLock() {
 	key := d.counter(kv.Get, 1).Key
 	d.do(kv.Op{Kind: kv.PutExpiring, Key: key, Value: []byte("1"), TTL: ttl.Milliseconds()})
 	q := d.newRequest(kv.DoOp([][]byte{[]byte("PERSIST"), key}), d.counter(kv.Add, 0))
-	d.submit(d.clients[0], q)
-	d.waitFor(func() bool { return q.done || d.monitor.rounds.Decided(1) }, healLimit)
+	d.submit(d.run.clients[0], q)
+	d.run.waitFor(func() bool { return q.done || d.run.monitor.rounds.Decided(1) }, healLimit)
 	coordinator := d.leader()
-	d.world.Pause(coordinator)
+	d.run.world.Pause(coordinator)
 	d.sleep(2 * ttl)
-	d.world.Resume(coordinator)
+	d.run.world.Resume(coordinator)
 	persisted := string(d.await(q)[0].Value) == ":1\r\n" // false if the key had already expired by the coordinator's clock
 	present := d.do(d.counter(kv.Get, 1))[0].Code == kv.OK
 	d.expect(present || !persisted, check.LocksKept, "the key has expired although PERSIST had removed its TTL")
@@ -134,19 +134,19 @@ func (d *drill) persistUnderLock() {
 // coordinator can release the keys.
 func (d *drill) crashCoordinator(afterDecision bool) {
 	d.follow(0)
-	down, rounds := []actors.NodeID{d.leader()}, d.monitor.rounds
+	down, rounds := []actors.NodeID{d.leader()}, d.run.monitor.rounds
 	alive := d.partitionsWithout(down)
 	if len(alive) < 2 || alive[0] != 0 {
 		return
 	}
 	other := alive[1]
-	d.await(d.increment(d.clients[0], 0, other))
-	d.checkLocksReleased()
-	q := d.increment(d.clients[0], 0, other)
-	d.waitFor(func() bool { return q.done || (rounds.Locked(other) && rounds.Decided(other) == afterDecision) }, healLimit)
-	d.world.Send(d.clients[0], router.Cancel{Call: &q.Call})
+	d.await(d.increment(d.run.clients[0], 0, other))
+	d.run.checkLocksReleased()
+	q := d.increment(d.run.clients[0], 0, other)
+	d.run.waitFor(func() bool { return q.done || (rounds.Locked(other) && rounds.Decided(other) == afterDecision) }, healLimit)
+	d.run.world.Send(d.run.clients[0], router.Cancel{Call: &q.Call})
 	d.crashAll(down, alive)
-	released := d.waitFor(func() bool { return !rounds.Locked(0) && !rounds.Locked(other) }, failoverLimit)
+	released := d.run.waitFor(func() bool { return !rounds.Locked(0) && !rounds.Locked(other) }, failoverLimit)
 	d.expect(released, check.LocksReleased, "keys are still locked %v after the election", failoverLimit)
 	counts := d.do(d.counter(kv.Get, 0), d.counter(kv.Get, other))
 	first, second := string(counts[0].Value), string(counts[1].Value)
@@ -160,19 +160,19 @@ func (d *drill) avoidLostPartition() {
 	if down == nil {
 		return
 	}
-	d.await(d.increment(d.clients[0], 0, alive[1], lost))
+	d.await(d.increment(d.run.clients[0], 0, alive[1], lost))
 	d.crashAll(down, alive)
-	stuck := d.increment(d.clients[0], alive[1], lost)
+	stuck := d.increment(d.run.clients[0], alive[1], lost)
 	for range 3 {
 		for _, partitions := range [][]int{alive[:2], alive[1:2]} {
-			q := d.increment(d.clients[0], partitions...)
-			d.expect(d.waitFor(func() bool { return q.done }, failoverLimit) && q.Err == nil, check.FailuresContained,
+			q := d.increment(d.run.clients[0], partitions...)
+			d.expect(d.run.waitFor(func() bool { return q.done }, failoverLimit) && q.Err == nil, check.FailuresContained,
 				"a call on partitions %v did not succeed within %v while partition %d had no majority", partitions, failoverLimit, lost)
 		}
 		d.sleep(promptly)
 	}
 	for _, n := range down {
-		d.boot(n)
+		d.run.boot(n)
 	}
 	d.await(stuck)
 }
@@ -180,11 +180,11 @@ func (d *drill) avoidLostPartition() {
 // chooseLoss returns one or two servers whose loss leaves one partition without a majority, while partition 0 and one
 // more partition keep theirs. It returns no servers if the placement does not allow that.
 func (d *drill) chooseLoss() (down []actors.NodeID, alive []int, lost int) {
-	for i, a := range d.servers {
-		for _, b := range d.servers[i:] {
+	for i, a := range d.run.servers {
+		for _, b := range d.run.servers[i:] {
 			down = slices.Compact([]actors.NodeID{a, b})
 			alive = d.partitionsWithout(down)
-			for lost = 1; len(alive) > 1 && alive[0] == 0 && lost < d.partitions(); lost++ {
+			for lost = 1; len(alive) > 1 && alive[0] == 0 && lost < d.run.partitions(); lost++ {
 				if !slices.Contains(alive, lost) {
 					return down, alive, lost
 				}
@@ -196,10 +196,10 @@ func (d *drill) chooseLoss() (down []actors.NodeID, alive []int, lost int) {
 
 // partitionsWithout returns the partitions that keep a majority of healthy voters without some servers.
 func (d *drill) partitionsWithout(down []actors.NodeID) (alive []int) {
-	for p := range d.partitions() {
-		c, healthy := d.monitor.consensus.Configuration(groupAt(p)), 0
+	for p := range d.run.partitions() {
+		c, healthy := d.run.monitor.consensus.Configuration(groupAt(p)), 0
 		for _, n := range c.Voters {
-			if id := actors.NodeID(n); d.world.Up(id) && !slices.Contains(down, id) && !d.monitor.consensus.Replica(groupAt(p), n).Damaged {
+			if id := actors.NodeID(n); d.run.world.Up(id) && !slices.Contains(down, id) && !d.run.monitor.consensus.Replica(groupAt(p), n).Damaged {
 				healthy++
 			}
 		}
@@ -212,12 +212,12 @@ func (d *drill) partitionsWithout(down []actors.NodeID) (alive []int) {
 
 // crashAll crashes servers until the drill ends, and waits until the partitions in alive have leaders on other servers.
 func (d *drill) crashAll(down []actors.NodeID, alive []int) {
-	d.cleanup = append(d.cleanup, d.checkProgress)
+	d.cleanup = append(d.cleanup, d.run.checkProgress)
 	for _, n := range down {
-		d.world.Crash(n)
-		d.cleanup = append(d.cleanup, func() { d.boot(n) })
+		d.run.world.Crash(n)
+		d.cleanup = append(d.cleanup, func() { d.run.boot(n) })
 	}
-	leaderless := func(p int) bool { return slices.Contains(down, actors.NodeID(d.monitor.leaders[groupAt(p)])) }
-	d.waitFor(func() bool { return !slices.ContainsFunc(alive, leaderless) }, healLimit)
+	leaderless := func(p int) bool { return slices.Contains(down, actors.NodeID(d.run.monitor.leaders[groupAt(p)])) }
+	d.run.waitFor(func() bool { return !slices.ContainsFunc(alive, leaderless) }, healLimit)
 	d.follow(0)
 }

@@ -34,7 +34,7 @@ func evalOp(text string, keys ...string) kv.Op {
 
 // findPartition returns the first partition other than 0 for which fits is true. It reports false if there is none.
 func (d *drill) findPartition(fits func(partition int) bool) (partition int, found bool) {
-	for p := 1; p < d.partitions(); p++ {
+	for p := 1; p < d.run.partitions(); p++ {
 		if fits(p) {
 			return p, true
 		}
@@ -47,22 +47,22 @@ func (d *drill) findPartition(fits func(partition int) bool) (partition int, fou
 func (d *drill) passSlowScripts() {
 	const scripts, delay = 20, 12 * time.Millisecond
 	d.follow(0)
-	coordinator := d.leaderOf(0)
+	coordinator := d.run.leaderOf(0)
 	far, found := d.findPartition(func(p int) bool {
-		return !slices.Contains(d.monitor.consensus.Configuration(groupAt(p)).Members(), coordinator)
+		return !slices.Contains(d.run.monitor.consensus.Configuration(groupAt(p)).Members(), coordinator)
 	})
 	if !found {
 		return
 	}
-	for _, n := range d.servers {
-		d.cleanup = append(d.cleanup, d.network.Add(farLink, network.Slow{A: actors.NodeID(coordinator), B: n, Wait: delay}))
+	for _, n := range d.run.servers {
+		d.cleanup = append(d.cleanup, d.run.network.Add(farLink, network.Slow{A: actors.NodeID(coordinator), B: n, Wait: delay}))
 	}
 	slowScript := evalOp("for i = 1, 13 do local _ = redis.call('GET', KEYS[1] .. i) end return redis.call('INCR', KEYS[2])",
 		d.keyAt(far, "read"), d.keyAt(0, "runs"))
 	timeOf := func(ops ...kv.Op) time.Duration {
-		began := d.world.Now()
+		began := d.run.world.Now()
 		d.do(ops...)
-		return d.world.Now() - began
+		return d.run.world.Now() - began
 	}
 	alone := timeOf(slowScript)
 	bystanders := [][]kv.Op{
@@ -74,7 +74,7 @@ func (d *drill) passSlowScripts() {
 	for range scripts {
 		q := d.newRequest(slowScript)
 		q.Timeout = 0
-		d.submit(d.clients[1], q)
+		d.submit(d.run.clients[1], q)
 		load = append(load, q)
 	}
 	d.sleep(alone)
@@ -97,7 +97,7 @@ func (d *drill) failManyCommands() {
 	for range failures {
 		transaction = append(transaction, doOp("LMOVE", list, text, "LEFT", "LEFT"))
 	}
-	d.monitor.rounds.TakeMostAttempts()
+	d.run.monitor.rounds.TakeMostAttempts()
 	for _, result := range d.do(transaction...)[1:] {
 		d.expect(strings.HasPrefix(string(result.Value), "-WRONGTYPE"), check.Linearizability, "LMOVE to a string returned %v", result)
 	}
@@ -107,7 +107,7 @@ func (d *drill) failManyCommands() {
 		end
 		return caught`, failures), list, text))[0]
 	d.expect(string(caught.Value) == fmt.Sprintf(":%d\r\n", failures), check.Linearizability, "a script that counts its errors returned %v", caught)
-	attempts := d.monitor.rounds.TakeMostAttempts()
+	attempts := d.run.monitor.rounds.TakeMostAttempts()
 	d.expect(attempts < failures/3, check.LockWaitsShort, "a round with %d errors kept its locks for %d attempts", failures, attempts)
 }
 
@@ -120,7 +120,7 @@ func (d *drill) discardReplies() {
 // correctedElsewhere returns a partition at [kv.CorrectionLevel] whose leader is not the coordinator's node.
 func (d *drill) correctedElsewhere() (partition int, found bool) {
 	return d.findPartition(func(p int) bool {
-		return d.leaderOf(p) != d.leaderOf(0) && d.monitor.newest[groupAt(p)].Summary().Level >= kv.CorrectionLevel
+		return d.run.leaderOf(p) != d.run.leaderOf(0) && d.run.monitor.newest[groupAt(p)].Summary().Level >= kv.CorrectionLevel
 	})
 }
 
@@ -132,7 +132,7 @@ func (d *drill) expireBetweenClocks() {
 	}
 	d.follow(behind)
 	d.shiftClocks(-5*time.Second, d.leader())
-	key, deadline := []byte(d.keyAt(behind, "key")), d.world.Clock(actors.NodeID(d.leaderOf(0))).Wall().Add(-promptly)
+	key, deadline := []byte(d.keyAt(behind, "key")), d.run.world.Clock(actors.NodeID(d.run.leaderOf(0))).Wall().Add(-promptly)
 	get := kv.Op{Kind: kv.Get, Key: key}
 	during := d.do(kv.Op{Kind: kv.PutExpiring, Key: key, ExpiresAt: deadline.UnixMilli()}, get, d.counter(kv.Add, 0))[1]
 	after := d.do(get)[0]
@@ -148,20 +148,20 @@ func (d *drill) expireBesideStuckLock() {
 		return
 	}
 	d.follow(stuck)
-	locked, rounds := d.keyAt(stuck, "locked"), d.monitor.rounds
+	locked, rounds := d.keyAt(stuck, "locked"), d.run.monitor.rounds
 	d.do(kv.Op{Kind: kv.PutExpiring, Key: []byte(locked), TTL: ttl.Milliseconds()},
 		kv.Op{Kind: kv.PutExpiring, Key: []byte(d.keyAt(stuck, "free")), TTL: ttl.Milliseconds() + 1})
 	q := d.newRequest(doOp("PERSIST", locked), d.counter(kv.Add, 0))
-	d.submit(d.clients[0], q)
-	d.waitFor(func() bool { return q.done || rounds.Decided(stuck) }, healLimit)
-	coordinator, before := actors.NodeID(d.leaderOf(0)), d.stored()
-	d.world.Pause(coordinator)
+	d.submit(d.run.clients[0], q)
+	d.run.waitFor(func() bool { return q.done || rounds.Decided(stuck) }, healLimit)
+	coordinator, before := actors.NodeID(d.run.leaderOf(0)), d.stored()
+	d.run.world.Pause(coordinator)
 	d.sleep(2 * ttl)
 	write := d.newRequest(kv.Op{Kind: kv.Delete, Key: []byte(d.keyAt(stuck, "absent"))})
-	d.submit(d.clients[0], write)
-	d.waitFor(func() bool { return write.done }, ttl)
+	d.submit(d.run.clients[0], write)
+	d.run.waitFor(func() bool { return write.done }, ttl)
 	heldUp := write.done && rounds.Locked(stuck) && d.stored() >= before
-	d.world.Resume(coordinator)
+	d.run.world.Resume(coordinator)
 	d.await(write)
 	persisted := string(d.await(q)[0].Value) == ":1\r\n" // otherwise both keys had expired before the lock
 	d.expect(!heldUp || !persisted, check.ExpiredRemoved, "an expired key stays stored while another key is locked")

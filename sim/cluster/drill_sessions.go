@@ -30,8 +30,8 @@ func (r *run) checkSessionDrills() {
 func (d *drill) try(in *router.Session, linearizable bool, op kv.Op) *request {
 	q := d.newRequest(op)
 	q.Session, q.Linearizable, q.Timeout = in, linearizable, replicaSearch
-	d.submit(d.clients[0], q)
-	d.waitFor(func() bool { return q.done }, 2*replicaSearch)
+	d.submit(d.run.clients[0], q)
+	d.run.waitFor(func() bool { return q.done }, 2*replicaSearch)
 	return q
 }
 
@@ -42,14 +42,14 @@ func (d *drill) readAtLastReplica() {
 	if len(followers) == 0 {
 		return
 	}
-	last := followers[d.plan.Seed.Stream("last replica").IntN(len(followers))]
-	repaired := func() bool { return !d.monitor.consensus.Replica(d.group(), check.Node(last)).Damaged }
-	d.waitFor(repaired, healLimit) // a damaged replica answers no reads, even if it has applied the whole log
+	last := followers[d.run.plan.Seed.Stream("last replica").IntN(len(followers))]
+	repaired := func() bool { return !d.run.monitor.consensus.Replica(d.group(), check.Node(last)).Damaged }
+	d.run.waitFor(repaired, healLimit) // a damaged replica answers no reads, even if it has applied the whole log
 	d.expect(repaired(), check.Progress, "the replica of node %v is still damaged", last)
 	get := kv.Op{Kind: kv.Get, Key: d.key("a")}
 	writer, traveler := router.NewSession(router.SessionConfig{}), router.NewSession(router.SessionConfig{})
 	bounded := router.NewSession(router.SessionConfig{MaxStaleness: drillStaleness})
-	expiring := d.clockError() > 0 && d.clockError() < replicaSearch/4
+	expiring := d.run.clockError() > 0 && d.run.clockError() < replicaSearch/4
 	if expiring {
 		d.putExpiring(1, replicaSearch)
 	}
@@ -59,7 +59,7 @@ func (d *drill) readAtLastReplica() {
 	}{
 		{writer, kv.Op{Kind: kv.Put, Key: get.Key, Value: []byte("written")}},
 		// This session is ahead of the partition's log, so only a closed stamp lets a follower answer it.
-		{traveler, kv.Op{Kind: kv.Put, Key: d.keyIn((d.partition + 1) % d.partitions())}},
+		{traveler, kv.Op{Kind: kv.Put, Key: d.run.keyIn((d.partition + 1) % d.run.partitions())}},
 		{traveler, get},
 		{bounded, get},
 	} {
@@ -68,11 +68,11 @@ func (d *drill) readAtLastReplica() {
 	}
 	d.sleep(promptly) // lets the followers catch up
 
-	d.cleanup = append(d.cleanup, d.checkProgress)
-	for _, n := range d.servers {
+	d.cleanup = append(d.cleanup, d.run.checkProgress)
+	for _, n := range d.run.servers {
 		if n != last {
-			d.world.Crash(n)
-			d.cleanup = append(d.cleanup, func() { d.boot(n) })
+			d.run.world.Crash(n)
+			d.cleanup = append(d.cleanup, func() { d.run.boot(n) })
 		}
 	}
 	d.sleep(drillStaleness)

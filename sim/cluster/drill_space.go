@@ -34,7 +34,7 @@ func (r *run) volumeOf(n actors.NodeID) int64 {
 
 // A filling is the drill that fills the disks of a healed cluster.
 type filling struct {
-	*run
+	run           *run
 	valueBytes    int
 	stored        [][]byte // keys whose write was acknowledged
 	keys          int      // the number of keys tried
@@ -119,14 +119,14 @@ func (r *run) blockings() (sum int) {
 }
 
 func (f *filling) checkNoLogWaited() {
-	if f.blockings() > f.blockedBefore {
-		f.failf(check.DiskLimited, "a log ran out of space on a volume that only its own node writes to")
+	if f.run.blockings() > f.blockedBefore {
+		f.run.failf(check.DiskLimited, "a log ran out of space on a volume that only its own node writes to")
 	}
 }
 
 func (f *filling) converged() bool {
-	for p := range f.partitions() {
-		if f.monitor.consensus.Converged(groupAt(p)) != nil {
+	for p := range f.run.partitions() {
+		if f.run.monitor.consensus.Converged(groupAt(p)) != nil {
 			return false
 		}
 	}
@@ -136,11 +136,11 @@ func (f *filling) converged() bool {
 // worstState asks all nodes for their status, and returns the worst disk state.
 func (f *filling) worstState() (worst wire.DiskState) {
 	clear(f.states)
-	for _, n := range f.running() {
-		f.world.Send(actors.Ref{Node: n, Name: wire.Name}, wire.StatusRequest{})
+	for _, n := range f.run.running() {
+		f.run.world.Send(actors.Ref{Node: n, Name: wire.Name}, wire.StatusRequest{})
 	}
-	f.waitFor(func() bool { return len(f.states) >= len(f.running()) }, healLimit)
-	for _, n := range f.running() {
+	f.run.waitFor(func() bool { return len(f.states) >= len(f.run.running()) }, healLimit)
+	for _, n := range f.run.running() {
 		worst = max(worst, f.states[n])
 	}
 	return worst
@@ -148,27 +148,28 @@ func (f *filling) worstState() (worst wire.DiskState) {
 
 // empty deletes everything, and checks that the space is reclaimed without further writes.
 func (f *filling) empty() {
-	for p := range f.partitions() {
+	for p := range f.run.partitions() {
 		f.insistAfterCopying(p, kv.Op{Kind: kv.Clear})
 	}
 	f.stored = nil
-	for _, n := range f.running() {
-		limit := f.volumeOf(n) / 3
-		reclaimed := func() bool { return f.disks[n].Used() <= limit }
-		if !f.whileCopying(func() bool { return f.eventually(healLimit+f.extraTime(), reclaimed) }) {
-			f.failf(check.SpaceReclaimed, "node %v still uses %d bytes of disk space %v after all keys were deleted", n, f.disks[n].Used(), healLimit)
+	for _, n := range f.run.running() {
+		limit := f.run.volumeOf(n) / 3
+		reclaimed := func() bool { return f.run.disks[n].Used() <= limit }
+		if !f.run.whileCopying(func() bool { return f.run.eventually(healLimit+f.run.extraTime(), reclaimed) }) {
+			f.run.failf(check.SpaceReclaimed, "node %v still uses %d bytes of disk space %v after all keys were deleted",
+				n, f.run.disks[n].Used(), healLimit)
 		}
 	}
 	f.demandGrowth("all keys were deleted")
-	if !f.eventually(healLimit, func() bool { return f.worstState() == wire.DiskOK }) {
-		f.failf(check.DiskLimited, "a node still reports low disk space %v after all keys were deleted", healLimit)
+	if !f.run.eventually(healLimit, func() bool { return f.worstState() == wire.DiskOK }) {
+		f.run.failf(check.DiskLimited, "a node still reports low disk space %v after all keys were deleted", healLimit)
 	}
 }
 
 func (f *filling) demandGrowth(after string) {
-	for p := range f.partitions() {
-		if !f.eventually(healLimit, func() bool { return f.putEmpty(f.keyIn(p)) }) {
-			f.failf(check.DiskLimited, "%v still rejects writes that add data %v after %s", groupAt(p), healLimit, after)
+	for p := range f.run.partitions() {
+		if !f.run.eventually(healLimit, func() bool { return f.putEmpty(f.run.keyIn(p)) }) {
+			f.run.failf(check.DiskLimited, "%v still rejects writes that add data %v after %s", groupAt(p), healLimit, after)
 		}
 	}
 }
@@ -180,30 +181,30 @@ func (f *filling) putEmpty(key []byte) bool { return f.put(ways[:1], 0, key) != 
 // refusals, and returns the keys whose writes were acknowledged.
 func (f *filling) put(among []way, bytes int, keys ...[]byte) (stored [][]byte) {
 	waiting, unlogged, uploadTime := len(keys), f.unlogged, time.Duration(0)
-	if piece := f.plan.Limits.Message; piece > 0 {
+	if piece := f.run.plan.Limits.Message; piece > 0 {
 		uploadTime = time.Duration(len(keys)*(bytes/piece)) * pieceTime
 	}
 	for i, key := range keys {
 		f.writes++
-		w := among[f.world.Stream("way", f.writes).IntN(len(among))]
-		call := f.write(w, key, bytes)
+		w := among[f.run.world.Stream("way", f.writes).IntN(len(among))]
+		call := f.run.write(w, key, bytes)
 		call.Timeout = refusalTimeout + uploadTime
 		call.Done = func(c *router.Call) {
 			waiting--
 			switch {
 			case errors.Is(c.Err, router.ErrDiskFull), c.Err == nil && outcomeOf(c.Results) == kv.DiskFull:
 				f.refused++
-			case errors.Is(c.Err, router.ErrUnknown) && f.unlogged > unlogged && f.plan.Network.Duplicate > 0:
+			case errors.Is(c.Err, router.ErrUnknown) && f.unlogged > unlogged && f.run.plan.Network.Duplicate > 0:
 				f.refused++ // the client cannot rule out that another copy of its request was accepted
 			case c.Err == nil && outcomeOf(c.Results) == kv.OK:
 				stored = append(stored, key)
 			case c.Err == nil:
-				f.failf(check.DiskLimited, "%s on a nearly full disk returned %v", w.name, c.Results)
+				f.run.failf(check.DiskLimited, "%s on a nearly full disk returned %v", w.name, c.Results)
 			}
 		}
-		f.world.Send(f.clients[i%len(f.clients)], router.Submit{Calls: []*router.Call{call}})
+		f.run.world.Send(f.run.clients[i%len(f.run.clients)], router.Submit{Calls: []*router.Call{call}})
 	}
-	f.waitFor(func() bool { return waiting == 0 }, healLimit+uploadTime)
+	f.run.waitFor(func() bool { return waiting == 0 }, healLimit+uploadTime)
 	return stored
 }
 
@@ -216,30 +217,30 @@ func (f *filling) fill(n int) bool {
 		keys[i] = fillingKey(f.keys)
 		f.keys++
 	}
-	f.stored = append(f.stored, f.put(f.usableWays(), f.valueBytes, keys...)...)
-	if f.keys > 2*largerVolumes*valuesPerVolume*len(f.servers)+10*burstWrites {
-		f.failf(check.DiskLimited, "%d writes of %d bytes (%d acknowledged) did not cause both a disk space warning and a rejected write",
+	f.stored = append(f.stored, f.put(f.run.usableWays(), f.valueBytes, keys...)...)
+	if f.keys > 2*largerVolumes*valuesPerVolume*len(f.run.servers)+10*burstWrites {
+		f.run.failf(check.DiskLimited, "%d writes of %d bytes (%d acknowledged) did not cause both a disk space warning and a rejected write",
 			f.keys, f.valueBytes, len(f.stored))
 	}
-	return len(f.violations) == 0 && !f.over()
+	return len(f.run.violations) == 0 && !f.run.over()
 }
 
 func (f *filling) fillUntilWarned() {
-	f.blockedBefore = f.blockings()
+	f.blockedBefore = f.run.blockings()
 	for f.refused = 0; f.refused == 0 && f.worstState() == wire.DiskOK && f.fill(1); {
-		f.waitFor(f.converged, healLimit) // a lagging replica cannot know how much data is still to come
+		f.run.waitFor(f.converged, healLimit) // a lagging replica cannot know how much data is still to come
 		f.checkNoLogWaited()
 	}
 	f.keysAtWarning = f.keys
 	if f.refused > 0 || f.worstState() > wire.DiskLow {
-		f.failf(check.DiskLimited, "a disk filled up before any node warned about it")
+		f.run.failf(check.DiskLimited, "a disk filled up before any node warned about it")
 	}
 }
 
 func (f *filling) fillUntilRefused() {
 	for stored := len(f.stored); f.refused == 0 && f.fill(burstWrites); stored = len(f.stored) {
 		if f.refused == 0 && len(f.stored) == stored { // the writes have timed out while they waited for a compaction
-			f.waitHealed(func() bool { return f.world.Now()-f.copiedAt > time.Second }, healLimit)
+			f.run.waitHealed(func() bool { return f.run.world.Now()-f.run.copiedAt > time.Second }, healLimit)
 		}
 	}
 }
@@ -247,7 +248,7 @@ func (f *filling) fillUntilRefused() {
 // keepWriting sends more writes than the remaining space could hold in the log.
 func (f *filling) keepWriting() {
 	const entryBytes = 100 // a lower bound, including the entry's share of a journal record
-	for i, end := 0, f.world.Now()+healLimit; i < f.plan.Volume()/4/entryBytes && f.world.Now() < end && !f.over(); i++ {
+	for i, end := 0, f.run.world.Now()+healLimit; i < f.run.plan.Volume()/4/entryBytes && f.run.world.Now() < end && !f.run.over(); i++ {
 		f.putEmpty(f.stored[0])
 	}
 }
@@ -256,7 +257,7 @@ func (f *filling) keepWriting() {
 // checks that each node could still replace its largest snapshot.
 func (f *filling) writeInEveryWay() {
 	const writesPerWay = 4
-	for _, w := range f.usableWays() {
+	for _, w := range f.run.usableWays() {
 		keys := make([][]byte, writesPerWay)
 		for i := range keys {
 			keys[i] = fillingKey(f.keys)
@@ -264,21 +265,22 @@ func (f *filling) writeInEveryWay() {
 		}
 		f.stored = append(f.stored, f.put([]way{w}, f.valueBytes, keys...)...)
 	}
-	if !f.waitFor(f.converged, refusalTimeout) { // a starved replica does not hold the data
+	if !f.run.waitFor(f.converged, refusalTimeout) { // a starved replica does not hold the data
 		return
 	}
-	for _, n := range f.running() {
-		if needed, volume := f.neededBytes(n), f.volumeOf(n); needed > volume-volume/32 {
-			f.failf(check.DiskLimited, "node %v needs %d of its %d bytes to store its data and to replace a snapshot", n, needed, volume)
+	for _, n := range f.run.running() {
+		if needed, volume := f.run.neededBytes(n), f.run.volumeOf(n); needed > volume-volume/32 {
+			f.run.failf(check.DiskLimited, "node %v needs %d of its %d bytes to store its data and to replace a snapshot",
+				n, needed, volume)
 		}
 	}
 }
 
 // restartAll checks that full nodes can restart, and still have every write that they acknowledged.
 func (f *filling) restartAll() {
-	for _, n := range f.running() {
-		f.world.Crash(n)
-		f.restart(n)
+	for _, n := range f.run.running() {
+		f.run.world.Crash(n)
+		f.run.restart(n)
 	}
 	for _, key := range f.stored {
 		f.insistAfterCopying(0, kv.Op{Kind: kv.Exists, Key: key})
@@ -288,60 +290,61 @@ func (f *filling) restartAll() {
 // insistAfterCopying requires an operation to succeed. It may have to wait for a slow snapshot, because a restarted node
 // must load its snapshots, and a full node holds all writes until its compaction has ended.
 func (f *filling) insistAfterCopying(partition int, op kv.Op) {
-	if !f.whileCopying(func() bool { return f.ask(partition, op).Code == kv.OK }) {
-		f.insist(check.DiskLimited, partition, op, kv.OK)
+	if !f.run.whileCopying(func() bool { return f.run.ask(partition, op).Code == kv.OK }) {
+		f.run.insist(check.DiskLimited, partition, op, kv.OK)
 	}
 }
 
 // deleteHalf deletes keys until half of the amount at the first warning is left. Nodes with large volumes may have
 // stored much more since that warning.
 func (f *filling) deleteHalf() {
-	for i := f.keysAtWarning / 2; i < f.keys && len(f.violations) == 0; i++ {
+	for i := f.keysAtWarning / 2; i < f.keys && len(f.run.violations) == 0; i++ {
 		f.insistAfterCopying(0, kv.Op{Kind: kv.Delete, Key: fillingKey(i)})
 	}
-	f.waitHealed(f.converged, time.Second) // a starved follower learns of the deletions only from a snapshot
+	f.run.waitHealed(f.converged, time.Second) // a starved follower learns of the deletions only from a snapshot
 	f.demandGrowth("half of the data was deleted")
 }
 
 // returnToTooMuch stops the first server, and makes the others store more than its volume holds. When it returns it
 // lacks the space for entries and snapshots, but deletions must still reach it.
 func (f *filling) returnToTooMuch() {
-	if f.elastic() || f.plan.Cluster.Replication < safeFactor || len(f.running()) < len(f.servers) || f.volumeOf(2) == f.volumeOf(1) {
+	if f.run.elastic() || f.run.plan.Cluster.Replication < safeFactor || len(f.run.running()) < len(f.run.servers) || f.run.volumeOf(2) == f.run.volumeOf(1) {
 		return
 	}
-	f.world.Crash(1)
+	f.run.world.Crash(1)
 	for end := f.keys + valuesPerVolume; f.keys < end && f.fill(burstWrites); {
 	}
-	f.restart(1)
-	f.world.RunUntil(f.over, idleTime)
+	f.run.restart(1)
+	f.run.world.RunUntil(f.run.over, idleTime)
 }
 
 // crowdOne makes another process fill the volume of one replica of the first partition.
 func (f *filling) crowdOne() {
-	members := f.monitor.consensus.Configuration(groupAt(0))
-	holders := slices.DeleteFunc(f.running(), func(n actors.NodeID) bool { return !members.Has(check.Node(n)) })
-	n, key := holders[f.world.Stream("crowd").IntN(len(holders))], f.keyIn(0)
+	members := f.run.monitor.consensus.Configuration(groupAt(0))
+	holders := slices.DeleteFunc(f.run.running(), func(n actors.NodeID) bool { return !members.Has(check.Node(n)) })
+	n, key := holders[f.run.world.Stream("crowd").IntN(len(holders))], f.run.keyIn(0)
 	var lifts []func()
 	refuses := func() bool {
-		lifts = append(lifts, f.disks[n].Occupy(0)) // the node may have freed more space in the meantime
+		lifts = append(lifts, f.run.disks[n].Occupy(0)) // the node may have freed more space in the meantime
 		f.putEmpty(key)
 		return f.refused > 0
 	}
 	f.refused = 0
-	if !f.eventually(healLimit, refuses) {
-		f.failf(check.DiskLimited, "%v still accepts writes that add data %v after the volume of node %v was filled", groupAt(0), healLimit, n)
+	if !f.run.eventually(healLimit, refuses) {
+		f.run.failf(check.DiskLimited, "%v still accepts writes that add data %v after the volume of node %v was filled",
+			groupAt(0), healLimit, n)
 	}
-	for _, w := range f.usableWays() {
+	for _, w := range f.run.usableWays() {
 		refused := func() bool {
-			lifts = append(lifts, f.disks[n].Occupy(0))
+			lifts = append(lifts, f.run.disks[n].Occupy(0))
 			return f.put([]way{w}, 1, key) == nil
 		}
-		if w.refusedWhenFull && !f.eventually(refusalTimeout, refused) {
-			f.failf(check.DiskLimited, "%s still adds data although the volume of node %v is full", w.name, n)
+		if w.refusedWhenFull && !f.run.eventually(refusalTimeout, refused) {
+			f.run.failf(check.DiskLimited, "%s still adds data although the volume of node %v is full", w.name, n)
 		}
 	}
-	f.insist(check.DiskLimited, 0, kv.Op{Kind: kv.Exists, Key: key}, kv.OK)
-	f.insist(check.DiskLimited, 0, kv.Op{Kind: kv.Delete, Key: key}, kv.OK)
+	f.run.insist(check.DiskLimited, 0, kv.Op{Kind: kv.Exists, Key: key}, kv.OK)
+	f.run.insist(check.DiskLimited, 0, kv.Op{Kind: kv.Delete, Key: key}, kv.OK)
 	for _, lift := range lifts {
 		lift()
 	}

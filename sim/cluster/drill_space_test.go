@@ -98,19 +98,19 @@ func TestLongRemainderOfRefusedCommand(t *testing.T) {
 			p := plan.Draw(leaderCrashes, 3)
 			p.Strikes, p.Limits = nil, plan.Limits{Volume: 100_000}
 			f := &filling{run: newRun(p)}
-			f.build(nil)
-			defer f.world.Close()
-			f.world.RunUntil(f.over, 5*time.Second)
+			f.run.build(nil)
+			defer f.run.world.Close()
+			f.run.world.RunUntil(f.run.over, 5*time.Second)
 			done := false
-			call := &router.Call{Ops: ops(f.keyIn(0)), Done: func(*router.Call) { done = true }}
-			f.world.Send(f.clients[0], router.Submit{Calls: []*router.Call{call}})
-			f.waitFor(func() bool { return done }, healLimit)
+			call := &router.Call{Ops: ops(f.run.keyIn(0)), Done: func(*router.Call) { done = true }}
+			f.run.world.Send(f.run.clients[0], router.Submit{Calls: []*router.Call{call}})
+			f.run.waitFor(func() bool { return done }, healLimit)
 			if !errors.Is(call.Err, router.ErrDiskFull) {
 				t.Errorf("the command returned %.200v, want a full disk", call.Err)
 			}
 			f.checkNoLogWaited()
 			f.demandGrowth("a long command was refused")
-			for _, v := range f.violations {
+			for _, v := range f.run.violations {
 				t.Errorf("%.200v", v)
 			}
 		})
@@ -129,33 +129,33 @@ func deleteOnFullVolumes(t *testing.T, p plan.Plan) {
 	p.Strikes, p.Work.Clients, p.Cluster.Partitions = nil, 1, 1
 	p.Duration, p.Disk.Sync, p.Limits = time.Millisecond, 10*time.Millisecond, plan.Limits{Volume: 200_000, Piece: 1000, Batch: 1000}
 	f := &filling{run: newRun(p), valueBytes: p.Volume() / valuesPerVolume}
-	f.build(nil)
-	defer f.world.Close()
-	f.world.RunUntil(f.over, 5*time.Second)
+	f.run.build(nil)
+	defer f.run.world.Close()
+	f.run.world.RunUntil(f.run.over, 5*time.Second)
 	for f.refused == 0 && f.fill(1) {
 	}
-	deleted, end := 0, f.world.Now()+20*time.Second
+	deleted, end := 0, f.run.world.Now()+20*time.Second
 	var deleteAbsent func(*router.Call)
 	deleteAbsent = func(before *router.Call) {
 		if before != nil && before.Err == nil {
 			deleted++
 		}
-		if f.world.Now() < end {
+		if f.run.world.Now() < end {
 			call := &router.Call{Ops: []kv.Op{{Kind: kv.Delete, Key: make([]byte, 150)}}, Done: deleteAbsent}
-			f.world.After(0, func() { f.world.Send(f.clients[0], router.Submit{Calls: []*router.Call{call}}) })
+			f.run.world.After(0, func() { f.run.world.Send(f.run.clients[0], router.Submit{Calls: []*router.Call{call}}) })
 		}
 	}
 	for range 8 {
 		deleteAbsent(nil)
 	}
-	f.world.RunUntil(f.over, end-f.world.Now())
+	f.run.world.RunUntil(f.run.over, end-f.run.world.Now())
 	f.checkNoLogWaited()
 	if deleted*150 < p.Volume()/4 {
 		t.Errorf("only %d deletions ran, which is too few to use up the free space", deleted)
 	}
-	f.clearStores(check.DiskLimited)
+	f.run.clearStores(check.DiskLimited)
 	f.demandGrowth("all keys were deleted")
-	for _, v := range f.violations {
+	for _, v := range f.run.violations {
 		t.Errorf("%.200v", v)
 	}
 }
@@ -181,42 +181,42 @@ func TestFollowersKeepSpaceForDeletions(t *testing.T) {
 			p.Strikes, p.Duration = nil, time.Millisecond
 			p.Limits = plan.Limits{Volume: 1 << 33, Batch: 100, Snapshot: 1 << 20, Trailing: 1 << 20}
 			f := &filling{run: newRun(p)}
-			f.build(nil)
-			defer f.world.Close()
-			f.world.RunUntil(f.over, 5*time.Second)
-			f.put(ways[:1], c.dataBytes, f.keyIn(0))
-			f.waitFor(f.converged, healLimit)
-			leads := func(n actors.NodeID) bool { return check.Node(n) == f.leaderOf(0) }
-			small := slices.DeleteFunc(f.running(), leads)[:c.followers]
+			f.run.build(nil)
+			defer f.run.world.Close()
+			f.run.world.RunUntil(f.run.over, 5*time.Second)
+			f.put(ways[:1], c.dataBytes, f.run.keyIn(0))
+			f.run.waitFor(f.converged, healLimit)
+			leads := func(n actors.NodeID) bool { return check.Node(n) == f.run.leaderOf(0) }
+			small := slices.DeleteFunc(f.run.running(), leads)[:c.followers]
 			freeBytes := int64(c.dataBytes * 6 / 10) // more than a node reserves for deletions
 			if c.absent {
-				f.world.Crash(small[0])
+				f.run.world.Crash(small[0])
 				freeBytes = int64(c.dataBytes / 25)
 			}
 			for _, n := range small {
-				f.disks[n].Resize(f.disks[n].Used() + freeBytes)
+				f.run.disks[n].Resize(f.run.disks[n].Used() + freeBytes)
 			}
-			f.world.RunUntil(f.over, time.Second)
+			f.run.world.RunUntil(f.run.over, time.Second)
 
 			refused := publishFor(f, time.Second, c.burst, c.messageBytes)
 			if c.absent {
-				f.restart(small[0])
-				f.world.RunUntil(f.over, 2*time.Second)
+				f.run.restart(small[0])
+				f.run.world.RunUntil(f.run.over, 2*time.Second)
 			} else if c.followers == 1 { // the group has a majority without this follower
-				if refused > 0 || f.waitFor(f.converged, time.Second) {
+				if refused > 0 || f.run.waitFor(f.converged, time.Second) {
 					t.Errorf("want the follower to drop messages, and none to be refused; %d were refused", refused)
 				}
 			} else if refused == 0 {
 				t.Error("no message was refused")
 			}
 
-			f.clearStores(check.DiskLimited)
+			f.run.clearStores(check.DiskLimited)
 			f.demandGrowth("all keys were deleted")
-			if !f.waitFor(f.converged, healLimit) {
+			if !f.run.waitFor(f.converged, healLimit) {
 				t.Error("the followers have not caught up")
 			}
 			f.checkNoLogWaited()
-			for _, v := range f.violations {
+			for _, v := range f.run.violations {
 				t.Errorf("%.200v", v)
 			}
 		})
@@ -231,12 +231,12 @@ func publishFor(f *filling, d time.Duration, burst, messageBytes int) (refused i
 			refused++
 		}
 	}
-	for end := f.world.Now() + d; f.world.Now() < end && !f.over(); { // the time stands still once the run is over
+	for end := f.run.world.Now() + d; f.run.world.Now() < end && !f.run.over(); { // the time stands still once the run is over
 		for i := range burst {
 			call := &router.Call{Ops: []kv.Op{publish}, Done: done}
-			f.world.Send(f.clients[i%len(f.clients)], router.Submit{Calls: []*router.Call{call}})
+			f.run.world.Send(f.run.clients[i%len(f.run.clients)], router.Submit{Calls: []*router.Call{call}})
 		}
-		f.world.RunUntil(f.over, 20*time.Millisecond)
+		f.run.world.RunUntil(f.run.over, 20*time.Millisecond)
 	}
 	return refused
 }

@@ -58,15 +58,16 @@ func (r *run) checkWaiterDrills() {
 func (d *drill) newWaiter(by actors.Ref, op kv.Op) *request {
 	q := d.newRequest(op)
 	q.Block = true
-	d.cleanup = append(d.cleanup, func() { d.world.Send(by, router.Unblock{Call: &q.Call}) })
+	d.cleanup = append(d.cleanup, func() { d.run.world.Send(by, router.Unblock{Call: &q.Call}) })
 	return q
 }
 
 // wait submits a blocking command through the client whose index is by, and returns when the command is parked or done.
 func (d *drill) wait(by int, command string) *request {
-	q := d.newWaiter(d.clients[by], d.op(command))
-	d.submit(d.clients[by], q)
-	d.expect(d.waitFor(func() bool { return q.parked || q.done }, healLimit), check.WaitersServed, "%s was never queued as a waiter", command)
+	q := d.newWaiter(d.run.clients[by], d.op(command))
+	d.submit(d.run.clients[by], q)
+	d.expect(d.run.waitFor(func() bool { return q.parked || q.done }, healLimit), check.WaitersServed,
+		"%s was never queued as a waiter", command)
 	return q
 }
 
@@ -80,9 +81,9 @@ func (d *drill) push(commands ...string) {
 	for _, command := range commands {
 		ops = append(ops, d.op(command))
 	}
-	began := d.world.Now()
+	began := d.run.world.Now()
 	d.do(ops...)
-	took := d.world.Now() - began
+	took := d.run.world.Now() - began
 	d.expect(!d.holds("a") && !d.holds("b"), check.PushesWait, "%v was answered before the waiters took its elements", commands)
 	d.expect(took < promptly, check.PushesWait, "%v was answered only after %v, although its waiters were responsive", commands, took)
 }
@@ -94,7 +95,8 @@ func (q *request) got(element string) bool {
 // expectTaker checks that the first of some waiters gets an element within the limit.
 func (d *drill) expectTaker(element string, limit time.Duration, waiters ...*request) {
 	taker := func() int { return slices.IndexFunc(waiters, func(q *request) bool { return q.got(element) }) }
-	d.expect(d.waitFor(func() bool { return taker() >= 0 }, limit), check.WaitersServed, "no waiter received %s within %v", element, limit)
+	d.expect(d.run.waitFor(func() bool { return taker() >= 0 }, limit), check.WaitersServed,
+		"no waiter received %s within %v", element, limit)
 	d.expect(taker() == 0, check.WaitersInOrder, "%s went to waiter %d instead of the first waiter in the queue", element, taker()+1)
 }
 
@@ -144,8 +146,8 @@ func (d *drill) takeAway() {
 	first, second := d.wait(1, "BLPOP $a 0"), d.wait(0, "BLPOP $a 0")
 	resume := d.pauseClient()
 	push := d.newRequest(d.op("RPUSH $a job-0"))
-	d.submit(d.clients[0], push)
-	d.waitFor(func() bool { return d.holds("a") }, promptly)
+	d.submit(d.run.clients[0], push)
+	d.run.waitFor(func() bool { return d.holds("a") }, promptly)
 	d.do(d.op("LPOP $a"))
 	resume()
 	d.await(push)
@@ -157,8 +159,9 @@ func (d *drill) takeAway() {
 
 func (d *drill) leaveLine() {
 	first, second := d.wait(1, "BLPOP $a 0"), d.wait(0, "BLPOP $a 0")
-	d.world.Send(d.clients[1], router.Unblock{Call: &first.Call})
-	d.expect(d.waitFor(func() bool { return first.done }, promptly), check.WaitersTimeOut, "a waiter kept waiting after it was unblocked")
+	d.run.world.Send(d.run.clients[1], router.Unblock{Call: &first.Call})
+	d.expect(d.run.waitFor(func() bool { return first.done }, promptly), check.WaitersTimeOut,
+		"a waiter kept waiting after it was unblocked")
 	d.push("RPUSH $a job-1")
 	d.expectInOrder(promptly, second)
 }
@@ -167,7 +170,7 @@ func (d *drill) leaveLine() {
 func (d *drill) observeWaits() *[]time.Duration {
 	times, over := new([]time.Duration), false
 	d.cleanup = append(d.cleanup, func() { over = true })
-	d.world.Observe(sim.KindsOf(sim.Received), func(e *sim.Event) {
+	d.run.world.Observe(sim.KindsOf(sim.Received), func(e *sim.Event) {
 		if q, is := e.Message.(message.Request); is && !over && q.Wait != nil && e.To == peerOf(d.leader(), d.partition) {
 			*times = append(*times, e.At)
 		}
@@ -182,11 +185,11 @@ func (d *drill) comeTogether() {
 	arrivals := d.observeWaits()
 	var waiters []*request
 	for i := range 3 {
-		waiters = append(waiters, d.newWaiter(d.clients[0], d.op("BLPOP $a 0")))
+		waiters = append(waiters, d.newWaiter(d.run.clients[0], d.op("BLPOP $a 0")))
 		waiters[i].Stream = uint64(i + 1)
 	}
-	d.submit(d.clients[0], waiters[2], waiters[1], waiters[0])
-	d.waitFor(func() bool { return waiters[0].parked && waiters[1].parked && waiters[2].parked }, healLimit)
+	d.submit(d.run.clients[0], waiters[2], waiters[1], waiters[0])
+	d.run.waitFor(func() bool { return waiters[0].parked && waiters[1].parked && waiters[2].parked }, healLimit)
 	if at := *arrivals; len(at) == len(waiters) && at[2]-at[0] < tie {
 		d.push("RPUSH $a job-1 job-2 job-3")
 		d.expectInOrder(promptly, waiters...)
@@ -195,14 +198,14 @@ func (d *drill) comeTogether() {
 
 // comeApart submits the command of an older connection slightly later, while the first command may not be queued yet.
 func (d *drill) comeApart() {
-	first, second := d.newWaiter(d.clients[0], d.op("BLPOP $a 0")), d.newWaiter(d.clients[0], d.op("BLPOP $a 0"))
+	first, second := d.newWaiter(d.run.clients[0], d.op("BLPOP $a 0")), d.newWaiter(d.run.clients[0], d.op("BLPOP $a 0"))
 	first.Stream, second.Stream = 2, 1
 	arrivals := d.observeWaits()
-	d.submit(d.clients[0], first)
-	d.waitFor(func() bool { return len(*arrivals) > 0 }, healLimit)
-	d.sleep(d.plan.Network.Latency*10 + 2*time.Millisecond)
-	d.submit(d.clients[0], second)
-	d.waitFor(func() bool { return first.parked && second.parked }, healLimit)
+	d.submit(d.run.clients[0], first)
+	d.run.waitFor(func() bool { return len(*arrivals) > 0 }, healLimit)
+	d.sleep(d.run.plan.Network.Latency*10 + 2*time.Millisecond)
+	d.submit(d.run.clients[0], second)
+	d.run.waitFor(func() bool { return first.parked && second.parked }, healLimit)
 	d.push("RPUSH $a job-1 job-2")
 	d.expectInOrder(promptly, first, second)
 }
@@ -211,7 +214,7 @@ func (d *drill) comeApart() {
 func (d *drill) pushOne() {
 	waiters := []*request{d.wait(1, "BLPOP $a 0"), d.wait(0, "BLPOP $a 0"), d.wait(1, "BLPOP $a 0")}
 	called := map[uint64]bool{}
-	d.world.Observe(sim.KindsOf(sim.Sent), func(e *sim.Event) {
+	d.run.world.Observe(sim.KindsOf(sim.Sent), func(e *sim.Event) {
 		if r, is := e.Message.(message.Response); is && r.Outcome == message.Ready {
 			called[r.ID] = true
 		}
@@ -224,11 +227,11 @@ func (d *drill) pushOne() {
 
 func (d *drill) timeOut() {
 	for _, timeout := range []time.Duration{300 * time.Millisecond, 6 * time.Second} {
-		began, q := d.world.Now(), d.newWaiter(d.clients[0], d.op(fmt.Sprint("BLPOP $a ", timeout.Seconds())))
+		began, q := d.run.world.Now(), d.newWaiter(d.run.clients[0], d.op(fmt.Sprint("BLPOP $a ", timeout.Seconds())))
 		q.Timeout = usualTimeout // this timeout limits only the search for a leader
-		d.submit(d.clients[0], q)
+		d.submit(d.run.clients[0], q)
 		d.await(q)
-		late := d.world.Now() - began - timeout
+		late := d.run.world.Now() - began - timeout
 		d.expect(late >= 0 && late < promptly/2, check.WaitersTimeOut, "a timeout of %v fired %v late", timeout, late)
 	}
 	d.do(d.op("RPUSH $a job-1"))
@@ -244,10 +247,10 @@ func (d *drill) expectPresentElement(command string) {
 
 // waitInTwoPartitions checks that the first key with an element is popped, and that a push to any key ends the wait.
 func (d *drill) waitInTwoPartitions() {
-	if d.partitions() < 2 {
+	if d.run.partitions() < 2 {
 		return
 	}
-	other := "{" + string(d.keyIn((d.partition+1)%d.partitions())) + "}list"
+	other := "{" + string(d.run.keyIn((d.partition+1)%d.run.partitions())) + "}list"
 	for _, keys := range [][2]string{{"$a", other}, {other, "$a"}} {
 		pop := fmt.Sprintf("BLPOP %s %s 0", keys[0], keys[1])
 		d.do(d.op("RPUSH " + keys[0] + " job-1"))
@@ -266,7 +269,7 @@ func (d *drill) waitInTwoPartitions() {
 
 func (d *drill) waitIdly() {
 	waiters := []*request{d.wait(1, "BLPOP $a 0"), d.wait(1, "BLPOP $a 0"), d.wait(1, "BLPOP $b $a 0")}
-	d.waitQuiet("while clients are only waiting")
+	d.run.waitQuiet("while clients are only waiting")
 	requests := d.observeWaits()
 	d.sleep(idleTime)
 	sent := len(*requests)
@@ -277,9 +280,9 @@ func (d *drill) waitIdly() {
 
 // pauseClient stops the second client until the function that it returns is called, or the drill ends.
 func (d *drill) pauseClient() (resume func()) {
-	n := d.clients[1].Node
-	d.world.Pause(n)
-	resume = func() { d.world.Resume(n) }
+	n := d.run.clients[1].Node
+	d.run.world.Pause(n)
+	resume = func() { d.run.world.Resume(n) }
 	d.cleanup = append(d.cleanup, resume)
 	return resume
 }
@@ -290,12 +293,12 @@ func (d *drill) pauseBriefly(relayed bool) {
 	const pause = 300 * time.Millisecond
 	mend := func() {}
 	if relayed && len(d.followers()) > 0 {
-		mend = d.network.Add("cut-client", network.Partition{{d.clients[0].Node}, {d.leader()}})
+		mend = d.run.network.Add("cut-client", network.Partition{{d.run.clients[0].Node}, {d.leader()}})
 		d.write()
 	}
 	first, second := d.wait(1, "BLPOP $a 0"), d.wait(0, "BLPOP $a 0")
 	mend()
-	d.world.After(pause, d.pauseClient())
+	d.run.world.After(pause, d.pauseClient())
 	d.do(d.op("RPUSH $a job-1 job-2"))
 	d.expect(!d.holds("a"), check.PushesWait, "a push did not wait %v for a waiter", pause)
 	d.expectInOrder(promptly, first, second)
@@ -305,7 +308,7 @@ func (d *drill) pauseBriefly(relayed bool) {
 func (d *drill) comeLate() {
 	const pause = 2 * time.Second
 	first, second := d.wait(1, "BLPOP $a 0"), d.wait(0, "BLPOP $a 0")
-	d.world.After(pause, d.pauseClient())
+	d.run.world.After(pause, d.pauseClient())
 	d.do(d.op("RPUSH $a job-1 job-2"))
 	d.expectInOrder(pause+promptly, first, second)
 }
@@ -313,9 +316,10 @@ func (d *drill) comeLate() {
 // missTurn lets a client miss the turn of its waiter, which is first in line again when the client is back.
 func (d *drill) missTurn() {
 	first, second, third := d.wait(1, "BLPOP $a 0"), d.wait(0, "BLPOP $a 0"), d.wait(0, "BLPOP $a 0")
-	resume, began := d.pauseClient(), d.world.Now()
+	resume, began := d.pauseClient(), d.run.world.Now()
 	d.do(d.op("RPUSH $a job-0"))
-	d.expect(d.world.Now()-began < longestHold+promptly, check.PushesWait, "a push waited %v for an unresponsive client", d.world.Now()-began)
+	d.expect(d.run.world.Now()-began < longestHold+promptly, check.PushesWait,
+		"a push waited %v for an unresponsive client", d.run.world.Now()-began)
 	d.expectTaker("job-0", longSilence, second, third)
 	d.resumeFirst(resume, first, third)
 }
@@ -341,7 +345,7 @@ func (d *drill) resumeFirst(resume func(), waiters ...*request) {
 // waitForNextLeader makes a new waiter and a push reach a new leader, usually before the earlier waiters do.
 func (d *drill) waitForNextLeader(crash bool) {
 	followers, to := d.followers(), actors.NodeID(0)
-	if len(followers) < 2 || d.monitor.consensus.Configuration(d.group()).Joint() {
+	if len(followers) < 2 || d.run.monitor.consensus.Configuration(d.group()).Joint() {
 		return
 	}
 	if !crash {

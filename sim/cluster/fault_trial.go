@@ -16,7 +16,7 @@ import (
 
 // A trial is an operator who upgrades a cluster with --hold-level.
 type trial struct {
-	*run
+	run    *run
 	chance *sim.Stream
 	old    uint64 // the feature level of the earlier release
 	stage  trialStage
@@ -59,11 +59,11 @@ func (r *run) tryUpgrade(s *plan.Strike, n actors.NodeID) func() {
 func (t *trial) begin() {
 	switch {
 	case t.stage != beforeTrial:
-	case t.newestMap().Level < t.old:
-		t.world.After(settlePoll, t.begin)
+	case t.run.newestMap().Level < t.old:
+		t.run.world.After(settlePoll, t.begin)
 	default:
 		t.stage = onTrial
-		for _, n := range t.servers {
+		for _, n := range t.run.servers {
 			t.holds[n] = t.holds[n] || t.chance.Chance(0.5)
 		}
 		t.upgradeAll()
@@ -71,12 +71,12 @@ func (t *trial) begin() {
 }
 
 func (t *trial) upgradeAll() {
-	t.roll(t.servers, 0, func() { t.world.After(t.chance.Between(trialStay/2, trialStay), t.goBack) })
+	t.roll(t.run.servers, 0, func() { t.run.world.After(t.chance.Between(trialStay/2, trialStay), t.goBack) })
 }
 
 // goBack downgrades some servers or all, and then tries the upgrade again.
 func (t *trial) goBack() {
-	servers := t.servers
+	servers := t.run.servers
 	if t.chance.Chance(0.5) {
 		servers = servers[t.chance.IntN(len(servers)):]
 	}
@@ -91,16 +91,16 @@ func (t *trial) roll(servers []actors.NodeID, release uint64, done func()) {
 		done()
 	default:
 		t.installIfOther(servers[0], release)
-		t.world.After(t.chance.Between(0, trialStep), func() { t.roll(servers[1:], release, done) })
+		t.run.world.After(t.chance.Between(0, trialStep), func() { t.roll(servers[1:], release, done) })
 	}
 }
 
 func (t *trial) installIfOther(n actors.NodeID, release uint64) {
-	if t.monitor.releases[n] == release {
+	if t.run.monitor.releases[n] == release {
 		return
 	}
-	t.world.Note(fmt.Sprintf("node %v gets %s", n, t.describe(n, release)))
-	t.install(n, release)
+	t.run.world.Note(fmt.Sprintf("node %v gets %s", n, t.describe(n, release)))
+	t.run.install(n, release)
 }
 
 func (t *trial) describe(n actors.NodeID, release uint64) string {
@@ -117,10 +117,10 @@ func (t *trial) describe(n actors.NodeID, release uint64) string {
 func (t *trial) end() {
 	t.stage = afterTrial
 	finishes := t.chance.Chance(0.5)
-	for _, n := range slices.Concat(t.servers, t.fleet.retired) { // the volume of a retired server may return
+	for _, n := range slices.Concat(t.run.servers, t.run.fleet.retired) { // the volume of a retired server may return
 		if t.holds[n] && !finishes {
 			t.holds[n] = false
-			t.install(n, 0)
+			t.run.install(n, 0)
 		}
 		t.installIfOther(n, 0)
 	}
@@ -131,33 +131,33 @@ func (t *trial) end() {
 
 // finish does what 'understudy upgrade --finish' does, until the level has risen.
 func (t *trial) finish() {
-	m, again := t.newestMap(), func() { t.world.After(commandPause, t.finish) }
+	m, again := t.run.newestMap(), func() { t.run.world.After(commandPause, t.finish) }
 	isNotReady := func(member ring.Member) bool {
 		n := actors.NodeID(member.ID)
-		return !slices.Contains(t.servers, n) || !t.world.Up(n) || t.monitor.releases[n] != 0
+		return !slices.Contains(t.run.servers, n) || !t.run.world.Up(n) || t.run.monitor.releases[n] != 0
 	}
 	switch {
 	case m.Level == kv.Level:
 	case m.Level == kv.FirstLevel || slices.ContainsFunc(m.Members, isNotReady):
 		again()
 	default:
-		t.world.Note("the operator finishes the upgrade")
+		t.run.world.Note("the operator finishes the upgrade")
 		raise := directory.Command{Kind: directory.Reconcile, Steps: directory.Steps{Epoch: m.Epoch, Level: kv.Level}}
-		t.monitor.decisions.levels.Finished(m.Epoch)
+		t.run.monitor.decisions.levels.Finished(m.Epoch)
 		startOver := func() bool { // the epoch may be outdated, so the same command is not repeated
 			again()
 			return false
 		}
-		t.command(raise, startOver, func(ring.Map, *directory.Refusal) { again() })
+		t.run.command(raise, startOver, func(ring.Map, *directory.Refusal) { again() })
 	}
 }
 
 // starts chooses the release of a server that starts, and reports whether the server holds the level.
 func (t *trial) starts(n actors.NodeID) (holds bool) {
 	if t.stage == beforeTrial {
-		t.monitor.releases[n] = t.old
+		t.run.monitor.releases[n] = t.old
 	}
-	holds = t.holds[n] && t.monitor.releases[n] == 0
-	t.monitor.decisions.levels.Holds(check.Node(n), holds)
+	holds = t.holds[n] && t.run.monitor.releases[n] == 0
+	t.run.monitor.decisions.levels.Holds(check.Node(n), holds)
 	return holds
 }

@@ -78,19 +78,19 @@ const ruledPrefix = "ruled:"
 func (f *fullCluster) awaitRule() {
 	f.keepRelating()
 	isChosen := func() bool {
-		_, found := f.newestMap().Rules.Find(f.prefix)
-		return found && !f.newestMap().Resizing()
+		_, found := f.run.newestMap().Rules.Find(f.prefix)
+		return found && !f.run.newestMap().Resizing()
 	}
-	f.require(f.eventually(time.Minute, isChosen), check.RulesFollowed, "transactions on %q have not led to a rule", f.prefix)
+	f.require(f.run.eventually(time.Minute, isChosen), check.RulesFollowed, "transactions on %q have not led to a rule", f.prefix)
 }
 
 // requireSpread checks that the rule has given way. With its keys in one partition, the new servers would relieve nobody.
 func (f *fullCluster) requireSpread() {
 	isSpread := func() bool {
-		keys := f.storedKeys()
+		keys := f.run.storedKeys()
 		return slices.ContainsFunc(keys, func(k storedKey) bool { return k.partition != keys[0].partition })
 	}
-	f.require(f.eventually(settleLimit, isSpread), check.RulesFollowed, "the cluster is full, but keeps all keys together under %v", f.layout())
+	f.require(f.run.eventually(settleLimit, isSpread), check.RulesFollowed, "the cluster is full, but keeps all keys together under %v", f.run.layout())
 }
 
 // keepRelating sends transactions on two keys with the drill's prefix, until the drill stops. They add no data.
@@ -100,7 +100,7 @@ func (f *fullCluster) keepRelating() {
 		return
 	}
 	ops := []kv.Op{{Kind: kv.Begin}, {Kind: kv.Delete, Key: []byte(f.prefix + "active")}, {Kind: kv.Delete, Key: []byte(f.prefix + "wait")}}
-	f.world.Send(f.clients[0], router.Submit{Calls: []*router.Call{{Ops: ops, Timeout: refusalTimeout, Done: func(*router.Call) {
-		f.world.After(pause, f.keepRelating)
+	f.run.world.Send(f.run.clients[0], router.Submit{Calls: []*router.Call{{Ops: ops, Timeout: refusalTimeout, Done: func(*router.Call) {
+		f.run.world.After(pause, f.keepRelating)
 	}}}})
 }

@@ -41,18 +41,19 @@ func (r *run) writeBurst(chance *sim.Stream) {
 // channels, including other notification channels. It must run before the other drills with watchers, because their
 // nodes keep requesting notifications afterwards.
 func (d *drill) outlastedBurst() {
-	if d.plan.Limits.Feed == 0 || 4*d.plan.Limits.Feed > largestBurst || len(d.followers()) < 2 {
+	if d.run.plan.Limits.Feed == 0 || 4*d.run.plan.Limits.Feed > largestBurst || len(d.followers()) < 2 {
 		return
 	}
 	late := d.followers()[0]
 	subscribers := d.subscribeEverywhere()
-	d.burstAheadOf(late, d.newMessage("PUBLISH", d.tag))
+	d.burstAheadOf(late, d.run.newMessage("PUBLISH", d.tag))
 	for _, c := range subscribers {
 		d.expectAfterBurst(c, 2)
 	}
 	watcher := d.open(late)
 	watcher.watchKeys(nil)
-	d.expect(d.waitFor(func() bool { return watcher.watcher != nil }, healLimit), check.SubscribersStay, "%s could not subscribe", watcher.name)
+	d.expect(d.run.waitFor(func() bool { return watcher.watcher != nil }, healLimit), check.SubscribersStay,
+		"%s could not subscribe", watcher.name)
 	d.sleep(promptly) // until the leader knows the watcher's subscription
 	d.burstAheadOf(late, kv.Op{Kind: kv.Put, Key: []byte(check.WatchedPrefix + d.tag)})
 	d.expectAfterBurst(watcher, 1)
@@ -61,19 +62,19 @@ func (d *drill) outlastedBurst() {
 // burstAheadOf publishes a message. Before the node late has acknowledged the message, it commits a burst that ends
 // with the operation last.
 func (d *drill) burstAheadOf(late actors.NodeID, last kv.Op) {
-	d.world.Pause(late)
-	first := d.newRequest(kv.Op{Kind: kv.Begin, Key: d.key("")}, d.newMessage("PUBLISH", d.tag))
-	second := d.newRequest(append(burst(d.tag, 4*d.plan.Limits.Feed), last)...)
-	d.submit(d.clients[0], first)
+	d.run.world.Pause(late)
+	first := d.newRequest(kv.Op{Kind: kv.Begin, Key: d.key("")}, d.run.newMessage("PUBLISH", d.tag))
+	second := d.newRequest(append(burst(d.tag, 4*d.run.plan.Limits.Feed), last)...)
+	d.submit(d.run.clients[0], first)
 	d.sleep(slowSync)
-	d.submit(d.clients[1], second)
+	d.submit(d.run.clients[1], second)
 	d.sleep(slowSync)
-	d.world.Resume(late)
+	d.run.world.Resume(late)
 	d.await(first)
 	d.await(second)
 }
 
 func (d *drill) expectAfterBurst(c *connection, messages int) {
-	d.waitFor(func() bool { return c.received == messages || c.ended }, healLimit)
+	d.run.waitFor(func() bool { return c.received == messages || c.ended }, healLimit)
 	d.expect(c.received == messages && !c.lost, check.SubscribersStay, "%s received %d of %d messages around a burst of notifications", c.name, c.received, messages)
 }

@@ -17,7 +17,7 @@ import (
 // that fails. Its keys and channels are separate from the workload's. Half of the callers have their own router, so
 // that no other kind of call can find the new leader for them.
 type caller struct {
-	*run
+	run    *run
 	wait   *wait
 	period *servicePeriod // in which it runs
 	client actors.Ref     // the client on whose machine it runs
@@ -82,11 +82,11 @@ func (r *run) newCaller(client actors.Ref, activity string) *caller {
 	return c
 }
 
-func (c *caller) stopped() bool { return c.service.period != c.period }
+func (c *caller) stopped() bool { return c.run.service.period != c.period }
 
 // later calls f after the think time, unless the callers have stopped by then.
 func (c *caller) later(f func()) {
-	c.world.After(c.chance.Between(0, c.think), func() {
+	c.run.world.After(c.chance.Between(0, c.think), func() {
 		if !c.stopped() {
 			f()
 		}
@@ -98,22 +98,22 @@ func (c *caller) insist(client actors.Ref, session *router.Session, ops []kv.Op,
 	if c.stopped() {
 		return
 	}
-	c.service.calls++
+	c.run.service.calls++
 	done := func(call *router.Call) {
-		c.service.calls--
+		c.run.service.calls--
 		if call.Err == nil && c.isService(call) {
 			answered()
 		} else {
-			c.world.After(probeAgain, func() { c.insist(client, session, ops, answered) })
+			c.run.world.After(probeAgain, func() { c.insist(client, session, ops, answered) })
 		}
 	}
-	c.world.Send(client, router.Submit{Calls: []*router.Call{{Ops: ops, Session: session, Timeout: callerTimeout, Done: done}}})
+	c.run.world.Send(client, router.Submit{Calls: []*router.Call{{Ops: ops, Session: session, Timeout: callerTimeout, Done: done}}})
 }
 
 // isService reports whether an answer counts as service. Only new data may be refused, and only for lack of room.
 func (c *caller) isService(call *router.Call) bool {
 	if call.Ops[0].Kind == kv.Put {
-		return !c.refusedDespiteRoom(call)
+		return !c.run.refusedDespiteRoom(call)
 	}
 	return call.Results[0].Code != kv.DiskFull
 }
@@ -136,14 +136,14 @@ func (c *caller) cycle(session *router.Session, ops ...kv.Op) {
 
 // writeAcross writes to two partitions at once, which needs the coordinator.
 func (c *caller) writeAcross() {
-	first := c.chance.IntN(c.partitions())
-	second := (first + 1) % c.partitions()
-	c.use(nil, []kv.Op{{Kind: kv.Delete, Key: c.keyIn(first)}, {Kind: kv.Delete, Key: c.keyIn(second)}}, c.writeAcross)
+	first := c.chance.IntN(c.run.partitions())
+	second := (first + 1) % c.run.partitions()
+	c.use(nil, []kv.Op{{Kind: kv.Delete, Key: c.run.keyIn(first)}, {Kind: kv.Delete, Key: c.run.keyIn(second)}}, c.writeAcross)
 }
 
 // partner returns the client that sends this caller its jobs and messages.
 func (c *caller) partner() actors.Ref {
-	return c.clients[(slices.Index(c.clients, c.client)+1)%len(c.clients)]
+	return c.run.clients[(slices.Index(c.run.clients, c.client)+1)%len(c.run.clients)]
 }
 
 // consume blocks on a queue, and lets another client push a job later. The wait lasts from the push to the pop. A pop
@@ -163,9 +163,9 @@ func (c *caller) consume() {
 			if call.Err == nil && pushed {
 				c.wait.served()
 			}
-			c.world.After(probeAgain, block)
+			c.run.world.After(probeAgain, block)
 		}
-		c.world.Send(c.router, router.Submit{Calls: []*router.Call{pop}})
+		c.run.world.Send(c.router, router.Submit{Calls: []*router.Call{pop}})
 		c.later(func() {
 			if pushed = !popped; pushed {
 				c.wait.begin()
@@ -174,7 +174,7 @@ func (c *caller) consume() {
 		})
 	}
 	block()
-	c.service.stops = append(c.service.stops, func() { c.world.Send(c.router, router.Unblock{Call: pop}) })
+	c.run.service.stops = append(c.run.service.stops, func() { c.run.world.Send(c.router, router.Unblock{Call: pop}) })
 }
 
 // A listener is a caller that subscribes on one server. Like a client behind a load balancer, it moves to the next server
@@ -190,22 +190,22 @@ type listener struct {
 // listen subscribes, and lets another client publish. The wait lasts from the publication of a message until any
 // message arrives.
 func (c *caller) listen() {
-	l := &listener{caller: c, channel: fmt.Sprint(callerPrefix, clientOf(c.client.Node)), servers: c.reachableServers()}
+	l := &listener{caller: c, channel: fmt.Sprint(callerPrefix, clientOf(c.client.Node)), servers: c.run.reachableServers()}
 	// The front end sends clients away from a flapping server, and a listener has no front end.
-	for _, a := range c.currentAbsences() {
+	for _, a := range c.run.currentAbsences() {
 		l.servers = slices.DeleteFunc(l.servers, func(n actors.NodeID) bool { return a.Kind == plan.Flapping && a.Node == int(n) })
 	}
 	l.next = c.chance.IntN(len(l.servers))
 	l.subscribe()
 	c.later(l.publish)
-	c.service.stops = append(c.service.stops, func() { l.conn.Close() })
+	c.run.service.stops = append(c.run.service.stops, func() { l.conn.Close() })
 }
 
 func (l *listener) subscribe() {
 	if l.stopped() {
 		return
 	}
-	conn := l.newHub(l.servers[l.next%len(l.servers)]).Open(l)
+	conn := l.run.newHub(l.servers[l.next%len(l.servers)]).Open(l)
 	l.conn, l.next = conn, l.next+1
 	conn.Subscribe(pubsub.Channel, []string{l.channel}, func(err error) {
 		if err != nil && l.conn == conn {
@@ -218,8 +218,8 @@ func (l *listener) subscribe() {
 // subscriber at that moment.
 func (l *listener) publish() {
 	l.wait.begin()
-	l.insist(l.partner(), nil, []kv.Op{l.newMessage("PUBLISH", l.channel)}, func() {
-		l.world.After(probeAgain, func() {
+	l.insist(l.partner(), nil, []kv.Op{l.run.newMessage("PUBLISH", l.channel)}, func() {
+		l.run.world.After(probeAgain, func() {
 			if l.wait.waiting {
 				l.publish()
 			} else {
@@ -238,7 +238,7 @@ func (l *listener) Invalidate([][]byte) {}
 // Lost moves the listener to the next server.
 func (l *listener) Lost(error) {
 	lost := l.conn
-	l.world.After(probeAgain, func() {
+	l.run.world.After(probeAgain, func() {
 		if l.conn == lost && !l.stopped() {
 			lost.Close()
 			l.subscribe()

@@ -108,9 +108,9 @@ func (d *drill) waitInDatabases() {
 		return op
 	}
 	wait := func(db uint8) *request {
-		q := d.newWaiter(d.clients[1], in(db, "BLPOP $a 0"))
-		d.submit(d.clients[1], q)
-		d.waitFor(func() bool { return q.parked || q.done }, healLimit)
+		q := d.newWaiter(d.run.clients[1], in(db, "BLPOP $a 0"))
+		d.submit(d.run.clients[1], q)
+		d.run.waitFor(func() bool { return q.parked || q.done }, healLimit)
 		return q
 	}
 	earlier := wait(0)

@@ -118,7 +118,7 @@ func (d *drill) expireFieldsIdly() {
 	d.do(d.op("HSET $b lasting 5"))
 	require := d.putExpiringFields("a", manyFields, promptly)
 	d.sleep(promptly + expiryLag + promptly)
-	got, want := numbers(d.peek(d.partition, d.op("MEMORY USAGE $a"))), numbers(d.peek(d.partition, d.op("MEMORY USAGE $b")))
+	got, want := numbers(d.run.peek(d.partition, d.op("MEMORY USAGE $a"))), numbers(d.run.peek(d.partition, d.op("MEMORY USAGE $b")))
 	d.expect(got == want, check.ExpiredRemoved, "a hash takes %s bytes instead of %s, %v after its fields expired", got, want, expiryLag+promptly)
 	results := d.do(kv.Op{Kind: kv.Begin, Key: d.key("a")}, require)
 	d.expect(results[1].Code == kv.Mismatch, check.ExpiredFieldsStayAbsent, "WATCH missed that fields were removed: %v", results)
@@ -129,10 +129,10 @@ func (d *drill) expireFieldsIdly() {
 func (d *drill) returnAfterFieldsExpired() {
 	d.putExpiringFields("a", veryManyFields, 30*time.Second)
 	d.sleep(promptly) // waits for an upload's acknowledgement to commit, which would be mistaken for the next entry
-	undo, entries := d.shiftClocks(40*time.Second, d.servers...), d.monitor.consensus.Committed(d.group())
-	d.submit(d.clients[0], d.newRequest(kv.Op{Kind: kv.Delete, Key: d.key("other")}))
-	d.waitFor(func() bool { return d.monitor.consensus.Committed(d.group()) > entries }, healLimit)
-	count := numbers(d.peek(d.partition, d.op("HLEN $a")))
+	undo, entries := d.shiftClocks(40*time.Second, d.run.servers...), d.run.monitor.consensus.Committed(d.group())
+	d.submit(d.run.clients[0], d.newRequest(kv.Op{Kind: kv.Delete, Key: d.key("other")}))
+	d.run.waitFor(func() bool { return d.run.monitor.consensus.Committed(d.group()) > entries }, healLimit)
+	count := numbers(d.run.peek(d.partition, d.op("HLEN $a")))
 	d.expect(count == "1", check.ExpiryOnTime, "a hash has %s fields after all but one expired", count)
 	undo()
 	d.sleep(promptly)

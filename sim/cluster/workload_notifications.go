@@ -29,7 +29,7 @@ func (c *connection) watchKeys(*sim.Stream) {
 			c.refused(err)
 			return
 		}
-		c.watcher = c.pushes.messages.Watching(c.name)
+		c.watcher = c.run.pushes.messages.Watching(c.name)
 	})
 }
 
@@ -80,10 +80,10 @@ func (r *run) expiringWatchedKey(tag string, milliseconds int) kv.Op {
 
 func (d *drill) announcedExpiry() {
 	const ttl = 300
-	c := d.open(slices.Concat(d.followers(), d.servers)[0])
+	c := d.open(slices.Concat(d.followers(), d.run.servers)[0])
 	c.watchKeys(nil)
-	d.expect(d.waitFor(func() bool { return c.watcher != nil }, healLimit), check.SubscribersStay, "%s could not subscribe", c.name)
-	d.do(d.expiringWatchedKey(d.tag, ttl))
-	announced := d.waitFor(func() bool { return c.received >= 3 }, ttl*time.Millisecond+time.Second*9/10)
+	d.expect(d.run.waitFor(func() bool { return c.watcher != nil }, healLimit), check.SubscribersStay, "%s could not subscribe", c.name)
+	d.do(d.run.expiringWatchedKey(d.tag, ttl))
+	announced := d.run.waitFor(func() bool { return c.received >= 3 }, ttl*time.Millisecond+time.Second*9/10)
 	d.expect(announced, check.ExpiryAnnounced, "%s received %d of the 3 events of a key that has expired", c.name, c.received)
 }

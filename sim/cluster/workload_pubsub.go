@@ -33,7 +33,7 @@ type pushes struct {
 
 // A connection is a subscriber or a cache on one server. It implements [pubsub.Receiver].
 type connection struct {
-	*run
+	run *run
 	*pubsub.Conn
 	hub    *pubsub.Hub
 	name   string
@@ -84,7 +84,7 @@ func (c *connection) close() {
 
 func (c *connection) end() {
 	c.ended = true
-	c.pushes.connections = slices.DeleteFunc(c.pushes.connections, func(other *connection) bool { return other == c })
+	c.run.pushes.connections = slices.DeleteFunc(c.run.pushes.connections, func(other *connection) bool { return other == c })
 }
 
 // endConnections ends the connections of a server whose process has exited.
@@ -104,7 +104,7 @@ func (c *connection) Message(m pubsub.Message) {
 		return
 	}
 	if c.subscriber == nil || c.lost {
-		c.failf(check.MessagesGapless, "%s received %q without a confirmed subscription", c.name, m.Payload)
+		c.run.failf(check.MessagesGapless, "%s received %q without a confirmed subscription", c.name, m.Payload)
 		return
 	}
 	subscriber := c.subscriber
@@ -118,10 +118,10 @@ func (c *connection) Message(m pubsub.Message) {
 
 // Lost ends all guarantees for the connection, so it checks that the loss has a valid reason.
 func (c *connection) Lost(err error) {
-	p := &c.plan
+	p := &c.run.plan
 	isCalm := len(p.Strikes)+len(p.Absent)+len(p.Machines)+p.Limits.Feed+p.Limits.Mailbox+p.Limits.Bandwidth == 0 && p.Network.Loss == 0
-	if isCalm && !c.hasResizedByItself() {
-		c.failf(check.SubscribersStay, "%s was closed in a run without faults: %v", c.name, err)
+	if isCalm && !c.run.hasResizedByItself() {
+		c.run.failf(check.SubscribersStay, "%s was closed in a run without faults: %v", c.name, err)
 	}
 	c.lost = true
 	c.end()
@@ -234,18 +234,18 @@ func (c *connection) subscribe(kind pubsub.Kind, names ...string) {
 		case err != nil:
 			c.refused(err)
 		case c.subscriber != nil:
-			c.shards = c.pushes.messages.Subscribed(c.name, matches)
+			c.shards = c.run.pushes.messages.Subscribed(c.name, matches)
 		default:
-			c.subscriber = c.pushes.messages.Subscribed(c.name, matches)
-			c.inbox = c.pushes.messages.NewInbox(c.name)
+			c.subscriber = c.run.pushes.messages.Subscribed(c.name, matches)
+			c.inbox = c.run.pushes.messages.NewInbox(c.name)
 		}
 	})
 }
 
 // refused closes a connection whose request has failed.
 func (c *connection) refused(err error) {
-	if errors.Is(err, pubsub.ErrLevel) && !c.elastic() {
-		c.failf(check.SubscribersStay, "%s was refused: %v", c.name, err)
+	if errors.Is(err, pubsub.ErrLevel) && !c.run.elastic() {
+		c.run.failf(check.SubscribersStay, "%s was refused: %v", c.name, err)
 	}
 	c.close()
 }
@@ -364,17 +364,17 @@ func (r *run) checkPushDrills() {
 
 // open returns a connection that is closed when the drill ends.
 func (d *drill) open(n actors.NodeID) *connection {
-	c := d.connect(n)
+	c := d.run.connect(n)
 	d.cleanup = append(d.cleanup, c.close)
 	return c
 }
 
 // subscribeEverywhere gives each server a subscriber of the drill's channel.
 func (d *drill) subscribeEverywhere() (all []*connection) {
-	for _, n := range d.servers {
+	for _, n := range d.run.servers {
 		c := d.open(n)
 		c.subscribe(pubsub.Channel, d.tag)
-		d.waitFor(func() bool { return c.subscriber != nil || c.ended }, healLimit)
+		d.run.waitFor(func() bool { return c.subscriber != nil || c.ended }, healLimit)
 		d.expect(c.subscriber != nil, check.SubscribersStay, "%s could not subscribe", c.name)
 		all = append(all, c)
 	}
@@ -383,22 +383,22 @@ func (d *drill) subscribeEverywhere() (all []*connection) {
 
 // publish publishes in the drill's partition, and returns the number of receivers.
 func (d *drill) publish() int {
-	return receivers(d.do(kv.Op{Kind: kv.Begin, Key: d.key("")}, d.newMessage("PUBLISH", d.tag))[1])
+	return receivers(d.do(kv.Op{Kind: kv.Begin, Key: d.key("")}, d.run.newMessage("PUBLISH", d.tag))[1])
 }
 
 func (d *drill) countedReceivers() {
 	d.publish()
 	all := d.subscribeEverywhere()
-	began := d.world.Now()
+	began := d.run.world.Now()
 	count := d.publish()
 	d.expect(count == len(all), check.ReceiversCounted, "a message had %d receivers instead of %d", count, len(all))
-	d.expect(d.world.Now()-began < promptly, check.ReceiversCounted, "a publisher waited for %v", d.world.Now()-began)
+	d.expect(d.run.world.Now()-began < promptly, check.ReceiversCounted, "a publisher waited for %v", d.run.world.Now()-began)
 	for _, c := range all {
 		d.expect(c.received == 1, check.MessagesGapless, "%s received %d messages; one was published after it had subscribed", c.name, c.received)
 	}
 	var answer pubsub.Answer
-	d.newHub(d.servers[0]).Ask(pubsub.Question{About: pubsub.Counts, Names: []string{d.tag}}, func(a pubsub.Answer) { answer = a })
-	d.waitFor(func() bool { return answer.Counts != nil }, healLimit)
+	d.run.newHub(d.run.servers[0]).Ask(pubsub.Question{About: pubsub.Counts, Names: []string{d.tag}}, func(a pubsub.Answer) { answer = a })
+	d.run.waitFor(func() bool { return answer.Counts != nil }, healLimit)
 	d.expect(slices.Equal(answer.Counts, []int{len(all)}), check.ReceiversCounted, "the nodes reported %v subscribers instead of %d", answer.Counts, len(all))
 }
 
@@ -413,7 +413,7 @@ func (d *drill) subscribedFailover() {
 	d.changeLeader(0)
 	d.publish()
 	for _, c := range all {
-		d.waitFor(func() bool { return c.received == 3 || c.ended }, healLimit)
+		d.run.waitFor(func() bool { return c.received == 3 || c.ended }, healLimit)
 		d.expect(c.received == 3 || (c.ended && !c.lost), check.SubscribersStay, "%s received %d of 3 messages around leader changes", c.name, c.received)
 	}
 }

@@ -46,7 +46,7 @@ type counterValue struct {
 
 // An announcement is one call of an announcer.
 type announcement struct {
-	*run
+	run      *run
 	client   actors.Ref
 	number   int64 // in the order of submission
 	sent     time.Duration
@@ -112,7 +112,7 @@ func (a *announcement) drawMessage(chance *sim.Stream) kv.Op {
 	if chance.Chance(0.3) {
 		command = "SPUBLISH"
 	}
-	op := a.newMessage(command, channels[chance.IntN(len(channels))])
+	op := a.run.newMessage(command, channels[chance.IntN(len(channels))])
 	a.payloads = append(a.payloads, string(op.Args[2]))
 	return op
 }
@@ -120,20 +120,20 @@ func (a *announcement) drawMessage(chance *sim.Stream) kv.Op {
 // done reports the sequence numbers of a finished call's messages to the checks.
 func (a *announcement) done(c *router.Call) {
 	failed := slices.ContainsFunc(c.Results, func(r kv.Result) bool { return r.Code != kv.OK })
-	if c.Err != nil || failed || a.level < kv.CorrectionLevel {
+	if c.Err != nil || failed || a.run.level < kv.CorrectionLevel {
 		return
 	}
-	connection := fmt.Sprintf("client %v after %d crashes", a.client.Node, a.pushes.lives[a.client.Node])
+	connection := fmt.Sprintf("client %v after %d crashes", a.client.Node, a.run.pushes.lives[a.client.Node])
 	places := []check.Place{{Sequence: connection, Number: a.number}}
 	microseconds, numbers := a.parse(c)
 	for i, key := range a.counters {
-		if a.flushes != a.pushes.messages.Flushes() || i >= len(numbers) {
+		if a.flushes != a.run.pushes.messages.Flushes() || i >= len(numbers) {
 			break
 		}
 		at := check.Place{Sequence: fmt.Sprintf("%s after %d flushes", key, a.flushes), Number: numbers[i]}
 		places = append(places, at)
-		if microseconds != 0 && a.clocksAgree() {
-			a.pushes.messages.TimeRead(at, microseconds)
+		if microseconds != 0 && a.run.clocksAgree() {
+			a.run.pushes.messages.TimeRead(at, microseconds)
 		}
 	}
 	for i, payload := range a.payloads {
@@ -141,7 +141,7 @@ func (a *announcement) done(c *router.Call) {
 		for j := range own {
 			own[j].Number = own[j].Number*messagesPerCall + int64(i)
 		}
-		a.pushes.messages.Placed(payload, a.sent, own...)
+		a.run.pushes.messages.Placed(payload, a.sent, own...)
 	}
 }
 
@@ -195,28 +195,28 @@ func (r *run) writeAndAnnounce(chance *sim.Stream) {
 
 // replicaSession returns a session like the session of a new connection to the replica port of the connection's node.
 func (c *connection) replicaSession() *router.Session {
-	c.pushes.delivered += c.hub.Announcements() - c.counted
+	c.run.pushes.delivered += c.hub.Announcements() - c.counted
 	c.counted = c.hub.Announcements()
 	session := router.NewSession(router.SessionConfig{Pooled: true})
-	session.CatchUp(c.pushes.delivered)
+	session.CatchUp(c.run.pushes.delivered)
 	return session
 }
 
 // readAnnounced reads the counter that a message announces, as a connection to the subscriber's replica port would.
 func (c *connection) readAnnounced(payload string) {
-	want, announces := c.pushes.preceding[payload]
-	if !announces || c.world.Now() >= c.plan.Duration {
+	want, announces := c.run.pushes.preceding[payload]
+	if !announces || c.run.world.Now() >= c.run.plan.Duration {
 		return
 	}
 	get := kv.Op{Kind: kv.Get, DB: counterDB, Key: []byte(want.key)}
 	read := &router.Call{Ops: []kv.Op{get}, Session: c.replicaSession(), Timeout: usualTimeout, Done: func(read *router.Call) {
-		if read.Err != nil || want.flushes != c.pushes.messages.Flushes() {
+		if read.Err != nil || want.flushes != c.run.pushes.messages.Flushes() {
 			return
 		}
 		if got, _ := redis.ParseInt(read.Results[0].Value); got < want.number {
-			c.failf(check.AnnouncedWritesVisible, "%s read %d from %s after %q, which was published after it became %d",
+			c.run.failf(check.AnnouncedWritesVisible, "%s read %d from %s after %q, which was published after it became %d",
 				c.name, got, want.key, payload, want.number)
 		}
 	}}
-	c.world.Send(c.clients[c.received%len(c.clients)], router.Submit{Calls: []*router.Call{read}})
+	c.run.world.Send(c.run.clients[c.received%len(c.run.clients)], router.Submit{Calls: []*router.Call{read}})
 }

@@ -17,11 +17,11 @@ func TestPushChecksNoticeSpoiledBatches(t *testing.T) {
 	catchUp := func(d *drill) {
 		d.subscribeEverywhere()
 		d.publish()
-		d.checkPushes()
+		d.run.checkPushes()
 	}
 	expire := func(d *drill) {
-		for p := range d.partitions() {
-			d.insist(check.Progress, p, enableNotifications, kv.OK)
+		for p := range d.run.partitions() {
+			d.run.insist(check.Progress, p, enableNotifications, kv.OK)
 		}
 		d.announcedExpiry()
 	}

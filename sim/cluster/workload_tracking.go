@@ -158,7 +158,7 @@ func (r *run) writeCachedKey(chance *sim.Stream) {
 // findStale describes a cached value that differs from the store, or returns nil.
 func (c *connection) findStale() error {
 	for _, e := range c.cache.entries {
-		if stored := c.peek(c.locate(e.read.Key), e.read); e.replied && !bytes.Equal(stored.Value, e.value) {
+		if stored := c.run.peek(c.run.locate(e.read.Key), e.read); e.replied && !bytes.Equal(stored.Value, e.value) {
 			return fmt.Errorf("%s still caches %q for %s in database %d, where the store has %q", c.name, e.value, e.read.Key, e.read.DB, stored.Value)
 		}
 	}
@@ -166,7 +166,7 @@ func (c *connection) findStale() error {
 }
 
 func (d *drill) invalidations() {
-	d.invalidationsAt(d.servers[d.plan.Seed.Stream("cache").IntN(len(d.servers))])
+	d.invalidationsAt(d.run.servers[d.run.plan.Seed.Stream("cache").IntN(len(d.run.servers))])
 }
 
 // readCaughtUp returns the value that a read at the replica port of the connection's node would return.
@@ -178,8 +178,8 @@ func (c *connection) readCaughtUp(d *drill, get kv.Op) (value []byte) {
 			value = read.Results[0].Value
 		}
 	}}
-	d.world.Send(d.clients[1], router.Submit{Calls: []*router.Call{read}})
-	d.waitFor(func() bool { return done }, healLimit)
+	d.run.world.Send(d.run.clients[1], router.Submit{Calls: []*router.Call{read}})
+	d.run.waitFor(func() bool { return done }, healLimit)
 	return value
 }
 
@@ -191,11 +191,14 @@ func (d *drill) invalidationsAt(n actors.NodeID) {
 	put, expiring := op(kv.Put), op(kv.PutExpiring)
 	put.Value, expiring.TTL = []byte("value"), 2*promptly.Milliseconds()
 	expect := func(cause string, limit time.Duration, change func()) {
-		e := c.read(op(kv.Get), func(call *router.Call) { d.world.Send(d.clients[1], router.Submit{Calls: []*router.Call{call}}) })
-		d.expect(d.waitFor(func() bool { return e.replied }, healLimit), check.CachesCoherent, "a tracked read before %s failed", cause)
+		e := c.read(op(kv.Get), func(call *router.Call) {
+			d.run.world.Send(d.run.clients[1], router.Submit{Calls: []*router.Call{call}})
+		})
+		d.expect(d.run.waitFor(func() bool { return e.replied }, healLimit), check.CachesCoherent, "a tracked read before %s failed", cause)
 		change()
 		gone := func() bool { return !slices.Contains(c.cache.entries, e) }
-		d.expect(gone() || (limit > 0 && d.waitFor(gone, limit)), check.CachesCoherent, "no invalidation came within %v of %s", limit, cause)
+		d.expect(gone() || (limit > 0 && d.run.waitFor(gone, limit)), check.CachesCoherent,
+			"no invalidation came within %v of %s", limit, cause)
 	}
 	before := c.hub.Announcements()
 	expect("a write", 0, func() { d.do(put) })
