@@ -36,8 +36,11 @@ endif
 
 .PHONY: cross-check helm systemd manual everyday queues growth latency help build release dev test check foreground background fmt vet static unit long schemas interop race sim frontend commands coverage mutants fastmutants zoo fastzoo fuzz suite hosts libraries apps switches jobs redisshake record bench bench-memory chart
 
+##@ Build and run
+
 help: ## list the targets
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-12s %s\n", $$1, $$2}' Makefile
+	@awk -F ':.*## ' '/^##@ / {printf "%s%s\n", gap, substr($$0, 5); gap = "\n"} \
+		/^[a-z-]+:.*## / {printf "  %-12s %s\n", $$1, $$2}' Makefile
 
 build: ## build bin/understudy
 	$(GO) build -o bin/understudy ./cmd/understudy
@@ -54,6 +57,8 @@ dev: build ## start NODES nodes in one process; applications connect to 6379 or 
 	@echo "Port 6379 is $(if $(FREE_REDIS_PORT),free: applications can keep their default Redis address,taken: give applications the address below)."
 	bin/understudy dev --nodes $(NODES) --port $(PORT) --data-dir $(DATA) $(addprefix --standalone-port ,$(FREE_REDIS_PORT)) \
 		$(addprefix --sentinel-port ,$(FREE_SENTINEL_PORT))
+
+##@ Before a commit
 
 # The tests have small heaps and make much garbage, so they too run faster with fewer collections.
 test check: export GOGC = 400
@@ -77,6 +82,14 @@ foreground:
 background:
 	@output=$$(MAKEFLAGS= nice -n 15 $(MAKE) --no-print-directory -o build fastmutants schemas vet static interop 2>&1); \
 		status=$$?; printf '%s\n' "$$output"; exit $$status
+
+manual: ## regenerate the lists of flags, metrics, commands and checks in docs
+	$(GO) test ./cmd/internal/manual -count=1 -rewrite
+
+record: ## record golden traces and summaries anew; read the diff before committing
+	$(GO) test ./raft ./sim/campaign -rewrite
+
+##@ Single stages of the tests
 
 fmt: ## fail if a file is not formatted
 	@files=$$(gofmt -l .); test -z "$$files" || { echo "not formatted: $$files"; exit 1; }
@@ -120,6 +133,8 @@ race: ## the packages that have goroutines under the race detector, which needs 
 	@if [ "$$($(GO) env CGO_ENABLED)" = 1 ]; then GOGC=100 $(TESTSUM) -race -short -skip '$(RACE_SKIP)' $(RACE_FLAGS) $(CONCURRENT); \
 	else echo "race: skipped, because the race detector needs a C compiler and there is none"; fi
 
+##@ Simulation and fuzzing
+
 sim: build ## SEEDS seeds of every scenario; SEEDS=5000 make sim for a long run
 	bin/understudy sim run --seed $(SEED) --seeds $(SEEDS)
 
@@ -159,17 +174,13 @@ fastmutants: build ## hunt the known bugs that are caught soon
 zoo: mutants
 fastzoo: fastmutants
 
-manual: ## regenerate the lists of flags, metrics, commands and checks in docs
-	$(GO) test ./cmd/internal/manual -count=1 -rewrite
-
 fuzz: ## run every fuzz target for TIME
 	@for package in $$($(GO) list ./...); do \
 		for target in $$($(GO) test -list '^Fuzz' $$package | grep '^Fuzz'); do \
 			echo "$$package $$target"; \
 			$(GO) test -run '^$$' -fuzz "^$$target$$" -fuzztime $(TIME) $$package || exit 1; done; done
 
-suite: build ## the test suite of Redis in the directory SUITE, or UNITS of it, against three nodes on PORT with PARTITIONS (1 and 16)
-	@kv/internal/compat/suite/run.sh bin/understudy "$(SUITE)" $(PORT) bin/suite $(UNITS)
+##@ Deployment tests
 
 hosts: build ## nodes in network namespaces, with cuts and limited links, or only the tests RUN; needs root, iproute2 and nftables
 	$(GO) test -c -o bin/hosts ./cmd/internal/hosts
@@ -182,6 +193,11 @@ helm: ## install, upgrade and scale the chart; needs root, iproute2, helm, kubec
 
 systemd: ## boot the deb package under systemd; needs root on Debian 12 for amd64, debootstrap, qemu-system-x86 and e2fsprogs
 	cmd/internal/deployment/systemd.sh
+
+##@ Redis compatibility
+
+suite: build ## the test suite of Redis in the directory SUITE, or UNITS of it, against three nodes on PORT with PARTITIONS (1 and 16)
+	@kv/internal/compat/suite/run.sh bin/understudy "$(SUITE)" $(PORT) bin/suite $(UNITS)
 
 libraries: build ## client libraries through the kill of a leader and a rolling restart; needs redis-cli and npm
 	cd kv/internal/compat/libraries && npm ci --ignore-scripts --no-audit --no-fund && $(GO) vet . && \
@@ -211,8 +227,7 @@ redisshake: build ## the steps of docs/back-to-redis.md, or only the tests RUN, 
 	cd kv/internal/compat/apps/redisshake && $(GO) test -count=1 -timeout 1h -v -run '$(RUN)' . \
 		-shake '$(abspath $(SHAKE))' -redis8 '$(abspath $(REDIS8))' $(FLAGS)
 
-record: ## record golden traces and summaries anew; read the diff before committing
-	$(GO) test ./raft ./sim/campaign -rewrite
+##@ Benchmarks
 
 BESIDE_REDIS = $(if $(shell command -v redis-server),--redis-server redis-server)
 FILL = --mix fill --keys 3000000 --connections 16 --pipeline 64 --value-bytes 200 --rounds 1
