@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/internal/panics"
 )
 
 // VerifyOptions say how an archive is verified.
@@ -46,18 +47,13 @@ func (a *Archive) Verify(o VerifyOptions) (Verified, error) {
 				return interrupted
 			})
 		}
-		err = m.Cut.Replay(m, o.Empty, func(partition int, s *kv.Store) error {
-			if partition == 0 {
-				g.addFlushes(s)
-			}
-			return nil
-		})
+		err = g.replay(m, o.Empty)
 		m.Close()
 		switch {
 		case interrupted != nil:
 			return total, interrupted
 		case err != nil:
-			g.problem, g.state.start = fmt.Errorf("the replay of the files %s has failed: %w", g.id.pattern(), err), 0
+			g.problem, g.state.start = g.replayProblem(err), 0
 		default:
 			total.Bytes, total.Hashes = total.Bytes+m.Bytes, total.Hashes+m.Hashes
 		}
@@ -75,6 +71,31 @@ func (a *Archive) Verify(o VerifyOptions) (Verified, error) {
 		return a.Verify(o)
 	}
 	return total, nil
+}
+
+// replay replays all of a generation. An entry that causes a panic ends the generation, because earlier moments can still be restored.
+func (g *generation) replay(m *Moment, empty func(partition int) *kv.Store) error {
+	for {
+		err := m.Cut.Replay(m, empty, func(partition int, s *kv.Store) error {
+			if partition == 0 {
+				g.addFlushes(s)
+			}
+			return nil
+		})
+		p, panicked := errors.AsType[*panics.Error](err)
+		if !panicked || p.Stamp <= g.state.start {
+			return err
+		}
+		m.Cut.Stamp = p.Stamp - 1 // the remaining partitions may panic even earlier
+		m.Bytes, m.Hashes = 0, 0  // they include what is not replayed
+		g.problem = g.replayProblem(err)
+		last := &g.state.last
+		last.cut, last.confirmed = min(last.cut, m.Cut.Stamp), min(last.confirmed, m.Cut.Stamp)
+	}
+}
+
+func (g *generation) replayProblem(err error) error {
+	return fmt.Errorf("the replay of the files %s has failed: %w", g.id.pattern(), err)
 }
 
 // findConflicts compares all generations that overlap.

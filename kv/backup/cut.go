@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/internal/panics"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
 )
@@ -31,17 +32,17 @@ type Extent struct {
 var ErrDiverged = errors.New("the replayed state differs from the cluster's; use the same release as the nodes")
 
 // Replay rebuilds the stores of the partitions one after the other, and passes each to use, which must not keep it. The
-// function empty returns the store of a partition before its first entry.
+// function empty returns the store of a partition before its first entry. A panic of a store is returned as an error.
 func (c Cut) Replay(spool io.ReaderAt, empty func(partition int) *kv.Store, use func(partition int, s *kv.Store) error) error {
 	var committed []kv.StepID
 	r := spoolReader{spool: spool}
-	for p, part := range c.Partitions {
-		s, err := r.load(empty(p), part.Snapshot)
-		if err == nil {
-			err = r.apply(s, part.Log, c.Stamp)
+	var s *kv.Store
+	rebuild := func(p int, part Copy) (err error) {
+		if s, err = r.load(empty(p), part.Snapshot); err != nil {
+			return err
 		}
-		if err != nil {
-			return fmt.Errorf("partition %d: %w", p, err)
+		if err := r.apply(s, part.Log, c.Stamp); err != nil {
+			return err
 		}
 		// A round takes effect with its decision in partition 0, even if the other partitions have not made its changes
 		// by the cut.
@@ -50,6 +51,13 @@ func (c Cut) Replay(spool io.ReaderAt, empty func(partition int) *kv.Store, use 
 		}
 		if p < len(committed) {
 			s.Settle(committed[p])
+		}
+		return nil
+	}
+	for p, part := range c.Partitions {
+		s = nil // the previous store may be collected while the next one loads
+		if err := panics.Catch(func() error { return rebuild(p, part) }); err != nil {
+			return fmt.Errorf("partition %d: %w", p, err)
 		}
 		if err := use(p, s); err != nil {
 			return err
@@ -105,8 +113,11 @@ func (r *spoolReader) apply(s *kv.Store, pages []Extent, cut raft.Stamp) error {
 			if e.Stamp > cut {
 				return nil
 			}
-			if e.Kind == raft.Command {
-				s.Apply(uint64(e.Stamp), e.Data)
+			if e.Kind != raft.Command {
+				continue
+			}
+			if err := panics.CatchEntry(e, func() { s.Apply(uint64(e.Stamp), e.Data) }); err != nil {
+				return fmt.Errorf("%w; this binary can replay the partition only up to position %d", err, e.Stamp-1)
 			}
 		}
 		if page.Hash != 0 && page.Hash != s.Hash() {

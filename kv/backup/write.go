@@ -13,6 +13,7 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/internal/panics"
 	"github.com/understudy-kv/understudy/kv/internal/rdb"
 	"github.com/understudy-kv/understudy/kv/node"
 	"github.com/understudy-kv/understudy/kv/notify"
@@ -186,7 +187,11 @@ func writeCut(
 		return w.Err()
 	}
 	spool = cancelableReader{ctx, spool}
-	rest, err := cut.streamKeys(spool, empty, write)
+	var rest *kv.Store
+	err = panics.Catch(func() (err error) {
+		rest, err = cut.streamKeys(spool, empty, write)
+		return err
+	})
 	streamed := rest != nil
 	if streamed {
 		result.takeSettings(rest)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/understudy-kv/understudy/actors/disk"
 	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/internal/panics"
 	"github.com/understudy-kv/understudy/kv/node"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
@@ -29,7 +30,7 @@ func Apply(ctx context.Context, d *disk.Offline, p Plan) (changed bool, err erro
 	case !planned:
 		return false, fmt.Errorf("the plan treats node %d as lost: %s", d.Node, planAgain)
 	}
-	s, err := openSource(d)
+	s, err := openSource(d, p.CutBefore)
 	if err != nil {
 		return false, err
 	}
@@ -67,17 +68,21 @@ func (s *source) write(ctx context.Context, to *disk.Directory, plan Plan, repor
 				return fmt.Errorf("partition %d was readable at first, but a second read failed: copy the data directory to a healthy disk", p)
 			}
 			machine = replayed
-			node.ResetTerm(machine)
-			plan.adoptLayout(machine, p)
 		}
 		members := raft.Configuration{Voters: convert[raft.ID](m.OwnersOf(p)), Epoch: m.Epoch}
 		slices.Sort(members.Voters)
 		first := raft.Snapshot{Index: 1, Term: 1, Stamp: plan.Stamp, Configuration: members}
-		state := machine.Capture()
-		err := snapshot.WriteFile(to.Files, wire.Group(p), first, rand.Uint64(), state.Next)
-		state.Close()
+		err := panics.Catch(func() error {
+			if p != ring.Directory {
+				node.ResetTerm(machine)
+				plan.adoptLayout(machine, p)
+			}
+			state := machine.Capture()
+			defer state.Close()
+			return snapshot.WriteFile(to.Files, wire.Group(p), first, rand.Uint64(), state.Next)
+		})
 		if err != nil {
-			return err
+			return fmt.Errorf("cannot write the snapshot of %s: %w", ring.GroupName(p), err)
 		}
 		saves = append(saves, journal.Append{Group: wire.Group(p), Save: raft.Save{Vote: raft.Vote{Term: first.Term}, Snapshot: first}})
 	}

@@ -154,7 +154,7 @@ func TestCoordinatorTakesOverAfterRecovery(t *testing.T) {
 
 	recovered := must(disk.OpenOffline(disk.OS{}, dir))
 	defer recovered.Close()
-	replica, machine, err := must(openSource(recovered)).replay(t.Context(), 0)
+	replica, machine, err := must(openSource(recovered, nil)).replay(t.Context(), 0)
 	check(err)
 	reply := must(kv.DecodeReply(machine.Apply(raft.Entry{Stamp: p.Stamp + 1, Kind: raft.Command, Data: open(p.Stamp, replica.Logged.Term+1)})))
 	if len(reply.Results) != 1 || reply.Results[0].Code != kv.OK {

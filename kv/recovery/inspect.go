@@ -10,9 +10,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/actors/disk"
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/internal/panics"
 	"github.com/understudy-kv/understudy/kv/node"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
@@ -42,19 +42,29 @@ type Report struct {
 	// SealedUsers and ReplayedUsers belong to these maps.
 	SealedUsers   Users `json:"sealedUsers,omitzero"`
 	ReplayedUsers Users `json:"replayedUsers,omitzero"`
+	// CutBefore is the argument of [InspectBefore].
+	CutBefore map[int]raft.Index `json:"cutBefore,omitempty"`
+	// Recurring holds [Cut.Earlier] for each partition that would panic again after its cut. It depends on Time.
+	Recurring map[int]raft.Index `json:"recurring,omitempty"`
 }
 
 // A Replica describes a survivor's data for one group.
 type Replica struct {
 	Partition int `json:"partition"` // or ring.Directory
 	// Logged is the last entry of the log, and Readable is the last entry whose state can be rebuilt. Readable is
-	// earlier if a snapshot is lost.
+	// earlier if a snapshot is lost, or if the log is cut.
 	Logged   Position `json:"logged"`
 	Readable Position `json:"readable"`
 	// Damaged and Removed are reasons why the log may lack entries that the replica has acknowledged. A replica that
 	// was added again counts as removed until it has caught up.
 	Damaged bool `json:"damaged,omitzero"`
 	Removed bool `json:"removed,omitzero"`
+	// Cut, unless zero, is the entry after Readable. It has caused a panic, or the operator has named it.
+	Cut Position `json:"cut,omitzero"`
+	// Panicked reports that an entry or a snapshot has caused a panic. Panic is its message, which is not saved because it may
+	// contain keys or values.
+	Panicked bool   `json:"panicked,omitzero"`
+	Panic    string `json:"-"`
 
 	// The remaining fields describe the state at Readable. If Voters is empty, the group still has its initial voters.
 	Voters   []raft.ID `json:"voters,omitempty"`
@@ -78,20 +88,41 @@ func (p Position) Compare(q Position) int {
 }
 
 // Inspect returns a report on a data directory. It rebuilds the state of each group, one at a time, so the report
-// covers only data that is actually readable.
+// covers only data that is actually readable. A group's replay stops before the first entry that causes a panic.
 func Inspect(ctx context.Context, d *disk.Offline, now time.Time) (Report, error) {
-	s, err := openSource(d)
+	return InspectBefore(ctx, d, now, nil)
+}
+
+// InspectBefore is like [Inspect], but also stops the replay of each partition in cuts before the entry with the given index.
+// It ignores snapshots that include that entry. All survivors must be inspected with the same cuts.
+func InspectBefore(ctx context.Context, d *disk.Offline, now time.Time, cuts map[int]raft.Index) (Report, error) {
+	s, err := openSource(d, cuts)
 	if err != nil {
 		return Report{}, err
 	}
 	r, err := s.report(ctx)
-	r.Time = now.UTC()
-	return r, err
+	if err != nil {
+		return Report{}, err
+	}
+	r.Time, r.Recurring = now.UTC(), map[int]raft.Index{}
+	for _, replica := range r.Replicas {
+		if replica.Cut.Index == 0 {
+			continue
+		}
+		recurs, earlier, err := s.history(replica.Partition).findRecurrence(ctx, replica.Cut, raft.StampOf(now))
+		if err != nil {
+			return Report{}, err
+		}
+		if recurs {
+			r.Recurring[replica.Partition] = earlier
+		}
+	}
+	return r, nil
 }
 
 // fingerprint is equal for two reports of a directory that has not changed.
 func (r Report) fingerprint() ID {
-	r.Time = time.Time{}
+	r.Time, r.Recurring = time.Time{}, nil
 	return digest(r)
 }
 
@@ -110,9 +141,10 @@ type source struct {
 	damaged   bool
 	groups    map[raft.GroupID]journal.GroupState
 	snapshots map[raft.GroupID][]string
+	cuts      map[int]raft.Index // by partition
 }
 
-func openSource(d *disk.Offline) (*source, error) {
+func openSource(d *disk.Offline, cuts map[int]raft.Index) (*source, error) {
 	recovered, err := journal.Read(d)
 	if err != nil {
 		return nil, err
@@ -121,7 +153,7 @@ func openSource(d *disk.Offline) (*source, error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	s := &source{d, recovered.Damaged, map[raft.GroupID]journal.GroupState{}, snapshot.ByGroup(files)}
+	s := &source{d, recovered.Damaged, map[raft.GroupID]journal.GroupState{}, snapshot.ByGroup(files), cuts}
 	for g := range s.snapshots { // the journal may have lost all records of these groups
 		s.groups[g] = journal.GroupState{State: raft.State{Damaged: s.damaged}}
 	}
@@ -134,6 +166,7 @@ func openSource(d *disk.Offline) (*source, error) {
 func (s *source) report(ctx context.Context) (r Report, err error) {
 	d := s.disk
 	r = Report{Format: reportFormat, Cluster: ID(d.Cluster), Node: ring.NodeID(d.Node), Incarnation: d.Incarnation(), Damaged: s.damaged}
+	r.CutBefore = s.cuts
 	r.Sealed.Map, _ = node.LoadMap(d.Files) // on error, another survivor may have the map
 	r.SealedUsers.Users, _ = node.LoadUsers(d.Files)
 	if r.Runs, err = node.ReadRuns[ID](d.Node, d); err != nil {
@@ -157,66 +190,35 @@ func (s *source) report(ctx context.Context) (r Report, err error) {
 	return r, nil
 }
 
-// replay rebuilds the latest state of a group. It applies the whole log, since any entry may have
-// been committed.
+func (s *source) history(p int) history {
+	g := wire.Group(p)
+	return history{disk: s.disk, log: s.groups[g].State, snapshots: s.snapshots[g], empty: func() peer.StateMachine { return emptyMachine(p) }}
+}
+
+// replay rebuilds the latest usable state of a group, and describes it.
 func (s *source) replay(ctx context.Context, p int) (Replica, peer.StateMachine, error) {
-	if err := ctx.Err(); err != nil {
-		return Replica{}, nil, err
-	}
-	base, machine, err := s.restore(p)
+	h := s.history(p)
+	state, err := h.rebuild(ctx, cmp.Or(s.cuts[p], noCut))
 	if err != nil {
 		return Replica{}, nil, err
 	}
-	saved, members := s.groups[wire.Group(p)], base.Configuration
-	log := saved.State
-	r := Replica{
-		Partition: p,
-		Logged:    Position{log.Snapshot.Term, log.Snapshot.Index, log.Snapshot.Stamp},
-		Readable:  Position{base.Term, base.Index, base.Stamp},
-		Damaged:   log.Damaged,
+	r := Replica{Partition: p, Logged: h.end(), Readable: state.last, Cut: state.cut, Damaged: h.log.Damaged}
+	if state.bug != nil {
+		r.Panicked, r.Panic = true, state.bug.Error()
 	}
-	for _, e := range log.Entries {
-		continues := r.Logged == r.Readable
-		r.Logged = (Position{e.Term, e.Index, e.Stamp})
-		if !continues {
-			continue
-		}
-		machine.Apply(e)
-		r.Readable = r.Logged
-		if e.Kind == raft.Membership {
-			if members, err = raft.DecodeConfiguration(e.Data); err != nil {
-				return Replica{}, nil, err
-			}
-		}
-	}
-	summary := machine.Summary()
-	r.Removed = saved.Tombstone != nil || !log.Floor.ReachedBy(r.Logged.Index, r.Logged.Term)
-	r.Voters, r.Outgoing, r.Keys, r.Hash = members.Voters, members.Outgoing, summary.Items, ID(summary.Hash)
+	r.Removed = s.groups[wire.Group(p)].Tombstone != nil || !h.log.Floor.ReachedBy(r.Logged.Index, r.Logged.Term)
+	r.Voters, r.Outgoing = state.members.Voters, state.members.Outgoing
 	if p != ring.Directory {
-		if l := node.StoreOf(machine).Layout(); l.Number > 0 {
+		if l := node.StoreOf(state.machine).Layout(); l.Number > 0 {
 			r.Layout = l.AppendTo(nil)
 		}
 	}
-	return r, machine, nil
-}
-
-// restore loads the newest intact snapshot of a group, whether or not the journal refers to it, or else returns the
-// empty state. It skips damaged files, but fails on any other error.
-func (s *source) restore(p int) (raft.Snapshot, peer.StateMachine, error) {
-	empty := emptyMachine(p)
-	for _, name := range s.snapshots[wire.Group(p)] {
-		restorer := empty.Restore()
-		base, err := snapshot.ReadFile(s.disk.Files, name, restorer.Add)
-		if errors.Is(err, actors.ErrCorrupt) {
-			continue
-		}
-		if err != nil {
-			return raft.Snapshot{}, nil, fmt.Errorf("%s: %w", name, err)
-		}
-		machine, err := restorer.Machine()
-		return base, machine, err
-	}
-	return raft.Snapshot{}, empty, nil
+	err = panics.Catch(func() error {
+		summary := state.machine.Summary()
+		r.Keys, r.Hash = summary.Items, ID(summary.Hash)
+		return nil
+	})
+	return r, state.machine, err
 }
 
 func emptyMachine(p int) peer.StateMachine {

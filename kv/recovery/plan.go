@@ -1,5 +1,6 @@
 // Package recovery creates a new cluster from the data of the nodes that survived the loss of a majority. It works on
-// stopped nodes: run [Inspect] on each node, [NewPlan] anywhere, and [Apply] on each node.
+// stopped nodes: run [Inspect] on each node, [NewPlan] anywhere, and [Apply] on each node. It also brings back a group
+// whose replicas have stopped after a panic, by a [Cut] of its log.
 //
 // Each group continues from the most up-to-date log among the survivors. All survivors that have this state become the
 // group's initial voters, so no data is copied. The controller adds the missing replicas later.
@@ -35,7 +36,7 @@ type Plan struct {
 	NewCluster ID            `json:"newCluster"`
 	Survivors  []Survivor    `json:"survivors"`
 	Lost       []ring.NodeID `json:"lost"` // members without a report
-	// Needed is false if every group could elect a leader among the survivors without a recovery.
+	// Needed is false if every group could elect a leader among the survivors without a recovery, and no log is cut.
 	Needed bool `json:"needed"`
 	// Growth is the factor by which a node's share of the data grows once the survivors have rebuilt the lost replicas.
 	Growth     float64     `json:"growth"`
@@ -49,6 +50,11 @@ type Plan struct {
 	Users Users `json:"users,omitzero"`
 	// Layout, unless empty, is the encoded [ring.Layout] that all stores adopt.
 	Layout []byte `json:"layout,omitempty"`
+	// Cuts lists the groups whose logs are cut. CutBefore is the [Report.CutBefore] of all survivors.
+	Cuts      []Cut              `json:"cuts,omitempty"`
+	CutBefore map[int]raft.Index `json:"cutBefore,omitempty"`
+	// Panicked lists the groups whose replay panicked on any survivor, whether or not they are cut.
+	Panicked []int `json:"panicked,omitempty"`
 }
 
 // A Survivor is a node with a report.
@@ -68,7 +74,7 @@ type Partition struct {
 	Copies []ring.NodeID `json:"copies"`
 	Last   Position      `json:"last"`
 	Keys   uint64        `json:"keys"`
-	// Missing lists the voters that are not witnesses.
+	// Missing lists the voters that are not witnesses, unless the only reason is a [Cut].
 	Missing []ring.NodeID `json:"missing"`
 	// Spare is set for a group beyond the partition count. It has no keys to lose.
 	Spare bool `json:"spare,omitzero"`
@@ -98,7 +104,7 @@ func NewPlan(reports []Report, first ring.Map) (Plan, error) {
 	if err := s.validate(); err != nil {
 		return Plan{}, err
 	}
-	p := Plan{Format: planFormat, Cluster: reports[0].Cluster, Stamp: s.stamp(), Lost: []ring.NodeID{}}
+	p := Plan{Format: planFormat, Cluster: reports[0].Cluster, Stamp: s.stamp(), Lost: []ring.NodeID{}, CutBefore: reports[0].CutBefore}
 	for _, r := range s.reports {
 		s.survivors = append(s.survivors, Survivor{r.Node, r.fingerprint(), s.outdated(r)})
 	}
@@ -111,6 +117,12 @@ func NewPlan(reports []Report, first ring.Map) (Plan, error) {
 	for g := range s.old.Groups() { // the directory group comes first
 		verdict, elects := s.assess(g, g == ring.Directory || p.Directory == Complete)
 		p.Needed = p.Needed || !elects
+		if c, found := s.cut(g); found { // a new leader might commit even an entry that only one survivor has
+			p.Cuts, p.Needed = append(p.Cuts, c), true
+		}
+		if s.panicked(g) {
+			p.Panicked = append(p.Panicked, g)
+		}
 		if g == ring.Directory {
 			p.Directory = verdict.Outcome
 		} else {
@@ -205,7 +217,7 @@ func (s survey) validate() error {
 	if !s.old.Elastic() || ID(s.old.Cluster) != s.reports[0].Cluster {
 		return ErrNoMap
 	}
-	return nil
+	return s.validateCuts()
 }
 
 // stamp returns the newest known stamp, or the time of the inspections if that is later, since lost writes were stamped
@@ -234,13 +246,19 @@ func (s survey) outdated(r Report) bool {
 func (s survey) assess(p int, movesKnown bool) (verdict Partition, elects bool) {
 	best := s.best(p).replica(p)
 	verdict = Partition{Partition: p, Last: best.Readable, Keys: best.Keys, Copies: []ring.NodeID{}}
-	var witnesses, healthy []ring.NodeID
+	var witnesses, healthy, cut []ring.NodeID
 	for i, report := range s.reports {
 		r := report.replica(p)
 		if r.Readable.Index > 0 && r.Hash == best.Hash { // their logs may differ in entries without commands
 			verdict.Copies = append(verdict.Copies, report.Node)
 		}
-		if r.Damaged || r.Removed || s.survivors[i].Outdated || r.Logged.Compare(best.Readable) > 0 {
+		if r.Damaged || r.Removed || s.survivors[i].Outdated {
+			continue
+		}
+		if r.isCutAfter(best.Readable) {
+			cut = append(cut, report.Node)
+		}
+		if r.Logged.Compare(best.Readable) > 0 {
 			continue
 		}
 		witnesses = append(witnesses, report.Node)
@@ -266,7 +284,8 @@ func (s survey) assess(p int, movesKnown bool) (verdict Partition, elects bool) 
 	default:
 		verdict.Outcome, voters = Empty, s.old.Holders(p)
 	}
-	verdict.Missing = append([]ring.NodeID{}, ring.Without(slices.Concat(voters, ring.Without(outgoing, voters)), witnesses)...)
+	present := slices.Concat(witnesses, cut)
+	verdict.Missing = append([]ring.NodeID{}, ring.Without(slices.Concat(voters, ring.Without(outgoing, voters)), present)...)
 	slices.Sort(verdict.Missing)
 	return verdict, quorum(healthy)
 }

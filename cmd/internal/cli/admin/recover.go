@@ -16,6 +16,7 @@ import (
 
 	"github.com/understudy-kv/understudy/actors/disk"
 	"github.com/understudy-kv/understudy/cmd/internal/cli"
+	"github.com/understudy-kv/understudy/cmd/internal/terminal"
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/node"
@@ -28,10 +29,13 @@ import (
 func newRecover() *cobra.Command {
 	return cli.Group(&cobra.Command{
 		Use:   "recover",
-		Short: "Recover a cluster that has permanently lost a majority",
+		Short: "Recover a cluster that has permanently lost a majority, or stopped after a panic",
 		Long: `Build a new cluster from the surviving nodes. Before anything changes, the plan shows
 which partitions may lose acknowledged writes. This is a last resort: if you can restart
 enough of the missing nodes, the cluster recovers automatically and loses nothing.
+
+If a partition has stopped after a panic, the same steps cut its log before the entry that
+causes the panic. A corrected binary needs no recovery.
 
   1. Stop the clients, then stop all nodes.
   2. Inspect each surviving node, and copy the reports to one machine.
@@ -119,15 +123,24 @@ func readEmitted[T any](cmd *cobra.Command, path string, read func(io.Reader) (T
 
 func newRecoverInspect() *cobra.Command {
 	var f recoverFlags
+	var cutBefore []string
 	cmd := &cobra.Command{
 		Use:   "inspect --data-dir DIR --out REPORT",
 		Short: "Report the contents of a stopped node's data directory",
 		Long: `Read all data of a stopped node, and report each replica's log position and whether it is
-damaged. No data is changed. The report contains no keys or values.`,
+damaged. No data is changed. The report contains no keys or values.
+
+The replay of a log stops before the first entry that causes a panic. If the cause lies in an
+earlier entry, or the panic occurs only in running nodes, name the entry with --cut-before
+on every survivor. A replica whose snapshot includes that entry then contributes no data.`,
 		Args: cli.Exactly(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			cuts, err := parseCuts(cutBefore)
+			if err != nil {
+				return cli.Usage(err)
+			}
 			return f.withDirectory(func(d *disk.Offline) error {
-				r, err := recovery.Inspect(cmd.Context(), d, time.Now())
+				r, err := recovery.InspectBefore(cmd.Context(), d, time.Now(), cuts)
 				if err != nil {
 					return err
 				}
@@ -137,6 +150,8 @@ damaged. No data is changed. The report contains no keys or values.`,
 	}
 	f.addDirectory(cmd.Flags())
 	cmd.Flags().StringVar(&f.out, "out", "", "file to write the report to")
+	cmd.Flags().Var(cli.List(&cutBefore), "cut-before", "first log entry to drop, as `PARTITION:INDEX` or directory:INDEX; may be repeated")
+	cli.NotFromEnvironment(cmd.Flags(), "cut-before")
 	return cmd
 }
 
@@ -151,8 +166,17 @@ func printInspection(out io.Writer, r recovery.Report, file string) {
 		if replica.Partition == ring.Directory {
 			name, keys = "directory", "-"
 		}
+		requested, isBehind := r.CutBefore[replica.Partition], replica.Logged.Compare(last) > 0
 		switch {
-		case replica.Logged.Compare(last) > 0:
+		case replica.Cut.Index > 0 && replica.Cut.Index == requested:
+			state = fmt.Sprintf("cut before entry %d", requested)
+		case replica.Cut.Index > 0:
+			state = fmt.Sprintf("panics at entry %d", replica.Cut.Index)
+		case replica.Panicked:
+			state = "snapshot panics"
+		case isBehind && requested > 0:
+			state = fmt.Sprintf("no snapshot before entry %d", requested)
+		case isBehind:
 			state = "snapshot lost"
 		case replica.Removed:
 			state = "removed"
@@ -160,6 +184,11 @@ func printInspection(out io.Writer, r recovery.Report, file string) {
 			state = "damaged"
 		}
 		fmt.Fprintf(out, "%s\t%s\t%d\t%d\t%s\t%s\n", name, state, last.Term, last.Index, keys, timeOfEntry(last))
+	}
+	for _, replica := range r.Replicas {
+		if replica.Panicked {
+			fmt.Fprintf(out, "\n%s: %s\n", ring.GroupName(replica.Partition), terminal.Printable(replica.Panic))
+		}
 	}
 	if file == "" {
 		fmt.Fprintln(out, "\nTo save the report for 'understudy recover plan', add --out FILE.")
@@ -289,6 +318,8 @@ func printRecoveryPlan(out io.Writer, p recovery.Plan, file string) {
 	case !p.Needed:
 		fmt.Fprintln(out, "No recovery is needed: these nodes form a majority of every group. Start them, then\n"+
 			"remove the lost nodes with 'understudy node remove --lost'.")
+		fmt.Fprintln(out, "If replicas still stop at an entry that the inspection got past, apply this plan anyway.\n"+
+			"The nodes then start from the state after that entry.")
 	case file == "":
 		fmt.Fprintln(out, "Nothing was changed. To save the plan for 'understudy recover apply', add --out FILE.")
 	default:
@@ -306,6 +337,7 @@ func describeLoss(p recovery.Plan) (text string) {
 	line(recovery.Complete, "every acknowledged write is kept")
 	line(recovery.MayLose, "acknowledged writes MAY BE LOST")
 	line(recovery.Empty, "no replica survives, ALL KEYS ARE LOST")
+	text += describeCuts(p)
 	complete := len(p.With(recovery.Complete)) == p.Map.Span()
 	if p.Map.ChangingRules() {
 		text += "a change of the prefix rules was under way, and continues after the recovery\n"
