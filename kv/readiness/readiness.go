@@ -30,6 +30,7 @@ type Tracker struct {
 	missing  map[raft.GroupID]bool // replicas that were missing from the last status
 	checked  ring.Map              // the map at that time
 	goal     ring.Map              // the target placement, cached per epoch
+	unready  []int                 // see [Tracker.UnreadyGroups]
 }
 
 // A target is the index that a replica must reach to count as caught up: the leader's last index when it was first
@@ -69,6 +70,7 @@ func (t *Tracker) Observe(s wire.NodeStatus) (leaders []actors.NodeID) {
 // Problems returns why the node is not ready, or nothing if it is. It takes the newest known map, the
 // status that Observe was given, and the statuses of those leaders that have answered.
 func (t *Tracker) Problems(m ring.Map, s wire.NodeStatus, leaders []wire.NodeStatus) (problems []string) {
+	t.unready = nil
 	switch {
 	case s.Leaving:
 		return []string{"the node is shutting down"}
@@ -92,13 +94,21 @@ func (t *Tracker) Problems(m ring.Map, s wire.NodeStatus, leaders []wire.NodeSta
 			problems = append(problems, text)
 		}
 	}
-	problems = append(problems, t.groupProblems(m, s)...)
+	ofGroups, groups := t.groupProblems(m, s)
+	if len(problems) == 0 {
+		t.unready = groups
+	}
+	problems = append(problems, ofGroups...)
 	if s.Raising && !t.wasReady && len(problems) == 0 {
 		problems = append(problems, "the new cluster is raising its feature level")
 	}
 	t.wasReady = t.wasReady || len(problems) == 0
 	return problems
 }
+
+// UnreadyGroups returns the groups that the last call of [Tracker.Problems] reported, unless it also reported a problem of the
+// whole node.
+func (t *Tracker) UnreadyGroups() []int { return t.unready }
 
 // replicas returns all replicas of a node, including the directory group's.
 func replicas(s wire.NodeStatus) []message.Status {
@@ -156,8 +166,8 @@ func replaces(self, old ring.Member) bool {
 	return self.State == ring.Active && old.State == ring.Removing && old.Down && self.Token == cmp.Or(old.Token, old.ID)
 }
 
-// groupProblems lists the groups that keep the node from being ready, by reason.
-func (t *Tracker) groupProblems(m ring.Map, s wire.NodeStatus) (list []string) {
+// groupProblems lists the groups that keep the node from being ready, by reason and by number.
+func (t *Tracker) groupProblems(m ring.Map, s wire.NodeStatus) (list []string, groups []int) {
 	missedBefore := t.missing
 	if m.Epoch != t.checked.Epoch && !m.OnlyArchiveDiffers(t.checked) {
 		missedBefore = nil
@@ -182,6 +192,9 @@ func (t *Tracker) groupProblems(m ring.Map, s wire.NodeStatus) (list []string) {
 		default:
 			text = t.replicaProblem(replica, len(m.OwnersOf(p)) > 1)
 		}
+		if text != "" {
+			groups = append(groups, p)
+		}
 		switch {
 		case text == "":
 		case p == ring.Directory:
@@ -196,7 +209,7 @@ func (t *Tracker) groupProblems(m ring.Map, s wire.NodeStatus) (list []string) {
 	for _, text := range texts {
 		list = append(list, formatPartitions(partitions[text])+": "+text)
 	}
-	return list
+	return list, groups
 }
 
 // mayHaveKeys reports whether a spare group has started for a growth. The node's map may be outdated, so keys may have arrived

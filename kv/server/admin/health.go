@@ -38,6 +38,8 @@ type State struct {
 	Redelivered, Undeliverable uint64
 	// CommandWaits covers the same replicas, and the [Meters]. It is nil until the first poll.
 	CommandWaits *wire.CommandWaits
+
+	unreadyGroups []int // see [readiness.Tracker.UnreadyGroups]
 }
 
 // OldLockAge is the age from which a lock needs attention.
@@ -101,6 +103,8 @@ func (m *Monitor) run(ctx context.Context, r *Readiness, caughtUp func()) {
 		}
 		if err != nil { // keeps the last known status
 			next.NodeStatus, next.LastAnswer = last.NodeStatus, last.LastAnswer
+		} else {
+			next.unreadyGroups = r.tracker.UnreadyGroups()
 		}
 		for _, s := range status.Replicas {
 			addSessionReads(&next.SessionReads, counted[s.Group], s.SessionReads)
