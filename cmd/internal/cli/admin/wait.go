@@ -168,10 +168,12 @@ func (v clusterView) untilComplete() backlog {
 	return cmp.Or(v.untilPlaced(), v.untilReplicated(anyGroup))
 }
 
+// leastReplicas is the lowest replication factor that tolerates a restart.
+const leastReplicas = 3
+
 // ObstacleToRestart returns why the cluster cannot do without any one of its nodes now, or nothing. Unlike 'status --check', it accepts
 // warnings that a restart may cure, such as full memory.
 func ObstacleToRestart(view status.View) string {
-	const leastReplicas = 3
 	v := clusterView{view}
 	switch hazards := v.Hazards(); {
 	case len(hazards) > 0:
@@ -182,6 +184,26 @@ func ObstacleToRestart(view status.View) string {
 		return v.untilPlaced().activity
 	}
 	return v.untilReplicated(anyGroup).activity
+}
+
+// RestartableDespiteStops returns the nodes of which any one may restart if stopped replicas are the only obstacle. Waiting
+// does not cure these replicas, but a corrected binary does. No group that still has a leader may lose a further replica.
+func RestartableDespiteStops(view status.View) []ring.NodeID {
+	v := clusterView{view}
+	stopped := v.GroupsWhere(func(p int) bool { return len(v.StoppedOn(p)) > 0 })
+	isOther := func(p int) bool { return !slices.Contains(stopped, p) }
+	othersMove := slices.ContainsFunc(v.Moves, func(m ring.Move) bool { return isOther(m.Partition) })
+	othersWork := len(v.Hazards()) == 0 && v.Replicas >= leastReplicas && v.untilReplicated(isOther).activity == ""
+	if len(stopped) == 0 || othersMove || !othersWork {
+		return nil
+	}
+	nodes := status.MemberIDs(v.Map)
+	for _, p := range stopped {
+		if v.Leader(p) != 0 {
+			nodes = ring.Without(nodes, ring.Without(v.Holders(p), v.StoppedOn(p)))
+		}
+	}
+	return nodes
 }
 
 // untilSettled returns what remains until the controller has nothing to do, and at least the expected number of nodes

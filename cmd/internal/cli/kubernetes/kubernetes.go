@@ -37,7 +37,8 @@ type release struct {
 type clusterState struct {
 	members  []ring.Member
 	master   ring.NodeID
-	obstacle string // why no node may stop now, or empty
+	obstacle string        // why no node may stop now, or empty
+	exempt   []ring.NodeID // the nodes that may stop despite the obstacle
 }
 
 // newStep completes a subcommand whose argument is the name of a release.
@@ -46,7 +47,7 @@ func newStep(cmd *cobra.Command, client *cli.ClientFlags, run func(context.Conte
 	observe := func(ctx context.Context) (s clusterState, err error) {
 		err = client.WithObserver(ctx, io.Discard, func(ctx context.Context, c *router.Client) error {
 			v := status.Examine(ctx, c)
-			s = clusterState{v.Members, v.SentinelMaster, admin.ObstacleToRestart(v)}
+			s = clusterState{v.Members, v.SentinelMaster, admin.ObstacleToRestart(v), admin.RestartableDespiteStops(v)}
 			return nil
 		})
 		return s, err

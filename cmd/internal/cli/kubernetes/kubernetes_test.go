@@ -55,6 +55,8 @@ func TestChoiceOfTheNextPod(t *testing.T) {
 		{"old/unready old old", "node 1 is damaged", "db-0"},
 		{"old/unready new/crashed old", "", "wait"},
 		{"old/unready old/crashed old", "", "db-1"},
+		{"old old old", "stopped on node 1", "db-0"},
+		{"new old old", "stopped on node 1", "wait"},
 		{"old old", "", "wait"},
 	} {
 		objects := map[string]string{}
@@ -64,7 +66,11 @@ func TestChoiceOfTheNextPod(t *testing.T) {
 			const format = `{"metadata": {"name": %q, "labels": {"controller-revision-hash": %q}}, "status": {%s}}`
 			objects[name] = fmt.Sprintf(format, name, revision, states[state])
 		}
-		pod, err := newRelease(t, 3, objects, clusterState{master: 3, obstacle: test.obstacle}).choosePod(t.Context())
+		cluster := clusterState{master: 3, obstacle: test.obstacle}
+		if test.obstacle == "stopped on node 1" {
+			cluster.exempt = []ring.NodeID{1}
+		}
+		pod, err := newRelease(t, 3, objects, cluster).choosePod(t.Context())
 		got := "done"
 		if err != nil {
 			got = "wait"

@@ -65,19 +65,22 @@ func (r release) choosePod(ctx context.Context) (*object, error) {
 	cluster, err := r.observe(ctx)
 	if err != nil {
 		return nil, err
-	} else if cluster.obstacle != "" {
-		return nil, errors.New(cluster.obstacle)
 	}
 	var master *object // comes last, so that its clients move only once
 	for ordinal, pod := range slices.Backward(pods) {
 		isMaster := func(m ring.Member) bool { return m.ID == cluster.master && r.ordinalOf(m) == ordinal }
+		isExempt := func(m ring.Member) bool { return slices.Contains(cluster.exempt, m.ID) && r.ordinalOf(m) == ordinal }
 		switch {
 		case isCurrent(pod):
+		case cluster.obstacle != "" && !slices.ContainsFunc(cluster.members, isExempt):
 		case slices.ContainsFunc(cluster.members, isMaster):
 			master = &pod
 		default:
 			return &pod, nil
 		}
+	}
+	if master == nil && cluster.obstacle != "" {
+		return nil, errors.New(cluster.obstacle)
 	}
 	return master, nil
 }
