@@ -5,6 +5,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -18,18 +19,8 @@ type machine struct {
 	told  uint64 // the store's count of repeated commands at the last call of Reached
 }
 
-var (
-	_ peer.CompleteMachine = (*machine)(nil)
-	_ peer.Evicting        = (*machine)(nil)
-	_ peer.Throttling      = (*machine)(nil)
-	_ peer.Messaging       = (*machine)(nil)
-	_ peer.MemoryLimited   = (*machine)(nil)
-	_ peer.Budgeted        = (*machine)(nil)
-	_ peer.Reclaiming      = (*machine)(nil)
-	_ peer.Rescheduling    = (*machine)(nil)
-	_ peer.Annotating      = (*machine)(nil)
-	_ peer.Reporting       = (*machine)(nil)
-)
+// The machine does not embed [peer.Defaults], so the compiler reports any method that it lacks.
+var _ peer.Store = (*machine)(nil)
 
 // NewMachine returns the empty state machine of a partition. Its sessions expire after ttl, which
 // must be the same for all nodes and clients of a cluster; see [kv.NewWithTTL]. Production uses
@@ -69,6 +60,9 @@ func (m *machine) Reached() []string {
 	m.told = m.store.Duplicates()
 	return []string{markRepeated}
 }
+
+// Publish implements [peer.Publisher]. A store has nothing to publish.
+func (m *machine) Publish() actors.Message { return nil }
 
 // Work implements [peer.WorkCounter].
 func (m *machine) Work() uint64 { return m.store.Work() }

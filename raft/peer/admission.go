@@ -235,12 +235,12 @@ func (p *Peer) savesSpaceForSnapshots() bool {
 
 // doesMoreThanDelete reports whether a leader would have refused e if only the space for deletions had been left.
 func (p *Peer) doesMoreThanDelete(e raft.Entry) bool {
-	return p.stored != nil && e.Kind == raft.Command && !p.capped.Deletes(e.Data)
+	return p.features.stored && e.Kind == raft.Command && !p.machine.Deletes(e.Data)
 }
 
 // grows reports whether a leader with a full disk would have refused a part of e.
 func (p *Peer) grows(e raft.Entry) bool {
-	return p.stored != nil && e.Kind == raft.Command && p.stored.Grows(e.Data)
+	return p.features.stored && e.Kind == raft.Command && p.machine.Grows(e.Data)
 }
 
 // A groupDisks summarizes the disks of a group's members.
@@ -278,11 +278,11 @@ func (p *Peer) disks() (g groupDisks) {
 // If there is no space, it removes the operations that may add data from the command. Such a refusal is logged if
 // possible, because only then does it also hold for other copies of the request.
 func (p *Peer) admitToDisk(ctx actors.Context, c *command) (body []byte, isAdmitted bool) {
-	s, m, body := &p.space, p.stored, c.request.Body
+	s, m, body := &p.space, p.machine, c.request.Body
 	disks, answered := p.disks(), c.funds.answered
 	c.funds.answered = nil
 	unlimited := s.limits.Share == 0 && !disks.full && answered == nil
-	if unlimited || m == nil || p.leadingTerm() == 0 {
+	if unlimited || !p.features.stored || p.leadingTerm() == 0 {
 		s.pending += len(body)
 		return body, true
 	}
@@ -290,7 +290,7 @@ func (p *Peer) admitToDisk(ctx actors.Context, c *command) (body []byte, isAdmit
 		return nil, false
 	}
 	denied := answered != nil && !answered.granted
-	takesLastSpace := disks.deletionsOnly && !p.capped.Deletes(body) && !p.commitsWithoutExhausted()
+	takesLastSpace := disks.deletionsOnly && !p.machine.Deletes(body) && !p.commitsWithoutExhausted()
 	if takesLastSpace || (denied && answered.For != NewGrowth) {
 		p.refuseUnlogged(ctx, c.client)
 		return nil, false
@@ -303,7 +303,7 @@ func (p *Peer) admitToDisk(ctx actors.Context, c *command) (body []byte, isAdmit
 			p.refuseUnlogged(ctx, c.client)
 			return nil, false
 		}
-		body = p.capped.WithoutExcess(reduced, p.headroom())
+		body = p.machine.WithoutExcess(reduced, p.headroom())
 	}
 	// What remains of a denied command may still be too long, so it needs another request.
 	mayPark := (answered == nil || denied) && !c.isBlocking()
@@ -311,7 +311,7 @@ func (p *Peer) admitToDisk(ctx actors.Context, c *command) (body []byte, isAdmit
 		purpose := NoGrowth
 		if !c.funds.final && m.Grows(body) {
 			purpose = NewGrowth
-		} else if p.capped.Deletes(body) {
+		} else if p.machine.Deletes(body) {
 			purpose = Deletion
 		}
 		p.parkCommand(ctx, c, len(body), purpose)

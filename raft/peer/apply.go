@@ -76,9 +76,9 @@ func (p *Peer) apply(ctx actors.Context, committed []raft.Entry) {
 	if len(committed) == 0 {
 		return
 	}
-	enough := p.metered.Effort() + turnEffort
+	enough := p.machine.Effort() + turnEffort
 	for i, e := range committed {
-		if p.metered.Effort() >= enough || p.backlog.job.read != nil || (p.backlog.job.Job == nil && p.mustWait(e)) {
+		if p.machine.Effort() >= enough || p.backlog.job.read != nil || (p.backlog.job.Job == nil && p.mustWait(e)) {
 			p.backlog.entries = slices.Clone(committed[i:])
 			break
 		}
@@ -110,7 +110,7 @@ func (p *Peer) apply(ctx actors.Context, committed []raft.Entry) {
 		p.serveUnlocked(ctx)
 		p.reportMemory(ctx) // the turn may end in the middle of the next entry
 	}
-	work := p.counter.Work()
+	work := p.machine.Work()
 	p.snapshots.appliedBytes += int(work-p.snapshots.countedWork) * operationOverhead
 	p.snapshots.countedWork = work
 	p.reportMachine(ctx)
@@ -118,8 +118,8 @@ func (p *Peer) apply(ctx actors.Context, committed []raft.Entry) {
 
 // reportMachine passes on the state machine's marks, and logs its bugs.
 func (p *Peer) reportMachine(ctx actors.Context) {
-	markMachine(ctx, p.marker)
-	if err := p.metered.Bug(); err != nil {
+	markMachine(ctx, p.machine)
+	if err := p.machine.Bug(); err != nil {
 		ctx.Log().Error("a command failed because of a bug and was rolled back; please report this", p.config.Label, "error", err)
 	}
 }

@@ -33,12 +33,12 @@ func (p *Peer) headroom() int {
 // withCeiling returns what to propose for an admitted command, and records the ceiling in its funds.
 func (p *Peer) withCeiling(body []byte, c *command) []byte {
 	s := &p.space
-	if p.stored == nil || (s.limits.Share == 0 && p.config.Headroom == 0 && c.funds == funds{}) {
+	if !p.features.stored || (s.limits.Share == 0 && p.config.Headroom == 0 && c.funds == funds{}) {
 		return body
 	}
 	c.funds.ceiling = p.estimateSnapshot() + s.funded + p.headroom()
 	s.ceilings++
-	return p.capped.WithCeiling(body, c.funds.ceiling, c.funds.final)
+	return p.machine.WithCeiling(body, c.funds.ceiling, c.funds.final)
 }
 
 // highestCeiling returns how large the commands in the log may make the state, or zero if none has a ceiling.

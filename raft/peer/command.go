@@ -29,9 +29,9 @@ const longCommandBytes = 16 << 10
 
 func (p *Peer) newCommand(q message.Request, from client) command {
 	c := command{client: from, request: q}
-	c.isStep, c.isRelease = p.locking.IsStep(q.Body)
+	c.isStep, c.isRelease = p.machine.IsStep(q.Body)
 	if p.config.Work.FullBytes > 0 {
-		c.upload.session, c.upload.bytes = p.budgeted.UploadOf(q.Body)
+		c.upload.session, c.upload.bytes = p.machine.UploadOf(q.Body)
 	}
 	if len(q.Body) > p.config.Scale.Bytes(longCommandBytes) {
 		c.longBytes = len(q.Body)
@@ -153,13 +153,13 @@ func (p *Peer) completeCommand(ctx actors.Context, e raft.Entry, result []byte, 
 	c.mayTakeEffect = false // the result says whether it did
 	grantedBytes := c.funds.bytes
 	p.space.releaseFunds(&c.command)
-	switch excess := p.capped.Excess(result); {
+	switch excess := p.machine.Excess(result); {
 	case excess > 0:
 		p.requestExcess(ctx, &c.command, excess, grantedBytes)
-	case p.budgeted.NeedsMemory(result):
+	case p.machine.NeedsMemory(result):
 		c.memory = awaitingGrant
 		p.wait(ctx, &c.command, workingMemoryGate)
-	case p.locking.MetLock(result):
+	case p.machine.MetLock(result):
 		p.awaitRelease(ctx, &c.command)
 	default:
 		p.respondOrHold(ctx, &c.client, &message.Response{Outcome: message.Done, Body: result}, holdForFeed)

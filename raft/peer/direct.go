@@ -10,7 +10,7 @@ import (
 // would be answered in the same turn. Messages in the mailbox do not matter: they might as well be on the network.
 func (p *Peer) Answer(ctx actors.Context, question actors.Message) bool {
 	r, ok := question.(*message.DirectRead)
-	if !ok || p.direct == nil || !p.running() || p.halfApplied() {
+	if !ok || !p.features.direct || !p.running() || p.halfApplied() {
 		return false
 	}
 	inSession := r.Reached != 0 && p.servesSessions()
@@ -32,17 +32,17 @@ func (p *Peer) Answer(ctx actors.Context, question actors.Message) bool {
 	var now raft.Stamp
 	if !inSession && p.leadingTerm() == 0 {
 		now = p.replica.LeaderTime()
-	} else if r.Timed || p.expiring.Due() != 0 || p.eviction.rules != 0 { // other reads save the cost of the wall clock
+	} else if r.Timed || p.machine.Due() != 0 || p.eviction.rules != 0 { // other reads save the cost of the wall clock
 		now = p.replica.TimeOfDayAt(ctx.Now(), raft.StampOf(ctx.Wall()))
 	}
-	if !p.direct.ReadDirect(r.Query, now) {
+	if !p.machine.ReadDirect(r.Query, now) {
 		return false
 	}
 	r.Stamp, r.Position = p.appliedStamp, p.applied
 	if inSession {
 		r.Observed = p.recordSessionRead()
 	} else if r.Confirmed != 0 {
-		r.Observed = p.sequential.Observed()
+		r.Observed = p.machine.Observed()
 	}
 	return true
 }
@@ -57,7 +57,7 @@ func (p *Peer) mayReadInSession(position raft.Stamp) bool {
 // the state has been rebuilt since the confirmation, or if the leader's clock is unknown.
 func (p *Peer) mayReadConfirmed(stamp raft.Stamp) bool {
 	knowsTime := p.leadingTerm() != 0 || p.replica.LeaderTime() != 0
-	return p.appliedStamp >= stamp && knowsTime && p.sequential != nil
+	return p.appliedStamp >= stamp && knowsTime && p.features.sequential
 }
 
 func (p *Peer) mayReadLinearizably(ctx actors.Context) bool {

@@ -28,15 +28,12 @@ func (*droppedState) Read([]byte, raft.Stamp) []byte { panic("peer: a query for 
 func (*droppedState) Capture() Capture               { panic("peer: a capture of a dropped state") }
 
 // hasState reports whether the peer has a state machine that it can use.
-func (p *Peer) hasState() bool {
-	_, dropped := p.machine.(*droppedState)
-	return !dropped
-}
+func (p *Peer) hasState() bool { return !p.dropped }
 
 // maybeDropState drops the state that a fetched snapshot is about to replace. It keeps a small state, a state that it
 // could not rebuild, and a state whose log may reach the snapshot first.
 func (p *Peer) maybeDropState(ctx actors.Context, fetched raft.Snapshot) {
-	isLarge := p.metered.MemoryBytes() > p.config.PieceBytes
+	isLarge := p.machine.MemoryBytes() > p.config.PieceBytes
 	if !isLarge || !p.snapshots.isIntact() || fetched.Index <= p.status.Last {
 		return
 	}

@@ -104,8 +104,8 @@ func (p *Peer) receiveEviction(m actors.Message) {
 	case Quotas:
 		p.eviction.quotas = m
 	case RecentReads:
-		if p.evicting != nil && p.running() {
-			p.evicting.AddReads(m.Summary)
+		if p.running() {
+			p.machine.AddReads(m.Summary)
 		}
 	}
 }
@@ -114,10 +114,10 @@ func (p *Peer) receiveEviction(m actors.Message) {
 // returns when the peer needs its next turn.
 func (p *Peer) manageEviction(ctx actors.Context) (deadline time.Duration) {
 	e, now := &p.eviction, p.input.Now
-	if p.evicting == nil || p.halfApplied() || !p.hasState() {
+	if p.halfApplied() || !p.hasState() {
 		return raft.Never
 	}
-	bytes, rules, complete := p.evicting.Evictable()
+	bytes, rules, complete := p.machine.Evictable()
 	e.scope = scopeState(bytes, rules, complete)
 	if rules == 0 && e.rules == 0 {
 		return raft.Never
@@ -152,7 +152,7 @@ func scopeState(bytes int, rules uint64, complete bool) message.ScopeState {
 func (p *Peer) reportEvictable(ctx actors.Context, bytes int) {
 	last, m := p.eviction.reported, EvictableMemory{Group: p.config.Group, Rules: p.eviction.rules}
 	if m.Rules != 0 {
-		m.Evictable, m.Fixed = bytes, p.metered.MemoryBytes()-bytes
+		m.Evictable, m.Fixed = bytes, p.machine.MemoryBytes()-bytes
 	}
 	change := max(m.Evictable-last.Evictable, last.Evictable-m.Evictable) + max(m.Fixed-last.Fixed, last.Fixed-m.Fixed)
 	isExhausted := m.Evictable == 0 && last.Evictable > 0
@@ -168,7 +168,7 @@ func (p *Peer) shareReads(ctx actors.Context) {
 	if p.input.Now < p.eviction.nextReads {
 		return
 	}
-	summary := p.evicting.TakeReads()
+	summary := p.machine.TakeReads()
 	if len(summary) == 0 {
 		return
 	}
@@ -200,7 +200,7 @@ func (p *Peer) proposeVictims(ctx actors.Context, bytes int) (deadline time.Dura
 	if earliest := max(e.nextChoice, p.expiry.notBefore+choicePause); now < earliest {
 		return earliest
 	}
-	command := p.evicting.ChooseVictims(bytes - allowed + min(allowed/evictionBatch, p.config.Scale.Bytes(maxBatchBytes)))
+	command := p.machine.ChooseVictims(bytes - allowed + min(allowed/evictionBatch, p.config.Scale.Bytes(maxBatchBytes)))
 	if command == nil {
 		e.nextChoice = now + choicePause
 		return e.nextChoice
@@ -226,7 +226,7 @@ func (p *Peer) withMemoryLimit(command []byte) []byte {
 	if lowest == math.MaxInt {
 		return command
 	}
-	return p.bounded.WithMemoryLimit(command, lowest)
+	return p.machine.WithMemoryLimit(command, lowest)
 }
 
 // expectsMemory reports whether eviction is going to make room on all full members. It is called while there is one. A

@@ -30,7 +30,7 @@ const (
 // maybeTick proposes a tick in the next step if one is needed. It returns when the peer needs a turn for that.
 func (p *Peer) maybeTick(ctx actors.Context) (deadline time.Duration) {
 	e, now := &p.expiry, p.input.Now
-	if p.expiring == nil || e.ticking {
+	if !p.features.expiring || e.ticking {
 		return raft.Never
 	}
 	sweepAt := raft.Never
@@ -49,12 +49,12 @@ func (p *Peer) maybeTick(ctx actors.Context) (deadline time.Duration) {
 }
 
 func (p *Peer) needsRescheduling() bool {
-	return p.rescheduling != nil && p.leadingTerm() != 0 && !p.halfApplied() && p.rescheduling.NeedsRescheduling(p.replica.TimeOfDay())
+	return p.leadingTerm() != 0 && !p.halfApplied() && p.machine.NeedsRescheduling(p.replica.TimeOfDay())
 }
 
 // expiryDue returns when expired items need a tick, or [raft.Never].
 func (p *Peer) expiryDue() time.Duration {
-	m, now := p.expiring, p.input.Now
+	m, now := p.machine, p.input.Now
 	switch {
 	case p.reads.waiting(forExpiry):
 		return now // a replica that no longer leads refuses the tick, and then the reads

@@ -76,7 +76,7 @@ func (p *Peer) receiveDemand(d FeedDemand) {
 	p.feed.demand = d
 	if p.feed.recording && !d.Changes {
 		p.feed.recording = false
-		p.emitting.RecordChanges(false)
+		p.machine.RecordChanges(false)
 	}
 }
 
@@ -101,7 +101,7 @@ func (p *Peer) feedHasRoom() bool {
 func (p *Peer) startRecording(ctx actors.Context) {
 	if f := &p.feed; f.demand.Changes && !f.recording && !p.halfApplied() {
 		f.recording = true
-		p.emitting.RecordChanges(true)
+		p.machine.RecordChanges(true)
 		ctx.Send(p.config.Feed, FeedSkips{Group: p.config.Group, Changes: true, Through: p.appliedStamp})
 	}
 }
@@ -109,7 +109,7 @@ func (p *Peer) startRecording(ctx actors.Context) {
 // skipEvents informs the feed of the entries that a snapshot has replaced.
 func (p *Peer) skipEvents(ctx actors.Context) {
 	p.feed.recording = false
-	if last := p.emitting.LastMessage(); last != 0 {
+	if last := p.machine.LastMessage(); last != 0 {
 		ctx.Send(p.config.Feed, FeedSkips{Group: p.config.Group, Through: last})
 	}
 }
@@ -117,12 +117,12 @@ func (p *Peer) skipEvents(ctx actors.Context) {
 // emit passes the events of the entry that was just applied to the feed. It reports whether the reply to the entry has
 // to be held until the feed sends [Delivered].
 func (p *Peer) emit(ctx actors.Context, e raft.Entry, result []byte) (holdReply bool) {
-	events := p.emitting.TakeEvents()
+	events := p.machine.TakeEvents()
 	if events == nil {
 		return false
 	}
 	m := Emitted{Group: p.config.Group, Stamp: e.Stamp, Events: events}
-	if c := p.clientOf(e); c != nil && p.feed.demand.Followed && !p.locking.MetLock(result) {
+	if c := p.clientOf(e); c != nil && p.feed.demand.Followed && !p.machine.MetLock(result) {
 		if c.PieceBytes == 0 || len(result) <= c.PieceBytes { // the feed cannot change a download
 			m.Result = result
 		}

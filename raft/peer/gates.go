@@ -138,7 +138,7 @@ func (p *Peer) admit(ctx actors.Context, c *command, first gate) {
 		return
 	}
 	if p.memoryFull() && !p.expectsMemory(ctx.Now()) {
-		body = p.metered.WithoutGrowth(body)
+		body = p.machine.WithoutGrowth(body)
 	}
 	data := p.withCeiling(p.withAllowance(p.withMemoryLimit(body), c), c)
 	p.propose(c, data)
@@ -155,13 +155,13 @@ func (p *Peer) closedGate(now time.Duration, c *command, first gate) (g gate, is
 	switch {
 	case first <= logMemoryGate && !c.isRelease && !p.hasRoomForCommand(c):
 		return logMemoryGate, true
-	case first <= subscribersGate && c.longBytes > 0 && !p.feedHasRoom() && p.messaging.HasMessages(c.request.Body):
+	case first <= subscribersGate && c.longBytes > 0 && !p.feedHasRoom() && p.machine.HasMessages(c.request.Body):
 		return subscribersGate, true
-	case first <= movingKeysGate && !p.throttle.Admit(c.request.Body, now):
+	case first <= movingKeysGate && !p.machine.Admit(c.request.Body, now):
 		return movingKeysGate, true
 	case first <= workingMemoryGate && !p.takeWorkingMemory(c):
 		return workingMemoryGate, true
-	case first <= evictionGate && !c.isBlocking() && p.awaitsEviction(now) && p.evicting.AddsData(c.request.Body):
+	case first <= evictionGate && !c.isBlocking() && p.awaitsEviction(now) && p.machine.AddsData(c.request.Body):
 		return evictionGate, true
 	}
 	return 0, false
@@ -180,7 +180,7 @@ func (p *Peer) nextToResume(now time.Duration, g gate) int {
 	case subscribersGate:
 		isOpen = p.feedHasRoom()
 	case movingKeysGate:
-		isOpen = !p.throttle.Throttles(now)
+		isOpen = !p.machine.Throttles(now)
 	case lockGate: // its only condition is betweenRounds
 		isOpen = true
 	case workingMemoryGate: // each upload has a claim of its own

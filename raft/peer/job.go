@@ -40,7 +40,7 @@ func (p *Peer) beginJob(j Job, r *read) {
 func (p *Peer) applyEntry(e raft.Entry) (result []byte, done bool) {
 	b := &p.backlog
 	if b.job.Job == nil {
-		j := p.sliced.StartApply(e)
+		j := p.machine.StartApply(e)
 		if j == nil {
 			return p.machine.Apply(e), true
 		}

@@ -46,7 +46,7 @@ func (w *lockStatus) status(now time.Duration) message.Locks {
 
 // noteLocks records when the state machine has become locked.
 func (p *Peer) noteLocks() {
-	if w := &p.locks; !p.halfApplied() && p.locking.Locked() != w.locked {
+	if w := &p.locks; !p.halfApplied() && p.machine.Locked() != w.locked {
 		w.locked, w.lockedAt = !w.locked, p.input.Now
 	}
 }
@@ -61,7 +61,7 @@ func (p *Peer) awaitRelease(ctx actors.Context, c *command) {
 }
 
 // isUnlocked reports whether the applied state has no locks.
-func (p *Peer) isUnlocked() bool { return !p.halfApplied() && !p.locking.Locked() }
+func (p *Peer) isUnlocked() bool { return !p.halfApplied() && !p.machine.Locked() }
 
 // isBetweenRounds reports whether no lock is left and no step is pending. A pending step would lock out the commands that are
 // proposed now, and its release resumes them.

@@ -231,7 +231,7 @@ func (p *Peer) reportLogMemory(ctx actors.Context) {
 		return
 	}
 	if !p.halfApplied() {
-		now.State = max(p.metered.MemoryBytes(), p.estimateSnapshot())
+		now.State = max(p.machine.MemoryBytes(), p.estimateSnapshot())
 	}
 	*old = now
 	ctx.Send(p.config.Owner, now)

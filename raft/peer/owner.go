@@ -38,7 +38,7 @@ func (p *Peer) reportMemory(ctx actors.Context) {
 	if p.config.MemoryStep == 0 || p.halfApplied() {
 		return
 	}
-	if n := p.metered.MemoryBytes(); max(n-p.memoryBytes, p.memoryBytes-n) >= p.config.MemoryStep {
+	if n := p.machine.MemoryBytes(); max(n-p.memoryBytes, p.memoryBytes-n) >= p.config.MemoryStep {
 		p.memoryBytes = n
 		ctx.Send(p.config.Owner, MemoryUse{p.config.Group, n})
 	}
@@ -63,7 +63,7 @@ func (p *Peer) reportClock(ctx actors.Context) {
 // notifyOwner sends the owner what the state machine publishes, and any change of the memory use, the clock offset, the
 // leader or the voters. It also logs that a damaged replica has been repaired.
 func (p *Peer) notifyOwner(ctx actors.Context) {
-	if news := p.publisher.Publish(); news != nil {
+	if news := p.machine.Publish(); news != nil {
 		ctx.Send(p.config.Owner, news)
 	}
 	p.reportMemory(ctx)
@@ -96,8 +96,8 @@ func (p *Peer) statusResponse(query string, now time.Duration) message.Status {
 	case p.replica == nil:
 		s.Stopped = message.Restoring
 	}
-	if m, reports := p.machine.(Reporting); reports && s.Raft.Role == raft.Leader {
-		s.Report = m.Report(query, now)
+	if s.Raft.Role == raft.Leader {
+		s.Report = p.machine.Report(query, now)
 	}
 	return s
 }

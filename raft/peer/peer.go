@@ -27,8 +27,9 @@ type Peer struct {
 	config         Config
 	replica        *raft.Replica // nil until the state machine is restored
 	status         raft.Status   // the replica's status after its last step
-	machine        StateMachine
-	capabilities                   // the machine's optional interfaces
+	machine        Store
+	features       features
+	dropped        bool            // the machine is a [droppedState]
 	ctx            actors.Context  // set during a call to the replica, which needs random numbers
 	startedAt      time.Duration   // any lease that the replica granted before a restart began earlier
 	stopReason     string          // why the replica has stopped, or empty
@@ -103,11 +104,12 @@ func New(c Config) *Peer {
 // setMachine replaces the state machine, and drops the work that was meant for the previous machine.
 func (p *Peer) setMachine(m StateMachine) {
 	p.cancelJob()
-	p.machine, p.backlog.entries = m, nil
-	p.capabilities = capabilitiesOf(m)
+	p.machine, p.backlog.entries = asStore(m), nil
+	p.features = featuresOf(m)
+	_, p.dropped = m.(*droppedState)
 	p.input.WithTime = nil
-	if p.expiring != nil {
-		p.input.WithTime = p.expiring.WithTime
+	if p.features.expiring {
+		p.input.WithTime = p.machine.WithTime
 	}
 }
 
@@ -321,7 +323,7 @@ func (p *Peer) step(ctx actors.Context) *raft.Output {
 	p.input.Now, p.input.Wall = ctx.Now(), raft.StampOf(ctx.Wall())
 	if len(p.input.Proposals) > 0 {
 		first := &p.input.Proposals[0]
-		first.After = max(first.After, p.limited.RoomAfter())
+		first.After = max(first.After, p.machine.RoomAfter())
 	}
 	p.input.Busy = len(p.backlog.entries) > 0 || p.backlog.yielding || !p.hasState()
 	if len(p.space.limits.Full) > 0 && p.input.Now >= p.space.leanDue {

@@ -143,7 +143,7 @@ func (p *Peer) receiveRead(ctx actors.Context, q *message.Request, c client) {
 	}
 	p.reads.lastNumber++
 	r := &read{number: p.reads.lastNumber, client: c, query: q.Body, atFollower: q.AtFollower, replyBytes: q.ReplyBytes}
-	if p.sequential != nil {
+	if p.features.sequential {
 		r.reached, r.linearizable = max(q.Reached, q.Close), q.Reached == 0
 	}
 	p.reads.byNumber[r.number] = r
@@ -223,13 +223,13 @@ func (p *Peer) serveReads(ctx actors.Context, confirmed []uint64) {
 // while downloads take too much memory.
 func (p *Peer) serveQueue(ctx actors.Context, reason waitReason) {
 	served := 0
-	enough := p.metered.Effort() + turnEffort
+	enough := p.machine.Effort() + turnEffort
 	for _, r := range p.reads.queues[reason] {
-		if p.metered.Effort() >= enough {
+		if p.machine.Effort() >= enough {
 			break
 		}
 		onlyQuick := p.backlog.job.Job != nil || p.downloadsFull()
-		if onlyQuick && (reason == forSlowTurn || !p.metered.Quick(r.query)) {
+		if onlyQuick && (reason == forSlowTurn || !p.machine.Quick(r.query)) {
 			break
 		}
 		p.runRead(ctx, r)
@@ -241,7 +241,7 @@ func (p *Peer) serveQueue(ctx actors.Context, reason waitReason) {
 // setSlowReadsAside moves the slow reads out of the way of the quick reads.
 func (p *Peer) setSlowReadsAside() {
 	p.reads.removeIf(forBacklog, func(r *read) bool {
-		slow := !p.metered.Quick(r.query)
+		slow := !p.machine.Quick(r.query)
 		if slow {
 			p.moveRead(r, foundSlow)
 		}
@@ -278,7 +278,7 @@ func (p *Peer) runRead(ctx actors.Context, r *read) {
 	switch {
 	case r.isForWaitlist():
 		p.confirmWaiters(ctx, r)
-	case p.expiring == nil:
+	case !p.features.expiring:
 		p.finishRead(ctx, r, p.machine.Read(r.query, p.appliedStamp), true)
 	case !mayDecide: // only a leader's clock may decide what has expired
 		p.refuseRead(ctx, r)
@@ -288,12 +288,12 @@ func (p *Peer) runRead(ctx actors.Context, r *read) {
 			r.at = now
 		}
 		p.allowRead(r)
-		if j := p.sliced.StartRead(r.query, r.at); j != nil {
+		if j := p.machine.StartRead(r.query, r.at); j != nil {
 			p.beginJob(j, r)
 			p.continueRead(ctx)
 			return
 		}
-		result, ok := p.expiring.ReadAt(r.query, r.at)
+		result, ok := p.machine.ReadAt(r.query, r.at)
 		p.finishRead(ctx, r, result, ok)
 	}
 }
@@ -303,12 +303,12 @@ func (p *Peer) runRead(ctx actors.Context, r *read) {
 func (p *Peer) finishRead(ctx actors.Context, r *read, result []byte, ok bool) {
 	isTooLong := r.replyBytes > 0 && len(result) > r.replyBytes
 	switch {
-	case ok && p.budgeted.NeedsMemory(result):
+	case ok && p.machine.NeedsMemory(result):
 		ctx.Mark(markReadAwaitsMemory)
 		p.beginReadWait(r, neededMemory, waits.WorkingMemory)
 	case ok && !isTooLong && p.waitsForLink(ctx, r, len(result)):
 		p.beginReadWait(r, metFullLink, waits.SlowLink)
-	case ok && !p.locking.MetLock(result):
+	case ok && !p.machine.MetLock(result):
 		response := message.Response{Outcome: message.Done, Body: result}
 		if isTooLong {
 			response.Body, response.Length = nil, len(result)

@@ -90,9 +90,7 @@ func (p *Peer) describePage(page *message.LogPage, from raft.Index) {
 	if last.Index == p.applied && !p.halfApplied() {
 		page.Hash = p.machine.Summary().Hash
 	}
-	if m, annotates := p.machine.(Annotating); annotates {
-		page.Notes = m.Notes(first.Stamp, last.Stamp)
-	}
+	page.Notes = p.machine.Notes(first.Stamp, last.Stamp)
 }
 
 // captureForReader arranges for a snapshot that includes an index, and returns the [message.LogPage.Capturing]. It

@@ -34,7 +34,7 @@ func clientAt(ref actors.Ref, id uint64) client {
 
 // mayAccept reports whether the peer can take a command or a read now. Otherwise it has answered the request.
 func (p *Peer) mayAccept(ctx actors.Context, q *message.Request, c client, isRelease bool) bool {
-	premature := p.metered.Premature(q.Body)
+	premature := p.machine.Premature(q.Body)
 	switch {
 	case len(q.Body) > MaxBodyBytes:
 		p.respond(ctx, c, refusal("a request of %d bytes exceeds the limit of %d bytes", len(q.Body), MaxBodyBytes))

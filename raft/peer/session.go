@@ -19,7 +19,7 @@ type sessionReads struct {
 }
 
 // servesSessions reports whether the log has enabled session reads.
-func (p *Peer) servesSessions() bool { return p.sequential != nil && p.sequential.ServesSessions() }
+func (p *Peer) servesSessions() bool { return p.features.sequential && p.machine.ServesSessions() }
 
 // hasReached reports whether a session at that position may read the applied state.
 func (p *Peer) hasReached(position raft.Stamp) bool {
@@ -34,5 +34,5 @@ func (p *Peer) recordSessionRead() (observed raft.Stamp) {
 	} else {
 		p.sessions.counts.AsLeader++
 	}
-	return max(p.sequential.Observed(), 1)
+	return max(p.machine.Observed(), 1)
 }

@@ -131,8 +131,8 @@ const (
 
 func (p *Peer) estimateSnapshot() int {
 	space := &p.space
-	if m := p.stored; m != nil && !p.halfApplied() { // a job may still be undone
-		space.estimate = m.SnapshotBytes()
+	if p.features.stored && !p.halfApplied() { // a job may still be undone
+		space.estimate = p.machine.SnapshotBytes()
 	}
 	return space.estimate
 }
@@ -185,7 +185,7 @@ func (p *Peer) followerNeedsSnapshot() bool {
 // The replies are about to be dropped, but the volume may have no space to replace a snapshot that holds them.
 func (p *Peer) repliesOutweighLog() bool {
 	growth := p.estimateSnapshot() - p.space.capturedBytes
-	return p.space.limits.Share > 0 && min(p.capped.ReplyBytes(), growth) > p.logBytes()
+	return p.space.limits.Share > 0 && min(p.machine.ReplyBytes(), growth) > p.logBytes()
 }
 
 // awaitRemovals counts files of the given total length as used space until they have been removed.

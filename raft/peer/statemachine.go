@@ -148,6 +148,12 @@ type Conditional interface {
 	Available(key, condition string, limit int) int
 }
 
+// A KeyLocking [Awaitable] has keys whose content is not known while they are locked.
+type KeyLocking interface {
+	// IsLocked reports whether a change of the key may be committed, but is not applied yet.
+	IsLocked(key string) bool
+}
+
 // A Capture yields the state of a machine at one moment, as a sequence of pieces. Each call does little work, so that
 // nothing else waits long.
 type Capture interface {

@@ -12,14 +12,14 @@ import (
 // receiveWait handles a request about a waiter. The first such request in a term creates the waitlist.
 func (p *Peer) receiveWait(ctx actors.Context, q message.Request, c client) {
 	switch {
-	case p.awaitable == nil:
+	case !p.features.awaitable:
 		p.respond(ctx, c, refusal("this group does not support blocking commands"))
 		return
 	case p.leadingTerm() == 0:
 		p.respond(ctx, c, notLeader)
 		return
 	case p.waitlist == nil:
-		p.waitlist = waitlist.New(p.awaitable, p.halfApplied, p.leadingTerm(), p.leadingSince, p.config.Scale)
+		p.waitlist = waitlist.New(p.machine, p.halfApplied, p.leadingTerm(), p.leadingSince, p.config.Scale)
 		p.waitlist.MaxBytes = p.config.Work.QueueBytes
 	}
 	p.serveWaitlist(ctx, p.waitlist.Receive(ctx.Now(), q, c.ReturnAddress))

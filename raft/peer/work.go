@@ -132,7 +132,7 @@ func (p *Peer) withAllowance(body []byte, c *command) []byte {
 	if c.memory == granted {
 		full = cmp.Or(p.config.Work.HeavyBytes, full)
 	}
-	return p.budgeted.WithAllowance(body, first, full)
+	return p.machine.WithAllowance(body, first, full)
 }
 
 // refusesUpload refuses a piece of a command that can never fit, and reports whether it did.
@@ -177,14 +177,14 @@ func (p *Peer) hasMemoryFor(c *command) bool {
 		return u.Since <= p.work.granted
 	}
 	// The pieces of clients that have died stay until a sweep frees them.
-	return p.capped.ReplyBytes() < workCopies*p.config.Work.FullBytes
+	return p.machine.ReplyBytes() < workCopies*p.config.Work.FullBytes
 }
 
 // needsSweep reports whether the sessions hold so much that the next upload or long reply might not fit. Below that, even a
 // client whose pieces take many seconds to arrive keeps them.
 func (p *Peer) needsSweep() bool {
 	full := p.config.Work.FullBytes
-	return full > 0 && p.capped.ReplyBytes() > full && p.leadingTerm() != 0 && !p.halfApplied()
+	return full > 0 && p.machine.ReplyBytes() > full && p.leadingTerm() != 0 && !p.halfApplied()
 }
 
 // sweep proposes a tick that frees the memory of abandoned sessions. Even an empty tick lets sessions expire, and reschedules timers.
@@ -192,7 +192,7 @@ func (p *Peer) sweep(ctx actors.Context) {
 	hasClaim := func(session uint64) bool { return p.work.findUpload(session) != nil }
 	var data []byte
 	if p.needsSweep() {
-		data = p.reclaiming.ChooseAbandoned(p.replica.TimeOfDay(), hasClaim)
+		data = p.machine.ChooseAbandoned(p.replica.TimeOfDay(), hasClaim)
 	}
 	if len(data) > 0 {
 		ctx.Mark(markSwept)
@@ -243,7 +243,7 @@ func (p *Peer) runHeavyRead(ctx actors.Context) {
 // allowRead sets the allowance of a read that is about to run.
 func (p *Peer) allowRead(r *read) {
 	if full := p.config.Work.FullBytes; full > 0 {
-		p.budgeted.AllowReads(p.firstAllowance(r.number == p.work.heavyRead), full)
+		p.machine.AllowReads(p.firstAllowance(r.number == p.work.heavyRead), full)
 	}
 }
 
@@ -260,7 +260,7 @@ func (p *Peer) trackUpload(e *raft.Entry) {
 		return
 	}
 	w := &p.work
-	session, bytes := p.budgeted.UploadOf(e.Data)
+	session, bytes := p.machine.UploadOf(e.Data)
 	if bytes == 0 {
 		w.uploads = slices.DeleteFunc(w.uploads, func(u upload) bool { return u.session == session })
 		return

@@ -27,7 +27,7 @@ const healedSlices = 8
 
 // StartApply reports an entry to the checks when its job ends.
 func (s observedStore) StartApply(e raft.Entry) peer.Job {
-	j := s.store.StartApply(e)
+	j := s.Store.StartApply(e)
 	if j == nil {
 		return nil
 	}
@@ -46,7 +46,7 @@ func (s observedStore) StartApply(e raft.Entry) peer.Job {
 
 // StartRead makes short queries take several turns, as long queries do in production.
 func (s observedStore) StartRead(query []byte, now raft.Stamp) peer.Job {
-	if j := s.store.StartRead(query, now); j != nil {
+	if j := s.Store.StartRead(query, now); j != nil {
 		return s.watch(j, nil)
 	}
 	return nil

@@ -15,8 +15,8 @@ import (
 
 // Each of these stores has one planted bug.
 type (
-	hidesReleases   struct{ storeMachine }
-	refusesReleases struct{ storeMachine }
+	hidesReleases   struct{ peer.Store }
+	refusesReleases struct{ peer.Store }
 )
 
 func (s hidesReleases) IsStep(command []byte) (step, release bool) {
@@ -30,7 +30,7 @@ func (s refusesReleases) Apply(e raft.Entry) []byte {
 	if _, release := kv.IsStep(e.Data); release {
 		return kv.Reply{Verdict: kv.Applied, Results: []kv.Result{{Code: kv.Mismatch}}}.AppendTo(nil)
 	}
-	return s.storeMachine.Apply(e)
+	return s.Store.Apply(e)
 }
 
 // roundsPlan returns a plan with enough servers that one partition can lose its majority while the others keep theirs.
@@ -66,13 +66,13 @@ func TestRoundDrillsReachTheirEnd(t *testing.T) {
 }
 
 func TestRoundDrillsNoticePlantedBugs(t *testing.T) {
-	refuse := plantStore(func(s storeMachine) storeMachine { return refusesReleases{s} })
+	refuse := plantStore(func(s peer.Store) peer.Store { return refusesReleases{s} })
 	for _, c := range []struct {
 		rule  string
 		plant func(*parts)
 		play  func(*drill)
 	}{
-		{check.LockWaitsShort, plantStore(func(s storeMachine) storeMachine { return hidesReleases{s} }), (*drill).writeBetweenRounds},
+		{check.LockWaitsShort, plantStore(func(s peer.Store) peer.Store { return hidesReleases{s} }), (*drill).writeBetweenRounds},
 		{check.LocksReleased, refuse, func(d *drill) { d.crashCoordinator(true) }},
 		{check.FailuresContained, refuse, (*drill).avoidLostPartition},
 	} {

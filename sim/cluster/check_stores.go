@@ -25,69 +25,47 @@ type observedMachine struct {
 	applyPace
 }
 
-// A store has the methods that a partition's state machine has and the directory group's state machine lacks.
-type store interface {
-	peer.Limited
-	peer.Expiring
-	peer.Metered
-	peer.Stored
-	peer.Capped
-	peer.Awaitable
-	peer.Conditional
-	peer.Sliced
-	peer.Sequential
-	peer.DirectReader
-	peer.Emitting
-	peer.Messaging
-	peer.Locking
-	peer.Throttling
-	peer.Budgeted
-	peer.Reclaiming
-	peer.Rescheduling
-	peer.MemoryLimited
-	peer.Evicting
-	peer.Reporting
-	IsLocked(key string) bool
-}
-
 // An observedStore is an observedMachine that wraps a store.
 type observedStore struct {
 	*observedMachine
-	store
+	peer.Store
 }
 
-// The wrapper must hide none of the store's features, and the store must be recognized as one.
-var (
-	_ peer.CompleteMachine = observedStore{}
-	_ store                = (interface {
-		peer.CompleteMachine
-		peer.Throttling
-		peer.Messaging
-		peer.Budgeted
-		peer.Reclaiming
-		peer.Rescheduling
-		peer.MemoryLimited
-		peer.Evicting
-		peer.Reporting
-	})(nil)
-)
+var _ peer.Store = observedStore{}
+
+// Apply and Restore are the methods that both fields have.
+
+func (s observedStore) Apply(e raft.Entry) []byte { return s.observedMachine.Apply(e) }
+func (s observedStore) Restore() peer.Restorer    { return s.observedMachine.Restore() }
+
+// An observedDirectory is an observedMachine that wraps the directory group's state machine.
+type observedDirectory struct {
+	*observedMachine
+	peer.Publisher
+}
 
 // complete returns m wrapped so that it has all the optional methods of the machine that it observes.
 func (m *observedMachine) complete() peer.StateMachine {
-	if s, is := m.StateMachine.(store); is {
-		observed := observedStore{m, s}
+	switch machine := m.StateMachine.(type) {
+	case peer.Store:
+		observed := observedStore{m, machine}
 		observed.Observe(nil)
 		return observed
+	case peer.Publisher:
+		return observedDirectory{m, machine}
 	}
 	return m
 }
 
+// Notes returns nothing: the pages of simulated logs have no notes.
+func (s observedStore) Notes(_, _ raft.Stamp) []byte { return nil }
+
 // Effort exaggerates the store's effort, so that short commands end a turn as long commands do in production.
-func (s observedStore) Effort() time.Duration { return s.store.Effort() * time.Duration(s.effort) }
+func (s observedStore) Effort() time.Duration { return s.Store.Effort() * time.Duration(s.effort) }
 
 // Bug fails the run if a command has panicked, although the store survives that.
 func (s observedStore) Bug() error {
-	err := s.store.Bug()
+	err := s.Store.Bug()
 	if err != nil && !strings.Contains(err.Error(), injectedPanic) {
 		s.monitor.fail(check.NoPanic, s.node, fmt.Sprintf("%v: internal error: %v", s.group, err))
 	}
@@ -215,30 +193,6 @@ func (m *observedMachine) compareDigest(i raft.Index) {
 	if d, can := m.StateMachine.(digester); can && i%compareEvery == 0 && m.comparable(i) {
 		m.monitor.consensus.StateHashed(m.group, m.node, i, d.Digest())
 	}
-}
-
-// Reached implements [peer.Marker] for machines that do.
-func (m *observedMachine) Reached() []string {
-	if marker, marks := m.StateMachine.(peer.Marker); marks {
-		return marker.Reached()
-	}
-	return nil
-}
-
-// Publish implements [peer.Publisher] for machines that do.
-func (m *observedMachine) Publish() actors.Message {
-	if publisher, publishes := m.StateMachine.(peer.Publisher); publishes {
-		return publisher.Publish()
-	}
-	return nil
-}
-
-// Work implements [peer.WorkCounter] for machines that do.
-func (m *observedMachine) Work() uint64 {
-	if worker, works := m.StateMachine.(peer.WorkCounter); works {
-		return worker.Work()
-	}
-	return 0
 }
 
 // Restore wraps the restorer, so that the restored machine is observed too.

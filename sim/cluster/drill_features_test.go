@@ -14,17 +14,12 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-type storeMachine interface {
-	peer.StateMachine
-	store
-}
-
 // Each of these stores has one planted bug.
 type (
-	neverDue  struct{ storeMachine }
-	timeless  struct{ storeMachine }
-	unwatched struct{ storeMachine }
-	panicking struct{ storeMachine }
+	neverDue  struct{ peer.Store }
+	timeless  struct{ peer.Store }
+	unwatched struct{ peer.Store }
+	panicking struct{ peer.Store }
 )
 
 func (neverDue) Due() raft.Stamp                                    { return 0 }
@@ -32,10 +27,10 @@ func (s timeless) ReadAt(query []byte, _ raft.Stamp) ([]byte, bool) { return s.R
 func (unwatched) Observe(func(string))                              {}
 func (panicking) Bug() error                                        { return errors.New("index out of range") }
 
-func plantStore(wrap func(storeMachine) storeMachine) func(*parts) {
+func plantStore(wrap func(peer.Store) peer.Store) func(*parts) {
 	return func(p *parts) {
 		sound := p.machine
-		p.machine = func() peer.StateMachine { return wrap(sound().(storeMachine)) }
+		p.machine = func() peer.StateMachine { return wrap(sound().(peer.Store)) }
 	}
 }
 
@@ -61,10 +56,10 @@ func TestPlantedBugsOfTypes(t *testing.T) {
 		rule  string
 	}{
 		{"none", func(*parts) {}, ""},
-		{"no entry for keys that are due", plantStore(func(s storeMachine) storeMachine { return neverDue{s} }), check.ExpiredRemoved},
-		{"reads ignore the time", plantStore(func(s storeMachine) storeMachine { return timeless{s} }), check.ExpiryOnTime},
-		{"pushes wake no waiter", plantStore(func(s storeMachine) storeMachine { return unwatched{s} }), check.WaitersServed},
-		{"internal error", plantStore(func(s storeMachine) storeMachine { return panicking{s} }), check.NoPanic},
+		{"no entry for keys that are due", plantStore(func(s peer.Store) peer.Store { return neverDue{s} }), check.ExpiredRemoved},
+		{"reads ignore the time", plantStore(func(s peer.Store) peer.Store { return timeless{s} }), check.ExpiryOnTime},
+		{"pushes wake no waiter", plantStore(func(s peer.Store) peer.Store { return unwatched{s} }), check.WaitersServed},
+		{"internal error", plantStore(func(s peer.Store) peer.Store { return panicking{s} }), check.NoPanic},
 		{"no limit", func(p *parts) { p.settings = func(c *node.Config) { c.MaxMemory = 0 } }, check.MemoryLimited},
 		{"the newest waiter is first", plantWait(func(q *message.Request) {
 			place--

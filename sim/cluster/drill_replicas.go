@@ -173,7 +173,7 @@ func (m *observedMachine) comparable(i raft.Index) bool {
 // Observe passes stored keys on to f, which may be nil. It panics at the poisoned key, in the middle of a command.
 func (s observedStore) Observe(f func(key string)) {
 	faults := &s.monitor.storeFaults
-	s.store.Observe(func(key string) {
+	s.Store.Observe(func(key string) {
 		if f != nil {
 			f(key)
 		}
@@ -185,7 +185,7 @@ func (s observedStore) Observe(f func(key string)) {
 
 // Premature admits every command to the log, regardless of its feature level, while storeFaults.logsEarly is set.
 func (s observedStore) Premature(request []byte) bool {
-	return !s.monitor.storeFaults.logsEarly && s.store.Premature(request)
+	return !s.monitor.storeFaults.logsEarly && s.Store.Premature(request)
 }
 
 // panicInCommand makes LMOVE panic after it has changed both lists: by itself, between other writes, and in a

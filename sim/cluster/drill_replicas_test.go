@@ -50,10 +50,7 @@ func TestEachDrillRuns(t *testing.T) {
 }
 
 // An unobservedStore never reports stored keys, so the poisoned command does not panic and its effect remains.
-type unobservedStore struct {
-	peer.StateMachine
-	store
-}
+type unobservedStore struct{ peer.Store }
 
 func (unobservedStore) Observe(func(string)) {}
 
@@ -75,7 +72,7 @@ func TestDrillsNoticeBugs(t *testing.T) {
 			sound := p.machine
 			p.machine = func() peer.StateMachine {
 				m := sound()
-				return unobservedStore{m, m.(store)}
+				return unobservedStore{m.(peer.Store)}
 			}
 		}},
 	} {

@@ -8,26 +8,27 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/peer"
 	"github.com/understudy-kv/understudy/sim/check"
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
 // Each of these stores has one planted bug.
 type (
-	seemsEmpty  struct{ storeMachine }
-	hidesByTime struct{ storeMachine }
-	findsFields struct{ storeMachine }
+	seemsEmpty  struct{ peer.Store }
+	hidesByTime struct{ peer.Store }
+	findsFields struct{ peer.Store }
 )
 
 func (seemsEmpty) Peek(string) (uint8, int) { return 0, 0 }
 
 // Apply reports success for a field that does not exist.
 func (s findsFields) Apply(e raft.Entry) []byte {
-	return bytes.ReplaceAll(s.storeMachine.Apply(e), []byte(":-2\r\n"), []byte(":+1\r\n"))
+	return bytes.ReplaceAll(s.Store.Apply(e), []byte(":-2\r\n"), []byte(":+1\r\n"))
 }
 
 func (s hidesByTime) ReadAt(query []byte, now raft.Stamp) ([]byte, bool) {
-	if reply, ok := s.storeMachine.ReadAt(query, now); ok {
+	if reply, ok := s.Store.ReadAt(query, now); ok {
 		return reply, true
 	}
 	return kv.Reply{Verdict: kv.Applied, Results: []kv.Result{{Code: kv.OK}}}.AppendTo(nil), true
@@ -77,10 +78,10 @@ func TestFeatureDrillsNoticePlantedBugs(t *testing.T) {
 		plant func(*parts)
 		play  func(*drill)
 	}{
-		{check.PushesWait, plantStore(func(s storeMachine) storeMachine { return unwatched{s} }), (*drill).pushSeveral},
-		{check.WaitersTimeOut, plantStore(func(s storeMachine) storeMachine { return seemsEmpty{s} }), (*drill).timeOut},
-		{check.ExpiredStayAbsent, plantStore(func(s storeMachine) storeMachine { return hidesByTime{s} }), (*drill).leadAhead},
-		{check.ExpiredFieldsStayAbsent, plantStore(func(s storeMachine) storeMachine { return findsFields{s} }), (*drill).meetExpiredFields},
+		{check.PushesWait, plantStore(func(s peer.Store) peer.Store { return unwatched{s} }), (*drill).pushSeveral},
+		{check.WaitersTimeOut, plantStore(func(s peer.Store) peer.Store { return seemsEmpty{s} }), (*drill).timeOut},
+		{check.ExpiredStayAbsent, plantStore(func(s peer.Store) peer.Store { return hidesByTime{s} }), (*drill).leadAhead},
+		{check.ExpiredFieldsStayAbsent, plantStore(func(s peer.Store) peer.Store { return findsFields{s} }), (*drill).meetExpiredFields},
 		{check.MajorityTime, hideClocks, (*drill).followWrongly},
 	} {
 		r := drillRun(10*time.Millisecond, c.plant) // with this latency, two reads are faster than the tick that removes an expired key

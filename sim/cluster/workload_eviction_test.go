@@ -16,8 +16,8 @@ import (
 
 // Each of these stores has one planted bug.
 type (
-	neverEvicting  struct{ storeMachine }
-	alwaysEvicting struct{ storeMachine }
+	neverEvicting  struct{ peer.Store }
+	alwaysEvicting struct{ peer.Store }
 )
 
 func (neverEvicting) Evictable() (int, uint64, bool) { return 0, 0, true }
@@ -31,16 +31,16 @@ func (s alwaysEvicting) Apply(e raft.Entry) []byte {
 		c.Ops[0] = kv.SetEvictionOp(eviction.Setting{Policy: eviction.AllKeysLRU, Prefixes: []string{evictedPrefix}}, eviction.AllParts)
 		e.Data = c.AppendTo(nil)
 	}
-	return s.storeMachine.Apply(e)
+	return s.Store.Apply(e)
 }
 
-func (s alwaysEvicting) Items() iter.Seq[*kv.Item] { return node.StoreOf(s.storeMachine).Items() }
+func (s alwaysEvicting) Items() iter.Seq[*kv.Item] { return node.StoreOf(s.Store).Items() }
 
 func TestPlantedBugsOfEviction(t *testing.T) {
 	skipIfShort(t)
-	for rule, wrap := range map[string]func(storeMachine) storeMachine{
-		check.EvictionMakesRoom:  func(s storeMachine) storeMachine { return neverEvicting{s} },
-		check.EvictionsPermitted: func(s storeMachine) storeMachine { return alwaysEvicting{s} },
+	for rule, wrap := range map[string]func(peer.Store) peer.Store{
+		check.EvictionMakesRoom:  func(s peer.Store) peer.Store { return neverEvicting{s} },
+		check.EvictionsPermitted: func(s peer.Store) peer.Store { return alwaysEvicting{s} },
 	} {
 		p := plan.Draw(leaderCrashes, 1)
 		p.Duration, p.Strikes, p.Cluster.Partitions, p.Work.Evicting = 3*time.Second, nil, 1, 1

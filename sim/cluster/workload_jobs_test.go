@@ -13,7 +13,7 @@ import (
 
 // A misconfirming store replaces the receipts of every confirmation.
 type misconfirming struct {
-	storeMachine
+	peer.Store
 	receipt kv.Receipt
 }
 
@@ -24,7 +24,7 @@ func (s misconfirming) Apply(e raft.Entry) []byte {
 		c.Ops[0].Value = kv.ConfirmPopsOp(s.receipt).Value
 		e.Data = c.AppendTo(nil)
 	}
-	return s.storeMachine.Apply(e)
+	return s.Store.Apply(e)
 }
 
 func TestPlantedBugsOfRedelivery(t *testing.T) {
@@ -33,7 +33,7 @@ func TestPlantedBugsOfRedelivery(t *testing.T) {
 		p := plan.Draw(leaderCrashes, 1)
 		p.Duration, p.Strikes, p.Cluster.Partitions, p.Work.Jobs = 4*time.Second, nil, 1, 1
 		r := newRun(p)
-		plantStore(func(s storeMachine) storeMachine { return misconfirming{s, receipt} })(&r.parts)
+		plantStore(func(s peer.Store) peer.Store { return misconfirming{s, receipt} })(&r.parts)
 		if found := r.execute(nil).Violations; len(found) == 0 || found[0].Check != rule {
 			t.Errorf("found %v, want %q", found, rule)
 		}
