@@ -57,9 +57,6 @@ func (m *observedMachine) complete() peer.StateMachine {
 	return m
 }
 
-// Notes returns nothing: the pages of simulated logs have no notes.
-func (s observedStore) Notes(_, _ raft.Stamp) []byte { return nil }
-
 // Effort exaggerates the store's effort, so that short commands end a turn as long commands do in production.
 func (s observedStore) Effort() time.Duration { return s.Store.Effort() * time.Duration(s.effort) }
 
