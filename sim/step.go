@@ -2,11 +2,10 @@ package sim
 
 import (
 	"fmt"
-	"path"
 	"runtime/debug"
-	"strings"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/sim/internal/stacktrace"
 )
 
 // wake schedules the next step of a node, if it has anything to do and none is scheduled.
@@ -143,7 +142,7 @@ func (n *node) runProtected(what string, f func()) {
 // recovered ends the node because of the panic value v, unless v is nil.
 func (n *node) recovered(name string, v any) {
 	if v != nil && !n.dying { // a panic after the node has crashed does not count
-		n.panicked(name, fmt.Sprint(v), trimStack(debug.Stack()))
+		n.panicked(name, fmt.Sprint(v), stacktrace.Trim(debug.Stack()))
 	}
 }
 
@@ -193,37 +192,4 @@ func (w *World) recordActor(kind Kind, a *actor) {
 		e.To = a.context.self
 		w.notify(e)
 	}
-}
-
-// trimStack shortens the stack of a panic to the frames between the panic and the simulator, one per line. It removes
-// the details that differ between runs: addresses and source directories.
-func trimStack(stack []byte) []byte {
-	var frames []string
-	lines := strings.Split(string(stack), "\n")
-	for i := 1; i+1 < len(lines); i += 2 { // each frame has two lines: the function and its source position
-		switch f := functionName(lines[i]); {
-		case f == "panic":
-			frames = nil // the frames above this one handle the panic
-		case strings.HasPrefix(f, "runtime."):
-		case f == "sim.(*actor).handle", f == "sim.(*node).runProtected":
-			return []byte(strings.Join(frames, "\n"))
-		default:
-			frames = append(frames, "  in "+f+" "+fileLine(lines[i+1]))
-		}
-	}
-	return []byte(strings.Join(frames, "\n"))
-}
-
-// functionName returns the function's name in a line of a stack trace, without its arguments.
-func functionName(line string) string {
-	if i := strings.LastIndexByte(line, '('); i > 0 {
-		line = line[:i]
-	}
-	return strings.TrimPrefix(line, "github.com/understudy-kv/understudy/")
-}
-
-// fileLine returns the file name and line number in a line of a stack trace.
-func fileLine(line string) string {
-	at, _, _ := strings.Cut(strings.TrimSpace(line), " ")
-	return path.Base(at)
 }

@@ -85,7 +85,9 @@ func (p *Peer) apply(ctx actors.Context, committed []raft.Entry) {
 		if e.Index != p.applied+1 {
 			broken("entry %d was delivered after entry %d", e.Index, p.applied)
 		}
+		p.applying = e.Index
 		result, done := p.applyEntry(e)
+		p.applying = 0
 		if !done {
 			p.backlog.entries = slices.Clone(committed[i:])
 			break

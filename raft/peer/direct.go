@@ -13,6 +13,7 @@ func (p *Peer) Answer(ctx actors.Context, question actors.Message) bool {
 	if !ok || !p.features.direct || !p.running() || p.halfApplied() {
 		return false
 	}
+	defer p.postponePanic()
 	inSession := r.Reached != 0 && p.servesSessions()
 	switch {
 	case inSession:

@@ -39,7 +39,7 @@ func (p *Peer) startReplica(ctx actors.Context) {
 
 // running reports whether the replica takes part in its group. It does not during its initial restore, or after it has
 // stopped.
-func (p *Peer) running() bool { return p.replica != nil && p.stopReason == "" }
+func (p *Peer) running() bool { return p.replica != nil && p.stopReason == "" && p.panicked == nil }
 
 // stop shuts the replica down until its process restarts. Its state is neither read nor sent to other replicas, which
 // elect another leader.

@@ -8,6 +8,7 @@ import (
 // The marks of this package. [Marks] explains them.
 const (
 	markBeginsDamaged    = "peer/begins-damaged"
+	markPanicked         = "peer/panicked"
 	markSnapshotLost     = "peer/snapshot-lost"
 	markRestored         = "peer/restored"
 	markRestoredInVain   = "peer/restored-in-vain"
@@ -91,6 +92,7 @@ func Marks() []actors.Mark {
 		{Name: markMetLock, Meaning: "a command waited for a key that a round had locked"},
 		{Name: markAbandoned, Meaning: "clients received an unknown outcome because the leader stepped down"},
 		{Name: markRefusedRestoring, Meaning: "a replica received a request while it was still being restored"},
+		{Name: markPanicked, Meaning: "a replica stopped because its state machine panicked"},
 		{Name: markRemoved, Meaning: "a replica stopped because it was removed from its group"},
 		{Name: markReAdded, Meaning: "a removed replica was restarted because it was added again"},
 		{Name: markSliced, Meaning: "a turn ended in the middle of a long entry or query"},

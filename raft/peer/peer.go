@@ -33,6 +33,7 @@ type Peer struct {
 	ctx            actors.Context  // set during a call to the replica, which needs random numbers
 	startedAt      time.Duration   // any lease that the replica granted before a restart began earlier
 	stopReason     string          // why the replica has stopped, or empty
+	panicked       *Panicked       // a panic for which it has yet to stop, or nil
 	reportedDamage bool            // damage has been logged, and its repair has not
 	tombstone      *raft.Tombstone // nil unless the replica was removed
 
@@ -71,6 +72,7 @@ type Peer struct {
 
 	applied      raft.Index // the newest entry that the state machine holds
 	appliedStamp raft.Stamp // the stamp of that entry
+	applying     raft.Index // the entry that the state machine is running in this call, or zero
 	snapshots    snapshotState
 	checksums    checksums
 	leaderInfo   LeaderInfo  // as last sent to the owner
@@ -109,12 +111,20 @@ func (p *Peer) setMachine(m StateMachine) {
 	_, p.dropped = m.(*droppedState)
 	p.input.WithTime = nil
 	if p.features.expiring {
-		p.input.WithTime = p.machine.WithTime
+		p.input.WithTime = p.withTime
 	}
 }
 
 // Receive collects what happens in a turn; [Peer.Flush] acts on it.
 func (p *Peer) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
+	if p.panicked != nil {
+		p.stopAfterPanic(ctx)
+	}
+	defer p.containPanic(ctx)
+	p.receive(ctx, from, m)
+}
+
+func (p *Peer) receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 	switch m := m.(type) { // these are also handled during the initial restore and after a stop
 	case actors.Started:
 		p.start(ctx)
@@ -246,6 +256,7 @@ func (p *Peer) Flush(ctx actors.Context) {
 	if !p.running() {
 		return
 	}
+	defer p.containPanic(ctx)
 	p.resumeCommands(ctx)
 	p.endOverdueCommands(ctx)
 	p.proposeTurns(ctx)
@@ -416,4 +427,6 @@ func assert(ok bool, format string, args ...any) {
 
 // broken panics because of a broken invariant. Checks that run for each entry call it directly, because the arguments of
 // assert are allocated even if the check passes.
-func broken(format string, args ...any) { panic("peer: " + fmt.Sprintf(format, args...)) }
+func broken(format string, args ...any) {
+	panic(brokenInvariant("peer: " + fmt.Sprintf(format, args...)))
+}

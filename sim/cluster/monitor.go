@@ -20,6 +20,7 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
+	"github.com/understudy-kv/understudy/sim/internal/stacktrace"
 )
 
 // A replicaName identifies the replica of a group on a node.
@@ -253,6 +254,8 @@ func (o *monitor) sent(e *sim.Event) {
 		o.keptForArchive[replicaName{e.Node, m.Group}] = m.ArchiveFrom != 0
 	case node.Heartbeat:
 		o.copies.sentHeartbeat(e.Node, e.To.Node, &m)
+	case peer.Panicked:
+		o.fail(check.NoPanic, check.Node(e.Node), fmt.Sprintf("%v: %s\n%s", e.From, m.Value, stacktrace.Trim([]byte(m.Stack))))
 	case peer.NodeEnded:
 		if g, isPeer := message.GroupOf(e.To.Name); isPeer {
 			o.protocol.HintReceived(check.Group(g), check.Node(e.Node), check.Node(m.Node))

@@ -1,0 +1,101 @@
+package peer
+
+import (
+	"fmt"
+	"runtime/debug"
+	"strings"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/raft"
+)
+
+// A panic of the state machine stops its replica, and the node's other replicas continue. The entry is neither rolled back
+// nor skipped, because a binary without the bug would replay it with another result. Nothing is recorded on disk, so each
+// restart tries the entry again.
+
+// Panicked reports to a peer's owner that the replica has stopped because of a panic.
+type Panicked struct {
+	Group raft.GroupID
+	// Entry is the index of the entry that was being applied, or zero.
+	Entry        raft.Index
+	Value, Stack string
+}
+
+// String omits the stack, whose addresses differ from run to run.
+func (m Panicked) String() string { return fmt.Sprintf("Panicked at entry %d", m.Entry) }
+
+// A brokenInvariant is the value with which the peer's own assertions panic. Such a panic ends the node.
+type brokenInvariant string
+
+// containPanic is deferred by each call of the runtime in which the peer may send messages.
+func (p *Peer) containPanic(ctx actors.Context) {
+	if value := recover(); value != nil {
+		p.recordPanic(value)
+		p.stopAfterPanic(ctx)
+	}
+}
+
+// postponePanic is containPanic for a call that may send nothing. The replica stops with its next message.
+func (p *Peer) postponePanic() {
+	if value := recover(); value != nil {
+		p.recordPanic(value)
+	}
+}
+
+// recordPanic must be called while the stack of the panic exists. It passes on the panics of the consensus code.
+func (p *Peer) recordPanic(value any) {
+	_, isBroken := value.(brokenInvariant)
+	isInRaft := p.ctx != nil
+	if isBroken || isInRaft {
+		panic(value)
+	}
+	p.panicked = &Panicked{Group: p.config.Group, Entry: p.applying, Value: fmt.Sprint(value), Stack: string(debug.Stack())}
+}
+
+// withTime is [Expiring.WithTime]. Raft calls it, but its panics belong to the state machine.
+func (p *Peer) withTime(command []byte, stamp, now raft.Stamp) []byte {
+	ctx := p.ctx
+	p.ctx = nil
+	command = p.machine.WithTime(command, stamp, now)
+	p.ctx = ctx
+	return command
+}
+
+func (p *Peer) stopAfterPanic(ctx actors.Context) {
+	report := *p.panicked
+	p.panicked = nil
+	ctx.Mark(markPanicked)
+	ctx.Log().Error("a replica has panicked; please report this", p.config.Label, "panic", report.Value, "stack", report.Stack)
+	ctx.Send(p.config.Owner, report)
+	reason := p.describePanic(report)
+	p.discardMachine(ctx)
+	p.stop(ctx, reason)
+}
+
+func (p *Peer) describePanic(report Panicked) string {
+	const advice = "see docs/recovery.md#after-a-panic"
+	value, _, _ := strings.Cut(report.Value, "\n")
+	switch {
+	case report.Entry != 0:
+		return fmt.Sprintf("it panicked while applying entry %d (%.200q): %s", report.Entry, value, advice)
+	case p.replica == nil:
+		return fmt.Sprintf("it panicked while loading its snapshot of entry %d (%.200q): %s", p.config.State.Snapshot.Index, value, advice)
+	}
+	return fmt.Sprintf("it panicked after entry %d (%.200q): restart the node, or %s", p.applied, value, advice)
+}
+
+// discardMachine ends all use of a state machine that may be inconsistent, and may therefore panic again at each step.
+func (p *Peer) discardMachine(ctx actors.Context) {
+	remains := new(droppedState)
+	ignorePanic(p.cancelJob)
+	ignorePanic(func() { p.abortCapture(ctx) })
+	ignorePanic(func() { p.closeWaitlist(ctx) })
+	ignorePanic(func() { remains.summary = p.machine.Summary() })
+	p.backlog.job, p.snapshots.capturing = runningJob{}, nil
+	p.setMachine(remains)
+}
+
+func ignorePanic(f func()) {
+	defer func() { _ = recover() }()
+	f()
+}
