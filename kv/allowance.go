@@ -138,15 +138,7 @@ const WholeSteps = 2
 // steps divide that memory among them.
 func (o *Op) SetSteps(n int) { o.Delta = int64(n) }
 
-func movesKeys(ops []Op) bool {
-	for i := range ops {
-		switch ops[i].Kind {
-		case ExportRange, ImportKeys, SetLayout, MeasureRange, ExportPiece, KeepPiece:
-			return true
-		}
-	}
-	return false
-}
+func movesKeys(ops []Op) bool { return hasFlag(ops, carriesKeys) }
 
 // applyAllowance reduces the budget of the current command to its allowance.
 func (s *Store) applyAllowance() {

@@ -140,7 +140,7 @@ type Op struct {
 	Cursor uint64
 }
 
-// A Kind says what an operation does.
+// A Kind says what an operation does. Each kind has a row in kind.go.
 type Kind uint8
 
 // The kinds of operations. Unless noted otherwise, a result's Code is [OK] and its Version is the stamp of the key's
@@ -346,13 +346,7 @@ func (o *Op) eachKey(yield func([]byte) bool) {
 }
 
 // Keyless reports whether o applies to the whole store rather than to named keys.
-func (o *Op) Keyless() bool {
-	switch o.Kind {
-	case Size, Scan, Clear, RandomKey, Piece, Join, LoadScript, FlushScripts, FindScript, Swap, OpenEpoch, Decide, Step, Try:
-		return true
-	}
-	return o.Kind >= ExportRange && o.Kind != ConfirmPops
-}
+func (o *Op) Keyless() bool { return !o.Kind.uses(namedKeys) }
 
 // Publishes reports whether o is a PUBLISH or an SPUBLISH.
 func (o *Op) Publishes() bool { return o.Kind == Do && redis.Lookup(o.Args).Publishes() }
@@ -362,30 +356,20 @@ func (o Op) IsWrite() bool { return isWrite(o.Kind, o.Args) }
 
 // isWrite is a separate function so that calls do not copy the whole operation.
 func isWrite(kind Kind, args [][]byte) bool {
-	switch kind {
-	case Put, Delete, Add, Append, Overwrite, PutExpiring, Clear, withheld, Piece, Join, Swap, Eval, LoadScript, FlushScripts,
-		OpenEpoch, Decide, Step, Import, OrderMessages, ReserveTime, ImportKeys, SetLayout, KeepPiece, SetNotifications, SetEviction,
-		SetRedelivery, ConfirmPops, ImportRemovals:
-		return true
-	case Do:
+	if kind == Do {
 		return redis.Lookup(args).Is(redis.Write)
-	default:
-		return false
 	}
+	return !kind.is(readOnly)
 }
 
 // Batchable reports whether o can share a command with other callers' operations without [Command.Parts], provided that
 // they are all writes or all reads. A batchable write has a short result and uses little of the command's budgets. A
 // read that is [TooLarge] in a batch has to be repeated alone.
 func (o *Op) Batchable() bool {
-	switch o.Kind {
-	case Get, Exists, Length, Range, Put, PutExpiring, Delete, Add, Append, Require, ConfirmPops:
-		return !o.ReturnOld
-	case Do:
+	if o.Kind == Do {
 		return redis.Lookup(o.Args).Is(redis.Short | redis.ReadOnly)
-	default:
-		return false
 	}
+	return o.Kind.is(batchable) && !o.ReturnOld
 }
 
 // Quick reports whether the work of o does not depend on the size of a collection.

@@ -103,9 +103,7 @@ func (o *Op) appendTo(b []byte) []byte {
 }
 
 // hasArgs reports whether an operation other than a Do has arguments.
-func (o *Op) hasArgs() bool {
-	return o.IsScript() || o.Kind == Decide || o.Kind == Import || o.Kind >= ExportRange
-}
+func (o *Op) hasArgs() bool { return !o.Kind.is(noArgs) }
 
 // DecodeCommand decodes a command. The result aliases b. It does not check the command's meaning; [Command.Validate]
 // does.

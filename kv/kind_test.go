@@ -1,6 +1,7 @@
 package kv
 
 import (
+	"bytes"
 	"fmt"
 	"go/ast"
 	"go/parser"
@@ -96,7 +97,7 @@ func describeKind(k Kind) string {
 		{"needs-args", withoutArgs.Validate() != nil},
 		{"script", o.IsScript()},
 		{"relates", relatesKeys(&o)},
-		{"control", k >= OpenEpoch},
+		{"control", k.IsControl()},
 		{"heads-round", c.isOfRound()},
 		{"needs-round", o.needsRound()},
 		{"forced-needs-round", forced.needsRound()},
@@ -136,6 +137,48 @@ func TestKindsKeepTheirProperties(t *testing.T) {
 			t.Errorf("the new kind %v has feature level %d, which is released", k, needed)
 		default:
 			t.Errorf("check the properties of the new kind, and append this line to testdata/kinds.txt:\n%s", line)
+		}
+	}
+}
+
+// A kind that Store.runOne lacks panics here, and so does a read-only kind that writes its key.
+func TestEveryKindRuns(t *testing.T) {
+	for _, k := range declaredKinds(t) {
+		c := newClient(t)
+		c.raise(Level)
+		c.do(op(Put, "k", "1"))
+		command := Command{Ops: []Op{exampleOf(k)}}
+		if k.is(roundOnly) && !k.is(headsRound) {
+			command.Ops = []Op{StepHeader{ID: stepID(1, 1)}.Op(Step), exampleOf(k)}
+		}
+		if command.IsWrite() {
+			if c.apply(c.next(true, command.Ops...)).Verdict == Invalid {
+				t.Errorf("%v is invalid in the log", k)
+			}
+			continue
+		}
+		before := all(c.store.Snapshot(), 1<<20)
+		verdict := c.decode(c.store.Read(command.AppendTo(nil))).Verdict
+		if verdict != Applied || !bytes.Equal(before, all(c.store.Snapshot(), 1<<20)) {
+			t.Errorf("the read %v is %v, or has changed the store", k, verdict)
+		}
+	}
+}
+
+// These combinations would let an operation bypass locks, or make a router send an invalid command.
+func TestKindRowsAreConsistent(t *testing.T) {
+	for _, k := range declaredKinds(t) {
+		switch {
+		case kindRows[k].level == 0:
+			t.Errorf("%v has no feature level", k)
+		case k.is(batchable) && !(k.is(combinable) && k.uses(namedKeys)):
+			t.Errorf("%v is batchable, so it must be combinable and name its keys", k)
+		case k.is(everywhere|shortRead) && !k.uses(allKeys):
+			t.Errorf("%v is about whole databases, so it must use allKeys", k)
+		case k.is(notLogged|shortRead) && !k.is(readOnly):
+			t.Errorf("%v runs outside the log, so it must be readOnly", k)
+		case k.is(headsRound|stepOnly) && !k.is(roundOnly):
+			t.Errorf("%v belongs to rounds, so it must be roundOnly", k)
 		}
 	}
 }

@@ -54,15 +54,6 @@ const (
 	Level = level.Highest
 )
 
-// lastKind is the last kind of operations of each level.
-var lastKind = [Level + 1]Kind{
-	FirstLevel: Overwrite, level.Directory: Overwrite, TypesLevel: withheld, LargeLevel: Join, SessionLevel: Join, ApplicationLevel: FindScript,
-	KeyspaceLevel: Import, MigrationLevel: Import, CorrectionLevel: ReserveTime, LayoutLevel: KeepPiece,
-	StandaloneLevel: GetNotifications, AvailabilityLevel: GetEviction, FencingLevel: GetEviction,
-	MemoryLevel: GetEviction, RulesLevel: GetEviction, RedeliveryLevel: ConfirmPops, PacingLevel: ConfirmPops,
-	FidelityLevel: ImportRemovals,
-}
-
 // lastType returns the last type of collections that a level has.
 func lastType(level uint64) collection.Type {
 	if level < ApplicationLevel {
@@ -110,9 +101,7 @@ func (c Command) Level() uint64 {
 		level = ApplicationLevel
 	}
 	for i := range c.Ops {
-		for level < Level && c.Ops[i].Kind > lastKind[level] {
-			level++
-		}
+		level = max(level, c.Ops[i].Kind.level())
 		if c.Ops[i].DB != 0 {
 			level = max(level, ApplicationLevel)
 		}
@@ -128,7 +117,7 @@ func (c Command) Level() uint64 {
 		if c.Ops[i].needsRedeliveryLevel() {
 			level = max(level, RedeliveryLevel)
 		}
-		if c.Ops[i].Kind >= SetRedelivery && c.Ops[i].refinesRedelivery() {
+		if c.Ops[i].Kind.is(control) && c.Ops[i].refinesRedelivery() {
 			level = max(level, FidelityLevel)
 		}
 		if c.Ops[i].Kind == Piece {

@@ -160,22 +160,10 @@ func (c *Command) validate(p pacer) error {
 }
 
 // needsRound reports whether o is valid only in a command of a round.
-func (o *Op) needsRound() bool {
-	if o.Kind >= MeasureRange {
-		return o.movesRemovals()
-	}
-	return o.Kind >= OpenEpoch || o.Forced
-}
+func (o *Op) needsRound() bool { return o.Kind.is(roundOnly) || (o.Forced && !o.Kind.is(control)) }
 
 // mustBeAlone reports whether o has to be the only operation of its command.
-func (o *Op) mustBeAlone() bool {
-	switch o.Kind {
-	case Scan, RandomKey, Piece, Join, MeasureRange, ExportPiece, KeepPiece, SetNotifications, GetNotifications, SetEviction, GetEviction,
-		SetRedelivery, GetRedelivery:
-		return true
-	}
-	return o.managesScripts()
-}
+func (o *Op) mustBeAlone() bool { return !o.Kind.is(combinable) }
 
 func (c *Command) checkSize(l *limits) error {
 	if len(c.Ops) > l.ops {
@@ -260,7 +248,7 @@ func (o *Op) checkSize(l *limits) error {
 
 func (o *Op) validate() error {
 	switch {
-	case o.Kind < Get || o.Kind > lastKind[Level]:
+	case !o.Kind.isKnown():
 		return fmt.Errorf("kv: unknown operation %d", uint8(o.Kind))
 	case o.If > IfVersion:
 		return fmt.Errorf("kv: unknown condition %d", uint8(o.If))
@@ -275,11 +263,11 @@ func (o *Op) validate() error {
 		return fmt.Errorf("kv: offset %d is negative", o.Offset)
 	case o.Limit < 0:
 		return fmt.Errorf("kv: limit %d is negative", o.Limit)
-	case o.Kind > PutExpiring && (o.If != Always || o.ReturnOld):
+	case !o.Kind.is(basic) && (o.If != Always || o.ReturnOld):
 		return fmt.Errorf("kv: %v does not support a condition or returning the old value", o.Kind)
 	case o.Kind == PutExpiring && (o.TTL > 0) == (o.ExpiresAt > 0):
 		return errors.New("kv: exactly one of TTL and ExpiresAt must be positive")
-	case (o.Kind == ExportRange || o.Kind == SetLayout || o.Kind == MeasureRange || o.movesRemovals()) && !o.hasValidRange():
+	case o.Kind.is(hasRange) && !o.hasValidRange():
 		return errRound
 	case o.Kind == SetEviction:
 		_, _, err := o.EvictionChange()

@@ -70,13 +70,7 @@ func (l *locks) clear() {
 }
 
 // isAboutAllKeys reports whether o reads or changes keys that it does not name.
-func (o *Op) isAboutAllKeys() bool {
-	switch o.Kind {
-	case Size, Scan, RandomKey, Clear, Swap, SetNotifications, GetNotifications, SetEviction, SetRedelivery:
-		return true
-	}
-	return false
-}
+func (o *Op) isAboutAllKeys() bool { return o.Kind.uses(allKeys) }
 
 // meetsLock reports whether a command has to wait for the release of a round. The undeclared keys of scripts are
 // checked when they are used.
@@ -92,8 +86,7 @@ func (s *Store) meetsLock(c *Command) bool {
 		if c.Ops[i].isAboutAllKeys() || (c.Ops[i].Publishes() && s.mustWaitToPublish()) {
 			return true
 		}
-		readsSetting := c.Ops[i].Kind == GetEviction || c.Ops[i].Kind == GetRedelivery
-		if readsSetting && (s.locks.all || s.locks.keyRange != nil) { // the round may change the setting
+		if c.Ops[i].Kind.uses(settingOnly) && (s.locks.all || s.locks.keyRange != nil) { // the round may change the setting
 			return true
 		}
 		for key := range c.Ops[i].Keys() {

@@ -165,8 +165,6 @@ func (k KeyRange) ImportRemovalsOp(encoded []byte) Op {
 	return Op{Kind: ImportRemovals, Args: k.args(), Value: encoded}
 }
 
-func (o *Op) movesRemovals() bool { return o.Kind == ExportRemovals || o.Kind == ImportRemovals }
-
 // WithNotifications returns a [SetLayout] that also replaces the setting of keyspace notifications.
 func (o Op) WithNotifications(flags notify.Flags) Op {
 	o.Version = 1 + uint64(flags)

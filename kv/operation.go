@@ -296,13 +296,7 @@ func (s *Store) runOne(o *Op) Result {
 }
 
 // needsString reports whether o reads or changes the bytes at its key.
-func (o *Op) needsString() bool {
-	switch o.Kind {
-	case Exists, Require, Put, PutExpiring, Delete:
-		return o.ReturnOld || o.If == IfValue
-	}
-	return true
-}
+func (o *Op) needsString() bool { return !o.Kind.is(anyType) || o.ReturnOld || o.If == IfValue }
 
 var outcomeCodes = [...]Code{
 	redis.Done: OK, redis.WouldBlock: Absent, redis.Failed: Failed, redis.OverBudget: TooLarge, redis.Panicked: Internal,

@@ -90,7 +90,7 @@ func (s *Store) hasForeignKey(c *Command, p pacer) bool {
 		return false
 	}
 	for i := range c.Ops {
-		if kind := c.Ops[i].Kind; kind == Begin || kind == withheld {
+		if c.Ops[i].Kind.is(unplaced) {
 			continue
 		}
 		for key := range c.Ops[i].Keys() {

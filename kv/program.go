@@ -95,13 +95,7 @@ func MaySpan(ops []Op) bool {
 }
 
 // runsEverywhere reports whether a program runs o in all partitions.
-func (o *Op) runsEverywhere() bool {
-	switch o.Kind {
-	case Size, Clear, Swap, SetNotifications, SetEviction, SetRedelivery:
-		return true
-	}
-	return false
-}
+func (o *Op) runsEverywhere() bool { return o.Kind.is(everywhere) }
 
 // BeginAttempt prepares for a run of all calls of a round, at a time in milliseconds of Unix time.
 func (p *Program) BeginAttempt(time int64, first bool) {

@@ -85,13 +85,7 @@ func MayGrow(command []byte) bool {
 // end. A node keeps its last free space for such commands.
 func Deletes(command []byte) bool {
 	c, err := DecodeCommand(command)
-	other := func(o Op) bool {
-		switch o.Kind {
-		case Delete, Clear, FlushScripts, ConfirmPops, Begin, OpenEpoch, Step, Decide, Join:
-			return false
-		}
-		return true
-	}
+	other := func(o Op) bool { return !o.Kind.is(freesSpace) }
 	return err == nil && !slices.ContainsFunc(c.Ops, other)
 }
 
@@ -120,9 +114,6 @@ func (o *Op) refusedFor(why Code) bool {
 // longer name. A ceiling limits that on a full disk.
 func (o *Op) grows() bool {
 	switch o.Kind {
-	case OpenEpoch, Decide, Step, OrderMessages, ReserveTime, SetLayout, LoadScript, FlushScripts, SetNotifications, SetEviction,
-		SetRedelivery, ConfirmPops, ImportRemovals:
-		return false
 	case Do:
 		return redis.Lookup(o.Args).Is(redis.DenyOOM)
 	case Piece, Join: // a Join follows the decision that was made for its pieces
@@ -130,7 +121,7 @@ func (o *Op) grows() bool {
 	case Eval:
 		return o.Refusal == 0
 	}
-	return o.IsWrite() && o.Kind != Delete && o.Kind != Clear && o.Kind != Swap
+	return !o.Kind.is(readOnly | addsNoData)
 }
 
 // markFor returns the marker that replaces an operation which is refused with the given code.

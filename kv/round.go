@@ -188,7 +188,7 @@ func joinChunks(chunks [][]byte, p pacer) []byte {
 
 // isOfRound reports whether c comes from the coordinator.
 func (c *Command) isOfRound() bool {
-	return len(c.Ops) > 0 && c.Ops[0].Kind >= OpenEpoch && c.Ops[0].Kind <= Try
+	return len(c.Ops) > 0 && c.Ops[0].Kind.is(headsRound)
 }
 
 // IsStep reports whether an encoded command is a [Step], and whether that is a release. It decodes very little.
@@ -223,8 +223,8 @@ func (c *Command) validateRound() error {
 	}
 	for i := range rest {
 		switch o := &rest[i]; {
-		case o.Kind == Export || o.Kind == Import || (o.isAboutAllKeys() && o.Kind != RandomKey):
-		case first.Kind == Step && (o.Kind == ExportRange || o.Kind == ImportKeys || o.Kind == SetLayout || o.movesRemovals()):
+		case o.isAboutAllKeys() && !o.Kind.is(notLogged):
+		case first.Kind == Step && o.Kind.is(stepOnly):
 		case o.Keyless() || o.IsScript() || o.Kind == Begin:
 			return errRound
 		}

@@ -103,19 +103,10 @@ func (t *Translation) TranslateScript(s *Script, args [][]byte, readOnly, resp3 
 }
 
 // IsScript reports whether o runs a script.
-func (o *Op) IsScript() bool { return o.Kind == Eval || o.Kind == EvalReadOnly }
-
-func (o *Op) managesScripts() bool { return o.Kind >= LoadScript && o.Kind <= FindScript }
+func (o *Op) IsScript() bool { return o.Kind.is(runsScript) }
 
 // HasScript reports whether one of the operations runs a script.
-func HasScript(ops []Op) bool {
-	for i := range ops {
-		if ops[i].IsScript() {
-			return true
-		}
-	}
-	return false
-}
+func HasScript(ops []Op) bool { return hasFlag(ops, runsScript) }
 
 // UsesOtherPartition reports whether the results of one caller say that a script was undone, because it needs keys of
 // another partition, or a [Result.MissingCount].

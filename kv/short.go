@@ -42,7 +42,7 @@ func (s *Store) ReadShort(r *ShortRead, now uint64) (ok bool) {
 	}
 	for i := range c.Ops {
 		o := &c.Ops[i]
-		readsDatabase := r.Assumes != 0 && (o.Kind == Size || o.Kind == Scan || o.Kind == RandomKey)
+		readsDatabase := r.Assumes != 0 && o.Kind.is(shortRead)
 		if (o.Keyless() && !readsDatabase) || o.IsScript() {
 			return false
 		}

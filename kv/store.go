@@ -290,7 +290,7 @@ func (s *Store) valid(c *Command) bool {
 
 // mayLog reports whether c is valid as an entry of the log.
 func (s *Store) mayLog(c *Command) bool {
-	return s.valid(c) && !has(c.Ops, RandomKey) && !has(c.Ops, Try)
+	return s.valid(c) && !hasFlag(c.Ops, notLogged)
 }
 
 func (s *Store) limitsOf(c *Command) *limits {

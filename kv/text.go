@@ -8,24 +8,6 @@ import (
 	"github.com/understudy-kv/understudy/kv/collection"
 )
 
-var kindNames = [...]string{
-	Get: "get", Exists: "exists", Length: "length", Size: "size", Scan: "scan",
-	Put: "put", Delete: "delete", Add: "add", Append: "append",
-	Range: "range", Overwrite: "overwrite",
-	PutExpiring: "put-expiring", Do: "do", Begin: "begin", Require: "require", Clear: "clear", RandomKey: "random-key",
-	withheld: "withheld", Piece: "piece", Join: "join",
-	Swap: "swap",
-	Eval: "eval", EvalReadOnly: "eval-read-only", LoadScript: "load-script", FlushScripts: "flush-scripts", FindScript: "find-script",
-	OpenEpoch: "open-epoch", Decide: "decide", Step: "step", Try: "try", Export: "export", Import: "import",
-	OrderMessages: "order-messages", ReserveTime: "reserve-time",
-	ExportRange: "export-range", ImportKeys: "import-keys", SetLayout: "set-layout",
-	MeasureRange: "measure-range", ExportPiece: "export-piece", KeepPiece: "keep-piece",
-	SetNotifications: "set-notifications", GetNotifications: "get-notifications",
-	SetEviction: "set-eviction", GetEviction: "get-eviction",
-	SetRedelivery: "set-redelivery", GetRedelivery: "get-redelivery", ConfirmPops: "confirm-pops",
-	ExportRemovals: "export-removals", ImportRemovals: "import-removals",
-}
-
 var conditionNames = [...]string{
 	Always: "always", IfAbsent: "if-absent", IfPresent: "if-present",
 	IfValue: "if-value", IfVersion: "if-version",
@@ -44,9 +26,6 @@ var verdictNames = [...]string{
 	Crowded: "crowded", Early: "early", Locked: "locked", PiecesLost: "pieces-lost", OverCeiling: "over-ceiling",
 	Misplaced: "misplaced", Fenced: "fenced",
 }
-
-// String names k in lower case.
-func (k Kind) String() string { return name(kindNames[:], uint8(k)) }
 
 // String names c in lower case.
 func (c Condition) String() string { return name(conditionNames[:], uint8(c)) }

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 )
 
 // Whatever a leader has accepted must cross the links to its followers before any later write can commit. A router therefore
@@ -42,7 +41,7 @@ const (
 // isLongWrite reports whether the window applies to c. It does not apply to pops or to the steps of a round, for which the
 // calls in flight may be waiting.
 func (c *Call) isLongWrite() bool {
-	return c.isPiece() || (c.write && c.isLong() && c.ticket == nil && c.Ops[0].Kind < kv.OpenEpoch)
+	return c.isPiece() || (c.write && c.isLong() && c.ticket == nil && !c.Ops[0].Kind.IsControl())
 }
 
 func (c *Call) isLong() bool { return c.bytes > c.actor.config.Scale.Bytes(quickBytes) }

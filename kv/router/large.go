@@ -77,7 +77,7 @@ func (c *Call) prepare(m *ring.Map) {
 }
 
 func memoryOf(ops []kv.Op) (bytes int) {
-	for i := 0; i < len(ops) && ops[0].Kind < kv.OpenEpoch; i++ {
+	for i := 0; i < len(ops) && !ops[0].Kind.IsControl(); i++ {
 		bytes += ops[i].MemoryBytes()
 	}
 	return bytes
@@ -103,8 +103,8 @@ func (c *Call) neededLevel() uint64 {
 // isLarge reports whether c is sent as a [kv.Command.Large]. Quick calls and batches are not, because a large
 // command costs the store a background job. A quick read that exceeds the usual limits is restarted as a large one.
 func (c *Call) isLarge() bool {
-	if len(c.Ops) > 0 && c.Ops[0].Kind >= kv.OpenEpoch && c.Ops[0].Kind != kv.ConfirmPops {
-		return c.write || c.Ops[0].Kind >= kv.MeasureRange // the step that releases a round's locks may be long
+	if len(c.Ops) > 0 && c.Ops[0].Kind.IsControl() && !c.Ops[0].Batchable() {
+		return c.Ops[0].Kind != kv.Try // the step that releases a round's locks may be long
 	}
 	if c.isBatch() || c.actor.maps.current.Level < kv.LargeLevel || (len(c.Ops) == 1 && c.keyless()) {
 		return false
