@@ -57,7 +57,7 @@ func TestGettingStarted(t *testing.T) {
 		if line := missingLine(s, outputs[i]); line != "" {
 			t.Errorf("the page shows %q, but\n$ %s\nprints\n%s", line, s.command, outputs[i])
 		}
-		if strings.Contains(s.command, "sim replay") {
+		if slices.ContainsFunc(s.shown, hash.MatchString) {
 			traces = append(traces, hash.FindString(outputs[i]))
 		}
 	}

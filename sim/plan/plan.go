@@ -254,7 +254,7 @@ func (p Plan) Conditions() (list []string) {
 // perNodeConditions lists the conditions that differ between the servers of a plan.
 func (p Plan) perNodeConditions() (list []string) {
 	for _, c := range p.Clocks {
-		list = append(list, fmt.Sprintf("clock of node %d: drift %d, offset %v", c.Node, c.Drift, c.Offset))
+		list = append(list, fmt.Sprintf("clock of node %d: drift %d ppm, offset %v", c.Node, c.Drift, c.Offset))
 	}
 	for _, m := range p.Machines {
 		list = append(list, fmt.Sprintf("node %d takes %v per actor call", m.Node, m.Cost))

@@ -37,7 +37,7 @@ func TestConditions(t *testing.T) {
 		Clocks: []ClockSkew{{Node: 1, Drift: -3}}, Machines: []Machine{{Node: 2, Cost: time.Second}},
 		SlowLinks: []SlowLink{{A: 1, B: 3, Wait: time.Minute}}, Absent: []Absence{{Node: 4, Kind: Down}},
 	}
-	want := "network.loss 0.02; network.late 1s; disk.open 1s; disk.files real; clock of node 1: drift -3, offset 0s; " +
+	want := "network.loss 0.02; network.late 1s; disk.open 1s; disk.files real; clock of node 1: drift -3 ppm, offset 0s; " +
 		"node 2 takes 1s per actor call; nodes 1 and 3 have 1m0s of extra latency; node 4 stays unavailable: down"
 	if got := strings.Join(p.Conditions(), "; "); got != want {
 		t.Errorf("the conditions are\n%s\nwant\n%s", got, want)

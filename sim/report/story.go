@@ -403,16 +403,17 @@ func (t *Story) callLines(end time.Duration, why *noOrder) (lines []*line) {
 		w = clientCall
 	}
 	for _, c := range told {
-		lines = append(lines, &line{c.begun, w, tellCall(c, end)})
+		lines = append(lines, &line{c.begun, w, tellCall(c)})
 	}
 	return lines
 }
 
-// tellCall describes a call as far as it is known at the time end.
-func tellCall(c call, end time.Duration) string {
+// tellCall describes a call and its reply, even if that reply arrived after the violation. If the run was stopped at
+// the violation, a pending call may still get its reply in a full replay.
+func tellCall(c call) string {
 	text := fmt.Sprintf("client %d sent %s", c.node&^actors.ClientBit, c.said)
-	if c.outcome == Pending || c.ended > end {
-		return text + "; it never got a reply"
+	if c.outcome == Pending {
+		return text + "; it had no reply by the end of this story"
 	}
 	told := c.results
 	switch c.outcome {

@@ -49,6 +49,32 @@ func TestStories(t *testing.T) {
 	}
 }
 
+// The tutorial shows this story. The reply to its GET arrives after the violation. Times may differ from the page.
+func TestStoryOfStaleRead(t *testing.T) {
+	const file = "../../docs/examples/stale-read.yaml"
+	text, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	p, err := plan.Parse(file, text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	page, err := os.ReadFile("../../docs/getting-started.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	calls := func(story string) string {
+		lines := regexp.MustCompile(`(?m)^At .* s client .*$`).FindAllString(story, -1)
+		return times.ReplaceAllString(strings.Join(lines, "\n"), "# s")
+	}
+	teller := report.NewStory()
+	told := teller.Tell(cluster.Run(p, teller.Observe))
+	if shown := calls(string(page)); calls(told) != shown || !strings.Contains(told, check.LeaseDisjointness+" FAILED") {
+		t.Errorf("the tutorial shows a stale read with the calls\n%s\nbut the story is\n%s", shown, told)
+	}
+}
+
 // A world feeds a story with events, one per second. They cover everything that a story can describe.
 type world struct {
 	teller *report.Story
