@@ -47,34 +47,7 @@ default, the command starts its own cluster, with real disks under --data-dir. U
 to measure running servers instead.
 
 The benchmark overwrites key:0, key:1, ... on the servers at --addr and --against, and
-does not delete those keys afterwards. The mixes hset, lpush and xadd write and delete
-{key:0}:bench, and publish sends to a channel of that name. The mix script runs a rate
-limiter on {key:N}:limit, which expires after a minute. Three mixes span partitions: mset
-sets two keys, lmove moves from {key:0}:bench to key:N:moved, and job runs a job queue's
-script of 25 calls on key:job and key:job:*. The last two delete their keys. In the mix
-worker, each connection takes, reads and finishes the jobs of a queue at {key:0}:bench*. The
-mix fill writes --keys new keys in each turn, and empties the servers before and afterwards.
-
-With --redis-benchmark, there are also mixes for the work of queues, locks and counters. Each
-begins with empty servers: counters (INCR), hashes (HSET of three fields), push, pop and range
-(one list), scores (ZADD), events (XADD with MAXLEN), and the scripts limiter, jobs and format.
-
-With --driver, a program runs a real job queue on empty servers, and an operation is one
-job. Its arguments are a port of 127.0.0.1, --connections as its concurrency, and --keys as
-the number of jobs in a turn. It prints the line "ready", and starts when its input is
-closed. When all jobs have completed, it prints {"seconds": 1.5, "latencies": [0.002, ...]},
-with the seconds that it took to add each job. The generator's CPU time includes its startup.
-
-Absolute figures depend on the machine, so the command can also compare servers. Use
---against for a running server, --redis-server to start Redis, or give several values of
---partitions, --replication-factor or --routing. The servers take turns (A B, B A, ...),
-and each finishes its background work before the next starts. The report shows ratios with
-their range, and lists what makes the comparison fair or unfair.
-
-By default, a comparison runs ten workloads in about three minutes: gets and puts with 64
-and 256 connections and with pipelines, pipelined HSET and LPUSH on one key, and puts of
-64 KiB and 1 MiB. Setting --mix, --connections, --pipeline or --value-bytes replaces these
-workloads.`,
+leaves those keys there. 'understudy help bench workloads' describes each load's keys.`,
 		Example: `  understudy bench
   understudy bench --against 127.0.0.1:6379
   understudy bench --redis-server redis-server --replication-factor 1,3,5
@@ -113,7 +86,8 @@ workloads.`,
 	f.common.addCommon(cmd)
 	f.given = flags.Changed
 	cmd.AddCommand(newCatchUp(), newRestart(), newRolling(), newFailover(), newReclaim(), newWriteCost(), newMemory(), newLarge(), newKeyspace(),
-		newMigration(), newArchive(), newBenchPartitions(), newGrowth(), newBudget(), newEviction(), newSoak(), newLatency(), newSweep())
+		newMigration(), newArchive(), newBenchPartitions(), newGrowth(), newBudget(), newEviction(), newSoak(), newLatency(), newSweep(),
+		newWorkloadsTopic())
 	return cmd
 }
 

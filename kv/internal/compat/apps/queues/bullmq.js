@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-// Adds and processes empty BullMQ jobs for make queues. `understudy bench --help` describes the protocol of a driver.
+// Adds and processes empty BullMQ jobs for make queues. `understudy help bench workloads` describes the protocol of a driver.
 import assert from "node:assert/strict";
 import { once } from "node:events";
 

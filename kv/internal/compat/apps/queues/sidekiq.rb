@@ -1,5 +1,5 @@
 #!/usr/bin/env ruby
-# Adds and processes empty Sidekiq jobs for make queues. `understudy bench --help` describes the protocol of a driver.
+# Adds and processes empty Sidekiq jobs for make queues. `understudy help bench workloads` describes the protocol of a driver.
 # The worker process loads this file too.
 if $PROGRAM_NAME == __FILE__
   ENV["REDIS_URL"] = "redis://127.0.0.1:#{ARGV[0]}"
