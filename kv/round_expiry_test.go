@@ -1,6 +1,7 @@
 package kv
 
 import (
+	"bytes"
 	"fmt"
 	"testing"
 )
@@ -157,5 +158,33 @@ func TestAnEntryPassesFewExpiredKeysOfALockedRange(t *testing.T) {
 	c.logAt(300)
 	if passed := len(c.store.locks.overdue); passed > maxOverdue || c.store.Due() == 1 {
 		t.Errorf("the entry has passed %d keys, and the next is due at %d", passed, c.store.Due())
+	}
+}
+
+// A snapshot may shrink a table. That must not make its replica count a locked key twice, and stop expiry earlier than the others.
+func TestSnapshotDoesNotChangeWhichKeysExpire(t *testing.T) {
+	run := func(takesSnapshot bool) []byte {
+		c := newClient(t)
+		c.raise(Level)
+		var puts, deletes []Op
+		for i := range 2*maxOverdue + 8 {
+			key := fmt.Sprint("k", i)
+			puts = append(puts, Op{Kind: PutExpiring, Key: []byte(key), ExpiresAt: 200})
+			if i >= maxOverdue/2+1 {
+				deletes = append(deletes, op(Delete, key, ""))
+			}
+		}
+		c.logAt(roundTime, append(puts, lineOp("set z 1 pxat 400"))...)
+		c.logAt(roundTime, deletes...)
+		c.logAt(roundTime, StepHeader{ID: stepID(1, 1), Time: roundTime}.Op(Step), KeyRange{Until: "l"}.Op(ExportRange, 2, 0))
+		c.logAt(300)
+		if takesSnapshot {
+			c.store.Snapshot().Close()
+		}
+		c.logAt(500)
+		return all(c.store.ComparableSnapshot(), 1<<20)
+	}
+	if with, without := run(true), run(false); !bytes.Equal(with, without) {
+		t.Errorf("the state has %d bytes after a snapshot, and %d without it", len(with), len(without))
 	}
 }

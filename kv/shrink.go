@@ -1,17 +1,20 @@
 package kv
 
-// maxShrunkRecords bounds the work of [databases.shrink], which is done in one turn.
+// maxShrunkRecords bounds the work of [keyspace.shrink], which is done in one turn.
 const maxShrunkRecords = 128 << 10
 
 // shrink replaces the tables that are mostly unused. None may be frozen.
-func (d *databases) shrink() {
+func (k *keyspace) shrink() {
+	if len(k.locks.overdue) > 0 { // a copy would have their deadlines again, so only this replica would count them twice
+		return
+	}
 	budget := maxShrunkRecords
-	for db, t := range d.tables {
+	for db, t := range k.tables {
 		if t == nil || t.Len() > budget {
 			continue
 		}
 		if small := t.Shrunk(); small != t {
-			d.setTable(uint8(db), small)
+			k.setTable(uint8(db), small)
 			budget -= t.Len()
 		}
 	}
