@@ -44,7 +44,18 @@ type Snapshot struct {
 // Snapshot returns the state as it is now. It takes the same time whatever the number of keys, unless most were
 // deleted, and a few nanoseconds and 8 bytes for each session. A store has one snapshot at a time: the previous one
 // must have been read to its end or closed.
-func (s *Store) Snapshot() *Snapshot {
+func (s *Store) Snapshot() *Snapshot { return s.beginSnapshot(s.hash) }
+
+// ComparableSnapshot is [Store.Snapshot] without the replies that sessions remember, and without [Store.Hash], which covers
+// replies. Their text may depend on the release that has applied a command. Its bytes are equal in all sound replicas after
+// the same entry. It must not be loaded.
+func (s *Store) ComparableSnapshot() *Snapshot {
+	c := s.beginSnapshot(0)
+	c.sessions.omitsReplies = true
+	return c
+}
+
+func (s *Store) beginSnapshot(hash uint64) *Snapshot {
 	s.mustBeWhole()
 	if s.snapshot != nil {
 		panic("kv: a snapshot is begun and the one before it is not closed")
@@ -52,16 +63,8 @@ func (s *Store) Snapshot() *Snapshot {
 	s.shrink() // nothing points into the tables now, and many deletions lead to a snapshot
 	c := &Snapshot{store: s, sessions: s.sessions.startSnapshot(s.stamp), records: s.freezeTable(0), sections: s.sections()}
 	c.tables = s.tables
-	c.header()
+	c.header(hash)
 	s.snapshot, s.sessions.snapshot = c.records, &c.sessions
-	return c
-}
-
-// ComparableSnapshot is [Store.Snapshot] without the replies that sessions remember, whose text may depend on the release that
-// has applied a command. Its bytes are equal in all sound replicas after the same entry. It cannot be loaded.
-func (s *Store) ComparableSnapshot() *Snapshot {
-	c := s.Snapshot()
-	c.sessions.omitsReplies = true
 	return c
 }
 
@@ -70,12 +73,12 @@ func (s *Store) freezeTable(db uint8) *recordSnapshot {
 	return &recordSnapshot{stamp: s.stamp, typed: s.level >= TypesLevel, source: s.tables[db].Freeze(s.stamp)}
 }
 
-func (c *Snapshot) header() {
+func (c *Snapshot) header(hash uint64) {
 	b := make([]byte, 0, stateHeaderBytes)
 	b = append(b, stateMagic...)
 	b = binary.LittleEndian.AppendUint32(b, uint32(c.store.level))
 	b = binary.LittleEndian.AppendUint64(b, c.store.stamp)
-	b = binary.LittleEndian.AppendUint64(b, c.store.hash)
+	b = binary.LittleEndian.AppendUint64(b, hash)
 	b = binary.LittleEndian.AppendUint64(b, uint64(len(c.sessions.left)))
 	b = binary.LittleEndian.AppendUint64(b, uint64(c.tables[0].Len()))
 	if c.records.typed {
@@ -249,7 +252,7 @@ type sessionSnapshot struct {
 	replies int        // how many of these replies have been started
 	rest    [][]byte   // the unwritten part of the last reply
 
-	omitsReplies bool // only the serials of the replies are written
+	omitsReplies bool // only the serials of the replies are written; the pieces of uploads stay
 }
 
 // startSnapshot returns the sessions as they are; none of them was used after stamp.
@@ -277,7 +280,7 @@ func (c *sessionSnapshot) appendTo(b []byte, limit int) []byte {
 		for ; c.replies < len(c.serials) && len(b) < limit; c.replies++ {
 			serial := c.serials[c.replies]
 			b = binary.AppendUvarint(b, serial-s.acked)
-			if c.omitsReplies {
+			if c.omitsReplies && !isPiece(s.replies[serial]) {
 				continue
 			}
 			b = binary.AppendUvarint(b, uint64(s.replyBytes(serial)))

@@ -130,6 +130,32 @@ func TestSnapshotOfChangingStore(t *testing.T) {
 	}
 }
 
+func TestWhatAComparableSnapshotCovers(t *testing.T) {
+	replies := func(s *Store) map[uint64][]byte { return s.sessions.byKey[sessionKey{1, 1}].replies }
+	for _, test := range []struct {
+		name      string
+		change    func(*Store)
+		isCovered bool
+	}{
+		{"a value", func(s *Store) { s.records.Overwrite(s.records.Get([]byte("k")), 0, []byte("2")) }, true},
+		{"a version", func(s *Store) { s.records.Get([]byte("k")).Version-- }, true},
+		{"whether a command has run", func(s *Store) { delete(replies(s), 1) }, true},
+		{"a piece of an upload", func(s *Store) { replies(s)[2] = markPiece([]byte("b")) }, true},
+		{"a reply", func(s *Store) { replies(s)[1] = forgotten }, false},
+		{"the running hash", func(s *Store) { s.hash++ }, false},
+	} {
+		c := newClient(t)
+		c.raise(Level)
+		c.apply(Command{Session: Session{1, 1, 1, 0}, Ops: []Op{op(Put, "k", "1")}})
+		c.apply(Command{Session: Session{1, 1, 2, 0}, Ops: []Op{PieceOp([]byte("a"), Level)}})
+		before := all(c.store.ComparableSnapshot(), 1)
+		test.change(c.store)
+		if differs := !bytes.Equal(all(c.store.ComparableSnapshot(), 1<<20), before); differs != test.isCovered {
+			t.Errorf("%s: the bytes differ: %v, want %v", test.name, differs, test.isCovered)
+		}
+	}
+}
+
 func TestSnapshotCopiesOnlyWhatIsNotEncoded(t *testing.T) {
 	c := newClient(t)
 	for i := range 100 {
