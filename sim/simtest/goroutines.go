@@ -221,6 +221,15 @@ func (g *goroutine) waits() wait {
 	return busy
 }
 
+// computes reports whether a goroutine is running, or waits only for a processor or for the garbage collector.
+func (g *goroutine) computes() bool {
+	switch g.state {
+	case "running", "runnable", "preempted", "garbage collection", "wait for GC cycle", "GC assist marking", "GC assist wait":
+		return true
+	}
+	return false
+}
+
 // action describes what a goroutine is doing.
 func (g *goroutine) action() string {
 	what := map[string]string{

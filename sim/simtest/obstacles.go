@@ -183,7 +183,6 @@ func (s sight) users(prefix string) (list []*goroutine) {
 
 // blameLoop describes the goroutines that are in an endless loop.
 func blameLoop(sights []sight) string {
-	still := time.Duration(len(sights)) * pause
 	var culprits []*goroutine
 	for _, s := range slices.Backward(sights) { // the stack of a running goroutine is sometimes unavailable
 		if culprits = slices.DeleteFunc(s.which(busy), func(g *goroutine) bool { return !g.isCalledByUsers() }); len(culprits) > 0 {
@@ -192,7 +191,7 @@ func blameLoop(sights []sight) string {
 	}
 	if len(culprits) == 0 {
 		return fmt.Sprintf("simulated time has barely advanced for %v. One of these goroutines may be sleeping for nanoseconds in a loop:\n\n%v\n",
-			still, describe(sights[len(sights)-1].users("")))
+			maxBusy, describe(sights[len(sights)-1].users("")))
 	}
 	for _, g := range culprits {
 		for _, s := range sights {
@@ -207,7 +206,7 @@ func blameLoop(sights []sight) string {
 		"%v\n"+
 		"A loop that waits for something must sleep or wait on a channel. This loop cannot be stopped, so the remaining tests will not "+
 		"run.\n\n",
-		still, describe(culprits))
+		maxBusy, describe(culprits))
 }
 
 // common returns the outermost frames that two stacks share.

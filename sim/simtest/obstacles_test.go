@@ -308,7 +308,7 @@ const obstacleVariable = "SIMTEST_OBSTACLE"
 // meet runs an obstacle's program, followed by a harmless program. It returns their output.
 func meet(t *testing.T, name string) string {
 	name = strings.ReplaceAll(name, " ", "_")
-	c := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$/^("+name+"|none)$", "-test.v", "-test.timeout=1m")
+	c := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$/^("+name+"|none)$", "-test.v", "-test.timeout=5m")
 	c.Env = append(os.Environ(), obstacleVariable+"=1")
 	out, _ := c.CombinedOutput()
 	return string(out)

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -98,16 +99,16 @@ var prepareLookups = sync.OnceFunc(func() {
 	net.DefaultResolver.LookupHost(ctx, "localhost")
 })
 
-// The watchdog inspects the goroutines twice a second. These constants are the numbers of consecutive inspections for
-// which simulated time may stand still.
+// The watchdog inspects the goroutines twice a second. These constants are how long simulated time may stand
+// still, as [sight.length] counts it.
 const (
 	pause = time.Second / 2
 	// maxLocked applies while goroutines wait only for a mutex that none of them can unlock.
-	maxLocked = 2
+	maxLocked = time.Second
 	// maxOutside applies while they wait for something outside the bubble, such as a real server.
-	maxOutside = 8
+	maxOutside = 4 * time.Second
 	// maxBusy applies while they compute.
-	maxBusy = 20
+	maxBusy = 10 * time.Second
 )
 
 // undisturbed is how long the watchdog refrains from inspecting a run that must be exactly reproducible.
@@ -128,6 +129,7 @@ func (w *watchdog) watch(over <-chan any) (verdict string, failure any) {
 	var last uint64
 	var sights []sight // the inspections since simulated time stopped advancing
 	for {
+		before := cpuTime()
 		select {
 		case failure := <-over:
 			return "", failure
@@ -140,7 +142,9 @@ func (w *watchdog) watch(over <-chan any) (verdict string, failure any) {
 			last, sights = turns, nil
 			continue
 		}
+		used := cpuTime() - before // without the cost of the inspections
 		s := w.look()
+		s.cpuTime = used
 		if s.judges() {
 			sights = nil
 			continue
@@ -158,14 +162,33 @@ func (w *watchdog) watch(over <-chan any) (verdict string, failure any) {
 
 // A sight is a snapshot of what a run's goroutines are doing.
 type sight struct {
-	inside []*goroutine // the goroutines in the bubble
-	helped bool         // goroutines outside the bubble are running, and may hold a mutex
+	inside   []*goroutine  // the goroutines in the bubble
+	helped   bool          // goroutines outside the bubble are running, and may hold a mutex
+	computes bool          // some goroutine of the process needs only a processor to continue
+	cpuTime  time.Duration // what the process has used since the previous inspection
+}
+
+// length returns how much of the pause before a sight counts against the run. Waiting for a processor does not count,
+// because a busy machine may withhold it for any length of time.
+func (s sight) length() time.Duration {
+	if s.computes {
+		return min(s.cpuTime, pause)
+	}
+	return pause
+}
+
+// cpuTime returns how much processor time the process has used.
+func cpuTime() time.Duration {
+	var used syscall.Rusage
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &used) // it fails only for invalid arguments
+	return time.Duration(used.Utime.Nano() + used.Stime.Nano())
 }
 
 // look takes a snapshot of the run's goroutines.
 func (w *watchdog) look() (s sight) {
 	bubble, _ := w.bubble.Load().(string)
 	for _, g := range goroutines()[1:] {
+		s.computes = s.computes || g.computes()
 		switch {
 		case g.bubble != "" && g.bubble == bubble:
 			s.inside = append(s.inside, g)
@@ -205,11 +228,14 @@ func (s sight) judges() bool {
 
 // hopeless reports whether simulated time has stood still for long enough to end the run.
 func hopeless(sights []sight) bool {
-	if len(sights) >= maxBusy {
-		return true
-	}
 	kind := sights[len(sights)-1].obstacle()
-	looks := map[wait]int{locked: maxLocked, outside: maxOutside}[kind]
-	return looks > 0 && len(sights) >= looks &&
-		!slices.ContainsFunc(sights[len(sights)-looks:], func(s sight) bool { return s.obstacle() < kind })
+	var total, unbroken time.Duration // unbroken is the time since a goroutine was more active than now
+	for _, s := range sights {
+		total += s.length()
+		unbroken += s.length()
+		if s.obstacle() < kind {
+			unbroken = 0
+		}
+	}
+	return total >= maxBusy || (kind == locked && unbroken >= maxLocked) || (kind == outside && unbroken >= maxOutside)
 }
