@@ -146,8 +146,7 @@ const (
 	// Within the time of [MovesEnd], the map and the logs have the partition count that was last requested, or an automatic
 	// count that suits the nodes.
 	ResizesEnd = "partition-changes-end"
-	// RulesFollowed: after healing, the keys of each prefix rule are in one partition, unless a limit of memory or disk space
-	// keeps the rule waiting.
+	// RulesFollowed: after healing, the keys of each prefix rule are in one partition, unless they might overfill a node.
 	//
 	// Within the time of [MovesEnd], the keys of each prefix rule are in one partition, and no removed rule is in force.
 	RulesFollowed = "rules-are-followed"
@@ -352,6 +351,10 @@ const (
 	// A replica applies at most sizes.turn bytes per turn, unless they are a single entry, because it sends no heartbeats during
 	// a turn.
 	TurnsShort = "turns-are-short"
+	// BackgroundBounded: no log entry expires, redelivers, evicts or moves more than its limit.
+	BackgroundBounded = "background-work-is-bounded"
+	// HeavyWritesTakeTurns: a node applies one heavy write at a time.
+	HeavyWritesTakeTurns = "heavy-writes-take-turns"
 	// FloodsEnd: messages do not multiply without limit.
 	//
 	// No second of simulated time has ten times as many events as the busiest healthy cluster produces. Such a flood would
@@ -411,7 +414,7 @@ const (
 	//
 	// After healing, all partitions have the last setting.
 	EvictionsPermitted = "evictions-are-permitted"
-	// EvictionMakesRoom: in a healed cluster, no write is refused for lack of memory while keys can be evicted.
+	// EvictionMakesRoom: in a healed cluster, no write is refused for lack of memory while keys of any database can be evicted.
 	EvictionMakesRoom = "eviction-makes-room"
 	// SnapshotOfDecided: a snapshot contains only committed state.
 	//

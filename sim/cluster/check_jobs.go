@@ -19,6 +19,8 @@ type observedJob struct {
 	store  observedStore
 	ended  func(result []byte) // called when the job ends; may be nil
 	slices int
+	// heavyIn is the incarnation of its node, once the job has continued as a heavy job.
+	heavyIn uint64
 }
 
 // healedSlices is how many slices of a job cost simulated time in a healed cluster. Further slices are free, because
@@ -60,6 +62,7 @@ func (s observedStore) watch(j peer.Job, ended func([]byte)) peer.Job {
 
 func (j *observedJob) Run(effort time.Duration) bool {
 	s := j.store
+	j.checkHeavyJob()
 	if !j.Job.Run(effort / time.Duration(s.effort)) {
 		if j.slices++; s.slice > 0 && (!s.monitor.healed || j.slices <= healedSlices) {
 			s.monitor.world.AddWork(actors.NodeID(s.node), s.slice)

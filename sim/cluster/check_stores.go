@@ -21,7 +21,8 @@ type observedMachine struct {
 	group    check.Group
 	node     check.Node
 	monitor  *monitor
-	restored bool // it was restored from a snapshot, and nothing was applied since
+	restored bool       // it was restored from a snapshot, and nothing was applied since
+	counts   workCounts // after the last entry
 	applyPace
 }
 
@@ -112,6 +113,7 @@ func (m *observedMachine) endEntry(e raft.Entry, result []byte) {
 	switch {
 	case m.group != check.DirectoryGroup:
 		m.monitor.contract.EntryApplied(m.group, e, result)
+		m.checkBackgroundWork(e, result, first)
 		if first {
 			m.monitor.rounds.EntryCommitted(m.group, e, result)
 		}
@@ -223,7 +225,7 @@ func (r observedRestorer) Machine() (peer.StateMachine, error) {
 	m := *r.old
 	var err error
 	m.StateMachine, err = r.Restorer.Machine()
-	m.restored = true
+	m.restored, m.counts = true, workCounts{}
 	return m.complete(), r.mustSucceed(err)
 }
 

@@ -15,6 +15,8 @@ var expiryDrills = []step{
 	{"reads at the moment of expiry", (*drill).readWhenDue},
 	{"writes at the moment of expiry", (*drill).writeWhenDue},
 	{"an idle partition", (*drill).expireIdly},
+	{"backlogs", (*drill).meetBacklogs},
+	{"unconfirmed jobs", (*drill).returnBacklog},
 	{"the leader's clock is a little ahead", (*drill).leadAhead},
 	{"the leader's clock is wrong", (*drill).leadWrongly},
 	{"a node with a wrong clock becomes leader", (*drill).electWrongClock},

@@ -53,6 +53,7 @@ type monitor struct {
 	copies      *diskCopies                       // is notified of each heartbeat
 	copied      []byte                            // the current command, as the state machine gets it
 	overload    *overloadWatch
+	background  backgroundWatch
 	jobs        []*observedJob // the jobs that have not ended
 	// atFollower holds the reads that were sent with [message.Request.AtFollower]. relayed counts the answers that name
 	// no leader, and that a follower has received but not yet passed on.

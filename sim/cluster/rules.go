@@ -41,7 +41,7 @@ func (r *run) changeRules(s *plan.Strike, _ actors.NodeID) func() {
 }
 
 // findBrokenRule returns an error unless the stores follow the map's rules. It looks at where the keys really are. Only
-// a limit of memory or disk space may keep a rule out of the layout.
+// a lack of memory or disk space may keep a rule out of the layout.
 func (r *run) findBrokenRule() error {
 	m, layout := r.newestMap(), r.layout()
 	for rule := range layout.Rules.All() {
@@ -55,7 +55,7 @@ func (r *run) findBrokenRule() error {
 	keys := r.storedKeys()
 	for rule := range m.Rules.All() {
 		_, inForce := layout.Rules.Find(rule.Prefix)
-		if !inForce && r.plan.Limits.Memory+r.plan.Volume() > 0 {
+		if !inForce && !r.rulesCertainlyFit(m, keys) {
 			continue
 		}
 		var partitions []int
@@ -69,6 +69,35 @@ func (r *run) findBrokenRule() error {
 		}
 	}
 	return nil
+}
+
+// rulesCertainlyFit reports whether some partition could take the keys of all rules. That is so if each of its servers has
+// room for them, or holds every partition and so gains nothing.
+func (r *run) rulesCertainlyFit(m ring.Map, keys []storedKey) bool {
+	// An automatic rule may fill 75% of a server, and an operator's rule 90%. The cluster only estimates a rule's size.
+	const roomyPercent, estimateFactor = 75, 2
+	total, ruled, replicas := 0, 0, loads{}
+	owners := m.Owners[:m.Partitions()]
+	for p := range owners {
+		total += r.partitionBytes(p)
+		replicas.add(owners[p], 1)
+	}
+	for rule := range m.Rules.All() {
+		for _, k := range keys {
+			if bytes.HasPrefix(k.key, []byte(rule.Prefix)) {
+				ruled += estimateFactor * k.bytes
+			}
+		}
+	}
+	mayOverfill := func(id ring.NodeID) bool {
+		n, after := actors.NodeID(id), min(total*replicas[id]/len(owners)+ruled, total)
+		memory := r.memoryLimit(n, r.plan.Limits.Memory)
+		lacksMemory := memory > 0 && 100*after > roomyPercent*memory
+		// A volume also holds the logs, a reserve, and a second copy of the data while a snapshot is replaced.
+		lacksSpace := r.plan.Volume() > 0 && int64(after) > r.volumeOf(n)/8
+		return ruled > 0 && replicas[id] < len(owners) && (lacksMemory || lacksSpace)
+	}
+	return slices.ContainsFunc(owners, func(ids []ring.NodeID) bool { return !slices.ContainsFunc(ids, mayOverfill) })
 }
 
 // ruledPrefix begins the keys of the drills that fill a cluster under an automatic rule.

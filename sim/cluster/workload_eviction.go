@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"bytes"
 	"fmt"
 	"reflect"
 	"slices"
@@ -156,6 +157,37 @@ func (r *run) checkEviction() {
 	}
 	if !r.eventually(healLimit, isCoherent) {
 		r.failf(check.CachesCoherent, "%s still caches a key %v after it was evicted", c.name, healLimit)
+	}
+	r.checkEvictionInEveryDatabase()
+}
+
+// checkEvictionInEveryDatabase writes more than the memory limit to each database in turn, under a random policy. All keys are
+// in one partition, so a database whose keys are never chosen fills the servers of that partition. With a policy that prefers old
+// keys, each database must also give up its keys to the later databases.
+func (r *run) checkEvictionInEveryDatabase() {
+	const writes, writesPerLimit, oldAge = 8, 6, 10 * time.Second
+	chance := r.world.Stream("eviction in every database")
+	setting := eviction.Setting{Policy: eviction.Policy(1 + chance.IntN(int(eviction.AllKeysLRM))), Prefixes: []string{evictedPrefix}}
+	r.insist(check.EvictionMakesRoom, router.Everywhere, kv.Op{Kind: kv.Clear}, kv.OK)
+	r.insist(check.EvictionMakesRoom, router.Everywhere, kv.SetEvictionOp(setting, eviction.AllParts), kv.OK)
+	r.world.RunUntil(r.over, time.Second) // the nodes may still count as full
+	value := make([]byte, r.plan.Limits.Memory/writesPerLimit)
+	first, stride := chance.IntN(kv.Databases), 1+2*chance.IntN(kv.Databases/2)
+	for turn := range kv.Databases {
+		db := uint8((first + turn*stride) % kv.Databases)
+		for i := range writes {
+			key := fmt.Append(nil, evictedPrefix, "{all}", i)
+			r.expectRoom(&router.Call{Ops: []kv.Op{{Kind: kv.PutExpiring, DB: db, Key: key, Value: value, TTL: time.Hour.Milliseconds()}}})
+		}
+		if turn == 0 {
+			r.world.RunUntil(r.over, oldAge)
+		}
+	}
+	prefersOldKeys := setting.Policy == eviction.AllKeysLRU || setting.Policy == eviction.VolatileLRU
+	isOld := func(k storedKey) bool { return int(k.db) == first && bytes.HasPrefix(k.key, []byte(evictedPrefix)) }
+	agesAreKnown := r.clockError() < oldAge/2
+	if prefersOldKeys && agesAreKnown && !r.memory.lifted && !r.over() && slices.ContainsFunc(r.storedKeys(), isOld) {
+		r.failf(check.EvictionMakesRoom, "under %v, database %d has kept old keys while all other databases overfilled the memory", setting.Policy, first)
 	}
 }
 
