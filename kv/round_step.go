@@ -85,6 +85,18 @@ func (s *Store) Settle(committed StepID) {
 	}
 }
 
+// PendingStep returns the step that [Store.Settle] would run, or zero.
+func (s *Store) PendingStep() StepID {
+	if s.participant.pending == nil {
+		return StepID{}
+	}
+	return s.participant.fence
+}
+
+// DropPendingStep is for a store whose state starts a new Raft group, as in a recovery. The next step releases the locks without
+// making the pending changes, even if their round has committed.
+func (s *Store) DropPendingStep() { s.participant.pending = nil }
+
 // A seeder gives each operation of a step its random numbers. Reads and writes are counted separately, because the real
 // run leaves the reads out.
 type seeder struct{ seed, reads, writes uint64 }

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -55,9 +56,10 @@ func (c Cut) Replay(spool io.ReaderAt, empty func(partition int) *kv.Store, use 
 		return nil
 	}
 	for p, part := range c.Partitions {
+		r.step = raft.Entry{}
 		s = nil // the previous store may be collected while the next one loads
 		if err := panics.Catch(func() error { return rebuild(p, part) }); err != nil {
-			return fmt.Errorf("partition %d: %w", p, err)
+			return fmt.Errorf("partition %d: %w", p, r.explainPanic(err))
 		}
 		if err := use(p, s); err != nil {
 			return err
@@ -70,6 +72,20 @@ func (c Cut) Replay(spool io.ReaderAt, empty func(partition int) *kv.Store, use 
 type spoolReader struct {
 	spool  io.ReaderAt
 	buffer []byte
+	step   raft.Entry // the index and stamp of the entry that made the store's pending step, or zero
+}
+
+// explainPanic adds to a panic how far the partition can be replayed. That is before a pending step, because a cut after the
+// round's decision runs the step even without its release.
+func (r *spoolReader) explainPanic(err error) error {
+	p, panicked := errors.AsType[*panics.Error](err)
+	if !panicked || (p.Index == 0 && r.step.Index == 0) {
+		return err
+	}
+	if p.Index == 0 {
+		p.Index, p.Stamp = r.step.Index, r.step.Stamp
+	}
+	return fmt.Errorf("%w; this binary can replay the partition only up to position %d", p, cmp.Or(r.step.Stamp, p.Stamp)-1)
 }
 
 func (r *spoolReader) read(e Extent) ([]byte, error) {
@@ -116,8 +132,14 @@ func (r *spoolReader) apply(s *kv.Store, pages []Extent, cut raft.Stamp) error {
 			if e.Kind != raft.Command {
 				continue
 			}
+			pending := s.PendingStep()
 			if err := panics.CatchEntry(e, func() { s.Apply(uint64(e.Stamp), e.Data) }); err != nil {
-				return fmt.Errorf("%w; this binary can replay the partition only up to position %d", err, e.Stamp-1)
+				return err
+			}
+			if !s.HasPendingStep() {
+				r.step = raft.Entry{}
+			} else if s.PendingStep() != pending {
+				r.step = raft.Entry{Index: e.Index, Stamp: e.Stamp}
 			}
 		}
 		if page.Hash != 0 && page.Hash != s.Hash() {

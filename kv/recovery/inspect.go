@@ -65,6 +65,8 @@ type Replica struct {
 	// contain keys or values.
 	Panicked bool   `json:"panicked,omitzero"`
 	Panic    string `json:"-"`
+	// DropsStep reports that the state had a pending step of a round that panics when it takes effect.
+	DropsStep bool `json:"dropsStep,omitzero"`
 
 	// The remaining fields describe the state at Readable. If Voters is empty, the group still has its initial voters.
 	Voters   []raft.ID `json:"voters,omitempty"`
@@ -203,6 +205,11 @@ func (s *source) replay(ctx context.Context, p int) (Replica, peer.StateMachine,
 		return Replica{}, nil, err
 	}
 	r := Replica{Partition: p, Logged: h.end(), Readable: state.last, Cut: state.cut, Damaged: h.log.Damaged}
+	if p != ring.Directory {
+		if r.DropsStep, err = h.dropPanickingStep(ctx, &state); err != nil {
+			return Replica{}, nil, err
+		}
+	}
 	if state.bug != nil {
 		r.Panicked, r.Panic = true, state.bug.Error()
 	}

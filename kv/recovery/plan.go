@@ -36,7 +36,7 @@ type Plan struct {
 	NewCluster ID            `json:"newCluster"`
 	Survivors  []Survivor    `json:"survivors"`
 	Lost       []ring.NodeID `json:"lost"` // members without a report
-	// Needed is false if every group could elect a leader among the survivors without a recovery, and no log is cut.
+	// Needed is false if every group could elect a leader among the survivors without a recovery, and no panic would stop it.
 	Needed bool `json:"needed"`
 	// Growth is the factor by which a node's share of the data grows once the survivors have rebuilt the lost replicas.
 	Growth     float64     `json:"growth"`
@@ -78,6 +78,8 @@ type Partition struct {
 	Missing []ring.NodeID `json:"missing"`
 	// Spare is set for a group beyond the partition count. It has no keys to lose.
 	Spare bool `json:"spare,omitzero"`
+	// DropsStep reports that the partition loses its share of its last round, because these writes cause a panic.
+	DropsStep bool `json:"dropsStep,omitzero"`
 }
 
 // An Outcome says whether a group loses acknowledged writes.
@@ -116,7 +118,7 @@ func NewPlan(reports []Report, first ring.Map) (Plan, error) {
 	}
 	for g := range s.old.Groups() { // the directory group comes first
 		verdict, elects := s.assess(g, g == ring.Directory || p.Directory == Complete)
-		p.Needed = p.Needed || !elects
+		p.Needed = p.Needed || !elects || verdict.DropsStep
 		if c, found := s.cut(g); found { // a new leader might commit even an entry that only one survivor has
 			p.Cuts, p.Needed = append(p.Cuts, c), true
 		}
@@ -245,11 +247,11 @@ func (s survey) outdated(r Report) bool {
 // leader without a recovery.
 func (s survey) assess(p int, movesKnown bool) (verdict Partition, elects bool) {
 	best := s.best(p).replica(p)
-	verdict = Partition{Partition: p, Last: best.Readable, Keys: best.Keys, Copies: []ring.NodeID{}}
+	verdict = Partition{Partition: p, Last: best.Readable, Keys: best.Keys, Copies: []ring.NodeID{}, DropsStep: best.DropsStep}
 	var witnesses, healthy, cut []ring.NodeID
 	for i, report := range s.reports {
 		r := report.replica(p)
-		if r.Readable.Index > 0 && r.Hash == best.Hash { // their logs may differ in entries without commands
+		if r.Readable.Index > 0 && r.Hash == best.Hash && r.DropsStep == best.DropsStep { // their logs may differ in entries without commands
 			verdict.Copies = append(verdict.Copies, report.Node)
 		}
 		if r.Damaged || r.Removed || s.survivors[i].Outdated {
@@ -277,6 +279,8 @@ func (s survey) assess(p int, movesKnown bool) (verdict Partition, elects bool) 
 	_, moves := s.old.Move(p)
 	settled := movesKnown && !moves && len(outgoing) == 0 && ring.SameNodes(voters, s.old.OwnersOf(p))
 	switch {
+	case best.DropsStep:
+		verdict.Outcome = MayLose
 	case quorum(witnesses), settled && margin(witnesses, voters) == 0:
 		verdict.Outcome = Complete
 	case len(verdict.Copies) > 0:

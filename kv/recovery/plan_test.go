@@ -58,6 +58,7 @@ func (s survivors) reports(m ring.Map) (reports []Report) {
 
 func TestOutcomes(t *testing.T) {
 	damaged := func(r *Replica) { r.Damaged = true }
+	dropsStep := func(r *Replica) { r.DropsStep = true }
 	removed := func(r *Replica) { r.Removed = true }
 	unreadable := func(r *Replica) { r.Readable, r.Hash = Position{}, 0 }
 	noOp := func(r *Replica) { r.Hash = at(1, 9).Hash }
@@ -77,6 +78,7 @@ func TestOutcomes(t *testing.T) {
 		{"one lacks a no-op", three, survivors{1: at(1, 9), 2: at(2, 10, noOp)}, "complete [1 2] [3] false"},
 		{"term before index", three, survivors{1: at(1, 20), 2: at(2, 9)}, "complete [2] [3] false"},
 		{"never written", three, survivors{1: {}, 2: {}}, "complete [] [3] false"},
+		{"a pending step panics", three, survivors{1: at(1, 9, dropsStep), 2: at(1, 9, dropsStep)}, "may-lose [1 2] [3] true"},
 		{"minority", three, survivors{1: at(1, 9), 4: {}}, "may-lose [1] [2 3] true"},
 		{"no copy", three, survivors{4: {}, 5: {}}, "empty [] [1 2 3] true"},
 		{"damaged", three, survivors{1: at(1, 8), 2: at(1, 9, damaged)}, "may-lose [2] [2 3] true"},

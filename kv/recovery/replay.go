@@ -10,6 +10,7 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/actors/disk"
 	"github.com/understudy-kv/understudy/kv/internal/panics"
+	"github.com/understudy-kv/understudy/kv/node"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/peer"
 	"github.com/understudy-kv/understudy/raft/snapshot"
@@ -121,6 +122,32 @@ func (h history) restore(before raft.Index) (rebuilt, error) {
 		}
 	}
 	return rebuilt{machine: h.empty(), bug: bug}, nil
+}
+
+// dropPanickingStep drops a partition's pending step if it panics when it takes effect. A cut before the step's release would
+// not help, because the new cluster would release the step again.
+func (h history) dropPanickingStep(ctx context.Context, state *rebuilt) (dropped bool, err error) {
+	store := node.StoreOf(state.machine)
+	if !store.HasPendingStep() {
+		return false, nil
+	}
+	bug := panics.Catch(func() error {
+		store.Settle(store.PendingStep())
+		return nil
+	})
+	state.machine = nil // the trial has changed it
+	again, err := h.rebuild(ctx, state.last.Index+1)
+	if err != nil {
+		return false, err
+	}
+	if again.last != state.last {
+		return false, fmt.Errorf("a replay reached entry %d, but a second replay reached only entry %d", state.last.Index, again.last.Index)
+	}
+	state.machine = again.machine
+	if bug != nil {
+		node.StoreOf(state.machine).DropPendingStep()
+	}
+	return bug != nil, nil
 }
 
 // findRecurrence reports whether the state before an entry panics without any command, once it is given the time. A cut

@@ -60,6 +60,12 @@ func describeCuts(p recovery.Plan) string {
 			}
 		}
 	}
+	for _, partition := range p.Partitions {
+		if partition.DropsStep {
+			fmt.Fprintf(&text, "partition %d: its share of the last round across partitions causes a panic, and IS LOST even if it was acknowledged\n",
+				partition.Partition)
+		}
+	}
 	for _, group := range p.Panicked {
 		switch {
 		case slices.ContainsFunc(p.Cuts, func(c recovery.Cut) bool { return c.Partition == group }):
