@@ -11,8 +11,11 @@ import (
 )
 
 // Links lead to files that are there, and to headings in them.
-func TestLinksLeadSomewhere(t *testing.T) {
-	for _, page := range pages(t) {
+func TestLinksLeadSomewhere(t *testing.T) { checkLinks(t, pages(t)) }
+
+func checkLinks(t *testing.T, pages []string) {
+	t.Helper()
+	for _, page := range pages {
 		for _, link := range links(read(t, page)) {
 			file, heading, _ := strings.Cut(link, "#")
 			path := page

@@ -1,5 +1,5 @@
 # The deb and rpm packages. release.sh sets the variables, and runs nfpm in an unpacked archive to which it has added
-# the scripts from this directory.
+# the scripts from this directory. It has also moved the files of manual.sh, which include the license, to "manual".
 name: understudy
 version: ${VERSION}
 arch: ${GOARCH}
@@ -30,11 +30,8 @@ contents:
   - {src: completions/understudy.zsh, dst: /usr/share/zsh/vendor-completions/_understudy, packager: deb}
   - {src: completions/understudy.zsh, dst: /usr/share/zsh/site-functions/_understudy, packager: rpm}
   - {src: understudy.1.gz, dst: /usr/share/man/man1/understudy.1.gz}
-  - {dst: /usr/share/doc/understudy, type: dir}
-  - {src: docs, dst: /usr/share/doc/understudy/docs, type: tree}
-  - {src: README.md, dst: /usr/share/doc/understudy/README.md}
+  - {src: manual, dst: /usr/share/doc/understudy, type: tree}
   - {src: THIRD-PARTY-NOTICES, dst: /usr/share/doc/understudy/THIRD-PARTY-NOTICES}
-  - {src: LICENSE, dst: /usr/share/doc/understudy/LICENSE}
   - {src: copyright, dst: /usr/share/doc/understudy/copyright, packager: deb}
   - {src: lintian-overrides, dst: /usr/share/lintian/overrides/understudy, packager: deb}
 

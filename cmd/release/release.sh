@@ -48,10 +48,8 @@ notices() {
 # stage_shared copies the files that are the same for all targets to the directory $1.
 stage_shared() {
 	local shell host=$work/understudy
-	mkdir -p "$1"/{completions,docs/{examples,images,internals}}
-	cp LICENSE README.md CONTRIBUTING.md "$1"
-	cp docs/*.md "$1/docs"
-	cp -R docs/{examples,images,internals} "$1/docs"
+	mkdir -p "$1/completions"
+	cp -R "$work/manual/." "$1"
 	cp -R cmd/understudy/deploy "$1"
 	"$go" build -trimpath -buildvcs=false -o "$host" ./cmd/understudy
 	for shell in bash zsh fish; do
@@ -63,7 +61,7 @@ stage_shared() {
 
 # build_target writes the archive and the packages for the current GOOS and GOARCH.
 build_target() {
-	local name=understudy_${VERSION}_${GOOS}_$GOARCH format
+	local name=understudy_${VERSION}_${GOOS}_$GOARCH entry format
 	cp -R "$work/shared" "$work/$name"
 	"$go" build -trimpath -buildvcs=false -ldflags "-s -w -X main.releaseVersion=$VERSION" -o "$work/$name" ./cmd/understudy
 	notices >"$work/$name/THIRD-PARTY-NOTICES"
@@ -73,6 +71,10 @@ build_target() {
 	[[ $GOOS == linux ]] || return 0
 	"$tar" -C "$work" -xzf "$work/out/$name.tar.gz" # fixes the times of the files, some of which nfpm copies
 	cp cmd/release/{copyright,lintian-overrides,needrestart.conf,*install.sh,*remove.sh} "$work/$name"
+	mkdir "$work/$name/manual"
+	for entry in "$work"/manual/*; do
+		mv "$work/$name/${entry##*/}" "$work/$name/manual"
+	done
 	gzip -9n "$work/$name/understudy.1"
 	for format in deb rpm; do
 		(cd "$work/$name" && "$nfpm" package --config "$top/cmd/release/nfpm.yaml" --packager $format --target "$work/out" >/dev/null)
@@ -101,6 +103,7 @@ export MAINTAINER=${MAINTAINER:-Understudy maintainers <maintainers@understudy.i
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 mkdir "$work/out"
+cmd/release/manual.sh "$work/manual"
 stage_shared "$work/shared"
 nfpm=$work/nfpm
 [[ $* != *linux* ]] || "$go" build -C cmd/release -trimpath -buildvcs=false -o "$nfpm" github.com/goreleaser/nfpm/v2/cmd/nfpm

@@ -220,8 +220,7 @@ func TestPackageContents(t *testing.T) {
 		"/usr/lib/systemd/system/understudy-backup.timer":    "",
 		"/usr/lib/systemd/system/understudy-archive.service": "",
 		"/usr/share/bash-completion/completions/understudy":  "",
-		"/usr/share/doc/understudy/LICENSE":                  "",
-		"/usr/share/doc/understudy/docs":                     "tree",
+		"/usr/share/doc/understudy":                          "tree", // the manual and the license
 	} {
 		if got, found := installed[file]; !found || got != want {
 			t.Errorf("the packages lack %s with the type %q", file, want)
