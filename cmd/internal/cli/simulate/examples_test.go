@@ -21,8 +21,8 @@ const examples = "../../../../docs/examples"
 
 func TestExamplesAreTested(t *testing.T) {
 	files, err := filepath.Glob(filepath.Join(examples, "*.*")) // make redisshake runs the directory back-to-redis
-	if err != nil || len(files) != 2 {
-		t.Errorf("%v (%v): each has a test below", files, err)
+	if err != nil || len(files) != 3 {
+		t.Errorf("%v (%v): each needs a test, here or in sim/report", files, err)
 	}
 }
 
