@@ -1,4 +1,4 @@
-package sim
+package stacktrace
 
 import "testing"
 
@@ -22,10 +22,10 @@ main.main()
 	/src/cmd/understudy/main.go:14 +0xe6
 `
 	const want = "  in raft/journal.(*Journal).gather journal.go:101\n  in slices.IndexFunc[...] slices.go:100"
-	if got := string(trimStack([]byte(whole))); got != want {
+	if got := string(Trim([]byte(whole))); got != want {
 		t.Errorf("of the stack is left\n%s\nwant\n%s", got, want)
 	}
-	if got := trimStack([]byte("not a stack")); len(got) > 0 {
+	if got := Trim([]byte("not a stack")); len(got) > 0 {
 		t.Errorf("of no stack is left %q", got)
 	}
 }
