@@ -22,6 +22,8 @@ func (c Codec) Append(b []byte, m actors.Message) ([]byte, error) {
 		return m.AppendTo(append(b, wire.TagHeartbeat)), nil
 	case peer.Checksum:
 		return m.AppendTo(append(b, wire.TagChecksum)), nil
+	case peer.Digest:
+		return m.AppendTo(append(b, wire.TagDigest)), nil
 	case peer.RecentReads:
 		return m.AppendTo(append(b, wire.TagRecentReads)), nil
 	case snapshot.PieceRequest:
@@ -44,6 +46,8 @@ func (c Codec) Decode(b []byte) (actors.Message, error) {
 		return wire.Checked(DecodeHeartbeat(body))
 	case wire.TagChecksum:
 		return wire.Checked(peer.DecodeChecksum(body))
+	case wire.TagDigest:
+		return wire.Checked(peer.DecodeDigest(body))
 	case wire.TagRecentReads:
 		return wire.Checked(peer.DecodeRecentReads(body))
 	case wire.TagAskPiece:

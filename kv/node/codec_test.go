@@ -184,6 +184,9 @@ var pinned = []struct {
 		"0d" + "08ac02" + "1001" + "1002" + "1803",
 	},
 	{message.TransferRequest{ID: 300, To: 2}, "0e" + "08ac02" + "1002"},
+	{peer.Digest{Entry: 300, Hash: 1, Asks: true}, "33" + "08ac02" + "1001" + "1801"},
+	{message.CompareRequest{After: 300}, "34" + "08ac02"},
+	{message.RebuildRequest{Applied: 300}, "35" + "08ac02"},
 	{peer.Checksum{Index: 300, Hash: 1}, "0f" + "08ac02" + "1001"},
 	{
 		wire.Follow{

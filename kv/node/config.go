@@ -47,6 +47,10 @@ type Config struct {
 	MaxPending      int
 	SnapshotBytes   int
 	GenerationBytes int
+	// CompareInterval is [peer.Config.CompareInterval].
+	CompareInterval time.Duration
+	// Files, unless nil, reads the node's disk. [New] finds the quarantined replicas there.
+	Files FileReader
 	// Logs bounds the logs of all replicas together.
 	Logs LogLimits
 	// MaxMemory, unless zero, limits the bytes of all stores together: see [kv.Store.MemoryBytes].
@@ -119,6 +123,7 @@ func Default(m ring.Map) Config {
 		GenerationBytes: journal.DefaultGenerationBytes,
 		Logs:            LogLimits{Operations: 128 << 10, Bytes: 64 << 20},
 		Snapshots:       snapshot.Config{BytesPerSecond: 64 << 20},
+		CompareInterval: 24 * time.Hour,
 		StatusTimeout:   time.Second,
 	}
 }

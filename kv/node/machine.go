@@ -313,6 +313,15 @@ func (m *machine) IsLocked(key string) bool { return m.store.IsLocked(key) }
 // Capture begins a snapshot of the store.
 func (m *machine) Capture() peer.Capture { return m.store.Snapshot() }
 
+// CompareCommand implements [peer.Comparing].
+func (m *machine) CompareCommand() []byte { return m.store.CompareCommand() }
+
+// BeginsComparison implements [peer.Comparing].
+func (m *machine) BeginsComparison(command []byte) bool { return m.store.BeginsComparison(command) }
+
+// CaptureComparable implements [peer.Comparing].
+func (m *machine) CaptureComparable() peer.Capture { return m.store.ComparableSnapshot() }
+
 // Restore begins to build a store from a snapshot.
 func (m *machine) Restore() peer.Restorer { return restorer{m.store.Loader()} }
 

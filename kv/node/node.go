@@ -31,13 +31,14 @@ type Node struct {
 	work         workLedger
 	joinedAt     time.Duration
 	recovered    bool
-	damaged      bool           // the journal has lost records at some time, perhaps whole groups
-	newlyDamaged bool           // this process found the damage
-	stuck        bool           // the disk does not answer
-	caughtUp     bool           // it has caught up with all leaders at least once
-	toHost       []raft.GroupID // groups to host once the journal was read
-	peers        []hostedPeer   // sorted by group
-	removed      []raft.GroupID // groups from which the replica here was removed
+	damaged      bool                        // the journal has lost records at some time, perhaps whole groups
+	newlyDamaged bool                        // this process found the damage
+	stuck        bool                        // the disk does not answer
+	caughtUp     bool                        // it has caught up with all leaders at least once
+	toHost       []raft.GroupID              // groups to host once the journal was read
+	peers        []hostedPeer                // sorted by group
+	removed      []raft.GroupID              // groups from which the replica here was removed
+	quarantined  map[raft.GroupID]raft.Index // the replicas that were quarantined before this process started
 	groups       addedGroups
 	// owners and leaders are newer than config.Map. Both are replaced, never changed in place, because replies refer to
 	// them.
@@ -88,7 +89,7 @@ func New(c Config) *Node {
 	groups := len(c.Map.Owners)
 	return &Node{
 		config: c, owners: c.Map.Owners, leaders: make([]ring.NodeID, groups), groups: addedGroups{atStart: groups, stored: groups},
-		syncs: syncMeter{window: c.Controller.Stable / 2},
+		syncs: syncMeter{window: c.Controller.Stable / 2}, quarantined: readQuarantined(c.Files),
 	}
 }
 
@@ -108,6 +109,7 @@ func (n *Node) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		snapshots := n.config.Snapshots
 		snapshots.Owner = ctx.Self()
 		ctx.Spawn(snapshot.Name, snapshot.New(snapshots))
+		n.withholdSnapshots(ctx)
 		j := journal.New(journal.Config{
 			Owner: ctx.Self(), GenerationBytes: n.config.GenerationBytes, CopyBytes: n.config.PieceBytes, ReportSize: true,
 			SyncReportInterval: n.config.Controller.Interval, Scale: n.config.Scale,
@@ -161,6 +163,8 @@ func (n *Node) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 	case peer.Removed:
 		n.peerRemoved(ctx, from, m)
 		n.checkMemory(ctx)
+	case peer.Erased:
+		n.peerErased(ctx, from, m)
 	case peer.ReAdded:
 		n.peerReadded(ctx, from, m)
 	case wire.MapRequest:

@@ -123,6 +123,7 @@ func (n *Node) spawn(ctx actors.Context, group raft.GroupID, s raft.State) {
 		Scale:         n.config.Scale,
 		Headroom:      n.config.Headroom,
 	}
+	c.CompareInterval, c.Quarantined = n.config.CompareInterval, n.quarantined[group]
 	if !n.recovered && s.Vote.Term > 0 {
 		c.Waited = ctx.Now() - n.startedAt
 	}
@@ -236,14 +237,9 @@ func (n *Node) leaderChanged(ctx actors.Context, m peer.LeaderInfo) {
 
 // peerRemoved replaces a replica that was removed from its group by its tombstone.
 func (n *Node) peerRemoved(ctx actors.Context, from actors.Ref, m peer.Removed) {
-	i, known := n.find(m.Group)
-	if !known || from != n.peers[i].ref {
+	if !n.stopPeer(ctx, from, m.Group) {
 		return
 	}
-	ctx.Stop(from)
-	n.logMemoryChanged(ctx, peer.LogMemory{Group: m.Group})
-	n.peers = slices.Delete(n.peers, i, i+1)
-	n.space.planner.RemoveReplica(m.Group)
 	n.addTombstone(ctx, m.Group, m.Tombstone)
 	if n.handover != nil {
 		n.handover.leaderChanged(ctx, peer.LeaderInfo{Group: m.Group, Leader: raft.Anyone}) // another node leads
@@ -252,6 +248,19 @@ func (n *Node) peerRemoved(ctx actors.Context, from actors.Ref, m peer.Removed) 
 	if len(n.survey.askers) > 0 {
 		n.reportIfComplete(ctx)
 	}
+}
+
+// stopPeer stops and forgets the peer of a group. It reports false if ref is not that peer.
+func (n *Node) stopPeer(ctx actors.Context, ref actors.Ref, g raft.GroupID) bool {
+	i, known := n.find(g)
+	if !known || ref != n.peers[i].ref {
+		return false
+	}
+	ctx.Stop(ref)
+	n.logMemoryChanged(ctx, peer.LogMemory{Group: g})
+	n.peers = slices.Delete(n.peers, i, i+1)
+	n.space.planner.RemoveReplica(g)
+	return true
 }
 
 // addTombstone starts the actor that answers for a removed replica, and removes the snapshots of its group. It does so

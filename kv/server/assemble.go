@@ -194,7 +194,7 @@ func (s *Server) assemble(c nodeConfig, peers net.Listener, limits tcp.Limits, u
 	}
 	config := c.tuning.apply(node.Default(c.startMap()))
 	config.MaxMemory, config.MemoryBudget = int(c.maxMemory), c.memoryBudget
-	config.HoldLevel = c.holdLevel
+	config.HoldLevel, config.Files = c.holdLevel, disk.Sealed(c.dir)
 	config.PeerPortOpen, config.RedisPortOpen = c.security.openPorts()
 	config.OnMap = func(m ring.Map) {
 		old.setMap(m)

@@ -33,6 +33,9 @@ const (
 	tagCensusRequest = 42
 	tagCensus        = 43
 	TagRecentReads   = 50
+	TagDigest        = 51
+	tagCompare       = 52
+	tagRebuild       = 53
 )
 
 // ErrUnknown is wrapped by the error for an unknown message type or tag.
@@ -68,6 +71,10 @@ func (Codec) Append(b []byte, m actors.Message) ([]byte, error) {
 		return m.AppendTo(append(b, tagCensusRequest)), nil
 	case Census:
 		return m.AppendTo(append(b, tagCensus)), nil
+	case message.CompareRequest:
+		return m.AppendTo(append(b, tagCompare)), nil
+	case message.RebuildRequest:
+		return m.AppendTo(append(b, tagRebuild)), nil
 	case message.ChangeRequest:
 		return m.AppendTo(append(b, tagChangeRequest)), nil
 	case message.TransferRequest:
@@ -108,6 +115,10 @@ func (Codec) Decode(b []byte) (actors.Message, error) {
 		return Checked(DecodeCensusRequest(body))
 	case tagCensus:
 		return Checked(DecodeCensus(body))
+	case tagCompare:
+		return Checked(message.DecodeCompareRequest(body))
+	case tagRebuild:
+		return Checked(message.DecodeRebuildRequest(body))
 	case tagChangeRequest:
 		return Checked(message.DecodeChangeRequest(body))
 	case tagTransfer:

@@ -21,8 +21,8 @@ const Name = "journal"
 type Append struct {
 	Group raft.GroupID
 	Save  raft.Save
-	// Lost reports that the group's snapshot is unreadable, so the journal discards everything that was appended for
-	// the group before. The Save must be marked as damaged, and must be the group's first since startup.
+	// Lost reports that the group's snapshot is unreadable or is being erased, so the journal discards everything that was
+	// appended for the group before. The Save must be marked as damaged and have no number. The next Save has number 1.
 	Lost bool
 }
 
@@ -255,6 +255,7 @@ func (j *Journal) append(ctx actors.Context, from actors.Ref, a Append) {
 		assert(a.Save.Damaged, "a group that is lost and not damaged")
 		ctx.Mark(markLost)
 		delete(j.replay.groups, a.Group)
+		delete(j.current.places, a.Group)
 	}
 	isNew := !j.replay.groups[a.Group].exists()
 	g := j.replay.group(a.Group)

@@ -30,7 +30,8 @@ type Status struct {
 	// Waits counts and times the waits of requests since the replica started.
 	Waits waits.Tallies
 	// Report holds local statistics of a leader's state machine, in the machine's own encoding.
-	Report string
+	Report     string
+	Comparison Comparison
 }
 
 // Locks describes the locks that cross-partition transactions hold in a replica.
@@ -132,6 +133,7 @@ func (s Status) AppendTo(b []byte) []byte {
 	b = field.AppendBytes(b, 92, []byte(s.Summary.Redelivery))
 	b = field.AppendNumber(b, 93, s.Summary.Redelivered)
 	b = field.AppendNumber(b, 94, s.Summary.Undeliverable)
+	b = field.AppendBytes(b, 95, s.Comparison.appendTo(nil))
 	b = field.AppendNumber(b, 41, uint64(s.Raft.LastTerm))
 	b = field.AppendNumber(b, 40, uint64(s.Raft.LeaderCommit))
 	return field.AppendNumber(b, 27, s.SessionReads.Redirected)
@@ -223,6 +225,8 @@ func DecodeStatus(b []byte) (Status, error) {
 			s.Summary.Redelivered = d.Uint()
 		case 94:
 			s.Summary.Undeliverable = d.Uint()
+		case 95:
+			d.Check(s.Comparison.decode(d.Bytes()) == nil)
 		case 91:
 			s.Report = d.Text(MaxReportBytes)
 		case 90:

@@ -101,6 +101,9 @@ func (p *Peer) apply(ctx actors.Context, committed []raft.Entry) {
 		if !p.running() {
 			return
 		}
+		if e.Kind == raft.Command && p.machine.BeginsComparison(e.Data) {
+			p.beginComparison(ctx, e.Index)
+		}
 		p.trackUpload(&e)
 		holdForFeed := p.emit(ctx, e, result)
 		p.completeCommand(ctx, e, result, holdForFeed)

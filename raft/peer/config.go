@@ -22,7 +22,8 @@ type Config struct {
 	Snapshots actors.Ref
 	// Feed receives the events of an [Emitting] state machine.
 	Feed actors.Ref
-	// Owner receives [LeaderInfo], [ClockOffset], [LogSize], [MemoryUse], [WorkClaims], [LogMemory], [LogGrowth] and [Removed].
+	// Owner receives [LeaderInfo], [ClockOffset], [LogSize], [MemoryUse], [WorkClaims], [LogMemory], [LogGrowth], [Panicked],
+	// [Erased] and [Removed].
 	Owner actors.Ref
 	// Unmet lists the nodes that have not yet recorded that this node runs a new process. The peer sends nothing to
 	// their replicas, so that they cannot rely on votes or acknowledgements that the earlier process's disk may have
@@ -56,6 +57,11 @@ type Config struct {
 	Work WorkLimits
 	// Logs is the content of the last [LogLimits] message.
 	Logs LogLimits
+	// CompareInterval is the time from one comparison of the replicas to the next. If it is zero, they begin only on request.
+	CompareInterval time.Duration
+	// Quarantined, unless zero, is the entry after which the replica's data was found to differ: see [QuarantinedIn]. The
+	// replica then does not start, and the owner must send its snapshot manager a Withhold.
+	Quarantined raft.Index
 	// OnLongJob, unless nil, is called in each turn of a [Job] that has lasted for a while. It must not block.
 	OnLongJob func()
 	// Scale reduces the peer's page sizes, buffers and checksum interval. It is for simulations, and must be the same

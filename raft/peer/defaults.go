@@ -89,3 +89,9 @@ func (Defaults) ChooseVictims(int) []byte                            { return ni
 func (Defaults) TakeReads() []byte                                   { return nil }
 func (Defaults) AddReads([]byte)                                     {}
 func (Defaults) AddsData([]byte) bool                                { return false }
+
+// Comparing: no comparison ever begins.
+
+func (Defaults) CompareCommand() []byte       { return nil }
+func (Defaults) BeginsComparison([]byte) bool { return false }
+func (Defaults) CaptureComparable() Capture   { return nil }

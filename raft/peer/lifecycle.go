@@ -10,6 +10,11 @@ import (
 // once.
 func (p *Peer) start(ctx actors.Context) {
 	p.startedAt = ctx.Now() - p.config.Waited
+	if p.config.Quarantined != 0 {
+		p.comparison.entry = p.config.Quarantined
+		p.stopForQuarantine(ctx)
+		return
+	}
 	if s := p.config.State.Snapshot; s.Index > 0 {
 		p.beginRestore(ctx, s)
 		return
@@ -34,7 +39,9 @@ func (p *Peer) startReplica(ctx actors.Context) {
 	p.replica = raft.New(p.config.Raft, s, p.startedAt, p.rand)
 	p.ctx = nil
 	p.status = p.replica.Status()
-	p.config.State = raft.State{} // the replica owns it now
+	p.comparison.replayed = p.status.Last
+	// The replica owns the state now. The last saved vote and floor stay here, in case the replica is erased.
+	p.config.State = raft.State{Vote: s.Vote, Floor: s.Floor}
 }
 
 // running reports whether the replica takes part in its group. It does not during its initial restore, or after it has
@@ -52,6 +59,7 @@ func (p *Peer) stop(ctx actors.Context, why string) {
 func (p *Peer) shutDown(ctx actors.Context, why string) {
 	p.stopReason = why
 	p.abortCapture(ctx)
+	p.cancelDigest()
 	p.cancelJob()
 	p.snapshots.restoring, p.downloads, p.readers.dropped = nil, nil, nil
 	p.input, p.archive = raft.Input{}, archiveState{}

@@ -51,6 +51,14 @@ const (
 
 	// MarkStateRebuilt is reached when a running replica returns to its own snapshot, and applies entries a second time.
 	MarkStateRebuilt = "peer/state-rebuilt"
+
+	markCompared           = "peer/compared"
+	markDigestSkipped      = "peer/digest-skipped"
+	markDigestGaveWay      = "peer/digest-gave-way"
+	markDigestLackedMemory = "peer/digest-lacked-memory"
+	markDigestsDiffer      = "peer/digests-differ"
+	markQuarantined        = "peer/quarantined"
+	markErased             = "peer/erased"
 )
 
 // Marks returns the marks of a peer, including its replica's marks: see [raft.Mark].
@@ -93,6 +101,13 @@ func Marks() []actors.Mark {
 		{Name: markAbandoned, Meaning: "clients received an unknown outcome because the leader stepped down"},
 		{Name: markRefusedRestoring, Meaning: "a replica received a request while it was still being restored"},
 		{Name: markPanicked, Meaning: "a replica stopped because its state machine panicked"},
+		{Name: markCompared, Meaning: "a replica compared its digest with the digests of all voters"},
+		{Name: markDigestGaveWay, Meaning: "a snapshot canceled a digest"},
+		{Name: markDigestSkipped, Meaning: "a comparison began while a replica was writing a snapshot"},
+		{Name: markDigestLackedMemory, Meaning: "a digest was canceled because it kept too many old values"},
+		{Name: markDigestsDiffer, Meaning: "a replica received a digest that differed from its own"},
+		{Name: markQuarantined, Meaning: "a replica stopped because its data differed from a majority's"},
+		{Name: markErased, Meaning: "a stopped replica deleted its data in order to be rebuilt"},
 		{Name: markRemoved, Meaning: "a replica stopped because it was removed from its group"},
 		{Name: markReAdded, Meaning: "a removed replica was restarted because it was added again"},
 		{Name: markSliced, Meaning: "a turn ended in the middle of a long entry or query"},

@@ -123,11 +123,16 @@ func detachShort(entries []raft.Entry, longEntryBytes int) []raft.Entry {
 	return entries
 }
 
-// preservedBytes returns the old parts of the state that the running capture keeps alive.
+// preservedBytes returns the old parts of the state that the running capture or digest keeps alive.
 func (p *Peer) preservedBytes() int {
 	if c := p.snapshots.capturing; c != nil {
 		if state, preserves := c.state.(Preserving); preserves {
 			return state.PreservedBytes(p.snapshots.appliedData())
+		}
+	}
+	if d := p.comparison.digest; d != nil {
+		if state, preserves := d.state.(Preserving); preserves {
+			return state.PreservedBytes(p.snapshots.appliedData() - d.dataBefore)
 		}
 	}
 	return 0

@@ -88,6 +88,7 @@ func (p *Peer) describePanic(report Panicked) string {
 func (p *Peer) discardMachine(ctx actors.Context) {
 	remains := new(droppedState)
 	ignorePanic(p.cancelJob)
+	ignorePanic(p.cancelDigest)
 	ignorePanic(func() { p.abortCapture(ctx) })
 	ignorePanic(func() { p.closeWaitlist(ctx) })
 	ignorePanic(func() { remains.summary = p.machine.Summary() })

@@ -29,11 +29,12 @@ type Peer struct {
 	status         raft.Status   // the replica's status after its last step
 	machine        Store
 	features       features
-	dropped        bool            // the machine is a [droppedState]
-	ctx            actors.Context  // set during a call to the replica, which needs random numbers
-	startedAt      time.Duration   // any lease that the replica granted before a restart began earlier
-	stopReason     string          // why the replica has stopped, or empty
-	panicked       *Panicked       // a panic for which it has yet to stop, or nil
+	dropped        bool           // the machine is a [droppedState]
+	ctx            actors.Context // set during a call to the replica, which needs random numbers
+	startedAt      time.Duration  // any lease that the replica granted before a restart began earlier
+	stopReason     string         // why the replica has stopped, or empty
+	panicked       *Panicked      // a panic for which it has yet to stop, or nil
+	erasing        eraseStage
 	reportedDamage bool            // damage has been logged, and its repair has not
 	tombstone      *raft.Tombstone // nil unless the replica was removed
 
@@ -75,6 +76,7 @@ type Peer struct {
 	applying     raft.Index // the entry that the state machine is running in this call, or zero
 	snapshots    snapshotState
 	checksums    checksums
+	comparison   comparison
 	leaderInfo   LeaderInfo  // as last sent to the owner
 	clockOffset  ClockOffset // likewise
 	memoryBytes  int         // likewise
@@ -98,6 +100,7 @@ func New(c Config) *Peer {
 		outbox:     outbox{members: c.Members, unmet: c.Unmet},
 		input:      raft.Input{MovedTo: c.MovedTo, SharesJournal: c.SharesJournal},
 	}
+	p.comparison.schedule = newComparisonSchedule(&c)
 	p.setMachine(c.Machine)
 	p.config.Machine = nil // it must not stay in memory once a snapshot has replaced it
 	return p
@@ -106,6 +109,7 @@ func New(c Config) *Peer {
 // setMachine replaces the state machine, and drops the work that was meant for the previous machine.
 func (p *Peer) setMachine(m StateMachine) {
 	p.cancelJob()
+	p.leaveComparison()
 	p.machine, p.backlog.entries = asStore(m), nil
 	p.features = featuresOf(m)
 	_, p.dropped = m.(*droppedState)
@@ -121,6 +125,9 @@ func (p *Peer) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		p.stopAfterPanic(ctx)
 	}
 	defer p.containPanic(ctx)
+	if p.stopReason != "" {
+		p.receiveStopped(ctx, m)
+	}
 	p.receive(ctx, from, m)
 }
 
@@ -228,6 +235,10 @@ func (p *Peer) receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		p.input.Ended = append(p.input.Ended, raft.ID(m.Node))
 	case Checksum:
 		p.receiveChecksum(ctx, from, m)
+	case Digest:
+		p.receiveDigest(ctx, from, m)
+	case message.CompareRequest:
+		p.receiveCompareRequest(ctx, m)
 	case journal.Saved:
 		p.input.Saved = m.Number
 		p.removeOldSnapshots(ctx, m.Number)
@@ -273,6 +284,7 @@ func (p *Peer) Flush(ctx actors.Context) {
 	p.tellJournal(ctx) // before a snapshot lets the journal drop entries
 	if s := &out.Save; s.Number > 0 {
 		ctx.Send(p.config.Journal, journal.Append{Group: p.config.Group, Save: *s})
+		p.config.State.Vote, p.config.State.Floor = s.Vote, s.Floor
 		if s.Snapshot.Index > 0 {
 			p.snapshots.truncation = truncationPoint{s.Number, s.Snapshot}
 		}
@@ -315,6 +327,7 @@ func (p *Peer) Flush(ctx actors.Context) {
 	p.reportLogSize(ctx)
 	p.notifyOwner(ctx)
 	workDue := min(p.reportWork(ctx), p.requestPermit(ctx))
+	comparisonDue := p.advanceComparison(ctx) // before the other ticks, which may never pause
 	nextTick := min(p.manageEviction(ctx), p.maybeTick(ctx))
 	p.scheduleTurn(ctx, out.More)
 	nextCall := p.callWaiters(ctx)
@@ -325,7 +338,7 @@ func (p *Peer) Flush(ctx actors.Context) {
 	p.meterWaits(p.input.Now)
 	p.timer.set(ctx, min(
 		p.replica.Deadline(), waitEnds, nextNotice, nextTick, nextCall,
-		p.linkDeadline(), p.downloads.deadline(), workDue, logReadersEnd, nextPiece,
+		p.linkDeadline(), p.downloads.deadline(), workDue, logReadersEnd, nextPiece, comparisonDue,
 	))
 }
 

@@ -120,6 +120,10 @@ func (p *Peer) maybeCapture(ctx actors.Context) {
 	if s.appliedBytes < enough {
 		ctx.Mark(markCapturedEarly)
 	}
+	if p.comparison.digest != nil {
+		ctx.Mark(markDigestGaveWay)
+		p.cancelDigest()
+	}
 	s.capturing = &capture{snapshot: next, state: p.machine.Capture(), logBytes: s.appliedBytes, estimate: p.estimateSnapshot()}
 	p.space.retire(s.appliedData(), false)
 	p.space.olderLogBytes, p.space.retired = p.logBytes(), 0
@@ -150,17 +154,17 @@ type appending interface {
 	AppendNext(b []byte, limit int) (piece []byte, more bool)
 }
 
-func (c *capture) next(limit int) (piece []byte, more bool) {
-	if state, appends := c.state.(appending); appends {
-		return state.AppendNext(c.spare, limit)
+func nextPieceOf(c Capture, spare []byte, limit int) (piece []byte, more bool) {
+	if state, appends := c.(appending); appends {
+		return state.AppendNext(spare, limit)
 	}
-	return c.state.Next(limit)
+	return c.Next(limit)
 }
 
 func (p *Peer) writePiece(ctx actors.Context) {
 	c := p.snapshots.capturing
 	c.pace.pieceAt, c.pace.resumeAt = ctx.Now(), 0
-	piece, more := c.next(p.nextPieceBytes())
+	piece, more := nextPieceOf(c.state, c.spare, p.nextPieceBytes())
 	c.spare = nil
 	ctx.Send(p.config.Snapshots, snapshot.Write{
 		Group: p.config.Group, Snapshot: c.snapshot, Number: c.pieces, Piece: piece, Last: !more,
@@ -370,10 +374,7 @@ func (p *Peer) startRestored(ctx actors.Context, r *restore, err error) {
 	case errors.Is(err, actors.ErrNoFile) || errors.Is(err, actors.ErrCorrupt):
 		ctx.Mark(markSnapshotLost)
 		ctx.Log().Error("the replica's snapshot is corrupt or missing", p.config.Label, "snapshot", s.Snapshot, "error", err)
-		*s = raft.State{Vote: s.Vote, Floor: s.Floor, Damaged: true}
-		ctx.Send(p.config.Journal, journal.Append{
-			Group: p.config.Group, Lost: true, Save: raft.Save{Vote: s.Vote, Floor: s.Floor, Damaged: true},
-		})
+		p.discardLog(ctx)
 	default:
 		p.stop(ctx, err.Error())
 		return

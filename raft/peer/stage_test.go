@@ -43,6 +43,7 @@ type stage struct {
 	newest  uint64 // number of the newest save
 	blank   bool   // the entries that follow sends have no data
 	logged  int
+	files   fileLog
 	// nextTurn is the timer message that the next run begins with, or nil. A crowded mailbox holds it back.
 	nextTurn actors.Message
 	crowded  bool

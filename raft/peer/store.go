@@ -37,6 +37,7 @@ type Store interface {
 	Reclaiming
 	MemoryLimited
 	Evicting
+	Comparing
 }
 
 // A CompleteMachine has some of the methods of a [Store].
@@ -90,6 +91,7 @@ type completedMachine struct {
 	Reclaiming
 	MemoryLimited
 	Evicting
+	Comparing
 }
 
 // asStore returns m with defaults for the interfaces that it lacks.

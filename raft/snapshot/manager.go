@@ -61,6 +61,7 @@ type Manager struct {
 	uploads  uploads
 	fetches  []*fetch // in order of arrival; the first Config.Downloads run, and the others wait
 	backoffs map[raft.GroupID]backoff
+	withheld map[raft.GroupID]bool
 	reported Transfers
 	keepFree KeepFree
 	timer    timer
@@ -79,7 +80,7 @@ func New(c Config) *Manager {
 	assert(c.Uploads > 0 && c.Downloads > 0 && c.BytesPerSecond >= 0, "nothing is sent or fetched by %+v", c)
 	assert(c.RetryInterval > 0 && c.IdleTimeout >= 2*c.RetryInterval, "RetryInterval is %v; IdleTimeout is %v", c.RetryInterval, c.IdleTimeout)
 	return &Manager{
-		config: c, files: map[key]*file{}, logBases: map[raft.GroupID]logBase{},
+		config: c, files: map[key]*file{}, logBases: map[raft.GroupID]logBase{}, withheld: map[raft.GroupID]bool{},
 		backoffs: map[raft.GroupID]backoff{}, uploads: uploads{rate: rateLimit{bytesPerSecond: c.BytesPerSecond}},
 	}
 }
@@ -144,6 +145,8 @@ func (mgr *Manager) handle(ctx actors.Context, from actors.Ref, m actors.Message
 		mgr.keep(ctx, from, m)
 	case Drop:
 		mgr.drop(ctx, m)
+	case Withhold:
+		mgr.withhold(ctx, m.Group)
 	case AwaitRemovals:
 		mgr.awaiting = append(mgr.awaiting, envelope{from, m})
 	case KeepFree:

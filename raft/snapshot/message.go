@@ -191,6 +191,9 @@ type Damaged struct {
 // any capture or fetch is canceled without a reply.
 type Drop struct{ Group raft.GroupID }
 
+// Withhold ends the uploads of a group's snapshots, and refuses further uploads until a [Drop]. The files stay.
+type Withhold struct{ Group raft.GroupID }
+
 // maxPieces limits the number of pieces in a file, including its header.
 const maxPieces = 1 << 24
 

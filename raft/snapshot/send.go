@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/raft"
 )
 
 // These limits bound the memory that other nodes' requests can use. A correct manager never has more than maxWindow
@@ -122,6 +123,9 @@ func (mgr *Manager) pieceRequested(ctx actors.Context, from actors.Ref, m PieceR
 	case m.Done:
 		mgr.uploads.remove(up)
 		return
+	case mgr.withheld[m.Group]:
+		sendAnswer(ctx, from.Node, m, Gone)
+		return
 	case !f.intact():
 		mgr.uploads.remove(up)
 		sendAnswer(ctx, from.Node, m, Gone)
@@ -174,6 +178,15 @@ func (mgr *Manager) advanceUploads(ctx actors.Context) {
 	if !u.reading && now >= u.rate.nextSend {
 		if up := u.next(mgr.config.Uploads); up != nil {
 			mgr.readNext(ctx, up)
+		}
+	}
+}
+
+func (mgr *Manager) withhold(ctx actors.Context, group raft.GroupID) {
+	mgr.withheld[group] = true
+	for _, up := range slices.Clone(mgr.uploads.queue) {
+		if up.key.group == group {
+			mgr.endUpload(ctx, up)
 		}
 	}
 }

@@ -169,6 +169,7 @@ func (mgr *Manager) reportDamage(ctx actors.Context, f *file) {
 func (mgr *Manager) drop(ctx actors.Context, m Drop) {
 	delete(mgr.logBases, m.Group)
 	delete(mgr.backoffs, m.Group)
+	delete(mgr.withheld, m.Group)
 	if f := mgr.fetchOf(m.Group); f != nil {
 		mgr.cancel(ctx, f)
 	}

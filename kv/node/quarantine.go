@@ -1,0 +1,42 @@
+package node
+
+import (
+	"slices"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/message"
+	"github.com/understudy-kv/understudy/raft/peer"
+	"github.com/understudy-kv/understudy/raft/snapshot"
+)
+
+func readQuarantined(files FileReader) map[raft.GroupID]raft.Index {
+	if files == nil {
+		return nil
+	}
+	names, _ := files.List() // the snapshot manager halts a node whose disk cannot be listed
+	return peer.QuarantinedIn(names)
+}
+
+// withholdSnapshots must directly follow the start of the snapshot manager, which answers other nodes before any peer runs.
+func (n *Node) withholdSnapshots(ctx actors.Context) {
+	var groups []raft.GroupID
+	for g := range n.quarantined { // any order: sorted below
+		groups = append(groups, g)
+	}
+	slices.Sort(groups)
+	for _, g := range groups {
+		ctx.Send(n.local(snapshot.Name), snapshot.Withhold{Group: g})
+	}
+}
+
+// peerErased replaces a stopped replica that has deleted its data by a damaged replica, which the others repair.
+func (n *Node) peerErased(ctx actors.Context, from actors.Ref, m peer.Erased) {
+	if !n.stopPeer(ctx, from, m.Group) {
+		return
+	}
+	delete(n.quarantined, m.Group)
+	n.spawn(ctx, m.Group, m.State)
+	n.checkMemory(ctx)
+	ctx.Send(from, message.StatusRequest{}) // a running survey may have asked the old peer
+}

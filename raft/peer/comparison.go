@@ -1,0 +1,240 @@
+package peer
+
+import (
+	"slices"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/field"
+	"github.com/understudy-kv/understudy/raft/message"
+)
+
+// A [Checksum] covers commands and their results. A comparison covers the data: the leader logs an entry, every replica
+// computes a digest of its state after that entry, and the replicas exchange their digests. Each replica judges only itself,
+// and only by the digests that it has received.
+
+// A Comparing [StateMachine] lets the replicas of a group compare their states.
+type Comparing interface {
+	// CompareCommand returns the command that begins a comparison, or nil until the log has enabled comparisons.
+	CompareCommand() []byte
+	// BeginsComparison reports whether the command that was just applied begins a comparison.
+	BeginsComparison(command []byte) bool
+	// CaptureComparable is like Capture, but its bytes depend on nothing except the log. Only one capture of either kind is
+	// open at a time.
+	CaptureComparable() Capture
+}
+
+// A Digest is the hash of a replica's state after the entry that began a comparison.
+type Digest struct {
+	Entry raft.Index
+	Hash  uint64
+	// Asks says that the sender wants the receiver's digest in return.
+	Asks bool
+}
+
+// AppendTo appends the encoding of m to b. It is specified in docs/internals/wire.md.
+func (m Digest) AppendTo(b []byte) []byte {
+	b = field.AppendNumber(b, 1, uint64(m.Entry))
+	b = field.AppendNumber(b, 2, m.Hash)
+	return field.AppendBool(b, 3, m.Asks)
+}
+
+// DecodeDigest is the inverse of [Digest.AppendTo]. It skips unknown fields.
+func DecodeDigest(b []byte) (m Digest, err error) {
+	d := field.NewReader(b)
+	for d.Next() {
+		switch d.Number {
+		case 1:
+			m.Entry = raft.Index(d.Uint())
+		case 2:
+			m.Hash = d.Uint()
+		case 3:
+			m.Asks = d.Bool()
+		}
+	}
+	return m, d.Err("digest")
+}
+
+// digestAsks is how often a replica asks a member for its digest. A member that finishes later asks in its turn.
+const digestAsks = 8
+
+// A comparison is a replica's part in the newest comparison of its group.
+type comparison struct {
+	entry   raft.Index
+	members raft.Configuration // when the entry was applied
+	stage   message.ComparisonStage
+	digest  *runningDigest     // nil except in the stage Digesting
+	hashes  map[raft.ID]uint64 // nil until it has its own digest, which is included
+	asks    int                // how many are left
+	nextAsk time.Duration
+
+	// These fields outlast a comparison.
+	replayed raft.Index // the end of the log when the replica started; those entries begin no comparison
+	differs  bool       // see [message.Comparison]
+	schedule comparisonSchedule
+}
+
+// beginComparison follows the entry that begins a comparison. A replica that is writing a snapshot takes no part.
+func (p *Peer) beginComparison(ctx actors.Context, entry raft.Index) {
+	c := &p.comparison
+	if entry <= max(c.replayed, c.entry) {
+		return
+	}
+	p.leaveComparison()
+	c.entry, c.members = entry, p.status.Configuration
+	c.schedule.begun(p.input.Now)
+	if p.snapshots.capturing != nil {
+		ctx.Mark(markDigestSkipped)
+		return
+	}
+	p.beginDigest()
+}
+
+// leaveComparison forgets the replica's digest, because another comparison begins or the state is replaced.
+func (p *Peer) leaveComparison() {
+	p.cancelDigest()
+	c := &p.comparison
+	c.hashes, c.asks = nil, 0
+	if c.stage != message.Quarantined {
+		c.stage = message.NoDigest
+	}
+}
+
+func (p *Peer) digestFinished(hash uint64) {
+	c := &p.comparison
+	c.stage, c.hashes = message.Digested, map[raft.ID]uint64{p.config.Raft.ID: hash}
+	c.asks, c.nextAsk = digestAsks, p.input.Now
+	c.schedule.awaitOthers(p.input.Now)
+}
+
+// advanceComparison does the work of one turn, and returns when the peer needs its next turn.
+func (p *Peer) advanceComparison(ctx actors.Context) (deadline time.Duration) {
+	c := &p.comparison
+	if c.digest != nil {
+		p.continueDigest(ctx)
+	}
+	if c.digest != nil {
+		return c.digest.resumeAt
+	}
+	return min(p.askForDigests(ctx), p.proposeComparison(ctx))
+}
+
+func (p *Peer) askForDigests(ctx actors.Context) (deadline time.Duration) {
+	c := &p.comparison
+	if c.asks == 0 {
+		return raft.Never
+	}
+	if p.input.Now >= c.nextAsk {
+		c.asks--
+		c.nextAsk = p.input.Now + p.config.Raft.ElectionTimeout/4
+		for _, id := range c.members.Members() {
+			if c.lacks(id) {
+				ctx.Send(p.address(ctx, id), Digest{Entry: c.entry, Hash: c.hashes[p.config.Raft.ID], Asks: true})
+			}
+		}
+	}
+	return c.nextAsk
+}
+
+// proposeComparison makes a leader log the entry of a comparison that is due.
+func (p *Peer) proposeComparison(ctx actors.Context) (deadline time.Duration) {
+	schedule, now := &p.comparison.schedule, p.input.Now
+	command := p.machine.CompareCommand()
+	schedule.setEnabled(command != nil && len(p.status.Configuration.Voters) > 1, now)
+	if !schedule.enabled || p.leadingTerm() == 0 || p.expiry.ticking || p.snapshots.capturing != nil {
+		return raft.Never
+	}
+	if due := max(schedule.due, p.expiry.notBefore); due > now {
+		return due
+	}
+	p.tick(ctx, command)
+	return now
+}
+
+func (p *Peer) receiveCompareRequest(ctx actors.Context, q message.CompareRequest) {
+	if c := &p.comparison; p.leadingTerm() != 0 && c.entry <= q.After {
+		c.schedule.due = ctx.Now()
+	}
+}
+
+// receiveDigest ignores a digest until the replica has its own. It then asks the sender, so that the later of two replicas
+// always repeats the exchange until both have both digests.
+func (p *Peer) receiveDigest(ctx actors.Context, from actors.Ref, m Digest) {
+	c, id := &p.comparison, raft.ID(from.Node)
+	if from != p.address(ctx, id) || from == ctx.Self() || from.Node.IsClient() {
+		p.ignore(ctx, from, m)
+		return
+	}
+	if m.Entry != c.entry || c.hashes == nil || !c.members.Has(id) {
+		return
+	}
+	own := c.hashes[p.config.Raft.ID]
+	if m.Asks {
+		ctx.Send(from, Digest{Entry: c.entry, Hash: own})
+	}
+	if !c.lacks(id) {
+		return
+	}
+	c.hashes[id] = m.Hash
+	if m.Hash != own {
+		c.differs = true
+		c.schedule.awaitOthers(ctx.Now())
+		ctx.Mark(markDigestsDiffer)
+		ctx.Log().Error("two replicas hold different data; please report this", p.config.Label, "entry", c.entry, "other", id)
+		if c.hasMajority(m.Hash) {
+			p.quarantine(ctx)
+			return
+		}
+	}
+	p.maybeCompleteComparison(ctx)
+}
+
+func (p *Peer) maybeCompleteComparison(ctx actors.Context) {
+	c := &p.comparison
+	members := c.members.Members()
+	if !slices.ContainsFunc(members, c.lacks) {
+		c.asks = 0
+	}
+	isAwaited := func(id raft.ID) bool { return c.members.Votes(id) && c.lacks(id) }
+	if c.stage != message.Digested || slices.ContainsFunc(members, isAwaited) {
+		return
+	}
+	ctx.Mark(markCompared)
+	c.stage = message.Compared
+	c.differs = slices.ContainsFunc(members, func(id raft.ID) bool {
+		return !c.lacks(id) && c.hashes[id] != c.hashes[p.config.Raft.ID]
+	})
+	c.schedule.completed(ctx.Now(), !c.differs)
+}
+
+func (c *comparison) lacks(id raft.ID) bool {
+	_, known := c.hashes[id]
+	return !known
+}
+
+// hasMajority reports whether most voters have sent a hash, and most of the outgoing voters too. It takes at least two,
+// because a group's only voter is no more credible than its learner.
+func (c *comparison) hasMajority(hash uint64) bool {
+	agreeing := func(voters []raft.ID) (count int) {
+		for _, id := range voters {
+			if !c.lacks(id) && c.hashes[id] == hash {
+				count++
+			}
+		}
+		return count
+	}
+	isMajority := func(voters []raft.ID) bool { return 2*agreeing(voters) > len(voters) }
+	m := &c.members
+	return agreeing(m.Voters) >= 2 && isMajority(m.Voters) && (!m.Joint() || isMajority(m.Outgoing))
+}
+
+func (p *Peer) comparisonStatus(now time.Duration) message.Comparison {
+	c := &p.comparison
+	s := message.Comparison{Entry: c.entry, Stage: c.stage, Digest: c.hashes[p.config.Raft.ID], Differs: c.differs}
+	s.Age, s.Overdue = c.schedule.age(now), p.running() && c.schedule.isOverdue(now)
+	if c.digest != nil {
+		s.Percent = c.digest.percent()
+	}
+	return s
+}
