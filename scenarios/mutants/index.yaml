@@ -3028,3 +3028,37 @@
   bug: in strict mode, every master scans all keys of a partition with a rule
   package: kv/server/resp
   checks: [TestSimulatedStrictScansReadLittleBesideRules]
+
+# Bugs in the store
+- id: CP01
+  bug: a quarantine does not outlast a restart
+  scenarios: [store-bugs]
+  checks: [damage-is-contained]
+- id: CP02
+  bug: a quarantined replica supplies its snapshot after a restart
+  scenarios: [store-bugs]
+  checks: [damage-is-contained]
+- id: CP03
+  bug: a missing digest counts against a replica
+  scenarios: [store-bugs]
+  checks: [sound-replicas-agree]
+- id: CP04
+  bug: a digest depends on the length of its pieces
+  scenarios: [everything, calm-features, tiny-ceilings]
+  checks: [sound-replicas-agree]
+- id: CP05
+  bug: healing replaces a quarantined replica
+  scenarios: [damaged-replicas]
+  checks: [damage-is-contained]
+- id: CP06
+  bug: a panic in the store ends the node
+  scenarios: [store-bugs]
+  checks: [no-panic]
+- id: CP07
+  bug: a replica names the entry before the one that panicked
+  scenarios: [store-bugs]
+  checks: [panics-are-contained]
+- id: AR14
+  bug: the pages of a log list no flush
+  scenarios: [archives]
+  checks: [archives-restore]

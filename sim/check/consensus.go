@@ -352,10 +352,17 @@ func (c *Consensus) StateHashed(id Group, n Node, i raft.Index, all uint64) {
 func (c *Consensus) Restarted(n Node) {
 	for _, g := range c.groups { // any order: the iterations are independent
 		if m := g.images[n]; m != nil {
-			m.applied, m.started, m.commitSent, m.round, m.termsFrom = 0, false, 0, heartbeatRound{}, nil
-			m.committedAtStart = raft.Index(len(g.committed))
+			m.restart(g)
 		}
 	}
+}
+
+// RebuildRequested records that the stopped replica on n may start again without a new process.
+func (c *Consensus) RebuildRequested(id Group, n Node) { c.groups[id].image(n).restart(c.groups[id]) }
+
+func (m *image) restart(g *group) {
+	m.applied, m.started, m.commitSent, m.round, m.termsFrom = 0, false, 0, heartbeatRound{}, nil
+	m.committedAtStart = raft.Index(len(g.committed))
 }
 
 // A ReadID identifies a read that a client sent to a node. The client chooses the number.

@@ -52,6 +52,7 @@ type replica struct {
 	group   *group
 	id      Node
 	running bool // it has sent a message, so it must handle the messages that reach it
+	stopped bool // see [Protocol.ReplicaStopped]
 
 	// Contact with other replicas.
 	waitsSince      time.Duration // when it last campaigned, led, or received anything but a pre-vote request
@@ -150,6 +151,12 @@ func (p *Protocol) MessageReceived(id Group, m raft.Message) {
 // MessageSent records that a replica sent m.
 func (p *Protocol) MessageSent(id Group, m raft.Message) {
 	r := p.replica(id, m.From)
+	if r.stopped {
+		if m.Kind != raft.RefuseVote { // that only wakes the others
+			p.violate(DamageContained, r, "has stopped, but has sent %v", m.Kind)
+		}
+		return
+	}
 	if !r.running {
 		r.running = true
 		r.startWaiting(p.now()) // the latest possible start, because the message may have waited for the disk
@@ -242,6 +249,12 @@ func (p *Protocol) ReplicaRemoved(id Group, n Node) {
 	r := p.replica(id, n)
 	r.reset()
 	r.startWaiting(p.now())
+}
+
+// ReplicaStopped records that the replica on n takes no part in its group until it restarts or is reset.
+func (p *Protocol) ReplicaStopped(id Group, n Node) {
+	p.ReplicaRemoved(id, n)
+	p.replica(id, n).stopped = true
 }
 
 // NodeSlow records that n has a slow CPU, a slow disk or an irregular clock, which exempts it from the timing checks.

@@ -81,6 +81,8 @@ func (a Applied) String() string { return fmt.Sprintf("%v applies %v", check.Gro
 
 // Apply applies e and reports the resulting state to the checks.
 func (m *observedMachine) Apply(e raft.Entry) []byte {
+	m.panicIfFatal(e)
+	m.damage()
 	m.beginEntry(e)
 	applied := func() {}
 	if m.group != check.DirectoryGroup && int(e.Index) > m.monitor.consensus.Committed(m.group) && e.Kind == raft.Command {
@@ -189,7 +191,7 @@ type digester interface{ Digest() uint64 }
 
 // compareDigest periodically reports the hash of the machine's whole state to the checks.
 func (m *observedMachine) compareDigest(i raft.Index) {
-	if d, can := m.StateMachine.(digester); can && i%compareEvery == 0 && m.comparable(i) {
+	if d, can := m.StateMachine.(digester); can && i%compareEvery == 0 && m.comparable(i) && !m.isChosenForDamage() {
 		m.monitor.consensus.StateHashed(m.group, m.node, i, d.Digest())
 	}
 }

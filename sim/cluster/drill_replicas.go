@@ -9,7 +9,6 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv"
-	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/journal"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -21,6 +20,8 @@ import (
 var drills = map[plan.Drill]func(*drill){
 	plan.Divergence:     (*drill).diverge,
 	plan.Panic:          (*drill).panicInCommand,
+	plan.StorePanic:     (*drill).panicInStore,
+	plan.DamagedMemory:  (*drill).damageMemory,
 	plan.EarlyCommands:  (*drill).logEarlyCommands,
 	plan.LongReplies:    (*drill).readLongReplies,
 	plan.ManyWaiters:    (*drill).blockManyWaiters,
@@ -57,6 +58,14 @@ type storeFaults struct {
 	corruptedAt raft.Index
 	// poisoned is a key. A command that stores a collection there panics.
 	poisoned string
+	// damaged is the replica in whose memory corruptValue replaces soundValue. isDamaged says that this has happened.
+	damaged   replicaID
+	isDamaged bool
+	// askers counts the clients that have asked that replica for its snapshot.
+	askers actors.NodeID
+	// fatal makes stores panic at fatalValue, which they last did at the index fatalAt.
+	fatal   bool
+	fatalAt raft.Index
 	// logsEarly makes leaders log commands above their feature level, as releases without levels do.
 	logsEarly bool
 }
@@ -112,11 +121,7 @@ func (d *drill) call(to actors.Ref, m actors.Message) (answer actors.Message) {
 }
 
 // stopped reports whether a server reports that its replica of the partition has stopped.
-func (d *drill) stopped(n actors.NodeID) bool {
-	status, _ := d.call(actors.Ref{Node: n, Name: wire.Name}, wire.StatusRequest{}).(wire.NodeStatus)
-	replica, _ := status.Replica(d.partition)
-	return replica.Stopped != ""
-}
+func (d *drill) stopped(n actors.NodeID) bool { return d.replicaOn(n).Stopped != "" }
 
 // diverge corrupts the state of one replica, which may be the leader. That replica must stop, and no other.
 func (d *drill) diverge() {

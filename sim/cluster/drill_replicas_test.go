@@ -54,6 +54,26 @@ type unobservedStore struct{ peer.Store }
 
 func (unobservedStore) Observe(func(string)) {}
 
+// A skipsFatal store never logs the value at which it would panic.
+type skipsFatal struct{ peer.Store }
+
+func (skipsFatal) Premature(request []byte) bool {
+	return strings.Contains(string(request), fatalValue)
+}
+
+// plantDigest returns a planted bug that modifies digests on their way.
+func plantDigest(change func(*peer.Digest)) func(*parts) {
+	return func(p *parts) {
+		p.codec = tamper(func(m actors.Message) actors.Message {
+			if digest, is := m.(peer.Digest); is {
+				change(&digest)
+				return digest
+			}
+			return m
+		})
+	}
+}
+
 func TestDrillsNoticeBugs(t *testing.T) {
 	for _, c := range []struct {
 		drill plan.Drill
@@ -68,6 +88,9 @@ func TestDrillsNoticeBugs(t *testing.T) {
 				return m
 			})
 		}},
+		{plan.DamagedMemory, check.DamageContained, plantDigest(func(m *peer.Digest) { m.Entry = 0 })},
+		{plan.DamagedMemory, check.SoundNotAccused, plantDigest(func(m *peer.Digest) { m.Hash = 0 })},
+		{plan.StorePanic, check.PanicsContained, plantStore(func(s peer.Store) peer.Store { return skipsFatal{s} })},
 		{plan.Panic, check.PanicsUndone, func(p *parts) {
 			sound := p.machine
 			p.machine = func() peer.StateMachine {
@@ -78,6 +101,7 @@ func TestDrillsNoticeBugs(t *testing.T) {
 	} {
 		p := plan.Draw(leaderCrashes, 1)
 		p.Drill, p.Duration, p.Strikes = c.drill, p.Duration/10, nil
+		p.Cluster.Partitions = 2
 		r := newRun(p)
 		c.plant(&r.parts)
 		if found := r.execute(nil).Violations; len(found) == 0 || found[0].Check != c.rule {

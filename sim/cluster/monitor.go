@@ -61,8 +61,9 @@ type monitor struct {
 	relayed    map[check.ReadID]int
 	// midEntry holds the machine from newest that last began a job for an entry, until that job ends.
 	midEntry      map[check.Group]peer.StateMachine
-	answersBehind int    // answers to session reads from a state that lacked a committed entry
-	directReads   uint64 // the number of direct reads answered
+	digests       map[comparisonID]uint64 // the first that a sound replica has sent
+	answersBehind int                     // answers to session reads from a state that lacked a committed entry
+	directReads   uint64                  // the number of direct reads answered
 	// keptForArchive is true for the replicas that have asked their journal to keep entries that the archive lacks.
 	keptForArchive map[replicaName]bool
 	// healed is set once faults have ended.
@@ -109,6 +110,7 @@ func newMonitor(w *sim.World, snapshots snapshot.Config, report func(check.Viola
 	o.consensus.Clock = func(n check.Node) raft.Stamp { // a replica keeps to its first clock for a minute after a jump
 		return max(raft.StampOf(w.Clock(actors.NodeID(n)).Wall()), o.firstClocks[actors.NodeID(n)])
 	}
+	o.digests = map[comparisonID]uint64{}
 	o.protocol = check.NewProtocol(o.consensus, electionTimeout)
 	w.Observe(sim.KindsOf(sim.Sent), o.sent)
 	w.Observe(sim.KindsOf(sim.Delivered), o.delivered)
@@ -256,7 +258,15 @@ func (o *monitor) sent(e *sim.Event) {
 	case node.Heartbeat:
 		o.copies.sentHeartbeat(e.Node, e.To.Node, &m)
 	case peer.Panicked:
-		o.fail(check.NoPanic, check.Node(e.Node), fmt.Sprintf("%v: %s\n%s", e.From, m.Value, stacktrace.Trim([]byte(m.Stack))))
+		if !o.storeFaults.fatal || m.Value != injectedPanic {
+			o.fail(check.NoPanic, check.Node(e.Node), fmt.Sprintf("%v: %s\n%s", e.From, m.Value, stacktrace.Trim([]byte(m.Stack))))
+		}
+		o.protocol.ReplicaStopped(check.Group(m.Group), check.Node(e.Node))
+	case peer.Digest:
+		o.digestSent(e, m)
+	case snapshot.Withhold:
+		o.replicaQuarantined(replicaID{check.Group(m.Group), e.Node})
+		o.protocol.ReplicaStopped(check.Group(m.Group), check.Node(e.Node))
 	case peer.NodeEnded:
 		if g, isPeer := message.GroupOf(e.To.Name); isPeer {
 			o.protocol.HintReceived(check.Group(g), check.Node(e.Node), check.Node(m.Node))

@@ -6,12 +6,16 @@ import "slices"
 // cluster is healed and all other checks have passed. Drills reach rules that random faults do not.
 type Drill string
 
-// The drills for clusters with a fixed map. Divergence also runs in elastic clusters.
+// The drills for clusters with a fixed map. Divergence and DamagedMemory also run in elastic clusters.
 const (
 	// Divergence makes one replica compute a different state. It must stop, and another node must take over.
 	Divergence Drill = "divergence"
 	// Panic makes a Redis command panic after it has changed keys.
 	Panic Drill = "panic"
+	// StorePanic makes a write panic where nothing rolls it back.
+	StorePanic Drill = "store-panic"
+	// DamagedMemory changes a value in the memory of one replica. A comparison must find that replica.
+	DamagedMemory Drill = "damaged-memory"
 	// EarlyCommands makes a leader log commands above the feature level of its store.
 	EarlyCommands Drill = "early-commands"
 	// LongReplies pipelines reads whose replies do not fit into one response.
@@ -81,16 +85,19 @@ const (
 func (d Drill) FillsCluster() bool { return slices.Contains(fullDrills, d) }
 
 var (
-	linkDrills    = []Drill{Burst, ParallelBursts, LongWrites, CatchUp, SlowReads, SlowMessages, StalledBurst}
-	fixedDrills   = append([]Drill{Divergence, Panic, EarlyCommands, LongReplies, ManyWaiters, SplitPops, Restarts, DeadClients}, linkDrills...)
+	linkDrills  = []Drill{Burst, ParallelBursts, LongWrites, CatchUp, SlowReads, SlowMessages, StalledBurst}
+	fixedDrills = append([]Drill{
+		Divergence, Panic, StorePanic, DamagedMemory, EarlyCommands, LongReplies, ManyWaiters, SplitPops, Restarts, DeadClients,
+	}, linkDrills...)
 	fullDrills    = []Drill{FullGrowth, UnevenGrowth, FullReplacement, RuledGrowth, RuledReplacement}
 	elasticDrills = append([]Drill{
-		Divergence, FailedTransfer, FailedMoves, EmptyMember, JoinBesideCopy, FollowMaster, SlowMaster, StallingMaster,
+		Divergence, DamagedMemory, FailedTransfer, FailedMoves, EmptyMember, JoinBesideCopy, FollowMaster, SlowMaster, StallingMaster,
 	}, fullDrills...)
 )
 
 func (d Drill) needsTypes() bool {
-	return d == Panic || d == LongReplies || d == ManyWaiters || d == SplitPops || d == DeadClients || slices.Contains(linkDrills, d)
+	typed := []Drill{Panic, StorePanic, DamagedMemory, LongReplies, ManyWaiters, SplitPops, DeadClients}
+	return slices.Contains(typed, d) || slices.Contains(linkDrills, d)
 }
 
 // validateDrills rejects drills that are unknown, or meant for the other kind of cluster.

@@ -88,7 +88,7 @@ var scenarioGroups = []struct {
 		"automatic-counts", "crowded-resizes", "damaged-resizes", "changing-rules",
 	}},
 	{"Drills with exact outcomes", []string{
-		"drills", "elastic-drills", "leader-drills",
+		"drills", "store-bugs", "damaged-replicas", "elastic-drills", "leader-drills",
 	}},
 	{"All faults together", []string{
 		"everything", "combined", "elastic-everything", "resizing-everything", "large-cluster",
