@@ -174,6 +174,9 @@ type Tuning struct {
 	SnapshotRate int
 	// CompactionBytes is the journal growth that triggers compaction. The default is 256 MiB.
 	CompactionBytes int
+	// CompareInterval is the time between two comparisons of a partition's replicas. The default is a day. With a negative
+	// interval, the node begins comparisons only on request.
+	CompareInterval time.Duration
 }
 
 const (
@@ -431,12 +434,17 @@ func (t Tuning) withDefaults() Tuning {
 	return t
 }
 
+const maxCompareInterval = 366 * 24 * time.Hour
+
 func (t Tuning) validate(maxMemory int64) error {
 	if t.IdleTimeout < 0 {
 		return fmt.Errorf("--idle-timeout %v is negative", t.IdleTimeout)
 	}
 	if t.MaxClients < 0 {
 		return fmt.Errorf("--max-clients %d is negative", t.MaxClients)
+	}
+	if t.CompareInterval > 0 && (t.CompareInterval < time.Second || t.CompareInterval > maxCompareInterval) {
+		return fmt.Errorf("--compare-every %v: choose a second to a year", t.CompareInterval)
 	}
 	if t.RedisTimeout < 0 {
 		return fmt.Errorf("Tuning.RedisTimeout %v is negative", t.RedisTimeout)
@@ -480,6 +488,7 @@ func (t Tuning) apply(c node.Config) node.Config {
 		c.SnapshotBytes, c.Raft.TrailingBytes, c.Logs = t.SnapshotBytes, t.SnapshotBytes/4, node.LogLimits{}
 	}
 	c.Snapshots.BytesPerSecond = max(cmp.Or(t.SnapshotRate, c.Snapshots.BytesPerSecond), 0)
+	c.CompareInterval = max(cmp.Or(t.CompareInterval, c.CompareInterval), 0)
 	c.GenerationBytes = cmp.Or(t.CompactionBytes, c.GenerationBytes)
 	return c
 }

@@ -65,7 +65,7 @@ var (
 
 		"--election-timeout": "Tuning.ElectionTimeout", "--heartbeat": "Tuning.Heartbeat", "--clock-drift": "Tuning.ClockDrift",
 		"--snapshot-every": "Tuning.SnapshotBytes", "--snapshot-rate": "Tuning.SnapshotRate",
-		"--journal-generation": "Tuning.CompactionBytes",
+		"--journal-generation": "Tuning.CompactionBytes", "--compare-every": "Tuning.CompareInterval",
 	}
 	configFields = fieldNames{"": "Config."}
 	localFields  = fieldNames{"": "LocalConfig."}

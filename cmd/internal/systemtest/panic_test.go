@@ -18,11 +18,13 @@ import (
 	"github.com/understudy-kv/understudy/cmd/internal/cli"
 )
 
-// buildWithPanic builds a binary whose stores panic after they have stored the value "boom".
-func buildWithPanic(t *testing.T) string {
+// buildWithBugs builds a binary whose stores panic after they have stored the value "boom". They store a
+// wrong value in place of any argument of their process.
+func buildWithBugs(t *testing.T) string {
 	t.Helper()
 	const function = "func (s *Store) put(o *Op, old *table.Record) Result {\n"
-	const bug = `defer func() { if string(o.Value) == "boom" { panic("planted") } }()` + "\n"
+	const bug = `defer func() { if string(o.Value) == "boom" { panic("planted") } }()
+		for _, arg := range os.Args { if string(o.Value) == arg { wrong := *o; wrong.Value, o = []byte("wrong"), &wrong } }` + "\n"
 	original, _ := filepath.Abs("../../../kv/operation.go")
 	source, err := os.ReadFile(original)
 	if err != nil || !strings.Contains(string(source), function) {
@@ -31,7 +33,8 @@ func buildWithPanic(t *testing.T) string {
 	dir := t.TempDir()
 	planted, overlay, program := filepath.Join(dir, "planted.go"), filepath.Join(dir, "overlay.json"), filepath.Join(dir, "understudy")
 	replacements, _ := json.Marshal(map[string]any{"Replace": map[string]string{original: planted}})
-	for file, text := range map[string]string{planted: strings.Replace(string(source), function, function+bug, 1), overlay: string(replacements)} {
+	buggy := strings.NewReplacer(function, function+bug, "import (", `import ("os";`).Replace(string(source))
+	for file, text := range map[string]string{planted: buggy, overlay: string(replacements)} {
 		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -149,9 +152,11 @@ func (c buggyCluster) recoverAll(want string) {
 	c.restart(0, 1, 2)
 }
 
-func TestPanicInStore(t *testing.T) {
+func TestBugsInTheStore(t *testing.T) {
 	skipIfShort(t)
-	program := buildWithPanic(t)
+	program := buildWithBugs(t)
+
+	t.Run("a comparison finds a wrong value", func(t *testing.T) { testWrongValue(t, program) })
 
 	t.Run("recover cuts the log of partition 0", func(t *testing.T) {
 		c := startBuggyCluster(t, program)

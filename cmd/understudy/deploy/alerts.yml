@@ -93,6 +93,14 @@ groups:
           summary: A disk is stuck or a replica has stopped.
           description: "{{ $labels.instance }} reports {{ $labels.code }}. Read its log and check its disk."
 
+      - alert: UnderstudyReplicasDiffer
+        expr: max by (job) (understudy_warning{code="data_differs"}) == 1
+        labels:
+          severity: critical
+        annotations:
+          summary: Replicas hold different data.
+          description: "A comparison in {{ $labels.job }} has found a difference. Run `understudy compare`."
+
       - alert: UnderstudyWritesRejected
         expr: understudy_warning{code=~"disk_full|memory_full"} == 1
         for: 1m

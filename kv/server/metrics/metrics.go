@@ -281,6 +281,8 @@ func (c collector) collectReplicas(s *admin.State, gauge func(*prometheus.Desc, 
 		{"stopped", slices.ContainsFunc(s.Replicas, hasFailed) || hasFailed(s.Directory)}, {"no_leader", leaderless > 0},
 		{"disk_stuck", s.Stuck}, {"disk_unknown", s.Waiting}, {"notes_lost", s.Forgetful}, {"memory_full", s.Full},
 		{"disk_low", s.Disk.State >= wire.DiskLow}, {"disk_full", s.Disk.State >= wire.DiskFull}, {"old_locks", locked >= admin.OldLockAge},
+		{"data_differs", slices.ContainsFunc(s.Replicas, func(r message.Status) bool { return r.Comparison.Differs })},
+		{"comparison_overdue", slices.ContainsFunc(s.Replicas, func(r message.Status) bool { return r.Comparison.Overdue })},
 	} {
 		gauge(warning, boolValue(w.is), w.code)
 	}

@@ -43,6 +43,8 @@ type Cluster struct {
 	WaitNotes []string `json:"waitNotes,omitempty"`
 	// RedeliveryNotes lists why popped elements keep returning although the cluster has no fault.
 	RedeliveryNotes []string `json:"redeliveryNotes,omitempty"`
+	// ComparisonNotes names the partitions whose replicas should have been compared by now.
+	ComparisonNotes []string `json:"comparisonNotes,omitempty"`
 	// SentinelMaster is the node to which Sentinel clients are sent. It is zero until a client has asked.
 	SentinelMaster uint64 `json:"sentinelMaster,omitempty"`
 	// Links has the link between each pair of nodes. With more than 64 nodes, it has only the faulty and slow links.
@@ -177,7 +179,8 @@ type Replica struct {
 	// HandingOver is the node to which this leader is transferring its leadership.
 	HandingOver uint64 `json:"handingOver,omitempty"`
 	// LockAge is how long the replica has held locks.
-	LockAge Seconds `json:"lockAgeSeconds,omitempty"`
+	LockAge    Seconds    `json:"lockAgeSeconds,omitempty"`
+	Comparison Comparison `json:"comparison,omitzero"`
 }
 
 // Summarize arranges a view by node and partition, and finds what needs attention.
@@ -211,6 +214,7 @@ func Summarize(v View) Cluster {
 	s.MemoryNotes = slices.Concat(s.memoryNotes(), s.evictionNotes())
 	s.WaitNotes = s.waitNotes()
 	s.RedeliveryNotes = v.redeliveryNotes()
+	s.ComparisonNotes = s.comparisonNotes()
 	more := slices.Concat(linkWarnings(links), v.levelWarnings(), v.lockWarnings(), s.warnings(), v.lagWarnings(), s.archiveWarnings())
 	s.Warnings = append(v.PlacementWarnings(), more...)
 	return s
@@ -306,7 +310,7 @@ func newReplicaStatus(id uint64, s message.Status, owners []ring.NodeID) Replica
 		Applied: uint64(s.Raft.Delivered), Keys: s.Summary.Items, Hash: fmt.Sprintf("%016x", s.Summary.Hash),
 		Snapshot: uint64(s.Raft.Snapshot), LogBytes: s.Raft.LogBytes, Members: strangers(s.Raft.Configuration, owners),
 		Alone: len(owners) == 1, Damaged: s.Raft.Damaged, Stopped: s.Stopped, HandingOver: uint64(s.Raft.TransferTarget),
-		LockAge: Seconds(s.Locks.Age.Seconds()),
+		LockAge: Seconds(s.Locks.Age.Seconds()), Comparison: newComparison(s.Comparison),
 	}
 }
 

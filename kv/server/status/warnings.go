@@ -23,6 +23,7 @@ func (s Cluster) warnings() []string {
 		list = append(list, n.warnings()...)
 	}
 	list = append(list, s.clusterModeWarnings()...)
+	list = append(list, s.comparisonWarnings()...)
 	concerns := map[warning][]int{}
 	for _, p := range s.Groups() {
 		if p.Leader == 0 && !p.leaderUnknown && p.Partition != ring.Directory {

@@ -7,6 +7,7 @@ import "github.com/spf13/cobra"
 // Commands returns the subcommands of this package.
 func Commands() []*cobra.Command {
 	return []*cobra.Command{
-		newStatus(), newReady(), newNode(), newSettings(), newPartitions(), newRules(), newUpgrade(), newRecover(), newResetDefaultUser(),
+		newStatus(), newReady(), newNode(), newSettings(), newPartitions(), newRules(), newUpgrade(), newCompare(), newRecover(),
+		newResetDefaultUser(),
 	}
 }

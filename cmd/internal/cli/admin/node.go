@@ -28,7 +28,7 @@ cluster then moves replicas or leaders in the background. It is safe to interrup
 repeat them. Identify a node by its ID or its address.
 
 To add a node, start it with 'understudy serve --join'. To replace a node, add --replace.`,
-	}, newNodeList(), newNodeDrain(), newNodeRemove(), newNodeKeep(), newNodeLead(), newNodeAvoid(), newNodeAllow())
+	}, newNodeList(), newNodeDrain(), newNodeRemove(), newNodeKeep(), newNodeLead(), newNodeAvoid(), newNodeAllow(), newNodeRebuild())
 }
 
 func newNodeList() *cobra.Command {

@@ -142,7 +142,7 @@ func (shown portColumns) cells(n status.Node) (text string) {
 func printStatus(out io.Writer, s status.Cluster, replicas bool) error {
 	printWarnings(out, s.Warnings)
 	printRemarks(out, "NOTE", slices.Concat(s.WaitNotes, s.RedeliveryNotes, s.LinkNotes(), s.UpgradeNotes(),
-		s.PartitionNotes(), s.MemoryNotes, s.ArchiveNotes()))
+		s.PartitionNotes(), s.MemoryNotes, s.ArchiveNotes(), s.ComparisonNotes))
 	printRemarks(out, "NOTE", s.PrefixRules.Notes)
 	printWarnings(out, s.BypassWarnings())
 	printRemarks(out, "NOTE", s.OpenPortNotes())
@@ -274,7 +274,9 @@ func replicaCell(r status.Replica) string {
 	switch {
 	case r.Damaged:
 		return fmt.Sprint(r.Node, " (damaged)")
-	case r.Lagging:
+	case r.Comparison.Quarantined:
+		return fmt.Sprint(r.Node, " (quarantined)")
+	case r.Lagging && r.Stopped == "":
 		return fmt.Sprint(r.Node, " (lagging)")
 	case r.Role != raft.Leader.String() && r.Role != raft.Follower.String():
 		return fmt.Sprintf("%d (%s)", r.Node, r.Role)

@@ -81,7 +81,7 @@ var serveGroups = []cli.FlagGroup{
 	{Title: "Memory", Names: "memory-budget max-memory"},
 	{Title: "Security", Names: "secret-file secret-strict secret-optional password-file sentinel-login tls-cert tls-key tls-ca tls-auth-clients"},
 	{Title: "Creating a cluster without init", Names: "members node partitions replication-factor"},
-	{Title: "Tuning", Names: "election-timeout heartbeat leases clock-drift pipeline-order snapshot-every snapshot-rate journal-generation"},
+	{Title: "Tuning", Names: "election-timeout heartbeat leases clock-drift pipeline-order snapshot-every snapshot-rate journal-generation compare-every"},
 	{Title: "Logs, upgrades and service managers", Names: "log-level log-format hold-level retired-exit-code"},
 }
 

@@ -134,6 +134,8 @@ func (s settings) validate() error {
 	switch {
 	case s.heartbeat == 0:
 		return errors.New("--heartbeat 0s: choose 1ms or more")
+	case s.compare < 0:
+		return fmt.Errorf("--compare-every %v is negative", s.compare)
 	case s.election == 0:
 		return errors.New("--election-timeout 0s: choose at least twice the --heartbeat")
 	}
@@ -148,8 +150,9 @@ func (s settings) tuning() server.Tuning {
 	t := server.Tuning{
 		IdleTimeout: s.idleTimeout, MaxClients: s.maxClients,
 		Heartbeat: s.heartbeat, DisableLeases: !s.leases, CompactionBytes: s.generation * cli.MiB,
-		// In these two flags, zero means no drift and no limit instead of the default.
+		// In these flags, zero means no drift, no limit and never instead of the default.
 		ClockDrift: cmp.Or(s.drift, math.SmallestNonzeroFloat64), SnapshotRate: cmp.Or(s.rate*cli.MiB, -1),
+		CompareInterval: cmp.Or(s.compare, -1),
 	}
 	if cli.Given(s.electionFlag) {
 		t.ElectionTimeout = s.election

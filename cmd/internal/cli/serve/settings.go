@@ -19,6 +19,7 @@ type settings struct {
 	snapshots  int
 	rate       int // MiB per second
 	generation int
+	compare    time.Duration
 	memory     memoryFlags
 	password   cli.PasswordPath
 	order      string
@@ -49,6 +50,7 @@ func defaults() settings {
 		heartbeat:  c.Raft.HeartbeatInterval,
 		snapshots:  c.SnapshotBytes / cli.MiB,
 		rate:       c.Snapshots.BytesPerSecond / cli.MiB,
+		compare:    c.CompareInterval,
 		generation: c.GenerationBytes / cli.MiB,
 	}
 }
@@ -69,6 +71,8 @@ func (s *settings) add(flags *pflag.FlagSet) {
 	flags.IntVar(&s.rate, "snapshot-rate", s.rate, "rate limit, in MiB per second, for sending snapshots to other nodes; 0 means no limit")
 	flags.IntVar(&s.generation, "journal-generation", s.generation,
 		"journal growth, in MiB, that triggers compaction; a larger journal waits until it has tripled. Lower values shorten startup")
+	flags.DurationVar(&s.compare, "compare-every", s.compare, "time between two comparisons of a partition's replicas, or never")
+	cli.SetDurationParser(flags.Lookup("compare-every"), cli.ParseTimeout)
 	s.memory.add(flags)
 	flags.DurationVar(&s.idleTimeout, "idle-timeout", 0, "time after which an idle Redis connection is closed, such as 300 or 5m (default: never)")
 	cli.SetDurationParser(flags.Lookup("idle-timeout"), cli.ParseTimeout)

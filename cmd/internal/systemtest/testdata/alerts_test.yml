@@ -182,6 +182,21 @@ tests:
               description: "`understudy status` reports warnings for understudy (2 now). The status page shows them too."
       - {alertname: UnderstudyStatusWarning, eval_time: 14m, exp_alerts: []}
 
+  - name: replicas differ
+    interval: 1m
+    input_series:
+      - {series: 'understudy_warning{job="understudy", instance="a", code="data_differs"}', values: 0 0 0 1x3}
+      - {series: 'understudy_warning{job="understudy", instance="b", code="data_differs"}', values: 0 0 0 1x3}
+    alert_rule_test:
+      - {alertname: UnderstudyReplicasDiffer, eval_time: 2m, exp_alerts: []}
+      - alertname: UnderstudyReplicasDiffer
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: understudy}
+            exp_annotations:
+              summary: Replicas hold different data.
+              description: "A comparison in understudy has found a difference. Run `understudy compare`."
+
   - name: a disk is stuck, or a replica stops
     interval: 1m
     input_series:

@@ -1,0 +1,25 @@
+package status
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestComparisonsAreReported(t *testing.T) {
+	var s Cluster
+	for p, comparisons := range [][2]Comparison{
+		{{Age: 1}, {}},
+		{{}, {Differs: true}},
+		{{Differs: true}, {Differs: true, Quarantined: true}}, // the stopped replica has its own warning
+		{{}, {Overdue: true}},
+	} {
+		replicas := []Replica{{Comparison: comparisons[0]}, {Comparison: comparisons[1]}}
+		s.Partitions = append(s.Partitions, Partition{Partition: p, Leader: 1, Replicas: replicas})
+	}
+	if got := s.warnings(); len(got) != 1 || !strings.HasPrefix(got[0], "partition 1: a comparison has found") {
+		t.Errorf("the warnings are %q", got)
+	}
+	if got := s.comparisonNotes(); len(got) != 1 || !strings.HasPrefix(got[0], "partition 3: ") {
+		t.Errorf("the notes are %q", got)
+	}
+}
