@@ -162,6 +162,17 @@ func TestCoordinatorTakesOverAfterRecovery(t *testing.T) {
 	}
 }
 
+func TestQuarantinedReplicaIsUsedOnlyAlone(t *testing.T) {
+	dir := survivorWithLog(t, 1, "ww")
+	check(os.WriteFile(filepath.Join(dir, "files", "quarantine-1-2"), nil, 0o600))
+	for log, want := range map[string]string{"ww": "[2] false true", "w": "[1] true true"} {
+		p := must(NewPlan([]Report{inspect(dir), inspect(survivorWithLog(t, 2, log))}, ring.Map{}))
+		if got := fmt.Sprint(p.Map.Owners[0], p.Partitions[0].Quarantined, p.Needed); got != want {
+			t.Errorf("beside the log %q, owners, quarantined and needed are %s, want %s", log, got, want)
+		}
+	}
+}
+
 // An unsynced volume skips fsync to speed up the tests. A process crash does not lose unsynced data.
 type unsynced struct{ disk.OS }
 type unsyncedFile struct{ disk.File }

@@ -59,6 +59,8 @@ type Replica struct {
 	// was added again counts as removed until it has caught up.
 	Damaged bool `json:"damaged,omitzero"`
 	Removed bool `json:"removed,omitzero"`
+	// Quarantined reports that the replica's data has differed from a majority's, which Hash does not show.
+	Quarantined bool `json:"quarantined,omitzero"`
 	// Cut, unless zero, is the entry after Readable. It has caused a panic, or the operator has named it.
 	Cut Position `json:"cut,omitzero"`
 	// Panicked reports that an entry or a snapshot has caused a panic. Panic is its message, which is not saved because it may
@@ -139,11 +141,12 @@ func (r Report) replica(p int) Replica {
 
 // A source is a data directory whose journal has been read.
 type source struct {
-	disk      *disk.Offline
-	damaged   bool
-	groups    map[raft.GroupID]journal.GroupState
-	snapshots map[raft.GroupID][]string
-	cuts      map[int]raft.Index // by partition
+	disk        *disk.Offline
+	damaged     bool
+	groups      map[raft.GroupID]journal.GroupState
+	snapshots   map[raft.GroupID][]string
+	cuts        map[int]raft.Index // by partition
+	quarantined map[raft.GroupID]raft.Index
 }
 
 func openSource(d *disk.Offline, cuts map[int]raft.Index) (*source, error) {
@@ -155,7 +158,7 @@ func openSource(d *disk.Offline, cuts map[int]raft.Index) (*source, error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	s := &source{d, recovered.Damaged, map[raft.GroupID]journal.GroupState{}, snapshot.ByGroup(files), cuts}
+	s := &source{d, recovered.Damaged, map[raft.GroupID]journal.GroupState{}, snapshot.ByGroup(files), cuts, peer.QuarantinedIn(files)}
 	for g := range s.snapshots { // the journal may have lost all records of these groups
 		s.groups[g] = journal.GroupState{State: raft.State{Damaged: s.damaged}}
 	}
@@ -214,6 +217,7 @@ func (s *source) replay(ctx context.Context, p int) (Replica, peer.StateMachine,
 		r.Panicked, r.Panic = true, state.bug.Error()
 	}
 	r.Removed = s.groups[wire.Group(p)].Tombstone != nil || !h.log.Floor.ReachedBy(r.Logged.Index, r.Logged.Term)
+	_, r.Quarantined = s.quarantined[wire.Group(p)]
 	r.Voters, r.Outgoing = state.members.Voters, state.members.Outgoing
 	if p != ring.Directory {
 		if l := node.StoreOf(state.machine).Layout(); l.Number > 0 {

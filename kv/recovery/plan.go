@@ -80,6 +80,8 @@ type Partition struct {
 	Spare bool `json:"spare,omitzero"`
 	// DropsStep reports that the partition loses its share of its last round, because these writes cause a panic.
 	DropsStep bool `json:"dropsStep,omitzero"`
+	// Quarantined reports that only a quarantined replica has the state that is kept.
+	Quarantined bool `json:"quarantined,omitzero"`
 }
 
 // An Outcome says whether a group loses acknowledged writes.
@@ -247,13 +249,11 @@ func (s survey) outdated(r Report) bool {
 // leader without a recovery.
 func (s survey) assess(p int, movesKnown bool) (verdict Partition, elects bool) {
 	best := s.best(p).replica(p)
-	verdict = Partition{Partition: p, Last: best.Readable, Keys: best.Keys, Copies: []ring.NodeID{}, DropsStep: best.DropsStep}
+	verdict = Partition{Partition: p, Last: best.Readable, Keys: best.Keys, DropsStep: best.DropsStep}
+	verdict.Copies, verdict.Quarantined = s.copiesOf(best)
 	var witnesses, healthy, cut []ring.NodeID
 	for i, report := range s.reports {
 		r := report.replica(p)
-		if r.Readable.Index > 0 && r.Hash == best.Hash && r.DropsStep == best.DropsStep { // their logs may differ in entries without commands
-			verdict.Copies = append(verdict.Copies, report.Node)
-		}
 		if r.Damaged || r.Removed || s.survivors[i].Outdated {
 			continue
 		}
@@ -264,7 +264,7 @@ func (s survey) assess(p int, movesKnown bool) (verdict Partition, elects bool) 
 			continue
 		}
 		witnesses = append(witnesses, report.Node)
-		if r.Logged.Compare(r.Readable) <= 0 {
+		if r.Logged.Compare(r.Readable) <= 0 && !r.Quarantined {
 			healthy = append(healthy, report.Node)
 		}
 	}
@@ -292,6 +292,23 @@ func (s survey) assess(p int, movesKnown bool) (verdict Partition, elects bool) 
 	verdict.Missing = append([]ring.NodeID{}, ring.Without(slices.Concat(voters, ring.Without(outgoing, voters)), present)...)
 	slices.Sort(verdict.Missing)
 	return verdict, quorum(healthy)
+}
+
+// copiesOf returns the survivors that have the same state as a replica. Their logs may differ in entries without commands. A
+// quarantined replica equals no other replica, so it is used only alone, and only if there is no other copy.
+func (s survey) copiesOf(best Replica) (copies []ring.NodeID, quarantined bool) {
+	copies = []ring.NodeID{}
+	for _, report := range s.reports {
+		r := report.replica(best.Partition)
+		isSame := r.Readable.Index > 0 && r.Hash == best.Hash && r.DropsStep == best.DropsStep
+		if isSame && !r.Quarantined {
+			copies = append(copies, report.Node)
+		}
+	}
+	if len(copies) == 0 && best.Readable.Index > 0 {
+		return []ring.NodeID{s.best(best.Partition).Node}, true
+	}
+	return copies, false
 }
 
 // margin returns the number of voters that are in nodes, minus the number that are not.

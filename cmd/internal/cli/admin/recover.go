@@ -178,6 +178,8 @@ func printInspection(out io.Writer, r recovery.Report, file string) {
 			state = fmt.Sprintf("no snapshot before entry %d", requested)
 		case isBehind:
 			state = "snapshot lost"
+		case replica.Quarantined:
+			state = "quarantined"
 		case replica.Removed:
 			state = "removed"
 		case replica.Damaged:
@@ -337,6 +339,11 @@ func describeLoss(p recovery.Plan) (text string) {
 	line(recovery.Complete, "every acknowledged write is kept")
 	line(recovery.MayLose, "acknowledged writes MAY BE LOST")
 	line(recovery.Empty, "no replica survives, ALL KEYS ARE LOST")
+	for _, partition := range p.Partitions {
+		if partition.Quarantined {
+			text += fmt.Sprintf("partition %d: its newest replica is quarantined, so the data MAY BE WRONG\n", partition.Partition)
+		}
+	}
 	text += describeCuts(p)
 	complete := len(p.With(recovery.Complete)) == p.Map.Span()
 	if p.Map.ChangingRules() {
