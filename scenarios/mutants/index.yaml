@@ -3062,3 +3062,23 @@
   bug: the pages of a log list no flush
   scenarios: [archives]
   checks: [archives-restore]
+- id: OC01
+  bug: a recovery also drops the entry before a panic
+  package: kv/recovery
+  checks: [TestCuts]
+- id: OC02
+  bug: a recovery uses a snapshot that is past the requested cut
+  package: kv/recovery
+  checks: [TestCuts]
+- id: OC03
+  bug: a recovery takes a quarantined replica for a copy of the others
+  package: kv/recovery
+  checks: [TestQuarantinedReplicaIsUsedOnlyAlone]
+- id: OC04
+  bug: one stopped partition takes all its nodes out of the load balancer
+  package: kv/server/admin
+  checks: [TestStoppedReplicasAndServez]
+- id: OC05
+  bug: a verification gives up the moments before an entry that panics
+  package: kv/archive
+  checks: [TestEntriesThatPanic]
