@@ -95,10 +95,10 @@ func (c buggyCluster) restart(nodes ...int) {
 	}
 }
 
-// awaitHealth waits until all nodes pass a health check.
-func (c buggyCluster) awaitHealth(path string) {
+// awaitHealth waits until the nodes at these addresses pass a health check.
+func (c buggyCluster) awaitHealth(path string, addresses ...string) {
 	c.t.Helper()
-	for _, address := range c.HTTP {
+	for _, address := range addresses {
 		eventually(c.t, address+path+" succeeds", func() bool {
 			response, err := http.Get("http://" + address + path)
 			return err == nil && response.Body.Close() == nil && response.StatusCode == http.StatusOK
@@ -172,14 +172,14 @@ func TestBugsInTheStore(t *testing.T) {
 		if again := c.awaitStop(0); again != entry {
 			t.Errorf("status named entry %s, and after a restart entry %s", entry, again)
 		}
-		c.awaitHealth("/servez")
-		c.awaitHealth("/livez")
+		c.awaitHealth("/servez", c.HTTP...)
+		c.awaitHealth("/livez", c.HTTP...)
 
 		c.recoverAll(fmt.Sprintf("partition 0: the log is CUT before entry %s,", entry))
 		c.expect("GET k2", "old")
 		c.expect("GET k3", "during")
 		c.expect("MSET k2 new k3 new", "OK")
-		c.awaitHealth("/readyz")
+		c.awaitHealth("/readyz", c.HTTP...)
 	})
 
 	t.Run("recover drops a share of a committed round", func(t *testing.T) {
@@ -219,10 +219,11 @@ func TestBugsInTheStore(t *testing.T) {
 		c.Program = os.Args[0]
 		for node := range c.Redis {
 			c.restart(node)
+			c.awaitHealth("/servez", c.HTTP[node])
 			c.expect("GET k1", "round")
 		}
 		c.expect("GET k0", "boom")
-		c.awaitHealth("/readyz")
+		c.awaitHealth("/readyz", c.HTTP...)
 
 		// The archive now has an entry that the first binary cannot replay.
 		c.expect("SET later yes", "OK")
