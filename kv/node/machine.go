@@ -15,6 +15,7 @@ import (
 
 // A machine adapts a [kv.Store] to a Raft group's state machine interface.
 type machine struct {
+	peer.Extensible
 	store *kv.Store
 	told  uint64 // the store's count of repeated commands at the last call of Reached
 }

@@ -12,6 +12,8 @@ import (
 // method that is added to Store gets a default here.
 type Defaults struct{}
 
+func (Defaults) extensible() {}
+
 // Marker, Publisher, WorkCounter and Limited: there is nothing to report, and there is always room.
 
 func (Defaults) Reached() []string       { return nil }

@@ -38,7 +38,11 @@ type Store interface {
 	MemoryLimited
 	Evicting
 	Comparing
+	Extensible
 }
+
+// Extensible is implemented by [Defaults]. Its unexported method makes a new method of [Store] a compatible change.
+type Extensible interface{ extensible() }
 
 // A CompleteMachine has some of the methods of a [Store].
 //
@@ -92,6 +96,7 @@ type completedMachine struct {
 	MemoryLimited
 	Evicting
 	Comparing
+	Extensible
 }
 
 // asStore returns m with defaults for the interfaces that it lacks.

@@ -18,7 +18,7 @@ func TestNewMethodsOfAStoreHaveDefaults(t *testing.T) {
 		DirectReader
 	}
 	for method := range reflect.TypeFor[Store]().Methods() {
-		if _, has := reflect.TypeFor[embedding]().MethodByName(method.Name); !has {
+		if _, has := reflect.TypeFor[embedding]().MethodByName(method.Name); !has && method.IsExported() {
 			t.Errorf("Store.%s has no default", method.Name)
 		}
 	}
