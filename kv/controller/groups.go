@@ -53,10 +53,15 @@ func (r *round) group(p int) group {
 	return g
 }
 
-// stoppedForGrace reports whether the replica of the group p on n has been stopped for the whole grace period.
+// stoppedForGrace reports whether the replica of the group p on n has been stopped for the whole grace period. A quarantined
+// owner does not count, because only an operator decides that the majority is right.
 func (r *round) stoppedForGrace(n *node, p int) bool {
 	since, stopped := n.stopped[p]
-	return stopped && r.now-since >= r.m.Settings.Grace
+	if !stopped || r.now-since < r.m.Settings.Grace {
+		return false
+	}
+	replica, _ := n.status.Replica(p)
+	return replica.Comparison.Stage != message.Quarantined || !r.m.Owns(n.ID, p)
 }
 
 // weakenedBy returns the remaining voters that are not healthy, if changing the voters would remove a replica that is

@@ -116,8 +116,7 @@ func (n *node) noteStopped(now time.Duration) {
 	n.stopped = map[int]time.Duration{}
 	note := func(s message.Status) {
 		p := wire.Partition(s.Group)
-		// Only an operator decides that the majority is right, so a quarantined replica is not replaced.
-		if s.Stopped != "" && s.Comparison.Stage != message.Quarantined {
+		if s.Stopped != "" {
 			n.stopped[p] = now
 			if since, known := before[p]; known {
 				n.stopped[p] = since

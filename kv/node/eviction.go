@@ -40,7 +40,7 @@ func (n *Node) updateQuota() (changed bool) {
 func quotaOf(peers []hostedPeer, limit int) (a peer.Quota) {
 	largest := -1
 	for _, p := range peers { // an unused group may have outdated rules, but it is empty
-		if p.memoryBytes > largest && p.memoryBytes > 0 {
+		if p.memoryBytes > largest && p.memoryBytes > 0 && !p.evictable.Stopped {
 			largest, a.Rules = p.memoryBytes, p.evictable.Rules
 		}
 	}
@@ -50,7 +50,9 @@ func quotaOf(peers []hostedPeer, limit int) (a peer.Quota) {
 	sizes, evictable, fixed := make([]int, 0, len(peers)), 0, 0
 	for _, p := range peers {
 		m := p.evictable
-		if m.Rules != a.Rules { // it is about to apply the rules; the others must not be evicted in its place
+		if m.Stopped {
+			m.Fixed = p.memoryBytes
+		} else if m.Rules != a.Rules { // it is about to apply the rules; the others must not be evicted in its place
 			m = peer.EvictableMemory{Evictable: p.memoryBytes}
 		}
 		sizes, evictable, fixed = append(sizes, m.Evictable), evictable+m.Evictable, fixed+m.Fixed

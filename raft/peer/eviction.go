@@ -41,6 +41,8 @@ type EvictableMemory struct {
 	Group            raft.GroupID
 	Rules            uint64 // see [Evicting.Evictable]; if it is zero, so are the sizes
 	Evictable, Fixed int
+	// Stopped says that the replica evicts nothing under any rules. Its last [MemoryUse] stays reserved for it.
+	Stopped bool
 }
 
 // A Quota is a node's limit for the evictable memory of each of its replicas.

@@ -3,6 +3,7 @@ package peer
 import (
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/journal"
 	"github.com/understudy-kv/understudy/raft/snapshot"
 )
 
@@ -53,6 +54,11 @@ func (p *Peer) running() bool { return p.replica != nil && p.stopReason == "" &&
 func (p *Peer) stop(ctx actors.Context, why string) {
 	ctx.Log().Error("replica stopped", p.config.Label, "why", why)
 	p.shutDown(ctx, why)
+	// The node's other replicas must not wait for memory or journal space that this replica will never free or use.
+	ctx.Send(p.config.Owner, EvictableMemory{Group: p.config.Group, Stopped: true})
+	if told := p.memory.told; told.NeedsReplaced || told.ArchiveFrom != 0 {
+		ctx.Send(p.config.Journal, journal.Release{Group: p.config.Group, UpTo: told.UpTo})
+	}
 }
 
 // shutDown ends all work of a replica that has stopped or was removed, and answers its requests.
@@ -67,6 +73,7 @@ func (p *Peer) shutDown(ctx actors.Context, why string) {
 	p.abandonWaiting(ctx)
 	p.failPending(ctx)
 	p.releaseWork(ctx)
+	p.reportDiskUse(ctx)
 	p.requestPermit(ctx)
 	p.meterWaits(ctx.Now())
 	p.reportLogMemory(ctx)

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/understudy-kv/understudy/actors/actorstest"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/journal"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -104,4 +105,20 @@ func TestABrokenInvariantOfRaftStillEndsTheNode(t *testing.T) {
 		}
 	}()
 	s.sync(s.newest + 1)
+}
+
+func TestAStoppedReplicaHoldsUpNeitherJournalNorEviction(t *testing.T) {
+	m := &fragileTape{}
+	s := startWith(t, raft.State{}, func(c *peer.Config) { c.Machine, c.SnapshotBytes, c.Raft.LongEntryBytes = m, 4*64, 1 }, 1, 2, 3)
+	s.turn(peer.LogLimits{Archive: peer.ArchiveLimits{Bytes: 4 * raft.EntryMemoryBytes}})
+	s.follow(4)
+	s.keep()
+	s.take()
+	m.broken = true
+	s.turn(message.StatusRequest{})
+	for _, want := range []any{journal.Release{Group: group}, peer.EvictableMemory{Group: group, Stopped: true}} {
+		if !slices.ContainsFunc(s.Sent, func(e actorstest.Sent) bool { return e.Message == want }) {
+			t.Errorf("it has sent %v, but not %+v", s.Sent, want)
+		}
+	}
 }

@@ -232,9 +232,6 @@ func (p *Peer) abortCapture(ctx actors.Context) {
 		ctx.Send(p.config.Snapshots, snapshot.Abandon{Group: p.config.Group, Snapshot: c.snapshot})
 		p.endCapture()
 	}
-	if !p.running() { // no later turn will report the disk use
-		p.reportDiskUse(ctx)
-	}
 }
 
 // removeOldSnapshots removes the snapshots before the truncation point once that is durable.

@@ -270,5 +270,8 @@ func (p *Peer) receiveSpace(ctx actors.Context, m actors.Message) {
 		space.releasedBytes = 0
 	case SpaceAnswer:
 		p.receiveSpaceAnswer(ctx, m)
+		if p.stopReason != "" { // no turn will return the grant
+			p.reportDiskUse(ctx)
+		}
 	}
 }
