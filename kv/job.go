@@ -1,7 +1,9 @@
 package kv
 
 import (
+	"fmt"
 	"iter"
+	"runtime/debug"
 
 	"github.com/understudy-kv/understudy/raft/field"
 )
@@ -75,7 +77,7 @@ func (s *Store) start(work func() ([]byte, bool)) *Job {
 		defer func() {
 			s.pacer = nil
 			if v := recover(); v != nil && v != (cancelled{}) {
-				panic(v)
+				panic(fmt.Sprintf("%v\n%s", v, debug.Stack())) // the caller of Run cannot see this stack
 			}
 		}()
 		s.pacer = func(steps int) {

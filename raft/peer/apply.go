@@ -102,7 +102,7 @@ func (p *Peer) apply(ctx actors.Context, committed []raft.Entry) {
 			return
 		}
 		if e.Kind == raft.Command && p.machine.BeginsComparison(e.Data) {
-			p.beginComparison(ctx, e.Index)
+			p.beginComparison(ctx, &e)
 		}
 		p.trackUpload(&e)
 		holdForFeed := p.emit(ctx, e, result)

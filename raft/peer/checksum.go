@@ -163,6 +163,9 @@ func (p *Peer) compareChecksums(ctx actors.Context, i raft.Index, over bool) {
 		return
 	}
 	p.checksums.mismatches++
+	if p.comparison.schedule.enabled { // a restart ends the stop below, but may not end the difference
+		p.comparison.noteDifference(ctx.Now())
+	}
 	if bits.OnesCount64(p.checksums.mismatches) == 1 { // a replica that has diverged may keep sending checksums
 		ctx.Log().Error("replicas of a group have diverged", p.config.Label, "entry", i,
 			"agree", agree, "dissent", differ, "times", p.checksums.mismatches)

@@ -70,19 +70,21 @@ type comparison struct {
 	nextAsk time.Duration
 
 	// These fields outlast a comparison.
-	replayed raft.Index // the end of the log when the replica started; those entries begin no comparison
-	differs  bool       // see [message.Comparison]
-	schedule comparisonSchedule
+	replayedIndex raft.Index // the end of the log when the replica started; those entries begin no comparison
+	replayedTerm  raft.Term
+	differs       bool // see [message.Comparison]
+	schedule      comparisonSchedule
 }
 
 // beginComparison follows the entry that begins a comparison. A replica that is writing a snapshot takes no part.
-func (p *Peer) beginComparison(ctx actors.Context, entry raft.Index) {
+func (p *Peer) beginComparison(ctx actors.Context, e *raft.Entry) {
 	c := &p.comparison
-	if entry <= max(c.replayed, c.entry) {
+	isReplayed := e.Index <= c.replayedIndex && e.Term <= c.replayedTerm
+	if isReplayed || e.Index <= c.entry {
 		return
 	}
 	p.leaveComparison()
-	c.entry, c.members = entry, p.status.Configuration
+	c.entry, c.members = e.Index, p.status.Configuration
 	c.schedule.begun(p.input.Now)
 	if p.snapshots.capturing != nil {
 		ctx.Mark(markDigestSkipped)
@@ -178,8 +180,7 @@ func (p *Peer) receiveDigest(ctx actors.Context, from actors.Ref, m Digest) {
 	}
 	c.hashes[id] = m.Hash
 	if m.Hash != own {
-		c.differs = true
-		c.schedule.awaitOthers(ctx.Now())
+		c.noteDifference(ctx.Now())
 		ctx.Mark(markDigestsDiffer)
 		ctx.Log().Error("two replicas hold different data; please report this", p.config.Label, "entry", c.entry, "other", id)
 		if c.hasMajority(m.Hash) {
@@ -206,6 +207,14 @@ func (p *Peer) maybeCompleteComparison(ctx actors.Context) {
 		return !c.lacks(id) && c.hashes[id] != c.hashes[p.config.Raft.ID]
 	})
 	c.schedule.completed(ctx.Now(), !c.differs)
+}
+
+// noteDifference raises the alert, and has comparisons repeated until one finds all replicas equal.
+func (c *comparison) noteDifference(now time.Duration) {
+	if !c.differs {
+		c.differs = true
+		c.schedule.awaitOthers(now)
+	}
 }
 
 func (c *comparison) lacks(id raft.ID) bool {

@@ -82,7 +82,7 @@ func (p *Peer) notifyOwner(ctx actors.Context) {
 
 // statusResponse describes the replica. A replica that is not running reports no role and no leader.
 func (p *Peer) statusResponse(query string, now time.Duration) message.Status {
-	s := message.Status{Group: p.config.Group, Raft: raft.Status{ID: p.config.Raft.ID}, Stopped: p.stopReason}
+	s := message.Status{Group: p.config.Group, Raft: raft.Status{ID: p.config.Raft.ID, Delivered: p.applied}, Stopped: p.stopReason}
 	s.Comparison = p.comparisonStatus(now)
 	if p.replica != nil {
 		s.Raft, s.Summary = p.status, p.machine.Summary()

@@ -49,7 +49,11 @@ func (p *Peer) recordPanic(value any) {
 	if isBroken || isInRaft {
 		panic(value)
 	}
-	p.panicked = &Panicked{Group: p.config.Group, Entry: p.applying, Value: fmt.Sprint(value), Stack: string(debug.Stack())}
+	text, stack, _ := strings.Cut(fmt.Sprint(value), "\n") // a job adds the stack of its coroutine
+	if !strings.HasPrefix(stack, "goroutine ") {
+		stack += string(debug.Stack())
+	}
+	p.panicked = &Panicked{Group: p.config.Group, Entry: p.applying, Value: text, Stack: stack}
 }
 
 // withTime is [Expiring.WithTime]. Raft calls it, but its panics belong to the state machine.
@@ -74,7 +78,7 @@ func (p *Peer) stopAfterPanic(ctx actors.Context) {
 
 func (p *Peer) describePanic(report Panicked) string {
 	const advice = "see docs/recovery.md#after-a-panic"
-	value, _, _ := strings.Cut(report.Value, "\n")
+	value := report.Value
 	switch {
 	case report.Entry != 0:
 		return fmt.Sprintf("it panicked while applying entry %d (%.200q): %s", report.Entry, value, advice)

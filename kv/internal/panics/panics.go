@@ -4,6 +4,7 @@ package panics
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/understudy-kv/understudy/raft"
 )
@@ -17,10 +18,11 @@ type Error struct {
 }
 
 func (e *Error) Error() string {
+	text, _, _ := strings.Cut(fmt.Sprint(e.value), "\n") // a stack may follow
 	if e.Index == 0 {
-		return fmt.Sprintf("a bug caused a panic: %v", e.value)
+		return fmt.Sprintf("a bug caused a panic: %v", text)
 	}
-	return fmt.Sprintf("a bug caused a panic at log entry %d: %v", e.Index, e.value)
+	return fmt.Sprintf("a bug caused a panic at log entry %d: %v", e.Index, text)
 }
 
 // Catch returns the result of work, or an [*Error] if work panics.

@@ -16,7 +16,7 @@ func Trim(stack []byte) []byte {
 		case f == "panic":
 			frames = nil // the frames above this one handle the panic
 		case strings.HasPrefix(f, "runtime."):
-		case f == "sim.(*actor).handle", f == "sim.(*node).runProtected":
+		case f == "sim.(*actor).handle", f == "sim.(*node).runProtected", strings.HasPrefix(f, "iter.Pull"):
 			return []byte(strings.Join(frames, "\n"))
 		default:
 			frames = append(frames, "  in "+f+" "+fileLine(lines[i+1]))

@@ -76,7 +76,7 @@ func chooseRebuilds(v status.View, node ring.NodeID, only []int) ([]int, error) 
 		return nil, fmt.Errorf("node %d is not up: see 'understudy status'", node)
 	}
 	var stopped []int
-	for _, s := range v.Answers[node].Replicas {
+	for _, s := range append(slices.Clip(v.Answers[node].Replicas), v.Answers[node].Directory) {
 		if p := wire.Partition(s.Group); hasStopped(s) && (only == nil || slices.Contains(only, p)) {
 			stopped = append(stopped, p)
 		}
@@ -112,14 +112,14 @@ func checkRepairable(v status.View, partition int) error {
 	if c := leader.Raft.Configuration; mostWork(c.Voters) && (!c.Joint() || mostWork(c.Outgoing)) {
 		return nil
 	}
-	return fmt.Errorf("partition %d has no leader with a working majority to copy from: see 'understudy status'", partition)
+	return fmt.Errorf("%s has no leader with a working majority to copy from: see 'understudy status'", ring.GroupName(partition))
 }
 
 // rebuild has one replica erased, and waits for its repair.
 func (r replicaRun) rebuild(ctx context.Context, node ring.NodeID, partition int) error {
 	var request *message.RebuildRequest
 	var obstacle error
-	label, lastProgress := fmt.Sprintf("rebuilding partition %d", partition), time.Now()
+	label, lastProgress := "rebuilding "+ring.GroupName(partition), time.Now()
 	erased := false
 	err := r.poll(ctx, func(v status.View) string {
 		s, hosted := v.Answers[node].Replica(partition)
@@ -163,7 +163,8 @@ func (r replicaRun) rebuildAndReport(ctx context.Context, result rebuildResult) 
 			}
 		}
 		// A complete comparison also ends the other replicas' alert.
-		result.Partitions, err = r.compare(ctx, result.Rebuilt)
+		partitions := slices.DeleteFunc(slices.Clone(result.Rebuilt), func(p int) bool { return p == ring.Directory })
+		result.Partitions, err = r.compare(ctx, partitions)
 		if err != nil {
 			return err
 		}

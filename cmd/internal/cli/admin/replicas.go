@@ -40,7 +40,7 @@ type replicaFlags struct {
 
 func (f *replicaFlags) add(cmd *cobra.Command) {
 	f.Add(cmd.Flags())
-	cmd.Flags().Lookup("timeout").Usage = "time limit for connecting, and for a replica that makes no progress"
+	cmd.Flags().Lookup("timeout").Usage = "time limit for connecting, and for a replica that does not respond"
 	cmd.Flags().BoolVar(&f.json, "json", false, "print the result as JSON")
 }
 
