@@ -273,6 +273,7 @@ bench: build ## drive clusters of three processes, in turns with redis-server if
 	$(if $(shell command -v npm),$(MAKE) growth,bin/understudy bench growth)
 	bin/understudy bench commands $(BESIDE_REDIS)
 	bin/understudy bench latency $(BESIDE_REDIS)
+	bin/understudy bench latency --compare
 
 bench-memory: build ## measure peak memory at budgets of 512 MiB and 4 GiB (needs 14 GiB), and eviction
 	bin/understudy bench budget --loads all

@@ -15,6 +15,7 @@ import (
 // errors, because they ask for more than it holds.
 var extraLoads = []budgetLoad{
 	{name: "overfill", summary: "200 writers add values beyond the data limit.", run: (*budgetRun).overfill, mayFail: true, last: true},
+	{name: "compare", summary: "A comparison of the replicas, with 20 writers.", run: (*budgetRun).compare},
 	{name: "large-writers", summary: "50 writers of 10 MB values, at all nodes.", run: (*budgetRun).largeWriters},
 	{name: "long-replies", summary: "30 connections send MGET for 30 MB, and three for 500 MB.", run: (*budgetRun).longReplies, mayFail: true},
 	{name: "write-replies", summary: "200 connections send GETSET with pipelines of 8.", run: (*budgetRun).writeReplies},

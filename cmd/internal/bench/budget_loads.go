@@ -12,8 +12,6 @@ import (
 	"strings"
 	"syscall"
 	"time"
-
-	"github.com/understudy-kv/understudy/cmd/internal/processes"
 )
 
 // A budgetLoad is one load of the [Budget] benchmark.
@@ -153,19 +151,32 @@ func (r *budgetRun) manyConnections(ctx context.Context) error {
 }
 
 func (r *budgetRun) backUp(ctx context.Context) error {
+	file := filepath.Join(r.cluster.Data, "backup.rdb")
+	defer os.Remove(file)
+	return r.during(ctx, func() error { return r.operate(ctx, "backup", file) }, r.writers(r.leader, 20, 1))
+}
+
+// compare accepts a comparison that the nodes cancel, because that is how they keep their budget.
+func (r *budgetRun) compare(ctx context.Context) error {
+	const exitIncomplete = 3
+	return r.during(ctx, func() error {
+		err := r.operate(ctx, "compare")
+		if exit, exited := errors.AsType[*exec.ExitError](err); exited && exit.ExitCode() == exitIncomplete {
+			return nil
+		}
+		return err
+	}, r.writers(r.leader, 20, 1))
+}
+
+// operate runs a subcommand against the cluster.
+func (r *budgetRun) operate(ctx context.Context, args ...string) error {
 	program, err := os.Executable()
 	if err != nil {
 		return err
 	}
-	file := filepath.Join(r.cluster.Data, "backup.rdb")
-	defer os.Remove(file)
-	args := slices.Concat([]string{"backup", file, "--addr", r.cluster.PeerAddress(r.leader)}, r.TLSFlags)
-	return r.during(ctx, func() error {
-		cmd := exec.CommandContext(ctx, cmp.Or(r.Program, program), args...)
-		cmd.Env = processes.WithoutCredentials(os.Environ())
-		_, _, err := timeProcess(cmd)
-		return err
-	}, r.writers(r.leader, 20, 1))
+	args = slices.Concat(args, []string{"--addr", r.cluster.PeerAddress(r.leader)}, r.TLSFlags)
+	_, _, err = timeProcess(exec.CommandContext(ctx, cmp.Or(r.Program, program), args...))
+	return err
 }
 
 // catchUp makes a follower load its old data, and then replace it with the leader's log or snapshot.

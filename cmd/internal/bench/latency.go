@@ -22,6 +22,7 @@ type Latency struct {
 	Pause       time.Duration // the length of the phases without other work
 	RedisServer string
 	Chart       string
+	Compare     bool // adds a phase, which Redis and older releases lack
 	Options
 }
 
@@ -109,9 +110,13 @@ func (r *latencyRun) run(ctx context.Context) error {
 		{"scan", nil, r.scan},
 		{"expiry", r.setDeadlines, r.awaitExpiry},
 		{"backup", nil, r.system.backUp},
+		{"compare", nil, r.compare},
 		{"restart", r.stopAll, r.startAll},
 		{"restarted", nil, r.pause},
 	} {
+		if phase.name == "compare" && !r.Compare {
+			continue
+		}
 		fmt.Fprintf(r.progress, "%s: %s\n", r.name, phase.name)
 		if phase.prepare != nil {
 			if err := phase.prepare(ctx); err != nil {
@@ -212,6 +217,10 @@ func (r *latencyRun) awaitExpiry(ctx context.Context) error {
 		keys, err := strconv.Atoi(reply)
 		return err == nil && keys <= r.lastingKeys()
 	})
+}
+
+func (r *latencyRun) compare(ctx context.Context) error {
+	return r.system.(threeNodes).operate(ctx, "compare")
 }
 
 func (r *latencyRun) stopAll(context.Context) error {

@@ -103,7 +103,12 @@ func (n threeNodes) master(ctx context.Context) (endpoint, error) {
 }
 
 func (n threeNodes) backUp(ctx context.Context) error {
-	args := []string{"backup", filepath.Join(n.cluster.Data, "backup.rdb"), "--addr", n.cluster.PeerAddress(0)}
+	return n.operate(ctx, "backup", filepath.Join(n.cluster.Data, "backup.rdb"))
+}
+
+// operate runs a subcommand against the cluster.
+func (n threeNodes) operate(ctx context.Context, args ...string) error {
+	args = append(args, "--addr", n.cluster.PeerAddress(0))
 	_, _, err := timeProcess(exec.CommandContext(ctx, n.cluster.Program, append(args, n.tlsFlags...)...))
 	return err
 }

@@ -32,6 +32,7 @@ Phases:
   scan       a client runs a full SCAN with MATCH and COUNT 1000
   expiry     a tenth of the keys expire at once, until all are removed
   backup     'understudy backup' or BGSAVE runs
+  compare    'understudy compare' runs, if --compare is set
   restart    all processes restart, until they accept a write; there is no load
   restarted  no other client is active
 
@@ -48,6 +49,7 @@ Ten million keys need 10 GiB of memory and 20 GiB of disk space.`,
 	flags.DurationVar(&f.Pause, "pause", 10*time.Second, "length of the phases idle and restarted")
 	flags.StringVar(&f.RedisServer, "redis-server", "", "Redis `binary` to start and compare with")
 	flags.StringVar(&f.Chart, "chart", "", "SVG `file` to write a chart of the latency over time to")
+	flags.BoolVar(&f.Compare, "compare", false, "also measure a comparison of the replicas")
 	flags.IntVar(&f.Partitions, "partitions", 1, "number of partitions in the benchmark's cluster")
 	cli.NotFromEnvironment(flags, "redis-server")
 	common.addProgram(cmd)
@@ -58,6 +60,9 @@ Ten million keys need 10 GiB of memory and 20 GiB of disk space.`,
 func validateLatency(f *bench.Latency) error {
 	if f.Pause <= 0 {
 		return errors.New("--pause must be greater than 0")
+	}
+	if f.Compare && (f.RedisServer != "" || f.Chart != "") {
+		return errors.New("--compare cannot be combined with --redis-server or --chart")
 	}
 	if _, err := os.Stat(filepath.Dir(f.Chart)); err != nil {
 		return fmt.Errorf("--chart: %w", err)
