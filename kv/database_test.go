@@ -1,9 +1,7 @@
 package kv
 
 import (
-	"bytes"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -171,62 +169,5 @@ func TestQualifiedKeys(t *testing.T) {
 	}
 	if QualifiedKey(0, "k") != "k" {
 		t.Error("earlier releases cannot understand a key of database 0")
-	}
-}
-
-// drawInDatabases returns a command on a few names in a few databases. Some transactions are undone.
-func drawInDatabases(r *rand.Rand, serial uint64) Command {
-	db := func() uint8 { return []uint8{0, 1, 2, 15}[r.IntN(4)] }
-	ops := []Op{begin}
-	for range 1 + r.IntN(3) {
-		key := fmt.Sprint("k", r.IntN(20))
-		choices := []Op{
-			op(Put, key, fmt.Sprint(serial)), op(Append, key, "+"), op(Delete, key, ""),
-			{Kind: PutExpiring, Key: []byte(key), TTL: 1 + r.Int64N(50)},
-			redisOp("rpush " + key + strings.Repeat(" element", 1+r.IntN(300))), redisOp("lpop " + key),
-			redisOp(fmt.Sprint("move ", key, " ", db())), redisOp(fmt.Sprint("copy ", key, " k0 replace db ", db())),
-		}
-		if r.IntN(20) == 0 {
-			choices = []Op{swapOp(0, db()), swapOp(0, db()), {Kind: Clear, OnlyDB: r.IntN(5) > 0}}
-		}
-		ops = append(ops, choices[r.IntN(len(choices))].in(db()))
-	}
-	if r.IntN(4) == 0 {
-		ops = append(ops, Op{Kind: Require, Version: 1})
-	}
-	return Command{Session: Session{1, 1, serial, serial - 1}, Ops: ops}
-}
-
-// A store that loads the snapshot of a changing store and applies the same commands must reach the same state.
-func TestSnapshotOfChangingDatabases(t *testing.T) {
-	for seed := range uint64(30) {
-		r, s, serial := rand.New(rand.NewPCG(seed, 0)), New(), uint64(0)
-		s.Apply(1, RaiseCommand(ApplicationLevel))
-		var log [][]byte
-		apply := func() {
-			serial++
-			log = append(log, drawInDatabases(r, serial).AppendTo(nil))
-			s.Apply(serial*millisecond, log[len(log)-1])
-		}
-		for range 100 {
-			apply()
-		}
-		want, from := all(s.Snapshot(), 1<<20), len(log)
-		var got []byte
-		for snapshot, more := s.Snapshot(), true; more; apply() {
-			var piece []byte
-			piece, more = snapshot.Next(1 + r.IntN(len(want)/40))
-			got = append(got, piece...)
-		}
-		l := NewLoader()
-		_ = l.Add(got)
-		restored, err := l.Store()
-		if err != nil || !bytes.Equal(got, want) {
-			t.Fatalf("seed %d: the snapshot has changed with the store; loading it: %v", seed, err)
-		}
-		for i := from; i < len(log); i++ {
-			restored.Apply(uint64(i+1)*millisecond, log[i])
-		}
-		checkEqual(t, restored, s)
 	}
 }

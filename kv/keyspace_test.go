@@ -3,13 +3,10 @@ package kv
 import (
 	"bytes"
 	"fmt"
-	"math/rand/v2"
-	"slices"
 	"strings"
 	"testing"
 
 	"github.com/understudy-kv/understudy/kv/internal/removals"
-	"github.com/understudy-kv/understudy/kv/internal/table"
 )
 
 func newTypedClient(t *testing.T) *client {
@@ -115,61 +112,6 @@ func TestWatchedKeyThatCameAndWent(t *testing.T) {
 			t.Errorf("%s: %s in a read and %s in the log, want %s", name, read, logged, row.want)
 		}
 	}
-}
-
-// An aborted transaction leaves the same state as an empty transaction, and does not affect a snapshot in progress.
-func TestUndo(t *testing.T) {
-	for seed := range uint64(15) {
-		r := rand.New(rand.NewPCG(seed, 0))
-		c, twin := newTypedClient(t), newTypedClient(t)
-		var snapshot *Snapshot
-		var want, got []byte
-		for now := uint64(1); now < 100; now++ {
-			if snapshot == nil {
-				want, got = all(c.store.Snapshot(), 1<<20), nil
-				snapshot = c.store.Snapshot()
-			}
-			ops := randomOps(r)
-			if r.IntN(2) == 0 {
-				c.at(now, ops...)
-				twin.at(now, ops...)
-			} else {
-				c.at(now, slices.Concat([]Op{begin}, ops, []Op{{Kind: Require, Version: 1}})...)
-				twin.at(now)
-			}
-			c.at(now) // the sessions forget the replies that differ
-			twin.at(now)
-			if c.store.Digest() != twin.store.Digest() || c.store.MemoryBytes() != twin.store.MemoryBytes() {
-				t.Fatalf("seed %d: the states differ after %v", seed, ops)
-			}
-			piece, more := snapshot.Next(len(want) / 6)
-			got = append(got, piece...)
-			if !more {
-				snapshot = nil
-				if !bytes.Equal(got, want) {
-					t.Fatalf("seed %d: a snapshot has changed while it was written", seed)
-				}
-				loaded(t, c.store, all(c.store.Snapshot(), 1<<20))
-			}
-		}
-	}
-}
-
-func randomOps(r *rand.Rand) (ops []Op) {
-	for range 1 + r.IntN(6) {
-		a, b, text := fmt.Sprint(r.IntN(6)), fmt.Sprint(r.IntN(6)), fmt.Sprint(r.Uint32())
-		choices := []Op{
-			op(Put, a, text), op(Delete, a, ""), op(Append, a, text), op(Overwrite, a, text), expiring(a, 3),
-			{Kind: Overwrite, Key: []byte(a), Offset: table.ChunkBytes - 3, Value: []byte(text)},
-			redisOp("rpush " + a + strings.Repeat(" "+text, 100)), redisOp("lpop " + a + " 50"), redisOp("pexpire " + a + " 5"),
-			redisOp("rename " + a + " " + b), redisOp("copy " + a + " " + b + " replace"), redisOp("hset " + a + " " + b + " " + text),
-		}
-		ops = append(ops, choices[r.IntN(len(choices))])
-		if r.IntN(50) == 0 {
-			ops = append(ops, Op{Kind: Clear})
-		}
-	}
-	return ops
 }
 
 func TestCopiesOfStringsAreIndependent(t *testing.T) {

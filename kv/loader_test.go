@@ -263,15 +263,16 @@ func TestLoadAllocatesWhatArrives(t *testing.T) {
 // For any bytes, split at any position, a loader either returns an error, or loads a store whose snapshot has exactly
 // those bytes.
 func FuzzLoader(f *testing.F) {
-	c := newCouple(1, 20)
+	w, s := &workload{Rand: rand.New(rand.NewPCG(1, 1)), stamp: 1000, sessions: make([]Session, 12), keys: 20}, New()
 	for range 100 {
-		c.apply()
+		command := w.command()
+		s.Apply(w.wait(), command.AppendTo(nil))
 	}
 	f.Add(all(New().Snapshot(), 1<<20), uint64(0), true)
 	f.Add(stated(9, 0, 2, 1, 'a', 1, 0, 0, 0, 0, 0, 0, 0, 1, 'x', 1, 'b', 9, 0, 0, 0, 0, 0, 0, 0, 0), uint64(1), true)
 	f.Add(stated(9, 1, 0, 1, 0, 0, 0, 0, 0, 0, 0, 2, 0, 0, 0, 0, 0, 0, 0, 3, 0, 0, 0, 0, 0, 0, 0, 4, 1, 1, 1, 'r'),
 		uint64(2), true)
-	f.Add(all(c.first.Snapshot(), 1<<20), uint64(3), false)
+	f.Add(all(s.Snapshot(), 1<<20), uint64(3), false)
 	typed := New()
 	typed.Apply(1, RaiseCommand(TypesLevel))
 	typed.Apply(2, everyType().AppendTo(nil))

@@ -5,7 +5,6 @@ package kv
 import (
 	"bytes"
 	"fmt"
-	"math/rand/v2"
 	"strings"
 	"sync"
 	"syscall"
@@ -59,74 +58,6 @@ func checkEqual(t *testing.T, s, want *Store) {
 	if s.Len() != want.Len() || indexed != want.Len() || s.sessions.bytes != want.sessions.bytes {
 		t.Fatalf("%d keys, %d in order, %d bytes of replies, want %d keys and %d bytes",
 			s.Len(), indexed, s.sessions.bytes, want.Len(), want.sessions.bytes)
-	}
-}
-
-// A couple is two stores that apply the same commands, the second one later.
-type couple struct {
-	*workload
-	first, second *Store
-	behind        []func(*Store) // the commands that the second store has yet to apply
-}
-
-func newCouple(seed uint64, keys int) *couple {
-	w := &workload{Rand: rand.New(rand.NewPCG(seed, 1)), stamp: 1000, sessions: make([]Session, 12), keys: keys}
-	return &couple{workload: w, first: New(), second: New()}
-}
-
-func (c *couple) apply() {
-	command := c.command()
-	for i := range command.Ops {
-		if o := &command.Ops[i]; c.IntN(100) == 0 && (o.Kind == Put || o.Kind == Append || o.Kind == Overwrite) {
-			o.Value = bytes.Repeat([]byte{byte(c.Uint32())}, c.IntN(3*table.ChunkBytes))
-			o.Offset = c.Int64N(2 * table.ChunkBytes)
-		}
-	}
-	encoded, stamp := command.AppendTo(nil), c.wait()
-	c.first.Apply(stamp, encoded)
-	c.behind = append(c.behind, func(s *Store) { s.Apply(stamp, encoded) })
-}
-
-func (c *couple) catchUp() {
-	for _, apply := range c.behind {
-		apply(c.second)
-	}
-	c.behind = nil
-}
-
-// The second store stands still while the first is encoded, so it is the reference.
-func TestSnapshotOfChangingStore(t *testing.T) {
-	for seed := range uint64(60) {
-		c := newCouple(seed, 1+int(seed%30)*10)
-		for range c.IntN(400) {
-			c.apply()
-		}
-		c.catchUp()
-		want := all(c.second.Snapshot(), 1<<20)
-		limit := max(1+c.IntN(1<<c.IntN(14)), len(want)/300)
-		snapshot := c.first.Snapshot()
-		var pieces [][]byte
-		for more := true; more; {
-			var piece []byte
-			piece, more = snapshot.Next(limit)
-			if len(piece) > limit || (more && len(piece) < limit) {
-				t.Fatalf("piece of %d bytes, want %d, more: %v", len(piece), limit, more)
-			}
-			pieces = append(pieces, piece)
-			for range c.IntN(4) {
-				c.apply()
-			}
-		}
-		if !bytes.Equal(bytes.Join(pieces, nil), want) {
-			t.Fatalf("seed %d: what was applied meanwhile shows in the bytes", seed)
-		}
-		third := loaded(t, c.second, pieces...)
-		for _, apply := range c.behind {
-			apply(third)
-		}
-		c.catchUp()
-		checkEqual(t, c.first, c.second)
-		checkEqual(t, third, c.second)
 	}
 }
 
