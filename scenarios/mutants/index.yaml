@@ -2887,18 +2887,50 @@
   bug: a logged command sees the replica's own estimate of a key's use
   package: kv/server/resp
   checks: [TestOnlyReadsSeeEstimatesOfUse]
+- id: SM01
+  bug: a snapshot that is in the middle of a string sees a later write in place
+  package: kv
+  checks: [TestModel]
+- id: SM02
+  bug: a copy of a string shares the room into which both append
+  package: kv
+  checks: [TestModel]
+- id: SM03
+  bug: a snapshot does not protect the collection that its last entry has written
+  package: kv
+  checks: [TestModel]
+- id: SM04
+  bug: a logged read remembers its answer, although its entry changes the value again
+  package: kv
+  checks: [TestModel]
+- id: SM05
+  bug: a stream's tail keeps an entry that was rolled back
+  package: kv
+  checks: [TestModel]
+- id: SM06
+  bug: a hash with exactly 512 fields loses its order
+  package: kv
+  checks: [TestModel]
+- id: SM07
+  bug: a read changes the order in which scripts are evicted
+  package: kv
+  checks: [TestModel]
+- id: SM08
+  bug: a snapshot during a move makes its replica stop expiry early
+  package: kv
+  checks: [TestSnapshotDoesNotChangeWhichKeysExpire]
 - id: IP01
   bug: a rollback leaves a write in place
   package: kv
-  checks: [TestWritesInPlaceAreInvisible]
+  checks: [TestModel]
 - id: IP02
   bug: a copy or a snapshot shares a chunk that is changed in place
   package: kv
-  checks: [TestWritesInPlaceAreInvisible]
+  checks: [TestModel]
 - id: IP03
   bug: a result refers to a chunk that is changed in place
   package: kv
-  checks: [TestWritesInPlaceAreInvisible]
+  checks: [TestModel]
 - id: IP04
   bug: a logged command remembers an answer, although its entry changes the value again
   package: kv
