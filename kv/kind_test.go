@@ -151,9 +151,11 @@ func TestEveryKindRuns(t *testing.T) {
 		if k.is(roundOnly) && !k.is(headsRound) {
 			command.Ops = []Op{StepHeader{ID: stepID(1, 1)}.Op(Step), exampleOf(k)}
 		}
+		command.Scripts = ScriptTexts(command.Ops, true)
 		if command.IsWrite() {
-			if c.apply(c.next(true, command.Ops...)).Verdict == Invalid {
-				t.Errorf("%v is invalid in the log", k)
+			command.Session = Session{ID: 2, Serial: 1}
+			if verdict := c.apply(command).Verdict; verdict != Applied && verdict != PiecesLost {
+				t.Errorf("the write %v is %v", k, verdict)
 			}
 			continue
 		}

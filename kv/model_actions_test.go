@@ -188,7 +188,13 @@ func (r *modelRun) holdLongReply() {
 func (r *modelRun) dump() {
 	if result := r.ask(r.home(), redisOp("dump "+r.keys[0])); result.Code == OK {
 		payload, _, _ := reply.First(result.Value)
-		r.payload = string(payload.Text)
+		r.payload, r.dumped = string(payload.Text), nil
+		// A stream may get other blocks, and fields may expire meanwhile.
+		s, key := r.home().reference, []byte(r.keys[0])
+		if old := liveRecord(s, 0, key); old != nil && !old.Value.IsStream() && old.Value.FirstFieldDeadline() == 0 {
+			r.dumped = plainValueOf(s, 0, key)
+			r.dumped.expires = 0
+		}
 	}
 }
 

@@ -92,12 +92,15 @@ func changedKeys(a, b modelData) (changed []tableKey) {
 // checkEntry checks what an entry has done to the reference. It uses up s, which holds the state before the entry.
 func (g *modelGroup) checkEntry(s *Store, e modelEntry, reply Reply, events Events) {
 	g.checkBackground(s, e)
+	g.checkLimits(e, reply, s.storedBytes())
+	g.checkDue()
 	c, time, isPredictable := e.command, g.reference.clock, true
 	switch isRepeated := g.checkSession(c.Session, reply); {
 	case isRepeated || reply.Verdict != Applied || len(c.Ops) == 0 || c.only(Piece):
 	case c.Ops[0].Kind == Step:
 		time = max(time, g.repeatStep(s, c, reply.Results))
 	case !c.isOfRound():
+		g.checkAdmission(c, reply)
 		isPredictable = g.repeatOps(s, c.Ops, reply.Results, nil)
 	}
 
@@ -106,6 +109,10 @@ func (g *modelGroup) checkEntry(s *Store, e modelEntry, reply Reply, events Even
 	g.checkReportedChanges(before, events.Changes)
 	for key, r := range g.data { // any order: each key is independent
 		g.lastWrite[key] = r.version
+	}
+	isUndone := !slices.ContainsFunc(reply.Results, func(r Result) bool { return r.Code != Aborted && r.Code != Mismatch })
+	if isUndone && has(c.Ops, Begin) && len(c.Parts) == 0 && len(events.Messages) != len(s.events.Messages) {
+		g.fail("a transaction that was undone has published %v", events.Messages)
 	}
 	if !isPredictable {
 		return
@@ -177,45 +184,6 @@ func queuedElements(s *Store) (n int) {
 		}
 	}
 	return n
-}
-
-// checkSession reports whether a command has run before. It must then get the same reply, as long as its client may need that.
-func (g *modelGroup) checkSession(session Session, reply Reply) (isRepeated bool) {
-	session.Acked = 0
-	first, isRepeated := g.answered[session]
-	switch {
-	case !isRepeated:
-		if reply.Verdict == Applied && session.ID != 0 {
-			g.answered[session] = reply
-		}
-	case reply.Verdict == StaleSerial && session.Serial <= g.acked[session.ID]:
-	case reply.Verdict == SessionExpired && g.stamp-session.Born > SessionTTL:
-	case reply.Verdict == Forgotten && (g.abandoned[session.ID] || g.firstLevel < TypesLevel):
-	case !equalReplies(reply, first):
-		g.fail("a repeated command gets %v, but its first reply was %v", reply, first)
-	default:
-		g.reached["duplicate"]++
-	}
-	return isRepeated
-}
-
-// checkReportedChanges checks that each changed key has a new version, and that client-side caches learn of it.
-func (g *modelGroup) checkReportedChanges(before modelData, changes []Event) {
-	reported := map[string]bool{}
-	for _, change := range changes {
-		if change.Kind != KeyChanged {
-			return
-		}
-		reported[change.Name] = true
-	}
-	for _, key := range changedKeys(before, g.data) {
-		if r, present := g.data[key]; present && r.version != g.stamp {
-			g.fail("%v has changed without a new version", key)
-		}
-		if !reported[key.key] && !isUnconfirmedTable(key.table) {
-			g.fail("%v has changed without an event", key)
-		}
-	}
 }
 
 // repeatStep repeats a Step, and returns the time at which its operations have run. A committed step must still give the results

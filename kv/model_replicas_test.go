@@ -309,6 +309,7 @@ func (g *modelGroup) query(commands ...Command) (reply Reply) {
 			g.fail("%v", bug)
 		}
 		reply = g.decode(got)
+		g.checkAdmission(c, reply)
 		if slices.ContainsFunc(c.Ops, isEstimate) {
 			continue
 		}

@@ -128,6 +128,12 @@ func (r *modelRun) moveKeys() {
 	if changed := changedKeys(r.dataIn(keys), want); len(changed) > 0 {
 		r.fail("a move has changed %v", changed)
 	}
+	settings := func(s *Store) []byte {
+		return slices.Concat(s.notificationSection(), s.evictionSection(), s.redeliverySection())
+	}
+	if r.layout == next && !slices.Equal(settings(r.groups[0].reference), settings(r.groups[1].reference)) {
+		r.fail("a move has not copied the settings")
+	}
 	if r.layout.Changing() && !r.OneIn(4) {
 		r.moveKeys()
 	}

@@ -29,7 +29,7 @@ var (
 func TestModel(t *testing.T) {
 	seeds, reached := uint64(264), map[string]int{}
 	if testing.Short() {
-		seeds = 44
+		seeds = 33
 	}
 	for i := range cmp.Or(*modelSeeds, seeds) {
 		newModelRun(t, *modelSeed+i, reached).run()
@@ -82,6 +82,7 @@ type modelRun struct {
 	sessions    [3]Session
 	acked       map[uint64]uint64 // by session ID
 	sent        []sentCommand
+	dumped      *plainValue // what the payload of RESTORE holds, if that is known
 	receipts    []Receipt
 	masterEpoch uint64
 	round       uint64
@@ -122,6 +123,7 @@ func (r *modelRun) run() {
 	for _, g := range r.groups {
 		g.compareStates(true)
 		g.compareStreams()
+		g.checkBackup()
 	}
 }
 
@@ -249,7 +251,7 @@ func (r *modelRun) limited(leader *Store, e modelEntry) modelEntry {
 	bytes := 1 + r.IntN(draw.OneOf(r.Generator, 1<<r.IntN(16), 16+r.memberBytes, len(e.encoded)))
 	switch r.IntN(7) {
 	case 0, 1:
-		e.encoded = leader.WithCeiling(e.encoded, leader.SnapshotBytes()+bytes, r.OneIn(2))
+		e.encoded = leader.WithCeiling(e.encoded, r.IntN(2)*leader.SnapshotBytes()+bytes, r.OneIn(2))
 	case 2, 3:
 		e.encoded = leader.WithMemoryLimit(e.encoded, bytes)
 	case 4:

@@ -18,9 +18,10 @@ import (
 
 // A plainValue is the content of a key.
 type plainValue struct {
-	text   []byte
-	list   []string
-	fields map[string]string // of any other collection
+	text    []byte
+	list    []string
+	fields  map[string]string // of any other collection
+	expires int64
 }
 
 func liveRecord(s *Store, db uint8, key []byte) *table.Record {
@@ -28,7 +29,8 @@ func liveRecord(s *Store, db uint8, key []byte) *table.Record {
 }
 
 func plainValueOf(s *Store, db uint8, key []byte) *plainValue {
-	v, r := &plainValue{fields: map[string]string{}}, liveRecord(s, db, key)
+	r := liveRecord(s, db, key)
+	v := &plainValue{fields: map[string]string{}, expires: r.Expiry()}
 	switch {
 	case r == nil:
 	case !r.Value.IsCollection():
@@ -55,6 +57,12 @@ func (g *modelGroup) specify(s *Store, o Op) (check func(Result)) {
 	if o.Kind.is(basic) && !o.Keyless() {
 		return g.specifyString(s, o)
 	}
+	if o.Kind == Clear || o.Kind == Swap {
+		return g.specifyDatabases(s, o)
+	}
+	if o.Kind == Require && o.Version == 1 {
+		g.fail("%v has passed", o)
+	}
 	if o.Kind != Do || o.Key == nil {
 		return func(Result) {}
 	}
@@ -71,6 +79,8 @@ func (g *modelGroup) specify(s *Store, o Op) (check func(Result)) {
 			return
 		case name == "rename" || isCopied:
 			key = o.Args[2]
+		case name == "restore" && args[0] == "0" && args[1] == g.payload && g.dumped != nil:
+			want = g.dumped
 		case want.runOnBits(name, args, &w), want.runOnList(name, args, &w), want.runOnFields(name, args, &w):
 		case o.IsWrite():
 			return
@@ -78,8 +88,31 @@ func (g *modelGroup) specify(s *Store, o Op) (check func(Result)) {
 		if w.Buf != nil && !bytes.Equal(result.Value, w.Buf) {
 			g.fail("%v returns a wrong reply: %s", o, difference(result.Value, w.Buf))
 		}
+		if r := liveRecord(s, o.DB, key); r != nil && r.Expires != want.expires {
+			g.fail("%v leaves the deadline %d, want %d", o, r.Expires, want.expires)
+		}
 		if !plainValueOf(s, o.DB, key).equal(want) {
 			g.fail("%v leaves a wrong value at %q", o, key)
+		}
+	}
+}
+
+func (g *modelGroup) specifyDatabases(s *Store, o Op) (check func(Result)) {
+	want := modelData{}
+	for key, r := range dataAt(s, 0) { // any order: each key is independent
+		switch db := databaseOf(key.table); {
+		case o.Kind == Clear && (db == o.DB || !o.OnlyDB):
+			continue
+		case o.Kind == Swap && db == o.DB:
+			key.table += o.OtherDB - db
+		case o.Kind == Swap && db == o.OtherDB:
+			key.table += o.DB - db
+		}
+		want[key] = r
+	}
+	return func(Result) {
+		if wrong := changedKeys(dataAt(s, 0), want); len(wrong) > 0 {
+			g.fail("%v leaves wrong values at %v", o, wrong)
 		}
 	}
 }
