@@ -20,17 +20,30 @@ const (
 type history struct {
 	queues     []string
 	jobs       map[string]*job
-	pushed     []*job          // the jobs whose pushes were acknowledged
-	received   int             // different jobs
-	unanswered []driver.Period // the pops that may have taken a job without returning it
+	pushed     []*job // the jobs whose pushes were acknowledged
+	received   int    // different jobs
+	unanswered []lostPop
+}
+
+// A pop is a command that takes up to count jobs from one of its queues.
+type pop struct {
+	command driver.Command
+	queues  []string
+	count   int
+}
+
+// A lostPop may have taken jobs without returning them.
+type lostPop struct {
+	pop
+	driver.Period
 }
 
 type job struct {
-	name       string
-	deliveries []delivery
-	queuedAt   time.Duration   // the beginning of the last reading that found it
-	absences   []driver.Period // in which it had not been received, and every reading missed it
-	isAbsent   bool
+	name, queue string
+	deliveries  []delivery
+	queuedAt    time.Duration   // the beginning of the last reading that found it
+	absences    []driver.Period // in which it had not been received, and every reading missed it
+	isAbsent    bool
 }
 
 // A delivery is a pop that has returned a job.
@@ -39,10 +52,10 @@ type delivery struct {
 	address string
 }
 
-func (h *history) notePop(r driver.Result, address string) {
+func (h *history) notePop(p pop, r driver.Result, address string) {
 	period := driver.Period{From: r.Began, To: r.Ended}
 	if r.Outcome == driver.Unknown {
-		h.unanswered = append(h.unanswered, period)
+		h.unanswered = append(h.unanswered, lostPop{p, period})
 	}
 	for _, j := range h.jobsIn(r.Value) {
 		if len(j.deliveries) == 0 {
@@ -73,7 +86,7 @@ func (j *job) lost() check.Violation {
 func (h *history) check(faults driver.Faults, c driver.Conditions) (violations []check.Violation) {
 	for _, j := range h.pushed {
 		for _, absence := range j.absences {
-			if !c.WrongClocks && h.isTooLong(absence, faults) {
+			if !c.WrongClocks && h.isTooLong(j.queue, absence, faults) {
 				violations = append(violations, driver.NewViolation(check.JobsKept, absence.To,
 					"job %s was neither received nor queued for %v, although a healthy majority existed", j.name, absence.Length()))
 			}
@@ -88,17 +101,45 @@ func (h *history) check(faults driver.Faults, c driver.Conditions) (violations [
 	return violations
 }
 
-// isTooLong reports whether a job must have returned during an absence. After another fault or another unanswered pop, it may
-// have returned and been lost again between two readings.
-func (h *history) isTooLong(absence driver.Period, faults driver.Faults) bool {
-	if absence.Length() <= returnLimit {
-		return false
+// isTooLong reports whether a job of a queue must have returned during an absence. Between two readings, the job may have
+// returned and been lost again, to another fault or to another unanswered pop. Such a pop only restarts the time limit, and only
+// for as many jobs as it can take.
+func (h *history) isTooLong(queue string, absence driver.Period, faults driver.Faults) bool {
+	for due := absence.From + returnLimit; due < absence.To; {
+		whole, later := driver.Period{From: absence.From, To: due}, driver.Period{From: absence.From + aftermath, To: due}
+		changes := func(f driver.Fault) bool { return later.Contains(f.From) || later.Contains(f.To) }
+		if !faults.KeepMajority(whole) || slices.ContainsFunc(faults.List, changes) {
+			return false
+		}
+		taken, last := h.lostPops(queue, later)
+		if taken < h.countAbsent(queue, whole) || last+returnLimit <= due {
+			return true
+		}
+		due = last + returnLimit
 	}
-	absence.To = absence.From + returnLimit
-	later := driver.Period{From: absence.From + aftermath, To: absence.To}
-	changes := func(f driver.Fault) bool { return later.Contains(f.From) || later.Contains(f.To) }
-	overlaps := func(pop driver.Period) bool { return pop.Within(later).Length() >= 0 }
-	return faults.KeepMajority(absence) && !slices.ContainsFunc(faults.List, changes) && !slices.ContainsFunc(h.unanswered, overlaps)
+	return false
+}
+
+// lostPops returns how many jobs the unanswered pops of a period can have taken from a queue, and when the last such pop ended.
+func (h *history) lostPops(queue string, during driver.Period) (jobs int, last time.Duration) {
+	for _, p := range h.unanswered {
+		if slices.Contains(p.queues, queue) && p.Within(during).Length() >= 0 {
+			jobs += p.count
+			last = max(last, p.To)
+		}
+	}
+	return jobs, last
+}
+
+// countAbsent returns how many jobs of a queue vanished at the beginning of a period, and were absent until its end.
+func (h *history) countAbsent(queue string, p driver.Period) (jobs int) {
+	matches := func(absence driver.Period) bool { return absence.From == p.From && absence.To > p.To }
+	for _, j := range h.pushed {
+		if j.queue == queue && slices.ContainsFunc(j.absences, matches) {
+			jobs++
+		}
+	}
+	return jobs
 }
 
 func (d delivery) isNear(faults driver.Faults) bool {

@@ -41,3 +41,28 @@ func TestHistories(t *testing.T) {
 		}
 	}
 }
+
+func TestUnansweredPopsExcuseOnlyWhatTheyCanTake(t *testing.T) {
+	lost := func(queue string, count int, second time.Duration) lostPop {
+		return lostPop{pop{queues: []string{queue}, count: count}, driver.Period{From: second * time.Second, To: second * time.Second}}
+	}
+	// Two jobs of queue a vanish after 20 seconds.
+	for name, test := range map[string]struct {
+		pops    []lostPop
+		until   time.Duration
+		tooLong bool
+	}{
+		"taken again":          {[]lostPop{lost("a", 2, 30)}, 44 * time.Second, false},
+		"taken twice more":     {[]lostPop{lost("a", 2, 40), lost("a", 2, 30)}, 54 * time.Second, false},
+		"late after the pop":   {[]lostPop{lost("a", 2, 30)}, 46 * time.Second, true},
+		"pop after the limit":  {[]lostPop{lost("a", 2, 36)}, 44 * time.Second, true},
+		"pop of another queue": {[]lostPop{lost("b", 2, 30)}, 44 * time.Second, true},
+		"pop of one job":       {[]lostPop{lost("a", 1, 30)}, 44 * time.Second, true},
+	} {
+		j := &job{queue: "a", absences: []driver.Period{{From: 20 * time.Second, To: test.until}}}
+		h := history{pushed: []*job{j, j}, unanswered: test.pops}
+		if got := h.check(driver.Faults{}, driver.Conditions{}); (len(got) > 0) != test.tooLong {
+			t.Errorf("%s: got %v", name, got)
+		}
+	}
+}

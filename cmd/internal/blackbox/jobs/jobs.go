@@ -82,10 +82,11 @@ func (h *history) produce(c *driver.Client) {
 		if len(h.pushed)-h.received >= maxBacklog {
 			continue
 		}
-		args := []any{"LPUSH", driver.Pick(c.Rand, h.queues)}
+		queue := driver.Pick(c.Rand, h.queues)
+		args := []any{"LPUSH", queue}
 		batch := make([]*job, 1+c.Rand.IntN(mostPerPush))
 		for i := range batch {
-			batch[i] = &job{name: fmt.Sprint("#", len(h.jobs))}
+			batch[i] = &job{name: fmt.Sprint("#", len(h.jobs)), queue: queue}
 			h.jobs[batch[i].name] = batch[i]
 			args = append(args, batch[i].name)
 		}
@@ -105,9 +106,10 @@ func (h *history) work(c *driver.Client) {
 		c.Timeout = driver.Pick(c.Rand, []time.Duration{0, time.Second, 5 * time.Second})
 	}
 	for c.TakePause() {
-		pops := slices.Repeat([]driver.Command{h.drawPop(c)}, driver.Pick(c.Rand, []int{1, 1, 1, 3}))
+		p := h.drawPop(c)
+		pops := slices.Repeat([]driver.Command{p.command}, driver.Pick(c.Rand, []int{1, 1, 1, 3}))
 		for _, r := range c.Pipeline(pops...) {
-			h.notePop(r, c.ConnectedTo)
+			h.notePop(p, r, c.ConnectedTo)
 		}
 		if c.Rand.IntN(20) == 0 {
 			c.Disconnect()
@@ -127,16 +129,16 @@ func findMaster(c *driver.Client) string {
 	return net.JoinHostPort(master[0], master[1])
 }
 
-func (h *history) drawPop(c *driver.Client) driver.Command {
+func (h *history) drawPop(c *driver.Client) pop {
 	first := c.Rand.IntN(2)
 	a, b, seconds := h.queues[first], h.queues[1-first], blockTime.Seconds()
-	return driver.Pick(c.Rand, []driver.Command{
-		driver.Write("RPOP", a),
-		driver.Write("LPOP", a, 2),
-		driver.Write("LMPOP", 2, a, b, "RIGHT"),
-		driver.Write("BLPOP", a, seconds).Blocking(blockTime),
-		driver.Write("BRPOP", a, b, seconds).Blocking(blockTime),
-		driver.Write("BLMPOP", seconds, 2, a, b, "RIGHT", "COUNT", 2).Blocking(blockTime),
+	return driver.Pick(c.Rand, []pop{
+		{driver.Write("RPOP", a), []string{a}, 1},
+		{driver.Write("LPOP", a, 2), []string{a}, 2},
+		{driver.Write("LMPOP", 2, a, b, "RIGHT"), h.queues, 1},
+		{driver.Write("BLPOP", a, seconds).Blocking(blockTime), []string{a}, 1},
+		{driver.Write("BRPOP", a, b, seconds).Blocking(blockTime), h.queues, 1},
+		{driver.Write("BLMPOP", seconds, 2, a, b, "RIGHT", "COUNT", 2).Blocking(blockTime), h.queues, 2},
 	})
 }
 
@@ -145,10 +147,10 @@ func (h *history) leave(c *driver.Client) {
 	const times = 3
 	for i := 0; i < times && c.TakePause(); i++ {
 		if c.Connect() {
-			began := c.Now()
-			c.Transmit(driver.Encode([]driver.Command{h.drawPop(c)}))
+			p, began := h.drawPop(c), c.Now()
+			c.Transmit(driver.Encode([]driver.Command{p.command}))
 			c.Disconnect()
-			h.unanswered = append(h.unanswered, driver.Period{From: began, To: c.Now()})
+			h.unanswered = append(h.unanswered, lostPop{p, driver.Period{From: began, To: c.Now()}})
 		}
 	}
 }
