@@ -132,8 +132,8 @@ func (h *serviceHistory) checkServed(t *serviceTrack, stable driver.Period) []ch
 	due, longest := max(stable.From+allowed, h.fullUntil+staleTime), steadyPause
 	// Cuts that depose no leader are packet loss, and the simulated network does not retransmit the messages of nodes.
 	losesPackets := func(f driver.Fault) bool { return f.FlapTime > 0 && f.FlapTime < noticedCutTime }
-	isSlow := h.busy || slices.ContainsFunc(faults, losesPackets)
-	if isSlow {
+	isLossy := slices.ContainsFunc(faults, losesPackets)
+	if h.busy || isLossy {
 		longest = allowed
 	}
 	for _, pause := range t.pauses(h.end) {
@@ -149,7 +149,9 @@ func (h *serviceHistory) checkServed(t *serviceTrack, stable driver.Period) []ch
 			handedOver = true
 			continue
 		}
-		isExcused := isSlow || (f.isReply && h.shortTimeout) || (!f.isReply && h.isClosedByFailover(f.node, f.Period))
+		// Lost packets only delay a request. The default timeout of a node is longer than steadyPause.
+		isDelayed := isLossy && f.Length() >= min(t.timeout, steadyPause)
+		isExcused := h.busy || isDelayed || (f.isReply && h.shortTimeout) || (!f.isReply && h.isClosedByFailover(f.node, f.Period))
 		if f.From > due && f.To < stable.To && !isExcused {
 			return []check.Violation{driver.NewViolation(ApplicationsServed, f.To,
 				"a request of %s failed, although a healthy majority existed and no fault had begun since %v: %s",

@@ -239,3 +239,16 @@ func TestSlowMasterMayCloseEachConnectionOnce(t *testing.T) {
 		drivertest.ExpectOnly(t, want, h.check())
 	}
 }
+
+func TestShortCutsExcuseOnlyTimeouts(t *testing.T) {
+	const began, timeout = 25 * time.Second, 3500 * time.Millisecond
+	flapping := faultOn("a", driver.Impaired, 10, 40)
+	flapping.FlapTime = 700 * time.Millisecond
+	for length, want := range map[time.Duration]string{timeout: "", time.Second: ApplicationsServed} {
+		track := &serviceTrack{timeout: timeout, failures: []serviceFailure{{Period: driver.Period{From: began, To: began + length}, node: "b"}}}
+		for at := time.Second; at < flapping.To; at += time.Second {
+			track.served = append(track.served, at)
+		}
+		drivertest.ExpectOnly(t, want, historyWith(flapping).checkServed(track, flapping.Period))
+	}
+}
