@@ -179,13 +179,31 @@ func (r *run) seeJobs(result *kv.Result) (jobs []string) {
 	return jobs
 }
 
+// awaitReturns waits until returnLimit has passed since the last pop. A pop may still run after healing, for example if it has
+// waited for the working memory that an abandoned upload has claimed.
+func (r *run) awaitReturns() {
+	lastPop := r.world.Now()
+	latest := lastPop + healLimit
+	r.world.Observe(sim.KindsOf(sim.Shown), func(e *sim.Event) {
+		m, is := e.Message.(Applied)
+		isNew := is && e.At < latest && int(m.Entry.Index) > r.monitor.consensus.Committed(check.Group(m.Group))
+		// The entry is not decoded, because it may be a piece of a step.
+		if isNew && bytes.Contains(m.Entry.Data, []byte("POP")) && bytes.Contains(m.Entry.Data, []byte(jobPrefix)) {
+			lastPop = e.At
+		}
+	})
+	for !r.over() && r.world.Now() < lastPop+returnLimit {
+		r.world.RunUntil(r.over, lastPop+returnLimit-r.world.Now())
+	}
+}
+
 // checkJobs requires that each job is delivered or queued. It leaves no job behind.
 func (r *run) checkJobs() {
 	if r.jobs.serial == 0 {
 		return
 	}
 	r.jobs.isEnding = true
-	r.world.RunUntil(r.over, returnLimit)
+	r.awaitReturns()
 	queued := map[string]bool{}
 	for i := range jobQueues {
 		var result kv.Result
