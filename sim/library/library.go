@@ -31,7 +31,7 @@ var order = []string{
 	"expiring-fields", "lua-scripts", "streams", "databases", "subscribers", "key-events", "evicting-caches",
 	"sessions", "leaderless-reads", "contested-sessions", "transfers", "ordered-pipelines", "hot-queues", "uneven-memory",
 	"full-minorities", "full-minority-disks",
-	"small-thresholds", "small-logs", "working-memory",
+	"small-thresholds", "small-logs", "working-memory", "heavy-writes",
 	"tiny-ceilings", "overloaded-clients", "drills", "store-bugs", "everything", Combined,
 	"calm-features", "long-outages", "single-backups", "dropped-states", "resized-backups", "archives", "resized-archives",
 	"growing-clusters", "leaving-nodes", "lost-nodes", "lost-volumes", "replaced-nodes", "old-copies", "short-absences", "long-absences", "ailing-nodes", "split-witnesses",

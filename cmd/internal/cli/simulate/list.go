@@ -52,7 +52,7 @@ var scenarioGroups = []struct {
 	{"Limits on memory, disk space and load", []string{
 		"full-disks", "tiny-ceilings", "full-memory", "tight-memory", "uneven-memory", "full-minorities", "full-minority-disks",
 		"growing-full-memory", "growing-full-disks", "crowded-leaders",
-		"overloaded-clients", "small-thresholds", "small-logs", "working-memory", "dead-clients",
+		"overloaded-clients", "small-thresholds", "small-logs", "working-memory", "heavy-writes", "dead-clients",
 		"evicting-caches", "evicting-moves",
 	}},
 	{"Data types and commands", []string{
