@@ -124,6 +124,7 @@ func ConditionsOf(p plan.Plan) driver.Conditions {
 		Planned:      p.Planned,
 		SlowStart:    p.Disk.Open > 0,
 		Static:       !p.Elastic.Enabled(),
+		Sharded:      !p.Elastic.Enabled() && p.Cluster.Partitions > 1,
 		LargeBytes:   2 * cmp.Or(p.Limits.Message, productionPieceBytes),
 	}
 }

@@ -27,6 +27,9 @@ func FaultsOf(p plan.Plan, address func(node int) string) driver.Faults {
 	}
 	for _, s := range p.Strikes {
 		faults.List = append(faults.List, effectsOf(s, address)...)
+		if s.Kind == plan.Wipe {
+			faults.Lost = append(faults.Lost, address(s.Struck))
+		}
 	}
 	for _, a := range p.Absent {
 		faults.List = append(faults.List, effectsOfAbsence(a, p.Servers(), address)...)

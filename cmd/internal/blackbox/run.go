@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/ports"
 )
 
 // These are the types of package driver that every caller of [Run] needs.
@@ -25,5 +26,6 @@ func Run(ctx context.Context, config Config) Report {
 	for _, kind := range workloads {
 		programs = append(programs, driver.Program{Name: kind.name, Run: kind.run, Last: kind.last})
 	}
+	programs = append(programs, driver.Program{Name: "ports", Last: ports.Check, Always: true})
 	return driver.Run(ctx, config, programs)
 }

@@ -19,8 +19,10 @@ import (
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/loads"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/longstrings"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/pubsub"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/purges"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/queues"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/replicas"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/rotations"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/slots"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/streams"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/switches"
@@ -33,7 +35,10 @@ import (
 // ApplicationsWorkload is the name of the workload that checks availability.
 const ApplicationsWorkload = applications.Name
 
-const newestLevel = "the newest feature level from the start"
+const (
+	newestLevel    = "the newest feature level from the start"
+	ampleResources = "no limit of memory, volumes or load, no distant node, and " + newestLevel
+)
 
 // workloads lists every workload, in the order of README.md.
 var workloads = []workloadKind{
@@ -47,6 +52,11 @@ var workloads = []workloadKind{
 		possible: func(c driver.Conditions) bool { return !c.WrongClocks && c.AtNewestLevel() }, needs: "correct clocks and " + newestLevel,
 	},
 	{name: "strings", run: longstrings.Run},
+	{
+		name: "rotations", run: rotations.Run, allowsKeyOrder: true,
+		possible: hasAmpleResources, needs: ampleResources,
+		wanted: func(p plan.Plan) bool { return p.Limits.Effort > 0 || p.Work.Long > 0 },
+	},
 	{name: "loads", run: loads.Run, allowsKeyOrder: true},
 	{
 		name: "laggards", run: laggards.Run, alone: true, allowsKeyOrder: true,
@@ -65,15 +75,15 @@ var workloads = []workloadKind{
 	},
 	{
 		name: "pubsub", run: pubsub.Run, possible: driver.Conditions.AtNewestLevel, needs: newestLevel,
-		wanted: func(p plan.Plan) bool { return p.Work.Publishing >= 0.5 },
+		wanted: testsMessages,
 	},
 	{
 		name: "events", run: events.Run, possible: driver.Conditions.AtNewestLevel, needs: newestLevel,
-		wanted: func(p plan.Plan) bool { return p.Work.Notifications >= 0.5 },
+		wanted: testsEvents,
 	},
 	{
 		name: "caches", run: caches.Run, possible: driver.Conditions.AtNewestLevel, needs: newestLevel,
-		wanted: func(p plan.Plan) bool { return p.Work.Tracking >= 0.5 },
+		wanted: testsCaches,
 	},
 	{
 		name: "replicas", run: replicas.Run, possible: driver.Conditions.AtNewestLevel, needs: newestLevel,
@@ -92,6 +102,11 @@ var workloads = []workloadKind{
 	{name: "streams", run: streams.Run, allowsKeyOrder: true, wanted: func(p plan.Plan) bool { return p.Work.Streams > 0 }},
 	{name: "expiry", run: expiry.Run, allowsKeyOrder: true, wanted: func(p plan.Plan) bool { return p.Work.Expiring+p.Work.Extended > 0 }},
 	{
+		name: "purges", run: purges.Run, alone: true, allowsKeyOrder: true,
+		possible: mayPurge, needs: "a simulation with correct clocks, " + ampleResources,
+		wanted: func(p plan.Plan) bool { return p.Work.Expiring > 0 && !p.Lasting.Enabled() && p.Seed%8 == 5 },
+	},
+	{
 		name: switches.Name, run: switches.Run, allowsKeyOrder: true, wanted: strikesMaster,
 		possible: maySwitch, needs: "a directory group, no memory or volume limit, and " + newestLevel,
 	},
@@ -99,7 +114,7 @@ var workloads = []workloadKind{
 	{
 		name: ApplicationsWorkload, run: applications.Run, allowsKeyOrder: true,
 		possible: mayRunApplications, needs: "no volume limit, lasting faults if there is a memory limit, and " + newestLevel,
-		wanted: func(p plan.Plan) bool { return p.Lasting.Enabled() },
+		wanted: testsApplications,
 	},
 }
 
@@ -113,6 +128,12 @@ func maySwitch(c driver.Conditions) bool { return c.AtNewestLevel() && !c.Static
 
 func mayTimeJobs(c driver.Conditions) bool {
 	return c.Calm && c.AtNewestLevel() && !c.LimitsSpace()
+}
+
+func mayPurge(c driver.Conditions) bool { return c.Simulated && !c.WrongClocks && hasAmpleResources(c) }
+
+func hasAmpleResources(c driver.Conditions) bool {
+	return c.AtNewestLevel() && !c.LimitsSpace() && c.UnreadBytes == 0 && c.FarRoundTrip == 0
 }
 
 func mayEvict(c driver.Conditions) bool {

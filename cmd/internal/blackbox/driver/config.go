@@ -79,6 +79,8 @@ type Conditions struct {
 	OldLevel bool
 	// Static is set if the cluster has no directory group, and so cannot have users.
 	Static bool
+	// Sharded is set if the cluster certainly has several partitions throughout the run.
+	Sharded bool
 	// KeyOrder is set if pipelined commands keep their order only if they share a key.
 	KeyOrder bool
 	// StrictCluster is set if the Redis and replica ports serve only cluster clients.

@@ -44,6 +44,8 @@ type Faults struct {
 	// Tolerated is how many nodes can fail while every Raft group keeps a majority.
 	Tolerated int
 	List      []Fault
+	// Lost has the [Node.Address] of each node whose disk was wiped. Such a node must not serve again.
+	Lost []string
 }
 
 // Endless is the end of a period that outlasts the run.

@@ -40,6 +40,8 @@ type Program struct {
 	Run func(*Workload)
 	// Last, unless nil, runs after all workloads have finished.
 	Last func(*Workload)
+	// Always makes Last run although the configuration does not name the program.
+	Always bool
 }
 
 // Run runs the programs that config names until the cluster is healed. If ctx ends first, it returns soon, and the
@@ -66,7 +68,7 @@ func Run(ctx context.Context, config Config, programs []Program) Report {
 	r.turn.Unlock()
 	running.Wait()
 	for _, p := range programs {
-		if p.Last != nil && slices.Contains(config.Workloads, p.Name) {
+		if p.Last != nil && (p.Always || slices.Contains(config.Workloads, p.Name)) {
 			r.GoIn(&running, func() { p.Last(r.newWorkload(p.Name)) })
 			running.Wait()
 		}

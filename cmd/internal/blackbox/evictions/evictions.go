@@ -21,7 +21,7 @@ const (
 const MinMemoryBytes = 20_000
 
 const (
-	writers = 3
+	writers, databases = 3, 16
 	// maxKeptKeys is how many keys without a TTL each writer creates.
 	maxKeptKeys = 8
 	// valuesPerLimit is how many values of the cache fill a node.
@@ -52,7 +52,9 @@ type key struct {
 // Run runs the workload and checks its replies.
 func Run(w *driver.Workload) {
 	for number := range writers {
-		w.Spawn(driver.Options{Steady: true}, func(c *driver.Client) {
+		db := w.Rand.IntN(databases)
+		setup := func() []driver.Command { return []driver.Command{driver.Read("SELECT", db)} }
+		w.Spawn(driver.Options{Steady: true, Setup: setup}, func(c *driver.Client) {
 			writer := &writer{Client: c, number: number}
 			writer.work()
 			writer.finish()
