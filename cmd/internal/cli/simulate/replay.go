@@ -26,6 +26,8 @@ type replayFlags struct {
 
 	command       string // the command line that replays the run
 	shrinkCommand string // empty for a plan, which is usually the result of shrinking
+	// frontendCommand runs the same scenario with Redis clients.
+	frontendCommand string
 }
 
 func newSimReplay() *cobra.Command {
@@ -58,6 +60,7 @@ The exit codes are the same as for 'understudy sim run'.`,
 				return cli.Usage(err)
 			}
 			f.command = f.replayCommand(args[0], drawn)
+			f.frontendCommand = frontendCommand(args[0])
 			if drawn {
 				f.shrinkCommand = campaign.Command(cli.Program, "shrink", f.arguments(args[0], drawn)...)
 			}

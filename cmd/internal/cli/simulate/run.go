@@ -199,7 +199,7 @@ func simRun(cmd *cobra.Command, names []string, f runFlags) error {
 		failures = io.Discard
 	}
 	sum, failed := runCampaign(cmd.Context(), r, failures, cmd.ErrOrStderr())
-	failed = errors.Join(failed, f.write(sum, cmd.OutOrStdout(), junit))
+	failed = errors.Join(failed, f.write(sum, r.Work, cmd.OutOrStdout(), junit))
 	if !f.json {
 		campaignVerdict(sum, r.Work).print(cmd.OutOrStdout())
 	}
@@ -239,7 +239,7 @@ func runCampaign(ctx context.Context, r campaign.Runner, out, errs io.Writer) (*
 
 // write writes the summary in all requested forms. It continues after an error, because the campaign may have taken
 // hours.
-func (f runFlags) write(sum *campaign.Summary, out io.Writer, junit *os.File) error {
+func (f runFlags) write(sum *campaign.Summary, work campaign.Work, out io.Writer, junit *os.File) error {
 	var failed error
 	if f.plans != "" {
 		failed = savePlans(sum, f.plans)
@@ -252,7 +252,11 @@ func (f runFlags) write(sum *campaign.Summary, out io.Writer, junit *os.File) er
 	if f.json {
 		encoder := json.NewEncoder(out)
 		encoder.SetEscapeHTML(false)
-		return errors.Join(failed, encoder.Encode(sum))
+		whole := struct {
+			*campaign.Summary
+			Unchecked []uncheckedScenario `json:"unchecked"`
+		}{sum, findUnchecked(work)}
+		return errors.Join(failed, encoder.Encode(whole))
 	}
 	if f.marks {
 		sum.PrintMarks(out)

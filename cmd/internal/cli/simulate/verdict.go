@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox"
 	"github.com/understudy-kv/understudy/cmd/internal/cli"
 	"github.com/understudy-kv/understudy/cmd/internal/terminal"
 	"github.com/understudy-kv/understudy/sim/campaign"
@@ -26,6 +27,8 @@ type verdict struct {
 	answered, failed, unknown int
 	hasSessions               bool
 	failedChecks              []string
+	unchecked                 []string // the claims that need the Redis front end
+	frontendCommand           string   // checks those claims
 	next                      []suggestion
 }
 
@@ -40,6 +43,12 @@ func campaignVerdict(sum *campaign.Summary, work campaign.Work) verdict {
 	for i, s := range work.Scenarios {
 		v.hasSessions = v.hasSessions || (s.Workload.Sessions > 0 && sum.Scenarios[i].Runs > 0)
 	}
+	var names []string
+	for _, u := range findUnchecked(work) {
+		names = append(names, u.Scenario)
+		v.unchecked = appendNew(v.unchecked, u.Claims)
+	}
+	v.frontendCommand = frontendCommand(names...)
 	for _, f := range sum.Failures {
 		if f.Example.Verdict() != v.worst {
 			continue
@@ -68,6 +77,7 @@ func runVerdict(r cluster.Report, f replayFlags) verdict {
 	v := verdict{
 		worst: r.Verdict, runs: 1, faults: map[string]int{},
 		answered: r.Answered, failed: r.Failed, unknown: r.Unknown, hasSessions: r.Plan.Work.Sessions > 0,
+		unchecked: blackbox.ClaimsOf(r.Plan), frontendCommand: f.frontendCommand,
 	}
 	for _, fault := range r.Faults {
 		v.faults[fault.Name] += fault.Count
@@ -105,6 +115,11 @@ func (v verdict) print(out io.Writer) {
 	fmt.Fprintln(out)
 	paragraph("Injected", describeFaults(v.faults))
 	paragraph("Checked", v.checked())
+	if len(v.unchecked) > 0 {
+		paragraph("Unchecked", "That "+strings.Join(v.unchecked, ". That ")+".")
+		paragraph("", "This command has no Redis front end. To check that too, run in the source tree:")
+		fmt.Fprintf(out, "%12s%s\n", "", v.frontendCommand)
+	}
 	paragraph("Result", v.result())
 	label := "Next"
 	for _, s := range v.next {

@@ -26,3 +26,19 @@ func TestVerdicts(t *testing.T) {
 		}
 	}
 }
+
+func TestVerdictsNameUncheckedClaims(t *testing.T) {
+	const claim, command = "abandoned at a former Sentinel master", "make frontend SEEDS=20 SCENARIOS=frozen-masters"
+	for arguments, want := range map[string]bool{
+		"run frozen-masters --seeds 1 --repeat 0":        true,
+		"run frozen-masters --seeds 1 --repeat 0 --json": true,
+		"replay frozen-masters":                          true,
+		"run drills --seeds 1 --repeat 0":                false,
+	} {
+		_, out, _ := understudy(t, strings.Fields("sim "+arguments)...)
+		text := strings.Join(strings.Fields(out), " ")
+		if strings.Contains(text, claim) != want || strings.Contains(text, command) != want {
+			t.Errorf("sim %s printed:\n%s", arguments, out)
+		}
+	}
+}
