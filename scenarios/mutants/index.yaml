@@ -3114,3 +3114,53 @@
   bug: a verification gives up the moments before an entry that panics
   package: kv/archive
   checks: [TestEntriesThatPanic]
+- id: BG01
+  bug: a lock on all keys removes every expired key at once
+  scenarios: [expiring-keys]
+  checks: [background-work-is-bounded]
+- id: BG02
+  bug: one entry removes all expired fields of a hash
+  scenarios: [expiring-keys]
+  checks: [background-work-is-bounded]
+- id: BG03
+  bug: one entry returns all overdue jobs of a queue
+  scenarios: [expiring-keys]
+  checks: [background-work-is-bounded]
+- id: BG04
+  bug: one entry evicts any number of keys
+  scenarios: [evicting-moves]
+  checks: [background-work-is-bounded]
+- id: BG05
+  bug: a move ignores the limit of its range
+  scenarios: [moving-keys, evicting-moves]
+  checks: [background-work-is-bounded]
+- id: ED01
+  bug: no victim is chosen in the last database
+  scenarios: [evicting-caches]
+  checks: [eviction-makes-room]
+- id: PR11
+  bug: a rule waits under any limit
+  scenarios: [crowded-resizes, evicting-moves]
+  checks: [rules-are-followed]
+- id: PT01
+  bug: a node that was out of service never accepts standalone clients again
+  scenarios: [long-outages]
+  frontend: true
+  checks: [every-port-serves]
+- id: HW01
+  bug: the permit does not pass to a heavy write that waits for it
+  scenarios: [heavy-writes]
+  checks: [progress, convergence]
+- id: HW02
+  bug: a heavy write continues without the permit
+  scenarios: [heavy-writes]
+  checks: [heavy-writes-take-turns]
+- id: HW03
+  bug: a snapshot has the segments of a long reply in the wrong order
+  scenarios: [heavy-writes]
+  checks: [replicas-agree, exactly-once]
+- id: PG01
+  bug: a count across partitions includes the expired keys that its lock has left
+  scenarios: [expiring-keys]
+  frontend: true
+  checks: [purges-exact]
