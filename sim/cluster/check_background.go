@@ -91,12 +91,16 @@ func exportedBytes(op *kv.Op, result []byte, position int) int {
 // backlogRemovals is the work that becomes due at once in a drill.
 const backlogRemovals = manyFields * removalsPerField
 
+// allowsBacklogs reports whether the stores pace all background work, and have room for a backlog.
+func (d *drill) allowsBacklogs() bool {
+	return d.run.allPartitionsHave(kv.FidelityLevel) && d.run.plan.Volume() == 0
+}
+
 // meetBacklogs lets many keys or fields expire at once. Neither the first entry that meets them nor a later entry may remove them all.
 func (d *drill) meetBacklogs() {
-	if !d.run.allPartitionsHave(kv.FidelityLevel) {
+	if !d.allowsBacklogs() {
 		return
 	}
-	d.run.makeSpace(loggedCopies, backlogRemovals, len(d.key("1000")))
 	for _, fill := range []func(){
 		func() { d.putExpiring(backlogRemovals, promptly) },
 		func() { d.putExpiringFields("a", manyFields, promptly) },
@@ -114,7 +118,7 @@ func (d *drill) meetBacklogs() {
 
 // returnBacklog pops many elements at once and never confirms them. They must return in several entries.
 func (d *drill) returnBacklog() {
-	if !d.run.allPartitionsHave(kv.FidelityLevel) {
+	if !d.allowsBacklogs() {
 		return
 	}
 	set := func(setting kv.Redelivery) {
