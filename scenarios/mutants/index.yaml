@@ -3073,11 +3073,11 @@
 - id: CP03
   bug: a missing digest counts against a replica
   scenarios: [store-bugs]
-  checks: [sound-replicas-agree]
+  checks: [sound-replicas-stay]
 - id: CP04
   bug: a digest depends on the length of its pieces
   scenarios: [everything, calm-features, tiny-ceilings]
-  checks: [sound-replicas-agree]
+  checks: [replicas-agree]
 - id: CP05
   bug: healing replaces a quarantined replica
   scenarios: [damaged-replicas]

@@ -331,8 +331,8 @@ const (
 	StateEquality = "replicas-agree"
 	// DivergedStop: a replica whose state differs from the majority's stops within 256 entries, and no other replica stops.
 	DivergedStop = "diverged-replicas-stop"
-	// SoundNotAccused: sound replicas have equal digests, and only a majority quarantines a replica.
-	SoundNotAccused = "sound-replicas-agree"
+	// SoundNotAccused: only a damaged replica is quarantined, and only by a majority.
+	SoundNotAccused = "sound-replicas-stay"
 	// DamageContained: a replica with damaged memory is quarantined until an operator has it rebuilt.
 	DamageContained = "damage-is-contained"
 	// PanicsContained: a panic in a store stops only its partition, and loses nothing.

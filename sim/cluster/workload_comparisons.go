@@ -49,7 +49,7 @@ func (o *monitor) digestSent(e *sim.Event, m peer.Digest) {
 		return
 	}
 	if first, known := o.digests[id]; known && first != m.Hash {
-		o.fail(check.SoundNotAccused, check.Node(e.Node),
+		o.fail(check.StateEquality, check.Node(e.Node),
 			fmt.Sprintf("%v: node %v has another digest after entry %d than the first replica that sent one", id.group, e.Node, m.Entry))
 		return
 	}
