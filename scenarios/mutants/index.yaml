@@ -2896,7 +2896,7 @@
   package: kv
   checks: [TestModel]
 - id: SM03
-  bug: a snapshot does not protect the collection that its last entry has written
+  bug: a session changes while a snapshot is writing it
   package: kv
   checks: [TestModel]
 - id: SM04
