@@ -175,6 +175,19 @@ func (r *modelRun) exceedMemoryLimit() {
 	}
 }
 
+// retryRefusals sends a command to the wrong partition, then with too little memory, and finally as it is.
+func (r *modelRun) retryRefusals() {
+	c := Command{Session: r.nextSession(), Large: true, Ops: r.translate(r.expandOn(0, r.theme.shortWrites()))}
+	for read := range strings.SplitSeq(r.theme.reads, ",") {
+		c.Ops = append(c.Ops, r.translate(r.expandOn(0, read))...)
+	}
+	partition, encoded := r.layout.Locate([]byte(r.keys[0])), c.AppendTo(nil)
+	g := r.groups[partition]
+	r.append(r.groups[1-partition], modelEntry{encoded: encoded, command: c})
+	r.append(g, modelEntry{encoded: g.busy.WithAllowance(encoded, 1, MaxAllowance), command: c})
+	r.append(g, modelEntry{encoded: encoded, command: c})
+}
+
 // holdLongReply begins a snapshot while a session remembers a reply that shares the memory of an element.
 func (r *modelRun) holdLongReply() {
 	key, element := modelPrefix+"long", r.text(r.near(r.scale.Bytes(longStringBytes)))

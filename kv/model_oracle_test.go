@@ -232,6 +232,9 @@ func (g *modelGroup) repeatOps(s *Store, ops []Op, results []Result, step *prepa
 		if step != nil {
 			s.env.Random, hasSkipped = seeds.next(&o), false
 		}
+		if o.Kind == Require && got.Code == Mismatch && results[i-1].Code != Aborted {
+			g.fail("%v has failed, but its transaction has run", o)
+		}
 		if !hasRun(o, got.Code) {
 			hasSkipped = true
 			continue

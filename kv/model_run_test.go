@@ -32,7 +32,10 @@ func TestModel(t *testing.T) {
 		seeds = 33
 	}
 	for i := range cmp.Or(*modelSeeds, seeds) {
-		newModelRun(t, *modelSeed+i, reached).run()
+		seed := *modelSeed + i
+		if !t.Run(fmt.Sprint(seed), func(t *testing.T) { newModelRun(t, seed, reached).run() }) {
+			return
+		}
 	}
 	t.Log(reached)
 	if !testing.Short() && *modelSeeds == 0 {
@@ -120,6 +123,7 @@ func (r *modelRun) run() {
 	if r.seed%100 == 50 {
 		r.compactTable()
 	}
+	r.retryRefusals()
 	for _, g := range r.groups {
 		g.compareStates(true)
 		g.compareStreams()
