@@ -741,7 +741,7 @@
 - id: L01
   bug: entries are applied between the slices of a long read
   scenarios: [large-commands]
-  checks: [acknowledged-is-decided, applied-never-goes-back, no-panic, linearizability]
+  checks: [acknowledged-is-decided, applied-never-goes-back, calls-are-tried-to-the-end, no-panic, linearizability]
 - id: L02
   bug: a duplicate piece of a reply is appended twice
   scenarios: [large-commands]
