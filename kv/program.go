@@ -2,6 +2,7 @@ package kv
 
 import (
 	"bytes"
+	"fmt"
 	"slices"
 
 	"github.com/understudy-kv/understudy/ring"
@@ -139,7 +140,7 @@ func (p *Program) RunPart(ops []Op) PartOutcome {
 	s, from := p.store, len(p.store.results)
 	p.partition, p.spans, p.writes, p.undone, p.torn = -1, false, 0, false, Result{}
 	p.refused, p.scans.ahead = false, readAhead{}
-	s.runOps(ops, true)
+	p.runOps(ops)
 	results := s.results[from:]
 	refused := slices.IndexFunc(results, func(r Result) bool { return r.Code == OutOfMemory })
 	switch {
@@ -161,6 +162,22 @@ func (p *Program) RunPart(ops []Op) PartOutcome {
 }
 
 // fail undoes the current part, and gives its operations the code of the cause.
+// runOps fails the operations if they cause a panic. They have had no effect, because a program holds no data, and the round
+// does not commit a part that is undone.
+func (p *Program) runOps(ops []Op) {
+	s, from := p.store, len(p.store.results)
+	defer func() {
+		if v := recover(); v != nil {
+			s.pace(0) // it panics again if the program was canceled
+			s.bug = fmt.Errorf("%v", v)
+			s.abort(from, from+len(ops), Internal)
+			p.fail(ops, s.results[from:], Result{Code: Internal})
+			p.writes++ // the operation that panicked may have been added to a step
+		}
+	}()
+	s.runOps(ops, true)
+}
+
 func (p *Program) fail(ops []Op, results []Result, cause Result) {
 	for i := range results {
 		results[i] = cause.failure()

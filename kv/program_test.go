@@ -23,3 +23,28 @@ func TestRefusalBecomesFinalWithinARound(t *testing.T) {
 		}
 	}
 }
+
+// fragilePartitions panic at the key b.
+type fragilePartitions struct{}
+
+func (fragilePartitions) Run(_ int, o *Op, _ Need) Result {
+	if string(o.Key) == "b" {
+		panic("planted")
+	}
+	return Guess(o)
+}
+
+func TestAPanicInAProgramFailsOnlyItsCall(t *testing.T) {
+	p := NewProgram(2, fragilePartitions{}, nil)
+	p.BeginAttempt(1, true)
+	for _, key := range []string{"b", "c"} {
+		c := Command{Ops: []Op{{Kind: Put, Key: []byte("a")}, {Kind: Put, Key: []byte(key)}}}
+		p.BeginCall(&c, 1)
+		outcome := p.RunPart(c.Ops)
+		reply, err := DecodeReply(p.EndCall(len(c.Ops), true))
+		fails := key == "b"
+		if err != nil || outcome.Undone != fails || (reply.Results[0].Code == Internal) != fails || (p.Bug() != nil) != fails {
+			t.Errorf("%s: %+v, %+v, %v", key, outcome, reply, err)
+		}
+	}
+}

@@ -143,6 +143,8 @@ func ErrorText(c Code) string {
 		return redis.Overflow
 	case WrongType:
 		return redis.WrongType
+	case Internal:
+		return redis.InternalError
 	case OutOfMemory:
 		return "OOM command not allowed when used memory > 'maxmemory'."
 	case DiskFull:
