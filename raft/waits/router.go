@@ -16,7 +16,7 @@ const (
 
 var routerReasons = [endOfRouter]description{
 	Leader: {"leader", "a partition to have a reachable leader",
-		"Start the nodes that are down, and check the links between the nodes."},
+		"Look for nodes that are down, stopped replicas and faulty links."},
 	BusyLeader: {"busy_leader", "a busy leader to accept more commands",
 		"The leader has refused commands, or has too many unanswered. Check the waits on its node, reduce the load, or add partitions."},
 	WriteWindow: {"write_window", "earlier long writes to be replicated",
