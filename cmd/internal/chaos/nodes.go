@@ -87,6 +87,8 @@ type process struct {
 
 	exited chan struct{} // closed when its output has ended
 	reason string        // the line of its output that best explains an exit; valid once it has exited
+	// replicaPanic is the first line that reports a panic which the process has survived. It is valid when reason is.
+	replicaPanic string
 }
 
 func (n *node) String() string {
@@ -171,6 +173,9 @@ func (p *process) copyOutput(output io.ReadCloser, log io.WriteCloser) {
 	for lines := bufio.NewReader(output); ; {
 		line, err := lines.ReadString('\n')
 		_, _ = io.WriteString(log, line) // a full disk must not stop the node here
+		if p.replicaPanic == "" && strings.Contains(line, "a replica has panicked") {
+			p.replicaPanic, _, _ = strings.Cut(strings.TrimSpace(line), " stack=")
+		}
 		if line != "" && !panicked {
 			p.reason = strings.TrimSpace(line)
 			panicked = strings.HasPrefix(line, "panic: ") || strings.HasPrefix(line, "fatal error: ") || strings.HasPrefix(line, "SIG")
@@ -239,6 +244,9 @@ func (r *run) reap(n *node, killed bool) {
 	<-p.exited
 	state := p.cmd.ProcessState
 	r.logf("%v has ended: %v", n, state)
+	if p.replicaPanic != "" {
+		r.violate(check.NoPanic, "%v: %s\nIts log is %s.", n, p.replicaPanic, filepath.Base(r.logPath(n)))
+	}
 
 	signal := state.Sys().(syscall.WaitStatus).Signal()
 	mayFail := p.mayFail || (p.rolledBack && r.levelMayHaveRisen())

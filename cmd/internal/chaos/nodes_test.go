@@ -18,9 +18,9 @@ func TestChecksOfProcesses(t *testing.T) {
 	hangups := make(chan os.Signal, 1)
 	signal.Notify(hangups, syscall.SIGHUP) // under nohup, the node would otherwise inherit that the signal is ignored
 	defer signal.Stop(hangups)
-	program := script(t, "trap '' TERM; echo ready; exec sleep 60")
 	for want, act := range map[string]func(*run, *node){
 		"exited unexpectedly (signal: hangup)": func(r *run, _ *node) { r.hangUp() },
+		"a replica has panicked":               func(r *run, n *node) { r.kill(n) },
 		"is still running 1ms after SIGTERM":   func(r *run, _ *node) { r.checkShutdown() },
 		"is still running on an empty disk": func(r *run, n *node) {
 			r.kill(n)
@@ -28,6 +28,11 @@ func TestChecksOfProcesses(t *testing.T) {
 			r.startOnWrongDisk(n, "an empty disk", func() {})
 		},
 	} {
+		line := "ready"
+		if strings.Contains(want, "panicked") {
+			line = want
+		}
+		program := script(t, "trap '' TERM; echo "+line+"; exec sleep 60")
 		p := plan.Plan{Cluster: plan.Cluster{Nodes: 2}}
 		r := newRun(t.Context(), Config{Plan: p, Program: program, Dir: t.TempDir(), Progress: func(string) {}})
 		r.activity, r.shutdownLimit = func() string { return "" }, time.Millisecond
