@@ -24,7 +24,7 @@ func TestHelpWidth(t *testing.T) {
 	everyCommand(newRoot(), func(cmd *cobra.Command) {
 		_, out, _ := understudy(t, append(strings.Fields(cmd.CommandPath())[1:], "--help")...)
 		_, out, hasFlags := strings.Cut(out, "\nFlags:\n")
-		if !hasFlags {
+		if !hasFlags && !cmd.IsAdditionalHelpTopicCommand() {
 			t.Errorf("%s: the help has no heading for its flags", cmd.CommandPath())
 		}
 		for line := range strings.Lines(out) {
