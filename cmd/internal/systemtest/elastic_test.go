@@ -15,6 +15,7 @@ import (
 
 	"github.com/understudy-kv/understudy/client"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
 	"github.com/understudy-kv/understudy/cmd/internal/cli"
 	"github.com/understudy-kv/understudy/cmd/internal/cli/root"
 	"github.com/understudy-kv/understudy/kv/directory"
@@ -36,6 +37,7 @@ func TestElasticProcesses(t *testing.T) {
 		reports <- blackbox.Run(t.Context(), blackbox.Config{
 			Cluster: r, Workloads: []string{"appends"}, Healed: healed, Pause: 50 * time.Millisecond,
 			Conditions: blackbox.ConditionsOf(plan.Plan{}),
+			Faults:     func() driver.Faults { return driver.Faults{Lost: r.Redis[1:2]} }, // node 2 is replaced below
 		})
 	}()
 
