@@ -429,10 +429,11 @@ type tearing struct {
 }
 
 func (t *tearing) Apply(e raft.Entry) []byte {
-	if t.late.Index != 0 {
+	if t.late.Index != 0 && t.late.Stamp+1 < e.Stamp { // a store needs a new stamp for each command
+		t.late.Stamp = e.Stamp - 1
 		t.StateMachine.Apply(t.late)
-		t.late = raft.Entry{}
 	}
+	t.late = raft.Entry{}
 	c, err := kv.DecodeCommand(e.Data)
 	last := len(c.Ops) - 1
 	if err != nil || last < 1 || c.Ops[last].Kind != kv.Put || c.Ops[last].If != kv.Always || c.Ops[last].ReturnOld {
