@@ -79,6 +79,17 @@ func (s *Store) EvictableKeys() (keys int) {
 	return keys
 }
 
+// EvictableBytes returns the memory of the keys that [Store.EvictableKeys] counts.
+func (s *Store) EvictableBytes() (bytes int) {
+	for _, t := range s.visibleTables() {
+		if t != nil && s.eviction.tracker != nil {
+			_, b := t.Evictable()
+			bytes += b
+		}
+	}
+	return bytes
+}
+
 // changeEviction runs a valid [SetEviction]. It cannot fail, so a dry run does nothing.
 func (s *Store) changeEviction(o *Op) Result {
 	if !s.dry {

@@ -87,6 +87,7 @@ type Controller struct {
 	goal      ring.Map
 	noGoal    error
 	goalSince time.Duration
+	deaths    deaths
 
 	nodes     map[ring.NodeID]*node // one for each member
 	copying   map[int]time.Duration // by group: how long its new replica has been catching up
@@ -96,6 +97,8 @@ type Controller struct {
 	outgrew   time.Duration // how long the cluster has had too many nodes for its partition count
 	// handoverSince is when this controller first saw the map's outgoing master.
 	handoverSince time.Duration
+	// reportedWithheld is what the node was last sent.
+	reportedWithheld Withheld
 
 	// The ID of a status request is the time at which it was sent, plus this random number.
 	idOffset  uint64
@@ -196,6 +199,7 @@ func (c *Controller) adopt(ctx actors.Context, m ring.Map) {
 		c.handoverSince = ctx.Now()
 	}
 	c.m, c.nodes, c.copying, c.goal, c.noGoal = m, nodes, copying, goal, err
+	c.deaths = deathsIn(m)
 }
 
 // ask starts a round by requesting every member's status, unless a round is in progress.
@@ -246,6 +250,7 @@ type round struct {
 	steps        directory.Steps
 	statesChange bool // these steps change a member's state, so the goal is outdated
 	reasons      Waits
+	withheld     Withheld
 	pause        time.Duration // until the next round
 }
 
@@ -275,6 +280,7 @@ func (c *Controller) decide(ctx actors.Context) {
 		c.waits = r.reasons
 		ctx.Send(actors.Ref{Node: ctx.Self().Node, Name: wire.Name}, c.waits)
 	}
+	r.reportWithheld()
 	if c.newCluster && c.config.StartInterval > 0 && r.pause <= c.config.Interval {
 		r.pause = min(r.pause, max(c.config.StartInterval, (r.now-c.startedAt)/4))
 	}

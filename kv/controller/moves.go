@@ -45,9 +45,13 @@ func (r *round) moveReplicas() {
 	if len(misplaced) > 0 {
 		r.watch()
 	}
-	if r.statesChange || r.now-r.goalSince < r.config.Debounce {
-		return
+	if !r.statesChange && r.now-r.goalSince >= r.config.Debounce {
+		r.beginMoves(misplaced, incoming)
 	}
+	r.withheld = r.findWithheld(func(p int, id ring.NodeID) bool { return r.lacksRoom(p, id) != "" })
+}
+
+func (r *round) beginMoves(misplaced []group, incoming map[ring.NodeID]int) {
 	slices.SortStableFunc(misplaced, func(a, b group) int {
 		return cmp.Or(prefer(a.p == ring.Directory, b.p == ring.Directory), cmp.Compare(len(a.healthy), len(b.healthy)))
 	})
@@ -136,6 +140,10 @@ func (r *round) beginMove(g group, incoming map[ring.NodeID]int) {
 	if len(g.owners) > len(target) && !slices.ContainsFunc(coming, hasRoom) {
 		coming = nil // dropping the surplus replicas first makes room
 	}
+	dead := filter(going, r.dead)
+	if len(g.owners)-len(dead) >= safeVoters && len(dead) > 0 && !slices.ContainsFunc(coming, hasRoom) {
+		coming = nil // see dropsFirst
+	}
 	if len(coming) > 0 {
 		ready := filter(coming, func(id ring.NodeID) bool { return r.cannotReceive(g.p, id) == "" })
 		if len(ready) == 0 {
@@ -148,7 +156,7 @@ func (r *round) beginMove(g group, incoming map[ring.NodeID]int) {
 		}
 		to, zone = append(to, newcomer), r.nodes[newcomer].Zone
 	}
-	switch dead := filter(going, r.dead); {
+	switch {
 	case r.dropsFirst(g.owners, dead):
 		to = ring.Without(g.owners, dead)
 	case len(to) > len(target):

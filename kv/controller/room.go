@@ -24,10 +24,13 @@ const refillShare = 1.1
 const evictingShare = 1.15
 
 // A weight is the memory and disk space that replicas use, in bytes.
-type weight struct{ memory, disk uint64 }
+type weight struct {
+	memory, disk uint64
+	evictable    uint64 // the part of memory that eviction can free
+}
 
 func (w weight) plus(other weight) weight {
-	return weight{w.memory + other.memory, w.disk + other.disk}
+	return weight{w.memory + other.memory, w.disk + other.disk, w.evictable + other.evictable}
 }
 
 // indexBytes is the part of a key's memory that snapshots do not need. It is used for nodes that do not report their
@@ -37,11 +40,14 @@ const indexBytes = 80
 // weightOf returns the weight of a node's replica of partition p, or zero if it has none.
 func weightOf(s wire.NodeStatus, p int) weight {
 	replica, _ := s.Replica(p)
-	memory := replica.Summary.MemoryBytes
-	if memory > 0 && s.Disk.Data > 0 {
-		return weight{memory, uint64(float64(s.Disk.Data) * float64(memory) / float64(s.DataBytes()))}
+	memory, evictable := replica.Summary.MemoryBytes, replica.Summary.EvictableBytes
+	if evictable == 0 && replica.Summary.Items > 0 { // an older release reports only the number of keys
+		evictable = memory / replica.Summary.Items * replica.Summary.Evictable
 	}
-	return weight{memory, memory - min(memory, replica.Summary.Items*indexBytes)}
+	if memory > 0 && s.Disk.Data > 0 {
+		return weight{memory, uint64(float64(s.Disk.Data) * float64(memory) / float64(s.DataBytes())), evictable}
+	}
+	return weight{memory, memory - min(memory, replica.Summary.Items*indexBytes), evictable}
 }
 
 // partitionWeights returns the weight of the largest replica of each partition.
@@ -50,7 +56,7 @@ func partitionWeights(m ring.Map, status func(ring.NodeID) wire.NodeStatus) []we
 	for p := range weights {
 		for _, id := range m.Holders(p) {
 			w := weightOf(status(id), p)
-			weights[p] = weight{max(weights[p].memory, w.memory), max(weights[p].disk, w.disk)}
+			weights[p] = weight{max(weights[p].memory, w.memory), max(weights[p].disk, w.disk), max(weights[p].evictable, w.evictable)}
 		}
 	}
 	return weights
@@ -61,7 +67,12 @@ type ledger struct {
 	partitions []weight
 	// used is each node's memory use once all moves to it are complete. Outgoing replicas count until they are gone.
 	used map[ring.NodeID]uint64
-	// arriving is the additional disk space that these moves will use on each node.
+	// counted lists the partitions that used includes, and evictable is the part of used that eviction can free.
+	counted   map[ring.NodeID][]int
+	evictable map[ring.NodeID]uint64
+	// stored is the disk space that each node's replicas take now. See [ledger.largestGrowth].
+	stored map[ring.NodeID]uint64
+	// arriving is the additional disk space that the moves will use on each node.
 	arriving map[ring.NodeID]uint64
 	// largest is the disk space of each node's largest replica, including the replicas that are arriving.
 	largest map[ring.NodeID]uint64
@@ -71,6 +82,8 @@ type ledger struct {
 	anyFull bool
 	// evicts is true if the cluster has an eviction policy, and has found keys to evict.
 	evicts bool
+	// othersFillFirst caches [round.othersFillFirst].
+	othersFillFirst map[ring.NodeID]bool
 }
 
 func (r *round) newLedger() ledger {
@@ -78,6 +91,8 @@ func (r *round) newLedger() ledger {
 		partitions: partitionWeights(r.m, r.statusOf),
 		used:       map[ring.NodeID]uint64{}, arriving: map[ring.NodeID]uint64{},
 		largest: map[ring.NodeID]uint64{}, planned: map[ring.NodeID]uint64{}, evicts: evicts(r.m, r.statusOf),
+		counted: map[ring.NodeID][]int{}, evictable: map[ring.NodeID]uint64{}, stored: map[ring.NodeID]uint64{},
+		othersFillFirst: map[ring.NodeID]bool{},
 	}
 	for _, member := range r.m.Members {
 		s := r.nodes[member.ID].status
@@ -87,12 +102,18 @@ func (r *round) newLedger() ledger {
 		for _, id := range r.m.Holders(p) {
 			present := weightOf(r.nodes[id].status, p)
 			l.used[id] += whole.memory - present.memory
+			l.counted[id] = append(l.counted[id], p)
+			l.evictable[id] += whole.evictable
+			l.stored[id] += present.disk
 			l.arriving[id] += whole.disk - present.disk
 			l.largest[id] = max(l.largest[id], present.disk)
 		}
 		for _, id := range r.goal.OwnersOf(p) {
 			l.planned[id] += whole.memory
 		}
+	}
+	for _, member := range r.m.Members {
+		l.stored[member.ID] += l.largest[member.ID]
 	}
 	for p := range l.partitions {
 		for _, id := range r.m.Holders(p) {
@@ -124,9 +145,32 @@ func isFull(s wire.NodeStatus) bool { return s.Full || s.Disk.State >= wire.Disk
 func (l ledger) reserve(p int, id ring.NodeID) {
 	if p != ring.Directory {
 		l.used[id] += l.partitions[p].memory
+		l.counted[id] = append(l.counted[id], p)
+		l.evictable[id] += l.partitions[p].evictable
 		l.arriving[id] += l.partitions[p].disk
 		l.reserveLargest(p, id)
 	}
+}
+
+// release frees the memory that partition p takes on some of its owners.
+func (l ledger) release(p int, owners []ring.NodeID) {
+	for _, id := range owners {
+		l.used[id] -= l.partitions[p].memory
+		l.evictable[id] -= l.partitions[p].evictable
+	}
+}
+
+func (l ledger) sum(partitions []int) (total weight) {
+	for _, p := range partitions {
+		total = total.plus(l.partitions[p])
+	}
+	return total
+}
+
+// unevictable returns the memory that eviction could not free on a node with additional partitions.
+func (l ledger) unevictable(id ring.NodeID, more []int) uint64 {
+	w := l.sum(more).plus(weight{memory: l.used[id], evictable: l.evictable[id]})
+	return w.memory - min(w.memory, w.evictable)
 }
 
 func (l ledger) reserveLargest(p int, id ring.NodeID) {
@@ -158,6 +202,9 @@ func (r *round) fullness(id ring.NodeID, more uint64) float64 {
 func (r *round) lacksRoom(p int, id ring.NodeID) string {
 	if p == ring.Directory || r.m.Spare(p) { // these groups hold no keys
 		return ""
+	}
+	if r.withholds(p, id) {
+		return r.withholdingReason(p, id)
 	}
 	w := r.ledger.partitions[p]
 	if r.lacksDiskSpace(p, id) {
@@ -247,6 +294,9 @@ func (r *round) outgrown(p int, id ring.NodeID) bool {
 	if p == ring.Directory || r.m.Spare(p) {
 		return false
 	}
+	if r.load(id) > rebalanceShare && r.keepsRoom(p, id) { // the margin keeps a little growth from wasting a transfer
+		return true
+	}
 	memoryFull, disk := r.fullness(id, 0) >= 1 && !r.evictsFor(id, 0), r.nodes[id].status.Disk.State
 	if r.needsReplica(p) {
 		return (memoryFull && !r.fitsRefilled(id, 0)) || disk >= wire.DiskStarved
@@ -282,9 +332,9 @@ func Shortages(m, goal ring.Map, answers map[ring.NodeID]wire.NodeStatus) (list 
 				s.Incoming = append(s.Incoming, p)
 			}
 		}
-		most := weight{status.MaxMemory, status.Disk.Room}
+		most := weight{memory: status.MaxMemory, disk: status.Disk.Room}
 		if anyFull || member.Replaces != 0 { // see mayOverfill
-			most = weight{refillBytes(m, s.Node, answer), max(status.Disk.Room, status.Disk.Spare)}
+			most = weight{memory: refillBytes(m, s.Node, answer), disk: max(status.Disk.Room, status.Disk.Spare)}
 		}
 		switch {
 		case len(s.Incoming) == 0:

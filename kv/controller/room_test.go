@@ -47,7 +47,7 @@ func TestMovesWaitForRoom(t *testing.T) {
 		}, 5, 15, 14},
 		{"removal", func(w *model) { w.command(directory.Command{Kind: directory.Remove, Nodes: []ring.NodeID{4}}) }, 1, 30, 29},
 		{"higher factor", func(w *model) { factor(w, 4) }, 1, 30, 29},
-		{"healing", func(w *model) { w.stop(4) }, 1, 30, 29},
+		{"healing", func(w *model) { w.stop(4) }, 1, 34, 28},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			w, limits := newModel(t, "", "", "", ""), map[ring.NodeID]uint64{c.node: c.limit * size}
@@ -117,6 +117,7 @@ func TestFullClusterRestoresCopies(t *testing.T) {
 					}
 					if c.evicts {
 						s.Replicas[i].Summary.Evicted = 1
+						s.Replicas[i].Summary.EvictableBytes = s.Replicas[i].Summary.MemoryBytes
 						s.Replicas[i].Summary.Eviction = string((&eviction.Setting{Policy: eviction.AllKeysLRU}).AppendTo(nil))
 					}
 				}

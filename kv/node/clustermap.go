@@ -32,6 +32,7 @@ type directoryState struct {
 	upgraded, excused []ring.NodeID
 	leads             bool // the controller runs here
 	waits             controller.Waits
+	withheld          controller.Withheld
 	storedLevel       uint64 // the feature level of the newest map on disk
 }
 
@@ -231,7 +232,7 @@ func (n *Node) directoryLeaderChanged(ctx actors.Context, leader raft.ID) {
 		for _, id := range n.silent {
 			ctx.Send(ref, controller.Liveness{Node: ring.NodeID(id), Silent: true})
 		}
-		n.directory.waits = nil
+		n.directory.waits, n.directory.withheld = nil, nil
 	case !leads && n.directory.leads:
 		ctx.Stop(n.local(controller.Name))
 	}

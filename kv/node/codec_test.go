@@ -57,6 +57,7 @@ var pinned = []struct {
 	{message.Response{Outcome: message.Done, Followed: true}, "03" + "1001" + "c00101"},
 	{message.StatusRequest{}, "04"},
 	{message.Status{Summary: message.Summary{Evictable: 3}}, "05" + "a00303"},
+	{message.Status{Summary: message.Summary{EvictableBytes: 3}}, "05" + "a80303"},
 	{wire.NodeStatus{CacheLossAge: 300}, "09" + "8006ac02"},
 	{message.Status{Locks: message.Locks{Age: 300, Waits: 2, Timeouts: 1}}, "05" + "e001ac02" + "e80102" + "f00101"},
 	{
@@ -68,6 +69,7 @@ var pinned = []struct {
 		"09" + "82030b" + "5a09" + "0a05726f756e64" + "1802",
 	},
 	{
+		wire.NodeStatus{Withheld: []wire.Withheld{{Node: 5, Partitions: []int{0, 7}, Memory: 1, Disk: 2, NeededLimit: 3}}},
 		wire.NodeStatus{Coordinator: wire.CoordinatorStatus{Rounds: 1, Calls: 2, Attempts: 3, Blocked: 4, Waiting: 5, RoundAge: 300}},
 		"09" + "82030d" + "0801" + "1002" + "1803" + "2004" + "2805" + "30ac02",
 	},

@@ -346,7 +346,7 @@ func (m *machine) Summary() message.Summary {
 	s := message.Summary{Items: uint64(m.store.Len()), Hash: m.store.Hash(), MemoryBytes: uint64(m.store.MemoryBytes())}
 	s.Expired, s.Placed = m.store.ExpiredKeys(), uint64(m.store.PlacedKeys())
 	s.Evicted, s.Eviction = m.store.EvictedKeys(), m.store.ReportedEviction()
-	s.Evictable = uint64(m.store.EvictableKeys())
+	s.Evictable, s.EvictableBytes = uint64(m.store.EvictableKeys()), uint64(m.store.EvictableBytes())
 	s.Redelivery = m.store.ReportedRedelivery()
 	s.Redelivered, s.Undeliverable = m.store.Redelivered()
 	if level := m.store.Level(); level > kv.FirstLevel {

@@ -191,6 +191,8 @@ func (n *Node) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		n.receiveUpgrade(ctx, from, m)
 	case controller.Waits:
 		n.directory.waits = m
+	case controller.Withheld:
+		n.directory.withheld = m
 	case message.TransferRequest:
 		n.takeOver(ctx, from, m)
 	case wire.StatusRequest:

@@ -181,7 +181,7 @@ func (n *Node) status() wire.NodeStatus {
 	}
 	s.ArchiveCover = n.archiveCover(s.Disk)
 	if n.directory.leads {
-		s.Waits = n.directory.waits
+		s.Waits, s.Withheld = n.directory.waits, n.directory.withheld
 	}
 	return s
 }

@@ -170,6 +170,8 @@ type NodeStatus struct {
 	Directory message.Status
 	// Waits is set only on the directory group's leader, and has at most [MaxWaits] elements.
 	Waits []Wait
+	// Withheld is also set only on that leader, and has at most one element for each member.
+	Withheld []Withheld
 	// Disk describes the volume of the data directory.
 	Disk DiskStatus
 	// Users is the number of users that the node knows, not counting an unchanged default user. UsersVersion is
@@ -348,6 +350,9 @@ func (s NodeStatus) AppendTo(b []byte) []byte {
 		group := field.AppendNumber(nil, 1, uint64(Group(w.Partition)))
 		b = field.AppendElement(b, 16, field.AppendBool(field.AppendBytes(group, 2, []byte(w.Reason)), 3, w.Resize))
 	}
+	for _, w := range s.Withheld {
+		b = field.AppendElement(b, 110, w.appendTo(nil))
+	}
 	b = field.AppendNumber(b, 24, s.MaxMemory)
 	b = field.AppendNumber(b, 96, uint64(s.CacheLossAge))
 	b = field.AppendBool(b, 25, s.Raising)
@@ -421,6 +426,9 @@ func DecodeNodeStatus(b []byte) (NodeStatus, error) {
 		case 16:
 			d.Check(len(s.Waits) < MaxWaits)
 			s.Waits = append(s.Waits, readWait(&d))
+		case 110:
+			d.Check(len(s.Withheld) < ring.MaxMembers)
+			s.Withheld = append(s.Withheld, readWithheld(&d))
 		case 17:
 			s.Full = d.Bool()
 		case 45:

@@ -66,8 +66,8 @@ type Summary struct {
 	Expired uint64
 	// Evicted counts the items that were evicted since this replica was loaded.
 	Evicted uint64
-	// Evictable counts the items that may be evicted.
-	Evictable uint64
+	// Evictable counts the items that may be evicted, and EvictableBytes is their part of MemoryBytes.
+	Evictable, EvictableBytes uint64
 	// Eviction is the encoded setting of eviction. Only partition 0 reports it.
 	Eviction string
 	// Scope says whether that setting covers any item of this replica.
@@ -127,6 +127,7 @@ func (s Status) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 50, s.Summary.Evicted)
 	b = field.AppendBytes(b, 51, []byte(s.Summary.Eviction))
 	b = field.AppendNumber(b, 52, s.Summary.Evictable)
+	b = field.AppendNumber(b, 53, s.Summary.EvictableBytes)
 	b = field.AppendNumber(b, 80, uint64(s.Summary.Scope))
 	b = s.Waits.AppendFields(b, 90)
 	b = field.AppendBytes(b, 91, []byte(s.Report))
@@ -217,6 +218,8 @@ func DecodeStatus(b []byte) (Status, error) {
 			s.Summary.Eviction = string(d.Bytes())
 		case 52:
 			s.Summary.Evictable = d.Uint()
+		case 53:
+			s.Summary.EvictableBytes = d.Uint()
 		case 80:
 			s.Summary.Scope = ScopeState(d.Byte())
 		case 92:

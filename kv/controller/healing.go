@@ -1,0 +1,214 @@
+package controller
+
+import (
+	"fmt"
+	"math"
+	"reflect"
+	"slices"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// HealingShare is the fraction of a node's memory limit, and of its disk space for data, that automatic healing may fill.
+// Memory that eviction can free does not count. A partition that lacks a replica still accepts writes, whereas a full node
+// stops all its partitions from growing.
+const HealingShare = 0.85
+
+// sameLoad is the difference up to which two nodes count as equally full. Machines of one type report slightly different sizes.
+const sameLoad = 0.02
+
+// Withheld tells the controller's node which replicas healing has no room for. It is sent whenever they change.
+type Withheld []wire.Withheld
+
+// lost reports whether a node should hold replicas, but cannot provide its replica of partition p.
+func (r *round) lost(n *node, p int) bool {
+	return n.State == ring.Active && (n.Down || r.stoppedForGrace(n, p))
+}
+
+// healedNodes returns the nodes whose loss is the reason why partition p should get a replica on the node id. It returns
+// nothing if the move has another reason, such as an operator's request.
+func (r *round) healedNodes(p int, id ring.NodeID) []ring.NodeID {
+	leaving := r.leaving(p)
+	if slices.ContainsFunc(leaving, func(owner ring.NodeID) bool { return r.nodes[owner].State != ring.Active }) {
+		return nil
+	}
+	if lost := filter(leaving, func(owner ring.NodeID) bool { return r.lost(r.nodes[owner], p) }); len(lost) > 0 {
+		return lost
+	}
+	// A large group has already dropped its dead owners. A death also moves some replicas between the other nodes.
+	if len(r.deaths.nodes) > 0 && !r.deaths.goalBefore.Owns(id, p) {
+		return r.deaths.nodes
+	}
+	return nil
+}
+
+// deaths holds the active members that are dead, and the target placement that the cluster would have if they were alive.
+type deaths struct {
+	nodes      []ring.NodeID
+	goalBefore ring.Map
+}
+
+func deathsIn(m ring.Map) (d deaths) {
+	m.Members = slices.Clone(m.Members)
+	for i, member := range m.Members {
+		if member.State == ring.Active && m.Dead(member) {
+			d.nodes = append(d.nodes, member.ID)
+			m.Members[i].Down = false
+		}
+	}
+	if len(d.nodes) > 0 {
+		d.goalBefore, _ = directory.Goal(m) // on error, Goal returns the current owners
+	}
+	return d
+}
+
+// keepsRoom reports whether a new replica of partition p on a node is subject to [HealingShare].
+func (r *round) keepsRoom(p int, id ring.NodeID) bool {
+	relievesFullNode := !r.needsReplica(p) && r.mustMove(p, max(rebalanceShare, r.load(id)))
+	return len(r.healedNodes(p, id)) > 0 && !relievesFullNode && !r.othersFillFirst(id)
+}
+
+// withholds reports whether automatic healing leaves a new replica of partition p off a node, to keep room for writes.
+func (r *round) withholds(p int, id ring.NodeID) bool {
+	return r.load(id, p) > HealingShare && r.keepsRoom(p, id)
+}
+
+// withholdingReason explains why [round.withholds] is true, and what an operator can do.
+func (r *round) withholdingReason(p int, id ring.NodeID) string {
+	text := "waiting for room on node %d, because healing stops at %.0f%% of its memory limit: add a node, raise the limit, or delete keys"
+	if r.memoryLoad(id, p) <= HealingShare {
+		text = "waiting for disk space on node %d, because healing stops at %.0f%% of its space for data: add a node, free space, or delete keys"
+	}
+	return fmt.Sprintf(text, id, 100*HealingShare)
+}
+
+// load returns how close a node would be to refusing writes with additional partitions, where 1 means full.
+func (r *round) load(id ring.NodeID, more ...int) float64 {
+	return max(r.memoryLoad(id, more...), r.diskLoad(id, more...))
+}
+
+func (r *round) memoryLoad(id ring.NodeID, more ...int) float64 {
+	limit := r.statusOf(id).MaxMemory
+	if limit == 0 {
+		return 0
+	}
+	return float64(r.ledger.unevictable(id, more)) / float64(limit)
+}
+
+func (r *round) diskLoad(id ring.NodeID, more ...int) float64 {
+	disk := r.statusOf(id).Disk
+	if disk.Capacity == 0 {
+		return 0
+	}
+	var growth uint64
+	for _, p := range more {
+		growth = max(growth, r.ledger.largestGrowth(p, id))
+	}
+	stored := r.ledger.stored[id]
+	return float64(stored+r.ledger.arriving[id]+r.ledger.sum(more).disk+growth) / float64(max(stored+disk.Room, 1))
+}
+
+// othersFillFirst reports whether all nodes that share a partition with a node are above [HealingShare], and as full as
+// that node would be with all its replicas. Withholding a replica then gains no room for writes. An example is a node that
+// joins two nearly full survivors.
+func (r *round) othersFillFirst(id ring.NodeID) bool {
+	if answer, known := r.ledger.othersFillFirst[id]; known {
+		return answer
+	}
+	var missing []int
+	least := math.Inf(1)
+	for p, owners := range r.m.Owners {
+		if r.m.Spare(p) || !slices.Contains(r.target(p), id) {
+			continue
+		}
+		if !slices.Contains(r.ledger.counted[id], p) {
+			missing = append(missing, p)
+		}
+		for _, owner := range owners {
+			if n := r.nodes[owner]; owner != id && n.serves() && !r.lost(n, p) {
+				least = min(least, r.load(owner))
+			}
+		}
+	}
+	answer := !math.IsInf(least, 1) && least > HealingShare && min(r.load(id, missing...), 1) <= least+sameLoad
+	r.ledger.othersFillFirst[id] = answer
+	return answer
+}
+
+// findWithheld lists the lost replicas that have not begun to move, and for which lacksRoom is true.
+func (r *round) findWithheld(lacksRoom func(p int, id ring.NodeID) bool) (list Withheld) {
+	partitions := map[ring.NodeID][]int{}
+	for p := range r.m.Owners {
+		for _, id := range r.uncounted(p) {
+			if r.needsReplica(p) && len(r.healedNodes(p, id)) > 0 && lacksRoom(p, id) {
+				partitions[id] = append(partitions[id], p)
+			}
+		}
+	}
+	for _, id := range r.memberIDs() {
+		if len(partitions[id]) == 0 {
+			continue
+		}
+		total := r.ledger.sum(partitions[id])
+		w := wire.Withheld{Node: id, Partitions: partitions[id], Memory: total.memory, Disk: total.disk}
+		if r.memoryLoad(id, w.Partitions...) > HealingShare {
+			w.NeededLimit = uint64(float64(r.ledger.unevictable(id, w.Partitions))/HealingShare) + 1
+		}
+		list = append(list, w)
+	}
+	return list
+}
+
+// uncounted returns the nodes that should hold the keys of partition p, and against which the ledger does not count them yet.
+func (r *round) uncounted(p int) []ring.NodeID {
+	return filter(ring.Without(r.target(p), r.m.Owners[p]), func(id ring.NodeID) bool {
+		return !r.m.Spare(p) && !slices.Contains(r.ledger.counted[id], p)
+	})
+}
+
+// reportWithheld sends the round's withheld replicas to the controller's node if they have changed.
+func (r *round) reportWithheld() {
+	if reflect.DeepEqual(r.withheld, r.reportedWithheld) {
+		return
+	}
+	if len(r.reportedWithheld) == 0 {
+		r.ctx.Log().Warn("some lost replicas are not rebuilt, because the other nodes lack room: see 'understudy status'")
+	}
+	r.reportedWithheld = r.withheld
+	r.ctx.Send(actors.Ref{Node: r.ctx.Self().Node, Name: wire.Name}, r.withheld)
+}
+
+// PredictWithheld returns the replicas that automatic healing would withhold on the way from m to its target placement goal.
+// To ask about a failure, mark its nodes as dead in m. A node that has not answered counts as unlimited.
+func PredictWithheld(m, goal ring.Map, answers map[ring.NodeID]wire.NodeStatus) Withheld {
+	r := round{Controller: &Controller{m: m, goal: goal, deaths: deathsIn(m), nodes: map[ring.NodeID]*node{}}}
+	for _, member := range m.Members {
+		r.nodes[member.ID] = &node{Member: member, status: answers[member.ID]}
+	}
+	r.ledger = r.newLedger()
+	for moved := true; moved; { // a move between two running nodes makes room for further moves
+		moved = r.assumeMoves(true) || r.assumeMoves(false)
+	}
+	return r.findWithheld(r.withholds)
+}
+
+// assumeMoves enters the moves that healing allows in the ledger, for either the partitions that need a replica or the
+// other partitions. It reports whether there were any.
+func (r *round) assumeMoves(needed bool) (moved bool) {
+	for p := range r.m.Owners {
+		for _, id := range r.uncounted(p) {
+			if r.needsReplica(p) != needed || r.withholds(p, id) {
+				continue
+			}
+			moved = true
+			r.ledger.reserve(p, id)
+			if len(r.uncounted(p)) == 0 {
+				r.ledger.release(p, r.leaving(p))
+			}
+		}
+	}
+	return moved
+}
