@@ -6,6 +6,7 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/internal/members"
 	"github.com/understudy-kv/understudy/raft/message"
 )
 
@@ -179,7 +180,7 @@ func (p *Peer) admitEntries(ctx actors.Context, from actors.Ref, m raft.Message)
 	for i := range m.Entries {
 		size += len(m.Entries[i].Data)
 	}
-	isFull := slices.ContainsFunc(s.limits.Full, func(d FullDisk) bool { return d.Node == ctx.Self().Node })
+	isFull := p.members().Own().Disk >= members.Full
 	overfills := isFull && slices.ContainsFunc(m.Entries, p.grows) // the leader does not know yet that this disk is full
 	if s.withinShare(size) && len(s.parked) == 0 && !overfills {
 		s.pending += size
@@ -208,29 +209,15 @@ func (p *Peer) purposeOfEntries(now time.Duration, m *raft.Message) Purpose {
 		return Essential
 	case grows:
 		return AcceptedGrowth
-	case p.savesSpaceForSnapshots() && slices.ContainsFunc(m.Entries, p.doesMoreThanDelete):
+	case p.members().SavesSpace() && slices.ContainsFunc(m.Entries, p.doesMoreThanDelete):
 		return AcceptedGrowth
 	case committed && slices.ContainsFunc(m.Entries, p.doesMoreThanDelete):
 		return Backlog
-	case p.disks().deletionsOnly && len(p.status.Configuration.Voters) > 2:
+	case p.members().Disks().DeletionsOnly && len(p.status.Configuration.Voters) > 2:
 		// Deletions of absent keys and the steps of refused rounds free nothing, and there may be any number of them.
 		return Backlog
 	}
 	return Essential
-}
-
-// savesSpaceForSnapshots reports whether this node is exhausted and already lacks the space to catch up, while the group
-// can do without it. Every entry that it stored would raise how much has to be deleted before a snapshot fits.
-func (p *Peer) savesSpaceForSnapshots() bool {
-	voters, starved := p.status.Configuration.Voters, false
-	for _, d := range p.space.limits.Full {
-		if raft.ID(d.Node) == p.config.Raft.ID {
-			starved = d.Starved && d.Exhausted
-		} else if d.Exhausted && slices.Contains(voters, raft.ID(d.Node)) {
-			return false
-		}
-	}
-	return starved && len(voters) > 2
 }
 
 // doesMoreThanDelete reports whether a leader would have refused e if only the space for deletions had been left.
@@ -243,45 +230,16 @@ func (p *Peer) grows(e raft.Entry) bool {
 	return p.features.stored && e.Kind == raft.Command && p.machine.Grows(e.Data)
 }
 
-// A groupDisks summarizes the disks of a group's members.
-type groupDisks struct {
-	full, exhausted, deletionsOnly bool
-	headroom                       int // the smallest headroom among the full disks
-}
-
-// disks returns the state of the members' disks. Another node that cannot write at all counts as failed instead of
-// full, as long as a majority can do without it.
-func (p *Peer) disks() (g groupDisks) {
-	c, blocked := &p.status.Configuration, 0
-	for _, d := range p.space.limits.Full {
-		switch id := raft.ID(d.Node); {
-		case d.Blocked && id != p.config.Raft.ID:
-			if slices.Contains(c.Voters, id) {
-				blocked++
-			}
-		case slices.Contains(c.Members(), id) && !p.ignoresDiskOf(id):
-			if !g.full || d.Headroom < g.headroom {
-				g.headroom = d.Headroom
-			}
-			g.full, g.exhausted = true, g.exhausted || d.Exhausted
-			g.deletionsOnly = g.deletionsOnly || d.DeletionsOnly
-		}
-	}
-	if blocked > 0 && 2*blocked >= len(c.Voters) {
-		return groupDisks{full: true, exhausted: true}
-	}
-	return g
-}
-
 // admitToDisk returns the body to propose if a command is admitted now. Otherwise it has parked, answered or dropped the command.
 //
 // If there is no space, it removes the operations that may add data from the command. Such a refusal is logged if
 // possible, because only then does it also hold for other copies of the request.
 func (p *Peer) admitToDisk(ctx actors.Context, c *command) (body []byte, isAdmitted bool) {
 	s, m, body := &p.space, p.machine, c.request.Body
-	disks, answered := p.disks(), c.funds.answered
+	worstDisk, answered := p.members().Disks().Worst, c.funds.answered
+	full, exhausted := worstDisk >= members.Full, worstDisk >= members.Exhausted
 	c.funds.answered = nil
-	unlimited := s.limits.Share == 0 && !disks.full && answered == nil
+	unlimited := s.limits.Share == 0 && !full && answered == nil
 	if unlimited || !p.features.stored || p.leadingTerm() == 0 {
 		s.pending += len(body)
 		return body, true
@@ -290,16 +248,16 @@ func (p *Peer) admitToDisk(ctx actors.Context, c *command) (body []byte, isAdmit
 		return nil, false
 	}
 	denied := answered != nil && !answered.granted
-	takesLastSpace := disks.deletionsOnly && !p.machine.Deletes(body) && !p.commitsWithoutExhausted()
+	takesLastSpace := p.members().LogsOnlyDeletions() && !p.machine.Deletes(body)
 	if takesLastSpace || (denied && answered.For != NewGrowth) {
 		p.refuseUnlogged(ctx, c.client)
 		return nil, false
 	}
-	c.funds.final = c.funds.final || disks.full || denied
+	c.funds.final = c.funds.final || full || denied
 	if c.funds.final {
 		reduced, onlyGrowth := m.WithoutDiskGrowth(body)
 		// At an old feature level, the machine cannot mark a refusal in the command.
-		if onlyGrowth && (disks.exhausted || m.Grows(reduced)) {
+		if onlyGrowth && (exhausted || m.Grows(reduced)) {
 			p.refuseUnlogged(ctx, c.client)
 			return nil, false
 		}
@@ -307,7 +265,7 @@ func (p *Peer) admitToDisk(ctx actors.Context, c *command) (body []byte, isAdmit
 	}
 	// What remains of a denied command may still be too long, so it needs another request.
 	mayPark := (answered == nil || denied) && !c.isBlocking()
-	if mayPark && (disks.exhausted || !s.withinShare(len(body))) {
+	if mayPark && (exhausted || !s.withinShare(len(body))) {
 		purpose := NoGrowth
 		if !c.funds.final && m.Grows(body) {
 			purpose = NewGrowth
@@ -327,7 +285,8 @@ func (p *Peer) admitToDisk(ctx actors.Context, c *command) (body []byte, isAdmit
 
 // parkCommand makes a command wait until the node has answered a request for the given number of bytes.
 func (p *Peer) parkCommand(ctx actors.Context, c *command, bytes int, purpose Purpose) {
-	request := SpaceRequest{Group: p.config.Group, Bytes: bytes, For: purpose, Members: p.storingMembers()}
+	storing := &raft.Configuration{Voters: p.members().MustStore()}
+	request := SpaceRequest{Group: p.config.Group, Bytes: bytes, For: purpose, Members: storing}
 	p.enqueue(ctx, &waitingCommand{command: *c, gate: diskSpaceGate, space: request})
 	p.askForSpace(ctx)
 }

@@ -138,7 +138,7 @@ func TestStarvedFollowerSavesItsSpaceForSnapshots(t *testing.T) {
 	}{
 		"the others have space":      {[]peer.FullDisk{starved}, peer.AcceptedGrowth},
 		"another voter is exhausted": {[]peer.FullDisk{starved, {Node: 3, Exhausted: true}}, peer.Essential},
-		"it waits for no snapshot":   {[]peer.FullDisk{{Node: 1, Exhausted: true}}, peer.Essential},
+		"its reserve is intact":      {[]peer.FullDisk{{Node: 1, Starved: true}}, peer.Essential},
 	} {
 		s := startWith(t, raft.State{}, func(c *peer.Config) { c.Machine = &cappedTape{} }, 1, 2, 3)
 		s.follow(1)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/raft/internal/members"
 )
 
 // While disk space is short, a leader gives each entry a ceiling for the size of the state: see [Capped]. The ceiling
@@ -24,8 +25,8 @@ const leastHeadroom = 2 * tinyBytes
 
 // headroom returns how much data the entries in the log may add without a grant.
 func (p *Peer) headroom() int {
-	if disks := p.disks(); disks.full {
-		return disks.headroom
+	if disks := p.members().Disks(); disks.Worst >= members.Full {
+		return disks.Headroom
 	}
 	return cmp.Or(p.config.Headroom, max(p.space.limits.Share, leastHeadroom))
 }

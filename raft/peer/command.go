@@ -2,7 +2,6 @@ package peer
 
 import (
 	"bytes"
-	"slices"
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
@@ -93,9 +92,6 @@ func (p *Peer) propose(c *command, data []byte) {
 	p.commands.proposed = append(p.commands.proposed, *c)
 	p.input.Proposals = append(p.input.Proposals, raft.Proposal{After: c.request.Seen, Data: data})
 }
-
-// memoryFull reports whether the node of any member has reached its memory limit. Stalled members do not count.
-func (p *Peer) memoryFull() bool { return slices.ContainsFunc(p.config.Full, p.heedsMemoryOf) }
 
 // trackAccepted records which proposals are in the log now, and answers the others. An entry is never accepted and
 // committed in the same step, because it is not durable here until a later [raft.Input.Saved]. Each command is

@@ -1,12 +1,12 @@
 package peer
 
 import (
-	"math"
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/field"
+	"github.com/understudy-kv/understudy/raft/internal/members"
 	"github.com/understudy-kv/understudy/raft/message"
 )
 
@@ -104,7 +104,7 @@ const (
 func (p *Peer) receiveEviction(m actors.Message) {
 	switch m := m.(type) {
 	case Quotas:
-		p.eviction.quotas = m
+		p.eviction.quotas, p.memberTable.current = m, false
 	case RecentReads:
 		if p.running() {
 			p.machine.AddReads(m.Summary)
@@ -124,7 +124,7 @@ func (p *Peer) manageEviction(ctx actors.Context) (deadline time.Duration) {
 	if rules == 0 && e.rules == 0 {
 		return raft.Never
 	}
-	if rules != e.rules || !p.memoryFull() {
+	if rules != e.rules || !p.memoryLimits().Full {
 		e.rules, e.giveUpAt = rules, 0
 	}
 	p.reportEvictable(ctx, bytes)
@@ -189,12 +189,7 @@ func (p *Peer) proposeVictims(ctx actors.Context, bytes int) (deadline time.Dura
 	if p.leadingTerm() == 0 || p.expiry.ticking {
 		return raft.Never
 	}
-	allowed := bytes
-	for _, id := range p.status.Configuration.Members() {
-		if a := e.quotas[actors.NodeID(id)]; a.Rules == e.rules && !p.isStalled(id) {
-			allowed = min(allowed, a.Bytes)
-		}
-	}
+	allowed := min(bytes, p.memoryLimits().EvictableBytes)
 	if allowed == bytes {
 		return raft.Never
 	}
@@ -214,34 +209,20 @@ func (p *Peer) proposeVictims(ctx actors.Context, bytes int) (deadline time.Dura
 	return now
 }
 
-// withMemoryLimit returns what to propose for a command, so that no write stores more than the smallest member can hold. Stalled
-// members do not count.
+// withMemoryLimit returns what to propose for a command, so that no write stores more than the smallest member can hold.
 func (p *Peer) withMemoryLimit(command []byte) []byte {
-	lowest, c := math.MaxInt, &p.status.Configuration
-	for _, ids := range [...][]raft.ID{c.Voters, c.Outgoing, c.Learners} {
-		for _, id := range ids {
-			if bytes := p.eviction.quotas[actors.NodeID(id)].WriteBytes; bytes > 0 && bytes < lowest && !p.isStalled(id) {
-				lowest = bytes
-			}
-		}
-	}
-	if lowest == math.MaxInt {
+	lowest := p.memoryLimits().WriteBytes
+	if lowest == members.Unlimited {
 		return command
 	}
 	return p.machine.WithMemoryLimit(command, lowest)
 }
 
-// expectsMemory reports whether eviction is going to make room on all full members. It is called while there is one. A
-// node that has not yet measured its memory under the current rules gets the benefit of the doubt.
+// expectsMemory reports whether eviction is going to make room on all full members. It is called while there is one.
 func (p *Peer) expectsMemory(now time.Duration) bool {
 	e := &p.eviction
-	if e.rules == 0 || p.leadingTerm() == 0 {
+	if e.rules == 0 || p.leadingTerm() == 0 || p.memoryLimits().EvictionFails {
 		return false
-	}
-	for _, id := range p.config.Full {
-		if a := e.quotas[id]; a.Rules == e.rules && !a.Suffices && p.heedsMemoryOf(id) {
-			return false
-		}
 	}
 	if e.giveUpAt == 0 {
 		e.giveUpAt = now + maxEvictionStall
@@ -250,4 +231,6 @@ func (p *Peer) expectsMemory(now time.Duration) bool {
 }
 
 // awaitsEviction reports whether commands that add data have to wait for eviction.
-func (p *Peer) awaitsEviction(now time.Duration) bool { return p.memoryFull() && p.expectsMemory(now) }
+func (p *Peer) awaitsEviction(now time.Duration) bool {
+	return p.memoryLimits().Full && p.expectsMemory(now)
+}

@@ -137,7 +137,7 @@ func (p *Peer) admit(ctx actors.Context, c *command, first gate) {
 	if !isAdmitted {
 		return
 	}
-	if p.memoryFull() && !p.expectsMemory(ctx.Now()) {
+	if p.memoryLimits().Full && !p.expectsMemory(ctx.Now()) {
 		body = p.machine.WithoutGrowth(body)
 	}
 	data := p.withCeiling(p.withAllowance(p.withMemoryLimit(body), c), c)

@@ -39,7 +39,7 @@ func (p *Peer) startReplica(ctx actors.Context) {
 	p.ctx = ctx
 	p.replica = raft.New(p.config.Raft, s, p.startedAt, p.rand)
 	p.ctx = nil
-	p.status = p.replica.Status()
+	p.status, p.memberTable.current = p.replica.Status(), false
 	p.comparison.replayedIndex, p.comparison.replayedTerm = p.status.Last, p.status.LastTerm
 	// The replica owns the state now. The last saved vote and floor stay here, in case the replica is erased.
 	p.config.State = raft.State{Vote: s.Vote, Floor: s.Floor}

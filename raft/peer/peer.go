@@ -69,6 +69,7 @@ type Peer struct {
 	memory   memoryState
 	loads    loadQueue
 
+	memberTable  memberTable
 	leadingSince time.Duration // when the replica last began or ceased to lead
 
 	applied      raft.Index // the newest entry that the state machine holds
@@ -172,7 +173,7 @@ func (p *Peer) receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		p.permit.granted = m.Stamp
 		return
 	case FullNodes:
-		p.config.Full = m
+		p.config.Full, p.memberTable.current = m, false
 		return
 	case Quotas, RecentReads:
 		p.receiveEviction(m)
@@ -368,6 +369,7 @@ func (p *Peer) step(ctx actors.Context) *raft.Output {
 		p.lags = followerLags{}
 	}
 	p.checkLags()
+	p.memberTable.current = false
 	resetInput(&p.input)
 	return out
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/internal/members"
 	"github.com/understudy-kv/understudy/raft/snapshot"
 )
 
@@ -157,12 +158,11 @@ const (
 // meanwhile, so it gets the snapshot if that is shorter.
 func (p *Peer) chooseLean(ctx actors.Context) {
 	p.space.leanDue = ctx.Now() + leanInterval
-	p.input.Lean = slices.ContainsFunc(p.space.limits.Full, func(d FullDisk) bool {
-		id := raft.ID(d.Node)
-		if d.Node == ctx.Self().Node || !slices.Contains(p.status.Configuration.Members(), id) {
+	p.input.Lean = slices.ContainsFunc(p.members().Members, func(m members.Member) bool {
+		if m.ID == p.config.Raft.ID || m.Disk < members.Full {
 			return false
 		}
-		return d.Starved || (p.running() && p.replica.Backlog(id) > max(p.estimateSnapshot(), leastBacklog))
+		return m.Disk >= members.Starved || (p.running() && p.replica.Backlog(m.ID) > max(p.estimateSnapshot(), leastBacklog))
 	})
 }
 
@@ -265,6 +265,7 @@ func (p *Peer) receiveSpace(ctx actors.Context, m actors.Message) {
 	switch m := m.(type) {
 	case DiskLimits:
 		space.limits, space.reporting, space.restingAt = m, true, 0
+		p.memberTable.current = false
 		p.chooseLean(ctx)
 	case snapshot.RemovalsDone:
 		space.releasedBytes = 0

@@ -6,12 +6,12 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/internal/members"
 )
 
-// A leader keeps to the memory limits, eviction quotas and disk space of its followers. But a follower that stores no
-// entries never applies a deletion either, so it would stay full, and make the healthy majority refuse or evict data. Its
-// limits therefore do not count until it stores an entry again. The cause may be a link that works in one direction or
-// only for short packets, or a frozen disk. A follower does not become stalled while its node reclaims disk space.
+// A leader measures the pace at which its voters store entries, for its table of members. A voter may stall because of a
+// link that works in one direction or only for short packets, or because of a frozen disk. It does not become stalled while
+// its node reclaims disk space.
 
 const (
 	// stallTime is how long a voter may lack committed entries without storing any, before it counts as stalled.
@@ -61,55 +61,18 @@ func (p *Peer) checkLags() {
 	}
 }
 
-// isStalled reports whether the group commits entries while a voter has stopped storing them.
-func (p *Peer) isStalled(id raft.ID) bool { return p.hasLaggedFor(id, stallTime) }
-
-func (p *Peer) hasLaggedFor(id raft.ID, d time.Duration) bool {
-	return slices.ContainsFunc(p.lags.list, func(l followerLag) bool {
-		return l.id == id && p.lags.checkedAt-l.since >= d && !p.hasAdvanced(l)
-	})
-}
-
-// hasAdvanced reports whether a voter has stored an entry since the last check. One long write before the next check could
-// overfill that voter.
-func (p *Peer) hasAdvanced(l followerLag) bool {
-	return p.leadingTerm() != 0 && p.replica.Matched(l.id) > l.matched
-}
-
-// heedsMemoryOf reports whether the memory limit and the quota of a node apply to this group.
-func (p *Peer) heedsMemoryOf(id actors.NodeID) bool {
-	return p.status.Configuration.Has(raft.ID(id)) && !p.isStalled(raft.ID(id))
-}
-
-// ignoresDiskOf reports whether the disk space of a member does not limit this group. A starved member still limits it,
-// because that member is stalled only for lack of space, and catches up once the data fits.
-func (p *Peer) ignoresDiskOf(id raft.ID) bool {
-	isStarved := func(d FullDisk) bool { return raft.ID(d.Node) == id && d.Starved }
-	return p.isStalled(id) && !slices.ContainsFunc(p.space.limits.Full, isStarved)
-}
-
-// commitsWithoutExhausted reports whether this replica leads a majority of voters that store entries and are not exhausted.
-// An exhausted follower then protects its last space by dropping entries: see [Peer.purposeOfEntries].
-func (p *Peer) commitsWithoutExhausted() bool {
-	voters, storing := p.status.Configuration.Voters, 0
-	isExhausted := func(id raft.ID) bool {
-		return slices.ContainsFunc(p.space.limits.Full, func(d FullDisk) bool { return raft.ID(d.Node) == id && d.Exhausted })
+// paceOf returns the pace of a member. An entry that it has stored since the last check counts at once, because one long
+// write before the next check could overfill that member.
+func (p *Peer) paceOf(id raft.ID) members.Pace {
+	i := slices.IndexFunc(p.lags.list, func(l followerLag) bool { return l.id == id })
+	if i < 0 || !p.running() || p.replica.Matched(id) > p.lags.list[i].matched {
+		return members.Storing
 	}
-	if p.leadingTerm() == 0 || len(voters) <= 2 || isExhausted(p.config.Raft.ID) {
-		return false
+	switch lagged := p.lags.checkedAt - p.lags.list[i].since; {
+	case lagged >= stallTime:
+		return members.Stalled
+	case lagged >= pauseTime:
+		return members.Paused
 	}
-	for _, id := range voters {
-		if !isExhausted(id) && !p.hasLaggedFor(id, pauseTime) {
-			storing++
-		}
-	}
-	return 2*storing > len(voters)
-}
-
-// storingMembers returns the [SpaceRequest.Members] for a command.
-func (p *Peer) storingMembers() *raft.Configuration {
-	if len(p.lags.list) == 0 {
-		return new(p.status.Configuration)
-	}
-	return &raft.Configuration{Voters: slices.DeleteFunc(slices.Clone(p.status.Configuration.Members()), p.ignoresDiskOf)}
+	return members.Storing
 }

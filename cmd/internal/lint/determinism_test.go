@@ -20,7 +20,7 @@ import (
 // is handed to them.
 var deterministic = []string{
 	"actors", "raft/field", "raft", "raft/journal", "raft/snapshot", "raft/peer", "kv", "ring", "kv/node", "kv/wire", "kv/router",
-	"raft/internal/waitlist", "kv/directory", "kv/controller", "kv/readiness", "kv/redis", "kv/reply", "kv/notify", "kv/internal/acl",
+	"raft/internal/members", "raft/internal/waitlist", "kv/directory", "kv/controller", "kv/readiness", "kv/redis", "kv/reply", "kv/notify", "kv/internal/acl",
 	"kv/internal/portable", "kv/internal/geo", "kv/internal/hyperloglog", "kv/internal/rdb", "raft/scale", "raft/waits",
 	"kv/internal/table", "kv/internal/mix", "kv/internal/category", "kv/internal/longstring",
 	"kv/internal/lua", "kv/pubsub", "kv/internal/feed", "kv/internal/detour", "kv/internal/reach", "kv/internal/related", "kv/internal/rules",
