@@ -33,7 +33,7 @@ const (
 // Upper bounds of the encoded size of each part of a map.
 const (
 	maxVarintBytes = 10
-	maxHeadBytes   = 36*(2+maxVarintBytes) + 2*MaxTextBytes + maxLayoutBytes + 2*maxRulesBytes
+	maxHeadBytes   = 37*(2+maxVarintBytes) + 2*MaxTextBytes + maxLayoutBytes + 2*maxRulesBytes
 	maxMemberBytes = 3 + 9*(1+maxVarintBytes) + 4*(3+MaxTextBytes) + (3 + maxStandaloneBytes) + (4 + MaxTextBytes)
 	maxOwnersBytes = 2 * (2 + 4)
 	maxMoveBytes   = 3*(1+maxVarintBytes) + 2*(3+MaxVoters*maxVarintBytes)
@@ -296,7 +296,8 @@ func (s Settings) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 1, uint64(s.Replicas))
 	b = field.AppendNumber(b, 2, uint64(s.Grace))
 	b = field.AppendNumber(b, 3, uint64(s.ElectionTimeout))
-	return field.AppendBytes(b, 4, []byte(s.SentinelNames))
+	b = field.AppendBytes(b, 4, []byte(s.SentinelNames))
+	return field.AppendNumber(b, 5, uint64(s.Directory))
 }
 
 // ReadSettings decodes the current field of outer.
@@ -312,6 +313,8 @@ func ReadSettings(outer *field.Reader) (s Settings) {
 			s.ElectionTimeout = readDuration(&r)
 		case 4:
 			s.SentinelNames = r.Text(MaxTextBytes)
+		case 5:
+			s.Directory = DirectoryPlacement(r.Byte())
 		}
 	}
 	outer.Check(!r.Failed())

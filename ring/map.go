@@ -96,6 +96,27 @@ type Settings struct {
 	ElectionTimeout time.Duration
 	// SentinelNames holds the [Settings.MasterNames], separated by commas.
 	SentinelNames string
+	// Directory is the rule that places the directory group. It is zero below feature level 18.
+	Directory DirectoryPlacement
+}
+
+// A DirectoryPlacement is a rule that places the directory group. In a map, zero means [FixedDirectory].
+type DirectoryPlacement uint8
+
+// The rules. Their numbers are part of the format.
+const (
+	// FixedDirectory gives the group three replicas, or five in a cluster of five or more nodes.
+	FixedDirectory DirectoryPlacement = iota + 1
+	// MatchedDirectory departs from FixedDirectory wherever the partitions would otherwise tolerate more failures.
+	MatchedDirectory
+)
+
+// String names the rule.
+func (p DirectoryPlacement) String() string {
+	if p == MatchedDirectory {
+		return "matched"
+	}
+	return "fixed"
 }
 
 // MasterNames returns the names under which Sentinel clients find the cluster.

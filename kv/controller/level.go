@@ -31,6 +31,7 @@ func (r *round) raiseLevel() {
 	}
 	if known > r.m.Level {
 		r.steps.Level = known
+		r.steps.MatchDirectory = r.m.Level == kv.FirstLevel && known >= kv.FidelityLevel
 		return
 	}
 	added := r.addedLevel()

@@ -150,6 +150,8 @@ type Steps struct {
 	Forget []ring.NodeID
 	// Level, if not zero, is a feature level that all members support.
 	Level uint64
+	// MatchDirectory selects [ring.MatchedDirectory]. It accompanies the Level to which a new cluster is raised.
+	MatchDirectory bool
 	// Resize advances a change of the partition count.
 	Resize ResizeStep
 }
@@ -252,6 +254,7 @@ func (s Steps) appendTo(b []byte) []byte {
 	b = appendAll(b, 4, s.Settle)
 	b = field.AppendUints(b, 5, s.Forget)
 	b = field.AppendNumber(b, 6, s.Level)
+	b = field.AppendBool(b, 8, s.MatchDirectory)
 	return field.AppendBytes(b, 7, s.Resize.appendTo(nil))
 }
 
@@ -283,6 +286,8 @@ func readSteps(outer *field.Reader) (s Steps) {
 			s.Level = r.Uint()
 		case 7:
 			s.Resize = readResizeStep(&r)
+		case 8:
+			s.MatchDirectory = r.Bool()
 		}
 	}
 	outer.Check(!r.Failed())

@@ -138,6 +138,9 @@ func (d *draft) dropNewerFields() {
 	if d.Level < StandaloneLevel {
 		d.Settings.SentinelNames = ""
 	}
+	if d.Level < matchedLevel {
+		d.Settings.Directory = 0
+	}
 	for i := range d.Members {
 		m := &d.Members[i]
 		if d.Level < SentinelPortLevel {
@@ -291,6 +294,10 @@ func (d *draft) configure(s ring.Settings) *Refusal {
 	s.Replicas, s.Grace = cmp.Or(s.Replicas, d.Settings.Replicas), cmp.Or(s.Grace, d.Settings.Grace)
 	s.ElectionTimeout = cmp.Or(s.ElectionTimeout, d.Settings.ElectionTimeout)
 	s.SentinelNames = cmp.Or(s.SentinelNames, d.Settings.SentinelNames)
+	s.Directory = cmp.Or(s.Directory, d.Settings.Directory)
+	if s.Directory > ring.MatchedDirectory && d.Level >= matchedLevel {
+		return refuse(Rejected, "unknown directory placement %d", s.Directory)
+	}
 	if _, alive := activeMembers(d.Map); s.Replicas > max(alive, d.Settings.Replicas) && d.Level < AvailabilityLevel {
 		return refuse(Rejected, "replication factor %d exceeds the number of available nodes (%d): add nodes first", s.Replicas, alive)
 	}
@@ -347,6 +354,9 @@ func (d *draft) reconcile(s Steps) *Refusal {
 		return refusal
 	}
 	d.Level = max(d.Level, s.Level)
+	if s.MatchDirectory {
+		d.Settings.Directory = ring.MatchedDirectory
+	}
 	if active, _ := activeMembers(d.Map); len(active) < d.Replicas {
 		return refuse(Rejected, "only %d active members would remain for %d replicas", len(active), d.Replicas)
 	}

@@ -36,6 +36,9 @@ func Goal(m ring.Map) (ring.Map, error) {
 	goal := m.WithOwners(owners)
 	goal.Moves = nil
 	goal.DirectoryOwners, err = placeDirectory(members, alive)
+	if err == nil && m.Settings.Directory == ring.MatchedDirectory {
+		goal.DirectoryOwners, err = matchDirectory(goal, members[:alive])
+	}
 	return goal, err
 }
 
@@ -80,8 +83,8 @@ const (
 	largeDirectory = 5
 )
 
-// placeDirectory returns the owners of the directory group. The first alive of members are not dead. The death of a
-// member never moves a replica off a live member.
+// placeDirectory returns the owners of the directory group under [ring.FixedDirectory]. The first alive of members are not
+// dead. The death of a member never moves a replica off a live member.
 func placeDirectory(members []ring.Member, alive int) ([]ring.NodeID, error) {
 	replicas := min(smallDirectory, len(members))
 	if len(members) >= largeDirectory {

@@ -32,4 +32,6 @@ const (
 	FencingLevel = level.Fencing
 	// RulesLevel is the feature level from which the map records [ring.Map.Rules].
 	RulesLevel = level.Rules
+	// matchedLevel is the feature level from which the map records [ring.Settings.Directory].
+	matchedLevel = level.Fidelity
 )

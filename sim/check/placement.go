@@ -23,6 +23,8 @@ func (d *Directory) Settled() {
 				held[id]++
 			}
 		case p != ring.Directory: // a group beyond the partition count holds no keys
+		case m.Settings.Directory == ring.MatchedDirectory && len(owners) == min(max(m.Replicas, smallDirectory), living) && mayDepart(m):
+			want = len(owners)
 		case active >= largeDirectory:
 			want = min(largeDirectory, living)
 		default:
@@ -31,6 +33,9 @@ func (d *Directory) Settled() {
 		if has := count(m, owners, alive); has != want {
 			d.consensus.violate(PlacedWell, d.group(p), "%d of its owners %d are active and alive, but it needs %d of the %d active, live members", has, owners, want, living)
 		}
+	}
+	if m.Settings.Directory == ring.MatchedDirectory {
+		d.mustMatchPartitions()
 	}
 	fair := (m.Partitions()*m.Replicas + living - 1) / max(living, 1)
 	for _, member := range m.Members {

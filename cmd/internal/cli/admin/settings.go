@@ -35,6 +35,10 @@ replication factor, the cluster adds or drops replicas in the background. It is 
 interrupt or repeat the command. Raise the factor before you add the nodes for it, so that
 the cluster does not spread its data over more partitions first.
 
+With the directory placement "matched", the directory group tolerates as many failed nodes
+as the partitions, and the loss of the same zones. New clusters have it. Upgraded clusters
+stay "fixed", because --wait in earlier releases expects that placement and may never end.
+
 An eviction policy removes keys when a node's memory is nearly full. Confine it to the
 databases or key prefixes of your cache, so that locks and queues are safe. With both, a
 key must be in one of the databases and have one of the prefixes. The flags of one command
@@ -60,7 +64,8 @@ Only command-line flags change settings. Their environment variables are ignored
 	flags.IntVar(&s.Replicas, "replication-factor", 0, "number of replicas of each partition; 3 tolerate one node failure, and 5 tolerate two")
 	flags.DurationVar(&s.Grace, "grace", 0, "time that a node may be down before its replicas are rebuilt on other nodes")
 	flags.StringVar(&s.SentinelNames, "sentinel-names", "", "master `names` under which Sentinel clients find the cluster, separated by commas")
-	cli.NotFromEnvironment(flags, "replication-factor", "grace", "sentinel-names")
+	placement := flags.String("directory-placement", "", "`rule` that places the directory group: matched or fixed")
+	cli.NotFromEnvironment(flags, "replication-factor", "grace", "sentinel-names", "directory-placement")
 	var evictionFlags evictionFlags
 	var change evictionChange
 	evictionFlags.add(flags)
@@ -78,6 +83,11 @@ Only command-line flags change settings. Their environment variables are ignored
 			case flags.Changed("sentinel-names") && !ValidSentinelNames(s.SentinelNames):
 				return fmt.Errorf("--sentinel-names %q: use letters, digits and the characters ._:- with commas between names, up to %d bytes",
 					s.SentinelNames, ring.MaxTextBytes)
+			}
+			if flags.Changed("directory-placement") {
+				if s.Directory, err = parseDirectoryPlacement(*placement); err != nil {
+					return err
+				}
 			}
 			if change, err = evictionFlags.parse(flags); err != nil {
 				return err
@@ -111,6 +121,11 @@ Only command-line flags change settings. Their environment variables are ignored
 					return refusal
 				}
 			}
+			if s.Directory != 0 {
+				if _, err := r.requireLevel(ctx, "--directory-placement", kv.FidelityLevel); err != nil {
+					return err
+				}
+			}
 			if s.Replicas > len(r.cluster.Map().Members) { // a new cluster accepts this only once it has reached the feature level
 				if _, _, err := r.awaitLevel(ctx, directory.AvailabilityLevel); err != nil {
 					return err
@@ -119,6 +134,15 @@ Only command-line flags change settings. Their environment variables are ignored
 			return r.change(ctx, directory.Command{Kind: directory.Configure, Settings: s}, nil)
 		},
 	}.command(cmd)
+}
+
+func parseDirectoryPlacement(name string) (ring.DirectoryPlacement, error) {
+	for _, p := range []ring.DirectoryPlacement{ring.MatchedDirectory, ring.FixedDirectory} {
+		if name == p.String() {
+			return p, nil
+		}
+	}
+	return 0, fmt.Errorf("--directory-placement %q: choose matched or fixed", name)
 }
 
 func (r adminRun) showSettings(ctx context.Context) error { return r.printSettings(ctx, nil) }
@@ -192,7 +216,8 @@ type SettingsStatus struct {
 	InForce int            `json:"replicationFactorInForce"`
 	Grace   status.Seconds `json:"graceSeconds"`
 
-	SentinelNames []string `json:"sentinelNames,omitempty"`
+	DirectoryPlacement string   `json:"directoryPlacement,omitempty"`
+	SentinelNames      []string `json:"sentinelNames,omitempty"`
 	// Eviction is nil unless the partitions were asked for it, because the cluster map does not hold it.
 	Eviction *EvictionStatus `json:"eviction,omitempty"`
 	// Redelivery is nil in the same cases.
@@ -211,6 +236,7 @@ func NewSettingsStatus(m ring.Map) SettingsStatus {
 	return SettingsStatus{
 		Name: m.Name, Partitions: m.Partitions(), ReplicationFactor: m.Settings.Replicas, InForce: m.Replicas,
 		Grace: status.Seconds(m.Settings.Grace.Seconds()), SentinelNames: m.Settings.MasterNames(), Rules: newRuleSettings(m),
+		DirectoryPlacement: m.Settings.Directory.String(),
 	}
 }
 
@@ -228,6 +254,7 @@ func (s SettingsStatus) String() string {
 	}
 	text := fmt.Sprintf("cluster             %s\npartitions          %d\nreplication factor  %s\ngrace period        %v\nSentinel names      %s\n",
 		textCell(s.Name), s.Partitions, factor, s.Grace, textCell(strings.Join(s.SentinelNames, ",")))
+	text += fmt.Sprintf("directory group     %s placement\n", s.DirectoryPlacement)
 	if s.Eviction != nil {
 		text += s.Eviction.String()
 	}
