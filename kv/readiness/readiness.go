@@ -63,6 +63,9 @@ func (t *Tracker) Observe(s wire.NodeStatus) (leaders []actors.NodeID) {
 			leaders = append(leaders, actors.NodeID(r.Raft.Leader))
 		}
 	}
+	if !t.wasReady {
+		leaders = append(leaders, possibleControllers(t.checked)...)
+	}
 	slices.Sort(leaders)
 	return slices.Compact(leaders)
 }
@@ -94,7 +97,7 @@ func (t *Tracker) Problems(m ring.Map, s wire.NodeStatus, leaders []wire.NodeSta
 			problems = append(problems, text)
 		}
 	}
-	ofGroups, groups := t.groupProblems(m, s)
+	ofGroups, groups := t.groupProblems(m, s, withheldFrom(s.ID, leaders))
 	if len(problems) == 0 {
 		t.unready = groups
 	}
@@ -167,7 +170,7 @@ func replaces(self, old ring.Member) bool {
 }
 
 // groupProblems lists the groups that keep the node from being ready, by reason and by number.
-func (t *Tracker) groupProblems(m ring.Map, s wire.NodeStatus) (list []string, groups []int) {
+func (t *Tracker) groupProblems(m ring.Map, s wire.NodeStatus, withheld []int) (list []string, groups []int) {
 	missedBefore := t.missing
 	if m.Epoch != t.checked.Epoch && !m.OnlyArchiveDiffers(t.checked) {
 		missedBefore = nil
@@ -180,7 +183,7 @@ func (t *Tracker) groupProblems(m ring.Map, s wire.NodeStatus) (list []string, g
 		replica, answered := s.Replica(p)
 		switch g := wire.Group(p); {
 		case m.Spare(p) && (t.wasReady || !mayHaveKeys(m, p, replica)):
-		case !t.wasReady && t.awaited(m, p, ring.NodeID(s.ID)):
+		case !t.wasReady && t.awaited(m, p, ring.NodeID(s.ID)) && !slices.Contains(withheld, p):
 			text = "under-replicated until this node has received its replica"
 		case p == ring.Directory && !m.Bootstrapped() && answered:
 			text = unstartedDirectoryProblem(m, replica)

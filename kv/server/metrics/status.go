@@ -33,6 +33,11 @@ func (c collector) collectStatus(s *admin.State, gauge func(*prometheus.Desc, fl
 	partitions := o.View.GroupsWhere(func(p int) bool { return p < o.View.Span() && o.View.Unavailable(p) })
 	gauge(statusWarnings, float64(len(o.Summary.Warnings)))
 	gauge(unavailable, float64(len(partitions)))
+	replicas := 0
+	for _, w := range o.Summary.Withheld {
+		replicas += len(w.Partitions)
+	}
+	gauge(withheld, float64(replicas))
 	for _, n := range o.Summary.Nodes {
 		gauge(nodeLagging, boolValue(n.Lagging), strconv.FormatUint(n.ID, 10))
 	}

@@ -24,6 +24,8 @@ type Cluster struct {
 	Moves      []Move      `json:"moves"`
 	Level      Level       `json:"featureLevel"`
 	Rounds     *Rounds     `json:"rounds,omitempty"`
+	// Withheld lists the lost replicas that healing has no room for.
+	Withheld []Withheld `json:"withheldReplicas,omitempty"`
 	// Resize is the change of the partition count that is in progress. Partitions then lists all groups that take part.
 	Resize          *Resize `json:"partitionChange,omitempty"`
 	AutomaticGrowth bool    `json:"automaticGrowth"`
@@ -188,6 +190,7 @@ func Summarize(v View) Cluster {
 	s := Cluster{Cluster: v.Cluster, Epoch: v.Epoch, Moves: v.ActiveMoves(), Level: v.levelStatus(), Rounds: v.roundsStatus()}
 	s.Resize, s.AutomaticGrowth, s.GrowthCost = v.ActiveResize(), v.AutoGrow, v.growthCost()
 	s.CountAdvice = v.countAdvice()
+	s.Withheld = v.withheld()
 	replicas := map[int][]Replica{}
 	for _, m := range v.Members {
 		s.Nodes = append(s.Nodes, v.Node(m))

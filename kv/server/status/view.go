@@ -222,6 +222,7 @@ func (v View) PlacementWarnings() []string {
 	for _, o := range v.Obstacles() {
 		list = append(list, o.String())
 	}
+	list = append(list, v.withheldWarnings()...)
 	list = append(list, v.copyWarnings()...)
 	if !v.Bootstrapped() {
 		return list
@@ -231,6 +232,9 @@ func (v View) PlacementWarnings() []string {
 	}
 	if v.lacksLeader(ring.Directory) {
 		list = append(list, "the directory group has no leader: membership and settings cannot change, and lost replicas are not rebuilt")
+	}
+	if len(v.withheld()) > 0 {
+		return list // the advice to remove a dead node would fill the other nodes
 	}
 	held := v.Held()
 	for _, m := range v.Members {
