@@ -216,6 +216,7 @@ func (m Member) AppendTo(b []byte) []byte {
 	b = field.AppendBytes(b, 14, []byte(m.Standalone))
 	b = field.AppendBool(b, 15, m.Avoided)
 	b = field.AppendBool(b, 16, m.SlowDisk)
+	b = field.AppendBool(b, 30, m.ForceHeal)
 	return field.AppendBytes(b, 17, []byte(m.Sentinel))
 }
 
@@ -258,6 +259,8 @@ func ReadMember(outer *field.Reader) (m Member) {
 			m.SlowDisk = r.Bool()
 		case 17:
 			m.Sentinel = r.Text(MaxTextBytes)
+		case 30:
+			m.ForceHeal = r.Bool()
 		}
 	}
 	outer.Check(!r.Failed())

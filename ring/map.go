@@ -175,6 +175,9 @@ type Member struct {
 	// the controller does so, because the member's syncs are persistently far slower than a majority's. Both are false
 	// below feature level 12.
 	Avoided, SlowDisk bool
+	// ForceHeal means that an operator lets the rebuilding of this failed member's replicas fill other nodes. It ends when
+	// the member works again, and is false below feature level 18.
+	ForceHeal bool
 }
 
 // LeadsLast reports whether m should lead a group, or be the Sentinel master, only if no other node can.

@@ -9,6 +9,7 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -45,6 +46,17 @@ func (r *round) healedNodes(p int, id ring.NodeID) []ring.NodeID {
 	return nil
 }
 
+// unforced returns the [round.healedNodes] for which no operator has lifted the limit.
+func (r *round) unforced(p int, id ring.NodeID) []ring.NodeID {
+	return filter(r.healedNodes(p, id), func(lost ring.NodeID) bool { return !r.nodes[lost].ForceHeal })
+}
+
+// Works reports whether a node's status shows no failure for which its replicas could be rebuilt elsewhere.
+func Works(s wire.NodeStatus) bool {
+	stopped := func(replica message.Status) bool { return replica.Stopped != "" }
+	return s.Recovered && !s.Stuck && s.Disk.State < wire.DiskFull && !slices.ContainsFunc(s.Replicas, stopped)
+}
+
 // deaths holds the active members that are dead, and the target placement that the cluster would have if they were alive.
 type deaths struct {
 	nodes      []ring.NodeID
@@ -68,7 +80,7 @@ func deathsIn(m ring.Map) (d deaths) {
 // keepsRoom reports whether a new replica of partition p on a node is subject to [HealingShare].
 func (r *round) keepsRoom(p int, id ring.NodeID) bool {
 	relievesFullNode := !r.needsReplica(p) && r.mustMove(p, max(rebalanceShare, r.load(id)))
-	return len(r.healedNodes(p, id)) > 0 && !relievesFullNode && !r.othersFillFirst(id)
+	return len(r.unforced(p, id)) > 0 && !relievesFullNode && !r.othersFillFirst(id)
 }
 
 // withholds reports whether automatic healing leaves a new replica of partition p off a node, to keep room for writes.
@@ -82,7 +94,14 @@ func (r *round) withholdingReason(p int, id ring.NodeID) string {
 	if r.memoryLoad(id, p) <= HealingShare {
 		text = "waiting for disk space on node %d, because healing stops at %.0f%% of its space for data: add a node, free space, or delete keys"
 	}
-	return fmt.Sprintf(text, id, 100*HealingShare)
+	command := "heal"
+	if directory.Heal.CheckLevel(r.m.Level) != nil {
+		command = "drain"
+	}
+	for _, lost := range slices.Sorted(slices.Values(r.unforced(p, id))) {
+		command += fmt.Sprint(" ", lost)
+	}
+	return fmt.Sprintf(text+". To use the room that is kept for writes, run 'understudy node %s'", id, 100*HealingShare, command)
 }
 
 // load returns how close a node would be to refusing writes with additional partitions, where 1 means full.

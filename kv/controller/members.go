@@ -156,6 +156,7 @@ func (r *round) updateMembers() {
 		n := r.nodes[member.ID]
 		next := r.withDowntime(n)
 		next.SlowDisk = r.hasSlowDisk(n)
+		next.ForceHeal = n.ForceHeal && !Works(n.status)
 		if state, changes := states[n.ID]; changes {
 			next.State = state
 		}

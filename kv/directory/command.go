@@ -47,7 +47,7 @@ const (
 	// Remove drains Nodes and then removes them from the cluster. Lost declares that they are permanently down, which
 	// ends their grace period.
 	Remove
-	// Keep cancels Drain and Remove for Nodes.
+	// Keep cancels Drain, Remove and Heal for Nodes.
 	Keep
 	// Configure applies the nonzero fields of Settings.
 	Configure
@@ -92,6 +92,8 @@ const (
 	RemoveRules
 	// AutomateRules sets [ring.Map.AutoRules] to Automatic. Turning it off removes the automatic rules.
 	AutomateRules
+	// Heal sets [ring.Member.ForceHeal] for Nodes.
+	Heal
 )
 
 // String names the kind.
@@ -99,7 +101,7 @@ func (k Kind) String() string {
 	names := [...]string{
 		"read", "bootstrap", "join", "announce", "drain", "remove", "keep", "configure", "reconcile", "upgrade", "change users",
 		"record backup", "export users", "resize", "switch master", "lead", "avoid", "allow", "record archive",
-		"hand over", "finish handover", "add rules", "remove rules", "automate rules",
+		"hand over", "finish handover", "add rules", "remove rules", "automate rules", "heal",
 	}
 	if int(k) < len(names) {
 		return names[k]
@@ -125,6 +127,8 @@ func (k Kind) CheckLevel(level uint64) *Refusal {
 		return refuseLevel("a handover of the master needs", FencingLevel, level)
 	case (k == AddRules || k == RemoveRules || k == AutomateRules) && level < RulesLevel:
 		return refuseLevel("prefix rules need", RulesLevel, level)
+	case k == Heal && level < healLevel:
+		return refuseLevel("forced healing needs", healLevel, level)
 	case (k == Lead || k == Avoid || k == Allow) && level < AvailabilityLevel:
 		return refuseLevel("choosing where leaders run needs", AvailabilityLevel, level)
 	}
@@ -139,7 +143,7 @@ func refuseLevel(whatNeeds string, needed, present uint64) *Refusal {
 type Steps struct {
 	// Epoch is the epoch of the map on which the steps are based. They are rejected at any other epoch.
 	Epoch uint64
-	// Members are members whose State, Down, Downtime or SlowDisk changes, or that are no longer Displaced.
+	// Members are members whose State, Down, Downtime or SlowDisk changes, or whose Displaced or ForceHeal ends.
 	Members []ring.Member
 	// Moves are new moves, or existing moves with a new destination.
 	Moves []ring.Move

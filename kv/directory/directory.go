@@ -102,6 +102,8 @@ func Apply(m ring.Map, c Command) (ring.Map, *Refusal) {
 		refusal = d.lead(c.Nodes)
 	case Avoid, Allow:
 		refusal = d.avoid(c.Kind, c.Nodes)
+	case Heal:
+		refusal = d.heal(c.Nodes)
 	case RecordBackup:
 		d.LastBackup, refusal = c.Time, c.Kind.CheckLevel(d.Level)
 	case RecordArchive:
@@ -284,6 +286,7 @@ func (d *draft) keep(nodes []ring.NodeID) *Refusal {
 		if m.State != ring.Joining {
 			m.State = ring.Active
 		}
+		m.ForceHeal = false
 		clearDisplaced(m)
 		d.cancelReplacement(id)
 	}
@@ -334,6 +337,7 @@ func (d *draft) reconcile(s Steps) *Refusal {
 		}
 		m.State, m.Down, m.Downtime = seen.State, seen.Down, seen.Downtime
 		m.SlowDisk = seen.SlowDisk && d.Level >= AvailabilityLevel
+		m.ForceHeal = m.ForceHeal && seen.ForceHeal
 		if m.Displaced && !seen.Displaced { // the displaced member has returned
 			clearDisplaced(m)
 			d.cancelReplacement(m.ID)

@@ -139,6 +139,8 @@ type Node struct {
 	DeadIn     Seconds `json:"deadInSeconds,omitempty"`
 	// Avoided reports that an operator keeps leadership and the Sentinel master away from it.
 	Avoided bool `json:"avoided,omitempty"`
+	// ForceHeal reports that an operator lets the rebuilding of its replicas fill other nodes.
+	ForceHeal bool `json:"forceHeal,omitempty"`
 }
 
 // A Partition describes a partition and those of its replicas that answered. While the count changes, the slots are
@@ -232,6 +234,7 @@ func (v View) Node(m ring.Member) Node {
 		ID: m.ID, Address: m.Address, Redis: m.Redis, State: "up",
 		ReplicaAddress: m.Replica, StandaloneAddress: m.Standalone, SentinelAddress: m.Sentinel,
 		Zone: m.Zone, Membership: m.State.String(), Replaces: m.Replaces, Down: m.Down, Dead: v.Dead(m), Avoided: m.Avoided,
+		ForceHeal: m.ForceHeal,
 	}
 	if n.Down && !n.Dead {
 		n.DeadIn = Seconds(math.Ceil((v.Settings.Grace - m.Downtime).Seconds()))
@@ -288,6 +291,9 @@ func (n Node) Describe() string {
 	}
 	if n.Membership != ring.Active.String() {
 		parts = append(parts, n.Membership)
+	}
+	if n.ForceHeal {
+		parts = append(parts, "healing forced")
 	}
 	if n.Replaces != 0 {
 		parts = append(parts, fmt.Sprint("replaces ", n.Replaces))

@@ -28,7 +28,8 @@ cluster then moves replicas or leaders in the background. It is safe to interrup
 repeat them. Identify a node by its ID or its address.
 
 To add a node, start it with 'understudy serve --join'. To replace a node, add --replace.`,
-	}, newNodeList(), newNodeDrain(), newNodeRemove(), newNodeKeep(), newNodeLead(), newNodeAvoid(), newNodeAllow(), newNodeRebuild())
+	}, newNodeList(), newNodeDrain(), newNodeRemove(), newNodeKeep(), newNodeHeal(),
+		newNodeLead(), newNodeAvoid(), newNodeAllow(), newNodeRebuild())
 }
 
 func newNodeList() *cobra.Command {
@@ -95,7 +96,8 @@ func newNodeKeep() *cobra.Command {
 		Use:   "keep NODE...",
 		Short: "Cancel the drain, removal or replacement of nodes",
 		Long: `Cancel the drain, removal or replacement of the given nodes, so that they receive their
-share of replicas again. A removal that has completed cannot be canceled.`,
+share of replicas again. A removal that has completed cannot be canceled. The command
+also cancels 'understudy node heal'.`,
 		Example: `  understudy node keep 4 --wait`,
 	})
 }
@@ -162,6 +164,8 @@ func (r adminRun) change(ctx context.Context, c directory.Command, nodes []strin
 	switch c.Kind {
 	case directory.Lead:
 		err = r.checkLeader(ctx, m, c)
+	case directory.Heal:
+		err = r.checkHeal(ctx, m, c)
 	case directory.Avoid, directory.Allow:
 	default:
 		err = r.checkRoom(ctx, m, c)
@@ -215,6 +219,9 @@ func endOf(m ring.Map, c directory.Command) (remains func(clusterView) backlog, 
 	}
 	moved, outcome := clusterView.untilPlaced, "all replicas are on their assigned nodes"
 	switch c.Kind {
+	case directory.Heal:
+		moved = func(v clusterView) backlog { return v.untilHealed(affected) }
+		outcome = "no replica of " + directory.NodeNames(c.Nodes) + " is missing"
 	case directory.Drain:
 		moved = func(v clusterView) backlog { return v.untilVacated(c.Nodes, ring.Draining) }
 		outcome = "drained " + directory.NodeNames(c.Nodes)
