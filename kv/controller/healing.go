@@ -85,13 +85,21 @@ func (r *round) keepsRoom(p int, id ring.NodeID) bool {
 
 // withholds reports whether automatic healing leaves a new replica of partition p off a node, to keep room for writes.
 func (r *round) withholds(p int, id ring.NodeID) bool {
-	return r.load(id, p) > HealingShare && r.keepsRoom(p, id)
+	return r.load(id, r.withPrior(p, id)...) > HealingShare && r.keepsRoom(p, id)
+}
+
+// withPrior returns p and the partitions that have a prior claim to a node's room. Mere rebalancing yields to lost replicas.
+func (r *round) withPrior(p int, id ring.NodeID) []int {
+	if r.needsReplica(p) {
+		return []int{p}
+	}
+	return append(slices.Clip(r.ledger.awaited[id]), p)
 }
 
 // withholdingReason explains why [round.withholds] is true, and what an operator can do.
 func (r *round) withholdingReason(p int, id ring.NodeID) string {
 	text := "waiting for room on node %d, because healing stops at %.0f%% of its memory limit: add a node, raise the limit, or delete keys"
-	if r.memoryLoad(id, p) <= HealingShare {
+	if r.memoryLoad(id, r.withPrior(p, id)...) <= HealingShare {
 		text = "waiting for disk space on node %d, because healing stops at %.0f%% of its space for data: add a node, free space, or delete keys"
 	}
 	command := "heal"
@@ -161,10 +169,14 @@ func (r *round) othersFillFirst(id ring.NodeID) bool {
 func (r *round) findWithheld(lacksRoom func(p int, id ring.NodeID) bool) (list Withheld) {
 	partitions := map[ring.NodeID][]int{}
 	for p := range r.m.Owners {
-		for _, id := range r.uncounted(p) {
-			if r.needsReplica(p) && len(r.healedNodes(p, id)) > 0 && lacksRoom(p, id) {
-				partitions[id] = append(partitions[id], p)
-			}
+		if !r.needsReplica(p) {
+			continue
+		}
+		blocked := filter(r.uncounted(p), func(id ring.NodeID) bool { return len(r.healedNodes(p, id)) > 0 && lacksRoom(p, id) })
+		// A working replica stays until its own destination has room, so it is not missing.
+		staying := filter(r.leaving(p), func(id ring.NodeID) bool { return !r.lost(r.nodes[id], p) })
+		for _, id := range blocked[:max(len(blocked)-len(staying), 0)] {
+			partitions[id] = append(partitions[id], p)
 		}
 	}
 	for _, id := range r.memberIDs() {

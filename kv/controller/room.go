@@ -70,6 +70,8 @@ type ledger struct {
 	// counted lists the partitions that used includes, and evictable is the part of used that eviction can free.
 	counted   map[ring.NodeID][]int
 	evictable map[ring.NodeID]uint64
+	// awaited lists the partitions that need a replica on each node, and are not counted yet.
+	awaited map[ring.NodeID][]int
 	// stored is the disk space that each node's replicas take now. See [ledger.largestGrowth].
 	stored map[ring.NodeID]uint64
 	// arriving is the additional disk space that the moves will use on each node.
@@ -92,7 +94,7 @@ func (r *round) newLedger() ledger {
 		used:       map[ring.NodeID]uint64{}, arriving: map[ring.NodeID]uint64{},
 		largest: map[ring.NodeID]uint64{}, planned: map[ring.NodeID]uint64{}, evicts: evicts(r.m, r.statusOf),
 		counted: map[ring.NodeID][]int{}, evictable: map[ring.NodeID]uint64{}, stored: map[ring.NodeID]uint64{},
-		othersFillFirst: map[ring.NodeID]bool{},
+		awaited: map[ring.NodeID][]int{}, othersFillFirst: map[ring.NodeID]bool{},
 	}
 	for _, member := range r.m.Members {
 		s := r.nodes[member.ID].status
@@ -118,6 +120,11 @@ func (r *round) newLedger() ledger {
 	for p := range l.partitions {
 		for _, id := range r.m.Holders(p) {
 			l.reserveLargest(p, id)
+		}
+		for _, id := range ring.Without(r.goal.OwnersOf(p), r.m.Holders(p)) {
+			if r.needsReplica(p) {
+				l.awaited[id] = append(l.awaited[id], p)
+			}
 		}
 	}
 	return l
@@ -146,6 +153,7 @@ func (l ledger) reserve(p int, id ring.NodeID) {
 	if p != ring.Directory {
 		l.used[id] += l.partitions[p].memory
 		l.counted[id] = append(l.counted[id], p)
+		l.awaited[id] = slices.DeleteFunc(l.awaited[id], func(other int) bool { return other == p })
 		l.evictable[id] += l.partitions[p].evictable
 		l.arriving[id] += l.partitions[p].disk
 		l.reserveLargest(p, id)

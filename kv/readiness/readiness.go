@@ -97,7 +97,7 @@ func (t *Tracker) Problems(m ring.Map, s wire.NodeStatus, leaders []wire.NodeSta
 			problems = append(problems, text)
 		}
 	}
-	ofGroups, groups := t.groupProblems(m, s, withheldFrom(s.ID, leaders))
+	ofGroups, groups := t.groupProblems(m, s, withheldPartitions(leaders))
 	if len(problems) == 0 {
 		t.unready = groups
 	}

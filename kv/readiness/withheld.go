@@ -22,14 +22,12 @@ func possibleControllers(m ring.Map) (nodes []actors.NodeID) {
 	return nodes
 }
 
-// withheldFrom returns the partitions that healing does not rebuild on a node. The node must not wait for them, because they
-// may never arrive.
-func withheldFrom(self actors.NodeID, leaders []wire.NodeStatus) (partitions []int) {
+// withheldPartitions returns the partitions for whose lost replicas no destination has room. A node must not wait for them,
+// because they may never arrive.
+func withheldPartitions(leaders []wire.NodeStatus) (partitions []int) {
 	for _, leader := range leaders {
 		for _, w := range leader.Withheld {
-			if w.Node == ring.NodeID(self) {
-				partitions = append(partitions, w.Partitions...)
-			}
+			partitions = append(partitions, w.Partitions...)
 		}
 	}
 	return partitions

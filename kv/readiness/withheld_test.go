@@ -21,7 +21,7 @@ func TestWithheldReplicaIsNotAwaited(t *testing.T) {
 	}{
 		{wire.Withheld{Node: 9, Partitions: []int{0}}, true},
 		{wire.Withheld{Node: 9, Partitions: []int{1}}, false},
-		{wire.Withheld{Node: 1, Partitions: []int{0}}, false},
+		{wire.Withheld{Node: 1, Partitions: []int{0}}, true}, // only one of several destinations is listed
 	} {
 		s := wire.NodeStatus{ID: 9, Recovered: true, Hearings: []wire.Hearing{{Node: 1}}}
 		var tracker Tracker

@@ -1,0 +1,242 @@
+package controller
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// A filledModel has 16 partitions of equal size. Each node's capacity is 1000 bytes.
+type filledModel struct {
+	*model
+	size, evictable uint64
+	onDisk          bool // the capacity is disk space instead of memory
+	down            []ring.NodeID
+	answers         map[ring.NodeID]wire.NodeStatus
+	peak            uint64 // the most that any node has used of its capacity
+}
+
+const capacity = 1000
+
+// newFilledModel creates a node for each letter of zones.
+func newFilledModel(t *testing.T, zones string, size uint64) *filledModel {
+	w := &filledModel{model: newModelOf(t, 16, strings.Split(zones, "")...), size: size, answers: map[ring.NodeID]wire.NodeStatus{}}
+	w.alter = w.report
+	w.configure(ring.Settings{Grace: 3 * time.Second})
+	return w
+}
+
+func (w *filledModel) report(s *wire.NodeStatus) {
+	for i, r := range s.Replicas {
+		if r.Raft.Configuration.Votes(raft.ID(s.ID)) {
+			s.Replicas[i].Summary.MemoryBytes, s.Replicas[i].Summary.EvictableBytes = w.size, w.evictable
+		}
+	}
+	used := s.DataBytes()
+	if w.onDisk {
+		used += min(used, w.size)
+		s.Disk = wire.DiskStatus{Capacity: 2 * capacity, Data: s.DataBytes(), Room: capacity - min(capacity, used)}
+	} else {
+		s.MaxMemory = capacity
+	}
+	if slices.Contains(w.down, ring.NodeID(s.ID)) {
+		*s = wire.NodeStatus{ID: s.ID, Request: s.Request, Epoch: s.Epoch, Level: s.Level}
+	}
+	w.peak, w.answers[ring.NodeID(s.ID)] = max(w.peak, used), *s
+}
+
+func (w *filledModel) settle() { w.run(20 * time.Second) }
+
+func (w *filledModel) configure(s ring.Settings) {
+	w.command(directory.Command{Kind: directory.Configure, Settings: s})
+	w.settle()
+}
+
+func (w *filledModel) order(kind directory.Kind, nodes ...ring.NodeID) {
+	w.command(directory.Command{Kind: kind, Nodes: nodes})
+	w.settle()
+}
+
+// setDown makes exactly the given nodes fail.
+func (w *filledModel) setDown(nodes ...ring.NodeID) {
+	w.down = nodes
+	for _, g := range w.groups {
+		g.Leader = raft.ID(ring.Without(convert[ring.NodeID](g.Configuration.Voters), nodes)[0])
+	}
+	w.settle()
+}
+
+func (w *filledModel) missing() (replicas int) {
+	for _, owners := range w.m.Owners {
+		replicas += w.m.Replicas - len(ring.Without(owners, w.down))
+	}
+	return replicas
+}
+
+func (list Withheld) count() (replicas int) {
+	for _, w := range list {
+		replicas += len(w.Partitions)
+	}
+	return replicas
+}
+
+func TestHealingLeavesRoom(t *testing.T) {
+	for _, c := range []struct {
+		name, zones string
+		size        uint64
+		play        func(*filledModel)
+		peak        uint64
+		missing     int
+	}{
+		{"ample room", "aabbcc", 50, func(w *filledModel) { w.setDown(6) }, 800, 0},
+		{"a node", "aabbcc", 60, func(w *filledModel) { w.setDown(6) }, 840, 2},
+		{"a zone", "aabbcc", 75, func(w *filledModel) { w.setDown(5, 6) }, 825, 5},
+		{"disks", "aabbcc", 60, func(w *filledModel) {
+			w.onDisk = true
+			w.setDown(6)
+			w.wantWait("waiting for disk space on node 5")
+		}, 840, 3},
+		{"a cache", "aabbcc", 60, func(w *filledModel) {
+			w.evictable = 60
+			w.setDown(6)
+		}, 960, 0},
+		{"a small cache beside other data", "aabbcc", 60, func(w *filledModel) {
+			w.evictable = 1
+			w.setDown(6)
+		}, 840, 2},
+		{"the other zones are as full", "abcc", 60, func(w *filledModel) { w.setDown(4) }, 960, 0},
+		{"five replicas", "aaaaaa", 56, func(w *filledModel) {
+			w.configure(ring.Settings{Replicas: 5})
+			w.setDown(6)
+		}, 840, 5},
+		{"forced", "aabbcc", 60, func(w *filledModel) {
+			w.setDown(6)
+			w.wantWait("run 'understudy node heal 6'")
+			w.order(directory.Heal, 6)
+		}, 960, 0},
+		{"forced, but too large", "aabbcc", 75, func(w *filledModel) {
+			w.setDown(6)
+			w.order(directory.Heal, 6)
+		}, 975, 3},
+		{"forced for another node", "aabbcc", 60, func(w *filledModel) {
+			w.setDown(6)
+			w.order(directory.Heal, 6)
+			w.setDown(6, 4)
+		}, 960, 2},
+		{"forced for an earlier failure", "aabbcc", 60, func(w *filledModel) {
+			w.setDown(6)
+			w.order(directory.Heal, 6)
+			w.setDown()
+			w.peak = 0
+			w.setDown(6)
+		}, 840, 2},
+		{"no longer forced", "aabbcc", 60, func(w *filledModel) {
+			w.setDown(6)
+			w.m, _ = directory.Apply(w.m, directory.Command{Kind: directory.Heal, Nodes: []ring.NodeID{6}})
+			w.order(directory.Keep, 6)
+		}, 840, 2},
+		{"removed", "aabbcc", 60, func(w *filledModel) {
+			w.setDown(6)
+			w.order(directory.Remove, 6)
+		}, 960, 0},
+		{"a node is added", "aabbcc", 75, func(w *filledModel) {
+			w.setDown(6)
+			w.join("c")
+			w.settle()
+		}, 825, 0},
+		{"a new controller counts the running moves", "aabbcc", 75, func(w *filledModel) {
+			w.full = 5
+			w.setDown(6)
+			w.controller.stopTimer()
+			w.controller = New(Default(), w.m)
+			w.deliver(actors.Started{})
+			w.settle()
+			w.finishCopies()
+		}, 825, 5},
+		{"the data grows during the moves", "aabbcc", 75, func(w *filledModel) {
+			w.full = 5
+			w.setDown(6)
+			w.size = 84
+			w.settle()
+			w.finishCopies()
+		}, 840, 6},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			w := newFilledModel(t, c.zones, c.size)
+			c.play(w)
+			if w.peak != c.peak || w.missing() != c.missing || w.controller.reportedWithheld.count() != c.missing {
+				t.Errorf("a node held %d bytes, want %d; %d replicas are missing, want %d; withheld: %+v",
+					w.peak, c.peak, w.missing(), c.missing, w.controller.reportedWithheld)
+			}
+		})
+	}
+}
+
+// finishCopies lets the learners catch up.
+func (w *filledModel) finishCopies() {
+	w.full = 0
+	for _, g := range w.groups {
+		if c := g.Configuration; len(c.Target) > 0 {
+			g.Configuration = raft.Configuration{Voters: c.Target, Epoch: c.Epoch}
+		}
+	}
+	w.settle()
+}
+
+// Healing does what was predicted, and the dead node's return reverses it.
+func TestPredictWithheld(t *testing.T) {
+	for zones, size := range map[string]uint64{"aaaaa": 80, "aaabbcc": 100, "aaaabbbb": 130, "aaaaaaaaa": 100} {
+		w := newFilledModel(t, zones, size)
+		before, most := w.m, max(w.peak, HealingShare*capacity)
+		m := w.m
+		m.Members = slices.Clone(m.Members)
+		m.Members[1].Down, m.Members[1].Downtime = true, grace
+		goal, _ := directory.Goal(m)
+		predicted := PredictWithheld(m, goal, w.answers)
+		w.setDown(2)
+		if w.peak > most || predicted.count() != w.missing() || w.controller.reportedWithheld.count() != w.missing() {
+			t.Errorf("%s, %d: a node held %d bytes, and %d replicas are missing; predicted %+v, reported %+v",
+				zones, size, w.peak, w.missing(), predicted, w.controller.reportedWithheld)
+		}
+		w.setDown()
+		if !slices.EqualFunc(w.m.Owners, before.Owners, ring.SameNodes) {
+			t.Errorf("%s, %d: the replicas have not returned: %v", zones, size, w.waits)
+		}
+	}
+}
+
+// After the death of node 2, node 3 should take over one partition from it and another from node 1, and has room for one.
+func TestLostReplicaComesBeforeRebalancing(t *testing.T) {
+	w := newFilledModel(t, "aaabbbccc", 100)
+	w.down = []ring.NodeID{2}
+	w.groups[12].Leader = 2 // so that the lost replica cannot move at first
+	w.settle()
+	w.setDown(2)
+	if w.missing() > 0 {
+		t.Errorf("withheld: %+v", w.controller.reportedWithheld)
+	}
+}
+
+func TestNeededLimitIsExact(t *testing.T) {
+	w := newFilledModel(t, "aabbcc", 75)
+	w.setDown(6)
+	limit := w.controller.reportedWithheld[0].NeededLimit - 1
+	w.alter = func(s *wire.NodeStatus) {
+		w.report(s)
+		s.MaxMemory = limit
+	}
+	for _, want := range []int{1, 0} {
+		w.settle()
+		if w.missing() != want {
+			t.Errorf("%d replicas are missing with a limit of %d, want %d", w.missing(), limit, want)
+		}
+		limit++
+	}
+}
