@@ -147,14 +147,14 @@ func (r *round) othersFillFirst(id ring.NodeID) bool {
 	}
 	var missing []int
 	least := math.Inf(1)
-	for p, owners := range r.m.Owners {
-		if r.m.Spare(p) || !slices.Contains(r.target(p), id) {
+	for _, p := range r.targeted(id) {
+		if r.m.Spare(p) {
 			continue
 		}
-		if !slices.Contains(r.ledger.counted[id], p) {
+		if !r.ledger.counted[replicaKey{p, id}] {
 			missing = append(missing, p)
 		}
-		for _, owner := range owners {
+		for _, owner := range r.m.Owners[p] {
 			if n := r.nodes[owner]; owner != id && n.serves() && !r.lost(n, p) {
 				least = min(least, r.load(owner))
 			}
@@ -163,6 +163,19 @@ func (r *round) othersFillFirst(id ring.NodeID) bool {
 	answer := !math.IsInf(least, 1) && least > HealingShare && min(r.load(id, missing...), 1) <= least+sameLoad
 	r.ledger.othersFillFirst[id] = answer
 	return answer
+}
+
+// targeted returns the partitions whose target includes a node.
+func (r *round) targeted(id ring.NodeID) []int {
+	if r.ledger.targeted == nil {
+		r.ledger.targeted = map[ring.NodeID][]int{}
+		for p := range r.m.Owners {
+			for _, owner := range r.target(p) {
+				r.ledger.targeted[owner] = append(r.ledger.targeted[owner], p)
+			}
+		}
+	}
+	return r.ledger.targeted[id]
 }
 
 // findWithheld lists the lost replicas that have not begun to move, and for which lacksRoom is true.
@@ -196,7 +209,7 @@ func (r *round) findWithheld(lacksRoom func(p int, id ring.NodeID) bool) (list W
 // uncounted returns the nodes that should hold the keys of partition p, and against which the ledger does not count them yet.
 func (r *round) uncounted(p int) []ring.NodeID {
 	return filter(ring.Without(r.target(p), r.m.Owners[p]), func(id ring.NodeID) bool {
-		return !r.m.Spare(p) && !slices.Contains(r.ledger.counted[id], p)
+		return !r.m.Spare(p) && !r.ledger.counted[replicaKey{p, id}]
 	})
 }
 

@@ -166,7 +166,7 @@ func OldClients(m ring.Map, answers map[ring.NodeID]wire.NodeStatus) string {
 // answered counts as unlimited.
 func ResizeShortages(m ring.Map, count int, answers map[ring.NodeID]wire.NodeStatus) (list []Shortage) {
 	var total weight
-	weights := partitionWeights(m, func(id ring.NodeID) wire.NodeStatus { return answers[id] })
+	weights := partitionWeights(m, replicaWeights(m, func(id ring.NodeID) wire.NodeStatus { return answers[id] }))
 	for _, w := range weights {
 		total = total.plus(w)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/understudy-kv/understudy/kv/eviction"
 	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -37,25 +38,43 @@ func (w weight) plus(other weight) weight {
 // snapshots' length.
 const indexBytes = 80
 
-// weightOf returns the weight of a node's replica of partition p, or zero if it has none.
-func weightOf(s wire.NodeStatus, p int) weight {
-	replica, _ := s.Replica(p)
-	memory, evictable := replica.Summary.MemoryBytes, replica.Summary.EvictableBytes
-	if evictable == 0 && replica.Summary.Items > 0 { // an older release reports only the number of keys
-		evictable = memory / replica.Summary.Items * replica.Summary.Evictable
+// weightOf returns the weight of a replica, given the weight of all replicas of its node.
+func weightOf(replica message.Summary, all weight) weight {
+	memory, evictable := replica.MemoryBytes, replica.EvictableBytes
+	if evictable == 0 && replica.Items > 0 { // an older release reports only the number of keys
+		evictable = memory / replica.Items * replica.Evictable
 	}
-	if memory > 0 && s.Disk.Data > 0 {
-		return weight{memory, uint64(float64(s.Disk.Data) * float64(memory) / float64(s.DataBytes())), evictable}
+	if memory > 0 && all.disk > 0 {
+		return weight{memory, uint64(float64(all.disk) * float64(memory) / float64(all.memory)), evictable}
 	}
-	return weight{memory, memory - min(memory, replica.Summary.Items*indexBytes), evictable}
+	return weight{memory, memory - min(memory, replica.Items*indexBytes), evictable}
+}
+
+// A replicaKey names the replica of partition p on a node.
+type replicaKey struct {
+	p  int
+	id ring.NodeID
+}
+
+// replicaWeights returns the weights of the replicas that the members report.
+func replicaWeights(m ring.Map, status func(ring.NodeID) wire.NodeStatus) map[replicaKey]weight {
+	weights := make(map[replicaKey]weight, len(m.Owners)*m.Replicas)
+	for _, member := range m.Members {
+		s := status(member.ID)
+		all := weight{memory: s.DataBytes(), disk: s.Disk.Data}
+		for _, replica := range s.Replicas {
+			weights[replicaKey{wire.Partition(replica.Group), member.ID}] = weightOf(replica.Summary, all)
+		}
+	}
+	return weights
 }
 
 // partitionWeights returns the weight of the largest replica of each partition.
-func partitionWeights(m ring.Map, status func(ring.NodeID) wire.NodeStatus) []weight {
+func partitionWeights(m ring.Map, replicas map[replicaKey]weight) []weight {
 	weights := make([]weight, len(m.Owners))
 	for p := range weights {
 		for _, id := range m.Holders(p) {
-			w := weightOf(status(id), p)
+			w := replicas[replicaKey{p, id}]
 			weights[p] = weight{max(weights[p].memory, w.memory), max(weights[p].disk, w.disk), max(weights[p].evictable, w.evictable)}
 		}
 	}
@@ -67,8 +86,8 @@ type ledger struct {
 	partitions []weight
 	// used is each node's memory use once all moves to it are complete. Outgoing replicas count until they are gone.
 	used map[ring.NodeID]uint64
-	// counted lists the partitions that used includes, and evictable is the part of used that eviction can free.
-	counted   map[ring.NodeID][]int
+	// counted holds the replicas that used includes, and evictable is the part of used that eviction can free.
+	counted   map[replicaKey]bool
 	evictable map[ring.NodeID]uint64
 	// awaited lists the partitions that need a replica on each node, and are not counted yet.
 	awaited map[ring.NodeID][]int
@@ -86,14 +105,17 @@ type ledger struct {
 	evicts bool
 	// othersFillFirst caches [round.othersFillFirst].
 	othersFillFirst map[ring.NodeID]bool
+	// targeted caches [round.targeted].
+	targeted map[ring.NodeID][]int
 }
 
 func (r *round) newLedger() ledger {
+	replicas := replicaWeights(r.m, r.statusOf)
 	l := ledger{
-		partitions: partitionWeights(r.m, r.statusOf),
+		partitions: partitionWeights(r.m, replicas),
 		used:       map[ring.NodeID]uint64{}, arriving: map[ring.NodeID]uint64{},
 		largest: map[ring.NodeID]uint64{}, planned: map[ring.NodeID]uint64{}, evicts: evicts(r.m, r.statusOf),
-		counted: map[ring.NodeID][]int{}, evictable: map[ring.NodeID]uint64{}, stored: map[ring.NodeID]uint64{},
+		counted: map[replicaKey]bool{}, evictable: map[ring.NodeID]uint64{}, stored: map[ring.NodeID]uint64{},
 		awaited: map[ring.NodeID][]int{}, othersFillFirst: map[ring.NodeID]bool{},
 	}
 	for _, member := range r.m.Members {
@@ -102,9 +124,9 @@ func (r *round) newLedger() ledger {
 	}
 	for p, whole := range l.partitions {
 		for _, id := range r.m.Holders(p) {
-			present := weightOf(r.nodes[id].status, p)
+			present := replicas[replicaKey{p, id}]
 			l.used[id] += whole.memory - present.memory
-			l.counted[id] = append(l.counted[id], p)
+			l.counted[replicaKey{p, id}] = true
 			l.evictable[id] += whole.evictable
 			l.stored[id] += present.disk
 			l.arriving[id] += whole.disk - present.disk
@@ -152,7 +174,7 @@ func isFull(s wire.NodeStatus) bool { return s.Full || s.Disk.State >= wire.Disk
 func (l ledger) reserve(p int, id ring.NodeID) {
 	if p != ring.Directory {
 		l.used[id] += l.partitions[p].memory
-		l.counted[id] = append(l.counted[id], p)
+		l.counted[replicaKey{p, id}] = true
 		l.awaited[id] = slices.DeleteFunc(l.awaited[id], func(other int) bool { return other == p })
 		l.evictable[id] += l.partitions[p].evictable
 		l.arriving[id] += l.partitions[p].disk
@@ -325,14 +347,15 @@ type Shortage struct {
 // node that has not answered, or runs an older release, counts as unlimited. So does memory while the cluster evicts keys.
 func Shortages(m, goal ring.Map, answers map[ring.NodeID]wire.NodeStatus) (list []Shortage) {
 	answer := func(id ring.NodeID) wire.NodeStatus { return answers[id] }
-	weights := partitionWeights(m, answer)
+	replicas := replicaWeights(m, answer)
+	weights := partitionWeights(m, replicas)
 	anyFull := slices.ContainsFunc(m.Members, func(member ring.Member) bool { return isFull(answers[member.ID]) })
 	makesRoom := evicts(m, answer)
 	for _, member := range m.Members {
 		s, status := Shortage{Node: member.ID}, answers[member.ID]
 		var holds, needs weight
 		for p, w := range weights {
-			holds = holds.plus(weightOf(status, p))
+			holds = holds.plus(replicas[replicaKey{p, s.Node}])
 			if goal.Owns(s.Node, p) {
 				needs = needs.plus(w)
 			}
