@@ -2722,6 +2722,38 @@
   bug: a change of the partition count waits while any node is full
   scenarios: [growing-full-disks]
   checks: [partition-changes-end]
+- id: WH01
+  bug: healing fills a node to its limit
+  package: kv/controller
+  checks: [TestHealingLeavesRoom]
+- id: WH02
+  bug: healing fills a disk
+  package: kv/controller
+  checks: [TestHealingLeavesRoom]
+- id: WH03
+  bug: a few evictable keys exempt a node from the limit of healing
+  package: kv/controller
+  checks: [TestHealingLeavesRoom]
+- id: WH04
+  bug: healing continues although the data has outgrown its destination
+  package: kv/controller
+  checks: [TestHealingLeavesRoom]
+- id: WH05
+  bug: a group that has dropped its dead owner is healed without a limit
+  package: kv/controller
+  checks: [TestHealingLeavesRoom]
+- id: WH06
+  bug: forced healing also covers the node's next failure
+  package: kv/controller
+  checks: [TestHealingLeavesRoom]
+- id: WH07
+  bug: rebalancing takes the room that a lost replica needs
+  package: kv/controller
+  checks: [TestLostReplicaComesBeforeRebalancing]
+- id: WH08
+  bug: a starting node waits for a withheld replica
+  package: kv/readiness
+  checks: [TestWithheldReplicaIsNotAwaited]
 
 # Working memory
 - id: WM01
