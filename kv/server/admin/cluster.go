@@ -70,6 +70,7 @@ func (o *Observation) isRecent() bool { return time.Since(o.expires) <= maxStale
 
 // observeOnDemand serves [Monitor.Cluster] until ctx ends.
 func (m *Monitor) observeOnDemand(ctx context.Context, nodes Nodes, self actors.NodeID) {
+	var survival survivalCache
 	for {
 		select {
 		case <-ctx.Done():
@@ -87,7 +88,7 @@ func (m *Monitor) observeOnDemand(ctx context.Context, nodes Nodes, self actors.
 		o := &Observation{View: view, At: time.Now(), Summary: status.Summarize(view), replaced: make(chan struct{})}
 		cost := time.Duration(len(view.Members))*lifePerMember + time.Duration(len(view.Owners))*lifePerPartition
 		o.expires = o.At.Add(max(minObservationLife, cost))
-		o.page = sync.OnceValue(func() []byte { return encodePage(o, self) })
+		o.page = sync.OnceValue(func() []byte { return encodePage(o, self, survival.notesFor(o)) })
 		m.observation.Store(o)
 		close(last.replaced)
 	}

@@ -108,13 +108,13 @@ type pageReplica struct {
 	Moving string     `json:"moving,omitempty"` // "in" or "out"
 }
 
-func encodePage(o *Observation, self actors.NodeID) []byte {
+func encodePage(o *Observation, self actors.NodeID, survivalNotes []string) []byte {
 	v, s := o.View, o.Summary
 	d := pageData{
 		Name: v.Name, Self: ring.NodeID(self), At: o.At.UnixMilli(), LastBackup: v.LastBackup, Level: s.Level.Level,
 		Warnings: slices.Concat(s.Warnings, s.BypassWarnings()), Slow: s.WaitNotes,
 		Notes: slices.Concat(s.RedeliveryNotes, s.LinkNotes(), s.UpgradeNotes(), s.PartitionNotes(), s.MemoryNotes,
-			s.ArchiveNotes(), s.ComparisonNotes, s.OpenPortNotes(), moveNotes(v)),
+			s.ArchiveNotes(), s.ComparisonNotes, s.OpenPortNotes(), moveNotes(v), survivalNotes),
 		Nodes: []pageNode{}, Partitions: []pagePartition{}, Master: s.SentinelMaster, Links: []pageLink{}, Archive: s.Archive,
 	}
 	if e := s.Eviction; e != nil {

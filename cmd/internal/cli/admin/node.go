@@ -182,8 +182,12 @@ func (r adminRun) change(ctx context.Context, c directory.Command, nodes []strin
 		v := observe(ctx, r.cluster).withMap(next)
 		result := newMembership(v, remains(v))
 		result.DryRun, result.Epoch, result.Warnings = true, m.Epoch, v.withMap(m).PlacementWarnings()
+		if movesReplicas(c) {
+			result.Forecast = v.withMap(m).Forecast(next)
+		}
 		return r.report(ctx, nil, result, func(out io.Writer) error {
-			fmt.Fprintf(out, "dry run: nothing was changed\n%s\n", describePlan(next, c))
+			fmt.Fprintf(out, "dry run: nothing was changed\n%s", describePlan(next, c))
+			printForecast(out, result.Forecast)
 			return result.print(out)
 		})
 	}
@@ -278,6 +282,8 @@ type membership struct {
 	Settings SettingsStatus `json:"settings,omitzero"`
 	Nodes    []memberStatus `json:"nodes"`
 	Moves    []status.Move  `json:"moves"`
+	// Forecast is set by the dry run of a change that can move replicas.
+	Forecast *status.Forecast `json:"forecast,omitempty"`
 }
 
 // A memberStatus is a node's status with its replica counts.

@@ -36,6 +36,9 @@ func (r adminRun) checkRoom(ctx context.Context, m ring.Map, c directory.Command
 		return fmt.Errorf("cannot move the replicas off %s, because they do not fit on the other nodes: %s. Add a node, free memory or "+
 			"disk space, or delete keys first", directory.NodeNames(leaving), strings.Join(sizes, "; "))
 	}
+	if len(leaving) > 0 && !r.dryRun {
+		warnOfOutages(r.errs, v.withMap(m), next)
+	}
 	if len(sizes) > 0 {
 		fmt.Fprintf(r.errs, "understudy: some moves will wait for free memory or disk space: %s\n", strings.Join(sizes, "; "))
 	}
