@@ -42,7 +42,7 @@ func (r *Replica) countIdleHeartbeat(l *leader) bool {
 	idle := r.delivered == last && l.reads.idle() &&
 		r.configuration().Settled() && l.transfer.to == None &&
 		!slices.ContainsFunc(l.followers, func(p progress) bool {
-			return p.removal.entry != 0 || (p.match < last && !r.isSilent(p.id))
+			return p.removal.entry != 0 || (p.match < last && !r.Silent(p.id))
 		})
 	if r.config.QuiesceAfter == 0 || !idle {
 		l.quiesce = quiescence{}
@@ -52,7 +52,8 @@ func (r *Replica) countIdleHeartbeat(l *leader) bool {
 	return l.quiesce.idle > r.config.QuiesceAfter
 }
 
-func (r *Replica) isSilent(id ID) bool { return slices.Contains(r.silent, id) }
+// Silent reports whether [Input.Liveness] has reported a member as unreachable.
+func (r *Replica) Silent(id ID) bool { return slices.Contains(r.silent, id) }
 
 // offerQuiesce sends Quiesce to all followers instead of a heartbeat. The offer is repeated, with increasing round
 // numbers, until it is accepted or there is new work.
@@ -88,7 +89,7 @@ func (r *Replica) receiveQuiesce(m Message) {
 	if equal {
 		r.recordMatch(f, m.Index, m.Index)
 	}
-	f.quiesced = equal && r.log.last() == m.Index && !r.damaged() && !r.isSilent(m.From)
+	f.quiesced = equal && r.log.last() == m.Index && !r.damaged() && !r.Silent(m.From)
 	if f.quiesced {
 		r.send(Message{Kind: AcceptQuiesce, To: m.From, Round: m.Round})
 	} else {
@@ -116,7 +117,7 @@ func (r *Replica) quiesceWhenAccepted(l *leader) {
 	accepted := func(id ID) bool {
 		return id == r.config.ID || l.voter(id).quiesceRound >= l.quiesce.round
 	}
-	awake := func(p progress) bool { return p.quiesceRound < l.quiesce.round && !r.isSilent(p.id) }
+	awake := func(p progress) bool { return p.quiesceRound < l.quiesce.round && !r.Silent(p.id) }
 	if hasQuorum(r.configuration(), accepted) && !slices.ContainsFunc(l.followers, awake) {
 		r.note(groupQuiesced)
 		l.quiesce.active = true
@@ -182,7 +183,7 @@ func (r *Replica) wakeLeader(l *leader) {
 		for i := range l.followers {
 			p := &l.followers[i]
 			p.lastContact = r.now
-			if !r.isSilent(p.id) {
+			if !r.Silent(p.id) {
 				p.health = healthLease{until: r.now + r.config.ElectionTimeout}
 			}
 		}

@@ -45,7 +45,7 @@ func (r *Replica) successor(l *leader, lastResorts []ID) ID {
 		}
 		return 0
 	}
-	active := func(p *progress) int { return rank(r.recentlyActive(p) && !r.isSilent(p.id)) }
+	active := func(p *progress) int { return rank(r.recentlyActive(p) && !r.Silent(p.id)) }
 	preferred := func(p *progress) int { return rank(p.match >= r.commit && !slices.Contains(lastResorts, p.id)) }
 	return slices.MaxFunc(without(r.configuration().Voters, []ID{r.config.ID}), func(a, b ID) int {
 		p, q := l.voter(a), l.voter(b)

@@ -217,6 +217,7 @@ func (m Member) AppendTo(b []byte) []byte {
 	b = field.AppendBool(b, 15, m.Avoided)
 	b = field.AppendBool(b, 16, m.SlowDisk)
 	b = field.AppendBool(b, 30, m.ForceHeal)
+	b = field.AppendBool(b, 25, m.LeftBehind)
 	return field.AppendBytes(b, 17, []byte(m.Sentinel))
 }
 
@@ -257,6 +258,8 @@ func ReadMember(outer *field.Reader) (m Member) {
 			m.Avoided = r.Bool()
 		case 16:
 			m.SlowDisk = r.Bool()
+		case 25:
+			m.LeftBehind = r.Bool()
 		case 17:
 			m.Sentinel = r.Text(MaxTextBytes)
 		case 30:

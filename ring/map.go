@@ -178,10 +178,16 @@ type Member struct {
 	// ForceHeal means that an operator lets the rebuilding of this failed member's replicas fill other nodes. It ends when
 	// the member works again, and is false below feature level 18.
 	ForceHeal bool
+	// LeftBehind means that the member's disk has stayed full while other nodes had ample room. It gives up its roles, and
+	// its groups accept writes without it. Its Downtime increases until space returns. It is false below feature level 18.
+	LeftBehind bool
 }
 
+// Failing reports whether the replicas of m cannot be relied on, because it is down or left behind.
+func (m Member) Failing() bool { return m.Down || m.LeftBehind }
+
 // LeadsLast reports whether m should lead a group, or be the Sentinel master, only if no other node can.
-func (m Member) LeadsLast() bool { return m.Avoided || m.SlowDisk }
+func (m Member) LeadsLast() bool { return m.Avoided || m.SlowDisk || m.LeftBehind }
 
 // A State is a member's stage in its life cycle, which determines whether it should hold replicas.
 type State uint8
@@ -219,8 +225,8 @@ func (m Map) OnlyArchiveDiffers(other Map) bool {
 	return bytes.Equal(m.AppendTo(nil), other.AppendTo(nil))
 }
 
-// Dead reports whether a member is down and has used up its grace period.
-func (m Map) Dead(member Member) bool { return member.Down && member.Downtime >= m.Settings.Grace }
+// Dead reports whether a member is down or left behind, and has used up its grace period.
+func (m Map) Dead(member Member) bool { return member.Failing() && member.Downtime >= m.Settings.Grace }
 
 // WasRemoved reports whether id has been permanently removed from the cluster.
 func (m Map) WasRemoved(id NodeID) bool {

@@ -264,6 +264,7 @@ func (c *Controller) decide(ctx actors.Context) {
 	if c.m.Bootstrapped() {
 		r.observeNodes()
 		r.checkDisks()
+		r.observeSpace()
 		r.updateMembers()
 		r.moveReplicas()
 		r.placeLeaders()

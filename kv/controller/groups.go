@@ -1,6 +1,8 @@
 package controller
 
 import (
+	"slices"
+
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -50,6 +52,11 @@ func (r *round) group(p int) group {
 		near := s.Raft.Last+1 >= leader.First && s.Raft.Delivered+maxLag >= leader.Commit
 		return r.nodes[id].available() && follows && near && !s.Raft.Damaged
 	})
+	for _, id := range holders {
+		if r.nodes[id].LeftBehind && !slices.Contains(g.healthy, id) && !slices.Contains(g.broken, id) {
+			g.broken = append(g.broken, id)
+		}
+	}
 	return g
 }
 

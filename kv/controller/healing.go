@@ -26,7 +26,7 @@ type Withheld []wire.Withheld
 
 // lost reports whether a node should hold replicas, but cannot provide its replica of partition p.
 func (r *round) lost(n *node, p int) bool {
-	return n.State == ring.Active && (n.Down || r.stoppedForGrace(n, p))
+	return n.State == ring.Active && (n.Failing() || r.stoppedForGrace(n, p))
 }
 
 // healedNodes returns the nodes whose loss is the reason why partition p should get a replica on the node id. It returns
@@ -68,7 +68,7 @@ func deathsIn(m ring.Map) (d deaths) {
 	for i, member := range m.Members {
 		if member.State == ring.Active && m.Dead(member) {
 			d.nodes = append(d.nodes, member.ID)
-			m.Members[i].Down = false
+			m.Members[i].Down, m.Members[i].LeftBehind = false, false
 		}
 	}
 	if len(d.nodes) > 0 {

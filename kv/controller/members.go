@@ -38,6 +38,7 @@ type node struct {
 	// diskDoubtedAt.
 	diskDoubted   bool
 	diskDoubtedAt time.Duration
+	space         diskHistory
 }
 
 func (n *node) answers() bool { return n.status.ID != 0 }
@@ -78,7 +79,7 @@ func (r *round) observeNodes() {
 			if n.uptime > 0 { // an outage during the pause between idle rounds would have caused a Liveness message
 				served = min(r.now-r.decidedAt, idleIntervals*r.config.Interval)
 			}
-			n.absence, n.uptime, n.counted = 0, n.uptime+served, max(n.counted-served, 0)
+			n.absence, n.uptime, n.counted = 0, n.uptime+served, r.downtimeAfter(n, served)
 			n.noteStopped(r.now)
 		case n.absent && wasAbsent:
 			n.absence, n.counted = n.absence+r.elapsed, min(n.counted+r.elapsed, r.m.Settings.Grace)
@@ -156,7 +157,8 @@ func (r *round) updateMembers() {
 		n := r.nodes[member.ID]
 		next := r.withDowntime(n)
 		next.SlowDisk = r.hasSlowDisk(n)
-		next.ForceHeal = n.ForceHeal && !Works(n.status)
+		next.ForceHeal = n.ForceHeal && (n.LeftBehind || !Works(n.status))
+		next.LeftBehind = r.isLeftBehind(n)
 		if state, changes := states[n.ID]; changes {
 			next.State = state
 		}
@@ -207,7 +209,7 @@ func (r *round) withDowntime(n *node) ring.Member {
 		return next // the credit for its last uptime stays in counted, so that the map never shows an absent node recovering
 	}
 	step := max(grace/downtimeSteps, r.config.Interval)
-	if next.Down != n.Down || n.counted == 0 || n.counted == grace || (n.counted-n.Downtime).Abs() >= step {
+	if next.Down != n.Down || r.m.Dead(n.Member) || n.counted == 0 || n.counted == grace || (n.counted-n.Downtime).Abs() >= step {
 		next.Downtime = n.counted
 	}
 	return next

@@ -109,7 +109,7 @@ func (r *round) target(p int) []ring.NodeID {
 		var substitutes []*node
 		for _, member := range r.m.Members {
 			n := r.nodes[member.ID]
-			usable := n.State == ring.Active && !r.m.Dead(member) && (!n.Down || r.m.Owns(n.ID, p))
+			usable := n.State == ring.Active && !r.m.Dead(member) && (!n.Failing() || r.m.Owns(n.ID, p))
 			if usable && !unfit(n) && !slices.Contains(target, n.ID) {
 				substitutes = append(substitutes, n)
 			}
@@ -186,6 +186,8 @@ func (r *round) cannotReceive(p int, id ring.NodeID) string {
 	switch replica, _ := n.status.Replica(p); {
 	case !n.available() || n.Down:
 		return fmt.Sprintf("destination node %d is not up: start or remove that node", id)
+	case n.LeftBehind:
+		return fmt.Sprintf("destination node %d is left behind: free space on its volume, or remove that node", id)
 	case n.Downtime > 0 && n.uptime < r.config.Stable:
 		return fmt.Sprintf("destination node %d has been up for less than %v", id, r.config.Stable)
 	case replica.Stopped != "":

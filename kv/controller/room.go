@@ -120,7 +120,7 @@ func (r *round) newLedger() ledger {
 	}
 	for _, member := range r.m.Members {
 		s := r.nodes[member.ID].status
-		l.used[member.ID], l.anyFull = s.DataBytes(), l.anyFull || isFull(s)
+		l.used[member.ID], l.anyFull = s.DataBytes(), l.anyFull || stopsWrites(member, s)
 	}
 	for p, whole := range l.partitions {
 		for _, id := range r.m.Holders(p) {
@@ -168,7 +168,10 @@ func evicts(m ring.Map, status func(ring.NodeID) wire.NodeStatus) bool {
 	return hasPolicy && hasEvicted
 }
 
-func isFull(s wire.NodeStatus) bool { return s.Full || s.Disk.State >= wire.DiskFull }
+// stopsWrites reports whether a member is full, and its partitions refuse new data for that reason.
+func stopsWrites(member ring.Member, s wire.NodeStatus) bool {
+	return !member.LeftBehind && (s.Full || s.Disk.State >= wire.DiskFull)
+}
 
 // reserve counts a new replica of the group p against a node.
 func (l ledger) reserve(p int, id ring.NodeID) {
@@ -276,7 +279,7 @@ func (r *round) leaving(p int) []ring.NodeID { return ring.Without(r.m.Owners[p]
 func (r *round) needsReplica(p int) bool {
 	return len(r.m.Owners[p]) < len(r.target(p)) || slices.ContainsFunc(r.leaving(p), func(id ring.NodeID) bool {
 		n := r.nodes[id]
-		return n.State != ring.Active || n.Down || r.stoppedForGrace(n, p)
+		return n.State != ring.Active || n.Failing() || r.stoppedForGrace(n, p)
 	})
 }
 
@@ -349,7 +352,7 @@ func Shortages(m, goal ring.Map, answers map[ring.NodeID]wire.NodeStatus) (list 
 	answer := func(id ring.NodeID) wire.NodeStatus { return answers[id] }
 	replicas := replicaWeights(m, answer)
 	weights := partitionWeights(m, replicas)
-	anyFull := slices.ContainsFunc(m.Members, func(member ring.Member) bool { return isFull(answers[member.ID]) })
+	anyFull := slices.ContainsFunc(m.Members, func(member ring.Member) bool { return stopsWrites(member, answers[member.ID]) })
 	makesRoom := evicts(m, answer)
 	for _, member := range m.Members {
 		s, status := Shortage{Node: member.ID}, answers[member.ID]

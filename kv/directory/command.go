@@ -143,7 +143,7 @@ func refuseLevel(whatNeeds string, needed, present uint64) *Refusal {
 type Steps struct {
 	// Epoch is the epoch of the map on which the steps are based. They are rejected at any other epoch.
 	Epoch uint64
-	// Members are members whose State, Down, Downtime or SlowDisk changes, or whose Displaced or ForceHeal ends.
+	// Members are members whose State, Down, Downtime, SlowDisk or LeftBehind changes, or whose Displaced or ForceHeal ends.
 	Members []ring.Member
 	// Moves are new moves, or existing moves with a new destination.
 	Moves []ring.Move

@@ -338,6 +338,7 @@ func (d *draft) reconcile(s Steps) *Refusal {
 		m.State, m.Down, m.Downtime = seen.State, seen.Down, seen.Downtime
 		m.SlowDisk = seen.SlowDisk && d.Level >= AvailabilityLevel
 		m.ForceHeal = m.ForceHeal && seen.ForceHeal
+		m.LeftBehind = seen.LeftBehind && d.Level >= healLevel
 		if m.Displaced && !seen.Displaced { // the displaced member has returned
 			clearDisplaced(m)
 			d.cancelReplacement(m.ID)

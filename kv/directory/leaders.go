@@ -7,19 +7,22 @@ import (
 )
 
 // Candidates returns the owners that may lead group p. Owners for which [ring.Member.LeadsLast] is true are included
-// only if all other owners are down.
+// only if all other owners are down. Among these, an owner that is left behind comes last, because it would refuse writes.
 func Candidates(m ring.Map, p int) []ring.NodeID {
-	var unmarked []ring.NodeID
-	anyUp := false
-	for _, id := range m.OwnersOf(p) {
-		if member, _ := m.Member(id); !member.LeadsLast() {
-			unmarked, anyUp = append(unmarked, id), anyUp || !member.Down
+	isLeftBehind := func(member ring.Member) bool { return member.LeftBehind }
+	for _, isMarked := range []func(ring.Member) bool{ring.Member.LeadsLast, isLeftBehind} {
+		var unmarked []ring.NodeID
+		anyUp := false
+		for _, id := range m.OwnersOf(p) {
+			if member, _ := m.Member(id); !isMarked(member) {
+				unmarked, anyUp = append(unmarked, id), anyUp || !member.Down
+			}
+		}
+		if anyUp {
+			return unmarked
 		}
 	}
-	if !anyUp {
-		return m.OwnersOf(p)
-	}
-	return unmarked
+	return m.OwnersOf(p)
 }
 
 // FollowsMaster reports whether the leadership of group p follows the Sentinel master. That holds for the only partition
@@ -85,6 +88,8 @@ func (d *draft) lead(nodes []ring.NodeID) *Refusal {
 		return refuse(Rejected, "node %d cannot lead, because it is %v", m.ID, m.State)
 	case m.Avoided:
 		return refuse(Rejected, "node %d is avoided as a leader: run 'understudy node allow %d' first", m.ID, m.ID)
+	case m.LeftBehind:
+		return refuse(Rejected, "node %d cannot lead, because a full disk has left it behind: see 'understudy status'", m.ID)
 	case m.SlowDisk:
 		return refuse(Rejected, "node %d cannot lead, because its disk is persistently slow: see 'understudy status'", m.ID)
 	case onePartition && !d.Owns(m.ID, 0):

@@ -34,6 +34,6 @@ const (
 	RulesLevel = level.Rules
 	// matchedLevel is the feature level from which the map records [ring.Settings.Directory].
 	matchedLevel = level.Fidelity
-	// healLevel is the feature level from which the map records [ring.Member.ForceHeal].
+	// healLevel is the feature level from which the map records [ring.Member.ForceHeal] and [ring.Member.LeftBehind].
 	healLevel = level.Fidelity
 )

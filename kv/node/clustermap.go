@@ -123,6 +123,12 @@ func logMembers(ctx actors.Context, old, m ring.Map) {
 			ctx.Log().Info("member is up again", "member", member.ID)
 		}
 		switch {
+		case member.LeftBehind && !before.LeftBehind:
+			ctx.Log().Warn("member is left behind, because its disk stays full: the other nodes continue without it", "member", member.ID)
+		case before.LeftBehind && !member.LeftBehind:
+			ctx.Log().Info("member is no longer left behind", "member", member.ID)
+		}
+		switch {
 		case member.SlowDisk && !before.SlowDisk:
 			ctx.Log().Warn("member has a persistently slow disk: it leads only if no other node can", "member", member.ID)
 		case before.SlowDisk && !member.SlowDisk:

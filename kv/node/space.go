@@ -39,6 +39,7 @@ func (n *Node) receiveSpace(ctx actors.Context, m actors.Message) {
 	case spaceTick:
 		change := n.config.Map.Resize
 		planner.SetMembers(n.members)
+		planner.SetLeftBehind(leftBehind(n.config.Map))
 		before := ring.Layout{Count: change.From, Rules: n.config.Map.Layout.Rules}
 		planner.SetSpreading(n.config.Map.Resizing() && change.Epoch != 0 && change.Spreads(before))
 		n.carryOut(ctx, planner.Tick(now, volume))
@@ -65,6 +66,15 @@ func (n *Node) receiveSpace(ctx actors.Context, m actors.Message) {
 	n.carryOut(ctx, planner.Plan(now, volume))
 }
 
+func leftBehind(m ring.Map) (ids []actors.NodeID) {
+	for i := range m.Members {
+		if member := &m.Members[i]; member.LeftBehind {
+			ids = append(ids, actors.NodeID(member.ID))
+		}
+	}
+	return ids
+}
+
 // carryOut sends the decisions of a plan to the actors that act on them.
 func (n *Node) carryOut(ctx actors.Context, plan *space.Plan) {
 	s := &n.space
@@ -72,7 +82,7 @@ func (n *Node) carryOut(ctx actors.Context, plan *space.Plan) {
 		n.capacity.Disk = plan.Capacity
 		n.announceCapacity(ctx)
 	}
-	n.logDiskState(ctx, plan.Status)
+	n.reportDiskState(ctx, plan.Status)
 	if meter, metered := ctx.Disk().(actors.SpaceMeter); metered && plan.Reserve != s.reserve {
 		s.reserve = plan.Reserve
 		meter.Reserve(plan.Reserve)
@@ -107,9 +117,9 @@ func (n *Node) carryOut(ctx actors.Context, plan *space.Plan) {
 	}
 }
 
-// logDiskState logs a worse state at once and a better one after a pause, so that a node at the limit does not
-// fill the log.
-func (n *Node) logDiskState(ctx actors.Context, status wire.DiskStatus) {
+// reportDiskState logs a worse state at once and a better one after a pause, so that a node at the limit does not
+// fill the log. It also alerts the controller to a full disk.
+func (n *Node) reportDiskState(ctx actors.Context, status wire.DiskStatus) {
 	s := &n.space
 	state := min(status.State, wire.DiskFull)
 	if state == s.logged || (state < s.logged && ctx.Now() < s.nextLog) {
@@ -118,6 +128,7 @@ func (n *Node) logDiskState(ctx actors.Context, status wire.DiskStatus) {
 	log := ctx.Log().With("free_MiB", status.Free>>20, "volume_MiB", status.Capacity>>20)
 	if state == wire.DiskFull {
 		ctx.Mark(markDiskFull)
+		n.alertController(ctx)
 	}
 	switch {
 	case status.State == wire.DiskBlocked:

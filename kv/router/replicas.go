@@ -138,7 +138,7 @@ func (p *partition) rank(n actors.NodeID) uint64 {
 	zone := cmp.Or(a.config.Zone, home.Zone)
 	_, silent := a.silent[n]
 	var rank uint64
-	for _, worse := range [...]bool{silent, member.Down, a.now < p.replica(n).avoidUntil, n != a.config.Home, zone != "" && member.Zone != zone} {
+	for _, worse := range [...]bool{silent, member.Failing(), a.now < p.replica(n).avoidUntil, n != a.config.Home, zone != "" && member.Zone != zone} {
 		rank <<= 1
 		if worse {
 			rank |= 1

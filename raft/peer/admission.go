@@ -36,6 +36,7 @@ const (
 	Deletion                      // a command that only deletes, and may use the last free space
 	Upload                        // a piece of a command that adds no data, which is stored until the command is complete
 	Backlog                       // entries that add no data and that the group can commit without this replica, which a snapshot can replace
+	Dispensable                   // entries for a replica that is left behind, which must not use the space that its node keeps
 )
 
 // SpaceAnswer answers a [SpaceRequest].
@@ -207,6 +208,8 @@ func (p *Peer) purposeOfEntries(now time.Duration, m *raft.Message) Purpose {
 	switch {
 	case p.space.dropped && !committed && !awaitsOthers: // the group may be unable to continue without them
 		return Essential
+	case p.members().FallsBehind() && slices.ContainsFunc(m.Entries, p.doesMoreThanDelete):
+		return Dispensable
 	case grows:
 		return AcceptedGrowth
 	case p.members().SavesSpace() && slices.ContainsFunc(m.Entries, p.doesMoreThanDelete):

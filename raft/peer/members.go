@@ -39,6 +39,9 @@ func (p *Peer) describeMember(id raft.ID) members.Member {
 	m := members.Member{
 		ID:         id,
 		Voter:      slices.Contains(c.Voters, id),
+		Outgoing:   slices.Contains(c.Outgoing, id),
+		Silent:     p.running() && p.replica.Silent(id),
+		Marked:     slices.Contains(disks.LeftBehind, node),
 		Pace:       p.paceOf(id),
 		MemoryFull: slices.Contains(p.config.Full, node),
 		Quota:      members.Quota(p.eviction.quotas[node]),

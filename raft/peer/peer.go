@@ -351,7 +351,7 @@ func (p *Peer) step(ctx actors.Context) *raft.Output {
 		first.After = max(first.After, p.machine.RoomAfter())
 	}
 	p.input.Busy = len(p.backlog.entries) > 0 || p.backlog.yielding || !p.hasState()
-	if len(p.space.limits.Full) > 0 && p.input.Now >= p.space.leanDue {
+	if len(p.space.limits.Full) > 0 && p.input.Now >= p.space.lean.due {
 		p.chooseLean(ctx)
 	}
 	role, leading := p.status.Role, p.leadingTerm()

@@ -1,6 +1,9 @@
 package peer
 
 import (
+	"slices"
+
+	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
 )
@@ -23,7 +26,14 @@ func (p *Peer) servesSessions() bool { return p.features.sequential && p.machine
 
 // hasReached reports whether a session at that position may read the applied state.
 func (p *Peer) hasReached(position raft.Stamp) bool {
-	return position <= max(p.sessions.closed, p.appliedStamp) && !p.status.Damaged
+	return position <= max(p.sessions.closed, p.appliedStamp) && !p.status.Damaged && !p.leavesReadsToLeader()
+}
+
+// leavesReadsToLeader reports whether this is a follower on a node that is left behind. Its data may be hours old, although
+// its leader is available.
+func (p *Peer) leavesReadsToLeader() bool {
+	self, leader := p.config.Raft.ID, p.status.Leader
+	return slices.Contains(p.space.limits.LeftBehind, actors.NodeID(self)) && leader != raft.None && leader != self
 }
 
 // recordSessionRead counts the session read that the state machine has just answered, and returns its

@@ -3,11 +3,9 @@ package peer
 import (
 	"cmp"
 	"slices"
-	"time"
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/raft"
-	"github.com/understudy-kv/understudy/raft/internal/members"
 	"github.com/understudy-kv/understudy/raft/snapshot"
 )
 
@@ -44,6 +42,8 @@ type DiskLimits struct {
 	Full []FullDisk
 	// Reclaiming lists the other nodes that are short of space and are compacting their data. It is shared too.
 	Reclaiming []actors.NodeID
+	// LeftBehind lists the nodes whose disks limit only the groups that cannot do without them. It is shared too.
+	LeftBehind []actors.NodeID
 	// Share is how many unapplied bytes the replica may have in its log without a [SpaceRequest]. It is also how much
 	// data these entries may add. Zero means no limit.
 	Share int
@@ -55,7 +55,7 @@ type DiskLimits struct {
 // Equal reports whether both limits have the same content.
 func (l DiskLimits) Equal(other DiskLimits) bool {
 	sameNodes := slices.Equal(l.Full, other.Full) && slices.Equal(l.Reclaiming, other.Reclaiming)
-	return sameNodes && l.Share == other.Share && l.Hold == other.Hold
+	return sameNodes && slices.Equal(l.LeftBehind, other.LeftBehind) && l.Share == other.Share && l.Hold == other.Hold
 }
 
 // A FullDisk describes a node whose partitions must not grow.
@@ -100,6 +100,8 @@ type DiskUse struct {
 	Starved bool
 	// Leads says that the replica is the leader, so other nodes also have to store its pending bytes.
 	Leads bool
+	// NeedsLeftBehind says that the replica leads a group that cannot do without a node of [DiskLimits.LeftBehind].
+	NeedsLeftBehind bool
 }
 
 // spaceState is what a peer knows about disk space.
@@ -115,7 +117,7 @@ type spaceState struct {
 	// restingAt is the applied index at which the disk use was last computed, if nothing was in progress then.
 	// Otherwise it is zero.
 	restingAt raft.Index
-	leanDue   time.Duration // when to call chooseLean again, if any disk is full
+	lean      leanState
 
 	estimate      int // Stored.SnapshotBytes after the last entry
 	capturedBytes int // Stored.SnapshotBytes of the state in the newest snapshot
@@ -146,41 +148,6 @@ func (s *snapshotState) appliedData() int {
 // logBytes returns the length of what was applied after the newest snapshot.
 func (p *Peer) logBytes() int { return p.space.olderLogBytes + p.snapshots.appliedData() }
 
-const (
-	// leanInterval is how often a leader measures the backlogs of full followers.
-	leanInterval = 250 * time.Millisecond
-	// leastBacklog is the length up to which a backlog is not worth a snapshot.
-	leastBacklog = 16 << 10
-)
-
-// chooseLean decides whether followers catch up from a snapshot instead of the log. A starved follower would never reach
-// the deletions behind old entries. A full follower would compact many times on the way, and its group rejects new data
-// meanwhile, so it gets the snapshot if that is shorter.
-func (p *Peer) chooseLean(ctx actors.Context) {
-	p.space.leanDue = ctx.Now() + leanInterval
-	p.input.Lean = slices.ContainsFunc(p.members().Members, func(m members.Member) bool {
-		if m.ID == p.config.Raft.ID || m.Disk < members.Full {
-			return false
-		}
-		return m.Disk >= members.Starved || (p.running() && p.replica.Backlog(m.ID) > max(p.estimateSnapshot(), leastBacklog))
-	})
-}
-
-// followerNeedsSnapshot reports whether to compact a long log for a follower that chooseLean has selected. Entries take more
-// of the follower's space than a snapshot does, and may hold data that has since been deleted.
-func (p *Peer) followerNeedsSnapshot() bool {
-	if !p.input.Lean || p.leadingTerm() == 0 {
-		return false
-	}
-	size := p.estimateSnapshot()
-	deleted := max(p.space.capturedBytes-size, 0) // one short entry may have deleted everything
-	if p.snapshots.failed {
-		// Leaders that retried at once would take each other's space forever. The node schedules them as they fit.
-		deleted = 0
-	}
-	return p.snapshots.appliedData()+deleted > max(size/8, leastUseStep)
-}
-
 // repliesOutweighLog reports whether disk space is short and a snapshot would add more bytes of replies than the log has.
 // The replies are about to be dropped, but the volume may have no space to replace a snapshot that holds them.
 func (p *Peer) repliesOutweighLog() bool {
@@ -208,6 +175,8 @@ func (p *Peer) diskAtRest() bool {
 // reportDiskUse sends the owner the disk use if it has changed enough. Most turns change nothing, and skip the computation.
 func (p *Peer) reportDiskUse(ctx actors.Context) {
 	s, space := &p.snapshots, &p.space
+	needsLeftBehind := len(space.limits.LeftBehind) > 0 && p.leadingTerm() != 0 && p.members().NeedsMarked()
+	space.asked = space.asked || needsLeftBehind != space.reported.NeedsLeftBehind
 	atRest := p.diskAtRest()
 	if !space.reporting || (atRest && space.restingAt == p.applied && p.applied > 0) {
 		return
@@ -242,7 +211,7 @@ func (p *Peer) reportDiskUse(ctx actors.Context) {
 		u.Busy, u.Extra = true, u.Extra+space.releasedBytes
 	}
 	u.Leads, u.Unclaimed = p.leadingTerm() != 0, max(p.highestCeiling()-estimate-space.funded, 0)
-	u.Asking = space.asking
+	u.Asking, u.NeedsLeftBehind = space.asking, needsLeftBehind
 	u.Starved = space.starved && p.applied == space.starvedAt
 	old := &space.reported
 	step := max(min(old.Log/8, cmp.Or(space.limits.Share, 4*mostUseStep)/4, mostUseStep), leastUseStep)

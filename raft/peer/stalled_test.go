@@ -25,12 +25,16 @@ func leadWithLaggingVoter(t *testing.T) *stage {
 // passWithout3 lets time pass while only voter 2 answers.
 func (s *stage) passWithout3(d time.Duration) {
 	for ; d > 0; d -= heartbeat {
-		for _, m := range messages(s.take()) {
-			if answer := obedience(m); m.To == 2 && answer.Kind != 0 {
-				s.turn(from(2, answer))
-			}
-		}
+		s.answerAs2(messages(s.take()))
 		s.pass(heartbeat)
+	}
+}
+
+func (s *stage) answerAs2(sent []raft.Message) {
+	for _, m := range sent {
+		if answer := obedience(m); m.To == 2 && answer.Kind != 0 {
+			s.turn(from(2, answer))
+		}
 	}
 }
 

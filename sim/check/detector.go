@@ -59,7 +59,7 @@ func (d *Detector) Unfit(n Node) { d.unfit[n] = d.protocol.now() }
 // Tick must be called at least twice per election timeout.
 func (d *Detector) Tick() {
 	for _, member := range d.directory.newest.Members {
-		if n := Node(member.ID); !d.suspect(n) {
+		if n := Node(member.ID); !d.suspect(n) && !member.LeftBehind {
 			d.baselines[n] = baseline{d.protocol.now(), member.Downtime}
 		}
 	}

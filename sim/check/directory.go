@@ -121,7 +121,7 @@ func (d *Directory) mustWaitForGrace(g *group, m ring.Map, move ring.Move) {
 	}
 	goal, _ := directory.Goal(patient) // on an error, the owners stay as they are
 	for _, id := range ring.Without(m.OwnersOf(move.Partition), move.To) {
-		if member, _ := m.Member(id); member.Down && !dead(m, member) && goal.Owns(id, move.Partition) {
+		if member, _ := m.Member(id); (member.Down || member.LeftBehind) && !dead(m, member) && goal.Owns(id, move.Partition) {
 			d.consensus.violate(GraceKept, g, "moved away from node %d, which has been down for only %v of the %v grace period", id, member.Downtime, m.Settings.Grace)
 		}
 	}
@@ -249,7 +249,7 @@ func (d *Directory) violate(check string, n Node, format string, args ...any) {
 
 // dead is an independent implementation of [ring.Map.Dead].
 func dead(m ring.Map, member ring.Member) bool {
-	return member.Down && member.Downtime >= m.Settings.Grace
+	return (member.Down || member.LeftBehind) && member.Downtime >= m.Settings.Grace
 }
 
 // count returns the number of nodes for which yes is true.

@@ -11,6 +11,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/message"
+	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
 	"github.com/understudy-kv/understudy/sim/plan"
@@ -318,14 +319,24 @@ func (f *filling) returnToTooMuch() {
 	f.run.world.RunUntil(f.run.over, idleTime)
 }
 
-// crowdOne makes another process fill the volume of one replica of the first partition.
+// crowdOne makes another process fill the volume of one replica of the first partition. If the cluster leaves that node
+// behind, the process fills the volumes of the other replicas too, so writes must be refused in either case.
 func (f *filling) crowdOne() {
 	members := f.run.monitor.consensus.Configuration(groupAt(0))
 	holders := slices.DeleteFunc(f.run.running(), func(n actors.NodeID) bool { return !members.Has(check.Node(n)) })
 	n, key := holders[f.run.world.Stream("crowd").IntN(len(holders))], f.run.keyIn(0)
 	var lifts []func()
+	crowded := []actors.NodeID{n}
+	crowd := func() {
+		if member, _ := f.run.groupMap().Member(ring.NodeID(n)); member.LeftBehind {
+			crowded = holders
+		}
+		for _, id := range crowded {
+			lifts = append(lifts, f.run.disks[id].Occupy(0))
+		}
+	}
 	refuses := func() bool {
-		lifts = append(lifts, f.run.disks[n].Occupy(0)) // the node may have freed more space in the meantime
+		crowd() // the node may have freed more space in the meantime
 		f.putEmpty(key)
 		return f.refused > 0
 	}
@@ -336,7 +347,7 @@ func (f *filling) crowdOne() {
 	}
 	for _, w := range f.run.usableWays() {
 		refused := func() bool {
-			lifts = append(lifts, f.run.disks[n].Occupy(0))
+			crowd()
 			return f.put([]way{w}, 1, key) == nil
 		}
 		if w.refusedWhenFull && !f.run.eventually(refusalTimeout, refused) {

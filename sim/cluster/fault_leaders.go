@@ -74,6 +74,8 @@ func (r *run) findSlowDisk(m ring.Map) error {
 		switch report := r.monitor.diskReports[n]; {
 		case member.SlowDisk:
 			return fmt.Errorf("the disk of node %v is still marked as slow", n)
+		case member.LeftBehind:
+			return fmt.Errorf("node %v is still left behind", n)
 		case report.stalls >= suspectStalls:
 			return fmt.Errorf("node %v still reports %d stalls of its disk", n, report.stalls)
 		case mayHaveStalled && report.at < r.plan.Duration:

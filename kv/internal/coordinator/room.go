@@ -61,12 +61,14 @@ func (s *survey) update(ctx actors.Context, m ring.Map) (askedBefore bool) {
 	nodes := make(map[ring.NodeID]*nodeRoom, len(m.Members))
 	for _, member := range m.Members {
 		n := s.nodes[member.ID]
-		if n == nil || member.Down { // a node that is down must not block the others
+		if n == nil || member.Failing() { // a node that is down or left behind must not block the others
 			n = &nodeRoom{}
 		}
 		n.sinceAsked = 0
 		nodes[member.ID] = n
-		ctx.Send(actors.Ref{Node: actors.NodeID(member.ID), Name: wire.Name}, wire.StatusRequest{})
+		if !member.LeftBehind {
+			ctx.Send(actors.Ref{Node: actors.NodeID(member.ID), Name: wire.Name}, wire.StatusRequest{})
+		}
 	}
 	s.nodes, s.askedAt = nodes, ctx.Now()
 	return askedBefore

@@ -71,7 +71,7 @@ func (p *Planner) answerRequests() {
 			led += int64(u.Pending)
 		}
 	}
-	exhausted := slices.ContainsFunc(p.cluster.short, member.isExhausted)
+	exhausted := slices.ContainsFunc(p.cluster.short, func(m member) bool { return m.isExhausted() && !p.cluster.ignores(m.id) })
 	p.requests = slices.DeleteFunc(p.requests, func(q request) bool {
 		late, bytes := p.now-q.at >= maxWait, int64(q.Bytes)
 		v := p.judge(&q, led, late)
@@ -118,6 +118,8 @@ func (p *Planner) judge(q *request, led int64, late bool) verdict {
 	}
 	switch {
 	case p.exceedsFollower(q, 0, false), q.For == peer.NewGrowth && p.isFull():
+		return denied
+	case q.For == peer.Dispensable && p.isFull():
 		return denied
 	case p.exceedsFollower(q, unconfirmed, true):
 		return waitOrPostpone

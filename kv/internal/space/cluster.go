@@ -42,6 +42,10 @@ const plentyBytes = 4 << 30
 type cluster struct {
 	members int // the number of nodes in the cluster
 	short   []member
+	// leftBehind lists the nodes that do not slow this node's writes, unless needsLeftBehind says that one of its leaders
+	// cannot do without them.
+	leftBehind      []actors.NodeID
+	needsLeftBehind bool
 	// unconfirmed holds the new data that this node has granted as a leader, in this tick and in the one before. Followers
 	// apply an entry only when they hear that it is committed, so their capacities may not include this data yet.
 	unconfirmed [2]int
@@ -59,6 +63,14 @@ type member struct {
 func (p *Planner) SetMembers(ids []actors.NodeID) {
 	p.cluster.members = len(ids)
 	p.cluster.short = slices.DeleteFunc(p.cluster.short, func(m member) bool { return !slices.Contains(ids, m.id) })
+}
+
+// SetLeftBehind reports the nodes that the cluster map marks as left behind. The list must not be modified afterwards.
+func (p *Planner) SetLeftBehind(ids []actors.NodeID) { p.cluster.leftBehind = ids }
+
+// ignores reports whether the capacity of a node is irrelevant to this node's leaders.
+func (c *cluster) ignores(id actors.NodeID) bool {
+	return !c.needsLeftBehind && slices.Contains(c.leftBehind, id)
 }
 
 // SetPartitions takes a new value of [Config.Partitions].
@@ -116,6 +128,7 @@ func (c *cluster) window(self actors.NodeID) int64 {
 		switch {
 		case !m.isFull() && m.id == self:
 			least = min(least, m.Credit)
+		case c.ignores(m.id):
 		case !m.isFull():
 			least = min(least, m.Credit-min(3*uint64(c.grown[0]+c.grown[1]), m.Credit))
 		case m.isExhausted() && m.Slack > 0: // the entries under way must not use up its space for deletions
@@ -131,7 +144,7 @@ func (c *cluster) window(self actors.NodeID) int64 {
 // shareSpace sets the limits of the replicas. The shares are powers of two, so that they rarely change.
 func (p *Planner) shareSpace() {
 	l, partitions := &p.ledger, int64(p.config.Partitions)
-	limits := peer.DiskLimits{Full: p.plan.Limits.Full, Hold: l.Capacity > 0 && l.journalRoom() < 0}
+	limits := peer.DiskLimits{Full: p.plan.Limits.Full, LeftBehind: p.cluster.leftBehind, Hold: l.Capacity > 0 && l.journalRoom() < 0}
 	window := p.cluster.window(p.config.Self)
 	if p.isFull() {
 		window = max(min(l.slack(), l.Available())/32, 1)

@@ -276,6 +276,7 @@ func (p *Planner) savesRoomForKeys(before wire.DiskState) bool {
 }
 
 func (p *Planner) decide() {
+	p.cluster.needsLeftBehind = slices.ContainsFunc(p.replicas, func(u peer.DiskUse) bool { return u.NeedsLeftBehind })
 	p.sizeReserve()
 	p.reclaimIfShort()
 	p.plan.Capacity = p.capacity()

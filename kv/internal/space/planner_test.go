@@ -164,6 +164,8 @@ func TestAnswers(t *testing.T) {
 		{"entries that the group needs", crowded, peer.Essential, 10 * mb, peer.SpaceAnswer{Granted: true}},
 		{"a pop that would use the space of a shrunken snapshot", situation{available: 100 * mb, replica: data}, peer.NoGrowth, 100, peer.SpaceAnswer{}},
 		{"a backlog that would take the space of a snapshot", full, peer.Backlog, 200 * mb, peer.SpaceAnswer{}},
+		{"entries for a node that is left behind", full, peer.Dispensable, 1, peer.SpaceAnswer{}},
+		{"such entries after space has returned", roomy, peer.Dispensable, mb, peer.SpaceAnswer{Granted: true}},
 		{"a backlog that fits", crowded, peer.Backlog, mb, peer.SpaceAnswer{Granted: true}},
 		{"a backlog that would use the last quarter of the base", situation{available: 4 * mb, replica: data}, peer.Backlog, 100, peer.SpaceAnswer{}},
 		{"a write for a full follower", fullFollower, peer.NewGrowth, 1, peer.SpaceAnswer{}},
@@ -441,5 +443,19 @@ func TestEntriesWaitOnceSnapshotFitsAgain(t *testing.T) {
 	p.Request(0, peer.SpaceRequest{Group: 1, Bytes: 20 * mb, For: peer.Essential})
 	if plan := p.Plan(0, s.volume()); len(plan.Snapshots) != 1 || len(plan.Answers) != 0 {
 		t.Errorf("the plan for the smaller state is %+v", plan)
+	}
+}
+
+func TestNodeThatIsLeftBehindSlowsOnlyLeadersThatNeedIt(t *testing.T) {
+	unlimited := situation{available: 1100 * mb}
+	whole := unlimited.planner().Plan(0, unlimited.volume()).Limits.Share
+	for _, needed := range []bool{false, true} {
+		s := unlimited
+		s.follower, s.replica.NeedsLeftBehind = Capacity{State: wire.DiskExhausted, Slack: mb}, needed
+		p := s.planner()
+		p.SetLeftBehind([]actors.NodeID{2})
+		if share := p.Plan(0, s.volume()).Limits.Share; (share < whole) != needed {
+			t.Errorf("the node is needed: %v, and the share is %d of %d", needed, share, whole)
+		}
 	}
 }

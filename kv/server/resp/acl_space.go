@@ -29,7 +29,7 @@ func (s *Server) checkRoomForUsers(ctx context.Context, m ring.Map, users *userS
 		return ""
 	}
 	for _, member := range m.Members { // every node stores the users
-		if !member.Down && s.hasFullDisk(ctx, member.ID) {
+		if !member.Failing() && s.hasFullDisk(ctx, member.ID) {
 			return fmt.Sprintf("MISCONF the disk of node %d is full, so users cannot be added or extended; nothing happened: "+
 				"delete keys, or free space on the node's volume", member.ID)
 		}

@@ -142,7 +142,7 @@ func runningReplicas(m ring.Map) int {
 	return leastOfPartitions(m, func(p int) int {
 		running := 0
 		for _, id := range m.Holders(p) {
-			if member, _ := m.Member(id); !member.Down {
+			if member, _ := m.Member(id); !member.Failing() {
 				running++
 			}
 		}

@@ -115,6 +115,10 @@ type Node struct {
 	UsersUnconfirmed bool `json:"usersUnconfirmed,omitempty"`
 	// Damaged reports that the node's journal was missing data when the node started.
 	Damaged bool `json:"damaged,omitempty"`
+	// LeftBehind reports that the node's partitions continue without it, because its disk has stayed full. RebuiltIn is the rest
+	// of its grace period.
+	LeftBehind bool    `json:"leftBehind,omitempty"`
+	RebuiltIn  Seconds `json:"rebuiltInSeconds,omitempty"`
 	// Stuck reports that the node's disk does not respond.
 	Stuck bool `json:"stuck,omitempty"`
 	// Full reports that the node has reached --max-memory.
@@ -233,11 +237,15 @@ func (v View) Node(m ring.Member) Node {
 	n := Node{
 		ID: m.ID, Address: m.Address, Redis: m.Redis, State: "up",
 		ReplicaAddress: m.Replica, StandaloneAddress: m.Standalone, SentinelAddress: m.Sentinel,
-		Zone: m.Zone, Membership: m.State.String(), Replaces: m.Replaces, Down: m.Down, Dead: v.Dead(m), Avoided: m.Avoided,
 		ForceHeal: m.ForceHeal,
+		Zone:      m.Zone, Membership: m.State.String(), Replaces: m.Replaces, Down: m.Down, Dead: m.Down && v.Dead(m), Avoided: m.Avoided,
 	}
+	graceLeft := Seconds(math.Ceil((v.Settings.Grace - m.Downtime).Seconds()))
 	if n.Down && !n.Dead {
-		n.DeadIn = Seconds(math.Ceil((v.Settings.Grace - m.Downtime).Seconds()))
+		n.DeadIn = graceLeft
+	}
+	if m.LeftBehind {
+		n.LeftBehind, n.RebuiltIn = true, graceLeft
 	}
 	answer, answered := v.Answers[m.ID]
 	n.OpenPorts, n.UsersBypassed = openPortsOf(answer), answer.Users > 0 && answer.PeerPortOpen
@@ -277,7 +285,9 @@ func (n Node) Describe() string {
 	if n.OutOfService {
 		parts = append(parts, "out of service")
 	}
-	if n.Lagging {
+	if n.LeftBehind {
+		parts = append(parts, "left behind")
+	} else if n.Lagging {
 		parts = append(parts, "lagging")
 	}
 	if n.Distant {

@@ -27,12 +27,30 @@ func newDiskStatus(s wire.DiskStatus) *Disk {
 	return &Disk{State: s.State.String(), Size: s.Capacity, Free: s.Free, Room: s.Room, state: s.State}
 }
 
+// diskWarning describes a lack of disk space and its effect on the node, or returns "".
+func (n Node) diskWarning() string {
+	switch d := n.Disk; {
+	case !n.LeftBehind || d == nil:
+		return d.warning()
+	case d.state < wire.DiskFull:
+		return fmt.Sprintf("its disk has room again (%s), and it takes its roles back once it has caught up and the room has lasted", d.sizes())
+	}
+	rebuilt := "Its grace period is over, so its replicas are rebuilt"
+	if n.RebuiltIn > 0 {
+		rebuilt = fmt.Sprintf("In %v, its replicas are rebuilt", n.RebuiltIn)
+	}
+	return fmt.Sprintf("its disk stays full (%s), so it is left behind, and writes continue wherever a majority has room: free space on "+
+		"the volume, or replace the node. %s on other nodes, if there are any", n.Disk.sizes(), rebuilt)
+}
+
+func (d *Disk) sizes() string { return fmt.Sprintf("%d of %d MiB free", d.Free/mib, d.Size/mib) }
+
 // warning describes a disk state that needs attention, or returns "".
 func (d *Disk) warning() string {
 	if d == nil || d.state == wire.DiskOK {
 		return ""
 	}
-	sizes := fmt.Sprintf("%d of %d MiB free", d.Free/mib, d.Size/mib)
+	sizes := d.sizes()
 	switch d.state {
 	case wire.DiskLow:
 		return fmt.Sprintf("its disk is nearly full (%s), and writes will be rejected after about %d MiB more: delete keys, add nodes, or "+

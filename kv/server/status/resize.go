@@ -219,7 +219,7 @@ func (s Cluster) fullNotes() (notes []string) {
 	memoryFull, diskFull := false, false
 	for _, n := range s.Nodes {
 		n.Full = n.Full && s.Level.Level >= kv.TypesLevel // a lower level does not enforce the limit
-		hasFullDisk := n.Disk != nil && n.Disk.state >= wire.DiskFull && !n.DirectoryDeleted
+		hasFullDisk := n.Disk != nil && n.Disk.state >= wire.DiskFull && !n.DirectoryDeleted && !n.LeftBehind
 		memoryFull, diskFull = memoryFull || n.Full, diskFull || hasFullDisk
 		zones = append(zones, n.Zone)
 		if n.Full || hasFullDisk {

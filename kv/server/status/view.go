@@ -136,7 +136,8 @@ func (v View) Works(id ring.NodeID, p int) bool {
 	if v.lagging != nil {
 		near = !v.lags(id, p)
 	}
-	return running && led && near && !s.Raft.Damaged && s.Stopped == "" && !v.Answers[id].Stuck
+	member, _ := v.Member(id)
+	return running && led && near && !s.Raft.Damaged && s.Stopped == "" && !v.Answers[id].Stuck && !member.LeftBehind
 }
 
 // GroupsWhere returns the running groups that satisfy a predicate.

@@ -58,7 +58,7 @@ func (n Node) warnings() (list []string) {
 	if n.Damaged {
 		say(" started with a damaged journal: see its log for details, and check the disk")
 	}
-	if text := n.Disk.warning(); text != "" {
+	if text := n.diskWarning(); text != "" {
 		say(": %s", text)
 	}
 	if n.Stuck {

@@ -52,7 +52,7 @@ type DiskLimits struct {
 
 // Disks returns the group's disk limits. A group that cannot do without its failed voters counts as exhausted.
 func (t *Table) Disks() DiskLimits {
-	if failed, voters := t.countVoters(t.hasFailed); failed > 0 && 2*failed >= voters {
+	if failed := t.countVoters(t.hasFailed); failed.matching > 0 && 2*failed.matching >= failed.all {
 		return DiskLimits{Worst: Exhausted}
 	}
 	l := DiskLimits{Headroom: Unlimited}
@@ -76,6 +76,22 @@ func (t *Table) MustStore() (ids []raft.ID) {
 	return ids
 }
 
+// NeedsMarked reports whether the disk of a marked member counts.
+func (t *Table) NeedsMarked() bool {
+	for i := range t.Members {
+		if m := &t.Members[i]; m.Marked && t.Standing(m).Disk {
+			return true
+		}
+	}
+	return false
+}
+
+// FallsBehind reports whether a follower has no room, and its group continues without it.
+func (t *Table) FallsBehind() bool {
+	own := t.Own()
+	return own.Disk >= Full && t.LeavesBehind(own)
+}
+
 // safeVoters is the smallest group that can do without a voter.
 const safeVoters = 3
 
@@ -85,13 +101,13 @@ func (t *Table) LogsOnlyDeletions() bool {
 	if !t.Disks().DeletionsOnly {
 		return false
 	}
-	storing, voters := t.countVoters(func(m *Member) bool { return m.Disk < Exhausted && m.Pace == Storing })
-	return voters < safeVoters || 2*storing <= voters || t.Own().Disk >= Exhausted
+	storing := t.countVoters(func(m *Member) bool { return m.Disk < Exhausted && m.Pace == Storing })
+	return storing.all < safeVoters || !storing.isMajority() || t.Own().Disk >= Exhausted
 }
 
 // SavesSpace reports whether a follower is the only exhausted voter of a group that can do without it. Every entry that it
 // stored would raise how much has to be deleted before a snapshot fits.
 func (t *Table) SavesSpace() bool {
-	others, voters := t.countVoters(func(m *Member) bool { return m.Disk >= Exhausted && m.ID != t.Self })
-	return t.Own().Disk >= Exhausted && others == 0 && voters >= safeVoters
+	others := t.countVoters(func(m *Member) bool { return m.Disk >= Exhausted && m.ID != t.Self })
+	return t.Own().Disk >= Exhausted && others.matching == 0 && others.all >= safeVoters
 }

@@ -1,0 +1,103 @@
+package controller
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+type diskStates map[ring.NodeID]wire.DiskState
+
+// runWithDisks lets time pass while the nodes report the given states.
+func (w *model) runWithDisks(d time.Duration, states diskStates) {
+	w.alter = func(s *wire.NodeStatus) { s.Disk.State = states[ring.NodeID(s.ID)] }
+	w.deliver(wire.StatusRequest{})
+	w.run(d + time.Second/10) // the map of the last round must arrive before the next alert
+}
+
+func (w *model) wantLeftBehind(when string, want ...ring.NodeID) {
+	w.t.Helper()
+	var got []ring.NodeID
+	for _, member := range w.m.Members {
+		if member.LeftBehind {
+			got = append(got, member.ID)
+		}
+	}
+	if !slices.Equal(got, want) {
+		w.t.Errorf("%s: nodes %v are left behind, want %v", when, got, want)
+	}
+}
+
+func TestNodeWithFullDiskLosesItsRolesAndThenItsReplicas(t *testing.T) {
+	w := newModelOf(t, 8, "", "", "", "", "")
+	full := w.m.Owners[0][0]
+	held := w.m.Held()[full]
+	w.command(directory.Command{Kind: directory.Avoid, Nodes: w.m.Owners[0][1:]})
+	w.runWithDisks(grace, diskStates{full: wire.DiskFull})
+	for p, g := range w.groups {
+		if ring.NodeID(g.Leader) == full {
+			t.Errorf("it still leads %s", ring.GroupName(p))
+		}
+	}
+	if w.copies > 0 {
+		t.Errorf("%d replicas were rebuilt within the grace period", w.copies)
+	}
+	w.run(grace / 2)
+	if left := w.m.Held()[full]; left > 0 {
+		t.Errorf("it holds %d replicas after the grace period: %v", left, w.waits)
+	}
+	w.runWithDisks(grace/2, nil)
+	if got := w.m.Held()[full]; got != held {
+		t.Errorf("it holds %d replicas after space has returned, want %d", got, held)
+	}
+}
+
+func TestDiskStatesThatLeaveANodeBehind(t *testing.T) {
+	const low, full = wire.DiskLow, wire.DiskFull
+	w := newModelOf(t, 1, "", "", "")
+	for _, step := range []struct {
+		name    string
+		seconds time.Duration
+		states  diskStates
+		want    []ring.NodeID
+	}{
+		{"full for a moment", 3, diskStates{1: full}, nil},
+		{"another disk is nearly full", 20, diskStates{1: full, 2: low}, nil},
+		{"the others have ample room", 2, diskStates{1: full}, []ring.NodeID{1}},
+		{"the others fill later", 20, diskStates{1: full, 2: low, 3: low}, []ring.NodeID{1}},
+		{"all are full", 2, diskStates{1: full, 2: full, 3: full}, nil},
+		{"the others recover", 2, diskStates{1: full}, []ring.NodeID{1}},
+		{"a little space returns", 20, diskStates{1: low}, []ring.NodeID{1}},
+		{"that space lasts", 20, diskStates{1: low}, nil},
+		{"full again", 4, diskStates{1: full}, nil},
+		{"a compaction frees a little", 2, diskStates{1: low}, nil},
+		{"that space is taken", 3, diskStates{1: full}, []ring.NodeID{1}},
+		{"ample space returns", 7, nil, nil},
+	} {
+		w.runWithDisks(step.seconds*time.Second, step.states)
+		w.wantLeftBehind(step.name, step.want...)
+	}
+}
+
+func TestOwnersOfALargePartitionFillTogether(t *testing.T) {
+	w := newModelOf(t, 16, "", "", "", "", "", "", "")
+	owners := w.m.Owners[0]
+	w.runWithDisks(grace/2, diskStates{owners[0]: wire.DiskFull, owners[1]: wire.DiskLow, owners[2]: wire.DiskLow})
+	w.wantLeftBehind("the other nodes have ample room")
+}
+
+func TestNodeStaysLeftBehindUntilItHasCaughtUp(t *testing.T) {
+	w := newModelOf(t, 1, "", "", "")
+	w.runWithDisks(grace/2, diskStates{2: wire.DiskFull})
+	w.alter = func(s *wire.NodeStatus) {
+		if s.ID != 2 {
+			s.Replicas[0].Raft.Commit = 2 * maxLag
+		}
+	}
+	w.run(grace / 2)
+	w.wantLeftBehind("while it catches up", 2)
+}
