@@ -3196,3 +3196,23 @@
   scenarios: [expiring-keys]
   frontend: true
   checks: [purges-exact]
+- id: LB01
+  bug: the disk of a node that is left behind still counts
+  package: raft/peer
+  checks: [TestLeaderContinuesWithoutAFollowerThatIsLeftBehind]
+- id: LB02
+  bug: a group leaves a node behind although another voter is dead
+  package: raft/internal/members
+  checks: [TestEveryGroupOfThree]
+- id: LB03
+  bug: a node is left behind although the disks of its partition fill together
+  package: kv/controller
+  checks: [TestOwnersOfALargePartitionFillTogether]
+- id: LB04
+  bug: the grace period of a node with a full disk never ends
+  package: kv/controller
+  checks: [TestNodeWithFullDiskLosesItsRolesAndThenItsReplicas]
+- id: LB05
+  bug: deletions never reach a follower that is left behind
+  package: raft/peer
+  checks: [TestOnlyDeletionsCauseSnapshotsForAFollowerThatIsLeftBehind]

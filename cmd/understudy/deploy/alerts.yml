@@ -108,7 +108,7 @@ groups:
           severity: critical
         annotations:
           summary: A full node rejects writes.
-          description: "{{ $labels.instance }} reports {{ $labels.code }}, so its partitions cannot grow. Delete keys, or add capacity."
+          description: "{{ $labels.instance }} reports {{ $labels.code }}, so its partitions cannot grow, or continue without it. Delete keys, or add capacity."
 
       - alert: UnderstudyDataFileMissing
         expr: understudy_warning{code="file_missing"} == 1

@@ -133,7 +133,7 @@ func encodePage(o *Observation, self actors.NodeID, survivalNotes []string) []by
 			State: n.DescribeWithMarks(), Answered: answered, Up: n.State == "up",
 			Version: a.Process.Version, Uptime: a.Process.Uptime.Seconds(), Commands: a.Process.Commands, Failures: a.Process.Failures,
 			DataBytes: a.DataBytes(), MaxMemory: a.MaxMemory, DiskFree: a.Disk.Free, DiskSize: a.Disk.Capacity,
-			SyncLatency: n.SyncLatency, SlowDisk: n.SlowDisk, Lagging: n.Lagging, Waits: newPageWaits(a.Process.Waits),
+			SyncLatency: n.SyncLatency, SlowDisk: n.SlowDisk, Lagging: n.Lagging || n.LeftBehind, Waits: newPageWaits(a.Process.Waits),
 		})
 	}
 	moves := map[int]status.Move{}

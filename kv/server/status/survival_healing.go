@@ -92,7 +92,7 @@ func (v View) healingWithout(dead []ring.NodeID) (healing string, withheld []Wit
 	m.Members = slices.Clone(m.Members)
 	for i := range m.Members {
 		member := &m.Members[i]
-		member.Down = slices.Contains(dead, member.ID)
+		member.Down = slices.Contains(dead, member.ID) || member.LeftBehind
 		if member.Down {
 			member.Downtime = m.Settings.Grace
 			delete(answers, member.ID)

@@ -231,11 +231,11 @@ tests:
           - exp_labels: {severity: critical, job: understudy, code: disk_full, instance: a}
             exp_annotations:
               summary: A full node rejects writes.
-              description: "a reports disk_full, so its partitions cannot grow. Delete keys, or add capacity."
+              description: "a reports disk_full, so its partitions cannot grow, or continue without it. Delete keys, or add capacity."
           - exp_labels: {severity: critical, job: understudy, code: memory_full, instance: b}
             exp_annotations:
               summary: A full node rejects writes.
-              description: "b reports memory_full, so its partitions cannot grow. Delete keys, or add capacity."
+              description: "b reports memory_full, so its partitions cannot grow, or continue without it. Delete keys, or add capacity."
 
   - name: a volume fills up, or lacks room for compaction
     interval: 1m
