@@ -260,16 +260,17 @@ func listPartitions(numbers []int) string {
 // tryNext directs the requests of a partition to its next replica.
 func (a *Actor) tryNext(p *part) {
 	holders := a.m.Holders(p.number)
+	p.source = 0
 	p.target = actors.NodeID(holders[(slices.Index(holders, ring.NodeID(p.target))+1)%len(holders)])
 	a.askForMap()
 }
 
 // follow directs the requests of a partition to the leader that a replica has named. It reports false if there is none,
-// or if that node has recently failed to answer.
+// if that node has recently failed to answer, or if the partition is copied from another replica.
 func (a *Actor) follow(p *part, leader raft.ID) bool {
 	const distrust = 2 * time.Second
 	since, silent := a.silent[actors.NodeID(leader)]
-	if leader == raft.None || (silent && a.now < since+distrust) {
+	if leader == raft.None || p.source != 0 || (silent && a.now < since+distrust) {
 		return false
 	}
 	p.target = actors.NodeID(leader)
@@ -395,6 +396,7 @@ func (a *Actor) receiveResponse(from actors.NodeID, r message.Response) {
 
 func (a *Actor) advance(p *part, to stage) {
 	p.stage, p.silences, a.progressedAt = to, 0, a.now
+	p.source, p.busy = 0, nil
 }
 
 // review moves a partition to its next stage if its copy has reached the goal. After the last partition, it chooses the

@@ -43,15 +43,35 @@ func TestADamagedSnapshotIsFetchedFromAnotherReplica(t *testing.T) {
 		{[]actors.NodeID{1, 2}, nil},
 		{[]actors.NodeID{1, 2, 3}, ErrStalled},
 	} {
-		err := backUpIdlePartition(c.damaged)
+		err := backUpIdlePartition(func(node actors.NodeID, _ time.Duration) snapshot.Answer {
+			if slices.Contains(c.damaged, node) {
+				return snapshot.Gone
+			}
+			return snapshot.Sent
+		})
 		if !errors.Is(err, c.want) || (err != nil && !strings.Contains(err.Error(), "snapshots of partitions [0] do not arrive")) {
 			t.Errorf("with damaged snapshots on nodes %v: got %v, want %v", c.damaged, err, c.want)
 		}
 	}
 }
 
+func TestABackupSucceedsBehindOtherTransfers(t *testing.T) {
+	const long = 40 * time.Second // more than the stall timeout and the fetch timeout
+	for _, busyFor := range [][3]time.Duration{{time.Hour, 0, 0}, {time.Hour, time.Hour, 0}, {long, long, long}} {
+		err := backUpIdlePartition(func(node actors.NodeID, elapsed time.Duration) snapshot.Answer {
+			if elapsed < busyFor[node-1] {
+				return snapshot.Wait
+			}
+			return snapshot.Sent
+		})
+		if err != nil {
+			t.Errorf("with nodes that are busy for %v: %v", busyFor, err)
+		}
+	}
+}
+
 // backUpIdlePartition runs a backup against three replicas that all name the same snapshot. Node 1 leads.
-func backUpIdlePartition(damaged []actors.NodeID) error {
+func backUpIdlePartition(pieceAnswer func(node actors.NodeID, elapsed time.Duration) snapshot.Answer) error {
 	const index = 5
 	ctx := &testContext{actorstest.Context{Time: time.Hour}}
 	result := errors.New("the backup has not ended")
@@ -67,10 +87,8 @@ func backUpIdlePartition(damaged []actors.NodeID) error {
 			}
 			return r
 		case snapshot.PieceRequest:
-			piece := snapshot.Piece{Group: q.Group, Index: index, Number: q.Number, Answer: snapshot.Sent, Pieces: 2, Data: []byte{1}}
-			if slices.Contains(damaged, node) {
-				piece.Answer = snapshot.Gone
-			}
+			piece := snapshot.Piece{Group: q.Group, Index: index, Number: q.Number, Pieces: 2, Data: []byte{1}}
+			piece.Answer = pieceAnswer(node, ctx.Time-time.Hour)
 			return piece
 		}
 		return nil

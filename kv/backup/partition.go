@@ -2,6 +2,7 @@ package backup
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
@@ -46,6 +47,8 @@ type part struct {
 	outrunAt   time.Duration // when that first happened
 
 	missing map[actors.NodeID]missingSnapshot // the last snapshot that each node could not send
+	busy    []actors.NodeID                   // the nodes whose queue for snapshots the partition has tried to avoid
+	source  actors.NodeID                     // unless zero, the node to copy from in place of the leader
 
 	// The remaining fields are for an actor that follows the cluster.
 	lastStamp    raft.Stamp      // the stamp of the entry before next, or zero if it is unknown
@@ -76,6 +79,12 @@ func (a *Actor) receivePage(p *part, from actors.NodeID, r message.Response) {
 	case a.isFollowing() && !a.continuesCopy(p, &page):
 		return
 	case p.stage < copyingStage && !a.isFollowing():
+		return
+	case p.next == 0 && p.source != 0 && from != p.source: // a late answer
+		return
+	case p.next == 0 && from == p.source && r.Position < p.confirmed: // the replica is catching up itself
+		a.chooseSource(p, from)
+		a.askAfter(p, tickInterval)
 		return
 	case p.next == 0 && page.Capturing != 0:
 		a.awaitSnapshot(p, page)
@@ -178,6 +187,8 @@ type fetch struct {
 	next    int                   // the first piece that is not spooled
 	asked   int                   // the first piece that was never requested
 	early   map[int][]byte        // the pieces that have arrived ahead of next
+	queued  bool                  // the node has made the fetch wait for its turn
+	beganAt time.Duration
 	heardAt time.Duration
 	retryAt time.Duration
 }
@@ -187,11 +198,13 @@ const (
 	// silentFetchTimeout ends a fetch early if its node does not answer other requests either. A node that does answer
 	// them may only be limiting its rate, and gets the full fetch timeout.
 	silentFetchTimeout = 2 * time.Second
+	// queuePatience is how long a fetch waits in a node's queue before it tries another replica.
+	queuePatience = time.Second
 )
 
 func (a *Actor) beginFetch(p *part, from actors.NodeID, page message.LogPage) {
 	p.fetch = &fetch{
-		node: from, early: map[int][]byte{}, heardAt: a.now,
+		node: from, early: map[int][]byte{}, beganAt: a.now, heardAt: a.now,
 		request: snapshot.PieceRequest{Group: wire.Group(p.number), Index: page.SnapshotIndex, Term: page.SnapshotTerm},
 	}
 	a.requestPieces(p.fetch, 0)
@@ -235,6 +248,12 @@ func (a *Actor) receivePiece(p *part, from actors.NodeID, m snapshot.Piece) {
 	}
 	f.heardAt = a.now
 	switch {
+	case m.Answer == snapshot.Wait && f.pieces == 0:
+		a.waitInQueue(p)
+		return
+	case m.Answer == snapshot.Gone && f.pieces == 0 && f.queued: // the node keeps the place for its newer snapshot
+		a.restart(p)
+		return
 	case m.Answer == snapshot.Gone:
 		a.snapshotMissing(p, from, m.Index)
 		return
@@ -260,6 +279,30 @@ func (a *Actor) receivePiece(p *part, from actors.NodeID, m snapshot.Piece) {
 		a.endFetch(p)
 		a.review(p)
 	}
+}
+
+// waitInQueue is called while a node sends other snapshots first. That is no stall. The partition tries each other replica
+// once, and waits for its turn if these are busy too.
+func (a *Actor) waitInQueue(p *part) {
+	f := p.fetch
+	f.queued, a.progressedAt = true, a.now
+	if a.now-f.beganAt >= queuePatience && !slices.Contains(p.busy, f.node) {
+		a.chooseSource(p, f.node)
+		a.restart(p)
+	}
+}
+
+// chooseSource directs the copy of a partition to a replica that it has not tried yet, or else back to the leader.
+func (a *Actor) chooseSource(p *part, busy actors.NodeID) {
+	p.busy, p.source = append(p.busy, busy), 0
+	for _, owner := range a.m.OwnersOf(p.number) {
+		id := actors.NodeID(owner)
+		if _, silent := a.silent[id]; !silent && !slices.Contains(p.busy, id) {
+			p.source, p.target = id, id
+			return
+		}
+	}
+	p.target = p.busy[0]
 }
 
 // snapshotMissing restarts the copy of a partition, because a node cannot send its snapshot. If the same snapshot was
