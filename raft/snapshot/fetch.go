@@ -18,6 +18,7 @@ type fetch struct {
 	from    actors.NodeID // the node that has the snapshot
 	to      actors.Ref    // the peer that requested it
 	allowed int           // how many more bytes may be written into the disk's reserved space
+	queued  bool          // it has had to wait for its turn, and has not received a piece yet
 
 	// The remaining fields apply once the fetch has started.
 	file   *file            // nil until the fetch starts
@@ -42,9 +43,8 @@ type requestedPiece struct {
 
 func (p requestedPiece) missing() bool { return p.data == nil }
 
-// fetch starts or queues the download of a snapshot. Each group has at most one fetch. A fetch that is making progress
-// is not replaced, even by a newer snapshot. Otherwise a snapshot that takes longer to send than the next one takes to
-// capture would never arrive.
+// fetch starts or queues the download of a snapshot. Each group has at most one fetch. A fetch that is replaced keeps its
+// place in the queue.
 func (mgr *Manager) fetch(ctx actors.Context, from actors.Ref, m Fetch) {
 	assert(m.Group != 0 && m.Index != 0, "fetch of snapshot %v", m.key())
 	wanted := &fetch{key: m.key(), manager: mgr, from: m.From, to: from, allowed: m.Replaces}
@@ -59,8 +59,13 @@ func (mgr *Manager) fetch(ctx actors.Context, from actors.Ref, m Fetch) {
 	}
 	i := slices.IndexFunc(mgr.fetches, func(f *fetch) bool { return f.group == m.Group })
 	if i < 0 {
+		if mgr.backoffs[m.Group].lackedSpace && !wanted.mayFit(ctx, m.Bytes) {
+			wanted.respondFailed(ctx, mgr.spaceError())
+			return
+		}
 		if len(mgr.fetches) >= mgr.config.Downloads {
 			ctx.Mark(markWaitsItsTurn)
+			wanted.queued = true
 		}
 		mgr.fetches = append(mgr.fetches, wanted)
 		return
@@ -68,7 +73,7 @@ func (mgr *Manager) fetch(ctx actors.Context, from actors.Ref, m Fetch) {
 	switch f := mgr.fetches[i]; {
 	case f.key == wanted.key && f.from == wanted.from:
 		f.to = wanted.to
-	case f.pieces > 0 && !f.timedOut:
+	case f.isWorthFinishing(m):
 		ctx.Mark(markNewerIgnored)
 	case f.key == wanted.key && f.file != nil: // continue the same snapshot from another node
 		ctx.Mark(markOtherSender)
@@ -79,7 +84,29 @@ func (mgr *Manager) fetch(ctx actors.Context, from actors.Ref, m Fetch) {
 	default:
 		ctx.Mark(markNewerInstead)
 		f.stop(ctx)
+		wanted.queued = i >= mgr.config.Downloads
 		mgr.fetches[i] = wanted
+	}
+}
+
+// isWorthFinishing reports whether f continues although another snapshot is offered. If every offer replaced it, a snapshot
+// that takes longer to send than the next one takes to capture would never arrive.
+func (f *fetch) isWorthFinishing(offer Fetch) bool {
+	if f.pieces == 0 || offer.LogFirst > f.index+1 {
+		return false
+	}
+	senderKeepsLog := offer.LogFirst != 0 && offer.From == f.from
+	return !f.timedOut || senderKeepsLog
+}
+
+func (mgr *Manager) progress(g raft.GroupID) Progress {
+	switch f := mgr.fetchOf(g); {
+	case f == nil:
+		return Progress{LacksSpace: mgr.backoffs[g].lackedSpace}
+	case f.pieces == 0:
+		return Progress{Index: f.index, Queued: f.queued}
+	default:
+		return Progress{Index: f.index, Received: f.next - len(f.file.pending.pieces), Pieces: f.pieces}
 	}
 }
 
@@ -162,8 +189,10 @@ func (mgr *Manager) pieceReceived(ctx actors.Context, from actors.Ref, m Piece) 
 	}
 	switch {
 	case m.Answer == Wait:
-		f.window[i].asked = ctx.Now()
+		f.window[i].asked, f.queued = ctx.Now(), f.pieces == 0
 		f.progressed(ctx)
+	case m.Answer == Gone && f.queued: // the offer of the newer snapshot should arrive before the request is repeated
+		f.queued = false
 	case m.Answer == Gone:
 		ctx.Mark(markGone)
 		f.giveUp(ctx, fmt.Errorf("node %v: %w", f.from, ErrGone))
@@ -188,7 +217,7 @@ func (f *fetch) accept(ctx actors.Context, p *requestedPiece, m Piece) {
 			f.giveUp(ctx, fmt.Errorf("node %v: %w", f.from, err))
 			return
 		}
-		f.header, f.pieces = h, m.Pieces
+		f.header, f.pieces, f.queued = h, m.Pieces, false
 	}
 	if m.Pieces != f.pieces {
 		f.manager.ignore(ctx, actors.Ref{Node: f.from, Name: Name}, m)
@@ -214,6 +243,9 @@ func (f *fetch) accept(ctx actors.Context, p *requestedPiece, m Piece) {
 	f.requestMore(ctx)
 }
 
+// slackShare gives every fetch a part of the reserved space, since even an empty state's snapshot takes space.
+const slackShare = 64
+
 // fits reports whether the disk has room for a piece, and charges it to f.allowed if it uses the reserved space.
 func (f *fetch) fits(ctx actors.Context, bytes int) bool {
 	space, keep := actors.SpaceOf(ctx.Disk()), f.manager.keepFree
@@ -226,7 +258,14 @@ func (f *fetch) fits(ctx actors.Context, bytes int) bool {
 		return true
 	}
 	f.allowed -= bytes
-	return f.allowed >= -int(space.Reserved/64) // allow some slack, since even an empty state's snapshot takes space
+	return f.allowed >= -int(space.Reserved/slackShare)
+}
+
+// mayFit predicts whether [fetch.fits] accepts all pieces of a snapshot.
+func (f *fetch) mayFit(ctx actors.Context, bytes int) bool {
+	space, keep := actors.SpaceOf(ctx.Disk()), f.manager.keepFree
+	room := max(space.Free-keep.Bytes, 0) + int64(f.allowed) + space.Reserved/slackShare
+	return space.Capacity == 0 || int64(bytes) <= min(room, space.Available()-keep.ForCaptures)
 }
 
 // spaceError returns the error for a piece that did not fit. While local captures are using space, the shortage does
@@ -359,6 +398,8 @@ type backoff struct {
 	from     actors.NodeID
 	failures uint64 // consecutive failures
 	until    time.Duration
+	// lackedSpace says that the last failure was for lack of disk space.
+	lackedSpace bool
 }
 
 // respondFailed tells the peer that the fetch has failed, and sets the group's backoff. It logs a failure only if the
@@ -367,6 +408,7 @@ func (f *fetch) respondFailed(ctx actors.Context, err error) {
 	mgr := f.manager
 	b := mgr.backoffs[f.group]
 	b.key, b.from = f.key, f.from
+	b.lackedSpace = errors.Is(err, ErrNoSpace) || errors.Is(err, errCapturesFirst)
 	b.failures++
 	pause := mgr.config.RetryInterval
 	for n := b.failures; n > 1 && pause < mgr.config.IdleTimeout; n-- {

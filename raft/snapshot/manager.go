@@ -13,7 +13,7 @@ import (
 // A Config sets a manager's limits and timeouts. Zero fields get their defaults.
 type Config struct {
 	// Uploads and Downloads limit how many snapshots are sent and fetched concurrently. Further requests are queued in
-	// order of arrival.
+	// order of arrival. As many uploads again may go to slow receivers.
 	Uploads, Downloads int
 	// BytesPerSecond limits what is sent to all nodes together. Zero is no limit.
 	BytesPerSecond int
@@ -155,6 +155,13 @@ func (mgr *Manager) handle(ctx actors.Context, from actors.Ref, m actors.Message
 		mgr.trim(ctx, m)
 	case Fetch:
 		mgr.fetch(ctx, from, m)
+		if m.ReportProgress {
+			ctx.Send(from, mgr.progress(m.Group))
+		}
+	case CancelFetch:
+		if f := mgr.fetchOf(m.Group); f != nil {
+			mgr.cancel(ctx, f)
+		}
 	case Piece:
 		mgr.pieceReceived(ctx, from, m)
 	case PieceRequest:

@@ -92,6 +92,28 @@ type Fetch struct {
 	// Replaces estimates how many bytes on disk the snapshot makes obsolete. On a full disk, the fetch may use only
 	// this much of the reserved space, which deletions need.
 	Replaces int
+	// LogFirst, unless zero, is the first entry in the log of From. A running fetch is replaced if that log no longer
+	// continues its snapshot, whether or not it is making progress.
+	LogFirst raft.Index
+	// Bytes, unless zero, is the approximate length of the snapshot. After a lack of space, the manager asks the other
+	// node again only once that much fits.
+	Bytes int
+	// ReportProgress asks for an immediate [Progress].
+	ReportProgress bool
+}
+
+// CancelFetch ends a group's fetch, if it has one. It has no reply.
+type CancelFetch struct{ Group raft.GroupID }
+
+// Progress describes a group's fetch after a [Fetch] with ReportProgress. Its Index is zero if the group has no fetch.
+type Progress struct {
+	Index raft.Index
+	// Queued says that the fetch waits for its turn, on this node or at the sender.
+	Queued bool
+	// LacksSpace says that there is no fetch, because the last snapshot did not fit.
+	LacksSpace bool
+	// Received is the number of pieces that are on disk, out of Pieces.
+	Received, Pieces int
 }
 
 // Trim removes a group's snapshots that were found at startup and have not been used since. Such snapshots remain when

@@ -21,7 +21,7 @@ const (
 // and the uploads take turns.
 type uploads struct {
 	rate    rateLimit
-	queue   []*upload // in order of arrival; the first Config.Uploads run, and the others wait
+	queue   []*upload // in order of arrival; see [uploads.running]
 	turn    uint64    // counts the pieces that have been started
 	reading bool      // a piece is being read
 
@@ -40,6 +40,9 @@ type upload struct {
 	lastActive time.Duration  // when the last request arrived or the last piece was sent
 	lastTurn   uint64         // uploads.turn when its last piece was started
 	sent       []sentPiece    // the most recently sent pieces, which may still be in transit
+
+	// patience is how much longer the upload may wait for its receiver's requests, in total, before it counts as slow.
+	patience time.Duration
 }
 
 type sentPiece struct {
@@ -66,8 +69,20 @@ func (up *upload) noteSent(ctx actors.Context, m PieceRequest, bytes int) {
 	up.sent = append(up.sent[max(len(up.sent)-maxRequests+1, 0):], sentPiece{m, actors.TransitOf(ctx, up.node, bytes)})
 }
 
-// running returns the uploads that are running or may start.
-func (u *uploads) running(limit int) []*upload { return u.queue[:min(len(u.queue), limit)] }
+// running returns the uploads that are running or may start. A receiver with a slow link or disk leaves most of the rate
+// unused and would hold up the queue, so up to limit slow uploads do not count.
+func (u *uploads) running(limit int) []*upload {
+	count := limit
+	for i := 0; i < min(len(u.queue), count) && count < 2*limit; i++ {
+		if u.queue[i].patience < 0 {
+			count++
+		}
+	}
+	for count < len(u.queue) && u.queue[count].started {
+		count++
+	}
+	return u.queue[:min(len(u.queue), count)]
+}
 
 // uses reports whether the snapshot is being sent.
 func (u *uploads) uses(k key) bool {
@@ -134,10 +149,16 @@ func (mgr *Manager) pieceRequested(ctx actors.Context, from actors.Ref, m PieceR
 	case up != nil && !up.started && f.removing: // the node should wait for the newer snapshot, or it would miss its turn
 		mgr.endUpload(ctx, up)
 		return
+	case up == nil && f.removing:
+		sendAnswer(ctx, from.Node, m, Gone)
+		return
 	case up == nil:
 		up = mgr.uploads.add(from.Node, m.key(), ctx.Now())
 	}
 	if up != nil {
+		if up.started && len(up.requests) == 0 {
+			up.patience -= ctx.Now() - up.lastActive
+		}
 		up.lastActive = ctx.Now()
 		if len(up.requests) < maxRequests && !slices.Contains(up.requests, m) && !up.isOnLink(ctx, m) {
 			up.requests = append(up.requests, m)
@@ -172,7 +193,9 @@ func (mgr *Manager) advanceUploads(ctx actors.Context) {
 			mgr.endUpload(ctx, up)
 			continue
 		}
-		up.started = true
+		if !up.started {
+			up.started, up.patience = true, mgr.config.IdleTimeout
+		}
 		i++
 	}
 	if !u.reading && now >= u.rate.nextSend {
