@@ -23,6 +23,7 @@ type CatchUp struct {
 	FillRate ByteSize
 	Quiet    time.Duration
 	Rate     int
+	Writes   int
 	Serve    []string
 	Options
 }
@@ -47,10 +48,16 @@ type CatchUpReport struct {
 	Restored  float64 `json:"restoredSeconds"`
 	// CaughtUp is the time from the start of the process until the replica had caught up.
 	CaughtUp float64 `json:"caughtUpSeconds"`
+	// Received is what the node has received from the other nodes in that time.
+	Received int64 `json:"receivedBytes"`
+	// WritesBefore and WritesDuring are the rates that the writes of --writes have reached before and during the catch-up.
+	WritesBefore float64 `json:"writesPerSecondBefore,omitempty"`
+	WritesDuring float64 `json:"writesPerSecondDuring,omitempty"`
 }
 
 // Measure runs the benchmark and prints its report to out.
 func (f *CatchUp) Measure(ctx context.Context, out, progress io.Writer) error {
+	f.httpPorts = true
 	return f.with(ctx, 3, f.Serve, func(cluster *processes.Cluster, c *client.Client) error {
 		r := newCatchUpRun(*f, cluster, c, progress)
 		if err := r.run(ctx); err != nil {
@@ -80,6 +87,10 @@ func (r CatchUpReport) print(out io.Writer) error {
 	}
 	if err := w.Flush(); err != nil {
 		return err
+	}
+	fmt.Fprintf(out, "\nthe node received %v, or %.2f copies of the data", ByteSize(r.Received), float64(r.Received)/float64(r.Size))
+	if r.WritesBefore > 0 {
+		fmt.Fprintf(out, "\nwrites per second: %.0f before the catch-up, and %.0f during it", r.WritesBefore, r.WritesDuring)
 	}
 	_, err := fmt.Fprintf(out, "\nwrote %v at %v/s; the snapshot is %v and took %.1f s to write\nthe node restarted in %.1f s, fetched the "+
 		"snapshot in %.1f s (%v/s), and caught up %.1f s later\ntotal: %.1f s\n",
@@ -172,6 +183,9 @@ func (r *catchUpRun) phases(ctx context.Context) error {
 		if err := r.steps(ctx, step{"rewriting", r.rewrite}, step{"capturing", r.capture}); err != nil {
 			return err
 		}
+	}
+	if r.Writes > 0 {
+		return r.catchUpUnderWrites(ctx)
 	}
 	return r.catchUp(ctx)
 }
@@ -350,7 +364,8 @@ func (r *catchUpRun) catchUp(ctx context.Context) error {
 		return fmt.Errorf("streaming: %w", err)
 	}
 	r.add("streaming", restarted, r.look(ctx))
-	return nil
+	r.report.Received, err = receivedBytes(ctx, r.cluster, r.victim)
+	return err
 }
 
 // restart starts the victim, and waits until it begins to fetch the snapshot. It returns the time of the last poll
@@ -411,6 +426,9 @@ func (r *catchUpRun) stream(ctx context.Context, began time.Time) error {
 // caughtUp reports whether the victim has applied every entry that the leader had committed a moment earlier.
 func (r *catchUpRun) caughtUp(ctx context.Context) bool {
 	leader, leads := r.replica(ctx, r.leads, r.partition)
+	if r.Writes > 0 { // a follower learns of a commit only with the next entries
+		sleep(ctx, sampleEvery)
+	}
 	follower, follows := r.replica(ctx, r.victim, r.partition)
 	return leads && follows && follower.Raft.Delivered >= leader.Raft.Commit
 }

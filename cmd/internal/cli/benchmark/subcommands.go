@@ -35,6 +35,7 @@ pauses count in full. Compare each phase with the quiet phase:
   filling     --size is written, which triggers repeated snapshots.
   rewriting   More data is written while one node is down.
   capturing   Two nodes write a full snapshot to disk.
+  writing     The load of --writes begins, if that flag is given.
   restarting  The stopped node loads its old state from disk.
   streaming   The node fetches the snapshot and installs it.
 
@@ -51,6 +52,7 @@ An election in any phase means that heartbeats were delayed too long.`,
 	flags.Var(&f.FillRate, "fill-rate", "write rate limit per second; 0 means no limit")
 	flags.DurationVar(&f.Quiet, "quiet", 10*time.Second, "duration of the quiet phase")
 	flags.IntVar(&f.Rate, "rate", 400, "commands per second in the steady load, half of them writes")
+	flags.IntVar(&f.Writes, "writes", 0, "writes of 100 bytes per second to the large partition during the catch-up")
 	flags.StringArrayVar(&f.Serve, "serve", nil, "extra flag for the nodes, such as --serve=--snapshot-rate=16; may be repeated")
 	common.add(cmd)
 	return cmd
@@ -64,6 +66,8 @@ func validateCatchUp(f *bench.CatchUp) error {
 		return fmt.Errorf("--size %v: choose a size larger than --value-bytes", f.Size)
 	case f.Long != 0 && (f.Long < f.Value || f.Long > kv.MaxLongBytes):
 		return fmt.Errorf("--long %v: choose %v (the size of one append) to %v", f.Long, f.Value, bench.ByteSize(kv.MaxLongBytes))
+	case f.Writes < 0:
+		return fmt.Errorf("--writes %d: choose 0 or more", f.Writes)
 	case f.Quiet <= 0:
 		return errors.New("--quiet must be greater than 0")
 	case f.Partitions < 2:
