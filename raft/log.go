@@ -122,10 +122,7 @@ func (l *log) truncate(from Index) {
 // the remaining entries to a new array, so that the removed ones can be garbage collected.
 func (l *log) compact(to Index, trailing int) {
 	assert(to <= l.last(), "log ends with %d; compacting up to %d", l.last(), to)
-	for to > l.base.Index && l.at(to).size() <= trailing {
-		trailing -= l.at(to).size()
-		to--
-	}
+	to = l.baseAfterCompaction(to, trailing)
 	if to <= l.base.Index {
 		return
 	}
@@ -133,6 +130,15 @@ func (l *log) compact(to Index, trailing int) {
 	base := l.at(to).position()
 	l.entries = slices.Clone(l.entries[base.Index-l.base.Index:])
 	l.base, l.bytes = base, sizeOf(l.entries)
+}
+
+// baseAfterCompaction returns the last index that [log.compact] would remove.
+func (l *log) baseAfterCompaction(to Index, trailing int) Index {
+	for to > l.base.Index && l.at(to).size() <= trailing {
+		trailing -= l.at(to).size()
+		to--
+	}
+	return to
 }
 
 // reset removes all entries and sets the base.

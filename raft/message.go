@@ -40,12 +40,12 @@ const (
 	// To is known to have, and Commit is the leader's commit index.
 	Heartbeat
 	// AcceptHeartbeat confirms that the sender knows no later term than the leader's. It echoes Round, and may set
-	// Abstains.
+	// Abstains. Hint and Paused hold the sender's [FetchReport].
 	AcceptHeartbeat
 	// Outdated tells a leader or candidate of an earlier term that From is in Term.
 	Outdated
 	// OfferSnapshot tells To that the leader has compacted the entries that To needs next. It offers the snapshot at
-	// Index and LogTerm instead.
+	// Index and LogTerm instead. Hint, unless zero, is the first entry in the leader's log.
 	OfferSnapshot
 	// TimeoutNow asks To to campaign immediately, as part of a leadership transfer. Index and LogTerm identify the
 	// leader's last entry, which To is known to have.
@@ -129,6 +129,10 @@ type Message struct {
 	// Abstains, in AcceptHeartbeat, means that From acknowledges entries but does not vote, because it is damaged or
 	// has not reached its [Floor].
 	Abstains bool
+	// Paused, in AcceptHeartbeat, is [FetchReport.Paused].
+	Paused bool
+	// SnapshotKiB, in OfferSnapshot, is the approximate length of the snapshot. The sender's caller may set it.
+	SnapshotKiB uint32
 	// Clock is the group's time in a Heartbeat, and the sender's [Clock] reading in GrantVote and AcceptHeartbeat. Zero
 	// means that it is not reported.
 	Clock Stamp
@@ -240,7 +244,9 @@ func (m Message) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 14, uint64(m.Clock))
 	b = field.AppendNumber(b, 15, uint64(m.LeaseTime))
 	b = field.AppendNumber(b, 16, uint64(m.MachineClock))
-	return field.AppendNumber(b, 17, uint64(m.Closed))
+	b = field.AppendNumber(b, 17, uint64(m.Closed))
+	b = field.AppendBool(b, 18, m.Paused)
+	return field.AppendNumber(b, 19, uint64(m.SnapshotKiB))
 }
 
 // DecodeMessage is the inverse of [Message.AppendTo]. The Data of the message and of its entries aliases b. The message
@@ -284,6 +290,10 @@ func DecodeMessage(b []byte) (Message, error) {
 			m.MachineClock = Stamp(d.Uint())
 		case 17:
 			m.Closed = Stamp(d.Uint())
+		case 18:
+			m.Paused = d.Bool()
+		case 19:
+			m.SnapshotKiB = uint32(d.Uint())
 		}
 	}
 	if err := d.Err("raft message"); err != nil {

@@ -121,7 +121,7 @@ type Config struct {
 	// follower.
 	LaggingBytes int
 	// CatchUpBytes is how much a leader keeps, at most, for a follower that is still receiving these entries on the bulk lane,
-	// or is fetching the snapshot before them.
+	// or is fetching the snapshot before them. A larger snapshot raises the limit to its own size, unless the limit is zero.
 	CatchUpBytes int
 	// LongEntryBytes is the length from which [Replica.Release] drops the data of a command. Zero means never.
 	LongEntryBytes int
@@ -188,8 +188,14 @@ type Input struct {
 	Captured Snapshot
 	// CapturedBytes is the size of the captured state.
 	CapturedBytes int
-	// Lean makes a leader drop all entries before its snapshot, so that lagging followers get the snapshot instead.
+	// Lean makes a leader drop all entries before its snapshot, so that lagging followers get the snapshot instead. It
+	// spares the backlog of a follower that is already catching up from a snapshot.
 	Lean bool
+	// IsSnapshotStale, if not nil, reports whether a follower should wait for a new snapshot, because that would be much
+	// shorter than the newest snapshot and the log after it. It must be false if the caller cannot follow Output.Capture.
+	IsSnapshotStale func() bool
+	// Fetching describes what the caller does about Output.Fetch.
+	Fetching FetchReport
 	// Installed is a snapshot that was fetched after a [SnapshotOffer]. Its state is
 	// durable, and ready to be restored if Output.Restored says so.
 	Installed Snapshot
@@ -279,8 +285,10 @@ type Output struct {
 	// Refused lists the reads that this replica cannot serve. They must be retried at another replica.
 	Refused []uint64
 	// Fetch, if not zero, is a snapshot that this replica needs in order to catch up. It is repeated while the need
-	// lasts, and may name a newer snapshot each time. It is still useful to finish fetching an older one.
+	// lasts, and may name a newer snapshot each time. An older snapshot is useful while the leader's log continues it.
 	Fetch SnapshotOffer
+	// Capture asks for a new snapshot, unless one is being captured: see Input.IsSnapshotStale.
+	Capture bool
 	// Change is the result of Input.Change.
 	Change ChangeResult
 	// Removed, if not nil, means that this replica has been removed from its group and that no other replica needs its
@@ -302,7 +310,7 @@ func (o *Output) reset() {
 	clear(o.Messages)
 	o.Messages, o.Reads, o.Refused = o.Messages[:0], o.Reads[:0], o.Refused[:0]
 	o.Committed, o.Closed, o.More, o.Accepted = nil, 0, false, Accepted{}
-	o.LogFull = false
+	o.LogFull, o.Capture = false, false
 	o.Fetch, o.Change, o.Removed, o.Marks = SnapshotOffer{}, ChangeResult{}, nil, 0
 }
 
@@ -368,7 +376,13 @@ type Replica struct {
 	leaderCommit Index // see [Status.LeaderCommit]
 	// keepsBacklog is true while the log retains entries before the snapshot because of Config.CatchUpBytes.
 	keepsBacklog bool
-	out          Output
+
+	// These fields are copied from the Input.
+	lean            bool
+	isSnapshotStale func() bool
+	fetching        FetchReport
+
+	out Output
 }
 
 // New returns a replica that starts from the state s at the time now. rand must return a uniformly distributed number
@@ -426,13 +440,14 @@ func (r *Replica) Step(in *Input) *Output {
 	r.readMachineClock(in.Wall)
 	r.out.reset()
 	r.closing = in.Closing
+	r.lean, r.isSnapshotStale, r.fetching = in.Lean, in.IsSnapshotStale, in.Fetching
 
 	// Process events.
 	r.completeSaves(in.Saved)
 	if in.Captured.Index > 0 {
 		r.snapshotCaptured(in.Captured, in.CapturedBytes)
 	}
-	if _, leading := r.role.(*leader); leading && in.Lean {
+	if _, leading := r.role.(*leader); leading && in.Lean && !r.keepsBacklog {
 		r.log.compact(r.snapshot.Index, 0)
 	}
 	if in.Installed.Index > 0 {
@@ -475,6 +490,7 @@ func (r *Replica) Step(in *Input) *Output {
 		r.confirmReads(l)
 		r.postponeSpares(l, !in.SharesJournal && !in.Lean)
 		r.replicate(l)
+		r.advanceRecoveries(l)
 		r.answerQuestions(l)
 		r.sendTimeoutNow(l)
 	}
@@ -482,7 +498,7 @@ func (r *Replica) Step(in *Input) *Output {
 		r.commitAnswered(f)
 	}
 	if r.keepsBacklog {
-		r.endCatchUp()
+		r.releaseBacklog()
 	}
 	r.finishRepair()
 	r.leaveIfRemoved()

@@ -403,7 +403,7 @@ func BenchmarkLeaseRead(b *testing.B) {
 func TestOutputIsReset(t *testing.T) {
 	o := Output{
 		Save: Save{Number: 1, Vote: Vote{Term: 1}}, Messages: make([]Message, 1), Restored: Snapshot{Index: 1, Term: 1},
-		Committed: make([]Entry, 1), Closed: 1, More: true, LogFull: true,
+		Committed: make([]Entry, 1), Closed: 1, More: true, LogFull: true, Capture: true,
 		Accepted: Accepted{Count: 1}, Reads: make([]uint64, 1), Refused: make([]uint64, 1),
 		Fetch: SnapshotOffer{Index: 1}, Change: ChangeResult{Index: 1}, Removed: new(Tombstone), Marks: 1,
 	}

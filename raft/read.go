@@ -133,7 +133,9 @@ func (r *Replica) receiveHeartbeat(m Message) {
 		f.clockOffset = clockOffset(m.Clock, r.now)
 		r.wallClock = r.clock.SetByGroup(r.now, f.clockOffset)
 	}
-	r.send(r.tellClocks(Message{Kind: AcceptHeartbeat, To: m.From, Round: m.Round, Abstains: !r.healthy()}))
+	answer := Message{Kind: AcceptHeartbeat, To: m.From, Round: m.Round, Abstains: !r.healthy()}
+	answer.Hint, answer.Paused = r.fetching.Index, r.fetching.Paused
+	r.send(r.tellClocks(answer))
 }
 
 // receiveAcceptHeartbeat handles a heartbeat response. Only the first response to a round counts as contact with the
@@ -151,6 +153,7 @@ func (r *Replica) receiveAcceptHeartbeat(m Message) {
 		return
 	case m.Round != 0:
 		p.answeredRound, p.lastContact = m.Round, r.now
+		r.receiveFetchReport(p, FetchReport{Index: m.Hint, Paused: m.Paused})
 		if m.Clock != 0 {
 			p.clockReadings = r.readingsOf(&m)
 		}

@@ -67,12 +67,9 @@ func (r *Replica) Release(last Index, keepBytes int) Index {
 	return l.releasedTo
 }
 
-// KeepsBacklog reports whether the log holds entries before the newest snapshot for a follower that is catching up.
-func (r *Replica) KeepsBacklog() bool { return r.keepsBacklog }
-
 // Trim removes the entries before the newest snapshot, except for the given number of the newest ones.
 func (r *Replica) Trim(keep int) {
-	r.log.compact(r.snapshot.Index-min(Index(keep), r.snapshot.Index), 0)
+	r.compact(r.snapshot.Index-min(Index(keep), r.snapshot.Index), 0)
 	r.keepsBacklog = r.keepsBacklog && r.log.base.Index < r.snapshot.Index
 }
 

@@ -11,9 +11,6 @@ type progress struct {
 	// to send, and is always greater than match.
 	match Index
 	next  Index
-	// offered is the snapshot that the follower is presumably fetching, if it needs one. A follower completes its fetch
-	// despite newer offers, so offered advances only when the entries after it have left the log.
-	offered Index
 	// replicating is true while entries are pipelined, and false while the leader is probing.
 	replicating   bool
 	probed        bool // a probe was sent and not answered
@@ -30,9 +27,10 @@ type progress struct {
 	clockReadings
 	pace
 	lane
-	health  healthLease
-	catchUp catchUp       // used while it is to become a voter
-	removal removalNotice // used after it was removed
+	health   healthLease
+	recovery recovery      // used while it catches up from a snapshot
+	catchUp  catchUp       // used while it is to become a voter
+	removal  removalNotice // used after it was removed
 }
 
 // An inflight is a message with entries that has not been answered.

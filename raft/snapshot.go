@@ -67,6 +67,10 @@ type SnapshotOffer struct {
 	From  ID
 	Index Index
 	Term  Term
+	// LogFirst is the first entry in the log of From, and Bytes is the approximate length of the snapshot. Each is zero if
+	// it is unknown.
+	LogFirst Index
+	Bytes    int
 }
 
 // NextSnapshot returns the Snapshot for all entries delivered so far. The caller captures the state machine once it has
@@ -115,10 +119,10 @@ func (r *Replica) snapshotCaptured(s Snapshot, bytes int) {
 	r.setSnapshot(s)
 	keep := r.trailingBytes(s.Index)
 	if l, leading := r.role.(*leader); leading {
-		backlog := r.catchUpBytes(l, s.Index, bytes)
-		r.keepsBacklog, keep = backlog > keep, max(keep, backlog)
+		backlog := r.catchUpBytes(l, bytes)
+		r.keepsBacklog, keep = backlog > 0, max(keep, backlog)
 	}
-	r.log.compact(s.Index, keep)
+	r.compact(s.Index, keep)
 }
 
 // trailingBytes returns how many bytes of the log up to entry i a compaction should keep.
@@ -168,10 +172,9 @@ func (r *Replica) offerSnapshot(p *progress) {
 	assert(p.next <= r.snapshot.Index, "next to send is %d; offered is %v", p.next, r.snapshot)
 	p.probe(p.next)
 	p.probed = true
-	if p.offered < r.log.base.Index {
-		p.offered = r.snapshot.Index
+	if r.mayOffer(p) {
+		r.send(Message{Kind: OfferSnapshot, To: p.id, Index: r.snapshot.Index, LogTerm: r.snapshot.Term, Hint: r.log.first()})
 	}
-	r.send(Message{Kind: OfferSnapshot, To: p.id, Index: r.snapshot.Index, LogTerm: r.snapshot.Term})
 }
 
 // receiveOfferSnapshot asks the caller to fetch the snapshot, unless the log holds its last entry.
@@ -190,8 +193,10 @@ func (r *Replica) receiveOfferSnapshot(m Message) {
 		r.refused++ // contradicts an entry that this leader has already sent
 	case r.now < f.offersStaleUntil:
 		// The leader probably sends entries once the acknowledgment arrives. Otherwise it repeats the offer.
+	case m.Hint != 0 && m.Hint <= r.commit+1: // the leader has the next entry, so an acknowledgment is late or was lost
+		r.acceptEntries(m.From, r.commit)
 	default:
-		r.out.Fetch = SnapshotOffer{From: m.From, Index: m.Index, Term: m.LogTerm}
+		r.out.Fetch = SnapshotOffer{From: m.From, Index: m.Index, Term: m.LogTerm, LogFirst: m.Hint, Bytes: int(m.SnapshotKiB) << 10}
 	}
 }
 

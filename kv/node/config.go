@@ -80,6 +80,8 @@ type Config struct {
 	Process func() wire.ProcessStatus
 	// DiskStalled, unless nil, reports a stall that the journal cannot notice because it is idle. It must not block.
 	DiskStalled func() bool
+	// IsMemoryShort, unless nil, reports that the process is about to exceed MemoryBudget. It must not block.
+	IsMemoryShort func() bool
 	// TestLink, unless nil, adds the results of the transport's link tests to a hearing. It must not block.
 	TestLink func(*wire.Hearing)
 	// MaxLevel is the highest feature level that the node supports. Zero selects [kv.Level]. The simulator sets a
@@ -115,7 +117,7 @@ func Default(m ring.Map) Config {
 			UncommittedBytes:  64 << 20,
 			ApplyBytes:        128 << 10,
 			TrailingBytes:     4 << 20,
-			CatchUpBytes:      256 << 20,
+			CatchUpBytes:      1 << 30,
 			SmallLaneBytes:    32 << 10,
 		},
 		MaxPending:      1 << 14,

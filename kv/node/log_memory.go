@@ -18,14 +18,20 @@ type logShares struct {
 	data int
 	// inflight is [budget.Peers.Entries], and replies is [budget.Peers.Replies].
 	inflight, replies int
+	// backlog is [budget.Work.Backlog].
+	backlog int
 }
 
 func (c *Config) logShares() logShares {
 	shares, peers := budget.Divide(c.MemoryBudget), budget.DividePeers(c.MemoryBudget)
+	backlog := budget.DivideWork(c.MemoryBudget).Backlog
 	if c.LogBytes > 0 {
-		shares.Logs, shares.Data = int64(c.LogBytes), 0
+		shares.Logs, shares.Data, backlog = int64(c.LogBytes), 0, c.LogBytes
 	}
-	return logShares{Logs: budget.DivideLogs(shares.Logs), data: int(shares.Data), inflight: peers.Entries, replies: c.Scale.Bytes(peers.Replies)}
+	return logShares{
+		Logs: budget.DivideLogs(shares.Logs), data: int(shares.Data), backlog: backlog,
+		inflight: peers.Entries, replies: c.Scale.Bytes(peers.Replies),
+	}
 }
 
 // feedBytes returns the memory for the feeds.
@@ -109,6 +115,7 @@ func (n *Node) logMemoryChanged(ctx actors.Context, report peer.LogMemory) {
 	if m.sum.Replaceable > m.stretch(m.shares.Replaceable) {
 		n.compactForMemory(ctx)
 	}
+	n.limitBacklogs(ctx)
 }
 
 // stretch raises a limit that determines how often snapshots are written, if the stores are far larger than the budget allows.
@@ -125,6 +132,7 @@ func (m *logMemory) count(r peer.LogMemory, sign int) {
 	m.sum.Waiting += sign * r.Waiting
 	m.sum.Received += sign * r.Received
 	m.sum.Replaceable += sign * r.Replaceable
+	m.sum.Backlog += sign * r.Backlog
 	m.sum.State += sign * r.State
 }
 

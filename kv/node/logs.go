@@ -75,15 +75,11 @@ func (l LogLimits) shareTrailing(c raft.Config, partitions int) raft.Config {
 	return c
 }
 
-// shareLinks returns c with one replica's share of the small lane, and of the memory for followers behind slow links.
+// shareLinks returns c with one replica's share of the small lane.
 func (n *Node) shareLinks(c raft.Config, partitions int) raft.Config {
 	const busyPartitions = 8 // how many partitions can use their whole share of the small lane at once without delaying heartbeats
 	if c.SmallLaneBytes > 0 {
 		c.SmallLaneBytes = n.config.Scale.Bytes(max(c.SmallLaneBytes*busyPartitions/max(partitions, busyPartitions), 1))
 	}
-	if n.logsOutgrowData() {
-		c.CatchUpBytes = min(c.CatchUpBytes, n.config.MaxMemory/4)
-	}
-	c.CatchUpBytes /= partitions
 	return c
 }

@@ -44,6 +44,7 @@ func (n *Node) receiveSpace(ctx actors.Context, m actors.Message) {
 		planner.SetSpreading(n.config.Map.Resizing() && change.Epoch != 0 && change.Spreads(before))
 		n.carryOut(ctx, planner.Tick(now, volume))
 		n.tickArchive(ctx)
+		n.tickBacklogs(ctx)
 		n.rescueStranded(ctx)
 		n.reportHashingClients(ctx)
 		ctx.After(space.TickInterval, spaceTick{})

@@ -1,7 +1,7 @@
 // Package readiness decides whether a node is ready. It does no I/O, so that /readyz, understudy ready and the
 // simulator share one set of rules.
 //
-// A node becomes ready when the cluster can rely on it: each of its replicas has caught up with its leader, and it has
+// A node becomes ready when the cluster can rely on it: each of its replicas follows its leader's log, and it has
 // received the replicas that other nodes can no longer provide. The next node may then be stopped. From then on only
 // the node's own problems make it unready. It stays ready when other nodes fail or replicas move.
 package readiness
@@ -299,18 +299,24 @@ func (t *Tracker) mayVote(m ring.Map, p int, s wire.NodeStatus) bool {
 // replicaProblem returns why a replica keeps its node from being ready. A broken replica that is the
 // only one of its partition does not, because no other node could serve that partition.
 func (t *Tracker) replicaProblem(s message.Status, replaceable bool) string {
+	const notCaughtUp = "the replica has not caught up with its leader"
 	g := s.Group
 	switch {
 	case s.Stopped != "" && replaceable, s.Stopped == message.Restoring && !t.wasReady:
 		return "the replica is not running: " + s.Stopped
 	case s.Raft.Damaged && replaceable:
 		return "the replica is damaged and is being repaired"
+	case s.CatchUp.Stage.NeedsSnapshot() && !t.wasReady:
+		delete(t.caughtUp, g)
+		return notCaughtUp
 	case t.caughtUp[g] || s.Stopped != "" || s.Raft.Damaged:
 		return ""
 	case s.Raft.Leader == raft.None || t.targets[g].last == 0:
 		return "no leader is known"
 	case min(s.Raft.Delivered, s.Raft.Durable) < t.targets[g].last: // a snapshot is applied before it is saved
-		return "the replica has not caught up with its leader"
+		return notCaughtUp
+	case s.CatchUp.Stage != message.FollowingLog: // the leader may be far beyond the target by now
+		return notCaughtUp
 	}
 	t.caughtUp[g] = true
 	return ""

@@ -251,3 +251,27 @@ func TestGroupOfAGrowthHasToCatchUp(t *testing.T) {
 		}
 	}
 }
+
+// A snapshot takes a replica past the index that its leader had at first, although the leader may be far ahead by then.
+func TestVoterMustFollowTheLog(t *testing.T) {
+	m := ring.Map{Members: []ring.Member{{ID: 1}, {ID: 2}}, Owners: [][]ring.NodeID{{1, 2}}, Replicas: 2}
+	leader := wire.NodeStatus{ID: 1, Replicas: []message.Status{{Group: wire.Group(0), Raft: raft.Status{Role: raft.Leader, Last: 5}}}}
+	var tracker Tracker
+	for _, step := range []struct {
+		stage message.CatchUpStage
+		ready bool
+	}{
+		{message.ReplayingLog, false},
+		{message.FetchingSnapshot, false},
+		{message.FollowingLog, true},
+		{message.FetchingSnapshot, true}, // a later catch-up
+	} {
+		replica := message.Status{Group: wire.Group(0), Raft: raft.Status{Leader: 1, Delivered: 9, Durable: 9}}
+		replica.CatchUp.Stage = step.stage
+		s := wire.NodeStatus{ID: 2, Recovered: true, Replicas: []message.Status{replica}}
+		tracker.Observe(s)
+		if got := tracker.Problems(m, s, []wire.NodeStatus{leader}); (len(got) == 0) != step.ready {
+			t.Errorf("while %v: problems: %q, want ready: %t", step.stage, got, step.ready)
+		}
+	}
+}

@@ -236,7 +236,7 @@ func (s *Server) assemble(c nodeConfig, peers net.Listener, limits tcp.Limits, u
 		yieldCPU()
 	}
 	if !c.embedded() {
-		config.OnShrunk = c.process.OnShrunk
+		config.OnShrunk, config.IsMemoryShort = c.process.OnShrunk, isHeapNearlyFull
 	}
 	config.MapForClients = c.mapForClients
 	s.engine.Spawn(wire.Name, node.New(config))

@@ -7,8 +7,6 @@ import (
 	"math"
 	"os"
 	"regexp"
-	"runtime/debug"
-	"runtime/metrics"
 	"strconv"
 
 	"github.com/understudy-kv/understudy/kv/backup"
@@ -106,10 +104,8 @@ func freeMemory() uint64 {
 		kib, _ := strconv.ParseUint(string(match[1]), 10, 54)
 		free = kib << 10
 	}
-	if limit := uint64(debug.SetMemoryLimit(-1)); limit < math.MaxInt64 {
-		live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
-		metrics.Read(live)
-		free = min(free, limit-min(limit, live[0].Value.Uint64()))
+	if limit, room := heapRoom(); limit < math.MaxInt64 {
+		free = min(free, room)
 	}
 	if free == math.MaxUint64 {
 		return assumedFreeMemory

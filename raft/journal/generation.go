@@ -157,7 +157,7 @@ func (j *Journal) growthLimit() int { return max(j.config.GenerationBytes, 2*j.c
 func (j *Journal) generationDue(appended int) bool {
 	g := &j.current
 	if appended >= j.growthLimit() {
-		return appended >= 2*j.growthLimit() || !(j.replacedAreNeeded() || j.archiveIsBehind())
+		return appended-j.growthLimit() >= j.postponementBytes() || !(j.replacedAreNeeded() || j.archiveIsBehind())
 	}
 	if appended-g.checkedAt <= j.config.GenerationBytes/sizeChecks || j.replacedAreNeeded() || j.archiveIsBehind() {
 		return false

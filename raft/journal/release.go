@@ -21,6 +21,8 @@ type Release struct {
 	// NeedsReplaced says that the peer is still sending released entries that its snapshot has replaced. The journal then
 	// postpones its compaction for a while, unless disk space is short.
 	NeedsReplaced bool
+	// BacklogBytes, with NeedsReplaced, lets the journal grow that much beyond its limit, if that is more than it would anyway.
+	BacklogBytes int
 	// ArchiveFrom, unless zero, says that the archive lacks long entries from about this index on. The journal then also
 	// postpones its compaction, but never a [Renew] for lack of space.
 	ArchiveFrom raft.Index
@@ -102,7 +104,7 @@ func (g *group) release(upTo raft.Index, longEntryBytes int) {
 func (j *Journal) release(m Release) {
 	if g := j.replay.groups[m.Group]; g.exists() {
 		g.release(m.UpTo, j.config.LongEntryBytes)
-		g.needsReplaced, g.archiveFrom = m.NeedsReplaced, m.ArchiveFrom
+		g.needsReplaced, g.backlogBytes, g.archiveFrom = m.NeedsReplaced, m.BacklogBytes, m.ArchiveFrom
 	}
 }
 
@@ -114,6 +116,17 @@ func (j *Journal) replacedAreNeeded() bool {
 		}
 	}
 	return false
+}
+
+// postponementBytes returns how far the journal may grow beyond its limit while replaced entries are needed.
+func (j *Journal) postponementBytes() int {
+	bytes := j.growthLimit()
+	for _, g := range j.replay.groups { // any order: a maximum
+		if g.exists() && g.needsReplaced {
+			bytes = max(bytes, g.backlogBytes)
+		}
+	}
+	return bytes
 }
 
 // archiveIsBehind reports whether a compaction could remove entries that the archive lacks.

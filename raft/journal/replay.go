@@ -126,6 +126,7 @@ type group struct {
 	// These fields hold the last [Release].
 	releasedTo    raft.Index
 	needsReplaced bool
+	backlogBytes  int
 	archiveFrom   raft.Index
 
 	// These fields describe the last append.

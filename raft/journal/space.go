@@ -5,7 +5,7 @@ import "github.com/understudy-kv/understudy/actors"
 // Renew asks the journal to compact itself now, if the copy fits on the volume and frees enough space to be worthwhile.
 // The reply is a [Size] with Renewed set.
 type Renew struct {
-	// Optional says that nothing needs the space. The journal then keeps the entries that the archive lacks.
+	// Optional says that nothing needs the space. The journal then keeps the entries that the archive or a follower lacks.
 	Optional bool
 }
 
@@ -17,7 +17,7 @@ type Size struct {
 	Extra int
 	// Renewed reports that the journal has completed or declined a [Renew].
 	Renewed bool
-	// Postponed reports that it has declined for the sake of the archive.
+	// Postponed reports that it has declined for the sake of such entries.
 	Postponed bool
 }
 
@@ -41,7 +41,7 @@ const ampleBytes = 1<<31 - 1
 // leave room for concurrent appends, because a log blocks when the volume is full.
 func (j *Journal) shouldBegin(ctx actors.Context, appended int) bool {
 	s := &j.space
-	if s.renew && s.optional && j.archiveIsBehind() {
+	if s.renew && s.optional && (j.archiveIsBehind() || j.replacedAreNeeded()) {
 		s.renew, s.renewing, s.postponed = false, true, true
 	}
 	asked := s.renew && !(j.replacedAreNeeded() && fits(ctx, ampleBytes))

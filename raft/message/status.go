@@ -32,6 +32,7 @@ type Status struct {
 	// Report holds local statistics of a leader's state machine, in the machine's own encoding.
 	Report     string
 	Comparison Comparison
+	CatchUp    CatchUp
 }
 
 // Locks describes the locks that cross-partition transactions hold in a replica.
@@ -135,6 +136,7 @@ func (s Status) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 93, s.Summary.Redelivered)
 	b = field.AppendNumber(b, 94, s.Summary.Undeliverable)
 	b = field.AppendBytes(b, 95, s.Comparison.appendTo(nil))
+	b = field.AppendBytes(b, 96, s.CatchUp.appendTo(nil))
 	b = field.AppendNumber(b, 41, uint64(s.Raft.LastTerm))
 	b = field.AppendNumber(b, 40, uint64(s.Raft.LeaderCommit))
 	return field.AppendNumber(b, 27, s.SessionReads.Redirected)
@@ -230,6 +232,8 @@ func DecodeStatus(b []byte) (Status, error) {
 			s.Summary.Undeliverable = d.Uint()
 		case 95:
 			d.Check(s.Comparison.decode(d.Bytes()) == nil)
+		case 96:
+			d.Check(s.CatchUp.decode(d.Bytes()) == nil)
 		case 91:
 			s.Report = d.Text(MaxReportBytes)
 		case 90:

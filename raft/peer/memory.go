@@ -16,7 +16,7 @@ import (
 type LogLimits struct {
 	// Cached limits the data of long entries that stays in memory after the entries were applied.
 	Cached int
-	// Trailing limits the rest of the memory of the entries before the newest snapshot.
+	// Trailing limits the rest of the memory of the entries before the newest snapshot, unless they are a [LogMemory.Backlog].
 	Trailing int
 	// Pending limits the entries that are not applied yet, and Waiting the commands from other nodes that wait behind them.
 	Pending, Waiting int
@@ -52,6 +52,9 @@ type LogMemory struct {
 	// Replaceable is what a new snapshot would free. It is zero while a snapshot is written, and starts from zero after a
 	// failure, so that the attempts do not keep a full disk busy.
 	Replaceable int
+	// Backlog is what a leader keeps of the entries before its snapshot for followers that are catching up, without Long.
+	// The owner limits it with [DropBacklog].
+	Backlog int
 	// State is the memory of the state machine, which Total does not include. It is at least the length of a snapshot,
 	// which also holds what no memory limit counts, such as the pieces of long commands.
 	State int
@@ -182,7 +185,7 @@ func (p *Peer) limitMemory(ctx actors.Context) {
 	if m.limits.Step == 0 {
 		return
 	}
-	if trailing := s.Snapshot + 1 - s.First; trailing > 0 && p.fixedBytes(trailing) > m.limits.Trailing {
+	if trailing := s.Snapshot + 1 - s.First; trailing > 0 && !p.replica.KeepsBacklog() && p.fixedBytes(trailing) > m.limits.Trailing {
 		p.replica.Trim(m.limits.Trailing / p.fixedBytes(1) / 2)
 		p.replica.FillStatus(s)
 		m.log = p.replica.LogMemory()
@@ -201,12 +204,16 @@ func (p *Peer) limitMemory(ctx actors.Context) {
 // tellJournal sends a [journal.Release] if it has changed.
 func (p *Peer) tellJournal(ctx actors.Context) {
 	m := &p.memory
-	m.release.NeedsReplaced = (m.log.Released > 0 && p.replica.KeepsBacklog()) || p.readers.needReplaced()
+	m.release.NeedsReplaced, m.release.BacklogBytes = p.readers.needReplaced(), 0
+	if m.log.Released > 0 && (p.replica.KeepsBacklog() || p.replica.ExpectsBacklog()) {
+		m.release.NeedsReplaced, m.release.BacklogBytes = true, max(p.config.Raft.CatchUpBytes, p.snapshots.newestBytes)
+	}
 	m.release.ArchiveFrom = p.archiveNeedsFrom()
 	if m.release != m.told {
 		m.told = m.release
 		ctx.Send(p.config.Journal, journal.Release{
 			Group: p.config.Group, UpTo: m.told.UpTo, NeedsReplaced: m.told.NeedsReplaced, ArchiveFrom: m.told.ArchiveFrom,
+			BacklogBytes: m.told.BacklogBytes,
 		})
 	}
 }
@@ -221,6 +228,7 @@ func (p *Peer) reportLogMemory(ctx actors.Context) {
 	if p.running() {
 		now.Pending, now.Waiting = m.log.Undelivered, p.waiting.queues[logMemoryGate].remoteBytes+p.parkedBytes()
 		now.Long, now.Unsynced = m.log.Long, p.status.Durable < p.status.Last
+		now.Backlog = p.backlogBytes()
 		if p.status.Role != raft.Leader {
 			now.Received = max(m.log.Long-m.limits.Cached, 0)
 		}
@@ -232,7 +240,7 @@ func (p *Peer) reportLogMemory(ctx actors.Context) {
 	old := &m.reported
 	moved := func(a, b int) bool { return max(a-b, b-a) >= m.limits.Step }
 	partMoved := moved(now.Pending, old.Pending) || moved(now.Waiting, old.Waiting) || moved(now.Received, old.Received)
-	if !partMoved && !moved(now.Total, old.Total) && !moved(now.Replaceable, old.Replaceable) {
+	if !partMoved && !moved(now.Total, old.Total) && !moved(now.Replaceable, old.Replaceable) && !moved(now.Backlog, old.Backlog) {
 		return
 	}
 	if !p.halfApplied() {

@@ -96,6 +96,8 @@ func (p *Peer) statusResponse(query string, now time.Duration) message.Status {
 		s.Raft.Role, s.Raft.Leader, s.Raft.TransferTarget = 0, raft.None, raft.None
 	case p.replica == nil:
 		s.Stopped = message.Restoring
+	default:
+		s.CatchUp = p.catchUpStatus()
 	}
 	if s.Raft.Role == raft.Leader {
 		s.Report = p.machine.Report(query, now)

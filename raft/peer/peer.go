@@ -76,6 +76,7 @@ type Peer struct {
 	appliedStamp raft.Stamp // the stamp of that entry
 	applying     raft.Index // the entry that the state machine is running in this call, or zero
 	snapshots    snapshotState
+	catchUp      catchUpState
 	checksums    checksums
 	comparison   comparison
 	leaderInfo   LeaderInfo  // as last sent to the owner
@@ -102,6 +103,7 @@ func New(c Config) *Peer {
 		input:      raft.Input{MovedTo: c.MovedTo, SharesJournal: c.SharesJournal},
 	}
 	p.comparison.schedule = newComparisonSchedule(&c)
+	p.input.IsSnapshotStale = p.isSnapshotStale
 	p.setMachine(c.Machine)
 	p.config.Machine = nil // it must not stay in memory once a snapshot has replaced it
 	return p
@@ -251,6 +253,10 @@ func (p *Peer) receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		p.snapshotDamaged(ctx, m)
 	case snapshot.Fetched:
 		p.fetched(ctx, m)
+	case snapshot.Progress:
+		p.catchUp.noteProgress(ctx.Now(), m)
+	case DropBacklog:
+		p.dropBacklog(m)
 	case timerFired:
 		p.timer.cancel = nil
 	}
@@ -319,6 +325,10 @@ func (p *Peer) Flush(ctx actors.Context) {
 	waitEnds := p.endWaits(ctx)
 	p.notifyOfJob(ctx)
 	p.fetch(ctx, out.Fetch)
+	p.trackCatchUp(ctx)
+	if out.Capture && p.snapshots.capturing == nil {
+		p.snapshots.requested = true
+	}
 	p.maybeCapture(ctx)
 	nextPiece := p.resumeCapture(ctx)
 	p.loadBacklog(ctx)

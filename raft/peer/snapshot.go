@@ -262,14 +262,19 @@ var errUnusable = errors.New("the snapshot cannot be restored")
 // fetch asks the snapshot manager for the snapshot that the leader offers. It does so for each offer, because that is
 // how the manager learns of newer snapshots.
 func (p *Peer) fetch(ctx actors.Context, o raft.SnapshotOffer) {
-	if o.Index > 0 && p.snapshots.restoring == nil {
-		m := snapshot.Fetch{Group: p.config.Group, Index: o.Index, Term: o.Term, From: actors.NodeID(o.From)}
-		if p.space.reporting {
-			// A restarted replica may have applied nothing, because it does not know what is committed.
-			m.Replaces = p.snapshots.newestBytes + p.logBytes() + p.replica.BytesAfter(p.applied)
-		}
-		ctx.Send(p.config.Snapshots, m)
+	if o.Index == 0 || p.snapshots.restoring != nil {
+		return
 	}
+	p.noteOffer(o)
+	m := snapshot.Fetch{
+		Group: p.config.Group, Index: o.Index, Term: o.Term, From: actors.NodeID(o.From),
+		LogFirst: o.LogFirst, Bytes: o.Bytes, ReportProgress: true,
+	}
+	if p.space.reporting {
+		// A restarted replica may have applied nothing, because it does not know what is committed.
+		m.Replaces = p.snapshots.newestBytes + p.logBytes() + p.replica.BytesAfter(p.applied)
+	}
+	ctx.Send(p.config.Snapshots, m)
 }
 
 // fetched restores a fetched snapshot unless the log has overtaken it. If the fetch has failed, the leader offers the
@@ -284,6 +289,9 @@ func (p *Peer) fetched(ctx actors.Context, m snapshot.Fetched) {
 		}
 	case p.snapshots.restoring != nil, !p.hasState():
 	case m.Snapshot.Index > p.applied:
+		if p.catchUp.offered.Index > m.Snapshot.Index { // that offer may have reached the manager after this fetch had ended
+			ctx.Send(p.config.Snapshots, snapshot.CancelFetch{Group: p.config.Group})
+		}
 		p.beginRestore(ctx, m.Snapshot)
 		p.maybeDropState(ctx, m.Snapshot)
 	default:
@@ -321,6 +329,7 @@ func (p *Peer) loaded(ctx actors.Context, m snapshot.Loaded) {
 	if m.Err == nil && !m.Last {
 		p.load(ctx, m.Piece+1) // the disk reads it while this piece is decoded
 	}
+	p.catchUp.advancedAt = ctx.Now()
 	err := r.add(m)
 	switch {
 	case err == nil && !m.Last: // more pieces follow
@@ -398,6 +407,7 @@ func (p *Peer) install(ctx actors.Context, s *raft.Snapshot) {
 	assert(len(p.commands.logged) == 0, "the replica installed snapshot %d while it had logged commands", s.Index)
 	p.abortCapture(ctx)
 	p.useRestored(ctx, r)
+	p.catchUp.offered, p.space.dropped = raft.SnapshotOffer{}, false
 }
 
 func (p *Peer) useRestored(ctx actors.Context, r *restore) {

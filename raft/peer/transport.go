@@ -102,6 +102,9 @@ func (p *Peer) send(ctx actors.Context, messages []raft.Message) {
 
 // transmit sends a message whose entries have their data.
 func (p *Peer) transmit(ctx actors.Context, m *raft.Message) {
+	if m.Kind == raft.OfferSnapshot {
+		m.SnapshotKiB = uint32(p.snapshots.newestBytes >> 10)
+	}
 	if p.holdBack(ctx, m) {
 		return
 	}

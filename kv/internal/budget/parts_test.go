@@ -45,6 +45,7 @@ var divisions = []struct {
 		{part: "First", excessMiB: 1.3125, reason: "a request that stays within it is not worth a grant, and each partition runs only one at a time"},
 		{part: "Queue", excessMiB: 21, reason: "a queue fills only while its commands do not run, so their working memory is free"},
 		{part: "Backup", excessMiB: 42, reason: "a backup on a node is rare, and is refused unless the process has that much free memory"},
+		{part: "Backlog", excessMiB: 42, reason: "a catch-up is rare, and its backlog is dropped when the process runs short of memory"},
 	}},
 	{"Logs", func(total int64) any { return DivideLogs(Divide(total).Logs) }, []use{
 		{part: "Cached", times: 1},

@@ -6,20 +6,22 @@ import (
 
 // Work are the parts of [Shares.Work], in bytes. The comments give their MiB at the smallest budget.
 type Work struct {
-	Full   int // 42: the full allowance of a request. A replica holds such a command or reply twice.
-	First  int // 1.3: the first allowance, which needs no grant
-	Queue  int // 21: each queue of waiting commands or long replies
-	Backup int // 42: the partition that a backup on the node is replaying
+	Full    int // 42: the full allowance of a request. A replica holds such a command or reply twice.
+	First   int // 1.3: the first allowance, which needs no grant
+	Queue   int // 21: each queue of waiting commands or long replies
+	Backup  int // 42: the partition that a backup on the node is replaying
+	Backlog int // 42: the entries that leaders keep for followers that are catching up
 }
 
 // DivideWork returns the parts of the share for work.
 func DivideWork(total int64) Work {
 	shares := Divide(total)
 	return Work{
-		Full:   toInt(shares.CommandBytes()),
-		First:  toInt(shares.FirstBytes()),
-		Queue:  toInt(shares.QueueBytes()),
-		Backup: toInt(shares.Work / 2),
+		Full:    toInt(shares.CommandBytes()),
+		First:   toInt(shares.FirstBytes()),
+		Queue:   toInt(shares.QueueBytes()),
+		Backup:  toInt(shares.Work / 2),
+		Backlog: toInt(shares.Work / 2),
 	}
 }
 

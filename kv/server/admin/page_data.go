@@ -114,7 +114,7 @@ func encodePage(o *Observation, self actors.NodeID, survivalNotes []string) []by
 		Name: v.Name, Self: ring.NodeID(self), At: o.At.UnixMilli(), LastBackup: v.LastBackup, Level: s.Level.Level,
 		Warnings: slices.Concat(s.Warnings, s.BypassWarnings()), Slow: s.WaitNotes,
 		Notes: slices.Concat(s.RedeliveryNotes, s.LinkNotes(), s.UpgradeNotes(), s.PartitionNotes(), s.MemoryNotes,
-			s.ArchiveNotes(), s.ComparisonNotes, s.OpenPortNotes(), moveNotes(v), survivalNotes),
+			s.ArchiveNotes(), s.CatchUpNotes, s.ComparisonNotes, s.OpenPortNotes(), moveNotes(v), survivalNotes),
 		Nodes: []pageNode{}, Partitions: []pagePartition{}, Master: s.SentinelMaster, Links: []pageLink{}, Archive: s.Archive,
 	}
 	if e := s.Eviction; e != nil {

@@ -47,6 +47,8 @@ type Cluster struct {
 	WaitNotes []string `json:"waitNotes,omitempty"`
 	// RedeliveryNotes lists why popped elements keep returning although the cluster has no fault.
 	RedeliveryNotes []string `json:"redeliveryNotes,omitempty"`
+	// CatchUpNotes describes the progress of the nodes that are catching up, with a remedy if they cannot finish.
+	CatchUpNotes []string `json:"catchUpNotes,omitempty"`
 	// ComparisonNotes names the partitions whose replicas should have been compared by now.
 	ComparisonNotes []string `json:"comparisonNotes,omitempty"`
 	// SentinelMaster is the node to which Sentinel clients are sent. It is zero until a client has asked.
@@ -173,8 +175,9 @@ type Replica struct {
 	Hash    string `json:"hash"`
 	// Lag counts the entries that the leader has committed and this replica has not applied. A busy cluster always shows some,
 	// because the nodes answer at different moments. Lagging reports that the replica does not keep up.
-	Lag     uint64 `json:"lag,omitempty"`
-	Lagging bool   `json:"lagging,omitempty"`
+	Lag     uint64  `json:"lag,omitempty"`
+	Lagging bool    `json:"lagging,omitempty"`
+	CatchUp CatchUp `json:"catchUp,omitzero"`
 	// Snapshot is the log index of the newest snapshot, or zero. LogBytes is the size of the log.
 	Snapshot uint64 `json:"snapshot"`
 	LogBytes int    `json:"logBytes"`
@@ -207,6 +210,7 @@ func Summarize(v View) Cluster {
 			if p := wire.Partition(r.Group); v.HasGroup(p) {
 				replica := newReplicaStatus(m.ID, r, v.OwnersOf(p))
 				replica.Lag, replica.Lagging = uint64(v.Lag(m.ID, p)), v.lags(m.ID, p)
+				replica.CatchUp = v.catchUp(m.ID, p)
 				replicas[p] = append(replicas[p], replica)
 			}
 		}
@@ -225,6 +229,7 @@ func Summarize(v View) Cluster {
 	s.MemoryNotes = slices.Concat(s.memoryNotes(), s.evictionNotes())
 	s.WaitNotes = s.waitNotes()
 	s.RedeliveryNotes = v.redeliveryNotes()
+	s.CatchUpNotes = v.catchUpNotes()
 	s.ComparisonNotes = s.comparisonNotes()
 	more := slices.Concat(linkWarnings(links), v.levelWarnings(), v.lockWarnings(), s.warnings(), v.lagWarnings(), s.archiveWarnings())
 	s.Warnings = append(v.PlacementWarnings(), more...)
