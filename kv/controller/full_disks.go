@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv/internal/level"
+	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -56,7 +56,7 @@ func (r *round) observeSpace() {
 // isLeftBehind returns the LeftBehind mark that the map should have for n.
 func (r *round) isLeftBehind(n *node) bool {
 	switch {
-	case r.m.Level < level.Fidelity || !n.status.Recovered:
+	case r.m.Level < kv.FidelityLevel || !n.status.Recovered:
 		return n.LeftBehind
 	case n.LeftBehind:
 		return !r.hasRecovered(n) && !r.fillsWithOthers(n, wire.DiskFull)
