@@ -176,6 +176,7 @@ func (t *Tracker) groupProblems(m ring.Map, s wire.NodeStatus, withheld []int) (
 		missedBefore = nil
 	}
 	t.missing, t.checked = map[raft.GroupID]bool{}, m
+	self, _ := m.Member(ring.NodeID(s.ID))
 	partitions := map[string][]int{}
 	var texts []string // in the order found
 	for p := range m.Groups() {
@@ -192,6 +193,8 @@ func (t *Tracker) groupProblems(m ring.Map, s wire.NodeStatus, withheld []int) (
 			t.missing[g] = true // a replica may leave a moment before the map with its move arrives
 		case !answered:
 			t.missing[g], text = true, "the replica is not responding"
+		case self.LeftBehind && t.wasReady && p != ring.Directory && replica.Stopped == "":
+			text = "a full disk has left the replica behind"
 		default:
 			text = t.replicaProblem(replica, len(m.OwnersOf(p)) > 1)
 		}

@@ -4,6 +4,7 @@ package admin
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -44,6 +45,17 @@ type State struct {
 
 // OldLockAge is the age from which a lock needs attention.
 const OldLockAge = status.OldLockAge
+
+// isOnlyLeftBehind reports whether a node that was ready is unready only because it is left behind. The cluster cannot rely
+// on its replicas, but it still passes its clients' commands to the leaders.
+func (s *State) isOnlyLeftBehind() bool {
+	isBroken := func(p int) bool {
+		replica, answered := s.Replica(p)
+		return !answered || replica.Stopped != "" || replica.Raft.Damaged
+	}
+	self, _ := s.Map.Member(ring.NodeID(s.ID))
+	return self.LeftBehind && s.CaughtUp && len(s.unreadyGroups) > 0 && !slices.ContainsFunc(s.unreadyGroups, isBroken)
+}
 
 // Ready reports whether the node can serve its partitions.
 func (s *State) Ready() bool { return len(s.Problems) == 0 }
