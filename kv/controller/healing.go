@@ -236,7 +236,24 @@ func PredictWithheld(m, goal ring.Map, answers map[ring.NodeID]wire.NodeStatus) 
 	for moved := true; moved; { // a move between two running nodes makes room for further moves
 		moved = r.assumeMoves(true) || r.assumeMoves(false)
 	}
-	return r.findWithheld(r.withholds)
+	return r.findWithheld(r.wouldWait)
+}
+
+// wouldWait reports whether a predicted move would lack room. A move that is exempt from [HealingShare] still has a memory limit.
+func (r *round) wouldWait(p int, id ring.NodeID) bool {
+	size := r.ledger.partitions[p].memory
+	exceedsLimit := r.fullness(id, size) >= 1 && !r.evictsFor(id, size)
+	return r.withholds(p, id) || (exceedsLimit && r.lacksRoom(p, id) != "")
+}
+
+// assumeEviction returns a node to its memory limit, as far as eviction can.
+func (r *round) assumeEviction(id ring.NodeID) {
+	l, limit := r.ledger, r.statusOf(id).MaxMemory
+	if l.evicts && limit > 0 && l.used[id] > limit {
+		freed := min(l.used[id]-limit, l.evictable[id])
+		l.used[id] -= freed
+		l.evictable[id] -= freed
+	}
 }
 
 // assumeMoves enters the moves that healing allows in the ledger, for either the partitions that need a replica or the
@@ -244,11 +261,12 @@ func PredictWithheld(m, goal ring.Map, answers map[ring.NodeID]wire.NodeStatus) 
 func (r *round) assumeMoves(needed bool) (moved bool) {
 	for p := range r.m.Owners {
 		for _, id := range r.uncounted(p) {
-			if r.needsReplica(p) != needed || r.withholds(p, id) {
+			if r.needsReplica(p) != needed || r.wouldWait(p, id) {
 				continue
 			}
 			moved = true
 			r.ledger.reserve(p, id)
+			r.assumeEviction(id)
 			if len(r.uncounted(p)) == 0 {
 				r.ledger.release(p, r.leaving(p))
 			}

@@ -188,8 +188,8 @@ func (l ledger) reserve(p int, id ring.NodeID) {
 // release frees the memory that partition p takes on some of its owners.
 func (l ledger) release(p int, owners []ring.NodeID) {
 	for _, id := range owners {
-		l.used[id] -= l.partitions[p].memory
-		l.evictable[id] -= l.partitions[p].evictable
+		l.used[id] -= min(l.used[id], l.partitions[p].memory)
+		l.evictable[id] -= min(l.evictable[id], l.partitions[p].evictable)
 	}
 }
 

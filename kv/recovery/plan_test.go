@@ -137,6 +137,17 @@ func TestNewMap(t *testing.T) {
 	}
 }
 
+func TestNewMapKeepsTheDirectoryPlacement(t *testing.T) {
+	for placement, want := range map[ring.DirectoryPlacement]int{0: 5, ring.MatchedDirectory: 3} {
+		m := mapOf(1, 4, 5)
+		m.Settings.Directory, m.Members[3].Zone, m.Members[4].Zone = placement, "b", "c"
+		got := must(NewPlan(survivors{1: at(1, 9), 2: {}, 3: {}, 4: {}, 5: {}}.reports(m), ring.Map{})).Map
+		if got.Settings.Directory != placement || len(got.DirectoryFounders) != want {
+			t.Errorf("%v: the directory group is %v and on %d", placement, got.Settings.Directory, got.DirectoryFounders)
+		}
+	}
+}
+
 func TestStamp(t *testing.T) {
 	for want, clocks := range map[raft.Stamp][]int64{9: {1, 2, 3}, 51: {50, 1e18, 51}, 50: {0, 50, 51}} {
 		reports := survivors{1: at(1, 9), 4: {}, 5: {}}.reports(mapOf(1, 2, 3))

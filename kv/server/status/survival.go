@@ -12,7 +12,7 @@ import (
 type Survival struct {
 	// ToleratedNodes is how many nodes may fail together, whichever they are.
 	ToleratedNodes int `json:"toleratedNodes"`
-	// Nodes has an entry for each running node. Zones has an entry for each zone of these nodes, if any member names its zone.
+	// Nodes has an entry for each working node. Zones has an entry for each zone of these nodes, if any member names its zone.
 	Nodes []Loss `json:"nodes"`
 	Zones []Loss `json:"zones,omitempty"`
 	// Notes summarize the losses, and give advice.
@@ -44,7 +44,7 @@ func (v View) Survival() Survival {
 	for _, m := range v.Members {
 		switch {
 		case slices.Contains(absent, m.ID):
-		case v.Answers[m.ID].Stuck: // the controller counts it as down
+		case v.Answers[m.ID].Stuck || m.LeftBehind: // it runs, but is using up its grace period
 			absent = append(absent, m.ID)
 		default:
 			s.Nodes = append(s.Nodes, Loss{Zone: m.Zone, Nodes: []uint64{m.ID}})

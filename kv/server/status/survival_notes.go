@@ -9,6 +9,7 @@ import (
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/controller"
 	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/eviction"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -19,7 +20,7 @@ const maxNamed = 12
 func (v View) lossNotes(s Survival, absent []ring.NodeID, outcomes ...string) (notes []string) {
 	premise := ""
 	if len(absent) > 0 {
-		premise = "with " + someNodes(absent) + " already down, "
+		premise = "with " + someNodes(absent) + " already failed, "
 	}
 	for _, healing := range outcomes {
 		differs := func(l Loss) bool { return l.Healing != healing }
@@ -90,7 +91,7 @@ func (v View) describeLosses(name string, losses []Loss) string {
 	case tooManyDead:
 		return survives + ", but would not heal by itself with more than a third of its nodes dead"
 	case noRoom:
-		return survives + ", but could not heal fully, because " + describeShortage(losses)
+		return survives + ", but could not heal fully, because " + v.describeShortage(losses)
 	case unchecked:
 		return survives + "; the room to heal was not checked, because the cluster is large or partly unreachable"
 	}
@@ -125,22 +126,25 @@ func (v View) describeStopped(losses []Loss) string {
 	return text + " and the directory group"
 }
 
-func describeShortage(losses []Loss) string {
+func (v View) describeShortage(losses []Loss) string {
 	const mebibyte = 1 << 20
 	var short []ring.NodeID
 	var limit uint64
-	lacksDisk := false
+	hasOtherCause := false
 	for _, loss := range losses {
 		for _, w := range loss.Withheld {
 			short, limit = append(short, w.Node), max(limit, w.NeededLimit)
-			lacksDisk = lacksDisk || w.NeededLimit == 0
+			hasOtherCause = hasOtherCause || w.NeededLimit == 0
 		}
 	}
 	var remedies []string
 	if limit > 0 {
 		remedies = append(remedies, fmt.Sprintf("raise the memory limit to %d MiB", (limit+mebibyte-1)/mebibyte))
 	}
-	if lacksDisk {
+	switch setting, _ := v.EvictionSetting(); {
+	case hasOtherCause && setting.Policy != eviction.None: // NeededLimit leaves out evictable keys
+		remedies = append(remedies, "add memory or disk space")
+	case hasOtherCause:
 		remedies = append(remedies, "add disk space")
 	}
 	return fmt.Sprintf("%s would be more than %.0f%% full: add nodes, or %s",

@@ -10,6 +10,7 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/eviction"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -59,6 +60,17 @@ func alterAnswer(id ring.NodeID, change func(*wire.NodeStatus)) func(*View) {
 	}
 }
 
+// makeCache makes all keys evictable, and reports that some were evicted.
+func makeCache(v *View) {
+	setting := eviction.Setting{Policy: eviction.AllKeysLRU}
+	for _, id := range MemberIDs(v.Map) {
+		for i := range v.Answers[id].Replicas {
+			s := &v.Answers[id].Replicas[i].Summary
+			s.Eviction, s.Evicted, s.EvictableBytes = string(setting.AppendTo(nil)), 1, s.MemoryBytes
+		}
+	}
+}
+
 func TestSurvivalNotes(t *testing.T) {
 	const matched, fixed = ring.MatchedDirectory, ring.FixedDirectory
 	three := zonedCluster{"---", 1, 3, 1, matched}
@@ -86,14 +98,17 @@ func TestSurvivalNotes(t *testing.T) {
 		{"a large zone", zonedCluster{"aaabbcc", 16, 3, 1, matched}, nil, 1, []string{`zone "a", but would not heal by itself`, "any one node", `"b" or zone "c"`}},
 		{"seven replicas", zonedCluster{"-------", 1, 7, 1, fixed}, nil, 2, []string{"too few nodes", "--directory-placement matched"}},
 		{"seven matched replicas", zonedCluster{"-------", 1, 7, 1, matched}, nil, 3, []string{"too few nodes"}},
-		{"down", three, func(v *View) { delete(v.Answers, 3) }, 0, []string{"with node 3 already down, the loss of any one node would stop"}},
+		{"down", three, func(v *View) { delete(v.Answers, 3) }, 0, []string{"with node 3 already failed, the loss of any one node would stop"}},
 		{"down, with five replicas", zonedCluster{"------", 16, 5, 1, matched}, func(v *View) { delete(v.Answers, 3) }, 1, []string{"too few nodes"}},
 		{"outage", three, func(v *View) { clear(v.Answers) }, 0, nil},
 		{"damaged", three, alterAnswer(3, func(s *wire.NodeStatus) { s.Replicas[0].Raft.Damaged = true }), 0, needsTwo},
 		{"stopped", three, alterAnswer(3, func(s *wire.NodeStatus) { s.Replicas[0].Stopped = "panic" }), 0, needsTwo},
 		{"stuck", zonedCluster{"------", 16, 5, 1, matched}, alterAnswer(3, func(s *wire.NodeStatus) { s.Stuck = true }), 1, []string{
-			"with node 3 already down, the cluster would survive the loss of any one node, but would have too few nodes",
+			"with node 3 already failed, the cluster would survive the loss of any one node, but would have too few nodes",
 		}},
+		{"left behind", three, func(v *View) { v.Members[2].LeftBehind = true }, 0, []string{"with node 3 already failed"}},
+		{"a full cache", zonedCluster{"----", 16, 3, 120, matched}, makeCache, 1, []string{"any one node, and could then heal"}},
+		{"a cache with large partitions", zonedCluster{"----", 4, 3, 130, matched}, makeCache, 1, []string{"add memory or disk space"}},
 		{"lagging", three, func(v *View) { v.lagging = map[ring.NodeID][]int{3: {0}} }, 0, needsTwo},
 		{"cut", three, alterAnswer(3, func(s *wire.NodeStatus) { s.Hearings = []wire.Hearing{{Node: 2, Silent: true}} }), 0, []string{
 			"node 1 would stop the only partition and the directory group", "any one of nodes 2-3, but",

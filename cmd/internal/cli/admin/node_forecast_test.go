@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
 )
 
@@ -16,6 +17,18 @@ func newZonedCluster(t *testing.T) limitedCluster {
 	}
 	c.reachGoal()
 	return limitedCluster{c, 45 << 20}
+}
+
+func TestPredictionsAreOnlyNotes(t *testing.T) {
+	for asJSON, want := range map[bool]string{false: "NOTE  the cluster would survive", true: `"healing":"too few nodes"`} {
+		cluster := newZonedCluster(t)
+		cluster.m.Level = kv.Level
+		var out strings.Builder
+		err := statusReport{asJSON: asJSON, check: true}.run(t.Context(), &out, cluster)
+		if err != nil || !strings.Contains(out.String(), want) || !strings.Contains(out.String(), "node 4 is alone in zone") {
+			t.Errorf("want %q (%v):\n%s", want, err, &out)
+		}
+	}
 }
 
 func TestRemovalThatLeavesTwoZones(t *testing.T) {

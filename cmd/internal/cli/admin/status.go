@@ -30,6 +30,9 @@ func newStatus() *cobra.Command {
 nodes, the partitions, the work across partitions and any replica moves in progress. The
 last line says whether the cluster is healthy.
 
+Notes predict whether the cluster would survive the loss of each node and zone, on top of
+its present failures, and whether it could then heal. They do not fail --check.
+
 MEMORY is the size of a node's keys and values, and its limit for them. DISK-FREE is the
 free space of its whole volume. REPLICAS lists the nodes that run a replica of a partition.
 The row "directory" is the Raft group that holds the cluster map.
@@ -58,7 +61,7 @@ type statusReport struct{ asJSON, replicas, links, check bool }
 func (r statusReport) run(ctx context.Context, out io.Writer, nodes status.Nodes) error {
 	v := status.Examine(ctx, nodes)
 	s := status.Summarize(v)
-	s.PrefixRules = v.PrefixRules()
+	s.PrefixRules, s.Survival = v.PrefixRules(), v.Survival()
 	if err := r.print(out, s); err != nil || !r.check || s.Sound() {
 		return err
 	}
@@ -88,11 +91,7 @@ func describeHealth(s status.Cluster) string {
 	case len(s.Moves) > 0 || s.Resize != nil:
 		return "The cluster is healthy, and is moving data between its nodes."
 	}
-	replicas := up
-	for _, p := range s.Partitions {
-		replicas = min(replicas, len(p.Replicas))
-	}
-	switch tolerated := (replicas - 1) / 2; tolerated {
+	switch tolerated := s.Survival.ToleratedNodes; tolerated {
 	case 0:
 		return "The cluster is healthy, but has too few replicas to tolerate a node failure."
 	case 1:
@@ -144,6 +143,7 @@ func printStatus(out io.Writer, s status.Cluster, replicas bool) error {
 	printRemarks(out, "NOTE", slices.Concat(s.WaitNotes, s.RedeliveryNotes, s.LinkNotes(), s.UpgradeNotes(),
 		s.PartitionNotes(), s.MemoryNotes, s.ArchiveNotes(), s.ComparisonNotes))
 	printRemarks(out, "NOTE", s.PrefixRules.Notes)
+	printRemarks(out, "NOTE", s.Survival.Notes)
 	printWarnings(out, s.BypassWarnings())
 	printRemarks(out, "NOTE", s.OpenPortNotes())
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
