@@ -31,7 +31,7 @@ with 'understudy node keep'. It does not cover the failure of another node.`, 10
 func (r adminRun) checkHeal(ctx context.Context, m ring.Map, c directory.Command) error {
 	v := observe(ctx, r.cluster)
 	for _, id := range c.Nodes {
-		if controller.Works(v.Answers[id]) {
+		if member, _ := m.Member(id); !member.LeftBehind && controller.Works(v.Answers[id]) {
 			return fmt.Errorf("node %d is working, so its replicas need no healing: name the failed node, which 'understudy status' shows", id)
 		}
 	}
