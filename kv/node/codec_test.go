@@ -70,6 +70,9 @@ var pinned = []struct {
 	},
 	{
 		wire.NodeStatus{Withheld: []wire.Withheld{{Node: 5, Partitions: []int{0, 7}, Memory: 1, Disk: 2, NeededLimit: 3}}},
+		"09" + "f2060c" + "0805" + "12020007" + "1801" + "2002" + "2803",
+	},
+	{
 		wire.NodeStatus{Coordinator: wire.CoordinatorStatus{Rounds: 1, Calls: 2, Attempts: 3, Blocked: 4, Waiting: 5, RoundAge: 300}},
 		"09" + "82030d" + "0801" + "1002" + "1803" + "2004" + "2805" + "30ac02",
 	},
