@@ -15,14 +15,14 @@ import (
 
 // A diskHistory is what the controller remembers about the space on one member's disk.
 type diskHistory struct {
-	wasFull bool // in the last round
+	known bool           // the node has reported to this controller
+	state wire.DiskState // the last report, which also holds while the node restarts
 	// fullFor is for how long the disk has been full, and freeFor is for how long it has had room since. Brief room does not
 	// reset fullFor, because each compaction frees a little.
 	fullFor, freeFor time.Duration
 }
 
-// diskState returns the state of a node's disk. It is DiskOK if the node does not answer.
-func (n *node) diskState() wire.DiskState { return n.status.Disk.State }
+func (h *diskHistory) isFull() bool { return h.state >= wire.DiskFull }
 
 // fullPeriod is how long a disk must be full before its node is left behind, and how long it must have ample room before
 // the node counts again.
@@ -35,11 +35,13 @@ func (r *round) observeSpace() {
 		if !n.status.Recovered {
 			continue
 		}
-		h, isFull := &n.space, n.diskState() >= wire.DiskFull
+		h := &n.space
+		wasFull := h.isFull()
+		h.known, h.state = true, n.status.Disk.State
 		switch {
-		case isFull != h.wasFull:
-			h.wasFull, h.freeFor = isFull, 0
-		case isFull:
+		case h.isFull() != wasFull:
+			h.freeFor = 0
+		case h.isFull():
 			h.fullFor += r.elapsed
 		default:
 			h.freeFor += r.elapsed
@@ -47,7 +49,7 @@ func (r *round) observeSpace() {
 		if h.freeFor >= r.fullPeriod() {
 			h.fullFor = 0
 		}
-		if isFull || h.fullFor > 0 || n.LeftBehind {
+		if h.isFull() || h.fullFor > 0 || n.LeftBehind {
 			r.watch()
 		}
 	}
@@ -61,15 +63,36 @@ func (r *round) isLeftBehind(n *node) bool {
 	case n.LeftBehind:
 		return !r.hasRecovered(n) && !r.fillsWithOthers(n, wire.DiskFull)
 	}
-	staysFull := n.space.wasFull && n.space.fullFor >= r.fullPeriod()
-	return staysFull && r.majorityHasRoom(n) && !r.fillsWithOthers(n, wire.DiskLow)
+	return n.space.fullFor >= r.fullPeriod() && r.isFullAlone(n)
+}
+
+// isFullAlone reports whether the disks are in states that leave n behind if they last.
+func (r *round) isFullAlone(n *node) bool {
+	return n.space.isFull() && r.majorityHasRoom(n) && !r.fillsWithOthers(n, wire.DiskLow) && !r.isBeingRelieved(n)
+}
+
+// awaitsMark reports whether any member is about to be left behind.
+func (r *round) awaitsMark() bool {
+	return r.m.Level >= kv.FidelityLevel && slices.ContainsFunc(r.m.Members, func(member ring.Member) bool {
+		n := r.nodes[member.ID]
+		return !n.LeftBehind && n.status.Recovered && r.isFullAlone(n)
+	})
+}
+
+// isBeingRelieved reports whether n is one of several full nodes whose keys are moving to more partitions, and still has the
+// space for that move. The new nodes of a full cluster have ample room, but the old nodes stay full for a while.
+func (r *round) isBeingRelieved(n *node) bool {
+	grows := r.m.Resizing() && r.m.Resize.Partitions > r.m.Partitions()
+	hasSlack := n.space.state == wire.DiskFull && n.status.Disk.Spare > 1
+	isShortToo := func(id ring.NodeID) bool { return id != n.ID && r.nodes[id].space.state >= wire.DiskLow }
+	return grows && hasSlack && slices.ContainsFunc(r.memberIDs(), isShortToo)
 }
 
 // hasRecovered reports whether a node that was left behind has room again, and has caught up. A disk that is still nearly
 // full has to wait longer, because each relapse makes writes fail for a moment.
 func (r *round) hasRecovered(n *node) bool {
 	needed := r.fullPeriod()
-	if n.diskState() != wire.DiskOK {
+	if n.space.state != wire.DiskOK {
 		needed = recoveryPeriods * r.config.Stable
 	}
 	isBehind := func(p int) bool {
@@ -83,17 +106,21 @@ func (r *round) hasRecovered(n *node) bool {
 
 // majorityHasRoom reports whether a majority of the owners has ample room in any partition of n.
 func (r *round) majorityHasRoom(n *node) bool {
-	hasRoom := func(id ring.NodeID) bool { return r.nodes[id].serves() && r.nodes[id].diskState() == wire.DiskOK }
+	hasRoom := func(id ring.NodeID) bool { return r.nodes[id].serves() && r.nodes[id].space.state == wire.DiskOK }
 	return slices.ContainsFunc(r.ownerSets(n), func(owners []ring.NodeID) bool {
 		return 2*len(filter(owners, hasRoom)) > len(owners)
 	})
 }
 
 // fillsWithOthers reports whether the disks of all owners have reached a state in any partition of n. That partition needs
-// these nodes, and it needs their remaining space for deletions.
+// these nodes, and it needs their remaining space for deletions. An owner that has not reported yet changes no decision: it
+// counts as short of space only for a node that is not marked, and only beside another such owner.
 func (r *round) fillsWithOthers(n *node, state wire.DiskState) bool {
-	isBetter := func(id ring.NodeID) bool { return r.nodes[id].diskState() < state }
-	return slices.ContainsFunc(r.ownerSets(n), func(owners []ring.NodeID) bool { return !slices.ContainsFunc(owners, isBetter) })
+	return slices.ContainsFunc(r.ownerSets(n), func(owners []ring.NodeID) bool {
+		short := len(filter(owners, func(id ring.NodeID) bool { return r.nodes[id].space.state >= state }))
+		unknown := len(filter(owners, func(id ring.NodeID) bool { return !r.nodes[id].space.known }))
+		return short == len(owners) || (!n.LeftBehind && short > 1 && short+unknown == len(owners))
+	})
 }
 
 // ownerSets returns the owners of each partition of n. A node without partitions is compared with all members.
@@ -108,12 +135,12 @@ func (r *round) ownerSets(n *node) (sets [][]ring.NodeID) {
 }
 
 // downtimeAfter returns the downtime of a node that has been serving for another period. A node that is left behind uses
-// up its grace period while its disk is full, and regains none of it while the disk is nearly full.
+// up its grace period while its disk is full, and regains none of it until ample room has lasted.
 func (r *round) downtimeAfter(n *node, served time.Duration) time.Duration {
-	switch state := n.diskState(); {
-	case !n.LeftBehind || state == wire.DiskOK:
+	switch h := &n.space; {
+	case !n.LeftBehind || (h.state == wire.DiskOK && h.freeFor >= r.fullPeriod()):
 		return max(n.counted-served, 0)
-	case state == wire.DiskLow:
+	case !h.isFull():
 		return n.counted
 	}
 	return min(n.counted+r.elapsed, r.m.Settings.Grace)

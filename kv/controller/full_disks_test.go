@@ -88,6 +88,19 @@ func TestOwnersOfALargePartitionFillTogether(t *testing.T) {
 	owners := w.m.Owners[0]
 	w.runWithDisks(grace/2, diskStates{owners[0]: wire.DiskFull, owners[1]: wire.DiskLow, owners[2]: wire.DiskLow})
 	w.wantLeftBehind("the other nodes have ample room")
+
+	report := w.alter
+	w.alter = func(s *wire.NodeStatus) {
+		report(s)
+		if ring.NodeID(s.ID) == owners[2] {
+			*s = wire.NodeStatus{ID: s.ID, Request: s.Request}
+		}
+	}
+	w.run(grace / 4)
+	w.wantLeftBehind("an owner restarts")
+	w.controller.nodes[owners[2]].space = diskHistory{}
+	w.run(grace / 4)
+	w.wantLeftBehind("a new controller has not seen that owner")
 }
 
 func TestNodeStaysLeftBehindUntilItHasCaughtUp(t *testing.T) {
@@ -100,4 +113,16 @@ func TestNodeStaysLeftBehindUntilItHasCaughtUp(t *testing.T) {
 	}
 	w.run(grace / 2)
 	w.wantLeftBehind("while it catches up", 2)
+}
+
+func TestNodeThatIsLeftBehindLimitsNoChangeOfTheCount(t *testing.T) {
+	w := newModelOf(t, 4, "", "", "")
+	answers := map[ring.NodeID]wire.NodeStatus{2: {Disk: wire.DiskStatus{State: wire.DiskFull}}}
+	if len(ResizeShortages(w.m, 1, answers)) == 0 {
+		t.Error("a full disk has room for fewer partitions")
+	}
+	w.runWithDisks(grace/2, diskStates{2: wire.DiskFull})
+	if shortages := ResizeShortages(w.m, 1, answers); len(shortages) > 0 {
+		t.Errorf("once it is left behind: %v", shortages)
+	}
 }

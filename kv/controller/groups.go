@@ -50,6 +50,9 @@ func (r *round) group(p int) group {
 		s, _ := r.nodes[id].status.Replica(p)
 		follows := g.leader != 0 && ring.NodeID(s.Raft.Leader) == g.leader
 		near := s.Raft.Last+1 >= leader.First && s.Raft.Delivered+maxLag >= leader.Commit
+		if n := r.nodes[id]; n.LeftBehind && n.space.isFull() && s.Raft.Last < leader.Commit {
+			return false // it will not store the entries that it lacks, however few they are
+		}
 		return r.nodes[id].available() && follows && near && !s.Raft.Damaged
 	})
 	for _, id := range holders {

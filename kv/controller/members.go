@@ -193,8 +193,8 @@ func (r *round) returned(n *node) bool {
 // replacementFailed reports whether a node that was being replaced is serving again while its successor is permanently
 // gone. This happens when a node starts once without its volume mounted, and the volume then returns.
 func (r *round) replacementFailed(successor, replaced *node) bool {
-	displaced := successor.Down && successor.Address == "" && replaced.Address != ""
-	return replaced.State == ring.Removing && replaced.serves() && (displaced || r.m.Dead(successor.Member))
+	displaced := successor.Address == "" && replaced.Address != ""
+	return replaced.State == ring.Removing && replaced.serves() && successor.Down && (displaced || r.m.Dead(successor.Member))
 }
 
 // downtimeSteps is how many times a node's downtime is saved in the map during the grace period. The next controller

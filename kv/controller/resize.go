@@ -91,7 +91,7 @@ func (r *round) prepareResize() {
 func (r *round) addGroups(count int) {
 	var up []ring.Member
 	for _, member := range r.m.Members {
-		if n := r.nodes[member.ID]; n.State == ring.Active && !n.Down && n.available() && n.askedAt == r.askedAt {
+		if n := r.nodes[member.ID]; n.State == ring.Active && !n.Failing() && n.available() && n.askedAt == r.askedAt {
 			up = append(up, member)
 		}
 	}
@@ -187,7 +187,7 @@ func ResizeShortages(m ring.Map, count int, answers map[ring.NodeID]wire.NodeSta
 	}
 	for _, member := range m.Members {
 		id, status := member.ID, answers[member.ID]
-		if after[id] == 0 {
+		if after[id] == 0 || member.LeftBehind {
 			continue
 		}
 		memory := uint64(float64(total.memory) * after[id])
@@ -258,5 +258,5 @@ func placedShares(m ring.Map, count int) map[ring.NodeID]float64 {
 }
 
 func upMembers(m ring.Map) []ring.Member {
-	return slices.DeleteFunc(slices.Clone(m.Members), func(member ring.Member) bool { return member.State != ring.Active || member.Down })
+	return slices.DeleteFunc(slices.Clone(m.Members), func(member ring.Member) bool { return member.State != ring.Active || member.Failing() })
 }

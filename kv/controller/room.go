@@ -60,6 +60,9 @@ type replicaKey struct {
 func replicaWeights(m ring.Map, status func(ring.NodeID) wire.NodeStatus) map[replicaKey]weight {
 	weights := make(map[replicaKey]weight, len(m.Owners)*m.Replicas)
 	for _, member := range m.Members {
+		if member.LeftBehind { // its replicas may hold data that was deleted long ago
+			continue
+		}
 		s := status(member.ID)
 		all := weight{memory: s.DataBytes(), disk: s.Disk.Data}
 		for _, replica := range s.Replicas {

@@ -52,7 +52,8 @@ func (r *round) followRules() {
 	if !s.Supported {
 		return
 	}
-	if !s.HasSizes(r.m.Rules) { // a node has yet to receive the map
+	// A node may have yet to receive the map. And no rule is dropped for a full disk that is about to be left behind.
+	if !s.HasSizes(r.m.Rules) || r.awaitsMark() {
 		*step = directory.ResizeStep{}
 		r.watch()
 		return

@@ -46,7 +46,7 @@ func GrowthDue(m ring.Map) int {
 func neededCount(m ring.Map) int {
 	nodes := 0
 	for _, member := range m.Members {
-		if member.State == ring.Active && !member.Down {
+		if member.State == ring.Active && !member.Failing() {
 			nodes++
 		}
 	}
@@ -77,7 +77,7 @@ func allHoldEverything(m ring.Map) bool {
 		return slices.ContainsFunc(m.Owners[:m.Span()], func(owners []ring.NodeID) bool { return !slices.Contains(owners, member.ID) })
 	}
 	return len(m.Moves) == 0 && !slices.ContainsFunc(m.Members, func(member ring.Member) bool {
-		return member.State == ring.Removing || (member.State == ring.Active && (member.Down || lacksData(member)))
+		return member.State == ring.Removing || (member.State == ring.Active && (member.Failing() || lacksData(member)))
 	})
 }
 

@@ -164,9 +164,11 @@ func (n *Node) reportUsers(ctx actors.Context) {
 	}
 }
 
-// usersVersion returns the version of the users that the node enforces and would still enforce after a restart.
+// usersVersion returns the version of the users that the node enforces and would still enforce after a restart. A node
+// saves no maps before it has joined. A node that is left behind may be unable to, and restarts like a node that was down.
 func (n *Node) usersVersion() uint64 {
-	if !n.joined { // a node saves no maps before it has joined
+	self, _ := n.config.Map.Member(ring.NodeID(n.self))
+	if !n.joined || self.LeftBehind {
 		return n.config.Users.Version
 	}
 	return min(n.config.Users.Version, n.users.stored)

@@ -193,7 +193,7 @@ func (t *Tracker) groupProblems(m ring.Map, s wire.NodeStatus, withheld []int) (
 			t.missing[g] = true // a replica may leave a moment before the map with its move arrives
 		case !answered:
 			t.missing[g], text = true, "the replica is not responding"
-		case self.LeftBehind && t.wasReady && p != ring.Directory && replica.Stopped == "":
+		case self.LeftBehind && p != ring.Directory && replica.Stopped == "":
 			text = "a full disk has left the replica behind"
 		default:
 			text = t.replicaProblem(replica, len(m.OwnersOf(p)) > 1)

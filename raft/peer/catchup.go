@@ -6,6 +6,7 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/internal/members"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/raft/snapshot"
 )
@@ -140,8 +141,7 @@ func (p *Peer) fetchReport() raft.FetchReport {
 	case c.stage == message.LoadingSnapshot:
 		return raft.FetchReport{Index: p.snapshots.restoring.index, Paused: isStuck}
 	case !c.stage.NeedsSnapshot():
-		isOwn := func(d FullDisk) bool { return raft.ID(d.Node) == p.config.Raft.ID }
-		return raft.FetchReport{Paused: p.space.dropped && slices.ContainsFunc(p.space.limits.Full, isOwn)}
+		return raft.FetchReport{Paused: p.space.dropped && p.members().Own().Disk >= members.Full}
 	case now-c.offeredAt > longestRound*timeout: // a new leader may be sending entries instead
 		return raft.FetchReport{Index: c.fetch.Index}
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/internal/members"
+	"github.com/understudy-kv/understudy/raft/snapshot"
 )
 
 // A follower without disk space would never reach the deletions behind old entries. Its leader therefore drops these entries,
@@ -24,7 +25,9 @@ const (
 
 // leanState is what a leader knows about the snapshots that it takes for full followers.
 type leanState struct {
-	due   time.Duration // when to call chooseLean again, if any disk is full
+	due time.Duration // when to call chooseLean again, if any disk is full
+	// waits means that the group refuses new data until a follower has caught up.
+	waits bool
 	offer smallerOffer
 }
 
@@ -57,6 +60,7 @@ func (p *Peer) chooseLean(ctx actors.Context) {
 	}
 	// A learner needs the log, and is probably about to replace the full follower.
 	mayOffer := anyBehind && len(p.status.Configuration.Learners) == 0
+	p.space.lean.waits = lean
 	p.input.Lean = lean || (mayOffer && p.offerSmallerSnapshot(ctx.Now()))
 }
 
@@ -76,7 +80,7 @@ func (p *Peer) offerSmallerSnapshot(now time.Duration) bool {
 // followerNeedsSnapshot reports whether to compact a long log for a follower that chooseLean has selected. Entries take more
 // of the follower's space than a snapshot does, and may hold data that has since been deleted.
 func (p *Peer) followerNeedsSnapshot() bool {
-	if !p.input.Lean || p.leadingTerm() == 0 {
+	if !p.space.lean.waits || p.leadingTerm() == 0 {
 		return false
 	}
 	size := p.estimateSnapshot()
@@ -86,4 +90,12 @@ func (p *Peer) followerNeedsSnapshot() bool {
 		deleted = 0
 	}
 	return p.snapshots.appliedData()+deleted > max(size/8, leastUseStep)
+}
+
+// gainsNothingFrom reports whether a follower that is left behind should skip a fetch. A snapshot may fit in the place of the
+// replica's data, but unless it is smaller, the replica stays full and falls behind again at once. A starved replica keeps
+// trying, because that is how it learns that space has returned.
+func (p *Peer) gainsNothingFrom(m *snapshot.Fetch) bool {
+	isStarved := p.space.starved && p.applied == p.space.starvedAt
+	return !isStarved && p.members().FallsBehind() && m.Bytes > m.Replaces-m.Replaces/(2*shrinkPart)
 }

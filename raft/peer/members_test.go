@@ -7,8 +7,10 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/actors/actorstest"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/peer"
+	"github.com/understudy-kv/understudy/raft/snapshot"
 )
 
 func leftBehind(id actors.NodeID) peer.DiskLimits {
@@ -78,6 +80,22 @@ func TestOnlyDeletionsCauseSnapshotsForAFollowerThatIsLeftBehind(t *testing.T) {
 		}
 		if snapshots != step.wantSnapshots {
 			t.Errorf("write %d caused %d snapshots, want %d", i+1, snapshots, step.wantSnapshots)
+		}
+	}
+}
+
+func TestFollowerThatIsLeftBehindFetchesOnceSpaceReturns(t *testing.T) {
+	s := startWith(t, raft.State{}, func(c *peer.Config) { c.Machine = &cappedTape{} }, 1, 2, 3)
+	s.follow(1)
+	isFetch := func(sent actorstest.Sent) bool {
+		_, is := sent.Message.(snapshot.Fetch)
+		return is
+	}
+	for _, limits := range []peer.DiskLimits{leftBehind(1), {LeftBehind: []actors.NodeID{1}}} {
+		s.turn(post{node, limits})
+		s.turn(from(2, raft.Message{Kind: raft.OfferSnapshot, Term: 1, Index: 9, LogTerm: 1, SnapshotKiB: 1}))
+		if fetches := slices.ContainsFunc(s.take(), isFetch); fetches != (limits.Full == nil) {
+			t.Errorf("with the full disks %v, it fetches a larger snapshot: %v", limits.Full, fetches)
 		}
 	}
 }

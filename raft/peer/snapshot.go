@@ -274,6 +274,10 @@ func (p *Peer) fetch(ctx actors.Context, o raft.SnapshotOffer) {
 		// A restarted replica may have applied nothing, because it does not know what is committed.
 		m.Replaces = p.snapshots.newestBytes + p.logBytes() + p.replica.BytesAfter(p.applied)
 	}
+	if p.gainsNothingFrom(&m) {
+		p.catchUp.noteProgress(ctx.Now(), snapshot.Progress{LacksSpace: true})
+		return
+	}
 	ctx.Send(p.config.Snapshots, m)
 }
 

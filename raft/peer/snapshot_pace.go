@@ -44,7 +44,8 @@ func (p *Peer) restOrWrite(ctx actors.Context, c *capture) {
 func (p *Peer) isSpaceShort() bool {
 	limits := &p.space.limits
 	hasSmallShare := limits.Share > 0 && limits.Share < p.config.PieceBytes
-	return p.space.asking || limits.Hold || hasSmallShare || len(limits.Full) > 0
+	isAwaited := func(d FullDisk) bool { return !slices.Contains(limits.LeftBehind, d.Node) }
+	return p.space.asking || limits.Hold || hasSmallShare || slices.ContainsFunc(limits.Full, isAwaited)
 }
 
 // followerMayFetch reports whether a follower lacks entries that a capture will replace. Until the capture is complete, that

@@ -50,7 +50,9 @@ func NewSurvey(m, goal ring.Map, statusOf func(ring.NodeID) wire.NodeStatus) Sur
 	}
 	for _, member := range m.Members {
 		status := statusOf(member.ID)
-		s.Capacity[member.ID] = capacityOf(status)
+		if !member.LeftBehind { // like a dead node, it sets no limit
+			s.Capacity[member.ID] = capacityOf(status)
+		}
 		if status.HashingClients > 0 {
 			s.HashingClients = append(s.HashingClients, member.ID)
 		}

@@ -70,7 +70,7 @@ func unixTime(seconds uint64) time.Time {
 func (v View) archiveCover() *Seconds {
 	var covers []time.Duration
 	for _, m := range v.Members {
-		if cover := v.Answers[m.ID].ArchiveCover; cover > 0 {
+		if cover := v.Answers[m.ID].ArchiveCover; cover > 0 && !m.LeftBehind {
 			covers = append(covers, cover)
 		}
 	}

@@ -72,10 +72,13 @@ type Standing struct{ Memory, Disk bool }
 // A stalled member never applies a deletion, so it would stay full, and make the majority refuse or evict data. Its limits
 // therefore do not count. The exception is a starved disk, which is the cause of the stall: that member catches up once
 // the data fits. Another node that cannot write at all counts as failed instead of full, and so does a node that the
-// group leaves behind.
+// group leaves behind. That node's memory counts again once it has the space to catch up.
 func (t *Table) Standing(m *Member) Standing {
 	s := Standing{Memory: m.Pace != Stalled, Disk: m.Pace != Stalled || m.Disk >= Starved}
-	if t.hasFailed(m) || (m.ID != t.Self && t.LeavesBehind(m)) {
+	switch {
+	case m.ID != t.Self && t.LeavesBehind(m):
+		s = Standing{Memory: s.Memory && m.Disk == Ample}
+	case t.hasFailed(m):
 		s.Disk = false
 	}
 	return s

@@ -52,12 +52,12 @@ func TestStandingOfEachState(t *testing.T) {
 		Exhausted: {both, both, disk},
 		Blocked:   {memory, memory, none},
 	}
-	leftBehind := [3]Standing{memory, memory, none}
+	leftBehind := map[Disk][3]Standing{Ample: {memory, memory, none}} // with any other disk, nothing counts
 	for _, m := range states() {
 		for _, third := range []Member{healthy, dead, behind} {
 			want := needed[m.Disk][m.Pace]
 			if m.Marked && third == healthy {
-				want = leftBehind[m.Pace]
+				want = leftBehind[m.Disk][m.Pace]
 			}
 			table := tableOf(healthy, m, third)
 			if got := table.Standing(&table.Members[1]); got != want {
