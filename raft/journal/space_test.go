@@ -149,3 +149,17 @@ func TestTheArchiveDelaysACompactionByOneGeneration(t *testing.T) {
 		}
 	}
 }
+
+func TestABacklogDelaysACompactionUpToItsBound(t *testing.T) {
+	w := create(journal.Config{GenerationBytes: 10_000})
+	w.turn(actors.Started{})
+	for i := raft.Index(1); i <= 55; i++ {
+		entry := raft.Entry{Index: i, Term: 1, Stamp: raft.Stamp(i), Kind: raft.Command, Data: make([]byte, 1000)}
+		w.turn(journal.Append{Group: 1, Save: raft.Save{Number: uint64(i), Vote: raft.Vote{Term: 1}, Entries: []raft.Entry{entry}}})
+		w.turn(journal.Release{Group: 1, NeedsReplaced: true, BacklogBytes: 40_000})
+		w.settle()
+		if isKept := slices.Contains(w.names(), "journal-1"); (i == 45 && !isKept) || (i == 55 && isKept) {
+			t.Errorf("after %d entries there are the logs %v", i, w.names())
+		}
+	}
+}

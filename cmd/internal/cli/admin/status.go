@@ -141,7 +141,7 @@ func (shown portColumns) cells(n status.Node) (text string) {
 func printStatus(out io.Writer, s status.Cluster, replicas bool) error {
 	printWarnings(out, s.Warnings)
 	printRemarks(out, "NOTE", slices.Concat(s.WaitNotes, s.RedeliveryNotes, s.LinkNotes(), s.UpgradeNotes(),
-		s.PartitionNotes(), s.MemoryNotes, s.ArchiveNotes(), s.ComparisonNotes))
+		s.PartitionNotes(), s.MemoryNotes, s.ArchiveNotes(), s.CatchUpNotes, s.ComparisonNotes))
 	printRemarks(out, "NOTE", s.PrefixRules.Notes)
 	printRemarks(out, "NOTE", s.Survival.Notes)
 	printWarnings(out, s.BypassWarnings())
@@ -297,6 +297,9 @@ func replicaRemarks(r status.Replica) string {
 	}
 	if r.Lagging {
 		list = append(list, fmt.Sprintf("lagging by %d entries", r.Lag))
+	}
+	if r.CatchUp.Stage != "" {
+		list = append(list, r.CatchUp.String())
 	}
 	if r.HandingOver != 0 {
 		list = append(list, fmt.Sprintf("transferring leadership to node %d", r.HandingOver))

@@ -1,0 +1,45 @@
+package raft
+
+import (
+	"slices"
+	"testing"
+)
+
+// Replicas 4 and 5 fetch different snapshots, while each entry is followed by a compaction.
+func TestBacklogsOfTwoFollowers(t *testing.T) {
+	h := lead(1, 2, 3, 4, 5)
+	r := h.replica
+	r.config.CatchUpBytes, r.config.TrailingBytes = 1<<20, 0
+	write := func(lean bool) Index {
+		h.step(Input{Now: r.now, Proposals: []Proposal{{Data: []byte("x")}}})
+		h.sync(len(h.queue))
+		for _, id := range []ID{2, 3} {
+			h.step(Input{Now: r.now, Messages: []Message{{Kind: AcceptEntries, From: id, To: 1, Term: 1, Index: r.log.last()}}})
+		}
+		h.step(Input{Now: r.now, Captured: r.NextSnapshot(), Lean: lean})
+		return r.snapshot.Index
+	}
+	report := func(id ID, report FetchReport) {
+		r.receiveFetchReport(r.role.(*leader).progress(id), report)
+	}
+	expect := func(when string, base Index, outrun ...ID) {
+		t.Helper()
+		if r.log.base.Index != base || !slices.Equal(r.Outrun(), outrun) {
+			t.Fatalf("%s, the log follows %d and has outrun %v, want %d and %v", when, r.log.base.Index, r.Outrun(), base, outrun)
+		}
+	}
+	first := write(false)
+	for _, id := range []ID{4, 5} { // the entry was lost
+		h.step(Input{Now: r.now, Messages: []Message{{Kind: RejectEntries, From: id, To: 1, Term: 1, Index: first, Hint: 1, LogTerm: 1}}})
+	}
+	report(4, FetchReport{Index: first})
+	second := write(false)
+	report(5, FetchReport{Index: second})
+	write(true)
+	expect("with two transfers", first)
+	r.DropBacklog()
+	expect("without the longest backlog", second, 4)
+	report(4, FetchReport{Paused: true})
+	report(5, FetchReport{Index: second, Paused: true})
+	expect("while both wait", write(false), 4)
+}

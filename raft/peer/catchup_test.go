@@ -1,0 +1,66 @@
+package peer_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/message"
+	"github.com/understudy-kv/understudy/raft/snapshot"
+)
+
+// beat sends a heartbeat with the leader's commit index, and returns the follower's report.
+func (s *stage) beat(commit raft.Index) raft.FetchReport {
+	s.saved()
+	s.take()
+	s.turn(from(2, raft.Message{Kind: raft.Heartbeat, Term: 1, Round: uint64(commit), Commit: commit}))
+	answers := messages(s.take())
+	if len(answers) != 1 {
+		s.t.Fatalf("the answers to a heartbeat are %v", answers)
+	}
+	answer := answers[0]
+	return raft.FetchReport{Index: answer.Hint, Paused: answer.Paused}
+}
+
+func TestOnlyARunningFetchAsksForABacklog(t *testing.T) {
+	s := start(t, raft.State{}, 1, 2, 3)
+	for i, c := range []struct {
+		progress snapshot.Progress
+		stage    message.CatchUpStage
+		report   raft.FetchReport
+	}{
+		{snapshot.Progress{LacksSpace: true}, message.AwaitingSpace, raft.FetchReport{Paused: true}},
+		{snapshot.Progress{Index: 3, Queued: true}, message.AwaitingTransfer, raft.FetchReport{Index: 3, Paused: true}},
+		{snapshot.Progress{Index: 3, Received: 1, Pieces: 4}, message.FetchingSnapshot, raft.FetchReport{Index: 3}},
+	} {
+		s.turn(offer(3))
+		s.turn(c.progress)
+		if report, stage := s.beat(raft.Index(3+i)), s.status().CatchUp.Stage; report != c.report || stage != c.stage {
+			t.Errorf("after %+v, the replica is %v and reports %+v", c.progress, stage, report)
+		}
+	}
+}
+
+func TestReplicaFollowsTheLogAfterAQuickRound(t *testing.T) {
+	s := start(t, raft.State{}, 1, 2, 3)
+	s.turn(offer(3))
+	s.beat(4)
+	s.install(3)
+	for _, c := range []struct {
+		entry raft.Index
+		took  time.Duration
+		want  message.CatchUpStage
+	}{
+		{4, time.Minute, message.ReplayingLog},
+		{5, heartbeat, message.FollowingLog},
+	} {
+		s.Time += c.took
+		s.beat(c.entry + 1) // the leader stays ahead
+		entries := []raft.Entry{word(c.entry, 1, "w")}
+		s.turn(from(2, raft.Message{Kind: raft.AppendEntries, Term: 1, Index: c.entry - 1, LogTerm: 1, Commit: c.entry, Entries: entries}))
+		s.saved()
+		if got := s.status(); got.Raft.Delivered != c.entry || got.CatchUp.Stage != c.want {
+			t.Errorf("after a round of %v, the replica is %v at entry %d", c.took, got.CatchUp.Stage, got.Raft.Delivered)
+		}
+	}
+}
