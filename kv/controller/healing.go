@@ -40,7 +40,9 @@ func (r *round) healedNodes(p int, id ring.NodeID) []ring.NodeID {
 		return lost
 	}
 	// A large group has already dropped its dead owners. A death also moves some replicas between the other nodes.
-	if len(r.deaths.nodes) > 0 && !r.deaths.goalBefore.Owns(id, p) {
+	// A further death can send such a replica back to its first node.
+	mayReturn := len(r.deaths.nodes) > 1 && len(r.m.Owners[p]) < r.m.Replicas
+	if mayReturn || (len(r.deaths.nodes) > 0 && !r.deaths.goalBefore.Owns(id, p)) {
 		return r.deaths.nodes
 	}
 	return nil

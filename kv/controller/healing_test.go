@@ -190,6 +190,18 @@ func (w *filledModel) finishCopies() {
 	w.settle()
 }
 
+// A group of four drops its dead owner before it gets the new replica, which must still count as healing.
+func TestSecondDeathLeavesRoom(t *testing.T) {
+	w := newFilledModel(t, "aaabbbcc", 1)
+	w.configure(ring.Settings{Replicas: 4})
+	w.size = 60
+	w.setDown(1)
+	w.setDown(1, 7)
+	if w.peak > HealingShare*capacity {
+		t.Errorf("a node held %d bytes", w.peak)
+	}
+}
+
 // Healing does what was predicted, and the dead node's return reverses it.
 func TestPredictWithheld(t *testing.T) {
 	for zones, size := range map[string]uint64{"aaaaa": 80, "aaabbcc": 100, "aaaabbbb": 130, "aaaaaaaaa": 100} {
