@@ -6,6 +6,7 @@ import (
 
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
+	"github.com/understudy-kv/understudy/raft/peer"
 	"github.com/understudy-kv/understudy/raft/snapshot"
 )
 
@@ -63,4 +64,18 @@ func TestReplicaFollowsTheLogAfterAQuickRound(t *testing.T) {
 			t.Errorf("after a round of %v, the replica is %v at entry %d", c.took, got.CatchUp.Stage, got.Raft.Delivered)
 		}
 	}
+}
+
+func TestFollowerThatIsLeftBehindFetchesNothingUntilItHasRoom(t *testing.T) {
+	s := startWith(t, raft.State{}, func(c *peer.Config) { c.Machine = &cappedTape{} }, 1, 2, 3)
+	large := from(2, raft.Message{Kind: raft.OfferSnapshot, Term: 1, Index: 3, LogTerm: 1, SnapshotKiB: 1 << 10})
+	s.turn(post{node, leftBehind(1)})
+	s.take()
+	s.turn(large)
+	expect(t, "without room", asked(s.take()))
+	if !s.beat(3).Paused {
+		t.Error("it asks for a backlog")
+	}
+	s.turn(post{node, peer.DiskLimits{}}, large)
+	expect(t, "with room", asked(s.take()), "fetch 3@1 from 2")
 }
