@@ -14,7 +14,7 @@ import (
 
 // The writes of [CatchUp.Writes] come from busyConnections connections without pipelining, and overwrite steadyKeys keys.
 const (
-	busyConnections = 64
+	busyConnections = 256
 	busyValueBytes  = 100
 )
 
