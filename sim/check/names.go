@@ -577,6 +577,10 @@ const (
 	//
 	// The controller reports the moves that are waiting for memory.
 	MovesFit = "moves-fit-in-memory"
+	// MovesLeaveRoom: automatic moves leave room for writes.
+	//
+	// Healing and rebalancing fill no node beyond the documented share of its memory limit or disk space.
+	MovesLeaveRoom = "moves-leave-room"
 	// WitnessesNeeded: a serving node that most nodes can reach is not marked down.
 	//
 	// The controller does not mark a node down if the node has been serving continuously and most other nodes hear its
@@ -652,6 +656,11 @@ const (
 	// each feature of the workload. After that, no call fails or waits as long as an election takes. If the plan makes calls
 	// slow, the limit for a wait remains 10 s.
 	Availability = "availability"
+	// MinorityContained: after 30 seconds, a faulty minority stops no more writes than a dead one.
+	//
+	// Once the disks or links of some servers have been faulty for 30 s, every kind of write succeeds in each partition whose
+	// other replicas are a majority and have room.
+	MinorityContained = "minority-contained"
 )
 
 // After healing.

@@ -37,10 +37,26 @@ func (d *Directory) Settled() {
 	if m.Settings.Directory == ring.MatchedDirectory {
 		d.mustMatchPartitions()
 	}
-	fair := (m.Partitions()*m.Replicas + living - 1) / max(living, 1)
 	for _, member := range m.Members {
+		fair := fairShare(m, member.Zone, held, living)
 		if n := held[member.ID]; n > fair+fair/8+1 {
 			d.violate(PlacedWell, Node(member.ID), "node %d holds %d replicas, but its fair share is %d", member.ID, n, fair)
 		}
 	}
+}
+
+// fairShare returns how many replicas a node should hold. Each partition is spread over the zones, so with several zones a
+// node can be compared only with the other nodes of its zone.
+func fairShare(m ring.Map, zone string, held map[ring.NodeID]int, living int) int {
+	fair := (m.Partitions()*m.Replicas + living - 1) / max(living, 1)
+	if len(zoneNames(m)) < 2 {
+		return fair
+	}
+	nodes, replicas := 0, 0
+	for _, member := range m.Members {
+		if member.Zone == zone && member.State == ring.Active && !dead(m, member) {
+			nodes, replicas = nodes+1, replicas+held[member.ID]
+		}
+	}
+	return max(fair, (replicas+nodes-1)/max(nodes, 1))
 }

@@ -174,8 +174,11 @@ func (r *run) endService() {
 // may be slow without an outage: packets are lost, or the leader may be on a slow server.
 func (r *run) steadyLimit() time.Duration {
 	p := &r.plan
-	isSlow := func(a plan.Absence) bool { return a.Kind == plan.Distant || a.Kind == plan.SlowSyncs }
-	isLossy := func(a plan.Absence) bool { return a.Kind == plan.Flapping && a.Cut < noticedCutTime }
+	slowKinds := []plan.AbsenceKind{plan.Distant, plan.Congested, plan.SlowSyncs, plan.CrawlingDisk, plan.FailingDisk}
+	isSlow := func(a plan.Absence) bool { return slices.Contains(slowKinds, a.Kind) }
+	isLossy := func(a plan.Absence) bool {
+		return a.Kind == plan.Lossy || (a.Kind == plan.Flapping && a.Cut < noticedCutTime)
+	}
 	losesPackets := (!r.monitor.healed && p.Network.Loss > 0) || slices.ContainsFunc(r.currentAbsences(), isLossy)
 	if r.isThrottled() || losesPackets || p.Network.Tail > 0 || len(p.Machines) > 0 || slices.ContainsFunc(r.currentAbsences(), isSlow) {
 		return serviceLimit

@@ -191,6 +191,8 @@ func (r *run) announce(n actors.NodeID) {
 		return
 	}
 	self, life := ring.Member{ID: ring.NodeID(n), Address: r.fleet.addresses[n]}, r.world.Incarnation(n)
+	member, _ := r.newestMap().Member(self.ID)
+	self.Zone = member.Zone
 	r.addRedisAddresses(&self)
 	lives := func() bool { return r.world.Up(n) && r.world.Incarnation(n) == life }
 	r.command(directory.Command{Kind: directory.Announce, Member: self}, lives, func(_ ring.Map, no *directory.Refusal) {
@@ -203,6 +205,11 @@ func (r *run) announce(n actors.NodeID) {
 // joinAs starts the process of a new server. The process crashes the given number of times before it has recorded its
 // ID.
 func (r *run) joinAs(self ring.Member, crashes int) {
+	if replaced, is := r.newestMap().Member(self.Replaces); is {
+		self.Zone = replaced.Zone
+	} else if self.Zone == "" {
+		self.Zone = r.zoneOf(r.fleet.machines - 1)
+	}
 	r.fleet.nonces++
 	self.Nonce = r.fleet.nonces
 	forever := func() bool { return true }

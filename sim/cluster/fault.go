@@ -27,8 +27,8 @@ type injected struct {
 	adminRequests uint64 // how many admin requests were sent to replicas
 	lifts         []func()
 	aimed         []*plan.Strike // strikes that wait for a phase of the coordinator
-	// absent are the servers that stay away, each with the function that brings it back.
-	absent   map[actors.NodeID]func()
+	// absent are the servers that stay away, each with the functions that bring it back.
+	absent   map[actors.NodeID][]func()
 	returned int // how many absent servers were brought back
 	bands    []check.Annotation
 	struck   []*plan.Strike // see [Live.Injected]
@@ -36,7 +36,7 @@ type injected struct {
 }
 
 func newInjected() injected {
-	return injected{strikes: map[plan.FaultKind]int{}, idle: map[plan.FaultKind]int{}, disksHit: newDisksHit(), copies: newDiskCopies(), absent: map[actors.NodeID]func(){}}
+	return injected{strikes: map[plan.FaultKind]int{}, idle: map[plan.FaultKind]int{}, disksHit: newDisksHit(), copies: newDiskCopies(), absent: map[actors.NodeID][]func(){}}
 }
 
 // disksHit records the effects of earlier strikes that later strikes must take into account.

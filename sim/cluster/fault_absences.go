@@ -32,7 +32,39 @@ func (r *run) scheduleLasting() {
 }
 
 func (r *run) resolveAbsence(a plan.Absence) plan.Absence {
+	if a.Role == plan.Companion {
+		a.Node = r.companionFor(a)
+		return a
+	}
 	return a.Resolve(r.groupMap(), func(p int) ring.NodeID { return ring.NodeID(r.leaderOf(p)) })
+}
+
+// companionFor returns the server for one more fault of the current episode, or zero. If the groups need all healthy
+// servers, a fault of the links may join a fault of the disk on one server, or the reverse.
+func (r *run) companionFor(a plan.Absence) int {
+	current := r.currentAbsences()
+	if len(current) == 0 {
+		return 0
+	}
+	first, _ := r.groupMap().Member(ring.NodeID(current[0].Node))
+	spare := slices.DeleteFunc(r.core(), func(n actors.NodeID) bool { return !r.canDoWithout(n) })
+	near := slices.DeleteFunc(slices.Clone(spare), func(n actors.NodeID) bool {
+		member, _ := r.groupMap().Member(ring.NodeID(n))
+		return member.Zone != first.Zone
+	})
+	stops := func(a plan.Absence) bool { return a.Kind == plan.Down || a.Kind == plan.Paused }
+	conflicts := func(other plan.Absence) bool {
+		return other.Node == int(first.ID) && (stops(a) || stops(other) || a.Kind.OfDisk() == other.Kind.OfDisk())
+	}
+	switch {
+	case len(near) > 0:
+		return int(near[a.Pick%uint64(len(near))])
+	case len(spare) > 0:
+		return int(spare[a.Pick%uint64(len(spare))])
+	case slices.ContainsFunc(current, conflicts):
+		return 0
+	}
+	return int(first.ID)
 }
 
 // separateRoles moves the leadership of the directory group off a server that is about to keep only one neighbor, so that
@@ -70,9 +102,9 @@ func (r *run) keepAway(period plan.Period) {
 			continue
 		}
 		*a = r.resolveAbsence(*a)
-		if r.canDoWithout(actors.NodeID(a.Node)) {
+		if n := actors.NodeID(a.Node); r.canDoWithout(n) {
 			a.From, a.To = r.world.Now(), 0
-			r.absent[actors.NodeID(a.Node)] = r.separate(*a)
+			r.absent[n] = append(r.absent[n], r.separate(*a))
 			r.world.Note(fmt.Sprintf("node %d stays away: %s", a.Node, a.How()))
 		}
 	}
@@ -163,6 +195,8 @@ func (r *run) reachableServers() []actors.NodeID {
 // separate injects the fault of an absence, and returns the function that lifts it.
 func (r *run) separate(a plan.Absence) (back func()) {
 	n := actors.NodeID(a.Node)
+	severity := r.plan.Seed.Stream("severity of "+string(a.Kind), uint64(n), uint64(a.After))
+	links := absentLinks{absence: a, now: r.world.Now}
 	switch a.Kind {
 	case plan.Down:
 		r.world.Crash(n)
@@ -174,18 +208,39 @@ func (r *run) separate(a plan.Absence) (back func()) {
 		return r.disks[n].Slow(slowFactor)
 	case plan.FrozenDisk:
 		return r.stickDisk(nil, n)
+	case plan.CrawlingDisk:
+		return r.crawlDisk(n, severity)
+	case plan.FailingDisk:
+		return r.keepDiskFailing(n, severity)
+	case plan.FullDisk:
+		return r.keepDiskFull(n, severity)
+	case plan.Distant:
+		links.delay, links.bandwidth = plan.DistantDelay, network.NewBandwidth(plan.DistantBandwidth, queueSeconds*plan.DistantBandwidth)
+	case plan.Congested:
+		links.delay = severity.Between(200*time.Millisecond, 2*time.Second)
+		links.bandwidth = network.NewBandwidth(congestedBandwidth, queueSeconds*congestedBandwidth)
+		r.world.Note(fmt.Sprintf("packets of node %v are delayed by %v", n, links.delay))
+	case plan.Lossy:
+		links.loss = float64(1+severity.IntN(9)) / 10
+		r.world.Note(fmt.Sprintf("packets of node %v are lost with probability %v", n, links.loss))
 	}
 	r.monitor.protocol.FaultInjected()
-	return r.network.Add("absent, "+string(a.Kind), absentLinks{a, network.NewBandwidth(plan.DistantBandwidth, distantQueue), r.world.Now})
+	return r.network.Add("absent, "+string(a.Kind), links)
 }
 
-// distantQueue is how many bytes may wait for a link of a distant server.
-const distantQueue = 4 * plan.DistantBandwidth
+const (
+	// queueSeconds is how long packets may wait for a slow link.
+	queueSeconds = 4
+	// congestedBandwidth is in bytes per second.
+	congestedBandwidth = 32_000
+)
 
 // absentLinks is the network rule of an absence. It also covers servers and clients that start later.
 type absentLinks struct {
 	absence   plan.Absence
-	bandwidth *network.Bandwidth
+	bandwidth *network.Bandwidth // nil unless the links are slow
+	delay     time.Duration
+	loss      float64
 	now       func() time.Duration
 }
 
@@ -200,11 +255,13 @@ func (l absentLinks) Judge(p network.Packet, s network.Stream) network.Decision 
 		return network.Decision{}
 	case l.absence.Kind == plan.Flapping:
 		return network.Decision{Lost: (l.now()-l.absence.From)%(l.absence.Cut+l.absence.Gap) < l.absence.Cut}
-	case l.absence.Kind != plan.Distant:
+	case l.absence.Kind == plan.Lossy:
+		return network.Decision{Lost: s.Chance(l.loss)}
+	case l.bandwidth == nil:
 		return network.Decision{Lost: true}
 	}
 	d := l.bandwidth.Judge(p, s)
-	d.Wait += plan.DistantDelay
+	d.Wait += l.delay
 	return d
 }
 
@@ -218,11 +275,12 @@ func (r *run) returnAbsent() {
 	for i := range r.plan.Absent {
 		a := &r.plan.Absent[i]
 		n := actors.NodeID(a.Node)
-		back, absent := r.absent[n]
-		if !absent || a.From == 0 || a.To != 0 {
+		if a.From == 0 || a.To != 0 {
 			continue
 		}
-		back()
+		for _, back := range r.absent[n] {
+			back()
+		}
 		delete(r.absent, n)
 		a.To = r.world.Now()
 		r.returned++

@@ -101,7 +101,7 @@ func (c *caller) insist(client actors.Ref, session *router.Session, ops []kv.Op,
 	c.run.service.calls++
 	done := func(call *router.Call) {
 		c.run.service.calls--
-		if call.Err == nil && c.isService(call) {
+		if c.isService(call) {
 			answered()
 		} else {
 			c.run.world.After(probeAgain, func() { c.insist(client, session, ops, answered) })
@@ -111,8 +111,15 @@ func (c *caller) insist(client actors.Ref, session *router.Session, ops []kv.Op,
 }
 
 // isService reports whether an answer counts as service. Only new data may be refused, and only for lack of room.
+// A disk that has just been filled is left to [check.MinorityContained], which allows more time.
 func (c *caller) isService(call *router.Call) bool {
-	if call.Ops[0].Kind == kv.Put {
+	isNewlyFull := func(a plan.Absence) bool { return a.Kind == plan.FullDisk && c.run.world.Now() < a.From+containLimit }
+	switch {
+	case refusedForSpace(call) && slices.ContainsFunc(c.run.currentAbsences(), isNewlyFull):
+		return true
+	case call.Err != nil:
+		return false
+	case call.Ops[0].Kind == kv.Put:
 		return !c.run.refusedDespiteRoom(call)
 	}
 	return call.Results[0].Code != kv.DiskFull

@@ -61,13 +61,26 @@ const (
 	FrozenDisk AbsenceKind = "frozen-disk"
 	// Flapping: it is cut off and connected in turns.
 	Flapping AbsenceKind = "flapping"
+
+	// The seed determines the severity of the remaining kinds.
+
+	// Lossy: 10 to 90% of the packets between it and other servers are lost.
+	Lossy AbsenceKind = "lossy"
+	// Congested: packets between it and other servers take 0.2 to 2 seconds longer, on links of 256 kbit/s.
+	Congested AbsenceKind = "congested"
+	// CrawlingDisk: its disk is 200 to 2,000 times slower.
+	CrawlingDisk AbsenceKind = "crawling-disk"
+	// FailingDisk: it cannot write files. Its journal may keep failing too, and its process is then restarted each time.
+	FailingDisk AbsenceKind = "failing-disk"
+	// FullDisk: another program keeps its volume full. Its process may be restarted once.
+	FullDisk AbsenceKind = "full-disk"
 )
 
 var (
 	// steadyKinds are the kinds that [Scenario.Absent] draws from.
 	steadyKinds  = []AbsenceKind{Down, CutOff, Deaf, Mute, Distant, Silent, Paused, SlowSyncs, FrozenDisk}
-	absenceKinds = append(slices.Clip(steadyKinds), Flapping)
-	linkKinds    = []AbsenceKind{CutOff, Deaf, Mute, Distant, Flapping}
+	absenceKinds = append(slices.Clip(steadyKinds), Flapping, Lossy, Congested, CrawlingDisk, FailingDisk, FullDisk)
+	linkKinds    = []AbsenceKind{CutOff, Deaf, Mute, Distant, Flapping, Lossy, Congested}
 )
 
 // minFlapTime is the lower limit for [Absence.Cut] and [Absence.Gap].
@@ -81,6 +94,11 @@ const (
 
 // ofLinks reports whether the fault affects only links between servers, so that it may have a Peer.
 func (k AbsenceKind) ofLinks() bool { return slices.Contains(linkKinds, k) }
+
+// OfDisk reports whether the fault affects a server's disk.
+func (k AbsenceKind) OfDisk() bool {
+	return slices.Contains([]AbsenceKind{SlowSyncs, FrozenDisk, CrawlingDisk, FailingDisk, FullDisk}, k)
+}
 
 // covers reports whether the absence includes the link between its server and another server.
 func (a Absence) covers(other int) bool {
@@ -99,7 +117,7 @@ func (a Absence) Affects(from, to int) bool {
 		return inbound
 	case Mute:
 		return outbound
-	case CutOff, Distant, Silent, Flapping:
+	case CutOff, Distant, Silent, Flapping, Lossy, Congested:
 		return inbound || outbound
 	}
 	return false

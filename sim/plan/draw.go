@@ -93,6 +93,8 @@ func (d *drawing) drawSizes(s Scenario) {
 		Partitions: d.size("partitions", s.Cluster.Partitions),
 		Leases:     d.seed.Stream("leases").IntN(4) > 0,
 		Auto:       s.Cluster.Auto,
+		Zones:      d.size("zones", s.Cluster.Zones),
+		Fill:       d.size("fill", s.Cluster.Fill),
 	}
 	d.plan.Cluster.Replication = min(d.size("replication", s.Cluster.Replication), d.plan.Cluster.Nodes)
 	d.counts = Range{d.plan.Cluster.Partitions, d.plan.Cluster.Partitions}

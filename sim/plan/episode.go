@@ -17,10 +17,14 @@ type Episodes struct {
 	// Kinds and Roles, unless empty, restrict the enumeration.
 	Kinds []AbsenceKind `yaml:"kinds"`
 	Roles []Role        `yaml:"roles"`
+	// Companions is how many more faults each episode has, with the role [Companion].
+	Companions Range `yaml:"companions"`
 }
 
 // Enabled reports whether the scenario has episodes.
-func (e Episodes) Enabled() bool { return e.For != 0 || e.Rest != 0 || len(e.Kinds)+len(e.Roles) > 0 }
+func (e Episodes) Enabled() bool {
+	return e.For != 0 || e.Rest != 0 || len(e.Kinds)+len(e.Roles) > 0 || e.Companions != Range{}
+}
 
 // A Role selects the server of an [Absence] when that absence begins.
 type Role string
@@ -37,6 +41,9 @@ const (
 	Follower Role = "follower"
 	// NoReplica holds no replica of the partition.
 	NoReplica Role = "no-replica"
+	// Companion adds a fault to the episode of the previous absence. It hits a server without which every group still has a
+	// majority, preferably in the same zone. The simulator selects that server, and [Absence.Resolve] does not.
+	Companion Role = "companion"
 )
 
 var roles = []Role{SentinelMaster, PartitionLeader, DirectoryLeader, Follower, NoReplica}
@@ -77,9 +84,26 @@ var episodeFaults = []Absence{
 	{Kind: SlowSyncs},
 }
 
+// optionalFaults are enumerated only if [Episodes.Kinds] names them.
+var optionalFaults = []Absence{
+	{Kind: FullDisk},
+	{Kind: Lossy},
+	{Kind: CrawlingDisk},
+	{Kind: Congested},
+	{Kind: FailingDisk},
+	{Kind: Lossy, Links: TwoLinks},
+	{Kind: Congested, Links: TwoLinks},
+	{Kind: Lossy, Links: OneLink},
+	{Kind: Congested, Links: OneLink},
+}
+
 // faultsIn returns the faults to enumerate in a cluster.
 func (e Episodes) faultsIn(c Cluster) []Absence {
-	return slices.DeleteFunc(slices.Clone(episodeFaults), func(a Absence) bool {
+	faults := slices.Clone(episodeFaults)
+	if len(e.Kinds) > 0 {
+		faults = append(faults, optionalFaults...)
+	}
+	return slices.DeleteFunc(faults, func(a Absence) bool {
 		isDuplicate := c.Nodes <= 3 && (a.Links == TwoLinks || a.Links == AllButOneLink) // of all links, and of one link
 		return isDuplicate || (len(e.Kinds) > 0 && !slices.Contains(e.Kinds, a.Kind))
 	})
@@ -112,8 +136,25 @@ func (d *drawing) enumerateEpisodes(e Episodes, lasting Period) {
 			a.Partition = s.IntN(d.plan.Cluster.Partitions)
 		}
 		d.plan.Absent = append(d.plan.Absent, a)
+		d.drawCompanions(a, faults, e.Companions)
 	}
 	d.plan.Lasting = lasting
+}
+
+// drawCompanions adds more faults to the episode of an absence. In half of the episodes they are all alike, as when a zone fails.
+func (d *drawing) drawCompanions(first Absence, faults []Absence, count Range) {
+	s := d.seed.Stream("companions", uint64(first.After))
+	alike := s.Chance(0.5)
+	for range count.Min + s.IntN(count.Max-count.Min+1) {
+		fault := first
+		if !alike {
+			fault = faults[s.IntN(len(faults))]
+		}
+		d.plan.Absent = append(d.plan.Absent, Absence{
+			Kind: fault.Kind, Cut: fault.Cut, Gap: fault.Gap,
+			Role: Companion, Pick: uint64(s.IntN(d.plan.Cluster.Nodes)), After: first.After, For: first.For,
+		})
+	}
 }
 
 // PeriodOf returns the part of the lasting period in which an absence is in force. It is zero if the absence begins at
@@ -185,6 +226,8 @@ func (r Role) isHeldBy(id ring.NodeID, m ring.Map, partition int, leaderOf func(
 		return m.Elastic() && id == leaderOf(ring.Directory)
 	case Follower:
 		return m.Owns(id, partition) && id != leaderOf(partition)
+	case Companion:
+		return false
 	}
 	return !m.Owns(id, partition)
 }
@@ -228,6 +271,8 @@ func (s Scenario) validateEpisodes() error {
 		return badField("episodes.for", "must be between 1s and the length of the lasting period (%v), not %v", length, e.For)
 	case e.Rest <= 0 || e.Rest > s.Duration:
 		return badField("episodes.rest", "must be greater than 0 and at most the duration (%v), not %v", s.Duration, e.Rest)
+	case e.Companions.Min < 0 || e.Companions.Max > MaxNodes:
+		return badField("episodes.companions", "must be in the range 0..%d, not %v", MaxNodes, e.Companions)
 	}
 	for _, kind := range e.Kinds {
 		if !slices.Contains(absenceKinds, kind) {
@@ -245,6 +290,11 @@ func (s Scenario) validateEpisodes() error {
 // validateEpisode checks the absence with index i, which has a role.
 func (p Plan) validateEpisode(path string, i int) error {
 	switch a := p.Absent[i]; {
+	case a.Role == Companion && (i == 0 || a.After != p.Absent[i-1].After || a.For != p.Absent[i-1].For):
+		return badField(path+".role", "is %s, so after and for must be as in the previous absence", Companion)
+	case a.Role == Companion && (a.Links != "" || a.Partition != 0 || a.Peer != 0):
+		return badField(path+".role", "is %s, to which links, partition and peer do not apply", Companion)
+	case a.Role == Companion:
 	case !slices.Contains(roles, a.Role):
 		return badField(path+".role", "%q is not one of %v", a.Role, roles)
 	case !p.Lasting.Enabled():

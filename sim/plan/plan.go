@@ -49,7 +49,9 @@ func (p Plan) NeedsTypes() bool {
 
 // Volume returns the size of the volume of each server, or zero if no volume ever fills up.
 func (p Plan) Volume() int {
-	if p.Limits.Volume == 0 && slices.ContainsFunc(p.Strikes, func(s Strike) bool { return s.Kind == CrowdDisk }) {
+	crowds := func(s Strike) bool { return s.Kind == CrowdDisk }
+	fills := func(a Absence) bool { return a.Kind == FullDisk }
+	if p.Limits.Volume == 0 && (slices.ContainsFunc(p.Strikes, crowds) || slices.ContainsFunc(p.Absent, fills)) {
 		return maxVolume / 4
 	}
 	return p.Limits.Volume
@@ -63,6 +65,11 @@ type Cluster struct {
 	Leases      bool `yaml:"leases"` // whether leaders may answer reads by lease
 	// Auto lets the cluster choose its partition count and its prefix rules, as after `understudy init`.
 	Auto bool `yaml:"auto,omitempty"`
+	// Zones, unless zero, is the number of zones. The seed divides the servers among them, usually unequally.
+	Zones int `yaml:"zones,omitempty"`
+	// Fill is the percentage of its memory limit, or else of its disk space, that the fullest server gets as data at the start.
+	// Partitions get unequal amounts.
+	Fill int `yaml:"fill,omitempty"`
 }
 
 // LanesPerClient is how many operations one client has in flight. The lanes share the client's sessions, so commands of

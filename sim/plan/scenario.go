@@ -60,6 +60,9 @@ type ClusterSize struct {
 	Replication Range `yaml:"replication"` // capped at the number of nodes
 	// Auto lets the cluster choose its partition count and its prefix rules after the start.
 	Auto bool `yaml:"auto"`
+	// Zones and Fill are the ranges of [Cluster.Zones] and [Cluster.Fill].
+	Zones Range `yaml:"zones"`
+	Fill  Range `yaml:"fill"`
 }
 
 // A Workload says what the clients do.

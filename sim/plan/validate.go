@@ -98,19 +98,24 @@ func (s Scenario) validateJoin() error {
 // validateRanges checks the ranges from which a seed draws the size of a run.
 func (s Scenario) validateRanges() error {
 	for _, c := range []struct {
-		name string
-		r    Range
-		max  int
+		name     string
+		r        Range
+		min, max int
 	}{
-		{"cluster.nodes", s.Cluster.Nodes, MaxNodes},
-		{"cluster.partitions", s.Cluster.Partitions, maxPartitions},
-		{"cluster.replication", s.Cluster.Replication, maxReplication},
-		{"workload.clients", s.Workload.Clients, maxClients},
-		{"workload.keys", s.Workload.Keys, maxKeys},
+		{"cluster.nodes", s.Cluster.Nodes, 1, MaxNodes},
+		{"cluster.partitions", s.Cluster.Partitions, 1, maxPartitions},
+		{"cluster.replication", s.Cluster.Replication, 1, maxReplication},
+		{"cluster.zones", s.Cluster.Zones, 0, MaxNodes},
+		{"cluster.fill", s.Cluster.Fill, 0, 100},
+		{"workload.clients", s.Workload.Clients, 1, maxClients},
+		{"workload.keys", s.Workload.Keys, 1, maxKeys},
 	} {
-		if c.r.Min < 1 || c.r.Max > c.max {
-			return badField(c.name, "must be in the range 1..%d, not %d..%d", c.max, c.r.Min, c.r.Max)
+		if c.r.Min < c.min || c.r.Max > c.max {
+			return badField(c.name, "must be in the range %d..%d, not %d..%d", c.min, c.max, c.r.Min, c.r.Max)
 		}
+	}
+	if s.Cluster.Fill.Max > 0 && s.Sizes.Memory.Max+s.Sizes.Volume.Max == 0 {
+		return badField("cluster.fill", "needs a memory limit or a volume size; add a line such as sizes: {memory: 200000}")
 	}
 	return nil
 }
@@ -332,6 +337,8 @@ func (p Plan) validateNumbers() error {
 		{"cluster.nodes", p.Cluster.Nodes, 1, MaxNodes},
 		{"cluster.partitions", p.Cluster.Partitions, 1, maxPartitions},
 		{"cluster.replication", p.Cluster.Replication, 1, p.Cluster.Nodes},
+		{"cluster.zones", p.Cluster.Zones, 0, MaxNodes},
+		{"cluster.fill", p.Cluster.Fill, 0, 100},
 		{"workload.clients", p.Work.Clients, 1, maxClients},
 		{"workload.keys", p.Work.Keys, 1, maxKeys},
 	} {

@@ -118,6 +118,7 @@ func ConditionsOf(p plan.Plan) driver.Conditions {
 		LastingFrom:  p.Lasting.From,
 		FarRoundTrip: farRoundTrip,
 		MemoryBytes:  p.Limits.Memory,
+		Filled:       p.Cluster.Fill > 0,
 		VolumeBytes:  p.Volume(),
 		WrongClocks:  len(p.Clocks) > 0 || slices.ContainsFunc(p.Strikes, changesClock),
 		OldLevel:     slices.ContainsFunc(p.Strikes, func(s plan.Strike) bool { return s.Kind == plan.RollBack }),

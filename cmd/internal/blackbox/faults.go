@@ -43,6 +43,9 @@ func isHealthy(p plan.Plan) bool {
 	limits := p.Limits // these limits make work more frequent, but do not hold it up
 	limits.Snapshot, limits.Trailing, limits.Generation, limits.Segment, limits.Scale, limits.Headroom = 0, 0, 0, 0, 0, 0
 	limits.Memory = 0 // the applications know when the memory is full
+	if p.Cluster.Fill > 0 && p.Limits.Memory > 0 {
+		limits.Volume = 0 // only another program fills it
+	}
 	isDistant := func(l plan.SlowLink) bool { return l.Wait > maxDelay }
 	healthyLinks := p.Network.Loss <= maxLoss && p.Network.Latency <= maxDelay && !slices.ContainsFunc(p.SlowLinks, isDistant)
 	healthyNodes := p.Disk.Sync <= maxDelay && p.Disk.Open <= maxOpen && len(p.Machines) == 0
@@ -90,6 +93,8 @@ func effectsOf(s plan.Strike, address func(node int) string) []driver.Fault {
 
 func effectsOfAbsence(a plan.Absence, servers int, address func(node int) string) (faults []driver.Fault) {
 	f := driver.Fault{Period: driver.Period{From: a.From, To: a.To}, Effect: driver.CutOff, Node: address(a.Node)}
+	f.Spare, f.FullDisk = a.Role == plan.Companion, a.Kind == plan.FullDisk
+	f.Lossy = a.Kind == plan.Lossy || a.Kind == plan.Congested
 	switch {
 	case a.Peer != 0:
 		for peer := 1; peer <= servers; peer++ {
@@ -105,7 +110,7 @@ func effectsOfAbsence(a plan.Absence, servers int, address func(node int) string
 		f.Effect = driver.Down
 	case a.Kind == plan.Silent || a.Kind == plan.Paused:
 		f.Silent, f.Unreachable = true, true
-	case a.Kind == plan.Distant || a.Kind == plan.SlowSyncs || a.Kind == plan.FrozenDisk:
+	case a.Kind == plan.Distant || a.Kind.OfDisk() || f.Lossy:
 		f.Effect = driver.Impaired
 	}
 	return []driver.Fault{f}

@@ -144,5 +144,6 @@ func mayEvict(c driver.Conditions) bool {
 func mayHaveUsers(c driver.Conditions) bool { return c.AtNewestLevel() && !c.Static }
 
 func mayRunApplications(c driver.Conditions) bool {
-	return c.AtNewestLevel() && c.VolumeBytes == 0 && (c.MemoryBytes == 0 || c.LastingFrom > 0)
+	hasDiskSpace := c.VolumeBytes == 0 || (c.Filled && c.MemoryBytes > 0) // the memory limit then bounds the data
+	return c.AtNewestLevel() && hasDiskSpace && (c.MemoryBytes == 0 || c.LastingFrom > 0)
 }

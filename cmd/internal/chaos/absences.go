@@ -40,7 +40,7 @@ func (r *run) keepAway(period plan.Period) (back func()) {
 		a = a.Resolve(r.view.Map, r.view.Leader)
 		f := &Fault{Strike: plan.Strike{Kind: absence}, Outcome: NoTarget, From: r.now(), Until: r.now(), absence: a}
 		r.faults = append(r.faults, f)
-		if needsSimulatedDisk(a) {
+		if whyNotAbsent(a) != "" {
 			f.Outcome = Unsupported
 			continue
 		}
@@ -60,8 +60,15 @@ func (r *run) keepAway(period plan.Period) (back func()) {
 	}
 }
 
-func needsSimulatedDisk(a plan.Absence) bool {
-	return a.Kind == plan.SlowSyncs || a.Kind == plan.FrozenDisk
+// whyNotAbsent returns why an absence cannot be injected, or "" if it can.
+func whyNotAbsent(a plan.Absence) string {
+	switch {
+	case a.Kind.OfDisk():
+		return needsDisk
+	case a.Kind == plan.Lossy || a.Kind == plan.Congested:
+		return needsSimulator
+	}
+	return ""
 }
 
 // toleratesAbsence reports whether every group has a working majority without some nodes, and no membership change is

@@ -80,10 +80,11 @@ type Omission struct {
 
 // The reasons for an omission.
 const (
-	needsDisk   = "needs a simulated disk"
-	needsClock  = "all nodes share this machine's clock"
-	needsInside = "cannot be controlled from outside a node"
-	needsFlag   = "serve has no such setting"
+	needsDisk      = "needs a simulated disk"
+	needsClock     = "all nodes share this machine's clock"
+	needsInside    = "cannot be controlled from outside a node"
+	needsFlag      = "serve has no such setting"
+	needsSimulator = "only the simulator supports it"
 )
 
 // whyNot returns why a kind of fault cannot be injected, or "" if it can.
@@ -122,8 +123,11 @@ func (c Config) Omissions() (list []Omission) {
 		add(s.Kind == plan.LoseVolume && s.Reverts, "the return of a lost volume", needsDisk)
 	}
 	for _, a := range p.Absent {
-		add(needsSimulatedDisk(a), "absent: "+string(a.Kind), needsDisk)
+		add(whyNotAbsent(a) != "", "absent: "+string(a.Kind), whyNotAbsent(a))
+		add(a.Role == plan.Companion, "episodes.companions", needsSimulator)
 	}
+	add(p.Cluster.Zones > 0, "cluster.zones", needsSimulator)
+	add(p.Cluster.Fill > 0, "cluster.fill", needsSimulator)
 	add(p.Drill != "", "drill "+string(p.Drill), needsInside)
 	add(p.Network.Duplicate > 0, "network.duplicate", "TCP delivers data once and in order")
 	add(p.Network.Reorder > 0, "network.reorder", "TCP delivers data once and in order")

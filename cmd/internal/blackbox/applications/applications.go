@@ -72,7 +72,7 @@ func Run(w *driver.Workload) {
 	} else {
 		w.Spawn(driver.Options{Steady: true}, a.deploy)
 	}
-	if w.Conditions.MemoryBytes > 0 {
+	if w.Conditions.MemoryBytes > 0 && !w.Conditions.Filled {
 		w.Spawn(driver.Options{Steady: true}, a.carryBallast)
 	}
 	idle := &idleWorkers{applications: a}
@@ -221,6 +221,10 @@ func (r *role) write() {
 	commands := []driver.Command{driver.Read("GET", driver.Pick(r.Rand, r.app.counters)), driver.Write("INCR", driver.Pick(r.Rand, r.app.counters))}
 	if !r.app.reconnects {
 		commands = append(commands, driver.Write("RPUSH", r.app.queue(), "job"), driver.Write("PUBLISH", r.app.channel(), "news"))
+	}
+	if r.Conditions.Filled { // scripts and work across partitions have their own rules on full nodes
+		const script = "redis.call('incr', KEYS[1]) return redis.call('set', KEYS[2], 'x', 'px', 300)"
+		commands = append(commands, driver.Write("EVAL", script, 2, driver.Pick(r.Rand, r.app.counters), Name+":lease:"+r.app.name))
 	}
 	began := r.Now()
 	results := r.Pipeline(commands...)

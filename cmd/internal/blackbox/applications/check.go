@@ -27,6 +27,8 @@ const (
 const (
 	// serviceTime is the guarantee: how soon after a fault every application is served again.
 	serviceTime = 10 * time.Second
+	// containTime is how long a full disk or a lossy link of a minority may make requests fail.
+	containTime = 30 * time.Second
 	// steadyPause is the longest pause of an application that keeps being served. It allows for two silent Sentinels.
 	steadyPause = 4 * time.Second
 	// staleTime is how long a node must have been cut off before it has certainly dropped its blocked clients.
@@ -130,6 +132,11 @@ func (h *serviceHistory) checkServed(t *serviceTrack, stable driver.Period) []ch
 		allowed += t.timeout
 	}
 	due, longest := max(stable.From+allowed, h.fullUntil+staleTime), steadyPause
+	for _, f := range faults {
+		if f.FullDisk || f.Lossy {
+			due = max(due, f.From+containTime)
+		}
+	}
 	// Cuts that depose no leader are packet loss, and the simulated network does not retransmit the messages of nodes.
 	losesPackets := func(f driver.Fault) bool { return f.FlapTime > 0 && f.FlapTime < noticedCutTime }
 	isLossy := slices.ContainsFunc(faults, losesPackets)

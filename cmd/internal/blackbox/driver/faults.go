@@ -37,6 +37,12 @@ type Fault struct {
 	FlapTime time.Duration
 	// Unreachable is set if the node's process certainly receives nothing from clients.
 	Unreachable bool
+	// FullDisk is set if another program keeps the node's volume full.
+	FullDisk bool
+	// Lossy is set if the links lose packets or are congested, but still work at times.
+	Lossy bool
+	// Spare is set if every group is known to keep its majority without the node, whatever [Faults.Tolerated] is.
+	Spare bool
 }
 
 // Faults lists the faults that were injected into a cluster during a run.
@@ -74,10 +80,10 @@ func (f Faults) Of(node string, p Period) []Fault {
 }
 
 // LeaveHealthy reports whether a node is healthy throughout a period. One broken link is allowed, because nodes relay
-// around it.
+// around it. They keep using a lossy link, so one of its ends must give up its clients.
 func (f Faults) LeaveHealthy(node string, p Period) bool {
 	own := f.Of(node, p)
-	return len(own) == 0 || (len(own) == 1 && own[0].Effect == BrokenLink)
+	return len(own) == 0 || (len(own) == 1 && own[0].Effect == BrokenLink && !own[0].Lossy)
 }
 
 // Beginnings counts the distinct times in a period at which faults begin.
@@ -100,7 +106,10 @@ func (f Faults) KeepMajority(p Period) bool {
 // LeaveMajority reports whether, at a given time, every group has a majority of healthy replicas that can reach each
 // other.
 func (f Faults) LeaveMajority(at time.Duration) bool {
-	isHarmless := func(one Fault) bool { return !one.Contains(at) || one.Effect == Election }
+	isHarmless := func(one Fault) bool {
+		spares := func(other Fault) bool { return other.Spare && other.Node == one.Node && other.Contains(at) }
+		return !one.Contains(at) || one.Effect == Election || slices.ContainsFunc(f.List, spares)
+	}
 	return confined(slices.DeleteFunc(slices.Clone(f.List), isHarmless), f.Tolerated)
 }
 

@@ -1,0 +1,185 @@
+package cluster
+
+import (
+	"slices"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv/controller"
+	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/raft/message"
+	"github.com/understudy-kv/understudy/ring"
+	"github.com/understudy-kv/understudy/sim"
+	"github.com/understudy-kv/understudy/sim/check"
+)
+
+// This file checks the moves that no operator has asked for. It measures the committed data, and uses neither the nodes'
+// reports nor the controller's reasons.
+
+const (
+	// healedPercent is the part of a memory limit that automatic healing may fill, according to the manual.
+	healedPercent = 85
+	// reportAge is how outdated a controller's knowledge of a partition's size may be.
+	reportAge = 5 * time.Second
+)
+
+// A moveWatch holds what the check remembers of the past.
+type moveWatch struct {
+	run *run
+	// sizes holds the recent sizes of each group, in order.
+	sizes map[check.Group][]sizeSample
+	// copies is the most replicas that each partition has had, up to the replication factor.
+	copies map[int]int
+	// evicts is set once the cluster is a cache, which makes its own room.
+	evicts bool
+}
+
+// A sizeSample is the memory that a partition took until some time.
+type sizeSample struct {
+	until time.Duration
+	bytes int
+}
+
+// watchMoves checks each move at the moment when a controller proposes it.
+func (r *run) watchMoves() {
+	if r.plan.Limits.Memory+r.plan.Volume() == 0 {
+		return
+	}
+	w := &moveWatch{run: r, sizes: map[check.Group][]sizeSample{}, copies: map[int]int{}}
+	r.world.Observe(sim.KindsOf(sim.Shown, sim.Sent), func(e *sim.Event) {
+		switch m := e.Message.(type) {
+		case Applied:
+			w.recordSize(check.Group(m.Group))
+		case MapChange:
+			for p, owners := range m.After.Owners {
+				w.copies[p] = min(max(w.copies[p], len(owners)), m.After.Replicas)
+			}
+		case message.Request:
+			if e.From.Name == controller.Name && e.To == peerOf(e.Node, ring.Directory) {
+				c, _ := directory.DecodeCommand(m.Body) // an invalid command has no steps
+				w.checkSteps(c.Steps)
+			}
+		}
+	})
+}
+
+// recordSize is called before a replica applies an entry.
+func (w *moveWatch) recordSize(g check.Group) {
+	sample, samples := sizeSample{until: w.run.world.Now()}, w.sizes[g]
+	if store := w.run.monitor.newest[g]; store != nil {
+		summary := store.Summary()
+		sample.bytes, w.evicts = int(summary.MemoryBytes), w.evicts || summary.Evictable > 0
+	}
+	for len(samples) > 0 && samples[0].until < sample.until-reportAge {
+		samples = samples[1:]
+	}
+	w.sizes[g] = append(samples, sample)
+}
+
+// A sizeRange is the least and the most that something may have measured within reportAge.
+type sizeRange struct{ least, most int }
+
+func (a sizeRange) plus(b sizeRange) sizeRange { return sizeRange{a.least + b.least, a.most + b.most} }
+
+func (a sizeRange) scaled(times, over int) sizeRange {
+	scale := func(n int) int { return int(int64(n) * int64(times) / int64(max(over, 1))) }
+	return sizeRange{scale(a.least), scale(a.most)}
+}
+
+func (w *moveWatch) recentMemory(p int) sizeRange {
+	size := sizeRange{w.run.partitionBytes(p), w.run.partitionBytes(p)}
+	for _, sample := range w.sizes[groupAt(p)] {
+		if sample.until >= w.run.world.Now()-reportAge {
+			size = sizeRange{min(size.least, sample.bytes), max(size.most, sample.bytes)}
+		}
+	}
+	return size
+}
+
+// memoryPercent returns how much of its memory limit a server uses once the moves of a map are complete, before it drops any replica.
+func (w *moveWatch) memoryPercent(m ring.Map, id ring.NodeID) (held sizeRange) {
+	limit := w.run.memoryLimit(actors.NodeID(id), w.run.plan.Limits.Memory)
+	for p := range m.Owners {
+		if limit > 0 && slices.Contains(m.Holders(p), id) {
+			held = held.plus(w.recentMemory(p))
+		}
+	}
+	return held.scaled(100, limit)
+}
+
+// diskPercent is like memoryPercent, for the seven eighths of a volume that data may use. The largest snapshot counts twice.
+func (w *moveWatch) diskPercent(m ring.Map, id ring.NodeID) (held sizeRange) {
+	r, largest := w.run, sizeRange{}
+	if r.plan.Volume() == 0 || !r.runs(id) {
+		return held
+	}
+	for p := range m.Owners {
+		if slices.Contains(m.Holders(p), id) {
+			size := w.recentMemory(p).scaled(r.privateReplicas[groupAt(p)].snapshotBytes(), r.partitionBytes(p))
+			held, largest = held.plus(size), sizeRange{max(largest.least, size.least), max(largest.most, size.most)}
+		}
+	}
+	return held.plus(largest).scaled(100, int(r.disks[actors.NodeID(id)].Space().Capacity/8*7))
+}
+
+// checkSteps checks the moves of a proposal. The directory group ignores a proposal that is based on an outdated map.
+func (w *moveWatch) checkSteps(steps directory.Steps) {
+	before := w.run.newestMap()
+	if steps.Epoch != before.Epoch || w.evicts {
+		return
+	}
+	m := before
+	for _, move := range steps.Moves {
+		p := move.Partition
+		if _, isRedirected := before.Move(p); p == ring.Directory || m.Spare(p) || isRedirected {
+			continue
+		}
+		m.Moves = append(slices.Clone(m.Moves), move)
+		slices.SortFunc(m.Moves, func(a, b ring.Move) int { return a.Partition - b.Partition })
+		for _, id := range ring.Without(move.To, m.Owners[p]) {
+			if !w.isRequested(m, p, id) {
+				w.checkRoom(m, move, id)
+			}
+		}
+	}
+}
+
+// isRequested reports whether a move of partition p serves a drain, a removal, a replacement or a higher replication factor.
+func (w *moveWatch) isRequested(m ring.Map, p int, destination ring.NodeID) bool {
+	newcomer, _ := m.Member(destination)
+	return w.copies[p] < m.Replicas || slices.ContainsFunc(m.Owners[p], func(id ring.NodeID) bool {
+		owner, _ := m.Member(id)
+		return owner.State != ring.Active || id == newcomer.Replaces
+	})
+}
+
+// checkRoom checks the destination of an automatic move, which the map includes.
+func (w *moveWatch) checkRoom(m ring.Map, move ring.Move, id ring.NodeID) {
+	require := func(purpose, resource string, used sizeRange, level int) {
+		if used.least > level {
+			w.run.failf(check.MovesLeaveRoom, "%s fills a node beyond the documented level\n%v takes node %d to %d%% of its %s; the level is %d%%",
+				purpose, groupAt(move.Partition), id, used.least, resource, level)
+		}
+	}
+	owners := m.Owners[move.Partition]
+	survivors := slices.DeleteFunc(slices.Clone(owners), func(o ring.NodeID) bool {
+		owner, _ := m.Member(o)
+		return owner.Down || owner.Downtime >= m.Settings.Grace
+	})
+	hasRoom := func(o ring.NodeID) bool {
+		const diskMargin = 15 // for a node's other files, and its cautious estimates
+		isHealthy := w.run.runs(o) && w.run.world.Up(actors.NodeID(o)) && len(w.run.disks[actors.NodeID(o)].InForce()) == 0
+		return isHealthy && w.memoryPercent(m, o).most < healedPercent && w.diskPercent(m, o).most < healedPercent-diskMargin
+	}
+	switch {
+	case len(move.To) == len(owners) && slices.Contains(survivors, ring.Without(owners, move.To)[0]):
+		level := reservePercent
+		for _, o := range owners { // a move may relieve a fuller server
+			level = max(level, min(w.memoryPercent(m, o).most, 100))
+		}
+		require("rebalancing", "memory limit", w.memoryPercent(m, id), level)
+	case slices.ContainsFunc(survivors, hasRoom): // otherwise the partition has no room for writes anyway
+		require("healing", "memory limit", w.memoryPercent(m, id), healedPercent)
+		require("healing", "disk space for data", w.diskPercent(m, id), healedPercent)
+	}
+}

@@ -1,0 +1,76 @@
+package cluster
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/sim"
+	"github.com/understudy-kv/understudy/sim/check"
+	"github.com/understudy-kv/understudy/sim/plan"
+)
+
+// renewPause is how often a lasting fault of a disk is renewed.
+const renewPause = 50 * time.Millisecond
+
+// renew calls f now and after every pause, until the returned function is called.
+func (r *run) renew(pause time.Duration, f func()) (stop func()) {
+	stopped := false
+	var next func()
+	next = func() {
+		if !stopped {
+			f()
+			r.world.After(pause, next)
+		}
+	}
+	next()
+	return func() { stopped = true }
+}
+
+// crawlDisk injects [plan.CrawlingDisk].
+func (r *run) crawlDisk(n actors.NodeID, severity *sim.Stream) (lift func()) {
+	factor := slowFactor * (2 + severity.IntN(19))
+	r.world.Note(fmt.Sprintf("the disk of node %v is %d times slower", n, factor))
+	r.monitor.inexact(check.Node(n))
+	return r.disks[n].Slow(factor)
+}
+
+// keepDiskFailing injects [plan.FailingDisk].
+func (r *run) keepDiskFailing(n actors.NodeID, severity *sim.Stream) (lift func()) {
+	stopFiles, stopSyncs := r.renew(renewPause, r.disks[n].FailFile), func() {}
+	if severity.Chance(0.5) {
+		r.monitor.excused[n] = true
+		stopSyncs = r.renew(severity.Between(time.Second, 5*time.Second), func() {
+			r.restartHalted(n)
+			r.disks[n].FailSync()
+		})
+	}
+	return func() {
+		stopFiles()
+		stopSyncs()
+		r.repairDisk(n)()
+	}
+}
+
+// keepDiskFull injects [plan.FullDisk]. The other program also takes the space that the node frees.
+func (r *run) keepDiskFull(n actors.NodeID, severity *sim.Stream) (lift func()) {
+	var releases []func()
+	restarts, restartAt := severity.Chance(0.4), r.world.Now()+severity.Between(0, containLimit)
+	stop := r.renew(renewPause, func() {
+		if r.disks[n].Space().Free > 0 {
+			releases = append(releases, r.disks[n].Occupy(0))
+		}
+		if now := r.world.Now(); restarts && now >= restartAt {
+			restarts = false
+			r.struck = append(r.struck, &plan.Strike{At: now, Kind: plan.Crash, Target: plan.On(int(n)), Struck: int(n)})
+			r.world.Crash(n)
+			r.boot(n)
+		}
+	})
+	return func() {
+		stop()
+		for _, release := range releases {
+			release()
+		}
+	}
+}
