@@ -87,7 +87,7 @@ func (n *Node) handOver(ctx actors.Context) {
 // lastResorts returns the members that should take over only if no other member can.
 func (n *Node) lastResorts() (list peer.LastResorts) {
 	for _, m := range n.config.Map.Members {
-		if m.LeadsLast() || slices.Contains(n.distant, m.ID) {
+		if m.LeadsLast() || slices.Contains(n.distant, m.ID) || slices.Contains(n.withdrawn, actors.NodeID(m.ID)) {
 			list = append(list, raft.ID(m.ID))
 		}
 	}

@@ -70,6 +70,8 @@ type Heartbeat struct {
 	// Clock is the sender's monotonic time. Echo is the Clock of the receiver's last heartbeat plus the time since that
 	// arrived, or zero. The receiver subtracts Echo from its own time to get the round trip.
 	Clock, Echo time.Duration
+
+	links linkReport // it needs an Epoch
 }
 
 // String prints the numbers as they appear in logs.
@@ -122,6 +124,8 @@ type heartbeats struct {
 	flapping bool           // as last reported to the watcher
 	distant  distantMembers // as last reported to the owner
 
+	withdrawal withdrawal
+
 	cluster   ring.Map
 	upgraded  upgraded        // as last reported to the owner
 	ahead     []actors.NodeID // nodes that have reported a higher epoch since the last tick
@@ -166,9 +170,10 @@ type member struct {
 	lastHeartbeat time.Duration
 	hearing       wire.Hearing
 	link          linkMeter
-	steady        bool   // as in its last heartbeat
-	upgraded      bool   // its last heartbeat had an epoch
-	level         uint64 // the feature level that its binary supports
+	report        linkReport // as in its last heartbeat
+	steady        bool       // as in its last heartbeat
+	upgraded      bool       // its last heartbeat had an epoch
+	level         uint64     // the feature level that its binary supports
 	capacity      capacity
 	// knownOn is the ID of the member's disk that holds a record of this node, or zero until the member has reported
 	// that. If wasNew is set, the member had not joined when it wrote the record.
@@ -290,6 +295,7 @@ func (h *heartbeats) tick(ctx actors.Context) {
 	if late && h.checked > 0 {
 		ctx.Mark(markHeartbeatsLate)
 	}
+	h.withdrawal.ticks.add(now, now-h.checked, h.interval)
 	h.checked = now
 	for i := range h.members {
 		m := &h.members[i]
@@ -306,6 +312,7 @@ func (h *heartbeats) tick(ctx actors.Context) {
 		h.send(ctx, m.id)
 	}
 	h.detectFlapping(ctx)
+	h.judgeLinks(ctx)
 	h.reportDistances(ctx)
 	h.fetchMap(ctx)
 	h.writeRevisions(ctx)
@@ -351,6 +358,7 @@ func (h *heartbeats) send(ctx actors.Context, to actors.NodeID) {
 	if h.cluster.Elastic() {
 		b.Epoch, b.Deaf, b.Level = h.cluster.Epoch, m.hearing.Silent, h.maxLevel
 		b.Steady = h.majority.isSteady(ctx.Now())
+		b.links = linkReport{poor: m.link.poor, trouble: h.withdrawal.trouble, standing: h.withdrawal.standing}
 	}
 	ctx.Send(actors.Ref{Node: to, Name: heartbeatsName}, b)
 }
@@ -409,11 +417,12 @@ func (h *heartbeats) recordContact(ctx actors.Context, m *member, b Heartbeat) {
 		m.hearing.Deaf = b.Deaf
 		h.reportReach(ctx)
 	}
-	m.upgraded, m.steady = b.Epoch > 0, b.Steady
+	m.upgraded, m.steady, m.report = b.Epoch > 0, b.Steady, b.links
 	h.reportUpgraded(ctx)
 	h.noteCapacity(ctx, m, b)
 	if m.run == b.RunID {
 		m.hearing.Count(m.heard-m.lastHeartbeat, h.interval)
+		m.link.misses.add(m.heard, m.heard-m.lastHeartbeat, h.interval)
 	} else {
 		m.link = linkMeter{}
 	}
@@ -467,7 +476,7 @@ func (h *heartbeats) hearings(now time.Duration) hearings {
 		if !m.hearing.Silent {
 			h.describeLink(&m.hearing, &m, now)
 		}
-		m.hearing.Flapping = m.link.flaps.isFlapping(now)
+		m.hearing.Flapping = m.link.flaps.isFlapping(now) || h.withdrawal.standing == withdrawn // this keeps roles away
 		if m.hearing.Broken() {
 			m.hearing.LastRoundTrip = m.link.roundTrip()
 		}
@@ -503,6 +512,9 @@ func (b Heartbeat) AppendTo(buf []byte) []byte {
 	buf = field.AppendBool(buf, 42, b.Quota.Suffices)
 	buf = field.AppendNumber(buf, 43, uint64(b.Quota.WriteBytes))
 	buf = field.AppendBool(buf, 50, b.Steady)
+	buf = field.AppendBool(buf, 60, b.links.poor)
+	buf = field.AppendNumber(buf, 61, b.links.trouble)
+	buf = field.AppendNumber(buf, 62, uint64(b.links.standing))
 	if b.Introduction != "" {
 		buf = field.AppendElement(buf, 19, []byte(b.Introduction))
 	}
@@ -566,6 +578,12 @@ func DecodeHeartbeat(buf []byte) (Heartbeat, error) {
 			b.Quota.WriteBytes = int(min(d.Uint(), math.MaxInt))
 		case 50:
 			b.Steady = d.Bool()
+		case 60:
+			b.links.poor = d.Bool()
+		case 61:
+			b.links.trouble = d.Uint()
+		case 62:
+			b.links.standing = standing(d.Byte())
 		case 30:
 			b.Clock = time.Duration(min(d.Uint(), math.MaxInt64))
 		case 31:

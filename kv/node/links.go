@@ -30,6 +30,8 @@ type linkMeter struct {
 	roundTrips     []time.Duration // oldest first
 	lapses         []time.Duration // when the member was heard again after a silence, oldest first
 	flaps          flapDetector
+	misses         missCounter
+	poor           bool // see withdrawal.go
 	isLong         bool // the round trip has reached [reach.RemoteDelay], and has not fallen to half of that since
 }
 
@@ -72,6 +74,11 @@ func (l *linkMeter) roundTrip() time.Duration {
 	return slices.Min(l.roundTrips)
 }
 
+// isTooSlow reports whether all recent round trips took at least half of the election timeout.
+func (l *linkMeter) isTooSlow(timeout time.Duration) bool {
+	return len(l.roundTrips) == roundTripSamples && l.roundTrip() >= timeout/2
+}
+
 // distantMembers reports to the heartbeats' owner which members are clearly farther away than the nearest working member.
 type distantMembers []ring.NodeID
 
@@ -106,12 +113,14 @@ func (h *heartbeats) reportDistances(ctx actors.Context) {
 // describeLink adds the measurements of the link to a member that is not silent to its hearing.
 func (h *heartbeats) describeLink(hearing *wire.Hearing, m *member, now time.Duration) {
 	hearing.Overdue = m.run == 0 || now-m.lastHeartbeat > overdueIntervals*h.interval
-	if samples := m.link.roundTrips; len(samples) > 0 && !hearing.Deaf {
+	if len(m.link.roundTrips) > 0 && !hearing.Deaf {
 		hearing.RoundTrip = m.link.roundTrip()
-		hearing.TooSlow = len(samples) == roundTripSamples && hearing.RoundTrip >= h.timeout/2
+		hearing.TooSlow = m.link.isTooSlow(h.timeout)
 	}
 	if lapses := m.link.lapses; len(lapses) == unstableLapses {
 		first, last := lapses[0], lapses[len(lapses)-1]
 		hearing.Unstable = last-first <= lapseWindow*h.timeout && now-last <= calmTimeouts*h.timeout
 	}
+	causesWithdrawal := m.link.poor && (h.withdrawal.standing == withdrawn || m.report.standing == withdrawn)
+	hearing.Unstable = hearing.Unstable || (causesWithdrawal && !hearing.TooSlow)
 }

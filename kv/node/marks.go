@@ -9,6 +9,7 @@ import (
 const (
 	markRepeated        = "node/command-repeated"
 	markMemberSilent    = "node/member-silent"
+	markWithdrawn       = "node/withdrawn"
 	markMemberBack      = "node/member-back"
 	markMemberRestarted = "node/member-reborn"
 	markHeartbeatsLate  = "node/pulse-late"
@@ -31,6 +32,7 @@ func Marks() []actors.Mark {
 	return append([]actors.Mark{
 		{Name: markRepeated, Meaning: "a duplicate command in the log was answered from its session's saved reply"},
 		{Name: markMemberSilent, Meaning: "another node was silent for an election timeout"},
+		{Name: markWithdrawn, Meaning: "a node gave up its clients and roles because its links were lossy or too slow"},
 		{Name: markMemberBack, Meaning: "a node that was silent responded again"},
 		{Name: markMemberRestarted, Meaning: "another node restarted before it was detected as down"},
 		{Name: markHeartbeatsLate, Meaning: "a node that had been suspended did not mark other nodes as silent"},

@@ -42,12 +42,13 @@ type Node struct {
 	groups       addedGroups
 	// owners and leaders are newer than config.Map. Both are replaced, never changed in place, because replies refer to
 	// them.
-	owners  [][]ring.NodeID
-	leaders []ring.NodeID
-	clock   peer.ClockOffset // the latest offset and the highest stamp that a peer has reported
-	survey  survey
-	silent  []actors.NodeID // members that send no heartbeats
-	distant distantMembers
+	owners    [][]ring.NodeID
+	leaders   []ring.NodeID
+	clock     peer.ClockOffset // the latest offset and the highest stamp that a peer has reported
+	survey    survey
+	silent    []actors.NodeID // members that send no heartbeats
+	distant   distantMembers
+	withdrawn withdrawnMembers
 	// members lists the map's members, sorted. unmet lists the members that have not recorded this node's current run.
 	// Both are replaced, never changed in place.
 	members, unmet  []actors.NodeID
@@ -208,6 +209,8 @@ func (n *Node) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		ctx.Send(n.local(heartbeatsName), watchReach{from})
 	case distantMembers:
 		n.distant = m
+	case withdrawnMembers:
+		n.noteWithdrawals(ctx, m)
 	case linkBecameLong:
 		if n.config.Map.Span() > 1 {
 			n.alertController(ctx)

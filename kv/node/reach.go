@@ -15,7 +15,7 @@ func (h *heartbeats) reportReach(ctx actors.Context) {
 	if h.watcher == (actors.Ref{}) {
 		return
 	}
-	r := wire.Reach{Flapping: h.flapping}
+	r := wire.Reach{Flapping: h.flapping || h.withdrawal.standing == withdrawn, Withdrawn: h.withdrawal.members}
 	for i := range h.members {
 		if m := &h.members[i]; m.hearing.Broken() {
 			r.Unreachable = append(r.Unreachable, m.id)

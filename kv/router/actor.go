@@ -289,7 +289,7 @@ func (a *Actor) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 	case wire.MasterReport:
 		ctx.Send(actors.Ref{Node: a.config.Home, Name: wire.Name}, m)
 	case wire.Reach:
-		a.service.flapping = m.Flapping
+		a.service.reach = m
 		a.checkService(m.Unreachable)
 	case Contact:
 		sendMapRequest(ctx, m.Node)

@@ -27,11 +27,14 @@ type Service struct {
 	Troubled bool
 	// Flapping says that the node is out of service because of [wire.Reach.Flapping].
 	Flapping bool
+	// Withdrawn is [wire.Reach.Withdrawn].
+	Withdrawn []actors.NodeID
 }
 
 func (s Service) equal(other Service) bool {
 	sameState := s.CutOff == other.CutOff && s.OutOfService == other.OutOfService && s.Troubled == other.Troubled
-	return sameState && s.Flapping == other.Flapping && slices.Equal(s.Unreachable, other.Unreachable)
+	sameNodes := slices.Equal(s.Unreachable, other.Unreachable) && slices.Equal(s.Withdrawn, other.Withdrawn)
+	return sameState && s.Flapping == other.Flapping && sameNodes
 }
 
 // WatchService asks an [Actor] with an [ActorConfig.Home] to keep track of its [Service]. Until then, the node always
@@ -66,8 +69,8 @@ type serviceState struct {
 	dependents  list[*Call]   // the calls that fail when the service ends, the oldest first
 	checkedAt   time.Duration
 	cutTime     time.Duration
-	outages     int  // how often cuts have ended the service since cutTime was last zero
-	flapping    bool // as the heartbeats have last reported
+	outages     int        // how often cuts have ended the service since cutTime was last zero
+	reach       wire.Reach // as the heartbeats have last reported
 	wakingUntil time.Duration
 	calmAt      time.Duration // when it is no longer troubled
 	timer       timer
@@ -113,7 +116,8 @@ func (a *Actor) checkService(unreachable []actors.NodeID) {
 		s.cutTime = max(s.cutTime-elapsed, 0)
 	}
 
-	next := Service{Unreachable: unreachable, CutOff: reach.IsCutOff(&a.maps.current.Map, a.layout.Span(), unreachable), Flapping: s.flapping}
+	next := Service{Unreachable: unreachable, CutOff: reach.IsCutOff(&a.maps.current.Map, a.layout.Span(), unreachable)}
+	next.Flapping, next.Withdrawn = s.reach.Flapping, s.reach.Withdrawn
 	atLimit := next.CutOff && s.cutTime == maxCutTime
 	switch {
 	case s.cutTime == 0:

@@ -10,7 +10,10 @@ type WatchReach struct{}
 type Reach struct {
 	Unreachable []actors.NodeID
 	// Flapping reports that the node has repeatedly lost most of its links, while a majority of the members has not.
+	// It is also set if the node is among Withdrawn.
 	Flapping bool
+	// Withdrawn lists the members that are out of service because their links are lossy or too slow. It must not be changed.
+	Withdrawn []actors.NodeID
 }
 
 // Broken reports whether messages are lost in at least one direction between the two nodes.

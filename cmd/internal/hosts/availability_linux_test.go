@@ -1,6 +1,7 @@
 package hosts
 
 import (
+	"cmp"
 	"io"
 	"slices"
 	"sync"
@@ -18,6 +19,8 @@ const (
 	calmTime  = 8 * time.Second
 	faultTime = 22 * time.Second
 	afterTime = 8 * time.Second
+	// poorLinkTime replaces faultTime for lossy links, for which the guarantee allows 30 seconds.
+	poorLinkTime = 50 * time.Second
 )
 
 // An outage is a fault that leaves a healthy majority.
@@ -29,6 +32,8 @@ type outage struct {
 	inject func(c *cluster, master host, others []host) []driver.Fault
 	// lift, unless nil, ends a fault that is not a rule of the firewall.
 	lift func(c *cluster, master host, others []host)
+	// lasts, unless zero, replaces faultTime.
+	lasts time.Duration
 	// harmless means that the cluster could tolerate another failure, so that 'status --check' may pass.
 	harmless bool
 }
@@ -117,6 +122,13 @@ var outages = []outage{
 		c.delay(others[0], 100*time.Millisecond)
 		return fault(driver.Impaired, others[0])
 	}},
+	{name: "lossy-master-of-five", flags: "--partitions 16", lasts: poorLinkTime, inject: func(c *cluster, master host, others []host) []driver.Fault {
+		for _, other := range others {
+			c.drop(other, "numgen random mod 100 < 25 ip saddr "+master.ip())
+			c.drop(master, "numgen random mod 100 < 25 ip saddr "+other.ip())
+		}
+		return []driver.Fault{{Effect: driver.Impaired, Node: master.address(redisPort), Lossy: true}}
+	}},
 	{name: "packet-loss", harmless: true, inject: losePackets},
 	{name: "packet-loss-of-five", flags: "--partitions 16", harmless: true, inject: losePackets},
 }
@@ -129,7 +141,7 @@ func TestApplications(t *testing.T) {
 }
 
 func (o outage) run(n *network) {
-	t, nodes := n.t, 3
+	t, nodes, lasts := n.t, 3, cmp.Or(o.lasts, faultTime)
 	if o.flags != "" {
 		nodes = 5
 	}
@@ -144,7 +156,7 @@ func (o outage) run(n *network) {
 	clients.Go(func() {
 		report = blackbox.Run(t.Context(), blackbox.Config{
 			Cluster: c, Seed: *seed, Workloads: []string{blackbox.ApplicationsWorkload, "appends", "events", "pubsub", "queues"},
-			Duration: calmTime + faultTime + afterTime, Healed: healed, Pause: 200 * time.Millisecond,
+			Duration: calmTime + lasts + afterTime, Healed: healed, Pause: 200 * time.Millisecond,
 			Conditions: driver.Conditions{LargeBytes: 4 << 20},
 			Faults:     func() driver.Faults { return driver.Faults{Tolerated: 1, List: faults} },
 		})
@@ -153,7 +165,7 @@ func (o outage) run(n *network) {
 	time.Sleep(calmTime)
 	from := time.Since(began)
 	faults = o.inject(c, master, others)
-	time.Sleep(faultTime)
+	time.Sleep(lasts)
 	if output, passed := c.checkStatus(others[1]); passed && !o.harmless {
 		t.Errorf("status --check passes during the fault:\n%s", output)
 	}

@@ -8,6 +8,7 @@ package failover
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -39,6 +40,7 @@ type Judge struct {
 	cutOff        bool                      // see [router.Service.CutOff] and [router.Service.OutOfService]
 	unreachableAt map[ring.NodeID]time.Time // since when a node is unreachable; replaced, never changed in place
 	refusedAt     map[ring.NodeID]time.Time // when a node last refused a connection
+	withdrawn     []actors.NodeID           // see [router.Service.Withdrawn]
 	inquest       inquest
 	survey        survey
 	outdoneAt     time.Time // since when this master is cut off while a candidate is fit, or zero
@@ -62,6 +64,7 @@ func (j *Judge) SetService(service router.Service) {
 		unreachableAt[ring.NodeID(node)] = since
 	}
 	j.cutOff, j.unreachableAt = service.CutOff || service.OutOfService, unreachableAt
+	j.withdrawn = service.Withdrawn
 	if !j.cutOff {
 		j.outdoneAt = time.Time{}
 	}
@@ -95,6 +98,7 @@ func (j *Judge) LocalView(m wire.ClusterMap, master ring.Member) View {
 	j.mu.Lock()
 	v.UnreachableAt = j.unreachableAt
 	v.CutOff = j.cutOff || len(v.Owners) == 0
+	withdrawn := j.withdrawn
 	j.mu.Unlock()
 	for id := range v.UnreachableAt {
 		v.Silent[id] = true
@@ -102,7 +106,11 @@ func (j *Judge) LocalView(m wire.ClusterMap, master ring.Member) View {
 	if since, unreachable := v.UnreachableAt[master.ID]; unreachable {
 		v.unreachableFor = time.Since(since)
 	}
-	if j.hasRefused(master.ID) {
+	for _, id := range withdrawn {
+		v.Silent[ring.NodeID(id)] = true
+	}
+	hasWithdrawn := master.ID != j.self && slices.Contains(withdrawn, actors.NodeID(master.ID)) // its own word needs no witness
+	if hasWithdrawn || j.hasRefused(master.ID) {
 		v.Silent[master.ID], v.verdict = true, masterLost
 	}
 	return v

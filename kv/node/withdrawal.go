@@ -1,0 +1,212 @@
+package node
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv/internal/reach"
+	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/raft/message"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// A link that loses many packets or is very slow carries enough heartbeats to prevent a failover, but too little to serve
+// clients. The two ends of such a poor link compare their other links, and the end with more trouble becomes a suspect. A
+// suspect withdraws if the other nodes work well without it: it goes out of service and hands over its leaderships. It keeps
+// voting and replicating, so a wrong decision costs no majority.
+
+const (
+	// A link becomes poor when poorMisses heartbeats were missing within steadyTimeouts election timeouts. It is calm with
+	// at most calmMisses. Both numbers are percentages of the heartbeats in that time.
+	poorMisses, calmMisses = 12, 3
+	// gapMisses is the most heartbeats that one gap counts for, so that a cut or a pause does not make a link poor.
+	gapMisses = 2
+	// suspectTimeouts is for how many election timeouts the reasons to withdraw must hold.
+	suspectTimeouts = 2
+	// A leader accepts no writes during a transfer. In case no successor can take over, a node therefore tries only for
+	// transferTimeouts election timeouts out of every transferCycle.
+	transferTimeouts, transferCycle = 3, 10
+)
+
+// A standing is what a node concludes about its own links. The numbers are part of the wire format.
+type standing uint8
+
+const (
+	unsure    standing = iota // also the standing of an older release
+	sound                     // its links are calm, except for the links to suspects
+	suspect                   // it is the likelier cause of a poor link
+	withdrawn                 // it is a suspect, and leaves its clients and roles to the sound nodes
+)
+
+// A linkReport is the part of a heartbeat from which members decide who withdraws.
+type linkReport struct {
+	poor     bool   // the sender measures its link from the receiver as poor
+	trouble  uint64 // see [heartbeats.measureTrouble]
+	standing standing
+}
+
+// A withdrawal is a node's own part in that decision.
+type withdrawal struct {
+	trouble  uint64
+	standing standing
+	dueAt    time.Duration // when a suspect withdraws unless something changes, or zero
+	ticks    missCounter   // the heartbeats that this process was too busy to send
+	members  withdrawnMembers
+}
+
+// withdrawnMembers reports to the heartbeats' owner which members have withdrawn. It is sent after each change, and
+// repeatedly while the owner itself should hand over. It is never modified.
+type withdrawnMembers []actors.NodeID
+
+// A missCounter holds the times at which recent heartbeats were found missing, oldest first.
+type missCounter []time.Duration
+
+// add counts the heartbeats that are missing in a gap which ends now.
+func (c *missCounter) add(now, gap, interval time.Duration) {
+	for range min((gap+interval/4)/interval-1, gapMisses) {
+		*c = append(*c, now)
+	}
+}
+
+// missedPercent forgets old misses, and returns the share of the recent heartbeats that were missing. A long heartbeat
+// interval yields too few heartbeats for a share, so it needs as many misses as the default interval.
+func (h *heartbeats) missedPercent(c *missCounter, now time.Duration) int {
+	const minHeartbeats = 80
+	window := steadyTimeouts * h.timeout
+	for len(*c) > 0 && now-(*c)[0] > window {
+		*c = (*c)[1:]
+	}
+	return 100 * len(*c) / max(int(window/h.interval), minHeartbeats)
+}
+
+// isRecent reports whether a member's last heartbeat still describes it. A poor link is often silent for a while.
+func (h *heartbeats) isRecent(m *member, now time.Duration) bool {
+	return m.run != 0 && now-m.lastHeartbeat < steadyTimeouts*h.timeout
+}
+
+// hasPoorLink reports whether either end measures the link to a member as poor.
+func (h *heartbeats) hasPoorLink(m *member, now time.Duration) bool {
+	return (m.link.poor || m.report.poor) && h.isRecent(m, now)
+}
+
+// judgeLinks updates this node's standing, and reports the members that have withdrawn.
+func (h *heartbeats) judgeLinks(ctx actors.Context) {
+	w, now := &h.withdrawal, ctx.Now()
+	isBusy := h.missedPercent(&w.ticks, now) > poorMisses/2 // its load would only move to another node
+	w.trouble = h.measureTrouble(now)
+	next := h.compareTrouble(now)
+	switch {
+	case next != suspect || !h.othersSuffice(now) || (isBusy && w.standing != withdrawn):
+		w.dueAt = 0
+	case w.dueAt == 0:
+		w.dueAt = now + suspectTimeouts*h.timeout + h.longestRoundTrip() // the other end may be about to report more trouble
+	case now >= w.dueAt:
+		next = withdrawn
+	}
+	if next == withdrawn && w.standing != withdrawn {
+		ctx.Mark(markWithdrawn)
+		ctx.Log().Warn("this node hands over its roles, because its links to other nodes lose many packets or are too slow")
+	}
+	w.standing = next
+
+	var list withdrawnMembers
+	if next == withdrawn {
+		list = append(list, h.owner.Node)
+	}
+	for i := range h.members {
+		if m := &h.members[i]; m.report.standing == withdrawn && h.isRecent(m, now) {
+			list = append(list, m.id)
+		}
+	}
+	changed := !slices.Equal(list, w.members)
+	if changed {
+		w.members = list
+		h.reportReach(ctx)
+	}
+	transfers := next == withdrawn && (now-w.dueAt)/h.timeout%transferCycle < transferTimeouts
+	if changed || transfers {
+		ctx.Send(h.owner, list)
+	}
+}
+
+func (h *heartbeats) longestRoundTrip() (longest time.Duration) {
+	for i := range h.members {
+		longest = max(longest, h.members[i].link.roundTrip())
+	}
+	return longest
+}
+
+// measureTrouble updates which links are poor, and returns their number. A node that needs them to reach the majorities of
+// most partitions gets a higher result than any node that does not, so that a large zone cannot blame the small zones.
+func (h *heartbeats) measureTrouble(now time.Duration) uint64 {
+	var poor []actors.NodeID
+	for i := range h.members {
+		m := &h.members[i]
+		l, missed := &m.link, h.missedPercent(&m.link.misses, now)
+		staysPoor := l.poor && (missed > calmMisses || l.roundTrip() >= h.timeout*2/5)
+		l.poor = staysPoor || missed >= poorMisses || l.isTooSlow(h.timeout)
+		if h.hasPoorLink(m, now) {
+			poor = append(poor, m.id)
+		}
+	}
+	if reach.IsCutOff(&h.cluster, h.cluster.Span(), poor) {
+		return uint64(len(poor) + len(h.members))
+	}
+	return uint64(len(poor))
+}
+
+// compareTrouble returns the standing that follows from this node's links alone. Of two equal ends, the higher ID is the suspect.
+func (h *heartbeats) compareTrouble(now time.Duration) standing {
+	result := sound
+	for i := range h.members {
+		m := &h.members[i]
+		isPoor := h.hasPoorLink(m, now)
+		switch {
+		case isPoor && cmp.Or(cmp.Compare(h.withdrawal.trouble, m.report.trouble), cmp.Compare(h.owner.Node, m.id)) > 0:
+			return suspect
+		case m.report.standing >= suspect || m.hearing.Broken() || m.link.flaps.isFlapping(now):
+		case isPoor || h.missedPercent(&m.link.misses, now) > calmMisses:
+			result = unsure
+		}
+	}
+	return result
+}
+
+// othersSuffice reports whether the sound members are a majority in at least half of the partitions. Otherwise the fault may
+// be the whole network's. A node that has withdrawn also counts the unsure members, so that it does not come and go.
+func (h *heartbeats) othersSuffice(now time.Duration) bool {
+	unfit := []actors.NodeID{h.owner.Node}
+	for i := range h.members {
+		m := &h.members[i]
+		isFit := m.report.standing == sound || (m.report.standing == unsure && h.withdrawal.standing == withdrawn)
+		if !isFit || !h.isRecent(m, now) {
+			unfit = append(unfit, m.id)
+		}
+	}
+	return !reach.IsCutOff(&h.cluster, h.cluster.Span(), unfit)
+}
+
+// noteWithdrawals makes a node that has withdrawn hand over each group in which the remaining owners are a majority.
+func (n *Node) noteWithdrawals(ctx actors.Context, list withdrawnMembers) {
+	n.withdrawn = list
+	if !slices.Contains(list, n.self) {
+		return
+	}
+	isUnfit := func(id ring.NodeID) bool {
+		member, _ := n.config.Map.Member(id)
+		return member.Down || slices.Contains(list, actors.NodeID(id))
+	}
+	for _, replica := range n.peers {
+		p := wire.Partition(replica.group)
+		if !n.leads(p) {
+			continue
+		}
+		owners := n.config.Map.OwnersOf(p)
+		if remaining := slices.DeleteFunc(slices.Clone(owners), isUnfit); 2*len(remaining) > len(owners) {
+			ctx.Send(replica.ref, n.lastResorts())
+			ctx.Send(replica.ref, message.TransferRequest{ID: uint64(replica.group)})
+		}
+	}
+}
