@@ -150,7 +150,8 @@ func (r *run) wouldFailWithout(m minority, partitions []int, c *router.Call) boo
 			return true
 		}
 	}
-	return r.plan.Limits.Load > 0 && failedWith(c, router.Overloaded)
+	needsController := refusedForSpace(c) && !r.elastic() // only a controller leaves a full disk behind
+	return needsController || (r.plan.Limits.Load > 0 && failedWith(c, router.Overloaded))
 }
 
 func refusedForSpace(c *router.Call) bool {

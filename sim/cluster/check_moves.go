@@ -164,7 +164,7 @@ func (w *moveWatch) checkRoom(m ring.Map, move ring.Move, id ring.NodeID) {
 	owners := m.Owners[move.Partition]
 	survivors := slices.DeleteFunc(slices.Clone(owners), func(o ring.NodeID) bool {
 		owner, _ := m.Member(o)
-		return owner.Down || owner.Downtime >= m.Settings.Grace
+		return owner.Down || owner.LeftBehind
 	})
 	hasRoom := func(o ring.NodeID) bool {
 		const diskMargin = 15 // for a node's other files, and its cautious estimates

@@ -78,7 +78,7 @@ func (r *run) checkFullDisks() {
 	})
 	for _, step := range []func(){
 		f.empty, f.fillUntilWarned, f.fillUntilRefused, f.keepWriting, f.writeInEveryWay, f.restartAll, f.deleteHalf,
-		f.empty, f.returnToTooMuch, f.empty, f.checkNoLogWaited, f.crowdOne,
+		f.empty, f.returnToTooMuch, f.empty, f.checkNoLogWaited, f.crowdTogether, f.crowdOne,
 	} {
 		if len(r.violations) == 0 && !r.over() {
 			step()

@@ -213,7 +213,10 @@ func (r *run) separate(a plan.Absence) (back func()) {
 	case plan.FailingDisk:
 		return r.keepDiskFailing(n, severity)
 	case plan.FullDisk:
-		return r.keepDiskFull(n, severity)
+		if severity.Chance(0.4) {
+			r.restartDuring(a, severity.Between(0, containLimit))
+		}
+		return r.keepDiskFull(n)
 	case plan.Distant:
 		links.delay, links.bandwidth = plan.DistantDelay, network.NewBandwidth(plan.DistantBandwidth, queueSeconds*plan.DistantBandwidth)
 	case plan.Congested:

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
@@ -52,19 +53,12 @@ func (r *run) keepDiskFailing(n actors.NodeID, severity *sim.Stream) (lift func(
 	}
 }
 
-// keepDiskFull injects [plan.FullDisk]. The other program also takes the space that the node frees.
-func (r *run) keepDiskFull(n actors.NodeID, severity *sim.Stream) (lift func()) {
+// keepDiskFull lets another program take the free space of a volume, and also the space that the node frees later.
+func (r *run) keepDiskFull(n actors.NodeID) (lift func()) {
 	var releases []func()
-	restarts, restartAt := severity.Chance(0.4), r.world.Now()+severity.Between(0, containLimit)
 	stop := r.renew(renewPause, func() {
 		if r.disks[n].Space().Free > 0 {
 			releases = append(releases, r.disks[n].Occupy(0))
-		}
-		if now := r.world.Now(); restarts && now >= restartAt {
-			restarts = false
-			r.struck = append(r.struck, &plan.Strike{At: now, Kind: plan.Crash, Target: plan.On(int(n)), Struck: int(n)})
-			r.world.Crash(n)
-			r.boot(n)
 		}
 	})
 	return func() {
@@ -73,4 +67,15 @@ func (r *run) keepDiskFull(n actors.NodeID, severity *sim.Stream) (lift func()) 
 			release()
 		}
 	}
+}
+
+// restartDuring restarts the server of an absence after a delay, unless the absence has ended by then.
+func (r *run) restartDuring(a plan.Absence, delay time.Duration) {
+	r.world.After(delay, func() {
+		if slices.Contains(r.currentAbsences(), a) {
+			r.struck = append(r.struck, &plan.Strike{At: r.world.Now(), Kind: plan.Crash, Target: plan.On(a.Node), Struck: a.Node})
+			r.world.Crash(actors.NodeID(a.Node))
+			r.boot(actors.NodeID(a.Node))
+		}
+	})
 }
