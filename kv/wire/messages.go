@@ -296,7 +296,8 @@ type Hearing struct {
 	TooSlow bool
 	// Overdue reports that several heartbeats are missing, although the other node is not yet Silent.
 	Overdue bool
-	// Unstable reports that the same process has recently fallen silent several times.
+	// Unstable reports that the same process has recently fallen silent several times, or that one end has withdrawn
+	// because the link is lossy.
 	Unstable bool
 	// ConnectError is why this node cannot open a new connection to the other node, although it has older connections.
 	ConnectError string
@@ -305,6 +306,7 @@ type Hearing struct {
 	// LastRoundTrip is the RoundTrip that a broken link had while it worked.
 	LastRoundTrip time.Duration
 	// Flapping reports that the link has just broken twice in quick succession. It is set earlier than Unstable, which warns operators.
+	// A node that has withdrawn sets it for all its links.
 	Flapping bool
 }
 

@@ -3216,3 +3216,32 @@
   bug: deletions never reach a follower that is left behind
   package: raft/peer
   checks: [TestOnlyDeletionsCauseSnapshotsForAFollowerThatIsLeftBehind]
+- id: MC01
+  bug: healing ignores its level
+  scenarios: [healing-zones]
+  checks: [moves-leave-room]
+- id: MC02
+  bug: healing leaves no room on the disk
+  scenarios: [healing-volumes]
+  checks: [moves-leave-room]
+- id: MC03
+  bug: a node whose disk stays full is never left behind
+  scenarios: [filled-volumes]
+  checks: [minority-contained]
+- id: MC04
+  bug: disks that fill together are left behind
+  scenarios: [healing-volumes]
+  checks: [disk-is-limited]
+- id: MC05
+  bug: a node with poor links keeps its leaderships
+  scenarios: [lossy-minorities]
+  checks: [minority-contained, availability]
+- id: MC06
+  bug: a node with poor links keeps its clients
+  scenarios: [lossy-minorities]
+  frontend: true
+  checks: [applications-served]
+- id: MC07
+  bug: nodes withdraw although the whole network loses packets
+  package: sim/cluster
+  checks: [TestOnlyTheCauseOfPoorLinksWithdraws]

@@ -142,7 +142,12 @@ func (r *run) watchService() {
 			r.world.After(servicePoll, poll)
 		}
 	}
-	r.world.After(serviceLimit, poll)
+	isPoor := func(a plan.Absence) bool { return a.Kind == plan.Lossy || a.Kind == plan.Congested }
+	if slices.ContainsFunc(r.currentAbsences(), isPoor) { // nodes need time to measure such links
+		r.world.After(containLimit, poll)
+	} else {
+		r.world.After(serviceLimit, poll)
+	}
 }
 
 // confineClients lets a third of the clients reach only the core, which is all that the guarantee asks of them. Their

@@ -133,7 +133,7 @@ func TestProgressGetsNoHelpFromAbsentServers(t *testing.T) {
 	defer r.world.Close()
 	r.heal()
 	r.world.Crash(1)
-	r.absent[3] = r.separate(r.plan.Absent[0])
+	r.absent[3] = []func(){r.separate(r.plan.Absent[0])}
 	r.checkProgress()
 	if len(r.violations) != 1 || r.violations[0].Check != check.Progress || len(r.absent) == 0 {
 		t.Errorf("%d servers are away, and the violations are %.200v", len(r.absent), r.violations)

@@ -16,12 +16,8 @@ import (
 // This file checks the moves that no operator has asked for. It measures the committed data, and uses neither the nodes'
 // reports nor the controller's reasons.
 
-const (
-	// healedPercent is the part of a memory limit that automatic healing may fill, according to the manual.
-	healedPercent = 85
-	// reportAge is how outdated a controller's knowledge of a partition's size may be.
-	reportAge = 5 * time.Second
-)
+// reportAge is how outdated a controller's knowledge of a node may be.
+const reportAge = 5 * time.Second
 
 // A moveWatch holds what the check remembers of the past.
 type moveWatch struct {

@@ -17,6 +17,8 @@ import (
 const (
 	// reservePercent is the part of a memory limit that moves may fill if nothing requires them.
 	reservePercent = 90
+	// healedPercent is the part that automatic healing may fill.
+	healedPercent = 85
 	// overshootPercent is the part that they may fill to restore copies, or to finish a change of the partition count.
 	overshootPercent = 110
 	// longValuePercent is the part that the second copy of a long value may take beyond the limit.
@@ -86,9 +88,23 @@ func (r *run) replicaFits(m, goal ring.Map, p int, id ring.NodeID) bool {
 	relieves := slices.ContainsFunc(leaving, func(o ring.NodeID) bool { return held[o] > after })
 	// A node knows its own load to within one percent.
 	isFull := func(n actors.NodeID) bool { return 100*held[ring.NodeID(n)] >= 101*limit }
+	isRequested := slices.ContainsFunc(leaving, func(o ring.NodeID) bool {
+		owner, _ := m.Member(o)
+		return owner.State != ring.Active
+	})
+	isLost := func(o ring.Member) bool { return o.State == ring.Active && !r.runs(o.ID) }
+	fillsLater := func(n actors.NodeID) bool {
+		other := held[ring.NodeID(n)]
+		return ring.NodeID(n) != id && (100*other <= healedPercent*limit || other < min(r.loadsOf(goal.Owners)[id], limit))
+	}
 	switch {
 	case m.Spare(p):
 		return true
+	case !isRequested && slices.ContainsFunc(m.Members, isLost) && slices.ContainsFunc(r.servers, fillsLater):
+		if !needed { // the lost replicas have the first claim to the room
+			after = max(after, r.loadsOf(goal.Owners)[id])
+		}
+		return 100*after <= healedPercent*limit
 	case needed && (slices.Contains(leaving, member.Replaces) || slices.ContainsFunc(r.servers, isFull)):
 		return after < limit || 100*max(after, r.loadsOf(goal.Owners)[id]) <= overshootPercent*limit
 	case needed || relieves:
