@@ -31,7 +31,6 @@ type catchUpState struct {
 	// These fields apply while the replica needs a snapshot.
 	offered    raft.SnapshotOffer
 	offeredAt  time.Duration
-	isDeclined bool // see [Peer.declinesOffer]
 	fetch      snapshot.Progress
 	advancedAt time.Duration // when a piece was last written or loaded, or the fetch last had to wait
 
@@ -63,21 +62,7 @@ func (p *Peer) noteOffer(o raft.SnapshotOffer) {
 	if !c.stage.NeedsSnapshot() {
 		c.fetch, c.advancedAt = snapshot.Progress{}, now
 	}
-	c.offered, c.offeredAt, c.isDeclined = o, now, p.declinesOffer(o)
-	if c.isDeclined {
-		c.advancedAt = now
-	}
-}
-
-// declinesOffer reports whether a replica that is left behind with a full disk would gain no space from a snapshot. Its reserve
-// may hold the snapshot, but not the entries after it, so the replica would fetch one snapshot after another. A fetch that has
-// begun or waits for space continues, because that wait may be the only reason why the disk counts as full.
-func (p *Peer) declinesOffer(o raft.SnapshotOffer) bool {
-	if p.catchUp.fetch != (snapshot.Progress{}) || !p.features.stored || !p.members().FallsBehind() {
-		return false
-	}
-	own := p.snapshots.newestBytes + max(p.estimateSnapshot()-p.space.capturedBytes, 0) + p.replica.BytesAfter(p.applied)
-	return o.Bytes > own-own/(2*shrinkPart)
+	c.offered, c.offeredAt = o, now
 }
 
 func (c *catchUpState) noteProgress(now time.Duration, m snapshot.Progress) {
@@ -119,7 +104,7 @@ func (p *Peer) snapshotStage() message.CatchUpStage {
 		return message.LoadingSnapshot
 	case p.status.Commit >= c.offered.Index:
 		return 0
-	case c.fetch.LacksSpace || c.isDeclined:
+	case c.fetch.LacksSpace:
 		return message.AwaitingSpace
 	case c.fetch.Queued:
 		return message.AwaitingTransfer

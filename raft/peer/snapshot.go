@@ -266,9 +266,6 @@ func (p *Peer) fetch(ctx actors.Context, o raft.SnapshotOffer) {
 		return
 	}
 	p.noteOffer(o)
-	if p.catchUp.isDeclined {
-		return
-	}
 	m := snapshot.Fetch{
 		Group: p.config.Group, Index: o.Index, Term: o.Term, From: actors.NodeID(o.From),
 		LogFirst: o.LogFirst, Bytes: o.Bytes, ReportProgress: true,
@@ -293,8 +290,6 @@ func (p *Peer) fetched(ctx actors.Context, m snapshot.Fetched) {
 		s := &p.space
 		if errors.Is(m.Err, snapshot.ErrNoSpace) {
 			s.starved, s.starvedAt, s.asked = true, p.applied, true
-		} else {
-			p.catchUp.fetch = snapshot.Progress{}
 		}
 	case p.snapshots.restoring != nil, !p.hasState():
 	case m.Snapshot.Index > p.applied:
