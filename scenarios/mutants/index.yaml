@@ -11,6 +11,48 @@
   scenarios: [calm]
   checks: [linearizability]
 
+# Catch-ups
+- id: CU01
+  bug: a leader trims a backlog to the memory for trailing entries
+  scenarios: [busy-catch-up]
+  checks: [catch-ups-end]
+- id: CU02
+  bug: a leader offers a stale snapshot with its long log
+  scenarios: [busy-catch-up]
+  checks: [catch-ups-end]
+- id: CU03
+  bug: a follower with a frozen disk keeps its backlog
+  scenarios: [busy-catch-up]
+  checks: [catch-ups-end]
+- id: CU04
+  bug: backlogs have no bound in memory
+  scenarios: [busy-catch-up]
+  checks: [catch-ups-end]
+- id: CU05
+  bug: a follower finishes a snapshot that no log continues
+  package: raft/snapshot
+  checks: [TestFetchContinuesWhileTheLogFollowsIt]
+- id: CU06
+  bug: a node is ready as soon as a snapshot has passed its first target
+  package: kv/readiness
+  checks: [TestVoterMustFollowTheLog]
+- id: CU07
+  bug: a backup fails behind other transfers
+  package: kv/backup
+  checks: [TestABackupSucceedsBehindOtherTransfers]
+- id: CU08
+  bug: a slow receiver holds up the queue for snapshots
+  package: raft/snapshot
+  checks: [TestSlowReceiverDoesNotHoldUpTheQueue]
+- id: CU09
+  bug: a follower with a full disk fetches one snapshot after another
+  package: raft/peer
+  checks: [TestFollowerThatIsLeftBehindFetchesNothingUntilItHasRoom]
+- id: CU10
+  bug: a queued fetch fails when its snapshot is replaced
+  package: raft/snapshot
+  checks: [TestQueuedFetchTakesTheNewestSnapshot]
+
 # Slow links
 - id: LK01
   bug: a probe overtakes the entries on the bulk lane

@@ -460,6 +460,8 @@ const (
 const (
 	// SentOnce: over links without loss, a burst or a catch-up sends at most 1.3 times its data.
 	SentOnce = "data-is-sent-once"
+	// CatchUpsEnd: a catch-up under writes takes at most 1.5 copies if its backlog fits. Stalled followers keep no backlog.
+	CatchUpsEnd = "catch-ups-end"
 	// LinksUsed: a burst or a catch-up takes at most 1.5 times as long as the bandwidth of its links requires, plus two seconds.
 	LinksUsed = "links-are-used"
 	// Backpressure: while data moves over slow links, no call fails, no subscriber is closed and no leader is replaced.

@@ -28,6 +28,7 @@ var drills = map[plan.Drill]func(*drill){
 	plan.SplitPops:      (*drill).popWithoutCoordinator,
 	plan.Restarts:       (*drill).restartOften,
 	plan.DeadClients:    (*drill).killClients,
+	plan.BusyCatchUp:    (*drill).catchUpUnderWrites,
 	plan.Burst:          onSlowLinks((*transfer).burstInOrder),
 	plan.ParallelBursts: onSlowLinks((*transfer).burstInParallel),
 	plan.LongWrites:     onSlowLinks((*transfer).burstOfLongValues),

@@ -29,6 +29,8 @@ const (
 	Restarts Drill = "restarts"
 	// DeadClients kills a client in the middle of long commands, on nodes with a tiny memory budget.
 	DeadClients Drill = "dead-clients"
+	// BusyCatchUp lets a follower fetch a snapshot while writes continue.
+	BusyCatchUp Drill = "busy-catch-up"
 )
 
 // The drills for clusters with a fixed map whose links have lanes. They move data over slow links.
@@ -88,6 +90,7 @@ var (
 	linkDrills  = []Drill{Burst, ParallelBursts, LongWrites, CatchUp, SlowReads, SlowMessages, StalledBurst}
 	fixedDrills = append([]Drill{
 		Divergence, Panic, StorePanic, DamagedMemory, EarlyCommands, LongReplies, ManyWaiters, SplitPops, Restarts, DeadClients,
+		BusyCatchUp,
 	}, linkDrills...)
 	fullDrills    = []Drill{FullGrowth, UnevenGrowth, FullReplacement, RuledGrowth, RuledReplacement}
 	elasticDrills = append([]Drill{

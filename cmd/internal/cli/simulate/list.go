@@ -29,7 +29,8 @@ var scenarioGroups = []struct {
 		"leader-crash", "rolling-crash", "rolling-restart", "long-replays", "slow-starts", "stopped-leaders",
 	}},
 	{"Networks and clocks", []string{
-		"lossy-network", "partitioned", "slow-links", "thin-links", "unequal-servers", "wrong-clocks", "slewed-clocks",
+		"lossy-network", "partitioned", "slow-links", "thin-links", "busy-catch-up",
+		"unequal-servers", "wrong-clocks", "slewed-clocks",
 		"clocks-and-members",
 	}},
 	{"Elections and leadership", []string{
