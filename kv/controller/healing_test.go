@@ -190,6 +190,22 @@ func (w *filledModel) finishCopies() {
 	w.settle()
 }
 
+// After the loss of a zone, some partitions have two destinations, of which only the first replaces a lost replica.
+func TestPredictWithheldAfterTheLossOfAZone(t *testing.T) {
+	w := newFilledModel(t, "aabbccdd", 95)
+	m := w.m
+	m.Members = slices.Clone(m.Members)
+	for _, i := range []int{6, 7} {
+		m.Members[i].Down, m.Members[i].Downtime = true, grace
+	}
+	goal, _ := directory.Goal(m)
+	predicted := PredictWithheld(m, goal, w.answers)
+	w.setDown(7, 8)
+	if predicted.count() != w.missing() {
+		t.Errorf("%d replicas are missing; predicted %+v", w.missing(), predicted)
+	}
+}
+
 // A group of four drops its dead owner before it gets the new replica, which must still count as healing.
 func TestSecondDeathLeavesRoom(t *testing.T) {
 	w := newFilledModel(t, "aaabbbcc", 1)

@@ -188,14 +188,6 @@ func (l ledger) reserve(p int, id ring.NodeID) {
 	}
 }
 
-// release frees the memory that partition p takes on some of its owners.
-func (l ledger) release(p int, owners []ring.NodeID) {
-	for _, id := range owners {
-		l.used[id] -= min(l.used[id], l.partitions[p].memory)
-		l.evictable[id] -= min(l.evictable[id], l.partitions[p].evictable)
-	}
-}
-
 func (l ledger) sum(partitions []int) (total weight) {
 	for _, p := range partitions {
 		total = total.plus(l.partitions[p])
