@@ -2797,6 +2797,36 @@
   package: kv/readiness
   checks: [TestWithheldReplicaIsNotAwaited]
 
+# The loss of nodes and zones
+- id: DZ01
+  bug: one zone keeps the majority of the directory group
+  scenarios: [directory-zones]
+  checks: [replicas-are-spread]
+- id: DZ02
+  bug: the directory group tolerates fewer failed nodes than the partitions
+  package: kv/directory
+  checks: [TestMatchedDirectoryIsAsStrongAsThePartitions]
+- id: DZ03
+  bug: an upgrade changes the directory placement without a request
+  scenarios: [directory-zones]
+  checks: [replicas-are-spread]
+- id: DZ04
+  bug: the map records the directory placement below its feature level
+  scenarios: [directory-zones]
+  checks: [replicas-are-spread]
+- id: DZ05
+  bug: status predicts healing although there is no room
+  scenarios: [predicted-losses]
+  checks: [status-is-true]
+- id: DZ06
+  bug: status counts failed replicas toward a majority
+  scenarios: [predicted-losses]
+  checks: [status-is-true]
+- id: DZ07
+  bug: healing after a second death fills a node
+  package: kv/controller
+  checks: [TestSecondDeathLeavesRoom]
+
 # Working memory
 - id: WM01
   bug: a session remembers that a command has exceeded its first allowance, so the command never runs

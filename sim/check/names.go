@@ -723,8 +723,8 @@ const (
 	MovesEnd = "moves-end"
 	// PlacedWell: each partition has enough replicas, spread evenly across the nodes.
 	//
-	// When all moves are done, each partition has as many living owners as the replication factor, the directory group has three
-	// or five, and no node holds much more than its fair share.
+	// When all moves are done, each partition has as many living owners as the replication factor, the directory group follows
+	// its placement setting, and no node holds much more than its fair share.
 	PlacedWell = "replicas-are-spread"
 	// LeadersSpread: each of several partitions is led by its preferred node.
 	//

@@ -49,6 +49,7 @@ var drills = map[plan.Drill]func(*drill){
 	plan.RuledGrowth:      onFullCluster(ruledPrefix, (*fullCluster).grow),
 	plan.RuledReplacement: onFullCluster(ruledPrefix, (*fullCluster).replace),
 	plan.FullReplacement:  onFullCluster("full-", (*fullCluster).replace),
+	plan.PredictedLoss:    (*drill).losePredicted,
 }
 
 // storeFaults are the faults that drills inject into state machines.
@@ -84,7 +85,7 @@ const (
 func (r *run) runDrill() {
 	if name := r.plan.Drill; name != "" {
 		r.play([]step{{string(name), func(d *drill) {
-			if name.FillsCluster() || d.needs(d.run.regular(), "two clients, and fast servers without small limits") {
+			if name.FillsCluster() || name == plan.PredictedLoss || d.needs(d.run.regular(), "two clients, and fast servers without small limits") {
 				d.run.world.Note("drill: " + string(name))
 				drills[name](d)
 			}

@@ -105,6 +105,7 @@ func (r *run) addOperator() {
 	r.world.Observe(sim.KindsOf(sim.Shown), func(e *sim.Event) {
 		if c, is := e.Message.(MapChange); is {
 			r.checkReturnedStay(c)
+			r.checkDirectorySetting(c)
 		}
 	})
 	joins := r.plan.Cluster.Nodes - len(r.servers)

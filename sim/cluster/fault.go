@@ -103,6 +103,7 @@ var injectors = map[plan.FaultKind]func(r *run, s *plan.Strike, n actors.NodeID)
 	plan.LoseNode:         (*run).loseNode,
 	plan.LoseVolume:       (*run).loseVolume,
 	plan.ChangeFactor:     (*run).changeFactor,
+	plan.ChangeDirectory:  (*run).changeDirectory,
 	plan.ChangePartitions: (*run).changePartitions,
 	plan.ChangeRules:      (*run).changeRules,
 	plan.ChangeUsers:      (*run).changeUsers,
@@ -208,6 +209,8 @@ func (r *run) annotate(s *plan.Strike, n actors.NodeID) {
 		text = "add a user"
 	case plan.ChangeRules:
 		text = "change a prefix rule"
+	case plan.ChangeDirectory:
+		text = "change the directory placement"
 	case plan.ChangeFactor:
 		text = fmt.Sprintf("%s to %d", s.Kind, s.Factor)
 	case plan.ChangePartitions:

@@ -11,6 +11,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim/check"
+	"github.com/understudy-kv/understudy/sim/plan"
 )
 
 // memoryLimits records the exceptions to the plan's memory limit.
@@ -76,6 +77,9 @@ const (
 func (r *run) checkMovesFit() {
 	value := make([]byte, r.plan.Limits.Memory/2/r.partitions())
 	if len(value) < minDrillValue || r.plan.Cluster.Auto { // one more server would change an automatic partition count
+		return
+	}
+	if r.plan.Drill == plan.PredictedLoss { // the small server would decide every outcome
 		return
 	}
 	r.clearStores(check.MovesFit)

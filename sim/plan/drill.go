@@ -70,6 +70,9 @@ const (
 	StallingMaster Drill = "stalling-master"
 )
 
+// PredictedLoss stops nodes and zones of an [Elastic] cluster for good, and compares the outcome with the prediction of status.
+const PredictedLoss Drill = "predicted-loss"
+
 // The drills that fill the memory or the volumes of an [Elastic] cluster with an automatic partition count.
 const (
 	// FullGrowth adds one server or three.
@@ -95,6 +98,7 @@ var (
 	fullDrills    = []Drill{FullGrowth, UnevenGrowth, FullReplacement, RuledGrowth, RuledReplacement}
 	elasticDrills = append([]Drill{
 		Divergence, DamagedMemory, FailedTransfer, FailedMoves, EmptyMember, JoinBesideCopy, FollowMaster, SlowMaster, StallingMaster,
+		PredictedLoss,
 	}, fullDrills...)
 )
 

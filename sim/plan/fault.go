@@ -170,6 +170,8 @@ const (
 	LoseVolume FaultKind = "lose-volume"
 	// ChangeFactor asks the directory group for another replication [Factor].
 	ChangeFactor FaultKind = "change-factor"
+	// ChangeDirectory asks for the other placement of the directory group, and for the matched placement when it is lifted.
+	ChangeDirectory FaultKind = "change-directory"
 	// ChangePartitions asks the directory group for another number of [Partitions]. When it is lifted, the operator may
 	// ask for the earlier count again [Reverts], which reverses a change that has not ended.
 	ChangePartitions FaultKind = "change-partitions"
@@ -203,7 +205,7 @@ var kinds = []FaultKind{
 	SlowDisk, StickDisk, ExhaustFiles, FailSync, FailAppend, FailFile, FailRead, FillDisk, CrowdDisk, Corrupt, CorruptSnapshot, RotSnapshot,
 	Misdirect, LoseLog, LoseSnapshot, Wipe, StaleDisk, JumpClock, DriftClock, Transfer, ChangeMembers,
 	Join, Drain, Remove, Keep, Replace, LoseNode, LoseVolume, ChangeFactor, ChangePartitions, ChangeRules, Upgrade, RollBack, Trial,
-	ChangeUsers, Lead, SwitchMaster, Avoid,
+	ChangeUsers, Lead, SwitchMaster, Avoid, ChangeDirectory,
 }
 
 // Kinds returns the kinds of fault in the order in which the documentation lists them.
@@ -424,7 +426,7 @@ var families = []struct {
 	{name: Members, kinds: []FaultKind{ChangeMembers}},
 	{name: Growth, kinds: []FaultKind{
 		Join, Drain, Remove, Keep, Replace, LoseNode, LoseVolume, ChangeFactor, ChangePartitions, ChangeRules, Upgrade, RollBack, Trial,
-		ChangeUsers, Lead, SwitchMaster, Avoid,
+		ChangeUsers, Lead, SwitchMaster, Avoid, ChangeDirectory,
 	}},
 	{name: SmallSizes, conditions: "limits smaller than the production defaults",
 		off: func(p *Plan) { p.Limits = Limits{Bandwidth: p.Limits.Bandwidth, Queue: p.Limits.Queue} }},

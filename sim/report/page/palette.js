@@ -31,7 +31,7 @@ const faultGroups = {
   clock: ['jump-clock', 'drift-clock'],
   members: [
     'transfer', 'change-members', 'join', 'drain', 'remove', 'keep', 'replace', 'lose-node', 'lose-volume', 'change-factor',
-    'change-rules', 'change-partitions', 'upgrade', 'roll-back', 'trial', 'change-users', 'lead', 'switch-master', 'avoid',
+    'change-rules', 'change-partitions', 'upgrade', 'roll-back', 'trial', 'change-users', 'lead', 'switch-master', 'avoid', 'change-directory',
   ],
 }
 
