@@ -42,9 +42,10 @@ func (v View) Survival() Survival {
 	s := Survival{Nodes: []Loss{}}
 	absent, zones := v.absent(MemberIDs(v.Map)), map[string][]ring.NodeID{}
 	for _, m := range v.Members {
+		isCutOff := m.Down && v.Answers[m.ID].Process.OutOfService
 		switch {
 		case slices.Contains(absent, m.ID):
-		case v.Answers[m.ID].Stuck || m.LeftBehind: // it runs, but is using up its grace period
+		case v.Answers[m.ID].Stuck || m.LeftBehind || isCutOff: // it runs, but is using up its grace period
 			absent = append(absent, m.ID)
 		default:
 			s.Nodes = append(s.Nodes, Loss{Zone: m.Zone, Nodes: []uint64{m.ID}})

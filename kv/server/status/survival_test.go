@@ -107,6 +107,10 @@ func TestSurvivalNotes(t *testing.T) {
 			"with node 3 already failed, the cluster would survive the loss of any one node, but would have too few nodes",
 		}},
 		{"left behind", three, func(v *View) { v.Members[2].LeftBehind = true }, 0, []string{"with node 3 already failed"}},
+		{"cut off", three, func(v *View) {
+			v.Members[2].Down = true
+			alterAnswer(3, func(s *wire.NodeStatus) { s.Process.OutOfService = true })(v)
+		}, 0, []string{"with node 3 already failed"}},
 		{"a full cache", zonedCluster{"----", 16, 3, 120, matched}, makeCache, 1, []string{"any one node, and could then heal"}},
 		{"a cache with large partitions", zonedCluster{"----", 4, 3, 130, matched}, makeCache, 1, []string{"add memory or disk space"}},
 		{"lagging", three, func(v *View) { v.lagging = map[ring.NodeID][]int{3: {0}} }, 0, needsTwo},
