@@ -146,12 +146,19 @@ func (r *run) wouldFailWithout(m minority, partitions []int, c *router.Call) boo
 			return !slices.Contains(healthy, n) || r.disksHit.wiped[n] || r.disksHit.damaged[n]
 		})
 		lacksMemory := c.Err == nil && outcomeOf(c.Results) == kv.OutOfMemory && slices.ContainsFunc(healthy, r.mayLackMemory)
-		if 2*len(working) <= len(r.groupMap().Owners[p]) || lacksMemory || slices.ContainsFunc(healthy, r.mayBeFull) {
+		lacksSpace := slices.ContainsFunc(healthy, r.mayBeFull) || (refusedForSpace(c) && slices.ContainsFunc(healthy, r.mayBeLow))
+		if 2*len(working) <= len(r.groupMap().Owners[p]) || lacksMemory || lacksSpace {
 			return true
 		}
 	}
 	needsController := refusedForSpace(c) && !r.elastic() // only a controller leaves a full disk behind
 	return needsController || (r.plan.Limits.Load > 0 && failedWith(c, router.Overloaded))
+}
+
+// mayBeLow reports whether a server may lack the ample room without which no full disk is left behind. Ample room is a fifth of
+// the volume, in addition to the eighth that stays free. The rest allows for other files.
+func (r *run) mayBeLow(n actors.NodeID) bool {
+	return r.plan.Volume() > 0 && r.neededBytes(n) > r.volumeOf(n)*3/5
 }
 
 func refusedForSpace(c *router.Call) bool {

@@ -46,6 +46,7 @@ func (r *run) checkSettled() {
 			r.addMissingServer()
 			r.removeDeadForLevel()
 			r.makeRoom()
+			r.deleteFillForMoves()
 			if rule, err = r.findWork(); err == nil || r.world.Now() >= end {
 				return err == nil
 			}

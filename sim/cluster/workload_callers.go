@@ -111,11 +111,11 @@ func (c *caller) insist(client actors.Ref, session *router.Session, ops []kv.Op,
 }
 
 // isService reports whether an answer counts as service. Only new data may be refused, and only for lack of room.
-// A disk that has just been filled is left to [check.MinorityContained], which allows more time.
+// Refusals beside a disk that another program has filled are left to [check.MinorityContained].
 func (c *caller) isService(call *router.Call) bool {
-	isNewlyFull := func(a plan.Absence) bool { return a.Kind == plan.FullDisk && c.run.world.Now() < a.From+containLimit }
+	isFull := func(a plan.Absence) bool { return a.Kind == plan.FullDisk }
 	switch {
-	case refusedForSpace(call) && slices.ContainsFunc(c.run.currentAbsences(), isNewlyFull):
+	case refusedForSpace(call) && slices.ContainsFunc(c.run.currentAbsences(), isFull):
 		return true
 	case call.Err != nil:
 		return false

@@ -3,11 +3,15 @@ package cluster
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/ring"
 )
 
 const (
@@ -55,6 +59,30 @@ func (r *run) fillPartitions() {
 		}
 	}
 	r.world.Send(r.ownClient(), router.Submit{Calls: calls})
+}
+
+// deleteFillForMoves acts as the operator, and deletes that data if the controller asks for disk space and a server's share
+// really comes close to its volume.
+func (r *run) deleteFillForMoves() {
+	asks := func(w wire.Wait) bool { return strings.HasPrefix(w.Reason, "waiting for disk space") }
+	if r.plan.Cluster.Fill == 0 || !slices.ContainsFunc(r.monitor.waits, asks) {
+		return
+	}
+	m := r.newestMap()
+	goal, _ := directory.Goal(m) // on error, Goal returns the current owners
+	isTight := func(n actors.NodeID) bool {
+		id, sum, largest, receives := ring.NodeID(n), 0, 0, false
+		for p := range m.Owners {
+			if m.Owns(id, p) || goal.Owns(id, p) {
+				bytes := r.privateReplicas[groupAt(p)].snapshotBytes()
+				sum, largest, receives = sum+bytes, max(largest, bytes), receives || !m.Owns(id, p)
+			}
+		}
+		return receives && int64(sum+largest) > r.volumeOf(n)*7/10
+	}
+	if slices.ContainsFunc(r.servers, isTight) {
+		r.runEverywhere(kv.Op{Kind: kv.Clear, DB: ballastDB, OnlyDB: true})
+	}
 }
 
 // ownClient returns a router for calls that the harness makes while the workload runs. The clients of a live cluster

@@ -38,7 +38,7 @@ var order = []string{
 	"growing-clusters", "leaving-nodes", "lost-nodes", "lost-volumes", "replaced-nodes", "old-copies", "short-absences", "long-absences", "ailing-nodes", "split-witnesses",
 	"ordinary-failovers", "lasting-faults", "healthy-cores", "idle-cores", "loaded-cores",
 	"roles-of-three", "roles-of-five", "roles-of-six", "roles-with-spares",
-	"filled-volumes", "troubled-disks", "troubled-links", "lossy-minorities", "healing-zones", "healing-volumes",
+	"filled-volumes", "troubled-disks", "troubled-links", "lossy-minorities", "healing-zones", "healing-volumes", "shrinking-zones",
 	"directory-zones", "predicted-losses",
 	"fallen-controllers", "fallen-coordinators", "backups", "changing-factors", "changing-users", "static-beginnings", "damaged-upgrades", "late-members", "rising-levels", "trial-upgrades", "restored-keys", "late-old-members", "damaged-moves", "slow-moves", "crowded-moves", "elastic-drills", "damaged-replicas", "placed-leaders", "leader-drills", "elastic-everything",
 	"changing-partitions", "moving-keys", "watched-keys",

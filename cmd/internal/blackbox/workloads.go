@@ -37,6 +37,7 @@ const ApplicationsWorkload = applications.Name
 
 const (
 	newestLevel    = "the newest feature level from the start"
+	noFill         = "a cluster without initial data"
 	ampleResources = "no limit of memory, volumes or load, no distant node, and " + newestLevel
 )
 
@@ -44,8 +45,8 @@ const (
 var workloads = []workloadKind{
 	{name: "appends", run: appends.Run, allowsKeyOrder: true},
 	{name: "twins", run: twins.Run},
-	{name: "keyspace", run: keyspace.Run},
-	{name: "flushes", run: keyspace.RunFlushes, alone: true},
+	{name: "keyspace", run: keyspace.Run, possible: startsEmpty, needs: noFill},
+	{name: "flushes", run: keyspace.RunFlushes, alone: true, possible: startsEmpty, needs: noFill},
 	{name: "connections", run: connections.Run},
 	{
 		name: "times", run: times.Run,
@@ -147,3 +148,5 @@ func mayRunApplications(c driver.Conditions) bool {
 	hasDiskSpace := c.VolumeBytes == 0 || (c.Filled && c.MemoryBytes > 0) // the memory limit then bounds the data
 	return c.AtNewestLevel() && hasDiskSpace && (c.MemoryBytes == 0 || c.LastingFrom > 0)
 }
+
+func startsEmpty(c driver.Conditions) bool { return !c.Filled }

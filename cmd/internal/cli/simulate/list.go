@@ -40,7 +40,7 @@ var scenarioGroups = []struct {
 	{"Availability under lasting faults", []string{
 		"ordinary-failovers", "lasting-faults", "healthy-cores", "idle-cores", "loaded-cores", "ailing-nodes",
 		"roles-of-three", "roles-of-five", "roles-of-six", "roles-with-spares",
-		"filled-volumes", "troubled-disks", "troubled-links", "lossy-minorities", "healing-zones", "healing-volumes",
+		"filled-volumes", "troubled-disks", "troubled-links", "lossy-minorities", "healing-zones", "healing-volumes", "shrinking-zones",
 		"directory-zones", "predicted-losses",
 		"split-witnesses",
 	}},
