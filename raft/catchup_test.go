@@ -43,3 +43,14 @@ func TestBacklogsOfTwoFollowers(t *testing.T) {
 	report(5, FetchReport{Index: second, Paused: true})
 	expect("while both wait", write(false), 4)
 }
+
+func TestRebuiltFollowerKeepsItsBacklogAfterALongFetch(t *testing.T) {
+	r := lead(1, 2, 3).replica
+	p := r.role.(*leader).progress(3)
+	p.acknowledged, p.match, p.recovery.stage = r.log.last(), 0, fetchesSnapshot
+	r.now += 2 * entryPatience * r.config.ElectionTimeout
+	r.receiveAcceptEntries(Message{Kind: AcceptEntries, From: 3, To: 1, Term: 1, Index: r.log.last()})
+	if _, inTransfer := r.backlogAfter(p); !inTransfer {
+		t.Error("the follower counts as stalled, although it has just installed its snapshot")
+	}
+}

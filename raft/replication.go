@@ -335,7 +335,10 @@ func (r *Replica) receiveAcceptEntries(m Message) {
 	}
 	p.unanswered = false
 	if m.Index > p.acknowledged {
-		p.acknowledged, p.lastContact, p.matchedAt = m.Index, r.now, r.now
+		p.acknowledged, p.lastContact = m.Index, r.now
+	}
+	if m.Index > p.match { // a follower that has lost its data advances below what it once acknowledged
+		p.matchedAt = r.now
 	}
 	r.adaptWindow(p, m.Index)
 	p.accept(m.Index)
