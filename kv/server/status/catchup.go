@@ -40,11 +40,17 @@ func (v View) catchUp(id ring.NodeID, p int) (c CatchUp) {
 // catchUpNotes describes the progress of each node that is catching up, and the remedy if it cannot finish. They are not
 // warnings, because they include learners, and a lagging voter has a warning already.
 func (v View) catchUpNotes() (notes []string) {
+	held := map[ring.NodeID][]int{}
+	for p := range v.Groups() {
+		for _, id := range v.Holders(p) {
+			held[id] = append(held[id], p)
+		}
+	}
 	for _, m := range v.Members {
 		var stages []string // in the order found
 		var outrun []int
 		groups := map[string][]int{}
-		for p := range v.Groups() {
+		for _, p := range held[m.ID] {
 			c := v.catchUp(m.ID, p)
 			if c.Outrun {
 				outrun = append(outrun, p)
