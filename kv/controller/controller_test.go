@@ -217,6 +217,24 @@ func TestOthersStandInForFullNode(t *testing.T) {
 	}
 }
 
+func TestQueuedMoveDoesNotTimeOut(t *testing.T) {
+	w := newModelOf(t, 4, "", "", "")
+	w.controller.config.MoveTimeout = 5 * time.Second
+	w.full = 4
+	w.alter = func(s *wire.NodeStatus) {
+		s.Directory.CatchUp.Stage = message.AwaitingTransfer
+		for i := range s.Replicas {
+			s.Replicas[i].CatchUp.Stage = message.AwaitingTransfer
+		}
+	}
+	w.join("")
+	w.run(20 * time.Second)
+	w.wantWait("copying data to node 4")
+	w.alter = func(*wire.NodeStatus) {}
+	w.run(10 * time.Second)
+	w.wantWait("replicas have failed on node 4")
+}
+
 func TestStoppedReplicaIsReplaced(t *testing.T) {
 	w := newModel(t, "", "", "", "")
 	stopped := w.m.Owners[0][1]

@@ -224,10 +224,20 @@ func (r *round) continueMove(g group, move ring.Move) {
 		}
 		r.hurry()
 	default:
-		r.copying[g.p] += r.elapsed
+		if !r.awaitsTransfer(g.p, coming) {
+			r.copying[g.p] += r.elapsed
+		}
 		r.wait(g.p, fmt.Sprintf("copying data to %s", directory.NodeNames(coming)))
 		r.hurry()
 	}
+}
+
+// awaitsTransfer reports whether a new replica of the group p is queued behind other transfers, which is no fault of its node.
+func (r *round) awaitsTransfer(p int, coming []ring.NodeID) bool {
+	return slices.ContainsFunc(coming, func(id ring.NodeID) bool {
+		replica, _ := r.nodes[id].status.Replica(p)
+		return replica.CatchUp.Stage == message.AwaitingTransfer
+	})
 }
 
 // mustCancel reports whether a group should keep its current voters instead of continuing a move. If the new replica is

@@ -8,6 +8,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -272,6 +273,9 @@ func (c *Controller) mustCallOffLateMoves(n Node, v *view) {
 		now := leader.Configuration
 		if !led || !c.responsive(n) || c.directory.running[n] != m.Epoch || now.Epoch != move.Epoch || len(now.Learners) != 1 || leader.Configured > leader.Commit {
 			continue
+		}
+		if learner, _ := v.latest[now.Learners[0]].Replica(move.Partition); learner.CatchUp.Stage == message.AwaitingTransfer {
+			continue // transfers queue without failing
 		}
 		key := [2]uint64{uint64(move.Partition), move.Epoch}
 		v.copying[key] += min(c.now()-v.askedAt, c.times.Round)
