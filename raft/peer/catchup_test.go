@@ -1,6 +1,7 @@
 package peer_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -78,4 +79,18 @@ func TestFollowerThatIsLeftBehindFetchesNothingUntilItHasRoom(t *testing.T) {
 	}
 	s.turn(post{node, peer.DiskLimits{}}, large)
 	expect(t, "with room", asked(s.take()), "fetch 3@1 from 2")
+}
+
+func TestFullFollowerGetsASnapshotInPlaceOfALongerBacklog(t *testing.T) {
+	for _, c := range []struct{ stateBytes, wantSnapshots int }{{1000, 1}, {30_000, 0}} {
+		s := startWith(t, raft.State{}, func(config *peer.Config) { config.Machine = &sizedTape{bytes: c.stateBytes} }, 1, 2, 3)
+		s.elect()
+		s.turn(command(1, strings.Repeat("x", 20_000)))
+		s.saved()
+		s.passWithout3(heartbeat)
+		s.turn(post{node, peer.DiskLimits{Full: []peer.FullDisk{{Node: 3}}}})
+		if got := len(writes(s.take())); got != c.wantSnapshots {
+			t.Errorf("with a state of %d bytes, the leader began %d snapshots", c.stateBytes, got)
+		}
+	}
 }

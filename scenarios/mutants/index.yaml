@@ -456,8 +456,8 @@
   checks: [TestFollowersKeepSpaceForDeletions]
 - id: D21
   bug: a full follower has to replay a backlog that is longer than the snapshot
-  package: sim/cluster
-  checks: [TestShortCommandsLeaveSpaceForSnapshots]
+  package: raft/peer
+  checks: [TestFullFollowerGetsASnapshotInPlaceOfALongerBacklog]
 - id: D22
   bug: a leader forgets its recent grants when it reads a follower's report
   package: kv/internal/space
