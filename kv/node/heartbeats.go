@@ -295,7 +295,7 @@ func (h *heartbeats) tick(ctx actors.Context) {
 	if late && h.checked > 0 {
 		ctx.Mark(markHeartbeatsLate)
 	}
-	h.withdrawal.ticks.add(now, now-h.checked, h.interval)
+	h.noteLoad(ctx)
 	h.checked = now
 	for i := range h.members {
 		m := &h.members[i]
@@ -358,7 +358,7 @@ func (h *heartbeats) send(ctx actors.Context, to actors.NodeID) {
 	if h.cluster.Elastic() {
 		b.Epoch, b.Deaf, b.Level = h.cluster.Epoch, m.hearing.Silent, h.maxLevel
 		b.Steady = h.majority.isSteady(ctx.Now())
-		b.links = linkReport{poor: m.link.poor, trouble: h.withdrawal.trouble, standing: h.withdrawal.standing}
+		b.links = linkReport{poor: m.link.poor, busy: h.isBusy(m, ctx.Now()), trouble: h.withdrawal.trouble, standing: h.withdrawal.standing}
 	}
 	ctx.Send(actors.Ref{Node: to, Name: heartbeatsName}, b)
 }
@@ -422,7 +422,9 @@ func (h *heartbeats) recordContact(ctx actors.Context, m *member, b Heartbeat) {
 	h.noteCapacity(ctx, m, b)
 	if m.run == b.RunID {
 		m.hearing.Count(m.heard-m.lastHeartbeat, h.interval)
-		m.link.misses.add(m.heard, m.heard-m.lastHeartbeat, h.interval)
+		if !b.links.busy && !h.isBusy(m, m.heard) {
+			m.link.misses.add(m.heard, m.heard-m.lastHeartbeat, h.interval)
+		}
 	} else {
 		m.link = linkMeter{}
 	}
@@ -515,6 +517,7 @@ func (b Heartbeat) AppendTo(buf []byte) []byte {
 	buf = field.AppendBool(buf, 60, b.links.poor)
 	buf = field.AppendNumber(buf, 61, b.links.trouble)
 	buf = field.AppendNumber(buf, 62, uint64(b.links.standing))
+	buf = field.AppendBool(buf, 63, b.links.busy)
 	if b.Introduction != "" {
 		buf = field.AppendElement(buf, 19, []byte(b.Introduction))
 	}
@@ -584,6 +587,8 @@ func DecodeHeartbeat(buf []byte) (Heartbeat, error) {
 			b.links.trouble = d.Uint()
 		case 62:
 			b.links.standing = standing(d.Byte())
+		case 63:
+			b.links.busy = d.Bool()
 		case 30:
 			b.Clock = time.Duration(min(d.Uint(), math.MaxInt64))
 		case 31:

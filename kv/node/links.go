@@ -30,6 +30,8 @@ type linkMeter struct {
 	roundTrips     []time.Duration // oldest first
 	lapses         []time.Duration // when the member was heard again after a silence, oldest first
 	flaps          flapDetector
+	carried        uint64 // [actors.Lane.Carried] at the last tick
+	busyUntil      time.Duration
 	misses         missCounter
 	poor           bool // see withdrawal.go
 	isLong         bool // the round trip has reached [reach.RemoteDelay], and has not fallen to half of that since

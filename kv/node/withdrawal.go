@@ -23,6 +23,9 @@ const (
 	poorMisses, calmMisses = 12, 3
 	// gapMisses is the most heartbeats that one gap counts for, so that a cut or a pause does not make a link poor.
 	gapMisses = 2
+	// busyBytes is how much a link must carry between two heartbeats for its own load to explain delays. TCP carries far
+	// less on a poor link.
+	busyBytes = 32 << 10
 	// suspectTimeouts is for how many election timeouts the reasons to withdraw must hold.
 	suspectTimeouts = 2
 	// A leader accepts no writes during a transfer. In case no successor can take over, a node therefore tries only for
@@ -43,6 +46,7 @@ const (
 // A linkReport is the part of a heartbeat from which members decide who withdraws.
 type linkReport struct {
 	poor     bool   // the sender measures its link from the receiver as poor
+	busy     bool   // see [heartbeats.isBusy]
 	trouble  uint64 // see [heartbeats.measureTrouble]
 	standing standing
 }
@@ -52,7 +56,6 @@ type withdrawal struct {
 	trouble  uint64
 	standing standing
 	dueAt    time.Duration // when a suspect withdraws unless something changes, or zero
-	ticks    missCounter   // the heartbeats that this process was too busy to send
 	members  withdrawnMembers
 }
 
@@ -81,6 +84,25 @@ func (h *heartbeats) missedPercent(c *missCounter, now time.Duration) int {
 	return 100 * len(*c) / max(int(window/h.interval), minHeartbeats)
 }
 
+// noteLoad is called at the start of each tick. It records which links are busy.
+func (h *heartbeats) noteLoad(ctx actors.Context) {
+	for i := range h.members {
+		l, carried := &h.members[i].link, actors.BulkLane(ctx, h.members[i].id).Carried
+		if h.isTickLate(ctx.Now()) || carried >= l.carried+busyBytes {
+			l.busyUntil = ctx.Now() + h.timeout
+		}
+		l.carried = carried
+	}
+}
+
+func (h *heartbeats) isTickLate(now time.Duration) bool { return now-h.checked > h.interval*3/2 }
+
+// isBusy reports whether this process has just stalled, or is sending much data to a member. Late heartbeats then say nothing
+// about the link, and a withdrawal would only move the load to another node.
+func (h *heartbeats) isBusy(m *member, now time.Duration) bool {
+	return now < m.link.busyUntil || h.isTickLate(now)
+}
+
 // isRecent reports whether a member's last heartbeat still describes it. A poor link is often silent for a while.
 func (h *heartbeats) isRecent(m *member, now time.Duration) bool {
 	return m.run != 0 && now-m.lastHeartbeat < steadyTimeouts*h.timeout
@@ -94,11 +116,10 @@ func (h *heartbeats) hasPoorLink(m *member, now time.Duration) bool {
 // judgeLinks updates this node's standing, and reports the members that have withdrawn.
 func (h *heartbeats) judgeLinks(ctx actors.Context) {
 	w, now := &h.withdrawal, ctx.Now()
-	isBusy := h.missedPercent(&w.ticks, now) > poorMisses/2 // its load would only move to another node
 	w.trouble = h.measureTrouble(now)
 	next := h.compareTrouble(now)
 	switch {
-	case next != suspect || !h.othersSuffice(now) || (isBusy && w.standing != withdrawn):
+	case next != suspect || !h.othersSuffice(now):
 		w.dueAt = 0
 	case w.dueAt == 0:
 		w.dueAt = now + suspectTimeouts*h.timeout + h.longestRoundTrip() // the other end may be about to report more trouble
@@ -146,7 +167,7 @@ func (h *heartbeats) measureTrouble(now time.Duration) uint64 {
 		m := &h.members[i]
 		l, missed := &m.link, h.missedPercent(&m.link.misses, now)
 		staysPoor := l.poor && (missed > calmMisses || l.roundTrip() >= h.timeout*2/5)
-		l.poor = staysPoor || missed >= poorMisses || l.isTooSlow(h.timeout)
+		l.poor = staysPoor || missed >= poorMisses || (l.isTooSlow(h.timeout) && !h.isBusy(m, now) && !m.report.busy)
 		if h.hasPoorLink(m, now) {
 			poor = append(poor, m.id)
 		}

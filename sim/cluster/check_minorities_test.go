@@ -114,3 +114,19 @@ func TestOnlyTheCauseOfPoorLinksWithdraws(t *testing.T) {
 		})
 	}
 }
+
+func TestStallsCauseNoWithdrawal(t *testing.T) {
+	r := startedRun(t, "troubled-links", 1, func(p *plan.Plan) {
+		p.Cluster, p.Absent = plan.Cluster{Nodes: 3, Partitions: 1, Replication: 3}, nil
+	})
+	r.world.Run(2 * time.Second)
+	for range 20 {
+		r.world.Pause(1)
+		r.world.Run(300 * time.Millisecond)
+		r.world.Resume(1)
+		r.world.Run(200 * time.Millisecond)
+	}
+	if r.world.Marks()["node/withdrawn"] > 0 {
+		t.Error("a node has withdrawn although all links work")
+	}
+}
