@@ -482,6 +482,9 @@ func (v *view) healthy(m ring.Map, p int, id ring.NodeID) bool {
 	replica, _ := s.Replica(p)
 	leader, led := v.leader(m, p)
 	r := replica.Raft
+	if member, _ := m.Member(id); member.LeftBehind && r.Last < leader.Commit { // it may have no space for the rest
+		return false
+	}
 	return led && serves(s) && !s.Leaving && !r.Damaged && r.Leader == leader.ID && r.Last >= leader.First && r.Delivered+maxLag >= leader.Commit
 }
 
