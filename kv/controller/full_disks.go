@@ -24,6 +24,8 @@ type diskHistory struct {
 
 func (h *diskHistory) isFull() bool { return h.state >= wire.DiskFull }
 
+func (h *diskHistory) isExhausted() bool { return h.state >= wire.DiskExhausted }
+
 // fullPeriod is how long a disk must be full before its node is left behind, and how long it must have ample room before
 // the node counts again.
 func (r *round) fullPeriod() time.Duration { return r.config.Stable / 2 }
@@ -48,6 +50,9 @@ func (r *round) observeSpace() {
 		}
 		if h.freeFor >= r.fullPeriod() {
 			h.fullFor = 0
+		}
+		if h.isExhausted() {
+			n.noLeadersUntil = max(n.noLeadersUntil, r.now+r.fullPeriod())
 		}
 		if h.isFull() || h.fullFor > 0 || n.LeftBehind {
 			r.watch()
@@ -104,9 +109,14 @@ func (r *round) hasRecovered(n *node) bool {
 	return n.space.freeFor >= needed && !slices.ContainsFunc(r.m.PartitionsOf(n.ID), isBehind)
 }
 
-// majorityHasRoom reports whether a majority of the owners has ample room in any partition of n.
+// majorityHasRoom reports whether a majority of the owners has ample room in any partition of n. Any room is enough beside
+// an exhausted disk, which is about to fail anyway.
 func (r *round) majorityHasRoom(n *node) bool {
-	hasRoom := func(id ring.NodeID) bool { return r.nodes[id].serves() && r.nodes[id].space.state == wire.DiskOK }
+	worst := wire.DiskOK
+	if n.space.isExhausted() {
+		worst = wire.DiskLow
+	}
+	hasRoom := func(id ring.NodeID) bool { return r.nodes[id].serves() && r.nodes[id].space.state <= worst }
 	return slices.ContainsFunc(r.ownerSets(n), func(owners []ring.NodeID) bool {
 		return 2*len(filter(owners, hasRoom)) > len(owners)
 	})

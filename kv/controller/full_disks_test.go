@@ -77,6 +77,7 @@ func TestDiskStatesThatLeaveANodeBehind(t *testing.T) {
 		{"a compaction frees a little", 2, diskStates{1: low}, nil},
 		{"that space is taken", 3, diskStates{1: full}, []ring.NodeID{1}},
 		{"ample space returns", 7, nil, nil},
+		{"exhausted beside one nearly full disk", 7, diskStates{1: wire.DiskExhausted, 2: low}, []ring.NodeID{1}},
 	} {
 		w.runWithDisks(step.seconds*time.Second, step.states)
 		w.wantLeftBehind(step.name, step.want...)
@@ -124,5 +125,16 @@ func TestNodeThatIsLeftBehindLimitsNoChangeOfTheCount(t *testing.T) {
 	w.runWithDisks(grace/2, diskStates{2: wire.DiskFull})
 	if shortages := ResizeShortages(w.m, 1, answers); len(shortages) > 0 {
 		t.Errorf("once it is left behind: %v", shortages)
+	}
+}
+
+func TestExhaustedNodeLeadsNothingEvenIfDisksFillTogether(t *testing.T) {
+	w := newModelOf(t, 4, "", "", "")
+	w.runWithDisks(grace/2, diskStates{1: wire.DiskExhausted, 2: wire.DiskLow, 3: wire.DiskLow})
+	w.wantLeftBehind("all disks are nearly full")
+	for p := range w.m.Owners {
+		if w.groups[p].Leader == 1 {
+			t.Errorf("it still leads partition %d", p)
+		}
 	}
 }

@@ -101,6 +101,9 @@ func (r *round) betterLeaders(g group) []ring.NodeID {
 			return cmp.Or(prefer(a == assigned, b == assigned), prefer(r.nodes[a].Standalone != "", r.nodes[b].Standalone != ""),
 				prefer(!slices.Contains(distant, a), !slices.Contains(distant, b)))
 		})
+	case g.p != ring.Directory && g.leader != 0 && r.nodes[g.leader].space.isExhausted():
+		// Even if it is not left behind, it would soon refuse pops, and the entries that release locks.
+		wanted = filter(candidates, func(id ring.NodeID) bool { return !r.nodes[id].space.isFull() })
 	case g.p == ring.Directory:
 		wanted = filter(candidates, r.followsUnheardLeader)
 	case slices.Contains(remote, g.leader):

@@ -520,7 +520,7 @@ func (c *Controller) TransferRequested(n Node, g Group, to Node) {
 	hasReason := true // with several partitions, spreading the leaders is a reason
 	switch {
 	case isOnly:
-		hasReason = from.LeadsLast() || ring.NodeID(to) == m.SentinelMaster
+		hasReason = from.LeadsLast() || ring.NodeID(to) == m.SentinelMaster || v.latest[leader.ID].Disk.State >= wire.DiskExhausted
 	case p == ring.Directory:
 		hasReason = from.LeadsLast() || slices.ContainsFunc(m.Members, unheard)
 	}
