@@ -242,7 +242,8 @@ func (p *Peer) admitToDisk(ctx actors.Context, c *command) (body []byte, isAdmit
 	worstDisk, answered := p.members().Disks().Worst, c.funds.answered
 	full, exhausted := worstDisk >= members.Full, worstDisk >= members.Exhausted
 	c.funds.answered = nil
-	unlimited := s.limits.Share == 0 && !full && answered == nil
+	needsGrant := p.exceedsFixedHeadroom(body)
+	unlimited := s.limits.Share == 0 && !full && answered == nil && !needsGrant
 	if unlimited || !p.features.stored || p.leadingTerm() == 0 {
 		s.pending += len(body)
 		return body, true
@@ -268,7 +269,8 @@ func (p *Peer) admitToDisk(ctx actors.Context, c *command) (body []byte, isAdmit
 	}
 	// What remains of a denied command may still be too long, so it needs another request.
 	mayPark := (answered == nil || denied) && !c.isBlocking()
-	if mayPark && (exhausted || !s.withinShare(len(body))) {
+	isTooLong := !s.withinShare(len(body)) || (needsGrant && !c.funds.final)
+	if mayPark && (exhausted || isTooLong) {
 		purpose := NoGrowth
 		if !c.funds.final && m.Grows(body) {
 			purpose = NewGrowth

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/understudy-kv/understudy/actors/actorstest"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/journal"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -294,6 +295,32 @@ func TestGrantsGrowUntilCommandFits(t *testing.T) {
 		s.saved()
 	}
 	expect(t, "the responses", responses(s.take()), "1 Done +@7")
+}
+
+func TestLongWriteRequestsSpaceBeforeItIsLogged(t *testing.T) {
+	for name, test := range map[string]struct {
+		share, headroom int
+		body            string
+		wantsRequest    bool
+	}{
+		"beyond the share":    {share: 600, body: strings.Repeat("+", 1000), wantsRequest: true},
+		"beyond the headroom": {headroom: 600, body: strings.Repeat("+", 1000), wantsRequest: true},
+		"within the headroom": {headroom: 600, body: strings.Repeat("+", 500)},
+		"short":               {headroom: 16, body: strings.Repeat("+", 100)},
+		"without growth":      {headroom: 600, body: strings.Repeat("-", 1000)},
+		"without a limit":     {body: strings.Repeat("+", 1000)},
+	} {
+		s := startWith(t, raft.State{}, func(c *peer.Config) { c.Machine, c.Headroom = &cappedTape{}, test.headroom }, 1)
+		s.elect()
+		s.turn(post{node, peer.DiskLimits{Share: test.share}}, command(1, test.body))
+		requests := slices.ContainsFunc(s.take(), func(sent actorstest.Sent) bool {
+			_, is := sent.Message.(peer.SpaceRequest)
+			return is
+		})
+		if requests != test.wantsRequest {
+			t.Errorf("%s: it requested space: %v, want %v", name, requests, test.wantsRequest)
+		}
+	}
 }
 
 func TestLongEntryDoesNotHideWhatItsCeilingPermits(t *testing.T) {
