@@ -39,8 +39,9 @@ type sentinel struct {
 	announced      announced
 	awakeAt        time.Time // when this node's router last answered: see [sentinel.awaitRouter]
 
-	troubled    atomic.Bool // see [router.Service]
-	handingOver atomic.Bool // SENTINEL FAILOVER is running
+	troubled      atomic.Bool // see [router.Service]
+	checkedOwnMap atomic.Bool // since its start, the node has looked for a newer map before it named itself
+	handingOver   atomic.Bool // SENTINEL FAILOVER is running
 }
 
 // NodeRefused reports that another node has refused a connection. If it is the Sentinel master, it counts as down at once.

@@ -37,6 +37,9 @@ func (s *sentinel) confirmEpoch(ctx context.Context, v sentinelView) bool {
 		status, err := s.judge.Status(ctx, v.Master.ID)
 		if err == nil && v.Master.ID == v.Self && s.troubled.Load() {
 			err = s.refreshMap(ctx)
+		} else if err == nil && v.Master.ID == v.Self && !s.checkedOwnMap.Load() {
+			_ = s.refreshMap(ctx) // without a directory group, the stored map has to do
+			s.checkedOwnMap.Store(true)
 		}
 		return err == nil && s.noteConfirmation(v, status.MasterEpoch == v.MasterEpoch)
 	}
@@ -46,7 +49,7 @@ func (s *sentinel) confirmEpoch(ctx context.Context, v sentinelView) bool {
 	return s.hasConfirmed(v.MasterEpoch) || s.noteConfirmation(v, s.othersConfirm(ctx, v))
 }
 
-// refreshMap reads the newest map. A master that was paused or cut off may be just about to learn of its successor. If it named
+// refreshMap reads the newest map. A master that was paused, cut off or restarted may be just about to learn of its successor. If it named
 // itself, the client would arrive after the tenure, and stay without a token.
 func (s *sentinel) refreshMap(ctx context.Context) error {
 	m, err := s.config.Directory.Admin(ctx, directory.Command{})
