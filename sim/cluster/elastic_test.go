@@ -65,6 +65,7 @@ func TestGrowthEffects(t *testing.T) {
 		{"a user", plan.FromMembers, "{at: 1s, kind: change-users, target: 1}", "3 on 1, 2, 3, 4"},
 		{"partitions", plan.FromMembers, "{at: 2s, kind: change-partitions, target: 1, partitions: 6}", "3 on 1, 2, 3, 4"},
 		{"a rule", plan.FromMembers, "{at: 4s, kind: change-rules, target: 1}", "3 on 1, 2, 3, 4"},
+		{"directory placement", plan.FromMembers, "{at: 4s, for: 1s, kind: change-directory, target: 1}", "3 on 1, 2, 3, 4"},
 		{"lead", plan.FromMembers, "{at: 1s, kind: change-partitions, target: 1, partitions: 1}, {at: 7s, kind: lead, target: 2}", "3 on 1, 2 master, 3, 4"},
 		{"avoid the master", plan.FromMembers, "{at: 1s, kind: switch-master, target: 2}, {at: 2s, kind: avoid, target: 2}", "3 on 1 master, 2 avoided, 3, 4"},
 		{"factor", plan.FromMembers, "{at: 1s, kind: change-factor, target: 1, factor: 1}", "1 on 1, 2, 3, 4"},
