@@ -34,7 +34,7 @@ func (p *Peer) headroom() int {
 // exceedsFixedHeadroom reports whether a write is too long for [Config.Headroom]. Like a write beyond the share, it requests
 // space first. Otherwise it would be replicated twice, and hold up the commands behind it both times.
 func (p *Peer) exceedsFixedHeadroom(body []byte) bool {
-	return p.config.Headroom > 0 && len(body) > max(p.config.Headroom, tinyBytes) && p.machine.Grows(body)
+	return p.features.stored && p.config.Headroom > 0 && len(body) > max(p.config.Headroom, tinyBytes) && p.machine.Grows(body)
 }
 
 // withCeiling returns what to propose for an admitted command, and records the ceiling in its funds.
