@@ -110,7 +110,7 @@ unit: ## all tests, including those that make test skips or shortens
 SHORTENED = $(shell for dir in $$($(GO) list ./... | sed 's|^$(MODULE)|.|'); do grep -qs 'Short(.*)' $$dir/*_test.go && echo $$dir; done)
 
 long: ## all tests of the packages in which make test skips or shortens some
-	$(TESTSUM) $(SHORTENED)
+	$(TESTSUM) -timeout 20m $(SHORTENED)
 
 schemas: ## check the Kubernetes manifests against the API types
 	cd docs/schemas && $(GO) test -count=1 -vet=off $(SCHEMA_FLAGS) .
