@@ -68,6 +68,8 @@ type Map struct {
 	Rules Rules
 	// AutoRules lets the controller add and remove automatic rules, from feature level 15 on.
 	AutoRules bool
+	// Balance is zero below feature level 18.
+	Balance Balance
 	// SentinelMaster is the node that standalone ports report as the master to Sentinel clients. It is zero until such
 	// a client has asked, or an operator has chosen a leader. With one partition, leadership follows it.
 	SentinelMaster NodeID

@@ -47,6 +47,8 @@ type Config struct {
 	Backoff time.Duration
 	// MaxMoves limits the concurrent moves in the cluster. Zero selects the maximum, [ring.MaxMoves].
 	MaxMoves int
+	// BusyCalls is the number of calls per second below which a node keeps its leaders. Zero selects the default of 100.
+	BusyCalls uint64
 }
 
 // Default returns the production configuration.

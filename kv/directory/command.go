@@ -51,7 +51,8 @@ const (
 	Keep
 	// Configure applies the nonzero fields of Settings.
 	Configure
-	// Reconcile applies the controller's Steps. An operator also sends it, to raise a feature level that a member holds.
+	// Reconcile applies the controller's Steps. An operator also sends it, to change the balance, or to raise a
+	// feature level that a member holds.
 	Reconcile
 	// Upgrade is sent to each node, and not to the directory group. It lets the directory group start even though Nodes
 	// have not been seen running a binary that supports it.
@@ -158,11 +159,13 @@ type Steps struct {
 	MatchDirectory bool
 	// Resize advances a change of the partition count.
 	Resize ResizeStep
+	// Balance, if not nil, replaces [ring.Map.Balance]. See [Except].
+	Balance *ring.Balance
 }
 
 // Empty reports whether s contains no changes.
 func (s Steps) Empty() bool {
-	return len(s.Members)+len(s.Moves)+len(s.Settle)+len(s.Forget) == 0 && s.Level == 0 && s.Resize.Kind == 0
+	return len(s.Members)+len(s.Moves)+len(s.Settle)+len(s.Forget) == 0 && s.Level == 0 && s.Resize.Kind == 0 && s.Balance == nil
 }
 
 // A Reply holds either the map that results from a command or a refusal. Replies to the controller omit the map.
@@ -259,6 +262,9 @@ func (s Steps) appendTo(b []byte) []byte {
 	b = field.AppendUints(b, 5, s.Forget)
 	b = field.AppendNumber(b, 6, s.Level)
 	b = field.AppendBool(b, 8, s.MatchDirectory)
+	if s.Balance != nil {
+		b = field.AppendElement(b, 90, s.Balance.AppendTo(nil))
+	}
 	return field.AppendBytes(b, 7, s.Resize.appendTo(nil))
 }
 
@@ -292,6 +298,9 @@ func readSteps(outer *field.Reader) (s Steps) {
 			s.Resize = readResizeStep(&r)
 		case 8:
 			s.MatchDirectory = r.Bool()
+		case 90:
+			balance := ring.ReadBalance(&r)
+			s.Balance = &balance
 		}
 	}
 	outer.Check(!r.Failed())

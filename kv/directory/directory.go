@@ -115,6 +115,7 @@ func Apply(m ring.Map, c Command) (ring.Map, *Refusal) {
 		return m, refusal
 	}
 	d.dropNewerFields()
+	d.dropLapsedExceptions(m)
 	d.updateAutoShrink(m, c)
 	d.updateMasterEpoch(m)
 	_, alive := activeMembers(d.Map)
@@ -139,6 +140,9 @@ type draft struct{ ring.Map }
 func (d *draft) dropNewerFields() {
 	if d.Level < StandaloneLevel {
 		d.Settings.SentinelNames = ""
+	}
+	if d.Level < BalanceLevel {
+		d.Balance = ring.Balance{}
 	}
 	if d.Level < matchedLevel {
 		d.Settings.Directory = 0
@@ -359,6 +363,9 @@ func (d *draft) reconcile(s Steps) *Refusal {
 		return refusal
 	}
 	d.Level = max(d.Level, s.Level)
+	if s.Balance != nil {
+		d.Balance = *s.Balance
+	}
 	if s.MatchDirectory {
 		d.Settings.Directory = ring.MatchedDirectory
 	}

@@ -9,8 +9,8 @@ import (
 )
 
 // Goal returns the target placement: m with the owners that its groups should have, and without moves. The ring places
-// the groups on the active members that are not dead. Dead members are used only if there are too few others. The goal
-// does not depend on the moves, so it stays the same while groups move toward it.
+// the groups on the active members that are not dead. Dead members are used only if there are too few others. Then the
+// map's exceptions apply. The goal does not depend on the moves, so it stays the same while groups move toward it.
 //
 // All data is in memory, so rebuilding the replicas after a large loss could exhaust the memory of the remaining nodes.
 // If their shares would grow by more than half on average, Goal returns an error that asks an operator to decide.
@@ -32,6 +32,9 @@ func Goal(m ring.Map) (ring.Map, error) {
 	owners, err := placeGroups(m, members[:placed])
 	if err != nil {
 		return m, err
+	}
+	if len(m.Balance.Exceptions) > 0 {
+		owners = newPlacement(m, owners).owners
 	}
 	goal := m.WithOwners(owners)
 	goal.Moves = nil

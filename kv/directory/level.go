@@ -32,6 +32,8 @@ const (
 	FencingLevel = level.Fencing
 	// RulesLevel is the feature level from which the map records [ring.Map.Rules].
 	RulesLevel = level.Rules
+	// BalanceLevel is the feature level from which the map records [ring.Map.Balance].
+	BalanceLevel = level.Fidelity
 	// matchedLevel is the feature level from which the map records [ring.Settings.Directory].
 	matchedLevel = level.Fidelity
 	// healLevel is the feature level from which the map records [ring.Member.ForceHeal] and [ring.Member.LeftBehind].

@@ -205,6 +205,8 @@ type NodeStatus struct {
 	ArchiveCover time.Duration
 	// CacheLossAge is how long ago eviction has removed most of the keys that it may remove. It is zero unless that was recent.
 	CacheLossAge time.Duration
+	// Scanned reports that a cluster client is scanning the keys of the partitions that the node leads.
+	Scanned bool
 	// Memory is not encoded, because only the node's own metrics need it.
 	Memory MemoryUse
 }
@@ -355,6 +357,7 @@ func (s NodeStatus) AppendTo(b []byte) []byte {
 	for _, w := range s.Withheld {
 		b = field.AppendElement(b, 110, w.appendTo(nil))
 	}
+	b = field.AppendBool(b, 120, s.Scanned)
 	b = field.AppendNumber(b, 24, s.MaxMemory)
 	b = field.AppendNumber(b, 96, uint64(s.CacheLossAge))
 	b = field.AppendBool(b, 25, s.Raising)
@@ -428,6 +431,8 @@ func DecodeNodeStatus(b []byte) (NodeStatus, error) {
 		case 16:
 			d.Check(len(s.Waits) < MaxWaits)
 			s.Waits = append(s.Waits, readWait(&d))
+		case 120:
+			s.Scanned = d.Bool()
 		case 110:
 			d.Check(len(s.Withheld) < ring.MaxMembers)
 			s.Withheld = append(s.Withheld, readWithheld(&d))

@@ -33,6 +33,9 @@ type Status struct {
 	Report     string
 	Comparison Comparison
 	CatchUp    CatchUp
+	// Calls counts the client calls that the replica has served as leader since it started. CallRate is the recent number
+	// per second.
+	Calls, CallRate uint64
 }
 
 // Locks describes the locks that cross-partition transactions hold in a replica.
@@ -137,6 +140,8 @@ func (s Status) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 94, s.Summary.Undeliverable)
 	b = field.AppendBytes(b, 95, s.Comparison.appendTo(nil))
 	b = field.AppendBytes(b, 96, s.CatchUp.appendTo(nil))
+	b = field.AppendNumber(b, 120, s.Calls)
+	b = field.AppendNumber(b, 121, s.CallRate)
 	b = field.AppendNumber(b, 41, uint64(s.Raft.LastTerm))
 	b = field.AppendNumber(b, 40, uint64(s.Raft.LeaderCommit))
 	return field.AppendNumber(b, 27, s.SessionReads.Redirected)
@@ -234,6 +239,10 @@ func DecodeStatus(b []byte) (Status, error) {
 			d.Check(s.Comparison.decode(d.Bytes()) == nil)
 		case 96:
 			d.Check(s.CatchUp.decode(d.Bytes()) == nil)
+		case 120:
+			s.Calls = d.Uint()
+		case 121:
+			s.CallRate = d.Uint()
 		case 91:
 			s.Report = d.Text(MaxReportBytes)
 		case 90:

@@ -1,0 +1,188 @@
+package directory
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/understudy-kv/understudy/kv/internal/zones"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// A placement is the ring's choice of owners, together with the exceptions to it.
+type placement struct {
+	m       ring.Map
+	byRing  [][]ring.NodeID
+	owners  [][]ring.NodeID
+	spread  zones.Spread
+	usable  map[ring.NodeID]bool // the active members that are not dead
+	inForce []ring.Exception
+	// dormant exceptions have no effect now. They may apply again when a dead or drained node returns.
+	dormant []ring.Exception
+}
+
+// newPlacement applies the exceptions of m to the ring's owners. A node that replaces another takes over its exceptions.
+func newPlacement(m ring.Map, byRing [][]ring.NodeID) *placement {
+	l := &placement{
+		m: m, byRing: byRing, owners: slices.Clone(byRing),
+		spread: zones.NewSpread(m.Members, byRing[:m.Span()]), usable: map[ring.NodeID]bool{},
+	}
+	members, alive := activeMembers(m)
+	for _, member := range members[:alive] {
+		l.usable[member.ID] = true
+	}
+	heirs := successors(m)
+	for _, stored := range m.Balance.Exceptions {
+		if e := inherited(stored, heirs); l.check(l.owners, e) == nil {
+			l.apply(e)
+		} else {
+			l.dormant = append(l.dormant, stored)
+		}
+	}
+	return l
+}
+
+// successors maps each member that is being replaced to the member that has taken its place on the ring.
+func successors(m ring.Map) map[ring.NodeID]ring.NodeID {
+	heirs := map[ring.NodeID]ring.NodeID{}
+	for _, member := range m.Members {
+		if member.Replaces != 0 && member.State == ring.Active {
+			heirs[member.Replaces] = member.ID
+		}
+	}
+	return heirs
+}
+
+func inherited(e ring.Exception, heirs map[ring.NodeID]ring.NodeID) ring.Exception {
+	e.From = cmp.Or(heirs[e.From], e.From)
+	e.To = cmp.Or(heirs[e.To], e.To)
+	return e
+}
+
+// check returns why an exception cannot apply to the given owners of all partitions.
+func (l *placement) check(partitions [][]ring.NodeID, e ring.Exception) error {
+	p := e.Partition
+	if p < 0 || p >= l.m.Span() {
+		return fmt.Errorf("partition %d does not exist: choose 0 to %d", p, l.m.Span()-1)
+	}
+	owners := partitions[p]
+	holder := cmp.Or(e.From, e.To)
+	switch to, isMember := l.m.Member(e.To); {
+	case !isMember:
+		return fmt.Errorf("the cluster has no node %d", e.To)
+	case to.State != ring.Active:
+		return fmt.Errorf("node %d is %v: choose an active node", e.To, to.State)
+	case !l.usable[e.To]:
+		return fmt.Errorf("node %d is dead: choose a node that is up", e.To)
+	case e.Leads() && FollowsMaster(l.m, p):
+		return errors.New("the leader of the only partition follows the Sentinel master: use 'understudy node lead'")
+	case !slices.Contains(owners, holder):
+		return fmt.Errorf("partition %d is placed on %s, and not on node %d", p, NodeNames(owners), holder)
+	case e.Leads():
+	case slices.Contains(owners, e.To):
+		return fmt.Errorf("partition %d is already placed on node %d: choose another destination", p, e.To)
+	case !l.spread.Allows(owners, e.From, e.To):
+		return fmt.Errorf("a move to node %d would put too many replicas of partition %d in zone %q: choose a node in the zone of node %d",
+			e.To, p, to.Zone, e.From)
+	}
+	return nil
+}
+
+func (l *placement) apply(e ring.Exception) {
+	owners := slices.Clone(l.owners[e.Partition])
+	if e.Leads() {
+		owners[slices.Index(owners, e.To)] = owners[0]
+		owners[0] = e.To
+	} else {
+		owners[slices.Index(owners, e.From)] = e.To
+	}
+	l.owners[e.Partition] = owners
+	l.inForce = append(l.inForce, e)
+}
+
+// Except returns the balance with which the [Goal] of m has the given changes, or why a change is not possible. Each change
+// refers to the goal that results from the changes before it. The caller checks that the replicas fit.
+//
+// The result omits the exceptions that have no effect, unless a dead or drained node may yet return.
+func Except(m ring.Map, changes []ring.Exception) (ring.Balance, error) {
+	if m.Level < BalanceLevel {
+		return m.Balance, refuseLevel("balancing needs", BalanceLevel, m.Level)
+	}
+	plain := m
+	plain.Balance = ring.Balance{}
+	byRing, err := Goal(plain)
+	if err != nil {
+		return m.Balance, err
+	}
+	l := newPlacement(m, byRing.Owners)
+	for _, change := range changes {
+		if err := l.check(l.owners, change); err != nil {
+			return m.Balance, err
+		}
+		l.apply(change)
+		l.shorten(change.Partition)
+	}
+	if len(l.inForce) > ring.MaxExceptions {
+		return m.Balance, fmt.Errorf("the placement is limited to %d exceptions: remove some first", ring.MaxExceptions)
+	}
+	// Dormant exceptions come first, so that no later exception can make them apply.
+	dormant := slices.DeleteFunc(l.dormant, func(e ring.Exception) bool {
+		return l.check(l.byRing, inherited(e, successors(m))) == nil
+	})
+	if len(l.usable) == len(m.Members) || len(dormant)+len(l.inForce) > ring.MaxExceptions {
+		dormant = nil
+	}
+	return ring.Balance{Mode: m.Balance.Mode, Exceptions: slices.Concat(dormant, l.inForce)}, nil
+}
+
+// shorten replaces the exceptions of partition p with the fewest that result in the same owners and leader.
+func (l *placement) shorten(p int) {
+	var lead ring.Exception
+	isManual := map[ring.NodeID]bool{}
+	for _, e := range l.inForce {
+		switch {
+		case e.Partition != p:
+		case e.Leads():
+			lead = e
+		default:
+			isManual[e.To] = e.Manual
+		}
+	}
+	wanted := l.owners[p]
+	l.owners[p] = l.byRing[p]
+	l.inForce = slices.DeleteFunc(l.inForce, func(e ring.Exception) bool { return e.Partition == p })
+	// Replacements within a zone come first. The others then lead from zones with more replicas to zones with fewer.
+	for _, crossesZones := range []bool{false, true} {
+		for _, from := range ring.Without(l.owners[p], wanted) {
+			missing := ring.Without(wanted, l.owners[p])
+			i := slices.IndexFunc(missing, func(to ring.NodeID) bool { return crossesZones || l.spread.Same(from, to) })
+			if i >= 0 {
+				l.apply(ring.Exception{Partition: p, From: from, To: missing[i], Manual: isManual[missing[i]]})
+			}
+		}
+	}
+	isChosen := lead.Manual && lead.To == wanted[0]
+	if isChosen || l.owners[p][0] != wanted[0] {
+		l.apply(ring.Exception{Partition: p, To: wanted[0], Manual: isChosen})
+	}
+}
+
+// dropLapsedExceptions removes the exceptions that a command has made meaningless. The argument is the map before that command.
+func (d *draft) dropLapsedExceptions(before ring.Map) {
+	exceptions := d.Balance.Exceptions
+	d.Balance.Exceptions = nil
+	if len(exceptions) == 0 || d.Partitions() != before.Partitions() { // the partitions hold other keys now
+		return
+	}
+	heirs := successors(before)
+	namesRemovedNode := func(e ring.Exception) bool { return d.WasRemoved(e.From) || d.WasRemoved(e.To) }
+	for _, e := range exceptions {
+		if namesRemovedNode(e) {
+			e = inherited(e, heirs)
+		}
+		if !namesRemovedNode(e) {
+			d.Balance.Exceptions = append(d.Balance.Exceptions, e)
+		}
+	}
+}
