@@ -23,6 +23,9 @@ func (s *Store) run(c *Command, room int) Reply {
 		s.metLock = false
 		return Reply{Verdict: Locked}
 	}
+	if reply.Verdict == Applied {
+		s.countCalls(c.Ops)
+	}
 	return reply
 }
 

@@ -72,5 +72,8 @@ func (s *Store) ReadShort(r *ShortRead, now uint64) (ok bool) {
 			return false
 		}
 	}
+	if ok {
+		s.countCalls(c.Ops)
+	}
 	return ok
 }

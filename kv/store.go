@@ -21,6 +21,7 @@ type Store struct {
 	loggedScans scanMemory  // of the scripts in the log; this field is replicated
 	duplicates  uint64      // commands answered with a remembered reply
 	work        uint64      // operations of all commands applied
+	calls       uint64      // see Calls
 	steps       uint64      // the work of all Redis commands, reads included
 	reads       uint64      // the number of reads, which seeds their random numbers
 	bug         error       // see Bug

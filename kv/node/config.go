@@ -76,6 +76,8 @@ type Config struct {
 	OldClients func() (connected uint64, stale []uint64)
 	// HashingClients, unless nil, returns the [wire.NodeStatus.HashingClients]. It must not block.
 	HashingClients func() uint64
+	// Scanned, unless nil, returns the [wire.NodeStatus.Scanned]. It must not block.
+	Scanned func() bool
 	// Process, unless nil, returns the [wire.NodeStatus.Process]. It must not block.
 	Process func() wire.ProcessStatus
 	// DiskStalled, unless nil, reports a stall that the journal cannot notice because it is idle. It must not block.

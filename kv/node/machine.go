@@ -68,6 +68,9 @@ func (m *machine) Publish() actors.Message { return nil }
 // Work implements [peer.WorkCounter].
 func (m *machine) Work() uint64 { return m.store.Work() }
 
+// Calls implements [peer.CallCounter].
+func (m *machine) Calls() uint64 { return m.store.Calls() }
+
 // Read answers a query. It ignores the stamp, because the store expires sessions by the stamps of the entries that it
 // has applied.
 func (m *machine) Read(query []byte, _ raft.Stamp) []byte { return m.store.Read(query) }

@@ -163,6 +163,7 @@ func (n *Node) status() wire.NodeStatus {
 	if n.config.HashingClients != nil {
 		s.HashingClients = n.config.HashingClients()
 	}
+	s.Scanned = n.config.Scanned != nil && n.config.Scanned()
 	if n.config.Process != nil {
 		s.Process = n.config.Process()
 	}

@@ -224,6 +224,10 @@ func (s *Server) assemble(c nodeConfig, peers net.Listener, limits tcp.Limits, u
 		}
 		return p
 	}
+	config.Scanned = func() bool {
+		redis := s.counted.Load()
+		return redis != nil && redis.Scanned()
+	}
 	config.Users, config.UsersDamaged = c.users, c.usersDamaged
 	config.OnUsers = func(current directory.Users, admission directory.Admission) {
 		reuse.setUsers(current)

@@ -14,11 +14,12 @@ type Defaults struct{}
 
 func (Defaults) extensible() {}
 
-// Marker, Publisher, WorkCounter and Limited: there is nothing to report, and there is always room.
+// Marker, Publisher, WorkCounter, CallCounter and Limited: there is nothing to report, and there is always room.
 
 func (Defaults) Reached() []string       { return nil }
 func (Defaults) Publish() actors.Message { return nil }
 func (Defaults) Work() uint64            { return 0 }
+func (Defaults) Calls() uint64           { return 0 }
 func (Defaults) RoomAfter() raft.Stamp   { return 0 }
 
 // Metered and Sliced: every request is quick, and takes no memory.

@@ -89,6 +89,7 @@ func (p *Peer) statusResponse(query string, now time.Duration) message.Status {
 		s.Raft.Refused += p.ignored
 		s.SessionReads, s.Locks = p.sessions.counts, p.locks.status(now)
 		s.Waits = p.waiting.meter.Read(now)
+		s.Calls, s.CallRate = p.calls.read(p.machine.Calls(), now)
 		s.Raft.Delivered, s.Summary.Scope = p.applied, p.eviction.scope
 	}
 	switch {

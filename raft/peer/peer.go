@@ -68,6 +68,7 @@ type Peer struct {
 	permit   permitState
 	memory   memoryState
 	loads    loadQueue
+	calls    callMeter
 
 	memberTable  memberTable
 	leadingSince time.Duration // when the replica last began or ceased to lead
@@ -115,6 +116,7 @@ func (p *Peer) setMachine(m StateMachine) {
 	p.leaveComparison()
 	p.machine, p.backlog.entries = asStore(m), nil
 	p.features = featuresOf(m)
+	p.calls.counted = p.machine.Calls()
 	_, p.dropped = m.(*droppedState)
 	p.input.WithTime = nil
 	if p.features.expiring {
@@ -377,6 +379,7 @@ func (p *Peer) step(ctx actors.Context) *raft.Output {
 		p.closeWaitlist(ctx)
 		p.leadingSince, p.notices.entries = p.input.Now, nil
 		p.lags = followerLags{}
+		p.calls.setLeading(p.leadingTerm() != 0, p.machine.Calls(), p.input.Now)
 	}
 	p.checkLags()
 	p.memberTable.current = false

@@ -57,6 +57,12 @@ type WorkCounter interface {
 	Work() uint64
 }
 
+// A CallCounter is a [StateMachine] that counts the reads and writes of clients, for [message.Status.Calls].
+type CallCounter interface {
+	// Calls returns their number since the machine was created or restored. It may be called while a job is suspended.
+	Calls() uint64
+}
+
 // A Limited [StateMachine] holds a bounded number of items that expire as the stamps of entries grow.
 type Limited interface {
 	// RoomAfter returns zero if there is room for another item. Otherwise it returns a stamp, and an entry above that

@@ -38,6 +38,7 @@ type Store interface {
 	MemoryLimited
 	Evicting
 	Comparing
+	CallCounter
 	Extensible
 }
 
@@ -96,6 +97,7 @@ type completedMachine struct {
 	MemoryLimited
 	Evicting
 	Comparing
+	CallCounter
 	Extensible
 }
 

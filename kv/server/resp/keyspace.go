@@ -126,7 +126,7 @@ func scanKeys(r *request) {
 		renderPage(&r.out, 0, nil)
 	default:
 		op.DB = r.db
-		r.scanPages(op, cursor, m.Placement(), r.conn.shard(m))
+		r.scanPages(op, cursor, m.Placement(), r.conn.scanShard(m))
 	}
 }
 

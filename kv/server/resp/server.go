@@ -198,6 +198,7 @@ type Server struct {
 	clientLimits clientLimits
 	leaders      leaderHistory
 	redirectedAt atomic.Int64 // the uptime at the last MOVED, or zero
+	scannedUntil atomic.Int64 // the uptime until which [Server.Scanned] is true
 	sentinel     sentinel
 	mastership   mastership
 	receipts     receipts

@@ -2,11 +2,29 @@ package resp
 
 import (
 	"slices"
+	"time"
 
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/ring"
 )
+
+// scanPause is how long a scan counts as running after each page. That includes a node's last page, because the client then
+// continues with another node.
+const scanPause = 10 * time.Second
+
+// Scanned reports whether a client is scanning the keys of one shard. Such a scan can miss keys if a leader moves.
+func (s *Server) Scanned() bool { return s.uptime() < time.Duration(s.scannedUntil.Load()) }
+
+// scanShard is [conn.shard] for a page of SCAN, which it records for [Server.Scanned].
+func (c *conn) scanShard(m wire.ClusterMap) shard {
+	own := c.shard(m)
+	if own != nil {
+		c.server.scannedUntil.Store(int64(c.server.uptime() + scanPause))
+	}
+	return own
+}
 
 // awaitPage runs the call for a page of SCAN, and reports false if the connection ends first. In another shard's partition, it
 // reads only the keys of rules, because no other key there can have one of this shard's slots.

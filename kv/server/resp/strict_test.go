@@ -40,3 +40,14 @@ func TestStrictRedirects(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyAScanOfAShardCountsAsScanned(t *testing.T) {
+	for _, isStrict := range []bool{false, true} {
+		s, address := start(t, Config{Store: newFake(), StrictCluster: isStrict})
+		before := s.Scanned()
+		servertest.Exchange(t, address, "SCAN 0\r\n")
+		if before || s.Scanned() != isStrict {
+			t.Errorf("strict mode %v: Scanned is %v before a scan, and %v after it", isStrict, before, s.Scanned())
+		}
+	}
+}
