@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/redis/go-redis/v9"
+
 	"github.com/understudy-kv/understudy/sim/simtest"
 )
 
@@ -74,8 +76,11 @@ func TestCache(t *testing.T) {
 	}
 }
 
+// timeout is how long the shop waits for a write. It is shorter than a failover.
+const timeout = 100 * time.Millisecond
+
 func cacheRedis(c *simtest.Cluster) *cache {
-	rdb := dial(c)
+	rdb := dial(c, once, func(o *redis.Options) { o.ReadTimeout = timeout })
 	return &cache{
 		load:  func(ctx context.Context, key string) (string, error) { return rdb.Get(ctx, key).Result() },
 		store: func(ctx context.Context, key, value string) error { return rdb.Set(ctx, key, value, 0).Err() },
@@ -90,7 +95,7 @@ func cacheClient(c *simtest.Cluster) *cache {
 			return string(value), err
 		},
 		store: func(ctx context.Context, key, value string) error {
-			ctx, cancel := context.WithTimeout(ctx, 100*time.Millisecond)
+			ctx, cancel := context.WithTimeout(ctx, timeout)
 			defer cancel()
 			return db.Put(ctx, key, []byte(value))
 		},
