@@ -106,11 +106,9 @@ TESTSUM = $(TOOL) gotest.tools/gotestsum --format pkgname --format-hide-empty-pk
 unit: ## all tests, including those that make test skips or shortens
 	$(TESTSUM) ./...
 
-# make test runs all tests of the other packages. A test that depends on -short calls testing.Short or a SkipIfShort.
-SHORTENED = $(shell for dir in $$($(GO) list ./... | sed 's|^$(MODULE)|.|'); do grep -qs 'Short(.*)' $$dir/*_test.go && echo $$dir; done)
-
-long: ## all tests of the packages in which make test skips or shortens some
-	$(TESTSUM) -timeout 20m $(SHORTENED)
+long: ## the tests that make test skips or shortens
+	tests=$$($(GO) run ./cmd/internal/longtests $$($(GO) list ./... | sed 's|^$(MODULE)|.|')) && \
+		$(TESTSUM) -timeout 20m $$tests
 
 schemas: ## check the Kubernetes manifests against the API types
 	cd docs/schemas && $(GO) test -count=1 -vet=off $(SCHEMA_FLAGS) .
@@ -124,7 +122,8 @@ interop: ## simulate other Raft libraries, and groups that mix them with ours
 # in them for the race detector to find.
 # CI has time only for the packages of a server, whose tests also use the router and the client.
 # The detector multiplies the memory that a heap needs, so garbage is collected at the default rate.
-SERVING    = ./actors/... ./kv/server/...
+# The slowest package comes first, so that it does not run alone at the end.
+SERVING    = ./kv/server/resp ./actors/... ./kv/server/...
 # It also skips the slow tests that simulate a cluster on one thread, or that compare replies with Redis one at a time.
 SEQUENTIAL = Simulated|WhileLeadersChange|Differential
 CONCURRENT = $(SERVING) ./client/... ./kv/router/... ./cmd/...
