@@ -33,7 +33,7 @@ const (
 // Upper bounds of the encoded size of each part of a map.
 const (
 	maxVarintBytes = 10
-	maxHeadBytes   = 37*(2+maxVarintBytes) + 2*MaxTextBytes + maxLayoutBytes + 2*maxRulesBytes + maxBalanceBytes
+	maxHeadBytes   = 38*(2+maxVarintBytes) + 2*MaxTextBytes + maxLayoutBytes + 3*maxRulesBytes + maxBansBytes + maxBalanceBytes
 	maxMemberBytes = 3 + 9*(1+maxVarintBytes) + 4*(3+MaxTextBytes) + (3 + maxStandaloneBytes) + (4 + MaxTextBytes)
 	maxOwnersBytes = 2 * (2 + 4)
 	maxMoveBytes   = 3*(1+maxVarintBytes) + 2*(3+MaxVoters*maxVarintBytes)
@@ -91,6 +91,10 @@ func (m Map) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 71, m.MasterEpoch)
 	b = field.AppendBytes(b, 81, m.Rules.AppendTo(nil))
 	b = field.AppendBool(b, 82, m.AutoRules)
+	b = field.AppendBytes(b, 83, m.RuleGroups.AppendTo(nil))
+	for _, ban := range m.Bans {
+		b = field.AppendElement(b, 84, ban.appendTo(nil))
+	}
 	b = field.AppendBytes(b, 90, m.Balance.AppendTo(nil))
 	return field.AppendNumber(b, 58, m.LastArchive)
 }
@@ -176,6 +180,11 @@ func DecodeMap(b []byte) (Map, error) {
 			m.Rules = ReadRules(&r)
 		case 82:
 			m.AutoRules = r.Bool()
+		case 83:
+			m.RuleGroups = ReadRules(&r)
+		case 84:
+			r.Check(len(m.Bans) < MaxRules)
+			m.Bans = append(m.Bans, readBan(&r))
 		case 90:
 			m.Balance = ReadBalance(&r)
 		}

@@ -139,7 +139,11 @@ type Resize struct {
 
 // Spreads reports whether the change from the layout l adds partitions, or removes a rule. Both shrink large partitions.
 func (z Resize) Spreads(l Layout) bool {
-	return z.Partitions > l.Count || (z.Partitions == l.Count && !z.Rules.Includes(l.Rules))
+	removed := l.Rules.Without(func(rule Rule) bool {
+		_, stays := z.Rules.Find(rule.Prefix) // perhaps in another partition
+		return stays
+	})
+	return z.Partitions > l.Count || (z.Partitions == l.Count && removed.Len() > 0)
 }
 
 // AppendTo appends the encoding of z to b.

@@ -68,6 +68,11 @@ type Map struct {
 	Rules Rules
 	// AutoRules lets the controller add and remove automatic rules, from feature level 15 on.
 	AutoRules bool
+	// RuleGroups has the operator's Rules that must share a partition with others. In place of a slot, each has the number
+	// of its group, from 1. It is empty below feature level 18.
+	RuleGroups Rules
+	// Bans restricts the automatic rules. It is sorted by prefix, and empty below feature level 18.
+	Bans []Ban
 	// Balance is zero below feature level 18.
 	Balance Balance
 	// SentinelMaster is the node that standalone ports report as the master to Sentinel clients. It is zero until such

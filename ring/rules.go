@@ -227,3 +227,9 @@ func ReadRules(outer *field.Reader) Rules {
 	outer.Check(ok)
 	return s
 }
+
+// RuleGroup returns the number of the group of the rule with this prefix, or zero if it is in no group.
+func (m Map) RuleGroup(prefix string) int {
+	member, _ := m.RuleGroups.Find(prefix)
+	return int(member.Slot)
+}

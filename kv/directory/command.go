@@ -27,6 +27,7 @@ type Command struct {
 	Force      bool
 	Automatic  bool
 	Rules      ring.Rules
+	Nested     bool
 }
 
 // A Kind says what a command does.
@@ -95,6 +96,12 @@ const (
 	AutomateRules
 	// Heal sets [ring.Member.ForceHeal] for Nodes.
 	Heal
+	// GroupRules is [AddRules] for prefixes that must share a partition. It merges the groups that they are in already.
+	GroupRules
+	// ForbidRules adds the prefixes of Rules to [ring.Map.Bans], each with Nested, and removes the forbidden automatic rules.
+	ForbidRules
+	// AllowRules removes the prefixes of Rules from [ring.Map.Bans].
+	AllowRules
 )
 
 // String names the kind.
@@ -103,6 +110,7 @@ func (k Kind) String() string {
 		"read", "bootstrap", "join", "announce", "drain", "remove", "keep", "configure", "reconcile", "upgrade", "change users",
 		"record backup", "export users", "resize", "switch master", "lead", "avoid", "allow", "record archive",
 		"hand over", "finish handover", "add rules", "remove rules", "automate rules", "heal",
+		"group rules", "forbid rules", "allow rules",
 	}
 	if int(k) < len(names) {
 		return names[k]
@@ -128,6 +136,10 @@ func (k Kind) CheckLevel(level uint64) *Refusal {
 		return refuseLevel("a handover of the master needs", FencingLevel, level)
 	case (k == AddRules || k == RemoveRules || k == AutomateRules) && level < RulesLevel:
 		return refuseLevel("prefix rules need", RulesLevel, level)
+	case k == GroupRules && level < ruleGroupsLevel:
+		return refuseLevel("keeping several prefixes together needs", ruleGroupsLevel, level)
+	case (k == ForbidRules || k == AllowRules) && level < ruleGroupsLevel:
+		return refuseLevel("forbidding automatic rules needs", ruleGroupsLevel, level)
 	case k == Heal && level < healLevel:
 		return refuseLevel("forced healing needs", healLevel, level)
 	case (k == Lead || k == Avoid || k == Allow) && level < AvailabilityLevel:
@@ -213,6 +225,7 @@ func (c Command) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 10, uint64(c.Partitions))
 	b = field.AppendBool(b, 11, c.Force)
 	b = field.AppendBytes(b, 13, c.Rules.AppendTo(nil))
+	b = field.AppendBool(b, 14, c.Nested)
 	return field.AppendBool(b, 12, c.Automatic)
 }
 
@@ -249,6 +262,8 @@ func DecodeCommand(b []byte) (c Command, err error) {
 			c.Automatic = r.Bool()
 		case 13:
 			c.Rules = ring.ReadRules(&r)
+		case 14:
+			c.Nested = r.Bool()
 		}
 	}
 	return c, r.Err("directory command")

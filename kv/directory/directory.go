@@ -92,7 +92,7 @@ func Apply(m ring.Map, c Command) (ring.Map, *Refusal) {
 		refusal = d.reconcile(c.Steps)
 	case Resize:
 		refusal = d.resize(c)
-	case AddRules, RemoveRules, AutomateRules:
+	case AddRules, RemoveRules, AutomateRules, GroupRules, ForbidRules, AllowRules:
 		refusal = d.editRules(c)
 	case SwitchMaster, HandOver:
 		refusal = d.switchMaster(c.Kind, c.Nodes)

@@ -34,6 +34,8 @@ const (
 	RulesLevel = level.Rules
 	// BalanceLevel is the feature level from which the map records [ring.Map.Balance].
 	BalanceLevel = level.Fidelity
+	// ruleGroupsLevel is the feature level from which the map records [ring.Map.RuleGroups] and [ring.Map.Bans].
+	ruleGroupsLevel = level.Fidelity
 	// matchedLevel is the feature level from which the map records [ring.Settings.Directory].
 	matchedLevel = level.Fidelity
 	// healLevel is the feature level from which the map records [ring.Member.ForceHeal] and [ring.Member.LeftBehind].

@@ -2,6 +2,7 @@ package directory
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -22,6 +23,16 @@ func (d *draft) editRules(c Command) *Refusal {
 			_, named := c.Rules.Find(rule.Prefix)
 			return named
 		})
+		d.regroup(ring.Rules{})
+	case GroupRules:
+		if refusal := d.addRules(c.Rules); refusal != nil {
+			return refusal
+		}
+		d.regroup(c.Rules)
+	case ForbidRules:
+		return d.forbidRules(c.Rules, c.Nested)
+	case AllowRules:
+		d.Bans = withoutBans(d.Bans, c.Rules)
 	case AutomateRules:
 		d.AutoRules = c.Automatic
 		d.Rules = d.Rules.Without(func(rule ring.Rule) bool { return rule.Automatic && !c.Automatic })
@@ -46,6 +57,60 @@ func (d *draft) addRules(added ring.Rules) *Refusal {
 		return refuse(Rejected, "%v", err)
 	}
 	return nil
+}
+
+// regroup makes one group of the joined rules and their present groups. It dissolves the groups that have only one rule
+// left, and numbers the others in the order of their first prefixes.
+func (d *draft) regroup(joined ring.Rules) {
+	const joinedGroup = -1
+	merged := map[int]bool{}
+	for rule := range joined.All() {
+		merged[d.RuleGroup(rule.Prefix)] = true
+	}
+	groups, sizes := map[string]int{}, map[int]int{}
+	for rule := range d.Rules.All() {
+		group := d.RuleGroup(rule.Prefix)
+		if _, isNamed := joined.Find(rule.Prefix); isNamed || (group != 0 && merged[group]) {
+			group = joinedGroup
+		}
+		groups[rule.Prefix] = group
+		sizes[group]++
+	}
+	var members []ring.Rule
+	numbers := map[int]uint16{}
+	for rule := range d.Rules.All() {
+		group := groups[rule.Prefix]
+		if group == 0 || sizes[group] == 1 {
+			continue
+		}
+		if numbers[group] == 0 {
+			numbers[group] = uint16(len(numbers) + 1)
+		}
+		members = append(members, ring.Rule{Prefix: rule.Prefix, Slot: numbers[group]})
+	}
+	d.RuleGroups, _ = ring.NewRules(members...) // a subset of valid prefixes
+}
+
+func (d *draft) forbidRules(prefixes ring.Rules, nested bool) *Refusal {
+	d.Bans = withoutBans(d.Bans, prefixes)
+	for rule := range prefixes.All() {
+		d.Bans = append(d.Bans, ring.Ban{Prefix: rule.Prefix, Nested: nested})
+	}
+	if len(d.Bans) > ring.MaxRules {
+		return refuse(Rejected, "%d forbidden prefixes exceed the limit of %d: allow some, or replace several by a shorter prefix with --nested",
+			len(d.Bans), ring.MaxRules)
+	}
+	slices.SortFunc(d.Bans, func(a, b ring.Ban) int { return strings.Compare(a.Prefix, b.Prefix) })
+	d.Rules = d.Rules.Without(func(rule ring.Rule) bool { return rule.Automatic && d.Forbids(rule.Prefix) })
+	return nil
+}
+
+// withoutBans returns a copy of the bans without the given prefixes.
+func withoutBans(bans []ring.Ban, prefixes ring.Rules) []ring.Ban {
+	return slices.DeleteFunc(slices.Clone(bans), func(ban ring.Ban) bool {
+		_, isNamed := prefixes.Find(ban.Prefix)
+		return isNamed
+	})
 }
 
 func isAutomatic(rule ring.Rule) bool { return rule.Automatic }
