@@ -18,6 +18,7 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/internal/balance"
 	"github.com/understudy-kv/understudy/kv/internal/related"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -96,6 +97,7 @@ type Controller struct {
 	transfers map[int]transfer      // by group
 	waits     Waits
 	rules     ruleHistory
+	balancing balancing
 	outgrew   time.Duration // how long the cluster has had too many nodes for its partition count
 	// handoverSince is when this controller first saw the map's outgoing master.
 	handoverSince time.Duration
@@ -121,7 +123,8 @@ func New(c Config, m ring.Map) *Controller {
 	}
 	return &Controller{
 		config: c, m: m, transfers: map[int]transfer{}, stopTimer: func() {},
-		rules: ruleHistory{barredUntil: map[string]time.Duration{}},
+		balancing: balancing{history: balance.History{Interval: c.Interval}},
+		rules:     ruleHistory{barredUntil: map[string]time.Duration{}},
 	}
 }
 
@@ -194,7 +197,9 @@ func (c *Controller) adopt(ctx actors.Context, m ring.Map) {
 		}
 	}
 	goal, err := directory.Goal(m)
-	if !slices.EqualFunc(goal.Owners, c.goal.Owners, slices.Equal[[]ring.NodeID]) {
+	isPlanned := m.Partitions() == c.m.Partitions() && !slices.Equal(m.Balance.Exceptions, c.m.Balance.Exceptions) &&
+		slices.Equal(m.Members, c.m.Members)
+	if !isPlanned && !slices.EqualFunc(goal.Owners, c.goal.Owners, slices.Equal[[]ring.NodeID]) {
 		c.goalSince = ctx.Now()
 	}
 	if m.OutgoingMaster != c.m.OutgoingMaster {
@@ -268,11 +273,14 @@ func (c *Controller) decide(ctx actors.Context) {
 		r.checkDisks()
 		r.observeSpace()
 		r.updateMembers()
+		r.balance()
 		r.moveReplicas()
 		r.placeLeaders()
 		r.raiseLevel()
-		r.resize()
-		r.followRules()
+		if r.steps.Balance == nil { // otherwise they would judge the room in an outdated goal
+			r.resize()
+			r.followRules()
+		}
 	} else {
 		r.propose(directory.Command{Kind: directory.Bootstrap, Map: c.m})
 	}

@@ -57,8 +57,22 @@ func newModelOf(t *testing.T, partitions int, zones ...string) *model {
 		w.groups[p] = &raft.Status{Vote: raft.Vote{Term: 1}, Leader: voters[0], Configuration: raft.Configuration{Voters: voters}}
 	}
 	w.deliver(actors.Started{})
+	w.run(time.Second)
+	if w.m.Balance.Mode != ring.BalanceOn {
+		t.Fatal("a new cluster does not balance")
+	}
+	w.setBalance(ring.BalanceOff) // the tests of balancing turn it on again
 	w.run(time.Minute)
 	return w
+}
+
+func (w *model) setBalance(mode ring.BalanceMode, changes ...ring.Exception) {
+	next, err := directory.Except(w.m, changes)
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	next.Mode = mode
+	w.command(directory.Command{Kind: directory.Reconcile, Steps: directory.Steps{Epoch: w.m.Epoch, Balance: &next}})
 }
 
 func (w *model) run(d time.Duration) { w.Pass(d, w.deliver) }

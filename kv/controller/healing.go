@@ -8,6 +8,7 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/internal/balance"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/ring"
@@ -16,7 +17,7 @@ import (
 // HealingShare is the fraction of a node's memory limit, and of its disk space for data, that automatic healing may fill.
 // Memory that eviction can free does not count. A partition that lacks a replica still accepts writes, whereas a full node
 // stops all its partitions from growing.
-const HealingShare = 0.85
+const HealingShare = balance.HealingShare
 
 // sameLoad is the difference up to which two nodes count as equally full. Machines of one type report slightly different sizes.
 const sameLoad = 0.02
@@ -81,7 +82,7 @@ func deathsIn(m ring.Map) (d deaths) {
 
 // keepsRoom reports whether a new replica of partition p on a node is subject to [HealingShare].
 func (r *round) keepsRoom(p int, id ring.NodeID) bool {
-	relievesFullNode := !r.needsReplica(p) && r.mustMove(p, max(rebalanceShare, r.load(id)))
+	relievesFullNode := !r.needsReplica(p) && r.mustMove(p, max(balance.OptionalShare, r.load(id)))
 	return len(r.unforced(p, id)) > 0 && !relievesFullNode && !r.othersFillFirst(id)
 }
 
@@ -137,7 +138,7 @@ func (r *round) diskLoad(id ring.NodeID, more ...int) float64 {
 		growth = max(growth, r.ledger.largestGrowth(p, id))
 	}
 	stored := r.ledger.stored[id]
-	return float64(stored+r.ledger.arriving[id]+r.ledger.sum(more).disk+growth) / float64(max(stored+disk.Room, 1))
+	return float64(stored+r.ledger.arriving[id]+r.ledger.sum(more).Disk+growth) / float64(max(stored+disk.Room, 1))
 }
 
 // othersFillFirst reports whether all nodes that share a partition with a node are above [HealingShare], and as full as
@@ -153,7 +154,7 @@ func (r *round) othersFillFirst(id ring.NodeID) bool {
 		if r.m.Spare(p) {
 			continue
 		}
-		if !r.ledger.counted[replicaKey{p, id}] {
+		if !r.ledger.counted[balance.Replica{Partition: p, Node: id}] {
 			missing = append(missing, p)
 		}
 		for _, owner := range r.m.Owners[p] {
@@ -199,7 +200,7 @@ func (r *round) findWithheld(lacksRoom func(p int, id ring.NodeID) bool) (list W
 			continue
 		}
 		total := r.ledger.sum(partitions[id])
-		w := wire.Withheld{Node: id, Partitions: partitions[id], Memory: total.memory, Disk: total.disk}
+		w := wire.Withheld{Node: id, Partitions: partitions[id], Memory: total.Memory, Disk: total.Disk}
 		if r.memoryLoad(id, w.Partitions...) > HealingShare {
 			w.NeededLimit = uint64(float64(r.ledger.unevictable(id, w.Partitions))/HealingShare) + 1
 		}
@@ -211,7 +212,7 @@ func (r *round) findWithheld(lacksRoom func(p int, id ring.NodeID) bool) (list W
 // uncounted returns the nodes that should hold the keys of partition p, and against which the ledger does not count them yet.
 func (r *round) uncounted(p int) []ring.NodeID {
 	return filter(ring.Without(r.target(p), r.m.Owners[p]), func(id ring.NodeID) bool {
-		return !r.m.Spare(p) && !r.ledger.counted[replicaKey{p, id}]
+		return !r.m.Spare(p) && !r.ledger.counted[balance.Replica{Partition: p, Node: id}]
 	})
 }
 

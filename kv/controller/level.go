@@ -32,6 +32,9 @@ func (r *round) raiseLevel() {
 	if known > r.m.Level {
 		r.steps.Level = known
 		r.steps.MatchDirectory = r.m.Level == kv.FirstLevel && known >= kv.FidelityLevel
+		if r.steps.MatchDirectory && r.isNew() {
+			r.steps.Balance = &ring.Balance{Mode: ring.BalanceOn}
+		}
 		return
 	}
 	added := r.addedLevel()
@@ -57,6 +60,14 @@ func (r *round) raiseLevel() {
 			r.watch()
 		}
 	}
+}
+
+// isNew distinguishes a new cluster from a cluster that is upgraded from the first feature level. Go clients can write a little
+// before the feature level is raised.
+func (r *round) isNew() bool {
+	const firstWrites = 64 << 10
+	hasData := func(member ring.Member) bool { return r.statusOf(member.ID).DataBytes() > firstWrites }
+	return r.m.AutoRules || !slices.ContainsFunc(r.m.Members, hasData)
 }
 
 // addedLevel returns the feature level that an added group needs, and to which it may be raised even while a member is

@@ -45,8 +45,9 @@ func (r *round) moveReplicas() {
 	if len(misplaced) > 0 {
 		r.watch()
 	}
-	if !r.statesChange && r.now-r.goalSince >= r.config.Debounce {
+	if !r.statesChange && r.steps.Balance == nil && r.now-r.goalSince >= r.config.Debounce {
 		r.beginMoves(misplaced, incoming)
+		r.withdrawStalled(misplaced)
 	}
 	r.withheld = r.findWithheld(func(p int, id ring.NodeID) bool { return r.lacksRoom(p, id) != "" })
 }

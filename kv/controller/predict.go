@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/understudy-kv/understudy/kv/internal/balance"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -14,6 +15,7 @@ import (
 // It plays the controller's rounds as if all moves of a round ended together. Where replicas compete for the last room, the real
 // order of the moves can favor other replicas.
 func PredictWithheld(m, goal ring.Map, answers map[ring.NodeID]wire.NodeStatus) Withheld {
+	m, goal = balance.Predict(m, goal, func(id ring.NodeID) wire.NodeStatus { return answers[id] })
 	m.Owners = slices.Clone(m.Owners)
 	r := round{Controller: &Controller{m: m, goal: goal, deaths: deathsIn(m), nodes: map[ring.NodeID]*node{}}}
 	for _, member := range m.Members {
@@ -22,7 +24,7 @@ func PredictWithheld(m, goal ring.Map, answers map[ring.NodeID]wire.NodeStatus) 
 	r.ledger = r.newLedger()
 	for begun := r.assumeRound(); len(begun) > 0; begun = r.assumeRound() {
 		for _, replica := range begun {
-			r.assumeArrival(replica.p, replica.id)
+			r.assumeArrival(replica.Partition, replica.Node)
 		}
 	}
 	return r.findWithheld(r.wouldWait)
@@ -30,7 +32,7 @@ func PredictWithheld(m, goal ring.Map, answers map[ring.NodeID]wire.NodeStatus) 
 
 // assumeRound reserves room for the replicas that [round.beginMoves] would add, and returns them. With many partitions it ignores
 // maxIncoming, which would take too many rounds.
-func (r *round) assumeRound() (begun []replicaKey) {
+func (r *round) assumeRound() (begun []balance.Replica) {
 	const manyPartitions = 256
 	var needed, optional []int
 	for p, owners := range r.m.Owners {
@@ -46,15 +48,15 @@ func (r *round) assumeRound() (begun []replicaKey) {
 	for _, p := range append(needed, optional...) {
 		ready := filter(ring.Without(r.target(p), r.m.Owners[p]), func(id ring.NodeID) bool {
 			isBusy := incoming[id] >= maxIncoming && len(r.m.Owners) < manyPartitions
-			return r.ledger.counted[replicaKey{p, id}] || (!isBusy && !r.wouldWait(p, id))
+			return r.ledger.counted[balance.Replica{Partition: p, Node: id}] || (!isBusy && !r.wouldWait(p, id))
 		})
 		if len(ready) == 0 {
 			continue
 		}
 		id := slices.MinFunc(ready, func(a, b ring.NodeID) int { return cmp.Compare(incoming[a], incoming[b]) })
 		incoming[id]++
-		begun = append(begun, replicaKey{p, id})
-		if !r.ledger.counted[replicaKey{p, id}] { // otherwise the move is in progress
+		begun = append(begun, balance.Replica{Partition: p, Node: id})
+		if !r.ledger.counted[balance.Replica{Partition: p, Node: id}] { // otherwise the move is in progress
 			r.ledger.reserve(p, id)
 			r.assumeEviction(id)
 		}
@@ -82,15 +84,15 @@ func (r *round) assumeArrival(p int, id ring.NodeID) {
 func (r *round) assumeDropped(p int, id ring.NodeID) {
 	r.m.Owners[p] = ring.Without(r.m.Owners[p], []ring.NodeID{id})
 	l, w := r.ledger, r.ledger.partitions[p]
-	l.used[id] -= min(l.used[id], w.memory)
-	l.evictable[id] -= min(l.evictable[id], w.evictable)
-	l.stored[id] -= min(l.stored[id], w.disk)
-	r.nodes[id].status.Disk.Room += w.disk
+	l.used[id] -= min(l.used[id], w.Memory)
+	l.evictable[id] -= min(l.evictable[id], w.Evictable)
+	l.stored[id] -= min(l.stored[id], w.Disk)
+	r.nodes[id].status.Disk.Room += w.Disk
 }
 
 // wouldWait reports whether a predicted move would lack room. A move that is exempt from [HealingShare] still has a memory limit.
 func (r *round) wouldWait(p int, id ring.NodeID) bool {
-	size := r.ledger.partitions[p].memory
+	size := r.ledger.partitions[p].Memory
 	exceedsLimit := r.fullness(id, size) >= 1 && !r.evictsFor(id, size)
 	return r.withholds(p, id) || (exceedsLimit && r.lacksRoom(p, id) != "")
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/internal/balance"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -165,13 +166,13 @@ func OldClients(m ring.Map, answers map[ring.NodeID]wire.NodeStatus) string {
 // change, so only its final size matters, and a full node is no obstacle unless its share grows. A node that has not
 // answered counts as unlimited.
 func ResizeShortages(m ring.Map, count int, answers map[ring.NodeID]wire.NodeStatus) (list []Shortage) {
-	var total weight
-	weights := partitionWeights(m, replicaWeights(m, func(id ring.NodeID) wire.NodeStatus { return answers[id] }))
+	var total balance.Weight
+	weights := balance.PartitionWeights(m, balance.ReplicaWeights(m, func(id ring.NodeID) wire.NodeStatus { return answers[id] }))
 	for _, w := range weights {
-		total = total.plus(w)
+		total = total.Plus(w)
 	}
 	before, after := sharesOf(m, m.Partitions()), sharesOf(m, count)
-	fillable := rebalanceShare
+	fillable := balance.OptionalShare
 	if count > m.Partitions() {
 		// The existing groups move to their places under the new count while the keys move.
 		placed := placedShares(m, count)
@@ -180,7 +181,7 @@ func ResizeShortages(m ring.Map, count int, answers map[ring.NodeID]wire.NodeSta
 			if placed != nil {
 				after[id] = min(after[id], placed[id])
 			}
-			if float64(status.DataBytes()) > rebalanceShare*float64(status.MaxMemory) && status.MaxMemory > 0 {
+			if float64(status.DataBytes()) > balance.OptionalShare*float64(status.MaxMemory) && status.MaxMemory > 0 {
 				fillable = 1 // the change is the way to relieve this node
 			}
 		}
@@ -190,14 +191,14 @@ func ResizeShortages(m ring.Map, count int, answers map[ring.NodeID]wire.NodeSta
 		if after[id] == 0 || member.LeftBehind {
 			continue
 		}
-		memory := uint64(float64(total.memory) * after[id])
+		memory := uint64(float64(total.Memory) * after[id])
 		// A new snapshot is written before the previous one is removed, so a partition's growth counts twice.
 		largestGrowth := 1/float64(count) - 1/float64(m.Partitions())
 		share := max(after[id]-before[id], 0) + max(largestGrowth, 0)
 		if before[id] > 0 && largestGrowth < 0 {
 			share = max(share+largestGrowth, 0)
 		}
-		disk := uint64(float64(total.disk) * share)
+		disk := uint64(float64(total.Disk) * share)
 		var sizes string
 		switch {
 		case status.Disk.State >= wire.DiskFull && count < m.Partitions():

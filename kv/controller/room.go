@@ -6,91 +6,22 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/understudy-kv/understudy/kv/eviction"
+	"github.com/understudy-kv/understudy/kv/internal/balance"
 	"github.com/understudy-kv/understudy/kv/wire"
-	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/ring"
 )
-
-// rebalanceShare is the fraction of a node's memory limit or disk space that optional moves may fill. The rest is left
-// for writes, because a full node stops all its partitions from growing.
-const rebalanceShare = 0.9
 
 // refillShare is the fraction of its memory limit to which a node may be filled with replicas that have no other place.
 // The data of a full cluster is a little above the limit, because writes are in flight when a node reaches it.
 const refillShare = 1.1
 
-// evictingShare is the fraction of its memory limit to which a replica may fill a node that then evicts keys. Eviction
-// keeps a node just below its limit, so it never makes room in advance.
-const evictingShare = 1.15
-
-// A weight is the memory and disk space that replicas use, in bytes.
-type weight struct {
-	memory, disk uint64
-	evictable    uint64 // the part of memory that eviction can free
-}
-
-func (w weight) plus(other weight) weight {
-	return weight{w.memory + other.memory, w.disk + other.disk, w.evictable + other.evictable}
-}
-
-// indexBytes is the part of a key's memory that snapshots do not need. It is used for nodes that do not report their
-// snapshots' length.
-const indexBytes = 80
-
-// weightOf returns the weight of a replica, given the weight of all replicas of its node.
-func weightOf(replica message.Summary, all weight) weight {
-	memory, evictable := replica.MemoryBytes, replica.EvictableBytes
-	if evictable == 0 && replica.Items > 0 { // an older release reports only the number of keys
-		evictable = memory / replica.Items * replica.Evictable
-	}
-	if memory > 0 && all.disk > 0 {
-		return weight{memory, uint64(float64(all.disk) * float64(memory) / float64(all.memory)), evictable}
-	}
-	return weight{memory, memory - min(memory, replica.Items*indexBytes), evictable}
-}
-
-// A replicaKey names the replica of partition p on a node.
-type replicaKey struct {
-	p  int
-	id ring.NodeID
-}
-
-// replicaWeights returns the weights of the replicas that the members report.
-func replicaWeights(m ring.Map, status func(ring.NodeID) wire.NodeStatus) map[replicaKey]weight {
-	weights := make(map[replicaKey]weight, len(m.Owners)*m.Replicas)
-	for _, member := range m.Members {
-		if member.LeftBehind { // its replicas may hold data that was deleted long ago
-			continue
-		}
-		s := status(member.ID)
-		all := weight{memory: s.DataBytes(), disk: s.Disk.Data}
-		for _, replica := range s.Replicas {
-			weights[replicaKey{wire.Partition(replica.Group), member.ID}] = weightOf(replica.Summary, all)
-		}
-	}
-	return weights
-}
-
-// partitionWeights returns the weight of the largest replica of each partition.
-func partitionWeights(m ring.Map, replicas map[replicaKey]weight) []weight {
-	weights := make([]weight, len(m.Owners))
-	for p := range weights {
-		for _, id := range m.Holders(p) {
-			w := replicas[replicaKey{p, id}]
-			weights[p] = weight{max(weights[p].memory, w.memory), max(weights[p].disk, w.disk), max(weights[p].evictable, w.evictable)}
-		}
-	}
-	return weights
-}
-
 // A ledger holds the weights of partitions and nodes during one round.
 type ledger struct {
-	partitions []weight
+	partitions []balance.Weight
 	// used is each node's memory use once all moves to it are complete. Outgoing replicas count until they are gone.
 	used map[ring.NodeID]uint64
 	// counted holds the replicas that used includes, and evictable is the part of used that eviction can free.
-	counted   map[replicaKey]bool
+	counted   map[balance.Replica]bool
 	evictable map[ring.NodeID]uint64
 	// awaited lists the partitions that need a replica on each node, and are not counted yet.
 	awaited map[ring.NodeID][]int
@@ -113,12 +44,12 @@ type ledger struct {
 }
 
 func (r *round) newLedger() ledger {
-	replicas := replicaWeights(r.m, r.statusOf)
+	replicas := balance.ReplicaWeights(r.m, r.statusOf)
 	l := ledger{
-		partitions: partitionWeights(r.m, replicas),
+		partitions: balance.PartitionWeights(r.m, replicas),
 		used:       map[ring.NodeID]uint64{}, arriving: map[ring.NodeID]uint64{},
-		largest: map[ring.NodeID]uint64{}, planned: map[ring.NodeID]uint64{}, evicts: evicts(r.m, r.statusOf),
-		counted: map[replicaKey]bool{}, evictable: map[ring.NodeID]uint64{}, stored: map[ring.NodeID]uint64{},
+		largest: map[ring.NodeID]uint64{}, planned: map[ring.NodeID]uint64{}, evicts: balance.Evicts(r.m, r.statusOf),
+		counted: map[balance.Replica]bool{}, evictable: map[ring.NodeID]uint64{}, stored: map[ring.NodeID]uint64{},
 		awaited: map[ring.NodeID][]int{}, othersFillFirst: map[ring.NodeID]bool{},
 	}
 	for _, member := range r.m.Members {
@@ -127,16 +58,16 @@ func (r *round) newLedger() ledger {
 	}
 	for p, whole := range l.partitions {
 		for _, id := range r.m.Holders(p) {
-			present := replicas[replicaKey{p, id}]
-			l.used[id] += whole.memory - present.memory
-			l.counted[replicaKey{p, id}] = true
-			l.evictable[id] += whole.evictable
-			l.stored[id] += present.disk
-			l.arriving[id] += whole.disk - present.disk
-			l.largest[id] = max(l.largest[id], present.disk)
+			present := replicas[balance.Replica{Partition: p, Node: id}]
+			l.used[id] += whole.Memory - present.Memory
+			l.counted[balance.Replica{Partition: p, Node: id}] = true
+			l.evictable[id] += whole.Evictable
+			l.stored[id] += present.Disk
+			l.arriving[id] += whole.Disk - present.Disk
+			l.largest[id] = max(l.largest[id], present.Disk)
 		}
 		for _, id := range r.goal.OwnersOf(p) {
-			l.planned[id] += whole.memory
+			l.planned[id] += whole.Memory
 		}
 	}
 	for _, member := range r.m.Members {
@@ -157,20 +88,6 @@ func (r *round) newLedger() ledger {
 
 func (r *round) statusOf(id ring.NodeID) wire.NodeStatus { return r.nodes[id].status }
 
-func evicts(m ring.Map, status func(ring.NodeID) wire.NodeStatus) bool {
-	hasPolicy, hasEvicted := false, false
-	for _, member := range m.Members {
-		for _, replica := range status(member.ID).Replicas {
-			hasEvicted = hasEvicted || replica.Summary.Evicted > 0
-			if encoded := replica.Summary.Eviction; encoded != "" {
-				setting, _ := eviction.Decode([]byte(encoded)) // an unknown setting counts as none
-				hasPolicy = hasPolicy || setting.Policy != eviction.None
-			}
-		}
-	}
-	return hasPolicy && hasEvicted
-}
-
 // stopsWrites reports whether a member is full, and its partitions refuse new data for that reason.
 func stopsWrites(member ring.Member, s wire.NodeStatus) bool {
 	return !member.LeftBehind && (s.Full || s.Disk.State >= wire.DiskFull)
@@ -179,26 +96,26 @@ func stopsWrites(member ring.Member, s wire.NodeStatus) bool {
 // reserve counts a new replica of the group p against a node.
 func (l ledger) reserve(p int, id ring.NodeID) {
 	if p != ring.Directory {
-		l.used[id] += l.partitions[p].memory
-		l.counted[replicaKey{p, id}] = true
+		l.used[id] += l.partitions[p].Memory
+		l.counted[balance.Replica{Partition: p, Node: id}] = true
 		l.awaited[id] = slices.DeleteFunc(l.awaited[id], func(other int) bool { return other == p })
-		l.evictable[id] += l.partitions[p].evictable
-		l.arriving[id] += l.partitions[p].disk
+		l.evictable[id] += l.partitions[p].Evictable
+		l.arriving[id] += l.partitions[p].Disk
 		l.reserveLargest(p, id)
 	}
 }
 
-func (l ledger) sum(partitions []int) (total weight) {
+func (l ledger) sum(partitions []int) (total balance.Weight) {
 	for _, p := range partitions {
-		total = total.plus(l.partitions[p])
+		total = total.Plus(l.partitions[p])
 	}
 	return total
 }
 
 // unevictable returns the memory that eviction could not free on a node with additional partitions.
 func (l ledger) unevictable(id ring.NodeID, more []int) uint64 {
-	w := l.sum(more).plus(weight{memory: l.used[id], evictable: l.evictable[id]})
-	return w.memory - min(w.memory, w.evictable)
+	w := l.sum(more).Plus(balance.Weight{Memory: l.used[id], Evictable: l.evictable[id]})
+	return w.Memory - min(w.Memory, w.Evictable)
 }
 
 func (l ledger) reserveLargest(p int, id ring.NodeID) {
@@ -210,7 +127,7 @@ func (l ledger) reserveLargest(p int, id ring.NodeID) {
 // largestGrowth returns by how much partition p exceeds a node's largest replica. The largest replica takes disk space
 // twice, because its new snapshot is written before the previous one is removed.
 func (l ledger) largestGrowth(p int, id ring.NodeID) uint64 {
-	return l.partitions[p].disk - min(l.partitions[p].disk, l.largest[id])
+	return l.partitions[p].Disk - min(l.partitions[p].Disk, l.largest[id])
 }
 
 // fullness returns the fraction of its memory limit that a node would use with more additional bytes. An older release
@@ -234,15 +151,10 @@ func (r *round) lacksRoom(p int, id ring.NodeID) string {
 	if r.withholds(p, id) {
 		return r.withholdingReason(p, id)
 	}
-	w := r.ledger.partitions[p]
 	if r.lacksDiskSpace(p, id) {
 		return fmt.Sprintf("waiting for disk space on node %d: free space on its volume, add nodes, or delete keys", id)
 	}
-	after := r.fullness(id, w.memory)
-	if after < 1 && (after <= rebalanceShare || r.mustMove(p, after)) {
-		return ""
-	}
-	if (r.mayOverfill(p, id) && r.fitsRefilled(id, w.memory)) || (r.evictsFor(id, w.memory) && r.mustMove(p, rebalanceShare)) {
+	if r.hasMemoryFor(p, id) {
 		return ""
 	}
 	limit := "its --max-memory"
@@ -253,16 +165,31 @@ func (r *round) lacksRoom(p int, id ring.NodeID) string {
 		"raise the memory limit, add nodes, or delete keys", id, limit)
 }
 
+// hasMemoryFor reports whether a node may use the memory for a new replica of partition p.
+func (r *round) hasMemoryFor(p int, id ring.NodeID) bool {
+	w := r.ledger.partitions[p]
+	after := r.fullness(id, w.Memory)
+	switch {
+	case after <= balance.OptionalShare:
+		return true
+	case r.isException(p, id):
+		return r.evictsFor(id, w.Memory) && r.memoryLoad(id, p) <= balance.OptionalShare
+	case after < 1 && r.mustMove(p, after):
+		return true
+	}
+	return (r.mayOverfill(p, id) && r.fitsRefilled(id, w.Memory)) || (r.evictsFor(id, w.Memory) && r.mustMove(p, balance.OptionalShare))
+}
+
 // lacksDiskSpace reports whether a new replica of partition p would fill the volume of a node.
 func (r *round) lacksDiskSpace(p int, id ring.NodeID) bool {
 	s := r.nodes[id].status
-	needed := r.ledger.arriving[id] + r.ledger.partitions[p].disk + r.ledger.largestGrowth(p, id)
+	needed := r.ledger.arriving[id] + r.ledger.partitions[p].Disk + r.ledger.largestGrowth(p, id)
 	if r.mayOverfill(p, id) && s.Disk.Spare > 0 {
 		return s.Disk.State >= wire.DiskStarved || needed > s.Disk.Spare
 	}
 	shortOfSpace := func(owner ring.NodeID) bool { return r.nodes[owner].status.Disk.State >= wire.DiskFull }
 	if !r.mustMove(p, 1) && !slices.ContainsFunc(r.leaving(p), shortOfSpace) {
-		needed += uint64((1 - rebalanceShare) * float64(min(s.Disk.Room+s.DataBytes(), s.Disk.Capacity)))
+		needed += uint64((1 - balance.OptionalShare) * float64(min(s.Disk.Room+s.DataBytes(), s.Disk.Capacity)))
 	}
 	return s.Disk.State >= wire.DiskFull || (s.Disk.Capacity > 0 && needed > s.Disk.Room)
 }
@@ -299,7 +226,7 @@ func (r *round) fitsRefilled(id ring.NodeID, more uint64) bool {
 
 // evictsFor reports whether a node can take more additional bytes, and return to its memory limit by evicting keys.
 func (r *round) evictsFor(id ring.NodeID, more uint64) bool {
-	return r.ledger.evicts && r.fullness(id, more) <= evictingShare
+	return r.ledger.evicts && r.fullness(id, more) <= balance.EvictingShare
 }
 
 // refillBytes returns how much data a node may hold for the sake of redundancy, or zero if it reports no memory limit.
@@ -322,7 +249,7 @@ func (r *round) outgrown(p int, id ring.NodeID) bool {
 	if p == ring.Directory || r.m.Spare(p) {
 		return false
 	}
-	if r.load(id) > rebalanceShare && r.keepsRoom(p, id) { // the margin keeps a little growth from wasting a transfer
+	if r.load(id) > balance.OptionalShare && r.keepsRoom(p, id) { // the margin keeps a little growth from wasting a transfer
 		return true
 	}
 	memoryFull, disk := r.fullness(id, 0) >= 1 && !r.evictsFor(id, 0), r.nodes[id].status.Disk.State
@@ -345,35 +272,35 @@ type Shortage struct {
 // node that has not answered, or runs an older release, counts as unlimited. So does memory while the cluster evicts keys.
 func Shortages(m, goal ring.Map, answers map[ring.NodeID]wire.NodeStatus) (list []Shortage) {
 	answer := func(id ring.NodeID) wire.NodeStatus { return answers[id] }
-	replicas := replicaWeights(m, answer)
-	weights := partitionWeights(m, replicas)
+	replicas := balance.ReplicaWeights(m, answer)
+	weights := balance.PartitionWeights(m, replicas)
 	anyFull := slices.ContainsFunc(m.Members, func(member ring.Member) bool { return stopsWrites(member, answers[member.ID]) })
-	makesRoom := evicts(m, answer)
+	makesRoom := balance.Evicts(m, answer)
 	for _, member := range m.Members {
 		s, status := Shortage{Node: member.ID}, answers[member.ID]
-		var holds, needs weight
+		var holds, needs balance.Weight
 		for p, w := range weights {
-			holds = holds.plus(replicas[replicaKey{p, s.Node}])
+			holds = holds.Plus(replicas[balance.Replica{Partition: p, Node: s.Node}])
 			if goal.Owns(s.Node, p) {
-				needs = needs.plus(w)
+				needs = needs.Plus(w)
 			}
 			if goal.Owns(s.Node, p) && !m.Owns(s.Node, p) {
 				s.Incoming = append(s.Incoming, p)
 			}
 		}
-		most := weight{memory: status.MaxMemory, disk: status.Disk.Room}
+		most := balance.Weight{Memory: status.MaxMemory, Disk: status.Disk.Room}
 		if anyFull || member.Replaces != 0 { // see mayOverfill
-			most = weight{memory: refillBytes(m, s.Node, answer), disk: max(status.Disk.Room, status.Disk.Spare)}
+			most = balance.Weight{Memory: refillBytes(m, s.Node, answer), Disk: max(status.Disk.Room, status.Disk.Spare)}
 		}
 		switch {
 		case len(s.Incoming) == 0:
 			continue
-		case status.MaxMemory > 0 && !makesRoom && needs.memory >= most.memory:
+		case status.MaxMemory > 0 && !makesRoom && needs.Memory >= most.Memory:
 			s.Sizes = fmt.Sprintf("node %d would need %s, but its --max-memory is %s (it holds %s now)",
-				s.Node, mebibytes(needs.memory), mebibytes(status.MaxMemory), mebibytes(holds.memory))
-		case status.Disk.Capacity > 0 && needs.disk > holds.disk+most.disk:
+				s.Node, mebibytes(needs.Memory), mebibytes(status.MaxMemory), mebibytes(holds.Memory))
+		case status.Disk.Capacity > 0 && needs.Disk > holds.Disk+most.Disk:
 			s.Sizes = fmt.Sprintf("node %d would need %s more disk space, but its volume has room for only %s",
-				s.Node, mebibytes(needs.disk-holds.disk), mebibytes(status.Disk.Room))
+				s.Node, mebibytes(needs.Disk-holds.Disk), mebibytes(status.Disk.Room))
 		default:
 			continue
 		}

@@ -1,0 +1,138 @@
+package controller
+
+import (
+	"slices"
+	"time"
+
+	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/internal/balance"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// balancing is what a controller remembers for the exceptions to the ring. Its successor starts without it.
+type balancing struct {
+	history balance.History
+	// epoch is the epoch of the map that was last examined, and pause is how soon the cluster was to be observed again.
+	epoch uint64
+	pause time.Duration
+	// stalled is how long each replica that a plan has moved has been unable to start.
+	stalled map[balance.Replica]time.Duration
+}
+
+// balance adds the exceptions that relieve filling nodes and busy leaders, and removes the exceptions that have lapsed. It runs
+// before any move begins, so that no replica sets out for a node that it would fill.
+func (r *round) balance() {
+	b := &r.balancing
+	if r.noGoal != nil || r.statesChange || len(r.steps.Forget) > 0 {
+		return
+	}
+	isNewMap := b.epoch != r.m.Epoch
+	b.epoch = r.m.Epoch
+	var changes []balance.Change
+	if r.m.Balance.Mode != ring.BalanceOn || r.m.Span() == 1 {
+		b.history = balance.History{Interval: r.config.Interval}
+	} else {
+		if isNewMap || b.history.IsDue(r.now) {
+			changes = r.planBalance()
+		}
+		r.pause = min(r.pause, b.pause)
+	}
+	if len(changes) > 0 || (isNewMap && len(r.m.Balance.Exceptions) > 0) {
+		r.except(changes)
+	}
+}
+
+func (r *round) planBalance() []balance.Change {
+	b := &r.balancing
+	c := balance.Survey(r.m, r.goal, r.statusOf)
+	c.BusyCalls = r.config.BusyCalls
+	for i := range c.Nodes {
+		planned, n := &c.Nodes[i], r.nodes[c.Nodes[i].ID]
+		isUnstable := n.Downtime > 0 && n.uptime < r.config.Stable
+		planned.Ready = planned.Ready && !isUnstable && r.now >= n.noReplicasUntil
+		planned.KeepsLeaders = planned.KeepsLeaders || n.uptime < r.config.Stable || r.now < n.noLeadersUntil
+	}
+	if b.history.IsDue(r.now) {
+		b.history.Record(r.now, c)
+	}
+	b.pause = idleIntervals * r.config.Interval
+	if pause, isNeeded := b.history.Pause(c); isNeeded {
+		b.pause = pause
+	}
+	return b.history.Plan(r.now, c)
+}
+
+// except proposes the exceptions that result from changes of the goal, if they differ from the map's exceptions.
+func (r *round) except(changes []balance.Change) {
+	next, err := directory.Except(r.m, balance.Exceptions(changes))
+	if err != nil {
+		r.ctx.Log().Debug("the placement cannot be changed as planned", "error", err)
+		return
+	}
+	if slices.Equal(next.Exceptions, r.m.Balance.Exceptions) {
+		return
+	}
+	r.steps.Balance = &next
+	for _, change := range changes {
+		if change.Leads() {
+			r.ctx.Log().Info("balancing: moving a leader", "partition", change.Partition, "to", change.To, "reason", change.Reason)
+		} else {
+			r.ctx.Log().Info("balancing: moving a replica", "partition", change.Partition, "from", change.From, "to", change.To, "reason", change.Reason)
+		}
+	}
+}
+
+// isException reports whether an exception is the only reason to put a replica of partition p on a node.
+func (r *round) isException(p int, id ring.NodeID) bool {
+	return !r.needsReplica(p) && slices.ContainsFunc(r.m.Balance.Exceptions, func(e ring.Exception) bool {
+		return e.Partition == p && e.To == id && !e.Leads()
+	})
+}
+
+// withdrawStalled takes back an optional move that cannot begin, because its destination has filled or failed. The next plan
+// then starts from where the replicas really are. An operator's move keeps waiting.
+func (r *round) withdrawStalled(misplaced []group) {
+	before := r.balancing.stalled
+	r.balancing.stalled = map[balance.Replica]time.Duration{}
+	if len(r.m.Moves)+len(r.steps.Moves) > 0 { // they may make the room
+		return
+	}
+	for _, g := range misplaced {
+		if g.p == ring.Directory || r.m.Spare(g.p) || r.needsReplica(g.p) {
+			continue
+		}
+		for _, id := range ring.Without(r.goal.Owners[g.p], g.owners) {
+			reason := r.cannotReceive(g.p, id)
+			if reason == "" || !r.mayWithdraw(g.p, id) {
+				continue
+			}
+			replica := balance.Replica{Partition: g.p, Node: id}
+			r.balancing.stalled[replica] = before[replica] + r.elapsed
+			if before[replica] >= r.config.Stable/2 && r.steps.Balance == nil {
+				r.withdraw(replica, reason)
+			}
+		}
+	}
+}
+
+// mayWithdraw reports whether a plan is the reason for a replica. A plan may also have returned it to its place on the ring.
+func (r *round) mayWithdraw(p int, id ring.NodeID) bool {
+	for _, e := range r.m.Balance.Exceptions {
+		if e.Partition == p && e.To == id && !e.Leads() {
+			return !e.Manual
+		}
+	}
+	return r.balancing.history.HasPlanned(balance.Replica{Partition: p, Node: id})
+}
+
+func (r *round) withdraw(replica balance.Replica, reason string) {
+	p := replica.Partition
+	for _, owner := range ring.Without(r.m.Owners[p], r.goal.Owners[p]) {
+		back := ring.Exception{Partition: p, From: replica.Node, To: owner}
+		r.except([]balance.Change{{Exception: back, Reason: "canceling a move: " + reason}})
+		if r.steps.Balance != nil {
+			r.balancing.history.Bar(r.now, replica)
+			return
+		}
+	}
+}

@@ -1,0 +1,240 @@
+package balance
+
+import (
+	"slices"
+	"time"
+
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// These constants are multiples of [History.Interval].
+const (
+	sampleIntervals  = 2   // the least time between two samples
+	fillingIntervals = 10  // how long a node must have been filling
+	fullIntervals    = 3   // the same for a node that refuses writes
+	loadIntervals    = 30  // how long a load must have been uneven
+	restIntervals    = 300 // how long a replica stays where a plan has put it
+	barIntervals     = 60  // how long a move that could not begin is not planned again
+)
+
+// steadyShare is the share of the time in which a plan for leaders must have helped.
+const steadyShare = 850
+
+// A History holds a controller's recent observations, and limits its plans to the imbalances that have lasted.
+type History struct {
+	// Interval is the controller's unit of time.
+	Interval time.Duration
+
+	samples []sample // the oldest first
+	// previous holds the partitions of the newest sample, for their counters.
+	previous []Partition
+	// leadersSince is when a leader was last seen to change.
+	leadersSince    time.Duration
+	resting, barred []mark
+}
+
+// A sample holds each partition's unevictable bytes at one time, and its calls per second since the sample before.
+type sample struct {
+	at           time.Duration
+	bytes, calls []int64
+}
+
+// A mark applies to a replica until a given time.
+type mark struct {
+	Replica
+	until time.Duration
+}
+
+// IsDue reports whether it is time for another sample.
+func (h *History) IsDue(now time.Duration) bool {
+	return len(h.samples) == 0 || now-h.samples[len(h.samples)-1].at >= sampleIntervals*h.Interval
+}
+
+// Record adds a sample.
+func (h *History) Record(now time.Duration, c Cluster) {
+	if len(h.previous) != len(c.Partitions) {
+		*h = History{Interval: h.Interval}
+	}
+	s := sample{at: now}
+	for p, partition := range c.Partitions {
+		calls := c.calls(p)
+		if len(h.samples) == 0 || h.previous[p].Leader != partition.Leader {
+			h.leadersSince = now
+		} else if served := h.previous[p].Served; served <= partition.Served {
+			calls = int64(partition.Served-served) * int64(time.Second) / int64(now-h.samples[len(h.samples)-1].at)
+		}
+		s.bytes = append(s.bytes, partition.unevictable())
+		s.calls = append(s.calls, calls)
+	}
+	h.samples, h.previous = append(h.samples, s), c.Partitions
+	if needed := h.covering(loadIntervals); needed != nil {
+		h.samples = needed
+	}
+	hasEnded := func(m mark) bool { return m.until <= now }
+	h.resting = slices.DeleteFunc(h.resting, hasEnded)
+	h.barred = slices.DeleteFunc(h.barred, hasEnded)
+}
+
+// covering returns the fewest of the newest samples that span so many intervals, or nil if the history is shorter.
+func (h *History) covering(intervals time.Duration) []sample {
+	for i, s := range slices.Backward(h.samples) {
+		if h.samples[len(h.samples)-1].at-s.at >= intervals*h.Interval {
+			return h.samples[i:]
+		}
+	}
+	return nil
+}
+
+// Pause returns the longest time until the cluster should be observed again. It returns false if the cluster is far from
+// needing a plan.
+func (h *History) Pause(c Cluster) (time.Duration, bool) {
+	var fullest int64
+	if len(c.Nodes) > c.Map.Replicas {
+		for node, used := range c.sums(c.unevictable) {
+			fullest = max(fullest, c.Nodes[node].share(used))
+		}
+	}
+	isBusy := 2*slices.Max(c.led(c.calls)) >= c.busyCalls() && !c.isEvenlyLoaded()
+	if isBusy || fullest > whole/2 {
+		return sampleIntervals * h.Interval, true
+	}
+	return 2 * sampleIntervals * h.Interval, fullest > whole/8
+}
+
+// Bar keeps plans from moving a partition to a node for a while.
+func (h *History) Bar(now time.Duration, replica Replica) {
+	h.barred = append(h.barred, mark{replica, now + barIntervals*h.Interval})
+}
+
+// HasPlanned reports whether a recent plan has chosen a replica.
+func (h *History) HasPlanned(replica Replica) bool {
+	return slices.ContainsFunc(h.resting, func(m mark) bool { return m.Replica == replica })
+}
+
+// Plan is like [Plan], but acts only on what has lasted. Replicas that have not begun to move are redirected at once, because that
+// copies nothing more.
+func (h *History) Plan(now time.Duration, c Cluster) []Change {
+	if len(h.previous) != len(c.Partitions) {
+		h.Record(now, c)
+	}
+	changes := planReplicas(h.restrict(c))
+	for _, change := range changes {
+		h.resting = append(h.resting, mark{Replica{change.Partition, change.To}, now + restIntervals*h.Interval})
+	}
+	if len(changes) > 0 || now-h.leadersSince < fillingIntervals*h.Interval {
+		return changes
+	}
+	return h.planLeaders(c)
+}
+
+// restrict keeps the replicas on the nodes that have only just filled, and the replicas that have moved recently. The latter may
+// still leave a node that stays nearly full.
+func (h *History) restrict(c Cluster) Cluster {
+	c = c.clone()
+	shares := h.shares(c)
+	long, short := len(h.covering(fillingIntervals)), len(h.covering(fullIntervals))
+	isNearlyFull := map[ring.NodeID]bool{}
+	for node := range c.Nodes {
+		n := &c.Nodes[node]
+		if long == 0 {
+			n.KeepsReplicas = true
+			continue
+		}
+		recent, present := shares[node][:1+long], shares[node][0]
+		hasLasted := long > 2 && (slices.Min(recent) > fillingShare || hasRisenSteadily(recent[1:]))
+		refusesWrites := n.Full && slices.Min(recent[:1+short]) > fillingShare
+		if present > fillingShare && !hasLasted && !refusesWrites {
+			n.KeepsReplicas = true
+		}
+		isNearlyFull[n.ID] = hasLasted && present > HealingShare*whole
+	}
+	for _, m := range h.resting {
+		if p := &c.Partitions[m.Partition]; !isNearlyFull[m.Node] && slices.Contains(p.Holders, m.Node) {
+			p.Pinned = append(slices.Clip(p.Pinned), m.Node)
+		}
+	}
+	for _, m := range h.barred {
+		p := &c.Partitions[m.Partition]
+		p.Barred = append(slices.Clip(p.Barred), m.Node)
+	}
+	return c
+}
+
+// shares returns how full each node is with its present partitions, followed by how full they made it in the recent samples, the
+// newest first. It takes the higher of the target placement and the placement that can be reached.
+func (h *History) shares(c Cluster) [][]int64 {
+	reachable, _ := c.reachable()
+	shares := make([][]int64, len(c.Nodes))
+	add := func(size func(p int) int64) {
+		inTarget, reached := c.sums(size), reachable.sums(size)
+		for node, n := range c.Nodes {
+			shares[node] = append(shares[node], n.share(max(inTarget[node], reached[node])))
+		}
+	}
+	add(c.unevictable)
+	for _, s := range slices.Backward(h.covering(fillingIntervals)) {
+		add(func(p int) int64 { return s.bytes[p] })
+	}
+	return shares
+}
+
+// hasRisenSteadily reports whether each share is above the older share that follows it.
+func hasRisenSteadily(shares []int64) bool {
+	for i, older := range shares[1:] {
+		if shares[i] <= older {
+			return false
+		}
+	}
+	return true
+}
+
+// planLeaders plans for the average load. It returns the plan only if it would have helped nearly all the time, so a load that
+// shifts or comes in bursts is left alone.
+func (h *History) planLeaders(c Cluster) []Change {
+	samples := h.covering(loadIntervals)
+	if len(samples) < loadIntervals/sampleIntervals*2/3 {
+		return nil
+	}
+	samples = samples[1:] // the calls of the first sample lie before the period
+	c = c.clone()
+	for p := range c.Partitions {
+		var sum int64
+		for _, s := range samples {
+			sum += s.calls[p]
+		}
+		c.Partitions[p].Calls = uint64(sum) / uint64(len(samples))
+	}
+	changes := planLeaders(c)
+	if len(changes) == 0 {
+		return nil
+	}
+	helped := 0
+	for _, s := range samples {
+		if c.isHelped(changes, s) {
+			helped++
+		}
+	}
+	if helped*whole < steadyShare*len(samples) {
+		return nil
+	}
+	return changes
+}
+
+// isHelped reports whether changes of leaders would have relieved the busiest node that they concern in a sample.
+func (c Cluster) isHelped(changes []Change, s sample) bool {
+	before, at := c.led(func(p int) int64 { return s.calls[p] }), c.positions()
+	after := slices.Clone(before)
+	var concerned []int
+	for _, change := range changes {
+		from, to := at[c.Partitions[change.Partition].Leader], at[change.To]
+		after[from] -= s.calls[change.Partition]
+		after[to] += s.calls[change.Partition]
+		concerned = append(concerned, from, to)
+	}
+	var peakBefore, peakAfter int64
+	for _, node := range concerned {
+		peakBefore = max(peakBefore, before[node])
+		peakAfter = max(peakAfter, after[node])
+	}
+	return peakAfter*whole < peakBefore*(whole-leastSpreading/2)
+}

@@ -1,0 +1,117 @@
+package balance
+
+import (
+	"slices"
+
+	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/internal/reach"
+	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// Survey combines the statuses of the members of m. The argument goal is the target placement of m.
+func Survey(m, goal ring.Map, statusOf func(ring.NodeID) wire.NodeStatus) Cluster {
+	c := Cluster{Map: m, Evicts: Evicts(m, statusOf)}
+	isPaused := slices.ContainsFunc(m.Members, func(member ring.Member) bool {
+		return statusOf(member.ID).Coordinator.LacksRoomFor == m.Resize.Epoch
+	})
+	keysMove := m.Resizing() && m.Resize.Epoch != 0 && !isPaused // sizes and calls are about to change
+	for _, member := range m.Members {
+		s := statusOf(member.ID)
+		n := Node{ID: member.ID, Capacity: Capacity(s), Full: s.Full}
+		n.Ready = serves(member, s) && member.State == ring.Active && s.Disk.State < wire.DiskFull
+		n.KeepsReplicas = keysMove || isCrowdedOut(s)
+		n.KeepsLeaders = keysMove || s.Scanned
+		c.Nodes = append(c.Nodes, n)
+	}
+	weights := PartitionWeights(m, ReplicaWeights(m, statusOf))
+	for p := range m.Span() {
+		partition := Partition{Owners: goal.Owners[p], Holders: m.Holders(p), Bytes: weights[p].Memory, Evictable: weights[p].Evictable}
+		partition.observe(m, p, statusOf)
+		c.Partitions = append(c.Partitions, partition)
+	}
+	for _, e := range m.Balance.Exceptions {
+		if e.Manual && e.Partition < len(c.Partitions) {
+			c.Partitions[e.Partition].respect(e)
+		}
+	}
+	return c
+}
+
+// Predict returns m and its goal with the replicas that automatic balancing would move or redirect next.
+func Predict(m, goal ring.Map, statusOf func(ring.NodeID) wire.NodeStatus) (ring.Map, ring.Map) {
+	const maxPlans = 4
+	for plans := 0; plans < maxPlans && m.Balance.Mode == ring.BalanceOn; plans++ {
+		changes := planReplicas(Survey(m, goal, statusOf))
+		if len(changes) == 0 {
+			break
+		}
+		next, err := directory.Except(m, Exceptions(changes))
+		if err != nil {
+			break
+		}
+		m.Balance = next
+		goal, _ = directory.Goal(m) // Except has succeeded, so there is a goal
+	}
+	return m, goal
+}
+
+// Capacity returns how many bytes of memory a node's keys can take within its memory limit and its disk, or zero if there is no
+// limit. It counts half of the room on disk, because a partition writes a new snapshot before it removes the last.
+func Capacity(s wire.NodeStatus) uint64 {
+	onDisk := max(s.DataBytes()+s.Disk.Room/2, 1)
+	if s.Disk.Capacity > 0 && (s.MaxMemory == 0 || onDisk < s.MaxMemory) {
+		return onDisk
+	}
+	return s.MaxMemory
+}
+
+// isCrowdedOut reports whether other files are filling a node's volume. Moving its little data would not help.
+func isCrowdedOut(s wire.NodeStatus) bool {
+	return s.Disk.Room < s.DataBytes() && s.DataBytes() < s.Disk.Capacity/100
+}
+
+func serves(member ring.Member, s wire.NodeStatus) bool {
+	return !member.Failing() && s.Recovered && !s.Stuck && !s.Leaving
+}
+
+// observe fills in what the holders of partition p report.
+func (partition *Partition) observe(m ring.Map, p int, statusOf func(ring.NodeID) wire.NodeStatus) {
+	var term raft.Term
+	for _, id := range partition.Holders {
+		if s, _ := statusOf(id).Replica(p); s.Raft.Role == raft.Leader && s.Raft.Vote.Term > term {
+			term, partition.Leader = s.Raft.Vote.Term, id
+			partition.Calls, partition.Served = s.CallRate, s.Calls
+		}
+	}
+	if partition.Leader == 0 {
+		return
+	}
+	failing := slices.DeleteFunc(slices.Clone(partition.Holders), func(id ring.NodeID) bool {
+		member, _ := m.Member(id)
+		s, _ := statusOf(id).Replica(p)
+		return serves(member, statusOf(id)) && ring.NodeID(s.Raft.Leader) == partition.Leader && !s.Raft.Damaged && s.Stopped == ""
+	})
+	partition.Healthy = len(failing) == 0
+	remote := reach.Remote(partition.Holders, partition.Leader, func(id ring.NodeID) []wire.Hearing { return statusOf(id).Hearings })
+	fit := ring.Without(directory.Candidates(m, p), append(failing, remote...))
+	assigned := directory.AssignedLeader(m, p)
+	awaitsTransfer := assigned != partition.Leader && slices.Contains(fit, assigned)
+	if slices.Equal(partition.Owners, partition.Holders) && !awaitsTransfer {
+		partition.Electable = fit
+	}
+}
+
+// respect keeps plans from undoing an operator's exception.
+func (partition *Partition) respect(e ring.Exception) {
+	if !slices.Contains(partition.Owners, e.To) {
+		return
+	}
+	partition.Pinned = append(partition.Pinned, e.To)
+	if e.Leads() {
+		partition.Electable = nil
+	} else {
+		partition.Barred = append(partition.Barred, e.From)
+	}
+}

@@ -1,0 +1,84 @@
+package balance
+
+import (
+	"github.com/understudy-kv/understudy/kv/eviction"
+	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/raft/message"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// A Weight is the memory and disk space that replicas use, in bytes.
+type Weight struct {
+	Memory, Disk uint64
+	Evictable    uint64 // the part of Memory that eviction can free
+}
+
+// Plus returns the sum of two weights.
+func (w Weight) Plus(other Weight) Weight {
+	return Weight{w.Memory + other.Memory, w.Disk + other.Disk, w.Evictable + other.Evictable}
+}
+
+// indexBytes is the part of a key's memory that snapshots do not need. It is used for nodes that do not report their
+// snapshots' length.
+const indexBytes = 80
+
+// weightOf returns the weight of a replica, given the weight of all replicas of its node.
+func weightOf(replica message.Summary, all Weight) Weight {
+	memory, evictable := replica.MemoryBytes, replica.EvictableBytes
+	if evictable == 0 && replica.Items > 0 { // an older release reports only the number of keys
+		evictable = memory / replica.Items * replica.Evictable
+	}
+	if memory > 0 && all.Disk > 0 {
+		return Weight{memory, uint64(float64(all.Disk) * float64(memory) / float64(all.Memory)), evictable}
+	}
+	return Weight{memory, memory - min(memory, replica.Items*indexBytes), evictable}
+}
+
+// A Replica names the replica of a partition on a node.
+type Replica struct {
+	Partition int
+	Node      ring.NodeID
+}
+
+// ReplicaWeights returns the weights of the replicas that the members report.
+func ReplicaWeights(m ring.Map, status func(ring.NodeID) wire.NodeStatus) map[Replica]Weight {
+	weights := make(map[Replica]Weight, len(m.Owners)*m.Replicas)
+	for _, member := range m.Members {
+		if member.LeftBehind { // its replicas may hold data that was deleted long ago
+			continue
+		}
+		s := status(member.ID)
+		all := Weight{Memory: s.DataBytes(), Disk: s.Disk.Data}
+		for _, replica := range s.Replicas {
+			weights[Replica{wire.Partition(replica.Group), member.ID}] = weightOf(replica.Summary, all)
+		}
+	}
+	return weights
+}
+
+// PartitionWeights returns the weight of the largest replica of each partition.
+func PartitionWeights(m ring.Map, replicas map[Replica]Weight) []Weight {
+	weights := make([]Weight, len(m.Owners))
+	for p := range weights {
+		for _, id := range m.Holders(p) {
+			w := replicas[Replica{p, id}]
+			weights[p] = Weight{max(weights[p].Memory, w.Memory), max(weights[p].Disk, w.Disk), max(weights[p].Evictable, w.Evictable)}
+		}
+	}
+	return weights
+}
+
+// Evicts reports whether the cluster has an eviction policy, and has found keys to evict.
+func Evicts(m ring.Map, status func(ring.NodeID) wire.NodeStatus) bool {
+	hasPolicy, hasEvicted := false, false
+	for _, member := range m.Members {
+		for _, replica := range status(member.ID).Replicas {
+			hasEvicted = hasEvicted || replica.Summary.Evicted > 0
+			if encoded := replica.Summary.Eviction; encoded != "" {
+				setting, _ := eviction.Decode([]byte(encoded)) // an unknown setting counts as none
+				hasPolicy = hasPolicy || setting.Policy != eviction.None
+			}
+		}
+	}
+	return hasPolicy && hasEvicted
+}
