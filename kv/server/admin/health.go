@@ -33,6 +33,8 @@ type State struct {
 	SessionReads message.SessionReads
 	// LockWaits and LockTimeouts are the sums of the counts in [message.Locks] over the same replicas.
 	LockWaits, LockTimeouts uint64
+	// LeaderCalls is the sum of [message.Status.Calls] over the same replicas.
+	LeaderCalls uint64
 	// Evictions counts the keys that the same replicas have evicted.
 	Evictions uint64
 	// Redelivered and Undeliverable are the totals of the counters in [message.Summary].
@@ -103,6 +105,7 @@ func (m *Monitor) run(ctx context.Context, r *Readiness, caughtUp func()) {
 	leaders, started := map[raft.GroupID]raft.ID{}, time.Now()
 	counted := map[raft.GroupID]message.SessionReads{}
 	locks, summaries := map[raft.GroupID]message.Locks{}, map[raft.GroupID]message.Summary{}
+	calls := map[raft.GroupID]uint64{}
 	var history waitHistory
 	for ctx.Err() == nil {
 		began := time.Now()
@@ -111,7 +114,7 @@ func (m *Monitor) run(ctx context.Context, r *Readiness, caughtUp func()) {
 		next := &State{
 			NodeStatus: status, Map: r.nodes.Map().Map, LastAnswer: time.Now(), Problems: problems, LeaderChanges: last.LeaderChanges,
 			SessionReads: last.SessionReads, LockWaits: last.LockWaits, LockTimeouts: last.LockTimeouts, Evictions: last.Evictions,
-			Redelivered: last.Redelivered, Undeliverable: last.Undeliverable,
+			Redelivered: last.Redelivered, Undeliverable: last.Undeliverable, LeaderCalls: last.LeaderCalls,
 		}
 		if err != nil { // keeps the last known status
 			next.NodeStatus, next.LastAnswer = last.NodeStatus, last.LastAnswer
@@ -122,6 +125,8 @@ func (m *Monitor) run(ctx context.Context, r *Readiness, caughtUp func()) {
 			addSessionReads(&next.SessionReads, counted[s.Group], s.SessionReads)
 			next.addLocks(locks[s.Group], s.Locks)
 			next.addSummary(summaries[s.Group], s.Summary)
+			next.addCalls(calls[s.Group], s.Calls)
+			calls[s.Group] = s.Calls
 			counted[s.Group], locks[s.Group], summaries[s.Group] = s.SessionReads, s.Locks, s.Summary
 			if now := s.Raft.Leader; now != raft.None && now != leaders[s.Group] {
 				if leaders[s.Group] != raft.None {
@@ -164,6 +169,14 @@ func (s *State) addLocks(last, now message.Locks) {
 	}
 	s.LockWaits += now.Waits - last.Waits
 	s.LockTimeouts += now.Timeouts - last.Timeouts
+}
+
+// addCalls is like addSessionReads, for the calls that a replica has served as the leader.
+func (s *State) addCalls(last, now uint64) {
+	if now < last {
+		last = 0
+	}
+	s.LeaderCalls += now - last
 }
 
 // addSummary is like addSessionReads, for the counters of a store.

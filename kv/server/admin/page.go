@@ -28,6 +28,8 @@ func handlePage(mux *http.ServeMux, m *Monitor) {
 		{"/page.js", "page.js", "text/javascript; charset=utf-8"},
 		{"/dom.js", "dom.js", "text/javascript; charset=utf-8"},
 		{"/links.js", "links.js", "text/javascript; charset=utf-8"},
+		{"/load.js", "load.js", "text/javascript; charset=utf-8"},
+		{"/numbers.js", "numbers.js", "text/javascript; charset=utf-8"},
 		{"/waits.js", "waits.js", "text/javascript; charset=utf-8"},
 		{"/icon.svg", "icon.svg", "image/svg+xml"},
 	} {

@@ -95,6 +95,8 @@ type pagePartition struct {
 	Available bool          `json:"available"`
 	Leader    ring.NodeID   `json:"leader"`
 	Keys      uint64        `json:"keys"`
+	Bytes     uint64        `json:"bytes"`
+	Calls     uint64        `json:"calls"` // per second
 	Commit    raft.Index    `json:"commit"`
 	Move      string        `json:"move,omitempty"`
 	Replicas  []pageReplica `json:"replicas"`
@@ -103,6 +105,7 @@ type pagePartition struct {
 type pageReplica struct {
 	Node  ring.NodeID `json:"node"`
 	State string      `json:"state"`
+	Bytes uint64      `json:"bytes,omitempty"`
 	// Lag counts the entries that the leader has committed and this replica has not applied.
 	Lag    raft.Index `json:"lag,omitempty"`
 	Moving string     `json:"moving,omitempty"` // "in" or "out"
@@ -183,6 +186,7 @@ func newPagePartition(v status.View, group status.Partition, moves map[int]statu
 	p := pagePartition{ID: id, Slots: [2]uint16{group.FirstSlot, group.LastSlot}, Available: !v.Unavailable(id), Leader: v.Leader(id)}
 	leader, _ := v.Answers[p.Leader].Replica(id)
 	p.Commit = leader.Raft.Commit
+	p.Bytes, p.Calls = group.DataBytes, group.CallsPerSecond
 	move, moving := moves[id]
 	if moving {
 		p.Move = move.String()
@@ -190,7 +194,7 @@ func newPagePartition(v status.View, group status.Partition, moves map[int]statu
 	var applied raft.Index
 	for _, node := range v.Holders(id) {
 		s, running := v.Answers[node].Replica(id)
-		r := pageReplica{Node: node, State: replicaState(v, node, id)}
+		r := pageReplica{Node: node, State: replicaState(v, node, id), Bytes: s.Summary.MemoryBytes}
 		if running {
 			r.Lag = p.Commit - min(s.Raft.Delivered, p.Commit)
 		}

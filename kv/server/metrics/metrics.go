@@ -121,6 +121,9 @@ var (
 	sessionReads    = newDesc("session_reads_total", "Number of session reads that this node answered as a follower or leader, or redirected.", "outcome")
 	dataBytes       = newDesc("data_bytes", "Estimated memory used by the keys and values on this node.")
 	partitionKeys   = newDesc("partition_keys", "Number of keys in a partition. Only the leader reports it.", "partition")
+	partitionData   = newDesc("partition_data_bytes", "Estimated memory of a partition. Only the leader reports it.", "partition")
+	partitionCalls  = newDesc("partition_calls_total", "Reads and writes in a partition. Only the leader reports it.", "partition")
+	leaderCalls     = newDesc("leader_calls_total", "Reads and writes served by this node's leaders.")
 	partitionLog    = newDesc("partition_log_bytes", "Size of a partition's log. Only the leader reports it.", "partition")
 	commands        = newDesc("commands_total", "Number of commands received from Redis clients.")
 	denied          = newDesc("redis_denied_total", "Number of Redis commands and logins that users' rules or passwords did not permit.")
@@ -189,6 +192,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	gauge(buildInfo, 1, c.Version)
 	gauge(readyNow, boolValue(s.Ready()))
 	counter(leaderChanges, s.LeaderChanges)
+	counter(leaderCalls, s.LeaderCalls)
 	counter(sessionReads, s.SessionReads.AsFollower, "follower")
 	counter(sessionReads, s.SessionReads.AsLeader, "leader")
 	counter(sessionReads, s.SessionReads.Redirected, "redirected")
@@ -202,7 +206,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	counter(evictedKeys, s.Evictions)
 	counter(redelivered, s.Redelivered, "returned")
 	counter(redelivered, s.Undeliverable, "dropped")
-	c.collectReplicas(s, gauge)
+	c.collectReplicas(s, gauge, counter)
 	c.collectCluster(s, gauge)
 	c.collectStatus(s, gauge)
 	collectHealth(s, gauge)
@@ -249,7 +253,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 }
 
 // collectReplicas reports the state of the node's replicas, including their faults.
-func (c collector) collectReplicas(s *admin.State, gauge func(*prometheus.Desc, float64, ...string)) {
+func (c collector) collectReplicas(s *admin.State, gauge func(*prometheus.Desc, float64, ...string), counter func(*prometheus.Desc, uint64, ...string)) {
 	states := map[string]int{"leader": 0, "follower": 0, "candidate": 0, "damaged": 0, "stopped": 0}
 	leaderless, lag, locked := 0, raft.Index(0), time.Duration(0)
 	for _, r := range s.Replicas {
@@ -265,6 +269,8 @@ func (c collector) collectReplicas(s *admin.State, gauge func(*prometheus.Desc, 
 		if r.Raft.Role == raft.Leader && len(s.Replicas) <= maxPartitions {
 			partition := strconv.Itoa(wire.Partition(r.Group))
 			gauge(partitionKeys, float64(r.Summary.Items), partition)
+			gauge(partitionData, float64(r.Summary.MemoryBytes), partition)
+			counter(partitionCalls, r.Calls, partition)
 			gauge(partitionLog, float64(r.Raft.LogBytes), partition)
 		}
 	}

@@ -128,6 +128,8 @@ type Node struct {
 	// Full reports that the node has reached --max-memory.
 	Full   bool   `json:"full,omitempty"`
 	Memory Memory `json:"memory,omitzero"`
+	// CallsPerSecond is the recent rate of reads and writes in the partitions that it leads.
+	CallsPerSecond uint64 `json:"callsPerSecond"`
 	// LastingWaits are the reasons for which commands keep waiting on it.
 	LastingWaits []LastingWait `json:"lastingWaits,omitempty"`
 	// Disk describes its volume.
@@ -160,6 +162,9 @@ type Partition struct {
 	Leader    uint64    `json:"leader"` // zero if none is known
 	Term      uint64    `json:"term"`
 	Replicas  []Replica `json:"replicas"`
+	// DataBytes is the memory of the most current replica. CallsPerSecond is the recent rate of reads and writes at the leader.
+	DataBytes      uint64 `json:"dataBytes"`
+	CallsPerSecond uint64 `json:"callsPerSecond"`
 
 	leaderUnknown bool // all its running replicas are unreachable
 }
@@ -275,6 +280,9 @@ func (v View) Node(m ring.Member) Node {
 	n.StrictCluster = answer.Process.StrictCluster
 	n.Disk, n.Memory = newDiskStatus(answer.Disk), newMemory(answer)
 	n.LastingWaits = lastingWaits(answer.Process.Waits)
+	for _, r := range answer.Replicas {
+		n.CallsPerSecond += r.CallRate
+	}
 	for _, h := range answer.Hearings {
 		if h.Forgotten {
 			n.Forgotten = append(n.Forgotten, uint64(h.Node))
@@ -363,9 +371,14 @@ func strangers(c raft.Configuration, owners []ring.NodeID) string {
 // leader.
 func (v View) newPartitionStatus(p int, first, last uint16, replicas []Replica) Partition {
 	s := Partition{Partition: p, FirstSlot: first, LastSlot: last, Replicas: replicas}
+	var applied uint64
 	for _, r := range replicas {
+		reported, _ := v.Answers[r.Node].Replica(p)
+		if r.Applied >= applied && r.Stopped == "" {
+			applied, s.DataBytes = r.Applied, reported.Summary.MemoryBytes
+		}
 		if r.Role == raft.Leader.String() && r.Term >= s.Term {
-			s.Leader, s.Term = r.Node, r.Term
+			s.Leader, s.Term, s.CallsPerSecond = r.Node, r.Term, reported.CallRate
 		}
 	}
 	if s.Leader == 0 {

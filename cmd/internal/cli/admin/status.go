@@ -35,6 +35,8 @@ its present failures, and whether it could then heal. They do not fail --check.
 
 MEMORY is the size of a node's keys and values, and its limit for them. DISK-FREE is the
 free space of its whole volume. REPLICAS lists the nodes that run a replica of a partition.
+CALLS/S is the recent rate of reads and writes at a partition's leader, or at all leaders
+of a node. A script counts once, and a command such as MGET counts once for each key.
 The row "directory" is the Raft group that holds the cluster map.
 
 With --check, the exit code is 1 if there is a warning or a node is not up. That includes
@@ -158,13 +160,16 @@ func printStatus(out io.Writer, s status.Cluster, replicas bool) error {
 	if a := s.Archive; a != nil {
 		fmt.Fprintf(w, "\nArchive: %v\n", a)
 	}
-	fmt.Fprintf(w, "\nPARTITION\tSLOTS\tLEADER\tTERM\tCOMMIT\tKEYS\tREPLICAS\n")
+	fmt.Fprintf(w, "\nPARTITION\tSLOTS\tLEADER\tTERM\tCOMMIT\tKEYS\tREPLICAS\tMEMORY\tCALLS/S\n")
 	for _, p := range s.Groups() {
 		slots := fmt.Sprintf("%d-%d", p.FirstSlot, p.LastSlot)
 		if p.Partition == ring.Directory {
 			slots = "-"
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\n", groupCell(p.Partition), slots, partitionColumns(p))
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", groupCell(p.Partition), slots, partitionColumns(p), loadColumns(p))
+	}
+	if len(s.Partitions) > shortTable {
+		printTopPartitions(w, s.Partitions)
 	}
 	if len(s.Partitions) > 1 {
 		printRounds(w, s.Rounds)
@@ -184,13 +189,14 @@ func printStatus(out io.Writer, s status.Cluster, replicas bool) error {
 
 // printNodeTables writes the state of the nodes, and then their optional ports, which would not fit into the same lines.
 func printNodeTables(w *tabwriter.Writer, nodes []status.Node) {
-	fmt.Fprintln(w, "NODE\tADDRESS\tREDIS\tSTATE\tMEMORY\tDISK-FREE")
+	fmt.Fprintln(w, "NODE\tADDRESS\tREDIS\tSTATE\tMEMORY\tDISK-FREE\tCALLS/S")
 	for _, n := range nodes {
 		free := "-"
 		if n.Disk != nil {
 			free = terminal.Size(int64(n.Disk.Free))
 		}
-		fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%s\t%s\n", n.ID, textCell(n.Address), textCell(n.Redis), n.DescribeWithMarks(), memoryCell(n.Memory), free)
+		fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%s\t%s\t%s\n",
+			n.ID, textCell(n.Address), textCell(n.Redis), n.DescribeWithMarks(), memoryCell(n.Memory), free, callsCell(n))
 	}
 	if ports := portColumnsOf(nodes); len(ports) > 0 {
 		fmt.Fprintf(w, "\nNODE%s\n", ports.headings())
@@ -241,7 +247,7 @@ func groupCell(p int) string {
 // textCell escapes text for a table cell, and replaces empty text with a dash.
 func textCell(text string) string { return cmp.Or(terminal.Printable(text), "-") }
 
-// partitionColumns formats a partition's row from the LEADER column on.
+// partitionColumns formats a partition's row from LEADER to REPLICAS.
 func partitionColumns(p status.Partition) string {
 	var replicas []string
 	leader := status.Replica{}

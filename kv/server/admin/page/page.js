@@ -3,6 +3,8 @@
 
 import { el, find, update } from './dom.js'
 import { showLinks } from './links.js'
+import { showLoad } from './load.js'
+import { formatBytes, formatNumber } from './numbers.js'
 import { recordWaits, showWaits } from './waits.js'
 
 /**
@@ -10,9 +12,9 @@ import { recordWaits, showWaits } from './waits.js'
  *   version: string, uptime: number, commands: number, failures: number, dataBytes: number, maxMemory: number,
  *   diskFree: number, diskSize: number, syncLatency: number, slowDisk: boolean, lagging: boolean, sentinel?: string, standalone?: string,
  *   waits?: import('./waits.js').Reading}} Member
- * @typedef {{node: number, state: string, lag?: number, moving?: 'in' | 'out'}} Replica
+ * @typedef {{node: number, state: string, lag?: number, bytes?: number, moving?: 'in' | 'out'}} Replica
  * @typedef {{id: number, slots: [number, number], available: boolean, leader: number, keys: number, commit: number,
- *   move?: string, replicas: Replica[]}} Partition
+ *   bytes: number, calls: number, move?: string, replicas: Replica[]}} Partition
  * @typedef {{name: string, self: number, at: number, lastBackup: number, level: number, warnings?: string[],
  *   notes?: string[], nodes: Member[], partitions: Partition[], directory?: Partition, master?: number,
  *   eviction?: string, archive?: {completeUntil: string, ageSeconds: number, tooOld?: boolean},
@@ -54,20 +56,8 @@ const filter = /** @type {HTMLInputElement} */ (find('#filter'))
 
 // ---- Numbers
 
-const numberFormat = new Intl.NumberFormat('en', { maximumFractionDigits: 0 })
-
-/** @param {number | undefined} n */
-const formatNumber = (n) => (n === undefined ? '–' : n > 0 && n < 1 ? n.toFixed(1) : numberFormat.format(n))
-
 /** @param {number} n @param {string} one @param {string} many */
 const counted = (n, one, many) => `${formatNumber(n)} ${n === 1 ? one : many}`
-
-/** @param {number} n */
-function formatBytes(n) {
-  const unit = Math.min(Math.floor(Math.log2(Math.max(n, 1)) / 10), 5)
-  const value = n / 1024 ** unit
-  return `${value.toFixed(unit > 0 && value < 10 ? 1 : 0)} ${['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB'][unit]}`
-}
 
 /** @param {number} seconds */
 function formatAge(seconds) {
@@ -255,7 +245,8 @@ function describeReplica(r) {
 
 /** @param {Cluster} c @param {Partition} p */
 function describePartition(c, p) {
-  const contents = p === c.directory ? '' : `, slots ${p.slots[0]}–${p.slots[1]}, ${counted(p.keys, 'key', 'keys')}`
+  const load = `${formatBytes(p.bytes)}, ${formatNumber(p.calls)} calls/s`
+  const contents = p === c.directory ? '' : `, slots ${p.slots[0]}–${p.slots[1]}, ${counted(p.keys, 'key', 'keys')}, ${load}`
   const parts = [nameOf(c, p) + contents, ...(p.available ? [] : ['unavailable']), ...p.replicas.map(describeReplica), p.move]
   return parts.filter(Boolean).join(' · ')
 }
@@ -324,6 +315,7 @@ function show(c) {
   showLinks(c) // before the matrix, whose width it decides
   showMatrix(c)
   showTotals(c)
+  showLoad(c)
   showWaits(c)
   showNodes(c)
 }
