@@ -1,5 +1,5 @@
 // Package balance plans the exceptions to the ring that relieve filling nodes and spread busy leaders. [Plan] is a pure
-// function of a [Cluster]. docs/internals/balance.md explains its decisions.
+// function of a [Cluster]. docs/internals/membership.md explains its decisions.
 package balance
 
 import (

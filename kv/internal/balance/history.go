@@ -1,6 +1,7 @@
 package balance
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -28,7 +29,7 @@ type History struct {
 	samples []sample // the oldest first
 	// previous holds the partitions of the newest sample, for their counters.
 	previous []Partition
-	// leadersSince is when a leader was last seen to change.
+	// leadersSince is when a leader was last seen to change, or planned to change.
 	leadersSince    time.Duration
 	resting, barred []mark
 }
@@ -124,7 +125,11 @@ func (h *History) Plan(now time.Duration, c Cluster) []Change {
 	if len(changes) > 0 || now-h.leadersSince < fillingIntervals*h.Interval {
 		return changes
 	}
-	return h.planLeaders(c)
+	changes = h.planLeaders(c)
+	if len(changes) > 0 {
+		h.leadersSince = now
+	}
+	return changes
 }
 
 // restrict keeps the replicas on the nodes that have only just filled, and the replicas that have moved recently. The latter may
@@ -220,7 +225,8 @@ func (h *History) planLeaders(c Cluster) []Change {
 	return changes
 }
 
-// isHelped reports whether changes of leaders would have relieved the busiest node that they concern in a sample.
+// isHelped reports whether changes of leaders would have relieved a node in a sample. That node is the same for all samples: of
+// the nodes that the changes concern, it is the busiest on average.
 func (c Cluster) isHelped(changes []Change, s sample) bool {
 	before, at := c.led(func(p int) int64 { return s.calls[p] }), c.positions()
 	after := slices.Clone(before)
@@ -231,10 +237,11 @@ func (c Cluster) isHelped(changes []Change, s sample) bool {
 		after[to] += s.calls[change.Partition]
 		concerned = append(concerned, from, to)
 	}
-	var peakBefore, peakAfter int64
+	average := c.led(c.calls)
+	busiest := slices.MaxFunc(concerned, func(a, b int) int { return cmp.Compare(average[a], average[b]) })
+	var peakAfter int64
 	for _, node := range concerned {
-		peakBefore = max(peakBefore, before[node])
 		peakAfter = max(peakAfter, after[node])
 	}
-	return peakAfter*whole < peakBefore*(whole-leastSpreading/2)
+	return peakAfter*whole < before[busiest]*(whole-leastSpreading/2)
 }

@@ -80,7 +80,9 @@ func (k *packing) above(sources []int, level int64) (units int64) {
 
 // reach returns moves that bring the sources to a level, and raise no other node above it.
 func (k *packing) reach(a aim, sources []int, level int64) []move {
-	if k.effort >= maxEffort {
+	largest := slices.Max(k.capacity)
+	fitsNowhere := func(node int) bool { return k.items[node][0].size > largest*level/whole }
+	if k.effort >= maxEffort || slices.ContainsFunc(sources, fitsNowhere) {
 		return nil
 	}
 	k.effort += len(k.used)

@@ -111,6 +111,10 @@ type searcher struct {
 	limits  []int64
 	beam    []attempt // the most promising first
 	best    attempt   // the cheapest solution so far
+
+	// These buffers belong to extend.
+	unmoved  []item
+	possible []move
 }
 
 // excess returns by how much a node would exceed its limit with more units.
@@ -157,14 +161,14 @@ func (s *searcher) extend(a attempt) {
 		}
 	}
 	excess := s.excess(node, 0)
-	items := slices.DeleteFunc(slices.Clone(s.items[node]), func(it item) bool {
+	s.unmoved = append(s.unmoved[:0], s.items[node]...)
+	items := slices.DeleteFunc(s.unmoved, func(it item) bool {
 		isTooSmall := 2*maxChanges*it.size < excess
 		return isTooSmall || slices.ContainsFunc(earlier, func(m move) bool { return m.item == it })
 	})
-	var options []move
 	for i := 0; i < len(items); i += 1 + (len(items)-1)/maxItems {
-		options = s.options(options[:0], items[i], earlier)
-		for _, m := range options {
+		s.possible = s.options(s.possible[:0], items[i], earlier)
+		for _, m := range s.possible {
 			change := s.excess(node, -m.size) - excess + s.excess(m.to, m.size) - s.excess(m.to, 0)
 			s.consider(attempt{earlier, m, a.cost + m.cost, a.excess + change})
 		}

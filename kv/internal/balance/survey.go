@@ -25,10 +25,14 @@ func Survey(m, goal ring.Map, statusOf func(ring.NodeID) wire.NodeStatus) Cluste
 		n.KeepsLeaders = keysMove || s.Scanned
 		c.Nodes = append(c.Nodes, n)
 	}
+	at := c.positions()
 	weights := PartitionWeights(m, ReplicaWeights(m, statusOf))
 	for p := range m.Span() {
 		partition := Partition{Owners: goal.Owners[p], Holders: m.Holders(p), Bytes: weights[p].Memory, Evictable: weights[p].Evictable}
-		partition.observe(m, p, statusOf)
+		if next := partition.observe(m, p, statusOf); next != partition.Leader { // their calls are about to change
+			c.Nodes[at[partition.Leader]].KeepsLeaders = true
+			c.Nodes[at[next]].KeepsLeaders = true
+		}
 		c.Partitions = append(c.Partitions, partition)
 	}
 	for _, e := range m.Balance.Exceptions {
@@ -76,8 +80,8 @@ func serves(member ring.Member, s wire.NodeStatus) bool {
 	return !member.Failing() && s.Recovered && !s.Stuck && !s.Leaving
 }
 
-// observe fills in what the holders of partition p report.
-func (partition *Partition) observe(m ring.Map, p int, statusOf func(ring.NodeID) wire.NodeStatus) {
+// observe fills in what the holders of partition p report. It returns the node that will lead once the controller has caught up.
+func (partition *Partition) observe(m ring.Map, p int, statusOf func(ring.NodeID) wire.NodeStatus) ring.NodeID {
 	var term raft.Term
 	for _, id := range partition.Holders {
 		if s, _ := statusOf(id).Replica(p); s.Raft.Role == raft.Leader && s.Raft.Vote.Term > term {
@@ -86,7 +90,7 @@ func (partition *Partition) observe(m ring.Map, p int, statusOf func(ring.NodeID
 		}
 	}
 	if partition.Leader == 0 {
-		return
+		return 0
 	}
 	failing := slices.DeleteFunc(slices.Clone(partition.Holders), func(id ring.NodeID) bool {
 		member, _ := m.Member(id)
@@ -96,11 +100,14 @@ func (partition *Partition) observe(m ring.Map, p int, statusOf func(ring.NodeID
 	partition.Healthy = len(failing) == 0
 	remote := reach.Remote(partition.Holders, partition.Leader, func(id ring.NodeID) []wire.Hearing { return statusOf(id).Hearings })
 	fit := ring.Without(directory.Candidates(m, p), append(failing, remote...))
-	assigned := directory.AssignedLeader(m, p)
-	awaitsTransfer := assigned != partition.Leader && slices.Contains(fit, assigned)
-	if slices.Equal(partition.Owners, partition.Holders) && !awaitsTransfer {
-		partition.Electable = fit
+	if !ring.SameNodes(partition.Owners, partition.Holders) {
+		return partition.Leader
 	}
+	partition.Electable = fit
+	if preferred := partition.Owners[0]; slices.Contains(fit, preferred) {
+		return preferred
+	}
+	return partition.Leader
 }
 
 // respect keeps plans from undoing an operator's exception.
