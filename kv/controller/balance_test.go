@@ -99,6 +99,17 @@ func (w *balancedModel) wantSettled() {
 	}
 }
 
+func TestBriefLossOfCapacityMovesNothing(t *testing.T) {
+	w := newBalancedModel(t, "aaaaaa", 70)
+	w.limits[1] = w.answers[1].DataBytes() * 10 / 9
+	w.run(4 * time.Second)
+	delete(w.limits, 1)
+	w.wantSettled()
+	if w.copies > 0 {
+		t.Errorf("%d replicas were copied", w.copies)
+	}
+}
+
 func TestFillingNodeIsRelieved(t *testing.T) {
 	w := newBalancedModel(t, "aaaaaa", 20)
 	w.addBacklogs(1, 400)

@@ -187,6 +187,9 @@ func (r *round) lacksDiskSpace(p int, id ring.NodeID) bool {
 	if r.mayOverfill(p, id) && s.Disk.Spare > 0 {
 		return s.Disk.State >= wire.DiskStarved || needed > s.Disk.Spare
 	}
+	if r.isException(p, id) && r.diskLoad(id, p) > balance.OptionalShare {
+		return true
+	}
 	shortOfSpace := func(owner ring.NodeID) bool { return r.nodes[owner].status.Disk.State >= wire.DiskFull }
 	if !r.mustMove(p, 1) && !slices.ContainsFunc(r.leaving(p), shortOfSpace) {
 		needed += uint64((1 - balance.OptionalShare) * float64(min(s.Disk.Room+s.DataBytes(), s.Disk.Capacity)))

@@ -16,6 +16,7 @@ const (
 	loadIntervals    = 30  // how long a load must have been uneven
 	restIntervals    = 300 // how long a replica stays where a plan has put it
 	barIntervals     = 60  // how long a move that could not begin is not planned again
+	returnIntervals  = 10  // how long no plan returns a replica to the node from which a plan has taken it
 )
 
 // steadyShare is the share of the time in which a plan for leaders must have helped.
@@ -38,6 +39,7 @@ type History struct {
 type sample struct {
 	at           time.Duration
 	bytes, calls []int64
+	capacities   map[ring.NodeID]uint64
 }
 
 // A mark applies to a replica until a given time.
@@ -56,7 +58,10 @@ func (h *History) Record(now time.Duration, c Cluster) {
 	if len(h.previous) != len(c.Partitions) {
 		*h = History{Interval: h.Interval}
 	}
-	s := sample{at: now}
+	s := sample{at: now, capacities: make(map[ring.NodeID]uint64, len(c.Nodes))}
+	for _, n := range c.Nodes {
+		s.capacities[n.ID] = n.Capacity
+	}
 	for p, partition := range c.Partitions {
 		calls := c.calls(p)
 		if len(h.samples) == 0 || h.previous[p].Leader != partition.Leader {
@@ -121,6 +126,7 @@ func (h *History) Plan(now time.Duration, c Cluster) []Change {
 	changes := planReplicas(h.restrict(c))
 	for _, change := range changes {
 		h.resting = append(h.resting, mark{Replica{change.Partition, change.To}, now + restIntervals*h.Interval})
+		h.barred = append(h.barred, mark{Replica{change.Partition, change.From}, now + returnIntervals*h.Interval})
 	}
 	if len(changes) > 0 || now-h.leadersSince < fillingIntervals*h.Interval {
 		return changes
@@ -136,6 +142,7 @@ func (h *History) Plan(now time.Duration, c Cluster) []Change {
 // still leave a node that stays nearly full.
 func (h *History) restrict(c Cluster) Cluster {
 	c = c.clone()
+	h.restoreCapacities(c.Nodes)
 	shares := h.shares(c)
 	long, short := len(h.covering(fillingIntervals)), len(h.covering(fullIntervals))
 	isNearlyFull := map[ring.NodeID]bool{}
@@ -163,6 +170,18 @@ func (h *History) restrict(c Cluster) Cluster {
 		p.Barred = append(slices.Clip(p.Barred), m.Node)
 	}
 	return c
+}
+
+// restoreCapacities gives each node its highest recent capacity. A disk briefly has less room while a replica arrives or is being
+// deleted, so each move would otherwise cause further moves.
+func (h *History) restoreCapacities(nodes []Node) {
+	for _, s := range h.covering(fillingIntervals) {
+		for i, n := range nodes {
+			if n.Capacity > 0 {
+				nodes[i].Capacity = max(n.Capacity, s.capacities[n.ID])
+			}
+		}
+	}
 }
 
 // shares returns how full each node is with its present partitions, followed by how full they made it in the recent samples, the
