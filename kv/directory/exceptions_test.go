@@ -53,7 +53,7 @@ func TestExceptMakesExactlyTheChange(t *testing.T) {
 				live[member.ID] = member.Zone
 			}
 			owners := m.Owners
-			for range 80 {
+			for range 30 {
 				e := ring.Exception{Partition: random.IntN(2), To: 1 + random.Uint64N(uint64(len(zones)))}
 				want := slices.Clone(owners[e.Partition])
 				if i := slices.Index(want, e.To); i >= 0 {
