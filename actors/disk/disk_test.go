@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/actors/internal/testsize"
 )
 
 // This file holds the shared test helpers: a synchronous client, and functions that inspect, copy and damage the files
@@ -496,8 +495,9 @@ func TestLogAfterClose(t *testing.T) {
 }
 
 // stride is the step of the tests that sweep over many cases, such as every byte of a file. With -short they take a sample.
+// The sample is enough for the race detector, because all cases use the same goroutines.
 func stride() int {
-	if testsize.Short() {
+	if testing.Short() {
 		return 7
 	}
 	return 1
