@@ -4,6 +4,7 @@ import (
 	"go/ast"
 	"go/importer"
 	"go/parser"
+	"go/printer"
 	"go/token"
 	"go/types"
 	"io"
@@ -109,21 +110,56 @@ func TestMutantsCompile(t *testing.T) {
 		for _, name := range p.CompiledGoFiles {
 			original = append(original, parse(name, nil))
 		}
-		for id, sources := range changed {
+		check := func(what string, files []*ast.File) {
+			if _, err := (&types.Config{Importer: imports}).Check(p.PkgPath, fset, files, nil); err != nil {
+				t.Errorf("%s: %v", what, err)
+			}
+		}
+		// Changes within function bodies cannot affect other files, so one check covers a mutant of each file.
+		var batches [][]*ast.File
+		batched := make([]int, len(original)) // by file
+		for _, id := range slices.Sorted(maps.Keys(changed)) {
 			files := slices.Clone(original)
 			for i, name := range p.CompiledGoFiles {
-				if source, is := sources[folder+"/"+filepath.Base(name)]; is {
+				if source, is := changed[id][folder+"/"+filepath.Base(name)]; is {
 					files[i] = parse(name+" of mutant "+id, source)
 				}
 			}
-			if slices.Equal(files, original) {
+			if !slices.EqualFunc(files, original, haveSameDeclarations) {
+				check("mutant "+id, files)
 				continue
 			}
-			if _, err := (&types.Config{Importer: imports}).Check(p.PkgPath, fset, files, nil); err != nil {
-				t.Errorf("mutant %s: %v", id, err)
+			for i, file := range files {
+				if file == original[i] {
+					continue
+				}
+				if batched[i] == len(batches) {
+					batches = append(batches, slices.Clone(original))
+				}
+				batches[batched[i]][i] = file
+				batched[i]++
 			}
 		}
+		for _, files := range batches {
+			check(folder, files)
+		}
 	}
+}
+
+// haveSameDeclarations reports whether two files differ at most in the bodies of their functions.
+func haveSameDeclarations(a, b *ast.File) bool {
+	return a == b || slices.EqualFunc(a.Decls, b.Decls, func(a, b ast.Decl) bool { return withoutBody(a) == withoutBody(b) })
+}
+
+func withoutBody(d ast.Decl) string {
+	if f, is := d.(*ast.FuncDecl); is {
+		d = &ast.FuncDecl{Recv: f.Recv, Name: f.Name, Type: f.Type}
+	}
+	var text strings.Builder
+	if err := printer.Fprint(&text, token.NewFileSet(), d); err != nil {
+		panic(err)
+	}
+	return text.String()
 }
 
 func TestPatches(t *testing.T) {
