@@ -124,8 +124,8 @@ interop: ## simulate other Raft libraries, and groups that mix them with ours
 # The detector multiplies the memory that a heap needs, so garbage is collected at the default rate.
 # The slowest package comes first, so that it does not run alone at the end.
 SERVING    = ./kv/server/resp ./actors/... ./kv/server/...
-# It also skips the slow tests that simulate a cluster on one thread, or that compare replies with Redis one at a time.
-SEQUENTIAL = Simulated|WhileLeadersChange|Differential
+# It also skips the slow tests that simulate or model a cluster on one thread, or that compare replies with Redis one at a time.
+SEQUENTIAL = Simulated|WhileLeadersChange|Differential|MostDemandingLosses|SizingRule
 CONCURRENT = $(SERVING) ./client/... ./kv/router/... ./cmd/...
 
 race: ## the packages that have goroutines under the race detector, which needs a C compiler
