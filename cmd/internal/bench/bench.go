@@ -31,6 +31,9 @@ type Options struct {
 	AwaitReady func(ctx context.Context, address string) error
 
 	replicaPorts, standalonePorts, httpPorts bool
+
+	// prepareNode, unless it is nil, may change the command of a node before it starts.
+	prepareNode func(node int, cmd *exec.Cmd)
 }
 
 // start starts a cluster of the given size, and passes the flags in serve to every node. It waits until all nodes are
@@ -39,6 +42,7 @@ func (f Options) start(ctx context.Context, nodes int, serve ...string) (*proces
 	flags := slices.Concat([]string{"--partitions", strconv.Itoa(f.Partitions)}, f.TLSFlags, serve)
 	p := &processes.Cluster{Program: f.Program, Data: f.Data, Flags: flags, TLS: f.TLS, Errors: os.Stderr, Commands: make([]*exec.Cmd, nodes)}
 	p.ReplicaPorts, p.StandalonePorts, p.HTTPPorts = f.replicaPorts, f.standalonePorts, f.httpPorts
+	p.Prepare = f.prepareNode
 	if err := p.Begin(ctx); err != nil {
 		return p, err
 	}

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
 	"text/tabwriter"
 	"time"
 
@@ -27,6 +28,9 @@ type Growth struct {
 	Rounds   int
 	NoRules  bool
 	Chart    string // the SVG file for a chart of the capacities; none if empty
+	// Placement lists the [PlacementCases] to run in place of the loads. They also run on AgainstProgram, if it is set.
+	Placement      []string
+	AgainstProgram string
 	Options
 }
 
@@ -49,9 +53,12 @@ type GrowthRow struct {
 }
 
 // A growthCase is a load with the kind of client that sends it.
-type growthCase struct{ load, client, driver string }
+type growthCase struct {
+	load, client, driver string
+	jobs                 int // in a turn of the driver
+}
 
-// driverJobs is the number of jobs in a turn of a driver.
+// driverJobs is the usual number of jobs in a turn of a driver.
 const driverJobs = 10_000
 
 // cases lists what is measured. Drivers come last, because they empty the cluster.
@@ -64,13 +71,16 @@ func (f *Growth) cases() (all []growthCase) {
 		}
 	}
 	for _, driver := range f.Drivers {
-		all = append(all, growthCase{filepath.Base(driver), sentinelClient, driver})
+		all = append(all, growthCase{filepath.Base(driver), sentinelClient, driver, driverJobs})
 	}
 	return all
 }
 
 // Measure runs the benchmark and prints its report to out.
 func (f *Growth) Measure(ctx context.Context, out, progress io.Writer) error {
+	if len(f.Placement) > 0 {
+		return f.measurePlacement(ctx, out, progress)
+	}
 	cases := f.cases()
 	if len(cases) == 0 {
 		return fmt.Errorf("the clients %v cannot send the loads %v: see --help", f.Clients, f.Loads)
@@ -108,8 +118,28 @@ func (f *Growth) Measure(ctx context.Context, out, progress io.Writer) error {
 	return os.WriteFile(f.Chart, growthChart(series), 0o644)
 }
 
-// withCluster starts a filled cluster with the partition count and the rules that a cluster from init would choose.
-func (f *Growth) withCluster(ctx context.Context, nodes int, do func(*growthCluster) error) (err error) {
+// withCluster starts a cluster, and writes the keys of the loads.
+func (f *Growth) withCluster(ctx context.Context, nodes int, do func(*growthCluster) error) error {
+	return f.withEmptyCluster(ctx, nodes, func(g *growthCluster) error {
+		writer := keyWriter{addresses: g.Redis, keys: growthKeys, valueBytes: growthValueBytes, tls: g.TLS}
+		if err := writer.write(ctx, growthKeys, func(int) {}); err != nil {
+			return err
+		}
+		return do(g)
+	})
+}
+
+// startingCluster lets one cluster start at a time, because dozens of starting nodes can stall the disk.
+var startingCluster sync.Mutex
+
+// withEmptyCluster starts a cluster with the partition count, the rules and the balancing of a cluster from init.
+func (f *Growth) withEmptyCluster(ctx context.Context, nodes int, do func(*growthCluster) error) (err error) {
+	startingCluster.Lock()
+	started := sync.OnceFunc(startingCluster.Unlock)
+	defer started()
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
 	own := f.Options
 	own.Partitions, own.standalonePorts = partitionsFor(nodes), true
 	if own.Data, err = tempDirIn(f.Data); err != nil {
@@ -126,13 +156,14 @@ func (f *Growth) withCluster(ctx context.Context, nodes int, do func(*growthClus
 		if err := g.prepare(ctx); err != nil {
 			return err
 		}
+		started()
 		return do(g)
 	})
 }
 
 func partitionsFor(nodes int) int { return directory.CountFor(nodes, directory.DefaultReplicas) }
 
-// alternate measures clusters in turns, because the speed of a machine changes from minute to minute.
+// alternate lets the clusters find their rules, and then measures them.
 func (f *Growth) alternate(ctx context.Context, c growthCase, clusters ...*growthCluster) ([]growthTotal, error) {
 	if usesRules := c.driver != "" || growthLoads[c.load].queues > 0; usesRules && !f.NoRules {
 		for _, g := range clusters {
@@ -141,10 +172,15 @@ func (f *Growth) alternate(ctx context.Context, c growthCase, clusters ...*growt
 			}
 		}
 	}
+	return f.takeTurns(ctx, c, clusters)
+}
+
+// takeTurns measures clusters in turns, because the speed of a machine changes from minute to minute.
+func (f *Growth) takeTurns(ctx context.Context, c growthCase, clusters []*growthCluster) ([]growthTotal, error) {
 	totals := make([]growthTotal, len(clusters))
 	for range f.Rounds {
 		for i, g := range clusters {
-			if err := g.measure(ctx, c, f.Duration, driverJobs, &totals[i]); err != nil {
+			if err := g.measure(ctx, c, f.Duration, c.jobs, &totals[i]); err != nil {
 				return nil, err
 			}
 		}

@@ -3,12 +3,14 @@ package bench
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"time"
 
 	"github.com/understudy-kv/understudy/client"
 	"github.com/understudy-kv/understudy/cmd/internal/processes"
 	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/ring"
 )
 
 // A growthCluster is one of the clusters that [Growth] measures.
@@ -18,7 +20,7 @@ type growthCluster struct {
 	master string // the standalone port to which Sentinel clients are sent
 }
 
-// prepare finds the master, waits until the leaders are in place, and writes the keys.
+// prepare finds the master, waits until the leaders are in place, and turns balancing on.
 func (g *growthCluster) prepare(ctx context.Context) error {
 	c, err := processes.Dial(ctx, g.Standalone[0], g.TLS)
 	if err != nil {
@@ -33,8 +35,76 @@ func (g *growthCluster) prepare(ctx context.Context) error {
 	if err := awaitLeaders(ctx, g.Cluster); err != nil {
 		return err
 	}
-	writer := keyWriter{addresses: g.Redis, keys: growthKeys, valueBytes: growthValueBytes, tls: g.TLS}
-	return writer.write(ctx, growthKeys, func(int) {})
+	return g.enableBalancing(ctx)
+}
+
+// enableBalancing does nothing if the nodes' binary has no balancer.
+func (g *growthCluster) enableBalancing(ctx context.Context) error {
+	return retryUntilSettled(ctx, func() error {
+		m, err := g.client.Admin(ctx, directory.Command{})
+		if err != nil || m.Level < directory.BalanceLevel {
+			return err
+		}
+		steps := directory.Steps{Epoch: m.Epoch, Balance: &ring.Balance{Mode: ring.BalanceOn}}
+		_, err = g.client.Admin(ctx, directory.Command{Kind: directory.Reconcile, Steps: steps})
+		return err
+	})
+}
+
+// settleLimit is how long a cluster may take to reach an expected state.
+const settleLimit = 70 * time.Second
+
+// retryUntilSettled repeats try until it succeeds, for at most settleLimit.
+func retryUntilSettled(ctx context.Context, try func() error) error {
+	for began := time.Now(); ctx.Err() == nil; sleep(ctx, 250*time.Millisecond) {
+		err := try()
+		if err == nil {
+			return nil
+		}
+		if time.Since(began) > settleLimit {
+			return fmt.Errorf("after %v: %w", settleLimit, err)
+		}
+	}
+	return context.Cause(ctx)
+}
+
+// viewsWithLeaders returns views in which every partition has a leader.
+func (g *growthCluster) viewsWithLeaders(ctx context.Context) (v views, err error) {
+	w := observer{cluster: g.Cluster, client: g.client}
+	err = retryUntilSettled(ctx, func() error {
+		v = w.views(ctx)
+		for partition := range g.client.Map().Partitions() {
+			if v.leader(partition) < 0 {
+				return fmt.Errorf("partition %d has no leader", partition)
+			}
+		}
+		return nil
+	})
+	return v, err
+}
+
+// awaitRules waits until all the keys have rules, and have moved.
+func (g *growthCluster) awaitRules(ctx context.Context, keys []string) error {
+	return retryUntilSettled(ctx, func() error {
+		m, err := g.client.Admin(ctx, directory.Command{})
+		if err != nil {
+			return err
+		}
+		if m.Resizing() {
+			return errors.New("keys are still moving between partitions")
+		}
+		for _, key := range keys {
+			if !hasRule(m, key) {
+				return fmt.Errorf("the key %s has none of the rules %v", key, m.Layout.Rules)
+			}
+		}
+		return nil
+	})
+}
+
+func hasRule(m ring.Map, key string) bool {
+	_, found := m.Layout.Rules.Match([]byte(key))
+	return found
 }
 
 func (g *growthCluster) target() *target {
@@ -75,27 +145,25 @@ func (g *growthCluster) measure(ctx context.Context, c growthCase, d time.Durati
 // settleRules repeats a load until the cluster has found its rules and has moved the keys. The keys of a driver are
 // unknown and may have nothing in common, so any new rule counts, and so does the end of the time limit.
 func (g *growthCluster) settleRules(ctx context.Context, c growthCase) error {
-	const limit = 70 * time.Second
 	before := g.client.Map().Layout.Rules
-	for end := time.Now().Add(limit); time.Now().Before(end); {
+	for end := time.Now().Add(settleLimit); time.Now().Before(end); {
 		m, err := g.client.Admin(ctx, directory.Command{})
 		if err != nil {
 			return err
 		}
 		found := c.driver == "" || m.Layout.Rules != before
 		for queue := range growthLoads[c.load].queues {
-			_, isRuled := m.Layout.Rules.Match([]byte(queueKeys(queue)[0]))
-			found = found && isRuled
+			found = found && hasRule(m, queueKeys(queue)[0])
 		}
 		if m.Partitions() == 1 || (found && !m.Resizing()) {
 			return nil
 		}
-		if err := g.measure(ctx, c, time.Second, driverJobs/10, new(growthTotal)); err != nil {
+		if err := g.measure(ctx, c, time.Second, c.jobs/10, new(growthTotal)); err != nil {
 			return err
 		}
 	}
 	if c.driver != "" {
 		return nil
 	}
-	return errors.New("the cluster has not chosen rules for the queues within " + limit.String())
+	return errors.New("the cluster has not chosen rules for the queues within " + settleLimit.String())
 }

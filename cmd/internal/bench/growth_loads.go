@@ -34,17 +34,19 @@ const (
 	masterConnections, nodeConnections = 50, 20
 )
 
-// A growthLoad sends GET, SET, or jobScript for some queues.
+// A growthLoad sends GET, SET, jobScript for some queues, or the commands of Celery.
 type growthLoad struct {
 	writes   bool
 	pipeline int
 	queues   int
+	celery   bool
 }
 
 var growthLoads = map[string]growthLoad{
 	"set": {writes: true, pipeline: 1}, "set-pipeline": {writes: true, pipeline: 16},
 	"get": {pipeline: 1}, "get-pipeline": {pipeline: 16},
 	"queue": {pipeline: 1, queues: 1}, "queues": {pipeline: 1, queues: 8},
+	"celery": {pipeline: 1, celery: true},
 }
 
 // suits reports whether a kind of client can send the load. A cluster client needs hash tags for a queue, and the Go
@@ -101,6 +103,9 @@ func (g *growthCluster) connect(ctx context.Context, l growthLoad, r route, queu
 	c, err := processes.DialAs(ctx, r.address, g.TLS, nil)
 	if err != nil {
 		return nil, err
+	}
+	if l.celery {
+		return celeryJob(c), nil
 	}
 	send := func(commands []byte) error {
 		return cmp.Or(c.SetDeadline(time.Now().Add(processes.ReplyTimeout)), c.Do(commands, l.pipeline))

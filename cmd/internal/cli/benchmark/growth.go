@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"os/exec"
 	"slices"
 	"strings"
 	"time"
@@ -36,13 +37,33 @@ Clients:
 The loads use 20,000 keys of 100 bytes, and pipelines of 16 commands. The loads
 queue and queues run a job queue's script without hash tags, on one and on eight
 queues, after the cluster has found its rules. Cluster clients do not send those
-loads, and the Go client sends no pipelines.`,
+loads, and the Go client sends no pipelines.
+
+--placement instead measures how well six nodes spread uneven data and calls:
+  prefix          data before the first OOM, with one prefix for all keys and
+                  three transactions per second, which begin 30 seconds earlier
+  backlogs        data before the first OOM, and bytes moved, when four queues
+                  that share a node get 25, 20, 10 and 5% of the data
+  sizes           the same figures for even data, with two nodes of twice the size
+  backlogs-sizes  the same figures for those queues on those nodes
+  leaders         calls at the busiest leader, a minute after three of twelve
+                  queues have gone from 4 to 154 calls per second
+  bullmq          rate of one queue with an automatic rule
+  celery          rate of three queues that an operator keeps together
+
+The first four cases write 0.5 MiB per second to nodes with a limit of 32 MiB.
+Paced cases run concurrently, and report what share of their pace they reached.
+The references are bounds that no placement can beat: all nodes are full, each
+busy queue has its own leader, and each node sheds only the cheapest replicas that
+bring it within its limit. Moved replicas count at their final size. The last two
+cases imitate their library, unless the name of a --driver begins with the case.`,
 		Example: `  understudy bench growth --chart growth.svg
-  understudy bench growth --nodes 3,6 --loads queue --clients sentinel --no-rules`,
+  understudy bench growth --nodes 3,6 --loads queue --clients sentinel --no-rules
+  understudy bench growth --placement all --against-program ./understudy-old`,
 		Args: cli.Exactly(0),
-		RunE: common.run(func() error { return validateGrowth(&f) }, f.Measure),
 	}
 	flags := cmd.Flags()
+	cmd.RunE = common.run(func() error { return cmp.Or(validatePlacement(&f, flags.Changed), validateGrowth(&f)) }, f.Measure)
 	flags.IntSliceVar(&f.Nodes, "nodes", []int{3, 4, 6, 12}, "cluster sizes")
 	flags.StringSliceVar(&f.Clients, "clients", bench.GrowthClients, "kinds of client")
 	flags.StringSliceVar(&f.Loads, "loads", bench.GrowthLoads, "loads to send")
@@ -51,6 +72,9 @@ loads, and the Go client sends no pipelines.`,
 	flags.IntVar(&f.Rounds, "rounds", 3, "number of turns for each cluster and load")
 	flags.BoolVar(&f.NoRules, "no-rules", false, "leave automatic rules off; needed for a --program without rules")
 	flags.StringVar(&f.Chart, "chart", "", "SVG `file` to write a chart of the capacities to")
+	flags.StringSliceVar(&f.Placement, "placement", nil, "placement `cases` to run instead of the loads, or all")
+	flags.StringVar(&f.AgainstProgram, "against-program", "", "another understudy `binary` that also runs the placement cases")
+	cli.NotFromEnvironment(flags, "placement", "against-program")
 	common.addCommon(cmd)
 	common.addProgram(cmd)
 	return cmd
@@ -69,6 +93,39 @@ func validateGrowth(f *bench.Growth) error {
 		checkNames("clients", bench.GrowthClients, f.Clients),
 		checkNames("loads", bench.GrowthLoads, f.Loads),
 	)
+}
+
+// validatePlacement also expands "all".
+func validatePlacement(f *bench.Growth, given func(flag string) bool) error {
+	if len(f.Placement) == 0 {
+		if given("placement") || given("against-program") {
+			return errors.New("no placement case is selected: use --placement all, or name some cases")
+		}
+		return nil
+	}
+	if err := checkNames("placement", append([]string{"all"}, bench.PlacementCases...), f.Placement); err != nil {
+		return err
+	}
+	if slices.Contains(f.Placement, "all") {
+		f.Placement = bench.PlacementCases
+	}
+	for _, flag := range []string{"nodes", "clients", "loads", "no-rules", "chart"} {
+		if given(flag) {
+			return fmt.Errorf("--%s does not apply to --placement: omit it", flag)
+		}
+	}
+	hasDriver := map[string]bool{}
+	for _, driver := range f.Drivers {
+		name := bench.PlacementCaseOf(driver)
+		if !slices.Contains(f.Placement, name) || hasDriver[name] {
+			return fmt.Errorf("--driver %s would not run: the cases bullmq and celery each take one driver whose name begins with the case", driver)
+		}
+		hasDriver[name] = true
+		if _, err := exec.LookPath(driver); err != nil {
+			return fmt.Errorf("--driver: %w", err) // the drivers run last, so they would fail only after minutes
+		}
+	}
+	return nil
 }
 
 func checkNames(flag string, known, names []string) error {
