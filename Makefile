@@ -34,7 +34,7 @@ ifeq ($(filter go1.26% go1.27%,$(GO_VERSION)),)
 frontend commands coverage mutants fastmutants: export GOTOOLCHAIN = $(CI_TOOLCHAIN)
 endif
 
-.PHONY: cross-check helm systemd manual everyday queues growth latency help build release dev test check foreground background fmt vet static unit long schemas interop race sim frontend commands coverage mutants fastmutants zoo fastzoo fuzz suite hosts libraries apps switches jobs redisshake record bench bench-memory chart
+.PHONY: cross-check helm systemd manual everyday queues growth placement latency help build release dev test check foreground background fmt vet static unit long schemas interop race sim frontend commands coverage mutants fastmutants zoo fastzoo fuzz suite hosts libraries apps switches jobs redisshake record bench bench-memory chart
 
 ##@ Build and run
 
@@ -251,6 +251,10 @@ queues: build $(APPS)/node_modules ## measure BullMQ and Sidekiq in jobs per sec
 
 growth: build $(APPS)/node_modules ## measure 3, 4, 6 and 12 nodes, also with BullMQ, and draw a chart in bin/growth.svg; needs npm
 	bin/understudy bench growth --driver $(APPS)/queues/bullmq.js --chart bin/growth.svg $(FLAGS)
+
+placement: build $(APPS)/node_modules ## measure how six nodes spread uneven data and calls; needs npm and Celery, which make apps installs
+	PATH="$(CURDIR)/bin/apps/python/bin:$$PATH" bin/understudy bench growth --placement all \
+		--driver $(APPS)/queues/bullmq.js,$(APPS)/queues/celery_queues.py $(FLAGS)
 
 latency: build ## measure latency with one and ten million keys (needs 10 GiB), and draw charts in bin
 	for keys in 1000000 10000000; do \
