@@ -41,6 +41,7 @@ func watchNodeFail(t *testing.T, b *browser) {
 	b.sees(`/Commits per second[1-9].*Keys[1-9].*Last backupNever/.test(text('#totals'))`, true)
 	b.sees(`all('#nodes tbody tr').every((row) => row.textContent.includes(' of 64 MiB'))`, true)
 	b.sees(`/^reads .* m?s\nwrites .* m?s$/.test(text('#latency li'))`, true)
+	b.sees(`['#bytes', '#calls'].map((chart) => all(chart + ' .stack [title^=Partition]').length)`, "12,4")
 
 	p.End(2, syscall.SIGKILL)
 	b.sees(`text('#matrix [data-node="3"] .down')`, "×\n×\n×\n×\n×")
@@ -81,6 +82,10 @@ func newLargeCluster() clitest.FakeCluster {
 		c.Layout.Owners = append(c.Layout.Owners, owners)
 		for i, id := range owners {
 			r := message.Status{Group: wire.Group(p), Raft: raft.Status{Role: raft.Follower, Commit: 5000, Delivered: 5000}}
+			r.Summary.MemoryBytes = 1 << 10
+			if p == 700 {
+				r.Summary.MemoryBytes = 1 << 20
+			}
 			switch {
 			case i == 0 && p != 1003:
 				r.Raft.Role = raft.Leader
@@ -112,6 +117,7 @@ func viewLargeCluster(t *testing.T, b *browser) {
 	b.sees(`all('#nodes tbody tr:first-child .text').map((e) => e.textContent)`, strings.Join([]string{markup, "–", "–", markup}, ","))
 	b.sees(`all('#nodes tbody tr:first-child [data-label=Addresses] div').at(-1).textContent`, markup+" peer")
 	b.sees(`text('.reported span').split('\n')[0]`, "node 14, partition 1002: replica stopped: "+markup)
+	b.sees(`[all('#bytes .stack').length, all('#bytes .stack span').length, text('#bytes .stack .colour0')]`, "16,19,700\n700\n700")
 	b.sees(`all('img[src=x]').length`, 0)
 	b.sees(`text('#messages .critical span')`, "1 of 1,024 partitions cannot serve requests.")
 	b.sees(`/Largest lag4,000.*Last backup3 h ago.*Archive age[23] min/.test(text('#totals'))`, true)

@@ -163,8 +163,10 @@ func TestMetricsFollowPrometheusConventions(t *testing.T) {
 			t.Errorf("%s: %s", p.Metric, p.Text)
 		}
 	}
-	if n, err := testutil.GatherAndCount(metrics.Metrics(s), "understudy_partition_keys"); n != 2 || err != nil {
-		t.Errorf("%d partitions that node 1 leads have metrics, %v", n, err)
+	for _, name := range []string{"keys", "data_bytes", "calls_total"} {
+		if n, err := testutil.GatherAndCount(metrics.Metrics(s), "understudy_partition_"+name); n != 2 || err != nil {
+			t.Errorf("%d partitions that node 1 leads report their %s, %v", n, name, err)
+		}
 	}
 }
 

@@ -22,13 +22,13 @@ type survivalBasis struct {
 	answers, warnings int
 }
 
-// notesFor returns the notes about what the observed cluster would survive.
+// notesFor returns the notes about the balance of the observed cluster, and about what it would survive.
 func (c *survivalCache) notesFor(o *Observation) []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	basis := survivalBasis{o.View.Epoch, len(o.View.Answers), len(o.Summary.Warnings)}
 	if began := time.Now(); basis != c.basis || !began.Before(c.expires) {
-		c.basis, c.notes = basis, o.View.Survival().Notes
+		c.basis, c.notes = basis, append(o.View.PlanBalance().Notes, o.View.Survival().Notes...)
 		c.expires = began.Add(survivalReuse * time.Since(began))
 	}
 	return c.notes

@@ -35,7 +35,8 @@ type Cluster struct {
 	CountAdvice string `json:"partitionCountAdvice,omitempty"`
 	// PrefixRules is not set by [Summarize], because the HTTP port shows that summary without a login.
 	PrefixRules PrefixRules `json:"prefixRules,omitzero"`
-	// Survival is not set by [Summarize] either, because the metrics do not need that costly prediction.
+	// Balance and Survival are not set by [Summarize] either, because the metrics do not need these costly predictions.
+	Balance  Balance  `json:"balance,omitzero"`
 	Survival Survival `json:"survival,omitzero"`
 	// Eviction is nil unless the cluster has an eviction policy.
 	Eviction *Eviction `json:"eviction,omitempty"`

@@ -31,7 +31,7 @@ func (v View) Forecast(next ring.Map) *Forecast {
 	if moving.NoGoal != nil {
 		return nil
 	}
-	return &Forecast{Before: v.outlook(), After: moving.atGoal().outlook()}
+	return &Forecast{Before: v.outlook(), After: moving.Balanced().atGoal().outlook()}
 }
 
 // Warnings returns the notes about the losses that would stop the cluster after the change, unless it is already as vulnerable.

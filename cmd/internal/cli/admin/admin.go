@@ -7,7 +7,7 @@ import "github.com/spf13/cobra"
 // Commands returns the subcommands of this package.
 func Commands() []*cobra.Command {
 	return []*cobra.Command{
-		newStatus(), newReady(), newNode(), newSettings(), newPartitions(), newRules(), newUpgrade(), newCompare(), newRecover(),
-		newResetDefaultUser(),
+		newStatus(), newReady(), newNode(), newSettings(), newPartitions(), newRules(), newBalance(), newUpgrade(), newCompare(),
+		newRecover(), newResetDefaultUser(),
 	}
 }

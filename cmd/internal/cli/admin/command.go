@@ -118,17 +118,27 @@ func (v adminCommand) run(ctx context.Context, r adminRun, nodes []string) error
 // send sends a command to the directory group. It retries temporary refusals until --timeout has passed.
 func (r adminRun) send(ctx context.Context, c directory.Command) (ring.Map, error) {
 	for end := time.Now().Add(r.Timeout); ; {
-		m, err := r.cluster.Admin(ctx, c)
-		refusal, refused := errors.AsType[*directory.Refusal](err)
-		switch {
-		case errors.Is(err, client.ErrUnknown):
-			return m, fmt.Errorf("%w. The command may still take effect, and it is safe to repeat", errors.Unwrap(err))
-		case errors.Is(err, client.ErrUnavailable):
-			return m, fmt.Errorf("%w. Nothing was changed; see 'understudy status'", errors.Unwrap(err))
-		case !refused || refusal.Code != directory.TryAgain || !pollPause(ctx, end):
+		m, err := r.sendOnce(ctx, c)
+		if !isTemporary(err) || !pollPause(ctx, end) {
 			return m, err
 		}
 	}
+}
+
+func (r adminRun) sendOnce(ctx context.Context, c directory.Command) (ring.Map, error) {
+	m, err := r.cluster.Admin(ctx, c)
+	switch {
+	case errors.Is(err, client.ErrUnknown):
+		return m, fmt.Errorf("%w. The command may still take effect, and it is safe to repeat", errors.Unwrap(err))
+	case errors.Is(err, client.ErrUnavailable):
+		return m, fmt.Errorf("%w. Nothing was changed; see 'understudy status'", errors.Unwrap(err))
+	}
+	return m, err
+}
+
+func isTemporary(err error) bool {
+	refusal, refused := errors.AsType[*directory.Refusal](err)
+	return refused && refusal.Code == directory.TryAgain
 }
 
 // report prints a result as JSON or with print, even if the wait before it has failed. It returns that failure, unless

@@ -180,13 +180,16 @@ func (r adminRun) change(ctx context.Context, c directory.Command, nodes []strin
 			return refusal
 		}
 		v := observe(ctx, r.cluster).withMap(next)
+		if movesReplicas(c) {
+			v.View = v.Balanced()
+		}
 		result := newMembership(v, remains(v))
 		result.DryRun, result.Epoch, result.Warnings = true, m.Epoch, v.withMap(m).PlacementWarnings()
 		if movesReplicas(c) {
 			result.Forecast = v.withMap(m).Forecast(next)
 		}
 		return r.report(ctx, nil, result, func(out io.Writer) error {
-			fmt.Fprintf(out, "dry run: nothing was changed\n%s", describePlan(next, c))
+			fmt.Fprintf(out, "dry run: nothing was changed\n%s", describePlan(v.Map, c))
 			printForecast(out, result.Forecast)
 			return result.print(out)
 		})

@@ -22,7 +22,7 @@ func newNodeLead() *cobra.Command {
 Leadership follows the master, so both roles stay there until the node fails or stops.
 
 With several partitions, only the Sentinel master moves, because the leaders stay spread
-over the nodes. Use 'understudy node avoid' to move them off a node.
+over the nodes. Move them with 'understudy balance lead' or 'understudy node avoid'.
 
 The command fails and changes nothing if the node is down, behind, cut off from another
 replica, avoided, or has a slow disk.`,

@@ -29,12 +29,12 @@ func (r adminRun) checkRoom(ctx context.Context, m ring.Map, c directory.Command
 	leaves := func(p int) bool { return len(ring.Without(m.Owners[p], leaving)) < len(m.Owners[p]) }
 	var sizes []string
 	blocked := false
-	for _, s := range controller.Shortages(next, v.Goal, v.Answers) {
+	for _, s := range controller.Shortages(next, v.Balanced().Goal, v.Answers) {
 		sizes, blocked = append(sizes, s.Sizes), blocked || slices.ContainsFunc(s.Incoming, leaves)
 	}
 	if blocked {
-		return fmt.Errorf("cannot move the replicas off %s, because they do not fit on the other nodes: %s. Add a node, free memory or "+
-			"disk space, or delete keys first", directory.NodeNames(leaving), strings.Join(sizes, "; "))
+		return fmt.Errorf("cannot move the replicas off %s, because they do not fit on the other nodes: %s. %s",
+			directory.NodeNames(leaving), strings.Join(sizes, "; "), v.remedyForShortage())
 	}
 	if len(leaving) > 0 && !r.dryRun {
 		warnOfOutages(r.errs, v.withMap(m), next)
@@ -43,4 +43,13 @@ func (r adminRun) checkRoom(ctx context.Context, m ring.Map, c directory.Command
 		fmt.Fprintf(r.errs, "understudy: some moves will wait for free memory or disk space: %s\n", strings.Join(sizes, "; "))
 	}
 	return nil
+}
+
+// remedyForShortage returns the advice for a target placement that does not fit.
+func (v clusterView) remedyForShortage() string {
+	v.Balance.Mode = ring.BalanceOn
+	if len(controller.Shortages(v.Map, v.Balanced().Goal, v.Answers)) == 0 {
+		return "Run 'understudy balance on' first, which sends them to nodes with room"
+	}
+	return "Add a node, free memory or disk space, or delete keys first"
 }

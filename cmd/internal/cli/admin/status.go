@@ -63,7 +63,7 @@ type statusReport struct{ asJSON, replicas, links, check bool }
 func (r statusReport) run(ctx context.Context, out io.Writer, nodes status.Nodes) error {
 	v := status.Examine(ctx, nodes)
 	s := status.Summarize(v)
-	s.PrefixRules, s.Survival = v.PrefixRules(), v.Survival()
+	s.PrefixRules, s.Survival, s.Balance = v.PrefixRules(), v.Survival(), v.PlanBalance()
 	if err := r.print(out, s); err != nil || !r.check || s.Sound() {
 		return err
 	}
@@ -145,6 +145,7 @@ func printStatus(out io.Writer, s status.Cluster, replicas bool) error {
 	printRemarks(out, "NOTE", slices.Concat(s.WaitNotes, s.RedeliveryNotes, s.LinkNotes(), s.UpgradeNotes(),
 		s.PartitionNotes(), s.MemoryNotes, s.ArchiveNotes(), s.CatchUpNotes, s.ComparisonNotes))
 	printRemarks(out, "NOTE", s.PrefixRules.Notes)
+	printRemarks(out, "NOTE", s.Balance.Notes)
 	printRemarks(out, "NOTE", s.Survival.Notes)
 	printWarnings(out, s.BypassWarnings())
 	printRemarks(out, "NOTE", s.OpenPortNotes())
@@ -168,10 +169,8 @@ func printStatus(out io.Writer, s status.Cluster, replicas bool) error {
 		}
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", groupCell(p.Partition), slots, partitionColumns(p), loadColumns(p))
 	}
-	if len(s.Partitions) > shortTable {
-		printTopPartitions(w, s.Partitions)
-	}
 	if len(s.Partitions) > 1 {
+		printNodeLoads(w, s)
 		printRounds(w, s.Rounds)
 	}
 	printRules(w, s.PrefixRules.Rules)
@@ -189,14 +188,13 @@ func printStatus(out io.Writer, s status.Cluster, replicas bool) error {
 
 // printNodeTables writes the state of the nodes, and then their optional ports, which would not fit into the same lines.
 func printNodeTables(w *tabwriter.Writer, nodes []status.Node) {
-	fmt.Fprintln(w, "NODE\tADDRESS\tREDIS\tSTATE\tMEMORY\tDISK-FREE\tCALLS/S")
+	fmt.Fprintln(w, "NODE\tADDRESS\tREDIS\tSTATE\tMEMORY\tDISK-FREE")
 	for _, n := range nodes {
 		free := "-"
 		if n.Disk != nil {
 			free = terminal.Size(int64(n.Disk.Free))
 		}
-		fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%s\t%s\t%s\n",
-			n.ID, textCell(n.Address), textCell(n.Redis), n.DescribeWithMarks(), memoryCell(n.Memory), free, callsCell(n))
+		fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%s\t%s\n", n.ID, textCell(n.Address), textCell(n.Redis), n.DescribeWithMarks(), memoryCell(n.Memory), free)
 	}
 	if ports := portColumnsOf(nodes); len(ports) > 0 {
 		fmt.Fprintf(w, "\nNODE%s\n", ports.headings())

@@ -1,21 +1,13 @@
 package admin
 
 import (
-	"cmp"
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 
 	"github.com/understudy-kv/understudy/cmd/internal/terminal"
 	"github.com/understudy-kv/understudy/kv/server/status"
 	"github.com/understudy-kv/understudy/ring"
-)
-
-const (
-	// A table of more than shortTable partitions is followed by the topPartitions largest and busiest.
-	shortTable    = 16
-	topPartitions = 4
 )
 
 // loadColumns formats the MEMORY and CALLS/S of a partition.
@@ -38,24 +30,28 @@ func callsCell(n status.Node) string {
 	return fmt.Sprint(n.CallsPerSecond)
 }
 
-// printTopPartitions names the largest and the busiest partitions.
-func printTopPartitions(w io.Writer, partitions []status.Partition) {
-	line := func(title string, value func(status.Partition) uint64, format func(uint64) string) string {
-		ranked := slices.DeleteFunc(slices.Clone(partitions), func(p status.Partition) bool { return value(p) == 0 })
-		if len(ranked) == 0 {
-			return ""
+// printNodeLoads writes the calls of each node, the busiest partition that it leads, and the largest partition that it holds.
+func printNodeLoads(w io.Writer, s status.Cluster) {
+	busiest, largest := map[uint64]status.Partition{}, map[uint64]status.Partition{}
+	for _, p := range s.Partitions {
+		if p.CallsPerSecond > busiest[p.Leader].CallsPerSecond {
+			busiest[p.Leader] = p
 		}
-		slices.SortStableFunc(ranked, func(a, b status.Partition) int { return cmp.Compare(value(b), value(a)) })
-		var names []string
-		for _, p := range ranked[:min(len(ranked), topPartitions)] {
-			names = append(names, fmt.Sprintf("%d (%s)", p.Partition, format(value(p))))
+		for _, r := range p.Replicas {
+			if p.DataBytes > largest[r.Node].DataBytes {
+				largest[r.Node] = p
+			}
 		}
-		return fmt.Sprintf("%s partitions: %s\n", title, strings.Join(names, ", "))
 	}
-	perSecond := func(calls uint64) string { return fmt.Sprint(calls, "/s") }
-	largest := line("Largest", func(p status.Partition) uint64 { return p.DataBytes }, sizeCell)
-	busiest := line("Busiest", func(p status.Partition) uint64 { return p.CallsPerSecond }, perSecond)
-	if largest != "" || busiest != "" {
-		fmt.Fprint(w, "\n", largest, busiest)
+	fmt.Fprint(w, "\nNODE\tCALLS/S\tBUSIEST-PARTITION\tLARGEST-PARTITION\n")
+	for _, n := range s.Nodes {
+		busy, large := "-", "-"
+		if p, exists := busiest[n.ID]; exists {
+			busy = fmt.Sprintf("%d (%d/s)", p.Partition, p.CallsPerSecond)
+		}
+		if p, exists := largest[n.ID]; exists {
+			large = fmt.Sprintf("%d (%s)", p.Partition, sizeCell(p.DataBytes))
+		}
+		fmt.Fprintf(w, "%d\t%s\t%s\t%s\n", n.ID, callsCell(n), busy, large)
 	}
 }

@@ -1,0 +1,103 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/understudy-kv/understudy/cmd/internal/cli"
+	"github.com/understudy-kv/understudy/kv/server/status"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+const (
+	// maxPlans keeps 'balance run' from following a load that keeps changing.
+	maxPlans = 16
+	// measuringTime is how long a new leader needs to measure its rate of calls.
+	measuringTime = 3 * time.Second
+)
+
+func (r adminRun) showBalance(ctx context.Context) error {
+	v, err := r.await(ctx, untilChanged(nil))
+	return r.reportBalance(ctx, err, v, nil)
+}
+
+// editBalance applies an edit, and waits for its moves if asked to.
+func (r adminRun) editBalance(ctx context.Context, edit balanceEdit) error {
+	v, changes, err := r.storeBalance(ctx, edit)
+	if err != nil {
+		return err
+	}
+	if r.wait != 0 && !r.dryRun {
+		v, err = r.await(ctx, untilChanged(changes))
+	}
+	return r.reportBalance(ctx, err, v, changes)
+}
+
+// runBalance carries out the plan. With --wait, it also carries out the plans that follow.
+func (r adminRun) runBalance(ctx context.Context) error {
+	if r.wait == 0 || r.dryRun {
+		return r.editBalance(ctx, followPlan)
+	}
+	var requested []status.BalanceChange
+	for began, plans := time.Now().Add(-r.waited), 1; ; plans++ {
+		v, plan, err := r.storeBalance(ctx, followPlan)
+		if err != nil && len(requested) > 0 {
+			return fmt.Errorf("the earlier plans are complete, but plan %d failed: %w", plans, err)
+		}
+		if err != nil {
+			return err
+		}
+		if len(plan) == 0 && untilChanged(nil)(v) == (backlog{}) {
+			return r.reportBalance(ctx, nil, v, requested)
+		}
+		requested = append(requested, plan...)
+		r.waited = time.Since(began)
+		wasBusy := slices.ContainsFunc(v.Members, func(m ring.Member) bool { return v.Node(m).CallsPerSecond > 0 })
+		v, err = r.await(ctx, untilChanged(plan))
+		if err == nil && plans == maxPlans && len(v.PlanBalance().Plan) > 0 {
+			err = fmt.Errorf("the cluster is still uneven after %d plans: repeat the command, or run 'understudy balance on'", plans)
+		}
+		if err != nil || plans == maxPlans {
+			return r.reportBalance(ctx, err, v, requested)
+		}
+		if wasBusy {
+			cli.Sleep(ctx, measuringTime)
+		}
+	}
+}
+
+// untilChanged returns a function that computes what remains until the partitions of some changes have their assigned replicas and
+// leaders. Without changes, it considers all partitions.
+func untilChanged(changes []status.BalanceChange) func(clusterView) backlog {
+	concerned := func(p int) bool {
+		isChanged := slices.ContainsFunc(changes, func(c status.BalanceChange) bool { return c.Partition == p })
+		return p != ring.Directory && (isChanged || len(changes) == 0)
+	}
+	return func(v clusterView) (b backlog) {
+		for _, p := range v.GroupsWhere(concerned) {
+			if !ring.SameNodes(v.Holders(p), v.Goal.Owners[p]) || !ring.SameNodes(v.Owners[p], v.Goal.Owners[p]) {
+				b.replicas += max(len(ring.Without(v.Goal.Owners[p], v.Owners[p])), 1)
+			}
+		}
+		if b.replicas > 0 {
+			b.activity = v.untilPlaced().activity
+			return b
+		}
+		return cmp.Or(v.withMap(v.Goal).untilLeadersPlaced(concerned), v.findCanceled(changes))
+	}
+}
+
+// findCanceled reports an operator's move that has not happened, although its partition has settled.
+func (v clusterView) findCanceled(changes []status.BalanceChange) backlog {
+	for _, c := range changes {
+		hasArrived := v.HasGroup(c.Partition) && v.Owns(c.To, c.Partition) && (c.From != 0 || v.Leader(c.Partition) == c.To)
+		if c.Manual && !hasArrived {
+			return backlog{canceled: true, activity: fmt.Sprintf("a failure or another command has kept node %d from taking over partition %d: "+
+				"see 'understudy status'", c.To, c.Partition)}
+		}
+	}
+	return backlog{}
+}
