@@ -22,7 +22,14 @@ func (s *Store) sample(o *Op, inTransaction bool) {
 	sampler := &s.prefixes.sampler
 	switch {
 	case inTransaction:
-	case relatesKeys(o) && (s.program == nil || s.program.attempts == 1):
+	case !relatesKeys(o):
+		sampler.Discard()
+		if o.Kind == Do && len(o.Args) > 1 {
+			sampler.AddPlain(o.Args[1]) // nearly every command begins with a key
+		} else {
+			sampler.AddPlain(o.Key)
+		}
+	case s.program == nil || s.program.attempts == 1:
 		sampler.Begin()
 	default:
 		sampler.Discard()
@@ -48,6 +55,8 @@ func relatesKeys(o *Op) bool {
 // ReportPrefixes returns an encoded report of the prefixes whose keys are used together, with the sizes that a query
 // asks for. The time is from a monotonic clock. While a job is suspended, it repeats the last sizes.
 func (s *Store) ReportPrefixes(query string, now time.Duration) string {
+	sampler := &s.prefixes.sampler
+	rates := sampler.Rates(now)
 	if !s.halfApplied {
 		s.prefixes.sizes = related.DecodeReport(query).Sizes
 		for _, t := range &s.tables {
@@ -56,7 +65,11 @@ func (s *Store) ReportPrefixes(query string, now time.Duration) string {
 			}
 		}
 	}
-	return related.Report{Rates: s.prefixes.sampler.Rates(now), Sizes: s.prefixes.sizes}.Encode()
+	for i := range s.prefixes.sizes {
+		size := &s.prefixes.sizes[i]
+		size.Plain, size.PlainFamilies = sampler.Plain(size.Prefix)
+	}
+	return related.Report{Rates: rates, Sizes: s.prefixes.sizes, Unprefixed: sampler.Unprefixed()}.Encode()
 }
 
 // ReportPrefixes is [Store.ReportPrefixes] for the calls of the program.
@@ -74,19 +87,20 @@ func addSize(size *related.Size, t *table.Table) {
 	applies := func(r *table.Record) bool {
 		return strings.HasPrefix(r.Key, size.Prefix) && !ring.HasTag([]byte(r.Key))
 	}
-	var keys, bytes, visited int
+	first, hits := related.Size{Prefix: size.Prefix}, related.Size{Prefix: size.Prefix}
+	var visited int
 	var last string
 	t.Ascend(size.Prefix, func(r *table.Record) bool {
 		if !strings.HasPrefix(r.Key, size.Prefix) {
 			return false
 		}
 		if applies(r) {
-			keys, bytes = keys+1, bytes+r.MemoryBytes()
+			addRecord(&first, r, r.MemoryBytes())
 		}
 		visited, last = visited+1, r.Key
 		return visited < sizeSamples
 	})
-	var hits, hitBytes, otherBytes int
+	var otherBytes int
 	for i := 0; visited == sizeSamples && i < sizeSamples; i++ {
 		r := t.Pick(uint64(i))
 		weight := min(r.MemoryBytes(), outlierFactor*t.MemoryBytes()/t.Len())
@@ -94,14 +108,37 @@ func addSize(size *related.Size, t *table.Table) {
 		case !applies(r):
 			otherBytes += weight
 		case r.Key > last:
-			hits, hitBytes = hits+1, hitBytes+weight
+			addRecord(&hits, r, weight)
 		}
 	}
-	if hits > 0 {
-		// The table's total includes the few large collections that the sample has missed.
-		keys += hits * t.Len() / sizeSamples
-		bytes += int(float64(t.MemoryBytes()-bytes) * float64(hitBytes) / float64(hitBytes+otherBytes))
+	size.Add(first)
+	if hits.Keys == 0 {
+		return
 	}
-	size.Keys += uint64(min(keys, t.Len()))
+	keys := uint64(t.Len())
+	size.Keys += min(hits.Keys*keys/sizeSamples, keys-first.Keys)
+	size.Strays += min(hits.Strays*keys/sizeSamples, keys-first.Keys)
+	// The table's total includes the few large collections that the sample has missed.
+	factor := float64(t.MemoryBytes()-int(first.Bytes)) / float64(int(hits.Bytes)+otherBytes)
+	scale := func(bytes uint64) uint64 { return uint64(factor * float64(bytes)) }
+	size.Bytes += scale(hits.Bytes)
+	for _, part := range hits.Parts {
+		size.AddPart(related.Part{Family: part.Family, Strings: scale(part.Strings), Collections: scale(part.Collections)})
+	}
+}
+
+// addRecord adds one key that counts as so many bytes.
+func addRecord(size *related.Size, r *table.Record, bytes int) {
+	size.Keys++
 	size.Bytes += uint64(bytes)
+	if related.IsStray(r.Key, len(size.Prefix)) {
+		size.Strays++
+	}
+	part := related.Part{Family: related.FamilyOf([]byte(r.Key), len(size.Prefix))}
+	if r.Value.IsCollection() {
+		part.Collections = uint64(bytes)
+	} else {
+		part.Strings = uint64(bytes)
+	}
+	size.AddPart(part)
 }

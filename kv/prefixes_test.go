@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/understudy-kv/understudy/kv/internal/related"
 	"github.com/understudy-kv/understudy/kv/redis"
@@ -71,6 +72,26 @@ func TestPrefixSizes(t *testing.T) {
 	}
 	if s.Digest() != digest {
 		t.Error("measuring has changed the store")
+	}
+}
+
+func TestReportShowsWhatARuleWouldCapture(t *testing.T) {
+	const users = 2000
+	s := New()
+	s.Apply(1, RaiseCommand(Level))
+	for i := range users {
+		applyNext(s, lineOp(fmt.Sprintf("HSET app:user:%d name ann", i)), Op{Kind: Put, Key: fmt.Appendf(nil, "app:cache:%d", i)})
+	}
+	sizes := related.DecodeReport(s.ReportPrefixes(related.Query([]string{"app:", "app:user:1"}), time.Minute)).Sizes
+	app, user := sizes[0], sizes[1]
+	if app.Plain != 2*users || app.Strays != 0 || len(app.Parts) != 2 {
+		t.Fatalf("got %+v", app)
+	}
+	if 4*app.Parts[0].Strings < app.Bytes || 4*app.Parts[1].Collections < app.Bytes {
+		t.Errorf("got %+v, want a part of strings and a part of hashes", app)
+	}
+	if user.Strays != user.Keys-1 {
+		t.Errorf("got %+v, want all keys but one to be strays", user)
 	}
 }
 

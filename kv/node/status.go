@@ -75,6 +75,9 @@ func (n *Node) sizeQuery() string {
 	for _, a := range n.survey.askers {
 		prefixes = append(prefixes, related.Queried(a.query)...)
 	}
+	for rule := range n.config.Map.Layout.Rules.All() { // those that are leaving
+		prefixes = append(prefixes, rule.Prefix)
+	}
 	return related.Query(prefixes)
 }
 

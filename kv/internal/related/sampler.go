@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"cmp"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/understudy-kv/understudy/kv/internal/mix"
@@ -21,6 +20,8 @@ const (
 	maxCounters = 256
 	// After the first exactCalls of a window, one call in stride is sampled.
 	exactCalls, stride = 2048, 16
+	// maxKeyBytes is how much of a key a sampler looks at.
+	maxKeyBytes = 2 * ring.MaxPrefixBytes
 	// separators end the parts of a key's name.
 	separators = ":./_-|#"
 )
@@ -29,19 +30,33 @@ const (
 type Sampler struct {
 	call call
 
-	began    time.Duration // the start of the current window
-	calls    uint64        // in the current window
-	counters map[string]*uint64
-	rates    []Rate // of the last window
+	began      time.Duration // the start of the current window
+	calls      uint64        // in the current window
+	counters   map[string]*counter
+	unprefixed uint64 // its calls whose keys have no common prefix
+	plain      reservoir
+
+	// These fields describe the last window.
+	lastLength     time.Duration
+	rates          []Rate
+	lastUnprefixed uint64
+	lastPlain      reservoir
+}
+
+type counter struct {
+	calls    uint64
+	families Families
 }
 
 // A call is what a sampler knows about the keys of the running call.
 type call struct {
-	weight  uint64 // how many calls it stands for; zero unless it is being sampled
-	keys    int    // the number of different keys, up to two
-	first   []byte // the beginning of the first key
-	common  int    // how many bytes of first all keys share
-	isWhole bool   // after those bytes, each key ends or has a separator
+	weight   uint64   // how many calls it stands for; zero unless it is being sampled
+	keys     int      // the number of different keys, up to two
+	first    []byte   // the beginning of the first key
+	common   int      // how many bytes of first all keys share
+	isWhole  bool     // after those bytes, each key ends or has a separator
+	families Families // of the keys, within their common prefix
+	within   int      // the length of that prefix
 }
 
 // Begin starts a call, and discards a call that has not ended.
@@ -74,7 +89,7 @@ func (c *call) add(key []byte) {
 		c.weight = 0
 		return
 	}
-	key = key[:min(len(key), 2*ring.MaxPrefixBytes)]
+	key = key[:min(len(key), maxKeyBytes)]
 	if c.keys == 0 {
 		c.keys, c.first, c.common = 1, append(c.first, key...), min(len(key), ring.MaxPrefixBytes)
 		c.isWhole = endsPartAt(key, c.common)
@@ -91,10 +106,14 @@ func (c *call) add(key []byte) {
 		c.common, c.isWhole = shared, endsPartAt(c.first, shared)
 	}
 	c.keys, c.isWhole = 2, c.isWhole && endsPartAt(key, shared)
+	if n := len(c.prefix()); n != c.within { // within a shorter prefix, all earlier keys are in one family
+		c.within, c.families = n, FamilyOf(c.first, n).Set()
+	}
+	c.families |= FamilyOf(key, c.within).Set()
 }
 
 func endsPartAt(key []byte, i int) bool {
-	return i == len(key) || strings.IndexByte(separators, key[i]) >= 0
+	return i == len(key) || isSeparator(key[i])
 }
 
 // prefix returns the whole parts that all keys share: "q:" for q:wait and q:worker, and "q" for q and q:index.
@@ -114,29 +133,37 @@ func Common(a, b string) string {
 	return string(c.prefix())
 }
 
-// End counts the running call, if it has several keys with a common prefix.
+// End counts the running call. A call with one key counts as a plain command.
 func (s *Sampler) End() {
-	if s.IsSampling() && s.call.keys > 1 {
-		s.count(s.call.prefix(), s.call.weight)
+	switch c := &s.call; {
+	case !s.IsSampling() || c.keys == 0:
+	case c.keys == 1:
+		for range c.weight {
+			s.AddPlain(c.first)
+		}
+	case c.within == 0:
+		s.unprefixed += c.weight
+	default:
+		s.count(c.prefix(), c.weight, c.families)
 	}
 	s.Discard()
 }
 
 // count is the Misra-Gries algorithm. Prefixes that occur once cancel each other, and frequent prefixes remain.
-func (s *Sampler) count(prefix []byte, weight uint64) {
+func (s *Sampler) count(prefix []byte, weight uint64, families Families) {
 	if s.counters == nil {
-		s.counters = map[string]*uint64{}
+		s.counters = map[string]*counter{}
 	}
-	switch counter := s.counters[string(prefix)]; {
-	case len(prefix) == 0:
-	case counter != nil:
-		*counter += weight
+	switch c := s.counters[string(prefix)]; {
+	case c != nil:
+		c.calls += weight
+		c.families |= families
 	case len(s.counters) < maxCounters:
-		s.counters[string(prefix)] = new(uint64(1)) // one sample is no evidence of further calls
+		s.counters[string(prefix)] = &counter{1, families} // one sample is no evidence of further calls
 	default:
-		for other, counter := range s.counters { // any order: the counters are independent
-			*counter -= min(*counter, weight)
-			if *counter == 0 {
+		for other, c := range s.counters { // any order: the counters are independent
+			c.calls -= min(c.calls, weight)
+			if c.calls == 0 {
 				delete(s.counters, other)
 			}
 		}
@@ -150,10 +177,11 @@ func (s *Sampler) Rates(now time.Duration) []Rate {
 	if elapsed < Window {
 		return s.rates
 	}
+	s.lastLength = elapsed
 	var rates []Rate
-	for prefix, counter := range s.counters { // any order: the result is sorted
-		if *counter > 1 {
-			rates = append(rates, Rate{Prefix: prefix, Last: *counter * 60_000 / uint64(elapsed.Milliseconds())})
+	for prefix, c := range s.counters { // any order: the result is sorted
+		if c.calls > 1 {
+			rates = append(rates, Rate{Prefix: prefix, Last: s.perMinute(c.calls), Families: c.families})
 		}
 	}
 	SortRates(rates)
@@ -164,7 +192,17 @@ func (s *Sampler) Rates(now time.Duration) []Rate {
 		}
 	}
 	s.began, s.calls, s.counters, s.rates = now, 0, nil, rates
+	s.lastUnprefixed, s.unprefixed = s.perMinute(s.unprefixed), 0
+	s.lastPlain, s.plain = s.plain, reservoir{keys: s.lastPlain.keys}
 	return rates
+}
+
+// Unprefixed returns the calls per minute in the last window whose keys had no common prefix.
+func (s *Sampler) Unprefixed() uint64 { return s.lastUnprefixed }
+
+// perMinute converts a count of the last window.
+func (s *Sampler) perMinute(count uint64) uint64 {
+	return count * 60_000 / uint64(s.lastLength.Milliseconds())
 }
 
 // SortRates puts the busiest prefix first.

@@ -2,10 +2,15 @@ package related
 
 import (
 	"fmt"
+	"math"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/understudy-kv/understudy/raft/message"
+	"github.com/understudy-kv/understudy/ring"
 )
 
 func (s *Sampler) observe(keys string) {
@@ -71,8 +76,8 @@ func TestRatesCoverTwoWindows(t *testing.T) {
 		want  []Rate
 	}{
 		{10, Window - 1, nil},
-		{0, 5 * time.Second, []Rate{{"q:", 120, 0}}},
-		{30, 15 * time.Second, []Rate{{"q:", 180, 120}}},
+		{0, 5 * time.Second, []Rate{{"q:", 120, 0, Leaves.Set()}}},
+		{30, 15 * time.Second, []Rate{{"q:", 180, 120, Leaves.Set()}}},
 		{0, 20 * time.Second, nil},
 	} {
 		for range step.calls {
@@ -84,8 +89,38 @@ func TestRatesCoverTwoWindows(t *testing.T) {
 	}
 }
 
+func TestPlainCommandsAreSampledEvenly(t *testing.T) {
+	for _, commands := range []uint64{10, 1000, 100_000} {
+		var s Sampler
+		for _, key := range []string{"a:cache:1", "a:{tag}", "b:1"} {
+			for range commands {
+				s.AddPlain([]byte(key))
+			}
+		}
+		s.Rates(time.Minute)
+		for _, key := range []string{"a:cache:1", "b:1"} {
+			rate, families := s.Plain(key[:2])
+			if 2*rate < commands || 2*rate > 3*commands || families != FamilyOf([]byte(key), 2).Set() {
+				t.Errorf("%d commands on %s: got %d in the families %b", commands, key, rate, families)
+			}
+		}
+	}
+}
+
+func TestLargestReportFitsInAStatus(t *testing.T) {
+	const count, bytes = 1 << 34, 1 << 41
+	prefix, parts := strings.Repeat("p", ring.MaxPrefixBytes), slices.Repeat([]Part{{1, bytes, bytes}}, familyCount)
+	encoded := Report{
+		Rates: slices.Repeat([]Rate{{prefix, count, count, math.MaxUint64}}, ring.MaxRules),
+		Sizes: slices.Repeat([]Size{{prefix, count, bytes, count, count, math.MaxUint64, parts}}, maxSizes),
+	}.Encode()
+	if len(encoded) > message.MaxReportBytes || len(DecodeReport(encoded).Sizes) != maxSizes {
+		t.Errorf("a report of %d bytes is rejected", len(encoded))
+	}
+}
+
 func FuzzReport(f *testing.F) {
-	f.Add(Report{Rates: []Rate{{"q:", 1, 2}}, Sizes: []Size{{"r", 3, 4}}}.Encode())
+	f.Add(Report{Rates: []Rate{{"q:", 1, 2, 3}}, Sizes: []Size{{"r", 3, 4, 5, 6, 7, []Part{{8, 9, 10}}}}, Unprefixed: 11}.Encode())
 	f.Fuzz(func(t *testing.T, encoded string) {
 		r := DecodeReport(encoded)
 		if again := DecodeReport(r.Encode()); !reflect.DeepEqual(r, again) {
