@@ -124,7 +124,7 @@ func New(c Config, m ring.Map) *Controller {
 	return &Controller{
 		config: c, m: m, transfers: map[int]transfer{}, stopTimer: func() {},
 		balancing: balancing{history: balance.History{Interval: c.Interval}},
-		rules:     ruleHistory{barredUntil: map[string]time.Duration{}},
+		rules:     ruleHistory{bars: map[string]bar{}},
 	}
 }
 

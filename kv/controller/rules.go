@@ -1,11 +1,13 @@
 package controller
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
 
 	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/internal/balance"
 	"github.com/understudy-kv/understudy/kv/internal/related"
 	"github.com/understudy-kv/understudy/kv/internal/rules"
 	"github.com/understudy-kv/understudy/ring"
@@ -25,12 +27,23 @@ const settleTime = 5 * related.Window
 
 // A ruleHistory is what a controller remembers so that rules change rarely. Its successor starts without it.
 type ruleHistory struct {
-	candidates     []string                 // the prefixes whose sizes the next round asks for
-	nextChoice     time.Duration            // no automatic rule is added before this time
-	barredUntil    map[string]time.Duration // by prefix: when a rule that did not fit may return
-	withdrawnUntil time.Duration            // automatic rules stay out of the layout until this time
-	resizingAt     time.Duration            // when a round last saw a change of the layout
+	candidates     []string       // the prefixes whose sizes the next round asks for
+	nextChoice     time.Duration  // no automatic rule is added before this time
+	bars           map[string]bar // by prefix
+	withdrawnUntil time.Duration  // automatic rules stay out of the layout until this time
+	resizingAt     time.Duration  // when a round last saw a change of the layout
+	review         rules.Review
 }
+
+// A bar keeps a dropped rule from returning.
+type bar struct {
+	until time.Duration
+	// liftedBy, unless zero, is the number of calls per minute that ends the bar early, as when a paused queue resumes.
+	liftedBy uint64
+}
+
+// liftingFactor is how much busier a costly prefix must become to get its rule back early.
+const liftingFactor = 10
 
 // followRules keeps the automatic rules up to date, and the layout in line with all rules. It runs after
 // [round.resize], and holds back or completes that function's step.
@@ -49,6 +62,7 @@ func (r *round) followRules() {
 	}
 	s := rules.NewSurvey(r.m, r.goal, r.statusOf)
 	s.Settled = r.now >= max(r.rules.resizingAt, r.startedAt)+settleTime
+	s.BusyCalls = cmp.Or(r.config.BusyCalls, balance.DefaultBusyCalls)
 	if !s.Supported {
 		return
 	}
@@ -58,11 +72,19 @@ func (r *round) followRules() {
 		r.watch()
 		return
 	}
+	r.rules.review.Observe(s, r.now)
 	if chosen := r.chooseRules(s); chosen != r.m.Rules {
 		*step = directory.ResizeStep{Kind: directory.ChooseRules, Rules: chosen}
 		return
 	}
 	placed, _ := s.Place(r.usableRules(s))
+	if !r.m.Resizing() && placed == r.m.Layout.Rules {
+		var parted []string
+		placed, parted = r.rules.review.Part(s)
+		for _, prefix := range parted {
+			r.ctx.Log().Info("moving a busy rule, because it shares its partition with another busy rule", "prefix", prefix)
+		}
+	}
 	switch {
 	case startsMoving:
 		step.Rules = placed
@@ -74,25 +96,34 @@ func (r *round) followRules() {
 // chooseRules returns the rules that the map should have.
 func (r *round) chooseRules(s rules.Survey) ring.Rules {
 	h := &r.rules
-	maps.DeleteFunc(h.barredUntil, func(_ string, until time.Duration) bool { return until <= r.now })
+	maps.DeleteFunc(h.bars, func(prefix string, b bar) bool {
+		return b.until <= r.now || (b.liftedBy != 0 && s.Calls(prefix) >= b.liftedBy)
+	})
+	undoubted := r.m.Rules.Without(h.review.Doubts) // the queues within a costly rule are measured before it leaves
 	asked := h.candidates
 	h.candidates = nil
 	if r.m.AutoRules {
-		h.candidates = slices.DeleteFunc(s.Candidates(), func(prefix string) bool { return h.barredUntil[prefix] != 0 })
+		h.candidates = slices.DeleteFunc(s.Candidates(undoubted), func(prefix string) bool { return h.bars[prefix].until != 0 })
 	}
 	if len(h.candidates) > len(asked) {
 		r.watch()
-	} else if r.m.AutoRules && s.HasNewPrefix() {
+	} else if undoubted != r.m.Rules || (r.m.AutoRules && s.HasNewPrefix()) {
 		r.pause = min(r.pause, ruleIntervals*r.config.Interval)
 	}
-	candidates := h.candidates
-	if r.now < h.nextChoice || (r.m.Resizing() && r.m.Resize.Epoch != 0) {
-		candidates = nil
+	candidates, reviewed := h.candidates, h.review.Drops(s)
+	if (r.now < h.nextChoice && len(reviewed) == 0) || (r.m.Resizing() && r.m.Resize.Epoch != 0) {
+		candidates, reviewed = nil, nil
 	}
-	chosen, dropped := s.Choose(candidates)
-	for _, prefix := range dropped {
-		r.ctx.Log().Info("dropping an automatic rule, because its keys would fill a node", "prefix", prefix)
-		h.barredUntil[prefix] = r.now + r.config.Backoff
+	chosen, dropped := s.Choose(candidates, reviewed)
+	for _, drop := range dropped {
+		r.ctx.Log().Info("dropping an automatic rule, because "+string(drop.Reason), "prefix", drop.Prefix)
+		until := r.now + r.config.Backoff
+		switch drop.Reason {
+		case rules.Fills:
+			h.bars[drop.Prefix] = bar{until: until}
+		case rules.Costly:
+			h.bars[drop.Prefix] = bar{until, max(liftingFactor*s.Calls(drop.Prefix), rules.MinCalls)}
+		}
 	}
 	if chosen != r.m.Rules && len(dropped) == 0 && r.m.Partitions() > 1 { // with one partition, no key has to move
 		h.nextChoice = r.now + choiceIntervals*r.config.Interval

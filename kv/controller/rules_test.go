@@ -15,15 +15,16 @@ type queueModel struct {
 	*model
 	hashingClients uint64
 	lacksRoom      bool
+	report         related.Report
 }
 
 func newQueueModel(t *testing.T) *queueModel {
 	w := &queueModel{model: newModelOf(t, 4, "", "", "")}
-	report := related.Report{Rates: []related.Rate{{Prefix: "q:", Last: 600, Before: 600}}, Sizes: []related.Size{{Prefix: "q:"}}}
+	w.report = related.Report{Rates: []related.Rate{{Prefix: "q:", Last: 600, Before: 600}}, Sizes: []related.Size{{Prefix: "q:"}}}
 	w.alter = func(s *wire.NodeStatus) {
 		s.HashingClients = w.hashingClients
 		for i := range s.Replicas {
-			s.Replicas[i].Report = report.Encode()
+			s.Replicas[i].Report = w.report.Encode()
 		}
 		if z := w.m.Resize; w.lacksRoom && z.Rules.Len() > 0 {
 			s.Coordinator.LacksRoomFor = z.Epoch
@@ -72,4 +73,44 @@ func TestAutomaticRuleWithoutRoomIsReversed(t *testing.T) {
 	w.wantRules(2*time.Minute, 1)
 	w.command(directory.Command{Kind: directory.AutomateRules})
 	w.wantRules(time.Second, 0)
+}
+
+func TestCostlyRuleReturnsEarlyOnlyIfItIsMuchBusier(t *testing.T) {
+	w := newQueueModel(t)
+	w.command(directory.Command{Kind: directory.AutomateRules, Automatic: true})
+	w.wantRules(time.Minute, 1)
+	w.report.Sizes[0] = related.Size{Prefix: "q:", Keys: 1000, Plain: 600_000}
+	w.wantRules(25*time.Second, 1)
+	w.wantRules(15*time.Second, 0)
+	w.report.Sizes[0].Plain = 0
+	w.wantRules(5*time.Minute, 0)
+	w.report.Rates[0].Last *= liftingFactor
+	w.wantRules(15*time.Second, 1)
+}
+
+func TestBusyRulesInOnePartitionAreParted(t *testing.T) {
+	w := newQueueModel(t)
+	w.report = related.Report{}
+	for _, prefix := range []string{"a:", "b:", "c:", "d:", "e:"} { // one more than there are partitions
+		added, _ := ring.NewRules(ring.Rule{Prefix: prefix})
+		w.command(directory.Command{Kind: directory.AddRules, Rules: added})
+		w.report.Sizes = append(w.report.Sizes, related.Size{Prefix: prefix})
+		w.run(time.Second)
+	}
+	w.command(directory.Command{Kind: directory.Reconcile, Steps: directory.Steps{Epoch: w.m.Epoch, Balance: &ring.Balance{Mode: ring.BalanceOn}}})
+	w.wantRules(time.Minute, 5)
+	for rule := range w.m.Layout.Rules.All() {
+		if w.m.Locate([]byte(rule.Prefix)) == w.m.Locate([]byte("e:")) {
+			w.report.Rates = append(w.report.Rates, related.Rate{Prefix: rule.Prefix, Last: 6000})
+		}
+	}
+	w.wantRules(30*time.Second, 5)
+	if w.m.Locate([]byte(w.report.Rates[0].Prefix)) == w.m.Locate([]byte("e:")) {
+		t.Errorf("the busy rules %v still share a partition", w.report.Rates)
+	}
+	settled := w.m.Layout
+	w.wantRules(20*time.Minute, 5)
+	if w.m.Layout != settled {
+		t.Error("rules keep moving under a steady load")
+	}
 }

@@ -3246,6 +3246,26 @@
   bug: a rule waits under any limit
   scenarios: [crowded-resizes, evicting-moves]
   checks: [rules-are-followed]
+- id: PR12
+  bug: the rules of a group are placed one by one
+  scenarios: [changing-rules]
+  checks: [rules-are-followed]
+- id: PR13
+  bug: a forbidden automatic rule returns
+  scenarios: [changing-rules]
+  checks: [rules-are-followed]
+- id: PR14
+  bug: a rule captures unrelated keys for free
+  package: kv/server/resp
+  checks: [TestSimulatedApplicationKeepsOnlyItsQueueTogether]
+- id: PR15
+  bug: idleness removes a rule that has keys
+  package: kv/internal/rules
+  checks: [TestRuleMustSaveMoreThanItCosts]
+- id: PR16
+  bug: rules chase a shifting load
+  package: kv/internal/rules
+  checks: [TestShiftingLoadPartsNoRules]
 - id: PT01
   bug: a node that was out of service never accepts standalone clients again
   scenarios: [long-outages]

@@ -16,7 +16,8 @@ import (
 )
 
 // changeRules adds a rule for the beginning of a stored key, or removes the operator's rules that are in its way. A prefix
-// may end anywhere, so it also separates keys that the workloads use together.
+// may end anywhere, so it also separates keys that the workloads use together. Some rules join the group of another
+// rule, and sometimes the operator forbids an automatic rule instead.
 func (r *run) changeRules(s *plan.Strike, _ actors.NodeID) func() {
 	keys := slices.DeleteFunc(r.storedKeys(), func(k storedKey) bool { return len(k.key) == 0 || ring.HasTag(k.key) })
 	if len(keys) == 0 || r.newestMap().Level < directory.RulesLevel {
@@ -26,13 +27,30 @@ func (r *run) changeRules(s *plan.Strike, _ actors.NodeID) func() {
 	chance := r.world.Stream("rule", s.Pick)
 	key := keys[chance.IntN(len(keys))].key
 	prefix := string(key[:1+chance.IntN(min(len(key), longest))])
-	inTheWay := r.newestMap().Rules.Without(func(rule ring.Rule) bool { return rule.Automatic || !rule.Overlaps(prefix) })
+	m := r.newestMap()
+	hasGroups := directory.GroupRules.CheckLevel(m.Level) == nil
+	automatic := m.Rules.Without(func(rule ring.Rule) bool { return !rule.Automatic })
+	if hasGroups && automatic.Len() > 0 && chance.IntN(3) == 0 {
+		r.request(directory.Command{Kind: directory.ForbidRules, Rules: automatic, Nested: chance.IntN(2) == 0})
+		return func() {
+			if s.Reverts {
+				r.request(directory.Command{Kind: directory.AllowRules, Rules: automatic})
+			}
+		}
+	}
+	inTheWay := m.Rules.Without(func(rule ring.Rule) bool { return rule.Automatic || !rule.Overlaps(prefix) })
 	if inTheWay.Len() > 0 {
 		r.request(directory.Command{Kind: directory.RemoveRules, Rules: inTheWay})
 		return func() {}
 	}
 	added, _ := ring.NewRules(ring.Rule{Prefix: prefix}) // the prefix is short, and has no tag
-	r.request(directory.Command{Kind: directory.AddRules, Rules: added})
+	c := directory.Command{Kind: directory.AddRules, Rules: added}
+	partners := m.Rules.Without(func(rule ring.Rule) bool { return rule.Overlaps(prefix) || chance.IntN(2) == 0 })
+	if hasGroups && partners.Len() > 0 && chance.IntN(2) == 0 {
+		c.Kind = directory.GroupRules
+		c.Rules, _ = ring.NewRules(append(slices.Collect(partners.All()), ring.Rule{Prefix: prefix})...)
+	}
+	r.request(c)
 	return func() {
 		if s.Reverts {
 			r.request(directory.Command{Kind: directory.RemoveRules, Rules: added})
@@ -47,6 +65,11 @@ func (r *run) findBrokenRule() error {
 	for rule := range layout.Rules.All() {
 		if _, wanted := m.Rules.Find(rule.Prefix); !wanted {
 			return fmt.Errorf("the rule %q was removed, but the logs have %v", rule.Prefix, layout)
+		}
+	}
+	for rule := range m.Rules.All() {
+		if rule.Automatic && m.Forbids(rule.Prefix) {
+			return fmt.Errorf("the cluster has chosen the rule %q despite the bans %+v", rule.Prefix, m.Bans)
 		}
 	}
 	if m.Rules.Len() == 0 || layout.Count == 1 {
@@ -67,6 +90,26 @@ func (r *run) findBrokenRule() error {
 		if !inForce || len(partitions) > 1 {
 			return fmt.Errorf("the keys of the rule %q are in the partitions %v, and the logs have %v", rule.Prefix, partitions, layout)
 		}
+	}
+	return r.findScatteredGroup(m, keys)
+}
+
+// findScatteredGroup returns an error if a group of rules has keys in two partitions, although it would fit into one.
+func (r *run) findScatteredGroup(m ring.Map, keys []storedKey) error {
+	if m.RuleGroups.Len() == 0 || !r.rulesCertainlyFit(m, keys) {
+		return nil
+	}
+	seen := map[int]storedKey{} // by group
+	for _, k := range keys {
+		rule, isGrouped := m.RuleGroups.Match(k.key)
+		if !isGrouped {
+			continue
+		}
+		group := m.RuleGroup(rule.Prefix)
+		if other, found := seen[group]; found && other.partition != k.partition {
+			return fmt.Errorf("the keys %q and %q of one group of rules are in the partitions %d and %d", other.key, k.key, other.partition, k.partition)
+		}
+		seen[group] = k
 	}
 	return nil
 }

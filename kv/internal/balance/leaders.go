@@ -9,7 +9,8 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-const defaultBusyCalls = 100
+// DefaultBusyCalls is the default of [Cluster.BusyCalls].
+const DefaultBusyCalls = 100
 
 const (
 	// busyShare is the share of the average node's calls above which a node gives up leaders.
@@ -67,7 +68,7 @@ func planLeaders(c Cluster) (changes []Change) {
 
 func (c Cluster) calls(p int) int64 { return int64(c.Partitions[p].Calls) }
 
-func (c Cluster) busyCalls() int64 { return int64(cmp.Or(c.BusyCalls, defaultBusyCalls)) }
+func (c Cluster) busyCalls() int64 { return int64(cmp.Or(c.BusyCalls, DefaultBusyCalls)) }
 
 // led adds up the calls of the partitions that each node leads.
 func (c Cluster) led(calls func(p int) int64) []int64 {

@@ -20,12 +20,12 @@ const (
 	displacingFactor = 10
 )
 
-// Candidates returns the prefixes that deserve an automatic rule if their keys fit. The busiest prefix comes first, so
-// a prefix precedes the longer prefixes that it contains.
-func (s Survey) Candidates() (prefixes []string) {
-	rules, calls := slices.Collect(s.Map.Rules.All()), map[string]uint64{}
+// Candidates returns the prefixes that are busy enough for an automatic rule beside the given rules. The busiest prefix comes
+// first, so a prefix precedes the longer prefixes that it contains.
+func (s Survey) Candidates(beside ring.Rules) (prefixes []string) {
+	rules, calls := slices.Collect(beside.All()), map[string]uint64{}
 	for _, rate := range sumByPrefix(append(s.pipelined(), s.Rates...)) {
-		if min(rate.Last, rate.Before) < MinCalls || isTaken(rules, rate.Prefix) || len(prefixes) == ring.MaxRules {
+		if min(rate.Last, rate.Before) < MinCalls || s.isTaken(rules, rate.Prefix) || len(prefixes) == ring.MaxRules {
 			continue
 		}
 		calls[rate.Prefix] = s.Calls(rate.Prefix)
@@ -57,46 +57,50 @@ func (s Survey) pipelined() (rates []related.Rate) {
 	return rates
 }
 
-// isTaken reports whether a rule covers the prefix already, or an operator's rule lies within it.
-func isTaken(rules []ring.Rule, prefix string) bool {
-	return slices.ContainsFunc(rules, func(rule ring.Rule) bool {
+// isTaken reports whether a rule covers the prefix already, an operator's rule lies within it, or it is forbidden.
+func (s Survey) isTaken(rules []ring.Rule, prefix string) bool {
+	return s.Map.Forbids(prefix) || slices.ContainsFunc(rules, func(rule ring.Rule) bool {
 		return strings.HasPrefix(prefix, rule.Prefix) || (!rule.Automatic && rule.Overlaps(prefix))
 	})
 }
 
-// Choose returns the rules that the map should have. It drops the automatic rules that do not fit. If there are none, it
-// adds the candidates that have been measured and fit. An idle rule stays, because its queue may be busy again.
-func (s Survey) Choose(candidates []string) (chosen ring.Rules, dropped []string) {
-	_, shortages := s.Place(s.Map.Rules)
+// Choose returns the rules that the map should have. It drops the automatic rules that a review has named, and those that do
+// not fit. If all fit, it adds the candidates that have been measured, are worth their cost and fit. So the queues within a
+// costly rule get their own rules in the same step. An idle rule stays, because its queue may be busy again.
+func (s Survey) Choose(candidates []string, reviewed []Drop) (chosen ring.Rules, dropped []Drop) {
 	chosen = s.Map.Rules.Without(func(rule ring.Rule) bool {
+		return slices.ContainsFunc(reviewed, func(drop Drop) bool { return drop.Prefix == rule.Prefix })
+	})
+	_, shortages := s.Place(chosen)
+	chosen = chosen.Without(func(rule ring.Rule) bool {
 		_, inForce := s.Map.Layout.Rules.Find(rule.Prefix)
 		isStuck := s.LacksRoom && s.Map.ChangingRules() && !inForce // the estimate was too low
 		isShort := slices.ContainsFunc(shortages, func(short Shortage) bool { return short.Prefix == rule.Prefix })
 		if rule.Automatic && (isShort || isStuck) {
-			dropped = append(dropped, rule.Prefix)
+			dropped = append(dropped, Drop{rule.Prefix, Fills})
 			return true
 		}
 		return false
 	})
 	if len(dropped) > 0 {
-		return chosen, dropped
+		return chosen, append(dropped, reviewed...)
 	}
 	for _, prefix := range candidates {
 		next, ok := s.with(chosen, prefix)
-		if !ok || !s.HasSizes(next) {
+		if !ok || !s.HasSizes(next) || !s.isWorthAdding(prefix) {
 			continue
 		}
 		if _, after := s.Place(next); len(after) <= len(shortages) {
 			chosen = next
 		}
 	}
-	return chosen, nil
+	return chosen, reviewed
 }
 
 // with adds an automatic rule in place of the automatic rules that it contains. It reports false if that is not possible.
 func (s Survey) with(rules ring.Rules, prefix string) (ring.Rules, bool) {
 	list := slices.Collect(rules.All())
-	if isTaken(list, prefix) {
+	if s.isTaken(list, prefix) {
 		return rules, false
 	}
 	list = slices.DeleteFunc(list, func(rule ring.Rule) bool { return rule.Overlaps(prefix) })
@@ -107,8 +111,12 @@ func (s Survey) with(rules ring.Rules, prefix string) (ring.Rules, bool) {
 	return next, err == nil
 }
 
-// withoutQuietest removes the automatic rule with the fewest calls, if that rule and MinCalls are within the limit.
+// withoutQuietest removes an unused rule. If there is none, it removes the automatic rule with the fewest calls, provided that
+// these calls and MinCalls are within the limit.
 func (s Survey) withoutQuietest(list []ring.Rule, limit uint64) []ring.Rule {
+	if i := slices.IndexFunc(list, s.isUnused); i >= 0 {
+		return slices.Delete(list, i, i+1)
+	}
 	if limit < MinCalls {
 		return list
 	}
@@ -125,14 +133,14 @@ func (s Survey) withoutQuietest(list []ring.Rule, limit uint64) []ring.Rule {
 func (s Survey) HasNewPrefix() bool {
 	rules := slices.Collect(s.Map.Rules.All())
 	return slices.ContainsFunc(s.Rates, func(rate related.Rate) bool {
-		return rate.Last >= MinCalls && rate.Before < MinCalls && !isTaken(rules, rate.Prefix)
+		return rate.Last >= MinCalls && rate.Before < MinCalls && !s.isTaken(rules, rate.Prefix)
 	})
 }
 
-// Suggestions returns the candidates that no busier candidate contains.
+// Suggestions returns the candidates that are worth their cost, and that no busier suggestion contains.
 func (s Survey) Suggestions() (prefixes []string) {
-	for _, prefix := range s.Candidates() {
-		if !slices.ContainsFunc(prefixes, ring.Rule{Prefix: prefix}.Overlaps) {
+	for _, prefix := range s.Candidates(s.Map.Rules) {
+		if s.isWorthAdding(prefix) && !slices.ContainsFunc(prefixes, ring.Rule{Prefix: prefix}.Overlaps) {
 			prefixes = append(prefixes, prefix)
 		}
 	}

@@ -26,46 +26,97 @@ var (
 	addLimit      = limit{filled: 75, excess: 1}
 	operatorLimit = limit{filled: 90, excess: 1}
 	dropLimits    = []limit{{filled: 90, excess: 5}, {filled: 100, excess: 2}}
+	// crowdingLimit hastens the end of a rule that costs more than it saves.
+	crowdingLimit = limit{filled: 50, excess: 5}
 )
 
 // Place returns the rules for a layout, each with its slot, and the wanted rules that do not fit. It leaves those out,
-// except for an operator's rules whose keys are together already. A rule keeps its slot while the partition count stays.
+// except for an operator's rules whose keys are together already. A rule keeps its slot while the partition count stays,
+// unless it has to join its group.
 //
 // Sizes are projected onto the target placement, so a rule that would block healing or growth overfills a node there.
 func (s Survey) Place(wanted ring.Rules) (ring.Rules, []Shortage) {
 	if len(s.Owners) == 1 {
 		return ring.Rules{}, nil
 	}
-	p := s.newPlan()
-	var added []ring.Rule
-	for rule := range wanted.All() {
-		if old, placed := s.placed().Find(rule.Prefix); placed {
-			p.add(rule, ring.Partition(old.Slot, len(s.Owners)))
-		} else {
-			added = append(added, rule)
-		}
-	}
+	p := s.newPlan(wanted)
 	p.shed()
-	slices.SortStableFunc(added, func(a, b ring.Rule) int { return cmp.Compare(s.Calls(b.Prefix), s.Calls(a.Prefix)) })
-	for _, rule := range added {
-		p.addAnywhere(rule)
+	units := slices.DeleteFunc(s.units(wanted), s.isPlaced)
+	slices.SortStableFunc(units, func(a, b []ring.Rule) int { return cmp.Compare(s.callsOf(b), s.callsOf(a)) })
+	for _, unit := range units {
+		p.addAnywhere(unit)
 	}
-	for i := range p.rules {
-		p.rules[i].Automatic = false
-	}
-	placed, _ := ring.NewRules(p.rules...) // a subset of valid prefixes
-	return placed, p.shortages
+	return p.result(), p.shortages
 }
 
-// placed returns the rules that have slots for the surveyed partition count.
-func (s Survey) placed() ring.Rules {
-	switch m := s.Map; {
-	case m.Resizing() && m.Resize.Epoch != 0:
-		return m.Resize.Rules
-	case len(s.Owners) == m.Partitions():
-		return m.Layout.Rules
+// units divides rules into the sets that share a partition: the groups, and each other rule by itself.
+func (s Survey) units(rules ring.Rules) (units [][]ring.Rule) {
+	positions := map[int]int{}
+	for rule := range rules.All() {
+		group := s.Map.RuleGroup(rule.Prefix)
+		if i, found := positions[group]; found && group != 0 {
+			units[i] = append(units[i], rule)
+			continue
+		}
+		positions[group] = len(units)
+		units = append(units, []ring.Rule{rule})
 	}
-	return ring.Rules{}
+	return units
+}
+
+func (s Survey) callsOf(unit []ring.Rule) (calls uint64) {
+	for _, rule := range unit {
+		calls += s.Calls(rule.Prefix)
+	}
+	return calls
+}
+
+// placed returns the partition of a rule that has a slot for the surveyed partition count.
+func (s Survey) placed(rule ring.Rule) (partition int, found bool) {
+	var rules ring.Rules
+	switch m := s.Map; {
+	case s.LacksRoom && s.isRelocating(rule.Prefix) && m.RuleGroup(rule.Prefix) == 0: // a parted rule returns
+		rules = m.Layout.Rules
+	case m.Resizing() && m.Resize.Epoch != 0:
+		rules = m.Resize.Rules
+	case len(s.Owners) == m.Partitions():
+		rules = m.Layout.Rules
+	}
+	rule, found = rules.Find(rule.Prefix)
+	return s.partitionOf(rule), found
+}
+
+// isPlaced reports whether all rules of a unit have one slot for the surveyed partition count.
+func (s Survey) isPlaced(unit []ring.Rule) bool {
+	first, _ := s.placed(unit[0])
+	return !slices.ContainsFunc(unit, func(rule ring.Rule) bool {
+		partition, found := s.placed(rule)
+		return !found || partition != first
+	})
+}
+
+// IsTogether reports whether the keys of a unit are in one partition now.
+func (s Survey) IsTogether(unit []ring.Rule) bool {
+	first, _ := s.Map.Layout.Rules.Find(unit[0].Prefix)
+	return s.Map.Partitions() == 1 || !slices.ContainsFunc(unit, func(rule ring.Rule) bool {
+		placed, inForce := s.Map.Layout.Rules.Find(rule.Prefix)
+		return !inForce || placed.Slot != first.Slot
+	})
+}
+
+func (s Survey) partitionOf(placed ring.Rule) int { return ring.Partition(placed.Slot, len(s.Owners)) }
+
+func (s Survey) compareSizes(a, b ring.Rule) int {
+	return cmp.Compare(s.Sizes[a.Prefix].Bytes, s.Sizes[b.Prefix].Bytes)
+}
+
+// crowds reports whether a rule takes one of its nodes beyond the crowdingLimit.
+func (s Survey) crowds(rule ring.Rule) bool {
+	p := s.newPlan(s.Map.Rules)
+	partition, isPlaced := s.placed(rule)
+	return isPlaced && slices.ContainsFunc(s.Owners[partition], func(id ring.NodeID) bool {
+		return p.exceeds(crowdingLimit, id, p.bytes[id], p.gain(rule, partition, id))
+	})
 }
 
 // A plan is a placement of rules that is being built.
@@ -75,22 +126,41 @@ type plan struct {
 	shortages []Shortage
 	replicas  map[ring.NodeID]int64 // the number of partitions on each node
 	bytes     map[ring.NodeID]int64
-	work      map[ring.NodeID]uint64 // the calls of the rules on each node, in which a leader counts twice
-	calls     []uint64               // the calls of the rules in each partition
+	calls     map[string]uint64 // by prefix
 }
 
-func (s Survey) newPlan() *plan {
-	p := &plan{
-		Survey: s, calls: make([]uint64, len(s.Owners)),
-		replicas: map[ring.NodeID]int64{}, bytes: map[ring.NodeID]int64{}, work: map[ring.NodeID]uint64{},
+// newPlan returns a plan with those of the rules that have a slot. It begins with the measured sizes of the partitions, and
+// with the keys of all rules hashed. A change of the partition count hashes the other keys again too.
+func (s Survey) newPlan(rules ring.Rules) *plan {
+	p := &plan{Survey: s, replicas: map[ring.NodeID]int64{}, bytes: map[ring.NodeID]int64{}, calls: map[string]uint64{}}
+	staying, hashed := make([]int64, len(s.Owners)), int64(s.Bytes)
+	if !s.Map.Resizing() || s.Map.ChangingRules() {
+		for i, partition := range s.Partitions {
+			staying[i] = int64(partition.Unruled)
+			hashed -= staying[i]
+		}
 	}
-	for _, owners := range s.Owners {
+	for i, owners := range s.Owners {
 		for _, id := range owners {
 			p.replicas[id]++
-			p.bytes[id] += int64(s.Bytes) / int64(len(s.Owners))
+			p.bytes[id] += staying[i] + hashed/int64(len(s.Owners))
+		}
+	}
+	for rule := range rules.All() {
+		if partition, isPlaced := s.placed(rule); isPlaced {
+			p.add(rule, partition)
 		}
 	}
 	return p
+}
+
+// result returns the rules in the form of a layout.
+func (p *plan) result() ring.Rules {
+	for i := range p.rules {
+		p.rules[i].Automatic = false
+	}
+	placed, _ := ring.NewRules(p.rules...) // a subset of valid prefixes
+	return placed
 }
 
 // gain returns how much more a node holds if a rule's keys are in one partition instead of hashed. It may be negative.
@@ -106,15 +176,22 @@ func (p *plan) gain(rule ring.Rule, partition int, id ring.NodeID) int64 {
 func (p *plan) add(rule ring.Rule, partition int) {
 	rule.Slot, _ = ring.SlotsOf(partition, len(p.Owners))
 	p.rules = append(p.rules, rule)
+	p.calls[rule.Prefix] = max(p.Calls(rule.Prefix), MinCalls) // idle rules are spread too
 	for _, member := range p.Map.Members {
 		p.bytes[member.ID] += p.gain(rule, partition, member.ID)
 	}
-	calls := max(p.Calls(rule.Prefix), MinCalls) // idle rules are spread too
-	p.calls[partition] += calls
-	p.work[p.Owners[partition][0]] += calls
-	for _, id := range p.Owners[partition] {
-		p.work[id] += calls
+}
+
+// remove hashes the keys of a rule again, if the plan has the rule.
+func (p *plan) remove(rule ring.Rule) {
+	i := slices.IndexFunc(p.rules, func(other ring.Rule) bool { return other.Prefix == rule.Prefix })
+	if i < 0 {
+		return
 	}
+	for _, member := range p.Map.Members {
+		p.bytes[member.ID] -= p.gain(rule, p.partitionOf(p.rules[i]), member.ID)
+	}
+	p.rules = slices.Delete(p.rules, i, i+1)
 }
 
 // exceeds reports whether a node with so many bytes, of which a rule causes the given gain, is beyond a limit.
@@ -125,10 +202,9 @@ func (p *plan) exceeds(l limit, id ring.NodeID, bytes, gain int64) bool {
 
 // shed records the rules that overfill a node, and removes the automatic rules among them. It begins with the largest.
 func (p *plan) shed() {
-	slices.SortStableFunc(p.rules, func(a, b ring.Rule) int { return cmp.Compare(p.Sizes[b.Prefix].Bytes, p.Sizes[a.Prefix].Bytes) })
-	var kept []ring.Rule
-	for _, rule := range p.rules {
-		partition := ring.Partition(rule.Slot, len(p.Owners))
+	largestFirst := func(a, b ring.Rule) int { return p.compareSizes(b, a) }
+	for _, rule := range slices.SortedStableFunc(slices.Values(p.rules), largestFirst) {
+		partition := p.partitionOf(rule)
 		i := slices.IndexFunc(p.Owners[partition], func(id ring.NodeID) bool {
 			return slices.ContainsFunc(dropLimits, func(l limit) bool { return p.exceeds(l, id, p.bytes[id], p.gain(rule, partition, id)) })
 		})
@@ -136,64 +212,91 @@ func (p *plan) shed() {
 			id := p.Owners[partition][i]
 			p.shortages = append(p.shortages, Shortage{rule.Prefix, id, uint64(p.bytes[id])})
 		}
-		if i < 0 || !rule.Automatic {
-			kept = append(kept, rule)
-			continue
-		}
-		for _, member := range p.Map.Members {
-			p.bytes[member.ID] -= p.gain(rule, partition, member.ID)
+		if i >= 0 && rule.Automatic {
+			p.remove(rule)
 		}
 	}
-	p.rules = kept
 }
 
-// addAnywhere adds a rule to the least busy partition that has room for it.
-func (p *plan) addAnywhere(rule ring.Rule) {
-	_, isTogether := p.Map.Layout.Rules.Find(rule.Prefix)
-	isTogether = isTogether || p.Map.Partitions() == 1
-	l := operatorLimit
-	if rule.Automatic && !isTogether {
+// addAnywhere adds a unit to the least busy partition that has room for it. A group prefers the partition of its largest rule.
+func (p *plan) addAnywhere(unit []ring.Rule) {
+	l, isAutomatic := operatorLimit, unit[0].Automatic
+	if isAutomatic && !p.IsTogether(unit) {
 		l = addLimit
 	}
 	order := p.byLoad()
+	for _, rule := range slices.SortedStableFunc(slices.Values(unit), p.compareSizes) {
+		if partition, isPlaced := p.placed(rule); isPlaced {
+			p.remove(rule)
+			order = slices.Insert(order, 0, partition)
+		}
+	}
 	for _, partition := range order {
-		if _, isShort := p.shortage(rule, partition, l); !isShort {
-			p.add(rule, partition)
+		if _, isShort := p.shortage(unit, partition, l); !isShort {
+			for _, rule := range unit {
+				p.add(rule, partition)
+			}
 			return
 		}
 	}
-	short, _ := p.shortage(rule, order[0], l)
-	p.shortages = append(p.shortages, short)
-	if isTogether && !rule.Automatic {
-		p.add(rule, order[0])
+	short, _ := p.shortage(unit, order[0], l)
+	for _, rule := range unit {
+		short.Prefix = rule.Prefix
+		p.shortages = append(p.shortages, short)
+		switch partition, isPlaced := p.placed(rule); {
+		case isAutomatic:
+		case isPlaced:
+			p.add(rule, partition)
+		case p.IsTogether(unit):
+			p.add(rule, order[0])
+		case p.IsTogether([]ring.Rule{rule}):
+			p.add(rule, p.byLoad()[0])
+		}
 	}
 }
 
-// shortage returns a node that a new rule would overfill, if there is one.
-func (p *plan) shortage(rule ring.Rule, partition int, l limit) (Shortage, bool) {
+// shortage returns a node that a new unit would overfill, if there is one. The result has no prefix.
+func (p *plan) shortage(unit []ring.Rule, partition int, l limit) (Shortage, bool) {
 	for _, id := range p.Owners[partition] {
-		if gain := p.gain(rule, partition, id); p.exceeds(l, id, p.bytes[id]+gain, gain) {
-			return Shortage{rule.Prefix, id, uint64(p.bytes[id] + gain)}, true
+		var gain int64
+		for _, rule := range unit {
+			gain += p.gain(rule, partition, id)
+		}
+		if p.exceeds(l, id, p.bytes[id]+gain, gain) {
+			return Shortage{Node: id, Bytes: uint64(p.bytes[id] + gain)}, true
 		}
 	}
 	return Shortage{}, false
 }
 
-// byLoad returns the partitions, with the least busy nodes first. Among equals it prefers a partition that the Sentinel
-// master leads, which saves that node's clients a hop. Then comes partition 0, where a growing cluster has the keys.
+// byLoad returns the partitions in the order in which they should get a rule. Partitions without rules come first, because no
+// move of a replica or a leader can separate two rules. The next criterion is the least busy nodes, of which a leader counts
+// twice. Among equals it prefers a partition that the Sentinel master leads, which saves that node's clients a hop. Then comes
+// partition 0, where a growing cluster has the keys.
 func (p *plan) byLoad() []int {
+	calls, nodeWork := make([]uint64, len(p.Owners)), map[ring.NodeID]uint64{}
+	for _, rule := range p.rules {
+		calls[p.partitionOf(rule)] += p.calls[rule.Prefix]
+	}
+	for partition, owners := range p.Owners {
+		nodeWork[owners[0]] += calls[partition]
+		for _, id := range owners {
+			nodeWork[id] += calls[partition]
+		}
+	}
 	order, work, hops := make([]int, len(p.Owners)), make([]uint64, len(p.Owners)), make([]int, len(p.Owners))
 	for partition, owners := range p.Owners {
-		order[partition], work[partition] = partition, p.work[owners[0]]
+		order[partition], work[partition] = partition, nodeWork[owners[0]]
 		for _, id := range owners {
-			work[partition] += p.work[id]
+			work[partition] += nodeWork[id]
 		}
 		if owners[0] != p.Map.SentinelMaster {
 			hops[partition] = 1
 		}
 	}
 	slices.SortStableFunc(order, func(a, b int) int {
-		return cmp.Or(cmp.Compare(work[a], work[b]), cmp.Compare(p.calls[a], p.calls[b]), cmp.Compare(hops[a], hops[b]))
+		byUse := cmp.Compare(min(calls[a], 1), min(calls[b], 1))
+		return cmp.Or(byUse, cmp.Compare(work[a], work[b]), cmp.Compare(calls[a], calls[b]), cmp.Compare(hops[a], hops[b]))
 	})
 	return order
 }

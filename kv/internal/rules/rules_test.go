@@ -30,16 +30,18 @@ type numbers = map[string]uint64
 // newSurvey describes six nodes that hold 1,000 bytes each, and six partitions with three replicas. The rules are in force
 // in partition 0. The size of the empty prefix stands for all other keys.
 func newSurvey(t *testing.T, rules string, calls, sizes numbers) Survey {
-	s := Survey{Sizes: map[string]related.Size{}, Capacity: map[ring.NodeID]uint64{}}
+	s := Survey{Sizes: map[string]related.Size{}, Capacity: map[ring.NodeID]uint64{}, BusyCalls: 100}
 	s.Map.Rules = parse(t, rules)
 	s.Map.Layout = ring.Layout{Count: 6, Rules: s.Map.Rules}
 	for id := range ring.NodeID(6) {
 		s.Map.Members = append(s.Map.Members, ring.Member{ID: id + 1})
 		s.Owners = append(s.Owners, []ring.NodeID{id + 1, (id+1)%6 + 1, (id+2)%6 + 1})
 		s.Capacity[id+1] = 1000
+		s.Partitions = append(s.Partitions, Partition{Leader: id + 1})
 	}
+	s.Map.Owners = s.Owners
 	for rule := range s.Map.Rules.All() {
-		s.Sizes[rule.Prefix] = related.Size{}
+		s.Sizes[rule.Prefix] = related.Size{Keys: 1}
 	}
 	for prefix, n := range calls {
 		s.Rates, s.Sizes[prefix] = append(s.Rates, related.Rate{Prefix: prefix, Last: n, Before: n}), related.Size{}
@@ -50,6 +52,28 @@ func newSurvey(t *testing.T, rules string, calls, sizes numbers) Survey {
 		s.Bytes += n
 	}
 	return s
+}
+
+func choose(s Survey) ring.Rules {
+	chosen, _ := s.Choose(s.Candidates(s.Map.Rules), nil)
+	return chosen
+}
+
+func partitionsOf(placed ring.Rules) (partitions []int) {
+	for rule := range placed.All() {
+		partitions = append(partitions, ring.Partition(rule.Slot, 6))
+	}
+	return partitions
+}
+
+// group returns one group of prefixes.
+func group(t *testing.T, prefixes string) ring.Rules {
+	var list []ring.Rule
+	for rule := range parse(t, prefixes).All() {
+		list = append(list, ring.Rule{Prefix: rule.Prefix, Slot: 1})
+	}
+	rules, _ := ring.NewRules(list...)
+	return rules
 }
 
 func TestChoose(t *testing.T) {
@@ -73,13 +97,13 @@ func TestChoose(t *testing.T) {
 		{"a full cache has room for a small queue", "", numbers{"a:": 900}, numbers{"a:": 10, "": 1900}, "a:"},
 	} {
 		s := newSurvey(t, c.before, c.calls, c.sizes)
-		got, _ := s.Choose(s.Candidates())
+		got := choose(s)
 		if got != parse(t, c.want) {
 			t.Errorf("%s: got %v, want %q", c.name, got, c.want)
 		}
 		s.Map.Rules = got
 		s.Map.Layout.Rules, _ = s.Place(got)
-		if again, _ := s.Choose(s.Candidates()); again != got {
+		if again := choose(s); again != got {
 			t.Errorf("%s: %v is followed by %v", c.name, got, again)
 		}
 	}
@@ -89,7 +113,7 @@ func TestQueuesThatShareAConnectionGetOneRule(t *testing.T) {
 	for settled, want := range map[bool]string{false: "q:a: q:b: r:", true: "q: r:"} {
 		s := newSurvey(t, "q:a: q:b: r:", numbers{"q:a:": 900, "q:b:": 900, "r:": 900}, numbers{"q:": 0})
 		s.Spanning, s.Settled = s.Rates, settled
-		if got, _ := s.Choose(s.Candidates()); got != parse(t, want) {
+		if got := choose(s); got != parse(t, want) {
 			t.Errorf("settled %v: got %v, want %q", settled, got, want)
 		}
 	}
@@ -99,7 +123,7 @@ func TestBurstOrUnknownSizeGetsNoRule(t *testing.T) {
 	s := newSurvey(t, "", numbers{"burst:": 9000, "unknown:": 900}, nil)
 	s.Rates[0].Before = 0
 	delete(s.Sizes, "unknown:")
-	if got, _ := s.Choose(s.Candidates()); got.Len() > 0 {
+	if got := choose(s); got.Len() > 0 {
 		t.Errorf("got %v", got)
 	}
 }
@@ -111,7 +135,7 @@ func TestOnlyAMuchBusierPrefixDisplacesARule(t *testing.T) {
 	}
 	for calls, want := range map[uint64]bool{displacingFactor*MinCalls - 1: false, displacingFactor * MinCalls: true} {
 		s := newSurvey(t, all, numbers{"new:": calls, "q9:": 10}, nil)
-		got, _ := s.Choose(s.Candidates())
+		got := choose(s)
 		_, added := got.Find("new:")
 		if _, kept := got.Find("q9:"); added != want || !kept {
 			t.Errorf("%d calls: got %v", calls, got)
@@ -130,6 +154,7 @@ func TestPlace(t *testing.T) {
 		{"a rule keeps its partition", "a:", "a: b:", func(*Survey) {}, []int{0, 3}, 0},
 		{"the master leads the first rule", "", "a:", func(s *Survey) { s.Map.SentinelMaster = 5 }, []int{4}, 0},
 		{"a small node is avoided", "", "a:", func(s *Survey) { s.Capacity[2] = 300 }, []int{2}, 0},
+		{"a large partition is avoided", "", "a:", func(s *Survey) { s.Partitions[0].Unruled, s.Bytes = 500, 900 }, []int{3}, 0},
 		{"one partition needs no rules", "a:", "a:", func(s *Survey) { s.Owners = s.Owners[:1] }, nil, 0},
 		{"an operator's new rule waits for room", "", "a:!", func(s *Survey) { s.Bytes = 1700 }, nil, 1},
 		{"growth keeps an operator's rule", "", "a:!", func(s *Survey) { s.Bytes, s.Map.Layout.Count = 1700, 1 }, []int{0}, 1},
@@ -139,12 +164,48 @@ func TestPlace(t *testing.T) {
 		s := newSurvey(t, c.before, numbers{"a:": 500, "b:": 900}, numbers{"a:": 400})
 		c.alter(&s)
 		placed, shortages := s.Place(parse(t, c.wanted))
-		var got []int
-		for rule := range placed.All() {
-			got = append(got, ring.Partition(rule.Slot, 6))
-		}
+		got := partitionsOf(placed)
 		if !slices.Equal(got, c.want) || len(shortages) != c.shortages {
 			t.Errorf("%s: got the partitions %v with the shortages %v", c.name, got, shortages)
 		}
+	}
+}
+
+func TestPlaceGroup(t *testing.T) {
+	apart, _ := ring.NewRules(ring.Rule{Prefix: "a:"}, ring.Rule{Prefix: "b:", Slot: ring.Slots * 7 / 12})
+	for _, c := range []struct {
+		name      string
+		layout    ring.Layout
+		bytes     uint64 // of b:, while a: has 100
+		want      []int
+		shortages int
+	}{
+		{"new rules", ring.Layout{Count: 6}, 200, []int{0, 0, 0}, 0},
+		{"the largest rule stays", ring.Layout{Count: 6, Rules: apart}, 200, []int{3, 3, 3}, 0},
+		{"the sum does not fit", ring.Layout{Count: 6, Rules: apart}, 850, []int{0, 3}, 3},
+		{"growth keeps it together anyway", ring.Layout{Count: 1}, 850, []int{0, 0, 0}, 3},
+	} {
+		s := newSurvey(t, "a:! b:! c:!", nil, numbers{"a:": 100, "b:": c.bytes})
+		s.Map.RuleGroups, s.Map.Layout = group(t, "a: b: c:"), c.layout
+		placed, shortages := s.Place(s.Map.Rules)
+		if got := partitionsOf(placed); !slices.Equal(got, c.want) || len(shortages) != c.shortages {
+			t.Errorf("%s: got the partitions %v with the shortages %v", c.name, got, shortages)
+		}
+	}
+}
+
+func TestRulesGetTheirOwnPartitions(t *testing.T) {
+	s := newSurvey(t, "", numbers{"a:": 90_000}, nil)
+	placed, _ := s.Place(parse(t, "a: b: c: d: e: f:"))
+	if got := slices.Sorted(slices.Values(partitionsOf(placed))); !slices.Equal(got, []int{0, 1, 2, 3, 4, 5}) {
+		t.Errorf("got the partitions %v", got)
+	}
+}
+
+func TestForbiddenPrefixGetsNoRule(t *testing.T) {
+	s := newSurvey(t, "", numbers{"a:": 900, "a:q:": 900, "b:": 900, "c:q:": 900}, nil)
+	s.Map.Bans = []ring.Ban{{Prefix: "a:"}, {Prefix: "b:cache:"}, {Prefix: "c:", Nested: true}}
+	if got := choose(s); got != parse(t, "a:q:") {
+		t.Errorf("got %v", got)
 	}
 }

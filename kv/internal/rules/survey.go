@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/internal/balance"
 	"github.com/understudy-kv/understudy/kv/internal/related"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
@@ -26,6 +27,8 @@ type Survey struct {
 	Sizes map[string]related.Size
 	// Bytes is the memory of one copy of all keys.
 	Bytes uint64
+	// Partitions describes the partitions that may hold keys now.
+	Partitions []Partition
 	// Capacity is how much of that memory each node can hold, within its memory limit and its disk. Zero means no limit.
 	Capacity map[ring.NodeID]uint64
 	// Supported reports that each partition has a leader that has reached the feature level of rules.
@@ -36,6 +39,19 @@ type Survey struct {
 	LacksRoom bool
 	// Settled means that the layout is older than the calls in Spanning. Only the controller knows that, and sets it.
 	Settled bool
+	// Scanned reports that a cluster client is scanning some node's keys.
+	Scanned bool
+	// BusyCalls is the number of calls per second from which a leader is busy. The controller sets it.
+	BusyCalls uint64
+}
+
+// A Partition is what the leader of a partition has measured.
+type Partition struct {
+	Leader ring.NodeID
+	// Calls counts all calls per minute.
+	Calls uint64
+	// Unruled is the memory of the keys that stay in the partition whatever happens to the rules. It is zero if that is unknown.
+	Unruled uint64
 }
 
 // NewSurvey combines the statuses of the members of m. The argument goal is the target placement of m.
@@ -51,23 +67,28 @@ func NewSurvey(m, goal ring.Map, statusOf func(ring.NodeID) wire.NodeStatus) Sur
 	for _, member := range m.Members {
 		status := statusOf(member.ID)
 		if !member.LeftBehind { // like a dead node, it sets no limit
-			s.Capacity[member.ID] = capacityOf(status)
+			s.Capacity[member.ID] = balance.Capacity(status)
 		}
+		s.Scanned = s.Scanned || status.Scanned
 		if status.HashingClients > 0 {
 			s.HashingClients = append(s.HashingClients, member.ID)
 		}
 	}
 	var rates []related.Rate
 	sums, measured := map[string]related.Size{}, map[string]int{}
+	ruled := ruledPrefixes(m)
 	for p := range m.Span() {
 		leader := leaderOf(m, p, statusOf)
 		s.Supported = s.Supported && leader.Summary.Level >= directory.RulesLevel
 		s.Bytes += leader.Summary.MemoryBytes
 		report := related.DecodeReport(leader.Report)
 		rates = append(rates, report.Rates...)
+		s.Partitions = append(s.Partitions, Partition{
+			Leader: ring.NodeID(leader.Raft.Leader), Calls: 60 * leader.CallRate,
+			Unruled: bytesOutside(ruled, leader.Summary.MemoryBytes, report.Sizes),
+		})
 		for _, size := range report.Sizes {
-			size.Keys += sums[size.Prefix].Keys
-			size.Bytes += sums[size.Prefix].Bytes
+			size.Add(sums[size.Prefix])
 			sums[size.Prefix] = size
 			measured[size.Prefix]++
 			if measured[size.Prefix] == m.Span() {
@@ -84,6 +105,35 @@ func NewSurvey(m, goal ring.Map, statusOf func(ring.NodeID) wire.NodeStatus) Sur
 	return s
 }
 
+// ruledPrefixes returns the prefixes of the rules that are wanted, in force or arriving, unless they lie within each other.
+func ruledPrefixes(m ring.Map) (outermost []string) {
+	var all []string
+	for _, rules := range []ring.Rules{m.Rules, m.Layout.Rules, m.Resize.Rules} {
+		for rule := range rules.All() {
+			all = append(all, rule.Prefix)
+		}
+	}
+	slices.Sort(all)
+	for _, prefix := range all {
+		if len(outermost) == 0 || !strings.HasPrefix(prefix, outermost[len(outermost)-1]) {
+			outermost = append(outermost, prefix)
+		}
+	}
+	return outermost
+}
+
+// bytesOutside subtracts the sizes of some prefixes from a partition's bytes. It returns zero if a size is missing.
+func bytesOutside(prefixes []string, bytes uint64, sizes []related.Size) uint64 {
+	for _, prefix := range prefixes {
+		i := slices.IndexFunc(sizes, func(size related.Size) bool { return size.Prefix == prefix })
+		if i < 0 {
+			return 0
+		}
+		bytes -= min(bytes, sizes[i].Bytes)
+	}
+	return bytes
+}
+
 // leaderOf returns the status of the newest leader of a partition, or zero.
 func leaderOf(m ring.Map, p int, statusOf func(ring.NodeID) wire.NodeStatus) (leader message.Status) {
 	for _, id := range m.Holders(p) {
@@ -94,15 +144,6 @@ func leaderOf(m ring.Map, p int, statusOf func(ring.NodeID) wire.NodeStatus) (le
 	return leader
 }
 
-// capacityOf counts half of the room on disk, because a partition writes a new snapshot before it removes the last.
-func capacityOf(s wire.NodeStatus) uint64 {
-	onDisk := max(s.DataBytes()+s.Disk.Room/2, 1)
-	if s.Disk.Capacity > 0 && (s.MaxMemory == 0 || onDisk < s.MaxMemory) {
-		return onDisk
-	}
-	return s.MaxMemory
-}
-
 func sumByPrefix(rates []related.Rate) (sums []related.Rate) {
 	slices.SortFunc(rates, func(a, b related.Rate) int { return strings.Compare(a.Prefix, b.Prefix) })
 	for _, rate := range rates {
@@ -111,6 +152,7 @@ func sumByPrefix(rates []related.Rate) (sums []related.Rate) {
 		}
 		sums[len(sums)-1].Last += rate.Last
 		sums[len(sums)-1].Before += rate.Before
+		sums[len(sums)-1].Families |= rate.Families
 	}
 	related.SortRates(sums)
 	return sums

@@ -33,6 +33,7 @@ func Examine(ctx context.Context, nodes Nodes) View {
 	}
 	askUntilSettled(ctx, nodes, verdictTime, v.Answers, v.awaitingHeartbeats)
 	v.lagging = v.findLagging(ctx, nodes)
+	v.measureCandidates(ctx, nodes)
 	return v
 }
 

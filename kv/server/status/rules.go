@@ -3,12 +3,12 @@ package status
 import (
 	"encoding/hex"
 	"fmt"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/internal/rules"
-	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -18,7 +18,7 @@ const (
 	RuleActive = "active"
 	// RuleMoving means that its keys are moving there.
 	RuleMoving = "moving"
-	// RuleWaiting means that its keys are still hashed.
+	// RuleWaiting means that its keys are still hashed, or have yet to join its group.
 	RuleWaiting = "waiting"
 	// RuleLeaving means that the rule has been removed or withdrawn, and its keys are not yet hashed again.
 	RuleLeaving = "leaving"
@@ -29,6 +29,8 @@ type PrefixRules struct {
 	// Automatic reports that the cluster chooses rules by itself.
 	Automatic bool   `json:"automatic"`
 	Rules     []Rule `json:"rules"`
+	// Forbidden lists the prefixes for which an operator has forbidden automatic rules.
+	Forbidden []Ban `json:"forbidden,omitempty"`
 	// Spanning lists the busy prefixes whose calls need the coordinator.
 	Spanning []Prefix `json:"spanning,omitempty"`
 	// Suggested lists the rules that the cluster would choose, unless it is Automatic.
@@ -52,12 +54,20 @@ func newPrefix(text string, callsPerMinute uint64) Prefix {
 	return p
 }
 
+// A Ban describes a [ring.Ban].
+type Ban struct {
+	Prefix
+	Nested bool `json:"nested"`
+}
+
 // A Rule describes one prefix rule.
 type Rule struct {
 	Prefix
 	Automatic bool   `json:"automatic"`
 	State     string `json:"state"`
-	// Partition is nil while the rule is waiting.
+	// Group numbers the rules that must share a partition. It is zero for other rules.
+	Group int `json:"group,omitempty"`
+	// Partition is nil while the keys are hashed.
 	Partition *int `json:"partition,omitempty"`
 	// Size is nil if some partition has not measured the rule.
 	Size *RuleSize `json:"size,omitempty"`
@@ -77,7 +87,7 @@ func (v View) PrefixRules() PrefixRules {
 	if v.Level < directory.RulesLevel {
 		return list
 	}
-	s := rules.NewSurvey(v.Map, v.Goal, func(id ring.NodeID) wire.NodeStatus { return v.Answers[id] })
+	s := v.surveyRules()
 	_, shortages := s.Place(v.Rules)
 	for rule := range v.Rules.All() {
 		list.Rules = append(list.Rules, v.describeRule(s, rule, shortages))
@@ -88,6 +98,9 @@ func (v View) PrefixRules() PrefixRules {
 			leaving.State = RuleLeaving
 			list.Rules = append(list.Rules, leaving)
 		}
+	}
+	for _, ban := range v.Bans {
+		list.Forbidden = append(list.Forbidden, Ban{newPrefix(ban.Prefix, s.Calls(ban.Prefix)), ban.Nested})
 	}
 	for _, rate := range s.Spanning {
 		if rate.Last >= rules.MinCalls && v.Span() > 1 {
@@ -118,10 +131,19 @@ func (v View) describeRule(s rules.Survey, rule ring.Rule, shortages []rules.Sho
 	} else if r.State == RuleActive && v.ChangingRules() {
 		r.State = RuleLeaving
 	}
+	r.Group = v.RuleGroup(rule.Prefix)
+	keys := fmt.Sprintf("%q", rule.Prefix)
+	if r.Group != 0 {
+		members := v.RuleGroups.Without(func(other ring.Rule) bool { return v.RuleGroup(other.Prefix) != r.Group })
+		keys = members.String()
+		if r.State == RuleActive && !s.IsTogether(slices.Collect(members.All())) {
+			r.State = RuleWaiting
+		}
+	}
 	for _, short := range shortages {
 		if short.Prefix == rule.Prefix {
-			r.Shortage = fmt.Sprintf("with the keys of %q in one partition, node %d needs %.1f of the %.1f MiB that it can hold",
-				rule.Prefix, short.Node, float64(short.Bytes)/(1<<20), float64(s.Capacity[short.Node])/(1<<20))
+			r.Shortage = fmt.Sprintf("with the keys of %s in one partition, node %d needs %.1f of the %.1f MiB that it can hold",
+				keys, short.Node, float64(short.Bytes)/(1<<20), float64(s.Capacity[short.Node])/(1<<20))
 		}
 	}
 	return r
@@ -129,8 +151,9 @@ func (v View) describeRule(s rules.Survey, rule ring.Rule, shortages []rules.Sho
 
 func (p PrefixRules) notes(hashingClients []ring.NodeID) (notes []string) {
 	for _, r := range p.Rules {
-		if r.Shortage != "" && !r.Automatic {
-			notes = append(notes, r.Shortage+": give the nodes more room, delete keys, or run 'understudy rules remove'")
+		note := r.Shortage + ": give the nodes more room, delete keys, or run 'understudy rules remove'"
+		if r.Shortage != "" && !r.Automatic && !slices.Contains(notes, note) { // the rules of a group have the same shortage
+			notes = append(notes, note)
 		}
 	}
 	if len(hashingClients) > 0 && len(p.Rules) > 0 {
