@@ -3,6 +3,7 @@ package systemtest
 import (
 	"context"
 	"encoding/json"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
@@ -52,6 +53,20 @@ func TestOperatorChangesRules(t *testing.T) {
 	wantSpread(1)
 	m.ask("There are no rules.", "rules", "remove", "key*", strings.Trim(strconv.Quote(odd), `"`), "--wait", "60")
 	wantSpread(3)
+
+	group := strings.Fields("key0 key1 key2 key3 key4 key5 key6 key7 key8 key9")
+	m.ask("active", append([]string{"rules", "add", "--wait=60s"}, group[:4]...)...)
+	m.ask(`"state":"active","group":1`, append([]string{"rules", "add", "--together", "--wait=60s", "--json"}, group...)...)
+	wantSpread(1)
+	m.ask(`"forbidden":[{"prefix":"app:","callsPerSecond":0,"nested":true}]`, "rules", "forbid", "app:", "--nested", "--json")
+	backup := filepath.Join(t.TempDir(), "backup.rdb")
+	m.ask("", "backup", backup)
+	m.ask("There are no rules.", append([]string{"rules", "remove", "--wait=60s"}, group...)...)
+	m.ask(`"rules":[]}`, "rules", "allow", "app:", "--json")
+	m.ask("", "import", "--settings", backup+".json")
+	m.ask(`"app:" and all longer prefixes`, "rules", "--wait=60s")
+	m.ask("the cluster has 4 partitions", "partitions", "4", "--wait", "1m")
+	wantSpread(1)
 	m.ask("Automatic rules are on.", "rules", "auto", "on")
 }
 
@@ -59,6 +74,7 @@ func TestRulesWrongUse(t *testing.T) {
 	for want, args := range map[string][]string{
 		"no prefix was given": {"add"}, "is empty": {"add", ""}, "overlap": {"add", "a", "ab"},
 		"patterns are not supported": {"add", "bull:*:id"}, "on or off": {"auto"},
+		"at least two": {"add", "--together", "a", "a"}, "specify one": {"forbid"},
 	} {
 		if code, _, errs := understudy(t, append([]string{"rules"}, args...)...); code != cli.ExitUsage || !strings.Contains(errs, want) {
 			t.Errorf("rules %q: exit code %d, want %q: %s", args, code, want, errs)

@@ -14,7 +14,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/cmd/internal/cli"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/server/status"
 	"github.com/understudy-kv/understudy/kv/wire"
@@ -35,29 +34,11 @@ subcommand, this command lists the rules.`
 	cmd.Example = `  understudy rules
   understudy rules add bull:mail: --dry-run
   understudy rules add bull:mail: rq: --wait
+  understudy rules add --together high celery low unacked
   understudy rules remove rq:
+  understudy rules forbid myapp:
   understudy rules auto on`
-	cmd.AddCommand(newRulesList(), newRulesAuto(),
-		newRulesEdit(directory.AddRules, &cobra.Command{
-			Use:   "add PREFIX...",
-			Short: "Keep the keys with each prefix in one partition",
-			Long: `Add a rule for each PREFIX, in all databases. The command checks that the keys
-fit into one partition, and the cluster then moves them in the background. It
-is safe to interrupt or repeat.
-
-` + prefixHelp + `
-
-Your rule replaces the automatic rules that it overlaps. The cluster never
-removes it, even if its keys fill a node.`,
-		}),
-		newRulesEdit(directory.RemoveRules, &cobra.Command{
-			Use:   "remove PREFIX...",
-			Short: "Spread the keys with each prefix over all partitions again",
-			Long: `Remove the rule of each PREFIX. No key is deleted. While automatic rules are on,
-the cluster chooses a busy prefix again.
-
-` + prefixHelp,
-		}))
+	cmd.AddCommand(newRulesList(), newRulesAuto(), newRulesAdd(), newRulesRemove(), newRulesForbid(), newRulesAllow())
 	return cmd
 }
 
@@ -66,30 +47,6 @@ func newRulesList() *cobra.Command {
 		until: untilRulesApply, readOnly: true,
 		do: func(ctx context.Context, r adminRun, _ []string) error { return r.showRules(ctx) },
 	}.command(&cobra.Command{Use: "list", Short: "List the rules with their estimated sizes"})
-}
-
-func newRulesEdit(kind directory.Kind, cmd *cobra.Command) *cobra.Command {
-	return adminCommand{
-		until: untilRulesApply,
-		parse: func(args []string) error {
-			if kind == directory.RemoveRules && len(args) > 0 {
-				return nil // their meaning depends on the existing rules
-			}
-			_, err := parseRules(args)
-			return err
-		},
-		do: func(ctx context.Context, r adminRun, args []string) error {
-			if kind == directory.RemoveRules {
-				args = quoteExisting(args, r.cluster.Map().Rules)
-			}
-			rules, err := parseRules(args)
-			if err != nil {
-				return cli.Usage(err)
-			}
-			warnOfLookalikes(r.errs, args, "give several arguments")
-			return r.editRules(ctx, directory.Command{Kind: kind, Rules: rules})
-		},
-	}.command(cmd)
 }
 
 func newRulesAuto() *cobra.Command {
@@ -109,8 +66,8 @@ func newRulesAuto() *cobra.Command {
 		Use:   "auto on|off",
 		Short: "Let the cluster choose rules by itself, or stop that",
 		Long: `With 'on', the cluster adds a rule for each prefix whose keys are often used
-together by scripts, transactions or moves. It drops such a rule only if the
-keys would fill a node.
+together by scripts, transactions or moves. It drops such a rule if it costs
+more than it saves, would fill a node, or has had no keys and calls for a day.
 
 'off' removes all automatic rules. To keep one, first add it yourself.`,
 	})
@@ -133,14 +90,14 @@ func parseRules(args []string) (ring.Rules, error) {
 	return ring.NewRules(list...)
 }
 
-// quoteExisting puts the arguments that name existing rules in quotes. A shell removes the quotes of a prefix that was copied from
-// the table of rules.
-func quoteExisting(args []string, rules ring.Rules) []string {
+// quoteExisting puts the arguments that name existing rules or bans in quotes. A shell removes the quotes of a prefix that was
+// copied from the table of rules.
+func quoteExisting(args []string, m ring.Map) []string {
 	args = slices.Clone(args)
 	for i, text := range args {
 		unescaped, _ := strconv.Unquote(`"` + text + `"`)
 		for _, prefix := range []string{text, unescaped} {
-			if _, exists := rules.Find(prefix); exists {
+			if _, exists := m.Rules.Find(prefix); exists || hasBan(m, prefix) {
 				args[i] = strconv.Quote(prefix)
 				break
 			}
@@ -167,12 +124,10 @@ func (r adminRun) editRules(ctx context.Context, c directory.Command) error {
 	}
 	var added []string
 	for rule := range c.Rules.All() {
-		switch _, exists := m.Rules.Find(rule.Prefix); {
-		case exists:
-		case c.Kind == directory.AddRules:
+		r.warnOfEdit(m, c.Kind, rule.Prefix)
+		_, exists := m.Rules.Find(rule.Prefix)
+		if (c.Kind == directory.AddRules && !exists) || (c.Kind == directory.GroupRules && next.RuleGroups != m.RuleGroups) {
 			added = append(added, rule.Prefix)
-		default:
-			fmt.Fprintf(r.errs, "understudy: there is no rule for %q\n", rule.Prefix)
 		}
 	}
 	preview, err := r.checkRuleRoom(ctx, next, added)
@@ -267,6 +222,16 @@ func (s rulesStatus) print(out io.Writer) error {
 		fmt.Fprintln(w, "There are no rules.")
 	}
 	printRules(w, s.Rules)
+	if len(s.Forbidden) > 0 {
+		fmt.Fprintln(w, "\nAutomatic rules are forbidden for:")
+	}
+	for _, ban := range s.Forbidden {
+		if ban.Nested {
+			fmt.Fprintf(w, "  %q and all longer prefixes\n", ban.Text)
+		} else {
+			fmt.Fprintf(w, "  %q\n", ban.Text)
+		}
+	}
 	if !s.Done && !s.DryRun {
 		fmt.Fprintf(w, "\n%s\nfollow the change with 'understudy rules --wait'\n", s.Pending)
 	}
@@ -284,6 +249,8 @@ func printRules(w io.Writer, rules []status.Rule) {
 			source = "automatic"
 		} else if r.State == status.RuleLeaving {
 			source = "-"
+		} else if r.Group != 0 {
+			source = fmt.Sprint("group-", r.Group)
 		}
 		if r.Partition != nil {
 			partition = fmt.Sprint(*r.Partition)

@@ -26,9 +26,10 @@ import (
 // appSettings are the settings on which applications depend. Unlike the replication factor, they suit a cluster of any size.
 type appSettings struct {
 	sentinelNames []string
-	rules         ring.Rules
-	autoRules     *bool          // nil if the backup has no such setting
-	redelivery    *kv.Redelivery // likewise
+	rules         admin.RuleEdits // only of a backup
+	clusterMap    ring.Map        // only of a cluster
+	autoRules     *bool           // nil if the backup has no such setting
+	redelivery    *kv.Redelivery  // likewise
 	// hasStored is false for the backup of an earlier release, which lacks the other fields.
 	hasStored     bool
 	eviction      eviction.Setting
@@ -42,7 +43,7 @@ func newAppSettings(saved admin.SettingsStatus) (s appSettings, err error) {
 	}
 	if saved.Rules != nil {
 		s.autoRules = &saved.Rules.Automatic
-		if s.rules, err = saved.Rules.Rules(); err != nil {
+		if s.rules, err = saved.Rules.Edits(); err != nil {
 			return s, fmt.Errorf("prefixRules: %w", err)
 		}
 	}
@@ -84,7 +85,7 @@ func readSavedSettings(path string) (appSettings, error) {
 func readClusterSettings(ctx context.Context, c *client.Client) (s appSettings, err error) {
 	m := c.Map()
 	s.sentinelNames, s.hasStored = m.Settings.MasterNames(), true
-	s.rules, s.redelivery = m.Rules, new(kv.Redelivery)
+	s.clusterMap, s.redelivery = m.Map, new(kv.Redelivery)
 	if m.Level >= kv.RedeliveryLevel {
 		result, err := runSettingOp(ctx, c, kv.Op{Kind: kv.GetRedelivery}, 0)
 		if err != nil {
@@ -143,8 +144,11 @@ func (s appSettings) missingFrom(cluster appSettings) string {
 	if s.notifications != 0 && s.notifications != cluster.notifications {
 		list = append(list, "notify-keyspace-events "+s.notifications.String())
 	}
-	if !cluster.rules.Includes(s.rules) {
-		list = append(list, "prefix rules "+s.rules.String())
+	names := map[directory.Kind]string{
+		directory.AddRules: "prefix rules ", directory.GroupRules: "the group of rules ", directory.ForbidRules: "the forbidden prefix ",
+	}
+	for _, edit := range s.rules.MissingFrom(cluster.clusterMap) {
+		list = append(list, names[edit.Kind]+edit.Rules.String())
 	}
 	return strings.Join(list, "; ")
 }
@@ -175,8 +179,8 @@ func (s appSettings) apply(ctx context.Context, c *client.Client, current appSet
 			return fmt.Errorf("redelivery: %w", err)
 		}
 	}
-	if !current.rules.Includes(s.rules) {
-		if _, err := c.Admin(ctx, directory.Command{Kind: directory.AddRules, Rules: s.rules}); err != nil {
+	for _, edit := range s.rules.MissingFrom(current.clusterMap) {
+		if _, err := c.Admin(ctx, edit); err != nil {
 			return fmt.Errorf("the prefix rules: %w", err)
 		}
 	}
