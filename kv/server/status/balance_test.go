@@ -90,6 +90,14 @@ func TestBalanceNotes(t *testing.T) {
 	}
 }
 
+func TestLargeClusterLimitsTheSearchesForRoom(t *testing.T) {
+	s := zonedCluster{strings.Repeat("-", 12), 256, 3, 380, ring.MatchedDirectory}.ledView(t, ring.BalanceOn).Survival()
+	checked := slices.DeleteFunc(s.Nodes, func(l Loss) bool { return l.Healing == unchecked })
+	if len(checked) != 1 || checked[0].Healing != noRoom {
+		t.Errorf("got the notes %q, want one loss without room", s.Notes)
+	}
+}
+
 // The ring alone would give node 1 more than it can hold once another node is gone.
 func TestPredictionsFollowBalancing(t *testing.T) {
 	for _, mode := range []ring.BalanceMode{ring.BalanceOn, ring.BalanceOff} {
@@ -97,7 +105,7 @@ func TestPredictionsFollowBalancing(t *testing.T) {
 		limitNode1(35)(&v)
 		next, _ := directory.Apply(v.Map, directory.Command{Kind: directory.Remove, Nodes: []ring.NodeID{6}})
 		after := v.Forecast(next).After.Memory[1]
-		healing, _ := v.healingWithout([]ring.NodeID{6})
+		healing := v.Survival().Nodes[5].Healing
 		if isOn := mode == ring.BalanceOn; (after.Data < after.Limit) != isOn || (healing == healsCompletely) != isOn {
 			t.Errorf("mode %d: a removal leaves %+v on node 1, and healing is %q", mode, after, healing)
 		}

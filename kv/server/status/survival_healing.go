@@ -27,6 +27,9 @@ const (
 	predictionWork = 600_000
 	workPerMember  = 150
 	workPerReplica = 8
+	// A search for other destinations takes searchWorkPerPair for each pair of a member and a partition, up to maxSearchWork.
+	searchWorkPerPair = 200
+	maxSearchWork     = 400_000
 )
 
 // predictHealing sets the Healing of each loss. It always checks the most demanding node and the most demanding zone.
@@ -51,8 +54,24 @@ func (v View) predictHealing(s *Survival, absent []ring.NodeID) {
 	affordable := max(predictionWork/max(work, 1), 1)
 	for _, list := range [][]Loss{s.Nodes, s.Zones} {
 		open := v.uncheckedByDemand(list)
-		for _, loss := range open[:min(len(open), affordable)] {
-			loss.Healing, loss.Withheld = v.healingWithout(slices.Concat(absent, loss.Nodes))
+		v.checkRoomToHeal(open[:min(len(open), affordable)], absent)
+	}
+}
+
+// checkRoomToHeal sets the Healing of losses. If copies do not fit, automatic balancing searches for other destinations. That is
+// costly to predict, so only the first of these losses are checked in a large cluster.
+func (v View) checkRoomToHeal(losses []*Loss, absent []ring.NodeID) {
+	unbalanced := v
+	unbalanced.Balance.Mode = ring.BalanceOff
+	searchWork, spent := min(searchWorkPerPair*len(v.Members)*v.Span(), maxSearchWork), 0
+	for _, loss := range losses {
+		dead := slices.Concat(absent, loss.Nodes)
+		switch healing, withheld := unbalanced.healingWithout(dead); {
+		case healing != noRoom || v.Balance.Mode != ring.BalanceOn:
+			loss.Healing, loss.Withheld = healing, withheld
+		case spent+searchWork <= predictionWork:
+			spent += searchWork
+			loss.Healing, loss.Withheld = v.healingWithout(dead)
 		}
 	}
 }
