@@ -148,6 +148,20 @@ func TestNewMapKeepsTheDirectoryPlacement(t *testing.T) {
 	}
 }
 
+func TestNewMapFollowsOnlyExceptionsAmongSurvivors(t *testing.T) {
+	left := survivors{1: at(1, 9), 2: {}, 3: {}, 4: {}}
+	m := mapOf(1, 2, 5)
+	m.Level = directory.BalanceLevel
+	byRing := must(directory.Goal(must(NewPlan(left.reports(m), ring.Map{})).Map.Map)).Owners[0]
+	spare := ring.Without([]ring.NodeID{1, 2, 3, 4}, byRing)[0]
+	m.Balance = ring.Balance{Mode: ring.BalanceOn, Exceptions: []ring.Exception{{From: byRing[0], To: 5}, {From: byRing[1], To: spare}}}
+
+	got := must(directory.Goal(must(NewPlan(left.reports(m), ring.Map{})).Map.Map))
+	if want := []ring.NodeID{byRing[0], spare, byRing[2]}; got.Balance.Mode != ring.BalanceOn || !slices.Equal(got.Owners[0], want) {
+		t.Errorf("the target is %d with %+v, want %d", got.Owners[0], got.Balance, want)
+	}
+}
+
 func TestStamp(t *testing.T) {
 	for want, clocks := range map[raft.Stamp][]int64{9: {1, 2, 3}, 51: {50, 1e18, 51}, 50: {0, 50, 51}} {
 		reports := survivors{1: at(1, 9), 4: {}, 5: {}}.reports(mapOf(1, 2, 3))

@@ -3308,6 +3308,38 @@
   bug: deletions never reach a follower that is left behind
   package: raft/peer
   checks: [TestOnlyDeletionsCauseSnapshotsForAFollowerThatIsLeftBehind]
+- id: BA01
+  bug: a filling node is relieved only when it is full
+  scenarios: [balanced-memory]
+  checks: [balance-relieves]
+- id: BA02
+  bug: balancing moves a cache that evicts
+  scenarios: [balanced-memory]
+  checks: [balance-rests]
+- id: BA03
+  bug: exceptions ignore zones
+  scenarios: [balanced-memory]
+  checks: [balance-is-safe]
+- id: BA04
+  bug: balancing continues while it is off
+  scenarios: [balanced-memory]
+  checks: [balance-rests]
+- id: BA05
+  bug: leaders chase a shifting load
+  scenarios: [balanced-leaders]
+  checks: [balance-rests]
+- id: BA06
+  bug: busy leaders are never spread
+  scenarios: [balanced-leaders]
+  checks: [balance-relieves]
+- id: BA07
+  bug: balancing overestimates the capacity of destinations
+  scenarios: [balanced-memory]
+  checks: [moves-leave-room]
+- id: BA08
+  bug: balancing undoes an operator's moves
+  scenarios: [balanced-memory]
+  checks: [balance-rests]
 - id: MC01
   bug: healing ignores its level
   scenarios: [healing-zones]

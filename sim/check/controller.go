@@ -323,6 +323,7 @@ func (c *Controller) StepsProposed(n Node, s directory.Steps) {
 	if s.Epoch != m.Epoch {
 		return
 	}
+	c.mustObeyOperator(s)
 	for _, next := range s.Members {
 		c.judgeMember(v, next)
 	}
@@ -336,6 +337,7 @@ func (c *Controller) StepsProposed(n Node, s directory.Steps) {
 	for i, move := range begun {
 		c.mustAvoidSlowNodes(v, move)
 		c.judgeMove(v, move)
+		c.mustKeepSpread(v, move)
 		c.mustLimitIncoming(v, move, begun[:i+1])
 		if i > 0 {
 			c.mustComeAfter(v, move.Partition, begun[i-1].Partition)
@@ -554,7 +556,12 @@ func (c *Controller) MapChanged(before, after ring.Map, by directory.Command) {
 	if active := slices.DeleteFunc(slices.Clone(after.Members), func(o ring.Member) bool { return o.State != ring.Active }); len(active) < after.Replicas {
 		c.directory.violate(CopiesKept, 0, "epoch %d has %d active members for a replication factor of %d", after.Epoch, len(active), after.Replicas)
 	}
+	c.mustTolerateAsMuch(after)
 	c.noteGoal(after)
+	if by.Steps.Balance != nil && slices.Equal(before.Members, after.Members) { // moves wait for more nodes, and not for more exceptions
+		goal := goalOf(after)
+		c.goals[goal] = min(c.goals[goal], c.goals[goalOf(before)])
+	}
 }
 
 func (c *Controller) noteGoal(m ring.Map) {

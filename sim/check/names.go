@@ -583,6 +583,18 @@ const (
 	//
 	// Healing and rebalancing fill no node beyond the documented share of its memory limit or disk space.
 	MovesLeaveRoom = "moves-leave-room"
+	// BalanceSafe: exceptions preserve failure tolerance.
+	//
+	// They keep the number of replicas and their spread over the zones, also while replicas move.
+	BalanceSafe = "balance-is-safe"
+	// BalanceRests: nothing moves needlessly.
+	//
+	// Even, light and shifting loads and caches move nothing, a steady load settles, and an operator's choices stay in force.
+	BalanceRests = "balance-rests"
+	// BalanceRelieves: filling and busy nodes are relieved.
+	//
+	// In a healed cluster, no single move of a replica or a leader remains that would clearly help the fullest or busiest node.
+	BalanceRelieves = "balance-relieves"
 	// WitnessesNeeded: a serving node that most nodes can reach is not marked down.
 	//
 	// The controller does not mark a node down if the node has been serving continuously and most other nodes hear its

@@ -6,7 +6,7 @@ import "github.com/understudy-kv/understudy/ring"
 const largeDirectory = 5
 
 // Settled checks the placement once the controller has nothing left to do. It does not use the code that computes the
-// placement.
+// placement, except to subtract the exceptions.
 func (d *Directory) Settled() {
 	m := d.newest
 	alive := func(o ring.Member) bool { return o.State == ring.Active && !dead(m, o) }
@@ -14,12 +14,16 @@ func (d *Directory) Settled() {
 	for _, member := range m.Members {
 		living, active = living+int(number(alive(member))), active+int(number(member.State == ring.Active))
 	}
-	held := map[ring.NodeID]int{}
+	// Exceptions depart from equal shares on purpose, so the shares are counted without them.
+	held, byRing := map[ring.NodeID]int{}, m
+	if len(m.Balance.Exceptions) > 0 {
+		byRing = ringPlacement(m)
+	}
 	for p := range m.Groups() {
 		owners, want := m.OwnersOf(p), min(m.Settings.Replicas, living)
 		switch {
 		case p < m.Partitions():
-			for _, id := range owners {
+			for _, id := range byRing.Owners[p] {
 				held[id]++
 			}
 		case p != ring.Directory: // a group beyond the partition count holds no keys

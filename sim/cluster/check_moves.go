@@ -19,6 +19,9 @@ import (
 // reportAge is how outdated a controller's knowledge of a node may be.
 const reportAge = 5 * time.Second
 
+// diskMargin is how many points fuller a node may consider its disk, because of its other files and its cautious estimates.
+const diskMargin = 15
+
 // A moveWatch holds what the check remembers of the past.
 type moveWatch struct {
 	run *run
@@ -42,6 +45,7 @@ func (r *run) watchMoves() {
 		return
 	}
 	w := &moveWatch{run: r, sizes: map[check.Group][]sizeSample{}, copies: map[int]int{}}
+	r.moves = w
 	r.world.Observe(sim.KindsOf(sim.Shown, sim.Sent), func(e *sim.Event) {
 		switch m := e.Message.(type) {
 		case Applied:
@@ -94,7 +98,7 @@ func (w *moveWatch) recentMemory(p int) sizeRange {
 
 // memoryPercent returns how much of its memory limit a server uses once the moves of a map are complete, before it drops any replica.
 func (w *moveWatch) memoryPercent(m ring.Map, id ring.NodeID) (held sizeRange) {
-	limit := w.run.memoryLimit(actors.NodeID(id), w.run.plan.Limits.Memory)
+	limit := w.run.limitOf(id)
 	for p := range m.Owners {
 		if limit > 0 && slices.Contains(m.Holders(p), id) {
 			held = held.plus(w.recentMemory(p))
@@ -163,11 +167,13 @@ func (w *moveWatch) checkRoom(m ring.Map, move ring.Move, id ring.NodeID) {
 		return owner.Down || owner.LeftBehind
 	})
 	hasRoom := func(o ring.NodeID) bool {
-		const diskMargin = 15 // for a node's other files, and its cautious estimates
 		isHealthy := w.run.runs(o) && w.run.world.Up(actors.NodeID(o)) && len(w.run.disks[actors.NodeID(o)].InForce()) == 0
 		return isHealthy && w.memoryPercent(m, o).most < healedPercent && w.diskPercent(m, o).most < healedPercent-diskMargin
 	}
+	isException := func(e ring.Exception) bool { return e.Partition == move.Partition && e.To == id && !e.Leads() }
 	switch {
+	case len(survivors) == len(move.To) && len(owners) == len(move.To) && slices.ContainsFunc(m.Balance.Exceptions, isException):
+		require("an exception", "memory limit or disk space", w.usedPercent(m, id), reservePercent)
 	case len(move.To) == len(owners) && slices.Contains(survivors, ring.Without(owners, move.To)[0]):
 		level := reservePercent
 		for _, o := range owners { // a move may relieve a fuller server

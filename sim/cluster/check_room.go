@@ -51,6 +51,11 @@ func (r *run) loadsOf(owners [][]ring.NodeID) loads {
 	return l
 }
 
+// limitOf returns the memory limit of a server.
+func (r *run) limitOf(id ring.NodeID) int {
+	return r.memoryLimit(actors.NodeID(id), r.plan.Limits.Memory)
+}
+
 func (r *run) runs(id ring.NodeID) bool { return slices.Contains(r.servers, actors.NodeID(id)) }
 
 // nothingFits reports whether replicas or keys have yet to move, and the memory limit leaves room for none of them.
@@ -77,24 +82,26 @@ func (r *run) nothingFits() bool {
 
 // replicaFits reports whether a server has room for a replica of partition p, beside the replicas that it has.
 func (r *run) replicaFits(m, goal ring.Map, p int, id ring.NodeID) bool {
-	limit, held := r.memoryLimit(actors.NodeID(id), r.plan.Limits.Memory), r.loadsOf(m.Owners)
+	limit, held := r.limitOf(id), r.loadsOf(m.Owners)
 	after := held[id] + r.partitionBytes(p)
+	// scaled returns the load that would make this server as full as another.
+	scaled := func(o ring.NodeID) int { return int(int64(held[o]) * int64(limit) / int64(max(r.limitOf(o), 1))) }
 	member, _ := m.Member(id)
 	leaving := ring.Without(m.Owners[p], goal.Owners[p])
 	needed := len(m.Owners[p]) < len(goal.Owners[p]) || slices.ContainsFunc(leaving, func(o ring.NodeID) bool {
 		owner, _ := m.Member(o)
 		return owner.State != ring.Active || !r.runs(o)
 	})
-	relieves := slices.ContainsFunc(leaving, func(o ring.NodeID) bool { return held[o] > after })
+	relieves := slices.ContainsFunc(leaving, func(o ring.NodeID) bool { return scaled(o) > after })
 	// A node knows its own load to within one percent.
-	isFull := func(n actors.NodeID) bool { return 100*held[ring.NodeID(n)] >= 101*limit }
+	isFull := func(n actors.NodeID) bool { return 100*scaled(ring.NodeID(n)) >= 101*limit }
 	isRequested := slices.ContainsFunc(leaving, func(o ring.NodeID) bool {
 		owner, _ := m.Member(o)
 		return owner.State != ring.Active
 	})
 	isLost := func(o ring.Member) bool { return o.State == ring.Active && !r.runs(o.ID) }
 	fillsLater := func(n actors.NodeID) bool {
-		other := held[ring.NodeID(n)]
+		other := scaled(ring.NodeID(n))
 		return ring.NodeID(n) != id && (100*other <= healedPercent*limit || other < min(r.loadsOf(goal.Owners)[id], limit))
 	}
 	switch {
@@ -122,7 +129,7 @@ func (r *run) keysCannotFit(m ring.Map) bool {
 	for _, k := range r.storedKeys() {
 		from, to := m.Owners[layout.Locate(k.key)], m.Owners[next.Locate(k.key)]
 		for _, id := range to {
-			limit := r.memoryLimit(actors.NodeID(id), r.plan.Limits.Memory)
+			limit := r.limitOf(id)
 			isCopied := layout.Locate(k.key) != next.Locate(k.key) && 100*k.bytes > longValuePercent*limit
 			gains := isCopied || !slices.Contains(from, id)
 			if gains && 100*(held[id]+k.bytes) > overshootPercent*limit {
@@ -138,7 +145,7 @@ func (r *run) keysCannotFit(m ring.Map) bool {
 // evenSharesCannotFit is [run.keysCannotFit] for a change that has not begun. It assumes that all partitions get the
 // same amount, because nobody can know more without reading every key.
 func (r *run) evenSharesCannotFit(m ring.Map) bool {
-	count, limit, total := m.Resize.Partitions, r.plan.Limits.Memory, 0
+	count, total := m.Resize.Partitions, 0
 	for p := range m.Owners {
 		total += r.partitionBytes(p)
 	}
@@ -158,12 +165,12 @@ func (r *run) evenSharesCannotFit(m ring.Map) bool {
 		after.add(owners[p], m.Partitions())
 	}
 	percent := reservePercent
-	isNearlyFull := func(o ring.Member) bool { return 100*held[o.ID] > reservePercent*limit }
+	isNearlyFull := func(o ring.Member) bool { return 100*held[o.ID] > reservePercent*r.limitOf(o.ID) }
 	if count > m.Partitions() && slices.ContainsFunc(active, isNearlyFull) {
 		percent = 100
 	}
 	return slices.ContainsFunc(m.Members, func(o ring.Member) bool {
-		return after[o.ID] > before[o.ID] && 100*total*after[o.ID] > percent*limit*count*m.Partitions()
+		return after[o.ID] > before[o.ID] && 100*total*after[o.ID] > percent*r.limitOf(o.ID)*count*m.Partitions()
 	})
 }
 

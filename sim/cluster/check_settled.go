@@ -210,6 +210,9 @@ func (r *run) describeMap() (lines []string) {
 	for _, move := range m.Moves {
 		lines = append(lines, fmt.Sprintf("  %s is moving from nodes %d to nodes %d since epoch %d", ring.GroupName(move.Partition), m.OwnersOf(move.Partition), move.To, move.Epoch))
 	}
+	if len(m.Balance.Exceptions) > 0 {
+		lines = append(lines, fmt.Sprintf("  the exceptions to the ring are %+v", m.Balance.Exceptions))
+	}
 	if m.Resize.Partitions != 0 {
 		lines = append(lines, fmt.Sprintf("  %d partitions were requested, with epoch %d; the logs have %v", m.Resize.Partitions, m.Resize.Epoch, r.layout()))
 	}

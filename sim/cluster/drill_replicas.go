@@ -50,7 +50,12 @@ var drills = map[plan.Drill]func(*drill){
 	plan.RuledReplacement: onFullCluster(ruledPrefix, (*fullCluster).replace),
 	plan.FullReplacement:  onFullCluster("full-", (*fullCluster).replace),
 	plan.PredictedLoss:    (*drill).losePredicted,
+	plan.UnevenBytes:      (*drill).balanceBytes,
+	plan.UnevenCalls:      (*drill).balanceCalls,
 }
+
+// placementDrills test where replicas and leaders are placed. They need no exact timing.
+var placementDrills = []plan.Drill{plan.PredictedLoss, plan.UnevenBytes, plan.UnevenCalls}
 
 // storeFaults are the faults that drills inject into state machines.
 type storeFaults struct {
@@ -85,7 +90,8 @@ const (
 func (r *run) runDrill() {
 	if name := r.plan.Drill; name != "" {
 		r.play([]step{{string(name), func(d *drill) {
-			if name.FillsCluster() || name == plan.PredictedLoss || d.needs(d.run.regular(), "two clients, and fast servers without small limits") {
+			if name.FillsCluster() || slices.Contains(placementDrills, name) ||
+				d.needs(d.run.regular(), "two clients, and fast servers without small limits") {
 				d.run.world.Note("drill: " + string(name))
 				drills[name](d)
 			}

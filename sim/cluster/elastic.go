@@ -80,6 +80,9 @@ func (r *run) found(members []ring.Member) (ring.Map, error) {
 		Replicas: p.Cluster.Replication, Grace: p.Elastic.Grace, ElectionTimeout: electionTimeout,
 	})
 	first.AutoGrow, first.AutoRules = p.Cluster.Auto, p.Cluster.Auto
+	if r.level >= directory.BalanceLevel { // otherwise the controller turns balancing on when it raises the level
+		first.Balance.Mode = ring.BalanceOn
+	}
 	return first, err
 }
 

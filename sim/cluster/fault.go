@@ -110,6 +110,9 @@ var injectors = map[plan.FaultKind]func(r *run, s *plan.Strike, n actors.NodeID)
 	plan.Lead:             (*run).lead,
 	plan.SwitchMaster:     (*run).switchMaster,
 	plan.Avoid:            (*run).avoid,
+	plan.MoveReplica:      (*run).moveReplica,
+	plan.MoveLeader:       (*run).moveLeader,
+	plan.PauseBalancing:   (*run).pauseBalancing,
 	plan.RollBack:         (*run).rollBack,
 	plan.Trial:            (*run).tryUpgrade,
 	plan.Upgrade:          (*run).upgrade,
@@ -211,11 +214,14 @@ func (r *run) annotate(s *plan.Strike, n actors.NodeID) {
 		text = "change a prefix rule"
 	case plan.ChangeDirectory:
 		text = "change the directory placement"
+	case plan.PauseBalancing:
+		text = fmt.Sprintf("turn balancing off for %v", s.For)
 	case plan.ChangeFactor:
 		text = fmt.Sprintf("%s to %d", s.Kind, s.Factor)
 	case plan.ChangePartitions:
 		text = fmt.Sprintf("%s to %d", s.Kind, s.Partitions)
-	case plan.Drain, plan.Remove, plan.Keep, plan.Replace, plan.LoseNode, plan.Upgrade, plan.Lead, plan.SwitchMaster:
+	case plan.Drain, plan.Remove, plan.Keep, plan.Replace, plan.LoseNode, plan.Upgrade, plan.Lead, plan.SwitchMaster,
+		plan.MoveReplica, plan.MoveLeader:
 		text = fmt.Sprintf("%s node %v", s.Kind, n)
 	}
 	r.world.Note(text)

@@ -11,12 +11,12 @@ import (
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim/check"
-	"github.com/understudy-kv/understudy/sim/plan"
 )
 
 // memoryLimits records the exceptions to the plan's memory limit.
 type memoryLimits struct {
 	lifted     bool // the limit is lifted on all servers
+	equalized  bool // the large servers have the usual limit
 	small      []actors.NodeID
 	smallLimit int
 }
@@ -28,8 +28,26 @@ func (r *run) memoryLimit(n actors.NodeID, usual int) int {
 		return 0
 	case slices.Contains(r.memory.small, n):
 		return r.memory.smallLimit
+	case r.isLarge(n):
+		return 2 * usual
 	}
 	return usual
+}
+
+func (r *run) isLarge(n actors.NodeID) bool {
+	return int(n) <= r.plan.Cluster.Large && !r.memory.equalized
+}
+
+// equalizeMemoryLimits empties the cluster and restarts the large servers with the usual limit, on which the checks of that
+// limit rely.
+func (r *run) equalizeMemoryLimits() {
+	if r.plan.Cluster.Large == 0 {
+		return
+	}
+	r.clearStores(check.MemoryLimited)
+	r.memory.equalized = true
+	r.restartRunning()
+	ifElastic((*run).checkSettled)(r)
 }
 
 func (r *run) movesWaitForRoom() bool {
@@ -56,6 +74,10 @@ func (r *run) liftMemoryLimits(lifted bool) {
 		return
 	}
 	r.memory.lifted = lifted
+	r.restartRunning()
+}
+
+func (r *run) restartRunning() {
 	for _, n := range r.servers {
 		if r.world.Up(n) {
 			r.world.Crash(n)
@@ -79,7 +101,7 @@ func (r *run) checkMovesFit() {
 	if len(value) < minDrillValue || r.plan.Cluster.Auto { // one more server would change an automatic partition count
 		return
 	}
-	if r.plan.Drill == plan.PredictedLoss { // the small server would decide every outcome
+	if slices.Contains(placementDrills, r.plan.Drill) { // the small server would decide every outcome
 		return
 	}
 	r.clearStores(check.MovesFit)

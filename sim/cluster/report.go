@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -177,12 +178,14 @@ func (r *run) ambientFaults() (list []Count) {
 
 // Marks returns the marks of everything that runs in a cluster, by package.
 func Marks() []actors.Mark {
-	return slices.Concat(peer.Marks(), journal.Marks(), snapshot.Marks(), node.Marks(), router.Marks(), backup.Marks(), archive.Marks())
+	return slices.Concat(peer.Marks(), journal.Marks(), snapshot.Marks(), node.Marks(), router.Marks(), backup.Marks(), archive.Marks(),
+		balanceMarks)
 }
 
 // marks counts the marks that were reached in this run, in the order of [Marks].
 func (r *run) marks() (list []Count) {
-	counts := r.world.Marks()
+	counts := map[string]int{markReplicaBalanced: r.balanced.replicas, markLeaderBalanced: r.balanced.leaders}
+	maps.Copy(counts, r.world.Marks())
 	for _, m := range Marks() {
 		if n := counts[m.Name]; n > 0 {
 			list = append(list, Count{m.Name, n})

@@ -43,7 +43,11 @@ func (r *run) fillPartitions() {
 		counts[p] = 1 + chance.IntN(maxFillValues)
 		for _, n := range r.holdersOf(p) {
 			held[n] += counts[p]
-			most = max(most, held[n])
+			if r.isLarge(n) {
+				most = max(most, (held[n]+1)/2)
+			} else {
+				most = max(most, held[n])
+			}
 		}
 	}
 	capacity := r.plan.Limits.Memory

@@ -95,6 +95,7 @@ func (d *drawing) drawSizes(s Scenario) {
 		Auto:       s.Cluster.Auto,
 		Zones:      d.size("zones", s.Cluster.Zones),
 		Fill:       d.size("fill", s.Cluster.Fill),
+		Large:      d.size("large", s.Cluster.Large),
 	}
 	d.plan.Cluster.Replication = min(d.size("replication", s.Cluster.Replication), d.plan.Cluster.Nodes)
 	d.counts = Range{d.plan.Cluster.Partitions, d.plan.Cluster.Partitions}
@@ -150,7 +151,11 @@ func (d *drawing) leaveOut(clock *Clock, machines *Hardware) {
 		{"run", func() { l.Run = 0 }},
 		{"mailbox", func() { l.Mailbox = 0 }},
 		{"session", func() { l.Session = 0 }},
-		{"memory", func() { l.Memory = 0 }},
+		{"memory", func() {
+			if d.plan.Cluster.Large == 0 { // unequal servers need a limit
+				l.Memory = 0
+			}
+		}},
 		{"feed", func() { l.Feed = 0 }},
 		{"tracked", func() { l.Tracked = 0 }},
 		{"scale", func() { l.Scale = 0 }},
@@ -370,13 +375,13 @@ func (d *drawing) complete(s *Strike, from *sim.Stream) {
 		s.By = from.Between(0, 2*maxJump) - maxJump
 		s.By *= jumpFactors[from.IntN(len(jumpFactors))]
 		s.Reverts = sometimes
-	case Avoid:
+	case Avoid, PauseBalancing:
 		s.Reverts = sometimes
 	case Transfer:
 		s.To = from.IntN(d.plan.Servers() + 1)
 	case ChangeMembers:
 		s.Voters, s.Learners = d.members(from)
-	case Corrupt, CorruptSnapshot, RotSnapshot, Misdirect, LoseSnapshot, StaleDisk, RollBack, Trial:
+	case Corrupt, CorruptSnapshot, RotSnapshot, Misdirect, LoseSnapshot, StaleDisk, RollBack, Trial, MoveReplica, MoveLeader:
 		s.Pick = from.Uint64()
 	case Join, Replace, LoseVolume:
 		if from.Chance(0.25) {

@@ -73,6 +73,14 @@ const (
 // PredictedLoss stops nodes and zones of an [Elastic] cluster for good, and compares the outcome with the prediction of status.
 const PredictedLoss Drill = "predicted-loss"
 
+// The drills for the automatic balancing of an [Elastic] cluster.
+const (
+	// UnevenBytes stores data that must stay where it is, and then data that fills one server.
+	UnevenBytes Drill = "uneven-bytes"
+	// UnevenCalls sends loads that must move no leader, and then a steady load on one server.
+	UnevenCalls Drill = "uneven-calls"
+)
+
 // The drills that fill the memory or the volumes of an [Elastic] cluster with an automatic partition count.
 const (
 	// FullGrowth adds one server or three.
@@ -98,7 +106,7 @@ var (
 	fullDrills    = []Drill{FullGrowth, UnevenGrowth, FullReplacement, RuledGrowth, RuledReplacement}
 	elasticDrills = append([]Drill{
 		Divergence, DamagedMemory, FailedTransfer, FailedMoves, EmptyMember, JoinBesideCopy, FollowMaster, SlowMaster, StallingMaster,
-		PredictedLoss,
+		PredictedLoss, UnevenBytes, UnevenCalls,
 	}, fullDrills...)
 )
 

@@ -197,6 +197,13 @@ const (
 	// Avoid asks the directory group to keep the roles of leader and Sentinel master away from a server. The server may
 	// be allowed again when the strike is lifted [Reverts].
 	Avoid FaultKind = "avoid"
+	// MoveReplica moves one of a server's replicas to another server by hand [Pick].
+	MoveReplica FaultKind = "move-replica"
+	// MoveLeader makes a server the preferred leader of one of its partitions [Pick].
+	MoveLeader FaultKind = "move-leader"
+	// PauseBalancing turns automatic balancing off, and may remove all exceptions to the ring [Reverts]. Balancing is
+	// turned on when the strike is lifted.
+	PauseBalancing FaultKind = "pause-balancing"
 )
 
 // kinds lists the kinds in the order in which the documentation lists them.
@@ -205,7 +212,7 @@ var kinds = []FaultKind{
 	SlowDisk, StickDisk, ExhaustFiles, FailSync, FailAppend, FailFile, FailRead, FillDisk, CrowdDisk, Corrupt, CorruptSnapshot, RotSnapshot,
 	Misdirect, LoseLog, LoseSnapshot, Wipe, StaleDisk, JumpClock, DriftClock, Transfer, ChangeMembers,
 	Join, Drain, Remove, Keep, Replace, LoseNode, LoseVolume, ChangeFactor, ChangePartitions, ChangeRules, Upgrade, RollBack, Trial,
-	ChangeUsers, Lead, SwitchMaster, Avoid, ChangeDirectory,
+	ChangeUsers, Lead, SwitchMaster, Avoid, ChangeDirectory, MoveReplica, MoveLeader, PauseBalancing,
 }
 
 // Kinds returns the kinds of fault in the order in which the documentation lists them.
@@ -426,7 +433,7 @@ var families = []struct {
 	{name: Members, kinds: []FaultKind{ChangeMembers}},
 	{name: Growth, kinds: []FaultKind{
 		Join, Drain, Remove, Keep, Replace, LoseNode, LoseVolume, ChangeFactor, ChangePartitions, ChangeRules, Upgrade, RollBack, Trial,
-		ChangeUsers, Lead, SwitchMaster, Avoid, ChangeDirectory,
+		ChangeUsers, Lead, SwitchMaster, Avoid, ChangeDirectory, MoveReplica, MoveLeader, PauseBalancing,
 	}},
 	{name: SmallSizes, conditions: "limits smaller than the production defaults",
 		off: func(p *Plan) { p.Limits = Limits{Bandwidth: p.Limits.Bandwidth, Queue: p.Limits.Queue} }},

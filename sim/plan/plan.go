@@ -70,6 +70,8 @@ type Cluster struct {
 	// Fill is the percentage of its memory limit, or else of its disk space, that the fullest server gets as data at the start.
 	// Partitions get unequal amounts.
 	Fill int `yaml:"fill,omitempty"`
+	// Large is how many of the first servers have twice the memory limit.
+	Large int `yaml:"large,omitempty"`
 }
 
 // LanesPerClient is how many operations one client has in flight. The lanes share the client's sessions, so commands of
@@ -123,6 +125,9 @@ type Work struct {
 	Evicting float64 `yaml:"evicting,omitempty"`
 	// Jobs is the rate of pushes and pops on queues with redelivery, as a share of the other commands.
 	Jobs float64 `yaml:"jobs,omitempty"`
+	// Skewed is the rate of additional reads of one leader's partitions, as a share of 100 per second. In a third of the plans,
+	// they turn to another leader every few seconds.
+	Skewed float64 `yaml:"skewed,omitempty"`
 	// Spanning is the share of pipelines on families of keys in several partitions, with commands on several keys.
 	Spanning float64 `yaml:"spanning,omitempty"`
 	// Transfers is the share of pipelines on accounts in several partitions, with transactions and scripts.
@@ -149,7 +154,7 @@ func (w *Work) shares(yield func(string, *float64) bool) {
 		yield("publishing", &w.Publishing) && yield("tracking", &w.Tracking) && yield("notifications", &w.Notifications) &&
 		yield("spanning", &w.Spanning) && yield("transfers", &w.Transfers) && yield("queues", &w.Queues) && yield("ordered", &w.Ordered) &&
 		yield("backups", &w.Backups) && yield("rising", &w.Rising) && yield("evicting", &w.Evicting) && yield("restores", &w.Restores) &&
-		yield("jobs", &w.Jobs)
+		yield("jobs", &w.Jobs) && yield("skewed", &w.Skewed)
 }
 
 // Typed returns the sum of the shares of commands that need more than strings.

@@ -60,9 +60,10 @@ type ClusterSize struct {
 	Replication Range `yaml:"replication"` // capped at the number of nodes
 	// Auto lets the cluster choose its partition count and its prefix rules after the start.
 	Auto bool `yaml:"auto"`
-	// Zones and Fill are the ranges of [Cluster.Zones] and [Cluster.Fill].
+	// Zones, Fill and Large are the ranges of [Cluster.Zones], [Cluster.Fill] and [Cluster.Large].
 	Zones Range `yaml:"zones"`
 	Fill  Range `yaml:"fill"`
+	Large Range `yaml:"large"`
 }
 
 // A Workload says what the clients do.
@@ -114,6 +115,9 @@ type Workload struct {
 	Evicting float64 `yaml:"evicting"`
 	// Jobs is the rate of pushes and pops on queues with redelivery, as a share of the other commands.
 	Jobs float64 `yaml:"jobs"`
+	// Skewed is the rate of additional reads of one leader's partitions, as a share of 100 per second. In a third of the plans,
+	// they turn to another leader every few seconds.
+	Skewed float64 `yaml:"skewed"`
 	// Spanning is the share of pipelines on families of keys in several partitions, with commands on several keys.
 	Spanning float64 `yaml:"spanning"`
 	// Transfers is the share of pipelines on accounts in several partitions, with transactions and scripts.
@@ -132,7 +136,7 @@ type Workload struct {
 func (w Workload) work() Work {
 	return Work{
 		Pause: w.Pause, Reads: w.Reads, Together: w.Together, Ahead: w.Ahead, Cancel: w.Cancel, Long: w.Long, Extended: w.Extended,
-		Streams: w.Streams, Dumps: w.Dumps,
+		Streams: w.Streams, Dumps: w.Dumps, Skewed: w.Skewed,
 		Types: w.Types, Expiring: w.Expiring, Blocking: w.Blocking, Scripts: w.Scripts, Sessions: w.Sessions, Databases: w.Databases,
 		Publishing: w.Publishing, Tracking: w.Tracking, Notifications: w.Notifications, Rising: w.Rising, Evicting: w.Evicting, Jobs: w.Jobs,
 		Spanning: w.Spanning, Transfers: w.Transfers, Queues: w.Queues, Ordered: w.Ordered, Backups: w.Backups, Restores: w.Restores,

@@ -107,6 +107,7 @@ func (s Scenario) validateRanges() error {
 		{"cluster.replication", s.Cluster.Replication, 1, maxReplication},
 		{"cluster.zones", s.Cluster.Zones, 0, MaxNodes},
 		{"cluster.fill", s.Cluster.Fill, 0, 100},
+		{"cluster.large", s.Cluster.Large, 0, MaxNodes},
 		{"workload.clients", s.Workload.Clients, 1, maxClients},
 		{"workload.keys", s.Workload.Keys, 1, maxKeys},
 	} {
@@ -116,6 +117,9 @@ func (s Scenario) validateRanges() error {
 	}
 	if s.Cluster.Fill.Max > 0 && s.Sizes.Memory.Max+s.Sizes.Volume.Max == 0 {
 		return badField("cluster.fill", "needs a memory limit or a volume size; add a line such as sizes: {memory: 200000}")
+	}
+	if s.Cluster.Large.Max > 0 && s.Sizes.Memory.Max == 0 {
+		return badField("cluster.large", "needs a memory limit; add a line such as sizes: {memory: 200000}")
 	}
 	return nil
 }
@@ -339,6 +343,7 @@ func (p Plan) validateNumbers() error {
 		{"cluster.replication", p.Cluster.Replication, 1, p.Cluster.Nodes},
 		{"cluster.zones", p.Cluster.Zones, 0, MaxNodes},
 		{"cluster.fill", p.Cluster.Fill, 0, 100},
+		{"cluster.large", p.Cluster.Large, 0, MaxNodes},
 		{"workload.clients", p.Work.Clients, 1, maxClients},
 		{"workload.keys", p.Work.Keys, 1, maxKeys},
 	} {

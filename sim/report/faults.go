@@ -84,6 +84,9 @@ var faultTexts = map[plan.FaultKind]func(plan.Strike) string{
 		return fmt.Sprintf("an operator asked for a replication factor of %d", s.Factor)
 	},
 	plan.ChangePartitions: tellResize,
+	plan.MoveReplica:      faultText("an operator moved a replica off %s"),
+	plan.MoveLeader:       faultText("an operator asked %s to lead a partition"),
+	plan.PauseBalancing:   func(s plan.Strike) string { return "an operator turned balancing off" + during(s) },
 	plan.ChangeDirectory:  func(plan.Strike) string { return "an operator changed the placement of the directory group" },
 	plan.ChangeRules:      func(plan.Strike) string { return "an operator added or removed a prefix rule" },
 	plan.ChangeUsers:      func(plan.Strike) string { return "an operator asked to add a user" },

@@ -45,7 +45,7 @@ func TestFaultTexts(t *testing.T) {
 		}
 		text := tell(plan.Strike{Kind: k, Struck: 7, After: 1, To: 9})
 		ofNode := k != plan.Split && k != plan.Swizzle && !k.OfClient() && k != plan.Join && k != plan.ChangeFactor && k != plan.ChangeUsers &&
-			k != plan.ChangePartitions && k != plan.ChangeRules && k != plan.ChangeDirectory
+			k != plan.ChangePartitions && k != plan.ChangeRules && k != plan.ChangeDirectory && k != plan.PauseBalancing
 		if strings.Contains(text, "%") || (ofNode && !strings.Contains(text, "node 7")) {
 			t.Errorf("%s: %q", k, text)
 		}

@@ -2,6 +2,7 @@ package report
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim/cluster"
@@ -45,6 +46,9 @@ func tellMap(c cluster.MapChange) (news []string) {
 	}
 	if after.Rules != before.Rules {
 		say("the prefix rules are %v", after.Rules)
+	}
+	if !slices.Equal(after.Balance.Exceptions, before.Balance.Exceptions) {
+		say("the exceptions to the ring are %+v", after.Balance.Exceptions)
 	}
 	switch z := after.Resize; {
 	case z.Epoch == before.Resize.Epoch || z.Epoch == 0:

@@ -128,6 +128,8 @@ func (c Config) Omissions() (list []Omission) {
 	}
 	add(p.Cluster.Zones > 0, "cluster.zones", needsSimulator)
 	add(p.Cluster.Fill > 0, "cluster.fill", needsSimulator)
+	add(p.Cluster.Large > 0, "cluster.large", needsSimulator)
+	add(p.Work.Skewed > 0, "workload.skewed", needsSimulator)
 	add(p.Drill != "", "drill "+string(p.Drill), needsInside)
 	add(p.Network.Duplicate > 0, "network.duplicate", "TCP delivers data once and in order")
 	add(p.Network.Reorder > 0, "network.reorder", "TCP delivers data once and in order")

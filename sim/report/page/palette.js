@@ -32,6 +32,7 @@ const faultGroups = {
   members: [
     'transfer', 'change-members', 'join', 'drain', 'remove', 'keep', 'replace', 'lose-node', 'lose-volume', 'change-factor',
     'change-rules', 'change-partitions', 'upgrade', 'roll-back', 'trial', 'change-users', 'lead', 'switch-master', 'avoid', 'change-directory',
+    'move-replica', 'move-leader', 'pause-balancing',
   ],
 }
 

@@ -58,6 +58,9 @@ var scenarioGroups = []struct {
 		"overloaded-clients", "small-thresholds", "small-logs", "working-memory", "heavy-writes", "dead-clients",
 		"evicting-caches", "evicting-moves",
 	}},
+	{"Balancing", []string{
+		"balanced-memory", "balanced-volumes", "balanced-leaders", "balancing-everything",
+	}},
 	{"Data types and commands", []string{
 		"all-types", "typed-pipelines", "large-commands", "expiring-keys", "expiry-and-clocks", "expiring-fields",
 		"blocking-pops", "lua-scripts", "streams", "databases", "restored-keys", "changing-users", "lost-replies", "moving-jobs",
