@@ -119,11 +119,12 @@ func (r *run) findScatteredGroup(m ring.Map, keys []storedKey) error {
 func (r *run) rulesCertainlyFit(m ring.Map, keys []storedKey) bool {
 	// An automatic rule may fill 75% of a server, and an operator's rule 90%. The cluster only estimates a rule's size.
 	const roomyPercent, estimateFactor = 75, 2
-	total, ruled, replicas := 0, 0, loads{}
+	total, ruled, replicas, held := 0, 0, loads{}, loads{}
 	owners := m.Owners[:m.Partitions()]
 	for p := range owners {
 		total += r.partitionBytes(p)
 		replicas.add(owners[p], 1)
+		held.add(owners[p], r.partitionBytes(p))
 	}
 	for rule := range m.Rules.All() {
 		for _, k := range keys {
@@ -133,7 +134,7 @@ func (r *run) rulesCertainlyFit(m ring.Map, keys []storedKey) bool {
 		}
 	}
 	mayOverfill := func(id ring.NodeID) bool {
-		n, after := actors.NodeID(id), min(total*replicas[id]/len(owners)+ruled, total)
+		n, after := actors.NodeID(id), min(held[id]+ruled, total)
 		memory := r.memoryLimit(n, r.plan.Limits.Memory)
 		lacksMemory := memory > 0 && 100*after > roomyPercent*memory
 		// A volume also holds the logs, a reserve, and a second copy of the data while a snapshot is replaced.
