@@ -50,7 +50,7 @@ func TestFlags(t *testing.T) {
 	keepCurrent(t, "configuration.md", "flags of serve", ofServe.String())
 
 	commands := func(row flagRow) string {
-		const many = 16
+		const many = 26
 		if len(users[row]) >= many {
 			return "Most commands"
 		}

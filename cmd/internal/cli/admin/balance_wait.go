@@ -57,14 +57,16 @@ func (r adminRun) runBalance(ctx context.Context) error {
 		r.waited = time.Since(began)
 		wasBusy := slices.ContainsFunc(v.Members, func(m ring.Member) bool { return v.Node(m).CallsPerSecond > 0 })
 		v, err = r.await(ctx, untilChanged(plan))
+		if err == nil && wasBusy {
+			cli.Sleep(ctx, measuringTime)
+			r.waited = time.Since(began)
+			v, err = r.await(ctx, untilChanged(plan))
+		}
 		if err == nil && plans == maxPlans && len(v.PlanBalance().Plan) > 0 {
 			err = fmt.Errorf("the cluster is still uneven after %d plans: repeat the command, or run 'understudy balance on'", plans)
 		}
 		if err != nil || plans == maxPlans {
 			return r.reportBalance(ctx, err, v, requested)
-		}
-		if wasBusy {
-			cli.Sleep(ctx, measuringTime)
 		}
 	}
 }
