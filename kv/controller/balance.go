@@ -82,37 +82,59 @@ func (r *round) except(changes []balance.Change) {
 	}
 }
 
-// isException reports whether an exception is the only reason to put a replica of partition p on a node.
+// balanceGrowth adds the exceptions that a higher partition count needs to the step that lets its keys move. The new replicas are
+// still empty then.
+func (r *round) balanceGrowth() {
+	if r.steps.Resize.Kind != directory.MoveKeys {
+		return
+	}
+	if goal, ok := balance.Grown(r.m, r.m.Resize.Partitions, r.statusOf); ok {
+		r.steps.Balance = &goal.Balance
+	}
+}
+
+// isException reports whether a plan or an operator is the only reason to put a replica of partition p on a node.
 func (r *round) isException(p int, id ring.NodeID) bool {
-	return !r.needsReplica(p) && slices.ContainsFunc(r.m.Balance.Exceptions, func(e ring.Exception) bool {
-		return e.Partition == p && e.To == id && !e.Leads()
-	})
+	isListed := slices.ContainsFunc(r.m.Balance.Exceptions, func(e ring.Exception) bool { return e.Partition == p && e.To == id && !e.Leads() })
+	return (isListed || r.balancing.history.HasPlanned(balance.Replica{Partition: p, Node: id})) && !r.needsReplica(p)
 }
 
 // withdrawStalled takes back an optional move that cannot begin, because its destination has filled or failed. The next plan
 // then starts from where the replicas really are. An operator's move keeps waiting.
-func (r *round) withdrawStalled(misplaced []group) {
+func (r *round) withdrawStalled() {
 	before := r.balancing.stalled
 	r.balancing.stalled = map[balance.Replica]time.Duration{}
 	if len(r.m.Moves)+len(r.steps.Moves) > 0 { // they may make the room
 		return
 	}
-	for _, g := range misplaced {
-		if g.p == ring.Directory || r.m.Spare(g.p) || r.needsReplica(g.p) {
-			continue
-		}
-		for _, id := range ring.Without(r.goal.Owners[g.p], g.owners) {
-			reason := r.cannotReceive(g.p, id)
-			if reason == "" || !r.mayWithdraw(g.p, id) {
+	for p := range r.m.Span() {
+		for _, id := range ring.Without(r.goal.Owners[p], r.m.Owners[p]) {
+			if r.needsReplica(p) || !r.mayWithdraw(p, id) {
 				continue
 			}
-			replica := balance.Replica{Partition: g.p, Node: id}
+			reason := r.cannotReceive(p, id)
+			if !slices.Contains(r.target(p), id) {
+				reason = "replicas have failed on its destination"
+			}
+			if reason == "" {
+				continue
+			}
+			replica := balance.Replica{Partition: p, Node: id}
 			r.balancing.stalled[replica] = before[replica] + r.elapsed
-			if before[replica] >= r.config.Stable/2 && r.steps.Balance == nil {
+			if before[replica] >= r.patience(p, id) && r.steps.Balance == nil {
 				r.withdraw(replica, reason)
 			}
 		}
 	}
+}
+
+// patience returns how long a planned replica may wait for its destination. The time is longer if the obstacle is likely to pass.
+func (r *round) patience(p int, id ring.NodeID) time.Duration {
+	n := r.nodes[id]
+	if n.available() && (n.uptime < r.config.Stable || r.evictsInAdvance(p, id) || r.m.Resizing()) {
+		return 6 * r.config.Stable
+	}
+	return r.config.Stable / 2
 }
 
 // mayWithdraw reports whether a plan is the reason for a replica. A plan may also have returned it to its place on the ring.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/eviction"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/ring"
@@ -227,5 +228,48 @@ func TestStalledMoveIsWithdrawnUnlessManual(t *testing.T) {
 		if isKept := len(w.m.Balance.Exceptions) > 0; isKept != isManual || w.copies > 0 {
 			t.Errorf("manual %v: %v after %d copies", isManual, w.m.Balance, w.copies)
 		}
+	}
+}
+
+func TestCacheMakesRoomForBacklog(t *testing.T) {
+	w := newBalancedModel(t, "aaaaaa", 0)
+	w.addBacklogs(1, 420)
+	report := w.alter
+	w.alter = func(s *wire.NodeStatus) {
+		report(s)
+		for i := range s.Replicas {
+			p, cache := wire.Partition(s.Replicas[i].Group), uint64(capacity)
+			for _, id := range w.m.Owners[p] {
+				fixed, held := w.controller.reservations[id].Bytes, w.m.PartitionsOf(id)
+				for _, other := range held {
+					fixed += w.extra[other]
+				}
+				if id != 1 { // which leaves the other nodes as full as possible
+					cache = min(cache, (950-min(950, fixed))/uint64(len(held)))
+				}
+			}
+			summary := &s.Replicas[i].Summary
+			summary.MemoryBytes += cache
+			summary.EvictableBytes, summary.Evicted, summary.Eviction = cache, 1, string((&eviction.Setting{Policy: eviction.AllKeysLRU}).AppendTo(nil))
+		}
+	}
+	w.settle()
+	if w.fullest() != 42 || w.copies != 1 || len(w.controller.reservations) > 0 {
+		t.Errorf("backlogs fill %d%% of a node after %d copies; reservations: %v", w.fullest(), w.copies, w.controller.reservations)
+	}
+}
+
+func TestGrowthCountsOnBalancing(t *testing.T) {
+	w := newModelOf(t, 1, "", "", "", "", "", "")
+	small := ring.Without([]ring.NodeID{1, 2, 3, 4}, w.m.Owners[0])[0]
+	w.setSizes(new(uint64(800)), map[ring.NodeID]uint64{small: 256})
+	answers := map[ring.NodeID]wire.NodeStatus{}
+	for _, member := range w.m.Members {
+		answers[member.ID] = w.status(actors.NodeID(member.ID), wire.StatusRequest{})
+	}
+	without := ResizeShortages(w.m, 16, answers)
+	w.setBalance(ring.BalanceOn)
+	if with := ResizeShortages(w.m, 16, answers); len(without) != 1 || len(with) != 0 {
+		t.Errorf("shortages without balancing: %v; with it: %v", without, with)
 	}
 }

@@ -103,6 +103,8 @@ type Controller struct {
 	handoverSince time.Duration
 	// reportedWithheld is what the node was last sent.
 	reportedWithheld Withheld
+	// reservations are sent with the next status requests.
+	reservations map[ring.NodeID]wire.Reservation
 
 	// The ID of a status request is the time at which it was sent, plus this random number.
 	idOffset  uint64
@@ -217,6 +219,7 @@ func (c *Controller) ask(ctx actors.Context) {
 	c.asking, c.askedAt = true, ctx.Now()
 	request := wire.StatusRequest{ID: c.idOffset + uint64(c.askedAt), Query: related.Query(c.rules.candidates)}
 	for _, member := range c.m.Members {
+		request.Reservation = c.reservations[member.ID]
 		ctx.Send(actors.Ref{Node: actors.NodeID(member.ID), Name: wire.Name}, request)
 	}
 	c.setTimer(ctx, c.config.Interval)
@@ -280,6 +283,7 @@ func (c *Controller) decide(ctx actors.Context) {
 		if r.steps.Balance == nil { // otherwise they would judge the room in an outdated goal
 			r.resize()
 			r.followRules()
+			r.balanceGrowth()
 		}
 	} else {
 		r.propose(directory.Command{Kind: directory.Bootstrap, Map: c.m})

@@ -22,6 +22,7 @@ const (
 // moveReplicas continues the moves in progress and starts new ones. It starts with the directory group, followed by the
 // groups with the fewest healthy replicas.
 func (r *round) moveReplicas() {
+	r.reservations = map[ring.NodeID]wire.Reservation{}
 	if old := r.outdated(); len(old) > 0 {
 		r.wait(wire.WholeCluster, "replicas cannot move while an older release is running on "+directory.NodeNames(old))
 		return
@@ -47,8 +48,9 @@ func (r *round) moveReplicas() {
 	}
 	if !r.statesChange && r.steps.Balance == nil && r.now-r.goalSince >= r.config.Debounce {
 		r.beginMoves(misplaced, incoming)
-		r.withdrawStalled(misplaced)
+		r.withdrawStalled()
 	}
+	r.reserveRoom(misplaced)
 	r.withheld = r.findWithheld(func(p int, id ring.NodeID) bool { return r.lacksRoom(p, id) != "" })
 }
 

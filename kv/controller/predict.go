@@ -93,7 +93,7 @@ func (r *round) assumeDropped(p int, id ring.NodeID) {
 // wouldWait reports whether a predicted move would lack room. A move that is exempt from [HealingShare] still has a memory limit.
 func (r *round) wouldWait(p int, id ring.NodeID) bool {
 	size := r.ledger.partitions[p].Memory
-	exceedsLimit := r.fullness(id, size) >= 1 && !r.evictsFor(id, size)
+	exceedsLimit := r.fullness(id, size) >= 1 && !r.evictsFor(id, size) && !r.evictsInAdvance(p, id)
 	return r.withholds(p, id) || (exceedsLimit && r.lacksRoom(p, id) != "")
 }
 

@@ -175,7 +175,7 @@ func ResizeShortages(m ring.Map, count int, answers map[ring.NodeID]wire.NodeSta
 	fillable := balance.OptionalShare
 	if count > m.Partitions() {
 		// The existing groups move to their places under the new count while the keys move.
-		placed := placedShares(m, count)
+		placed := placedShares(m, count, answers)
 		for _, member := range m.Members {
 			id, status := member.ID, answers[member.ID]
 			if placed != nil {
@@ -242,10 +242,14 @@ func sharesOf(m ring.Map, count int) map[ring.NodeID]float64 {
 }
 
 // placedShares is [sharesOf] for all groups in their target placement. It returns nil if too few members are up.
-func placedShares(m ring.Map, count int) map[ring.NodeID]float64 {
+func placedShares(m ring.Map, count int, answers map[ring.NodeID]wire.NodeStatus) map[ring.NodeID]float64 {
 	owners, err := ring.Place(ring.Config{Members: upMembers(m), Partitions: count, Replicas: m.Replicas})
 	if err != nil {
 		return nil
+	}
+	goal, ok := balance.Grown(m, count, func(id ring.NodeID) wire.NodeStatus { return answers[id] })
+	if ok && len(goal.Balance.Exceptions) > 0 {
+		owners = goal.Owners[:count]
 	}
 	held := map[ring.NodeID]int{}
 	for _, id := range slices.Concat(owners...) {

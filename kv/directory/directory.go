@@ -115,7 +115,7 @@ func Apply(m ring.Map, c Command) (ring.Map, *Refusal) {
 		return m, refusal
 	}
 	d.dropNewerFields()
-	d.dropLapsedExceptions(m)
+	d.dropLapsedExceptions(m, c)
 	d.updateAutoShrink(m, c)
 	d.updateMasterEpoch(m)
 	_, alive := activeMembers(d.Map)

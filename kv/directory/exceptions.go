@@ -17,6 +17,7 @@ type placement struct {
 	owners  [][]ring.NodeID
 	spread  zones.Spread
 	usable  map[ring.NodeID]bool // the active members that are not dead
+	heirs   map[ring.NodeID]ring.NodeID
 	inForce []ring.Exception
 	// dormant exceptions have no effect now. They may apply again when a dead or drained node returns.
 	dormant []ring.Exception
@@ -25,19 +26,18 @@ type placement struct {
 // newPlacement applies the exceptions of m to the ring's owners. A node that replaces another takes over its exceptions.
 func newPlacement(m ring.Map, byRing [][]ring.NodeID) *placement {
 	l := &placement{
-		m: m, byRing: byRing, owners: slices.Clone(byRing),
+		m: m, byRing: byRing, owners: slices.Clone(byRing), heirs: successors(m),
 		spread: zones.NewSpread(m.Members, byRing[:m.Span()]), usable: map[ring.NodeID]bool{},
 	}
 	members, alive := activeMembers(m)
 	for _, member := range members[:alive] {
 		l.usable[member.ID] = true
 	}
-	heirs := successors(m)
-	for _, stored := range m.Balance.Exceptions {
-		if e := inherited(stored, heirs); l.check(l.owners, e) == nil {
+	for _, e := range m.Balance.Exceptions {
+		if l.check(l.owners, inherited(e, l.heirs)) == nil {
 			l.apply(e)
 		} else {
-			l.dormant = append(l.dormant, stored)
+			l.dormant = append(l.dormant, e)
 		}
 	}
 	return l
@@ -47,7 +47,7 @@ func newPlacement(m ring.Map, byRing [][]ring.NodeID) *placement {
 func successors(m ring.Map) map[ring.NodeID]ring.NodeID {
 	heirs := map[ring.NodeID]ring.NodeID{}
 	for _, member := range m.Members {
-		if member.Replaces != 0 && member.State == ring.Active {
+		if old, _ := m.Member(member.Replaces); old.State != ring.Active && member.State == ring.Active {
 			heirs[member.Replaces] = member.ID
 		}
 	}
@@ -89,7 +89,10 @@ func (l *placement) check(partitions [][]ring.NodeID, e ring.Exception) error {
 	return nil
 }
 
+// apply puts an exception in force. It keeps the IDs of nodes that are being replaced, because the replacement may be canceled.
 func (l *placement) apply(e ring.Exception) {
+	l.inForce = append(l.inForce, e)
+	e = inherited(e, l.heirs)
 	owners := slices.Clone(l.owners[e.Partition])
 	if e.Leads() {
 		owners[slices.Index(owners, e.To)] = owners[0]
@@ -98,7 +101,6 @@ func (l *placement) apply(e ring.Exception) {
 		owners[slices.Index(owners, e.From)] = e.To
 	}
 	l.owners[e.Partition] = owners
-	l.inForce = append(l.inForce, e)
 }
 
 // Except returns the balance with which the [Goal] of m has the given changes, or why a change is not possible. Each change
@@ -122,13 +124,20 @@ func Except(m ring.Map, changes []ring.Exception) (ring.Balance, error) {
 		}
 		l.apply(change)
 		l.shorten(change.Partition)
+		l.dormant = slices.DeleteFunc(l.dormant, func(e ring.Exception) bool { return e.Partition == change.Partition && e.To == change.From })
+	}
+	if len(changes) == 0 {
+		l.keepMovedReplicas()
+	}
+	if len(l.inForce) > ring.MaxExceptions { // room matters more than load
+		l.inForce = slices.DeleteFunc(l.inForce, func(e ring.Exception) bool { return e.Leads() && !e.Manual })
 	}
 	if len(l.inForce) > ring.MaxExceptions {
 		return m.Balance, fmt.Errorf("the placement is limited to %d exceptions: remove some first", ring.MaxExceptions)
 	}
 	// Dormant exceptions come first, so that no later exception can make them apply.
 	dormant := slices.DeleteFunc(l.dormant, func(e ring.Exception) bool {
-		return l.check(l.byRing, inherited(e, successors(m))) == nil
+		return l.check(l.byRing, inherited(e, l.heirs)) == nil
 	})
 	if len(l.usable) == len(m.Members) || len(dormant)+len(l.inForce) > ring.MaxExceptions {
 		dormant = nil
@@ -136,11 +145,30 @@ func Except(m ring.Map, changes []ring.Exception) (ring.Balance, error) {
 	return ring.Balance{Mode: m.Balance.Mode, Exceptions: slices.Concat(dormant, l.inForce)}, nil
 }
 
+// keepMovedReplicas keeps a replica in place when the node from which it has moved leaves the ring. The ring chooses a substitute
+// for that node, but the partition has lost nothing.
+func (l *placement) keepMovedReplicas() {
+	for _, e := range l.dormant {
+		p := e.Partition
+		if e.Leads() || l.usable[e.From] || p >= l.m.Span() || !l.m.Owns(e.To, p) {
+			continue
+		}
+		for _, substitute := range ring.Without(l.owners[p], l.m.Holders(p)) {
+			e.From = substitute
+			if slices.Contains(l.byRing[p], substitute) && l.check(l.owners, e) == nil {
+				l.apply(e)
+				l.shorten(p)
+			}
+		}
+	}
+}
+
 // shorten replaces the exceptions of partition p with the fewest that result in the same owners and leader.
 func (l *placement) shorten(p int) {
 	var lead ring.Exception
 	isManual := map[ring.NodeID]bool{}
 	for _, e := range l.inForce {
+		e = inherited(e, l.heirs)
 		switch {
 		case e.Partition != p:
 		case e.Leads():
@@ -168,11 +196,12 @@ func (l *placement) shorten(p int) {
 	}
 }
 
-// dropLapsedExceptions removes the exceptions that a command has made meaningless. The argument is the map before that command.
-func (d *draft) dropLapsedExceptions(before ring.Map) {
+// dropLapsedExceptions removes the exceptions that the command c has made meaningless.
+func (d *draft) dropLapsedExceptions(before ring.Map, c Command) {
 	exceptions := d.Balance.Exceptions
 	d.Balance.Exceptions = nil
-	if len(exceptions) == 0 || d.Partitions() != before.Partitions() { // the partitions hold other keys now
+	getOtherKeys := d.Span() != before.Span() && c.Steps.Balance == nil
+	if len(exceptions) == 0 || getOtherKeys {
 		return
 	}
 	heirs := successors(before)

@@ -123,6 +123,9 @@ func TestExceptionsFollowTheirNodes(t *testing.T) {
 
 	replaced, _ := Apply(m, Command{Kind: Join, Member: ring.Member{Nonce: 1, Replaces: to, Zone: m.Members[to-1].Zone}})
 	replaced = reconciled(t, replaced, Steps{Members: []ring.Member{{ID: 7}, {ID: to, State: ring.Removing}}})
+	if kept, _ := Apply(excepted(t, replaced), Command{Kind: Keep, Nodes: []ring.NodeID{to}}); kept.Balance.Exceptions[0].To != to {
+		t.Errorf("a canceled replacement leaves %v", kept.Balance)
+	}
 	replaced, _ = Goal(replaced)
 	removed := reconciled(t, replaced, Steps{Forget: []ring.NodeID{to}})
 	if replaced.Owners[0][0] != 7 || goalOwners(removed)[0][0] != 7 {
@@ -131,8 +134,20 @@ func TestExceptionsFollowTheirNodes(t *testing.T) {
 
 	resized := draft{m}
 	resized.Layout.Count = 8
-	resized.dropLapsedExceptions(m)
+	resized.dropLapsedExceptions(m, Command{})
 	if len(resized.Balance.Exceptions) > 0 {
 		t.Errorf("another partition count keeps %v", resized.Balance)
+	}
+}
+
+func TestMovedReplicaStaysWhenItsSourceLeaves(t *testing.T) {
+	plain := balancingMap(t, "aaaaaa", 3)
+	from := plain.Owners[0][0]
+	for _, to := range ring.Without([]ring.NodeID{1, 2, 3, 4, 5, 6}, plain.Owners[0]) {
+		m, _ := Goal(excepted(t, plain, ring.Exception{From: from, To: to}))
+		m, _ = Apply(m, Command{Kind: Drain, Nodes: []ring.NodeID{from}})
+		if owners := goalOwners(excepted(t, m))[0]; !slices.Contains(owners, to) {
+			t.Errorf("the replica on node %d moves on: %v", to, owners)
+		}
 	}
 }

@@ -5,7 +5,10 @@ import (
 	"slices"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv/controller"
+	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/peer"
+	"github.com/understudy-kv/understudy/ring"
 )
 
 // Under a policy of eviction, a node divides the memory that its other data leaves free among its replicas. All get the
@@ -25,9 +28,27 @@ func (n *Node) evictableChanged(ctx actors.Context, m peer.EvictableMemory) {
 	n.checkMemory(ctx)
 }
 
+// reserve adopts a controller's reservation.
+func (n *Node) reserve(ctx actors.Context, from actors.Ref, r wire.Reservation) {
+	_, isMember := n.config.Map.Member(ring.NodeID(from.Node))
+	if isMember && from.Name == controller.Name && n.recovered && r != n.reservation {
+		n.reservation = r
+		n.checkMemory(ctx)
+	}
+}
+
+// reservedBytes returns the part of the reserved replica that has not arrived yet.
+func (n *Node) reservedBytes() int {
+	bytes := int(min(n.reservation.Bytes, uint64(n.config.MaxMemory)))
+	if i, hosted := n.find(wire.Group(n.reservation.Partition)); hosted {
+		return max(bytes-n.peers[i].memoryBytes, 0)
+	}
+	return bytes
+}
+
 // updateQuota determines this node's quota, and reports whether it has changed noticeably.
 func (n *Node) updateQuota() (changed bool) {
-	old, a := n.capacity.Quota, quotaOf(n.peers, n.config.MaxMemory)
+	old, a := n.capacity.Quota, quotaOf(n.peers, n.config.MaxMemory, n.reservedBytes())
 	moved := max(a.Bytes-old.Bytes, old.Bytes-a.Bytes) >= n.memoryStep() || a.Bytes == 0
 	if a == old || (!moved && a.Rules == old.Rules && a.Suffices == old.Suffices) {
 		return false
@@ -36,8 +57,9 @@ func (n *Node) updateQuota() (changed bool) {
 	return true
 }
 
-// quotaOf returns the quota of a node with the given replicas and memory limit.
-func quotaOf(peers []hostedPeer, limit int) (a peer.Quota) {
+// quotaOf returns the quota of a node with the given replicas and memory limit. Eviction keeps the reserved bytes free,
+// but no write is refused for them.
+func quotaOf(peers []hostedPeer, limit, reserved int) (a peer.Quota) {
 	largest := -1
 	for _, p := range peers { // an unused group may have outdated rules, but it is empty
 		if p.memoryBytes > largest && p.memoryBytes > 0 && !p.evictable.Stopped {
@@ -59,7 +81,7 @@ func quotaOf(peers []hostedPeer, limit int) (a peer.Quota) {
 	}
 	a.WriteBytes = limit - limit/evictionHeadroom
 	room := a.WriteBytes - fixed
-	a.Bytes, a.Suffices = levelOf(sizes, max(room, 0)), room > 0 || (fixed < limit && evictable > 0)
+	a.Bytes, a.Suffices = levelOf(sizes, max(room-reserved, 0)), room > 0 || (fixed < limit && evictable > 0)
 	return a
 }
 

@@ -57,6 +57,7 @@ type Node struct {
 	coordination    coordination
 	full            peer.FullNodes
 	quotas          peer.Quotas
+	reservation     wire.Reservation // the newest from a controller
 	cache           cacheWatch
 	nextFullWarning time.Duration
 	strandedSince   time.Duration // see stranded.go
@@ -197,6 +198,7 @@ func (n *Node) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 	case message.TransferRequest:
 		n.takeOver(ctx, from, m)
 	case wire.StatusRequest:
+		n.reserve(ctx, from, m.Reservation)
 		n.receiveStatusRequest(ctx, asker{from, m.ID, m.Query})
 	case message.Status:
 		n.receiveStatus(ctx, from, m)

@@ -3,7 +3,7 @@ package wire
 import (
 	"cmp"
 	"math"
-	"slices"
+	"sort"
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
@@ -101,12 +101,22 @@ type StatusRequest struct {
 	ID uint64
 	// Query is an encoded list of prefixes. Leaders report their sizes, in addition to the sizes of the cluster's rules.
 	Query string
+	// Reservation replaces the node's previous reservation. It is ignored unless the request comes from a controller.
+	Reservation Reservation
+}
+
+// A Reservation asks a node to evict keys until a replica of the given size fits. The zero value asks for nothing.
+type Reservation struct {
+	Partition int
+	Bytes     uint64
 }
 
 // AppendTo appends the encoding of q to b.
 func (q StatusRequest) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 1, q.ID)
-	return field.AppendBytes(b, 2, []byte(q.Query))
+	b = field.AppendBytes(b, 2, []byte(q.Query))
+	b = field.AppendNumber(b, 3, uint64(q.Reservation.Partition))
+	return field.AppendNumber(b, 4, q.Reservation.Bytes)
 }
 
 // DecodeStatusRequest is the inverse of [StatusRequest.AppendTo].
@@ -118,6 +128,10 @@ func DecodeStatusRequest(b []byte) (q StatusRequest, err error) {
 			q.ID = d.Uint()
 		case 2:
 			q.Query = d.Text(message.MaxReportBytes)
+		case 3:
+			q.Reservation.Partition = d.Int(ring.Slots - 1)
+		case 4:
+			q.Reservation.Bytes = d.Uint()
 		}
 	}
 	return q, d.Err("status request")
@@ -248,9 +262,7 @@ func (s NodeStatus) Replica(p int) (message.Status, bool) {
 	if p == ring.Directory {
 		return s.Directory, s.Directory.Group != 0
 	}
-	i, found := slices.BinarySearchFunc(s.Replicas, Group(p), func(r message.Status, g raft.GroupID) int {
-		return cmp.Compare(r.Group, g)
-	})
+	i, found := sort.Find(len(s.Replicas), func(i int) int { return cmp.Compare(Group(p), s.Replicas[i].Group) })
 	if !found {
 		return message.Status{}, false
 	}

@@ -28,6 +28,8 @@ type Node struct {
 	ID ring.NodeID
 	// Capacity is zero if the node has no limit, or has not answered. See [Capacity].
 	Capacity uint64
+	// LimitedByDisk reports that the disk determines the capacity.
+	LimitedByDisk bool
 	// Ready reports that the node can receive replicas.
 	Ready bool
 	// Full reports that the node has reached its memory limit.
@@ -91,7 +93,10 @@ func Exceptions(changes []Change) (list []ring.Exception) {
 const whole = 1000
 
 // unlimited is the capacity of a node without a limit.
-const unlimited = 1 << 50
+const unlimited = 1 << 44
+
+// maxShare limits the shares that are multiplied by a capacity, so that the product cannot overflow.
+const maxShare = 100 * whole
 
 func (n Node) capacity() int64 { return int64(min(cmp.Or(n.Capacity, unlimited), unlimited)) }
 

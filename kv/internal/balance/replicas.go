@@ -51,6 +51,9 @@ func (c Cluster) reachable() (reachable Cluster, differs bool) {
 			differs = true
 		}
 	}
+	for node, n := range c.Nodes { // what room such a node has is meant for the replicas that it awaits
+		c.Nodes[node].Ready = n.Ready && !lacksRoom(n.ID)
+	}
 	return c, differs
 }
 
@@ -143,10 +146,11 @@ func (r *replicaPlan) worthwhile(node int) []int64 {
 			gain = min(gain, max(share, 1))
 		}
 	}
+	lower := min(r.share(node)-gain, maxShare)
 	if r.overbooked[node] {
-		return []int64{r.room.ceiling - 1, r.share(node) - gain}
+		return []int64{r.room.ceiling - 1, lower}
 	}
-	return []int64{r.share(node) - gain}
+	return []int64{lower}
 }
 
 func (r *replicaPlan) hasReadyNodeBelow(share int64) bool {
@@ -179,7 +183,7 @@ func (r *replicaPlan) movesOf(list []move, it item, earlier []move) []move {
 		}
 		cost := int64(1)
 		if !r.holds(to, it.partition) {
-			cost += bytes * r.Nodes[to].share(r.room.unevictable[to]+it.size) / whole / 8 // an emptier node is better
+			cost += bytes * min(r.Nodes[to].share(r.room.unevictable[to]+it.size), maxShare) / whole / 8 // an emptier node is better
 		}
 		if isHeld {
 			cost += bytes

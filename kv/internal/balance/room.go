@@ -9,8 +9,8 @@ const (
 	OptionalShare = 0.9
 	// HealingShare limits automatic moves while a node is dead.
 	HealingShare = 0.85
-	// EvictingShare limits the moves to a node that then evicts keys. Eviction keeps a node just below its limit, so it never
-	// makes room in advance.
+	// EvictingShare limits the moves to a node that then evicts keys. Eviction keeps a node just below its limit, and makes
+	// room in advance only for a larger replica.
 	EvictingShare = 1.15
 )
 
@@ -39,8 +39,8 @@ func (r room) fits(p, node int) bool {
 	if c.holds(node, p) {
 		return true
 	}
-	total := n.share(r.total[node] + c.bytes(p))
-	hasRoom := total < OptionalShare*whole || (c.Evicts && total < EvictingShare*whole)
+	makesRoom := c.Evicts && !n.LimitedByDisk && n.share(r.unevictable[node]+c.bytes(p)) < EvictingShare*whole
+	hasRoom := makesRoom || n.share(r.total[node]+c.bytes(p)) < OptionalShare*whole
 	return hasRoom && n.share(r.unevictable[node]+c.unevictable(p)) < r.ceiling
 }
 

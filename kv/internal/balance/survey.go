@@ -20,15 +20,24 @@ func Survey(m, goal ring.Map, statusOf func(ring.NodeID) wire.NodeStatus) Cluste
 	for _, member := range m.Members {
 		s := statusOf(member.ID)
 		n := Node{ID: member.ID, Capacity: Capacity(s), Full: s.Full}
+		n.LimitedByDisk = n.Capacity != s.MaxMemory
 		n.Ready = serves(member, s) && member.State == ring.Active && s.Disk.State < wire.DiskFull
 		n.KeepsReplicas = keysMove || isCrowdedOut(s)
 		n.KeepsLeaders = keysMove || s.Scanned
 		c.Nodes = append(c.Nodes, n)
 	}
+	// Eviction follows only the memory limit, so it does not protect a disk that fills first.
+	diskFillsFirst := !c.Evicts && slices.ContainsFunc(c.Nodes, func(n Node) bool { return n.LimitedByDisk })
 	at := c.positions()
 	weights := PartitionWeights(m, ReplicaWeights(m, statusOf))
 	for p := range m.Span() {
 		partition := Partition{Owners: goal.Owners[p], Holders: m.Holders(p), Bytes: weights[p].Memory, Evictable: weights[p].Evictable}
+		if diskFillsFirst {
+			partition.Evictable = 0
+		}
+		if keysMove && !m.ChangingRules() { // see Grown
+			partition.Pinned = slices.Clip(partition.Owners)
+		}
 		if next := partition.observe(m, p, statusOf); next != partition.Leader { // their calls are about to change
 			c.Nodes[at[partition.Leader]].KeepsLeaders = true
 			c.Nodes[at[next]].KeepsLeaders = true
@@ -45,9 +54,14 @@ func Survey(m, goal ring.Map, statusOf func(ring.NodeID) wire.NodeStatus) Cluste
 
 // Predict returns m and its goal with the replicas that automatic balancing would move or redirect next.
 func Predict(m, goal ring.Map, statusOf func(ring.NodeID) wire.NodeStatus) (ring.Map, ring.Map) {
+	return replan(m, goal, func(m, goal ring.Map) Cluster { return Survey(m, goal, statusOf) })
+}
+
+// replan returns m and its goal after a few plans for replicas.
+func replan(m, goal ring.Map, survey func(m, goal ring.Map) Cluster) (ring.Map, ring.Map) {
 	const maxPlans = 4
 	for plans := 0; plans < maxPlans && m.Balance.Mode == ring.BalanceOn; plans++ {
-		changes := planReplicas(Survey(m, goal, statusOf))
+		changes := planReplicas(survey(m, goal))
 		if len(changes) == 0 {
 			break
 		}

@@ -1,0 +1,41 @@
+package balance
+
+import (
+	"slices"
+
+	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// Grown returns the target placement that m should have while it grows to count partitions, with the exceptions that smaller
+// nodes will need. It assumes that the keys will be spread evenly. It reports false if balancing is off, or if there is no such
+// placement.
+func Grown(m ring.Map, count int, statusOf func(ring.NodeID) wire.NodeStatus) (ring.Map, bool) {
+	if m.Balance.Mode != ring.BalanceOn || count <= m.Span() {
+		return m, false
+	}
+	present := Survey(m, m, statusOf)
+	var even Partition
+	for _, p := range present.Partitions {
+		even.Bytes += p.Bytes / uint64(count)
+		even.Evictable += p.Evictable / uint64(count)
+	}
+	m.Layout, m.Resize = ring.Layout{Count: count}, ring.Resize{}
+	m.Owners = slices.Concat(m.Owners, make([][]ring.NodeID, max(count-len(m.Owners), 0)))
+	// The other exceptions keep large replicas off small nodes until their keys have been spread.
+	m.Balance.Exceptions = slices.DeleteFunc(slices.Clone(m.Balance.Exceptions), func(e ring.Exception) bool { return e.Manual || e.Leads() })
+	goal, err := directory.Goal(m)
+	if err != nil {
+		return m, false
+	}
+	_, goal = replan(m, goal, func(m, goal ring.Map) Cluster {
+		c := Cluster{Map: m, Nodes: present.Nodes, Evicts: present.Evicts}
+		for _, owners := range goal.Owners[:count] {
+			even.Owners = owners
+			c.Partitions = append(c.Partitions, even)
+		}
+		return c
+	})
+	return goal, true
+}
