@@ -52,6 +52,14 @@ func (r *round) planBalance() []balance.Change {
 		planned.Ready = planned.Ready && !isUnstable && r.now >= n.noReplicasUntil
 		planned.KeepsLeaders = planned.KeepsLeaders || n.uptime < r.config.Stable || r.now < n.noLeadersUntil
 	}
+	for rule := range r.m.Layout.Rules.All() {
+		_, isWanted := r.m.Rules.Find(rule.Prefix)
+		isLeaving := !r.m.Resizing() && (!isWanted || r.rules.review.Doubts(rule))
+		if isLeaving { // its keys will soon be spread anyway
+			p := &c.Partitions[r.m.Partition(rule.Slot)]
+			p.Pinned = slices.Concat(p.Pinned, p.Holders)
+		}
+	}
 	if b.history.IsDue(r.now) {
 		b.history.Record(r.now, c)
 	}

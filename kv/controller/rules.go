@@ -90,6 +90,9 @@ func (r *round) followRules() {
 		step.Rules = placed
 	case !r.m.Resizing() && placed != r.m.Layout.Rules, s.LacksRoom && !r.m.Reversing() && placed != r.m.Resize.Rules:
 		*step = directory.ResizeStep{Kind: directory.PlaceRules, Rules: placed}
+		if r.m.Balance.Mode == ring.BalanceOn && !r.m.Resizing() {
+			r.steps.Balance = new(balance.Anticipate(r.m, r.goal, s.Project(placed), r.statusOf))
+		}
 	}
 }
 

@@ -64,7 +64,9 @@ type replicaPlan struct {
 	room   room
 	at     map[ring.NodeID]int
 	spread zones.Spread
-	// overbooked marks the nodes that have no room for all the replicas they have yet to receive.
+	// awaits marks the nodes that have yet to receive a replica.
+	awaits []bool
+	// overbooked marks the nodes that have no room for all such replicas.
 	overbooked []bool
 
 	// The remaining fields belong to one search.
@@ -75,7 +77,8 @@ type replicaPlan struct {
 }
 
 func newReplicaPlan(c Cluster) *replicaPlan {
-	r := &replicaPlan{Cluster: c, room: c.room(), at: c.positions(), spread: c.spread(), overbooked: make([]bool, len(c.Nodes))}
+	r := &replicaPlan{Cluster: c, room: c.room(), at: c.positions(), spread: c.spread()}
+	r.awaits, r.overbooked = make([]bool, len(c.Nodes)), make([]bool, len(c.Nodes))
 	r.packing = packing{used: c.sums(c.unevictable), items: make([][]item, len(c.Nodes)), options: r.movesOf, isFeasible: r.room.hasOrder}
 	r.leastPrice = 1
 	for node, n := range c.Nodes {
@@ -93,6 +96,7 @@ func newReplicaPlan(c Cluster) *replicaPlan {
 				r.items[it.node] = append(r.items[it.node], it)
 			}
 			if isAwaited {
+				r.awaits[it.node] = true
 				r.overbooked[it.node] = r.share(it.node) >= r.room.ceiling
 				r.leastPrice = 0
 			}
@@ -122,9 +126,9 @@ func (r *replicaPlan) changes() (changes []Change) {
 		}
 		was, after := from.share(before[m.node]), percent(r.share(m.node))
 		switch {
-		case was <= fillingShare || r.used[m.node] >= before[m.node]:
+		case was <= fillingShare || after >= percent(was):
 			change.Reason = fmt.Sprintf("node %d needs the room for another replica", from.ID)
-		case r.holds(m.node, m.partition):
+		case !r.awaits[m.node]:
 			change.Reason = fmt.Sprintf("node %d is %d%% full, and %d%% after this plan", from.ID, percent(was), after)
 		default:
 			change.Reason = fmt.Sprintf("node %d would become %d%% full, and %d%% with this plan", from.ID, percent(was), after)

@@ -17,9 +17,14 @@ func Survey(m, goal ring.Map, statusOf func(ring.NodeID) wire.NodeStatus) Cluste
 		return statusOf(member.ID).Coordinator.LacksRoomFor == m.Resize.Epoch
 	})
 	keysMove := m.Resizing() && m.Resize.Epoch != 0 && !isPaused // sizes and calls are about to change
+	weights := PartitionWeights(m, ReplicaWeights(m, statusOf))
+	var largest uint64
+	for _, w := range weights {
+		largest = max(largest, w.Memory)
+	}
 	for _, member := range m.Members {
 		s := statusOf(member.ID)
-		n := Node{ID: member.ID, Capacity: Capacity(s), Full: s.Full}
+		n := Node{ID: member.ID, Capacity: Capacity(s, largest), Full: s.Full}
 		n.LimitedByDisk = n.Capacity != s.MaxMemory
 		n.Ready = serves(member, s) && member.State == ring.Active && s.Disk.State < wire.DiskFull
 		n.KeepsReplicas = keysMove || isCrowdedOut(s)
@@ -29,7 +34,6 @@ func Survey(m, goal ring.Map, statusOf func(ring.NodeID) wire.NodeStatus) Cluste
 	// Eviction follows only the memory limit, so it does not protect a disk that fills first.
 	diskFillsFirst := !c.Evicts && slices.ContainsFunc(c.Nodes, func(n Node) bool { return n.LimitedByDisk })
 	at := c.positions()
-	weights := PartitionWeights(m, ReplicaWeights(m, statusOf))
 	for p := range m.Span() {
 		partition := Partition{Owners: goal.Owners[p], Holders: m.Holders(p), Bytes: weights[p].Memory, Evictable: weights[p].Evictable}
 		if diskFillsFirst {
@@ -45,7 +49,8 @@ func Survey(m, goal ring.Map, statusOf func(ring.NodeID) wire.NodeStatus) Cluste
 		c.Partitions = append(c.Partitions, partition)
 	}
 	for _, e := range m.Balance.Exceptions {
-		if e.Manual && e.Partition < len(c.Partitions) {
+		isFixed := e.Manual || keysMove // see Anticipate
+		if isFixed && e.Partition < len(c.Partitions) {
 			c.Partitions[e.Partition].respect(e)
 		}
 	}
@@ -76,9 +81,15 @@ func replan(m, goal ring.Map, survey func(m, goal ring.Map) Cluster) (ring.Map, 
 }
 
 // Capacity returns how many bytes of memory a node's keys can take within its memory limit and its disk, or zero if there is no
-// limit. It counts half of the room on disk, because a partition writes a new snapshot before it removes the last.
-func Capacity(s wire.NodeStatus) uint64 {
-	onDisk := max(s.DataBytes()+s.Disk.Room/2, 1)
+// limit. The argument largest is the size of the largest replica that the node may get. That replica takes disk space twice, because
+// it writes a new snapshot before it removes the last. The reported room already allows for the node's present replicas.
+func Capacity(s wire.NodeStatus, largest uint64) uint64 {
+	var present uint64
+	for i := range s.Replicas {
+		present = max(present, s.Replicas[i].Summary.MemoryBytes)
+	}
+	secondCopy := min(largest-min(largest, present), s.Disk.Room/2)
+	onDisk := max(s.DataBytes()+s.Disk.Room-secondCopy, 1)
 	if s.Disk.Capacity > 0 && (s.MaxMemory == 0 || onDisk < s.MaxMemory) {
 		return onDisk
 	}
@@ -124,7 +135,7 @@ func (partition *Partition) observe(m ring.Map, p int, statusOf func(ring.NodeID
 	return partition.Leader
 }
 
-// respect keeps plans from undoing an operator's exception.
+// respect keeps plans from undoing an exception.
 func (partition *Partition) respect(e ring.Exception) {
 	if !slices.Contains(partition.Owners, e.To) {
 		return

@@ -49,6 +49,24 @@ func (s Survey) Place(wanted ring.Rules) (ring.Rules, []Shortage) {
 	return p.result(), p.shortages
 }
 
+// Project returns the bytes of each partition under the rules of another layout with the same partition count.
+func (s Survey) Project(placed ring.Rules) []uint64 {
+	sizes, hashed := make([]uint64, len(s.Partitions)), s.Bytes
+	for p, partition := range s.Partitions {
+		sizes[p] = partition.Unruled
+	}
+	for rule := range placed.All() {
+		sizes[s.partitionOf(rule)] += s.Sizes[rule.Prefix].Bytes
+	}
+	for _, size := range sizes {
+		hashed -= min(hashed, size)
+	}
+	for p := range sizes {
+		sizes[p] += hashed / uint64(len(sizes))
+	}
+	return sizes
+}
+
 // units divides rules into the sets that share a partition: the groups, and each other rule by itself.
 func (s Survey) units(rules ring.Rules) (units [][]ring.Rule) {
 	positions := map[int]int{}
@@ -138,6 +156,7 @@ func (s Survey) newPlan(rules ring.Rules) *plan {
 		for i, partition := range s.Partitions {
 			staying[i] = int64(partition.Unruled)
 			hashed -= staying[i]
+			staying[i] -= min(staying[i], int64(partition.Evictable)) // a cache fills its nodes on purpose
 		}
 	}
 	for i, owners := range s.Owners {

@@ -3,6 +3,7 @@
 package rules
 
 import (
+	"math"
 	"slices"
 	"strings"
 
@@ -52,6 +53,8 @@ type Partition struct {
 	Calls uint64
 	// Unruled is the memory of the keys that stay in the partition whatever happens to the rules. It is zero if that is unknown.
 	Unruled uint64
+	// Evictable is the memory that eviction can free.
+	Evictable uint64
 }
 
 // NewSurvey combines the statuses of the members of m. The argument goal is the target placement of m.
@@ -67,7 +70,7 @@ func NewSurvey(m, goal ring.Map, statusOf func(ring.NodeID) wire.NodeStatus) Sur
 	for _, member := range m.Members {
 		status := statusOf(member.ID)
 		if !member.LeftBehind { // like a dead node, it sets no limit
-			s.Capacity[member.ID] = balance.Capacity(status)
+			s.Capacity[member.ID] = balance.Capacity(status, math.MaxUint64) // a rule can make its partition any size
 		}
 		s.Scanned = s.Scanned || status.Scanned
 		if status.HashingClients > 0 {
@@ -85,7 +88,7 @@ func NewSurvey(m, goal ring.Map, statusOf func(ring.NodeID) wire.NodeStatus) Sur
 		rates = append(rates, report.Rates...)
 		s.Partitions = append(s.Partitions, Partition{
 			Leader: ring.NodeID(leader.Raft.Leader), Calls: 60 * leader.CallRate,
-			Unruled: bytesOutside(ruled, leader.Summary.MemoryBytes, report.Sizes),
+			Unruled: bytesOutside(ruled, leader.Summary.MemoryBytes, report.Sizes), Evictable: leader.Summary.EvictableBytes,
 		})
 		for _, size := range report.Sizes {
 			size.Add(sums[size.Prefix])

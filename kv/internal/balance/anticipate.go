@@ -39,3 +39,33 @@ func Grown(m ring.Map, count int, statusOf func(ring.NodeID) wire.NodeStatus) (r
 	})
 	return goal, true
 }
+
+// Anticipate returns the balance that m needs once a change of the rules has given the partitions these sizes. The replicas can
+// then move while they are still small. Partitions that are about to shrink stay where they are.
+func Anticipate(m, goal ring.Map, sizes []uint64, statusOf func(ring.NodeID) wire.NodeStatus) ring.Balance {
+	m, _ = replan(m, goal, func(m, goal ring.Map) Cluster {
+		c := Survey(m, goal, statusOf)
+		before := c.sums(c.unevictable)
+		var leaving, leavingEvictable uint64
+		for p, size := range sizes {
+			if partition := &c.Partitions[p]; size < partition.Bytes {
+				evictable := min(partition.Evictable, partition.Bytes-size)
+				leaving += partition.Bytes - size
+				leavingEvictable += evictable
+				partition.Evictable -= evictable
+				partition.Bytes, partition.Pinned = size, partition.Owners
+			}
+		}
+		evictableShare := leavingEvictable * whole / max(leaving, 1)
+		for p, size := range sizes {
+			partition := &c.Partitions[p]
+			partition.Evictable += (size - partition.Bytes) * evictableShare / whole
+			partition.Bytes = size
+		}
+		for node, after := range c.sums(c.unevictable) {
+			c.Nodes[node].KeepsReplicas = c.Nodes[node].share(after-before[node]) < leastRelief
+		}
+		return c
+	})
+	return m.Balance
+}
