@@ -133,10 +133,13 @@ func TestMoveByHandFailsIfItIsUndone(t *testing.T) {
 func TestDrainFitsThanksToBalancing(t *testing.T) {
 	for _, mode := range []ring.BalanceMode{ring.BalanceOn, ring.BalanceOff} {
 		c, r := newUnevenCluster(t)
-		c.m.Balance.Mode, r.dryRun = mode, true
+		c.m.Balance.Mode, r.wait = mode, 0
 		err := r.change(t.Context(), directory.Command{Kind: directory.Drain}, []string{"6"})
 		if (err == nil) != (mode == ring.BalanceOn) || (err != nil && !strings.Contains(err.Error(), "understudy balance on")) {
 			t.Errorf("mode %d: %v", mode, err)
+		}
+		if strings.Contains(c.out.String(), "to nodes 1") {
+			t.Errorf("mode %d: copies are announced for the small node:\n%s", mode, &c.out)
 		}
 	}
 }

@@ -198,6 +198,9 @@ func (r adminRun) change(ctx context.Context, c directory.Command, nodes []strin
 		return err
 	}
 	if !r.json {
+		if movesReplicas(c) && m.Balance.Mode == ring.BalanceOn && m.Span() > 1 {
+			m = status.Observe(ctx, r.cluster).WithMap(m).Balanced().Map
+		}
 		fmt.Fprint(r.out, describePlan(m, c))
 	}
 	v, failure := r.await(ctx, remains)
