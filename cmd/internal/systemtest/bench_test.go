@@ -103,6 +103,15 @@ func TestBenchGrowth(t *testing.T) {
 	}
 }
 
+func TestBenchPlacement(t *testing.T) {
+	t.Setenv("UNDERSTUDY_ELECTION_TIMEOUT", "300ms")
+	out := benchmark(t, strings.Fields("growth --placement celery --rounds 1 --duration 20ms --json")...)
+	rows := clitest.JSONLines[bench.PlacementRow](t, out)
+	if len(rows) != 1 || rows[0].Case != "celery" || rows[0].Ratio <= 0 || rows[0].Against != nil {
+		t.Errorf("measured %+v", rows)
+	}
+}
+
 func TestBenchWriteCost(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("only Linux counts the bytes that a process writes")
