@@ -16,9 +16,9 @@ import (
 
 const (
 	smallNodeBytes = 32 * mib
-	// The writers together add 0.5 MiB per second, which fills six small nodes in two minutes.
-	fillWriters, fillWritesPerSecond, fillValueBytes = 8, 4, 16 << 10
-	// Logins begin earlier than the writers, so that their prefix can get a rule while it is still small.
+	// The writes add 0.5 MiB per second, which fills six small nodes in two minutes.
+	fillWritesPerSecond, fillValueBytes = 32, 16 << 10
+	// Logins begin earlier than those writes, so that their prefix can get a rule while it is still small.
 	loginsPerSecond, loginHeadStart = 3, 30 * time.Second
 	// fillCycle is the number of writes after which their distribution over the keys repeats.
 	fillCycle = 20
@@ -138,14 +138,12 @@ func (c fillCase) fill(ctx context.Context, g *growthCluster, result *filled) er
 		}
 		return [][]string{{"SET", fmt.Sprint("myapp:cache:", n), value}}
 	}
-	for range fillWriters {
-		tasks = append(tasks, func(ctx context.Context) error {
-			sleep(ctx, time.Until(began))
-			return g.sendPaced(ctx, fillWritesPerSecond, write)
-		})
-	}
+	tasks = append(tasks, func(ctx context.Context) error {
+		sleep(ctx, time.Until(began))
+		return g.sendPaced(ctx, fillWritesPerSecond, write)
+	})
 	err := runConcurrently(ctx, tasks...)
-	result.pace = float64(writes.Load()) / time.Since(began).Seconds() / (fillWriters * fillWritesPerSecond)
+	result.pace = float64(writes.Load()) / time.Since(began).Seconds() / fillWritesPerSecond
 	return err
 }
 
@@ -165,10 +163,9 @@ func (c fillCase) queueCycle(m ring.Map) (keys []string) {
 }
 
 func (g *growthCluster) sendLogins(ctx context.Context) error {
-	logins := 0
+	var logins atomic.Int64
 	return g.sendPaced(ctx, loginsPerSecond, func() [][]string {
-		logins++
-		id := fmt.Sprint(logins)
+		id := fmt.Sprint(logins.Add(1))
 		return [][]string{{"MULTI"}, {"SETEX", "myapp:session:" + id, "600", "x"}, {"SADD", "myapp:user:" + id + ":sessions", id}, {"EXEC"}}
 	})
 }

@@ -42,16 +42,30 @@ func repeatPaced(ctx context.Context, perSecond int, step func() error) error {
 	return context.Cause(ctx)
 }
 
-// sendPaced sends perSecond pipelines per second to the first node, until it gets OOM or ctx ends. It reconnects after
-// the first few other errors, because commands can time out on a busy machine.
+// sendPaced sends perSecond pipelines per second, until it gets OOM or ctx ends. It uses as many connections, so that
+// slow replies do not lower the pace. They call next concurrently.
 func (g *growthCluster) sendPaced(ctx context.Context, perSecond int, next func() [][]string) error {
+	const phases = 5 // the pipelines of one phase can share syncs
+	var senders []func(context.Context) error
+	for i := range perSecond {
+		senders = append(senders, func(ctx context.Context) error {
+			sleep(ctx, time.Duration(i%phases)*time.Second/phases)
+			return g.sendEverySecond(ctx, next)
+		})
+	}
+	return runConcurrently(ctx, senders...)
+}
+
+// sendEverySecond sends pipelines on one connection to the first node, until it gets OOM or ctx ends. It reconnects after
+// the first few other errors, because commands can time out on a busy machine.
+func (g *growthCluster) sendEverySecond(ctx context.Context, next func() [][]string) error {
 	const maxConnections = 5
 	for connections := 1; ; connections++ {
 		c, err := processes.DialAs(ctx, g.Redis[0], g.TLS, nil)
 		if err != nil {
 			return err
 		}
-		err = repeatPaced(ctx, perSecond, func() error { return sendPipeline(c, next()) })
+		err = repeatPaced(ctx, 1, func() error { return sendPipeline(c, next()) })
 		if errors.Is(err, errFull) || ctx.Err() != nil || connections == maxConnections {
 			return err
 		}
