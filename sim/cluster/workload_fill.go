@@ -37,6 +37,9 @@ func (r *run) fillPartitions() {
 		r.world.After(probeAgain, r.fillPartitions)
 		return
 	}
+	if r.elastic() && r.newestMap().Balance.Mode == 0 { // the operator of an upgraded cluster follows the advice of status
+		r.requestBalanceMode(ring.BalanceOn, true)
+	}
 	chance, held, most := r.world.Stream("fill"), map[actors.NodeID]int{}, 1
 	counts := make([]int, r.partitions())
 	for p := range counts {

@@ -170,7 +170,7 @@ func (d *drawing) leaveOut(clock *Clock, machines *Hardware) {
 		}
 	}
 	for name, share := range d.plan.Work.shares {
-		if leftOut(name) {
+		if leftOut(name) && share != &d.plan.Work.Skewed { // other scenarios cover the faults without balancing
 			*share = 0
 		}
 	}
