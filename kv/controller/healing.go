@@ -41,9 +41,9 @@ func (r *round) healedNodes(p int, id ring.NodeID) []ring.NodeID {
 		return lost
 	}
 	// A large group has already dropped its dead owners. A death also moves some replicas between the other nodes.
-	// A further death can send such a replica back to its first node.
-	mayReturn := len(r.deaths.nodes) > 1 && len(r.m.Owners[p]) < r.m.Replicas
-	if mayReturn || (len(r.deaths.nodes) > 0 && !r.deaths.goalBefore.Owns(id, p)) {
+	// The missing replica may belong on a node that was due to get one before the death.
+	lacksReplica := len(r.m.Owners[p]) < r.m.Replicas
+	if len(r.deaths.nodes) > 0 && (lacksReplica || !r.deaths.goalBefore.Owns(id, p)) {
 		return r.deaths.nodes
 	}
 	return nil

@@ -218,6 +218,15 @@ func TestSecondDeathLeavesRoom(t *testing.T) {
 	}
 }
 
+func TestMissingReplicasLeaveRoomBesideOneDeadNode(t *testing.T) {
+	w := newFilledModel(t, "aaaaaa", 75)
+	w.setDown(6)
+	w.configure(ring.Settings{Replicas: 4})
+	if w.peak > HealingShare*capacity {
+		t.Errorf("a node held %d bytes", w.peak)
+	}
+}
+
 // Healing does what was predicted, and the dead node's return reverses it.
 func TestPredictWithheld(t *testing.T) {
 	for zones, size := range map[string]uint64{"aaaaa": 80, "aaabbcc": 100, "aaaabbbb": 130, "aaaaaaaaa": 100} {
