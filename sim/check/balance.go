@@ -83,6 +83,9 @@ func (c *Controller) mustObeyOperator(s directory.Steps) {
 	if s.Balance.Mode != m.Balance.Mode {
 		c.directory.violate(BalanceRests, 0, "the controller changed the mode of balancing from %d to %d", m.Balance.Mode, s.Balance.Mode)
 	}
+	if s.Resize.Kind == directory.MoveKeys && m.Balance.Mode == ring.BalanceOn { // all exceptions lapse with the partition count
+		return
+	}
 	next := m
 	next.Balance = *s.Balance
 	before, _ := directory.Goal(m) // on an error, the owners stay as they are

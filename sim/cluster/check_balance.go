@@ -62,7 +62,8 @@ func (r *run) watchBalancing() {
 				return
 			}
 			c, _ := directory.DecodeCommand(m.Body) // an invalid command has no steps
-			if c.Steps.Balance != nil && c.Steps.Epoch == r.newestMap().Epoch {
+			isForNewCount := c.Steps.Resize.Kind == directory.MoveKeys // the present sizes say nothing about those partitions
+			if c.Steps.Balance != nil && !isForNewCount && c.Steps.Epoch == r.newestMap().Epoch {
 				proposed = c.Steps
 				r.checkDestinations(r.targetPlacement(), goalWith(r.newestMap(), *proposed.Balance))
 			}
