@@ -3252,7 +3252,7 @@
   checks: [rules-are-followed]
 - id: PR13
   bug: a forbidden automatic rule returns
-  scenarios: [changing-rules]
+  scenarios: [growing-full-memory]
   checks: [rules-are-followed]
 - id: PR14
   bug: a rule captures unrelated keys for free

@@ -147,7 +147,7 @@ func (r *run) rulesCertainlyFit(m ring.Map, keys []storedKey) bool {
 // ruledPrefix begins the keys of the drills that fill a cluster under an automatic rule.
 const ruledPrefix = "ruled:"
 
-// awaitRule makes the cluster choose an automatic rule for all keys of the drill.
+// awaitRule makes the cluster choose an automatic rule for all keys of the drill. The operator forbids that rule for a while.
 func (f *fullCluster) awaitRule() {
 	f.keepRelating()
 	isChosen := func() bool {
@@ -155,6 +155,21 @@ func (f *fullCluster) awaitRule() {
 		return found && !f.run.newestMap().Resizing()
 	}
 	f.require(f.run.eventually(time.Minute, isChosen), check.RulesFollowed, "transactions on %q have not led to a rule", f.prefix)
+	if directory.ForbidRules.CheckLevel(f.run.newestMap().Level) != nil {
+		return
+	}
+	prefixes, _ := ring.NewRules(ring.Rule{Prefix: f.prefix})
+	send := func(kind directory.Kind) {
+		isDone := false
+		f.run.command(directory.Command{Kind: kind, Rules: prefixes}, func() bool { return true }, func(ring.Map, *directory.Refusal) { isDone = true })
+		f.run.eventually(healLimit, func() bool { return isDone })
+	}
+	send(directory.ForbidRules)
+	f.sleep(5 * time.Second)
+	_, isBack := f.run.newestMap().Rules.Find(f.prefix)
+	f.require(!isBack, check.RulesFollowed, "the forbidden rule %q has returned", f.prefix)
+	send(directory.AllowRules)
+	f.require(f.run.eventually(time.Minute, isChosen), check.RulesFollowed, "the rule %q has not returned after its ban", f.prefix)
 }
 
 // requireSpread checks that the rule has given way. With its keys in one partition, the new servers would relieve nobody.
