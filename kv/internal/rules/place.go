@@ -152,11 +152,12 @@ type plan struct {
 func (s Survey) newPlan(rules ring.Rules) *plan {
 	p := &plan{Survey: s, replicas: map[ring.NodeID]int64{}, bytes: map[ring.NodeID]int64{}, calls: map[string]uint64{}}
 	staying, hashed := make([]int64, len(s.Owners)), int64(s.Bytes)
-	if !s.Map.Resizing() || s.Map.ChangingRules() {
-		for i, partition := range s.Partitions {
-			staying[i] = int64(partition.Unruled)
+	for i, partition := range s.Partitions {
+		cache := min(partition.Unruled, partition.Evictable) // it fills its nodes on purpose
+		hashed -= int64(cache)
+		if !s.Map.Resizing() || s.Map.ChangingRules() {
+			staying[i] = int64(partition.Unruled - cache)
 			hashed -= staying[i]
-			staying[i] -= min(staying[i], int64(partition.Evictable)) // a cache fills its nodes on purpose
 		}
 	}
 	for i, owners := range s.Owners {

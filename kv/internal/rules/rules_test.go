@@ -194,6 +194,20 @@ func TestPlaceGroup(t *testing.T) {
 	}
 }
 
+func TestEvictingCacheDisplacesNoQueue(t *testing.T) {
+	for _, count := range []int{6, 1} { // the second cluster is growing
+		s := newSurvey(t, "q:", nil, numbers{"q:": 200, "": 1560})
+		cache := uint64(1560 / count)
+		s.Partitions = slices.Repeat([]Partition{{Unruled: cache, Evictable: cache}}, count)
+		if count == 1 {
+			s.Map.Layout, s.Map.Resize = ring.Layout{Count: 1}, ring.Resize{From: 1, Partitions: 6}
+		}
+		if got := choose(s); got != s.Map.Rules {
+			t.Errorf("%d partitions: got %v", count, got)
+		}
+	}
+}
+
 func TestRulesGetTheirOwnPartitions(t *testing.T) {
 	s := newSurvey(t, "", numbers{"a:": 90_000}, nil)
 	placed, _ := s.Place(parse(t, "a: b: c: d: e: f:"))
