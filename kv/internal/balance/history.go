@@ -142,7 +142,7 @@ func (h *History) Plan(now time.Duration, c Cluster) []Change {
 // still leave a node that stays nearly full.
 func (h *History) restrict(c Cluster) Cluster {
 	c = c.clone()
-	h.restoreCapacities(c.Nodes)
+	h.restoreCapacities(c)
 	shares := h.shares(c)
 	long, short := len(h.covering(fillingIntervals)), len(h.covering(fullIntervals))
 	isNearlyFull := map[ring.NodeID]bool{}
@@ -172,13 +172,14 @@ func (h *History) restrict(c Cluster) Cluster {
 	return c
 }
 
-// restoreCapacities gives each node its highest recent capacity. A disk briefly has less room while a replica arrives or is being
-// deleted, so each move would otherwise cause further moves.
-func (h *History) restoreCapacities(nodes []Node) {
+// restoreCapacities judges a node that seems to be filling by a higher recent capacity. A disk briefly has less room while a replica
+// arrives or is being deleted, so each move would otherwise cause further moves.
+func (h *History) restoreCapacities(c Cluster) {
+	used := c.sums(c.unevictable)
 	for _, s := range h.covering(fillingIntervals) {
-		for i, n := range nodes {
-			if n.Capacity > 0 {
-				nodes[i].Capacity = max(n.Capacity, s.capacities[n.ID])
+		for i, n := range c.Nodes {
+			if n.share(used[i]) > fillingShare {
+				c.Nodes[i].Capacity = max(n.Capacity, s.capacities[n.ID])
 			}
 		}
 	}
