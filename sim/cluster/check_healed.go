@@ -84,12 +84,13 @@ func (r *run) probe(partition int, until time.Duration, writable map[int]bool) {
 	}}})
 }
 
-// keyIn returns a key of a partition that no client of the workload uses. After a failed [check.ResizesEnd], the
-// partition may have lost all its keys meanwhile, and any key is returned.
+// keyIn returns a key of a partition that no client of the workload uses. While keys move, or after a failed
+// [check.ResizesEnd], the partition may have no such key, and any key is returned.
 func (r *run) keyIn(partition int) []byte {
+	const triesPerPartition = 100
 	for i := 0; ; i++ {
 		key := fmt.Appendf(nil, "probe-%d", i)
-		if r.locate(key) == partition || partition >= r.layout().Count {
+		if r.locate(key) == partition || partition >= r.layout().Count || i > triesPerPartition*r.layout().Count {
 			return key
 		}
 	}
