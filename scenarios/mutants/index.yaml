@@ -3333,9 +3333,9 @@
   scenarios: [balanced-leaders]
   checks: [balance-relieves]
 - id: BA07
-  bug: balancing overestimates the capacity of destinations
-  scenarios: [balanced-memory]
-  checks: [moves-leave-room]
+  bug: balancing ignores the limits of destinations
+  scenarios: [balancing-everything]
+  checks: [moves-leave-room, balance-relieves]
 - id: BA08
   bug: balancing undoes an operator's moves
   scenarios: [balanced-memory]
