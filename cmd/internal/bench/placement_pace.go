@@ -56,8 +56,8 @@ func (g *growthCluster) sendPaced(ctx context.Context, perSecond int, next func(
 	return runConcurrently(ctx, senders...)
 }
 
-// sendEverySecond sends pipelines on one connection to the first node, until it gets OOM or ctx ends. It reconnects after
-// the first few other errors, because commands can time out on a busy machine.
+// sendEverySecond sends pipelines on one connection to the first node, until it gets OOM or ctx ends. It reconnects
+// after the first few other errors, because commands can time out on a busy machine.
 func (g *growthCluster) sendEverySecond(ctx context.Context, next func() [][]string) error {
 	const maxConnections = 5
 	for connections := 1; ; connections++ {
