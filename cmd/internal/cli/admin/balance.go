@@ -76,7 +76,7 @@ func newBalanceRun() *cobra.Command {
 
 One plan has only a few moves. With --wait, the command therefore plans again
 after they are complete, until the plan is empty. It fails if that takes more
-than %d plans.`, maxPlans),
+than %d plans, or if the cluster withdraws a move.`, maxPlans),
 	})
 }
 
@@ -110,7 +110,7 @@ func newBalanceByHand(nodes int, cmd *cobra.Command) *cobra.Command {
 func newBalanceReset() *cobra.Command {
 	var partitions []int
 	return adminCommand{
-		until: untilMoved,
+		until: untilMoved, takesPartitions: true,
 		parse: func(args []string) error {
 			for _, text := range args {
 				p, err := parsePartition(text)

@@ -48,21 +48,51 @@ func moveByHand(p int, nodes []string) balanceEdit {
 			e.From, e.To = e.To, ids[0]
 		}
 		if v.hasRequested(e) {
-			return v.Balance, []status.BalanceChange{{Partition: p, From: e.From, To: e.To, Manual: true, Reason: "requested earlier"}}, nil
+			next = markManual(v.Balance, e)
+			return next, describeByHand(next, status.BalanceChange{Partition: p, From: e.From, To: e.To, Reason: "requested earlier"}), nil
 		}
 		change, err := v.CheckChange(e)
 		if err != nil {
 			return next, nil, err
 		}
 		next, err = directory.Except(v.Map, []ring.Exception{e})
-		return next, []status.BalanceChange{change}, err
+		return next, describeByHand(next, change), err
 	}
 }
 
-// hasRequested reports whether the move of a replica is under way or recorded, so that a repeated command only has to wait.
+// hasRequested reports whether the move of a replica is under way or recorded, whether an operator or a plan asked for it.
 func (v clusterView) hasRequested(e ring.Exception) bool {
 	isInGoal := !e.Leads() && v.Goal.Owns(e.To, e.Partition) && !v.Goal.Owns(e.From, e.Partition)
-	return isInGoal && (v.Owns(e.From, e.Partition) || slices.Contains(v.Balance.Exceptions, e))
+	isUnderWay := v.Owns(e.From, e.Partition) && !v.Owns(e.To, e.Partition)
+	isRecorded := slices.ContainsFunc(v.Balance.Exceptions, func(old ring.Exception) bool { return sameDestination(old, e) && old.From == e.From })
+	return isInGoal && (isUnderWay || isRecorded)
+}
+
+// sameDestination reports whether two exceptions give a node the same role in a partition. Their sources may differ, because a
+// stored exception starts from the ring's node, wherever the replica is now.
+func sameDestination(a, b ring.Exception) bool {
+	return a.Partition == b.Partition && a.To == b.To && a.Leads() == b.Leads()
+}
+
+// markManual returns a balance in which the exception for a move belongs to the operator.
+func markManual(b ring.Balance, move ring.Exception) ring.Balance {
+	b.Exceptions = slices.Clone(b.Exceptions)
+	for i, e := range b.Exceptions {
+		if sameDestination(e, move) {
+			b.Exceptions[i].Manual = true
+		}
+	}
+	return b
+}
+
+// describeByHand reports an operator's move as manual only if b protects it. A move to the ring's node leaves no exception.
+func describeByHand(b ring.Balance, c status.BalanceChange) []status.BalanceChange {
+	move := ring.Exception{Partition: c.Partition, From: c.From, To: c.To}
+	c.Manual = slices.ContainsFunc(b.Exceptions, func(e ring.Exception) bool { return e.Manual && sameDestination(e, move) })
+	if !c.Manual {
+		c.Reason = "needs no exception, so balancing may move it again"
+	}
+	return []status.BalanceChange{c}
 }
 
 // resetExceptions removes the exceptions of some partitions, or all exceptions if no partition is given.

@@ -20,12 +20,13 @@ type balanceStatus struct {
 	Requested []status.BalanceChange `json:"requested,omitempty"`
 	status.Balance
 
-	nodes []status.Node
+	nodes    []status.Node
+	canceled bool
 }
 
-func (r adminRun) reportBalance(ctx context.Context, failure error, v clusterView, requested []status.BalanceChange) error {
-	b := untilChanged(requested)(v)
+func (r adminRun) reportBalance(ctx context.Context, failure error, v clusterView, requested []status.BalanceChange, b backlog) error {
 	s := balanceStatus{DryRun: r.dryRun, Done: b == backlog{}, Pending: b.activity, Requested: requested, Balance: v.PlanBalance()}
+	s.canceled = b.canceled
 	for _, m := range v.Members {
 		s.nodes = append(s.nodes, v.Node(m))
 	}
@@ -56,6 +57,8 @@ func (s balanceStatus) print(out io.Writer) error {
 	printChanges(w, "Plan", s.Plan)
 	switch {
 	case !s.Done && s.DryRun:
+	case s.canceled:
+		fmt.Fprintf(w, "\n%s\n", s.Pending)
 	case !s.Done:
 		fmt.Fprintf(w, "\n%s\nfollow the moves with 'understudy balance --wait'\n", terminal.Printable(s.Pending))
 	case len(s.Plan) == 0:

@@ -26,7 +26,9 @@ type unevenCluster struct {
 	conflicts int
 	// isChased puts all calls on whichever node leads the most partitions.
 	isChased bool
-	out      strings.Builder
+	// undoes makes the cluster restore the former balance instead of moving anything.
+	undoes bool
+	out    strings.Builder
 }
 
 func newUnevenCluster(t *testing.T) (*unevenCluster, adminRun) {
@@ -73,6 +75,9 @@ func (c *unevenCluster) Admin(ctx context.Context, command directory.Command) (r
 	} else if command.Kind == directory.Reconcile {
 		c.laterAt = time.Now().Add(time.Second)
 		c.later = func(c *scriptedCluster) { c.m, _ = directory.Goal(c.m) }
+		if before := c.m.Balance; c.undoes {
+			c.later = func(c *scriptedCluster) { c.m.Balance = before }
+		}
 	}
 	return c.scriptedCluster.Admin(ctx, command)
 }
@@ -130,6 +135,54 @@ func TestMoveByHandFailsIfItIsUndone(t *testing.T) {
 	}
 }
 
+func TestMoveByHandMeetsAPlannedMove(t *testing.T) {
+	const p = 7
+	c, _ := newUnevenCluster(t)
+	owners := c.m.Owners[p]
+	others := ring.Without(owners, []ring.NodeID{1})
+	from, stays, to := others[0], others[1], ring.Without([]ring.NodeID{2, 3, 4, 5, 6}, owners)[0]
+	c.m.Balance.Exceptions = []ring.Exception{{Partition: p, From: from, To: to}}
+	move := func(from, to ring.NodeID) (ring.Balance, []status.BalanceChange, error) {
+		return moveByHand(p, []string{fmt.Sprint(from), fmt.Sprint(to)})(observe(t.Context(), c))
+	}
+	for _, stage := range []string{"under way", "complete"} {
+		next, changes, err := move(from, to)
+		if err != nil || !next.Exceptions[0].Manual || !changes[0].Manual || c.m.Balance.Exceptions[0].Manual {
+			t.Errorf("%s: the same move stores %+v and reports %+v, %v", stage, next, changes, err)
+		}
+		if _, changes, err = move(from, stays); err == nil {
+			t.Errorf("%s: a move to another owner reports %+v", stage, changes)
+		}
+		next, changes, err = move(to, from)
+		if err != nil || len(next.Exceptions) > 0 || changes[0].Manual || !strings.Contains(changes[0].Reason, "may move it again") {
+			t.Errorf("%s: the move back stores %+v and reports %+v, %v", stage, next, changes, err)
+		}
+		c.m, _ = directory.Goal(c.m)
+	}
+}
+
+func TestBalanceWaitFailsIfAMoveIsWithdrawn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, r := newUnevenCluster(t)
+		c.undoes, r.json = true, true
+		if err := r.runBalance(t.Context()); !strings.Contains(fmt.Sprint(err), "withdrawn") || c.m.Epoch != 3 {
+			t.Errorf("run: %v, after %d requests", err, c.m.Epoch-2)
+		}
+		owners := c.m.Owners[7]
+		from, to := ring.Without(owners, []ring.NodeID{1})[1], ring.Without([]ring.NodeID{2, 3, 4, 5, 6}, owners)[0]
+		for _, e := range []ring.Exception{{Partition: 7, From: from, To: to}, {Partition: 7, To: owners[1]}} {
+			c.m.Balance.Exceptions = []ring.Exception{e}
+			c.m, _ = directory.Goal(c.m)
+			if err := r.editBalance(t.Context(), resetExceptions(nil)); !strings.Contains(fmt.Sprint(err), "withdrawn") {
+				t.Errorf("reset of %+v: %v", e, err)
+			}
+		}
+		if strings.Contains(c.out.String(), `"done":true`) {
+			t.Errorf("a withdrawn move is reported as done:\n%s", &c.out)
+		}
+	})
+}
+
 func TestDrainFitsThanksToBalancing(t *testing.T) {
 	for _, mode := range []ring.BalanceMode{ring.BalanceOn, ring.BalanceOff} {
 		c, r := newUnevenCluster(t)
@@ -148,6 +201,7 @@ func TestBalanceWrongUse(t *testing.T) {
 	for args, want := range map[string]string{
 		"move 1 2": "expected 3 arguments", "lead x 1": "not the number of a partition", "move 1 0 2": "neither a node ID",
 		"reset all": "not the number of a partition", "on 1": "wrong number of arguments",
+		"reset 3 --wait 7": "could be a time or a partition",
 	} {
 		if code, _, errs := understudy(t, strings.Fields("balance "+args)...); code != cli.ExitUsage || !strings.Contains(errs, want) {
 			t.Errorf("balance %s: exit code %d, want %q: %s", args, code, want, errs)

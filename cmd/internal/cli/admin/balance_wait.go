@@ -21,7 +21,7 @@ const (
 
 func (r adminRun) showBalance(ctx context.Context) error {
 	v, err := r.await(ctx, untilChanged(nil))
-	return r.reportBalance(ctx, err, v, nil)
+	return r.reportBalance(ctx, err, v, nil, untilChanged(nil)(v))
 }
 
 // editBalance applies an edit, and waits for its moves if asked to.
@@ -33,10 +33,11 @@ func (r adminRun) editBalance(ctx context.Context, edit balanceEdit) error {
 	if r.wait != 0 && !r.dryRun {
 		v, err = r.await(ctx, untilChanged(changes))
 	}
-	return r.reportBalance(ctx, err, v, changes)
+	return r.reportBalance(ctx, err, v, changes, untilChanged(changes)(v))
 }
 
-// runBalance carries out the plan. With --wait, it also carries out the plans that follow.
+// runBalance carries out the plan. With --wait, it also carries out the plans that follow. It fails if the cluster
+// withdraws a move, because the next plan would request that move again.
 func (r adminRun) runBalance(ctx context.Context) error {
 	if r.wait == 0 || r.dryRun {
 		return r.editBalance(ctx, followPlan)
@@ -51,7 +52,7 @@ func (r adminRun) runBalance(ctx context.Context) error {
 			return err
 		}
 		if len(plan) == 0 && untilChanged(nil)(v) == (backlog{}) {
-			return r.reportBalance(ctx, nil, v, requested)
+			return r.reportBalance(ctx, nil, v, requested, backlog{})
 		}
 		requested = append(requested, plan...)
 		r.waited = time.Since(began)
@@ -66,7 +67,7 @@ func (r adminRun) runBalance(ctx context.Context) error {
 			err = fmt.Errorf("the cluster is still uneven after %d plans: repeat the command, or run 'understudy balance on'", plans)
 		}
 		if err != nil || plans == maxPlans {
-			return r.reportBalance(ctx, err, v, requested)
+			return r.reportBalance(ctx, err, v, requested, untilChanged(plan)(v))
 		}
 	}
 }
@@ -92,14 +93,27 @@ func untilChanged(changes []status.BalanceChange) func(clusterView) backlog {
 	}
 }
 
-// findCanceled reports an operator's move that has not happened, although its partition has settled.
+// findCanceled reports a move that has not happened, although its partition has settled.
 func (v clusterView) findCanceled(changes []status.BalanceChange) backlog {
-	for _, c := range changes {
-		hasArrived := v.HasGroup(c.Partition) && v.Owns(c.To, c.Partition) && (c.From != 0 || v.Leader(c.Partition) == c.To)
-		if c.Manual && !hasArrived {
-			return backlog{canceled: true, activity: fmt.Sprintf("a failure or another command has kept node %d from taking over partition %d: "+
-				"see 'understudy status'", c.To, c.Partition)}
+	for i, c := range changes {
+		movesOn := slices.ContainsFunc(changes[i+1:], func(later status.BalanceChange) bool {
+			return later.Partition == c.Partition && later.From == c.To
+		})
+		if !movesOn && !v.hasArrived(c) {
+			return backlog{canceled: true, activity: fmt.Sprintf("the move of partition %d to node %d was withdrawn or redirected "+
+				"by balancing, a failure or another command: see 'understudy status'", c.Partition, c.To)}
 		}
 	}
 	return backlog{}
+}
+
+func (v clusterView) hasArrived(c status.BalanceChange) bool {
+	switch {
+	case !v.HasGroup(c.Partition) || !v.Owns(c.To, c.Partition):
+		return false
+	case c.From != 0 || v.Leader(c.Partition) == c.To:
+		return true
+	}
+	// A reset may return leadership to a node that does not take it, such as an avoided node.
+	return !c.Manual && v.Goal.Owners[c.Partition][0] == c.To
 }

@@ -47,12 +47,13 @@ type adminRun struct {
 
 // An adminCommand describes a subcommand that shows or changes members and settings.
 type adminCommand struct {
-	until      string // what --wait waits for
-	readOnly   bool   // it has no --dry-run
-	takesNodes bool
-	parse      func(args []string) error // reads arguments that are not nodes; may be nil
-	validate   func() error              // checks the subcommand's own flags; may be nil
-	do         func(ctx context.Context, r adminRun, nodes []string) error
+	until           string // what --wait waits for
+	readOnly        bool   // it has no --dry-run
+	takesNodes      bool
+	takesPartitions bool                      // its arguments are a list of partitions
+	parse           func(args []string) error // reads arguments that are not nodes; may be nil
+	validate        func() error              // checks the subcommand's own flags; may be nil
+	do              func(ctx context.Context, r adminRun, nodes []string) error
 }
 
 // command adds the shared flags, the argument check and the action to cmd.

@@ -124,7 +124,7 @@ func (r adminRun) editRules(ctx context.Context, c directory.Command) error {
 	}
 	var added []string
 	for rule := range c.Rules.All() {
-		r.warnOfEdit(m, c.Kind, rule.Prefix)
+		r.warnOfEdit(m, next, c.Kind, rule.Prefix)
 		_, exists := m.Rules.Find(rule.Prefix)
 		if (c.Kind == directory.AddRules && !exists) || (c.Kind == directory.GroupRules && next.RuleGroups != m.RuleGroups) {
 			added = append(added, rule.Prefix)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -108,8 +109,9 @@ func (e *rulesEdit) run(ctx context.Context, r adminRun, args []string) error {
 	return r.editRules(ctx, c)
 }
 
-// warnOfEdit prints a warning if a command will not do to a prefix what the operator probably expects.
-func (r adminRun) warnOfEdit(m ring.Map, kind directory.Kind, prefix string) {
+// warnOfEdit prints a warning if a command will not do to a prefix what the operator probably expects. The map next is
+// the result of the command.
+func (r adminRun) warnOfEdit(m, next ring.Map, kind directory.Kind, prefix string) {
 	rule, exists := m.Rules.Find(prefix)
 	switch {
 	case kind == directory.RemoveRules && !exists:
@@ -118,6 +120,12 @@ func (r adminRun) warnOfEdit(m ring.Map, kind directory.Kind, prefix string) {
 		fmt.Fprintf(r.errs, "understudy: the automatic rule for %q may return; to prevent that, use 'understudy rules forbid'\n", prefix)
 	case kind == directory.ForbidRules && exists && !rule.Automatic:
 		fmt.Fprintf(r.errs, "understudy: your own rule for %q stays; to remove it, use 'understudy rules remove'\n", prefix)
+	case kind == directory.ForbidRules:
+		for longer := range next.Rules.All() {
+			if longer.Automatic && strings.HasPrefix(longer.Prefix, prefix) {
+				fmt.Fprintf(r.errs, "understudy: the automatic rule for %q stays; to remove it, forbid that prefix or add --nested\n", longer.Prefix)
+			}
+		}
 	case kind == directory.AllowRules && !hasBan(m, prefix):
 		fmt.Fprintf(r.errs, "understudy: %q is not in the list of forbidden prefixes\n", prefix)
 	}

@@ -75,6 +75,8 @@ func (w *waitFlag) takeFrom(args []string, v adminCommand) ([]string, error) {
 		return args, nil
 	case isTime && !hasUnit && v.takesNodes && w.position > 0:
 		return nil, fmt.Errorf("--wait %[1]s could be a time or a node: write --wait %[1]ss, or list all nodes before the flag", next)
+	case isTime && !hasUnit && v.takesPartitions && w.position > 0:
+		return nil, fmt.Errorf("--wait %[1]s could be a time or a partition: write --wait %[1]ss, or list all partitions before the flag", next)
 	case isTime && !hasUnit && (v.takesNodes || listsNumbers):
 		return args, nil
 	}
