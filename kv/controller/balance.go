@@ -6,6 +6,7 @@ import (
 
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/internal/balance"
+	"github.com/understudy-kv/understudy/kv/internal/rules"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -96,7 +97,11 @@ func (r *round) balanceGrowth() {
 	if r.steps.Resize.Kind != directory.MoveKeys {
 		return
 	}
-	if goal, ok := balance.Grown(r.m, r.m.Resize.Partitions, r.statusOf); ok {
+	count, sizes, ruled := r.m.Resize.Partitions, rules.NewSurvey(r.m, r.goal, r.statusOf).Sizes, map[int]uint64{}
+	for rule := range r.steps.Resize.Rules.All() {
+		ruled[ring.Partition(rule.Slot, count)] += sizes[rule.Prefix].Bytes
+	}
+	if goal, ok := balance.Grown(r.m, count, ruled, r.statusOf); ok {
 		r.steps.Balance = &goal.Balance
 	}
 }

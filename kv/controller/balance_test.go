@@ -235,28 +235,24 @@ func TestStalledMoveIsWithdrawnUnlessManual(t *testing.T) {
 func TestCacheMakesRoomForBacklog(t *testing.T) {
 	w := newBalancedModel(t, "aaaaaa", 0)
 	w.addBacklogs(1, 420)
-	report := w.alter
+	report, evicts := w.alter, false
 	w.alter = func(s *wire.NodeStatus) {
 		report(s)
+		makesRoom := func(id ring.NodeID) bool { return evicts && w.controller.reservations[id].Bytes == 420 }
 		for i := range s.Replicas {
-			p, cache := wire.Partition(s.Replicas[i].Group), uint64(capacity)
-			for _, id := range w.m.Owners[p] {
-				fixed, held := w.controller.reservations[id].Bytes, w.m.PartitionsOf(id)
-				for _, other := range held {
-					fixed += w.extra[other]
-				}
-				if id != 1 { // which leaves the other nodes as full as possible
-					cache = min(cache, (950-min(950, fixed))/uint64(len(held)))
-				}
+			summary, p := &s.Replicas[i].Summary, wire.Partition(s.Replicas[i].Group)
+			summary.Evicted, summary.Eviction = 1, string((&eviction.Setting{Policy: eviction.AllKeysLRU}).AppendTo(nil))
+			if w.extra[p] == 0 && !slices.ContainsFunc(w.m.Owners[p], makesRoom) {
+				summary.MemoryBytes, summary.EvictableBytes = 110, 110
 			}
-			summary := &s.Replicas[i].Summary
-			summary.MemoryBytes += cache
-			summary.EvictableBytes, summary.Evicted, summary.Eviction = cache, 1, string((&eviction.Setting{Policy: eviction.AllKeysLRU}).AppendTo(nil))
 		}
 	}
+	w.run(30 * time.Second)
+	early := w.copies
+	evicts = true
 	w.settle()
-	if w.fullest() > 100 || w.copies != 1 || len(w.controller.reservations) > 0 {
-		t.Errorf("the fullest node is at %d%% after %d copies; reservations: %v", w.fullest(), w.copies, w.controller.reservations)
+	if early != 0 || w.copies != 1 || len(w.controller.reservations) > 0 {
+		t.Errorf("%d copies before the eviction, and %d after it; reservations: %v", early, w.copies, w.controller.reservations)
 	}
 }
 

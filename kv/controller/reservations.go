@@ -32,7 +32,8 @@ func (r *round) reserveRoom(misplaced []group) {
 			continue
 		}
 		for _, id := range ring.Without(target, g.owners) {
-			if r.evictsInAdvance(g.p, id) {
+			lacksOnlyRoom := r.cannotReceive(g.p, id) == r.lacksRoom(g.p, id)
+			if lacksOnlyRoom && r.evictsInAdvance(g.p, id) {
 				reserve(g.p, id)
 			}
 		}

@@ -247,7 +247,7 @@ func placedShares(m ring.Map, count int, answers map[ring.NodeID]wire.NodeStatus
 	if err != nil {
 		return nil
 	}
-	goal, ok := balance.Grown(m, count, func(id ring.NodeID) wire.NodeStatus { return answers[id] })
+	goal, ok := balance.Grown(m, count, nil, func(id ring.NodeID) wire.NodeStatus { return answers[id] })
 	if ok && len(goal.Balance.Exceptions) > 0 {
 		owners = goal.Owners[:count]
 	}

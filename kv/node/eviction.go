@@ -3,6 +3,7 @@ package node
 import (
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv/controller"
@@ -19,6 +20,9 @@ import (
 // exceed the errors of the reports and of the quota, each of which is about a hundredth.
 const evictionHeadroom = 20
 
+// reservationTime is how long a reservation outlasts its controller.
+const reservationTime = time.Minute
+
 func (n *Node) evictableChanged(ctx actors.Context, m peer.EvictableMemory) {
 	i, hosted := n.find(m.Group)
 	if !hosted {
@@ -31,7 +35,11 @@ func (n *Node) evictableChanged(ctx actors.Context, m peer.EvictableMemory) {
 // reserve adopts a controller's reservation.
 func (n *Node) reserve(ctx actors.Context, from actors.Ref, r wire.Reservation) {
 	_, isMember := n.config.Map.Member(ring.NodeID(from.Node))
-	if isMember && from.Name == controller.Name && n.recovered && r != n.reservation {
+	if !isMember || from.Name != controller.Name || !n.recovered {
+		return
+	}
+	n.reservedUntil = ctx.Now() + reservationTime
+	if r != n.reservation {
 		n.reservation = r
 		n.checkMemory(ctx)
 	}

@@ -37,6 +37,9 @@ func (n *Node) checkMemory(ctx actors.Context) {
 	for _, p := range n.peers {
 		used += p.memoryBytes
 	}
+	if ctx.Now() > n.reservedUntil {
+		n.reservation.Bytes = 0
+	}
 	full := n.config.MaxMemory > 0 && used >= n.config.MaxMemory
 	if changed := n.updateQuota(); !changed && full == n.capacity.MemoryFull {
 		return

@@ -58,6 +58,7 @@ type Node struct {
 	full            peer.FullNodes
 	quotas          peer.Quotas
 	reservation     wire.Reservation // the newest from a controller
+	reservedUntil   time.Duration
 	cache           cacheWatch
 	nextFullWarning time.Duration
 	strandedSince   time.Duration // see stranded.go

@@ -9,9 +9,9 @@ import (
 )
 
 // Grown returns the target placement that m should have while it grows to count partitions, with the exceptions that smaller
-// nodes will need. It assumes that the keys will be spread evenly. It reports false if balancing is off, or if there is no such
-// placement.
-func Grown(m ring.Map, count int, statusOf func(ring.NodeID) wire.NodeStatus) (ring.Map, bool) {
+// nodes will need. The argument ruled holds the bytes that rules will put in each partition, and the other keys are spread evenly.
+// It reports false if balancing is off, or if there is no such placement.
+func Grown(m ring.Map, count int, ruled map[int]uint64, statusOf func(ring.NodeID) wire.NodeStatus) (ring.Map, bool) {
 	if m.Balance.Mode != ring.BalanceOn || count <= m.Span() {
 		return m, false
 	}
@@ -20,6 +20,9 @@ func Grown(m ring.Map, count int, statusOf func(ring.NodeID) wire.NodeStatus) (r
 	for _, p := range present.Partitions {
 		even.Bytes += p.Bytes / uint64(count)
 		even.Evictable += p.Evictable / uint64(count)
+	}
+	for p := range count {
+		even.Bytes -= min(even.Bytes, ruled[p]/uint64(count))
 	}
 	m.Layout, m.Resize = ring.Layout{Count: count}, ring.Resize{}
 	m.Owners = slices.Concat(m.Owners, make([][]ring.NodeID, max(count-len(m.Owners), 0)))
@@ -31,9 +34,8 @@ func Grown(m ring.Map, count int, statusOf func(ring.NodeID) wire.NodeStatus) (r
 	}
 	_, goal = replan(m, goal, func(m, goal ring.Map) Cluster {
 		c := Cluster{Map: m, Nodes: present.Nodes, Evicts: present.Evicts}
-		for _, owners := range goal.Owners[:count] {
-			even.Owners = owners
-			c.Partitions = append(c.Partitions, even)
+		for p, owners := range goal.Owners[:count] {
+			c.Partitions = append(c.Partitions, Partition{Owners: owners, Bytes: even.Bytes + ruled[p], Evictable: even.Evictable})
 		}
 		return c
 	})

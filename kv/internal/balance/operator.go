@@ -60,7 +60,7 @@ func (c Cluster) explainLeaders() string {
 	case c.isEvenlyLoaded() || most*whole <= busyShare*c.averageCalls():
 		return "the calls are spread evenly enough"
 	case slices.ContainsFunc(c.Nodes, func(n Node) bool { return n.KeepsLeaders }):
-		return state + "a cluster client is scanning keys, and could miss some if a leader moved"
+		return state + "leaders stay while another leader is moving, or while a cluster client is scanning keys"
 	}
 	return state + fmt.Sprintf("no possible move of leaders would lower that by %d%%", percent(leastSpreading))
 }

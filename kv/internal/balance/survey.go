@@ -17,6 +17,8 @@ func Survey(m, goal ring.Map, statusOf func(ring.NodeID) wire.NodeStatus) Cluste
 		return statusOf(member.ID).Coordinator.LacksRoomFor == m.Resize.Epoch
 	})
 	keysMove := m.Resizing() && m.Resize.Epoch != 0 && !isPaused // sizes and calls are about to change
+	// A scan visits the nodes in turn, and would miss the keys of a leader that moves to a node that it has passed.
+	isScanned := slices.ContainsFunc(m.Members, func(member ring.Member) bool { return statusOf(member.ID).Scanned })
 	weights := PartitionWeights(m, ReplicaWeights(m, statusOf))
 	var largest uint64
 	for _, w := range weights {
@@ -27,8 +29,9 @@ func Survey(m, goal ring.Map, statusOf func(ring.NodeID) wire.NodeStatus) Cluste
 		n := Node{ID: member.ID, Capacity: Capacity(s, largest), Full: s.Full}
 		n.LimitedByDisk = n.Capacity != s.MaxMemory
 		n.Ready = serves(member, s) && member.State == ring.Active && s.Disk.State < wire.DiskFull
-		n.KeepsReplicas = keysMove || isCrowdedOut(s)
-		n.KeepsLeaders = keysMove || s.Scanned
+		cannotWait := m.ChangingRules() && n.share(int64(s.DataBytes())) > HealingShare*whole
+		n.KeepsReplicas = (keysMove && !cannotWait) || isCrowdedOut(s)
+		n.KeepsLeaders = keysMove || isScanned
 		c.Nodes = append(c.Nodes, n)
 	}
 	// Eviction follows only the memory limit, so it does not protect a disk that fills first.
@@ -47,6 +50,12 @@ func Survey(m, goal ring.Map, statusOf func(ring.NodeID) wire.NodeStatus) Cluste
 			c.Nodes[at[next]].KeepsLeaders = true
 		}
 		c.Partitions = append(c.Partitions, partition)
+	}
+	for rule := range m.Layout.Rules.All() {
+		if next, stays := m.Resize.Rules.Find(rule.Prefix); keysMove && (!stays || next.Slot != rule.Slot) {
+			shrinking := &c.Partitions[m.Partition(rule.Slot)]
+			shrinking.Pinned = slices.Concat(shrinking.Pinned, shrinking.Holders)
+		}
 	}
 	for _, e := range m.Balance.Exceptions {
 		isFixed := e.Manual || keysMove // see Anticipate

@@ -40,7 +40,12 @@ func (s Survey) Place(wanted ring.Rules) (ring.Rules, []Shortage) {
 		return ring.Rules{}, nil
 	}
 	p := s.newPlan(wanted)
+	wasFull := p.hasFullNode()
 	p.shed()
+	// Beside a failed node, balancing may be unable to relieve a smaller node that the hashed keys fill.
+	if !wasFull && p.hasFullNode() && slices.ContainsFunc(s.Map.Members, ring.Member.Failing) {
+		p = s.newPlan(wanted)
+	}
 	units := slices.DeleteFunc(s.units(wanted), s.isPlaced)
 	slices.SortStableFunc(units, func(a, b []ring.Rule) int { return cmp.Compare(s.callsOf(b), s.callsOf(a)) })
 	for _, unit := range units {
@@ -218,6 +223,10 @@ func (p *plan) remove(rule ring.Rule) {
 func (p *plan) exceeds(l limit, id ring.NodeID, bytes, gain int64) bool {
 	capacity := int64(p.Capacity[id])
 	return capacity > 0 && 100*bytes > l.filled*capacity && 100*gain >= l.excess*capacity
+}
+
+func (p *plan) hasFullNode() bool {
+	return slices.ContainsFunc(p.Map.Members, func(m ring.Member) bool { return p.exceeds(limit{filled: 100}, m.ID, p.bytes[m.ID], 0) })
 }
 
 // shed records the rules that overfill a node, and removes the automatic rules among them. It begins with the largest.
