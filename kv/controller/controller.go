@@ -199,7 +199,7 @@ func (c *Controller) adopt(ctx actors.Context, m ring.Map) {
 		}
 	}
 	goal, err := directory.Goal(m)
-	isPlanned := m.Partitions() == c.m.Partitions() && !slices.Equal(m.Balance.Exceptions, c.m.Balance.Exceptions) &&
+	isPlanned := m.Span() == c.m.Span() && !slices.Equal(m.Balance.Exceptions, c.m.Balance.Exceptions) &&
 		slices.Equal(m.Members, c.m.Members)
 	if !isPlanned && !slices.EqualFunc(goal.Owners, c.goal.Owners, slices.Equal[[]ring.NodeID]) {
 		c.goalSince = ctx.Now()
