@@ -54,7 +54,7 @@ func (r *run) watchBalancing() {
 		case MapChange:
 			if proposed.Balance != nil && proposed.Epoch == m.Before.Epoch && slices.Equal(proposed.Balance.Exceptions, m.After.Balance.Exceptions) {
 				r.countChanges(chosenAt, goalWith(m.Before, m.Before.Balance), goalWith(m.Before, m.After.Balance))
-			} else if !slices.EqualFunc(m.Before.Members, m.After.Members, hasSameState) || m.Before.Balance.Mode != m.After.Balance.Mode {
+			} else if callsForNewPlan(m) {
 				clear(chosenAt)
 			}
 		case message.Request:
@@ -71,7 +71,13 @@ func (r *run) watchBalancing() {
 	})
 }
 
-func hasSameState(a, b ring.Member) bool { return a.State == b.State && a.Down == b.Down }
+// callsForNewPlan reports whether the members or the balance have changed.
+func callsForNewPlan(c MapChange) bool {
+	isSame := func(a, b ring.Member) bool { return Condition(c.Before, a) == Condition(c.After, b) }
+	before, after := c.Before.Balance, c.After.Balance
+	keepsBalance := before.Mode == after.Mode && slices.Equal(before.Exceptions, after.Exceptions)
+	return !keepsBalance || !slices.EqualFunc(c.Before.Members, c.After.Members, isSame)
+}
 
 // A choice makes a node an owner or the leader of a partition.
 type choice struct {
