@@ -33,17 +33,28 @@ type ruleHistory struct {
 	withdrawnUntil time.Duration  // automatic rules stay out of the layout until this time
 	resizingAt     time.Duration  // when a round last saw a change of the layout
 	review         rules.Review
+	shortlist      rules.Shortlist
 }
 
-// A bar keeps a dropped rule from returning.
+// A bar keeps a dropped rule from returning. It is remembered after its end, because some costs show only while the rule is
+// in force, such as plain commands in pipelines.
 type bar struct {
 	until time.Duration
-	// liftedBy, unless zero, is the number of calls per minute that ends the bar early, as when a paused queue resumes.
+	// length doubles each time that the rule is dropped for its cost.
+	length time.Duration
+	// liftedBy is the number of calls per minute that ends the bar early, as when a paused queue resumes. If it is zero,
+	// nothing ends the bar early.
 	liftedBy uint64
+	// families has what the calls used at each drop and early end. Another family ends the bar, as when workers return.
+	families related.Families
 }
 
-// liftingFactor is how much busier a costly prefix must become to get its rule back early.
-const liftingFactor = 10
+const (
+	// liftingFactor is how much busier a costly prefix must become to get its rule back early.
+	liftingFactor = 10
+	// maxBackoffs is the longest bar, and how long a bar is remembered, relative to Config.Backoff.
+	maxBackoffs = 64
+)
 
 // followRules keeps the automatic rules up to date, and the layout in line with all rules. It runs after
 // [round.resize], and holds back or completes that function's step.
@@ -99,14 +110,13 @@ func (r *round) followRules() {
 // chooseRules returns the rules that the map should have.
 func (r *round) chooseRules(s rules.Survey) ring.Rules {
 	h := &r.rules
-	maps.DeleteFunc(h.bars, func(prefix string, b bar) bool {
-		return b.until <= r.now || (b.liftedBy != 0 && s.Calls(prefix) >= b.liftedBy)
-	})
+	r.liftBars(s)
 	undoubted := r.m.Rules.Without(h.review.Doubts) // the queues within a costly rule are measured before it leaves
 	asked := h.candidates
 	h.candidates = nil
 	if r.m.AutoRules {
-		h.candidates = slices.DeleteFunc(s.Candidates(undoubted), func(prefix string) bool { return h.bars[prefix].until != 0 })
+		unbarred := slices.DeleteFunc(s.Candidates(undoubted), func(prefix string) bool { return r.now < h.bars[prefix].until })
+		h.candidates = h.shortlist.Next(s, unbarred)
 	}
 	if len(h.candidates) > len(asked) {
 		r.watch()
@@ -120,18 +130,44 @@ func (r *round) chooseRules(s rules.Survey) ring.Rules {
 	chosen, dropped := s.Choose(candidates, reviewed)
 	for _, drop := range dropped {
 		r.ctx.Log().Info("dropping an automatic rule, because "+string(drop.Reason), "prefix", drop.Prefix)
-		until := r.now + r.config.Backoff
-		switch drop.Reason {
-		case rules.Fills:
-			h.bars[drop.Prefix] = bar{until: until}
-		case rules.Costly:
-			h.bars[drop.Prefix] = bar{until, max(liftingFactor*s.Calls(drop.Prefix), rules.MinCalls)}
-		}
+		r.barRule(s, drop)
 	}
 	if chosen != r.m.Rules && len(dropped) == 0 && r.m.Partitions() > 1 { // with one partition, no key has to move
 		h.nextChoice = r.now + choiceIntervals*r.config.Interval
 	}
 	return chosen
+}
+
+// barRule keeps a rule from returning soon, unless it was merely unused.
+func (r *round) barRule(s rules.Survey, drop rules.Drop) {
+	b := r.rules.bars[drop.Prefix]
+	switch drop.Reason {
+	case rules.Unused:
+		return
+	case rules.Fills:
+		b.until, b.liftedBy = r.now+r.config.Backoff, 0
+	case rules.Costly:
+		b.length = min(max(2*b.length, r.config.Backoff), maxBackoffs*r.config.Backoff)
+		b.until, b.liftedBy = r.now+b.length, max(liftingFactor*s.Calls(drop.Prefix), rules.MinCalls)
+		b.families |= s.Families(drop.Prefix)
+	}
+	r.rules.bars[drop.Prefix] = b
+}
+
+// liftBars ends the bars of costly rules whose calls have changed, and forgets old bars.
+func (r *round) liftBars(s rules.Survey) {
+	bars := r.rules.bars
+	maps.DeleteFunc(bars, func(_ string, b bar) bool { return b.until+maxBackoffs*r.config.Backoff <= r.now })
+	for _, prefix := range slices.Sorted(maps.Keys(bars)) {
+		b := bars[prefix]
+		if b.until <= r.now || b.liftedBy == 0 {
+			continue
+		}
+		if families := b.families | s.Families(prefix); families != b.families || s.Calls(prefix) >= b.liftedBy {
+			b.until, b.families = r.now, families
+			bars[prefix] = b
+		}
+	}
 }
 
 // usableRules returns the rules of the map that the layout may have now.

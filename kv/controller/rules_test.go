@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -86,6 +87,56 @@ func TestCostlyRuleReturnsEarlyOnlyIfItIsMuchBusier(t *testing.T) {
 	w.wantRules(5*time.Minute, 0)
 	w.report.Rates[0].Last *= liftingFactor
 	w.wantRules(15*time.Second, 1)
+}
+
+// dropAsCostly shows plain commands until the queue's rule has left.
+func (w *queueModel) dropAsCostly() {
+	w.t.Helper()
+	w.report.Sizes[0] = related.Size{Prefix: "q:", Keys: 1000, Plain: 600_000}
+	w.wantRules(time.Minute, 0)
+	w.report.Sizes[0].Plain = 0
+}
+
+func TestCostlyRuleWaitsLongerAfterEachDrop(t *testing.T) {
+	w := newQueueModel(t)
+	w.command(directory.Command{Kind: directory.AutomateRules, Automatic: true})
+	w.wantRules(time.Minute, 1)
+	for _, wait := range []time.Duration{14 * time.Minute, 29 * time.Minute} {
+		w.dropAsCostly()
+		w.wantRules(wait, 0)
+		w.wantRules(2*time.Minute, 1)
+	}
+}
+
+func TestCostlyRuleReturnsOnceForANewFamily(t *testing.T) {
+	w := newQueueModel(t)
+	w.command(directory.Command{Kind: directory.AutomateRules, Automatic: true})
+	w.wantRules(time.Minute, 1)
+	for _, want := range []int{1, 0} {
+		w.report.Rates[0].Families = related.Leaves.Set()
+		w.dropAsCostly()
+		w.wantRules(time.Minute, 0)
+		w.report.Rates[0].Families |= related.FamilyOf([]byte("q:result:1"), len("q:")).Set()
+		w.wantRules(time.Minute, want)
+	}
+}
+
+func TestRejectedPrefixesDoNotKeepAQueueFromItsRule(t *testing.T) {
+	w := newQueueModel(t)
+	alter := w.alter
+	w.alter = func(s *wire.NodeStatus) {
+		alter(s)
+		var busy related.Report
+		for i := range ring.MaxRules {
+			busy.Rates = append(busy.Rates, related.Rate{Prefix: fmt.Sprintf("user:%02d", i), Last: 9000, Before: 9000})
+		}
+		s.Coordinator.Report = busy.Encode()
+	}
+	for i := range ring.MaxRules {
+		w.report.Sizes = append(w.report.Sizes, related.Size{Prefix: fmt.Sprintf("user:%02d", i), Keys: 100, Strays: 99})
+	}
+	w.command(directory.Command{Kind: directory.AutomateRules, Automatic: true})
+	w.wantRules(30*time.Second, 1)
 }
 
 func TestBusyRulesInOnePartitionAreParted(t *testing.T) {

@@ -42,6 +42,11 @@ func FamilyOf(key []byte, n int) Family {
 	return firstNamed + Family(mix.Bytes(0, key[n:n+length])%uint64(familyCount-firstNamed))
 }
 
+// IsWholeFamily reports whether a prefix consists of its first n bytes and one name, as bull:mail: does within bull:.
+func IsWholeFamily(prefix []byte, n int) bool {
+	return FamilyOf(prefix, n) >= firstNamed && FamilyOf(prefix[:len(prefix)-1], n) == Leaves
+}
+
 // IsStray reports whether the first n bytes of a key end within one of its parts, as user:1 does in user:12.
 func IsStray(key string, n int) bool {
 	return n < len(key) && !isSeparator(key[n-1]) && !isSeparator(key[n])

@@ -18,6 +18,8 @@ const (
 	// When there is no room for another rule, a prefix needs displacingFactor times the calls of the quietest rule, and
 	// at least that multiple of MinCalls.
 	displacingFactor = 10
+	// maxCandidates bounds the work of one survey.
+	maxCandidates = 8 * ring.MaxRules
 )
 
 // Candidates returns the prefixes that are busy enough for an automatic rule beside the given rules. The busiest prefix comes
@@ -25,7 +27,7 @@ const (
 func (s Survey) Candidates(beside ring.Rules) (prefixes []string) {
 	rules, calls := slices.Collect(beside.All()), map[string]uint64{}
 	for _, rate := range sumByPrefix(append(s.pipelined(), s.Rates...)) {
-		if min(rate.Last, rate.Before) < MinCalls || s.isTaken(rules, rate.Prefix) || len(prefixes) == ring.MaxRules {
+		if min(rate.Last, rate.Before) < MinCalls || s.isTaken(rules, rate.Prefix) || len(prefixes) == maxCandidates {
 			continue
 		}
 		calls[rate.Prefix] = s.Calls(rate.Prefix)
@@ -35,6 +37,29 @@ func (s Survey) Candidates(beside ring.Rules) (prefixes []string) {
 	}
 	slices.SortStableFunc(prefixes, func(a, b string) int { return cmp.Compare(calls[b], calls[a]) })
 	return prefixes
+}
+
+// A Shortlist limits how many candidates are measured at once. Costly candidates take turns in the places that the others leave.
+type Shortlist struct {
+	turn       int
+	rejectedIn map[string]int // the last turn in which each candidate was too costly
+}
+
+// Next returns the candidates to measure next, in their given order.
+func (l *Shortlist) Next(s Survey, candidates []string) []string {
+	l.turn++
+	rejectedIn := map[string]int{}
+	for _, prefix := range candidates {
+		if _, measured := s.Sizes[prefix]; !measured {
+			rejectedIn[prefix] = l.rejectedIn[prefix]
+		} else if !s.isWorthAdding(prefix) {
+			rejectedIn[prefix] = l.turn
+		}
+	}
+	l.rejectedIn = rejectedIn
+	due := slices.SortedStableFunc(slices.Values(candidates), func(a, b string) int { return cmp.Compare(rejectedIn[a], rejectedIn[b]) })
+	due = due[:min(len(due), ring.MaxRules)]
+	return slices.DeleteFunc(slices.Clone(candidates), func(prefix string) bool { return !slices.Contains(due, prefix) })
 }
 
 // pipelined returns the calls that need the coordinator despite their rules, under the prefix that those rules share. A
@@ -137,9 +162,15 @@ func (s Survey) HasNewPrefix() bool {
 	})
 }
 
-// Suggestions returns the candidates that are worth their cost, and that no busier suggestion contains.
+// BusiestCandidates returns as many candidates as are measured at once.
+func (s Survey) BusiestCandidates() []string {
+	candidates := s.Candidates(s.Map.Rules)
+	return candidates[:min(len(candidates), ring.MaxRules)]
+}
+
+// Suggestions returns the busiest candidates that are worth their cost, and that no busier suggestion contains.
 func (s Survey) Suggestions() (prefixes []string) {
-	for _, prefix := range s.Candidates(s.Map.Rules) {
+	for _, prefix := range s.BusiestCandidates() {
 		if s.isWorthAdding(prefix) && !slices.ContainsFunc(prefixes, ring.Rule{Prefix: prefix}.Overlaps) {
 			prefixes = append(prefixes, prefix)
 		}

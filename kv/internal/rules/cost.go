@@ -1,6 +1,7 @@
 package rules
 
 import (
+	"math/bits"
 	"strings"
 
 	"github.com/understudy-kv/understudy/kv/internal/related"
@@ -24,6 +25,8 @@ const (
 	freePart, leastData = 32, 4 << 20
 	// busyPlain is the number of plain commands per minute from which they count.
 	busyPlain = 50 * 60
+	// maxPolling is the most plain commands per minute that can pass as the polling of idle workers.
+	maxPolling = 1000 * 60
 	// A call pays for plainPerCall plain commands if their keys are all data of the cluster. In any case, it pays for at most widePart.
 	plainPerCall = 8
 	// A call pays for capturedPerCall calls of unrelated queues, which could have had their own partitions.
@@ -40,6 +43,8 @@ type usage struct {
 	captured uint64
 
 	ownFamilies, innerFamilies, capturedFamilies related.Families
+	// joinedFamilies has the busy queues of a rule that exists only to join them.
+	joinedFamilies related.Families
 }
 
 // usageOf sums the calls within a prefix. The earlier families count as used by the prefix's own calls.
@@ -56,6 +61,7 @@ func (s Survey) usageOf(prefix string, earlier related.Families) usage {
 		}
 	}
 	u.all = u.own
+	var queues related.Families
 	for _, rate := range inner {
 		calls, family := max(rate.Last, rate.Before), related.FamilyOf([]byte(rate.Prefix), len(prefix))
 		u.all += calls
@@ -65,8 +71,20 @@ func (s Survey) usageOf(prefix string, earlier related.Families) usage {
 			u.captured += calls
 			u.capturedFamilies |= family.Set()
 		}
+		if calls >= MinCalls && related.IsWholeFamily([]byte(rate.Prefix), len(prefix)) {
+			queues |= family.Set()
+		}
+	}
+	if u.own < MinCalls && bits.OnesCount64(uint64(queues)) > 1 {
+		u.joinedFamilies = queues
 	}
 	return u
+}
+
+// Families returns the families that the calls of a rule for the prefix use.
+func (s Survey) Families(prefix string) related.Families {
+	u := s.usageOf(prefix, 0)
+	return u.ownFamilies | u.joinedFamilies
 }
 
 // isWorthAdding reports whether a new rule for the prefix would save more than it costs. An unmeasured prefix costs nothing.
@@ -75,15 +93,36 @@ func (s Survey) isWorthAdding(prefix string) bool {
 }
 
 // isWorthKeeping is false if the present traffic shows that a rule costs much more than it saves. A paused backlog looks like
-// an idle cache, and its workers may still poll a few keys. So unless plain commands use the keys, the families that earlier
-// calls have used are free.
+// an idle cache. So the families that earlier calls have used still count as used, unless plain commands have taken them over.
 func (s Survey) isWorthKeeping(prefix string, earlier related.Families) bool {
-	size := s.Sizes[prefix]
-	if size.Plain >= busyPlain {
-		return s.pays(size, s.usageOf(prefix, 0), ownPrice, keepFactor)
+	size, present, price := s.Sizes[prefix], s.usageOf(prefix, 0), uint64(ownPrice)
+	if size.Plain < busyPlain || s.isPolled(size) {
+		if present.all < MinCalls {
+			return true
+		}
+		size.Plain, price = 0, 0
 	}
-	u := s.usageOf(prefix, earlier)
-	return u.all < MinCalls || s.pays(size, u, 0, keepFactor)
+	if size.Plain > plainPerCall*present.own {
+		earlier &^= size.PlainFamilies
+	}
+	// The present usage can be cheaper, because more families forfeit payloadPrice.
+	return s.pays(size, present, price, keepFactor) || s.pays(size, s.usageOf(prefix, earlier), price, keepFactor)
+}
+
+// isPolled reports whether the plain commands on a prefix use little of its data, as idle workers do. Collections among the
+// leaves do not count, because a queue may keep its jobs beside the keys that its workers poll.
+func (s Survey) isPolled(size related.Size) bool {
+	var used uint64
+	for _, part := range size.Parts {
+		if !size.PlainFamilies.Has(part.Family) {
+			continue
+		}
+		used += part.Strings
+		if part.Family != related.Leaves {
+			used += part.Collections
+		}
+	}
+	return size.Plain <= maxPolling && 2*used < size.Bytes && s.charge(used, unrelatedPrice) == 0
 }
 
 // pays reports whether a rule costs at most factor times the calls that it saves. The price is for data that the calls use.
@@ -116,6 +155,9 @@ func (s Survey) pays(size related.Size, u usage, price, factor uint64) bool {
 func (u usage) divide(size related.Size) (loose, unrelated uint64) {
 	usedApart := size.PlainFamilies&^u.innerFamilies | u.capturedFamilies
 	for _, part := range size.Parts {
+		if u.joinedFamilies.Has(part.Family) { // the queue's own rule would not spread these keys either
+			continue
+		}
 		bytes := part.Strings
 		if usedApart.Has(part.Family) {
 			bytes += part.Collections

@@ -27,7 +27,7 @@ type Review struct {
 }
 
 type record struct {
-	families             related.Families // all that the rule's own calls have used
+	families             related.Families // all that the rule's calls have used
 	costly, unused, busy streak
 	restsUntil           time.Duration
 }
@@ -54,7 +54,7 @@ func (r *Review) Observe(s Survey, now time.Duration) {
 	elapsed, records := min(now-r.now, maxGap), map[string]record{}
 	for rule := range s.Map.Rules.All() {
 		c := r.records[rule.Prefix]
-		c.families = s.usageOf(rule.Prefix, c.families).ownFamilies
+		c.families |= s.Families(rule.Prefix)
 		c.costly.observe(rule.Automatic && !s.isWorthKeeping(rule.Prefix, c.families), elapsed, forgivingFactor*elapsed)
 		c.unused.observe(s.isUnused(rule), elapsed, c.unused.time)
 		c.busy.observe(s.isBusy(rule.Prefix), elapsed, c.busy.time)

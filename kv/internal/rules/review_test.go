@@ -115,6 +115,48 @@ func TestRuleMustSaveMoreThanItCosts(t *testing.T) {
 	}
 }
 
+func TestRuleFollowsAChangeOfTraffic(t *testing.T) {
+	const enqueue, first, second = "arq:job:1 arq:queue", "bull:a:wait bull:a:1", "bull:b:wait bull:b:1"
+	arq, working := numbers{"arq:job:1$": 20_000, "arq:result:1$": 50_000, "arq:queue": 1}, numbers{enqueue + " arq:result:1": 50}
+	payloads, both := numbers{"bull:a:1:data$": 20_000, "bull:b:1:data$": 20_000}, numbers{first: 50, second: 50}
+	for _, c := range []struct {
+		name, rule          string
+		keys, before, after numbers
+		stays               bool
+	}{
+		{"idle arq workers poll", "arq:", arq, working, numbers{"arq:queue": 60}, true},
+		{"idle BullMQ workers poll", "bull:a:", numbers{"bull:a:1": 50_000}, both, numbers{"bull:a:marker": 200}, true},
+		{"idle RQ workers poll", "rq:", numbers{"rq:job:1": 50_000, "rq:queue:a": 1}, nil, numbers{"rq:queue:a": 200}, true},
+		{"strings in leaves are read", "c:", numbers{"c:1$": 50_000}, nil, numbers{"c:1": 200}, false},
+		{"hashes in leaves are read heavily", "c:", numbers{"c:1": 50_000}, nil, numbers{"c:1": 2000}, false},
+		{"only producers run", "arq:", arq, working, numbers{enqueue: 60, "arq:job:1": 60}, true},
+		{"producers look for results", "arq:", arq, working, numbers{enqueue: 60, "arq:job:1": 60, "arq:result:1": 60}, true},
+		{"results become a cache", "arq:", arq, working, numbers{enqueue: 60, "arq:result:1": 600}, false},
+		{"joined queues have strings", "bull:", payloads, both, both, true},
+		{"a joined queue pauses", "bull:", payloads, both, numbers{first: 50}, true},
+		{"joined queues capture a cache", "bull:", numbers{"bull:cache:1$": 50_000}, both, both, false},
+		{"two users are not queues", "u:", numbers{"u:3:a$": 50_000}, nil, numbers{"u:1:a u:1:b": 50, "u:2:a u:2:b": 50}, false},
+		{"calls once used a log", "q:", numbers{"q:job:1$": 50_000}, numbers{"q:wait q:log:1": 5}, numbers{"q:wait q:active": 150}, true},
+	} {
+		var r Review
+		r.watch(application{c.keys, c.before}.survey(t, c.rule), related.Window)
+		s := application{c.keys, c.after}.survey(t, c.rule)
+		r.watch(s, time.Minute)
+		if drops := r.Drops(s); (len(drops) == 0) != c.stays {
+			t.Errorf("%s: got the drops %v", c.name, drops)
+		}
+	}
+}
+
+func TestPipelinedQueuesWithStringsAreJoined(t *testing.T) {
+	a := application{numbers{"q:a:1$": 20_000, "q:b:1$": 20_000}, numbers{"q:a:wait q:a:1": 50, "q:b:wait q:b:1": 50}}
+	s := a.survey(t, "q:a: q:b:")
+	s.Settled, s.Spanning, s.Sizes["q:"] = true, s.Rates, a.survey(t, "q:").Sizes["q:"]
+	if got := choose(s); got != parse(t, "q:") {
+		t.Errorf("got %v", got)
+	}
+}
+
 func TestOnlyLastingTrafficOrAFillingNodeRemovesARule(t *testing.T) {
 	keys := numbers{"q:job:1$": 100_000}
 	with := func(calls numbers) Survey { return application{keys, calls}.survey(t, "q:") }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv/directory"
@@ -18,11 +19,15 @@ const adviceCalls = 10 * rules.MinCalls
 
 // coordinatorAdvice returns what would relieve the coordinator. It names no prefix, because the status page shows it. Rules do
 // nothing for keys with hash tags, or for commands and pipelines on unrelated keys.
-func coordinatorAdvice(m ring.Map, encodedReport string) string {
+func coordinatorAdvice(s rules.Survey, encodedReport string) string {
 	report := related.DecodeReport(encodedReport)
+	var suggested []string
+	if !s.Map.AutoRules { // otherwise the cluster adds each useful rule itself, and has rejected the others
+		suggested = s.Suggestions()
+	}
 	var unruled uint64
 	for _, rate := range report.Rates {
-		if _, isRuled := m.Rules.Match([]byte(rate.Prefix)); !isRuled && !m.Forbids(rate.Prefix) {
+		if slices.ContainsFunc(suggested, func(prefix string) bool { return strings.HasPrefix(rate.Prefix, prefix) }) {
 			unruled = max(unruled, rate.Last)
 		}
 	}
@@ -61,7 +66,7 @@ func (v View) measureCandidates(ctx context.Context, nodes Nodes) {
 		return
 	}
 	s := v.surveyRules()
-	if candidates := s.Candidates(v.Rules); len(candidates) > 0 {
+	if candidates := s.BusiestCandidates(); len(candidates) > 0 {
 		prefixes := append(slices.Sorted(maps.Keys(s.Sizes)), candidates...)
 		Ask(ctx, measuringNodes{m, prefixes}, slices.Sorted(maps.Keys(v.Answers)), v.Answers)
 	}
