@@ -75,7 +75,8 @@ func (c *unevenCluster) Admin(ctx context.Context, command directory.Command) (r
 	} else if command.Kind == directory.Reconcile {
 		c.laterAt = time.Now().Add(time.Second)
 		c.later = func(c *scriptedCluster) { c.m, _ = directory.Goal(c.m) }
-		if before := c.m.Balance; c.undoes {
+		if c.undoes {
+			before := c.m.Balance
 			c.later = func(c *scriptedCluster) { c.m.Balance = before }
 		}
 	}
