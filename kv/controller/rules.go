@@ -158,8 +158,7 @@ func (r *round) barRule(s rules.Survey, drop rules.Drop) {
 func (r *round) liftBars(s rules.Survey) {
 	bars := r.rules.bars
 	maps.DeleteFunc(bars, func(_ string, b bar) bool { return b.until+maxBackoffs*r.config.Backoff <= r.now })
-	for _, prefix := range slices.Sorted(maps.Keys(bars)) {
-		b := bars[prefix]
+	for prefix, b := range bars { // any order: the bars are independent
 		if b.until <= r.now || b.liftedBy == 0 {
 			continue
 		}
