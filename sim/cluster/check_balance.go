@@ -61,7 +61,7 @@ func (r *run) watchBalancing() {
 			if e.From.Name != controller.Name || e.To != peerOf(e.Node, ring.Directory) {
 				return
 			}
-			c, _ := directory.DecodeCommand(m.Body) // an invalid command has no steps
+			c, _ := directory.DecodeCommand(m.Body)                    // an invalid command has no steps
 			isForNewCount := c.Steps.Resize.Kind == directory.MoveKeys // the present sizes say nothing about those partitions
 			if c.Steps.Balance != nil && !isForNewCount && c.Steps.Epoch == r.newestMap().Epoch {
 				proposed = c.Steps
