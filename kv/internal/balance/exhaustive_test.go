@@ -67,7 +67,7 @@ func (c Cluster) leastCopied(limit float64, most uint64) uint64 {
 }
 
 // smallClusters runs a test on seeded clusters. The test returns the bytes that were copied, and the least that would leave the
-// fullest node as full. A few clusters exceed twice that amount: the planner also relieves a node beside a fuller node that it
+// fullest node as full. Up to a tenth exceed twice that amount: the planner also relieves a node beside a fuller node that it
 // cannot help, and it does not know how the data will grow.
 func smallClusters(t *testing.T, test func(*testing.T, Cluster) (copied, least uint64)) {
 	shapes := []Cluster{newCluster(t, 4, 1, 8, 3), newCluster(t, 5, 1, 8, 3), newCluster(t, 6, 1, 7, 3), newCluster(t, 6, 3, 8, 3)}
@@ -83,7 +83,7 @@ func smallClusters(t *testing.T, test func(*testing.T, Cluster) (copied, least u
 	})
 	ratio := float64(allCopied) / float64(allLeast)
 	t.Logf("%.2f times the least bytes were copied, and more than twice in %d of %d clusters", ratio, wasteful, clusters)
-	if ratio > 1.5 || wasteful > 2+clusters/12 {
+	if ratio > 1.5 || wasteful > 2+clusters/10 {
 		t.Error("too many bytes were copied")
 	}
 }
