@@ -73,6 +73,7 @@ func TestBytes(t *testing.T) {
 	heap := func() float64 {
 		var stats runtime.MemStats
 		runtime.GC()
+		runtime.GC() // what earlier code has left in a sync.Pool survives one collection
 		runtime.ReadMemStats(&stats)
 		return float64(stats.HeapAlloc)
 	}
