@@ -27,6 +27,8 @@ type Sequential struct {
 	Partitions int
 	// KeysMove says that the partition count may change.
 	KeysMove bool
+	// LevelOf returns the feature level of a partition's store. If it is nil, all stores have the newest level.
+	LevelOf func(Group) uint64
 
 	layout        ring.Layout          // zero until keys have moved
 	written       map[Client]keyStamps // like acknowledged, but by key; used if keys move
@@ -66,6 +68,13 @@ func (q *Sequential) partition(g Group) *partitionHistory {
 	return q.partitions[g]
 }
 
+func (q *Sequential) level(g Group) uint64 {
+	if q.LevelOf == nil {
+		return kv.Level
+	}
+	return q.LevelOf(g)
+}
+
 // Track records the operations that any client is about to send, in a session or not. Writes to other domains are
 // ignored, because the model need not know their commands.
 func (q *Sequential) Track(ops []kv.Op) {
@@ -91,9 +100,9 @@ func (q *Sequential) EntryApplied(g Group, e raft.Entry, ops []kv.Op, results []
 		h, _ := ops[0].StepHeader()
 		switch results[0].Code {
 		case kv.OK:
-			p.stepApplied(e.Stamp, h, ops[1:])
+			p.stepApplied(e.Stamp, h, ops[1:], q.level(g))
 		case kv.Aborted:
-			p.stepApplied(e.Stamp, h, nil)
+			p.stepApplied(e.Stamp, h, nil, q.level(g))
 		}
 		results = nil
 	}

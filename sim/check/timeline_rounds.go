@@ -31,8 +31,9 @@ func (r *roundState) isLocked(name string) bool {
 	return r.lockedAll || r.locked[key] || (r.lockedRange != nil && r.lockedRange.Holds([]byte(key)))
 }
 
-// stepApplied records a step that the store has accepted. If it has acted only as a release, ops is empty.
-func (t *timeline) stepApplied(stamp raft.Stamp, h kv.StepHeader, ops []kv.Op) {
+// stepApplied records a step that the store has accepted at a feature level. If it has acted only as a release, ops is
+// empty.
+func (t *timeline) stepApplied(stamp raft.Stamp, h kv.StepHeader, ops []kv.Op, level uint64) {
 	r := &t.round
 	for _, name := range r.written {
 		if last := &t.keys[name][len(t.keys[name])-1].cell; last.present() {
@@ -56,7 +57,11 @@ func (t *timeline) stepApplied(stamp raft.Stamp, h kv.StepHeader, ops []kv.Op) {
 	if keyRange != nil { // it replaces the range of an earlier attempt
 		r.lockedRange = nil
 	}
-	expires := func(name string) bool { return all || keyRange != nil || keys[keyOfCell(name)] }
+	expiresAll := all || (keyRange != nil && level < kv.FidelityLevel)
+	expires := func(name string) bool {
+		key := keyOfCell(name)
+		return expiresAll || keys[key] || (keyRange != nil && keyRange.Holds([]byte(key)))
+	}
 	t.expire(stamp, max(t.clock, time.Duration(h.Time)*time.Millisecond), expires)
 	maps.Copy(r.locked, keys)
 	r.lockedAll, r.lockedRange = r.lockedAll || all, cmp.Or(keyRange, r.lockedRange)

@@ -45,6 +45,7 @@ func (r *run) watchSessions() {
 		return
 	}
 	q := check.NewSequential(r.world.Now, r.addViolation)
+	q.LevelOf = func(g check.Group) uint64 { return r.monitor.newest[g].Summary().Level }
 	q.Epoch, q.ClockError, q.Partitions = raft.StampOf(r.world.Epoch()), r.clockError(), r.plan.Cluster.Partitions
 	q.KeysMove = r.plan.Resizes()
 	r.sessions, r.monitor.contract.Sequential = sessions{check: q, monitor: r.monitor, lanes: r.lanes}, q
