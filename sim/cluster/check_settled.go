@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv/controller"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/ring"
@@ -172,8 +173,9 @@ func (r *run) findWork() (rule string, err error) {
 	return "", nil
 }
 
-// checkControllerRests checks that a controller without work changes nothing, and rarely asks for a status. The last sync
-// of a slow machine may have been slow, which the controller has to measure again. It must then rest afterwards.
+// checkControllerRests checks that a controller without work changes nothing, and rarely asks for a status. Two things
+// give it work even after healing: a slow sync, which it has to measure again, and a packet that the network delays for
+// so long that its sender becomes silent. It must then rest afterwards.
 func (r *run) checkControllerRests() {
 	const suspectLatency = 25 * time.Millisecond
 	hasSuspect := false
@@ -185,9 +187,13 @@ func (r *run) checkControllerRests() {
 		if s, reports := e.Message.(wire.NodeStatus); reports && s.SyncLatency >= suspectLatency {
 			hasSuspect = true
 		}
+		if l, reports := e.Message.(controller.Liveness); reports && l.Silent && r.plan.Network.Tail > 0 {
+			hasSuspect = true
+		}
 	})
 	r.world.RunUntil(r.over, idleTime)
 	if hasSuspect && asked > maxIdleRounds {
+		r.endOutliers()
 		r.world.RunUntil(r.over, idleTime)
 		asked = 0
 		r.world.RunUntil(r.over, idleTime)
