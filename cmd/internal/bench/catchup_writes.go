@@ -3,10 +3,6 @@ package bench
 import (
 	"context"
 	"fmt"
-	"io"
-	"net/http"
-	"regexp"
-	"strconv"
 	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/processes"
@@ -57,27 +53,15 @@ func (s *openLoop) rateBetween(begin, end time.Time) float64 {
 	return float64(count) / end.Sub(begin).Seconds()
 }
 
-var receivedMetric = regexp.MustCompile(`(?m)^understudy_peer_received_bytes_total (\S+)$`)
-
 // receivedBytes returns how much a node has received from other nodes since it started.
 func receivedBytes(ctx context.Context, cluster *processes.Cluster, node int) (int64, error) {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+cluster.HTTP[node]+"/metrics", nil)
+	values, err := metricsOf(ctx, cluster, node)
 	if err != nil {
 		return 0, err
 	}
-	response, err := http.DefaultClient.Do(request)
-	if err != nil {
-		return 0, err
-	}
-	defer response.Body.Close()
-	text, err := io.ReadAll(response.Body)
-	if err != nil {
-		return 0, err
-	}
-	match := receivedMetric.FindSubmatch(text)
-	if match == nil {
+	bytes, reported := values["understudy_peer_received_bytes_total"]
+	if !reported {
 		return 0, fmt.Errorf("node %d does not report the bytes that it has received", node+1)
 	}
-	bytes, err := strconv.ParseFloat(string(match[1]), 64)
-	return int64(bytes), err
+	return int64(bytes), nil
 }

@@ -28,8 +28,11 @@ type Growth struct {
 	Rounds   int
 	NoRules  bool
 	Chart    string // the SVG file for a chart of the capacities; none if empty
-	// Placement lists the [PlacementCases] to run in place of the loads. They also run on AgainstProgram, if it is set.
-	Placement      []string
+	// Connections is the number of connections of Sentinel clients, and Pipeline the depth of the pipelined loads.
+	Connections, Pipeline int
+	// Placement lists the [PlacementCases] to run in place of the loads.
+	Placement []string
+	// AgainstProgram, unless empty, is another binary that runs the same loads or cases. It is the baseline of the ratios.
 	AgainstProgram string
 	Options
 }
@@ -47,15 +50,21 @@ type GrowthRow struct {
 	// time of all nodes.
 	BusiestMicros float64 `json:"busiestMicroseconds"`
 	TotalMicros   float64 `json:"totalMicroseconds"`
-	// The ratios compare with the adjacent turns of the first cluster. Capacity is the inverse of BusiestMicros.
+	// The ratios compare with the adjacent turns of the baseline: the first size, or the other binary at the same size.
+	// Capacity is the inverse of BusiestMicros.
 	RateRatio     float64 `json:"rateRatio"`
 	CapacityRatio float64 `json:"capacityRatio"`
+	TotalCPURatio float64 `json:"totalCpuRatio"`
+	// OtherProgram marks the rows of [Growth.AgainstProgram].
+	OtherProgram bool        `json:"otherProgram,omitempty"`
+	PerOperation GrowthCosts `json:"perOperation"`
 }
 
 // A growthCase is a load with the kind of client that sends it.
 type growthCase struct {
 	load, client, driver string
 	jobs                 int // in a turn of the driver
+	connections, depth   int // zero selects the defaults
 }
 
 // driverJobs is the usual number of jobs in a turn of a driver.
@@ -66,12 +75,12 @@ func (f *Growth) cases() (all []growthCase) {
 	for _, load := range f.Loads {
 		for _, client := range f.Clients {
 			if growthLoads[load].suits(client) {
-				all = append(all, growthCase{load: load, client: client})
+				all = append(all, growthCase{load: load, client: client, connections: f.Connections, depth: f.Pipeline})
 			}
 		}
 	}
 	for _, driver := range f.Drivers {
-		all = append(all, growthCase{filepath.Base(driver), sentinelClient, driver, driverJobs})
+		all = append(all, growthCase{load: filepath.Base(driver), client: sentinelClient, driver: driver, jobs: driverJobs})
 	}
 	return all
 }
@@ -84,6 +93,9 @@ func (f *Growth) Measure(ctx context.Context, out, progress io.Writer) error {
 	cases := f.cases()
 	if len(cases) == 0 {
 		return fmt.Errorf("the clients %v cannot send the loads %v: see --help", f.Clients, f.Loads)
+	}
+	if f.AgainstProgram != "" {
+		return f.comparePrograms(ctx, cases, out, progress)
 	}
 	series, baselines := make([][]GrowthRow, len(cases)), make([]growthTotal, len(cases))
 	bar := terminal.NewCountBar(progress, len(cases)*len(f.Nodes[1:]), "comparisons")
@@ -118,6 +130,37 @@ func (f *Growth) Measure(ctx context.Context, out, progress io.Writer) error {
 	return os.WriteFile(f.Chart, growthChart(series), 0o644)
 }
 
+// comparePrograms lets both binaries take turns at each size.
+func (f *Growth) comparePrograms(ctx context.Context, cases []growthCase, out, progress io.Writer) error {
+	other := *f
+	other.Program = f.AgainstProgram
+	series := make([][]GrowthRow, len(cases))
+	bar := terminal.NewCountBar(progress, len(cases)*len(f.Nodes), "comparisons")
+	for _, nodes := range f.Nodes {
+		compareAll := func(baseline, own *growthCluster) error {
+			for i, c := range cases {
+				totals, err := f.alternate(ctx, c, baseline, own)
+				if err != nil {
+					return fmt.Errorf("%s from %s clients on %d nodes: %w", c.load, c.client, nodes, err)
+				}
+				against := totals[0].row(c, nodes, totals[0])
+				against.OtherProgram = true
+				series[i] = append(series[i], against, totals[1].row(c, nodes, totals[0]))
+				_ = bar.Add(1)
+			}
+			return nil
+		}
+		err := other.withCluster(ctx, nodes, func(baseline *growthCluster) error {
+			return f.withCluster(ctx, nodes, func(own *growthCluster) error { return compareAll(baseline, own) })
+		})
+		if err != nil {
+			return err
+		}
+	}
+	_ = bar.Finish()
+	return f.show(out, slices.Concat(series...))
+}
+
 // withCluster starts a cluster, and writes the keys of the loads.
 func (f *Growth) withCluster(ctx context.Context, nodes int, do func(*growthCluster) error) error {
 	return f.withEmptyCluster(ctx, nodes, func(g *growthCluster) error {
@@ -141,7 +184,7 @@ func (f *Growth) withEmptyCluster(ctx context.Context, nodes int, do func(*growt
 		return context.Cause(ctx)
 	}
 	own := f.Options
-	own.Partitions, own.standalonePorts = partitionsFor(nodes), true
+	own.Partitions, own.standalonePorts, own.httpPorts = partitionsFor(nodes), true, true
 	if own.Data, err = tempDirIn(f.Data); err != nil {
 		return err
 	}
@@ -191,13 +234,15 @@ func (f *Growth) takeTurns(ctx context.Context, c growthCase, clusters []*growth
 // A growthTotal is the sum of some turns.
 type growthTotal struct {
 	turn
-	cpu []time.Duration // by node
+	cpu   []time.Duration // by node
+	costs GrowthCosts
 }
 
 func (t *growthTotal) add(other growthTotal) {
 	t.took += other.took
 	t.operations += other.operations
 	t.latencies = append(t.latencies, other.latencies...)
+	t.costs = t.costs.plus(1, other.costs)
 	if t.cpu == nil {
 		t.cpu = make([]time.Duration, len(other.cpu))
 	}
@@ -210,16 +255,24 @@ func (t growthTotal) microsPerOperation(d time.Duration) float64 {
 	return float64(d.Microseconds()) / float64(t.operations)
 }
 
+func (t growthTotal) totalMicros() (micros float64) {
+	for _, used := range t.cpu {
+		micros += t.microsPerOperation(used)
+	}
+	return micros
+}
+
 func (t growthTotal) row(c growthCase, nodes int, baseline growthTotal) GrowthRow {
 	slices.Sort(t.latencies)
 	milliseconds := func(percent int) float64 { return t.latencies[len(t.latencies)*percent/100].Seconds() * 1000 }
 	row := GrowthRow{
 		Load: c.load, Client: c.client, Nodes: nodes, Partitions: partitionsFor(nodes),
 		PerSecond: t.perSecond(), RateRatio: t.perSecond() / baseline.perSecond(), P50: milliseconds(50), P99: milliseconds(99),
-		BusiestMicros: t.microsPerOperation(slices.Max(t.cpu)),
+		BusiestMicros: t.microsPerOperation(slices.Max(t.cpu)), TotalMicros: t.totalMicros(),
+		PerOperation: GrowthCosts{}.plus(1/float64(t.operations), t.costs),
 	}
-	for _, used := range t.cpu {
-		row.TotalMicros += t.microsPerOperation(used)
+	if baseline.totalMicros() > 0 {
+		row.TotalCPURatio = row.TotalMicros / baseline.totalMicros()
 	}
 	if row.BusiestMicros > 0 {
 		row.CapacityRatio = baseline.microsPerOperation(slices.Max(baseline.cpu)) / row.BusiestMicros
@@ -237,10 +290,17 @@ func (f *Growth) show(out io.Writer, rows []GrowthRow) error {
 		return nil
 	}
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(w, "load\tclient\tnodes\top/s\tratio\tp50 ms\tp99 ms\tall µs\tbusiest µs\tcapacity\t")
+	fmt.Fprintln(w, "load\tclient\tnodes\top/s\tratio\tp50 ms\tp99 ms\tall µs\tratio\tbusiest µs\tcapacity\tmessages\twrites\tsyncs\tallocs\t")
 	for _, r := range rows {
-		fmt.Fprintf(w, "%s\t%s\t%d\t%.0f\t%.2f\t%.1f\t%.1f\t%s\t%s\t%s\t\n", r.Load, r.Client, r.Nodes, r.PerSecond, r.RateRatio, r.P50, r.P99,
-			figure("%.1f", r.TotalMicros), figure("%.1f", r.BusiestMicros), figure("%.2f", r.CapacityRatio))
+		nodes, c := fmt.Sprint(r.Nodes), r.PerOperation
+		if r.OtherProgram {
+			nodes = "other " + nodes
+		}
+		fmt.Fprintf(w, "%s\t%s\t%s\t%.0f\t%.2f\t%.1f\t%.1f\t", r.Load, r.Client, nodes, r.PerSecond, r.RateRatio, r.P50, r.P99)
+		fmt.Fprintf(w, "%s\t%s\t", figure("%.1f", r.TotalMicros), figure("%.2f", r.TotalCPURatio))
+		fmt.Fprintf(w, "%s\t%s\t", figure("%.1f", r.BusiestMicros), figure("%.2f", r.CapacityRatio))
+		fmt.Fprintf(w, "%s\t%s\t", figure("%.2f", c.Messages), figure("%.2f", c.SocketWrites))
+		fmt.Fprintf(w, "%s\t%s\t\n", figure("%.3f", c.Syncs), figure("%.1f", c.Allocations))
 	}
 	return w.Flush()
 }

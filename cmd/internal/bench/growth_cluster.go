@@ -124,21 +124,29 @@ func (g *growthCluster) measure(ctx context.Context, c growthCase, d time.Durati
 	defer cancel()
 	var drive func() (turn, error)
 	if c.driver == "" {
-		drive, err = g.prepareLoad(ctx, growthLoads[c.load], c.client, d)
+		drive, err = g.prepareLoad(ctx, c, d)
 	} else {
-		w := workload{Connections: masterConnections, Keys: jobs, driver: c.driver}
+		w := workload{Connections: MasterConnections, Keys: jobs, driver: c.driver}
 		drive, err = prepareDriver(ctx, g.target(), []route{{address: g.master}}, w, d)
 	}
 	if err != nil {
 		return err
 	}
+	costsBefore, err := g.costs(ctx)
+	if err != nil {
+		return err
+	}
 	before := g.cpuTimes()
 	t, err := drive()
+	if err != nil {
+		return err
+	}
 	used := g.cpuTimes()
 	for i := range used {
 		used[i] -= before[i]
 	}
-	total.add(growthTotal{t, used})
+	costs, err := g.costs(ctx)
+	total.add(growthTotal{t, used, costs.plus(-1, costsBefore)})
 	return err
 }
 

@@ -21,37 +21,67 @@ const (
 	goClient       = "go"
 )
 
-// GrowthClients and GrowthLoads list the values of the flags of "bench growth".
+// GrowthClients and GrowthLoads list the default values of the flags of "bench growth". FurtherGrowthLoads run only on request.
 var (
 	GrowthClients = []string{sentinelClient, spreadClient, clusterClient, goClient}
 	GrowthLoads   = []string{"set", "get", "set-pipeline", "get-pipeline", "queues", "queue"}
+
+	FurtherGrowthLoads = []string{"get-pipeline-mixed", "mget", "mget-mixed", "script-pipeline"}
 )
 
 const (
 	growthKeys, growthValueBytes = 20_000, 100
-	// Sentinel clients have masterConnections, and the other kinds have nodeConnections for each node.
-	masterConnections, nodeConnections = 50, 20
+	// By default, Sentinel clients have MasterConnections. The other kinds have nodeConnections for each node.
+	MasterConnections, nodeConnections = 50, 20
+	// GrowthPipeline is the default number of commands in a pipeline, and of keys in an MGET.
+	GrowthPipeline = 16
+	// mixedWrites is the share of SET among the commands of a mixed load.
+	mixedWrites = 0.05
 )
 
-// A growthLoad sends GET, SET, jobScript for some queues, or the commands of Celery.
+// A growthLoad sends GET, SET, MGET, limiterScript, jobScript for some queues, or the commands of Celery.
 type growthLoad struct {
-	writes   bool
-	pipeline int
-	queues   int
-	celery   bool
+	writes    float64 // the share of exchanges that send SET
+	pipelined bool
+	mget      bool
+	limiter   bool // it uses one connection, like a library that shares its connection among all callers
+	queues    int
+	celery    bool
+
+	pipeline, mgetKeys int // from the case
 }
 
 var growthLoads = map[string]growthLoad{
-	"set": {writes: true, pipeline: 1}, "set-pipeline": {writes: true, pipeline: 16},
-	"get": {pipeline: 1}, "get-pipeline": {pipeline: 16},
-	"queue": {pipeline: 1, queues: 1}, "queues": {pipeline: 1, queues: 8},
-	"celery": {pipeline: 1, celery: true},
+	"set": {writes: 1}, "set-pipeline": {writes: 1, pipelined: true},
+	"get": {}, "get-pipeline": {pipelined: true}, "get-pipeline-mixed": {writes: mixedWrites, pipelined: true},
+	"mget": {mget: true}, "mget-mixed": {writes: mixedWrites, mget: true},
+	"script-pipeline": {limiter: true, pipelined: true},
+	"queue":           {queues: 1}, "queues": {queues: 8},
+	"celery": {celery: true},
 }
 
-// suits reports whether a kind of client can send the load. A cluster client needs hash tags for a queue, and the Go
-// client batches concurrent calls by itself.
+// suits reports whether a kind of client can send the load. A cluster client needs hash tags for a queue or an MGET, and the
+// Go client batches concurrent calls by itself.
 func (l growthLoad) suits(kind string) bool {
-	return (kind != clusterClient || l.queues == 0) && (kind != goClient || l.pipeline == 1)
+	switch {
+	case l.limiter:
+		return kind == sentinelClient
+	case kind == clusterClient:
+		return l.queues == 0 && !l.mget
+	case kind == goClient:
+		return !l.pipelined && !l.mget
+	}
+	return true
+}
+
+// sizedLoad returns the load of a case.
+func (c growthCase) sizedLoad() growthLoad {
+	l, depth := growthLoads[c.load], cmp.Or(c.depth, GrowthPipeline)
+	l.pipeline, l.mgetKeys = 1, depth
+	if l.pipelined {
+		l.pipeline = depth
+	}
+	return l
 }
 
 func queueKeys(queue int) (keys []string) {
@@ -65,8 +95,12 @@ func queueKeys(queue int) (keys []string) {
 type exchange func() error
 
 // prepareLoad is like [prepareGenerator]. The connections are closed when ctx ends.
-func (g *growthCluster) prepareLoad(ctx context.Context, l growthLoad, kind string, d time.Duration) (func() (turn, error), error) {
-	routes, connections, err := g.routes(ctx, kind)
+func (g *growthCluster) prepareLoad(ctx context.Context, c growthCase, d time.Duration) (func() (turn, error), error) {
+	l, kind := c.sizedLoad(), c.client
+	routes, connections, err := g.routes(ctx, c)
+	if l.limiter {
+		connections = 1
+	}
 	exchanges := make([]exchange, connections)
 	for i := 0; i < connections && err == nil; i++ {
 		keys := queueKeys((i/len(routes) + i%len(routes)) % max(l.queues, 1)) // every node has clients of every queue
@@ -84,10 +118,10 @@ func (g *growthCluster) prepareLoad(ctx context.Context, l growthLoad, kind stri
 }
 
 // routes returns the nodes that a kind of client connects to, and its number of connections.
-func (g *growthCluster) routes(ctx context.Context, kind string) (routes []route, connections int, err error) {
-	switch kind {
+func (g *growthCluster) routes(ctx context.Context, c growthCase) (routes []route, connections int, err error) {
+	switch c.client {
 	case sentinelClient:
-		return []route{{address: g.master}}, masterConnections, nil
+		return []route{{address: g.master}}, cmp.Or(c.connections, MasterConnections), nil
 	case clusterClient:
 		routes, err = g.target().leaderRoutes(ctx, growthKeys)
 	default:
@@ -118,24 +152,48 @@ func (g *growthCluster) connect(ctx context.Context, l growthLoad, r route, queu
 	if r.keys != nil {
 		_, err = c.Ask("CLUSTER NODES")
 	}
-	var commands, key []byte
+	if l.limiter {
+		err = c.Do(commandOf("SCRIPT", "LOAD", limiterScript), 1)
+	}
+	var commands []byte
 	return func() error {
 		commands = commands[:0]
+		writes := rand.Float64() < l.writes
 		for range l.pipeline {
-			n := rand.IntN(growthKeys)
-			if r.keys != nil {
-				n = r.keys[n%len(r.keys)]
-			}
-			key = appendKey(key[:0], n)
-			if l.writes {
-				commands = processes.AppendCommand(commands, []byte("SET"), key, value)
-			} else {
-				commands = processes.AppendCommand(commands, []byte("GET"), key)
-			}
+			commands = l.appendCommand(commands, r, writes, value)
 		}
 		return send(commands)
 	}, err
 }
+
+// appendCommand appends a command with random keys of a route.
+func (l growthLoad) appendCommand(commands []byte, r route, writes bool, value []byte) []byte {
+	var room [32]byte
+	switch {
+	case writes:
+		return processes.AppendCommand(commands, []byte("SET"), r.appendRandomKey(room[:0]), value)
+	case l.limiter:
+		key := r.appendRandomKey(append(room[:0], "limit:"...))
+		return processes.AppendCommand(commands, []byte("EVALSHA"), limiterHash, []byte("1"), key, []byte("60000"), []byte("100"))
+	case l.mget:
+		commands = processes.AppendBulk(processes.AppendHeader(commands, '*', 1+l.mgetKeys), []byte("MGET"))
+		for range l.mgetKeys {
+			commands = processes.AppendBulk(commands, r.appendRandomKey(room[:0]))
+		}
+		return commands
+	}
+	return processes.AppendCommand(commands, []byte("GET"), r.appendRandomKey(room[:0]))
+}
+
+func (r route) appendRandomKey(b []byte) []byte {
+	n := rand.IntN(growthKeys)
+	if r.keys != nil {
+		n = r.keys[n%len(r.keys)]
+	}
+	return appendKey(b, n)
+}
+
+var limiterHash = []byte(client.NewScript(limiterScript).Hash())
 
 var queueScript = client.NewScript(jobScript)
 
@@ -146,7 +204,7 @@ func (l growthLoad) throughGoClient(ctx context.Context, c *client.Client, queue
 		switch {
 		case l.queues > 0:
 			_, err = c.Eval(ctx, queueScript, queue, value)
-		case l.writes:
+		case l.writes > 0:
 			err = c.Put(ctx, key, value)
 		default:
 			_, _, err = c.Get(ctx, key)

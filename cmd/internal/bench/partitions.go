@@ -20,6 +20,7 @@ type Resize struct {
 	Keys        int
 	Value       int
 	Connections int
+	Rate        int           // commands per second of all connections together; zero means as many as possible
 	Pause       time.Duration // how long the load is measured without a change
 	Limit       time.Duration
 	Options
@@ -56,6 +57,9 @@ func (f *Resize) Measure(ctx context.Context, out, progress io.Writer) error {
 			return err
 		}
 		load := &openLoop{addresses: cluster.Redis, value: randomValue(f.Value), tls: cluster.TLS}
+		if f.Rate > 0 {
+			load.interval = time.Duration(f.Connections) * time.Second / time.Duration(f.Rate)
+		}
 		for n := range f.Keys {
 			load.keys = append(load.keys, keyNumber(n))
 		}

@@ -113,6 +113,9 @@ func TestBenchGrowth(t *testing.T) {
 		if r.PerSecond <= 0 || r.P99 <= 0 || (r.Nodes == 3) != isFirst || (r.RateRatio == 1) != isFirst {
 			t.Errorf("measured %+v", r)
 		}
+		if c := r.PerOperation; c.Messages <= 0 || c.SocketWrites <= 0 || c.Syncs <= 0 || c.Allocations <= 0 {
+			t.Errorf("counted %+v for %s", c, r.Load)
+		}
 	}
 	image, err := os.ReadFile(chart)
 	if lines := bytes.Count(image, []byte("<polyline")); len(rows) != 14 || lines != 7 {

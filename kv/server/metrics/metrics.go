@@ -136,6 +136,8 @@ var (
 	dropped         = newDesc("messages_dropped_total", "Number of dropped messages to other nodes and Go clients.", "reason")
 	deadLetters     = newDesc("dead_letters_total", "Number of messages addressed to an actor of this node that did not exist.")
 	sentBytes       = newDesc("peer_sent_bytes_total", "Bytes of messages sent to other nodes and Go clients.")
+	sentMessages    = newDesc("peer_sent_messages_total", "Number of messages sent to other nodes and Go clients.")
+	socketWrites    = newDesc("peer_socket_writes_total", "Number of socket writes to other nodes and Go clients. One write can carry many messages.")
 	receivedBytes   = newDesc("peer_received_bytes_total", "Bytes of messages received from other nodes and Go clients.")
 	peerUp          = newDesc("peer_up", "Whether another node has responded within the election timeout.", "node")
 	diskFree        = newDesc("disk_free_bytes", "Free space on the volume of the data directory.")
@@ -248,6 +250,8 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	counter(dropped, peers.Unroutable, "unroutable")
 	counter(dropped, peers.Unencodable, "unencodable")
 	counter(sentBytes, peers.SentBytes)
+	counter(sentMessages, peers.Sent)
+	counter(socketWrites, peers.Writes)
 	counter(receivedBytes, peers.ReceivedBytes)
 	if c.DeadLetters != nil {
 		counter(deadLetters, c.DeadLetters())

@@ -25,8 +25,12 @@ func newGrowth() *cobra.Command {
 and automatic rules, and send it the same loads. All nodes share this machine,
 so rates cannot rise with more nodes. The report therefore also shows capacity:
 the operations per CPU second of the busiest node, which needs Linux. Each size
-takes turns with the first size, to which its ratios refer. The default run takes
+takes turns with the first size, to which its ratios refer. With --against-program,
+it takes turns with that binary at the same size instead. The default run takes
 about ten minutes.
+
+The last columns count the work of all nodes for each command: messages between
+nodes, the socket writes that carry them, journal syncs and memory allocations.
 
 Clients:
   sentinel  50 connections to the master
@@ -37,7 +41,11 @@ Clients:
 The loads use 20,000 keys of 100 bytes, and pipelines of 16 commands. The loads
 queue and queues run a job queue's script without hash tags, on one and on eight
 queues, after the cluster has found its rules. Cluster clients do not send those
-loads, and the Go client sends no pipelines.
+loads, and the Go client sends no pipelines. These loads run only on request:
+  mget                MGET of as many keys as a pipeline has commands
+  mget-mixed          the same, but 5% of the commands are SET
+  get-pipeline-mixed  pipelines of GET, beside 5% of pipelines of SET
+  script-pipeline     a rate limiter with a random key, on one connection
 
 --placement instead measures how well six nodes spread uneven data and calls:
   prefix          data before the first OOM, with one prefix for all keys and
@@ -59,6 +67,7 @@ bring it within its limit. Moved replicas count at their final size. The last tw
 cases imitate their library, unless the name of a --driver begins with the case.`,
 		Example: `  understudy bench growth --chart growth.svg
   understudy bench growth --nodes 3,6 --loads queue --clients sentinel --no-rules
+  understudy bench growth --nodes 6 --loads set,mget --against-program ./understudy-old
   understudy bench growth --placement all --against-program ./understudy-old`,
 		Args: cli.Exactly(0),
 	}
@@ -68,13 +77,15 @@ cases imitate their library, unless the name of a --driver begins with the case.
 	flags.StringSliceVar(&f.Clients, "clients", bench.GrowthClients, "kinds of client")
 	flags.StringSliceVar(&f.Loads, "loads", bench.GrowthLoads, "loads to send")
 	flags.StringSliceVar(&f.Drivers, "driver", nil, "`programs` that also run a real job queue at the master, as for 'understudy bench'")
+	flags.IntVar(&f.Connections, "connections", bench.MasterConnections, "number of connections of Sentinel clients")
+	flags.IntVar(&f.Pipeline, "pipeline", bench.GrowthPipeline, "number of commands in a pipeline")
 	flags.DurationVar(&f.Duration, "duration", time.Second, "length of each turn")
 	flags.IntVar(&f.Rounds, "rounds", 3, "number of turns for each cluster and load")
 	flags.BoolVar(&f.NoRules, "no-rules", false, "leave automatic rules off; needed for a --program without rules")
 	flags.StringVar(&f.Chart, "chart", "", "SVG `file` to write a chart of the capacities to")
 	flags.StringSliceVar(&f.Placement, "placement", nil, "placement `cases` to run instead of the loads, or all")
-	flags.StringVar(&f.AgainstProgram, "against-program", "", "another understudy `binary` that also runs the placement cases")
-	cli.NotFromEnvironment(flags, "placement", "against-program")
+	flags.StringVar(&f.AgainstProgram, "against-program", "", "another understudy `binary` that runs the same loads or cases, for comparison")
+	cli.NotFromEnvironment(flags, "placement", "against-program", "connections", "pipeline")
 	common.addCommon(cmd)
 	common.addProgram(cmd)
 	return cmd
@@ -84,21 +95,27 @@ func validateGrowth(f *bench.Growth) error {
 	if f.Duration <= 0 {
 		return errors.New("--duration must be greater than 0")
 	}
-	if len(f.Nodes) < 2 {
+	if len(f.Nodes) == 0 || (len(f.Nodes) < 2 && f.AgainstProgram == "") {
 		return errors.New("--nodes needs at least two sizes to compare, such as 3,6")
 	}
+	if f.Chart != "" && f.AgainstProgram != "" {
+		return errors.New("--chart compares sizes, not binaries: omit it or --against-program")
+	}
 	return cmp.Or(
+		checkProgram("against-program", f.AgainstProgram),
+		checkNumbers("connections", 1, 10_000, f.Connections),
+		checkNumbers("pipeline", 1, 10_000, f.Pipeline),
 		checkNumbers("rounds", 1, 1000, f.Rounds),
 		checkNumbers("nodes", 3, 64, f.Nodes...),
 		checkNames("clients", bench.GrowthClients, f.Clients),
-		checkNames("loads", bench.GrowthLoads, f.Loads),
+		checkNames("loads", slices.Concat(bench.GrowthLoads, bench.FurtherGrowthLoads), f.Loads),
 	)
 }
 
 // validatePlacement also expands "all".
 func validatePlacement(f *bench.Growth, given func(flag string) bool) error {
 	if len(f.Placement) == 0 {
-		if given("placement") || given("against-program") {
+		if given("placement") {
 			return errors.New("no placement case is selected: use --placement all, or name some cases")
 		}
 		return nil
@@ -109,7 +126,7 @@ func validatePlacement(f *bench.Growth, given func(flag string) bool) error {
 	if slices.Contains(f.Placement, "all") {
 		f.Placement = bench.PlacementCases
 	}
-	for _, flag := range []string{"nodes", "clients", "loads", "no-rules", "chart"} {
+	for _, flag := range []string{"nodes", "clients", "loads", "no-rules", "chart", "connections", "pipeline"} {
 		if given(flag) {
 			return fmt.Errorf("--%s does not apply to --placement: omit it", flag)
 		}
