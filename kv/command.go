@@ -431,6 +431,10 @@ type Reply struct {
 	Layout *ring.Layout
 	// MasterEpoch is the store's master epoch, if the command has one and has no operations.
 	MasterEpoch uint64
+	// ChangedAt, unless zero, is the newest stamp at which the keys of a read may have changed in a way that the versions in
+	// its results do not show, such as a removal. Each key has been as it was read since the higher of ChangedAt and its
+	// version. Only a store that is one of several partitions sets it.
+	ChangedAt uint64
 }
 
 // A Verdict is the outcome of a command as a whole.

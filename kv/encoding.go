@@ -362,6 +362,7 @@ func (r Reply) appendPaced(b []byte, p pacer) []byte {
 		b = closeMessage(b, body, size)
 	}
 	b = field.AppendNumber(b, 6, r.MasterEpoch)
+	b = field.AppendNumber(b, 7, r.ChangedAt)
 	return appendPositions(b, publishedField, r.Published)
 }
 
@@ -440,6 +441,8 @@ func DecodeReply(b []byte) (Reply, error) {
 			reply.Layout = new(ring.ReadLayout(&r))
 		case 6:
 			reply.MasterEpoch = r.Uint()
+		case 7:
+			reply.ChangedAt = r.Uint()
 		}
 	}
 	if reply.Layout != nil {

@@ -53,7 +53,7 @@ func (s *Store) encodeResults(r Reply, ops []Op) (encoded []byte, segments [][]b
 			e.encoded = Reply{Results: r.Results[i : i+1]}.appendPaced(e.encoded, s.pacer)
 		}
 	}
-	e.encoded = Reply{MasterEpoch: r.MasterEpoch, Published: r.Published}.AppendTo(e.encoded)
+	e.encoded = Reply{MasterEpoch: r.MasterEpoch, ChangedAt: r.ChangedAt, Published: r.Published}.AppendTo(e.encoded)
 	return e.encoded, e.segments()
 }
 

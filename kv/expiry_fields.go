@@ -27,7 +27,7 @@ func (k *keyspace) meetFields(r *table.Record) {
 	if hash.AsOf(k.reading.now).Expired() > hash.AsOf(k.clock).Expired() {
 		k.reading.early = true
 	}
-	k.observed = k.stamp // the clock has changed the hash
+	k.observeState() // the clock has changed the hash
 }
 
 // visibleCollection returns the collection of r as commands see it, or nil for a string.

@@ -20,6 +20,7 @@ type keyspace struct {
 	clock      int64           // the time of the log, in milliseconds of Unix time: see expiry.go
 	snapshot   *recordSnapshot // the snapshot in progress, or nil
 	removals   removals.Set    // from TypesLevel on
+	history    keyHistory
 	level      uint64
 	place      placement
 	scale      scale.Percent
@@ -38,12 +39,12 @@ type keyspace struct {
 	pacer
 	reading    reading
 	writer     uint64 // of the running operation
-	observed   uint64 // see [Store.Observed]
-	valueBytes int    // the longest value that it may return
-	padding    int    // bytes of zeros that it may still write
-	dry        bool   // all its changes will be undone, so they are not observed
-	bulk       bool   // the current command has at least bulkOps operations
-	undoable   bool   // changes are recorded for undo
+	observed   observation
+	valueBytes int  // the longest value that it may return
+	padding    int  // bytes of zeros that it may still write
+	dry        bool // all its changes will be undone, so they are not observed
+	bulk       bool // the current command has at least bulkOps operations
+	undoable   bool // changes are recorded for undo
 	changes    []change
 	edits      collection.Undo         // the undo log of the collections in changes
 	patches    []table.Patch           // the undo log of the strings in changes
@@ -77,13 +78,13 @@ func (k *keyspace) inspect(key []byte) *table.Record { return k.unlessExpired(k.
 func (k *keyspace) unlessExpired(r *table.Record) *table.Record {
 	k.protectFromEdits(r)
 	if r != nil && !k.expired(r) {
-		k.observed = max(k.observed, k.versionOf(r))
+		k.observed.stamp = max(k.observed.stamp, k.versionOf(r))
 		if !r.Value.IsShort() {
 			k.meetFields(r)
 		}
 		return r
 	}
-	k.observed = k.stamp // any command may have removed the key
+	k.observeAbsent(r)
 	if r != nil && !k.reading.active {
 		if k.level < FidelityLevel { // these levels remember it even if the write of the key is undone
 			k.rememberRemoval(k.db, r)
@@ -203,6 +204,7 @@ func (k *keyspace) remove(r *table.Record) {
 
 // noteRemoval keeps a removal for undo while that is possible, and then for WATCH.
 func (k *keyspace) noteRemoval(c change) {
+	k.history.removedAt = k.stamp
 	switch {
 	case k.undoable:
 		k.changes = field.Push(k.changes, c, k.pacer)

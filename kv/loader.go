@@ -85,7 +85,7 @@ func (l *Loader) Store() (*Store, error) {
 		l.fail("it is truncated")
 	}
 	if l.err == nil {
-		l.store.flushes.after = l.store.stamp
+		l.store.flushes.after, l.store.history.replacedAt = l.store.stamp, l.store.stamp
 	}
 	return l.store, l.err
 }

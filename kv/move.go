@@ -202,7 +202,7 @@ func (s *Store) setLayout(o *Op) Result {
 		return Result{Code: OK}
 	}
 	s.place.layout = o.Layout()
-	s.place.knownSince = s.stamp
+	s.place.knownSince, s.history.replacedAt = s.stamp, s.stamp
 	s.removals.ForgetMoves()
 	s.staged = staging{}
 	if s.place.partition >= s.place.layout.Span() { // a spare group gets them again when it is reused

@@ -221,7 +221,7 @@ func (s *Store) runOne(o *Op) Result {
 		}
 	}
 	if o.Keyless() {
-		s.observed = s.stamp
+		s.observeState()
 	}
 	if o.Kind == Size {
 		return s.size(o.DB)

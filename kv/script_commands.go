@@ -241,7 +241,7 @@ func parseKeyFilter(options [][]byte) (f keyFilter, problem string) {
 func (r *scriptRun) matchingKeys(f keyFilter, from string, progress *scanProgress) (keys []string, next string) {
 	s, prefix, bytes := r.store, redis.MatchPrefix(f.pattern), 0
 	s.use(r.db)
-	s.observed = s.stamp
+	s.observeState()
 	s.records.Ascend(max(from, prefix), func(found *table.Record) bool {
 		if !strings.HasPrefix(found.Key, prefix) {
 			return false

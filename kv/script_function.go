@@ -76,7 +76,7 @@ func (s *Store) findCallee(o *Op) (c callee, problem string) {
 		c.flags = c.program.Flags
 		return c, ""
 	}
-	s.observed = s.stamp // any command may have changed the libraries
+	s.observeState() // any command may have changed the libraries
 	library, f := s.libraries.Find(o.ScriptHash())
 	if library == nil {
 		return c, functionNotFound

@@ -342,13 +342,14 @@ func (s *Store) ReadAt(query []byte, now uint64) (reply []byte, ok bool) {
 	if !s.endRead() {
 		return nil, false
 	}
+	results.ChangedAt = s.changedAt(results.Verdict)
 	reply, _ = s.encodeResults(results, c.Ops)
 	return reply, true
 }
 
 func (s *Store) beginRead(now uint64) {
 	s.reads++
-	s.observed, s.reading = 0, reading{active: true, now: milliseconds(now)}
+	s.observed, s.reading = observation{}, reading{active: true, now: milliseconds(now)}
 	s.env.Now, s.env.Random, s.env.Summing = max(s.reading.now, s.clock), mix.Word(s.stamp, s.reads), false
 	if t := s.eviction.tracker; t != nil { // the clock stands still without writes
 		t.Now = s.env.Now
@@ -361,10 +362,6 @@ func (s *Store) endRead() bool {
 	s.reading = reading{}
 	return !early
 }
-
-// Observed returns the stamp of the newest command that the result of the last read may depend on: the highest
-// version of its keys, or the stamp of the last command if a key was absent or the read was about all keys.
-func (s *Store) Observed() uint64 { return s.observed }
 
 // Quick reports whether the work of a query does not depend on the size of a collection.
 func (s *Store) Quick(query []byte) bool {

@@ -276,7 +276,7 @@ func (a *Actor) finishBatch(b *batch, err error) {
 		case why == batchFenced && c.MasterEpoch != 0:
 			a.failWith(c, Unavailable, ErrFenced)
 		case why == noRestart:
-			c.Results, c.Stamp = b.Results[m.from:m.to:m.to], b.Stamp
+			c.Results, c.Stamp, c.changedAt = b.Results[m.from:m.to:m.to], b.Stamp, b.changedAt
 			c.observe(b.observed)
 			a.finish(c, nil)
 		case len(b.appliedOf(m)) > 0:

@@ -104,6 +104,8 @@ type Call struct {
 	prepared *preparation // set if the call is long
 	client   *Client      // set by [Client.Submit]
 	attempts attemptCount
+	// changedAt is the [kv.Reply.ChangedAt] that has come with Results, or zero.
+	changedAt uint64
 	whole    *Call // the call on whose behalf this one runs, and which ends later; or nil
 }
 

@@ -15,6 +15,8 @@ type fanOut struct {
 type readPart struct {
 	Call
 	to *partition
+	// committed is the newest stamp of the partition that the router knew when it sent the part.
+	committed uint64
 	// origins maps each operation of the part to its index in the original call. An operation with several keys is
 	// followed by an Exists for each further key, whose origin is the bitwise complement of that index.
 	origins []int
@@ -33,6 +35,7 @@ func (f *fanOut) send() {
 	for _, part := range f.parts {
 		part.to.adopt(&part.Call, partOfRead)
 		part.whole, part.attempts = f.call, attemptCount{}
+		part.committed, part.changedAt = part.to.committed, 0
 		part.shareDeadline(f.call)
 		part.to.enqueue(&part.Call)
 	}

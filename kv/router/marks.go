@@ -18,6 +18,7 @@ const (
 	markMapAgain         = "client/map-asked-again"
 	markUploaded         = "client/command-in-pieces"
 	markScriptSpans      = "client/script-spans-partitions"
+	markReadTwice        = "client/read-twice"
 	markReadChanged      = "client/changed-between-reads"
 	markBlocked          = "client/blocked"
 	markScriptAttached   = "client/script-attached"
@@ -44,6 +45,7 @@ func Marks() []actors.Mark {
 		{Name: markScriptSpans, Meaning: "a script was resent to the coordinator because it used a key of another partition"},
 		{Name: markCountMissing, Meaning: "a script was undone and resent because it needed a number of subscribers"},
 		{Name: markUnpredictable, Meaning: "a router gave up predicting the channels of a script, and used the coordinator"},
+		{Name: markReadTwice, Meaning: "a read across partitions needed a second pass, because a key might have changed recently"},
 		{Name: markReadChanged, Meaning: "a key changed between the two passes of a read across partitions"},
 		{Name: markMisplaced, Meaning: "a call reached a partition from which one of its keys had moved"},
 		{Name: markWaiterMoved, Meaning: "a blocked client followed its keys to other partitions"},

@@ -31,6 +31,7 @@ type partition struct {
 	distance     distance
 	writtenAt    time.Duration // when the leader last answered a write
 	readAt       time.Duration // when it last answered a read
+	committed    uint64        // the newest stamp of its log that any reply has shown
 	wantedUntil  time.Duration // until then, the search for a leader continues without calls
 
 	queues       stageQueues

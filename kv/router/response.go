@@ -157,6 +157,7 @@ func (p *partition) handleReply(ctx actors.Context, from actors.NodeID, c *Call,
 			p.reinstate(from, &r)
 		}
 		p.fence.logged = max(p.fence.logged, reply.MasterEpoch)
+		p.committed, c.changedAt = max(p.committed, uint64(r.Stamp)), reply.ChangedAt
 		a.notePublished(reply.Published)
 		p.handleResults(c, r, reply.Results)
 	case kv.Invalid:

@@ -9,9 +9,13 @@ import (
 // A doubleRead reads keys of several partitions atomically, without locks and without a log entry. It reads all keys
 // with their versions. When every partition has answered, it checks every version again. If none has changed, all
 // values were current between the two passes.
+//
+// Usually the first pass is enough. The router has seen a stamp of each partition before it sends the parts. If no key has
+// changed since the stamp of its partition, all values were current at the moment of sending.
 type doubleRead struct {
 	fanOut
-	checking bool // this is the second pass
+	layout   uint64 // the number of the layout by which the parts were made
+	checking bool   // this is the second pass
 }
 
 // mayReadTwice reports whether c only reads, and each of its operations has its keys in one partition.
@@ -30,7 +34,7 @@ func (c *Call) mayReadTwice() bool {
 
 // readTwice begins the first pass.
 func (a *Actor) readTwice(c *Call) {
-	d := new(doubleRead)
+	d := &doubleRead{layout: a.layout.Number}
 	d.fanOut = fanOut{call: c, owner: d, parts: make([]*readPart, 0, min(len(c.Ops), a.layout.Span()))}
 	d.start()
 	c.Results = make([]kv.Result, len(c.Ops))
@@ -93,11 +97,15 @@ func (part *readPart) add(o *kv.Op, origin int) {
 
 func (d *doubleRead) partsDone() {
 	if d.checking {
-		d.end()
+		d.end(d.unchanged())
 		return
 	}
 	switch c, bytes := d.call, d.lackingBytes(); {
+	case bytes == 0 && d.wasCurrentWhenSent():
+		d.keepResults()
+		d.end(len(c.Ops))
 	case bytes == 0:
+		d.keepResults()
 		d.check()
 	case c.isBatch(), c.kind == partOfRead: // a part is divided again if its keys have moved apart
 		c.fanOut = nil
@@ -108,20 +116,48 @@ func (d *doubleRead) partsDone() {
 	}
 }
 
-// check keeps the results of the first pass, and begins the second.
-func (d *doubleRead) check() {
+// wasCurrentWhenSent reports whether the first pass has found only values that are older than the read.
+func (d *doubleRead) wasCurrentWhenSent() bool {
+	// A session's replica may be behind. Under a new layout, another partition may have answered a part.
+	if d.call.Session != nil || d.layout != d.call.actor.layout.Number {
+		return false
+	}
+	for _, part := range d.parts {
+		if part.changedAt == 0 || part.changedAt > part.committed || part.Stamp < part.committed {
+			return false
+		}
+		for i := range part.Results {
+			if part.Results[i].Version > part.committed {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// keepResults gives the call the results of the first pass.
+func (d *doubleRead) keepResults() {
 	c := d.call
 	c.Stamp = d.oldestStamp()
+	for _, part := range d.parts {
+		for i, origin := range part.origins {
+			if origin >= 0 {
+				c.Results[origin] = part.Results[i]
+			}
+		}
+	}
+}
+
+// check begins the second pass.
+func (d *doubleRead) check() {
+	c := d.call
+	c.actor.note(markReadTwice)
 	d.checking = true
 	for _, part := range d.parts {
 		part.ReplyBytes = 0 // versions need no room
-		for i, origin := range part.origins {
-			o, result := &part.Ops[i], &part.Results[i]
-			if origin >= 0 {
-				c.Results[origin] = *result
-			}
-			if o.Kind != kv.Begin {
-				*o = kv.Op{Kind: kv.Require, DB: o.DB, Key: o.Key, Version: result.Version, Since: part.Stamp}
+		for i := range part.Ops {
+			if o := &part.Ops[i]; o.Kind != kv.Begin {
+				*o = kv.Op{Kind: kv.Require, DB: o.DB, Key: o.Key, Version: part.Results[i].Version, Since: part.Stamp}
 			}
 		}
 	}
@@ -130,17 +166,24 @@ func (d *doubleRead) check() {
 	d.send()
 }
 
-// end takes the results of the second pass. If a key has changed, an ordered run keeps the results before that key and
-// sends the other calls again. A single call goes to the coordinator.
-func (d *doubleRead) end() {
-	c, a := d.call, d.call.actor
-	unchanged := len(c.Ops) // how many of the first operations have valid results
+// unchanged returns how many of the first operations the second pass has confirmed.
+func (d *doubleRead) unchanged() int {
+	count := len(d.call.Ops)
 	for _, part := range d.parts {
 		for i, origin := range part.origins {
 			if part.Results[i].Code != kv.OK {
-				unchanged = min(unchanged, max(origin, ^origin))
+				count = min(count, max(origin, ^origin))
 			}
 		}
+	}
+	return count
+}
+
+// end finishes a read whose first operations have valid results. If a key has changed, an ordered run keeps the results
+// before that key and sends the other calls again. A single call goes to the coordinator.
+func (d *doubleRead) end(unchanged int) {
+	c, a := d.call, d.call.actor
+	for _, part := range d.parts {
 		part.recycle()
 	}
 	c.fanOut, c.Results = nil, c.Results[:unchanged]

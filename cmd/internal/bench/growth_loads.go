@@ -11,6 +11,7 @@ import (
 
 	"github.com/understudy-kv/understudy/client"
 	"github.com/understudy-kv/understudy/cmd/internal/processes"
+	"github.com/understudy-kv/understudy/kv/reply"
 )
 
 // The kinds of client in [Growth].
@@ -162,8 +163,21 @@ func (g *growthCluster) connect(ctx context.Context, l growthLoad, r route, queu
 		for range l.pipeline {
 			commands = l.appendCommand(commands, r, writes, value)
 		}
+		if l.mget && !writes {
+			return exchangeMGet(c, commands)
+		}
 		return send(commands)
 	}, err
+}
+
+func exchangeMGet(c *processes.Conn, command []byte) error {
+	if err := cmp.Or(c.SetDeadline(time.Now().Add(processes.ReplyTimeout)), c.Do(command, 0)); err != nil {
+		return err
+	}
+	if v, err := reply.Skip(c.Replies); err != nil || !v.IsAggregate() {
+		return c.Refusal(v, err)
+	}
+	return nil
 }
 
 // appendCommand appends a command with random keys of a route.
