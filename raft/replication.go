@@ -1,6 +1,9 @@
 package raft
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // A progress is a leader's view of one follower. Initially the leader does not know where the logs diverge, so it
 // probes with one message at a time. Once a probe is accepted, it replicates: it pipelines entries up to the in-flight
@@ -13,7 +16,8 @@ type progress struct {
 	next  Index
 	// replicating is true while entries are pipelined, and false while the leader is probing.
 	replicating   bool
-	probed        bool // a probe was sent and not answered
+	probed        bool     // a probe was sent and not answered
+	probeBatch    inflight // the entries of that probe, until an empty probe follows it
 	inflight      []inflight
 	inflightBytes int
 	// withheld is the amount by which message loss has reduced the window of [Config.InflightMessages].
@@ -35,6 +39,7 @@ type progress struct {
 
 // An inflight is a message with entries that has not been answered.
 type inflight struct {
+	after  Index // the index before its first entry
 	last   Index
 	bytes  int
 	sentAt time.Duration
@@ -61,8 +66,15 @@ func (l *leader) progress(id ID) *progress {
 func (p *progress) probe(next Index) {
 	p.next = max(next, p.match+1)
 	p.replicating, p.probed, p.inflightBytes = false, false, 0
-	p.inflight = p.inflight[:0]
+	p.inflight, p.probeBatch = p.inflight[:0], inflight{}
 	p.grownBytes = 0
+}
+
+// track records a message with entries as in flight.
+func (p *progress) track(m inflight) {
+	p.inflight = append(p.inflight, m)
+	p.inflightBytes += m.bytes
+	p.next = m.last + 1
 }
 
 // accept records that the follower has durably stored all entries up to i.
@@ -78,10 +90,25 @@ func (p *progress) accept(i Index) {
 		answered++
 	}
 	p.inflight = append(p.inflight[:0], p.inflight[answered:]...)
-	if !p.replicating {
-		p.probe(p.match + 1)
-		p.replicating = true
+	if p.replicating {
+		return
 	}
+	batch := p.probeBatch
+	p.probe(p.match + 1)
+	p.replicating = true
+	if batch.last > p.match { // the follower has answered an earlier message, so the probe is still on its way
+		p.track(batch)
+	}
+}
+
+// awaits reports whether the leader expects an answer to a message whose entries follow index i. The rejection of any other
+// message is stale, because the leader has resent those entries since.
+func (p *progress) awaits(i Index) bool {
+	if !p.replicating {
+		return i == p.next-1
+	}
+	follows := func(m inflight) bool { return m.after == i }
+	return i > p.match && (i == p.next-1 || slices.ContainsFunc(p.inflight, follows))
 }
 
 // full reports whether no more entries may be sent before an answer.
@@ -181,14 +208,13 @@ func (r *Replica) replicate(l *leader) {
 				continue
 			}
 			r.sendEntries(l, p, entries)
+			batch := inflight{after: p.next - 1, last: entries[len(entries)-1].Index, bytes: bytes, sentAt: r.now}
 			if !p.replicating {
-				p.probed = true
+				p.probed, p.probeBatch = true, batch
 				break
 			}
-			last := entries[len(entries)-1].Index
-			p.inflight = append(p.inflight, inflight{last, bytes, r.now})
-			p.inflightBytes += bytes
-			p.next, p.nextBatchAt = last+1, r.now+r.config.SpareInterval
+			p.track(batch)
+			p.nextBatchAt = r.now + r.config.SpareInterval
 		}
 		r.noteIf(p.replicating && p.next <= r.log.last(), windowFull)
 	}
@@ -221,6 +247,7 @@ func (r *Replica) probeUnanswered(l *leader) {
 			r.offerSnapshot(p)
 		default:
 			r.note(probeAfterSilence)
+			p.probeBatch = inflight{} // if the follower accepts only the empty probe, those entries were lost
 			r.sendEntries(l, p, nil)
 		}
 		p.unanswered = true
@@ -345,29 +372,25 @@ func (r *Replica) receiveAcceptEntries(m Message) {
 }
 
 // receiveRejectEntries finds the next entry to send after a rejection. While replicating, a rejection means that a
-// message was lost, so the leader probes from match. While probing, both sides skip the terms that cannot match. If a
-// follower rejects an entry that it has acknowledged, either it was removed and added again, or the rejection is stale.
+// message was lost or overtaken. The leader then probes from the follower's hint, which includes the entries that wait
+// for its disk. Both sides skip the terms that cannot match. If a follower rejects an entry that it has acknowledged,
+// either it was removed and added again, or the rejection is stale.
 func (r *Replica) receiveRejectEntries(m Message) {
 	l, p := r.answeredBy(m)
-	if l == nil {
+	if l == nil || !p.awaits(m.Index) {
 		return
-	}
-	probed := !p.replicating && m.Index == p.next-1
-	if !probed && (m.Index <= p.match || !p.replicating) {
-		return // stale
 	}
 	p.unanswered = false
 	if m.Index <= p.match {
 		p.match = 0
 	}
-	if p.replicating {
+	isGap := p.replicating
+	if isGap {
 		r.note(gapFoundWhileReplicating)
 		p.shrinkWindow(r.config)
-		p.probe(p.match + 1)
-		return
 	}
 	p.probe(r.log.findConflictByTerm(min(m.Hint, m.Index-1), m.LogTerm) + 1)
-	r.noteIf(p.next < m.Index, probeSkipsEntries)
+	r.noteIf(!isGap && p.next < m.Index, probeSkipsEntries)
 }
 
 // advanceCommit commits the last entry that a majority has stored, if it is from the current term. An entry from an
