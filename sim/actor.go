@@ -154,12 +154,14 @@ func (c *context) Wall() time.Time { return c.actor.node.clock.Wall() }
 // Rand implements [actors.Context].
 func (c *context) Rand() uint64 { return c.rand.Uint64() }
 
-// BulkLane implements [actors.LaneMeter].
+// BulkLane implements [actors.LaneMeter]. Without [Lanes], data counts as arrived once it is sent, as in a transport that
+// cannot ask its kernel.
 func (c *context) BulkLane(to actors.NodeID) actors.Lane {
 	if lanes := c.actor.node.world.lanes; lanes != nil {
 		return lanes.BulkLane(c.self.Node, to)
 	}
-	return actors.Lane{}
+	sent := c.actor.node.bulkBytes[to]
+	return actors.Lane{Queued: sent, Carried: sent}
 }
 
 // Send implements [actors.Context].

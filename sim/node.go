@@ -41,6 +41,8 @@ type node struct {
 	dying      bool // the node has crashed during the current call, whose further effects are ignored
 	crash      plannedCrash
 	unscreened []uint32 // the slots of the packets that wait for a [Screen] during a pause
+	// bulkBytes counts what would have taken the bulk lane to each node, in a world without lanes.
+	bulkBytes map[actors.NodeID]uint64
 	// releasers include actors that have stopped, since an actor that stops itself is still running.
 	releasers []actors.Releaser
 }
@@ -206,6 +208,7 @@ func (n *node) start() {
 	n.incarnation++
 	n.actors = make(map[string]*actor)
 	n.random = make(map[string]*Stream)
+	n.bulkBytes = make(map[actors.NodeID]uint64)
 	n.schedule = w.Stream("schedule", uint64(n.id), n.incarnation)
 	n.clock.restart(w.Stream("clock", uint64(n.id), n.incarnation).Between(0, clockStartMax))
 	w.recordNode(Restarted, n, n.incarnation)

@@ -56,6 +56,9 @@ func (a *actor) sendRemote(receiver *node, to actors.Ref, m actors.Message) {
 		w.enterLane(slot, m, max(delays[0], 0))
 		return
 	}
+	if actors.TakesBulkLane(m, len(b), func(int) bool { return false }) {
+		n.bulkBytes[to.Node] += uint64(len(b))
+	}
 	w.stats.Duplicated += uint64(len(delays) - 1)
 	w.schedule(p.left+max(delays[0], 0), packetArrives, slot)
 	for _, d := range delays[1:] {

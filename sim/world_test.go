@@ -151,6 +151,26 @@ func TestFullMailbox(t *testing.T) {
 	}
 }
 
+func TestBulkDataCountsAsCarriedWithoutLanes(t *testing.T) {
+	const longBytes = 100 << 10
+	l := newLab(1).add(1, 2)
+	var lanes []actors.Lane
+	l.Spawn(1, "a", onNote(func(ctx actors.Context, _ note) {
+		for _, size := range []int{100, longBytes} {
+			ctx.Send(ref(2, "sink"), note{Body: make([]byte, size)})
+			lanes = append(lanes, actors.BulkLane(ctx, 2))
+		}
+	}))
+	l.Send(ref(1, "a"), note{})
+	l.Run(time.Second)
+	if short := lanes[0]; short != (actors.Lane{}) {
+		t.Errorf("the lane is %+v after a short message", short)
+	}
+	if long := lanes[1]; long.Carried < longBytes || long.Queued != long.Carried || long.Pending != 0 {
+		t.Errorf("the lane is %+v after a long message", long)
+	}
+}
+
 func TestCopiesAreIndependent(t *testing.T) {
 	l := newLab(1).add(1, 2)
 	l.network.Add("twice", network.Duplicate{Chance: 1, Late: time.Second})
