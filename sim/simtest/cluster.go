@@ -43,13 +43,14 @@ type Cluster struct {
 	balanced int     // how many connections the load balancer has forwarded
 	delays   []time.Duration
 	lostBy   string // the rule that dropped the newest packet, or empty
+	stalls   *diskStalls
 
 	recording *recording
 }
 
 // open starts the cluster of a plan in a test's synctest bubble.
 func open(t *testing.T, r *run, rec *recording) *Cluster {
-	c := &Cluster{t: t, settings: r.settings, servers: map[actors.NodeID]*server{}, recording: rec}
+	c := &Cluster{t: t, settings: r.settings, servers: map[actors.NodeID]*server{}, stalls: newDiskStalls(), recording: rec}
 	c.preemptions = r.plan.Seed.Stream("simtest preemptions of " + r.plan.Scenario)
 	var observers []func(*sim.Event) // an observer of all events costs time at every step
 	if rec != nil {
@@ -58,6 +59,7 @@ func open(t *testing.T, r *run, rec *recording) *Cluster {
 	c.live = cluster.OpenAt(time.Now(), r.plan, observers...)
 	c.live.World().Observe(sim.KindsOf(sim.Noted), c.tellFaults)
 	c.live.World().Observe(sim.KindsOf(sim.Marked), c.recordMoves)
+	c.live.World().Observe(sim.KindsOf(sim.SyncAsked, sim.SyncDone), c.stalls.observe)
 	for _, n := range c.live.Servers() {
 		c.addresses = append(c.addresses, cluster.RedisAddress(ring.NodeID(n)))
 		c.replicas = append(c.replicas, cluster.ReplicaAddress(ring.NodeID(n)))

@@ -172,9 +172,14 @@ func (h *serviceHistory) checkServed(t *serviceTrack, stable driver.Period) []ch
 // The cluster needs longer than serviceTime to be sure that a disk is slow.
 func (h *serviceHistory) isSlowMastersHandover(t *serviceTrack, f serviceFailure) bool {
 	recent := driver.Period{From: f.To - serviceTime, To: f.To}
-	wasMaster := slices.ContainsFunc(h.answers, func(a sentinelAnswer) bool { return a.master == f.node && recent.Contains(a.To) })
 	isSlow := func(one driver.Fault) bool { return one.Effect == driver.Impaired && one.FlapTime == 0 }
-	return !f.isReply && f.Length() < t.timeout && wasMaster && slices.ContainsFunc(h.faults.Of(f.node, recent), isSlow)
+	mayBeMarked := slices.ContainsFunc(h.faults.Of(f.node, recent), isSlow) || h.faults.HasStallingDisk(f.node, f.To)
+	return !f.isReply && f.Length() < t.timeout && h.wasMaster(f.node, recent) && mayBeMarked
+}
+
+// wasMaster reports whether a Sentinel has named a node in a period.
+func (h *serviceHistory) wasMaster(node string, p driver.Period) bool {
+	return slices.ContainsFunc(h.answers, func(a sentinelAnswer) bool { return a.master == node && p.Contains(a.To) })
 }
 
 // lastFailure returns a clause about the last failure in a period, if there is one.
@@ -191,12 +196,13 @@ func rounded(d time.Duration) time.Duration { return d.Round(time.Millisecond) }
 
 // checkBreaks requires a reason for each connection that a node has closed. A subscriber may also be disconnected after
 // two faults in quick succession, because their elections add up. After SENTINEL FAILOVER, the former master
-// disconnects its standalone clients.
+// disconnects its standalone clients. So does a master whose disk keeps stalling.
 func (h *serviceHistory) checkBreaks() (violations []check.Violation) {
 	for _, b := range h.breaks {
 		recent := driver.Period{From: b.at - serviceTime, To: b.at}
-		isExcused := (b.subscribes && h.faults.Beginnings(recent) > 1) || h.wasClosedInSilence(b) ||
-			(b.isStandalone && h.isClosedByFailover(b.node, driver.Period{From: b.at, To: b.at}))
+		isDeposed := h.isClosedByFailover(b.node, driver.Period{From: b.at, To: b.at}) ||
+			(h.faults.HasStallingDisk(b.node, b.at) && h.wasMaster(b.node, recent))
+		isExcused := (b.subscribes && h.faults.Beginnings(recent) > 1) || h.wasClosedInSilence(b) || (b.isStandalone && isDeposed)
 		if b.at > startTime && !isExcused && h.faults.LeaveHealthy(b.node, recent) && h.faults.KeepMajority(recent) {
 			violations = append(violations, driver.NewViolation(ConnectionsKept, b.at,
 				"%s closed the connection of %s, although that node and a majority were healthy", b.node, b.who))
@@ -235,7 +241,8 @@ func (h *serviceHistory) checkMasters() (violations []check.Violation) {
 		if h.static { // no directory group records the master, so a Sentinel that restarts chooses again
 			before = whole
 		}
-		wereHealthy := len(h.faults.Of(old.sentinel, before)) == 0 && h.faults.LeaveHealthy(old.master, whole)
+		wereHealthy := len(h.faults.Of(old.sentinel, before)) == 0 && h.faults.LeaveHealthy(old.master, whole) &&
+			!h.faults.HasStallingDisk(old.master, next.To)
 		if old.From > startTime && wereHealthy && h.faults.KeepMajority(whole) {
 			violations = append(violations, driver.NewViolation(MasterKept, next.To,
 				"the Sentinel %s replaced the master %s with %s, although that master and a majority were healthy",

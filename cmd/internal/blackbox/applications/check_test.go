@@ -240,6 +240,38 @@ func TestSlowMasterMayCloseEachConnectionOnce(t *testing.T) {
 	}
 }
 
+func TestMasterWithStallingDiskMayHandOver(t *testing.T) {
+	for _, test := range []struct {
+		name, node string
+		stalls     []time.Duration
+		mayLeave   bool
+	}{
+		{"three stalls", "a", []time.Duration{seconds(2), seconds(8), seconds(27)}, true},
+		{"two stalls so far", "a", []time.Duration{seconds(2), seconds(8), seconds(40)}, false},
+		{"another node's stalls", "c", []time.Duration{seconds(2), seconds(8), seconds(27)}, false},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			h := historyWith()
+			h.faults.DiskStalls = map[string][]time.Duration{test.node: test.stalls}
+			h.answers = []sentinelAnswer{{between(29, 29), "b", "a"}, {between(31, 31), "b", "b"}}
+			h.tracks = []*serviceTrack{trackWith(driver.Period{}, serviceFailure{Period: between(29.5, 30), node: "a"})}
+			h.breaks = []brokenConnection{{node: "a", at: seconds(30), isStandalone: true}}
+			var got, want []string
+			for _, v := range h.check() {
+				got = append(got, v.Check)
+			}
+			if !test.mayLeave {
+				want = []string{ApplicationsServed, ConnectionsKept, MasterKept}
+			}
+			if !slices.Equal(got, want) {
+				t.Errorf("got the violations %v, want %v", got, want)
+			}
+			h.breaks[0].isStandalone = false
+			drivertest.ExpectOnly(t, ConnectionsKept, h.checkBreaks())
+		})
+	}
+}
+
 func TestShortCutsExcuseOnlyTimeouts(t *testing.T) {
 	const began, timeout = 25 * time.Second, 3500 * time.Millisecond
 	flapping := faultOn("a", driver.Impaired, 10, 40)

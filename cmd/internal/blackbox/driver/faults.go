@@ -52,6 +52,8 @@ type Faults struct {
 	List      []Fault
 	// Lost has the [Node.Address] of each node whose disk was wiped. Such a node must not serve again.
 	Lost []string
+	// DiskStalls has, by [Node.Address], the times at which syncs of at least 250 ms ended. They need no injected fault.
+	DiskStalls map[string][]time.Duration
 }
 
 // Endless is the end of a period that outlasts the run.
@@ -84,6 +86,19 @@ func (f Faults) Of(node string, p Period) []Fault {
 func (f Faults) LeaveHealthy(node string, p Period) bool {
 	own := f.Of(node, p)
 	return len(own) == 0 || (len(own) == 1 && own[0].Effect == BrokenLink && !own[0].Lossy)
+}
+
+// HasStallingDisk reports whether a node's disk has stalled often enough before a given time that the cluster may mark it as
+// slow. The rule is in the section "Slow disks" of docs/leaders.md.
+func (f Faults) HasStallingDisk(node string, at time.Duration) bool {
+	const minStalls, window = 3, 2 * time.Minute
+	stalls := 0
+	for _, endedAt := range f.DiskStalls[node] {
+		if (Period{at - window, at}).Contains(endedAt) {
+			stalls++
+		}
+	}
+	return stalls >= minStalls
 }
 
 // Beginnings counts the distinct times in a period at which faults begin.

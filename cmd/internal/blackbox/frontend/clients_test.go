@@ -131,7 +131,12 @@ func runClients(t *testing.T, c *simtest.Cluster, p plan.Plan) {
 func faultsOf(c *simtest.Cluster, p plan.Plan) driver.Faults {
 	p.Limits.Load, p.Limits.Session = c.UnreadBytes(), 0 // simtest replaces these limits
 	p.Strikes, p.Absent = c.Injected()
-	return blackbox.FaultsOf(p, addressOf)
+	faults := blackbox.FaultsOf(p, addressOf)
+	faults.DiskStalls = map[string][]time.Duration{}
+	for node := 1; node <= p.Servers(); node++ {
+		faults.DiskStalls[addressOf(node)] = c.DiskStalls(node)
+	}
+	return faults
 }
 
 func addressOf(node int) string { return cluster.RedisAddress(ring.NodeID(node)) }
