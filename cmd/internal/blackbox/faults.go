@@ -34,7 +34,22 @@ func FaultsOf(p plan.Plan, address func(node int) string) driver.Faults {
 	for _, a := range p.Absent {
 		faults.List = append(faults.List, effectsOfAbsence(a, p.Servers(), address)...)
 	}
+	faults.TooFar = tooFarNodes(p, address)
 	return faults
+}
+
+// tooFarNodes returns [driver.Faults.TooFar]. Healing does not shorten the slow links of a plan. The nodes of a static cluster
+// never withdraw.
+func tooFarNodes(p plan.Plan, address func(node int) string) map[string][]string {
+	const withdrawalRoundTrip = 500 * time.Millisecond // see "Nodes out of service" in docs/limits.md
+	tooFar := map[string][]string{}
+	for _, link := range p.SlowLinks {
+		if p.Elastic.Enabled() && 2*link.Wait >= withdrawalRoundTrip {
+			a, b := address(link.A), address(link.B)
+			tooFar[a], tooFar[b] = append(tooFar[a], b), append(tooFar[b], a)
+		}
+	}
+	return tooFar
 }
 
 // isHealthy reports whether the nodes and links of a plan work about as well as in production while no fault hits them.

@@ -52,6 +52,8 @@ type Faults struct {
 	List      []Fault
 	// Lost has the [Node.Address] of each node whose disk was wiped. Such a node must not serve again.
 	Lost []string
+	// TooFar has, by [Node.Address], the nodes to which a node's link stays so slow that one of the two may withdraw.
+	TooFar map[string][]string
 	// DiskStalls has, by [Node.Address], the times at which syncs of at least 250 ms ended. They need no injected fault.
 	DiskStalls map[string][]time.Duration
 }

@@ -3,6 +3,7 @@
 package ports
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"slices"
@@ -11,7 +12,8 @@ import (
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
 )
 
-// EveryPortServes requires that every node of a healed cluster serves on every port.
+// EveryPortServes requires that every node of a healed cluster serves on every port. Only one end of a link that is too slow
+// may turn clients away.
 const EveryPortServes = "every-port-serves"
 
 // A port is a kind of port. Its probe returns an error unless the port serves.
@@ -19,44 +21,61 @@ type port struct {
 	name    string
 	address func(driver.Node) string
 	probe   func(*driver.Client) error
+	// isRefusal reports whether a failure is how the port of a node that is out of service turns clients away.
+	isRefusal func(failure) bool
 }
 
 var ports = []port{
-	{"Redis", func(n driver.Node) string { return n.Address }, useKeys},
-	{"replica", func(n driver.Node) string { return n.ReplicaAddress }, useKeys},
-	{"standalone", func(n driver.Node) string { return n.StandaloneAddress }, useKeys},
-	{"Sentinel", func(n driver.Node) string { return n.SentinelAddress }, askForMaster},
+	{"Redis", func(n driver.Node) string { return n.Address }, useKeys, failure.refusesToBlock},
+	{"replica", func(n driver.Node) string { return n.ReplicaAddress }, useKeys, failure.refusesToBlock},
+	{"standalone", func(n driver.Node) string { return n.StandaloneAddress }, useKeys, failure.lacksReply},
+	{"Sentinel", func(n driver.Node) string { return n.SentinelAddress }, askForMaster, failure.lacksReply},
 }
 
 // Check visits the ports of a healed cluster.
 func Check(w *driver.Workload) {
-	var lost []string
+	var faults driver.Faults
 	if w.Faults != nil {
-		w.Wait(func() { lost = w.Faults().Lost })
+		w.Wait(func() { faults = w.Faults() })
 	}
 	for _, node := range w.Nodes() {
 		for _, p := range ports {
-			if address := p.address(node); address != "" && !slices.Contains(lost, node.Address) {
-				w.Spawn(driver.Options{Steady: true, Address: func() string { return address }}, func(c *driver.Client) { p.await(c, node) })
+			if address := p.address(node); address != "" && !slices.Contains(faults.Lost, node.Address) {
+				o := driver.Options{Steady: true, Address: func() string { return address }}
+				w.Spawn(o, func(c *driver.Client) { p.await(c, node, faults.TooFar[node.Address]) })
 			}
 		}
 	}
 	w.Join()
 }
 
-// await repeats the probe until it succeeds, or the node has left the cluster.
-func (p port) await(c *driver.Client, node driver.Node) {
+// await repeats the probe until it succeeds, or the node has left the cluster or withdrawn in favor of a node that is too far.
+func (p port) await(c *driver.Client, node driver.Node, tooFar []string) {
 	var err error
 	c.Sleep(c.DrawRaceDelay())
 	serves := c.Eventually(func() bool {
 		defer c.Disconnect()
 		err = p.probe(c)
-		return err == nil || !slices.Contains(c.Nodes(), node)
+		return err == nil || !slices.Contains(c.Nodes(), node) || p.hasWithdrawn(c, err, tooFar)
 	})
 	if !serves {
 		c.Failf(EveryPortServes, "the %s port of %s does not serve %v after the faults have ended: %v",
 			p.name, node.Address, (c.Now() - c.HealedAt).Round(time.Second), err)
 	}
+}
+
+// hasWithdrawn reports whether the error of a probe is a refusal, while the same port serves at the other end of a link that is
+// too slow.
+func (p port) hasWithdrawn(c *driver.Client, err error, tooFar []string) bool {
+	serves := func(peer string) bool {
+		o := c.Options
+		o.Address = func() string { return p.address(c.NodeOf(peer)) }
+		visitor := c.SecondConnection(o, c.Timeout)
+		defer visitor.Disconnect()
+		return p.probe(visitor) == nil
+	}
+	var f failure
+	return errors.As(err, &f) && p.isRefusal(f) && slices.ContainsFunc(tooFar, serves)
 }
 
 // useKeys writes, reads and waits for keys in random partitions. It adds no data, so that it also works in a full cluster.
@@ -71,7 +90,7 @@ func useKeys(c *driver.Client) error {
 		r := c.Do(command.MayFail())
 		isRedirect := c.Conditions.StrictCluster && driver.ErrorCode(r.Value) == "MOVED"
 		if !r.OK() && !isRedirect {
-			return unexpected(command, r)
+			return failure{command, r}
 		}
 	}
 	return nil
@@ -83,14 +102,26 @@ func askForMaster(c *driver.Client) error {
 	r := c.Do(command)
 	master := driver.Texts(r.Value)
 	if len(master) != 2 || c.NodeOf(net.JoinHostPort(master[0], master[1])).StandaloneAddress == "" {
-		return unexpected(command, r)
+		return failure{command, r}
 	}
 	return nil
 }
 
-func unexpected(command driver.Command, r driver.Result) error {
-	if r.Kind == 0 {
-		return fmt.Errorf("%s got no reply", command.Name())
+// A failure is the unexpected result of a probe's command.
+type failure struct {
+	command driver.Command
+	result  driver.Result
+}
+
+func (f failure) Error() string {
+	if f.lacksReply() {
+		return fmt.Sprintf("%s got no reply", f.command.Name())
 	}
-	return fmt.Errorf("%s returned %s", command.Name(), driver.Show(r.Value))
+	return fmt.Sprintf("%s returned %s", f.command.Name(), driver.Show(f.result.Value))
+}
+
+func (f failure) lacksReply() bool { return f.result.Kind == 0 }
+
+func (f failure) refusesToBlock() bool {
+	return f.command.Name() == "BLPOP" && driver.ErrorCode(f.result.Value) == "CLUSTERDOWN"
 }

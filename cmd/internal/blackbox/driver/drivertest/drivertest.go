@@ -57,11 +57,11 @@ func (replies CannedCluster) Dial(context.Context, string) (net.Conn, error) {
 }
 
 // AgainstCanned runs one client against a healed cluster with fixed replies, and returns the first check that fails.
-func AgainstCanned(t *testing.T, replies CannedCluster, conditions driver.Conditions, f func(*driver.Client)) (failed string) {
+func AgainstCanned(t *testing.T, cluster driver.Cluster, conditions driver.Conditions, f func(*driver.Client)) (failed string) {
 	synctest.Test(t, func(t *testing.T) {
 		healed := make(chan struct{})
 		close(healed)
-		config := driver.Config{Cluster: replies, Workloads: []string{"test"}, Healed: healed, Conditions: conditions}
+		config := driver.Config{Cluster: cluster, Workloads: []string{"test"}, Healed: healed, Conditions: conditions}
 		run := func(w *driver.Workload) {
 			w.Spawn(driver.Options{Protocol: 2, Steady: true}, f)
 			w.Join()
