@@ -29,6 +29,7 @@ type Directory struct {
 	volume       Volume
 	path         string
 	lock         *directoryLock
+	releaseFiles func() // closes the directory of the files
 	reserve      *reserve
 	registry     *registry
 	segmentBytes int
@@ -64,10 +65,16 @@ func openDirectory(v Volume, path string, id Identity, segmentBytes int) (*Direc
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("data directory %s: %w", path, err), lock.Close())
 	}
+	// Files are changed one at a time. A seal or a removal that waited for a file descriptor would hold up every
+	// running snapshot, and with it the writes that wait for the snapshot's memory.
+	releaseFiles, err := holdDirectory(files.dir)
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("data directory %s: %w", path, err), lock.Close())
+	}
 	files.inventory.add(registry.path)
 	return &Directory{
 		Files: files, volume: v, path: path, lock: lock, reserve: reserve, registry: registry, segmentBytes: segmentBytes,
-		inventory: files.inventory,
+		inventory: files.inventory, releaseFiles: releaseFiles,
 	}, nil
 }
 
@@ -77,6 +84,7 @@ func (d *Directory) Logs() []string { return d.registry.names() }
 // Close removes unsealed files and unlocks the directory. The logs must be closed first.
 func (d *Directory) Close() error {
 	d.reserve.close()
+	d.releaseFiles()
 	return errors.Join(d.Files.close(), d.lock.Close())
 }
 

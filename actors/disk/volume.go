@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -96,8 +97,27 @@ func (OS) RemoveAll(path string) error {
 	return retryOpen(func() error { return os.RemoveAll(path) }) // RemoveAll needs file descriptors for directories
 }
 
+// heldDirectories maps the path of each directory that [holdDirectory] keeps open to its *os.File.
+var heldDirectories sync.Map
+
+// holdDirectory keeps a directory open until release is called, so that syncing it never waits for a file descriptor.
+func holdDirectory(path string) (release func(), err error) {
+	d, err := openFile(path, os.O_RDONLY)
+	if err != nil {
+		return nil, err
+	}
+	heldDirectories.Store(path, d)
+	return func() {
+		heldDirectories.CompareAndDelete(path, d)
+		d.Close() // read-only, so the error does not matter
+	}, nil
+}
+
 // SyncDirectory implements [Volume].
 func (OS) SyncDirectory(path string) error {
+	if d, isHeld := heldDirectories.Load(path); isHeld {
+		return d.(*os.File).Sync()
+	}
 	d, err := openFile(path, os.O_RDONLY)
 	if err != nil {
 		return err

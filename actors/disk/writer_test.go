@@ -508,14 +508,27 @@ func starve(t *testing.T) (relieve func()) {
 	return func() { set(before) }
 }
 
-// The process runs out of file descriptors, as if clients had used them all, while a log starts new segments and files
-// are sealed and read.
+// A snapshot that has begun must end without another file descriptor, because writes may be waiting for it.
+func TestChangesOfFilesNeedNoFileDescriptor(t *testing.T) {
+	c := start(t, t.TempDir(), 1000)
+	c.storeFile("old", "piece")
+	c.write("draft", "first")
+	defer starve(t)()
+	if c.write("new", "piece").Err == nil || c.seal("new").Err == nil {
+		t.Error("a file was created without a file descriptor")
+	}
+	if err := errors.Join(c.removeFile("new"), c.write("draft", "second").Err, c.seal("draft").Err, c.removeFile("old")); err != nil {
+		t.Error(err)
+	}
+}
+
+// The process runs out of file descriptors, as if clients had used them all, while a log starts new segments and a
+// file is read.
 func TestWithoutFileDescriptors(t *testing.T) {
 	dir := t.TempDir()
 	c := start(t, dir, 1000)
 	c.mustOpen()
 	c.storeFile("before", "piece")
-	c.write("draft", "piece")
 	var want []string
 	write := func(records int) {
 		for range records {
@@ -526,7 +539,6 @@ func TestWithoutFileDescriptors(t *testing.T) {
 	write(5)
 	for mark, do := range []func(){
 		func() { write(50) },
-		func() { c.seal("draft") },
 		func() { c.read("before", 0) },
 		func() { write(1) },
 	} {
@@ -537,7 +549,7 @@ func TestWithoutFileDescriptors(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if files := c.listFiles(); !slices.Equal(files, []string{"before", "draft"}) {
+	if files := c.listFiles(); !slices.Equal(files, []string{"before"}) {
 		t.Errorf("there are the files %q", files)
 	}
 	c.mustClose()

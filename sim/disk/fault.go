@@ -70,8 +70,8 @@ func (d *Disk) Stick() (lift func()) {
 }
 
 // Exhaust prevents files from being opened or created, and returns the function that lifts the fault. Creating a file
-// fails, as on a real disk. Any other operation that opens a file waits. The fault belongs to the process, so a crash
-// lifts it too.
+// fails, as on a real disk. Any other operation that opens a file waits. Sealing and removing a file open nothing. The
+// fault belongs to the process, so a crash lifts it too.
 func (d *Disk) Exhaust() (lift func()) {
 	d.exhausted++
 	epoch := d.epoch

@@ -27,7 +27,6 @@ func (p piece) sound() bool { return checksum(p.data) == p.sum }
 type task struct {
 	file  string
 	bytes int
-	opens bool   // it has to open a file
 	begin func() // performs the task on the backing; may be nil
 	do    func()
 	// interrupted may be called instead of do if a crash interrupts the task. It is nil if an interrupted task has no
@@ -47,11 +46,7 @@ func (d *Disk) queue(t task) {
 // immediately follow a write.
 func (d *Disk) work(endPrevious func()) {
 	begin := d.tasks[0].begin
-	later := d.later
-	if d.tasks[0].opens {
-		later = d.laterOpened
-	}
-	later(d.pace(d.tasks[0].bytes), func() {
+	d.later(d.pace(d.tasks[0].bytes), func() {
 		do := d.tasks[0].do
 		d.tasks = slices.Delete(d.tasks, 0, 1)
 		if len(d.tasks) > 0 {

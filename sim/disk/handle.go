@@ -118,7 +118,6 @@ func (h *handle) SealFile(name string) {
 	var made result
 	d.queue(task{
 		file:  name,
-		opens: true,
 		begin: func() { made = d.backSeal(name) },
 		do: func() {
 			pieces, err := d.seal(name, made)
@@ -148,7 +147,6 @@ func (h *handle) RemoveFile(name string) {
 	var made result
 	d.queue(task{
 		file:  name,
-		opens: true,
 		begin: func() { made = d.backRemoveFile(name) },
 		do: func() {
 			d.removeFile(name)
