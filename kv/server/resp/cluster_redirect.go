@@ -107,6 +107,8 @@ type leadersSeen struct {
 type leaderChange struct {
 	from ring.NodeID // the last known leader before the change
 	at   time.Time
+	// earlier is the change before this one, while no leader is known. It applies again if the same leader returns.
+	earlier *leaderChange
 }
 
 func (c leaderChange) isRecent() bool { return time.Since(c.at) < newLeaderTime }
@@ -131,8 +133,12 @@ func nextLeadersSeen(before *leadersSeen, m wire.ClusterMap) *leadersSeen {
 		case before == nil || i >= len(before.leaders):
 		case before.leaders[i] == leader:
 			seen.changes[i] = before.changes[i]
+		case leader == 0:
+			seen.changes[i] = leaderChange{from: before.leaders[i], at: time.Now(), earlier: &before.changes[i]}
+		case before.leaders[i] == 0 && before.changes[i].from == leader:
+			seen.changes[i] = *before.changes[i].earlier
 		default:
-			seen.changes[i] = leaderChange{cmp.Or(before.leaders[i], before.changes[i].from), time.Now()}
+			seen.changes[i] = leaderChange{from: cmp.Or(before.leaders[i], before.changes[i].from), at: time.Now()}
 		}
 	}
 	return seen

@@ -221,7 +221,13 @@ func TestMovedWaitsForNewLeader(t *testing.T) {
 	if !isMovedTo(2) {
 		t.Errorf("the client was not sent to the leader after %v", newLeaderTime)
 	}
+	if isMovedTo(0) || !isMovedTo(2) {
+		t.Error("a leader that was briefly unknown counts as new")
+	}
 	if isMovedTo(3) {
 		t.Error("the client was sent to the second new leader at once")
+	}
+	if isMovedTo(0) || isMovedTo(3) {
+		t.Error("a new leader that was briefly unknown no longer counts as new")
 	}
 }
