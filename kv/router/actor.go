@@ -286,6 +286,7 @@ func (a *Actor) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		delete(a.silent, from.Node)
 		m.Map = a.withAdvertisedAddresses(m.Map)
 		a.adoptMap(from.Node, m)
+		a.askDisputedLeaders(ctx)
 	case wire.MapRequest: // from the client's subscriptions
 		a.subscribers = from
 		if a.isLockedOut() {

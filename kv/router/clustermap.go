@@ -1,6 +1,7 @@
 package router
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -26,9 +27,24 @@ type mapCache struct {
 	survey       timer
 	upgrade      timer
 
+	disputes     []dispute     // by partition; only a client that runs on a node has any
+	askedLeaders []ring.NodeID // the disputed leaders that were asked since the last survey
+
 	timeOfDay      raft.Stamp    // the wall-clock time that a node last reported
 	timeFreshUntil time.Duration // until when a session may be born at timeOfDay
 }
+
+// A dispute begins when a replica reports that it knows no leader, although the map has named one. The replica may only
+// be overloaded or have a broken link, so the client asks that leader. The first report counts until the leader answers,
+// because clients must not be sent to a leader that has crashed.
+type dispute struct {
+	leader       ring.NodeID   // zero if there is no dispute
+	isDue        bool          // the leader has yet to be asked about the last report
+	trustedUntil time.Duration // the leader has confirmed that it leads, so further reports do not count until then
+}
+
+// trustedSurveys is the number of surveys for which a leader's confirmation holds, so that one lost answer changes nothing.
+const trustedSurveys = 3
 
 // silentRequests is how many requests for the map stay unanswered before the client looks for nodes
 // that its map lacks.
@@ -126,6 +142,7 @@ type surveyTimer struct{ actor *Actor }
 func (s surveyTimer) expire(ctx actors.Context) {
 	a := s.actor
 	a.timers.set(&a.maps.survey, s, a.now+a.config.Survey)
+	a.maps.askedLeaders = a.maps.askedLeaders[:0]
 	sendMapRequest(ctx, a.config.Home)
 	m := &a.maps.current
 	if len(m.PartitionsOf(ring.NodeID(a.config.Home))) < len(m.Owners) {
@@ -244,20 +261,47 @@ func (a *Actor) resume(s stage) {
 
 // mergeLeaders returns the leaders after a node has reported its map. A client that runs on a node accepts a
 // partition's leader only from a replica of that partition, and only from its own node if that is a replica. Otherwise
-// it keeps the leader that it knew, as long as that node holds the partition.
+// it keeps the leader that it knew, as long as that node holds the partition. The exception is the leader in a [dispute].
 func (a *Actor) mergeLeaders(from actors.NodeID, m wire.ClusterMap) []ring.NodeID {
-	home := ring.NodeID(a.config.Home)
+	home, sender := ring.NodeID(a.config.Home), ring.NodeID(from)
 	if home == 0 {
 		return m.Leaders
 	}
 	leaders := make([]ring.NodeID, len(m.Owners))
 	copy(leaders, a.maps.current.Leaders)
+	a.maps.disputes = append(a.maps.disputes, make([]dispute, len(leaders)-len(a.maps.disputes))...)
 	for p := range leaders {
-		if m.Owns(ring.NodeID(from), p) && (ring.NodeID(from) == home || !m.Owns(home, p)) {
-			leaders[p] = m.Leaders[p]
-		} else if m.Elastic() && !slices.Contains(m.Holders(p), leaders[p]) {
+		d, named := &a.maps.disputes[p], m.Leaders[p]
+		isSource := m.Owns(sender, p) && (sender == home || !m.Owns(home, p))
+		switch {
+		case sender == d.leader && named == sender:
+			leaders[p], d.trustedUntil = named, a.now+trustedSurveys*a.config.Survey
+		case sender == d.leader:
+			leaders[p], *d = named, dispute{}
+		case isSource && named == 0 && sender != leaders[p]:
+			d.leader, d.isDue = cmp.Or(leaders[p], d.leader), true
+			if a.now >= d.trustedUntil {
+				leaders[p] = 0
+			}
+		case isSource:
+			leaders[p], *d = named, dispute{}
+		case m.Elastic() && !slices.Contains(m.Holders(p), leaders[p]):
 			leaders[p] = 0
 		}
 	}
 	return leaders
+}
+
+// askDisputedLeaders asks each leader of a [dispute] for its map. It asks a node at most once per survey, because the
+// answer may begin a dispute about another partition.
+func (a *Actor) askDisputedLeaders(ctx actors.Context) {
+	t := &a.maps
+	for p := range t.disputes {
+		d := &t.disputes[p]
+		if d.isDue && a.isMember(actors.NodeID(d.leader)) && !slices.Contains(t.askedLeaders, d.leader) {
+			t.askedLeaders = append(t.askedLeaders, d.leader)
+			sendMapRequest(ctx, actors.NodeID(d.leader))
+		}
+		d.isDue = false
+	}
 }

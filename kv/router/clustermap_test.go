@@ -176,6 +176,45 @@ func TestSurveyOfAttachedClient(t *testing.T) {
 	}
 }
 
+// Node 1 runs the client and holds only the first partition. Node 2 leads both partitions.
+func TestLeaderOverrulesReplicaThatKnowsNone(t *testing.T) {
+	for name, c := range map[string]struct {
+		partition int
+		replica   actors.NodeID
+	}{"own node": {0, 1}, "other node": {1, 3}} {
+		t.Run(name, func(t *testing.T) {
+			var known wire.ClusterMap
+			s := newHarnessWithoutMap(t, ActorConfig{Home: 1, OnMap: func(m wire.ClusterMap) { known = m }})
+			m := testMap()
+			m.Members = append(m.Members, ring.Member{ID: 4})
+			m.Owners = [][]ring.NodeID{{1, 2, 4}, {2, 3, 4}}
+			report := func(from actors.NodeID, leader, want ring.NodeID, wantAsked ...actors.NodeID) {
+				t.Helper()
+				s.Sent = nil
+				m.Leaders = []ring.NodeID{2, 2}
+				m.Leaders[c.partition] = leader
+				s.deliver(from, m)
+				if got, asked := known.Leaders[c.partition], s.askedForMap(); got != want || !slices.Equal(asked, wantAsked) {
+					t.Errorf("got the leader %d and requests to %v, want %d and %v", got, asked, want, wantAsked)
+				}
+			}
+			survey := s.actor.config.Survey
+			report(c.replica, 2, 2)
+			report(c.replica, 0, 0, 2) // the leader may have crashed
+			report(2, 2, 2)
+			report(c.replica, 0, 2) // one request per survey
+			s.pass(2 * survey)
+			report(c.replica, 0, 2, 2)
+			s.pass(2 * survey)
+			report(c.replica, 0, 0, 2) // the leader has stopped answering
+			report(2, 2, 2)
+			report(c.replica, 4, 4) // a new leader counts at once
+			s.pass(2 * survey)
+			report(c.replica, 0, 0, 4)
+		})
+	}
+}
+
 // askedForMap lists the nodes that were asked for the map, and forgets what was sent.
 func (s *harness) askedForMap() (nodes []actors.NodeID) {
 	for _, m := range s.Sent {
