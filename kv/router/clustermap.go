@@ -188,6 +188,7 @@ func (a *Actor) adoptMap(from actors.NodeID, m wire.ClusterMap) {
 			return
 		}
 		m.Leaders = a.mergeLeaders(from, m)
+		m.Map = a.mergeOwners(from, m.Map)
 	}
 	if m.Stamp == 0 {
 		m.Stamp = t.current.Stamp
@@ -304,4 +305,21 @@ func (a *Actor) askDisputedLeaders(ctx actors.Context) {
 		}
 		d.isDue = false
 	}
+}
+
+// mergeOwners returns the map to adopt after a node has reported m. In a static cluster, only the replicas of a partition
+// learn that its members have changed. A client that runs on a node therefore keeps the owners that it knows, unless the
+// sender is an owner in either map.
+func (a *Actor) mergeOwners(from actors.NodeID, m ring.Map) ring.Map {
+	old, sender := &a.maps.current, ring.NodeID(from)
+	if a.config.Home == 0 || m.Elastic() || old.Elastic() {
+		return m
+	}
+	owners := slices.Clone(m.Owners)
+	for p, known := range old.Owners {
+		if !slices.Contains(known, sender) && !m.Owns(sender, p) {
+			owners[p] = known
+		}
+	}
+	return m.WithOwners(owners)
 }

@@ -69,6 +69,27 @@ func TestOutdatedStaticMapDoesNotNarrowASearch(t *testing.T) {
 	}
 }
 
+func TestOnlyReplicasChangeOwnersOfStaticMap(t *testing.T) {
+	var known wire.ClusterMap
+	s := newHarness(t, ActorConfig{Home: 1, OnMap: func(m wire.ClusterMap) { known = m }})
+	for _, row := range []struct {
+		from       actors.NodeID
+		says, want []ring.NodeID
+	}{
+		{1, []ring.NodeID{2}, []ring.NodeID{2}},       // it was removed
+		{3, []ring.NodeID{1, 2}, []ring.NodeID{2}},    // it holds no replica, and has missed the change
+		{3, []ring.NodeID{2, 3}, []ring.NodeID{2, 3}}, // it was added
+		{1, []ring.NodeID{2}, []ring.NodeID{2, 3}},
+	} {
+		m := testMap()
+		m.Owners = [][]ring.NodeID{row.says}
+		s.deliver(row.from, m)
+		if got := known.Owners[0]; !slices.Equal(got, row.want) {
+			t.Errorf("node %d reports %v: got %v, want %v", row.from, row.says, got, row.want)
+		}
+	}
+}
+
 func TestMapIsRefreshedOnlyWithCalls(t *testing.T) {
 	s := newHarness(t, ActorConfig{})
 	s.pass(time.Hour)
