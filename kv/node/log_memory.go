@@ -168,11 +168,12 @@ func (n *Node) compactForMemory(ctx actors.Context) {
 	ctx.Send(best.ref, journal.Compact{Group: best.group})
 }
 
-// shareMemory returns c with one replica's share of the entries in flight.
+// shareMemory returns c with one replica's share of the entries in flight, and a limit for the entries that it delivers at once.
 func (m *logMemory) shareMemory(c raft.Config, partitions int) raft.Config {
 	const busyPartitions = 4 // a node leads a part of the partitions, and not all of these fill their windows at once
 	c.LongEntryBytes = m.longEntryBytes
 	c.InflightBytes = min(c.InflightBytes, m.shares.inflight*busyPartitions/max(partitions, busyPartitions))
 	c.BatchBytes = min(c.BatchBytes, cmp.Or(c.InflightBytes/2, 1))
+	c.ApplyBytes = min(c.ApplyBytes, m.shares.Replaceable) // no snapshot can begin until a whole delivery is applied
 	return c
 }
