@@ -272,7 +272,10 @@ func (a *Actor) mergeLeaders(from actors.NodeID, m wire.ClusterMap) []ring.NodeI
 	copy(leaders, a.maps.current.Leaders)
 	a.maps.disputes = append(a.maps.disputes, make([]dispute, len(leaders)-len(a.maps.disputes))...)
 	for p := range leaders {
-		d, named := &a.maps.disputes[p], m.Leaders[p]
+		d, named := &a.maps.disputes[p], ring.NodeID(0)
+		if p < len(m.Leaders) {
+			named = m.Leaders[p]
+		}
 		isSource := m.Owns(sender, p) && (sender == home || !m.Owns(home, p))
 		switch {
 		case sender == d.leader && named == sender:
