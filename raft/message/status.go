@@ -36,6 +36,8 @@ type Status struct {
 	// Calls counts the client calls that the replica has served as leader since it started. CallRate is the recent number
 	// per second.
 	Calls, CallRate uint64
+	// Work counts the operations that the state machine has applied since it was loaded. A long command counts as several.
+	Work uint64
 }
 
 // Locks describes the locks that cross-partition transactions hold in a replica.
@@ -142,6 +144,7 @@ func (s Status) AppendTo(b []byte) []byte {
 	b = field.AppendBytes(b, 96, s.CatchUp.appendTo(nil))
 	b = field.AppendNumber(b, 120, s.Calls)
 	b = field.AppendNumber(b, 121, s.CallRate)
+	b = field.AppendNumber(b, 122, s.Work)
 	b = field.AppendNumber(b, 41, uint64(s.Raft.LastTerm))
 	b = field.AppendNumber(b, 40, uint64(s.Raft.LeaderCommit))
 	return field.AppendNumber(b, 27, s.SessionReads.Redirected)
@@ -243,6 +246,8 @@ func DecodeStatus(b []byte) (Status, error) {
 			s.Calls = d.Uint()
 		case 121:
 			s.CallRate = d.Uint()
+		case 122:
+			s.Work = d.Uint()
 		case 91:
 			s.Report = d.Text(MaxReportBytes)
 		case 90:

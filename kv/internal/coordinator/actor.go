@@ -106,7 +106,7 @@ func (a *Actor) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 	case message.Response:
 		a.receiveResponse(from, m)
 	case wire.NodeStatus:
-		a.mover.survey.receive(ring.NodeID(from.Node), m)
+		a.mover.survey.receive(ring.NodeID(from.Node), m, ctx.Now())
 	case wire.Census:
 		if a.round != nil {
 			a.round.audiences.receive(m)

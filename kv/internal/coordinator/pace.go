@@ -157,13 +157,15 @@ func (p *pace) measureRate(gainedKeys int, elapsed time.Duration) {
 }
 
 // restAfter returns how long the mover rests after a move. Other rounds wait for each move, so they get two thirds of the
-// time. Other commands only compete with it, so they get half, or less if the change would become too slow.
-func (p *pace) restAfter(move time.Duration, othersRan bool) time.Duration {
+// time. Other commands only compete with it, so they get half, or less if the change would become too slow or the
+// clients are not busy.
+func (p *pace) restAfter(move time.Duration, othersRan bool, busyPercent int) time.Duration {
 	if p.overdrawn > 0 { // the next move precedes all calls
 		return 0
 	}
 	if othersRan {
 		return min(2*move, maxRest) >> p.hurry
 	}
-	return min(max(moveInterval-move, move/16), move, maxRest) >> p.hurry
+	forClients := min(moveInterval-move, move) * time.Duration(busyPercent) / 100
+	return min(max(forClients, move/16), maxRest) >> p.hurry
 }

@@ -26,7 +26,7 @@ func (r race) run(t *testing.T, keys int) (passed int, held float64) {
 			return passed + keys, heldRounds / max(rounds, 1)
 		}
 		took := 10*time.Millisecond + time.Duration(n)*r.perKey
-		rest := p.restAfter(took, false)
+		rest := p.restAfter(took, false, 100)
 		added := int(float64(r.perSecond) * (took + rest).Seconds())
 		if p.holdsWriters() {
 			added, heldRounds = min(added, r.perGap+int(float64(r.perSecond)*rest.Seconds())), heldRounds+1

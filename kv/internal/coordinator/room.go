@@ -46,6 +46,7 @@ type nodeRoom struct {
 	limit, used int // zero if the node has no memory limit, or has not answered
 	spare       int // see [wire.DiskStatus.Spare]; zero if it does not limit rounds
 	sinceAsked  int // what moves have added since the last request, which its answer may lack
+	traffic     traffic
 }
 
 // update asks the members for their status if that is due. It reports whether they have been asked before.
@@ -74,11 +75,12 @@ func (s *survey) update(ctx actors.Context, m ring.Map) (askedBefore bool) {
 	return askedBefore
 }
 
-func (s *survey) receive(from ring.NodeID, status wire.NodeStatus) {
+func (s *survey) receive(from ring.NodeID, status wire.NodeStatus, now time.Duration) {
 	n := s.nodes[from]
 	if n == nil || !status.Recovered {
 		return
 	}
+	n.traffic.note(&status, now)
 	n.limit, n.used, n.spare = int(status.MaxMemory), int(status.DataBytes())+n.sinceAsked, int(status.Disk.Spare)
 	if status.Disk.State >= wire.DiskExhausted { // it takes no keys at all, or its groups do without it
 		n.spare = 0
