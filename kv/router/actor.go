@@ -219,6 +219,7 @@ type Actor struct {
 	masterEpochs    masterEpochs
 	counts          countState
 	waits           waitMeter
+	writes          writeGatherer
 
 	requests  requestTable
 	streams   streamOrder
@@ -370,6 +371,7 @@ func (a *Actor) Flush(ctx actors.Context) {
 	a.verifyTokens(ctx)
 	a.askForCounts(ctx)
 	a.startRuns()
+	a.writes.decide(a)
 	for i := 0; i < len(a.dirty); i++ { // it may grow meanwhile
 		a.dirty[i].dirty = false
 		a.dirty[i].sendQueued(ctx)

@@ -106,7 +106,7 @@ type Call struct {
 	attempts attemptCount
 	// changedAt is the [kv.Reply.ChangedAt] that has come with Results, or zero.
 	changedAt uint64
-	whole    *Call // the call on whose behalf this one runs, and which ends later; or nil
+	whole     *Call // the call on whose behalf this one runs, and which ends later; or nil
 }
 
 // A callState is what the actor knows about a call that is not done.

@@ -7,7 +7,7 @@ import "github.com/understudy-kv/understudy/kv"
 //
 //   - Calls of one partition are an ordinary batch. If the partition changes once, there are two such runs, except
 //     for long writes to distant leaders.
-//   - Reads of more partitions are read twice: see twice.go.
+//   - Reads of more partitions are a [doubleRead]: see twice.go.
 //   - Anything else is one command for the coordinator. While that is unreachable, runs go partition by partition.
 //     So do long writes that would wait longer for the coordinator's window than their partitions need.
 

@@ -46,7 +46,8 @@ type partition struct {
 
 	followerPausedUntil time.Duration // until then, linearizable reads go to the leader
 	confirmations       confirmations
-	writeGatherer       gatherer
+	writersInFlight     int  // see [Call.writers]
+	isGathered          bool // it is in writeGatherer.partitions
 	flow                flow
 
 	tickets tickets

@@ -94,7 +94,6 @@ func (a *Actor) endRequest(c *Call) {
 	c.moveTo(routing)
 	if c.partition != nil {
 		c.partition.confirmations.gatherer.ended(c)
-		c.partition.writeGatherer.ended(c)
 	}
 	a.lentBytes, c.spareBytes = a.lentBytes-c.spareBytes, 0
 	if c.request.id != 0 {

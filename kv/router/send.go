@@ -106,9 +106,6 @@ func (p *partition) sendFrom(ctx actors.Context, s stage) {
 		if isNewWrite && !c.isPiece() && !p.numberWrite(ctx, c) {
 			return
 		}
-		if isNewWrite {
-			p.writeGatherer.sent(c)
-		}
 		p.send(ctx, c)
 	}
 }

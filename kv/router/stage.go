@@ -56,6 +56,7 @@ func (c *Call) moveTo(next stage) {
 		a.unroutedLoad.remove(c)
 	case atLeader:
 		p.inFlightLoad.remove(c)
+		p.writersInFlight -= c.writers()
 		a.sentBytes -= c.loadBytes()
 	case atReplica:
 		c.attempt.timer.remove()
@@ -72,8 +73,11 @@ func (c *Call) moveTo(next stage) {
 	switch next {
 	case awaitingMap:
 		a.unroutedLoad.add(c)
+	case queuedWrite:
+		a.writes.watch(p)
 	case atLeader:
 		p.inFlightLoad.add(c)
+		p.writersInFlight += c.writers()
 		a.sentBytes += c.loadBytes()
 	}
 }
