@@ -34,11 +34,16 @@ type elastic struct {
 
 // newElastic starts the initial members 1 to n. The members in old run an older release.
 func newElastic(t *testing.T, n int, old ...actors.NodeID) *elastic {
+	return newElasticWith(t, 8, n, old...)
+}
+
+// newElasticWith is like newElastic, with a given number of partitions.
+func newElasticWith(t *testing.T, partitions, n int, old ...actors.NodeID) *elastic {
 	c := &elastic{old: map[actors.NodeID]bool{}}
 	c.network = network.New(func(purpose string, keys ...uint64) network.Stream { return sim.Seed(1).Stream(purpose, keys...) })
 	c.cluster = newClusterOn(t, c.network, n)
 	var err error
-	if c.places, err = directory.FirstMap(5, "test", c.places.Members, 8, ring.Settings{Grace: grace}); err != nil {
+	if c.places, err = directory.FirstMap(5, "test", c.places.Members, partitions, ring.Settings{Grace: grace}); err != nil {
 		t.Fatal(err)
 	}
 	c.newest, c.halts = c.places, c.record().halts

@@ -1705,6 +1705,30 @@
   bug: the second pass of a read leaves out one partition
   scenarios: [transfers]
   checks: [linearizability, sequential-consistency]
+- id: KS24
+  bug: a read across partitions skips its second pass although a version is new
+  scenarios: [transfers]
+  checks: [linearizability]
+- id: KS25
+  bug: a read compares versions with timestamps that the router has learned after sending it
+  scenarios: [transfers]
+  checks: [linearizability]
+- id: KS26
+  bug: the reply to a read does not show that its key was just removed
+  package: kv
+  checks: [TestAReadShowsEveryChangeOfItsKey]
+- id: KS27
+  bug: a read across partitions ignores recent removals and moves
+  package: kv/router
+  checks: [TestWhenAReadNeedsItsSecondPass]
+- id: KS28
+  bug: every read across partitions takes a second pass
+  package: kv/node
+  checks: [TestSimulatedCostsOfSharding]
+- id: KS29
+  bug: no wave of writes waits for its writers
+  package: kv/node
+  checks: [TestSimulatedCostsOfSharding]
 - id: KS09
   bug: a round that only reads is answered without a decision
   scenarios: [transfers]
