@@ -41,6 +41,7 @@ func TestWritesGatherOnlyUnderLoad(t *testing.T) {
 type waveHarness struct {
 	*harness
 	stream uint64
+	plain  bool // the writes are not pipelined
 }
 
 func newWaveHarness(t *testing.T) *waveHarness {
@@ -58,7 +59,7 @@ func (s *waveHarness) write(connections int) {
 	for len(calls) < connections {
 		s.stream++
 		c := streamed(s.stream, fmt.Sprint(s.stream))
-		c.Pipelined = true
+		c.Pipelined = !s.plain
 		if s.actor.partitionOf(c.Ops[0].Key) == len(calls)%4 {
 			calls = append(calls, c)
 		}
@@ -111,4 +112,14 @@ func TestIndependentWritesEndTheWaitForWriters(t *testing.T) {
 	if g := &s.actor.writes; g.expected != 0 || g.skipWaves == 0 {
 		t.Errorf("the gatherer expects %d writers, and skips %d waves", g.expected, g.skipWaves)
 	}
+}
+
+// The coordinator sends a step to each partition, and then a single decision.
+func TestWritesThatAreNotPipelinedFormNoWave(t *testing.T) {
+	s := newWaveHarness(t)
+	s.plain = true
+	s.write(32)
+	s.answer(s.requests(), 2*time.Millisecond)
+	s.write(1)
+	s.request()
 }

@@ -56,13 +56,16 @@ func (g *writeGatherer) watch(p *partition) {
 
 func (g *writeGatherer) count() writeCount {
 	g.partitions = slices.DeleteFunc(g.partitions, func(p *partition) bool {
-		p.isGathered = p.queues[queuedWrite].count+p.writersInFlight > 0
+		p.isGathered = p.writersQueued+p.writersInFlight > 0
+		if !p.isGathered && p.queues[queuedWrite].count > 0 { // other writes may have waited behind a canceled writer
+			p.markDirty()
+		}
 		return !p.isGathered
 	})
 	w := writeCount{latency: never}
 	for _, p := range g.partitions {
 		if p.mayGatherWrites() {
-			w.queued += p.queues[queuedWrite].count
+			w.queued += p.writersQueued
 		}
 		if p.answersSoon() {
 			w.sent += p.writersInFlight
@@ -143,14 +146,15 @@ func (p *partition) answersSoon() bool {
 
 // gathersWrites reports whether the queued writes wait for the next wave.
 func (p *partition) gathersWrites() bool {
-	if !p.actor.writes.holds || p.queues[queuedWrite].count == 0 || !p.mayGatherWrites() {
+	if !p.actor.writes.holds || p.writersQueued == 0 || !p.mayGatherWrites() {
 		return false
 	}
 	p.actor.note(markWritesGathered)
 	return true
 }
 
-// writers returns about how many streams wait for c, if it is a pipelined write.
+// writers returns about how many streams wait for c, if it is a pipelined write. Other writes, such as the steps of
+// a round, do not come back in waves.
 func (c *Call) writers() int {
 	switch {
 	case !c.write || !c.Pipelined:

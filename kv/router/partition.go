@@ -44,11 +44,11 @@ type partition struct {
 	fresh    freshness
 	floor    *floor // in Actor.floors
 
-	followerPausedUntil time.Duration // until then, linearizable reads go to the leader
-	confirmations       confirmations
-	writersInFlight     int  // see [Call.writers]
-	isGathered          bool // it is in writeGatherer.partitions
-	flow                flow
+	followerPausedUntil            time.Duration // until then, linearizable reads go to the leader
+	confirmations                  confirmations
+	writersQueued, writersInFlight int  // see [Call.writers]
+	isGathered                     bool // it is in writeGatherer.partitions
+	flow                           flow
 
 	tickets tickets
 	part    *readPart // scratch space for readTwice

@@ -54,6 +54,8 @@ func (c *Call) moveTo(next stage) {
 	switch c.stage {
 	case awaitingMap:
 		a.unroutedLoad.remove(c)
+	case queuedWrite:
+		p.writersQueued -= c.writers()
 	case atLeader:
 		p.inFlightLoad.remove(c)
 		p.writersInFlight -= c.writers()
@@ -74,6 +76,7 @@ func (c *Call) moveTo(next stage) {
 	case awaitingMap:
 		a.unroutedLoad.add(c)
 	case queuedWrite:
+		p.writersQueued += c.writers()
 		a.writes.watch(p)
 	case atLeader:
 		p.inFlightLoad.add(c)
