@@ -320,7 +320,11 @@ func (g *modelGroup) query(commands ...Command) (reply Reply) {
 	return reply
 }
 
-func equalReplies(a, b Reply) bool { return bytes.Equal(a.AppendTo(nil), b.AppendTo(nil)) }
+// equalReplies ignores [Reply.ChangedAt], which is higher at a replica that has loaded a snapshot.
+func equalReplies(a, b Reply) bool {
+	a.ChangedAt, b.ChangedAt = 0, 0
+	return bytes.Equal(a.AppendTo(nil), b.AppendTo(nil))
+}
 
 // isEstimate reports whether a read may depend on the history of its replica.
 func isEstimate(o Op) bool {

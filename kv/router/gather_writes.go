@@ -111,12 +111,12 @@ func (g *writeGatherer) beginWave(a *Actor, w writeCount) {
 	} else if g.expected > 0 {
 		g.pause()
 	}
-	writers, wait := g.writers, maxGatherTime
+	writers, least, wait := g.writers, a.config.Scale.Count(leastExpected), maxGatherTime
 	g.writers, g.expected = 0, 0
 	switch {
 	case g.skipWaves > 0:
 		g.skipWaves--
-	case w.loaded && writers >= leastExpected && writers < leastExpected*(len(g.partitions)-1):
+	case w.loaded && writers >= least && writers < least*(len(g.partitions)-1):
 		a.note(markWritersExpected)
 		g.expected = writers - writers/8
 		wait = max(wait, min(returnLatencies*w.latency, a.config.Silence/2))

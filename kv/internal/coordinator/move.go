@@ -58,7 +58,7 @@ func (a *Actor) runMove() {
 		err = a.mover.shrinkRound(limit, err)
 	}
 	now := a.ctx.Now()
-	rest := a.mover.pace.restAfter(now-began, othersRan, a.mover.survey.busyPercent())
+	rest := a.mover.pace.restAfter(now-began, othersRan, a.mover.survey.busyPercent(a.scale))
 	switch {
 	case err == nil:
 		a.mover.paused = nil

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/raft/scale"
 )
 
 // The mover rests so that clients keep their share of the nodes. Clients that hardly use the nodes gain nothing from that, so
@@ -43,7 +44,8 @@ func (t *traffic) note(status *wire.NodeStatus, now time.Duration) {
 		counts.led += status.Replicas[i].Calls
 		counts.work += status.Replicas[i].Work
 	}
-	if before := t.counts; t.at != 0 {
+	if t.at != 0 {
+		before := t.counts
 		calls := max(increase(before.commands, counts.commands), increase(before.led, counts.led))
 		calls = max(calls, increase(before.work, counts.work)/workPerCall)
 		t.rate, t.measured = max(uint64(float64(calls)/elapsed.Seconds()), t.rate*3/4), true
@@ -55,14 +57,15 @@ func (t *traffic) note(status *wire.NodeStatus, now time.Duration) {
 func increase(before, after uint64) uint64 { return after - min(before, after) }
 
 // busyPercent returns how much of its usual rest the mover needs for the clients of the busiest node.
-func (s *survey) busyPercent() int {
+func (s *survey) busyPercent(sizes scale.Percent) int {
 	var rate uint64
 	measured := false
 	for _, n := range s.nodes { // any order: the result is a maximum
 		rate, measured = max(rate, n.traffic.rate), measured || n.traffic.measured
 	}
-	if !measured || rate >= busyCalls {
+	quiet, busy := uint64(sizes.Count(quietCalls)), uint64(sizes.Count(busyCalls))
+	if !measured || rate >= busy {
 		return 100
 	}
-	return int(100 * increase(quietCalls, rate) / (busyCalls - quietCalls))
+	return int(100 * increase(quiet, rate) / (busy - quiet))
 }

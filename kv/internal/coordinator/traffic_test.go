@@ -30,7 +30,7 @@ func TestTheMoverRestsOnlyForBusyClients(t *testing.T) {
 			status.Process.Commands = c.commands
 			s.receive(1, status, time.Duration(i+1)*time.Second)
 		}
-		if rest := new(pace).restAfter(move, false, s.busyPercent()); rest != test.rest {
+		if rest := new(pace).restAfter(move, false, s.busyPercent(0)); rest != test.rest {
 			t.Errorf("%s: the rest is %v, want %v", name, rest, test.rest)
 		}
 	}
