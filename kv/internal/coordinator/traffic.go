@@ -11,8 +11,8 @@ import (
 // the rest depends on the traffic that the nodes' statuses show.
 
 const (
-	// Up to quietCalls per second, a node has time to spare on any machine. From busyCalls on, the mover takes its full rest.
-	quietCalls, busyCalls = 1000, 2000
+	// Up to quietCalls per second, a node has time to spare on any machine. At twice that rate, the mover takes its full rest.
+	quietCalls = 1000
 	// workPerCall is how many operations of a store take as long as a short call does with its messages. Heavy scripts
 	// and commands therefore count as many calls.
 	workPerCall = 32
@@ -63,9 +63,9 @@ func (s *survey) busyPercent(sizes scale.Percent) int {
 	for _, n := range s.nodes { // any order: the result is a maximum
 		rate, measured = max(rate, n.traffic.rate), measured || n.traffic.measured
 	}
-	quiet, busy := uint64(sizes.Count(quietCalls)), uint64(sizes.Count(busyCalls))
-	if !measured || rate >= busy {
+	quiet := uint64(sizes.Count(quietCalls))
+	if !measured || rate >= 2*quiet {
 		return 100
 	}
-	return int(100 * increase(quiet, rate) / (busy - quiet))
+	return int(100 * increase(quiet, rate) / quiet)
 }
