@@ -42,7 +42,7 @@ var kept = regexp.MustCompile(`(?m)^ *(?:replay page|plan file): +(.*)$`)
 // plan reproduces it.
 func TestRunsThatFailAreKept(t *testing.T) {
 	skipIfShort(t)
-	const test = "TestCounter/wrong-go-redis/seed=14" // a failing run with a refused and a reset connection
+	const test = "TestCounter/wrong-go-redis/seed=1" // a failing run with a refused and a reset connection
 	first := hashLines(runWrong(t, test))
 	out := runWrong(t, test, "-test.artifacts", "-test.outputdir="+t.TempDir())
 	files := kept.FindAllStringSubmatch(out, -1)
