@@ -164,7 +164,7 @@ func (a *applications) awaitEnd(w *driver.Workload) {
 	}
 	a.over, a.end = true, w.Now()
 	a.shortTimeout, a.busy = w.Conditions.ShortTimeout, w.Conditions.Busy
-	a.static, a.uploads = w.Conditions.Static, w.Uploads
+	a.static = w.Conditions.Static
 }
 
 func (a *applications) continues(c *driver.Client) bool { return !a.over && !c.Canceled() }

@@ -49,8 +49,6 @@ type serviceHistory struct {
 	shortTimeout, busy, static bool
 	// fullUntil is when the ballast was deleted, or zero.
 	fullUntil time.Duration
-	// uploads has the times at which a client of any workload began to send a MiB or more.
-	uploads []time.Duration
 
 	tracks  []*serviceTrack
 	breaks  []brokenConnection
@@ -146,12 +144,7 @@ func (h *serviceHistory) checkServed(t *serviceTrack, stable driver.Period) []ch
 		longest = allowed
 	}
 	for _, pause := range t.pauses(h.end) {
-		pause = pause.Within(stable)
-		limit := longest
-		if h.sharesLinkWithUpload(pause) {
-			limit = allowed
-		}
-		if pause.To > due && pause.Length() > limit+h.slowDrainTime(pause) {
+		if pause = pause.Within(stable); pause.To > due && pause.Length() > longest+h.slowDrainTime(pause) {
 			return []check.Violation{driver.NewViolation(ApplicationsServed, pause.To,
 				"%s was not served for %v, although a healthy majority existed and no fault had begun since %v%s",
 				t.name, rounded(pause.Length()), rounded(stable.From), t.lastFailure(pause))}
@@ -163,8 +156,8 @@ func (h *serviceHistory) checkServed(t *serviceTrack, stable driver.Period) []ch
 			handedOver = true
 			continue
 		}
-		// Lost packets and uploads only delay a request. The default timeout of a node is longer than steadyPause.
-		isDelayed := (isLossy || h.sharesLinkWithUpload(f.Period)) && f.Length() >= min(t.timeout, steadyPause)
+		// Lost packets only delay a request. The default timeout of a node is longer than steadyPause.
+		isDelayed := isLossy && f.Length() >= min(t.timeout, steadyPause)
 		isExcused := h.busy || isDelayed || (f.isReply && h.shortTimeout) || (!f.isReply && h.isClosedByFailover(f.node, f.Period))
 		if f.From > due && f.To < stable.To && !isExcused {
 			return []check.Violation{driver.NewViolation(ApplicationsServed, f.To,
@@ -173,18 +166,6 @@ func (h *serviceHistory) checkServed(t *serviceTrack, stable driver.Period) []ch
 		}
 	}
 	return nil
-}
-
-// sharesLinkWithUpload reports whether an upload may have occupied the links of a distant node in a period. Other commands then
-// wait behind its pieces, both on their way to the leader and in the log. The upload continues if its client leaves.
-func (h *serviceHistory) sharesLinkWithUpload(p driver.Period) bool {
-	return slices.ContainsFunc(h.faults.List, func(f driver.Fault) bool {
-		occupies := func(began time.Duration) bool {
-			upload := driver.Period{From: began, To: min(began+containTime, f.To)}
-			return f.Contains(began) && p.Within(upload).Length() > 0
-		}
-		return f.Distant && slices.ContainsFunc(h.uploads, occupies)
-	})
 }
 
 // isSlowMastersHandover reports whether a failure is the close of a connection by a slow node that has just been the master.

@@ -272,36 +272,6 @@ func TestMasterWithStallingDiskMayHandOver(t *testing.T) {
 	}
 }
 
-func TestUploadToADistantNodeExcusesOnlyDelays(t *testing.T) {
-	failed := func(from, to float64) *serviceTrack {
-		return trackWith(driver.Period{}, serviceFailure{Period: between(from, to), node: "b"})
-	}
-	for _, test := range []struct {
-		name    string
-		distant bool
-		upload  float64
-		track   *serviceTrack
-		want    string
-	}{
-		{"a pause", true, 25, trackWith(between(26, 32)), ""},
-		{"a timeout", true, 25, failed(26, 29), ""},
-		{"a pause above the guarantee", true, 25, trackWith(between(26, 37)), ApplicationsServed},
-		{"a closed connection", true, 25, failed(26, 27), ApplicationsServed},
-		{"a pause before the upload", true, 35, trackWith(between(26, 32)), ApplicationsServed},
-		{"a pause after the fault", true, 25, trackWith(between(41, 47)), ApplicationsServed},
-		{"an upload before the fault", true, 5, trackWith(between(26, 32)), ApplicationsServed},
-		{"another kind of fault", false, 25, trackWith(between(26, 32)), ApplicationsServed},
-	} {
-		t.Run(test.name, func(t *testing.T) {
-			fault := faultOn("a", driver.Impaired, 10, 40)
-			fault.Distant = test.distant
-			h := historyWith(fault)
-			h.uploads, h.tracks = []time.Duration{seconds(test.upload)}, []*serviceTrack{test.track}
-			drivertest.ExpectOnly(t, test.want, h.check())
-		})
-	}
-}
-
 func TestShortCutsExcuseOnlyTimeouts(t *testing.T) {
 	const began, timeout = 25 * time.Second, 3500 * time.Millisecond
 	flapping := faultOn("a", driver.Impaired, 10, 40)

@@ -167,9 +167,6 @@ func (c *Client) Disconnect() {
 
 // Transmit sends bytes on the open connection. If that fails, it disconnects and returns false.
 func (c *Client) Transmit(bytes []byte) bool {
-	if len(bytes) >= uploadBytes {
-		c.Uploads = append(c.Uploads, c.Now())
-	}
 	conn, deadline := c.Conn, time.Now().Add(c.Patience(0))
 	var err error
 	c.Wait(func() {

@@ -41,8 +41,6 @@ type Fault struct {
 	FullDisk bool
 	// Lossy is set if the links lose packets or are congested, but still work at times.
 	Lossy bool
-	// Distant is set if the links have a long delay, and need seconds for a command of several MiB.
-	Distant bool
 	// Spare is set if every group is known to keep its majority without the node, whatever [Faults.Tolerated] is.
 	Spare bool
 }

@@ -31,12 +31,7 @@ type run struct {
 	HealedAt time.Duration // zero during the faults
 	Stopped  chan struct{} // closed when the clients must stop working
 	Report   Report
-	// Uploads has the times at which a client began to send at least uploadBytes at once.
-	Uploads []time.Duration
 }
-
-// uploadBytes is about what the link to a distant node carries in a second.
-const uploadBytes = 1 << 20
 
 // A Program is the code of a workload.
 type Program struct {
