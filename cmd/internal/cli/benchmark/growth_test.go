@@ -11,7 +11,7 @@ func TestGrowthRejectsPlacementFlags(t *testing.T) {
 	for flags, want := range map[string]string{
 		"--placement all,nothing":                    "choose from all, prefix",
 		"--placement=":                               "no placement case",
-		"--against-program old":                      "--against-program",
+		"--against-program old":                      "executable file not found",
 		"--against-program old --chart c.svg":        "not binaries",
 		"--placement sizes --nodes 3,4":              "--nodes does not apply",
 		"--placement celery --driver bullmq.js":      "would not run",
