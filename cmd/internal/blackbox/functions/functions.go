@@ -184,7 +184,11 @@ func (c *client) callAsUser() {
 	const user, forbidden = "function-caller", "forbidden"
 	create := driver.Write("ACL", "SETUSER", user, "on", ">secret", "+@all", "~*function*", "~*:padding")
 	for exists := false; !exists && c.TakePause(); {
-		exists = c.Do(create).OK()
+		r := c.Do(create.MayFail())
+		exists = r.OK()
+		if r.Outcome == driver.Rejected && !driver.Mentions(r.Value, "the change is committed") { // some node lacks the user
+			c.Judge(create, r.Value)
+		}
 	}
 	c.Disconnect()
 	c.Setup = func() []driver.Command { return []driver.Command{driver.Read("AUTH", user, "secret").MayFail()} }
