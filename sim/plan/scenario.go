@@ -249,6 +249,9 @@ type Sizes = SizesOf[Range]
 // Limits are the values that a plan gives to the limits. Zero selects the production value.
 type Limits = SizesOf[int]
 
+// HasSmallLogs reports whether the scale also reduces a server's memory for logs. It does in half of the plans with a scale.
+func HasSmallLogs(l Limits) bool { return l.Scale%2 == 1 }
+
 // A limit describes one of the limits: its name in files and in random streams, and the bounds within which a scenario
 // may set it. A plan may have any value up to the upper bound.
 type limit struct {

@@ -109,7 +109,7 @@ func effectsOf(s plan.Strike, address func(node int) string) []driver.Fault {
 func effectsOfAbsence(a plan.Absence, servers int, address func(node int) string) (faults []driver.Fault) {
 	f := driver.Fault{Period: driver.Period{From: a.From, To: a.To}, Effect: driver.CutOff, Node: address(a.Node)}
 	f.Spare, f.FullDisk = a.Role == plan.Companion, a.Kind == plan.FullDisk
-	f.Lossy = a.Kind == plan.Lossy || a.Kind == plan.Congested
+	f.Lossy, f.Distant = a.Kind == plan.Lossy || a.Kind == plan.Congested, a.Kind == plan.Distant
 	switch {
 	case a.Peer != 0:
 		for peer := 1; peer <= servers; peer++ {
@@ -125,7 +125,7 @@ func effectsOfAbsence(a plan.Absence, servers int, address func(node int) string
 		f.Effect = driver.Down
 	case a.Kind == plan.Silent || a.Kind == plan.Paused:
 		f.Silent, f.Unreachable = true, true
-	case a.Kind == plan.Distant || a.Kind.OfDisk() || f.Lossy:
+	case f.Distant || a.Kind.OfDisk() || f.Lossy:
 		f.Effect = driver.Impaired
 	}
 	return []driver.Fault{f}

@@ -164,7 +164,7 @@ func (a *applications) awaitEnd(w *driver.Workload) {
 	}
 	a.over, a.end = true, w.Now()
 	a.shortTimeout, a.busy = w.Conditions.ShortTimeout, w.Conditions.Busy
-	a.static = w.Conditions.Static
+	a.static, a.slowAtDistance = w.Conditions.Static, w.Conditions.SlowAtDistance
 }
 
 func (a *applications) continues(c *driver.Client) bool { return !a.over && !c.Canceled() }

@@ -45,8 +45,8 @@ const (
 type serviceHistory struct {
 	faults driver.Faults
 	end    time.Duration
-	// shortTimeout, busy and static are as in [driver.Conditions].
-	shortTimeout, busy, static bool
+	// These flags are as in [driver.Conditions].
+	shortTimeout, busy, static, slowAtDistance bool
 	// fullUntil is when the ballast was deleted, or zero.
 	fullUntil time.Duration
 
@@ -139,8 +139,9 @@ func (h *serviceHistory) checkServed(t *serviceTrack, stable driver.Period) []ch
 	}
 	// Cuts that depose no leader are packet loss, and the simulated network does not retransmit the messages of nodes.
 	losesPackets := func(f driver.Fault) bool { return f.FlapTime > 0 && f.FlapTime < noticedCutTime }
-	isLossy := slices.ContainsFunc(faults, losesPackets)
-	if h.busy || isLossy {
+	isThrottled := func(f driver.Fault) bool { return f.Distant && h.slowAtDistance }
+	delaysRequests := slices.ContainsFunc(faults, losesPackets) || slices.ContainsFunc(faults, isThrottled)
+	if h.busy || delaysRequests {
 		longest = allowed
 	}
 	for _, pause := range t.pauses(h.end) {
@@ -156,8 +157,8 @@ func (h *serviceHistory) checkServed(t *serviceTrack, stable driver.Period) []ch
 			handedOver = true
 			continue
 		}
-		// Lost packets only delay a request. The default timeout of a node is longer than steadyPause.
-		isDelayed := isLossy && f.Length() >= min(t.timeout, steadyPause)
+		// Such faults excuse only timeouts. The default timeout of a node is longer than steadyPause.
+		isDelayed := delaysRequests && f.Length() >= min(t.timeout, steadyPause)
 		isExcused := h.busy || isDelayed || (f.isReply && h.shortTimeout) || (!f.isReply && h.isClosedByFailover(f.node, f.Period))
 		if f.From > due && f.To < stable.To && !isExcused {
 			return []check.Violation{driver.NewViolation(ApplicationsServed, f.To,

@@ -284,3 +284,21 @@ func TestShortCutsExcuseOnlyTimeouts(t *testing.T) {
 		drivertest.ExpectOnly(t, want, historyWith(flapping).checkServed(track, flapping.Period))
 	}
 }
+
+func TestDistanceExcusesAPauseOnlyIfTheSimulationSlowsWrites(t *testing.T) {
+	distant := faultOn("a", driver.Impaired, 10, 50)
+	distant.Distant = true
+	for _, test := range []struct {
+		slowAtDistance bool
+		pause          driver.Period
+		want           string
+	}{
+		{false, between(25, 31), ApplicationsServed},
+		{true, between(25, 31), ""},
+		{true, between(25, 37), ApplicationsServed},
+	} {
+		h := historyWith(distant)
+		h.slowAtDistance = test.slowAtDistance
+		drivertest.ExpectOnly(t, test.want, h.checkServed(trackWith(test.pause), distant.Period))
+	}
+}

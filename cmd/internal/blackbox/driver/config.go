@@ -99,6 +99,8 @@ type Conditions struct {
 	ShortTimeout bool
 	// Busy is set if commands may take seconds without any fault, for example because the clients saturate the machine.
 	Busy bool
+	// SlowAtDistance is set if a distant node completes far fewer writes in the simulation than it would in production.
+	SlowAtDistance bool
 	// LastingFrom is when the lasting faults begin, or zero if there are none.
 	LastingFrom time.Duration
 	// LargeBytes is the size from which a command is sent to its partition in pieces.

@@ -41,6 +41,8 @@ type Fault struct {
 	FullDisk bool
 	// Lossy is set if the links lose packets or are congested, but still work at times.
 	Lossy bool
+	// Distant is set if the links work, but have a long round trip and little bandwidth.
+	Distant bool
 	// Spare is set if every group is known to keep its majority without the node, whatever [Faults.Tolerated] is.
 	Spare bool
 }

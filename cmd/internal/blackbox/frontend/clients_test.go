@@ -102,6 +102,9 @@ func runClients(t *testing.T, c *simtest.Cluster, p plan.Plan) {
 	if p.Planned && c.LargeBytes() < 8<<10 {
 		config.Conditions.Busy = true
 	}
+	// Without lanes, the simulated network reorders messages, so a leader sends long entries several times. A small log holds
+	// less than 2 KB of uncommitted commands, which is then all that a leader completes in a round trip.
+	config.Conditions.SlowAtDistance = p.Network.Lanes == 0 || plan.HasSmallLogs(p.Limits)
 	settings := tuner{}.Settings(p)
 	config.Conditions.KeyOrder, config.Conditions.PartBytes = settings.KeyOrder, settings.LongValueBytes
 	config.Conditions.LargeBytes, config.Conditions.ShortTimeout = c.LargeBytes(), settings.Timeout > 0
