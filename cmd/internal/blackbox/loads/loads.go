@@ -1,10 +1,12 @@
-// Package loads is the workload for pipelines of writes, which a node merges into one request. Each pipeline sends
-// several SET NX to a few new keys, and a later read shows which write won.
+// Package loads is the workload for pipelines of writes or reads, which a node merges into one request. Each pipeline
+// sends several SET NX to a few new keys, and a later read shows which write won.
 package loads
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
 	"github.com/understudy-kv/understudy/sim/check"
@@ -58,14 +60,36 @@ func loadKeys(c *driver.Client, prefix string) (checked int) {
 		key := &keys[targets[i]]
 		key.sets = append(key.sets, r)
 	}
-	for i, r := range c.Pipeline(gets...) {
+	longAt := len(keys)
+	if long := prefix + ":long"; c.Rand.IntN(4) == 0 && storeLongValue(c, long) {
+		longAt = c.Rand.IntN(len(keys))
+		gets = slices.Insert(gets, longAt, driver.Read("GET", long))
+		remove.Words = append(remove.Words, long)
+	}
+	results := c.Pipeline(append(gets, remove)...) // the deletion must not overtake a read
+	for i := range keys {
+		r := results[i]
+		if i >= longAt {
+			r = results[i+1]
+		}
 		if r.OK() {
 			c.Fail(keys[i].check(r)...)
 			checked++
 		}
 	}
-	c.Do(remove)
 	return checked
+}
+
+// storeLongValue stores a value whose read makes a node divide the reads that it has merged. It reports whether it has tried.
+// Only with small thresholds is such a value short enough for a simulation.
+func storeLongValue(c *driver.Client, key string) bool {
+	const maxBytes = 40 << 10
+	bytes := c.Conditions.LargeBytes
+	if bytes == 0 || bytes > maxBytes || c.Conditions.LimitsSpace() || c.Conditions.UnreadBytes > 0 {
+		return false
+	}
+	c.Do(driver.Write("SET", key, strings.Repeat("v", bytes)))
+	return true
 }
 
 // check compares the replies to the writes with a later read.
