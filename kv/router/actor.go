@@ -273,6 +273,8 @@ func (a *Actor) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		a.submitConfirmation(m)
 	case Resume:
 		a.grantRoom(m)
+	case division:
+		a.divideReads(m)
 	case Unblock:
 		a.unblock(m.Call)
 	case Cancel:

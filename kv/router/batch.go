@@ -163,7 +163,7 @@ func (c *Call) batchable(write bool) bool {
 	if c.Stream == 0 || c.unbatched || c.keyless() {
 		return false
 	}
-	if c.lackingBytes > 0 || c.awaitsCounts() {
+	if c.lackingBytes > 0 || c.awaitsCounts() || c.mustDivide() {
 		return false
 	}
 	s := c.actor.config.Scale

@@ -36,6 +36,9 @@ type Call struct {
 	Ordered bool
 	// Series says that the operations are independent commands, which need not take effect together. Each must satisfy
 	// [SuitsSeries]. A series costs less than an ordered call for each operation. See Errs.
+	//
+	// A pipelined call with NeedsRoom and without a session may instead be a series of reads that satisfy [SuitsReadSeries].
+	// The caller then answers NeedsRoom with [Call.Divide].
 	Series bool
 	// ByPartition also orders a pipelined call with the calls of its stream and partition that have it, whatever
 	// their keys. A stream with scripts needs that, because their undeclared keys are not known.
@@ -192,10 +195,8 @@ func (a *Actor) submit(c *Call) {
 	case c.dependsOnService() && a.service.OutOfService:
 		a.fail(c, ErrOutOfService)
 		return
-	case c.dependsOnService():
-		c.dependent.value = c
-		a.service.dependents.pushBack(&c.dependent)
 	}
+	a.addDependent(c)
 	a.masterEpochs.newest = max(a.masterEpochs.newest, c.MasterEpoch)
 	a.timers.set(&c.deadline, c, a.deadlineAfter(c.Timeout))
 	a.route(c)
@@ -220,10 +221,8 @@ func (c *Call) validate() error {
 	if kind := c.Ops[0].Kind; kind == kv.Piece || kind == kv.Join {
 		return errInvalid
 	}
-	for i := 0; c.Series && i < len(c.Ops); i++ {
-		if !SuitsSeries(&c.Ops[i]) {
-			return errInvalid
-		}
+	if c.Series && !c.isValidSeries() {
+		return errInvalid
 	}
 	command := kv.Command{Ops: c.Ops, Large: true, Session: kv.Session{ID: 1, Serial: 1}}
 	return command.Validate()

@@ -216,6 +216,14 @@ func LoadTLS(cert, key, ca string) (*tls.Config, error) {
 // Submit begins calls in their order, and does not wait for them. It encodes calls of several MiB before it returns.
 // Each call's Done is called when the call has ended.
 func (c *Client) Submit(calls []*Call) {
+	c.takeOver(calls)
+	if !c.queue.submit(calls) {
+		failClosed(calls)
+	}
+}
+
+// takeOver prepares the calls of a caller for the actor.
+func (c *Client) takeOver(calls []*Call) {
 	m := &c.newest.Load().Map
 	for _, call := range calls {
 		call.client = c
@@ -236,9 +244,9 @@ func (c *Client) Submit(calls []*Call) {
 			}
 		}
 	}
-	if c.queue.submit(calls) {
-		return
-	}
+}
+
+func failClosed(calls []*Call) {
 	for _, call := range calls {
 		call.Results, call.Err = nil, call.newError(Unavailable, ErrClosed)
 		call.Done(call)

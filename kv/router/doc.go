@@ -56,6 +56,7 @@
 //   - A linearizable read that a follower does not answer moves from atReplica to resending: see follower.go.
 //   - A late reply to an earlier copy counts in any stage, as long as the call has that request.
 //   - A series moves from batched to divided if the coordinator has run only its first operations: see series.go.
+//   - A series of reads moves from awaitingRoom to awaitingStream when its caller divides it: see series_reads.go.
 //   - Actor.abandonRuns moves an unsent run from queuedWrite or awaitingWindow back to headOfStream if the coordinator is
 //     unreachable.
 //

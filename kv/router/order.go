@@ -162,7 +162,13 @@ func (o *streamOrder) replace(c, other *Call) {
 func (o *streamOrder) replaceHead(c *Call, calls []*Call) {
 	head := calls[len(calls)-1]
 	o.replace(c, head)
-	for _, earlier := range slices.Backward(calls[:len(calls)-1]) {
+	o.insertBefore(head, calls[:len(calls)-1])
+}
+
+// insertBefore puts calls, in their order, ahead of a call that is the first of all its queues. They join only one of these
+// queues, because the call behind them holds up the others.
+func (o *streamOrder) insertBefore(head *Call, calls []*Call) {
+	for _, earlier := range slices.Backward(calls) {
 		next := &head.positions[0]
 		earlier.positions = append(earlier.fewPositions[:0], position{key: next.key, call: earlier, next: next})
 		next.prev = &earlier.positions[0]

@@ -123,7 +123,7 @@ func (a *Actor) runFrom(first *Call, startedBytes int) []*Call {
 func (a *Actor) mayJoinRun(first, c *Call) bool {
 	a.relocate(c)
 	switch {
-	case c.lackingBytes > 0 || c.unreservedBytes > 0:
+	case c.lackingBytes > 0 || c.unreservedBytes > 0 || c.mustDivide():
 		return false
 	case c.unbatched || c.deadline.tick > first.deadline.tick || c.home.isUnreachable():
 		return false

@@ -112,6 +112,8 @@ func (c *Call) restartReason(results []kv.Result) restartReason {
 	switch {
 	case c.isBatch(): // each member has a reason of its own
 		return noRestart
+	case c.outgrowsSeries(results):
+		return needsRoom
 	case c.needsCoordinator(results):
 		return c.whyUndone(results)
 	case c.needsScripts(results):
@@ -137,6 +139,8 @@ func (b *batch) restartReason(m batchMember) restartReason {
 	case c.needsScripts(results):
 		return lacksScript
 	case c.blockedBy > 0: // a member before it has been restarted
+		return needsRoom
+	case c.outgrowsSeries(results):
 		return needsRoom
 	case sharedLimits && slices.ContainsFunc(results, c.actor.needsMoreRoom):
 		return needsRoom

@@ -16,6 +16,9 @@ func (p *partition) enqueue(c *Call) {
 	switch {
 	case c.awaitsCounts():
 		c.moveTo(awaitingCounts)
+	case c.mustDivide():
+		c.lackingBytes = max(c.ReplyBytes, 1)
+		p.actor.awaitRoom(c)
 	case c.lackingBytes > 0:
 		p.actor.awaitRoom(c)
 	case c.isSpanningSeries() && !p.actor.suitsRound(c):

@@ -10,9 +10,10 @@ import (
 // A call with [Call.Series] stands for one ordered call for each of its operations. If its keys span partitions, the
 // coordinator gets each operation as a part of its own, just as it would get those calls. The router creates the calls
 // only when their outcomes may differ, so that an unreachable partition does not fail the writes to other partitions.
+// For a series of reads, see series_reads.go.
 
-// SuitsSeries reports whether an operation may be part of a [Call.Series]: it is a [kv.Op.Batchable] write of one valid key. Any
-// other operation makes the whole series invalid.
+// SuitsSeries reports whether an operation may be part of a [Call.Series] of writes: it is a [kv.Op.Batchable] write of one valid
+// key. Any other operation makes the whole series invalid.
 func SuitsSeries(o *kv.Op) bool {
 	if len(o.Key) > kv.MaxKeyBytes {
 		return false
@@ -29,6 +30,23 @@ func SuitsSeries(o *kv.Op) bool {
 		keys++
 	}
 	return keys == 1
+}
+
+// isValidSeries reports whether the operations of a series suit each other, and whether a series of reads can be divided.
+func (c *Call) isValidSeries() bool {
+	suits := SuitsSeries
+	if !c.Ops[0].IsWrite() {
+		if len(c.Ops) < 2 || c.Stream == 0 || !c.Pipelined || c.NeedsRoom == nil || c.Session != nil {
+			return false
+		}
+		suits = SuitsReadSeries
+	}
+	for i := range c.Ops {
+		if !suits(&c.Ops[i]) {
+			return false
+		}
+	}
+	return true
 }
 
 // isSpanningSeries reports whether c is an ordered series with keys in several partitions.
@@ -94,14 +112,20 @@ func (a *Actor) newSingle(series *Call, i int) *Call {
 		Timeout: series.Timeout, Session: series.Session, MasterEpoch: series.MasterEpoch, whole: series,
 	}
 	c.begin(a)
-	c.bytes, c.args = sizeOf(c.Ops)
-	p := a.partitions[a.partitionOf(c.Ops[0].Key)]
-	c.home, c.partition, c.layout, c.write = p, p, a.layout.Number, true
+	c.write = true
+	a.routeSingle(c)
 	a.pending++
-	p.pending.add(c)
 	c.shareDeadline(series)
 	c.moveTo(awaitingStream)
 	return c
+}
+
+// routeSingle assigns one operation of a divided series to its partition. The series has passed the limits on pending calls.
+func (a *Actor) routeSingle(c *Call) {
+	c.bytes, c.args = sizeOf(c.Ops)
+	p := a.partitions[a.partitionOf(c.Ops[0].Key)]
+	c.home, c.partition, c.layout = p, p, a.layout.Number
+	p.pending.add(c)
 }
 
 // cancelSingles cancels a divided series. It begins at the end, because canceling a call releases the next.

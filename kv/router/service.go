@@ -156,3 +156,11 @@ func (a *Actor) cancelDependents(cause error, chosen func(*Call) bool) {
 
 // dependsOnService reports whether c fails while the node is out of service.
 func (c *Call) dependsOnService() bool { return c.Block || c.NeedsService }
+
+// addDependent makes a call that depends on the node's service fail when that service ends.
+func (a *Actor) addDependent(c *Call) {
+	if c.dependsOnService() {
+		c.dependent.value = c
+		a.service.dependents.pushBack(&c.dependent)
+	}
+}

@@ -195,9 +195,12 @@ func (d *doubleRead) end(unchanged int) {
 		return r.Code == kv.Mismatch || r.Code == kv.TooLarge || r.Code == kv.OnlyRanges || r.Code == kv.Internal
 	}
 	aborted := c.Ops[0].Kind == kv.Begin && slices.ContainsFunc(c.Results, aborts)
-	if c.isBatch() || (!changed && !aborted) {
+	switch {
+	case c.outgrowsSeries(c.Results):
+		d.restart(needsRoom)
+	case c.isBatch() || (!changed && !aborted):
 		a.finish(c, nil)
-		return
+	default:
+		d.restart(keysChanged)
 	}
-	d.restart(keysChanged)
 }

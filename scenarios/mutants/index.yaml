@@ -2680,6 +2680,15 @@
   scenarios: [calm-features]
   checks: [loads-apply-once]
   frontend: true
+- id: SE03
+  bug: the reads of a divided series lose their place in the pipeline
+  package: kv/router
+  checks: [TestReadSeriesIsDividedInItsPlace]
+- id: SE04
+  bug: each read of a divided series gets the result of the next read
+  scenarios: [calm-features]
+  checks: [loads-apply-once]
+  frontend: true
 
 # Eviction
 - id: EV01

@@ -26,7 +26,7 @@ type location struct {
 // locate finds where the keys of a request are, or returns why it cannot be run here.
 func (c *conn) locate(r *request) (problem string) {
 	for key := range r.spec.Keys.In(r.args) {
-		if problem = c.include(&r.location, ring.Slot(key)); problem != "" {
+		if problem = c.include(&r.location, ring.Slot(key)); problem != "" || r.spans {
 			break
 		}
 	}

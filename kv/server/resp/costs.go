@@ -166,7 +166,7 @@ func (r *request) limitResults(call *router.Call) {
 
 // deferValue drops the value of a GET, which the writer then reads in parts in its turn. It reports false for other calls.
 func (r *request) deferValue(call *router.Call) bool {
-	if !r.translation.MayBeLong || call.Ops[0].Kind != kv.Get {
+	if !r.translation.MayBeLong || call.Ops[0].Kind != kv.Get || call.Series {
 		return false
 	}
 	get := &call.Results[0]

@@ -101,7 +101,7 @@ func (c *conn) executeInTurn(turns *semaphore, spec *command, args [][]byte) {
 	}
 }
 
-// tryFastPath answers a short read directly, or adds a short write to a series. It reports false, and has changed
+// tryFastPath answers a short read directly, or adds a short command to a series. It reports false, and has changed
 // nothing that the client can see, if the command has to take the normal route.
 func (c *conn) tryFastPath(spec *command, args [][]byte) bool {
 	if spec == nil || !(spec.shortRead || spec.shortWrite || spec.keyspaceRead != nil) {
@@ -116,7 +116,7 @@ func (c *conn) tryFastPath(spec *command, args [][]byte) bool {
 	case spec.keyspaceRead != nil:
 		return c.readKeyspaceDirectly(cmd)
 	default:
-		return c.readDirectly(cmd)
+		return c.readDirectly(cmd) || c.extendSeries(cmd)
 	}
 }
 

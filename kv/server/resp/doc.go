@@ -34,7 +34,7 @@
 // A connection has two goroutines. The reader parses everything that has arrived, turns it into calls and submits them
 // together. The writer sends the replies in the order of the commands, with one write for all replies that are ready.
 // All calls of a connection are one stream of the client, and take effect in the order they were sent (order.go has the
-// exceptions). Consecutive short writes travel as one call (see series). Commands that do not name their keys (DBSIZE,
+// exceptions). Consecutive short writes or reads travel as one call (see series). Commands that do not name their keys (DBSIZE,
 // SCAN, FLUSHALL, INFO) wait for all earlier commands, and later commands wait for them.
 //
 // A short read skips all this if a replica of this node can answer it at once, and if no

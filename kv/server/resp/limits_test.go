@@ -173,7 +173,8 @@ func TestSemaphoreServesWaitersInOrder(t *testing.T) {
 
 func TestResultsThatWaitAreBounded(t *testing.T) {
 	s, address := start(t, Config{MaxResultBytes: 2 * ownResultBytes})
-	got := servertest.Exchange(t, address, "SETRANGE k 999999 x\n"+strings.Repeat("GET k\n", 8)+"GETDEL k\n")
+	reads := strings.Repeat("GET k\nPING\n", 8) // they form no series, which the fake store could not divide
+	got := servertest.Exchange(t, address, "SETRANGE k 999999 x\n"+reads+"GETDEL k\n")
 	for text, want := range map[string]int{"$1000000\r\n": 5, "-OVERLOADED GET ": 3, "-UNKNOWN GETDEL ": 1} {
 		if n := strings.Count(got, text); n != want {
 			t.Errorf("%d times %q, want %d", n, text, want)

@@ -37,12 +37,12 @@ type modelStore struct {
 	delay time.Duration
 
 	mu      sync.Mutex
-	last    map[uint64]chan struct{}       // by stream; closed when its latest calls are done
-	resumed map[*router.Call]chan struct{} // the calls that wait for room
+	last    map[uint64]chan struct{}             // by stream; closed when its latest calls are done
+	resumed map[*router.Call]chan []*router.Call // the calls that wait for room; a series receives its earlier calls
 }
 
 func newModelStore() *modelStore {
-	return &modelStore{nodes: newFake().nodes, delay: storeTime, last: map[uint64]chan struct{}{}, resumed: map[*router.Call]chan struct{}{}}
+	return &modelStore{nodes: newFake().nodes, delay: storeTime, last: map[uint64]chan struct{}{}, resumed: map[*router.Call]chan []*router.Call{}}
 }
 
 func (m *modelStore) Map() wire.ClusterMap { return m.nodes }
@@ -77,18 +77,38 @@ func (m *modelStore) run(c *router.Call) {
 		}
 		results[i].Code = kv.OK
 	}
-	if c.NeedsRoom != nil && (c.Unreserved || bytes > c.ReplyBytes+c.SpareBytes()/16) {
-		resumed := make(chan struct{})
+	outgrowsSeries := c.Series && bytes > max(c.ReplyBytes, kv.MaxValueBytes)
+	if c.NeedsRoom != nil && (c.Unreserved || outgrowsSeries || bytes > c.ReplyBytes+c.SpareBytes()/16) {
+		resumed := make(chan []*router.Call, 1)
 		m.mu.Lock()
 		m.resumed[c] = resumed
 		m.mu.Unlock()
 		c.NeedsRoom(max(bytes, c.ReplyBytes))
-		<-resumed
+		if earlier := <-resumed; earlier != nil {
+			m.runDivided(c, earlier)
+			return
+		}
 	}
 	if c.Err == nil {
 		c.Results = results
 	}
 	c.Done(c)
+}
+
+func (m *modelStore) runDivided(c *router.Call, earlier []*router.Call) {
+	c.Series, c.ReplyBytes, c.Ops = false, c.ReplyBytes/len(c.Ops), c.Ops[len(earlier):]
+	for _, single := range earlier {
+		single.SpareBytes, single.ReplyBytes = c.SpareBytes, c.ReplyBytes
+		m.run(single)
+	}
+	m.run(c)
+}
+
+func (m *modelStore) divide(c *router.Call, earlier []*router.Call) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.resumed[c] <- earlier
+	delete(m.resumed, c)
 }
 
 func (m *modelStore) resume(c *router.Call, replyBytes int, err *router.Error) {
@@ -198,7 +218,7 @@ type model struct {
 
 func newModel(t *testing.T) *model {
 	store := newModelStore()
-	return &model{T: t, server: New(Config{Store: store, MemoryBudget: tinyBudget, resume: store.resume})}
+	return &model{T: t, server: New(Config{Store: store, MemoryBudget: tinyBudget, resume: store.resume, divide: store.divide})}
 }
 
 func (m *model) connect() *modelClient {

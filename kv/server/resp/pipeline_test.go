@@ -59,6 +59,24 @@ func TestConsecutiveShortWritesShareASeries(t *testing.T) {
 	}
 }
 
+func TestConsecutiveShortReadsShareASeries(t *testing.T) {
+	for name, row := range map[string]struct{ request, want string }{
+		"strings":          {"GET a\nSTRLEN b\nGETRANGE c 0 1\n", "[get+length+range]"},
+		"collections":      {"HGET a f\nLLEN b\nHGETALL a\nTTL a\n", "[do+do do do]"},
+		"a write between":  {"GET a\nGET b\nINCR a\nGET a\n", "[get+get add get]"},
+		"several keys":     {"GET a\nMGET a b\nGET b\n", "[get get+get get]"},
+		"invalid between":  {"GET a\nGETRANGE a x y\nGET a\nGET b\n", "[get get+get]"},
+		"another database": {"GET a\nSELECT 1\nGET a\n", "[get get]"},
+	} {
+		if got := fmt.Sprint(callsOf(t, Config{}, row.request)); got != row.want {
+			t.Errorf("%s: %s, want %s", name, got, row.want)
+		}
+	}
+	if got := fmt.Sprint(callsOf(t, Config{KeyOrder: true}, "GET a\nGET a\n")); got != "[get get]" {
+		t.Errorf("in key order: %s", got)
+	}
+}
+
 // Each row lists the groups of calls that are submitted together. The key of an ordered call is followed by a "!",
 // and by a "+" if the call is ordered within its partition.
 func TestWhichCallsAreOrdered(t *testing.T) {

@@ -203,7 +203,7 @@ func (r *request) callDone(now time.Duration) {
 // commands returns how many commands a request answers.
 func (r *request) commands() int {
 	if r.series != nil {
-		return len(r.series.writes)
+		return len(r.series.commands)
 	}
 	return max(r.directReads, 1)
 }

@@ -106,6 +106,12 @@ func (w *replyWriter) abandonRooms() {
 // makeRoom takes the third step for the first unanswered request. It reports false if the writer should park, and call it
 // again when it is woken.
 func (w *replyWriter) makeRoom(r *request) (awake bool) {
+	if r.series != nil && r.series.reads && len(r.series.ops) > 1 {
+		if r.lackingBytes.Swap(0) > 0 { // see abandonRoom
+			w.divideSeries(r)
+		}
+		return true
+	}
 	var failure *router.Error
 	if w.claim == nil {
 		w.account.releaseAll(&r.room)

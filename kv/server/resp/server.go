@@ -143,6 +143,7 @@ type Config struct {
 
 	openHub      func(pubsub.Receiver) hubConn          // PubSub.Open, except in tests
 	resume       func(*router.Call, int, *router.Error) // [router.Call.Resume], except in tests
+	divide       func(*router.Call, []*router.Call)     // [router.Call.Divide], except in tests
 	levelTimeout time.Duration                          // how long a connection waits for the feature level that the hub and users need
 }
 
@@ -164,6 +165,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.resume == nil {
 		c.resume = (*router.Call).Resume
+	}
+	if c.divide == nil {
+		c.divide = (*router.Call).Divide
 	}
 	orDefault(&c.levelTimeout, 5*time.Second)
 	orDefault(&c.MaxConnections, 10_000)

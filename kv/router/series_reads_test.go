@@ -1,0 +1,138 @@
+package router
+
+import (
+	"bytes"
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/understudy-kv/understudy/kv"
+)
+
+// A readSeries is a series that reads each letter as a key, and the requests for room that it has made.
+type readSeries struct {
+	*Call
+	lacks []int
+}
+
+func getEach(letters string) *readSeries {
+	r := &readSeries{Call: &Call{Ordered: true, Series: true}}
+	for _, key := range letters {
+		r.Ops = append(r.Ops, get(string(key)).Ops...)
+	}
+	limited(r.Call, &r.lacks)
+	return r
+}
+
+// divide answers the request for room as a caller does, and returns a call for each command.
+func (s *harness) divide(r *readSeries) (calls []*Call) {
+	s.Helper()
+	if len(r.lacks) != 1 {
+		s.Fatalf("the series has asked for room %d times", len(r.lacks))
+	}
+	for i := range len(r.Ops) - 1 {
+		calls = append(calls, &Call{Ops: r.Ops[i : i+1], NeedsRoom: r.NeedsRoom, Done: func(*Call) {}})
+	}
+	s.deliver(self.Node, division{r.Call, calls})
+	return append(calls, r.Call)
+}
+
+func TestReadSeriesAcrossPartitionsIsOneRead(t *testing.T) {
+	s, r := newNewestHarness(t, 2), getEach("abab")
+	s.submit(r.Call)
+	for range 2 { // the passes
+		parts := s.requests()
+		if len(parts) != 2 {
+			t.Fatalf("sent %d requests", len(parts))
+		}
+		s.apply(parts[0])
+		s.apply(parts[1])
+	}
+	s.expectCode(0, r.Call)
+	if len(r.Results) != 4 || len(r.lacks) > 0 {
+		t.Errorf("it has %d results, and has asked for room %d times", len(r.Results), len(r.lacks))
+	}
+	s.holdsNothing()
+}
+
+func TestReadSeriesIsDividedInItsPlace(t *testing.T) {
+	ok := kv.Result{Code: kv.OK}
+	long := kv.Result{Code: kv.OK, Value: make([]byte, 2*kv.MaxValueBytes)}
+	onlyRanges := kv.Result{Code: kv.OnlyRanges, Number: 2 * kv.MaxLargeValueBytes}
+	for name, answer := range map[string]func(*harness, sentRequest){
+		"a refused reply":  func(s *harness, q sentRequest) { s.tooLong(q, 50_000) },
+		"a long result":    func(s *harness, q sentRequest) { s.respond(q, replyWith(kv.Applied, ok, long, ok)) },
+		"a value in parts": func(s *harness, q sentRequest) { s.respond(q, replyWith(kv.Applied, ok, onlyRanges, ok)) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, r, write := newNewestHarness(t, 1), getEach("abc"), putEach("d")
+			s.submit(r.Call)
+			s.submit(write)
+			answer(s, s.requestFor("abc"))
+			s.pass(time.Minute)
+			s.quiet()
+			calls := s.divide(r)
+			s.apply(s.requestFor("abc"))
+			s.apply(s.requestFor("d"))
+			s.expectCode(0, append(calls, write)...)
+			if len(r.Results) != 1 || string(r.Ops[0].Key) != "c" {
+				t.Errorf("the series has become %v, with %d results", r.Ops, len(r.Results))
+			}
+			s.holdsNothing()
+		})
+	}
+}
+
+func TestReadSeriesWithAChangedKeyNeedsNoRound(t *testing.T) {
+	s, r := newNewestHarness(t, 2), getEach("ab")
+	s.submit(r.Call)
+	for _, code := range []kv.Code{kv.OK, kv.Mismatch} {
+		for _, q := range s.requests() {
+			s.respond(q, replyWith(kv.Applied, kv.Result{Code: code}))
+		}
+	}
+	s.quiet()
+	calls := s.divide(r)
+	s.apply(s.requestFor("a"))
+	s.apply(s.requestFor("b"))
+	s.expectCode(0, calls...)
+	s.holdsNothing()
+}
+
+func TestReadSeriesDoesNotWaitForAnUnreachablePartition(t *testing.T) {
+	s, r := newNewestHarness(t, 2), getEach("ab")
+	p := s.actor.partitions[s.actor.partitionOf([]byte("b"))]
+	p.leader, p.searchedLong = 0, true
+	s.submit(r.Call)
+	calls := s.divide(r)
+	for _, q := range s.requests() {
+		if len(q.Ops) == 1 { // the others search for the leader
+			s.apply(q)
+		}
+	}
+	s.expectCode(0, calls[0])
+	s.pass(time.Minute)
+	s.expectCode(Unavailable, calls[1])
+}
+
+func TestReadSeriesThatFailsWhileItIsDivided(t *testing.T) {
+	s, r := newNewestHarness(t, 1), getEach("abc")
+	s.submit(r.Call)
+	s.tooLong(s.request(), 50_000)
+	s.deliver(self.Node, Cancel{Call: r.Call})
+	for _, c := range s.divide(r) {
+		if !errors.Is(c.Err, ErrUnavailable) {
+			t.Errorf("%v has the error %v", c.Ops, c.Err)
+		}
+	}
+	s.holdsNothing()
+}
+
+func TestReadSeriesHasOnlyQuickReadsOfOneKey(t *testing.T) {
+	for command, want := range map[string]bool{"hget a f": true, "llen a": true, "hgetall a": false, "sinter a b": false, "lpush a x": false} {
+		op := kv.DoOp(bytes.Fields([]byte(command)))
+		if got := SuitsReadSeries(&op); got != want {
+			t.Errorf("%s suits a series: %v", command, got)
+		}
+	}
+}
