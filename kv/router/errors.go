@@ -53,7 +53,7 @@ var ErrNotUpgraded = errors.New("the cluster's feature level is too low for this
 var ErrToken = errors.New("invalid session token")
 
 // ErrOutOfService reports that the router's own node cannot serve: see [Service].
-var ErrOutOfService = errors.New("this node is out of service, because it is cut off from most replicas or was paused")
+var ErrOutOfService = errors.New("this node is out of service, because it is cut off from most replicas, has poor links or was paused")
 
 // ErrFenced reports that the Sentinel master has changed since [Call.MasterEpoch]. The call had no effect.
 var ErrFenced = errors.New("this node is no longer the Sentinel master")

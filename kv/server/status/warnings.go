@@ -69,7 +69,7 @@ func (n Node) warnings() (list []string) {
 			n.SyncLatency.Milliseconds())
 	}
 	if n.OutOfService {
-		say(" is out of service and turns away standalone clients, because it is cut off from most replicas or was paused")
+		say(" is out of service and turns away standalone clients, because it is cut off from most replicas, has poor links or was paused")
 	}
 	if n.DirectoryDeleted {
 		say(": its data directory was deleted or moved, so its data is only in memory and its partitions reject new data: run " +
