@@ -77,7 +77,8 @@ cases imitate their library, unless the name of a --driver begins with the case.
 	flags.StringSliceVar(&f.Clients, "clients", bench.GrowthClients, "kinds of client")
 	flags.StringSliceVar(&f.Loads, "loads", bench.GrowthLoads, "loads to send")
 	flags.StringSliceVar(&f.Drivers, "driver", nil, "`programs` that also run a real job queue at the master, as for 'understudy bench'")
-	flags.IntVar(&f.Connections, "connections", bench.MasterConnections, "number of connections of Sentinel clients")
+	flags.IntVar(&f.Connections, "connections", bench.MasterConnections,
+		"number of connections of Sentinel clients; script-pipeline and drivers use their own")
 	flags.IntVar(&f.Pipeline, "pipeline", bench.GrowthPipeline, "number of commands in a pipeline")
 	flags.DurationVar(&f.Duration, "duration", time.Second, "length of each turn")
 	flags.IntVar(&f.Rounds, "rounds", 3, "number of turns for each cluster and load")
