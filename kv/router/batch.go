@@ -166,6 +166,9 @@ func (c *Call) batchable(write bool) bool {
 	if c.lackingBytes > 0 || c.awaitsCounts() || c.mustDivide() {
 		return false
 	}
+	if write && c.isReadSeries() { // it may have to run again, which it cannot after the writes behind it
+		return false
+	}
 	s := c.actor.config.Scale
 	if len(c.Ops) > s.Count(maxBatchOps) || c.bytes > s.Bytes(maxPipelineBytes) || c.scriptBytes() > s.Bytes(maxBatchScriptBytes) {
 		return false

@@ -115,6 +115,16 @@ func TestReadSeriesDoesNotWaitForAnUnreachablePartition(t *testing.T) {
 	s.expectCode(Unavailable, calls[1])
 }
 
+func TestReadSeriesSharesNoCommandWithWrites(t *testing.T) {
+	s, r := newNewestHarness(t, 1), getEach("bc")
+	calls := s.submit(putEach("a"), r.Call, putEach("d"))
+	for _, keys := range []string{"a", "bc", "d"} {
+		s.apply(s.requestFor(keys))
+	}
+	s.expectCode(0, calls...)
+	s.holdsNothing()
+}
+
 func TestReadSeriesThatFailsWhileItIsDivided(t *testing.T) {
 	s, r := newNewestHarness(t, 1), getEach("abc")
 	s.submit(r.Call)

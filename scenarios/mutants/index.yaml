@@ -2689,6 +2689,10 @@
   scenarios: [calm-features]
   checks: [loads-apply-once]
   frontend: true
+- id: SE05
+  bug: a series of reads shares a command with writes, which run twice if it is divided
+  package: kv/router
+  checks: [TestReadSeriesSharesNoCommandWithWrites]
 
 # Eviction
 - id: EV01

@@ -8,6 +8,7 @@ import (
 
 	"github.com/understudy-kv/understudy/actors/socket"
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/reply"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/server/resp/internal/parser"
@@ -31,6 +32,8 @@ type directReader struct {
 	// pending holds the partitions in which an earlier command of the connection may not have run yet. A read must not
 	// overtake that command. On an ordered connection it must not overtake any command.
 	pending partitionSet
+	// pendingWrite is set if such a command may write.
+	pendingWrite bool
 
 	// The reads that were answered since the last command that took the normal route.
 	count        int
@@ -86,13 +89,14 @@ func (c *conn) beginBatch() {
 		d.partitions, d.pending = d.layout.Count, allPartitions
 	}
 	if d.pending != 0 && len(c.pipeline.requests) == 0 && c.queue.empty() {
-		d.pending = 0
+		d.pending, d.pendingWrite = 0, false
 	}
 }
 
 // notePending keeps later reads from overtaking a request.
 func (d *directReader) notePending(r *request) {
 	d.confirmer.cancel() // the request may see newer data than was confirmed
+	d.pendingWrite = d.pendingWrite || (len(r.calls) > 0 && !r.spec.Is(redis.ReadOnly))
 	switch {
 	case len(r.calls) == 0:
 	case r.keyed && !r.spans && !r.conn.ordered:

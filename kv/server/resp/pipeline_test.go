@@ -63,7 +63,7 @@ func TestConsecutiveShortReadsShareASeries(t *testing.T) {
 	for name, row := range map[string]struct{ request, want string }{
 		"strings":          {"GET a\nSTRLEN b\nGETRANGE c 0 1\n", "[get+length+range]"},
 		"collections":      {"HGET a f\nLLEN b\nHGETALL a\nTTL a\n", "[do+do do do]"},
-		"a write between":  {"GET a\nGET b\nINCR a\nGET a\n", "[get+get add get]"},
+		"a write between":  {"GET a\nGET b\nINCR a\nGET a\nGET b\n", "[get+get add get get]"},
 		"several keys":     {"GET a\nMGET a b\nGET b\n", "[get get+get get]"},
 		"invalid between":  {"GET a\nGETRANGE a x y\nGET a\nGET b\n", "[get get+get]"},
 		"another database": {"GET a\nSELECT 1\nGET a\n", "[get get]"},

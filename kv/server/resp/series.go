@@ -100,16 +100,19 @@ func (c *conn) openSeries(next *command) *request {
 }
 
 // mayShareSeries reports whether two commands are both short writes, or both reads of one key. Cluster clients and sessions
-// usually read directly, so their reads form no series.
+// usually read directly, so their reads form no series. Nor do reads behind a write, because only single reads can share its
+// round trip.
 func (c *conn) mayShareSeries(first, next *command) bool {
 	switch {
 	case first == nil:
 		return false
 	case next.shortWrite:
 		return first.shortWrite
+	case !c.ordered || c.session != nil || c.isStrict() || c.direct.pendingWrite:
+		return false
 	}
 	readsOneKey := func(spec *command) bool { return spec.shortRead && spec.Keys.First == 1 && spec.Keys.Last == 1 }
-	return readsOneKey(first) && readsOneKey(next) && c.ordered && c.session == nil && !c.isStrict()
+	return readsOneKey(first) && readsOneKey(next)
 }
 
 // sharesDestination reports whether a command may go where the series of a request goes. The router keeps the order of an
