@@ -115,19 +115,34 @@ func ConditionsOf(p plan.Plan) driver.Conditions {
 		farRoundTrip = max(farRoundTrip, 2*link.Wait)
 	}
 	return driver.Conditions{
-		LastingFrom:  p.Lasting.From,
-		FarRoundTrip: farRoundTrip,
-		MemoryBytes:  p.Limits.Memory,
-		Filled:       p.Cluster.Fill > 0,
-		VolumeBytes:  p.Volume(),
-		WrongClocks:  len(p.Clocks) > 0 || slices.ContainsFunc(p.Strikes, changesClock),
-		OldLevel:     slices.ContainsFunc(p.Strikes, func(s plan.Strike) bool { return s.Kind == plan.RollBack }),
-		Planned:      p.Planned,
-		SlowStart:    p.Disk.Open > 0,
-		Static:       !p.Elastic.Enabled(),
-		Sharded:      !p.Elastic.Enabled() && p.Cluster.Partitions > 1,
-		LargeBytes:   2 * cmp.Or(p.Limits.Message, productionPieceBytes),
+		LastingFrom:      p.Lasting.From,
+		FarRoundTrip:     farRoundTrip,
+		MemoryBytes:      p.Limits.Memory,
+		ExtraMemoryBytes: extraMemoryOf(p),
+		Filled:           p.Cluster.Fill > 0,
+		VolumeBytes:      p.Volume(),
+		WrongClocks:      len(p.Clocks) > 0 || slices.ContainsFunc(p.Strikes, changesClock),
+		OldLevel:         slices.ContainsFunc(p.Strikes, func(s plan.Strike) bool { return s.Kind == plan.RollBack }),
+		Planned:          p.Planned,
+		SlowStart:        p.Disk.Open > 0,
+		Static:           !p.Elastic.Enabled(),
+		Sharded:          !p.Elastic.Enabled() && p.Cluster.Partitions > 1,
+		LargeBytes:       2 * cmp.Or(p.Limits.Message, productionPieceBytes),
 	}
+}
+
+// extraMemoryOf returns [driver.Conditions.ExtraMemoryBytes]. A large server has twice the memory limit.
+func extraMemoryOf(p plan.Plan) int {
+	replicas := p.Cluster.Replication
+	for _, s := range p.Strikes {
+		if s.Kind == plan.ChangeFactor {
+			replicas = min(replicas, s.Factor)
+		}
+	}
+	if replicas > p.Cluster.Large {
+		return 0
+	}
+	return p.Limits.Memory
 }
 
 // BurstsOf draws the bursts for a plan. Most are at the start or the end of a fault, so that many commands are in

@@ -69,6 +69,8 @@ type Config struct {
 type Conditions struct {
 	// MemoryBytes is the memory limit of a node, or zero. Without a limit, OOM is a violation.
 	MemoryBytes int
+	// ExtraMemoryBytes is how much more a partition can hold, because all its replicas may be on larger nodes.
+	ExtraMemoryBytes int
 	// Filled is set if other data already takes most of the memory or the volumes.
 	Filled bool
 	// VolumeBytes is the size of a node's volume, or zero. Without a size, MISCONF is a violation.

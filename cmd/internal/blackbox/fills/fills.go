@@ -25,7 +25,7 @@ type fills struct {
 // Run runs the workload and checks its history.
 func Run(w *driver.Workload) {
 	f := &fills{capacity: cmp.Or(w.Conditions.MemoryBytes, w.Conditions.VolumeBytes)}
-	f.history.memoryBytes = w.Conditions.MemoryBytes
+	f.history.memoryBytes = w.Conditions.MemoryBytes + w.Conditions.ExtraMemoryBytes
 	w.Spawn(driver.Options{Steady: true}, func(c *driver.Client) {
 		f.Client = c
 		for f.capacity > 0 && f.Working() {
