@@ -59,7 +59,8 @@ func runScenario(t *testing.T, scenario string) {
 		t.Fatal(err)
 	}
 	// With more than one seed, simtest does not fail a single run in which no fault found a target.
-	config := simtest.Config{Scenario: scenario, Seeds: 2, Scaled: true, Tuner: tuner{}}
+	var nodes tuner
+	config := simtest.Config{Scenario: scenario, Seeds: 2, Scaled: true, Tuner: &nodes}
 	simtest.Run(t, config, func(t *testing.T, c *simtest.Cluster) {
 		_, digits, _ := strings.Cut(t.Name(), "/seed=")
 		seed, err := strconv.ParseUint(digits, 10, 64)
@@ -70,11 +71,11 @@ func runScenario(t *testing.T, scenario string) {
 		if drawn {
 			p = plan.Draw(parsed, sim.Seed(seed))
 		}
-		runClients(t, c, p)
+		runClients(t, c, p, nodes.settings)
 	})
 }
 
-func runClients(t *testing.T, c *simtest.Cluster, p plan.Plan) {
+func runClients(t *testing.T, c *simtest.Cluster, p plan.Plan, settings simtest.Settings) {
 	healed := make(chan struct{})
 	go func() {
 		c.Faultless()
@@ -105,7 +106,6 @@ func runClients(t *testing.T, c *simtest.Cluster, p plan.Plan) {
 	// Without lanes, the simulated network reorders messages, so a leader sends long entries several times. A small log holds
 	// less than 2 KB of uncommitted commands, which is then all that a leader completes in a round trip.
 	config.Conditions.SlowAtDistance = p.Network.Lanes == 0 || plan.HasSmallLogs(p.Limits)
-	settings := tuner{}.Settings(p)
 	config.Conditions.KeyOrder, config.Conditions.PartBytes = settings.KeyOrder, settings.LongValueBytes
 	config.Conditions.LargeBytes, config.Conditions.ShortTimeout = c.LargeBytes(), settings.Timeout > 0
 	config.Conditions.UnreadBytes, config.Conditions.SnapshotPieceBytes = c.UnreadBytes(), p.Limits.Piece
@@ -159,11 +159,18 @@ func refusalsOf(c *simtest.Cluster) map[string][]driver.Period {
 	return refusals
 }
 
-type tuner struct{}
+// A tuner remembers the settings of the current run. The clients cannot draw them again, because simtest removes some faults from
+// the plan that it passes to the tuner.
+type tuner struct{ settings simtest.Settings }
 
-// Settings gives some runs the weaker pipeline order or the strict cluster mode. In half of the runs on a fast network, commands
+func (t *tuner) Settings(p plan.Plan) simtest.Settings {
+	t.settings = drawSettings(p)
+	return t.settings
+}
+
+// drawSettings gives some runs the weaker pipeline order or the strict cluster mode. In half of the runs on a fast network, commands
 // time out before a failover ends, so that the clients see every kind of error.
-func (tuner) Settings(p plan.Plan) (s simtest.Settings) {
+func drawSettings(p plan.Plan) (s simtest.Settings) {
 	r := p.Seed.Stream("settings of " + p.Scenario)
 	s.KeyOrder = r.IntN(12) == 0 && *workloadsFlag == ""
 	isFast := len(p.SlowLinks)+len(p.Machines)+p.Limits.Bandwidth == 0 && p.Network.Latency+p.Disk.Sync < 10*time.Millisecond
