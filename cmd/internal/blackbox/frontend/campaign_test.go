@@ -90,6 +90,9 @@ func validate(scenarios []string) error {
 	if !simtest.Strict {
 		return errors.New("a campaign needs the strict build of simtest; run 'make frontend'")
 	}
+	if *fileFlag != "" {
+		return errors.New("-file does not apply to a campaign; pass the path as an argument instead")
+	}
 	if *seedsFlag < 0 {
 		return fmt.Errorf("-seeds must be at least 0, not %d", *seedsFlag)
 	}
