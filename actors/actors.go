@@ -275,6 +275,9 @@ var ErrCorrupt = errors.New("corrupt data")
 // ErrNoFile is wrapped by the error of [FileRead] when there is no such file.
 var ErrNoFile = errors.New("no such file")
 
+// ErrTooManyFiles is wrapped by the error of [FileWritten] or [FileSealed] when no file descriptor was available.
+var ErrTooManyFiles = errors.New("too many open files")
+
 // A Mark names a rarely executed branch. Counting marks shows whether a simulation ever reaches the branch. Each
 // package with such branches lists its marks.
 type Mark struct {

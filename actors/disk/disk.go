@@ -216,7 +216,7 @@ func (v *view) WriteFile(name string, piece []byte) {
 	}
 	write := func() {
 		pieces, err := v.store.directory.Files.Write(name, piece)
-		v.post(actors.FileWritten{File: name, Pieces: pieces, Err: err})
+		v.post(actors.FileWritten{File: name, Pieces: pieces, Err: markExhausted(err)})
 	}
 	if !v.store.changes.do(write) {
 		v.post(actors.FileWritten{File: name, Err: errClosed})
@@ -230,7 +230,7 @@ func (*view) ReleasesPieces() {}
 func (v *view) SealFile(name string) {
 	seal := func() {
 		pieces, err := v.store.directory.Files.Seal(name)
-		v.post(actors.FileSealed{File: name, Pieces: pieces, Err: err})
+		v.post(actors.FileSealed{File: name, Pieces: pieces, Err: markExhausted(err)})
 	}
 	if !v.store.changes.do(seal) {
 		v.post(actors.FileSealed{File: name, Err: errClosed})

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/tidwall/wal"
+
+	"github.com/understudy-kv/understudy/actors"
 )
 
 // A Volume is the file system that holds a data directory. This package modifies data only through these methods and
@@ -221,6 +223,14 @@ const (
 // temporary condition and not a disk failure.
 func tooManyOpenFiles(err error) bool {
 	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
+}
+
+// markExhausted wraps [actors.ErrTooManyFiles] around an error that reports a lack of file descriptors.
+func markExhausted(err error) error {
+	if !tooManyOpenFiles(err) {
+		return err
+	}
+	return fmt.Errorf("%w: %w", actors.ErrTooManyFiles, err)
 }
 
 // retryOpen retries open, which must be safe to repeat, while no file descriptor is available. To the waiting actor

@@ -514,8 +514,10 @@ func TestChangesOfFilesNeedNoFileDescriptor(t *testing.T) {
 	c.storeFile("old", "piece")
 	c.write("draft", "first")
 	defer starve(t)()
-	if c.write("new", "piece").Err == nil || c.seal("new").Err == nil {
-		t.Error("a file was created without a file descriptor")
+	for _, err := range []error{c.write("new", "piece").Err, c.seal("new").Err} {
+		if !errors.Is(err, actors.ErrTooManyFiles) {
+			t.Errorf("creating a file without a file descriptor returned %v", err)
+		}
 	}
 	if err := errors.Join(c.removeFile("new"), c.write("draft", "second").Err, c.seal("draft").Err, c.removeFile("old")); err != nil {
 		t.Error(err)

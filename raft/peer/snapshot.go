@@ -3,6 +3,7 @@ package peer
 import (
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/raft"
@@ -20,16 +21,17 @@ type LogSize struct {
 
 // snapshotState is what a peer knows about snapshots.
 type snapshotState struct {
-	newestIndex  raft.Index // the index of the newest snapshot that was captured or restored
-	begunIndex   raft.Index // the index of the last capture that began, even if it has failed
-	newestBytes  int        // the length of that snapshot
-	damagedIndex raft.Index // the index of the last snapshot that was found damaged
-	appliedBytes int        // applied since the last capture began, with overhead
-	countedWork  uint64     // operations of the state machine that appliedBytes has counted
-	capturedWork uint64     // countedWork when the last capture began
-	reported     LogSize    // as last sent to the owner
-	requested    bool       // begin a snapshot before it is due
-	failed       bool       // a capture has failed since the newest snapshot
+	newestIndex  raft.Index    // the index of the newest snapshot that was captured or restored
+	begunIndex   raft.Index    // the index of the last capture that began, even if it has failed
+	newestBytes  int           // the length of that snapshot
+	damagedIndex raft.Index    // the index of the last snapshot that was found damaged
+	appliedBytes int           // applied since the last capture began, with overhead
+	countedWork  uint64        // operations of the state machine that appliedBytes has counted
+	capturedWork uint64        // countedWork when the last capture began
+	reported     LogSize       // as last sent to the owner
+	requested    bool          // begin a snapshot before it is due
+	failed       bool          // a capture has failed since the newest snapshot
+	retryAt      time.Duration // when to repeat a capture that lacked a file descriptor, or zero
 	truncation   truncationPoint
 	capturing    *capture // or nil
 	restoring    *restore // or nil
@@ -100,6 +102,9 @@ func (p *Peer) snapshotCost() int {
 // number of bytes for each byte that is written, whatever the size of the state.
 func (p *Peer) maybeCapture(ctx actors.Context) {
 	s := &p.snapshots
+	if s.retryAt != 0 && p.input.Now >= s.retryAt {
+		s.requested, s.retryAt = true, 0
+	}
 	if s.capturing != nil || s.restoring != nil || p.applied == s.newestIndex || len(p.backlog.entries) > 0 {
 		return
 	}
@@ -128,7 +133,7 @@ func (p *Peer) maybeCapture(ctx actors.Context) {
 	p.space.retire(s.appliedData(), false)
 	p.space.olderLogBytes, p.space.retired = p.logBytes(), 0
 	s.begunIndex = next.Index
-	s.requested, s.appliedBytes = false, 0
+	s.requested, s.retryAt, s.appliedBytes = false, 0, 0
 	s.capturedWork = s.countedWork
 	p.writePiece(ctx)
 }
@@ -173,13 +178,21 @@ func (p *Peer) writePiece(ctx actors.Context) {
 	c.bytes += len(piece)
 }
 
+// captureRetryPause is the time after which a capture that lacked a file descriptor is repeated. A group that gets no more
+// writes would otherwise keep its long log. After other failures, such as a full disk, a retry could write much data in vain,
+// so the next attempt waits until as much was applied again.
+const captureRetryPause = time.Second
+
 // pieceWritten writes the next piece. A complete snapshot is reported to the replica.
 func (p *Peer) pieceWritten(ctx actors.Context, m snapshot.Written) {
 	c := p.snapshots.capturing
 	switch {
 	case c == nil || !m.Snapshot.Equal(c.snapshot) || m.Pieces != c.pieces: // the piece belongs to an aborted capture
-	case m.Err != nil: // the manager has logged it; the next attempt follows after the usual interval
+	case m.Err != nil: // the manager has logged it
 		p.snapshots.failed = true
+		if errors.Is(m.Err, actors.ErrTooManyFiles) {
+			p.snapshots.retryAt = ctx.Now() + captureRetryPause
+		}
 		p.awaitRemovals(ctx, c.bytes)
 		p.endCapture()
 	case m.Done:

@@ -56,9 +56,12 @@ func (p *Peer) followerMayFetch(c *capture) bool {
 	})
 }
 
-// resumeCapture continues a capture after its rest. It returns when the peer needs a turn for that.
+// resumeCapture continues a capture after its rest. It returns when the peer needs a turn for that, or to repeat
+// a failed capture.
 func (p *Peer) resumeCapture(ctx actors.Context) (deadline time.Duration) {
 	switch c := p.snapshots.capturing; {
+	case p.snapshots.retryAt != 0:
+		return p.snapshots.retryAt
 	case c == nil || c.pace.resumeAt == 0:
 	case c.pace.resumeAt > p.input.Now:
 		return c.pace.resumeAt

@@ -372,6 +372,18 @@ func TestFailedCaptureIsRepeated(t *testing.T) {
 	expect(t, "when as much was applied again", asked(s.take()), "write 8@1 #0 last=false")
 }
 
+func TestCaptureWithoutFileDescriptorIsRepeatedWithoutWrites(t *testing.T) {
+	s := few(t, 4)
+	s.follow(4)
+	failed := wrote(writes(s.take())[0])
+	failed.Err = fmt.Errorf("open: %w", actors.ErrTooManyFiles)
+	s.turn(failed)
+	s.pass(900 * time.Millisecond)
+	expect(t, "too early", asked(s.take()))
+	s.pass(100 * time.Millisecond)
+	expect(t, "after a second", asked(s.take()), "write 4@1 #0 last=false")
+}
+
 // An earlier process may have written the snapshot, and crashed before it could record that.
 func TestExistingSnapshotEndsCapture(t *testing.T) {
 	s := few(t, 4)

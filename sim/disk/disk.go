@@ -20,7 +20,7 @@ import (
 var (
 	ErrFull = errors.New("no space left on device")
 	// ErrExhausted: the process has too many open files to create another one.
-	ErrExhausted = errors.New("too many open files")
+	ErrExhausted = actors.ErrTooManyFiles
 	ErrIO        = errors.New("input/output error")
 	ErrNotOpen   = errors.New("log is not open")
 	ErrSealed    = errors.New("file is sealed")
