@@ -117,7 +117,8 @@ func TestReadSeriesDoesNotWaitForAnUnreachablePartition(t *testing.T) {
 
 func TestReadSeriesSharesNoCommandWithWrites(t *testing.T) {
 	s, r := newNewestHarness(t, 1), getEach("bc")
-	calls := s.submit(putEach("a"), r.Call, putEach("d"))
+	var lacks []int // calls share a command only if all or none of them limit their replies
+	calls := s.submit(limited(putEach("a"), &lacks), r.Call, limited(putEach("d"), &lacks))
 	for _, keys := range []string{"a", "bc", "d"} {
 		s.apply(s.requestFor(keys))
 	}
