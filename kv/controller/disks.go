@@ -25,11 +25,13 @@ type diskStandard struct {
 	stallFactor float64
 }
 
-// becomesSlow applies to a disk that is considered fast, and the lower staysSlow to a disk that is already suspected or
-// marked as slow. This hysteresis keeps a disk near a threshold from flapping.
+// becomesSlow applies to a disk that is considered fast, and the lower standards to a disk that is already suspected or
+// marked as slow. This hysteresis keeps a disk near a threshold from flapping. A suspect keeps the higher threshold for
+// stalls, because they count for minutes: two stalls would keep it suspected until one peak of its latency marked it.
 var (
-	becomesSlow = diskStandard{latency: 25 * time.Millisecond, latencyFactor: 5, stalls: 3, stallFactor: 3}
-	staysSlow   = diskStandard{latency: 15 * time.Millisecond, latencyFactor: 2.5, stalls: 2, stallFactor: 2}
+	becomesSlow    = diskStandard{latency: 25 * time.Millisecond, latencyFactor: 5, stalls: 3, stallFactor: 3}
+	staysSuspected = diskStandard{latency: 15 * time.Millisecond, latencyFactor: 2.5, stalls: 3, stallFactor: 3}
+	staysSlow      = diskStandard{latency: 15 * time.Millisecond, latencyFactor: 2.5, stalls: 2, stallFactor: 2}
 )
 
 // recoveryPeriods is how long a disk must be fast before its mark is cleared, as a multiple of Config.Stable. Setting
@@ -53,8 +55,10 @@ func (r *round) checkDisks() {
 			continue
 		}
 		standard := becomesSlow
-		if n.SlowDisk || n.diskDoubted {
+		if n.SlowDisk {
 			standard = staysSlow
+		} else if n.diskDoubted {
+			standard = staysSuspected
 		}
 		p, slow := r.checkDisk(n, standard)
 		if slow != n.SlowDisk && !n.diskDoubted {

@@ -181,21 +181,24 @@ func TestSlowDisks(t *testing.T) {
 	}
 	slow := phase{latency: [3]time.Duration{300 * ms, ms, ms}, lasts: 25 * time.Second, marked: true}
 	fast := [3]time.Duration{ms, ms, ms}
+	peak := phase{latency: slow.latency, stalls: [3]int{2, 0, 0}, lasts: 7 * time.Second}
+	calm := phase{latency: fast, stalls: peak.stalls, lasts: 20 * time.Second}
 	for name, phases := range map[string][]phase{
-		"slow":                     {slow},
-		"briefly slow":             {{latency: slow.latency, lasts: 9 * time.Second}, {latency: fast, lasts: all}},
-		"slower but fast enough":   {{latency: [3]time.Duration{20 * ms, ms, ms}, lasts: all}},
-		"all slow":                 {{latency: [3]time.Duration{400 * ms, 300 * ms, 200 * ms}, lasts: all}},
-		"two slow":                 {{latency: [3]time.Duration{300 * ms, 300 * ms, ms}, lasts: all}},
-		"others unmeasured":        {{latency: [3]time.Duration{300 * ms, 0, 0}, lasts: all}},
-		"stalls":                   {{latency: fast, stalls: [3]int{3, 1, 0}, lasts: 25 * time.Second, marked: true}},
-		"two stalls":               {{latency: fast, stalls: [3]int{2, 0, 0}, lasts: all}},
-		"all stall":                {{latency: fast, stalls: [3]int{6, 4, 5}, lasts: all}},
-		"stalls among slow disks":  {{latency: [3]time.Duration{ms, 300 * ms, 300 * ms}, stalls: [3]int{5, 0, 0}, lasts: all}},
-		"near the limit":           {slow, {latency: [3]time.Duration{20 * ms, ms, ms}, lasts: all, marked: true}},
-		"restarted and unmeasured": {slow, {latency: [3]time.Duration{0, ms, ms}, lasts: all, marked: true}},
-		"recovers":                 {slow, {latency: fast, lasts: 25 * time.Second, marked: true}, {latency: fast, lasts: 10 * time.Second}},
-		"relapses":                 {slow, {latency: fast, lasts: 25 * time.Second, marked: true}, slow, {latency: fast, lasts: 25 * time.Second, marked: true}},
+		"slow":                       {slow},
+		"briefly slow":               {{latency: slow.latency, lasts: 9 * time.Second}, {latency: fast, lasts: all}},
+		"slower but fast enough":     {{latency: [3]time.Duration{20 * ms, ms, ms}, lasts: all}},
+		"all slow":                   {{latency: [3]time.Duration{400 * ms, 300 * ms, 200 * ms}, lasts: all}},
+		"two slow":                   {{latency: [3]time.Duration{300 * ms, 300 * ms, ms}, lasts: all}},
+		"others unmeasured":          {{latency: [3]time.Duration{300 * ms, 0, 0}, lasts: all}},
+		"stalls":                     {{latency: fast, stalls: [3]int{3, 1, 0}, lasts: 25 * time.Second, marked: true}},
+		"two stalls":                 {{latency: fast, stalls: [3]int{2, 0, 0}, lasts: all}},
+		"two stalls and short peaks": {peak, calm, peak},
+		"all stall":                  {{latency: fast, stalls: [3]int{6, 4, 5}, lasts: all}},
+		"stalls among slow disks":    {{latency: [3]time.Duration{ms, 300 * ms, 300 * ms}, stalls: [3]int{5, 0, 0}, lasts: all}},
+		"near the limit":             {slow, {latency: [3]time.Duration{20 * ms, ms, ms}, lasts: all, marked: true}},
+		"restarted and unmeasured":   {slow, {latency: [3]time.Duration{0, ms, ms}, lasts: all, marked: true}},
+		"recovers":                   {slow, {latency: fast, lasts: 25 * time.Second, marked: true}, {latency: fast, lasts: 10 * time.Second}},
+		"relapses":                   {slow, {latency: fast, lasts: 25 * time.Second, marked: true}, slow, {latency: fast, lasts: 25 * time.Second, marked: true}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newSmallModel(t)
