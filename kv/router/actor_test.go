@@ -174,6 +174,37 @@ func TestIdleRouterLeavesTheRelay(t *testing.T) {
 	}
 }
 
+func TestSearchTriesTheLastDetourInEveryRound(t *testing.T) {
+	const via = 9
+	s, m := newHarnessWithoutMap(t, ActorConfig{}), testMap()
+	for id := ring.NodeID(4); id <= via; id++ {
+		m.Members = append(m.Members, ring.Member{ID: id})
+	}
+	s.deliver(1, m)
+	s.submit(put("k"))
+	s.request()
+	s.pass(450 * time.Millisecond)
+	s.deliver(via, message.Response{ID: s.requests()[0].ID, Outcome: message.Done, Leader: 1, Target: &actors.Ref{Node: 1}})
+	if q := s.request(); q.to != via {
+		t.Fatalf("sent %v, want a request to node %d", q, via)
+	}
+	rounds := 0
+	for range 100 { // the detour stays silent
+		s.pass(20 * time.Millisecond)
+		onDetours := slices.DeleteFunc(s.requests(), func(q sentRequest) bool { return q.Target == nil || !q.Read })
+		if len(onDetours) == 0 {
+			continue
+		}
+		rounds++
+		if !slices.ContainsFunc(onDetours, func(q sentRequest) bool { return q.to == via }) {
+			t.Fatalf("sent %v, but nothing to node %d", onDetours, via)
+		}
+	}
+	if rounds < 5 {
+		t.Errorf("only %d rounds have tried a detour", rounds)
+	}
+}
+
 func TestReelectedLeaderGetsLostCallsAtOnce(t *testing.T) {
 	s := newHarness(t, ActorConfig{})
 	s.submit(put("k"))

@@ -23,6 +23,7 @@ type partition struct {
 	// a direct route continues meanwhile.
 	relayed      bool
 	detourTo     actors.NodeID // the real leader if the node that forwards holds no replica, and otherwise zero
+	lastDetour   actors.NodeID // the node that forwarded on the last route, if that route was a detour
 	lastHeard    time.Duration // when the leader last responded, or was found
 	redirects    int           // how often the leader changed since it last answered
 	search       leaderSearch
@@ -154,9 +155,17 @@ func (p *partition) askOwners(ctx actors.Context) {
 	p.search.answered = p.search.answered[:0]
 }
 
-// askOnDetour asks the replicas that have not answered in the last round, through a node without a replica.
+// askOnDetour asks the replicas that have not answered in the last round, through a random node without a replica. It
+// also tries the last detour, because one slow answer may have started the search, and no other detour may work.
 func (p *partition) askOnDetour(ctx actors.Context) {
 	via := detour.Choose(ctx, p.actor.maps.current.Members, p.owners)
+	p.askThrough(ctx, via)
+	if p.lastDetour != via && p.actor.isMember(p.lastDetour) {
+		p.askThrough(ctx, p.lastDetour)
+	}
+}
+
+func (p *partition) askThrough(ctx actors.Context, via actors.NodeID) {
 	for _, owner := range p.owners {
 		if n := actors.NodeID(owner); via != 0 && !slices.Contains(p.search.answered, n) {
 			detour.Route{To: actors.Ref{Node: n, Name: p.peer}, Via: via}.Send(ctx, p.searchRequest())
@@ -274,7 +283,10 @@ func (p *partition) setLeader(leader actors.NodeID, relayed bool, detourTo actor
 	p.backlogUntil = p.actor.now + min(p.actor.now-p.search.startedAt, p.actor.config.Resend)
 	p.endSearch()
 	p.leader, p.relayed, p.lastHeard, p.searchedLong = leader, relayed, p.actor.now, false
-	p.detourTo = detourTo
+	p.detourTo, p.lastDetour = detourTo, 0
+	if detourTo != 0 {
+		p.lastDetour = leader
+	}
 	for k := p.queues[atLeader].first; k != nil; {
 		c := k.value
 		k = k.next
