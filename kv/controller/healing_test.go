@@ -88,6 +88,7 @@ func (list Withheld) count() (replicas int) {
 }
 
 func TestHealingLeavesRoom(t *testing.T) {
+	isOnNode5 := func(owners []ring.NodeID) bool { return slices.Contains(owners, 5) && !slices.Contains(owners, 6) }
 	for _, c := range []struct {
 		name, zones string
 		size        uint64
@@ -97,6 +98,18 @@ func TestHealingLeavesRoom(t *testing.T) {
 	}{
 		{"ample room", "aabbcc", 50, func(w *filledModel) { w.setDown(6) }, 800, 0},
 		{"a node", "aabbcc", 60, func(w *filledModel) { w.setDown(6) }, 840, 2},
+		{"a node, while a partition has not replayed its log", "aabbcc", 60, func(w *filledModel) {
+			w.alter = func(s *wire.NodeStatus) {
+				w.report(s)
+				for i := range s.Replicas {
+					if r := &s.Replicas[i]; wire.Partition(r.Group) == slices.IndexFunc(w.m.Owners, isOnNode5) {
+						r.Raft.Leader, r.Raft.First, r.Raft.Last, r.Raft.Delivered = 0, 1, 10, 0
+						r.Raft.LogBytes, r.Summary.MemoryBytes = int(w.size), 0
+					}
+				}
+			}
+			w.setDown(6)
+		}, 840, 2},
 		{"a zone", "aabbcc", 75, func(w *filledModel) { w.setDown(5, 6) }, 825, 5},
 		{"disks", "aabbcc", 60, func(w *filledModel) {
 			w.onDisk = true

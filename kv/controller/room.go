@@ -52,6 +52,9 @@ func (r *round) newLedger() ledger {
 		counted: map[balance.Replica]bool{}, evictable: map[ring.NodeID]uint64{}, stored: map[ring.NodeID]uint64{},
 		awaited: map[ring.NodeID][]int{}, othersFillFirst: map[ring.NodeID]bool{},
 	}
+	for p := range l.partitions {
+		l.partitions[p].Memory = max(l.partitions[p].Memory, r.memoryAfterReplay(p))
+	}
 	for _, member := range r.m.Members {
 		s := r.nodes[member.ID].status
 		l.used[member.ID], l.anyFull = s.DataBytes(), l.anyFull || stopsWrites(member, s)
@@ -84,6 +87,23 @@ func (r *round) newLedger() ledger {
 		}
 	}
 	return l
+}
+
+// memoryAfterReplay estimates the memory of a partition that has no leader, and returns zero for other partitions. A replica that
+// has restarted applies its log only once a leader confirms it, so its data looks smaller until then.
+func (r *round) memoryAfterReplay(p int) (bytes uint64) {
+	for _, id := range r.m.Holders(p) {
+		replica, _ := r.nodes[id].status.Replica(p)
+		log := replica.Raft
+		if log.Leader != 0 {
+			return 0
+		}
+		if log.Last > log.Delivered && log.Last >= log.First {
+			unapplied := uint64(log.LogBytes) * uint64(log.Last-log.Delivered) / uint64(log.Last-log.First+1)
+			bytes = max(bytes, replica.Summary.MemoryBytes+unapplied)
+		}
+	}
+	return bytes
 }
 
 func (r *round) statusOf(id ring.NodeID) wire.NodeStatus { return r.nodes[id].status }
