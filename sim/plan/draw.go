@@ -46,6 +46,7 @@ func Draw(s Scenario, seed sim.Seed) Plan {
 	d.drawHardware(s.Hardware)
 	d.drawAbsences(s.Absent, s.Lasting)
 	d.enumerateEpisodes(s.Episodes, s.Lasting)
+	d.widenWindowForDistance()
 	for i, f := range s.Faults {
 		if d.leavesOut(s, i) {
 			continue
@@ -238,10 +239,22 @@ func (d *drawing) drawHardware(h Hardware) {
 	}
 }
 
+// leastDistantFlight is how many bytes a leader must be allowed to have in flight to meet the time limits over a long distance.
+const leastDistantFlight = 1000
+
+// widenWindowForDistance raises the limit on data in flight if a server becomes [Distant]. A window of a hundred bytes would
+// let its partitions commit only a few entries per second.
+func (d *drawing) widenWindowForDistance() {
+	l := &d.plan.Limits
+	if l.Flight > 0 && slices.ContainsFunc(d.plan.Absent, func(a Absence) bool { return a.Kind == Distant }) {
+		l.Flight = max(l.Flight, leastDistantFlight)
+	}
+}
+
 // distance returns the extra latency between two distant servers. It is lower if the plan allows little data in flight,
 // because a healed cluster would otherwise be too slow for the recovery time limits.
 func (d *drawing) distance(far time.Duration) time.Duration {
-	const messages, bytes = 8, 1000
+	const messages, bytes = 8, leastDistantFlight
 	l := d.plan.Limits
 	if (l.Inflight > 0 && l.Batch > 0 && l.Inflight*max(l.Batch, bytes/messages) < bytes) || (l.Flight > 0 && l.Flight < bytes) {
 		return far / messages
