@@ -43,10 +43,10 @@ func Draw(s Scenario, seed sim.Seed) Plan {
 		d.varyWork()
 	}
 	d.drawClocks(s.Clock)
-	d.drawHardware(s.Hardware)
 	d.drawAbsences(s.Absent, s.Lasting)
 	d.enumerateEpisodes(s.Episodes, s.Lasting)
 	d.widenWindowForDistance()
+	d.drawHardware(s.Hardware)
 	for i, f := range s.Faults {
 		if d.leavesOut(s, i) {
 			continue
