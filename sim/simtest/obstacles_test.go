@@ -134,7 +134,12 @@ func obstacles() []obstacle {
 		program: func(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
-			in(func(t *testing.T, c *simtest.Cluster) { c.Client().Put(ctx, "a", nil) })(t)
+			in(func(t *testing.T, c *simtest.Cluster) {
+				select { // the first run creates the context's channel, and the second run uses it
+				case <-ctx.Done():
+				case <-time.After(time.Second):
+				}
+			})(t)
 		},
 		wants: []string{"from outside bubble", "Create channels, timers, contexts and clients inside each run", "context_from_outside$/^seed=2$"},
 	}, {
