@@ -265,6 +265,10 @@
   bug: snapshots are sent in bursts
   scenarios: [crashing-leavers]
   checks: [snapshots-are-paced]
+- id: FD01
+  bug: a snapshot that lacked a file descriptor waits for more writes
+  package: raft/peer
+  checks: [TestCaptureWithoutFileDescriptorIsRepeatedWithoutWrites]
 
 # Members
 - id: M19.a
@@ -2085,6 +2089,10 @@
   bug: a client that turns down some stray waiters keeps the others in their lines
   package: raft/internal/waitlist
   checks: [TestLeavesKeepNoStrayWaiter]
+- id: LF13
+  bug: a search for a leader forgets the last detour
+  package: kv/router
+  checks: [TestSearchTriesTheLastDetourInEveryRound]
 
 # Cluster clients
 - id: SX01
@@ -2609,6 +2617,10 @@
   bug: a slow disk loses its mark as soon as it seems fast
   package: kv/controller
   checks: [TestSlowDisks]
+- id: LP12
+  bug: two stalls keep a disk suspected
+  package: kv/controller
+  checks: [TestSlowDisks]
 
 # Outages during lasting faults
 - id: AV01
@@ -2841,6 +2853,10 @@
   bug: a starting node waits for a withheld replica
   package: kv/readiness
   checks: [TestWithheldReplicaIsNotAwaited]
+- id: WH09
+  bug: healing ignores the log that a restarted partition has not replayed
+  package: kv/controller
+  checks: [TestHealingLeavesRoom]
 
 # The loss of nodes and zones
 - id: DZ01
