@@ -328,9 +328,11 @@ func (f *fetch) pieceWritten(ctx actors.Context) {
 	f.requestMore(ctx)
 }
 
-// sealed implements fileWriter.
+// sealed implements fileWriter. It responds without reading the header from the disk. During that read, another offer would
+// start a new fetch, and the leader would drop the entries that follow this snapshot.
 func (f *fetch) sealed(ctx actors.Context) {
 	assert(f.file.pieces == f.pieces, "%d of %d pieces of %v came", f.file.pieces, f.pieces, f.key)
+	f.file.header = f.header
 	f.manager.removeFetch(f)
 	delete(f.manager.backoffs, f.group)
 	f.sendDone(ctx)

@@ -54,6 +54,19 @@ func TestFetchContinuesWhileTheLogFollowsIt(t *testing.T) {
 	}
 }
 
+func TestFinishedFetchIsReportedWithoutWaitingForTheDisk(t *testing.T) {
+	l, s := newLab(t, 1, 2, slow), long(1, 7)
+	l.capture(1, s)
+	l.order(2, s.fetch(1))
+	if !l.RunUntil(func() bool { return len(l.asked) > 0 && l.asked[len(l.asked)-1].Done }, time.Minute) {
+		t.Fatal("the fetch has not finished")
+	}
+	l.disks[2].Stick()
+	if f := await[snapshot.Fetched](l, 2); f.Err != nil || !f.Snapshot.Equal(s.snapshot) {
+		t.Errorf("fetching gave %+v", f)
+	}
+}
+
 func TestSlowReceiverDoesNotHoldUpTheQueue(t *testing.T) {
 	large, small := newState(1, 7, slices.Repeat([]int{1000}, 200)...), long(2, 7)
 	l := newLab(t, 1, 3, snapshot.Config{Uploads: 1})

@@ -52,6 +52,10 @@
   bug: a queued fetch fails when its snapshot is replaced
   package: raft/snapshot
   checks: [TestQueuedFetchTakesTheNewestSnapshot]
+- id: CU11
+  bug: a follower has no fetch while it reads the header of a fetched snapshot
+  package: raft/snapshot
+  checks: [TestFinishedFetchIsReportedWithoutWaitingForTheDisk]
 
 # Slow links
 - id: LK01
