@@ -3566,3 +3566,7 @@
   scenarios: [changing-partitions]
   checks: [calls-forget-variables, replicas-agree]
   frontend: true
+- id: FU09
+  bug: a change that is reversed before its first move leaves libraries in the unused groups
+  package: kv/internal/coordinator
+  checks: [TestEarlyReversalFreesTheCopiesOfLibraries]

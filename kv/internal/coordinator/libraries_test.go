@@ -93,6 +93,15 @@ func TestAnIdenticalReloadNeedsOnlyPartitionZero(t *testing.T) {
 	w.expectVersion(1, "bc")
 }
 
+func (w *world) requestResize(from, to int) {
+	m := &w.clusterMap
+	m.Epoch++
+	m.Resize = ring.Resize{Partitions: to, Epoch: m.Epoch, From: from}
+	for n := range actors.NodeID(3) {
+		w.Send(actors.Ref{Node: n + 1, Name: wire.CoordinatorName}, wire.ClusterMap{Map: *m})
+	}
+}
+
 // resize waits until the partition count has changed.
 func (w *world) resize(from, to int) {
 	w.t.Helper()
@@ -102,15 +111,12 @@ func (w *world) resize(from, to int) {
 			layout = status.Layout
 		}
 	})
-	m := &w.clusterMap
-	m.Epoch++
-	m.Resize = ring.Resize{Partitions: to, Epoch: m.Epoch, From: from}
-	for began := w.Now(); layout.Count != to || layout.Changing(); w.Run(time.Second) {
+	w.requestResize(from, to)
+	for began := w.Now(); layout.Epoch != w.clusterMap.Epoch || layout.Changing(); w.Run(time.Second) {
 		if w.Now()-began > time.Minute {
 			w.t.Fatalf("the change has reached %v", layout)
 		}
 		for n := range actors.NodeID(3) {
-			w.Send(actors.Ref{Node: n + 1, Name: wire.CoordinatorName}, wire.ClusterMap{Map: *m})
 			w.Send(actors.Ref{Node: n + 1, Name: wire.Name}, wire.StatusRequest{})
 		}
 	}
@@ -124,4 +130,51 @@ func TestReusedPartitionsGetTheLibraries(t *testing.T) {
 	w.loadVersion(2)
 	w.resize(1, 4)
 	w.expectVersion(2, "a", "b", "c", "d", "abcd")
+}
+
+// reverseDuringLibraryCopy returns to one partition, when partition 1 has the library and no key has moved.
+func (w *world) reverseDuringLibraryCopy(beforeReversal func()) {
+	w.t.Helper()
+	w.resize(4, 1)
+	w.loadVersion(1)
+	copies := 0
+	w.Observe(sim.KindsOf(sim.Marked), func(e *sim.Event) {
+		if e.Text == "coordinator/libraries-copied-ahead" {
+			copies++
+		}
+	})
+	w.requestResize(1, 4)
+	if !w.RunUntil(func() bool { return copies == 2 }, time.Minute) {
+		w.t.Fatal("the library was not copied ahead of the keys")
+	}
+	beforeReversal()
+	w.resize(4, 1)
+}
+
+func TestEarlyReversalFreesTheCopiesOfLibraries(t *testing.T) {
+	w := newScaledWorld(t, 60)
+	memory := map[int]uint64{}
+	w.Observe(sim.KindsOf(sim.Sent), func(e *sim.Event) {
+		if status, is := e.Message.(wire.NodeStatus); is {
+			for _, replica := range status.Replicas {
+				memory[wire.Partition(replica.Group)] = replica.Summary.MemoryBytes
+			}
+		}
+	})
+	w.reverseDuringLibraryCopy(func() {})
+	if memory[0] < libraryBytes || memory[1]+memory[2]+memory[3] > 0 {
+		t.Errorf("the groups use %v bytes, but only partition 0 should hold the library", memory)
+	}
+	w.resize(1, 4)
+	w.expectVersion(1, "a", "b", "c", "d", "abcd")
+}
+
+func TestEarlyReversalNeedsNoNewPartition(t *testing.T) {
+	w := newScaledWorld(t, 60)
+	w.reverseDuringLibraryCopy(func() {
+		for n := actors.NodeID(4); n <= 6; n++ {
+			w.Crash(n)
+		}
+	})
+	w.expectVersion(1, "abcd")
 }

@@ -104,6 +104,7 @@ func (a *Actor) moveNext(goal ring.Resize) error {
 	}
 	m := planMove(a.layout, goal)
 	a.addPartitions(m.span)
+	m.abandoned = a.abandonedGroups(goal)
 	long, err := a.measure(&m)
 	if err != nil {
 		return err
@@ -116,6 +117,23 @@ func (a *Actor) moveNext(goal ring.Resize) error {
 	err = r.move(m, goal)
 	r.end(nil)
 	return err
+}
+
+// abandonedGroups returns the number of groups after the layout's own that a change has meant to use, if it is reversed before
+// its first move. They may hold copies of libraries or pieces of a value, which only a new layout makes them drop. It returns
+// zero if one of them is unreachable, because that may be the reason for the reversal.
+func (a *Actor) abandonedGroups(goal ring.Resize) int {
+	end := min(goal.From, len(a.router.Map().Owners))
+	if a.layout.Changing() || end <= a.layout.Span() {
+		return 0
+	}
+	a.addPartitions(end)
+	for p := a.layout.Span(); p < end; p++ {
+		if a.isUnreachable(p) {
+			return 0
+		}
+	}
+	return end - a.layout.Span()
 }
 
 // measure shortens the range to the size of a round, without locking it. It returns the databases in which the first key
@@ -232,7 +250,10 @@ func (r *round) move(m move, goal ring.Resize) error {
 	setLayout := m.keys.SetLayoutOp(layout).WithNotifications(settings.Notifications)
 	setLayout = setLayout.WithEviction(settings.Eviction).WithRedelivery(settings.Redelivery)
 	orderMessages := order.Op(nil)
-	err = r.runEverywhere(m.span, func(p int) (ops []kv.Op) {
+	err = r.runEverywhere(m.span+m.abandoned, func(p int) (ops []kv.Op) {
+		if p >= m.span {
+			return []kv.Op{m.export(m.keys, 0), setLayout} // the export locks the range
+		}
 		if len(imports[p]) > 0 {
 			ops = append(ops, m.force(kv.ImportKeysOp(imports[p])))
 		}

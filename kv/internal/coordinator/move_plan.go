@@ -14,6 +14,8 @@ type move struct {
 	reversal bool        // the keys return to their places before the change
 	spreads  bool        // the change adds partitions, or removes a rule
 	span     int         // the number of partitions that take part
+	// abandoned is the number of further groups that only get the new layout: see [Actor.abandonedGroups].
+	abandoned int
 }
 
 // planMove returns the move of the whole backlog between a layout and a goal. If the layout is on its way to another
