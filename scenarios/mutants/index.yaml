@@ -2190,6 +2190,10 @@
   bug: a client without a login may use every command of the Sentinel port
   package: kv/server/resp
   checks: [TestGuestsOnlyDiscoverAndListen]
+- id: SN06
+  bug: SENTINEL FAILOVER reports a refusal, although the master has moved and returned
+  package: kv/server/resp
+  checks: [TestSimulatedFailoverThatAnotherHasUndoneIsNotReportedAsRefused]
 
 # Blocking commands, backups and cluster connections in the front end
 - id: BQ01

@@ -59,10 +59,10 @@ func (s *sentinel) handOver() (problem string) {
 		return "UNKNOWN the directory group has not confirmed the failover, which may still happen: " + err.Error()
 	}
 	s.adopt(m)
-	switch m.SentinelMaster {
-	case next:
+	switch {
+	case m.SentinelMaster == next:
 		return ""
-	case v.Master.ID: // the master has found that its successor does not serve
+	case m.SentinelMaster == v.Master.ID && m.MasterEpoch == v.MasterEpoch: // the master has found that its successor does not serve
 		return noGoodReplica
 	}
 	return failoverInProgress

@@ -147,6 +147,20 @@ func TestSimulatedFailoverCommandMovesMasterAndLeader(t *testing.T) {
 	})
 }
 
+func TestSimulatedFailoverThatAnotherHasUndoneIsNotReportedAsRefused(t *testing.T) {
+	runThreeNodes(t, func(t *testing.T, c *simtest.Cluster, master, second, third int) {
+		client := dialProbe(t, c, c.StandaloneAddresses()[master-1])
+		c.Strike(plan.Strike{Kind: plan.Avoid, Target: plan.On(second), For: time.Minute})
+		time.Sleep(10 * time.Second)
+		overtaken := dialSentinel(t, c, second).send("SENTINEL FAILOVER mymaster")
+		client.expect(time.Second, closed)
+		c.Strike(plan.Strike{Kind: plan.Pause, Target: plan.On(second), For: 3 * time.Second})
+		time.Sleep(2 * time.Second)
+		dialSentinel(t, c, third).send("SENTINEL FAILOVER mymaster").expect(time.Second, "OK")
+		overtaken.expect(3*time.Second, "INPROG")
+	})
+}
+
 func TestSimulatedClientsCannotForgeEvents(t *testing.T) {
 	runThreeNodes(t, func(t *testing.T, c *simtest.Cluster, master, second, _ int) {
 		standalone, other := dialProbe(t, c, c.StandaloneAddresses()[second-1]), dialProbe(t, c, c.Addresses()[master-1])
