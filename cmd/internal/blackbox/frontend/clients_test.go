@@ -82,6 +82,7 @@ func runClients(t *testing.T, c *simtest.Cluster, p plan.Plan, settings simtest.
 		close(healed)
 	}()
 	trace := fnv.New64a()
+	var calls []driver.Call // printed after the run, because formatting them earlier would change it
 	config := blackbox.Config{
 		Cluster: simulated{c}, GoClient: c.Client, Operator: c.Client, Seed: blackbox.SeedOf(p), Duration: p.Duration, Healed: healed,
 		Pause: max(p.Duration, time.Second) / operationsPerClient, Bursts: blackbox.BurstsOf(p), Conditions: blackbox.ConditionsOf(p),
@@ -90,8 +91,7 @@ func runClients(t *testing.T, c *simtest.Cluster, p plan.Plan, settings simtest.
 		Observe: func(call driver.Call) {
 			fmt.Fprintln(trace, call.Client, call.Command, int64(call.Began), int64(call.Ended), uint8(call.Outcome))
 			if *callsFlag {
-				fmt.Fprintf(t.Output(), "%9.3fs  %s %s since %v: %v %s\n",
-					call.Ended.Seconds(), call.Client, call.Command, call.Began, call.Outcome, call.Error)
+				calls = append(calls, call)
 			}
 		},
 	}
@@ -116,6 +116,10 @@ func runClients(t *testing.T, c *simtest.Cluster, p plan.Plan, settings simtest.
 	}
 	fmt.Fprintln(t.Output(), "workloads:", strings.Join(config.Workloads, ", "))
 	report := blackbox.Run(t.Context(), config)
+	for _, call := range calls {
+		fmt.Fprintf(t.Output(), "%9.3fs  %s %s since %v: %v %s\n",
+			call.Ended.Seconds(), call.Client, call.Command, call.Began, call.Outcome, call.Error)
+	}
 	for _, v := range report.Violations {
 		t.Error(v)
 	}
