@@ -53,7 +53,8 @@ func TestDelayedCommandsEndWithoutProgress(t *testing.T) {
 type preservingTape struct {
 	tape
 	preserved  int
-	pieceLimit int // of the last piece
+	pieceLimit int  // of the last piece
+	endless    bool // a capture has no last piece
 }
 
 type preservingCapture struct {
@@ -66,6 +67,9 @@ func (c preservingCapture) PreservedBytes(int) int { return c.machine.preserved 
 
 func (c preservingCapture) Next(limit int) ([]byte, bool) {
 	c.machine.pieceLimit = limit
+	if c.machine.endless {
+		return []byte{0}, false
+	}
 	return c.Capture.Next(limit)
 }
 
@@ -98,6 +102,45 @@ func TestWritesWaitForSnapshot(t *testing.T) {
 	s.turn(snapshot.Written{Group: group, Snapshot: write.Snapshot, Pieces: 1, Done: true})
 	s.saved()
 	expect(t, "after the snapshot", responses(s.take()), "1 Done a@2", "2 Done b@3")
+}
+
+func TestLeaderHandsOverIfItsSnapshotHoldsUpWrites(t *testing.T) {
+	const turn = 10 * time.Millisecond
+	for _, c := range []struct {
+		name      string
+		preserved int
+		pieceTime time.Duration
+		want      int
+	}{
+		{"a slow disk", ample.Capture + 1, election / 2, 1},
+		{"a fast disk", ample.Capture + 1, turn, 0},
+		{"a slow disk and enough memory", 0, election / 2, 0},
+	} {
+		machine := &preservingTape{preserved: c.preserved, endless: true}
+		s := startWith(t, raft.State{}, func(c *peer.Config) { c.Machine, c.Logs = machine, ample }, 1, 2, 3)
+		s.elect()
+		s.turn(journal.Compact{Group: group})
+		capture, pieces := lastWrite(s.take()).Snapshot, 0
+		transfers, wasTransferring := 0, false
+		for elapsed := turn; elapsed < 8*election; elapsed += turn {
+			if elapsed%(election/2) == 0 {
+				s.turn(command(uint64(elapsed), "a"))
+			}
+			if elapsed%c.pieceTime == 0 {
+				pieces++
+				s.turn(snapshot.Written{Group: group, Snapshot: capture, Pieces: pieces})
+			}
+			s.work(turn)
+			isTransferring := s.raft().TransferTarget != raft.None
+			if isTransferring && !wasTransferring {
+				transfers++
+			}
+			wasTransferring = isTransferring
+		}
+		if transfers != c.want {
+			t.Errorf("with %s, the leader has begun %d transfers, want %d", c.name, transfers, c.want)
+		}
+	}
 }
 
 // A linkedStage has a bulk lane to alice, which carries only what the test says.

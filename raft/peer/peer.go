@@ -278,6 +278,7 @@ func (p *Peer) Flush(ctx actors.Context) {
 	}
 	defer p.containPanic(ctx)
 	p.resumeCommands(ctx)
+	p.handOverIfHeld(ctx)
 	p.endOverdueCommands(ctx)
 	p.proposeTurns(ctx)
 	p.submitReads()

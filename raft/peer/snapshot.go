@@ -55,6 +55,9 @@ type capture struct {
 	urgent   bool   // writes have had to wait for it
 	spare    []byte // memory for the next piece, or nil
 	pace     capturePace
+
+	hold       captureHold
+	handedOver bool // the leader has tried to hand over because of this capture
 }
 
 // requestSnapshot asks for a snapshot before it is due. A snapshot that is being written suffices, unless much has been

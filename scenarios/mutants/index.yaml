@@ -2951,6 +2951,10 @@
   bug: a leader admits writes however many old values its snapshot keeps
   package: raft/peer
   checks: [TestWritesWaitForSnapshot]
+- id: LM05
+  bug: a leader keeps leading while its slow snapshot holds up all writes
+  package: raft/peer
+  checks: [TestLeaderHandsOverIfItsSnapshotHoldsUpWrites]
 - id: PS24
   bug: a script's PUBLISH does not count pattern subscribers
   scenarios: [calm-features]

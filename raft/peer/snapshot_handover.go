@@ -1,0 +1,42 @@
+package peer
+
+import (
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/raft"
+)
+
+// A leader delays commands while its capture keeps too much memory alive. On a slow disk, that can last for many seconds,
+// although the followers could commit without it. Such a leader hands over, but only once per capture, because the other
+// disks may be just as slow.
+const (
+	// holdPatience is for how many election timeouts a capture may delay all commands.
+	holdPatience = 2
+	// leastHeldPieces is how many pieces a disk that is not slow writes in that time.
+	leastHeldPieces = 16
+)
+
+// A captureHold is a period in which a capture has no memory for commands.
+type captureHold struct {
+	since  time.Duration // zero outside such a period
+	pieces int           // capture.pieces at that time
+}
+
+// handOverIfHeld starts a leadership transfer if commands wait for a capture that hardly advances.
+func (p *Peer) handOverIfHeld(ctx actors.Context) {
+	c := p.snapshots.capturing
+	if c == nil || c.handedOver {
+		return
+	}
+	now := ctx.Now()
+	switch {
+	case p.leadingTerm() == 0 || p.captureExcess() == 0:
+		c.hold = captureHold{}
+	case c.hold.since == 0 || c.pieces-c.hold.pieces >= leastHeldPieces:
+		c.hold = captureHold{since: now, pieces: c.pieces}
+	case now-c.hold.since >= holdPatience*p.config.Raft.ElectionTimeout && p.waiting.has(logMemoryGate) && p.input.Transfer == raft.None:
+		ctx.Mark(markHeldByCapture)
+		p.input.Transfer, c.handedOver = raft.Anyone, true
+	}
+}
