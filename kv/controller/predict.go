@@ -15,13 +15,26 @@ import (
 // It plays the controller's rounds as if all moves of a round ended together. Where replicas compete for the last room, the real
 // order of the moves can favor other replicas.
 func PredictWithheld(m, goal ring.Map, answers map[ring.NodeID]wire.NodeStatus) Withheld {
-	m, goal = balance.Predict(m, goal, func(id ring.NodeID) wire.NodeStatus { return answers[id] })
+	answerOf := func(id ring.NodeID) wire.NodeStatus { return answers[id] }
+	m, goal = balance.Predict(m, goal, answerOf)
 	m.Owners = slices.Clone(m.Owners)
 	r := round{Controller: &Controller{m: m, goal: goal, deaths: deathsIn(m), nodes: map[ring.NodeID]*node{}}}
 	for _, member := range m.Members {
 		r.nodes[member.ID] = &node{Member: member, status: answers[member.ID]}
 	}
 	r.ledger = r.newLedger()
+	withheld := r.assumeMoves()
+	if len(withheld) == 0 {
+		return withheld
+	}
+	// Balancing leaves a partition alone while it moves, so it may find room only now.
+	r.m, r.goal = balance.PredictAfterMoves(r.m, r.goal, r.ledger.partitions, answerOf)
+	r.countGoal(&r.ledger)
+	return r.assumeMoves()
+}
+
+// assumeMoves plays rounds until no move can begin, and returns the replicas that are then withheld.
+func (r *round) assumeMoves() Withheld {
 	for begun := r.assumeRound(); len(begun) > 0; begun = r.assumeRound() {
 		for _, replica := range begun {
 			r.assumeArrival(replica.Partition, replica.Node)
@@ -84,6 +97,7 @@ func (r *round) assumeArrival(p int, id ring.NodeID) {
 func (r *round) assumeDropped(p int, id ring.NodeID) {
 	r.m.Owners[p] = ring.Without(r.m.Owners[p], []ring.NodeID{id})
 	l, w := r.ledger, r.ledger.partitions[p]
+	delete(l.counted, balance.Replica{Partition: p, Node: id})
 	l.used[id] -= min(l.used[id], w.Memory)
 	l.evictable[id] -= min(l.evictable[id], w.Evictable)
 	l.stored[id] -= min(l.stored[id], w.Disk)

@@ -167,7 +167,8 @@ func OldClients(m ring.Map, answers map[ring.NodeID]wire.NodeStatus) string {
 // answered counts as unlimited.
 func ResizeShortages(m ring.Map, count int, answers map[ring.NodeID]wire.NodeStatus) (list []Shortage) {
 	var total balance.Weight
-	weights := balance.PartitionWeights(m, balance.ReplicaWeights(m, func(id ring.NodeID) wire.NodeStatus { return answers[id] }))
+	answer := func(id ring.NodeID) wire.NodeStatus { return answers[id] }
+	weights := balance.PartitionWeights(m, balance.ReplicaWeights(m, answer), answer)
 	for _, w := range weights {
 		total = total.Plus(w)
 	}

@@ -46,14 +46,10 @@ type ledger struct {
 func (r *round) newLedger() ledger {
 	replicas := balance.ReplicaWeights(r.m, r.statusOf)
 	l := ledger{
-		partitions: balance.PartitionWeights(r.m, replicas),
+		partitions: balance.PartitionWeights(r.m, replicas, r.statusOf),
 		used:       map[ring.NodeID]uint64{}, arriving: map[ring.NodeID]uint64{},
-		largest: map[ring.NodeID]uint64{}, planned: map[ring.NodeID]uint64{}, evicts: balance.Evicts(r.m, r.statusOf),
+		largest: map[ring.NodeID]uint64{}, evicts: balance.Evicts(r.m, r.statusOf),
 		counted: map[balance.Replica]bool{}, evictable: map[ring.NodeID]uint64{}, stored: map[ring.NodeID]uint64{},
-		awaited: map[ring.NodeID][]int{}, othersFillFirst: map[ring.NodeID]bool{},
-	}
-	for p := range l.partitions {
-		l.partitions[p].Memory = max(l.partitions[p].Memory, r.memoryAfterReplay(p))
 	}
 	for _, member := range r.m.Members {
 		s := r.nodes[member.ID].status
@@ -69,9 +65,6 @@ func (r *round) newLedger() ledger {
 			l.arriving[id] += whole.Disk - present.Disk
 			l.largest[id] = max(l.largest[id], present.Disk)
 		}
-		for _, id := range r.goal.OwnersOf(p) {
-			l.planned[id] += whole.Memory
-		}
 	}
 	for _, member := range r.m.Members {
 		l.stored[member.ID] += l.largest[member.ID]
@@ -80,30 +73,25 @@ func (r *round) newLedger() ledger {
 		for _, id := range r.m.Holders(p) {
 			l.reserveLargest(p, id)
 		}
+	}
+	r.countGoal(&l)
+	return l
+}
+
+// countGoal fills in the parts of a ledger that depend on the target placement.
+func (r *round) countGoal(l *ledger) {
+	l.planned, l.awaited = map[ring.NodeID]uint64{}, map[ring.NodeID][]int{}
+	l.othersFillFirst, l.targeted = map[ring.NodeID]bool{}, nil
+	for p, whole := range l.partitions {
+		for _, id := range r.goal.OwnersOf(p) {
+			l.planned[id] += whole.Memory
+		}
 		for _, id := range ring.Without(r.goal.OwnersOf(p), r.m.Holders(p)) {
 			if r.needsReplica(p) {
 				l.awaited[id] = append(l.awaited[id], p)
 			}
 		}
 	}
-	return l
-}
-
-// memoryAfterReplay estimates the memory of a partition that has no leader, and returns zero for other partitions. A replica that
-// has restarted applies its log only once a leader confirms it, so its data looks smaller until then.
-func (r *round) memoryAfterReplay(p int) (bytes uint64) {
-	for _, id := range r.m.Holders(p) {
-		replica, _ := r.nodes[id].status.Replica(p)
-		log := replica.Raft
-		if log.Leader != 0 {
-			return 0
-		}
-		if log.Last > log.Delivered && log.Last >= log.First {
-			unapplied := uint64(log.LogBytes) * uint64(log.Last-log.Delivered) / uint64(log.Last-log.First+1)
-			bytes = max(bytes, replica.Summary.MemoryBytes+unapplied)
-		}
-	}
-	return bytes
 }
 
 func (r *round) statusOf(id ring.NodeID) wire.NodeStatus { return r.nodes[id].status }
@@ -296,7 +284,7 @@ type Shortage struct {
 func Shortages(m, goal ring.Map, answers map[ring.NodeID]wire.NodeStatus) (list []Shortage) {
 	answer := func(id ring.NodeID) wire.NodeStatus { return answers[id] }
 	replicas := balance.ReplicaWeights(m, answer)
-	weights := balance.PartitionWeights(m, replicas)
+	weights := balance.PartitionWeights(m, replicas, answer)
 	anyFull := slices.ContainsFunc(m.Members, func(member ring.Member) bool { return stopsWrites(member, answers[member.ID]) })
 	makesRoom := balance.Evicts(m, answer)
 	for _, member := range m.Members {

@@ -2895,6 +2895,10 @@
   bug: healing after a second death fills a node
   package: kv/controller
   checks: [TestSecondDeathLeavesRoom]
+- id: DZ08
+  bug: status ignores the balancing that follows other moves
+  package: sim/cluster
+  checks: [TestPredictionIncludesBalancingAfterOtherMoves]
 
 # Working memory
 - id: WM01

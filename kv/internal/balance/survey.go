@@ -19,7 +19,7 @@ func Survey(m, goal ring.Map, statusOf func(ring.NodeID) wire.NodeStatus) Cluste
 	keysMove := m.Resizing() && m.Resize.Epoch != 0 && !isPaused // sizes and calls are about to change
 	// A scan visits the nodes in turn, and would miss the keys of a leader that moves to a node that it has passed.
 	isScanned := slices.ContainsFunc(m.Members, func(member ring.Member) bool { return statusOf(member.ID).Scanned })
-	weights := PartitionWeights(m, ReplicaWeights(m, statusOf))
+	weights := PartitionWeights(m, ReplicaWeights(m, statusOf), statusOf)
 	var largest uint64
 	for _, w := range weights {
 		largest = max(largest, w.Memory)
@@ -72,6 +72,23 @@ func Survey(m, goal ring.Map, statusOf func(ring.NodeID) wire.NodeStatus) Cluste
 // Predict returns m and its goal with the replicas that automatic balancing would move or redirect next.
 func Predict(m, goal ring.Map, statusOf func(ring.NodeID) wire.NodeStatus) (ring.Map, ring.Map) {
 	return replan(m, goal, func(m, goal ring.Map) Cluster { return Survey(m, goal, statusOf) })
+}
+
+// PredictAfterMoves is [Predict] for a map whose owners are assumed to have changed since the statuses were sent. The partitions
+// have the given weights, and count as healthy unless one of their nodes is failing.
+func PredictAfterMoves(m, goal ring.Map, weights []Weight, statusOf func(ring.NodeID) wire.NodeStatus) (ring.Map, ring.Map) {
+	isFailing := func(id ring.NodeID) bool {
+		member, _ := m.Member(id)
+		return !serves(member, statusOf(id))
+	}
+	return replan(m, goal, func(m, goal ring.Map) Cluster {
+		c := Survey(m, goal, statusOf)
+		for p := range c.Partitions {
+			partition := &c.Partitions[p]
+			partition.Bytes, partition.Healthy = weights[p].Memory, !slices.ContainsFunc(partition.Holders, isFailing)
+		}
+		return c
+	})
 }
 
 // replan returns m and its goal after a few plans for replicas.

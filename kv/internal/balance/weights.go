@@ -56,16 +56,34 @@ func ReplicaWeights(m ring.Map, status func(ring.NodeID) wire.NodeStatus) map[Re
 	return weights
 }
 
-// PartitionWeights returns the weight of the largest replica of each partition.
-func PartitionWeights(m ring.Map, replicas map[Replica]Weight) []Weight {
+// PartitionWeights returns the weight of the largest replica of each partition, once that replica has replayed its log.
+func PartitionWeights(m ring.Map, replicas map[Replica]Weight, status func(ring.NodeID) wire.NodeStatus) []Weight {
 	weights := make([]Weight, len(m.Owners))
 	for p := range weights {
+		weights[p].Memory = memoryAfterReplay(m, p, status)
 		for _, id := range m.Holders(p) {
 			w := replicas[Replica{p, id}]
 			weights[p] = Weight{max(weights[p].Memory, w.Memory), max(weights[p].Disk, w.Disk), max(weights[p].Evictable, w.Evictable)}
 		}
 	}
 	return weights
+}
+
+// memoryAfterReplay estimates the memory of a partition that has no leader, and returns zero for other partitions. A replica that
+// has restarted applies its log only once a leader confirms it, so its data looks smaller until then.
+func memoryAfterReplay(m ring.Map, p int, status func(ring.NodeID) wire.NodeStatus) (bytes uint64) {
+	for _, id := range m.Holders(p) {
+		replica, _ := status(id).Replica(p)
+		log := replica.Raft
+		if log.Leader != 0 {
+			return 0
+		}
+		if log.Last > log.Delivered && log.Last >= log.First {
+			unapplied := uint64(log.LogBytes) * uint64(log.Last-log.Delivered) / uint64(log.Last-log.First+1)
+			bytes = max(bytes, replica.Summary.MemoryBytes+unapplied)
+		}
+	}
+	return bytes
 }
 
 // Evicts reports whether the cluster has an eviction policy, and has found keys to evict.
