@@ -22,6 +22,8 @@ type SpaceRequest struct {
 	For   Purpose
 	// Members are the replicas that have to store the command, if the request is for a command.
 	Members *raft.Configuration
+	// Divisible says that the replica will request space for fewer entries if this request is denied.
+	Divisible bool
 }
 
 // A Purpose says what a [SpaceRequest] is for, which determines its priority.
@@ -125,8 +127,9 @@ func (p *Peer) askForSpace(ctx actors.Context) {
 	switch {
 	case s.asking:
 	case len(s.parked) > 0:
-		s.asking = true
-		ctx.Send(p.config.Owner, s.parked[0].space)
+		first := &s.parked[0]
+		s.asking, first.space.Divisible = true, len(first.message.Entries) > 1 && p.members().Own().Disk < members.Full
+		ctx.Send(p.config.Owner, first.space)
 	case p.waiting.has(diskSpaceGate):
 		w := p.waiting.queues[diskSpaceGate].commands[0]
 		s.asking, s.askedFor, w.deadline = true, w, raft.Never
@@ -156,9 +159,13 @@ func (p *Peer) receiveSpaceAnswer(ctx actors.Context, m SpaceAnswer) {
 	p.askForSpace(ctx)
 }
 
-// resumeEntries passes the first parked entries to the replica, or drops all of them.
+// resumeEntries passes the first parked entries to the replica, divides them, or drops all parked entries.
 func (p *Peer) resumeEntries(ctx actors.Context, m SpaceAnswer) {
 	s := &p.space
+	if denied := !m.Granted && !m.Busy; denied && p.running() && s.parked[0].space.Divisible {
+		p.divideParked(ctx)
+		return
+	}
 	if !m.Granted || !p.running() { // the entries behind these are useless without them
 		ctx.Mark(markEntriesDropped)
 		s.parked, s.dropped = nil, !m.Busy
@@ -171,16 +178,39 @@ func (p *Peer) resumeEntries(ctx actors.Context, m SpaceAnswer) {
 	p.receiveRaft(ctx, first.sender, first.message)
 }
 
+// divideParked replaces the first parked message with two messages that each hold half of its entries. A leader sizes
+// its messages without regard to this disk, which may have room for the entries once it can compact between them.
+func (p *Peer) divideParked(ctx actors.Context) {
+	ctx.Mark(markEntriesDivided)
+	whole := p.space.parked[0]
+	head, tail := whole.message, whole.message
+	half := len(whole.message.Entries) / 2
+	head.Entries, tail.Entries = head.Entries[:half:half], tail.Entries[half:]
+	tail.Index, tail.LogTerm = head.Entries[half-1].Index, head.Entries[half-1].Term
+	p.space.parked = slices.Replace(p.space.parked, 0, 1, p.parkable(ctx, whole.sender, head), p.parkable(ctx, whole.sender, tail))
+}
+
+// parkable returns a leader's message together with the request for the space that its entries need.
+func (p *Peer) parkable(ctx actors.Context, from actors.Ref, m raft.Message) parkedEntries {
+	request := SpaceRequest{Group: p.config.Group, Bytes: dataBytes(m.Entries), For: p.purposeOfEntries(ctx.Now(), &m)}
+	return parkedEntries{space: request, message: m, sender: from}
+}
+
+func dataBytes(entries []raft.Entry) (bytes int) {
+	for i := range entries {
+		bytes += len(entries[i].Data)
+	}
+	return bytes
+}
+
 // admitEntries reports whether a message may be passed to the replica now. Otherwise it parks the message. Entries keep
 // their order.
 func (p *Peer) admitEntries(ctx actors.Context, from actors.Ref, m raft.Message) bool {
-	s, size := &p.space, 0
+	s := &p.space
 	if len(m.Entries) == 0 || s.limits.Share == 0 {
 		return true
 	}
-	for i := range m.Entries {
-		size += len(m.Entries[i].Data)
-	}
+	size := dataBytes(m.Entries)
 	isFull := p.members().Own().Disk >= members.Full
 	overfills := isFull && slices.ContainsFunc(m.Entries, p.grows) // the leader does not know yet that this disk is full
 	if s.withinShare(size) && len(s.parked) == 0 && !overfills {
@@ -189,8 +219,7 @@ func (p *Peer) admitEntries(ctx actors.Context, from actors.Ref, m raft.Message)
 	}
 	if !p.isParkingFull() {
 		ctx.Mark(markEntriesParked)
-		request := SpaceRequest{Group: p.config.Group, Bytes: size, For: p.purposeOfEntries(ctx.Now(), &m)}
-		s.parked = append(s.parked, parkedEntries{space: request, message: m, sender: from})
+		s.parked = append(s.parked, p.parkable(ctx, from, m))
 		p.askForSpace(ctx)
 	}
 	if m.Term > p.status.Vote.Term || p.status.Leader == raft.None { // the replica must learn of the new leader at once

@@ -84,6 +84,37 @@ func TestFollowerLearnsOfALeaderWhoseEntriesWaitForSpace(t *testing.T) {
 	}
 }
 
+func TestFollowerDividesAMessageThatDoesNotFit(t *testing.T) {
+	const entryBytes = 1000
+	for _, c := range []struct {
+		name    string
+		full    []peer.FullDisk
+		fitting int // the longest request that the node grants
+		asked   []int
+		last    raft.Index
+	}{
+		{"two entries fit", nil, 2000, []int{5000, 2000, 3000, 1000, 2000}, 6},
+		{"no entry fits", nil, 0, []int{5000, 2000, 1000}, 1},
+		{"the disk is full", []peer.FullDisk{{Node: 1}}, 2000, []int{5000}, 1},
+	} {
+		s := follower(t, 1, 1, 2, 3)
+		s.turn(post{node, peer.DiskLimits{Share: 1, Full: c.full}})
+		m := raft.Message{Kind: raft.AppendEntries, Term: 1, Index: 1, LogTerm: 1}
+		for i := raft.Index(2); i <= 6; i++ {
+			m.Entries = append(m.Entries, word(i, 1, strings.Repeat("+", entryBytes)))
+		}
+		s.turn(from(2, m))
+		var asked []int
+		for q, asks := s.takeSpaceRequest(); asks; q, asks = s.takeSpaceRequest() {
+			asked = append(asked, q.Bytes)
+			s.turn(post{node, peer.SpaceAnswer{Granted: q.Bytes <= c.fitting}})
+		}
+		if !slices.Equal(asked, c.asked) || s.raft().Last != c.last {
+			t.Errorf("%s: the replica requested %v bytes, and its log ends at %d", c.name, asked, s.raft().Last)
+		}
+	}
+}
+
 func TestWhichShortEntriesNeedAGrant(t *testing.T) {
 	full := []peer.FullDisk{{Node: 1}}
 	for _, c := range []struct {

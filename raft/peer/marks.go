@@ -18,6 +18,7 @@ const (
 	markRefusedUnlogged  = "peer/refused-unlogged"
 	markParked           = "peer/parked-for-space"
 	markEntriesParked    = "peer/entries-parked"
+	markEntriesDivided   = "peer/entries-divided"
 	markEntriesDropped   = "peer/entries-dropped"
 	markFetchFailed      = "peer/fetch-failed"
 	markCapturedEarly    = "peer/captured-when-asked"
@@ -93,6 +94,7 @@ func Marks() []actors.Mark {
 		{Name: markRefusedUnlogged, Meaning: "a write was rejected without a log entry, because a disk had no space even for the entry"},
 		{Name: markParked, Meaning: "a write waited until its node had granted disk space for it"},
 		{Name: markEntriesParked, Meaning: "a follower kept entries back until its node had granted disk space for them"},
+		{Name: markEntriesDivided, Meaning: "a follower divided a message that was too long for the room on its disk"},
 		{Name: markEntriesDropped, Meaning: "a follower ignored entries for which its disk had no space"},
 		{Name: markFetchFailed, Meaning: "a snapshot that a replica needed could not be fetched"},
 		{Name: markCapturedEarly, Meaning: "a snapshot was started early on request"},

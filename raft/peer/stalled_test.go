@@ -41,6 +41,11 @@ func (s *stage) answerAs2(sent []raft.Message) {
 // spaceRequestFor sends a command, and returns the request for disk space that it causes.
 func (s *stage) spaceRequestFor(body string) (peer.SpaceRequest, bool) {
 	s.turn(command(2, body))
+	return s.takeSpaceRequest()
+}
+
+// takeSpaceRequest takes the replica's messages, and returns the first request for disk space among them.
+func (s *stage) takeSpaceRequest() (peer.SpaceRequest, bool) {
 	for _, sent := range s.take() {
 		if q, is := sent.Message.(peer.SpaceRequest); is {
 			return q, true

@@ -498,6 +498,14 @@
   bug: a leader grants the space of a deletion that later writes have already taken
   package: kv/internal/space
   checks: [TestGrowthWithoutAGrantCountsAgainstAFollowersReport]
+- id: DV01
+  bug: a follower drops a whole message although half of it fits on its disk
+  package: raft/peer
+  checks: [TestFollowerDividesAMessageThatDoesNotFit]
+- id: DV02
+  bug: one long message makes a nearly empty node count as starved
+  package: kv/internal/space
+  checks: [TestOnlyEntriesThatCannotBeDividedStarveANode]
 - id: RT01
   bug: a response that leaves a write in doubt counts as a refusal
   package: kv/router

@@ -46,7 +46,6 @@ func Draw(s Scenario, seed sim.Seed) Plan {
 	d.drawAbsences(s.Absent, s.Lasting)
 	d.enumerateEpisodes(s.Episodes, s.Lasting)
 	d.widenWindowForDistance()
-	d.fitBatchToVolume()
 	d.drawHardware(s.Hardware)
 	for i, f := range s.Faults {
 		if d.leavesOut(s, i) {
@@ -249,15 +248,6 @@ func (d *drawing) widenWindowForDistance() {
 	l := &d.plan.Limits
 	if l.Flight > 0 && slices.ContainsFunc(d.plan.Absent, func(a Absence) bool { return a.Kind == Distant }) {
 		l.Flight = max(l.Flight, leastDistantFlight)
-	}
-}
-
-// fitBatchToVolume scales the entries in one message to the small volume that a [FullDisk] implies. A single message of the
-// production size would not fit on a nearly empty volume, whose node would then count as full although the plan has not filled it.
-func (d *drawing) fitBatchToVolume() {
-	const batchesPerVolume = 16
-	if l := &d.plan.Limits; l.Batch == 0 && l.Volume == 0 {
-		l.Batch = d.plan.Volume() / batchesPerVolume
 	}
 }
 

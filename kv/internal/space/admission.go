@@ -95,7 +95,7 @@ func (p *Planner) answerRequests() {
 		case v == granted:
 			p.ledger.admit(p.replica(q.Group), q.Bytes)
 			p.granted[q.Group] = q.Bytes
-		case v == denied && isEntries:
+		case v == denied && isEntries && !q.Divisible:
 			p.starvedUntil = p.now + starvedTime
 		}
 		p.plan.Answers = append(p.plan.Answers, Answer{q.Group, peer.SpaceAnswer{Granted: v == granted, Busy: v == postponed}})

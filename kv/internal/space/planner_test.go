@@ -430,6 +430,20 @@ func TestPassSkipsSnapshotThatCouldNotBeReplaced(t *testing.T) {
 	}
 }
 
+func TestOnlyEntriesThatCannotBeDividedStarveANode(t *testing.T) {
+	for divisible, want := range map[bool]wire.DiskState{true: wire.DiskOK, false: wire.DiskStarved} {
+		s := situation{available: 1100 * mb}
+		p := s.planner()
+		p.Request(0, peer.SpaceRequest{Group: 1, Bytes: 500 * mb, For: peer.AcceptedGrowth, Divisible: divisible})
+		if answers := p.Plan(0, s.volume()).Answers; len(answers) != 1 || answers[0].Granted {
+			t.Fatalf("the answers are %+v", answers)
+		}
+		if got := p.Plan(0, s.volume()).Status.State; got != want {
+			t.Errorf("the entries are divisible: %v, and the disk is %v", divisible, got)
+		}
+	}
+}
+
 func TestEntriesWaitOnceSnapshotFitsAgain(t *testing.T) {
 	s := situation{available: 490 * mb, replica: peer.DiskUse{Group: 1, Next: 500 * mb, Log: 50 * mb}, journal: 50 * mb}
 	p := s.planner()
