@@ -133,6 +133,9 @@ type Message struct {
 	Paused bool
 	// SnapshotKiB, in OfferSnapshot, is the approximate length of the snapshot. The sender's caller may set it.
 	SnapshotKiB uint32
+	// Needed, in OfferSnapshot, means that the group has stopped committing entries, and that To is a voter. The sender's
+	// caller may set it.
+	Needed bool
 	// Clock is the group's time in a Heartbeat, and the sender's [Clock] reading in GrantVote and AcceptHeartbeat. Zero
 	// means that it is not reported.
 	Clock Stamp
@@ -246,7 +249,8 @@ func (m Message) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 16, uint64(m.MachineClock))
 	b = field.AppendNumber(b, 17, uint64(m.Closed))
 	b = field.AppendBool(b, 18, m.Paused)
-	return field.AppendNumber(b, 19, uint64(m.SnapshotKiB))
+	b = field.AppendNumber(b, 19, uint64(m.SnapshotKiB))
+	return field.AppendBool(b, 20, m.Needed)
 }
 
 // DecodeMessage is the inverse of [Message.AppendTo]. The Data of the message and of its entries aliases b. The message
@@ -294,6 +298,8 @@ func DecodeMessage(b []byte) (Message, error) {
 			m.Paused = d.Bool()
 		case 19:
 			m.SnapshotKiB = uint32(d.Uint())
+		case 20:
+			m.Needed = d.Bool()
 		}
 	}
 	if err := d.Err("raft message"); err != nil {

@@ -71,6 +71,8 @@ type SnapshotOffer struct {
 	// it is unknown.
 	LogFirst Index
 	Bytes    int
+	// Needed is [Message.Needed].
+	Needed bool
 }
 
 // NextSnapshot returns the Snapshot for all entries delivered so far. The caller captures the state machine once it has
@@ -196,7 +198,9 @@ func (r *Replica) receiveOfferSnapshot(m Message) {
 	case m.Hint != 0 && m.Hint <= r.commit+1: // the leader has the next entry, so an acknowledgment is late or was lost
 		r.acceptEntries(m.From, r.commit)
 	default:
-		r.out.Fetch = SnapshotOffer{From: m.From, Index: m.Index, Term: m.LogTerm, LogFirst: m.Hint, Bytes: int(m.SnapshotKiB) << 10}
+		r.out.Fetch = SnapshotOffer{
+			From: m.From, Index: m.Index, Term: m.LogTerm, LogFirst: m.Hint, Bytes: int(m.SnapshotKiB) << 10, Needed: m.Needed,
+		}
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/journal"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/raft/peer"
 	"github.com/understudy-kv/understudy/raft/snapshot"
@@ -77,6 +78,8 @@ func TestFollowerThatIsLeftBehindFetchesNothingUntilItHasRoom(t *testing.T) {
 	if !s.beat(3).Paused {
 		t.Error("it asks for a backlog")
 	}
+	s.turn(from(2, raft.Message{Kind: raft.OfferSnapshot, Term: 1, Index: 3, LogTerm: 1, SnapshotKiB: 1 << 10, Needed: true}))
+	expect(t, "while its group needs it", asked(s.take()), "fetch 3@1 from 2")
 	s.turn(post{node, peer.DiskLimits{}}, large)
 	expect(t, "with room", asked(s.take()), "fetch 3@1 from 2")
 }
@@ -91,6 +94,50 @@ func TestFullFollowerGetsASnapshotInPlaceOfALongerBacklog(t *testing.T) {
 		s.turn(post{node, peer.DiskLimits{Full: []peer.FullDisk{{Node: 3}}}})
 		if got := len(writes(s.take())); got != c.wantSnapshots {
 			t.Errorf("with a state of %d bytes, the leader began %d snapshots", c.stateBytes, got)
+		}
+	}
+}
+
+func TestOfferSaysWhetherTheGroupHasStoppedCommitting(t *testing.T) {
+	s := leadWithLaggingVoter(t)
+	s.passWithout3(heartbeat)
+	s.turn(post{node, journal.Compact{Group: group}})
+	s.keep()
+	s.saved()
+	s.turn(post{node, peer.DiskLimits{Full: []peer.FullDisk{{Node: 3, Starved: true}}}})
+	// Both followers answer heartbeats, and neither stores an entry.
+	lastOfferAfter := func(d time.Duration) (offer raft.Message) {
+		for ; d > 0; d -= heartbeat {
+			s.pass(heartbeat)
+			for _, m := range messages(s.take()) {
+				switch {
+				case m.Kind == raft.Heartbeat:
+					s.turn(from(m.To, obedience(m)))
+				case m.Kind == raft.AppendEntries && m.To == 3:
+					s.turn(from(3, raft.Message{Kind: raft.RejectEntries, Term: m.Term, Index: m.Index}))
+				case m.Kind == raft.OfferSnapshot:
+					offer = m
+				}
+			}
+		}
+		return offer
+	}
+	for _, step := range []struct {
+		name         string
+		write        bool
+		wait         time.Duration
+		wantIsNeeded bool
+	}{
+		{"all entries are committed", false, 3 * time.Second, false},
+		{"an entry has waited for one second", true, time.Second, false},
+		{"it has waited for three seconds", false, 2 * time.Second, true},
+	} {
+		if step.write {
+			s.turn(command(2, "delete"))
+			s.saved()
+		}
+		if offer := lastOfferAfter(step.wait); offer.To != 3 || offer.Needed != step.wantIsNeeded {
+			t.Errorf("%s: the last offer is %v, and says that its receiver is needed: %v", step.name, offer, offer.Needed)
 		}
 	}
 }

@@ -97,5 +97,5 @@ func (p *Peer) followerNeedsSnapshot() bool {
 // trying, because that is how it learns that space has returned.
 func (p *Peer) gainsNothingFrom(m *snapshot.Fetch) bool {
 	isStarved := p.space.starved && p.applied == p.space.starvedAt
-	return !isStarved && p.members().FallsBehind() && m.Bytes > m.Replaces-m.Replaces/(2*shrinkPart)
+	return !isStarved && !m.Needed && p.members().FallsBehind() && m.Bytes > m.Replaces-m.Replaces/(2*shrinkPart)
 }

@@ -284,7 +284,7 @@ func (p *Peer) fetch(ctx actors.Context, o raft.SnapshotOffer) {
 	p.noteOffer(o)
 	m := snapshot.Fetch{
 		Group: p.config.Group, Index: o.Index, Term: o.Term, From: actors.NodeID(o.From),
-		LogFirst: o.LogFirst, Bytes: o.Bytes, ReportProgress: true,
+		LogFirst: o.LogFirst, Bytes: o.Bytes, Needed: o.Needed, ReportProgress: true,
 	}
 	if p.space.reporting {
 		// A restarted replica may have applied nothing, because it does not know what is committed.

@@ -30,6 +30,9 @@ type followerLags struct {
 	list      []followerLag
 	returning []returningVoter
 	checkedAt time.Duration
+	// uncommitted is the first entry that is not committed, or zero if there is none. It was first seen at uncommittedAt.
+	uncommitted   raft.Index
+	uncommittedAt time.Duration
 }
 
 // A returningVoter has been stalled, and has not yet reported its memory after the entries that it has missed.
@@ -70,6 +73,18 @@ func (p *Peer) checkLags() {
 		l.list = append(l.list, lag)
 	}
 	p.checkReturns()
+	switch next := p.status.Commit + 1; {
+	case next > p.status.Last:
+		l.uncommitted = 0
+	case next != l.uncommitted:
+		l.uncommitted, l.uncommittedAt = next, now
+	}
+}
+
+// hasStoppedCommitting reports whether a leader's first uncommitted entry has waited for stallTime.
+func (p *Peer) hasStoppedCommitting() bool {
+	l := &p.lags
+	return l.uncommitted == p.status.Commit+1 && l.checkedAt-l.uncommittedAt >= stallTime
 }
 
 // checkReturns follows each stalled voter until it has caught up.

@@ -18,6 +18,7 @@ type fetch struct {
 	from    actors.NodeID // the node that has the snapshot
 	to      actors.Ref    // the peer that requested it
 	allowed int           // how many more bytes may be written into the disk's reserved space
+	needed  bool          // see [Fetch.Needed]
 	queued  bool          // it has had to wait for its turn, and has not received a piece yet
 
 	// The remaining fields apply once the fetch has started.
@@ -47,7 +48,7 @@ func (p requestedPiece) missing() bool { return p.data == nil }
 // place in the queue.
 func (mgr *Manager) fetch(ctx actors.Context, from actors.Ref, m Fetch) {
 	assert(m.Group != 0 && m.Index != 0, "fetch of snapshot %v", m.key())
-	wanted := &fetch{key: m.key(), manager: mgr, from: m.From, to: from, allowed: m.Replaces}
+	wanted := &fetch{key: m.key(), manager: mgr, from: m.From, to: from, allowed: m.Replaces, needed: m.Needed}
 	if f := mgr.files[m.key()]; f.intact() {
 		ctx.Mark(markHereAlready)
 		mgr.respondFetched(ctx, f, from)
@@ -72,7 +73,7 @@ func (mgr *Manager) fetch(ctx actors.Context, from actors.Ref, m Fetch) {
 	}
 	switch f := mgr.fetches[i]; {
 	case f.key == wanted.key && f.from == wanted.from:
-		f.to = wanted.to
+		f.to, f.needed = wanted.to, wanted.needed
 	case f.isWorthFinishing(m):
 		ctx.Mark(markNewerIgnored)
 	case f.key == wanted.key && f.file != nil: // continue the same snapshot from another node
@@ -246,6 +247,14 @@ func (f *fetch) accept(ctx actors.Context, p *requestedPiece, m Piece) {
 // slackShare gives every fetch a part of the reserved space, since even an empty state's snapshot takes space.
 const slackShare = 64
 
+// mayKeep returns how much of the reserved space the fetch may use beyond what it replaces.
+func (f *fetch) mayKeep(space actors.Space) int64 {
+	if f.needed {
+		return space.Reserved / 2
+	}
+	return space.Reserved / slackShare
+}
+
 // fits reports whether the disk has room for a piece, and charges it to f.allowed if it uses the reserved space.
 func (f *fetch) fits(ctx actors.Context, bytes int) bool {
 	space, keep := actors.SpaceOf(ctx.Disk()), f.manager.keepFree
@@ -258,13 +267,13 @@ func (f *fetch) fits(ctx actors.Context, bytes int) bool {
 		return true
 	}
 	f.allowed -= bytes
-	return f.allowed >= -int(space.Reserved/slackShare)
+	return f.allowed >= -int(f.mayKeep(space))
 }
 
 // mayFit predicts whether [fetch.fits] accepts all pieces of a snapshot.
 func (f *fetch) mayFit(ctx actors.Context, bytes int) bool {
 	space, keep := actors.SpaceOf(ctx.Disk()), f.manager.keepFree
-	room := max(space.Free-keep.Bytes, 0) + int64(f.allowed) + space.Reserved/slackShare
+	room := max(space.Free-keep.Bytes, 0) + int64(f.allowed) + f.mayKeep(space)
 	return space.Capacity == 0 || int64(bytes) <= min(room, space.Available()-keep.ForCaptures)
 }
 

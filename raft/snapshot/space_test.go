@@ -71,3 +71,23 @@ func TestFetchYieldsToARunningCapture(t *testing.T) {
 		}
 	}
 }
+
+func TestNeededFetchMayKeepHalfOfTheReserve(t *testing.T) {
+	s := long(1, 7)
+	size := int64(len(s.bytes()))
+	for _, c := range []struct {
+		reserve      int64
+		needed, fits bool
+	}{{3 * size, false, false}, {3 * size, true, true}, {3 * size / 2, true, false}} {
+		l := newLab(t, 1, 2, slow)
+		l.capture(1, s)
+		l.disks[2].Resize(c.reserve)
+		l.disks[2].For(actors.Ref{}, nil).(actors.SpaceMeter).Reserve(actors.Reserve{Bytes: c.reserve})
+		fetch := s.fetch(1)
+		fetch.Needed = c.needed
+		l.order(2, fetch)
+		if f := await[snapshot.Fetched](l, 2); (f.Err == nil) != c.fits {
+			t.Errorf("with %+v, the fetch of %d bytes ended with %v", c, size, f.Err)
+		}
+	}
+}

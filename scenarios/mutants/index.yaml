@@ -506,6 +506,14 @@
   bug: one long message makes a nearly empty node count as starved
   package: kv/internal/space
   checks: [TestOnlyEntriesThatCannotBeDividedStarveANode]
+- id: DV03
+  bug: a leader never tells a starved follower that the group needs it
+  package: raft/peer
+  checks: [TestOfferSaysWhetherTheGroupHasStoppedCommitting]
+- id: DV04
+  bug: a fetch spares the reserve although deletions wait for it
+  package: raft/snapshot
+  checks: [TestNeededFetchMayKeepHalfOfTheReserve]
 - id: RT01
   bug: a response that leaves a write in doubt counts as a refusal
   package: kv/router
