@@ -103,9 +103,8 @@ func runClients(t *testing.T, c *simtest.Cluster, p plan.Plan, settings simtest.
 	if p.Planned && c.LargeBytes() < 8<<10 {
 		config.Conditions.Busy = true
 	}
-	// Without lanes, the simulated network reorders messages, so a leader sends long entries several times. A small log holds
-	// less than 2 KB of uncommitted commands, which is then all that a leader completes in a round trip.
-	config.Conditions.SlowAtDistance = p.Network.Lanes == 0 || plan.HasSmallLogs(p.Limits)
+	// Without lanes, the simulated network reorders messages, so a leader sends long entries several times.
+	config.Conditions.SlowAtDistance = p.Network.Lanes == 0
 	config.Conditions.KeyOrder, config.Conditions.PartBytes = settings.KeyOrder, settings.LongValueBytes
 	config.Conditions.LargeBytes, config.Conditions.ShortTimeout = c.LargeBytes(), settings.Timeout > 0
 	config.Conditions.UnreadBytes, config.Conditions.SnapshotPieceBytes = c.UnreadBytes(), p.Limits.Piece
