@@ -93,7 +93,7 @@ type Fetch struct {
 	// this much of the reserved space, which deletions need.
 	Replaces int
 	// Needed says that the group cannot commit anything, not even deletions, until this replica has caught up. The fetch
-	// may then keep half of the reserved space beyond Replaces.
+	// may then use half of the reserved space beyond Replaces.
 	Needed bool
 	// LogFirst, unless zero, is the first entry in the log of From. A running fetch is replaced if that log no longer
 	// continues its snapshot, whether or not it is making progress.
