@@ -9,6 +9,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/understudy-kv/understudy/cmd/internal/processes"
 )
 
 // extraLoads each fill a different buffer of a node. Their sizes are chosen for the smallest budget, and most may get
@@ -17,6 +19,7 @@ var extraLoads = []budgetLoad{
 	{name: "overfill", summary: "200 writers add values beyond the data limit.", run: (*budgetRun).overfill, mayFail: true, last: true},
 	{name: "compare", summary: "A comparison of the replicas, with 20 writers.", run: (*budgetRun).compare},
 	{name: "large-writers", summary: "50 writers of 10 MB values, at all nodes.", run: (*budgetRun).largeWriters},
+	{name: "pooled-writers", summary: "40 connections at a follower write 10 MB in turn, and then all at once.", run: (*budgetRun).pooledWriters},
 	{name: "long-replies", summary: "30 connections send MGET for 30 MB, and three for 500 MB.", run: (*budgetRun).longReplies, mayFail: true},
 	{name: "write-replies", summary: "200 connections send GETSET with pipelines of 8.", run: (*budgetRun).writeReplies},
 	{name: "collections", summary: "60 connections read whole collections of 10 MB.", run: (*budgetRun).readCollections},
@@ -55,6 +58,32 @@ func (r *budgetRun) largeWriters(ctx context.Context) error {
 		return err
 	}
 	return r.drive(ctx, repeating(50, "SET", "large", value))
+}
+
+// pooledWriters lets the kernel enlarge the receive queue of each connection while the node reads quickly, and then fills all queues.
+func (r *budgetRun) pooledWriters(ctx context.Context) error {
+	value := randomValue(10_000_000)
+	if err := r.makeRoom(ctx, int64(len(value)), "large"); err != nil {
+		return err
+	}
+	pool := repeating(40, "SET", "large", value)
+	pool.node = r.follower
+	var conns []*processes.Conn
+	for n := range pool.connections {
+		conn, err := r.connect(ctx, pool, n)
+		if err != nil {
+			return err
+		}
+		defer conn.Close()
+		pool.exchange(ctx, conn, n, r.tally)
+		conns = append(conns, conn)
+	}
+	var running sync.WaitGroup
+	for n, conn := range conns {
+		running.Go(func() { pool.exchange(ctx, conn, n, r.tally) })
+	}
+	running.Wait()
+	return nil
 }
 
 func (r *budgetRun) longReplies(ctx context.Context) error {
