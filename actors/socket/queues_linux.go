@@ -44,8 +44,10 @@ func resizeReceiving(fd uintptr, bytes int) bool {
 	if bytes < MinReceiveBytes {
 		clamp = 4 << 20 // a larger scale would be too coarse for a small window
 	}
-	limitReceiving(fd, bytes)
-	lockBuffers(fd, 0)
+	if bytes != receiveLimit(fd) { // the kernel may have chosen a larger size than a process can set
+		limitReceiving(fd, bytes)
+		lockBuffers(fd, 0)
+	}
 	_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_WINDOW_CLAMP, clamp)
 	return true
 }

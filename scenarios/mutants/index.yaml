@@ -514,6 +514,14 @@
   bug: a fetch spares the reserve although deletions wait for it
   package: raft/snapshot
   checks: [TestNeededFetchMayKeepHalfOfTheReserve]
+- id: KQ01
+  bug: garbage does not make way for the receive queues that the kernel has enlarged
+  package: kv/server/resp
+  checks: [TestGrownReceiveQueuesAreCountedUntilTheyClose]
+- id: KQ02
+  bug: a receive queue may grow again although all queues together are at their limit
+  package: kv/server/resp
+  checks: [TestReceiveQueueStopsGrowingWhileOthersAreLarge]
 - id: RT01
   bug: a response that leaves a write in doubt counts as a refusal
   package: kv/router

@@ -54,6 +54,8 @@ var unscaled = map[string]string{
 		kv.shown node.leastLostKeys resp.maxErrorCodes resp.maxShownBytes resp.maxSlowLogArgs resp.microseconds router.longest`,
 	"it only saves a check that the small limits of simulations need": `
 		kv.ampleLimitBytes`,
+	"it concerns the kernel's socket queues, which simulated connections do not have": `
+		resp.checkEveryBytes`,
 	"it applies only while leaders run an older release": `
 		resp.maxCursorBytes resp.maxCursors`,
 }

@@ -244,9 +244,7 @@ func (c *conn) readSocket(b []byte) (int, error) {
 		c.server.received.Add(uint64(n))
 		c.account.pace.movedBytes.Add(int64(n))
 		c.replies.noteInput(n, now)
-		if c.receiving.limit != 0 {
-			c.relaxReceiving(n)
-		}
+		c.adaptReceiving(n)
 	}
 	return n, err
 }

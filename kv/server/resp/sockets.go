@@ -10,17 +10,27 @@ import (
 	"github.com/understudy-kv/understudy/actors/socket"
 )
 
-// The kernel's queues of a socket would grow to several MiB each. The server bounds them without limiting a connection that flows:
+// The kernel's queues of a socket would grow to several MiB each. The server bounds them, and seldom limits a connection that flows:
 //
 //   - A send queue takes about twice the connection's own bytes beyond what is on its way. The rest of a reply stays in the pool.
 //   - A receive queue fills only while the server does not read. The readers that find it full divide the share for sockets.
+//   - The kernel enlarges the receive queue of a fast connection, and a later burst can fill all such queues at once. So the server
+//     adds up their growth, and stops it at growthShares.
 //   - Thousands of clients can fill their first windows at once, before any reader waits. So a crowded server gives each new
 //     connection its part of the share from the start. A limited number of them get the usual queue once they send much.
+
+// These limits are multiples of the share for sockets. The difference leaves room for the first size of the queues, and for the
+// kernel's last step of growth.
+const (
+	growthShares = 3 // how much all receive queues together may grow
+	mostShares   = 5 // how much of the garbage collector's headroom they may take
+)
 
 // socketLimits is the state of these limits for a server.
 type socketLimits struct {
 	waitingReaders atomic.Int32
 	usualQueues    atomic.Int64 // the connections with [receiveQueue.isUsual]
+	grownBytes     atomic.Int64 // the sum of [receiveQueue.grownBytes]
 	acceptedBytes  atomic.Int64 // the receive limit of new connections, or zero; written under the server's lock
 }
 
@@ -30,6 +40,9 @@ type receiveQueue struct {
 	isUsual    bool          // it has had the usual size, and a window cannot become short again
 	resumedAt  time.Duration // the server's uptime at the end of the reader's last wait
 	burstBytes int           // received since a read last ended between two commands
+
+	grownBytes     int // its size beyond [socket.MinReceiveBytes]
+	uncheckedBytes int // received since grownBytes was measured
 }
 
 // relaxTime is how long a reader must not have waited before its receive queue may grow again.
@@ -43,10 +56,14 @@ func (s *Server) partOfSockets(connections int) int {
 // ReceiveQueueBytes estimates how much the clients can put into the kernel's receive queues before the server reads it. The
 // connections that came before a crowd keep their usual queues, so they may fill several times the share for sockets.
 func (s *Server) ReceiveQueueBytes() int64 {
-	const mostShares = 5
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return min(int64(len(s.conns))*socket.MinReceiveBytes, mostShares*int64(s.memory.Sockets))
+	bytes := int64(len(s.conns))*socket.MinReceiveBytes + s.memory.sockets.grownBytes.Load()
+	return min(bytes, mostShares*int64(s.memory.Sockets))
+}
+
+func (s *Server) mayGrowReceiveQueues() bool {
+	return s.memory.sockets.grownBytes.Load() < growthShares*int64(s.memory.Sockets)
 }
 
 // limitListeners is called when the number of connections has changed. The caller holds the server's lock.
@@ -77,6 +94,7 @@ func (c *conn) openReceiveQueue() {
 }
 
 func (c *conn) closeReceiveQueue() {
+	c.server.memory.sockets.grownBytes.Add(-int64(c.receiving.grownBytes))
 	if c.receiving.isUsual {
 		c.server.memory.sockets.usualQueues.Add(-1)
 	}
@@ -99,8 +117,43 @@ func (c *conn) resumeReading() {
 	c.receiving.resumedAt = s.uptime()
 }
 
-// relaxReceiving is called when a connection with a limit has read some bytes. It lifts a limit that is no longer needed, or that
-// slows the connection down while the server has memory to spare.
+// adaptReceiving is called when the connection has read some bytes.
+func (c *conn) adaptReceiving(bytes int) {
+	const checkEveryBytes = 16 << 10
+	s, q := c.server, &c.receiving
+	if q.limit != 0 {
+		c.relaxReceiving(bytes)
+	}
+	q.uncheckedBytes += bytes
+	if q.uncheckedBytes < checkEveryBytes {
+		return
+	}
+	size := socket.ReceiveLimit(c.socket)
+	grown := max(size-socket.MinReceiveBytes, 0)
+	if grown != q.grownBytes {
+		s.memory.sockets.grownBytes.Add(int64(grown - q.grownBytes))
+	}
+	q.grownBytes, q.uncheckedBytes = grown, 0
+	if q.limit == 0 && !s.mayGrowReceiveQueues() {
+		c.stopGrowth(size)
+	}
+}
+
+// stopGrowth fixes the size of the receive queue. A queue that is still small gets an equal part of the share, so that it is not
+// starved by the queues that grew first. Setting the size of a larger queue could shrink it, because net.core.rmem_max applies.
+func (c *conn) stopGrowth(size int) {
+	const smallBytes = 3 * socket.MinReceiveBytes // within the default of that setting
+	part := c.server.partOfSockets(int(c.server.memory.sockets.usualQueues.Load()))
+	if size < min(part, smallBytes) {
+		socket.LimitReceiving(c.socket, part)
+		c.receiving.limit = part
+	} else {
+		socket.HoldReceiving(c.socket)
+		c.receiving.limit = size
+	}
+}
+
+// relaxReceiving lifts a limit that is no longer needed, or that slows the connection down while the server has memory to spare.
 func (c *conn) relaxReceiving(bytes int) {
 	s, q := c.server, &c.receiving
 	if !c.parser.InCommand() && c.parser.UnparsedBytes() == 0 {
@@ -110,7 +163,7 @@ func (c *conn) relaxReceiving(bytes int) {
 	hasWaited := q.resumedAt != 0 && s.uptime()-q.resumedAt < relaxTime
 	isSlowed := q.burstBytes >= q.limit/2 && !c.unauthenticated
 	switch {
-	case hasWaited && q.isUsual:
+	case q.isUsual && (hasWaited || !s.mayGrowReceiveQueues()):
 		return
 	case s.memory.crowded.Load() && (!isSlowed || s.memory.isScarce()):
 		return

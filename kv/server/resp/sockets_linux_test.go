@@ -68,6 +68,57 @@ func TestOnlyAFullReceiveQueueIsLimited(t *testing.T) {
 	}
 }
 
+// isReceiveQueueFixed reports whether the kernel may not resize a socket's receive queue.
+func isReceiveQueueFixed(t *testing.T, c net.Conn) bool {
+	var locks int
+	raw, err := c.(syscall.Conn).SyscallConn()
+	if err == nil {
+		_ = raw.Control(func(fd uintptr) { locks, err = unix.GetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_BUF_LOCK) })
+	}
+	if err != nil {
+		t.Skipf("this kernel cannot hold a queue at its size: %v", err)
+	}
+	return locks&unix.SOCK_RCVBUF_LOCK != 0
+}
+
+func TestGrownReceiveQueuesAreCountedUntilTheyClose(t *testing.T) {
+	s, address := start(t, Config{MemoryBudget: budget.MinBytes})
+	const grownBytes = 3 * socket.MinReceiveBytes
+	client := servertest.Dial(t, address)
+	client.DoInline("PING")
+	socket.LimitReceiving(s.allClients()[0].socket, grownBytes) // as the kernel does for a fast connection
+	client.Do("ECHO", strings.Repeat("v", 60_000))
+	if bytes := s.ReceiveQueueBytes(); bytes != grownBytes {
+		t.Errorf("a queue of %d bytes counts as %d", grownBytes, bytes)
+	}
+	_ = client.Close()
+	if !eventually(func() bool { return s.ReceiveQueueBytes() == 0 }) {
+		t.Errorf("without a connection, %d bytes are counted", s.ReceiveQueueBytes())
+	}
+}
+
+func TestReceiveQueueStopsGrowingWhileOthersAreLarge(t *testing.T) {
+	s, address := start(t, Config{MemoryBudget: budget.MinBytes})
+	client := servertest.Dial(t, address)
+	client.DoInline("PING")
+	c, others := s.allClients()[0], growthShares*int64(s.memory.Sockets)
+	s.memory.sockets.grownBytes.Add(others)
+	client.Do("ECHO", strings.Repeat("v", 20_000))
+	client.DoInline("PING")
+	if !isReceiveQueueFixed(t, c.socket) {
+		t.Error("the queue may still grow")
+	}
+	size := socket.ReceiveLimit(c.socket)
+	if size <= socket.MinReceiveBytes {
+		t.Errorf("the queue has only %d bytes, and no part of the share", size)
+	}
+	s.memory.sockets.grownBytes.Add(-others)
+	client.DoInline("PING")
+	if isReceiveQueueFixed(t, c.socket) || socket.ReceiveLimit(c.socket) < size {
+		t.Error("the queue is still limited after the others have closed")
+	}
+}
+
 func TestCrowdedServerLimitsNewConnectionsUntilTheCrowdLeaves(t *testing.T) {
 	s, address := start(t, Config{MemoryBudget: tinyBudget})
 	newestLimit := func() int {
