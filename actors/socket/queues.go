@@ -5,6 +5,7 @@ import (
 	"context"
 	"net"
 	"syscall"
+	"time"
 )
 
 // These functions bound the memory that the kernel holds for a socket. They look through TLS. Limits take effect only on Linux.
@@ -39,6 +40,13 @@ func AwaitUncongested(c net.Conn) error {
 func ReceiveLimit(c net.Conn) (bytes int) {
 	control(plainConn(c), func(fd uintptr) { bytes = receiveLimit(fd) })
 	return bytes
+}
+
+// RoundTrip returns the shortest recent round trip to the peer, or zero if that is unknown. The size that a receive queue needs is
+// proportional to it.
+func RoundTrip(c net.Conn) (shortest time.Duration) {
+	control(plainConn(c), func(fd uintptr) { shortest = roundTrip(fd) })
+	return shortest
 }
 
 // IsReceiveQueueFull reports whether the receive queue is known to be near its limit, so that the peer has had to stop.

@@ -2,6 +2,7 @@ package socket
 
 import (
 	"math"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -17,6 +18,14 @@ func isCongested(fd uintptr) bool { return !hasEvent(fd, unix.POLLOUT|unix.POLLE
 func receiveLimit(fd uintptr) int {
 	bytes, _ := unix.GetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_RCVBUF)
 	return max(bytes, 0)
+}
+
+func roundTrip(fd uintptr) time.Duration {
+	info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
+	if err != nil || info.Min_rtt == math.MaxUint32 { // there is no sample yet
+		return 0
+	}
+	return time.Duration(info.Min_rtt) * time.Microsecond
 }
 
 func receivedBytes(fd uintptr) int {

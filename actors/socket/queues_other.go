@@ -2,11 +2,15 @@
 
 package socket
 
+import "time"
+
 func limitUnsent(uintptr, int) {}
 
 func isCongested(uintptr) bool { return false }
 
 func receiveLimit(uintptr) int { return 0 }
+
+func roundTrip(uintptr) time.Duration { return 0 }
 
 func receivedBytes(uintptr) int { return 0 }
 

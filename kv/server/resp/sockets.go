@@ -15,23 +15,34 @@ import (
 //   - A send queue takes about twice the connection's own bytes beyond what is on its way. The rest of a reply stays in the pool.
 //   - A receive queue fills only while the server does not read. The readers that find it full divide the share for sockets.
 //   - The kernel enlarges the receive queue of a fast connection, and a later burst can fill all such queues at once. So the server
-//     adds up their growth, and stops it at growthShares.
+//     adds up their growth, and stops it at growthShares. Distant clients need large queues the most, so they have a separate sum.
 //   - Thousands of clients can fill their first windows at once, before any reader waits. So a crowded server gives each new
 //     connection its part of the share from the start. A limited number of them get the usual queue once they send much.
 
-// These limits are multiples of the share for sockets. The difference leaves room for the first size of the queues, and for the
-// kernel's last step of growth.
+// These limits are multiples of the share for sockets. The kernel's last step of growth may exceed the first limit.
 const (
-	growthShares = 3 // how much all receive queues together may grow
-	mostShares   = 5 // how much of the garbage collector's headroom they may take
+	growthShares = 2 // how much the receive queues of near clients, or of distant clients, may grow together
+	mostShares   = 5 // how much of the garbage collector's headroom all receive queues may take
 )
+
+// distantRoundTrip is the round trip from which a client counts as distant.
+const distantRoundTrip = 2 * time.Millisecond
 
 // socketLimits is the state of these limits for a server.
 type socketLimits struct {
 	waitingReaders atomic.Int32
 	usualQueues    atomic.Int64 // the connections with [receiveQueue.isUsual]
-	grownBytes     atomic.Int64 // the sum of [receiveQueue.grownBytes]
 	acceptedBytes  atomic.Int64 // the receive limit of new connections, or zero; written under the server's lock
+
+	nearGrowth, distantGrowth atomic.Int64 // the sums of [receiveQueue.grownBytes]
+}
+
+// growthAt returns the sum that counts the queue of a client at some distance.
+func (l *socketLimits) growthAt(roundTrip time.Duration) *atomic.Int64 {
+	if roundTrip >= distantRoundTrip {
+		return &l.distantGrowth
+	}
+	return &l.nearGrowth
 }
 
 // A receiveQueue is the state of these limits for a connection.
@@ -41,8 +52,9 @@ type receiveQueue struct {
 	resumedAt  time.Duration // the server's uptime at the end of the reader's last wait
 	burstBytes int           // received since a read last ended between two commands
 
-	grownBytes     int // its size beyond [socket.MinReceiveBytes]
-	uncheckedBytes int // received since grownBytes was measured
+	grownBytes     int           // its size beyond [socket.MinReceiveBytes]
+	growth         *atomic.Int64 // the sum that includes grownBytes
+	uncheckedBytes int           // received since grownBytes was measured
 }
 
 // relaxTime is how long a reader must not have waited before its receive queue may grow again.
@@ -58,12 +70,8 @@ func (s *Server) partOfSockets(connections int) int {
 func (s *Server) ReceiveQueueBytes() int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	bytes := int64(len(s.conns))*socket.MinReceiveBytes + s.memory.sockets.grownBytes.Load()
-	return min(bytes, mostShares*int64(s.memory.Sockets))
-}
-
-func (s *Server) mayGrowReceiveQueues() bool {
-	return s.memory.sockets.grownBytes.Load() < growthShares*int64(s.memory.Sockets)
+	grown := s.memory.sockets.nearGrowth.Load() + s.memory.sockets.distantGrowth.Load()
+	return min(int64(len(s.conns))*socket.MinReceiveBytes+grown, mostShares*int64(s.memory.Sockets))
 }
 
 // limitListeners is called when the number of connections has changed. The caller holds the server's lock.
@@ -85,6 +93,7 @@ func (s *Server) limitListeners() {
 func (c *conn) openReceiveQueue() {
 	q, limits := &c.receiving, &c.server.memory.sockets
 	q.limit = int(limits.acceptedBytes.Load())
+	q.growth = limits.growthAt(socket.RoundTrip(c.socket))
 	q.isUsual = q.limit == 0
 	if q.isUsual {
 		limits.usualQueues.Add(1)
@@ -94,7 +103,7 @@ func (c *conn) openReceiveQueue() {
 }
 
 func (c *conn) closeReceiveQueue() {
-	c.server.memory.sockets.grownBytes.Add(-int64(c.receiving.grownBytes))
+	c.receiving.growth.Add(-int64(c.receiving.grownBytes))
 	if c.receiving.isUsual {
 		c.server.memory.sockets.usualQueues.Add(-1)
 	}
@@ -120,7 +129,7 @@ func (c *conn) resumeReading() {
 // adaptReceiving is called when the connection has read some bytes.
 func (c *conn) adaptReceiving(bytes int) {
 	const checkEveryBytes = 16 << 10
-	s, q := c.server, &c.receiving
+	q := &c.receiving
 	if q.limit != 0 {
 		c.relaxReceiving(bytes)
 	}
@@ -131,12 +140,16 @@ func (c *conn) adaptReceiving(bytes int) {
 	size := socket.ReceiveLimit(c.socket)
 	grown := max(size-socket.MinReceiveBytes, 0)
 	if grown != q.grownBytes {
-		s.memory.sockets.grownBytes.Add(int64(grown - q.grownBytes))
+		q.growth.Add(int64(grown - q.grownBytes))
 	}
 	q.grownBytes, q.uncheckedBytes = grown, 0
-	if q.limit == 0 && !s.mayGrowReceiveQueues() {
+	if q.limit == 0 && !c.mayGrowReceiveQueue() {
 		c.stopGrowth(size)
 	}
+}
+
+func (c *conn) mayGrowReceiveQueue() bool {
+	return c.receiving.growth.Load() < growthShares*int64(c.server.memory.Sockets)
 }
 
 // stopGrowth fixes the size of the receive queue. A queue that is still small gets an equal part of the share, so that it is not
@@ -163,7 +176,7 @@ func (c *conn) relaxReceiving(bytes int) {
 	hasWaited := q.resumedAt != 0 && s.uptime()-q.resumedAt < relaxTime
 	isSlowed := q.burstBytes >= q.limit/2 && !c.unauthenticated
 	switch {
-	case q.isUsual && (hasWaited || !s.mayGrowReceiveQueues()):
+	case q.isUsual && (hasWaited || !c.mayGrowReceiveQueue()):
 		return
 	case s.memory.crowded.Load() && (!isSlowed || s.memory.isScarce()):
 		return

@@ -102,7 +102,11 @@ func TestReceiveQueueStopsGrowingWhileOthersAreLarge(t *testing.T) {
 	client := servertest.Dial(t, address)
 	client.DoInline("PING")
 	c, others := s.allClients()[0], growthShares*int64(s.memory.Sockets)
-	s.memory.sockets.grownBytes.Add(others)
+	grow := func(bytes int64) { // a stall during the handshake can make the client look distant
+		s.memory.sockets.nearGrowth.Add(bytes)
+		s.memory.sockets.distantGrowth.Add(bytes)
+	}
+	grow(others)
 	client.Do("ECHO", strings.Repeat("v", 20_000))
 	client.DoInline("PING")
 	if !isReceiveQueueFixed(t, c.socket) {
@@ -112,10 +116,26 @@ func TestReceiveQueueStopsGrowingWhileOthersAreLarge(t *testing.T) {
 	if size <= socket.MinReceiveBytes {
 		t.Errorf("the queue has only %d bytes, and no part of the share", size)
 	}
-	s.memory.sockets.grownBytes.Add(-others)
+	grow(-others)
 	client.DoInline("PING")
 	if isReceiveQueueFixed(t, c.socket) || socket.ReceiveLimit(c.socket) < size {
 		t.Error("the queue is still limited after the others have closed")
+	}
+}
+
+func TestNearClientsLeaveGrowthToDistantClients(t *testing.T) {
+	s, address := start(t, Config{MemoryBudget: budget.MinBytes})
+	servertest.Dial(t, address).DoInline("PING")
+	if got := socket.RoundTrip(s.allClients()[0].socket); got < time.Microsecond || got > time.Second {
+		t.Errorf("the round trip on the loopback interface is %v", got)
+	}
+	limits := &s.memory.sockets
+	limits.nearGrowth.Add(growthShares * int64(s.memory.Sockets))
+	for roundTrip, want := range map[time.Duration]bool{0: false, time.Millisecond: false, 40 * time.Millisecond: true} {
+		c := &conn{server: s, receiving: receiveQueue{growth: limits.growthAt(roundTrip)}}
+		if got := c.mayGrowReceiveQueue(); got != want {
+			t.Errorf("at a distance of %v, the queue may grow: %v, want %v", roundTrip, got, want)
+		}
 	}
 }
 
