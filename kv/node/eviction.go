@@ -29,6 +29,9 @@ func (n *Node) evictableChanged(ctx actors.Context, m peer.EvictableMemory) {
 		return
 	}
 	n.peers[i].evictable = m
+	if m.Rules != 0 {
+		n.peers[i].memoryBytes = m.Evictable + m.Fixed
+	}
 	n.checkMemory(ctx)
 }
 
@@ -77,7 +80,7 @@ func quotaOf(peers []hostedPeer, limit, reserved int) (a peer.Quota) {
 	if a.Rules == 0 || limit == 0 {
 		return peer.Quota{WriteBytes: limit}
 	}
-	sizes, evictable, fixed := make([]int, 0, len(peers)), 0, 0
+	sizes, fixed := make([]int, 0, len(peers)), 0
 	for _, p := range peers {
 		m := p.evictable
 		if m.Stopped {
@@ -85,11 +88,13 @@ func quotaOf(peers []hostedPeer, limit, reserved int) (a peer.Quota) {
 		} else if m.Rules != a.Rules { // it is about to apply the rules; the others must not be evicted in its place
 			m = peer.EvictableMemory{Evictable: p.memoryBytes}
 		}
-		sizes, evictable, fixed = append(sizes, m.Evictable), evictable+m.Evictable, fixed+m.Fixed
+		sizes, fixed = append(sizes, m.Evictable), fixed+m.Fixed
 	}
 	a.WriteBytes = limit - limit/evictionHeadroom
 	room := a.WriteBytes - fixed
-	a.Bytes, a.Suffices = levelOf(sizes, max(room-reserved, 0)), room > 0 || (fixed < limit && evictable > 0)
+	a.Bytes = levelOf(sizes, max(room-reserved, 0))
+	// Any other memory of a full node is evictable, or its replica is about to report that it is not.
+	a.Suffices = fixed < limit
 	return a
 }
 

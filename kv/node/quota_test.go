@@ -22,3 +22,22 @@ func TestReservationEvictsButRefusesNothing(t *testing.T) {
 		}
 	}
 }
+
+// A replica reports that it has grown before it reports whether the new keys can be evicted.
+func TestEvictionSufficesUntilOtherKeysFillTheNode(t *testing.T) {
+	for _, c := range []struct {
+		name             string
+		evictable, fixed int
+		want             bool
+	}{
+		{"the new keys are not classified yet", 0, 96, true},
+		{"the new keys can be evicted", 6, 96, true},
+		{"the new keys cannot be evicted", 0, 102, false},
+		{"too few of the new keys can be evicted", 2, 100, false},
+	} {
+		p := hostedPeer{memoryBytes: 102, evictable: peer.EvictableMemory{Rules: 1, Evictable: c.evictable, Fixed: c.fixed}}
+		if got := quotaOf([]hostedPeer{p}, 100, 0).Suffices; got != c.want {
+			t.Errorf("%s: eviction suffices: %v, want %v", c.name, got, c.want)
+		}
+	}
+}

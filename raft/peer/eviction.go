@@ -36,7 +36,8 @@ type MemoryLimited interface {
 	WithMemoryLimit(command []byte, bytes int) []byte
 }
 
-// EvictableMemory reports to a peer's owner how the memory of its state machine is divided.
+// EvictableMemory reports to a peer's owner how the memory of its state machine is divided. While there are rules, one
+// follows each [MemoryUse], and the sum of its sizes replaces that report.
 type EvictableMemory struct {
 	Group            raft.GroupID
 	Rules            uint64 // see [Evicting.Evictable]; if it is zero, so are the sizes
@@ -150,7 +151,8 @@ func scopeState(bytes int, rules uint64, complete bool) message.ScopeState {
 	return message.ScopeInUse
 }
 
-// reportEvictable sends the owner a change of the rules, or a change of the sizes by [Config.MemoryStep].
+// reportEvictable sends the owner a change of the rules, a change of the sizes by [Config.MemoryStep], or the division of the
+// last [MemoryUse].
 func (p *Peer) reportEvictable(ctx actors.Context, bytes int) {
 	last, m := p.eviction.reported, EvictableMemory{Group: p.config.Group, Rules: p.eviction.rules}
 	if m.Rules != 0 {
@@ -158,10 +160,16 @@ func (p *Peer) reportEvictable(ctx actors.Context, bytes int) {
 	}
 	change := max(m.Evictable-last.Evictable, last.Evictable-m.Evictable) + max(m.Fixed-last.Fixed, last.Fixed-m.Fixed)
 	isExhausted := m.Evictable == 0 && last.Evictable > 0
-	if m.Rules != last.Rules || (p.config.MemoryStep > 0 && (change >= p.config.MemoryStep || isExhausted)) {
-		p.eviction.reported = m
-		ctx.Send(p.config.Owner, m)
+	isUndivided := p.memoryBytes != last.Evictable+last.Fixed
+	hasNewSizes := p.config.MemoryStep > 0 && (change >= p.config.MemoryStep || isExhausted || isUndivided)
+	if m.Rules == last.Rules && !hasNewSizes {
+		return
 	}
+	if m.Rules != 0 {
+		p.memoryBytes = m.Evictable + m.Fixed
+	}
+	p.eviction.reported = m
+	ctx.Send(p.config.Owner, m)
 }
 
 // shareReads sends the recent reads to all other members, because any of them may lead next. It sets no timer: reads

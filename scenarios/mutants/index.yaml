@@ -522,6 +522,14 @@
   bug: a receive queue may grow again although all queues together are at their limit
   package: kv/server/resp
   checks: [TestReceiveQueueStopsGrowingWhileOthersAreLarge]
+- id: EU01
+  bug: a nearly full node gives up on eviction before it knows whether its new keys can be evicted
+  package: kv/node
+  checks: [TestEvictionSufficesUntilOtherKeysFillTheNode]
+- id: EU02
+  bug: a replica reports its memory, but not how much of it can be evicted
+  package: raft/peer
+  checks: [TestEachReportOfMemoryIsDivided]
 - id: RT01
   bug: a response that leaves a write in doubt counts as a refusal
   package: kv/router
