@@ -155,6 +155,9 @@ func (c *call) applyFrom(i int, s cells, after *states) {
 func (c *call) changedWatch(s cells) int {
 	for i, op := range c.ops {
 		key := s.at(c.cellOf(cellName(op.DB, string(op.Key))))
+		if c.confirmsRisenVersion(i, key) {
+			continue
+		}
 		cameAndWent := !key.present() && op.Since != 0 && (key.absentAt == 0 || key.absentAt > op.Since)
 		if op.Kind == kv.Require && (cameAndWent || !holds(key, kv.Op{If: kv.IfVersion, Version: op.Version})) {
 			return i

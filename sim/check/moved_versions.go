@@ -65,3 +65,12 @@ func (h *History) lastMove(key []byte, before int64) (at int64) {
 func (c *call) versionMayRise(i int) bool {
 	return c.keysMove && c.ops[i].DB != 0 && (c.keptVersions == nil || !c.keptVersions[i])
 }
+
+// confirmsRisenVersion reports whether the ith operation is a Require that has succeeded with a version that a move may have
+// raised. [History] learns that version from the read that watched the key, but the timelines of [Sequential] hold only writes.
+func (c *call) confirmsRisenVersion(i int, key cell) bool {
+	op, answer := &c.ops[i], c.result(i)
+	isConfirmed := op.Kind == kv.Require && answer != nil && answer.Code == kv.OK && answer.Version == op.Version
+	hasRisen := key.present() && key.version != 0 && op.Version > key.version
+	return isConfirmed && hasRisen && c.keptVersions == nil && c.versionMayRise(i)
+}

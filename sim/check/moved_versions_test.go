@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim/check"
 )
@@ -53,6 +54,35 @@ func TestWatchFailsOnlyAfterSwapAndMove(t *testing.T) {
 		p.Answer(0, kv.Result{Code: kv.Aborted}, kv.Result{Code: kv.Mismatch})
 		if got := h.Check(time.Minute).Verdict; got != c.want {
 			t.Errorf("%s, with a key of partition %d: got %v, want %v", c.steps, c.partition, got, c.want)
+		}
+	}
+}
+
+func TestSessionMayRequireAVersionThatAMoveHasRaised(t *testing.T) {
+	const written = 10
+	for _, c := range []struct {
+		name     string
+		keysMove bool
+		db       uint8
+		required uint64
+		passes   bool
+	}{
+		{"the written version", true, check.Databases[1], written, true},
+		{"a raised version", true, check.Databases[1], written + 1, true},
+		{"an older version", true, check.Databases[1], written - 1, false},
+		{"keys never move", false, check.Databases[1], written + 1, false},
+		{"the database is never swapped", true, 0, written + 1, false},
+	} {
+		s, key := newSequentialTest(), []byte("x")
+		s.KeysMove = c.keysMove
+		put := []kv.Op{{Kind: kv.Put, Key: key, DB: c.db, Value: []byte("v")}}
+		s.Track(put)
+		s.EntryApplied('x', raft.Entry{Stamp: written}, put, []kv.Result{{Code: kv.OK, Version: written}})
+		read := s.session().Begin('x', []kv.Op{{Kind: kv.Begin, Key: key}, {Kind: kv.Require, Key: key, DB: c.db, Version: c.required}})
+		read.Read([]kv.Result{done, {Code: kv.OK, Version: c.required}}, 0)
+		s.Finish()
+		if passes := len(s.found) == 0; passes != c.passes {
+			t.Errorf("%s: the violations are %v", c.name, s.found)
 		}
 	}
 }
