@@ -522,6 +522,10 @@
   bug: a receive queue may grow again although all queues together are at their limit
   package: kv/server/resp
   checks: [TestReceiveQueueStopsGrowingWhileOthersAreLarge]
+- id: TN01
+  bug: a new master hands over before the clients that waited for it have arrived
+  package: kv/server/resp
+  checks: [TestSimulatedMasterServesBetweenTwoFailovers]
 - id: EU01
   bug: a nearly full node gives up on eviction before it knows whether its new keys can be evicted
   package: kv/node

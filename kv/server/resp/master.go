@@ -19,6 +19,7 @@ const leaveTime = time.Second
 // commands, and because libraries that ignore +switch-master would otherwise stay for ever.
 type tenure struct {
 	epoch uint64 // the [ring.Map.MasterEpoch], which is zero below feature level 13
+	began time.Time
 	// isDrained says that the tenure ends in a planned switch, so that its clients read all their replies.
 	isDrained atomic.Bool
 }
@@ -80,7 +81,7 @@ func (s *Server) followMap(m ring.Map) {
 		s.endTenure()
 	}
 	if isMaster && (own.current == nil || own.current.epoch != m.MasterEpoch) {
-		own.current = &tenure{epoch: m.MasterEpoch}
+		own.current = &tenure{epoch: m.MasterEpoch, began: time.Now()}
 	}
 	switch {
 	case !isMaster && s.sentinel.hasConfirmed(m.MasterEpoch):
@@ -91,6 +92,10 @@ func (s *Server) followMap(m ring.Map) {
 		s.beginAdmitting()
 		own.wake()
 	case m.OutgoingMaster != 0 && own.drainedAt != m.Epoch && s.config.Directory != nil:
+		if rest := shortestTenure - time.Since(own.current.began); rest > 0 {
+			time.AfterFunc(rest, own.wake)
+			return
+		}
 		own.drainedAt = m.Epoch
 		s.handOver(m)
 		own.wake()

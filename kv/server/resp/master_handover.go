@@ -20,6 +20,9 @@ const (
 	readTime = 100 * time.Millisecond
 	// announceTime is how long after the switch a library may still be unaware of it.
 	announceTime = 3 * watchInterval
+	// shortestTenure is how long a master serves before it hands over. The clients that have waited for it can then find it and
+	// finish their commands, instead of waiting through two switches.
+	shortestTenure = 2 * announceTime
 	// stepTimeout limits each question to other nodes during a handover.
 	stepTimeout = time.Second
 )

@@ -147,6 +147,24 @@ func TestSimulatedFailoverCommandMovesMasterAndLeader(t *testing.T) {
 	})
 }
 
+func TestSimulatedMasterServesBetweenTwoFailovers(t *testing.T) {
+	runThreeNodes(t, func(t *testing.T, c *simtest.Cluster, master, second, third int) {
+		c.Strike(plan.Strike{Kind: plan.Avoid, Target: plan.On(second), For: time.Minute})
+		time.Sleep(10 * time.Second)
+		operator := dialSentinel(t, c, third).send("SENTINEL FAILOVER mymaster").expect(time.Second, "OK")
+		operator.send("SENTINEL FAILOVER mymaster")
+		time.Sleep(200 * time.Millisecond)
+		if named := masterNamedBy(t, c, second); named != third {
+			t.Fatalf("a slow client is sent to node %d, and has missed node %d", named, third)
+		}
+		dialProbe(t, c, c.StandaloneAddresses()[third-1]).send("SET k v").expect(200*time.Millisecond, "OK")
+		operator.expect(2*time.Second, "OK")
+		if named := masterNamedBy(t, c, third); named != master {
+			t.Errorf("node %d is the master, want node %d", named, master)
+		}
+	})
+}
+
 func TestSimulatedFailoverThatAnotherHasUndoneIsNotReportedAsRefused(t *testing.T) {
 	runThreeNodes(t, func(t *testing.T, c *simtest.Cluster, master, second, third int) {
 		client := dialProbe(t, c, c.StandaloneAddresses()[master-1])
