@@ -58,6 +58,8 @@ type admission struct {
 	ceilings int             // how many of these commands have a ceiling
 	asking   bool            // a SpaceRequest is outstanding
 	askedFor *waitingCommand // the command that it is for, or nil if it is for the first parked entries
+
+	heldSince time.Duration // since when this leader has been under [DiskLimits.Hold] without handing over, or zero
 }
 
 // An answeredRequest is a [SpaceRequest] with the node's answer.

@@ -44,6 +44,7 @@ const (
 	markDelayed          = "peer/delayed-for-memory"
 	markNoRoomForEntries = "peer/no-memory-for-entries"
 	markHeldByCapture    = "peer/held-by-capture"
+	markHeldByCompaction = "peer/held-by-compaction"
 	markLoadedToSend     = "peer/loaded-to-send"
 	markKeptForArchive   = "peer/kept-for-archive"
 	markLoadedToApply    = "peer/loaded-to-apply"
@@ -69,6 +70,7 @@ func Marks() []actors.Mark {
 		{Name: markBeginsDamaged, Meaning: "a replica started with corrupt or missing data"},
 		{Name: markDelayed, Meaning: "a command waited because the log or a snapshot had no memory for it"},
 		{Name: markHeldByCapture, Meaning: "a leader started a leadership transfer because commands waited for its slow snapshot"},
+		{Name: markHeldByCompaction, Meaning: "a leader started a leadership transfer because commands waited for its node to free disk space"},
 		{Name: markNoRoomForEntries, Meaning: "a follower dropped entries because it had no memory for them"},
 		{Name: markLoadedToSend, Meaning: "a message to a follower waited for entries that had left memory"},
 		{Name: markKeptForArchive, Meaning: "a snapshot replaced entries that the archive lacked, so the replica kept them"},

@@ -279,6 +279,7 @@ func (p *Peer) Flush(ctx actors.Context) {
 	defer p.containPanic(ctx)
 	p.resumeCommands(ctx)
 	p.handOverIfHeld(ctx)
+	p.handOverIfCompacting(ctx)
 	p.endOverdueCommands(ctx)
 	p.proposeTurns(ctx)
 	p.submitReads()

@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"slices"
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
@@ -11,7 +12,7 @@ import (
 // although the followers could commit without it. Such a leader hands over, but only once per capture, because the other
 // disks may be just as slow.
 const (
-	// holdPatience is for how many election timeouts a capture may delay all commands.
+	// holdPatience is for how many election timeouts a capture or a compaction may delay all commands.
 	holdPatience = 2
 	// leastHeldPieces is how many pieces a disk that is not slow writes in that time.
 	leastHeldPieces = 16
@@ -39,4 +40,30 @@ func (p *Peer) handOverIfHeld(ctx actors.Context) {
 		ctx.Mark(markHeldByCapture)
 		p.input.Transfer, c.handedOver = raft.Anyone, true
 	}
+}
+
+// handOverIfCompacting starts a leadership transfer if commands keep waiting for this node to free disk space, while the other
+// voters have space. If all nodes compact at once, another leader would gain nothing.
+func (p *Peer) handOverIfCompacting(ctx actors.Context) {
+	s, now := &p.space, ctx.Now()
+	switch {
+	case !s.limits.Hold || p.leadingTerm() == 0:
+		s.heldSince = 0
+	case s.heldSince == 0:
+		s.heldSince = now
+	case now-s.heldSince < holdPatience*p.config.Raft.ElectionTimeout || !p.waiting.has(diskSpaceGate):
+	case p.input.Transfer == raft.None && p.othersHaveSpace():
+		ctx.Mark(markHeldByCompaction)
+		p.input.Transfer, s.heldSince = raft.Anyone, now
+	}
+}
+
+// othersHaveSpace reports whether the other voters form a majority, and none of them is full or is reclaiming disk space.
+func (p *Peer) othersHaveSpace() bool {
+	limits, voters := &p.space.limits, p.status.Configuration.Voters
+	isOtherVoter := func(n actors.NodeID) bool {
+		return raft.ID(n) != p.config.Raft.ID && slices.Contains(voters, raft.ID(n))
+	}
+	isOtherDisk := func(d FullDisk) bool { return isOtherVoter(d.Node) }
+	return len(voters) > 2 && !slices.ContainsFunc(limits.Reclaiming, isOtherVoter) && !slices.ContainsFunc(limits.Full, isOtherDisk)
 }
