@@ -28,6 +28,7 @@ func planReplicas(c Cluster) []Change {
 	if len(c.Partitions) < 2 || len(c.Nodes) <= c.Map.Replicas {
 		return nil
 	}
+	c = c.withoutHopelessMoves()
 	if changes := newReplicaPlan(c).changes(); len(changes) > 0 {
 		return changes
 	}
@@ -35,6 +36,28 @@ func planReplicas(c Cluster) []Change {
 		return newReplicaPlan(reachable).changes()
 	}
 	return nil
+}
+
+// withoutHopelessMoves returns the cluster in which a partition stays where it is if it need not move, and is too large for every
+// other node. Such a move would claim its destination for good, and seem to free room that a lost replica then waits for.
+func (c Cluster) withoutHopelessMoves() Cluster {
+	c = c.clone()
+	for p := range c.Partitions {
+		partition := &c.Partitions[p]
+		isComplete := partition.Healthy && len(partition.Holders) == len(partition.Owners)
+		if !isComplete || len(partition.awaited()) == 0 {
+			continue
+		}
+		mayHaveToLeave := func(n Node) bool { return !n.Ready && slices.Contains(partition.Holders, n.ID) }
+		mayTake := func(n Node) bool {
+			isCandidate := (n.Ready || slices.Contains(partition.Owners, n.ID)) && !slices.Contains(partition.Holders, n.ID)
+			return isCandidate && n.share(partition.unevictable()) < OptionalShare*whole
+		}
+		if !slices.ContainsFunc(c.Nodes, mayHaveToLeave) && !slices.ContainsFunc(c.Nodes, mayTake) {
+			partition.Owners, partition.Pinned = partition.Holders, partition.Holders
+		}
+	}
+	return c
 }
 
 // reachable returns the cluster in which each partition stays where it is if its move cannot begin.
@@ -232,5 +255,23 @@ func (r *replicaPlan) destinationsOf(it item) []int {
 func (r *replicaPlan) allows(owners []ring.NodeID, it item, to int) bool {
 	n := r.Nodes[to]
 	isExcluded := slices.Contains(owners, n.ID) || slices.Contains(r.Partitions[it.partition].Barred, n.ID)
-	return n.Ready && !isExcluded && n.share(it.size) < r.room.ceiling && r.spread.Allows(owners, r.Nodes[it.node].ID, n.ID)
+	if isExcluded || r.blocksHealing(owners, it, to) {
+		return false
+	}
+	return n.Ready && n.share(it.size) < r.room.ceiling && r.spread.Allows(owners, r.Nodes[it.node].ID, n.ID)
+}
+
+// blocksHealing reports whether a move would make a lost replica depend on a destination without room. Any new replica of a partition
+// replaces the lost one first, so keeping a present holder instead of a new replica is not free.
+func (r *replicaPlan) blocksHealing(owners []ring.NodeID, it item, to int) bool {
+	partition := &r.Partitions[it.partition]
+	isComplete := partition.Healthy && len(partition.Holders) >= len(owners)
+	cancelsCopy := !r.holds(it.node, it.partition) && r.holds(to, it.partition)
+	if isComplete || !cancelsCopy || r.overbooked[it.node] {
+		return false
+	}
+	return slices.ContainsFunc(ring.Without(owners, partition.Holders), func(id ring.NodeID) bool {
+		node := r.at[id]
+		return r.Nodes[node].share(r.room.unevictable[node]) >= r.room.ceiling
+	})
 }
