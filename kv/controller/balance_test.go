@@ -296,3 +296,13 @@ func TestReplicasMoveBeforeTheKeysOfARuleAreSpread(t *testing.T) {
 		t.Errorf("the small node gets %v, and the rule's partition is on %v", goal.PartitionsOf(small), goal.Owners[0])
 	}
 }
+
+// Node 5 arrives in zone c. If node 1 left for it instead of node 2, zone b would have no replica until the next step.
+func TestOwnerInTheMostCrowdedZoneLeavesFirst(t *testing.T) {
+	r := round{Controller: newModelOf(t, 1, "b", "a", "a", "c", "c").controller}
+	owners := []ring.NodeID{1, 2, 3, 4, 5}
+	order := slices.SortedFunc(slices.Values([]ring.NodeID{1, 2, 4}), func(a, b ring.NodeID) int { return r.byCrowding(owners, "c", a, b) })
+	if want := []ring.NodeID{4, 2, 1}; !slices.Equal(order, want) {
+		t.Errorf("the owners leave in the order %v, want %v", order, want)
+	}
+}

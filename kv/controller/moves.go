@@ -166,7 +166,7 @@ func (r *round) beginMove(g group, incoming map[ring.NodeID]int) {
 		to = ring.Without(to, []ring.NodeID{slices.MinFunc(going, func(a, b ring.NodeID) int {
 			return cmp.Or(prefer(slices.Contains(g.broken, a), slices.Contains(g.broken, b)),
 				prefer(!slices.Contains(g.healthy, a), !slices.Contains(g.healthy, b)),
-				prefer(r.nodes[a].Zone == zone, r.nodes[b].Zone == zone))
+				r.byCrowding(to, zone, a, b))
 		})})
 	}
 	if weak := g.weakenedBy(g.owners, to); len(weak) > 0 {
@@ -181,6 +181,16 @@ func (r *round) beginMove(g group, incoming map[ring.NodeID]int) {
 		r.ledger.reserve(g.p, id)
 	}
 	r.steps.Moves = append(r.steps.Moves, ring.Move{Partition: g.p, To: to})
+}
+
+// byCrowding orders two owners that should leave. The owner in the newcomer's zone comes first, and otherwise the owner whose zone
+// holds more of the replicas, so that no step of a move spreads them worse than necessary.
+func (r *round) byCrowding(owners []ring.NodeID, newZone string, a, b ring.NodeID) int {
+	replicasIn := func(zone string) int {
+		return len(filter(owners, func(id ring.NodeID) bool { return r.nodes[id].Zone == zone }))
+	}
+	zoneA, zoneB := r.nodes[a].Zone, r.nodes[b].Zone
+	return cmp.Or(prefer(zoneA == newZone, zoneB == newZone), cmp.Compare(replicasIn(zoneB), replicasIn(zoneA)))
 }
 
 // cannotReceive returns the reason why a node cannot receive a replica of the group p now, or "" if it can.

@@ -83,7 +83,7 @@ func (r *round) assumeArrival(p int, id ring.NodeID) {
 	if len(r.m.Owners[p]) > len(r.target(p)) {
 		zone := r.nodes[id].Zone
 		r.assumeDropped(p, slices.MinFunc(r.leaving(p), func(a, b ring.NodeID) int {
-			return cmp.Or(prefer(r.nodes[a].Failing(), r.nodes[b].Failing()), prefer(r.nodes[a].Zone == zone, r.nodes[b].Zone == zone))
+			return cmp.Or(prefer(r.nodes[a].Failing(), r.nodes[b].Failing()), r.byCrowding(r.m.Owners[p], zone, a, b))
 		}))
 	}
 	if !r.needsReplica(p) {
@@ -104,11 +104,12 @@ func (r *round) assumeDropped(p int, id ring.NodeID) {
 	r.nodes[id].status.Disk.Room += w.Disk
 }
 
-// wouldWait reports whether a predicted move would lack room. A move that is exempt from [HealingShare] still has a memory limit.
+// wouldWait reports whether a predicted move would lack room. A move that is exempt from [HealingShare] still has a memory limit,
+// and an optional move stops short of that limit.
 func (r *round) wouldWait(p int, id ring.NodeID) bool {
 	size := r.ledger.partitions[p].Memory
-	exceedsLimit := r.fullness(id, size) >= 1 && !r.evictsFor(id, size) && !r.evictsInAdvance(p, id)
-	return r.withholds(p, id) || (exceedsLimit && r.lacksRoom(p, id) != "")
+	nearsLimit := r.fullness(id, size) > balance.OptionalShare && !r.evictsFor(id, size) && !r.evictsInAdvance(p, id)
+	return r.withholds(p, id) || (nearsLimit && r.lacksRoom(p, id) != "")
 }
 
 // assumeEviction returns a node to its memory limit, as far as eviction can.
