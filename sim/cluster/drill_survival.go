@@ -8,6 +8,8 @@ import (
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/server/status"
+	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
@@ -26,7 +28,8 @@ func (d *drill) losePredicted() {
 	r, chance := d.run, d.run.plan.Seed.Stream("predicted loss")
 	d.fillUnevenly(chance)
 	for !d.ended && !r.over() {
-		s := status.View{Answers: r.collectStatus(r.running())}.WithMap(r.newestMap()).Survival()
+		view := status.View{Answers: r.collectStatus(r.running())}.WithMap(r.newestMap())
+		s := view.Survival()
 		losses := s.Nodes
 		if len(s.Zones) > 1 && chance.Chance(0.5) {
 			losses = s.Zones
@@ -39,13 +42,39 @@ func (d *drill) losePredicted() {
 		for _, id := range loss.Nodes {
 			r.world.Crash(actors.NodeID(id))
 		}
-		d.expectMajorities(loss)
+		d.expectMajorities(loss, func(until time.Duration) { d.followBalancing(view, &loss, until) })
 		if !loss.Survives {
 			return
 		}
 		d.sleep(r.plan.Elastic.Grace + rebuildTime)
 		d.require(r.isRebuilt() == (loss.Healing == "complete"), check.StatusTrue,
 			"status predicted %+v, but the owners are %d and the controller reports %v", loss, r.newestMap().Owners, r.monitor.waits)
+	}
+}
+
+// followBalancing predicts the healing again if balancing changes the placement during the grace period. A prediction is for one
+// placement, and the relief of a filling node may take the room that healing would have used.
+func (d *drill) followBalancing(view status.View, loss *status.Loss, until time.Duration) {
+	r := d.run
+	hasMoved := func() bool {
+		m := r.newestMap()
+		hasDied := func(member ring.Member) bool { return slices.Contains(loss.Nodes, member.ID) && m.Dead(member) }
+		return !slices.EqualFunc(m.Owners, view.Owners, ring.SameNodes) && !slices.ContainsFunc(m.Members, hasDied)
+	}
+	for loss.Survives && r.world.Now() < until && r.waitFor(hasMoved, until-r.world.Now()) {
+		m := r.newestMap()
+		view.Owners, view.Moves, view.Balance = m.Owners, m.Moves, m.Balance
+		for id, answer := range r.collectStatus(r.running()) { // any order: the result is a map
+			isDropped := func(s message.Status) bool { return !slices.Contains(m.Holders(wire.Partition(s.Group)), id) }
+			answer.Replicas = slices.DeleteFunc(slices.Clone(answer.Replicas), isDropped) // the node may not have the new map yet
+			view.Answers[id] = answer
+		}
+		s := view.Survival()
+		for _, again := range slices.Concat(s.Nodes, s.Zones) {
+			if slices.Equal(again.Nodes, loss.Nodes) {
+				loss.Healing, loss.Withheld = again.Healing, again.Withheld
+			}
+		}
 	}
 }
 
@@ -70,8 +99,8 @@ func (d *drill) fillUnevenly(chance *sim.Stream) {
 	d.sleep(idleTime)
 }
 
-// expectMajorities checks that exactly the predicted groups have stopped.
-func (d *drill) expectMajorities(loss status.Loss) {
+// expectMajorities checks that exactly the predicted groups have stopped. It calls meanwhile while it waits for them.
+func (d *drill) expectMajorities(loss status.Loss, meanwhile func(until time.Duration)) {
 	r, works := d.run, map[int]bool{}
 	end := r.world.Now() + failoverTime
 	for p := range r.partitions() {
@@ -80,7 +109,8 @@ func (d *drill) expectMajorities(loss status.Loss) {
 	r.command(directory.Command{Kind: directory.Configure}, func() bool { return r.world.Now() < end }, func(ring.Map, *directory.Refusal) {
 		works[ring.Directory] = true
 	})
-	d.sleep(failoverTime)
+	meanwhile(end)
+	d.sleep(end - r.world.Now())
 	var stopped []int
 	for p := range r.partitions() {
 		if !works[p] {
