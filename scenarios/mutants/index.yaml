@@ -522,6 +522,26 @@
   bug: a receive queue may grow again although all queues together are at their limit
   package: kv/server/resp
   checks: [TestReceiveQueueStopsGrowingWhileOthersAreLarge]
+- id: HM01
+  bug: a move that can never begin keeps a lost replica off an empty node
+  package: kv/internal/balance
+  checks: [TestLostReplicaTakesTheDestinationOfAHopelessMove]
+- id: HM02
+  bug: balancing cancels the only copy that can replace a lost replica
+  package: kv/internal/balance
+  checks: [TestReliefKeepsTheDestinationThatHealingNeeds]
+- id: HM03
+  bug: the prediction of healing lets an optional move fill a node
+  package: kv/controller
+  checks: [TestPredictionKnowsTheLimitOfOptionalMoves]
+- id: HM04
+  bug: a move in two steps first drops the only replica of a zone
+  package: kv/controller
+  checks: [TestOwnerInTheMostCrowdedZoneLeavesFirst]
+- id: HM05
+  bug: a leader keeps its role while its slow compaction holds up all writes
+  package: raft/peer
+  checks: [TestLeaderHandsOverIfItsCompactionHoldsUpWrites]
 - id: TN01
   bug: a new master hands over before the clients that waited for it have arrived
   package: kv/server/resp
