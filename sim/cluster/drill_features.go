@@ -250,9 +250,9 @@ func (r *run) checkWaitersInOrder() {
 		r.waitFor(l.join(), healLimit)
 	}
 	r.waitForAnswers() // a first attempt whose answer is late adds a log entry, even after its waiter was parked
-	entries := consensus.Committed(g)
+	entries, comparison := consensus.Committed(g), r.countComparison(g)
 	r.world.RunUntil(r.over, idleTime)
-	if added := int(consensus.Committed(g)-entries) - *probes; added > 0 {
+	if added := int(consensus.Committed(g)-entries) - *probes - *comparison; added > 0 {
 		fail(check.WaitingIsFree, "%d entries were committed during %v in which clients were only waiting", added, idleTime)
 	}
 	for i := range 2 * lineLength {

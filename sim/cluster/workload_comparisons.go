@@ -36,6 +36,20 @@ func (r *run) requestComparison(partition int, after raft.Index) {
 	}
 }
 
+// countComparison starts watching for the next entry that begins a comparison of a group, and counts only that entry. A comparison
+// that a fault has left incomplete is repeated a minute or more later, when the group may be idle.
+func (r *run) countComparison(g check.Group) *int {
+	count, committed := new(int), r.monitor.consensus.Committed(g)
+	r.world.Observe(sim.KindsOf(sim.Shown), func(e *sim.Event) {
+		m, is := e.Message.(Applied)
+		isNew := is && check.Group(m.Group) == g && int(m.Entry.Index) > committed
+		if machine, compares := r.monitor.newest[g].(peer.Comparing); isNew && compares && machine.BeginsComparison(m.Entry.Data) {
+			*count = 1
+		}
+	})
+	return count
+}
+
 // A comparisonID names one comparison of a group.
 type comparisonID struct {
 	group check.Group
