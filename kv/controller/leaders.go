@@ -80,7 +80,7 @@ func (r *round) awaitTransfer(g group) bool {
 		if directory.FollowsMaster(r.m, g.p) { // every second affects clients, so the first retries come sooner
 			pause = min(pause, r.config.Stable/2<<min(n.failedTransfers, failedTransferPause))
 		}
-		n.failedTransfers, n.noLeadersUntil = n.failedTransfers+1, r.now+pause
+		n.failedTransfers, n.noLeadersUntil = n.failedTransfers+1, max(n.noLeadersUntil, r.now+pause)
 		r.ctx.Log().Warn("a node did not take over leadership; pausing transfers to it", "member", n.ID, "group", ring.GroupName(g.p), "for", pause)
 	}
 	delete(r.transfers, g.p)

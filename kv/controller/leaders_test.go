@@ -92,6 +92,19 @@ func TestTransfersToMasterBackOff(t *testing.T) {
 	w.wantRoles(1, 2, 6)
 }
 
+func TestSecondFailedTransferDoesNotShortenThePause(t *testing.T) {
+	w := newSmallModel(t)
+	w.order(directory.Lead, 2)
+	w.run(time.Minute)
+	w.unelectable, w.transfers = 2, 0
+	w.order(directory.Avoid, 1, 3)
+	w.run(time.Second)
+	w.wantRoles(2, 2, 1) // the transfer of the directory group is under way
+	w.groups[0].Leader = 3
+	w.run(30 * time.Second)
+	w.wantRoles(3, 2, 2)
+}
+
 func TestAvoidedNodeLeadsOnlyIfNoOtherCan(t *testing.T) {
 	w := newSmallModel(t)
 	w.order(directory.Avoid, 1, 2)

@@ -542,6 +542,10 @@
   bug: a leader keeps its role while its slow compaction holds up all writes
   package: raft/peer
   checks: [TestLeaderHandsOverIfItsCompactionHoldsUpWrites]
+- id: HM06
+  bug: a second failed transfer shortens the pause for its node
+  package: kv/controller
+  checks: [TestSecondFailedTransferDoesNotShortenThePause]
 - id: TN01
   bug: a new master hands over before the clients that waited for it have arrived
   package: kv/server/resp
