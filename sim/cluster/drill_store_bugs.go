@@ -65,7 +65,11 @@ func (d *drill) damageMemory() {
 	if chance.Chance(0.5) {
 		d.compareWithoutMajority(victim, sound)
 	}
-	r.checkConvergence()
+	// Replicas that have returned may complete the last comparison, and a quarantined replica does not catch up.
+	isSettled := func() bool { return d.stopped(victim) || r.monitor.consensus.Converged(d.group()) == nil }
+	if !d.require(r.eventually(healLimit+r.extraTime(), isSettled), check.Convergence, "the replicas have not caught up") {
+		return
+	}
 	r.world.Send(peerOf(victim, d.partition), journal.Compact{}) // the damage reaches the disk
 	d.sleep(promptly)
 
