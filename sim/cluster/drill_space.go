@@ -11,6 +11,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/message"
+	"github.com/understudy-kv/understudy/raft/peer"
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
@@ -109,6 +110,16 @@ func (r *run) makeSpace(copies, keys, keyBytes int) {
 	if enlarged {
 		r.world.RunUntil(r.over, time.Second)
 	}
+}
+
+// stateBytes returns the total size of the partitions' next snapshots.
+func (r *run) stateBytes() (sum int) {
+	for p := range r.partitions() {
+		if machine, isStored := r.monitor.newest[groupAt(p)].(peer.Stored); isStored {
+			sum += machine.SnapshotBytes()
+		}
+	}
+	return sum
 }
 
 func (r *run) running() []actors.NodeID {
