@@ -133,8 +133,8 @@ type Message struct {
 	Paused bool
 	// SnapshotKiB, in OfferSnapshot, is the approximate length of the snapshot. The sender's caller may set it.
 	SnapshotKiB uint32
-	// Needed, in OfferSnapshot, means that the group has stopped committing entries, and that To is a voter. The sender's
-	// caller may set it.
+	// Needed, in AppendEntries and OfferSnapshot, means that the group has stopped committing entries, and that To is a
+	// voter. The sender's caller may set it.
 	Needed bool
 	// Clock is the group's time in a Heartbeat, and the sender's [Clock] reading in GrantVote and AcceptHeartbeat. Zero
 	// means that it is not reported.

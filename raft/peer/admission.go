@@ -234,10 +234,11 @@ func (p *Peer) admitEntries(ctx actors.Context, from actors.Ref, m raft.Message)
 // purposeOfEntries returns the purpose under which a follower requests the space for its leader's entries.
 func (p *Peer) purposeOfEntries(now time.Duration, m *raft.Message) Purpose {
 	committed := m.Commit > m.Index // the group has continued without this replica
+	mayBeNeeded := !committed || m.Needed
 	grows := slices.ContainsFunc(m.Entries, p.grows)
 	awaitsOthers := grows && len(p.status.Configuration.Voters) > 2 && now-p.startedAt < restartGrace
 	switch {
-	case p.space.dropped && !committed && !awaitsOthers: // the group may be unable to continue without them
+	case p.space.dropped && mayBeNeeded && !awaitsOthers: // the group may be unable to continue without them
 		return Essential
 	case p.members().FallsBehind() && slices.ContainsFunc(m.Entries, p.doesMoreThanDelete):
 		return Dispensable

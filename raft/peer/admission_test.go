@@ -315,6 +315,28 @@ func TestFollowerLeavesItsLastSpaceToWhatItsGroupNeeds(t *testing.T) {
 	}
 }
 
+func TestFollowerExceedsItsRoomForCommittedEntriesOnlyIfItIsNeeded(t *testing.T) {
+	for isNeeded, want := range map[bool]peer.Purpose{false: peer.Backlog, true: peer.Essential} {
+		s := startWith(t, raft.State{}, func(c *peer.Config) { c.Machine = &classifyingTape{} }, 1, 2, 3)
+		s.follow(1)
+		s.turn(post{node, peer.DiskLimits{Share: 1, Hold: true}})
+		entries := []raft.Entry{word(2, 1, "pop")}
+		m := raft.Message{Kind: raft.AppendEntries, Term: 1, Index: 1, LogTerm: 1, Commit: 2, Entries: entries, Needed: isNeeded}
+		s.turn(from(2, m))
+		s.turn(post{node, peer.SpaceAnswer{}})
+		s.turn(from(2, m))
+		var got []peer.Purpose
+		for _, sent := range s.take() {
+			if q, is := sent.Message.(peer.SpaceRequest); is {
+				got = append(got, q.For)
+			}
+		}
+		if len(got) != 2 || got[0] != peer.Backlog || got[1] != want {
+			t.Errorf("needed %v: it requested space for %v, want %v and then %v", isNeeded, got, peer.Backlog, want)
+		}
+	}
+}
+
 func TestGrantsGrowUntilCommandFits(t *testing.T) {
 	s := startWith(t, raft.State{}, func(c *peer.Config) { c.Machine = &cappedTape{needs: 2000} }, 1)
 	s.elect()

@@ -104,6 +104,8 @@ func (p *Peer) send(ctx actors.Context, messages []raft.Message) {
 func (p *Peer) transmit(ctx actors.Context, m *raft.Message) {
 	if m.Kind == raft.OfferSnapshot {
 		m.SnapshotKiB = uint32(p.snapshots.newestBytes >> 10)
+	}
+	if m.Kind == raft.OfferSnapshot || len(m.Entries) > 0 {
 		m.Needed = p.hasStoppedCommitting() && slices.Contains(p.status.Configuration.Voters, m.To)
 	}
 	if p.holdBack(ctx, m) {

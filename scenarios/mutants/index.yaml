@@ -514,6 +514,10 @@
   bug: a fetch spares the reserve although deletions wait for it
   package: raft/snapshot
   checks: [TestNeededFetchMayKeepHalfOfTheReserve]
+- id: DV05
+  bug: a full follower drops the committed entries that it lacks, although its group cannot continue without it
+  package: raft/peer
+  checks: [TestFollowerExceedsItsRoomForCommittedEntriesOnlyIfItIsNeeded]
 - id: KQ01
   bug: garbage does not make way for the receive queues that the kernel has enlarged
   package: kv/server/resp
