@@ -56,13 +56,18 @@ func (d *drill) losePredicted() {
 // placement, and the relief of a filling node may take the room that healing would have used.
 func (d *drill) followBalancing(view status.View, loss *status.Loss, until time.Duration) {
 	r := d.run
-	hasMoved := func() bool {
-		m := r.newestMap()
-		hasDied := func(member ring.Member) bool { return slices.Contains(loss.Nodes, member.ID) && m.Dead(member) }
-		return !slices.EqualFunc(m.Owners, view.Owners, ring.SameNodes) && !slices.ContainsFunc(m.Members, hasDied)
-	}
-	for loss.Survives && r.world.Now() < until && r.waitFor(hasMoved, until-r.world.Now()) {
-		m := r.newestMap()
+	m := r.newestMap()
+	hasDied := func(member ring.Member) bool { return slices.Contains(loss.Nodes, member.ID) && m.Dead(member) }
+	isOutdated := func() bool { return r.newestMap().Epoch != m.Epoch }
+	// The map that records the death is the last one to count, because its moves were chosen before the death.
+	for loss.Survives && !slices.ContainsFunc(m.Members, hasDied) {
+		if !r.waitFor(isOutdated, max(until-r.world.Now(), 0)) || r.over() {
+			return
+		}
+		m = r.newestMap()
+		if len(m.Moves) == 0 && slices.EqualFunc(m.Owners, view.Owners, ring.SameNodes) {
+			continue
+		}
 		view.Owners, view.Moves, view.Balance = m.Owners, m.Moves, m.Balance
 		for id, answer := range r.collectStatus(r.running()) { // any order: the result is a map
 			isDropped := func(s message.Status) bool { return !slices.Contains(m.Holders(wire.Partition(s.Group)), id) }
