@@ -1,6 +1,7 @@
 package peer_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -138,6 +139,28 @@ func TestOfferSaysWhetherTheGroupHasStoppedCommitting(t *testing.T) {
 		}
 		if offer := lastOfferAfter(step.wait); offer.To != 3 || offer.Needed != step.wantIsNeeded {
 			t.Errorf("%s: the last offer is %v, and says that its receiver is needed: %v", step.name, offer, offer.Needed)
+		}
+	}
+}
+
+func TestEntriesSayWhetherTheGroupHasStoppedCommitting(t *testing.T) {
+	for wait, wantIsNeeded := range map[time.Duration]bool{time.Second: false, 3 * time.Second: true} {
+		s := leadWithLaggingVoter(t)
+		// Both followers answer heartbeats, and neither stores the first write.
+		for left := wait; left > 0; left -= heartbeat {
+			s.pass(heartbeat)
+			for _, m := range messages(s.take()) {
+				if m.Kind == raft.Heartbeat {
+					s.turn(from(m.To, obedience(m)))
+				}
+			}
+		}
+		s.turn(command(2, "delete"))
+		s.saved()
+		sent := messages(s.take())
+		at := slices.IndexFunc(sent, func(m raft.Message) bool { return m.To == 3 && len(m.Entries) > 0 })
+		if at < 0 || sent[at].Needed != wantIsNeeded {
+			t.Errorf("after %v without a commit, it sent %v, want entries for voter 3 with Needed = %v", wait, sent, wantIsNeeded)
 		}
 	}
 }

@@ -518,6 +518,10 @@
   bug: a full follower drops the committed entries that it lacks, although its group cannot continue without it
   package: raft/peer
   checks: [TestFollowerExceedsItsRoomForCommittedEntriesOnlyIfItIsNeeded]
+- id: DV06
+  bug: a leader that commits nothing does not mark its entries as needed
+  package: raft/peer
+  checks: [TestEntriesSayWhetherTheGroupHasStoppedCommitting]
 - id: KQ01
   bug: garbage does not make way for the receive queues that the kernel has enlarged
   package: kv/server/resp
