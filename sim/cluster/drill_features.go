@@ -121,7 +121,7 @@ func (r *run) checkMemoryLimit() {
 	}
 	r.liftMemoryLimits(false)
 	r.clearStores(check.MemoryLimited)
-	r.makeSpace(snapshotCopies, 1, limit+r.stateBytes()) // short commands create the value, and sessions still hold replies
+	r.makeSpace(snapshotCopies, 1, limit+r.replyBytes()) // short commands create the value, and sessions still hold replies
 	for p := range r.partitions() {
 		key := r.keyIn(p)
 		grow := kv.Op{Kind: kv.Append, Key: key}

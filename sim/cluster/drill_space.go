@@ -112,11 +112,11 @@ func (r *run) makeSpace(copies, keys, keyBytes int) {
 	}
 }
 
-// stateBytes returns the total size of the partitions' next snapshots.
-func (r *run) stateBytes() (sum int) {
+// replyBytes returns the total size of the replies that the partitions' sessions remember.
+func (r *run) replyBytes() (sum int) {
 	for p := range r.partitions() {
-		if machine, isStored := r.monitor.newest[groupAt(p)].(peer.Stored); isStored {
-			sum += machine.SnapshotBytes()
+		if machine, isCapped := r.monitor.newest[groupAt(p)].(peer.Capped); isCapped {
+			sum += machine.ReplyBytes()
 		}
 	}
 	return sum
