@@ -426,10 +426,13 @@ func (c *Consensus) NewestTerm(id Group) (t raft.Term) {
 
 // Converged returns nil if every member of the group has applied all committed entries, and otherwise an error that
 // names a lagging member. Members whose disk was wiped are ignored.
-func (c *Consensus) Converged(id Group) error {
+func (c *Consensus) Converged(id Group) error { return c.ConvergedExcept(id) }
+
+// ConvergedExcept is like [Consensus.Converged], but also ignores the exempt members.
+func (c *Consensus) ConvergedExcept(id Group, exempt ...Node) error {
 	g := c.groups[id]
 	for _, n := range c.Configuration(id).Members() {
-		if c.wiped[n] {
+		if c.wiped[n] || slices.Contains(exempt, n) {
 			continue
 		}
 		if applied := g.image(n).applied; int(applied) != len(g.committed) {

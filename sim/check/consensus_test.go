@@ -532,7 +532,13 @@ func TestConverged(t *testing.T) {
 	if lag := s.Lag(1); lag != 1 {
 		t.Errorf("Lag is %d", lag)
 	}
+	if err := s.ConvergedExcept(1, 2); err == nil || !strings.Contains(err.Error(), "node 3 has applied") {
+		t.Errorf("without node 2: %v", err)
+	}
 	s.Applied(1, 2, entry(1, 5, "a"), 1)
+	if err := s.ConvergedExcept(1, 3); err != nil {
+		t.Errorf("without node 3: %v", err)
+	}
 	s.sync(3, vote(5, 0), entry(1, 5, "a"))
 	s.Applied(1, 3, entry(1, 5, "a"), 1)
 	if err := s.Converged(1); err != nil || s.Lag(1) != 0 {

@@ -104,11 +104,14 @@ func (r *run) keyIn(partition int) []byte {
 }
 
 // checkConvergence waits until all replicas have the same state.
-func (r *run) checkConvergence() {
+func (r *run) checkConvergence() { r.requireOfAllGroups(r.monitor.consensus.Converged) }
+
+// requireOfAllGroups waits until no group has a lagging replica, and otherwise fails the run.
+func (r *run) requireOfAllGroups(laggard func(check.Group) error) {
 	var lagging error
 	converged := func() bool {
 		for p := range r.groups() {
-			if lagging = r.monitor.consensus.Converged(groupAt(p)); lagging != nil {
+			if lagging = laggard(groupAt(p)); lagging != nil {
 				return false
 			}
 		}

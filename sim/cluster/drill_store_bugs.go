@@ -66,10 +66,12 @@ func (d *drill) damageMemory() {
 		d.compareWithoutMajority(victim, sound)
 	}
 	// Replicas that have returned may complete the last comparison, and a quarantined replica does not catch up.
-	isSettled := func() bool { return d.stopped(victim) || r.monitor.consensus.Converged(d.group()) == nil }
-	if !d.require(r.eventually(healLimit+r.extraTime(), isSettled), check.Convergence, "the replicas have not caught up") {
-		return
-	}
+	r.requireOfAllGroups(func(group check.Group) error {
+		if group == d.group() && d.stopped(victim) {
+			return r.monitor.consensus.ConvergedExcept(group, check.Node(victim))
+		}
+		return r.monitor.consensus.Converged(group)
+	})
 	r.world.Send(peerOf(victim, d.partition), journal.Compact{}) // the damage reaches the disk
 	d.sleep(promptly)
 
