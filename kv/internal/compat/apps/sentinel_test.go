@@ -26,6 +26,9 @@ type sentinelClient struct {
 	list         sentinelList
 	// alsoAtStandalonePort adds a run in which the standalone ports are the Sentinels.
 	alsoAtStandalonePort bool
+	// faultBetweenJobs says that the client loses a job that its worker is just taking, as it does on Redis. Its driver
+	// sleeps after each step, and the fault must begin during that sleep.
+	faultBetweenJobs bool
 }
 
 // A sentinelList says which Sentinels a client is given, and in which order.
@@ -58,7 +61,7 @@ var (
 
 var sentinelClients = []sentinelClient{
 	{name: "redis-py", command: inPython, timeout: 4 * time.Second, alsoAtStandalonePort: true},
-	{name: "celery", command: inPython, timeout: 3 * time.Second},
+	{name: "celery", command: inPython, timeout: 3 * time.Second, faultBetweenJobs: true},
 	{name: "go-redis", command: inGo, timeout: 2 * time.Second, list: masterOnly, alsoAtStandalonePort: true},
 	{name: "go-redis-subscriber", command: inGo, timeout: 4 * time.Second, list: masterOnly},
 	{name: "rueidis", command: inGo, timeout: 4 * time.Second},
@@ -68,7 +71,7 @@ var sentinelClients = []sentinelClient{
 	{name: "redis-rb", command: inRuby, timeout: 4 * time.Second},
 	{name: "sidekiq", command: inRuby, timeout: 4 * time.Second},
 	{name: "predis", command: []string{"php", "drivers/sentinel.php"}, timeout: 4 * time.Second, withoutLogin: true},
-	{name: "gitea", command: inPython, timeout: 2 * time.Second, list: masterOnly, withoutLogin: true},
+	{name: "gitea", command: inPython, timeout: 2 * time.Second, list: masterOnly, withoutLogin: true, faultBetweenJobs: true},
 	{name: "haproxy-role", command: inPython, timeout: 4 * time.Second, withoutLogin: true},
 	{name: "haproxy-sentinels", command: inPython, timeout: 4 * time.Second, withoutLogin: true},
 }
@@ -234,7 +237,14 @@ func disturb(t *testing.T, c sentinelClient, f fault, servers string) outcome {
 
 	w.await(0, nil) // the fault follows an acknowledgment immediately
 	w.pause = 0
-	f.inject(d.hosts[master])
+	if c.faultBetweenJobs { // on a busy machine, the injection takes longer than the driver sleeps
+		check(t, driver.cmd.Process.Signal(syscall.SIGSTOP))
+		f.inject(d.hosts[master])
+		w.last = time.Now()
+		check(t, driver.cmd.Process.Signal(syscall.SIGCONT))
+	} else {
+		f.inject(d.hosts[master])
+	}
 	// In six seconds, both kinds of servers have noticed the fault. The client must then keep being served.
 	if giveUp := time.After(maxFaultTime); w.await(6*time.Second, giveUp) {
 		w.await(2*time.Second, giveUp)
