@@ -186,7 +186,24 @@ func (l *lane) openWrites(pool keyPool, key int) int {
 // replacement needs two unused databases, so this family is not replaced merely because it is busy.
 func (l *lane) databasesAreFree() bool {
 	pool := l.keys.families.databases
-	return pool.slots[0].generation < len(check.PrivateDatabases)-1 && l.openWrites(pool, 0) <= maxOverlap
+	return pool.slots[0].generation < privatePairs(l.plan)-1 && l.openWrites(pool, 0) <= maxOverlap
+}
+
+// privatePairs returns how many of the [check.PrivateDatabases] no other workload of a plan writes to.
+func privatePairs(p *plan.Plan) int {
+	firstTaken := uint8(jobsDB)
+	switch {
+	case p.Work.Tracking > 0:
+		firstTaken = firstCachedDB
+	case p.Work.Publishing > 0:
+		firstTaken = counterDB
+	case p.Work.Evicting > 0:
+		firstTaken = firstEvictedDB
+	case p.Limits.Memory+p.Volume() > 0:
+		firstTaken = ballastDB
+	}
+	isTaken := func(pair [2]uint8) bool { return pair[1] >= firstTaken }
+	return len(slices.DeleteFunc(slices.Clone(check.PrivateDatabases), isTaken))
 }
 
 // drawOnFamily generates an operation on the family of the pipeline.

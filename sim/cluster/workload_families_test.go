@@ -37,3 +37,21 @@ func TestReorderedPipelinesAreFound(t *testing.T) {
 	}
 	t.Error("no reordering was found in 10 seeds")
 }
+
+func TestFamiliesAvoidTheDatabasesOfOtherWorkloads(t *testing.T) {
+	for _, c := range []struct {
+		name   string
+		plan   plan.Plan
+		lastDB uint8
+	}{
+		{"alone", plan.Plan{}, 13},
+		{"beside tracking and publishing", plan.Plan{Work: plan.Work{Tracking: 0.1, Publishing: 0.1}}, 7},
+		{"beside publishing", plan.Plan{Work: plan.Work{Publishing: 0.1}}, 9},
+		{"beside eviction", plan.Plan{Work: plan.Work{Evicting: 0.1}}, 9},
+		{"beside ballast", plan.Plan{Limits: plan.Limits{Memory: 1 << 20}}, 11},
+	} {
+		if got := check.PrivateDatabases[privatePairs(&c.plan)-1][1]; got != c.lastDB {
+			t.Errorf("%s: the last database of a family is %d, want %d", c.name, got, c.lastDB)
+		}
+	}
+}
