@@ -20,6 +20,8 @@ type ledger struct {
 	partitions []balance.Weight
 	// used is each node's memory use once all moves to it are complete. Outgoing replicas count until they are gone.
 	used map[ring.NodeID]uint64
+	// surplus is the part of used that holds replicas which have already moved away. The node is about to delete them.
+	surplus map[ring.NodeID]uint64
 	// counted holds the replicas that used includes, and evictable is the part of used that eviction can free.
 	counted   map[balance.Replica]bool
 	evictable map[ring.NodeID]uint64
@@ -50,6 +52,7 @@ func (r *round) newLedger() ledger {
 		used:       map[ring.NodeID]uint64{}, arriving: map[ring.NodeID]uint64{},
 		largest: map[ring.NodeID]uint64{}, evicts: balance.Evicts(r.m, r.statusOf),
 		counted: map[balance.Replica]bool{}, evictable: map[ring.NodeID]uint64{}, stored: map[ring.NodeID]uint64{},
+		surplus: map[ring.NodeID]uint64{},
 	}
 	for _, member := range r.m.Members {
 		s := r.nodes[member.ID].status
@@ -68,6 +71,11 @@ func (r *round) newLedger() ledger {
 	}
 	for _, member := range r.m.Members {
 		l.stored[member.ID] += l.largest[member.ID]
+		for p := range l.partitions {
+			if replica := (balance.Replica{Partition: p, Node: member.ID}); !l.counted[replica] {
+				l.surplus[member.ID] += replicas[replica].Memory
+			}
+		}
 	}
 	for p := range l.partitions {
 		for _, id := range r.m.Holders(p) {
@@ -217,9 +225,16 @@ func (r *round) needsReplica(p int) bool {
 }
 
 // mustMove reports whether a new replica of partition p is worth filling a node to the given share of its
-// memory limit: the partition needs a replica, or the replica that it replaces is on a fuller node.
+// memory limit: the partition needs a replica, or the replica that it replaces is on a node that stays fuller.
 func (r *round) mustMove(p int, fullness float64) bool {
-	return r.needsReplica(p) || slices.ContainsFunc(r.leaving(p), func(id ring.NodeID) bool { return r.fullness(id, 0) > fullness })
+	staysFuller := func(id ring.NodeID) bool {
+		lasting := r.fullness(id, 0)
+		if limit := r.statusOf(id).MaxMemory; limit > 0 {
+			lasting -= float64(r.ledger.surplus[id]) / float64(limit)
+		}
+		return lasting > fullness
+	}
+	return r.needsReplica(p) || slices.ContainsFunc(r.leaving(p), staysFuller)
 }
 
 // mayOverfill reports whether a new replica of partition p is worth making a node full. A full node stops writes, so the

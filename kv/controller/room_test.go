@@ -10,6 +10,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/eviction"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -62,6 +63,42 @@ func TestMovesWaitForRoom(t *testing.T) {
 			w.run(grace)
 			if len(w.waits) > 0 {
 				t.Errorf("with a higher limit: %v", w.waits)
+			}
+		})
+	}
+}
+
+func TestReplicasThatHaveLeftDoNotMakeANodeFuller(t *testing.T) {
+	const size, newcomer = 1 << 20, 5
+	for _, c := range []struct {
+		name      string
+		isSurplus bool
+		want      int
+	}{
+		{"other nodes are full", false, 14},
+		{"they only have yet to delete a replica", true, 13},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			w := newModel(t, "", "", "", "")
+			w.setSizes(new(uint64(size)), map[ring.NodeID]uint64{1: 60 * size, 2: 60 * size, 3: 60 * size, 4: 60 * size, newcomer: 15 * size})
+			withSizes := w.alter
+			w.alter = func(s *wire.NodeStatus) {
+				withSizes(s)
+				if s.ID == newcomer {
+					return
+				}
+				if !c.isSurplus {
+					s.MaxMemory = s.DataBytes() + 1
+					return
+				}
+				gone := slices.IndexFunc(w.m.Owners, func(owners []ring.NodeID) bool { return !slices.Contains(owners, ring.NodeID(s.ID)) })
+				left := message.Status{Group: wire.Group(gone), Summary: message.Summary{MemoryBytes: s.MaxMemory - s.DataBytes() - 1}}
+				s.Replicas = append(s.Replicas, left)
+			}
+			w.join("")
+			w.run(3 * grace)
+			if holds := len(w.m.PartitionsOf(newcomer)); holds != c.want {
+				t.Errorf("the new node holds %d partitions in a limit of 15, want %d", holds, c.want)
 			}
 		})
 	}

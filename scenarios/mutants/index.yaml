@@ -554,6 +554,10 @@
   bug: a second failed transfer shortens the pause for its node
   package: kv/controller
   checks: [TestSecondFailedTransferDoesNotShortenThePause]
+- id: HM07
+  bug: a move fills its destination to relieve a node that only has yet to delete a replica
+  package: kv/controller
+  checks: [TestReplicasThatHaveLeftDoNotMakeANodeFuller]
 - id: TN01
   bug: a new master hands over before the clients that waited for it have arrived
   package: kv/server/resp
