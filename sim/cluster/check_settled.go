@@ -83,10 +83,10 @@ func (r *run) addMissingServer() {
 }
 
 // lacksLevel reports whether a partition has not been raised to the newest level. A dead member excuses that,
-// unless the plan or a change of the partition count needs the level.
+// unless the plan, a change of the partition count or a prefix rule needs the level.
 func (r *run) lacksLevel() bool {
 	m := r.newestMap()
-	isRequired := r.plan.NeedsTypes() || m.Resizing() || !slices.ContainsFunc(m.Members, m.Dead)
+	isRequired := r.plan.NeedsTypes() || m.Resizing() || m.Rules.Len() > 0 || !slices.ContainsFunc(m.Members, m.Dead)
 	return isRequired && !r.allPartitionsHave(r.newestLevel())
 }
 
