@@ -132,6 +132,9 @@ func (r *run) watchService() {
 	if len(r.absent) == 0 || len(r.lanes) == 0 { // the program that uses a live cluster checks its own clients
 		return
 	}
+	if r.monitor.healed && r.linksStall() {
+		r.endOutliers()
+	}
 	period := &servicePeriod{from: r.world.Now(), steady: r.steadyLimit(), belowLevel: r.elastic() && !r.allPartitionsHave(kv.Level)}
 	r.service.period = period
 	r.confineClients()
@@ -148,6 +151,13 @@ func (r *run) watchService() {
 	} else {
 		r.world.After(serviceLimit, poll)
 	}
+}
+
+// linksStall reports whether a late packet holds up all later packets for an election timeout, on average. That keeps
+// cutting every link, so there is no healthy majority.
+func (r *run) linksStall() bool {
+	n := r.plan.Network
+	return n.Tail > 0 && n.Lanes > 0 && tailLatencies*n.Latency >= noticedCutTime
 }
 
 // confineClients lets a third of the clients reach only the core, which is all that the guarantee asks of them. Their
