@@ -73,12 +73,13 @@ func (r *run) watchBalancing() {
 	})
 }
 
-// callsForNewPlan reports whether the members or the balance have changed.
+// callsForNewPlan reports whether the members, the number of groups or the balance have changed.
 func callsForNewPlan(c MapChange) bool {
 	isSame := func(a, b ring.Member) bool { return Condition(c.Before, a) == Condition(c.After, b) }
 	before, after := c.Before.Balance, c.After.Balance
 	keepsBalance := before.Mode == after.Mode && slices.Equal(before.Exceptions, after.Exceptions)
-	return !keepsBalance || !slices.EqualFunc(c.Before.Members, c.After.Members, isSame)
+	keepsGroups := len(c.Before.Owners) == len(c.After.Owners)
+	return !keepsBalance || !keepsGroups || !slices.EqualFunc(c.Before.Members, c.After.Members, isSame)
 }
 
 // A choice makes a node an owner or the leader of a partition.
