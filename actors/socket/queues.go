@@ -49,9 +49,9 @@ func RoundTrip(c net.Conn) (shortest time.Duration) {
 	return shortest
 }
 
-// IsReceiveQueueFull reports whether the receive queue is known to be near its limit, so that the peer has had to stop.
+// IsReceiveQueueFull reports whether the receive queue is known to be near its limit, and the peer has had to stop.
 func IsReceiveQueueFull(c net.Conn) (full bool) {
-	control(plainConn(c), func(fd uintptr) { full = receivedBytes(fd) > receiveLimit(fd)/4*3 })
+	control(plainConn(c), func(fd uintptr) { full = receivedBytes(fd) > receiveLimit(fd)/4*3 && !offersWindow(fd) })
 	return full
 }
 

@@ -33,6 +33,9 @@ func receivedBytes(fd uintptr) int {
 	return max(bytes, 0)
 }
 
+// offersWindow reports whether the peer is known to be allowed to send more. Kernels before Linux 6.2 do not report that.
+func offersWindow(fd uintptr) bool { return tcpInfo(fd).Rcv_wnd > 0 }
+
 func limitReceiving(fd uintptr, bytes int) {
 	_ = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_RCVBUF, min(bytes, math.MaxInt32)/2) // the kernel doubles it
 }

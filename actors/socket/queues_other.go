@@ -14,6 +14,8 @@ func roundTrip(uintptr) time.Duration { return 0 }
 
 func receivedBytes(uintptr) int { return 0 }
 
+func offersWindow(uintptr) bool { return false }
+
 func limitReceiving(uintptr, int) {}
 
 func holdReceiving(uintptr) {}

@@ -530,6 +530,14 @@
   bug: a receive queue may grow again although all queues together are at their limit
   package: kv/server/resp
   checks: [TestReceiveQueueStopsGrowingWhileOthersAreLarge]
+- id: KQ03
+  bug: a receive queue is shrunk while its peer may still send
+  package: actors/socket
+  checks: [TestPeerOfAFullReceiveQueueCannotSend]
+- id: KQ04
+  bug: a receive queue keeps its fixed size while its reader waits, and drops the last packets
+  package: kv/server/resp
+  checks: [TestReceiveQueueIsNotFixedWhileItsReaderWaits]
 - id: HM01
   bug: a move that can never begin keeps a lost replica off an empty node
   package: kv/internal/balance

@@ -109,13 +109,28 @@ func (c *conn) closeReceiveQueue() {
 	}
 }
 
+// isHeld reports whether a queue that has had the usual size is now limited.
+func (q *receiveQueue) isHeld() bool { return q.isUsual && q.limit != 0 }
+
 // pauseReading is called before the reader waits for the node.
-func (c *conn) pauseReading() { c.server.memory.sockets.waitingReaders.Add(1) }
+//
+// The kernel may offer a slightly larger window than the queue holds. A fixed queue would drop the last packets throughout the
+// wait, and the client would then back off for so long that it counts as slow. So the kernel may resize the queue meanwhile.
+// Without reads, it only makes room for the window that it has offered.
+func (c *conn) pauseReading() {
+	c.server.memory.sockets.waitingReaders.Add(1)
+	if c.receiving.isHeld() {
+		socket.ReleaseReceiving(c.socket)
+	}
+}
 
 // resumeReading is called when that wait has ended. If the client has filled its receive queue meanwhile, and so may other
 // clients, the queue is limited.
 func (c *conn) resumeReading() {
 	s := c.server
+	if c.receiving.isHeld() {
+		socket.HoldReceiving(c.socket)
+	}
 	waiting := int(s.memory.sockets.waitingReaders.Add(-1)) + 1
 	bytes := max(s.partOfSockets(waiting), socket.MinReceiveBytes)
 	isLower := c.receiving.limit == 0 || bytes < c.receiving.limit

@@ -123,6 +123,30 @@ func TestReceiveQueueStopsGrowingWhileOthersAreLarge(t *testing.T) {
 	}
 }
 
+// A fixed queue drops what exceeds it, and the client's next attempt would come long after the wait.
+func TestReceiveQueueIsNotFixedWhileItsReaderWaits(t *testing.T) {
+	s, address := start(t, Config{MemoryBudget: budget.MinBytes})
+	limits, others := &s.memory.sockets, growthShares*int64(s.memory.Sockets)
+	limits.nearGrowth.Add(others)
+	limits.distantGrowth.Add(others)
+	client := servertest.Dial(t, address)
+	client.Do("ECHO", strings.Repeat("v", 20_000))
+	c := s.allClients()[0]
+	if !isReceiveQueueFixed(t, c.socket) {
+		t.Fatal("the queue may grow before the wait")
+	}
+	s.pauseClients(time.Hour, true)
+	client.SendRaw("PING\r\n")
+	if !eventually(func() bool { return !isReceiveQueueFixed(t, c.socket) }) {
+		t.Error("the queue is fixed during the wait")
+	}
+	s.unpause()
+	client.ReceiveRaw()
+	if !isReceiveQueueFixed(t, c.socket) {
+		t.Error("the queue may grow after the wait")
+	}
+}
+
 func TestNearClientsLeaveGrowthToDistantClients(t *testing.T) {
 	s, address := start(t, Config{MemoryBudget: budget.MinBytes})
 	servertest.Dial(t, address).DoInline("PING")
