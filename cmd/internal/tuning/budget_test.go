@@ -34,8 +34,8 @@ func TestBudgetSources(t *testing.T) {
 func TestGarbageMakesWayForSockets(t *testing.T) {
 	l := newMemoryLimit(memorySizes{flag: 512 * mib, machine: 8192 * mib}.budget())
 	l.AddNode(setup.NodeMemory{DataBytes: func() uint64 { return 0 }, SocketBytes: func() int64 { return 50 * mib }})
-	usual, headroom := l.shares.RuntimeLimit(), l.shares.Garbage
-	for needed, want := range map[int64]int64{300 * mib: usual - 50*mib, 420 * mib: 420*mib + headroom, usual: usual} {
+	usual, headroom, command := l.shares.RuntimeLimit(), l.shares.Garbage, l.shares.CommandBytes()
+	for needed, want := range map[int64]int64{300 * mib: usual - 50*mib - command, 420 * mib: 420*mib + headroom, usual: usual} {
 		if got := l.choose(setup.ProcessMemory{Needed: needed}); got != want {
 			t.Errorf("with %d MiB in use, the limit is %d MiB, want %d MiB", needed/mib, got/mib, want/mib)
 		}
@@ -45,16 +45,18 @@ func TestGarbageMakesWayForSockets(t *testing.T) {
 func TestRuntimeLimit(t *testing.T) {
 	shares := setup.DivideMemory(512 * mib)
 	usual := shares.RuntimeLimit()
+	withRoom := usual - shares.CommandBytes()
 	for _, c := range []struct {
 		name                  string
 		container             int64
 		data, needed, outside int64
 		want                  int64
 	}{
-		{"idle", 0, 0, 10 * mib, 20 * mib, usual},
+		{"idle", 0, 0, 10 * mib, 20 * mib, withRoom},
+		{"little headroom", 0, shares.Data, usual - shares.Garbage - 20*mib, 20 * mib, usual - 10*mib},
 		{"full buffers and a burst of writes", 0, shares.Data + 20*mib, usual, 20 * mib, usual},
-		{"huge pages", 0, shares.Data, 300 * mib, shares.Process*3/4 + 5*mib, usual - 5*mib},
-		{"many huge pages", 0, shares.Data, 300 * mib, 500 * mib, usual - shares.Garbage/2},
+		{"huge pages", 0, shares.Data, 300 * mib, shares.Process*3/4 + 5*mib, withRoom - 5*mib},
+		{"many huge pages", 0, shares.Data, 300 * mib, 500 * mib, withRoom - shares.Garbage/2},
 		{"too much data that still leaves headroom", 0, 300 * mib, 320 * mib, 0, usual},
 		{"too much data", 0, 400 * mib, 440 * mib, 0, 550 * mib},
 		{"data that is still loading", 0, 0, 800 * mib, 0, 1000 * mib},

@@ -97,7 +97,10 @@ func (l *MemoryLimit) choose(memory setup.ProcessMemory) int64 {
 	limit -= min(excess, l.shares.Garbage/2)
 	// Garbage also makes way for the queues of sockets, as long as collections do not follow each other at once.
 	spare := max(limit-memory.Needed-l.shares.Garbage, 0)
-	return limit - min(l.socketBytes(), spare)
+	sockets := min(l.socketBytes(), spare)
+	// The runtime grants an allocation even if it exceeds the limit, so garbage leaves room for a copy of the largest command.
+	// It keeps at least half of its remaining headroom, which at most doubles the rate of collections.
+	return limit - sockets - min(l.shares.CommandBytes(), (spare-sockets)/2)
 }
 
 func (l *MemoryLimit) socketBytes() (bytes int64) {
