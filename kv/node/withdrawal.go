@@ -161,21 +161,32 @@ func (h *heartbeats) longestRoundTrip() (longest time.Duration) {
 
 // measureTrouble updates which links are poor, and returns their number. A node that needs them to reach the majorities of
 // most partitions gets a higher result than any node that does not, so that a large zone cannot blame the small zones.
+//
+// Links that are almost too slow count as well. Otherwise a slow node would tie with the healthy end of its first poor link.
 func (h *heartbeats) measureTrouble(now time.Duration) uint64 {
 	var poor []actors.NodeID
+	almostPoor := 0
 	for i := range h.members {
 		m := &h.members[i]
 		l, missed := &m.link, h.missedPercent(&m.link.misses, now)
-		staysPoor := l.poor && (missed > calmMisses || l.roundTrip() >= h.timeout*2/5)
-		l.poor = staysPoor || missed >= poorMisses || (l.isTooSlow(h.timeout) && !h.isBusy(m, now) && !m.report.busy)
-		if h.hasPoorLink(m, now) {
+		isSlow, isIdle := l.roundTrip() >= h.timeout*2/5, !h.isBusy(m, now) && !m.report.busy
+		staysPoor := l.poor && (missed > calmMisses || isSlow)
+		l.poor = staysPoor || missed >= poorMisses || (l.isTooSlow(h.timeout) && isIdle)
+		switch {
+		case h.hasPoorLink(m, now):
 			poor = append(poor, m.id)
+		case isSlow && isIdle && h.isRecent(m, now):
+			almostPoor++
 		}
 	}
-	if reach.IsCutOff(&h.cluster, h.cluster.Span(), poor) {
-		return uint64(len(poor) + len(h.members))
+	if len(poor) == 0 {
+		return 0
 	}
-	return uint64(len(poor))
+	trouble := len(poor) + almostPoor
+	if reach.IsCutOff(&h.cluster, h.cluster.Span(), poor) {
+		trouble += len(h.members)
+	}
+	return uint64(trouble)
 }
 
 // compareTrouble returns the standing that follows from this node's links alone. Of two equal ends, the higher ID is the suspect.

@@ -3558,6 +3558,10 @@
   bug: nodes withdraw although the whole network loses packets
   package: sim/cluster
   checks: [TestOnlyTheCauseOfPoorLinksWithdraws]
+- id: MC08
+  bug: a healthy node withdraws because of its link to a node whose other links are almost too slow
+  package: sim/cluster
+  checks: [TestOnlyTheCauseOfPoorLinksWithdraws]
 
 # Go clients that log in as users
 - id: GU01

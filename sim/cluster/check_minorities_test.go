@@ -70,22 +70,27 @@ func TestOnlyTheCauseOfPoorLinksWithdraws(t *testing.T) {
 		t.Skip("simulates several minutes")
 	}
 	type nodes = []actors.NodeID
+	type rules = []network.Rule
 	loss := network.Loss{Chance: 0.3}
+	almostSlow := network.Only{From: nodes{1}, Rule: network.Delay{Floor: 450 * time.Millisecond}}
 	for _, c := range []struct {
-		name string
-		rule network.Rule
-		want nodes
+		name  string
+		rules rules
+		want  nodes
 	}{
-		{"outgoing loss", network.Only{From: nodes{1}, Rule: loss}, nodes{1}},
-		{"incoming loss", network.Only{To: nodes{1}, Rule: loss}, nodes{1}},
-		{"two lossy links", network.Only{From: nodes{1}, To: nodes{4, 5}, Rule: loss}, nodes{1}},
-		{"one lossy link", network.Only{From: nodes{2}, To: nodes{3}, Rule: loss}, nodes{3}},
-		{"slow links", network.Only{From: nodes{1}, Rule: network.Delay{Floor: 800 * time.Millisecond}}, nodes{1}},
-		{"another continent", network.Only{From: nodes{1}, Rule: network.Delay{Floor: 300 * time.Millisecond}}, nil},
-		{"a little loss", network.Only{From: nodes{1}, Rule: network.Loss{Chance: 0.02}}, nil},
-		{"some loss everywhere", network.Loss{Chance: 0.1}, nil},
-		{"much loss everywhere", loss, nil},
-		{"a cut link", network.Partition{{1}, {2}}, nil},
+		{"outgoing loss", rules{network.Only{From: nodes{1}, Rule: loss}}, nodes{1}},
+		{"incoming loss", rules{network.Only{To: nodes{1}, Rule: loss}}, nodes{1}},
+		{"two lossy links", rules{network.Only{From: nodes{1}, To: nodes{4, 5}, Rule: loss}}, nodes{1}},
+		{"one lossy link", rules{network.Only{From: nodes{2}, To: nodes{3}, Rule: loss}}, nodes{3}},
+		{"slow links", rules{network.Only{From: nodes{1}, Rule: network.Delay{Floor: 800 * time.Millisecond}}}, nodes{1}},
+		{"another continent", rules{network.Only{From: nodes{1}, Rule: network.Delay{Floor: 300 * time.Millisecond}}}, nil},
+		{"almost too slow", rules{almostSlow}, nil},
+		{"a lossy link of an almost slow node", rules{almostSlow, network.Only{From: nodes{1}, To: nodes{4}, Rule: loss}}, nodes{1}},
+		{"a lossy node beside an almost slow node", rules{almostSlow, network.Only{From: nodes{4}, Rule: loss}}, nodes{4}},
+		{"a little loss", rules{network.Only{From: nodes{1}, Rule: network.Loss{Chance: 0.02}}}, nil},
+		{"some loss everywhere", rules{network.Loss{Chance: 0.1}}, nil},
+		{"much loss everywhere", rules{loss}, nil},
+		{"a cut link", rules{network.Partition{{1}, {2}}}, nil},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := startedRun(t, "troubled-links", 1, func(p *plan.Plan) {
@@ -102,12 +107,17 @@ func TestOnlyTheCauseOfPoorLinksWithdraws(t *testing.T) {
 			}
 			r.world.Run(3 * time.Second)
 			r.monitor.protocol.FaultInjected()
-			lift := r.network.Add(c.name, c.rule)
+			var lifts []func()
+			for _, rule := range c.rules {
+				lifts = append(lifts, r.network.Add(c.name, rule))
+			}
 			r.world.Run(15 * time.Second)
 			if !slices.Equal(withdrawn, c.want) || slices.ContainsFunc(c.want, leads) {
 				t.Fatalf("nodes %v have withdrawn, want %v; the leaders are %v", withdrawn, c.want, r.monitor.leaders)
 			}
-			lift()
+			for _, lift := range lifts {
+				lift()
+			}
 			if len(c.want) > 0 && !r.eventually(healLimit, func() bool { return leads(c.want[0]) }) {
 				t.Error("the node leads nothing after its links have recovered")
 			}
