@@ -109,9 +109,28 @@ func (r *Replica) countVotes(c *candidate) {
 	if r.saves.voteSave > r.saves.completed {
 		return // the vote is not durable, so no request has been sent yet
 	}
-	if hasQuorum(r.configuration(), func(id ID) bool { return id == r.config.ID || c.votes[id] }) {
-		r.becomeLeader(c.clocks)
+	voted := func(id ID) bool { return id == r.config.ID || c.votes[id] }
+	if !hasQuorum(r.configuration(), voted) {
+		return
 	}
+	if !r.needsMoreClocks(c, voted) {
+		r.becomeLeader(c.clocks)
+		return
+	}
+	c.elected, c.until = true, min(c.until, r.now+r.config.HeartbeatInterval)
+}
+
+// needsMoreClocks reports whether the first leader of a group should wait briefly for the remaining votes, because the clocks
+// of its voters disagree. It sets every replica's [Clock] to the time that a majority has reached. Without the remaining
+// votes, one clock that is far behind would decide that time. The stamps would jump a minute later, and end all sessions.
+func (r *Replica) needsMoreClocks(c *candidate, voted func(ID) bool) bool {
+	isMissing := func(id ID) bool { return !voted(id) }
+	disagrees := func(id ID) bool {
+		readings, known := c.clocks[id]
+		return known && !agree(readings.clockOffset, clockOffset(r.wallClock, r.now))
+	}
+	voters := r.configuration().Voters
+	return r.log.last() == 0 && slices.ContainsFunc(voters, isMissing) && slices.ContainsFunc(voters, disagrees)
 }
 
 // becomeLeader appends the term's no-op entry, stamped more than [TermStampGap] after the previous entry, and sends

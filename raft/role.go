@@ -41,6 +41,8 @@ type candidate struct {
 	votes  map[ID]bool
 	clocks map[ID]clockReadings // clock readings of the replicas that voted for it
 	until  time.Duration
+	// elected is true while it has a quorum and waits for more votes; see [Replica.needsMoreClocks].
+	elected bool
 }
 
 // A leader holds the state of the current term's leader.
@@ -137,6 +139,10 @@ func (r *Replica) electionTimeout() time.Duration {
 func (r *Replica) timeout() {
 	if l, leading := r.role.(*leader); leading {
 		r.leaderTimeout(l)
+		return
+	}
+	if c, campaigning := r.role.(*candidate); campaigning && c.elected {
+		r.becomeLeader(c.clocks)
 		return
 	}
 	if r.mayCampaign() {
