@@ -1,6 +1,8 @@
 package balance
 
 import (
+	"slices"
+
 	"github.com/understudy-kv/understudy/kv/eviction"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -16,6 +18,10 @@ type Weight struct {
 // Plus returns the sum of two weights.
 func (w Weight) Plus(other Weight) Weight {
 	return Weight{w.Memory + other.Memory, w.Disk + other.Disk, w.Evictable + other.Evictable}
+}
+
+func (w Weight) atLeast(other Weight) Weight {
+	return Weight{max(w.Memory, other.Memory), max(w.Disk, other.Disk), max(w.Evictable, other.Evictable)}
 }
 
 // indexBytes is the part of a key's memory that snapshots do not need. It is used for nodes that do not report their
@@ -62,11 +68,33 @@ func PartitionWeights(m ring.Map, replicas map[Replica]Weight, status func(ring.
 	for p := range weights {
 		weights[p].Memory = memoryAfterReplay(m, p, status)
 		for _, id := range m.Holders(p) {
-			w := replicas[Replica{p, id}]
-			weights[p] = Weight{max(weights[p].Memory, w.Memory), max(weights[p].Disk, w.Disk), max(weights[p].Evictable, w.Evictable)}
+			weights[p] = weights[p].atLeast(replicas[Replica{p, id}])
 		}
 	}
+	estimateUnknown(m, weights, status)
 	return weights
+}
+
+// estimateUnknown gives each partition without a working owner at least the average weight of the other partitions. Its damaged
+// replicas look empty, but they need their room again as soon as another owner returns.
+func estimateUnknown(m ring.Map, weights []Weight, status func(ring.NodeID) wire.NodeStatus) {
+	var total Weight
+	var unknown []int
+	for p := range m.Span() {
+		works := func(id ring.NodeID) bool {
+			replica, reported := status(id).Replica(p)
+			return reported && !replica.Raft.Damaged && replica.Stopped == ""
+		}
+		if slices.ContainsFunc(m.Owners[p], works) {
+			total = total.Plus(weights[p])
+		} else {
+			unknown = append(unknown, p)
+		}
+	}
+	known := uint64(max(m.Span()-len(unknown), 1))
+	for _, p := range unknown {
+		weights[p] = weights[p].atLeast(Weight{total.Memory / known, total.Disk / known, total.Evictable / known})
+	}
 }
 
 // memoryAfterReplay estimates the memory of a partition that has no leader, and returns zero for other partitions. A replica that
