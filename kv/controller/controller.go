@@ -258,7 +258,7 @@ type round struct {
 	transferBudget int // how many more leadership transfers this round may request
 
 	steps        directory.Steps
-	statesChange bool // these steps change a member's state, so the goal is outdated
+	statesChange bool // these steps change a member's state or record its death, so the goal is outdated
 	reasons      Waits
 	withheld     Withheld
 	pause        time.Duration // until the next round

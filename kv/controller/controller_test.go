@@ -33,6 +33,7 @@ type model struct {
 	// New replicas on the node full never catch up. Leadership transfers to the node unelectable always fail.
 	full, unelectable raft.ID
 	alter             func(*wire.NodeStatus) // modifies each status reply
+	inspect           func(before ring.Map)  // is called after each change of the map, unless it is nil
 
 	rounds, copies, transfers int
 	raises                    [][]byte // the commands that were sent to partitions
@@ -112,8 +113,12 @@ func (w *model) command(c directory.Command) {
 	if refusal != nil {
 		w.t.Fatalf("%+v: %v", c, refusal)
 	}
+	before := w.m
 	w.m = m
 	w.After(time.Millisecond, m)
+	if w.inspect != nil {
+		w.inspect(before)
+	}
 }
 
 func (w *model) join(zone string) {

@@ -138,3 +138,29 @@ func TestExhaustedNodeLeadsNothingEvenIfDisksFillTogether(t *testing.T) {
 		}
 	}
 }
+
+// The first death shrinks the directory group to one node per zone, just when the second node dies. The group's replicas on
+// the full disks look healthy, because it has few entries.
+func TestDirectoryGroupKeepsItsLiveReplicasWhenTwoDisksFill(t *testing.T) {
+	for delay := Default().Debounce + time.Second/20; delay <= 2*Default().Debounce; delay += time.Second / 10 {
+		w := newModelOf(t, 5, "a", "b", "c", "a", "b")
+		isDead := func(id ring.NodeID) bool { return w.m.Dead(w.m.Members[id-1]) }
+		w.inspect = func(before ring.Map) {
+			move, moves := w.m.Move(ring.Directory)
+			if _, moved := before.Move(ring.Directory); moved || !moves {
+				return
+			}
+			if isDead(1) && !before.Dead(before.Members[0]) {
+				t.Errorf("delay %v: the move to %d follows a goal that the second death has outdated", delay, move.To)
+			}
+			if slices.ContainsFunc(move.To, isDead) && !isDead(ring.Without(w.m.DirectoryOwners, move.To)[0]) {
+				t.Errorf("delay %v: the move from %d to %d drops a live node and keeps a dead node", delay, w.m.DirectoryOwners, move.To)
+			}
+		}
+		w.runWithDisks(delay, diskStates{4: wire.DiskFull})
+		w.runWithDisks(2*grace, diskStates{4: wire.DiskFull, 1: wire.DiskFull})
+		if !isDead(1) || !isDead(4) {
+			t.Fatalf("delay %v: the nodes did not die", delay)
+		}
+	}
+}

@@ -159,6 +159,7 @@ func (r *round) updateMembers() {
 		next.SlowDisk = r.hasSlowDisk(n)
 		next.ForceHeal = n.ForceHeal && (n.LeftBehind || !Works(n.status))
 		next.LeftBehind = r.isLeftBehind(n)
+		r.statesChange = r.statesChange || (r.m.Dead(next) && !r.m.Dead(member))
 		if state, changes := states[n.ID]; changes {
 			next.State = state
 		}

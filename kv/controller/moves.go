@@ -166,6 +166,7 @@ func (r *round) beginMove(g group, incoming map[ring.NodeID]int) {
 		to = ring.Without(to, []ring.NodeID{slices.MinFunc(going, func(a, b ring.NodeID) int {
 			return cmp.Or(prefer(slices.Contains(g.broken, a), slices.Contains(g.broken, b)),
 				prefer(!slices.Contains(g.healthy, a), !slices.Contains(g.healthy, b)),
+				prefer(r.nodes[a].LeftBehind, r.nodes[b].LeftBehind), // its replica of a quiet group may still be healthy
 				r.byCrowding(to, zone, a, b))
 		})})
 	}
