@@ -360,6 +360,10 @@
   bug: a new leader assigns earlier timestamps than the previous leader
   scenarios: [everything]
   checks: [stamps-ascend]
+- id: N10.d
+  bug: a slow clock among the first votes sets the time of a new group
+  package: raft
+  checks: [TestScripts]
 
 # Storage
 - id: M36.a
@@ -566,6 +570,18 @@
   bug: a move fills its destination to relieve a node that only has yet to delete a replica
   package: kv/controller
   checks: [TestReplicasThatHaveLeftDoNotMakeANodeFuller]
+- id: HM08
+  bug: a shrinking group drops a live replica before a replica on a full disk
+  package: kv/controller
+  checks: [TestDirectoryGroupKeepsItsLiveReplicasWhenTwoDisksFill]
+- id: HM09
+  bug: a move begins in the round that records a death, toward the goal from before that death
+  package: kv/controller
+  checks: [TestDirectoryGroupKeepsItsLiveReplicasWhenTwoDisksFill]
+- id: HM10
+  bug: a partition whose only reachable replica is damaged counts as empty
+  package: kv/internal/balance
+  checks: [TestPartitionWithoutAWorkingOwnerHasTheAverageWeight]
 - id: TN01
   bug: a new master hands over before the clients that waited for it have arrived
   package: kv/server/resp
