@@ -56,10 +56,12 @@ type monitor struct {
 	overload    *overloadWatch
 	background  backgroundWatch
 	jobs        []*observedJob // the jobs that have not ended
-	// atFollower holds the reads that were sent with [message.Request.AtFollower]. relayed counts the answers that name
-	// no leader, and that a follower has received but not yet passed on.
-	atFollower map[check.ReadID]bool // the reads with [message.Request.AtFollower]
-	relayed    map[check.ReadID]int
+	// atFollower holds the time at which each read with [message.Request.AtFollower] was first sent. toldCommitAt is when a
+	// leader last answered each replica's question for its commit index.
+	atFollower   map[check.ReadID]time.Duration
+	toldCommitAt map[replicaID]time.Duration
+	// relayed counts the answers that name no leader, and that a follower has received but not yet passed on.
+	relayed map[check.ReadID]int
 	// midEntry holds the machine from newest that last began a job for an entry, until that job ends.
 	midEntry      map[check.Group]peer.StateMachine
 	digests       map[comparisonID]uint64 // the first that a sound replica has sent
@@ -102,7 +104,8 @@ func newMonitor(w *sim.World, snapshots snapshot.Config, report func(check.Viola
 		refusedLevel:   map[actors.NodeID]bool{},
 		newest:         map[check.Group]peer.StateMachine{},
 		midEntry:       map[check.Group]peer.StateMachine{},
-		atFollower:     map[check.ReadID]bool{},
+		atFollower:     map[check.ReadID]time.Duration{},
+		toldCommitAt:   map[replicaID]time.Duration{},
 		relayed:        map[check.ReadID]int{},
 		leaders:        map[check.Group]check.Node{},
 		diskReports:    map[actors.NodeID]diskReport{},
@@ -334,6 +337,7 @@ func (o *monitor) sentRaft(g check.Group, m *raft.Message) {
 	case raft.TellCommit:
 		o.consensus.QuestionAnswered(g, m)
 		o.protocol.ReadAnswered(g, check.QuestionOf(m))
+		o.toldCommitAt[replicaID{g, actors.NodeID(m.To)}] = o.world.Now()
 	case raft.AcceptEntries:
 		o.consensus.Acknowledged(g, m.From, m.Term, m.Index)
 	}
@@ -345,8 +349,8 @@ func (o *monitor) asked(e *sim.Event, q message.Request) {
 	if q.Read {
 		read := question(actors.Ref{Node: e.Node}, e.To.Node, q.ID, q.Client)
 		o.consensus.ReadRequested(g, read)
-		if q.AtFollower {
-			o.atFollower[read] = true
+		if _, isKnown := o.atFollower[read]; q.AtFollower && !isKnown {
+			o.atFollower[read] = e.At
 		}
 		if q.Reached != 0 {
 			o.consensus.SessionReadRequested(g, read, q.Reached)
@@ -363,6 +367,14 @@ func (o *monitor) asked(e *sim.Event, q message.Request) {
 	}
 }
 
+// isFollowerRead reports whether a node that names the given leader has answered a read as a follower. A follower that is slow
+// to apply its log may be elected after its former leader has confirmed the read.
+func (o *monitor) isFollowerRead(g check.Group, q check.ReadID, leader check.Node) bool {
+	sentAt, atFollower := o.atFollower[q]
+	wasConfirmed := o.toldCommitAt[replicaID{g, actors.NodeID(q.Node)}] > sentAt
+	return atFollower && (leader != q.Node || wasConfirmed)
+}
+
 // answered reports a node's response to the checks, if it may answer a read or is a refusal.
 func (o *monitor) answered(e *sim.Event, r message.Response) {
 	g, n := groupOf(e.From.Name), check.Node(e.Node)
@@ -370,7 +382,7 @@ func (o *monitor) answered(e *sim.Event, r message.Response) {
 	switch {
 	case r.Observed != 0 && o.consensus.SessionReadAnswered(g, q, r.Position):
 		o.countSessionAnswer(g, r.Position)
-	case r.Outcome == message.Done && r.Leader != n && o.atFollower[q]:
+	case r.Outcome == message.Done && o.isFollowerRead(g, q, r.Leader):
 		o.consensus.FollowerReadAnswered(g, q, r.Position)
 	case r.Client == nil && r.Leader != raft.None && r.Leader != n && r.Outcome != message.NotLeader:
 		// A follower relays its leader's answer.
