@@ -79,7 +79,7 @@ func (r *run) checkFullDisks() {
 	})
 	for _, step := range []func(){
 		f.empty, f.fillUntilWarned, f.fillUntilRefused, f.keepWriting, f.writeInEveryWay, f.restartAll, f.deleteHalf,
-		f.empty, f.returnToTooMuch, f.empty, f.checkNoLogWaited, f.crowdTogether, f.crowdOne,
+		f.empty, f.returnToTooMuch, f.empty, f.checkNoLogWaited, f.crowdTogether, f.crowdOne, f.checkRecovered,
 	} {
 		if len(r.violations) == 0 && !r.over() {
 			step()
@@ -377,4 +377,13 @@ func (f *filling) crowdOne() {
 		lift()
 	}
 	f.demandGrowth("another process freed space on the volume")
+}
+
+// checkRecovered checks that no disk stays full once all replicas have caught up. Until then, a replica may still be applying
+// the data that the drill has deleted, and run short of space again.
+func (f *filling) checkRecovered() {
+	f.run.checkConvergence()
+	if !f.run.eventually(healLimit, func() bool { return f.worstState() < wire.DiskFull }) {
+		f.run.failf(check.DiskLimited, "a node still reports a full disk %v after its replicas caught up with the deletions", healLimit)
+	}
 }
