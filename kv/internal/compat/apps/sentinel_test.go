@@ -69,7 +69,7 @@ var sentinelClients = []sentinelClient{
 	{name: "node-redis", command: inNode, timeout: 3 * time.Second},
 	{name: "node-redis-defaults", command: inNode, list: masterLast, alsoAtStandalonePort: true},
 	{name: "redis-rb", command: inRuby, timeout: 4 * time.Second},
-	{name: "sidekiq", command: inRuby, timeout: 4 * time.Second},
+	{name: "sidekiq", command: inRuby, timeout: 4 * time.Second, faultBetweenJobs: true},
 	{name: "predis", command: []string{"php", "drivers/sentinel.php"}, timeout: 4 * time.Second, withoutLogin: true},
 	{name: "gitea", command: inPython, timeout: 2 * time.Second, list: masterOnly, withoutLogin: true, faultBetweenJobs: true},
 	{name: "haproxy-role", command: inPython, timeout: 4 * time.Second, withoutLogin: true},
