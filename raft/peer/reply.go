@@ -67,6 +67,8 @@ func (p *Peer) respondOrHold(ctx actors.Context, c *client, r *message.Response,
 // sendOrHold sends a reply that has no holds, and otherwise copies it into the table.
 func (t *heldReplies) sendOrHold(ctx actors.Context, reply *heldReply) {
 	switch earlier := t.findRepeated(reply); {
+	case earlier != nil && earlier.forFeed && !reply.forFeed: // the copy has no events, and its result lacks the numbers of receivers
+		earlier.to = reply.to
 	case earlier != nil:
 		earlier.to, earlier.response, earlier.forFeed = reply.to, reply.response, reply.forFeed
 	case reply.isHeld():
@@ -79,14 +81,14 @@ func (t *heldReplies) sendOrHold(ctx actors.Context, reply *heldReply) {
 	}
 }
 
-// findRepeated returns the reply to an earlier copy of the same request if that reply is held for waiters, and otherwise
+// findRepeated returns the reply to an earlier copy of the same request if that reply is held, and otherwise
 // nil. A client repeats a command whose reply takes long, and the reply to the copy must not escape the hold.
 func (t *heldReplies) findRepeated(reply *heldReply) *heldReply {
-	if t.forWaiters == 0 || reply.forWaiters != nil || reply.response.Outcome != message.Done {
+	if (t.forWaiters == 0 && reply.forFeed) || reply.forWaiters != nil || reply.response.Outcome != message.Done {
 		return nil
 	}
 	for _, h := range t.list {
-		if h.forWaiters != nil && h.to.ID == reply.to.ID && h.to.Origin() == reply.to.Origin() {
+		if h.to.ID == reply.to.ID && h.to.Origin() == reply.to.Origin() && (h.forWaiters != nil || !reply.forFeed) {
 			return h
 		}
 	}

@@ -114,15 +114,13 @@ func (r *run) writeBesideMinority(chance *sim.Stream, partition int) {
 			needed = append(needed, p, 0) // partition 0 decides the round
 		}
 	}
-	// A deletion may free memory between the refusal of the write and its reply.
-	wereFull := slices.DeleteFunc(slices.Clone(r.servers), func(n actors.NodeID) bool { return !r.mayLackMemory(n) })
 	call.Timeout = r.containTimeout()
 	call.Done = func(c *router.Call) {
 		r.service.calls--
 		if c.Err == nil && outcomeOf(c.Results) == kv.OK {
 			return
 		}
-		if m := r.lastingMinority(began); len(m.servers) > 0 && !r.wouldFailWithout(m, needed, wereFull, c) {
+		if m := r.lastingMinority(began); len(m.servers) > 0 && !r.wouldFailWithout(m, needed, c) {
 			r.failf(check.MinorityContained, "a write %s, although it would succeed if the faulty nodes were dead\n%s in %v at %v; %s",
 				describeFailure(c), w.name, groupAt(partition), began, strings.Join(m.faults, ", "))
 		}
@@ -140,16 +138,14 @@ func (r *run) containTimeout() time.Duration {
 }
 
 // wouldFailWithout reports whether a call that needs some partitions might also have failed if the minority were dead.
-// The servers in wereFull were near their memory limit when the call began.
-func (r *run) wouldFailWithout(m minority, partitions []int, wereFull []actors.NodeID, c *router.Call) bool {
-	isFull := func(n actors.NodeID) bool { return slices.Contains(wereFull, n) || r.mayLackMemory(n) }
+func (r *run) wouldFailWithout(m minority, partitions []int, c *router.Call) bool {
 	for _, p := range partitions {
 		healthy := slices.DeleteFunc(r.holdersOf(p), func(n actors.NodeID) bool { return slices.Contains(m.servers, n) })
 		working := slices.DeleteFunc(slices.Clone(r.groupMap().Owners[p]), func(id ring.NodeID) bool {
 			n := actors.NodeID(id)
 			return !slices.Contains(healthy, n) || r.disksHit.wiped[n] || r.disksHit.damaged[n]
 		})
-		lacksMemory := c.Err == nil && outcomeOf(c.Results) == kv.OutOfMemory && slices.ContainsFunc(healthy, isFull)
+		lacksMemory := c.Err == nil && outcomeOf(c.Results) == kv.OutOfMemory && slices.ContainsFunc(healthy, r.mayLackMemory)
 		lacksSpace := slices.ContainsFunc(healthy, r.mayBeFull) || (refusedForSpace(c) && slices.ContainsFunc(healthy, r.mayBeLow))
 		if 2*len(working) <= len(r.groupMap().Owners[p]) || lacksMemory || lacksSpace {
 			return true
