@@ -108,7 +108,7 @@ func (r *round) assumeDropped(p int, id ring.NodeID) {
 // and an optional move stops short of that limit.
 func (r *round) wouldWait(p int, id ring.NodeID) bool {
 	size := r.ledger.partitions[p].Memory
-	nearsLimit := r.fullness(id, size) > balance.OptionalShare && !r.evictsFor(id, size) && !r.evictsInAdvance(p, id)
+	nearsLimit := r.fullness(id, size) > balance.OptionalShare && !r.evictsFor(id, p) && !r.evictsInAdvance(p, id)
 	return r.withholds(p, id) || (nearsLimit && r.lacksRoom(p, id) != "")
 }
 

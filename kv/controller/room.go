@@ -189,11 +189,11 @@ func (r *round) hasMemoryFor(p int, id ring.NodeID) bool {
 	case after <= balance.OptionalShare:
 		return true
 	case r.isException(p, id):
-		return r.evictsFor(id, w.Memory) && r.memoryLoad(id, p) <= balance.OptionalShare
+		return r.evictsFor(id, p) && r.memoryLoad(id, p) <= balance.OptionalShare
 	case after < 1 && r.mustMove(p, after):
 		return true
 	}
-	return (r.mayOverfill(p, id) && r.fitsRefilled(id, w.Memory)) || (r.evictsFor(id, w.Memory) && r.mustMove(p, balance.OptionalShare))
+	return (r.mayOverfill(p, id) && r.fitsRefilled(id, w.Memory)) || (r.evictsFor(id, p) && r.mustMove(p, balance.OptionalShare))
 }
 
 // lacksDiskSpace reports whether a new replica of partition p would fill the volume of a node.
@@ -250,9 +250,9 @@ func (r *round) fitsRefilled(id ring.NodeID, more uint64) bool {
 	return most > 0 && max(r.ledger.used[id]+more, r.ledger.planned[id]) <= most
 }
 
-// evictsFor reports whether a node can take more additional bytes, and return to its memory limit by evicting keys.
-func (r *round) evictsFor(id ring.NodeID, more uint64) bool {
-	return r.ledger.evicts && r.fullness(id, more) <= balance.EvictingShare
+// evictsFor reports whether a node can take additional partitions, and return to its memory limit by evicting keys.
+func (r *round) evictsFor(id ring.NodeID, more ...int) bool {
+	return r.ledger.evicts && r.fullness(id, r.ledger.sum(more).Memory) <= balance.EvictingShare && r.memoryLoad(id, more...) < 1
 }
 
 // refillBytes returns how much data a node may hold for the sake of redundancy, or zero if it reports no memory limit.
@@ -278,7 +278,7 @@ func (r *round) outgrown(p int, id ring.NodeID) bool {
 	if r.load(id) > balance.OptionalShare && r.keepsRoom(p, id) { // the margin keeps a little growth from wasting a transfer
 		return true
 	}
-	memoryFull, disk := r.fullness(id, 0) >= 1 && !r.evictsFor(id, 0), r.nodes[id].status.Disk.State
+	memoryFull, disk := r.fullness(id, 0) >= 1 && !r.evictsFor(id), r.nodes[id].status.Disk.State
 	if r.needsReplica(p) {
 		return (memoryFull && !r.fitsRefilled(id, 0)) || disk >= wire.DiskStarved
 	}
@@ -295,7 +295,7 @@ type Shortage struct {
 }
 
 // Shortages returns the nodes that cannot receive all replicas that goal adds to m, based on the members' statuses. A
-// node that has not answered, or runs an older release, counts as unlimited. So does memory while the cluster evicts keys.
+// node that has not answered, or runs an older release, counts as unlimited. Memory that eviction can free does not count.
 func Shortages(m, goal ring.Map, answers map[ring.NodeID]wire.NodeStatus) (list []Shortage) {
 	answer := func(id ring.NodeID) wire.NodeStatus { return answers[id] }
 	replicas := balance.ReplicaWeights(m, answer)
@@ -314,6 +314,9 @@ func Shortages(m, goal ring.Map, answers map[ring.NodeID]wire.NodeStatus) (list 
 				s.Incoming = append(s.Incoming, p)
 			}
 		}
+		if makesRoom {
+			needs.Memory -= min(needs.Memory, needs.Evictable)
+		}
 		most := balance.Weight{Memory: status.MaxMemory, Disk: status.Disk.Room}
 		if anyFull || member.Replaces != 0 { // see mayOverfill
 			most = balance.Weight{Memory: refillBytes(m, s.Node, answer), Disk: max(status.Disk.Room, status.Disk.Spare)}
@@ -321,7 +324,7 @@ func Shortages(m, goal ring.Map, answers map[ring.NodeID]wire.NodeStatus) (list 
 		switch {
 		case len(s.Incoming) == 0:
 			continue
-		case status.MaxMemory > 0 && !makesRoom && needs.Memory >= most.Memory:
+		case status.MaxMemory > 0 && needs.Memory >= most.Memory:
 			s.Sizes = fmt.Sprintf("node %d would need %s, but its --max-memory is %s (it holds %s now)",
 				s.Node, mebibytes(needs.Memory), mebibytes(status.MaxMemory), mebibytes(holds.Memory))
 		case status.Disk.Capacity > 0 && needs.Disk > holds.Disk+most.Disk:

@@ -234,3 +234,31 @@ func TestMovesWaitForDiskSpace(t *testing.T) {
 		t.Errorf("with a larger volume: %v", w.waits)
 	}
 }
+
+// A policy that covers only a few keys cannot make room for the replicas of a removed node.
+func TestRemovalCountsOnlyOnEvictableMemory(t *testing.T) {
+	for _, c := range []struct {
+		evictable uint64
+		fits      bool
+	}{{2, false}, {20, true}} {
+		w := newFilledModel(t, "aaaa", 68) // each of three nodes would need 1,088 bytes
+		w.evictable = c.evictable
+		w.alter = func(s *wire.NodeStatus) {
+			for i := range s.Replicas {
+				summary := &s.Replicas[i].Summary
+				summary.Evicted, summary.Eviction = 1, string((&eviction.Setting{Policy: eviction.VolatileLRU}).AppendTo(nil))
+			}
+			w.report(s)
+		}
+		w.settle()
+		w.command(directory.Command{Kind: directory.Remove, Nodes: []ring.NodeID{4}})
+		goal, _ := directory.Goal(w.m)
+		if shortages := Shortages(w.m, goal, w.answers); (len(shortages) == 0) != c.fits {
+			t.Errorf("%d evictable bytes in each partition: the shortages are %v", c.evictable, shortages)
+		}
+		w.run(grace)
+		if left := w.m.Held()[4]; (left == 0) != c.fits {
+			t.Errorf("%d evictable bytes in each partition: the removed node keeps %d replicas, and a node held %d bytes", c.evictable, left, w.peak)
+		}
+	}
+}
