@@ -66,9 +66,10 @@ type withdrawnMembers []actors.NodeID
 // A missCounter holds the times at which recent heartbeats were found missing, oldest first.
 type missCounter []time.Duration
 
-// add counts the heartbeats that are missing in a gap which ends now.
+// add counts the heartbeats that are missing in a gap which ends now. A gap must be almost two intervals long, so that a sender
+// with a slower clock misses none.
 func (c *missCounter) add(now, gap, interval time.Duration) {
-	for range min((gap+interval/4)/interval-1, gapMisses) {
+	for range min((gap+interval/8)/interval-1, gapMisses) {
 		*c = append(*c, now)
 	}
 }
