@@ -145,7 +145,7 @@ func (r *run) wouldFailWithout(m minority, partitions []int, c *router.Call) boo
 			n := actors.NodeID(id)
 			return !slices.Contains(healthy, n) || r.disksHit.wiped[n] || r.disksHit.damaged[n]
 		})
-		lacksMemory := c.Err == nil && outcomeOf(c.Results) == kv.OutOfMemory && slices.ContainsFunc(healthy, r.mayLackMemory)
+		lacksMemory := c.Err == nil && outcomeOf(c.Results) == kv.OutOfMemory && slices.ContainsFunc(healthy, r.lackedMemory)
 		lacksSpace := slices.ContainsFunc(healthy, r.mayBeFull) || (refusedForSpace(c) && slices.ContainsFunc(healthy, r.mayBeLow))
 		if 2*len(working) <= len(r.groupMap().Owners[p]) || lacksMemory || lacksSpace {
 			return true
@@ -153,6 +153,11 @@ func (r *run) wouldFailWithout(m minority, partitions []int, c *router.Call) boo
 	}
 	needsController := refusedForSpace(c) && !r.elastic() // only a controller leaves a full disk behind
 	return needsController || (r.plan.Limits.Load > 0 && failedWith(c, router.Overloaded))
+}
+
+// lackedMemory reports whether a server is near its memory limit, or was so recently that a leader may not know of the change.
+func (r *run) lackedMemory(n actors.NodeID) bool {
+	return r.mayLackMemory(n) || (r.moves != nil && r.moves.memoryPercent(r.groupMap(), ring.NodeID(n)).most >= roomyPercent)
 }
 
 // mayBeLow reports whether a server may lack the ample room without which no full disk is left behind. Ample room is a fifth of
