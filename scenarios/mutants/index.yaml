@@ -582,6 +582,14 @@
   bug: a partition whose only reachable replica is damaged counts as empty
   package: kv/internal/balance
   checks: [TestPartitionWithoutAWorkingOwnerHasTheAverageWeight]
+- id: HM11
+  bug: moves count on eviction although the policy covers too few keys
+  package: kv/controller
+  checks: [TestRemovalCountsOnlyOnEvictableMemory]
+- id: HR01
+  bug: the reply to a repeated command does not wait for the subscribers
+  package: raft/peer
+  checks: [TestReplyIsSentWhenItsLastHoldEnds]
 - id: TN01
   bug: a new master hands over before the clients that waited for it have arrived
   package: kv/server/resp
@@ -3578,6 +3586,10 @@
   bug: a healthy node withdraws because of its link to a node whose other links are almost too slow
   package: sim/cluster
   checks: [TestOnlyTheCauseOfPoorLinksWithdraws]
+- id: MC09
+  bug: a node with a slow clock seems to lose heartbeats
+  package: kv/node
+  checks: [TestSlowerClockMissesNoHeartbeats]
 
 # Go clients that log in as users
 - id: GU01
