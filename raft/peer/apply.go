@@ -106,6 +106,9 @@ func (p *Peer) apply(ctx actors.Context, committed []raft.Entry) {
 		}
 		p.trackUpload(&e)
 		holdForFeed := p.emit(ctx, e, result)
+		if e.Kind == raft.Command {
+			p.noteExcess(result)
+		}
 		p.completeCommand(ctx, e, result, holdForFeed)
 		if p.waitlist != nil {
 			// The reply to a command serves the waiters that the command woke. A step's reply does not, and an earlier

@@ -56,6 +56,13 @@ func (p *Peer) highestCeiling() (bytes int) {
 	return bytes
 }
 
+// noteExcess lets a follower's node reclaim space for a command that has exceeded its ceiling. The leader asks only its own node.
+func (p *Peer) noteExcess(result []byte) {
+	if s := &p.space; s.limits.Share > 0 && p.leadingTerm() == 0 {
+		s.excess = max(s.excess, p.machine.Excess(result))
+	}
+}
+
 // requestExcess parks a command that had no effect because it exceeded its ceiling, despite the bytes granted to it.
 func (p *Peer) requestExcess(ctx actors.Context, c *command, excess, granted int) {
 	ctx.Mark(markOverCeiling)

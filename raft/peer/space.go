@@ -98,6 +98,9 @@ type DiskUse struct {
 	// Starved says that the replica needs a snapshot from its leader, which did not fit. It is reported after each
 	// attempt.
 	Starved bool
+	// Excess is the most that an entry would have added beyond its ceiling since the last report. The leader is about to
+	// request that space, which must also exist on this node.
+	Excess int
 	// Leads says that the replica is the leader, so other nodes also have to store its pending bytes.
 	Leads bool
 	// NeedsLeftBehind says that the replica leads a group that cannot do without a node of [DiskLimits.LeftBehind].
@@ -112,6 +115,7 @@ type spaceState struct {
 	trimmed   bool // snapshots left by a crash have been removed
 	starved   bool // see DiskUse; it ends when the replica applies an entry after starvedAt
 	starvedAt raft.Index
+	excess    int     // see DiskUse
 	asked     bool    // the owner waits for a DiskUse, even if nothing has changed
 	reported  DiskUse // as last sent to the owner
 	// restingAt is the applied index at which the disk use was last computed, if nothing was in progress then.
@@ -213,6 +217,7 @@ func (p *Peer) reportDiskUse(ctx actors.Context) {
 	u.Leads, u.Unclaimed = p.leadingTerm() != 0, max(p.highestCeiling()-estimate-space.funded, 0)
 	u.Asking, u.NeedsLeftBehind = space.asking, needsLeftBehind
 	u.Starved = space.starved && p.applied == space.starvedAt
+	u.Excess, space.excess = space.excess, 0
 	old := &space.reported
 	step := max(min(old.Log/8, cmp.Or(space.limits.Share, 4*mostUseStep)/4, mostUseStep), leastUseStep)
 	moved := func(a, b int) bool { return max(a-b, b-a) >= step }
@@ -220,7 +225,7 @@ func (p *Peer) reportDiskUse(ctx actors.Context) {
 		u.Pending = 0 // nobody waits for space
 	}
 	underWay := func(now, before int) bool { return moved(now, before) || (now == 0 && before > 0) }
-	stateChanged := u.Busy != old.Busy || u.Starved != old.Starved || u.Extra != old.Extra
+	stateChanged := u.Busy != old.Busy || u.Starved != old.Starved || u.Extra != old.Extra || u.Excess > 0
 	sizeChanged := moved(u.Log, old.Log) || moved(u.Next, old.Next) || underWay(u.Pending, old.Pending) || underWay(u.Unclaimed, old.Unclaimed)
 	if space.asked || stateChanged || sizeChanged {
 		space.asked, space.reported = false, u

@@ -590,6 +590,10 @@
   bug: the reply to a repeated command does not wait for the subscribers
   package: raft/peer
   checks: [TestReplyIsSentWhenItsLastHoldEnds]
+- id: HM12
+  bug: a follower keeps reclaimable space while its leader refuses a command for lack of that space
+  package: kv/internal/space
+  checks: [TestFollowerReclaimsSpaceForACommandAboveItsCeiling]
 - id: TN01
   bug: a new master hands over before the clients that waited for it have arrived
   package: kv/server/resp

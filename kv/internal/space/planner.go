@@ -61,6 +61,7 @@ type Planner struct {
 	transfers    snapshot.Transfers
 	cluster      cluster
 	changedBytes int64 // how much logs, states and snapshots have changed since the last plan
+	excess       int64 // the greatest [peer.DiskUse.Excess] since the planner last considered a pass
 
 	requests     []request            // the waiting requests, the oldest first
 	granted      map[raft.GroupID]int // the bytes of each grant that its replica may not have received yet
@@ -154,6 +155,7 @@ func (p *Planner) ReportReplica(now time.Duration, volume actors.Space, u peer.D
 	if u.Busy {
 		p.reclaimer.admittedUntil = 0
 	}
+	p.excess = max(p.excess, int64(u.Excess))
 	if u.Starved {
 		p.fetchFailed = now
 	}

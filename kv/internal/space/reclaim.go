@@ -98,7 +98,8 @@ func (p *Planner) reclaimIfShort() {
 		return
 	}
 	requested, gain := p.requested(), l.reclaimable()
-	worthwhile := gain >= max(l.room()-3*(l.pending+requested), min(l.slack()/4, l.available()/8), 1)
+	worthwhile := gain >= max(l.room()-3*(l.pending+requested+p.excess), min(l.slack()/4, l.available()/8), 1)
+	p.excess = 0
 	needed := p.mustHold(requested) || (p.starved() && l.debt > l.shortBytes())
 	if !worthwhile && !needed {
 		return

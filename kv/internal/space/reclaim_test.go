@@ -110,3 +110,13 @@ func TestLateRequestIsDecidedDuringAHopelessPass(t *testing.T) {
 		t.Errorf("the plan is %+v", plan)
 	}
 }
+
+// The leader refuses a command that does not fit on a follower, and sends that follower no request.
+func TestFollowerReclaimsSpaceForACommandAboveItsCeiling(t *testing.T) {
+	for excess, reclaims := range map[int]bool{0: false, 10 * mb: false, 250 * mb: true} {
+		s := situation{available: 1000 * mb, replica: peer.DiskUse{Next: 10 * mb, Growth: -300 * mb, Log: mb, Excess: excess}, journal: mb}
+		if plan := s.planner().Plan(0, s.volume()); (len(plan.Snapshots) > 0) != reclaims {
+			t.Errorf("with an excess of %d bytes, the plan is %+v", excess, plan)
+		}
+	}
+}
