@@ -182,7 +182,8 @@ func drawSettings(p plan.Plan) (s simtest.Settings) {
 	}
 	// Only plans without faults guarantee that all nodes have heard of a command before its reply.
 	s.NearClients = r.IntN(4) == 0 || (isCalm(p) && r.IntN(2) == 0)
-	if r.IntN(3) == 0 {
+	// Each part takes a round trip, so a slow link needs the short values that come with this setting.
+	if r.IntN(3) == 0 || len(p.SlowLinks) > 0 {
 		s.LongValueBytes = 300
 	}
 	if r.IntN(2) == 0 {
