@@ -167,6 +167,9 @@ func (r *round) lacksRoom(p int, id ring.NodeID) string {
 	if r.withholds(p, id) {
 		return r.withholdingReason(p, id)
 	}
+	if r.yieldsToReplacement(p, id) {
+		return fmt.Sprintf("waiting until node %d has received the replicas of node %d, which it replaces", id, r.nodes[id].Replaces)
+	}
 	if r.lacksDiskSpace(p, id) {
 		return fmt.Sprintf("waiting for disk space on node %d: free space on its volume, add nodes, or delete keys", id)
 	}
@@ -179,6 +182,13 @@ func (r *round) lacksRoom(p int, id ring.NodeID) string {
 	}
 	return fmt.Sprintf("waiting for room on node %d, which would come too close to %s: "+
 		"raise the memory limit, add nodes, or delete keys", id, limit)
+}
+
+// yieldsToReplacement reports whether an optional replica of partition p would take the room that a node needs for the
+// replicas of its predecessor. Those may move later, for example after an election.
+func (r *round) yieldsToReplacement(p int, id ring.NodeID) bool {
+	awaitsReplicas := r.nodes[r.nodes[id].Replaces] != nil && len(r.ledger.awaited[id]) > 0
+	return awaitsReplicas && !r.needsReplica(p) && r.load(id, r.withPrior(p, id)...) > balance.OptionalShare
 }
 
 // hasMemoryFor reports whether a node may use the memory for a new replica of partition p.

@@ -262,3 +262,30 @@ func TestRemovalCountsOnlyOnEvictableMemory(t *testing.T) {
 		}
 	}
 }
+
+// The partitions of the replaced node have no leaders at first, so the exceptions could move before them.
+func TestSuccessorKeepsRoomForTheReplicasOfItsPredecessor(t *testing.T) {
+	w := newFilledModel(t, "aaaa", 68) // each node holds 12 of the 16 partitions
+	inherited := w.m.PartitionsOf(4)
+	for _, p := range inherited {
+		w.groups[p].Leader = 0
+	}
+	w.command(directory.Command{Kind: directory.Join, Member: ring.Member{Nonce: 5, Zone: "a", Replaces: 4}})
+	w.settle()
+	var exceptions []ring.Exception
+	for p, owners := range w.m.Owners {
+		if !w.m.Owns(4, p) {
+			exceptions = append(exceptions, ring.Exception{Partition: p, From: owners[1], To: 5, Manual: true})
+		}
+	}
+	w.setBalance(ring.BalanceOff, exceptions...)
+	w.settle()
+	w.wantWait("waiting until node 5 has received the replicas of node 4")
+	for _, p := range inherited {
+		w.groups[p].Leader = w.groups[p].Configuration.Voters[0]
+	}
+	w.run(grace)
+	if left := w.m.Held()[4]; left > 0 {
+		t.Errorf("the replaced node keeps %d replicas: %v", left, w.waits)
+	}
+}

@@ -594,6 +594,10 @@
   bug: a follower keeps reclaimable space while its leader refuses a command for lack of that space
   package: kv/internal/space
   checks: [TestFollowerReclaimsSpaceForACommandAboveItsCeiling]
+- id: HM13
+  bug: optional moves take the room that a successor needs for the replicas of its predecessor
+  package: kv/controller
+  checks: [TestSuccessorKeepsRoomForTheReplicasOfItsPredecessor]
 - id: TN01
   bug: a new master hands over before the clients that waited for it have arrived
   package: kv/server/resp
