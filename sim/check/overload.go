@@ -19,7 +19,12 @@ type refusals struct {
 	piece        int        // the highest such piece
 	awaitsSpace  bool       // the replica's request for disk space is unanswered
 
-	freeing map[Group]writtenPiece // for each group, the last piece on this node that counted as progress
+	freeing map[snapshotWriter]writtenPiece // the last piece of each replica that counted as progress
+}
+
+type snapshotWriter struct {
+	group Group
+	node  Node
 }
 
 type writtenPiece struct {
@@ -34,20 +39,26 @@ func (p *Protocol) AwaitsSpace(id Group, n Node, waits bool) {
 	}
 }
 
-// PieceWritten is called when the disk of n has written a piece of a group's snapshot. That is progress for the replicas of
-// n that wait for disk space. Only one snapshot of each group counts, so snapshots that free nothing excuse no further wait.
+// PieceWritten is called when the disk of n has written a piece of a group's snapshot. That is progress for the groups whose
+// replicas on n wait for disk space, because their leaders may need those replicas for a commit.
 func (p *Protocol) PieceWritten(id Group, n Node, snapshot raft.Index, piece int) {
-	for _, r := range p.order {
-		f := &r.refusals
-		if r.id != n || !f.awaitsSpace {
+	for _, waiting := range p.order {
+		if waiting.id != n || !waiting.refusals.awaitsSpace {
 			continue
 		}
-		if f.freeing == nil {
-			f.freeing = map[Group]writtenPiece{}
+		for _, r := range p.replicas[waiting.group.id] {
+			r.refusals.notePiece(snapshotWriter{id, n}, writtenPiece{snapshot, piece}, p.now())
 		}
-		if last, found := f.freeing[id]; !found || (snapshot == last.snapshot && piece > last.number) {
-			f.freeing[id], f.since = writtenPiece{snapshot, piece}, p.now()
-		}
+	}
+}
+
+// notePiece counts only one snapshot of each replica as progress, so snapshots that free nothing excuse no further wait.
+func (f *refusals) notePiece(writer snapshotWriter, piece writtenPiece, now time.Duration) {
+	if f.freeing == nil {
+		f.freeing = map[snapshotWriter]writtenPiece{}
+	}
+	if last, found := f.freeing[writer]; !found || (piece.snapshot == last.snapshot && piece.number > last.number) {
+		f.freeing[writer], f.since = piece, now
 	}
 }
 
