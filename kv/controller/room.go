@@ -324,8 +324,10 @@ func Shortages(m, goal ring.Map, answers map[ring.NodeID]wire.NodeStatus) (list 
 				s.Incoming = append(s.Incoming, p)
 			}
 		}
+		condition := ""
 		if makesRoom {
 			needs.Memory -= min(needs.Memory, needs.Evictable)
+			condition = " for data that cannot be evicted"
 		}
 		most := balance.Weight{Memory: status.MaxMemory, Disk: status.Disk.Room}
 		if anyFull || member.Replaces != 0 { // see mayOverfill
@@ -335,8 +337,8 @@ func Shortages(m, goal ring.Map, answers map[ring.NodeID]wire.NodeStatus) (list 
 		case len(s.Incoming) == 0:
 			continue
 		case status.MaxMemory > 0 && needs.Memory >= most.Memory:
-			s.Sizes = fmt.Sprintf("node %d would need %s, but its --max-memory is %s (it holds %s now)",
-				s.Node, mebibytes(needs.Memory), mebibytes(status.MaxMemory), mebibytes(holds.Memory))
+			s.Sizes = fmt.Sprintf("node %d would need %s%s, but its --max-memory is %s (it holds %s now)",
+				s.Node, mebibytes(needs.Memory), condition, mebibytes(status.MaxMemory), mebibytes(holds.Memory))
 		case status.Disk.Capacity > 0 && needs.Disk > holds.Disk+most.Disk:
 			s.Sizes = fmt.Sprintf("node %d would need %s more disk space, but its volume has room for only %s",
 				s.Node, mebibytes(needs.Disk-holds.Disk), mebibytes(status.Disk.Room))

@@ -253,7 +253,8 @@ func TestRemovalCountsOnlyOnEvictableMemory(t *testing.T) {
 		w.settle()
 		w.command(directory.Command{Kind: directory.Remove, Nodes: []ring.NodeID{4}})
 		goal, _ := directory.Goal(w.m)
-		if shortages := Shortages(w.m, goal, w.answers); (len(shortages) == 0) != c.fits {
+		shortages := Shortages(w.m, goal, w.answers)
+		if (len(shortages) == 0) != c.fits || (!c.fits && !strings.Contains(shortages[0].Sizes, "data that cannot be evicted")) {
 			t.Errorf("%d evictable bytes in each partition: the shortages are %v", c.evictable, shortages)
 		}
 		w.run(grace)
