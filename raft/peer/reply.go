@@ -81,8 +81,8 @@ func (t *heldReplies) sendOrHold(ctx actors.Context, reply *heldReply) {
 	}
 }
 
-// findRepeated returns the reply to an earlier copy of the same request if that reply is held, and otherwise
-// nil. A client repeats a command whose reply takes long, and the reply to the copy must not escape the hold.
+// findRepeated returns the reply to an earlier copy of the same request if that reply is held, and otherwise nil.
+// A client repeats a command whose reply takes long, and the reply to the copy must not escape the hold.
 func (t *heldReplies) findRepeated(reply *heldReply) *heldReply {
 	if (t.forWaiters == 0 && reply.forFeed) || reply.forWaiters != nil || reply.response.Outcome != message.Done {
 		return nil

@@ -308,6 +308,7 @@ const (
 	// LeadersWork: a leader does not report overload while nothing is in progress.
 	//
 	// A leader does not refuse commands as overloaded for five election timeouts while no replica acknowledges anything new.
+	// One snapshot on a node whose replica waits for disk space counts as progress too.
 	LeadersWork = "leaders-take-work"
 	// LeadersCommit: a new leader promptly commits an entry in its term.
 	//
@@ -688,7 +689,7 @@ const (
 	// MinorityContained: after 30 seconds, a faulty minority stops no more writes than a dead one.
 	//
 	// Once the disks or links of some servers have been faulty for 30 s, every kind of write succeeds in each partition whose
-	// other replicas are a majority and have room.
+	// other replicas are a majority and have room. A replica that was at its memory limit within the last 5 s has no room.
 	MinorityContained = "minority-contained"
 )
 
