@@ -12,7 +12,7 @@ import (
 // although the followers could commit without it. Such a leader hands over, but only once per capture, because the other
 // disks may be just as slow.
 const (
-	// holdPatience is for how many election timeouts a capture or a compaction may delay all commands.
+	// holdPatience is for how many election timeouts a capture, a compaction or a load may delay all commands.
 	holdPatience = 2
 	// leastHeldPieces is how many pieces a disk that is not slow writes in that time.
 	leastHeldPieces = 16
@@ -55,6 +55,18 @@ func (p *Peer) handOverIfCompacting(ctx actors.Context) {
 	case p.input.Transfer == raft.None && p.othersHaveSpace():
 		ctx.Mark(markHeldByCompaction)
 		p.input.Transfer, s.heldSince = raft.Anyone, now
+	}
+}
+
+// handOverIfLoadStalls starts a leadership transfer if the leader cannot apply committed entries, because its journal does not
+// return their data. The journal may still store entries, as it does when the process cannot open files.
+func (p *Peer) handOverIfLoadStalls(ctx actors.Context) {
+	if !p.loads.forBacklog || p.leadingTerm() == 0 || p.input.Transfer != raft.None {
+		return
+	}
+	if waited := ctx.Now() - max(p.loads.since, p.leadingSince); waited >= holdPatience*p.config.Raft.ElectionTimeout {
+		ctx.Mark(markHeldByLoad)
+		p.input.Transfer, p.loads.since = raft.Anyone, ctx.Now()
 	}
 }
 

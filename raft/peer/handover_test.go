@@ -6,6 +6,7 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/journal"
 	"github.com/understudy-kv/understudy/raft/peer"
 )
 
@@ -39,6 +40,35 @@ func TestLeaderHandsOverIfItsCompactionHoldsUpWrites(t *testing.T) {
 		}
 		if handsOver != c.want {
 			t.Errorf("with %s, the leader hands over: %v, want %v", c.name, handsOver, c.want)
+		}
+	}
+}
+
+func TestLeaderHandsOverIfItCannotReadCommittedEntries(t *testing.T) {
+	const turn = 10 * time.Millisecond
+	for readTime, want := range map[time.Duration]bool{election: false, 3 * election: true} {
+		limits := ample
+		limits.Cached, limits.Pending = 0, 1
+		s := startWith(t, raft.State{}, func(c *peer.Config) { c.Logs, c.Raft.LongEntryBytes = limits, 4 }, 1, 2, 3)
+		s.elect()
+		s.turn(command(1, "long"))
+		s.saved()
+		s.take()
+		s.turn(from(2, raft.Message{Kind: raft.AcceptEntries, Term: s.term(), Index: 2}))
+		started := loads(s.take())
+		if len(started) != 1 {
+			t.Fatalf("the leader has started %d loads, want 1", len(started))
+		}
+		handsOver := false
+		for elapsed := turn; elapsed < 4*election; elapsed += turn {
+			if elapsed == readTime {
+				s.turn(journal.Loaded{Group: group, Entries: []raft.Entry{started[0].Entries[0].WithData([]byte("long"))}})
+			}
+			s.work(turn)
+			handsOver = handsOver || s.raft().TransferTarget != raft.None
+		}
+		if handsOver != want {
+			t.Errorf("with a read that takes %v, the leader hands over: %v, want %v", readTime, handsOver, want)
 		}
 	}
 }

@@ -2,6 +2,7 @@ package peer
 
 import (
 	"slices"
+	"time"
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/raft"
@@ -21,7 +22,8 @@ type load struct {
 // loadQueue holds the loads. The journal is working on the first.
 type loadQueue struct {
 	list       []load
-	forBacklog bool // one of them is for the first entries of the backlog
+	forBacklog bool          // one of them is for the first entries of the backlog
+	since      time.Duration // when the first load began, or when the leader last tried to hand over because of it
 }
 
 func anyReleased(entries []raft.Entry) bool {
@@ -37,6 +39,7 @@ func (p *Peer) addLoad(ctx actors.Context, l load) {
 }
 
 func (p *Peer) startLoad(ctx actors.Context) {
+	p.loads.since = ctx.Now()
 	ctx.Send(p.config.Journal, journal.Load{Group: p.config.Group, Entries: p.loads.list[0].entries})
 }
 

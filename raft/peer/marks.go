@@ -45,6 +45,7 @@ const (
 	markNoRoomForEntries = "peer/no-memory-for-entries"
 	markHeldByCapture    = "peer/held-by-capture"
 	markHeldByCompaction = "peer/held-by-compaction"
+	markHeldByLoad       = "peer/held-by-load"
 	markLoadedToSend     = "peer/loaded-to-send"
 	markKeptForArchive   = "peer/kept-for-archive"
 	markLoadedToApply    = "peer/loaded-to-apply"
@@ -71,6 +72,7 @@ func Marks() []actors.Mark {
 		{Name: markDelayed, Meaning: "a command waited because the log or a snapshot had no memory for it"},
 		{Name: markHeldByCapture, Meaning: "a leader started a leadership transfer because commands waited for its slow snapshot"},
 		{Name: markHeldByCompaction, Meaning: "a leader started a leadership transfer because commands waited for its node to free disk space"},
+		{Name: markHeldByLoad, Meaning: "a leader started a leadership transfer because it could not read committed entries from its journal"},
 		{Name: markNoRoomForEntries, Meaning: "a follower dropped entries because it had no memory for them"},
 		{Name: markLoadedToSend, Meaning: "a message to a follower waited for entries that had left memory"},
 		{Name: markKeptForArchive, Meaning: "a snapshot replaced entries that the archive lacked, so the replica kept them"},

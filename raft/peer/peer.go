@@ -280,6 +280,7 @@ func (p *Peer) Flush(ctx actors.Context) {
 	p.resumeCommands(ctx)
 	p.handOverIfHeld(ctx)
 	p.handOverIfCompacting(ctx)
+	p.handOverIfLoadStalls(ctx)
 	p.endOverdueCommands(ctx)
 	p.proposeTurns(ctx)
 	p.submitReads()

@@ -562,6 +562,10 @@
   bug: a leader keeps its role while its slow compaction holds up all writes
   package: raft/peer
   checks: [TestLeaderHandsOverIfItsCompactionHoldsUpWrites]
+- id: HM14
+  bug: a leader keeps its role while it cannot read committed entries
+  package: raft/peer
+  checks: [TestLeaderHandsOverIfItCannotReadCommittedEntries]
 - id: HM06
   bug: a second failed transfer shortens the pause for its node
   package: kv/controller
